@@ -61,3 +61,23 @@ func TestMatrixOfLateAnswers(t *testing.T) {
 }
 
 func (x *cell) reserved() billing.Amount { return x.state.Ledger.FindAccount(x.payer).Balance.Reserved }
+
+// TestOpenLegsCountTowardsSpendingLimits cancels calls of 4.00 each, whose carrier does not respond, under a limit of 10.00.
+func TestOpenLegsCountTowardsSpendingLimits(t *testing.T) {
+	for _, limit := range []string{
+		"set account acme max_spend=10", "set account north max_spend=10", "set {device} monthly_max=10",
+		"set fraud-rule r prefixes=49 max_spend=10 action=block",
+	} {
+		x := newCell(t, &callPath{device: "phone " + matrixCaller}, "plain", directory.LookupAnswer{})
+		x.do("param BILLING_WAIVER_BUDGET 0\nprice std 4930:4/60/60\nprice wholesale 4930:4/60/60\n" + limit)
+		x.unchecked = false
+		for i := range 5 {
+			id := call(fmt.Sprint("c", i))
+			x.send(&calls.StartCall{Call: id, Phone: matrixCaller, Caller: matrixCaller, Callee: x.callee})
+			x.send(&calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndCanceled, Attempts: []calls.Attempt{{}}})
+		}
+		if got := x.reserved().String(); got != "8.00" {
+			t.Errorf("%s: the open legs reserve %s, want 8.00", limit, got)
+		}
+	}
+}

@@ -69,6 +69,7 @@ func (s *State) Check() error {
 	if !maps.EqualFunc(devices, s.ix.devices, maps.Equal) {
 		return core.InvariantError("the index of calls by device does not match the live calls")
 	}
+	s.openLegs.Each(func(_ LegID, l *openLeg) { reserved.addLeg(l, 1) })
 	if !maps.Equal(reserved, s.ix.reserved) {
 		return core.InvariantError("the index of reserved money by phone does not match the live calls")
 	}

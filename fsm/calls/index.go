@@ -89,20 +89,16 @@ func (x *indexes) watch(c *Call, sign int) {
 	for _, rule := range c.FraudRules {
 		for payer := range c.payers {
 			k := fraud.WatchKey{Rule: rule, Account: payer, Outside: c.outside()}
-			l := x.watched[k]
-			l.Calls, l.Exposed = l.Calls+sign, l.Exposed+billing.Amount(sign)*max(c.Exposed-c.Screened, 0)
-			if x.watched[k] = l; l.Calls == 0 {
-				delete(x.watched, k)
-			}
+			x.addLoad(k, sign, billing.Amount(sign)*max(c.Exposed-c.Screened, 0))
 		}
 	}
 }
 
-func decrement[K comparable](counts map[K]int, k K) {
-	if n := counts[k]; n > 1 {
-		counts[k] = n - 1
-	} else {
-		delete(counts, k)
+func (x *indexes) addLoad(k fraud.WatchKey, calls int, exposed billing.Amount) {
+	l := x.watched[k]
+	l.Calls, l.Exposed = l.Calls+calls, l.Exposed+exposed
+	if x.watched[k] = l; l == (fraud.Load{}) {
+		delete(x.watched, k)
 	}
 }
 

@@ -15,7 +15,7 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 		return invalid("attempts", "the end of a leg needs exactly one attempt, but has %d", len(b.Attempts))
 	}
 	a := b.Attempts[0]
-	id := core.CallID(s.env.HashBody(&EndCall{Call: b.Call, Attempts: []Attempt{{CallID: a.CallID}}}))
+	id := s.lateAnswerID(b.Call, a.CallID)
 	c, ourFault := s.callOfLateAnswer(b.Call, a.CallID)
 	if c == nil || s.ended.Get(id) != nil || slices.Contains(c.LateLegs, id) || len(c.LateLegs) == cdrs.MaxAttempts || plant.On(plant.LostCost) {
 		return s.gone(id)
@@ -55,6 +55,11 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	s.write(tx, &r)
 	s.addTombstone(id, tombstone{At: s.env.Now, CDR: r.Seq, Fee: r.Fee, Branch: s.ledger.TenantOf(c.Account).Branch})
 	return Result{CDR: r.Seq, Fee: r.Fee}
+}
+
+// lateAnswerID returns the call ID in the CDR of a late answer to the leg with the given SIP Call-ID.
+func (s *State) lateAnswerID(call core.CallID, leg string) core.CallID {
+	return core.CallID(s.env.HashBody(&EndCall{Call: call, Attempts: []Attempt{{CallID: leg}}}))
 }
 
 // callOfLateAnswer returns a copy of a live or recently ended call, and whether it has failed through our fault. It

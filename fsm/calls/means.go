@@ -28,21 +28,32 @@ func (s *cashier) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
 		return 0, false
 	}
 	left = p.MonthlyMax - p.Month.Spent
-	if alone := p.LiveOut == 0 || p.LiveOut == 1 && c.State != 0; alone {
+	if alone := p.LiveOut == 0 || p.LiveOut == 1 && c.State != 0; alone && !s.calls.HasOpenLegs(c.Account) {
 		return max(left.Plus(-c.Reserved), 0), true
 	}
 	return max(left.Plus(-s.calls.ix.reserved[[2]string{c.Account, c.Ingress}]), 0), true
 }
 
-// phoneReservations holds the money that the live calls of each phone have reserved, by account and phone.
+// phoneReservations holds the money that the live calls and open legs of each phone have reserved, by account and phone.
 type phoneReservations map[[2]string]billing.Amount
 
 // add adds an amount, which may be negative, if the call comes from a phone.
 func (r phoneReservations) add(c *Call, amount billing.Amount) {
-	if k := [2]string{c.Account, c.Ingress}; c.Phone != "" {
-		if r[k] += amount; r[k] == 0 {
-			delete(r, k)
-		}
+	if c.Phone != "" {
+		r.change(c.Account, c.Ingress, amount)
+	}
+}
+
+func (r phoneReservations) addLeg(l *openLeg, sign int) {
+	if l.Phone != "" {
+		r.change(l.Payers[0], l.Phone, billing.Amount(sign)*l.Amounts[0])
+	}
+}
+
+func (r phoneReservations) change(account, phone string, amount billing.Amount) {
+	k := [2]string{account, phone}
+	if r[k] += amount; r[k] == 0 {
+		delete(r, k)
 	}
 }
 

@@ -6,7 +6,9 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
 )
 
@@ -39,6 +41,12 @@ type openLeg struct {
 	Payers   []string         // the customer, followed by its resellers
 	Amounts  []billing.Amount // one amount for each payer
 	Prepaid  []ledger.Prepaid // the customer's reserved package time
+
+	// Reserved money also counts towards spending limits.
+	FraudRules []string
+	Outside    bool           // see [fraud.WatchKey]
+	Exposed    billing.Amount // see Call.Exposed
+	Phone      string         // the ID of the calling phone, if any
 }
 
 // Fields implements [core.Encodable].
@@ -48,6 +56,10 @@ func (l *openLeg) Fields(c *wire.Codec) {
 	wire.Slice(c, &l.Payers, ledger.MaxAgents+1, core.WireName)
 	wire.Slice(c, &l.Amounts, ledger.MaxAgents+1, wire.Int)
 	wire.Slice(c, &l.Prepaid, ledger.MaxPurchasesEach, core.WireEach[ledger.Prepaid])
+	wire.Slice(c, &l.FraudRules, fraud.MaxRules, core.WireName)
+	c.Bool(&l.Outside)
+	wire.Int(c, &l.Exposed)
+	cdrs.WireSide(c, &l.Phone)
 	c.Extra().End()
 }
 
@@ -76,7 +88,11 @@ func (x *indexes) countOpenLeg(l *openLeg, sign int) {
 		if x.openLegsOf[payer] = total; total.legs == 0 {
 			delete(x.openLegsOf, payer)
 		}
+		for _, rule := range l.FraudRules {
+			x.addLoad(fraud.WatchKey{Rule: rule, Account: payer, Outside: l.Outside}, 0, billing.Amount(sign)*l.Exposed)
+		}
 	}
+	x.reserved.addLeg(l, sign)
 }
 
 func (x *indexes) addOpenLeg(id LegID, l *openLeg) {
@@ -123,7 +139,7 @@ func (s *State) AbandonRoute(_ *core.Tx, b *AbandonRoute) Result {
 // leaveOpen covers the last leg of a call that ends unanswered, unless its carrier has sent a final response. If a waiver
 // budget is too small, the returned leg takes over the call's package time and a part of its reserved money.
 func (s *State) leaveOpen(c *Call, b *EndCall) openLeg {
-	id, open := b.lastLeg(c)
+	id, open := s.lastLeg(c, b)
 	if !open {
 		return openLeg{}
 	}
@@ -131,6 +147,10 @@ func (s *State) leaveOpen(c *Call, b *EndCall) openLeg {
 	if needed && !l.Budgeted {
 		first := billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(shortestConnection)
 		l.Amounts, l.Prepaid = []billing.Amount{c.TaxRate.Gross(min(first, c.Reserved))}, c.Prepaid
+		l.FraudRules, l.Outside, l.Exposed = c.FraudRules, c.outside(), s.cashier.exposure(c, c.prepaid(), shortestConnection)
+		if c.Phone != "" {
+			l.Phone = c.Ingress
+		}
 		for i := range c.Agents {
 			if h := &c.Agents[i]; h.Pays() {
 				l.Amounts = append(l.Amounts, h.TaxRate.Gross(min(c.reservingRate(h.Rate).Cost(shortestConnection), h.Reserved)))
@@ -144,14 +164,15 @@ func (s *State) leaveOpen(c *Call, b *EndCall) openLeg {
 }
 
 // lastLeg returns the leg that was dialled last, and whether its carrier may still answer.
-func (b *EndCall) lastLeg(c *Call) (id LegID, open bool) {
+func (s *State) lastLeg(c *Call, b *EndCall) (id LegID, open bool) {
 	if len(b.Attempts) == 0 { // an operator, a fraud rule or a transfer ends a call without knowing its attempts
 		return LegID{c.ID, c.Candidate}, b.How == EndDecision
 	}
 	for _, a := range slices.Backward(b.Attempts) {
 		if a.Skipped == "" {
 			timedOut := a.Status == 408 && a.Q850 == 0 // a 408 from the carrier has a cause
-			return LegID{c.ID, b.Candidate}, (a.Status == 0 || timedOut) && int(b.Candidate) < len(c.Candidates)
+			booked := len(c.LateLegs) > 0 && slices.Contains(c.LateLegs, s.lateAnswerID(c.ID, a.CallID))
+			return LegID{c.ID, b.Candidate}, (a.Status == 0 || timedOut) && !booked && int(b.Candidate) < len(c.Candidates)
 		}
 	}
 	return LegID{}, false

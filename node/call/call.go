@@ -95,6 +95,8 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.legs[ev.leg].request(now, ev)
 	case response:
 		c.hunt.response(now, ev)
+	case cancelSeen:
+		ev.attempt.cancelSeen = true
 	case cancelAccepted:
 		c.takeover.endLostDialog(ev)
 	case reply:

@@ -150,3 +150,20 @@ func TestCancelledLegIsClosed(t *testing.T) {
 		})
 	}
 }
+
+// TestRouteFailoverFromStalledCarrier checks that a call without a waiver budget waits only for a carrier that still responds.
+func TestRouteFailoverFromStalledCarrier(t *testing.T) {
+	for lost, want := range map[string]int{"CANCEL": 1, "SIP/2.0 487": 0} {
+		bubble(t, lost, "10", func(t *testing.T, w *world) {
+			w.set("BILLING_WAIVER_BUDGET", "0")
+			w.lose(func(_, _ netAddrPort, raw []byte) bool { return hasPrefix(raw, lost) })
+			w.caller.call("4420")
+			settle()
+			w.one.says(100, false)
+			pause(w.node.control.cfg.Gateways.Params().RingTime + cancelPatience + 200*time.Millisecond)
+			if got := w.two.count(sip.INVITE); got != want {
+				t.Errorf("the second carrier has %d INVITEs, want %d", got, want)
+			}
+		})
+	}
+}

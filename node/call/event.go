@@ -51,6 +51,9 @@ type response struct {
 	err     error
 }
 
+// cancelSeen reports a response to the CANCEL of an attempt.
+type cancelSeen struct{ attempt *attempt }
+
 // cancelAccepted is the 200 response to our CANCEL of an INVITE that a failed node had sent.
 type cancelAccepted struct {
 	invite *sip.Request

@@ -12,6 +12,10 @@ import (
 // A carrier can answer an INVITE that we have given up, and a dishonest callee can provoke that. The state machine
 // therefore covers the first increment of such a leg until we report its final response (RULES.md, rule 3).
 
+// cancelPatience is how long route failover waits for an uncovered leg whose carrier does not even respond to the CANCEL.
+// That response comes from the next hop (RFC 3261 section 16.10), so no callee can delay it.
+const cancelPatience = 2 * time.Second
+
 // abandonRoute fails over from an attempt that its carrier has not rejected. It first asks the state machine to cover a
 // late answer.
 func (h *hunt) abandonRoute(now time.Time, t *attempt) {
@@ -35,6 +39,7 @@ func (h *hunt) abandonDecided(now time.Time, ev committed) {
 		h.teardown.endedElsewhere(now)
 	case ev.err == nil && ev.result.Code == core.NoFunds:
 		h.abandoning.uncovered = true
+		h.ringBy.set(now.Add(cancelPatience))
 	default:
 		h.abandoning = nil
 		h.proceed(now)
@@ -44,7 +49,8 @@ func (h *hunt) abandonDecided(now time.Time, ev committed) {
 // followOpenLegs runs after each event. It resumes a route failover that has waited for the end of an uncovered leg, and
 // reports the open legs that have closed.
 func (h *hunt) followOpenLegs(now time.Time) {
-	if t := h.abandoning; t != nil && t.uncovered && t.done && h.phase == hunting {
+	if t := h.abandoning; t != nil && t.uncovered && h.phase == hunting && (t.done || !t.cancelSeen && h.ringBy.IsZero()) {
+		h.ringBy.stop()
 		h.abandoning = nil
 		if t.answered { // the customer pays for this answer, so another answer would be a second charge
 			h.teardown.failWith(now, h.best)
@@ -56,9 +62,16 @@ func (h *hunt) followOpenLegs(now time.Time) {
 		return
 	}
 	for _, t := range h.attempts {
-		if t.closed && (t.abandoned || h.phase == over && t == h.lastDialled()) {
-			t.closed = false
-			h.do(legClosed{Call: h.id, Candidate: t.candidate})
+		if !t.closed || !t.abandoned && (h.phase != over || t != h.lastDialled()) {
+			continue
+		}
+		t.closed = false
+		h.do(legClosed{Call: h.id, Candidate: t.candidate})
+		// If another node has ended the call, the open leg is recorded for the last route that was committed.
+		for _, earlier := range h.attempts {
+			if !t.abandoned && h.teardown.end == nil && earlier.done && earlier.candidate != t.candidate {
+				h.do(legClosed{Call: h.id, Candidate: earlier.candidate})
+			}
 		}
 	}
 }

@@ -414,6 +414,12 @@ func (s *shard) dial(call *Call, a dial) {
 				s.post(item{id: id, listener: listener, ev: cancelAccepted{invite, res}})
 			}
 		}
+	} else if len(call.plan.Candidates) > 1 {
+		opts.Canceled = func(res *sip.Response, _ error) {
+			if res != nil {
+				s.post(item{id: id, listener: listener, ev: cancelSeen{t}})
+			}
+		}
 	}
 	ended := false // used only by the endpoint's goroutine; events after the final response may be dropped
 	tx, err := listener.to(t.req).Request(t.req, opts, func(res *sip.Response, err error) {
