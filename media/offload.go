@@ -43,9 +43,10 @@ func (l *sessionLock) Unlock() {
 // offload is the part of a session that concerns the kernel relay. The session's lock guards it.
 type offload struct {
 	session *Session
-	until   time.Duration // see Session.LimitKernel
-	packets uint64        // how many packets the kernel has forwarded
-	queued  bool          // the session waits for the offloader
+	until   time.Duration    // see Session.LimitKernel
+	packets uint64           // how many packets the kernel has forwarded
+	last    [2]time.Duration // when the kernel last forwarded a packet from each side
+	queued  bool             // the session waits for the offloader
 
 	// Only the offloader changes these fields, so it can read them without the lock.
 	peers  [2]netip.AddrPort // the result of wanted that the offloader has last acted on
@@ -63,6 +64,17 @@ func (s *Session) LimitKernel(until time.Time) {
 	} else if o != nil {
 		o.until = until.Sub(s.relay.start)
 	}
+}
+
+// OffloadedUntil returns the latest time at which the kernel relay was forwarding packets in both directions. If it never
+// did, the result is earlier than the session.
+func (s *Session) OffloadedUntil() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if o := s.mu.offload; o != nil {
+		return s.relay.start.Add(min(o.last[A], o.last[B]))
+	}
+	return time.Time{}
 }
 
 // wanted decides whether the kernel should relay this session's RTP. If so, it returns the addresses from which the two
@@ -148,7 +160,7 @@ func (o *offload) stop() {
 		c.Packets, c.Bytes = c.Packets+k.Packets, c.Bytes+k.Bytes
 		c.Relayed, c.RelayedBytes = c.Relayed+k.Packets, c.RelayedBytes+k.Bytes
 		o.session.legs[Side(side).Other()].splice.last = f.highest + k.Offset
-		o.packets += k.Packets
+		o.packets, o.last[side] = o.packets+k.Packets, k.Last
 	}
 }
 

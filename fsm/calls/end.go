@@ -45,11 +45,12 @@ type EndCall struct {
 	Relayed   string // opaque; what the caller receives of the callee's failure response
 	// Idle is how long the party By had been silent when the call ended, if the party may have left at the start of
 	// that silence. The state machine decides whether this time is charged.
-	Idle      time.Duration
-	Resumed   time.Duration // see [Resumption]; 0: nothing to report
-	Accepted  bool          // the caller acknowledged the answer and hung up, and had not tried to cancel the call
-	Candidate uint8         // the route of the last attempt, if the call is unanswered or How is EndLeg
-	Replaced  bool          // for EndLeg: the switch has dialled another leg since
+	Idle        time.Duration
+	Resumed     time.Duration // see [Resumption]; 0: nothing to report
+	Interrupted Interruption  // the latest interruption, if any
+	Accepted    bool          // the caller acknowledged the answer and hung up, and had not tried to cancel the call
+	Candidate   uint8         // the route of the last attempt, if the call is unanswered or How is EndLeg
+	Replaced    bool          // for EndLeg: the switch has dialled another leg since
 }
 
 // Kind returns [core.KindEndCall].
@@ -75,6 +76,7 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 4, &b.Accepted, (*wire.Codec).Bool)
 	wire.Add(&x, 5, &b.Candidate, (*wire.Codec).U8)
 	wire.Add(&x, 6, &b.Replaced, (*wire.Codec).Bool)
+	wire.Add(&x, 7, &b.Interrupted, core.WireEach[Interruption])
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	wire.Add(&x, 42, &b.Relayed, wireRelayed)
 	x.End()

@@ -102,6 +102,14 @@ func (x *indexes) addLoad(k fraud.WatchKey, calls int, exposed billing.Amount) {
 	}
 }
 
+func decrement[K comparable](counts map[K]int, k K) {
+	if n := counts[k]; n > 1 {
+		counts[k] = n - 1
+	} else {
+		delete(counts, k)
+	}
+}
+
 // putSurplus updates the index of how much of a call's reserved money could be given to other calls. It runs when the
 // call is answered, and when the call's granted talk time or rates change.
 func (x *indexes) putSurplus(c *Call) {

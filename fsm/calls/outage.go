@@ -34,6 +34,7 @@ type Takeover struct {
 	Since    core.Time // the last heartbeat before the move, or before a series of moves without a sign of life between them
 	Silenced core.Time // when the former owner may have stopped relaying; 0 if the call was silent already
 	At       core.Time // when the call got its new owner
+	First    core.Time // At of the first move since that heartbeat
 	Planned  bool      // every former owner since that heartbeat was alive and has handed the call over
 }
 
@@ -42,6 +43,7 @@ func (t *Takeover) Fields(c *wire.Codec) {
 	wire.Int(c, &t.Since)
 	wire.Int(c, &t.Silenced)
 	wire.Int(c, &t.At)
+	wire.Int(c, &t.First)
 	c.Bool(&t.Planned)
 }
 
@@ -66,7 +68,7 @@ func (c *Call) mayHaveLostBye(silent core.Party) bool {
 // takeOver records that the cluster takes the call away from its owner. A dead owner has died between its last
 // heartbeat and the time when the next heartbeat was due, so the outage begins in the middle of that interval.
 func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
-	t := Takeover{Since: max(owner.LastBeat, c.Answered, c.Owners[len(c.Owners)-1].Since), Silenced: now, At: now, Planned: !dead}
+	t := Takeover{Since: max(owner.LastBeat, c.Answered, c.Owners[len(c.Owners)-1].Since), Silenced: now, At: now, First: now, Planned: !dead}
 	if dead {
 		t.Silenced = t.Since.Add(BeatEvery / 2)
 		c.addOutage(t.Silenced, now)
@@ -74,7 +76,7 @@ func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
 	silent := c.Flags&FlagSilent != 0
 	again := silent && c.Takeover.recent(t.Since) && c.Alive <= c.Takeover.At
 	if again {
-		t.Since, t.Planned = c.Takeover.Since, t.Planned && c.Takeover.Planned
+		t.Since, t.First, t.Planned = c.Takeover.Since, c.Takeover.First, t.Planned && c.Takeover.Planned
 	}
 	if c.Answered == 0 || silent && (!again || c.Takeover.Silenced == 0) {
 		t.Silenced = 0
@@ -100,6 +102,28 @@ func (c *Call) resume(after time.Duration, now core.Time) {
 	if t := c.Takeover; after > 0 && t.Silenced != 0 {
 		c.addOutage(t.Silenced, min(c.Answered.Add(after), now, t.At.Add(takeoverGrace)))
 		c.Takeover.Silenced = 0 // a second report would merge this outage with later outages
+	}
+}
+
+// Interruption is a period in which the owner of a call knows that it has not relayed the call's packets. Either its
+// process was frozen, or it learned of its takeover late because the cluster had no majority.
+type Interruption struct {
+	Call     core.CallID
+	From, To time.Duration // counted from the answer
+}
+
+// Fields implements [core.Encodable].
+func (i *Interruption) Fields(c *wire.Codec) {
+	core.WireCallID(c, &i.Call)
+	wire.Int(c, &i.From)
+	wire.Int(c, &i.To)
+}
+
+// interrupt records an interruption as an outage, but not beyond now. A repeated report changes nothing.
+func (c *Call) interrupt(i Interruption, now core.Time) {
+	to := min(c.Answered.Add(i.To), now)
+	if n := len(c.Outages); i.To > 0 && (n == 0 || c.Outages[n-1].From <= to) {
+		c.addOutage(c.Answered.Add(i.From), to)
 	}
 }
 

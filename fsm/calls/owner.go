@@ -123,6 +123,8 @@ type Beat struct {
 	Resumed []Resumption
 	// Closed lists legs that the node had given up, and that their carriers have since rejected.
 	Closed []LegID
+	// Interrupted lists recent interruptions. Several heartbeats repeat them, because a heartbeat can be lost.
+	Interrupted []Interruption
 }
 
 // Kind returns [core.KindBeat].
@@ -137,6 +139,7 @@ func (b *Beat) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 3, &b.Revived, maxCallIDs, core.WireCallID)
 	wire.AddSlice(&x, 4, &b.Resumed, maxCallIDs, core.WireEach[Resumption])
 	wire.AddSlice(&x, 5, &b.Closed, maxCallIDs, core.WireEach[LegID])
+	wire.AddSlice(&x, 6, &b.Interrupted, maxCallIDs, core.WireEach[Interruption])
 	x.End()
 }
 
@@ -149,6 +152,11 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	owns := func(c *Call) bool { return c != nil && c.Owner == m.Node && c.Incarnation == m.Incarnation }
 	for _, id := range b.Closed {
 		s.closeLeg(tx, id, nil)
+	}
+	for _, i := range b.Interrupted {
+		if owns(s.live.Get(i.Call)) {
+			s.live.Edit(i.Call).interrupt(i, s.env.Now)
+		}
 	}
 	for _, r := range b.Resumed {
 		if owns(s.live.Get(r.Call)) {

@@ -24,7 +24,7 @@ func (s *State) Postpone(_ *core.Tx, d time.Duration) {
 		c := s.live.Edit(id)
 		s.ix.remove(c)
 		c.Alive = s.alive(c)
-		move(&c.Started, &c.Ringing, &c.Answered, &c.Alive, &c.Takeover.Since, &c.Takeover.Silenced, &c.Takeover.At)
+		move(&c.Started, &c.Ringing, &c.Answered, &c.Alive, &c.Takeover.Since, &c.Takeover.Silenced, &c.Takeover.At, &c.Takeover.First)
 		c.Owners, c.Outages = slices.Clone(c.Owners), slices.Clone(c.Outages)
 		for i := range c.Owners {
 			move(&c.Owners[i].Since)

@@ -95,6 +95,7 @@ func (s *cashier) waiverBudgetLeft(a *ledger.Account) billing.Amount {
 // paid. It may modify c. On entry, e.at is the time of the event that b reports.
 func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	if b.Epoch == c.Epoch {
+		c.interrupt(b.Interrupted, e.at)
 		c.resume(b.Resumed, e.at)
 	}
 	decided := b.How == EndDecision
@@ -119,7 +120,11 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	case decided && e.reason == core.EndReaped:
 		s.estimateEnd(tx, c, b, e)
 	case b.Idle > 0 && b.Epoch == c.Epoch && c.Takeover.recent(e.at): // we may have missed the first copies of the BYE
-		s.cashier.endAtTakeover(tx, c, e, max(e.at.Add(-b.Idle), c.Takeover.At, c.Answered))
+		at := max(e.at.Add(-b.Idle), c.Takeover.At)
+		if c.Takeover.First < c.Takeover.At && !c.Takeover.Planned { // the former owner has not heard both parties either
+			at = c.Takeover.First
+		}
+		s.cashier.endAtTakeover(tx, c, e, max(at, c.Answered))
 	}
 }
 

@@ -1,9 +1,12 @@
 package call
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -46,4 +49,42 @@ func (s *setup) recoverACK(now time.Time) bool {
 		return false
 	}
 	return true
+}
+
+const (
+	// pulseEvery is the longest sleep of a shard that has calls, so that a much longer sleep reveals a freeze.
+	pulseEvery = time.Second
+	// interruptionReports is the number of heartbeats that list an interruption, and maxInterrupted is the number of
+	// interruptions in one heartbeat. The end of the call reports the interruption too.
+	interruptionReports, maxInterrupted = 3, 4096
+)
+
+// noticeFreeze records an interruption for each call if the shard has not run for seconds, and the node has lost its lease
+// in that time. It runs before the shard handles any BYE that has arrived meanwhile.
+func (s *shard) noticeFreeze(now time.Time) {
+	from := s.awake.Add(pulseEvery / 2)
+	if s.awake = now; now.Sub(from) < calls.ShortestOutage || len(s.calls) == 0 || s.kit.cfg.Host.ServedFor() >= now.Sub(from) {
+		return
+	}
+	for id, e := range s.calls {
+		s.contained(id, func() {
+			if c := e.call; c.phase == talking && c.media.session != nil {
+				c.liveness.interrupted(later(from, c.media.session.OffloadedUntil()), now)
+			}
+		})
+	}
+}
+
+// noticeLateTakeover records an interruption if the takeover of a dead node's call was committed long after its log time.
+// That happens if the leader had no majority. The argument at is the current log time.
+func (lv *liveness) noticeLateTakeover(now time.Time, rec *calls.Call, at core.Time) {
+	if t := rec.Takeover; !t.Planned && rec.Flags&calls.FlagSilent != 0 && rec.Alive <= t.At && at.Sub(t.At) > calls.BeatEvery {
+		lv.interrupted(now.Add(-at.Sub(cmp.Or(t.Silenced, t.At))), now)
+	}
+}
+
+func (lv *liveness) interrupted(from, to time.Time) {
+	if answered := lv.credit.answeredAt; to.Sub(from) >= calls.ShortestOutage {
+		lv.interruption, lv.reports = calls.Interruption{Call: lv.id, From: from.Sub(answered), To: to.Sub(answered)}, interruptionReports
+	}
 }

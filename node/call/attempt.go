@@ -31,7 +31,7 @@ type attempt struct {
 	answered   bool             // a 2xx was received after we had given up the attempt
 	abandoned  bool             // AbandonRoute has been submitted
 	cancelSeen bool             // the next hop has responded to our CANCEL
-	uncovered  bool             // AbandonRoute was rejected, so route failover waits for the final response
+	uncovered  bool             // nothing covers a late answer, so route failover waits for the final response
 	closed     bool             // no late answer can come, and the state machine has not been told yet
 	sdp        bool             // a 18x with SDP was received
 	heard      uint64           // RTP packets received from the callee's side before this attempt

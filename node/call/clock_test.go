@@ -167,3 +167,79 @@ func TestRouteFailoverFromStalledCarrier(t *testing.T) {
 		})
 	}
 }
+
+// TestFreezeIsAnOutage blocks a call's shard for 20 s. Only the lost lease proves that the relay has stopped too.
+func TestFreezeIsAnOutage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		leaseLost, failover bool
+		want                time.Duration
+	}{
+		"reported by the end": {true, false, 20 * time.Second}, "reported by a heartbeat": {true, true, 20 * time.Second}, "lease kept": {},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.connect()
+			pause(10 * time.Second)
+			_, err := w.node.control.gather(t.Context(), func(*Call) {
+				if time.Sleep(20 * time.Second); tc.leaseLost {
+					fakeOf(&w.node.control.cfg).returned.Store(time.Now().UnixNano())
+				}
+			})
+			if w.check(err); tc.failover {
+				beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil)
+				w.check(err)
+				w.ledger.must(t, beat)
+				w.restart(0)
+			}
+			w.caller.sendBye()
+			settle()
+			if cdr := w.ledger.lastCDR(t); (cdr.Unrelayed() - tc.want).Abs() > time.Second {
+				t.Errorf("%v are deducted, want %v", cdr.Unrelayed(), tc.want)
+			}
+			w.over()
+		})
+	}
+}
+
+// TestLateTakeoverIsAnOutage lets the new owner learn of a call 20 s after the log time of its takeover.
+func TestLateTakeoverIsAnOutage(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.connect()
+		pause(10 * time.Second)
+		w.ledger.must(t, &calls.Beat{})
+		w.node.stop()
+		w.start()
+		t.Cleanup(w.node.stop)
+		pause(20 * time.Second)
+		w.adoptAll()
+		settle()
+		w.caller.sendBye()
+		settle()
+		if cdr := w.ledger.lastCDR(t); (cdr.Charged() - 10*time.Second).Abs() > 2*time.Second {
+			t.Errorf("%v are charged, want 10s", cdr.Charged())
+		}
+		w.over()
+	})
+}
+
+// TestLateAnswerEndsARedirect checks that the targets of one redirect cannot each cost the operator a late answer.
+func TestLateAnswerEndsARedirect(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.configure("gw1", "redirect=recurse")
+		target := w.phone("10.2.0.1:5062")
+		w.lose(func(_, _ netAddrPort, raw []byte) bool { return hasPrefix(raw, "CANCEL") })
+		w.caller.call("4420")
+		settle()
+		w.one.says(302, false, func(res *sip.Response) {
+			res.Headers.Add("Contact", "<sip:4420@10.2.0.1:5062>, <sip:4420@10.2.0.1:5063>")
+		})
+		settle()
+		target.says(100, false)
+		pause(w.node.control.cfg.Gateways.Params().RingTime + time.Second)
+		target.says(200, true)
+		settle()
+		if n := len(w.ledger.live()); n != 0 || w.stat(Attempts) != 2 {
+			t.Errorf("%d calls are live after %d attempts, want 0 after 2", n, w.stat(Attempts))
+		}
+		w.over()
+	})
+}

@@ -25,7 +25,11 @@ func (h *hunt) abandonRoute(now time.Time, t *attempt) {
 		h.proceed(now)
 		return
 	}
-	t.abandoned, h.abandoning = true, t
+	if h.abandoning = t; len(h.redirects) > 0 { // the targets of a redirect share one route, which has room for one cover
+		h.awaitUncovered(now)
+		return
+	}
+	t.abandoned = true
 	h.journal.commit(now, cluster.PriorityExtend, &calls.AbandonRoute{Call: h.id, Epoch: h.epoch, Candidate: t.candidate})
 }
 
@@ -38,12 +42,16 @@ func (h *hunt) abandonDecided(now time.Time, ev committed) {
 	case ev.err == nil && ev.result.Code == core.CallEnded:
 		h.teardown.endedElsewhere(now)
 	case ev.err == nil && ev.result.Code == core.NoFunds:
-		h.abandoning.uncovered = true
-		h.ringBy.set(now.Add(cancelPatience))
+		h.awaitUncovered(now)
 	default:
 		h.abandoning = nil
 		h.proceed(now)
 	}
+}
+
+func (h *hunt) awaitUncovered(now time.Time) {
+	h.abandoning.uncovered = true
+	h.ringBy.set(now.Add(cancelPatience))
 }
 
 // followOpenLegs runs after each event. It resumes a route failover that has waited for the end of an uncovered leg, and

@@ -187,7 +187,7 @@ func TestForksAreInherited(t *testing.T) {
 	}
 }
 
-// TestCalledPhoneOutlivesThePlan checks that a leg finds its phone's registrations after the answer and after a takeover.
+// TestCalledPhoneOutlivesThePlan checks that a leg knows its phone after the answer and after a takeover.
 func TestCalledPhoneOutlivesThePlan(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		all := w.registers()
@@ -196,10 +196,10 @@ func TestCalledPhoneOutlivesThePlan(t *testing.T) {
 		all[0].says(200, true)
 		for range 2 {
 			pause(time.Second)
-			found := 0
-			_, err := w.node.control.gather(t.Context(), func(c *Call) { found = len(c.legs[media.B].bindings()) })
-			if w.check(err); found != len(all) {
-				t.Errorf("the leg finds %d registrations, want %d", found, len(all))
+			found := ""
+			_, err := w.node.control.gather(t.Context(), func(c *Call) { found = c.legs[media.B].phone() })
+			if w.check(err); found != "4420" {
+				t.Errorf("the leg has the phone %q", found)
 			}
 			w.restart(time.Second)
 		}

@@ -21,6 +21,9 @@ type liveness struct {
 	watched time.Time // when monitoring of the legs began
 	probe   probe
 
+	interruption calls.Interruption // the latest interruption, if any
+	reports      uint8              // the number of heartbeats that will still list the interruption
+
 	checkAt deadline // when silent legs are probed next
 	probeAt deadline // when the legs of an adopted call are probed next
 }

@@ -47,6 +47,7 @@ type shard struct {
 	calls   map[core.CallID]*entry
 	parked  map[core.CallID][]item    // messages that wait for a host name, see resolve.go
 	failed  map[core.CallID]time.Time // calls that have panicked
+	awake   time.Time                 // when the shard last ran
 	late    map[string]bool           // Call-IDs of the late answers that were reported recently
 	alarms  alarms
 	local   []item // events caused by executing an action
@@ -102,6 +103,7 @@ func (s *shard) run(ctx context.Context) {
 		mail := s.mail
 		s.mail = reuse[:0]
 		s.mu.Unlock()
+		s.noticeFreeze(time.Now())
 		for i := range mail {
 			s.handle(mail[i])
 			mail[i] = item{}
@@ -112,7 +114,11 @@ func (s *shard) run(ctx context.Context) {
 		if len(mail) > 0 {
 			continue
 		}
-		clock.Reset(min(s.alarms.wait(time.Now()), s.retired.wait(time.Now())))
+		wait := min(s.alarms.wait(time.Now()), s.retired.wait(time.Now()))
+		if len(s.calls) > 0 {
+			wait = min(wait, pulseEvery)
+		}
+		clock.Reset(wait)
 		select {
 		case <-ctx.Done():
 			s.close()
@@ -414,7 +420,7 @@ func (s *shard) dial(call *Call, a dial) {
 				s.post(item{id: id, listener: listener, ev: cancelAccepted{invite, res}})
 			}
 		}
-	} else if len(call.plan.Candidates) > 1 {
+	} else if len(call.plan.Candidates) > 1 || len(call.hunt.redirects) > 0 {
 		opts.Canceled = func(res *sip.Response, _ error) {
 			if res != nil {
 				s.post(item{id: id, listener: listener, ev: cancelSeen{t}})

@@ -291,6 +291,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	p := &tk.liveness.probe
 	p.since, p.gap, p.displaced = now, ev.at.Sub(rec.Alive), tk.displaced != nil
 	tk.liveness.start(now)
+	tk.liveness.noticeLateTakeover(now, rec, ev.at)
 	tk.liveness.probeAt.set(now.Add(probeDelay + spread(tk.id)/2))
 	tk.setup.forget()
 	// Ask for more talk time even if it was denied before, because the account may have been funded since.

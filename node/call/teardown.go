@@ -117,7 +117,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		td.explainSilence(&stats)
 	}
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
-	end.Resumed = td.liveness.resumedAfter(now)
+	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since
 	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindAbandonRoute, core.KindExtendCall)
 	if end.How != calls.EndDecision || !td.legs[media.A].open {

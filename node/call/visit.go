@@ -85,6 +85,10 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 	_, err := c.gather(ctx, func(call *Call) {
 		stopped := call.media.session != nil && call.media.relayed && call.media.session.Silence() >= quiet &&
 			call.legs[0].lastHeard().Before(since) && call.legs[1].lastHeard().Before(since) // SIP and video are proof of life too
+		if lv := &call.liveness; lv.reports > 0 && len(beat.Interrupted) < maxInterrupted {
+			lv.reports--
+			beat.Interrupted = append(beat.Interrupted, lv.interruption)
+		}
 		mayReject := call.phase == starting || call.phase == ending && !call.legs[media.A].open
 		if mayReject || call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			beat.Silent = append(beat.Silent, call.id)
