@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "7459eee50a00"
+const Fingerprint = "6a733ac0060a"
