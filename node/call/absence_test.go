@@ -90,13 +90,30 @@ func TestAbsenceDoesNotChargeForgedCall(t *testing.T) {
 }
 
 func TestFreezeBeyondTheGrant(t *testing.T) {
-	bubble(t, "the account has money", "100", func(t *testing.T, w *world) {
+	for beyond := -time.Second; beyond < 2*time.Second; beyond += 150 * time.Millisecond {
+		bubble(t, beyond.String(), "100", func(t *testing.T, w *world) {
+			w.connect()
+			_, err := w.node.control.gather(t.Context(), func(c *Call) { time.Sleep(time.Until(c.credit.muteAt.Time) + beyond) })
+			w.check(err)
+			pause(10 * time.Second)
+			if live, sessions := len(w.ledger.live()), w.node.relay.Totals().Sessions; live != 1 || sessions != 1 {
+				t.Errorf("%d calls and %d media sessions are left", live, sessions)
+			}
+		})
+	}
+}
+
+// An extension that commits after the grant has run out must not continue a call whose media is closed.
+func TestExtensionAfterTheMediaHasStopped(t *testing.T) {
+	bubble(t, "", "100", func(t *testing.T, w *world) {
 		w.connect()
-		_, err := w.node.control.gather(t.Context(), func(c *Call) { time.Sleep(c.credit.grant.For + 5*time.Second) })
+		var granted time.Duration
+		_, err := w.node.control.gather(t.Context(), func(c *Call) {
+			granted = c.credit.grant.For
+			c.credit.grantOver()
+		})
 		w.check(err)
-		pause(10 * time.Second)
-		if live, sessions := len(w.ledger.live()), w.node.relay.Totals().Sessions; live != 1 || sessions != 1 {
-			t.Errorf("%d calls and %d media sessions are left", live, sessions)
-		}
+		pause(granted)
+		w.over()
 	})
 }

@@ -2,12 +2,15 @@ package call
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
+	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -209,8 +212,9 @@ func TestLateTakeoverIsAnOutage(t *testing.T) {
 		w.node.stop()
 		w.start()
 		t.Cleanup(w.node.stop)
+		w.ledger.must(t, &members.NodeUp{Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level})
 		pause(20 * time.Second)
-		w.adoptAll()
+		w.node.control.AdoptAll(t.Context(), slices.Values(w.ledger.live()), logTime())
 		settle()
 		w.caller.sendBye()
 		settle()

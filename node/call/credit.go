@@ -30,6 +30,7 @@ type credit struct {
 	last       bool // no more talk time is granted until the account receives money
 	shortened  bool // the state machine has reduced a grant of this call
 	cutDue     bool // the grant ran out while an ExtendCall was in progress
+	muted      bool // the grant ran out and the media is closed, so no later grant can continue the call
 
 	extendAt deadline // when to request the next quota of talk time
 	cutAt    deadline // when to end the call, shortly before its talk time runs out
@@ -39,10 +40,13 @@ type credit struct {
 
 func (cr *credit) advance(now time.Time) {
 	switch {
-	case !cr.last && !cr.cutAt.IsZero() && now.Sub(cr.cutAt.Time) > minExtend:
-		// The process was frozen when the grant ran out. Like a new owner, it first asks for more talk time.
+	case !cr.last && cr.overslept(now):
+		// The process was frozen until the grant had nearly run out. Like a new owner, it first asks for more talk time.
 		cr.cutAt.stop()
 		cr.endAt(now.Add(cr.kit.cfg.CommitWait))
+		if !cr.extendAt.IsZero() {
+			cr.extendAt.set(now)
+		}
 	case cr.extendAt.passed(now):
 		cr.extend(now)
 	case cr.cutAt.passed(now):
@@ -53,6 +57,12 @@ func (cr *credit) advance(now time.Time) {
 		cr.count(CutLimit)
 		cr.teardown.decide(now, core.EndLimit)
 	}
+}
+
+// overslept reports whether a timer is so late that no time is left to commit an extension.
+func (cr *credit) overslept(now time.Time) bool {
+	late := func(d deadline, by time.Duration) bool { return !d.IsZero() && now.Sub(d.Time) > by }
+	return late(cr.cutAt, cutEarly) || late(cr.extendAt, minExtend) && !cr.cutAt.IsZero() && cr.cutAt.Sub(now) < cr.kit.cfg.CommitWait/2
 }
 
 // setGrant schedules the timers for the talk time that the state machine has granted. The grant uses the cluster's
@@ -66,7 +76,7 @@ func (cr *credit) setGrant(g calls.Grant) {
 	if o := cr.steering.orders; o != nil && o.settled {
 		g = calls.Grant{QuotaSeq: g.QuotaSeq, For: cr.plan.MaxDuration, Last: true}
 	}
-	cr.grant, cr.last, cr.cutDue = g, g.Last, false
+	cr.grant, cr.last, cr.cutDue = g, g.Last, cr.muted
 	end := cr.answeredAt.Add(g.For)
 	cr.extendAt.stop()
 	cr.cutAt.stop()
@@ -181,6 +191,7 @@ func (cr *credit) cut(now time.Time) {
 // If the cluster has no quorum, only the BYE is delayed (RULES.md, rule 1).
 func (cr *credit) grantOver() {
 	if cr.phase == talking || cr.phase == ending {
+		cr.muted = cr.muted || cr.media.session != nil
 		cr.media.close()
 	}
 }
