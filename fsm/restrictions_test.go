@@ -197,3 +197,9 @@ func TestFraudIncidentIsRestriction(t *testing.T) {
 	p.hears(p.run("start b phone=7001"), "fraud rule")
 	p.hears(p.as("n.s", "set phone 7001 account=n.s.spare"), "the provider has restricted")
 }
+
+func TestDeletedGatewayLeavesNoCallsToAnotherCustomer(t *testing.T) {
+	p := funded(t)
+	p.must(resold + "\nset mapping-gateway n.s.second account=n.s.spare addrs=198.51.100.9 port=5070\nset account n.s.shop max_calls=5")
+	p.hears(p.as("n.s", "delete ingress n.s.gw"), "only the provider can delete")
+}

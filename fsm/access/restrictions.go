@@ -239,7 +239,7 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 			return fmt.Sprintf("the provider has restricted the calls of gateway %q, so no other gateway can use its addresses", other)
 		}
 	}
-	if old == nil || changes("addrs") {
+	if old == nil || readdressed {
 		if account := s.formerlyRestricted(agent, next); account != "" {
 			return fmt.Sprintf("the provider has restricted account %q, so only the provider can give its former numbers and addresses to another customer", account)
 		}
@@ -252,8 +252,8 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 		readdressed = slices.ContainsFunc(before.Addrs, func(p core.Prefix) bool { return !slices.Contains(next.(*directory.MappingGateway).Addrs, p) })
 	}
 	if readdressed || changes("agent", "is_agent", "commission") {
-		remembered := b == nil && s.formerDevicesWith(old) != nil
-		if account := s.restrictedAbove(agent, accountOf(old)); account != "" && !remembered && !s.staysBelow(account, old, next) {
+		remembered := func() bool { return b == nil && s.formerDevicesWith(old) != nil && !s.sharesAddress(agent, old) }
+		if account := s.restrictedAbove(agent, accountOf(old)); account != "" && !remembered() && !s.staysBelow(account, old, next) {
 			return fmt.Sprintf("the provider has restricted account %q, so only the provider can delete or move %s", account, old.Subject())
 		}
 		if s.restricted(agent, old) {

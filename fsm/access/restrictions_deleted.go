@@ -75,3 +75,21 @@ func (s *State) restrictedForAnyReseller(a *ledger.Account) bool {
 	}
 	return false
 }
+
+// sharesAddress reports whether a record is a gateway whose calls could fall to a gateway of another of the reseller's customers.
+func (s *State) sharesAddress(agent string, record core.Record) bool {
+	g, ok := record.(*directory.MappingGateway)
+	if !ok {
+		return false
+	}
+	for at := range s.branch(agent) {
+		if at.Kind != core.SubjectMapping {
+			continue
+		}
+		other := s.directory.FindMappingGateway(at.ID)
+		if other.Account != g.Account && (anyWithin(g.Addrs, other.Addrs) || anyWithin(other.Addrs, g.Addrs)) {
+			return true
+		}
+	}
+	return false
+}

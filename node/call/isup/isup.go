@@ -16,9 +16,11 @@ const (
 	acm = 0x06 // address complete
 	con = 0x07 // connect
 	anm = 0x09 // answer
+	pam = 0x28 // pass-along: wraps any other message
 	cpg = 0x2c // call progress
 	irs = 0x37 // identification response
 	sgm = 0x38 // segmentation: the rest of a long message
+	sdm = 0x43 // subsequent directory number
 )
 
 // Codes of optional parameters (Q.763 table 5, and ANSI T1.113 for the generic name and the charge number).
@@ -199,7 +201,7 @@ func (c Change) unchecked(p parameter) bool {
 // malformed, if a number cannot be written into the message, or if the message adds digits to the called number. Such a
 // message must not be sent.
 func (c Change) Apply(raw []byte, contentType string) []byte {
-	if c.Callee != nil && (len(raw) == 0 || raw[0] != iam) || len(raw) > 0 && raw[0] == sam {
+	if c.Callee != nil && (len(raw) == 0 || raw[0] != iam) || len(raw) > 0 && c.addsCallee(raw[0]) {
 		return nil
 	}
 	if fixed, _ := layout(raw, contentType); fixed == 0 {
@@ -224,6 +226,11 @@ func (c Change) Apply(raw []byte, contentType string) []byte {
 		return after
 	}
 	return raw
+}
+
+// addsCallee reports whether a message of the given type could carry a called number that has not passed the rules.
+func (c Change) addsCallee(kind byte) bool {
+	return kind == sam || kind == sdm || c.Checked != nil && (kind == pam || kind == iam && c.Callee == nil)
 }
 
 // address changes the numbers of an IAM. It returns false if a number cannot be encoded.

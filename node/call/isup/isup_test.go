@@ -52,3 +52,13 @@ func FuzzApply(f *testing.F) {
 		}
 	})
 }
+
+func TestLaterMessagesCarryNoCalledNumber(t *testing.T) {
+	later := Change{Checked: func(Number) bool { return true }}
+	for _, message := range []string{sampleIAM, "02 0200 02 0021", "28 02 0200 02 0021", "43 01 0502 0021 00"} {
+		raw, _ := hex.DecodeString(strings.ReplaceAll(message, " ", ""))
+		if got := later.Apply(raw, itu); got != nil {
+			t.Errorf("%x is passed on", got)
+		}
+	}
+}
