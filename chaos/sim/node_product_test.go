@@ -132,7 +132,7 @@ func (d *day) phones(ctx context.Context) {
 var faultyAddr = netip.MustParseAddr("10.0.2.4")
 
 // faultyCarrier completes no call. It redirects calls to France to London and fails on all others,
-// but it answers OPTIONS and REGISTER.
+// but it answers OPTIONS and REGISTER. For numbers that end in 3, it stalls after its 100 until the call is cancelled.
 func (d *day) faultyCarrier(ctx context.Context) {
 	conn, err := d.Net.Host("faulty", faultyAddr).Start().ListenPacket(at(faultyAddr, 5060))
 	if err != nil {
@@ -150,6 +150,8 @@ func (d *day) faultyCarrier(ctx context.Context) {
 		reply := []string{"SIP/2.0 200 OK"}
 		if number, ok := strings.CutPrefix(lines[0], "INVITE sip:3312"); ok {
 			reply = []string{"SIP/2.0 302 Moved Temporarily", "Contact: <sip:4420" + number[:7] + "@example.com>"}
+		} else if strings.HasPrefix(lines[0], "INVITE sip:4930") && strings.Contains(lines[0], "3@") {
+			reply = []string{"SIP/2.0 100 Trying"}
 		} else if strings.HasPrefix(lines[0], "INVITE") {
 			reply = []string{"SIP/2.0 503 Service Unavailable"}
 		} else if strings.HasPrefix(lines[0], "ACK") {
@@ -160,8 +162,14 @@ func (d *day) faultyCarrier(ctx context.Context) {
 				reply = append(reply, line)
 			}
 		}
-		if _, err := conn.WriteTo([]byte(strings.Join(reply, "\r\n")+"\r\nContent-Length: 0\r\n\r\n"), from); err != nil {
-			return
+		responses := []string{strings.Join(reply, "\r\n") + "\r\nContent-Length: 0\r\n\r\n"}
+		if strings.HasPrefix(lines[0], "CANCEL") {
+			responses = append(responses, strings.NewReplacer("200 OK", "487 Request Terminated", "CANCEL", "INVITE").Replace(responses[0]))
+		}
+		for _, response := range responses {
+			if _, err := conn.WriteTo([]byte(response), from); err != nil {
+				return
+			}
 		}
 	}
 }
