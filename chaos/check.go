@@ -249,6 +249,11 @@ func checkDurations(h *History, bad report) {
 			if c.Peer != (core.CallID{}) { // after a transfer, the callee may talk on without the caller
 				most = max(most, h.calleeLeft(call)-h.pickedUp(call)+slack)
 			}
+			if call.Cut && len(c.Owners) > 1 {
+				// The owner may have passed on the callee's BYE and died before the commit. The call then ends at the takeover
+				// (RULES.md, rule 1), and the outage until then must not be charged.
+				most += c.Unrelayed()
+			}
 			if c.Estimated {
 				least, most = 0, most+slackEstimated
 			}

@@ -253,6 +253,8 @@ func (d *day) unsettled() (why string) {
 			switch {
 			case c.Calls > 0:
 				why = fmt.Sprintf("%s has %d live calls, the first is %s", s.Host.Name(), c.Calls, sketch(state))
+			case slices.ContainsFunc(state.Calls.Bounds(), func(b core.Bound) bool { return b.Name == "open_leg" && b.Used > 0 }):
+				why = s.Host.Name() + " waits for the final response to a cancelled leg"
 			case state.IVR.WantsTick():
 				why = s.Host.Name() + " has a callback to dial"
 			case state.Index() < index:
