@@ -12,6 +12,7 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
+	"tandem/chaos/workload"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -39,38 +40,41 @@ const (
 // TestCheatSwarm mixes honest calls with the calls of a dishonest caller and callee, who use up the waiver budget. Even
 // seeds add random faults. The checkers compare each charge with the time that the callee saw.
 func TestCheatSwarm(t *testing.T) {
-	swarm(t, 2, func(t *testing.T, seed uint64) {
-		d := newDay(t, seed, wires[0].link)
-		d.provision(100 * billing.Unit)
-		random := rand.New(rand.NewPCG(seed, 0))
-		d.limits.WaiverBudget = billing.Amount(1+random.IntN(150)) * billing.Unit / 1000 // a second costs 0.001
-		d.do(&core.SetParameter{Name: "BILLING_WAIVER_BUDGET", Value: d.limits.WaiverBudget.String()})
-		d.do(&core.SetParameter{Name: "CALL_LIVENESS_CHECK", Value: "30"})
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		caller, callee := d.cheat(ctx, "10.0.2.41"), d.cheat(ctx, "10.0.2.42")
-		d.do(&fsm.Put{Record: &directory.MappingGateway{ID: "cheat", Account: "acme", Addrs: []core.Prefix{{IP: caller.ip.As16(), Bits: 128}}}})
-		for _, id := range []string{"accomplice", "second-accomplice"} {
-			d.do(&fsm.Put{Record: &directory.RoutingGateway{
-				ID: id, Account: "telco", Prefixes: []string{"869"}, Mode: directory.PrefixTerminate, Addrs: []core.Addr{{IP: callee.ip.As16(), Port: 5060}},
-				Profile: directory.Profile{Progress: 2 * time.Second},
-			}})
+	swarm(t, 2, func(t *testing.T, seed uint64) { cheatDay(t, seed, new(workload.Coverage)) })
+}
+
+func cheatDay(t *testing.T, seed uint64, covered *workload.Coverage) {
+	d := newDay(t, seed, wires[0].link)
+	d.covered = covered
+	d.provision(100 * billing.Unit)
+	random := rand.New(rand.NewPCG(seed, 0))
+	d.limits.WaiverBudget = billing.Amount(1+random.IntN(150)) * billing.Unit / 1000 // a second costs 0.001
+	d.do(&core.SetParameter{Name: "BILLING_WAIVER_BUDGET", Value: d.limits.WaiverBudget.String()})
+	d.do(&core.SetParameter{Name: "CALL_LIVENESS_CHECK", Value: "30"})
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	caller, callee := d.cheat(ctx, "10.0.2.41"), d.cheat(ctx, "10.0.2.42")
+	d.do(&fsm.Put{Record: &directory.MappingGateway{ID: "cheat", Account: "acme", Addrs: []core.Prefix{{IP: caller.ip.As16(), Bits: 128}}}})
+	for _, id := range []string{"accomplice", "second-accomplice"} {
+		d.do(&fsm.Put{Record: &directory.RoutingGateway{
+			ID: id, Account: "telco", Prefixes: []string{"869"}, Mode: directory.PrefixTerminate, Addrs: []core.Addr{{IP: callee.ip.As16(), Port: 5060}},
+			Profile: directory.Profile{Progress: 2 * time.Second},
+		}})
+	}
+	d.others = []errand{func(context.Context) {
+		for _, n := range random.Perm(4 * int(tricks)) {
+			time.Sleep(time.Second)
+			caller.call(services[random.IntN(3)], fmt.Sprintf("869%07d%d", n, n%int(tricks)))
 		}
-		d.others = []errand{func(context.Context) {
-			for _, n := range random.Perm(4 * int(tricks)) {
-				time.Sleep(time.Second)
-				caller.call(services[random.IntN(3)], fmt.Sprintf("869%07d%d", n, n%int(tricks)))
-			}
-		}}
-		honest := load.CallersConfig{CPS: 0.5, Calls: 20, Talk: 3 * time.Second}
-		if seed%2 == 0 {
-			d.runRandom(randomFaults(15*time.Second), honest)
-			return
-		}
-		if d.run(nil, honest); len(d.recorder.History().Legs) < honest.Calls+4*int(tricks) {
-			t.Errorf("only %d legs were answered and hung up", len(d.recorder.History().Legs))
-		}
-	})
+	}}
+	honest := load.CallersConfig{CPS: 0.5, Calls: 20, Talk: 3 * time.Second}
+	if seed%2 == 0 {
+		d.runRandom(randomFaults(15*time.Second), honest)
+		return
+	}
+	if d.run(nil, honest); len(d.recorder.History().Legs) < honest.Calls+4*int(tricks) {
+		t.Errorf("only %d legs were answered and hung up", len(d.recorder.History().Legs))
+	}
 }
 
 // cheat is a dishonest SIP endpoint that sends no RTP. The last digit of the called number selects the trick.
