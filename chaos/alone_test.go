@@ -285,6 +285,8 @@ func (a *alone) finish() []string {
 	for _, c := range a.live() {
 		a.from(c.Owner, &calls.EndCall{Call: c.ID, Epoch: c.Epoch, How: calls.EndFact, By: core.ByCaller})
 	}
+	a.at = a.at.Add(32 * time.Second)
+	a.do(&fsm.Tick{}) // closes the legs that were cancelled
 	payments := map[string]billing.Amount{}
 	for _, t := range a.final.Transfers {
 		if t.Kind == ledger.TransferPayment {
