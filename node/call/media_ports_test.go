@@ -78,7 +78,10 @@ func TestRingingCallsLeavePorts(t *testing.T) {
 		if n := w.node.relay.Totals().Sessions; n < 22 || n > 24 {
 			t.Errorf("%d ringing calls have ports, want half of 45", n)
 		}
-		for _, req := range w.one.requests {
+		w.one.mu.Lock()
+		received := w.one.requests
+		w.one.mu.Unlock()
+		for _, req := range received {
 			if req.Method == sip.INVITE && w.mediaOf(req.Body).Addr().String() != "10.0.0.1" {
 				t.Fatalf("media past us: %s", req.Body)
 			}
