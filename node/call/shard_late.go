@@ -20,7 +20,7 @@ type lateAnswer struct {
 // legClosed is an action that reports, with the next heartbeat, that a leg can no longer be answered.
 type legClosed calls.LegID
 
-// maxClosed is the number of closed legs that can wait for a heartbeat. The cover of further legs expires by itself.
+// maxClosed is the number of closed legs that can wait for a heartbeat. The cover of further legs expires after 32 s.
 const maxClosed = 4096
 
 func (c *Control) noteClosed(id calls.LegID) {
