@@ -174,6 +174,7 @@ func (c *Conn) deliver(s segment, peer *Conn) {
 	case peer.closed: // the peer will never read the data
 		n.trace(Segment, c.local, c.remote, s.payload)
 		peer.reset()
+		peer.fail(net.ErrClosed)
 	default:
 		n.trace(Segment, c.local, c.remote, s.payload)
 		peer.in.Write(s.payload)

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -48,6 +49,44 @@ func eachMomentOfH323(t *testing.T, from, to style, kind chaos.Kind) {
 		lost := c.lost()
 		if t.Logf("%s  %-70s lost: %s", c.number, c.name, lost); !slices.Contains(bearable, lost) {
 			t.Errorf("%s: struck at %v\ncaller  %+v\ncallees %+v", c.name, c.struck, c.caller, c.callees)
+		}
+	}
+}
+
+// TestHangUpDuringHandOver drains the owner of a call at many moments just before a party hangs up. Whichever
+// node commits the end, the other party must be released.
+func TestHangUpDuringHandOver(t *testing.T) {
+	for _, story := range sweep([][2]style{{fastStart, slowStart}, {bySIP, fastStart}, {fastStart, bySIP}}) {
+		t.Run(fmt.Sprintf("%v to %v", story[0], story[1]), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { hangUpDuringHandOver(t, story[0], story[1]) })
+		})
+	}
+}
+
+func hangUpDuringHandOver(t *testing.T, from, to style) {
+	k := newDay(t, 1, wires[0].link).openTrunks()
+	for step := range 12 {
+		lead := time.Duration(step) * 400 * time.Microsecond
+		victim := k.nodes[step%len(k.nodes)]
+		k.awaitHome(victim)
+		c := &trunkCall{from: from, to: to, calleeHangsUp: from == bySIP, name: fmt.Sprintf("drained %v before the hang-up", lead)}
+		var fault sync.WaitGroup
+		c.observe = func(sent bool, what string) {
+			if strings.HasPrefix(what, "Connect") && sent == c.calleeHangsUp {
+				fault.Go(func() {
+					time.Sleep(trunkTalk - lead)
+					c.struck = k.now()
+					k.strikeOwner(victim, chaos.Drain)
+				})
+			}
+		}
+		k.place(c, victim.home)
+		fault.Wait()
+	}
+	k.close()
+	for _, c := range k.calls {
+		if lost := c.lost(); lost != "nothing" || c.struck == 0 {
+			t.Errorf("%s: lost %s, struck at %v\ncaller  %+v\ncallees %+v", c.name, lost, c.struck, c.caller, c.callees)
 		}
 	}
 }

@@ -81,3 +81,38 @@ func TestFailedRestore(t *testing.T) {
 		}
 	})
 }
+
+// A killed process leaves a closed socket, which Linux discards when it answers data with a reset. The next owner of the
+// address may use the same ports for a new stream, and that stream must be able to move to the first host.
+func TestRestoreOnPortsOfResetStream(t *testing.T) {
+	bubble(t, sim.Config{}, func(t *testing.T, n *sim.Net, peer, first *sim.Process) {
+		gateway := at(peer.Host().Addr(), 1720)
+		l, err := peer.Listen(gateway)
+		wantErr(t, "listen", err, nil)
+		dial := func(owner *sim.Process) (ours *sim.Conn, theirs net.Conn) {
+			owner.Host().Claim(vip)
+			c, err := owner.DialFrom(t.Context(), vip, gateway)
+			wantErr(t, "dial", err, nil)
+			theirs, err = l.Accept()
+			wantErr(t, "accept", err, nil)
+			return c.(*sim.Conn), theirs
+		}
+		old, theirs := dial(first)
+		first.Kill()
+		_, err = io.WriteString(theirs, "late")
+		wantErr(t, "write", err, nil)
+		time.Sleep(time.Second)
+
+		ours, _ := dial(n.Host("c", addrC).Start())
+		if ours.LocalAddr().String() != old.LocalAddr().String() {
+			t.Fatalf("the streams use the ports %v and %v, want the same port", old.LocalAddr(), ours.LocalAddr())
+		}
+		saved, err := ours.Save()
+		wantErr(t, "save and abandon", errors.Join(err, ours.Abandon()), nil)
+		first.Host().Claim(vip)
+		restored, err := first.Host().Start().Restore(saved)
+		wantErr(t, "restore", err, nil)
+		_, err = io.WriteString(restored, "hello")
+		wantErr(t, "write after the move", err, nil)
+	})
+}
