@@ -3,6 +3,8 @@ package media
 import (
 	"cmp"
 	"net/netip"
+
+	"tandem/media/sdp"
 )
 
 // This file bridges sessions. One side of a session can be vacant, which means that it has no party. Two such sessions
@@ -16,7 +18,7 @@ func (s *Session) Vacate(side Side) {
 	defer s.mu.Unlock()
 	l := &s.legs[side]
 	l.vacant, l.known, l.remote, l.secure, l.tones.queue = true, false, Remote{}, nil, nil
-	l.format, l.tones.Inband = Format{}, false
+	l.format, l.tones.Inband = sdp.Format{}, false
 	s.legs[side.Other()].splice.on = true
 	s.charge()
 }
@@ -90,8 +92,8 @@ func (s *Session) cross(side Side, b []byte) {
 // origin holds the media formats of the party that sent a packet from a bridged session.
 type origin struct {
 	tones   Tones
-	format  Format
-	formats Formats
+	format  sdp.Format
+	formats sdp.Formats
 }
 
 // emit sends a packet from a bridged session to this session's only party. The packet is treated as if it had arrived

@@ -9,6 +9,7 @@ import (
 
 	"tandem/media/codec"
 	"tandem/media/dtmf"
+	"tandem/media/sdp"
 )
 
 const (
@@ -42,7 +43,7 @@ func (s *Session) Agree(codecs [2]codec.ID) {
 
 // Format returns the audio format that the session sends to the caller or callee. It returns the zero Format if no
 // codec has been negotiated with that party, or if we cannot encode the negotiated codec.
-func (s *Session) Format(side Side) Format {
+func (s *Session) Format(side Side) sdp.Format {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.legs[side].format
@@ -66,7 +67,7 @@ func (s *Session) converts() bool {
 // converter's jitter buffer. A separate goroutine decodes, encodes and sends one packet per packet time, so that
 // transcoding never delays relayed calls. The goroutine ends when the source falls silent.
 type converter struct {
-	from, to Format
+	from, to sdp.Format
 	rate     int
 
 	// These fields are guarded by the session's lock.
@@ -88,7 +89,7 @@ type converter struct {
 	out      *packetizer
 }
 
-func newConverter(from, to Format) *converter {
+func newConverter(from, to sdp.Format) *converter {
 	c := &converter{from: from, to: to, rate: codec.NarrowRate, current: from.Codec, buffer: jitterBuffer{clock: from.Codec.Clock()}}
 	if from.Codec.Wide() && to.Codec.Wide() {
 		c.rate = codec.WideRate
@@ -116,7 +117,7 @@ func (s *Session) convert(side Side, p *rtp.Packet, now time.Duration) {
 		c = newConverter(from.format, peer.format)
 		from.converter, peer.splice.on = c, true
 	}
-	if p.PayloadType >= firstDynamic && p.PayloadType != from.tones.Payload && from.remote.Formats.byPayload(p.PayloadType).Codec == codec.None {
+	if p.PayloadType >= firstDynamic && p.PayloadType != from.tones.Payload && from.remote.Formats.ByPayload(p.PayloadType).Codec == codec.None {
 		// The peer sends with the payload type from our SDP instead of the one from its own SDP (RFC 3264 section 6.1
 		// allows both).
 		if p.PayloadType = c.from.Payload; len(p.Payload) == eventBody && from.tones.Payload != 0 {
@@ -232,7 +233,7 @@ func (c *converter) decodeNext(s *Session, from *leg) {
 	var id codec.ID
 	s.locked(func() {
 		due = c.buffer.pop(&c.packet)
-		id = from.remote.Formats.byPayload(c.packet.kind).Codec
+		id = from.remote.Formats.ByPayload(c.packet.kind).Codec
 	})
 
 	before, payload := len(c.pcm), c.packet.payload

@@ -16,6 +16,7 @@ import (
 	"tandem/media/codec"
 	"tandem/media/codec/speech"
 	"tandem/media/dtmf"
+	"tandem/media/sdp"
 )
 
 // agree gives the two sides of a session from world.call their codecs, with telephone events.
@@ -23,7 +24,7 @@ func (w *world) agree(s *Session, a, b codec.ID) {
 	w.Helper()
 	for side, id := range [2]codec.ID{a, b} {
 		remote := at([]string{phone + ":4000", carrier + ":5000"}[side])
-		remote.Formats, remote.ClockRate = Formats{DefaultFormat(id)}, id.Clock()
+		remote.Formats, remote.ClockRate = sdp.Formats{sdp.DefaultFormat(id)}, id.Clock()
 		w.setRemote(s, Side(side), remote)
 		s.SetTones(Side(side), Tones{Payload: remote.Formats[0].Events})
 	}
@@ -37,7 +38,7 @@ type network struct {
 }
 
 // speak sends audio at 8 kHz to a port in real time, and returns when the last packet has arrived.
-func (p *peer) speak(port uint16, f Format, pcm []int16, over network) {
+func (p *peer) speak(port uint16, f sdp.Format, pcm []int16, over network) {
 	out, random := newPacketizer(f, codec.NarrowRate), rand.New(rand.NewPCG(1, 2))
 	to := net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.w.relay.cfg.IP, port))
 	out.header.SSRC, out.header.Timestamp = 7, math.MaxUint32-8000
@@ -58,7 +59,7 @@ func (p *peer) speak(port uint16, f Format, pcm []int16, over network) {
 
 // listen collects what a peer receives during the function talk and the next second. It returns the decoded audio and
 // the keys of the telephone events, and checks that the packets are numbered without gaps.
-func (p *peer) listen(f Format, talk func()) (pcm []int16, keys string) {
+func (p *peer) listen(f sdp.Format, talk func()) (pcm []int16, keys string) {
 	p.w.Helper()
 	done := make(chan struct{})
 	go func() { talk(); time.Sleep(time.Second); close(done) }()
@@ -355,7 +356,7 @@ func manualCall(codecs [2]codec.ID) (step func()) {
 	var packets [2][][]byte
 	for side, id := range codecs {
 		l, remote := &s.legs[side], at(phone+":4000").normal()
-		remote.Formats, remote.ClockRate = Formats{DefaultFormat(id)}, id.Clock()
+		remote.Formats, remote.ClockRate = sdp.Formats{sdp.DefaultFormat(id)}, id.Clock()
 		l.known, l.remote, l.format = true, remote, remote.Formats[0]
 		l.rtp, l.rtcp = remote.latches()
 		out := newPacketizer(l.format, codec.NarrowRate)

@@ -8,6 +8,7 @@ import (
 	"github.com/pion/rtp"
 
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // own sends a packet that the relay has encoded to side A, and returns its header.
@@ -25,7 +26,7 @@ func (c *ciphers) own(ssrc uint32, sequence uint16) rtp.Header {
 // Music on hold uses up half of the sequence numbers in eleven minutes. The phone rejects a repeated index as a replay.
 func TestSRTPResumesAfterLongPlayback(t *testing.T) {
 	for _, played := range []uint16{50, 1<<15 - 1, 40000, 1<<16 - 5} {
-		c := secureCall(t, SuiteAES128SHA80)
+		c := secureCall(t, sdp.SuiteAES128SHA80)
 		for i := range uint16(10) {
 			c.hear(rtpPacket(7, 1000+i, 0), time.Second)
 		}
@@ -38,7 +39,7 @@ func TestSRTPResumesAfterLongPlayback(t *testing.T) {
 }
 
 func TestOwnSRTPStreamNeverRepeatsAnIndex(t *testing.T) {
-	c := secureCall(t, SuiteAES128SHA80)
+	c := secureCall(t, sdp.SuiteAES128SHA80)
 	first := c.own(7, 1000)
 	c.session.legs[A].splice.last += 40000 // a playback has replaced the converter's packets
 	c.session.legs[A].splice.mapped = false
@@ -53,7 +54,7 @@ func TestPausesKeepTheSSRC(t *testing.T) {
 		s, a, b := w.call()
 		w.agree(s, codec.PCMU, codec.PCMA)
 		remote := s.State().Remote[A]
-		remote.Crypto = secureCall(w.T, SuiteAES128SHA80).crypto
+		remote.Crypto = secureCall(w.T, sdp.SuiteAES128SHA80).crypto
 		w.setRemote(s, A, remote)
 		sources := map[uint32]bool{}
 		for range 3 {

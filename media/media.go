@@ -1,5 +1,4 @@
-// Package media owns the voice path: RTP and RTCP relay sessions, their ports, RTP source validation, and the rewriting
-// of SDP for the relay.
+// Package media owns the voice path: RTP and RTCP relay sessions, their ports, and RTP source validation.
 //
 // It never parses SIP (bodies are passed as bytes), never decides what a call may do or cost, and never looks at the
 // payload that it relays. It decodes the audio only if the two sides have agreed on different codecs (see
@@ -9,10 +8,10 @@
 // caller) and B (the callee), each with a local pair of ports. A call uses the package like this:
 //
 //	s, err := relay.Open(media.SessionConfig{ID: id})
-//	offer, err := media.Parse(body) // what A sent
+//	offer, err := sdp.Parse(body) // what A sent
 //	audio, err := offer.Audio()
-//	err = s.SetRemote(media.A, audio.Remote(signalling))
-//	body, err = media.Rewrite(body, media.Rewriting{Local: s.Local(media.B), SessionID: id, Version: 1})
+//	err = s.SetRemote(media.A, media.RemoteOf(audio, signalling))
+//	body, err = sdp.Rewrite(body, sdp.Rewriting{Local: s.Local(media.B), SessionID: id, Version: 1})
 //	...                             // the same for B's answer
 //	state := s.State()              // replicate it
 //	stats := s.Stats()              // the CDR's statistics
@@ -56,13 +55,6 @@ var (
 	ErrClosed = errors.New("media session closed")
 	// ErrDestination says that media must not be sent to an address (SIP 488).
 	ErrDestination = errors.New("media destination not allowed")
-	// ErrSDP says that a session description is malformed (SIP 400).
-	ErrSDP = errors.New("malformed sdp")
-	// ErrHostName says that an SDP contains a host name that ReplaceHosts has not replaced with an address (SIP 488).
-	ErrHostName = errors.New("host name instead of an ip address in sdp")
-	// ErrNoAudio says that a description has no audio stream that can be
-	// relayed (SIP 488).
-	ErrNoAudio = errors.New("sdp has no audio stream to relay")
 	// ErrState says that a stored session state cannot be decoded.
 	ErrState = errors.New("malformed media state")
 )

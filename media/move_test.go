@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/media/sdp"
+
 	"github.com/pion/rtp"
 )
 
@@ -96,7 +98,7 @@ func TestNATMayKeepItsPort(t *testing.T) {
 // TestSRTPSourcesSurviveTakeovers lets several sources wrap their sequence numbers, and resumes each of them after each
 // of several takeovers.
 func TestSRTPSourcesSurviveTakeovers(t *testing.T) {
-	c := secureCall(t, SuiteAES128SHA80)
+	c := secureCall(t, sdp.SuiteAES128SHA80)
 	sequence := [maxSources]uint16{}
 	for round := range 12 {
 		for i := range sequence {

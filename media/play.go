@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/media/codec"
+	"tandem/media/sdp"
 
 	"github.com/pion/rtp"
 )
@@ -53,7 +54,7 @@ func (s *Session) play(to Side, p *Playback) {
 
 // playIn plays a sound to one side in the given audio format. It returns false when the playback is over. It returns
 // true if it stopped early because that side switched to another format.
-func (s *Session) playIn(format Format, to Side, p *Playback, ssrc uint32) bool {
+func (s *Session) playIn(format sdp.Format, to Side, p *Playback, ssrc uint32) bool {
 	out := newPacketizer(format, codec.NarrowRate)
 	ticker := time.NewTicker(format.PacketTime())
 	defer ticker.Stop()
@@ -96,7 +97,7 @@ type packetizer struct {
 	buffer  []byte
 }
 
-func newPacketizer(format Format, rate int) *packetizer {
+func newPacketizer(format sdp.Format, rate int) *packetizer {
 	millis := int(format.Millis)
 	return &packetizer{
 		encoder: format.Codec.NewEncoder(rate, format.PacketTime()), payload: format.Payload,
@@ -122,7 +123,7 @@ func (s *Session) sendOwn(side Side, h *rtp.Header, packet func() []byte) {
 		b, to = packet(), l.rtp.target()
 		switch direction := l.remote.Direction; {
 		case b == nil:
-		case !l.reachable() || !to.IsValid() || direction == SendOnly || direction == Inactive:
+		case !l.reachable() || !to.IsValid() || direction == sdp.SendOnly || direction == sdp.Inactive:
 			b = nil
 		default:
 			if l.splice.number(b, h); l.secure != nil {

@@ -3,13 +3,13 @@ package media
 import (
 	"bytes"
 	"encoding/binary"
-	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // next returns the oldest packet that a peer has received.
@@ -50,8 +50,8 @@ func TestPlayJoinsLateAndEnds(t *testing.T) {
 func TestPlayEncryptedMuLaw(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, _ := w.call()
-		far, remote := secureCall(w.T, SuiteAES128SHA80), at(phone+":4000")
-		remote.Crypto, remote.Formats = far.crypto, Formats{DefaultFormat(codec.PCMU)}
+		far, remote := secureCall(w.T, sdp.SuiteAES128SHA80), at(phone+":4000")
+		remote.Crypto, remote.Formats = far.crypto, sdp.Formats{sdp.DefaultFormat(codec.PCMU)}
 		w.setRemote(s, A, remote)
 		s.Agree([2]codec.ID{codec.PCMU})
 		s.Play(A, Playback{Sound: "\xaa", Start: time.Now(), End: time.Now().Add(time.Minute)})
@@ -106,17 +106,5 @@ func TestReadWAV(t *testing.T) {
 	binary.LittleEndian.PutUint32(file[24:], 44100)
 	if _, err := ReadWAV(file); err == nil || !strings.Contains(err.Error(), "44100 Hz") {
 		t.Error(err)
-	}
-}
-
-func TestAgreedOffer(t *testing.T) {
-	host := netip.MustParseAddr(service)
-	own := append(sessionLines(host), "m=audio 4000 RTP/AVP 9 18 8 96\r\na=fmtp:18 annexb=no\r\na=rtpmap:96 telephone-event/8000\r\na=sendonly\r\n"...)
-	ours := append(sessionLines(host), "m=audio 5000 RTP/AVP 0 8 18\r\n"...)
-	for preferred, want := range map[string]string{"G729": "18 96\r\na=fmtp:18 annexb=no", "G722": "8 96"} {
-		got, err := AgreedOffer(host, own, ours, preferred)
-		if !strings.HasSuffix(string(got), "RTP/AVP "+want+"\r\na=rtpmap:96 telephone-event/8000\r\na=sendrecv\r\n") {
-			t.Errorf("%s: %v\n%s", preferred, err, got)
-		}
 	}
 }

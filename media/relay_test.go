@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/media/sdp"
+
 	"pgregory.net/rapid"
 )
 
@@ -322,7 +324,7 @@ func TestSilence(t *testing.T) {
 		time.Sleep(7 * time.Second)
 		events.expect(w.T, Event{Kind: EventSilent, Side: A}, Event{Kind: EventSilent, Side: B})
 		held := at(phone + ":4000")
-		held.Direction = SendOnly
+		held.Direction = sdp.SendOnly
 		w.setRemote(s, A, held)
 		time.Sleep(time.Hour)
 		events.expect(w.T)

@@ -10,6 +10,7 @@ import (
 
 	"tandem/media/codec"
 	"tandem/media/record"
+	"tandem/media/sdp"
 
 	"github.com/pion/rtp"
 )
@@ -70,11 +71,19 @@ type Remote struct {
 	Mux        bool           // a=rtcp-mux; RTCP shares RTP's port if both sides have it
 	Signalling netip.Addr     // where the side's SIP came from
 	Source     Source         // RTP source validation rule
-	Direction  Direction      // the direction attribute in the side's SDP
+	Direction  sdp.Direction  // the direction attribute in the side's SDP
 	ClockRate  uint32         // clock rate of the RTP timestamps in Hz; zero means 8000
 	Crypto     Crypto         // keys if the relay terminates SRTP; zero: none
 	Opaque     bool           // the datagrams are not RTP (T.38 over UDPTL) and are not parsed
-	Formats    Formats        // the side's formats that can be transcoded
+	Formats    sdp.Formats    // the side's formats that can be transcoded
+}
+
+// RemoteOf converts a stream of an SDP to an argument for [Session.SetRemote]. The caller must fill in Source and Crypto.
+func RemoteOf(m sdp.Media, signalling netip.Addr) Remote {
+	return Remote{
+		RTP: m.RTP, RTCP: m.RTCP, Mux: m.Mux, Signalling: signalling,
+		Direction: m.Direction, ClockRate: m.ClockRate, Opaque: m.Fax(), Formats: m.Known,
+	}
 }
 
 // held reports whether the side is on hold in the old style, with an address of 0.0.0.0 (RFC 3264 section 8.4).
@@ -89,7 +98,7 @@ func (r Remote) normal() Remote {
 		r.RTCP = netip.AddrPortFrom(r.RTP.Addr(), r.RTP.Port()+1)
 	}
 	if r.ClockRate == 0 {
-		r.ClockRate = defaultClock
+		r.ClockRate = sdp.DefaultClock
 	}
 	return r
 }
@@ -176,7 +185,7 @@ type leg struct {
 	withheld  bool          // the side is restricted until its address is verified; see Withhold
 	vacant    bool          // the side has no party; see Vacate
 	splice    splice
-	format    Format     // the format in which the side is sent audio; zero until Agree
+	format    sdp.Format // the format in which the side is sent audio; zero until Agree
 	converter *converter // transcodes the side's audio for the other side; may be nil
 	playback  *Playback  // played instead of the other side's audio; may be nil
 }
@@ -237,7 +246,7 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 	if l.remote, l.known = remote, true; l.format.Codec != codec.None && !remote.Opaque {
 		peer, instead := &s.legs[side.Other()], remote.Formats[0]
 		if !peer.vacant && peer.format.Codec == l.format.Codec && peer.tones.Inband == l.tones.Inband {
-			instead = Format{} // only Agree may start transcoding, because the budget or a setting can forbid it
+			instead = sdp.Format{} // only Agree may start transcoding, because the budget or a setting can forbid it
 		}
 		l.format = cmp.Or(remote.Formats.Find(l.format.Codec), instead)
 		s.charge()

@@ -92,7 +92,7 @@ func (s *Session) convertDigits(side Side, b []byte, p *rtp.Packet, now time.Dur
 	from, peer := &s.legs[side], &s.legs[side.Other()]
 	taken := from.tones.Take && from.tones.takeDigit(p, from.remote.ClockRate, now)
 	if from.tones.Take && from.tones.Inband && peer.vacant {
-		from.tones.listen(p, from.remote.Formats.byPayload(p.PayloadType).Codec)
+		from.tones.listen(p, from.remote.Formats.ByPayload(p.PayloadType).Codec)
 	}
 	s.reportDigits(side, now)
 	if taken {

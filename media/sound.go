@@ -8,20 +8,23 @@ import (
 	"time"
 
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // Sound is audio in G.711 A-law, at 8,000 samples per second.
 type Sound string
 
 // Length returns how long the sound plays.
-func (s Sound) Length() time.Duration { return time.Duration(len(s)) * (time.Second / defaultClock) }
+func (s Sound) Length() time.Duration {
+	return time.Duration(len(s)) * (time.Second / sdp.DefaultClock)
+}
 
 // Tone returns one second of a 400 Hz tone.
 func Tone() Sound { return Sound(strings.Repeat(string(tone()), int(time.Second/streamPtime))) }
 
 // Ringback returns one period of the ringback tone: one second of tone and four seconds of silence (ITU-T E.180).
 func Ringback() Sound {
-	return Tone() + Sound(strings.Repeat(string([]byte{codec.ALaw(0)}), 4*defaultClock))
+	return Tone() + Sound(strings.Repeat(string([]byte{codec.ALaw(0)}), 4*sdp.DefaultClock))
 }
 
 // appendSamples appends n samples of the sound, which is played in a loop, starting at the given sample.
@@ -72,8 +75,8 @@ func ReadWAV(file []byte) (Sound, error) {
 func (f wavFormat) decode(data []byte) (Sound, error) {
 	var out []byte
 	switch {
-	case f.Channels != 1 || f.Rate != defaultClock:
-		return "", fmt.Errorf("%d channels at %d Hz: want one at %d Hz", f.Channels, f.Rate, defaultClock)
+	case f.Channels != 1 || f.Rate != sdp.DefaultClock:
+		return "", fmt.Errorf("%d channels at %d Hz: want one at %d Hz", f.Channels, f.Rate, sdp.DefaultClock)
 	case f.Encoding == wavALaw:
 		out = data
 	case f.Encoding == wavMuLaw:
@@ -96,7 +99,7 @@ func (f wavFormat) decode(data []byte) (Sound, error) {
 // WAV returns the sound as a file of 16-bit PCM, which every player reads.
 func (s Sound) WAV() []byte {
 	le, size := binary.LittleEndian, uint32(2*len(s))
-	format := wavFormat{Encoding: wavPCM, Channels: 1, Rate: defaultClock, ByteRate: 2 * defaultClock, Align: 2, Bits: 16}
+	format := wavFormat{Encoding: wavPCM, Channels: 1, Rate: sdp.DefaultClock, ByteRate: 2 * sdp.DefaultClock, Align: 2, Bits: 16}
 	b := append(le.AppendUint32([]byte("RIFF"), 36+size), "WAVEfmt "...)
 	b, _ = binary.Append(le.AppendUint32(b, 16), le, format) // cannot fail, because the format has a fixed size
 	b = le.AppendUint32(append(b, "data"...), size)

@@ -4,76 +4,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"tandem/media/sdp"
+
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 )
 
-// Suite is an SRTP crypto suite of SDES (RFC 4568 section 6.2, RFC 6188, RFC 7714).
-type Suite uint8
-
-// The suites that the relay can terminate. SuiteNone means plain RTP, or SRTP whose keys are passed end to end.
-const (
-	SuiteNone Suite = iota
-	SuiteAES128SHA80
-	SuiteAES128SHA32
-	SuiteAES256SHA80
-	SuiteAEAD128
-	SuiteAEAD256
-	suites // number of suites
-)
-
-// maxKeying is the longest master key with its salt, in bytes.
-const maxKeying = 46
-
-// suiteShape holds the name, key sizes and packet format of an SRTP crypto suite.
-type suiteShape struct {
-	name      string
-	key, salt int // lengths in bytes
-	profile   srtp.ProtectionProfile
-}
-
-// shape returns the SDP name and the cipher parameters of an SRTP crypto suite, or the zero value for SuiteNone.
-func (s Suite) shape() suiteShape {
-	switch s {
-	case SuiteAES128SHA80:
-		return suiteShape{"AES_CM_128_HMAC_SHA1_80", 16, 14, srtp.ProtectionProfileAes128CmHmacSha1_80}
-	case SuiteAES128SHA32:
-		return suiteShape{"AES_CM_128_HMAC_SHA1_32", 16, 14, srtp.ProtectionProfileAes128CmHmacSha1_32}
-	case SuiteAES256SHA80:
-		return suiteShape{"AES_256_CM_HMAC_SHA1_80", 32, 14, srtp.ProtectionProfileAes256CmHmacSha1_80}
-	case SuiteAEAD128:
-		return suiteShape{"AEAD_AES_128_GCM", 16, 12, srtp.ProtectionProfileAeadAes128Gcm}
-	case SuiteAEAD256:
-		return suiteShape{"AEAD_AES_256_GCM", 32, 12, srtp.ProtectionProfileAeadAes256Gcm}
-	}
-	return suiteShape{}
-}
-
-// String returns the suite's name in SDP, or "" for SuiteNone.
-func (s Suite) String() string { return s.shape().name }
-
-// Keying is a master key followed by its salt. Only as many leading bytes as the suite needs are used.
-type Keying [maxKeying]byte
-
-// NewKeying takes the master key and salt for a suite from the first bytes of secret. The secret may be random. It may
-// also be computed from shared data, so that a node that takes over the call gets the same key.
-func NewKeying(suite Suite, secret [64]byte) Keying {
-	var k Keying
-	copy(k[:suite.length()], secret[:])
-	return k
-}
-
-// length returns the combined length in bytes of the suite's master key and salt.
-func (s Suite) length() int {
-	shape := s.shape()
-	return shape.key + shape.salt
-}
-
 // Crypto holds the SDES keys of one side, with one key for each direction.
 type Crypto struct {
-	Suite  Suite
-	Theirs Keying // key for the packets from the side
-	Ours   Keying // key for the packets to the side
+	Suite  sdp.Suite
+	Theirs sdp.Keying // key for the packets from the side
+	Ours   sdp.Keying // key for the packets to the side
 }
 
 // Limits of SRTP.
@@ -106,25 +47,25 @@ type secure struct {
 
 // newSecure creates the SRTP contexts of a side. It returns nil for plain RTP.
 func newSecure(c Crypto) (*secure, error) {
-	if c.Suite == SuiteNone {
+	if c.Suite == sdp.SuiteNone {
 		return nil, nil
 	}
-	if c.Suite >= suites {
+	if !c.Suite.Valid() {
 		return nil, fmt.Errorf("srtp suite %d: %w", c.Suite, ErrState)
 	}
 	s := &secure{crypto: c}
 	var err error
-	if s.in, err = c.Suite.context(c.Theirs); err != nil {
+	if s.in, err = newContext(c.Suite, c.Theirs); err != nil {
 		return nil, err
 	}
-	s.out, err = c.Suite.context(c.Ours)
+	s.out, err = newContext(c.Suite, c.Ours)
 	return s, err
 }
 
-// context derives the session keys of one direction.
-func (s Suite) context(k Keying) (*srtp.Context, error) {
-	shape := s.shape()
-	ctx, err := srtp.CreateContext(k[:shape.key], k[shape.key:shape.key+shape.salt], shape.profile,
+// newContext derives the session keys of one direction.
+func newContext(s sdp.Suite, k sdp.Keying) (*srtp.Context, error) {
+	key, salt := s.Split(k)
+	ctx, err := srtp.CreateContext(key, salt, s.Profile(),
 		srtp.SRTPReplayProtection(replayWindow), srtp.SRTCPReplayProtection(replayWindow))
 	if err != nil {
 		return nil, fmt.Errorf("srtp keys of %s: %w", s, err)
@@ -188,7 +129,7 @@ func (s *secure) mind(ssrc uint32, err error) {
 	if s.strange++; s.strange < maxStrange {
 		return
 	}
-	fresh, err := s.crypto.Suite.context(s.crypto.Theirs)
+	fresh, err := newContext(s.crypto.Suite, s.crypto.Theirs)
 	if err != nil {
 		return // cannot happen: the same keys worked before
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/media/sdp"
+
 	"github.com/pion/rtcp"
 	"github.com/pion/srtp/v3"
 )
@@ -24,11 +26,11 @@ type ciphers struct {
 }
 
 // secureCall makes a session whose packets are routed by hand.
-func secureCall(t *testing.T, suite Suite) *ciphers {
+func secureCall(t *testing.T, suite sdp.Suite) *ciphers {
 	t.Helper()
 	c := &ciphers{
 		t:      t,
-		crypto: Crypto{Suite: suite, Theirs: NewKeying(suite, [64]byte{1}), Ours: NewKeying(suite, [64]byte{2})},
+		crypto: Crypto{Suite: suite, Theirs: sdp.NewKeying(suite, [64]byte{1}), Ours: sdp.NewKeying(suite, [64]byte{2})},
 		from:   [2]netip.AddrPort{netip.MustParseAddrPort(phone + ":4000"), netip.MustParseAddrPort(carrier + ":5000")},
 	}
 	c.phones()
@@ -53,10 +55,10 @@ func (c *ciphers) bare() *Session {
 
 func (c *ciphers) phones() {
 	var err error
-	if c.enc, err = c.crypto.Suite.context(c.crypto.Theirs); err != nil {
+	if c.enc, err = newContext(c.crypto.Suite, c.crypto.Theirs); err != nil {
 		c.t.Fatal(err)
 	}
-	if c.dec, err = c.crypto.Suite.context(c.crypto.Ours); err != nil {
+	if c.dec, err = newContext(c.crypto.Suite, c.crypto.Ours); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -90,7 +92,7 @@ func (c *ciphers) hear(plain []byte, now time.Duration) []byte {
 }
 
 func TestSRTPOnOneSide(t *testing.T) {
-	for suite := SuiteNone + 1; suite < suites; suite++ {
+	for suite := sdp.SuiteNone + 1; suite.Valid(); suite++ {
 		t.Run(suite.String(), func(t *testing.T) {
 			c := secureCall(t, suite)
 			for i := range uint16(20) {
@@ -110,7 +112,7 @@ func TestSRTPOnOneSide(t *testing.T) {
 }
 
 func TestSRTCP(t *testing.T) {
-	c := secureCall(t, SuiteAES128SHA80)
+	c := secureCall(t, sdp.SuiteAES128SHA80)
 	report, err := rtcp.Marshal([]rtcp.Packet{&rtcp.ReceiverReport{SSRC: 9}})
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +134,7 @@ func TestSRTCP(t *testing.T) {
 
 // A packet that fails authentication is not relayed, and its source is not learned.
 func TestSRTPRefusesWhatIsNotAuthentic(t *testing.T) {
-	c := secureCall(t, SuiteAES128SHA80)
+	c := secureCall(t, sdp.SuiteAES128SHA80)
 	forged := rtpPacket(7, 1, 160)
 	for range 2 * learnPackets {
 		if _, _, out := c.session.route(componentOf(A, false), buffer(forged), c.from[A], 0); out != nil {
@@ -159,7 +161,7 @@ func TestSRTPRefusesWhatIsNotAuthentic(t *testing.T) {
 
 // An attacker who keeps sending new SSRCs from the right address neither fills the memory nor stops the stream.
 func TestSRTPStrangeSSRCs(t *testing.T) {
-	c := secureCall(t, SuiteAES128SHA80)
+	c := secureCall(t, sdp.SuiteAES128SHA80)
 	sequence := uint16(65_000)
 	for range 2000 { // past a wrap, so that the rollover counter matters
 		sequence++
@@ -181,7 +183,7 @@ func TestSRTPStrangeSSRCs(t *testing.T) {
 // A new owner continues with the former owner's counters, even if the phone's sequence number wrapped after they were
 // stored.
 func TestSRTPTakeover(t *testing.T) {
-	for _, suite := range []Suite{SuiteAES128SHA80, SuiteAEAD128} {
+	for _, suite := range []sdp.Suite{sdp.SuiteAES128SHA80, sdp.SuiteAEAD128} {
 		for _, gap := range []uint16{1, 400} { // packets between the state and the takeover
 			c := secureCall(t, suite)
 			sequence := uint16(65_000)
@@ -234,24 +236,24 @@ func TestCryptoLines(t *testing.T) {
 	}
 	for _, c := range []struct {
 		line string
-		want Suite
+		want sdp.Suite
 	}{
-		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key, SuiteAES128SHA80},
-		{"a=crypto:1 AES_CM_128_HMAC_SHA1_32 inline:" + key + "|2^20", SuiteAES128SHA32},
-		{"a=crypto:1 aes_cm_128_hmac_sha1_80 inline:" + key + " WSH=128", SuiteAES128SHA80},
-		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + "|2^20|1:4", SuiteNone}, // MKI
-		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + " UNENCRYPTED_SRTP", SuiteNone},
-		{"a=crypto:1 F8_128_HMAC_SHA1_80 inline:" + key, SuiteNone},
-		{"a=crypto:1 AEAD_AES_128_GCM inline:" + key, SuiteNone}, // 28 bytes, not 30
-		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:!!", SuiteNone},
-		{"a=crypto:x AES_CM_128_HMAC_SHA1_80 inline:" + key, SuiteNone},
-		{"a=crypto:1", SuiteNone},
+		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key, sdp.SuiteAES128SHA80},
+		{"a=crypto:1 AES_CM_128_HMAC_SHA1_32 inline:" + key + "|2^20", sdp.SuiteAES128SHA32},
+		{"a=crypto:1 aes_cm_128_hmac_sha1_80 inline:" + key + " WSH=128", sdp.SuiteAES128SHA80},
+		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + "|2^20|1:4", sdp.SuiteNone}, // MKI
+		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + " UNENCRYPTED_SRTP", sdp.SuiteNone},
+		{"a=crypto:1 F8_128_HMAC_SHA1_80 inline:" + key, sdp.SuiteNone},
+		{"a=crypto:1 AEAD_AES_128_GCM inline:" + key, sdp.SuiteNone}, // 28 bytes, not 30
+		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:!!", sdp.SuiteNone},
+		{"a=crypto:x AES_CM_128_HMAC_SHA1_80 inline:" + key, sdp.SuiteNone},
+		{"a=crypto:1", sdp.SuiteNone},
 	} {
-		lines, err := CryptoLines(body(c.line), 0)
+		lines, err := sdp.CryptoLines(body(c.line), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := SuiteNone
+		got := sdp.SuiteNone
 		if len(lines) > 0 {
 			got = lines[0].Suite
 		}
@@ -259,19 +261,19 @@ func TestCryptoLines(t *testing.T) {
 			t.Errorf("%s: %v, want suite %q", c.line, lines, c.want)
 		}
 	}
-	lines, err := CryptoLines(body("a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:"+key), 0)
+	lines, err := sdp.CryptoLines(body("a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:"+key), 0)
 	if err != nil || hex.EncodeToString(lines[0].Key[:4]) != "77446676" {
 		t.Fatalf("got %v, %v", lines, err)
 	}
-	if _, err := CryptoLines([]byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\n"), 0); !errors.Is(err, ErrNoAudio) {
+	if _, err := sdp.CryptoLines([]byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\n"), 0); !errors.Is(err, sdp.ErrNoAudio) {
 		t.Errorf("got %v, want ErrNoAudio", err)
 	}
 }
 
 func TestWithCrypto(t *testing.T) {
-	line := CryptoLine{Tag: 3, Suite: SuiteAES128SHA80}
+	line := sdp.CryptoLine{Tag: 3, Suite: sdp.SuiteAES128SHA80}
 	plain := "v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\nm=audio 4000 RTP/AVPF 8\r\na=x-unknown: 1\r\nm=video 0 RTP/AVP 96\r\n"
-	secured, err := WithCrypto([]byte(plain), 0, line)
+	secured, err := sdp.WithCrypto([]byte(plain), 0, line)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -279,18 +281,18 @@ func TestWithCrypto(t *testing.T) {
 	if string(secured) != want {
 		t.Errorf("got\n%s\nwant\n%s", secured, want)
 	}
-	back, err := WithCrypto(secured, 0)
+	back, err := sdp.WithCrypto(secured, 0)
 	if err != nil || string(back) != plain {
 		t.Errorf("got %v\n%s\nwant\n%s", err, back, plain)
 	}
-	cut, err := WithCrypto([]byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n")), 0, line)
+	cut, err := sdp.WithCrypto([]byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n")), 0, line)
 	if err != nil || !strings.HasSuffix(string(cut), "a=x-unknown: 1\r\n"+line.String()+"\r\n") {
 		t.Errorf("got %v\n%s", err, cut)
 	}
 }
 
 func BenchmarkRouteSRTP(b *testing.B) {
-	c := &ciphers{crypto: Crypto{Suite: SuiteAES128SHA80}, from: [2]netip.AddrPort{
+	c := &ciphers{crypto: Crypto{Suite: sdp.SuiteAES128SHA80}, from: [2]netip.AddrPort{
 		netip.MustParseAddrPort(phone + ":4000"), netip.MustParseAddrPort(carrier + ":5000"),
 	}}
 	s := c.bare()

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // The first byte of an encoded State is its version. Version 2 is used only for calls with SRTP keys, so that nodes
@@ -36,7 +37,7 @@ type State struct {
 
 // version returns the format version in which s must be encoded. A state with SRTP uses a different version.
 func (s *State) version() byte {
-	if s.Remote[A].Crypto.Suite != SuiteNone || s.Remote[B].Crypto.Suite != SuiteNone {
+	if s.Remote[A].Crypto.Suite != sdp.SuiteNone || s.Remote[B].Crypto.Suite != sdp.SuiteNone {
 		return secureStateVersion
 	}
 	return stateVersion
@@ -105,7 +106,7 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 }
 
 // appendFormats appends the agreed codec, the number of formats and the formats.
-func appendFormats(b []byte, agreed codec.ID, formats *Formats) []byte {
+func appendFormats(b []byte, agreed codec.ID, formats *sdp.Formats) []byte {
 	b = append(b, byte(agreed), byte(formats.Len()))
 	for _, f := range formats[:formats.Len()] {
 		b = append(b, byte(f.Codec), f.Payload, f.Millis, f.Events, f.EventKHz)
@@ -116,11 +117,11 @@ func appendFormats(b []byte, agreed codec.ID, formats *Formats) []byte {
 // appendCrypto appends the SRTP crypto suite to b. If SRTP is in use, it also appends the keys and rollover counters.
 func appendCrypto(b []byte, c *Crypto, heard, said Sources) []byte {
 	b = append(b, byte(c.Suite))
-	if c.Suite == SuiteNone {
+	if c.Suite == sdp.SuiteNone {
 		return b
 	}
-	b = append(b, c.Theirs[:c.Suite.length()]...)
-	b = append(b, c.Ours[:c.Suite.length()]...)
+	b = append(b, c.Theirs[:c.Suite.Length()]...)
+	b = append(b, c.Ours[:c.Suite.Length()]...)
 	return appendSources(appendSources(b, heard[:]), said[:])
 }
 
@@ -197,12 +198,12 @@ func (d *stateReader) state() (state State) {
 	for side := range state.Port {
 		state.Port[side] = binary.BigEndian.Uint16(d.bytes(2))
 		flags := [3]byte(d.bytes(3))
-		if flags[0]&^(flagMux|flagOpaque|flagLeft|flagFormats) != 0 || Source(flags[1]) > SourceAny || Direction(flags[2]) > Inactive {
+		if flags[0]&^(flagMux|flagOpaque|flagLeft|flagFormats) != 0 || Source(flags[1]) > SourceAny || sdp.Direction(flags[2]) > sdp.Inactive {
 			d.bad = true
 		}
 		remote := &state.Remote[side]
 		remote.Mux, remote.Opaque = flags[0]&flagMux != 0, flags[0]&flagOpaque != 0
-		remote.Source, remote.Direction = Source(flags[1]), Direction(flags[2])
+		remote.Source, remote.Direction = Source(flags[1]), sdp.Direction(flags[2])
 		remote.ClockRate = binary.BigEndian.Uint32(d.bytes(4))
 		remote.RTP, remote.RTCP = d.addrPort(), d.addrPort()
 		signalling := d.addrPort()
@@ -259,28 +260,28 @@ func (d *stateReader) bytes(n int) []byte {
 }
 
 func (d *stateReader) crypto(c *Crypto, heard, said *Sources) {
-	suite := Suite(d.bytes(1)[0])
-	if suite >= suites {
+	suite := sdp.Suite(d.bytes(1)[0])
+	if !suite.Valid() {
 		d.bad = true
 		return
 	}
-	if suite == SuiteNone {
+	if suite == sdp.SuiteNone {
 		return
 	}
 	c.Suite = suite
-	d.copy(c.Theirs[:suite.length()])
-	d.copy(c.Ours[:suite.length()])
+	d.copy(c.Theirs[:suite.Length()])
+	d.copy(c.Ours[:suite.Length()])
 	d.sources(heard)
 	d.sources(said)
 }
 
-func (d *stateReader) formats(to *Formats) (agreed codec.ID) {
+func (d *stateReader) formats(to *sdp.Formats) (agreed codec.ID) {
 	agreed = codec.ID(d.bytes(1)[0])
 	n := int(d.bytes(1)[0])
 	for i := range min(n, len(to)) {
 		b := d.bytes(5)
-		to[i] = Format{Codec: codec.ID(b[0]), Payload: b[1], Millis: b[2], Events: b[3], EventKHz: b[4]}
-		d.bad = d.bad || !to[i].valid()
+		to[i] = sdp.Format{Codec: codec.ID(b[0]), Payload: b[1], Millis: b[2], Events: b[3], EventKHz: b[4]}
+		d.bad = d.bad || !to[i].Valid()
 	}
 	d.bad = d.bad || n == 0 || n > len(to) || agreed >= codec.End
 	return agreed

@@ -61,9 +61,6 @@ const (
 	maxMisorder = 100  // a smaller step back is reordering
 )
 
-// defaultClock is the RTP clock of G.711, G.729 and most of telephony, in Hz.
-const defaultClock = 8000
-
 // jitterScale is the fixed-point scale factor of the jitter estimate (RFC 3550 appendix A.8).
 const jitterScale = 16
 

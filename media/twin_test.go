@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"tandem/media/sdp"
 )
 
 // TestTwinsShareTheirPorts checks that the relays of two twins never give out the same port.
@@ -45,7 +47,7 @@ func TestHoldHasTheVersionOfTheReceiver(t *testing.T) {
 		{"IP6 ::", "192.0.2.1:20000", "c=IN IP4 0.0.0.0\r\n"},
 	} {
 		body := "v=0\r\no=- 1 1 IN IP4 192.0.2.9\r\ns=-\r\nc=IN " + c.hold + "\r\nt=0 0\r\nm=audio 4000 RTP/AVP 8\r\n"
-		got, err := Rewrite([]byte(body), Rewriting{Local: netip.MustParseAddrPort(c.local)})
+		got, err := sdp.Rewrite([]byte(body), sdp.Rewriting{Local: netip.MustParseAddrPort(c.local)})
 		if err != nil || !strings.Contains(string(got), c.want) {
 			t.Errorf("%s: %q, %v", c.hold, got, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/chaos/contain"
+	"tandem/media/sdp"
 )
 
 // watchEvery is how often sessions are checked for silence. The timeouts are whole seconds.
@@ -84,7 +85,7 @@ func (s *Session) checkSilence(now time.Duration) {
 // sending reports whether the side's SDP says that it both sends and receives. Any other direction means that the call
 // is on hold (RFC 3264 section 8.4).
 func (l *leg) sending() bool {
-	return l.vacant || l.known && !l.remote.held() && l.remote.Direction == SendRecv
+	return l.vacant || l.known && !l.remote.held() && l.remote.Direction == sdp.SendRecv
 }
 
 // expected returns when the current wait for RTP from this leg began. This is the arrival of the last packet, or the

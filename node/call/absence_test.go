@@ -45,7 +45,7 @@ func TestAbsenceEndsNoCall(t *testing.T) {
 		"ACK":                {ackTime, (*world).connectWithoutACK},
 		"the peer's refresh": {time.Minute, func(w *world) { w.connectTimed(timed("90;refresher=uac")) }},
 		"our refresh":        {time.Minute, func(w *world) { w.connectTimed(timed("90;refresher=uas")) }},
-		"re-INVITE":          {32 * time.Second, forward(sip.INVITE, sdp(callerAddr, 40010, 2))},
+		"re-INVITE":          {32 * time.Second, forward(sip.INVITE, sdpAt(callerAddr, 40010, 2))},
 		"INFO":               {32 * time.Second, forward(sip.INFO, "")},
 		"RTP": {40 * time.Second, func(w *world) {
 			w.restart(0, func(c *Config) { c.Media = media.Timeout{End: 40 * time.Second} })

@@ -199,7 +199,7 @@ func TestAdoptAnswered(t *testing.T) {
 			return from.String() == callerAddr && hasPrefix(raw, "ACK ")
 		})
 		w.restart(time.Second)
-		w.one.asks(sip.INVITE, sdp(gwOneAddr, 41002, 2))
+		w.one.asks(sip.INVITE, sdpAt(gwOneAddr, 41002, 2))
 		pause(ackTime)
 		if w.caller.byes != 0 || w.caller.count(sip.INVITE) != 1 {
 			t.Errorf("the caller got %d BYEs, and %d re-INVITEs of the callee", w.caller.byes, w.caller.count(sip.INVITE))

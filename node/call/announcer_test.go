@@ -18,6 +18,7 @@ import (
 	"tandem/media"
 	"tandem/media/codec"
 	"tandem/media/prompt"
+	"tandem/media/sdp"
 	"tandem/node/call/announce"
 	"tandem/sip"
 )
@@ -321,7 +322,7 @@ func TestHoldKeepsTheOtherPartyListening(t *testing.T) {
 			pause(time.Second)
 			_, offer, _ := parseAudio(w.one.offered())
 			_, answer, _ := parseAudio(w.caller.answers()[0].Body)
-			if offer.Direction != media.SendOnly || offer.RTP.Addr().IsUnspecified() || (answer.Direction == media.Inactive) != (hold == "a=inactive") {
+			if offer.Direction != sdp.SendOnly || offer.RTP.Addr().IsUnspecified() || (answer.Direction == sdp.Inactive) != (hold == "a=inactive") {
 				t.Errorf("the offer is %s at %s, and the answer is %s", offer.Direction, offer.RTP, answer.Direction)
 			}
 			if music, _ := prompt.Say(prompt.HoldMusic, "", nil); !strings.HasPrefix(ear.take(), string(music[:4000])) {
@@ -346,7 +347,7 @@ func TestEachMomentOfAnnouncements(t *testing.T) {
 	holdAndResume := func(s *stage, holder, held *phone) {
 		s.hold(holder)
 		s.hears(held, nil)
-		s.asks(holder, sip.INVITE, sdp(mediaAt(holder.addr.Addr(), 40000).String(), 40000, 9))
+		s.asks(holder, sip.INVITE, sdpAt(mediaAt(holder.addr.Addr(), 40000).String(), 40000, 9))
 		s.converse(holder, held)
 		s.part(holder, held)
 		s.wait(time.Second)

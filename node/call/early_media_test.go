@@ -17,7 +17,7 @@ func TestAnswerWithoutSDP(t *testing.T) {
 		w.one.says(183, true)
 		w.one.says(183, false, func(res *sip.Response) {
 			res.To, res.ToTag = res.To+"2", res.ToTag+"2"
-			res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 41000, 1)))
+			res.SetBody(sipbody.SDP, []byte(sdpAt(gwOneAddr, 41000, 1)))
 		})
 		w.one.says(200, false)
 		settle()

@@ -141,7 +141,7 @@ func TestUpdatesWithoutEnd(t *testing.T) {
 		}
 		before := w.commits(core.KindExtendCall)
 		for i := range 100 {
-			w.caller.asks(sip.INVITE, sdp(callerAddr, 40000+2*i, 2+i))
+			w.caller.asks(sip.INVITE, sdpAt(callerAddr, 40000+2*i, 2+i))
 			pause(20 * time.Millisecond)
 		}
 		if n := len(w.caller.answers()); n != 100 {
@@ -206,7 +206,7 @@ func TestLateOfferKeepsTheSourceRule(t *testing.T) {
 		settle()
 		w.one.says(200, true)
 		settle()
-		w.caller.asks(sip.INVITE, sdp(callerAddr, 40002, 2))
+		w.caller.asks(sip.INVITE, sdpAt(callerAddr, 40002, 2))
 		settle()
 		w.one.says(200, true)
 		settle()

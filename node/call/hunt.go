@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/carry"
 	"tandem/node/call/verdict"
 	"tandem/sip"
@@ -187,7 +188,7 @@ func (h *hunt) dial(now time.Time, d dialing) bool {
 	req, err := h.inviteTo(t, candidate, d.addr)
 	if err != nil {
 		h.note(slog.LevelInfo, "cannot build the INVITE", "gateway", candidate.Gateway, "err", err)
-		if o := (verdict.Outcome{Status: 488, Cause: 88}); errors.Is(err, media.ErrNoAudio) && o.Better(h.best) {
+		if o := (verdict.Outcome{Status: 488, Cause: 88}); errors.Is(err, sdp.ErrNoAudio) && o.Better(h.best) {
 			h.best = o // no codec that both gateways allow
 			h.teardown.explain("the caller offered no codec that both gateway %s and the mapping gateway allow (its first codec is %s)",
 				candidate.Gateway, h.media.codec)

@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -201,7 +202,7 @@ func (h *hunt) endFork(res *sip.Response, offerless bool) {
 // decline adds the mandatory SDP answer to the ACK of an unwanted 2xx (RFC 3261 section 13.2.2.4), provided that the
 // offer can be parsed.
 func decline(ack *sip.Request, offer []byte) {
-	if answer, err := media.Decline(offer); err == nil {
+	if answer, err := sdp.Decline(offer); err == nil {
 		ack.SetBody(sipbody.SDP, answer)
 	}
 }

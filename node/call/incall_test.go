@@ -113,7 +113,7 @@ func TestCut(t *testing.T) {
 }
 
 func TestReinvite(t *testing.T) {
-	hold := func(version int) string { return sdp(callerAddr, 40000, version) + "a=sendonly\r\n" }
+	hold := func(version int) string { return sdpAt(callerAddr, 40000, version) + "a=sendonly\r\n" }
 	bubble(t, "passed through", "10", func(t *testing.T, w *world) {
 		w.connect()
 		w.caller.asks(sip.INVITE, hold(2))
@@ -124,7 +124,7 @@ func TestReinvite(t *testing.T) {
 		req, _ := w.one.last(sip.INVITE)
 		contains(t, string(req.Body), "c=IN IP4 10.0.0.1")
 		contains(t, string(req.Body), "a=sendonly")
-		w.one.sdp = sdp(gwOneAddr, 40002, 2)
+		w.one.sdp = sdpAt(gwOneAddr, 40002, 2)
 		w.one.says(200, true)
 		settle()
 		answers := w.caller.answers()
@@ -146,12 +146,12 @@ func TestReinvite(t *testing.T) {
 	})
 	bubble(t, "changed under the old version", "10", func(t *testing.T, w *world) {
 		w.connect()
-		w.caller.asks(sip.INVITE, sdp(callerAddr, 40000, 1))
+		w.caller.asks(sip.INVITE, sdpAt(callerAddr, 40000, 1))
 		settle()
 		if w.one.count(sip.INVITE) != 1 {
 			t.Error("the same SDP was passed on")
 		}
-		w.caller.asks(sip.INVITE, sdp(callerAddr, 41000, 1))
+		w.caller.asks(sip.INVITE, sdpAt(callerAddr, 41000, 1))
 		settle()
 		if w.one.count(sip.INVITE) != 2 {
 			t.Fatal("another port was taken for no change")
@@ -167,7 +167,7 @@ func TestReinvite(t *testing.T) {
 		}
 		w.lose(mute)
 		w.connect()
-		w.one.asks(sip.INVITE, sdp(gwOneAddr, 40000, 2)+"a=sendonly\r\n")
+		w.one.asks(sip.INVITE, sdpAt(gwOneAddr, 40000, 2)+"a=sendonly\r\n")
 		settle()
 		if w.caller.count(sip.INVITE) != 0 {
 			t.Error("the caller's first INVITE is not over (RFC 3261 section 14.1)")
@@ -190,7 +190,7 @@ func TestReinvite(t *testing.T) {
 			return from.String() == callerAddr && hasPrefix(raw, "ACK")
 		})
 		w.connect()
-		w.one.asks(sip.INVITE, sdp(gwOneAddr, 40000, 2)+"a=sendonly\r\n")
+		w.one.asks(sip.INVITE, sdpAt(gwOneAddr, 40000, 2)+"a=sendonly\r\n")
 		pause(33 * time.Second)
 		if a := w.one.answers(); len(a) != 1 || a[0].Status != 487 {
 			t.Errorf("answers: %v", a)
@@ -244,7 +244,7 @@ func TestReinvite(t *testing.T) {
 		w.connect()
 		w.caller.asks(sip.INVITE, hold(2))
 		settle()
-		w.one.asks(sip.INVITE, sdp(gwOneAddr, 40002, 2))
+		w.one.asks(sip.INVITE, sdpAt(gwOneAddr, 40002, 2))
 		settle()
 		if a := w.one.answers(); len(a) != 1 || a[0].Status != 491 {
 			t.Errorf("answers: %v", a)
@@ -412,7 +412,7 @@ func TestCancelOfReinvite(t *testing.T) {
 		w.caller.mu.Lock()
 		req := w.caller.dialog.Request(sip.INVITE)
 		w.caller.mu.Unlock()
-		req.SetBody(sipbody.SDP, []byte(sdp(callerAddr, 40002, 2)))
+		req.SetBody(sipbody.SDP, []byte(sdpAt(callerAddr, 40002, 2)))
 		status := 0
 		tx, err := w.caller.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, _ error) {
 			if res != nil {
@@ -426,7 +426,7 @@ func TestCancelOfReinvite(t *testing.T) {
 		if status != 487 || w.one.count(sip.CANCEL) != 1 {
 			t.Errorf("the re-INVITE got %d, the callee %d CANCEL", status, w.one.count(sip.CANCEL))
 		}
-		if res := w.reinvite(sdp(callerAddr, 40004, 3), sdp(gwOneAddr, 40000, 2)); res.Status != 200 {
+		if res := w.reinvite(sdpAt(callerAddr, 40004, 3), sdpAt(gwOneAddr, 40000, 2)); res.Status != 200 {
 			t.Errorf("the next one got %d", res.Status)
 		}
 		w.caller.sendBye()

@@ -7,6 +7,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -42,7 +43,7 @@ func (l *leg) requestOfReleased(ev request) {
 // other side of the call has no party, as after a transfer, the offer also takes the call off hold.
 func (l *leg) ownOffer() ([]byte, error) {
 	if l.other().vacant() {
-		return l.media.rewrite(l.side, media.Resume(l.sent, l.listener.ip))
+		return l.media.rewrite(l.side, sdp.Resume(l.sent, l.listener.ip))
 	}
 	return l.media.rewrite(l.side, l.sent)
 }
@@ -69,7 +70,7 @@ func (l *leg) ownAnswer(req *sip.Request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := media.Answer(offer, media.Restriction{Codecs: []string{l.steering.orders.voice.Codec}, NoFax: true})
+	answer, err := sdp.Answer(offer, sdp.Restriction{Codecs: []string{l.steering.orders.voice.Codec}, NoFax: true})
 	if _, audio, _ := parseAudio(offer); err != nil && l.side == media.A && req.Source.Transport == sip.H323 && audio.Known.Len() > 0 &&
 		l.media.pointOffer(l.side, req.Body, req.Source.Addr.Addr(), l.source) == nil {
 		if format, ok := l.setup.agreeHere(); ok { // a caller with slow start lacks the codec that we had to guess

@@ -77,7 +77,7 @@ func TestMappingGatewayTimeout(t *testing.T) {
 			w.set("SS_MAPPING_GATEWAY_TIMEOUT", value)
 			w.connect()
 			w.lose(func(_, to netAddrPort, _ []byte) bool { return to.Addr().String() == "10.1.0.1" })
-			w.one.asks(sip.INVITE, sdp(gwOneAddr, 40002, 2))
+			w.one.asks(sip.INVITE, sdpAt(gwOneAddr, 40002, 2))
 			pause(wait - time.Second)
 			if len(w.ledger.live()) != 1 {
 				t.Error("the call ended too early")
@@ -110,10 +110,10 @@ func TestSilentCalls(t *testing.T) {
 		}
 		w.one.invite = func(req *sip.Request, tx *sip.ServerTx) {
 			res := w.one.state(req).response(200)
-			res.SetBody(sipbody.SDP, []byte(strings.Replace(sdp(gwOneAddr, 40000, 2), "sendrecv", "inactive", 1)))
+			res.SetBody(sipbody.SDP, []byte(strings.Replace(sdpAt(gwOneAddr, 40000, 2), "sendrecv", "inactive", 1)))
 			w.one.reply(tx, res)
 		}
-		w.caller.asks(sip.INVITE, strings.Replace(sdp(callerAddr, 40000, 2), "sendrecv", "inactive", 1))
+		w.caller.asks(sip.INVITE, strings.Replace(sdpAt(callerAddr, 40000, 2), "sendrecv", "inactive", 1))
 		pause(10 * time.Second)
 		if silent() != 0 {
 			t.Error("silent on hold")
@@ -137,7 +137,7 @@ func TestForgedCaller(t *testing.T) {
 		})
 		_, err := w.net.listen(netipAddr(victim))
 		w.check(err)
-		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body = []byte(sdp(victim, 40000, 1)) })
+		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body = []byte(sdpAt(victim, 40000, 1)) })
 		settle()
 		w.one.says(200, true)
 		settle()
@@ -179,7 +179,7 @@ func TestForgedCaller(t *testing.T) {
 		})
 	}
 	bubble(t, "acknowledged", "10", func(t *testing.T, w *world) {
-		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body = []byte(sdp(victim, 40000, 1)) })
+		w.caller.call("4420", func(s *sip.InviteSpec) { s.Body = []byte(sdpAt(victim, 40000, 1)) })
 		settle()
 		w.one.says(200, true)
 		settle()

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -62,7 +62,7 @@ func TestComesBack(t *testing.T) {
 		w.one.mu.Unlock()
 		settle()
 		w.caller.want(100, 200)
-		d, err := media.Parse(w.caller.final().Body)
+		d, err := sdp.Parse(w.caller.final().Body)
 		w.check(err)
 		from, err := w.net.listen(netipAddr("10.1.0.1:40000"))
 		w.check(err)

@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/announce"
 	"tandem/node/call/codecs"
 	"tandem/node/call/sipbody"
@@ -110,7 +111,7 @@ func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr, 
 	received := sipbody.Sum(body)
 	if offer := mp.legs[from].sent; offer != nil {
 		var err error
-		if body, err = media.Match(offer, body); err != nil {
+		if body, err = sdp.Match(offer, body); err != nil {
 			return nil, err
 		}
 	}
@@ -194,14 +195,14 @@ func (mp *mediaPath) reoffer(to media.Side, body []byte) ([]byte, error) {
 // rewrite builds the SDP to send to a leg. The o= version increases with each change (RFC 3264 section 8).
 func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
 	l := &mp.legs[to]
-	if !mp.relayed && media.HasSRTP(body) && !l.encrypts() {
-		return nil, fmt.Errorf("an SRTP key would be sent unencrypted, bypassing the relay: %w", media.ErrNoAudio)
+	if !mp.relayed && sdp.HasSRTP(body) && !l.encrypts() {
+		return nil, fmt.Errorf("an SRTP key would be sent unencrypted, bypassing the relay: %w", sdp.ErrNoAudio)
 	}
 	if !mp.relayed {
 		l.sent, l.changed = body, true // forward the SDP unchanged, including its version
 		return body, nil
 	}
-	rw := media.Rewriting{Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.version, 1)}
+	rw := sdp.Rewriting{Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.version, 1)}
 	if to == media.B && !mp.remote[to].RTP.IsValid() { // the session may still know the callee of an earlier attempt
 		rw.Local = mp.session.LocalFor(to, l.at.Addr.Addr())
 	}
@@ -210,13 +211,13 @@ func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	rw.Ports = ports
-	out, err := media.Rewrite(body, rw)
+	out, err := sdp.Rewrite(body, rw)
 	if err != nil {
 		return nil, err
 	}
 	if l.sent != nil && !bytes.Equal(out, l.sent) {
 		rw.Version++
-		if out, err = media.Rewrite(body, rw); err != nil {
+		if out, err = sdp.Rewrite(body, rw); err != nil {
 			return nil, err
 		}
 	}
@@ -260,7 +261,7 @@ func (mp *mediaPath) silentSince(t time.Time) bool {
 }
 
 // checkOffer returns the audio stream of an SDP offer. It fails if there is none, or if its RTP address is not allowed.
-func (mp *mediaPath) checkOffer(from media.Side, body []byte) (audio media.Media, err error) {
+func (mp *mediaPath) checkOffer(from media.Side, body []byte) (audio sdp.Media, err error) {
 	if body, err = mp.usable(from, body); err != nil {
 		return audio, err
 	}
@@ -304,7 +305,7 @@ func (mp *mediaPath) learned(now time.Time, side media.Side) {
 	for s := range mp.openStreams {
 		state := s.session.State()
 		source := state.Learned[side].RTP
-		if state.Remote[side].Crypto.Suite != media.SuiteNone || source.IsValid() && source != s.remote[side].RTP {
+		if state.Remote[side].Crypto.Suite != sdp.SuiteNone || source.IsValid() && source != s.remote[side].RTP {
 			mp.journal.save(now)
 			return
 		}

@@ -8,6 +8,7 @@ import (
 
 	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
@@ -28,7 +29,7 @@ func (mp *mediaPath) affordsMusic(to media.Side) bool {
 
 // canDecode reports whether the relay can read the audio of a call with the given SDP.
 func (mp *mediaPath) canDecode(body []byte) bool {
-	return mp.relayed && mp.session != nil && (mp.endsSRTP() || !media.HasSRTP(body))
+	return mp.relayed && mp.session != nil && (mp.endsSRTP() || !sdp.HasSRTP(body))
 }
 
 // offerFor converts one leg's SDP offer into the offer for the other leg. The argument refused is true if the receiving
@@ -42,7 +43,7 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 		return nil, err
 	}
 	shared, err := codecs.Restrict(body, path.To)
-	if unshared := refused || errors.Is(err, media.ErrNoAudio); (unshared || path.ConvertsTones() || mp.legs[to].sent != nil) && mp.canDecode(body) {
+	if unshared := refused || errors.Is(err, sdp.ErrNoAudio); (unshared || path.ConvertsTones() || mp.legs[to].sent != nil) && mp.canDecode(body) {
 		if own, instead := mp.otherFormats(to, path, body, unshared); instead.Len() > 0 {
 			if !mp.session.Admit(own, instead.Costliest()) && !mp.transcodes() {
 				return nil, errNoCPU
@@ -54,7 +55,7 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 				mp.callerCodec = instead[0].Codec.String()
 			}
 		} else if refused {
-			err = media.ErrNoAudio
+			err = sdp.ErrNoAudio
 		}
 	}
 	if err == nil {
@@ -68,12 +69,12 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 
 // otherFormats chooses the codecs for transcoding. It returns the codec that the sender of the offer will use, and the
 // formats to offer to the receiving leg. In an established transcoded call, each side keeps its codec.
-func (mp *mediaPath) otherFormats(to media.Side, path codecs.Path, offer []byte, unshared bool) (own codec.ID, instead media.Formats) {
+func (mp *mediaPath) otherFormats(to media.Side, path codecs.Path, offer []byte, unshared bool) (own codec.ID, instead sdp.Formats) {
 	_, audio, _ := parseAudio(offer) // a malformed offer has no formats
 	theirs, ours := mp.session.Format(to), mp.session.Format(to.Other())
 	established := mp.legs[to].sent != nil && theirs.Codec != codec.None && audio.Known.Has(ours.Codec)
 	if established && (!audio.Known.Has(theirs.Codec) || path.ConvertsTones()) {
-		return ours.Codec, media.Formats{theirs}
+		return ours.Codec, sdp.Formats{theirs}
 	}
 	return audio.Known[0].Codec, path.Instead(audio.Known, unshared)
 }
@@ -113,7 +114,7 @@ func (mp *mediaPath) agree(from media.Side, answer []byte) ([]byte, error) {
 	}
 	if mp.setTones(); replaced {
 		var err error
-		if answer, err = path.Replace(answer, media.Formats{format}); err != nil {
+		if answer, err = path.Replace(answer, sdp.Formats{format}); err != nil {
 			return nil, err
 		}
 	}
@@ -166,10 +167,10 @@ func (mp *mediaPath) switchToFax() {
 	}
 	for i := range mp.legs {
 		l, current := &mp.legs[i], mp.session.Format(media.Side(i))
-		var formats media.Formats
+		var formats sdp.Formats
 		for _, id := range []codec.ID{mp.session.Format(l.side.Other()).Codec, codec.PCMA, codec.PCMU} {
 			if id.G711() {
-				formats.Add(media.Format{Codec: id, Payload: id.Payload(), Millis: 20})
+				formats.Add(sdp.Format{Codec: id, Payload: id.Payload(), Millis: 20})
 			}
 		}
 		if formats = codecs.Allowed(formats, l.profile()); current.Codec.G711() || formats.Len() == 0 || l.closed || !l.acked || l.offering() {
@@ -179,7 +180,7 @@ func (mp *mediaPath) switchToFax() {
 			formats[0].Events, formats[0].EventKHz = current.Events, current.EventKHz
 		}
 		before := l.sent
-		body, err := media.WithFormats(before, formats)
+		body, err := sdp.WithFormats(before, formats)
 		if err == nil {
 			body, err = mp.rewrite(l.side, body)
 		}

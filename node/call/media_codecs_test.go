@@ -10,19 +10,19 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
 // speaks makes a phone's SDP list only the given codecs.
 func (p *phone) speaks(ids ...codec.ID) {
-	var formats media.Formats
+	var formats sdp.Formats
 	for _, id := range ids {
-		formats.Add(media.DefaultFormat(id))
+		formats.Add(sdp.DefaultFormat(id))
 	}
-	body, err := media.WithFormats([]byte(p.sdp), formats)
+	body, err := sdp.WithFormats([]byte(p.sdp), formats)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -309,7 +309,7 @@ func TestEarlyUpdateOfTranscodedCall(t *testing.T) {
 		state := req.Invite("callee")
 		d, err := state.Dialog(w.one.Contact("callee", sip.UDP))
 		w.check(err)
-		w.one.dialog, w.one.sdp = d, sdp(gwOneAddr, 40002, 2)
+		w.one.dialog, w.one.sdp = d, sdpAt(gwOneAddr, 40002, 2)
 		w.one.asks(sip.UPDATE, w.one.sdp)
 		settle()
 		if got := w.one.answers(); len(got) != 1 || got[0].Status != 200 {

@@ -5,6 +5,7 @@ import (
 
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -32,7 +33,7 @@ func (mp *mediaPath) setTones() {
 // SDP that was sent to the other side.
 func (mp *mediaPath) retune() {
 	for i := range mp.legs {
-		d, err := media.Parse(mp.legs[1-i].sent)
+		d, err := sdp.Parse(mp.legs[1-i].sent)
 		if err != nil {
 			continue
 		}

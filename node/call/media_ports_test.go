@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
@@ -16,7 +17,7 @@ import (
 // mediaOf returns the media address in an SDP.
 func (w *world) mediaOf(body []byte) netip.AddrPort {
 	w.t.Helper()
-	d, err := media.Parse(body)
+	d, err := sdp.Parse(body)
 	w.check(err)
 	audio, err := d.Audio()
 	w.check(err)

@@ -9,15 +9,15 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/sip"
 )
 
 // secured converts a phone's SDP to SRTP, with one key under the given tag.
-func secured(t *testing.T, body string, tag int, suite media.Suite) (string, media.Keying) {
+func secured(t *testing.T, body string, tag int, suite sdp.Suite) (string, sdp.Keying) {
 	t.Helper()
-	key := media.NewKeying(suite, [64]byte{byte(tag)})
-	out, err := media.WithCrypto([]byte(body), 0, media.CryptoLine{Tag: tag, Suite: suite, Key: key})
+	key := sdp.NewKeying(suite, [64]byte{byte(tag)})
+	out, err := sdp.WithCrypto([]byte(body), 0, sdp.CryptoLine{Tag: tag, Suite: suite, Key: key})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,9 +25,9 @@ func secured(t *testing.T, body string, tag int, suite media.Suite) (string, med
 }
 
 // cryptoIn returns the keys of an SDP.
-func cryptoIn(t *testing.T, body []byte) []media.CryptoLine {
+func cryptoIn(t *testing.T, body []byte) []sdp.CryptoLine {
 	t.Helper()
-	lines, err := media.CryptoLines(body, 0)
+	lines, err := sdp.CryptoLines(body, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,10 +41,10 @@ func TestSRTP(t *testing.T) {
 		settle()
 		offer, _ := w.one.last(sip.INVITE)
 		ours := cryptoIn(t, offer.Body)
-		if len(ours) != 1 || ours[0].Suite != media.SuiteAES128SHA80 || !strings.Contains(string(offer.Body), "RTP/SAVP") {
+		if len(ours) != 1 || ours[0].Suite != sdp.SuiteAES128SHA80 || !strings.Contains(string(offer.Body), "RTP/SAVP") {
 			t.Fatalf("offer:\n%s", offer.Body)
 		}
-		w.one.sdp, _ = secured(t, w.one.sdp, 1, media.SuiteAES128SHA80)
+		w.one.sdp, _ = secured(t, w.one.sdp, 1, sdp.SuiteAES128SHA80)
 		w.one.says(200, true)
 		settle()
 		w.caller.want(100, 200)
@@ -52,7 +52,7 @@ func TestSRTP(t *testing.T) {
 		if len(cryptoIn(t, answer)) != 0 || !strings.Contains(string(answer), "RTP/AVP ") {
 			t.Errorf("answer:\n%s", answer)
 		}
-		d, err := media.Parse(answer)
+		d, err := sdp.Parse(answer)
 		w.check(err)
 		from, err := w.net.listen(netipAddr("10.1.0.1:40000"))
 		w.check(err)
@@ -78,7 +78,7 @@ func TestSRTP(t *testing.T) {
 	})
 	bubble(t, "from the caller, and not beyond", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.SRTP = directory.SRTPOff })
-		w.caller.sdp, _ = secured(t, w.caller.sdp, 7, media.SuiteAES128SHA32)
+		w.caller.sdp, _ = secured(t, w.caller.sdp, 7, sdp.SuiteAES128SHA32)
 		w.caller.call("4420")
 		settle()
 		offer, _ := w.one.last(sip.INVITE)
@@ -88,7 +88,7 @@ func TestSRTP(t *testing.T) {
 		w.one.says(200, true)
 		settle()
 		lines := cryptoIn(t, w.caller.final().Body)
-		if len(lines) != 1 || lines[0].Tag != 7 || lines[0].Suite != media.SuiteAES128SHA32 {
+		if len(lines) != 1 || lines[0].Tag != 7 || lines[0].Suite != sdp.SuiteAES128SHA32 {
 			t.Errorf("answer:\n%s", w.caller.final().Body)
 		}
 		// The key stays the same for the whole call, also under another owner.
@@ -97,7 +97,7 @@ func TestSRTP(t *testing.T) {
 		w.adoptAll()
 		settle()
 		hold := strings.Replace(w.caller.sdp, "o=- 7 1 ", "o=- 7 2 ", 1)
-		again := w.reinvite(strings.Replace(hold, "sendrecv", "sendonly", 1), sdp(gwOneAddr, 40000, 2))
+		again := w.reinvite(strings.Replace(hold, "sendrecv", "sendonly", 1), sdpAt(gwOneAddr, 40000, 2))
 		if kept := cryptoIn(t, again.Body); again.Status != 200 || len(kept) != 1 || kept[0].Key != lines[0].Key {
 			t.Errorf("re-INVITE: %d\n%s", again.Status, again.Body)
 		}
@@ -105,8 +105,8 @@ func TestSRTP(t *testing.T) {
 		w.over()
 	})
 	bubble(t, "keys pass where nobody wants otherwise", "10", func(t *testing.T, w *world) {
-		var key media.Keying
-		w.caller.sdp, key = secured(t, w.caller.sdp, 1, media.SuiteAES128SHA80)
+		var key sdp.Keying
+		w.caller.sdp, key = secured(t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
 		w.caller.call("4420")
 		settle()
 		offer, _ := w.one.last(sip.INVITE)
@@ -121,11 +121,11 @@ func TestSRTP(t *testing.T) {
 		w.ledger.must(t, &fsm.Put{Record: &directory.RoutingGateway{ // whatever the media relay setting is
 			ID: "gw1", Account: "v1", Prefixes: []string{"44"}, Addrs: []core.Addr{fsmAddr(netipAddr(gwOneAddr))}, Media: directory.MediaOff,
 		}})
-		w.caller.sdp, _ = secured(t, w.caller.sdp, 1, media.SuiteAES128SHA80)
+		w.caller.sdp, _ = secured(t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
 		w.caller.call("4420")
 		settle()
 		offer, _ := w.one.last(sip.INVITE)
-		if media.HasSRTP(offer.Body) {
+		if sdp.HasSRTP(offer.Body) {
 			t.Errorf("offer:\n%s", offer.Body)
 		}
 		w.one.says(200, true)
@@ -139,7 +139,7 @@ func TestSRTP(t *testing.T) {
 	bubble(t, "none to the caller", "10", func(t *testing.T, w *world) {
 		w.public[callerAddr] = true
 		plain := w.caller.sdp
-		w.caller.sdp, _ = secured(t, w.caller.sdp, 1, media.SuiteAES128SHA80)
+		w.caller.sdp, _ = secured(t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
 		w.caller.call("4420")
 		settle()
 		w.caller.want(488)

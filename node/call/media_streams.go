@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/saved"
 )
 
@@ -58,10 +59,10 @@ func (mp *mediaPath) openStreams(yield func(*stream) bool) {
 }
 
 // parseAudio parses an SDP and finds its main audio or fax stream.
-func parseAudio(body []byte) (media.Description, media.Media, error) {
-	d, err := media.Parse(body)
+func parseAudio(body []byte) (sdp.Description, sdp.Media, error) {
+	d, err := sdp.Parse(body)
 	if err != nil {
-		return d, media.Media{}, err
+		return d, sdp.Media{}, err
 	}
 	audio, err := d.Audio()
 	return d, audio, err
@@ -69,7 +70,7 @@ func parseAudio(body []byte) (media.Description, media.Media, error) {
 
 // reserveSecondary reserves ports for the new secondary streams of an offer, and reports whether it added any.
 func (mp *mediaPath) reserveSecondary(from media.Side, offer []byte) (added bool) {
-	if !media.SeveralStreams(offer) {
+	if !sdp.SeveralStreams(offer) {
 		return false
 	}
 	offer, err := mp.usable(from, offer)
@@ -157,7 +158,7 @@ func (mp *mediaPath) closeRefused() {
 		return
 	}
 	for side := range mp.legs {
-		if d, err := media.Parse(mp.legs[side].sent); err == nil {
+		if d, err := sdp.Parse(mp.legs[side].sent); err == nil {
 			mp.closeSecondary(func(s *stream) bool { return s.section >= len(d.Media) || !d.Media[s.section].Relayable() })
 		}
 	}
@@ -174,8 +175,8 @@ func (mp *mediaPath) chooseVoice(section int) {
 }
 
 // pointStream sets a stream's remote address and SRTP keys for one side, as given in that side's SDP.
-func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m media.Media, signalling netip.Addr, rule media.Source) (err error) {
-	remote := m.Remote(signalling)
+func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m sdp.Media, signalling netip.Addr, rule media.Source) (err error) {
+	remote := media.RemoteOf(m, signalling)
 	remote.Source = rule
 	if remote.Crypto, err = mp.keysOf(s, from, body, m); err != nil {
 		return err
@@ -220,7 +221,7 @@ func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uin
 		}
 		ports[i] = s.session.Local(to).Port()
 		if rekey && !m.Fax() {
-			if body, err = media.WithCrypto(body, i, mp.keyLines(s, to, i)...); err != nil {
+			if body, err = sdp.WithCrypto(body, i, mp.keyLines(s, to, i)...); err != nil {
 				return nil, nil, err
 			}
 		}

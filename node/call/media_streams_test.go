@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm/directory"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/sip"
 )
 
@@ -80,7 +80,7 @@ func videoAt(port int) string {
 // relayAt returns the address that an SDP from us gives for the packets of a section.
 func (w *world) relayAt(body []byte, section int) netip.AddrPort {
 	w.t.Helper()
-	d, err := media.Parse(body)
+	d, err := sdp.Parse(body)
 	w.check(err)
 	return d.Media[section].RTP
 }
@@ -206,7 +206,7 @@ func TestSeveralStreams(t *testing.T) {
 		body := []byte(w.caller.sdp + videoAt(40004) + videoAt(0))
 		for section := range 3 {
 			var err error
-			body, err = media.WithCrypto(body, section, media.CryptoLine{Tag: 1 + section, Suite: media.SuiteAES128SHA80})
+			body, err = sdp.WithCrypto(body, section, sdp.CryptoLine{Tag: 1 + section, Suite: sdp.SuiteAES128SHA80})
 			w.check(err)
 		}
 		w.caller.sdp = string(body)
@@ -217,7 +217,7 @@ func TestSeveralStreams(t *testing.T) {
 			t.Errorf("offer:\n%s", offer.Body)
 		}
 		answer := w.caller.final().Body
-		video, err := media.CryptoLines(answer, 1)
+		video, err := sdp.CryptoLines(answer, 1)
 		if err != nil || len(video) != 1 || video[0].Tag != 2 || video[0].Key == cryptoIn(t, answer)[0].Key {
 			t.Errorf("the video needs a key of its own under its tag: %v\n%s", err, answer)
 		}
@@ -267,7 +267,7 @@ func TestUselessAnswerToReinvite(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		w.connect()
 		offer, _ := w.one.last(sip.INVITE)
-		w.caller.asks(sip.INVITE, sdp(callerAddr, 41000, 2))
+		w.caller.asks(sip.INVITE, sdpAt(callerAddr, 41000, 2))
 		settle()
 		w.one.sdp = strings.Replace(w.one.sdp, "RTP/AVP 8 ", "RTP/AVP 18 ", 1)
 		w.one.says(200, true)

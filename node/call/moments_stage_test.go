@@ -13,7 +13,7 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -137,7 +137,7 @@ func (s *stage) hear(who netip.Addr, raw []byte) {
 		s.lost = append(s.lost, fmt.Sprintf("SDP for %s changed without a new version:\n%s\n%s", who, e.body, rest))
 		return
 	}
-	d, err := media.Parse([]byte(body))
+	d, err := sdp.Parse([]byte(body))
 	if err != nil {
 		s.lost = append(s.lost, err.Error())
 		return
@@ -277,7 +277,7 @@ func (s *stage) callee() *phone {
 func (s *stage) cast() {
 	for _, p := range []*phone{s.caller, s.one, s.two} {
 		p.mu.Lock()
-		p.sdp = sdp(mediaAt(p.addr.Addr(), 40000).String(), 40000, 1)
+		p.sdp = sdpAt(mediaAt(p.addr.Addr(), 40000).String(), 40000, 1)
 		p.invite = s.answerer(p)
 		p.refreshes = func(req *sip.Request) *sip.Response {
 			res := req.Response(200, "")
@@ -390,7 +390,7 @@ func (s *stage) voice(when string) {
 func (s *stage) change(p *phone, by sip.Method, port int) {
 	s.t.Helper()
 	s.changes++
-	body := sdp(mediaAt(p.addr.Addr(), port).String(), port, 1+s.changes)
+	body := sdpAt(mediaAt(p.addr.Addr(), port).String(), port, 1+s.changes)
 	s.asks(p, by, body)
 	s.listensAt(p, port)
 	s.voice(fmt.Sprintf("after the %s", by))
@@ -416,7 +416,7 @@ func (s *stage) asks(p *phone, by sip.Method, body string) {
 func (s *stage) hold(p *phone) {
 	s.t.Helper()
 	s.changes++
-	s.asks(p, sip.INVITE, strings.Replace(sdp(mediaAt(p.addr.Addr(), 40000).String(), 40000, 1+s.changes), "sendrecv", "inactive", 1))
+	s.asks(p, sip.INVITE, strings.Replace(sdpAt(mediaAt(p.addr.Addr(), 40000).String(), 40000, 1+s.changes), "sendrecv", "inactive", 1))
 	s.wait(time.Second)
 }
 

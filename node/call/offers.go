@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -122,9 +123,9 @@ func (ex *offerExchange) acceptHere(now time.Time, ev request) {
 	l := &ex.legs[media.B]
 	known := ex.setup.offer
 	if ex.media.transcodes() { // the callee keeps its codec; if that fails, known is nil and Accept fails too
-		known, _ = media.WithFormats(known, media.Formats{ex.media.session.Format(media.B)})
+		known, _ = sdp.WithFormats(known, sdp.Formats{ex.media.session.Format(media.B)})
 	}
-	body, err := media.Accept(ev.req.Body, known)
+	body, err := sdp.Accept(ev.req.Body, known)
 	if err == nil {
 		err = ex.media.point(media.B, ev.req.Body, ev.req.Source.Addr.Addr(), l.source)
 	}
@@ -252,7 +253,7 @@ func (ex *offerExchange) reply(now time.Time, ev reply) {
 
 // answers reports whether a 2xx carries an SDP answer that matches the offer and has a usable audio stream.
 func answers(offer []byte, res *sip.Response) bool {
-	body, err := media.Match(offer, res.Body)
+	body, err := sdp.Match(offer, res.Body)
 	if err == nil {
 		_, _, err = parseAudio(body)
 	}

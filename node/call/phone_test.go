@@ -42,7 +42,7 @@ type phone struct {
 
 func (w *world) phone(at string) *phone {
 	w.t.Helper()
-	p := &phone{t: w.t, addr: netip.MustParseAddrPort(at), sdp: sdp(at, 40000, 1), canceled: map[string]bool{}}
+	p := &phone{t: w.t, addr: netip.MustParseAddrPort(at), sdp: sdpAt(at, 40000, 1), canceled: map[string]bool{}}
 	conn, err := w.net.listen(p.addr)
 	w.check(err)
 	p.Endpoint, err = sip.New(sip.Config{Packet: conn, Handler: p, Shards: 1})
@@ -57,7 +57,7 @@ func (w *world) phone(at string) *phone {
 	return p
 }
 
-func sdp(at string, port, version int) string {
+func sdpAt(at string, port, version int) string {
 	ip := netip.MustParseAddrPort(at).Addr()
 	return fmt.Sprintf("v=0\r\no=- 7 %d IN IP4 %s\r\ns=-\r\nc=IN IP4 %s\r\nt=0 0\r\nm=audio %d RTP/AVP 8 101\r\n"+
 		"a=rtpmap:8 PCMA/8000\r\na=rtpmap:101 telephone-event/8000\r\na=sendrecv\r\n", version, ip, ip, port)

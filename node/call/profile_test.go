@@ -9,7 +9,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -47,13 +47,13 @@ func faxSDP(at string, version string) string {
 func TestFax(t *testing.T) {
 	bubble(t, "through", "10", func(t *testing.T, w *world) {
 		w.connect()
-		voice, err := media.Parse(w.caller.final().Body)
+		voice, err := sdp.Parse(w.caller.final().Body)
 		w.check(err)
 		res := w.reinvite(faxSDP(callerAddr, "2"), faxSDP(gwOneAddr, "2"))
 		if res.Status != 200 {
 			t.Fatalf("re-INVITE: %d", res.Status)
 		}
-		d, err := media.Parse(res.Body)
+		d, err := sdp.Parse(res.Body)
 		w.check(err)
 		fax, err := d.Audio()
 		w.check(err)
@@ -172,7 +172,7 @@ func TestDigits(t *testing.T) {
 		stop()
 		conn, err := w.net.listen(netipAddr("10.1.0.1:40000"))
 		w.check(err)
-		answer, err := media.Parse(w.caller.final().Body)
+		answer, err := sdp.Parse(w.caller.final().Body)
 		w.check(err)
 		for _, last := range []byte{0, 0x80, 0x80, 0x80} {
 			event := []byte{0x80, 101, 9, 9, 0, 0, 9, 9, 0, 0, 0, 7, 11, 10 | last, 3, 0x20}

@@ -7,8 +7,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/media"
 	"tandem/media/record"
+	"tandem/media/sdp"
 )
 
 // Start keeps the taps that call control asks for.
@@ -52,8 +52,8 @@ func TestRecording(t *testing.T) {
 	})
 	bubble(t, "terminates SRTP", "10", func(t *testing.T, w *world) {
 		w.set("RECORDING_PERCENT", "100")
-		var key media.Keying
-		w.caller.sdp, key = secured(t, w.caller.sdp, 1, media.SuiteAES128SHA80)
+		var key sdp.Keying
+		w.caller.sdp, key = secured(t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
 		w.connect()
 		for _, line := range cryptoIn(t, w.one.offered()) {
 			if line.Key == key {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"tandem/fsm/core"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/sip"
 )
 
@@ -104,7 +104,7 @@ func (s *shard) resolve(id core.CallID, m received, mayWait bool) bool {
 	if name, by := sip.NamedHop(m.hop, m.source.Transport); name != "" {
 		find(name, by)
 	}
-	body := media.ReplaceHosts(*m.body, func(name string) netip.Addr {
+	body := sdp.ReplaceHosts(*m.body, func(name string) netip.Addr {
 		if names++; names <= maxHostNames {
 			if at := find(strings.ToLower(name)+anyPort, sip.UDP); at.IsValid() {
 				return at.Addr()

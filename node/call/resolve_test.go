@@ -70,7 +70,7 @@ func TestHostNames(t *testing.T) {
 }
 
 func TestAddressesNeedNoLookup(t *testing.T) {
-	s, body := &shard{}, []byte(sdp(callerAddr, 40000, 1))
+	s, body := &shard{}, []byte(sdpAt(callerAddr, 40000, 1))
 	it := item{ev: invite{req: &sip.Request{Method: sip.INVITE, Body: body, Headers: sip.Headers{{Name: "Contact", Value: "<sip:a@10.1.0.1:5060;transport=tcp>"}}}}}
 	if n := testing.AllocsPerRun(10, func() { s.park(it) }); n > 0 {
 		t.Errorf("a message without names costs %v allocations", n)

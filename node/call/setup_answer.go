@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/carry"
 	"tandem/node/call/refer"
 	"tandem/node/call/sipbody"
@@ -96,7 +97,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 		}
 		sent := s.legs[media.A].sent
 		if s.media.session != nil && (len(sent) == 0 || !s.media.remote[media.B].RTP.IsValid()) { // the caller would pay for silence
-			return nil, media.ErrNoAudio
+			return nil, sdp.ErrNoAudio
 		}
 		return sent, nil
 	}

@@ -32,7 +32,7 @@ func TestAckMissing(t *testing.T) {
 		settle()
 		w.one.says(200, true)
 		settle()
-		w.caller.asks(sip.INVITE, sdp(callerAddr, 40010, 2))
+		w.caller.asks(sip.INVITE, sdpAt(callerAddr, 40010, 2))
 		settle()
 		if w.one.count(sip.INVITE) != 2 {
 			t.Fatalf("the re-INVITE did not reach the callee; the caller got %v", w.caller.answers())
@@ -52,7 +52,7 @@ func TestAckMissing(t *testing.T) {
 		settle()
 		w.one.says(200, true)
 		settle()
-		w.caller.asks(sip.INVITE, sdp(callerAddr, 40010, 2))
+		w.caller.asks(sip.INVITE, sdpAt(callerAddr, 40010, 2))
 		settle()
 		w.one.says(491, false) // the first INVITE is not over yet
 		pause(time.Second)

@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 )
 
@@ -59,7 +60,7 @@ func (s *setup) localSDP() ([]byte, error) {
 }
 
 // agreeHere picks the first codec in the caller's offer that its gateway allows and that we have enough CPU to run.
-func (s *setup) agreeHere() (media.Format, bool) {
+func (s *setup) agreeHere() (sdp.Format, bool) {
 	own := codecs.Allowed(s.media.remote[media.A].Formats, &s.plan.Profile)
 	for _, f := range own[:own.Len()] {
 		if f.Codec.G711() || s.media.session.Admit(f.Codec, codec.PCMA) {
@@ -68,7 +69,7 @@ func (s *setup) agreeHere() (media.Format, bool) {
 			return f, true
 		}
 	}
-	return media.Format{}, false
+	return sdp.Format{}, false
 }
 
 var errNoCodec = errors.New("each codec is either not allowed, cannot be encoded, or would exceed the CPU budget for transcoding")

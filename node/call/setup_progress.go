@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -27,7 +28,7 @@ func (s *setup) offersEarly() bool { return s.late && s.wantsReliable() }
 // answerEarly reads the caller's SDP answer to the callee's offer from a PRACK. From then on, the call is handled as if
 // the caller had made the offer.
 func (s *setup) answerEarly(now time.Time, ev request) {
-	a, err := &s.legs[media.A], error(media.ErrNoAudio)
+	a, err := &s.legs[media.A], error(sdp.ErrNoAudio)
 	var body []byte
 	if sipbody.IsSDP(ev.req.Headers, ev.req.Body) {
 		body, err = s.media.carry(media.A, ev.req.Body, ev.req.Source.Addr.Addr(), a.source)

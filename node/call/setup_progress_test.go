@@ -229,13 +229,13 @@ func TestEarlyUpdate(t *testing.T) {
 		if res := w.caller.prack("1"); res == nil || res.Status != 200 {
 			t.Fatalf("PRACK: %+v", res)
 		}
-		w.caller.asks(sip.UPDATE, sdp(callerAddr, 40002, 2))
+		w.caller.asks(sip.UPDATE, sdpAt(callerAddr, 40002, 2))
 		settle()
 		update, tx := w.one.last(sip.UPDATE)
 		contains(t, string(update.Body), "c=IN IP4 10.0.0.1")
 		res := update.Response(200, "")
 		res.Headers.Add("Contact", "<"+w.one.Contact("callee", sip.UDP)+">")
-		res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 40000, 2)))
+		res.SetBody(sipbody.SDP, []byte(sdpAt(gwOneAddr, 40000, 2)))
 		w.one.reply(tx, res)
 		settle()
 		if got := w.caller.answers(); len(got) != 1 || got[0].Status != 200 || len(got[0].Body) == 0 {
@@ -255,9 +255,9 @@ func TestEarlyUpdate(t *testing.T) {
 		d, err := sip.NewClientDialog(w.caller.out, w.caller.final())
 		w.check(err)
 		w.caller.dialog = d
-		w.caller.asks(sip.UPDATE, sdp(callerAddr, 40002, 2))
+		w.caller.asks(sip.UPDATE, sdpAt(callerAddr, 40002, 2))
 		w.caller.asks(sip.UPDATE, "")
-		w.caller.asks(sip.INVITE, sdp(callerAddr, 40002, 2))
+		w.caller.asks(sip.INVITE, sdpAt(callerAddr, 40002, 2))
 		settle()
 		got := w.caller.answers()
 		if len(got) != 3 || got[0].Status != 491 || got[1].Status != 200 || got[2].Status != 500 {
@@ -280,7 +280,7 @@ func TestUpdateBecomesReinvite(t *testing.T) {
 			res.Headers = slices.DeleteFunc(res.Headers, func(h sip.Header) bool { return h.Name == "Allow" })
 		})
 		settle()
-		w.caller.asks(sip.UPDATE, sdp(callerAddr, 40002, 2))
+		w.caller.asks(sip.UPDATE, sdpAt(callerAddr, 40002, 2))
 		settle()
 		if w.one.count(sip.INVITE) != 2 {
 			t.Fatal("not passed on as a re-INVITE")
@@ -288,7 +288,7 @@ func TestUpdateBecomesReinvite(t *testing.T) {
 		again, tx := w.one.last(sip.INVITE)
 		res := again.Response(200, "")
 		res.Headers.Add("Contact", "<"+w.one.Contact("callee", sip.UDP)+">")
-		res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 40000, 2)))
+		res.SetBody(sipbody.SDP, []byte(sdpAt(gwOneAddr, 40000, 2)))
 		w.one.reply(tx, res)
 		settle()
 		if got := w.caller.answers(); len(got) != 1 || got[0].Status != 200 || w.one.count(sip.ACK) != 2 {
@@ -412,7 +412,7 @@ func TestLateOfferReliably(t *testing.T) {
 		if w.one.count(sip.PRACK) != 0 {
 			t.Error("acknowledged before there was an answer")
 		}
-		if res := w.caller.prack("1", sdp(callerAddr, 40000, 1)); res == nil || res.Status != 200 {
+		if res := w.caller.prack("1", sdpAt(callerAddr, 40000, 1)); res == nil || res.Status != 200 {
 			t.Fatalf("PRACK: %+v", res)
 		}
 		prack, _ := w.one.last(sip.PRACK)
@@ -441,7 +441,7 @@ func TestUpdateOfCalleeBeforeTheAnswer(t *testing.T) {
 		d, err := state.Dialog(w.one.Contact("callee", sip.UDP))
 		w.check(err)
 		w.one.dialog = d
-		w.one.asks(sip.UPDATE, sdp(gwOneAddr, 40010, 2))
+		w.one.asks(sip.UPDATE, sdpAt(gwOneAddr, 40010, 2))
 		settle()
 		got := w.one.answers()
 		if len(got) != 1 || got[0].Status != 200 {

@@ -11,6 +11,7 @@ import (
 	"tandem/media"
 	"tandem/media/prompt"
 	"tandem/media/record"
+	"tandem/media/sdp"
 	"tandem/node/call/announce"
 	"tandem/node/call/saved"
 	"tandem/node/call/verdict"
@@ -170,7 +171,7 @@ func (st *steering) vacate(vacant calls.Legs) {
 // reuses the code that moves a call to another service address.
 func (st *steering) resume(now time.Time, l *leg) {
 	_, audio, err := parseAudio(l.sent)
-	held := audio.Direction == media.SendOnly || audio.Direction == media.Inactive || audio.RTP.Addr().IsUnspecified()
+	held := audio.Direction == sdp.SendOnly || audio.Direction == sdp.Inactive || audio.RTP.Addr().IsUnspecified()
 	if err == nil && held && st.takeover.displaced == nil {
 		l.moved, l.moves = false, 0
 		st.takeover.displaced = &displacement{from: st.listener.ip}

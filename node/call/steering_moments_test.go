@@ -22,7 +22,7 @@ func TestEachMomentOfControl(t *testing.T) {
 	eachMoment(t, map[string]func(*stage){
 		"callback, a party moves": func(s *stage) {
 			s.callBack()
-			s.asks(s.one, sip.INVITE, sdp(mediaAt(s.one.addr.Addr(), 41000).String(), 41000, 2))
+			s.asks(s.one, sip.INVITE, sdpAt(mediaAt(s.one.addr.Addr(), 41000).String(), 41000, 2))
 			s.listensAt(s.one, 41000)
 			s.converse(s.one, s.two)
 			s.part(s.two, s.one)

@@ -9,7 +9,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/callerid"
 	"tandem/node/call/saved"
 	"tandem/sip"
@@ -39,7 +39,7 @@ func unprepared(rec *calls.Call) bool { return rec.Control != nil && len(rec.Inv
 func (st *steering) prepare(now time.Time, rec *calls.Call) {
 	st.phase, st.takeover.displaced = hunting, nil
 	st.count(Received)
-	st.setup.offer, st.setup.late = media.PlayableOffer(st.listener.ip), false
+	st.setup.offer, st.setup.late = sdp.PlayableOffer(st.listener.ip), false
 	if peer, ok := st.kit.cfg.Records.Call(rec.Control.Peer); ok {
 		v, err := saved.VoiceOf(&peer)
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/sounds"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/saved"
 	"tandem/sip"
 )
@@ -141,13 +141,13 @@ func TestTransfer(t *testing.T) {
 	bubble(t, "keeps a number withheld, and a caller's key from the new party", "10", func(t *testing.T, w *world) {
 		w.takeOrders()
 		w.public[gwOneAddr] = true
-		w.caller.sdp, _ = secured(t, w.caller.sdp, 7, media.SuiteAES128SHA80)
+		w.caller.sdp, _ = secured(t, w.caller.sdp, 7, sdp.SuiteAES128SHA80)
 		w.caller.call("4420", inviteHeader("Privacy", "id"))
 		settle()
 		w.one.says(200, true)
 		settle()
 		w.transfer()
-		if req, _ := w.two.last(sip.INVITE); strings.Contains(req.From, "4930123") || media.HasSRTP(req.Body) {
+		if req, _ := w.two.last(sip.INVITE); strings.Contains(req.From, "4930123") || sdp.HasSRTP(req.Body) {
 			t.Errorf("From %s with\n%s", req.From, req.Body)
 		}
 		w.caller.asks(sip.INVITE, strings.Replace(w.caller.sdp, "sendrecv", "sendonly", 1))
@@ -175,8 +175,8 @@ func TestTransfer(t *testing.T) {
 func TestCodecOfCallsBeyondReach(t *testing.T) {
 	for want, prepare := range map[error]func(*world){
 		saved.ErrEndToEnd: func(w *world) {
-			w.caller.sdp, _ = secured(w.t, w.caller.sdp, 1, media.SuiteAES128SHA80)
-			w.one.sdp, _ = secured(w.t, w.one.sdp, 1, media.SuiteAES128SHA80)
+			w.caller.sdp, _ = secured(w.t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
+			w.one.sdp, _ = secured(w.t, w.one.sdp, 1, sdp.SuiteAES128SHA80)
 		},
 		saved.ErrNotRelayed: func(w *world) {
 			g, _ := w.ledger.state.Directory.RoutingGateway("gw1")

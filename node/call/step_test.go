@@ -299,7 +299,7 @@ func newBench(t testing.TB) *bench {
 		Source: sip.Peer{Addr: netip.MustParseAddrPort(callerAddr)},
 	}
 	b.invite.Headers.Add("Contact", "<sip:caller@10.1.0.1>")
-	b.invite.SetBody(sipbody.SDP, []byte(sdp(callerAddr, 40000, 1)))
+	b.invite.SetBody(sipbody.SDP, []byte(sdpAt(callerAddr, 40000, 1)))
 	b.call = newCall(control.names.Call(b.invite), &control.shards[0].kit, listener)
 	return b
 }
@@ -426,7 +426,7 @@ func (b *bench) response(words string) response {
 	}
 	res.Headers.Add("Contact", "<sip:callee@10.2.0.1>")
 	if status == 183 || status == 200 {
-		res.SetBody(sipbody.SDP, []byte(sdp(gwOneAddr, 40000, 1)))
+		res.SetBody(sipbody.SDP, []byte(sdpAt(gwOneAddr, 40000, 1)))
 	}
 	return response{attempt: b.attempt, res: res}
 }

@@ -146,7 +146,7 @@ func (s *story) happen(at time.Duration) {
 	case 9:
 		s.note("%s re-INVITE", at)
 		if s.caller.inDialog() {
-			s.caller.asks(sip.INVITE, sdp(callerAddr, 40000, 2+s.dice.IntN(100)))
+			s.caller.asks(sip.INVITE, sdpAt(callerAddr, 40000, 2+s.dice.IntN(100)))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
 	"tandem/fsm/sounds"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -102,7 +102,7 @@ func TestDisplacedAtTheAnswer(t *testing.T) {
 func TestDisplacedMedia(t *testing.T) {
 	bubble(t, "keeps video and keys", "10", func(t *testing.T, w *world) {
 		w.public[gwOneAddr] = true
-		w.caller.sdp, _ = secured(t, w.caller.sdp+videoAt(40004), 7, media.SuiteAES128SHA80)
+		w.caller.sdp, _ = secured(t, w.caller.sdp+videoAt(40004), 7, sdp.SuiteAES128SHA80)
 		w.one.sdp += videoAt(40004)
 		w.connect()
 		before := cryptoIn(t, w.caller.final().Body)
@@ -159,7 +159,7 @@ func TestDisplacedLeavesNothingPending(t *testing.T) {
 		w.start(func(c *Config) { c.Node = "n9" })
 		t.Cleanup(w.node.stop)
 		w.node.control.listenerFor(netipAddr(nodeAddr).Addr()).fixed = true
-		w.caller.asks(sip.INVITE, sdp(w.caller.addr.String(), 40010, 2))
+		w.caller.asks(sip.INVITE, sdpAt(w.caller.addr.String(), 40010, 2))
 		if settle(); !rejected.Load() {
 			t.Errorf("no 500 with Retry-After:\n%s", w.net.transcript())
 		}

@@ -11,7 +11,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
-	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/sipbody"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
@@ -161,7 +161,7 @@ func TestDisplaced(t *testing.T) {
 		pause(time.Second)
 		for name, p := range map[string]*phone{"caller": w.caller, "callee": w.one} {
 			req, _ := p.last(sip.INVITE)
-			d, err := media.Parse(req.Body)
+			d, err := sdp.Parse(req.Body)
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
@@ -294,7 +294,7 @@ func TestKilledWithRequestsUnderWay(t *testing.T) {
 			if side == "caller" {
 				from, to = to, from
 			}
-			from.asks(sip.INVITE, sdp(from.addr.String(), 40010, 2))
+			from.asks(sip.INVITE, sdpAt(from.addr.String(), 40010, 2))
 			settle()
 			asked, _ := to.last(sip.INVITE)
 			w.node.stop()
@@ -316,7 +316,7 @@ func TestKilledWithRequestsUnderWay(t *testing.T) {
 	for _, since := range []time.Duration{100 * time.Millisecond, time.Second} {
 		bubble(t, fmt.Sprintf("re-INVITE, for %v", since), "10", func(t *testing.T, w *world) {
 			w.connect()
-			w.caller.asks(sip.INVITE, sdp(callerAddr, 40010, 2)) // another port
+			w.caller.asks(sip.INVITE, sdpAt(callerAddr, 40010, 2)) // another port
 			pause(since)
 			if w.one.count(sip.INVITE) != 2 {
 				t.Fatalf("%d INVITEs passed on", w.one.count(sip.INVITE))

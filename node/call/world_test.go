@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/sip"
 	"tandem/sip/h323"
 )
@@ -286,14 +287,14 @@ func (w *world) mute(address string) {
 // talk sends RTP between the two legs until the returned function is called.
 func (w *world) talk() (stop func()) {
 	w.t.Helper()
-	answer, err := media.Parse(w.caller.final().Body)
+	answer, err := sdp.Parse(w.caller.final().Body)
 	w.check(err)
 	offer, _ := w.one.last(sip.INVITE)
-	offered, err := media.Parse(offer.Body)
+	offered, err := sdp.Parse(offer.Body)
 	w.check(err)
 	done, stopped := make(chan struct{}), make(chan struct{})
 	conns := map[*net.UDPAddr]net.PacketConn{}
-	for from, to := range map[string]media.Description{"10.1.0.1:40000": answer, "10.2.0.1:40000": offered} {
+	for from, to := range map[string]sdp.Description{"10.1.0.1:40000": answer, "10.2.0.1:40000": offered} {
 		conn, err := w.net.listen(netip.MustParseAddrPort(from))
 		w.check(err)
 		audio, err := to.Audio()

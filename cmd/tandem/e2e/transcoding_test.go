@@ -18,14 +18,14 @@ import (
 	"github.com/pion/rtp"
 	"github.com/thesyncim/gopus/container/ogg"
 
-	"tandem/media"
 	"tandem/media/codec"
 	"tandem/media/codec/speech"
+	"tandem/media/sdp"
 )
 
 // speaker is one party of a call that knows only one codec.
 type speaker struct {
-	format  media.Format
+	format  sdp.Format
 	conn    *net.UDPConn
 	relay   netip.AddrPort
 	packets [][]byte // what it says
@@ -42,7 +42,7 @@ func openSocket(t *testing.T, ip string, port int) *net.UDPConn {
 
 func (p *speaker) sdp(t *testing.T) string {
 	at := p.conn.LocalAddr().(*net.UDPAddr).AddrPort()
-	body, err := media.WithFormats(media.PlayableOffer(at.Addr().Unmap()), media.Formats{p.format})
+	body, err := sdp.WithFormats(sdp.PlayableOffer(at.Addr().Unmap()), sdp.Formats{p.format})
 	succeeds(t, err)
 	return strings.Replace(string(body), "m=audio 9 ", fmt.Sprintf("m=audio %d ", at.Port()), 1)
 }
@@ -50,14 +50,14 @@ func (p *speaker) sdp(t *testing.T) string {
 // accepts reads the relay's address from the SDP in a message, and reports whether the SDP has the party's codec.
 func (p *speaker) accepts(message string) bool {
 	_, body, _ := strings.Cut(message, "\r\n\r\n")
-	d, _ := media.Parse([]byte(body)) // a malformed SDP has no audio
+	d, _ := sdp.Parse([]byte(body)) // a malformed SDP has no audio
 	audio, _ := d.Audio()
 	p.relay = audio.RTP
 	return audio.Known.Has(p.format.Codec)
 }
 
 // packetsOf encodes speech in advance, so that the test leaves the CPU to the nodes during the calls.
-func packetsOf(f media.Format, said []int16) (packets [][]byte) {
+func packetsOf(f sdp.Format, said []int16) (packets [][]byte) {
 	encoder := f.Codec.NewEncoder(codec.NarrowRate, 20*time.Millisecond)
 	for n := range len(said) / 160 {
 		header, _ := rtp.Header{Version: 2, PayloadType: f.Payload, SequenceNumber: uint16(n), Timestamp: uint32(n) * f.Codec.Clock() / 50, SSRC: 7}.Marshal()
@@ -181,7 +181,7 @@ func TestEveryPairOfCodecs(t *testing.T) {
 	var pairs [][2]codec.ID
 	var packets [codec.End][][]byte
 	for a := codec.PCMA; a < codec.End; a++ {
-		packets[a] = packetsOf(media.DefaultFormat(a), said)
+		packets[a] = packetsOf(sdp.DefaultFormat(a), said)
 		for b := a + 1; b < codec.End; b++ {
 			pairs = append(pairs, [2]codec.ID{a, b})
 		}
@@ -193,8 +193,8 @@ func TestEveryPairOfCodecs(t *testing.T) {
 	var parties []*speaker
 	var hangUps []func()
 	for n, pair := range pairs {
-		caller := &speaker{format: media.DefaultFormat(pair[0]), packets: packets[pair[0]], conn: openSocket(t, customerIP, 0), poor: n == len(pairs)-1}
-		callee := &speaker{format: media.DefaultFormat(pair[1]), packets: packets[pair[1]], conn: openSocket(t, vendorIP, 0), poor: caller.poor}
+		caller := &speaker{format: sdp.DefaultFormat(pair[0]), packets: packets[pair[0]], conn: openSocket(t, customerIP, 0), poor: n == len(pairs)-1}
+		callee := &speaker{format: sdp.DefaultFormat(pair[1]), packets: packets[pair[1]], conn: openSocket(t, vendorIP, 0), poor: caller.poor}
 		node := netip.AddrPortFrom(netip.MustParseAddr(l.nodes[n%len(l.nodes)].ip), 5060)
 		parties, hangUps = append(parties, caller, callee), append(hangUps, connectSpeakers(t, customer, carrier, node, n, caller, callee))
 	}

@@ -12,9 +12,9 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/media"
 	"tandem/media/codec"
 	"tandem/media/prompt"
+	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 )
 
@@ -102,15 +102,15 @@ func (w Warning) Phrase() string {
 // Answer builds the SDP answer with which the switch itself answers a caller's offer. It selects one codec, preferably
 // one that the callee's profile also allows. Without a callee it prefers G.711, which takes the least CPU time. The
 // result still contains the addresses and SRTP keys copied from the offer.
-func Answer(offer []byte, formats media.Formats, caller, callee *directory.Profile) ([]byte, codec.ID, error) {
+func Answer(offer []byte, formats sdp.Formats, caller, callee *directory.Profile) ([]byte, codec.ID, error) {
 	own := codecs.Allowed(formats, caller)
 	format := cmp.Or(own.Find(codec.PCMA), own.Find(codec.PCMU), own[0])
 	if callee != nil {
 		format = cmp.Or(codecs.Allowed(own, callee)[0], own[0])
 	}
-	answer, err := media.Answer(offer, media.Restriction{NoFax: true})
+	answer, err := sdp.Answer(offer, sdp.Restriction{NoFax: true})
 	if err == nil {
-		answer, err = codecs.Path{To: caller}.Replace(answer, media.Formats{format})
+		answer, err = codecs.Path{To: caller}.Replace(answer, sdp.Formats{format})
 	}
 	return answer, format.Codec, err
 }

@@ -7,13 +7,14 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 )
 
 // HoldMusic checks whether a party's latest SDP puts the call on hold (RFC 3264 section 8.4). If so, it returns the
 // phrase that plays the music on hold from that party's profile. It returns "" if the call is not on hold or no music
 // is configured.
 func HoldMusic(p *directory.Profile, params *core.Params, party *media.Remote) string {
-	if p.HoldMusic == "" || party.Direction != media.SendOnly && party.Direction != media.Inactive && !party.RTP.Addr().IsUnspecified() {
+	if p.HoldMusic == "" || party.Direction != sdp.SendOnly && party.Direction != sdp.Inactive && !party.RTP.Addr().IsUnspecified() {
 		return ""
 	}
 	return In(p, params, p.HoldMusic)
@@ -40,19 +41,19 @@ func HoldOffer(p *directory.Profile, offer []byte, host netip.Addr) []byte {
 	if p.HoldMusic == "" {
 		return offer
 	}
-	d, _ := media.Parse(offer) // a malformed offer has no audio
-	if audio, err := d.Audio(); err != nil || audio.Fax() || audio.Direction != media.Inactive && !audio.RTP.Addr().IsUnspecified() {
+	d, _ := sdp.Parse(offer) // a malformed offer has no audio
+	if audio, err := d.Audio(); err != nil || audio.Fax() || audio.Direction != sdp.Inactive && !audio.RTP.Addr().IsUnspecified() {
 		return offer
 	}
-	return media.WithDirection(offer, media.SendOnly, host)
+	return sdp.WithDirection(offer, sdp.SendOnly, host)
 }
 
 // HoldAnswer adjusts the SDP answer for a party that has put the call on hold. If the party offered "inactive",
 // [HoldOffer] changed that to "sendonly" so that music can play. HoldAnswer sets the answer to "inactive", as RFC 3264
 // section 6.1 requires for the original offer.
 func HoldAnswer(p *directory.Profile, party *media.Remote, answer []byte, host netip.Addr) []byte {
-	if p.HoldMusic == "" || party.Direction != media.Inactive {
+	if p.HoldMusic == "" || party.Direction != sdp.Inactive {
 		return answer
 	}
-	return media.WithDirection(answer, media.Inactive, host)
+	return sdp.WithDirection(answer, sdp.Inactive, host)
 }

@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // Path holds the profiles of the sender (From) and the receiver (To) of an SDP.
@@ -24,17 +25,17 @@ func names(p *directory.Profile) []string {
 	return list
 }
 
-// Restrict removes from an offer the codecs and fax streams that a profile forbids. It returns [media.ErrNoAudio] if
+// Restrict removes from an offer the codecs and fax streams that a profile forbids. It returns [sdp.ErrNoAudio] if
 // nothing is left.
 func Restrict(offer []byte, p *directory.Profile) ([]byte, error) {
 	if p.Codecs == "" && !p.NoFax {
 		return offer, nil
 	}
-	return media.Restrict(offer, media.Restriction{Codecs: names(p), NoFax: p.NoFax})
+	return sdp.Restrict(offer, sdp.Restriction{Codecs: names(p), NoFax: p.NoFax})
 }
 
 // Allowed returns the formats that a profile allows, in the profile's order.
-func Allowed(formats media.Formats, p *directory.Profile) media.Formats {
+func Allowed(formats sdp.Formats, p *directory.Profile) sdp.Formats {
 	return formats.Allowed(names(p))
 }
 
@@ -50,31 +51,31 @@ func (p Path) ConvertsTones() bool {
 // Instead returns the replacement codecs for an SDP offer that needs transcoding. It takes the codecs in the original
 // offer, and a flag that is true if the offer's receiver supports none of them. The result is empty if the offer should
 // be forwarded unchanged, or if there is no codec to transcode to.
-func (p Path) Instead(own media.Formats, unshared bool) (instead media.Formats) {
+func (p Path) Instead(own sdp.Formats, unshared bool) (instead sdp.Formats) {
 	switch {
 	case own.Len() == 0 || !p.MayTranscode():
 	case unshared:
 		for id := codec.PCMA; id < codec.End; id++ {
 			if !own.Has(id) {
-				instead.Add(media.DefaultFormat(id))
+				instead.Add(sdp.DefaultFormat(id))
 			}
 		}
 	case p.ConvertsTones():
 		for _, f := range own[:own.Len()] {
-			instead.Add(media.DefaultFormat(f.Codec))
+			instead.Add(sdp.DefaultFormat(f.Codec))
 		}
 	}
 	return Allowed(instead, p.To)
 }
 
 // Replace sets the codecs in an outgoing SDP. It omits telephone events if the receiving gateway uses in-band DTMF.
-func (p Path) Replace(body []byte, formats media.Formats) ([]byte, error) {
+func (p Path) Replace(body []byte, formats sdp.Formats) ([]byte, error) {
 	for i := range formats {
 		if p.To.DTMF == directory.DTMFInband {
 			formats[i].Events = 0
 		}
 	}
-	return media.WithFormats(body, formats)
+	return sdp.WithFormats(body, formats)
 }
 
 // Annexes applies both gateways' silence suppression settings (G.729 Annex B, G.723 Annex A) to an SDP that is being
@@ -88,11 +89,11 @@ func (p Path) Annexes(body []byte) (_ []byte, err error) {
 		switch {
 		case err != nil:
 		case annex.to == directory.AnnexOmit:
-			body, err = media.WithParameter(body, annex.codec, annex.parameter, "")
+			body, err = sdp.WithParameter(body, annex.codec, annex.parameter, "")
 		case annex.to == directory.AnnexNo || annex.from == directory.AnnexNo:
-			body, err = media.WithParameter(body, annex.codec, annex.parameter, "no")
+			body, err = sdp.WithParameter(body, annex.codec, annex.parameter, "no")
 		case annex.to == directory.AnnexYes:
-			body, err = media.WithParameter(body, annex.codec, annex.parameter, "yes")
+			body, err = sdp.WithParameter(body, annex.codec, annex.parameter, "yes")
 		}
 	}
 	return body, err
@@ -120,9 +121,9 @@ func (p Path) Predict(offered string, relayed bool) (caller, callee string) {
 			return name, name
 		}
 	}
-	var formats media.Formats
+	var formats sdp.Formats
 	for _, name := range own {
-		formats.Add(media.DefaultFormat(codec.ByName(name)))
+		formats.Add(sdp.DefaultFormat(codec.ByName(name)))
 	}
 	if instead := p.Instead(formats, true); relayed {
 		callee = instead[0].Codec.String()
@@ -152,9 +153,9 @@ func SourceRule(p directory.SourcePolicy) media.Source {
 // address, so that the SDP that the party last received (sent) is not a valid answer. The argument events is the party's
 // current payload type for telephone events.
 func Moved(remote media.Remote, events uint8, offer, sent []byte) (media.Remote, bool) {
-	var audio [2]media.Media
+	var audio [2]sdp.Media
 	for i, body := range [...][]byte{offer, sent} {
-		d, err := media.Parse(body)
+		d, err := sdp.Parse(body)
 		if err == nil {
 			audio[i], err = d.Audio()
 		}

@@ -4,25 +4,25 @@ import (
 	"net/netip"
 
 	"tandem/fsm/directory"
-	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // LocalOffer returns the SDP offer of a call that the switch answers itself, for a caller whose INVITE had no offer. It
 // lists all codecs that we can encode and that the caller's profile allows.
 func LocalOffer(host netip.Addr, caller *directory.Profile) ([]byte, error) {
-	var all media.Formats
+	var all sdp.Formats
 	for id := codec.PCMA; id < codec.End; id++ {
-		all.Add(media.DefaultFormat(id))
+		all.Add(sdp.DefaultFormat(id))
 	}
-	return Path{To: caller}.Replace(media.PlayableOffer(host), Allowed(all, caller))
+	return Path{To: caller}.Replace(sdp.PlayableOffer(host), Allowed(all, caller))
 }
 
 // LocalAnswer returns the SDP answer of a call that the switch answers itself. The answer has only the given format.
-func LocalAnswer(offer []byte, format media.Format, caller *directory.Profile) ([]byte, error) {
-	answer, err := media.Answer(offer, media.Restriction{NoFax: true})
+func LocalAnswer(offer []byte, format sdp.Format, caller *directory.Profile) ([]byte, error) {
+	answer, err := sdp.Answer(offer, sdp.Restriction{NoFax: true})
 	if err != nil {
 		return nil, err
 	}
-	return Path{To: caller}.Replace(answer, media.Formats{format})
+	return Path{To: caller}.Replace(answer, sdp.Formats{format})
 }

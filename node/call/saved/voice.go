@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // Voice describes the audio codec that the parties of a call have agreed on.
@@ -40,9 +41,9 @@ func VoiceOf(rec *calls.Call) (Voice, error) {
 		return Voice{}, err
 	}
 	format := streams[0].Remote[side].Formats.Find(streams[0].Codec[side])
-	offer, err := media.AgreedOffer(party.Listener, other.Sent, party.Sent, cmp.Or(format.Codec.String(), rec.Codec))
+	offer, err := sdp.AgreedOffer(party.Listener, other.Sent, party.Sent, cmp.Or(format.Codec.String(), rec.Codec))
 	if err != nil && format.Codec != codec.None { // the call is transcoded
-		offer, err = media.WithFormats(media.PlayableOffer(party.Listener), media.Formats{format})
+		offer, err = sdp.WithFormats(sdp.PlayableOffer(party.Listener), sdp.Formats{format})
 	}
 	if err != nil {
 		return Voice{}, fmt.Errorf("its parties have not agreed on an audio codec: %w", err)
@@ -51,7 +52,7 @@ func VoiceOf(rec *calls.Call) (Voice, error) {
 	case k.Vacant != 0:
 	case sent.RTP.Port() != streams[0].Port[side]:
 		return Voice{}, ErrNotRelayed
-	case media.HasSRTP(party.Sent) && media.HasSRTP(other.Sent) && streams[0].Remote[side].Crypto.Suite == media.SuiteNone:
+	case sdp.HasSRTP(party.Sent) && sdp.HasSRTP(other.Sent) && streams[0].Remote[side].Crypto.Suite == sdp.SuiteNone:
 		return Voice{}, ErrEndToEnd
 	}
 	audio, err := audioOf(offer)
@@ -66,10 +67,10 @@ func partyOf(rec *calls.Call) media.Side {
 	return media.A
 }
 
-func audioOf(sdp []byte) (media.Media, error) {
-	d, err := media.Parse(sdp)
+func audioOf(body []byte) (sdp.Media, error) {
+	d, err := sdp.Parse(body)
 	if err != nil {
-		return media.Media{}, err
+		return sdp.Media{}, err
 	}
 	return d.Audio()
 }

@@ -10,6 +10,7 @@ import (
 
 	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // The media directions of an SDP.
@@ -47,11 +48,11 @@ func (s *stream) port() uint16 {
 }
 
 // start sends audio to the address in the peer's SDP. Calling it again redirects the audio.
-func (s *stream) start(sdp []byte) error {
+func (s *stream) start(body []byte) error {
 	if s == nil {
 		return nil
 	}
-	d, err := media.Parse(sdp)
+	d, err := sdp.Parse(body)
 	if err != nil {
 		return err
 	}

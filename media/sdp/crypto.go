@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ const maxCryptoTag = 999_999_999
 
 // String returns the a=crypto line without a line ending.
 func (c CryptoLine) String() string {
-	return fmt.Sprintf("a=crypto:%d %s inline:%s", c.Tag, c.Suite, base64.StdEncoding.EncodeToString(c.Key[:c.Suite.length()]))
+	return fmt.Sprintf("a=crypto:%d %s inline:%s", c.Tag, c.Suite, base64.StdEncoding.EncodeToString(c.Key[:c.Suite.Length()]))
 }
 
 // CryptoLines returns the a=crypto lines of an m= section that the relay can use, in the sender's order. A usable line
@@ -89,7 +89,7 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 	if err != nil { // some devices omit the base64 padding
 		key, err = base64.RawStdEncoding.DecodeString(text)
 	}
-	if !found || err != nil || c.Suite == SuiteNone || len(key) != c.Suite.length() {
+	if !found || err != nil || c.Suite == SuiteNone || len(key) != c.Suite.Length() {
 		return c, false
 	}
 	copy(c.Key[:], key)

@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"bytes"
@@ -33,12 +33,13 @@ func DefaultFormat(id codec.ID) Format {
 // PacketTime returns the duration of the audio in one packet.
 func (f Format) PacketTime() time.Duration { return time.Duration(f.Millis) * time.Millisecond }
 
-// mode30 reports whether the format is iLBC with frames of 30 ms.
-func (f Format) mode30() bool { return f.Codec == codec.ILBC && (f.Millis == 30 || f.Millis == 60) }
+// Mode30 reports whether the format is iLBC with frames of 30 ms.
+func (f Format) Mode30() bool { return f.Codec == codec.ILBC && (f.Millis == 30 || f.Millis == 60) }
 
-func (f Format) valid() bool {
+// Valid reports whether the codec is known, and the payload types and the packet time are possible for it.
+func (f Format) Valid() bool {
 	return f.Codec != codec.None && f.Codec < codec.End && f.Payload < 128 && f.Events < 128 && f.Millis > 0 &&
-		(f.mode30() || f.Codec.PacketTime(f.PacketTime()) == f.PacketTime())
+		(f.Mode30() || f.Codec.PacketTime(f.PacketTime()) == f.PacketTime())
 }
 
 // Formats lists formats in order of preference, with at most one format for each codec. Unused elements are zero.
@@ -89,8 +90,8 @@ func (fs *Formats) Costliest() codec.ID {
 	return slices.MaxFunc(fs[:], func(a, b Format) int { return cmp.Compare(a.Codec.Cost(), b.Codec.Cost()) }).Codec
 }
 
-// byPayload returns the format with a payload type, or the zero Format.
-func (fs *Formats) byPayload(payload uint8) Format {
+// ByPayload returns the format with a payload type, or the zero Format.
+func (fs *Formats) ByPayload(payload uint8) Format {
 	for _, f := range fs {
 		if f.Payload == payload {
 			return f
@@ -115,7 +116,7 @@ func (s *section) known() (formats Formats) {
 		}
 		f := Format{Codec: id, Payload: uint8(payload), Millis: uint8(packet.Milliseconds())}
 		for _, e := range s.events { // many phones offer only 8 kHz events beside Opus
-			if e.clock == id.Clock() && uint32(f.EventKHz)*1000 != e.clock || e.clock == defaultClock && f.Events == 0 {
+			if e.clock == id.Clock() && uint32(f.EventKHz)*1000 != e.clock || e.clock == DefaultClock && f.Events == 0 {
 				f.Events, f.EventKHz = e.payload, uint8(e.clock/1000)
 			}
 		}
@@ -125,7 +126,7 @@ func (s *section) known() (formats Formats) {
 }
 
 // WithFormats replaces the formats of the main audio stream of an SDP, together with their attributes and the packet
-// time. It is used for the SDP that a side of a transcoded call receives. Errors wrap ErrSDP, ErrHostName or
+// time. It is used for the SDP that a side of a transcoded call receives. Errors wrap ErrMalformed, ErrHostName or
 // ErrNoAudio.
 func WithFormats(body []byte, formats Formats) ([]byte, error) {
 	return editAudio(body, func(out *bytes.Buffer, p part) error {
@@ -165,7 +166,7 @@ func describe(formats []Format) (payloads []string, lines []byte) {
 			encoding, parameters = encoding+"/2", "maxplaybackrate=16000;sprop-maxcapturerate=16000"
 		case f.Codec == codec.G729: // "no" is a valid answer to every offer (RFC 7261 section 3.3)
 			parameters = "annexb=no"
-		case f.mode30():
+		case f.Mode30():
 			parameters = "mode=30"
 		case f.Codec == codec.ILBC:
 			parameters = "mode=20"
@@ -181,7 +182,7 @@ func describe(formats []Format) (payloads []string, lines []byte) {
 }
 
 // WithParameter sets a parameter in the a=fmtp lines of a codec in the main audio stream, such as annexb=no for G729.
-// An empty value removes the parameter. Errors wrap ErrSDP, ErrHostName or ErrNoAudio.
+// An empty value removes the parameter. Errors wrap ErrMalformed, ErrHostName or ErrNoAudio.
 func WithParameter(body []byte, encoding, name, value string) ([]byte, error) {
 	return editAudio(body, func(out *bytes.Buffer, p part) error {
 		codecs := encodings(p.fields[3:], p.lines)

@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"bytes"
@@ -97,7 +97,7 @@ func WithDirection(body []byte, d Direction, host netip.Addr) []byte {
 	return bytes.ReplaceAll(edited, []byte("c=IN IP4 0.0.0.0"), fmt.Appendf(nil, "c=IN %s %s", family(host), host))
 }
 
-// Decline answers an offer by refusing all its streams (RFC 3264 section 6). Errors wrap ErrSDP.
+// Decline answers an offer by refusing all its streams (RFC 3264 section 6). Errors wrap ErrMalformed.
 func Decline(offer []byte) ([]byte, error) {
 	parts, err := sectionsOf(offer)
 	if err != nil {

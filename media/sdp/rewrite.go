@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ type Rewriting struct {
 // Rewrite returns the description for the other leg. It replaces o=, s=, c=, a=rtcp and the ports of relayed streams
 // with our values, and removes ICE lines and lines that identify the sender. Streams that are not relayed get port 0
 // (RFC 3264 section 6) and lose their keys. Everything else is kept byte for byte, including a c= of 0.0.0.0 (hold),
-// which changes only to match the IP version of our address. Errors wrap ErrSDP, ErrHostName or ErrNoAudio.
+// which changes only to match the IP version of our address. Errors wrap ErrMalformed, ErrHostName or ErrNoAudio.
 func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 	lines, err := splitSDP(body)
 	if err != nil {

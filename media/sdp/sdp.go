@@ -1,4 +1,9 @@
-package media
+// Package sdp reads and writes session descriptions (RFC 8866), and implements the rules of offer and answer (RFC 3264)
+// and of SRTP keys in SDP (RFC 4568).
+//
+// Its functions have no state. They take a description as bytes, and keep every line that they need not change, so that
+// attributes unknown to the switch still reach the other party.
+package sdp
 
 import (
 	"bytes"
@@ -12,6 +17,20 @@ import (
 
 	"tandem/media/codec"
 )
+
+// Errors of this package. Test for them with errors.Is.
+var (
+	// ErrMalformed says that a session description is malformed (SIP 400).
+	ErrMalformed = errors.New("malformed sdp")
+	// ErrHostName says that an SDP contains a host name that ReplaceHosts has not replaced with an address (SIP 488).
+	ErrHostName = errors.New("host name instead of an ip address in sdp")
+	// ErrNoAudio says that a description has no audio stream that can be
+	// relayed (SIP 488).
+	ErrNoAudio = errors.New("sdp has no audio stream to relay")
+)
+
+// DefaultClock is the RTP clock rate in Hz of a format that states none.
+const DefaultClock = 8000
 
 // Limits of a session description. No telephone call needs more.
 const (
@@ -67,7 +86,7 @@ type Media struct {
 	Section   int           // index among the m= sections, starting at 0
 }
 
-// Parse parses an SDP. Errors wrap ErrSDP or ErrHostName and name the line.
+// Parse parses an SDP. Errors wrap ErrMalformed or ErrHostName and name the line.
 func Parse(body []byte) (Description, error) {
 	lines, err := splitSDP(body)
 	if err != nil {
@@ -105,14 +124,6 @@ func (d Description) Audio() (Media, error) {
 // Fax reports whether m is a T.38 stream over UDPTL (ITU-T T.38 annex D). The relay forwards it without parsing.
 func (m Media) Fax() bool { return isFax(m.Type, m.Proto) }
 
-// Remote converts the stream to an argument for [Session.SetRemote]. The caller must fill in the field Source.
-func (m Media) Remote(signalling netip.Addr) Remote {
-	return Remote{
-		RTP: m.RTP, RTCP: m.RTCP, Mux: m.Mux, Signalling: signalling,
-		Direction: m.Direction, ClockRate: m.ClockRate, Opaque: m.Fax(), Formats: m.Known,
-	}
-}
-
 // Relayable reports whether m is an enabled stream that the relay can carry: RTP, SRTP with keys in the SDP, or fax.
 // DTLS streams are not forwarded, because the relay would have to terminate DTLS.
 func (m Media) Relayable() bool {
@@ -136,7 +147,7 @@ type sdpLine struct {
 
 // errorf returns an error about this line.
 func (l sdpLine) errorf(format string, args ...any) error {
-	return fmt.Errorf("line %d: %s: %w", l.number, fmt.Sprintf(format, args...), ErrSDP)
+	return fmt.Errorf("line %d: %s: %w", l.number, fmt.Sprintf(format, args...), ErrMalformed)
 }
 
 // attribute splits an a= line at the colon.
@@ -149,7 +160,7 @@ func (l sdpLine) attribute() (name, value string) {
 // ignores empty lines and trailing spaces, which are invalid but which some devices send.
 func splitSDP(body []byte) ([]sdpLine, error) {
 	if len(body) > maxBody {
-		return nil, fmt.Errorf("%d bytes, at most %d: %w", len(body), maxBody, ErrSDP)
+		return nil, fmt.Errorf("%d bytes, at most %d: %w", len(body), maxBody, ErrMalformed)
 	}
 	body = bytes.TrimRight(body, "\x00") // some devices include the NUL that ends their C string
 	lines := make([]sdpLine, 0, 1+bytes.Count(body, []byte{'\n'}))
@@ -174,7 +185,7 @@ func splitSDP(body []byte) ([]sdpLine, error) {
 		lines = append(lines, l)
 	}
 	if len(lines) == 0 || lines[0].kind != 'v' || lines[0].value != "0" {
-		return nil, fmt.Errorf("line 1: v=0 expected: %w", ErrSDP)
+		return nil, fmt.Errorf("line 1: v=0 expected: %w", ErrMalformed)
 	}
 	return lines, nil
 }
@@ -314,7 +325,7 @@ type event struct {
 // finish applies the defaults and runs the checks that need the whole body.
 func (p *parser) finish() (Description, error) {
 	if !p.origin {
-		return Description{}, fmt.Errorf("no o= line: %w", ErrSDP)
+		return Description{}, fmt.Errorf("no o= line: %w", ErrMalformed)
 	}
 	for _, s := range p.sections {
 		if !s.host.IsValid() {
@@ -361,7 +372,7 @@ func parseSection(l sdpLine, direction Direction) (*section, error) {
 	s := &section{sdpLine: l, port: uint16(port)}
 	s.Media = Media{
 		Type: fields[0], Proto: fields[2], Formats: fields[3:],
-		Direction: direction, ClockRate: defaultClock, Line: l.number,
+		Direction: direction, ClockRate: DefaultClock, Line: l.number,
 	}
 	if len(s.Formats) > 0 {
 		s.Codec, s.ClockRate = staticCodec(s.Formats[0])
@@ -378,23 +389,23 @@ func parseSection(l sdpLine, direction Direction) (*section, error) {
 func staticCodec(format string) (name string, clock uint32) {
 	switch format {
 	case "0":
-		return "PCMU", defaultClock
+		return "PCMU", DefaultClock
 	case "3":
-		return "GSM", defaultClock
+		return "GSM", DefaultClock
 	case "4":
-		return "G723", defaultClock
+		return "G723", DefaultClock
 	case "8":
-		return "PCMA", defaultClock
+		return "PCMA", DefaultClock
 	case "9":
-		return "G722", defaultClock // the RTP clock is 8000 Hz because of a historical error
+		return "G722", DefaultClock // the RTP clock is 8000 Hz because of a historical error
 	case "13":
-		return "CN", defaultClock
+		return "CN", DefaultClock
 	case "15":
-		return "G728", defaultClock
+		return "G728", DefaultClock
 	case "18":
-		return "G729", defaultClock
+		return "G729", DefaultClock
 	}
-	return "", defaultClock
+	return "", DefaultClock
 }
 
 // parseConnection parses a line such as "c=IN IP4 192.0.2.1", with or without a multicast suffix.

@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"errors"
@@ -40,7 +40,7 @@ func TestMatch(t *testing.T) {
 			}
 		})
 	}
-	if _, err := Match(body(audio), []byte("v=1\r\n")); !errors.Is(err, ErrSDP) {
+	if _, err := Match(body(audio), []byte("v=1\r\n")); !errors.Is(err, ErrMalformed) {
 		t.Errorf("a malformed answer: %v", err)
 	}
 	session = session[:3]

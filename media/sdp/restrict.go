@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ type Restriction struct {
 
 // Restrict removes the forbidden formats from an offer, with their a=rtpmap, a=fmtp and a=rtcp-fb lines, and sorts the
 // remaining formats by preference. A stream with no formats left gets port 0 (RFC 3264 section 6). Everything else is
-// kept byte for byte. It returns ErrNoAudio (SIP 488) if no audio or fax stream is left. Other errors wrap ErrSDP.
+// kept byte for byte. It returns ErrNoAudio (SIP 488) if no audio or fax stream is left. Other errors wrap ErrMalformed.
 func Restrict(body []byte, r Restriction) ([]byte, error) {
 	lines, err := splitSDP(body)
 	if err != nil {

@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"bytes"
@@ -8,7 +8,7 @@ import (
 
 // Match checks an answer against its offer and repairs it, so that it has as many m= sections as the offer, in the same
 // order (RFC 3264 section 6). A section gets port 0 if the answer omits it or answers it invalidly: the stream was not
-// offered, is of another kind, or has no encoding in common with the offer. Errors wrap ErrSDP or ErrHostName.
+// offered, is of another kind, or has no encoding in common with the offer. Errors wrap ErrMalformed or ErrHostName.
 func Match(offer, answer []byte) ([]byte, error) {
 	offered, err := sectionsOf(offer)
 	if err != nil {

@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"errors"
@@ -54,7 +54,7 @@ func TestRestrict(t *testing.T) {
 			t.Errorf("%s: %v\n%s\nwant:\n%s", name, err, got, offerOf(c.want...))
 		}
 	}
-	if _, err := Restrict([]byte("v=0\r\nhello"), Restriction{}); !errors.Is(err, ErrSDP) {
+	if _, err := Restrict([]byte("v=0\r\nhello"), Restriction{}); !errors.Is(err, ErrMalformed) {
 		t.Errorf("rubbish: %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func FuzzRestrict(f *testing.F) {
 		}
 		out, err := Restrict(body, r)
 		if err != nil {
-			if !errors.Is(err, ErrSDP) && !errors.Is(err, ErrHostName) && !errors.Is(err, ErrNoAudio) {
+			if !errors.Is(err, ErrMalformed) && !errors.Is(err, ErrHostName) && !errors.Is(err, ErrNoAudio) {
 				t.Errorf("another error: %v", err)
 			}
 			return

@@ -1,4 +1,4 @@
-package media
+package sdp
 
 import (
 	"errors"
@@ -159,10 +159,10 @@ func TestSDPErrors(t *testing.T) {
 		{edit("AVP 8 101", "AVP"+strings.Repeat(" 8", 65)), "line 6: more than 64 formats"},
 	} {
 		_, err := Parse([]byte(c.body))
-		if !errors.Is(err, ErrSDP) || err.Error() != c.want+": malformed sdp" {
+		if !errors.Is(err, ErrMalformed) || err.Error() != c.want+": malformed sdp" {
 			t.Errorf("got %q, want %q", err, c.want)
 		}
-		if _, err := Rewrite([]byte(c.body), Rewriting{}); !errors.Is(err, ErrSDP) {
+		if _, err := Rewrite([]byte(c.body), Rewriting{}); !errors.Is(err, ErrMalformed) {
 			t.Errorf("rewrite of %q: %v", c.want, err)
 		}
 	}
@@ -198,7 +198,7 @@ func TestSloppySDP(t *testing.T) {
 func TestHostName(t *testing.T) {
 	for _, name := range []string{"gw.example.com", "gw.example.com.", "pbx-1"} {
 		body := strings.Replace(sdpSamples()[0], "c=IN IP4 198.51.100.1", "c=IN IP4 "+name, 1)
-		if _, err := Parse([]byte(body)); !errors.Is(err, ErrHostName) || errors.Is(err, ErrSDP) {
+		if _, err := Parse([]byte(body)); !errors.Is(err, ErrHostName) || errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
