@@ -107,6 +107,11 @@ func (p *Panic) Report(log *slog.Logger, work string) {
 	panic(p.Error() + "\n" + p.Stack)
 }
 
+// Bug reports a broken invariant like a panic, but lets the work continue.
+func Bug(log *slog.Logger, work string, err error) {
+	(&Panic{Value: err, Stack: string(debug.Stack())}).Report(log, work)
+}
+
 // Logger returns a logger that writes to log, and whose users contain their panics. The function report receives each
 // panic on the goroutine in which it happened, and must not block.
 func Logger(log *slog.Logger, report func(*Panic)) *slog.Logger {

@@ -46,6 +46,15 @@ func Match(offer, answer []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
+// Answers reports whether an answer matches its offer and has a usable audio or fax stream.
+func Answers(offer, answer []byte) bool {
+	body, err := Match(offer, answer)
+	if err == nil {
+		_, err = MainStream(body)
+	}
+	return err == nil
+}
+
 // part is either the session-level lines of a description or one m= section.
 type part struct {
 	lines  []sdpLine

@@ -121,6 +121,15 @@ func (d Description) Audio() (Media, error) {
 	return Media{}, ErrNoAudio
 }
 
+// MainStream parses an SDP and returns the result of [Description.Audio].
+func MainStream(body []byte) (Media, error) {
+	d, err := Parse(body)
+	if err != nil {
+		return Media{}, err
+	}
+	return d.Audio()
+}
+
 // Fax reports whether m is a T.38 stream over UDPTL (ITU-T T.38 annex D). The relay forwards it without parsing.
 func (m Media) Fax() bool { return isFax(m.Type, m.Proto) }
 

@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/leg"
 	"tandem/sip"
 )
 
@@ -30,7 +31,7 @@ func (c *Call) presentFor(d time.Duration) bool { return c.kit.cfg.Host.ServedFo
 func (s *setup) recoverACK(now time.Time) bool {
 	a := &s.legs[media.A]
 	switch {
-	case s.phase != talking || !s.liveness.probe.since.IsZero() || s.presentFor(now.Sub(s.credit.answeredAt)):
+	case s.phase != talking || a.State() == leg.AckUnknown || s.presentFor(now.Sub(s.credit.answeredAt)):
 		return false
 	case s.late: // only the ACK itself has the SDP answer, without which the call has no media
 		if now.Sub(s.credit.answeredAt) >= ackTime {
@@ -44,7 +45,7 @@ func (s *setup) recoverACK(now time.Time) bool {
 	case s.ackProbed.IsZero() || !s.presentFor(now.Sub(s.ackProbed)):
 		s.ackProbed = now
 		s.ackBy.set(now.Add(ackSoon))
-		s.sendRequest(ask{leg: media.A, to: forACK, req: a.dialog.Request(sip.OPTIONS), patience: ackSoon})
+		s.sendRequest(ask{leg: media.A, to: forACK, req: a.Request(sip.OPTIONS), patience: ackSoon})
 	default:
 		return false
 	}

@@ -19,8 +19,8 @@ type respond struct {
 	res *sip.Response
 }
 
-// rebuff is the action that rejects a SIP request whose sender is not a party to the call.
-type rebuff struct {
+// rejectOnce is the action that rejects a SIP request whose sender is not a party to the call.
+type rejectOnce struct {
 	req    *sip.Request
 	tx     *sip.ServerTx
 	status int
@@ -60,14 +60,11 @@ type purpose uint8
 
 const (
 	forBye      purpose = 1 + iota
-	forUpdate           // a forwarded re-INVITE or UPDATE with SDP
+	forExchange         // a re-INVITE or UPDATE; see leg.Purpose
 	forInfo             // a forwarded INFO
 	forProbe            // OPTIONS that checks a leg after a node failover
-	forMove             // re-INVITE that moves a leg to another service address
 	forPrack            // acknowledges a reliable 18x
-	forRefresh          // a session refresh (RFC 4028)
 	forDigit            // INFO with a digit that came as an RTP event
-	forFax              // re-INVITE that changes a transcoded leg to G.711
 	forNotify           // NOTIFY with the state of a transfer
 	forLiveness         // OPTIONS that checks a leg that has been silent
 	forACK              // OPTIONS whose response replaces an ACK that this node may have missed
@@ -115,3 +112,6 @@ type note struct {
 	text  string
 	args  []any
 }
+
+// bug reports an impossible change of state. The call continues.
+type bug struct{ err error }

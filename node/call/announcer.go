@@ -48,7 +48,7 @@ func (an *announcer) sound(phrase string) media.Sound {
 func (an *announcer) explain(now time.Time, r core.Refusal) {
 	s, mp, a := &an.setup, &an.media, &an.legs[media.A]
 	phrase := announce.Rejection(r)
-	if s.final || s.tx == nil || s.late || s.settled18x || a.closed || phrase == "" || !an.plan.Profile.Announce.Or(an.params().Announce) {
+	if s.final || s.tx == nil || s.late || s.settled18x || a.Ended() || phrase == "" || !an.plan.Profile.Announce.Or(an.params().Announce) {
 		return
 	}
 	if s.invite.Source == an.listener.self() {
@@ -116,7 +116,7 @@ func (an *announcer) answer(callee *directory.Profile) bool {
 // progress sends the caller a provisional response that repeats the SDP that we last sent to the caller.
 func (an *announcer) progress(now time.Time, status int) {
 	out := an.setup.invite.Response(status)
-	out.SetBody(sipbody.SDP, an.legs[media.A].sent)
+	out.SetBody(sipbody.SDP, an.legs[media.A].Sent())
 	an.setup.dialogA()
 	an.setup.addContact(out)
 	out.Headers.Add("Allow", sip.Allow)
@@ -128,7 +128,7 @@ func (an *announcer) progress(now time.Time, status int) {
 func (an *announcer) playEarly(now time.Time, status int, p media.Playback) bool {
 	a, session := &an.legs[media.A], an.media.session
 	if an.setup.late || an.setup.tx == nil || !an.media.canDecode(an.setup.offer) || !an.listener.relay.HasFreeCPU() ||
-		a.sent == nil && !an.answer(an.legs[media.B].profile()) || session.Format(media.A).Codec == codec.None {
+		a.Sent() == nil && !an.answer(an.legs[media.B].profile()) || session.Format(media.A).Codec == codec.None {
 		an.count(AnnouncementsSkipped)
 		return false
 	}
@@ -146,7 +146,7 @@ func (an *announcer) playEarly(now time.Time, status int, p media.Playback) bool
 }
 
 // spoke reports whether this node or a former owner has played a sound to the caller of an unanswered call.
-func (an *announcer) spoke() bool { return an.phase == hunting && an.legs[media.A].mark.At != 0 }
+func (an *announcer) spoke() bool { return an.phase == hunting && an.legs[media.A].Mark().At != 0 }
 
 // dial announces the available talk time to the caller, if that is enabled, and then dials the first route.
 func (an *announcer) dial(now time.Time) {
@@ -181,7 +181,7 @@ func (an *announcer) ring(now time.Time) {
 		return
 	}
 	status := announce.Status(&an.plan.Profile, &an.plan.Candidates[t.candidate].Profile, 183, true)
-	if t.sdp && an.legs[media.A].sent != nil {
+	if t.sdp && an.legs[media.A].Sent() != nil {
 		status = 0 // the caller is already listening
 	}
 	an.playEarly(now, status, media.Playback{Sound: media.Ringback(), Start: now.Add(announce.Lead), End: now.Add(announce.Endless), Yields: true})
@@ -200,7 +200,7 @@ func (an *announcer) hush() {
 const cardWarning = 30 * time.Second
 
 // warned returns the leg that hears the low-credit warning, and how long before the cut-off it plays (0 for never).
-func (an *announcer) warned() (*leg, time.Duration) {
+func (an *announcer) warned() (*party, time.Duration) {
 	if o := an.steering.orders; o != nil && o.menu.dialogue != nil && o.menu.dialogue.Payer != "" && o.menu.dialogue.Wait == menu.Talking {
 		return &an.legs[partyWithout(an.steering.vacancy)], cmp.Or(an.plan.Profile.Warning, cardWarning)
 	}
@@ -215,7 +215,7 @@ func (an *announcer) watchTalkTime() (talk time.Duration) {
 	}
 	talk = an.kit.cfg.Records.TalkTime(an.id)
 	an.dueAt.stop()
-	if due, ok := a.warning.Due(talk, before); ok {
+	if due, ok := a.Warning().Due(talk, before); ok {
 		an.dueAt.set(an.credit.answeredAt.Add(due))
 	}
 	return talk
@@ -225,7 +225,7 @@ func (an *announcer) watchTalkTime() (talk time.Duration) {
 func (an *announcer) warn(now time.Time) {
 	if talk := an.watchTalkTime(); an.dueAt.passed(now) {
 		a, _ := an.warned()
-		a.warning, a.changed = announce.NewWarning(now.Sub(an.credit.answeredAt), talk), true
+		a.SetWarning(announce.NewWarning(now.Sub(an.credit.answeredAt), talk))
 		an.count(Announced)
 		an.steering.changed(now)
 		an.journal.flush(now)
@@ -233,18 +233,18 @@ func (an *announcer) warn(now time.Time) {
 }
 
 // warning returns the cut-off warning that a party should hear now, if any, and the time at which it ends.
-func (an *announcer) warning(now time.Time, l *leg) (p calls.Playback, until time.Time) {
-	start := an.credit.answeredAt.Add(l.warning.At)
-	if l.warning.At == 0 || now.Sub(start) > announce.Longest {
+func (an *announcer) warning(now time.Time, l *party) (p calls.Playback, until time.Time) {
+	start := an.credit.answeredAt.Add(l.Warning().At)
+	if l.Warning().At == 0 || now.Sub(start) > announce.Longest {
 		return p, until
 	}
-	p.Sound = announce.In(l.profile(), an.params(), l.warning.Phrase())
+	p.Sound = announce.In(l.profile(), an.params(), l.Warning().Phrase())
 	p.Length = min(an.steering.sound(p.Sound).Length(), announce.Longest)
 	return p, start.Add(p.Length)
 }
 
 // music returns the music that a party hears because it has been put on hold, or "".
-func (an *announcer) music(l *leg) string {
+func (an *announcer) music(l *party) string {
 	holder, records := l.other(), an.kit.cfg.Records
 	if !holder.vacant() {
 		return announce.HoldMusic(holder.profile(), an.params(), &an.media.remote[holder.side])

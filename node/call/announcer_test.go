@@ -320,8 +320,8 @@ func TestHoldKeepsTheOtherPartyListening(t *testing.T) {
 			w.one.invite = (&stage{world: w}).answerer(w.one)
 			w.caller.asks(sip.INVITE, strings.Replace(w.caller.sdp, old, hold, 1))
 			pause(time.Second)
-			_, offer, _ := parseAudio(w.one.offered())
-			_, answer, _ := parseAudio(w.caller.answers()[0].Body)
+			offer, _ := sdp.MainStream(w.one.offered())
+			answer, _ := sdp.MainStream(w.caller.answers()[0].Body)
 			if offer.Direction != sdp.SendOnly || offer.RTP.Addr().IsUnspecified() || (answer.Direction == sdp.Inactive) != (hold == "a=inactive") {
 				t.Errorf("the offer is %s at %s, and the answer is %s", offer.Direction, offer.RTP, answer.Direction)
 			}

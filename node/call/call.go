@@ -15,18 +15,6 @@ import (
 	"tandem/sip/auth"
 )
 
-// phase is the stage that a call has reached on the node that owns it.
-type phase uint8
-
-const (
-	starting  phase = 1 + iota // StartCall is being committed; nothing has been dialled
-	hunting                    // candidates are being tried
-	answering                  // the callee sent a 200; AnswerCall is in progress
-	talking                    // both sides know that they are connected
-	ending                     // EndCall is being committed
-	over                       // the call has ended and only waits for late messages
-)
-
 // Call is one call. Only its shard (goroutine) may use it. Events enter through the step method, and all effects leave
 // as the actions that step returns. Media sessions are the exception: their methods take effect immediately and never
 // block.
@@ -45,7 +33,7 @@ type Call struct {
 
 	setup    setup
 	hunt     hunt
-	legs     [2]leg
+	legs     [2]party
 	media    mediaPath
 	offers   offerExchange
 	credit   credit
@@ -75,7 +63,7 @@ func newCall(id core.CallID, k *kit, l *Listener) *Call {
 	c.setup.Call, c.hunt.Call, c.credit.Call, c.media.Call, c.offers.Call = c, c, c, c, c
 	c.liveness.Call, c.teardown.Call, c.journal.Call, c.takeover.Call, c.steering.Call = c, c, c, c, c
 	c.announcer.Call, c.carry = c, carry.Call{Engine: &k.rules, Owner: c, Plan: &c.plan}
-	c.legs = [2]leg{{Call: c, side: media.A}, {Call: c, side: media.B}}
+	c.legs = [2]party{{Call: c, side: media.A}, {Call: c, side: media.B}}
 	return c
 }
 
@@ -137,6 +125,11 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.credit.funded(now, ev.account)
 	}
 	c.hunt.followOpenLegs(now)
+	for i := range c.legs {
+		if err := c.legs[i].Fault(); err != nil {
+			c.do(bug{err})
+		}
+	}
 	return c.actions
 }
 
@@ -144,9 +137,6 @@ func (c *Call) do(a action) { c.actions = append(c.actions, a) }
 
 // sendRequest sends an in-dialog request. The call stays in memory until the response arrives, even if it ends first.
 func (c *Call) sendRequest(a ask) {
-	if a.leg == media.A && (a.to == forUpdate || a.to == forRefresh) {
-		a.patience = c.params().IngressTimeout
-	}
 	c.asks++
 	c.do(a)
 }
@@ -170,8 +160,9 @@ func (c *Call) drop() {
 	c.media.retire()
 	c.stopDeadlines()
 	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.asks = nil, nil, nil, 0
-	c.legs[media.A].hangup = false
-	c.phase = over
+	c.legs[media.A].End()
+	c.legs[media.B].End()
+	c.enter(over)
 }
 
 // params returns the current system parameters.

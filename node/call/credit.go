@@ -150,7 +150,7 @@ func (cr *credit) extended(now time.Time, ev committed) {
 	}
 	switch {
 	case ev.err != nil || ev.result.Code == core.Internal: // a failed commit is not a rejection: retry until the grant ends
-		cr.legs[0].changed = true // the leg state in the command was not committed
+		cr.journal.mediaDirty = true // the leg state in the command was not committed
 		cr.extendAt.set(now.Add(extendRetry))
 	case ev.result.Code == core.OK:
 		if ev.result.Grant.QuotaSeq > cr.grant.QuotaSeq {

@@ -43,17 +43,24 @@ func (c *Call) deadlines() [23]*deadline {
 		&c.setup.startBy, &c.setup.answerBy, &c.setup.ackBy, &c.setup.resendAt, &c.hunt.ringBy, &c.hunt.timerC,
 		&c.credit.extendAt, &c.credit.cutAt, &c.credit.muteAt, &c.credit.limitAt, &c.journal.saveAt, &c.journal.releaseBy,
 		&c.teardown.endBy, &c.teardown.byeAt, &c.teardown.forgetAt, &c.liveness.checkAt, &c.liveness.probeAt, &c.takeover.moveAt,
-		&c.legs[media.A].sessionAt, &c.legs[media.B].sessionAt, &c.steering.followAt, &c.steering.markAt,
+		&c.legs[media.A].offerAt, &c.legs[media.B].offerAt, &c.steering.followAt, &c.steering.markAt,
 		&c.announcer.dueAt,
 	}
 }
 
 // nextDeadline returns the call's earliest deadline, or the zero time if none is set.
 func (c *Call) nextDeadline() (next time.Time) {
-	for _, d := range c.deadlines() {
-		if !d.IsZero() && (next.IsZero() || d.Before(next)) {
-			next = d.Time
+	consider := func(at time.Time) {
+		if !at.IsZero() && (next.IsZero() || at.Before(next)) {
+			next = at
 		}
+	}
+	for _, d := range c.deadlines() {
+		consider(d.Time)
+	}
+	if c.phase == talking {
+		consider(c.legs[media.A].Due())
+		consider(c.legs[media.B].Due())
 	}
 	return next
 }

@@ -7,8 +7,21 @@
 // an event. The call's step function updates the call and returns actions, which the shard executes. Neither ever
 // blocks: commits, sends and fsyncs report their results as new events.
 //
-// A [Call] consists of parts, each in the files named after it: setup, hunt (route failover), leg, media, offers,
+// A [Call] consists of parts, each in the files named after it: setup, hunt (route failover), party, media, offers,
 // credit, liveness, teardown, journal, takeover (node failover), steering and announcer.
+//
+// The dialog with each party has its own state machine, in package leg. The call as a whole has a phase:
+//
+//	created    starting  hunting  talking  over
+//	starting   hunting   ending   over
+//	hunting    answering ending   over
+//	answering  talking   ending   over
+//	talking    ending    over
+//	ending     ending    over
+//	over       over
+//
+// Each line names a phase, and then the phases that may follow it. Only a call from the replicated state skips
+// starting, and any call is over as soon as it moves to another node.
 //
 // The package never decides about money, numbers or routes (the plan returned by StartCall does), and leaves the
 // parsing of SIP and SDP to packages sip and media. It never ends a call that this node does not own: each decision

@@ -62,13 +62,14 @@ type cancelAccepted struct {
 
 // reply is the response to a request that we sent in a dialog (BYE, re-INVITE, INFO, OPTIONS), or the request's error.
 type reply struct {
-	leg  media.Side
-	to   purpose
-	req  *sip.Request
-	sent time.Time
-	peer *peer // the other leg's request that is waiting for this reply, or nil
-	res  *sip.Response
-	err  error
+	leg   media.Side
+	to    purpose
+	req   *sip.Request
+	sent  time.Time
+	first bool  // the first final response or error, and not a retransmitted 2xx
+	peer  *peer // the other leg's request that is waiting for this reply, or nil
+	res   *sip.Response
+	err   error
 }
 
 // committed is the event that tells a call the result of the Raft command that it submitted.

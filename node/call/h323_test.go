@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/media/sdp"
 	"tandem/sip"
 	"tandem/sip/h323"
 	"tandem/sip/h323/h323test"
@@ -52,7 +53,7 @@ func (w *world) sipSendsTo(p *phone) netip.AddrPort {
 	} else {
 		body = p.final().Body
 	}
-	_, audio, err := parseAudio(body)
+	audio, err := sdp.MainStream(body)
 	w.check(err)
 	return audio.RTP
 }

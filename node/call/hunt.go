@@ -170,7 +170,7 @@ func (h *hunt) dial(now time.Time, d dialing) bool {
 	}
 	candidate := &h.plan.Candidates[d.candidate]
 	// Each attempt calls a different peer. Clear the previous peer's media state, so the new peer gets fresh SRTP keys.
-	h.legs[media.B].sent = nil
+	h.legs[media.B].SetSent(nil)
 	h.media.forgetCallee()
 	h.legs[media.B].setProfile(&candidate.Profile)
 	h.noteCallee(candidate, d.addr)

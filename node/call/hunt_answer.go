@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/announce"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
@@ -128,9 +129,9 @@ func (h *hunt) provisional(now time.Time, t *attempt, res *sip.Response) {
 		h.actions = append(h.actions, prack...)
 		return
 	}
-	before := h.legs[media.B].received
+	before := h.legs[media.B].Received()
 	h.passProgress(now, t, res)
-	if t.rang && h.legs[media.B].received != before {
+	if t.rang && h.legs[media.B].Received() != before {
 		h.journal.afterCommit(now, prack...) // after the PRACK, the callee need not send this SDP again
 		return
 	}
@@ -218,6 +219,6 @@ func (h *hunt) refusedMedia(t *attempt, status int) {
 	if t.req == nil || !refusesMedia(status) || t.refusedBefore() { // without a request, another contact has answered the call meanwhile
 		return
 	}
-	_, audio, _ := parseAudio(t.req.Body)
+	audio, _ := sdp.MainStream(t.req.Body)
 	h.teardown.explain("gateway %s rejected the offered codecs with status %d (first codec: %s)", t.cdr.Gateway, status, cmp.Or(audio.Codec, "no SDP"))
 }

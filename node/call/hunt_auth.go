@@ -65,7 +65,7 @@ func (h *hunt) cancelTurns(now time.Time, candidate, number uint8, addr netip.Ad
 // credentials. BYE is excluded: an attacker could otherwise get our digest by challenging the BYE of any call.
 func (h *hunt) authenticateInDialog(ev reply) bool {
 	status := ev.status()
-	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(h.attempts) == 0 || h.legs[media.B].closed {
+	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(h.attempts) == 0 || h.legs[media.B].Ended() {
 		return false
 	}
 	if ev.req.Headers.Get("Authorization")+ev.req.Headers.Get("Proxy-Authorization") != "" {
@@ -76,7 +76,14 @@ func (h *hunt) authenticateInDialog(ev reply) bool {
 		return false
 	}
 	h.count(Proofs)
-	h.do(ask{leg: ev.leg, to: ev.to, req: withProof(ev.req, h.legs[ev.leg].requestTo(ev.req.Method).CSeq, proof), peer: ev.peer, update: h.passedBy(ev)})
+	b := &h.legs[media.B]
+	again := ask{leg: ev.leg, to: ev.to, req: withProof(ev.req, b.Renumber(ev.req), proof), peer: ev.peer}
+	b.syncFork()
+	if h.offers.awaits(ev) {
+		again.update = h.offers.pending
+		again.update.sent = again.req
+	}
+	h.do(again)
 	return true
 }
 
@@ -144,12 +151,4 @@ func withProof(req *sip.Request, seq uint32, p auth.Proof) *sip.Request {
 	})
 	again.Headers.Add(p.Name, p.Value)
 	return &again
-}
-
-// passedBy returns the forwarded re-INVITE or UPDATE to which ev is the response. Otherwise it returns nil.
-func (h *hunt) passedBy(ev reply) *update {
-	if ev.to != forUpdate {
-		return nil
-	}
-	return h.offers.pending
 }

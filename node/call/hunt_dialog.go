@@ -9,7 +9,7 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/media"
-	"tandem/media/sdp"
+	"tandem/node/call/leg"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -85,7 +85,8 @@ func (h *hunt) earlyDialog(t *attempt, res *sip.Response) (prack []action, ok bo
 	}
 	f.update = f.update || res.Headers.HasTag("Allow", "UPDATE")
 	b := &h.legs[media.B]
-	b.dialog, b.update = f.dialog, f.update // the caller hears the fork that responded last
+	b.SetAllowsUpdate(f.update)
+	b.Open(f.dialog) // the caller hears the fork that responded last
 	return prack, true
 }
 
@@ -164,13 +165,13 @@ func (h *hunt) accepted(now time.Time, t *attempt, res *sip.Response) {
 		return
 	}
 	t.done, t.answered = true, t != h.winner
-	if t != h.winner || res.ToTag != h.legs[media.B].dialog.RemoteTag {
+	if t != h.winner || res.ToTag != h.legs[media.B].Key().RemoteTag {
 		// RFC 3261 section 13.2.2.4: acknowledge every 2xx, and end the unwanted dialogs with a BYE.
 		h.endFork(res, t.offerless)
 		return
 	}
-	if b := &h.legs[media.B]; b.acked {
-		h.do(send{b.ackTo(res)}) // our ACK was lost
+	if b := &h.legs[media.B]; b.Acked() {
+		h.do(send{b.AckTo(res)}) // our ACK was lost
 	}
 }
 
@@ -193,18 +194,10 @@ func (h *hunt) endFork(res *sip.Response, offerless bool) {
 	h.legs[media.B].aim(&d)
 	ack := d.Ack()
 	if offerless {
-		decline(ack, res.Body)
+		leg.Decline(ack, res.Body)
 	}
 	h.do(send{ack})
 	h.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
-}
-
-// decline adds the mandatory SDP answer to the ACK of an unwanted 2xx (RFC 3261 section 13.2.2.4), provided that the
-// offer can be parsed.
-func decline(ack *sip.Request, offer []byte) {
-	if answer, err := sdp.Decline(offer); err == nil {
-		ack.SetBody(sipbody.SDP, answer)
-	}
 }
 
 // unmatched handles a response without a transaction: another node sent the INVITE, or the transaction has expired.
@@ -214,12 +207,12 @@ func (h *hunt) unmatched(now time.Time, ev unmatched) {
 		return
 	}
 	l := &h.legs[ev.to.Leg()]
-	known := ev.res.ToTag == l.dialog.RemoteTag
+	known := ev.res.ToTag == l.Key().RemoteTag
 	switch {
 	case ev.res.Status/100 != 2, known && h.phase == answering:
 	case !known || h.phase != talking:
 		h.endFork(ev.res, h.setup.late || h.setup.settled18x)
-	case l.acked:
-		h.do(send{l.ackTo(ev.res)})
+	case l.Acked():
+		h.do(send{l.AckTo(ev.res)})
 	}
 }

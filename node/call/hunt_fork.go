@@ -68,7 +68,8 @@ func elsewhere() sip.Header {
 func (h *hunt) selectCallee(t *attempt) {
 	b := &h.legs[media.B]
 	if tried := [2]uint8{t.candidate, t.number}; h.forks() && b.tried != tried {
-		b.tried, b.sent = tried, t.req.Body
+		b.tried = tried
+		b.SetSent(t.req.Body)
 		h.media.forgetCallee()
 		h.noteCallee(&h.plan.Candidates[t.candidate], netAddr(t.cdr.Address))
 	}

@@ -60,13 +60,14 @@ func (h *hunt) checkCaller(now time.Time, rec *calls.Call) {
 // followForwarding reconnects the original call and the forwarded call after a node failover has moved both to a new
 // service address. Only the original call sends a re-INVITE on the leg between them. If both sent one, the two
 // re-INVITEs would keep colliding.
-func (l *leg) followForwarding() {
+func (l *party) followForwarding() {
 	from := l.takeover.displaced.from
-	if own, ok := l.kit.cfg.Host.StandIn(from); !ok || own != l.listener.ip || l.dialog.Peer.Addr() != from {
+	if own, ok := l.kit.cfg.Host.StandIn(from); !ok || own != l.listener.ip || l.Dialog().Peer.Addr() != from {
 		return
 	}
-	l.dialog.Peer = l.listener.self().Addr
+	l.SetPeer(l.listener.self().Addr)
 	if l.side == media.A {
-		l.moved, l.dialog.Contact = true, l.setup.contactA()
+		l.moved = true
+		l.SetContact(l.setup.contactA(), l.listener.ip)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"tandem/media"
 	"tandem/node/call/callerid"
 	"tandem/node/call/carry"
+	"tandem/node/call/leg"
 	"tandem/node/call/refer"
 	"tandem/node/call/shaken"
 	"tandem/node/call/sipbody"
@@ -110,7 +111,7 @@ func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.H
 	p := &candidate.Profile
 	var supported, required []string
 	if p.Timer != directory.SupportOff {
-		supported = append(supported, tagTimer)
+		supported = append(supported, leg.TagTimer)
 	}
 	if p.Reliable != directory.SupportOff && (!h.setup.late || h.setup.offersEarly()) { // a late offer needs an answer in the PRACK
 		supported = append(supported, sip.Tag100rel)
@@ -129,8 +130,8 @@ func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.H
 	}
 	if p.Timer != directory.SupportOff {
 		minimum := max(h.params().MinSE, t.interval)
-		headers.Add("Session-Expires", seconds(max(h.kit.wantedInterval(p), minimum)))
-		headers.Add("Min-SE", seconds(minimum))
+		headers.Add("Session-Expires", leg.Seconds(max(h.kit.timerPolicy(p).Interval, minimum)))
+		headers.Add("Min-SE", leg.Seconds(minimum))
 	}
 	return headers
 }

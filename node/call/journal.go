@@ -31,10 +31,11 @@ const (
 // journal orders the commands of a call, and keeps the cluster's record of its legs up to date.
 type journal struct {
 	*Call
-	inflight *Command  // the command in progress; there is at most one (RULES.md, rule 4)
-	queue    []Command // commands that wait for the command in progress to finish
-	withheld []action  // messages that are sent once the legs are committed
-	pace     time.Time // rate limiter for commits that withhold messages
+	inflight   *Command  // the command in progress; there is at most one (RULES.md, rule 4)
+	queue      []Command // commands that wait for the command in progress to finish
+	withheld   []action  // messages that are sent once the legs are committed
+	pace       time.Time // rate limiter for commits that withhold messages
+	mediaDirty bool      // the relay's state has changed since the last commit, or that commit has failed
 
 	saveAt    deadline // when changes may be committed again
 	releaseBy deadline // when withheld messages are sent even without a commit
@@ -77,7 +78,7 @@ func (j *journal) updated(now time.Time, ev committed) {
 	switch {
 	case j.phase >= ending: // ending the call has already released the messages
 	case ev.err != nil || ev.result.Code == core.Internal:
-		j.legs[0].changed = true // retry with the next save
+		j.mediaDirty = true // retry with the next save
 		j.release()
 		j.save(now)
 	case ev.result.Code == core.StaleEpoch:
@@ -97,7 +98,7 @@ func (j *journal) release() {
 	for _, a := range j.withheld {
 		j.do(a)
 	}
-	if j.withheld = nil; j.offers.pending != nil && j.offers.pending.committing {
+	if j.withheld = nil; j.offers.pending != nil && j.offers.pending.stage == committing {
 		j.offers.pending = nil
 	}
 }
@@ -189,23 +190,30 @@ func (j *journal) save(now time.Time) {
 
 // saveAgain commits the changes made since the last save.
 func (j *journal) saveAgain(now time.Time) {
-	if j.legs[0].changed || j.legs[1].changed {
+	if j.dirty() {
 		j.save(now)
 	}
 }
 
 // flush commits any changes immediately, ignoring saveEvery.
 func (j *journal) flush(now time.Time) {
-	if j.legs[media.A].changed || j.legs[media.B].changed {
+	if j.dirty() {
 		j.saveAt.stop()
 		j.save(now)
 	}
 }
 
+// dirty reports whether a dialog or the media has changed since the last commit.
+func (j *journal) dirty() bool {
+	return j.mediaDirty || j.legs[media.A].Dirty() || j.legs[media.B].Dirty()
+}
+
 // changed reports whether a dialog or the media changed since the last commit, and clears the changed flags.
 func (j *journal) changed() bool {
-	changed := j.legs[0].changed || j.legs[1].changed
-	j.legs[0].changed, j.legs[1].changed = false, false
+	changed := j.dirty()
+	j.mediaDirty = false
+	j.legs[media.A].Saved()
+	j.legs[media.B].Saved()
 	return changed
 }
 
@@ -213,7 +221,7 @@ func (j *journal) changed() bool {
 // attempt that is ringing or being answered, or nil if the call is already connected.
 func (j *journal) record(t *attempt) (dialogA, dialogB, session []byte) {
 	session = j.media.record()
-	if b := &j.legs[media.B]; t != nil && b.dialog.CallID == "" && !b.vacant() {
+	if b := &j.legs[media.B]; t != nil && b.Key().CallID == "" && !b.vacant() {
 		return j.legs[media.A].record(), nil, session
 	}
 	return j.legs[media.A].record(), j.legs[media.B].record(), session

@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node/call/callerid"
+	"tandem/node/call/leg"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
 	"tandem/sip"
@@ -77,7 +78,7 @@ func (c *Control) Remove(l *Listener) {
 // Extensions returns the option tags that call control supports. The endpoint responds with 420 to requests that
 // require any other tag (RFC 3261 section 8.2.2.3).
 func Extensions() []string {
-	return []string{sip.Tag100rel, tagTimer, "replaces", "resource-priority", "geolocation", "geolocation-sip", "geolocation-http"}
+	return []string{sip.Tag100rel, leg.TagTimer, "replaces", "resource-priority", "geolocation", "geolocation-sip", "geolocation-http"}
 }
 
 // Serve sets the SIP endpoint that the listener uses to send messages.
@@ -131,7 +132,7 @@ func (l *Listener) Request(req *sip.Request, tx *sip.ServerTx) {
 	if !ok {
 		c.stats.add(Unmatched)
 		if tx != nil { // an ACK never gets a response
-			l.rebuff(req, tx, 481)
+			l.rejectOnce(req, tx, 481)
 		}
 		return
 	}
@@ -159,7 +160,7 @@ func (l *Listener) outside(req *sip.Request, tx *sip.ServerTx) {
 		l.control.stats.add(Unmatched)
 	case sip.BYE, sip.CANCEL, sip.INFO, sip.UPDATE, sip.PRACK:
 		l.control.stats.add(Unmatched)
-		l.rebuff(req, tx, 481)
+		l.rejectOnce(req, tx, 481)
 	default:
 		l.control.stats.add(Denied)
 		res := req.Response(405, "")
@@ -227,9 +228,9 @@ func (l *Listener) answer(tx *sip.ServerTx, res *sip.Response) {
 	}
 }
 
-// rebuff rejects a request whose source is not the peer of a call on this node. The response is not retransmitted, so
+// rejectOnce rejects a request whose source is not the peer of a call on this node. The response is not retransmitted, so
 // that forged requests are not amplified (RFC 3261 section 26.3.2.4).
-func (l *Listener) rebuff(req *sip.Request, tx *sip.ServerTx, status int, headers ...sip.Header) {
+func (l *Listener) rejectOnce(req *sip.Request, tx *sip.ServerTx, status int, headers ...sip.Header) {
 	res := req.Response(status, "")
 	res.Headers = append(res.Headers, headers...)
 	send := func() error { return tx.Once(res) }

@@ -63,7 +63,7 @@ func (lv *liveness) check(now time.Time) {
 		}
 		due := later(lv.legs[side].lastHeard(), lv.watched).Add(every)
 		switch {
-		case l.closed || !l.acked:
+		case l.Ended() || !l.Acked():
 		case now.Before(due):
 			l.asked = 0
 			next = sooner(next, due)
@@ -73,7 +73,7 @@ func (lv *liveness) check(now time.Time) {
 		default:
 			l.asked++
 			next = sooner(next, now.Add(probeEvery))
-			lv.sendRequest(ask{leg: side, to: forLiveness, req: l.dialog.Request(sip.OPTIONS), patience: lv.patience(side)})
+			lv.sendRequest(ask{leg: side, to: forLiveness, req: l.Request(sip.OPTIONS), patience: lv.patience(side)})
 		}
 	}
 	lv.checkAt.set(next)

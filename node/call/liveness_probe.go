@@ -22,12 +22,12 @@ func (lv *liveness) probeDue(now time.Time) {
 	again := false
 	for side := range lv.legs {
 		l := &lv.legs[side]
-		if p.alive[side] || l.closed || p.sent[side] >= maxProbes {
+		if p.alive[side] || l.Ended() || p.sent[side] >= maxProbes {
 			continue
 		}
 		p.sent[side]++
 		again, p.first = true, cmp.Or(p.first, now)
-		lv.sendRequest(ask{leg: media.Side(side), to: forProbe, req: l.dialog.Request(sip.OPTIONS), patience: lv.patience(media.Side(side))})
+		lv.sendRequest(ask{leg: media.Side(side), to: forProbe, req: l.Request(sip.OPTIONS), patience: lv.patience(media.Side(side))})
 	}
 	lively := p.alive[media.A] || p.alive[media.B]
 	switch {
@@ -72,7 +72,7 @@ func (lv *liveness) unproven() bool {
 // lacksParty reports whether the caller or callee has sent nothing since this node took over the call. The silent party
 // may have hung up during the takeover, so the other party's RTP does not prove that the call is still alive.
 func (lv *liveness) lacksParty() bool {
-	unheard := func(l *leg) bool { return !l.vacant() && l.lastHeard().IsZero() }
+	unheard := func(l *party) bool { return !l.vacant() && l.lastHeard().IsZero() }
 	return !lv.probe.since.IsZero() && (unheard(&lv.legs[media.A]) || unheard(&lv.legs[media.B]))
 }
 
@@ -83,7 +83,7 @@ func (lv *liveness) missed(now time.Time, side media.Side) {
 		return
 	}
 	lv.reapLater(now, func() {
-		lv.legs[side].closed = true
+		lv.legs[side].End()
 		lv.offers.abort()
 		lv.teardown.finish(now, &calls.EndCall{How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller + core.Party(side)}, now)
 	})

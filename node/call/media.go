@@ -41,8 +41,8 @@ type mediaPath struct {
 // Once the caller has been sent our address, the media stays relayed, whatever the next gateway's setting is.
 func (mp *mediaPath) open(now time.Time, candidate *calls.Candidate) bool {
 	wanted := codecs.Relays(mp.plan.Media, candidate.Media) || mp.needsRelay()
-	if mp.relayed && (mp.legs[media.A].sent != nil || wanted) {
-		return mp.legs[media.A].sent != nil || mp.pointCaller(now)
+	if mp.relayed && (mp.legs[media.A].Sent() != nil || wanted) {
+		return mp.legs[media.A].Sent() != nil || mp.pointCaller(now)
 	}
 	if mp.relayed = false; !wanted {
 		return true
@@ -108,8 +108,8 @@ func (mp *mediaPath) carrySDP(offer bool, from media.Side, body []byte, signalli
 
 // carry passes the media address in a leg's SDP answer to the relay, and rewrites the answer for the other leg.
 func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
-	received := sipbody.Sum(body)
-	if offer := mp.legs[from].sent; offer != nil {
+	received := body
+	if offer := mp.legs[from].Sent(); offer != nil {
 		var err error
 		if body, err = sdp.Match(offer, body); err != nil {
 			return nil, err
@@ -118,7 +118,7 @@ func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr, 
 	if err := mp.point(from, body, signalling, rule); err != nil {
 		return nil, err
 	}
-	mp.legs[from].received = received
+	mp.legs[from].SetReceived(received)
 	body, err := mp.agree(from, body)
 	if err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (mp *mediaPath) carryOffer(from media.Side, body []byte, signalling netip.A
 	if err := mp.pointOffer(from, body, signalling, rule); err != nil {
 		return nil, err
 	}
-	return mp.reoffer(from.Other(), body)
+	return mp.legs[from.Other()].sends(mp.reoffer(from.Other(), body))
 }
 
 // pointOffer tells the RTP relay to send a leg's media to the address in that leg's SDP offer.
@@ -145,7 +145,7 @@ func (mp *mediaPath) pointOffer(from media.Side, body []byte, signalling netip.A
 	if err := mp.point(from, usable, signalling, rule); err != nil {
 		return err
 	}
-	mp.legs[from].received = sipbody.Sum(body)
+	mp.legs[from].SetReceived(body)
 	return nil
 }
 
@@ -157,8 +157,7 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, 
 	}
 	mp.rtp[from], mp.codec = audio.RTP, strings.Clone(audio.Codec[:min(len(audio.Codec), maxCodec)])
 	l := &mp.legs[from]
-	l.received = sipbody.Sum(body)
-	l.changed = true
+	l.SetReceived(body)
 	if mp.session == nil {
 		return nil
 	}
@@ -181,7 +180,7 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, 
 // offerTo returns the caller's SDP offer, filtered and rewritten for the gateway that attempt t dials.
 func (mp *mediaPath) offerTo(t *attempt) ([]byte, error) {
 	path := codecs.Path{From: &mp.plan.Profile, To: &mp.plan.Candidates[t.candidate].Profile}
-	return mp.offerFor(media.B, path, mp.setup.offer, t.refusedBefore())
+	return mp.legs[media.B].sends(mp.offerFor(media.B, path, mp.setup.offer, t.refusedBefore()))
 }
 
 // reoffer filters and rewrites one leg's SDP offer for sending to the other leg.
@@ -192,17 +191,29 @@ func (mp *mediaPath) reoffer(to media.Side, body []byte) ([]byte, error) {
 	return mp.offerFor(to, codecs.Path{From: mp.legs[to.Other()].profile(), To: mp.legs[to].profile()}, body, false)
 }
 
-// rewrite builds the SDP to send to a leg. The o= version increases with each change (RFC 3264 section 8).
+// sends stores an SDP as the latest that the party was sent, unless building it has failed.
+func (l *party) sends(body []byte, err error) ([]byte, error) {
+	if err == nil {
+		l.SetSent(body)
+	}
+	return body, err
+}
+
+// rewrite is like render, for an SDP that takes effect at once.
 func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
+	return mp.legs[to].sends(mp.render(to, body))
+}
+
+// render builds the SDP to send to a leg. The o= version increases with each change (RFC 3264 section 8).
+func (mp *mediaPath) render(to media.Side, body []byte) ([]byte, error) {
 	l := &mp.legs[to]
 	if !mp.relayed && sdp.HasSRTP(body) && !l.encrypts() {
 		return nil, fmt.Errorf("an SRTP key would be sent unencrypted, bypassing the relay: %w", sdp.ErrNoAudio)
 	}
 	if !mp.relayed {
-		l.sent, l.changed = body, true // forward the SDP unchanged, including its version
-		return body, nil
+		return body, nil // forward the SDP unchanged, including its version
 	}
-	rw := sdp.Rewriting{Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.version, 1)}
+	rw := sdp.Rewriting{Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.Version(), 1)}
 	if to == media.B && !mp.remote[to].RTP.IsValid() { // the session may still know the callee of an earlier attempt
 		rw.Local = mp.session.LocalFor(to, l.at.Addr.Addr())
 	}
@@ -215,13 +226,13 @@ func (mp *mediaPath) rewrite(to media.Side, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.sent != nil && !bytes.Equal(out, l.sent) {
+	if l.Sent() != nil && !bytes.Equal(out, l.Sent()) {
 		rw.Version++
 		if out, err = sdp.Rewrite(body, rw); err != nil {
 			return nil, err
 		}
 	}
-	l.version, l.sent, l.changed = rw.Version, out, true
+	l.UseVersion(rw.Version)
 	return out, nil
 }
 
@@ -265,7 +276,7 @@ func (mp *mediaPath) checkOffer(from media.Side, body []byte) (audio sdp.Media, 
 	if body, err = mp.usable(from, body); err != nil {
 		return audio, err
 	}
-	if _, audio, err = parseAudio(body); err != nil {
+	if audio, err = sdp.MainStream(body); err != nil {
 		return audio, err
 	}
 	return audio, mp.listener.relay.Check(audio.RTP)
@@ -287,7 +298,7 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	case media.EventFailed:
 		mp.teardown.decide(now, core.EndInternal)
 	case media.EventFax:
-		mp.switchToFax()
+		mp.switchToFax(now)
 	case media.EventTimeout:
 		if mp.session != nil && !mp.presentFor(mp.rtpTimeout()) {
 			mp.session.RestartTimeout()
@@ -301,7 +312,7 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 // learned saves a call's media state when the relay learns an RTP source address or its SRTP counters advance. A node
 // that takes over the call needs the address if it differs from the SDP, and must not reuse an SRTP index.
 func (mp *mediaPath) learned(now time.Time, side media.Side) {
-	mp.legs[side].changed = true
+	mp.journal.mediaDirty = true
 	for s := range mp.openStreams {
 		state := s.session.State()
 		source := state.Learned[side].RTP

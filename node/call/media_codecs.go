@@ -3,17 +3,15 @@ package call
 import (
 	"cmp"
 	"errors"
-	"log/slog"
 	"time"
 
 	"tandem/media"
 	"tandem/media/codec"
 	"tandem/media/sdp"
 	"tandem/node/call/codecs"
-	"tandem/node/call/sipbody"
+	"tandem/node/call/leg"
 	"tandem/node/call/verdict"
 	"tandem/node/notify/alarm"
-	"tandem/sip"
 )
 
 // errNoCPU means that a call needs transcoding, but the node's budget for it is used up.
@@ -43,7 +41,7 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 		return nil, err
 	}
 	shared, err := codecs.Restrict(body, path.To)
-	if unshared := refused || errors.Is(err, sdp.ErrNoAudio); (unshared || path.ConvertsTones() || mp.legs[to].sent != nil) && mp.canDecode(body) {
+	if unshared := refused || errors.Is(err, sdp.ErrNoAudio); (unshared || path.ConvertsTones() || mp.legs[to].Sent() != nil) && mp.canDecode(body) {
 		if own, instead := mp.otherFormats(to, path, body, unshared); instead.Len() > 0 {
 			if !mp.session.Admit(own, instead.Costliest()) && !mp.transcodes() {
 				return nil, errNoCPU
@@ -64,15 +62,15 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 	if err != nil {
 		return nil, err
 	}
-	return mp.rewrite(to, shared)
+	return mp.render(to, shared)
 }
 
 // otherFormats chooses the codecs for transcoding. It returns the codec that the sender of the offer will use, and the
 // formats to offer to the receiving leg. In an established transcoded call, each side keeps its codec.
 func (mp *mediaPath) otherFormats(to media.Side, path codecs.Path, offer []byte, unshared bool) (own codec.ID, instead sdp.Formats) {
-	_, audio, _ := parseAudio(offer) // a malformed offer has no formats
+	audio, _ := sdp.MainStream(offer) // a malformed offer has no formats
 	theirs, ours := mp.session.Format(to), mp.session.Format(to.Other())
-	established := mp.legs[to].sent != nil && theirs.Codec != codec.None && audio.Known.Has(ours.Codec)
+	established := mp.legs[to].Sent() != nil && theirs.Codec != codec.None && audio.Known.Has(ours.Codec)
 	if established && (!audio.Known.Has(theirs.Codec) || path.ConvertsTones()) {
 		return ours.Codec, sdp.Formats{theirs}
 	}
@@ -90,7 +88,7 @@ func (mp *mediaPath) agree(from media.Side, answer []byte) ([]byte, error) {
 		}
 		return path.Annexes(answer)
 	}
-	_, offered, _ := parseAudio(mp.legs[from].sent) // without a stored offer, nothing is transcoded
+	offered, _ := sdp.MainStream(mp.legs[from].Sent()) // without a stored offer, nothing is transcoded
 	own := codecs.Allowed(mp.remote[to].Formats, path.To)
 	var chosen [2]codec.ID
 	for _, f := range mp.remote[from].Formats {
@@ -136,8 +134,8 @@ func (h *hunt) offerOtherCodecs(now time.Time, t *attempt) bool {
 		return false
 	}
 	path := codecs.Path{From: &h.plan.Profile, To: &h.plan.Candidates[t.candidate].Profile}
-	_, sent, _ := parseAudio(t.req.Body) // an INVITE without SDP has no formats
-	_, offer, _ := parseAudio(h.setup.offer)
+	sent, _ := sdp.MainStream(t.req.Body) // an INVITE without SDP has no formats
+	offer, _ := sdp.MainStream(h.setup.offer)
 	own := codecs.Allowed(offer.Known, path.From)
 	if instead := path.Instead(own, true); instead.Len() == 0 || !own.Has(sent.Known[0].Codec) {
 		return false
@@ -161,57 +159,34 @@ func (h *hunt) withoutCPU(now time.Time, t *attempt) {
 
 // switchToFax asks both parties of a transcoded call to change to G.711, because the other codecs destroy fax signals.
 // A party that prefers T.38 sends its own re-INVITE, which is forwarded.
-func (mp *mediaPath) switchToFax() {
-	if mp.phase != talking || mp.offers.pending != nil || mp.session == nil {
-		return
-	}
-	for i := range mp.legs {
-		l, current := &mp.legs[i], mp.session.Format(media.Side(i))
-		var formats sdp.Formats
-		for _, id := range []codec.ID{mp.session.Format(l.side.Other()).Codec, codec.PCMA, codec.PCMU} {
-			if id.G711() {
-				formats.Add(sdp.Format{Codec: id, Payload: id.Payload(), Millis: 20})
-			}
-		}
-		if formats = codecs.Allowed(formats, l.profile()); current.Codec.G711() || formats.Len() == 0 || l.closed || !l.acked || l.offering() {
-			continue
-		}
-		if current.EventKHz == 8 {
-			formats[0].Events, formats[0].EventKHz = current.Events, current.EventKHz
-		}
-		before := l.sent
-		body, err := sdp.WithFormats(before, formats)
-		if err == nil {
-			body, err = mp.rewrite(l.side, body)
-		}
-		if l.sent = before; err != nil { // the offer counts only once it is accepted
-			continue
-		}
-		req := l.dialog.Request(sip.INVITE)
-		req.SetBody(sipbody.SDP, body)
-		l.askSession(req)
-		l.moving = true
-		mp.sendRequest(ask{leg: l.side, to: forFax, req: req})
+func (mp *mediaPath) switchToFax(now time.Time) {
+	if mp.phase == talking && mp.offers.pending == nil && mp.session != nil {
+		mp.legs[media.A].want(leg.Fax, now)
+		mp.legs[media.B].want(leg.Fax, now)
 	}
 }
 
-// faxReply handles a party's response to the re-INVITE that switchToFax sent. After a rejection the call continues with
-// its old codec.
-func (l *leg) faxReply(now time.Time, ev reply) {
-	first := l.moving
-	if l.moving = false; ev.status()/100 != 2 {
-		return
+// faxOffer returns an offer of G.711. It returns nil if the party can carry a fax already, or may not use G.711.
+func (l *party) faxOffer() []byte {
+	mp := &l.media
+	var formats sdp.Formats
+	for _, id := range []codec.ID{mp.session.Format(l.side.Other()).Codec, codec.PCMA, codec.PCMU} {
+		if id.G711() {
+			formats.Add(sdp.Format{Codec: id, Payload: id.Payload(), Millis: 20})
+		}
 	}
-	ack := send{l.ackTo(ev.res)}
-	if !first || l.phase != talking || !answers(ev.req.Body, ev.res) {
-		l.do(ack)
-		return
+	formats = codecs.Allowed(formats, l.profile())
+	current := mp.session.Format(l.side)
+	if current.Codec.G711() || formats.Len() == 0 {
+		return nil
 	}
-	l.answeredBy(ev.res)
-	l.keepSession(now, ev.res)
-	l.sent = ev.req.Body
-	if err := l.media.point(l.side, ev.res.Body, ev.res.Source.Addr.Addr(), l.source); err != nil {
-		l.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", l.side, "err", err)
+	if current.EventKHz == 8 {
+		formats[0].Events, formats[0].EventKHz = current.Events, current.EventKHz
 	}
-	l.journal.afterCommit(now, ack)
+	body, err := sdp.WithFormats(l.Sent(), formats)
+	if err != nil { // the session has changed to T.38
+		return nil
+	}
+	body, _ = mp.render(l.side, body) // on error, the call keeps its codec
+	return body
 }

@@ -32,7 +32,7 @@ func (p *phone) speaks(ids ...codec.ID) {
 // wantCodecs checks the known codecs of an SDP, such as "PCMA G729".
 func (w *world) wantCodecs(body []byte, want string) {
 	w.t.Helper()
-	_, audio, err := parseAudio(body)
+	audio, err := sdp.MainStream(body)
 	w.check(err)
 	var names []string
 	for _, f := range audio.Known[:audio.Known.Len()] {
@@ -52,8 +52,8 @@ func (p *phone) offered() []byte {
 // that phone's codec. The argument ours is an SDP that the sending phone has received.
 func (w *world) plays(hz float64, from *phone, ours []byte, to *phone) {
 	w.t.Helper()
-	_, sender, _ := parseAudio([]byte(from.sdp))
-	_, receiver, _ := parseAudio([]byte(to.sdp))
+	sender, _ := sdp.MainStream([]byte(from.sdp))
+	receiver, _ := sdp.MainStream([]byte(to.sdp))
 	out, err := w.net.listen(sender.RTP)
 	w.check(err)
 	defer out.Close()

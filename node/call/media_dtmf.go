@@ -33,7 +33,7 @@ func (mp *mediaPath) setTones() {
 // SDP that was sent to the other side.
 func (mp *mediaPath) retune() {
 	for i := range mp.legs {
-		d, err := sdp.Parse(mp.legs[1-i].sent)
+		d, err := sdp.Parse(mp.legs[1-i].Sent())
 		if err != nil {
 			continue
 		}
@@ -51,7 +51,7 @@ const maxWaitingKeys = 32
 // and a later one arrived first, the peer would reject the retransmission (RFC 3261 section 12.2.2).
 func (mp *mediaPath) pressed(from media.Side, d media.Digit) {
 	to := &mp.legs[from.Other()]
-	if to.acked && len(to.keys) < maxWaitingKeys {
+	if to.Acked() && len(to.keys) < maxWaitingKeys {
 		if to.keys = append(to.keys, d); len(to.keys) == 1 {
 			to.sendKey()
 		}
@@ -59,12 +59,12 @@ func (mp *mediaPath) pressed(from media.Side, d media.Digit) {
 }
 
 // sendKey sends the leg's next queued DTMF digit as INFO.
-func (l *leg) sendKey() {
-	if len(l.keys) == 0 || l.phase != talking || l.closed {
+func (l *party) sendKey() {
+	if len(l.keys) == 0 || l.phase != talking || l.Ended() {
 		l.keys = nil
 		return
 	}
-	d, req := l.keys[0], l.dialog.Request(sip.INFO)
+	d, req := l.keys[0], l.Request(sip.INFO)
 	req.SetDTMF(d.Key, d.Duration)
 	l.sendRequest(ask{leg: l.side, to: forDigit, req: req})
 }

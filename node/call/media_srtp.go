@@ -78,8 +78,8 @@ func (mp *mediaPath) keying(s *stream, to media.Side, suite sdp.Suite) sdp.Keyin
 }
 
 // sentKey returns the a=crypto line in the latest SDP sent to a leg, or the zero value if there is none.
-func sentKey(l *leg, section int) sdp.CryptoLine {
-	lines, err := sdp.CryptoLines(l.sent, section)
+func sentKey(l *party, section int) sdp.CryptoLine {
+	lines, err := sdp.CryptoLines(l.Sent(), section)
 	if err != nil || len(lines) == 0 {
 		return sdp.CryptoLine{}
 	}

@@ -114,7 +114,8 @@ func (mp *mediaPath) addSecondary(from media.Side, offer []byte) {
 	if mp.relayed && mp.reserveSecondary(from, offer) {
 		mp.openSecondary()
 		// Raise the SDP version by one per node failover: a failed node may have used this version with other ports.
-		mp.legs[from.Other()].version += uint64(mp.epoch - firstEpoch)
+		to := &mp.legs[from.Other()]
+		to.UseVersion(to.Version() + uint64(mp.epoch-firstEpoch))
 	}
 }
 
@@ -158,7 +159,7 @@ func (mp *mediaPath) closeRefused() {
 		return
 	}
 	for side := range mp.legs {
-		if d, err := sdp.Parse(mp.legs[side].sent); err == nil {
+		if d, err := sdp.Parse(mp.legs[side].Sent()); err == nil {
 			mp.closeSecondary(func(s *stream) bool { return s.section >= len(d.Media) || !d.Media[s.section].Relayable() })
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -34,6 +36,8 @@ type phone struct {
 	forgets  bool // the phone has forgotten its dialogs
 	hung     bool // has sent a BYE
 	canceled map[string]bool
+	open     atomic.Pointer[sip.Request] // the re-INVITE to which the phone has not responded yet
+	openedAt time.Time
 	// refuseBye turns the response to a BYE into a 407. If it is nil, a BYE gets a 200.
 	refuseBye func(*sip.Response)
 	// refreshes builds the response to an UPDATE. If it is nil, an UPDATE gets no response.
@@ -158,6 +162,7 @@ func (p *phone) Request(req *sip.Request, tx *sip.ServerTx) {
 	}
 	switch req.Method {
 	case sip.INVITE:
+		p.checkOneInvite(req)
 		if p.invite != nil {
 			p.invite(req, tx)
 		}
@@ -178,7 +183,22 @@ func (p *phone) Request(req *sip.Request, tx *sip.ServerTx) {
 	}
 }
 
+// checkOneInvite fails the test if one owner of a call has two re-INVITEs in progress in a dialog (RFC 3261 section 14.1).
+func (p *phone) checkOneInvite(req *sip.Request) {
+	if req.ToTag == "" {
+		return
+	}
+	open := p.open.Swap(req)
+	if open != nil && open.CallID == req.CallID && req.CSeq-open.CSeq < sip.CSeqJump/2 && time.Since(p.openedAt) < ackTime/2 {
+		p.t.Errorf("%s got INVITE %d while INVITE %d was in progress", p.addr, req.CSeq, open.CSeq)
+	}
+	p.openedAt = time.Now()
+}
+
 func (p *phone) reply(tx *sip.ServerTx, res *sip.Response) {
+	if open := p.open.Load(); open != nil && res.Status >= 200 && res.CSeq == open.CSeq {
+		p.open.CompareAndSwap(open, nil)
+	}
 	if err := tx.Respond(res); err != nil {
 		p.t.Error(err)
 	}

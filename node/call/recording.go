@@ -49,7 +49,7 @@ func (st *steering) record(now time.Time) {
 
 // recordingNotice returns the "this call is recorded" announcement for a party, and the time at which it finishes
 // playing. It starts when the call is answered. Both results are zero if the party gets no announcement.
-func (st *steering) recordingNotice(l *leg) (notice calls.Playback, end time.Time) {
+func (st *steering) recordingNotice(l *party) (notice calls.Playback, end time.Time) {
 	if st.recording == nil || st.recording.announce&l.bit() == 0 {
 		return notice, end
 	}

@@ -65,7 +65,7 @@ func TestRecording(t *testing.T) {
 	})
 	bubble(t, "is announced", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "", func(p *directory.Profile) { p.Recording = core.Recording{Percent: 100, Announce: 2} })
-		_, callee, _ := parseAudio([]byte(w.one.sdp))
+		callee, _ := sdp.MainStream([]byte(w.one.sdp))
 		in, err := w.net.listen(callee.RTP)
 		w.check(err)
 		w.connect()

@@ -17,6 +17,7 @@ import (
 	"tandem/media"
 	"tandem/node/call/callerid"
 	"tandem/node/call/carry"
+	"tandem/node/call/leg"
 	"tandem/node/call/legid"
 	"tandem/node/call/passport"
 	"tandem/node/call/saved"
@@ -38,6 +39,7 @@ type setup struct {
 	invite     sip.InviteState
 	tx         *sip.ServerTx // nil if this node does not have the transaction
 	replied    bool          // a response has been sent
+	connected  bool          // the answer has been committed
 	final      bool          // a final response has been sent
 	pass       sip.Headers   // headers of the INVITE that a new owner needs too
 	progress   progress      // state of reliable 18x responses
@@ -75,13 +77,13 @@ func (s *setup) advance(now time.Time) {
 
 // open handles the initial INVITE. It rejects a malformed INVITE locally, and otherwise proposes StartCall.
 func (s *setup) open(now time.Time, ev invite) {
-	if s.phase != 0 { // a retransmission; the transaction was lost with the former owner
+	if s.phase != created { // a retransmission; the transaction was lost with the former owner
 		if s.tx == nil && !s.final {
 			s.tx = ev.tx
 		}
 		return
 	}
-	s.phase = starting
+	s.enter(starting)
 	s.arrived = now
 	s.tx = ev.tx
 	s.invite = ev.req.Invite(s.kit.names.ToTag(s.id))
@@ -136,7 +138,7 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 		s.warning = `380 ` + s.listener.host() + ` "SIPS Not Allowed"` // RFC 5630
 		return start, 480
 	}
-	if s.kit.tooSmall(req.Headers, &directory.Profile{}) {
+	if s.kit.timerPolicy(s.kit.plain).TooSmall(req.Headers) {
 		return start, 422
 	}
 	switch _, err := s.invite.Dialog(s.contactA()); {
@@ -209,9 +211,10 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 		if !late {
 			s.notStarted(ev.err)
 		}
-		s.phase = over
 		if !errors.Is(ev.err, cluster.ErrBusy) && !errors.Is(ev.err, cluster.ErrUnsent) { // the command may have committed
 			s.unheard(now, core.EndCommitTimeout, 504)
+		} else {
+			s.enter(over)
 		}
 	case ev.err != nil:
 		if !late {
@@ -220,7 +223,7 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 		}
 		s.unheard(now, core.EndOverload, 503)
 	case ev.result.Code == core.CallExists && !s.ours():
-		s.phase = over // the INVITE was a retransmission; the call's owner responds to it
+		s.enter(over) // the INVITE was a retransmission; the call's owner responds to it
 	case ev.result.Code == core.OK || ev.result.Code == core.CallExists:
 		if ev.result.Plan == nil {
 			s.note(slog.LevelError, "the call was admitted without a list of routes", "code", ev.result.Code)
@@ -239,13 +242,13 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 		}
 		s.trying()
 		s.count(Placed)
-		s.phase = hunting
+		s.enter(hunting)
 		s.announcer.dial(now)
 	default:
 		if !late {
 			s.refusedByState(now, start, ev.result)
 		}
-		s.phase = over
+		s.enter(over)
 	}
 	if s.phase == over || timedOut {
 		s.teardown.sendWaiting() // the 487 of a cancelled call
@@ -326,7 +329,7 @@ func (s *setup) refuseHere(status int, reason core.EndReason, start *calls.Start
 	r := calls.Refused{Source: fsmAddr(s.invite.Source.Addr), Reason: reason, Count: 1, Status: uint16(status), Detail: s.teardown.detail}
 	if r.Protocol = directory.ProtocolOf(strings.ToLower(s.invite.Source.Transport.String())); start != nil {
 		r.Caller, r.Callee = start.Caller, start.Callee
-		s.phase = over
+		s.enter(over)
 	}
 	s.do(report{r})
 }
@@ -354,7 +357,7 @@ func (s *setup) refuse(status int, cause uint8, wait time.Duration) {
 	case status == 415:
 		res.Headers = append(res.Headers, sipbody.Readable()...)
 	case status == 422:
-		res.Headers.Add("Min-SE", seconds(s.params().MinSE))
+		res.Headers.Add("Min-SE", leg.Seconds(s.params().MinSE))
 	case status < 400:
 		for _, contact := range s.hunt.contacts {
 			res.Headers.Add("Contact", contact)

@@ -11,6 +11,7 @@ import (
 	"tandem/media"
 	"tandem/media/sdp"
 	"tandem/node/call/carry"
+	"tandem/node/call/leg"
 	"tandem/node/call/refer"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -45,9 +46,11 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 		dialog.LocalSeq, dialog.RemoteSeq = max(dialog.LocalSeq, f.dialog.LocalSeq), f.dialog.RemoteSeq
 	}
 	b := &s.legs[media.B]
-	b.dialog, b.open, b.device = dialog, true, b.deviceAt(candidate.Flow)
+	b.Open(dialog)
+	b.Answer()
+	b.SetDevice(b.deviceAt(candidate.Flow))
 	b.setProfile(&candidate.Profile)
-	b.keepSession(now, res)
+	b.KeepSession(now, res, b.timer())
 	body, err := s.answerBody(t, res)
 	if err != nil {
 		s.note(slog.LevelWarn, "the SDP in the callee's answer cannot be used", "gateway", t.cdr.Gateway, "err", err)
@@ -69,13 +72,13 @@ func (s *setup) commitAnswer(now time.Time, t *attempt, status int, body []byte)
 		s.answer.Headers = append(s.answer.Headers, refer.Capabilities()...)
 	}
 	s.addContact(s.answer)
-	s.legs[media.A].answered = s.invite.CSeq
-	s.legs[media.A].update = s.pass.HasTag("Allow", "UPDATE")
-	s.legs[media.A].grantSession(now, s.pass, s.answer)
+	a := &s.legs[media.A]
+	a.SetAllowsUpdate(s.pass.HasTag("Allow", "UPDATE"))
+	a.Accept(now, s.pass, s.answer, a.timer())
 	if len(body) > 0 {
 		s.answer.SetBody(sipbody.SDP, body)
 	}
-	s.phase = answering
+	s.enter(answering)
 	s.media.closeRefused()
 	s.answerBy.set(now.Add(s.kit.cfg.CommitWait))
 	s.proposeAnswer(now, t)
@@ -85,7 +88,7 @@ func (s *setup) commitAnswer(now time.Time, t *attempt, status int, body []byte)
 // SDP that we already sent the caller in a 18x (RFC 3261 section 13.2.1).
 func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 	if s.hunt.owedAnswer(t, res) != nil {
-		s.legs[media.B].inAck = res.CSeq
+		s.legs[media.B].AnswerInAck()
 	}
 	if !sipbody.IsSDP(res.Headers, res.Body) {
 		if f := t.forks[res.ToTag]; f != nil && f.sdp != nil && !s.late && (len(t.forks) > 1 || s.hunt.forks()) {
@@ -95,7 +98,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 		if s.settled18x {
 			return nil, nil
 		}
-		sent := s.legs[media.A].sent
+		sent := s.legs[media.A].Sent()
 		if s.media.session != nil && (len(sent) == 0 || !s.media.remote[media.B].RTP.IsValid()) { // the caller would pay for silence
 			return nil, sdp.ErrNoAudio
 		}
@@ -135,7 +138,7 @@ func (s *setup) answered(now time.Time, ev committed) {
 		return
 	}
 	s.answerBy.stop()
-	s.phase = talking
+	s.enter(talking)
 	s.count(Answered)
 	s.media.free()
 	s.credit.limit(&s.plan.Candidates[s.hunt.winner.candidate])
@@ -160,14 +163,14 @@ func (s *setup) answered(now time.Time, ev committed) {
 // (RFC 3261 section 13.2.1).
 func (s *setup) connect(now time.Time) {
 	a, b := &s.legs[media.A], &s.legs[media.B]
-	a.open, s.final = true, true
+	a.Answer()
+	s.connected, s.final = true, true
 	held := s.answerWaits()
 	if !held {
 		s.sendAnswer(now)
 	}
 	if !s.late && !b.vacant() {
-		b.acked = true
-		s.do(send{b.ack()})
+		s.do(send{b.Ack()})
 	}
 	if held {
 		return
@@ -177,7 +180,7 @@ func (s *setup) connect(now time.Time) {
 
 // sendAnswer sends the 200 and waits for its ACK.
 func (s *setup) sendAnswer(now time.Time) {
-	if !s.legs[media.A].acked {
+	if !s.legs[media.A].Acked() {
 		s.ackBy.set(now.Add(ackTime))
 		if s.invite.Source.Transport == sip.UDP {
 			s.ackBy.set(now.Add(ackSoon))
@@ -199,7 +202,7 @@ func (s *setup) forget() {
 // lostAnswer hangs up on a callee that answered too late: the call had ended, or another callee had answered first.
 func (s *setup) lostAnswer(now time.Time, code core.Code) {
 	s.note(slog.LevelInfo, "the callee answered too late for the call to be connected", "code", code)
-	s.do(lateAnswer{callID: s.hunt.winner.cdr.CallID, fromTag: s.legs[media.B].dialog.LocalTag, from: netAddr(s.hunt.winner.cdr.Address)})
+	s.do(lateAnswer{callID: s.hunt.winner.cdr.CallID, fromTag: s.legs[media.B].Key().LocalTag, from: netAddr(s.hunt.winner.cdr.Address)})
 	s.count(Failed)
 	s.answerBy.stop()
 	s.legs[media.B].sendBye(nil)
@@ -247,7 +250,7 @@ func (s *setup) callerCanceled(now time.Time, ev canceled) {
 // dialogA creates the dialog with the caller when we send our first 18x or 2xx.
 func (s *setup) dialogA() {
 	a := &s.legs[media.A]
-	if a.dialog.CallID != "" || a.vacant() {
+	if a.Key().CallID != "" || a.vacant() {
 		return
 	}
 	d, err := s.invite.Dialog(s.contactA())
@@ -255,10 +258,11 @@ func (s *setup) dialogA() {
 		s.note(slog.LevelWarn, "cannot create a dialog from the INVITE", "err", err)
 		return
 	}
-	a.device, d.Aim = a.deviceAt(s.callerFlow()), sip.Aim(s.plan.Profile.RequestTo)
-	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, s.plan.Phone != "" || a.device != "", netip.AddrPortFrom(s.listener.ip, 0)
+	a.SetDevice(a.deviceAt(s.callerFlow()))
+	d.Aim = sip.Aim(s.plan.Profile.RequestTo)
+	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, s.plan.Phone != "" || a.Device() != "", netip.AddrPortFrom(s.listener.ip, 0)
 	a.aim(&d)
-	a.dialog = d
+	a.Open(d)
 }
 
 func (s *setup) contactA() string {
@@ -273,26 +277,23 @@ func (s *setup) addContact(res *sip.Response) {
 // 3261 section 13.3.1.4).
 func (s *setup) ackMissing(now time.Time) {
 	a := &s.legs[media.A]
-	if a.acked {
+	if a.Acked() {
 		return
 	}
 	s.teardown.resumeBye(now)
 	there := s.callerHeard()
-	if latest := s.credit.answeredAt.Add(ackTime); there && now.Before(latest) && s.liveness.probe.since.IsZero() && !a.hangup {
+	if latest := s.credit.answeredAt.Add(ackTime); there && now.Before(latest) && a.State() == leg.Accepted {
 		s.ackBy.set(latest)
 		return
 	}
 	if s.recoverACK(now) {
 		return
 	}
-	a.acked = true
-	if a.hangup {
-		a.sendBye(a.reason)
-		return
-	}
-	if !s.liveness.probe.since.IsZero() { // adopted call: the ACK may have gone to the former owner
-		s.legs[media.B].acked = true // if that ACK had the SDP answer, the former owner forwarded it
-		s.offers.ackCame(now)
+	unknown := a.State() == leg.AckUnknown
+	a.confirm()
+	if unknown {
+		s.legs[media.B].confirm() // if the ACK had the SDP answer, the former owner forwarded it
+		s.offers.resume(now)
 		return
 	}
 	if there || s.phase != talking {
@@ -317,5 +318,5 @@ func (s *setup) callerHeard() bool {
 // mayBeForged reports whether the caller has sent nothing but one UDP INVITE, whose source could be forged. It is false
 // for a call taken over from another node, because that node may have received the ACK.
 func (s *setup) mayBeForged() bool {
-	return s.invite.Source.Transport == sip.UDP && !s.legs[media.A].acked && s.liveness.probe.since.IsZero() && !s.callerHeard()
+	return s.invite.Source.Transport == sip.UDP && s.legs[media.A].State() == leg.Accepted && !s.callerHeard()
 }

@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/media/sdp"
+	"tandem/node/call/leg"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -44,16 +45,15 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 	if f := s.hunt.owing(); f != nil {
 		then = append(then, s.hunt.acknowledge(f, f.offer, body)...)
 		f.offer, f.agreed = nil, true
-		if b.dialog.RemoteTag == f.dialog.RemoteTag {
-			b.dialog = f.dialog
+		if b.Key().RemoteTag == f.dialog.RemoteTag {
+			b.Open(f.dialog)
 		}
 	}
-	if b.open { // the callee's 200 has come meanwhile
-		b.inAck = b.dialog.InviteSeq
+	if b.State() != leg.Early { // the callee's 200 has come meanwhile
+		b.AnswerInAck()
 	}
 	if s.phase == talking {
-		b.acked = true
-		then = append(then, send{b.ack()})
+		then = append(then, send{b.Ack()})
 	}
 	s.journal.afterCommit(now, then...)
 }
@@ -128,7 +128,7 @@ func (s *setup) retransmit(now time.Time) {
 	case p.held: // the caller never received the 200 and must not pay for the call
 		p.held, s.final = false, false
 		s.refuse(504, 102, 0)
-		s.legs[media.A].closed = true
+		s.legs[media.A].End()
 		s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
 	default:
 		s.hunt.cancelPending()
@@ -173,11 +173,11 @@ func (s *setup) answerPrack(now time.Time, ev request) {
 		s.answerEarly(now, ev)
 	case !sipbody.IsSDP(ev.req.Headers, ev.req.Body):
 		s.do(respond{ev.tx, ev.req.Response(200, "")})
-	case s.settled18x && l.unchanged(ev.req.Body): // the caller's answer, retransmitted to a new owner
+	case s.settled18x && l.Unchanged(ev.req.Body): // the caller's answer, retransmitted to a new owner
 		s.do(respond{ev.tx, ev.req.Response(200, "")})
-	case l.unchanged(ev.req.Body):
+	case l.Unchanged(ev.req.Body):
 		res := ev.req.Response(200, "")
-		res.SetBody(sipbody.SDP, l.sent)
+		res.SetBody(sipbody.SDP, l.Sent())
 		s.do(respond{ev.tx, res})
 	default:
 		s.deny(ev, 488)

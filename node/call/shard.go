@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -251,7 +252,7 @@ func (s *shard) unknown(it item, ev request) *entry {
 		return nil
 	case ok && it.listener.fixed && (ev.req.Method == sip.INVITE || ev.req.Method == sip.UPDATE):
 		// We cannot pass this on to the call's owner. If left pending, it would block the owner's re-INVITE.
-		it.listener.rebuff(ev.req, ev.tx, 500, sip.Header{Name: "Retry-After", Value: "2"})
+		it.listener.rejectOnce(ev.req, ev.tx, 500, sip.Header{Name: "Retry-After", Value: "2"})
 		return nil
 	case ok || ev.tx == nil:
 		return nil // no response, so that the peer retransmits to the owner
@@ -264,7 +265,7 @@ func (s *shard) unknown(it item, ev request) *entry {
 		return nil
 	}
 	c.stats.add(Unmatched)
-	it.listener.rebuff(ev.req, ev.tx, 481)
+	it.listener.rejectOnce(ev.req, ev.tx, 481)
 	return nil
 }
 
@@ -275,7 +276,7 @@ func (s *shard) addAdopted(ev adopted) *entry {
 		return nil
 	}
 	s.retired.close(ev.record.ID) // the ports are needed again
-	call, err := fromRecord(&ev.record, &s.kit, s.control.listenerFor)
+	call, err := fromRecord(time.Now(), &ev.record, &s.kit, s.control.listenerFor)
 	switch {
 	case errors.Is(err, errNotHere):
 		s.control.log.Debug("call is waiting for its service address", "call", idText(ev.record.ID), "err", err)
@@ -305,7 +306,7 @@ func (s *shard) add(call *Call) *entry {
 func (s *shard) step(id core.CallID, e *entry, ev event) {
 	if !s.contained(id, func() { s.apply(id, e, ev) }) {
 		if ev, ok := ev.(invite); ok && e.call.setup.tx == nil {
-			e.call.listener.rebuff(ev.req, ev.tx, 500)
+			e.call.listener.rejectOnce(ev.req, ev.tx, 500)
 		}
 	}
 }
@@ -331,7 +332,7 @@ func (s *shard) forget(id core.CallID, e *entry) {
 	s.control.live.Add(-1)
 	e.call.media.free()
 	for i := range e.call.legs {
-		if d := &e.call.legs[i].dialog; d.Transport == sip.H323 {
+		if d := e.call.legs[i].Dialog(); d.Transport == sip.H323 {
 			e.call.listener.facing(d.Peer).h323.Forget(d.CallID)
 		}
 	}
@@ -366,8 +367,8 @@ func (s *shard) execute(call *Call, a action) {
 		if err := a.tx.Respond(call.carry.SendResponse(a.res)); err != nil {
 			c.log.Warn("sending a response failed", "call", idText(id), "status", a.res.Status, "err", err)
 		}
-	case rebuff:
-		call.listener.rebuff(a.req, a.tx, a.status)
+	case rejectOnce:
+		call.listener.rejectOnce(a.req, a.tx, a.status)
 	case send:
 		if err := call.listener.to(a.req).Send(call.carry.SendRequest(a.req)); err != nil {
 			c.log.Warn("sending a request failed", "call", idText(id), "method", a.req.Method, "err", err)
@@ -406,6 +407,8 @@ func (s *shard) execute(call *Call, a action) {
 		c.cfg.Gateways.Backoff(a.gateway, a.wait)
 	case count:
 		c.stats.add(a.counter)
+	case bug:
+		contain.Bug(c.log, "call", a.err)
 	case note:
 		c.log.Log(context.Background(), a.level, a.text, append([]any{"call", idText(id)}, a.args...)...)
 	}
@@ -443,21 +446,21 @@ func (s *shard) dial(call *Call, a dial) {
 func (s *shard) ask(call *Call, a ask) {
 	id, listener, now := call.id, call.listener, time.Now()
 	call.legs[a.leg].routeToBinding(now, a.req)
-	brought := func(res *sip.Response, err error) item {
-		return item{id: id, listener: listener, sure: true, ev: reply{leg: a.leg, to: a.to, req: a.req, sent: now, peer: a.peer, res: res, err: err}}
+	brought := func(res *sip.Response, err error, first bool) item {
+		ev := reply{leg: a.leg, to: a.to, req: a.req, sent: now, first: first, peer: a.peer, res: res, err: err}
+		return item{id: id, listener: listener, call: call, sure: first, ev: ev}
 	}
 	opts := sip.Options{FirstResponse: a.patience, Hangup: a.to == forBye && call.teardown.byeHeard}
 	ended := false // as in dial
 	tx, err := listener.to(a.req).Request(call.carry.SendRequest(a.req), opts, func(res *sip.Response, err error) {
-		it := brought(res, err)
-		it.sure = !ended && (err != nil || res.Status >= 200)
-		ended = ended || it.sure
-		s.post(it)
+		final := err != nil || res.Status >= 200
+		s.post(brought(res, err, final && !ended))
+		ended = ended || final
 	})
 	if a.update != nil {
 		a.update.tx = tx
 	}
 	if err != nil {
-		s.local = append(s.local, brought(nil, err))
+		s.local = append(s.local, brought(nil, err, true))
 	}
 }

@@ -92,7 +92,7 @@ func (s *shard) dropListener(l *Listener) {
 func (s *shard) addOrphan(ev orphaned) *entry {
 	c := s.control
 	o := &ev.orphan
-	call, err := fromRecord(ev.record, &s.kit, c.listenerFor)
+	call, err := fromRecord(time.Now(), ev.record, &s.kit, c.listenerFor)
 	if err != nil {
 		c.log.Warn("cannot send BYE for an ended call", "call", idText(o.ID), "err", err)
 		return nil
@@ -116,9 +116,9 @@ func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.L
 	}
 	for i := range call.legs {
 		l := &call.legs[i]
-		if ended&l.bit() == 0 && l.dialog.Transport == sip.H323 || invite != nil && invite.Source.Transport == sip.H323 {
-			call.listener.facing(l.dialog.Peer).h323.Resume(h323.Leg{
-				Dialog: l.dialog, Invite: invite, SDP: l.sent, Answered: rec.State == calls.CallAnswered, Displaced: call.takeover.displaced != nil,
+		if ended&l.bit() == 0 && l.Dialog().Transport == sip.H323 || invite != nil && invite.Source.Transport == sip.H323 {
+			call.listener.facing(l.Dialog().Peer).h323.Resume(h323.Leg{
+				Dialog: l.Dialog(), Invite: invite, SDP: l.Sent(), Answered: rec.State == calls.CallAnswered, Displaced: call.takeover.displaced != nil,
 			})
 		}
 		invite = nil // only the first leg, the caller's, has an incoming INVITE

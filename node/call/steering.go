@@ -11,8 +11,8 @@ import (
 	"tandem/media"
 	"tandem/media/prompt"
 	"tandem/media/record"
-	"tandem/media/sdp"
 	"tandem/node/call/announce"
+	"tandem/node/call/leg"
 	"tandem/node/call/saved"
 	"tandem/node/call/verdict"
 	"tandem/node/host/vault"
@@ -133,12 +133,21 @@ func (st *steering) follow(now time.Time) {
 func (st *steering) bridge(now time.Time, rec *calls.Call) {
 	k := rec.Control
 	gone := &st.legs[partyWithout(k.Vacant).Other()]
-	if !gone.closed { // a new owner sends the BYE again, since it cannot know whether it was sent
+	if !gone.Ended() { // a new owner sends the BYE again, since it cannot know whether it was sent
 		st.offers.abort()
-		gone.acked, gone.closed = true, st.orders.left || st.orders.success != nil && st.orders.notified.By == k.Vacant
-		gone.sendBye(verdict.ReasonHeader(core.EndTransferred))
+		gone.confirm()
+		switch reason := verdict.ReasonHeader(core.EndTransferred); {
+		case st.orders.left:
+			gone.End()
+		case st.orders.success != nil && st.orders.notified.By == k.Vacant:
+			gone.DeferBye(reason)
+		default:
+			gone.sendBye(reason)
+		}
 		st.vacate(k.Vacant)
-		st.resume(now, gone.other())
+		if st.takeover.displaced == nil { // otherwise the re-INVITE that moves the party also ends the hold
+			gone.other().want(leg.Resume, now)
+		}
 	}
 	if k.Settled != 0 && !st.orders.settled {
 		st.orders.settled = true
@@ -161,22 +170,13 @@ func (st *steering) bridge(now time.Time, rec *calls.Call) {
 // vacate marks one leg of the call as having no party. No more SIP messages are sent or expected on that leg.
 func (st *steering) vacate(vacant calls.Legs) {
 	st.vacancy = vacant
-	party := partyWithout(vacant)
-	l := &st.legs[party.Other()]
-	l.closed, l.acked, l.moved, l.moving, l.timing = true, true, true, false, timing{}
-	st.liveness.probe.alive[l.side] = st.liveness.probe.alive[party]
-}
-
-// resume takes a party off hold if the other party put it on hold and then left the call. To send the re-INVITE, it
-// reuses the code that moves a call to another service address.
-func (st *steering) resume(now time.Time, l *leg) {
-	_, audio, err := parseAudio(l.sent)
-	held := audio.Direction == sdp.SendOnly || audio.Direction == sdp.Inactive || audio.RTP.Addr().IsUnspecified()
-	if err == nil && held && st.takeover.displaced == nil {
-		l.moved, l.moves = false, 0
-		st.takeover.displaced = &displacement{from: st.listener.ip}
-		st.takeover.moveAt.set(now)
+	l := &st.legs[partyWithout(vacant).Other()]
+	if !l.Ended() {
+		l.End()
 	}
+	l.confirm()
+	l.moved = true
+	st.liveness.probe.alive[l.side] = st.liveness.probe.alive[l.side.Other()]
 }
 
 // ringback is the sound name for the ringback tone. No stored sound can have this name.

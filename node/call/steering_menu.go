@@ -122,7 +122,7 @@ func (st *steering) continued(now time.Time, ev committed) {
 
 // tonesOf adapts the DTMF settings of a party that is in a voice menu, so that the relay reports the party's key
 // presses. In-band tone detection is turned on if the party has no other way to send DTMF.
-func (st *steering) tonesOf(l *leg, t media.Tones) media.Tones {
+func (st *steering) tonesOf(l *party, t media.Tones) media.Tones {
 	if st.orders != nil && st.orders.menu.dialogue != nil && !l.vacant() {
 		mode, connected := l.profile().DTMF, st.orders.menu.dialogue.Wait == menu.Talking
 		t.Take, t.Inband = true, t.Inband || !connected && t.Payload == 0 && mode != directory.DTMFInfo

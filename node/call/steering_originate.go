@@ -37,7 +37,8 @@ func unprepared(rec *calls.Call) bool { return rec.Control != nil && len(rec.Inv
 // prepare commits the SDP offer, ports and SRTP salt of a call that the switch originates, since its StartCall has
 // none. The callee is dialled only afterwards, so that a new owner can repeat exactly the same INVITE.
 func (st *steering) prepare(now time.Time, rec *calls.Call) {
-	st.phase, st.takeover.displaced = hunting, nil
+	st.enter(hunting)
+	st.takeover.displaced = nil
 	st.count(Received)
 	st.setup.offer, st.setup.late = sdp.PlayableOffer(st.listener.ip), false
 	if peer, ok := st.kit.cfg.Records.Call(rec.Control.Peer); ok {

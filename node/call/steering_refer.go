@@ -12,9 +12,10 @@ import (
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/media/codec"
+	"tandem/media/sdp"
+	"tandem/node/call/leg"
 	"tandem/node/call/refer"
 	"tandem/node/call/saved"
-	"tandem/node/call/verdict"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
@@ -72,7 +73,7 @@ func (st *steering) affordsBridge(now time.Time, leaving calls.CallLeg, other co
 // readReplaces copies an INVITE's Replaces header into StartCall. It returns a SIP status to reject the INVITE, or 0.
 func (st *steering) readReplaces(req *sip.Request, start *calls.StartCall) int {
 	status := refer.Replacing(req, st.kit.names, st.kit.cfg.Records.Call, start)
-	switch _, offer, _ := parseAudio(req.Body); {
+	switch offer, _ := sdp.MainStream(req.Body); {
 	case status != 0:
 	case !st.bridgeable(start.Replaces.Call):
 		status = 488
@@ -133,7 +134,7 @@ func (st *steering) referred(now time.Time, order *calls.ReferCall, ev committed
 		st.do(respond{asked.tx, asked.req.Response(200, "")})
 	default:
 		res := asked.req.Response(status, "")
-		res.Headers.Add("Contact", "<"+st.legs[asked.leg].dialog.Contact+">")
+		res.Headers.Add("Contact", "<"+st.legs[asked.leg].Dialog().Contact+">")
 		st.do(respond{asked.tx, res})
 		if status == 202 {
 			st.count(Transfers)
@@ -147,9 +148,9 @@ func (st *steering) referred(now time.Time, order *calls.ReferCall, ev committed
 
 // notify tells the transferring party the state of its transfer, if the state has changed.
 func (st *steering) notify(r calls.Referral) {
-	if l := &st.legs[partyWithout(r.By).Other()]; r != st.orders.notified && !l.closed && !st.orders.left {
+	if l := &st.legs[partyWithout(r.By).Other()]; r != st.orders.notified && !l.Ended() && !st.orders.left {
 		st.orders.notified = r
-		req := refer.Notify(&l.dialog, r)
+		req := refer.Notify(&l.Leg, r)
 		if r.Status == 200 {
 			st.orders.success = req
 		}
@@ -163,9 +164,9 @@ func (st *steering) notifyReply(ev reply) {
 	if ev.req != st.orders.success {
 		return
 	}
-	if st.orders.success = nil; l.vacant() && !st.orders.left {
-		l.closed = false
-		l.sendBye(verdict.ReasonHeader(core.EndTransferred))
+	st.orders.success = nil
+	if l.State() == leg.ByeAfterNotify {
+		l.sendDue(l.ResumeBye())
 	}
 }
 

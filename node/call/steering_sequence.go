@@ -28,7 +28,7 @@ const (
 // renumbers reports whether the relay must rewrite RTP sequence numbers for transcoding, a warning or music on hold.
 func (st *steering) renumbers() bool {
 	for i := range st.legs {
-		if l := &st.legs[i]; l.mark.At != 0 || l.warning.At != 0 || st.phase == talking && st.announcer.music(l) != "" {
+		if l := &st.legs[i]; l.Mark().At != 0 || l.Warning().At != 0 || st.phase == talking && st.announcer.music(l) != "" {
 			return true
 		}
 	}
@@ -39,7 +39,7 @@ func (st *steering) renumbers() bool {
 func (st *steering) numberEarlyMedia() {
 	last, _ := st.media.session.Sequence(media.A)
 	st.media.session.Renumber(media.A, last)
-	st.legs[media.A].mark = saved.SequenceMark{At: st.kit.cfg.Records.LogTime(), Number: last}
+	st.legs[media.A].SetMark(saved.SequenceMark{At: st.kit.cfg.Records.LogTime(), Number: last})
 	st.orders = cmp.Or(st.orders, &ordersDone{})
 	st.orders.numbered = true
 }
@@ -61,7 +61,7 @@ func (st *steering) awaitsMarks(now time.Time, rec *calls.Call) bool {
 }
 
 func (st *steering) unmarked() bool {
-	return slices.ContainsFunc(st.legs[:], func(l leg) bool { return l.mark.At == 0 && !l.vacant() })
+	return slices.ContainsFunc(st.legs[:], func(l party) bool { return l.Mark().At == 0 && !l.vacant() })
 }
 
 // resumeSequences advances our RTP sequence numbers after a node failover, so that they are higher than any that the
@@ -73,12 +73,12 @@ func (st *steering) resumeSequences(rec *calls.Call) {
 	st.orders.numbered = true
 	for i := range st.legs {
 		l := &st.legs[i]
-		if l.mark.At == 0 && l.other().dialog.CallID == "" {
-			l.mark.At = rec.Answered // we originated the call, so numbering began at 0
+		if l.Mark().At == 0 && l.other().Key().CallID == "" {
+			l.SetMark(saved.SequenceMark{At: rec.Answered}) // we originated the call, so numbering began at 0
 		}
-		if l.mark.At != 0 {
-			since := min(st.kit.cfg.Records.LogTime().Sub(l.mark.At)+time.Second, maxSkipped)
-			st.media.session.Renumber(l.side, l.mark.Number+uint16(since/shortestPacket))
+		if l.Mark().At != 0 {
+			since := min(st.kit.cfg.Records.LogTime().Sub(l.Mark().At)+time.Second, maxSkipped)
+			st.media.session.Renumber(l.side, l.Mark().Number+uint16(since/shortestPacket))
 		}
 	}
 }
@@ -88,8 +88,9 @@ func (st *steering) markSequences(now time.Time) {
 	at, renewed := st.kit.cfg.Records.LogTime(), false
 	for i := range st.legs {
 		l := &st.legs[i]
-		if number, ok := st.media.session.Sequence(l.side); ok && !l.vacant() && at.Sub(l.mark.At) >= markEvery {
-			l.mark, l.changed, renewed = saved.SequenceMark{At: at, Number: number}, true, true
+		if number, ok := st.media.session.Sequence(l.side); ok && !l.vacant() && at.Sub(l.Mark().At) >= markEvery {
+			l.SetMark(saved.SequenceMark{At: at, Number: number})
+			renewed = true
 		}
 	}
 	if renewed {

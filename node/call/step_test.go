@@ -347,7 +347,7 @@ func (b *bench) happen(words string) string {
 	case "timeout":
 		ev = response{attempt: b.attempt, err: sip.ErrTimeout}
 	case "ack":
-		d := &b.call.legs[media.A].dialog
+		d := b.call.legs[media.A].Dialog()
 		ev = request{leg: media.A, req: &sip.Request{
 			Method: sip.ACK, CallID: d.CallID, FromTag: d.RemoteTag, ToTag: d.LocalTag, CSeq: d.RemoteSeq, Source: b.invite.Source,
 		}}
@@ -402,7 +402,7 @@ func (b *bench) bye(leg string) request {
 	if leg == "B" {
 		side = media.B
 	}
-	d := &b.call.legs[side].dialog
+	d := b.call.legs[side].Dialog()
 	b.legs[side] = new(sip.ServerTx)
 	return request{leg: side, tx: b.legs[side], req: &sip.Request{
 		Method: sip.BYE, CallID: d.CallID, FromTag: d.RemoteTag, ToTag: d.LocalTag, CSeq: d.RemoteSeq + 1,

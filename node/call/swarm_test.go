@@ -43,6 +43,10 @@ func newStory(t *testing.T, seed uint64) *story {
 		dice := rand.New(rand.NewPCG(seed, 18))
 		s.lose(func(_, _ netAddrPort, _ []byte) bool { return dice.Float64() < 0.15 })
 	}
+	if seed%2 == 0 { // frequent refreshes compete with the caller's re-INVITEs
+		s.ledger.must(t, &core.SetParameter{Name: "SS_SIP_NO_TIMER_REINVITE_INTERVAL", Value: "60"})
+		s.ledger.must(t, &core.SetParameter{Name: "SS_SIP_SESSION_UPDATE_SEGMENT", Value: "10"})
+	}
 	for i, gw := range []*phone{s.one, s.two} {
 		gw.mu.Lock()
 		gw.invite = s.calleeOf(gw, rand.New(rand.NewPCG(seed, 19+uint64(i))))
@@ -61,7 +65,7 @@ func (s *story) calleeOf(gw *phone, dice *rand.Rand) func(*sip.Request, *sip.Ser
 		if req.ToTag != "" {
 			status := []int{200, 488, 481}[dice.IntN(3)]
 			gw.hung = gw.hung || status == 481 // it says that the dialog is gone
-			gw.reply(tx, gw.state(req).response(status))
+			time.AfterFunc(time.Duration(dice.IntN(15))*time.Second, func() { gw.reply(tx, gw.state(req).response(status)) })
 			return
 		}
 		rings := dice.IntN(3) > 0
@@ -82,6 +86,7 @@ func (s *story) calleeOf(gw *phone, dice *rand.Rand) func(*sip.Request, *sip.Ser
 			}
 			res := gw.state(req).response(final)
 			if final == 200 {
+				withoutUpdate(res)
 				res.SetBody(sipbody.SDP, []byte(gw.sdp))
 				state := req.Invite("callee")
 				d, err := state.Dialog(gw.Contact("callee", sip.UDP))

@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/call/carry"
+	"tandem/node/call/leg"
 	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -69,7 +70,7 @@ var errNotHere = errors.New("this node does not serve the service address")
 
 // fromRecord rebuilds a call from its replicated record during a takeover. The call resumes when it gets the "adopted"
 // event. The last argument looks up the Listener of an address, and returns nil if there is none.
-func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
+func fromRecord(now time.Time, rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*Call, error) {
 	r, err := inviteOf(rec)
 	if err != nil {
 		return nil, err
@@ -90,6 +91,10 @@ func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*
 	if err := c.carry.Restore(r.Carried); err != nil {
 		return nil, err
 	}
+	taken := leg.Takeover{
+		Answered: rec.State == calls.CallAnswered, Owners: uint32(min(rec.Epoch-1, maxJumps)), Stagger: spread(rec.ID), Timer: k.timerPolicy(k.plain),
+	}
+	c.setup.connected = taken.Answered
 	for side, b := range [][]byte{rec.DialogA, rec.DialogB} {
 		if len(b) == 0 {
 			continue
@@ -101,24 +106,16 @@ func fromRecord(rec *calls.Call, k *kit, listener func(netip.Addr) *Listener) (*
 		if r.Listener != l.ip {
 			ip = r.Listener // a former owner had begun to move the call to its address
 		}
-		if r.Dialog.RemoteSeq > 0 {
-			r.Dialog.RemoteSeq-- // accept a retransmission of the peer's last request
-		}
 		c.carry.Answer += r.Carried // set only for the caller's leg
-		c.legs[side].reset(leg{
-			dialog: r.Dialog, acked: r.Acked, sent: r.Sent,
-			version: r.Dialog.SDPSent, received: r.Dialog.SDPReceived,
-			timing: timing{interval: r.Interval, ours: r.Ours}, update: r.Update, device: r.Device, mark: r.Mark,
-			warning: r.Warning,
-		})
+		c.legs[side].Leg = leg.Restore(r, now, taken)
 	}
-	if b := &c.legs[media.B]; c.setup.late && b.sent != nil { // the caller has answered the callee's offer
-		c.setup.late, c.setup.settled18x, c.setup.offer = false, true, b.sent
-		if rec.State == calls.CallAnswered && b.dialog.InviteSeq <= maxTurns {
-			b.inAck = b.dialog.InviteSeq
+	if b := &c.legs[media.B]; c.setup.late && b.Sent() != nil { // the caller has answered the callee's offer
+		c.setup.late, c.setup.settled18x, c.setup.offer = false, true, b.Sent()
+		if rec.State == calls.CallAnswered && b.Dialog().InviteSeq <= maxTurns {
+			b.AnswerInAck()
 		}
 	}
-	if vacant := rec.Controlled().Vacant; vacant != 0 && c.legs[partyWithout(vacant).Other()].dialog.CallID == "" {
+	if vacant := rec.Controlled().Vacant; vacant != 0 && c.legs[partyWithout(vacant).Other()].Key().CallID == "" {
 		c.steering.vacate(vacant)
 	}
 	if ip != l.ip {
@@ -150,7 +147,7 @@ func (c *Control) reap(rec *calls.Call, ended func()) {
 
 // adopt resumes a call that this node has taken over. Afterwards the call is served as if it had begun on this node.
 func (tk *takeover) adopt(now time.Time, ev adopted) {
-	if tk.phase != 0 { // this node already serves the call
+	if tk.phase != created { // this node already serves the call
 		tk.epoch = max(tk.epoch, ev.record.Epoch)
 		return
 	}
@@ -163,23 +160,21 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 	if tk.displaced == nil {
 		tk.reopenMedia(rec)
 	}
-	for i := range tk.legs {
-		// Raise our CSeq above any request that a former owner has sent (RFC 3261 section 12.2.2).
-		tk.legs[i].dialog.Jump(uint32(min(rec.Epoch-1, maxJumps)))
-	}
 	b := &tk.legs[media.B]
-	tk.hunt.barred = rec.State != calls.CallAnswered && tk.mayBeRejected(rec)
-	switch {
-	case rec.State == calls.CallAnswered && (b.dialog.CallID != "" || b.vacant()):
+	if rec.State == calls.CallAnswered {
 		tk.adoptAnswered(now, ev)
+		return
+	}
+	tk.enter(hunting)
+	tk.hunt.barred = tk.mayBeRejected(rec)
+	switch {
 	case tk.hunt.barred && (rec.State == calls.CallStarting || tk.displaced != nil):
-		tk.phase = hunting
 		tk.cancelPlan(now)
 		tk.hunt.attempts = nil // keep these attempts out of the CDR, since most were never dialled
 		tk.teardown.abandon(now, core.EndCommitTimeout, 504, 102)
 	case tk.displaced != nil:
 		tk.restartSetup(now)
-	case rec.State == calls.CallRinging && b.dialog.CallID != "":
+	case rec.State == calls.CallRinging && b.Key().CallID != "":
 		tk.adoptRinging(now, ev)
 	default:
 		tk.adoptStarting(now, rec)
@@ -227,7 +222,7 @@ func (tk *takeover) mayWait(rec *calls.Call, at core.Time) bool {
 	if rec.Controlled().Vacant == calls.LegA {
 		return false
 	}
-	return rec.State != calls.CallAnswered || !tk.legs[media.A].acked && at.Sub(rec.Answered) < ackTime
+	return rec.State != calls.CallAnswered || !tk.legs[media.A].Acked() && at.Sub(rec.Answered) < ackTime
 }
 
 // ackAgain is how long a new owner waits for the ACK after resending the 200. In this time the 200 is sent four times
@@ -240,32 +235,37 @@ const ackAgain = 4 * time.Second
 // BYE does not wait, because messages stay in order and the original connection may be gone.
 func (tk *takeover) repeatAnswer(now time.Time) {
 	a := &tk.legs[media.A]
+	if tk.setup.tx == nil {
+		a.confirm()
+		return
+	}
 	res := tk.setup.invite.Response(200)
 	res.Headers.Add("Allow", sip.Allow)
 	tk.setup.addContact(res)
 	carry.Repeat(res, tk.carry.Answer)
-	a.grantSession(now, tk.setup.pass, res) // tells the caller if it must refresh the session
-	if a.sent != nil {
-		res.SetBody(sipbody.SDP, a.sent)
+	a.RepeatSession(res) // tells the caller if it must refresh the session
+	if a.Sent() != nil {
+		res.SetBody(sipbody.SDP, a.Sent())
 	}
 	tk.do(respond{tk.setup.tx, res})
-	if a.acked = tk.setup.invite.Source.Transport != sip.UDP && !tk.setup.late; !a.acked {
+	if tk.setup.invite.Source.Transport != sip.UDP && !tk.setup.late {
+		a.confirm()
+	} else {
 		tk.setup.ackBy.set(now.Add(ackAgain))
 	}
 }
 
 func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	rec := &ev.record
-	tk.phase, tk.setup.final = talking, true
+	tk.enter(talking)
+	tk.setup.final = true
 	tk.credit.answeredAt = now.Add(-ev.at.Sub(rec.Answered))
 	a, b := &tk.legs[media.A], &tk.legs[media.B]
-	a.open, b.open = true, true
-	a.acked, b.acked = true, true
-	if tk.setup.tx != nil {
-		tk.repeatAnswer(now)
+	tk.repeatAnswer(now)
+	tk.setup.late = tk.setup.late && !a.Acked() // the callee still waits for the SDP answer in the caller's ACK
+	if !tk.setup.late {
+		b.confirm()
 	}
-	tk.setup.late = tk.setup.late && !a.acked // the callee still waits for the SDP answer in the caller's ACK
-	b.acked = !tk.setup.late
 	tk.hunt.attempts = []*attempt{{candidate: rec.Candidate, done: true}}
 	tk.hunt.winner = tk.hunt.attempts[0]
 	tk.keepAttempts(rec.Attempts)
@@ -286,7 +286,6 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 			tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], addrs[0])
 		}
 	}
-	tk.rearm(now)
 	tk.media.retune()
 	p := &tk.liveness.probe
 	p.since, p.gap, p.displaced = now, ev.at.Sub(rec.Alive), tk.displaced != nil
@@ -316,7 +315,7 @@ func spread(id core.CallID) time.Duration {
 // adoptRinging takes over a call whose callee is ringing. The INVITE transactions of both legs continue.
 func (tk *takeover) adoptRinging(now time.Time, ev adopted) {
 	rec := &ev.record
-	nm, ok := tk.kit.names.Parse(tk.legs[media.B].dialog.LocalTag)
+	nm, ok := tk.kit.names.Parse(tk.legs[media.B].Key().LocalTag)
 	last := len(rec.Attempts) - 1 // the attempt that is ringing
 	if !ok || int(nm.Candidate) >= len(tk.plan.Candidates) || last < 0 {
 		tk.adoptStarting(now, rec)
@@ -326,16 +325,15 @@ func (tk *takeover) adoptRinging(now time.Time, ev adopted) {
 		tk.adoptForks(now, ev)
 		return
 	}
-	tk.phase = hunting
 	tk.hunt.restore(rec.Attempts[:last])
-	t := tk.adoptAttempt(now, nm.Candidate, nm.Attempt, tk.legs[media.B].dialog.InviteSeq, netAddr(rec.Attempts[last].Address))
+	t := tk.adoptAttempt(now, nm.Candidate, nm.Attempt, tk.legs[media.B].Dialog().InviteSeq, netAddr(rec.Attempts[last].Address))
 	if t == nil {
 		tk.adoptStarting(now, rec)
 		return
 	}
 	t.rang, t.cdr = true, rec.Attempts[last]
 	b := &tk.legs[media.B]
-	t.forks = map[string]*fork{b.dialog.RemoteTag: {dialog: b.dialog, update: b.update}}
+	t.forks = map[string]*fork{b.Key().RemoteTag: {dialog: b.Dialog(), update: b.AllowsUpdate()}}
 	tk.hunt.next = place{candidate: int(nm.Candidate), address: int(nm.Attempt) + 1}
 	ring := tk.hunt.ringTime(&tk.plan.Candidates[nm.Candidate])
 	tk.hunt.ringBy.set(now.Add(ring - ev.at.Sub(rec.Ringing)))
@@ -391,7 +389,7 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 	if tk.hunt.forks() {
 		return tk.adoptAttempt(now, at.Candidate, at.Attempt, ev.res.CSeq, addr)
 	}
-	tk.legs[media.B].reset(leg{})
+	tk.legs[media.B].reset()
 	t := tk.adoptAttempt(now, at.Candidate, at.Attempt, ev.res.CSeq, addr)
 	if t == nil {
 		return nil
@@ -406,9 +404,9 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 // which the call has reserved a line. All nodes derive the same SIP identifiers, so the gateway treats the INVITE as a
 // retransmission and responds to us (RULES.md, rule 5). No callee rings twice or is left ringing.
 func (tk *takeover) adoptStarting(now time.Time, rec *calls.Call) {
-	tk.phase, tk.hunt.inherited = hunting, true
+	tk.hunt.inherited = true
 	tk.setup.dialogA() // the caller may have received a 18x and may send a PRACK
-	tk.legs[media.B].reset(leg{})
+	tk.legs[media.B].reset()
 	if rec.State == calls.CallStarting {
 		tk.hunt.seized, tk.hunt.next = int(rec.Candidate), place{candidate: int(rec.Candidate)}
 		tk.hunt.restore(rec.Attempts)
@@ -420,8 +418,7 @@ func (tk *takeover) adoptStarting(now time.Time, rec *calls.Call) {
 // former owner sent to them, and dials the remaining ones.
 func (tk *takeover) adoptForks(now time.Time, ev adopted) {
 	rec := &ev.record
-	tk.phase = hunting
-	early := tk.legs[media.B].dialog
+	early := tk.legs[media.B].Dialog()
 	for _, cdr := range rec.Attempts {
 		nm, ok := tk.kit.names.Parse(cdr.CallID)
 		if ok = ok && rec.Awaits(nm.Candidate); ok {
@@ -437,7 +434,7 @@ func (tk *takeover) adoptForks(now time.Time, ev adopted) {
 		}
 		t.cdr, t.rang = cdr, cdr.PDD > 0
 		if early.CallID == cdr.CallID {
-			t.forks = map[string]*fork{early.RemoteTag: {dialog: early, update: tk.legs[media.B].update}}
+			t.forks = map[string]*fork{early.RemoteTag: {dialog: early, update: tk.legs[media.B].AllowsUpdate()}}
 		}
 	}
 	for tk.hunt.dialNext(now) && tk.phase == hunting {
@@ -448,16 +445,4 @@ func (tk *takeover) adoptForks(now time.Time, ev adopted) {
 	}
 	ring := tk.hunt.ringTime(&tk.plan.Candidates[len(tk.plan.Candidates)-1])
 	tk.hunt.ringBy.set(now.Add(ring - ev.at.Sub(rec.Ringing)))
-}
-
-// rearm restarts the session timers of a call that this node has taken over. We do not know when the previous node last
-// refreshed the session, but we can assume that at least half of the session interval remains.
-func (tk *takeover) rearm(now time.Time) {
-	for i := range tk.legs {
-		side, t := media.Side(i), &tk.legs[i].timing
-		tk.legs[side].arm(now)
-		if t.interval > 0 && t.ours {
-			tk.legs[side].sessionAt.set(now.Add(t.interval/4 + spread(tk.id)))
-		}
-	}
 }

@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
-	"tandem/node/call/sipbody"
+	"tandem/node/call/leg"
 	"tandem/sip"
 )
 
@@ -20,12 +20,6 @@ const (
 	// movesPerSecond limits how many calls per second a node moves to its own address after a takeover. Each move sends
 	// two re-INVITEs to trunks that carry other calls too. At this rate, 1,000 calls have their audio back in 5 s.
 	movesPerSecond = 200
-	// moveRetry is the pause before we retry a re-INVITE after glare (RFC 3261 section 14.1). A fixed pause is enough,
-	// because it lies outside the range from which the peer picks its own random pause.
-	moveRetry = 1500 * time.Millisecond
-	// maxMoves is the maximum number of attempts to move a leg to a new address with a re-INVITE. A rejected re-INVITE
-	// is retried because the peer may only have been busy, or may count re-INVITEs against its limit for new calls.
-	maxMoves = 20
 	// redialAfter is the pause between cancelling a call and redialling, so that the callee is not still busy.
 	redialAfter = 200 * time.Millisecond
 	// A node that takes over a call at a new address numbers its route attempts from its own range, so that a gateway
@@ -46,17 +40,20 @@ type displacement struct {
 // responds to that unreachable address, so we cancel the callee's leg and dial again. The caller's INVITE transaction
 // continues, because the caller matches responses by Via, not by source address (RFC 3261 section 17.1.3).
 func (tk *takeover) restartSetup(now time.Time) {
-	tk.phase = hunting
 	tk.cancelPlan(now)
 	tk.hunt.attempts = nil // keep these attempts out of the CDR, since most were never dialled
-	if early := &tk.legs[media.B].dialog; early.CallID != "" {
+	if early := tk.legs[media.B].Dialog(); early.CallID != "" {
 		// End the early dialog with BYE rather than CANCEL, because BYE also works if the callee has just answered.
 		tk.sendRequest(ask{leg: media.B, to: forBye, req: early.Request(sip.BYE)})
 		tk.displaced.ended = early.Key()
 	}
 	// Skip one SDP version number. The failed node may have sent it to the caller without committing it.
-	tk.legs[media.A].reset(leg{version: tk.legs[media.A].version + 2})
-	tk.legs[media.B].reset(leg{moved: true})
+	a, b := &tk.legs[media.A], &tk.legs[media.B]
+	version := a.Version() + 2
+	a.reset()
+	a.UseVersion(version)
+	b.reset()
+	b.moved = true
 	tk.displaced.media = nil
 	// End the call if the caller has already accepted our SDP, because that SDP contains the failed node's address.
 	// Also end it if it is the internal leg of a forwarded call, because the original call will dial again.
@@ -97,14 +94,14 @@ func (tk *takeover) moveDue(now time.Time) {
 	case tk.phase == hunting:
 		tk.hunt.proceed(now)
 	case tk.phase != talking:
-	case !tk.openHere(), tk.offers.pending != nil, !tk.legs[media.B].acked: // no ports, or an offer is pending
-		tk.moveAt.set(now.Add(moveRetry))
+	case !tk.openHere(), tk.offers.pending != nil, !tk.legs[media.B].Acked(): // no ports, or an offer is pending
+		tk.moveAt.set(now.Add(leg.MoveRetry))
 	default:
 		if tk.steering.follow(now); tk.phase != talking { // bridging and playback were waiting for the ports
 			return
 		}
-		tk.inviteHere(media.A)
-		tk.inviteHere(media.B)
+		tk.inviteHere(now, media.A)
+		tk.inviteHere(now, media.B)
 	}
 }
 
@@ -128,65 +125,50 @@ func (tk *takeover) openHere() bool {
 }
 
 // inviteHere sends a re-INVITE with our new Contact and media.
-func (tk *takeover) inviteHere(side media.Side) {
+func (tk *takeover) inviteHere(now time.Time, side media.Side) {
 	l := &tk.legs[side]
-	if l.closed || l.moved || l.moving {
+	if l.Ended() || l.moved || l.immovable {
+		return
+	}
+	if l.Busy() {
+		tk.moveAt.set(now.Add(leg.MoveRetry))
 		return
 	}
 	user := tk.kit.names.ContactA(tk.id)
 	if side == media.B {
-		nm, _ := tk.kit.names.Parse(l.dialog.LocalTag)
+		nm, _ := tk.kit.names.Parse(l.Key().LocalTag)
 		user = tk.kit.names.LegB(tk.id, nm.Candidate, nm.Attempt).Contact
 	}
-	l.dialog.Contact = tk.listener.contact(l.profile().OurName, user, sip.Peer{Transport: l.dialog.Transport, Addr: l.dialog.Peer}, l.dialog.Conn)
-	l.dialog.LocalAddr = netip.AddrPortFrom(tk.listener.ip, 0)
-	req := l.dialog.Request(sip.INVITE)
-	if l.sent != nil {
-		body, err := l.ownOffer()
-		if err != nil {
+	d := l.Dialog()
+	l.SetContact(tk.listener.contact(l.profile().OurName, user, sip.Peer{Transport: d.Transport, Addr: d.Peer}, d.Conn), tk.listener.ip)
+	var offer []byte
+	if l.Sent() != nil {
+		var err error
+		if offer, err = l.ownOffer(); err != nil {
 			tk.note(slog.LevelWarn, "cannot send a new media offer", "leg", side, "err", err)
 			return
 		}
-		req.SetBody(sipbody.SDP, body)
 	}
-	l.moving = true
-	l.moves++
-	tk.count(Displaced)
-	tk.sendRequest(ask{leg: side, to: forMove, req: req})
+	if l.begin(leg.Move, sip.INVITE, offer) {
+		tk.count(Displaced)
+	}
 }
 
-// moveReply handles the response to a re-INVITE that moves a call leg to this node's address after a node failover.
-func (tk *takeover) moveReply(now time.Time, ev reply) {
-	l := &tk.legs[ev.leg]
-	l.moving = false
-	status := ev.status()
-	switch {
-	case status/100 == 2:
-		first := !l.moved
-		l.answeredBy(ev.res)
-		tk.do(send{l.ackTo(ev.res)})
-		if !first {
-			return // a retransmission: our ACK was lost
-		}
+// moveFinished handles the outcome of a re-INVITE that moves a call leg to this node's address after a node failover.
+func (tk *takeover) moveFinished(now time.Time, ev reply, o leg.Outcome) {
+	switch l := &tk.legs[ev.leg]; o.Result {
+	case leg.Agreed:
 		l.moved = true
 		if d := tk.displaced; ev.leg == media.A && d != nil && d.answer != nil {
 			tk.do(confirm{d.answer}) // a caller that accepts a re-INVITE has received the 200
 		}
-		if sipbody.IsSDP(ev.res.Headers, ev.res.Body) {
-			if err := tk.media.point(ev.leg, ev.res.Body, ev.res.Source.Addr.Addr(), l.source); err != nil {
-				tk.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", ev.leg, "err", err)
-			}
-		}
+		l.readAnswer(ev.res)
 		tk.arrivedHere(now)
-	case status == 481, status == 408:
-		tk.teardown.gone(now, ev.leg)
+	case leg.Retry:
+		tk.moveAt.set(o.RetryAt)
 	default:
-		if l.moves < maxMoves {
-			tk.moveAt.set(now.Add(moveRetry))
-		}
-		if status != 491 && (l.moves == 1 || l.moves == maxMoves) {
-			tk.note(slog.LevelWarn, "leg did not move to the new address", "leg", ev.leg, "status", status, "tries", l.moves)
-		}
+		l.immovable = true
+		tk.note(slog.LevelWarn, "leg did not move to the new address", "leg", ev.leg, "status", ev.status(), "tries", leg.MaxTries)
 	}
 }
 

@@ -13,21 +13,20 @@ import (
 // endOrphan tells the legs of a call that it has ended. It is needed when the call's owner died after committing the
 // end but before sending its BYEs (RULES.md, rule 1).
 func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
-	if tk.phase != 0 {
+	if tk.phase != created {
 		return
 	}
 	o := &ev.orphan
-	tk.phase, tk.setup.final = over, true
+	tk.enter(over)
+	tk.setup.final = true
 	for i := range tk.legs {
-		l := &tk.legs[i]
-		l.dialog.Jump(uint32(min(ev.record.Epoch-1, maxJumps)))
-		answered := ev.record.State == calls.CallAnswered && l.dialog.CallID != ""
-		l.open, l.acked, l.closed = answered, true, o.Notified&l.bit() != 0
+		if l := &tk.legs[i]; o.Notified&l.bit() != 0 {
+			l.End()
+		}
 	}
 	if ev.record.State == calls.CallAnswered {
-		if tk.setup.tx != nil {
-			tk.repeatAnswer(now)
-		}
+		tk.repeatAnswer(now)
+		tk.legs[media.B].confirm()
 		tk.teardown.byeBoth(verdict.ReasonHeader(o.Reason))
 		tk.setup.forget()
 	} else {

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/leg"
 	"tandem/node/call/verdict"
 	"tandem/sip"
 )
@@ -45,8 +46,9 @@ func (td *teardown) advance(now time.Time) {
 	case td.byeAt.passed(now):
 		td.hangUpAgain(now)
 	case td.forgetAt.passed(now):
-		td.asks, td.hunt.attempts, td.legs[media.A].hangup = 0, nil, false
-		td.legs[media.A].missed, td.legs[media.B].missed = false, false
+		td.asks, td.hunt.attempts = 0, nil
+		td.legs[media.A].End()
+		td.legs[media.B].End()
 	}
 }
 
@@ -105,7 +107,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	td.hunt.cancelPending()
 	td.journal.release()
 	td.steering.storeMessage(now)
-	td.phase = ending
+	td.enter(ending)
 	td.stopDeadlines(&td.credit.muteAt, &td.setup.ackBy, &td.byeAt)
 	end.Call, end.Epoch, end.Attempts = td.id, td.epoch, td.hunt.records()
 	if t := td.hunt.lastDialled(); t != nil {
@@ -120,7 +122,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since
 	td.journal.dropQueued(core.KindProgress, core.KindSeizeGateway, core.KindAbandonRoute, core.KindExtendCall)
-	if end.How != calls.EndDecision || !td.legs[media.A].open {
+	if end.How != calls.EndDecision || !td.setup.connected {
 		td.media.close() // if we decide to end an answered call, media flows until the commit
 	}
 	td.submitEnd(now)
@@ -132,7 +134,7 @@ func flow(f media.Flow) calls.MediaStats {
 }
 
 func (td *teardown) submitEnd(now time.Time) {
-	td.phase = ending
+	td.enter(ending)
 	td.end.Epoch = td.epoch
 	until := now.Add(td.kit.cfg.CommitWait)
 	td.endBy.set(until)
@@ -176,7 +178,7 @@ func (td *teardown) endLate(now time.Time) {
 		td.count(Outboxed)
 		td.do(store{body: td.end, since: td.endSince})
 	default:
-		if !td.legs[media.A].open {
+		if !td.setup.connected {
 			td.sendWaiting() // do not keep the caller of a failed call waiting
 		}
 		if td.journal.inflight == nil {
@@ -206,7 +208,7 @@ func (td *teardown) endStored(now time.Time, ev stored) {
 // settled closes the call's media and releases its legs, after the end of the call has been committed.
 func (td *teardown) settled(now time.Time) {
 	decision := td.end.How == calls.EndDecision
-	if td.legs[media.A].open {
+	if td.setup.connected {
 		td.count(Ended)
 	}
 	td.media.close()
@@ -228,14 +230,14 @@ func (td *teardown) sendWaiting() {
 		td.do(w)
 	}
 	td.waiting = nil
-	if !td.setup.final && !td.legs[media.A].open && td.end != nil && td.end.SIPStatus >= 300 {
+	if !td.setup.final && !td.setup.connected && td.end != nil && td.end.SIPStatus >= 300 {
 		td.setup.refuse(int(td.end.SIPStatus), td.end.Q850, td.setup.retryAfter)
 	}
 }
 
 // linger marks the call as ended and keeps it for lingerTime to handle late messages.
 func (td *teardown) linger(now time.Time) {
-	td.phase = over
+	td.enter(over)
 	td.stopDeadlines(&td.setup.ackBy, &td.byeAt, &td.announcer.dueAt)
 	td.forgetAt.set(now.Add(lingerTime))
 }
@@ -264,7 +266,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 		td.do(ok) // a callee must reject an INVITE with a response, not with a BYE
 		return
 	}
-	td.legs[ev.leg].closed = true
+	td.legs[ev.leg].End()
 	td.waiting = append(td.waiting, ok)
 	switch td.phase {
 	case hunting: // the caller ends an early dialog (RFC 3261 section 15)
@@ -274,7 +276,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 	case talking:
 		td.hungUp(now, ev, now)
 	case ending:
-		if td.end.How == calls.EndDecision && td.legs[media.A].open && !td.outboxed {
+		if td.end.How == calls.EndDecision && td.setup.connected && !td.outboxed {
 			// Commit the peer's BYE instead of our own pending hang-up: a BYE stays valid after a node failover.
 			td.hungUp(now, ev, now)
 		}
@@ -313,13 +315,13 @@ func (td *teardown) resumeBye(now time.Time) {
 func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.byeHeard = true
 	td.offers.abort()
-	cargo := td.carry.Cargo(ev.req, td.legs[ev.leg.Other()].dialog.CallID)
+	cargo := td.carry.Cargo(ev.req, td.legs[ev.leg.Other()].Key().CallID)
 	if !plant.On(plant.LostBye) || td.epoch == 1 {
 		td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
 	}
 	end := byeEnd(ev)
 	end.Idle = td.liveness.missingFor(ev.leg, since, retransmitInterval(td.liveness.probe.gap))
-	end.Accepted = ev.leg == media.A && td.legs[media.A].acked && !td.canceled
+	end.Accepted = ev.leg == media.A && td.legs[media.A].Acked() && !td.canceled
 	td.finish(now, end, since)
 }
 
@@ -336,7 +338,7 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 	if td.phase != talking || td.legs[side].vacant() || !td.kit.cfg.Host.Serving() {
 		return
 	}
-	td.legs[side].closed = true
+	td.legs[side].End()
 	td.offers.abort()
 	td.legs[side.Other()].sendBye(nil)
 	end := &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}
@@ -378,7 +380,7 @@ func (td *teardown) byeBoth(headers []sip.Header) {
 
 // giveUp ends a call that has not been routed yet. No INVITE has been sent to a callee at that point.
 func (td *teardown) giveUp(now time.Time, reason core.EndReason, status uint16, cause uint8) {
-	td.phase = ending
+	td.enter(ending)
 	td.endSince = now
 	td.end = &calls.EndCall{
 		Call: td.id, How: calls.EndVoid, Reason: reason, By: core.ByServer, SIPStatus: status, Q850: cause,
@@ -390,20 +392,20 @@ func (td *teardown) giveUp(now time.Time, reason core.EndReason, status uint16, 
 
 // pendingBye reports whether a BYE is waiting for the caller's ACK or for a phone to become reachable.
 func (td *teardown) pendingBye() bool {
-	a := &td.legs[media.A]
-	return a.hangup && !a.closed || a.missed || td.legs[media.B].missed
+	a, b := td.legs[media.A].State(), td.legs[media.B].State()
+	return a == leg.ByeAfterAck || a == leg.ByeUndelivered || b == leg.ByeUndelivered
 }
 
 // byeLost schedules a retry of a BYE that could not be delivered to a phone.
 func (td *teardown) byeLost(now time.Time, ev reply) {
 	l := &td.legs[ev.leg]
-	if status := ev.status(); l.device == "" || status != 503 && status != 430 {
+	if status := ev.status(); l.Device() == "" || ev.req.ToTag != l.Key().RemoteTag || status != 503 && status != 430 {
 		return
 	}
 	if b, ok := l.binding(now); ok {
 		l.lost = b.Flow.ID
 	}
-	l.missed = true
+	l.ByeLost()
 	td.byeAt.set(now.Add(byeAgain))
 }
 
@@ -411,15 +413,14 @@ func (td *teardown) byeLost(now time.Time, ev reply) {
 func (td *teardown) hangUpAgain(now time.Time) {
 	for side := range td.legs {
 		l := &td.legs[side]
-		if !l.missed {
+		if l.State() != leg.ByeUndelivered {
 			continue
 		}
 		if _, ok := td.legs[side].binding(now); !ok {
 			td.byeAt.set(now.Add(byeAgain))
 			continue
 		}
-		l.missed = false
-		td.sendRequest(ask{leg: media.Side(side), to: forBye, req: l.dialog.Request(sip.BYE)})
+		l.sendDue(l.ResumeBye())
 	}
 }
 

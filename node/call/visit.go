@@ -89,7 +89,7 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 			lv.reports--
 			beat.Interrupted = append(beat.Interrupted, lv.interruption)
 		}
-		mayReject := call.phase == starting || call.phase == ending && !call.legs[media.A].open
+		mayReject := call.phase == starting || call.phase == ending && !call.setup.connected
 		if mayReject || call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			beat.Silent = append(beat.Silent, call.id)
 		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/call/callerid"
+	"tandem/node/call/leg"
 	"tandem/node/call/legid"
 	"tandem/node/call/verdict"
 	"tandem/sip"
@@ -110,13 +111,13 @@ func Status(code core.Code, err error) int {
 }
 
 // Notify builds the NOTIFY that reports the state of a transfer (RFC 3515 section 2.4.4).
-func Notify(d *sip.Dialog, r calls.Referral) *sip.Request {
+func Notify(l *leg.Leg, r calls.Referral) *sip.Request {
 	state := "terminated;reason=noresource"
 	if r.Status < 200 {
 		state = "active;expires=600"
 	}
-	req := d.Request(sip.NOTIFY)
-	req.Headers.Add("Contact", "<"+d.Contact+">")
+	req := l.Request(sip.NOTIFY)
+	req.Headers.Add("Contact", "<"+l.Dialog().Contact+">")
 	req.Headers.Add("Event", fmt.Sprintf("refer;id=%d", r.CSeq))
 	req.Headers.Add("Subscription-State", state)
 	req.SetBody("message/sipfrag;version=2.0", fmt.Appendf(nil, "SIP/2.0 %d %s\r\n", r.Status, sip.ReasonPhrase(int(r.Status))))

@@ -33,6 +33,7 @@ type Leg struct {
 	Sent     []byte // latest SDP sent to the party
 
 	Interval time.Duration // Session-Expires; 0: none
+	MinSE    time.Duration // Min-SE from the party's 422; 0: none
 	Ours     bool          // we are the side that sends the session refreshes
 	Update   bool          // the party supports UPDATE
 	Device   string        // ID of the phone's registration binding
@@ -64,7 +65,7 @@ func (r *Leg) wire(c *wire.Codec) {
 			c.Fail("%w", err)
 		}
 	}
-	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.Carried != "") {
+	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.MinSE != 0 || r.Carried != "") {
 		x := c.Extra()
 		wire.Add(&x, 1, &r.Dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
 			ip, port := at.Addr(), at.Port()
@@ -76,6 +77,7 @@ func (r *Leg) wire(c *wire.Codec) {
 			wire.Int(c, &m.At)
 			c.U16(&m.Number)
 		})
+		wire.Add(&x, 3, &r.MinSE, wire.Int)
 		wire.Add(&x, 41, &r.Carried, wireCarried)
 		wire.Add(&x, 70, &r.Warning.At, wire.Int)
 		wire.Add(&x, 71, &r.Warning.Left, wire.Int)

@@ -48,14 +48,14 @@ func VoiceOf(rec *calls.Call) (Voice, error) {
 	if err != nil {
 		return Voice{}, fmt.Errorf("its parties have not agreed on an audio codec: %w", err)
 	}
-	switch sent, _ := audioOf(party.Sent); {
+	switch sent, _ := sdp.MainStream(party.Sent); {
 	case k.Vacant != 0:
 	case sent.RTP.Port() != streams[0].Port[side]:
 		return Voice{}, ErrNotRelayed
 	case sdp.HasSRTP(party.Sent) && sdp.HasSRTP(other.Sent) && streams[0].Remote[side].Crypto.Suite == sdp.SuiteNone:
 		return Voice{}, ErrEndToEnd
 	}
-	audio, err := audioOf(offer)
+	audio, err := sdp.MainStream(offer)
 	return Voice{Codec: audio.Codec, Offer: offer}, err
 }
 
@@ -65,14 +65,6 @@ func partyOf(rec *calls.Call) media.Side {
 		return media.B
 	}
 	return media.A
-}
-
-func audioOf(body []byte) (sdp.Media, error) {
-	d, err := sdp.Parse(body)
-	if err != nil {
-		return sdp.Media{}, err
-	}
-	return d.Audio()
 }
 
 // PeerCodec returns the codec of the party that the given leg is talking to, even if that party is in another, bridged

@@ -15,19 +15,22 @@ import (
 )
 
 // request handles an in-dialog request from the party.
-func (l *leg) request(now time.Time, ev request) {
-	d := l.dialogOf(ev)
-	switch {
-	case d == nil && ev.tx == nil: // an ACK in another dialog, or for a failure response
+func (l *party) request(now time.Time, ev request) {
+	d, early := l.Dialog(), l.forkOf(ev)
+	if early != nil {
+		d = early.dialog
+	}
+	switch foreign := d.CallID == "" || d.Key() != ev.req.DialogKey(); {
+	case foreign && ev.tx == nil: // an ACK in another dialog, or for a failure response
 		return
-	case d == nil:
+	case foreign:
 		l.count(Denied)
-		l.do(rebuff{ev.req, ev.tx, 481})
+		l.do(rejectOnce{ev.req, ev.tx, 481})
 		return
-	case !l.fromPeer(d, ev):
+	case !l.fromPeer(&d, ev):
 		if ev.tx != nil { // an ACK gets no response; it may acknowledge our own rejection
 			l.count(WrongSource)
-			l.do(rebuff{ev.req, ev.tx, 403})
+			l.do(rejectOnce{ev.req, ev.tx, 403})
 		}
 		return
 	}
@@ -44,23 +47,31 @@ func (l *leg) request(now time.Time, ev request) {
 		l.takeAck(now, ev)
 		return
 	}
-	before := d.RemoteTarget
-	if err := d.Receive(ev.req); err != nil {
+	if err := l.receive(early, ev.req); err != nil {
 		l.deny(ev, 500) // RFC 3261 section 12.2.2
 		return
-	}
-	if d.RemoteTarget != before {
-		l.changed = true // a new owner needs the peer's new Contact
-		l.aim(d)
-	}
-	if d.RemoteTag == l.dialog.RemoteTag {
-		l.dialog = *d
 	}
 	l.dispatch(now, ev)
 }
 
+// receive updates the dialog of a request: the given early dialog or, if that is nil, the leg's own.
+func (l *party) receive(early *fork, req *sip.Request) error {
+	if early == nil {
+		defer l.retarget(l.Dialog().RemoteTarget)
+		return l.Receive(req)
+	}
+	if err := early.dialog.Receive(req); err != nil {
+		return err
+	}
+	l.aim(&early.dialog)
+	if early.dialog.RemoteTag == l.Key().RemoteTag {
+		l.Open(early.dialog)
+	}
+	return nil
+}
+
 // dispatch passes a request that belongs to the leg's dialog to the part that handles its method.
-func (l *leg) dispatch(now time.Time, ev request) {
+func (l *party) dispatch(now time.Time, ev request) {
 	switch ev.req.Method {
 	case sip.PRACK:
 		l.setup.prack(now, ev)
@@ -73,7 +84,7 @@ func (l *leg) dispatch(now time.Time, ev request) {
 	case sip.INVITE:
 		// A peer sends a re-INVITE only after it has received our 200, so the re-INVITE can replace a lost or late ACK
 		// (RFC 5407 section 3.1.4). This does not apply if the ACK has to carry the SDP answer to our offer.
-		if l.phase == talking && !l.acked && !l.setup.late && l.setup.answer == nil {
+		if l.phase == talking && !l.Acked() && !l.setup.late && l.setup.answer == nil {
 			l.acknowledged(now)
 		}
 		l.offers.receive(now, ev)
@@ -91,16 +102,10 @@ func (l *leg) dispatch(now time.Time, ev request) {
 	}
 }
 
-// dialogOf returns the SIP dialog that a request belongs to, or nil. Before the call is answered, this can be an early
-// dialog from a forked INVITE. Otherwise it is the leg's own dialog.
-func (l *leg) dialogOf(ev request) *sip.Dialog {
-	if l.side == media.B && l.phase == hunting {
-		if f := l.hunt.earlyFork(ev.req.FromTag); f != nil && f.dialog.Key() == ev.req.DialogKey() {
-			return &f.dialog
-		}
-	}
-	if d := &l.dialog; d.CallID != "" && d.Key() == ev.req.DialogKey() {
-		return d
+// forkOf returns the early dialog with a callee that a request belongs to, or nil.
+func (l *party) forkOf(ev request) *fork {
+	if f := l.hunt.earlyFork(ev.req.FromTag); f != nil && l.side == media.B && f.dialog.Key() == ev.req.DialogKey() {
+		return f
 	}
 	return nil
 }
@@ -108,7 +113,7 @@ func (l *leg) dialogOf(ev request) *sip.Dialog {
 // fromPeer reports whether a request comes from the dialog's peer: from its last source address, its Contact, the first
 // Route, or another address of its gateway. Tags alone prove nothing, because anyone on the path can read them and
 // could then end or divert the call from anywhere.
-func (l *leg) fromPeer(d *sip.Dialog, ev request) bool {
+func (l *party) fromPeer(d *sip.Dialog, ev request) bool {
 	src := ev.req.Source.Addr.Addr().Unmap()
 	if src == d.Peer.Addr().Unmap() || src == d.Resolved.Addr() || isHost(d.RemoteTarget, src) || l.registeredAt(src) {
 		return true
@@ -129,15 +134,15 @@ func isHost(uri string, ip netip.Addr) bool {
 
 // takeAck handles the ACK for our 2xx. If that 2xx forwarded an SDP offer, the ACK carries the SDP answer. The answer
 // is then forwarded to the other leg in our own ACK.
-func (l *leg) takeAck(now time.Time, ev request) {
+func (l *party) takeAck(now time.Time, ev request) {
 	other := l.other()
-	if l.answered != 0 && ev.req.CSeq != l.answered {
+	if !l.Expects(ev.req) {
 		return // the ACK belongs to another INVITE
 	}
-	late := l.side == media.A && l.phase == talking && !l.acked && l.setup.late
+	late := l.side == media.A && l.phase == talking && !l.Acked() && l.setup.late
 	silent := late // no media until the caller's SDP answer is accepted
-	l.acked = true
-	if u := l.offers.pending; u != nil && u.from == l.side && u.lateOffer && u.answered {
+	l.confirm()
+	if u := l.offers.pending; u != nil && u.from == l.side && u.stage == awaitingAnswer {
 		l.offers.pending = nil
 		late = true
 	}
@@ -146,50 +151,45 @@ func (l *leg) takeAck(now time.Time, ev request) {
 		late, silent = false, false
 	}
 	if late {
-		ack := other.dialog.Ack()
 		if sipbody.IsSDP(ev.req.Headers, ev.req.Body) {
-			body, err := l.media.carry(l.side, ev.req.Body, ev.req.Source.Addr.Addr(), l.source)
+			_, err := l.media.carry(l.side, ev.req.Body, ev.req.Source.Addr.Addr(), l.source)
 			if err != nil {
 				l.note(slog.LevelWarn, "the SDP answer in the ACK cannot be used", "leg", l.side, "err", err)
 			} else {
-				ack.SetBody(sipbody.SDP, body)
-				other.inAck, silent = ack.CSeq, false
+				other.AnswerInAck()
+				silent = false
 				l.media.closeRefused()
 				l.journal.save(now) // no earlier commit contains this leg's media address
 				l.steering.follow(now)
 			}
 		}
-		other.acked = true
-		l.do(send{ack})
+		l.do(send{other.Ack()})
 	}
-	if silent && !l.hangup { // RFC 3261 section 13.2.1; a call without media must not be charged
+	if silent { // RFC 3261 section 13.2.1; a call without media must not be charged
 		l.teardown.decide(now, core.EndMalformed)
 	}
 	l.acknowledged(now)
 }
 
 // acknowledged handles the peer's ACK for our 2xx, and sends any re-INVITE or BYE that was waiting for it.
-func (l *leg) acknowledged(now time.Time) {
-	l.acked = true
-	l.offers.ackCame(now)
-	if l.takeover.displaced != nil && l.phase == talking && l.other().moved && l.moves == 0 {
+func (l *party) acknowledged(now time.Time) {
+	l.confirm()
+	l.offers.resume(now)
+	if l.takeover.displaced != nil && l.phase == talking && l.other().moved && l.takeover.moveAt.IsZero() {
 		l.takeover.moveDue(now) // the caller still uses the SDP of a 18x, which may name the lost address
-	}
-	if l.hangup {
-		l.sendBye(l.reason)
 	}
 }
 
 // info forwards an INFO to the other leg. The response of that leg is passed back later.
-func (l *leg) info(now time.Time, ev request) {
+func (l *party) info(now time.Time, ev request) {
 	other := l.other()
 	if other.vacant() {
 		l.infoHere(now, ev)
 		return
 	}
 	// Before the call is answered, the caller may send digits to a voice menu that plays as early media.
-	early := l.phase == hunting && l.hunt.earlyFork(l.legs[media.B].dialog.RemoteTag) != nil && other.dialog.CallID != ""
-	if l.phase != talking && !early || other.closed {
+	early := l.phase == hunting && l.hunt.earlyFork(l.legs[media.B].Key().RemoteTag) != nil && other.Key().CallID != ""
+	if l.phase != talking && !early || other.Ended() {
 		l.deny(ev, 491)
 		return
 	}
@@ -200,7 +200,8 @@ func (l *leg) info(now time.Time, ev request) {
 	if l.media.pressInfo(ev) {
 		return
 	}
-	req := l.other().requestTo(sip.INFO)
+	req := other.Request(sip.INFO)
+	other.syncFork()
 	l.carry.Request(req, ev.req)
 	if len(ev.req.Body) > 0 {
 		req.SetBody(ev.req.Headers.Get("Content-Type"), ev.req.Body)
@@ -209,7 +210,7 @@ func (l *leg) info(now time.Time, ev request) {
 }
 
 // reply handles the response or error for an in-dialog request that we sent.
-func (l *leg) reply(now time.Time, ev reply) {
+func (l *party) reply(now time.Time, ev reply) {
 	if ev.res != nil && ev.res.Status < 200 {
 		return
 	}
@@ -220,11 +221,9 @@ func (l *leg) reply(now time.Time, ev reply) {
 	if l.hunt.authenticateInDialog(ev) {
 		return
 	}
-	if ev.to == forUpdate {
-		l.offers.reply(now, ev)
-		return
+	if ev.first {
+		l.asks = max(l.asks-1, 0)
 	}
-	l.asks = max(l.asks-1, 0)
 	status := ev.status()
 	if ev.res != nil && status != 481 {
 		l.noteMessage(now)
@@ -233,12 +232,8 @@ func (l *leg) reply(now time.Time, ev reply) {
 		return // ignore replies from a party that a transfer has released
 	}
 	switch ev.to {
-	case forMove:
-		l.takeover.moveReply(now, ev)
-	case forFax:
-		l.faxReply(now, ev)
-	case forRefresh:
-		l.refreshed(now, ev)
+	case forExchange:
+		l.finish(now, ev)
 	case forInfo:
 		l.do(respond{ev.peer.tx, l.carry.Response(ev.peer.req.Response(status, ""), ev.res)})
 		if status == 481 || status == 408 {

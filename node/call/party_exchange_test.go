@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/media"
+	"tandem/media/codec"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -270,4 +273,45 @@ func TestSessionSurvives(t *testing.T) {
 		}
 		w.over()
 	})
+}
+
+// The phone fails the test if it gets the refresh while the other re-INVITE is in progress.
+func TestRefreshWaitsForOtherReinvites(t *testing.T) {
+	for name, start := range map[string]func(*world){
+		"fax": func(w *world) {
+			w.node.control.listener(netipAddr(nodeAddr).Addr()).mediaNotify(w.ledger.live()[0].ID)(media.Event{Kind: media.EventFax})
+		},
+		"move": func(w *world) {
+			w.startElsewhere()
+			w.one.mu.Lock()
+			w.one.invite = nil
+			w.one.mu.Unlock()
+			w.adoptAll()
+		},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.ledger.must(t, &core.SetParameter{Name: "SS_SIP_SESSION_TTL", Value: "180"})
+			w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Codecs, p.Timer = "G729,PCMU", directory.SupportRequired })
+			w.one.speaks(codec.G729)
+			w.connectTimed(nil, withoutUpdate)
+			pause(80 * time.Second)
+			start(w)
+			pause(time.Second)
+			req, tx := w.one.last(sip.INVITE)
+			w.one.reply(tx, req.Response(100, ""))
+			pause(56 * time.Second)
+			if n := w.one.count(sip.INVITE); n != 2 {
+				t.Fatalf("the callee got %d INVITEs, want 2", n)
+			}
+			w.one.reply(tx, req.Response(488, ""))
+			pause(time.Second)
+			if w.stat(Refreshes) != 1 {
+				t.Error("the session was not refreshed afterwards")
+			}
+		})
+	}
+}
+
+func withoutUpdate(res *sip.Response) {
+	res.Headers = slices.DeleteFunc(res.Headers, func(h sip.Header) bool { return h.Name == "Allow" })
 }

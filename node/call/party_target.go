@@ -24,22 +24,20 @@ func (k *kit) aim(d *sip.Dialog, gateway string, ingress bool) {
 }
 
 // aim resolves a dialog's next hop and marks it unreachable if the policy for this leg's gateway forbids the address.
-func (l *leg) aim(d *sip.Dialog) { l.kit.aim(d, l.gateway(), l.side == media.A) }
+func (l *party) aim(d *sip.Dialog) { l.kit.aim(d, l.gateway(), l.side == media.A) }
 
 // gateway returns the ID of the leg's gateway or phone.
-func (l *leg) gateway() string {
+func (l *party) gateway() string {
 	if l.side == media.B {
 		return l.hunt.egress()
 	}
 	return l.plan.Ingress
 }
 
-// answeredBy handles a 2xx to our in-dialog request, which may change the peer's Contact (RFC 3261 section 12.2.1.2).
-func (l *leg) answeredBy(res *sip.Response) {
-	d := &l.dialog
-	before := d.RemoteTarget
-	if d.Answered(res); d.RemoteTarget != before {
-		l.changed = true
-		l.aim(d)
+// retarget checks the leg's next hop again if the party's Contact is no longer the given URI.
+func (l *party) retarget(before string) {
+	if d := l.Dialog(); d.RemoteTarget != before {
+		l.aim(&d)
+		l.SetNextHop(d.Resolved, d.Unreachable)
 	}
 }

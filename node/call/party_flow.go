@@ -13,7 +13,7 @@ import (
 )
 
 // phone returns the number of the leg's phone, or "" if the leg has no phone.
-func (l *leg) phone() string {
+func (l *party) phone() string {
 	if l.side == media.A {
 		return l.plan.Phone
 	}
@@ -26,12 +26,12 @@ func (l *leg) phone() string {
 }
 
 // bindings returns the registered contacts of the leg's phone or gateway.
-func (l *leg) bindings() []directory.Binding {
+func (l *party) bindings() []directory.Binding {
 	return l.kit.cfg.Policy.Bindings(l.gateway(), l.phone(), l.side == media.A)
 }
 
 // deviceAt returns the ID of the registration that this leg's phone made over the given connection, or "" if none.
-func (l *leg) deviceAt(flow directory.Flow) string {
+func (l *party) deviceAt(flow directory.Flow) string {
 	for _, b := range l.bindings() {
 		if b.Flow.Peer == flow.Peer && b.Flow.ServiceAddr == flow.ServiceAddr && b.Flow.ID == flow.ID {
 			return b.ID
@@ -43,14 +43,14 @@ func (l *leg) deviceAt(flow directory.Flow) string {
 // binding returns the current registration of the leg's phone, which changes when the phone reconnects or gets a new
 // address. A phone without an instance ID may come back with a different Contact. In that case, binding accepts a
 // Contact that has the same user part and was registered after the call began.
-func (l *leg) binding(now time.Time) (at directory.Binding, ok bool) {
-	if l.device == "" {
+func (l *party) binding(now time.Time) (at directory.Binding, ok bool) {
+	if l.Device() == "" {
 		return at, false
 	}
 	began := l.kit.cfg.Records.LogTime().Add(-now.Sub(l.setup.arrived))
-	user, _, _ := strings.Cut(l.device, "@")
+	user, _, _ := strings.Cut(l.Device(), "@")
 	for _, b := range l.bindings() {
-		same := b.ID == l.device || strings.HasPrefix(b.ID, user+"@") && b.Since >= began
+		same := b.ID == l.Device() || strings.HasPrefix(b.ID, user+"@") && b.Since >= began
 		if same && (l.lost == "" || b.Flow.ID != l.lost) && (!ok || b.Since > at.Since) {
 			at, ok = b, true
 		}
@@ -59,14 +59,14 @@ func (l *leg) binding(now time.Time) (at directory.Binding, ok bool) {
 }
 
 // routeToBinding directs an in-dialog request to the address at which the leg's phone is currently registered.
-func (l *leg) routeToBinding(now time.Time, req *sip.Request) {
+func (l *party) routeToBinding(now time.Time, req *sip.Request) {
 	b, ok := l.binding(now)
 	if !ok {
 		return
 	}
 	from := l.listener.facing(netAddr(b.Flow.Peer))
 	e := from.endpoint.Load()
-	if len(b.Path) > 0 || !e.OnlyFlows(l.dialog.Routes) {
+	if len(b.Path) > 0 || !e.OnlyFlows(l.Dialog().Routes) {
 		return // the phone is behind its own proxies
 	}
 	peer := sip.Peer{Transport: transportOf(b.Flow.Via), Addr: netAddr(b.Flow.Peer)}
@@ -86,7 +86,7 @@ func (l *leg) routeToBinding(now time.Time, req *sip.Request) {
 }
 
 // registeredAt reports whether the leg's phone has a registration from ip.
-func (l *leg) registeredAt(ip netip.Addr) bool {
+func (l *party) registeredAt(ip netip.Addr) bool {
 	for _, b := range l.bindings() {
 		if netAddr(b.Flow.Peer).Addr() == ip {
 			return true
