@@ -18,7 +18,7 @@ import (
 
 // step performs one random action.
 func (a *alone) step() {
-	switch n := a.dice.IntN(100); {
+	switch n := a.rng.IntN(100); {
 	case n < 4:
 		oneOf(a, a.referStep, a.menuStep, a.forwardStep, a.voicemailStep)()
 	case n < 58:
@@ -28,7 +28,7 @@ func (a *alone) step() {
 	case n < 89:
 		a.memberStep()
 	case n < 94 && len(a.sent) > 0: // a retry, or a long-delayed duplicate
-		a.commit(a.sent[a.dice.IntN(len(a.sent))])
+		a.commit(a.sent[a.rng.IntN(len(a.sent))])
 	case n < 97:
 		a.passTime()
 	default:
@@ -36,13 +36,13 @@ func (a *alone) step() {
 	}
 }
 
-func oneOf[T any](a *alone, of ...T) T { return of[a.dice.IntN(len(of))] }
+func oneOf[T any](a *alone, of ...T) T { return of[a.rng.IntN(len(of))] }
 
 // passTime advances the time by seconds, or sometimes far enough for prices, periods and months to change.
 func (a *alone) passTime() {
 	const day = 24 * time.Hour
 	most := oneOf(a, 20*time.Second, 20*time.Second, 20*time.Second, 20*time.Second, 5*time.Minute, day, 2*day, 40*day)
-	a.at = a.at.Add(time.Duration(a.dice.Int64N(int64(most))))
+	a.at = a.at.Add(time.Duration(a.rng.Int64N(int64(most))))
 	a.do(&fsm.Tick{})
 }
 
@@ -50,7 +50,7 @@ func (a *alone) passTime() {
 func (a *alone) adminStep() {
 	for _, body := range a.admin.Next(a.state) {
 		var r fsm.Result
-		if _, pays := body.(*ledger.TopUp); pays || a.dice.IntN(2) == 0 {
+		if _, pays := body.(*ledger.TopUp); pays || a.rng.IntN(2) == 0 {
 			r = a.do(body)
 		} else {
 			r = a.apply(core.Command{Body: body}) // without an origin, the twin can verify that a rejection changes nothing
@@ -66,7 +66,7 @@ func (a *alone) adminStep() {
 
 // reportStep sends one of the reports that nodes make about their environment.
 func (a *alone) reportStep() {
-	switch a.dice.IntN(4) {
+	switch a.rng.IntN(4) {
 	case 3:
 		for _, c := range a.state.Certificates.All() {
 			issued := certificates.Issued{Chain: "chain", Key: "key", Expires: a.state.At().Add(time.Hour)}
@@ -79,7 +79,7 @@ func (a *alone) reportStep() {
 			Action: oneOf(a, directory.Bind, directory.Bind, directory.Renew, directory.Unbind), For: time.Minute,
 		})
 	case 0:
-		newest := func() []core.CallID { return a.calls[max(0, len(a.calls)-a.dice.IntN(4)):] }
+		newest := func() []core.CallID { return a.calls[max(0, len(a.calls)-a.rng.IntN(4)):] }
 		a.do(&calls.Beat{Silent: newest(), Revived: newest(), Unreachable: oneOf(a, nil, []string{"main"})})
 	default:
 		g, _ := a.state.Directory.RoutingGateway("redirect")
@@ -98,15 +98,15 @@ func (a *alone) someCall() (c calls.Call, epoch core.Epoch) {
 	if len(a.calls) == 0 {
 		return c, 0
 	}
-	id := a.calls[max(0, len(a.calls)-1-a.dice.IntN(8))]
-	if live := a.live(); len(live) > 0 && a.dice.IntN(5) > 0 {
+	id := a.calls[max(0, len(a.calls)-1-a.rng.IntN(8))]
+	if live := a.live(); len(live) > 0 && a.rng.IntN(5) > 0 {
 		id = oneOf(a, live...).ID
 	}
 	c, ok := a.state.Calls.Call(id)
 	if !ok {
 		c.ID, c.Owner, c.Epoch = id, "n1", 1
 	}
-	if epoch = c.Epoch; epoch > 0 && a.dice.IntN(8) == 0 {
+	if epoch = c.Epoch; epoch > 0 && a.rng.IntN(8) == 0 {
 		epoch--
 	}
 	return c, epoch
@@ -114,17 +114,17 @@ func (a *alone) someCall() (c calls.Call, epoch core.Epoch) {
 
 // callStep applies a random event to a call.
 func (a *alone) callStep() {
-	node := nodesAlone[a.dice.IntN(len(nodesAlone))]
+	node := nodesAlone[a.rng.IntN(len(nodesAlone))]
 	c, epoch := a.someCall()
-	if c.Owner != "" && a.dice.IntN(6) > 0 {
+	if c.Owner != "" && a.rng.IntN(6) > 0 {
 		node = c.Owner
 	}
-	candidate := uint8(a.dice.IntN(max(len(c.Candidates), 1)))
+	candidate := uint8(a.rng.IntN(max(len(c.Candidates), 1)))
 	attempts := make([]calls.Attempt, candidate+1)
 	for i := range attempts {
-		attempts[i] = calls.Attempt{Status: oneOf[uint16](a, 503, 486, 408, 302), PDD: time.Duration(a.dice.IntN(3)) * time.Second}
+		attempts[i] = calls.Attempt{Status: oneOf[uint16](a, 503, 486, 408, 302), PDD: time.Duration(a.rng.IntN(3)) * time.Second}
 	}
-	switch n := a.dice.IntN(20); {
+	switch n := a.rng.IntN(20); {
 	case n < 6 || len(a.calls) == 0:
 		a.startCall(node)
 	case n < 7:
@@ -133,7 +133,7 @@ func (a *alone) callStep() {
 		a.from(node, oneOf[core.Body](a,
 			&calls.AbandonRoute{Call: c.ID, Epoch: epoch, Candidate: candidate},
 			&calls.SeizeGateway{Call: c.ID, Epoch: epoch, Candidate: candidate, Attempts: attempts},
-			&calls.DivertCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Callee: workload.Callee(0, a.dice.IntN(100))},
+			&calls.DivertCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Callee: workload.Callee(0, a.rng.IntN(100))},
 			&calls.UpdateLegs{Call: c.ID, Epoch: epoch, Media: []byte("hold")}))
 	case n < 16 && c.State != calls.CallAnswered, n < 9:
 		a.from(node, &calls.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Codec: "PCMA", Attempts: attempts})
@@ -165,20 +165,20 @@ func (a *alone) serving() core.NodeID {
 
 // startCall starts a call from a customer's gateway or from a phone.
 func (a *alone) startCall(node core.NodeID) {
-	customer, n := a.dice.IntN(workload.Customers), a.dice.IntN(100)
+	customer, n := a.rng.IntN(workload.Customers), a.rng.IntN(100)
 	b := &calls.StartCall{
-		Source: workload.Source(customer), SourceVia: "udp", Caller: workload.Caller(a.dice.IntN(7)), Callee: workload.Callee(customer, n),
+		Source: workload.Source(customer), SourceVia: "udp", Caller: workload.Caller(a.rng.IntN(7)), Callee: workload.Callee(customer, n),
 		ServiceAddr: "10.0.9." + string(node[1:]), Phone: oneOf(a, "", "", "", "", "", "", "4410001", "4410003"),
 	}
-	if address, _ := a.state.Members.Address(b.ServiceAddr); address.Owner != "" && a.dice.IntN(10) > 0 {
+	if address, _ := a.state.Members.Address(b.ServiceAddr); address.Owner != "" && a.rng.IntN(10) > 0 {
 		node = address.Owner
 	}
 	for i := range b.Call {
-		b.Call[i] = byte(a.dice.Uint32())
+		b.Call[i] = byte(a.rng.Uint32())
 	}
 	b.SIPCallID = fmt.Sprintf("%x", b.Call[:6])
 	for _, q := range a.state.Calls.Questions(b, a.at) {
-		b.Answers = append(b.Answers, directory.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: oneOf(a, "", "4930"), Blocked: a.dice.IntN(5) == 0})
+		b.Answers = append(b.Answers, directory.LookupAnswer{Lookup: q.ID, Callee: q.Callee, Routing: oneOf(a, "", "4930"), Blocked: a.rng.IntN(5) == 0})
 	}
 	a.calls = append(a.calls, b.Call)
 	if a.counts.calls++; a.from(node, b).Code == core.OK {
@@ -188,26 +188,26 @@ func (a *alone) startCall(node core.NodeID) {
 
 // memberStep applies a random membership event: a node dies, returns, drains, hands over or is replaced.
 func (a *alone) memberStep() {
-	node := nodesAlone[a.dice.IntN(len(nodesAlone))]
-	other := nodesAlone[a.dice.IntN(len(nodesAlone))]
+	node := nodesAlone[a.rng.IntN(len(nodesAlone))]
+	other := nodesAlone[a.rng.IntN(len(nodesAlone))]
 	for _, m := range a.state.Members.List() {
-		if !m.Up && a.dice.IntN(4) > 0 {
+		if !m.Up && a.rng.IntN(4) > 0 {
 			other = m.Node
 		}
 	}
 	if m, _ := a.state.Members.Member(other); !m.Up {
-		if a.dice.IntN(4) == 0 && a.do(&members.RemoveMember{Node: other}).Code == core.OK {
+		if a.rng.IntN(4) == 0 && a.do(&members.RemoveMember{Node: other}).Code == core.OK {
 			a.do(&members.AdmitMember{Node: other})
 			delete(a.spot, "10.0.9."+string(other[1:])) // the epoch of its address restarts at 1
 		}
 		a.rise(other)
 		return
 	}
-	switch a.dice.IntN(6) {
+	switch a.rng.IntN(6) {
 	case 0, 1:
-		down := &members.NodeDown{Node: node, Incarnation: a.incarnations[node], Exited: a.dice.IntN(2) == 0}
+		down := &members.NodeDown{Node: node, Incarnation: a.incarnations[node], Exited: a.rng.IntN(2) == 0}
 		for _, n := range nodesAlone {
-			if n != node && a.dice.IntN(4) > 0 {
+			if n != node && a.rng.IntN(4) > 0 {
 				down.FencingVotes = append(down.FencingVotes, members.FencingVote{Node: n, Incarnation: a.incarnations[n]})
 			}
 		}
@@ -215,7 +215,7 @@ func (a *alone) memberStep() {
 	case 2:
 		a.rise(node)
 	case 3:
-		a.from(node, &members.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.dice.IntN(3)]})
+		a.from(node, &members.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.rng.IntN(3)]})
 	case 4:
 		voters := a.state.Members.Voters()
 		change := &members.ChangeVoters{Version: voters.Version}
@@ -224,6 +224,6 @@ func (a *alone) memberStep() {
 		}
 		a.from(other, change)
 	default:
-		a.do(&members.SetDrain{Node: node, On: a.dice.IntN(2) == 0, By: "ann"})
+		a.do(&members.SetDrain{Node: node, On: a.rng.IntN(2) == 0, By: "ann"})
 	}
 }

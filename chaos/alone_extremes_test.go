@@ -16,7 +16,7 @@ import (
 func TestExtremeValuesSwarm(t *testing.T) {
 	replayChanged(t, func(a *alone, _ uint64, e *fsm.Entry) {
 		// Most of the initial configuration stays as it is, because otherwise few calls would be accepted.
-		if cmd := &e.Commands[0]; cmd.Origin.Seq > 1 && a.dice.IntN(4) == 0 && (cmd.Body.Kind() != core.KindPut || a.dice.IntN(8) == 0) {
+		if cmd := &e.Commands[0]; cmd.Origin.Seq > 1 && a.rng.IntN(4) == 0 && (cmd.Body.Kind() != core.KindPut || a.rng.IntN(8) == 0) {
 			cmd.Body = withExtreme(a, cmd.Body)
 		}
 	})
@@ -41,7 +41,7 @@ func withExtreme(a *alone, body core.Body) core.Body {
 		}))
 	}
 	switch f := oneOf(a, fields...); {
-	case a.dice.IntN(5) == 0:
+	case a.rng.IntN(5) == 0:
 		f.SetZero()
 	case f.CanInt():
 		f.SetInt(oneOf[int64](a, math.MaxInt64, math.MinInt64, math.MaxInt64>>12, -1) >> (64 - f.Type().Bits()))

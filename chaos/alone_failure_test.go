@@ -50,18 +50,18 @@ func TestExtremeTextsSwarm(t *testing.T) {
 		if _, call := e.Commands[0].Body.(*calls.StartCall); seed%2 == 0 && !call {
 			return
 		}
-		odd := a.dice.IntN(8) == 0 && e.Commands[0].Origin.Seq > 1
+		odd := a.rng.IntN(8) == 0 && e.Commands[0].Origin.Seq > 1
 		e.Commands[0].Body = withTexts(e.Commands[0].Body, func(text string, limit int) string {
 			// A name gets the same value wherever it appears, so that most commands are still accepted.
 			choice := crc32.Update(uint32(seed), crc32.IEEETable, []byte(text)) % 12
 			number := text != "" && strings.Trim(text, "+0123456789") == ""
 			switch {
-			case odd && a.dice.IntN(4) == 0:
+			case odd && a.rng.IntN(4) == 0:
 				return ""
 			case number && limit >= core.MaxRaw && choice < 9:
 				at := oneOf(a, 1, len(text))
 				return text[:at] + strings.Repeat("-", limit-len(text)) + text[at:] // separators leave the number as it is
-			case odd && a.dice.IntN(4) == 0, text != "" && choice == 0 && seed%2 == 1, text != "" && limit >= core.MaxMemo && choice < 4:
+			case odd && a.rng.IntN(4) == 0, text != "" && choice == 0 && seed%2 == 1, text != "" && limit >= core.MaxMemo && choice < 4:
 				return text + strings.Repeat("1", limit-len(text))
 			}
 			return text
@@ -89,9 +89,9 @@ func TestSkippedStepsSwarm(t *testing.T) {
 	replayChanged(t, func(a *alone, _ uint64, e *fsm.Entry) {
 		switch body, _, _ := fsm.Asked(&e.Commands[0]); {
 		case e.Commands[0].Origin.Seq <= 1:
-		case body.Kind() == core.KindEndCall && a.dice.IntN(4) == 0:
+		case body.Kind() == core.KindEndCall && a.rng.IntN(4) == 0:
 			e.Skip = []string{"1", "settlement"}
-		case a.dice.IntN(20) == 0:
+		case a.rng.IntN(20) == 0:
 			e.Skip = []string{oneOf(a, "1", "1", "1", "-1", "calls", "ledger", "invoices", "dids", "rates", "fraud", "directory", "keys")}
 		}
 	})

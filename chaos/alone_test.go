@@ -30,7 +30,7 @@ var (
 // alone tests the state machine without a cluster, under random commands. It has a replica that applies the log, a
 // second replica that is occasionally restored from a snapshot, and a model of the expected results.
 type alone struct {
-	dice   *rand.Rand
+	rng   *rand.Rand
 	admin  *workload.Generator
 	state  *fsm.State
 	twin   chaos.Twin
@@ -65,7 +65,7 @@ type totals struct {
 // newAlone returns a state machine with three nodes and the workload's records.
 func newAlone(seed uint64, counts *totals) *alone {
 	a := &alone{
-		dice: rand.New(rand.NewPCG(seed, 2)), admin: workload.New(seed), counts: counts,
+		rng: rand.New(rand.NewPCG(seed, 2)), admin: workload.New(seed), counts: counts,
 		state: fsm.New(fsm.Config{HashKey: [16]byte{byte(seed)}}), at: core.Time(workload.Start().UnixMicro()),
 		incarnations: map[core.NodeID]uint64{}, seqs: map[core.NodeID]uint64{}, replies: map[core.Origin]fsm.Result{},
 		paid: map[string]billing.Amount{}, spot: map[string]members.Address{}, cdrs: map[core.CallID]int{},
@@ -108,7 +108,7 @@ func (a *alone) from(n core.NodeID, body core.Body) fsm.Result {
 	if seq > 20 {
 		low = seq - 20
 	}
-	cmd := core.Command{Origin: core.Origin{Node: n, Incarnation: a.incarnations[n], Seq: seq, Low: low}, Age: time.Duration(a.dice.IntN(3000)) * time.Millisecond, Body: body}
+	cmd := core.Command{Origin: core.Origin{Node: n, Incarnation: a.incarnations[n], Seq: seq, Low: low}, Age: time.Duration(a.rng.IntN(3000)) * time.Millisecond, Body: body}
 	if top, ok := body.(*ledger.TopUp); ok {
 		cmd.Key = "till/" + top.Memo
 	}
@@ -117,12 +117,12 @@ func (a *alone) from(n core.NodeID, body core.Body) fsm.Result {
 
 // commit applies one command to both replicas and compares the result with the model.
 func (a *alone) commit(cmd core.Command) fsm.Result {
-	before, doomed := a.look(cmd.Body), a.doomed(cmd.Body)
-	a.at += core.Time(a.dice.IntN(200_000))
+	before, declaresDeathUnproven := a.look(cmd.Body), a.declaresDeathUnproven(cmd.Body)
+	a.at += core.Time(a.rng.IntN(200_000))
 	r := a.apply(cmd)
 	a.repeated(cmd, r)
 	a.fenced(cmd, before, r)
-	if down, ok := cmd.Body.(*members.NodeDown); ok && doomed {
+	if down, ok := cmd.Body.(*members.NodeDown); ok && declaresDeathUnproven {
 		if m, _ := a.state.Members.Member(down.Node); !m.Up {
 			a.bad("%s was declared dead without proof: %+v", down.Node, down)
 		}
@@ -134,7 +134,7 @@ func (a *alone) commit(cmd core.Command) fsm.Result {
 	if a.index%8 == 0 {
 		a.inspect()
 	}
-	if a.dice.IntN(40) == 0 {
+	if a.rng.IntN(40) == 0 {
 		a.restore()
 	}
 	return r
@@ -204,9 +204,9 @@ func (a *alone) look(body core.Body) (c calls.Call) {
 	return c
 }
 
-// doomed reports whether a command declares a live node dead without proof: the node's exit was not observed, and there
+// declaresDeathUnproven reports whether a command declares a live node dead without proof: the node's exit was not observed, and there
 // are fencing votes from fewer than half of the voters.
-func (a *alone) doomed(body core.Body) bool {
+func (a *alone) declaresDeathUnproven(body core.Body) bool {
 	down, ok := body.(*members.NodeDown)
 	if !ok || down.Exited {
 		return false

@@ -128,7 +128,7 @@ func checkLegs(h *History, bad report) {
 // checkLiveness verifies that every call is answered, except during faults and the recovery from them.
 func checkLiveness(h *History, bad report) {
 	for _, c := range h.Calls {
-		if c.Answered != 0 || h.Limits.refusedInPeace(c.Status) {
+		if c.Answered != 0 || h.Limits.rejectionAllowed(c.Status) {
 			continue
 		}
 		if _, lost := h.within(c.Began, c.Heard, func(w Window) bool { return w.Lost }); c.Status == 0 && c.Heard > c.Began+silentAtMost && !lost {

@@ -7,19 +7,19 @@ import (
 	"tandem/billing"
 )
 
-// Wish says what a test client has requested for a phone number: that it be blocked, or that it be registered.
-type Wish uint8
+// BlockRequest says what a test client has requested for a phone number: that it be blocked, or that it be registered.
+type BlockRequest uint8
 
 // The changes that a test client can request: blocking a caller, or registering a phone.
 const (
-	Blocked Wish = iota
+	Blocked BlockRequest = iota
 	Registered
 )
 
 // Term is the period in which a number was blocked or a phone was registered, as observed by the test client that
 // requested it.
 type Term struct {
-	Wish         Wish
+	BlockRequest         BlockRequest
 	Number       string
 	Asked, Set   time.Duration // when first requested, and when acknowledged (0: never)
 	Undo, Lifted time.Duration // when ending the term was first requested, and when acknowledged (0: never)
@@ -53,7 +53,7 @@ func (r *Recorder) Tariff(t Tariff) {
 const spread = time.Second
 
 // refusals holds the SIP status for a call from a blocked caller, and for a call to an unregistered phone.
-var refusals = map[Wish]int{Blocked: 403, Registered: 480}
+var refusals = map[BlockRequest]int{Blocked: 403, Registered: 480}
 
 // holds reports whether the block or registration t was in force between begin and end. The first result is true if t
 // was certainly in force for the whole interval. The second result is true if t may have been in force at some moment.
@@ -65,9 +65,9 @@ func (t *Term) holds(begin, end time.Duration) (surely, perhaps bool) {
 // held reports whether a number was blocked, or a phone was registered, during a time interval. The argument w selects
 // which of the two to check. The first result is true if a single block or registration certainly lasted for the whole
 // interval. The second result is true if one may have been in force at any moment of the interval.
-func (h *History) held(w Wish, number string, begin, end time.Duration) (surely, perhaps bool) {
+func (h *History) held(w BlockRequest, number string, begin, end time.Duration) (surely, perhaps bool) {
 	for i := range h.Terms {
-		if t := &h.Terms[i]; t.Wish == w && t.Number == number {
+		if t := &h.Terms[i]; t.BlockRequest == w && t.Number == number {
 			s, p := t.holds(begin, end)
 			surely, perhaps = surely || s, perhaps || p
 		}
@@ -81,8 +81,8 @@ func (h *History) held(w Wish, number string, begin, end time.Duration) (surely,
 // Once a change has been acknowledged, the cluster must not admit any call that the change forbids. The opposite case
 // is tolerated briefly: a node that has not applied the change yet may reject a call that the change allows.
 func checkTerms(h *History, bad report) {
-	known := func(w Wish, number string) bool {
-		return slices.ContainsFunc(h.Terms, func(t Term) bool { return t.Wish == w && t.Number == number })
+	known := func(w BlockRequest, number string) bool {
+		return slices.ContainsFunc(h.Terms, func(t Term) bool { return t.BlockRequest == w && t.Number == number })
 	}
 	for _, c := range h.Calls {
 		heard := max(c.Began, c.Heard)

@@ -74,8 +74,8 @@ func healthy() chaos.History {
 			{Table: "sell", Version: 2, Price: 1, Asked: 3 * time.Second, Done: 4 * time.Second},
 		},
 		Terms: []chaos.Term{
-			{Wish: chaos.Blocked, Number: "4420", Asked: 40 * time.Second, Set: 41 * time.Second, Undo: 50 * time.Second, Lifted: 51 * time.Second},
-			{Wish: chaos.Registered, Number: "1001", Asked: 40 * time.Second, Set: 41 * time.Second},
+			{BlockRequest: chaos.Blocked, Number: "4420", Asked: 40 * time.Second, Set: 41 * time.Second, Undo: 50 * time.Second, Lifted: 51 * time.Second},
+			{BlockRequest: chaos.Registered, Number: "1001", Asked: 40 * time.Second, Set: 41 * time.Second},
 		},
 		Readings: []chaos.Reading{{At: time.Second, Node: "n1", Index: 3, Hash: core.Hash{3}, Accounts: []chaos.Account{
 			{Name: "client:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit, Reserved: fee}},

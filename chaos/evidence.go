@@ -60,9 +60,9 @@ type Limits struct {
 	WaiverBudget billing.Amount
 }
 
-// refusedInPeace reports whether the scenario allows calls to be rejected with the given SIP status even when no fault
+// rejectionAllowed reports whether the scenario allows calls to be rejected with the given SIP status even when no fault
 // is active.
-func (l *Limits) refusedInPeace(status int) bool { return slices.Contains(l.Refusals, status) }
+func (l *Limits) rejectionAllowed(status int) bool { return slices.Contains(l.Refusals, status) }
 
 // within returns the first time window in the test's history that overlaps the given period and that the callback
 // accepts.

@@ -70,34 +70,34 @@ func Plan(seed uint64, cfg PlanConfig) Schedule {
 	cfg.Length = cmp.Or(cfg.Length, 2*time.Minute)
 	cfg.Quiet = cmp.Or(cfg.Quiet, 10*time.Second)
 	cfg.Longest = cmp.Or(cfg.Longest, 10*time.Second)
-	dice := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(seed, 0))
 	if len(cfg.Kinds) == 0 {
 		for _, family := range families {
-			for range 1 + dice.IntN(2) {
-				cfg.Kinds = append(cfg.Kinds, family[dice.IntN(len(family))])
+			for range 1 + rng.IntN(2) {
+				cfg.Kinds = append(cfg.Kinds, family[rng.IntN(len(family))])
 			}
 		}
 	}
 	var s Schedule
 	last := cfg.Length - cfg.Quiet
 	for at, end := cfg.Quiet, cfg.Quiet; at < last; at = end + cfg.Quiet {
-		for left := max(1, cfg.Overlap-dice.IntN(3)); left > 0 && at < last; left-- {
-			f := invent(dice, cfg)
+		for left := max(1, cfg.Overlap-rng.IntN(3)); left > 0 && at < last; left-- {
+			f := invent(rng, cfg)
 			f.At, f.For = at, min(f.For, last-at)
 			s, end = append(s, f), max(end, at+f.For)
-			at += upTo(dice, upTo(dice, f.For+time.Second))
+			at += upTo(rng, upTo(rng, f.For+time.Second))
 		}
 	}
 	if cfg.Added != "" && len(s) > 0 {
-		i := dice.IntN(len(s))
+		i := rng.IntN(len(s))
 		s = slices.Insert(s, i, Fault{At: s[i].At, Kind: Add, Groups: [][]string{{cfg.Added}}})
 	}
 	return s
 }
 
 // upTo returns a random whole number of milliseconds from 0 to most.
-func upTo(dice *rand.Rand, most time.Duration) time.Duration {
-	return time.Duration(dice.Int64N(int64(most) + 1)).Truncate(time.Millisecond)
+func upTo(rng *rand.Rand, most time.Duration) time.Duration {
+	return time.Duration(rng.Int64N(int64(most) + 1)).Truncate(time.Millisecond)
 }
 
 // maxDrift is the most that a boot clock gains or loses per second, in nanoseconds. This is far worse than any real
@@ -105,40 +105,40 @@ func upTo(dice *rand.Rand, most time.Duration) time.Duration {
 const maxDrift = 50_000_000
 
 // invent generates one random fault.
-func invent(dice *rand.Rand, cfg PlanConfig) Fault {
-	f := Fault{Kind: cfg.Kinds[dice.IntN(len(cfg.Kinds))]}
+func invent(rng *rand.Rand, cfg PlanConfig) Fault {
+	f := Fault{Kind: cfg.Kinds[rng.IntN(len(cfg.Kinds))]}
 	s := shapes[f.Kind]
 	nodes := slices.Clone(cfg.Nodes)
-	dice.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	switch {
 	case s.groups && len(nodes) > 1:
-		at := 1 + dice.IntN(len(nodes)-1)
+		at := 1 + rng.IntN(len(nodes)-1)
 		f.Groups = [][]string{nodes[:at], nodes[at:]}
 	case s.way && len(nodes) > 1:
 		f.Groups = [][]string{nodes[:1], nodes[1:2]}
-	case f.Kind == Transfer, dice.IntN(2) == 0:
+	case f.Kind == Transfer, rng.IntN(2) == 0:
 		f.Groups = [][]string{{Leader}}
-	case f.Kind == Power && dice.IntN(2) == 0, s.chance:
+	case f.Kind == Power && rng.IntN(2) == 0, s.chance:
 		f.Groups = [][]string{{All}}
 	default:
 		f.Groups = [][]string{nodes[:1]}
 	}
 	if s.chance {
-		f.Chance = float64(1+dice.IntN(20)) / 100
+		f.Chance = float64(1+rng.IntN(20)) / 100
 	}
 	if s.size {
-		f.Size = time.Duration(1+dice.IntN(30)) * 10 * time.Millisecond
+		f.Size = time.Duration(1+rng.IntN(30)) * 10 * time.Millisecond
 	}
 	switch f.Kind {
 	case Stall:
 		f.Size *= 5 // up to three election timeouts
 	case Clock:
-		f.Size = time.Duration(dice.IntN(7201)-3600) * time.Second
+		f.Size = time.Duration(rng.IntN(7201)-3600) * time.Second
 	case Drift:
-		f.Size = time.Duration(dice.IntN(2*maxDrift+1) - maxDrift)
+		f.Size = time.Duration(rng.IntN(2*maxDrift+1) - maxDrift)
 	}
 	if !s.sudden {
-		f.For = 100*time.Millisecond + upTo(dice, cfg.Longest)
+		f.For = 100*time.Millisecond + upTo(rng, cfg.Longest)
 	}
 	return f
 }

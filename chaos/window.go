@@ -20,7 +20,7 @@ const (
 	downs                  // the affected nodes serve nothing during the fault
 	parts                  // nodes cannot reach each other during the fault
 	worsens                // calls may be delayed or fail during the fault
-	startles               // calls are affected only at the start of the fault
+	atStartOnly               // calls are affected only at the start of the fault
 	moves                  // calls move to other nodes at the start of the fault, and return at its end
 )
 
@@ -30,7 +30,7 @@ var effects = map[Kind]effect{
 	LieDisk: downs, Corrupt: downs, Remove: downs, Upgrade: downs, Drain: moves, Stall: worsens,
 	Partition: parts, Cut: parts,
 	Loss: worsens, Dup: worsens, Reorder: worsens, Delay: worsens, SlowDisk: worsens, HangDisk: worsens, FullDisk: worsens,
-	FailDisk: downs, Transfer: startles,
+	FailDisk: downs, Transfer: atStartOnly,
 }
 
 // Windows returns the periods in which a cluster is allowed to miss its guarantees because of the given faults. For
@@ -47,7 +47,7 @@ func Windows(struck []Struck, nodes []string, recovery time.Duration, witnesses 
 			continue
 		case worsens:
 			found = append(found, Window{From: s.From, To: s.To + recovery})
-		case startles:
+		case atStartOnly:
 			found = append(found, Window{From: s.From, To: s.From + recovery})
 		default:
 			found = append(found, Window{From: s.From, To: min(s.To, s.From+recovery)}, Window{From: s.To, To: s.To + recovery})
@@ -78,7 +78,7 @@ func Windows(struck []Struck, nodes []string, recovery time.Duration, witnesses 
 type view struct {
 	nodes         []string
 	down, drained map[string]bool
-	deaf          map[[2]string]bool // messages from the first node do not reach the second
+	linkBlocked          map[[2]string]bool // messages from the first node do not reach the second
 }
 
 func look(struck []Struck, nodes []string, at time.Duration) view {
@@ -110,7 +110,7 @@ func (v *view) part(f Fault) {
 	for _, a := range v.nodes {
 		for _, b := range v.nodes {
 			if f.Between(a, b) {
-				v.deaf[[2]string{a, b}] = true
+				v.linkBlocked[[2]string{a, b}] = true
 			}
 		}
 	}
@@ -130,7 +130,7 @@ func (v *view) majority() bool {
 }
 
 func (v *view) connected(a, b string) bool {
-	return !v.down[a] && !v.down[b] && !v.deaf[[2]string{a, b}] && !v.deaf[[2]string{b, a}]
+	return !v.down[a] && !v.down[b] && !v.linkBlocked[[2]string{a, b}] && !v.linkBlocked[[2]string{b, a}]
 }
 
 // stranded reports whether a drained node reaches no node that could take its addresses.

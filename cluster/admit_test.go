@@ -54,15 +54,15 @@ func (d directory) Dial(_ context.Context, addr string, _ Proto) (net.Conn, erro
 func TestGossipAloneMovesNobody(t *testing.T) {
 	c := &Cluster{
 		gossip: &gossip{members: map[string]member{}, notify: func(Event) {}},
-		door: &door{
+		memberNetwork: &memberNetwork{
 			Network:  directory{at: map[string]string{"10.0.0.3:1": "n3", "10.0.0.4:1": "n2"}},
-			standing: func(string) Standing { return Full },
+			accessLevel: func(string) AccessLevel { return Full },
 		},
 	}
 	for i, want := range []string{"10.0.0.2:1", "10.0.0.2:1", "10.0.0.4:1"} {
 		said := &memberlist.Node{Name: "n2", Addr: net.IPv4(10, 0, 0, byte(2+i)), Port: 1}
 		c.gossip.NotifyUpdate(said)
-		c.checkRumors()
+		c.verifyGossipAddrs()
 		if got, _ := c.addrOf("n2"); got != want {
 			t.Errorf("gossip says %s: n2 is called at %s, want %s", said.Address(), got, want)
 		}
@@ -86,8 +86,8 @@ func (b *backlog) Accept() (net.Conn, error) {
 }
 
 func TestRemovedNodeLeavesPlacesForMembers(t *testing.T) {
-	d := &door{guests: map[*guest]bool{}, standing: func(string) Standing { return Removed }}
-	l := &doorListener{Listener: &backlog{peers: slices.Repeat([]string{"n3"}, maxPeers)}, door: d, proto: ProtoRPC}
+	d := &memberNetwork{accepted: map[*memberConn]bool{}, accessLevel: func(string) AccessLevel { return Removed }}
+	l := &memberListener{Listener: &backlog{peers: slices.Repeat([]string{"n3"}, maxPeers)}, memberNetwork: d, proto: ProtoRPC}
 	accepted := 0
 	for _, err := l.Accept(); err == nil; _, err = l.Accept() {
 		accepted++

@@ -160,7 +160,7 @@ func TestRealCluster(t *testing.T) {
 func TestRealCampaign(t *testing.T) {
 	incarnations := make([]atomic.Uint64, 3)
 	nodes, _ := startReal(t, 3, func(c *cluster.Config) {
-		c.Peers = func() voting.Roster { return census(incarnations) }
+		c.Peers = func() voting.Roster { return fixedMembers(incarnations) }
 	})
 	for i, c := range nodes {
 		incarnations[i].Store(c.Incarnation())
@@ -195,8 +195,8 @@ func TestRealCampaign(t *testing.T) {
 	}
 }
 
-// census is a fixed set of members for nodes n1, n2 and so on.
-func census(incarnations []atomic.Uint64) (r voting.Roster) {
+// fixedMembers is a fixed set of members for nodes n1, n2 and so on.
+func fixedMembers(incarnations []atomic.Uint64) (r voting.Roster) {
 	for i := range incarnations {
 		id := fmt.Sprintf("n%d", i+1)
 		r.Members, r.Voters = append(r.Members, voting.Member{ID: id, Incarnation: incarnations[i].Load(), Up: true}), append(r.Voters, id)
@@ -212,7 +212,7 @@ func BenchmarkLease(b *testing.B) {
 			incarnations := make([]atomic.Uint64, 5)
 			nodes, _ := startReal(b, 5, func(c *cluster.Config) {
 				if leases {
-					c.Peers = func() voting.Roster { return census(incarnations) }
+					c.Peers = func() voting.Roster { return fixedMembers(incarnations) }
 				}
 			})
 			for i, c := range nodes {
@@ -235,7 +235,7 @@ func BenchmarkLease(b *testing.B) {
 	b.Run("asking", func(b *testing.B) {
 		incarnations := make([]atomic.Uint64, 1)
 		nodes, _ := startReal(b, 1, func(c *cluster.Config) {
-			c.Peers = func() voting.Roster { return census(incarnations) }
+			c.Peers = func() voting.Roster { return fixedMembers(incarnations) }
 		})
 		incarnations[0].Store(nodes[0].Incarnation())
 		time.Sleep(time.Second)

@@ -163,7 +163,7 @@ func (fd *detector) elect(dead string, term uint64, timeout time.Duration) bool 
 	}
 	all.Wait()
 	best := choose(survivors, voters)
-	call := summons{Dead: dead, Term: term}
+	call := electionRequest{Dead: dead, Term: term}
 	var err error
 	switch addr, known := fd.c.addrOf(best); {
 	case best == fd.c.cfg.ID:
@@ -184,7 +184,7 @@ func (c *Cluster) serveRank(context.Context, string, []byte) ([]byte, error) {
 // serveCampaign starts a Raft election at the request of another node. After the leader has died, the surviving nodes
 // send this request to the node with the most complete log.
 func (c *Cluster) serveCampaign(_ context.Context, _ string, b []byte) ([]byte, error) {
-	var s summons
+	var s electionRequest
 	if err := decoded(b, s.code); err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (c *Cluster) askForSuccessor(ctx context.Context, term uint64) {
 	defer c.link.abstains.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, abstainFor)
 	defer cancel()
-	request := encoded((&summons{Dead: c.cfg.ID, Term: term}).code)
+	request := encoded((&electionRequest{Dead: c.cfg.ID, Term: term}).code)
 	var all sync.WaitGroup
 	var failed atomic.Int32
 	voters := c.Voters()
@@ -219,7 +219,7 @@ func (c *Cluster) askForSuccessor(ctx context.Context, term uint64) {
 
 // serveReplace arranges the election of a new leader at the request of the former leader.
 func (c *Cluster) serveReplace(_ context.Context, _ string, b []byte) ([]byte, error) {
-	var s summons
+	var s electionRequest
 	err := decoded(b, s.code)
 	if err == nil && c.leaderless(s.Dead, s.Term) {
 		c.detector.elect(s.Dead, s.Term, c.cfg.Timing.Lease)
@@ -227,13 +227,13 @@ func (c *Cluster) serveReplace(_ context.Context, _ string, b []byte) ([]byte, e
 	return nil, err
 }
 
-// summons asks a node to start an election, in order to replace the leader that died or stepped down in the given term.
-type summons struct {
+// electionRequest asks a node to start an election, in order to replace the leader that died or stepped down in the given term.
+type electionRequest struct {
 	Dead string
 	Term uint64
 }
 
-func (s *summons) code(c *wire.Codec) {
+func (s *electionRequest) code(c *wire.Codec) {
 	c.String(&s.Dead, maxName)
 	c.Uint(&s.Term)
 }
@@ -241,7 +241,7 @@ func (s *summons) code(c *wire.Codec) {
 var errNoCampaign = errors.New("the term or leader has changed, or this node has already started an election")
 
 // campaign makes this node start an election at once, skipping PreVote. It does so at most once per term.
-func (c *Cluster) campaign(s summons) error {
+func (c *Cluster) campaign(s electionRequest) error {
 	fd := c.detector
 	fit := c.leaderless(s.Dead, s.Term)
 	fd.lease.mu.Lock()

@@ -29,7 +29,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/cluster/gate"
+	"tandem/cluster/internal/gate"
 
 	"github.com/hashicorp/raft"
 )
@@ -40,27 +40,27 @@ type Cluster struct {
 	log         *slog.Logger
 	incarnation atomic.Uint64
 
-	clock      *logClock
-	disk       *diskMonitor
-	replica    *replica
-	snapshots  *verifier
-	raft       *raft.Raft
-	raftEnd    raftEnd
-	link       *raftLink
-	gossip     *gossip
-	rpc        *rpc
-	rpcListen  net.Listener
-	door       *door
-	leader     *leaderWatch
-	proposer   *proposer
-	sequencer  *sequencer
-	reader     *reader
-	pilot      *pilot
-	leadership *leadership
-	failures   *failures
-	reports    *reports
-	lease      *lease
-	detector   *detector
+	clock         *logClock
+	disk          *diskMonitor
+	replica       *replica
+	snapshots     *verifier
+	raft          *raft.Raft
+	raftEnd       raftEnd
+	link          *raftLink
+	gossip        *gossip
+	rpc           *rpc
+	rpcListen     net.Listener
+	memberNetwork *memberNetwork
+	leader        *leaderWatch
+	proposer      *proposer
+	sequencer     *sequencer
+	reader        *reader
+	autopilot     *autopilot
+	leadership    *leadership
+	failures      *failures
+	reports       *reports
+	lease         *lease
+	detector      *detector
 
 	joined, stopping      atomic.Bool
 	clockWrong, diskHangs atomic.Bool
@@ -98,13 +98,13 @@ func Open(cfg Config) (*Cluster, error) {
 		clock: &logClock{}, leader: newLeaderWatch(), differed: map[string]uint64{},
 		reports: &reports{last: map[string]report{}}, ready: make(chan struct{}), dead: make(chan struct{}), raftEnd: make(raftEnd),
 	}
-	c.door = &door{Network: cfg.Network, standing: cfg.Standing, log: c.log, guests: map[*guest]bool{}}
-	c.cfg.Network = c.door
+	c.memberNetwork = &memberNetwork{Network: cfg.Network, accessLevel: cfg.AccessLevel, log: c.log, accepted: map[*memberConn]bool{}}
+	c.cfg.Network = c.memberNetwork
 	cfg = c.cfg
 	c.incarnation.Store(incarnation)
 	c.joined.Store(wasMember(cfg.Stable))
 	c.rpc = newRPC(hello{node: cfg.ID, cluster: cfg.ClusterID, generation: cfg.Generation}, cfg.Network, c.log)
-	c.rpc.standing, c.rpc.refusals = cfg.Standing, cfg.Refusals
+	c.rpc.accessLevel, c.rpc.refusals = cfg.AccessLevel, cfg.Refusals
 	c.lease = newLease(c)
 	c.detector = newDetector(c, c.lease)
 	c.disk = newDiskMonitor(cfg.Log, cfg.Disk, c.fatal)
@@ -138,16 +138,16 @@ func Open(cfg Config) (*Cluster, error) {
 func (c *Cluster) assemble() {
 	c.sequencer = &sequencer{
 		raft: c.raft, raftEnd: c.raftEnd, clock: c.clock, median: c.median, startClock: c.startClock,
-		survey: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
+		pollClocks: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
 		paused: c.replica.paused, hint: c.link.hint, wake: make(chan struct{}, 1),
 	}
 	c.proposer = &proposer{
 		node: c.cfg.ID, incarnationID: c.Incarnation(), clock: c.clock, replica: c.replica, leader: c.leader,
 		send: c.sendBatch, check: c.cfg.Check, log: c.log, wake: make(chan struct{}, 1),
-		open: map[uint64]*op{}, landed: map[*op]bool{}, low: 1, next: 1,
+		open: map[uint64]*op{}, awaitingApply: map[*op]bool{}, low: 1, next: 1,
 	}
 	c.reader = &reader{ask: c.readIndex}
-	c.pilot = &pilot{c: c}
+	c.autopilot = &autopilot{c: c}
 	c.leadership = &leadership{c: c, requests: make(chan chan error)}
 	c.failures = &failures{c: c, exports: map[string]export{}}
 	// A node that has not joined yet needs these RPCs to join and to announce itself.
@@ -279,9 +279,9 @@ func (c *Cluster) Run(ctx context.Context) error {
 	case <-c.dead:
 		polite = false
 	}
-	c.lease.surrender()
+	c.lease.releaseLease()
 	if polite {
-		c.lease.farewell()
+		c.lease.announceExit()
 	}
 	c.gossip.stop(polite)
 	stop()

@@ -59,9 +59,9 @@ type Config struct {
 	// ChangeVoters commits a change to the list of Raft voters. The leader calls it repeatedly until the Peers callback
 	// shows the change. It is required if Peers is set and the voters can change.
 	ChangeVoters func(VoterChange)
-	// Standing returns a node's rights according to the replicated state. It is called for each request. If it is nil,
+	// AccessLevel returns a node's rights according to the replicated state. It is called for each request. If it is nil,
 	// all nodes are full members, which is useful in tests.
-	Standing func(node string) Standing
+	AccessLevel func(node string) AccessLevel
 	// Down is called in a new goroutine when this node should declare a member dead. The surviving nodes take turns to
 	// make this declaration. Down is called again at intervals for as long as Peers lists the member as up. If Down is
 	// nil, no deaths are declared.
@@ -200,8 +200,8 @@ func (c Config) withDefaults() Config {
 	if c.Check == nil {
 		c.Check = func([]byte) error { return nil }
 	}
-	if c.Standing == nil {
-		c.Standing = func(string) Standing { return Full }
+	if c.AccessLevel == nil {
+		c.AccessLevel = func(string) AccessLevel { return Full }
 	}
 	if c.Notify == nil {
 		c.Notify = func(Event) {}

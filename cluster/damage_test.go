@@ -41,7 +41,7 @@ func TestDamagedSnapshots(t *testing.T) {
 	for _, s := range []struct {
 		name     string
 		trailing uint64 // entries that stay in the log
-		spoiled  int    // number of damaged snapshots
+		corrupt  int    // number of damaged snapshots
 		votes    bool   // whether the node is a voter when it starts
 	}{
 		{"the newest", 1000, 1, true},
@@ -71,12 +71,12 @@ func TestDamagedSnapshots(t *testing.T) {
 				if err != nil || len(list) != 2 {
 					t.Fatalf("%d snapshots: %v", len(list), err)
 				}
-				for _, m := range list[:s.spoiled] {
-					n.spoiled = append(n.spoiled, m.ID)
+				for _, m := range list[:s.corrupt] {
+					n.corrupt = append(n.corrupt, m.ID)
 				}
 				if !s.votes {
 					l.isolate(n)
-					if err := refused(n.cfg, n.host, n.disk, n.spoiled...); !errors.Is(err, cluster.ErrLostStores) {
+					if err := refused(n.cfg, n.host, n.disk, n.corrupt...); !errors.Is(err, cluster.ErrLostStores) {
 						t.Errorf("alone it starts: %v", err)
 					}
 					l.net.Heal()

@@ -19,10 +19,10 @@ const (
 	// much longer than the node before it.
 	turn = 150 * time.Millisecond
 	// askAgain is how often this node asks the other members whether they can still reach a silent member. After
-	// askTries rounds it asks only every askSeldom, because the fault is then probably in this node's own link to that
+	// askTries rounds it asks only every askSlowInterval, because the fault is then probably in this node's own link to that
 	// member.
 	askAgain  = 50 * time.Millisecond
-	askSeldom = 500 * time.Millisecond
+	askSlowInterval = 500 * time.Millisecond
 	askTries  = 20
 	// voteTimeout is the timeout for one round of vote requests.
 	voteTimeout = 200 * time.Millisecond
@@ -33,8 +33,8 @@ const (
 	// between the probes and their maximum number.
 	probeEvery = 10 * time.Millisecond
 	probes     = 100
-	// farewellTimeout is how long a stopping node tries to report its own exit.
-	farewellTimeout = 200 * time.Millisecond
+	// announceExitTimeout is how long a stopping node tries to report its own exit.
+	announceExitTimeout = 200 * time.Millisecond
 
 	voteName = "cluster.pledge"
 )
@@ -157,7 +157,7 @@ func (fd *detector) investigate(ctx context.Context, who voting.Process, d *susp
 		fd.c.log.Warn("member is dead", "node", who.Node, "incarnation", who.Incarnation, "exited", exited, "votes", len(evidence.FencingVotes))
 		fd.c.cfg.Down(evidence)
 	} else if pause = askAgain; d.tries >= askTries {
-		pause = askSeldom
+		pause = askSlowInterval
 	}
 	fd.lease.mu.Lock()
 	d.busy = false
@@ -166,7 +166,7 @@ func (fd *detector) investigate(ctx context.Context, who voting.Process, d *susp
 	}
 	d.tries++
 	fd.lease.mu.Unlock()
-	fd.lease.poke()
+	fd.lease.wakeUp()
 }
 
 // Exited tells this node that an incarnation of a member has certainly ended. If that member was the leader, this node
@@ -197,7 +197,7 @@ func (c *Cluster) Exited(node string, incarnation uint64) {
 		return
 	}
 	fd.exits.Add(1)
-	fd.lease.poke()
+	fd.lease.wakeUp()
 	fd.succeed(node)
 }
 

@@ -21,8 +21,8 @@ const (
 	// exitAfter is how long a write to the log may hang before the process exits. It applies only while a majority of
 	// the members report healthy disks.
 	exitAfter = 60 * time.Second
-	// roomEvery is how often a write is retried while the disk is full.
-	roomEvery = 250 * time.Millisecond
+	// diskFullRetry is how often a write is retried while the disk is full.
+	diskFullRetry = 250 * time.Millisecond
 	// logCache is the number of newest entries kept in memory for followers.
 	logCache = 512
 )
@@ -49,17 +49,17 @@ func newDiskMonitor(s raft.LogStore, pass func(bool, func() error) error, fatal 
 // close aborts all writes that are waiting for free disk space. It must be called only once.
 func (g *diskMonitor) close() { close(g.quit) }
 
-// NoRoom reports whether err means that a write changed nothing, because the disk or the quota is full. It returns
+// IsDiskFull reports whether err means that a write changed nothing, because the disk or the quota is full. It returns
 // false for an fsync error, because a failed fsync may have lost written data whatever its cause.
-func NoRoom(err error) bool {
+func IsDiskFull(err error) bool {
 	var at *fs.PathError
 	return errors.As(err, &at) && at.Op != "sync" && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT))
 }
 
-// roomy retries a write for as long as the disk is full.
-func (g *diskMonitor) roomy(grows bool, write func() error) error {
+// retryWhileDiskFull retries a write for as long as the disk is full.
+func (g *diskMonitor) retryWhileDiskFull(grows bool, write func() error) error {
 	err := g.pass(grows, write)
-	if !NoRoom(err) {
+	if !IsDiskFull(err) {
 		return err
 	}
 	defer g.full.Store(false)
@@ -68,9 +68,9 @@ func (g *diskMonitor) roomy(grows bool, write func() error) error {
 		select {
 		case <-g.quit:
 			return err
-		case <-time.After(roomEvery):
+		case <-time.After(diskFullRetry):
 		}
-		if err = g.pass(grows, write); !NoRoom(err) {
+		if err = g.pass(grows, write); !IsDiskFull(err) {
 			return err
 		}
 	}
@@ -127,12 +127,12 @@ func (g *diskMonitor) timed(grows bool, write func() error) error {
 		at := slices.Index(g.writes, began)
 		g.writes = slices.Delete(g.writes, at, at+1)
 	}()
-	return g.roomy(grows, write)
+	return g.retryWhileDiskFull(grows, write)
 }
 
 func (g *diskMonitor) watch(what string, grows bool, write func() error) error {
 	err := g.timed(grows, write)
-	if err != nil && !NoRoom(err) {
+	if err != nil && !IsDiskFull(err) {
 		g.fatal(fmt.Errorf("%s log: %w", what, err))
 	}
 	return err

@@ -14,13 +14,13 @@ import (
 	"tandem/cluster"
 )
 
-// shelf stores the saved copies of a node's state.
-type shelf struct {
+// stateCopies stores the saved copies of a node's state.
+type stateCopies struct {
 	mu    sync.Mutex // guards the fields below
 	files map[string]*bytes.Buffer
 }
 
-func (s *shelf) keep(name string) (io.WriteCloser, error) {
+func (s *stateCopies) keep(name string) (io.WriteCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := &bytes.Buffer{}
@@ -33,12 +33,12 @@ type book struct{ *bytes.Buffer }
 func (book) Close() error { return nil }
 
 // diverge starts nodes of the given builds and corrupts the state of one node.
-func diverge(t *testing.T, builds []string, leads bool, script func(l *lab, n *labNode, kept *shelf)) {
+func diverge(t *testing.T, builds []string, leads bool, script func(l *lab, n *labNode, kept *stateCopies)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		l := emptyLab(t)
 		defer l.close()
-		kept := &shelf{files: map[string]*bytes.Buffer{}}
+		kept := &stateCopies{files: map[string]*bytes.Buffer{}}
 		for _, b := range builds {
 			n := l.add(len(builds))
 			n.cfg.Build, n.cfg.Keep = b, kept.keep
@@ -79,7 +79,7 @@ func diverge(t *testing.T, builds []string, leads bool, script func(l *lab, n *l
 func TestContradictedNodeReinstalls(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		t.Run(named(leads), func(t *testing.T) {
-			diverge(t, []string{"a", "a", "a"}, leads, func(l *lab, n *labNode, kept *shelf) {
+			diverge(t, []string{"a", "a", "a"}, leads, func(l *lab, n *labNode, kept *stateCopies) {
 				for _, o := range l.nodes {
 					if got := o.happened(cluster.EventDiverged); got != map[bool]int{true: 1}[o == n] {
 						t.Errorf("%s was contradicted %d times", o.id, got)
@@ -133,7 +133,7 @@ func TestContradictedNodeReinstalls(t *testing.T) {
 // TestOtherBuildsDoNotJudge checks that nodes of another build cannot make a node discard its state, because a majority
 // that runs a newer build may be wrong.
 func TestOtherBuildsDoNotJudge(t *testing.T) {
-	diverge(t, []string{"a", "b", "b"}, false, func(l *lab, n *labNode, kept *shelf) {
+	diverge(t, []string{"a", "b", "b"}, false, func(l *lab, n *labNode, kept *stateCopies) {
 		for _, o := range l.nodes {
 			if o.happened(cluster.EventDiverged) > 0 {
 				t.Errorf("%s stepped down", o.id)
@@ -147,7 +147,7 @@ func TestOtherBuildsDoNotJudge(t *testing.T) {
 
 // TestReinstallKeepsTheQuorum checks that a diverged node keeps its state while another node is down.
 func TestReinstallKeepsTheQuorum(t *testing.T) {
-	diverge(t, []string{"a", "a", "a"}, false, func(l *lab, n *labNode, _ *shelf) {
+	diverge(t, []string{"a", "a", "a"}, false, func(l *lab, n *labNode, _ *stateCopies) {
 		for _, o := range l.nodes {
 			if o != n {
 				l.kill(o)

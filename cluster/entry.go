@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/cluster/queue"
+	"tandem/cluster/internal/queue"
 	"tandem/cluster/wire"
 )
 

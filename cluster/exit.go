@@ -48,9 +48,9 @@ func NewExitNotifier(cfg ExitNotifierConfig) *ExitNotifier {
 	return &ExitNotifier{rpc: newRPC(self, cfg.Network, cfg.Logger)}
 }
 
-// Greet makes sure that there is a live connection to each of the peers, given by their advertised addresses. It
+// ConnectPeers makes sure that there is a live connection to each of the peers, given by their advertised addresses. It
 // returns the joined errors of all peers that could not be reached before ctx ended.
-func (h *ExitNotifier) Greet(ctx context.Context, peers []string) error {
+func (h *ExitNotifier) ConnectPeers(ctx context.Context, peers []string) error {
 	return each(peers, func(addr string) error {
 		_, err := h.rpc.call(ctx, addr, pingName, nil)
 		var answered RemoteError
@@ -99,13 +99,13 @@ func (fd *detector) serveExited(_ context.Context, from string, b []byte) ([]byt
 	return nil, nil
 }
 
-// farewell tells all members that this node is stopping and that its process will send nothing more. The members can
+// announceExit tells all members that this node is stopping and that its process will send nothing more. The members can
 // then take over its calls without waiting for its lease to expire.
-func (l *lease) farewell() {
+func (l *lease) announceExit() {
 	if l.c.cfg.Peers == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), announceExitTimeout)
 	defer cancel()
 	var addrs []string
 	for _, p := range l.c.roster().Members {

@@ -24,7 +24,7 @@ func (c *Cluster) Leads() bool {
 
 // VerifyLeader asks a majority whether this node still leads.
 func (c *Cluster) VerifyLeader() error {
-	defer c.link.gate.Hurry()()
+	defer c.link.gate.SuspendDelay()()
 	return c.raft.VerifyLeader().Error()
 }
 
@@ -88,13 +88,13 @@ func (r *RPC) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return r.rpc.network.Dial(ctx, addr, ProtoRPC)
 }
 
-// Pose changes the cluster and generation that later connections claim.
-func (r *RPC) Pose(cluster string, generation uint32) {
+// Impersonate changes the cluster and generation that later connections claim.
+func (r *RPC) Impersonate(cluster string, generation uint32) {
 	r.rpc.self.cluster, r.rpc.self.generation = cluster, generation
 }
 
 // Judge sets the function that returns the standing of callers. It must be called before the first request.
-func (r *RPC) Judge(standing func(node string) Standing) { r.rpc.standing = standing }
+func (r *RPC) Judge(accessLevel func(node string) AccessLevel) { r.rpc.accessLevel = accessLevel }
 
 // HangUp closes the connections that this end serves.
 func (r *RPC) HangUp() {

@@ -166,7 +166,7 @@ func (fs *failures) fetch(ctx context.Context, node string) error {
 // If writing a large state takes longer than the RPC, the caller's next attempt finds the copy ready.
 func (fs *failures) serve(_ context.Context, from string, req []byte) ([]byte, error) {
 	if !slices.ContainsFunc(fs.c.servers(), func(s raft.Server) bool { return string(s.ID) == from }) {
-		return nil, errStanding // only the nodes that receive the log may read the state
+		return nil, errAccessLevel // only the nodes that receive the log may read the state
 	}
 	var offset uint64
 	if err := decoded(req, func(c *wire.Codec) { c.Uint(&offset) }); err != nil {

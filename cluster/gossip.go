@@ -45,10 +45,10 @@ type member struct {
 	alive bool
 	since time.Time
 	meta  meta
-	// rumored is the member's new address according to gossip, not yet verified. A node that was removed from the
+	// gossipAddr is the member's new address according to gossip, not yet verified. A node that was removed from the
 	// cluster still has the gossip key and could announce a false address. The new address is therefore used only after
 	// the member has presented its certificate there.
-	rumored string
+	gossipAddr string
 }
 
 // gossip runs the gossip protocol (package memberlist), through which this node learns about the other members.
@@ -58,7 +58,7 @@ type gossip struct {
 	self   string
 	log    *slog.Logger
 	notify func(Event)
-	stands func(node string) Standing
+	stands func(node string) AccessLevel
 	wake   chan struct{} // capacity 1; signals that the members have changed
 
 	mu      sync.Mutex // guards the fields below
@@ -70,7 +70,7 @@ type gossip struct {
 
 // startGossip starts memberlist without joining any peer.
 func startGossip(cfg Config, own meta, log *slog.Logger) (*gossip, error) {
-	g := &gossip{self: cfg.ID, log: log, notify: cfg.Notify, stands: cfg.Standing, own: own,
+	g := &gossip{self: cfg.ID, log: log, notify: cfg.Notify, stands: cfg.AccessLevel, own: own,
 		wake: make(chan struct{}, 1), members: map[string]member{}}
 	link, err := newGossipLink(cfg.Network, cfg.Advertise)
 	if err != nil {
@@ -209,8 +209,8 @@ func (g *gossip) find(id string) (member, bool) {
 func (g *gossip) confirm(id, addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if m := g.members[id]; m.rumored == addr {
-		m.addr, m.rumored = addr, ""
+	if m := g.members[id]; m.gossipAddr == addr {
+		m.addr, m.gossipAddr = addr, ""
 		g.members[id] = m
 	}
 }
@@ -260,7 +260,7 @@ func (g *gossip) note(n *memberlist.Node, alive bool) {
 		m.since = was.since
 	}
 	if known && was.addr != m.addr {
-		m.addr, m.rumored = was.addr, m.addr
+		m.addr, m.gossipAddr = was.addr, m.addr
 	}
 	g.members[n.Name] = m
 	g.mu.Unlock()

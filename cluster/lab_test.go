@@ -190,8 +190,8 @@ type labNode struct {
 	ended         chan error
 	events        []cluster.Event
 	fatal         error
-	stable        *brittle // wraps the stable store, to inject failures
-	spoiled       []string // snapshots that cannot be read
+	stable        *failingStore // wraps the stable store, to inject failures
+	corrupt       []string // snapshots that cannot be read
 	snapshots     *damaged
 	buggy         bool // see ledger.buggy
 	refusals      int
@@ -255,7 +255,7 @@ func (l *lab) start(n *labNode) {
 	cfg.Network, cfg.Machine, cfg.Checkpoints, cfg.Wall = labNetwork{network(n.incarnationID), l, n}, n.m, n.m.checkpoints, n.host.Wall
 	use(n.volume, &cfg)
 	l.names.Store(cfg.Advertise, cfg.ID)
-	n.snapshots = &damaged{n.volume.Snapshots(), n.spoiled}
+	n.snapshots = &damaged{n.volume.Snapshots(), n.corrupt}
 	cfg.Snapshots = n.snapshots
 	cfg.Boot = n.incarnationID.SinceBoot
 	if n.stable != nil {
@@ -292,13 +292,13 @@ func (l *lab) start(n *labNode) {
 }
 
 // refused tries to open a node, and returns the error with which it fails to start.
-func refused(cfg cluster.Config, h *sim.Host, d *sim.Disk, spoiled ...string) error {
+func refused(cfg cluster.Config, h *sim.Host, d *sim.Disk, corrupt ...string) error {
 	incarnationID := h.Start()
 	defer incarnationID.Kill()
 	cfg.Network, cfg.Machine = network(incarnationID), &ledger{}
 	volume := d.Open()
 	use(volume, &cfg)
-	cfg.Snapshots = &damaged{volume.Snapshots(), spoiled}
+	cfg.Snapshots = &damaged{volume.Snapshots(), corrupt}
 	_, err := cluster.Open(cfg)
 	return err
 }

@@ -34,11 +34,11 @@ const (
 // ErrNoSuccessor means that the leadership was not transferred, because no other voter is as fit to lead.
 var ErrNoSuccessor = errors.New("no other voter is fit to lead")
 
-// handicap is the most serious reason why a node should not lead. A higher value is more serious.
-type handicap uint8
+// impairment is the most serious reason why a node should not lead. A higher value is more serious.
+type impairment uint8
 
 const (
-	noHandicap handicap = iota
+	noImpairment impairment = iota
 	wrongClock          // its wall clock differs from the members' median
 	standby             // it is a witness, is draining, or is configured as a non-voter
 	unstable            // it has repeatedly lost contact with the majority while it was the leader
@@ -46,8 +46,8 @@ const (
 	stopping
 )
 
-// handicap returns this node's handicap.
-func (c *Cluster) handicap() handicap {
+// impairment returns this node's handicap.
+func (c *Cluster) impairment() impairment {
 	self, _ := c.roster().Find(c.cfg.ID)
 	switch {
 	case c.stopping.Load():
@@ -61,20 +61,20 @@ func (c *Cluster) handicap() handicap {
 	case c.clockWrong.Load():
 		return wrongClock
 	}
-	return noHandicap
+	return noImpairment
 }
 
 // fitness says how well a node can lead. The leadership moves by itself only to a fitter node, so two nodes never pass
 // it back and forth.
 type fitness struct {
-	handicap handicap
+	impairment impairment
 	reach    uint64 // number of members that the node reaches; the other members could commit nothing through it
 }
 
 // compare returns a positive number if f is fitter than o, and 0 if they are equally fit.
 func (f fitness) compare(o fitness) int {
-	byHandicap := cmp.Compare(o.handicap, f.handicap)
-	if max(f.handicap, o.handicap) >= wrongState {
+	byHandicap := cmp.Compare(o.impairment, f.impairment)
+	if max(f.impairment, o.impairment) >= wrongState {
 		return byHandicap
 	}
 	return cmp.Or(cmp.Compare(f.reach, o.reach), byHandicap)
@@ -213,13 +213,13 @@ func (l *leadership) transfer(ctx context.Context, requested bool) error {
 // it includes the voters that are equally fit.
 func (c *Cluster) successors(orEqual bool) (ids []string) {
 	heard, _, silent := c.lease.reach()
-	own, roster := fitness{c.handicap(), uint64(heard)}, c.roster()
+	own, roster := fitness{c.impairment(), uint64(heard)}, c.roster()
 	fit, last := map[string]fitness{}, map[string]uint64{}
 	for _, id := range c.Voters() {
 		rep, _ := c.reports.get(id)
-		f := fitness{rep.Handicap, rep.Reach}
+		f := fitness{rep.Impairment, rep.Reach}
 		if m, _ := roster.Find(id); m.Draining { // the leader learns of a drain first
-			f.handicap = max(f.handicap, standby)
+			f.impairment = max(f.impairment, standby)
 		}
 		if silent < shortFor { // the member that this node misses may be dead, and the others may not know it yet
 			f.reach = min(f.reach, own.reach)

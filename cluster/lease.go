@@ -33,10 +33,10 @@ const (
 	pingLease = 100 * time.Millisecond
 	// pulseTimeout is the timeout of a ping.
 	pulseTimeout = 300 * time.Millisecond
-	// pulsePatience is how long a connection must have been silent for a ping timeout to close it. Closing speeds up
+	// pulseMaxSilence is how long a connection must have been silent for a ping timeout to close it. Closing speeds up
 	// recovery from an outage: a new connection works at once, while the old one would still be in TCP's retransmission
 	// backoff.
-	pulsePatience = 250 * time.Millisecond
+	pulseMaxSilence = 250 * time.Millisecond
 	// maxPulses is the maximum number of outstanding pings to one member.
 	maxPulses = 4
 	// maxBehind is how long a member may lag behind the Raft log before it stops answering lease pings. A member lags
@@ -58,7 +58,7 @@ type lease struct {
 	mu       sync.Mutex // guards the fields below; never held during RPCs or callbacks
 	pingLog  *voting.PingLog
 	roster   voting.Roster            // as of the last tick
-	flying   map[string]int           // outstanding pings, by member
+	inFlight   map[string]int           // outstanding pings, by member
 	seen     map[string]time.Duration // when each member last sent a ping or an answer
 	echoed   map[string]time.Duration // when each member last answered a ping
 	holds    bool                     // whether the node had a lease at the last report
@@ -77,8 +77,8 @@ func newLease(c *Cluster) *lease {
 	now := c.cfg.Boot()
 	l := &lease{c: c, rpc: newRPC(c.rpc.self, c.cfg.Network, c.log), wake: make(chan struct{}, 1),
 		pingLog: voting.NewPingLog(voting.Process{Node: c.cfg.ID, Incarnation: c.Incarnation()}, now), level: now, targetAt: now,
-		flying: map[string]int{}, seen: map[string]time.Duration{}, echoed: map[string]time.Duration{}}
-	l.rpc.patience = pulsePatience
+		inFlight: map[string]int{}, seen: map[string]time.Duration{}, echoed: map[string]time.Duration{}}
+	l.rpc.maxSilence = pulseMaxSilence
 	return l
 }
 
@@ -141,9 +141,9 @@ func (l *lease) look(now time.Duration) voting.Roster {
 func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m voting.Roster) {
 	l.mu.Lock()
 	self := l.pingLog.Self()
-	send := peer != self.Node && l.flying[peer] < maxPulses && !l.over && m.Up(self)
+	send := peer != self.Node && l.inFlight[peer] < maxPulses && !l.over && m.Up(self)
 	if send {
-		l.flying[peer]++
+		l.inFlight[peer]++
 	}
 	l.mu.Unlock()
 	if !send {
@@ -154,7 +154,7 @@ func (l *lease) pulse(ctx context.Context, all *sync.WaitGroup, peer string, m v
 		defer cancel()
 		l.ask(ctx, peer, self, m)
 		l.mu.Lock()
-		l.flying[peer]--
+		l.inFlight[peer]--
 		l.mu.Unlock()
 	})
 }
@@ -257,8 +257,8 @@ func (l *lease) fit(now time.Duration) bool {
 	return !l.over && !l.absent && now-l.level <= maxBehind
 }
 
-// surrender permanently gives up the lease before the node stops.
-func (l *lease) surrender() {
+// releaseLease permanently gives up the lease before the node stops.
+func (l *lease) releaseLease() {
 	l.mu.Lock()
 	l.over, l.closing = true, true
 	l.until.Store(0)
@@ -272,7 +272,7 @@ func (c *Cluster) Resign() {
 	c.lease.over = true
 	c.lease.until.Store(0)
 	c.lease.mu.Unlock()
-	c.lease.farewell()
+	c.lease.announceExit()
 }
 
 // suspend withdraws the lease while this node's whole state is being replaced. To regain the lease afterwards, the node
@@ -285,8 +285,8 @@ func (l *lease) suspend(on bool) {
 	l.mu.Unlock()
 }
 
-// poke wakes the loop in run.
-func (l *lease) poke() {
+// wakeUp wakes the loop in run.
+func (l *lease) wakeUp() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -343,7 +343,7 @@ func (c *Cluster) Announced() {
 	c.lease.mu.Lock()
 	c.lease.pingLog.Announce(c.cfg.Boot())
 	c.lease.mu.Unlock()
-	c.lease.poke()
+	c.lease.wakeUp()
 }
 
 // Renew lets a node that was declared dead rejoin without restarting its process. It starts a new incarnation and

@@ -25,7 +25,7 @@ func TestLeaseStorm(t *testing.T) {
 				}
 				l.others.Go(func() { l.watch() })
 				for until := time.Now().Add(long); time.Now().Before(until); {
-					l.strike(l.nodes[rng.IntN(len(l.nodes))], rng)
+					l.injectFault(l.nodes[rng.IntN(len(l.nodes))], rng)
 				}
 				l.net.Heal()
 				l.await("all have leases again", time.Minute, func() bool { return l.holders() == len(l.nodes) })
@@ -60,8 +60,8 @@ func (l *leaseLab) watch() {
 	}
 }
 
-// strike injects a random fault into a node. It either undoes the fault or leaves that to a later call.
-func (l *leaseLab) strike(n *labNode, rng *rand.Rand) {
+// injectFault injects a random fault into a node. It either undoes the fault or leaves that to a later call.
+func (l *leaseLab) injectFault(n *labNode, rng *rand.Rand) {
 	upTo := func(most int) time.Duration { return time.Duration(rng.IntN(most)) * time.Millisecond }
 	switch rng.IntN(7) {
 	case 0:

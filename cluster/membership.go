@@ -24,9 +24,9 @@ const (
 	changeTimeout = 5 * time.Second
 )
 
-// pilot keeps Raft's configuration in line with the members that gossip sees. Except for the bootstrap, only the leader
+// autopilot keeps Raft's configuration in line with the members that gossip sees. Except for the bootstrap, only the leader
 // changes the configuration.
-type pilot struct {
+type autopilot struct {
 	c        *Cluster
 	streaks  map[string]streak // the health of each node since this node became the leader
 	eligible atomic.Int32      // number of non-voters that could become voters now
@@ -40,7 +40,7 @@ type pilot struct {
 // gossip reports a change.
 func (c *Cluster) runMembership(ctx context.Context) {
 	for {
-		c.pilot.step()
+		c.autopilot.step()
 		select {
 		case <-ctx.Done():
 			return
@@ -51,13 +51,13 @@ func (c *Cluster) runMembership(ctx context.Context) {
 }
 
 // step compares gossip with Raft's configuration once, and makes the changes that are due.
-func (p *pilot) step() {
+func (p *autopilot) step() {
 	c := p.c
 	servers := c.servers()
 	c.gossip.update(meta{Expect: c.cfg.Expect, Empty: len(servers) == 0 && c.raft.LastIndex() == 0,
 		Joined: c.joined.Load(), Voter: !c.cfg.Nonvoter})
 	p.forget(servers)
-	c.checkRumors()
+	c.verifyGossipAddrs()
 	if len(servers) == 0 {
 		p.bootstrap()
 		return
@@ -75,18 +75,18 @@ func (p *pilot) step() {
 	p.adjustVoters()
 }
 
-// checkRumors verifies the address changes that gossip reports. It accepts a member's new address only if the node at
+// verifyGossipAddrs verifies the address changes that gossip reports. It accepts a member's new address only if the node at
 // that address presents the member's certificate.
-func (c *Cluster) checkRumors() {
+func (c *Cluster) verifyGossipAddrs() {
 	for _, m := range c.gossip.all() {
-		if m.alive && m.rumored != "" && c.door.finds(m.id, m.rumored) {
-			c.gossip.confirm(m.id, m.rumored)
+		if m.alive && m.gossipAddr != "" && c.memberNetwork.finds(m.id, m.gossipAddr) {
+			c.gossip.confirm(m.id, m.gossipAddr)
 		}
 	}
 }
 
 // forget drops members that died long ago and are not in Raft's configuration.
-func (p *pilot) forget(servers []raft.Server) {
+func (p *autopilot) forget(servers []raft.Server) {
 	for _, m := range p.c.gossip.all() {
 		known := slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == m.id })
 		if !m.alive && !known && time.Since(m.since) > forgetAfter {
@@ -98,7 +98,7 @@ func (p *pilot) forget(servers []raft.Server) {
 // bootstrap creates a new cluster once the expected number of nodes (Config.Expect) see each other and none of them has
 // any state. The nodes that may vote are sorted by name. Only the first of them creates the cluster, and the first five
 // become voters. The other nodes receive the configuration from the first node.
-func (p *pilot) bootstrap() {
+func (p *autopilot) bootstrap() {
 	c := p.c
 	var servers []raft.Server
 	var voters []string
@@ -129,7 +129,7 @@ func (p *pilot) bootstrap() {
 }
 
 // admit adds a member to Raft's configuration as a nonvoter, or updates its address there.
-func (p *pilot) admit(m member, servers []raft.Server) {
+func (p *autopilot) admit(m member, servers []raft.Server) {
 	c := p.c
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == m.id })
 	id, addr := raft.ServerID(m.id), raft.ServerAddress(m.addr)
@@ -137,9 +137,9 @@ func (p *pilot) admit(m member, servers []raft.Server) {
 	switch {
 	case i >= 0 && servers[i].Address == addr:
 		return
-	case i < 0 && (m.meta.Joined || c.cfg.Standing(m.id) == Removed):
+	case i < 0 && (m.meta.Joined || c.cfg.AccessLevel(m.id) == Removed):
 		return // the member was removed
-	case !c.door.finds(m.id, m.addr):
+	case !c.memberNetwork.finds(m.id, m.addr):
 		return // gossip alone, without a certificate, must not change the voters
 	case i >= 0:
 		// AddNonvoter changes only the address of a known node. Raft allows no two nodes at one address, so the
@@ -164,7 +164,7 @@ func (p *pilot) admit(m member, servers []raft.Server) {
 
 // changed waits for a Raft membership change to complete and logs the outcome. On success it also emits an
 // EventMembership.
-func (p *pilot) changed(node, text string, f raft.IndexFuture) {
+func (p *autopilot) changed(node, text string, f raft.IndexFuture) {
 	if err := p.c.raftEnd.await(f); err != nil {
 		p.c.log.Warn("changing the membership failed", "node", node, "change", text, "err", err)
 		return
@@ -238,7 +238,7 @@ func (c *Cluster) removable(id string, force bool) error {
 		return fmt.Errorf("remove %s: not a member", id)
 	case healthy < left/2+1:
 		return fmt.Errorf("remove %s: %w: %d of the %d voters left are healthy", id, ErrQuorum, healthy, left)
-	case votes && left+int(c.pilot.eligible.Load()) < voting.MinVoters && !force:
+	case votes && left+int(c.autopilot.eligible.Load()) < voting.MinVoters && !force:
 		return fmt.Errorf("remove %s: %w: %d voters would be left, but at least %d are required", id, ErrQuorum, left, voting.MinVoters)
 	}
 	return nil

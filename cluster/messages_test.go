@@ -23,7 +23,7 @@ func FuzzMessages(f *testing.F) {
 		func() interface{ code(*wire.Codec) } { return new(voted) },
 		func() interface{ code(*wire.Codec) } { return new(exited) },
 		func() interface{ code(*wire.Codec) } { return new(candidate) },
-		func() interface{ code(*wire.Codec) } { return new(summons) },
+		func() interface{ code(*wire.Codec) } { return new(electionRequest) },
 	}
 	for i, m := range []interface{ code(*wire.Codec) }{
 		&message{id: 7, kind: kindRequest, name: "x", body: []byte("y")},
@@ -37,7 +37,7 @@ func FuzzMessages(f *testing.F) {
 		&voted{Given: true, Incarnation: 1 << 44},
 		&exited{Incarnation: 1 << 44},
 		&candidate{ID: "n1", LastTerm: 2, Last: 9, Witness: true},
-		&summons{Dead: "n1", Term: 2},
+		&electionRequest{Dead: "n1", Term: 2},
 	} {
 		w := wire.Encoder(nil)
 		m.code(w)

@@ -21,9 +21,9 @@ func TestBusyClusterSharesEntries(t *testing.T) {
 			if i == warm {
 				before = leader.cluster().Applied()
 			}
-			cmd, began := cluster.Command{Body: []byte("x"), Patient: i%2 == 0}, time.Now()
+			cmd, began := cluster.Command{Body: []byte("x"), Deferrable: i%2 == 0}, time.Now()
 			limit := 7 * time.Millisecond
-			if cmd.Patient {
+			if cmd.Deferrable {
 				limit += 10 * time.Millisecond
 			}
 			all.Add(1)

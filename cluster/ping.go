@@ -44,7 +44,7 @@ type pong struct {
 	Reach    uint64 // number of members that the node reaches, including itself
 	Leads    bool
 	Voters   uint64 // version of the list of voters that the node enforces
-	Handicap handicap
+	Impairment impairment
 	Failure  Failure // why the node has paused; zero if it has not
 }
 
@@ -70,7 +70,7 @@ func (p *pong) code(c *wire.Codec) {
 	c.Uint(&p.Reach)
 	c.Bool(&p.Leads)
 	c.Uint(&p.Voters)
-	wire.Enum(c, &p.Handicap, stopping)
+	wire.Enum(c, &p.Impairment, stopping)
 	p.Failure.code(c)
 }
 
@@ -132,7 +132,7 @@ func (c *Cluster) pong() pong {
 		ID: c.cfg.ID, Wall: wall.UnixMicro(), LogTime: at, Live: live,
 		Term: c.raft.CurrentTerm(), Applied: c.replica.index(), Commit: c.raft.CommitIndex(),
 		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshots.index(),
-		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(), Handicap: c.handicap(),
+		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(), Impairment: c.impairment(),
 	}
 	if f := c.replica.paused(); f != nil {
 		p.Failure = *f

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/cluster/queue"
+	"tandem/cluster/internal/queue"
 )
 
 // Priority determines how soon a waiting command is sent to the log, relative to other commands (RULES.md, rule 9).
@@ -33,7 +33,7 @@ type Command struct {
 	// Until is the time at which the node stops retrying the command. Zero means DefaultCommitWait from now.
 	Until time.Time
 	// If Patient is set, a busy node may delay the command by up to 10 ms to batch it with other commands.
-	Patient bool
+	Deferrable bool
 }
 
 // Result is the result of applying a command on the leader.

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/cluster/internal/queue"
 	"tandem/cluster/pace"
-	"tandem/cluster/queue"
 )
 
 const (
@@ -64,11 +64,11 @@ type proposer struct {
 	mu            sync.Mutex // guards the fields below; never held while done or send runs
 	queue         queue.Queue[*op]
 	open          map[uint64]*op // commands that were sent and not answered yet
-	landed        map[*op]bool   // commands that the leader has answered but this replica has not applied yet
+	awaitingApply map[*op]bool   // commands that the leader has answered but this replica has not applied yet
 	incarnationID uint64         // the incarnation to which low and next belong
 	low           uint64         // lowest sequence number that may still be in the map open
 	next          uint64         // next sequence number
-	flying        int            // batches in flight
+	inFlight      int            // batches in flight
 	pause         time.Time      // no batch is sent to the paused leader before this time
 	paused        leaderInfo     // the leader to which pause applies
 	rest          time.Duration  // length of the last pause
@@ -135,8 +135,8 @@ func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 	p.proposed.Add(1)
 	p.pace.Arrived(1, now)
 	due := now
-	if o.cmd.Patient {
-		due = now.Add(p.pace.Patience(now))
+	if o.cmd.Deferrable {
+		due = now.Add(p.pace.DeferDelay(now))
 	}
 	sooner := p.queue.Len() == 0 || due.Before(p.due)
 	if sooner {
@@ -144,7 +144,7 @@ func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 	}
 	p.queue.Push(queue.Item[*op]{Value: o, Class: o.cmd.Priority, Flow: o.cmd.Flow, Size: len(o.cmd.Body), Since: now})
 	if sooner || p.queue.Full() {
-		p.poke()
+		p.wakeUp()
 	}
 	return victim, nil
 }
@@ -163,7 +163,7 @@ func (p *proposer) room(o *op, now time.Time) (victim *op, ok bool) {
 	if n < maxStart {
 		return nil, true
 	}
-	if victim, ok = p.queue.CrowdOut(o.cmd.Flow); ok {
+	if victim, ok = p.queue.Evict(o.cmd.Flow); ok {
 		p.busy.Add(1)
 		victim.finished = true
 		p.close(victim.seq)
@@ -194,8 +194,8 @@ func (p *proposer) gotThrough(now time.Time) {
 	p.through = now
 }
 
-// poke wakes the loop.
-func (p *proposer) poke() {
+// wakeUp wakes the loop.
+func (p *proposer) wakeUp() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
@@ -218,7 +218,7 @@ func (p *proposer) abandon(o *op) {
 	}
 	p.timedOut.Add(1)
 	o.finished = true
-	delete(p.landed, o)
+	delete(p.awaitingApply, o)
 	p.queue.RemoveIf(func(x *op) bool { return x == o })
 	p.close(o.seq)
 }
@@ -273,11 +273,11 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []queue.It
 	}()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.queue.Len() == 0 && len(p.open) == 0 && len(p.landed) == 0 {
+	if p.queue.Len() == 0 && len(p.open) == 0 && len(p.awaitingApply) == 0 {
 		return nil, time.Hour
 	}
 	room := min(maxEntryCommands, maxOpen-int(p.next-p.low))
-	if leader.id == "" || p.queue.Len() == 0 || p.flying >= maxBatches || room <= 0 {
+	if leader.id == "" || p.queue.Len() == 0 || p.inFlight >= maxBatches || room <= 0 {
 		return nil, sweepEvery
 	}
 	var linger time.Duration
@@ -286,7 +286,7 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []queue.It
 	}
 	if !p.queue.Full() {
 		linger = max(linger, p.due.Sub(now))
-		if p.flying > 0 && leader.id != p.node {
+		if p.inFlight > 0 && leader.id != p.node {
 			linger = max(linger, p.pace.NextBatch(now))
 		}
 	}
@@ -298,14 +298,14 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []queue.It
 		return nil, sweepEvery
 	}
 	p.pace.Left(now)
-	p.flying++
+	p.inFlight++
 	batch = p.queue.Take(room)
 	for _, it := range batch {
 		if o := it.Value; o.seq == 0 {
 			o.seq, o.incarnationID, o.low, o.deadline = p.next, p.incarnationID, p.low, logNow+deadline.Microseconds()
 			p.open[o.seq] = o
 			p.next++
-			if o.cmd.Patient { // a voluntary wait must not count as a sign of overload
+			if o.cmd.Deferrable { // a voluntary wait must not count as a sign of overload
 				o.queued = now
 			}
 		}
@@ -346,10 +346,10 @@ func (p *proposer) drain(gone func(*op) bool) []*op {
 			p.close(o.seq)
 		}
 	}
-	for o := range p.landed {
+	for o := range p.awaitingApply {
 		if gone(o) {
 			end(o)
-			delete(p.landed, o)
+			delete(p.awaitingApply, o)
 		}
 	}
 	return out
@@ -390,7 +390,7 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 	var again []queue.Item[*op]
 	now := time.Now()
 	p.mu.Lock()
-	p.flying--
+	p.inFlight--
 	for i, it := range batch {
 		o := it.Value
 		switch {
@@ -399,7 +399,7 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 			again = append(again, it)
 		default:
 			p.close(o.seq)
-			p.landed[o] = true
+			p.awaitingApply[o] = true
 			p.gotThrough(now)
 		}
 	}
@@ -413,7 +413,7 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 		p.due = now
 	}
 	if p.queue.Len() > 0 {
-		p.poke()
+		p.wakeUp()
 	}
 	p.mu.Unlock()
 	for i, it := range batch {
@@ -423,16 +423,16 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 			if out[i].large {
 				err = ErrTooLarge
 			}
-			p.replica.when(r.Index, func() { p.land(it.Value, r, err) })
+			p.replica.when(r.Index, func() { p.deliverResult(it.Value, r, err) })
 		}
 	}
 }
 
-// land delivers the result of a command to the waiting caller. It is called after this node has applied the command.
-func (p *proposer) land(o *op, r Result, err error) {
+// deliverResult delivers the result of a command to the waiting caller. It is called after this node has applied the command.
+func (p *proposer) deliverResult(o *op, r Result, err error) {
 	p.mu.Lock()
-	due := p.landed[o]
-	delete(p.landed, o)
+	due := p.awaitingApply[o]
+	delete(p.awaitingApply, o)
 	if due {
 		o.finished = true
 		p.delays.note(o.queued, p.flowing, time.Now())

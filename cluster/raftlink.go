@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"tandem/chaos/plant"
-	"tandem/cluster/gate"
+	"tandem/cluster/internal/gate"
 	"tandem/cluster/voting"
 )
 

@@ -142,8 +142,8 @@ func TestHeldEntriesCommitNothing(t *testing.T) {
 	})
 }
 
-// strand isolates the leader with an entry that no other node has, and returns the former leader.
-func (l *lab) strand() *labNode {
+// isolateLeader isolates the leader with an entry that no other node has, and returns the former leader.
+func (l *lab) isolateLeader() *labNode {
 	old := l.leader()
 	l.propose(old, "first")
 	l.isolate(old)
@@ -158,7 +158,7 @@ func (l *lab) strand() *labNode {
 // TestHintCommitsOnlyTheLeadersEntries lets a commit hint overtake the entries that replace a follower's own.
 func TestHintCommitsOnlyTheLeadersEntries(t *testing.T) {
 	bubble(t, 5, func(t *testing.T, l *lab) {
-		old := l.strand()
+		old := l.isolateLeader()
 		l.net.Heal()
 		l.leader().c.SendHint(old.id)
 		time.Sleep(3 * time.Second)
@@ -182,7 +182,7 @@ func (l *lab) compact(n *labNode) {
 // TestSnapshotReplacesUncommittedEntries is the scenario of hashicorp/raft issue 697.
 func TestSnapshotReplacesUncommittedEntries(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
-		old := l.strand()
+		old := l.isolateLeader()
 		last := old.c.Status().LastLog
 		var entry raft.Log
 		if err := old.volume.GetLog(last, &entry); err != nil {

@@ -126,7 +126,7 @@ func (c *Cluster) leaderIndex() (uint64, error) {
 	}
 	index := max(c.raft.CommitIndex(), c.link.promised(term)) // a follower may be ahead of Raft's commit index
 	begun := c.link.beats.Number()
-	defer c.link.gate.Hurry()()
+	defer c.link.gate.SuspendDelay()()
 	if err := c.raftEnd.await(c.raft.VerifyLeader()); err != nil {
 		return 0, fmt.Errorf("verify leader: %w", err)
 	}

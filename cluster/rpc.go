@@ -59,10 +59,10 @@ type rpc struct {
 	self     hello
 	network  Network
 	handlers map[string]handling // read-only after serving has started
-	standing func(node string) Standing
+	accessLevel func(node string) AccessLevel
 	refusals *Refusals // counts rejected peers; if nil, each rejection is logged
 	log      *slog.Logger
-	patience time.Duration     // how long a connection may be silent while calls time out
+	maxSilence time.Duration     // how long a connection may be silent while calls time out
 	lost     func(addr string) // called for each connection to a peer that ends; may be nil
 	all      sync.WaitGroup
 
@@ -75,13 +75,13 @@ type rpc struct {
 }
 
 func newRPC(self hello, network Network, log *slog.Logger) *rpc {
-	return &rpc{self: self, network: network, log: log, patience: silentFor,
-		handlers: map[string]handling{}, standing: func(string) Standing { return Full }, clients: map[string]*client{}, serving: map[net.Conn]bool{}}
+	return &rpc{self: self, network: network, log: log, maxSilence: silentFor,
+		handlers: map[string]handling{}, accessLevel: func(string) AccessLevel { return Full }, clients: map[string]*client{}, serving: map[net.Conn]bool{}}
 }
 
 // handling holds an RPC handler and the minimum rights that a node needs to call the RPC.
 type handling struct {
-	least Standing
+	least AccessLevel
 	do    Handler
 }
 
@@ -102,7 +102,7 @@ func (c *Cluster) Call(ctx context.Context, node, name string, req []byte) ([]by
 	return c.rpc.call(ctx, addr, name, req)
 }
 
-func (r *rpc) handle(name string, least Standing, h Handler) {
+func (r *rpc) handle(name string, least AccessLevel, h Handler) {
 	if _, ok := r.handlers[name]; ok {
 		panic("cluster: two handlers of the name " + name)
 	}
@@ -152,7 +152,7 @@ func (r *rpc) client(ctx context.Context, addr string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	fresh := newClient(conn, r.self, r.patience)
+	fresh := newClient(conn, r.self, r.maxSilence)
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()

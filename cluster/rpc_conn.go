@@ -131,7 +131,7 @@ type client struct {
 	out  *writer
 	dead chan struct{} // closed when no more responses can arrive
 
-	patience time.Duration // how long the connection may be silent while calls time out
+	maxSilence time.Duration // how long the connection may be silent while calls time out
 
 	mu      sync.Mutex // guards the fields below
 	next    uint64
@@ -144,8 +144,8 @@ type client struct {
 // connection works at once.
 const silentFor = 3 * pingEvery
 
-func newClient(conn net.Conn, self hello, patience time.Duration) *client {
-	c := &client{conn: conn, patience: patience, out: newWriter(), dead: make(chan struct{}), waiting: map[uint64]chan message{}, heard: time.Now()}
+func newClient(conn net.Conn, self hello, maxSilence time.Duration) *client {
+	c := &client{conn: conn, maxSilence: maxSilence, out: newWriter(), dead: make(chan struct{}), waiting: map[uint64]chan message{}, heard: time.Now()}
 	c.out.frames <- frame(self.code) // this is the first frame, because no other goroutine has the client yet
 	return c
 }
@@ -228,7 +228,7 @@ func (c *client) giveUpIfSilent(err error) {
 	c.mu.Lock()
 	silent := time.Since(c.heard)
 	c.mu.Unlock()
-	if errors.Is(err, context.DeadlineExceeded) && silent >= c.patience {
+	if errors.Is(err, context.DeadlineExceeded) && silent >= c.maxSilence {
 		c.conn.Close() // run notices the close, and the next call dials again
 	}
 }
@@ -237,11 +237,11 @@ func (c *client) giveUpIfSilent(err error) {
 func (r *rpc) serveConn(conn net.Conn) error {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
-	from, err := r.greet(conn, in)
+	from, err := r.acceptHello(conn, in)
 	if err != nil {
 		return err
 	}
-	if r.standing(from) == Removed {
+	if r.accessLevel(from) == Removed {
 		return dismiss(conn, in, from)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -270,17 +270,17 @@ func (r *rpc) serveConn(conn net.Conn) error {
 		work.Go(func() {
 			defer func() { <-places }()
 			a := r.answer(ctx, from, m)
-			if a.kind == kindError && string(a.body) == errStanding.Error() {
-				r.refuse(conn, fmt.Errorf("request %s of node %s: %w", m.name, from, errStanding))
+			if a.kind == kindError && string(a.body) == errAccessLevel.Error() {
+				r.refuse(conn, fmt.Errorf("request %s of node %s: %w", m.name, from, errAccessLevel))
 			}
 			_ = out.send(ctx, frame(a.code)) // fails only if the peer has disconnected
 		})
 	}
 }
 
-// greet reads and checks the hello of a new connection. If the caller disconnects without sending anything, the error
+// acceptHello reads and checks the hello of a new connection. If the caller disconnects without sending anything, the error
 // wraps io.EOF and is not logged.
-func (r *rpc) greet(conn net.Conn, in *bufio.Reader) (from string, err error) {
+func (r *rpc) acceptHello(conn net.Conn, in *bufio.Reader) (from string, err error) {
 	if err := conn.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return "", err
 	}
@@ -323,8 +323,8 @@ func (r *rpc) answer(ctx context.Context, from string, m message) *message {
 	var body []byte
 	switch {
 	case !known:
-	case r.standing(from) < h.least:
-		err = errStanding
+	case r.accessLevel(from) < h.least:
+		err = errAccessLevel
 	default:
 		r.served.Add(1)
 		ctx, cancel := context.WithTimeout(ctx, min(max(m.timeout, 0), callTimeout))

@@ -108,11 +108,11 @@ func TestCallAfterAConnectionBroke(t *testing.T) {
 // TestOtherClustersAreRefused checks that peers of another cluster are rejected even without TLS, as in the simulator.
 func TestOtherClustersAreRefused(t *testing.T) {
 	pair(t, func(t *testing.T, c, _ *cluster.RPC) {
-		c.Pose("c", 2)
+		c.Impersonate("c", 2)
 		if _, err := c.Call(context.Background(), serverAddr, "echo", nil); err == nil {
 			t.Error("another generation was served")
 		}
-		c.Pose("d", 1)
+		c.Impersonate("d", 1)
 		if _, err := c.Call(context.Background(), serverAddr, "echo", nil); err == nil {
 			t.Error("another cluster was served")
 		}
@@ -153,21 +153,21 @@ func TestHostileFrames(t *testing.T) {
 // TestStandingDecides checks that the replicated state decides which RPCs a node may call. A certificate only proves
 // the node's name.
 func TestStandingDecides(t *testing.T) {
-	for standing, want := range map[cluster.Standing]string{
+	for accessLevel, want := range map[cluster.AccessLevel]string{
 		cluster.Full: "", cluster.Witness: "this node is not allowed to make this request", cluster.NotJoined: "this node is not allowed to make this request",
 		cluster.Removed: cluster.ErrRemoved.Error(),
 	} {
 		pair(t, func(t *testing.T, c, server *cluster.RPC) {
-			server.Judge(func(node string) cluster.Standing {
+			server.Judge(func(node string) cluster.AccessLevel {
 				if node != "a" {
 					t.Errorf("asked for %q", node)
 				}
-				return standing
+				return accessLevel
 			})
 			_, err := c.Call(context.Background(), serverAddr, "echo", nil)
 			var said cluster.RemoteError
 			if errors.As(err, &said); string(said) != want || want == "" && err != nil {
-				t.Errorf("standing %d: %v, want %q", standing, err, want)
+				t.Errorf("standing %d: %v, want %q", accessLevel, err, want)
 			}
 		})
 	}

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/cluster/internal/queue"
 	"tandem/cluster/pace"
-	"tandem/cluster/queue"
 	"tandem/cluster/wire"
 
 	"github.com/hashicorp/raft"
@@ -39,21 +39,21 @@ type sequencer struct {
 	clock      *logClock
 	median     func() time.Time      // returns the median of the members' wall clocks
 	startClock func()                // starts log time when this node becomes the leader
-	survey     func(context.Context) // asks the members for their clocks
+	pollClocks func(context.Context) // asks the members for their clocks
 	wantsTick  func() bool
 	paused     func() *Failure
 	hint       func(origins []string, entry committed, next time.Duration)
 	wake       chan struct{}
 
-	mu      sync.Mutex // guards the fields below; never held while waiting for Raft
-	queue   queue.Queue[pending]
-	leading bool
-	ready   bool   // the first entry of the term has been applied
-	term    uint64 // the term in which this node leads
-	held    bool   // no entries are proposed, because the leadership is being transferred
-	flying  int
-	pace    pace.Meter
-	last    time.Time // when the newest entry was proposed
+	mu       sync.Mutex // guards the fields below; never held while waiting for Raft
+	queue    queue.Queue[pending]
+	leading  bool
+	ready    bool   // the first entry of the term has been applied
+	term     uint64 // the term in which this node leads
+	held     bool   // no entries are proposed, because the leadership is being transferred
+	inFlight int
+	pace     pace.Meter
+	last     time.Time // when the newest entry was proposed
 
 	entries, commands atomic.Uint64
 }
@@ -103,12 +103,12 @@ func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 	}
 	s.pace.Arrived(len(reqs), now)
 	if first || s.queue.Full() { // otherwise the loop already knows when to propose the next entry
-		s.poke()
+		s.wakeUp()
 	}
 	return nil
 }
 
-func (s *sequencer) poke() {
+func (s *sequencer) wakeUp() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -159,7 +159,7 @@ func (s *sequencer) hold() (release func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.held = held
-		s.poke()
+		s.wakeUp()
 	}
 	set(true)
 	return func() { set(false) }
@@ -173,7 +173,7 @@ func (s *sequencer) begin(ctx context.Context) {
 		return // no longer the leader; Raft signals when this node leads again
 	}
 	if _, live := s.clock.now(); !live {
-		s.survey(ctx)
+		s.pollClocks(ctx)
 	}
 	s.startClock()
 	at := s.clock.stamp(s.median())
@@ -194,7 +194,7 @@ func (s *sequencer) begin(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	s.hint(nil, committed{term, f.Index()}, 0)
-	s.poke()
+	s.wakeUp()
 }
 
 // leads returns the Raft term in which this node is the leader. The boolean is true once a log entry of that term has
@@ -211,7 +211,7 @@ func (s *sequencer) leads() (term uint64, ok bool) {
 func (s *sequencer) nextEntry(now time.Time) (entry []queue.Item[pending], wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready || s.held || s.flying >= maxEntries {
+	if !s.ready || s.held || s.inFlight >= maxEntries {
 		return nil, time.Hour
 	}
 	if s.paused() != nil {
@@ -227,14 +227,14 @@ func (s *sequencer) nextEntry(now time.Time) (entry []queue.Item[pending], wait 
 			return nil, pace.Until(tickEvery)
 		}
 		s.last = now
-		s.flying++
+		s.inFlight++
 		return []queue.Item[pending]{}, 0
 	}
 	if linger := s.pace.NextEntry(now); linger > 0 && !s.queue.Full() {
 		return nil, linger
 	}
 	s.pace.Left(now)
-	s.flying++
+	s.inFlight++
 	s.last = now
 	return s.queue.Take(maxEntryCommands), 0
 }
@@ -253,10 +253,10 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []queue.Item[pending]
 	flights.Go(func() {
 		out, err := s.answerOf(f, len(entry))
 		s.mu.Lock()
-		if s.flying == maxEntries {
-			s.poke()
+		if s.inFlight == maxEntries {
+			s.wakeUp()
 		}
-		s.flying--
+		s.inFlight--
 		next := s.pace.NextEntry(time.Now())
 		s.mu.Unlock()
 		if err == nil {

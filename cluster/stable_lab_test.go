@@ -13,22 +13,22 @@ import (
 	"tandem/cluster"
 )
 
-// brittle is a stable store whose writes can fail.
-type brittle struct {
+// failingStore is a stable store whose writes can fail.
+type failingStore struct {
 	raft.StableStore
 	broken atomic.Bool
 }
 
 var errBroken = errors.New("input/output error")
 
-func (b *brittle) Set(key, value []byte) error {
+func (b *failingStore) Set(key, value []byte) error {
 	if b.broken.Load() {
 		return errBroken
 	}
 	return b.StableStore.Set(key, value)
 }
 
-func (b *brittle) SetUint64(key []byte, value uint64) error {
+func (b *failingStore) SetUint64(key []byte, value uint64) error {
 	if b.broken.Load() {
 		return errBroken
 	}
@@ -42,7 +42,7 @@ func TestVoteThatCannotBeStored(t *testing.T) {
 		l := emptyLab(t)
 		defer l.close()
 		for range 3 {
-			l.add(3).stable = &brittle{}
+			l.add(3).stable = &failingStore{}
 		}
 		for _, n := range l.nodes {
 			l.start(n)

@@ -31,7 +31,7 @@ func TestStorm(t *testing.T) {
 					if rng.IntN(2) == 0 {
 						n = l.leader()
 					}
-					l.harm(n, rng)
+					l.injectTemporaryFault(n, rng)
 					time.Sleep(time.Duration(rng.IntN(4000)) * time.Millisecond)
 				}
 				all.Wait()
@@ -45,8 +45,8 @@ func TestStorm(t *testing.T) {
 	}
 }
 
-// harm injects a temporary fault into a node.
-func (l *lab) harm(n *labNode, rng *rand.Rand) {
+// injectTemporaryFault injects a temporary fault into a node.
+func (l *lab) injectTemporaryFault(n *labNode, rng *rand.Rand) {
 	pause := func(most int) { time.Sleep(time.Duration(rng.IntN(most)) * time.Millisecond) }
 	switch rng.IntN(3) {
 	case 0:

@@ -31,7 +31,7 @@ type streak struct {
 
 // adjustVoters promotes one node to a Raft voter, or demotes one, if that is needed. It does nothing until the previous
 // change of voters is complete.
-func (p *pilot) adjustVoters() {
+func (p *autopilot) adjustVoters() {
 	c := p.c
 	r := c.roster()
 	nodes := p.assess(r)
@@ -53,7 +53,7 @@ func (p *pilot) adjustVoters() {
 
 // assess returns the role and health of each node in Raft's configuration, sorted by name. A node counts as unhealthy
 // unless the replicated state lists it as up, because only a node that is up answers lease pings.
-func (p *pilot) assess(r voting.Roster) (nodes []voting.Node) {
+func (p *autopilot) assess(r voting.Roster) (nodes []voting.Node) {
 	c, now := p.c, time.Now()
 	streaks := map[string]streak{}
 	for _, s := range c.servers() {
@@ -84,7 +84,7 @@ func (p *pilot) assess(r voting.Roster) (nodes []voting.Node) {
 
 // recordVoters updates the list of voters in the replicated state to match Raft's configuration, one change per call.
 // It returns true if the lists already match and no change is in progress.
-func (p *pilot) recordVoters(r voting.Roster) bool {
+func (p *autopilot) recordVoters(r voting.Roster) bool {
 	c := p.c
 	if c.cfg.ChangeVoters == nil {
 		return true
@@ -110,7 +110,7 @@ func (p *pilot) recordVoters(r voting.Roster) bool {
 
 // oldLeasesOver reports whether all leases from before the last change of voters have expired. Such a lease can no
 // longer be renewed once a majority of the new voters knows of the change.
-func (p *pilot) oldLeasesOver(r voting.Roster) bool {
+func (p *autopilot) oldLeasesOver(r voting.Roster) bool {
 	c := p.c
 	if p.spread.version == r.Version {
 		return time.Since(p.spread.at) >= voting.VoteAfter

@@ -67,14 +67,14 @@ func perCall(batches []time.Duration) float64 {
 // has its own rate table with 10,000 prefixes.
 func wholesale(b *testing.B, vendors int) *traffic {
 	s, e := large(b, customers, 100_000, 0)
-	t, dice := &traffic{state: s, entry: e}, rand.New(rand.NewPCG(1, 2))
+	t, rng := &traffic{state: s, entry: e}, rand.New(rand.NewPCG(1, 2))
 	for v := range vendors {
 		id := fmt.Sprint("v", v)
 		t.do(b, &fsm.Put{Record: &rates.RateTable{ID: id, Currency: "USD"}})
 		for chunk := range 10 {
 			rows := make([]rates.RateRow, 1000)
 			for i := range rows {
-				rows[i] = rates.RateRow{Prefix: strconv.Itoa(400_000 + 1000*chunk + i), Price: billing.Price(1 + dice.IntN(9_000_000)), First: 1, Next: 1}
+				rows[i] = rates.RateRow{Prefix: strconv.Itoa(400_000 + 1000*chunk + i), Price: billing.Price(1 + rng.IntN(9_000_000)), First: 1, Next: 1}
 			}
 			t.do(b, &rates.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: rates.PackRates(rows)})
 		}

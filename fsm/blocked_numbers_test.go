@@ -28,7 +28,7 @@ func subscribers() []subscriber {
 // trial is a random configuration and one call. The naive model knows the real caller and callee and decides from them
 // alone. It never looks at dial plans or number formats, because these must not affect the result.
 type trial struct {
-	dice           *rand.Rand
+	rng           *rand.Rand
 	lines          []string
 	caller, callee subscriber
 	white          string
@@ -39,7 +39,7 @@ func (x *trial) do(format string, args ...any) {
 	x.lines = append(x.lines, fmt.Sprintf(format, args...))
 }
 
-func oneOf[T any](x *trial, all ...T) T { return all[x.dice.IntN(len(all))] }
+func oneOf[T any](x *trial, all ...T) T { return all[x.rng.IntN(len(all))] }
 
 // TestBlockedNumbersAtRandom checks that a call reaches a carrier if and only if the naive model does not consider it
 // blocked.
@@ -49,7 +49,7 @@ func TestBlockedNumbersAtRandom(t *testing.T) {
 		seeds = 400
 	}
 	for seed := range seeds {
-		x := &trial{dice: rand.New(rand.NewPCG(seed, 0))}
+		x := &trial{rng: rand.New(rand.NewPCG(seed, 0))}
 		x.caller, x.callee = oneOf(x, subscribers()...), oneOf(x, subscribers()...)
 		way := oneOf(x, "trunk", "trunk", "phone", "callback", "transfer", "test call", "redirect")
 		if way == "phone" && x.caller == x.callee { // such a call would stay inside the switch
@@ -88,10 +88,10 @@ set routing-gateway carrier-out prefixes=any`)
 func (x *trial) plans(ingress, way string) (caller, callee string) {
 	spell := func(n string) string {
 		national, home := strings.CutPrefix(n, "44")
-		if home && x.dice.IntN(3) == 0 {
+		if home && x.rng.IntN(3) == 0 {
 			return "0" + national
 		}
-		if national, russian := strings.CutPrefix(n, "7"); russian && x.dice.IntN(2) == 0 {
+		if national, russian := strings.CutPrefix(n, "7"); russian && x.rng.IntN(2) == 0 {
 			return "8" + national
 		}
 		return oneOf(x, n, "+"+n, "00"+n, n[:3]+"-"+n[3:])
@@ -101,7 +101,7 @@ func (x *trial) plans(ingress, way string) (caller, callee string) {
 	switch {
 	case way == "redirect":
 		steering, callee = "", x.callee.number
-	case steering != "" && x.dice.IntN(2) == 0:
+	case steering != "" && x.rng.IntN(2) == 0:
 		plan = fmt.Sprintf("00:%s,0:%[1]s44,88/E11:%[1]s78,89/E11:%[1]s79,:%[1]s", steering)
 	case steering != "":
 		x.do("set time-rule always callee_plan=:%s", steering)
@@ -113,16 +113,16 @@ func (x *trial) plans(ingress, way string) (caller, callee string) {
 		x.do("egress other account=carrier prefixes=5")
 		x.do("set routing-gateway other callee_plan=99:")
 	}
-	if steering == "" && x.dice.IntN(2) == 0 {
+	if steering == "" && x.rng.IntN(2) == 0 {
 		x.do("set routing-gateway carrier-out callee_plan=%s", oneOf(x, "44:0,:00", "44:8810,:00", "7:8,:00", ":881", ":88", ":49123"))
 	}
 	// the customer disguises the callee with a country code that a dial plan removes
-	if steering == "" && x.dice.IntN(6) == 0 {
+	if steering == "" && x.rng.IntN(6) == 0 {
 		trick := oneOf(x, [2]string{"33:0", "330"}, [2]string{"33:7770", "330"}, [2]string{"7:8", "710"}, [2]string{"1:", "1011"})
 		x.do("set routing-gateway carrier-out callee_plan=%s", trick[0])
 		callee, x.blocked = trick[1]+x.callee.number, true
 	}
-	if way != "redirect" && way != "phone" && x.dice.IntN(4) == 0 {
+	if way != "redirect" && way != "phone" && x.rng.IntN(4) == 0 {
 		x.do("set %s tech_prefix=4490", ingress)
 		if way == "trunk" {
 			callee = "4490" + strings.TrimPrefix(callee, "+")
@@ -135,9 +135,9 @@ func (x *trial) plans(ingress, way string) (caller, callee string) {
 func (x *trial) rules(ingress string) {
 	x.white = oneOf(x, subscribers()...).number
 	x.do("list whitelist %s", x.white)
-	for i, kind := range x.dice.Perm(13)[:x.dice.IntN(4)] {
+	for i, kind := range x.rng.Perm(13)[:x.rng.IntN(4)] {
 		n, gateway := oneOf(x, subscribers()...).number, oneOf(x, ingress, "routing-gateway carrier-out")
-		prefix := n[:3+x.dice.IntN(3)]
+		prefix := n[:3+x.rng.IntN(3)]
 		from, to := n == x.caller.number && n != x.white, n == x.callee.number && n != x.white
 		under := strings.HasPrefix(x.callee.number, prefix)
 		x.do("list l%d %s", i, n)

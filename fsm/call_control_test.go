@@ -18,7 +18,7 @@ import (
 func TestOrdersAtRandom(t *testing.T) {
 	transferred := 0
 	for seed := range uint64(10) {
-		p, dice := newStory(t), rand.New(rand.NewPCG(seed, 0))
+		p, rng := newStory(t), rand.New(rand.NewPCG(seed, 0))
 		p.setUp()
 		for _, line := range []string{
 			"node n1 at=203.0.113.1",
@@ -32,8 +32,8 @@ func TestOrdersAtRandom(t *testing.T) {
 		live := func() []calls.Call { return p.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0) }
 		answered := map[core.CallID]int{}
 		for step := 0; step < 150 || len(live()) > 0; step++ {
-			p.now = p.now.Add(time.Duration(dice.IntN(2000)) * time.Millisecond)
-			p.apply(core.Command{Origin: core.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: anyOrder(dice, live(), step >= 150)})
+			p.now = p.now.Add(time.Duration(rng.IntN(2000)) * time.Millisecond)
+			p.apply(core.Command{Origin: core.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: anyOrder(rng, live(), step >= 150)})
 			if step%50 == 49 {
 				p.run("node n1 at=203.0.113.1")
 				p.state = copyOf(t, p.state)
@@ -44,7 +44,7 @@ func TestOrdersAtRandom(t *testing.T) {
 				}
 				k := c.Controlled()
 				peer, _ := p.state.Calls.Call(k.Peer)
-				if back := peer.Controlled(); k.Peer != (core.CallID{}) && k.Deserted == 0 && back.Peer != c.ID && back.Pending != c.ID {
+				if back := peer.Controlled(); k.Peer != (core.CallID{}) && k.PartnerLost == 0 && back.Peer != c.ID && back.Pending != c.ID {
 					t.Fatalf("seed %d, step %d: a party is left alone, and pays: %+v", seed, step, k)
 				}
 			}
@@ -65,16 +65,16 @@ func TestOrdersAtRandom(t *testing.T) {
 	}
 }
 
-func anyOrder(dice *rand.Rand, live []calls.Call, ending bool) core.Body {
+func anyOrder(rng *rand.Rand, live []calls.Call, ending bool) core.Body {
 	to := calls.Dial{Account: "acme", Callee: "4930123"}
 	if len(live) < 4 && !ending {
-		if dice.IntN(2) == 0 {
+		if rng.IntN(2) == 0 {
 			return &calls.Originate{First: to, Second: to}
 		}
-		return &calls.StartCall{Call: call(fmt.Sprint(dice.Uint64())), Ingress: "acme-in", Callee: to.Callee, ServiceAddr: "203.0.113.1"}
+		return &calls.StartCall{Call: call(fmt.Sprint(rng.Uint64())), Ingress: "acme-in", Callee: to.Callee, ServiceAddr: "203.0.113.1"}
 	}
-	c := &live[dice.IntN(len(live))]
-	switch n := dice.IntN(5); {
+	c := &live[rng.IntN(len(live))]
+	switch n := rng.IntN(5); {
 	case n == 0 || ending:
 		return &calls.EndCall{Call: c.ID, Epoch: c.Epoch, How: calls.EndFact, Reason: core.EndNormal}
 	case c.Answered == 0:
@@ -82,7 +82,7 @@ func anyOrder(dice *rand.Rand, live []calls.Call, ending bool) core.Body {
 	case n <= 2:
 		return &calls.ExtendCall{Call: c.ID, Epoch: c.Epoch, QuotaSeq: c.QuotaSeq + 1}
 	}
-	return &calls.TransferCall{Call: c.ID, Keep: core.Party(dice.IntN(3)), To: to, Blind: dice.IntN(2) == 0}
+	return &calls.TransferCall{Call: c.ID, Keep: core.Party(rng.IntN(3)), To: to, Blind: rng.IntN(2) == 0}
 }
 
 // order applies a command and checks that it has the expected result.

@@ -22,7 +22,7 @@ import (
 type market struct {
 	traffic
 	t       *testing.T
-	dice    *rand.Rand
+	rng    *rand.Rand
 	version uint64
 }
 
@@ -32,7 +32,7 @@ var marketCurrencies = [...]string{"USD", "EUR"}
 
 func newMarket(t *testing.T, vendors int) *market {
 	s, e := large(t, 2, 1, 0)
-	m := &market{traffic: traffic{state: s, entry: e}, t: t, dice: rand.New(rand.NewPCG(9, 10))}
+	m := &market{traffic: traffic{state: s, entry: e}, t: t, rng: rand.New(rand.NewPCG(9, 10))}
 	m.do(t, &core.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
 	m.do(t, &core.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
 	for i, currency := range marketCurrencies {
@@ -60,16 +60,16 @@ func (m *market) buy(vendor, table int) {
 	m.do(m.t, &fsm.Put{Record: &ledger.Account{ID: vendorName(vendor), Type: ledger.Vendor, Currency: marketCurrencies[vendor%2], RateTable: vendorName(table)}})
 }
 
-func (m *market) price() billing.Price { return billing.Price(1 + m.dice.IntN(1_000_000)) }
+func (m *market) price() billing.Price { return billing.Price(1 + m.rng.IntN(1_000_000)) }
 
 func (m *market) soon() core.Time {
-	return m.entry.At.Add(time.Duration(1+m.dice.IntN(90)) * time.Second)
+	return m.entry.At.Add(time.Duration(1+m.rng.IntN(90)) * time.Second)
 }
 
 func (m *market) code(characters string, most int) string {
 	code := "4"
-	for range m.dice.IntN(most) {
-		code += string(characters[m.dice.IntN(len(characters))])
+	for range m.rng.IntN(most) {
+		code += string(characters[m.rng.IntN(len(characters))])
 	}
 	return code
 }
@@ -83,13 +83,13 @@ func (m *market) activate(vendor int, rows []rates.RateRow, from core.Time) {
 // deck gives a carrier rates for some prefixes of random length, a few of which have effective dates.
 func (m *market) deck(vendor int, from core.Time) {
 	codes := map[string]bool{}
-	for range 1 + m.dice.IntN(8) {
+	for range 1 + m.rng.IntN(8) {
 		codes[m.code("010101#", 4)] = true
 	}
 	var rows []rates.RateRow
 	for _, code := range slices.Sorted(maps.Keys(codes)) {
-		row := rates.RateRow{Prefix: code, Price: m.price(), ConnectFee: billing.Amount(m.dice.IntN(2) * 500), First: 60, Next: 1}
-		switch at := core.InstantOf(m.soon()); m.dice.IntN(12) {
+		row := rates.RateRow{Prefix: code, Price: m.price(), ConnectFee: billing.Amount(m.rng.IntN(2) * 500), First: 60, Next: 1}
+		switch at := core.InstantOf(m.soon()); m.rng.IntN(12) {
 		case 0:
 			row.From = at
 		case 1:
@@ -103,7 +103,7 @@ func (m *market) deck(vendor int, from core.Time) {
 }
 
 func (m *market) change() {
-	switch v := m.dice.IntN(marketVendors); m.dice.IntN(8) {
+	switch v := m.rng.IntN(marketVendors); m.rng.IntN(8) {
 	case 0:
 		m.deck(v, 0)
 	case 1:
@@ -113,15 +113,15 @@ func (m *market) change() {
 		m.call(0, "40")
 		m.do(m.t, &rates.RollbackRates{Table: vendorName(v)})
 	case 3:
-		m.buy(v, (v+2*m.dice.IntN(3))%marketVendors)
+		m.buy(v, (v+2*m.rng.IntN(3))%marketVendors)
 	case 4:
 		m.do(m.t, &rates.SetRate{Table: vendorName(v), Row: rates.RateRow{Prefix: m.code("01", 4), Price: m.price()}})
 	case 5:
 		m.do(m.t, &fsm.Put{Record: &rates.ExchangeRate{ID: "EUR", Value: 2000 * m.price(), Changes: []rates.ExchangeChange{{From: m.soon(), Value: 2000 * m.price()}}}})
 	case 6:
-		m.do(m.t, &core.SetParameter{Name: "ROUTE_EXPECTED_DURATION", Value: fmt.Sprint(10 + m.dice.IntN(100))})
+		m.do(m.t, &core.SetParameter{Name: "ROUTE_EXPECTED_DURATION", Value: fmt.Sprint(10 + m.rng.IntN(100))})
 	case 7:
-		m.do(m.t, &core.SetParameter{Name: "ROUTE_ORDER", Value: [...]string{"cost", "priority,cost"}[m.dice.IntN(2)]})
+		m.do(m.t, &core.SetParameter{Name: "ROUTE_ORDER", Value: [...]string{"cost", "priority,cost"}[m.rng.IntN(2)]})
 	}
 }
 
@@ -161,10 +161,10 @@ func TestMemoChangesNoPlan(t *testing.T) {
 		m.deck(v, 0)
 	}
 	for range calls {
-		if m.entry.At = m.entry.At.Add(700 * time.Millisecond); m.dice.IntN(60) == 0 {
+		if m.entry.At = m.entry.At.Add(700 * time.Millisecond); m.rng.IntN(60) == 0 {
 			m.change()
 		}
-		if m.call(m.dice.IntN(2), m.code("0101012#", 6)) > 0 {
+		if m.call(m.rng.IntN(2), m.code("0101012#", 6)) > 0 {
 			routed++
 		}
 	}

@@ -18,19 +18,19 @@ import (
 // Whatever commands a table with a notice period accepts, no call within that period becomes more expensive.
 func TestNoticePeriodHolds(t *testing.T) {
 	const day = 24 * time.Hour
-	dice, s, now := rand.New(rand.NewPCG(1, 2)), fsm.New(fsm.Config{}), core.Time(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC).UnixMicro())
+	rng, s, now := rand.New(rand.NewPCG(1, 2)), fsm.New(fsm.Config{}), core.Time(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC).UnixMicro())
 	apply := func(b core.Body) bool {
 		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []core.Command{{Body: reviewed(s, b, now)}}}).Results[0].Code == core.OK
 	}
-	one := func(of ...string) string { return of[dice.IntN(len(of))] }
-	later := func() core.Time { return now.Add(time.Duration(dice.IntN(5)) * day) }
+	one := func(of ...string) string { return of[rng.IntN(len(of))] }
+	later := func() core.Time { return now.Add(time.Duration(rng.IntN(5)) * day) }
 	groups := rates.Groups{{Name: "eea", Origins: "33 49"}, {Name: "france", Origins: "33"}}
 	row := func(prefix string) rates.RateRow {
 		r := rates.RateRow{
-			Prefix: prefix, Price: billing.Price(1+dice.IntN(9)) * billing.Par, First: uint16(1 + 59*(dice.IntN(8)/7)), Next: 1,
+			Prefix: prefix, Price: billing.Price(1+rng.IntN(9)) * billing.Par, First: uint16(1 + 59*(rng.IntN(8)/7)), Next: 1,
 			Class: one("", "", "", "eea", "eea", "france", rates.InvalidCaller), Period: one("", "", "", "mon-sun 08:00-18:00"),
 		}
-		if r.Class != "" && dice.IntN(2) == 0 {
+		if r.Class != "" && rng.IntN(2) == 0 {
 			r.Kind, r.Period, r.First, r.Next = rates.KindSurcharge, "", 0, 0
 		}
 		return r
@@ -51,14 +51,14 @@ func TestNoticePeriodHolds(t *testing.T) {
 	apply(&fsm.Put{Record: &rates.RateTable{ID: "sell", Currency: "USD", NoticeDays: 3}})
 	accepted := map[core.Kind]int{}
 	for range 4000 {
-		now = now.Add(time.Duration(dice.IntN(2)) * 12 * time.Hour)
+		now = now.Add(time.Duration(rng.IntN(2)) * 12 * time.Hour)
 		apply(&fsm.Tick{})
 		table, _ := s.Rates.RateTable("sell")
 		var b core.Body
-		switch dice.IntN(6) {
+		switch rng.IntN(6) {
 		case 0:
 			rows := []rates.RateRow{row("4"), row("44"), row("447")}
-			rows = slices.Delete(rows, dice.IntN(3), 3-dice.IntN(2))
+			rows = slices.Delete(rows, rng.IntN(3), 3-rng.IntN(2))
 			apply(&rates.ImportRates{Table: "sell", Version: s.Index(), Rows: rates.PackRates(rows), Groups: groups})
 			b = &rates.ActivateRates{Table: "sell", Version: s.Index() - 1, Rows: uint32(len(rows)), From: later()}
 		case 1:
@@ -66,7 +66,7 @@ func TestNoticePeriodHolds(t *testing.T) {
 		default:
 			r := row(one("4", "44", "447"))
 			r.From = core.InstantOf(later())
-			b = &rates.SetRate{Table: "sell", Row: r, Given: rates.GivenIncrements, Close: dice.IntN(4) == 0}
+			b = &rates.SetRate{Table: "sell", Row: r, Given: rates.GivenIncrements, Close: rng.IntN(4) == 0}
 		}
 		before := costs()
 		if apply(b) {

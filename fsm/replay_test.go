@@ -69,8 +69,8 @@ func freezeOutcomes(t *testing.T, dir string) {
 				p.run(line)
 			}
 		}
-		for dice := rand.New(rand.NewPCG(2026, uint64(len(all)))); random > 0; random-- {
-			p.run(draw(dice))
+		for rng := rand.New(rand.NewPCG(2026, uint64(len(all)))); random > 0; random-- {
+			p.run(draw(rng))
 		}
 		replay(t, r.Log, func(s *fsm.State, _ fsm.Entry) { r.Hashes = append(r.Hashes, s.Hash()) })
 		all = append(all, r)

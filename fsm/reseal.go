@@ -12,17 +12,17 @@ import (
 // MaxResealed is the maximum number of secrets in one [Reseal].
 const MaxResealed = 256
 
-// Keeper is the kind of record that holds an encrypted secret.
-type Keeper uint8
+// SecretOwner is the kind of record that holds an encrypted secret.
+type SecretOwner uint8
 
 // The kinds of records that hold secrets.
 const (
-	KeeperPhone     Keeper = 1 + iota // a phone's password digests
-	KeeperMapping                     // a mapping gateway's password digests
-	KeeperRouting                     // our password for a routing gateway
-	KeeperUser                        // a user's TOTP key
-	KeeperRecord                      // the secret of a [core.SecretRecord]
-	KeeperVoicemail                   // a key of a voice message; the ID is the call's ID in hexadecimal
+	SecretOfPhone     SecretOwner = 1 + iota // a phone's password digests
+	SecretOfMapping                     // a mapping gateway's password digests
+	SecretOfRouting                     // our password for a routing gateway
+	SecretOfUser                        // a user's TOTP key
+	SecretOfRecord                      // the secret of a [core.SecretRecord]
+	SecretOfVoicemail                   // a key of a voice message; the ID is the call's ID in hexadecimal
 )
 
 // SecretRecords returns copies of all records that implement [core.SecretRecord].
@@ -39,8 +39,8 @@ func (s *State) SecretRecords() (out []core.SecretRecord) {
 
 // Resealed is a secret that was decrypted and encrypted again with the cluster's new key.
 type Resealed struct {
-	Keeper Keeper
-	Entity core.SubjectKind // only for KeeperRecord
+	SecretOwner SecretOwner
+	Entity core.SubjectKind // only for SecretOfRecord
 	ID     string
 	Old    string
 	New    string
@@ -48,7 +48,7 @@ type Resealed struct {
 
 // Fields implements [core.Encodable].
 func (r *Resealed) Fields(c *wire.Codec) {
-	wire.Enum(c, &r.Keeper, KeeperVoicemail)
+	wire.Enum(c, &r.SecretOwner, SecretOfVoicemail)
 	core.WireName(c, &r.ID)
 	c.String(&r.Old, certificates.MaxKey) // the longest kind of secret
 	c.String(&r.New, certificates.MaxKey)
@@ -96,8 +96,8 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 			*v = r.Old
 		}
 	}
-	switch r.Keeper {
-	case KeeperPhone:
+	switch r.SecretOwner {
+	case SecretOfPhone:
 		if p := s.Directory.EditPhone(s.tx, r.ID); p != nil {
 			p.Secrets = slices.Clone(p.Secrets) // copy first, because snapshots share the slice
 			for i := range p.Secrets {
@@ -109,13 +109,13 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 				}
 			}
 		}
-	case KeeperMapping:
+	case SecretOfMapping:
 		if g := s.Directory.EditMappingGateway(s.tx, r.ID); g != nil {
 			swap(g, &g.Access.SHA256)
 			swap(g, &g.Access.MD5)
 			swap(g, &g.Access.Password)
 		}
-	case KeeperRecord:
+	case SecretOfRecord:
 		if records := s.env.Store(r.Entity); records != nil {
 			if record, ok := records.Edit(s.tx, r.ID).(core.SecretRecord); ok {
 				_, secrets := core.SecretsOf(record)
@@ -124,13 +124,13 @@ func (s *State) resealOne(r *Resealed) (done bool) {
 				}
 			}
 		}
-	case KeeperVoicemail:
+	case SecretOfVoicemail:
 		done = s.Voicemail.Reseal(s.tx, r.ID, r.Old, r.New)
-	case KeeperUser:
+	case SecretOfUser:
 		if u := s.Access.EditUser(s.tx, r.ID); u != nil {
 			swap(u, &u.TOTP)
 		}
-	case KeeperRouting:
+	case SecretOfRouting:
 		if g := s.Directory.EditRoutingGateway(s.tx, r.ID); g != nil {
 			swap(g, &g.Login.Password)
 		}

@@ -27,9 +27,9 @@ func TestResealKeepsChanges(t *testing.T) {
 	}
 	before, _ := s.Directory.Phone("1001")
 	r := s.Apply(s.Index()+1, Entry{Commands: []core.Command{{Body: &Reseal{Secrets: []Resealed{
-		{KeeperPhone, 0, "1001", "old", "new"}, {KeeperPhone, 0, "1001", "former", "new"},
-		{KeeperMapping, 0, "in", "old", "new"}, {KeeperRouting, 0, "out", "old", "new"}, {KeeperRouting, 0, "nobody", "old", "new"},
-		{KeeperRecord, core.SubjectChannel, "noc", "old", "new"}, {KeeperRecord, core.SubjectChannel, "nobody", "old", "new"}, {KeeperRecord, core.SubjectNode, "noc", "old", "new"},
+		{SecretOfPhone, 0, "1001", "old", "new"}, {SecretOfPhone, 0, "1001", "former", "new"},
+		{SecretOfMapping, 0, "in", "old", "new"}, {SecretOfRouting, 0, "out", "old", "new"}, {SecretOfRouting, 0, "nobody", "old", "new"},
+		{SecretOfRecord, core.SubjectChannel, "noc", "old", "new"}, {SecretOfRecord, core.SubjectChannel, "nobody", "old", "new"}, {SecretOfRecord, core.SubjectNode, "noc", "old", "new"},
 	}}}}}).Results[0]
 	p, _ := s.Directory.Phone("1001")
 	in, _ := s.Directory.MappingGateway("in")

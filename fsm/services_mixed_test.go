@@ -76,7 +76,7 @@ func TestCrossedTransfersLeaveNobodyAlone(t *testing.T) {
 	p.order("ok", &calls.AnswerCall{Call: third, Epoch: 1})
 	p.order("conflict", &calls.ReferCall{Call: first, Epoch: 1, By: calls.LegA, Leave: true})
 	p.order("ok", &calls.EndCall{Call: first, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal})
-	if p.liveCall(third).Control.Deserted == 0 {
+	if p.liveCall(third).Control.PartnerLost == 0 {
 		t.Error("phone 1003 keeps paying for a call with one party")
 	}
 }
@@ -140,7 +140,7 @@ func TestHostileValuesSurviveSnapshot(t *testing.T) {
 // restarts.
 func TestServicesAtRandom(t *testing.T) {
 	for seed := range uint64(4) {
-		p, dice := withServices(t), rand.New(rand.NewPCG(seed, 0))
+		p, rng := withServices(t), rand.New(rand.NewPCG(seed, 0))
 		p.order("ok", &fsm.Put{Record: &ivr.AccessNumber{Number: "801", Service: ivr.ServiceCallback}})
 		p.order("ok", &fsm.Put{Record: &cards.BoundNumber{Number: "1001", Card: "b-00001"}})
 		p.order("ok", &fsm.Put{Record: &cards.BoundNumber{Number: "1002", Account: "acme"}})
@@ -148,8 +148,8 @@ func TestServicesAtRandom(t *testing.T) {
 			p.must("set fraud-rule few prefixes=4930,100 max_parallel=3 lasts=5s")
 		}
 		for step := range 300 {
-			p.now = p.now.Add(time.Duration(dice.IntN(500)) * time.Millisecond)
-			p.anyService(dice)
+			p.now = p.now.Add(time.Duration(rng.IntN(500)) * time.Millisecond)
+			p.anyService(rng)
 			if step%50 == 49 {
 				p.run("node n1 at=203.0.113.1")
 				p.state = copyOf(t, p.state)
@@ -159,7 +159,7 @@ func TestServicesAtRandom(t *testing.T) {
 				peer, _ := p.state.Calls.Call(k.Peer)
 				back := peer.Controlled()
 				served := k.Peer == core.CallID{} && (k.Dialogue != nil && k.Dialogue.Wait != menu.Talking || k.Service == calls.ServiceVoicemail)
-				if k.Vacant != 0 && k.Deserted == 0 && !served && back.Peer != c.ID && back.Pending != c.ID {
+				if k.Vacant != 0 && k.PartnerLost == 0 && !served && back.Peer != c.ID && back.Pending != c.ID {
 					t.Fatalf("seed %d, step %d: after %T%+[3]v, a party is left alone, and pays: %+v", seed, step, p.last.Body, k)
 				}
 			}
@@ -167,35 +167,35 @@ func TestServicesAtRandom(t *testing.T) {
 	}
 }
 
-func (p *story) anyService(dice *rand.Rand) {
-	pick := func(all ...string) string { return all[dice.IntN(len(all))] }
+func (p *story) anyService(rng *rand.Rand) {
+	pick := func(all ...string) string { return all[rng.IntN(len(all))] }
 	phone, callee := pick("1001", "1002", "1003"), pick("1001", "1002", "1003", "800", "801", "4930123")
 	live := p.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0)
 	if len(live) < 4 {
 		p.dialFrom(phone, callee)
 		return
 	}
-	c, other := &live[dice.IntN(len(live))], &live[dice.IntN(len(live))]
-	leg := func() calls.Legs { return calls.Legs(1 + dice.IntN(2)) }
+	c, other := &live[rng.IntN(len(live))], &live[rng.IntN(len(live))]
+	leg := func() calls.Legs { return calls.Legs(1 + rng.IntN(2)) }
 	last := uint8(len(c.Candidates) - 1)
-	switch n, k := dice.IntN(20), c.Controlled(); {
-	case n == 0 || k.Deserted != 0 && n < 12:
+	switch n, k := rng.IntN(20), c.Controlled(); {
+	case n == 0 || k.PartnerLost != 0 && n < 12:
 		p.byNode(&calls.EndCall{Call: c.ID, Epoch: c.Epoch, How: calls.EndFact, Reason: core.EndNormal})
 	case n == 1:
 		p.run(pick("set phone "+phone+" forward_busy=voicemail,"+callee+" voicemail_to=a@example.com", "set phone "+phone+" forward_always="+callee,
 			"set phone "+phone+" forward_always=4930123,"+callee+" forward_order="+pick("all", "random"),
 			"phone "+phone+" account=acme", "register "+phone+" sip:a@192.0.2.78 cseq=1 service=203.0.113.1"))
-	case n == 2 && dice.IntN(4) == 0:
+	case n == 2 && rng.IntN(4) == 0:
 		p.byNode([]core.Body{
 			&fsm.Delete{Entity: core.SubjectPhone, ID: phone}, &fsm.Delete{Entity: core.SubjectAccessNumber, ID: callee},
 			&cards.SetStatus{Batch: "b", Status: cards.Expired}, &fsm.Delete{Entity: core.SubjectCardBatch, ID: "b"},
 			&fsm.Delete{Entity: core.SubjectAccount, ID: "card.b-00001"},
-		}[dice.IntN(5)])
+		}[rng.IntN(5)])
 	case c.Answered == 0 && n < 6:
 		why := directory.ForwardReason(pick("", string(directory.ForwardBusy), string(directory.ForwardDeflected)))
 		p.byNode(&calls.DivertCall{Call: c.ID, Epoch: c.Epoch, Candidate: last, Callee: callee, Why: why})
 	case c.Answered == 0 && n < 12 && c.Candidates[c.Candidate].Forward != "":
-		p.byNode(&calls.StartCall{Call: call(fmt.Sprint("f", p.index)), Forwarded: c.ID, Target: uint8(dice.IntN(len(c.Candidates))), ServiceAddr: c.ServiceAddr})
+		p.byNode(&calls.StartCall{Call: call(fmt.Sprint("f", p.index)), Forwarded: c.ID, Target: uint8(rng.IntN(len(c.Candidates))), ServiceAddr: c.ServiceAddr})
 	case c.Answered == 0:
 		p.byNode(&calls.AnswerCall{Call: c.ID, Epoch: c.Epoch, Candidate: last})
 	case k.Dialogue != nil && n < 15:
@@ -205,7 +205,7 @@ func (p *story) anyService(dice *rand.Rand) {
 			}
 		}
 	case n == 3:
-		p.byNode(&calls.TransferCall{Call: c.ID, Keep: core.Party(dice.IntN(3)), To: calls.Dial{Callee: callee}, Blind: dice.IntN(2) == 0})
+		p.byNode(&calls.TransferCall{Call: c.ID, Keep: core.Party(rng.IntN(3)), To: calls.Dial{Callee: callee}, Blind: rng.IntN(2) == 0})
 	case n == 4:
 		p.replace(phone, calls.CallLeg{Call: c.ID, Leg: leg()})
 	case n%3 == 0:
@@ -389,7 +389,7 @@ func TestOnlyItsPartyReplacesALeg(t *testing.T) {
 	p.state = copyOf(t, p.state)
 	p.order("ok", &calls.AnswerCall{Call: first, Epoch: 1})
 	p.order("ok", &calls.AnswerCall{Call: second, Epoch: 1})
-	if k := p.liveCall(old.Call).Control; k.Peer != first || k.Vacant != calls.LegB || p.liveCall(second).Control.Deserted == 0 {
+	if k := p.liveCall(old.Call).Control; k.Peer != first || k.Vacant != calls.LegB || p.liveCall(second).Control.PartnerLost == 0 {
 		t.Errorf("the replaced call: %+v", k)
 	}
 }
@@ -448,7 +448,7 @@ func TestVoicemailShares(t *testing.T) {
 
 	reseal := &fsm.Reseal{}
 	p.state.Voicemail.Keys(func(id core.CallID, key string) {
-		reseal.Secrets = append(reseal.Secrets, fsm.Resealed{Keeper: fsm.KeeperVoicemail, ID: fmt.Sprintf("%x", id), Old: key, New: "new"})
+		reseal.Secrets = append(reseal.Secrets, fsm.Resealed{SecretOwner: fsm.SecretOfVoicemail, ID: fmt.Sprintf("%x", id), Old: key, New: "new"})
 	})
 	p.order("ok", reseal)
 	p.state.Voicemail.Keys(func(_ core.CallID, key string) {
@@ -467,7 +467,7 @@ func TestWaiverDoesNotShortenTheBridgedCall(t *testing.T) {
 	p.must("+100s")
 	p.order("ok", &calls.ReferCall{Call: free, Epoch: 1, By: calls.LegB, CSeq: 1, Replaces: paid, Replaced: calls.LegA})
 	p.order("ok", &calls.EndCall{Call: free, Epoch: 1, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCaller})
-	if c := p.liveCall(paid); c.Control.Deserted.Sub(c.Answered) < 100*time.Second {
-		t.Errorf("the paid call ends after %v", c.Control.Deserted.Sub(c.Answered))
+	if c := p.liveCall(paid); c.Control.PartnerLost.Sub(c.Answered) < 100*time.Second {
+		t.Errorf("the paid call ends after %v", c.Control.PartnerLost.Sub(c.Answered))
 	}
 }

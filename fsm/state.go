@@ -132,7 +132,7 @@ func blank(cfg Config) *State {
 	s.Ledger.Connect(s.Calls, s.Directory, s.DIDs, s.Fraud, s.Invoices)
 	s.Directory.Connect(s.Calls, s.DIDs)
 	s.DIDs.Connect(s.IVR)
-	calls.Attendant{State: s.Calls}.Connect(s.IVR)
+	s.Calls.ConnectServices(s.IVR)
 
 	s.results = table.Add(&s.env.Tables, table.Shape[resultKey, Result]{
 		Kind: core.RecordResult, Key: (*resultKey).Fields, Value: (*Result).Fields,

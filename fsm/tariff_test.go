@@ -22,12 +22,12 @@ import (
 type tariffs struct {
 	*story
 	*paperWorld
-	dice      *rand.Rand
+	rng      *rand.Rand
 	tables    int
 	customers []*paperAccount
 }
 
-func anyOf[T any](m *tariffs, of ...T) T { return of[m.dice.IntN(len(of))] }
+func anyOf[T any](m *tariffs, of ...T) T { return of[m.rng.IntN(len(of))] }
 
 func (m *tariffs) do(format string, args ...any) {
 	m.t.Helper()
@@ -48,7 +48,7 @@ func (m *tariffs) commit(body core.Body) fsm.Result {
 }
 
 func (m *tariffs) newRow(prefix, class string) paperRow {
-	r := paperRow{prefix: prefix, class: class, price: 1 + m.dice.Int64N(2e8), connect: anyOf(m, 0, 0, m.dice.Int64N(50_000))}
+	r := paperRow{prefix: prefix, class: class, price: 1 + m.rng.Int64N(2e8), connect: anyOf(m, 0, 0, m.rng.Int64N(50_000))}
 	increments := anyOf(m, [2]int64{1, 1}, [2]int64{6, 6}, [2]int64{30, 6}, [2]int64{60, 60}, [2]int64{60, 1})
 	r.first, r.next, r.minimum = increments[0], increments[1], anyOf[int64](m, 0, 0, 0, 20)
 	if r.connect == 0 {
@@ -65,10 +65,10 @@ func (m *tariffs) newTable() *paperTable {
 	for _, prefix := range []string{"1", "4", "1201", "1212", "1212555", "1415", "1800", "44", "447", "4479", "49", "4915"} {
 		for _, class := range []string{"", "EEA", "indeterminate", "interstate", "intrastate", "invalid", "mobile", "near", "other", "rest"} {
 			switch us := strings.HasPrefix(class, "in") && class != "invalid"; {
-			case len(prefix) == 1 && class == "", us && prefix[0] == '1' && m.dice.IntN(2) == 0, !us && m.dice.IntN(6) == 0:
+			case len(prefix) == 1 && class == "", us && prefix[0] == '1' && m.rng.IntN(2) == 0, !us && m.rng.IntN(6) == 0:
 				t.rows = append(t.rows, m.newRow(prefix, class))
-			case class != "" && !us && m.dice.IntN(8) == 0:
-				t.rows = append(t.rows, paperRow{prefix: prefix, class: class, surcharge: true, price: 1 + m.dice.Int64N(1e8), connect: anyOf[int64](m, 0, 1234)})
+			case class != "" && !us && m.rng.IntN(8) == 0:
+				t.rows = append(t.rows, paperRow{prefix: prefix, class: class, surcharge: true, price: 1 + m.rng.Int64N(1e8), connect: anyOf[int64](m, 0, 1234)})
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func (m *tariffs) newAccount(id string, agent *paperAccount, settings string) *p
 }
 
 func newTariffs(t *testing.T, seed uint64) *tariffs {
-	m := &tariffs{story: newStory(t), dice: rand.New(rand.NewPCG(seed, 33)), paperWorld: &paperWorld{
+	m := &tariffs{story: newStory(t), rng: rand.New(rand.NewPCG(seed, 33)), paperWorld: &paperWorld{
 		states: map[string]string{"1201": "NJ", "1212": "NY", "1718": "NY", "1212555": "NJ", "1415": "CA"},
 	}}
 	m.do("node n1")
@@ -136,7 +136,7 @@ func (m *tariffs) newDID(i int) {
 	n := paperDID{first: first, last: first[:len(first)-1] + anyOf(m, "0", "9"), customer: m.customers[i%len(m.customers)], supplier: m.carriers[anyOf(m, "1", "4")]}
 	settings := ""
 	for j, table := range []**paperTable{&n.sale, &n.resale, &n.cost} {
-		if m.dice.IntN(4) > 0 {
+		if m.rng.IntN(4) > 0 {
 			*table = m.newTable()
 			settings += fmt.Sprintf(" %srate_table=%s", []string{"", "reseller_", "cost_"}[j], (*table).id)
 		}
@@ -145,7 +145,7 @@ func (m *tariffs) newDID(i int) {
 	case 1:
 		n.forward = m.outsideNumber()
 	case 3:
-		n.forward = m.dids[i-1-m.dice.IntN(2)].last
+		n.forward = m.dids[i-1-m.rng.IntN(2)].last
 	default:
 		settings += " gateway=" + n.customer.id
 	}
@@ -154,7 +154,7 @@ func (m *tariffs) newDID(i int) {
 }
 
 func (m *tariffs) outsideNumber() string {
-	return fmt.Sprintf("%s%04d", anyOf(m, "1201444", "1212444", "1212555", "1718444", "1415444", "1305444", "44207946", "44791234", "44771234", "4915123", "4930123"), m.dice.IntN(10_000))
+	return fmt.Sprintf("%s%04d", anyOf(m, "1201444", "1212444", "1212555", "1718444", "1415444", "1305444", "44207946", "44791234", "44771234", "4915123", "4930123"), m.rng.IntN(10_000))
 }
 
 // place makes one random call with all the calls that it starts. It returns what the ledger has booked for each
@@ -162,13 +162,13 @@ func (m *tariffs) outsideNumber() string {
 func (m *tariffs) place(n int) (about string, booked paperBill, model func() paperBill) {
 	caller := anyOf(m, m.outsideNumber(), m.outsideNumber(), "33612345678", "33123456789", "4312345678", "861012345678", "", "123", "999123456")
 	callee, source, from := m.outsideNumber(), 200, (*paperAccount)(nil)
-	kind := m.dice.IntN(4)
+	kind := m.rng.IntN(4)
 	if kind < 2 {
 		did := anyOf(m, m.dids...)
 		callee = anyOf(m, did.first, did.last)
 	}
 	if kind > 0 {
-		source = 1 + m.dice.IntN(len(m.customers))
+		source = 1 + m.rng.IntN(len(m.customers))
 		from = m.customers[source-1]
 	}
 	address, _ := core.ParseAddr(fmt.Sprintf("192.0.2.%d:5060", source))
@@ -181,7 +181,7 @@ func (m *tariffs) place(n int) (about string, booked paperBill, model func() pap
 	for _, id := range slices.Backward(chain) {
 		m.commit(&calls.AnswerCall{Call: id, Epoch: 1})
 	}
-	millis := anyOf(m, m.dice.Int64N(240_000), m.dice.Int64N(8000), 1000*m.dice.Int64N(70)+anyOf[int64](m, 0, 49, 50))
+	millis := anyOf(m, m.rng.Int64N(240_000), m.rng.Int64N(8000), 1000*m.rng.Int64N(70)+anyOf[int64](m, 0, 49, 50))
 	m.now = m.now.Add(time.Duration(millis) * time.Millisecond)
 	for _, id := range chain {
 		m.commit(&calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndNormal})

@@ -26,11 +26,11 @@ func (s *State) MeteredTenant(body core.Body) ledger.Tenant {
 	case *voicemail.Record:
 		account = s.Calls.PartyAccount(b.Call, calls.LegA)
 	case *directory.PutBinding:
-		account = s.Directory.Subscribers().AccountOf(b.Number)
+		account = s.Directory.SubscriberAccount(b.Number)
 	case *directory.DropBinding:
-		account = s.Directory.Subscribers().AccountOf(b.Number)
+		account = s.Directory.SubscriberAccount(b.Number)
 	case *directory.BindGateway:
-		account = s.Directory.Subscribers().AccountOf(directory.SubscriberName(b.User))
+		account = s.Directory.SubscriberAccount(directory.SubscriberName(b.User))
 	}
 	return s.Ledger.TenantOf(account)
 }

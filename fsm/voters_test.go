@@ -22,7 +22,7 @@ func TestMostMembers(t *testing.T) {
 	}
 	for _, m := range p.state.Members.List() {
 		apply(&members.NodeDown{Node: m.Node, Incarnation: 1, Exited: true})
-		apply(&members.RemoveMember{Node: m.Node, Welcome: true})
+		apply(&members.RemoveMember{Node: m.Node, MayRejoin: true})
 	}
 	apply(&members.NodeUp{Node: "n7", Incarnation: 2, Level: 1, Voters: []core.NodeID{"n7"}})
 	if got := p.state.Members.Voters(); len(got.Names) != 1 || got.Names[0] != "n7" || got.Version != 2 {

@@ -126,7 +126,7 @@ func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 // network it only waits for ctx to end.
 func (n *Node) watchLinks(ctx context.Context) error {
 	if _, system := n.opts.Network.(listener.SystemNetwork); system {
-		if err := n.uplinks.Run(ctx, n.opts.Moving, n.failover.Poke); err != nil {
+		if err := n.uplinks.Run(ctx, n.opts.Moving, n.failover.Wake); err != nil {
 			n.log.Warn("cannot monitor the network links of the service addresses", "err", err)
 		}
 	}

@@ -13,9 +13,9 @@ const (
 	// timestamps means that the process was suspended.
 	wakeEvery = 100 * time.Millisecond
 	wakeGap   = 400 * time.Millisecond
-	// wakeDeaf is how long received packets are treated as stale after the process resumes from a suspension. It is
+	// staleAfterResume is how long received packets are treated as stale after the process resumes from a suspension. It is
 	// long enough to read all packets that queued up in the sockets during the suspension.
-	wakeDeaf = 250 * time.Millisecond
+	staleAfterResume = 250 * time.Millisecond
 )
 
 // awake detects whether the process was recently suspended, for example by SIGSTOP. Another node may have taken over in
@@ -24,7 +24,7 @@ const (
 type awake struct {
 	boot func() time.Duration
 	seen atomic.Int64 // boot clock time at which the process last ran, in nanoseconds
-	deaf atomic.Int64 // boot clock time until which sockets may return stale data
+	staleUntil atomic.Int64 // boot clock time until which sockets may return stale data
 }
 
 // run checks the clock periodically until ctx ends.
@@ -44,7 +44,7 @@ func (a *awake) run(ctx context.Context) error {
 func (a *awake) look() {
 	now := a.boot()
 	if time.Duration(a.seen.Load())+wakeGap < now {
-		a.deaf.Store(int64(now + wakeDeaf))
+		a.staleUntil.Store(int64(now + staleAfterResume))
 	}
 	a.seen.Store(int64(now))
 }
@@ -53,5 +53,5 @@ func (a *awake) look() {
 // being suspended, even if the background loop (awake.run) has not yet noticed the suspension.
 func (a *awake) fresh() bool {
 	now := a.boot()
-	return now <= time.Duration(a.seen.Load())+wakeGap && now >= time.Duration(a.deaf.Load())
+	return now <= time.Duration(a.seen.Load())+wakeGap && now >= time.Duration(a.staleUntil.Load())
 }

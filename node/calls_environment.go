@@ -88,7 +88,7 @@ func (n callEnvironment) Emergency(start *calls.StartCall) (emergency bool) {
 
 // AnyPassList reports whether any routing gateway or phone has a list of headers or bodies to pass.
 func (n callEnvironment) AnyPassList() (listing bool) {
-	n.replica.View(func(s *fsm.State) { listing = s.Directory.Headers().AnyPassList() })
+	n.replica.View(func(s *fsm.State) { listing = s.Directory.AnyPassList() })
 	return listing
 }
 

@@ -31,15 +31,15 @@ func newGroup(ctx context.Context, log *slog.Logger) *group {
 
 // run is like vital, but starts the function again after a panic.
 func (g *group) run(name string, job func(context.Context) error) {
-	g.vital(name, func(ctx context.Context) (err error) {
+	g.goCritical(name, func(ctx context.Context) (err error) {
 		contain.Restart(ctx, g.log, name, func() { err = job(ctx) })
 		return err
 	})
 }
 
-// vital calls the function part in a new goroutine. If the function fails, name is added to the error. If it panics, the
+// goCritical calls the function part in a new goroutine. If the function fails, name is added to the error. If it panics, the
 // process ends and another node takes over, so a vital part must contain the panics of single requests itself.
-func (g *group) vital(name string, part func(context.Context) error) {
+func (g *group) goCritical(name string, part func(context.Context) error) {
 	g.wg.Go(func() {
 		defer g.cancel()
 		if err := part(g.ctx); err != nil && !errors.Is(err, context.Canceled) {

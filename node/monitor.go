@@ -13,13 +13,13 @@ import (
 func (n *Node) openMonitor() {
 	n.checker = &checks.Checker{
 		Node: n, Cluster: n.cluster, Alarms: n.alarms, CDRs: n.opts.CDRs, Stats: n.stats, Failover: n.failover,
-		Listeners: n.listeners, Links: &n.uplinks, Throttle: &n.throttle, Gateways: n.gateways, Room: n.opts.Room, Logger: n.log,
+		Listeners: n.listeners, Links: &n.uplinks, Throttle: &n.throttle, Gateways: n.gateways, DiskSpace: n.opts.DiskSpace, Logger: n.log,
 	}
-	host := &monitor.Host{Proc: n.opts.Proc, Room: n.opts.Room, RefusedSignIns: n.refusedSignIns.Load}
+	host := &monitor.Host{Proc: n.opts.Proc, DiskSpace: n.opts.DiskSpace, RefusedSignIns: n.refusedSignIns.Load}
 	if n.outbox != nil {
 		host.Unsettled = n.outbox.Len
 	}
-	n.usage = usage.New(usage.Config{Cluster: n.cluster, Proc: n.opts.Proc, Dir: n.opts.DataDir, Room: n.opts.Room, Relay: n.opts.Relay, Logger: n.log})
+	n.usage = usage.New(usage.Config{Cluster: n.cluster, Proc: n.opts.Proc, Dir: n.opts.DataDir, DiskSpace: n.opts.DiskSpace, Relay: n.opts.Relay, Logger: n.log})
 	n.findings = monitor.NewPeers(n.cluster, n.alarms, host)
 	n.monitor = monitor.New(monitor.Config{
 		Node: n, Status: n.cluster.Status, Stats: n.stats, Gauges: n.findings.Gauges, Notify: n.channels.Notify, Logger: n.log,

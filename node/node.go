@@ -90,7 +90,7 @@ type Node struct {
 	roaming    atomic.Bool       // see ingress.Filter.Roaming
 	logins     chan phones.Login // password checks to announce to the other nodes
 	calls      *call.Control
-	archive    *archive.Keeper
+	archive    *archive.Maintainer
 	usage      *usage.Meter
 	stats      *stats.Store
 	sinks      *sink.Service
@@ -130,7 +130,7 @@ type Node struct {
 	badBackups                      atomic.Uint64 // backups that failed verification
 
 	awake        awake              // detects stale socket data after a suspension
-	resting      chan chan struct{} // asks the reconciliation loop to release all addresses
+	releaseRequests      chan chan struct{} // asks the reconciliation loop to release all addresses
 	turns        chan chan struct{} // asks the reconciliation loop to process pending changes
 	contradicted chan struct{}      // capacity 1; signals that this node's state has diverged
 }
@@ -153,7 +153,7 @@ func New(opts Options) (*Node, error) {
 	n := &Node{
 		opts: opts, id: core.NodeID(opts.Cluster.ID), log: opts.Logger,
 		started: time.Now(), listeners: listener.NewSet(),
-		resting: make(chan chan struct{}), turns: make(chan chan struct{}),
+		releaseRequests: make(chan chan struct{}), turns: make(chan chan struct{}),
 		contradicted: make(chan struct{}, 1),
 	}
 	if n.awake.boot = opts.Cluster.Boot; n.awake.boot == nil {
@@ -219,7 +219,7 @@ func (n *Node) clusterConfig() cluster.Config {
 	c.Machine, c.MachineTime = n.replica, n.replica.Time
 	c.Checkpoints = n.replica.Checkpoints
 	c.Notify = n.notice
-	c.Check, c.Standing = replica.CheckBody, n.standing
+	c.Check, c.AccessLevel = replica.CheckBody, n.accessLevel
 	c.Build, c.ChangeVoters = n.opts.Version, n.failover.ChangeVoters
 	c.Peers = func() voting.Roster { return failover.Peers(n.replica) }
 	c.Logger = contain.Logger(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), n.panics.report)
@@ -248,13 +248,13 @@ func (n *Node) Run(ctx context.Context) error {
 	core := newGroup(context.WithoutCancel(ctx), n.log)
 	store := newGroup(context.WithoutCancel(ctx), n.log)
 
-	store.vital("cdr store", n.opts.CDRs.Run)
+	store.goCritical("cdr store", n.opts.CDRs.Run)
 	store.run("recordings", n.recordings.Run)
-	core.vital("cluster", n.cluster.Run)
+	core.goCritical("cluster", n.cluster.Run)
 	edge.run("awake", n.awake.run)
-	edge.vital("incarnation", n.failover.Run)
+	edge.goCritical("incarnation", n.failover.Run)
 	edge.run("wrong state", n.replaceState)
-	edge.vital("reconciliation", n.reconcile)
+	edge.goCritical("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
 	edge.run("rate indexes", n.replica.RunIndexes)
 	edge.every(archive.FillEvery, func(ctx context.Context) {
@@ -267,7 +267,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("statistics", n.stats.Run)
 		edge.run("password resets", n.resets.Run)
 		edge.run("spreading", n.spreader.run)
-		edge.vital("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
+		edge.goCritical("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
 	}
 	if n.files != nil {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
@@ -280,7 +280,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	edge.run("confirmation", n.confirmer.run)
 	if n.calls != nil {
-		edge.vital("calls", n.calls.Run)
+		edge.goCritical("calls", n.calls.Run)
 		edge.run("gateway checks", n.gateways.Check.Run)
 		n.runInquiries(edge)
 		if n.gateways.Names != nil {
@@ -316,7 +316,7 @@ func (n *Node) startProposals(tasks *group) {
 	tasks.every(resealEvery, n.reseal)
 	tasks.every(leapEvery, n.leap)
 	tasks.every(calls.BeatEvery, n.beat)
-	tasks.every(hangUpsEvery, n.hurryHangUps)
+	tasks.every(hangUpsEvery, n.speedUpHangUps)
 }
 
 // startMail starts one task for each kind of mail, so that a long run of invoices delays no other mail.

@@ -134,13 +134,13 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	}
 	opts := Options{
 		Secret: secret, Keys: keys, Version: version, Zone: o.file.Node.Zone, Witness: o.file.Witness(), Console: o.file.ConsoleURL(),
-		Network: listener.SystemNetwork{Signalling: *o.file.SIP.QoS, Voice: *o.file.Media.QoS, Repair: new(repair.Keeper)}, Logger: o.log,
+		Network: listener.SystemNetwork{Signalling: *o.file.SIP.QoS, Voice: *o.file.Media.QoS, Repair: new(repair.Manager)}, Logger: o.log,
 		SIP: SIP{
 			Port: o.file.SIP.Port, TCP: slices.Contains(o.file.SIP.Transports, "tcp"),
 			CommitWait: time.Duration(o.file.SIP.CommitWait), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,
 		},
 		H323Port: o.file.H323.Port,
-		Outbox:   outbox.Config{BootID: bootID(), Boot: sinceBoot}, Room: checks.RoomIn(o.file.Node.DataDir), Proc: "/proc",
+		Outbox:   outbox.Config{BootID: bootID(), Boot: sinceBoot}, DiskSpace: checks.DiskSpaceIn(o.file.Node.DataDir), Proc: "/proc",
 	}
 	if o.file.Chaos.Enabled {
 		opts.Faults = faults.New(o.file.Node.Name, o.log)

@@ -89,8 +89,8 @@ type Options struct {
 	// Faults injects faults for chaos tests. It is set only on staging clusters. Nil disables fault injection.
 	Faults *faults.Faults
 
-	// Room reports the free space on the data directory's file system. If it is nil, the free space is unknown.
-	Room checks.Room
+	// DiskSpace reports the free space on the data directory's file system. If it is nil, the free space is unknown.
+	DiskSpace checks.DiskSpace
 	// Proc is where procfs is mounted. If it is empty, the host's resource usage is not measured.
 	Proc string
 

@@ -58,7 +58,7 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		return
 	}
 	p.cluster.Submit(cluster.Command{
-		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until, Patient: patient(cmd.Body.Kind()),
+		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until, Deferrable: deferrable(cmd.Body.Kind()),
 	}, func(r cluster.Result, err error) {
 		if err != nil {
 			done(fsm.Result{}, err)
@@ -68,9 +68,9 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 	})
 }
 
-// patient reports whether commands of this kind may be delayed by a few milliseconds to be batched. This applies to
+// deferrable reports whether commands of this kind may be delayed by a few milliseconds to be batched. This applies to
 // commands that do not hold up the setup of a call.
-func patient(kind core.Kind) bool {
+func deferrable(kind core.Kind) bool {
 	return kind == core.KindProgress || kind == core.KindExtendCall || kind == core.KindEndCall
 }
 

@@ -30,7 +30,7 @@ func (n *Node) reconcile(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case left := <-n.resting:
+		case left := <-n.releaseRequests:
 			n.listeners.LeaveAll()
 			close(left)
 		case taken := <-n.turns:
@@ -59,7 +59,7 @@ func (n *Node) follow(ctx context.Context) {
 	}
 	if members {
 		n.failover.CheckIncarnation()
-		n.cluster.Expel()
+		n.cluster.DisconnectRemoved()
 	}
 	if listeners {
 		n.failover.SyncAddresses(ctx)
@@ -69,7 +69,7 @@ func (n *Node) follow(ctx context.Context) {
 	}
 	if members || orphans {
 		n.failover.NotifyOrphans()
-		n.failover.Poke()
+		n.failover.Wake()
 	}
 	if config || listeners {
 		n.refreshAdmission()
@@ -174,7 +174,7 @@ func gatewayID(g directory.MappingGateway) string { return g.ID }
 func routeID(g directory.RoutingGateway) string   { return g.ID }
 
 // rest asks the reconciliation loop to release all service addresses, and waits until it has done so.
-func (n *Node) rest(ctx context.Context) error { return ask(ctx, n.resting) }
+func (n *Node) rest(ctx context.Context) error { return ask(ctx, n.releaseRequests) }
 
 // reconciled waits until the node has acted on all entries that its replica has applied so far.
 func (n *Node) reconciled(ctx context.Context) error { return ask(ctx, n.turns) }
@@ -204,6 +204,6 @@ func (n *Node) renamed() {
 func (n *Node) refreshTrunks() {
 	if n.gateways != nil {
 		n.gateways.RefreshTrunks()
-		n.gatekeeper.Poke()
+		n.gatekeeper.Wake()
 	}
 }

@@ -17,7 +17,7 @@ import (
 func (n *Node) newRecordings() *recording.Store {
 	return recording.New(recording.Config{
 		Node: n.id, Dir: n.opts.Recordings, Key: datadir.Derive(n.opts.Secret, "recordings"), Peers: n.cluster,
-		Now: n.LogTime, Room: n.opts.Room, Archives: n.sinks.Archives, Alarms: n.alarms,
+		Now: n.LogTime, DiskSpace: n.opts.DiskSpace, Archives: n.sinks.Archives, Alarms: n.alarms,
 		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
 		Params: func() (params core.Params) {
 			n.View(func(s *fsm.State) { params = s.Params() })

@@ -62,12 +62,12 @@ func (n *Node) reseal(ctx context.Context) {
 // staleSecrets returns the secrets that are encrypted with an older key, each with its re-encrypted form. The argument
 // is the maximum number of secrets to return.
 func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
-	look := func(keeper fsm.Keeper, id, owner, sealed string) {
+	look := func(keeper fsm.SecretOwner, id, owner, sealed string) {
 		if len(stale) >= most || sealed == "" {
 			return
 		}
 		if again, old := n.vault.Reseal(owner, sealed); old {
-			stale = append(stale, fsm.Resealed{Keeper: keeper, ID: id, Old: sealed, New: again})
+			stale = append(stale, fsm.Resealed{SecretOwner: keeper, ID: id, Old: sealed, New: again})
 		}
 	}
 	for after := ""; len(stale) < most; {
@@ -75,7 +75,7 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 		n.replica.View(func(s *fsm.State) { page = s.Directory.Phones(after, table.MaxPage) })
 		for _, p := range page {
 			for _, k := range p.Secrets {
-				look(fsm.KeeperPhone, p.Number, "phone "+p.Number, string(k.HA1))
+				look(fsm.SecretOfPhone, p.Number, "phone "+p.Number, string(k.HA1))
 			}
 			after = p.Number
 		}
@@ -91,19 +91,19 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 	var users []access.User
 	n.replica.View(func(s *fsm.State) { users = replica.All(s.Access.Users, func(u access.User) string { return u.ID }) })
 	for _, u := range users {
-		look(fsm.KeeperUser, u.ID, "user "+u.ID, u.TOTP)
+		look(fsm.SecretOfUser, u.ID, "user "+u.ID, u.TOTP)
 	}
 	for _, g := range mappings {
-		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.SHA256)
-		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.MD5)
-		look(fsm.KeeperMapping, g.ID, "customer "+g.ID, g.Access.Password)
+		look(fsm.SecretOfMapping, g.ID, "customer "+g.ID, g.Access.SHA256)
+		look(fsm.SecretOfMapping, g.ID, "customer "+g.ID, g.Access.MD5)
+		look(fsm.SecretOfMapping, g.ID, "customer "+g.ID, g.Access.Password)
 	}
 	for _, g := range routings {
-		look(fsm.KeeperRouting, g.ID, g.ID, g.Login.Password)
+		look(fsm.SecretOfRouting, g.ID, g.ID, g.Login.Password)
 	}
 	n.View(func(s *fsm.State) {
 		s.Voicemail.Keys(func(call core.CallID, key string) {
-			look(fsm.KeeperVoicemail, hex.EncodeToString(call[:]), voicemail.Owner(call), key)
+			look(fsm.SecretOfVoicemail, hex.EncodeToString(call[:]), voicemail.Owner(call), key)
 		})
 	})
 	var records []core.SecretRecord
@@ -112,7 +112,7 @@ func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
 		owner, secrets := core.SecretsOf(r)
 		for _, sealed := range secrets {
 			if again, old := n.vault.Reseal(owner, *sealed); old && len(stale) < most {
-				stale = append(stale, fsm.Resealed{Keeper: fsm.KeeperRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *sealed, New: again})
+				stale = append(stale, fsm.Resealed{SecretOwner: fsm.SecretOfRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *sealed, New: again})
 			}
 		}
 	}

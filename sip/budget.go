@@ -126,22 +126,22 @@ func Network(src netip.Addr) netip.Addr {
 }
 
 const (
-	// friendSlots is the size of the table of sources that are exempt from rate limits. Two sources that hash to the
+	// exemptSlots is the size of the table of sources that are exempt from rate limits. Two sources that hash to the
 	// same slot evict each other.
-	friendSlots = 8192
-	// friendFor is how long the source of an answered call stays exempt from rate limits. It covers the longest call.
-	friendFor = 4 * time.Hour
+	exemptSlots = 8192
+	// exemptFor is how long the source of an answered call stays exempt from rate limits. It covers the longest call.
+	exemptFor = 4 * time.Hour
 )
 
-// friends holds the source addresses of answered calls. They are exempt from rate limits, because a paying caller must
+// exemptSources holds the source addresses of answered calls. They are exempt from rate limits, because a paying caller must
 // be able to hang up during a flood. Each slot holds the upper half of an address's hash and the time, in seconds, at
 // which the exemption expires.
-type friends [friendSlots]atomic.Uint64
+type exemptSources [exemptSlots]atomic.Uint64
 
-func (e *Endpoint) befriend(src netip.Addr) {
+func (e *Endpoint) exemptSource(src netip.Addr) {
 	hash := maphash.Comparable(e.budgets.seed, src)
-	until := uint64(time.Since(e.budgets.start)+friendFor) / uint64(time.Second)
-	e.friends[hash%friendSlots].Store(hash>>32<<32 | until)
+	until := uint64(time.Since(e.budgets.start)+exemptFor) / uint64(time.Second)
+	e.exemptSources[hash%exemptSlots].Store(hash>>32<<32 | until)
 }
 
 // known reports whether a source is exempt from budgets.
@@ -150,6 +150,6 @@ func (e *Endpoint) known(src netip.Addr) bool {
 		return true
 	}
 	hash := maphash.Comparable(e.budgets.seed, src)
-	slot := e.friends[hash%friendSlots].Load()
+	slot := e.exemptSources[hash%exemptSlots].Load()
 	return slot>>32 == hash>>32 && slot<<32>>32 > uint64(time.Since(e.budgets.start)/time.Second)
 }

@@ -87,7 +87,7 @@ func TestBudgetOfOneSource(t *testing.T) {
 		tx.state = serverTrying
 		tx.respond(200, "", nil, time.Now())
 		e.receive(datagramFrom("[2001:db8::9]:5060"), []byte(fuzzInvite))
-		time.Sleep(friendFor + time.Second)
+		time.Sleep(exemptFor + time.Second)
 		if in := e.stats.RequestsIn[0].Load(); in != DefaultSourceBudget+2 || e.known(netip.MustParseAddr("2001:db8::9")) {
 			t.Errorf("%d parsed", in)
 		}
@@ -171,7 +171,7 @@ func TestNoRoom(t *testing.T) {
 	out, asked := &recorder{}, 0
 	e := still(t, func(c *Config) {
 		c.Packet = out
-		c.Room = func(src netip.AddrPort, req *Request, _ int) bool {
+		c.HasCapacity = func(src netip.AddrPort, req *Request, _ int) bool {
 			asked++
 			return src.Port() != 5060 || req.Method != INVITE
 		}
@@ -201,7 +201,7 @@ func TestNoRoom(t *testing.T) {
 func TestRetransmissionGetsTheSameDecision(t *testing.T) {
 	out, room := &recorder{}, true
 	e := still(t, func(c *Config) {
-		c.Packet, c.Room = out, func(netip.AddrPort, *Request, int) bool { return room }
+		c.Packet, c.HasCapacity = out, func(netip.AddrPort, *Request, int) bool { return room }
 	})
 	invite := func(call string) []byte {
 		return fmt.Appendf(nil, "INVITE sip:2@192.0.2.2 SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bK%s;rport\r\n"+

@@ -100,7 +100,7 @@ func (r *Response) DialogKey() DialogKey { return DialogKey{r.CallID, r.FromTag,
 func NewClientDialog(req *Request, res *Response) (Dialog, error) {
 	target, err := contactURI(res.Headers)
 	if err != nil {
-		target = standIn(req.URI, res.Source)
+		target = substituteContact(req.URI, res.Source)
 	}
 	routes := splitList(res.Headers.All("Record-Route"))
 	slices.Reverse(routes)
@@ -123,9 +123,9 @@ func NewClientDialog(req *Request, res *Response) (Dialog, error) {
 	return d, nil
 }
 
-// standIn builds a substitute Contact URI for a peer whose response has no Contact header. The user part is copied from
+// substituteContact builds a substitute Contact URI for a peer whose response has no Contact header. The user part is copied from
 // the called URI, and the host is the source address of the response.
-func standIn(called string, from Peer) string {
+func substituteContact(called string, from Peer) string {
 	user := ""
 	if u, err := ParseURI(called); err == nil && u.User != "" {
 		user = u.User + "@"

@@ -130,7 +130,7 @@ func (e *Endpoint) admit(req *Request, from arrival, known, full bool) bool {
 			return !full
 		case e.rejected.has(hash):
 			full = true
-		case full || known && e.cfg.Room != nil && !e.cfg.Room(from.peer.Addr, req, int(e.queued.Load())):
+		case full || known && e.cfg.HasCapacity != nil && !e.cfg.HasCapacity(from.peer.Addr, req, int(e.queued.Load())):
 			e.rejected.add(hash, retransmitsFor)
 			full = true
 		default:

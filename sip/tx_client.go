@@ -238,7 +238,7 @@ func (tx *ClientTx) receiveInvite(res *Response, now time.Time) {
 			tx.state, tx.resend = clientAccepted, time.Time{}
 			tx.end = now.Add(64 * tx.shard.e.cfg.T1) // timer M
 			tx.req, tx.out.raw = nil, nil
-			tx.shard.e.befriend(res.Source.Addr.Addr())
+			tx.shard.e.exemptSource(res.Source.Addr.Addr())
 		}
 		tx.deliver(res)
 	case tx.state == clientAccepted:
@@ -292,7 +292,7 @@ func lateAnswers(on ResponseFunc) ResponseFunc {
 // sendCancel sends the CANCEL as a separate transaction with the INVITE's branch. The INVITE then has 64*T1 to end (RFC
 // 3261 section 9.1).
 func (tx *ClientTx) sendCancel(now time.Time) {
-	req := tx.companion(CANCEL, tx.req.To)
+	req := tx.relatedRequest(CANCEL, tx.req.To)
 	req.Headers = append(req.Headers, tx.cancel...)
 	tx.end = now.Add(64 * tx.shard.e.cfg.T1)
 	tx.schedule()
@@ -305,7 +305,7 @@ func (tx *ClientTx) sendCancel(now time.Time) {
 
 // ack acknowledges a failure response (RFC 3261 section 17.1.1.3) and keeps the ACK for retransmission.
 func (tx *ClientTx) ack(res *Response) {
-	tx.out, _ = tx.shard.e.packet(tx.companion(ACK, res.To))
+	tx.out, _ = tx.shard.e.packet(tx.relatedRequest(ACK, res.To))
 	tx.req, tx.cancel = nil, nil
 	if !tx.opts.DeferAck || tx.out.dest.Transport.Stream() {
 		tx.shard.send(tx.out, nil)
@@ -321,8 +321,8 @@ func (tx *ClientTx) Acknowledge() error {
 	})
 }
 
-// companion builds a CANCEL or ACK that belongs to the INVITE's transaction.
-func (tx *ClientTx) companion(method Method, to string) *Request {
+// relatedRequest builds a CANCEL or ACK that belongs to the INVITE's transaction.
+func (tx *ClientTx) relatedRequest(method Method, to string) *Request {
 	req := &Request{
 		Method: method, URI: tx.req.URI, From: tx.req.From, FromTag: tx.req.FromTag, To: to,
 		CallID: tx.req.CallID, CSeq: tx.req.CSeq, Branch: tx.req.Branch,

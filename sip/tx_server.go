@@ -215,7 +215,7 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 		tx.state = serverProceeding
 	case tx.method != INVITE:
 		if tx.method == REGISTER && status < 300 {
-			tx.shard.e.befriend(tx.out.dest.Addr.Addr()) // the sender has authenticated
+			tx.shard.e.exemptSource(tx.out.dest.Addr.Addr()) // the sender has authenticated
 		}
 		tx.state = serverCompleted
 		tx.linger(now, 64*cfg.T1) // timer J
@@ -289,7 +289,7 @@ func (tx *ServerTx) acked() bool {
 	}
 	tx.gotAck, tx.resend = true, time.Time{}
 	tx.out.raw = nil
-	tx.shard.e.befriend(tx.out.dest.Addr.Addr())
+	tx.shard.e.exemptSource(tx.out.dest.Addr.Addr())
 	tx.schedule()
 	return true
 }

@@ -155,7 +155,7 @@ func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Stru
 		if !sleep(ctx, time.Until(d.begin.Add(f.At))) {
 			break
 		}
-		all.Go(func() { errs <- d.strike(ctx, f) })
+		all.Go(func() { errs <- d.injectFault(ctx, f) })
 	}
 	all.Wait()
 	close(errs)
@@ -168,8 +168,8 @@ func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Stru
 	return d.struck, errors.Join(err, ctx.Err())
 }
 
-// strike injects one fault, waits for its duration, and undoes it.
-func (d *Driver) strike(ctx context.Context, f chaos.Fault) error {
+// injectFault injects one fault, waits for its duration, and undoes it.
+func (d *Driver) injectFault(ctx context.Context, f chaos.Fault) error {
 	f, nodes, err := d.named(ctx, f)
 	if err != nil {
 		return fmt.Errorf("%v: %w", f, err)
@@ -272,11 +272,11 @@ func (d *Driver) failDisk(ctx context.Context, f chaos.Fault, nodes []Node) erro
 func nothing() error { return nil }
 
 // each injects a fault into several nodes, and returns a function that undoes it on all nodes where it succeeded.
-func each(nodes []Node, strike func(Node) (func() error, error)) (func() error, error) {
+func each(nodes []Node, injectFault func(Node) (func() error, error)) (func() error, error) {
 	var undo []func() error
 	var failed error
 	for _, n := range nodes {
-		mend, err := strike(n)
+		mend, err := injectFault(n)
 		if err != nil {
 			failed = fmt.Errorf("%s: %w", n.Name, err)
 			break

@@ -172,7 +172,7 @@ func TestHealer(t *testing.T) {
 	if _, err := os.Stat(path); err == nil {
 		t.Error("the file is still there")
 	}
-	if err := live.Mend(path); err != nil {
+	if err := live.UndoRecorded(path); err != nil {
 		t.Errorf("Mend with nothing to undo: %v", err)
 	}
 }

@@ -89,9 +89,9 @@ func read(path string) (n note, err error) {
 	return n, nil
 }
 
-// Mend undoes the faults that the file at path records, and removes the file. A missing file means that the run ended
+// UndoRecorded undoes the faults that the file at path records, and removes the file. A missing file means that the run ended
 // cleanly, and is not an error.
-func Mend(path string) error {
+func UndoRecorded(path string) error {
 	n, err := read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -126,5 +126,5 @@ func Heal(path string, alive io.Reader) error {
 	case <-gone:
 	case <-timer.C:
 	}
-	return Mend(path)
+	return UndoRecorded(path)
 }

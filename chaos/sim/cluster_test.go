@@ -111,8 +111,8 @@ func (m *member) notify(e cluster.Event) {
 	}
 }
 
-// trio is a cluster of three nodes, together with the results that its clients have received.
-type trio struct {
+// threeNodes is a cluster of three nodes, together with the results that its clients have received.
+type threeNodes struct {
 	*sim.World
 	members  []*member
 	start    time.Time
@@ -124,10 +124,10 @@ type trio struct {
 	acked  map[string]bool // bodies whose commit was acknowledged to a client
 }
 
-// newTrio starts a cluster of three members in the present bubble. With every third seed, n3 is a witness.
-func newTrio(t *testing.T, seed uint64) *trio {
+// newThreeNodes starts a cluster of three members in the present bubble. With every third seed, n3 is a witness.
+func newThreeNodes(t *testing.T, seed uint64) *threeNodes {
 	t.Helper()
-	c := &trio{World: &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: tracer(t)})}, acked: map[string]bool{}, start: time.Now()}
+	c := &threeNodes{World: &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: tracer(t)})}, acked: map[string]bool{}, start: time.Now()}
 	var join []string
 	for _, a := range everyone {
 		join = append(join, netip.AddrPortFrom(a, 7946).String())
@@ -165,7 +165,7 @@ func tracer(t *testing.T) func(sim.Event) {
 }
 
 // close stops the cluster and waits for Raft's last goroutines, which sleep for minutes of virtual time.
-func (c *trio) close(t *testing.T) {
+func (c *threeNodes) close(t *testing.T) {
 	t.Helper()
 	for _, err := range c.Close() {
 		t.Errorf("a node crashed: %v", err)
@@ -175,7 +175,7 @@ func (c *trio) close(t *testing.T) {
 }
 
 // leader returns the name of the running member that is the leader of the highest term.
-func (c *trio) leader() string {
+func (c *threeNodes) leader() string {
 	name, term := "", uint64(0)
 	for _, m := range c.members {
 		if _, c, _ := m.running(); c != nil {
@@ -187,7 +187,7 @@ func (c *trio) leader() string {
 	return name
 }
 
-func (c *trio) transfer(machine *sim.Machine) {
+func (c *threeNodes) transfer(machine *sim.Machine) {
 	for _, m := range c.members {
 		if _, c, _ := m.running(); c != nil && m.Machine == machine {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -198,7 +198,7 @@ func (c *trio) transfer(machine *sim.Machine) {
 }
 
 // operate reduces an operator's actions to their effect on consensus.
-func (c *trio) operate(kind chaos.Kind, m *sim.Machine) (undo func()) {
+func (c *threeNodes) operate(kind chaos.Kind, m *sim.Machine) (undo func()) {
 	if c.transfer(m); kind == chaos.Drain {
 		return func() {}
 	}
@@ -206,7 +206,7 @@ func (c *trio) operate(kind chaos.Kind, m *sim.Machine) (undo func()) {
 }
 
 // read checks that a current read at member m sees every command that was acknowledged before the read began.
-func (c *trio) read(m *member) {
+func (c *threeNodes) read(m *member) {
 	_, running, j := m.running()
 	if running == nil {
 		return
@@ -224,7 +224,7 @@ func (c *trio) read(m *member) {
 }
 
 // propose commits body through member m. A response from a node that has died is ignored.
-func (c *trio) propose(m *member, body string) error {
+func (c *threeNodes) propose(m *member, body string) error {
 	inc, running, _ := m.running()
 	if running == nil {
 		return cluster.ErrClosed
@@ -247,7 +247,7 @@ func (c *trio) propose(m *member, body string) error {
 }
 
 // work lets a client at each member propose every 50 ms, and read every 200 ms, until ctx ends.
-func (c *trio) work(ctx context.Context, t *testing.T) {
+func (c *threeNodes) work(ctx context.Context, t *testing.T) {
 	var clients, commands sync.WaitGroup
 	defer commands.Wait()
 	defer clients.Wait()
@@ -273,7 +273,7 @@ func (c *trio) work(ctx context.Context, t *testing.T) {
 }
 
 // settle starts the members that are down, and waits until all members have the same journal.
-func (c *trio) settle(t *testing.T) {
+func (c *threeNodes) settle(t *testing.T) {
 	t.Helper()
 	for _, m := range c.members {
 		m.Start()
@@ -288,7 +288,7 @@ func (c *trio) settle(t *testing.T) {
 	violated(t, "recovery", "after a minute without faults: %s", why)
 }
 
-func (c *trio) differ() string {
+func (c *threeNodes) differ() string {
 	if c.leader() == "" {
 		return "there is no leader"
 	}
@@ -310,7 +310,7 @@ func (c *trio) differ() string {
 
 // problems returns the violated invariants. Each acknowledged command must be in the journal exactly once, and the
 // state hashes must match.
-func (c *trio) problems() (found []string) {
+func (c *threeNodes) problems() (found []string) {
 	for _, v := range chaos.Check(c.recorder.History()) {
 		found = append(found, v.String())
 	}
@@ -340,7 +340,7 @@ func (c *trio) problems() (found []string) {
 
 // run proposes commands for the given time while a schedule of faults is applied. It then lets the cluster settle and
 // returns the violations.
-func (c *trio) run(t *testing.T, s chaos.Schedule, length time.Duration, atLeast int) []string {
+func (c *threeNodes) run(t *testing.T, s chaos.Schedule, length time.Duration, atLeast int) []string {
 	t.Helper()
 	defer c.close(t)
 	ctx, cancel := context.WithTimeout(context.Background(), length)
@@ -384,7 +384,7 @@ func TestClusterStory(t *testing.T) {
 		120s clock n1 1h for 5s
 	`)
 	swarm(t, 2, func(t *testing.T, seed uint64) {
-		for _, p := range newTrio(t, seed).run(t, story, 130*time.Second, 4000) {
+		for _, p := range newThreeNodes(t, seed).run(t, story, 130*time.Second, 4000) {
 			t.Error(p)
 		}
 	})
@@ -394,7 +394,7 @@ func TestClusterStory(t *testing.T) {
 func TestLeaderWithPoorLinksIsReplaced(t *testing.T) {
 	stall := schedule(t, "3s stall leader 1.45s for 8s")
 	swarm(t, 30, func(t *testing.T, seed uint64) {
-		for _, p := range newTrio(t, seed).run(t, stall, 11*time.Second, 200) {
+		for _, p := range newThreeNodes(t, seed).run(t, stall, 11*time.Second, 200) {
 			t.Error(p)
 		}
 	})
@@ -412,7 +412,7 @@ func TestClusterSwarm(t *testing.T) {
 			cfg.Kinds, cfg.Overlap = []chaos.Kind{chaos.Kill, chaos.Transfer, chaos.Transfer, chaos.Transfer, chaos.Transfer}, 10
 			cfg.Nodes, cfg.Quiet, cfg.Longest = []string{chaos.Follower}, 2*time.Second, 15*time.Second
 		}
-		c := newTrio(t, seed)
+		c := newThreeNodes(t, seed)
 		for _, p := range c.run(t, without(t, chaos.Plan(seed, cfg)), cfg.Length, 200) {
 			t.Error(p)
 		}
@@ -427,7 +427,7 @@ func TestClusterSwarm(t *testing.T) {
 func TestLostWritesAreFound(t *testing.T) {
 	cut := schedule(t, "10s power all for 2s")
 	swarm(t, 3, func(t *testing.T, seed uint64) {
-		c := newTrio(t, seed)
+		c := newThreeNodes(t, seed)
 		for _, m := range c.members {
 			m.Disk.Set(sim.DiskFaults{SyncLag: time.Second})
 		}

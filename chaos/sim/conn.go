@@ -91,12 +91,12 @@ func (c *Conn) send(s segment) {
 	}
 	n, now := c.net(), time.Now()
 	f := flow{flowSegment, c.local, c.remote}
-	dice := n.dice(f)
+	rng := n.rng(f)
 	s.sent = now
 	link := n.link(c.proc.host, n.home(flowSegment, c.proc.host, c.local, c.remote))
-	s.due = now.Add(link.delay(dice))
-	if link.Stall > 0 && hit(dice, stallChance) {
-		s.due = s.due.Add(time.Duration(dice.Int64N(int64(link.Stall))))
+	s.due = now.Add(link.delay(rng))
+	if link.Stall > 0 && hit(rng, stallChance) {
+		s.due = s.due.Add(time.Duration(rng.Int64N(int64(link.Stall))))
 	}
 	if s.due.Before(c.last) {
 		s.due = c.last
@@ -126,7 +126,7 @@ func (c *Conn) arrive() {
 	}
 	n, now := c.net(), time.Now()
 	h := n.reach(flowSegment, c.proc.host, c.local, c.remote)
-	lost := h != nil && hit(n.dice(flow{flowSegment, c.local, c.remote}), n.link(c.proc.host, h).Loss)
+	lost := h != nil && hit(n.rng(flow{flowSegment, c.local, c.remote}), n.link(c.proc.host, h).Loss)
 	if h == nil || lost || h.ignores(pair{c.remote, c.local}) {
 		n.stats.Lost++
 		n.trace(Drop, c.local, c.remote, c.unsent[0].payload)

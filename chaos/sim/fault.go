@@ -12,22 +12,22 @@ import (
 // errNobody means that a fault targets a leader or a follower, but no node currently has that role.
 var errNobody = errors.New("nobody has that role")
 
-// strike injects a fault whose roles are resolved, and returns a function that undoes it.
-func (w *World) strike(f chaos.Fault) (undo func()) {
+// injectFault injects a fault whose roles are resolved, and returns a function that undoes it.
+func (w *World) injectFault(f chaos.Fault) (undo func()) {
 	hit := slices.DeleteFunc(slices.Clone(w.Machines), func(m *Machine) bool { return !slices.Contains(f.Groups[0], m.Host.Name()) })
 	switch f.Kind {
 	case chaos.SlowDisk, chaos.HangDisk, chaos.FailDisk, chaos.FullDisk:
-		return each(hit, func(m *Machine) func() { return w.strikeDisk(f, m) })
+		return each(hit, func(m *Machine) func() { return w.injectDiskFault(f, m) })
 	case chaos.LieDisk, chaos.Corrupt:
-		return each(hit, func(m *Machine) func() { return w.strikeStored(f, m) })
+		return each(hit, func(m *Machine) func() { return w.injectDataLoss(f, m) })
 	case chaos.Drain, chaos.Upgrade, chaos.Remove:
 		return each(hit, func(m *Machine) func() { return w.Operate(f.Kind, m) })
 	case chaos.Partition, chaos.Cut:
-		return w.strikeReach(f)
+		return w.injectPartition(f)
 	case chaos.Loss, chaos.Dup, chaos.Reorder, chaos.Delay, chaos.Stall:
-		return w.strikeLinks(f, hit)
+		return w.injectLinkFault(f, hit)
 	default:
-		return each(hit, func(m *Machine) func() { return w.strikeProgram(f, m) })
+		return each(hit, func(m *Machine) func() { return w.injectProcessFault(f, m) })
 	}
 }
 
@@ -109,10 +109,10 @@ func (w *World) Wipe(m *Machine) {
 }
 
 // each injects a fault into several machines, and returns a function that undoes it on all of them.
-func each(hit []*Machine, strike func(*Machine) func()) func() {
+func each(hit []*Machine, injectFault func(*Machine) func()) func() {
 	var undo []func()
 	for _, m := range hit {
-		undo = append(undo, strike(m))
+		undo = append(undo, injectFault(m))
 	}
 	return func() {
 		for _, u := range undo {
@@ -121,7 +121,7 @@ func each(hit []*Machine, strike func(*Machine) func()) func() {
 	}
 }
 
-func (w *World) strikeProgram(f chaos.Fault, m *Machine) (undo func()) {
+func (w *World) injectProcessFault(f chaos.Fault, m *Machine) (undo func()) {
 	switch f.Kind {
 	case chaos.Kill:
 		undo = w.Down(m, m.Kill)
@@ -164,14 +164,14 @@ func (w *World) freeze(m *Machine, stop func(*Incarnation)) (undo func()) {
 		return func() {}
 	}
 	stop(inc)
-	resumeDisk := w.strikeDisk(chaos.Fault{Kind: chaos.HangDisk}, m)
+	resumeDisk := w.injectDiskFault(chaos.Fault{Kind: chaos.HangDisk}, m)
 	return func() {
 		resumeDisk()
 		inc.Thaw()
 	}
 }
 
-func (w *World) strikeDisk(f chaos.Fault, m *Machine) (undo func()) {
+func (w *World) injectDiskFault(f chaos.Fault, m *Machine) (undo func()) {
 	d, c := m.Disk, condition{kind: f.Kind, machine: m}
 	switch f.Kind {
 	case chaos.SlowDisk:
@@ -192,9 +192,9 @@ func (w *World) strikeDisk(f chaos.Fault, m *Machine) (undo func()) {
 // become durable.
 const never = 1000 * time.Hour
 
-// strikeStored injects the faults that destroy a machine's stored data. A machine restarts with an empty disk if its
+// injectDataLoss injects the faults that destroy a machine's stored data. A machine restarts with an empty disk if its
 // log was damaged, because a node refuses to open such a log.
-func (w *World) strikeStored(f chaos.Fault, m *Machine) (undo func()) {
+func (w *World) injectDataLoss(f chaos.Fault, m *Machine) (undo func()) {
 	if f.Kind == chaos.Corrupt {
 		start := w.Down(m, m.Kill)
 		return func() {
@@ -210,9 +210,9 @@ func (w *World) strikeStored(f chaos.Fault, m *Machine) (undo func()) {
 	}
 }
 
-// strikeReach injects a network fault between groups of hosts: either a full partition or a loss of traffic in one
+// injectPartition injects a network fault between groups of hosts: either a full partition or a loss of traffic in one
 // direction. A node that belongs to two groups can still reach both groups.
-func (w *World) strikeReach(f chaos.Fault) (undo func()) {
+func (w *World) injectPartition(f chaos.Fault) (undo func()) {
 	return each(w.Machines, func(src *Machine) func() {
 		return each(w.Machines, func(dst *Machine) func() {
 			if !f.Between(src.Host.Name(), dst.Host.Name()) {
@@ -224,9 +224,9 @@ func (w *World) strikeReach(f chaos.Fault) (undo func()) {
 	})
 }
 
-// strikeLinks applies a network fault, such as packet loss, to all links to and from the given machines. It returns a
+// injectLinkFault applies a network fault, such as packet loss, to all links to and from the given machines. It returns a
 // function that removes the fault.
-func (w *World) strikeLinks(f chaos.Fault, hit []*Machine) (undo func()) {
+func (w *World) injectLinkFault(f chaos.Fault, hit []*Machine) (undo func()) {
 	edit := func(sign int) {
 		for _, src := range w.Machines {
 			for _, dst := range w.Machines {

@@ -30,20 +30,20 @@ const stallChance = 0.3
 // loopback is the delay from a host to itself.
 const loopback = 10 * time.Microsecond
 
-func (l Link) delay(dice *rand.Rand) time.Duration {
+func (l Link) delay(rng *rand.Rand) time.Duration {
 	d := max(l.Delay, time.Microsecond)
 	if l.Jitter > 0 {
-		d += time.Duration(dice.Int64N(int64(l.Jitter)))
+		d += time.Duration(rng.Int64N(int64(l.Jitter)))
 	}
 	return d
 }
 
 // hit returns true with the given probability.
-func hit(dice *rand.Rand, chance float64) bool { return chance > 0 && dice.Float64() < chance }
+func hit(rng *rand.Rand, chance float64) bool { return chance > 0 && rng.Float64() < chance }
 
-// dice returns the random generator for the next packet of a flow. Its output depends only on the seed, the flow and
+// rng returns the random generator for the next packet of a flow. Its output depends only on the seed, the flow and
 // the packet's number in the flow. The generator is valid until the next call.
-func (n *Net) dice(f flow) *rand.Rand {
+func (n *Net) rng(f flow) *rand.Rand {
 	h := fnv.New64a()
 	for _, end := range [2]netip.AddrPort{f.src, f.dst} {
 		ip := end.Addr().As16()
@@ -131,13 +131,13 @@ func (n *Net) transmit(kind Kind, from *Host, src, dst netip.AddrPort, payload [
 	if kind == Datagram {
 		f.kind = flowDatagram
 	}
-	dice, l, copies := n.dice(f), n.link(from, n.home(f.kind, from, src, dst)), 1
-	if kind == Datagram && hit(dice, l.Dup) {
+	rng, l, copies := n.rng(f), n.link(from, n.home(f.kind, from, src, dst)), 1
+	if kind == Datagram && hit(rng, l.Dup) {
 		copies = 2
 	}
 	for range copies {
-		lost, delay := hit(dice, l.Loss), l.delay(dice)
-		if kind == Datagram && hit(dice, l.Reorder) {
+		lost, delay := hit(rng, l.Loss), l.delay(rng)
+		if kind == Datagram && hit(rng, l.Reorder) {
 			delay += reorderDelay
 		}
 		n.post(time.Now().Add(delay), f, func() {

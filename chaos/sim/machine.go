@@ -220,7 +220,7 @@ func (w *World) inject(ctx context.Context, f chaos.Fault) {
 	i := len(w.injected)
 	w.injected = append(w.injected, injected{fault: f, from: time.Now()})
 	w.mu.Unlock()
-	if undo := w.strike(f); f.For > 0 {
+	if undo := w.injectFault(f); f.For > 0 {
 		sleep(ctx, f.For)
 		undo()
 	}

@@ -17,23 +17,23 @@ import (
 	"tandem/chaos/sim"
 )
 
-// diary records what the test programs do.
-type diary struct {
+// eventLog records what the test programs do.
+type eventLog struct {
 	mu    sync.Mutex // guards lines
 	start time.Time
 	lines []string
 }
 
-func (d *diary) note(format string, args ...any) {
+func (d *eventLog) note(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lines = append(d.lines, fmt.Sprintf("%v ", time.Since(d.start).Round(time.Second))+fmt.Sprintf(format, args...))
 }
 
-// parrots creates two machines that run an echo program. The program records its incarnation, and echoes each datagram
+// echoMachines creates two machines that run an echo program. The program records its incarnation, and echoes each datagram
 // after a write to the disk.
-func parrots(t *testing.T) (*sim.World, *diary) {
-	w, d := &sim.World{Net: sim.New(sim.Config{})}, &diary{start: time.Now()}
+func echoMachines(t *testing.T) (*sim.World, *eventLog) {
+	w, d := &sim.World{Net: sim.New(sim.Config{})}, &eventLog{start: time.Now()}
 	for i, addr := range everyone[:2] {
 		w.Add(fmt.Sprintf("n%d", i+1), addr, func(ctx context.Context, inc *sim.Incarnation) error {
 			name := inc.Host().Name()
@@ -71,7 +71,7 @@ func parrots(t *testing.T) (*sim.World, *diary) {
 // TestSchedule injects one fault of most kinds, and checks what the programs on the machines observe.
 func TestSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, d := parrots(t)
+		w, d := echoMachines(t)
 		w.Leader = func() string { return "n2" }
 		w.Transfer = func(m *sim.Machine) { d.note("%s hands over", m.Host.Name()) }
 		err := w.Run(t.Context(), schedule(t, `
@@ -129,7 +129,7 @@ func TestFaultsOfLinksAndDisks(t *testing.T) {
 	} {
 		t.Run(tc.fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, d := parrots(t)
+				w, d := echoMachines(t)
 				defer w.Net.Close()
 				var script sync.WaitGroup
 				script.Go(func() {
@@ -161,7 +161,7 @@ func TestFaultsOfLinksAndDisks(t *testing.T) {
 
 func TestScheduleThatCannotBe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, _ := parrots(t)
+		w, _ := echoMachines(t)
 		defer w.Net.Close()
 		defer w.Close()
 		if err := w.Run(t.Context(), schedule(t, "1s kill n9")); err == nil || !strings.Contains(err.Error(), `no machine is called "n9"`) {
@@ -178,7 +178,7 @@ func TestScheduleThatCannotBe(t *testing.T) {
 
 func TestProgramThatCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, _ := parrots(t)
+		w, _ := echoMachines(t)
 		defer w.Net.Close()
 		n1, n2 := w.Machines[0], w.Machines[1]
 		c, err := n2.Incarnation().ListenPacket(at(addrB, 5061))

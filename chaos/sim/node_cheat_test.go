@@ -20,11 +20,11 @@ import (
 	"tandem/sip"
 )
 
-// trick is a way in which a caller and a callee try to be connected without paying.
-type trick int
+// fraudMethod is a way in which a caller and a callee try to be connected without paying.
+type fraudMethod int
 
 const (
-	neverAcknowledge trick = iota
+	neverAcknowledge fraudMethod = iota
 	callerIgnoresProbes
 	calleeIgnoresProbes
 	callerDeniesCall // responds to probes with 481
@@ -61,7 +61,7 @@ func cheatDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 			Profile: directory.Profile{Progress: 2 * time.Second},
 		}})
 	}
-	d.others = []errand{func(context.Context) {
+	d.others = []backgroundTask{func(context.Context) {
 		for _, n := range random.Perm(4 * int(tricks)) {
 			time.Sleep(time.Second)
 			caller.call(services[random.IntN(3)], fmt.Sprintf("869%07d%d", n, n%int(tricks)))
@@ -106,12 +106,12 @@ func (c *cheat) sdp() []byte {
 	return fmt.Appendf(nil, "v=0\r\no=- 1 1 IN IP4 %s\r\ns=-\r\nc=IN IP4 %[1]s\r\nt=0 0\r\nm=audio 4000 RTP/AVP 8\r\n", c.ip)
 }
 
-func trickOf(uri string) trick { return trick(uri[strings.IndexByte(uri, '@')-1] - '0') }
+func fraudMethodOf(uri string) fraudMethod { return fraudMethod(uri[strings.IndexByte(uri, '@')-1] - '0') }
 
 // call places a call and plays the caller's part of its trick.
 func (c *cheat) call(to netip.Addr, number string) {
 	id, uri := c.NewIdentifier(), "sip:"+number+"@"+to.String()
-	k := trickOf(uri)
+	k := fraudMethodOf(uri)
 	req, err := sip.NewInvite(sip.InviteSpec{
 		URI: uri, Dest: sip.Peer{Addr: at(to, 5060)}, From: "<sip:" + number + "@x>", To: "<" + uri + ">", CallID: id, FromTag: "cheat",
 		Branch: sip.Branch(id), Contact: c.Contact("cheat", sip.UDP), MaxForwards: 70, ContentType: "application/sdp", Body: c.sdp(),
@@ -122,7 +122,7 @@ func (c *cheat) call(to netip.Addr, number string) {
 	}
 	c.x.recorder.Cheat(id)
 	c.mu.Lock()
-	c.probed[id] = map[trick]int{callerDeniesCall: 481, calleeIgnoresProbes: 200, calleeDeniesCall: 200}[k]
+	c.probed[id] = map[fraudMethod]int{callerDeniesCall: 481, calleeIgnoresProbes: 200, calleeDeniesCall: 200}[k]
 	c.mu.Unlock()
 	tx, err := c.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, err error) {
 		if err != nil || res.Status != 200 {
@@ -163,8 +163,8 @@ func (c *cheat) Request(req *sip.Request, tx *sip.ServerTx) {
 
 // ring plays the callee's part of a trick. The caller holds c.mu.
 func (c *cheat) ring(req *sip.Request, tx *sip.ServerTx) {
-	k, state, began := trickOf(req.URI), req.Invite("cheat"), time.Since(c.x.start)
-	c.probed[req.CallID] = map[trick]int{calleeDeniesCall: 481, callerIgnoresProbes: 200, callerDeniesCall: 200}[k]
+	k, state, began := fraudMethodOf(req.URI), req.Invite("cheat"), time.Since(c.x.start)
+	c.probed[req.CallID] = map[fraudMethod]int{calleeDeniesCall: 481, callerIgnoresProbes: 200, callerDeniesCall: 200}[k]
 	answer := func() {
 		res := state.Response(200)
 		if res.Headers.Add("Contact", "<"+c.Contact("cheat", sip.UDP)+">"); k != answerWithoutSDP {

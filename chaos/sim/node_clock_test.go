@@ -64,7 +64,7 @@ func TestLogTimeIsAdvancedDuringCalls(t *testing.T) {
 		d.wantBehind(time.Hour, time.Hour+2*time.Minute)
 		d.eventually("the alarm is raised", hasTimeAlarm)
 		d.eventually("the nodes stop waiting", isReady)
-		d.errands = []errand{func(context.Context) {
+		d.errands = []backgroundTask{func(context.Context) {
 			time.Sleep(5 * time.Second)
 			for _, s := range d.nodes {
 				s.synchronised.Store(true)

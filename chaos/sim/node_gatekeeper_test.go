@@ -52,7 +52,7 @@ func inZone(t *testing.T, covered *workload.Coverage, test func(*rasZone)) {
 		z := &rasZone{day: newDay(t, 1, wires[0].link)}
 		z.covered = covered
 		z.limits.Refusals = []int{503} // each test checks which of its calls are answered
-		z.blind.Store(true)
+		z.unwatched.Store(true)
 		z.provision(100 * billing.Unit)
 		z.vault, _ = vault.New(datadir.Derive([]byte(clusterSecret), "passwords towards gateways"))
 		ctx, stop := context.WithCancel(t.Context())

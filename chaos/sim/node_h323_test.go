@@ -37,17 +37,17 @@ func eachMomentOfH323(t *testing.T, from, to style, kind chaos.Kind) {
 	// The sides take turns to hang up. The last messages depend on the side, so each side must get past its last message.
 	for moment, missed := 1, 0; missed < 2; moment++ {
 		c := &trunkCall{from: from, to: to, calleeHangsUp: moment%2 == 0}
-		if k.strikeAfter(c, moment, kind); c.struck == 0 {
+		if k.injectAfter(c, moment, kind); c.struck == 0 {
 			missed++
 		} else if c.caller.ended < c.struck+trunkTalk/2 && c.caller.answered != 0 { // the moment belongs to the hang-up
 			c = &trunkCall{from: from, to: to, calleeHangsUp: !c.calleeHangsUp}
-			k.strikeAfter(c, moment, kind)
+			k.injectAfter(c, moment, kind)
 		}
 	}
 	k.close()
 	for _, c := range k.calls {
 		lost := c.lost()
-		if t.Logf("%s  %-70s lost: %s", c.number, c.name, lost); !slices.Contains(bearable, lost) {
+		if t.Logf("%s  %-70s lost: %s", c.number, c.name, lost); !slices.Contains(unavoidableLosses, lost) {
 			t.Errorf("%s: struck at %v\ncaller  %+v\ncallees %+v", c.name, c.struck, c.caller, c.callees)
 		}
 	}
@@ -76,7 +76,7 @@ func hangUpDuringHandOver(t *testing.T, from, to style) {
 				fault.Go(func() {
 					time.Sleep(trunkTalk - lead)
 					c.struck = k.now()
-					k.strikeOwner(victim, chaos.Drain)
+					k.injectIntoOwner(victim, chaos.Drain)
 				})
 			}
 		}
@@ -91,8 +91,8 @@ func hangUpDuringHandOver(t *testing.T, from, to style) {
 	}
 }
 
-// bearable lists the results of trunkCall.lost that cannot be avoided.
-var bearable = []string{"nothing", "the attempt", "the H.245 connection"}
+// unavoidableLosses lists the results of trunkCall.lost that cannot be avoided.
+var unavoidableLosses = []string{"nothing", "the attempt", "the H.245 connection"}
 
 // lost says what the parties of a call have lost through its fault.
 func (c *trunkCall) lost() string {
@@ -119,9 +119,9 @@ func (c *trunkCall) lostH245() bool {
 	return c.from == separateH245 && (c.struck-c.caller.answered).Abs() < 10*time.Millisecond && c.caller.heard < c.struck+recovery
 }
 
-// strikeAfter places a call and injects a fault into its owner after the nth H.323 message. There is no fault if the call
+// injectAfter places a call and injects a fault into its owner after the nth H.323 message. There is no fault if the call
 // has fewer messages. The nodes take turns, so that the owner is sometimes the leader.
-func (k *trunks) strikeAfter(c *trunkCall, n int, kind chaos.Kind) {
+func (k *trunks) injectAfter(c *trunkCall, n int, kind chaos.Kind) {
 	victim := k.nodes[len(k.calls)%len(k.nodes)]
 	k.awaitHome(victim)
 	var seen atomic.Int32
@@ -140,7 +140,7 @@ func (k *trunks) strikeAfter(c *trunkCall, n int, kind chaos.Kind) {
 		time.AfterFunc(delay, func() {
 			defer fault.Done()
 			c.struck = k.now()
-			k.strikeOwner(victim, kind)
+			k.injectIntoOwner(victim, kind)
 		})
 	}
 	k.place(c, victim.home)
@@ -150,9 +150,9 @@ func (k *trunks) strikeAfter(c *trunkCall, n int, kind chaos.Kind) {
 	}
 }
 
-// strikeOwner injects a fault, and undoes it when the other nodes have had time to take over.
-func (k *trunks) strikeOwner(victim *softswitch, kind chaos.Kind) {
-	k.strikeAll(chaos.Schedule{{Kind: kind, Groups: [][]string{{victim.Host.Name()}}, For: recovery}})
+// injectIntoOwner injects a fault, and undoes it when the other nodes have had time to take over.
+func (k *trunks) injectIntoOwner(victim *softswitch, kind chaos.Kind) {
+	k.injectSchedule(chaos.Schedule{{Kind: kind, Groups: [][]string{{victim.Host.Name()}}, For: recovery}})
 }
 
 // awaitHome waits until no call is live, all nodes serve, and the node has its own address.
@@ -175,7 +175,7 @@ func TestH323Swarm(t *testing.T) {
 			Nodes: []string{"n1", "n2", "n3"}, Length: length, Quiet: 5 * time.Second, Longest: 4 * time.Second,
 		}))
 		var all sync.WaitGroup
-		all.Go(func() { k.strikeAll(faults) })
+		all.Go(func() { k.injectSchedule(faults) })
 		for i := range int(length / every) {
 			n := i + int(seed)
 			c := &trunkCall{from: style(n % 3), to: style(n / 3 % 3), calleeHangsUp: n%2 == 0, name: fmt.Sprint("call ", i)}

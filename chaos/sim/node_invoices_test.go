@@ -19,7 +19,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/node"
-	"tandem/node/api/zones"
+	"tandem/node/api"
 )
 
 // quarter bills 1,000 customers in three time zones for the first three months of the year 2000.
@@ -76,7 +76,7 @@ func (q *quarter) setUp(customers int) {
 	q.do(&fsm.Put{Record: &ledger.Account{ID: "north", Type: ledger.Client, Currency: "USD", RateTable: "sell", IsAgent: true, AllowDebt: true}})
 	var names []string
 	for _, name := range []string{"Asia/Tokyo", "Europe/Berlin", "America/Los_Angeles"} { // Berlin changes its clocks in March
-		zone, err := zones.Named(name, time.Now())
+		zone, err := api.ZoneOffsets(name, time.Now())
 		location, loadErr := time.LoadLocation(name)
 		if err != nil || loadErr != nil {
 			q.t.Fatal(err, loadErr)
@@ -117,7 +117,7 @@ func (q *quarter) all(bodies []core.Body) {
 	for first := range senders {
 		group.Go(func() {
 			for i := first; i < len(bodies); i += senders {
-				if r, ok := q.propose(i, fmt.Sprintf("batch%d/%d", q.sent, i), bodies[i], stubborn); !ok || r.Code != core.OK {
+				if r, ok := q.propose(i, fmt.Sprintf("batch%d/%d", q.sent, i), bodies[i], maxCommitAttempts); !ok || r.Code != core.OK {
 					q.t.Errorf("%+v: %v %s", bodies[i], r.Code, r.Detail)
 				}
 			}

@@ -33,7 +33,7 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 			installed.Store(s.Host.Name(), features)
 			d.restart(s)
 		}
-		d.errands = []errand{func(context.Context) {
+		d.errands = []backgroundTask{func(context.Context) {
 			first, raise := d.nodes[0], &fsm.RaiseFeatureLevel{Level: 2}
 			for _, s := range d.nodes {
 				d.expect(first, raise, core.Conflict, "supports only feature level 1")
@@ -61,7 +61,7 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 // restart stops a node gracefully and starts it again. The checkers treat that as a fault.
 func (d *day) restart(s *softswitch) {
 	fault := chaos.Fault{Kind: chaos.Restart, Groups: [][]string{{s.Host.Name()}}, For: time.Second}
-	d.strikeAll(chaos.Schedule{fault})
+	d.injectSchedule(chaos.Schedule{fault})
 }
 
 func (d *day) awaitServing(s *softswitch) {

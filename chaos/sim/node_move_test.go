@@ -54,7 +54,7 @@ func TestAnswerWhileAddressMoves(t *testing.T) {
 		d.provision(100 * billing.Unit)
 		const ring = 150 * time.Millisecond
 		d.vendor = load.CarrierConfig{Ring: ring}
-		d.errands = []errand{func(context.Context) {
+		d.errands = []backgroundTask{func(context.Context) {
 			time.Sleep(time.Second)
 			d.drain("n1", true)
 		}}
@@ -92,7 +92,7 @@ func TestAddressBackAtOnce(t *testing.T) {
 			}
 			t.Errorf("%s does not get %v", by, services[i])
 		}
-		d.errands = []errand{func(context.Context) {
+		d.errands = []backgroundTask{func(context.Context) {
 			time.Sleep(7 * time.Second) // no call is live, and the addresses return to their home nodes
 			d.drain("n3", true)
 			owned(2, "n1") // n1 is now busy opening this address
@@ -166,7 +166,7 @@ func sweepMoves(t *testing.T, seed uint64) map[string]int {
 		const moves, every, step = 100, time.Second, 500 * time.Microsecond
 		d.vendor = load.CarrierConfig{Ring: 2*every - 10*time.Millisecond}
 		d.heard = &echoes{said: map[string]int{}}
-		d.errands = []errand{func(context.Context) {
+		d.errands = []backgroundTask{func(context.Context) {
 			time.Sleep(every + 15*time.Millisecond) // calls start before the first move and end after the last move
 			for i := range moves {
 				next := time.Now().Add(every)
@@ -223,7 +223,7 @@ func TestOldEndsStayAnnounced(t *testing.T) {
 		d := newDay(t, 1, wires[0].link, func(o *node.Options) { o.Network = speaking{o.Network, said} })
 		d.provision(100 * billing.Unit)
 		const calls = 20
-		d.errands = []errand{func(context.Context) {
+		d.errands = []backgroundTask{func(context.Context) {
 			time.Sleep(10 * time.Second)
 			d.drain("n1", true)
 			time.Sleep(2 * time.Second)

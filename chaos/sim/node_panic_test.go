@@ -34,10 +34,10 @@ func withBug(bug func(index uint64, step core.Step, cmd *core.Command)) func(*no
 // the same on all nodes.
 type traps struct {
 	mu     sync.Mutex // guards the fields below
-	dice   *rand.Rand // nil until the cluster is set up
+	rng   *rand.Rand // nil until the cluster is set up
 	points map[trapKey]int
 	tries  map[string]int
-	sprung map[string]bool
+	triggered map[string]bool
 }
 
 type trapKey struct {
@@ -62,13 +62,13 @@ func (tr *traps) install(o *node.Options) {
 			current, writes = key, 0
 		}
 		if _, chosen := tr.points[current]; !chosen {
-			if tr.points[current] = 0; tr.dice != nil && !tr.sprung[kind] {
-				tr.points[current] = 1 + tr.dice.IntN(max(1, 8>>tr.tries[kind])) // a short command ends before a late point
+			if tr.points[current] = 0; tr.rng != nil && !tr.triggered[kind] {
+				tr.points[current] = 1 + tr.rng.IntN(max(1, 8>>tr.tries[kind])) // a short command ends before a late point
 				tr.tries[kind]++
 			}
 		}
 		if writes++; writes == tr.points[current] {
-			tr.sprung[kind] = true
+			tr.triggered[kind] = true
 			panic("planted")
 		}
 	})(o)
@@ -79,7 +79,7 @@ func (tr *traps) missing() (kinds []core.Kind) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	for k := core.Kind(1); k <= core.LastKind; k++ {
-		if !tr.sprung[k.String()] {
+		if !tr.triggered[k.String()] {
 			kinds = append(kinds, k)
 		}
 	}
@@ -91,14 +91,14 @@ func (tr *traps) missing() (kinds []core.Kind) {
 func TestPanicInEachKindOfCommand(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		time.Sleep(time.Until(workload.Start()))
-		tr := &traps{points: map[trapKey]int{}, tries: map[string]int{}, sprung: map[string]bool{}}
+		tr := &traps{points: map[trapKey]int{}, tries: map[string]int{}, triggered: map[string]bool{}}
 		d, g := newDay(t, seed, wires[0].link, tr.install), workload.New(seed)
 		defer d.evenOut()
 		for _, body := range g.Setup() {
 			d.do(body)
 		}
 		tr.mu.Lock()
-		tr.dice = rand.New(rand.NewPCG(seed, 0))
+		tr.rng = rand.New(rand.NewPCG(seed, 0))
 		tr.mu.Unlock()
 		for i := 0; len(tr.missing()) > 0; i++ {
 			if i == 2000 {

@@ -26,7 +26,7 @@ func TestOnlinePaymentsSurviveKills(t *testing.T) {
 			refunded.Event, refunded.Amount = checkout.Refunded, 3*billing.Unit
 			restart := o.killAfter(i%3, time.Duration(i)*500*time.Microsecond)
 			for _, b := range []*checkout.Notice{&refunded, &paid, &refunded, &paid}[i%2:] {
-				if r, answered := o.propose(i, "", b, stubborn); !answered || r.Code != core.OK {
+				if r, answered := o.propose(i, "", b, maxCommitAttempts); !answered || r.Code != core.OK {
 					o.t.Fatalf("payment %d: answered %t, %s", i, answered, r.Detail)
 				}
 			}

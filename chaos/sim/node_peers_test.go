@@ -195,7 +195,7 @@ func TestCallsBetweenIPVersions(t *testing.T) {
 			o.bridged(fmt.Sprint("4 to 6, kill after ", kill), a, b)
 			restart()
 		}
-		a, b := o.connect(caller6, 0, phoneNumber, o.desk)
+		a, b := o.connect(caller6, 0, phoneNumber, o.apiCluster)
 		o.bridged("to a phone at another node", a, b)
 
 		a, b = o.connect(caller6, 0, outsideNumber, o.trunk)

@@ -27,9 +27,9 @@ func TestPhoneThatFallsSilent(t *testing.T) {
 		d.provision(100 * billing.Unit)
 		d.subscribe()
 		d.limits.Refusals = []int{480}
-		d.errands = []errand{func(ctx context.Context) {
+		d.errands = []backgroundTask{func(ctx context.Context) {
 			d.withPhone(ctx, func(phone *load.Carrier) {
-				term := chaos.Term{Wish: chaos.Registered, Number: phoneNumber}
+				term := chaos.Term{BlockRequest: chaos.Registered, Number: phoneNumber}
 				term.Asked, term.Set = d.register(phone, 0, length)
 				term.Undo, term.Lifted = term.Asked+length, term.Set+length+time.Second
 				d.recorder.Term(term)

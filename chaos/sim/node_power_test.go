@@ -30,7 +30,7 @@ func TestPowerCuts(t *testing.T) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		var list blocklist
-		d.errands = []errand{d.cashier(0), d.cashier(1), d.cashier(2), list.write(d, 0), list.write(d, 1), list.write(d, 2)}
+		d.errands = []backgroundTask{d.makePayments(0), d.makePayments(1), d.makePayments(2), list.write(d, 0), list.write(d, 1), list.write(d, 2)}
 		d.evening = func() { list.check(d) }
 		d.run(cut,
 			load.CallersConfig{CPS: 8, Calls: 80, Talk: 500 * time.Millisecond},
@@ -45,11 +45,11 @@ type blocklist struct {
 }
 
 // write blocks one number after another, trying its own node first.
-func (b *blocklist) write(d *day, clerk int) errand {
+func (b *blocklist) write(d *day, toggleBlacklist int) backgroundTask {
 	return func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
-			number := fmt.Sprintf("99%d%06d", clerk, i)
-			_, acked := d.commit(clerk, "block-"+number, &fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: number, List: fraud.Malicious}, Forever: true}, 1)
+			number := fmt.Sprintf("99%d%06d", toggleBlacklist, i)
+			_, acked := d.commit(toggleBlacklist, "block-"+number, &fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: number, List: fraud.Malicious}, Forever: true}, 1)
 			if acked != 0 {
 				b.mu.Lock()
 				b.acked = append(b.acked, number)

@@ -62,8 +62,8 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 	for _, body := range generator.Setup() {
 		d.do(body)
 	}
-	d.others = []errand{d.phones, d.faultyCarrier}
-	d.errands = []errand{func(ctx context.Context) { d.administer(ctx, generator) }}
+	d.others = []backgroundTask{d.phones, d.faultyCarrier}
+	d.errands = []backgroundTask{func(ctx context.Context) { d.administer(ctx, generator) }}
 	var loads []load.CallersConfig
 	for i, talk := range [workload.Customers]time.Duration{2 * time.Second, 7 * time.Second, 12 * time.Second, time.Second} {
 		loads = append(loads, load.CallersConfig{

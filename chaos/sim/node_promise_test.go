@@ -106,7 +106,7 @@ func TestTopUpsThroughElections(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
-		d.errands = []errand{d.cashier(0), d.cashier(1), d.cashier(2)}
+		d.errands = []backgroundTask{d.makePayments(0), d.makePayments(1), d.makePayments(2)}
 		d.run(faults, usual(40*time.Second)...)
 	})
 }

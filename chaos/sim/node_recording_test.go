@@ -29,7 +29,7 @@ func TestRecordingThroughTakeover(t *testing.T) {
 				t.Fatalf("%v, %+v, %+v", err, r, report)
 			}
 			found := n.Recordings().Find(t.Context(), &r)
-			gaps, _, err := found.Survey(t.Context())
+			gaps, _, err := found.FindGaps(t.Context())
 			if len(r.Owners) > 1 {
 				moved++
 			}

@@ -41,13 +41,13 @@ const sellPrice, talkTime = 6 * cent, 5 * time.Second
 // over several runs.
 func naiveRouting(offers []offer, calls []calls.CDR, rank func(offer) int64) (shares map[string]float64, profit float64) {
 	const runs = 10
-	shares, dice := map[string]float64{}, rand.New(rand.NewPCG(1, 2))
+	shares, rng := map[string]float64{}, rand.New(rand.NewPCG(1, 2))
 	for range runs {
 		busyUntil := map[string][]core.Time{}
 		for _, c := range calls {
 			luck := map[string]float64{}
 			for _, o := range offers {
-				luck[o.id] = dice.ExpFloat64() / float64(o.weight)
+				luck[o.id] = rng.ExpFloat64() / float64(o.weight)
 			}
 			for _, o := range slices.SortedFunc(slices.Values(offers), func(a, b offer) int {
 				return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(luck[a.id], luck[b.id]))
@@ -80,7 +80,7 @@ func TestLeastCost(t *testing.T) {
 		{"ruinous", 7 * cent, 0, 300, 1, 100},
 	}
 	swarm(t, 1, func(t *testing.T, seed uint64) {
-		m, prices, each := newMarket(t, seed), map[string]billing.Price{}, int(length.Seconds())*20/3
+		m, prices, each := newWholesaleCluster(t, seed), map[string]billing.Price{}, int(length.Seconds())*20/3
 		defer m.finish()
 		m.do(&core.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
 		for _, o := range offers {
@@ -128,7 +128,7 @@ func TestPoorCarrier(t *testing.T) {
 	}{{"refuses", 503, 0}, {"only rings", 180, 0}, {"below its ASR", 503, 30}}) {
 		t.Run(tc.name, func(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
-				m := newMarket(t, seed)
+				m := newWholesaleCluster(t, seed)
 				defer m.finish()
 				begun := time.Now()
 				cheap := directory.RoutingGateway{ID: "cheap", MinASR: uint32(tc.minASR), Ring: 15 * time.Second, Profile: directory.Profile{AfterRing: directory.SwitchOn}}
@@ -164,7 +164,7 @@ func TestPoorCarrier(t *testing.T) {
 // triggers.
 func TestTollFraud(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
-		m := newMarket(t, seed)
+		m := newWholesaleCluster(t, seed)
 		defer m.finish()
 		m.limits = chaos.Limits{Refusals: []int{403}, Cuts: true}
 		m.carrier(directory.RoutingGateway{ID: "out"}, cent, nil)

@@ -22,11 +22,11 @@ func TestShortSwarm(t *testing.T) {
 		}
 		d.provision(funds)
 		d.subscribe()
-		d.errands = []errand{d.cashier(0), d.merchant, d.clerk, d.owner}
+		d.errands = []backgroundTask{d.makePayments(0), d.changeRates, d.toggleBlacklist, d.owner}
 		d.runRandom(randomFaults(25*time.Second),
 			load.CallersConfig{CPS: 1.5, Calls: 35, Talk: 2 * time.Second},
 			load.CallersConfig{CPS: 0.5, Calls: 8, Talk: 12 * time.Second},
-			load.CallersConfig{CPS: 1.5, Calls: 35, Talk: 500 * time.Millisecond, Caller: func(int) string { return nuisance }},
+			load.CallersConfig{CPS: 1.5, Calls: 35, Talk: 500 * time.Millisecond, Caller: func(int) string { return toggledCaller }},
 			load.CallersConfig{CPS: 1, Calls: 24, Talk: time.Second, Callee: func(int) string { return phoneNumber }})
 	})
 }

@@ -23,15 +23,15 @@ import (
 
 const apiPort = 8443
 
-// desk is a simulated cluster whose nodes serve the API, with an operator who uses the API.
-type desk struct {
+// apiCluster is a simulated cluster whose nodes serve the API, with an operator who uses the API.
+type apiCluster struct {
 	*exchange
 	http  *http.Client
 	admin string // the administrator's API token
 }
 
-func newDesk(t *testing.T, seed uint64) *desk {
-	d := &desk{exchange: newExchange(t, seed, func(o *node.Options) {
+func newAPICluster(t *testing.T, seed uint64) *apiCluster {
+	d := &apiCluster{exchange: newExchange(t, seed, func(o *node.Options) {
 		process := o.Network.(edge).Process
 		var err error
 		if o.HTTP, err = process.Listen(at(process.Host().Addr(), apiPort)); err != nil {
@@ -52,7 +52,7 @@ func newDesk(t *testing.T, seed uint64) *desk {
 }
 
 // api returns an API client for one node.
-func (d *desk) api(s *softswitch, token string) *client.Client {
+func (d *apiCluster) api(s *softswitch, token string) *client.Client {
 	c, err := client.New(client.Config{Addrs: []string{"http://" + at(s.Host.Addr(), apiPort).String()}, Token: token, HTTP: d.http})
 	if err != nil {
 		d.t.Fatal(err)
@@ -61,7 +61,7 @@ func (d *desk) api(s *softswitch, token string) *client.Client {
 }
 
 // roles returns the leader and one of its followers.
-func (d *desk) roles() (leader, follower *softswitch) {
+func (d *apiCluster) roles() (leader, follower *softswitch) {
 	for _, s := range d.nodes {
 		if s.Host.Name() == d.Leader() {
 			leader = s
@@ -76,7 +76,7 @@ func (d *desk) roles() (leader, follower *softswitch) {
 // must accept the first call from a new gateway, and the first request with a new token.
 func TestChangesAreInForceWhenAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t, 1)
+		d := newAPICluster(t, 1)
 		d.provision(100 * billing.Unit)
 		d.do(&fsm.Delete{Entity: core.SubjectMapping, ID: "in"})
 		d.do(&fsm.Put{Record: &directory.Phone{Number: phoneNumber, Account: "acme"}}) // so that unknown sources are challenged
@@ -107,7 +107,7 @@ func TestChangesAreInForceWhenAnswered(t *testing.T) {
 // A batch of changes waits for a slow node only once, not once per change.
 func TestBatchWaitsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t, 3)
+		d := newAPICluster(t, 3)
 		d.provision(100 * billing.Unit)
 		leader, slow := d.roles()
 		slow.Disk.Edit(func(f *sim.DiskFaults) { f.StoreDelay = 300 * time.Millisecond })
@@ -132,7 +132,7 @@ func TestBatchWaitsOnce(t *testing.T) {
 // A node that hangs delays a change by a second at most, and top-ups not at all.
 func TestChangesPassANodeThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t, 2)
+		d := newAPICluster(t, 2)
 		d.provision(100 * billing.Unit)
 		leader, follower := d.roles()
 		admin := d.api(leader, d.admin)

@@ -90,7 +90,7 @@ func TestNodeStories(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(100 * billing.Unit)
-				d.errands = []errand{d.probe}
+				d.errands = []backgroundTask{d.probe}
 				d.run(plan, usual(last.At+last.For+15*time.Second)...)
 			})
 		})

@@ -112,14 +112,14 @@ func TestFailover(t *testing.T) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.limits.Refusals = []int{403}
-		block := chaos.Term{Wish: chaos.Blocked, Number: nuisance}
-		block.Asked, block.Set = d.insist(0, "block", &fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: nuisance, List: fraud.Malicious}, Forever: true})
+		block := chaos.Term{BlockRequest: chaos.Blocked, Number: toggledCaller}
+		block.Asked, block.Set = d.mustCommit(0, "block", &fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: toggledCaller, List: fraud.Malicious}, Forever: true})
 		d.recorder.Term(block)
-		d.errands = []errand{d.merchant, d.probe}
+		d.errands = []backgroundTask{d.changeRates, d.probe}
 		d.run(schedule(t, "3s kill leader for 9s"),
 			load.CallersConfig{CPS: 3, Calls: 3, Talk: 9 * time.Second, RTP: true},
 			load.CallersConfig{CPS: 2, Calls: 20, Talk: 100 * time.Millisecond},
-			load.CallersConfig{CPS: 1, Calls: 10, Talk: 100 * time.Millisecond, Caller: func(int) string { return nuisance }})
+			load.CallersConfig{CPS: 1, Calls: 10, Talk: 100 * time.Millisecond, Caller: func(int) string { return toggledCaller }})
 	})
 }
 
@@ -131,7 +131,7 @@ func TestByeAtFormerOwner(t *testing.T) {
 		d.provision(100 * billing.Unit)
 		// n2 has no calls, so it takes over. Its disk hangs briefly, so it applies the takeover and the BYEs together.
 		faults := schedule(t, "4s pause n3 for 1200ms\n4.6s hangdisk n2 for 800ms")
-		d.errands = []errand{d.probe}
+		d.errands = []backgroundTask{d.probe}
 		d.run(faults, load.CallersConfig{CPS: 10, Calls: 15, Talk: 3 * time.Second, Targets: []netip.AddrPort{at(d.home("n1"), 5060), at(d.home("n3"), 5060)}})
 	})
 }

@@ -161,7 +161,7 @@ type exchange struct {
 	crash    string                     // part of the error with which one node must exit; if empty, no node may exit
 	serial   func(callee string) string // returns the part of a number by which a call is matched with its legs
 	cue      atomic.Pointer[cue]        // the SIP message that triggers the first fault
-	blind    atomic.Bool                // the owners of the addresses are no longer being watched
+	unwatched    atomic.Bool                // the owners of the addresses are no longer being watched
 }
 
 // newExchange starts a simulated cluster of three nodes. The functions in tune modify the nodes' options.

@@ -54,8 +54,8 @@ func (l *till) note(client int, op tillOp, begun time.Duration, answer billing.A
 	l.ops = append(l.ops, porcupine.Operation{ClientId: client, Input: op, Call: int64(begun), Output: answer, Return: ended})
 }
 
-// cashier alternately makes a payment and reads the balance, always at the same node, until ctx ends.
-func (l *till) cashier(ctx context.Context, client int, at *softswitch) {
+// makePayments alternately makes a payment and reads the balance, always at the same node, until ctx ends.
+func (l *till) makePayments(ctx context.Context, client int, at *softswitch) {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := at.running()
 		if n == nil {
@@ -127,7 +127,7 @@ func TestHuntSwarm(t *testing.T) {
 		d.do(&fsm.Put{Record: &ledger.Account{ID: "till", Type: ledger.Client, Currency: "USD"}})
 		l := &till{d: d}
 		for i, s := range d.nodes {
-			d.errands = append(d.errands, func(ctx context.Context) { l.cashier(ctx, i, s) })
+			d.errands = append(d.errands, func(ctx context.Context) { l.makePayments(ctx, i, s) })
 		}
 		d.run(faults, usual(45*time.Second)...)
 		l.check()

@@ -83,7 +83,7 @@ func (d *day) now() time.Duration { return time.Since(d.start) }
 func (d *day) openTrunks() *trunks {
 	ctx, stop := context.WithCancel(context.Background())
 	k := &trunks{day: d, customer: d.Net.Host("customer", customer).Start(), carrier: d.Net.Host("carrier", carrier).Start(), stop: stop}
-	d.blind.Store(true)
+	d.unwatched.Store(true)
 	d.limits.Refusals = []int{noConnection}
 	d.provision(1000 * billing.Unit)
 	d.do(&fsm.Put{Record: &directory.MappingGateway{

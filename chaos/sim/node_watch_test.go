@@ -30,7 +30,7 @@ func (x *exchange) home(name string) netip.Addr {
 
 // tap records the SIP messages that nodes send. It ignores keep-alives.
 func (x *exchange) tap(host string, src, dst netip.AddrPort, payload []byte) {
-	if src.Port() != 5060 || !loopback.Contains(src.Addr()) || x.blind.Load() {
+	if src.Port() != 5060 || !loopback.Contains(src.Addr()) || x.unwatched.Load() {
 		return
 	}
 	line, rest, ok := bytes.Cut(payload, []byte("\r\n"))
@@ -72,7 +72,7 @@ func (all addressEpochs) of(x *exchange, a members.Address) uint64 {
 func (x *exchange) watch(ctx context.Context) {
 	seen := map[string]uint64{} // each node's log index at the last poll
 	epochs := addressEpochs{}
-	defer x.blind.Store(true)
+	defer x.unwatched.Store(true)
 	for last, now := time.Duration(0), time.Since(x.start); ctx.Err() == nil; last, now = now, time.Since(x.start) {
 		for _, s := range x.nodes {
 			n := s.running()

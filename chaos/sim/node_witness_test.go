@@ -40,7 +40,7 @@ func TestWitnessStories(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link, thirdIsWitness)
 				d.provision(100 * billing.Unit)
-				d.errands = []errand{d.probe}
+				d.errands = []backgroundTask{d.probe}
 				d.run(plan, usual(90*time.Second)...)
 			})
 		})

@@ -120,7 +120,7 @@ func (n *Net) Close() {
 		h.down()
 	}
 	n.mu.Unlock()
-	n.poke()
+	n.wakeUp()
 	<-n.done
 }
 
@@ -167,7 +167,7 @@ func (n *Net) deliverDue(idle time.Duration) (wait time.Duration, open bool) {
 	return 0, false
 }
 
-func (n *Net) poke() {
+func (n *Net) wakeUp() {
 	select {
 	case n.wake <- struct{}{}:
 	default:
@@ -202,7 +202,7 @@ func (n *Net) post(at time.Time, f flow, fire func()) {
 	e := &event{at, f, n.next(f), fire}
 	heap.Push(&n.events, e)
 	if n.events[0] == e {
-		n.poke()
+		n.wakeUp()
 	}
 }
 

@@ -158,12 +158,12 @@ func (c *Conn) synchronise(again time.Duration) {
 		return
 	}
 	n := c.net()
-	n.transmit(SYN, c.proc.host, c.local, c.remote, nil, func(h *Host) { h.welcome(c) })
+	n.transmit(SYN, c.proc.host, c.local, c.remote, nil, func(h *Host) { h.acceptSYN(c) })
 	n.post(time.Now().Add(again), flow{flowTimer, c.local, c.remote}, func() { c.synchronise(2 * again) })
 }
 
-// welcome handles an incoming SYN.
-func (h *Host) welcome(dialler *Conn) {
+// acceptSYN handles an incoming SYN.
+func (h *Host) acceptSYN(dialler *Conn) {
 	at := pair{dialler.remote, dialler.local}
 	if c := h.conns[at]; c != nil { // a retransmitted SYN
 		c.acknowledge(dialler)

@@ -24,7 +24,7 @@ func (g *Generator) orderedCallee() string {
 }
 
 func (g *Generator) playback() calls.Playback {
-	return calls.Playback{Sound: pick(g, "beep", sounds.Tone), Times: uint16(g.dice.IntN(3))}
+	return calls.Playback{Sound: pick(g, "beep", sounds.Tone), Times: uint16(g.rng.IntN(3))}
 }
 
 // originate returns a command that makes the switch place a call: either a callback, or a test call that plays a sound.
@@ -32,7 +32,7 @@ func (g *Generator) originate(s *fsm.State) []core.Body {
 	b := &calls.Originate{First: pick(g,
 		calls.Dial{Account: g.customer()}, calls.Dial{Account: "acme", Ingress: "acme-in"}, calls.Dial{Account: "acme", Gateway: "main"},
 		calls.Dial{Account: "acme", Ingress: "phone:4410001"}, calls.Dial{Account: "north.shop", Ingress: "phone:4410003"})}
-	b.First.Caller, b.First.Callee = Caller(g.dice.IntN(7)), g.orderedCallee()
+	b.First.Caller, b.First.Callee = Caller(g.rng.IntN(7)), g.orderedCallee()
 	if g.oneIn(3) {
 		b.Playback = g.playback()
 		b.Playback.HangUp = true
@@ -70,7 +70,7 @@ func (g *Generator) hangUp(s *fsm.State) []core.Body {
 
 func (g *Generator) block(s *fsm.State) []core.Body {
 	entry := pick(g,
-		fraud.BlacklistEntry{Number: Caller(g.dice.IntN(7)), List: fraud.Malicious, Both: g.oneIn(2), Scope: pick(g, "", "main")},
+		fraud.BlacklistEntry{Number: Caller(g.rng.IntN(7)), List: fraud.Malicious, Both: g.oneIn(2), Scope: pick(g, "", "main")},
 		fraud.BlacklistEntry{Number: Unassigned, List: fraud.NoAnswer},
 		fraud.BlacklistEntry{Number: "192.0.2.66", List: fraud.Addresses, Node: pick[core.NodeID](g, "", "n1")})
 	return g.authored(s, "", &fraud.PutBlacklistEntry{BlacklistEntry: entry, For: g.seconds(20), Forever: g.oneIn(4)})
@@ -114,7 +114,7 @@ func (g *Generator) register(s *fsm.State) (out []core.Body) {
 		out = append(out, &directory.PutBinding{
 			Number: names[user], CallID: "register", CSeq: uint32(g.unique()),
 			Flow:     directory.Flow{ServiceAddr: pick(g, s.Members.Addresses()...).IP, Via: "udp", Peer: address("10.0.2.3", 5060)},
-			Contacts: []directory.Contact{{URI: fmt.Sprintf("sip:%s@10.0.2.3;line=%d", user, g.dice.IntN(2)), For: g.seconds(120)}},
+			Contacts: []directory.Contact{{URI: fmt.Sprintf("sip:%s@10.0.2.3;line=%d", user, g.rng.IntN(2)), For: g.seconds(120)}},
 		})
 	}
 	return out
@@ -131,7 +131,7 @@ func (g *Generator) importNumbers(s *fsm.State) (out []core.Body) {
 		return nil
 	}
 	lines := []string{"44770*,4930", "44771000000-44771000020,4420", Caller(1) + ",442079999999", "44772000004,4915", "4915*", Caller(2) + ",-"}
-	g.dice.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
+	g.rng.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 	runs, err := numtable.Read(strings.NewReader(strings.Join(lines[:4], "\n")))
 	if err != nil {
 		panic("workload: " + err.Error())
@@ -170,6 +170,6 @@ func (g *Generator) drain(s *fsm.State) []core.Body {
 // reportRefusals reports calls that a node has rejected without asking the state machine.
 func (g *Generator) reportRefusals(*fsm.State) []core.Body {
 	return []core.Body{&calls.Refused{
-		Source: Source(g.dice.IntN(Customers + 1)), Reason: pick(g, core.EndUnknownSource, core.EndLocked), Count: 3, Callee: Unassigned,
+		Source: Source(g.rng.IntN(Customers + 1)), Reason: pick(g, core.EndUnknownSource, core.EndLocked), Count: 3, Callee: Unassigned,
 	}}
 }

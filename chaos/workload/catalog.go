@@ -120,13 +120,13 @@ func (g *Generator) item(kind core.SubjectKind) *item {
 	}
 }
 
-func (g *Generator) anyItem() *item { return &g.items[g.dice.IntN(len(g.items))] }
+func (g *Generator) anyItem() *item { return &g.items[g.rng.IntN(len(g.items))] }
 
 // changeSetting returns commands that change a setting of a randomly chosen record. Records with many possible changes
 // are chosen more often.
 func (g *Generator) changeSetting(s *fsm.State) []core.Body {
 	for {
-		if it := g.anyItem(); g.dice.IntN(8) <= len(it.variations) {
+		if it := g.anyItem(); g.rng.IntN(8) <= len(it.variations) {
 			return g.authored(s, it.id, g.vary(s, it))
 		}
 	}

@@ -11,12 +11,12 @@ import (
 )
 
 func (g *Generator) startPayment(*fsm.State) []core.Body {
-	return []core.Body{&checkout.Start{Account: g.customer(), Amount: billing.Amount(1+g.dice.IntN(50)) * billing.Unit / 100}}
+	return []core.Body{&checkout.Start{Account: g.customer(), Amount: billing.Amount(1+g.rng.IntN(50)) * billing.Unit / 100}}
 }
 
 // reportPayment sends notices about a recent online payment, repeated and in any order. Some have a wrong amount.
 func (g *Generator) reportPayment(s *fsm.State) (out []core.Body) {
-	p, found := s.Checkout.Payment(s.Checkout.Newest() - uint64(g.dice.IntN(2)))
+	p, found := s.Checkout.Payment(s.Checkout.Newest() - uint64(g.rng.IntN(2)))
 	if !found || g.oneIn(4) {
 		p = checkout.Payment{Number: g.unique(), Provider: pick(g, "card", "coins"), Account: g.customer(), Amount: billing.Unit / 10, Currency: "USD"}
 	}

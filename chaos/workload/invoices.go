@@ -19,7 +19,7 @@ func (g *Generator) invoice(s *fsm.State) []core.Body {
 		account := pick(g, "acme", "acme", "north", g.customer())
 		return g.authored(s, account, &invoices.Issue{Account: account})
 	}
-	switch g.dice.IntN(4) {
+	switch g.rng.IntN(4) {
 	case 0:
 		b := g.payment(d.Account, max(d.Open(), 1))
 		b.Invoice = d.Number

@@ -32,13 +32,13 @@ func IsPayment(b *ledger.TopUp) bool { return b.Type == 0 && !b.Adjust && b.Amou
 
 func (g *Generator) pay(*fsm.State) []core.Body {
 	account := pick(g, "acme", "north", "north.sub", "north.shop", "north.shop", "poor", "poor", "bleu")
-	return []core.Body{g.payment(account, billing.Amount(1+g.dice.IntN(500_000)))}
+	return []core.Body{g.payment(account, billing.Amount(1+g.rng.IntN(500_000)))}
 }
 
 // correctPayment pays out, adjusts or zeroes a balance, or reverses a recent payment.
 func (g *Generator) correctPayment(s *fsm.State) []core.Body {
-	b := g.payment(g.item(core.SubjectAccount).id, -billing.Amount(1+g.dice.IntN(50_000)))
-	switch g.dice.IntN(5) {
+	b := g.payment(g.item(core.SubjectAccount).id, -billing.Amount(1+g.rng.IntN(50_000)))
+	switch g.rng.IntN(5) {
 	case 0:
 		b.Type = ledger.PaymentZeroing
 	case 1:
@@ -65,7 +65,7 @@ func (g *Generator) chargeExternal(s *fsm.State) []core.Body {
 
 // rate returns a random rate. On average, carriers' rates are the lowest, followed by resellers' and customers' rates.
 func (g *Generator) rate(table, prefix string) rates.RateRow {
-	cents := 20 + g.dice.IntN(60)
+	cents := 20 + g.rng.IntN(60)
 	if strings.HasSuffix(table, "cost") {
 		cents /= 3
 	} else if table == "wholesale" {
@@ -157,7 +157,7 @@ func (g *Generator) failImport(s *fsm.State) []core.Body {
 	}
 	first, second, rows := g.chunks(it.id, usesWorkCalendar(s, it.id))
 	out := []core.Body{first}
-	switch g.dice.IntN(3) {
+	switch g.rng.IntN(3) {
 	case 0:
 		second.Rows = rates.PackRates([]rates.RateRow{{Prefix: "49", First: 1, Next: 1, Period: "never"}})
 		out = append(out, second)
@@ -172,7 +172,7 @@ func (g *Generator) failImport(s *fsm.State) []core.Body {
 
 func (g *Generator) setRate(s *fsm.State) []core.Body {
 	table := g.item(core.SubjectRateTable).id
-	b := &rates.SetRate{Table: table, Row: g.rate(table, pick(g, "44", "4420", "4477", "4930")), Given: rates.RateFields(g.dice.IntN(64))}
+	b := &rates.SetRate{Table: table, Row: g.rate(table, pick(g, "44", "4420", "4477", "4930")), Given: rates.RateFields(g.rng.IntN(64))}
 	b.Row.Period = pick(g, "", "", night(usesWorkCalendar(s, table)))
 	if g.oneIn(3) {
 		b.Row = g.classRate(table, b.Row.Prefix, "near")

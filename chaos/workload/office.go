@@ -53,10 +53,10 @@ func (g *Generator) manageUser(s *fsm.State) []core.Body {
 func (g *Generator) reseal(s *fsm.State) []core.Body {
 	sealed := fmt.Sprint("sealed-", g.unique())
 	u, _ := s.Access.User("ann")
-	b := &fsm.Reseal{Secrets: []fsm.Resealed{{Keeper: fsm.KeeperUser, ID: "ann", Old: u.TOTP, New: sealed}}}
+	b := &fsm.Reseal{Secrets: []fsm.Resealed{{SecretOwner: fsm.SecretOfUser, ID: "ann", Old: u.TOTP, New: sealed}}}
 	for _, r := range s.SecretRecords() {
 		_, secret := r.Sealed()
-		b.Secrets = append(b.Secrets, fsm.Resealed{Keeper: fsm.KeeperRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *secret, New: sealed})
+		b.Secrets = append(b.Secrets, fsm.Resealed{SecretOwner: fsm.SecretOfRecord, Entity: r.Subject().Kind, ID: r.Subject().ID, Old: *secret, New: sealed})
 	}
 	return []core.Body{b}
 }
@@ -108,7 +108,7 @@ func (g *Generator) advanceSink(s *fsm.State) []core.Body {
 	p, backlog := k.Progress, s.Exports.SinkBacklog(&k)
 	return []core.Body{
 		&exports.AdvanceSink{Sink: k.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor + backlog, Delivered: backlog, Error: pick(g, "", "", "timeout")},
-		&exports.SeekSink{Sink: k.ID, Next: 1 + g.dice.Uint64N(p.Cursor+backlog+1)},
+		&exports.SeekSink{Sink: k.ID, Next: 1 + g.rng.Uint64N(p.Cursor+backlog+1)},
 	}
 }
 

@@ -78,7 +78,7 @@ func Serial(callee string) string {
 
 // Generator generates random commands from a seed. It is not safe for concurrent use.
 type Generator struct {
-	dice   *rand.Rand
+	rng   *rand.Rand
 	items  []item
 	deck   []operation // operations that have not been used in the current round
 	serial uint64
@@ -89,7 +89,7 @@ type operation func(*fsm.State) []core.Body
 
 // New returns a generator.
 func New(seed uint64) *Generator {
-	return &Generator{dice: rand.New(rand.NewPCG(seed, 3)), items: parseCatalog()}
+	return &Generator{rng: rand.New(rand.NewPCG(seed, 3)), items: parseCatalog()}
 }
 
 // Setup returns the commands that create the catalog's records, with prices and money. A new cluster must accept
@@ -142,15 +142,15 @@ func (g *Generator) shuffle() {
 	add(2, g.startPayment, g.reportPayment, g.reportPayment, g.assignPayment)
 	add(1, g.drain, g.reportRefusals)
 	add(2, g.sellCards, g.requestCallback, g.rentDIDs)
-	g.dice.Shuffle(len(g.deck), func(i, j int) { g.deck[i], g.deck[j] = g.deck[j], g.deck[i] })
+	g.rng.Shuffle(len(g.deck), func(i, j int) { g.deck[i], g.deck[j] = g.deck[j], g.deck[i] })
 }
 
-func pick[T any](g *Generator, of ...T) T { return of[g.dice.IntN(len(of))] }
+func pick[T any](g *Generator, of ...T) T { return of[g.rng.IntN(len(of))] }
 
-func (g *Generator) oneIn(n int) bool { return g.dice.IntN(n) == 0 }
+func (g *Generator) oneIn(n int) bool { return g.rng.IntN(n) == 0 }
 
 func (g *Generator) seconds(most int) time.Duration {
-	return time.Duration(1+g.dice.IntN(most)) * time.Second
+	return time.Duration(1+g.rng.IntN(most)) * time.Second
 }
 
 // unique returns a number that the generator has not returned before. The numbers start above 1,000,000, which is

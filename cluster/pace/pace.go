@@ -25,9 +25,9 @@ const (
 	// This delays call setup by about busyGap. At heavyRate commands per second or more, the minimum gap is heavyGap.
 	busyRate, busyGap   = 300, 5 * time.Millisecond
 	heavyRate, heavyGap = 2000, 10 * time.Millisecond
-	// patientRate is a rate in commands per second, and patience is a duration. At or above this rate, a node delays a
+	// deferRate is a rate in commands per second, and patience is a duration. At or above this rate, a node delays a
 	// non-urgent command for up to this duration, so that it can be sent in one batch with later commands.
-	patientRate, patience = 100, 10 * time.Millisecond
+	deferRate, deferDelay = 100, 10 * time.Millisecond
 	// denseRate is the number of commands per second at which a node starts to send only one batch at a time, and so
 	// one batch per log entry. The node then waits for the results of each batch before it sends the next. denseGap
 	// limits that wait, in case the disks or the network are slow.
@@ -68,13 +68,13 @@ func (m *Meter) NextBatch(now time.Time) time.Duration {
 	return m.rest(denseGap, now)
 }
 
-// Patience returns how long to delay a non-urgent command so that it can share a log entry with a later command. It
+// DeferDelay returns how long to delay a non-urgent command so that it can share a log entry with a later command. It
 // returns 0 when commands arrive too rarely for waiting to help.
-func (m *Meter) Patience(now time.Time) time.Duration {
-	if !m.reaches(patientRate, now) {
+func (m *Meter) DeferDelay(now time.Time) time.Duration {
+	if !m.reaches(deferRate, now) {
 		return 0
 	}
-	return patience
+	return deferDelay
 }
 
 // reaches reports whether commands currently arrive at the given rate or faster.

@@ -9,14 +9,14 @@ import (
 func TestMeterHoldsOnlyAStream(t *testing.T) {
 	for _, c := range []struct {
 		rate                   int
-		entry, batch, patience time.Duration
+		entry, batch, deferDelay time.Duration
 	}{
 		{1, 0, 0, 0},
 		{50, 0, 0, 0},
-		{200, 0, 0, patience},
-		{500, busyGap, 0, patience},
-		{1000, busyGap, denseGap, patience},
-		{4000, heavyGap, denseGap, patience},
+		{200, 0, 0, deferDelay},
+		{500, busyGap, 0, deferDelay},
+		{1000, busyGap, denseGap, deferDelay},
+		{4000, heavyGap, denseGap, deferDelay},
 	} {
 		var m Meter
 		now := time.Unix(1000, 0)
@@ -25,7 +25,7 @@ func TestMeterHoldsOnlyAStream(t *testing.T) {
 			m.Arrived(1, now)
 		}
 		m.Left(now)
-		if e, b, p := m.NextEntry(now), m.NextBatch(now), m.Patience(now); e != c.entry || b != c.batch || p != c.patience {
+		if e, b, p := m.NextEntry(now), m.NextBatch(now), m.DeferDelay(now); e != c.entry || b != c.batch || p != c.deferDelay {
 			t.Errorf("%d commands per second: entry after %v, batch after %v, patience %v", c.rate, e, b, p)
 		}
 		if d := m.NextEntry(now.Add(c.entry)); d != 0 {
@@ -34,7 +34,7 @@ func TestMeterHoldsOnlyAStream(t *testing.T) {
 		now = now.Add(time.Second)
 		m.Arrived(1, now)
 		m.Left(now)
-		if d := m.NextEntry(now) + m.NextBatch(now) + m.Patience(now); d != 0 {
+		if d := m.NextEntry(now) + m.NextBatch(now) + m.DeferDelay(now); d != 0 {
 			t.Errorf("idle after %d commands per second: held %v", c.rate, d)
 		}
 	}

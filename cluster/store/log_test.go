@@ -171,8 +171,8 @@ func TestLogIsLocked(t *testing.T) {
 	}
 }
 
-// spoil modifies a copy of a closed log and opens the copy.
-func spoil(t *testing.T, from string, change func(dir string)) (*Log, error) {
+// openModified modifies a copy of a closed log and opens the copy.
+func openModified(t *testing.T, from string, change func(dir string)) (*Log, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "spoilt")
 	if err := os.CopyFS(dir, os.DirFS(from)); err != nil {
@@ -259,7 +259,7 @@ func TestPowerCut(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 60 {
 		whole := true
-		cut, err := spoil(t, dir, func(dir string) {
+		cut, err := openModified(t, dir, func(dir string) {
 			edit(t, newest(t, dir), func(b []byte) []byte {
 				for at := before; at < after; at = (at/sectorSize + 1) * sectorSize {
 					if rng.IntN(20) == 0 {
@@ -298,7 +298,7 @@ func TestLostWrite(t *testing.T) {
 	to := int(s.segments[0].end)
 	fill(t, s, 58, 70)
 	s.Close()
-	_, err := spoil(t, dir, func(dir string) {
+	_, err := openModified(t, dir, func(dir string) {
 		edit(t, newest(t, dir), func(b []byte) []byte { clear(b[from:to]); return b })
 	})
 	if !errors.Is(err, ErrCorrupt) {

@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// bolted writes a snapshot and a log in the format of earlier versions. The log has a gap after entry 40.
-func bolted(t *testing.T, data string, term uint64) {
+// writeBoltLog writes a snapshot and a log in the format of earlier versions. The log has a gap after entry 40.
+func writeBoltLog(t *testing.T, data string, term uint64) {
 	t.Helper()
 	db, err := open(filepath.Join(data, oldLog), []byte("log"), []byte("stable"))
 	if err != nil {
@@ -39,7 +39,7 @@ func bolted(t *testing.T, data string, term uint64) {
 func TestTakeOver(t *testing.T) {
 	data := t.TempDir()
 	for _, term := range []uint64{7, 9} {
-		bolted(t, data, term)
+		writeBoltLog(t, data, term)
 		s, _, err := Open(data)
 		if err != nil {
 			t.Fatal(err)

@@ -71,7 +71,7 @@ type Network struct {
 
 	mu     sync.Mutex // guards the fields below
 	queues map[cluster.Proto]*queue
-	shake  map[net.Conn]bool // connections whose handshake is in progress
+	handshaking  map[net.Conn]bool // connections whose handshake is in progress
 	open   map[*Conn]bool    // connections that have completed the handshake
 	creds  pki.Credentials   // the current credentials
 }
@@ -124,7 +124,7 @@ func (n *Network) Renew(c pki.Credentials) error {
 // needs no listening sockets.
 func NewDialer(cfg Config) (*Network, error) {
 	n := &Network{cfg: cfg, log: cfg.Logger, done: make(chan struct{}),
-		dialer: net.Dialer{LocalAddr: cfg.From}, queues: map[cluster.Proto]*queue{}, shake: map[net.Conn]bool{}, open: map[*Conn]bool{}}
+		dialer: net.Dialer{LocalAddr: cfg.From}, queues: map[cluster.Proto]*queue{}, handshaking: map[net.Conn]bool{}, open: map[*Conn]bool{}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
@@ -217,7 +217,7 @@ func (n *Network) Close() error {
 			err = errors.Join(n.cfg.Stream.Close(), ignoreClosed(n.cfg.Datagram.Close()))
 		}
 		n.mu.Lock()
-		for c := range n.shake {
+		for c := range n.handshaking {
 			c.Close()
 		}
 		n.mu.Unlock()
@@ -257,7 +257,7 @@ func (n *Network) accept() {
 			n.cfg.Refusals.Note(from, "too many handshakes at once")
 			continue
 		}
-		n.all.Go(func() { n.welcome(raw, free) })
+		n.all.Go(func() { n.acceptTLS(raw, free) })
 	}
 }
 
@@ -290,15 +290,15 @@ func sourceOf(c net.Conn) netip.Addr {
 	return at.Addr()
 }
 
-// welcome performs the TLS handshake on an incoming connection and passes the connection to the listener for the
+// acceptTLS performs the TLS handshake on an incoming connection and passes the connection to the listener for the
 // negotiated protocol. After the handshake it calls the function free, so that another handshake can start.
-func (n *Network) welcome(raw net.Conn, free func()) {
+func (n *Network) acceptTLS(raw net.Conn, free func()) {
 	n.mu.Lock()
-	n.shake[raw] = true
+	n.handshaking[raw] = true
 	n.mu.Unlock()
 	conn, err := n.handshake(raw)
 	n.mu.Lock()
-	delete(n.shake, raw)
+	delete(n.handshaking, raw)
 	n.mu.Unlock()
 	free()
 	if err != nil {

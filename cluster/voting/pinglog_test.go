@@ -53,7 +53,7 @@ type model struct {
 	mail      []modelMessage
 	proposals []modelProposal
 	cut       map[[2]int]bool
-	story     []string
+	history     []string
 
 	leases, deaths, changes int
 }
@@ -61,7 +61,7 @@ type model struct {
 const modelStep = 10 * time.Millisecond
 
 func (m *model) say(format string, args ...any) {
-	m.story = append(m.story, fmt.Sprintf("%v ", m.now)+fmt.Sprintf(format, args...))
+	m.history = append(m.history, fmt.Sprintf("%v ", m.now)+fmt.Sprintf(format, args...))
 }
 
 // clock returns the reading of a node's own clock.
@@ -137,8 +137,8 @@ func (m *model) between(low, high time.Duration) time.Duration {
 
 func (m *model) chance(p float64) bool { return m.rng.Float64() < p }
 
-// harm injects a random fault.
-func (m *model) harm() {
+// injectFault injects a random fault.
+func (m *model) injectFault() {
 	i, j := m.rng.IntN(len(m.nodes)), m.rng.IntN(len(m.nodes))
 	n := m.nodes[i]
 	switch m.rng.IntN(7) {
@@ -324,7 +324,7 @@ func TestNoLeaseAfterDeath(t *testing.T) {
 				m.start(n)
 			}
 			if m.now > calm && m.chance(0.02) {
-				m.harm()
+				m.injectFault()
 			}
 			for i := range m.nodes {
 				m.act(i)
@@ -332,7 +332,7 @@ func TestNoLeaseAfterDeath(t *testing.T) {
 			m.changeVoters()
 			m.deliver()
 			if !m.check() {
-				for _, line := range m.story[max(0, len(m.story)-15):] {
+				for _, line := range m.history[max(0, len(m.history)-15):] {
 					t.Log(line)
 				}
 				t.Fatalf("seed %d, %d members", seed, len(m.nodes))

@@ -39,7 +39,7 @@ func Next(nodes []Node, want int) (change Node, found bool) {
 		return change, found
 	}
 	full := len(voters) == want
-	if lost, can := dispensable(voters); can && !full {
+	if lost, can := voterToDemote(voters); can && !full {
 		return lost, true
 	}
 	if full && slices.ContainsFunc(voters, func(n Node) bool { return n.Health == Unhealthy }) &&
@@ -55,7 +55,7 @@ func Next(nodes []Node, want int) (change Node, found bool) {
 			continue
 		}
 		grown := append(slices.Clip(voters), n)
-		_, replaces := dispensable(grown)
+		_, replaces := voterToDemote(grown)
 		left, possible := flaws(grown), !survivesZone(voters) || staysSafe(grown, nodes, want) || replaces
 		if full {
 			_, left, possible = surplus(grown)
@@ -83,10 +83,10 @@ func survivesZone(voters []Node) bool {
 	return true
 }
 
-// dispensable returns a lost Raft voter that should be demoted. It does so only if there are four voters and the other
+// voterToDemote returns a lost Raft voter that should be demoted. It does so only if there are four voters and the other
 // three (MinVoters) are healthy and in different zones. A cluster of three voters needs two for a majority, so it
 // survives one more failure. With four voters it needs three, so it would not.
-func dispensable(voters []Node) (lost Node, found bool) {
+func voterToDemote(voters []Node) (lost Node, found bool) {
 	rest := slices.DeleteFunc(slices.Clone(voters), func(n Node) bool { return n.Health < Healthy })
 	i := slices.IndexFunc(voters, func(n Node) bool { return n.Health == Lost && !n.Leader })
 	if i < 0 || len(voters) != MinVoters+1 || len(rest) != MinVoters || !survivesZone(rest) {

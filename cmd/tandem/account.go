@@ -11,15 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/help"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/help"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a moneyCommands) accountCommand() *cobra.Command {
+func (a *app) accountCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List accounts", Args: cobra.NoArgs}
 	query := cli.ListFlags(list)
 	days := list.Flags().Uint("runs-out-within", 0, "list only accounts that will run out of money within this many `days`")
@@ -37,7 +37,7 @@ func (a moneyCommands) accountCommand() *cobra.Command {
 	n := a.noun(core.SubjectAccount)
 	n.shorthands = accountTypes
 	show := n.show(func(t target) error {
-		_, err := showObject(a.app, t, accountStatus())
+		_, err := showObject(a, t, accountStatus())
 		return err
 	})
 	return cli.Group("account", "Manage customers, carriers, resellers and their payments", list, show,
@@ -117,7 +117,7 @@ func accountStatus() []render.Column[client.Account] {
 }
 
 // accountPay returns a command that moves money between the operator and an account.
-func (a moneyCommands) accountPay(use, short string) *cobra.Command {
+func (a *app) accountPay(use, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: use + " ID AMOUNT", Short: short, Args: cobra.ExactArgs(2)}
 	cmd.Example = "  tandem account " + use + " acme 100 --method bank --reference INV-17"
 	if use == "adjust" {
@@ -191,7 +191,7 @@ func paymentFlags(p client.Payment) (flags string) {
 	return flags
 }
 
-func (a moneyCommands) accountTime() *cobra.Command {
+func (a *app) accountTime() *cobra.Command {
 	cmd := &cobra.Command{Use: "time ID NUMBER", Short: "Show how long an account can afford to call a number", Args: cobra.ExactArgs(2)}
 	cmd.Long = "Prints how long an account can afford to call the given number, in seconds. For a customer, the time is\n" +
 		"based on its available balance. For a prepaid carrier, the time is based on what is left of our prepayment."
@@ -213,7 +213,7 @@ func (a moneyCommands) accountTime() *cobra.Command {
 	return cmd
 }
 
-func (a moneyCommands) accountLock(use string, locked bool) *cobra.Command {
+func (a *app) accountLock(use string, locked bool) *cobra.Command {
 	cmd := &cobra.Command{Use: use + " ID", Short: "Lock an account, so that its calls are rejected", Args: cobra.ExactArgs(1)}
 	undo := "unlock"
 	if !locked {
@@ -232,7 +232,7 @@ func (a moneyCommands) accountLock(use string, locked bool) *cobra.Command {
 	return cmd
 }
 
-func (a moneyCommands) accountLedger() *cobra.Command {
+func (a *app) accountLedger() *cobra.Command {
 	cmd := &cobra.Command{Use: "ledger ID", Short: "List an account's ledger entries, newest first", Args: cobra.ExactArgs(1)}
 	limit := cmd.Flags().Int("limit", 50, "maximum number of entries; 0 lists all")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {

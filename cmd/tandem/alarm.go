@@ -9,14 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a clusterCommands) alarmCommand() *cobra.Command {
+func (a *app) alarmCommand() *cobra.Command {
 	return cli.Group("alarm", "Handle alarms, and set up alarm rules and notifications",
 		a.alarmList(), a.alarmShow(), a.alarmHistory(),
 		a.alarmSet("ack", alarms.AlarmAcknowledged, "Acknowledge an alarm, which stops reminders unless the alarm gets worse"),
@@ -26,7 +26,7 @@ func (a clusterCommands) alarmCommand() *cobra.Command {
 		a.alarmRaise())
 }
 
-func (a clusterCommands) alarmList() *cobra.Command {
+func (a *app) alarmList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List open alarms, the most severe first", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Alarms(ctx)
@@ -49,7 +49,7 @@ func (a clusterCommands) alarmList() *cobra.Command {
 
 // aboutAlarm builds the handler of a CLI command that takes an optional alarm number. The handler parses the number and
 // passes it to the given function, or passes 0 if the user gave no number.
-func (a clusterCommands) aboutAlarm(run func(context.Context, *client.Client, uint64) error) func(*cobra.Command, []string) error {
+func (a *app) aboutAlarm(run func(context.Context, *client.Client, uint64) error) func(*cobra.Command, []string) error {
 	return a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if len(args) == 0 {
 			return run(ctx, c, 0)
@@ -62,7 +62,7 @@ func (a clusterCommands) aboutAlarm(run func(context.Context, *client.Client, ui
 	})
 }
 
-func (a clusterCommands) alarmShow() *cobra.Command {
+func (a *app) alarmShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show ID", Short: "Show an alarm and the individual problems (symptoms) that it groups", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
 		found, err := c.Alarm(ctx, number)
@@ -119,7 +119,7 @@ func alarmText(p render.Printer, a *client.Alarm, most int) string {
 	return b.String()
 }
 
-func (a clusterCommands) alarmHistory() *cobra.Command {
+func (a *app) alarmHistory() *cobra.Command {
 	cmd := &cobra.Command{Use: "history [ID]", Short: "List the state changes of alarms, newest first", Args: cobra.MaximumNArgs(1)}
 	since := cmd.Flags().String("since", "", "start time: an RFC 3339 time, a date (2026-11-21) or an age (24h)")
 	limit := cmd.Flags().Int("limit", 50, "maximum number of changes; 0 lists all")
@@ -146,7 +146,7 @@ func (a clusterCommands) alarmHistory() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) alarmSet(verb string, state alarms.AlarmState, short string) *cobra.Command {
+func (a *app) alarmSet(verb string, state alarms.AlarmState, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	to := client.AlarmUpdate{State: state.String()}
 	cmd.Flags().StringVar(&to.Note, "note", "", "note for colleagues, stored in the alarm's history")
@@ -167,7 +167,7 @@ func (a clusterCommands) alarmSet(verb string, state alarms.AlarmState, short st
 	return cmd
 }
 
-func (a clusterCommands) alarmRaise() *cobra.Command {
+func (a *app) alarmRaise() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "raise SUBJECT TEXT", Short: "Raise an alarm on behalf of an external system; the alarm stays open until you close it", Args: cobra.ExactArgs(2),
 		Example: "  tandem alarm raise ups-1 'runs on battery' --severity critical",

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/objects"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/objects"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 

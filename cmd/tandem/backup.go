@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cluster/format"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node"
 	"tandem/node/data/backup"
 	"tandem/node/data/recovery"
@@ -21,11 +21,11 @@ import (
 	"tandem/node/host/datadir"
 )
 
-func (a clusterCommands) backupCommand() *cobra.Command {
+func (a *app) backupCommand() *cobra.Command {
 	return cli.Group("backup", "Create, verify and restore backups", a.backupCreate(), a.backupVerify(), a.backupRestore())
 }
 
-func (a clusterCommands) backupCreate() *cobra.Command {
+func (a *app) backupCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create FILE", Short: "Write the cluster's state and CDRs to a backup file", Args: cobra.ExactArgs(1),
 		Long: "Writes the state, the CDRs and the ledger, including every change that was confirmed before the command started.\n" +
@@ -43,7 +43,7 @@ func (a clusterCommands) backupCreate() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) createBackup(ctx context.Context, path string) (backup.Manifest, error) {
+func (a *app) createBackup(ctx context.Context, path string) (backup.Manifest, error) {
 	c, err := a.Client()
 	if err != nil {
 		return backup.Manifest{}, err
@@ -69,7 +69,7 @@ func (a clusterCommands) createBackup(ctx context.Context, path string) (backup.
 	return m, os.Rename(f.Name(), path)
 }
 
-func (a clusterCommands) backupVerify() *cobra.Command {
+func (a *app) backupVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE", Short: "Check a backup file without a cluster", Args: cobra.ExactArgs(1),
 		Long: "Reads the whole file and verifies its checksums. With --key, it also decrypts the file, rebuilds the state and\n" +
@@ -107,7 +107,7 @@ func (a clusterCommands) backupVerify() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) showManifest(m backup.Manifest) error {
+func (a *app) showManifest(m backup.Manifest) error {
 	type M = backup.Manifest
 	if a.Flags.Quiet {
 		return nil
@@ -134,7 +134,7 @@ func (a clusterCommands) showManifest(m backup.Manifest) error {
 	return render.Object(a.Printer(), m, columns)
 }
 
-func (a clusterCommands) backupRestore() *cobra.Command {
+func (a *app) backupRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Restore a cluster from a backup, starting with this machine", Args: cobra.ExactArgs(1),
 		Long: "Restores the backup into the empty data directory of one node that tandem init has created. Start that node first,\n" +
@@ -165,7 +165,7 @@ func (a clusterCommands) backupRestore() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) recoverCommand() *cobra.Command {
+func (a *app) recoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "recover", Short: "Rebuild the cluster from this node after a majority of the nodes is permanently lost", Args: cobra.NoArgs,
 		Long: "Rebuilds the cluster from the data of one surviving node. Choose the node with the longest log.\n" +
@@ -218,7 +218,7 @@ func unrecovered(what string, c config.Config, err error) error {
 }
 
 // showRecovered prints the initial state of the recovered cluster and the next steps.
-func (a clusterCommands) showRecovered(file string, r recovery.Recovered) error {
+func (a *app) showRecovered(file string, r recovery.Recovered) error {
 	p := a.Printer()
 	type R = recovery.Recovered
 	if a.Flags.Quiet {
@@ -259,7 +259,7 @@ func spans(r recovery.Recovered) any {
 	return strings.Join(parts, ", ")
 }
 
-func (a clusterCommands) logCommand() *cobra.Command {
+func (a *app) logCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "log", Short: "List the commands in the log of a stopped node", Args: cobra.NoArgs,
 		Example: "  tandem cluster log --from 5120 --entries 1",

@@ -7,22 +7,22 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
-func (a callCommands) blacklistCommand() *cobra.Command {
+func (a *app) blacklistCommand() *cobra.Command {
 	c := cli.Group("blacklist", "Block and unblock numbers and IP addresses", a.blacklistList(), a.blacklistAdd(), a.blacklistRemove(), a.blacklistWhy(), a.blacklistDryRun())
 	c.Aliases = []string{"bl"}
 	return c
 }
 
-func (a callCommands) blacklistList() *cobra.Command {
+func (a *app) blacklistList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List blocked numbers and addresses", Args: cobra.NoArgs}
 	list := cmd.Flags().String("list", "", "only this list: malicious, no-answer, concurrent or address")
 	account := cmd.Flags().String("account", "", "only entries that apply to this customer account")
@@ -73,7 +73,7 @@ func until(b client.BlacklistEntry) any {
 	return b.Until
 }
 
-func (a callCommands) blacklistAdd() *cobra.Command {
+func (a *app) blacklistAdd() *cobra.Command {
 	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block calls from and to a number, or block an IP address", Args: cobra.ExactArgs(1)}
 	var s client.BlacklistEntrySettings
 	f := cmd.Flags()
@@ -112,7 +112,7 @@ func (a callCommands) blacklistAdd() *cobra.Command {
 }
 
 // allow adds a number or network to the white list.
-func (a callCommands) allow(ctx context.Context, c *client.Client, number string) error {
+func (a *app) allow(ctx context.Context, c *client.Client, number string) error {
 	if network, err := core.ParsePrefix(number); err == nil {
 		return a.allowNetwork(ctx, c, network, true)
 	}
@@ -129,7 +129,7 @@ func (a callCommands) allow(ctx context.Context, c *client.Client, number string
 	})
 }
 
-func (a callCommands) blacklistRemove() *cobra.Command {
+func (a *app) blacklistRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "rm NUMBER", Short: "Unblock a number or an IP address, or remove a number from the white list", Args: cobra.ExactArgs(1)}
 	list := cmd.Flags().String("list", "", "remove only from this list: malicious, no-answer, concurrent or address")
 	scope := cmd.Flags().String("scope", "", "remove from the blacklist of this routing gateway; requires --list")
@@ -152,7 +152,7 @@ func (a callCommands) blacklistRemove() *cobra.Command {
 }
 
 // disallow takes a number or network off the white list.
-func (a callCommands) disallow(ctx context.Context, c *client.Client, number string) error {
+func (a *app) disallow(ctx context.Context, c *client.Client, number string) error {
 	if network, err := core.ParsePrefix(number); err == nil {
 		return a.allowNetwork(ctx, c, network, false)
 	}
@@ -169,7 +169,7 @@ func (a callCommands) disallow(ctx context.Context, c *client.Client, number str
 	})
 }
 
-func (a callCommands) blacklistWhy() *cobra.Command {
+func (a *app) blacklistWhy() *cobra.Command {
 	cmd := &cobra.Command{Use: "why NUMBER", Short: "Show why a number or an IP address is blocked, with the evidence", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.WhyBlocked(ctx, args[0])
@@ -258,7 +258,7 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 	return fmt.Sprintf("%s  blocked %s %s, since %s\n %s\n undo: %s\n", b.Number, who, end, p.Time(b.Since), why, undo)
 }
 
-func (a callCommands) blacklistDryRun() *cobra.Command {
+func (a *app) blacklistDryRun() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dry-run [PARAMETER=VALUE...]", Short: "Show how different thresholds for automatic blacklisting would have affected the calls of the last day",
 		Example: "  tandem blacklist dry-run SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT=10",

@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) callsCommand() *cobra.Command {
+func (a *app) callsCommand() *cobra.Command {
 	return cli.Group("calls", "Watch, trace and control live calls", a.callsList(), a.callsShow(), a.callsCount(), a.callsTrace(), a.callsKill(),
 		a.callsOriginate(), a.callsTransfer(), a.callsPlay(), a.callsStopPlayback())
 }
@@ -50,7 +50,7 @@ func callColumns() []render.Column[client.Call] {
 	}
 }
 
-func (a callCommands) callsList() *cobra.Command {
+func (a *app) callsList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List live calls", Args: cobra.NoArgs}
 	q := callQuery(cmd)
 	limit := cmd.Flags().Int("limit", 100, "maximum number of calls; 0 lists all")
@@ -65,7 +65,7 @@ func (a callCommands) callsList() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) callsShow() *cobra.Command {
+func (a *app) callsShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show ID", Short: "Show a live call", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		call, _, err := c.Call(ctx, args[0])
@@ -106,7 +106,7 @@ type callCount struct {
 	Calls int    `json:"calls"`
 }
 
-func (a callCommands) callsCount() *cobra.Command {
+func (a *app) callsCount() *cobra.Command {
 	cmd := &cobra.Command{Use: "count", Short: "Count live calls by node", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		members, err := c.Cluster().Members(ctx)
@@ -127,7 +127,7 @@ func (a callCommands) callsCount() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) callsKill() *cobra.Command {
+func (a *app) callsKill() *cobra.Command {
 	cmd := &cobra.Command{Use: "kill ID", Short: "Hang up a live call", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]
@@ -155,7 +155,7 @@ func parseSeq(s string) (uint64, error) {
 	return n, nil
 }
 
-func (a callCommands) callsTrace() *cobra.Command {
+func (a *app) callsTrace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "trace ID", Short: "Show the SIP or H.323 messages of both legs of a call", Args: cobra.ExactArgs(1),
 		Long: "Shows the signalling messages of a live or finished call as a ladder diagram.\n\n" +

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/sounds"
 	"tandem/node/client"
 )
@@ -32,7 +32,7 @@ func playbackFlags(cmd *cobra.Command, p *client.Playback) {
 }
 
 // place requests a new call. If the outcome is unknown, the error explains how to retry without placing a second call.
-func (a callCommands) place(key, callee string, order func(key string) (client.Placed, error)) error {
+func (a *app) place(key, callee string, order func(key string) (client.Placed, error)) error {
 	key = cmp.Or(key, client.NewKey())
 	p, err := order(key)
 	switch {
@@ -50,7 +50,7 @@ func (a callCommands) place(key, callee string, order func(key string) (client.P
 
 const callKeyHelp = "idempotency key: repeating the command with the same key does not place a second call"
 
-func (a callCommands) callsOriginate() *cobra.Command {
+func (a *app) callsOriginate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "originate NUMBER [SECOND]", Short: "Call a number, and optionally connect it to a second number", Args: cobra.RangeArgs(1, 2),
 		Aliases: []string{"callback"},
@@ -70,7 +70,7 @@ func (a callCommands) callsOriginate() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) callsTransfer() *cobra.Command {
+func (a *app) callsTransfer() *cobra.Command {
 	cmd := &cobra.Command{Use: "transfer ID NUMBER", Short: "Transfer one party of a call to another number", Args: cobra.ExactArgs(2)}
 	var t client.CallTransfer
 	dialFlags(cmd, &t.To, "", "the new call")
@@ -84,7 +84,7 @@ func (a callCommands) callsTransfer() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) callsPlay() *cobra.Command {
+func (a *app) callsPlay() *cobra.Command {
 	cmd := &cobra.Command{Use: "play ID SOUND", Short: "Play a sound into a call", Args: cobra.ExactArgs(2)}
 	var p client.Playback
 	cmd.Flags().StringVar(&p.To, "to", "both", "party that hears the sound: caller, callee or both")
@@ -100,7 +100,7 @@ func (a callCommands) callsPlay() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) callsStopPlayback() *cobra.Command {
+func (a *app) callsStopPlayback() *cobra.Command {
 	cmd := &cobra.Command{Use: "stop-playback ID", Short: "Stop the sound that is playing in a call", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.StopPlayback(ctx, args[0])

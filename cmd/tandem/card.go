@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a moneyCommands) cardCommand() *cobra.Command {
+func (a *app) cardCommand() *cobra.Command {
 	cmd := cli.Group("card", "Generate, activate and redeem calling cards",
 		a.entityCommand(core.SubjectCardBatch),
 		&cobra.Command{Use: "generate BATCH COUNT FILE", Short: "Add inactive cards to a batch and write their PINs to a new CSV file", Args: cobra.ExactArgs(3), RunE: a.API(a.cardGenerate)},
@@ -30,7 +30,7 @@ func (a moneyCommands) cardCommand() *cobra.Command {
 	return cmd
 }
 
-func (a moneyCommands) cardGenerate(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) cardGenerate(ctx context.Context, c *client.Client, args []string) error {
 	count, err := strconv.Atoi(args[1])
 	if err != nil {
 		return fmt.Errorf("%q is not a number of cards", args[1])
@@ -58,7 +58,7 @@ func (a moneyCommands) cardGenerate(ctx context.Context, c *client.Client, args 
 	})
 }
 
-func (a moneyCommands) cardList(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) cardList(ctx context.Context, c *client.Client, args []string) error {
 	cards, err := c.Cards(ctx, args[0])
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func (a moneyCommands) cardList(ctx context.Context, c *client.Client, args []st
 	})
 }
 
-func (a moneyCommands) cardStatusCommand(verb, summary, status string) *cobra.Command {
+func (a *app) cardStatusCommand(verb, summary, status string) *cobra.Command {
 	change := client.CardStatus{Status: status}
 	cmd := &cobra.Command{Use: verb + " BATCH", Short: summary, Args: cobra.ExactArgs(1)}
 	cmd.Flags().Uint32Var(&change.First, "first", 0, "serial number of the first card; default: 1")
@@ -92,7 +92,7 @@ func (a moneyCommands) cardStatusCommand(verb, summary, status string) *cobra.Co
 	return cmd
 }
 
-func (a moneyCommands) cardRedeem(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) cardRedeem(ctx context.Context, c *client.Client, args []string) error {
 	done, err := c.RedeemCard(ctx, args[0], args[1])
 	if err != nil {
 		return fmt.Errorf("account %q not topped up: %w", args[0], err)

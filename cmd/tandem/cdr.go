@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) cdrCommand() *cobra.Command {
+func (a *app) cdrCommand() *cobra.Command {
 	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrShow(), a.cdrTraceback(), a.cdrCharge(), a.cdrDays(), a.cdrPurge())
 }
 
@@ -133,7 +133,7 @@ func resellerCell(account string, get func(*client.Share) any) func(client.CDR) 
 	}
 }
 
-func (a callCommands) cdrSearch() *cobra.Command {
+func (a *app) cdrSearch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "search", Args: cobra.NoArgs, Short: "Search CDRs, newest first",
 		Example: "  tandem cdr search --account acme --from 24h --answered -o csv > calls.csv\n  tandem cdr search --mode illegal --source 203.0.113.0/24",
@@ -220,7 +220,7 @@ func (a *app) moment(s string, now time.Time) (client.Time, error) {
 	return client.Time{Time: t}, nil
 }
 
-func (a callCommands) cdrShow() *cobra.Command {
+func (a *app) cdrShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show SEQ", Short: "Show all details of a CDR", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := parseSeq(args[0])
@@ -352,7 +352,7 @@ func transfersText(r client.CDR) string {
 }
 
 // attempts prints which gateways were tried.
-func (a callCommands) attempts(list []client.Attempt) error {
+func (a *app) attempts(list []client.Attempt) error {
 	if len(list) == 0 {
 		return nil
 	}

@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
-func (a callCommands) cdrCharge() *cobra.Command {
+func (a *app) cdrCharge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "charge ACCOUNT REFERENCE CALLEE ANSWERED DURATION", Args: cobra.ExactArgs(5),
 		Short:   "Charge an account for a call carried by another switch; each call reference is charged only once",

@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) cdrDays() *cobra.Command {
+func (a *app) cdrDays() *cobra.Command {
 	cmd := &cobra.Command{Use: "days", Args: cobra.NoArgs, Short: "Show how much disk space the CDRs of each day take up"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		days, err := c.StoredDays(ctx)
@@ -29,7 +29,7 @@ func (a callCommands) cdrDays() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) cdrPurge() *cobra.Command {
+func (a *app) cdrPurge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "purge", Args: cobra.NoArgs, Short: "Erase the CDRs of calls from unknown sources and of blocked calls",
 		Long: "Erases the CDRs of illegal calls in a period on all nodes, for example after a flood. An illegal call comes from\n" +

@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) cdrTraceback() *cobra.Command {
+func (a *app) cdrTraceback() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "traceback CALLEE", Args: cobra.ExactArgs(1), Short: "Find out who sent us a call, and with which identity",
 		Example: "  tandem cdr traceback 12025550199 --caller 12025550100 --at 2026-11-21T10:42:00Z",

@@ -3,17 +3,17 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a clusterCommands) certificateCommand() *cobra.Command {
+func (a *app) certificateCommand() *cobra.Command {
 	type C = client.Certificate
 	n := a.noun(core.SubjectCertificate)
 	show := n.show(func(t target) error {
-		_, err := showObject(a.app, t, []render.Column[C]{
+		_, err := showObject(a, t, []render.Column[C]{
 			cli.Col("EXPIRES", func(c C) any { return c.Expires }),
 			cli.Col("NEXT ORDER", func(c C) any { return c.NextOrder }),
 			cli.Col("ERROR", func(c C) any { return c.Error }),

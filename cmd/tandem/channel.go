@@ -6,17 +6,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a clusterCommands) channelCommand() *cobra.Command {
+func (a *app) channelCommand() *cobra.Command {
 	return a.entityCommand(core.SubjectChannel, a.channelTest(), a.channelUndelivered(), a.channelRetry(), a.channelDiscard())
 }
 
-func (a clusterCommands) channelTest() *cobra.Command {
+func (a *app) channelTest() *cobra.Command {
 	cmd := &cobra.Command{Use: "test ID", Short: "Send a test message through a channel", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		test, err := c.TestChannel(ctx, args[0])
@@ -31,7 +31,7 @@ func (a clusterCommands) channelTest() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) channelUndelivered() *cobra.Command {
+func (a *app) channelUndelivered() *cobra.Command {
 	cmd := &cobra.Command{Use: "undelivered", Short: "List alarm notifications that could not be delivered", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		items, err := cli.Collect(0, client.Each(ctx, cli.Page(0), c.Deliveries))
@@ -52,7 +52,7 @@ func (a clusterCommands) channelUndelivered() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) channelRetry() *cobra.Command {
+func (a *app) channelRetry() *cobra.Command {
 	cmd := &cobra.Command{Use: "retry ID", Short: "Retry all failed messages of a channel now", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.RetryDeliveries(ctx, args[0])
@@ -64,7 +64,7 @@ func (a clusterCommands) channelRetry() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) channelDiscard() *cobra.Command {
+func (a *app) channelDiscard() *cobra.Command {
 	cmd := &cobra.Command{Use: "discard ID", Short: "Discard the failed messages of a channel", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if !a.Flags.Yes {

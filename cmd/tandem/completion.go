@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/client"
@@ -18,8 +18,8 @@ import (
 // namer lists the names of one kind of object for shell completion, each with a short description.
 type namer func(context.Context, *client.Client) ([]cobra.Completion, error)
 
-// completionPatience is the timeout for shell completion. It is short, because the user is waiting to type.
-const completionPatience = 2 * time.Second
+// completionTimeout is the timeout for shell completion. It is short, because the user is waiting to type.
+const completionTimeout = 2 * time.Second
 
 // completeNames sets up shell completion of the names of objects in the cluster. For a command's first argument, the
 // command's group decides which kind of object is suggested. For a flag, the flag's name decides.
@@ -79,7 +79,7 @@ func (a *app) suggest(names namer, begun string) ([]cobra.Completion, cobra.Shel
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), completionPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 	defer cancel()
 	all, err := names(ctx, c)
 	if err != nil {

@@ -9,19 +9,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node"
 	"tandem/node/host/certs"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 )
 
-func (a clusterCommands) configCommand() *cobra.Command {
+func (a *app) configCommand() *cobra.Command {
 	return cli.Group("config", "Check the configuration, and save connections to clusters", a.configCheckCommand(), a.configDocsCommand())
 }
 
-func (a clusterCommands) configCheckCommand() *cobra.Command {
+func (a *app) configCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check FILE", Args: cobra.ExactArgs(1), Short: "Check a node's configuration file and this host",
 		Long: "Checks the file and everything that it needs on this host: data directory, certificates, interfaces, addresses and\n" +
@@ -73,7 +73,7 @@ func unfit(err error) error {
 	return &cli.Failure{Code: cli.ExitFailed, What: err.Error(), Next: next}
 }
 
-func (a clusterCommands) configDocsCommand() *cobra.Command {
+func (a *app) configDocsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "docs [TABLE]", Args: cobra.MaximumNArgs(1), Short: "Explain the keys of the configuration file, or print an example",
 		Long: "Explains all keys of the configuration file, or the keys of one TOML table. --example prints a complete file:\n" +

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
 )
 
 // at runs a command line as a user who has a home directory and passes neither an address nor a token.

@@ -9,14 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
-func (a moneyCommands) currencyCommand() *cobra.Command {
+func (a *app) currencyCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List the current value of each currency in BASE_CURRENCY", Args: cobra.NoArgs}
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		items, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.ExchangeRates))
@@ -31,7 +31,7 @@ func (a moneyCommands) currencyCommand() *cobra.Command {
 	return cli.Group("currency", "List and set exchange rates", list, a.currencySet(), a.entityCommand(core.SubjectExchangeRate))
 }
 
-func (a moneyCommands) currencySet() *cobra.Command {
+func (a *app) currencySet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set CURRENCY OTHER RATE", Short: "Set an exchange rate, and keep the earlier rates as history", Args: cobra.ExactArgs(3),
 		Example: "  tandem rate currency set EUR USD 1.08 --from 2027-01-04",

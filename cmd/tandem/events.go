@@ -10,7 +10,7 @@ import (
 	"tandem/node/client"
 )
 
-func (a callCommands) eventsCommand() *cobra.Command {
+func (a *app) eventsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "events", Short: "Stream events about calls, balances, phones and alarms as JSON lines", Args: cobra.NoArgs,
 		Example: "  tandem calls events --topics call,balance --accounts acme",

@@ -7,18 +7,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
-func (a callCommands) fraudCommand() *cobra.Command {
+func (a *app) fraudCommand() *cobra.Command {
 	return cli.Group("fraud", "Review toll fraud incidents, and set up fraud rules", a.fraudList(), a.fraudClear())
 }
 
-func (a callCommands) fraudRuleCommand() *cobra.Command {
+func (a *app) fraudRuleCommand() *cobra.Command {
 	n := a.noun(core.SubjectFraudRule)
 	show := n.show(func(t target) error {
 		columns := settingColumns(t.Entity, func(*schema.Field) bool { return true })
@@ -34,7 +34,7 @@ func (a callCommands) fraudRuleCommand() *cobra.Command {
 	return n.group(n.list(), show, n.create(), n.set(), n.remove(), a.fraudDryRun())
 }
 
-func (a callCommands) fraudList() *cobra.Command {
+func (a *app) fraudList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List open fraud incidents with their evidence", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Incidents(ctx)
@@ -57,7 +57,7 @@ func (a callCommands) fraudList() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) fraudClear() *cobra.Command {
+func (a *app) fraudClear() *cobra.Command {
 	cmd := &cobra.Command{Use: "clear ACCOUNT", Short: "Clear a customer's fraud incidents and reset its fraud counters", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := c.ClearIncidents(ctx, args[0])
@@ -69,7 +69,7 @@ func (a callCommands) fraudClear() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) fraudDryRun() *cobra.Command {
+func (a *app) fraudDryRun() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dry-run ID", Short: "Show how a fraud rule would have affected the calls of the last day", Args: cobra.ExactArgs(1),
 		Example: "  tandem fraud rule create expensive --min-price 0.30 --disabled\n  tandem fraud rule dry-run expensive",

@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
 
-func (a callCommands) headerRuleTry() *cobra.Command {
+func (a *app) headerRuleTry() *cobra.Command {
 	var in client.TrialRequest
 	cmd := &cobra.Command{
 		Use: "try [FILE]", Args: cobra.MaximumNArgs(1), Short: "Show what the header rules and pass lists do with a SIP message",

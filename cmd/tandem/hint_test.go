@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/fsm"
 	"tandem/node/client"
 )

@@ -11,15 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/node/failover/address"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 	"tandem/node/host/setup"
 )
 
-func (a clusterCommands) initCommand() *cobra.Command {
+func (a *app) initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init", Args: cobra.NoArgs, Short: "Create a cluster's keys, certificates and configuration files",
 		Long: "Creates a data directory with a configuration file for each node, and prints the administrator's token once.\n" +
@@ -140,7 +140,7 @@ func namedAddress(flag, text string) (string, netip.Addr, error) {
 
 // initialized prints what init has created and what to do next. The token is printed even with --quiet, because it is
 // not stored anywhere else.
-func (a clusterCommands) initialized(dir string, made setup.Made) error {
+func (a *app) initialized(dir string, made setup.Made) error {
 	if a.Flags.Quiet {
 		if made.Token == "" {
 			return nil

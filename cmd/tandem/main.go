@@ -22,8 +22,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/help"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/help"
 )
 
 // version is stamped by the linker: -X main.version=v1.2.3.

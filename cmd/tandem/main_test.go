@@ -20,8 +20,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/objects"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/node/client"
 	"tandem/node/host/config"
 )

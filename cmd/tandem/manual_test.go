@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/help"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/help"
 	"tandem/cmd/tandem/manual"
 	"tandem/fsm/core"
 )

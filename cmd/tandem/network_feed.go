@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/node/client"
@@ -96,7 +96,7 @@ func importNetworks(ctx context.Context, c *client.Client, table string, network
 }
 
 // allowNetwork adds an IP address or network to the white list, or removes it.
-func (a callCommands) allowNetwork(ctx context.Context, c *client.Client, network core.Prefix, add bool) error {
+func (a *app) allowNetwork(ctx context.Context, c *client.Client, network core.Prefix, add bool) error {
 	l, r, err := c.NetworkList(ctx, lists.Whitelist)
 	missing, err := cli.NotFound(err, true)
 	if err != nil {

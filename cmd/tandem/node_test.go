@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/node/client"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/number"

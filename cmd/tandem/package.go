@@ -7,22 +7,22 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a moneyCommands) packageCommand() *cobra.Command {
+func (a *app) packageCommand() *cobra.Command {
 	return a.entityCommand(core.SubjectPackage, a.packageBuy(), a.packageBought())
 }
 
-func (a moneyCommands) subscriptionCommand() *cobra.Command {
+func (a *app) subscriptionCommand() *cobra.Command {
 	type S = client.Subscription
 	n := a.noun(core.SubjectSubscription)
 	show := n.show(func(t target) error {
-		_, err := showObject(a.app, t, []render.Column[S]{
+		_, err := showObject(a, t, []render.Column[S]{
 			cli.Col("STATUS", func(s S) any { return s.Status }),
 			cli.Col("PERIOD BEGAN", func(s S) any { return s.Began }),
 			cli.Col("NEXT BOOKING", func(s S) any { return s.Due }),
@@ -35,7 +35,7 @@ func (a moneyCommands) subscriptionCommand() *cobra.Command {
 }
 
 // packageBuy charges an account for a package.
-func (a moneyCommands) packageBuy() *cobra.Command {
+func (a *app) packageBuy() *cobra.Command {
 	cmd := &cobra.Command{Use: "buy ACCOUNT PACKAGE", Short: "Buy a package for an account", Args: cobra.ExactArgs(2)}
 	memo := cmd.Flags().String("memo", "", "note to store in the ledger")
 	key := cmd.Flags().String("key", "", "idempotency key: repeating the command with the same key buys the package only once")
@@ -55,7 +55,7 @@ func (a moneyCommands) packageBuy() *cobra.Command {
 	return cmd
 }
 
-func (a moneyCommands) packageBought() *cobra.Command {
+func (a *app) packageBought() *cobra.Command {
 	cmd := &cobra.Command{Use: "bought ACCOUNT", Short: "List an account's packages in the order in which they are used", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.Purchases(ctx, args[0])

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/cmd/tandem/manual"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
 	"tandem/node/client"
 )
 

@@ -8,13 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/node/client"
 )
 
-func (a moneyCommands) paymentCommand() *cobra.Command {
+func (a *app) paymentCommand() *cobra.Command {
 	undo := func(c *client.Client, ctx context.Context, arg, memo, key string) (client.PaymentRecord, client.Receipt, error) {
 		number, err := strconv.ParseUint(arg, 10, 64)
 		if err != nil {
@@ -26,7 +26,7 @@ func (a moneyCommands) paymentCommand() *cobra.Command {
 		a.counterEntry("undo NUMBER", "Undo a payment by booking the opposite amount", undo))
 }
 
-func (a moneyCommands) paymentList() *cobra.Command {
+func (a *app) paymentList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "Search payments, newest first", Args: cobra.NoArgs}
 	var q client.PaymentQuery
 	f := cmd.Flags()
@@ -63,7 +63,7 @@ func (a moneyCommands) paymentList() *cobra.Command {
 }
 
 // counterEntry returns a CLI command that books a correcting payment. The cluster calculates the payment's amount.
-func (a moneyCommands) counterEntry(
+func (a *app) counterEntry(
 	use, short string, post func(c *client.Client, ctx context.Context, arg, memo, key string) (client.PaymentRecord, client.Receipt, error),
 ) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1)}

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) promptCommand() *cobra.Command {
+func (a *app) promptCommand() *cobra.Command {
 	var language string
 	var missing bool
 	list := &cobra.Command{Use: "list", Short: "List the voice prompts with their English texts", Args: cobra.NoArgs}
@@ -49,7 +49,7 @@ func (a callCommands) promptCommand() *cobra.Command {
 	})
 }
 
-func (a callCommands) promptImport(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) promptImport(ctx context.Context, c *client.Client, args []string) error {
 	language, dir := args[0], args[1]
 	files, err := os.ReadDir(dir)
 	if err != nil {

@@ -10,20 +10,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/prices"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a moneyCommands) rateCommand() *cobra.Command {
+func (a *app) rateCommand() *cobra.Command {
 	n := a.noun(core.SubjectRateTable)
 	n.shorthands = tableShorthands
 	table := cli.Group("table", "Create and manage rate tables", a.rateTableList(), a.rateTableShow(), n.create(), n.set(), a.rateTableRemove())
 	cmd := cli.Group("rate", "Manage rate tables, import rate decks and set exchange rates", table)
-	cmd.AddCommand(prices.Commands(a.Session)...)
+	cmd.AddCommand(a.priceCommands()...)
 	return cmd
 }
 
@@ -52,7 +51,7 @@ func rateTableColumns() []render.Column[client.RateTable] {
 	}
 }
 
-func (a moneyCommands) rateTableList() *cobra.Command {
+func (a *app) rateTableList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List rate tables", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		items, err := cli.Collect(0, client.Each(ctx, client.ObjectQuery{Page: cli.Page(0)}, c.RateTables))
@@ -64,14 +63,14 @@ func (a moneyCommands) rateTableList() *cobra.Command {
 	return cmd
 }
 
-func (a moneyCommands) rateTableShow() *cobra.Command {
+func (a *app) rateTableShow() *cobra.Command {
 	cmd := &cobra.Command{Use: "show ID", Short: "Show a rate table", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t, _, err := c.RateTable(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		profile := cli.Col("IMPORT PROFILE", func(t client.RateTable) any { return prices.ProfileFlags(t.Deck) })
+		profile := cli.Col("IMPORT PROFILE", func(t client.RateTable) any { return deckProfileFlags(t.Deck) })
 		return render.Object(a.Printer(), t, append(rateTableColumns(), profile))
 	})
 	return cmd
@@ -89,7 +88,7 @@ func tableShorthands(cmd *cobra.Command) func(*target) error {
 	unit := f.String("fee-unit", "", "round fees to a multiple of this `amount`, such as 0.05; 0 rounds to decimals")
 	threshold := f.String("threshold", "", "round a partial second up if it has at least this many `ms`; 1 bills every partial second")
 	cli.AliasFlags(cmd, map[string]string{"hold-threshold": "threshold"}) // VOS3000 calls the talk time "hold time"
-	layout := prices.LayoutFlags(cmd)
+	layout := deckLayoutFlags(cmd)
 	return func(t *target) error {
 		expand := func(flag, whole string) error {
 			t.on = []client.Condition{client.IfMatch(t.old.ETag)}
@@ -115,7 +114,7 @@ func tableShorthands(cmd *cobra.Command) func(*target) error {
 	}
 }
 
-func (a moneyCommands) rateTableRemove() *cobra.Command {
+func (a *app) rateTableRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "rm ID", Short: "Remove a rate table that is not in use", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		id := args[0]

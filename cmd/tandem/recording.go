@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) recordingCommand() *cobra.Command {
+func (a *app) recordingCommand() *cobra.Command {
 	return cli.Group("recording", "Check and download the recordings of calls",
 		&cobra.Command{Use: "show CDR", Short: "Show the length of a call recording and where audio is missing", Args: cobra.ExactArgs(1), PreRun: a.AllowTimeForFiles, RunE: a.API(a.recordingShow)},
 		&cobra.Command{Use: "export CDR FILE", Short: "Write a recording to a stereo WAV file", Args: cobra.ExactArgs(2), PreRun: a.AllowTimeForFiles, RunE: a.API(a.recordingExport)},
@@ -31,7 +31,7 @@ func findRecording(ctx context.Context, c *client.Client, number string) (cdr ui
 	return cdr, r, err
 }
 
-func (a callCommands) recordingShow(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) recordingShow(ctx context.Context, c *client.Client, args []string) error {
 	_, r, err := findRecording(ctx, c, args[0])
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (a callCommands) recordingShow(ctx context.Context, c *client.Client, args 
 	return a.showRecording(r)
 }
 
-func (a callCommands) showRecording(r client.Recording) error {
+func (a *app) showRecording(r client.Recording) error {
 	var gaps []string
 	for _, g := range r.Gaps {
 		gaps = append(gaps, fmt.Sprintf("%s to %s", g.From, g.To))
@@ -53,7 +53,7 @@ func (a callCommands) showRecording(r client.Recording) error {
 	})
 }
 
-func (a callCommands) recordingExport(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) recordingExport(ctx context.Context, c *client.Client, args []string) error {
 	cdr, r, err := findRecording(ctx, c, args[0])
 	if err == nil {
 		err = a.writeAudio(args[1], func(w io.Writer) error { return c.RecordingAudio(ctx, cdr, w) })
@@ -64,7 +64,7 @@ func (a callCommands) recordingExport(ctx context.Context, c *client.Client, arg
 	return a.showRecording(r)
 }
 
-func (a callCommands) listenCommand() *cobra.Command {
+func (a *app) listenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "listen CALL FILE", Short: "Write the audio of a live call to a WAV file or to standard output", Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error { // without a.API, because --timeout must not end the stream
@@ -82,7 +82,7 @@ func (a callCommands) listenCommand() *cobra.Command {
 
 // writeAudio creates the named file, readable only by the user, and passes it to the download function. If the name is
 // "-", it passes standard output instead.
-func (a callCommands) writeAudio(name string, download func(io.Writer) error) error {
+func (a *app) writeAudio(name string, download func(io.Writer) error) error {
 	if name == "-" {
 		return download(a.Raw)
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
@@ -24,7 +24,7 @@ import (
 )
 
 // reportsCommand has one subcommand for each kind of report.
-func (a callCommands) reportsCommand() *cobra.Command {
+func (a *app) reportsCommand() *cobra.Command {
 	var kinds []*cobra.Command
 	for _, k := range report.Kinds() {
 		kinds = append(kinds, a.reportCommand(k))
@@ -52,7 +52,7 @@ var reportSummaries = map[string]string{
 	"worst":        "List the ten destinations, accounts or gateways with the lowest NER",
 }
 
-func (a callCommands) reportCommand(k client.ReportKind) *cobra.Command {
+func (a *app) reportCommand(k client.ReportKind) *cobra.Command {
 	cmd := &cobra.Command{Use: k.Name, Args: cobra.NoArgs, Short: cmp.Or(reportSummaries[k.Name], k.Help)}
 	var q client.ReportQuery
 	f := cmd.Flags()
@@ -96,7 +96,7 @@ func (a callCommands) reportCommand(k client.ReportKind) *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) printReport(r *client.Report) error {
+func (a *app) printReport(r *client.Report) error {
 	switch a.Flags.Format {
 	case render.Table:
 		_, err := fmt.Fprint(a.Out, export.Text(r))
@@ -110,7 +110,7 @@ func (a callCommands) printReport(r *client.Report) error {
 	return render.Object(a.Printer(), r, nil)
 }
 
-func (a callCommands) saveReport(ctx context.Context, c *client.Client, kind string, q client.ReportQuery, name string) error {
+func (a *app) saveReport(ctx context.Context, c *client.Client, kind string, q client.ReportQuery, name string) error {
 	format := strings.ToLower(strings.TrimPrefix(filepath.Ext(name), "."))
 	if export.Types[format] == "" {
 		return cli.BadUsage("--file %s: the name must end in .pdf, .xlsx or .csv", name)
@@ -125,7 +125,7 @@ func (a callCommands) saveReport(ctx context.Context, c *client.Client, kind str
 	return a.Say("%s written, %d bytes\n", name, len(data))
 }
 
-func (a callCommands) rebuildCommand() *cobra.Command {
+func (a *app) rebuildCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "rebuild", Args: cobra.NoArgs, Short: "Recalculate the report statistics from the CDRs, on each node that you list in --addr"}
 	cmd.RunE = a.API(func(ctx context.Context, _ *client.Client, _ []string) (failed error) {
 		type rebuilt struct {
@@ -151,11 +151,11 @@ func (a callCommands) rebuildCommand() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) scheduleCommand() *cobra.Command {
+func (a *app) scheduleCommand() *cobra.Command {
 	type S = client.ReportSchedule
 	n := a.noun(core.SubjectReportSchedule)
 	show := n.show(func(t target) error {
-		_, err := showObject(a.app, t, []render.Column[S]{
+		_, err := showObject(a, t, []render.Column[S]{
 			cli.Col("NEXT", func(s S) any { return s.Next }),
 			cli.Col("SENT", func(s S) any { return s.Sent }),
 			cli.Col("LAST SENT", func(s S) any { return s.LastSent }),
@@ -167,7 +167,7 @@ func (a callCommands) scheduleCommand() *cobra.Command {
 	return n.group(n.list(), show, n.create(), n.set(), n.remove())
 }
 
-func (a callCommands) logoCommand() *cobra.Command {
+func (a *app) logoCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "logo ID FILE", Args: cobra.ExactArgs(2), Short: "Set a letterhead's logo from a PNG or JPEG file"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		logo, err := os.ReadFile(args[1])

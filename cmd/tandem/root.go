@@ -8,21 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tandem/cmd/tandem/help"
-	"tandem/cmd/tandem/invoicing"
+	"tandem/cmd/tandem/internal/help"
 	"tandem/cmd/tandem/lab"
-	"tandem/cmd/tandem/nodes"
-	"tandem/cmd/tandem/online"
-	"tandem/cmd/tandem/prices"
 	"tandem/fsm/core"
-)
-
-// Each of these types holds the CLI commands for one subject. The commands share the helper methods of the app type,
-// but cannot call the commands of another subject.
-type (
-	clusterCommands struct{ *app } // nodes, backups and alarms
-	moneyCommands   struct{ *app } // accounts, payments and rates
-	callCommands    struct{ *app } // live calls, CDRs, routes and reports
 )
 
 const rootHelp = `Tandem is a clustered softswitch that routes and bills SIP and H.323 calls.
@@ -51,7 +39,6 @@ const firstCall = `  # From nothing to a billed call, on this machine:
 
 // root returns the command tree.
 func (a *app) root() *cobra.Command {
-	cluster := clusterCommands{a}
 	root := &cobra.Command{
 		Use:           "tandem",
 		Short:         "Run and manage a clustered softswitch",
@@ -60,7 +47,7 @@ func (a *app) root() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          cobra.NoArgs,
-		RunE:          a.API(cluster.status),
+		RunE:          a.API(a.status),
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
@@ -72,11 +59,11 @@ func (a *app) root() *cobra.Command {
 	a.Flags.Bind(root.PersistentFlags())
 	a.addCommands(root)
 	// These commands also exist below others: "tandem invoice" is short for "tandem account invoice", for example.
-	for _, short := range []*cobra.Command{a.doctorCommand(), invoicing.Command(a.Session), a.didCommand()} {
+	for _, short := range []*cobra.Command{a.doctorCommand(), a.invoiceCommand(), a.didCommand()} {
 		short.Hidden = true
 		root.AddCommand(short)
 	}
-	root.AddCommand(cluster.watchdogCommand(), help.ManCommand())
+	root.AddCommand(a.watchdogCommand(), help.ManCommand())
 	root.SetHelpCommand(help.Command())
 	root.SetHelpCommandGroupID("tools")
 	a.completeNames(root)
@@ -86,7 +73,6 @@ func (a *app) root() *cobra.Command {
 
 // addCommands adds the top-level commands. There are at most 25, so a new command usually belongs under one of them.
 func (a *app) addCommands(root *cobra.Command) {
-	cluster, money, call := clusterCommands{a}, moneyCommands{a}, callCommands{a}
 	section := func(id, title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
 		for _, c := range commands {
@@ -99,31 +85,31 @@ func (a *app) addCommands(root *cobra.Command) {
 		return parent
 	}
 	section("business", "Customers, carriers and rates:",
-		with(money.accountCommand(), money.paymentCommand(), money.packageCommand(), money.subscriptionCommand(), money.cardCommand(),
-			invoicing.Command(a.Session), online.Command(a.Session), a.entityCommand(core.SubjectPaymentProvider)),
+		with(a.accountCommand(), a.paymentCommand(), a.packageCommand(), a.subscriptionCommand(), a.cardCommand(),
+			a.invoiceCommand(), a.onlinePaymentCommand(), a.entityCommand(core.SubjectPaymentProvider)),
 		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule),
-			with(a.entityCommand(core.SubjectHeaderRule), call.headerRuleTry())),
+			with(a.entityCommand(core.SubjectHeaderRule), a.headerRuleTry())),
 		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),
-		with(money.rateCommand(), money.calendarCommand(), money.currencyCommand()),
+		with(a.rateCommand(), a.calendarCommand(), a.currencyCommand()),
 		with(a.numberCommand(), a.didCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
 			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),
 			a.signingKeyCommand(), a.entityCommand(core.SubjectTrustList),
 			a.entityCommand(core.SubjectAccessNumber), a.entityCommand(core.SubjectMenu), a.entityCommand(core.SubjectBoundNumber)),
 		a.applyCommand())
 	section("traffic", "Traffic:",
-		with(call.callsCommand(), call.trafficCommand(), call.eventsCommand(), call.soundCommand(), call.promptCommand(), call.listenCommand()),
-		with(call.cdrCommand(), prices.Reconcile(a.Session), call.sinkCommand(), call.recordingCommand()),
-		call.routeCommand(),
-		with(call.reportsCommand(), call.scheduleCommand(), a.entityCommand(core.SubjectLetterhead, call.logoCommand())),
-		call.blacklistCommand(),
-		with(call.fraudCommand(), call.fraudRuleCommand(), a.entityCommand(core.SubjectNetworkList, a.networkImport())))
+		with(a.callsCommand(), a.trafficCommand(), a.eventsCommand(), a.soundCommand(), a.promptCommand(), a.listenCommand()),
+		with(a.cdrCommand(), a.reconcileCommand(), a.sinkCommand(), a.recordingCommand()),
+		a.routeCommand(),
+		with(a.reportsCommand(), a.scheduleCommand(), a.entityCommand(core.SubjectLetterhead, a.logoCommand())),
+		a.blacklistCommand(),
+		with(a.fraudCommand(), a.fraudRuleCommand(), a.entityCommand(core.SubjectNetworkList, a.networkImport())))
 	section("cluster", "Cluster:",
-		cluster.initCommand(), cluster.serveCommand(), cluster.statusCommand(),
-		nodes.Command(a.Session),
-		with(nodes.Cluster(a.Session), cluster.membersCommand(), cluster.raftCommand(),
-			cluster.backupCommand(), cluster.recoverCommand(), cluster.logCommand(), cluster.certificateCommand()),
-		with(cluster.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), cluster.channelCommand()),
-		with(cluster.configCommand(), a.doctorCommand(), a.contextCommand()),
+		a.initCommand(), a.serveCommand(), a.statusCommand(),
+		a.nodeGroup(),
+		with(a.clusterGroup(), a.membersCommand(), a.raftCommand(),
+			a.backupCommand(), a.recoverCommand(), a.logCommand(), a.certificateCommand()),
+		with(a.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), a.channelCommand()),
+		with(a.configCommand(), a.doctorCommand(), a.contextCommand()),
 		a.paramCommand(),
 		with(a.userCommand(), a.entityCommand(core.SubjectRole), a.tokenCommand(), a.auditCommand()))
 	section("tools", "Tools:", append(lab.Commands(a.Session), a.versionCommand())...)

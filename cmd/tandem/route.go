@@ -8,18 +8,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) routeCommand() *cobra.Command {
+func (a *app) routeCommand() *cobra.Command {
 	return cli.Group("route", "Simulate and explain the routing of calls", a.routeSimulate(), a.routeBatch(), a.routeExplain(), a.routeQuality(), a.routeMatch())
 }
 
 // simulation sets up a CLI command that simulates a call. It adds the flags that say where the call comes from, and
 // passes their values to the callback.
-func (a callCommands) simulation(cmd *cobra.Command, run func(context.Context, *client.Client, client.SimulateRequest, string) error) *cobra.Command {
+func (a *app) simulation(cmd *cobra.Command, run func(context.Context, *client.Client, client.SimulateRequest, string) error) *cobra.Command {
 	var s client.SimulateRequest
 	f := cmd.Flags()
 	f.StringVar(&s.Account, "account", "", "simulate a call from this account's first mapping gateway")
@@ -36,14 +36,14 @@ func (a callCommands) simulation(cmd *cobra.Command, run func(context.Context, *
 	return cmd
 }
 
-func (a callCommands) routeSimulate() *cobra.Command {
+func (a *app) routeSimulate() *cobra.Command {
 	return a.simulation(&cobra.Command{
 		Use: "simulate NUMBER", Args: cobra.ExactArgs(1), Short: "Show how a call would be priced and routed, without placing it",
 		Example: "  tandem route simulate 8613800138000 --account acme --caller 442071234567",
 	}, a.simulate)
 }
 
-func (a callCommands) simulate(ctx context.Context, c *client.Client, s client.SimulateRequest, callee string) error {
+func (a *app) simulate(ctx context.Context, c *client.Client, s client.SimulateRequest, callee string) error {
 	s.Callee = callee
 	sim, _, err := c.Simulate(ctx, s)
 	if err != nil {

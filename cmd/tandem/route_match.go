@@ -6,14 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
-func (a callCommands) routeMatch() *cobra.Command {
+func (a *app) routeMatch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "match NUMBER", Short: "Test a dial plan, number list or number group against a number", Args: cobra.ExactArgs(1),
 		Example: "  tandem route match 030123 --plan 00:,0:49\n  tandem route match 4990012345 --group premium",

@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) routeQuality() *cobra.Command {
+func (a *app) routeQuality() *cobra.Command {
 	cmd := &cobra.Command{Use: "quality [GATEWAY]", Args: cobra.MaximumNArgs(1), Short: "Compare the recent quality of routing gateways, or show one gateway's quality by destination"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.Quality(ctx, cmp.Or(args...))
@@ -86,7 +86,7 @@ func (a *app) gatewayResume() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) routeExplain() *cobra.Command {
+func (a *app) routeExplain() *cobra.Command {
 	cmd := &cobra.Command{Use: "explain CDR", Args: cobra.ExactArgs(1), Short: "Explain how a past call was routed, and how it would be routed now"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		seq, err := parseSeq(args[0])
@@ -128,14 +128,14 @@ type routed struct {
 	Profit  *billing.Price `json:"profit,omitempty"`
 }
 
-func (a callCommands) routeBatch() *cobra.Command {
+func (a *app) routeBatch() *cobra.Command {
 	return a.simulation(&cobra.Command{
 		Use: "batch FILE", Args: cobra.ExactArgs(1), Short: "Show the first-choice route and the profit per minute for each number in a file",
 		Example: "  tandem route batch numbers.txt --account acme -o csv", PreRun: a.AllowTimeForFiles,
 	}, a.simulateFile)
 }
 
-func (a callCommands) simulateFile(ctx context.Context, c *client.Client, s client.SimulateRequest, file string) error {
+func (a *app) simulateFile(ctx context.Context, c *client.Client, s client.SimulateRequest, file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err

@@ -15,16 +15,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/help"
-	"tandem/cmd/tandem/service"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/help"
+	"tandem/cmd/tandem/internal/service"
 	"tandem/node"
 	"tandem/node/api"
 	"tandem/node/failover"
 	"tandem/node/host/config"
 )
 
-func (a clusterCommands) serveCommand() *cobra.Command {
+func (a *app) serveCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "serve", Short: "Run a node", Args: cobra.NoArgs}
 	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "configuration file (TANDEM_CONFIG)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -41,7 +41,7 @@ func (a clusterCommands) serveCommand() *cobra.Command {
 }
 
 // serve runs a node until ctx ends.
-func (a clusterCommands) serve(ctx context.Context, file string, c config.Config, manual api.Manual) error {
+func (a *app) serve(ctx context.Context, file string, c config.Config, manual api.Manual) error {
 	var level slog.LevelVar
 	log := a.loggerAt(c.Log, &level)
 	fatal := func(err error) {
@@ -126,10 +126,10 @@ func greeting(c config.Config) string {
 
 // logger returns a logger that writes to standard error. Unless the configuration sets the format, it writes text to a
 // terminal and JSON otherwise.
-func (a clusterCommands) logger(c config.Log) *slog.Logger { return a.loggerAt(c, new(slog.LevelVar)) }
+func (a *app) logger(c config.Log) *slog.Logger { return a.loggerAt(c, new(slog.LevelVar)) }
 
 // loggerAt returns a logger for the given configuration. Its log level can be changed later through the LevelVar.
-func (a clusterCommands) loggerAt(c config.Log, level *slog.LevelVar) *slog.Logger {
+func (a *app) loggerAt(c config.Log, level *slog.LevelVar) *slog.Logger {
 	setLevel(c, level)
 	opts := &slog.HandlerOptions{Level: level}
 	if c.Format == "text" || c.Format == "" && a.Terminal {

@@ -8,15 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/node/client"
 	sinks "tandem/node/office/sink/target"
 )
 
-func (a callCommands) sinkCommand() *cobra.Command {
+func (a *app) sinkCommand() *cobra.Command {
 	type S = client.Sink
 	columns := []render.Column[S]{
 		cli.Col("ID", func(s S) any { return s.ID }),
@@ -43,13 +43,13 @@ func (a callCommands) sinkCommand() *cobra.Command {
 	})
 	n := a.noun(core.SubjectSink)
 	show := n.show(func(t target) error {
-		_, err := showObject(a.app, t, slices.Concat(columns, details))
+		_, err := showObject(a, t, slices.Concat(columns, details))
 		return err
 	})
 	return n.group(list, show, n.create(), n.set(), n.remove(), a.sinkSeek(), a.sinkSQL())
 }
 
-func (a callCommands) sinkSeek() *cobra.Command {
+func (a *app) sinkSeek() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "seek ID oldest|now|DAY|CDR", Short: "Resend or skip CDRs by choosing the next CDR that a sink (export target) receives", Args: cobra.ExactArgs(2),
 		Example: "  tandem cdr sink seek warehouse 2026-12-01 --yes",
@@ -67,7 +67,7 @@ func (a callCommands) sinkSeek() *cobra.Command {
 	return cmd
 }
 
-func (a callCommands) sinkSQL() *cobra.Command {
+func (a *app) sinkSQL() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "sql postgres|clickhouse", Short: "Print the SQL that creates the CDR table, or example queries",
 		ValidArgs: []string{exports.SinkPostgres, exports.SinkClickHouse}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),

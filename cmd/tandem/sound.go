@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a callCommands) soundCommand() *cobra.Command {
+func (a *app) soundCommand() *cobra.Command {
 	return cli.Group("sound", "Manage sounds that can be played into calls",
 		&cobra.Command{Use: "list", Short: "List sounds", Args: cobra.NoArgs, RunE: a.API(a.soundList)},
 		&cobra.Command{Use: "import ID FILE", Short: "Import a WAV file (mono, 8,000 Hz, at most one minute)", Args: cobra.ExactArgs(2), RunE: a.API(a.soundImport)},
@@ -21,7 +21,7 @@ func (a callCommands) soundCommand() *cobra.Command {
 	)
 }
 
-func (a callCommands) soundList(ctx context.Context, c *client.Client, _ []string) error {
+func (a *app) soundList(ctx context.Context, c *client.Client, _ []string) error {
 	sounds, err := c.Sounds(ctx)
 	if err != nil {
 		return err
@@ -32,7 +32,7 @@ func (a callCommands) soundList(ctx context.Context, c *client.Client, _ []strin
 	})
 }
 
-func (a callCommands) soundImport(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) soundImport(ctx context.Context, c *client.Client, args []string) error {
 	wav, err := os.ReadFile(args[1])
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func soundExport(ctx context.Context, c *client.Client, args []string) error {
 	return os.WriteFile(args[1], wav, 0o600)
 }
 
-func (a callCommands) soundRemove(ctx context.Context, c *client.Client, args []string) error {
+func (a *app) soundRemove(ctx context.Context, c *client.Client, args []string) error {
 	if !a.Flags.Yes {
 		return cli.Refused("remove sound "+args[0], "it cannot be undone")
 	}

@@ -9,17 +9,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/nodes"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
 
-func (a clusterCommands) statusCommand() *cobra.Command {
+func (a *app) statusCommand() *cobra.Command {
 	return &cobra.Command{Use: "status", Short: "Show the health of the cluster (the default command)", Args: cobra.NoArgs, RunE: a.API(a.status)}
 }
 
-func (a clusterCommands) status(ctx context.Context, c *client.Client, _ []string) error {
+func (a *app) status(ctx context.Context, c *client.Client, _ []string) error {
 	s, _, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -141,7 +140,7 @@ func alarmLines(p render.Printer, all []client.Alarm) string {
 func outOfPlace(s client.Status) []string {
 	var out []string
 	for _, n := range s.Draining {
-		text := fmt.Sprintf("%s is %s, %s left, requested by %s", n.Node, nodes.State(n), cli.Count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
+		text := fmt.Sprintf("%s is %s, %s left, requested by %s", n.Node, nodeState(n), cli.Count(n.Calls, "call"), cmp.Or(n.DrainBy, "itself"))
 		if n.DrainReason != "" {
 			text += ": " + n.DrainReason
 		}
@@ -159,7 +158,7 @@ func outOfPlace(s client.Status) []string {
 	return out
 }
 
-func (a clusterCommands) membersCommand() *cobra.Command {
+func (a *app) membersCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "members", Short: "List the cluster's members with their addresses and voting roles", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Cluster().Members(ctx)
@@ -184,7 +183,7 @@ func (a clusterCommands) membersCommand() *cobra.Command {
 	return cmd
 }
 
-func (a clusterCommands) raftCommand() *cobra.Command {
+func (a *app) raftCommand() *cobra.Command {
 	peers := &cobra.Command{Use: "peers", Short: "List the Raft peers as the contacted node sees them", Args: cobra.NoArgs}
 	peers.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Cluster().Peers(ctx)
@@ -206,10 +205,10 @@ func (a clusterCommands) raftCommand() *cobra.Command {
 			cli.Col("DISK HANGS", func(p P) any { return cli.OrNothing(p.DiskStalled) }),
 		})
 	})
-	return cli.Group("raft", "Inspect the Raft consensus and transfer the leadership", peers, a.raftElections(), nodes.Transfer(a.Session))
+	return cli.Group("raft", "Inspect the Raft consensus and transfer the leadership", peers, a.raftElections(), a.raftTransferCommand())
 }
 
-func (a clusterCommands) raftElections() *cobra.Command {
+func (a *app) raftElections() *cobra.Command {
 	cmd := &cobra.Command{Use: "elections", Short: "List the changes of cluster leader that the queried node has seen since it started", Args: cobra.NoArgs}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		list, err := c.Cluster().Elections(ctx)

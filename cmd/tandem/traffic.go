@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
-	"tandem/cmd/tandem/settings"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/node/client"
 )
 
-func (a callCommands) trafficCommand() *cobra.Command {
+func (a *app) trafficCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "stats", Args: cobra.NoArgs, Short: "Show recent ASR, ACD, PDD and revenue by minute, account or gateway",
 		Example: "  tandem calls stats --by egress --last 15m\n  tandem calls stats --by account --name acme --last 24h --step 1h",

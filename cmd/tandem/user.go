@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/fsm/core"
 	"tandem/node/api"
 	"tandem/node/client"

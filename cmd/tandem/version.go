@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cluster/format"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 )
 
 func (a *app) versionCommand() *cobra.Command {

@@ -20,7 +20,7 @@ import (
 )
 
 // watchdogCommand returns the command that runs a node's watchdog. Only "tandem serve" starts it.
-func (a clusterCommands) watchdogCommand() *cobra.Command {
+func (a *app) watchdogCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "watchdog", Short: "Watch a node's process, and notify the other nodes when it exits", Args: cobra.NoArgs, Hidden: true}
 	file := cmd.Flags().String("config", "", "the node's configuration file")
 	pid := cmd.Flags().Int("pid", 0, "the node's process ID")
@@ -37,7 +37,7 @@ func (a clusterCommands) watchdogCommand() *cobra.Command {
 }
 
 // watchNode waits until a node's process has ended, and then notifies the node's peers.
-func (a clusterCommands) watchNode(ctx context.Context, c config.Config, pid int) error {
+func (a *app) watchNode(ctx context.Context, c config.Config, pid int) error {
 	log := a.logger(c.Log).With("watchdog", os.Getpid())
 	if err := watchdog.Urgent(); err != nil {
 		log.Debug("raising the watchdog's priority failed", "err", err)
@@ -69,7 +69,7 @@ func (a clusterCommands) watchNode(ctx context.Context, c config.Config, pid int
 
 // keepWatchdog starts a node's watchdog process and keeps it running. The returned function tells the watchdog that the
 // node is shutting down, but does not end the watchdog process.
-func (a clusterCommands) keepWatchdog(file string, n *node.Node, log *slog.Logger) (stop func()) {
+func (a *app) keepWatchdog(file string, n *node.Node, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {

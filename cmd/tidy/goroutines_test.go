@@ -28,7 +28,7 @@ var uncontained = map[string][]string{
 }
 
 // checkGoroutines checks rule 23: each goroutine and timer of a node contains its panics.
-func (h *house) checkGoroutines(p *pkg) {
+func (h *repository) checkGoroutines(p *pkg) {
 	path := inner(p.ImportPath)
 	if top, _, _ := strings.Cut(path, "/"); !slices.Contains([]string{"node", "sip", "media", "cluster"}, top) {
 		return
@@ -51,7 +51,7 @@ func mayPanic(path, function string) bool {
 	return false
 }
 
-func (h *house) checkStarts(f *file, fn *ast.FuncDecl) {
+func (h *repository) checkStarts(f *file, fn *ast.FuncDecl) {
 	groups := map[string]bool{}
 	ast.Inspect(fn, func(n ast.Node) bool {
 		starts := false

@@ -86,7 +86,7 @@ var clock = []string{
 }
 
 // checkFolders checks the first part of rule 2: the layout of the top-level folders.
-func (h *house) checkFolders() {
+func (h *repository) checkFolders() {
 	entries, err := os.ReadDir(h.root)
 	if err != nil {
 		h.findings = append(h.findings, finding{h.root, 0, 2, err.Error()})
@@ -100,7 +100,7 @@ func (h *house) checkFolders() {
 }
 
 // checkReasons checks the last part of rule 2: ARCHITECTURE.md has a line for each row of the import table.
-func (h *house) checkReasons() {
+func (h *repository) checkReasons() {
 	const name = "ARCHITECTURE.md"
 	text, err := os.ReadFile(filepath.Join(h.root, name))
 	if err != nil {
@@ -121,7 +121,7 @@ func (h *house) checkReasons() {
 }
 
 // checkImports checks rule 2: each package imports only the packages and libraries that are allowed for it.
-func (h *house) checkImports(p *pkg) {
+func (h *repository) checkImports(p *pkg) {
 	from := inner(p.ImportPath)
 	row, ok := longest(imports, from)
 	for _, f := range p.files {
@@ -197,7 +197,7 @@ func rank(path string) int {
 
 // reach returns the import paths of the packages of this module that the given
 // folders reach through their imports, themselves included.
-func (h *house) reach(roots ...string) map[string]bool {
+func (h *repository) reach(roots ...string) map[string]bool {
 	seen := map[string]bool{}
 	var walk func(path string)
 	walk = func(path string) {
@@ -220,7 +220,7 @@ func (h *house) reach(roots ...string) map[string]bool {
 
 // checkPurity checks rule 8: the state machine and its dependencies use no clock, randomness or I/O. Files with the
 // build tag plants are exempt, because they are not part of the product.
-func (h *house) checkPurity(p *pkg) {
+func (h *repository) checkPurity(p *pkg) {
 	for _, f := range p.product() {
 		if planted(f) {
 			continue

@@ -12,13 +12,13 @@ type sizes struct {
 	methods int // methods of a type
 }
 
-var houseSizes = sizes{lines: 8000, methods: 120}
+var sizeLimits = sizes{lines: 8000, methods: 120}
 
 // warningPrefix starts the text of a finding that does not fail the test.
 const warningPrefix = "warning: "
 
 // checkSizes warns of large packages and types.
-func (h *house) checkSizes(limits sizes) {
+func (h *repository) checkSizes(limits sizes) {
 	for path, p := range h.packages {
 		warn := func(format string, args ...any) {
 			h.findings = append(h.findings, finding{inner(path), 0, 3, warningPrefix + fmt.Sprintf(format, args...)})

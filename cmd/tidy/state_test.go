@@ -9,7 +9,7 @@ import (
 
 // checkState checks rule 29: no mutable package-level state, and no init functions. A package-level variable must be a
 // table or a sentinel. It gets its value in its declaration, and the package never writes to it or takes its address.
-func (h *house) checkState(p *pkg) {
+func (h *repository) checkState(p *pkg) {
 	written := writes(p)
 	for _, f := range p.product() {
 		for _, d := range f.syntax.Decls {
@@ -29,7 +29,7 @@ func (h *house) checkState(p *pkg) {
 	}
 }
 
-func (h *house) checkVar(p *pkg, f *file, spec *ast.ValueSpec, written map[types.Object]token.Pos) {
+func (h *repository) checkVar(p *pkg, f *file, spec *ast.ValueSpec, written map[types.Object]token.Pos) {
 	if embeds(spec.Doc) {
 		return
 	}

@@ -31,7 +31,7 @@ const module = "tandem"
 // TestTidy checks the whole module against the house rules. Fix a finding in the code; never loosen a rule to let a
 // change in.
 func TestTidy(t *testing.T) {
-	for _, f := range inspect(t, filepath.Join("..", ".."), houseSizes) {
+	for _, f := range inspect(t, filepath.Join("..", ".."), sizeLimits) {
 		if strings.HasPrefix(f.text, warningPrefix) {
 			t.Log(f)
 		} else {
@@ -70,8 +70,8 @@ func (f finding) String() string {
 	return fmt.Sprintf("%s:%d: rule %d: %s", f.file, f.line, f.rule, f.text)
 }
 
-// house is a parsed module together with its findings.
-type house struct {
+// repository is a parsed module together with its findings.
+type repository struct {
 	root     string
 	fset     *token.FileSet
 	packages map[string]*pkg // by import path
@@ -132,7 +132,7 @@ func inspect(t *testing.T, root string, limits sizes) []finding {
 }
 
 // load lists and parses the module at root. It does not load imported modules, so it needs no network.
-func load(root string) (*house, error) {
+func load(root string) (*repository, error) {
 	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Dir,Name,GoFiles,IgnoredGoFiles,TestGoFiles,XTestGoFiles,Imports,Module", "./...")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "GOFLAGS=-mod=readonly", "GOWORK=off")
@@ -142,7 +142,7 @@ func load(root string) (*house, error) {
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w: %s", err, stderr.Bytes())
 	}
-	h := &house{root: root, fset: token.NewFileSet(), packages: map[string]*pkg{}}
+	h := &repository{root: root, fset: token.NewFileSet(), packages: map[string]*pkg{}}
 	for dec := json.NewDecoder(bytes.NewReader(out)); ; {
 		p := new(pkg)
 		if err := dec.Decode(p); errors.Is(err, io.EOF) {
@@ -158,7 +158,7 @@ func load(root string) (*house, error) {
 }
 
 // parse reads the files of p and resolves its names.
-func (h *house) parse(p *pkg) error {
+func (h *repository) parse(p *pkg) error {
 	var product []*ast.File
 	names := slices.Concat(p.GoFiles, p.IgnoredGoFiles, p.TestGoFiles, p.XTestGoFiles)
 	for _, name := range names {
@@ -185,7 +185,7 @@ func (h *house) parse(p *pkg) error {
 	}
 	p.info = &types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}
 	conf := types.Config{
-		Importer:         blind{},
+		Importer:         emptyImporter{},
 		Error:            func(error) {}, // other packages are unknown here
 		IgnoreFuncBodies: false,
 	}
@@ -193,14 +193,14 @@ func (h *house) parse(p *pkg) error {
 	return nil
 }
 
-// blind is an importer that loads nothing. Only a package's own names and the names of its imports are resolved, which
+// emptyImporter is an importer that loads nothing. Only a package's own names and the names of its imports are resolved, which
 // is enough for the rules.
-type blind struct{}
+type emptyImporter struct{}
 
-func (blind) Import(string) (*types.Package, error) { return nil, errors.New("not loaded") }
+func (emptyImporter) Import(string) (*types.Package, error) { return nil, errors.New("not loaded") }
 
 // report adds a finding at pos.
-func (h *house) report(f *file, pos token.Pos, rule int, format string, args ...any) {
+func (h *repository) report(f *file, pos token.Pos, rule int, format string, args ...any) {
 	h.findings = append(h.findings, finding{f.name, h.fset.Position(pos).Line, rule, fmt.Sprintf(format, args...)})
 }
 
@@ -223,7 +223,7 @@ var (
 
 // checkComment checks rule 1: each package has one package comment, in the file named after the package or in doc.go.
 // The comment says what the package owns, what it never does, and how to use it.
-func (h *house) checkComment(p *pkg) {
+func (h *repository) checkComment(p *pkg) {
 	var documented []*file
 	for _, f := range p.product() {
 		if f.syntax.Doc != nil {
@@ -258,7 +258,7 @@ func (h *house) checkComment(p *pkg) {
 }
 
 // checkFile checks rule 3: files are short and have plain names.
-func (h *house) checkFile(f *file) {
+func (h *repository) checkFile(f *file) {
 	if ast.IsGenerated(f.syntax) {
 		return
 	}
@@ -272,7 +272,7 @@ func (h *house) checkFile(f *file) {
 
 // checkFuncs checks rule 4: functions have fewer than 70 lines, not counting composite literals, and are not split into
 // numbered parts such as foo1 and foo2.
-func (h *house) checkFuncs(f *file) {
+func (h *repository) checkFuncs(f *file) {
 	if f.test || ast.IsGenerated(f.syntax) {
 		return
 	}
@@ -305,7 +305,7 @@ func receiver(fn *ast.FuncDecl) string {
 
 // measure reports fn if it is too long. Lines of composite literals do not count, and a function inside such a literal
 // is measured separately.
-func (h *house) measure(f *file, fn ast.Node, name string) {
+func (h *repository) measure(f *file, fn ast.Node, name string) {
 	lines := h.span(fn)
 	ast.Inspect(fn, func(n ast.Node) bool {
 		lit, ok := n.(*ast.CompositeLit)
@@ -319,6 +319,6 @@ func (h *house) measure(f *file, fn ast.Node, name string) {
 	}
 }
 
-func (h *house) span(n ast.Node) int {
+func (h *repository) span(n ast.Node) int {
 	return h.fset.Position(n.End()).Line - h.fset.Position(n.Pos()).Line + 1
 }

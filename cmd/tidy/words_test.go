@@ -41,7 +41,7 @@ var (
 const frozenName = `"cluster.pledge"`
 
 // checkWords checks rule 25: the code uses the standard terms of the field, each with one meaning.
-func (h *house) checkWords(f *file) {
+func (h *repository) checkWords(f *file) {
 	if f.name == "cmd/tidy/words_test.go" {
 		return
 	}
@@ -61,7 +61,7 @@ func (h *house) checkWords(f *file) {
 }
 
 // checkDocuments applies rule 25 to the Markdown files, deep enough to include the manual.
-func (h *house) checkDocuments() {
+func (h *repository) checkDocuments() {
 	for depth := range 5 {
 		names, _ := fs.Glob(os.DirFS(h.root), strings.Repeat("*/", depth)+"*.md") // the pattern is valid
 		for _, name := range names {
@@ -72,7 +72,7 @@ func (h *house) checkDocuments() {
 	}
 }
 
-func (h *house) checkText(name string) {
+func (h *repository) checkText(name string) {
 	text, err := os.ReadFile(filepath.Join(h.root, name))
 	if err != nil {
 		h.findings = append(h.findings, finding{name, 0, 25, err.Error()})

@@ -22,10 +22,10 @@ const (
 	// assumed to have died, and the message is due again. The timeout for sending a message is shorter than this lease.
 	attemptLease = 90 * time.Second
 	// After a failed attempt to deliver an alarm, the retry delay starts at firstRetry and doubles up to lastRetry.
-	// Retries stop once deliveryPatience has elapsed.
+	// Retries stop once deliveryTimeout has elapsed.
 	firstRetry       = 10 * time.Second
 	lastRetry        = 15 * time.Minute
-	deliveryPatience = 24 * time.Hour
+	deliveryTimeout = 24 * time.Hour
 )
 
 // Delivery is an alarm notification that has not yet been delivered to its notification channel.
@@ -210,7 +210,7 @@ func (b *Deliver) apply(_ *core.Tx, s *State) core.Outcome {
 		s.editAlarmTotals().Delivered++
 	case b.Done && b.Attempt == d.Attempts:
 		d.Error, d.Due = b.Error, s.env.Now.Add(min(firstRetry<<min(d.Attempts-1, 16), lastRetry))
-		if s.env.Now.Sub(d.Event.At) >= deliveryPatience {
+		if s.env.Now.Sub(d.Event.At) >= deliveryTimeout {
 			d.Due = 0
 		}
 	default:

@@ -69,7 +69,7 @@ func (c *Call) reservingRate(r billing.Rate) billing.Rate {
 
 // limitByAgents shortens a call's next grant of talk time to what all of its resellers can pay for. If a reseller
 // cannot pay for any more time, its ID is returned too. The call may still be in setup.
-func (s *cashier) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, short string) {
+func (s *charger) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, short string) {
 	for _, h := range c.Agents {
 		if !h.Pays() {
 			continue
@@ -97,7 +97,7 @@ func (s *cashier) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, s
 
 // reserveAgents makes each reseller reserve enough money for the talk time granted to a call. A reseller can be short
 // of money only for an emergency call. In that case its whole available balance is reserved.
-func (s *cashier) reserveAgents(tx *core.Tx, c *Call) {
+func (s *charger) reserveAgents(tx *core.Tx, c *Call) {
 	talk := c.Granted
 	if c.Emergency() {
 		talk = min(talk, billing.LongestQuota)
@@ -121,7 +121,7 @@ func (s *cashier) reserveAgents(tx *core.Tx, c *Call) {
 
 // answerAgents updates the resellers' rates and reservations when a call is answered. A rate lists its time-of-day
 // price changes as offsets from the start of the call. This function converts them to offsets from the answer time.
-func (s *cashier) answerAgents(tx *core.Tx, c *Call) {
+func (s *charger) answerAgents(tx *core.Tx, c *Call) {
 	if slices.ContainsFunc(c.Agents, func(h billing.Share) bool { return len(h.Rate.Changes) > 0 }) {
 		c.Agents = billing.SharesSince(c.Agents, c.Answered.Sub(c.Started))
 		s.reserveAgents(tx, c)

@@ -230,14 +230,14 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
 	c.Codec, c.CallerCodec, c.CalleeMedia, c.Attempts, c.Stored = b.Codec, b.CallerCodec, b.PeerMedia, b.Attempts, cmp.Or(b.Stored, c.Stored)
 	if len(c.Rate.Changes) > 0 {
-		s.cashier.answerAtHours(tx, c)
+		s.charger.answerAtHours(tx, c)
 	}
-	s.cashier.answerAgents(tx, c)
-	s.cashier.markLast(tx, c, c.LastGrant && !s.cashier.canReclaim(c))
-	s.cashier.reprice(tx, c)
+	s.charger.answerAgents(tx, c)
+	s.charger.markLast(tx, c, c.LastGrant && !s.charger.canReclaim(c))
+	s.charger.reprice(tx, c)
 	r = Result{Grant: c.grant(c.Granted)}
 	if c.candidate().Service != "" {
-		Attendant{s}.answerLocally(tx, c)
+		s.answerLocally(tx, c)
 	}
 	// A call that was granted no talk time ends immediately, so do not connect it to another call.
 	if c.Control != nil && c.Granted > 0 {
@@ -249,7 +249,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 // answerAtHours updates a call with time-of-day prices when it is answered. It recomputes how far into the call each
 // price change falls. It also releases surplus reserved money: while the answer time was unknown, money was reserved at
 // the highest price.
-func (s *cashier) answerAtHours(tx *core.Tx, c *Call) {
+func (s *charger) answerAtHours(tx *core.Tx, c *Call) {
 	c.Rate = c.Rate.Since(c.Answered.Sub(c.Started))
 	needed := c.Cover().Cost(c.Granted)
 	if needed >= c.Reserved {
@@ -311,7 +311,7 @@ func (s *State) ExtendCall(tx *core.Tx, cmd *core.Command, b *ExtendCall) Result
 		return s.gone(b.Call)
 	}
 	before := c.Granted
-	if !s.cashier.reserveQuota(tx, c) {
+	if !s.charger.reserveQuota(tx, c) {
 		return Result{Code: core.NoFunds, Grant: c.grant(0)}
 	}
 	c.QuotaSeq = b.QuotaSeq
@@ -320,7 +320,7 @@ func (s *State) ExtendCall(tx *core.Tx, cmd *core.Command, b *ExtendCall) Result
 
 // reserveQuota reserves another quota of talk time for an answered call. It reports false if any payer cannot afford
 // another quota, or if a fraud rule allows no more spending.
-func (s *cashier) reserveQuota(tx *core.Tx, c *Call) bool {
+func (s *charger) reserveQuota(tx *core.Tx, c *Call) bool {
 	a := s.ledger.EditAccount(tx, c.Account)
 	now := billing.Quota{Granted: c.Granted, Prepaid: c.prepaid(), Reserved: c.Reserved, Last: c.LastGrant}
 	follow := func() (billing.Quota, bool) {

@@ -35,7 +35,7 @@ func (s *State) transfer(tx *core.Tx, b *TransferCall, kind, referrer Kinds) Res
 		return r
 	}
 	if s.live.Get(b.Call) == nil { // the new call tripped a fraud rule, which ended the original call
-		s.desert(tx, r.Call, b.Call, s.env.Now)
+		s.losePartner(tx, r.Call, b.Call, s.env.Now)
 		return s.gone(b.Call)
 	}
 	s.control(tx, b.Call, func(k *Control) { k.Pending, k.Keep = r.Call, keep })
@@ -101,7 +101,7 @@ func (s *State) followAnswer(tx *core.Tx, id core.CallID, k Control, at core.Tim
 		r := (&TransferCall{Call: id, To: k.Next, Blind: true}).apply(tx, s, "")
 		s.control(tx, id, func(k *Control) {
 			if k.Next = (Dial{}); r.Code != core.OK {
-				k.Deserted = at
+				k.PartnerLost = at
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 	if k.Peer == k.Pending {
 		return
 	}
-	s.desert(tx, k.Peer, id, at)
+	s.losePartner(tx, k.Peer, id, at)
 	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant, k.Dialogue = k.Pending, bothLegs&^legOf(k.Keep), nil })
 	// Bill the original call now, unless its caller goes on paying for it after the transfer. That is the case if the
 	// caller dialled a service such as a voice menu, or if the callee made the transfer. An incoming call to a DID also
@@ -131,7 +131,7 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 // is kept for the caller's leg, but its rate and gateway are cleared.
 func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	e := ending{at: max(at, c.Answered), reason: core.EndTransferred, by: core.ByServer, node: c.Owner}
-	s.cashier.waiveShort(tx, c, &e, false)
+	s.charger.waiveShort(tx, c, &e, false)
 	r := s.closeBooks(tx, c, e)
 	s.write(tx, &r)
 	charged := *c
@@ -144,16 +144,16 @@ func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	return &r
 }
 
-// desert updates a call whose partner call has ended or has been bridged to a third call. The arguments are the IDs of
+// losePartner updates a call whose partner call has ended or has been bridged to a third call. The arguments are the IDs of
 // the remaining call and of the partner. If the two were bridged, desert marks the remaining call for hang-up. The node
 // that serves that call then ends it, because only that node has the media statistics for the CDR.
-func (s *State) desert(tx *core.Tx, id, by core.CallID, at core.Time) {
+func (s *State) losePartner(tx *core.Tx, id, by core.CallID, at core.Time) {
 	if id == (core.CallID{}) {
 		return
 	}
 	s.control(tx, id, func(k *Control) {
 		if k.Peer == by {
-			k.Deserted = cmp.Or(k.Deserted, at)
+			k.PartnerLost = cmp.Or(k.PartnerLost, at)
 		}
 		if k.Pending == by {
 			k.Pending, k.Keep = core.CallID{}, 0

@@ -131,7 +131,7 @@ type Call struct {
 	Target     uint8          // the index of this call among the candidates of Forwarded
 	Winner     core.CallID    // the forwarded call that has answered first among the targets that ring together
 	Stored     headers.Values // what header rules have stored until the answer
-	Offspring  uint8          // the number of calls that were started by forwarding this call, directly or not
+	ForwardedCalls  uint8          // the number of calls that were started by forwarding this call, directly or not
 	Identity   *stir.Record
 	DID        string     // see CDR.DID
 	Withheld   bool       // see CDR.Withheld
@@ -229,7 +229,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 191, &l.Forwarded, core.WireCallID)
 	wire.Add(&x, 220, &l.Target, (*wire.Codec).U8)
 	wire.Add(&x, 221, &l.Winner, core.WireCallID)
-	wire.Add(&x, 222, &l.Offspring, (*wire.Codec).U8)
+	wire.Add(&x, 222, &l.ForwardedCalls, (*wire.Codec).U8)
 	wire.Add(&x, 230, &l.Unsettled, wireUnsettled)
 	x.End()
 }

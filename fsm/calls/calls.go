@@ -41,7 +41,7 @@ type (
 type State struct {
 	*domains
 	admission admission
-	cashier   cashier
+	charger   charger
 	services  Services
 
 	live      table.Table[core.CallID, Call]
@@ -69,7 +69,7 @@ type indexes struct {
 	devices    core.CallSets[deviceLeg] // live calls from and to the devices of phones
 	reserved   phoneReservations
 	surplus    map[string]*surplusIndex
-	starved    map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
+	unfunded    map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
 	silent     core.CallSets[core.NodeID]
 	waiting    core.CallSets[string]         // unanswered calls by the last digits of their callee
 	lastGrants map[string]int                // number of live calls that cannot be extended, by account
@@ -126,8 +126,8 @@ func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books 
 // link connects the state to the packages that it depends on, and creates its admission and cashier components.
 func (s *State) link(d *domains) {
 	s.domains = d
-	s.cashier = cashier{domains: d, calls: s}
-	s.admission = admission{domains: d, calls: s, cashier: &s.cashier}
+	s.charger = charger{domains: d, calls: s}
+	s.admission = admission{domains: d, calls: s, charger: &s.charger}
 }
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded. Package fraud must
@@ -135,7 +135,7 @@ func (s *State) link(d *domains) {
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
 		owned: core.CallSets[core.NodeID]{}, silent: core.CallSets[core.NodeID]{}, served: map[process]int{},
-		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, starved: map[string]core.CallSets[string]{},
+		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, unfunded: map[string]core.CallSets[string]{},
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
 		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{},
 		ended: newSharedQueue(maxEnded), orphans: newSharedQueue(maxOrphans), devices: core.CallSets[deviceLeg]{}, live: s.live,

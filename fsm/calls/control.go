@@ -21,7 +21,7 @@ type Control struct {
 	Peer     core.CallID // the call that this call is bridged to once both are answered
 	Pending  core.CallID // the call that is being set up and will be bridged to this call
 	Keep     core.Party  // the party that stays when Pending is answered
-	Deserted core.Time   // when the other call of the bridge ended or was bridged elsewhere; this call must then end
+	PartnerLost core.Time   // when the other call of the bridge ended or was bridged elsewhere; this call must then end
 	Settled  uint64      // Seq of the CDR written when the callee was released; talk time after that is not charged
 	Final    *CDR        // the CDR named by Settled, kept so a late BYE can amend it; read-only
 	Next     Dial        // callbacks only: the party to dial when this call is answered
@@ -38,7 +38,7 @@ func (k *Control) Fields(c *wire.Codec) {
 	core.WireCallID(c, &k.Peer)
 	core.WireCallID(c, &k.Pending)
 	wire.Enum(c, &k.Keep, core.ByServer)
-	wire.Int(c, &k.Deserted)
+	wire.Int(c, &k.PartnerLost)
 	c.Uint(&k.Settled)
 	wire.Optional(c, &k.Final, core.WireEach)
 	k.Next.Fields(c)

@@ -23,7 +23,7 @@ import (
 type admission struct {
 	*domains
 	calls   *State
-	cashier *cashier
+	charger *charger
 
 	noProfile directory.Profile // the profile of a call that has no caller's leg; always zero
 
@@ -73,7 +73,7 @@ type decision struct {
 	order     route.Order
 	routes    []Candidate
 	skipped   []Skip
-	standing  [route.MaxCandidates]bool // for each route: whether its gateway has its own blacklist
+	hasBlacklist  [route.MaxCandidates]bool // for each route: whether its gateway has its own blacklist
 	quota     billing.Quota
 	maxLength time.Duration
 }
@@ -320,7 +320,7 @@ func (s *admission) findCarriers(d *decision) {
 	w.index.Select(&s.selection, route.Query{
 		Callee: d.routed(), Order: d.order, Serial: s.env.Head.Calls, Explain: d.tx == nil,
 	}, w)
-	d.routes, d.standing = w.candidates(s.selection.Candidates), w.standing
+	d.routes, d.hasBlacklist = w.candidates(s.selection.Candidates), w.hasBlacklist
 	for _, k := range s.selection.Skipped {
 		d.skipped = append(d.skipped, Skip{Gateway: k.ID, Reason: k.Reason.String()})
 	}
@@ -357,8 +357,8 @@ func (s *admission) findMoney(d *decision) {
 		d.refuse(core.DailySpend, "account %q has reached its daily limit: %s spent today", a.ID, s.ledger.SpentToday(a))
 		return
 	}
-	c := d.prospect()
-	m := s.cashier.means(a, &c, s.env.Now)
+	c := d.provisionalCall()
+	m := s.charger.means(a, &c, s.env.Now)
 	free, rate := m.Money, d.price.Rate.Ceiling(longestSetUp)
 	if !a.Covers(a.AdvanceAmount) {
 		d.refuse(core.NoMoney, "account %q has less than its advance amount of %s available", a.ID, a.AdvanceAmount)
@@ -377,7 +377,7 @@ func (s *admission) findMoney(d *decision) {
 		return
 	}
 	next, ok := billing.Quota{}.Follow(rate, m, d.maxLength)
-	if left, limited := s.cashier.leftOfMonth(&c); !ok && limited && left == free {
+	if left, limited := s.charger.leftOfMonth(&c); !ok && limited && left == free {
 		d.refuse(core.DailySpend, "phone %s has only %s left of its monthly limit", d.phone.Number, left)
 		return
 	}
@@ -394,13 +394,13 @@ func (s *admission) findMoney(d *decision) {
 		return
 	}
 	var short string
-	if d.quota, short = s.cashier.limitByAgents(&c, next); short != "" {
+	if d.quota, short = s.charger.limitByAgents(&c, next); short != "" {
 		d.refuse(core.NoMoney, "reseller %q has insufficient funds", short)
 	}
 }
 
-// prospect returns a partial Call with the fields that are needed to compute its reservation.
-func (d *decision) prospect() Call {
+// provisionalCall returns a partial Call with the fields that are needed to compute its reservation.
+func (d *decision) provisionalCall() Call {
 	return Call{
 		ID: d.call, Kinds: d.kinds, Account: d.account.ID, Ingress: d.ingress, Phone: d.phoneNumber(),
 		Caller: d.caller, Callee: d.callee, Ported: d.ported, Steering: d.steeringPrefix(),

@@ -85,7 +85,7 @@ func (s *admission) countAttempt(d *decision) {
 	}
 	// A routing gateway with its own blacklist counts the attempts that would be sent to it. If its limit is reached,
 	// only that gateway is removed from the plan.
-	for len(d.routes) > 0 && d.standing[0] {
+	for len(d.routes) > 0 && d.hasBlacklist[0] {
 		gateway := d.routes[0].Gateway
 		e, tripped := s.tripsMalicious(d, gateway)
 		if !tripped {
@@ -93,7 +93,7 @@ func (s *admission) countAttempt(d *decision) {
 		}
 		d.skipped = append(d.skipped, Skip{Gateway: gateway, Reason: "caller blacklisted"})
 		d.routes = d.routes[1:]
-		copy(d.standing[:], d.standing[1:])
+		copy(d.hasBlacklist[:], d.hasBlacklist[1:])
 		if len(d.routes) == 0 {
 			d.refuse(core.CallerBlocked, "caller %q made %d attempts in %s", d.attempt().Caller, e.Count, e.Within)
 			return
@@ -129,7 +129,7 @@ func (s *admission) checkFraud(d *decision) {
 	if len(d.agents) > 0 {
 		resellers = payersOf("", d.agents)[1:]
 	}
-	rate := dearest(d.price.Rate, d.agents)
+	rate := highestRate(d.price.Rate, d.agents)
 	if d.fraud = s.fraud.Screen(s.watched(d), resellers, &rate, s.calls.ix.watched); d.fraud.RefusedBy != "" {
 		d.code, d.detail = core.FraudSuspected, fraud.Detail(d.fraud.RefusedBy, d.fraud.Evidence)
 	}
@@ -150,8 +150,8 @@ func (s *admission) checkSpending(d *decision) {
 	if len(d.fraud.Rules) == 0 {
 		return
 	}
-	c := d.prospect()
-	quota, left, ok := s.cashier.limitByFraud(&c, d.quota)
+	c := d.provisionalCall()
+	quota, left, ok := s.charger.limitByFraud(&c, d.quota)
 	if d.quota = quota; ok {
 		return
 	}

@@ -68,10 +68,10 @@ func (s *admission) readIdentity(d *decision) {
 // checkIdentity rejects a call if its caller is invalid, or if the mapping gateway does not accept the result of
 // STIR/SHAKEN verification.
 func (s *admission) checkIdentity(d *decision) {
-	callers, asserted := directory.Callers{State: s.directory}, s.assertedCaller(d)
-	if fault := callers.Fault(d.profile, d.caller, asserted); fault != "" {
+	asserted := s.assertedCaller(d)
+	if fault := s.directory.CallerFault(d.profile, d.caller, asserted); fault != "" {
 		d.refuse(core.InvalidCaller, "%s", fault)
-	} else if d.device.OwnCallers && (!callers.Owns(d.account, d.caller) || asserted != "" && !callers.Owns(d.account, asserted)) {
+	} else if d.device.OwnCallers && (!s.directory.OwnsCaller(d.account, d.caller) || asserted != "" && !s.directory.OwnsCaller(d.account, asserted)) {
 		d.refuse(core.CallerForbidden, "gateway %q accepts only the caller numbers of account %q", d.ingress, d.account.ID)
 	} else if code := d.profile.Verify.Code(d.identity.Result); code != core.OK {
 		d.refuse(code, "gateway %q does not accept the result of STIR/SHAKEN verification: %s", d.ingress, d.identity.Verdict)
@@ -138,7 +138,7 @@ func (s *admission) mayCall(d *decision, n string) bool {
 	return !slices.ContainsFunc(d.routes, func(k Candidate) bool {
 		g := s.directory.FindRoutingGateway(k.Gateway)
 		tech, added := strings.CutSuffix(k.Callee, d.numbers.Callee.Number) // the carrier would remove this prefix from n too
-		return g == nil || added && tech != "" && strings.HasPrefix(n, tech) || w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g)) != route.Usable
+		return g == nil || added && tech != "" && strings.HasPrefix(n, tech) || w.take(g, new(s.directory.RouteDataOf(g.ID)), w.quoteOne(g)) != route.Usable
 	})
 }
 
@@ -155,7 +155,7 @@ func (s *admission) signing(d *decision, c *Candidate) *stir.Signing {
 		return nil
 	}
 	callee := cmp.Or(c.Translated, d.numbers.Callee.Number)
-	return (directory.Callers{State: s.directory}).Signing(d.origin, &d.identity, directory.Outgoing{
+	return s.directory.Signing(d.origin, &d.identity, directory.Outgoing{
 		Egress: c.Egress, Payer: d.account, Caller: number.Presented(cmp.Or(c.Pooled, d.caller), c.Caller),
 		Callee: callee, Diverted: d.diverted || d.is(hops|KindRedirect) || callee != d.numbers.Callee.Number,
 	})

@@ -16,7 +16,7 @@ func (s *State) Questions(b *StartCall, at core.Time) []directory.Question {
 
 // questions returns the lookup queries for the request that the given function builds.
 func (s *State) questions(at core.Time, build func(*admission) *decision) []directory.Question {
-	if !(directory.Lookups{State: s.directory}).HasRemote() {
+	if !s.directory.HasRemoteLookups() {
 		return nil
 	}
 	r := s.admission.reader(at)
@@ -38,7 +38,7 @@ func (s *admission) questionsOf(d *decision) (all []directory.Question) {
 			q := directory.Question{Lookup: *l, Caller: number.Bare(d.caller), Callee: d.lookedUp()}
 			if l.Signs && !d.identity.Signed() {
 				q.Caller = cmp.Or(d.identity.Asserted, number.International(q.Caller))
-				q.Attest = (directory.Callers{State: s.directory}).Attestation(d.origin, q.Caller)
+				q.Attest = s.directory.Attestation(d.origin, q.Caller)
 			}
 			all = append(all, q)
 		}
@@ -56,7 +56,7 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 	if d.device != nil {
 		device = d.ingress
 	}
-	(directory.Lookups{State: s.directory}).For(device, d.lookedUp(), func(l *directory.Lookup) bool {
+	s.directory.LookupsFor(device, d.lookedUp(), func(l *directory.Lookup) bool {
 		f(l)
 		return d.code == core.OK
 	})
@@ -71,7 +71,7 @@ func (s *admission) applyLookups(d *decision) {
 	}
 	var all directory.LookupAnswer
 	s.eachLookup(d, func(l *directory.Lookup) {
-		a := (directory.Lookups{State: s.directory}).AnswerOf(l, d.lookedUp(), d.start.Answers)
+		a := s.directory.LookupAnswerOf(l, d.lookedUp(), d.start.Answers)
 		switch all.Merge(&a); {
 		case a.Failure != "" && l.Required:
 			d.refuse(core.NoRoute, "lookup %q: %s", l.ID, a.Failure)

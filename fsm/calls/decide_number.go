@@ -43,7 +43,7 @@ func (s *admission) complete(d *decision, caller, callee number.Number) error {
 	if s.lists.Emergency(d.callee) {
 		return nil // emergency numbers are valid in any context
 	}
-	if full := cmp.Or(s.directory.Domains().NumberInDomain(d.phone, d.callee), d.account.FullNumber(d.callee)); full != "" { // all rules then apply as if the full number had been dialled
+	if full := cmp.Or(s.directory.NumberInDomain(d.phone, d.callee), d.account.FullNumber(d.callee)); full != "" { // all rules then apply as if the full number had been dialled
 		d.callee = full
 		d.port(Porting{})
 		return nil

@@ -140,7 +140,7 @@ func (s *admission) checkCalledPhone(d *decision) {
 	callee := d.numbers.Callee.Number
 	caller, _ := s.directory.InboundPlans(p.Number).Apply(d.call, "inbound", d.caller, callee)
 	switch d.numbers.Caller.Show(caller); {
-	case !s.directory.Domains().AcceptsNumber(p, callee, d.phone):
+	case !s.directory.AcceptsNumber(p, callee, d.phone):
 		d.refuse(core.NoRoute, "no route for %q", callee) // do not reveal the phones of another tenant
 	case p.LockIn:
 		d.refuse(core.CalleeForbidden, "phone %s is locked", p.Number)

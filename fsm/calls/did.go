@@ -144,7 +144,7 @@ func (d *decision) hop(kind Kinds, callee string) Candidate {
 // routeToTrunk adds a routing gateway to the routes of an incoming call, unless its limits or number rules forbid the
 // call. The gateway's own account is not paid.
 func (s *admission) routeToTrunk(d *decision, g *directory.RoutingGateway) {
-	w, out := s.routingFor(d), s.directory.OutletOf(g.ID)
+	w, out := s.routingFor(d), s.directory.RouteDataOf(g.ID)
 	_, why := w.refuseNumbers(g, &out)
 	if why == route.CallerForbidden || why == route.IdentityForbidden || why == route.PairForbidden {
 		w.barred = cmp.Or(w.barred, core.Reject(core.CallerForbidden, fmt.Sprintf("caller %q is blocked by gateway %q", d.caller, g.ID)))
@@ -156,7 +156,7 @@ func (s *admission) routeToTrunk(d *decision, g *directory.RoutingGateway) {
 		d.skipped = append(d.skipped, Skip{Gateway: g.ID, Reason: why.String()})
 		return
 	}
-	w.chosen = append(w.chosen, choice{gateway: g, outlet: &out, quote: new(quote)})
+	w.chosen = append(w.chosen, choice{gateway: g, routeData: &out, quote: new(quote)})
 	k := w.candidates([]route.Candidate{{}})[0]
 	k.Egress, k.Signing = new(*k.Egress), nil
 	k.Vendor = ""
@@ -200,7 +200,7 @@ func (s *admission) requestDIDHop(d *decision, c *Call, k *Candidate) {
 
 // repriceDID applies the current prices to an incoming call that has just been answered. It reports whether the price
 // of the customer or of a reseller has changed. If the DID has a new customer or supplier, the old prices stay.
-func (s *cashier) repriceDID(c *Call, sale rates.Sale) (changed bool) {
+func (s *charger) repriceDID(c *Call, sale rates.Sale) (changed bool) {
 	n := s.dids.Find(c.Callee)
 	if n == nil || n.Account != c.Account {
 		return false

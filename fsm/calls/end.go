@@ -125,7 +125,7 @@ func (s *State) endTime(cmd *core.Command, c *Call) core.Time {
 func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.Time) Result {
 	e := ending{
 		reason: b.Reason, by: b.By, status: b.SIPStatus, q850: b.Q850, attempts: b.Attempts,
-		mediaA: b.MediaA, mediaB: b.MediaB, node: node, detail: b.Detail, stored: b.Stored, at: at, parted: at,
+		mediaA: b.MediaA, mediaB: b.MediaB, node: node, detail: b.Detail, stored: b.Stored, at: at, partnerLost: at,
 	}
 	if b.How == EndVoid {
 		e.reason, e.by = core.EndVoided, core.ByServer
@@ -138,7 +138,7 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 	unnoticed := c.mayEndUnnoticed(b)
 	cdr, fee := s.finish(tx, c, e)
 	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE arrived before the transfer
-		s.cashier.amend(tx, b, settled, e.at)
+		s.charger.amend(tx, b, settled, e.at)
 	}
 	if unnoticed && e.last != nil {
 		s.ended.Edit(b.Call).Left = true
@@ -148,34 +148,34 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 
 // ending describes how a call ended.
 type ending struct {
-	at        core.Time     // when charging stops
-	parted    core.Time     // when a bridged call loses its partner; no budgeted waiver moves it
-	least     time.Duration // the shortest talk time that is charged
-	waivers   []cdrs.Waiver
-	budgeted  bool    // the waiver budgets have already granted the waiver
-	open      openLeg // the cover for the last leg, if that leg is still open
-	reason    core.EndReason
-	by        core.Party
-	status    uint16
-	q850      uint8
-	attempts  []Attempt
-	mediaA    MediaStats
-	mediaB    MediaStats
-	node      core.NodeID
-	detail    string
-	stored    headers.Values
-	estimated bool
-	unsold    time.Duration // see CDR.Unsold
-	last      *Orphan       // data for notifying the legs, stored in the tombstone
+	at          core.Time     // when charging stops
+	partnerLost core.Time     // when a bridged call loses its partner; no budgeted waiver moves it
+	least       time.Duration // the shortest talk time that is charged
+	waivers     []cdrs.Waiver
+	budgeted    bool    // the waiver budgets have already granted the waiver
+	open        openLeg // the cover for the last leg, if that leg is still open
+	reason      core.EndReason
+	by          core.Party
+	status      uint16
+	q850        uint8
+	attempts    []Attempt
+	mediaA      MediaStats
+	mediaB      MediaStats
+	node        core.NodeID
+	detail      string
+	stored      headers.Values
+	estimated   bool
+	unsold      time.Duration // see CDR.Unsold
+	last        *Orphan       // data for notifying the legs, stored in the tombstone
 }
 
 // finish settles a call with the customer and the carrier, writes its CDR if one is required, and removes the call. It
 // returns the CDR's sequence number, or 0 if there is none, and the fee.
 func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.Amount) {
 	if k := c.Control; k != nil {
-		Attendant{s}.returnToMenu(tx, c, e.reason)
-		s.desert(tx, k.Peer, c.ID, e.parted)
-		s.desert(tx, k.Pending, c.ID, e.parted)
+		s.returnToMenu(tx, c, e.reason)
+		s.losePartner(tx, k.Peer, c.ID, e.partnerLost)
+		s.losePartner(tx, k.Pending, c.ID, e.partnerLost)
 		s.reportReferral(tx, c.ID, k, max(cmp.Or(e.status, 503), 400))
 		if k.Settled != 0 {
 			s.ix.remove(c)
@@ -215,15 +215,15 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 		}
 	}
 	if e.open.Prepaid == nil {
-		s.cashier.usePackages(tx, c, &r)
+		s.charger.usePackages(tx, c, &r)
 	}
 	switch {
 	case c.Answered != 0 && c.Granted == 0 && e.least > 0:
-		s.cashier.settleUnreserved(tx, *c, &r)
+		s.charger.settleUnreserved(tx, *c, &r)
 	case c.Answered != 0:
-		s.cashier.settle(tx, c, &r)
+		s.charger.settle(tx, c, &r)
 	case r.Unsold > 0:
-		s.cashier.settleCarrier(tx, &r)
+		s.charger.settleCarrier(tx, &r)
 	}
 	if plant.On(plant.MapOrder) {
 		for r.Detail = range map[string]bool{"a": true, "b": true, "c": true, "d": true} {
@@ -325,7 +325,7 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 		final := t.Final.Unpack()
 		at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
 		if final.Answered != 0 && (at < final.Ended || s.AwaitsBye(b.Call, b.By, at)) {
-			s.cashier.amend(tx, b, final, min(at, t.At)) // the switch released the legs at t.At
+			s.charger.amend(tx, b, final, min(at, t.At)) // the switch released the legs at t.At
 		}
 	}
 	return s.gone(b.Call)

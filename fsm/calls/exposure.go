@@ -27,7 +27,7 @@ const (
 // exposure returns the most that a fraudulent call of the given talk time could cost the customer, a reseller or the
 // switch's operator. Packages pay for the part of that time given in the argument prepaid. Until the call is answered,
 // exposure assumes the most expensive route.
-func (s *cashier) exposure(c *Call, prepaid, talk time.Duration) billing.Amount {
+func (s *charger) exposure(c *Call, prepaid, talk time.Duration) billing.Amount {
 	most := billing.Cover{Prepaid: prepaid, Rate: c.reservingRate(c.Rate)}.Cost(talk)
 	for i := range c.Agents {
 		most = max(most, c.reservingRate(c.Agents[i].Rate).Cost(talk))
@@ -44,7 +44,7 @@ func (s *cashier) exposure(c *Call, prepaid, talk time.Duration) billing.Amount 
 
 // Exposure returns the amount that fraud rules count for a finished call, in the customer's currency.
 func (s *State) Exposure(r *CDR) billing.Amount {
-	most := max(r.Fee, s.cashier.convert(r.Cost, r.CostCurrency, r.Currency))
+	most := max(r.Fee, s.charger.convert(r.Cost, r.CostCurrency, r.Currency))
 	for i := range r.Agents {
 		most = max(most, r.Agents[i].Fee)
 	}
@@ -52,14 +52,14 @@ func (s *State) Exposure(r *CDR) billing.Amount {
 }
 
 // convert converts an amount between currencies. It returns 0 if an exchange rate is missing.
-func (s *cashier) convert(a billing.Amount, from, to string) billing.Amount {
+func (s *charger) convert(a billing.Amount, from, to string) billing.Amount {
 	converted, _ := s.rates.Convert(billing.Price(a), from, to)
 	return billing.Amount(converted)
 }
 
 // expose updates a live call's fraud exposure (Call.Exposed): the money at risk if the call uses all of its granted
 // talk time. It also sets Call.Screened, the part of this amount that already counts toward fraud spending limits.
-func (s *cashier) expose(c *Call, screened billing.Amount) {
+func (s *charger) expose(c *Call, screened billing.Amount) {
 	if len(c.FraudRules) > 0 {
 		s.calls.ix.watch(c, -1)
 		c.Exposed, c.Screened = s.exposure(c, c.prepaid(), c.Granted), screened
@@ -69,7 +69,7 @@ func (s *cashier) expose(c *Call, screened billing.Amount) {
 
 // limitByFraud shortens the talk time to be reserved for a new or live call, to fit the spending limits of its fraud
 // rules. If no more talk time is allowed, it returns the exhausted limit and false.
-func (s *cashier) limitByFraud(c *Call, next billing.Quota) (_ billing.Quota, _ fraud.Allowance, ok bool) {
+func (s *charger) limitByFraud(c *Call, next billing.Quota) (_ billing.Quota, _ fraud.Allowance, ok bool) {
 	if len(c.FraudRules) == 0 || next.Granted <= c.Granted {
 		return next, fraud.Allowance{}, true
 	}
@@ -115,8 +115,8 @@ func payersOf(customer string, agents []billing.Share) []string {
 	return ids
 }
 
-// dearest returns the rate of the customer or reseller who pays the most for the first minute of a call.
-func dearest(customer billing.Rate, agents []billing.Share) billing.Rate {
+// highestRate returns the rate of the customer or reseller who pays the most for the first minute of a call.
+func highestRate(customer billing.Rate, agents []billing.Share) billing.Rate {
 	for i := range agents {
 		if r := agents[i].Rate; route.PerMinute(r, time.Minute) > route.PerMinute(customer, time.Minute) {
 			customer = r

@@ -90,7 +90,7 @@ func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal
 		return refusal
 	}
 	c.ID = id
-	prepaid := s.cashier.coverExternal(c)
+	prepaid := s.charger.coverExternal(c)
 	for account, amount := range c.payers {
 		if !s.ledger.FindAccount(account).Covers(amount) {
 			return refuse(core.Conflict, fmt.Sprintf("account %q cannot pay %s: nothing was charged", account, amount))
@@ -98,10 +98,10 @@ func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal
 	}
 	r := c.cdr(ending{at: c.Answered.Add(b.Duration), reason: core.EndNormal, node: cmd.Origin.Node})
 	r.Seq, r.Index, r.At = s.env.Head.CDRs+1, s.env.Index, s.env.Now
-	s.cashier.reservePrepaid(tx, c, prepaid, c.Answered)
+	s.charger.reservePrepaid(tx, c, prepaid, c.Answered)
 	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, prepaid)
-	s.cashier.roundPackageTime(tx, &r)
-	s.cashier.settle(tx, c, &r)
+	s.charger.roundPackageTime(tx, &r)
+	s.charger.settle(tx, c, &r)
 	s.write(tx, &r)
 	s.ix.addExternal(id, s.externals.Put(id, external{Until: b.Answered.Add(rates.ExternalWindow), Body: body, CDR: r.Seq, Fee: r.Fee}))
 	return Result{CDR: r.Seq, Fee: r.Fee, Count: 1}
@@ -135,7 +135,7 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 		d.routes[0].setCost(&cost)
 		d.routes[0].CostTax = taxRate(&v, d.destination(), false)
 	}
-	c := d.prospect()
+	c := d.provisionalCall()
 	c.setPrice(&d.price)
 	c.SIPCallID, c.RawCaller, c.RawCallee = b.Reference, b.Caller, b.Callee
 	c.Started, c.Answered, c.Granted = b.Answered, b.Answered, b.Duration
@@ -144,7 +144,7 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 
 // coverExternal prices a call made on another switch. It sets the amounts that the customer and each reseller must pay,
 // and returns how much talk time is paid for by the customer's minute packages.
-func (s *cashier) coverExternal(c *Call) time.Duration {
+func (s *charger) coverExternal(c *Call) time.Duration {
 	cover := billing.Cover{Rate: c.Rate}
 	if c.Rate.Cost(c.Granted) > 0 {
 		cover.Prepaid = billing.SecondsOf(s.means(s.ledger.FindAccount(c.Account), c, c.Answered).Seconds)

@@ -172,8 +172,8 @@ func (s *admission) checkChain(d *decision, c *Call) {
 	switch first := s.calls.original(c); {
 	case slices.Contains(c.Forwarders, d.forwarder) || len(d.forwarders) > directory.MaxForwardings:
 		d.refuse(core.Looping, "forwarding loop: the call has been forwarded by %s", strings.Join(d.forwarders, ", "))
-	case first.Offspring >= directory.MaxForwardedCalls:
-		d.refuse(core.Looping, "the call has already been forwarded to %d numbers", first.Offspring)
+	case first.ForwardedCalls >= directory.MaxForwardedCalls:
+		d.refuse(core.Looping, "the call has already been forwarded to %d numbers", first.ForwardedCalls)
 	}
 }
 

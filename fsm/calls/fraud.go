@@ -85,7 +85,7 @@ func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 		return true
 	}
 	counted := c.Screened
-	s.cashier.expose(c, max(counted, s.cashier.exposure(c, c.prepaid(), min(s.env.Now.Sub(c.Answered), c.Granted))))
+	s.charger.expose(c, max(counted, s.charger.exposure(c, c.prepaid(), min(s.env.Now.Sub(c.Answered), c.Granted))))
 	s.fraud.CountSpend(tx, c.watch(), c.Screened-counted, func(b fraud.Breach) {
 		s.enforce(tx, b, c.attempt(c.Owner))
 	})
@@ -109,6 +109,6 @@ func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
 	}
 	return slices.DeleteFunc(payersOf(c.Account, c.Agents), func(payer string) bool {
 		a.Account = payer
-		return !s.fraud.RuleCounts(r, a, dearest(c.Rate, c.Agents), c.Started)
+		return !s.fraud.RuleCounts(r, a, highestRate(c.Rate, c.Agents), c.Started)
 	})
 }

@@ -42,7 +42,7 @@ func (s *State) SeizeGateway(tx *core.Tx, b *SeizeGateway) Result {
 	if b.Candidate == c.Candidate {
 		return c.seized() // a former owner node has already claimed capacity for this candidate
 	}
-	candidates, limit := s.roomAt(c, b.Candidate)
+	candidates, limit := s.capacityAt(c, b.Candidate)
 	if limit != route.Usable {
 		return refuse(core.GatewayLimit, limit.String())
 	}
@@ -75,10 +75,10 @@ func (s *State) hunting(id core.CallID, epoch core.Epoch, candidate uint8) (*Cal
 	return c, r
 }
 
-// roomAt checks whether the routing gateway c.Candidates[next] has capacity for the call. It returns the updated
-// candidates, or the limit that was reached. If the gateway has a caller ID pool, roomAt picks the caller ID again,
+// capacityAt checks whether the routing gateway c.Candidates[next] has capacity for the call. It returns the updated
+// candidates, or the limit that was reached. If the gateway has a caller ID pool, capacityAt picks the caller ID again,
 // because another call may have taken the number that was picked during routing.
-func (s *State) roomAt(c *Call, next uint8) ([]Candidate, route.Reason) {
+func (s *State) capacityAt(c *Call, next uint8) ([]Candidate, route.Reason) {
 	g := s.directory.FindRoutingGateway(c.Candidates[next].Gateway)
 	if g == nil || !c.Kinds.Applies(RuleCarrierPolicy) && c.Flags&FlagBeyondAllowance == 0 {
 		return c.Candidates, route.Usable

@@ -31,10 +31,10 @@ func (x *indexes) add(c *Call) {
 	for payer := range c.payers {
 		x.paidBy.Add(payer, c.ID)
 		if payer != c.Account && c.LastGrant && c.Granted < c.MaxLength {
-			if x.starved[payer] == nil {
-				x.starved[payer] = core.CallSets[string]{}
+			if x.unfunded[payer] == nil {
+				x.unfunded[payer] = core.CallSets[string]{}
 			}
-			x.starved[payer].Add(c.Account, c.ID)
+			x.unfunded[payer].Add(c.Account, c.ID)
 		}
 	}
 	x.watch(c, +1)
@@ -65,8 +65,8 @@ func (x *indexes) remove(c *Call) {
 	for payer := range c.payers {
 		x.paidBy.Remove(payer, c.ID)
 		x.removeSurplus(payer, c.ID)
-		if x.starved[payer].Remove(c.Account, c.ID); len(x.starved[payer]) == 0 {
-			delete(x.starved, payer)
+		if x.unfunded[payer].Remove(c.Account, c.ID); len(x.unfunded[payer]) == 0 {
+			delete(x.unfunded, payer)
 		}
 	}
 	x.watch(c, -1)

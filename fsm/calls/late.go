@@ -52,7 +52,7 @@ func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 // is the corrected CDR. The call's reserved money has already been released, so the extra time is charged only if every
 // payer can still afford it. If so, prolong deducts the extra time from the packages and returns the talk time that the
 // call had been granted. If not, it returns false, and the resellers or the switch's operator bear the loss.
-func (s *cashier) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duration, ok bool) {
+func (s *charger) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duration, ok bool) {
 	talk := min(r.Relayed(), e.Granted)
 	cover := billing.Cover{Prepaid: e.Prepaid, Rate: r.Rate}
 	fee := min(cover.Cost(r.Relayed()), r.Reserved)
@@ -73,7 +73,7 @@ func (s *cashier) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duratio
 }
 
 // affords reports whether one of a call's payers still exists and may spend the given amount.
-func (s *cashier) affords(r *CDR, account string, amount billing.Amount) bool {
+func (s *charger) affords(r *CDR, account string, amount billing.Amount) bool {
 	a := s.ledger.FindAccount(account)
 	if a == nil || a.Currency != r.Currency {
 		return false

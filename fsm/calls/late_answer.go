@@ -39,14 +39,14 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	s.closeLeg(tx, LegID{b.Call, b.Candidate}, func(l openLeg) {
 		// The switch replaces a leg without cover only if the carrier has not responded, which no payer can provoke.
 		c.Prepaid, e.budgeted = l.Prepaid, l.Budgeted
-		s.cashier.waiveUnconnected(tx, c, &e, ourFault || replaced && l.Payers == nil)
+		s.charger.waiveUnconnected(tx, c, &e, ourFault || replaced && l.Payers == nil)
 		r = c.cdr(e)
 		r.Seq, r.Index, r.At, r.Peer = s.env.Head.CDRs+1, s.env.Index, s.env.Now, b.Call
-		s.cashier.usePackages(tx, c, &r)
+		s.charger.usePackages(tx, c, &r)
 		if c.Answered != 0 {
-			s.cashier.settleUnreserved(tx, *c, &r)
+			s.charger.settleUnreserved(tx, *c, &r)
 		} else {
-			s.cashier.settleCarrier(tx, &r)
+			s.charger.settleCarrier(tx, &r)
 		}
 	})
 	if len(c.FraudRules) > 0 {

@@ -10,8 +10,8 @@ import (
 	"tandem/fsm/number"
 )
 
-// cashier reserves money and package time for live calls, and settles them in the ledger.
-type cashier struct {
+// charger reserves money and package time for live calls, and settles them in the ledger.
+type charger struct {
 	*domains
 	calls *State
 }
@@ -19,7 +19,7 @@ type cashier struct {
 // leftOfMonth returns how much more money the calling phone may reserve this month. The second result is false unless
 // the call comes from a phone with a monthly maximum. Existing reservations are deducted, so that concurrent calls
 // cannot exceed the maximum together.
-func (s *cashier) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
+func (s *charger) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
 	if c.Phone == "" {
 		return 0, false
 	}
@@ -58,14 +58,14 @@ func (r phoneReservations) change(account, phone string, amount billing.Amount) 
 }
 
 // setGrant changes the granted talk time and the reserved money of a call that is in the indexes.
-func (s *cashier) setGrant(c *Call, granted time.Duration, reserved billing.Amount) {
+func (s *charger) setGrant(c *Call, granted time.Duration, reserved billing.Amount) {
 	s.calls.ix.reserved.add(c, reserved-c.Reserved)
 	c.Granted, c.Reserved = granted, reserved
 }
 
 // means returns the money and the package seconds that the given account has available for a call at the given time.
 // The call need not be live yet.
-func (s *cashier) means(a *ledger.Account, c *Call, at core.Time) billing.Means {
+func (s *charger) means(a *ledger.Account, c *Call, at core.Time) billing.Means {
 	m := billing.Means{Others: a.Live}
 	if c.State != 0 {
 		m.Others--
@@ -88,7 +88,7 @@ func (c *Call) prepaid() time.Duration { return cdrs.Total(c.Prepaid) }
 func (c *Call) Cover() billing.Cover { return billing.Cover{Prepaid: c.prepaid(), Rate: c.Rate} }
 
 // reservePrepaid tops up the time that a call has reserved from the account's prepaid packages to the given total.
-func (s *cashier) reservePrepaid(tx *core.Tx, c *Call, quota time.Duration, at core.Time) {
+func (s *charger) reservePrepaid(tx *core.Tx, c *Call, quota time.Duration, at core.Time) {
 	if wanted := quota - c.prepaid(); wanted > 0 {
 		c.Prepaid = s.ledger.ReserveSeconds(tx, c.Account, c.Destination(), at, c.Prepaid, wanted)
 	}

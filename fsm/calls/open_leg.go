@@ -147,7 +147,7 @@ func (s *State) leaveOpen(c *Call, b *EndCall) openLeg {
 	if needed && !l.Budgeted {
 		first := billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(shortestConnection)
 		l.Amounts, l.Prepaid = []billing.Amount{c.TaxRate.Gross(min(first, c.Reserved))}, c.Prepaid
-		l.FraudRules, l.Outside, l.Exposed = c.FraudRules, c.outside(), s.cashier.exposure(c, c.prepaid(), shortestConnection)
+		l.FraudRules, l.Outside, l.Exposed = c.FraudRules, c.outside(), s.charger.exposure(c, c.prepaid(), shortestConnection)
 		if c.Phone != "" {
 			l.Phone = c.Ingress
 		}
@@ -186,10 +186,10 @@ func (s *State) coverFor(c *Call, id LegID) (l openLeg, needed bool) {
 		return l, false
 	}
 	l = openLeg{Until: s.env.Now.Add(orphanLifetime), Payers: c.payerIDs()}
-	l.Amounts = s.cashier.waiverValues(c, k.Vendor, k.Cost, func(r billing.Rate) billing.Amount {
+	l.Amounts = s.charger.waiverValues(c, k.Vendor, k.Cost, func(r billing.Rate) billing.Amount {
 		return c.reservingRate(r).Cost(shortestConnection)
 	})
-	l.Budgeted = s.cashier.withinWaiverBudget(l.Payers, l.Amounts)
+	l.Budgeted = s.charger.withinWaiverBudget(l.Payers, l.Amounts)
 	return l, slices.Max(l.Amounts) > 0
 }
 

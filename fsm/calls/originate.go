@@ -197,7 +197,7 @@ func (s *State) answeredCall(id core.CallID) (*Call, Result) {
 		return nil, s.gone(id)
 	case c.State != CallAnswered:
 		return nil, refuse(core.Conflict, "the call has not been answered yet")
-	case c.Controlled().Deserted != 0 || c.Unsettled != nil:
+	case c.Controlled().PartnerLost != 0 || c.Unsettled != nil:
 		return nil, refuse(core.CallEnded, "the other party has hung up")
 	default:
 		return c, Result{}

@@ -34,7 +34,7 @@ func (s *State) Postpone(_ *core.Tx, d time.Duration) {
 		}
 		if c.Control != nil {
 			c.Control = new(*c.Control)
-			move(&c.Control.Deserted, &c.Control.Playback.Since)
+			move(&c.Control.PartnerLost, &c.Control.Playback.Since)
 		}
 		if c.Unsettled != nil {
 			c.Unsettled = new(*c.Unsettled)

@@ -35,8 +35,8 @@ func (s *State) Count() (live, ended int) { return s.live.Len(), s.ended.Len() }
 // fundedBranch is called when a reseller has received money. It emits EventAccountFunded for the reseller's customers,
 // whose calls may have been limited by the reseller's balance.
 func (s *State) fundedBranch(tx *core.Tx, agent string) {
-	for _, customer := range slices.Sorted(maps.Keys(s.ix.starved[agent])) {
-		for id := range s.ix.starved[agent][customer] {
+	for _, customer := range slices.Sorted(maps.Keys(s.ix.unfunded[agent])) {
+		for id := range s.ix.unfunded[agent][customer] {
 			if c := s.live.Get(id); c.Granted < c.MaxLength {
 				tx.Emit(core.Event{Kind: core.EventAccountFunded, ID: customer})
 				break
@@ -51,7 +51,7 @@ func (s *State) Funded(tx *core.Tx, account string) {
 	if s.ix.lastGrants[account] > 0 {
 		tx.Emit(core.Event{Kind: core.EventAccountFunded, ID: account})
 	}
-	if len(s.ix.starved[account]) > 0 {
+	if len(s.ix.unfunded[account]) > 0 {
 		s.fundedBranch(tx, account)
 	}
 }

@@ -134,7 +134,7 @@ func (w *routing) lookUp(q *quote, call rates.Query) {
 	}
 	var known bool
 	if q.price, known = w.s.rates.Price(q.vendor.RateTable, call); known {
-		w.appraise(q)
+		w.estimateCost(q)
 	}
 }
 
@@ -148,15 +148,15 @@ func (w *routing) lookUpAll(quotes []*quote) {
 	w.s.rates.SearchAll(searches[:len(quotes)], new(w.d.query()), prices[:len(quotes)])
 	for _, q := range quotes {
 		if q.search.Found {
-			w.appraise(q)
+			w.estimateCost(q)
 		} else {
 			q.cost = route.Cost{Unknown: route.NoClearingRate}
 		}
 	}
 }
 
-// appraise computes a carrier's expected cost per minute, in both the carrier's and the customer's currency.
-func (w *routing) appraise(q *quote) {
+// estimateCost computes a carrier's expected cost per minute, in both the carrier's and the customer's currency.
+func (w *routing) estimateCost(q *quote) {
 	q.cost = route.Cost{Vendor: route.PerMinute(q.price.Rate, w.s.env.Params.ExpectedDuration)}
 	var known bool
 	if q.cost.Caller, known = w.s.rates.Convert(q.cost.Vendor, q.vendor.Currency, w.d.account.Currency); !known {

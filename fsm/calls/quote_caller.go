@@ -51,7 +51,7 @@ func (w *routing) callerQuery(g *directory.RoutingGateway) rates.Query {
 	if !s.rates.HasClasses() {
 		return q
 	}
-	out, before := s.directory.OutletOf(g.ID), d.caller
+	out, before := s.directory.RouteDataOf(g.ID), d.caller
 	if g.Pool.List != "" && d.applies(RuleCarrierPolicy) {
 		before = cmp.Or(s.poolNumber(g, d.call), before)
 	}
@@ -70,7 +70,7 @@ func (w *routing) changesCaller(g route.Ref) bool {
 
 // carrierQuery returns the numbers by which the carrier of a candidate prices the call, given the numbers that were
 // routed.
-func (s *cashier) carrierQuery(k *Candidate, routed rates.Query, shown directory.Presentation) rates.Query {
+func (s *charger) carrierQuery(k *Candidate, routed rates.Query, shown directory.Presentation) rates.Query {
 	q := routed.To(number.Plain(k.Translated))
 	if s.rates.HasClasses() {
 		q.Caller, q.Asserted = shown.Received(&k.Profile, cmp.Or(k.Pooled, routed.Caller), k.Caller)

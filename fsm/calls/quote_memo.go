@@ -45,7 +45,7 @@ const (
 )
 
 // scoreCosts scores gateways by the cost of the call, using cached scores where possible.
-func (w *routing) scoreCosts(tied []route.Rival) {
+func (w *routing) scoreCosts(tied []route.RankEntry) {
 	const unknown = -1
 	if w.recalled == nil {
 		w.recall()

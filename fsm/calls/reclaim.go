@@ -35,7 +35,7 @@ const maxReclaims = 256
 // surpluses looks for money for an answered call that is running out of credit. It returns other calls of the same payer
 // (a customer or reseller) that have reserved more than they will need soon. The result holds at most limit answered
 // calls and at most limit ringing calls.
-func (s *cashier) surpluses(poor *Call, payer string, limit int) (all []surplus) {
+func (s *charger) surpluses(poor *Call, payer string, limit int) (all []surplus) {
 	if poor.Granted >= poor.MaxLength {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (s *cashier) surpluses(poor *Call, payer string, limit int) (all []surplus)
 }
 
 // canReclaim reports whether a call that is short of money could reclaim money from the reservation of any other call.
-func (s *cashier) canReclaim(poor *Call) bool {
+func (s *charger) canReclaim(poor *Call) bool {
 	for payer := range poor.payers {
 		if len(s.surpluses(poor, payer, 1)) > 0 {
 			return true
@@ -85,7 +85,7 @@ func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration,
 
 // reclaimFor frees money for a call that cannot pay for its next billing increment. It reduces the granted talk time of
 // other calls until enough money is free, or until nothing more can be freed.
-func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
+func (s *charger) reclaimFor(tx *core.Tx, poor *Call) {
 	examined := 0
 	for payer := range poor.payers {
 		free, limited := s.ledger.Spendable(s.ledger.FindAccount(payer))
@@ -107,7 +107,7 @@ func (s *cashier) reclaimFor(tx *core.Tx, poor *Call) {
 // reclaimFrom covers a shortfall by freeing money that the given calls have reserved but do not need yet. It returns
 // the remaining shortfall. Calls with the largest surplus are reduced first. A call loses half of its surplus if that
 // is enough, and otherwise all of it.
-func (s *cashier) reclaimFrom(tx *core.Tx, all []surplus, payer string, lacks billing.Amount) billing.Amount {
+func (s *charger) reclaimFrom(tx *core.Tx, all []surplus, payer string, lacks billing.Amount) billing.Amount {
 	slices.SortFunc(all, func(a, b surplus) int {
 		return cmp.Or(cmp.Compare(b.call.Granted-b.needs, a.call.Granted-a.needs), a.call.ID.Compare(b.call.ID))
 	})
@@ -124,7 +124,7 @@ func (s *cashier) reclaimFrom(tx *core.Tx, all []surplus, payer string, lacks bi
 }
 
 // shorten reduces a call's granted talk time, releases the freed money and notifies the call's owner.
-func (s *cashier) shorten(tx *core.Tx, c *Call, granted time.Duration) {
+func (s *charger) shorten(tx *core.Tx, c *Call, granted time.Duration) {
 	reserved := min(billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(granted), c.Reserved)
 	s.ledger.Release(tx, s.ledger.EditAccount(tx, c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(reserved))
 	s.setGrant(c, granted, reserved)
@@ -135,7 +135,7 @@ func (s *cashier) shorten(tx *core.Tx, c *Call, granted time.Duration) {
 
 // markLast records whether the call's granted talk time is final, in which case the owner node need not ask for more.
 // It must be called after every change of the granted time, because it also updates the indexes.
-func (s *cashier) markLast(_ *core.Tx, c *Call, last bool) {
+func (s *charger) markLast(_ *core.Tx, c *Call, last bool) {
 	s.expose(c, c.Screened)
 	if c.LastGrant == last {
 		s.calls.ix.putSurplus(c)

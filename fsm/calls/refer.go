@@ -196,7 +196,7 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 		s.handTo(tx, second.Owner, to, second)
 	}
 	connect := func(id, peer core.CallID, keep core.Party) {
-		s.desert(tx, s.live.Get(id).Controlled().Peer, id, s.env.Now)
+		s.losePartner(tx, s.live.Get(id).Controlled().Peer, id, s.env.Now)
 		s.control(tx, id, func(k *Control) { k.Peer, k.Vacant, k.Playback = peer, bothLegs&^legOf(keep), Playback{} })
 	}
 	connect(id, other, keep)

@@ -54,7 +54,7 @@ func (s *admission) ratingOf(d *decision) Rating {
 // recalculated if the customer's or a reseller's price has changed. It is also recalculated if a fraud rule applies,
 // because such rules need the carrier's cost, which is known only now. If an account cannot afford the first billing
 // increment, the call gets no talk time and is ended immediately.
-func (s *cashier) reprice(tx *core.Tx, c *Call) {
+func (s *charger) reprice(tx *core.Tx, c *Call) {
 	rating := c.Rating
 	if rating.Number == "" {
 		return
@@ -91,7 +91,7 @@ func (c *Call) setPrice(p *rates.Priced) {
 	}
 }
 
-func (s *cashier) repriceClient(c *Call, by *Rating, sale rates.Sale) (changed bool) {
+func (s *charger) repriceClient(c *Call, by *Rating, sale rates.Sale) (changed bool) {
 	sale.TechPrefix = by.TechPrefix
 	a := s.ledger.FindAccount(c.Account)
 	p, ok := s.ledger.SellingPrice(a, cmp.Or(by.Table, a.RateTable), sale, c.Answered)
@@ -103,7 +103,7 @@ func (s *cashier) repriceClient(c *Call, by *Rating, sale rates.Sale) (changed b
 	return changed
 }
 
-func (s *cashier) repriceAgents(c *Call, sale rates.Sale) (changed bool) {
+func (s *charger) repriceAgents(c *Call, sale rates.Sale) (changed bool) {
 	for i, h := range c.Agents {
 		if !h.Pays() {
 			continue
@@ -117,7 +117,7 @@ func (s *cashier) repriceAgents(c *Call, sale rates.Sale) (changed bool) {
 	return changed
 }
 
-func (s *cashier) repriceVendor(c *Call, by *Rating) {
+func (s *charger) repriceVendor(c *Call, by *Rating) {
 	k := c.candidate()
 	v := s.ledger.FindAccount(k.Vendor)
 	if v == nil || c.Candidate < by.DivertedAt {

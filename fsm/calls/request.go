@@ -171,7 +171,7 @@ func (s *admission) readNumbers(d *decision) {
 		d.callee = strings.TrimPrefix(d.callee, d.device.TechPrefix)
 	}
 	if service, sos := number.Service(d.start.Callee); sos && !d.is(hops) {
-		d.rawCallee, d.callee = d.start.Callee, s.directory.Headers().ServiceNumber(d.profile, service, d.start.Identity.To)
+		d.rawCallee, d.callee = d.start.Callee, s.directory.ServiceNumber(d.profile, service, d.start.Identity.To)
 		callee, err = number.Number{}, nil
 	}
 	err = cmp.Or(err, s.complete(d, caller, callee))

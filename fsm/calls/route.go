@@ -17,13 +17,13 @@ import (
 // routing supplies package route with information about the gateways for one call, and collects the gateways that are
 // chosen.
 type routing struct {
-	s           *admission
-	d           *decision
-	chosen      []choice
-	standing    [route.MaxCandidates]bool
-	unreachable []string             // gateways that the dialling node cannot reach, sorted
-	filters     []*lists.RouteFilter // the route filters of the device and of the call policies
-	revenue     billing.Price        // see decision.revenue
+	s            *admission
+	d            *decision
+	chosen       []choice
+	hasBlacklist [route.MaxCandidates]bool
+	unreachable  []string             // gateways that the dialling node cannot reach, sorted
+	filters      []*lists.RouteFilter // the route filters of the device and of the call policies
+	revenue      billing.Price        // see decision.revenue
 
 	// barred is the result with which the call is rejected if no gateway is chosen. It is set only when a gateway
 	// blocks the caller or callee, and not when a gateway simply has no route for the number.
@@ -65,7 +65,7 @@ func (s *admission) routingFor(d *decision) *routing {
 		*w = routing{index: x, gateways: make([]bookmark, len(x.VendorOf)), quotes: make([]quote, len(x.Vendors))}
 	}
 	w.s, w.d, w.serial, w.revenue = s, d, w.serial+1, d.revenue(s.env.Params.ExpectedDuration)
-	w.chosen, w.standing = w.chosen[:0], [route.MaxCandidates]bool{}
+	w.chosen, w.hasBlacklist = w.chosen[:0], [route.MaxCandidates]bool{}
 	w.unreachable, w.recalled, w.timeRules, w.timed = nil, nil, nil, nil
 	w.barred, w.filters = core.Outcome{}, s.routeFilters(w.filters[:0], d)
 	w.moves = 1 + s.directory.Moves() + s.ledger.Moves() + s.rates.Moves()
@@ -124,7 +124,7 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && (w.d.applies(RuleCarrierPolicy) || w.d.flags&FlagBeyondAllowance != 0) {
 		return limit
 	}
-	if g.Login.Dynamic && w.s.directory.Subscribers().Unregistered(g) {
+	if g.Login.Dynamic && w.s.directory.Unregistered(g) {
 		return route.Unregistered
 	}
 	if w.s.env.Now < g.OutUntil {
@@ -137,7 +137,7 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 }
 
 // Score ranks gateways by their cost or quality.
-func (w *routing) Score(tied []route.Rival, key route.Key) {
+func (w *routing) Score(tied []route.RankEntry, key route.Key) {
 	if key == route.ByCost {
 		w.scoreCosts(tied)
 		for i := range tied {
@@ -178,7 +178,7 @@ func (w *routing) Refuse(g route.Ref) route.Reason {
 	return w.take(w.gateway(g), &w.index.Outlets[g], cmp.Or(w.ownQuote(g), w.quoteFor(g)))
 }
 
-func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *quote) route.Reason {
+func (w *routing) take(g *directory.RoutingGateway, out *directory.RouteData, q *quote) route.Reason {
 	s, pooled := w.s, ""
 	var sent []number.Form
 	if q.vendor == nil || q.vendor.Type != ledger.Vendor || s.env.Params.VerifyClearing && !s.ledger.Creditworthy(q.vendor) {
@@ -205,17 +205,17 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.Outlet, q *qu
 	} else if w.rewritesToBlocked(g) {
 		return route.CalleeBlocked
 	}
-	w.standing[len(w.chosen)], w.d.sent = g.Standalone, append(w.d.sent, sent...)
+	w.hasBlacklist[len(w.chosen)], w.d.sent = g.Standalone, append(w.d.sent, sent...)
 	w.chosen = append(w.chosen, choice{g, out, q, pooled})
 	return route.Usable
 }
 
 // choice is a compact record of a chosen gateway. The larger Candidate is built only after route selection ends.
 type choice struct {
-	gateway *directory.RoutingGateway
-	outlet  *directory.Outlet
-	quote   *quote
-	pooled  string
+	gateway   *directory.RoutingGateway
+	routeData *directory.RouteData
+	quote     *quote
+	pooled    string
 }
 
 // candidates builds the candidates for the chosen gateways, with the numbers rewritten as they will be sent.
@@ -225,8 +225,8 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	}
 	all := make([]Candidate, len(found))
 	for i := range all {
-		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].outlet, &w.chosen[i].quote.price, &all[i]
-		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.Subscribers().AtContact(g, w.s.directory.Headers().PinnedEgress(out.Egress)), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
+		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].routeData, &w.chosen[i].quote.price, &all[i]
+		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.AtContact(g, w.s.directory.PinnedEgress(out.Egress)), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
 		c.setCost(cost)
 		if q := w.chosen[i].quote; q.vendor != nil && len(q.vendor.Taxes) > 0 {
 			c.CostTax = taxRate(q.vendor, w.d.bought(q), false)
@@ -265,14 +265,14 @@ func (s *admission) poolNumber(g *directory.RoutingGateway, call core.CallID) st
 func (s *admission) routeThrough(d *decision, g *directory.RoutingGateway) {
 	w := s.routingFor(d)
 	limit := s.directory.LimitReached(g, s.directory.TimeRule(g.TimeRules), nil)
-	if s.directory.Subscribers().Unregistered(g) {
+	if s.directory.Unregistered(g) {
 		limit = route.Unregistered
 	}
-	if why := cmp.Or(limit, w.take(g, new(s.directory.OutletOf(g.ID)), w.quoteOne(g))); why != route.Usable {
+	if why := cmp.Or(limit, w.take(g, new(s.directory.RouteDataOf(g.ID)), w.quoteOne(g))); why != route.Usable {
 		w.refuseCall("gateway %q cannot route %q: %s", g.ID, d.callee, why)
 		return
 	}
-	d.routes, d.standing = w.candidates([]route.Candidate{{Priority: g.Priority}}), w.standing
+	d.routes, d.hasBlacklist = w.candidates([]route.Candidate{{Priority: g.Priority}}), w.hasBlacklist
 }
 
 // findPhone makes the registered contacts of phone p the candidates for a call, ordered by highest q value and then
@@ -288,17 +288,17 @@ func (s *admission) findPhone(d *decision, p *directory.Phone) {
 		d.forward(p, why)
 		return
 	}
-	if s.directory.Domains().ForgesExtension(p, caller, d.origin.Account, d.is(hops)) {
+	if s.directory.ForgesExtension(p, caller, d.origin.Account, d.is(hops)) {
 		caller = ""
 	}
-	if s.directory.Domains().ShareDomain(p, d.phone) {
-		caller, callee = s.directory.Domains().Extension(p.Domain, d.caller, caller), cmp.Or(p.Extension, callee)
+	if s.directory.ShareDomain(p, d.phone) {
+		caller, callee = s.directory.Extension(p.Domain, d.caller, caller), cmp.Or(p.Extension, callee)
 	}
 	targets, ring := p.ForwardsLater()
 	for _, b := range s.directory.Reachable(p.Number) {
 		to := directory.Egress{
 			Gateway: core.PhoneID(p.Number), Phone: p.Number, Via: b.Flow.Via, Source: p.Source, NAT: p.NAT, Media: p.Media,
-			Profile: s.directory.Headers().Pinned(p.Profile), Contact: b.Contact, Path: b.Path, Flow: b.Flow, Forwards: targets > 0, Ring: ring,
+			Profile: s.directory.PinnedProfile(p.Profile), Contact: b.Contact, Path: b.Path, Flow: b.Flow, Forwards: targets > 0, Ring: ring,
 		}
 		if !b.Flow.Peer.IsZero() {
 			to.Addrs = []core.Addr{b.Flow.Peer}

@@ -13,7 +13,7 @@ import (
 // refuseNumbers applies a gateway's number rules and its own blacklist. If the gateway would rewrite the numbers, all
 // number rules are applied again to the rewritten numbers. If the gateway must be skipped, refuseNumbers returns the
 // reason. Otherwise it returns the rewritten callee numbers, which the fraud rules still have to check.
-func (w *routing) refuseNumbers(g *directory.RoutingGateway, out *directory.Outlet) ([]number.Form, route.Reason) {
+func (w *routing) refuseNumbers(g *directory.RoutingGateway, out *directory.RouteData) ([]number.Form, route.Reason) {
 	s, d := w.s, w.d
 	if !out.Ruled && d.numbers.Callee.Steering == "" && !s.fraud.AnyBlocked() {
 		return nil, route.Usable

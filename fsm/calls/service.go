@@ -35,8 +35,8 @@ type Access struct {
 	CallsBack bool // its calls are rejected, and request a callback
 }
 
-// Connect tells the state where to look up access numbers. It must be called before the first command.
-func (s Attendant) Connect(services Services) { s.services = services }
+// ConnectServices tells the state where to look up access numbers. It must be called before the first command.
+func (s *State) ConnectServices(services Services) { s.services = services }
 
 // findService handles a call whose callee is an access number. It connects the call to a voice menu or rejects it.
 func (s *admission) findService(d *decision, access string) {
@@ -53,13 +53,9 @@ func (s *admission) findService(d *decision, access string) {
 	}
 }
 
-// Attendant wraps a State, and provides the operations on calls that the switch answers itself, such as calls to a
-// voice menu.
-type Attendant struct{ *State }
-
 // answerLocally records that a service of the switch, such as a voice menu, has answered a call. The call then has no
 // callee's leg.
-func (s Attendant) answerLocally(tx *core.Tx, c *Call) {
+func (s *State) answerLocally(tx *core.Tx, c *Call) {
 	s.control(tx, c.ID, func(k *Control) {
 		if k.Vacant, k.Service = LegB, c.candidate().Service; k.Service == ServiceMenu {
 			k.Dialogue = &menu.Dialogue{Access: c.candidate().Callee, Caller: c.Caller}
@@ -67,14 +63,14 @@ func (s Attendant) answerLocally(tx *core.Tx, c *Call) {
 	})
 	if old := c.candidate().Replaces; old != (CallLeg{}) {
 		if s.join(tx, c.ID, core.ByCaller, c.Ingress, &ReferCall{Call: c.ID, Replaces: old.Call, Replaced: old.Leg}).Code != core.OK {
-			s.control(tx, c.ID, func(k *Control) { k.Deserted = c.Answered })
+			s.control(tx, c.ID, func(k *Control) { k.PartnerLost = c.Answered })
 		}
 	}
 }
 
 // Conversing returns the call with the given ID if it is answered and its caller is in a voice menu. Otherwise it
 // returns nil and the rejection.
-func (s Attendant) Conversing(id core.CallID, epoch core.Epoch) (*Call, Result) {
+func (s *State) Conversing(id core.CallID, epoch core.Epoch) (*Call, Result) {
 	c, r := s.present(id, epoch)
 	if c != nil && (c.State != CallAnswered || c.Controlled().Dialogue == nil) {
 		return nil, Result{Code: core.Outdated}
@@ -83,13 +79,13 @@ func (s Attendant) Conversing(id core.CallID, epoch core.Epoch) (*Call, Result) 
 }
 
 // SetDialogue stores the caller's current position in a voice menu. It does nothing if the call has ended.
-func (s Attendant) SetDialogue(tx *core.Tx, id core.CallID, d *menu.Dialogue) {
+func (s *State) SetDialogue(tx *core.Tx, id core.CallID, d *menu.Dialogue) {
 	s.control(tx, id, func(k *Control) { k.Dialogue = d })
 }
 
 // CallBack places a callback, and connects the callee to a voice menu when the call is answered. The argument entry is
 // the mapping gateway or phone through which the callback was requested.
-func (s Attendant) CallBack(tx *core.Tx, to *Dial, entry string, d *menu.Dialogue) {
+func (s *State) CallBack(tx *core.Tx, to *Dial, entry string, d *menu.Dialogue) {
 	if a := s.members.AddressToCallFrom(""); a != nil {
 		s.dial(tx, &dialOrder{Dial: *to, kind: KindCallback, at: *a, entry: entry}, Control{Dialogue: d})
 	}
@@ -114,13 +110,13 @@ func (m *MenuCall) Questions(s *State, at core.Time) []directory.Question {
 }
 
 // DialFromMenu places a menu's call, and connects it to the party that is in the menu.
-func (s Attendant) DialFromMenu(tx *core.Tx, m *MenuCall) Result {
+func (s *State) DialFromMenu(tx *core.Tx, m *MenuCall) Result {
 	return s.transfer(tx, m.transfer(), m.Kind, 0)
 }
 
 // QuoteFromMenu returns how long a menu's call could last, or 0 if it would be rejected.
-func (s Attendant) QuoteFromMenu(m *MenuCall) time.Duration {
-	_, order := m.transfer().order(s.State, s.live.Get(m.Call), m.Kind)
+func (s *State) QuoteFromMenu(m *MenuCall) time.Duration {
+	_, order := m.transfer().order(s, s.live.Get(m.Call), m.Kind)
 	d := s.admission.decide(s.admission.requestDial(nil, order))
 	if d.code != core.OK {
 		return 0
@@ -129,16 +125,16 @@ func (s Attendant) QuoteFromMenu(m *MenuCall) time.Duration {
 }
 
 // ReleasePeer hangs up the call that is bridged to the given live call.
-func (s Attendant) ReleasePeer(tx *core.Tx, id core.CallID) {
-	s.desert(tx, s.live.Get(id).Controlled().Peer, id, s.env.Now)
+func (s *State) ReleasePeer(tx *core.Tx, id core.CallID) {
+	s.losePartner(tx, s.live.Get(id).Controlled().Peer, id, s.env.Now)
 }
 
 // returnToMenu is called when call c ends. If a voice menu had dialled c on behalf of a caller, that caller returns to
 // the menu instead of being hung up.
-func (s Attendant) returnToMenu(tx *core.Tx, c *Call, reason core.EndReason) {
+func (s *State) returnToMenu(tx *core.Tx, c *Call, reason core.EndReason) {
 	if peer := s.live.Get(c.Control.Peer); peer != nil && peer.Controlled().Dialogue != nil && peer.Control.Peer == c.ID {
 		s.control(tx, peer.ID, func(k *Control) {
-			k.Peer, k.Dialogue = core.CallID{}, k.Dialogue.Parted(c.Answered != 0, reason, s.env.Now)
+			k.Peer, k.Dialogue = core.CallID{}, k.Dialogue.AfterCall(c.Answered != 0, reason, s.env.Now)
 		})
 	}
 }

@@ -29,7 +29,7 @@ func (to sale) book() ledger.Book {
 	return to.buyer.Book().ForCall(ledger.CallSale{Tax: to.tax, Destination: to.area, Billed: to.billed})
 }
 
-func (s *cashier) saleTo(tx *core.Tx, r *CDR, account string, tax billing.Percent, above []billing.Share) sale {
+func (s *charger) saleTo(tx *core.Tx, r *CDR, account string, tax billing.Percent, above []billing.Share) sale {
 	a := s.ledger.EditAccount(tx, account)
 	if a != nil && a.Currency != r.Currency {
 		a = nil
@@ -39,7 +39,7 @@ func (s *cashier) saleTo(tx *core.Tx, r *CDR, account string, tax billing.Percen
 
 // settle charges an answered call at each step of the resale chain. No account pays more than it reserved; the seller
 // bears the cost of any extra time as a loss.
-func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
+func (s *charger) settle(tx *core.Tx, c *Call, r *CDR) {
 	cover := c.Cover()
 	r.OverGrant = max(r.Relayed()-c.Granted, 0)
 	r.Billed = cover.Billed(r.Charged())
@@ -58,7 +58,7 @@ func (s *cashier) settle(tx *core.Tx, c *Call, r *CDR) {
 // settleUnreserved charges the first increment of a call for which no money is reserved, after its waiver was denied. A
 // shortfall becomes arrears. Otherwise a payer could avoid the charge by reserving its whole balance for another call.
 // If c has no granted time, only the resellers pay, because the customer did not cause the price rise that ended the call.
-func (s *cashier) settleUnreserved(tx *core.Tx, c Call, r *CDR) {
+func (s *charger) settleUnreserved(tx *core.Tx, c Call, r *CDR) {
 	c.Reserved, c.Agents = c.Cover().Cost(c.Granted), slices.Clone(c.Agents)
 	for i := range c.Agents {
 		c.Agents[i].Reserved = c.Agents[i].Rate.Cost(shortestConnection)
@@ -72,7 +72,7 @@ func (s *cashier) settleUnreserved(tx *core.Tx, c Call, r *CDR) {
 
 // settleAgents charges each reseller of a call and then pays the commissions. The last argument is a function that
 // charges one reseller and returns that reseller's fee.
-func (s *cashier) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, sale) billing.Amount) {
+func (s *charger) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, sale) billing.Amount) {
 	was := r.Agents
 	to := func(i int) sale { return s.saleTo(tx, r, was[i].Account, was[i].TaxRate, was[i+1:]) }
 	r.Agents = billing.Resell(r.Fee, was, func(i int) billing.Amount { return charge(&was[i], to(i)) })
@@ -88,7 +88,7 @@ func (s *cashier) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, 
 
 // settleCarrier books what the carrier is owed for the whole time that its leg was connected, even if no customer pays
 // for that time.
-func (s *cashier) settleCarrier(tx *core.Tx, r *CDR) {
+func (s *charger) settleCarrier(tx *core.Tx, r *CDR) {
 	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil {
 		r.CostCurrency = v.Currency
 		s.oweVendor(tx, r, v, ledger.TransferCost, r.CostRate.Cost(r.CarrierTime()))
@@ -97,7 +97,7 @@ func (s *cashier) settleCarrier(tx *core.Tx, r *CDR) {
 
 // charge bills a customer or reseller for a call, and posts the tax. The fee is capped at the reserved amount; any cost
 // above it is booked as a loss. It returns the fee and the sequence number of its ledger transfer.
-func (s *cashier) charge(tx *core.Tx, r *CDR, to sale, cost, reserved billing.Amount) (billing.Amount, uint64) {
+func (s *charger) charge(tx *core.Tx, r *CDR, to sale, cost, reserved billing.Amount) (billing.Amount, uint64) {
 	fee := min(cost, reserved)
 	revenue := s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency)
 	seq, err := s.ledger.Post(tx, r.Transfer(ledger.TransferCharge, fee, r.Currency), to.book(), revenue)
@@ -113,7 +113,7 @@ func (s *cashier) charge(tx *core.Tx, r *CDR, to sale, cost, reserved billing.Am
 }
 
 // bookTax charges tax to an account. A negative amount is credited to the account.
-func (s *cashier) bookTax(tx *core.Tx, r *CDR, to sale, amount billing.Amount) {
+func (s *charger) bookTax(tx *core.Tx, r *CDR, to sale, amount billing.Amount) {
 	if amount == 0 {
 		return
 	}
@@ -125,7 +125,7 @@ func (s *cashier) bookTax(tx *core.Tx, r *CDR, to sale, amount billing.Amount) {
 }
 
 // bookLoss records an amount that a seller could not charge. A negative amount reverses an earlier loss.
-func (s *cashier) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller string, amount billing.Amount) {
+func (s *charger) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller string, amount billing.Amount) {
 	if amount == 0 {
 		return
 	}
@@ -138,13 +138,13 @@ func (s *cashier) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller
 
 // payCommission pays the given amount to a commission agent, and reports whether the payment could be booked. If the
 // amount is negative and the agent has already spent the money, the shortfall is recorded as arrears (a debt).
-func (s *cashier) payCommission(tx *core.Tx, r *CDR, to sale, amount billing.Amount, payer string, tax billing.Percent) bool {
+func (s *charger) payCommission(tx *core.Tx, r *CDR, to sale, amount billing.Amount, payer string, tax billing.Percent) bool {
 	return to.buyer != nil && s.ledger.PayCommission(tx, to.buyer, r.Transfer(ledger.TransferCommission, amount, r.Currency), to.seller, payer, tax)
 }
 
 // oweVendor updates what we owe the carrier for a call. The new amount is the given cost plus tax. Only the difference
 // from the amount already booked is posted to the ledger.
-func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.TransferKind, cost billing.Amount) {
+func (s *charger) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.TransferKind, cost billing.Amount) {
 	tax := r.CostTaxRate.Of(cost) - r.CostTax()
 	var err error
 	if tax != 0 {
@@ -163,7 +163,7 @@ func (s *cashier) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.
 }
 
 // amend writes an amending CDR with the corrected end time, and books the differences.
-func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
+func (s *charger) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 	r, t := *was, s.calls.ended.Edit(b.Call)
 	r.Seq, r.Index, r.At, r.Amends = s.env.Head.CDRs+1, s.env.Index, s.env.Now, was.Seq
 	if was.Amends != 0 {
@@ -216,7 +216,7 @@ func (s *cashier) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 }
 
 // usePackages releases the package time that a call has reserved, and charges the part that the call has used.
-func (s *cashier) usePackages(tx *core.Tx, c *Call, r *CDR) {
+func (s *charger) usePackages(tx *core.Tx, c *Call, r *CDR) {
 	covered, _ := c.Cover().Split(r.Relayed()) // zero for an unanswered call
 	r.Prepaid = s.ledger.UseSeconds(tx, r.Ref(), c.Prepaid, covered)
 	s.roundPackageTime(tx, r)
@@ -224,7 +224,7 @@ func (s *cashier) usePackages(tx *core.Tx, c *Call, r *CDR) {
 
 // roundPackageTime rounds a call's package time up to the package's billing increment, if packages pay for the whole
 // call. If part of the call is paid with money, the rate's increments apply instead.
-func (s *cashier) roundPackageTime(tx *core.Tx, r *CDR) {
+func (s *charger) roundPackageTime(tx *core.Tx, r *CDR) {
 	if _, rest := r.Cover().Split(r.Relayed()); rest == 0 {
 		r.Prepaid = s.ledger.RoundUpSeconds(tx, r.Ref(), r.Prepaid)
 	}
@@ -240,7 +240,7 @@ type charged struct {
 
 // adjust refunds or charges the difference for a call that turned out to be shorter or longer. Its results are the new
 // fee and the sequence number of the transfer.
-func (s *cashier) adjust(tx *core.Tx, r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
+func (s *charger) adjust(tx *core.Tx, r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
 	fee = was.fee
 	if to.buyer != nil {
 		back := r.Transfer(ledger.TransferAmendment, was.fee-min(cost, was.most), r.Currency)

@@ -40,7 +40,7 @@ type Explanation struct {
 	Order      route.Order
 	Profile    directory.Profile   // of the mapping gateway or calling phone
 	Media      directory.MediaMode // of the mapping gateway or calling phone
-	Merits     []Merit             // one for each candidate that is a gateway
+	Merits     []RankValues             // one for each candidate that is a gateway
 }
 
 // CarrierTime returns a carrier's rate for a call at the given time, and the talk time that the operator can still
@@ -65,8 +65,8 @@ func (s *State) CarrierTime(carrier *ledger.Account, to number.Destination, call
 	return x
 }
 
-// Merit holds the values by which a candidate was ranked.
-type Merit struct {
+// RankValues holds the values by which a candidate was ranked.
+type RankValues struct {
 	Profit  *billing.Price // per minute at the expected duration, in the customer's currency; nil: unknown
 	Quality directory.Quality
 	Trouble string // why the gateway is demoted, on trial or a last resort
@@ -90,7 +90,7 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	if chosen := s.selection.Candidates; len(chosen) > 0 {
 		// Skip the gateways at the start of the list that their own blacklists have excluded from the route.
 		for _, c := range chosen[len(chosen)-len(d.routes):] {
-			x.Merits = append(x.Merits, s.routing.merit(c))
+			x.Merits = append(x.Merits, s.routing.rankValues(c))
 		}
 	}
 	for i, k := range x.Skipped { // a price that depends on the caller is hard to find by hand
@@ -110,9 +110,9 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	return x
 }
 
-func (w *routing) merit(c route.Candidate) Merit {
+func (w *routing) rankValues(c route.Candidate) RankValues {
 	g := w.s.directory.FindRoutingGateway(c.ID)
-	m := Merit{Quality: directory.Quality{Gateway: c.ID, Counts: w.s.directory.RankingCounts(c.ID, w.d.routed())}, Trouble: g.Poor()}
+	m := RankValues{Quality: directory.Quality{Gateway: c.ID, Counts: w.s.directory.RankingCounts(c.ID, w.d.routed())}, Trouble: g.Poor()}
 	if c.Despite != route.Usable {
 		m.Trouble = c.Despite.String()
 	}
@@ -131,5 +131,5 @@ func (s *admission) talkTime(d *decision) time.Duration {
 	if d.free || d.is(KindEmergency) {
 		return longest
 	}
-	return s.cashier.talkTime(new(d.prospect()), longest, s.env.Now)
+	return s.charger.talkTime(new(d.provisionalCall()), longest, s.env.Now)
 }

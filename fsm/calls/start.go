@@ -150,7 +150,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld,
 	})
 	if in := d.device; d.is(fromDevice) {
-		c.MediaMode, c.Policy, c.NAT, c.Profile = in.Media, in.Source, in.NAT, s.directory.Headers().Pinned(in.LegProfile())
+		c.MediaMode, c.Policy, c.NAT, c.Profile = in.Media, in.Source, in.NAT, s.directory.PinnedProfile(in.LegProfile())
 	} else if d.is(hops) {
 		c.Profile = *d.profile
 	}
@@ -164,16 +164,16 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	s.planRecording(c)
 	s.env.Head.Calls++
 	s.countStart(tx, c)
-	s.cashier.reservePrepaid(tx, c, d.quota.Prepaid, s.env.Now)
-	s.cashier.reserveAgents(tx, c)
+	s.charger.reservePrepaid(tx, c, d.quota.Prepaid, s.env.Now)
+	s.charger.reserveAgents(tx, c)
 	c.Agents = billing.SharesSince(c.Agents, at.Sub(s.env.Now))
 	s.enter(tx, c)
 	s.ix.add(c)
-	s.cashier.expose(c, 0)
+	s.charger.expose(c, 0)
 	s.watchStart(tx, c)
 	s.notifyCall(tx, core.NoticeCallStarted, c)
 	if d.is(hops &^ KindVoicemail) {
-		s.live.Edit(s.original(c).ID).Offspring++
+		s.live.Edit(s.original(c).ID).ForwardedCalls++
 	}
 	return c
 }

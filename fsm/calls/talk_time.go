@@ -21,12 +21,12 @@ func (s *State) TalkTime(id core.CallID) time.Duration {
 			longest = min(longest, peer.Answered.Sub(c.Answered)+cmp.Or(s.TalkTime(peer.ID), longest))
 		}
 	}
-	return max(s.cashier.talkTime(c, longest, s.env.Head.At), min(c.Granted, longest))
+	return max(s.charger.talkTime(c, longest, s.env.Head.At), min(c.Granted, longest))
 }
 
 // talkTime returns how long a call could last, up to the given maximum. It counts what the call has already reserved,
 // plus the money and package time that its payers still have available. The call need not be live yet.
-func (s *cashier) talkTime(c *Call, longest time.Duration, at core.Time) time.Duration {
+func (s *charger) talkTime(c *Call, longest time.Duration, at core.Time) time.Duration {
 	for _, h := range c.Agents {
 		if free, limited := s.ledger.Spendable(s.ledger.FindAccount(h.Account)); h.Pays() && limited {
 			longest = billing.Quota{Reserved: h.Reserved}.Afford(h.Rate, billing.BeforeTax(h.TaxRate, h.Reserved, free), longest)
@@ -50,7 +50,7 @@ func (s *State) Sender(b *StartCall) Plan {
 	if g == nil {
 		return Plan{}
 	}
-	return Plan{Ingress: g.ID, Phone: b.Phone, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: s.directory.Headers().Pinned(g.LegProfile())}
+	return Plan{Ingress: g.ID, Phone: b.Phone, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: s.directory.PinnedProfile(g.LegProfile())}
 }
 
 // Emergency reports whether a call would be an emergency call if it started at the given time.

@@ -44,8 +44,8 @@ func (s *State) DeferSettlement(tx *core.Tx, cmd *core.Command, b *EndCall) Resu
 	c.Alive = s.alive(c)
 	c.Owner, c.Incarnation, c.Unsettled = noOwner, 0, u
 	s.ix.add(c)
-	s.desert(tx, c.Controlled().Peer, c.ID, u.At)
-	s.desert(tx, c.Controlled().Pending, c.ID, u.At)
+	s.losePartner(tx, c.Controlled().Peer, c.ID, u.At)
+	s.losePartner(tx, c.Controlled().Pending, c.ID, u.At)
 	return Result{}
 }
 

@@ -20,7 +20,7 @@ const shortestConnection = time.Second
 // waive decides whether a call that was connected for the time full is charged only for the time charged, and records
 // the decision in e. A waiver that a payer can provoke must fit into today's budget of the customer and of each
 // reseller. Resellers have a budget too, because they can create customers.
-func (s *cashier) waive(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason, charged, full time.Duration) bool {
+func (s *charger) waive(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason, charged, full time.Duration) bool {
 	full = max(min(full, c.Granted), shortestConnection, charged)
 	k, payers := c.candidate(), c.payerIDs()
 	amounts := s.waiverValues(c, k.Vendor, k.Cost.Since(c.Answered.Sub(c.Started)), func(r billing.Rate) billing.Amount {
@@ -44,7 +44,7 @@ func (s *cashier) waive(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason, 
 
 // waiverValues returns the value of a waiver for each payer, in the order of payerIDs. It is the payer's price, or the
 // carrier's cost if that is higher.
-func (s *cashier) waiverValues(c *Call, carrier string, costRate billing.Rate, price func(billing.Rate) billing.Amount) []billing.Amount {
+func (s *charger) waiverValues(c *Call, carrier string, costRate billing.Rate, price func(billing.Rate) billing.Amount) []billing.Amount {
 	value := func(r billing.Rate) billing.Amount { return min(price(r), maxExposure) }
 	var cost billing.Amount
 	if v := s.ledger.FindAccount(carrier); v != nil {
@@ -60,7 +60,7 @@ func (s *cashier) waiverValues(c *Call, carrier string, costRate billing.Rate, p
 }
 
 // withinWaiverBudget reports whether each amount fits into the budget of its payer.
-func (s *cashier) withinWaiverBudget(payers []string, amounts []billing.Amount) bool {
+func (s *charger) withinWaiverBudget(payers []string, amounts []billing.Amount) bool {
 	for i, id := range payers {
 		if amounts[i] > s.waiverBudgetLeft(s.ledger.FindAccount(id)) {
 			return false
@@ -70,7 +70,7 @@ func (s *cashier) withinWaiverBudget(payers []string, amounts []billing.Amount) 
 }
 
 // spendWaiverBudget deducts each amount from today's budget of its payer.
-func (s *cashier) spendWaiverBudget(tx *core.Tx, payers []string, amounts []billing.Amount) {
+func (s *charger) spendWaiverBudget(tx *core.Tx, payers []string, amounts []billing.Amount) {
 	today := s.env.Params.Zone.Day(s.env.Now)
 	for i, id := range payers {
 		a := s.ledger.EditAccount(tx, id)
@@ -82,7 +82,7 @@ func (s *cashier) spendWaiverBudget(tx *core.Tx, payers []string, amounts []bill
 }
 
 // waiverBudgetLeft returns how much may still be waived today for an account, in its currency.
-func (s *cashier) waiverBudgetLeft(a *ledger.Account) billing.Amount {
+func (s *charger) waiverBudgetLeft(a *ledger.Account) billing.Amount {
 	p := s.env.Params
 	budget := cmp.Or(s.convert(p.WaiverBudget, p.BaseCurrency, a.Currency), p.WaiverBudget)
 	if a.WaivedDay == p.Zone.Day(s.env.Now) && !plant.On(plant.EndlessWaivers) {
@@ -105,18 +105,18 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	}
 	switch {
 	case c.Answered == 0 && s.findAnswer(tx, c, b.Attempts):
-		s.cashier.waiveUnconnected(tx, c, e, e.reason == core.EndCommitTimeout)
+		s.charger.waiveUnconnected(tx, c, e, e.reason == core.EndCommitTimeout)
 	case decided && (e.reason == core.EndRestored || e.reason == core.EndReaped && c.Answered == 0):
 		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
-		e.parted = e.at
+		e.partnerLost = e.at
 	case c.Answered == 0:
 		e.open = s.leaveOpen(c, b)
 	case decided && e.reason == core.EndCommitTimeout: // we had already sent the caller a 504
-		s.cashier.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
+		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
 	case decided && e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0:
-		s.cashier.waiveAnswer(tx, c, e, cdrs.WaivedUnacknowledged)
+		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedUnacknowledged)
 	case e.at.Sub(c.Answered) < shortestConnection && e.reason != core.EndReaped:
-		s.cashier.waiveShort(tx, c, e, b.Accepted)
+		s.charger.waiveShort(tx, c, e, b.Accepted)
 	case decided && e.reason == core.EndReaped:
 		s.estimateEnd(tx, c, b, e)
 	case b.Idle > 0 && b.Epoch == c.Epoch && c.Takeover.recent(e.at): // we may have missed the first copies of the BYE
@@ -124,7 +124,7 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		if c.Takeover.First < c.Takeover.At && !c.Takeover.Planned { // the former owner has not heard both parties either
 			at = c.Takeover.First
 		}
-		s.cashier.endAtTakeover(tx, c, e, max(at, c.Answered))
+		s.charger.endAtTakeover(tx, c, e, max(at, c.Answered))
 	}
 }
 
@@ -149,7 +149,7 @@ func (s *State) findAnswer(tx *core.Tx, c *Call, attempts []Attempt) bool {
 }
 
 // waiveUnconnected handles a carrier's answer that the switch has hung up at once.
-func (s *cashier) waiveUnconnected(tx *core.Tx, c *Call, e *ending, ourFault bool) {
+func (s *charger) waiveUnconnected(tx *core.Tx, c *Call, e *ending, ourFault bool) {
 	c.Answered = e.at
 	c.Rate, c.Agents = c.Rate.Since(e.at.Sub(c.Started)), billing.SharesSince(c.Agents, e.at.Sub(c.Started))
 	why := cdrs.WaivedUnconnected
@@ -160,7 +160,7 @@ func (s *cashier) waiveUnconnected(tx *core.Tx, c *Call, e *ending, ourFault boo
 }
 
 // waiveAnswer tries to waive the whole call, which then counts as unanswered.
-func (s *cashier) waiveAnswer(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason) {
+func (s *charger) waiveAnswer(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason) {
 	if e.least = shortestConnection; s.waive(tx, c, e, why, 0, c.relayed(e.at)) {
 		c.Answered, e.unsold = 0, max(e.at.Sub(c.Answered)+e.unsold, shortestConnection)
 	}
@@ -168,7 +168,7 @@ func (s *cashier) waiveAnswer(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverRe
 
 // waiveShort handles a call whose talk time may be rounded down to nothing. A caller that has accepted the answer
 // always pays for the first increment.
-func (s *cashier) waiveShort(tx *core.Tx, c *Call, e *ending, accepted bool) {
+func (s *charger) waiveShort(tx *core.Tx, c *Call, e *ending, accepted bool) {
 	talk := e.at.Sub(c.Answered)
 	if c.Granted == 0 && talk < shortestConnection { // a price has risen while the call rang, so the switch hung up at once
 		e.at, talk, accepted = c.Answered, 0, false
@@ -191,12 +191,12 @@ func (s *State) estimateEnd(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	}
 	last = min(max(last, c.Answered), e.at)
 	if c.Takeover.recent(e.at) && last <= c.Takeover.At && c.mayHaveLostBye(e.by) {
-		s.cashier.endAtTakeover(tx, c, e, min(max(last, c.Takeover.Since), e.at))
+		s.charger.endAtTakeover(tx, c, e, min(max(last, c.Takeover.Since), e.at))
 		if e.estimated = true; last == e.at {
 			return
 		}
 	}
-	if plant.On(plant.FreeSilence) || s.cashier.waive(tx, c, e, cdrs.WaivedVanished, c.relayed(last), c.relayed(e.at)) {
+	if plant.On(plant.FreeSilence) || s.charger.waive(tx, c, e, cdrs.WaivedVanished, c.relayed(last), c.relayed(e.at)) {
 		e.at, e.unsold, e.estimated = last, e.unsold+e.at.Sub(last), true
 	} else {
 		e.least = shortestConnection
@@ -205,12 +205,12 @@ func (s *State) estimateEnd(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 
 // endAtTakeover moves the end of a call back to the given time, because a node failover has hidden the hang-up. The
 // carrier is paid for the difference only if it is known to have stayed in the call.
-func (s *cashier) endAtTakeover(tx *core.Tx, c *Call, e *ending, at core.Time) {
+func (s *charger) endAtTakeover(tx *core.Tx, c *Call, e *ending, at core.Time) {
 	s.waive(tx, c, e, cdrs.WaivedOutage, c.relayed(at), c.relayed(e.at))
 	if e.unsold += e.at.Sub(at); e.by == c.carrierSide() || e.by == core.ByServer {
 		e.unsold = 0
 	}
-	e.at, e.parted = at, at
+	e.at, e.partnerLost = at, at
 }
 
 // payFirstIncrement extends the carrier's time of an answered call if it would otherwise be rounded down to nothing.

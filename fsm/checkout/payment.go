@@ -56,7 +56,7 @@ func (s *State) Start(_ *core.Tx, b *Start) core.Outcome {
 	}
 	v := &offers[0]
 	amount, r := s.amountOf(b, a, v)
-	if r = cmp.Or(r, s.checkRoom(v)); r.Code != core.OK {
+	if r = cmp.Or(r, s.checkCapacity(v)); r.Code != core.OK {
 		return r
 	}
 	p := Payment{
@@ -102,7 +102,7 @@ func (s *State) amountOf(b *Start, a *ledger.Account, v *Provider) (billing.Amou
 	return b.Amount, core.Outcome{}
 }
 
-func (s *State) checkRoom(v *Provider) core.Outcome {
+func (s *State) checkCapacity(v *Provider) core.Outcome {
 	if s.ix.ofProvider[v.ID] >= v.maxPayments() {
 		return core.Reject(core.Full, fmt.Sprintf("payment provider %q has reached the limit of %d stored payments", v.ID, v.maxPayments()))
 	}
@@ -198,7 +198,7 @@ func (s *State) Notice(tx *core.Tx, b *Notice) core.Outcome {
 		s.forget(&started) // p replaces it, and may already hold a refund that was reported first
 	case known:
 	default: // a payment that was not started here, a second payment for one checkout, or a refund that came first
-		if r := s.checkRoom(v); r.Code != core.OK {
+		if r := s.checkCapacity(v); r.Code != core.OK {
 			return r
 		}
 		p = Payment{Number: s.ix.newest + 1, At: s.env.Now, Provider: v.ID, ID: b.ID, Currency: b.Currency}

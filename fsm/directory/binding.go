@@ -147,7 +147,7 @@ func (b *PutBinding) Fields(c *wire.Codec) {
 // whether retransmitted or received by another node at the same time, changes nothing. Result.Count is the phone's
 // number of bindings.
 func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.Outcome {
-	if r := s.Subscribers().admitSubscriber(b); r.Code != core.OK {
+	if r := s.admitSubscriber(b); r.Code != core.OK {
 		return r
 	}
 	if r := s.outdated(b); r.Code != core.OK {
@@ -295,7 +295,7 @@ func (b *DropBinding) Fields(c *wire.Codec) {
 
 // DropBinding removes the matching bindings of a phone. Result.Count is the number removed.
 func (s *State) DropBinding(tx *core.Tx, b *DropBinding) core.Outcome {
-	if !s.Subscribers().subscribed(b.Number) {
+	if !s.subscribed(b.Number) {
 		return core.Reject(core.NotFound, fmt.Sprintf("phone %q not found", b.Number))
 	}
 	var drop []bindingKey

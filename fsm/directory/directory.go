@@ -55,7 +55,7 @@ type indexes struct {
 	routes       *RouteIndex           // nil until built on first use
 	listing      map[core.Subject]bool // the routing gateways and phones that have a pass list
 	plansIn      map[string]Plans      // dial plans by mapping gateway
-	out          map[string]Outlet     // data derived from each routing gateway's settings, by gateway ID
+	out          map[string]RouteData  // data derived from each routing gateway's settings, by gateway ID
 	plansTimed   map[string]Plans      // dial plans by time rule
 	plansToPhone map[string]Plans      // dial plans for calls to a phone, for the phones that have any
 	logins       map[string]string     // mapping gateway IDs by authentication user name
@@ -101,7 +101,7 @@ func New(env *core.Env, members *members.State, lists *lists.State, rates *rates
 		Limit: MaxLookups, ValidID: core.ValidName, Admit: s.admitLookup,
 	})
 	s.domains = core.AddStore(env, core.RecordDomain, DomainEntity, core.StoreRules[Domain]{
-		Limit: maxDomains, ValidID: validDomain, Admit: s.Domains().admitDomain,
+		Limit: maxDomains, ValidID: validDomain, Admit: s.admitDomain,
 	})
 	return s
 }
@@ -113,7 +113,7 @@ func (s *State) Connect(calls Calls, dids DIDs) { s.calls, s.dids = calls, dids 
 // reindexed first, because phones add their monthly charges to the ledger's schedule.
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
-		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]Outlet{}, listing: map[core.Subject]bool{},
+		sources: sourceIndex{nets: map[core.Prefix][]source{}}, out: map[string]RouteData{}, listing: map[core.Subject]bool{},
 		plansIn: map[string]Plans{}, plansTimed: map[string]Plans{}, plansToPhone: map[string]Plans{},
 		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
 		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare), blacklists: map[string]map[Blacklists]int{},
@@ -125,7 +125,7 @@ func (s *State) Reindex(tx *core.Tx) {
 	})
 	s.routings.Each(func(id string, g *RoutingGateway) {
 		s.ix.noteListing(g.Subject(), &g.Profile)
-		s.ix.out[id] = g.outlet(mustCompile(&g.Rules, true))
+		s.ix.out[id] = g.routeData(mustCompile(&g.Rules, true))
 		s.ix.replaceDynamic(g, g)
 	})
 	for _, gateway := range s.registeredGateways() {

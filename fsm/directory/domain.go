@@ -58,14 +58,8 @@ func validDomain(name string) error {
 	return nil
 }
 
-// Domains holds the methods of the state that concern SIP domains and extensions.
-type Domains struct{ *State }
-
-// Domains returns the methods that concern SIP domains and extensions.
-func (s *State) Domains() Domains { return Domains{s} }
-
 // DomainAt returns the SIP domain that a host in a SIP URI names, or "" if the host is not one of our domains.
-func (s Domains) DomainAt(host string) string {
+func (s *State) DomainAt(host string) string {
 	if m := s.domains.Get(strings.ToLower(strings.TrimSuffix(host, "."))); m != nil {
 		return m.Name
 	}
@@ -73,7 +67,7 @@ func (s Domains) DomainAt(host string) string {
 }
 
 // HasDomains reports whether any SIP domain exists.
-func (s Domains) HasDomains() bool { return s.domains.Len() > 0 }
+func (s *State) HasDomains() bool { return s.domains.Len() > 0 }
 
 // LoginName returns the name that identifies a SIP user in the whole switch: "user@domain", or only the user name if
 // the domain is empty.
@@ -92,7 +86,7 @@ func (p *Phone) Login() string { return LoginName(p.SIPUser(), p.Domain) }
 
 // inDomain reports whether a phone, which may be nil, is in a domain of its own tenant. This becomes false when the
 // phone's account moves to another reseller.
-func (s Domains) inDomain(p *Phone) bool {
+func (s *State) inDomain(p *Phone) bool {
 	if p == nil || p.Domain == "" {
 		return false
 	}
@@ -101,13 +95,13 @@ func (s Domains) inDomain(p *Phone) bool {
 }
 
 // ShareDomain reports whether two phones are in the same SIP domain. Either phone may be nil.
-func (s Domains) ShareDomain(a, b *Phone) bool {
+func (s *State) ShareDomain(a, b *Phone) bool {
 	return s.inDomain(a) && s.inDomain(b) && a.Domain == b.Domain
 }
 
 // AcceptsNumber reports whether a caller may reach phone p by dialling one of p's numbers. The caller is nil if it is
 // not a phone.
-func (s Domains) AcceptsNumber(p *Phone, dialled string, caller *Phone) bool {
+func (s *State) AcceptsNumber(p *Phone, dialled string, caller *Phone) bool {
 	return !p.Internal || dialled != p.Number || s.ShareDomain(p, caller)
 }
 
@@ -116,7 +110,7 @@ type extension struct{ domain, digits string }
 
 // NumberInDomain returns the number of the phone that has the dialled extension in the caller's domain, or "" if there
 // is none. The caller is nil if it is not a phone.
-func (s Domains) NumberInDomain(caller *Phone, dialled string) string {
+func (s *State) NumberInDomain(caller *Phone, dialled string) string {
 	if caller == nil || caller.Domain == "" {
 		return ""
 	}
@@ -128,7 +122,7 @@ func (s Domains) NumberInDomain(caller *Phone, dialled string) string {
 
 // Extension returns the extension of the phone with the number n, if that phone has one in the given domain. Otherwise
 // it returns its last argument.
-func (s Domains) Extension(domain, n, otherwise string) string {
+func (s *State) Extension(domain, n, otherwise string) string {
 	if p := s.phones.Get(n); p != nil && p.Domain == domain && p.Extension != "" {
 		return p.Extension
 	}
@@ -138,13 +132,13 @@ func (s Domains) Extension(domain, n, otherwise string) string {
 // ForgesExtension reports whether a caller number would make a call from outside look like a call from an extension in
 // the domain of phone p. The account pays for the call. The payer of a forwarded call is not its caller, so such a call
 // counts as coming from outside.
-func (s Domains) ForgesExtension(p *Phone, caller, account string, forwarded bool) bool {
+func (s *State) ForgesExtension(p *Phone, caller, account string, forwarded bool) bool {
 	return p.Domain != "" && s.ix.extensions[extension{p.Domain, caller}] != "" &&
 		(forwarded || !s.ledger.InBranch(s.domains.Get(p.Domain).Account, account))
 }
 
 // checkDomain validates the settings of a phone that concern its domain.
-func (s Domains) checkDomain(p *Phone) core.Outcome {
+func (s *State) checkDomain(p *Phone) core.Outcome {
 	switch other := s.ix.extensions[extension{p.Domain, p.Extension}]; {
 	case p.Domain == "" && (p.Extension != "" || p.Internal):
 		return core.Invalidf("domain", "is required with extension or internal")
@@ -159,7 +153,7 @@ func (s Domains) checkDomain(p *Phone) core.Outcome {
 }
 
 // admitDomain rejects a new tenant that does not own all phones of the domain.
-func (s Domains) admitDomain(_ *core.Tx, m, old *Domain) core.Outcome {
+func (s *State) admitDomain(_ *core.Tx, m, old *Domain) core.Outcome {
 	if old == nil || old.Account == m.Account {
 		return core.Outcome{}
 	}

@@ -105,15 +105,15 @@ func (s *State) SentTo(g *RoutingGateway, call core.CallID, caller, callee strin
 	return p.Caller.Current, p.Callee.Current
 }
 
-// Outlet holds the values that are precomputed from a routing gateway's settings, such as its compiled dial plans.
-type Outlet struct {
+// RouteData holds the values that are precomputed from a routing gateway's settings, such as its compiled dial plans.
+type RouteData struct {
 	plans  Plans
 	Egress *Egress
 	Ruled  bool // has number rules or time rules; most gateways have neither
 }
 
-func (g *RoutingGateway) outlet(p Plans) Outlet {
-	return Outlet{p, g.egress(), len(g.TimeRules) > 0 || !reflect.ValueOf(g.Rules).IsZero()}
+func (g *RoutingGateway) routeData(p Plans) RouteData {
+	return RouteData{p, g.egress(), len(g.TimeRules) > 0 || !reflect.ValueOf(g.Rules).IsZero()}
 }
 
 // egress returns the subset of a routing gateway's settings that is needed to send a call to the gateway.
@@ -126,8 +126,8 @@ func (g *RoutingGateway) egress() *Egress {
 	}
 }
 
-// OutletOf returns the precomputed routing data of the routing gateway with the given ID.
-func (s *State) OutletOf(id string) Outlet { return s.ix.out[id] }
+// RouteDataOf returns the precomputed routing data of the routing gateway with the given ID.
+func (s *State) RouteDataOf(id string) RouteData { return s.ix.out[id] }
 
 // RouteIndex finds routing gateways by prefix. After a gateway changes, the next call rebuilds the index.
 type RouteIndex struct {
@@ -137,7 +137,7 @@ type RouteIndex struct {
 	// The following slices are indexed by route.Ref. A gateway's Ref can differ between replicas, so it must not affect
 	// any decision.
 	VendorOf []uint16 // index into Vendors
-	Outlets  []Outlet
+	Outlets  []RouteData
 }
 
 // RouteIndex returns the index of all routing gateways, and builds it first if a gateway has changed. It may fill a

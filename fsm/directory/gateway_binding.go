@@ -229,7 +229,7 @@ func (s *State) setBinding(tx *core.Tx, of core.Subject, n GatewayBinding) {
 	g := s.routings.Edit(of.ID)
 	old := g.Binding
 	if g.Binding = n; moved(old) {
-		s.ix.out[g.ID], s.ix.routes = g.outlet(s.ix.out[g.ID].plans), nil
+		s.ix.out[g.ID], s.ix.routes = g.routeData(s.ix.out[g.ID].plans), nil
 		tx.Emit(core.Event{Kind: core.EventConfig, ID: of.ID})
 	}
 }

@@ -190,7 +190,7 @@ func (s *State) admitMappingGateway(tx *core.Tx, g, old *MappingGateway) core.Ou
 		g.Live = s.calls.CountFrom(g.ID)
 	} else {
 		s.ix.unknown(old)
-		s.Subscribers().revokeMapping(tx, old.credentials(), g.credentials())
+		s.revokeMapping(tx, old.credentials(), g.credentials())
 	}
 	s.ix.plansIn[g.ID] = plans
 	s.ix.known(g)
@@ -230,7 +230,7 @@ func (g *MappingGateway) discardStale(old *MappingGateway) {
 }
 
 func (s *State) releaseMappingGateway(tx *core.Tx, g *MappingGateway) core.Outcome {
-	s.Subscribers().revokeMapping(tx, g.credentials(), credentials{})
+	s.revokeMapping(tx, g.credentials(), credentials{})
 	s.ix.unknown(g)
 	delete(s.ix.plansIn, g.ID)
 	return core.Outcome{}

@@ -342,15 +342,15 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	}
 	s.regroup(old, g)
 	s.ix.replaceDynamic(old, g)
-	s.Subscribers().revokeRouting(tx, old.credentials(), g.credentials())
-	s.ix.out[g.ID] = g.outlet(plans)
+	s.revokeRouting(tx, old.credentials(), g.credentials())
+	s.ix.out[g.ID] = g.routeData(plans)
 	s.ix.noteListing(g.Subject(), &g.Profile)
 	s.ix.routes = nil
 	return core.Outcome{}
 }
 
 func (s *State) releaseRoutingGateway(tx *core.Tx, g *RoutingGateway) core.Outcome {
-	s.Subscribers().revokeRouting(tx, g.credentials(), credentials{})
+	s.revokeRouting(tx, g.credentials(), credentials{})
 	s.regroup(g, &RoutingGateway{})
 	s.ix.replaceDynamic(g, &RoutingGateway{})
 	delete(s.ix.out, g.ID)

@@ -12,25 +12,19 @@ const maxHeaderRules = 10_000
 
 func admitHeaderRule(_ *core.Tx, r, _ *headers.Rule) core.Outcome { return r.Check() }
 
-// Headers holds the methods of the state that concern header rules, pass lists and emergency services.
-type Headers struct{ s *State }
-
-// Headers returns the part of the state that concerns the headers of SIP messages.
-func (s *State) Headers() Headers { return Headers{s} }
-
-// Pinned returns a copy of a profile that contains its header rules as they are now.
-func (h Headers) Pinned(p Profile) Profile {
+// PinnedProfile returns a copy of a profile that contains its header rules as they are now.
+func (s *State) PinnedProfile(p Profile) Profile {
 	if p.Carry.Rules != "" {
-		p.Carry.Pinned = headers.Pin(p.Carry.Rules, h.s.headerRules.Get)
+		p.Carry.Pinned = headers.Pin(p.Carry.Rules, s.headerRules.Get)
 	}
 	return p
 }
 
 // PinnedEgress is like [Headers.Pinned] for the profile in e. It returns e itself if the profile has no header rules.
-func (h Headers) PinnedEgress(e *Egress) *Egress {
+func (s *State) PinnedEgress(e *Egress) *Egress {
 	if e.Profile.Carry.Rules != "" {
 		e = new(*e)
-		e.Profile = h.Pinned(e.Profile)
+		e.Profile = s.PinnedProfile(e.Profile)
 	}
 	return e
 }
@@ -44,15 +38,15 @@ func (x *indexes) noteListing(about core.Subject, p *Profile) {
 
 // AnyPassList reports whether any routing gateway or phone has a pass list. If none has, a call need not save the
 // headers that only a pass list would let through.
-func (h Headers) AnyPassList() bool { return len(h.s.ix.listing) > 0 }
+func (s *State) AnyPassList() bool { return len(s.ix.listing) > 0 }
 
 // ServiceNumber returns the emergency number that is used to route a call to a service such as "sos.fire". It is the
 // number in the sender's profile, or else the user part of To if that is an emergency number, or else an emergency
 // number of the switch.
-func (h Headers) ServiceNumber(sender *Profile, service, to string) string {
+func (s *State) ServiceNumber(sender *Profile, service, to string) string {
 	dialled, _ := number.Normalise(to) // an invalid number has no digits
-	if !h.s.lists.Emergency(dialled.Digits) {
-		dialled.Digits = h.s.lists.AnyEmergency()
+	if !s.lists.Emergency(dialled.Digits) {
+		dialled.Digits = s.lists.AnyEmergency()
 	}
 	return cmp.Or(sender.Carry.ServiceNumber(service), dialled.Digits)
 }

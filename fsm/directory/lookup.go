@@ -208,11 +208,8 @@ func (s *State) admitLookup(_ *core.Tx, l, old *Lookup) core.Outcome {
 // HasLookups reports whether any lookup is configured.
 func (s *State) HasLookups() bool { return s.lookups.Len() > 0 }
 
-// Lookups holds the methods of the state that find the lookups for a call and evaluate their answers.
-type Lookups struct{ *State }
-
-// HasRemote reports whether any lookup asks a server.
-func (s Lookups) HasRemote() (remote bool) {
+// HasRemoteLookups reports whether any lookup asks a server.
+func (s *State) HasRemoteLookups() (remote bool) {
 	s.lookups.Ranked().Above(nil, func(id string) bool {
 		remote = s.lookups.Get(id).URL != ""
 		return !remote
@@ -220,8 +217,8 @@ func (s Lookups) HasRemote() (remote bool) {
 	return remote
 }
 
-// For visits the enabled lookups that apply to a call, in order of their names, until visit returns false.
-func (s Lookups) For(ingress, callee string, visit func(*Lookup) bool) {
+// LookupsFor visits the enabled lookups that apply to a call, in order of their names, until visit returns false.
+func (s *State) LookupsFor(ingress, callee string, visit func(*Lookup) bool) {
 	s.lookups.Ranked().Above(nil, func(id string) bool {
 		l := s.lookups.Get(id)
 		applies := !l.Disabled && number.Permitted(l.Prefixes, nil, callee) && (len(l.Ingresses) == 0 || slices.Contains(l.Ingresses, ingress))

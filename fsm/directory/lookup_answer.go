@@ -63,10 +63,10 @@ func (a *LookupAnswer) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// AnswerOf returns what a lookup says about a callee. It prefers the lookup's number table to the answers of servers.
+// LookupAnswerOf returns what a lookup says about a callee. It prefers the lookup's number table to the answers of servers.
 // It applies the lookup's settings: a blocked category blocks the call, and values that the server is not allowed to
 // set are dropped.
-func (s Lookups) AnswerOf(l *Lookup, callee string, answers []LookupAnswer) LookupAnswer {
+func (s *State) LookupAnswerOf(l *Lookup, callee string, answers []LookupAnswer) LookupAnswer {
 	if routing, found := s.lists.TableValue(l.Table, callee); found || l.URL == "" {
 		return LookupAnswer{Routing: routing}
 	}

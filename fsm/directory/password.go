@@ -76,7 +76,7 @@ func (s *State) checkUsername(user string, of core.Subject) core.Outcome {
 			return core.Reject(core.Conflict, fmt.Sprintf("%s already uses the username %q", other, user))
 		}
 	}
-	if _, r := s.Subscribers().sipGateways(user); r != nil && of.Kind == core.SubjectPhone {
+	if _, r := s.sipGateways(user); r != nil && of.Kind == core.SubjectPhone {
 		return core.Reject(core.Conflict, fmt.Sprintf("%s already uses the username %q", r.Subject(), user))
 	}
 	return core.Outcome{}

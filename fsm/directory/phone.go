@@ -245,7 +245,7 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 	if r := s.ledger.CheckPayer(s.ledger.FindAccount(p.Account), p.RateTable); r.Code != core.OK {
 		return r
 	}
-	if r := s.Domains().checkDomain(p); r.Code != core.OK {
+	if r := s.checkDomain(p); r.Code != core.OK {
 		return r
 	}
 	if r := s.checkUsername(p.Login(), p.Subject()); r.Code != core.OK {
@@ -278,7 +278,7 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 		delete(s.ix.users, old.Login())
 	}
 	if old != nil && (!samePassword || old.Login() != p.Login()) {
-		s.Subscribers().unbindAll(tx, p.Number)
+		s.unbindAll(tx, p.Number)
 	}
 	s.ix.users[p.Login()] = p.Number
 	s.ix.plansIn[id] = plans
@@ -291,7 +291,7 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 func (s *State) releasePhone(tx *core.Tx, p *Phone) core.Outcome {
 	s.closeMonth(tx, p)
 	s.ix.noteListing(p.Subject(), nil)
-	s.Subscribers().unbindAll(tx, p.Number)
+	s.unbindAll(tx, p.Number)
 	delete(s.ix.users, p.Login())
 	delete(s.ix.plansIn, core.PhoneID(p.Number))
 	s.ix.reachPhone(&Phone{Number: p.Number}, p)

@@ -63,9 +63,6 @@ func (s *Stir) describe(d *schema.Description) {
 		Label("Do not send verstat").For("routing phone").NotFor(roleH323)
 }
 
-// Callers holds the methods of the state that validate caller numbers and decide how calls are signed.
-type Callers struct{ *State }
-
 // Origin says who has supplied a caller number. It decides how the call is signed, no matter who pays.
 type Origin struct {
 	Account string           // the customer that has supplied the number; empty: a carrier has
@@ -87,7 +84,7 @@ func (g *MappingGateway) Origin() Origin {
 }
 
 // Attestation returns the level at which we vouch for a caller number, given in E.164 digits.
-func (s Callers) Attestation(from Origin, caller string) stir.Attestation {
+func (s *State) Attestation(from Origin, caller string) stir.Attestation {
 	a := s.ledger.FindAccount(from.Account)
 	switch {
 	case from.Attest != 0:
@@ -96,7 +93,7 @@ func (s Callers) Attestation(from Origin, caller string) stir.Attestation {
 		return stir.Gateway
 	case a.Attest != 0:
 		return a.Attest
-	case s.Owns(a, caller):
+	case s.OwnsCaller(a, caller):
 		return stir.Full
 	}
 	return stir.Partial
@@ -113,7 +110,7 @@ type Outgoing struct {
 
 // Signing returns how a call is signed for a routing gateway, or nil if it is not signed. A call that has a signature
 // already is never signed again, but its new destination is signed if we have changed the destination.
-func (s Callers) Signing(from Origin, r *stir.Record, out Outgoing) *stir.Signing {
+func (s *State) Signing(from Origin, r *stir.Record, out Outgoing) *stir.Signing {
 	if out.Profile.Signatures == SignaturesNone || out.Via == ViaH323 {
 		return nil
 	}
@@ -121,7 +118,7 @@ func (s Callers) Signing(from Origin, r *stir.Record, out Outgoing) *stir.Signin
 	if mode := out.Profile.Asserted; r.Asserted != "" && (mode == IdentityPass || mode == IdentityAuto && out.Profile.Trusted) {
 		order.Orig = r.Asserted // a verifier prefers P-Asserted-Identity to From (ATIS-1000074)
 	}
-	order.Key = cmp.Or(s.keyOf(out.Payer), out.Profile.SigningKey)
+	order.Key = cmp.Or(s.signingKeyOf(out.Payer), out.Profile.SigningKey)
 	switch {
 	case order.Key == "" && r.Obtained == "", order.Dest == "", number.Valid(order.Dest) != nil:
 		return nil
@@ -137,8 +134,8 @@ func (s Callers) Signing(from Origin, r *stir.Record, out Outgoing) *stir.Signin
 	return new(order)
 }
 
-// keyOf returns the signing key of an account or else of its nearest reseller, or "" if none of them has a key.
-func (s Callers) keyOf(a *ledger.Account) string {
+// signingKeyOf returns the signing key of an account or else of its nearest reseller, or "" if none of them has a key.
+func (s *State) signingKeyOf(a *ledger.Account) string {
 	key := a.SigningKey
 	for reseller := range s.ledger.AgentsOf(a) {
 		key = cmp.Or(key, reseller.SigningKey)
@@ -146,10 +143,10 @@ func (s Callers) keyOf(a *ledger.Account) string {
 	return key
 }
 
-// Fault checks a caller from a mapping gateway against the parameters CALLER_VALIDITY and CALLER_HOME_COUNTRY. It
+// CallerFault checks a caller from a mapping gateway against the parameters CALLER_VALIDITY and CALLER_HOME_COUNTRY. It
 // returns what is wrong with the caller, or "" if the call may continue. An invalid caller, such as an extension, is
 // accepted if a trusted P-Asserted-Identity header has a valid number.
-func (s Callers) Fault(in *Profile, caller, asserted string) string {
+func (s *State) CallerFault(in *Profile, caller, asserted string) string {
 	params := s.env.Params
 	if in.Foreign && params.HomeCountry != 0 {
 		for _, n := range [...]string{number.International(caller), asserted} {

@@ -24,12 +24,6 @@ const (
 	longestGatewayContact = 5 * time.Minute
 )
 
-// Subscribers holds the methods of the state that concern the phones and SIP gateways that register.
-type Subscribers struct{ *State }
-
-// Subscribers returns the methods that concern the phones and SIP gateways that register.
-func (s *State) Subscribers() Subscribers { return Subscribers{s} }
-
 // SubscriberName returns the name under which the contacts of the SIP gateways with a user name are stored. Pass the
 // name to [State.Bindings] in place of a phone's number.
 func SubscriberName(user string) string { return gatewayPrefix + user }
@@ -46,7 +40,7 @@ type Subscriber struct {
 }
 
 // SubscriberOf returns the phone or SIP gateway that registers with a login name (see [LoginName]).
-func (s Subscribers) SubscriberOf(login string) (Subscriber, bool) {
+func (s *State) SubscriberOf(login string) (Subscriber, bool) {
 	longest := s.env.Params.LongestBinding
 	if p := s.phones.Get(s.ix.users[login]); p != nil {
 		return Subscriber{p.Number, [2]string{p.Number, p.SIPUser()}, int(p.MaxContacts), longest}, true
@@ -64,7 +58,7 @@ func (g *MappingGateway) RegistersBySIP() bool { return g.Protocol == SIP && g.A
 func (g *RoutingGateway) RegistersBySIP() bool { return g.Protocol == SIP && g.Login.Dynamic }
 
 // sipGateways returns the SIP gateways that register with a user name. Either may be nil.
-func (s Subscribers) sipGateways(user string) (m *MappingGateway, r *RoutingGateway) {
+func (s *State) sipGateways(user string) (m *MappingGateway, r *RoutingGateway) {
 	if g := s.mappings.Get(s.ix.logins[user]); g != nil && g.RegistersBySIP() {
 		m = g
 	}
@@ -76,7 +70,7 @@ func (s Subscribers) sipGateways(user string) (m *MappingGateway, r *RoutingGate
 
 // SIPRoutingGateway returns the stored routing gateway whose contacts are stored under a name, or nil. The caller must
 // not change the gateway or keep the pointer.
-func (s Subscribers) SIPRoutingGateway(name string) (r *RoutingGateway) {
+func (s *State) SIPRoutingGateway(name string) (r *RoutingGateway) {
 	if user, ok := strings.CutPrefix(name, gatewayPrefix); ok {
 		_, r = s.sipGateways(user)
 	}
@@ -84,7 +78,7 @@ func (s Subscribers) SIPRoutingGateway(name string) (r *RoutingGateway) {
 }
 
 // subscribed reports whether a phone or gateway exists whose contacts are stored under a name.
-func (s Subscribers) subscribed(name string) bool {
+func (s *State) subscribed(name string) bool {
 	if user, ok := strings.CutPrefix(name, gatewayPrefix); ok {
 		m, r := s.sipGateways(user)
 		return m != nil || r != nil
@@ -93,7 +87,7 @@ func (s Subscribers) subscribed(name string) bool {
 }
 
 // RegisteredGateways returns the names of all SIP gateways that have contacts, sorted.
-func (s Subscribers) RegisteredGateways() (names []string) {
+func (s *State) RegisteredGateways() (names []string) {
 	for _, users := range [...]map[string]string{s.ix.logins, s.ix.dynamic} {
 		for user := range users {
 			if name := SubscriberName(user); len(s.ix.bound[name]) > 0 {
@@ -108,7 +102,7 @@ func (s Subscribers) RegisteredGateways() (names []string) {
 // admitSubscriber checks that the phone or gateway of a REGISTER exists and may register over the request's flow. If a
 // user name belongs to a mapping gateway and a routing gateway, the routing gateway decides, because only its calls are
 // sent to the contact.
-func (s Subscribers) admitSubscriber(b *PutBinding) core.Outcome {
+func (s *State) admitSubscriber(b *PutBinding) core.Outcome {
 	if p := s.phones.Get(b.Number); p != nil {
 		if code := s.mayRegister(p.Account, b.Flow.Peer); code != core.OK {
 			return core.Reject(code, fmt.Sprintf("phone %s of account %q may not register", p.Number, p.Account))
@@ -140,7 +134,7 @@ func (g *RoutingGateway) allowsFlow(f *Flow) bool {
 }
 
 // SIPContact returns the best contact at which a routing gateway that registers by SIP can be called now, or nil.
-func (s Subscribers) SIPContact(g *RoutingGateway) *Binding {
+func (s *State) SIPContact(g *RoutingGateway) *Binding {
 	for _, b := range s.Reachable(SubscriberName(g.Login.User)) {
 		if g.allowsFlow(&b.Flow) { // the settings may have changed since the gateway registered
 			return b
@@ -150,13 +144,13 @@ func (s Subscribers) SIPContact(g *RoutingGateway) *Binding {
 }
 
 // Unregistered reports whether a routing gateway has a dynamic address that is currently unknown.
-func (s Subscribers) Unregistered(g *RoutingGateway) bool {
+func (s *State) Unregistered(g *RoutingGateway) bool {
 	return g.Login.Dynamic && !g.Binding.Active() && (g.Protocol != SIP || s.SIPContact(g) == nil)
 }
 
 // AtContact returns the settings for a call to a routing gateway. It returns e itself unless the gateway registers by
 // SIP, in which case it returns a copy that leads to the gateway's contact.
-func (s Subscribers) AtContact(g *RoutingGateway, e *Egress) *Egress {
+func (s *State) AtContact(g *RoutingGateway, e *Egress) *Egress {
 	if !g.RegistersBySIP() {
 		return e
 	}
@@ -169,7 +163,7 @@ func (s Subscribers) AtContact(g *RoutingGateway, e *Egress) *Egress {
 }
 
 // MappingBinding returns the registration of a mapping gateway with this switch, in either protocol.
-func (s Subscribers) MappingBinding(g *MappingGateway) GatewayBinding {
+func (s *State) MappingBinding(g *MappingGateway) GatewayBinding {
 	if g.RegistersBySIP() {
 		if all := s.Reachable(SubscriberName(g.Access.User)); len(all) > 0 {
 			return all[0].ofGateway()
@@ -179,7 +173,7 @@ func (s Subscribers) MappingBinding(g *MappingGateway) GatewayBinding {
 }
 
 // RoutingBinding returns the registration of a routing gateway with this switch, in either protocol.
-func (s Subscribers) RoutingBinding(g *RoutingGateway) GatewayBinding {
+func (s *State) RoutingBinding(g *RoutingGateway) GatewayBinding {
 	if g.RegistersBySIP() {
 		if b := s.SIPContact(g); b != nil {
 			return b.ofGateway()
@@ -217,7 +211,7 @@ func (g *RoutingGateway) credentials() credentials {
 
 // revokeMapping removes the contacts of a mapping gateway whose credentials change, unless they belong to a routing
 // gateway.
-func (s Subscribers) revokeMapping(tx *core.Tx, old, next credentials) {
+func (s *State) revokeMapping(tx *core.Tx, old, next credentials) {
 	if old != next && s.SIPRoutingGateway(SubscriberName(old.user)) == nil {
 		s.unbindAll(tx, SubscriberName(old.user))
 	}
@@ -225,7 +219,7 @@ func (s Subscribers) revokeMapping(tx *core.Tx, old, next credentials) {
 
 // revokeRouting removes the contacts of a routing gateway whose credentials change. It also removes the contacts of a new
 // user name, because they were registered without the routing gateway's password.
-func (s Subscribers) revokeRouting(tx *core.Tx, old, next credentials) {
+func (s *State) revokeRouting(tx *core.Tx, old, next credentials) {
 	if old != next {
 		s.unbindAll(tx, SubscriberName(old.user))
 		s.unbindAll(tx, SubscriberName(next.user))
@@ -233,7 +227,7 @@ func (s Subscribers) revokeRouting(tx *core.Tx, old, next credentials) {
 }
 
 // unbindAll removes all contacts of a phone or gateway.
-func (s Subscribers) unbindAll(tx *core.Tx, name string) {
+func (s *State) unbindAll(tx *core.Tx, name string) {
 	ids := slices.Clone(s.ix.bound[name])
 	for _, id := range ids {
 		s.unbind(tx, bindingKey{name, id})
@@ -243,8 +237,8 @@ func (s Subscribers) unbindAll(tx *core.Tx, name string) {
 	}
 }
 
-// AccountOf returns the account of the phone or gateway that registers under a name, or "" if there is none.
-func (s Subscribers) AccountOf(name string) string {
+// SubscriberAccount returns the account of the phone or gateway that registers under a name, or "" if there is none.
+func (s *State) SubscriberAccount(name string) string {
 	user, gateway := strings.CutPrefix(name, gatewayPrefix)
 	switch p, m, r := s.phones.Get(name), s.mappings.Get(s.ix.logins[user]), s.routings.Get(s.ix.dynamic[user]); {
 	case p != nil:

@@ -65,29 +65,29 @@ func (s *State) Continue(tx *core.Tx, b *Continue) calls.Result {
 	return calls.Result{}
 }
 
-// Errand lists the requests that a node must send to other servers before it proposes a [Continue].
-type Errand struct {
+// Queries lists the requests that a node must send to other servers before it proposes a [Continue].
+type Queries struct {
 	Menu      string
 	URL       string // the HTTP service to ask; may contain secret digits
 	Timeout   time.Duration
 	Questions []directory.Question
 }
 
-// ErrandFor returns the external queries that a voice menu needs before it can process a [Continue] command. These are
+// QueriesFor returns the external queries that a voice menu needs before it can process a [Continue] command. These are
 // an HTTP request made by the menu, or lookups of the dialled number. Most commands need no queries.
-func (s *State) ErrandFor(b *Continue, at core.Time) Errand {
+func (s *State) QueriesFor(b *Continue, at core.Time) Queries {
 	c, _ := s.calls.Conversing(b.Call, b.Epoch)
 	if c == nil || b.Key != 0 || c.Control.Dialogue.Seq != b.Seq {
-		return Errand{}
+		return Queries{}
 	}
 	switch h, d := s.hostOf(nil, c, nil), c.Control.Dialogue; {
 	case h.menu == nil:
 	case d.Wait == menu.Asking:
-		return Errand{Menu: h.menu.ID, URL: d.Target, Timeout: h.menu.AskTimeout(d)}
+		return Queries{Menu: h.menu.ID, URL: d.Target, Timeout: h.menu.AskTimeout(d)}
 	case d.Wait == menu.Quoting || d.Wait == menu.Dialling:
-		return Errand{Questions: h.outgoing(d).Questions(s.calls.State, at)}
+		return Queries{Questions: h.outgoing(d).Questions(s.calls, at)}
 	}
-	return Errand{}
+	return Queries{}
 }
 
 // host implements [menu.Host]. It gives a voice menu access to the state while the menu handles one input from a call.
@@ -97,7 +97,7 @@ type host struct {
 	call    core.CallID
 	account string // the account that pays for the call itself
 	source  string // its mapping gateway or phone
-	vouched bool   // the caller number cannot have been forged by a customer
+	callerTrusted bool   // the caller number cannot have been forged by a customer
 	relayed bool   // a phone or a DID has passed the call on, so its gateway and account do not identify the caller
 	inbound bool   // the call is to a DID, so the paying account is the callee's
 	number  *AccessNumber
@@ -109,10 +109,10 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 	a := s.numbers.Get(c.Control.Dialogue.Access)
 	// Trust the caller number if the mapping gateway is marked as trusted and belongs to a direct customer. Ignore the
 	// mark on the gateway of a reseller's customer, because the reseller can set the mark itself.
-	vouched := c.Profile.Trusted && s.ledger.FindAccount(c.Account).Agent == "" ||
+	callerTrusted := c.Profile.Trusted && s.ledger.FindAccount(c.Account).Agent == "" ||
 		c.Kinds&calls.KindPhone != 0 && c.Phone == c.Control.Dialogue.Caller || c.Control.Vacant == calls.LegA // we have dialled the number
 	return &host{
-		State: s, tx: tx, call: c.ID, account: c.Account, source: c.Ingress, vouched: vouched,
+		State: s, tx: tx, call: c.ID, account: c.Account, source: c.Ingress, callerTrusted: callerTrusted,
 		relayed: c.Forwarded != core.CallID{}, inbound: c.DID != "", number: a, menu: s.menuOf(a), answers: answers,
 	}
 }
@@ -122,7 +122,7 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 // from the account that would pay.
 func (h *host) Recognise(d *menu.Dialogue) bool {
 	payer, card := h.cards.PayerOf(d.Caller)
-	if payer == "" || h.relayed || !h.vouched && (h.inbound || payer != h.account) {
+	if payer == "" || h.relayed || !h.callerTrusted && (h.inbound || payer != h.account) {
 		return false
 	}
 	d.Payer, d.Card, d.Bound = payer, card, true

@@ -37,7 +37,7 @@ type State struct {
 	ledger    *ledger.State
 	directory *directory.State
 	cards     *cards.State
-	calls     calls.Attendant
+	calls     *calls.State
 
 	numbers   table.Table[string, AccessNumber]
 	menus     table.Table[string, menu.Menu]
@@ -50,7 +50,7 @@ type State struct {
 
 // New returns an empty state and adds its tables to env.
 func New(env *core.Env, books *ledger.State, d *directory.State, k *cards.State, c *calls.State) *State {
-	s := &State{env: env, ledger: books, directory: d, cards: k, calls: calls.Attendant{State: c}}
+	s := &State{env: env, ledger: books, directory: d, cards: k, calls: c}
 	s.menus = core.AddStore(env, core.RecordMenu, menu.Entity, core.StoreRules[menu.Menu]{
 		Limit: maxMenus, ValidID: core.ValidName, Admit: s.admitMenu,
 	})

@@ -288,7 +288,7 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 	if _, err := a.Balance.Post(-p.Price); err != nil { // check the funds first, so that a failure changes nothing
 		return core.Reject(core.Conflict, a.ledger()+": "+err.Error())
 	}
-	if r := s.roomFor(a, p); r.Code != core.OK {
+	if r := s.capacityFor(a, p); r.Code != core.OK {
 		return r
 	}
 	price := Transfer{Kind: TransferPackage, Amount: p.Price, Currency: a.Currency, Memo: b.Memo, Actor: b.Actor}
@@ -301,8 +301,8 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 	return core.Outcome{Count: id}
 }
 
-// roomFor returns Full if the state cannot hold another purchase of package p by account a.
-func (s *State) roomFor(a *Account, p *Package) core.Outcome {
+// capacityFor returns Full if the state cannot hold another purchase of package p by account a.
+func (s *State) capacityFor(a *Account, p *Package) core.Outcome {
 	s.dropUsed(a.ID)
 	if s.purchases.Len() >= maxPurchases || len(s.ix.purchases[a.ID]) >= MaxPurchasesEach {
 		return core.Reject(core.Full, fmt.Sprintf("account %q already has %d packages and cannot buy more", a.ID, len(s.ix.purchases[a.ID])))

@@ -104,7 +104,7 @@ func (s *State) openPeriod(tx *core.Tx, u *Subscription, at core.Time) {
 	switch {
 	case u.Until != 0 && at >= u.Until, p.Period == RentOnce && u.Status == SubscriptionActive:
 		u.Status, end = SubscriptionEnded, 0
-	case !a.Expired(at) && a.coversFee(a.chargeTax().Gross(rent)) && s.roomFor(a, p).Code == core.OK:
+	case !a.Expired(at) && a.coversFee(a.chargeTax().Gross(rent)) && s.capacityFor(a, p).Code == core.OK:
 		if p.Period == RentOnce {
 			end = p.validUntil(at)
 		}

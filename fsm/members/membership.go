@@ -248,9 +248,9 @@ func (s *State) SetDrain(tx *core.Tx, b *SetDrain) core.Outcome {
 // RemoveMember removes a node that is down and owns nothing. A node with that name cannot rejoin until [AdmitMember].
 type RemoveMember struct {
 	Node core.NodeID
-	// Welcome allows the removed node to rejoin without an [AdmitMember] command. A restore from backup sets it,
+	// MayRejoin allows the removed node to rejoin without an [AdmitMember] command. A restore from backup sets it,
 	// because a restore removes all nodes from the cluster.
-	Welcome bool
+	MayRejoin bool
 }
 
 // Kind returns [core.KindRemoveMember].
@@ -260,7 +260,7 @@ func (*RemoveMember) Kind() core.Kind { return core.KindRemoveMember }
 func (b *RemoveMember) Fields(c *wire.Codec) {
 	core.WireNode(c, &b.Node)
 	x := c.Extra()
-	wire.Add(&x, 1, &b.Welcome, (*wire.Codec).Bool)
+	wire.Add(&x, 1, &b.MayRejoin, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -275,10 +275,10 @@ func (s *State) RemoveMember(tx *core.Tx, b *RemoveMember) core.Outcome {
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is up: stop it first", id))
 	case s.calls.CountOwned(id) > 0:
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s still owns %d calls", id, s.calls.CountOwned(id)))
-	case !b.Welcome && len(s.env.Head.Removals) >= core.MaxRemovals:
+	case !b.MayRejoin && len(s.env.Head.Removals) >= core.MaxRemovals:
 		return core.Reject(core.Full, fmt.Sprintf("the list of removed nodes has reached its limit of %d entries", core.MaxRemovals))
 	}
-	if !b.Welcome {
+	if !b.MayRejoin {
 		s.keepOut(id)
 	}
 	for _, ip := range s.addresses.Keys() {

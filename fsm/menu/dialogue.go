@@ -45,7 +45,7 @@ type Dialogue struct {
 	Wait     Wait
 	Say      string    // a phrase of package media/prompt
 	Since    core.Time // when Say begins
-	Patience time.Duration
+	InputTimeout time.Duration
 	Target   string
 
 	Keys    string    // the keys that the step has read; a PIN is stored as one * for each digit
@@ -84,7 +84,7 @@ func (d *Dialogue) Fields(c *wire.Codec) {
 	wire.Enum(c, &d.Wait, Ending)
 	core.WireMemo(c, &d.Say)
 	wire.Int(c, &d.Since)
-	wire.Int(c, &d.Patience)
+	wire.Int(c, &d.InputTimeout)
 	c.String(&d.Target, MaxTarget)
 	core.WireName(c, &d.Keys)
 	c.Fixed(d.PIN[:])
@@ -94,10 +94,10 @@ func (d *Dialogue) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Parted returns the new state of a voice menu after an outbound call that the menu placed has ended. If the outbound
+// AfterCall returns the new state of a voice menu after an outbound call that the menu placed has ended. If the outbound
 // call was not answered, its end reason decides which prompt the caller hears, such as "busy".
-func (d Dialogue) Parted(answered bool, reason core.EndReason, now core.Time) *Dialogue {
-	d.Seq, d.Wait, d.Say, d.Since, d.Patience = d.Seq+1, Failed, "", now, 0
+func (d Dialogue) AfterCall(answered bool, reason core.EndReason, now core.Time) *Dialogue {
+	d.Seq, d.Wait, d.Say, d.Since, d.InputTimeout = d.Seq+1, Failed, "", now, 0
 	switch {
 	case answered:
 		d.Wait = Connected

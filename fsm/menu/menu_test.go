@@ -113,12 +113,12 @@ func TestEveryDialogueEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seed := range uint64(20) {
-		dice := rand.New(rand.NewPCG(seed, 0))
+		rng := rand.New(rand.NewPCG(seed, 0))
 		r := Run{Menu: m, Host: new(recorder), Language: strings.Repeat("x", core.MaxName)}
 		for r.Wait != Ending {
-			in := Input{Key: "0123456789"[dice.IntN(10)]}
-			if dice.IntN(1+int(seed)*5) == 0 {
-				in = Input{Answered: true, Answer: []string{"1", "a b", "../x"}[dice.IntN(3)]}
+			in := Input{Key: "0123456789"[rng.IntN(10)]}
+			if rng.IntN(1+int(seed)*5) == 0 {
+				in = Input{Answered: true, Answer: []string{"1", "a b", "../x"}[rng.IntN(3)]}
 			}
 			r.Advance(in)
 			if core.Encode(nil, &r.Dialogue); r.Seq > maxInputs+1 {

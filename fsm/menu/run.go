@@ -270,7 +270,7 @@ func (r *Run) read() {
 
 // await makes the voice menu play a phrase to the caller and then wait. The phrase is a list of prompts separated by
 // spaces. A prompt is skipped if it does not fit within [core.MaxMemo] bytes.
-func (r *Run) await(w Wait, phrase string, patience time.Duration) {
+func (r *Run) await(w Wait, phrase string, timeout time.Duration) {
 	say, separator := "", ""
 	if r.Language != "" {
 		separator = r.Language + "/"
@@ -280,7 +280,7 @@ func (r *Run) await(w Wait, phrase string, patience time.Duration) {
 			say, separator = say+separator+item, ","
 		}
 	}
-	r.Wait, r.Say, r.Since, r.Patience, r.Message = w, say, r.Now, patience, ""
+	r.Wait, r.Say, r.Since, r.InputTimeout, r.Message = w, say, r.Now, timeout, ""
 }
 
 // end erases the caller's input, plays a final phrase and then ends the call.

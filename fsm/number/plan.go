@@ -187,10 +187,10 @@ func (p Plan) Removed() (prefixes []string) {
 
 // rewrite replaces the matched part of the number, n[:end], with one of the rule's targets and returns the result.
 func (r *rule) rewrite(n string, end int, star string, seed uint64) string {
-	dice := generator(seed)
+	rng := generator(seed)
 	target := r.targets[0]
 	if len(r.targets) > 1 {
-		target = r.targets[dice.below(uint64(len(r.targets)))]
+		target = r.targets[rng.below(uint64(len(r.targets)))]
 	}
 	var buf [MaxDigits]byte
 	out := buf[:0]
@@ -200,7 +200,7 @@ func (r *rule) rewrite(n string, end int, star string, seed uint64) string {
 	for i := range len(target) {
 		switch c := target[i]; c {
 		case random:
-			out = pushByte(out, '0'+byte(dice.below(10)))
+			out = pushByte(out, '0'+byte(rng.below(10)))
 		case keep:
 			if i < end {
 				out = pushByte(out, n[i])

@@ -77,11 +77,11 @@ func TestAgainstMap(t *testing.T) {
 	if !testing.Short() {
 		rows += runRows
 	}
-	dice, want := rand.New(rand.NewPCG(1, 2)), map[string]string{}
-	draw := func() string { return fmt.Sprint(12_000_000_000 + dice.IntN(1000*rows)) }
+	rng, want := rand.New(rand.NewPCG(1, 2)), map[string]string{}
+	draw := func() string { return fmt.Sprint(12_000_000_000 + rng.IntN(1000*rows)) }
 	var file strings.Builder
 	for range rows {
-		n, value := draw(), fmt.Sprint(12_000_000_000+7_000_000*dice.IntN(1000))
+		n, value := draw(), fmt.Sprint(12_000_000_000+7_000_000*rng.IntN(1000))
 		want[n] = value
 		file.WriteString(n + "," + value + "\n")
 	}

@@ -235,13 +235,13 @@ func (c *comparison) rises(old, planned *lookup) bool {
 		}
 	}
 	exposed := shields[1] < shields[0] && c.surcharges
-	return priced && (dearer(rate[1], rate[0]) || exposed || ranks[0] != rankNone && dearer(bare[1], bare[0])) ||
-		dearer(surcharge[1], surcharge[0]) || ranks[1] > ranks[0] && surcharge[1].Price > 0
+	return priced && (costsMore(rate[1], rate[0]) || exposed || ranks[0] != rankNone && costsMore(bare[1], bare[0])) ||
+		costsMore(surcharge[1], surcharge[0]) || ranks[1] > ranks[0] && surcharge[1].Price > 0
 }
 
-// dearer reports whether some call costs more at rate a than at rate b. If their increments or sections differ, it
+// costsMore reports whether some call costs more at rate a than at rate b. If their increments or sections differ, it
 // compares calls of up to two minutes second by second, and a few longer calls.
-func dearer(a, b billing.Rate) bool {
+func costsMore(a, b billing.Rate) bool {
 	if a.Price > b.Price || a.ConnectFee > b.ConnectFee {
 		return true
 	}

@@ -64,7 +64,7 @@ type Switch interface {
 	Quote(gateways []Ref)
 	// Score fills in the score of each given gateway for one sort key: ByCost, ByASR, ByACD or ByPDD. It is called only
 	// for gateways that rank equally on all earlier sort keys.
-	Score(tied []Rival, key Key)
+	Score(tied []RankEntry, key Key)
 	// Refuse checks a gateway against number rules, the blacklist and rates. It returns the reason to skip the gateway,
 	// or [Usable]. Routing calls it for each gateway, best first, until enough usable gateways are found.
 	Refuse(g Ref) Reason
@@ -93,7 +93,7 @@ type Index struct {
 
 // matches holds the gateways that share one prefix.
 type matches struct {
-	rivals []Rival // ascending by id
+	rivals []RankEntry // ascending by id
 	// particular is set if routing must evaluate each gateway of this prefix separately. That is necessary if a
 	// gateway's rank depends on its current state, or if a gateway has a second prefix that may match the same number.
 	// Otherwise all the gateways become candidates in one step.
@@ -125,7 +125,7 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 		deferred, nested := g.Fixed && !g.Terminate, nest(prefixes)
 		for _, p := range prefixes {
 			m := x.prefixes[p]
-			m.rivals = append(m.rivals, Rival{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
+			m.rivals = append(m.rivals, RankEntry{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
 			m.particular = m.particular || nested || !deferred
 			x.prefixes[p] = m
 			x.lengths |= 1 << len(p)

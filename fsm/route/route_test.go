@@ -15,8 +15,8 @@ import (
 	"tandem/fsm/route"
 )
 
-// board is a route.Switch that gives predefined answers.
-type board struct {
+// fakeSwitch is a route.Switch that gives predefined answers.
+type fakeSwitch struct {
 	facts   map[string]route.Facts
 	refuse  map[string]route.Reason
 	scores  map[string][4]int64 // scores for ByCost and the keys after it
@@ -25,22 +25,22 @@ type board struct {
 	quoted  []route.Ref
 }
 
-func (b *board) run(x *route.Index, s *route.Selection, q route.Query) {
+func (b *fakeSwitch) run(x *route.Index, s *route.Selection, q route.Query) {
 	b.index, b.quoted = x, nil
 	x.Select(s, q, b)
 }
 
-func (b *board) Quote(g []route.Ref) { b.quoted = append(b.quoted, g...) }
+func (b *fakeSwitch) Quote(g []route.Ref) { b.quoted = append(b.quoted, g...) }
 
-func (b *board) Facts(g route.Ref, to *route.Facts) { *to = b.facts[b.index.ID(g)] }
+func (b *fakeSwitch) Facts(g route.Ref, to *route.Facts) { *to = b.facts[b.index.ID(g)] }
 
-func (b *board) Score(tied []route.Rival, k route.Key) {
+func (b *fakeSwitch) Score(tied []route.RankEntry, k route.Key) {
 	for i := range tied {
 		tied[i].Score = b.scores[b.index.ID(tied[i].Ref())][k-route.ByCost]
 	}
 }
 
-func (b *board) Refuse(g route.Ref) route.Reason {
+func (b *fakeSwitch) Refuse(g route.Ref) route.Reason {
 	if !slices.Contains(b.quoted, g) {
 		panic("offer without a quote")
 	}
@@ -143,7 +143,7 @@ func TestSelect(t *testing.T) {
 	var s route.Selection // reused, to check that one search does not affect the next
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			b := &board{facts: tt.facts, refuse: tt.refuse}
+			b := &fakeSwitch{facts: tt.facts, refuse: tt.refuse}
 			b.run(index(t, tt.index...), &s, query(tt.callee, "prefix,priority,load"))
 			if got := show(&s); got != tt.want {
 				t.Errorf("%s: %q, want %q", tt.callee, got, tt.want)
@@ -153,7 +153,7 @@ func TestSelect(t *testing.T) {
 }
 
 func TestSelectAsksInOrder(t *testing.T) {
-	b := &board{facts: map[string]route.Facts{"a": {Priority: 1}, "d": {Skip: route.Disabled}}}
+	b := &fakeSwitch{facts: map[string]route.Facts{"a": {Priority: 1}, "d": {Skip: route.Disabled}}}
 	var s route.Selection
 	b.run(index(t, "a: 44", "b: 44", "c: 4", "d: 4"), &s, query("4420", ""))
 	if diff := gocmp.Diff([]string{"b", "a", "c"}, b.refused); diff != "" {
@@ -173,7 +173,7 @@ func TestBounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s route.Selection
-	b := &board{facts: facts}
+	b := &fakeSwitch{facts: facts}
 	b.run(x, &s, query("44", ""))
 	if len(s.Candidates) != 0 || len(s.Skipped) != route.MaxSkipped {
 		t.Errorf("%d candidates, %d skipped", len(s.Candidates), len(s.Skipped))
@@ -195,7 +195,7 @@ func TestNewIndexErrors(t *testing.T) {
 func TestSelectAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		digits := rapid.StringMatching("[12]{0,4}")
-		b := &board{facts: map[string]route.Facts{}, refuse: map[string]route.Reason{}, scores: map[string][4]int64{}}
+		b := &fakeSwitch{facts: map[string]route.Facts{}, refuse: map[string]route.Reason{}, scores: map[string][4]int64{}}
 		var gateways []route.Gateway
 		for i := range rapid.IntRange(0, 12).Draw(t, "gateways") {
 			id := string(rune('a' + i))
@@ -234,7 +234,7 @@ func TestSelectAgainstModel(t *testing.T) {
 }
 
 // model is a naive implementation of Select that uses no index.
-func model(gateways []route.Gateway, b *board, callee string, keys []string) (ids []string) {
+func model(gateways []route.Gateway, b *fakeSwitch, callee string, keys []string) (ids []string) {
 	depth := map[string]int{} // length of the longest matching prefix
 	floor := 0
 	for _, g := range gateways {
@@ -325,7 +325,7 @@ func TestPerMinute(t *testing.T) {
 // are shared by weight too.
 func TestShares(t *testing.T) {
 	x := index(t, "a: 4", "b: 4", "c: 4", "d: 4")
-	b := &board{
+	b := &fakeSwitch{
 		facts:  map[string]route.Facts{"a": {Weight: 6}, "b": {Weight: 5}, "c": {Weight: 3}},
 		refuse: map[string]route.Reason{"b": route.NoClearingRate},
 	}
@@ -422,5 +422,5 @@ type fixed struct{ facts []route.Facts }
 
 func (f *fixed) Quote([]route.Ref)                  {}
 func (f *fixed) Facts(g route.Ref, to *route.Facts) { *to = f.facts[g] }
-func (f *fixed) Score([]route.Rival, route.Key)     {}
+func (f *fixed) Score([]route.RankEntry, route.Key)     {}
 func (f *fixed) Refuse(route.Ref) route.Reason      { return route.Usable }

@@ -33,7 +33,7 @@ type Selection struct {
 	point uint64 // a number in [0, 1), derived from the call, that picks a gateway by weight
 	busy  bool   // some gateway is at a limit
 
-	good, demoted, suspended []Rival
+	good, demoted, suspended []RankEntry
 	queue                    []verdict // gateways waiting to be checked by settle, in ranking order
 
 	// The following slices are indexed by Ref.
@@ -42,7 +42,7 @@ type Selection struct {
 
 	// Scratch buffers.
 	places []int
-	front  []Rival
+	front  []RankEntry
 	refs   []Ref
 }
 
@@ -54,15 +54,15 @@ type match struct {
 	deferred bool  // the gateway's Facts have not been fetched yet
 }
 
-// Rival is a gateway that is being ranked. Each call scans hundreds of them several times, so the struct is small and
+// RankEntry is a gateway that is being ranked. Each call scans hundreds of them several times, so the struct is small and
 // holds everything that a scan reads.
-type Rival struct {
+type RankEntry struct {
 	match
 	Score int64 // for the current key; smaller is better
 }
 
 // Ref returns the gateway's position in the index.
-func (r *Rival) Ref() Ref { return r.gateway }
+func (r *RankEntry) Ref() Ref { return r.gateway }
 
 // verdict is an entry in the route selection queue: a gateway and the reason to skip it, if any. A gateway marked
 // Usable may still be skipped later, because [Switch.Refuse] has not checked it yet.
@@ -117,8 +117,8 @@ func (s *Selection) begin(x *Index, q Query, sw Switch) {
 }
 
 // asFound restores the order in which the gateways were found: longest prefix first, then by ID.
-func (x *Index) asFound(rivals []Rival) []Rival {
-	slices.SortFunc(rivals, func(a, b Rival) int {
+func (x *Index) asFound(rivals []RankEntry) []RankEntry {
+	slices.SortFunc(rivals, func(a, b RankEntry) int {
 		return cmp.Or(cmp.Compare(b.length, a.length), x.compareIDs(a.gateway, b.gateway))
 	})
 	return rivals
@@ -153,7 +153,7 @@ func (s *Selection) collect(found matches) (terminate bool) {
 
 // ask checks a gateway's current state and reports whether the gateway can be used at its normal priority. If not, ask
 // records the gateway as demoted, suspended or skipped.
-func (s *Selection) ask(r *Rival) (good bool) {
+func (s *Selection) ask(r *RankEntry) (good bool) {
 	f := &s.facts[r.gateway]
 	s.sw.Facts(r.gateway, f)
 	switch r.priority, r.deferred = f.Priority, false; {
@@ -172,7 +172,7 @@ func (s *Selection) ask(r *Rival) (good bool) {
 
 // askAll fetches the current state of each given gateway, unless it has already been fetched. It returns the gateways
 // that can take the call and have not been moved down in the ranking.
-func (s *Selection) askAll(tied []Rival) []Rival {
+func (s *Selection) askAll(tied []RankEntry) []RankEntry {
 	kept := 0
 	for i := range tied {
 		if r := &tied[i]; r.deferred && !s.ask(r) {
@@ -188,7 +188,7 @@ func (s *Selection) askAll(tied []Rival) []Rival {
 
 // rank orders gateways that so far rank equally, using the given sort keys. It adds them as candidates until the route
 // plan is full. A key is evaluated only where it affects the order, because some keys are expensive to compute.
-func (s *Selection) rank(tied []Rival, keys []Key) {
+func (s *Selection) rank(tied []RankEntry, keys []Key) {
 	if len(tied) == 0 {
 		return
 	}
@@ -220,7 +220,7 @@ func (s *Selection) rank(tied []Rival, keys []Key) {
 }
 
 // rankTies ranks each group of gateways with equal scores by the remaining keys.
-func (s *Selection) rankTies(sorted []Rival, keys []Key) {
+func (s *Selection) rankTies(sorted []RankEntry, keys []Key) {
 	for len(sorted) > 0 {
 		n := 1
 		for n < len(sorted) && sorted[n].Score == sorted[0].Score {
@@ -233,7 +233,7 @@ func (s *Selection) rankTies(sorted []Rival, keys []Key) {
 
 // leaveOut marks the remaining gateways as skipped once the route plan is full. A gateway that is skipped only because
 // the plan is full is reported only if Query.Explain is set.
-func (s *Selection) leaveOut(rest []Rival) {
+func (s *Selection) leaveOut(rest []RankEntry) {
 	for i := range rest {
 		switch r := &rest[i]; {
 		case !r.deferred && s.facts[r.gateway].Skip != Usable:
@@ -247,21 +247,21 @@ func (s *Selection) leaveOut(rest []Rival) {
 }
 
 // score scores each of the tied gateways by one ranking criterion. For ByShare, the score is the gateway's weight.
-func (s *Selection) score(tied []Rival, key Key) {
-	each := func(score func(*Rival) int64) {
+func (s *Selection) score(tied []RankEntry, key Key) {
+	each := func(score func(*RankEntry) int64) {
 		for i := range tied {
 			tied[i].Score = score(&tied[i])
 		}
 	}
 	switch key {
 	case ByShare:
-		each(func(r *Rival) int64 { return int64(max(s.facts[r.gateway].Weight, 1)) })
+		each(func(r *RankEntry) int64 { return int64(max(s.facts[r.gateway].Weight, 1)) })
 	case ByPrefix:
-		each(func(r *Rival) int64 { return -int64(r.length) })
+		each(func(r *RankEntry) int64 { return -int64(r.length) })
 	case ByPriority:
-		each(func(r *Rival) int64 { return int64(r.priority) })
+		each(func(r *RankEntry) int64 { return int64(r.priority) })
 	case ByLoad:
-		each(func(r *Rival) int64 { return s.facts[r.gateway].load() })
+		each(func(r *RankEntry) int64 { return s.facts[r.gateway].load() })
 	default:
 		s.sw.Score(tied, key)
 	}
@@ -278,8 +278,8 @@ func (f *Facts) load() int64 {
 // bestFirst moves the best-scoring gateways to the front of the slice, sorted by score, and returns how many it moved.
 // It moves enough gateways to fill the route plan. Any gateway with the same score as the last of these is moved too.
 // Gateways with equal scores keep their relative order, as do the gateways that are not moved.
-func (s *Selection) bestFirst(tied []Rival) int {
-	if !slices.ContainsFunc(tied, func(r Rival) bool { return r.Score != tied[0].Score }) {
+func (s *Selection) bestFirst(tied []RankEntry) int {
+	if !slices.ContainsFunc(tied, func(r RankEntry) bool { return r.Score != tied[0].Score }) {
 		return len(tied)
 	}
 	places, front := s.bestPlaces(tied), s.front[:0]
@@ -309,7 +309,7 @@ func (s *Selection) bestFirst(tied []Rival) int {
 }
 
 // bestPlaces returns the indexes of the gateways with the best (lowest) scores. The indexes are in ascending order.
-func (s *Selection) bestPlaces(tied []Rival) []int {
+func (s *Selection) bestPlaces(tied []RankEntry) []int {
 	var best [MaxCandidates]int64 // the smallest scores so far, ascending
 	for i := range best {
 		best[i] = math.MaxInt64
@@ -336,7 +336,7 @@ func (s *Selection) bestPlaces(tied []Rival) []int {
 //
 // The number is then rescaled from that share to [0, 1) and reused to pick the next gateway. The order of route
 // failover therefore also follows the weights.
-func (s *Selection) turnFirst(tied []Rival) {
+func (s *Selection) turnFirst(tied []RankEntry) {
 	var total uint64
 	for i := range tied {
 		total += uint64(tied[i].Score)

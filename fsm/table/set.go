@@ -10,7 +10,7 @@ import (
 
 // Set holds all tables of a state. It is used by one goroutine at a time. The zero value is an empty set.
 type Set struct {
-	tables []shelf // ordered by kind
+	tables []anyTable // ordered by kind
 	views  []*View // views that have not been released yet
 	// OnWrite, if not nil, is called before each change of a record. Tests use it to interrupt a command.
 	OnWrite func()
@@ -23,8 +23,8 @@ func (s *Set) Trap() {
 	}
 }
 
-// shelf is the non-generic interface of a table. It lets a [Set] hold tables with different key and value types.
-type shelf interface {
+// anyTable is the non-generic interface of a table. It lets a [Set] hold tables with different key and value types.
+type anyTable interface {
 	freeze() frozenTable
 	thaw()
 	recycle()
@@ -53,12 +53,12 @@ func Add[K comparable, V any](s *Set, of Shape[K, V]) Table[K, V] {
 	if taken {
 		panic(fmt.Sprintf("table: two tables of kind %d", of.Kind))
 	}
-	s.tables = slices.Insert(s.tables, at, shelf(t))
+	s.tables = slices.Insert(s.tables, at, anyTable(t))
 	return t
 }
 
 func (s *Set) position(kind Kind) (int, bool) {
-	return slices.BinarySearchFunc(s.tables, kind, func(t shelf, kind Kind) int { return cmp.Compare(t.number(), kind) })
+	return slices.BinarySearchFunc(s.tables, kind, func(t anyTable, kind Kind) int { return cmp.Compare(t.number(), kind) })
 }
 
 // Tidy does the tables' housekeeping, and must be called between log entries. It makes removed records available for

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"tandem/media/codec/g722"
-	"tandem/media/codec/g729"
-	"tandem/media/codec/gsm"
-	"tandem/media/codec/ilbc"
+	"tandem/media/codec/internal/g722"
+	"tandem/media/codec/internal/g729"
+	"tandem/media/codec/internal/gsm"
+	"tandem/media/codec/internal/ilbc"
 )
 
 // ID identifies a codec. The numbers are stored in the state of calls and in recordings, so they must never change.

@@ -1,6 +1,6 @@
 package codec
 
-import "tandem/media/codec/g729"
+import "tandem/media/codec/internal/g729"
 
 // g729Decoder wraps the G.729 decoder and rejects payloads of an invalid length.
 type g729Decoder struct{ *g729.Decoder }

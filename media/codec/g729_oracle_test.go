@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"tandem/media/codec"
-	"tandem/media/codec/g729"
+	"tandem/media/codec/internal/g729"
 	"tandem/media/codec/speech"
 )
 

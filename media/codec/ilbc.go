@@ -1,6 +1,6 @@
 package codec
 
-import "tandem/media/codec/ilbc"
+import "tandem/media/codec/internal/ilbc"
 
 // ilbcLongestPayload is the size in bytes of the largest valid payload: six frames of 20 ms. Four frames of 30 ms stay
 // below this size, and five exceed it.

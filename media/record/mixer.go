@@ -157,9 +157,9 @@ func WriteWAV(w io.Writer, length time.Duration, chunks iter.Seq[Chunk]) error {
 // Gap is a period in which nothing was recorded.
 type Gap struct{ From, To time.Duration }
 
-// Survey returns the gaps in a recording of the given length, and reports whether the recording contains audio in a
+// FindGaps returns the gaps in a recording of the given length, and reports whether the recording contains audio in a
 // codec that we cannot decode. It decodes nothing.
-func Survey(length time.Duration, chunks iter.Seq[Chunk]) (gaps []Gap, undecodable bool) {
+func FindGaps(length time.Duration, chunks iter.Seq[Chunk]) (gaps []Gap, undecodable bool) {
 	var covered time.Duration
 	reach := func(at time.Duration) {
 		if at = min(at, length); at-covered >= shortestGap {

@@ -50,7 +50,7 @@ func TestPartsPlayAsOne(t *testing.T) {
 		chunks := func(yield func(Chunk) bool) {
 			Merge(Read(bytes.NewReader(second), key, "call"), Read(bytes.NewReader(first), key, "call"))(yield)
 		}
-		if gaps, undecodable := Survey(6*s, chunks); undecodable || !slices.Equal(gaps, []Gap{{2 * s, 3 * s}, {5 * s, 6 * s}}) {
+		if gaps, undecodable := FindGaps(6*s, chunks); undecodable || !slices.Equal(gaps, []Gap{{2 * s, 3 * s}, {5 * s, 6 * s}}) {
 			t.Errorf("gaps %v, undecodable %v", gaps, undecodable)
 		}
 		var wav bytes.Buffer
@@ -74,7 +74,7 @@ func TestPartsPlayAsOne(t *testing.T) {
 func TestFullTapLeavesGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := part(t, time.Now(), 10*time.Second, time.Second)
-		gaps, _ := Survey(11*time.Second, Read(bytes.NewReader(file), key, "call"))
+		gaps, _ := FindGaps(11*time.Second, Read(bytes.NewReader(file), key, "call"))
 		if want := []Gap{{7620 * time.Millisecond, 10 * time.Second}}; !slices.Equal(gaps, want) {
 			t.Errorf("gaps %v, want %v", gaps, want)
 		}

@@ -13,14 +13,13 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
-	"tandem/node/api/zones"
 	"tandem/node/client"
 )
 
-func (s moneyAPI) addAccounts(api huma.API) {
+func (s *server) addAccounts(api huma.API) {
 	write := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("accounts", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -38,9 +37,9 @@ func (s moneyAPI) addAccounts(api huma.API) {
 
 type accountResource = resource[*ledger.Account, client.AccountSettings, client.Account]
 
-func (s moneyAPI) accounts() accountResource {
+func (s *server) accounts() accountResource {
 	return accountResource{
-		server: s.server, tag: "accounts", roles: []string{client.RoleBilling}, prepare: zones.ResolveAccount,
+		server: s, tag: "accounts", roles: []string{client.RoleBilling}, prepare: resolveAccountZone,
 		status: view.AccountStatus,
 		forList: func(ctx context.Context) func(*fsm.State, *ledger.Account, *client.Account) {
 			var now core.Time
@@ -54,7 +53,7 @@ func (s moneyAPI) accounts() accountResource {
 }
 
 // lock returns a handler that locks or unlocks an account.
-func (s moneyAPI) lock(locked bool) func(context.Context, *deleteNamed) (*object[client.Account], error) {
+func (s *server) lock(locked bool) func(context.Context, *deleteNamed) (*object[client.Account], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Account], error) {
 		return s.accounts().patch(ctx, &changing{Named: in.Named, Keyed: in.Keyed, Body: fmt.Appendf(nil, `{"locked": %t}`, locked)})
 	}
@@ -68,7 +67,7 @@ type payment struct {
 
 // pay returns a handler that moves money between the operator's cash and an account. A retry gets the same response,
 // because the response is built only from the request and the original result.
-func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[client.Posted], error) {
+func (s *server) pay(adjust bool) func(context.Context, *payment) (*object[client.Posted], error) {
 	kind := ledger.TransferPayment
 	if adjust {
 		kind = ledger.TransferAdjustment
@@ -92,7 +91,7 @@ func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[clie
 		}
 		r, err := s.commit(ctx, in.Key, &ledger.TopUp{
 			Type: typ, Method: in.Body.Method, Reference: in.Body.Reference, Invoice: in.Body.Invoice,
-			Account: in.ID, Amount: in.Body.Amount, Adjust: adjust, Memo: in.Body.Memo, Actor: actorOf(asking(ctx).token),
+			Account: in.ID, Amount: in.Body.Amount, Adjust: adjust, Memo: in.Body.Memo, Actor: actorOf(requesterFrom(ctx).token),
 		})
 		if err != nil {
 			return nil, err
@@ -107,7 +106,7 @@ func (s moneyAPI) pay(adjust bool) func(context.Context, *payment) (*object[clie
 }
 
 // currencyOf returns an account's currency. It returns an error if the payment names a different currency.
-func (s moneyAPI) currencyOf(account, given string) (string, error) {
+func (s *server) currencyOf(account, given string) (string, error) {
 	var a ledger.Account
 	var found bool
 	s.cfg.State.View(func(st *fsm.State) { a, found = st.Ledger.Account(account) })

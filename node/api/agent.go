@@ -12,8 +12,8 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
-	"tandem/node/api/problem"
-	"tandem/node/api/redact"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/redact"
 )
 
 // agentOperations lists the operations that a reseller may use. Each value is the kind of object in the operation's URL
@@ -28,7 +28,7 @@ var agentOperations = map[string]core.SubjectKind{
 
 	"list-reports": 0, "get-report": 0, "export-report": 0, // restricted by reports.narrow
 
-	"list-invoices": 0, "get-invoice": 0, "get-invoice-pdf": 0, "export-invoices": 0, // restricted by invoicing.Viewer
+	"list-invoices": 0, "get-invoice": 0, "get-invoice-pdf": 0, "export-invoices": 0, // restricted by invoiceViewer
 	"credit-invoice": 0, "send-invoice": 0, "issue-invoice": core.SubjectAccount, "preview-invoice": core.SubjectAccount,
 	"list-payment-options": core.SubjectAccount, "start-checkout": core.SubjectAccount, "list-online-payments": 0,
 	"list-dids": 0, "list-did-offers": core.SubjectAccount, "list-did-targets": core.SubjectAccount, "order-did": core.SubjectAccount,
@@ -55,11 +55,11 @@ var agentOperations = map[string]core.SubjectKind{
 }
 
 // confinedTo returns the reseller to whose accounts the request is restricted, or "" if there is no such reseller.
-func confinedTo(ctx context.Context) string { return asking(ctx).token.Agent }
+func confinedTo(ctx context.Context) string { return requesterFrom(ctx).token.Agent }
 
 // confineAgent restricts a request to the accounts of a reseller and its customers. Any other object gets the same
 // response as an object that does not exist.
-func (s *server) confineAgent(ctx huma.Context, who asker) *problem.Error {
+func (s *server) confineAgent(ctx huma.Context, who requester) *problem.Error {
 	agent, op, query := who.token.Agent, ctx.Operation().OperationID, who.request.URL.Query()
 	about := core.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
 	own, written := true, core.Time(0)
@@ -106,7 +106,7 @@ func (s *server) confineAgent(ctx huma.Context, who asker) *problem.Error {
 // visibleSince returns the time from which the API user may see an account's history. Earlier history is hidden,
 // because account names can be reused and customers can move to another seller.
 func (s *server) visibleSince(ctx context.Context, account string) (since core.Time) {
-	_, inPortal := portalOf(asking(ctx))
+	_, inPortal := portalOf(requesterFrom(ctx))
 	s.cfg.State.View(func(st *fsm.State) {
 		switch a, _ := st.Ledger.Account(account); {
 		case inPortal || confinedTo(ctx) == account:

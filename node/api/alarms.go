@@ -11,20 +11,20 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/monitor"
 	"tandem/node/notify/alarm"
 )
 
-func (s clusterAPI) addAlarms(api huma.API) {
+func (s *server) addAlarms(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("alarms", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	resource[*alarms.AlarmRule, client.AlarmRuleSettings, client.AlarmRule]{
-		server: s.server, tag: "alarms", roles: []string{client.RoleOperator},
+		server: s, tag: "alarms", roles: []string{client.RoleOperator},
 		prepare: func(r *alarms.AlarmRule, _ map[string]any) error { return problem.WrongSettings(monitor.CheckRule(r)) },
 		status: func(_ *fsm.State, r *alarms.AlarmRule, out *client.AlarmRule) {
 			out.Text, out.Impact = monitor.ExplainRule(r)
@@ -41,14 +41,14 @@ func (s clusterAPI) addAlarms(api huma.API) {
 }
 
 // findings returns the problems that the checks on all nodes have found.
-func (s clusterAPI) findings(ctx context.Context) []alarm.Alarm {
+func (s *server) findings(ctx context.Context) []alarm.Alarm {
 	if s.cfg.Alarms == nil {
 		return nil
 	}
 	return s.cfg.Alarms(ctx)
 }
 
-func (s clusterAPI) listAlarms(ctx context.Context, _ *Reading) (out *page[client.Alarm], _ error) {
+func (s *server) listAlarms(ctx context.Context, _ *Reading) (out *page[client.Alarm], _ error) {
 	seen := s.findings(ctx)
 	s.cfg.State.View(func(st *fsm.State) { out = listed(ctx, monitor.Current(st, seen, s.logTime(st)), "", st.Index()) })
 	return out, nil
@@ -59,13 +59,13 @@ type getAlarm struct {
 	Reading
 }
 
-func (s clusterAPI) getAlarm(_ context.Context, in *getAlarm) (*object[client.Alarm], error) {
+func (s *server) getAlarm(_ context.Context, in *getAlarm) (*object[client.Alarm], error) {
 	return s.findAlarm(in.ID, 0)
 }
 
 // findAlarm returns an API response that holds one alarm. If the request modified the alarm, the second argument is the
 // Raft log index of that modification.
-func (s clusterAPI) findAlarm(id, changed uint64) (*object[client.Alarm], error) {
+func (s *server) findAlarm(id, changed uint64) (*object[client.Alarm], error) {
 	out := &object[client.Alarm]{}
 	s.cfg.State.View(func(st *fsm.State) { out.Index, out.Body = cmp.Or(changed, st.Index()), monitor.Find(st, id) })
 	if out.Body.ID == 0 {
@@ -79,7 +79,7 @@ type raiseAlarm struct {
 	Body client.ExternalAlarm
 }
 
-func (s clusterAPI) raiseAlarm(ctx context.Context, in *raiseAlarm) (*object[client.Alarm], error) {
+func (s *server) raiseAlarm(ctx context.Context, in *raiseAlarm) (*object[client.Alarm], error) {
 	b := &in.Body
 	r, err := s.commit(ctx, in.Key, &alarms.RaiseAlarm{Subject: b.Subject, Severity: core.SeverityNamed(b.Severity), Text: alarms.SymptomText(b.Text), Next: alarms.SymptomText(b.Next)})
 	if err != nil {
@@ -94,7 +94,7 @@ type setAlarm struct {
 	Body client.AlarmUpdate
 }
 
-func (s clusterAPI) setAlarm(ctx context.Context, in *setAlarm) (*object[client.Alarm], error) {
+func (s *server) setAlarm(ctx context.Context, in *setAlarm) (*object[client.Alarm], error) {
 	by := authorOf(ctx)
 	r, err := s.commit(ctx, in.Key, &alarms.SetAlarm{
 		ID: in.ID, State: alarms.AlarmStateNamed(in.Body.State), For: in.Body.For.Duration(), By: cmp.Or(by.Name, by.Token), Note: alarms.SymptomText(in.Body.Note),
@@ -111,7 +111,7 @@ type alarmQuery struct {
 	Since client.Time `query:"since" doc:"Only events at or after this time"`
 }
 
-func (s clusterAPI) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.AlarmEvent], error) {
+func (s *server) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.AlarmEvent], error) {
 	before, err := in.number()
 	if err != nil {
 		return nil, err
@@ -122,16 +122,16 @@ func (s clusterAPI) alarmEvents(ctx context.Context, in *alarmQuery) (*page[clie
 	get := func(st *fsm.State, _ string, limit int) []alarms.AlarmEvent {
 		return st.Alarms.AlarmEvents(before, limit, match)
 	}
-	return pageOf(ctx, s.server, &in.Paging, get, func(e *alarms.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
+	return pageOf(ctx, s, &in.Paging, get, func(e *alarms.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
 }
 
-func (s clusterAPI) deliveries(ctx context.Context, in *Paging) (*page[client.Delivery], error) {
+func (s *server) deliveries(ctx context.Context, in *Paging) (*page[client.Delivery], error) {
 	after, err := in.number()
 	if err != nil {
 		return nil, err
 	}
 	get := func(st *fsm.State, _ string, limit int) []alarms.Delivery { return st.Alarms.Deliveries(after, limit) }
-	return pageOf(ctx, s.server, in, get, func(d *alarms.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *alarms.Delivery) client.Delivery {
+	return pageOf(ctx, s, in, get, func(d *alarms.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *alarms.Delivery) client.Delivery {
 		e := monitor.ShowEvent(&d.Event)
 		return client.Delivery{ID: d.ID, Channel: d.Channel, At: e.At, Change: e.Change, Alarm: e.Alarm, Attempts: d.Attempts, Due: view.Time(d.Due), Error: d.Error}
 	})

@@ -33,14 +33,12 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
-	"tandem/node/api/compress"
 	"tandem/node/api/console"
-	"tandem/node/api/intake"
+	"tandem/node/api/internal/intake"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/rights"
 	"tandem/node/api/limit"
-	"tandem/node/api/nodes"
-	"tandem/node/api/problem"
 	"tandem/node/api/reset"
-	"tandem/node/api/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/backup"
@@ -84,7 +82,10 @@ type Cluster interface {
 type Operator interface {
 	// Backup writes a backup from which the cluster can be restored.
 	Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
-	nodes.Consensus
+	// Transfer transfers Raft leadership to another voter.
+	Transfer(ctx context.Context) error
+	// Remove removes a node from consensus. With force, fewer than three voters may remain.
+	Remove(ctx context.Context, node string, force bool) error
 	// Spread waits, up to a timeout, until the changes that this node has applied are in effect on all serving nodes.
 	Spread(ctx context.Context)
 }
@@ -105,14 +106,14 @@ type Config struct {
 	State      State
 	Cluster    Cluster
 	Operator   Operator
-	Keyring    nodes.Keyring // if nil, the nodes' keys cannot be changed
-	Manual     Manual        // if nil, the manual is empty
+	Keyring    Keyring // if nil, the nodes' keys cannot be changed
+	Manual     Manual  // if nil, the manual is empty
 	Resets     *reset.Mailer
 	CDRs       *cdr.Store
 	Stats      *stats.Store
 	Recordings *recording.Store
 	Traces     Traces        // if nil, SIP traces are not available
-	Chaos      nodes.Breaker // if nil, fault injection is disabled on this node
+	Chaos      FaultInjector // if nil, fault injection is disabled on this node
 	Vault      *vault.Vault  // encrypts the passwords that we use to authenticate to gateways
 	// Lookups queries external number lookup servers. If it is nil, no server is queried.
 	Lookups func(context.Context, []directory.Question) []directory.LookupAnswer
@@ -194,6 +195,7 @@ type server struct {
 	log          *slog.Logger
 	limits       *limit.Rates  // rate limits per token and user
 	numberImport chan struct{} // capacity 1, so that only one number file is in memory at a time
+	rendering    chan struct{} // capacity 1: only one PDF is made at a time, so that downloads cannot take the CPUs from calls
 	turns        intake.Turns
 	forecast     view.Forecast
 	replaying    sync.Mutex   // allows only one blacklist dry run at a time
@@ -227,6 +229,7 @@ func New(cfg Config) (http.Handler, error) {
 		cfg: cfg, log: cfg.Logger, turns: intake.NewTurns(), editors: map[core.SubjectKind]editor{},
 		limits:        limit.NewRates(0, 0), // set from API_RATE_LIMIT
 		numberImport:  make(chan struct{}, 1),
+		rendering:     make(chan struct{}, 1),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
 		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),
 		ownChanges:    limit.NewRates(rate.Every(ownChangeEvery), signInBurst),
@@ -242,7 +245,7 @@ func New(cfg Config) (http.Handler, error) {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	mux.HandleFunc("/", s.notFound(mux))
-	return s.outer(s.crossOrigin(compress.Handler(mux, ticketPrefix))), nil
+	return s.outer(s.crossOrigin(compressResponses(mux, ticketPrefix))), nil
 }
 
 // outer is the middleware that sets the headers common to all responses.
@@ -280,7 +283,7 @@ func (s *server) notFound(mux *http.ServeMux) http.HandlerFunc {
 // metrics serves /metrics. It requires a token with a staff role, because the metrics name all gateways and their load.
 func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	token, p := s.authenticate(r.Header.Get("Authorization"))
-	p = cmp.Or(p, rights.CheckSource(&token, askerOf(r).from), rights.CheckScopes(&token, rights.Metrics()))
+	p = cmp.Or(p, rights.CheckSource(&token, requesterOf(r).from), rights.CheckScopes(&token, rights.Metrics()))
 	if token.Agent != "" {
 		p = problem.New(http.StatusForbidden, client.CodeForbidden, "only the provider's staff can read metrics").WithHint("ask your provider")
 	}

@@ -11,13 +11,13 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/table"
-	"tandem/node/api/openapi"
-	"tandem/node/api/rights"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s accessAPI) addAudit(api huma.API) {
+func (s *server) addAudit(api huma.API) {
 	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/audit", "list-changes", "List the audit trail: who changed what, newest first",
 		client.RoleBilling, client.RoleRouting, client.RoleOperator, client.RoleAuditor))
 	op.Description = "Every node stores the complete audit trail on its disk. Entries never expire."
@@ -42,12 +42,12 @@ func (q *auditQuery) match(a *access.Audited) bool {
 		(q.ID == "" || a.About.ID == q.ID) && (q.Since.IsZero() || a.At >= logTime(q.Since)) && (q.Until.IsZero() || a.At < logTime(q.Until))
 }
 
-func (s accessAPI) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
+func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
 	before, err := in.number()
 	if err != nil {
 		return nil, err
 	}
-	who := asking(ctx)
+	who := requesterFrom(ctx)
 	match := func(a *access.Audited) bool { return in.match(a) && s.maySeeChange(who, a) }
 	var found []access.Audited
 	err = s.eachChange(ctx, before, func(a *access.Audited) bool {
@@ -83,7 +83,7 @@ func (s accessAPI) audit(ctx context.Context, in *auditQuery) (*page[client.Audi
 // eachChange calls visit for each change in the audit trail, newest first, until visit returns false. If the argument
 // before is not 0, only changes with a lower sequence number are visited. It reads recent changes from the replicated
 // state, and older changes from this node's disk.
-func (s accessAPI) eachChange(ctx context.Context, before uint64, visit func(*access.Audited) bool) error {
+func (s *server) eachChange(ctx context.Context, before uint64, visit func(*access.Audited) bool) error {
 	for {
 		var page []access.Audited
 		s.cfg.State.View(func(st *fsm.State) { page = st.Access.Trail(before, table.MaxPage, nil) })
@@ -107,7 +107,7 @@ func (s accessAPI) eachChange(ctx context.Context, before uint64, visit func(*ac
 
 // maySeeChange reports whether a user or token may see an entry of the audit trail. The audit trail must not reveal
 // data that the role cannot read elsewhere, such as who signs in from where.
-func (s accessAPI) maySeeChange(who asker, a *access.Audited) bool {
+func (s *server) maySeeChange(who requester, a *access.Audited) bool {
 	if who.token.Role == access.RoleCustom {
 		return rights.SeesChange(who.rights, a)
 	}

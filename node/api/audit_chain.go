@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"tandem/fsm/access"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
@@ -15,7 +15,7 @@ type verifyAudit struct {
 	Contains string `query:"contains" pattern:"^[0-9a-f]{64}$" doc:"A hash that you saved earlier. Verification fails if the audit trail up to that hash has been altered"`
 }
 
-func (s accessAPI) verifyAudit(ctx context.Context, in *verifyAudit) (*object[client.AuditChain], error) {
+func (s *server) verifyAudit(ctx context.Context, in *verifyAudit) (*object[client.AuditChain], error) {
 	out := &object[client.AuditChain]{}
 	var newer access.Audited
 	var broken error

@@ -13,7 +13,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
@@ -43,7 +43,7 @@ type undoing struct {
 
 // undoOf returns an idempotent function that undoes a change. It returns nil if the change cannot be undone, because it
 // moved money or because the audit trail does not hold all of the old data.
-func (s accessAPI) undoOf(a *access.Audited) func(context.Context, *undoing) error {
+func (s *server) undoOf(a *access.Audited) func(context.Context, *undoing) error {
 	isMerged := func(f *schema.Field) bool { return f.Kind == schema.KindObject && f.Items == 0 } // a patch merges into such a field
 	before, after := fsm.AuditedRecords(a)
 	switch _, known := s.editors[a.About.Kind]; {
@@ -71,7 +71,7 @@ type undoChange struct {
 	Seq uint64 `path:"seq" minimum:"1"`
 }
 
-func (s accessAPI) undo(ctx context.Context, in *undoChange) (*object[client.Done], error) {
+func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done], error) {
 	u := &undoing{Keyed: in.Keyed}
 	// The change may be only on the disk, because other changes can push it out of the replicated state.
 	if err := s.eachChange(ctx, in.Seq+1, func(a *access.Audited) bool {
@@ -83,7 +83,7 @@ func (s accessAPI) undo(ctx context.Context, in *undoChange) (*object[client.Don
 	}); err != nil {
 		return nil, err
 	}
-	undo, who := s.undoOf(&u.Audited), asking(ctx)
+	undo, who := s.undoOf(&u.Audited), requesterFrom(ctx)
 	if undo == nil {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "change %d cannot be undone", in.Seq).
 			WithHint("restore passwords, prices and long lists by hand, because the audit trail does not store them; to " +
@@ -93,7 +93,7 @@ func (s accessAPI) undo(ctx context.Context, in *undoChange) (*object[client.Don
 		return nil, p
 	}
 	who.reason = fmt.Sprintf("undo of change %d", in.Seq)
-	if err := undo(context.WithValue(ctx, askerKey{}, who), u); err != nil {
+	if err := undo(context.WithValue(ctx, requesterKey{}, who), u); err != nil {
 		return nil, err
 	}
 	out := &object[client.Done]{}
@@ -108,7 +108,7 @@ func changedAgain(what any) error {
 		WithHint("undo the later change first, or edit the setting by hand")
 }
 
-func (s accessAPI) undoSettings(ctx context.Context, u *undoing) error {
+func (s *server) undoSettings(ctx context.Context, u *undoing) error {
 	if u.current == nil {
 		return changedAgain(u.About)
 	}
@@ -128,7 +128,7 @@ func (s accessAPI) undoSettings(ctx context.Context, u *undoing) error {
 
 // undoCreation undoes the creation of an object by deleting it. It fails if the object has changed since, so that later
 // changes, such as imported rates, are not lost.
-func (s accessAPI) undoCreation(ctx context.Context, u *undoing) error {
+func (s *server) undoCreation(ctx context.Context, u *undoing) error {
 	if u.current == nil {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (s accessAPI) undoCreation(ctx context.Context, u *undoing) error {
 	return err
 }
 
-func (s accessAPI) undoRemoval(ctx context.Context, u *undoing) error {
+func (s *server) undoRemoval(ctx context.Context, u *undoing) error {
 	before, _ := fsm.AuditedRecords(&u.Audited)
 	if u.current != nil {
 		if len(schema.Of(before).Unlike(schema.Of(u.current))) > 0 {
@@ -164,7 +164,7 @@ func (s accessAPI) undoRemoval(ctx context.Context, u *undoing) error {
 	return s.editors[u.About.Kind].put(ctx, &replacing{Named: Named{ID: u.About.ID}, Keyed: u.Keyed, Expecting: Expecting{NoneMatch: "*"}, Body: body})
 }
 
-func (s accessAPI) undoParameter(ctx context.Context, u *undoing) error {
+func (s *server) undoParameter(ctx context.Context, u *undoing) error {
 	p, err := core.LookupParameter(u.About.ID)
 	if err != nil {
 		return err

@@ -45,8 +45,8 @@ func TestUndo(t *testing.T) {
 func TestUndoOfCreationsRemovalsAndParameters(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	admin := &visitor{world: w, ticket: w.token(client.RoleAdmin)}
-	operator := &visitor{world: w, ticket: w.token(client.RoleOperator)}
+	admin := &testBrowser{world: w, ticket: w.token(client.RoleAdmin)}
+	operator := &testBrowser{world: w, ticket: w.token(client.RoleOperator)}
 	change := func(request, body string) (undo string) {
 		admin.gets(200, request, body)
 		w.View(func(st *fsm.State) { undo = fmt.Sprintf("POST /audit/%d/undo", st.Access.Trail(0, 1, nil)[0].Seq) })

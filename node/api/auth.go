@@ -16,16 +16,16 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/rights"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/budget"
 )
 
-// asker identifies the API token or user that makes a request.
-type asker struct {
+// requester identifies the API token or user that makes a request.
+type requester struct {
 	token    access.Token // for a user, a token built from the user's name and role
 	signedIn *signedIn    // nil if the request uses an API token
 	request  *http.Request
@@ -38,21 +38,21 @@ type asker struct {
 }
 
 // lacks reports whether the API user has a custom role and that role has no access to the resource r.
-func (a asker) lacks(r access.Resource) bool {
+func (a requester) lacks(r access.Resource) bool {
 	return a.token.Role == access.RoleCustom && a.rights[r] == access.NoAccess
 }
 
-func askerOf(r *http.Request) asker {
+func requesterOf(r *http.Request) requester {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr) // empty for a test connection, which has no address
 	reason := strings.ToValidUTF8(r.Header.Get(client.HeaderReason), "")
-	return asker{request: r, from: host, reason: reason[:min(len(reason), maxReason)], batch: r.Header.Get(client.HeaderBatch)}
+	return requester{request: r, from: host, reason: reason[:min(len(reason), maxReason)], batch: r.Header.Get(client.HeaderBatch)}
 }
 
-type askerKey struct{}
+type requesterKey struct{}
 
-// asking returns the token or user that makes the request. [server.admit] sets it for every operation.
-func asking(ctx context.Context) asker {
-	a, _ := ctx.Value(askerKey{}).(asker)
+// requesterFrom returns the token or user that makes the request. [server.admit] sets it for every operation.
+func requesterFrom(ctx context.Context) requester {
+	a, _ := ctx.Value(requesterKey{}).(requester)
 	return a
 }
 
@@ -67,7 +67,7 @@ const (
 const tenantAnswerTime = time.Minute
 
 // tenant returns the account of a portal user or of a reseller's token, or "" for the staff.
-func (a asker) tenant() string {
+func (a requester) tenant() string {
 	if p, ok := portalOf(a); ok {
 		return p.ID
 	}
@@ -81,7 +81,7 @@ const maxReason = 256
 // operation needs no authentication.
 func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 	request, response := humago.Unwrap(ctx)
-	who := askerOf(request)
+	who := requesterOf(request)
 	tracked, metered := s.cfg.Budgets.Track(ctx.Context())
 	defer metered.End()
 	ctx = huma.WithContext(ctx, tracked)
@@ -101,13 +101,13 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 			s.cfg.Operator.Spread(ctx.Context())
 		}
 	}
-	next(huma.WithValue(ctx, askerKey{}, who))
+	next(huma.WithValue(ctx, requesterKey{}, who))
 }
 
 // check accepts a request if its token or session exists, has the required role, and is within its rate limit. Unless
 // the client accepts stale data, check then waits until the local replica is up to date and verifies the token or
 // session again. Credentials that were revoked on any node are therefore rejected (RULES.md, rule 13).
-func (s *server) check(ctx huma.Context, who *asker) *problem.Error {
+func (s *server) check(ctx huma.Context, who *requester) *problem.Error {
 	if p := s.identify(who, ctx.Operation()); p != nil {
 		return p
 	}
@@ -150,7 +150,7 @@ func (s *server) catchUp(ctx context.Context, method string) *problem.Error {
 }
 
 // identify authenticates a request and checks that the role of its token or user permits the operation.
-func (s *server) identify(who *asker, op *huma.Operation) (p *problem.Error) {
+func (s *server) identify(who *requester, op *huma.Operation) (p *problem.Error) {
 	header := who.request.Header.Get("Authorization")
 	cookies := who.request.CookiesNamed(cookieName)
 	switch ticket, isTicket := strings.CutPrefix(header, "Bearer "+ticketPrefix); {
@@ -232,7 +232,7 @@ func (s *server) authenticate(header string) (access.Token, *problem.Error) {
 }
 
 // permitted reports whether a role may use an operation. An operation that lists no roles is open to all staff.
-func (a asker) permitted(op *huma.Operation) bool {
+func (a requester) permitted(op *huma.Operation) bool {
 	role := a.token.Role
 	if role == access.RoleCustom {
 		return rights.Allow(a.rights, op)
@@ -249,7 +249,7 @@ func (a asker) permitted(op *huma.Operation) bool {
 }
 
 // authorize rejects a token whose role may not use an operation. The error names the roles that may use it.
-func (a asker) authorize(op *huma.Operation) *problem.Error {
+func (a requester) authorize(op *huma.Operation) *problem.Error {
 	t := a.token
 	if t.Role == access.RoleCustom {
 		return rights.Check(a.rights, op)

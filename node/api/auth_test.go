@@ -12,8 +12,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/limit"
-	"tandem/node/api/problem"
 	"tandem/node/client"
 )
 

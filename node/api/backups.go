@@ -11,12 +11,12 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/alarms"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
-func (s clusterAPI) addBackups(api huma.API) {
+func (s *server) addBackups(api huma.API) {
 	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/backup", "get-backup", "Download a backup of the cluster", client.RoleAdmin))
 	op.Responses["200"] = &huma.Response{
 		Description: "The backup. It is complete only if it ends with its seal.",
@@ -27,7 +27,7 @@ func (s clusterAPI) addBackups(api huma.API) {
 
 // backup streams a backup to the client. An error after the first byte aborts the connection, so that the client sees
 // an incomplete response.
-func (s clusterAPI) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, error) {
+func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, error) {
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		ctx.SetHeader("Content-Type", client.BackupType)
 		_, w := humago.Unwrap(ctx)

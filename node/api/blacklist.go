@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,15 +14,16 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
-	"tandem/node/api/blocking"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/fsm/number"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/replay"
+	"tandem/sip"
 )
 
-func (s routingAPI) addBlacklist(api huma.API) {
+func (s *server) addBlacklist(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("blacklist", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -42,7 +44,7 @@ type listBlacklist struct {
 	Account string `query:"account" maxLength:"64"`
 }
 
-func (s routingAPI) blocks(ctx context.Context, in *listBlacklist) (*page[client.BlacklistEntry], error) {
+func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.BlacklistEntry], error) {
 	after, err := in.afterBlock()
 	if err != nil {
 		return nil, err
@@ -54,7 +56,7 @@ func (s routingAPI) blocks(ctx context.Context, in *listBlacklist) (*page[client
 	})
 	next := ""
 	if len(records) == in.Limit {
-		next = blocking.Key(&records[len(records)-1])
+		next = blacklistKey(&records[len(records)-1])
 	}
 	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
@@ -89,8 +91,8 @@ type getBlacklistEntries struct {
 
 // why handles the API request that asks why a number or IP address is blocked. It returns the matching blacklist
 // entries.
-func (s routingAPI) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
-	n, err := blocking.Normalise(in.Number)
+func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
+	n, err := normaliseNumber(in.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -114,8 +116,8 @@ type putBlacklistEntry struct {
 
 // putBlacklistEntry blocks a number or address. It uses no idempotency key, because the expiry time is calculated from
 // the current time and blocking twice is harmless.
-func (s routingAPI) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (*object[client.BlacklistEntry], error) {
-	n, err := blocking.Normalise(in.Number)
+func (s *server) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (*object[client.BlacklistEntry], error) {
+	n, err := normaliseNumber(in.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +125,7 @@ func (s routingAPI) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry
 	if asked == "" && direction == client.DirectionTo {
 		asked = client.ListNoAnswer
 	}
-	list, err := blocking.ListOf(n, asked)
+	list, err := blacklistOf(n, asked)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +143,7 @@ func (s routingAPI) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry
 	}
 	s.cfg.State.View(func(st *fsm.State) {
 		for _, stored := range st.Fraud.BlacklistEntriesOf(n) {
-			if blocking.Key(&stored) == blocking.Key(&b) {
+			if blacklistKey(&stored) == blacklistKey(&b) {
 				b = stored
 			}
 		}
@@ -156,8 +158,8 @@ type deleteBlacklistEntry struct {
 }
 
 // deleteBlacklistEntry removes a number's blacklist entries: either those with the given list and scope, or all.
-func (s routingAPI) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEntry) (*object[client.Done], error) {
-	n, err := blocking.Normalise(in.Number)
+func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEntry) (*object[client.Done], error) {
+	n, err := normaliseNumber(in.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +196,7 @@ func (s routingAPI) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklis
 // count all numbers.
 const maxListings = 200
 
-func (s routingAPI) dryRunBlacklist(ctx context.Context, in *struct{ Body client.BlacklistTrial }) (_ *object[client.BlacklistDryRun], err error) {
+func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.BlacklistTrial }) (_ *object[client.BlacklistDryRun], err error) {
 	if !s.replaying.TryLock() {
 		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "this node is busy with another dry run").WithHint("try again in a moment")
 		p.RetryAfter = retryAfter
@@ -222,4 +224,36 @@ func (s routingAPI) dryRunBlacklist(ctx context.Context, in *struct{ Body client
 		}
 	}
 	return out, nil
+}
+
+// blacklistKey returns the unique key of a blacklist entry, for use as a page cursor. No part of it contains a space.
+func blacklistKey(b *fraud.BlacklistEntry) string {
+	return strings.Join([]string{strconv.Itoa(int(b.List)), b.Scope, b.Account, b.Number}, " ")
+}
+
+// normaliseNumber returns the normalised form of a number or IP address from a URL path. An IPv6 address stands for its whole
+// network, as it does everywhere else that traffic sources are identified.
+func normaliseNumber(text string) (string, error) {
+	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
+		return sip.Network(ip).String(), nil
+	}
+	n, err := number.Normalise(text)
+	if err != nil || n.Digits == "" || strings.Count(text, ".") == 3 {
+		return "", problem.BadField("path.number", text, "is neither a number nor an IP address")
+	}
+	return n.Digits, nil
+}
+
+// blacklistOf returns the blacklist to use for a number or IP address. It returns an error if the request asks to put a
+// number on the list of IP addresses, or an IP address on a list of numbers.
+func blacklistOf(entry, asked string) (fraud.BlacklistKind, error) {
+	list := fraud.BlacklistKind(max(slices.Index(view.BlacklistKinds(), asked), 0))
+	_, err := netip.ParseAddr(entry)
+	switch address := err == nil; {
+	case address && (list == 0 || list == fraud.Addresses):
+		return fraud.Addresses, nil
+	case address || list == fraud.Addresses:
+		return 0, problem.BadField("body.list", asked, "is not a valid list for %s", entry)
+	}
+	return max(list, fraud.Malicious), nil
 }

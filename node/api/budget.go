@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/host/budget"
 )

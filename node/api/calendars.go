@@ -6,12 +6,11 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm/rates"
-	"tandem/node/api/zones"
 	"tandem/node/client"
 )
 
-func (s ratesAPI) addCalendars(api huma.API) {
+func (s *server) addCalendars(api huma.API) {
 	resource[*rates.Calendar, client.CalendarSettings, client.Calendar]{
-		server: s.server, tag: "calendars", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: zones.Resolve,
+		server: s, tag: "calendars", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: resolveCalendarZone,
 	}.serve(api)
 }

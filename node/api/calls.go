@@ -12,13 +12,13 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s callsAPI) addCalls(api huma.API) {
+func (s *server) addCalls(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -40,7 +40,7 @@ type listCalls struct {
 	State   string `query:"state" enum:"starting,ringing,answered"`
 }
 
-func (s callsAPI) calls(ctx context.Context, in *listCalls) (*page[client.Call], error) {
+func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], error) {
 	text, err := in.after()
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (c *OneCall) id() (id core.CallID) {
 	return id
 }
 
-func (s callsAPI) call(ctx context.Context, in *getCall) (*object[client.Call], error) {
+func (s *server) call(ctx context.Context, in *getCall) (*object[client.Call], error) {
 	var out *object[client.Call]
 	var p *problem.Error
 	s.cfg.State.View(func(st *fsm.State) {
@@ -121,7 +121,7 @@ func goneCall(st *fsm.State, in *OneCall) *problem.Error {
 
 // endCall commits the end of a call, and works on any node. The node that owns the call is then notified and hangs up
 // both legs.
-func (s callsAPI) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
+func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
 	var epoch core.Epoch
 	var p *problem.Error
 	s.cfg.State.View(func(st *fsm.State) {

@@ -14,14 +14,14 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/sounds"
 	"tandem/media/codec"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/call"
 	"tandem/node/client"
 )
 
-func (s callsAPI) addCallControl(api huma.API) {
+func (s *server) addCallControl(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, append(roles, client.RoleBilling)...))
 	}
@@ -44,7 +44,7 @@ type originateCall struct {
 // maxTestTones is the maximum duration of a test call, in seconds, if the API user's role may not spend money.
 const maxTestTones = 30
 
-func (s callsAPI) originate(ctx context.Context, in *originateCall) (*object[client.Placed], error) {
+func (s *server) originate(ctx context.Context, in *originateCall) (*object[client.Placed], error) {
 	playback, err := s.playbackOf("body.play.sound", in.Body.Play)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ type transferCall struct {
 	Body client.CallTransfer
 }
 
-func (s callsAPI) transferCall(ctx context.Context, in *transferCall) (*object[client.Placed], error) {
+func (s *server) transferCall(ctx context.Context, in *transferCall) (*object[client.Placed], error) {
 	if _, err := s.codecOf(in.id()); err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (s callsAPI) transferCall(ctx context.Context, in *transferCall) (*object[c
 
 // place commits a command that starts a call. To recognise a retry, it compares a hash of the API request and not of
 // the command, because number lookups may produce a different command the second time.
-func (s callsAPI) place(ctx context.Context, key string, request any, order core.Body) (*object[client.Placed], error) {
+func (s *server) place(ctx context.Context, key string, request any, order core.Body) (*object[client.Placed], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ type playSound struct {
 	Body client.Playback
 }
 
-func (s callsAPI) playSound(ctx context.Context, in *playSound) (*object[client.Done], error) {
+func (s *server) playSound(ctx context.Context, in *playSound) (*object[client.Done], error) {
 	switch name, err := s.codecOf(in.id()); {
 	case err != nil:
 		return nil, err
@@ -115,7 +115,7 @@ func (s callsAPI) playSound(ctx context.Context, in *playSound) (*object[client.
 	return s.remove(ctx, in.Key, &calls.Play{Call: in.id(), Playback: playback})
 }
 
-func (s callsAPI) stopPlayback(ctx context.Context, in *KeyedCall) (*object[client.Done], error) {
+func (s *server) stopPlayback(ctx context.Context, in *KeyedCall) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &calls.Play{Call: in.id()})
 }
 
@@ -124,7 +124,7 @@ func (s callsAPI) stopPlayback(ctx context.Context, in *KeyedCall) (*object[clie
 //
 // For an unanswered or ended call, codecOf returns "" and no error, and lets the state machine decide. A retried API
 // request thus gets its original response even if the call has ended since.
-func (s callsAPI) codecOf(id core.CallID) (string, error) {
+func (s *server) codecOf(id core.CallID) (string, error) {
 	var c calls.Call
 	s.cfg.State.View(func(st *fsm.State) { c, _ = st.Calls.Call(id) })
 	if c.State != calls.CallAnswered {

@@ -8,8 +8,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/ledger"
-	"tandem/node/api/callsearch"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/callsearch"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/replica"
@@ -28,12 +28,12 @@ const maxSearchWords = 4
 
 // searchCalls returns only the live calls that fit on one screen, so that watching 20,000 calls takes no more bandwidth
 // than watching 50. It sorts after releasing the state, so that it does not delay commits.
-func (s callsAPI) searchCalls(ctx context.Context, in *searchCalls) (*object[client.CallWindow], error) {
+func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[client.CallWindow], error) {
 	words := strings.Fields(in.Text)
 	if len(words) > maxSearchWords {
 		return nil, problem.BadField("query.q", in.Text, "has more than %d words", maxSearchWords)
 	}
-	has := matcherFor(asking(ctx))
+	has := matcherFor(requesterFrom(ctx))
 	var matches []callsearch.Match
 	replica.EachCall(s.cfg.State, func(callList []*calls.Call) {
 		for batch := range slices.Chunk(callList, callsearch.Batch) {
@@ -64,7 +64,7 @@ func (s callsAPI) searchCalls(ctx context.Context, in *searchCalls) (*object[cli
 
 // matcherFor returns a function that searches only the side of a call that the API user may see. Otherwise, by trying
 // names, a customer could discover our carriers, and a carrier could discover our customers.
-func matcherFor(who asker) func(c *calls.Call, word string) bool {
+func matcherFor(who requester) func(c *calls.Call, word string) bool {
 	switch p, confined := portalOf(who); {
 	case confined && p.Type == ledger.Vendor:
 		return func(c *calls.Call, word string) bool {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"tandem/fsm/core"
-	"tandem/node/api/callsearch"
+	"tandem/node/api/internal/callsearch"
 )
 
 func TestSortWindow(t *testing.T) {

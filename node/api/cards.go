@@ -19,27 +19,27 @@ import (
 	"tandem/fsm/menu"
 	"tandem/media"
 	"tandem/media/prompt"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s callsAPI) addMenus(api huma.API) {
+func (s *server) addMenus(api huma.API) {
 	// Only administrators may edit voice menus. A menu makes the nodes send HTTP requests to any URL that it names, and
 	// those requests come from inside the private network.
 	resource[*menu.Menu, client.MenuSettings, client.Menu]{
-		server: s.server, tag: "menus", roles: []string{client.RoleAdmin}, prepare: s.checkSounds,
+		server: s, tag: "menus", roles: []string{client.RoleAdmin}, prepare: s.checkSounds,
 	}.serve(api)
 	// Editing needs the billing role, because an access number decides which account pays for calls made through it.
 	resource[*ivr.AccessNumber, client.AccessNumberSettings, client.AccessNumber]{
-		server: s.server, tag: "menus", roles: []string{client.RoleBilling},
+		server: s, tag: "menus", roles: []string{client.RoleBilling},
 	}.serve(api)
 }
 
 // checkSounds rejects a voice menu that names a sound which does not exist. It skips items with placeholders, because
 // their values are known only during a call.
-func (s callsAPI) checkSounds(m *menu.Menu, _ map[string]any) (err error) {
+func (s *server) checkSounds(m *menu.Menu, _ map[string]any) (err error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		uploads := func(id string) media.Sound {
 			sound, _ := st.Calls.Sound(id)
@@ -57,10 +57,10 @@ func (s callsAPI) checkSounds(m *menu.Menu, _ map[string]any) (err error) {
 	return err
 }
 
-func (s moneyAPI) addCards(api huma.API) {
+func (s *server) addCards(api huma.API) {
 	billing := []string{client.RoleBilling}
 	resource[*cards.Batch, client.CardBatchSettings, client.CardBatch]{
-		server: s.server, tag: "cards", roles: billing,
+		server: s, tag: "cards", roles: billing,
 		status: func(_ *fsm.State, b *cards.Batch, out *client.CardBatch) { out.Cards = b.Cards },
 		detail: func(st *fsm.State, b *cards.Batch, out *client.CardBatch) {
 			sum := new(client.CardIncome)
@@ -73,7 +73,7 @@ func (s moneyAPI) addCards(api huma.API) {
 			out.Income = sum
 		},
 	}.serve(api)
-	resource[*cards.BoundNumber, client.BoundNumberSettings, client.BoundNumber]{server: s.server, tag: "cards", roles: billing}.serve(api)
+	resource[*cards.BoundNumber, client.BoundNumberSettings, client.BoundNumber]{server: s, tag: "cards", roles: billing}.serve(api)
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("cards", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -98,7 +98,7 @@ func newPIN() string {
 	return n.Add(n, lowest).String()
 }
 
-func (s moneyAPI) generateCards(ctx context.Context, in *generateCards) (*object[client.NewCards], error) {
+func (s *server) generateCards(ctx context.Context, in *generateCards) (*object[client.NewCards], error) {
 	if err := needKey(in.Key); err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (s moneyAPI) generateCards(ctx context.Context, in *generateCards) (*object
 	return &object[client.NewCards]{Index: r.Index, Body: client.NewCards{Items: made, Index: r.Index}}, nil
 }
 
-func (s moneyAPI) listCards(ctx context.Context, in *getNamed) (*page[client.Card], error) {
+func (s *server) listCards(ctx context.Context, in *getNamed) (*page[client.Card], error) {
 	about := core.Subject{Kind: core.SubjectCardBatch, ID: in.ID}
 	var batch *cards.Batch
 	var all []cards.Usage
@@ -161,7 +161,7 @@ type setCardStatus struct {
 	Body client.CardStatus
 }
 
-func (s moneyAPI) setCardStatus(ctx context.Context, in *setCardStatus) (*object[client.Done], error) {
+func (s *server) setCardStatus(ctx context.Context, in *setCardStatus) (*object[client.Done], error) {
 	status := slices.Index([]string{cards.Inactive: "inactive", cards.Active: "active", cards.Expired: "expired"}, in.Body.Status)
 	return s.remove(ctx, in.Key, &cards.SetStatus{Batch: in.ID, First: in.Body.First, Last: in.Body.Last, Status: cards.Status(status)})
 }
@@ -172,11 +172,11 @@ type redeemCard struct {
 	Body client.Redemption
 }
 
-func (s moneyAPI) redeemCard(ctx context.Context, in *redeemCard) (*object[client.Done], error) {
+func (s *server) redeemCard(ctx context.Context, in *redeemCard) (*object[client.Done], error) {
 	if err := needKey(in.Key); err != nil {
 		return nil, err
 	}
-	b := &cards.Redeem{Account: in.ID, Actor: actorOf(asking(ctx).token)}
+	b := &cards.Redeem{Account: in.ID, Actor: actorOf(requesterFrom(ctx).token)}
 	s.cfg.State.View(func(st *fsm.State) {
 		b.PIN = st.Cards.HashPIN(strings.NewReplacer(" ", "", "-", "").Replace(in.Body.PIN))
 	})

@@ -13,15 +13,15 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
-	"tandem/node/api/callsearch"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/callsearch"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
 
-func (s callsAPI) addCDRs(api huma.API) {
+func (s *server) addCDRs(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("cdrs", openapi.Operation(api, method, path, id, summary))
 	}
@@ -40,7 +40,7 @@ type searchCDRs struct {
 	callsearch.CDRFilter
 }
 
-func (s callsAPI) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
+func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
 	before, day, err := in.row()
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (s callsAPI) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], 
 	var counts fsm.Counts
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { index, counts, serials = st.Index(), st.Counts(), st.Serials() })
-	_, confined := portalOf(asking(ctx)) // a customer must not discover tech prefixes by trying searches
+	_, confined := portalOf(requesterFrom(ctx)) // a customer must not discover tech prefixes by trying searches
 	q.CallerSide, q.From = confined || confinedTo(ctx) != "", max(q.From, s.visibleSince(ctx, in.Account))
 	q.Before, q.Day, q.Limit = before, day, in.Limit
 	found, err := s.cfg.CDRs.Search(ctx, q)
@@ -93,7 +93,7 @@ func rowKey(found *cdr.Page) string {
 
 // chargeExternal charges for a call that another switch carried. The call's reference serves as the idempotency key.
 // The charge is recorded as a CDR but not in the audit trail, because one day of calls would fill the trail.
-func (s callsAPI) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
+func (s *server) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
 	b := &in.Body
 	r, err := s.propose(ctx, "", &calls.ChargeExternal{
 		Account: b.Account, Reference: b.Reference, Caller: b.Caller, Callee: b.Callee,
@@ -112,7 +112,7 @@ type getCDR struct {
 	Seq uint64 `path:"seq" minimum:"1"`
 }
 
-func (s callsAPI) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], error) {
+func (s *server) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], error) {
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) { index = st.Index() })
 	r, serials, err := s.numbered(ctx, in.Seq)
@@ -145,7 +145,7 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 }
 
 // cdrWithProfit converts a CDR for the API and adds the profit, which needs the exchange rates in the state.
-func (s callsAPI) cdrWithProfit(r *calls.CDR, serials core.Serials) client.CDR {
+func (s *server) cdrWithProfit(r *calls.CDR, serials core.Serials) client.CDR {
 	out := view.CDR(r, serials)
 	s.cfg.State.View(func(st *fsm.State) {
 		if out.AreaName = st.Lists.AreaName(r.Destination()); r.Answered != 0 || r.Unsold > 0 {

@@ -21,7 +21,7 @@ type followCDRs struct {
 
 // feed lists CDRs in the order of their numbers. It stops before the first CDR that is missing on this node, so a
 // program that polls with the last number it received never skips a CDR.
-func (s callsAPI) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], error) {
+func (s *server) feed(ctx context.Context, in *followCDRs) (*page[client.CDR], error) {
 	var index, newest uint64
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { index, newest, serials = st.Index(), st.Counts().CDRs, st.Serials() })

@@ -11,9 +11,9 @@ import (
 
 // addCertificates registers the operations on ACME certificates. Only administrators may change a certificate, because
 // its settings make a node connect to an arbitrary server.
-func (s clusterAPI) addCertificates(api huma.API) {
+func (s *server) addCertificates(api huma.API) {
 	resource[*certificates.Certificate, client.CertificateSettings, client.Certificate]{
-		server: s.server, tag: "cluster", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleAuditor},
+		server: s, tag: "cluster", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleAuditor},
 		status: func(_ *fsm.State, c *certificates.Certificate, out *client.Certificate) {
 			out.Expires, out.NextOrder, out.Error = view.Time(c.Issued.Expires), view.Time(c.NextOrder), c.Error
 		},

@@ -10,8 +10,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/notify/channel"
 )
@@ -21,14 +21,14 @@ const (
 	channelTestTimeout = 10 * time.Second // shorter than the command line's timeout, so that the user sees the cause
 )
 
-func (s clusterAPI) addChannels(api huma.API) {
+func (s *server) addChannels(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("alarms", openapi.Operation(api, method, path, id, summary, client.RoleOperator))
 	}
 	// Only administrators may change alarm channels. The nodes connect to a channel's URL from inside their private
 	// network, so the URL could be abused to reach internal services.
 	resource[*alarms.Channel, client.ChannelSettings, client.Channel]{
-		server: s.server, tag: "alarms", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling},
+		server: s, tag: "alarms", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling},
 		status:  func(_ *fsm.State, c *alarms.Channel, out *client.Channel) { out.HasPassword = c.Password != "" },
 		prepare: s.prepareChannel,
 	}.serve(api)
@@ -37,7 +37,7 @@ func (s clusterAPI) addChannels(api huma.API) {
 	openapi.Register(api, op(http.MethodDelete, "/channels/{id}/deliveries", "discard-deliveries", "Discard the failed messages of a channel"), s.redeliver(true))
 }
 
-func (s clusterAPI) prepareChannel(c *alarms.Channel, given map[string]any) error {
+func (s *server) prepareChannel(c *alarms.Channel, given map[string]any) error {
 	if err := channel.CheckTemplate(c); err != nil {
 		return problem.BadField("body.template", "", "%v", err)
 	}
@@ -51,13 +51,13 @@ func (s clusterAPI) prepareChannel(c *alarms.Channel, given map[string]any) erro
 	return nil
 }
 
-func (s clusterAPI) redeliver(discard bool) func(context.Context, *deleteNamed) (*object[client.Done], error) {
+func (s *server) redeliver(discard bool) func(context.Context, *deleteNamed) (*object[client.Done], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 		return s.remove(ctx, in.Key, &alarms.Redeliver{Channel: in.ID, Discard: discard})
 	}
 }
 
-func (s clusterAPI) testChannel(ctx context.Context, in *Named) (*object[client.ChannelTest], error) {
+func (s *server) testChannel(ctx context.Context, in *Named) (*object[client.ChannelTest], error) {
 	about := core.Subject{Kind: core.SubjectChannel, ID: in.ID}
 	out := &object[client.ChannelTest]{Body: client.ChannelTest{Node: s.cfg.Node}}
 	var c *alarms.Channel

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"tandem/fsm/core"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 

@@ -12,23 +12,14 @@ import (
 	"tandem/cluster/format"
 	"tandem/fsm"
 	"tandem/fsm/access"
-	"tandem/node/api/nodes"
-	"tandem/node/api/openapi"
-	"tandem/node/api/quorum"
+	"tandem/node/api/internal/openapi"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/monitor"
 	"tandem/node/notify/alarm"
 )
 
-func (s *server) nodeOperations() nodes.API {
-	return nodes.API{
-		Server: s.rest(), Consensus: s.cfg.Operator, Keyring: s.cfg.Keyring, Chaos: s.cfg.Chaos,
-		HostsTime: s.cfg.Cluster.HostsTime, Now: s.cfg.Now, Status: clusterAPI{s}.status, Log: s.log,
-	}
-}
-
-func (s clusterAPI) addCluster(api huma.API) {
+func (s *server) addCluster(api huma.API) {
 	op := func(path, id, summary string) huma.Operation {
 		o := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, path, id, summary))
 		o.Metadata[openapi.MetaLocal] = true
@@ -42,7 +33,7 @@ func (s clusterAPI) addCluster(api huma.API) {
 	openapi.Register(api, op("/raft/hashes", "list-hashes", "List this node's state hashes, newest first"), s.hashes)
 }
 
-func (s clusterAPI) status(ctx context.Context, _ *Reading) (*object[client.Status], error) {
+func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status], error) {
 	st := s.cfg.Cluster.Status()
 	out := client.Status{
 		Cluster: st.ClusterID, Node: s.cfg.Node, Version: s.cfg.Version, Format: format.Fingerprint, Leader: st.Leader,
@@ -55,7 +46,7 @@ func (s clusterAPI) status(ctx context.Context, _ *Reading) (*object[client.Stat
 			continue
 		}
 		out.Voters++
-		if !quorum.IsSilent(&st, p) {
+		if !isSilent(&st, p) {
 			out.VotersUp++
 			if p.DiskStalled > time.Second {
 				stalled++
@@ -87,7 +78,7 @@ func (s clusterAPI) status(ctx context.Context, _ *Reading) (*object[client.Stat
 	if err := s.ready(); err != nil {
 		out.Ready, out.NotReady = false, err.Error()
 	}
-	if g := s.nodeOperations().Game(); len(g.Faults) > 0 {
+	if g := s.currentGame(); len(g.Faults) > 0 {
 		out.Game = &g
 	}
 	answer := &object[client.Status]{}
@@ -99,25 +90,25 @@ func (s clusterAPI) status(ctx context.Context, _ *Reading) (*object[client.Stat
 		view.NoteOwners(&out, st)
 		out.Alarms = slices.DeleteFunc(monitor.Current(st, seen, s.logTime(st)), func(a client.Alarm) bool { return !a.Gone.IsZero() })
 	})
-	if asking(ctx).lacks(access.Alarms) {
+	if requesterFrom(ctx).lacks(access.Alarms) {
 		out.Alarms = []client.Alarm{}
 	}
 	answer.Body = out
 	return answer, nil
 }
 
-func (s clusterAPI) members(ctx context.Context, _ *Reading) (*page[client.Member], error) {
+func (s *server) members(ctx context.Context, _ *Reading) (*page[client.Member], error) {
 	st := s.cfg.Cluster.Status()
-	items, index := quorum.Members(&st, s.cfg.State.View)
+	items, index := showMembers(&st, s.cfg.State.View)
 	return listed(ctx, items, "", index), nil
 }
 
-func (s clusterAPI) peers(ctx context.Context, _ *Reading) (*page[client.Peer], error) {
+func (s *server) peers(ctx context.Context, _ *Reading) (*page[client.Peer], error) {
 	st := s.cfg.Cluster.Status()
-	return listed(ctx, quorum.Peers(&st), "", st.Applied), nil
+	return listed(ctx, showPeers(&st), "", st.Applied), nil
 }
 
-func (s clusterAPI) hashes(ctx context.Context, _ *Reading) (*page[client.Checkpoint], error) {
+func (s *server) hashes(ctx context.Context, _ *Reading) (*page[client.Checkpoint], error) {
 	var from []fsm.Checkpoint
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) { from, index = st.Checkpoints(), st.Index() })
@@ -128,7 +119,7 @@ func (s clusterAPI) hashes(ctx context.Context, _ *Reading) (*page[client.Checkp
 	return listed(ctx, items, "", index), nil
 }
 
-func (s clusterAPI) elections(ctx context.Context, _ *Reading) (*page[client.Election], error) {
+func (s *server) elections(ctx context.Context, _ *Reading) (*page[client.Election], error) {
 	st := s.cfg.Cluster.Status()
 	var items []client.Election
 	for _, e := range st.Elections {
@@ -142,7 +133,7 @@ type listHosts struct {
 	client.HostQuery
 }
 
-func (s clusterAPI) hosts(ctx context.Context, in *listHosts) (*page[client.Host], error) {
+func (s *server) hosts(ctx context.Context, in *listHosts) (*page[client.Host], error) {
 	var items []client.Host
 	if s.cfg.Hosts != nil {
 		items = s.cfg.Hosts(ctx, in.HostQuery)

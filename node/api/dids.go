@@ -1,16 +1,157 @@
 package api
 
 import (
+	"context"
+	"encoding/base64"
+	"net/http"
+	"slices"
+
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/dids"
-	"tandem/node/api/inventory"
+	"tandem/fsm/directory"
+	"tandem/fsm/number"
+	"tandem/fsm/rates"
+	"tandem/fsm/schema"
+	"tandem/fsm/table"
+	"tandem/node/api/internal/listing"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s moneyAPI) addDIDs(api huma.API) {
+func (s *server) addDIDs(api huma.API) {
 	resource[*dids.DID, client.DIDSettings, client.DID]{
-		server: s.server, tag: inventory.Tag, roles: []string{client.RoleBilling}, status: inventory.Status,
+		server: s, tag: didTag, roles: []string{client.RoleBilling}, status: didStatus,
 	}.serve(api)
-	inventory.Operations{Server: s.rest(), TakingFile: s.takingFile, Uploaded: uploaded}.Register(api)
+	s.addDIDInventory(api)
+}
+
+// didTag is the OpenAPI tag of the operations on DIDs.
+const didTag = "dids"
+
+// addDIDInventory adds the operations to the API.
+func (s *server) addDIDInventory(api huma.API) {
+	op := func(method, path, id, summary string, roles ...string) huma.Operation {
+		return openapi.Tagged(didTag, openapi.Operation(api, method, path, id, summary, roles...))
+	}
+	openapi.Register(api, s.takingFile(op(http.MethodPost, "/dids/import", "import-dids", "Add or change DIDs from a CSV file", client.RoleBilling),
+		"The first line names the columns: number, and any settings of a DID. Existing DIDs keep the settings that have no column. "+
+			"The whole file is checked before anything is changed. Importing a file again books no fee twice. "), s.importDIDs)
+	export := op(http.MethodGet, "/dids/export", "export-dids", "Export all DIDs as CSV")
+	export.Responses["200"] = &huma.Response{Description: "The file", Content: map[string]*huma.MediaType{"text/csv": {}}}
+	huma.Register(api, export, s.exportDIDs)
+	openapi.Register(api, op(http.MethodGet, "/accounts/{id}/did-offers", "list-did-offers", "List the DIDs that a customer can pick"), s.didOffers)
+	openapi.Register(api, op(http.MethodGet, "/accounts/{id}/did-targets", "list-did-targets",
+		"List the gateways, phones and access numbers to which a customer can route its DIDs"), s.didTargets)
+	openapi.Register(api, op(http.MethodPost, "/accounts/{id}/did-orders", "order-did",
+		"Pick, route or release a DID within the limits of a customer's account", client.RoleBilling), s.orderDID)
+}
+
+// didStatus fills in the fields of a DID that are not settings.
+func didStatus(st *fsm.State, n *dids.DID, out *client.DID) {
+	status := st.DIDs.StatusOf(n)
+	out.State, out.Size, out.Since, out.Live = status.String(), n.Size(), view.Time(n.Since), st.Calls.CountIncoming(n.Number)
+	if out.Suspended = st.DIDs.Debtor(n) != ""; status == dids.Resting {
+		out.RestsUntil = view.Time(st.DIDs.RestsUntil(n))
+	}
+	if n.RateTable == "" {
+		out.Price = new(billing.Price)
+	} else if row, _, ok := st.Rates.LookupRate(n.RateTable, rates.QueryFor(number.Plain(n.Number), ""), st.At()); ok {
+		out.Price = new(row.Price)
+	}
+}
+
+type listDIDOffers struct {
+	Named
+	Reading
+	Prefix string `query:"prefix" pattern:"^[0-9]*$" maxLength:"18" doc:"Only numbers that start with these digits"`
+	Cursor string `query:"cursor" maxLength:"32" doc:"The value of next from the previous page"`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+}
+
+// offerBatches limits how many batches of records one request for offers examines.
+const offerBatches = 50
+
+func (s *server) didOffers(_ context.Context, in *listDIDOffers) (page *page[client.DID], err error) {
+	cursor, err := base64.RawURLEncoding.DecodeString(in.Cursor)
+	if err != nil {
+		return nil, problem.BadField("query.cursor", in.Cursor, "is invalid: use the cursor from the previous page of this list")
+	}
+	page = singlePage[client.DID](nil, 0)
+	list, next := &page.Body, string(cursor)
+	var records []dids.DID
+	for range offerBatches {
+		s.cfg.State.View(func(st *fsm.State) {
+			var found []dids.DID
+			switch a := st.Ledger.FindAccount(in.ID); {
+			case a == nil:
+				next, err = "", problem.Missing(core.Subject{Kind: core.SubjectAccount, ID: in.ID})
+			case a.MaxDIDs == 0:
+				next = ""
+			default:
+				found, next = st.DIDs.Available(a, in.Prefix, next, in.Limit-len(records))
+			}
+			for i := range found {
+				list.Items = append(list.Items, client.DID{})
+				didStatus(st, &found[i], &list.Items[len(list.Items)-1])
+			}
+			records, page.Index, list.Index = append(records, found...), st.Index(), st.Index()
+		})
+		if next == "" || len(records) == in.Limit {
+			break
+		}
+	}
+	list.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
+	for i := 0; i < len(records) && err == nil; i++ {
+		err = listing.ShowSettings(&records[i], schema.Of(&records[i]), &list.Items[i])
+	}
+	return page, err
+}
+
+type listDIDTargets struct {
+	Named
+	Reading
+}
+
+// didTargets returns at most [table.MaxPage] targets of each kind.
+func (s *server) didTargets(_ context.Context, in *listDIDTargets) (page *page[client.DIDTarget], err error) {
+	s.cfg.State.View(func(st *fsm.State) {
+		if a := st.Ledger.FindAccount(in.ID); a == nil {
+			err = problem.Missing(core.Subject{Kind: core.SubjectAccount, ID: in.ID})
+			return
+		} else if page = singlePage[client.DIDTarget](nil, st.Index()); !a.RouteDIDs {
+			return
+		}
+		add := func(t client.DIDTarget) { page.Body.Items = append(page.Body.Items, t) }
+		for _, g := range st.RecordsOf(in.ID, &directory.RoutingGatewayEntity, "", table.MaxPage) {
+			add(client.DIDTarget{Gateway: g.Subject().ID})
+		}
+		for _, p := range st.RecordsOf(in.ID, &directory.PhoneEntity, "", table.MaxPage) {
+			add(client.DIDTarget{Phone: p.Subject().ID})
+		}
+		for _, number := range st.IVR.MenusOf(in.ID) {
+			add(client.DIDTarget{AccessNumber: number})
+		}
+	})
+	return page, err
+}
+
+type placeOrder struct {
+	Named
+	Keyed
+	Body client.DIDOrder
+}
+
+func (s *server) orderDID(ctx context.Context, in *placeOrder) (*object[client.Done], error) {
+	target := func(t client.DIDTarget) dids.Target {
+		return dids.Target{Gateway: t.Gateway, Phone: t.Phone, Menu: t.AccessNumber, Forward: t.Forward}
+	}
+	b := &in.Body
+	action := slices.Index([]string{dids.Pick: "pick", dids.Route: "route", dids.Release: "release"}, b.Action)
+	return s.remove(ctx, in.Key, &dids.Order{Number: b.Number, Account: in.ID, Action: dids.Action(action), Target: target(b.Target), Fallback: target(b.Fallback)})
 }

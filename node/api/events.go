@@ -12,8 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/events"
 )
@@ -24,7 +24,7 @@ const (
 	streamStalls = 3 * time.Second // a client that reads nothing for this long is disconnected
 )
 
-func (s clusterAPI) addEvents(api huma.API) {
+func (s *server) addEvents(api huma.API) {
 	op := openapi.Tagged("sinks", openapi.Operation(api, http.MethodGet, "/events", "follow-events", "Stream events about calls, balances, phones and alarms",
 		client.RoleOperator, client.RoleBilling, client.RoleAuditor))
 	op.Responses["200"] = &huma.Response{
@@ -44,7 +44,7 @@ type followEvents struct {
 	Last     string   `header:"Last-Event-ID" maxLength:"64" doc:"Same as after; browsers send this header when they reconnect"`
 }
 
-func (s clusterAPI) followEvents(_ context.Context, in *followEvents) (*huma.StreamResponse, error) {
+func (s *server) followEvents(_ context.Context, in *followEvents) (*huma.StreamResponse, error) {
 	if s.cfg.Events == nil {
 		return nil, problem.NotFound("event stream").WithHint("use another node")
 	}
@@ -69,9 +69,9 @@ func (s clusterAPI) followEvents(_ context.Context, in *followEvents) (*huma.Str
 
 // stream sends events until the client disconnects or loses permission, or until this node stops or loses contact with
 // the cluster. An isolated node ends the stream, because its silence would wrongly suggest that nothing is happening.
-func (s clusterAPI) stream(ctx huma.Context, after events.Position, filter events.Filter) {
+func (s *server) stream(ctx huma.Context, after events.Position, filter events.Filter) {
 	_, w := humago.Unwrap(ctx)
-	who := asking(ctx.Context())
+	who := requesterFrom(ctx.Context())
 	var written time.Time
 	for !s.cfg.Events.Closed() && s.identify(&who, ctx.Operation()) == nil {
 		end := s.cfg.Events.End()

@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
@@ -24,20 +24,20 @@ import (
 // maxDryRun is the maximum number of CDRs that a dry run reads, newest first.
 const maxDryRun = 500_000
 
-func (s routingAPI) addFraud(api huma.API) {
+func (s *server) addFraud(api huma.API) {
 	roles := []string{client.RoleOperator, client.RoleRouting}
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("fraud", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	resource[*fraud.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s.server, tag: "fraud", roles: roles}.serve(api)
-	resource[*lists.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s.server, tag: "fraud", roles: roles}.serve(api)
+	resource[*fraud.FraudRule, client.FraudRuleSettings, client.FraudRule]{server: s, tag: "fraud", roles: roles}.serve(api)
+	resource[*lists.NetworkList, client.NetworkListSettings, client.NetworkList]{server: s, tag: "fraud", roles: roles}.serve(api)
 	openapi.Register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Show how a fraud rule "+
 		"would have affected the calls of the last day", roles...), s.dryRun)
 	openapi.Register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have triggered a fraud rule"), s.incidents)
 	openapi.Register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Clear all fraud incidents of an account", roles...), s.clearIncidents)
 }
 
-func (s routingAPI) incidents(ctx context.Context, _ *Reading) (out *page[client.Incident], _ error) {
+func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.Incident], _ error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		now := s.logTime(st)
 		var items []client.Incident
@@ -52,11 +52,11 @@ func (s routingAPI) incidents(ctx context.Context, _ *Reading) (out *page[client
 	return out, nil
 }
 
-func (s routingAPI) clearIncidents(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s *server) clearIncidents(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &fraud.ClearIncidents{Account: in.ID})
 }
 
-func (s routingAPI) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRun], error) {
+func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRun], error) {
 	about := core.Subject{Kind: core.SubjectFraudRule, ID: in.ID}
 	out := &object[client.DryRun]{Body: client.DryRun{Findings: []client.Finding{}}}
 	var rule *fraud.FraudRule
@@ -90,7 +90,7 @@ const stoppedTalk = time.Minute
 
 // watchedCalls returns the calls of the last day that a fraud rule covers, grouped by account. It also sets run.Records
 // to the number of CDRs read, and run.Since to the start of the period read.
-func (s routingAPI) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
+func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
 	byAccount := map[string][]fraud.PastCall{}
 	var err error
 	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
@@ -108,7 +108,7 @@ func (s routingAPI) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run
 
 // eachOfLastDay calls visit for the CDRs of the last 24 hours, newest first, until it reaches the limit for a dry run
 // (maxDryRun). It returns the number of CDRs visited and the end time of the oldest one.
-func (s routingAPI) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, _ error) {
+func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, _ error) {
 	q := cdr.Query{Limit: cdr.MaxLimit}
 	s.cfg.State.View(func(st *fsm.State) { q.From = s.logTime(st).Add(-24 * time.Hour) })
 	for records < maxDryRun {

@@ -5,28 +5,28 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/directory"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/sip/auth"
 )
 
-func (s routingAPI) addGateways(api huma.API) {
+func (s *server) addGateways(api huma.API) {
 	resource[*directory.MappingGateway, client.MappingSettings, client.MappingGateway]{
-		server: s.server, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: s.mappingStatus, prepare: s.sealMapping,
+		server: s, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: s.mappingStatus, prepare: s.sealMapping,
 	}.serve(api)
 	resource[*directory.RoutingGateway, client.RoutingSettings, client.RoutingGateway]{
-		server: s.server, tag: "gateways", roles: []string{client.RoleRouting}, status: view.RoutingStatus, prepare: s.sealRouting,
+		server: s, tag: "gateways", roles: []string{client.RoleRouting}, status: view.RoutingStatus, prepare: s.sealRouting,
 	}.serve(api)
 }
 
-func (s routingAPI) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
+func (s *server) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
 	out.Idle = g.Live == 0 && s.logTime(st).Sub(g.SecondWindow) > st.Params().IngressIdle
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Digests != directory.Digests{}
-	out.Binding = view.GatewayBinding(g.Dynamic(), st.Directory.Subscribers().MappingBinding(g))
+	out.Binding = view.GatewayBinding(g.Dynamic(), st.Directory.MappingBinding(g))
 }
 
-func (s routingAPI) sealMapping(g *directory.MappingGateway, given map[string]any) error {
+func (s *server) sealMapping(g *directory.MappingGateway, given map[string]any) error {
 	password, realm := passwordOf(given), s.realm()
 	if password == "" {
 		return nil
@@ -45,7 +45,7 @@ func (s routingAPI) sealMapping(g *directory.MappingGateway, given map[string]an
 	return nil
 }
 
-func (s routingAPI) sealRouting(g *directory.RoutingGateway, given map[string]any) error {
+func (s *server) sealRouting(g *directory.RoutingGateway, given map[string]any) error {
 	if password := passwordOf(given); password != "" {
 		if why := client.WeakPassword(password, g.Login.User, g.Login.User); why != "" && g.RegistersBySIP() {
 			return problem.BadField("body.password", "", "%s", why)
@@ -56,6 +56,6 @@ func (s routingAPI) sealRouting(g *directory.RoutingGateway, given map[string]an
 }
 
 // sealDigest computes a password's digest and encrypts it, because the digest alone is enough to authenticate.
-func (s routingAPI) sealDigest(owner, user, realm, password string, a auth.Algorithm) []byte {
+func (s *server) sealDigest(owner, user, realm, password string, a auth.Algorithm) []byte {
 	return []byte(s.cfg.Vault.Seal(owner, string(auth.HA1(user, realm, password, a))))
 }

@@ -10,22 +10,22 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/headers"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/trial"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/trial"
 	"tandem/node/client"
 	"tandem/node/data/trace"
 )
 
-func (s callsAPI) addHeaderRules(api huma.API) {
-	resource[*headers.Rule, client.HeaderRuleSettings, client.HeaderRule]{server: s.server, tag: "routes", roles: []string{client.RoleRouting, client.RoleBilling}}.serve(api)
+func (s *server) addHeaderRules(api huma.API) {
+	resource[*headers.Rule, client.HeaderRuleSettings, client.HeaderRule]{server: s, tag: "routes", roles: []string{client.RoleRouting, client.RoleBilling}}.serve(api)
 	openapi.Register(api, openapi.Tagged("routes", openapi.Operation(api, http.MethodPost, "/routes/try", "try-message",
 		"Show how a SIP message would cross the switch with the current header rules", client.RoleOperator, client.RoleRouting)), s.try)
 }
 
 type tryMessage struct{ Body client.TrialRequest }
 
-func (s callsAPI) try(ctx context.Context, in *tryMessage) (out *object[client.Trial], err error) {
+func (s *server) try(ctx context.Context, in *tryMessage) (out *object[client.Trial], err error) {
 	var notes []string
 	if (in.Body.Message == "") == (in.Body.Call == "") {
 		return nil, problem.BadField("body.message", "", "enter either a SIP message or a call")
@@ -51,7 +51,7 @@ func (s callsAPI) try(ctx context.Context, in *tryMessage) (out *object[client.T
 }
 
 // messagesOf returns the SIP messages of a call that the reachable nodes still have.
-func (s callsAPI) messagesOf(ctx context.Context, r *calls.CDR) (messages []trace.Message) {
+func (s *server) messagesOf(ctx context.Context, r *calls.CDR) (messages []trace.Message) {
 	if s.cfg.Traces != nil {
 		messages, _ = s.cfg.Traces.Trace(ctx, r.Call, trace.Query{CallIDs: []string{r.SIPCallIDA}}) // the caller notes a missing INVITE
 	}

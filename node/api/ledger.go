@@ -10,13 +10,13 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s moneyAPI) addLedger(api huma.API) {
+func (s *server) addLedger(api huma.API) {
 	openapi.Register(api, openapi.Tagged("accounts", openapi.Operation(api, http.MethodGet, "/accounts/{id}/ledger", "account-ledger",
 		"List an account's transfers, newest first")), s.ledger)
 	openapi.Register(api, openapi.Tagged("accounts", openapi.Operation(api, http.MethodGet, "/ledger", "ledger-sums",
@@ -28,7 +28,7 @@ type listNamed struct {
 	Paging
 }
 
-func (s moneyAPI) ledger(ctx context.Context, in *listNamed) (*page[client.Transfer], error) {
+func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transfer], error) {
 	before, err := in.sequence()
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func sequenceKey(n uint64) string {
 }
 
 // ledgerSums totals the ledger, with all totals taken at the same log index.
-func (s moneyAPI) ledgerSums(ctx context.Context, _ *Reading) (*page[client.LedgerSum], error) {
+func (s *server) ledgerSums(ctx context.Context, _ *Reading) (*page[client.LedgerSum], error) {
 	var sums []ledger.Sum
 	var index uint64
 	var err error

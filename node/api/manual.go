@@ -6,8 +6,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
@@ -26,7 +26,7 @@ type readManual struct {
 }
 
 // addManual serves the manual. It needs no leader, because operators read it when the cluster is in trouble.
-func (s clusterAPI) addManual(api huma.API) {
+func (s *server) addManual(api huma.API) {
 	list := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/manual", "search-manual", "List or search the pages of the manual"))
 	get := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/manual/{id}", "get-manual-page", "Get a page of the manual"))
 	list.Metadata[openapi.MetaLocal], get.Metadata[openapi.MetaLocal] = true, true
@@ -47,7 +47,7 @@ func (s clusterAPI) addManual(api huma.API) {
 	})
 }
 
-func (s clusterAPI) manual(query string) []client.ManualPage {
+func (s *server) manual(query string) []client.ManualPage {
 	if s.cfg.Manual == nil {
 		return nil
 	}

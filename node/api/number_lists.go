@@ -8,14 +8,14 @@ import (
 	"tandem/node/client"
 )
 
-func (s routingAPI) addNumberLists(api huma.API) {
+func (s *server) addNumberLists(api huma.API) {
 	s.addNumberTrials(api)
 	resource[*lists.NumberList, client.NumberListSettings, client.NumberList]{
-		server: s.server, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
+		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
 		status: func(_ *fsm.State, l *lists.NumberList, out *client.NumberList) { out.Count = len(l.Numbers) },
 	}.serve(api)
 	resource[*lists.NumberGroup, client.NumberGroupSettings, client.NumberGroup]{
-		server: s.server, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting},
+		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting},
 	}.serve(api)
 	s.addNumbers(api)
 }

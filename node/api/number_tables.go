@@ -10,26 +10,26 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/numtable"
-	"tandem/node/api/intake"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/intake"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s routingAPI) numberTables() resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable] {
+func (s *server) numberTables() resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable] {
 	show := func(v lists.NumberVersion) client.NumberVersion {
 		return client.NumberVersion{Version: v.Version, At: view.Time(v.At), Rows: v.Rows, Bytes: v.Bytes}
 	}
 	return resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable]{
-		server: s.server, tag: "numbers", roles: []string{client.RoleRouting, client.RoleBilling},
+		server: s, tag: "numbers", roles: []string{client.RoleRouting, client.RoleBilling},
 		status: func(_ *fsm.State, t *lists.NumberTable, out *client.NumberTable) {
 			out.Active, out.Previous, out.Staged = show(t.Active), show(t.Previous), show(t.Staged)
 		},
 	}
 }
 
-func (s routingAPI) addNumberTables(api huma.API) {
+func (s *server) addNumberTables(api huma.API) {
 	s.numberTables().serve(api)
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("numbers", openapi.Operation(api, method, path, id, summary, client.RoleRouting, client.RoleBilling))
@@ -61,7 +61,7 @@ func (in *importNumbers) Resolve(ctx huma.Context) []error {
 }
 
 // numberTable returns a table with the rows of its active version.
-func (s routingAPI) numberTable(id string) (t *lists.NumberTable, rows numtable.Run, err error) {
+func (s *server) numberTable(id string) (t *lists.NumberTable, rows numtable.Run, err error) {
 	about := core.Subject{Kind: core.SubjectNumberTable, ID: id}
 	s.cfg.State.View(func(st *fsm.State) {
 		if t, _ = st.Record(about).(*lists.NumberTable); t == nil {
@@ -76,7 +76,7 @@ func (s routingAPI) numberTable(id string) (t *lists.NumberTable, rows numtable.
 // importNumbers imports a number file as a new version of a table. To get a version number, it commits an empty command
 // and takes that command's log index. A retry with the same idempotency key gets the same index, even on another node,
 // and so resumes the interrupted import.
-func (s routingAPI) importNumbers(ctx context.Context, in *importNumbers) (*object[client.NumberTable], error) {
+func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[client.NumberTable], error) {
 	select {
 	case s.numberImport <- struct{}{}:
 		defer func() { <-s.numberImport }()
@@ -104,7 +104,7 @@ func (s routingAPI) importNumbers(ctx context.Context, in *importNumbers) (*obje
 		if sent, err = sent.Add(chunk); err != nil {
 			return nil, problem.BadField("body", "", "%v", err)
 		}
-		if err := s.insist(ctx, "", next); err != nil {
+		if err := s.commitWithRetry(ctx, "", next); err != nil {
 			return nil, err
 		}
 	}
@@ -122,7 +122,7 @@ type rollBackNumbers struct {
 	Body client.NumberActivation
 }
 
-func (s routingAPI) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*object[client.NumberTable], error) {
+func (s *server) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*object[client.NumberTable], error) {
 	if _, err := s.cfg.Cluster.ReadIndex(ctx); err != nil {
 		return nil, s.unavailable(err)
 	}
@@ -139,7 +139,7 @@ func (s routingAPI) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*
 	return nil, problem.NotFound("version %d of %s", in.Body.Version, t.Subject()).WithHint("tandem number table list")
 }
 
-func (s routingAPI) activateNumbers(ctx context.Context, t *lists.NumberTable, version uint64, rows uint32) (*object[client.NumberTable], error) {
+func (s *server) activateNumbers(ctx context.Context, t *lists.NumberTable, version uint64, rows uint32) (*object[client.NumberTable], error) {
 	r, err := s.commit(ctx, "", &lists.ActivateNumbers{Table: t.ID, Version: version, Rows: rows, Replaces: t.Active.Version})
 	if err != nil {
 		return nil, err

@@ -11,8 +11,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/number"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
@@ -22,7 +22,7 @@ type testNumber struct {
 	Number string `path:"number" maxLength:"128"`
 }
 
-func (s routingAPI) addNumberTrials(api huma.API) {
+func (s *server) addNumberTrials(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("number lists", openapi.Operation(api, method, path, id, summary))
 	}
@@ -35,7 +35,7 @@ func (s routingAPI) addNumberTrials(api huma.API) {
 	}
 }
 
-func (s routingAPI) testNumber(set core.Subject, text string) (*object[client.NumberMatch], error) {
+func (s *server) testNumber(set core.Subject, text string) (*object[client.NumberMatch], error) {
 	n, err := number.Normalise(text)
 	if err != nil {
 		return nil, problem.BadField("path.number", "", "%v", err)

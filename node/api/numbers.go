@@ -13,19 +13,19 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/lists"
 	"tandem/fsm/number"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
-func (s routingAPI) addNumbers(api huma.API) {
+func (s *server) addNumbers(api huma.API) {
 	resource[*lists.Area, client.AreaSettings, client.Area]{
-		server: s.server, tag: "numbers", roles: []string{client.RoleRouting, client.RoleBilling},
+		server: s, tag: "numbers", roles: []string{client.RoleRouting, client.RoleBilling},
 	}.serve(api)
 	// Only administrators may configure lookup servers, because the nodes send phone numbers to the configured URL, and
 	// connect to it from inside the private network.
 	resource[*directory.Lookup, client.LookupSettings, client.Lookup]{
-		server: s.server, tag: "numbers", roles: []string{client.RoleAdmin},
+		server: s, tag: "numbers", roles: []string{client.RoleAdmin},
 		status: func(_ *fsm.State, l *directory.Lookup, out *client.Lookup) { out.HasPassword = l.Password != "" },
 		prepare: func(l *directory.Lookup, given map[string]any) error {
 			if owner, sealed := l.Sealed(); passwordOf(given) != "" {
@@ -42,7 +42,7 @@ func (s routingAPI) addNumbers(api huma.API) {
 	openapi.Register(api, op("/numbers/{id}", "get-number", "Show which areas, number lists, number tables and phones match a number"), s.numberFacts)
 }
 
-func (s routingAPI) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {
+func (s *server) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {
 	n, err := number.Normalise(in.ID)
 	if err != nil {
 		return nil, problem.BadField("path.id", in.ID, "%v", err)
@@ -61,12 +61,12 @@ type listNumbers struct {
 	Range string `query:"range" required:"true" maxLength:"127" example:"4420700-4420799"`
 }
 
-func (s routingAPI) numberOwners(ctx context.Context, in *listNumbers) (*page[client.NumberOwner], error) {
+func (s *server) numberOwners(ctx context.Context, in *listNumbers) (*page[client.NumberOwner], error) {
 	r, err := number.ParseRange(in.Range)
 	if err != nil {
 		return nil, problem.BadField("query.range", in.Range, "%v", err)
 	}
-	return pageOf(ctx, s.server, &in.Paging,
+	return pageOf(ctx, s, &in.Paging,
 		func(st *fsm.State, after string, limit int) []client.NumberOwner {
 			numbers := st.Directory.PhoneNumbers(r, after, limit)
 			for _, d := range st.DIDs.Within(r.First, r.Last, after, limit) {

@@ -20,23 +20,11 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/rest"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/budget"
-)
-
-// The handlers are grouped into types by subject. A group can use the helpers of server, but not the handlers of
-// another group.
-type (
-	moneyAPI   struct{ *server } // accounts, payments, packages and the ledger
-	ratesAPI   struct{ *server } // rate tables and calendars
-	routingAPI struct{ *server } // gateways, phones, numbers, blacklists and fraud
-	callsAPI   struct{ *server } // live calls, CDRs, traces and reports
-	clusterAPI struct{ *server } // nodes, parameters, backups, alarms and sinks
-	accessAPI  struct{ *server } // users, sessions, tokens and the audit trail
 )
 
 // addOperations adds all operations and their OpenAPI document to mux.
@@ -58,39 +46,20 @@ func (s *server) addOperations(mux *http.ServeMux) {
 	}
 	api := humago.NewWithPrefix(mux, client.Prefix, config)
 	api.UseMiddleware(s.admit)
-	money, rate, routing := moneyAPI{s}, ratesAPI{s}, routingAPI{s}
-	call, nodes, users := callsAPI{s}, clusterAPI{s}, accessAPI{s}
 	for _, add := range []func(huma.API){
-		money.addAccounts, money.addPackages, money.addLedger, money.addCards, money.addDIDs, money.addOnlinePayments, call.addMenus,
-		routing.addGateways, routing.addPhones, routing.addBlacklist, routing.addNumberLists, routing.addRoutes,
-		routing.addFraud,
-		s.invoiceOperations().Register,
-		rate.rateTables().serve, rate.addRates, rate.addCalendars,
-		nodes.addParameters, nodes.addCluster, s.nodeOperations().Register, nodes.addBackups, nodes.addCertificates,
-		nodes.addAlarms, nodes.addChannels, nodes.addSinks, nodes.addSchemas, nodes.addManual,
-		call.addCalls, call.addCDRs, call.addReports, call.addTraces, call.addHeaderRules, call.addRecordings, call.addStir,
-		users.addTokens, users.addAudit, users.addUsers, users.addSession,
+		s.addAccounts, s.addPackages, s.addLedger, s.addCards, s.addDIDs, s.addOnlinePayments, s.addMenus,
+		s.addGateways, s.addPhones, s.addBlacklist, s.addNumberLists, s.addRoutes,
+		s.addFraud,
+		s.addInvoices,
+		s.rateTables().serve, s.addRates, s.addCalendars,
+		s.addParameters, s.addCluster, s.addNodes, s.addBackups, s.addCertificates,
+		s.addAlarms, s.addChannels, s.addSinks, s.addSchemas, s.addManual,
+		s.addCalls, s.addCDRs, s.addReports, s.addTraces, s.addHeaderRules, s.addRecordings, s.addStir,
+		s.addTokens, s.addAudit, s.addUsers, s.addSession,
 	} {
 		add(api)
 	}
 	mux.Handle("GET /api/v1/openapi.json", openapi.Document(api.OpenAPI()))
-}
-
-// Short names for the parameters and responses that almost every operation uses. Package rest describes them.
-type (
-	Reading       = rest.Reading
-	Keyed         = rest.Keyed
-	Named         = rest.Named
-	object[T any] = rest.Object[T]
-	page[T any]   = rest.Page[T]
-)
-
-// rest returns the helpers for the operations that live in other packages.
-func (s *server) rest() rest.Server {
-	return rest.Server{
-		Node: s.cfg.Node, View: s.cfg.State.View, Commit: s.commit, Unavailable: s.unavailable,
-		User: func(ctx context.Context) string { return asking(ctx).token.Name },
-	}
 }
 
 // Paging holds the parameters that all list operations accept.
@@ -125,7 +94,7 @@ func (p *Paging) number() (uint64, error) {
 // listed builds one page of a list. The argument next is the key of the page's last object, or "" if no more objects
 // follow.
 func listed[T any](ctx context.Context, items []T, next string, index uint64) *page[T] {
-	p := rest.Whole(items, index)
+	p := singlePage(items, index)
 	if next != "" {
 		p.Body.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
 		p.Link = nextLink(ctx, p.Body.Next)
@@ -135,7 +104,7 @@ func listed[T any](ctx context.Context, items []T, next string, index uint64) *p
 
 // nextLink returns the Link header that repeats the request with another cursor.
 func nextLink(ctx context.Context, cursor string) string {
-	u := *asking(ctx).request.URL
+	u := *requesterFrom(ctx).request.URL
 	q := u.Query()
 	q.Set("cursor", cursor)
 	u.RawQuery = q.Encode()
@@ -172,12 +141,12 @@ func pageOf[E, T any](
 
 // remove commits a deletion or a similar change. The API response confirms the commit and contains no object.
 func (s *server) remove(ctx context.Context, key string, body core.Body) (*object[client.Done], error) {
-	return rest.Done(s.commit(ctx, key, body))
+	return confirmation(s.commit(ctx, key, body))
 }
 
 // authorOf returns the sender of the request in the form that the audit trail records.
 func authorOf(ctx context.Context) access.Author {
-	who := asking(ctx)
+	who := requesterFrom(ctx)
 	by := access.Author{
 		Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent,
 		NoSpending: !isAccountant(ctx), Account: who.tenant(),
@@ -212,7 +181,7 @@ func (s *server) change(ctx context.Context, key string, change fsm.Change, body
 		r, err = s.proposeChange(ctx, key, change, body)
 	}
 	s.note(ctx, body, r, err)
-	if err == nil && setsUp(body) && asking(ctx).batch != client.BatchGoesOn {
+	if err == nil && setsUp(body) && requesterFrom(ctx).batch != client.BatchGoesOn {
 		defer budget.From(ctx).Waited(time.Now())
 		s.cfg.Operator.Spread(ctx)
 	}
@@ -232,7 +201,7 @@ func setsUp(body core.Body) bool {
 
 // note writes a change to this node's log output. The audit trail is stored separately, in the replicated state.
 func (s *server) note(ctx context.Context, body core.Body, r fsm.Result, err error) {
-	who := asking(ctx)
+	who := requesterFrom(ctx)
 	log := s.log.With("command", body.Kind().String(), "path", who.request.URL.Path, "token", who.token.ID, "name", who.token.Name)
 	if err != nil {
 		log.Info("change rejected", "err", err)
@@ -248,7 +217,7 @@ func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.R
 		return fsm.Result{}, err
 	}
 	if key != "" {
-		key = asking(ctx).token.ID + "/" + key
+		key = requesterFrom(ctx).token.ID + "/" + key
 	}
 	if budget.From(ctx).Tenant().Account != "" && body.Kind() != core.KindEndSession { // a user can always sign out
 		encoded, _ := fsm.AppendBody(nil, key, body) // Propose reports the error
@@ -276,4 +245,49 @@ func needKey(key string) error {
 	}
 	return problem.New(http.StatusBadRequest, client.CodeKeyMissing, "header %s is required, so that a retry cannot apply the change twice", client.HeaderKey).
 		WithHint("generate a new random key for each request, and reuse that key when you retry the request")
+}
+
+// confirmation converts the result of a commit to a response that confirms the commit.
+func confirmation(r fsm.Result, err error) (*object[client.Done], error) {
+	if err != nil {
+		return nil, err
+	}
+	return &object[client.Done]{Index: r.Index, Body: client.Done{Index: r.Index, At: view.Time(r.At), Count: r.Count}}, nil
+}
+
+// Reading holds the parameters that all read operations accept.
+type Reading struct {
+	Consistency string `query:"consistency" enum:"leader,stale" default:"leader" doc:"leader includes every change that was confirmed before the request. stale reads this node's copy, which may be out of date, and works without a leader"`
+}
+
+// Named holds the object name from a URL path.
+type Named struct {
+	ID string `path:"id" minLength:"1" maxLength:"64"`
+}
+
+// Keyed holds the idempotency key of a write request, which makes retries safe.
+type Keyed struct {
+	Key string `header:"Idempotency-Key" maxLength:"100" doc:"Unique key of this request. For 24 hours, a retry with the same key changes nothing and returns the first response"`
+}
+
+// object is a response that contains one object.
+type object[T any] struct {
+	Index uint64 `header:"X-Tandem-Index" doc:"Log index at which the data was read"`
+	ETag  string `header:"ETag" doc:"Revision of the object's settings, for use in If-Match"`
+	Body  T
+}
+
+// page is a response that contains one page of a list.
+type page[T any] struct {
+	Index uint64 `header:"X-Tandem-Index" doc:"Log index at which the data was read"`
+	Link  string `header:"Link" doc:"The next page (RFC 8288)"`
+	Body  client.List[T]
+}
+
+// singlePage returns a list that fits on one page. The index is the log index at which the items were read.
+func singlePage[T any](items []T, index uint64) *page[T] {
+	if items == nil {
+		items = []T{}
+	}
+	return &page[T]{Index: index, Body: client.List[T]{Items: items, Index: index}}
 }

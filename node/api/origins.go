@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 

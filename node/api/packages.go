@@ -8,22 +8,22 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/ledger"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s moneyAPI) addPackages(api huma.API) {
+func (s *server) addPackages(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("packages", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	resource[*ledger.Package, client.PackageSettings, client.Package]{
-		server: s.server, tag: "packages", roles: []string{client.RoleBilling},
+		server: s, tag: "packages", roles: []string{client.RoleBilling},
 		status: func(_ *fsm.State, p *ledger.Package, out *client.Package) { out.Created = view.Time(p.Created) },
 	}.serve(api)
 	resource[*ledger.Subscription, client.SubscriptionSettings, client.Subscription]{
-		server: s.server, tag: "packages", roles: []string{client.RoleBilling},
+		server: s, tag: "packages", roles: []string{client.RoleBilling},
 		status: func(_ *fsm.State, u *ledger.Subscription, out *client.Subscription) {
 			out.Status, out.Began, out.Due = u.Status.String(), view.Time(u.Current.Began), view.Time(u.Due)
 			out.Spent, out.GiftLeft = u.Current.Spent, u.Current.GiftLeft()
@@ -36,7 +36,7 @@ func (s moneyAPI) addPackages(api huma.API) {
 }
 
 // purchases lists an account's purchased packages in a single page, because an account has only a few.
-func (s moneyAPI) purchases(ctx context.Context, in *getNamed) (*page[client.Purchase], error) {
+func (s *server) purchases(ctx context.Context, in *getNamed) (*page[client.Purchase], error) {
 	var items []client.Purchase
 	var index uint64
 	var found bool
@@ -61,12 +61,12 @@ type purchase struct {
 
 // buyPackage buys a package for an account. A retry gets the same response, because the response is built only from the
 // request and the original result.
-func (s moneyAPI) buyPackage(ctx context.Context, in *purchase) (*object[client.Bought], error) {
+func (s *server) buyPackage(ctx context.Context, in *purchase) (*object[client.Bought], error) {
 	if err := needKey(in.Key); err != nil {
 		return nil, err
 	}
 	r, err := s.commit(ctx, in.Key, &ledger.BuyPackage{
-		Account: in.ID, Package: in.Body.Package, Memo: in.Body.Memo, Actor: actorOf(asking(ctx).token),
+		Account: in.ID, Package: in.Body.Package, Memo: in.Body.Memo, Actor: actorOf(requesterFrom(ctx).token),
 	})
 	if err != nil {
 		return nil, err

@@ -9,14 +9,13 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
-	"tandem/node/api/zones"
 	"tandem/node/client"
 )
 
-func (s clusterAPI) addParameters(api huma.API) {
+func (s *server) addParameters(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("parameters", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -28,7 +27,7 @@ func (s clusterAPI) addParameters(api huma.API) {
 }
 
 // parameters lists all system parameters in a single page, because the list is short.
-func (s clusterAPI) parameters(ctx context.Context, _ *Reading) (*page[client.Parameter], error) {
+func (s *server) parameters(ctx context.Context, _ *Reading) (*page[client.Parameter], error) {
 	registry := core.Registry()
 	items := make([]client.Parameter, 0, len(registry))
 	var index uint64
@@ -41,11 +40,11 @@ func (s clusterAPI) parameters(ctx context.Context, _ *Reading) (*page[client.Pa
 	return listed(ctx, items, "", index), nil
 }
 
-func (s clusterAPI) parameter(_ context.Context, in *getNamed) (*object[client.Parameter], error) {
+func (s *server) parameter(_ context.Context, in *getNamed) (*object[client.Parameter], error) {
 	return s.findParameter(in.ID)
 }
 
-func (s clusterAPI) findParameter(name string) (*object[client.Parameter], error) {
+func (s *server) findParameter(name string) (*object[client.Parameter], error) {
 	p, err := core.LookupParameter(name)
 	if err != nil {
 		return nil, problem.NotFound("parameter %q", name).WithHint("tandem param list")
@@ -63,13 +62,13 @@ type setParameter struct {
 	Body client.ParameterValue
 }
 
-func (s clusterAPI) setParameter(ctx context.Context, in *setParameter) (*object[client.Parameter], error) {
+func (s *server) setParameter(ctx context.Context, in *setParameter) (*object[client.Parameter], error) {
 	p, err := core.LookupParameter(in.ID)
 	if err != nil {
 		return nil, problem.NotFound("parameter %q", in.ID).WithHint("tandem param list")
 	}
 	if p.Kind == core.ParameterZone { // the user may give just the name of the time zone
-		if z, err := zones.Named(in.Body.Value, time.Now()); err == nil {
+		if z, err := ZoneOffsets(in.Body.Value, time.Now()); err == nil {
 			in.Body.Value = z.String()
 		}
 	}

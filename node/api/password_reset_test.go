@@ -20,8 +20,8 @@ import (
 
 const newPassword = "eight busy otters"
 
-// postbox is a world with a mail server, whose channel "default" sends reset links.
-type postbox struct {
+// mailWorld is a world with a mail server, whose channel "default" sends reset links.
+type mailWorld struct {
 	*world
 	smtp    *mailtest.Server
 	channel alarms.Channel
@@ -29,12 +29,12 @@ type postbox struct {
 	sources int
 }
 
-func newPostbox(t *testing.T) *postbox {
+func newMailWorld(t *testing.T) *mailWorld {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &postbox{world: newWorld(t), smtp: mailtest.Serve(l, mailtest.Config{})}
+	p := &mailWorld{world: newWorld(t), smtp: mailtest.Serve(l, mailtest.Config{})}
 	p.channel = alarms.Channel{ID: "default", URL: "smtp+plain://" + l.Addr().String(), From: "noc@example.com", ResetURL: "https://switch.example.com/"}
 	p.must(&fsm.Put{Record: new(p.channel)})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -49,18 +49,18 @@ func newPostbox(t *testing.T) *postbox {
 }
 
 // newBrowser returns a browser at a new IP address.
-func (p *postbox) newBrowser() *visitor {
+func (p *mailWorld) newBrowser() *testBrowser {
 	p.sources++
-	return &visitor{world: p.world, ip: fmt.Sprint("198.51.100.", p.sources)}
+	return &testBrowser{world: p.world, ip: fmt.Sprint("198.51.100.", p.sources)}
 }
 
-func (p *postbox) ask(user string) string {
+func (p *mailWorld) ask(user string) string {
 	p.t.Helper()
 	return p.newBrowser().gets(200, "POST /password-reset", fmt.Sprintf(`{"user": %q}`, user)).Body.String()
 }
 
 // link requests a link, and returns its token. The next mail must go to the given address and name the given host.
-func (p *postbox) link(user, to, host string) string {
+func (p *mailWorld) link(user, to, host string) string {
 	p.t.Helper()
 	p.ask(user)
 	m := <-p.smtp.Inbox
@@ -71,15 +71,15 @@ func (p *postbox) link(user, to, host string) string {
 	return found[2]
 }
 
-func (p *postbox) olga() string { return p.link("olga", "olga@example.com", "switch.example.com") }
+func (p *mailWorld) olga() string { return p.link("olga", "olga@example.com", "switch.example.com") }
 
-func (p *postbox) use(status int, user, token, password string) {
+func (p *mailWorld) use(status int, user, token, password string) {
 	p.t.Helper()
 	p.newBrowser().gets(status, "PUT /password-reset", fmt.Sprintf(`{"user": %q, "token": %q, "password": %q}`, user, token, password))
 }
 
 func TestPasswordReset(t *testing.T) {
-	p := newPostbox(t)
+	p := newMailWorld(t)
 	v := p.user("olga", client.Patch{"role": "viewer", "email": "olga@example.com"})
 	p.user("otto", client.Patch{"role": "admin"})
 	v.signIn(200, "olga", userPassword, "")
@@ -107,19 +107,19 @@ func TestPasswordReset(t *testing.T) {
 }
 
 func TestResetLinkEnds(t *testing.T) {
-	p := newPostbox(t)
+	p := newMailWorld(t)
 	p.user("olga", client.Patch{"role": "viewer", "email": "olga@example.com"})
 	token := p.olga()
 	p.wait(access.ResetLifetime)
 	p.use(403, "olga", token, newPassword)
 
 	token = p.olga()
-	(&visitor{world: p.world, ip: "192.0.2.1", ticket: p.token(client.RoleAdmin)}).gets(200, "PATCH /users/olga", `{"email": "new@example.com"}`)
+	(&testBrowser{world: p.world, ip: "192.0.2.1", ticket: p.token(client.RoleAdmin)}).gets(200, "PATCH /users/olga", `{"email": "new@example.com"}`)
 	p.use(403, "olga", token, newPassword)
 }
 
 func TestResetKeepsAuthenticator(t *testing.T) {
-	p := newPostbox(t)
+	p := newMailWorld(t)
 	v := p.user("olga", client.Patch{"role": "viewer", "email": "olga@example.com"})
 	p.must(&access.EnrolTOTP{User: "olga", Key: []byte("key"), Step: 1})
 	p.use(200, "olga", p.olga(), newPassword)
@@ -128,7 +128,7 @@ func TestResetKeepsAuthenticator(t *testing.T) {
 
 // All names get the same response, and only users who may reset their password get a mail.
 func TestResetLimits(t *testing.T) {
-	p := newPostbox(t)
+	p := newMailWorld(t)
 	p.user("olga", client.Patch{"role": "viewer", "email": "olga@example.com"})
 	p.user("last", client.Patch{"role": "viewer", "email": "last@example.com"})
 	p.user("silent", client.Patch{"role": "viewer"})
@@ -155,7 +155,7 @@ func TestResetLimits(t *testing.T) {
 
 // A reseller's mail server never gets the links of anyone but the reseller's customers.
 func TestResetChannels(t *testing.T) {
-	p := newPostbox(t)
+	p := newMailWorld(t)
 	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Client, Currency: "USD", IsAgent: true}})
 	p.must(&fsm.Put{Record: &ledger.Account{ID: "east.shop", Type: ledger.Client, Currency: "USD", Agent: "east"}})
 	p.channel.ID, p.channel.ResetURL = "east", "https://east.example.com"
@@ -170,14 +170,14 @@ func TestResetChannels(t *testing.T) {
 	p.must(&fsm.Put{Record: &ledger.Account{ID: "default", Type: ledger.Client, Currency: "USD", IsAgent: true}})
 	p.olga()
 
-	if got := (&visitor{world: newWorld(t), ip: "192.0.2.1"}).gets(200, "GET /password-reset", "").Body.String(); !strings.Contains(got, "false") {
+	if got := (&testBrowser{world: newWorld(t), ip: "192.0.2.1"}).gets(200, "GET /password-reset", "").Body.String(); !strings.Contains(got, "false") {
 		t.Errorf("without a channel: %s", got)
 	}
 }
 
 // Only the operator can name a login after an email address. The reseller can then manage its customer's login.
 func TestAddressAsUserName(t *testing.T) {
-	p := newPostbox(t)
+	p := newMailWorld(t)
 	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Client, Currency: "USD", IsAgent: true}})
 	p.must(&fsm.Put{Record: &ledger.Account{ID: "east.shop", Type: ledger.Client, Currency: "USD", Agent: "east"}})
 	p.user("boss@example.com", client.Patch{"role": "admin"})

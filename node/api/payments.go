@@ -9,14 +9,14 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/ledger"
-	"tandem/node/api/listing"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/listing"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s moneyAPI) addPayments(api huma.API) {
+func (s *server) addPayments(api huma.API) {
 	post := func(path, id, summary string) huma.Operation {
 		return openapi.Once(openapi.Tagged("payments", openapi.Operation(api, http.MethodPost, path, id, summary, client.RoleBilling)))
 	}
@@ -34,7 +34,7 @@ type searchPayments struct {
 	listing.PaymentQuery
 }
 
-func (s moneyAPI) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
+func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
 	next, err := in.sequence()
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ type undoPayment struct {
 	Body client.Remark
 }
 
-func (s moneyAPI) undoPayment(ctx context.Context, in *undoPayment) (*object[client.PaymentRecord], error) {
+func (s *server) undoPayment(ctx context.Context, in *undoPayment) (*object[client.PaymentRecord], error) {
 	was, err := s.payment(ctx, in.Number)
 	if err != nil {
 		return nil, err
@@ -85,17 +85,17 @@ type zeroAccount struct {
 	Body client.Remark
 }
 
-func (s moneyAPI) zeroAccount(ctx context.Context, in *zeroAccount) (*object[client.PaymentRecord], error) {
+func (s *server) zeroAccount(ctx context.Context, in *zeroAccount) (*object[client.PaymentRecord], error) {
 	return s.counterEntry(ctx, in.Key, &ledger.TopUp{Account: in.ID, Type: ledger.PaymentZeroing, Memo: in.Body.Memo})
 }
 
 // counterEntry commits a payment that either reverses an earlier payment or brings an account's balance to zero. The
 // state machine computes the amount.
-func (s moneyAPI) counterEntry(ctx context.Context, key string, b *ledger.TopUp) (*object[client.PaymentRecord], error) {
+func (s *server) counterEntry(ctx context.Context, key string, b *ledger.TopUp) (*object[client.PaymentRecord], error) {
 	if err := needKey(key); err != nil {
 		return nil, err
 	}
-	b.Actor = actorOf(asking(ctx).token)
+	b.Actor = actorOf(requesterFrom(ctx).token)
 	r, err := s.commit(ctx, key, b)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (s moneyAPI) counterEntry(ctx context.Context, key string, b *ledger.TopUp)
 	return &object[client.PaymentRecord]{Index: r.Index, Body: view.Payment(&p)}, err
 }
 
-func (s moneyAPI) payment(ctx context.Context, number uint64) (p ledger.Payment, err error) {
+func (s *server) payment(ctx context.Context, number uint64) (p ledger.Payment, err error) {
 	found := false
 	if s.cfg.State.View(func(st *fsm.State) { p, found = listing.Payment(st, confinedTo(ctx), number) }); !found {
 		return p, problem.NotFound("payment %d", number).WithHint("only the newest %d payments are kept: tandem account payment list", ledger.MaxPayments)

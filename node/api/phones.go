@@ -9,30 +9,30 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/directory"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/sip/auth"
 )
 
-func (s routingAPI) addPhones(api huma.API) {
+func (s *server) addPhones(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("phones", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	resource[*directory.Phone, client.PhoneSettings, client.Phone]{
-		server: s.server, tag: "phones", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
+		server: s, tag: "phones", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
 		status: view.PhoneStatus, detail: view.PhoneDetail, prepare: s.sealPhone,
 	}.serve(api)
 	resource[*directory.Domain, client.DomainSettings, client.Domain]{
-		server: s.server, tag: "phones", roles: []string{client.RoleOperator, client.RoleBilling},
+		server: s, tag: "phones", roles: []string{client.RoleOperator, client.RoleBilling},
 	}.serve(api)
 	openapi.Register(api, op(http.MethodDelete, "/phones/{id}/contacts", "drop-contacts",
 		"Unregister all devices of a phone", client.RoleOperator), s.dropContacts)
 }
 
 // sealPhone stores the digests of a phone's password for both authentication algorithms, instead of the password.
-func (s routingAPI) sealPhone(p *directory.Phone, given map[string]any) error {
+func (s *server) sealPhone(p *directory.Phone, given map[string]any) error {
 	password, user, realm := passwordOf(given), p.SIPUser(), cmp.Or(p.Domain, s.realm())
 	if password == "" {
 		return nil
@@ -48,11 +48,11 @@ func (s routingAPI) sealPhone(p *directory.Phone, given map[string]any) error {
 }
 
 // realm returns the SIP digest authentication realm.
-func (s routingAPI) realm() (realm string) {
+func (s *server) realm() (realm string) {
 	s.cfg.State.View(func(st *fsm.State) { realm = st.Params().Realm })
 	return realm
 }
 
-func (s routingAPI) dropContacts(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s *server) dropContacts(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &directory.DropBinding{Number: in.ID, Reason: "removed by an operator"})
 }

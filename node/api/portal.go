@@ -14,14 +14,14 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
-	"tandem/node/api/problem"
-	"tandem/node/api/redact"
-	"tandem/node/api/rights"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/redact"
+	"tandem/node/api/internal/rights"
 	"tandem/node/client"
 )
 
 // portalOf returns the account to which a portal user is restricted, and reports whether the restriction applies.
-func portalOf(who asker) (_ redact.Portal, confined bool) {
+func portalOf(who requester) (_ redact.Portal, confined bool) {
 	if who.token.Role != access.RolePortal {
 		return redact.Portal{}, false
 	}
@@ -49,7 +49,7 @@ var portalOperations = map[string]scope{
 	"get-account": scopeAccount, "account-ledger": scopeAccount, "list-purchases": scopeAccount,
 	"get-rate-table": scopeRateTable, "list-rates": scopeRateTable, "get-rate": scopeRateTable, "export-rates": scopeRateTable,
 	"list-reports": scopeNone, "get-report": scopeNone, "export-report": scopeNone, // restricted by reports.narrow
-	"list-invoices": scopeNone, "get-invoice": scopeNone, "get-invoice-pdf": scopeNone, "export-invoices": scopeNone, // restricted by invoicing.Viewer
+	"list-invoices": scopeNone, "get-invoice": scopeNone, "get-invoice-pdf": scopeNone, "export-invoices": scopeNone, // restricted by invoiceViewer
 	"list-payment-options": scopeAccount, "start-checkout": scopeAccount, "list-online-payments": scopeList,
 	"list-dids": scopeList, "list-did-offers": scopeAccount, "list-did-targets": scopeAccount, "order-did": scopeAccount,
 	"get-phone": scopePhone, "patch-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
@@ -70,7 +70,7 @@ func (s *server) portalRights() (all access.Rights) {
 
 // confine restricts a portal user's request to the user's account. An object of another account gets the same response
 // as an object that does not exist.
-func (s *server) confine(ctx huma.Context, who asker) *problem.Error {
+func (s *server) confine(ctx huma.Context, who requester) *problem.Error {
 	if who.token.Agent != "" {
 		return s.confineAgent(ctx, who)
 	}
@@ -141,7 +141,7 @@ func (s *server) owns(ctx context.Context, p redact.Portal, scope scope, id stri
 // confineEdit restricts the edits of a portal user. Such a user may change only the call forwarding of the phones in
 // the user's own account.
 func confineEdit(ctx context.Context, e *edit) error {
-	p, confined := portalOf(asking(ctx))
+	p, confined := portalOf(requesterFrom(ctx))
 	if !confined {
 		return nil
 	}
@@ -163,7 +163,7 @@ func redactAnswer(ctx huma.Context, _ string, body any) (any, error) {
 	if agent := confinedTo(ctx.Context()); agent != "" {
 		return redact.Branch(agent).Redact(body)
 	}
-	p, confined := portalOf(asking(ctx.Context()))
+	p, confined := portalOf(requesterFrom(ctx.Context()))
 	if !confined {
 		return body, nil
 	}

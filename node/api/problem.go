@@ -11,8 +11,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/cluster/wire"
-	"tandem/node/api/problem"
-	"tandem/node/api/quorum"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
@@ -81,8 +80,8 @@ func (s *server) unavailable(err error) *problem.Error {
 		p = problem.New(http.StatusServiceUnavailable, client.CodeBusy, "the cluster is overloaded (nothing was changed)").
 			WithHint("try again in a moment")
 	case st.Leader == "" || errors.Is(err, cluster.ErrNoLeader):
-		p = problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "the cluster has no leader%s", quorum.Away(st)).
-			WithHint("changes are possible again when %d nodes can reach each other (--stale, or ?consistency=stale in the API, lets you read this node's data until then)", quorum.Majority(st))
+		p = problem.New(http.StatusServiceUnavailable, client.CodeNoLeader, "the cluster has no leader%s", nodesAway(st)).
+			WithHint("changes are possible again when %d nodes can reach each other (--stale, or ?consistency=stale in the API, lets you read this node's data until then)", majorityOf(st))
 	case errors.Is(err, cluster.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		return s.inDoubt()
 	case errors.Is(err, cluster.ErrClosed):
@@ -98,7 +97,7 @@ func (s *server) unavailable(err error) *problem.Error {
 // inDoubt returns the error for a change that was sent to the leader but got no response. The change may already be in
 // the Raft log and may still be committed later.
 func (s *server) inDoubt() *problem.Error {
-	p := problem.New(http.StatusServiceUnavailable, client.CodeTimeout, "the change was not confirmed in time%s and may still be applied", quorum.Away(s.cfg.Cluster.Status())).
+	p := problem.New(http.StatusServiceUnavailable, client.CodeTimeout, "the change was not confirmed in time%s and may still be applied", nodesAway(s.cfg.Cluster.Status())).
 		WithHint("retry with the same %s, so that the change is applied only once", client.HeaderKey)
 	p.RetryAfter = retryAfter
 	return p

@@ -13,12 +13,12 @@ import (
 	"tandem/fsm/sounds"
 	"tandem/media"
 	"tandem/media/prompt"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
-func (s callsAPI) addPrompts(api huma.API) {
+func (s *server) addPrompts(api huma.API) {
 	op := func(path, id, summary string) huma.Operation {
 		return openapi.Tagged("calls", openapi.Operation(api, http.MethodGet, path, id, summary))
 	}
@@ -34,7 +34,7 @@ type InLanguage struct {
 	Language string `query:"language" maxLength:"32" pattern:"^[A-Za-z0-9._-]*$" doc:"A language such as de; default: the parameter CALL_LANGUAGE"`
 }
 
-func (s callsAPI) prompts(ctx context.Context, in *InLanguage) (out *page[client.Prompt], _ error) {
+func (s *server) prompts(ctx context.Context, in *InLanguage) (out *page[client.Prompt], _ error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		language := cmp.Or(in.Language, st.Params().Language)
 		var items []client.Prompt
@@ -57,7 +57,7 @@ type sayPhrase struct {
 	Phrase string `query:"phrase" required:"true" maxLength:"256" doc:"A prompt or a phrase, such as balance,amount:12.50:USD"`
 }
 
-func (s callsAPI) sayPhrase(_ context.Context, in *sayPhrase) (*soundFile, error) {
+func (s *server) sayPhrase(_ context.Context, in *sayPhrase) (*soundFile, error) {
 	language := in.Language
 	s.cfg.State.View(func(st *fsm.State) { language = cmp.Or(language, st.Params().Language) })
 	sound, err := prompt.Say(in.Phrase, language, s.uploadedSound)
@@ -67,7 +67,7 @@ func (s callsAPI) sayPhrase(_ context.Context, in *sayPhrase) (*soundFile, error
 	return &soundFile{Type: client.SoundType, Body: sound.WAV()}, nil
 }
 
-func (s callsAPI) uploadedSound(id string) media.Sound {
+func (s *server) uploadedSound(id string) media.Sound {
 	var n sounds.Sound
 	s.cfg.State.View(func(st *fsm.State) { n, _ = st.Calls.Sound(id) })
 	return media.Sound(n.Audio)
@@ -76,7 +76,7 @@ func (s callsAPI) uploadedSound(id string) media.Sound {
 // playbackOf converts an API request to play audio into a calls.Playback. Errors are reported under the given field
 // name. If the audio is a phrase made of several prompts, playbackOf validates it and computes its duration, which the
 // state machine cannot do. The name of a single sound is validated later, by the state machine.
-func (s callsAPI) playbackOf(field string, p client.Playback) (calls.Playback, error) {
+func (s *server) playbackOf(field string, p client.Playback) (calls.Playback, error) {
 	to := map[string]calls.Legs{"caller": calls.LegA, "callee": calls.LegB}[p.To]
 	sound, err := prompt.Say(p.Sound, "", s.uploadedSound)
 	if err != nil && strings.ContainsAny(p.Sound, ",:/") {

@@ -12,9 +12,9 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/sheet"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/sheet"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/deck"
@@ -22,9 +22,9 @@ import (
 
 type rateTableResource = resource[*rates.RateTable, client.RateTableSettings, client.RateTable]
 
-func (s ratesAPI) rateTables() rateTableResource {
+func (s *server) rateTables() rateTableResource {
 	return rateTableResource{
-		server: s.server, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
+		server: s, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
 		status: func(st *fsm.State, t *rates.RateTable, out *client.RateTable) {
 			out.Version, out.Rows, out.Previous, out.Pending = t.Active, t.Rows, t.Previous, len(t.Pending)
 			out.Groups = deck.GroupsOf(st.Rates.Groups(t.ID))
@@ -44,7 +44,7 @@ func checkDeck(t *rates.RateTable, _ map[string]any) error {
 	return nil
 }
 
-func (s ratesAPI) addRates(api huma.API) {
+func (s *server) addRates(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("rates", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -79,12 +79,12 @@ type listRates struct {
 	Version uint64 `query:"version" doc:"Version of the rate table; default: the version in force"`
 }
 
-func (s ratesAPI) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
+func (s *server) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
 	after, err := in.after()
 	if err != nil {
 		return nil, err
 	}
-	l, err := s.book().Version(in.ID, in.Version)
+	l, err := s.rateBook().Version(in.ID, in.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -116,12 +116,12 @@ type getRate struct {
 	At     string `query:"at" maxLength:"40" doc:"Time at which the rate applies. A date, or a date and time, in the time zone of the table's calendar, or an RFC 3339 time; default: now"`
 }
 
-func (s ratesAPI) rateOf(_ context.Context, in *getRate) (*object[client.Rate], error) {
+func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], error) {
 	n, err := number.Normalise(in.Number)
 	if err != nil {
 		return nil, problem.BadField("path.number", in.Number, "%v", err)
 	}
-	at, err := s.book().TimeAt(in.ID, in.At)
+	at, err := s.rateBook().TimeAt(in.ID, in.At)
 	if err != nil {
 		return nil, err
 	}

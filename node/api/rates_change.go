@@ -8,14 +8,14 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/ratebook"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/ratebook"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
 
-func (s ratesAPI) addRateChanges(api huma.API) {
+func (s *server) addRateChanges(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("rates", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -36,12 +36,12 @@ type setRate struct {
 	Body   client.RateChange
 }
 
-func (s ratesAPI) setRate(ctx context.Context, in *setRate) (*object[client.Rate], error) {
+func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate], error) {
 	if err := deck.CheckPrefix(in.Number); err != nil {
 		return nil, problem.BadField("path.number", in.Number, "%v", err)
 	}
 	b := &in.Body
-	from, err := s.book().TimeAt(in.ID, b.From)
+	from, err := s.rateBook().TimeAt(in.ID, b.From)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (s ratesAPI) setRate(ctx context.Context, in *setRate) (*object[client.Rate
 	if err != nil {
 		return nil, err
 	}
-	rate := s.book().RateAt(in.ID, &change.Row, max(now(), r.At, from))
+	rate := s.rateBook().RateAt(in.ID, &change.Row, max(now(), r.At, from))
 	return &object[client.Rate]{Index: r.Index, Body: rate}, nil
 }
 
@@ -66,8 +66,8 @@ type closeRate struct {
 	Class  string `query:"class" maxLength:"64" doc:"Remove the price for this origin group or jurisdiction; default: the base price"`
 }
 
-func (s ratesAPI) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
-	from, err := s.book().TimeAt(in.ID, in.From)
+func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
+	from, err := s.rateBook().TimeAt(in.ID, in.From)
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +77,8 @@ func (s ratesAPI) closeRate(ctx context.Context, in *closeRate) (*object[client.
 }
 
 // rateVersions lists a rate table's versions in a single page, because a table has only a few.
-func (s ratesAPI) rateVersions(ctx context.Context, in *getNamed) (*page[client.RateVersion], error) {
-	items, index, found := s.book().Versions(in.ID)
+func (s *server) rateVersions(ctx context.Context, in *getNamed) (*page[client.RateVersion], error) {
+	items, index, found := s.rateBook().Versions(in.ID)
 	if !found {
 		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
 	}
@@ -92,12 +92,12 @@ type rateDiff struct {
 	New uint64 `query:"new" doc:"Newer version; default: the version in force"`
 }
 
-func (s ratesAPI) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateDifference], error) {
+func (s *server) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateDifference], error) {
 	after, err := in.after()
 	if err != nil {
 		return nil, err
 	}
-	newer, err := s.book().Version(in.ID, in.New)
+	newer, err := s.rateBook().Version(in.ID, in.New)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (s ratesAPI) rateDiff(ctx context.Context, in *rateDiff) (*page[client.Rate
 			return nil, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q has only one version", in.ID)
 		}
 	}
-	older, err := s.book().Version(in.ID, in.Old)
+	older, err := s.rateBook().Version(in.ID, in.Old)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ type rollbackRates struct {
 	Body client.RateRollback
 }
 
-func (s ratesAPI) rollbackRates(ctx context.Context, in *rollbackRates) (*object[client.RateTable], error) {
+func (s *server) rollbackRates(ctx context.Context, in *rollbackRates) (*object[client.RateTable], error) {
 	if err := s.mayImport(ctx, in.ID); err != nil {
 		return nil, err
 	}

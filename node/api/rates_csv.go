@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"tandem/node/api/sheet"
+	"tandem/node/api/internal/sheet"
 	"tandem/node/api/view"
 )
 
@@ -21,8 +21,8 @@ type exportRates struct {
 	Version uint64 `query:"version" doc:"Version of the rate table; default: the version in force"`
 }
 
-func (s ratesAPI) exportRates(_ context.Context, in *exportRates) (*csvAnswer, error) {
-	l, err := s.book().Version(in.ID, in.Version)
+func (s *server) exportRates(_ context.Context, in *exportRates) (*csvAnswer, error) {
+	l, err := s.rateBook().Version(in.ID, in.Version)
 	if err != nil {
 		return nil, err
 	}

@@ -9,8 +9,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
-	"tandem/node/api/problem"
-	"tandem/node/api/ratebook"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/ratebook"
 	"tandem/node/client"
 )
 
@@ -23,11 +23,11 @@ type importRates struct {
 	ratebook.ImportQuery
 }
 
-func (s ratesAPI) book() ratebook.Book {
-	return ratebook.Book{State: s.cfg.State, CDRs: s.cfg.CDRs, Propose: s.propose, Commit: s.commit, Insist: s.insist}
+func (s *server) rateBook() ratebook.Book {
+	return ratebook.Book{State: s.cfg.State, CDRs: s.cfg.CDRs, Propose: s.propose, Commit: s.commit, CommitWithRetry: s.commitWithRetry}
 }
 
-func (s ratesAPI) importRates(ctx context.Context, in *importRates) (*object[client.Import], error) {
+func (s *server) importRates(ctx context.Context, in *importRates) (*object[client.Import], error) {
 	if !in.DryRun {
 		if err := needKey(in.Key); err != nil {
 			return nil, err
@@ -38,7 +38,7 @@ func (s ratesAPI) importRates(ctx context.Context, in *importRates) (*object[cli
 	if err := s.mayImport(ctx, in.ID); err != nil {
 		return nil, err
 	}
-	out, index, err := s.book().Import(ctx, &ratebook.Import{
+	out, index, err := s.rateBook().Import(ctx, &ratebook.Import{
 		ImportQuery: in.ImportQuery, ID: in.ID, Key: in.Key, MaxRows: maxRowsFor(ctx),
 		File: func() ([]byte, error) { return uploaded(ctx, maxImport) },
 	})
@@ -50,7 +50,7 @@ func (s ratesAPI) importRates(ctx context.Context, in *importRates) (*object[cli
 
 // mayImport returns an error if the user may not import rates into the table. It rejects the request before the file is
 // uploaded. The state machine makes the same check, but only when the imported version is activated.
-func (s ratesAPI) mayImport(ctx context.Context, table string) error {
+func (s *server) mayImport(ctx context.Context, table string) error {
 	var r fsm.Result
 	s.cfg.State.View(func(st *fsm.State) { r = st.Permits(authorOf(ctx), &rates.ActivateRates{Table: table}) })
 	if r.Code != core.OK {
@@ -64,9 +64,9 @@ const (
 	chunkPause = time.Second
 )
 
-// insist retries a chunk until it is committed or rejected, so that a long import survives a leader election. Retrying
+// commitWithRetry retries a chunk until it is committed or rejected, so that a long import survives a leader election. Retrying
 // is safe, because a duplicate chunk is applied only once.
-func (s *server) insist(ctx context.Context, key string, body core.Body) error {
+func (s *server) commitWithRetry(ctx context.Context, key string, body core.Body) error {
 	for try := 1; ; try++ {
 		_, err := s.propose(ctx, key, body)
 		var p *problem.Error

@@ -14,9 +14,9 @@ import (
 	"tandem/node/client"
 )
 
-// clerk maintains a rate table that starts with the rates in sevenCodes. In its files and dates, @ stands for February
+// rateEditor maintains a rate table that starts with the rates in sevenCodes. In its files and dates, @ stands for February
 // of next year.
-type clerk struct {
+type rateEditor struct {
 	t *testing.T
 	w *world
 }
@@ -27,11 +27,11 @@ func inFebruary(text string) string {
 	return strings.ReplaceAll(text, "@", fmt.Sprintf("%d-02-", time.Now().Year()+1))
 }
 
-func (c clerk) try(mode, from, file string) (client.Import, error) {
+func (c rateEditor) try(mode, from, file string) (client.Import, error) {
 	return c.w.admin.ImportRates(c.t.Context(), "std", []byte(inFebruary(file)), client.ImportQuery{Mode: mode, From: inFebruary(from)})
 }
 
-func (c clerk) imports(mode, from, file string) client.Import {
+func (c rateEditor) imports(mode, from, file string) client.Import {
 	c.t.Helper()
 	out, err := c.try(mode, from, file)
 	if err != nil {
@@ -40,14 +40,14 @@ func (c clerk) imports(mode, from, file string) client.Import {
 	return out
 }
 
-func (c clerk) sets(code string, p billing.Price, from string) {
+func (c rateEditor) sets(code string, p billing.Price, from string) {
 	c.t.Helper()
 	if _, _, err := c.w.admin.SetRate(c.t.Context(), "std", code, client.RateChange{Price: p * billing.Par, From: inFebruary(from)}); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func (c clerk) finds(code, at string, p billing.Price) {
+func (c rateEditor) finds(code, at string, p billing.Price) {
 	c.t.Helper()
 	if r, _, err := c.w.admin.RateOf(c.t.Context(), "std", code, inFebruary(at)); err != nil || r.Price != p*billing.Par {
 		c.t.Errorf("%s costs %s on %s by %q (%v), want %d", code, r.Price, at, r.Prefix, err, p)
@@ -69,30 +69,30 @@ func byHalves(date string) string {
 
 // An imported price starts and ends on the dates given, unless the response says otherwise.
 func TestImportsKeepTheirDates(t *testing.T) {
-	for name, story := range map[string]func(c clerk){
-		"a dated list takes codes away on its day": func(c clerk) {
+	for name, story := range map[string]func(c rateEditor){
+		"a dated list takes codes away on its day": func(c rateEditor) {
 			c.imports("replace", "", "Effective: @20\n"+strings.TrimSuffix(allAt("2"), "49,2\n"))
 			c.finds("49", "@19", 1)
 			c.finds("49", "@20", 9)
 		},
-		"a newer list follows one to come": func(c clerk) {
+		"a newer list follows one to come": func(c rateEditor) {
 			c.imports("replace", "@10", allAt("2"))
 			c.imports("replace", "", "Effective: @25\n"+allAt("3"))
 			c.finds("44", "@24", 2)
 			c.finds("44", "@25", 3)
 		},
-		"a list takes back the one that it corrects": func(c clerk) {
+		"a list takes back the one that it corrects": func(c rateEditor) {
 			c.imports("replace", "", "Effective: @20\n"+allAt("2"))
 			c.imports("replace", "", "Effective: @10\n"+allAt("3"))
 			c.finds("44", "@09", 1)
 			c.finds("44", "@21", 3)
 		},
-		"codes close at their end date": func(c clerk) {
+		"codes close at their end date": func(c rateEditor) {
 			c.imports("close", "", "Code,End Date\n44,@20\n")
 			c.finds("44", "@20", 1)
 			c.finds("44", "@21", 9)
 		},
-		"an amendment across a list to come says how to keep it": func(c clerk) {
+		"an amendment across a list to come says how to keep it": func(c rateEditor) {
 			const file = "code,rate,effective date\n44,2,@10\n45,3,@25\n"
 			c.imports("replace", "@20", sevenCodes)
 			c.imports("update", c.imports("update", "", file).Until.Format(time.RFC3339), file)
@@ -101,27 +101,27 @@ func TestImportsKeepTheirDates(t *testing.T) {
 			c.finds("45", "@24", 1)
 			c.finds("45", "@25", 3)
 		},
-		"prices to come that are taken back are named": func(c clerk) {
+		"prices to come that are taken back are named": func(c rateEditor) {
 			c.sets("44", 5, "@20")
 			c.sets("45", 2, "@20")
 			if out := c.imports("update", "@10", "code,rate\n44,2\n45,2\n"); !slices.Equal(out.Superseded, []string{"44"}) {
 				c.t.Errorf("taken back: %v", out.Superseded)
 			}
 		},
-		"the end of a promotion outlives another import": func(c clerk) {
+		"the end of a promotion outlives another import": func(c rateEditor) {
 			c.sets("44", 1, "@20")
 			c.imports("update", "", "code,rate\n49,2\n")
 			c.sets("44", 5, "@10")
 			c.finds("44", "@20", 1)
 		},
-		"each period has its own date": func(c clerk) {
+		"each period has its own date": func(c rateEditor) {
 			c.imports("update", "", "code,rate,period\n44,2,00:00-12:00\n44,3,12:00-24:00\n")
 			c.imports("update", "", "code,rate,period,effective date\n44,4,12:00-24:00,@01\n44,5,00:00-12:00,@20\n45,4,12:00-24:00,@01\n45,5,00:00-12:00,@20\n")
 			c.finds("44", "@10 06:00", 2)
 			c.finds("45", "@10 06:00", 1)
 			c.finds("45", "@10 18:00", 4)
 		},
-		"a code moves to another name": func(c clerk) {
+		"a code moves to another name": func(c rateEditor) {
 			c.imports("update", "", withStatus+"44,1,2026-01-01,@10,Deleted\n44,2,@10,,New\n45,1,2026-01-01,@09,Deleted\n45,2,@10,,New\n"+
 				"46,,,@10,Deleted\n46,2,@10,,New\n47,,,@09,Deleted\n47,2,@10,,New\n48,2,@10,,New\n48,1,@10,,Deleted\n")
 			for _, code := range []string{"44", "45", "46", "47", "48"} {
@@ -130,26 +130,26 @@ func TestImportsKeepTheirDates(t *testing.T) {
 				c.finds(code, "@12", 2)
 			}
 		},
-		"a deleted code has its last price": func(c clerk) {
+		"a deleted code has its last price": func(c rateEditor) {
 			c.imports("update", "", withStatus+"43,5,2026-01-01,@20,Deleted\n44,0,2026-01-01,@20,Deleted\n")
 			c.finds("43", "@20", 5)
 			c.finds("43", "@21", 9)
 			c.finds("44", "@20", 1)
 			c.finds("44", "@21", 9)
 		},
-		"a block begins at its date, and no price overrules it": func(c clerk) {
+		"a block begins at its date, and no price overrules it": func(c rateEditor) {
 			c.imports("update", "", withStatus+"44,,@10,@20,Blocked\n")
 			c.finds("44", "@09", 1)
 			c.finds("44", "@15", 9)
 			_, err := c.try("update", "", withStatus+"45,,@10,,Blocked\n45,2,@10,,\n")
 			wants(c.t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 		},
-		"prices by period follow flat ones without a loss": func(c clerk) {
+		"prices by period follow flat ones without a loss": func(c rateEditor) {
 			c.imports("replace", "", byHalves("@10"))
 			c.finds("44", "@09 18:00", 1)
 			c.finds("44", "@10 18:00", 3)
 		},
-		"hours without a price are a loss": func(c clerk) {
+		"hours without a price are a loss": func(c rateEditor) {
 			c.imports("replace", "", byHalves(""))
 			if out := c.imports("update", "", "code,rate,period\n44,4,12:00-24:00\n45,4,00:00-08:00\n45,5,08:00-24:00\n"); !slices.Equal(out.Lost, []string{"44"}) {
 				c.t.Errorf("lost: %v", out.Lost)
@@ -160,7 +160,7 @@ func TestImportsKeepTheirDates(t *testing.T) {
 			c.finds("46", "@10 06:00", 4)
 			c.finds("46", "@10 18:00", 3)
 		},
-		"the same file makes no version": func(c clerk) {
+		"the same file makes no version": func(c rateEditor) {
 			const amendment = "code,rate\n44,2\n"
 			c.imports("update", "", amendment)
 			c.sets("45", 3, "")
@@ -169,11 +169,11 @@ func TestImportsKeepTheirDates(t *testing.T) {
 				c.t.Errorf("version %d", again)
 			}
 		},
-		"a date beyond those of prices is refused": func(c clerk) {
+		"a date beyond those of prices is refused": func(c rateEditor) {
 			_, err := c.try("update", "2127-01-04", "code,rate\n44,2\n")
 			wants(c.t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 		},
-		"prices for Sundays alone are a loss": func(c clerk) {
+		"prices for Sundays alone are a loss": func(c rateEditor) {
 			const file = "code,rate,days\n4,9,sun\n44,1,sun\n45,1,sun\n46,1,sun\n47,1,sun\n48,1,sun\n49,1,sun\n"
 			_, err := c.try("replace", "", file)
 			wants(c.t, err, http.StatusConflict, client.CodeConflict)
@@ -181,7 +181,7 @@ func TestImportsKeepTheirDates(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := clerk{t, newWorld(t)}
+			c := rateEditor{t, newWorld(t)}
 			c.w.must(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 			c.imports("replace", "", sevenCodes)
 			story(c)

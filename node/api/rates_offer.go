@@ -10,14 +10,14 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/sheet"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/sheet"
 	"tandem/node/client"
 	"tandem/node/office/deck"
 )
 
-func (s ratesAPI) addPriceLists(api huma.API) {
+func (s *server) addPriceLists(api huma.API) {
 	op := openapi.Tagged("rates", openapi.Operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Create a rate deck from a rate table, to send to a customer"))
 	op.Responses["200"] = &huma.Response{Description: "The rate deck", Content: map[string]*huma.MediaType{sheet.CSVType: {}, sheet.WorkbookType: {}}}
 	openapi.Register(api, s.takingFile(op, "The optional body is the deck that the customer received last time. "+
@@ -40,17 +40,17 @@ func (in *makePriceList) markup() (deck.Markup, error) {
 	return m, f.Err()
 }
 
-func (s ratesAPI) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, error) {
+func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, error) {
 	markup, err := in.markup()
 	if err != nil {
 		return nil, err
 	}
-	from, err := s.book().TimeAt(in.ID, in.From)
+	from, err := s.rateBook().TimeAt(in.ID, in.From)
 	if err != nil {
 		return nil, err
 	}
 	from = max(from, now())
-	l, err := s.book().PriceListOf(in.ID, func(t rates.RateTable) uint64 { return t.InForce(from) })
+	l, err := s.rateBook().PriceListOf(in.ID, func(t rates.RateTable) uint64 { return t.InForce(from) })
 	if err != nil {
 		return nil, err
 	}

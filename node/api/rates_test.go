@@ -13,7 +13,6 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
-	"tandem/node/api/zones"
 	"tandem/node/client"
 )
 
@@ -377,7 +376,7 @@ func TestZones(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Date(2026, 12, 22, 0, 0, 0, 0, time.UTC)
-		z, err := zones.Named(name, start)
+		z, err := ZoneOffsets(name, start)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -392,7 +391,7 @@ func TestZones(t *testing.T) {
 			}
 		}
 	}
-	if _, err := zones.Named("Mars/Base", time.Now()); err == nil {
+	if _, err := ZoneOffsets("Mars/Base", time.Now()); err == nil {
 		t.Error("a zone that is not there")
 	}
 }

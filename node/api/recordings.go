@@ -17,8 +17,8 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media/record"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/call"
 	"tandem/node/client"
 	"tandem/node/data/recording"
@@ -27,7 +27,7 @@ import (
 // audioStalls is how long a client may read no audio before it is disconnected.
 const audioStalls = 30 * time.Second
 
-func (s callsAPI) addRecordings(api huma.API) {
+func (s *server) addRecordings(api huma.API) {
 	op := func(tag, path, id, summary, about string) huma.Operation {
 		o := openapi.Tagged(tag, openapi.Operation(api, http.MethodGet, path, id, summary))
 		o.Description = about + "The user or token needs the setting may_listen. "
@@ -48,7 +48,7 @@ func (s callsAPI) addRecordings(api huma.API) {
 
 // recorded looks up the CDR of a recorded call by CDR ID. It returns an error if the call was not recorded or if the
 // recording has expired.
-func (s callsAPI) recorded(ctx context.Context, number uint64) (*calls.CDR, error) {
+func (s *server) recorded(ctx context.Context, number uint64) (*calls.CDR, error) {
 	switch r, _, err := s.numbered(ctx, number); {
 	case err != nil:
 		return nil, err
@@ -62,14 +62,14 @@ func (s callsAPI) recorded(ctx context.Context, number uint64) (*calls.CDR, erro
 	}
 }
 
-func (s callsAPI) tooManyListeners() *problem.Error {
+func (s *server) tooManyListeners() *problem.Error {
 	p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "this node is already playing %d recordings or live calls", recording.MaxPlaying).
 		WithHint("try again later, or use another node")
 	p.RetryAfter = retryAfter
 	return p
 }
 
-func (s callsAPI) recording(ctx context.Context, in *getCDR) (*object[client.Recording], error) {
+func (s *server) recording(ctx context.Context, in *getCDR) (*object[client.Recording], error) {
 	r, err := s.recorded(ctx, in.Seq)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (s callsAPI) recording(ctx context.Context, in *getCDR) (*object[client.Rec
 	}
 	defer release()
 	found := s.cfg.Recordings.Find(ctx, r)
-	gaps, undecodable, err := found.Survey(ctx)
+	gaps, undecodable, err := found.FindGaps(ctx)
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
@@ -94,7 +94,7 @@ func (s callsAPI) recording(ctx context.Context, in *getCDR) (*object[client.Rec
 	return &object[client.Recording]{Index: r.Index, Body: out}, nil
 }
 
-func (s callsAPI) recordingAudio(ctx context.Context, in *getCDR) (*huma.StreamResponse, error) {
+func (s *server) recordingAudio(ctx context.Context, in *getCDR) (*huma.StreamResponse, error) {
 	r, err := s.recorded(ctx, in.Seq)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (s callsAPI) recordingAudio(ctx context.Context, in *getCDR) (*huma.StreamR
 	}), nil
 }
 
-func (s callsAPI) listen(_ context.Context, in *getCall) (*huma.StreamResponse, error) {
+func (s *server) listen(_ context.Context, in *getCall) (*huma.StreamResponse, error) {
 	live := func() (c calls.Call) {
 		s.cfg.State.View(func(st *fsm.State) { c, _ = st.Calls.Call(in.id()) })
 		return c
@@ -121,7 +121,7 @@ func (s callsAPI) listen(_ context.Context, in *getCall) (*huma.StreamResponse, 
 	}
 	return s.audited(&access.Listen{Call: c.ID}, func(ctx huma.Context, w audioWriter) error {
 		ctx.SetHeader("X-Accel-Buffering", "no") // otherwise nginx buffers the audio
-		who := asking(ctx.Context())
+		who := requesterFrom(ctx.Context())
 		return s.cfg.Recordings.Listen(ctx.Context(), w, c.ID, c.Answered, func() (core.NodeID, bool) {
 			now := live()
 			return now.Owner, now.State == calls.CallAnswered && s.identify(&who, ctx.Operation()) == nil
@@ -131,7 +131,7 @@ func (s callsAPI) listen(_ context.Context, in *getCall) (*huma.StreamResponse, 
 
 // audited returns a response that streams audio by calling play. It first records the access in the audit trail. If
 // play fails, the connection is aborted so that the client sees an incomplete response.
-func (s callsAPI) audited(entry *access.Listen, play func(huma.Context, audioWriter) error) *huma.StreamResponse {
+func (s *server) audited(entry *access.Listen, play func(huma.Context, audioWriter) error) *huma.StreamResponse {
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		release, ok := s.cfg.Recordings.Admit()
 		if !ok {

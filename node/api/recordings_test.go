@@ -48,7 +48,7 @@ func TestRecordingNeedsPermissionAndIsAudited(t *testing.T) {
 	}
 	live := fmt.Sprintf("GET /calls/%x/audio", w.place(3, "8613800138000"))
 	const about, audio = "GET /cdrs/1/recording", "GET /cdrs/1/recording/audio"
-	visitors := map[string]*visitor{}
+	visitors := map[string]*testBrowser{}
 	for name, settings := range map[string]client.Patch{
 		"boss": {"role": "admin"}, "shop": {"role": "portal", "account": "acme", "may_listen": true}, "ears": {"role": "viewer", "may_listen": true},
 	} {

@@ -14,9 +14,9 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/ledger"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/rights"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/stats"
@@ -31,8 +31,8 @@ type reports struct {
 	staff, confined chan struct{} // capacity 1
 }
 
-func (s callsAPI) addReports(api huma.API) {
-	x := reports{s.server, make(chan struct{}, 1), make(chan struct{}, 1)}
+func (s *server) addReports(api huma.API) {
+	x := reports{s, make(chan struct{}, 1), make(chan struct{}, 1)}
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("reports", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -55,12 +55,12 @@ func (s *server) reportMaker() report.Maker {
 // reportsFor returns the reports that the API user may request, and the account to which the user is restricted.
 func reportsFor(ctx context.Context) (kinds []client.ReportKind, own string) {
 	allowed, own := []string{"statement", "bill", "profit"}, confinedTo(ctx)
-	if p, confined := portalOf(asking(ctx)); confined {
+	if p, confined := portalOf(requesterFrom(ctx)); confined {
 		if allowed, own = []string{"statement", "bill"}, p.ID; p.Type == ledger.Vendor {
 			allowed[1] = "settlement"
 		}
 	}
-	if who := asking(ctx); who.token.Role == access.RoleCustom {
+	if who := requesterFrom(ctx); who.token.Role == access.RoleCustom {
 		return slices.DeleteFunc(report.Kinds(), func(k client.ReportKind) bool { return !rights.SeesReport(who.rights, k.Name) }), ""
 	}
 	if own == "" {

@@ -7,7 +7,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/exports"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/report"
@@ -15,12 +15,12 @@ import (
 	"tandem/node/office/report/mailing"
 )
 
-func (s callsAPI) addReportSettings(api huma.API) {
+func (s *server) addReportSettings(api huma.API) {
 	resource[*exports.Letterhead, client.LetterheadSettings, client.Letterhead]{
-		server: s.server, tag: "reports", roles: []string{client.RoleBilling}, prepare: checkLogo,
+		server: s, tag: "reports", roles: []string{client.RoleBilling}, prepare: checkLogo,
 	}.serve(api)
 	resource[*exports.ReportSchedule, client.ReportScheduleSettings, client.ReportSchedule]{
-		server: s.server, tag: "reports", roles: []string{client.RoleBilling}, prepare: s.checkSchedule,
+		server: s, tag: "reports", roles: []string{client.RoleBilling}, prepare: s.checkSchedule,
 		status: func(st *fsm.State, r *exports.ReportSchedule, out *client.ReportSchedule) {
 			out.Next, out.Sent, out.LastSent = client.Time{Time: mailing.Due(st, r)}, r.Sent, view.Time(r.LastSent)
 			out.Error, out.Undelivered = r.Error, r.Undelivered
@@ -36,7 +36,7 @@ func checkLogo(l *exports.Letterhead, _ map[string]any) error {
 }
 
 // checkSchedule validates a report schedule when it is saved, so that errors do not wait until the first email is due.
-func (s callsAPI) checkSchedule(r *exports.ReportSchedule, _ map[string]any) error {
+func (s *server) checkSchedule(r *exports.ReportSchedule, _ map[string]any) error {
 	_, err := s.reportMaker().Check(r.Report, client.ReportQuery{By: r.By, Account: r.Account, Period: "1m"})
 	if wrong, ok := errors.AsType[*report.QueryError](err); ok && wrong.Value != "" && r.Report != exports.LowBalance && r.Report != exports.RateNotice {
 		return problem.BadField("body."+wrong.Field, wrong.Value, "%s", wrong.Problem)

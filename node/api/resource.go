@@ -13,11 +13,10 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
-	"tandem/node/api/listing"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/redact"
-	"tandem/node/api/rest"
+	"tandem/node/api/internal/listing"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/redact"
 	"tandem/node/client"
 )
 
@@ -102,7 +101,7 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	if x.forList != nil {
 		extra = x.forList(ctx)
 	}
-	who, e, index := asking(ctx), x.entity(), uint64(0)
+	who, e, index := requesterFrom(ctx), x.entity(), uint64(0)
 	read := func(after string, limit int) (rows []listing.Row) {
 		x.server.cfg.State.View(func(st *fsm.State) {
 			for _, r := range listing.Records(st, e, who.token.Agent, in.Account, after, limit) {
@@ -162,5 +161,5 @@ func (x resource[R, S, T]) delete(ctx context.Context, in *deleteSeen) (*object[
 			return nil, err
 		}
 	}
-	return rest.Done(x.server.commitAs(ctx, in.Key, change, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID}))
+	return confirmation(x.server.commitAs(ctx, in.Key, change, &fsm.Delete{Entity: x.entity().Kind, ID: in.ID}))
 }

@@ -14,13 +14,13 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/rights"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/rights"
 	"tandem/node/client"
 )
 
 // withRights returns a signed-in user whose custom role has the same name as the user.
-func (w *world) withRights(name string, have access.Rights) *visitor {
+func (w *world) withRights(name string, have access.Rights) *testBrowser {
 	w.t.Helper()
 	w.must(&fsm.Put{Record: &access.Role{ID: name, Rights: have}})
 	v := w.user(name, client.Patch{"role": "custom", "custom_role": name})
@@ -152,7 +152,7 @@ func TestCustomRoleCannotEscalate(t *testing.T) {
 	}
 
 	// An undo does not restore a role that the user could not assign.
-	admin := &visitor{world: w, ip: v.ip, ticket: w.token(client.RoleAdmin)}
+	admin := &testBrowser{world: w, ip: v.ip, ticket: w.token(client.RoleAdmin)}
 	admin.gets(200, "PATCH /users/boss", `{"role": "custom", "custom_role": "less"}`)
 	v.gets(403, fmt.Sprintf("POST /audit/%d/undo", w.state.Access.Trail(0, 1, nil)[0].Seq), "")
 

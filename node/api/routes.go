@@ -14,15 +14,15 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/rates"
-	"tandem/node/api/callsearch"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/callsearch"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/monitor/doctor"
 )
 
-func (s routingAPI) addRoutes(api huma.API) {
+func (s *server) addRoutes(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("routes", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -32,15 +32,15 @@ func (s routingAPI) addRoutes(api huma.API) {
 		"Return a gateway to service after a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
 	openapi.Register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
 		"Check each address of a gateway, by OPTIONS for SIP and by a TCP connection for H.323", client.RoleOperator, client.RoleRouting), s.ping)
-	openapi.Register(api, op(http.MethodGet, "/findings", "list-findings", "List settings that are valid but suspicious"), s.findings)
+	openapi.Register(api, op(http.MethodGet, "/findings", "list-findings", "List settings that are valid but suspicious"), s.routingFindings)
 	routing := []string{client.RoleRouting}
 	resource[*directory.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
-		server: s.server, tag: "routes", roles: routing,
+		server: s, tag: "routes", roles: routing,
 		status: func(_ *fsm.State, g *directory.GatewayGroup, out *client.GatewayGroup) { out.Live = g.Live },
 	}.serve(api)
-	resource[*directory.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s.server, tag: "routes", roles: append(routing, client.RoleBilling)}.serve(api)
+	resource[*directory.TimeRule, client.TimeRuleSettings, client.TimeRule]{server: s, tag: "routes", roles: append(routing, client.RoleBilling)}.serve(api)
 	resource[*rates.ExchangeRate, client.ExchangeRateSettings, client.ExchangeRate]{
-		server: s.server, tag: "routes", roles: []string{client.RoleBilling},
+		server: s, tag: "routes", roles: []string{client.RoleBilling},
 		status: func(_ *fsm.State, x *rates.ExchangeRate, out *client.ExchangeRate) { out.Current = x.At(now()) },
 	}.serve(api)
 }
@@ -53,11 +53,11 @@ func (s *server) logTime(st *fsm.State) core.Time {
 	return max(s.cfg.Now(), st.At())
 }
 
-func (s routingAPI) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s *server) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &directory.GatewayHealth{Gateway: in.ID})
 }
 
-func (s routingAPI) ping(ctx context.Context, in *Named) (*page[client.Ping], error) {
+func (s *server) ping(ctx context.Context, in *Named) (*page[client.Ping], error) {
 	about := core.Subject{Kind: core.SubjectRouting, ID: in.ID}
 	var g *directory.RoutingGateway
 	s.cfg.State.View(func(st *fsm.State) { g, _ = st.Record(about).(*directory.RoutingGateway) })
@@ -94,7 +94,7 @@ type listQuality struct {
 	Gateway string `query:"gateway" maxLength:"64" doc:"Show this gateway's quality by destination, instead of all gateways"`
 }
 
-func (s routingAPI) quality(ctx context.Context, in *listQuality) (out *page[client.Quality], err error) {
+func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client.Quality], err error) {
 	s.cfg.State.View(func(st *fsm.State) {
 		now := s.logTime(st)
 		if _, ok := st.Directory.RoutingGateway(in.Gateway); !ok && in.Gateway != "" {
@@ -115,7 +115,7 @@ func (s routingAPI) quality(ctx context.Context, in *listQuality) (out *page[cli
 type simulate struct{ Body client.SimulateRequest }
 
 // simulate returns how the state machine would handle a call that arrived at this node now.
-func (s routingAPI) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
+func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
 	if _, err := directory.ParseCodecs(in.Body.Codec); err != nil {
 		return nil, problem.BadField("body.codec", in.Body.Codec, "%v", err)
 	}
@@ -152,7 +152,7 @@ func (s *server) lookUp(ctx context.Context, questions []directory.Question) []d
 	return s.cfg.Lookups(context.WithoutCancel(ctx), questions)
 }
 
-func (s routingAPI) findings(context.Context, *Reading) (*object[client.List[client.SettingFinding]], error) {
+func (s *server) routingFindings(context.Context, *Reading) (*object[client.List[client.SettingFinding]], error) {
 	out := new(object[client.List[client.SettingFinding]])
 	s.cfg.State.View(func(st *fsm.State) { out.Index = st.Index() })
 	out.Body.Items = doctor.Examine(s.cfg.State.View, s.cfg.Repair)

@@ -11,11 +11,11 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
-	"tandem/node/api/openapi"
+	"tandem/node/api/internal/openapi"
 	"tandem/node/api/view"
 )
 
-func (s clusterAPI) addSchemas(api huma.API) {
+func (s *server) addSchemas(api huma.API) {
 	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodGet, "/schemas", "list-schemas", "Describe the settings of all entities"))
 	op.Metadata[openapi.MetaLocal] = true
 	openapi.Register(api, op, func(ctx context.Context, _ *Reading) (*page[view.EntitySchema], error) {
@@ -25,10 +25,10 @@ func (s clusterAPI) addSchemas(api huma.API) {
 			if confinedTo(ctx) != "" {
 				fields = fields.Where(func(f *schema.Field) bool { return access.AgentMaySet(e.Kind, f.Name) })
 			}
-			if _, confined := portalOf(asking(ctx)); confined && e.Kind == core.SubjectPhone {
+			if _, confined := portalOf(requesterFrom(ctx)); confined && e.Kind == core.SubjectPhone {
 				fields = fields.Where(func(f *schema.Field) bool { return access.PortalMaySet(e.Kind, f.Name) })
 			}
-			if e.Kind == core.SubjectUser && asking(ctx).token.Role == access.RoleCustom {
+			if e.Kind == core.SubjectUser && requesterFrom(ctx).token.Role == access.RoleCustom {
 				s.cfg.State.View(func(st *fsm.State) { offerRoles(fields, st.Access.Assignable(authorOf(ctx))) })
 			}
 			items = append(items, view.Entity(&e, fields))

@@ -16,9 +16,9 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/rights"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/budget"
@@ -39,7 +39,7 @@ const (
 	touchEvery     = 30 * time.Second // minimum interval between commits of a session's activity
 )
 
-func (s accessAPI) addSession(api huma.API) {
+func (s *server) addSession(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("users", openapi.Operation(api, method, "/session"+path, id, summary))
 	}
@@ -49,7 +49,7 @@ func (s accessAPI) addSession(api huma.API) {
 	whoAmI := op(http.MethodGet, "", "get-session", "Show the current user or token; with a session cookie, also issue a ticket")
 	whoAmI.Metadata[openapi.MetaLocal], whoAmI.Metadata[openapi.MetaCookie] = true, true
 	openapi.Register(api, whoAmI, func(ctx context.Context, _ *Reading) (*object[client.Identity], error) {
-		return &object[client.Identity]{Body: s.identity(asking(ctx))}, nil
+		return &object[client.Identity]{Body: s.identity(requesterFrom(ctx))}, nil
 	})
 	openapi.Register(api, op(http.MethodDelete, "", "sign-out", "Sign out"), personal(s.signOut))
 	huma.Register(api, op(http.MethodPost, "/activity", "touch-session", "Keep the session alive"), personal(s.touchSession))
@@ -61,7 +61,7 @@ func (s accessAPI) addSession(api huma.API) {
 // personal wraps the handler of an operation that is only for signed-in users, not for API tokens.
 func personal[I, O any](handle func(context.Context, *signedIn, *I) (*O, error)) func(context.Context, *I) (*O, error) {
 	return func(ctx context.Context, in *I) (*O, error) {
-		if me := asking(ctx).signedIn; me != nil {
+		if me := requesterFrom(ctx).signedIn; me != nil {
 			return handle(ctx, me, in)
 		}
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "an API token has no session").WithHint("sign in as a user")
@@ -76,8 +76,8 @@ type withCookie[T any] struct {
 
 // signIn signs a user in. Every failure takes the same work and gets the same response, so that an attacker learns
 // neither which users exist nor whether a password tried during a lockout was correct.
-func (s accessAPI) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (*withCookie[client.Identity], error) {
-	who, made := asking(ctx), client.NewCredential()
+func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (*withCookie[client.Identity], error) {
+	who, made := requesterFrom(ctx), client.NewCredential()
 	ip, _ := netip.ParseAddr(who.from) // all clients without an IP address count as one source
 	attempt := &access.SignIn{
 		User: access.UserID(in.Body.User), Source: sip.Network(ip).String(),
@@ -120,7 +120,7 @@ func (s accessAPI) signIn(ctx context.Context, in *struct{ Body client.SignIn })
 // mayTry reports whether the rate limits allow a sign-in attempt, and counts the attempt. There is a limit per source
 // address and a global limit. A few attackers could exhaust the global limit, so it does not apply to users who connect
 // from the address of their last sign-in.
-func (s accessAPI) mayTry(attempt *access.SignIn) bool {
+func (s *server) mayTry(attempt *access.SignIn) bool {
 	var user access.User
 	s.cfg.State.View(func(st *fsm.State) { user, _ = st.Access.User(attempt.User) })
 	if !s.sourceSignIns.Allow(attempt.Source, time.Now()) {
@@ -136,20 +136,20 @@ func agentOf(r *http.Request) string {
 	return agent[:min(len(agent), maxAgent)]
 }
 
-func (s accessAPI) verify(u *access.User, password string) bool {
+func (s *server) verify(u *access.User, password string) bool {
 	s.hashing.Lock()
 	defer s.hashing.Unlock()
 	return login.Verify(u.Password, password)
 }
 
-func (s accessAPI) tooManyTries(wait time.Duration) error {
+func (s *server) tooManyTries(wait time.Duration) error {
 	s.cfg.RefusedSignIns.Add(1)
 	p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "too many sign-in attempts").WithHint("try again in %v", wait)
 	p.RetryAfter = wait
 	return p
 }
 
-func (s accessAPI) identity(who asker) client.Identity {
+func (s *server) identity(who requester) client.Identity {
 	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Agent, Origins: s.origins(who.request)}
 	readOnly := false // a reseller on commission may change only its own login
 	s.cfg.State.View(func(st *fsm.State) {
@@ -173,15 +173,15 @@ func (s accessAPI) identity(who asker) client.Identity {
 	return out
 }
 
-func (s accessAPI) signOut(ctx context.Context, me *signedIn, _ *struct{}) (*withCookie[client.Done], error) {
+func (s *server) signOut(ctx context.Context, me *signedIn, _ *struct{}) (*withCookie[client.Done], error) {
 	r, err := s.propose(ctx, "", &access.EndSession{User: me.user.ID, Session: me.session.ID})
 	if err == nil {
 		s.cfg.Operator.Spread(ctx)
 	}
-	return &withCookie[client.Done]{asking(ctx).cookie(""), client.Done{Index: r.Index, At: view.Time(r.At)}}, err
+	return &withCookie[client.Done]{requesterFrom(ctx).cookie(""), client.Done{Index: r.Index, At: view.Time(r.At)}}, err
 }
 
-func (s accessAPI) touchSession(ctx context.Context, me *signedIn, _ *struct{}) (_ *struct{}, err error) {
+func (s *server) touchSession(ctx context.Context, me *signedIn, _ *struct{}) (_ *struct{}, err error) {
 	var at core.Time
 	s.cfg.State.View(func(st *fsm.State) { at = st.At() })
 	if at.Sub(me.session.Active) >= touchEvery {
@@ -192,7 +192,7 @@ func (s accessAPI) touchSession(ctx context.Context, me *signedIn, _ *struct{}) 
 
 // confirm asks a signed-in user to prove their identity again, by checking their current password. This stops someone
 // at an unattended screen from hijacking the user's login.
-func (s accessAPI) confirm(me *signedIn, password string) error {
+func (s *server) confirm(me *signedIn, password string) error {
 	if !s.ownChanges.Allow(me.user.ID, time.Now()) {
 		return s.tooManyTries(ownChangeEvery)
 	}
@@ -205,13 +205,13 @@ func (s accessAPI) confirm(me *signedIn, password string) error {
 // changeOwn commits a change that a signed-in user makes to their own credentials. It fails if the user's record has
 // changed since the request was authenticated. Otherwise a request made with a stolen password could undo an
 // administrator's reset of that password.
-func (s accessAPI) changeOwn(ctx context.Context, me *signedIn, body core.Body) (*object[client.Done], error) {
+func (s *server) changeOwn(ctx context.Context, me *signedIn, body core.Body) (*object[client.Done], error) {
 	by := authorOf(ctx)
 	by.Agent = "" // a user's own login is not subject to reseller restrictions
 	return s.commitAt(ctx, "", by, me.revision, body)
 }
 
-func (s accessAPI) changePassword(ctx context.Context, me *signedIn, in *struct{ Body client.PasswordChange }) (*object[client.Done], error) {
+func (s *server) changePassword(ctx context.Context, me *signedIn, in *struct{ Body client.PasswordChange }) (*object[client.Done], error) {
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
 	}
@@ -228,7 +228,7 @@ func offerTOTP(_ context.Context, me *signedIn, _ *struct{}) (*object[client.Aut
 	return &object[client.Authenticator]{Body: client.Authenticator{Secret: secret, URI: uri, QRCode: rows}}, err
 }
 
-func (s accessAPI) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body client.Enrolment }) (*object[client.Done], error) {
+func (s *server) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body client.Enrolment }) (*object[client.Done], error) {
 	step := login.Step(in.Body.Secret, in.Body.Code, time.Now())
 	if step == 0 {
 		return nil, problem.BadField("body.code", "", "does not match this key").WithHint("check that you entered the key " +

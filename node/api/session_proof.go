@@ -10,7 +10,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/ledger"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
@@ -27,7 +27,7 @@ const (
 func sessionName(user, id string) string { return user + ":" + id }
 
 // cookie returns the session cookie. An empty value makes the browser delete the cookie.
-func (a asker) cookie(value string) http.Cookie {
+func (a requester) cookie(value string) http.Cookie {
 	c := http.Cookie{Name: cookieName, Value: value, Path: client.Prefix + "/session", HttpOnly: true, Secure: a.request.TLS != nil, SameSite: http.SameSiteStrictMode}
 	if value == "" {
 		c.MaxAge = -1
@@ -61,7 +61,7 @@ func (s *server) openTicket(text, from string) string {
 
 // bySession verifies a session proof (see proofOf) and stores the session's user in *who. The user's role and allowed
 // networks are read on every request, so changes to them apply immediately.
-func (s *server) bySession(who *asker, proof string) *problem.Error {
+func (s *server) bySession(who *requester, proof string) *problem.Error {
 	secret, name, _ := strings.Cut(proof, ":")
 	id, session, _ := strings.Cut(name, ":")
 	var user access.User

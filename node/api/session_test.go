@@ -22,8 +22,8 @@ import (
 
 const userPassword = "seven lazy herons"
 
-// visitor is a browser at an IP address.
-type visitor struct {
+// testBrowser is a browser at an IP address.
+type testBrowser struct {
 	*world
 	ip, ticket string
 	cookie     *http.Cookie
@@ -31,16 +31,16 @@ type visitor struct {
 }
 
 // user creates a user, and returns a browser that has not signed in yet.
-func (w *world) user(id string, settings client.Patch) *visitor {
+func (w *world) user(id string, settings client.Patch) *testBrowser {
 	w.t.Helper()
 	settings["password"] = userPassword
 	if _, err := w.admin.CreateObject(w.t.Context(), fsm.EntityOf(core.SubjectUser), id, settings); err != nil {
 		w.t.Fatal(err)
 	}
-	return &visitor{world: w, ip: "192.0.2.1"}
+	return &testBrowser{world: w, ip: "192.0.2.1"}
 }
 
-func (v *visitor) send(request, body string) *httptest.ResponseRecorder {
+func (v *testBrowser) send(request, body string) *httptest.ResponseRecorder {
 	method, path, _ := strings.Cut(request, " ")
 	answer, r := httptest.NewRecorder(), httptest.NewRequest(method, "https://n1"+client.Prefix+path, strings.NewReader(body))
 	r.RemoteAddr = v.ip + ":40000"
@@ -57,7 +57,7 @@ func (v *visitor) send(request, body string) *httptest.ResponseRecorder {
 	return answer
 }
 
-func (v *visitor) gets(status int, request, body string) *httptest.ResponseRecorder {
+func (v *testBrowser) gets(status int, request, body string) *httptest.ResponseRecorder {
 	v.t.Helper()
 	answer := v.send(request, body)
 	if answer.Code != status {
@@ -66,7 +66,7 @@ func (v *visitor) gets(status int, request, body string) *httptest.ResponseRecor
 	return answer
 }
 
-func (v *visitor) signIn(status int, user, password, code string) string {
+func (v *testBrowser) signIn(status int, user, password, code string) string {
 	v.t.Helper()
 	answer := v.gets(status, "POST /session", fmt.Sprintf(`{"user": %q, "password": %q, "code": %q}`, user, password, code))
 	var me client.Identity
@@ -85,9 +85,9 @@ func TestCookieAndTicket(t *testing.T) {
 	}
 	v.gets(200, "GET /accounts", "")
 	v.gets(403, "GET /users", "")
-	(&visitor{world: w, ip: "192.0.2.2", ticket: v.ticket}).gets(401, "GET /accounts", "")
+	(&testBrowser{world: w, ip: "192.0.2.2", ticket: v.ticket}).gets(401, "GET /accounts", "")
 
-	reloaded := &visitor{world: w, ip: v.ip, cookie: v.cookie}
+	reloaded := &testBrowser{world: w, ip: v.ip, cookie: v.cookie}
 	reloaded.gets(200, "GET /session", "")
 	reloaded.gets(401, "DELETE /session", "")
 	reloaded.cookie.Value = "0" + reloaded.cookie.Value
@@ -95,34 +95,34 @@ func TestCookieAndTicket(t *testing.T) {
 }
 
 func TestSessionsEnd(t *testing.T) {
-	change := func(request, body string) func(*visitor) {
-		return func(v *visitor) {
-			(&visitor{world: v.world, ip: v.ip, ticket: v.token(client.RoleAdmin)}).gets(200, request, body)
+	change := func(request, body string) func(*testBrowser) {
+		return func(v *testBrowser) {
+			(&testBrowser{world: v.world, ip: v.ip, ticket: v.token(client.RoleAdmin)}).gets(200, request, body)
 		}
 	}
-	for name, end := range map[string]func(*visitor){
-		"signed out":    func(v *visitor) { v.gets(200, "DELETE /session", "") },
+	for name, end := range map[string]func(*testBrowser){
+		"signed out":    func(v *testBrowser) { v.gets(200, "DELETE /session", "") },
 		"disabled":      change("PATCH /users/olga", `{"disabled": true}`),
 		"other network": change("PATCH /users/olga", `{"networks": ["10.0.0.0/8"]}`),
 		"removed":       change("DELETE /users/olga", ""),
-		"ended": func(v *visitor) {
+		"ended": func(v *testBrowser) {
 			list, err := v.admin.Sessions(v.t.Context(), client.Page{})
 			if err != nil || len(list.Items) != 1 {
 				v.t.Fatal(list, err)
 			}
 			change("DELETE /sessions/"+list.Items[0].ID, "")(v)
 		},
-		"new password": func(v *visitor) {
+		"new password": func(v *testBrowser) {
 			v.gets(422, "PUT /session/password", `{"password": "a guess", "new": "eight busy cranes"}`)
 			v.gets(422, "PUT /session/password", `{"password": "seven lazy herons", "new": "nine geese"}`)
 			v.gets(200, "PUT /session/password", `{"password": "seven lazy herons", "new": "eight busy cranes"}`)
 		},
-		"idle, although the screen refreshes": func(v *visitor) {
+		"idle, although the screen refreshes": func(v *testBrowser) {
 			v.wait(29 * time.Minute)
 			v.gets(200, "GET /accounts", "")
 			v.wait(time.Minute)
 		},
-		"busy for twelve hours": func(v *visitor) {
+		"busy for twelve hours": func(v *testBrowser) {
 			for range 36 {
 				v.gets(204, "POST /session/activity", "")
 				v.wait(20 * time.Minute)
@@ -148,7 +148,7 @@ func TestLockOut(t *testing.T) {
 	if locked := v.signIn(401, "olga", userPassword, ""); locked != unknown {
 		t.Errorf("the answers differ:\n%s%s", locked, unknown)
 	}
-	(&visitor{world: w, ip: "192.0.2.2"}).signIn(200, "olga", userPassword, "")
+	(&testBrowser{world: w, ip: "192.0.2.2"}).signIn(200, "olga", userPassword, "")
 	w.wait(30 * time.Minute)
 	v.signIn(200, "olga", userPassword, "")
 	for tries := 0; v.send("POST /session", `{"user": "x", "password": "y"}`).Code != http.StatusTooManyRequests; tries++ {
@@ -161,7 +161,7 @@ func TestLockOut(t *testing.T) {
 // Password guessing from many addresses blocks sign-ins from new addresses, but not from the user's usual address.
 func TestGuessingFromEverywhere(t *testing.T) {
 	w := newWorld(t)
-	office, hotel := w.user("olga", client.Patch{"role": "viewer"}), &visitor{world: w, ip: "192.0.2.2"}
+	office, hotel := w.user("olga", client.Patch{"role": "viewer"}), &testBrowser{world: w, ip: "192.0.2.2"}
 	office.signIn(200, "olga", userPassword, "")
 	for i := range 100 {
 		w.apply("", &access.SignIn{User: "olga", Source: fmt.Sprint("203.0.113.", i)})
@@ -181,7 +181,7 @@ func TestFloodOfSignIns(t *testing.T) {
 	w.breakWith(errors.New("no leader")) // without a leader, the flood spends no time on hashing
 	refused := false
 	for i := 0; i < 250 && !refused; i++ {
-		guesser := &visitor{world: w, ip: fmt.Sprint("203.0.113.", i)}
+		guesser := &testBrowser{world: w, ip: fmt.Sprint("203.0.113.", i)}
 		refused = guesser.send("POST /session", `{"user": "olga", "password": "a guess"}`).Code == 429
 	}
 	w.breakWith(nil)
@@ -218,8 +218,8 @@ func TestRescue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	(&visitor{world: w, ticket: token + "0"}).gets(401, "GET /users", "")
-	root := &visitor{world: w, ticket: token}
+	(&testBrowser{world: w, ticket: token + "0"}).gets(401, "GET /users", "")
+	root := &testBrowser{world: w, ticket: token}
 	root.gets(200, "GET /users", "")
 	if err := os.Chtimes(filepath.Join(w.dataDir, rescueFile), time.Time{}, time.Now().Add(-RescueLifetime-time.Second)); err != nil {
 		t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/recording/bucket"
 	"tandem/node/office/sink/target"
@@ -21,9 +21,9 @@ import (
 
 // addSinks registers the sink operations. Only administrators may change sinks, because a sink receives data about
 // every call and makes the nodes connect to an arbitrary address.
-func (s clusterAPI) addSinks(api huma.API) {
+func (s *server) addSinks(api huma.API) {
 	resource[*exports.Sink, client.SinkSettings, client.Sink]{
-		server: s.server, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
+		server: s, tag: "sinks", roles: []string{client.RoleAdmin}, readers: []string{client.RoleOperator, client.RoleBilling, client.RoleAuditor},
 		status: s.sinkStatus, prepare: s.prepareSink,
 	}.serve(api)
 	openapi.Register(api, openapi.Tagged("sinks", openapi.Operation(api, http.MethodPost, "/sinks/{id}/seek", "seek-sink",
@@ -31,13 +31,13 @@ func (s clusterAPI) addSinks(api huma.API) {
 	s.addEvents(api)
 }
 
-func (s clusterAPI) sinkStatus(st *fsm.State, k *exports.Sink, out *client.Sink) {
+func (s *server) sinkStatus(st *fsm.State, k *exports.Sink, out *client.Sink) {
 	if out.HasPassword = k.Password != ""; s.cfg.SinkStatus != nil {
 		out.SinkStatus = s.cfg.SinkStatus(st, k)
 	}
 }
 
-func (s clusterAPI) prepareSink(k *exports.Sink, given map[string]any) error {
+func (s *server) prepareSink(k *exports.Sink, given map[string]any) error {
 	if _, err := target.ParseURL(k.URL); k.URL != "" && err != nil {
 		return problem.BadField("body.url", "", "%v", err)
 	}
@@ -57,7 +57,7 @@ type seekSink struct {
 	Body client.Seek
 }
 
-func (s clusterAPI) seekSink(ctx context.Context, in *seekSink) (*object[client.Done], error) {
+func (s *server) seekSink(ctx context.Context, in *seekSink) (*object[client.Done], error) {
 	var next uint64
 	var ok bool
 	s.cfg.State.View(func(st *fsm.State) { next, ok = sequenceAt(st, in.Body.To) })

@@ -10,13 +10,13 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/sounds"
 	"tandem/media"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s callsAPI) addSounds(api huma.API) {
+func (s *server) addSounds(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -37,9 +37,9 @@ func soundResponse() *huma.Response {
 	}
 }
 
-func (s callsAPI) sounds(ctx context.Context, in *Paging) (*page[client.Sound], error) {
+func (s *server) sounds(ctx context.Context, in *Paging) (*page[client.Sound], error) {
 	page := func(st *fsm.State, after string, limit int) []sounds.Sound { return st.Calls.Sounds(after, limit) }
-	return pageOf(ctx, s.server, in, page, func(n *sounds.Sound) string { return n.ID }, nil, view.Sound)
+	return pageOf(ctx, s, in, page, func(n *sounds.Sound) string { return n.ID }, nil, view.Sound)
 }
 
 type soundFile struct {
@@ -47,7 +47,7 @@ type soundFile struct {
 	Body []byte
 }
 
-func (s callsAPI) sound(_ context.Context, in *getNamed) (*soundFile, error) {
+func (s *server) sound(_ context.Context, in *getNamed) (*soundFile, error) {
 	var n sounds.Sound
 	s.cfg.State.View(func(st *fsm.State) { n, _ = st.Calls.Sound(in.ID) })
 	if n.ID == "" {
@@ -62,7 +62,7 @@ type putSound struct {
 	RawBody []byte `contentType:"audio/wav"`
 }
 
-func (s callsAPI) putSound(ctx context.Context, in *putSound) (*object[client.Sound], error) {
+func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sound], error) {
 	audio, err := media.ReadWAV(in.RawBody)
 	if err != nil {
 		return nil, problem.BadField("body", "", "%v", err).WithHint("convert the file to a mono WAV file at 8,000 Hz")
@@ -79,6 +79,6 @@ func (s callsAPI) putSound(ctx context.Context, in *putSound) (*object[client.So
 	return &object[client.Sound]{Index: r.Index, Body: view.Sound(n)}, nil
 }
 
-func (s callsAPI) deleteSound(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s *server) deleteSound(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &fsm.Delete{Entity: core.SubjectSound, ID: in.ID})
 }

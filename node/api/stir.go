@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -10,25 +11,28 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/stir"
-	"tandem/node/api/callsearch"
-	"tandem/node/api/openapi"
-	"tandem/node/api/signing"
+	"tandem/node/api/internal/callsearch"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/call/passport"
+	"tandem/node/call/shaken"
 	"tandem/node/client"
+	"tandem/node/host/vault"
 )
 
 // addStir adds the operations for caller identity. Only administrators may change keys and trust lists, because a key
 // signs in the operator's name, and the nodes connect to the URLs in a trust list.
-func (s callsAPI) addStir(api huma.API) {
+func (s *server) addStir(api huma.API) {
 	resource[*stir.SigningKey, client.SigningKeySettings, client.SigningKey]{
-		server: s.server, tag: "caller identity", roles: []string{client.RoleAdmin}, status: signing.KeyStatus,
+		server: s, tag: "caller identity", roles: []string{client.RoleAdmin}, status: signingKeyStatus,
 		prepare: func(k *stir.SigningKey, given map[string]any) error {
 			var stored stir.SigningKey
 			s.cfg.State.View(func(st *fsm.State) { stored, _ = st.Stir.SigningKey(k.ID) })
-			return signing.PrepareKey(s.cfg.Vault, k, stored.Key, given)
+			return prepareSigningKey(s.cfg.Vault, k, stored.Key, given)
 		},
 	}.serve(api)
 	resource[*stir.TrustList, client.TrustListSettings, client.TrustList]{
-		server: s.server, tag: "caller identity", roles: []string{client.RoleAdmin}, status: signing.ListStatus, prepare: signing.CheckList,
+		server: s, tag: "caller identity", roles: []string{client.RoleAdmin}, status: trustListStatus, prepare: checkTrustList,
 	}.serve(api)
 	op := openapi.Operation(api, http.MethodGet, "/cdrs/traceback", "trace-back", "Find out who sent us a call, and with which identity")
 	openapi.Register(api, openapi.Tagged("cdrs", op), s.traceback)
@@ -39,7 +43,7 @@ type traceBack struct {
 	callsearch.Traceback
 }
 
-func (s callsAPI) traceback(ctx context.Context, in *traceBack) (*page[client.CDR], error) {
+func (s *server) traceback(ctx context.Context, in *traceBack) (*page[client.CDR], error) {
 	if err := in.Validate(); err != nil {
 		return nil, err
 	}
@@ -62,4 +66,43 @@ func (s callsAPI) traceback(ctx context.Context, in *traceBack) (*page[client.CD
 	gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
 	out.Body.Partial = found.Partial || len(gaps) > 0
 	return out, nil
+}
+
+// prepareSigningKey encrypts the private key that a request gives, and checks that the key belongs to the certificate. The
+// argument stored is the encrypted key that stays in place if the request gives none.
+func prepareSigningKey(secrets *vault.Vault, k *stir.SigningKey, stored string, given map[string]any) error {
+	if text, _ := given["private_key"].(string); text != "" {
+		if err := shaken.Seal(secrets, k, text); err != nil {
+			return problem.BadField("body.private_key", "", "%v", err)
+		}
+	}
+	complete := *k
+	if complete.Key = cmp.Or(k.Key, stored); complete.Key == "" {
+		return problem.BadField("body.private_key", "", "enter the private key that belongs to the certificate")
+	}
+	if _, _, err := shaken.Open(secrets, &complete); err != nil {
+		return problem.BadField("body.certificate", "", "%v", err)
+	}
+	return nil
+}
+
+// signingKeyStatus fills in the status fields of a signing key from the key's certificate.
+func signingKeyStatus(_ *fsm.State, k *stir.SigningKey, out *client.SigningKey) {
+	if chain, err := passport.Certificates(k.Certificate); err == nil {
+		_, out.Signer, _ = passport.Signer(chain[0])
+		out.Expires = client.Time{Time: chain[0].NotAfter.UTC()}
+	}
+}
+
+// checkTrustList returns an error unless all certificates of a trust list can be parsed.
+func checkTrustList(l *stir.TrustList, _ map[string]any) error {
+	if _, err := passport.Certificates(l.Certificates); err != nil {
+		return problem.BadField("body.certificates", "", "%v", err)
+	}
+	return nil
+}
+
+// trustListStatus fills in the number of certificates in a trust list.
+func trustListStatus(_ *fsm.State, l *stir.TrustList, out *client.TrustList) {
+	out.Roots = len(passport.Blocks(l.Certificates, "CERTIFICATE"))
 }

@@ -9,15 +9,14 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/node/api/callsearch"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/rest"
+	"tandem/node/api/internal/callsearch"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s callsAPI) addStorage(api huma.API) {
+func (s *server) addStorage(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("cdrs", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -25,7 +24,7 @@ func (s callsAPI) addStorage(api huma.API) {
 	openapi.Register(api, op(http.MethodPost, "/cdrs/purge", "purge-cdrs", "Erase the CDRs of illegal calls on all nodes, for example after a flood", client.RoleAdmin), s.purge)
 }
 
-func (s callsAPI) storedDays(ctx context.Context, _ *Reading) (out *page[client.StoredDay], _ error) {
+func (s *server) storedDays(ctx context.Context, _ *Reading) (out *page[client.StoredDay], _ error) {
 	files, err := s.cfg.CDRs.Files()
 	if err != nil {
 		return nil, s.unavailable(err)
@@ -39,7 +38,7 @@ type purgeCDRs struct {
 	Body client.Purge
 }
 
-func (s callsAPI) purge(ctx context.Context, in *purgeCDRs) (*object[client.Done], error) {
+func (s *server) purge(ctx context.Context, in *purgeCDRs) (*object[client.Done], error) {
 	b, err := callsearch.Purge(&in.Body)
 	if err != nil {
 		return nil, err
@@ -60,5 +59,5 @@ func (s callsAPI) purge(ctx context.Context, in *purgeCDRs) (*object[client.Done
 	if r.Count, err = s.cfg.CDRs.Purgeable(ctx, &p); err != nil {
 		return nil, s.unavailable(err)
 	}
-	return rest.Done(r, nil)
+	return confirmation(r, nil)
 }

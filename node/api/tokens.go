@@ -11,14 +11,14 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
-	"tandem/node/api/rights"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
-func (s accessAPI) addTokens(api huma.API) {
+func (s *server) addTokens(api huma.API) {
 	op := func(method, path, id, summary string) huma.Operation {
 		return openapi.Tagged("tokens", openapi.Operation(api, method, path, id, summary, client.RoleAdmin))
 	}
@@ -27,16 +27,16 @@ func (s accessAPI) addTokens(api huma.API) {
 	openapi.Register(api, op(http.MethodDelete, "/tokens/{id}", "revoke-token", "Revoke an API token"), s.revokeToken)
 }
 
-func (s accessAPI) tokens(ctx context.Context, in *Paging) (*page[client.Token], error) {
+func (s *server) tokens(ctx context.Context, in *Paging) (*page[client.Token], error) {
 	page := func(st *fsm.State, after string, limit int) []access.Token { return st.Access.Tokens(after, limit) }
-	return pageOf(ctx, s.server, in, page, func(t *access.Token) string { return t.ID }, nil, view.Token)
+	return pageOf(ctx, s, in, page, func(t *access.Token) string { return t.ID }, nil, view.Token)
 }
 
 type createToken struct{ Body client.TokenSettings }
 
 // createToken creates an API token. It uses no idempotency key, because the secret cannot be shown a second time. A
 // retry creates another token, and the unused first token can be revoked.
-func (s accessAPI) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
+func (s *server) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
 	made := client.NewCredential()
 	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Agent: in.Body.Agent, MayListen: in.Body.MayListen}
 	if in.Body.Expires < 0 {
@@ -59,8 +59,8 @@ func (s accessAPI) createToken(ctx context.Context, in *createToken) (*object[cl
 	return out, nil
 }
 
-func (s accessAPI) revokeToken(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	if in.ID == asking(ctx).token.ID {
+func (s *server) revokeToken(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+	if in.ID == requesterFrom(ctx).token.ID {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "token %q cannot revoke itself", in.ID).
 			WithHint("use another administrator's token to revoke this token")
 	}

@@ -13,13 +13,13 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/trace"
 )
 
-func (s callsAPI) addTraces(api huma.API) {
+func (s *server) addTraces(api huma.API) {
 	op := openapi.Tagged("calls", openapi.Operation(api, http.MethodGet, "/traces/{id}", "trace-call",
 		"Show the SIP and H.323 messages of a call, both legs", client.RoleOperator, client.RoleBilling, client.RoleRouting))
 	op.Description = "Each node keeps its most recent SIP messages in memory. " +
@@ -61,7 +61,7 @@ type traceAnswer struct {
 }
 
 // trace collects the SIP messages of a live or ended call.
-func (s callsAPI) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) {
+func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) {
 	var r calls.CDR
 	var q trace.Query
 	var err error
@@ -86,8 +86,8 @@ func (s callsAPI) trace(ctx context.Context, in *getTrace) (*traceAnswer, error)
 		return nil, problem.NotFound("trace of call %s", in.ID).WithHint("messages are kept in memory for a few " +
 			"minutes only, and not at all for an unknown source or a connection that could not be opened")
 	}
-	if asking(ctx).token.Role != client.RoleAdmin {
-		messages = trace.Veil(messages)
+	if requesterFrom(ctx).token.Role != client.RoleAdmin {
+		messages = trace.Mask(messages)
 	}
 	out := &traceAnswer{Partial: err != nil}
 	var body bytes.Buffer
@@ -105,7 +105,7 @@ func (s callsAPI) trace(ctx context.Context, in *getTrace) (*traceAnswer, error)
 
 // recordOf returns the CDR of a call that is given by its ID or its CDR number. For a live call, only the identifiers,
 // the mapping gateway and the numbers as received are set. The argument field names the input in an error.
-func (s callsAPI) recordOf(ctx context.Context, field, text string) (r calls.CDR, err error) {
+func (s *server) recordOf(ctx context.Context, field, text string) (r calls.CDR, err error) {
 	var number uint64
 	if len(text) < hex.EncodedLen(len(r.Call)) {
 		if number, err = strconv.ParseUint(text, 10, 64); err != nil {

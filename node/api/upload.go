@@ -12,8 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/fsm/core"
-	"tandem/node/api/intake"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/intake"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/host/budget"
 	"tandem/node/office/deck"
@@ -27,7 +27,7 @@ const (
 
 // queueOf returns the queue that a request waits in, and the token or account whose queue limit applies. All tokens and
 // users of a customer share one limit.
-func queueOf(t *intake.Turns, who asker) (chan struct{}, core.Subject) {
+func queueOf(t *intake.Turns, who requester) (chan struct{}, core.Subject) {
 	if tenant := who.tenant(); tenant != "" {
 		return t.Customers, core.Subject{Kind: core.SubjectAccount, ID: tenant}
 	}
@@ -38,7 +38,7 @@ func queueOf(t *intake.Turns, who asker) (chan struct{}, core.Subject) {
 // request from one of them blocks the queue only while the node processes the file. Uploading the file and sending the
 // response do not block the queue, so a slow client cannot delay the others.
 func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
-	turn, owner := queueOf(&s.turns, asking(ctx.Context()))
+	turn, owner := queueOf(&s.turns, requesterFrom(ctx.Context()))
 	if !s.turns.Join(owner) {
 		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "%q already has %d files that are being processed", owner.ID, intake.MaxQueuedFiles).WithHint("wait until one of your earlier uploads has been processed, and then upload this file again")
 		p.RetryAfter = retryAfter
@@ -98,7 +98,7 @@ func uploaded(ctx context.Context, limit int64) ([]byte, error) {
 	if confinedTo(ctx) != "" {
 		limit = maxAgentUpload
 	}
-	return intake.Receive(asking(ctx).request, limit)
+	return intake.Receive(requesterFrom(ctx).request, limit)
 }
 
 // maxRowsFor returns the maximum number of prefixes in a rate deck that the API user may upload.

@@ -12,14 +12,14 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/fsm/access"
-	"tandem/node/api/intake"
+	"tandem/node/api/internal/intake"
 )
 
 func TestQueuedFilesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, arrived := &server{turns: intake.NewTurns()}, make(chan struct{})
 		upload := func(token, agent string, want int) {
-			ctx := context.WithValue(t.Context(), askerKey{}, asker{token: access.Token{ID: token, Role: access.RoleAgent, Agent: agent}})
+			ctx := context.WithValue(t.Context(), requesterKey{}, requester{token: access.Token{ID: token, Role: access.RoleAgent, Agent: agent}})
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
 			go func() {
 				s.inTurn(humago.NewContext(&huma.Operation{}, r, w), func(huma.Context) { <-arrived })
@@ -47,7 +47,7 @@ func TestStalledTenantHoldsNoTurn(t *testing.T) {
 		neverSent, sender := io.Pipe()
 		defer sender.Close()
 		upload := func(agent string, body io.Reader) {
-			ctx := context.WithValue(context.Background(), askerKey{}, asker{token: access.Token{Role: access.RoleAgent, Agent: agent}})
+			ctx := context.WithValue(context.Background(), requesterKey{}, requester{token: access.Token{Role: access.RoleAgent, Agent: agent}})
 			r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", body)
 			go s.inTurn(humago.NewContext(&huma.Operation{}, r, httptest.NewRecorder()), func(c huma.Context) {
 				_, _ = io.Copy(io.Discard, r.Body)

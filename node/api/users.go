@@ -11,20 +11,20 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
-	"tandem/node/api/openapi"
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/reset"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/login"
 )
 
-func (s accessAPI) addUsers(api huma.API) {
+func (s *server) addUsers(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("users", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	resource[*access.User, client.UserSettings, client.User]{
-		server: s.server, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: view.UserStatus,
+		server: s, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: view.UserStatus,
 		prepare: func(u *access.User, given map[string]any) error {
 			if password := passwordOf(given); password != "" {
 				return s.setPassword(u, password)
@@ -33,14 +33,14 @@ func (s accessAPI) addUsers(api huma.API) {
 		},
 	}.serve(api)
 	resource[*access.Role, client.RoleSettings, client.Role]{
-		server: s.server, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor},
+		server: s, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor},
 	}.serve(api)
 	openapi.Register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Unlock a user after failed sign-ins", client.RoleAdmin), s.unlockUser)
 	openapi.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List the sessions of signed-in users", client.RoleAuditor), s.sessions)
 	openapi.Register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
 	reset.API{
 		Mailer: s.cfg.Resets, CatchUp: s.catchUp, Meter: s.meter, SetPassword: s.setPassword,
-		From: func(ctx context.Context) string { return asking(ctx).from },
+		From: func(ctx context.Context) string { return requesterFrom(ctx).from },
 		Commit: func(ctx context.Context, body core.Body) (fsm.Result, error) {
 			defer s.cfg.Operator.Spread(ctx)
 			return s.propose(ctx, "", body)
@@ -51,7 +51,7 @@ func (s accessAPI) addUsers(api huma.API) {
 // minUserPassword is the minimum length of a user's password, in characters.
 const minUserPassword = 12
 
-func (s accessAPI) setPassword(u *access.User, password string) error {
+func (s *server) setPassword(u *access.User, password string) error {
 	if utf8.RuneCountInString(password) < minUserPassword {
 		return problem.BadField("body.password", "", "must have at least %d characters", minUserPassword)
 	}
@@ -70,13 +70,13 @@ type unlockUser struct {
 	Body client.Unlock
 }
 
-func (s accessAPI) unlockUser(ctx context.Context, in *unlockUser) (*object[client.Done], error) {
+func (s *server) unlockUser(ctx context.Context, in *unlockUser) (*object[client.Done], error) {
 	return s.remove(ctx, in.Key, &access.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
 }
 
 // sessions lists the active sign-in sessions. The page size limits the number of users per page, not the number of
 // sessions.
-func (s accessAPI) sessions(ctx context.Context, in *Paging) (*page[client.Session], error) {
+func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session], error) {
 	after, err := in.after()
 	if err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func (s accessAPI) sessions(ctx context.Context, in *Paging) (*page[client.Sessi
 	return listed(ctx, items, next, index), nil
 }
 
-func (s accessAPI) endSession(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
+func (s *server) endSession(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	user, session, _ := strings.Cut(in.ID, ":")
 	return s.remove(ctx, in.Key, &access.EndSession{User: user, Session: session})
 }

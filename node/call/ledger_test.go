@@ -301,5 +301,5 @@ func (l *books) emergency(start *calls.StartCall) bool {
 func (l *books) anyPassList() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state.Directory.Headers().AnyPassList()
+	return l.state.Directory.AnyPassList()
 }

@@ -89,7 +89,7 @@ func (st *steering) follow(now time.Time) {
 		if st.announcer.spoke() && st.media.session != nil {
 			st.resumeSequences(&rec)
 		}
-		if k.Deserted != 0 {
+		if k.PartnerLost != 0 {
 			st.count(Canceled)
 			st.teardown.failBy(now, core.ByCaller, core.EndCanceled, 487, 0)
 		}
@@ -109,9 +109,9 @@ func (st *steering) follow(now time.Time) {
 	}
 	end := &calls.EndCall{How: calls.EndDecision, Reason: core.EndNormal, By: core.ByServer}
 	switch played := local(k.Playback.Ends(rec.Answered)); {
-	case k.Deserted != 0:
+	case k.PartnerLost != 0:
 		end.Detail = "the call that this call was connected to has ended, failed or been transferred"
-		st.teardown.finish(now, end, local(k.Deserted))
+		st.teardown.finish(now, end, local(k.PartnerLost))
 	case k.Service == calls.ServiceVoicemail:
 		st.takeMessage(now, &rec)
 	case played.After(now):

@@ -40,7 +40,7 @@ func (st *steering) converse(now, since time.Time) {
 	}
 	played := since.Add(m.said.Length)
 	// Keys pressed during a node failover are lost, so the timeout starts again after the failover.
-	switch due := later(played, st.liveness.probe.since).Add(d.Patience); {
+	switch due := later(played, st.liveness.probe.since).Add(d.InputTimeout); {
 	case due.After(now):
 		st.followAt.set(due)
 	case d.Wait == menu.Ending:

@@ -15,9 +15,9 @@ import (
 // and tells the other nodes that its current run (incarnation) has ended. They take over as if its process had died.
 // The node rejoins when its disk works again.
 const (
-	// diskPatience is how long a disk write may hang. After this time, other nodes take over this node's service
+	// diskTimeout is how long a disk write may hang. After this time, other nodes take over this node's service
 	// addresses and calls. It is shorter than the commit timeout of an INVITE.
-	diskPatience = 2 * time.Second
+	diskTimeout = 2 * time.Second
 	// diskPoll is how often the disk is checked for a hung write.
 	diskPoll = 250 * time.Millisecond
 	// asideFlush is how long a node with a hung disk waits before it hands its calls over to other nodes. The wait lets
@@ -40,7 +40,7 @@ const (
 
 var (
 	errDisk    = errors.New("the node's disk hangs or is full, so other nodes have taken over its calls")
-	errRelapse = errors.New("the node's disk has hung repeatedly, so its addresses stay on other nodes for a while")
+	errRepeatedDiskHang = errors.New("the node's disk has hung repeatedly, so its addresses stay on other nodes for a while")
 )
 
 // relapses tracks how often this node's disk hangs. Repeated hangs delay the return of the node's service addresses
@@ -75,18 +75,18 @@ func (r *relapses) over(now time.Time) bool {
 // isStuck reports whether this node must give up its addresses and calls: its disk hangs, the disks of a majority of
 // the members work, and another node is available to take over.
 func (f *Agent) isStuck(ctx context.Context) bool {
-	hangs := func() bool { return f.cluster.DiskStalled() >= diskPatience }
+	hangs := func() bool { return f.cluster.DiskStalled() >= diskTimeout }
 	if !hangs() || !f.cluster.OthersStore() || f.calls == nil {
 		return false
 	}
-	_, ok := f.target(ctx, f.cfg.Link().Doubt)
+	_, ok := f.target(ctx, f.cfg.Link().RecentFault)
 	return ok && hangs() // check the disk again, because shared storage may have just recovered
 }
 
 // TakesCalls reports whether this node can accept new calls. If its disk hangs and no other node can take over, the
 // node keeps its live calls. It rejects new calls, because they would time out.
 func (f *Agent) TakesCalls() bool {
-	return f.Serving() && f.cluster.DiskStalled() < cmp.Or(f.cfg.CommitWait, 2*diskPatience)
+	return f.Serving() && f.cluster.DiskStalled() < cmp.Or(f.cfg.CommitWait, 2*diskTimeout)
 }
 
 // stepAside lets the other nodes take over this node's service addresses and calls, because its disk hangs or is full.

@@ -48,7 +48,7 @@ func (f *Agent) Drain(ctx context.Context, progress func(DrainStep)) error {
 	if err := f.setDrain(ctx, true); err != nil {
 		return err
 	}
-	f.Poke()
+	f.Wake()
 	var last DrainStep
 	for first := true; ; first = false {
 		step := f.drainStep(ctx)

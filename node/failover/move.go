@@ -54,10 +54,10 @@ func (f *Agent) handleReady() {
 			return nil, err
 		}
 		if len(home) > 0 && !f.relapses.over(time.Now()) {
-			return nil, errRelapse
+			return nil, errRepeatedDiskHang
 		}
 		_, err := f.cluster.ReadIndex(ctx)
-		return []byte{byte(f.cfg.Link().Doubt)}, err
+		return []byte{byte(f.cfg.Link().RecentFault)}, err
 	})
 }
 
@@ -86,8 +86,8 @@ func (f *Agent) RunMoves(ctx context.Context) error {
 	}
 }
 
-// Poke wakes RunMoves, so that it checks at once whether any service address must be moved.
-func (f *Agent) Poke() {
+// Wake wakes RunMoves, so that it checks at once whether any service address must be moved.
+func (f *Agent) Wake() {
 	select {
 	case f.moves <- struct{}{}:
 	default:
@@ -107,7 +107,7 @@ func (f *Agent) draining() (on bool) {
 // the addresses, this node keeps its existing calls until they end and rejects new calls.
 func (f *Agent) empty(ctx context.Context) {
 	for _, a := range f.served() {
-		to, ok := f.target(ctx, f.cfg.Link().Doubt)
+		to, ok := f.target(ctx, f.cfg.Link().RecentFault)
 		f.calls.Drain(!ok)
 		if !ok || ctx.Err() != nil {
 			return
@@ -195,7 +195,7 @@ func (f *Agent) sendHome(ctx context.Context) {
 	f.calls.Drain(false)
 	for _, a := range f.served() {
 		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) ||
-			!f.isReady(ctx, a.Home, []byte(a.IP), f.cfg.Link().Doubt) {
+			!f.isReady(ctx, a.Home, []byte(a.IP), f.cfg.Link().RecentFault) {
 			continue
 		}
 		if _, err := f.handOver(ctx, a, a.Home); err != nil {

@@ -83,9 +83,9 @@ func (m *Monitor) attempt(ctx context.Context, st *cluster.Status, d *alarms.Del
 	return failed
 }
 
-// isolationPatience is how long a node must be without a leader before it sends a notification, and also the delay
+// isolationGrace is how long a node must be without a leader before it sends a notification, and also the delay
 // between its attempts.
-const isolationPatience = 30 * time.Second
+const isolationGrace = 30 * time.Second
 
 // isolation tracks one period during which this node sees no cluster leader, and the notifications sent about it.
 type isolation struct {
@@ -98,7 +98,7 @@ type isolation struct {
 // log first, but that is impossible without a quorum. Each surviving node therefore sends this one itself, to the
 // notification channels that it last knew of.
 func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status, lost *isolation) {
-	if time.Since(lost.since) < time.Duration(lost.attempts+1)*isolationPatience {
+	if time.Since(lost.since) < time.Duration(lost.attempts+1)*isolationGrace {
 		return
 	}
 	lost.attempts++

@@ -33,9 +33,9 @@ var checkScopes = map[alarm.Kind]scope{
 	alarm.State: ofRule, alarm.Overload: ofRule, alarm.Ports: ofRule, alarm.Transcoding: ofRule, alarm.Reaper: ofRule, alarm.Certificate: ofRule,
 }
 
-// aftermath is the period after the start of an outage during which new symptoms are attributed to that outage. The
+// outageWindow is the period after the start of an outage during which new symptoms are attributed to that outage. The
 // period is limited so that a gateway that stays down for weeks does not hide other problems.
-const aftermath = 30 * time.Minute
+const outageWindow = 30 * time.Minute
 
 // grouped assigns each symptom (a detected problem) to an alarm group, after limiting the number of symptoms per rule.
 // It takes two lists: the symptoms that are detected now, and the symptoms already recorded in the replicated state.
@@ -49,7 +49,7 @@ func grouped(s *fsm.State, present, recorded []alarms.Symptom, now core.Time) []
 		present[i].Group = ownGroup(s, &present[i])
 	}
 	outages := slices.DeleteFunc(slices.Concat(recorded, present), func(y alarms.Symptom) bool {
-		return y.Subject == others || now.Sub(y.Since) > aftermath
+		return y.Subject == others || now.Sub(y.Since) > outageWindow
 	})
 	for i := range present {
 		y := &present[i]

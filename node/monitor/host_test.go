@@ -17,7 +17,7 @@ func TestHostGauges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var n uint64
 		h := Host{
-			Proc: t.TempDir(), Room: func() (uint64, uint64, error) { return 1, 10, nil },
+			Proc: t.TempDir(), DiskSpace: func() (uint64, uint64, error) { return 1, 10, nil },
 			Unsettled: func() int { return 7 }, RefusedSignIns: func() uint64 { return n },
 		}
 		if err := os.Mkdir(filepath.Join(h.Proc, "net"), 0o700); err != nil {

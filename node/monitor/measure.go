@@ -17,13 +17,13 @@ import (
 
 // measure computes the values of a metric for each subject, such as a gateway or customer. Subjects with too few calls
 // are omitted.
-type measure func(context.Context, *survey, *alarms.AlarmRule) (map[string]float64, error)
+type measure func(context.Context, *evaluation, *alarms.AlarmRule) (map[string]float64, error)
 
 // wholeCluster is the subject of metrics that apply to the cluster as a whole.
 const wholeCluster = "cluster"
 
-// survey is one round of measurements. It caches data that several rules need.
-type survey struct {
+// evaluation is one round of measurements. It caches data that several rules need.
+type evaluation struct {
 	*Config
 	status  *cluster.Status
 	now     core.Time
@@ -43,13 +43,13 @@ type liveCalls struct {
 	longest map[string]float64 // longest call in minutes, by account
 }
 
-func newSurvey(cfg *Config, st *cluster.Status, now core.Time) *survey {
-	return &survey{Config: cfg, status: st, now: now, traffic: map[span]map[string]*stats.Totals{}}
+func newEvaluation(cfg *Config, st *cluster.Status, now core.Time) *evaluation {
+	return &evaluation{Config: cfg, status: st, now: now, traffic: map[span]map[string]*stats.Totals{}}
 }
 
 // ended returns statistics on recently ended calls, grouped by the given dimension. They cover a period of the given
 // length that ends at the last full minute.
-func (v *survey) ended(ctx context.Context, by stats.Dimension, window time.Duration) (_ map[string]*stats.Totals, err error) {
+func (v *evaluation) ended(ctx context.Context, by stats.Dimension, window time.Duration) (_ map[string]*stats.Totals, err error) {
 	if v.Stats.Behind() {
 		return nil, errors.New("this node's statistics are still being counted")
 	}
@@ -61,7 +61,7 @@ func (v *survey) ended(ctx context.Context, by stats.Dimension, window time.Dura
 	return v.traffic[k], err
 }
 
-func (v *survey) talking() *liveCalls {
+func (v *evaluation) talking() *liveCalls {
 	if v.live != nil {
 		return v.live
 	}
@@ -98,7 +98,7 @@ func failures(t *stats.Totals) (sum float64, calls int64) {
 // ratio builds a metric for alarm rules. The metric is the average of a value over the calls that ended within the
 // rule's time window.
 func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)) measure {
-	return func(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
+	return func(ctx context.Context, v *evaluation, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
 		values := map[string]float64{}
 		for name, c := range traffic {
@@ -123,11 +123,11 @@ func drop(now, before, least float64) float64 {
 // is first raised to the given minimum, so that an idle gateway does not show a huge increase.
 func rise(now, before, least float64) float64 { return now/max(before, least) - 1 }
 
-// swing returns a metric for the change in concurrent answered calls, in percent. It compares the current number with
+// callCountChange returns a metric for the change in concurrent answered calls, in percent. It compares the current number with
 // the average over the alarm rule's time window. Pass the function drop to measure a decrease, or the function rise to
 // measure an increase. The average is computed from CDRs, so a new leader can use it immediately.
-func swing(by stats.Dimension, share func(now, before, least float64) float64) measure {
-	return func(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
+func callCountChange(by stats.Dimension, share func(now, before, least float64) float64) measure {
+	return func(ctx context.Context, v *evaluation, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)
 		if err != nil {
 			return nil, err
@@ -143,11 +143,11 @@ func swing(by stats.Dimension, share func(now, before, least float64) float64) m
 	}
 }
 
-func longestCalls(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
+func longestCalls(_ context.Context, v *evaluation, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.talking().longest, nil
 }
 
-func spending(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
+func spending(ctx context.Context, v *evaluation, r *alarms.AlarmRule) (map[string]float64, error) {
 	traffic, err := v.ended(ctx, stats.Customer, r.Window)
 	values := map[string]float64{}
 	for account, c := range traffic {
@@ -156,7 +156,7 @@ func spending(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]f
 	return values, err
 }
 
-func illegalCalls(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
+func illegalCalls(ctx context.Context, v *evaluation, r *alarms.AlarmRule) (map[string]float64, error) {
 	traffic, err := v.ended(ctx, stats.All, r.Window)
 	values := map[string]float64{}
 	for _, t := range traffic {
@@ -166,7 +166,7 @@ func illegalCalls(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[stri
 }
 
 // gauge returns the value of an alarm rule's metric on each node, keyed by node name.
-func gauge(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
+func gauge(ctx context.Context, v *evaluation, r *alarms.AlarmRule) (map[string]float64, error) {
 	if v.gauges == nil {
 		v.gauges = v.Gauges(ctx)
 	}
@@ -177,7 +177,7 @@ func gauge(ctx context.Context, v *survey, r *alarms.AlarmRule) (map[string]floa
 	return values, nil
 }
 
-func replicaLag(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
+func replicaLag(_ context.Context, v *evaluation, _ *alarms.AlarmRule) (map[string]float64, error) {
 	values := map[string]float64{}
 	for _, p := range v.status.Peers {
 		values[p.ID] = float64(p.Lag)
@@ -186,7 +186,7 @@ func replicaLag(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]f
 }
 
 // inState computes a metric from the replicated state alone.
-func (v *survey) inState(count func(s *fsm.State, values map[string]float64)) (map[string]float64, error) {
+func (v *evaluation) inState(count func(s *fsm.State, values map[string]float64)) (map[string]float64, error) {
 	values := map[string]float64{}
 	v.Node.View(func(s *fsm.State) { count(s, values) })
 	return values, nil
@@ -194,7 +194,7 @@ func (v *survey) inState(count func(s *fsm.State, values map[string]float64)) (m
 
 // restarts finds the nodes that restarted within the window. A quick restart may go unnoticed by the check for absent
 // nodes.
-func restarts(_ context.Context, v *survey, r *alarms.AlarmRule) (map[string]float64, error) {
+func restarts(_ context.Context, v *evaluation, r *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		for _, m := range s.Members.List() {
 			if m.Up && m.Since != m.Joined && v.now.Sub(m.Since) < r.Window {
@@ -206,7 +206,7 @@ func restarts(_ context.Context, v *survey, r *alarms.AlarmRule) (map[string]flo
 
 // addressesAway counts, for each node, the service addresses in its configuration that it does not currently own. It
 // skips nodes that an operator has drained.
-func addressesAway(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
+func addressesAway(_ context.Context, v *evaluation, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		for _, a := range s.Members.Addresses() {
 			if home, ok := s.Members.Member(a.Home); ok && !home.Draining && a.Owner != a.Home {
@@ -216,13 +216,13 @@ func addressesAway(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[strin
 	})
 }
 
-func backupAge(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
+func backupAge(_ context.Context, v *evaluation, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		values[wholeCluster] = v.now.Sub(s.Alarms.AlarmTotals().Backup).Hours()
 	})
 }
 
-func undelivered(_ context.Context, v *survey, _ *alarms.AlarmRule) (map[string]float64, error) {
+func undelivered(_ context.Context, v *evaluation, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
 		for channel, count := range s.Alarms.FailedDeliveries() {
 			values[channel] = float64(count)

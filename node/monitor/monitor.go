@@ -140,7 +140,7 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 		m.measured = time.Now()
 	}
 	unknown := map[string]bool{alarms.ExternalAlarm: true} // kinds of symptoms that are left unchanged in this round
-	round := newSurvey(&m.cfg, st, now)
+	round := newEvaluation(&m.cfg, st, now)
 	for _, r := range rules {
 		if unknown[r.ID] = !measuring; measuring {
 			found, err := round.evaluate(ctx, r, recorded)

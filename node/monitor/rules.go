@@ -22,7 +22,7 @@ const (
 	defaultWindow   = 15 * time.Minute
 	defaultMinCalls = 20
 	hysteresis      = 0.1              // as a fraction of the threshold
-	checkPatience   = 10 * time.Second // how long a failed check must last before its alarm opens
+	checkGrace   = 10 * time.Second // how long a failed check must last before its alarm opens
 )
 
 // metric describes a value that alarm rules compare with a threshold. It also holds the defaults of the built-in rule
@@ -63,12 +63,12 @@ var metrics = map[string]metric{
 			"gateway's quality, then contact the carrier: tandem route quality NAME",
 	},
 	"egress-drop": {
-		measure: swing(stats.Gateway, drop), scope: ofCarrier, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
+		measure: callCountChange(stats.Gateway, drop), scope: ofCarrier, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% fewer calls than before", meaning: "its calls are failing or going to other gateways", next: "check the gateway " +
 			"and recent changes to its settings: tandem gateway show NAME; tandem user audit search --since 1h",
 	},
 	"egress-rise": {
-		measure: swing(stats.Gateway, rise), scope: ofCarrier, followsCarrier: true, threshold: 200, patience: 2 * time.Minute, severity: core.Warning,
+		measure: callCountChange(stats.Gateway, rise), scope: ofCarrier, followsCarrier: true, threshold: 200, patience: 2 * time.Minute, severity: core.Warning,
 		text: "has %.0f%% more calls than before", meaning: "it is taking over the calls of another gateway, " +
 			"or the traffic is fraudulent", next: "review the quality " +
 			"of the other gateways, and the live calls: tandem route quality; tandem calls list",
@@ -84,12 +84,12 @@ var metrics = map[string]metric{
 			"for autodialler traffic", next: "review the gateway's CDRs: tandem cdr search --gateway NAME",
 	},
 	"ingress-drop": {
-		measure: swing(stats.Ingress, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
+		measure: callCountChange(stats.Ingress, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% fewer calls than before", meaning: "the customer cannot get through, or has moved its traffic to another provider", next: "review the " +
 			"gateway's CDRs, then contact the customer: tandem cdr search --gateway NAME",
 	},
 	"ingress-rise": {
-		measure: swing(stats.Ingress, rise), scope: ofCustomer, threshold: 200, patience: 2 * time.Minute, severity: core.Minor,
+		measure: callCountChange(stats.Ingress, rise), scope: ofCustomer, threshold: 200, patience: 2 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% more calls than before", meaning: "the customer is running a calling campaign, or an attacker is " +
 			"making calls on the customer's account", next: "review the live calls, then contact the customer: tandem calls list",
 	},
@@ -170,7 +170,7 @@ func network(text string, threshold uint32) metric {
 // ReadyRules returns the built-in alarm rules that every cluster has: one for each check and one for each metric.
 func ReadyRules() (rules []alarms.AlarmRule) {
 	for _, k := range alarm.Kinds() {
-		rule := alarms.AlarmRule{ID: string(k.Kind), For: checkPatience}
+		rule := alarms.AlarmRule{ID: string(k.Kind), For: checkGrace}
 		if k.Kind == alarm.Quality {
 			// When a gateway goes down, its call quality drops before the OPTIONS checks detect the outage. Delay the
 			// quality alarm, so that operators get only the more severe outage alarm.
@@ -208,7 +208,7 @@ func CheckRule(r *alarms.AlarmRule) error {
 }
 
 // evaluate checks a rule and returns the symptoms that it finds.
-func (v *survey) evaluate(ctx context.Context, r alarms.AlarmRule, recorded []alarms.Symptom) (found []alarms.Symptom, _ error) {
+func (v *evaluation) evaluate(ctx context.Context, r alarms.AlarmRule, recorded []alarms.Symptom) (found []alarms.Symptom, _ error) {
 	m := metrics[r.Metric]
 	r.Window, r.MinCalls = cmp.Or(r.Window, defaultWindow).Truncate(time.Minute), cmp.Or(r.MinCalls, defaultMinCalls)
 	values, err := m.measure(ctx, v, &r)

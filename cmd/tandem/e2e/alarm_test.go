@@ -44,7 +44,7 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 	}))
 	defer hook.Close()
 
-	d := newDesk(t, "100")
+	d := newConsoleUser(t, "100")
 	l := d.lab
 	queriesAnswer := l.prometheus()
 	changes := make(chan string, 100)

@@ -19,7 +19,7 @@ import (
 const (
 	crackerIP = "127.0.0.1" // sipvicious always sends from this address
 	scannerIP = "127.0.0.91"
-	friendIP  = "127.0.0.92"
+	trustedIP  = "127.0.0.92"
 	spooferIP = "127.0.0.93"
 )
 
@@ -32,7 +32,7 @@ func TestAttackers(t *testing.T) {
 	l.must("phone", "create", "1001", "--account", "acme", "--password", "wonderwall")
 	// The tools use the address of a registered phone, because an unknown source would get almost no responses.
 	registerPhone(t, &net.UDPAddr{IP: net.ParseIP(crackerIP), Port: 5099}, l.nodes[0], "1001", "wonderwall")
-	t.Run("wrong-source", l.strange)
+	t.Run("wrong-source", l.sendUnauthenticated)
 	t.Run("scanner", l.scanned)
 	t.Run("brute force", l.cracked)
 	t.Run("spoofed requests", l.spoofed)
@@ -41,8 +41,8 @@ func TestAttackers(t *testing.T) {
 	l.balanced(l.settled(10 * time.Second))
 }
 
-// vicious runs a sipvicious tool and returns its output. The tool is stopped if it keeps waiting for responses.
-func (l *lab) vicious(t *testing.T, tool string, args ...string) string {
+// runSIPVicious runs a sipvicious tool and returns its output. The tool is stopped if it keeps waiting for responses.
+func (l *lab) runSIPVicious(t *testing.T, tool string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
 	defer cancel()
@@ -55,10 +55,10 @@ func (l *lab) vicious(t *testing.T, tool string, args ...string) string {
 	return string(out)
 }
 
-// strange sends requests to all nodes from an address that has never authenticated. It gets at most five responses. A
+// sendUnauthenticated sends requests to all nodes from an address that has never authenticated. It gets at most five responses. A
 // later request is answered again, because a new phone at that address must not suffer for requests that were forged in
 // its name.
-func (l *lab) strange(t *testing.T) {
+func (l *lab) sendUnauthenticated(t *testing.T) {
 	scanner := newRaw(t, scannerIP)
 	methods := []string{"REGISTER", "INVITE", "OPTIONS", "SUBSCRIBE", "MESSAGE"}
 	for i := range 300 {
@@ -98,7 +98,7 @@ func (l *lab) scanned(t *testing.T) {
 		{"svwar", "--maximumtime", "1", "--force", "-m", "INVITE", "-e", "995-1005", l.nodes[2].ip},
 	} {
 		wg.Go(func() {
-			out := l.vicious(t, args[0], append([]string{"-P", strconv.Itoa(5090 + i)}, args[1:]...)...)
+			out := l.runSIPVicious(t, args[0], append([]string{"-P", strconv.Itoa(5090 + i)}, args[1:]...)...)
 			if !strings.Contains(out, "found nothing") {
 				t.Errorf("%v found\n%s", args, out)
 			}
@@ -111,7 +111,7 @@ func (l *lab) scanned(t *testing.T) {
 // challenged as before.
 func (l *lab) cracked(t *testing.T) {
 	words := strings.Repeat("guess\n", 50) + "wonderwall\n"
-	out := l.vicious(t, "svcrack", "--maximumtime", "1", "-u", "1001", "-d", l.file("words", "%s", words), l.nodes[0].ip)
+	out := l.runSIPVicious(t, "svcrack", "--maximumtime", "1", "-u", "1001", "-d", l.file("words", "%s", words), l.nodes[0].ip)
 	if strings.Contains(out, "| wonderwall") {
 		t.Errorf("svcrack found the password:\n%s", out)
 	}
@@ -119,7 +119,7 @@ func (l *lab) cracked(t *testing.T) {
 		list := l.must("blacklist", "list", "--list", "address")
 		return strings.Contains(list, crackerIP), list
 	})
-	friend := newRaw(t, friendIP)
+	friend := newRaw(t, trustedIP)
 	for i, m := range l.nodes {
 		if got := friend.ask(m, outside("REGISTER", m, friend, fmt.Sprintf("friend%d", i)), 3*time.Second); !strings.HasPrefix(got, "SIP/2.0 401") {
 			t.Errorf("%s does not challenge a legitimate user: %q", m.name, got)
@@ -161,7 +161,7 @@ func (l *lab) spoofed(t *testing.T) {
 	})
 	for i, answer := range answers {
 		bye := inside("BYE", answer, customer, 1_000_000)
-		if got := customer.insist(l.nodes[i%len(l.nodes)], bye); !strings.HasPrefix(got, "SIP/2.0 200") {
+		if got := customer.askWithRetries(l.nodes[i%len(l.nodes)], bye); !strings.HasPrefix(got, "SIP/2.0 200") {
 			t.Errorf("the right BYE of call %d got %q", i, got)
 		}
 	}
@@ -244,8 +244,8 @@ func (r *raw) ask(to *member, text string, within time.Duration) string {
 	}
 }
 
-// insist is like ask, but retransmits the request, because a full socket buffer may drop the first response.
-func (r *raw) insist(to *member, text string) (answer string) {
+// askWithRetries is like ask, but retransmits the request, because a full socket buffer may drop the first response.
+func (r *raw) askWithRetries(to *member, text string) (answer string) {
 	r.t.Helper()
 	for wait := 500 * time.Millisecond; answer == "" && wait <= 4*time.Second; wait *= 2 {
 		answer = r.ask(to, text, wait)

@@ -128,7 +128,7 @@ func (s *installed) steal(i int) stolen {
 // impostor is a connection to the cluster port. It writes the frames by hand, as an attacker would.
 type impostor struct{ net.Conn }
 
-func (a *attacker) pose(t *testing.T, as stolen, at *host) impostor {
+func (a *attacker) impersonate(t *testing.T, as stolen, at *host) impostor {
 	t.Helper()
 	conn, err := a.dial(t.Context(), "tcp", at.ip.String()+":7946")
 	succeeds(t, err)

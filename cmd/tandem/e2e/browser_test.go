@@ -22,8 +22,8 @@ type browser struct {
 	tab context.Context
 }
 
-// patience is the timeout for each step in the console. It allows for a machine that is busy with other tests.
-const patience = 45 * time.Second
+// stepTimeout is the timeout for each step in the console. It allows for a machine that is busy with other tests.
+const stepTimeout = 45 * time.Second
 
 // helpers are JavaScript functions that every script can use.
 const helpers = `
@@ -33,7 +33,7 @@ const helpers = `
 
 func newBrowser(t *testing.T, url, user, password string, more ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU, chromedp.StartTimeout(patience),
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU, chromedp.StartTimeout(stepTimeout),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true))
 	allocator, quit := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	t.Cleanup(quit)
@@ -91,7 +91,7 @@ func (b *browser) text() string { return eval[string](b, `return top.innerText`)
 // until waits for a script to return true.
 func (b *browser) until(what, script string, args ...any) {
 	b.t.Helper()
-	within(b.t, patience, what, func() (bool, string) {
+	within(b.t, stepTimeout, what, func() (bool, string) {
 		if eval[bool](b, script, args...) {
 			return true, ""
 		}
@@ -159,7 +159,7 @@ func (b *browser) download(button string) (path, content string) {
 	_, err := chromedp.CallBrowser(b.tab, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir})
 	succeeds(b.t, err)
 	b.click(button)
-	within(b.t, patience, "the file of "+button, func() (bool, string) {
+	within(b.t, stepTimeout, "the file of "+button, func() (bool, string) {
 		files, err := os.ReadDir(dir)
 		if len(files) != 1 || strings.HasPrefix(files[0].Name(), ".") || strings.HasSuffix(files[0].Name(), ".crdownload") {
 			return false, fmt.Sprint(files, err)

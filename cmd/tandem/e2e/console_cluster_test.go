@@ -20,12 +20,12 @@ func (s *installed) browse(node int) *browser {
 	store := filepath.Join(home, ".pki", "nssdb")
 	succeeds(s.t, os.MkdirAll(store, 0o700))
 	succeeds(s.t, exec.Command("certutil", "-d", "sql:"+store, "-A", "-n", "tandem", "-t", "C,,", "-i", s.ca()).Run())
-	s.tandem("user", "create", "olga", "--role", "admin", "--password", deskPassword)
+	s.tandem("user", "create", "olga", "--role", "admin", "--password", consolePassword)
 	atDesk := chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
 		there := s.desk.command(cmd.Path, cmd.Args[1:]...)
 		cmd.Path, cmd.Args = there.Path, there.Args
 	})
-	return newBrowser(s.t, "https://"+s.hosts[node].ip.String()+":8443", "olga", deskPassword, atDesk, chromedp.Env("HOME="+home))
+	return newBrowser(s.t, "https://"+s.hosts[node].ip.String()+":8443", "olga", consolePassword, atDesk, chromedp.Env("HOME="+home))
 }
 
 // A cluster that "tandem init" has installed is administered from another machine, over TLS.

@@ -12,7 +12,7 @@ const escapeKey = "\x1b"
 
 // Forms show only what applies, explain their defaults and errors, and keep unsaved input.
 func TestConsoleForms(t *testing.T) {
-	d := newDesk(t, "100")
+	d := newConsoleUser(t, "100")
 	axe, err := os.ReadFile("../../../node/api/console/node_modules/axe-core/axe.min.js")
 	succeeds(t, err)
 	d.run(string(axe))
@@ -22,13 +22,13 @@ func TestConsoleForms(t *testing.T) {
 	d.deckWithUnknownTitles()
 }
 
-func (d *desk) startForm(collection string) {
+func (d *consoleUser) startForm(collection string) {
 	d.t.Helper()
 	d.run(`location.hash = args[0] + "?create=true"`, collection)
 	d.until("the form", `return !!find("button", "Create")`)
 }
 
-func (d *desk) hasAtMostTenFields() {
+func (d *consoleUser) hasAtMostTenFields() {
 	d.t.Helper()
 	if n := eval[int](d.browser, `return [...top.querySelectorAll(".field")].filter((f) => f.checkVisibility()).length`); n > 10 {
 		d.t.Errorf("a new trunk shows %d fields", n)
@@ -36,7 +36,7 @@ func (d *desk) hasAtMostTenFields() {
 }
 
 // choose types into a picker and clicks one of the choices that it offers.
-func (d *desk) choose(field, typed, value string) {
+func (d *consoleUser) choose(field, typed, value string) {
 	d.t.Helper()
 	d.run(`find("label", args[0]).control.focus()`, field)
 	d.press(typed)
@@ -46,7 +46,7 @@ func (d *desk) choose(field, typed, value string) {
 		return !!option`, value)
 }
 
-func (d *desk) newTrunk() {
+func (d *consoleUser) newTrunk() {
 	d.startForm("/gateways/mapping")
 	d.hasAtMostTenFields()
 	d.choose("Customer account", "ac", "acme")
@@ -70,7 +70,7 @@ func (d *desk) newTrunk() {
 	d.sees("History")
 }
 
-func (d *desk) advancedSettings() {
+func (d *consoleUser) advancedSettings() {
 	search := func(text string) {
 		d.run(`const field = top.querySelector("[aria-label='Search advanced settings']"); field.focus(); field.select()`)
 		d.press(text)
@@ -98,7 +98,7 @@ func (d *desk) advancedSettings() {
 	d.seesNo("Advanced settings")
 }
 
-func (d *desk) settingsByRole() {
+func (d *consoleUser) settingsByRole() {
 	d.startForm("/accounts")
 	d.fill("Account type", "vendor")
 	d.sees("We pay in advance")
@@ -119,7 +119,7 @@ func (d *desk) settingsByRole() {
 	d.click("✕", "Discard changes")
 }
 
-func (d *desk) deckWithUnknownTitles() {
+func (d *consoleUser) deckWithUnknownTitles() {
 	d.lab.must("rate", "table", "create", "odd", "--currency", "USD")
 	d.run(`location.hash = "/rate-tables?open=odd"`)
 	d.sees("History")

@@ -9,7 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-func (d *desk) priceListAndBill() {
+func (d *consoleUser) priceListAndBill() {
 	d.click("For a customer")
 	d.fill("Markup in percent", "12")
 	d.click("Save the rate deck")

@@ -18,7 +18,7 @@ func TestConsoleFirstDay(t *testing.T) {
 	l := initializedWith(t, 1)
 	l.start(l.nodes[0])
 	l.ready()
-	d := deskAt(t, l)
+	d := consoleUserAt(t, l)
 	d.loadAxe()
 	d.firstBilledCall()
 	d.payCarrier()
@@ -30,7 +30,7 @@ func TestConsoleFirstDay(t *testing.T) {
 	d.resetPassword()
 }
 
-func (d *desk) firstBilledCall() {
+func (d *consoleUser) firstBilledCall() {
 	d.sees("0 of 4 steps done")
 	d.inspect("first day empty")
 	d.click("New carrier")
@@ -66,7 +66,7 @@ func (d *desk) firstBilledCall() {
 	d.seesNo("steps done")
 }
 
-func (d *desk) payCarrier() {
+func (d *consoleUser) payCarrier() {
 	d.click("Carriers", "telco")
 	d.sees("We owe")
 	d.click("Pay this carrier")
@@ -78,7 +78,7 @@ func (d *desk) payCarrier() {
 	d.inspect("first day carrier")
 }
 
-func (d *desk) findAndUndoPayment() {
+func (d *consoleUser) findAndUndoPayment() {
 	d.click("Customers", "acme", "Payment")
 	d.fill("Amount (USD)", "900", "Payment method", "card", "Reference", "CARD-4711")
 	d.click("Confirm")
@@ -93,7 +93,7 @@ func (d *desk) findAndUndoPayment() {
 	d.sees("Undone")
 }
 
-func (d *desk) listWhoRunsOut() {
+func (d *consoleUser) listWhoRunsOut() {
 	d.lab.must("account", "zero", "acme", "--yes")
 	d.lab.must("account", "topup", "acme", "3") // today's call has cost at least 1.00
 	d.lab.must("account", "create", "idle", "--type", "client", "--currency", "USD")
@@ -118,7 +118,7 @@ func (d *desk) listWhoRunsOut() {
 	d.until("both are locked", `return [...top.querySelectorAll("td .badge")].filter((b) => b.innerText === "Locked").length === 2`)
 }
 
-func (d *desk) explainRejection() {
+func (d *consoleUser) explainRejection() {
 	defer d.dial(customerIP, "4420", load.CallersConfig{CPS: 10, Calls: 1})()
 	d.findRecord("442000000")
 	d.sees("403 Locked")
@@ -126,7 +126,7 @@ func (d *desk) explainRejection() {
 	d.sees("Customer acme", "Active")
 }
 
-func (d *desk) setUpReseller() {
+func (d *consoleUser) setUpReseller() {
 	d.click("Resellers", "New reseller")
 	d.fill("ID", "north", "Networks", newCustomer, "Price per minute", "7", "Credit limit", "100")
 	d.click("Create reseller")
@@ -160,15 +160,15 @@ func (d *desk) setUpReseller() {
 }
 
 // useCustomRole creates a role and a user who has it. No screen or tab that the role is offered may be rejected.
-func (d *desk) useCustomRole() {
+func (d *consoleUser) useCustomRole() {
 	d.click("Sign out")
-	d.signIn("olga", deskPassword)
+	d.signIn("olga", consolePassword)
 	d.create("Roles", "ID", "support", "Accounts and packages", "edit")
 	d.click("✕")
 	d.inspect("first day roles")
-	d.create("Users", "ID", "sam", "Access role", "custom", "Custom role", "support", "Login password", deskPassword)
+	d.create("Users", "ID", "sam", "Access role", "custom", "Custom role", "support", "Login password", consolePassword)
 	d.click("✕", "Sign out")
-	d.signIn("sam", deskPassword)
+	d.signIn("sam", consolePassword)
 	d.run(`const fetched = fetch;
 		window.fetch = async (...request) => {
 			const response = await fetched(...request);
@@ -196,7 +196,7 @@ func (d *desk) useCustomRole() {
 	visitAll()
 }
 
-func (d *desk) resetPassword() {
+func (d *consoleUser) resetPassword() {
 	d.click("Sign out", "Forgot your password?")
 	d.sees("ask your provider")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -206,7 +206,7 @@ func (d *desk) resetPassword() {
 	smtp := mailtest.Serve(l, mailtest.Config{})
 	defer smtp.Close()
 	d.lab.must("alarm", "channel", "create", "default", "--url", "smtp+plain://"+l.Addr().String(), "--from", "noc@example.com", "--reset-url", "http://"+d.home.http())
-	d.lab.must("user", "create", "pat+noc@example.com", "--role", "viewer", "--password", deskPassword)
+	d.lab.must("user", "create", "pat+noc@example.com", "--role", "viewer", "--password", consolePassword)
 
 	d.click("Back to sign-in", "Forgot your password?")
 	d.sees("We will mail you a link")
@@ -214,7 +214,7 @@ func (d *desk) resetPassword() {
 	d.inspect("first day forgot password")
 	d.click("Send a reset link")
 	d.sees("a link is on its way")
-	within(d.t, patience, "the mail arrives", func() (bool, string) { return len(smtp.Inbox) > 0, "" })
+	within(d.t, stepTimeout, "the mail arrives", func() (bool, string) { return len(smtp.Inbox) > 0, "" })
 	d.run(`location.assign(args[0])`, regexp.MustCompile(`http://\S+`).FindString((<-smtp.Inbox).Text))
 	d.fill("New password", "eight busy otters")
 	d.inspect("first day new password")

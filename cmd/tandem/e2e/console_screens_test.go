@@ -182,7 +182,7 @@ func (b *browser) inspect(name string) {
 // when the test has the machine to itself.
 func TestConsoleBudgets(t *testing.T) {
 	calls := length(300, 20_000)
-	d := newDesk(t, "1000000")
+	d := newConsoleUser(t, "1000000")
 	paint := eval[float64](d.browser, `
 		return new Promise((done) => new PerformanceObserver((list) => done(list.getEntries().at(-1).startTime)).observe({ type: "paint", buffered: true }))`)
 	d.lab.must("gateway", "set", "acme", "--role", "mapping", "--media", "off", "--max-cps", "1000")
@@ -244,7 +244,7 @@ func (b *browser) memory() (most int) {
 // costOfWatching returns the percentage of a core that the node uses to serve the open screen. One refresh is too short
 // to measure, so the page's clock is advanced from one refresh to the next. The result includes the node's work for its
 // calls during that time.
-func (d *desk) costOfWatching() float64 {
+func (d *consoleUser) costOfWatching() float64 {
 	seconds := length(20, 200)
 	hundredths := func() (sum int) { // CPU time in 1/100 s, in user and kernel mode
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.home.proc.cmd.Process.Pid))

@@ -21,29 +21,29 @@ import (
 )
 
 const (
-	deskPassword = "seven lazy herons"
+	consolePassword = "seven lazy herons"
 	newCustomer  = "127.0.0.73"
 	otherVendor  = "127.0.0.74"
 )
 
-// desk is an operator at the console of a lab's leader.
-type desk struct {
+// consoleUser is an operator at the console of a lab's leader.
+type consoleUser struct {
 	*browser
 	lab   *lab
 	home  *member // the node that served the page
 	peers sync.WaitGroup
 }
 
-func newDesk(t *testing.T, funds string) *desk {
-	return deskAt(t, newLab(t, funds, ""))
+func newConsoleUser(t *testing.T, funds string) *consoleUser {
+	return consoleUserAt(t, newLab(t, funds, ""))
 }
 
-func deskAt(t *testing.T, l *lab) *desk {
-	l.must("user", "create", "olga", "--role", "admin", "--password", deskPassword)
-	d := &desk{lab: l, home: l.leader()}
+func consoleUserAt(t *testing.T, l *lab) *consoleUser {
+	l.must("user", "create", "olga", "--role", "admin", "--password", consolePassword)
+	d := &consoleUser{lab: l, home: l.leader()}
 	t.Cleanup(d.peers.Wait)
 	d.answerAt(vendorIP)
-	d.browser = newBrowser(t, "http://"+d.home.http(), "olga", deskPassword)
+	d.browser = newBrowser(t, "http://"+d.home.http(), "olga", consolePassword)
 	return d
 }
 
@@ -51,7 +51,7 @@ func listenUDP(a netip.AddrPort) (net.PacketConn, error) {
 	return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 }
 
-func (d *desk) answerAt(ip string) {
+func (d *consoleUser) answerAt(ip string) {
 	t := d.lab.t
 	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), vendorPort)})
 	if err != nil {
@@ -61,7 +61,7 @@ func (d *desk) answerAt(ip string) {
 }
 
 // dial makes calls in the background, until stop is called.
-func (d *desk) dial(ip, callee string, cfg load.CallersConfig) (stop func()) {
+func (d *consoleUser) dial(ip, callee string, cfg load.CallersConfig) (stop func()) {
 	cfg.Listen, cfg.Addr = listenUDP, netip.AddrPortFrom(netip.MustParseAddr(ip), customerPort)
 	cfg.Callee = func(n int) string { return fmt.Sprintf("%s%05d", callee, n) }
 	for _, m := range d.lab.nodes {
@@ -83,7 +83,7 @@ func (d *desk) dial(ip, callee string, cfg load.CallersConfig) (stop func()) {
 
 // An operator's jobs, from start to end, with nothing but the console.
 func TestConsoleJobs(t *testing.T) {
-	d := newDesk(t, "100")
+	d := newConsoleUser(t, "100")
 	d.picture("job first steps")
 	d.newCustomer()
 	d.whyRefused()
@@ -103,7 +103,7 @@ func TestConsoleJobs(t *testing.T) {
 	d.payWhileTheLeaderDies()
 }
 
-func (d *desk) create(screen string, fields ...string) {
+func (d *consoleUser) create(screen string, fields ...string) {
 	d.t.Helper()
 	d.open(screen, "Screen")
 	d.click("New")
@@ -112,14 +112,14 @@ func (d *desk) create(screen string, fields ...string) {
 	d.sees("History")
 }
 
-func (d *desk) upload(deck string) {
+func (d *consoleUser) upload(deck string) {
 	d.t.Helper()
 	d.lab.file("deck.csv", "%s", deck)
 	d.click("Import")
 	d.do(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{filepath.Join(d.lab.dir, "deck.csv")}))
 }
 
-func (d *desk) newCustomer() {
+func (d *consoleUser) newCustomer() {
 	d.create("Rate tables", "ID", "gold", "Rate currency", "USD")
 	d.upload("Our best prices\nDestination,Code,Rate,Blocks\nGermany,49,0.25,60/60\nFrance,33,0.10,60/60\n")
 	d.sees("not recognised")
@@ -137,7 +137,7 @@ func (d *desk) newCustomer() {
 }
 
 // findRecord searches until the CDR of a call appears, and opens it.
-func (d *desk) findRecord(callee string) {
+func (d *consoleUser) findRecord(callee string) {
 	d.t.Helper()
 	d.open(callee, "Call records")
 	d.until("the record of "+callee, `
@@ -146,7 +146,7 @@ func (d *desk) findRecord(callee string) {
 	d.click(callee)
 }
 
-func (d *desk) whyRefused() {
+func (d *consoleUser) whyRefused() {
 	defer d.dial(newCustomer, "49301", load.CallersConfig{CPS: 10, Calls: 1})()
 	d.findRecord("4930100000")
 	d.sees("402 No money")
@@ -159,7 +159,7 @@ func (d *desk) whyRefused() {
 	d.sees("+20.00 USD")
 }
 
-func (d *desk) firstCall() {
+func (d *consoleUser) firstCall() {
 	defer d.dial(newCustomer, "49302", load.CallersConfig{CPS: 10, Calls: 1, Talk: time.Minute, RTP: true})()
 	d.open("Live calls", "Screen")
 	d.sees("Answered", "0:0", "0.25 USD")
@@ -169,7 +169,7 @@ func (d *desk) firstCall() {
 	d.downloads("Download pcap", "INVITE sip:4930200000")
 	id := eval[string](d.browser, `return location.hash.split("open=")[1]`)
 	for _, m := range d.lab.nodes { // two of the nodes must ask the call's owner
-		within(d.t, patience, m.name+" knows the call's RTP", func() (bool, string) {
+		within(d.t, stepTimeout, m.name+" knows the call's RTP", func() (bool, string) {
 			call, _, err := m.api.Call(d.t.Context(), id)
 			return call.MediaA.Packets > 0, fmt.Sprint(err)
 		})
@@ -182,7 +182,7 @@ func (d *desk) firstCall() {
 	d.downloads("Export CSV", `"20.00"`)
 }
 
-func (d *desk) deckForMonday() {
+func (d *consoleUser) deckForMonday() {
 	priceIs := func(want string) {
 		d.t.Helper()
 		if got := d.lab.must("rate", "at", "gold", "4930", "2090-01-04"); !strings.Contains(got, want) {
@@ -205,7 +205,7 @@ func (d *desk) deckForMonday() {
 	d.downloads("Export CSV", "Germany")
 }
 
-func (d *desk) badCarrier() {
+func (d *consoleUser) badCarrier() {
 	d.answerAt(otherVendor)
 	d.create("Routing gateways", "ID", "reserve", "Carrier account", "carrier", "IP addresses", otherVendor, "Destination prefixes", "any", "Route priority", "9")
 	defer d.dial(customerIP, "33", load.CallersConfig{CPS: 5, Talk: time.Second})()
@@ -222,7 +222,7 @@ func (d *desk) badCarrier() {
 	d.sees("In service", "olga", "undo of change")
 }
 
-func (d *desk) editAgainstAColleague() {
+func (d *consoleUser) editAgainstAColleague() {
 	d.open("blue", "Account")
 	d.click("Settings")
 	d.fill("Display name", "Blue Ltd")
@@ -236,7 +236,7 @@ func (d *desk) editAgainstAColleague() {
 	d.sees("Blue GmbH Blue SE")
 }
 
-func (d *desk) dialPlan() {
+func (d *consoleUser) dialPlan() {
 	d.open("blue-sbc", "Mapping gateway")
 	d.click("Settings", "Number rules")
 	d.run(`top.querySelector("[aria-label='Callee dial plan'] .members input").focus()`)
@@ -252,7 +252,7 @@ func (d *desk) dialPlan() {
 }
 
 // The command line that "Copy as command" copies must be accepted by the program.
-func (d *desk) copyCommands() {
+func (d *consoleUser) copyCommands() {
 	d.run(`navigator.clipboard.writeText = async (text) => (window.copied = text)`)
 	try := func() string {
 		d.click("Copy as command")
@@ -277,7 +277,7 @@ func (d *desk) copyCommands() {
 	d.sees("any 44,49")
 }
 
-func (d *desk) hostileCall() {
+func (d *consoleUser) hostileCall() {
 	const markup = "<img src=x onerror=faults.push(1)><script>faults.push(2)</script>"
 	conn, err := listenUDP(netip.AddrPortFrom(netip.MustParseAddr(customerIP), 0))
 	if err != nil {
@@ -298,14 +298,14 @@ func (d *desk) hostileCall() {
 	}
 }
 
-func (d *desk) tryNumber(number, want string) {
+func (d *consoleUser) tryNumber(number, want string) {
 	d.t.Helper()
 	d.until("a tester", `const field = top.querySelector("[aria-label='Try a number']"); field?.select(); field?.focus(); return !!field`)
 	d.press(number + "\r")
 	d.sees(want)
 }
 
-func (d *desk) tightenBlacklist() {
+func (d *consoleUser) tightenBlacklist() {
 	const robot = "4420777000"
 	var ended sync.WaitGroup
 	ended.Add(5)
@@ -330,7 +330,7 @@ func (d *desk) tightenBlacklist() {
 	d.downloads("Export CSV", "MALICIOUS_CALL_LIMIT")
 }
 
-func (d *desk) numberGroup() {
+func (d *consoleUser) numberGroup() {
 	d.create("Number groups", "ID", "premium", "Number prefixes", "49900")
 	d.tryNumber("+49 900 1", "Contains 499001")
 	d.tryNumber("4930", "Does not contain 4930")
@@ -338,7 +338,7 @@ func (d *desk) numberGroup() {
 	d.sees("not found")
 }
 
-func (d *desk) liftFraudIncident() {
+func (d *consoleUser) liftFraudIncident() {
 	d.lab.must("fraud", "rule", "create", "few", "--prefixes", "338", "--max-attempts", "1")
 	defer d.dial(customerIP, "338", load.CallersConfig{CPS: 10, Calls: 2, Talk: time.Millisecond})()
 	d.open("Route quality", "Screen")
@@ -351,11 +351,11 @@ func (d *desk) liftFraudIncident() {
 	d.sees("No entries.")
 }
 
-func (d *desk) reseller() {
+func (d *consoleUser) reseller() {
 	d.lab.must("account", "create", "north", "--type", "client", "--currency", "USD", "--rate-table", "sell", "--is-agent")
-	d.create("Users", "ID", "nora", "Access role", "agent", "Own account", "north", "Login password", deskPassword)
+	d.create("Users", "ID", "nora", "Access role", "agent", "Own account", "north", "Login password", consolePassword)
 	d.click("✕", "Sign out")
-	d.signIn("nora", deskPassword)
+	d.signIn("nora", consolePassword)
 	d.click("Accounts", "New")
 	d.fill("ID", "north.bakery", "Account type", "client", "Account currency", "USD", "Rate table", "sell")
 	d.picture("job reseller form")
@@ -372,28 +372,28 @@ func (d *desk) reseller() {
 		}
 	})
 	d.click("Sign out")
-	d.signIn("olga", deskPassword)
+	d.signIn("olga", consolePassword)
 }
 
-func (d *desk) secondFactor() {
+func (d *consoleUser) secondFactor() {
 	d.open("Your login", "Screen")
 	d.click("Set up an authenticator app")
 	d.sees("Scan the QR code")
 	d.picture("job authenticator")
 	secret := eval[string](d.browser, `return top.querySelector("code").innerText.replaceAll(" ", "")`)
-	d.fill("One-time code", login.Code(secret, time.Now()), "Current password", deskPassword)
+	d.fill("One-time code", login.Code(secret, time.Now()), "Current password", consolePassword)
 	d.click("Confirm", "Sign out")
-	d.fill("User", "olga", "Password", deskPassword)
+	d.fill("User", "olga", "Password", consolePassword)
 	d.click("Sign in")
 	d.sees("wrong user name, password or code")
 	d.picture("job sign in")
 	d.fill("One-time code", login.Code(secret, time.Now().Add(30*time.Second)))
-	d.signIn("olga", deskPassword)
+	d.signIn("olga", consolePassword)
 }
 
 // This is the worst moment for a failure: the payment is committed, but the leader, which also served the page, dies
 // before the page gets the response.
-func (d *desk) payWhileTheLeaderDies() {
+func (d *consoleUser) payWhileTheLeaderDies() {
 	d.open("blue", "Account")
 	d.run(`const real = fetch;
 		window.fetch = async (url, options) => {

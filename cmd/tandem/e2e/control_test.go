@@ -79,7 +79,7 @@ func TestCallControl(t *testing.T) {
 
 // TestConsoleCallControl stores a sound, and tests, places, plays to and transfers calls in the console.
 func TestConsoleCallControl(t *testing.T) {
-	d := newDesk(t, "100")
+	d := newConsoleUser(t, "100")
 	wav := filepath.Join(d.lab.dir, "notice.wav")
 	writeTone(d.t, wav, 1100)
 	d.open("Sounds", "Screen")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/cmd/tandem/objects"
+	"tandem/cmd/tandem/internal/objects"
 )
 
 // TestSoftphoneAsGateway registers baresip as a routing gateway from behind a NAT. Another softphone calls through it,

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cmd/tandem/objects"
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/node/client"
 	"tandem/sip/h323/h323test"
 	"tandem/sip/h323/pdu"

@@ -20,9 +20,9 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
-	"tandem/cmd/tandem/objects"
 	"tandem/node/client"
 )
 

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cmd/tandem/objects"
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
@@ -313,7 +313,7 @@ func (x *intrusion) removedNode(t *testing.T) {
 			command, err := fsm.AppendCommand(nil, &core.Command{Origin: core.Origin{Node: "n3", Incarnation: incarnation, Seq: uint64(seq + 1), Low: 1}, Body: body})
 			succeeds(t, err)
 			const commands, priority = 1, 0
-			answer, err := x.attacker.pose(t, disk, h).call("cluster.batch", slices.Concat([]byte{commands, priority}, counted(""), counted(command)))
+			answer, err := x.attacker.impersonate(t, disk, h).call("cluster.batch", slices.Concat([]byte{commands, priority}, counted(""), counted(command)))
 			if !strings.Contains(answer, "was removed") {
 				t.Errorf("%v at %s: %q, %v", body.Kind(), h.ip, answer, err)
 			}
@@ -331,7 +331,7 @@ func (x *intrusion) certificateOfTheCA(t *testing.T) {
 	block, _ := pem.Decode(text)
 	as := x.steal(2)
 	as.cert.Certificate, as.cert.Leaf = [][]byte{block.Bytes}, nil
-	if _, err := x.attacker.pose(t, as, x.hosts[0]).call("node.alarms", nil); err == nil {
+	if _, err := x.attacker.impersonate(t, as, x.hosts[0]).call("node.alarms", nil); err == nil {
 		t.Error("it is taken for a node's")
 	}
 	x.reports(t, 0, "tandem_build_info")

@@ -19,7 +19,7 @@ type row struct {
 	bothWays bool              // run twice: with x as caller and y as carrier, and then swapped
 	only     string            // transport; empty: UDP and TCP
 	exact    bool              // SIPp does not absorb retransmissions, so the ladder must list them all
-	patient  bool              // a minute may pass without a message
+	longTimeout  bool              // a minute may pass without a message
 	numbers  string            // prefix of the called number, which selects the rate
 	each     []string          // the row runs once for each of these values, which replaces {each}
 	twice    string            // parties that receive two calls, both of which follow the ladder
@@ -122,7 +122,7 @@ func (r *row) setting(words []string, line string) bool {
 	case words[0] == "exact":
 		r.exact = true
 	case words[0] == "patient":
-		r.patient = true
+		r.longTimeout = true
 	case words[0] == "only":
 		r.only = rest
 	case words[0] == "numbers":

@@ -100,7 +100,7 @@ func readMatrix(t *testing.T) []*row {
 		}
 		rows = append(rows, readRows(t, filepath.Base(f), string(text), fragments)...)
 	}
-	slices.SortStableFunc(rows, func(a, b *row) int { return order(b.patient) - order(a.patient) })
+	slices.SortStableFunc(rows, func(a, b *row) int { return order(b.longTimeout) - order(a.longTimeout) })
 	return rows
 }
 
@@ -293,7 +293,7 @@ func (r *run) sipp(ctx context.Context, party string) *exec.Cmd {
 	}
 	port := r.port(party)
 	silence, all := "10000", "30s"
-	if r.row.patient {
+	if r.row.longTimeout {
 		silence, all = "60000", "80s"
 	}
 	args := []string{

@@ -16,8 +16,8 @@ const (
 	carrierIP    = "10.0.0.51"
 )
 
-// strike is a fault that takes a node out of service for a while.
-type strike struct {
+// nodeFault is a fault that takes a node out of service for a while.
+type nodeFault struct {
 	name string
 	do   func(node int)
 	undo func(node int)
@@ -25,13 +25,13 @@ type strike struct {
 }
 
 // strikes lists the faults that a cluster must survive in any kind of network.
-func (s *installed) strikes() []strike {
+func (s *installed) strikes() []nodeFault {
 	send := func(i int, signal syscall.Signal) {
 		if err := s.procs[i].cmd.Process.Signal(signal); err != nil {
 			s.t.Error(err)
 		}
 	}
-	return []strike{
+	return []nodeFault{
 		{"kill", func(i int) { s.kill(i, false) }, s.start, 2 * time.Second},
 		{"kill with the watchdog", func(i int) { s.kill(i, true) }, s.start, 3 * time.Second},
 		{"restart", func(i int) { s.procs[i].signal(syscall.SIGTERM, 40*time.Second) }, s.start, 0},
@@ -46,7 +46,7 @@ func TestAddressesMove(t *testing.T) {
 	e := newEthernet(t)
 	office := e.office("office", officePublic)
 	s := e.install("--service", "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23")
-	s.bear(office, true, s.strikes()[1:], 3*time.Second)
+	s.callDuringFaults(office, true, s.strikes()[1:], 3*time.Second)
 }
 
 // TestAddressesStay is like TestAddressesMove, but the nodes have only their hosts' addresses. The office's router
@@ -55,13 +55,13 @@ func TestAddressesStay(t *testing.T) {
 	e := newEthernet(t)
 	office := e.office("office", officePublic, "5060")
 	s := e.install()
-	s.bear(office, false, s.strikes()[:3], 5*time.Second)
+	s.callDuringFaults(office, false, s.strikes()[:3], 5*time.Second)
 }
 
-// bear places calls from an office while faults are injected into the nodes, and checks the voice that both sides
+// callDuringFaults places calls from an office while faults are injected into the nodes, and checks the voice that both sides
 // received. The full-length run kills and restarts each node twice. Customers keep calling the same address if it can
 // move, and otherwise call other nodes.
-func (s *installed) bear(office *host, moves bool, all []strike, gap time.Duration) {
+func (s *installed) callDuringFaults(office *host, moves bool, all []nodeFault, gap time.Duration) {
 	s.t.Helper()
 	f := s.call(voicePlan{
 		customer: office, from: netip.MustParseAddrPort("192.168.1.10:5060"), seenAs: officePublic,

@@ -31,19 +31,19 @@ func TestResetLinkOutlivesNode(t *testing.T) {
 	if _, _, err := sender.api.Raw(t.Context(), "POST", "/password-reset", "", []byte(`{"user": "pat@example.com"}`)); err != nil {
 		t.Fatal(err)
 	}
-	within(t, patience, "the mail arrives", func() (bool, string) { return len(smtp.Inbox) > 0, "" })
+	within(t, stepTimeout, "the mail arrives", func() (bool, string) { return len(smtp.Inbox) > 0, "" })
 	token := regexp.MustCompile(`token=(\w+)`).FindStringSubmatch((<-smtp.Inbox).Text)[1]
 	sender.proc.kill()
 
-	within(t, patience, "the other nodes accept changes", func() (bool, string) {
+	within(t, stepTimeout, "the other nodes accept changes", func() (bool, string) {
 		_, why, code := l.command("user", "unlock", "admin")
 		return code == 0, why
 	})
-	reset := fmt.Appendf(nil, `{"user": "pat@example.com", "token": %q, "password": %q}`, token, deskPassword)
+	reset := fmt.Appendf(nil, `{"user": "pat@example.com", "token": %q, "password": %q}`, token, consolePassword)
 	if _, _, err := l.api.Raw(t.Context(), "PUT", "/password-reset", "", reset); err != nil {
 		t.Fatal(err)
 	}
-	signIn := fmt.Appendf(nil, `{"user": "pat@example.com", "password": %q}`, deskPassword)
+	signIn := fmt.Appendf(nil, `{"user": "pat@example.com", "password": %q}`, consolePassword)
 	if _, _, err := l.api.Raw(t.Context(), "POST", "/session", "", signIn); err != nil {
 		t.Fatal(err)
 	}

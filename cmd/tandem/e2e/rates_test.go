@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/node/client"
 	"tandem/node/office/tabular"

@@ -168,10 +168,10 @@ func TestRecordedTranscodedCall(t *testing.T) {
 
 // listenInConsole plays a recording in the console, and listens to a new call of a phone.
 func (l *lab) listenInConsole(phone *baresip, cdr uint64) {
-	l.must("user", "create", "olga", "--role", "viewer", "--may-listen", "--password", deskPassword)
+	l.must("user", "create", "olga", "--role", "viewer", "--may-listen", "--password", consolePassword)
 	phone.do("dial", "sip:33123456@tandem")
 	phone.wait("CALL_ESTABLISHED")
-	b := newBrowser(l.t, "http://"+l.nodes[1].http(), "olga", deskPassword)
+	b := newBrowser(l.t, "http://"+l.nodes[1].http(), "olga", consolePassword)
 	b.run(`location.hash = "/cdrs?open=" + args[0]`, cdr)
 	b.click("Play recording")
 	b.until("the recording is loaded", `return document.querySelector("audio")?.duration > 1`)

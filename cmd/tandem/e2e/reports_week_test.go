@@ -92,7 +92,7 @@ func (w *week) play(callCount int, mailServer string) {
 			w.must(&paid, &calls.Refused{Source: source(999), Reason: core.EndUnknownSource, Count: 17})
 		}
 	}
-	w.must(&members.NodeDown{Node: "past", Incarnation: 1, Exited: true}, &members.RemoveMember{Node: "past", Welcome: true})
+	w.must(&members.NodeDown{Node: "past", Incarnation: 1, Exited: true}, &members.RemoveMember{Node: "past", MayRejoin: true})
 }
 
 func (w *week) found() {

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cmd/tandem/internal/objects"
+	"tandem/cmd/tandem/internal/upgrade"
 	"tandem/cmd/tandem/lab/load"
-	"tandem/cmd/tandem/objects"
-	"tandem/cmd/tandem/upgrade"
 	"tandem/fsm"
 	"tandem/fsm/schema"
 	"tandem/node/call/passport/passporttest"

@@ -20,16 +20,16 @@ import (
 	"tandem/cmd/tandem/lab/load"
 )
 
-// routingDesk has a second carrier, "mobile", for numbers that begin with 4917.
-type routingDesk struct {
-	*desk
+// routingConsoleUser has a second carrier, "mobile", for numbers that begin with 4917.
+type routingConsoleUser struct {
+	*consoleUser
 	refusal atomic.Int32 // status with which that carrier rejects calls; 0: it answers them
 }
 
 // This test covers ported numbers, a carrier whose quality drops, and toll fraud, with real processes and in the
 // console. With TANDEM_E2E_FULL=1, the number table has ten million rows and routing uses its default timing.
 func TestRouting(t *testing.T) {
-	d := &routingDesk{desk: newDesk(t, "10000")}
+	d := &routingConsoleUser{consoleUser: newConsoleUser(t, "10000")}
 	carrier, err := load.NewCarrier(load.CarrierConfig{
 		Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(otherVendor), vendorPort),
 		Refuse: func(string) int { return int(d.refusal.Load()) },
@@ -45,26 +45,26 @@ func TestRouting(t *testing.T) {
 	d.stopsFraud()
 	d.showsNumbers()
 	d.tandem("param set MEDIA_DENIED_NETWORKS " + customerIP + "/32")
-	within(t, patience, "an offer with a denied address is refused", func() (bool, string) {
+	within(t, stepTimeout, "an offer with a denied address is refused", func() (bool, string) {
 		o := d.call("4930")
 		return o.Status == 488, fmt.Sprintf("%+v", o)
 	})
 }
 
-func (d *routingDesk) tandem(line string) string { return d.lab.must(strings.Fields(line)...) }
+func (d *routingConsoleUser) tandem(line string) string { return d.lab.must(strings.Fields(line)...) }
 
 // call dials a prefix and five zeros.
-func (d *routingDesk) call(prefix string) load.Outcome {
+func (d *routingConsoleUser) call(prefix string) load.Outcome {
 	ended := make(chan load.Outcome, 1)
 	defer d.dial(customerIP, prefix, load.CallersConfig{CPS: 100, Calls: 1, Talk: time.Millisecond, OnEnd: func(o load.Outcome) { ended <- o }})()
 	return <-ended
 }
 
 // routes checks the CDR of a call.
-func (d *routingDesk) routes(prefix, routing, egress string) {
+func (d *routingConsoleUser) routes(prefix, routing, egress string) {
 	d.t.Helper()
 	d.call(prefix)
-	cdrs := d.lab.settled(patience).cdrs
+	cdrs := d.lab.settled(stepTimeout).cdrs
 	if r := cdrs[len(cdrs)-1]; r.Routing != routing || r.Egress != egress {
 		d.t.Errorf("want routing number %q and gateway %s: %+v", routing, egress, r)
 	} else if out := d.tandem(fmt.Sprint("route explain ", r.Seq)); !strings.Contains(out, egress) || !strings.Contains(out, routing) {
@@ -73,7 +73,7 @@ func (d *routingDesk) routes(prefix, routing, egress string) {
 }
 
 // steady makes calls that all have to be answered, until stop is called.
-func (d *routingDesk) steady(prefix string) (stop func()) {
+func (d *routingConsoleUser) steady(prefix string) (stop func()) {
 	var stopped atomic.Bool
 	end := d.dial(customerIP, prefix, load.CallersConfig{CPS: 20, Talk: 100 * time.Millisecond, OnEnd: func(o load.Outcome) {
 		if (!o.Answered() || o.Cut) && !stopped.Load() {
@@ -86,7 +86,7 @@ func (d *routingDesk) steady(prefix string) (stop func()) {
 	}
 }
 
-func (d *routingDesk) portsByTable() {
+func (d *routingConsoleUser) portsByTable() {
 	rows, file := length(50_000, 10_000_000), []byte(nil)
 	for i := range rows { // scattered over ten digits, with 30,000 routing numbers
 		file = fmt.Appendf(file, "49%010d,4917%07d\n", (1_510_000_000+i*2_654_435_761)%10_000_000_000, i%30_000*331)
@@ -121,7 +121,7 @@ func (d *routingDesk) portsByTable() {
 	d.routes("491510", "", "carrier")
 }
 
-func (d *routingDesk) portsByServer() {
+func (d *routingConsoleUser) portsByServer() {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, known := map[string]string{"/4916100000": `{"rn": "491799"}`, "/4916200000": `{"block": true}`}[r.URL.Path]
 		if !known || r.Header.Get("Authorization") != "Bearer sesame" {
@@ -140,7 +140,7 @@ func (d *routingDesk) portsByServer() {
 	}
 }
 
-func (d *routingDesk) demotes() {
+func (d *routingConsoleUser) demotes() {
 	if !full() {
 		d.tandem("param set ROUTE_STALL_TIME 1")
 		d.tandem("param set ROUTE_PROBE_INTERVAL 1")
@@ -158,7 +158,7 @@ func (d *routingDesk) demotes() {
 }
 
 // stopsFraud makes a stolen trunk call satellite numbers while another customer places normal calls.
-func (d *routingDesk) stopsFraud() {
+func (d *routingConsoleUser) stopsFraud() {
 	d.tandem("rate set sell 8816 0.50")
 	d.tandem("account create victim --currency USD --rate-table sell --credit 10000")
 	d.tandem("gateway create victim --role mapping --account victim --addrs " + newCustomer)
@@ -173,7 +173,7 @@ func (d *routingDesk) stopsFraud() {
 	took := time.Since(begun)
 	stop()
 	var lost billing.Amount
-	for _, r := range d.lab.settled(patience).cdrs {
+	for _, r := range d.lab.settled(stepTimeout).cdrs {
 		if r.Account == "victim" {
 			lost += r.Fee
 		}
@@ -183,7 +183,7 @@ func (d *routingDesk) stopsFraud() {
 	}
 }
 
-func (d *routingDesk) showsNumbers() {
+func (d *routingConsoleUser) showsNumbers() {
 	closeDrawer := func() { d.until("the drawer is closed", `top.close?.(); return !document.querySelector("dialog")`) }
 	d.click("Fraud")
 	d.sees("victim", "more than 10 concurrent calls")

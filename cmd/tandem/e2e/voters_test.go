@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/cmd/tandem/lab/load"
-	"tandem/cmd/tandem/objects"
 	"tandem/node/client"
 )
 

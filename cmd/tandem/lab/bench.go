@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/lab/bench"
-	"tandem/cmd/tandem/render"
 )
 
 func (a commands) benchCommand() *cobra.Command {

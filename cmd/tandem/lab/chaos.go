@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/chaos/live"
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/lab/game"
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/lab/internal/game"
 )
 
 func (a commands) chaosCommand() *cobra.Command {
@@ -235,7 +235,7 @@ func (a commands) chaosHealCommand() *cobra.Command {
 			}
 			files, err := runs()
 			for _, f := range files {
-				err = errors.Join(err, live.Mend(f))
+				err = errors.Join(err, live.UndoRecorded(f))
 			}
 			if err == nil {
 				fmt.Fprintf(a.Out, "undid the faults of %d runs\n", len(files))

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tandem/cmd/tandem/cli"
-	"tandem/cmd/tandem/lab/game"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/lab/internal/game"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/node/client"
 	"tandem/node/host/faults"

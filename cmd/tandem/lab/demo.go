@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/lab/demo"
 	"tandem/cmd/tandem/lab/verdict"
-	"tandem/cmd/tandem/render"
 )
 
 func (a commands) demoCommand() *cobra.Command {

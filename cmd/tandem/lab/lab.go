@@ -7,7 +7,7 @@ package lab
 import (
 	"github.com/spf13/cobra"
 
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
 )
 
 // commands implements the commands that test a cluster.

@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"tandem/chaos"
-	"tandem/cmd/tandem/cli"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/verdict"
-	"tandem/cmd/tandem/render"
 )
 
 func (a commands) loadCommand() *cobra.Command {

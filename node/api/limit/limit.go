@@ -12,7 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"golang.org/x/time/rate"
 
-	"tandem/node/api/problem"
+	"tandem/node/api/internal/problem"
 )
 
 // Rates limits the request rate of each token, user or source address on this node.

@@ -52,7 +52,7 @@ func BlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 func RoutingStatus(st *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Login.Password != ""
 	out.OutUntil, out.OutReason = Time(g.OutUntil), g.OutReason
-	out.Binding = GatewayBinding(g.Login.Dynamic, st.Directory.Subscribers().RoutingBinding(g))
+	out.Binding = GatewayBinding(g.Login.Dynamic, st.Directory.RoutingBinding(g))
 	if r := g.Registration; g.Login.Register {
 		out.Registration = &client.Registration{Status: r.Status, Reason: r.Reason, ServiceAddr: r.ServiceAddr, Node: string(r.Node), Since: Time(r.Since)}
 	}
@@ -112,7 +112,7 @@ func Trouble(st *fsm.State, g *directory.RoutingGateway, now core.Time) string {
 		}
 	})
 	switch slices.Sort(nodes); {
-	case st.Directory.Subscribers().Unregistered(g):
+	case st.Directory.Unregistered(g):
 		return route.Unregistered.String()
 	case now < g.OutUntil:
 		return fmt.Sprintf("%s, %s left", g.OutReason, g.OutUntil.Sub(now).Round(time.Second))

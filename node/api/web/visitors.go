@@ -23,71 +23,71 @@ const (
 	// connection limit. The rest is for the staff and for probes.
 	maxTenantVisitors = 32
 	// API connections may use only part of the process's file descriptors. The file descriptor limit is divided by
-	// visitorShare, so 4 allows a quarter.
-	visitorShare = 4
+	// connShare, so 4 allows a quarter.
+	connShare = 4
 	// anonymousIdle is the idle timeout of a connection on which no request has authenticated.
 	anonymousIdle = 5 * time.Second
 )
 
-// visitorRoom returns the maximum number of API connections, given the process's file descriptor limit.
-func visitorRoom() int {
+// connLimit returns the maximum number of API connections, given the process's file descriptor limit.
+func connLimit() int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return maxVisitors
 	}
-	return int(min(files.Cur/visitorShare, maxVisitors))
+	return int(min(files.Cur/connShare, maxVisitors))
 }
 
-// visitors tracks and limits the connections to the API. At the limit, it makes room by closing the oldest
+// conns tracks and limits the connections to the API. At the limit, it makes room by closing the oldest
 // unauthenticated connection of the source that has the most such connections. Rejecting new connections instead would
 // let a flood lock operators out.
-type visitors struct {
+type conns struct {
 	all, each int // connection limits, in total and per source
 
 	mu        sync.Mutex // guards the fields below
-	open      map[net.Conn]*visitor
+	open      map[net.Conn]*clientConn
 	sources   map[netip.Addr]int
-	anonymous map[netip.Addr][]*visitor // unauthenticated connections by source, oldest first
+	anonymous map[netip.Addr][]*clientConn // unauthenticated connections by source, oldest first
 	tenants   map[string]int            // protected connections by account
 	ofTenants int                       // total number of protected connections of all accounts
 	refused   uint64
 }
 
-// visitor is one connection to the API.
-type visitor struct {
+// clientConn is one connection to the API.
+type clientConn struct {
 	conn   net.Conn
 	from   netip.Addr
 	tenant string      // the account that the connection counts against, if any
 	idle   *time.Timer // closes the connection; nil once it has authenticated or ended
 }
 
-type visitorKey struct{}
+type clientConnKey struct{}
 
-func newVisitors(all, each int) *visitors {
-	return &visitors{
+func newVisitors(all, each int) *conns {
+	return &conns{
 		all: all, each: each,
 		tenants: map[string]int{},
-		open:    map[net.Conn]*visitor{}, sources: map[netip.Addr]int{}, anonymous: map[netip.Addr][]*visitor{},
+		open:    map[net.Conn]*clientConn{}, sources: map[netip.Addr]int{}, anonymous: map[netip.Addr][]*clientConn{},
 	}
 }
 
 // enter is the http.Server.ConnContext hook. It registers a new connection and enforces the limits.
-func (v *visitors) enter(ctx context.Context, conn net.Conn) context.Context {
+func (v *conns) enter(ctx context.Context, conn net.Conn) context.Context {
 	at, err := netip.ParseAddrPort(conn.RemoteAddr().String())
 	if err != nil { // not a TCP address, as on a test's simulated network
 		return ctx
 	}
-	in := &visitor{conn: conn, from: sip.Network(at.Addr())}
+	in := &clientConn{conn: conn, from: sip.Network(at.Addr())}
 	in.idle = time.AfterFunc(anonymousIdle, in.close)
 	if out := v.add(in); out != nil {
 		out.close()
 	}
-	return context.WithValue(ctx, visitorKey{}, in)
+	return context.WithValue(ctx, clientConnKey{}, in)
 }
 
 // add registers a new connection. If a connection limit is now exceeded, it returns a connection that the caller must
 // close. That is the new connection itself if all the others have authenticated.
-func (v *visitors) add(in *visitor) (out *visitor) {
+func (v *conns) add(in *clientConn) (out *clientConn) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.open[in.conn] = in
@@ -115,8 +115,8 @@ func (v *visitors) add(in *visitor) (out *visitor) {
 //
 // The tenant argument is the account of a portal user or reseller, or "" for the staff. The number of protected
 // connections per account is limited. Further connections work, but are not protected.
-func (v *visitors) Authenticated(request context.Context, tenant string) {
-	c, ok := request.Value(visitorKey{}).(*visitor)
+func (v *conns) Authenticated(request context.Context, tenant string) {
+	c, ok := request.Value(clientConnKey{}).(*clientConn)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if !ok || c.idle == nil {
@@ -135,7 +135,7 @@ func (v *visitors) Authenticated(request context.Context, tenant string) {
 
 // turned is the http.Server.ConnState hook. It removes closed connections and resets the timeouts of unauthenticated
 // connections.
-func (v *visitors) turned(conn net.Conn, state http.ConnState) {
+func (v *conns) turned(conn net.Conn, state http.ConnState) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch c := v.open[conn]; {
@@ -150,7 +150,7 @@ func (v *visitors) turned(conn net.Conn, state http.ConnState) {
 }
 
 // remove stops tracking a connection. The caller must hold v.mu.
-func (v *visitors) remove(c *visitor) {
+func (v *conns) remove(c *clientConn) {
 	v.unwatch(c)
 	delete(v.open, c.conn)
 	if c.tenant != "" {
@@ -166,27 +166,27 @@ func (v *visitors) remove(c *visitor) {
 
 // unwatch removes a connection from the list of unauthenticated connections and stops its timer. The caller must hold
 // v.mu.
-func (v *visitors) unwatch(c *visitor) {
+func (v *conns) unwatch(c *clientConn) {
 	if c.idle == nil {
 		return
 	}
 	c.idle.Stop()
 	c.idle = nil
-	v.anonymous[c.from] = slices.DeleteFunc(v.anonymous[c.from], func(other *visitor) bool { return other == c })
+	v.anonymous[c.from] = slices.DeleteFunc(v.anonymous[c.from], func(other *clientConn) bool { return other == c })
 	if len(v.anonymous[c.from]) == 0 {
 		delete(v.anonymous, c.from)
 	}
 }
 
 // TurnedAway returns the number of connections that were closed to stay within the limits.
-func (v *visitors) TurnedAway() uint64 {
+func (v *conns) TurnedAway() uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.refused
 }
 
 // close closes the connection without sending a TLS close_notify alert, which could block.
-func (c *visitor) close() {
+func (c *clientConn) close() {
 	conn := c.conn
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()

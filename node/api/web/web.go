@@ -27,10 +27,10 @@ const (
 )
 
 // Server is the HTTP server of a node.
-type Server struct{ *visitors }
+type Server struct{ *conns }
 
 // New returns a server whose connection limits are derived from the process's file descriptor limit.
-func New() Server { return Server{newVisitors(visitorRoom(), maxSourceVisitors)} }
+func New() Server { return Server{newVisitors(connLimit(), maxSourceVisitors)} }
 
 // Serve serves HTTP on l until ctx ends.
 func (s Server) Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger) error {

@@ -16,9 +16,9 @@ import (
 // data is either the response of the step's HTTP service, or the lookup results for the number that the step dials.
 // Inform never blocks, and may call done before it returns.
 func (c *Client) Inform(input ivr.Continue, done func(*ivr.Continue)) {
-	var e ivr.Errand
+	var e ivr.Queries
 	now := c.now()
-	c.state.View(func(s *fsm.State) { e = s.IVR.ErrandFor(&input, now) })
+	c.state.View(func(s *fsm.State) { e = s.IVR.QueriesFor(&input, now) })
 	if e.URL == "" {
 		c.Ask(e.Questions, func(answers []directory.LookupAnswer) {
 			input.Answers = answers
@@ -49,7 +49,7 @@ const menuPrefix = "menu:"
 
 // askService sends the HTTP GET request of a voice menu's "ask" step. It follows no redirects. On failure it returns
 // only false, because the error text would include the URL, which may contain secret digits such as a PIN.
-func (c *Client) askService(ctx context.Context, e *ivr.Errand) (answer string, ok bool) {
+func (c *Client) askService(ctx context.Context, e *ivr.Queries) (answer string, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.URL, nil)

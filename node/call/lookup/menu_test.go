@@ -28,7 +28,7 @@ func TestAskService(t *testing.T) {
 	c := New(nil, nil, nil, nil, nil)
 	defer c.http.CloseIdleConnections()
 	for path, want := range map[string]string{"/sales": "sales", "/a,b": "", "/redirect": "", "/long": "", "/slow": ""} {
-		e := &ivr.Errand{URL: server.URL + path, Timeout: time.Minute}
+		e := &ivr.Queries{URL: server.URL + path, Timeout: time.Minute}
 		if path == "/slow" {
 			e.Timeout = time.Millisecond
 		}

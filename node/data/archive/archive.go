@@ -32,15 +32,15 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Keeper fills gaps in one node's CDR store and enforces the retention period.
-type Keeper struct {
+// Maintainer fills gaps in one node's CDR store and enforces the retention period.
+type Maintainer struct {
 	Config
 	purgeFailed time.Time // used only by Purge
 }
 
 // New returns a Keeper and registers its handlers for requests from other nodes.
-func New(cfg Config) *Keeper {
-	k := &Keeper{Config: cfg}
+func New(cfg Config) *Maintainer {
+	k := &Maintainer{Config: cfg}
 	k.handleFill()
 	k.handleChanges()
 	k.handleMissing()

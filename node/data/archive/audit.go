@@ -28,7 +28,7 @@ type newest uint64
 func (n *newest) Fields(c *wire.Codec) { wire.Uint(c, n) }
 
 // handleChanges registers the handler that sends parts of the audit trail to nodes that are missing them.
-func (k *Keeper) handleChanges() {
+func (k *Maintainer) handleChanges() {
 	k.Cluster.HandleAll(rpcChanges, func(ctx context.Context, _ string, req []byte) ([]byte, error) {
 		var from newest
 		if err := core.Decode(req, &from); err != nil {
@@ -47,7 +47,7 @@ func (k *Keeper) handleChanges() {
 // fillChanges fetches the missing entries of the audit trail. It works from newest to oldest, because each entry holds
 // the hash that verifies the previous entry. A gap remains if no node has the missing entries. This happens after a
 // restore, because a backup contains only the most recent entries.
-func (k *Keeper) fillChanges(ctx context.Context) error {
+func (k *Maintainer) fillChanges(ctx context.Context) error {
 	for ctx.Err() == nil {
 		var last uint64
 		k.State.View(func(s *fsm.State) { last = s.Counts().Changes })
@@ -73,7 +73,7 @@ func (k *Keeper) fillChanges(ctx context.Context) error {
 
 // fetchChanges fetches audit trail entries that this node is missing, starting with the newest. It asks the other live
 // nodes in turn, and accepts the first reply that fits the audit trail's hash chain.
-func (k *Keeper) fetchChanges(ctx context.Context, gap cdr.Span) []access.Audited {
+func (k *Maintainer) fetchChanges(ctx context.Context, gap cdr.Span) []access.Audited {
 	var next []access.Audited
 	err := k.CDRs.Changes(ctx, gap.Last+1, func(a *access.Audited) bool {
 		next = append(next, *a)

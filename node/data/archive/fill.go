@@ -50,7 +50,7 @@ func (w *wanted) fields(c *wire.Codec) {
 }
 
 // handleFill registers the handler that sends CDRs and transfers to nodes that are missing them.
-func (k *Keeper) handleFill() {
+func (k *Maintainer) handleFill() {
 	k.Cluster.HandleAll(rpcCDRs, func(ctx context.Context, from string, req []byte) ([]byte, error) {
 		var w wanted
 		d := wire.Decoder(req)
@@ -71,7 +71,7 @@ func (k *Keeper) handleFill() {
 
 // Fill deletes expired rows and then fetches missing rows from other nodes. It returns when no gap is left
 // or when no node can supply the next gap.
-func (k *Keeper) Fill(ctx context.Context) {
+func (k *Maintainer) Fill(ctx context.Context) {
 	k.expire()
 	if err := k.fillChanges(ctx); err != nil {
 		k.Logger.Warn("storing a missing part of the audit trail failed", "err", err)
@@ -88,7 +88,7 @@ func (k *Keeper) Fill(ctx context.Context) {
 }
 
 // gap returns the oldest missing range of CDRs and of transfers, and reports whether anything is missing.
-func (k *Keeper) gap() (w wanted, missing bool) {
+func (k *Maintainer) gap() (w wanted, missing bool) {
 	var lastCDR, lastTransfer uint64
 	k.State.View(func(s *fsm.State) { lastCDR, lastTransfer = s.Counts().CDRs, s.Counts().Transfers })
 	cdrs, transfers := k.CDRs.Missing(lastCDR, lastTransfer)
@@ -119,7 +119,7 @@ func behind(s cdr.Span, rows int) cdr.Span {
 }
 
 // fill asks each live node in turn until one supplies rows of the gap. It returns the number of rows stored.
-func (k *Keeper) fill(ctx context.Context, w wanted) (filled int, err error) {
+func (k *Maintainer) fill(ctx context.Context, w wanted) (filled int, err error) {
 	last := errors.New("no other node has the missing data")
 	for _, m := range k.Cluster.Status().Members {
 		if m.ID == string(k.Node) || !m.Alive {
@@ -146,7 +146,7 @@ func (l *load) rows() int { return len(l.cdrs) + len(l.transfers) }
 
 // fillFrom fetches the rows of a gap from peer and stores them. It writes each batch while it fetches the next. It
 // returns the number of rows stored.
-func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled int, err error) {
+func (k *Maintainer) fillFrom(ctx context.Context, peer string, w wanted) (filled int, err error) {
 	before, err := k.linkBefore(ctx, w.cdrs)
 	if err != nil {
 		return 0, err
@@ -174,7 +174,7 @@ func (k *Keeper) fillFrom(ctx context.Context, peer string, w wanted) (filled in
 // fetch gets the next batch of missing CDRs and ledger transfers from another node. It removes them from w, which lists
 // the missing ranges, and sets *before to the chain hash of the last CDR fetched. The boolean result is false once
 // nothing is missing or the other node has nothing more to send.
-func (k *Keeper) fetch(ctx context.Context, peer string, w *wanted, before *core.Hash) (l load, more bool, err error) {
+func (k *Maintainer) fetch(ctx context.Context, peer string, w *wanted, before *core.Hash) (l load, more bool, err error) {
 	for l.rows() < fillLoad {
 		if w.cdrs.Last == 0 && w.transfers.Last == 0 {
 			return l, false, nil
@@ -245,7 +245,7 @@ func unbroken[T any](rows []T, gap cdr.Span, seq func(*T) uint64) []T {
 
 // linkBefore returns the hash chain link of the CDR just before gap, which is needed to verify the first CDR in the
 // gap.
-func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before core.Hash, err error) {
+func (k *Maintainer) linkBefore(ctx context.Context, gap cdr.Span) (before core.Hash, err error) {
 	if gap.First <= max(k.CDRs.Horizon().CDR, 1) {
 		k.State.View(func(s *fsm.State) { _, before = s.Ledger.Horizon() })
 		return before, nil
@@ -260,7 +260,7 @@ func (k *Keeper) linkBefore(ctx context.Context, gap cdr.Span) (before core.Hash
 // verified checks CDRs that were fetched to fill a gap in the local store. It returns the CDRs that follow
 // consecutively from the start of the gap. They must continue the hash chain from the CDR that precedes the gap, whose
 // hash is passed in. If they fill the whole gap, the chain must also continue into the next stored CDR.
-func (k *Keeper) verified(ctx context.Context, before core.Hash, gap cdr.Span, rows []calls.CDR) ([]calls.CDR, error) {
+func (k *Maintainer) verified(ctx context.Context, before core.Hash, gap cdr.Span, rows []calls.CDR) ([]calls.CDR, error) {
 	rows = unbroken(rows, gap, func(r *calls.CDR) uint64 { return r.Seq })
 	check := rows
 	if uint64(len(rows)) == gap.Len() {

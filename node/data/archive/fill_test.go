@@ -18,7 +18,7 @@ import (
 
 // lagging returns a node that has the whole log but only some CDRs, as after installing a snapshot. It also returns the
 // CDRs that the node's peers have.
-func lagging(t *testing.T, has ...uint64) (*Keeper, []calls.CDR) {
+func lagging(t *testing.T, has ...uint64) (*Maintainer, []calls.CDR) {
 	t.Helper()
 	full, all := replicatest.New(t, nil)
 	replicatest.Apply(t, full, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
@@ -38,7 +38,7 @@ func lagging(t *testing.T, has ...uint64) (*Keeper, []calls.CDR) {
 			t.Fatal(err)
 		}
 	}
-	return &Keeper{Config: Config{State: state, CDRs: mine, Logger: slog.New(slog.DiscardHandler)}}, rows
+	return &Maintainer{Config: Config{State: state, CDRs: mine, Logger: slog.New(slog.DiscardHandler)}}, rows
 }
 
 // CDRs from a peer are stored only if the hash chain is intact from the CDR before the gap to the CDR after the gap.

@@ -17,7 +17,7 @@ const purgeRetry = time.Minute
 // Purge executes the CDR purges that are recorded in the state and that this node has not finished. It first waits
 // until the node has all CDRs that a purge covers, because it could otherwise fetch unerased CDRs from another node
 // later.
-func (k *Keeper) Purge(ctx context.Context) {
+func (k *Maintainer) Purge(ctx context.Context) {
 	var purges []core.Purge
 	var chain cdrs.Chain
 	k.State.View(func(s *fsm.State) { purges, chain = s.Calls.Purges(), s.Calls.Chain() })

@@ -30,7 +30,7 @@ const (
 // Retain runs until ctx ends and makes the cluster delete the CDRs and transfers of days that are past their retention
 // period. The state machine stores the horizon, the point where the retained rows begin, so that all nodes agree on
 // which rows have expired and which are missing (RULES.md, rule 8).
-func (k *Keeper) Retain(ctx context.Context) error {
+func (k *Maintainer) Retain(ctx context.Context) error {
 	t := time.NewTicker(retainEvery)
 	defer t.Stop()
 	for {
@@ -47,7 +47,7 @@ func (k *Keeper) Retain(ctx context.Context) error {
 
 // expire tells the CDR store to delete the CDRs and ledger transfers that are past the cluster's retention period.
 // Without this call, a newly opened store would report the expired rows as missing.
-func (k *Keeper) expire() {
+func (k *Maintainer) expire() {
 	var h cdr.Horizon
 	k.State.View(func(s *fsm.State) { h = Horizon(s) })
 	if err := k.CDRs.Expire(h); err != nil {
@@ -75,7 +75,7 @@ func Horizon(s *fsm.State) cdr.Horizon {
 
 // forget proposes a command that deletes the days whose retention period has ended. It does nothing unless this node is
 // the one that runs cluster-wide tasks (see [replica.Replica.InCharge]).
-func (k *Keeper) forget(ctx context.Context) {
+func (k *Maintainer) forget(ctx context.Context) {
 	if k.Witness || !k.State.InCharge(k.Cluster.Status()) {
 		return
 	}
@@ -115,7 +115,7 @@ func firstKept(s *fsm.State) int32 {
 // incomplete reports whether any CDR or ledger transfer is missing from this node's disk. It first waits for pending
 // writes, and returns an error if they take longer than retainWait. The timeout prevents a deadlock on a full disk,
 // where the writes cannot finish until old data has been deleted.
-func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
+func (k *Maintainer) incomplete(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, retainWait)
 	defer cancel()
 	if err := k.CDRs.SyncAll(ctx); err != nil {
@@ -126,7 +126,7 @@ func (k *Keeper) incomplete(ctx context.Context) (bool, error) {
 }
 
 // complete returns nil if every node confirms that its CDR store has no gaps.
-func (k *Keeper) complete(ctx context.Context) error {
+func (k *Maintainer) complete(ctx context.Context) error {
 	if missing, err := k.incomplete(ctx); err != nil || missing {
 		return errors.Join(err, fmt.Errorf("%s may have gaps", k.Node))
 	}
@@ -156,7 +156,7 @@ func (k *Keeper) complete(ctx context.Context) error {
 }
 
 // handleMissing registers the handler that tells the leader whether this node is missing rows.
-func (k *Keeper) handleMissing() {
+func (k *Maintainer) handleMissing() {
 	k.Cluster.HandleAll(rpcMissing, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 		missing, err := k.incomplete(ctx)
 		if err != nil {

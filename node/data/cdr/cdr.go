@@ -43,8 +43,8 @@ const (
 	maxLinger   = maxPending / 16
 )
 
-// roomEvery is the interval between retries of a write that failed because the disk was full.
-const roomEvery = time.Second
+// diskFullRetry is the interval between retries of a write that failed because the disk was full.
+const diskFullRetry = time.Second
 
 // ErrClosed is returned by the store's methods after the store has been closed. Methods that are blocked when the store
 // closes also return it.
@@ -118,7 +118,7 @@ func (s *Store) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		linger.Stop()
-		if err := s.writeRoomy(ctx); err != nil {
+		if err := s.writeWithRetry(ctx); err != nil {
 			return s.finish(err)
 		}
 	}
@@ -145,9 +145,9 @@ func (s *Store) Append(a *fsm.Applied) error {
 	s.pending.transfers = append(s.pending.transfers, a.Transfers...)
 	s.pending.changes = append(s.pending.changes, a.Changes...)
 	if s.pending.rows() >= maxLinger {
-		poke(s.flush)
+		wakeUp(s.flush)
 	}
-	poke(s.wake)
+	wakeUp(s.wake)
 	return nil
 }
 
@@ -155,7 +155,7 @@ func (s *Store) Append(a *fsm.Applied) error {
 func (s *Store) Sync(ctx context.Context, index uint64) error {
 	stop := context.AfterFunc(ctx, s.free.Broadcast)
 	defer stop()
-	poke(s.flush)
+	wakeUp(s.flush)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.synced < min(index, s.queued) && s.err == nil && ctx.Err() == nil {
@@ -172,11 +172,11 @@ func (s *Store) SyncAll(ctx context.Context) error {
 	return s.Sync(ctx, index)
 }
 
-// writeRoomy writes the pending rows. While the disk is full, it retries until ctx ends.
-func (s *Store) writeRoomy(ctx context.Context) error {
+// writeWithRetry writes the pending rows. While the disk is full, it retries until ctx ends.
+func (s *Store) writeWithRetry(ctx context.Context) error {
 	for waited := false; ; waited = true {
 		err := s.writePending()
-		if !cluster.NoRoom(err) || ctx.Err() != nil {
+		if !cluster.IsDiskFull(err) || ctx.Err() != nil {
 			return err
 		}
 		if !waited {
@@ -184,7 +184,7 @@ func (s *Store) writeRoomy(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(roomEvery):
+		case <-time.After(diskFullRetry):
 		}
 	}
 }
@@ -264,7 +264,7 @@ func (s Span) meets(r Span) bool {
 	return s.Last > 0 && r.Last > 0 && s.First <= r.Last && r.First <= s.Last
 }
 
-func poke(c chan struct{}) {
+func wakeUp(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

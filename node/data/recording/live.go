@@ -75,7 +75,7 @@ func (s *Store) poll(ctx context.Context, q request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer s.rouse()
+	defer s.wakeUp()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.listeners) >= maxListeners || s.listeners[q.Name] != nil {

@@ -179,10 +179,10 @@ func (s *Store) Find(ctx context.Context, r *calls.CDR) *Found {
 // Parts returns the number of parts that were found.
 func (f *Found) Parts() int { return len(f.parts) }
 
-// Survey reads all files of the recording. It returns the periods in which nothing was recorded, and reports whether
+// FindGaps reads all files of the recording. It returns the periods in which nothing was recorded, and reports whether
 // any audio is in a codec that we cannot decode. It fails if a file can no longer be fetched.
-func (f *Found) Survey(ctx context.Context) (gaps []record.Gap, undecodable bool, err error) {
-	gaps, undecodable = record.Survey(f.Length, f.chunks(ctx))
+func (f *Found) FindGaps(ctx context.Context) (gaps []record.Gap, undecodable bool, err error) {
+	gaps, undecodable = record.FindGaps(f.Length, f.chunks(ctx))
 	return gaps, undecodable, f.err
 }
 

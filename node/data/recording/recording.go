@@ -57,8 +57,8 @@ type Config struct {
 	// Params returns the system parameters, and Now returns the log time.
 	Params func() core.Params
 	Now    func() core.Time
-	// Room returns the free and total bytes of the file system. If it is nil, the free space is not checked.
-	Room func() (free, total uint64, err error)
+	// DiskSpace returns the free and total bytes of the file system. If it is nil, the free space is not checked.
+	DiskSpace func() (free, total uint64, err error)
 	// Archives returns the S3 sinks, sorted by name.
 	Archives func() []Archive
 	// InCharge reports whether this node is the one responsible for deleting expired recordings from S3 storage.
@@ -132,11 +132,11 @@ func (s *Store) Start(id core.CallID, answered core.Time, origin time.Time) *rec
 	s.mu.Lock()
 	s.writing[p] = ""
 	s.mu.Unlock()
-	s.rouse()
+	s.wakeUp()
 	return p.tap
 }
 
-func (s *Store) rouse() {
+func (s *Store) wakeUp() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -165,7 +165,7 @@ func (s *Store) flush() (busy bool) {
 	s.mu.Lock()
 	parts := slices.Collect(maps.Keys(s.writing))
 	s.mu.Unlock()
-	noRoom := s.checkRoom()
+	noRoom := s.checkDiskSpace()
 	for _, p := range parts {
 		c, open := p.tap.Drain(time.Now())
 		if p.end != 0 && c.From > p.end {
@@ -192,17 +192,17 @@ func (s *Store) flush() (busy bool) {
 	return len(s.writing)+len(s.listeners) > 0
 }
 
-// checkRoom returns an error if there is no space for recordings: the node has no data directory, the recordings have
+// checkDiskSpace returns an error if there is no space for recordings: the node has no data directory, the recordings have
 // reached RECORDING_DISK_LIMIT, or the disk is nearly full.
-func (s *Store) checkRoom() error {
+func (s *Store) checkDiskSpace() error {
 	if s.cfg.Dir == "" {
 		return errors.New("the node has no data directory")
 	}
 	if params := s.cfg.Params(); s.used.Load() >= int64(params.RecordingMB)*1e6 {
 		return fmt.Errorf("the recordings have reached RECORDING_DISK_LIMIT, which is %d MB", params.RecordingMB)
 	}
-	if s.cfg.Room != nil {
-		if free, _, err := s.cfg.Room(); err == nil && free < FreeFloor {
+	if s.cfg.DiskSpace != nil {
+		if free, _, err := s.cfg.DiskSpace(); err == nil && free < FreeFloor {
 			return fmt.Errorf("the disk has less than %d MB of free space", FreeFloor>>20)
 		}
 	}

@@ -69,7 +69,7 @@ func (w *world) newNode(id core.NodeID) *node {
 	n.Store = New(Config{
 		Node: id, Dir: w.t.TempDir(), Key: []byte("key"), Peers: n, Now: w.now, Alarms: alarm.New(string(id), nil),
 		Params:   func() core.Params { return core.Params{RecordingDays: 30, RecordingMB: w.limit.Load()} },
-		Room:     func() (uint64, uint64, error) { return n.free.Load(), 0, nil },
+		DiskSpace:     func() (uint64, uint64, error) { return n.free.Load(), 0, nil },
 		Archives: func() []Archive { return append([]Archive(nil), w.archives...) },
 		InCharge: func() bool { return id == "n2" },
 		Tap: func(context.Context, core.CallID) (*record.Tap, error) {
@@ -127,7 +127,7 @@ func (n *node) expect(want string) {
 	t := n.w.t
 	t.Helper()
 	found := n.Find(t.Context(), &n.w.cdr)
-	gaps, _, err := found.Survey(t.Context())
+	gaps, _, err := found.FindGaps(t.Context())
 	var wav bytes.Buffer
 	if err := errors.Join(err, found.WriteWAV(t.Context(), &wav)); err != nil {
 		t.Fatal(err)

@@ -97,7 +97,7 @@ func (s *successor) begin(st *fsm.State, skip []string) error {
 		entry.Commands = append(entry.Commands, core.Command{Body: &members.NodeDown{Node: m.Node, Incarnation: m.Incarnation, Exited: true}})
 	}
 	for _, m := range memberList {
-		entry.Commands = append(entry.Commands, core.Command{Body: &members.RemoveMember{Node: m.Node, Welcome: true}})
+		entry.Commands = append(entry.Commands, core.Command{Body: &members.RemoveMember{Node: m.Node, MayRejoin: true}})
 	}
 	entry.Commands = append(entry.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: fsm.Level}})
 	applied := st.Apply(st.Index(), entry)

@@ -272,7 +272,7 @@ func (c *Changes) add(events []core.Event) {
 		c.events = append(c.events, events...)
 	}
 	c.mu.Unlock()
-	c.poke()
+	c.wakeUp()
 }
 
 // Lost discards the queued change events and tells their consumer to read the whole state again.
@@ -280,10 +280,10 @@ func (c *Changes) Lost() {
 	c.mu.Lock()
 	c.events, c.all = nil, true
 	c.mu.Unlock()
-	c.poke()
+	c.wakeUp()
 }
 
-func (c *Changes) poke() {
+func (c *Changes) wakeUp() {
 	select {
 	case c.wake <- struct{}{}:
 	default:

@@ -17,9 +17,9 @@ import (
 const (
 	// stepRows is the number of rows read in one step. Queries can run between steps.
 	stepRows = 1000
-	// gapPatience is how long the statistics wait for missing CDRs or ledger transfers to arrive from other nodes.
+	// gapTimeout is how long the statistics wait for missing CDRs or ledger transfers to arrive from other nodes.
 	// After this time, the missing ones are skipped. If they arrive later, the statistics are recomputed.
-	gapPatience = 5 * time.Minute
+	gapTimeout = 5 * time.Minute
 )
 
 // source provides one kind of rows, either CDRs or transfers.
@@ -144,7 +144,7 @@ func (s *series) step() (more bool, _ error) {
 	}
 	span := cdr.Span{First: max(next, spans[i].First)}
 	span.Last = min(spans[i].Last, span.First+stepRows-1)
-	if s.stalled = cmp.Or(s.stalled, time.Now()); span.First > next && time.Since(s.stalled) < gapPatience {
+	if s.stalled = cmp.Or(s.stalled, time.Now()); span.First > next && time.Since(s.stalled) < gapTimeout {
 		return false, nil
 	}
 	s.stalled = time.Time{}

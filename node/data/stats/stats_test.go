@@ -207,7 +207,7 @@ func TestGap(t *testing.T) {
 			}
 		}
 		expect(3, 0, false)
-		time.Sleep(gapPatience)
+		time.Sleep(gapTimeout)
 		expect(8, 0, false)
 		expect(8, rows[6].At, true)
 		must(t, s.calls.unload())

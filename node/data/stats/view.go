@@ -72,7 +72,7 @@ var (
 	few       = retention{[...]core.Time{8 * day, forever, forever, forever}, 5 * minute}
 	hundreds  = retention{[...]core.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
 	thousands = retention{[...]core.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
-	myriads   = retention{[...]core.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
+	tensOfThousands   = retention{[...]core.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
 	// charted is the retention policy for statistics that have very many distinct values and appear in the console's
 	// charts. It keeps the 5-minute totals for 25 hours, because the charts show the last day.
 	charted = retention{[...]core.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
@@ -108,10 +108,10 @@ var callViews = withRarePairs([]view{
 	{Ingress, All, thousands}, {Buyer, All, thousands}, {Destination, All, thousands},
 	{CallerCountry, All, thousands}, {CalleeCountry, All, thousands},
 	{Customer, Cause, charted}, {Ingress, Cause, charted}, {Carrier, Cause, charted}, {Gateway, Cause, thousands},
-	{Customer, PayerDestination, myriads}, {Carrier, CarrierDestination, myriads}, {Customer, Carrier, myriads},
-	{Agent, PayerDestination, myriads}, {Agent, Buyer, myriads}, {Agent, Carrier, myriads},
-	{Customer, Ingress, myriads}, {Carrier, Gateway, myriads}, {Agent, Ingress, myriads},
-	{CardBatch, All, hundreds}, {CardBatch, Card, myriads}, {CardBatch, Destination, myriads},
+	{Customer, PayerDestination, tensOfThousands}, {Carrier, CarrierDestination, tensOfThousands}, {Customer, Carrier, tensOfThousands},
+	{Agent, PayerDestination, tensOfThousands}, {Agent, Buyer, tensOfThousands}, {Agent, Carrier, tensOfThousands},
+	{Customer, Ingress, tensOfThousands}, {Carrier, Gateway, tensOfThousands}, {Agent, Ingress, tensOfThousands},
+	{CardBatch, All, hundreds}, {CardBatch, Card, tensOfThousands}, {CardBatch, Destination, tensOfThousands},
 })
 
 // seenBy adapts the grouping dimension d to a query's filter. Customers, resellers and carriers each have their own

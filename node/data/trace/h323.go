@@ -41,9 +41,9 @@ func (m *Message) decodeH323() (summary, text string) {
 	return summary, text
 }
 
-// veilH323 replaces each DTMF digit in an H.323 message with "*", because the digits may be a PIN. A message with
+// maskH323 replaces each DTMF digit in an H.323 message with "*", because the digits may be a PIN. A message with
 // digits is encoded again, and therefore loses the fields that package pdu does not know.
-func (m *Message) veilH323() {
+func (m *Message) maskH323() {
 	veiled := false
 	veil := func(digits *string) {
 		*digits, veiled = strings.Repeat("*", len(*digits)), veiled || *digits != ""

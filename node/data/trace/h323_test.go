@@ -65,7 +65,7 @@ func TestH323Ladder(t *testing.T) {
 func TestH323DigitsAreVeiled(t *testing.T) {
 	messages := h323Call(t)
 	var plain, veiled strings.Builder
-	if err := Text(&veiled, Veil(messages)); err != nil {
+	if err := Text(&veiled, Mask(messages)); err != nil {
 		t.Fatal(err)
 	}
 	if err := Text(&plain, messages); err != nil {

@@ -18,7 +18,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
 	"tandem/node/data/replica"
-	"tandem/node/edge/trunks"
+	"tandem/node/edge/internal/trunks"
 	"tandem/sip/h323"
 	"tandem/sip/h323/ras"
 )
@@ -95,7 +95,7 @@ func (s *Service) syncLogins(ctx context.Context, carriers []carrier, running *s
 		select {
 		case <-l.done:
 			delete(logins, id)
-			s.Poke() // a replacement login can start now
+			s.Wake() // a replacement login can start now
 		default:
 			if !handled[id] {
 				l.stop(errUnwanted)
@@ -122,7 +122,7 @@ func (s *Service) startLogin(ctx context.Context, gateway string, k *socket, set
 	wanted, stop := context.WithCancelCause(ctx)
 	l.stop = stop
 	running.Go(func() {
-		defer s.Poke()
+		defer s.Wake()
 		defer close(l.done)
 		for !s.serves(k.at) && wanted.Err() == nil {
 			time.Sleep(arrivalPoll)

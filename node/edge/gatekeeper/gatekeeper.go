@@ -157,11 +157,11 @@ func (s *Service) Configure(mappings []directory.MappingGateway, routings []dire
 		}
 	}
 	s.settings.Store(next)
-	s.Poke()
+	s.Wake()
 }
 
-// Poke makes the service update its sockets and registrations to match the node's service addresses.
-func (s *Service) Poke() {
+// Wake makes the service update its sockets and registrations to match the node's service addresses.
+func (s *Service) Wake() {
 	select {
 	case s.wake <- struct{}{}:
 	default:

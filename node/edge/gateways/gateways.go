@@ -28,7 +28,7 @@ import (
 	"tandem/node/call"
 	"tandem/node/data/replica"
 	"tandem/node/edge/health"
-	"tandem/node/edge/trunks"
+	"tandem/node/edge/internal/trunks"
 	"tandem/node/failover"
 	"tandem/node/failover/listener"
 	"tandem/node/host/vault"

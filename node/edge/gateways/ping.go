@@ -20,7 +20,7 @@ func (d *Directory) Ping(ctx context.Context, g *directory.RoutingGateway) (all 
 	via, probe := g.Transport(), d.probeGateway
 	if g.RegistersBySIP() {
 		d.cfg.State.View(func(s *fsm.State) {
-			if b := s.Directory.Subscribers().SIPContact(g); b != nil {
+			if b := s.Directory.SIPContact(g); b != nil {
 				service, _ := netip.ParseAddr(b.Flow.ServiceAddr)
 				conn, _ := strconv.ParseUint(b.Flow.ID, 10, 64) // 0 for UDP
 				addrs, via = append(addrs, replica.AddrPort(b.Flow.Peer)), b.Flow.Via

@@ -15,7 +15,7 @@ import (
 	"tandem/fsm/members"
 	"tandem/node/call"
 	"tandem/node/data/replica"
-	"tandem/node/edge/trunks"
+	"tandem/node/edge/internal/trunks"
 	"tandem/sip"
 )
 

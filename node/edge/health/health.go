@@ -146,7 +146,7 @@ func (c *Checker) Configure(targets []Target, period time.Duration, misses int) 
 	if c.period = period; period > 0 {
 		c.period = max(period, minPeriod)
 	}
-	c.survey(time.Now())
+	c.syncTargets(time.Now())
 	c.publish()
 }
 
@@ -161,9 +161,9 @@ func (c *Checker) addresses(t *Target) []netip.AddrPort {
 	return c.cfg.Resolve(t.Host, t.Via, 0)
 }
 
-// survey updates the table of addresses to match the targets. The first check of a new address is scheduled at a random
+// syncTargets updates the table of addresses to match the targets. The first check of a new address is scheduled at a random
 // time within the period, so that three nodes do not probe a thousand gateways simultaneously.
-func (c *Checker) survey(now time.Time) {
+func (c *Checker) syncTargets(now time.Time) {
 	for _, s := range c.peers {
 		s.used = false
 	}
@@ -230,7 +230,7 @@ func (c *Checker) Run(ctx context.Context) error {
 func (c *Checker) due(now time.Time) []Peer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.survey(now)
+	c.syncTargets(now)
 	var due []Peer
 	for p, s := range c.peers {
 		if !s.asked && !s.next.After(now) {

@@ -70,7 +70,7 @@ type Filter struct {
 // through the filter before they reach call control.
 func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
-	cfg.Handler, cfg.Gate, cfg.Room = a, a.gate, f.room
+	cfg.Handler, cfg.Gate, cfg.HasCapacity = a, a.gate, f.hasCapacity
 	cfg.Known = func(src netip.Addr) bool { return src == l.IP || f.Admission.Known(src) || !f.Phones.Unproven(src) }
 	a.phones, err = f.Phones.Listener(l.IP, l.Public)
 	return err
@@ -203,7 +203,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 			return
 		}
 		// Check the node's own limit last, so that calls rejected for other reasons do not count against that limit.
-		if !a.f.hasRoom(now) && !a.f.urgent(req) {
+		if !a.f.withinCallRate(now) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, core.EndOverload, sipFull)
 			return
 		}
@@ -227,16 +227,16 @@ func (f *Filter) mayRegister(from sip.Peer) bool {
 		f.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
 }
 
-// hasRoom reports whether a new call is within this node's limit of calls per second, MaxCPS. It also counts the call
+// withinCallRate reports whether a new call is within this node's limit of calls per second, MaxCPS. It also counts the call
 // toward that limit.
-func (f *Filter) hasRoom(now time.Time) bool {
+func (f *Filter) withinCallRate(now time.Time) bool {
 	most := f.MaxCPS
 	return most <= 0 || f.Admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
 }
 
-// room reports whether the cluster has capacity for a new call, before any work is spent on the call. Emergency calls
+// hasCapacity reports whether the cluster has capacity for a new call, before any work is spent on the call. Emergency calls
 // are always admitted.
-func (f *Filter) room(src netip.AddrPort, req *sip.Request, queued int) bool {
+func (f *Filter) hasCapacity(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
 	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
 		return true

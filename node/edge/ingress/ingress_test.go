@@ -145,7 +145,7 @@ func within(t *testing.T, most int, answers []string, took time.Duration, retry 
 			t.Errorf("call %d got %s", i, answer)
 		}
 	}
-	if room := float64(most) * (1 + took.Seconds()); taken < most || float64(taken) > room {
+	if hasCapacity := float64(most) * (1 + took.Seconds()); taken < most || float64(taken) > hasCapacity {
 		t.Errorf("%d calls were taken, want %d", taken, most)
 	}
 	return uint64(len(answers) - taken)

@@ -176,14 +176,14 @@ func (s *Service) barred(from netip.AddrPort, user string) bar {
 		peer := addrOf(netip.AddrPortFrom(sip.Network(from.Addr()), from.Port()))
 		ban, ofUser = st.Fraud.AddressBan(peer, user)
 		_, all = st.Fraud.AddressBan(peer, "")
-		subscriber, _ := st.Directory.Subscribers().SubscriberOf(user)
+		subscriber, _ := st.Directory.SubscriberOf(user)
 		at = slices.ContainsFunc(st.Directory.Bindings(subscriber.Name), func(b directory.Binding) bool { return b.Flow.Peer == addrOf(from) })
 	})
 	switch {
 	case at || s.bans.shown(from, user):
 	case ofUser && s.cfg.Directory.LogTime().Sub(ban.LastCall) < lookEvery: // this node may have missed the failures
 		return barredUser
-	case ofUser && !s.bans.look(from.Addr(), user, now), s.bans.besieged(user, now):
+	case ofUser && !s.bans.look(from.Addr(), user, now), s.bans.underAttack(user, now):
 		return barredUser
 	case all && !s.bans.lookAt(from.Addr(), now):
 		return barredAddress

@@ -232,9 +232,9 @@ func (b *bans) lookAt(a netip.Addr, now time.Time) bool {
 	return true
 }
 
-// besieged reports whether the wrong passwords for a user from all sources together have reached maxGuesses within
+// underAttack reports whether the wrong passwords for a user from all sources together have reached maxGuesses within
 // guessesFor.
-func (b *bans) besieged(user string, now time.Time) bool {
+func (b *bans) underAttack(user string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.guesses[user] >= maxGuesses && now.Sub(b.minute) <= guessesFor

@@ -53,20 +53,20 @@ func TestGuessing(t *testing.T) {
 func TestManyUsersGuessed(t *testing.T) {
 	w := newWorld(t)
 	const contact = "Contact: <sip:a@198.51.100.7>"
-	hasty := func(user, password string) *phone { // responses to this phone are postponed
+	fastRetransmit := func(user, password string) *phone { // responses to this phone are postponed
 		p := w.phone(user, password)
-		p.hasty = true
+		p.fastRetransmit = true
 		return p
 	}
 	for i := range 8 {
-		hasty(fmt.Sprint(2001+i), "guess").register()
+		fastRetransmit(fmt.Sprint(2001+i), "guess").register()
 	}
 	var block fraud.BlacklistEntry
 	w.View(func(s *fsm.State) { block, _ = s.Fraud.AddressBan(core.AddrFrom4([4]byte{127, 0, 0, 1}, 0), "") })
 	if block.Manual || block.Limit != 5 {
 		t.Fatalf("the state says %+v", block)
 	}
-	if a := hasty("1001", "wonder").register(contact); a.status != 200 {
+	if a := fastRetransmit("1001", "wonder").register(contact); a.status != 200 {
 		t.Fatalf("a phone that has its password is not heard there: %+v", a)
 	}
 }

@@ -178,7 +178,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	var who directory.Subscriber
-	s.cfg.Directory.View(func(st *fsm.State) { who, ok = st.Directory.Subscribers().SubscriberOf(user) })
+	s.cfg.Directory.View(func(st *fsm.State) { who, ok = st.Directory.SubscriberOf(user) })
 	if !ok || req.LocalPort() != 0 { // calls to a contact leave from the usual SIP port, which a NAT would not let in
 		l.refuse(req, tx, req.Response(403, ""))
 		return

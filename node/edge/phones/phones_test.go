@@ -181,7 +181,7 @@ type phone struct {
 	cseq           int
 	count          int
 	once           bool // the phone never retransmits
-	hasty          bool // the phone retransmits requests with credentials as quickly as other requests
+	fastRetransmit          bool // the phone retransmits requests with credentials as quickly as other requests
 }
 
 func (w *world) phone(user, password string) *phone {
@@ -230,7 +230,7 @@ func (p *phone) send(method string, challenge []string, lines ...string) answer 
 		text += line + "\r\n"
 	}
 	pause := shortPause
-	if challenge != nil && !p.hasty && !p.once {
+	if challenge != nil && !p.fastRetransmit && !p.once {
 		pause = longPause // each retransmission of a wrong password would count again
 	}
 	for end := time.Now().Add(longPause); time.Now().Before(end); {

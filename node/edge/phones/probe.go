@@ -96,7 +96,7 @@ func (s *Service) Follow(number string) {
 		next[b.ID] = &watched{binding: b, next: time.Now().Add(rand.N(s.every(&b)))}
 	}
 	w.flows[number] = next
-	w.poke()
+	w.wakeUp()
 }
 
 // FollowAll schedules a call of [Service.Follow] for every phone, to refresh which contacts this node probes. It is
@@ -105,12 +105,12 @@ func (s *Service) FollowAll() {
 	s.watch.mu.Lock()
 	s.watch.all = true
 	s.watch.mu.Unlock()
-	s.watch.poke()
+	s.watch.wakeUp()
 }
 
 func (s *Service) followAll() {
 	var gateways []string
-	s.cfg.Directory.View(func(st *fsm.State) { gateways = st.Directory.Subscribers().RegisteredGateways() })
+	s.cfg.Directory.View(func(st *fsm.State) { gateways = st.Directory.RegisteredGateways() })
 	for _, name := range gateways {
 		s.Follow(name)
 	}
@@ -127,7 +127,7 @@ func (s *Service) followAll() {
 	}
 }
 
-func (w *watch) poke() {
+func (w *watch) wakeUp() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -219,7 +219,7 @@ func (s *Service) probe(k *watched) {
 	w.mu.Unlock()
 	unchecked := false // the probes only keep the NAT mapping open
 	s.cfg.Directory.View(func(st *fsm.State) {
-		g := st.Directory.Subscribers().SIPRoutingGateway(to.Number)
+		g := st.Directory.SIPRoutingGateway(to.Number)
 		unchecked = g != nil && g.NoCheck
 	})
 	s.stats.Probes.Add(1)
@@ -237,7 +237,7 @@ func (s *Service) probe(k *watched) {
 		gone := k.missed >= maxMisses || status == 503
 		k.next = time.Now().Add(pause)
 		w.mu.Unlock()
-		w.poke()
+		w.wakeUp()
 		if gone {
 			s.lost(to)
 		}

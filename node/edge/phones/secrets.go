@@ -13,10 +13,10 @@ import (
 // From header decides. If From names none of our domains, as in an anonymous call, the Request-URI decides.
 func (s *Service) domainOf(req *sip.Request) (domain string) {
 	s.cfg.Directory.View(func(st *fsm.State) {
-		if st.Directory.Domains().HasDomains() {
+		if st.Directory.HasDomains() {
 			from, _ := sip.ParseAddress(req.From) // an invalid URI has no host
 			uri, _ := sip.ParseURI(req.URI)
-			domain = cmp.Or(st.Directory.Domains().DomainAt(from.URI.Host), st.Directory.Domains().DomainAt(uri.Host))
+			domain = cmp.Or(st.Directory.DomainAt(from.URI.Host), st.Directory.DomainAt(uri.Host))
 		}
 	})
 	return domain
@@ -41,7 +41,7 @@ func (s *Service) secret(user, domain string, a auth.Algorithm, registers bool) 
 			return
 		}
 		g, found := st.Directory.GatewayOf(login)
-		if r := st.Directory.Subscribers().SIPRoutingGateway(directory.SubscriberName(login)); r != nil && (registers || !found) {
+		if r := st.Directory.SIPRoutingGateway(directory.SubscriberName(login)); r != nil && (registers || !found) {
 			ha1, owner, ok, password = []byte(r.Login.Password), r.ID, r.Login.Password != "", true
 			return
 		}

@@ -27,10 +27,10 @@ const (
 	probePause = 10 * time.Millisecond
 )
 
-// yieldPatience is how long a node that takes over an IP address waits for another host to release it. The node keeps
+// yieldTimeout is how long a node that takes over an IP address waits for another host to release it. The node keeps
 // probing during this time, and then reports a conflict. A former owner that has lost its lease releases the address at
 // the first probe.
-const yieldPatience = 200 * time.Millisecond
+const yieldTimeout = 200 * time.Millisecond
 
 // defendEvery is the minimum interval between two announcements that defend an address (RFC 5227 section 2.4,
 // DEFEND_INTERVAL).
@@ -95,14 +95,14 @@ func (l *link) Add(ctx context.Context, ip netip.Addr, handed bool) error {
 }
 
 // takeOver waits until no other host on the local network uses ip. If another host still answers probes for ip after
-// the timeout yieldPatience, takeOver raises an alarm and returns ErrConflict.
+// the timeout yieldTimeout, takeOver raises an alarm and returns ErrConflict.
 func (l *link) takeOver(ctx context.Context, ip netip.Addr, name string) error {
 	for began := time.Now(); ; {
 		mac, err := l.probe(ctx, ip, name, takeover)
 		if mac == nil {
 			return err
 		}
-		if time.Since(began) >= yieldPatience {
+		if time.Since(began) >= yieldTimeout {
 			l.alarm(ip, fmt.Sprintf("the host with the MAC address %s also uses this address", mac))
 			return err
 		}

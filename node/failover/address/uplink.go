@@ -16,10 +16,10 @@ import (
 const (
 	// checkEvery is how often an interface and its router are checked.
 	checkEvery = 200 * time.Millisecond
-	// doubtAfter and lostAfter are the numbers of consecutive failed checks after which a network link is considered
+	// suspectAfter and lostAfter are the numbers of consecutive failed checks after which a network link is considered
 	// suspect and lost, respectively. Counting checks instead of time keeps a pause of the process from looking like a
 	// link failure.
-	doubtAfter = 2
+	suspectAfter = 2
 	lostAfter  = 5
 	// trustAfter is how long a network link must work before it counts as healthy again. The delay keeps calls from
 	// moving back and forth between nodes when a link flaps.
@@ -39,7 +39,7 @@ const (
 // LinkState describes the worst of the links that carry a node's calls.
 type LinkState struct {
 	Lost   Fault         // the fault that has lasted for about a second
-	Doubt  Fault         // the worst fault of the last few seconds, however brief
+	RecentFault  Fault         // the worst fault of the last few seconds, however brief
 	For    time.Duration // how long the link has been lost
 	Reason string        // why the link is lost, such as "eth1 is down"
 }
@@ -59,7 +59,7 @@ type uplink struct {
 
 	failures int       // failed checks in a row
 	failing  time.Time // when the first of the consecutive failed checks began
-	doubted  time.Time // when the link was last in doubt
+	suspectedAt  time.Time // when the link was last in doubt
 	state    LinkState
 }
 
@@ -120,7 +120,7 @@ func (u *Uplinks) State() (worst LinkState) {
 		if l.state.Lost > worst.Lost {
 			worst.Lost, worst.For, worst.Reason = l.state.Lost, time.Since(l.failing), l.state.Reason
 		}
-		worst.Doubt = max(worst.Doubt, l.state.Doubt)
+		worst.RecentFault = max(worst.RecentFault, l.state.RecentFault)
 	}
 	return worst
 }
@@ -133,11 +133,11 @@ func (l *uplink) note(now time.Time, fault Fault, reason string) {
 	if l.failures == 1 {
 		l.failing = now
 	}
-	if now.Sub(l.doubted) >= trustAfter {
-		l.state.Doubt = Working
+	if now.Sub(l.suspectedAt) >= trustAfter {
+		l.state.RecentFault = Working
 	}
-	if l.failures >= doubtAfter && fault >= l.state.Doubt {
-		l.state.Doubt, l.doubted = fault, now
+	if l.failures >= suspectAfter && fault >= l.state.RecentFault {
+		l.state.RecentFault, l.suspectedAt = fault, now
 	}
 	if l.failures >= lostAfter {
 		l.state.Lost, l.state.Reason = fault, reason

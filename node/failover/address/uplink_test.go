@@ -24,7 +24,7 @@ func TestLinkIsLostAfterASecondAndTrustedAfterFive(t *testing.T) {
 			now = now.Add(checkEvery)
 			l.note(now, step.fault, "")
 		}
-		if l.state.Lost != step.lost || l.state.Doubt != step.doubt {
+		if l.state.Lost != step.lost || l.state.RecentFault != step.doubt {
 			t.Fatalf("after %+v: %+v", step, l.state)
 		}
 	}

@@ -47,7 +47,7 @@ type SystemNetwork struct {
 	// Signalling for all other sockets.
 	Signalling, Voice uint8
 	// Repair wraps and restores the TCP connections that can move to another node.
-	Repair *repair.Keeper
+	Repair *repair.Manager
 }
 
 // ListenPacket opens a UDP socket. It can bind an address that the host does not have yet, because a takeover opens the

@@ -188,13 +188,13 @@ func TestPortOfAnotherProgram(t *testing.T) {
 	})
 }
 
-// lastComer is a port whose connection is accepted just as the port is cut.
-type lastComer struct {
+// lateAcceptPort is a port whose connection is accepted just as the port is cut.
+type lateAcceptPort struct {
 	*pipes
 	cut func()
 }
 
-func (l lastComer) Accept() (net.Conn, error) {
+func (l lateAcceptPort) Accept() (net.Conn, error) {
 	defer l.cut()
 	return l.pipes.Accept()
 }
@@ -210,7 +210,7 @@ func TestConnectionDuringTheCut(t *testing.T) {
 			t.Fatal(err)
 		}
 		port, _ := host.port()
-		s.listener = lastComer{port, s.Cut}
+		s.listener = lateAcceptPort{port, s.Cut}
 		accepted := make(chan error, 1)
 		go func() {
 			_, err := s.Accept()

@@ -18,7 +18,7 @@ import (
 // Conn is a TCP connection that another process can take over. It implements [net.Conn] for one reading and one writing
 // goroutine at a time.
 type Conn struct {
-	keeper        *Keeper
+	manager        *Manager
 	local, remote netip.AddrPort
 
 	// mu guards the fields below and the repair mode of the socket. It is held only for system calls that cannot block.
@@ -41,8 +41,8 @@ const (
 
 // Wrap returns a Conn that owns tcp. The caller must not use tcp afterwards. Wrap needs no Linux capability, and the
 // result behaves like tcp until Keep is called.
-func (k *Keeper) Wrap(tcp *net.TCPConn) *Conn {
-	return &Conn{keeper: k, tcp: tcp, local: addrPort(tcp.LocalAddr()), remote: addrPort(tcp.RemoteAddr())}
+func (k *Manager) Wrap(tcp *net.TCPConn) *Conn {
+	return &Conn{manager: k, tcp: tcp, local: addrPort(tcp.LocalAddr()), remote: addrPort(tcp.RemoteAddr())}
 }
 
 func addrPort(a net.Addr) netip.AddrPort {
@@ -94,7 +94,7 @@ func (c *Conn) Keep() error {
 		return c.failed("keep", needs("CAP_NET_ADMIN", err))
 	}
 	c.kept = true
-	c.keeper.add(c.tcp)
+	c.manager.add(c.tcp)
 	return nil
 }
 
@@ -110,10 +110,10 @@ func (c *Conn) Abandon() error {
 		return nil
 	}
 	if err := control(tcp, mute); err != nil {
-		return c.failed("abandon", errors.Join(err, c.keeper.close(tcp)))
+		return c.failed("abandon", errors.Join(err, c.manager.close(tcp)))
 	}
-	c.keeper.add(tcp)
-	c.keeper.closeLater(tcp, c.local.Addr())
+	c.manager.add(tcp)
+	c.manager.closeLater(tcp, c.local.Addr())
 	return tcp.SetDeadline(time.Unix(1, 0)) // interrupts Read and Write
 }
 
@@ -129,7 +129,7 @@ func (c *Conn) Close() error {
 
 func (c *Conn) finish(tcp *net.TCPConn, kept bool) error {
 	err := control(tcp, func(fd int) error { return hangUp(fd, kept) })
-	return c.failed("close", errors.Join(err, c.keeper.close(tcp)))
+	return c.failed("close", errors.Join(err, c.manager.close(tcp)))
 }
 
 // end stops all further use of the connection and returns its socket. It returns false if the connection had already

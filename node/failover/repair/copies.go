@@ -25,7 +25,7 @@ type change struct {
 const shareTimeout = 5 * time.Second
 
 // add registers a socket that must outlive this process.
-func (k *Keeper) add(s socket) {
+func (k *Manager) add(s socket) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.kept == nil {
@@ -39,7 +39,7 @@ func (k *Keeper) add(s socket) {
 }
 
 // close closes a socket and its copy, if it has one.
-func (k *Keeper) close(s socket) error {
+func (k *Manager) close(s socket) error {
 	k.mu.Lock()
 	if id := k.kept[s]; id != 0 {
 		delete(k.kept, s)
@@ -50,7 +50,7 @@ func (k *Keeper) close(s socket) error {
 }
 
 // closeLater closes a muted socket in the background, after waiting in linger.
-func (k *Keeper) closeLater(s socket, local netip.Addr) {
+func (k *Manager) closeLater(s socket, local netip.Addr) {
 	go func() { // ends within maxLinger
 		linger(local)
 		_ = k.close(s) // nobody uses the socket any more
@@ -58,7 +58,7 @@ func (k *Keeper) closeLater(s socket, local netip.Addr) {
 }
 
 // tell queues a change for Share. The caller holds k.mu.
-func (k *Keeper) tell(c change) {
+func (k *Manager) tell(c change) {
 	if k.wake == nil {
 		return
 	}
@@ -72,7 +72,7 @@ func (k *Keeper) tell(c change) {
 // Share sends a copy of each kept socket to another process until ctx ends, and then returns nil. The argument is a
 // Unix socket of type SOCK_SEQPACKET. The other process passes its end of that socket to [Hold]. Share fails if the
 // other process has exited or hangs. Share can then be called again for a new process.
-func (k *Keeper) Share(ctx context.Context, to *net.UnixConn) error {
+func (k *Manager) Share(ctx context.Context, to *net.UnixConn) error {
 	wake := make(chan struct{}, 1)
 	k.mu.Lock()
 	k.wake = wake

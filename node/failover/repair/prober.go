@@ -41,7 +41,7 @@ const (
 )
 
 // join registers l with the prober of its connection's local address. It starts that prober if necessary.
-func (k *Keeper) join(l *learner) (*prober, error) {
+func (k *Manager) join(l *learner) (*prober, error) {
 	k.probing.Lock()
 	defer k.probing.Unlock()
 	ip := l.d.local.Addr()
@@ -65,7 +65,7 @@ func (k *Keeper) join(l *learner) (*prober, error) {
 }
 
 // leave undoes join, and stops the prober if l was its last learner.
-func (k *Keeper) leave(p *prober, l *learner) {
+func (k *Manager) leave(p *prober, l *learner) {
 	k.probing.Lock()
 	if p.learners[l.ends()] == l {
 		delete(p.learners, l.ends())
@@ -83,7 +83,7 @@ func (k *Keeper) leave(p *prober, l *learner) {
 }
 
 // learners returns the number of connections that use a prober.
-func (k *Keeper) learners(p *prober) int {
+func (k *Manager) learners(p *prober) int {
 	k.probing.Lock()
 	defer k.probing.Unlock()
 	return len(p.learners)

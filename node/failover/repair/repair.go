@@ -34,9 +34,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Keeper holds the state that all movable connections of one process share. A process needs only one Keeper. The zero
+// Manager holds the state that all movable connections of one process share. A process needs only one Keeper. The zero
 // value is ready for use.
-type Keeper struct {
+type Manager struct {
 	mu     sync.Mutex // guards the fields below
 	kept   map[socket]uint64
 	lastID uint64        // the last ID assigned in kept; an ID identifies the copy of a socket
@@ -51,7 +51,7 @@ type Keeper struct {
 }
 
 // Usable reports whether [Available] returns nil. It checks only once.
-func (k *Keeper) Usable() bool {
+func (k *Manager) Usable() bool {
 	k.checked.Do(func() { k.usable = Available() == nil })
 	return k.usable
 }

@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 
 type noPeers struct{}
 
-func (noPeers) Greet(context.Context, []string) error          { return nil }
+func (noPeers) ConnectPeers(context.Context, []string) error          { return nil }
 func (noPeers) Exited(context.Context, uint64, []string) error { return nil }
 
 func part(name string, args ...string) *exec.Cmd {
@@ -88,7 +88,7 @@ func newMoving(t *testing.T, ip, peer string) *moving {
 	t.Helper()
 	check(t, netlink.AddrAdd(onLoopback(ip)), netlink.AddrAdd(onLoopback(peer)))
 	m := &moving{ip: ip}
-	m.Conn, m.peer = connect(t, new(Keeper), listen(t, netip.MustParseAddr(ip)), netip.MustParseAddr(peer))
+	m.Conn, m.peer = connect(t, new(Manager), listen(t, netip.MustParseAddr(ip)), netip.MustParseAddr(peer))
 	m.saved = must(m.Save())
 	return m
 }
@@ -126,7 +126,7 @@ func TestOneDescriptionServesManyTakeovers(t *testing.T) {
 			must(m.Write(message("ack"))) // the peer would repeat its last message otherwise
 			expect(t, m.peer, message("ack"))
 			m.leave(t)
-			m.Conn = must(new(Keeper).Restore(m.saved))
+			m.Conn = must(new(Manager).Restore(m.saved))
 			check(t, m.SetDeadline(time.Now().Add(firstRetry)))
 			if _, err := m.Write(message("early")); !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a write without the address returned %v", err)
@@ -153,7 +153,7 @@ func TestConnectionEndsDuringRestore(t *testing.T) {
 	}
 	l := listen(t, loopback)
 	abandoned := func() (saved []byte, peer *net.TCPConn) {
-		c, p := connect(t, new(Keeper), l, loopback)
+		c, p := connect(t, new(Manager), l, loopback)
 		saved = must(c.Save())
 		check(t, c.Abandon())
 		return saved, p.(*net.TCPConn)
@@ -166,17 +166,17 @@ func TestConnectionEndsDuringRestore(t *testing.T) {
 	}
 	saved, peer := abandoned()
 	check(t, peer.SetLinger(0), peer.Close())
-	read(must(new(Keeper).Restore(saved)), unix.ECONNRESET)
+	read(must(new(Manager).Restore(saved)), unix.ECONNRESET)
 
 	saved, peer = abandoned()
-	c := must(new(Keeper).Restore(saved))
+	c := must(new(Manager).Restore(saved))
 	talk(t, c, peer, "hello")
 	check(t, peer.Close())
 	read(c, io.EOF)
 
 	saved, peer = abandoned()
-	check(t, must(new(Keeper).Restore(saved)).Abandon())
-	check(t, must(new(Keeper).Restore(saved)).Close())
+	check(t, must(new(Manager).Restore(saved)).Abandon())
+	check(t, must(new(Manager).Restore(saved)).Close())
 	read(peer, io.EOF)
 }
 
@@ -185,7 +185,7 @@ func TestThousandsOfRestores(t *testing.T) {
 		return
 	}
 	const count = 3000 // each needs up to four descriptors in this process
-	var old, next Keeper
+	var old, next Manager
 	l, peers, saved := listen(t, loopback), [count]net.Conn{}, [count][]byte{}
 	for i := range count {
 		var c *Conn
@@ -212,7 +212,7 @@ func TestThousandsOfRestores(t *testing.T) {
 // owner restores a connection, takes its address and then writes the mark without pause. It has a watchdog, like a
 // node.
 func owner(saved, ip, mark string) {
-	var k Keeper
+	var k Manager
 	cfg := watchdog.KeepConfig{
 		Command: func() *exec.Cmd {
 			cmd := part("watchdog")

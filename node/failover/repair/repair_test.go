@@ -22,7 +22,7 @@ func must[T any](v T, err error) T {
 }
 
 // connect returns both ends of a new connection to the listener.
-func connect(t *testing.T, k *Keeper, l net.Listener, from netip.Addr) (ours *Conn, peer net.Conn) {
+func connect(t *testing.T, k *Manager, l net.Listener, from netip.Addr) (ours *Conn, peer net.Conn) {
 	t.Helper()
 	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
 	peer = must(d.Dial("tcp", l.Addr().String()))
@@ -61,7 +61,7 @@ func talk(t *testing.T, ours, peer net.Conn, text string) {
 }
 
 func TestWrappedConnection(t *testing.T) {
-	ours, peer := connect(t, new(Keeper), listen(t, loopback), loopback)
+	ours, peer := connect(t, new(Manager), listen(t, loopback), loopback)
 	talk(t, ours, peer, "hello")
 	if err := ours.SetDeadline(time.Unix(1, 0)); err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestDescription(t *testing.T) {
 		invalid[name] = d.encode()
 	}
 	for name, b := range invalid {
-		if _, err := new(Keeper).Restore(b); !errors.Is(err, errDescription) {
+		if _, err := new(Manager).Restore(b); !errors.Is(err, errDescription) {
 			t.Errorf("%s: Restore returned %v", name, err)
 		}
 	}

@@ -43,12 +43,12 @@ var (
 // else at its next message. Messages are assumed to have TPKT headers (RFC 1006 section 6).
 //
 // Restore itself fails if the description is invalid or the process lacks a capability.
-func (k *Keeper) Restore(saved []byte) (*Conn, error) {
+func (k *Manager) Restore(saved []byte) (*Conn, error) {
 	d, err := decode(saved)
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{keeper: k, local: d.local, remote: d.remote, kept: true, saved: bytes.Clone(saved), changed: make(chan struct{})}
+	c := &Conn{manager: k, local: d.local, remote: d.remote, kept: true, saved: bytes.Clone(saved), changed: make(chan struct{})}
 	r, err := k.begin(d)
 	if err != nil {
 		return nil, c.failed("restore", err)
@@ -79,7 +79,7 @@ func (c *Conn) restored(ctx context.Context, tcp *net.TCPConn, early []byte, err
 		_ = tcp.SetWriteDeadline(c.deadlines[writing])
 	case errors.Is(ctx.Err(), context.Canceled):
 		_ = control(tcp, mute)
-		c.keeper.closeLater(tcp, c.local.Addr())
+		c.manager.closeLater(tcp, c.local.Addr())
 	default:
 		_ = c.finish(tcp, true)
 	}
@@ -87,7 +87,7 @@ func (c *Conn) restored(ctx context.Context, tcp *net.TCPConn, early []byte, err
 
 // restoration is the work of one call of Restore.
 type restoration struct {
-	keeper      *Keeper
+	manager      *Manager
 	learner     *learner
 	prober      *prober
 	placeholder *os.File
@@ -95,8 +95,8 @@ type restoration struct {
 }
 
 // begin creates the placeholder, a muted socket that prevents resets, and starts to collect the peer's segments.
-func (k *Keeper) begin(d description) (r *restoration, err error) {
-	r = &restoration{keeper: k, learner: &learner{d: d, heard: make(chan struct{}, 1)}}
+func (k *Manager) begin(d description) (r *restoration, err error) {
+	r = &restoration{manager: k, learner: &learner{d: d, heard: make(chan struct{}, 1)}}
 	if r.placeholder, err = d.placeholder(); err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (k *Keeper) begin(d description) (r *restoration, err error) {
 func (r *restoration) place() error {
 	err := control(r.placeholder, r.learner.d.connect)
 	if r.placed = err == nil; r.placed {
-		r.keeper.add(r.placeholder)
+		r.manager.add(r.placeholder)
 	}
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENETUNREACH) {
 		return nil
@@ -123,13 +123,13 @@ func (r *restoration) place() error {
 
 // run replaces the placeholder with a working socket. It also returns the data that has arrived meanwhile.
 func (r *restoration) run(ctx context.Context) (tcp *net.TCPConn, early []byte, err error) {
-	defer r.keeper.leave(r.prober, r.learner)
+	defer r.manager.leave(r.prober, r.learner)
 	err = r.learn(ctx)
 	if r.placed && errors.Is(ctx.Err(), context.Canceled) {
-		r.keeper.closeLater(r.placeholder, r.prober.ip)
+		r.manager.closeLater(r.placeholder, r.prober.ip)
 		return nil, nil, ctx.Err()
 	}
-	defer r.keeper.close(r.placeholder) // an error is harmless, because a placeholder has no data
+	defer r.manager.close(r.placeholder) // an error is harmless, because a placeholder has no data
 	if err != nil {
 		return nil, nil, err
 	}
@@ -137,7 +137,7 @@ func (r *restoration) run(ctx context.Context) (tcp *net.TCPConn, early []byte, 
 	if tcp, err = r.learner.d.resume(r.placeholder, at); err != nil {
 		return nil, nil, err
 	}
-	r.keeper.add(tcp)
+	r.manager.add(tcp)
 	return tcp, at.early, nil
 }
 
@@ -145,7 +145,7 @@ func (r *restoration) run(ctx context.Context) (tcp *net.TCPConn, early []byte, 
 // twice. The second answer includes the last segments that the old owner sent.
 func (r *restoration) learn(ctx context.Context) error {
 	for !r.placed {
-		if !sleep(ctx, heldPoll+heldPollEach*time.Duration(r.keeper.learners(r.prober))) {
+		if !sleep(ctx, heldPoll+heldPollEach*time.Duration(r.manager.learners(r.prober))) {
 			return errHeld
 		}
 		if err := r.place(); err != nil {

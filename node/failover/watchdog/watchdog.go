@@ -34,8 +34,8 @@ type Status struct {
 
 // Voice is the interface through which the watchdog tells the other nodes that its node has exited.
 type Voice interface {
-	// Greet opens a connection to each peer that is not connected yet.
-	Greet(ctx context.Context, peers []string) error
+	// ConnectPeers opens a connection to each peer that is not connected yet.
+	ConnectPeers(ctx context.Context, peers []string) error
 	// Exited tells all peers that this incarnation of the node has ended.
 	Exited(ctx context.Context, incarnation uint64, peers []string) error
 }
@@ -58,8 +58,8 @@ type Config struct {
 }
 
 const (
-	// greetEvery is how often the connections to the peers are checked. It is also the timeout of each check.
-	greetEvery = time.Second
+	// connectEvery is how often the connections to the peers are checked. It is also the timeout of each check.
+	connectEvery = time.Second
 	// releaseTimeout is how long the watchdog waits for Release. After a timeout it notifies the peers anyway: the
 	// node's process has certainly died, and the kernel removes its addresses automatically.
 	releaseTimeout = 200 * time.Millisecond
@@ -96,7 +96,7 @@ func Watch(ctx context.Context, cfg Config) error {
 		}
 	})
 	go g.read() // returns when the pipe closes, or else ends with this process
-	last := g.greet(alive)
+	last := g.keepConnected(alive)
 	all.Wait()
 	select {
 	case <-g.ended:
@@ -141,12 +141,12 @@ func (g *watcher) read() {
 	}
 }
 
-// greet keeps the watchdog's connections to the other nodes alive until ctx ends. It returns the last status that the
+// keepConnected keeps the watchdog's connections to the other nodes alive until ctx ends. It returns the last status that the
 // watched node reported.
-func (g *watcher) greet(ctx context.Context) Status {
+func (g *watcher) keepConnected(ctx context.Context) Status {
 	var last Status
 	known := true
-	tick := time.NewTicker(greetEvery)
+	tick := time.NewTicker(connectEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -163,8 +163,8 @@ func (g *watcher) greet(ctx context.Context) Status {
 			}
 		case <-tick.C:
 		}
-		try, cancel := context.WithTimeout(ctx, greetEvery)
-		err := g.cfg.Voice.Greet(try, last.Peers)
+		try, cancel := context.WithTimeout(ctx, connectEvery)
+		err := g.cfg.Voice.ConnectPeers(try, last.Peers)
 		cancel()
 		if ctx.Err() == nil && known != (err == nil) {
 			known = err == nil

@@ -55,7 +55,7 @@ func node() error {
 			cmd.Stderr = os.Stderr
 			return cmd
 		},
-		Share: new(repair.Keeper).Share,
+		Share: new(repair.Manager).Share,
 		Status: func() watchdog.Status {
 			return watchdog.Status{Incarnation: 7, Peers: []string{os.Getenv(listen)}, Took: []string{"192.0.2.1"}}
 		},
@@ -91,7 +91,7 @@ func say(line string) error {
 
 type voice struct{}
 
-func (voice) Greet(_ context.Context, peers []string) error {
+func (voice) ConnectPeers(_ context.Context, peers []string) error {
 	return say(fmt.Sprint("greet ", len(peers)))
 }
 

@@ -14,8 +14,8 @@ const (
 	// endsNow remains.
 	endsSoon = 30 * 24 * time.Hour
 	endsNow  = 7 * 24 * time.Hour
-	// certificatePatience delays the alarm, to allow for a renewal that is in progress.
-	certificatePatience = 30 * time.Second
+	// certificateGrace delays the alarm, to allow for a renewal that is in progress.
+	certificateGrace = 30 * time.Second
 )
 
 // certificateAlarms reports the certificates that have expired or will expire soon. A certificate that the cluster
@@ -26,7 +26,7 @@ func certificateAlarms(node string, certificates []certs.Certificate, now time.T
 		if c.Error == "" && (left > endsSoon || c.Renews && (left > 0 || c.Ends.IsZero())) {
 			continue
 		}
-		a := alarm.Alarm{Subject: node + " " + c.Name, Text: "expires in " + days(left), Severity: alarm.Warning, After: certificatePatience}
+		a := alarm.Alarm{Subject: node + " " + c.Name, Text: "expires in " + days(left), Severity: alarm.Warning, After: certificateGrace}
 		if left <= endsNow {
 			a.Severity = alarm.Critical
 		}

@@ -37,30 +37,30 @@ const Every = time.Second
 // How long a condition must last before it raises an alarm. These conditions are normal just after a node has started,
 // and usually clear without intervention.
 const (
-	leasePatience   = 2 * time.Second
+	leaseGrace   = 2 * time.Second
 	diskWarning     = time.Second
-	hashPatience    = 3 * time.Second // nodes exchange their hashes each second
-	recordsPatience = time.Minute
-	addressPatience = 3 * time.Second
-	gatewayPatience = 2 * time.Second
-	timePatience    = 15 * time.Second
-	loginPatience   = 10 * time.Second
+	hashGrace    = 3 * time.Second // nodes exchange their hashes each second
+	recordsGrace = time.Minute
+	addressGrace = 3 * time.Second
+	gatewayGrace = 2 * time.Second
+	timeGrace    = 15 * time.Second
+	loginGrace   = 10 * time.Second
 
-	overloadPatience = 2 * time.Second
+	overloadGrace = 2 * time.Second
 )
 
-// The disk space warning is raised when free space is below 10% of the disk and also below roomBytes. That amount is
+// The disk space warning is raised when free space is below 10% of the disk and also below freeDiskBytes. That amount is
 // about what a node writes in a few days.
 const (
-	roomShare = 10
-	roomBytes = 2 << 30
+	freeDiskShare = 10
+	freeDiskBytes = 2 << 30
 	// fullBytes is the free space below which the disk alarm is critical, because the Raft log can then grow only into
 	// the disk space that it has reserved in advance.
 	fullBytes = 16 << 20
 )
 
-// Room returns the free and total bytes of the file system that holds the data directory.
-type Room func() (free, total uint64, err error)
+// DiskSpace returns the free and total bytes of the file system that holds the data directory.
+type DiskSpace func() (free, total uint64, err error)
 
 // Node is the node that is checked.
 type Node interface {
@@ -83,7 +83,7 @@ type Checker struct {
 	Links     *address.Uplinks
 	Throttle  *admission.Throttle
 	Gateways  *gateways.Directory // nil on a node that handles no calls
-	Room      Room                // nil if the free disk space is unknown
+	DiskSpace      DiskSpace                // nil if the free disk space is unknown
 	Logger    *slog.Logger
 
 	balances balanceScan // used only by Check
@@ -106,20 +106,20 @@ func (c *Checker) Check(context.Context) {
 		link = append(link, alarm.Alarm{Subject: self, Text: "has lost its network link for calls: " + reason})
 	}
 	if c.Failover.Announced() && !c.Cluster.Lease() {
-		lease = append(lease, alarm.Alarm{Subject: self, Text: "cannot reach a majority of the voters", After: leasePatience})
+		lease = append(lease, alarm.Alarm{Subject: self, Text: "cannot reach a majority of the voters", After: leaseGrace})
 	}
 	if off := c.Cluster.ClockOff(); off != 0 {
 		clock = append(clock, alarm.Alarm{Subject: self, Text: fmt.Sprintf("has a clock that differs from the other nodes by %s", off.Round(time.Second/10))})
 	}
 	if rows := c.missingRows(); rows > 0 {
-		records = append(records, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is missing %d CDRs and transfers", rows), After: recordsPatience})
+		records = append(records, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is missing %d CDRs and transfers", rows), After: recordsGrace})
 	}
 	for _, a := range c.unreachable() {
 		c.Alarms.Raise(a)
 	}
 	var overload []alarm.Alarm
 	if share := c.Throttle.Share(time.Now()); share > 0 {
-		overload = append(overload, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is rejecting %.0f%% of new calls", 100*share), After: overloadPatience})
+		overload = append(overload, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is rejecting %.0f%% of new calls", 100*share), After: overloadGrace})
 	}
 	c.Alarms.Report(alarm.Overload, overload...)
 	c.Alarms.Report(alarm.Certificate, certificateAlarms(self, c.Node.Certificates(), time.Now())...)
@@ -177,7 +177,7 @@ func (c *Checker) timeAlarm() []alarm.Alarm {
 	if ahead > 0 {
 		text = "is %v ahead of the hosts' clocks"
 	}
-	return []alarm.Alarm{{Subject: "cluster", Text: fmt.Sprintf(text, ahead.Abs().Round(time.Second)), After: timePatience}}
+	return []alarm.Alarm{{Subject: "cluster", Text: fmt.Sprintf(text, ahead.Abs().Round(time.Second)), After: timeGrace}}
 }
 
 // phoneAlarms returns an alarm for each phone that is banned at some address because of wrong passwords.
@@ -203,11 +203,11 @@ func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 		a.Text = "has a full disk"
 	case st.DiskStalled > diskWarning || c.Failover.SteppedAside():
 		a.Text = fmt.Sprintf("has a disk that hangs: a write has been waiting for %s", st.DiskStalled.Round(time.Second))
-	case c.Room == nil:
+	case c.DiskSpace == nil:
 		return nil
 	default:
-		free, total, err := c.Room()
-		if err != nil || free >= roomBytes || free > total/roomShare {
+		free, total, err := c.DiskSpace()
+		if err != nil || free >= freeDiskBytes || free > total/freeDiskShare {
 			return nil
 		}
 		a.Severity, a.Text = alarm.Warning, fmt.Sprintf("has a nearly full disk: %d MB left", free>>20)
@@ -221,7 +221,7 @@ func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 
 func stateAlarms(st *cluster.Status, differing []string) (out []alarm.Alarm) {
 	for _, id := range differing {
-		out = append(out, alarm.Alarm{Subject: id, Text: "has a state that differs from the state of " + st.ID, After: hashPatience})
+		out = append(out, alarm.Alarm{Subject: id, Text: "has a state that differs from the state of " + st.ID, After: hashGrace})
 	}
 	return out
 }
@@ -239,7 +239,7 @@ func quorumAlarm(st *cluster.Status) []alarm.Alarm {
 			}
 		}
 	}
-	a := alarm.Alarm{Subject: "cluster", Text: fmt.Sprintf("has %d of %d voters up", up, voters), After: hashPatience}
+	a := alarm.Alarm{Subject: "cluster", Text: fmt.Sprintf("has %d of %d voters up", up, voters), After: hashGrace}
 	switch majority := voters/2 + 1; {
 	case st.CommitStalled > 0 && (up >= majority || voters < 3):
 		a.Text = fmt.Sprintf("has committed nothing for %s, as seen from %s", st.CommitStalled.Round(time.Second), st.ID)
@@ -252,9 +252,9 @@ func quorumAlarm(st *cluster.Status) []alarm.Alarm {
 	return []alarm.Alarm{a}
 }
 
-// zonePatience is the delay before an alarm reports that one zone has too many voters. It gives the leader time to
+// zoneGrace is the delay before an alarm reports that one zone has too many voters. It gives the leader time to
 // spread the voters over the zones.
-const zonePatience = 2 * time.Minute
+const zoneGrace = 2 * time.Minute
 
 // zoneAlarms returns an alarm for each zone whose failure would leave the cluster without a majority of its voters. A
 // cluster with only one zone gets no alarm, because it is not meant to survive a zone failure.
@@ -265,7 +265,7 @@ func zoneAlarms(zones []members.Zone) (out []alarm.Alarm) {
 	}
 	for _, z := range zones {
 		if len(zones) > 1 && z.Name != "" && 2*z.Voters >= voters {
-			out = append(out, alarm.Alarm{Subject: z.Name, Text: fmt.Sprintf("has %d of the %d voters", z.Voters, voters), After: zonePatience})
+			out = append(out, alarm.Alarm{Subject: z.Name, Text: fmt.Sprintf("has %d of the %d voters", z.Voters, voters), After: zoneGrace})
 		}
 	}
 	return out
@@ -288,7 +288,7 @@ func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
 			g := &page[i]
 			if r := &g.Registration; g.Login.Register && !g.Disabled && r.Status >= 300 {
 				text := fmt.Sprintf("rejects our registration: %d %s", r.Status, r.Reason)
-				out = append(out, alarm.Alarm{Subject: g.ID, Text: strings.TrimSpace(text), Next: "check the user name, password and realm: tandem gateway show " + g.ID, After: loginPatience})
+				out = append(out, alarm.Alarm{Subject: g.ID, Text: strings.TrimSpace(text), Next: "check the user name, password and realm: tandem gateway show " + g.ID, After: loginGrace})
 			}
 		}
 		if len(page) < table.MaxPage {
@@ -306,14 +306,14 @@ func (c *Checker) gatewayAlarms(s *fsm.State) (out []alarm.Alarm) {
 	for _, id := range c.Gateways.Check.AllDown() {
 		if g, ok := s.Directory.RoutingGateway(id); ok && !g.Disabled {
 			out = append(out, alarm.Alarm{Subject: id, Text: g.Protocol.Unreachable(), Next: "check the gateway's address, " +
-				"then contact the carrier: tandem gateway show " + id, After: gatewayPatience})
+				"then contact the carrier: tandem gateway show " + id, After: gatewayGrace})
 		}
 	}
 	return out
 }
 
-// RoomIn returns a function that reports the free and total space of the file system that contains dir.
-func RoomIn(dir string) Room {
+// DiskSpaceIn returns a function that reports the free and total space of the file system that contains dir.
+func DiskSpaceIn(dir string) DiskSpace {
 	return func() (free, total uint64, err error) {
 		var fs syscall.Statfs_t
 		if err := syscall.Statfs(dir, &fs); err != nil {
@@ -346,7 +346,7 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 		}
 		out = append(out, alarm.Alarm{
 			Kind: alarm.Address, Subject: a.IP, Text: "is assigned to " + string(c.Node.ID()) + ", which cannot serve it: " + why, Next: next,
-			After: addressPatience, For: 3 * Every,
+			After: addressGrace, For: 3 * Every,
 		})
 	}
 	return out

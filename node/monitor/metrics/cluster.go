@@ -169,10 +169,10 @@ func (s *scrape) bounds(all []core.Bound) {
 func gatewaysOf(st *fsm.State) ([]directory.MappingGateway, []directory.RoutingGateway) {
 	mappings, routings := st.Directory.MappingGateways("", maxGateways), st.Directory.RoutingGateways("", maxGateways)
 	for i := range mappings {
-		mappings[i].Binding = st.Directory.Subscribers().MappingBinding(&mappings[i])
+		mappings[i].Binding = st.Directory.MappingBinding(&mappings[i])
 	}
 	for i := range routings {
-		routings[i].Binding = st.Directory.Subscribers().RoutingBinding(&routings[i])
+		routings[i].Binding = st.Directory.RoutingBinding(&routings[i])
 	}
 	return mappings, routings
 }

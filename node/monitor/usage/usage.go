@@ -35,7 +35,7 @@ type Config struct {
 	Cluster *cluster.Cluster
 	Proc    string                                 // mount point of procfs; if empty, nothing is measured
 	Dir     string                                 // data directory; if empty, no history is kept
-	Room    func() (free, total uint64, err error) // space on the data directory's disk; may be nil
+	DiskSpace    func() (free, total uint64, err error) // space on the data directory's disk; may be nil
 	Relay   client.Relay                           // reported together with the measurements
 	Logger  *slog.Logger
 }
@@ -110,8 +110,8 @@ func (m *Meter) sample() client.Host {
 			h.ProcessMemory = uint64(stat.ResidentMemory())
 		}
 	}
-	if m.cfg.Room != nil {
-		h.DiskFree, h.Disk, _ = m.cfg.Room()
+	if m.cfg.DiskSpace != nil {
+		h.DiskFree, h.Disk, _ = m.cfg.DiskSpace()
 		h.Now.Disk = used(float64(h.DiskFree), float64(h.Disk))
 	}
 	delay, commits := m.cfg.Cluster.CommitTotals()

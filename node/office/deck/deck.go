@@ -21,7 +21,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/client"
-	"tandem/node/office/deck/xlsx"
+	"tandem/node/office/deck/internal/xlsx"
 )
 
 // Limits on the contents of a file. A file that exceeds a limit is rejected with an error that names the limit.

@@ -290,10 +290,10 @@ func (m *merger) count(was, now []rates.RateRow, says []Row) {
 // countMove counts a prefix that keeps a price as raised, lowered or altered.
 func (m *merger) countMove(was, now []rates.RateRow, line int) {
 	switch before, after := m.largestMove(was, now); {
-	case after.Dearer(&before):
+	case after.IsIncrease(&before):
 		m.out.Raised++
 		m.move(&before, &after, line)
-	case before.Dearer(&after):
+	case before.IsIncrease(&after):
 		m.out.Lowered++
 		m.move(&before, &after, line)
 	default:

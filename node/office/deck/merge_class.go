@@ -79,9 +79,9 @@ func (m *merger) largestMove(was, now []rates.RateRow) (before, after rates.Rate
 			}
 			switch {
 			case !wasPriced || !isPriced:
-			case next.Dearer(&old):
+			case next.IsIncrease(&old):
 				return old, next
-			case !found || old.Dearer(&next):
+			case !found || old.IsIncrease(&next):
 				before, after, found = old, next, true
 			}
 		}

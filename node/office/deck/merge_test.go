@@ -109,16 +109,16 @@ func TestMerge(t *testing.T) {
 // Partial decks with past and future dates are merged, and the result is compared with a model of one price per day.
 func TestMergeAgainstDays(t *testing.T) {
 	const codes, days = 3, 30
-	dice := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(1, 2))
 	day := func(d int) core.Instant { return core.Instant(time.Date(2027, 1, d, 0, 0, 0, 0, time.UTC).Unix()) }
 	for range 50 {
 		var rows []*rates.RateRow
 		var want [codes][days]billing.Price // 0 means that the prefix has no rate
-		for now := 1; now < 12; now += 1 + dice.IntN(3) {
-			from, file := max(now, dice.IntN(2)*dice.IntN(25)), "code,rate,effective date,status\n"
+		for now := 1; now < 12; now += 1 + rng.IntN(3) {
+			from, file := max(now, rng.IntN(2)*rng.IntN(25)), "code,rate,effective date,status\n"
 			for c := range codes {
-				for d := 1 + dice.IntN(20); d < days; d += 1 + dice.IntN(20) {
-					p := dice.IntN(4)
+				for d := 1 + rng.IntN(20); d < days; d += 1 + rng.IntN(20) {
+					p := rng.IntN(4)
 					file += fmt.Sprintf("%d,%d,2027-01-%02d,%s\n", c+1, p, d, [4]string{"closed"}[p])
 					for later := max(d, from); later < days; later++ {
 						want[c][later] = billing.Price(p) * billing.Par

@@ -172,7 +172,7 @@ func (d *Deck) changeOfNewClass(r *rates.RateRow) string {
 			was = append(was, row.RateRow)
 		}
 	}
-	if old, priced := rates.Payable(was, r.Class, last); r.Kind == rates.KindSurcharge && r.Price > 0 || priced && r.Dearer(&old) {
+	if old, priced := rates.Payable(was, r.Class, last); r.Kind == rates.KindSurcharge && r.Price > 0 || priced && r.IsIncrease(&old) {
 		return "Increase"
 	}
 	return "New"
@@ -186,9 +186,9 @@ func changeOf(old, r *rates.RateRow) string {
 		return "New"
 	case (r.Kind == rates.KindLocked) != (old.Kind == rates.KindLocked): // the price of a locked row means nothing
 		return "Changed"
-	case r.Dearer(old), r.ConnectFee > old.ConnectFee, r.Kind == rates.KindSurcharge && old.Kind == rates.KindPrice:
+	case r.IsIncrease(old), r.ConnectFee > old.ConnectFee, r.Kind == rates.KindSurcharge && old.Kind == rates.KindPrice:
 		return "Increase"
-	case old.Dearer(r) && r.First <= old.First && r.Next <= old.Next && r.Minimum <= old.Minimum && r.Free >= old.Free:
+	case old.IsIncrease(r) && r.First <= old.First && r.Next <= old.Next && r.Minimum <= old.Minimum && r.Free >= old.Free:
 		return "Decrease"
 	case r.ConnectFee != old.ConnectFee || r.First != old.First || r.Next != old.Next || r.Minimum != old.Minimum || r.Free != old.Free,
 		r.Sections != old.Sections, r.Kind != old.Kind:

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/node/office/deck/xlsx"
+	"tandem/node/office/deck/internal/xlsx"
 )
 
 // Limits on the decompressed size of a workbook. A malicious file of a few kilobytes can expand to any size, while real

@@ -10,7 +10,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/node/data/trace"
-	"tandem/node/office/sink/hep"
+	"tandem/node/office/sink/internal/hep"
 )
 
 const (

@@ -93,7 +93,7 @@ func (w *world) store(cdrs []calls.CDR) { w.check(w.cfg.CDRs.Fill(cdrs, nil)) }
 // expect lets the sink work for a while, and then checks its alarm and its files.
 func (w *world) expect(alarm string, ids ...uint64) {
 	w.t.Helper()
-	time.Sleep(2 * alarmPatience)
+	time.Sleep(2 * alarmGrace)
 	synctest.Wait()
 	var got []uint64
 	names, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "s", "2*"))

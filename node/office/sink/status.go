@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	alarmPatience = time.Minute // delay of the alarm, long enough for a database to restart
+	alarmGrace = time.Minute // delay of the alarm, long enough for a database to restart
 	alarmBacklog  = 100_000
 	alarmLostFor  = 24 * time.Hour
 )
@@ -67,7 +67,7 @@ func (s *Service) reportAlarms() {
 	now := s.cfg.Node.LogTime()
 	s.cfg.Node.View(func(st *fsm.State) {
 		for _, k := range st.Exports.Sinks() {
-			a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID, After: alarmPatience}
+			a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID, After: alarmGrace}
 			status, lost := s.Status(st, &k), k.Progress.Lost > 0 && now.Sub(k.Progress.LostAt) < alarmLostFor
 			switch {
 			case lost && k.TakesCDRs():

@@ -22,10 +22,10 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos"
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/lab/verdict"
-	"tandem/cmd/tandem/objects"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/client"

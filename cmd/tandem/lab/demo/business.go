@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/objects"
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/node/client"
 )
 

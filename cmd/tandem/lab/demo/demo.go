@@ -19,10 +19,10 @@ import (
 	"strings"
 	"time"
 
+	"tandem/cmd/tandem/internal/objects"
+	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/lab/local"
 	"tandem/cmd/tandem/lab/verdict"
-	"tandem/cmd/tandem/objects"
-	"tandem/cmd/tandem/render"
 	"tandem/node/client"
 	"tandem/node/host/config"
 )

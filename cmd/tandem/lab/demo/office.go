@@ -70,8 +70,8 @@ func office() (bodies []core.Body) {
 	return append(bodies, &ledger.BuyPackage{Account: phoneCustomer, Package: "uk-500", Actor: "admin"})
 }
 
-// furnish creates the objects that need a running cluster: passwords, uploaded files, and a sink on one of the nodes.
-func furnish(ctx context.Context, cluster *local.Cluster) error {
+// createLiveObjects creates the objects that need a running cluster: passwords, uploaded files, and a sink on one of the nodes.
+func createLiveObjects(ctx context.Context, cluster *local.Cluster) error {
 	c := cluster.Client()
 	var errs []error
 	note := func(_ any, _ client.Receipt, err error) { errs = append(errs, err) }

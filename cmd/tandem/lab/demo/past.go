@@ -51,7 +51,7 @@ func playPast(apply func(fsm.Entry) (fsm.Applied, error)) error {
 		}
 	}
 	p.must(&members.NodeDown{Node: pastNode, Incarnation: 1, Exited: true})
-	_, err := apply(p.entry(core.Command{Body: &members.RemoveMember{Node: pastNode, Welcome: true}}))
+	_, err := apply(p.entry(core.Command{Body: &members.RemoveMember{Node: pastNode, MayRejoin: true}}))
 	return cmp.Or(p.err, err)
 }
 

@@ -53,7 +53,7 @@ func welcome(ctx context.Context, cluster *local.Cluster, show *show) error {
 		}
 	}
 	show.event("to see the console as a customer, sign in as %s; as a reseller, sign in as %s; the password is the same", guest, reseller)
-	if err := errors.Join(furnish(ctx, cluster), awaitVoters(ctx, cluster)); err != nil {
+	if err := errors.Join(createLiveObjects(ctx, cluster), awaitVoters(ctx, cluster)); err != nil {
 		return err
 	}
 	show.event("calls are running; try kill -9 %d (%s) and watch the console; press Ctrl-C to stop the demo", cluster.PID(0), cluster.Name(0))

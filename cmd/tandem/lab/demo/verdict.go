@@ -16,7 +16,7 @@ const waitLimit = 4*time.Second + 500*time.Millisecond
 func evaluate(ctx context.Context, cfg Config, c *local.Cluster, t *traffic, f fault) (v verdict.Verdict) {
 	h := t.recorder.History()
 	h.Limits = chaos.Limits{Gap: cfg.Silence, Refusals: []int{403}}
-	h.Terms = []chaos.Term{{Wish: chaos.Blocked, Number: blockedCaller, Asked: -1, Set: -1}} // before the first call
+	h.Terms = []chaos.Term{{BlockRequest: chaos.Blocked, Number: blockedCaller, Asked: -1, Set: -1}} // before the first call
 	e := exposed(h.Calls, c.SIP(f.node).String(), f.killed.Sub(t.begin))
 	v.Add("killed node", e.established, true, "%d established calls were on %s when it died; %s became leader after %v",
 		e.established, f.name, f.leader, f.elected.Round(time.Millisecond))

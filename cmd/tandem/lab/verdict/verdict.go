@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/cmd/tandem/render"
+	"tandem/cmd/tandem/internal/render"
 )
 
 // Verdict holds the results of the checks at the end of a run.

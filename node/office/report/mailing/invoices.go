@@ -113,7 +113,7 @@ func (s *Sender) sendInvoice(ctx context.Context, m *waitingMail) error {
 	if step.Step, step.Claim = exports.MailingSent, uint32(claim.Count); err != nil {
 		s.Log.Warn("mailing an invoice failed", "invoice", m.number, "account", m.account, "err", err)
 		step.Step, step.Error = exports.MailingFailed, channel.Reason(err)
-		if errors.Is(err, errUnmailable) || hopeless(err) && step.Claim >= maxInvoiceRefusals {
+		if errors.Is(err, errUnmailable) || isPermanent(err) && step.Claim >= maxInvoiceRefusals {
 			step.Step = exports.MailingSkipped
 		}
 	}

@@ -132,7 +132,7 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 		s.Log.Warn("sending a report failed", "schedule", r.ID, "account", account.ID, "err", err)
 		step.Step, step.Error = exports.MailingFailed, channel.Reason(fmt.Errorf("%s: %w", cmp.Or(account.ID, r.Report), err))
 		// Retries for a customer without an address would shorten the notice that all later customers get.
-		if hopeless(err) && step.Claim >= maxRefusals || r.Report == exports.RateNotice && errors.Is(err, errNoRecipient) {
+		if isPermanent(err) && step.Claim >= maxRefusals || r.Report == exports.RateNotice && errors.Is(err, errNoRecipient) {
 			step.Step = exports.MailingSkipped
 		}
 	}
@@ -247,10 +247,10 @@ func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m
 }
 
 // serverDown reports whether an error is likely to affect all mail through the same channel.
-func serverDown(err error) bool { return err != nil && !hopeless(err) && !mail.RecipientRejected(err) }
+func serverDown(err error) bool { return err != nil && !isPermanent(err) && !mail.RecipientRejected(err) }
 
-// hopeless reports whether an error is permanent, so that retrying will not help.
-func hopeless(err error) bool {
+// isPermanent reports whether an error is permanent, so that retrying will not help.
+func isPermanent(err error) bool {
 	_, wrong := errors.AsType[*report.QueryError](err)
 	return wrong || mail.Permanent(err) || errors.Is(err, errNoRecipient) || report.TooLarge(err) || errors.Is(err, export.ErrTooLong) ||
 		errors.Is(err, tabular.ErrTooManyRows)

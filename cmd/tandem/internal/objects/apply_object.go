@@ -1,0 +1,211 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/cmd/tandem/internal/settings"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/schema"
+	"tandem/node/client"
+)
+
+// objects creates or updates the objects, one kind at a time. A setting may refer to a kind of object that has not been
+// created yet, for example in a circular reference. Such settings are written in a second pass, after all objects
+// exist.
+func (a applier) objects(all []Object) error {
+	var again []Object
+	var behind []string // names of the entities handled so far
+	for _, e := range fsm.Entities() {
+		behind = append(behind, e.Name())
+		for _, o := range ordered(all, &e) {
+			now, later := o.split(behind)
+			if len(later.Settings) > 0 {
+				again = append(again, later)
+			}
+			if err := a.object(now, true); err != nil {
+				return fmt.Errorf("%s %q: %w", e.Name(), o.ID, err)
+			}
+		}
+	}
+	for _, o := range again {
+		if err := a.object(o, false); err != nil {
+			return fmt.Errorf("%s %q: %w", o.Entity.Name(), o.ID, err)
+		}
+	}
+	return nil
+}
+
+// ordered returns the objects of an entity, sorted so that each object follows the objects that it refers to. For
+// example, a customer follows its reseller.
+func ordered(all []Object, e *core.Entity) (out []Object) {
+	refs := e.Fields().Where(func(f *schema.Field) bool { return f.Ref == e.Name() })
+	all = slices.DeleteFunc(slices.Clone(all), func(o Object) bool { return o.Entity.Kind != e.Kind })
+	waiting := map[string][]Object{}
+	for _, o := range all {
+		waiting[o.ID] = append(waiting[o.ID], o)
+	}
+	var place func(id string)
+	place = func(id string) {
+		named := waiting[id]
+		delete(waiting, id)
+		for _, o := range named {
+			for _, f := range refs {
+				if other, ok := o.Settings[f.Name].(string); ok {
+					place(other)
+				}
+			}
+			out = append(out, o)
+		}
+	}
+	for _, o := range all {
+		place(o.ID)
+	}
+	return out
+}
+
+// split divides the settings of o into those that can be written now and those that must be written later. The argument
+// lists the object types that have already been applied. A setting must wait if it refers to an object of a type that
+// is not in this list.
+func (o Object) split(entities []string) (now, later Object) {
+	now, later = o, Object{Entity: o.Entity, ID: o.ID, Settings: client.Patch{}}
+	now.Settings = maps.Clone(o.Settings)
+	for _, f := range o.Entity.Fields() {
+		if v, given := o.Settings[f.Name]; given && f.Ref != "" && !slices.Contains(entities, f.Ref) {
+			later.Settings[f.Name] = v
+			delete(now.Settings, f.Name)
+		}
+	}
+	return now, later
+}
+
+// object creates the object o, or updates the existing object to match the imported document. An import makes two
+// passes over the document, and the boolean argument is true in the first pass. The second pass lists an object in the
+// output only if it changes that object.
+func (a applier) object(o Object, first bool) error {
+	old, err := a.c.Object(a.ctx, o.Entity, o.ID)
+	missing, err := absent(err)
+	if err != nil {
+		return err
+	}
+	named, on, err := o.over(old)
+	if err != nil {
+		return err
+	}
+	s, patch := Step{Kind: o.Entity.Name(), ID: o.ID, Action: Created}, named.Patch()
+	if !missing {
+		s.Action, s.Changes, patch = Unchanged, settings.Diff(old.Settings, named), named.Unlike(old.Settings).Patch()
+	}
+	if len(s.Changes) > 0 {
+		s.Action = Changed
+	}
+	for _, f := range named.Where(func(f *schema.Field) bool { return f.Secret }) {
+		patch[f.Name], s.Note = o.Settings[f.Name], "with its password" // a password cannot be read back
+	}
+	var made client.Object
+	switch {
+	case a.o.DryRun:
+	case missing:
+		made, err = a.c.CreateObject(a.ctx, o.Entity, o.ID, patch)
+	case len(patch) > 0:
+		made, err = a.c.PatchObject(a.ctx, o.Entity, o.ID, patch, on...)
+	}
+	if s.Index = made.Index; err == nil && o.Rates != nil {
+		if err = a.rates(o, missing, &s); err != nil && made.Index != 0 {
+			err = a.withoutRates(o, missing, err)
+		}
+	}
+	if err == nil && (first || s.Action == Changed) {
+		a.report(s)
+	}
+	return err
+}
+
+// withoutRates cleans up after a rate table was saved but the import of its rates failed. A newly created table is
+// deleted. For an existing table, the returned error also says that its settings have changed.
+func (a applier) withoutRates(t Object, created bool, rejected error) error {
+	if !created {
+		return fmt.Errorf("its settings were saved, but not its rates: %w", rejected)
+	}
+	if _, err := a.c.DeleteObject(a.ctx, t.Entity, t.ID); err != nil {
+		return fmt.Errorf("it was created without rates and could not be deleted (%v): %w", err, rejected)
+	}
+	return rejected
+}
+
+// over returns the settings to write when o is applied to an existing object (the argument old). For a number list, the
+// new numbers are merged with the existing numbers. In that case it also returns a precondition, which makes the write
+// fail if someone else has changed the list.
+func (o Object) over(old client.Object) (named schema.Fields, on []client.Condition, err error) {
+	given := maps.Clone(o.Settings)
+	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == core.SubjectNumberList {
+		all := map[any]bool{}
+		kept, _ := old.Settings.Export()["numbers"].([]any)
+		for _, n := range slices.Concat(numbers, kept) {
+			all[n] = true
+		}
+		given["numbers"], on = slices.Collect(maps.Keys(all)), []client.Condition{client.IfMatch(old.ETag)}
+	}
+	named, err = o.Entity.Fields().Import(given)
+	if err == nil && o.Entity.Kind == core.SubjectRouting {
+		err = withH323Ports(named, old.Settings)
+	}
+	return named, on, err
+}
+
+// withH323Ports sets the default H.323 port in the addresses of an H.323 gateway, as the cluster does when it stores
+// them. Otherwise an address without a port would count as changed each time the document is applied.
+func withH323Ports(named, old schema.Fields) (err error) {
+	if p := cmp.Or(named.Named("protocol"), old.Named("protocol")); p == nil || p.Value() != directory.H323 {
+		return nil
+	}
+	from, to := fmt.Sprintf(":%d,", core.SIPPort), fmt.Sprintf(":%d,", directory.H323Port)
+	for _, f := range named.Where(func(f *schema.Field) bool { return f.Name == "addrs" || f.Name == "health_check_addr" }) {
+		err = cmp.Or(err, f.Parse(strings.TrimSuffix(strings.ReplaceAll(f.String()+",", from, to), ",")))
+	}
+	return err
+}
+
+// rates imports a rate deck into a rate table. It skips the import if no rate would change.
+func (a applier) rates(t Object, missing bool, s *Step) error {
+	q := client.ImportQuery{DryRun: true, From: t.RatesFrom, Memo: t.RatesFile}
+	deck, err := json.Marshal(t.Settings["deck"]) // not yet saved in the table in a dry run
+	if err = cmp.Or(err, json.Unmarshal(deck, &q.Layout)); err != nil {
+		return err
+	}
+	q.Once = q.Layout != nil // the document defines the import profile
+	s.Note = "rates of " + t.RatesFile
+	if missing && a.o.DryRun {
+		return nil // the table does not exist yet, so the import cannot be tested
+	}
+	would, err := a.c.ImportRates(a.ctx, t.ID, t.Rates, q)
+	if err != nil {
+		return err
+	}
+	if would.Added+would.Removed+would.Raised+would.Lowered+would.Altered == 0 {
+		s.Note = ""
+		return nil
+	}
+	if s.Action == Unchanged {
+		s.Action = Changed
+	}
+	if !a.o.DryRun {
+		q.DryRun, q.Accept = false, a.o.Accept
+		if would, err = a.c.ImportRates(a.ctx, t.ID, t.Rates, q); err != nil {
+			return err
+		}
+		s.Index = would.Index
+	}
+	s.Note = fmt.Sprintf("%d rates: %d new, %d removed, %d raised, %d lowered", would.Rows, would.Added, would.Removed, would.Raised, would.Lowered)
+	if !would.Until.IsZero() {
+		s.Note += fmt.Sprintf("; on %s, a rate deck that was imported earlier replaces these rates", would.Until.Local().Format(time.DateOnly))
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package objects_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"tandem/cmd/tandem/internal/objects"
+	"tandem/node/client"
+)
+
+func TestPriceList(t *testing.T) {
+	s, mux := &server{rates: map[string]string{}}, http.NewServeMux()
+	mux.Handle("/", s)
+	mux.HandleFunc(client.Prefix+"/rate-tables/buy/price-lists", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.RawQuery) })
+	node := httptest.NewServer(mux)
+	defer node.Close()
+	c, err := client.New(client.Config{Addrs: []string{node.URL}})
+	doc, wrong := objects.Parse("o.toml", []byte(`price_list = [{name = "a", table = "buy", into = "gold", percent = "12", file = "a.xlsx"}]`))
+	if err := errors.Join(err, wrong); err != nil {
+		t.Fatal(err)
+	}
+	doc.Dir = t.TempDir()
+	const list = "decimals=9&format=xlsx&percent=12"
+	for run, want := range []string{"", list, list} {
+		err := doc.Apply(t.Context(), c, objects.Options{DryRun: run == 0})
+		if file, _ := os.ReadFile(filepath.Join(doc.Dir, "a.xlsx")); err != nil || string(file) != want || s.rates["gold"] != want || len(s.writes) > 1 {
+			t.Errorf("run %d: %v; file %q, table %q, writes %q", run, err, file, s.rates["gold"], s.writes)
+		}
+	}
+	if doc.PriceLists[0].Into = "buy"; doc.Apply(t.Context(), c, objects.Options{}) == nil {
+		t.Error("a table was marked up into itself")
+	}
+}

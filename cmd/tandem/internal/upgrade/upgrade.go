@@ -1,0 +1,185 @@
+// Package upgrade performs a rolling upgrade of a cluster, one node at a time. It drains the node, replaces its
+// program, restarts it, and verifies it before it moves to the next node. It stops at the first failed check and says
+// why, so it can run unattended.
+//
+// Progress is kept in a small file, so a run that was stopped, paused or interrupted continues where it left off. The
+// package never touches a second node while one node is down, and never accepts the loss of a call. It does not know
+// how a program gets onto a machine; the operator provides a command for that.
+//
+//	plan, err := upgrade.Look(ctx, fleet)
+//	err = upgrade.Run(ctx, upgrade.Config{Fleet: fleet, Store: store, Replace: ..., Restart: ...})
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/cluster/format"
+	"tandem/node/client"
+)
+
+// Config configures a rolling upgrade.
+type Config struct {
+	Fleet *Fleet
+	Store *Store // where the state of the run is kept
+	// Want is the version that each node must report after its upgrade. If it is empty, any version is accepted.
+	Want string
+	// Format is the format fingerprint of the new program. If it is set, it is checked before any node stops.
+	Format string
+	// Replace installs the new program on a node's machine. It is nil if the program is already installed.
+	Replace func(ctx context.Context, node client.Node) error
+	// Restart restarts a node's process.
+	Restart func(ctx context.Context, node client.Node) error
+	// Reason is displayed as the reason for each node's drain.
+	Reason string
+	// KeepLevel leaves the feature level unchanged, so that a downgrade remains possible.
+	KeepLevel bool
+	// Report is called after each step.
+	Report func(node, text string)
+	Waits  Waits
+}
+
+// Waits holds the timeouts after which a run stops. Zero fields take the defaults.
+type Waits struct {
+	Drain  time.Duration // timeout for a node to hand over all calls and addresses; default 10 min
+	Return time.Duration // timeout for a restarted node to serve and catch up; default 2 min
+	Home   time.Duration // timeout for a node to get its addresses back; default 1 min
+	Hash   time.Duration // how long to wait for a regular state hash before requesting one; default 10 s
+}
+
+func (w Waits) withDefaults() Waits {
+	for _, d := range []struct {
+		v *time.Duration
+		d time.Duration
+	}{{&w.Drain, 10 * time.Minute}, {&w.Return, 2 * time.Minute}, {&w.Home, time.Minute}, {&w.Hash, 10 * time.Second}} {
+		if *d.v == 0 {
+			*d.v = d.d
+		}
+	}
+	return w
+}
+
+// StepError is the error returned when a rolling upgrade stops early. It says which step failed, why, and what to do next.
+type StepError struct {
+	Node string
+	Step string
+	Err  error
+	Next string
+}
+
+// Error returns a message that names the step at which the upgrade stopped, and the reason.
+func (d *StepError) Error() string {
+	if d.Node == "" {
+		return fmt.Sprintf("upgrade stopped before %s: %v", d.Step, d.Err)
+	}
+	return fmt.Sprintf("upgrade stopped at %s, %s: %v", d.Node, d.Step, d.Err)
+}
+
+// Unwrap returns the reason.
+func (d *StepError) Unwrap() error { return d.Err }
+
+// Run upgrades the nodes one by one, the leader last. It skips nodes that are already recorded as upgraded. Unless
+// KeepLevel is set, it then raises the cluster to the highest feature level that all nodes support.
+//
+// Run returns a *Doubt error if a step fails, and ErrPaused if a pause was requested.
+func Run(ctx context.Context, cfg Config) error {
+	cfg.Waits = cfg.Waits.withDefaults()
+	r := &run{Config: cfg}
+	for {
+		var plan Plan
+		err := retry(ctx, func(ctx context.Context) (err error) {
+			plan, err = Look(ctx, cfg.Fleet)
+			return err
+		})
+		if err != nil {
+			return r.stop("", "the first step", err, "tandem status")
+		}
+		if cfg.Format != "" && !format.Compatible(cfg.Format, plan.Format) {
+			return fmt.Errorf("upgrade not started: the cluster uses data format %q, but the new binary uses format %q: %w",
+				cmp.Or(plan.Format, "unknown"), cfg.Format, format.ErrMismatch)
+		}
+		state, err := cfg.Store.Begin(plan.Cluster, cfg.Want)
+		if err != nil {
+			return err
+		}
+		next, ok := plan.next(state)
+		if !ok {
+			return r.finish(ctx, plan)
+		}
+		if err := r.roll(ctx, next, state.resumes(next.Node)); err != nil {
+			return err
+		}
+	}
+}
+
+// run is an upgrade in progress.
+type run struct{ Config }
+
+// The upgrade steps that follow the restart of a node.
+const (
+	stepReturn = "return"
+	stepHash   = "hash"
+	stepHome   = "home"
+)
+
+// step is one step in the upgrade of a node.
+type step struct {
+	name string
+	do   func(ctx context.Context, n client.Node) error
+	next string // advice if the step fails; NODE stands for the node's name
+}
+
+// roll upgrades one node. If the node has already been restarted, roll runs only the steps that follow the restart.
+func (r *run) roll(ctx context.Context, node client.Node, restarted bool) error {
+	steps := []step{
+		{"check", r.check, "tandem status"},
+		{"drain", r.drain, "tandem node drain NODE"},
+		{"replace", r.replace, "tandem node undrain NODE, then correct the command"},
+		{"restart", r.Restart, "read the node's log; if the node does not start, reinstall the old binary"},
+		{stepReturn, r.await, "read the log of NODE, which stays drained; if the node does not join, reinstall the old binary"},
+		{stepHash, r.same, "NODE stays drained; keep the data directories of both nodes for a bug report"},
+		{stepHome, r.home, "tandem node list"},
+	}
+	if restarted {
+		node.Incarnation = 0 // accept the current incarnation as the new one
+		steps = steps[slices.IndexFunc(steps, func(s step) bool { return s.name == stepReturn }):]
+	}
+	for _, s := range steps {
+		if err := r.Store.Step(node.Node, s.name); err != nil {
+			return err // may be ErrPaused
+		}
+		if err := s.do(ctx, node); err != nil {
+			return r.stop(node.Node, s.name, err, s.next)
+		}
+	}
+	return r.Store.Done(node.Node)
+}
+
+// stop saves the reason why the upgrade has stopped, and returns that reason as an error of type *Doubt.
+func (r *run) stop(node, step string, err error, next string) error {
+	d := &StepError{Node: node, Step: step, Err: err, Next: fill(next, node)}
+	if serr := r.Store.Stopped(d.Error()); serr != nil {
+		return fmt.Errorf("%w (and the progress could not be saved: %w)", d, serr)
+	}
+	return d
+}
+
+// finish raises the feature level to the highest that all nodes support, unless KeepLevel is set, and ends the run.
+func (r *run) finish(ctx context.Context, plan Plan) error {
+	if plan.Possible > plan.Level && r.KeepLevel {
+		r.Report("all", fmt.Sprintf("feature level %d stays active although all nodes support %d, so you can still downgrade", plan.Level, plan.Possible))
+	} else if plan.Possible > plan.Level {
+		err := retry(ctx, func(ctx context.Context) error {
+			_, _, err := r.Fleet.any.Cluster().RaiseLevel(ctx, plan.Possible)
+			return err
+		})
+		if err != nil {
+			return r.stop("", "the new feature level", err, "tandem cluster upgrade run")
+		}
+		r.Report("all", fmt.Sprintf("feature level %d is active instead of %d; you cannot downgrade to binaries that do not support it", plan.Possible, plan.Level))
+	}
+	return r.Store.Finish()
+}

@@ -1,0 +1,251 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tandem/billing"
+	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
+	"tandem/node/client"
+)
+
+func (a *app) rateAt() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "at TABLE NUMBER DATE", Short: "Show the rate that applies to a number at a given time",
+		Example: "  tandem rate at std 442071234567 2027-01-04\n  tandem rate at std 442071234567 \"2027-01-04 06:00\"",
+	}
+	caller := cmd.Flags().String("caller", "", callerHelp)
+	a.inTable(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		rate, _, err := c.RateFor(ctx, table, args[0], *caller, args[1])
+		if err != nil {
+			return err
+		}
+		if err := render.Object(a.Printer(), rate, rateColumns()); err != nil || !rate.Assumed {
+			return err
+		}
+		return a.Say("this rate is from version %d, which was imported after the requested time; older versions are not kept, but each CDR stores its rate\n", rate.Version)
+	})
+	return cmd
+}
+
+const fromHelp = "date, or date and time, in the time zone of the table's calendar (default: now)"
+
+func (a *app) rateSet() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "set TABLE PREFIX PRICE", Short: "Set the price per minute of one prefix",
+		Long: "Sets the price per minute of one prefix, now or from a given date. Increments and other terms that you leave out keep\n" +
+			"their values. A new prefix inherits these terms from the longest existing prefix that matches it.",
+		Example: "  tandem rate set std 4420 0.0105\n  tandem rate set std 4420 0.012 --from 2027-01-04 --increments 60/1\n" +
+			"  tandem rate set std 4420 0.25 --class Non-EEA --origins \"not 33,43,49\" --kind surcharge",
+	}
+	read := changeFlags(cmd)
+	a.inTable(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		code := args[0]
+		s, err := read(args[1])
+		if err != nil {
+			return err
+		}
+		old, _, before := c.RateOf(ctx, table, code, s.From)
+		rate, r, err := c.SetRate(ctx, table, code, s)
+		if err != nil {
+			return fmt.Errorf("price of %s not changed: %w", code, err)
+		}
+		undo := fmt.Sprintf("tandem rate close %s %s", settings.Quote(table), settings.Quote(code))
+		if before == nil && old.Prefix == rate.Prefix && old.Period == rate.Period {
+			undo = fmt.Sprintf("tandem rate set %s %s %s", settings.Quote(table), settings.Quote(code), old.Price)
+		}
+		if s.Period != "" {
+			undo += " --hours " + settings.Quote(s.Period)
+		}
+		if s.From != "" {
+			undo += " --from " + settings.Quote(s.From)
+		}
+		if rate.Class != "" || old.Class != "" || old.Kind != "" || old.Sections != rate.Sections { // the lookup does not show what to restore
+			undo = ""
+		}
+		what := fmt.Sprintf("costs %s per minute%s, billed in increments of %d/%d s", rate.Price, plusFee(rate), rate.First, rate.Next)
+		switch rate.Kind {
+		case "surcharge":
+			what = fmt.Sprintf("has a surcharge of %s per minute%s", rate.Price, plusFee(rate))
+		case "locked":
+			what = "is locked"
+		}
+		return a.Changed(cli.Change{What: fmt.Sprintf("rate table %q: %s %s%s", table, code, what, rateTerms(rate)), Index: r.Index, Undo: undo, Object: rate})
+	})
+	return cmd
+}
+
+// changeFlags adds the flags of "tandem rate set". It returns a function that combines their values with a price.
+func changeFlags(cmd *cobra.Command) func(price string) (client.RateChange, error) {
+	var s client.RateChange
+	f := cmd.Flags()
+	f.StringVar(&s.From, "from", "", fromHelp)
+	f.StringVar(&s.Period, "hours", "", "apply the price only in these hours, such as \"mon-fri 08:00-18:00\", or in a period of the table's calendar")
+	f.StringVar(&s.Class, "class", "", classHelp)
+	f.StringVar(&s.Origins, "origins", "", "create or replace the origin group of --class with these caller `prefixes`, such as 33,43,49")
+	f.StringVar(&s.Kind, "kind", "", "price, surcharge (added to the base price) or locked (bars calls) (default: price)")
+	sections := f.String("sections", "", "time spans at the start of a call with their own fees, as SECONDS=FEE, such as 60=0.05,30=0.02")
+	increments := f.String("increments", "", "first and subsequent billing increments in seconds, such as 60/1; a single number sets both")
+	fee := f.String("connect-fee", "", "fee for each answered call")
+	name := f.String("area", "", "destination name, such as \"Germany Mobile\"")
+	return func(price string) (_ client.RateChange, err error) {
+		if s.Price, err = billing.ParsePrice(price); err != nil {
+			return s, cli.BadUsage("%v", err)
+		}
+		if *increments != "" {
+			if n, _ := fmt.Sscanf(strings.ReplaceAll(*increments, "/", " "), "%d %d", &s.First, &s.Next); n == 0 {
+				return s, cli.BadUsage("invalid --increments %s: use seconds, such as 60/1", *increments)
+			}
+		}
+		if *fee != "" {
+			amount, err := billing.ParseAmount(*fee)
+			if err != nil {
+				return s, cli.BadUsage("--connect-fee: %v", err)
+			}
+			s.ConnectFee = &amount
+		}
+		if f.Changed("area") {
+			s.Area = name
+		}
+		if f.Changed("sections") {
+			s.Sections = sections
+		}
+		return s, nil
+	}
+}
+
+func plusFee(r client.Rate) string {
+	if r.ConnectFee == 0 {
+		return ""
+	}
+	return " and " + r.ConnectFee.String() + " a call"
+}
+
+// rateTerms describes the sections of a rate, and the class, period and dates that it applies to.
+func rateTerms(r client.Rate) string {
+	text := ""
+	if r.Sections != "" {
+		text += ", after the sections " + r.Sections
+	}
+	if r.Class != "" {
+		text += ", for the class " + r.Class
+	}
+	if r.Period != "" {
+		text += ", " + r.Period
+	}
+	if !r.From.IsZero() {
+		text += ", from " + r.From.Local().Format("2006-01-02 15:04 MST")
+	}
+	if !r.Until.IsZero() {
+		text += ", until " + r.Until.Local().Format("2006-01-02 15:04 MST")
+	}
+	return text
+}
+
+func (a *app) rateClose() *cobra.Command {
+	cmd := &cobra.Command{Use: "close TABLE PREFIX", Short: "Remove the rate of one prefix, so that a shorter prefix applies"}
+	from := cmd.Flags().String("from", "", fromHelp)
+	hours := cmd.Flags().String("hours", "", "remove only the rate for these hours")
+	class := cmd.Flags().String("class", "", classHelp)
+	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		old, _, before := c.RateOf(ctx, table, args[0], *from)
+		done, err := c.CloseRate(ctx, table, args[0], *from, *hours, *class)
+		if err != nil {
+			return fmt.Errorf("price of %s not removed: %w", args[0], err)
+		}
+		undo := ""
+		if before == nil && old.Prefix == args[0] && *hours+*from+*class == "" && old.RateTerms == (client.RateTerms{}) {
+			undo = fmt.Sprintf("tandem rate set %s %s %s --increments %d/%d", settings.Quote(table), settings.Quote(args[0]), old.Price, old.First, old.Next)
+		}
+		return a.Changed(cli.Change{
+			What: fmt.Sprintf("rate table %q: the rate for prefix %s was removed", table, args[0]), Index: done.Index, Undo: undo, Object: done,
+		})
+	})
+	return cmd
+}
+
+func (a *app) rateVersions() *cobra.Command {
+	cmd := &cobra.Command{Use: "versions TABLE", Short: "List the previous, current and future versions of a rate table"}
+	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
+		items, err := c.RateVersions(ctx, table)
+		if err != nil {
+			return err
+		}
+		type V = client.RateVersion
+		return render.List(a.Printer(), items, []render.Column[V]{
+			cli.Col("VERSION", func(v V) any { return v.Version }),
+			cli.Col("STATE", func(v V) any { return v.State }),
+			cli.Col("RATES", func(v V) any { return v.Rows }),
+			cli.Col("CHANGED SINCE", func(v V) any { return uint32(v.Changes) }),
+			cli.Col("IMPORTED", func(v V) any { return v.Imported }),
+			cli.Col("FROM", func(v V) any { return v.From }),
+			cli.Col("FILE", func(v V) any { return v.Memo }),
+		})
+	})
+	return cmd
+}
+
+func (a *app) rateDiff() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "diff TABLE [OLD NEW]", Short: "Compare two versions of a rate table",
+		Long: "Compares two versions of a rate table. By default, it compares the current version with the previous version.",
+		Args: cobra.MatchAll(cobra.MinimumNArgs(1), cobra.MaximumNArgs(3)),
+	}
+	limit := cmd.Flags().Int("limit", 100, "maximum number of prefixes; 0 lists all")
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		q := client.RateDiffQuery{Page: cli.Page(*limit), Table: args[0]}
+		for i, version := range []*uint64{&q.Old, &q.New} {
+			if len(args) > i+1 {
+				if _, err := fmt.Sscan(args[i+1], version); err != nil {
+					return cli.BadUsage("invalid version %q: tandem rate versions %s lists the versions", args[i+1], settings.Quote(args[0]))
+				}
+			}
+		}
+		items, err := cli.Collect(*limit, client.Each(ctx, q, c.RateDiff))
+		if err != nil {
+			return err
+		}
+		type D = client.RateDifference
+		show := func(rates []client.Rate) any {
+			parts := make([]string, 0, len(rates))
+			for _, r := range rates {
+				parts = append(parts, fmt.Sprintf("%s%s %d/%d%s", r.Price, plusFee(r), r.First, r.Next, rateTerms(r)))
+			}
+			return strings.Join(parts, "; ")
+		}
+		return cli.Listing(a.Session, items, *limit, []render.Column[D]{
+			cli.Col("PREFIX", func(d D) any { return d.Prefix }),
+			cli.Col("OLD", func(d D) any { return show(d.Old) }),
+			cli.Col("NEW", func(d D) any { return show(d.New) }),
+		})
+	})
+	return cmd
+}
+
+func (a *app) rateRollback() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "rollback TABLE", Short: "Restore the previous version of a rate table, or withdraw a future version",
+		Long: "Restores the previous version of a rate table. To undo the rollback, run the command again.\n" +
+			"With --version, it instead cancels a scheduled version, together with all later changes to that version.",
+	}
+	version := cmd.Flags().Uint64("version", 0, "future version to withdraw")
+	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
+		t, r, err := c.RollbackRates(ctx, table, *version)
+		if err != nil {
+			return fmt.Errorf("rate table %q not changed: %w", table, err)
+		}
+		ch := cli.Change{What: fmt.Sprintf("rate table %q: version %d is in force, %d rates", table, t.Version, t.Rows), Index: r.Index, Object: t}
+		if *version == 0 {
+			ch.Undo = "tandem rate rollback " + settings.Quote(table)
+		} else {
+			ch.What = fmt.Sprintf("rate table %q: version %d will not come into force", table, *version)
+		}
+		return a.Changed(ch)
+	})
+	return cmd
+}
