@@ -47,7 +47,8 @@ func (r Rate) Since(passed time.Duration) Rate {
 			r.Price = c.Price
 		}
 	}
-	if r.Changes = left; len(left) == 0 {
+	r.Changes = left
+	if len(left) == 0 {
 		r.Changes = nil
 	}
 	return r

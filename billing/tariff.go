@@ -273,7 +273,8 @@ func (s *Search) enter(n node, number string) {
 		s.value, s.length, s.found = n.value, uint8(pos), true
 	}
 	children := n.shape & childrenOf
-	if s.pos = uint8(pos); children == 0 {
+	s.pos = uint8(pos)
+	if children == 0 {
 		return
 	}
 	if s.pos++; pos == len(number) {

@@ -61,7 +61,8 @@ func (f *Final) movedByCDR(bad report) map[uint64]flows {
 		if seen[what] {
 			bad("%s: transfer %d moves money for CDR %d again", f.Node, t.Seq, t.CDR)
 		}
-		if seen[what] = true; moved[t.CDR] == nil {
+		seen[what] = true
+		if moved[t.CDR] == nil {
 			moved[t.CDR] = flows{}
 		}
 		for name, amount := range (flows{t.Debit: -t.Amount, t.Credit: t.Amount}) {

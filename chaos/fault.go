@@ -118,7 +118,8 @@ func (f Fault) Resolve(find func(name string) ([]string, error)) (Fault, error) 
 			if err != nil {
 				return f, err
 			}
-			if groups[i] = append(groups[i], found...); f.Kind == Partition && (name == Leader || name == Follower) {
+			groups[i] = append(groups[i], found...)
+			if f.Kind == Partition && (name == Leader || name == Follower) {
 				only[found[0]] = i
 			}
 		}

@@ -134,7 +134,8 @@ func (l *raftLink) tell(node string, entry committed) {
 	if entry.index <= h.newest.index {
 		return
 	}
-	if h.newest = entry; !h.busy {
+	h.newest = entry
+	if !h.busy {
 		h.busy = true
 		l.tasks.Add(1)
 		go l.sendHints(node, h)

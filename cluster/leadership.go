@@ -39,10 +39,10 @@ type impairment uint8
 
 const (
 	noImpairment impairment = iota
-	wrongClock          // its wall clock differs from the members' median
-	standby             // it is a witness, is draining, or is configured as a non-voter
-	unstable            // it has repeatedly lost contact with the majority while it was the leader
-	wrongState          // its state cannot be trusted
+	wrongClock              // its wall clock differs from the members' median
+	standby                 // it is a witness, is draining, or is configured as a non-voter
+	unstable                // it has repeatedly lost contact with the majority while it was the leader
+	wrongState              // its state cannot be trusted
 	stopping
 )
 
@@ -68,7 +68,7 @@ func (c *Cluster) impairment() impairment {
 // it back and forth.
 type fitness struct {
 	impairment impairment
-	reach    uint64 // number of members that the node reaches; the other members could commit nothing through it
+	reach      uint64 // number of members that the node reaches; the other members could commit nothing through it
 }
 
 // compare returns a positive number if f is fitter than o, and 0 if they are equally fit.
@@ -169,7 +169,8 @@ func (l *leadership) watchLease(ctx context.Context) {
 		}
 		term, leads := l.c.raft.CurrentTerm(), l.c.raft.State() == raft.Leader
 		lost := !leads && led != 0 && led == term
-		if led = 0; leads {
+		led = 0
+		if leads {
 			led = term
 		} else if lost {
 			deposed = [2]time.Time{time.Now(), deposed[0]}

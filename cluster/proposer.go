@@ -405,7 +405,8 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 	}
 	if len(again) > 0 {
 		p.retries.Add(uint64(len(again)))
-		if p.rest = min(2*p.rest, retryPause); leader != p.paused {
+		p.rest = min(2*p.rest, retryPause)
+		if leader != p.paused {
 			p.rest = firstPause
 		}
 		p.pause, p.paused = now.Add(p.rest), leader

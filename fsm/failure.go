@@ -71,7 +71,8 @@ func (s *State) step(e *Entry, n int) Result {
 	if len(e.Skip) > 0 && slices.Contains(e.Skip, strconv.Itoa(-n)) {
 		return s.stamp(internalError())
 	}
-	if s.env.Step = (core.Step{Command: -n}); !skipped && !s.suspended(cmd) {
+	s.env.Step = (core.Step{Command: -n})
+	if !skipped && !s.suspended(cmd) {
 		s.env.Step.Command, s.current = n, cmd
 		s.env.Tables.Trap()
 		r := s.command(cmd, s.body)
@@ -205,7 +206,8 @@ func (s *State) sourceOf(cmd *core.Command) string {
 			from = c.Source
 		}
 	}
-	if from.Port = 0; from == (core.Addr{}) {
+	from.Port = 0
+	if from == (core.Addr{}) {
 		return ""
 	}
 	return "calls from " + strings.TrimSuffix(fmt.Sprint(from), ":0")

@@ -46,7 +46,8 @@ func (n callEnvironment) Unacknowledged(ingress string) { n.unacked.Add(ingress)
 func (n callEnvironment) PublicHost(ip, peer netip.Addr) string {
 	var a members.Address
 	n.replica.View(func(s *fsm.State) {
-		if a, _ = s.Members.Address(ip.String()); ip.Is4() != peer.Is4() {
+		a, _ = s.Members.Address(ip.String())
+		if ip.Is4() != peer.Is4() {
 			a, _ = s.Members.Address(a.Twin)
 		}
 	})

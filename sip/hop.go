@@ -73,7 +73,8 @@ func NamedHop(uri string, dialog Transport) (name string, by Transport) {
 	if err != nil || u.Host == "" || strings.HasSuffix(u.Host, ".invalid") { // RFC 7118 appendix B.1
 		return "", 0
 	}
-	if name = strings.ToLower(u.Host); u.Port != 0 {
+	name = strings.ToLower(u.Host)
+	if u.Port != 0 {
 		name += ":" + strconv.Itoa(u.Port)
 	}
 	return name, u.reachedBy(dialog)

@@ -119,7 +119,8 @@ func (s *shard) run(ctx context.Context) {
 		s.flush()
 		s.tell()
 		if at := s.wakeAt(); !at.Equal(armed) { // setting a timer may wake another thread
-			if armed = at; !at.IsZero() {
+			armed = at
+			if !at.IsZero() {
 				timer.Reset(time.Until(at))
 			}
 		}

@@ -133,7 +133,8 @@ func (s *shard) makeClientTx(req *Request, opts Options, on ResponseFunc) *Clien
 		opts: opts, on: on,
 	}
 	tx.out, tx.fallback = s.e.packet(req)
-	if tx.out.hangup = opts.Hangup; tx.fallback != nil {
+	tx.out.hangup = opts.Hangup
+	if tx.fallback != nil {
 		tx.fallback.hangup = opts.Hangup
 	}
 	if req.Method == INVITE {
@@ -382,7 +383,8 @@ func (tx *ClientTx) fire(now time.Time) {
 // resendNext schedules the next retransmission from Options.Resend.
 func (tx *ClientTx) resendNext(now time.Time) {
 	tx.opts.Resend = tx.opts.Resend[1:]
-	if tx.resend = (time.Time{}); len(tx.opts.Resend) > 0 {
+	tx.resend = (time.Time{})
+	if len(tx.opts.Resend) > 0 {
 		tx.resend = now.Add(tx.opts.Resend[0])
 	}
 	tx.schedule()

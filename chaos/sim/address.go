@@ -154,7 +154,8 @@ func (h *Host) unbindUDP(p *PacketConn) {
 		return
 	}
 	rest := slices.DeleteFunc(h.net.bound[p.local], func(o *PacketConn) bool { return o == p })
-	if h.net.bound[p.local] = rest; len(rest) == 0 {
+	h.net.bound[p.local] = rest
+	if len(rest) == 0 {
 		delete(h.net.bound, p.local)
 	}
 }

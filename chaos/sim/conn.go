@@ -269,7 +269,8 @@ func (c *Conn) close() {
 	if c.closed {
 		return
 	}
-	if c.closed = true; c.kept {
+	c.closed = true
+	if c.kept {
 		c.in.Reset() // package repair discards unread data
 	}
 	c.read.stop()

@@ -68,7 +68,8 @@ func (l Large) Build(apply func(...core.Body)) {
 			if i > first {
 				a.Balance.Credit = 100 * billing.Unit
 			}
-			if entry = append(entry, &fsm.Put{Record: a}); i%10 == 1 {
+			entry = append(entry, &fsm.Put{Record: a})
+			if i%10 == 1 {
 				entry = append(entry, &fsm.Put{Record: &ledger.Subscription{ID: a.ID, Account: a.ID, Package: "daily"}})
 			}
 		}

@@ -91,7 +91,8 @@ func (g *Generator) chunks(table string, named bool) (first, second *rates.Impor
 				row.Price, row.First, row.ConnectFee, row.Minimum, row.Free = billing.Par, 12, 10_000, 5, 0 // a redirect must be cheaper
 			}
 			all = append(all, row)
-			if row.Price, row.Period = row.Price/2, night(named); prefix == "44" || prefix == "49" {
+			row.Price, row.Period = row.Price/2, night(named)
+			if prefix == "44" || prefix == "49" {
 				all = append(all, row)
 			}
 			if classes := map[string][]string{"1": {rates.Interstate, rates.Intrastate}, "44": {rates.InvalidCaller, "near"}}; byCaller {
@@ -113,7 +114,8 @@ func (g *Generator) chunks(table string, named bool) (first, second *rates.Impor
 // classRate returns a random price with sections, or a random surcharge, for one class of calls.
 func (g *Generator) classRate(table, prefix, class string) rates.RateRow {
 	row := g.rate(table, prefix)
-	if row.Class = class; g.oneIn(2) {
+	row.Class = class
+	if g.oneIn(2) {
 		row.Kind, row.Price, row.Minimum, row.Free = rates.KindSurcharge, row.Price/10, 0, 0
 	} else {
 		row.Sections, _ = billing.ParseSections(pick(g, "", "5=0.02", "2=0,7=0.03")) // these texts are valid

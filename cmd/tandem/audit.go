@@ -69,7 +69,8 @@ func (a *app) auditSearch() *cobra.Command {
 func fieldChanges(list []client.FieldChange) string {
 	parts := make([]string, len(list))
 	for i, c := range list {
-		if parts[i] = fmt.Sprintf("%s: %s -> %s", c.Field, cli.Shown(c.Before), cli.Shown(c.After)); c.Before == "" {
+		parts[i] = fmt.Sprintf("%s: %s -> %s", c.Field, cli.Shown(c.Before), cli.Shown(c.After))
+		if c.Before == "" {
 			parts[i] = fmt.Sprintf("%s: %s", c.Field, c.After)
 		}
 	}

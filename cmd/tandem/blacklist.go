@@ -249,7 +249,8 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 	why := fmt.Sprintf("%s from this address, the last on %s at %s", cli.Count(int(b.Count), "wrong password"), b.Node, p.Time(b.LastCall))
 	switch {
 	case b.Manual:
-		if who, why = "for everything but live calls", "added by hand"; b.Memo != "" {
+		who, why = "for everything but live calls", "added by hand"
+		if b.Memo != "" {
 			why += ": " + b.Memo
 		}
 	case b.Scope == "":

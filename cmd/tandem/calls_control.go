@@ -62,7 +62,8 @@ func (a *app) callsOriginate() *cobra.Command {
 	playbackFlags(cmd, &o.Play)
 	key := cmd.Flags().String("key", "", callKeyHelp)
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		if o.First.Callee = args[0]; len(args) == 2 {
+		o.First.Callee = args[0]
+		if len(args) == 2 {
 			o.Second.Callee = args[1]
 		}
 		return a.place(*key, args[0], func(key string) (client.Placed, error) { return c.Originate(ctx, key, o) })

@@ -96,7 +96,8 @@ func (a *app) allUp(ctx context.Context) (names []string, err error) {
 	}
 	var down []string
 	for _, n := range list.Items {
-		if names = append(names, n.Node); !n.Up {
+		names = append(names, n.Node)
+		if !n.Up {
 			down = append(down, n.Node)
 		}
 	}

@@ -42,7 +42,8 @@ func (a *app) headerRuleTry() *cobra.Command {
 		default:
 			text, err = os.ReadFile(args[0])
 		}
-		if in.Message = string(text); err != nil {
+		in.Message = string(text)
+		if err != nil {
 			return err
 		}
 		trial, _, err := c.TryMessage(ctx, in)

@@ -27,7 +27,8 @@ func (a *app) resourcesCommand() *cobra.Command {
 		var rows []client.Host
 		for _, h := range hosts {
 			history := h.History
-			if h.History = nil; *last == 0 {
+			h.History = nil
+			if *last == 0 {
 				rows = append(rows, h)
 			}
 			for _, h.Now = range history {

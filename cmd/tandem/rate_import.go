@@ -54,7 +54,8 @@ func (a *app) rateImport() *cobra.Command {
 		if err = cmp.Or(err, addOrigins(&layout)); err != nil {
 			return err
 		}
-		if layout.IgnoreRows = *rows; !reflect.ValueOf(layout).IsZero() {
+		layout.IgnoreRows = *rows
+		if !reflect.ValueOf(layout).IsZero() {
 			q.Layout = &layout
 		}
 		q.Accept, q.Memo = a.Flags.Yes, filepath.Base(file)

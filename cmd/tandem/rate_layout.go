@@ -72,14 +72,17 @@ func originFlags(cmd *cobra.Command) func(*client.DeckLayout) error {
 			all := map[string]string{}
 			for _, pair := range given {
 				key, value, _ := strings.Cut(pair, "=")
-				if all[key] = value; value == "" {
+				all[key] = value
+				if value == "" {
 					err = cli.BadUsage("invalid --%s %s: give a name, an equals sign and a value", flag, pair)
 				}
 			}
 			return all
 		}
 		l.OriginPrices, l.OriginSheet, l.GroupSheet = *prices, *originSheet, *groupSheet
-		l.Groups, l.OriginColumns, l.GroupColumns = pairs("group", *groups), pairs("origin-column", *originColumns), pairs("group-column", *groupColumns)
+		l.Groups = pairs("group", *groups)
+		l.OriginColumns = pairs("origin-column", *originColumns)
+		l.GroupColumns = pairs("group-column", *groupColumns)
 		return err
 	}
 }

@@ -139,7 +139,8 @@ func (a *app) rebuildCommand() *cobra.Command {
 				return err
 			}
 			done, by, err := c.RebuildStatistics(ctx)
-			if failed = errors.Join(failed, err); err == nil {
+			failed = errors.Join(failed, err)
+			if err == nil {
 				nodes = append(nodes, rebuilt{by.Node, done.Count})
 			}
 		}

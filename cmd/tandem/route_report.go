@@ -158,7 +158,8 @@ func (a *app) simulateFile(ctx context.Context, c *client.Client, s client.Simul
 		if sim.Code == "ok" {
 			row.Gateway, row.Profit = sim.Candidates[0].Gateway, sim.Candidates[0].Profit
 		}
-		if rows = append(rows, row); row.Profit != nil {
+		rows = append(rows, row)
+		if row.Profit != nil {
 			sum, priced, currency = sum+*row.Profit, priced+1, sim.Currency
 		}
 	}

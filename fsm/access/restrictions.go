@@ -24,7 +24,10 @@ func restrictionsOf(record core.Record) (now ledger.Layer, layers *ledger.Layers
 	}
 	switch r := record.(type) {
 	case *ledger.Account:
-		now.AllowCallee, now.BlockCallee, now.AccessIPs, layers = r.Policy.AllowCallee, r.Policy.BlockCallee, r.AccessIPs, &r.Layers
+		now.AllowCallee = r.Policy.AllowCallee
+		now.BlockCallee = r.Policy.BlockCallee
+		now.AccessIPs = r.AccessIPs
+		layers = &r.Layers
 		lock("locked", r.Locked)
 		limit("expiry", int64(r.Expiry))
 		limit("max_calls", int64(r.MaxCalls))
@@ -220,7 +223,8 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 	var next core.Record
 	var changed schema.Fields
 	if b != nil {
-		if next = s.env.Blank(b.Record.Subject()); old != nil {
+		next = s.env.Blank(b.Record.Subject())
+		if old != nil {
 			next = s.env.Record(old.Subject())
 		}
 		settings := schema.Of(next)

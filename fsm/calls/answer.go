@@ -228,7 +228,11 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
-	c.Codec, c.CallerCodec, c.CalleeMedia, c.Attempts, c.Stored = b.Codec, b.CallerCodec, b.PeerMedia, b.Attempts, cmp.Or(b.Stored, c.Stored)
+	c.Codec = b.Codec
+	c.CallerCodec = b.CallerCodec
+	c.CalleeMedia = b.PeerMedia
+	c.Attempts = b.Attempts
+	c.Stored = cmp.Or(b.Stored, c.Stored)
 	if len(c.Rate.Changes) > 0 {
 		s.charger.answerAtHours(tx, c)
 	}

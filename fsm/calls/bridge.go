@@ -100,7 +100,8 @@ func (s *State) followAnswer(tx *core.Tx, id core.CallID, k Control, at core.Tim
 	if k.Next.Callee != "" {
 		r := (&TransferCall{Call: id, To: k.Next, Blind: true}).apply(tx, s, "")
 		s.control(tx, id, func(k *Control) {
-			if k.Next = (Dial{}); r.Code != core.OK {
+			k.Next = (Dial{})
+			if r.Code != core.OK {
 				k.PartnerLost = at
 			}
 		})

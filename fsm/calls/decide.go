@@ -59,23 +59,23 @@ type decision struct {
 	did         *dids.DID
 	dialsDID    bool // the payer is the caller, so a second call is needed for the DID's customer
 
-	claimed   bool          // the routing number comes from the customer, and not from a lookup
-	diverted  bool          // a lookup has replaced the callee
-	steering  string        // a steering prefix that the customer has dialled; see findSteering
-	sent      []number.Form // callee numbers as the chosen gateways would send them, for the fraud rules
-	shown     directory.Presentation
-	hits      []fraud.Key // blacklist entries that rejected the call or excluded a gateway
-	fraud     fraud.Screening
-	price     rates.Priced
-	tax       billing.Percent
-	agents    []billing.Share
-	free      bool // the call is not charged, e.g. an emergency call without a rate
-	order     route.Order
-	routes    []Candidate
-	skipped   []Skip
-	hasBlacklist  [route.MaxCandidates]bool // for each route: whether its gateway has its own blacklist
-	quota     billing.Quota
-	maxLength time.Duration
+	claimed      bool          // the routing number comes from the customer, and not from a lookup
+	diverted     bool          // a lookup has replaced the callee
+	steering     string        // a steering prefix that the customer has dialled; see findSteering
+	sent         []number.Form // callee numbers as the chosen gateways would send them, for the fraud rules
+	shown        directory.Presentation
+	hits         []fraud.Key // blacklist entries that rejected the call or excluded a gateway
+	fraud        fraud.Screening
+	price        rates.Priced
+	tax          billing.Percent
+	agents       []billing.Share
+	free         bool // the call is not charged, e.g. an emergency call without a rate
+	order        route.Order
+	routes       []Candidate
+	skipped      []Skip
+	hasBlacklist [route.MaxCandidates]bool // for each route: whether its gateway has its own blacklist
+	quota        billing.Quota
+	maxLength    time.Duration
 }
 
 func (d *decision) refuse(c core.Code, format string, args ...any) {
@@ -314,7 +314,8 @@ func (s *admission) findRoutes(d *decision) {
 // findCarriers selects and orders the routing gateways for a call that leaves the switch.
 func (s *admission) findCarriers(d *decision) {
 	w := s.routingFor(d)
-	if d.order = s.env.Params.RouteOrder; d.device != nil {
+	d.order = s.env.Params.RouteOrder
+	if d.device != nil {
 		d.order = cmp.Or(d.device.Order, d.order)
 	}
 	w.index.Select(&s.selection, route.Query{

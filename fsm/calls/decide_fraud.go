@@ -152,7 +152,8 @@ func (s *admission) checkSpending(d *decision) {
 	}
 	c := d.provisionalCall()
 	quota, left, ok := s.charger.limitByFraud(&c, d.quota)
-	if d.quota = quota; ok {
+	d.quota = quota
+	if ok {
 		return
 	}
 	b := left.Breach()

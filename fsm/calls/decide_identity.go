@@ -40,7 +40,8 @@ func (s *admission) readIdentity(d *decision) {
 		return
 	}
 	b, n, asserted := d.start, &d.numbers, s.assertedCaller(d)
-	if d.shown.Private = b.Identity.Private; s.stir.HasKeys() || s.directory.HasLookups() {
+	d.shown.Private = b.Identity.Private
+	if s.stir.HasKeys() || s.directory.HasLookups() {
 		d.identity.Asserted = asserted
 	}
 	switch {
@@ -108,7 +109,8 @@ func (s *admission) checkSignedTo(d *decision) {
 	if to == "" || to != callee.Number && !s.mayCall(d, to) {
 		return
 	}
-	if d.identity.To = to; plus {
+	d.identity.To = to
+	if plus {
 		d.identity.To = "+" + to
 	}
 }

@@ -79,7 +79,8 @@ func (s *admission) applyLookups(d *decision) {
 			d.refuse(core.CalleeBlocked, "blocked by lookup %q", l.ID)
 		}
 	})
-	if d.identity.Categories = all.Categories; !d.identity.Signed() {
+	d.identity.Categories = all.Categories
+	if !d.identity.Signed() {
 		d.identity.Obtained = all.Identity
 	}
 	if all.NewCaller != "" || all.NewCallee != "" {

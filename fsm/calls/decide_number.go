@@ -146,7 +146,8 @@ func (s *admission) findOnNet(d *decision) {
 		kinds |= KindFree
 	}
 	if d.did != nil || d.calledPhone != nil || d.access.Found {
-		if kinds |= KindOnNet; d.fromCarrier() {
+		kinds |= KindOnNet
+		if d.fromCarrier() {
 			kinds |= KindInbound
 		}
 	}

@@ -43,7 +43,8 @@ func (s *admission) findPayerOfDID(d *decision) {
 	case n == nil:
 		d.refuse(core.Unallocated, "%q is not a DID, and the carrier's gateway %q can call only DIDs", callee, d.ingress)
 	case n.Account == "":
-		if d.did = nil; !customer || d.calledPhone == nil && !d.access.Found {
+		d.did = nil
+		if !customer || d.calledPhone == nil && !d.access.Found {
 			d.refuse(core.Unallocated, "DID %s is not assigned to a customer", callee)
 		}
 	case d.fromCarrier():
@@ -128,7 +129,8 @@ func (s *admission) routeDID(d *decision) {
 	}
 	cost, priced := s.incomingPrice(n.Cost.RateTable, d.resale(), s.env.Now)
 	for i := range d.routes {
-		if d.routes[i].Vendor = n.Supplier; priced {
+		d.routes[i].Vendor = n.Supplier
+		if priced {
 			d.routes[i].setCost(&cost)
 			d.routes[i].CostTax = taxRate(s.ledger.FindAccount(n.Supplier), d.destination(), false)
 		}

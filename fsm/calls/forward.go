@@ -157,7 +157,8 @@ func (s *admission) requestForwarding(d *decision, k *Candidate) {
 		return
 	}
 	s.setDevice(d, g, p)
-	if d.rawCallee, d.profile = k.Callee, &s.noProfile; k.Callee == directory.Voicemail && len(p.VoicemailTo) > 0 {
+	d.rawCallee, d.profile = k.Callee, &s.noProfile
+	if k.Callee == directory.Voicemail && len(p.VoicemailTo) > 0 {
 		d.setKinds(KindVoicemail | KindOnNet)
 		d.setCallee(p.Number)
 		d.forwarders = []string{p.Number}

@@ -97,7 +97,8 @@ func (x *indexes) watch(c *Call, sign int) {
 func (x *indexes) addLoad(k fraud.WatchKey, calls int, exposed billing.Amount) {
 	l := x.watched[k]
 	l.Calls, l.Exposed = l.Calls+calls, l.Exposed+exposed
-	if x.watched[k] = l; l == (fraud.Load{}) {
+	x.watched[k] = l
+	if l == (fraud.Load{}) {
 		delete(x.watched, k)
 	}
 }

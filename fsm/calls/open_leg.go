@@ -85,7 +85,8 @@ func (x *indexes) countOpenLeg(l *openLeg, sign int) {
 		if l.Budgeted {
 			total.budget += billing.Amount(sign) * l.Amounts[i]
 		}
-		if x.openLegsOf[payer] = total; total.legs == 0 {
+		x.openLegsOf[payer] = total
+		if total.legs == 0 {
 			delete(x.openLegsOf, payer)
 		}
 		for _, rule := range l.FraudRules {
@@ -147,7 +148,9 @@ func (s *State) leaveOpen(c *Call, b *EndCall) openLeg {
 	if needed && !l.Budgeted {
 		first := billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(shortestConnection)
 		l.Amounts, l.Prepaid = []billing.Amount{c.TaxRate.Gross(min(first, c.Reserved))}, c.Prepaid
-		l.FraudRules, l.Outside, l.Exposed = c.FraudRules, c.outside(), s.charger.exposure(c, c.prepaid(), shortestConnection)
+		l.FraudRules = c.FraudRules
+		l.Outside = c.outside()
+		l.Exposed = s.charger.exposure(c, c.prepaid(), shortestConnection)
 		if c.Phone != "" {
 			l.Phone = c.Ingress
 		}

@@ -101,7 +101,8 @@ func (w *routing) lookUpQuotes(gateways []route.Ref) {
 		if q.serial == serial {
 			continue
 		}
-		if q.serial = serial; !w.locate(q, g) {
+		q.serial = serial
+		if !w.locate(q, g) {
 			w.lookUp(q, w.d.query())
 		} else if batch = append(batch, q); len(batch) == rates.MaxSearches {
 			w.lookUpAll(batch)
@@ -122,7 +123,9 @@ func (w *routing) locate(q *quote, g route.Ref) bool {
 
 func (w *routing) locateVendor(q *quote, g route.Ref) {
 	if q.moves != w.moves {
-		q.moves, q.vendor, q.search = w.moves, w.s.ledger.FindAccount(w.index.Vendors[w.index.VendorOf[g]]), rates.Search{}
+		q.moves = w.moves
+		q.vendor = w.s.ledger.FindAccount(w.index.Vendors[w.index.VendorOf[g]])
+		q.search = rates.Search{}
 	}
 }
 

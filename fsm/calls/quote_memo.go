@@ -54,14 +54,16 @@ func (w *routing) scoreCosts(tied []route.RankEntry) {
 	known, vendorOf, missing := w.known, w.index.VendorOf, w.missing[:0]
 	for i := range tied {
 		r := &tied[i]
-		if r.Score = unknown; len(known) != 0 {
+		r.Score = unknown
+		if len(known) != 0 {
 			r.Score = int64(known[vendorOf[r.Ref()]] - 1)
 		}
 		if r.Score == unknown {
 			missing = append(missing, r.Ref())
 		}
 	}
-	if w.missing = missing; len(missing) == 0 {
+	w.missing = missing
+	if len(missing) == 0 {
 		return
 	}
 	w.lookUpQuotes(missing)

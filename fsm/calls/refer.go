@@ -109,7 +109,8 @@ func (b *ReferCall) dial(s *State, c *Call) (Dial, bool) {
 	side, callee := c.side(b.By), b.Callee
 	if ringing := b.consultation(s, c); ringing != nil {
 		dialled, _ := number.Normalise(ringing.RawCallee) // separators would hide the tech prefix
-		if callee = dialled.Digits; plant.On(plant.LongNumber) {
+		callee = dialled.Digits
+		if plant.On(plant.LongNumber) {
 			callee = ringing.RawCallee
 		}
 	}

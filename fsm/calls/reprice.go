@@ -85,7 +85,12 @@ func (s *charger) reprice(tx *core.Tx, c *Call) {
 
 // setPrice records the rate at which the customer pays for the call.
 func (c *Call) setPrice(p *rates.Priced) {
-	c.Rate, c.RateTable, c.RateVer, c.RatePrefix, c.RatePeriod, c.Area = p.Rate, p.Table, p.Version, p.Prefix, p.Period, p.Area
+	c.Rate = p.Rate
+	c.RateTable = p.Table
+	c.RateVer = p.Version
+	c.RatePrefix = p.Prefix
+	c.RatePeriod = p.Period
+	c.Area = p.Area
 	if c.Kinds &^= KindSurcharged; p.Surcharged {
 		c.Kinds |= KindSurcharged
 	}

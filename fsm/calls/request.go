@@ -164,7 +164,8 @@ func (s *domains) senderOf(b *StartCall) (*directory.MappingGateway, *directory.
 func (s *admission) readNumbers(d *decision) {
 	caller, _ := number.Normalise(d.rawCaller)
 	callee, err := number.Normalise(d.rawCallee)
-	if d.caller, d.callee = caller.Digits, callee.Digits; d.account == nil {
+	d.caller, d.callee = caller.Digits, callee.Digits
+	if d.account == nil {
 		return
 	}
 	if d.device != nil {

@@ -226,7 +226,10 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 	all := make([]Candidate, len(found))
 	for i := range all {
 		g, out, cost, c := w.chosen[i].gateway, w.chosen[i].routeData, &w.chosen[i].quote.price, &all[i]
-		c.Egress, c.Prefix, c.Priority, c.Pooled = w.s.directory.AtContact(g, w.s.directory.PinnedEgress(out.Egress)), found[i].Prefix, found[i].Priority, w.chosen[i].pooled
+		c.Egress = w.s.directory.AtContact(g, w.s.directory.PinnedEgress(out.Egress))
+		c.Prefix = found[i].Prefix
+		c.Priority = found[i].Priority
+		c.Pooled = w.chosen[i].pooled
 		c.setCost(cost)
 		if q := w.chosen[i].quote; q.vendor != nil && len(q.vendor.Taxes) > 0 {
 			c.CostTax = taxRate(q.vendor, w.d.bought(q), false)

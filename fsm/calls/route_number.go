@@ -38,7 +38,8 @@ func (w *routing) refuseNumbers(g *directory.RoutingGateway, out *directory.Rout
 	if sent.code == core.OK {
 		s.checkBlacklistOf(sent, g.ID)
 	}
-	if d.hits = sent.hits; sent.code != core.OK {
+	d.hits = sent.hits
+	if sent.code != core.OK {
 		w.barred = cmp.Or(w.barred, core.Reject(sent.code, sent.detail))
 		return nil, skipReason(sent.code)
 	}

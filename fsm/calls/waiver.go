@@ -161,7 +161,8 @@ func (s *charger) waiveUnconnected(tx *core.Tx, c *Call, e *ending, ourFault boo
 
 // waiveAnswer tries to waive the whole call, which then counts as unanswered.
 func (s *charger) waiveAnswer(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason) {
-	if e.least = shortestConnection; s.waive(tx, c, e, why, 0, c.relayed(e.at)) {
+	e.least = shortestConnection
+	if s.waive(tx, c, e, why, 0, c.relayed(e.at)) {
 		c.Answered, e.unsold = 0, max(e.at.Sub(c.Answered)+e.unsold, shortestConnection)
 	}
 }
@@ -192,7 +193,8 @@ func (s *State) estimateEnd(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	last = min(max(last, c.Answered), e.at)
 	if c.Takeover.recent(e.at) && last <= c.Takeover.At && c.mayHaveLostBye(e.by) {
 		s.charger.endAtTakeover(tx, c, e, min(max(last, c.Takeover.Since), e.at))
-		if e.estimated = true; last == e.at {
+		e.estimated = true
+		if last == e.at {
 			return
 		}
 	}
@@ -207,7 +209,8 @@ func (s *State) estimateEnd(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 // carrier is paid for the difference only if it is known to have stayed in the call.
 func (s *charger) endAtTakeover(tx *core.Tx, c *Call, e *ending, at core.Time) {
 	s.waive(tx, c, e, cdrs.WaivedOutage, c.relayed(at), c.relayed(e.at))
-	if e.unsold += e.at.Sub(at); e.by == c.carrierSide() || e.by == core.ByServer {
+	e.unsold += e.at.Sub(at)
+	if e.by == c.carrierSide() || e.by == core.ByServer {
 		e.unsold = 0
 	}
 	e.at, e.partnerLost = at, at

@@ -63,7 +63,8 @@ func (s *State) Reindex(_ *core.Tx) {
 	s.byPIN = make(map[core.Hash]string, s.cards.Len())
 	s.byAccount = map[string]string{}
 	s.cards.Each(func(id string, c *Card) {
-		if s.byPIN[c.PIN] = id; c.Opened != 0 {
+		s.byPIN[c.PIN] = id
+		if c.Opened != 0 {
 			s.byAccount[c.Account()] = id
 		}
 	})

@@ -207,7 +207,8 @@ func (b *Redeem) apply(tx *core.Tx, s *State) core.Outcome {
 	topUp := s.ledger.TopUpFromCard
 	if from != nil {
 		topUp = s.ledger.TopUp
-		if pay.Account, pay.Amount = from.ID, -amount; s.ledger.TopUp(tx, &pay).Code != core.OK {
+		pay.Account, pay.Amount = from.ID, -amount
+		if s.ledger.TopUp(tx, &pay).Code != core.OK {
 			return core.Reject(core.Conflict, fmt.Sprintf("the money on card %s cannot be paid out", c.ID()))
 		}
 	}

@@ -104,7 +104,8 @@ func parseDays(text string) (days uint8, err error) {
 			return 0, fmt.Errorf("invalid days %.*q: write them like mon-fri or sat,sun", MaxName, text)
 		}
 		for d := from; ; d = (d + 1) % 7 {
-			if days |= 1 << d; d == to {
+			days |= 1 << d
+			if d == to {
 				break
 			}
 		}

@@ -24,7 +24,8 @@ func (s *State) admit(tx *core.Tx, n, old *DID) core.Outcome {
 	}
 	old = cmp.Or(old, &DID{})
 	if n.Account != old.Account {
-		if n.Since, n.Previous = s.env.Now, ""; n.released(old) {
+		n.Since, n.Previous = s.env.Now, ""
+		if n.released(old) {
 			n.Previous, n.Target, n.Fallback = old.Account, Target{}, Target{}
 		} else {
 			n.ReservedFor = ""
@@ -72,7 +73,8 @@ func (s *State) Expire(tx *core.Tx) {
 			return false
 		}
 		n := s.dids.Edit(due.Key)
-		if n.Due = s.bookMonth(tx, n, due.At); n.hasMonthlyFees() {
+		n.Due = s.bookMonth(tx, n, due.At)
+		if n.hasMonthlyFees() {
 			s.due.Add(n.Due, n.Number)
 		} else {
 			n.Due = 0

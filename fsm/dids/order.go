@@ -87,7 +87,8 @@ func (b *Order) apply(tx *core.Tx, s *State) core.Outcome {
 			o = s.mayRoute(old, "fallback", b.Fallback)
 		}
 	case Release:
-		if n.Account = ""; s.env.Now.Sub(n.Since) < shortestRental {
+		n.Account = ""
+		if s.env.Now.Sub(n.Since) < shortestRental {
 			o = core.Reject(core.Conflict, fmt.Sprintf("DID %s was assigned less than a day ago: release it after %s", n.Number, core.FormatTime(n.Since.Add(shortestRental))))
 		}
 	}

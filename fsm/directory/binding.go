@@ -173,7 +173,8 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 			if old.CallID == b.CallID && old.CSeq == b.CSeq {
 				continue // duplicate REGISTER
 			}
-			if n.Since = old.Since; old.Flow.Peer.IP != b.Flow.Peer.IP {
+			n.Since = old.Since
+			if old.Flow.Peer.IP != b.Flow.Peer.IP {
 				s.env.Head.ReplacedBindings++
 			}
 		}

@@ -36,9 +36,14 @@ func Hop(id string) *Egress {
 // WithFallback returns a copy of a route after which the next route is tried, even if the callee is busy or does not
 // answer. The route rings for the given time, or for 20 s if that time is 0.
 func (e Egress) WithFallback(ring time.Duration) *Egress {
-	if e.Ring = cmp.Or(ring, defaultForwardAfter); e.Forward == "" {
+	e.Ring = cmp.Or(ring, defaultForwardAfter)
+	if e.Forward == "" {
 		p := &e.Profile
-		p.AfterRing, p.AfterBusy, p.AfterTimeout, p.AfterSDP, p.AfterRTP = SwitchOn, SwitchOn, SwitchOn, SwitchOn, SwitchOn
+		p.AfterRing = SwitchOn
+		p.AfterBusy = SwitchOn
+		p.AfterTimeout = SwitchOn
+		p.AfterSDP = SwitchOn
+		p.AfterRTP = SwitchOn
 	}
 	return &e
 }

@@ -179,7 +179,8 @@ func (s *State) BindGateway(tx *core.Tx, cmd *core.Command, b *BindGateway) core
 			n.Port, n.Product = b.Port, b.Product
 		}
 		n.Source, n.ServiceAddr = b.Source, b.ServiceAddr
-		if n.Expires = max(n.Expires, at.Add(min(max(b.For, time.Second), longestGatewayBinding))); b.Action == Unbind {
+		n.Expires = max(n.Expires, at.Add(min(max(b.For, time.Second), longestGatewayBinding)))
+		if b.Action == Unbind {
 			n.Expires = 0
 		}
 		if g.Secured {
@@ -228,7 +229,8 @@ func (s *State) setBinding(tx *core.Tx, of core.Subject, n GatewayBinding) {
 	}
 	g := s.routings.Edit(of.ID)
 	old := g.Binding
-	if g.Binding = n; moved(old) {
+	g.Binding = n
+	if moved(old) {
 		s.ix.out[g.ID], s.ix.routes = g.routeData(s.ix.out[g.ID].plans), nil
 		tx.Emit(core.Event{Kind: core.EventConfig, ID: of.ID})
 	}

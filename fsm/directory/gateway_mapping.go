@@ -255,7 +255,8 @@ const maxSecondSources = 4096
 // countCall counts a new call towards the gateway's calls-per-second limits.
 func (g *MappingGateway) countCall(now core.Time, from core.Addr) {
 	w := core.RateWindow{Start: g.SecondWindow, Calls: g.SecondCalls}.After(now, time.Second)
-	if g.SecondWindow, g.SecondCalls = w.Start, w.Calls; w.Calls == 1 {
+	g.SecondWindow, g.SecondCalls = w.Start, w.Calls
+	if w.Calls == 1 {
 		g.SecondSources = nil
 	}
 	if g.MaxCPSByIP > 0 && len(g.SecondSources) < maxSecondSources {

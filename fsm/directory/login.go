@@ -138,7 +138,11 @@ func (s *State) Registered(tx *core.Tx, cmd *core.Command, b *Registered) core.O
 		tx.Emit(core.Event{Kind: core.EventConfig, ID: b.Gateway})
 		return core.Outcome{}
 	}
-	r.Status, r.Reason, r.ServiceAddr, r.Node, r.Since = b.Status, b.Reason, b.ServiceAddr, cmd.Origin.Node, s.env.EventTime(cmd, 0)
+	r.Status = b.Status
+	r.Reason = b.Reason
+	r.ServiceAddr = b.ServiceAddr
+	r.Node = cmd.Origin.Node
+	r.Since = s.env.EventTime(cmd, 0)
 	return core.Outcome{}
 }
 

@@ -148,7 +148,8 @@ type SIPServer struct{ User, HostPort, Transport string }
 // ParseSIPServer parses a lookup URL of the form sip:[USER@]HOST[:PORT][;transport=udp|tcp|tls].
 func ParseSIPServer(url string) (server SIPServer, _ error) {
 	rest, transport, named := strings.Cut(strings.TrimPrefix(url, "sip:"), ";transport=")
-	if server.HostPort, server.Transport = rest, transport; !named {
+	server.HostPort, server.Transport = rest, transport
+	if !named {
 		server.Transport = "udp"
 	}
 	if user, host, found := strings.Cut(rest, "@"); found {

@@ -43,7 +43,8 @@ func (s *State) TurnMonth(tx *core.Tx, number string, at core.Time) bool {
 	}
 	p := s.phones.Edit(number)
 	s.closeMonth(tx, p)
-	if p.Month, p.MonthEnd = (ledger.Usage{}), 0; !p.monthly() {
+	p.Month, p.MonthEnd = (ledger.Usage{}), 0
+	if !p.monthly() {
 		return true
 	}
 	p.Month.Began, p.Month.Day = at, s.ledger.DueDay(at)

@@ -203,7 +203,8 @@ func (p *Phone) Forwarding(call core.CallID, why ForwardReason, targets []string
 		number.Shuffle(numbers, number.Seed(call[:], "forwarding"))
 	}
 	if p.ForwardOrder != ForwardInOrder {
-		if targets = numbers; voicemail && !together {
+		targets = numbers
+		if voicemail && !together {
 			targets = append(targets, Voicemail)
 		}
 	}

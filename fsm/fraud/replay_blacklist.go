@@ -124,7 +124,8 @@ func (r *blacklistReplay) count(rule ListRule, k Key, at int64) {
 		return
 	}
 	w, e, tripped := rule.Try(r.windows[k], at)
-	if r.windows[k] = w; tripped {
+	r.windows[k] = w
+	if tripped {
 		delete(r.windows, k)
 		r.block(rule, k, e)
 	}

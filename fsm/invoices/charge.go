@@ -129,7 +129,8 @@ func (a accrual) in(period uint32) accrual {
 // invoice only if all is true.
 func (a accrual) take(period uint32, all bool) (taken subtotal, rest accrual) {
 	rest = a.in(period)
-	if taken, rest.Earlier = rest.Earlier, (subtotal{}); all {
+	taken, rest.Earlier = rest.Earlier, (subtotal{})
+	if all {
 		taken.add(rest.Latest)
 		rest.Latest = subtotal{}
 	}
@@ -143,7 +144,8 @@ func (s *State) Booked(_ *core.Tx, a *ledger.Account, b ledger.Booking) {
 		return
 	}
 	if k.Item == ItemRent && strings.HasPrefix(b.Memo, ledger.DIDMemo) {
-		if k.Item = ItemNumberRent; strings.HasSuffix(b.Memo, ledger.DIDSetup) {
+		k.Item = ItemNumberRent
+		if strings.HasSuffix(b.Memo, ledger.DIDSetup) {
 			k.Item = ItemNumberSetup
 		}
 	}

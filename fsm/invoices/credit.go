@@ -48,8 +48,15 @@ func (b *Credit) apply(tx *core.Tx, s *State) core.Outcome {
 	}
 	a := s.ledger.FindAccount(b.Account)
 	note := s.heading(a)
-	note.Corrects, note.Reason, note.First, note.Last, note.PaymentDetails = invoice.Number, b.Reason, invoice.First, invoice.Last, ""
-	note.TaxNote, note.ReverseCharge, note.TaxCurrency, note.ExchangeRate = invoice.TaxNote, invoice.ReverseCharge, invoice.TaxCurrency, invoice.ExchangeRate
+	note.Corrects = invoice.Number
+	note.Reason = b.Reason
+	note.First = invoice.First
+	note.Last = invoice.Last
+	note.PaymentDetails = ""
+	note.TaxNote = invoice.TaxNote
+	note.ReverseCharge = invoice.ReverseCharge
+	note.TaxCurrency = invoice.TaxCurrency
+	note.ExchangeRate = invoice.ExchangeRate
 	if b.Rebill { // the note cancels a document that may have had the wrong addressee
 		note.Buyer = invoice.Buyer
 	}

@@ -62,7 +62,9 @@ func (s *State) turn(a *ledger.Account, c *Customer) {
 	// After a change of time zone, the local day can be earlier than the day on which the last period ended.
 	zone := s.Zone(a)
 	c.StartDay, c.EndDay = periodAround(a.Invoicing.Period, max(zone.Day(s.env.Now), c.EndDay))
-	c.Period, c.End, c.FirstDay = c.Period+1, zone.Midnight(c.EndDay), max(c.StartDay, c.FirstDay, zone.Day(a.Created))
+	c.Period = c.Period + 1
+	c.End = zone.Midnight(c.EndDay)
+	c.FirstDay = max(c.StartDay, c.FirstDay, zone.Day(a.Created))
 }
 
 // periodAround returns the first day of the billing period that contains a day, and the first day of the next period.

@@ -119,13 +119,16 @@ func (s *State) draft(a *ledger.Account, c *Customer, all bool) (draft, core.Out
 			return d, core.Reject(core.Conflict, fmt.Sprintf("the charges of account %q exceed the limits of an invoice, which are %d lines and a sum of %s",
 				a.ID, maxLines, maxInvoiced.Format("")))
 		}
-		if d.keys = append(d.keys, k); k.Agent != "" {
+		d.keys = append(d.keys, k)
+		if k.Agent != "" {
 			d.Commissions = append(d.Commissions, Commission{k.Agent, k.Rate, t.Amount, t.Transfers})
 			continue
 		}
 		i := slices.IndexFunc(d.Totals, func(t Total) bool { return t.Untaxed == k.Item.Untaxed() && t.Rate == k.Rate })
 		if i < 0 {
-			i, d.Totals, exact = len(d.Totals), append(d.Totals, Total{Untaxed: k.Item.Untaxed(), Rate: k.Rate}), append(exact, 0)
+			i = len(d.Totals)
+			d.Totals = append(d.Totals, Total{Untaxed: k.Item.Untaxed(), Rate: k.Rate})
+			exact = append(exact, 0)
 		}
 		exact[i] += t.Amount
 		net := exact[i].Round(unit) - d.Totals[i].Net
@@ -201,7 +204,8 @@ func (s *State) issue(tx *core.Tx, a *ledger.Account, c *Customer, draft *draft)
 			*s.charges.Edit(key) = rest
 		}
 	}
-	if _, c.Tax = c.Tax.take(c.Period, draft.all); draft.all {
+	_, c.Tax = c.Tax.take(c.Period, draft.all)
+	if draft.all {
 		c.FirstDay = draft.Last
 	}
 	d := s.store(a, k, draft.Document)

@@ -137,7 +137,8 @@ func (s *State) AdvanceMail(_ *core.Tx, b *AdvanceMail) core.Outcome {
 		return core.Outcome{}
 	}
 	d := s.documents.Edit(b.Document)
-	if d.MailError = b.Error; b.Step == exports.MailingSent {
+	d.MailError = b.Error
+	if b.Step == exports.MailingSent {
 		d.Mailed = s.env.Now
 	}
 	s.mails.Remove(b.Document)

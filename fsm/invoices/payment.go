@@ -97,7 +97,8 @@ func (s *State) settle(c *Customer, id uint64, by Settlement) {
 			d.Settlements = slices.Delete(d.Settlements, i, i+1)
 		}
 	}
-	if d.Settlements = append(d.Settlements, by); d.Open() == 0 {
+	d.Settlements = append(d.Settlements, by)
+	if d.Open() == 0 {
 		if len(c.Open) > 0 && c.Open[0] == id { // needs no copy; one payment can close thousands of invoices, oldest first
 			c.Open = c.Open[1:]
 		} else {

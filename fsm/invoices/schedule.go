@@ -56,10 +56,12 @@ func (s *State) visit(tx *core.Tx, a *ledger.Account) (lines int) {
 	if c.IssueAt != 0 && c.IssueAt <= s.env.Now {
 		d, o := s.draft(a, c, false)
 		// Charges that round to nothing wait for the next period.
-		if lines = d.read; o.Code == core.OK && slices.ContainsFunc(d.Lines, func(l Row) bool { return l.Net != 0 }) {
+		lines = d.read
+		if o.Code == core.OK && slices.ContainsFunc(d.Lines, func(l Row) bool { return l.Net != 0 }) {
 			o = s.issue(tx, a, c, &d)
 		}
-		if c.IssueAt = c.End; o.Code != core.OK {
+		c.IssueAt = c.End
+		if o.Code != core.OK {
 			c.IssueAt = s.env.Now.Add(retryAfter)
 		}
 		s.setError(a.ID, c, o.Detail)
@@ -69,7 +71,8 @@ func (s *State) visit(tx *core.Tx, a *ledger.Account) (lines int) {
 }
 
 func (s *State) setError(account string, c *Customer, why string) {
-	if c.Error = why[:min(len(why), core.MaxMemo)]; why == "" {
+	c.Error = why[:min(len(why), core.MaxMemo)]
+	if why == "" {
 		delete(s.ix.failing, account)
 	} else {
 		s.ix.failing[account] = struct{}{}
@@ -133,7 +136,8 @@ func (s *State) forget(due core.Due[uint64]) bool {
 	s.ix.count(d, -1)
 	delete(s.ix.numbers, d.Number)
 	left := slices.DeleteFunc(s.ix.byAccount[d.Account], func(id uint64) bool { return id == d.ID })
-	if s.ix.byAccount[d.Account] = left; len(left) == 0 {
+	s.ix.byAccount[d.Account] = left
+	if len(left) == 0 {
 		delete(s.ix.byAccount, d.Account)
 	}
 	s.mails.Remove(d.ID)

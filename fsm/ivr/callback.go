@@ -91,7 +91,8 @@ func (s *State) callBack(tx *core.Tx, caller string) {
 		return
 	}
 	d := &menu.Dialogue{Access: b.Access, Caller: caller, Bound: true}
-	if to.Answers = b.Answers; s.numbers.Get(b.Access).SecondPayer == "" {
+	to.Answers = b.Answers
+	if s.numbers.Get(b.Access).SecondPayer == "" {
 		d.Payer, d.Card = s.cards.PayerOf(caller)
 	}
 	s.calls.CallBack(tx, to, b.Entry, d)

@@ -57,7 +57,8 @@ func (s *State) Continue(tx *core.Tx, b *Continue) calls.Result {
 	}
 	h := s.hostOf(tx, c, b.Answers)
 	run := menu.Run{Dialogue: *d, Menu: h.menu, Host: h, Call: b.Call, Now: s.env.Now}
-	if run.Info = cmp.Or(b.Info, d.Info); h.number != nil {
+	run.Info = cmp.Or(b.Info, d.Info)
+	if h.number != nil {
 		run.Language = h.number.Language
 	}
 	run.Advance(b.Input)
@@ -93,16 +94,16 @@ func (s *State) QueriesFor(b *Continue, at core.Time) Queries {
 // host implements [menu.Host]. It gives a voice menu access to the state while the menu handles one input from a call.
 type host struct {
 	*State
-	tx      *core.Tx
-	call    core.CallID
-	account string // the account that pays for the call itself
-	source  string // its mapping gateway or phone
+	tx            *core.Tx
+	call          core.CallID
+	account       string // the account that pays for the call itself
+	source        string // its mapping gateway or phone
 	callerTrusted bool   // the caller number cannot have been forged by a customer
-	relayed bool   // a phone or a DID has passed the call on, so its gateway and account do not identify the caller
-	inbound bool   // the call is to a DID, so the paying account is the callee's
-	number  *AccessNumber
-	menu    *menu.Menu
-	answers []directory.LookupAnswer
+	relayed       bool   // a phone or a DID has passed the call on, so its gateway and account do not identify the caller
+	inbound       bool   // the call is to a DID, so the paying account is the callee's
+	number        *AccessNumber
+	menu          *menu.Menu
+	answers       []directory.LookupAnswer
 }
 
 func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAnswer) *host {

@@ -128,7 +128,8 @@ func (s *State) MailBalance(_ *core.Tx, b *MailBalance) core.Outcome {
 		return core.Outcome{Code: core.LostRace}
 	}
 	m := &s.accounts.Edit(b.Account).Mailed
-	if m.Wait, m.Error = s.env.Now.Add(BalanceMailPause), b.Error; b.Done {
+	m.Wait, m.Error = s.env.Now.Add(BalanceMailPause), b.Error
+	if b.Done {
 		if b.Level > m.Level { // a critical balance is mailed at once
 			m.Wait = 0
 		}

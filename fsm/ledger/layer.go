@@ -59,7 +59,8 @@ func (f *FormerDevice) Fields(c *wire.Codec) {
 // SetFormerDevices replaces the former devices of an existing account.
 func (s *State) SetFormerDevices(tx *core.Tx, account string, all []FormerDevice) {
 	s.EditAccount(tx, account).FormerDevices = all
-	if s.ix.remembering[account] = true; len(all) == 0 {
+	s.ix.remembering[account] = true
+	if len(all) == 0 {
 		delete(s.ix.remembering, account)
 	}
 }

@@ -419,7 +419,8 @@ func (x *indexes) addPurchase(p *Purchase, all table.Table[PurchaseKey, Purchase
 
 func (x *indexes) removePurchase(k PurchaseKey) {
 	ids := slices.DeleteFunc(slices.Clone(x.purchases[k.Account]), func(id uint64) bool { return id == k.ID })
-	if x.purchases[k.Account] = ids; len(ids) == 0 {
+	x.purchases[k.Account] = ids
+	if len(ids) == 0 {
 		delete(x.purchases, k.Account)
 	}
 }

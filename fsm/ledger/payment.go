@@ -218,7 +218,11 @@ func (p *Payment) transfer() Transfer {
 
 // recordPayment numbers and stores the payment whose transfer was posted last, and allocates it to invoices.
 func (s *State) recordPayment(tx *core.Tx, a *Account, p Payment, invoice string) core.Outcome {
-	p.Number, p.At, p.Account, p.Currency, p.Transfer = s.NewestPayment()+1, s.env.Now, a.ID, a.Currency, s.env.Head.Transfers
+	p.Number = s.NewestPayment() + 1
+	p.At = s.env.Now
+	p.Account = a.ID
+	p.Currency = a.Currency
+	p.Transfer = s.env.Head.Transfers
 	if a.Type == Client {
 		s.invoices.Paid(tx, a, p, invoice)
 	}
@@ -288,7 +292,8 @@ func (s *State) keepPayment(tx *core.Tx, p *Payment) {
 // still report a refund, because the payment's record says how much of it has been reversed.
 func (s *State) PinPayment(_ *core.Tx, number uint64, pinned bool) {
 	if p := s.payments.Edit(number); p != nil {
-		if p.Pinned = pinned; p.Unlisted && !pinned {
+		p.Pinned = pinned
+		if p.Unlisted && !pinned {
 			s.payments.Remove(number)
 		}
 	}

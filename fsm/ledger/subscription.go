@@ -178,7 +178,8 @@ func (s *State) admitSubscription(tx *core.Tx, u, old *Subscription) core.Outcom
 func (s *State) releaseSubscription(tx *core.Tx, u *Subscription) core.Outcome {
 	s.closePeriod(tx, u)
 	ids := slices.DeleteFunc(s.ix.subscriptions[u.Account], func(id string) bool { return id == u.ID })
-	if s.ix.subscriptions[u.Account] = ids; len(ids) == 0 {
+	s.ix.subscriptions[u.Account] = ids
+	if len(ids) == 0 {
 		delete(s.ix.subscriptions, u.Account)
 	}
 	return core.Outcome{}

@@ -70,7 +70,8 @@ func (x operatorSums) change(k columnKey, before, after billing.Amount) {
 	t := x[k]
 	t.positive.replace(before, after)
 	t.negative.replace(-before, -after)
-	if x[k] = t; t == (total{}) {
+	x[k] = t
+	if t == (total{}) {
 		delete(x, k)
 	}
 }

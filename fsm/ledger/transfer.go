@@ -137,7 +137,8 @@ func (s *State) Post(tx *core.Tx, t Transfer, debit, credit Book) (uint64, error
 		}
 	}
 	seq, err := s.transfer(t, debit.balance, credit.balance)
-	if t.Seq = seq; seq != 0 {
+	t.Seq = seq
+	if seq != 0 {
 		s.countFunds(s.ix.operator, t.Currency, debit, -t.Amount)
 		s.countFunds(s.ix.operator, t.Currency, credit, t.Amount)
 		s.notifyBalance(tx, &t, debit, -t.Amount)

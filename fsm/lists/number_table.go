@@ -153,7 +153,8 @@ func (s *State) ImportNumbers(_ *core.Tx, b *ImportNumbers) core.Outcome {
 		return r
 	}
 	staged.Summary = summary
-	if t.Staged = staged; first {
+	t.Staged = staged
+	if first {
 		s.scheduleNumberImport(t)
 	}
 	s.numberChunks.Put(key, b.Data)

@@ -118,7 +118,8 @@ func (s *State) configure(tx *core.Tx, b *NodeUp) {
 			a = s.addresses.Put(own.IP, Address{IP: own.IP})
 		}
 		a.Home, a.Public, a.Move, a.Assigned = b.Node, own.Public, own.Move, false
-		if a.Twin = twinOf(own, b.Addresses); a.Move == "" {
+		a.Twin = twinOf(own, b.Addresses)
+		if a.Move == "" {
 			a.Move = MoveBind
 		}
 		if a.Owner == "" {

@@ -280,7 +280,8 @@ func (m *Menu) reach(signsIn bool) []bool {
 			return
 		}
 		s := &m.Steps[i]
-		if reached[i] = true; s.Action != Branch && (signsIn || s.Action != Card) {
+		reached[i] = true
+		if s.Action != Branch && (signsIn || s.Action != Card) {
 			visit(m.after(i, true))
 		}
 		visit(m.after(i, false))

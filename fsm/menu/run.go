@@ -243,7 +243,8 @@ func (r *Run) press(key byte) {
 	default:
 		r.Keys += string(key)
 	}
-	if r.Say, r.Since = "", r.Now; len(r.Keys) >= limit {
+	r.Say, r.Since = "", r.Now
+	if len(r.Keys) >= limit {
 		r.read()
 	}
 }

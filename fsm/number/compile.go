@@ -49,7 +49,8 @@ func (p *pattern) compileFrom(from string) error {
 			part.WriteByte(s.c)
 		}
 	}
-	if p.head, p.tail = parts[0].String(), parts[1].String(); p.size() > MaxDigits {
+	p.head, p.tail = parts[0].String(), parts[1].String()
+	if p.size() > MaxDigits {
 		return fmt.Errorf("the pattern has %d symbols, but the limit is %d: %w", p.size(), MaxDigits, ErrLong)
 	}
 	if conditions == "" {

@@ -84,7 +84,11 @@ func (p *packer) flush() Chunk {
 	} else {
 		p.out = appendColumn(p.out, p.values)
 	}
-	p.keys, p.spans, p.values, p.positions, p.dictionary = p.keys[:0], p.spans[:0], p.values[:0], p.positions[:0], p.dictionary[:0]
+	p.keys = p.keys[:0]
+	p.spans = p.spans[:0]
+	p.values = p.values[:0]
+	p.positions = p.positions[:0]
+	p.dictionary = p.dictionary[:0]
 	clear(p.position)
 	return slices.Clone(p.out)
 }

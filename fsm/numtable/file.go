@@ -77,13 +77,15 @@ func parseRow(line []byte, network func(string) (Network, error)) (r row, _ erro
 	value, _ := cutField(rest)
 	if network != nil && bytes.ContainsAny(key, ".:") {
 		n, err := network(string(key))
-		if r = n.row(); string(value) == "-" {
+		r = n.row()
+		if string(value) == "-" {
 			r.value = removed
 		}
 		return r, err
 	}
 	var ok bool
-	if r.value, ok = encode(value); string(value) == "-" {
+	r.value, ok = encode(value)
+	if string(value) == "-" {
 		r.value = removed
 	} else if !ok {
 		return r, fmt.Errorf("the value after the comma must be a number of at most %d digits", MaxDigits)

@@ -214,7 +214,8 @@ func (s *State) noteClass(k core.VersionKey, row *RateRow, groups Groups) {
 	old := s.versions.Get(k)
 	v := *old
 	v.note(row)
-	if v.Groups = groups; v.Classes == old.Classes && v.Surcharges == old.Surcharges && v.Locks == old.Locks && slices.Equal(groups, old.Groups) {
+	v.Groups = groups
+	if v.Classes == old.Classes && v.Surcharges == old.Surcharges && v.Locks == old.Locks && slices.Equal(groups, old.Groups) {
 		return
 	}
 	s.putVersion(k, v)

@@ -201,7 +201,8 @@ func (surcharge *match) over(price *match) bool { return surcharge.rank > max(pr
 func (surcharge *match) addTo(r *billing.Rate) {
 	row := surcharge.row
 	r.Price, r.ConnectFee, r.Sections = r.Price+row.price, r.ConnectFee+row.connectFee, r.Sections.Plus(row.price)
-	if r.Class = row.class(surcharge.rows.texts); row.first != 0 || row.next != 0 {
+	r.Class = row.class(surcharge.rows.texts)
+	if row.first != 0 || row.next != 0 {
 		r.First, r.Next = billing.Seconds(row.first), billing.Seconds(row.next)
 	}
 }

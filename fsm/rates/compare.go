@@ -31,7 +31,8 @@ func Payable(rows []RateRow, class string, pick func([]RateRow) *RateRow) (terms
 		switch {
 		case r == nil:
 		case !found:
-			if terms, found = *r, true; r.Kind != KindSurcharge {
+			terms, found = *r, true
+			if r.Kind != KindSurcharge {
 				return terms, true
 			}
 		case r.Kind == KindPrice:

@@ -197,7 +197,8 @@ func (c *comparison) samples(rows []RateRow, k clock) (callers, jurisdictions []
 		case Interstate, Intrastate, Indeterminate:
 			jurisdictions = []string{Interstate, Intrastate, Indeterminate}
 		}
-		if dates[r.From], dates[r.Until] = true, true; r.Period != "" {
+		dates[r.From], dates[r.Until] = true, true
+		if r.Period != "" {
 			periods[r.Period] = k.hours(r.Period)
 		}
 	}
@@ -205,7 +206,8 @@ func (c *comparison) samples(rows []RateRow, k clock) (callers, jurisdictions []
 	hours := slices.Collect(maps.Values(periods)) // edge does not depend on their order
 	for date := range dates {                     // nor does the result of the comparison
 		for at := date.Time(); at < date.Time().Add(7*24*time.Hour) && len(moments) <= maxSamples; at = k.edge(at, hours) {
-			if moments = append(moments, moment{k, date, at}); len(hours) == 0 {
+			moments = append(moments, moment{k, date, at})
+			if len(hours) == 0 {
 				break
 			}
 		}
@@ -226,7 +228,8 @@ func (c *comparison) rises(old, planned *lookup) bool {
 	for i, l := range [...]*lookup{old, planned} {
 		var price, extra match
 		l.find(&price, &extra)
-		if ranks[i], shields[i] = extra.rank, max(price.rank, rankBase); extra.row != nil {
+		ranks[i], shields[i] = extra.rank, max(price.rank, rankBase)
+		if extra.row != nil {
 			extra.addTo(&surcharge[i])
 		}
 		if priced = priced && price.row != nil && price.row.kind(price.rows.texts) != KindLocked; priced {

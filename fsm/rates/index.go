@@ -297,7 +297,11 @@ func (l *lookup) price(p *Priced) bool {
 		p.Prefix = row.prefix.in(texts)
 		return false
 	}
-	p.Table, p.Version, p.Prefix, p.Area, p.Period = l.table.ID, l.index.key.Version, row.prefix.in(texts), row.area.in(texts), row.period.in(texts)
+	p.Table = l.table.ID
+	p.Version = l.index.key.Version
+	p.Prefix = row.prefix.in(texts)
+	p.Area = row.area.in(texts)
+	p.Period = row.period.in(texts)
 	if l.terms(&p.Rate, &price, &surcharge); l.table.Split {
 		p.Rate.Changes = l.changes(&price, &surcharge, p.Rate.Price, core.Time(l.s.env.Params.MaxCallTime/time.Microsecond))
 	}

@@ -182,7 +182,12 @@ func (r *packedRate) holds(at core.Instant) bool {
 // terms copies the row's price, connection fee and billing increments into the given rate, and sets its rounding. It is
 // faster than unpacking the whole row, because it skips the row's strings.
 func (r *packedRate) terms(to *billing.Rate, rounding billing.Rounding) {
-	to.Price, to.ConnectFee, to.Rounding, to.Changes, to.Sections, to.Class = r.price, r.connectFee, rounding, nil, "", ""
+	to.Price = r.price
+	to.ConnectFee = r.connectFee
+	to.Rounding = rounding
+	to.Changes = nil
+	to.Sections = ""
+	to.Class = ""
 	to.First, to.Next = billing.Seconds(r.first), billing.Seconds(r.next)
 	to.Minimum, to.Free = billing.Seconds(r.minimum), billing.Seconds(r.free)
 }

@@ -147,7 +147,8 @@ func (r *Reviewer) addVersions(s *State, c comparison, next *RateTable) {
 func (r *Reviewer) addChange(s *State, c comparison, b *SetRate) {
 	t, prefix := c.table, b.Row.Prefix
 	e, o := s.planEdit(t, b)
-	if r.result.Objection = o.Detail; o.Code != core.OK || e.version.Version == 0 {
+	r.result.Objection = o.Detail
+	if o.Code != core.OK || e.version.Version == 0 {
 		return
 	}
 	if i := t.pending(e.version.Version); i >= 0 {
@@ -167,7 +168,8 @@ func (r *Reviewer) addChange(s *State, c comparison, b *SetRate) {
 	}
 	planned := old
 	at, edited := slices.BinarySearchFunc(old.changes, prefix, codeChange.compare)
-	if planned.changes, planned.Groups = slices.Clone(old.changes), e.groups; !edited {
+	planned.changes, planned.Groups = slices.Clone(old.changes), e.groups
+	if !edited {
 		planned.changes = slices.Insert(planned.changes, at, codeChange{})
 	}
 	planned.changes[at] = codeChange{prefix, PackRates(e.rows)}

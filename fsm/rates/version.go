@@ -166,7 +166,9 @@ func (s *State) promote(table string, version uint64, since core.Time) {
 	}
 	t.Since = since
 	gone := core.VersionKey{Table: table, Version: t.Previous}
-	t.Previous, t.Active, t.Rows = t.Active, version, s.versions.Get(core.VersionKey{Table: table, Version: version}).Rows
+	t.Previous = t.Active
+	t.Active = version
+	t.Rows = s.versions.Get(core.VersionKey{Table: table, Version: version}).Rows
 	if gone.Version != version && t.pending(gone.Version) < 0 && s.versions.Get(gone) != nil {
 		s.dropVersion(gone)
 	}

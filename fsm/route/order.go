@@ -66,7 +66,8 @@ func (o Order) String() string {
 	}
 	var names []string
 	for _, k := range o {
-		if names = append(names, KeyNames()[k]); k == ByShare {
+		names = append(names, KeyNames()[k])
+		if k == ByShare {
 			break
 		}
 	}

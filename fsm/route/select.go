@@ -320,7 +320,8 @@ func (s *Selection) bestPlaces(tied []RankEntry) []int {
 		if score > cutoff {
 			continue
 		}
-		if places = append(places, i); score < cutoff {
+		places = append(places, i)
+		if score < cutoff {
 			for j, b := range &best { // branch-free, because a branch here would be unpredictable
 				best[j], score = min(b, score), max(b, score)
 			}

@@ -27,7 +27,8 @@ func (fs Fields) Patch() map[string]any {
 		if f.Part.Name != "" {
 			into = below(out, f.Part.Name)
 		}
-		if into[f.Name] = nil; f.IsSet() || f.Required {
+		into[f.Name] = nil
+		if f.IsSet() || f.Required {
 			into[f.Name] = f.export()
 		}
 	}

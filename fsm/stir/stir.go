@@ -132,11 +132,13 @@ func (s *State) Judge(e *Evidence, p Parties) Verdict {
 // the call, and it makes the caller's signature fresh again (RFC 8946 section 4.2). Without this check, anybody could
 // have a copied signature made valid for any callee.
 func (s *State) Note(r *Record, e *Evidence, result Result, callee ...string) {
-	if r.Result = result; e == nil {
+	r.Result = result
+	if e == nil {
 		return
 	}
 	r.Verdict = e.Verdict
-	if r.Result = result; result == Passed {
+	r.Result = result
+	if result == Passed {
 		r.Token = e.Token
 	}
 	r.Forwardable = r.Grade() != GradeFailed && s.fresh(e) && among(e.Dest, callee...)

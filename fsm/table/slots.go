@@ -124,7 +124,8 @@ func (s *slots[K, V]) move(n int) {
 			from.record = nil
 		}
 	}
-	if s.moved = end; end == len(s.old) {
+	s.moved = end
+	if end == len(s.old) {
 		s.old, s.moved = nil, 0
 	}
 }

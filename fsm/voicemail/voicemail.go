@@ -141,7 +141,8 @@ func (s *State) Record(_ *core.Tx, b *Record) core.Outcome {
 	}
 	m, ok := table.Copy(s.messages, b.Call)
 	if !ok {
-		if m = (Message{Call: b.Call, Phone: c.Callee, At: c.Answered, Account: c.Account, Branch: c.Account}); !b.Private {
+		m = (Message{Call: b.Call, Phone: c.Callee, At: c.Answered, Account: c.Account, Branch: c.Account})
+		if !b.Private {
 			m.Caller = c.Caller
 		}
 		for reseller := range s.ledger.AgentsOf(s.ledger.FindAccount(c.Account)) {

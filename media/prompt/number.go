@@ -96,7 +96,8 @@ func (v *voice) amount(text string) []string {
 	case minor.one != "":
 		return slices.Concat(words, v.count(whole, major), []string{"and"}, v.count(cents, minor))
 	}
-	if words = append(words, v.number(whole)...); cents > 0 {
+	words = append(words, v.number(whole)...)
+	if cents > 0 {
 		words = slices.Concat(words, []string{"point"}, keys(strings.TrimSuffix(decimals, "0")))
 	}
 	if major.many != "" {

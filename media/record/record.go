@@ -99,7 +99,8 @@ func (t *Tap) Add(now time.Time, f Frame) bool {
 	if float64(t.sizes[f.Channel]+size) > channelRate*(1+elapsed.Seconds()) {
 		return !t.closed
 	}
-	if t.sizes[f.Channel] += size; len(t.next.Data)+size > MaxChunk {
+	t.sizes[f.Channel] += size
+	if len(t.next.Data)+size > MaxChunk {
 		t.stop(now)
 	}
 	if !t.stopped {

@@ -91,7 +91,8 @@ func (s *server) eachChange(ctx context.Context, before uint64, visit func(*acce
 			break
 		}
 		for i := range page {
-			if before = page[i].Seq; !visit(&page[i]) {
+			before = page[i].Seq
+			if !visit(&page[i]) {
 				return nil
 			}
 		}

@@ -54,7 +54,8 @@ func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], 
 	next := ""
 	s.cfg.State.View(func(st *fsm.State) {
 		records := st.Calls.List(calls.CallFilter{Account: in.Account, Owner: core.NodeID(in.Node), Number: in.Number}, after, in.Limit)
-		if index = st.Index(); len(records) == in.Limit {
+		index = st.Index()
+		if len(records) == in.Limit {
 			next = string(records[len(records)-1].ID[:])
 		}
 		for i := range records {
@@ -126,7 +127,8 @@ func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.End
 	var p *problem.Error
 	s.cfg.State.View(func(st *fsm.State) {
 		c, ok := st.Calls.Call(in.id())
-		if epoch = c.Epoch; !ok {
+		epoch = c.Epoch
+		if !ok {
 			p = goneCall(st, &in.OneCall)
 		}
 	})

@@ -148,7 +148,8 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 func (s *server) cdrWithProfit(r *calls.CDR, serials core.Serials) client.CDR {
 	out := view.CDR(r, serials)
 	s.cfg.State.View(func(st *fsm.State) {
-		if out.AreaName = st.Lists.AreaName(r.Destination()); r.Answered != 0 || r.Unsold > 0 {
+		out.AreaName = st.Lists.AreaName(r.Destination())
+		if r.Answered != 0 || r.Unsold > 0 {
 			out.Profit, out.ProfitCurrency = view.Profit(st, r)
 		}
 	})

@@ -85,7 +85,11 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 	s.cfg.State.View(func(st *fsm.State) {
 		n := st.Counts()
 		answer.Index = st.Index()
-		out.At, out.Level, out.Accounts, out.Tables, out.Blocked = view.Time(st.At()), st.Level(), n.Accounts, n.RateTables, n.BlacklistEntries
+		out.At = view.Time(st.At())
+		out.Level = st.Level()
+		out.Accounts = n.Accounts
+		out.Tables = n.RateTables
+		out.Blocked = n.BlacklistEntries
 		out.Gateways, out.CDRs, out.Transfers = n.MappingGateways+n.RoutingGateways, n.CDRs, n.Transfers
 		view.NoteOwners(&out, st)
 		out.Alarms = slices.DeleteFunc(monitor.Current(st, seen, s.logTime(st)), func(a client.Alarm) bool { return !a.Gone.IsZero() })

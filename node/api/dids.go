@@ -55,8 +55,12 @@ func (s *server) addDIDInventory(api huma.API) {
 // didStatus fills in the fields of a DID that are not settings.
 func didStatus(st *fsm.State, n *dids.DID, out *client.DID) {
 	status := st.DIDs.StatusOf(n)
-	out.State, out.Size, out.Since, out.Live = status.String(), n.Size(), view.Time(n.Since), st.Calls.CountIncoming(n.Number)
-	if out.Suspended = st.DIDs.Debtor(n) != ""; status == dids.Resting {
+	out.State = status.String()
+	out.Size = n.Size()
+	out.Since = view.Time(n.Since)
+	out.Live = st.Calls.CountIncoming(n.Number)
+	out.Suspended = st.DIDs.Debtor(n) != ""
+	if status == dids.Resting {
 		out.RestsUntil = view.Time(st.DIDs.RestsUntil(n))
 	}
 	if n.RateTable == "" {

@@ -171,7 +171,8 @@ func (s *server) exportDIDs(_ context.Context, _ *Reading) (*huma.StreamResponse
 			for i := range rows {
 				row, cells = rows[i], append(cells[:0], rows[i].Number, states[i].String())
 				for _, f := range settings {
-					if cells = append(cells, ""); f.IsSet() {
+					cells = append(cells, "")
+					if f.IsSet() {
 						cells[len(cells)-1] = f.String()
 					}
 				}

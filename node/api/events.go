@@ -83,7 +83,8 @@ func (s *server) stream(ctx huma.Context, after events.Position, filter events.F
 			written = time.Now()
 		}
 		pause := streamEvery
-		if after = next; next.Index < end.Index {
+		after = next
+		if next.Index < end.Index {
 			pause = 0
 		}
 		select {

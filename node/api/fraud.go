@@ -123,7 +123,8 @@ func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *call
 			}
 		})
 		records += len(page.CDRs)
-		if q.Before, q.Day = page.Next, page.Day; page.Next == 0 {
+		q.Before, q.Day = page.Next, page.Day
+		if page.Next == 0 {
 			return records, view.Time(q.From), nil
 		}
 	}

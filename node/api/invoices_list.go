@@ -36,7 +36,8 @@ func (s *server) searchInvoices(ctx context.Context, f client.InvoiceFilter) (*i
 	q := &invoiceSearch{InvoiceFilter: f, viewer: invoiceViewerOf(ctx)}
 	q.from = problem.ParsedQuery(&wrong, "from", cmp.Or(f.From, "1970-01-01"), core.ParseDate)
 	q.to = problem.ParsedQuery(&wrong, "to", cmp.Or(f.To, "9999-12-31"), core.ParseDate)
-	if q.Search = strings.ToLower(f.Search); q.viewer.Account != "" && !q.viewer.Reseller {
+	q.Search = strings.ToLower(f.Search)
+	if q.viewer.Account != "" && !q.viewer.Reseller {
 		q.Account = q.viewer.Account
 	}
 	if q.Account == "" {
@@ -55,7 +56,8 @@ func (s *server) nextInvoices(ctx context.Context, q *invoiceSearch, limit int) 
 				if q.done = scanned < maxScannedInvoices && len(found) < limit; !q.done {
 					return false
 				}
-				if scanned, q.before = scanned+1, d.ID; q.matches(st, d) {
+				scanned, q.before = scanned+1, d.ID
+				if q.matches(st, d) {
 					found = append(found, q.viewer.redact(report.InvoiceOf(st, d)))
 				}
 				return true

@@ -42,7 +42,8 @@ func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client
 	reseller := confinedTo(ctx)
 	items, index := []client.PaymentRecord{}, uint64(0)
 	s.cfg.State.View(func(st *fsm.State) {
-		if index = st.Index(); in.Account != "" && in.Reference != "" {
+		index = st.Index()
+		if in.Account != "" && in.Reference != "" {
 			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && in.Matches(st, reseller, &p) {
 				items = append(items, view.Payment(&p))
 			}

@@ -111,7 +111,8 @@ func reconcileOptions(in *client.ReconcileQuery, currency string) (deck.CallOpti
 	}
 	for _, column := range in.Columns {
 		field, title, ok := strings.Cut(column, "=")
-		if o.Layout.Columns[field] = title; !ok {
+		o.Layout.Columns[field] = title
+		if !ok {
 			f.Add("query.column", column, "must be FIELD=TITLE, such as cost=Total")
 		}
 	}

@@ -56,7 +56,8 @@ func (s *server) reportMaker() report.Maker {
 func reportsFor(ctx context.Context) (kinds []client.ReportKind, own string) {
 	allowed, own := []string{"statement", "bill", "profit"}, confinedTo(ctx)
 	if p, confined := portalOf(requesterFrom(ctx)); confined {
-		if allowed, own = []string{"statement", "bill"}, p.ID; p.Type == ledger.Vendor {
+		allowed, own = []string{"statement", "bill"}, p.ID
+		if p.Type == ledger.Vendor {
 			allowed[1] = "settlement"
 		}
 	}

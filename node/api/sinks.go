@@ -32,7 +32,8 @@ func (s *server) addSinks(api huma.API) {
 }
 
 func (s *server) sinkStatus(st *fsm.State, k *exports.Sink, out *client.Sink) {
-	if out.HasPassword = k.Password != ""; s.cfg.SinkStatus != nil {
+	out.HasPassword = k.Password != ""
+	if s.cfg.SinkStatus != nil {
 		out.SinkStatus = s.cfg.SinkStatus(st, k)
 	}
 }

@@ -115,7 +115,8 @@ func (s *server) recordOf(ctx context.Context, field, text string) (r calls.CDR,
 		_, _ = hex.Decode(r.Call[:], []byte(text)) // the schema has already validated the ID
 		s.cfg.State.View(func(st *fsm.State) {
 			live, isLive := st.Calls.Call(r.Call)
-			if r.SIPCallIDA, r.Ingress, r.RawCaller, r.RawCallee = live.SIPCallID, live.Ingress, live.RawCaller, live.RawCallee; !isLive {
+			r.SIPCallIDA, r.Ingress, r.RawCaller, r.RawCallee = live.SIPCallID, live.Ingress, live.RawCaller, live.RawCallee
+			if !isLive {
 				seq, _ := st.Calls.Ended(r.Call)
 				number = st.Serials().CDR(seq)
 			}

@@ -98,7 +98,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 			m.reportIsolation(ctx, &senders, &st, lost)
 			continue
 		}
-		if lost = nil; m.inCharge(&st) {
+		lost = nil
+		if m.inCharge(&st) {
 			if err := m.evaluate(ctx, &st); err != nil && ctx.Err() == nil {
 				m.cfg.Logger.Warn("updating alarms failed", "err", err)
 			}
@@ -142,9 +143,11 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 	unknown := map[string]bool{alarms.ExternalAlarm: true} // kinds of symptoms that are left unchanged in this round
 	round := newEvaluation(&m.cfg, st, now)
 	for _, r := range rules {
-		if unknown[r.ID] = !measuring; measuring {
+		unknown[r.ID] = !measuring
+		if measuring {
 			found, err := round.evaluate(ctx, r, recorded)
-			if unknown[r.ID] = err != nil; err != nil {
+			unknown[r.ID] = err != nil
+			if err != nil {
 				m.cfg.Logger.Warn("evaluating an alarm rule failed", "rule", r.ID, "err", err)
 			}
 			present = append(present, found...)

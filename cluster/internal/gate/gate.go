@@ -84,7 +84,8 @@ func (g *Gate) Hold(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	var back <-chan struct{}
 	g.mu.Lock()
 	f := g.follower(id, req.Term)
-	if f.fed = time.Now(); f.away {
+	f.fed = time.Now()
+	if f.away {
 		back = f.back.next()
 	}
 	g.mu.Unlock()

@@ -72,7 +72,8 @@ func (a commands) benchCommand() *cobra.Command {
 func (a commands) benchCalls(ctx context.Context, cfg bench.Config) error {
 	var results []bench.Result
 	cfg.Report = func(r bench.Result) {
-		if results = append(results, r); r.CPS > 0 {
+		results = append(results, r)
+		if r.CPS > 0 {
 			fmt.Fprintf(a.ErrOut, "%g calls/s: %d calls, %d failed\n", r.CPS, r.Calls, r.Failed)
 		}
 	}

@@ -78,7 +78,8 @@ func Synthetic(rate int, length time.Duration) []int16 {
 	for i := range signal {
 		syllable, progress := i/(rate/5), float64(i%(rate/5))/float64(rate/5)
 		source := random.NormFloat64() * 0.004
-		if phase += (110 + 25*float64(syllable%3) + 20*progress) / float64(rate); syllable%4 == 3 {
+		phase += (110 + 25*float64(syllable%3) + 20*progress) / float64(rate)
+		if syllable%4 == 3 {
 			source *= 15
 		} else if phase >= 1 {
 			phase, source = math.Mod(phase, 1), 1

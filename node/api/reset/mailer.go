@@ -75,7 +75,9 @@ func (m *Mailer) send(ctx context.Context, r request) error {
 	b := &access.RequestReset{User: r.User, Hash: secret.Hash(), From: r.from}
 	m.cfg.View(func(st *fsm.State) {
 		user, _ = st.Access.User(r.User)
-		b.Revision, allowed, via = st.Access.Revision(user.Subject()), user.MayRequestReset(st.At(), r.from), channelOf(st, &user)
+		b.Revision = st.Access.Revision(user.Subject())
+		allowed = user.MayRequestReset(st.At(), r.from)
+		via = channelOf(st, &user)
 	})
 	switch {
 	case user.ID == "":

@@ -16,7 +16,10 @@ import (
 
 // AccountStatus fills in the fields of an account that are not settings, except for the forecast.
 func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
-	out.Balance, out.Reserved, out.Available, out.Spent = a.Balance.Funds, a.Balance.Reserved, a.Balance.Available(), st.Ledger.SpentToday(a)
+	out.Balance = a.Balance.Funds
+	out.Reserved = a.Balance.Reserved
+	out.Available = a.Balance.Available()
+	out.Spent = st.Ledger.SpentToday(a)
 	left, capped := a.Headroom()
 	if capped {
 		out.Available = left

@@ -47,7 +47,10 @@ func Call(st *fsm.State, c *calls.Call) client.Call {
 	if k := Dialled(c); k != nil {
 		out.ProtocolB = directory.ProtocolOf(k.Via).String()
 		vendor, _ := st.Ledger.Account(k.Vendor)
-		out.Vendor, out.VendorPrice, out.VendorCurrency, out.SentCallee = k.Vendor, k.Cost.Price, vendor.Currency, k.Callee
+		out.Vendor = k.Vendor
+		out.VendorPrice = k.Cost.Price
+		out.VendorCurrency = vendor.Currency
+		out.SentCallee = k.Callee
 		if c.Answered != 0 {
 			out.VendorCost = k.Cost.Since(c.Answered.Sub(c.Started)).Cost(max(at.Sub(c.Answered), 0))
 		}
@@ -103,7 +106,9 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 	}
 	out.Caller, out.Callee = r.Numbers()
 	out.Method, out.DID, out.Withheld = r.Method(), r.DID, r.Withheld
-	out.Identity, out.Signed, out.Categories = showIdentity(r.Identity), showSignature(r.Signed()), r.Identity.Value().Categories
+	out.Identity = showIdentity(r.Identity)
+	out.Signed = showSignature(r.Signed())
+	out.Categories = r.Identity.Value().Categories
 	if !r.Source.IsZero() {
 		out.ProtocolA = r.ProtocolA.String()
 	}

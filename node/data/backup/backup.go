@@ -113,7 +113,8 @@ func NewWriter(w io.Writer, key []byte, head Head) *Writer {
 	if err == nil {
 		b.cipher, err = newSecrecy(key, head.Salt)
 	}
-	if b.err = err; err == nil {
+	b.err = err
+	if err == nil {
 		b.sums.add(frameHead, payload)
 		b.err = b.frames.WriteFrame(version, frameHead, payload)
 	}

@@ -205,7 +205,8 @@ func (s *Store) writePending() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.writing = batch{}
-	if s.synced = max(s.synced, b.index); s.pending.rows() == 0 {
+	s.synced = max(s.synced, b.index)
+	if s.pending.rows() == 0 {
 		s.synced = max(s.synced, s.pending.index)
 	}
 	s.free.Broadcast()
@@ -222,7 +223,8 @@ func (b *batch) successor() batch {
 // finish closes the store and records err as the reason why the writer stopped.
 func (s *Store) finish(err error) error {
 	s.mu.Lock()
-	if s.err = err; err == nil {
+	s.err = err
+	if err == nil {
 		s.err = ErrClosed
 	}
 	s.free.Broadcast()

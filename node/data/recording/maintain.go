@@ -184,7 +184,8 @@ func forEach(names []string, do func(name string) error) (done int, first error)
 		}
 		running.Wait()
 		for _, err := range errs {
-			if first = cmp.Or(first, err); err == nil {
+			first = cmp.Or(first, err)
+			if err == nil {
 				done++
 			}
 		}

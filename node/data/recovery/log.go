@@ -111,7 +111,8 @@ func (r *recovery) addSkip(position string, checked bool) error {
 	if err != nil || step == "" {
 		return errors.New("expected a position such as 5120:2")
 	}
-	if r.skip = append(r.skip, cluster.Skip{Index: index, Steps: []string{step}}); checked {
+	r.skip = append(r.skip, cluster.Skip{Index: index, Steps: []string{step}})
+	if checked {
 		return nil // the interrupted attempt has checked the position, and has changed the data since
 	}
 	return withLog(r.file.Node.DataDir, func(remains cluster.Remains, _, _ uint64) error {

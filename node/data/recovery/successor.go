@@ -59,7 +59,8 @@ func (s *successor) beginDespitePanics() (err error) {
 		if panicked == nil || slices.Contains(skip, step) {
 			return cmp.Or(panicked, err)
 		}
-		if skip = append(skip, step); saved.Len() == 0 {
+		skip = append(skip, step)
+		if saved.Len() == 0 {
 			if _, err := old.WriteTo(&saved); err != nil {
 				return err
 			}
@@ -81,7 +82,8 @@ func (s *successor) begin(st *fsm.State, skip []string) error {
 	for after := (core.CallID{}); ; {
 		page := st.Calls.List(calls.CallFilter{}, after, table.MaxPage)
 		for _, c := range page {
-			if after = c.ID; c.Unsettled != nil {
+			after = c.ID
+			if c.Unsettled != nil {
 				continue // it has ended, and its settlement may still panic
 			}
 			entry.Commands = append(entry.Commands, core.Command{Body: &calls.EndCall{

@@ -78,7 +78,8 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 	call.countWaivers(r)
 	// For a call without a cost, use the customer's currency as the cost currency, so that the call is summed under the
 	// same key as most answered calls.
-	if call.currency, call.costCurrency = r.Currency, r.Currency; r.Answered != 0 || r.Unsold > 0 {
+	call.currency, call.costCurrency = r.Currency, r.Currency
+	if r.Answered != 0 || r.Unsold > 0 {
 		call.costCurrency = r.CostCurrency
 		call.countCost(r)
 	}
@@ -105,7 +106,8 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 		income, paid, _ := r.Margin(share.Account)
 		t := &f.Totals
 		t[Income], t[Charge], t[Tax], t[Shared] = int64(income), int64(paid), int64(share.TaxRate.Of(paid)), int64(paid-r.Revenue())
-		if t[Billed] = 0; r.Answered != 0 && share.Commission == 0 {
+		t[Billed] = 0
+		if r.Answered != 0 && share.Commission == 0 {
 			t[Billed] = int64(share.Rate.Billed(r.Charged()) / time.Second)
 		} else {
 			t[Commissioned] = t[Answered]
@@ -129,7 +131,8 @@ func appendAttempts(facts []fact, call *fact, r *calls.CDR) []fact {
 			continue
 		}
 		f := fact{unit: Gateway, names: call.names, currency: r.Currency, costCurrency: r.Currency}
-		if f.names[Gateway] = a.Gateway; a.Gateway != r.Egress {
+		f.names[Gateway] = a.Gateway
+		if a.Gateway != r.Egress {
 			f.names[Carrier] = "" // the CDR does not name this gateway's carrier
 		}
 		if a.Status != r.SIPStatus {

@@ -45,7 +45,8 @@ func appendSide(facts []fact, t *ledger.Transfer, book, other string, gain int64
 	if t.CDR == 0 && strings.HasPrefix(other, "agent:") {
 		f.Totals[ResoldCharge] = gain
 	}
-	if facts = append(facts, f); (t.Kind == ledger.TransferPayment || t.Kind == ledger.TransferAdjustment) && sellerBook(book) == "" {
+	facts = append(facts, f)
+	if (t.Kind == ledger.TransferPayment || t.Kind == ledger.TransferAdjustment) && sellerBook(book) == "" {
 		f.unit, f.names[Payment] = Payment, fmt.Sprintf("%016x%016x%s", t.Seq, uint64(t.At), t.Memo)
 		facts = append(facts, f)
 	}

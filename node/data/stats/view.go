@@ -69,10 +69,10 @@ type retention struct {
 // keys a statistic is expected to have. A statistic with more keys needs more space, so its per-minute and other
 // short-interval totals are deleted sooner.
 var (
-	few       = retention{[...]core.Time{8 * day, forever, forever, forever}, 5 * minute}
-	hundreds  = retention{[...]core.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
-	thousands = retention{[...]core.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
-	tensOfThousands   = retention{[...]core.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
+	few             = retention{[...]core.Time{8 * day, forever, forever, forever}, 5 * minute}
+	hundreds        = retention{[...]core.Time{25 * hour, 9 * day, forever, forever}, 5 * minute}
+	thousands       = retention{[...]core.Time{25 * hour, 9 * day, lastMonth, forever}, 5 * minute}
+	tensOfThousands = retention{[...]core.Time{2 * hour, 2 * hour, 9 * day, forever}, hour}
 	// charted is the retention policy for statistics that have very many distinct values and appear in the console's
 	// charts. It keeps the 5-minute totals for 25 hours, because the charts show the last day.
 	charted = retention{[...]core.Time{2 * hour, 25 * hour, 9 * day, forever}, hour}
@@ -207,7 +207,8 @@ func (t *table) count(v *view, facts []fact) {
 	}
 	var buffer [160]byte
 	unit, onlyCards := v.unit(), v.has(CardBatch) || v.has(Card)
-	if t.width = counters; v.second != All {
+	t.width = counters
+	if v.second != All {
 		t.width = DelayBuckets
 	}
 	for i := range facts {

@@ -129,7 +129,8 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 			t.growing = max(t.growing-elapsed, 0)
 		}
 		t.left = waiting
-		if t.sparse += elapsed; t.rate >= 1.2*MinThrottled {
+		t.sparse += elapsed
+		if t.rate >= 1.2*MinThrottled {
 			t.sparse = 0
 		}
 		if d < t.base {

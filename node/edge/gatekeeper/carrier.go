@@ -75,7 +75,8 @@ func (s *Service) syncLogins(ctx context.Context, carriers []carrier, running *s
 		g := &carriers[i].gateway
 		a, ok := s.registrant(g)
 		k, old := s.sockets[s.cfg.Listeners.Find(a.IP)], logins[g.ID]
-		if handled[g.ID] = ok; !ok || k == nil || k.packet == nil || len(carriers[i].addrs) == 0 {
+		handled[g.ID] = ok
+		if !ok || k == nil || k.packet == nil || len(carriers[i].addrs) == 0 {
 			if ok && old != nil {
 				old.stop(nil)
 			}
@@ -141,7 +142,8 @@ func (s *Service) startLogin(ctx context.Context, gateway string, k *socket, set
 func (s *Service) report(gateway string, k *socket, err error) {
 	r := trunks.Report{Gateway: gateway, ServiceAddr: k.at.IP, Status: 200}
 	if err != nil {
-		if r.Status, r.Reason = 403, err.Error(); errors.Is(err, ras.ErrTimeout) {
+		r.Status, r.Reason = 403, err.Error()
+		if errors.Is(err, ras.ErrTimeout) {
 			r.Status = 408
 		}
 		s.cfg.Logger.Warn("registration failed", "gateway", gateway, "status", r.Status, "reason", r.Reason)

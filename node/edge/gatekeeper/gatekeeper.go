@@ -190,7 +190,8 @@ func (s *Service) Run(ctx context.Context) error {
 		var wanted []*listener.Listener
 		settings := s.settings.Load()
 		// Keep the sockets open until the last unregistration request (URQ) has been answered.
-		if again = nil; settings.dynamic || settings.carriers != nil || len(*s.logins.Load()) > 0 {
+		again = nil
+		if settings.dynamic || settings.carriers != nil || len(*s.logins.Load()) > 0 {
 			wanted, again = s.cfg.Listeners.All(), pace.After(syncEvery)
 		}
 		_ = contain.Do(s.cfg.Logger, "gatekeeper", func() {

@@ -197,7 +197,9 @@ func (d *Directory) Behind(cfg *tls.Config) {
 func (d *Directory) Configure(mappings []directory.MappingGateway, routings []directory.RoutingGateway, params core.Params) (peers []netip.Prefix) {
 	d.params.Store(&params)
 	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
-	own.h323.routings, own.subscribers, own.tlsNames = map[netip.AddrPort]h323.Options{}, map[side]string{}, map[string][]string{}
+	own.h323.routings = map[netip.AddrPort]h323.Options{}
+	own.subscribers = map[side]string{}
+	own.tlsNames = map[string][]string{}
 	for i := range mappings {
 		own.addMapping(&mappings[i])
 	}

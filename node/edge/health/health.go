@@ -143,7 +143,8 @@ func (c *Checker) Configure(targets []Target, period time.Duration, misses int) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.targets, c.misses = targets, max(misses, 1)
-	if c.period = period; period > 0 {
+	c.period = period
+	if period > 0 {
 		c.period = max(period, minPeriod)
 	}
 	c.syncTargets(time.Now())

@@ -38,7 +38,8 @@ const (
 func (b *bans) maySend(req *sip.Request, size int, now time.Time) (may, again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if again = b.missedBefore(req); req.Source.Transport.Stream() {
+	again = b.missedBefore(req)
+	if req.Source.Transport.Stream() {
 		return true, again // the source address of a connection cannot be forged
 	}
 	s := b.of(req.Source.Addr.Addr())

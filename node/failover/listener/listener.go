@@ -279,7 +279,8 @@ func (l *Listener) leave(handed bool, done func()) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	letGo := l.mover.Remove
-	if l.stay = func() {}; handed {
+	l.stay = func() {}
+	if handed {
 		letGo, l.stay = l.mover.Yield, cancel
 	}
 	go func() {

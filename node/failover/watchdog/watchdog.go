@@ -158,7 +158,8 @@ func (g *watcher) keepConnected(ctx context.Context) Status {
 			return last
 		case n := <-g.status:
 			fresh := !slices.Equal(n.Peers, last.Peers)
-			if last = n; !fresh {
+			last = n
+			if !fresh {
 				continue
 			}
 		case <-tick.C:

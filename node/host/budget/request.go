@@ -48,7 +48,8 @@ func (r *Request) Tenant() ledger.Tenant { return r.tenant }
 // or the error of ctx. Call it at most once, and only after the sender has proved who it is. Otherwise anyone could
 // use up the tenant's budget.
 func (r *Request) Begin(ctx context.Context, t ledger.Tenant) error {
-	if r.tenant = t; t.Account == "" {
+	r.tenant = t
+	if t.Account == "" {
 		return nil
 	}
 	if err := r.Take(Requests, 1); err != nil {

@@ -88,7 +88,8 @@ func (e *examination) report(r core.Record, problem, fix string) {
 }
 
 func (e *examination) routingGateway(g *directory.RoutingGateway) {
-	if e.used[g.Account] = true; g.Disabled {
+	e.used[g.Account] = true
+	if g.Disabled {
 		return
 	}
 	e.numberRules(g, &g.Rules)

@@ -32,12 +32,12 @@ const (
 
 // Config holds the dependencies of a [Meter].
 type Config struct {
-	Cluster *cluster.Cluster
-	Proc    string                                 // mount point of procfs; if empty, nothing is measured
-	Dir     string                                 // data directory; if empty, no history is kept
-	DiskSpace    func() (free, total uint64, err error) // space on the data directory's disk; may be nil
-	Relay   client.Relay                           // reported together with the measurements
-	Logger  *slog.Logger
+	Cluster   *cluster.Cluster
+	Proc      string                                 // mount point of procfs; if empty, nothing is measured
+	Dir       string                                 // data directory; if empty, no history is kept
+	DiskSpace func() (free, total uint64, err error) // space on the data directory's disk; may be nil
+	Relay     client.Relay                           // reported together with the measurements
+	Logger    *slog.Logger
 }
 
 // Meter measures one node's host and asks the other nodes for their measurements.
@@ -153,7 +153,8 @@ func (m *Meter) own(q client.HostQuery) client.Host {
 	if m.cfg.Dir == "" {
 		return h
 	}
-	if h.Stored = storedIn(m.cfg.Dir); q.Minutes > 0 {
+	h.Stored = storedIn(m.cfg.Dir)
+	if q.Minutes > 0 {
 		to, err := time.Parse(time.RFC3339, q.To)
 		if err != nil || to.After(time.Now()) {
 			to = time.Now()

@@ -142,7 +142,9 @@ func (l *List) raise(now time.Time, a Alarm) {
 		l.all[k] = e
 	}
 	about := a.Kind.about()
-	a.Severity, a.Meaning, a.Next = cmp.Or(a.Severity, about.Severity), cmp.Or(a.Meaning, about.Meaning), cmp.Or(a.Next, about.Next)
+	a.Severity = cmp.Or(a.Severity, about.Severity)
+	a.Meaning = cmp.Or(a.Meaning, about.Meaning)
+	a.Next = cmp.Or(a.Next, about.Next)
 	a.Since, a.Nodes = e.Since, []string{l.node}
 	e.Alarm, e.last = a, now
 	if !e.reported && e.shown(now) {

@@ -56,7 +56,8 @@ func (o Opener) password(c *alarms.Channel) (string, error) {
 
 // Notify makes one attempt to send an alarm notification through c.
 func (o Opener) Notify(ctx context.Context, c *alarms.Channel, n *client.Notification) error {
-	if n = new(*n); o.Console != "" {
+	n = new(*n)
+	if o.Console != "" {
 		n.Link = o.Console + "/#/alarms"
 		if n.Alarm.ID != 0 {
 			n.Link += fmt.Sprint("?open=", n.Alarm.ID)

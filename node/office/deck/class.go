@@ -165,7 +165,8 @@ func listsPrefixes(cell string) bool { return numeric(strings.TrimPrefix(cell, r
 func (r *reader) defineGroup(name, list string) (string, error) {
 	const longest = 40
 	origins, count, err := parseOrigins(list, r.style.dash)
-	if r.expanded += count; err != nil {
+	r.expanded += count
+	if err != nil {
 		return "", err
 	}
 	if label := strings.TrimSpace(name + " " + origins); !r.head.literal() || name == "" {
@@ -239,7 +240,8 @@ func parseOrigins(list string, d dash) (origins string, count int, _ error) {
 		return "", len(prefixes), err
 	}
 	slices.Sort(prefixes)
-	if origins = strings.Join(slices.Compact(prefixes), " "); except {
+	origins = strings.Join(slices.Compact(prefixes), " ")
+	if except {
 		origins = rates.Except + origins
 	}
 	return strings.Clone(origins), len(prefixes), nil

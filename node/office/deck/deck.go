@@ -171,7 +171,8 @@ func Read(file []byte, o Options) (*Deck, error) {
 	}
 	r.finish()
 	r.head.reading.Profile = r.inherited()
-	if d.Reading, d.Profile = r.head.reading, r.profile(); head.own {
+	d.Reading, d.Profile = r.head.reading, r.profile()
+	if head.own {
 		d.Profile = o.Profile
 	}
 	return d, nil

@@ -147,7 +147,8 @@ func readHeading(line int, cells []string, l *finder) heading {
 		n, err := strconv.Atoi(strings.TrimPrefix(column, untitled))
 		h.headless = h.headless || err == nil && n > 0 && n <= len(cells) && numeric(tidy(cells[n-1]))
 	}
-	if h.reading.Heading = line; h.headless {
+	h.reading.Heading = line
+	if h.headless {
 		h.line, h.reading.Heading, cells = line-1, 0, make([]string, len(cells))
 	}
 	h.titles = titlesOf(cells)
@@ -213,7 +214,8 @@ func (h *heading) choose(l *client.DeckLayout, terms []term, cells []string) {
 	assign := func(i int, f field) {
 		old := h.fieldAt(i)
 		h.columns[old], h.chosen[old] = 0, false
-		if h.ignored[i] = f == none; f != none {
+		h.ignored[i] = f == none
+		if f != none {
 			h.columns[f], h.chosen[f] = i+1, true
 		}
 	}

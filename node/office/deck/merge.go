@@ -175,7 +175,8 @@ func (m *merger) shortest(rows []rates.RateRow, since core.Instant) []rates.Rate
 		}
 		if n := len(out); n > 0 && out[n-1].Until == r.From && r.From >= since && out[n-1].Class == r.Class {
 			longer := r
-			if longer.From, longer.Until = out[n-1].From, out[n-1].Until; longer == out[n-1] {
+			longer.From, longer.Until = out[n-1].From, out[n-1].Until
+			if longer == out[n-1] {
 				out[n-1].Until = r.Until
 				continue
 			}
@@ -232,7 +233,8 @@ func (m *merger) takeOver(says []Row, period string, first core.Instant) core.In
 			return says[i].From
 		}
 		if i == 0 || says[i].Period != says[i-1].Period {
-			if last = max(last, says[i].From); m.weeks.overlap(period, says[i].Period) {
+			last = max(last, says[i].From)
+			if m.weeks.overlap(period, says[i].Period) {
 				shared = min(shared, says[i].From)
 			}
 		}

@@ -15,7 +15,8 @@ func Changes(old, rows rates.RateChunks, currency string, since core.Instant) (d
 	before := func(yield func(*rates.RateRow) bool) {
 		for r := range old.AsOf((since - 1).Time()).From("") {
 			if r.From < since {
-				if r.From, r.Until = 0, 0; !yield(r) {
+				r.From, r.Until = 0, 0
+				if !yield(r) {
 					return
 				}
 			}

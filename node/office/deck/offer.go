@@ -97,14 +97,16 @@ func Offer(rows iter.Seq[*rates.RateRow], before *Deck, currency string, since c
 			if change == unchanged && final && r.Until != 0 && known.Until != r.Until {
 				change = "Deleted" // on its end date
 			}
-			if known = new(*r); !yield(offerCells(r, from, change)) {
+			known = new(*r)
+			if !yield(offerCells(r, from, change)) {
 				return
 			}
 		}
 		old.advance(nil)
 		for _, i := range old.deleted {
 			r := before.Row(i).RateRow
-			if r.Until, r.Origins = 0, ""; !yield(offerCells(&r, since, "Deleted")) {
+			r.Until, r.Origins = 0, ""
+			if !yield(offerCells(&r, since, "Deleted")) {
 				return
 			}
 		}

@@ -57,7 +57,8 @@ func (r *reader) row(line int, cells []string) {
 				r.problem(line, none, "", "%v", rate.CheckSurcharge())
 				return
 			}
-			if rate.Prefix = prefix; r.bases != nil {
+			rate.Prefix = prefix
+			if r.bases != nil {
 				r.complete(&rate)
 			}
 			r.add(&rate)
@@ -125,7 +126,8 @@ func (r *reader) expand(cells []string) *failure {
 		}
 		n := len(r.codes)
 		err := r.appendPrefixes(f, cells)
-		if r.expanded += len(r.codes) - n; err != nil {
+		r.expanded += len(r.codes) - n
+		if err != nil {
 			return &failure{f, h.at(cells, f), err}
 		}
 		if n == 0 {

@@ -42,7 +42,8 @@ func openSheet(file []byte, l *finder) (table, heading, error) {
 		if err := p.rows(func(_ int, cells []string) bool { empty = blank(cells); return empty }); err != nil {
 			return nil, heading{}, err
 		}
-		if p.head.reading.Sheet = s.Name; !empty {
+		p.head.reading.Sheet = s.Name
+		if !empty {
 			candidates = append(candidates, p)
 		}
 	}

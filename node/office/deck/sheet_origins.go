@@ -118,10 +118,12 @@ func (r *reader) readGroups(source table) (problem error) {
 		}
 		h.sample(cells)
 		list, count, err := parseOrigins(h.at(cells, origins), dashUnknown)
-		if r.expanded += count; err == nil && len(lists[name]) > 0 && strings.HasPrefix(list, rates.Except) {
+		r.expanded += count
+		if err == nil && len(lists[name]) > 0 && strings.HasPrefix(list, rates.Except) {
 			err = errors.New("a list that starts with \"not\" must be the first row of its group")
 		}
-		if lists[name] = append(lists[name], FormatOrigins(list)); err != nil {
+		lists[name] = append(lists[name], FormatOrigins(list))
+		if err != nil {
 			problem = fmt.Errorf("row %d: %w", line, err)
 		}
 		return problem == nil && !r.full()
@@ -177,11 +179,15 @@ func (r *reader) complete(row *Row) {
 			continue
 		}
 		base := r.deck.unpack(e)
-		if row.Area = cmp.Or(row.Area, base.Area); row.Kind != rates.KindPrice || row.Close {
+		row.Area = cmp.Or(row.Area, base.Area)
+		if row.Kind != rates.KindPrice || row.Close {
 			return
 		}
 		if row.usual {
-			row.First, row.Next, row.Minimum, row.Free = base.First, base.Next, cmp.Or(row.Minimum, base.Minimum), cmp.Or(row.Free, base.Free)
+			row.First = base.First
+			row.Next = base.Next
+			row.Minimum = cmp.Or(row.Minimum, base.Minimum)
+			row.Free = cmp.Or(row.Free, base.Free)
 		}
 		if !r.head.has(connectFee) {
 			row.ConnectFee = base.ConnectFee

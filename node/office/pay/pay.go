@@ -37,7 +37,8 @@ func Open(secrets *vault.Vault, v *checkout.Provider) (p Provider, err error) {
 	if p.secret, err = secrets.Open(owner, v.Secret); err == nil && v.Type == checkout.Stripe {
 		p.apiKey, err = secrets.Open(owner, v.APIKey)
 	}
-	if p.Provider = *v; err != nil {
+	p.Provider = *v
+	if err != nil {
 		return p, fmt.Errorf("decrypt the secrets of payment provider %q: %w", v.ID, err)
 	}
 	return p, nil

@@ -57,7 +57,8 @@ func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, 
 				}
 			})
 		}
-		if q.Before, q.Day = page.Next, page.Day; page.Next == 0 {
+		q.Before, q.Day = page.Next, page.Day
+		if page.Next == 0 {
 			return 0, nil
 		}
 		if read += len(page.CDRs); read >= MaxCalls {
@@ -258,7 +259,8 @@ func (t Traffic) carriers() (all []ledger.Account) {
 		t.View(func(st *fsm.State) {
 			page := st.Ledger.Accounts(after, table.MaxPage)
 			for _, a := range page {
-				if after = a.ID; a.Type == ledger.Vendor && a.RateTable != "" {
+				after = a.ID
+				if a.Type == ledger.Vendor && a.RateTable != "" {
 					all = append(all, a)
 				}
 			}

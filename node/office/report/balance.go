@@ -150,7 +150,8 @@ func (j *job) balance(ctx context.Context) error {
 		side := carriers
 		kind, account, _ := strings.Cut(b.name, ":")
 		if kind == ledger.Client.String() {
-			if side = customers; j.Account == "" && j.resold(account) {
+			side = customers
+			if j.Account == "" && j.resold(account) {
 				side = resold
 			}
 		}

@@ -126,7 +126,8 @@ func (b *breakdown) compare(ctx context.Context, j *job, by grouping, rows sheet
 	}
 	var columns []column
 	for _, c := range b.columns {
-		if columns = append(columns, c); slices.Contains(b.compared, c.key) {
+		columns = append(columns, c)
+		if slices.Contains(b.compared, c.key) {
 			columns = append(columns, c.weekBefore())
 		}
 	}

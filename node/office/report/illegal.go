@@ -25,10 +25,12 @@ type illegalSource struct {
 
 func (s *illegalSource) add(r *cdrs.CDR) {
 	n := int(max(r.Aggregate, 1))
-	if s.calls += n; r.Reason == core.EndBlocked {
+	s.calls += n
+	if r.Reason == core.EndBlocked {
 		s.blocked += n
 	}
-	if s.first = min(cmp.Or(s.first, r.Started), r.Started); r.Ended > s.last {
+	s.first = min(cmp.Or(s.first, r.Started), r.Started)
+	if r.Ended > s.last {
 		_, s.callee = r.Numbers()
 		s.last = r.Ended
 	}

@@ -133,7 +133,8 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 	if j.kind.forAccount() {
 		j.Zone = cmp.Or(j.Zone, j.account.TimeZone)
 	}
-	if zone = Location(system, j.now); j.Zone != "" {
+	zone = Location(system, j.now)
+	if j.Zone != "" {
 		if zone, err = LoadZone(j.Zone); err != nil {
 			return nil, &QueryError{"zone", j.Zone, err.Error()}
 		}
@@ -207,7 +208,8 @@ func (j *job) check() error {
 		return &QueryError{"by", j.By, "is not available for a reseller: use customer, destination or day"}
 	}
 	if j.By == "" && len(k.By) > 0 {
-		if j.By = k.By[0]; j.Account+j.Card != "" {
+		j.By = k.By[0]
+		if j.Account+j.Card != "" {
 			j.By = "destination"
 		} else if j.Batch != "" && j.By == "customer" {
 			j.By = "card"

@@ -143,7 +143,8 @@ func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Qu
 func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time.Time) (sheet, error) {
 	rows, foreign, size, fits := sheet{}, map[int32]sheet{}, 0, true
 	valued := func(g group, currency string, day int32) *sums {
-		if g.currency = currency; currency == j.base {
+		g.currency = currency
+		if currency == j.base {
 			return rows.at(g)
 		}
 		if foreign[day] == nil {

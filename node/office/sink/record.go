@@ -30,7 +30,8 @@ func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 		out.Stored = string(stored)
 	}
 	out.Method, out.Unrelayed, out.Unsold = r.Method(), r.Unrelayed(), r.Unsold
-	if out.Identity = r.Identity.Value(); r.Signed() != nil {
+	out.Identity = r.Identity.Value()
+	if r.Signed() != nil {
 		out.Signed = *r.Signed()
 	}
 	if r.Call != (core.CallID{}) {

@@ -45,7 +45,9 @@ func (a *Session) EscapeOutput() {
 		return
 	}
 	color := func() bool { return a.Printer().Color }
-	a.Raw, a.Out, a.ErrOut = a.Out, render.Escaper{Out: a.Out, Color: color}, render.Escaper{Out: a.ErrOut, Color: color}
+	a.Raw = a.Out
+	a.Out = render.Escaper{Out: a.Out, Color: color}
+	a.ErrOut = render.Escaper{Out: a.ErrOut, Color: color}
 }
 
 // Flags holds the global flags, which every command accepts. Each flag can also be set by an environment variable, for

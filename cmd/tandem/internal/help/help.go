@@ -55,7 +55,8 @@ func show(root *cobra.Command, args []string) error {
 	case query == "" || query == "help":
 		text = contents(pages)
 	case page >= 0:
-		if text = pages[page].Text; isCommand {
+		text = pages[page].Text
+		if isCommand {
 			text += "\nFlags and commands: " + command.CommandPath() + " --help\n"
 		}
 	case isCommand:

@@ -117,7 +117,8 @@ func (a applier) object(o Object, first bool) error {
 	case len(patch) > 0:
 		made, err = a.c.PatchObject(a.ctx, o.Entity, o.ID, patch, on...)
 	}
-	if s.Index = made.Index; err == nil && o.Rates != nil {
+	s.Index = made.Index
+	if err == nil && o.Rates != nil {
 		if err = a.rates(o, missing, &s); err != nil && made.Index != 0 {
 			err = a.withoutRates(o, missing, err)
 		}

@@ -145,7 +145,8 @@ func Parse(name string, text []byte) (doc Document, _ error) {
 			if err == nil && seen[id] {
 				err = fmt.Errorf("%q is listed twice", id)
 			}
-			if seen[id] = true; err == nil {
+			seen[id] = true
+			if err == nil {
 				continue
 			}
 			wrong := &config.Error{Key: title, Entry: i + 1, Problem: err.Error()}

@@ -250,7 +250,8 @@ func (r *run) serving(ctx context.Context, n client.Node) error {
 			}
 		}
 		now, _, err := r.Fleet.any.Cluster().Node(ctx, n.Node)
-		if calls = now.Calls; err == nil && now.Draining {
+		calls = now.Calls
+		if err == nil && now.Draining {
 			err = errors.New("it is draining")
 		}
 		return err

@@ -53,7 +53,8 @@ func (s *step) dialled(calls []dialler.Call) {
 		}
 		s.completed++
 		s.setups = append(s.setups, c.Setup)
-		if s.events += eventsPerCall; c.Status != 200 {
+		s.events += eventsPerCall
+		if c.Status != 200 {
 			s.events-- // an unanswered call commits no answer
 		}
 	}

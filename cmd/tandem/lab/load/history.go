@@ -17,7 +17,8 @@ func (o Outcome) Call(begin time.Time) chaos.Call {
 	if !o.Answered() {
 		return c
 	}
-	if c.Answered = c.Began + o.Setup; !o.ByeLost {
+	c.Answered = c.Began + o.Setup
+	if !o.ByeLost {
 		c.Ended, c.Released = c.Answered+o.Talk, c.Heard
 	}
 	if o.Voice {
@@ -35,7 +36,8 @@ func (o LegOutcome) Leg(begin time.Time) chaos.Leg {
 	if o.Answered.IsZero() {
 		return l
 	}
-	if l.Answered = o.Answered.Sub(begin); o.Voice {
+	l.Answered = o.Answered.Sub(begin)
+	if o.Voice {
 		l.Silences = silences(o.RTP, begin, o.Answered, cmp.Or(o.Finished, time.Now()))
 	}
 	return l

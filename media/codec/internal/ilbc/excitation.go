@@ -122,7 +122,8 @@ func (c *codebook) fill(memory *[longMemory]float64, length int) {
 	for i := range memory {
 		c.memory[1][i] = dot(expansionTaps[:], padded[i:])
 	}
-	if c.length = length; length < blockSamples {
+	c.length = length
+	if length < blockSamples {
 		c.delays, c.size = shortMemory-length+1, shortMemory-length+1
 		return
 	}

@@ -148,7 +148,8 @@ var symmetricWindow, lateWindow, lagWindow = windows()
 func windows() (symmetric, late [mostSamples]float64, lag [order + 1]float64) {
 	for i := range mostSamples {
 		symmetric[i] = 0.5 * (1 - math.Cos(2*math.Pi*float64(i+1)/(mostSamples+1)))
-		if late[i] = math.Pow(math.Sin(math.Pi*float64(i+1)/441), 2); i >= 220 {
+		late[i] = math.Pow(math.Sin(math.Pi*float64(i+1)/441), 2)
+		if i >= 220 {
 			late[i] = math.Cos(float64(i-220) * math.Pi / 40)
 		}
 	}

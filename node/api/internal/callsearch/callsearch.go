@@ -24,7 +24,8 @@ const Batch = 64
 func Prefetch(calls []*calls.Call) {
 	sum := 0
 	for _, c := range calls {
-		if sum += len(view.Egress(c)) + len(c.Area); c.Caller != "" && c.Callee != "" {
+		sum += len(view.Egress(c)) + len(c.Area)
+		if c.Caller != "" && c.Callee != "" {
 			sum += int(c.Caller[0] + c.Callee[0])
 		}
 	}

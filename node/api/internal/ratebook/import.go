@@ -168,7 +168,8 @@ func (b *importBase) needsVersion(in *Import, out *client.Import) bool {
 func (s Book) baseOf(in *Import, first, start core.Time, version uint64) (b importBase, err error) {
 	amends := in.Mode != string(deck.Replace) || start <= now()
 	b.PriceList, err = s.PriceListOf(in.ID, func(t rates.RateTable) uint64 {
-		if b.done = version != 0 && t.Activated(version); t.Active == version {
+		b.done = version != 0 && t.Activated(version)
+		if t.Active == version {
 			t.Active = t.Previous
 		}
 		if amends {
@@ -221,7 +222,8 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) []clie
 				calls[r.CostPrefix]++
 			}
 		}
-		if q.Before, q.Day = page.Next, page.Day; page.Next == 0 {
+		q.Before, q.Day = page.Next, page.Day
+		if page.Next == 0 {
 			break
 		}
 	}

@@ -72,10 +72,17 @@ func (Branch) account(a client.Account) client.Account {
 
 func (Branch) phone(p client.Phone) client.Phone {
 	out := Portal{}.phone(p)
-	out.User, out.HasPassword, out.RateTable, out.LockIn, out.LockOut = p.User, p.HasPassword, p.RateTable, p.LockIn, p.LockOut
+	out.User = p.User
+	out.HasPassword = p.HasPassword
+	out.RateTable = p.RateTable
+	out.LockIn = p.LockIn
+	out.LockOut = p.LockOut
 	out.MaxContacts, out.NAT, out.NoTransfer = p.MaxContacts, p.NAT, p.NoTransfer
 	out.MaxIn, out.MaxOut, out.MaxCalls = p.MaxIn, p.MaxOut, p.MaxCalls
-	out.MonthlyFee, out.MonthlyMin, out.MonthlyMax, out.MonthSpent = p.MonthlyFee, p.MonthlyMin, p.MonthlyMax, p.MonthSpent
+	out.MonthlyFee = p.MonthlyFee
+	out.MonthlyMin = p.MonthlyMin
+	out.MonthlyMax = p.MonthlyMax
+	out.MonthSpent = p.MonthSpent
 	return out
 }
 

@@ -22,7 +22,8 @@ const anonymous = "anonymous"
 // incomingCall adjusts the redacted form of a live call that concerns a DID. In a call to a DID, the carrier is on the
 // caller's side and the customer is on the callee's side, so each must not see the leg that it sees in other calls.
 func (Portal) incomingCall(c, out client.Call) client.Call {
-	if out.DID = c.DID; c.Withheld && out.Caller != "" {
+	out.DID = c.DID
+	if c.Withheld && out.Caller != "" {
 		out.Caller = anonymous
 	}
 	if c.DID != "" {
@@ -33,7 +34,8 @@ func (Portal) incomingCall(c, out client.Call) client.Call {
 
 // incomingCDR is like incomingCall, for a CDR.
 func (Portal) incomingCDR(r, out client.CDR) client.CDR {
-	if out.DID = r.DID; r.Withheld && out.Account != "" {
+	out.DID = r.DID
+	if r.Withheld && out.Account != "" {
 		out.Caller, out.RawCaller, out.Identity = anonymous, anonymous, nil
 	}
 	if r.DID != "" {

@@ -124,7 +124,11 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 		PDD: r.PDD, Duration: r.Duration, EndedBy: r.EndedBy, Reason: r.Reason, SIPStatus: r.SIPStatus, Codec: r.Codec,
 	}
 	if r.Account == p.ID {
-		out.Account, out.Ingress, out.Source, out.SIPCallIDA, out.MediaA = r.Account, r.Ingress, r.Source, r.SIPCallIDA, r.MediaA
+		out.Account = r.Account
+		out.Ingress = r.Ingress
+		out.Source = r.Source
+		out.SIPCallIDA = r.SIPCallIDA
+		out.MediaA = r.MediaA
 		out.Caller, out.Callee, out.RawCaller, out.RawCallee = r.Caller, r.Callee, r.RawCaller, r.RawCallee
 		out.Rate, out.Billed, out.Fee, out.Currency, out.Packages = r.Rate, r.Billed, r.Fee, r.Currency, r.Packages
 		out.Tax, out.TaxRate, out.Unrelayed, out.AreaName = r.Tax, r.TaxRate, r.Unrelayed, r.AreaName
@@ -132,7 +136,11 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 		return p.incomingCDR(r, out)
 	}
 	// Do not show the calling number to the carrier. The CDR contains that number even if it was withheld in the call.
-	out.Vendor, out.Egress, out.EgressAddr, out.SIPCallIDB, out.MediaB = r.Vendor, r.Egress, r.EgressAddr, r.SIPCallIDB, r.MediaB
+	out.Vendor = r.Vendor
+	out.Egress = r.Egress
+	out.EgressAddr = r.EgressAddr
+	out.SIPCallIDB = r.SIPCallIDB
+	out.MediaB = r.MediaB
 	out.Callee, out.SentCallee = r.SentCallee, r.SentCallee
 	out.CostRate, out.Cost, out.CostCurrency = r.CostRate, r.Cost, r.CostCurrency
 	out.CostTax, out.Unsold, out.ProtocolB = r.CostTax, r.Unsold, r.ProtocolB

@@ -138,7 +138,8 @@ func Needed(op *huma.Operation) (needed access.Rights, grantable bool) {
 	collection := collectionOf(op.Path)
 	for resource, names := range collections {
 		if slices.Contains(names, collection) {
-			if needed[resource] = edit; op.Method == http.MethodGet {
+			needed[resource] = edit
+			if op.Method == http.MethodGet {
 				needed[resource] = view
 			}
 			return needed, true

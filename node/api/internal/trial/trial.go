@@ -131,7 +131,8 @@ func (t *trial) invite(req *sip.Request) {
 		return
 	}
 	who, kept := callerid.ReadIdentity(req.From, req.To, req.Headers), callerid.KeptHeaders(req.Headers)
-	if t.start.Identity, t.call.Private = who.Choices(), who.Private; !t.route() {
+	t.start.Identity, t.call.Private = who.Choices(), who.Private
+	if !t.route() {
 		return
 	}
 	k, dest := &t.candidate, netip.MustParseAddrPort("192.0.2.1:5060") // a gateway that has not registered has no address

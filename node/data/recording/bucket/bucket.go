@@ -142,7 +142,8 @@ func (b Bucket) request(ctx context.Context, op operation) (*http.Request, error
 	if err != nil {
 		return nil, fmt.Errorf("the URL %w", err)
 	}
-	if u.RawQuery = op.query.Encode(); op.name != "" {
+	u.RawQuery = op.query.Encode()
+	if op.name != "" {
 		u.Path += "/" + folder + op.name
 	}
 	req, err := http.NewRequestWithContext(ctx, op.method, u.String(), nil)

@@ -59,7 +59,8 @@ func CSV(out io.Writer, r *client.Report) error {
 		for _, row := range t.Rows {
 			cells := make([]any, len(row))
 			for i, cell := range row {
-				if cells[i] = cell; t.Columns[i].Numeric {
+				cells[i] = cell
+				if t.Columns[i].Numeric {
 					cells[i] = tabular.Number(cell)
 				}
 			}
@@ -111,7 +112,8 @@ func display(t *client.ReportTable, language string) [][]string {
 	for n, row := range slices.Concat(t.Rows, t.Totals) {
 		shown := make([]string, len(row))
 		for i, cell := range row {
-			if shown[i] = tabular.Clean(cell); t.Columns[i].Numeric {
+			shown[i] = tabular.Clean(cell)
+			if t.Columns[i].Numeric {
 				shown[i] = LocalNumber(cell, language)
 			}
 			if n < len(t.Rows) {

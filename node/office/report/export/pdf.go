@@ -142,7 +142,8 @@ func (d *document) measure(t *client.ReportTable, rows [][]string) grid {
 				g.widths[i] = max(g.widths[i], d.widthOf(row[i], style{size: g.size, bold: bold})+0.1)
 			}
 		}
-		if sum += g.widths[i]; !c.Numeric && g.widths[i] > g.widths[widest] {
+		sum += g.widths[i]
+		if !c.Numeric && g.widths[i] > g.widths[widest] {
 			widest = i
 		}
 	}

@@ -62,7 +62,8 @@ func (s *Sender) sendBalanceAlarm(ctx context.Context, c *balanceChange) error {
 	m := mail.Message{To: a.AlarmEmail, ID: fmt.Sprintf("balance.%s.%d.%d.%d", a.ID, a.Created, step.Serial, c.level)}
 	m.Subject, m.Text = report.BalanceMail(a, c.level, c.seller.Name)
 	err := s.send(ctx, deadline, c.seller.Channel, m)
-	if step.Done = err == nil || isPermanent(err); err != nil {
+	step.Done = err == nil || isPermanent(err)
+	if err != nil {
 		s.Log.Warn("mailing a balance alarm failed", "account", a.ID, "err", err)
 		step.Error = channel.Reason(err)
 	}

@@ -52,7 +52,8 @@ func (s *Sender) SendInvoices(ctx context.Context) {
 				err := s.sendInvoice(ctx, &m)
 				down[m.channel] = serverDown(err)
 			}
-			if after = m.document; m.Error != "" && problems[m.account] == "" && len(problems) < maxInvoiceAlarms {
+			after = m.document
+			if m.Error != "" && problems[m.account] == "" && len(problems) < maxInvoiceAlarms {
 				problems[m.account] = fmt.Sprintf("has not received %s: %s", m.number, m.Error)
 			}
 		}
@@ -110,7 +111,8 @@ func (s *Sender) sendInvoice(ctx context.Context, m *waitingMail) error {
 	if err == nil {
 		err = s.send(ctx, deadline, m.channel, message)
 	}
-	if step.Step, step.Claim = exports.MailingSent, uint32(claim.Count); err != nil {
+	step.Step, step.Claim = exports.MailingSent, uint32(claim.Count)
+	if err != nil {
 		s.Log.Warn("mailing an invoice failed", "invoice", m.number, "account", m.account, "err", err)
 		step.Step, step.Error = exports.MailingFailed, channel.Reason(err)
 		if errors.Is(err, errUnmailable) || isPermanent(err) && step.Claim >= maxInvoiceRefusals {

@@ -128,7 +128,8 @@ func (s *Sender) advance(ctx context.Context, schedule *exports.ReportSchedule) 
 	if err == nil {
 		err = s.send(ctx, deadline, r.Channel, message)
 	}
-	if step.Step, step.Claim = exports.MailingSent, uint32(claim.Count); err != nil {
+	step.Step, step.Claim = exports.MailingSent, uint32(claim.Count)
+	if err != nil {
 		s.Log.Warn("sending a report failed", "schedule", r.ID, "account", account.ID, "err", err)
 		step.Step, step.Error = exports.MailingFailed, channel.Reason(fmt.Errorf("%s: %w", cmp.Or(account.ID, r.Report), err))
 		// Retries for a customer without an address would shorten the notice that all later customers get.
@@ -166,7 +167,8 @@ func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 			more = len(page) > 0
 			for i := 0; i < len(page) && next.ID == ""; i++ {
 				a := &page[i]
-				if after = a.ID; a.Type == ledger.Client && a.Created.Std().Before(end) && st.Ledger.SellerOf(a) == r.Agent && r.concerns(st, a) {
+				after = a.ID
+				if a.Type == ledger.Client && a.Created.Std().Before(end) && st.Ledger.SellerOf(a) == r.Agent && r.concerns(st, a) {
 					next = *a
 				}
 			}
@@ -247,7 +249,9 @@ func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m
 }
 
 // serverDown reports whether an error is likely to affect all mail through the same channel.
-func serverDown(err error) bool { return err != nil && !isPermanent(err) && !mail.RecipientRejected(err) }
+func serverDown(err error) bool {
+	return err != nil && !isPermanent(err) && !mail.RecipientRejected(err)
+}
 
 // isPermanent reports whether an error is permanent, so that retrying will not help.
 func isPermanent(err error) bool {

@@ -204,7 +204,8 @@ func (c *chart) calls() {
 	first, last := 0.0, 0.0
 	for _, s := range c.Samples {
 		if s.At <= c.Length && s.Leader != "" {
-			if last = c.x(s.At); line.Len() == 0 {
+			last = c.x(s.At)
+			if line.Len() == 0 {
 				first = last
 			}
 			fmt.Fprintf(&line, "%.1f,%.1f ", last, p.Y+plotHeight-(plotHeight-8)*float64(s.Calls)/float64(most))

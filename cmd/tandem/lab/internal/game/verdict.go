@@ -99,7 +99,8 @@ func (r *Result) setups() (all []time.Duration) {
 func (r *Result) leaderless() (longest time.Duration) {
 	var last time.Duration
 	for _, s := range r.Samples {
-		if longest = max(longest, s.At-last); s.Leader != "" {
+		longest = max(longest, s.At-last)
+		if s.Leader != "" {
 			last = s.At
 		}
 	}

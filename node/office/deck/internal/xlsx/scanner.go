@@ -77,7 +77,8 @@ func (s *scanner) next() bool {
 		return false
 	}
 	if !s.tokens.Scan() {
-		if s.err = s.tokens.Err(); s.depth != 0 {
+		s.err = s.tokens.Err()
+		if s.depth != 0 {
 			s.fail("%w", io.ErrUnexpectedEOF)
 		}
 		return false
