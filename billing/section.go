@@ -91,11 +91,11 @@ func (s Sections) Fees(billed int64) (fees Price, rest int64) {
 // Exceeds reports whether a call costs more at rate r than at rate o, if it ends within the sections of either rate or
 // just after them.
 func (r Rate) Exceeds(o Rate) bool {
-	dearer := func(talk int64) bool { return o.exact(uint64(o.round(talk))).less(r.exact(uint64(r.round(talk)))) }
+	costsMore := func(talk int64) bool { return o.exact(uint64(o.round(talk))).less(r.exact(uint64(r.round(talk)))) }
 	for _, s := range [...]Sections{r.Sections, o.Sections} {
 		end := int64(0)
 		for seconds := range s.all() {
-			if dearer(end+1) || dearer(end+seconds) || dearer(end+seconds+1) {
+			if costsMore(end+1) || costsMore(end+seconds) || costsMore(end+seconds+1) {
 				return true
 			}
 			end += seconds

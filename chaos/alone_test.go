@@ -30,7 +30,7 @@ var (
 // alone tests the state machine without a cluster, under random commands. It has a replica that applies the log, a
 // second replica that is occasionally restored from a snapshot, and a model of the expected results.
 type alone struct {
-	rng   *rand.Rand
+	rng    *rand.Rand
 	admin  *workload.Generator
 	state  *fsm.State
 	twin   chaos.Twin
@@ -204,8 +204,8 @@ func (a *alone) look(body core.Body) (c calls.Call) {
 	return c
 }
 
-// declaresDeathUnproven reports whether a command declares a live node dead without proof: the node's exit was not observed, and there
-// are fencing votes from fewer than half of the voters.
+// declaresDeathUnproven reports whether a command declares a live node dead without proof: the node's exit was not
+// observed, and there are fencing votes from fewer than half of the voters.
 func (a *alone) declaresDeathUnproven(body core.Body) bool {
 	down, ok := body.(*members.NodeDown)
 	if !ok || down.Exited {

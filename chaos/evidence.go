@@ -60,8 +60,8 @@ type Limits struct {
 	WaiverBudget billing.Amount
 }
 
-// rejectionAllowed reports whether the scenario allows calls to be rejected with the given SIP status even when no fault
-// is active.
+// rejectionAllowed reports whether the scenario allows calls to be rejected with the given SIP status even when no
+// fault is active.
 func (l *Limits) rejectionAllowed(status int) bool { return slices.Contains(l.Refusals, status) }
 
 // within returns the first time window in the test's history that overlaps the given period and that the callback

@@ -227,7 +227,8 @@ func (c *Cluster) serveReplace(_ context.Context, _ string, b []byte) ([]byte, e
 	return nil, err
 }
 
-// electionRequest asks a node to start an election, in order to replace the leader that died or stepped down in the given term.
+// electionRequest asks a node to start an election, in order to replace the leader that died or stepped down in the
+// given term.
 type electionRequest struct {
 	Dead string
 	Term uint64

@@ -19,11 +19,11 @@ const (
 	// much longer than the node before it.
 	turn = 150 * time.Millisecond
 	// askAgain is how often this node asks the other members whether they can still reach a silent member. After
-	// askTries rounds it asks only every askSlowInterval, because the fault is then probably in this node's own link to that
-	// member.
-	askAgain  = 50 * time.Millisecond
+	// askTries rounds it asks only every askSlowInterval, because the fault is then probably in this node's own link to
+	// that member.
+	askAgain        = 50 * time.Millisecond
 	askSlowInterval = 500 * time.Millisecond
-	askTries  = 20
+	askTries        = 20
 	// voteTimeout is the timeout for one round of vote requests.
 	voteTimeout = 200 * time.Millisecond
 	// tellAgain is how often a member's death is reported again, through [Config.Down], while the member is still

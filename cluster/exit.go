@@ -99,8 +99,8 @@ func (fd *detector) serveExited(_ context.Context, from string, b []byte) ([]byt
 	return nil, nil
 }
 
-// announceExit tells all members that this node is stopping and that its process will send nothing more. The members can
-// then take over its calls without waiting for its lease to expire.
+// announceExit tells all members that this node is stopping and that its process will send nothing more. The members
+// can then take over its calls without waiting for its lease to expire.
 func (l *lease) announceExit() {
 	if l.c.cfg.Peers == nil {
 		return

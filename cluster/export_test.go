@@ -93,7 +93,7 @@ func (r *RPC) Impersonate(cluster string, generation uint32) {
 	r.rpc.self.cluster, r.rpc.self.generation = cluster, generation
 }
 
-// Judge sets the function that returns the standing of callers. It must be called before the first request.
+// Judge sets the function that returns the access level of callers. It must be called before the first request.
 func (r *RPC) Judge(accessLevel func(node string) AccessLevel) { r.rpc.accessLevel = accessLevel }
 
 // HangUp closes the connections that this end serves.

@@ -25,7 +25,7 @@ const (
 	transferTimeout = 2 * time.Second
 	// maxStall is how long an entry may wait for its commit before the cluster counts as stalled.
 	maxStall = 2 * time.Second
-	// A node that loses Raft's leader lease twice within unstableFor has poor links, and has a handicap for that long.
+	// A node that loses Raft's leader lease twice within unstableFor has poor links, and has an impairment for that long.
 	unstableFor = 10 * time.Second
 	// abstainFor is the longest time for which a node that has lost the lease leaves the election to the other voters.
 	abstainFor = 2 * time.Second
@@ -46,7 +46,7 @@ const (
 	stopping
 )
 
-// impairment returns this node's handicap.
+// impairment returns this node's impairment.
 func (c *Cluster) impairment() impairment {
 	self, _ := c.roster().Find(c.cfg.ID)
 	switch {

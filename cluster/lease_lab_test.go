@@ -90,8 +90,8 @@ func (l *ledger) peers() voting.Roster {
 // lostAfter is how long a voter of a test cluster may be unhealthy before it loses its vote.
 const lostAfter = 30 * time.Second
 
-// accessLevel reports whether an incarnation has been announced, and whether it is still up.
-func (l *ledger) accessLevel(id string, incarnation uint64) (announced, up bool) {
+// incarnationState reports whether an incarnation has been announced, and whether it is still up.
+func (l *ledger) incarnationState(id string, incarnation uint64) (announced, up bool) {
 	m, _ := l.peers().Find(id)
 	return m.Incarnation == incarnation, m.Incarnation == incarnation && m.Up
 }
@@ -162,7 +162,7 @@ func (l *leaseLab) begin(n *labNode) {
 				continue // the process is frozen
 			}
 			k := c.Incarnation()
-			switch announced, up := m.accessLevel(n.id, k); {
+			switch announced, up := m.incarnationState(n.id, k); {
 			case up:
 				if known != k {
 					known = k

@@ -24,8 +24,8 @@ const (
 	changeTimeout = 5 * time.Second
 )
 
-// autopilot keeps Raft's configuration in line with the members that gossip sees. Except for the bootstrap, only the leader
-// changes the configuration.
+// autopilot keeps Raft's configuration in line with the members that gossip sees. Except for the bootstrap, only the
+// leader changes the configuration.
 type autopilot struct {
 	c        *Cluster
 	streaks  map[string]streak // the health of each node since this node became the leader
@@ -75,8 +75,8 @@ func (p *autopilot) step() {
 	p.adjustVoters()
 }
 
-// verifyGossipAddrs verifies the address changes that gossip reports. It accepts a member's new address only if the node at
-// that address presents the member's certificate.
+// verifyGossipAddrs verifies the address changes that gossip reports. It accepts a member's new address only if the
+// node at that address presents the member's certificate.
 func (c *Cluster) verifyGossipAddrs() {
 	for _, m := range c.gossip.all() {
 		if m.alive && m.gossipAddr != "" && c.memberNetwork.finds(m.id, m.gossipAddr) {

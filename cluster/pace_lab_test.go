@@ -9,7 +9,7 @@ import (
 	"tandem/cluster"
 )
 
-// TestBusyClusterSharesEntries offers the commands of 200 calls per second. Half of them are patient.
+// TestBusyClusterSharesEntries offers the commands of 200 calls per second. Half of them are deferrable.
 func TestBusyClusterSharesEntries(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		leader := l.leader()

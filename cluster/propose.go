@@ -32,7 +32,7 @@ type Command struct {
 	Since time.Time
 	// Until is the time at which the node stops retrying the command. Zero means DefaultCommitWait from now.
 	Until time.Time
-	// If Patient is set, a busy node may delay the command by up to 10 ms to batch it with other commands.
+	// If Deferrable is set, a busy node may delay the command by up to 10 ms to batch it with other commands.
 	Deferrable bool
 }
 

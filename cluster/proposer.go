@@ -429,7 +429,8 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 	}
 }
 
-// deliverResult delivers the result of a command to the waiting caller. It is called after this node has applied the command.
+// deliverResult delivers the result of a command to the waiting caller. It is called after this node has applied the
+// command.
 func (p *proposer) deliverResult(o *op, r Result, err error) {
 	p.mu.Lock()
 	due := p.awaitingApply[o]

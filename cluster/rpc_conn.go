@@ -222,7 +222,7 @@ func (c *client) call(ctx context.Context, name string, body []byte) ([]byte, er
 	}
 }
 
-// giveUpIfSilent closes the connection if an RPC has timed out and nothing has arrived for the duration c.patience. A
+// giveUpIfSilent closes the connection if an RPC has timed out and nothing has arrived for the duration c.maxSilence. A
 // healthy connection is never silent for that long, because it carries pings.
 func (c *client) giveUpIfSilent(err error) {
 	c.mu.Lock()
@@ -278,8 +278,8 @@ func (r *rpc) serveConn(conn net.Conn) error {
 	}
 }
 
-// acceptHello reads and checks the hello of a new connection. If the caller disconnects without sending anything, the error
-// wraps io.EOF and is not logged.
+// acceptHello reads and checks the hello of a new connection. If the caller disconnects without sending anything, the
+// error wraps io.EOF and is not logged.
 func (r *rpc) acceptHello(conn net.Conn, in *bufio.Reader) (from string, err error) {
 	if err := conn.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return "", err

@@ -150,9 +150,9 @@ func TestHostileFrames(t *testing.T) {
 	})
 }
 
-// TestStandingDecides checks that the replicated state decides which RPCs a node may call. A certificate only proves
+// TestAccessLevelDecides checks that the replicated state decides which RPCs a node may call. A certificate only proves
 // the node's name.
-func TestStandingDecides(t *testing.T) {
+func TestAccessLevelDecides(t *testing.T) {
 	for accessLevel, want := range map[cluster.AccessLevel]string{
 		cluster.Full: "", cluster.Witness: "this node is not allowed to make this request", cluster.NotJoined: "this node is not allowed to make this request",
 		cluster.Removed: cluster.ErrRemoved.Error(),
@@ -167,7 +167,7 @@ func TestStandingDecides(t *testing.T) {
 			_, err := c.Call(context.Background(), serverAddr, "echo", nil)
 			var said cluster.RemoteError
 			if errors.As(err, &said); string(said) != want || want == "" && err != nil {
-				t.Errorf("standing %d: %v, want %q", accessLevel, err, want)
+				t.Errorf("access level %d: %v, want %q", accessLevel, err, want)
 			}
 		})
 	}

@@ -13,8 +13,8 @@ const (
 	// timestamps means that the process was suspended.
 	wakeEvery = 100 * time.Millisecond
 	wakeGap   = 400 * time.Millisecond
-	// staleAfterResume is how long received packets are treated as stale after the process resumes from a suspension. It is
-	// long enough to read all packets that queued up in the sockets during the suspension.
+	// staleAfterResume is how long received packets are treated as stale after the process resumes from a suspension.
+	// It is long enough to read all packets that queued up in the sockets during the suspension.
 	staleAfterResume = 250 * time.Millisecond
 )
 
@@ -22,8 +22,8 @@ const (
 // the meantime and already answered retransmissions of the SIP requests that are still queued in our sockets. A node
 // whose lease has expired must therefore not respond to these requests, not even with a rejection.
 type awake struct {
-	boot func() time.Duration
-	seen atomic.Int64 // boot clock time at which the process last ran, in nanoseconds
+	boot       func() time.Duration
+	seen       atomic.Int64 // boot clock time at which the process last ran, in nanoseconds
 	staleUntil atomic.Int64 // boot clock time until which sockets may return stale data
 }
 

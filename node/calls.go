@@ -170,8 +170,8 @@ func (n *Node) beat(ctx context.Context) {
 // hangUpsEvery is how often a node checks whether the state machine has calls left to end.
 const hangUpsEvery = 500 * time.Millisecond
 
-// speedUpHangUps commits empty log entries while calls are waiting to be ended, because each entry ends only a few of them
-// (RULES.md, rule 9).
+// speedUpHangUps commits empty log entries while calls are waiting to be ended, because each entry ends only a few of
+// them (RULES.md, rule 9).
 func (n *Node) speedUpHangUps(ctx context.Context) {
 	for {
 		var waiting bool

@@ -37,8 +37,9 @@ func (g *group) run(name string, job func(context.Context) error) {
 	})
 }
 
-// goCritical calls the function part in a new goroutine. If the function fails, name is added to the error. If it panics, the
-// process ends and another node takes over, so a vital part must contain the panics of single requests itself.
+// goCritical calls the function part in a new goroutine. If the function fails, name is added to the error. If it
+// panics, the process ends and another node takes over, so a vital part must contain the panics of single requests
+// itself.
 func (g *group) goCritical(name string, part func(context.Context) error) {
 	g.wg.Go(func() {
 		defer g.cancel()

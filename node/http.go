@@ -57,7 +57,7 @@ func (n *Node) sources() metrics.Sources {
 	s.Stats, s.Recordings = n.stats, n.recordings.Stats
 	s.APILimited, s.Throttled = n.limited.Totals, n.budgets.Rejected
 	s.RefusedSignIns, s.RejectedNotices = n.refusedSignIns.Load, n.rejectedNotices.Load
-	s.Visitors = n.web.TurnedAway
+	s.HTTPRejected = n.web.TurnedAway
 	s.Sinks = n.sinks.Statuses
 	s.Unacknowledged = n.unacked.Totals
 	s.Takeover = func() failover.Takeover {

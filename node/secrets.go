@@ -62,12 +62,12 @@ func (n *Node) reseal(ctx context.Context) {
 // staleSecrets returns the secrets that are encrypted with an older key, each with its re-encrypted form. The argument
 // is the maximum number of secrets to return.
 func (n *Node) staleSecrets(most int) (stale []fsm.Resealed) {
-	look := func(keeper fsm.SecretOwner, id, owner, sealed string) {
+	look := func(ownerKind fsm.SecretOwner, id, owner, sealed string) {
 		if len(stale) >= most || sealed == "" {
 			return
 		}
 		if again, old := n.vault.Reseal(owner, sealed); old {
-			stale = append(stale, fsm.Resealed{SecretOwner: keeper, ID: id, Old: sealed, New: again})
+			stale = append(stale, fsm.Resealed{SecretOwner: ownerKind, ID: id, Old: sealed, New: again})
 		}
 	}
 	for after := ""; len(stale) < most; {

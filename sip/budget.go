@@ -133,9 +133,9 @@ const (
 	exemptFor = 4 * time.Hour
 )
 
-// exemptSources holds the source addresses of answered calls. They are exempt from rate limits, because a paying caller must
-// be able to hang up during a flood. Each slot holds the upper half of an address's hash and the time, in seconds, at
-// which the exemption expires.
+// exemptSources holds the source addresses of answered calls. They are exempt from rate limits, because a paying caller
+// must be able to hang up during a flood. Each slot holds the upper half of an address's hash and the time, in seconds,
+// at which the exemption expires.
 type exemptSources [exemptSlots]atomic.Uint64
 
 func (e *Endpoint) exemptSource(src netip.Addr) {

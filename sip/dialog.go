@@ -123,8 +123,8 @@ func NewClientDialog(req *Request, res *Response) (Dialog, error) {
 	return d, nil
 }
 
-// substituteContact builds a substitute Contact URI for a peer whose response has no Contact header. The user part is copied from
-// the called URI, and the host is the source address of the response.
+// substituteContact builds a substitute Contact URI for a peer whose response has no Contact header. The user part is
+// copied from the called URI, and the host is the source address of the response.
 func substituteContact(called string, from Peer) string {
 	user := ""
 	if u, err := ParseURI(called); err == nil && u.User != "" {

@@ -93,12 +93,12 @@ type Config struct {
 	// REGISTERs become known automatically. The socket readers call Known for each message. If it is nil, all sources
 	// are known.
 	Known func(src netip.Addr) bool
-	// HasCapacity is called for each initial INVITE from a known source. If it returns false, the INVITE gets a stateless 503
-	// with Retry-After, which is the cheapest possible rejection. Room runs on the goroutines that read the sockets.
-	// The argument "queued" is the number of initial INVITEs that have not reached the handler yet. If Room is nil, no
-	// INVITE is rejected in this way. Room is not called again for a retransmission.
-	HasCapacity   func(src netip.AddrPort, req *Request, queued int) bool
-	Budget Budget
+	// HasCapacity is called for each initial INVITE from a known source. If it returns false, the INVITE gets a
+	// stateless 503 with Retry-After, which is the cheapest possible rejection. Room runs on the goroutines that read
+	// the sockets. The argument "queued" is the number of initial INVITEs that have not reached the handler yet. If
+	// Room is nil, no INVITE is rejected in this way. Room is not called again for a retransmission.
+	HasCapacity func(src netip.AddrPort, req *Request, queued int) bool
+	Budget      Budget
 	// ReplyTo returns a function that chooses where the responses to a peer's UDP requests go, given a request's source
 	// and the address in its Via. If ReplyTo or its result is nil, RFC 3261 and RFC 3581 apply.
 	ReplyTo func(src netip.Addr) func(source, via netip.AddrPort) netip.AddrPort
@@ -161,12 +161,12 @@ type Endpoint struct {
 	shards []*shard
 	stats  Stats
 
-	streams connTable
-	ports   ports
-	repeats *repeats
-	budgets *budgets
+	streams       connTable
+	ports         ports
+	repeats       *repeats
+	budgets       *budgets
 	exemptSources exemptSources
-	narrow  narrow
+	narrow        narrow
 
 	randMu sync.Mutex // guards cfg.Rand, which need not be safe for concurrent use
 }

@@ -276,16 +276,16 @@ func each(nodes []Node, injectFault func(Node) (func() error, error)) (func() er
 	var undo []func() error
 	var failed error
 	for _, n := range nodes {
-		mend, err := injectFault(n)
+		revert, err := injectFault(n)
 		if err != nil {
 			failed = fmt.Errorf("%s: %w", n.Name, err)
 			break
 		}
-		undo = append(undo, mend)
+		undo = append(undo, revert)
 	}
 	return func() (err error) {
-		for _, mend := range undo {
-			err = errors.Join(err, mend())
+		for _, revert := range undo {
+			err = errors.Join(err, revert())
 		}
 		return err
 	}, failed

@@ -173,7 +173,7 @@ func TestHealer(t *testing.T) {
 		t.Error("the file is still there")
 	}
 	if err := live.UndoRecorded(path); err != nil {
-		t.Errorf("Mend with nothing to undo: %v", err)
+		t.Errorf("UndoRecorded with nothing to undo: %v", err)
 	}
 }
 

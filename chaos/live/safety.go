@@ -89,8 +89,8 @@ func read(path string) (n note, err error) {
 	return n, nil
 }
 
-// UndoRecorded undoes the faults that the file at path records, and removes the file. A missing file means that the run ended
-// cleanly, and is not an error.
+// UndoRecorded undoes the faults that the file at path records, and removes the file. A missing file means that the run
+// ended cleanly, and is not an error.
 func UndoRecorded(path string) error {
 	n, err := read(path)
 	if errors.Is(err, fs.ErrNotExist) {

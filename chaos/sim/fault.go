@@ -224,8 +224,8 @@ func (w *World) injectPartition(f chaos.Fault) (undo func()) {
 	})
 }
 
-// injectLinkFault applies a network fault, such as packet loss, to all links to and from the given machines. It returns a
-// function that removes the fault.
+// injectLinkFault applies a network fault, such as packet loss, to all links to and from the given machines. It returns
+// a function that removes the fault.
 func (w *World) injectLinkFault(f chaos.Fault, hit []*Machine) (undo func()) {
 	edit := func(sign int) {
 		for _, src := range w.Machines {

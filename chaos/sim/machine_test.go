@@ -30,8 +30,8 @@ func (d *eventLog) note(format string, args ...any) {
 	d.lines = append(d.lines, fmt.Sprintf("%v ", time.Since(d.start).Round(time.Second))+fmt.Sprintf(format, args...))
 }
 
-// echoMachines creates two machines that run an echo program. The program records its incarnation, and echoes each datagram
-// after a write to the disk.
+// echoMachines creates two machines that run an echo program. The program records its incarnation, and echoes each
+// datagram after a write to the disk.
 func echoMachines(t *testing.T) (*sim.World, *eventLog) {
 	w, d := &sim.World{Net: sim.New(sim.Config{})}, &eventLog{start: time.Now()}
 	for i, addr := range everyone[:2] {
@@ -137,15 +137,15 @@ func TestFaultsOfLinksAndDisks(t *testing.T) {
 						t.Error(err)
 					}
 				})
-				asker, err := w.Machines[1].Incarnation().ListenPacket(at(addrB, 5061))
+				prober, err := w.Machines[1].Incarnation().ListenPacket(at(addrB, 5061))
 				if err != nil {
 					t.Fatal(err)
 				}
 				answers := 0
 				for i := range 40 {
 					next := time.Now().Add(100 * time.Millisecond)
-					say(t, asker, addrA, fmt.Sprint(i))
-					if slices.Contains(heardUntil(t, asker, next), fmt.Sprint(i)) {
+					say(t, prober, addrA, fmt.Sprint(i))
+					if slices.Contains(heardUntil(t, prober, next), fmt.Sprint(i)) {
 						answers++
 					}
 				}

@@ -28,8 +28,8 @@ type day struct {
 	seed     uint64
 	wire     sim.Link           // the link between the nodes and the outside world
 	random   bool               // the faults are random, so they may leave little time in which calls must succeed
-	errands  []backgroundTask           // administrative activity during the run
-	others   []backgroundTask           // further peers on the network, which stay until all calls are over
+	errands  []backgroundTask   // administrative activity during the run
+	others   []backgroundTask   // further peers on the network, which stay until all calls are over
 	covered  *workload.Coverage // the kinds of commands found in the nodes' logs
 	features fsm.Features       // features of the program that replays the logs
 	evening  func()             // runs after the last call, if there is one
@@ -178,8 +178,8 @@ func (d *day) ended(o load.Outcome) {
 	d.outcomes = append(d.outcomes, verdict{o, time.Since(d.start)})
 }
 
-// injectSchedule injects each fault of the schedule when it is due and a node has the role that it targets. It returns when
-// all faults have ended.
+// injectSchedule injects each fault of the schedule when it is due and a node has the role that it targets. It returns
+// when all faults have ended.
 func (d *day) injectSchedule(s chaos.Schedule) {
 	if c := d.cue.Load(); c != nil {
 		s = chaos.Schedule{s[0]} // the cue replaces the time of the only fault

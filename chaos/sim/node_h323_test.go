@@ -119,8 +119,8 @@ func (c *trunkCall) lostH245() bool {
 	return c.from == separateH245 && (c.struck-c.caller.answered).Abs() < 10*time.Millisecond && c.caller.heard < c.struck+recovery
 }
 
-// injectAfter places a call and injects a fault into its owner after the nth H.323 message. There is no fault if the call
-// has fewer messages. The nodes take turns, so that the owner is sometimes the leader.
+// injectAfter places a call and injects a fault into its owner after the nth H.323 message. There is no fault if the
+// call has fewer messages. The nodes take turns, so that the owner is sometimes the leader.
 func (k *trunks) injectAfter(c *trunkCall, n int, kind chaos.Kind) {
 	victim := k.nodes[len(k.calls)%len(k.nodes)]
 	k.awaitHome(victim)

@@ -121,7 +121,7 @@ func (d *day) changeRates(ctx context.Context) {
 // toggledCaller is a caller that is repeatedly blocked and unblocked.
 const toggledCaller = "442079460000"
 
-// toggleBlacklist repeatedly blocks and unblocks the caller nuisance.
+// toggleBlacklist repeatedly blocks and unblocks toggledCaller.
 func (d *day) toggleBlacklist(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		t := chaos.Term{BlockRequest: chaos.Blocked, Number: toggledCaller}

@@ -38,8 +38,8 @@ type wholesaleCluster struct {
 }
 
 func newWholesaleCluster(t *testing.T, seed uint64) *wholesaleCluster {
-	roomy := func(o *node.Options) { o.Media.Last = 29999 }
-	m := &wholesaleCluster{exchange: newExchange(t, seed, roomy), legs: map[string][]load.LegOutcome{}, calls: map[string][]load.Outcome{}}
+	morePorts := func(o *node.Options) { o.Media.Last = 29999 }
+	m := &wholesaleCluster{exchange: newExchange(t, seed, morePorts), legs: map[string][]load.LegOutcome{}, calls: map[string][]load.Outcome{}}
 	return m
 }
 

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "6a733ac0060a"
+const Fingerprint = "83aa681ce0d5"

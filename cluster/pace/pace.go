@@ -25,7 +25,7 @@ const (
 	// This delays call setup by about busyGap. At heavyRate commands per second or more, the minimum gap is heavyGap.
 	busyRate, busyGap   = 300, 5 * time.Millisecond
 	heavyRate, heavyGap = 2000, 10 * time.Millisecond
-	// deferRate is a rate in commands per second, and patience is a duration. At or above this rate, a node delays a
+	// deferRate is a rate in commands per second, and deferDelay is a duration. At or above this rate, a node delays a
 	// non-urgent command for up to this duration, so that it can be sent in one batch with later commands.
 	deferRate, deferDelay = 100, 10 * time.Millisecond
 	// denseRate is the number of commands per second at which a node starts to send only one batch at a time, and so

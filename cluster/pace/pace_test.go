@@ -8,7 +8,7 @@ import (
 
 func TestMeterHoldsOnlyAStream(t *testing.T) {
 	for _, c := range []struct {
-		rate                   int
+		rate                     int
 		entry, batch, deferDelay time.Duration
 	}{
 		{1, 0, 0, 0},
@@ -26,7 +26,7 @@ func TestMeterHoldsOnlyAStream(t *testing.T) {
 		}
 		m.Left(now)
 		if e, b, p := m.NextEntry(now), m.NextBatch(now), m.DeferDelay(now); e != c.entry || b != c.batch || p != c.deferDelay {
-			t.Errorf("%d commands per second: entry after %v, batch after %v, patience %v", c.rate, e, b, p)
+			t.Errorf("%d commands per second: entry after %v, batch after %v, deferDelay %v", c.rate, e, b, p)
 		}
 		if d := m.NextEntry(now.Add(c.entry)); d != 0 {
 			t.Errorf("%d commands per second: %v left after the gap", c.rate, d)

@@ -83,8 +83,8 @@ func survivesZone(voters []Node) bool {
 	return true
 }
 
-// voterToDemote returns a lost Raft voter that should be demoted. It does so only if there are four voters and the other
-// three (MinVoters) are healthy and in different zones. A cluster of three voters needs two for a majority, so it
+// voterToDemote returns a lost Raft voter that should be demoted. It does so only if there are four voters and the
+// other three (MinVoters) are healthy and in different zones. A cluster of three voters needs two for a majority, so it
 // survives one more failure. With four voters it needs three, so it would not.
 func voterToDemote(voters []Node) (lost Node, found bool) {
 	rest := slices.DeleteFunc(slices.Clone(voters), func(n Node) bool { return n.Health < Healthy })

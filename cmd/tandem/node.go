@@ -15,20 +15,6 @@ import (
 	"tandem/node/client"
 )
 
-// nodeGroup returns the command "tandem node".
-func (a *app) nodeGroup() *cobra.Command {
-	cmd := a.nodeCommand()
-	cmd.AddCommand(a.nodeRemoveCommand(), a.admitCommand())
-	return cmd
-}
-
-// clusterGroup returns the command "tandem cluster" with its subcommands for keys, the clock and upgrades.
-func (a *app) clusterGroup() *cobra.Command {
-	cmd := a.clusterCommand()
-	cmd.AddCommand(a.upgradeCommand())
-	return cmd
-}
-
 func (a *app) nodeCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List nodes with their state, calls and addresses", Args: cobra.NoArgs}
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {

@@ -105,8 +105,8 @@ func (a *app) addCommands(root *cobra.Command) {
 		with(a.fraudCommand(), a.fraudRuleCommand(), a.entityCommand(core.SubjectNetworkList, a.networkImport())))
 	section("cluster", "Cluster:",
 		a.initCommand(), a.serveCommand(), a.statusCommand(),
-		a.nodeGroup(),
-		with(a.clusterGroup(), a.membersCommand(), a.raftCommand(),
+		with(a.nodeCommand(), a.nodeRemoveCommand(), a.admitCommand()),
+		with(a.clusterCommand(), a.upgradeCommand(), a.membersCommand(), a.raftCommand(),
 			a.backupCommand(), a.recoverCommand(), a.logCommand(), a.certificateCommand()),
 		with(a.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), a.channelCommand()),
 		with(a.configCommand(), a.doctorCommand(), a.contextCommand()),

@@ -193,8 +193,8 @@ func (h *repository) parse(p *pkg) error {
 	return nil
 }
 
-// emptyImporter is an importer that loads nothing. Only a package's own names and the names of its imports are resolved, which
-// is enough for the rules.
+// emptyImporter is an importer that loads nothing. Only a package's own names and the names of its imports are
+// resolved, which is enough for the rules.
 type emptyImporter struct{}
 
 func (emptyImporter) Import(string) (*types.Package, error) { return nil, errors.New("not loaded") }

@@ -145,9 +145,9 @@ func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	return &r
 }
 
-// losePartner updates a call whose partner call has ended or has been bridged to a third call. The arguments are the IDs of
-// the remaining call and of the partner. If the two were bridged, desert marks the remaining call for hang-up. The node
-// that serves that call then ends it, because only that node has the media statistics for the CDR.
+// losePartner updates a call whose partner call has ended or has been bridged to a third call. The arguments are the
+// IDs of the remaining call and of the partner. If the two were bridged, losePartner marks the remaining call for
+// hang-up. The node that serves that call then ends it, because only that node has the media statistics for the CDR.
 func (s *State) losePartner(tx *core.Tx, id, by core.CallID, at core.Time) {
 	if id == (core.CallID{}) {
 		return

@@ -2,7 +2,7 @@
 // it. To do so, it combines other packages of the state machine, such as rates, ledger and directory.
 //
 // A call passes through [StartCall], [AnswerCall], any number of [ExtendCall] commands, and [EndCall]. [State] applies
-// these commands and keeps the records. Its admission component decides whether to accept a new call, and its cashier
+// these commands and keeps the records. Its admission component decides whether to accept a new call, and its charger
 // component handles the money. The package never parses SIP or SDP. It stores dialogs and media sessions as opaque
 // bytes, which another node needs in order to take over a call.
 package calls
@@ -69,7 +69,7 @@ type indexes struct {
 	devices    core.CallSets[deviceLeg] // live calls from and to the devices of phones
 	reserved   phoneReservations
 	surplus    map[string]*surplusIndex
-	unfunded    map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
+	unfunded   map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
 	silent     core.CallSets[core.NodeID]
 	waiting    core.CallSets[string]         // unanswered calls by the last digits of their callee
 	lastGrants map[string]int                // number of live calls that cannot be extended, by account
@@ -123,7 +123,7 @@ func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books 
 	return s
 }
 
-// link connects the state to the packages that it depends on, and creates its admission and cashier components.
+// link connects the state to the packages that it depends on, and creates its admission and charger components.
 func (s *State) link(d *domains) {
 	s.domains = d
 	s.charger = charger{domains: d, calls: s}

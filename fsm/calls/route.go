@@ -155,7 +155,7 @@ func (w *routing) Score(tied []route.RankEntry, key route.Key) {
 // ownQuote returns a separate price for one gateway if that gateway rewrites the callee or the caller, and its carrier
 // would charge for the rewritten number. It returns nil if the gateway has the same price as the carrier's other gateways.
 func (w *routing) ownQuote(g route.Ref) *quote {
-	if !w.index.Outlets[g].Ruled && !w.d.claimed && !w.changesCaller(g) {
+	if !w.index.RouteData[g].Ruled && !w.d.claimed && !w.changesCaller(g) {
 		return nil
 	}
 	return w.translatedQuote(w.gateway(g))
@@ -175,7 +175,7 @@ func (w *routing) scoreQuality(g route.Ref, key route.Key) int64 {
 // Refuse returns the reason why a gateway cannot be used for the call. If there is no such reason, it adds the gateway
 // to the call's route plan and returns Usable.
 func (w *routing) Refuse(g route.Ref) route.Reason {
-	return w.take(w.gateway(g), &w.index.Outlets[g], cmp.Or(w.ownQuote(g), w.quoteFor(g)))
+	return w.take(w.gateway(g), &w.index.RouteData[g], cmp.Or(w.ownQuote(g), w.quoteFor(g)))
 }
 
 func (w *routing) take(g *directory.RoutingGateway, out *directory.RouteData, q *quote) route.Reason {

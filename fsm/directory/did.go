@@ -15,8 +15,9 @@ type DIDs interface {
 	Holder(number string) string
 }
 
-// OwnsCaller reports whether a caller number belongs to an account. A DID that a customer rents belongs only to that customer.
-// Any other number belongs to the account if it is the number of one of its phones, or is on its list of own numbers.
+// OwnsCaller reports whether a caller number belongs to an account. A DID that a customer rents belongs only to that
+// customer. Any other number belongs to the account if it is the number of one of its phones, or is on its list of own
+// numbers.
 func (s *State) OwnsCaller(a *ledger.Account, caller string) bool {
 	if holder := s.dids.Holder(caller); holder != "" {
 		return holder == a.ID

@@ -136,8 +136,8 @@ type RouteIndex struct {
 	Removed []string // the prefixes that the gateways' dial plans remove from the callee, sorted
 	// The following slices are indexed by route.Ref. A gateway's Ref can differ between replicas, so it must not affect
 	// any decision.
-	VendorOf []uint16 // index into Vendors
-	Outlets  []RouteData
+	VendorOf  []uint16 // index into Vendors
+	RouteData []RouteData
 }
 
 // RouteIndex returns the index of all routing gateways, and builds it first if a gateway has changed. It may fill a
@@ -152,7 +152,7 @@ func (s *State) RouteIndex() *RouteIndex {
 		if _, known := numbers[g.Account]; !known {
 			numbers[g.Account], x.Vendors = uint16(len(x.Vendors)), append(x.Vendors, g.Account)
 		}
-		x.VendorOf, x.Outlets = append(x.VendorOf, numbers[g.Account]), append(x.Outlets, s.ix.out[id])
+		x.VendorOf, x.RouteData = append(x.VendorOf, numbers[g.Account]), append(x.RouteData, s.ix.out[id])
 		x.Removed = append(x.Removed, s.ix.out[id].plans.callee.Removed()...)
 		gateways = append(gateways, route.Gateway{
 			ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority,

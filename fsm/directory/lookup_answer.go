@@ -63,9 +63,9 @@ func (a *LookupAnswer) Fields(c *wire.Codec) {
 	x.End()
 }
 
-// LookupAnswerOf returns what a lookup says about a callee. It prefers the lookup's number table to the answers of servers.
-// It applies the lookup's settings: a blocked category blocks the call, and values that the server is not allowed to
-// set are dropped.
+// LookupAnswerOf returns what a lookup says about a callee. It prefers the lookup's number table to the answers of
+// servers. It applies the lookup's settings: a blocked category blocks the call, and values that the server is not
+// allowed to set are dropped.
 func (s *State) LookupAnswerOf(l *Lookup, callee string, answers []LookupAnswer) LookupAnswer {
 	if routing, found := s.lists.TableValue(l.Table, callee); found || l.URL == "" {
 		return LookupAnswer{Routing: routing}

@@ -14,8 +14,8 @@ const MaxTarget = 1024
 type Wait uint8
 
 // The states in which a voice menu can wait. In most states, the menu plays a phrase (Dialogue.Say) and then waits for
-// a timeout (Dialogue.Patience). When the timeout expires, the node that owns the call reports an [Input] with no key
-// pressed. The states Talking and Ending have no such timeout.
+// a timeout (Dialogue.InputTimeout). When the timeout expires, the node that owns the call reports an [Input] with no
+// key pressed. The states Talking and Ending have no such timeout.
 const (
 	Starting  Wait = iota // the call has just been answered
 	Listening             // the caller hears a phrase, which a key skips
@@ -39,14 +39,14 @@ type Dialogue struct {
 	Card   string // the card that Payer belongs to, if any
 	Bound  bool   // the caller was recognised by its number, and has entered no PIN
 
-	Seq      uint32 // number of changes so far; an input is applied only if it names the current number
-	Info     uint32 // identifies the SIP INFO that carried the latest key, to recognise its retransmission
-	Step     string
-	Wait     Wait
-	Say      string    // a phrase of package media/prompt
-	Since    core.Time // when Say begins
+	Seq          uint32 // number of changes so far; an input is applied only if it names the current number
+	Info         uint32 // identifies the SIP INFO that carried the latest key, to recognise its retransmission
+	Step         string
+	Wait         Wait
+	Say          string    // a phrase of package media/prompt
+	Since        core.Time // when Say begins
 	InputTimeout time.Duration
-	Target   string
+	Target       string
 
 	Keys    string    // the keys that the step has read; a PIN is stored as one * for each digit
 	PIN     core.Hash // keyed hash of the digits of a PIN so far
@@ -94,8 +94,8 @@ func (d *Dialogue) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// AfterCall returns the new state of a voice menu after an outbound call that the menu placed has ended. If the outbound
-// call was not answered, its end reason decides which prompt the caller hears, such as "busy".
+// AfterCall returns the new state of a voice menu after an outbound call that the menu placed has ended. If the
+// outbound call was not answered, its end reason decides which prompt the caller hears, such as "busy".
 func (d Dialogue) AfterCall(answered bool, reason core.EndReason, now core.Time) *Dialogue {
 	d.Seq, d.Wait, d.Say, d.Since, d.InputTimeout = d.Seq+1, Failed, "", now, 0
 	switch {

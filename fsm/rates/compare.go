@@ -1,8 +1,8 @@
 package rates
 
-// IsIncrease reports whether a row is an increase over the old row for the same calls. This is so if its price per minute is
-// higher, or if its sections make a call of some length cost more. A change to the prefixes of its origin group counts
-// as an increase too, because some callers then pay another price.
+// IsIncrease reports whether a row is an increase over the old row for the same calls. This is so if its price per
+// minute is higher, or if its sections make a call of some length cost more. A change to the prefixes of its origin
+// group counts as an increase too, because some callers then pay another price.
 func (r *RateRow) IsIncrease(old *RateRow) bool {
 	return r.Price > old.Price || r.Class == old.Class && r.Origins != old.Origins && r.Origins != "" && old.Origins != "" ||
 		r.Sections != old.Sections && r.Rate().Exceeds(old.Rate())

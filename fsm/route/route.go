@@ -93,7 +93,7 @@ type Index struct {
 
 // matches holds the gateways that share one prefix.
 type matches struct {
-	rivals []RankEntry // ascending by id
+	entries []RankEntry // ascending by id
 	// particular is set if routing must evaluate each gateway of this prefix separately. That is necessary if a
 	// gateway's rank depends on its current state, or if a gateway has a second prefix that may match the same number.
 	// Otherwise all the gateways become candidates in one step.
@@ -125,7 +125,7 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 		deferred, nested := g.Fixed && !g.Terminate, nest(prefixes)
 		for _, p := range prefixes {
 			m := x.prefixes[p]
-			m.rivals = append(m.rivals, RankEntry{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
+			m.entries = append(m.entries, RankEntry{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
 			m.particular = m.particular || nested || !deferred
 			x.prefixes[p] = m
 			x.lengths |= 1 << len(p)

@@ -54,8 +54,8 @@ type match struct {
 	deferred bool  // the gateway's Facts have not been fetched yet
 }
 
-// RankEntry is a gateway that is being ranked. Each call scans hundreds of them several times, so the struct is small and
-// holds everything that a scan reads.
+// RankEntry is a gateway that is being ranked. Each call scans hundreds of them several times, so the struct is small
+// and holds everything that a scan reads.
 type RankEntry struct {
 	match
 	Score int64 // for the current key; smaller is better
@@ -117,21 +117,21 @@ func (s *Selection) begin(x *Index, q Query, sw Switch) {
 }
 
 // asFound restores the order in which the gateways were found: longest prefix first, then by ID.
-func (x *Index) asFound(rivals []RankEntry) []RankEntry {
-	slices.SortFunc(rivals, func(a, b RankEntry) int {
+func (x *Index) asFound(entries []RankEntry) []RankEntry {
+	slices.SortFunc(entries, func(a, b RankEntry) int {
 		return cmp.Or(cmp.Compare(b.length, a.length), x.compareIDs(a.gateway, b.gateway))
 	})
-	return rivals
+	return entries
 }
 
 // collect adds the gateways of one prefix, and reports whether the search must stop before shorter prefixes.
 func (s *Selection) collect(found matches) (terminate bool) {
 	good, seen := s.good, s.seen
 	if !found.particular {
-		s.good = append(good, found.rivals...)
+		s.good = append(good, found.entries...)
 		return false
 	}
-	for _, r := range found.rivals {
+	for _, r := range found.entries {
 		if seen[r.gateway] { // already found by a longer prefix
 			continue
 		}

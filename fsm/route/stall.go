@@ -17,10 +17,10 @@ type Stall struct {
 }
 
 // Attempt counts a call that is sent to the gateway. After "enough" unanswered attempts, a timer starts. If no call is
-// answered for the duration "patience", a further attempt marks the gateway as stalled.
-func (s *Stall) Attempt(enough uint32, patience time.Duration, now int64) {
+// answered for the duration "timeout", a further attempt marks the gateway as stalled.
+func (s *Stall) Attempt(enough uint32, timeout time.Duration, now int64) {
 	if s.Since != 0 {
-		s.Tripped = now-s.Since >= patience.Microseconds()
+		s.Tripped = now-s.Since >= timeout.Microseconds()
 	} else if s.Attempts++; s.Attempts >= enough {
 		s.Since = now
 	}

@@ -164,7 +164,7 @@ func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEn
 		return nil, err
 	}
 	if in.List != "" {
-		return s.remove(ctx, "", &fraud.DeleteBlacklistEntry{
+		return s.commitAndConfirm(ctx, "", &fraud.DeleteBlacklistEntry{
 			Number: n, List: fraud.BlacklistKind(choose(in.List, view.BlacklistKinds())), Scope: in.Scope,
 		})
 	}
@@ -231,8 +231,8 @@ func blacklistKey(b *fraud.BlacklistEntry) string {
 	return strings.Join([]string{strconv.Itoa(int(b.List)), b.Scope, b.Account, b.Number}, " ")
 }
 
-// normaliseNumber returns the normalised form of a number or IP address from a URL path. An IPv6 address stands for its whole
-// network, as it does everywhere else that traffic sources are identified.
+// normaliseNumber returns the normalised form of a number or IP address from a URL path. An IPv6 address stands for its
+// whole network, as it does everywhere else that traffic sources are identified.
 func normaliseNumber(text string) (string, error) {
 	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
 		return sip.Network(ip).String(), nil

@@ -112,11 +112,11 @@ func (s *server) playSound(ctx context.Context, in *playSound) (*object[client.D
 	if err != nil {
 		return nil, err
 	}
-	return s.remove(ctx, in.Key, &calls.Play{Call: in.id(), Playback: playback})
+	return s.commitAndConfirm(ctx, in.Key, &calls.Play{Call: in.id(), Playback: playback})
 }
 
 func (s *server) stopPlayback(ctx context.Context, in *KeyedCall) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &calls.Play{Call: in.id()})
+	return s.commitAndConfirm(ctx, in.Key, &calls.Play{Call: in.id()})
 }
 
 // codecOf returns the codec of an answered call. It returns an error if the switch has no access to the call's media.

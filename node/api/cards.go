@@ -163,7 +163,7 @@ type setCardStatus struct {
 
 func (s *server) setCardStatus(ctx context.Context, in *setCardStatus) (*object[client.Done], error) {
 	status := slices.Index([]string{cards.Inactive: "inactive", cards.Active: "active", cards.Expired: "expired"}, in.Body.Status)
-	return s.remove(ctx, in.Key, &cards.SetStatus{Batch: in.ID, First: in.Body.First, Last: in.Body.Last, Status: cards.Status(status)})
+	return s.commitAndConfirm(ctx, in.Key, &cards.SetStatus{Batch: in.ID, First: in.Body.First, Last: in.Body.Last, Status: cards.Status(status)})
 }
 
 type redeemCard struct {
@@ -180,5 +180,5 @@ func (s *server) redeemCard(ctx context.Context, in *redeemCard) (*object[client
 	s.cfg.State.View(func(st *fsm.State) {
 		b.PIN = st.Cards.HashPIN(strings.NewReplacer(" ", "", "-", "").Replace(in.Body.PIN))
 	})
-	return s.remove(ctx, in.Key, b)
+	return s.commitAndConfirm(ctx, in.Key, b)
 }

@@ -53,7 +53,7 @@ func (s *server) prepareChannel(c *alarms.Channel, given map[string]any) error {
 
 func (s *server) redeliver(discard bool) func(context.Context, *deleteNamed) (*object[client.Done], error) {
 	return func(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-		return s.remove(ctx, in.Key, &alarms.Redeliver{Channel: in.ID, Discard: discard})
+		return s.commitAndConfirm(ctx, in.Key, &alarms.Redeliver{Channel: in.ID, Discard: discard})
 	}
 }
 

@@ -157,5 +157,5 @@ func (s *server) orderDID(ctx context.Context, in *placeOrder) (*object[client.D
 	}
 	b := &in.Body
 	action := slices.Index([]string{dids.Pick: "pick", dids.Route: "route", dids.Release: "release"}, b.Action)
-	return s.remove(ctx, in.Key, &dids.Order{Number: b.Number, Account: in.ID, Action: dids.Action(action), Target: target(b.Target), Fallback: target(b.Fallback)})
+	return s.commitAndConfirm(ctx, in.Key, &dids.Order{Number: b.Number, Account: in.ID, Action: dids.Action(action), Target: target(b.Target), Fallback: target(b.Fallback)})
 }

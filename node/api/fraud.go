@@ -53,7 +53,7 @@ func (s *server) incidents(ctx context.Context, _ *Reading) (out *page[client.In
 }
 
 func (s *server) clearIncidents(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fraud.ClearIncidents{Account: in.ID})
+	return s.commitAndConfirm(ctx, in.Key, &fraud.ClearIncidents{Account: in.ID})
 }
 
 func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRun], error) {

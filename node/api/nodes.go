@@ -108,7 +108,7 @@ type deleteAddress struct {
 }
 
 func (s *server) retireAddress(ctx context.Context, in *deleteAddress) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &members.SetHome{IP: in.IP})
+	return s.commitAndConfirm(ctx, in.Key, &members.SetHome{IP: in.IP})
 }
 
 type putHome struct {
@@ -118,7 +118,7 @@ type putHome struct {
 }
 
 func (s *server) rehomeAddress(ctx context.Context, in *putHome) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &members.SetHome{IP: in.IP, Node: core.NodeID(in.Body.Node)})
+	return s.commitAndConfirm(ctx, in.Key, &members.SetHome{IP: in.IP, Node: core.NodeID(in.Body.Node)})
 }
 
 type drainNode struct {
@@ -218,11 +218,11 @@ func (s *server) removeNode(ctx context.Context, in *deleteNode) (*object[client
 	if err := s.cfg.Operator.Remove(ctx, in.ID, in.Force); err != nil && !strings.Contains(err.Error(), "not a member") {
 		return nil, s.operated(err)
 	}
-	return s.remove(ctx, in.Key, &members.RemoveMember{Node: core.NodeID(in.ID)})
+	return s.commitAndConfirm(ctx, in.Key, &members.RemoveMember{Node: core.NodeID(in.ID)})
 }
 
 func (s *server) admitNode(ctx context.Context, in *undrainNode) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &members.AdmitMember{Node: core.NodeID(in.ID)})
+	return s.commitAndConfirm(ctx, in.Key, &members.AdmitMember{Node: core.NodeID(in.ID)})
 }
 
 // operated converts the error of a cluster operation, such as removing a node, to an API error response.
@@ -252,10 +252,10 @@ type putLevel struct {
 }
 
 func (s *server) raiseLevel(ctx context.Context, in *putLevel) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
+	return s.commitAndConfirm(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
 }
 
 // compareStates makes all nodes hash their state, and returns the log index at which the hashes can be compared.
 func (s *server) compareStates(ctx context.Context, in *Keyed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.Compare{})
+	return s.commitAndConfirm(ctx, in.Key, &fsm.Compare{})
 }

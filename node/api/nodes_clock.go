@@ -65,5 +65,5 @@ func (s *server) advanceClock(ctx context.Context, in *putClock) (*object[client
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "the cluster's time is %v ahead of the hosts' clocks and cannot be set back",
 			ahead.Round(time.Second)).WithHint("read the manual page on clocks: tandem help clock")
 	}
-	return s.remove(ctx, in.Key, &fsm.AdvanceTime{To: core.Time(hosts.UnixMicro())})
+	return s.commitAndConfirm(ctx, in.Key, &fsm.AdvanceTime{To: core.Time(hosts.UnixMicro())})
 }

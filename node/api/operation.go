@@ -140,7 +140,7 @@ func pageOf[E, T any](
 }
 
 // remove commits a deletion or a similar change. The API response confirms the commit and contains no object.
-func (s *server) remove(ctx context.Context, key string, body core.Body) (*object[client.Done], error) {
+func (s *server) commitAndConfirm(ctx context.Context, key string, body core.Body) (*object[client.Done], error) {
 	return confirmation(s.commit(ctx, key, body))
 }
 

@@ -144,8 +144,8 @@ func (s *server) receiveNotice(ctx context.Context, in *noticeRequest) (*object[
 	return confirmation(r, err)
 }
 
-// bookNotice commits a notice. If the reseller is locked or a limit is reached, the response asks the provider to retry,
-// because the customer has paid and the notice must not be lost.
+// bookNotice commits a notice. If the reseller is locked or a limit is reached, the response asks the provider to
+// retry, because the customer has paid and the notice must not be lost.
 func (s *server) bookNotice(ctx context.Context, n *checkout.Notice) (r fsm.Result, err error) {
 	if s.cfg.State.View(func(st *fsm.State) { r = st.PermitsNotice(n) }); r.Code == core.OK {
 		r, err = s.propose(ctx, "", n)
@@ -252,7 +252,8 @@ func showOnlinePayment(p *checkout.Payment) client.OnlinePayment {
 	}
 }
 
-// maxScannedOnlinePayments is the maximum number of payments examined for one page, because commits wait during the scan.
+// maxScannedOnlinePayments is the maximum number of payments examined for one page, because commits wait during the
+// scan.
 const maxScannedOnlinePayments = 20_000
 
 // OnlinePaymentFilter selects online payments.

@@ -54,5 +54,5 @@ func (s *server) realm() (realm string) {
 }
 
 func (s *server) dropContacts(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &directory.DropBinding{Number: in.ID, Reason: "removed by an operator"})
+	return s.commitAndConfirm(ctx, in.Key, &directory.DropBinding{Number: in.ID, Reason: "removed by an operator"})
 }

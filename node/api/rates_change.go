@@ -71,7 +71,7 @@ func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.D
 	if err != nil {
 		return nil, err
 	}
-	return s.remove(ctx, in.Key, &rates.SetRate{
+	return s.commitAndConfirm(ctx, in.Key, &rates.SetRate{
 		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: ratebook.PeriodOf(in.Period), Class: in.Class},
 	})
 }

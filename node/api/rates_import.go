@@ -64,8 +64,8 @@ const (
 	chunkPause = time.Second
 )
 
-// commitWithRetry retries a chunk until it is committed or rejected, so that a long import survives a leader election. Retrying
-// is safe, because a duplicate chunk is applied only once.
+// commitWithRetry retries a chunk until it is committed or rejected, so that a long import survives a leader election.
+// Retrying is safe, because a duplicate chunk is applied only once.
 func (s *server) commitWithRetry(ctx context.Context, key string, body core.Body) error {
 	for try := 1; ; try++ {
 		_, err := s.propose(ctx, key, body)

@@ -14,8 +14,8 @@ import (
 	"tandem/node/client"
 )
 
-// rateEditor maintains a rate table that starts with the rates in sevenCodes. In its files and dates, @ stands for February
-// of next year.
+// rateEditor maintains a rate table that starts with the rates in sevenCodes. In its files and dates, @ stands for
+// February of next year.
 type rateEditor struct {
 	t *testing.T
 	w *world

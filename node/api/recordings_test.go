@@ -48,18 +48,18 @@ func TestRecordingNeedsPermissionAndIsAudited(t *testing.T) {
 	}
 	live := fmt.Sprintf("GET /calls/%x/audio", w.place(3, "8613800138000"))
 	const about, audio = "GET /cdrs/1/recording", "GET /cdrs/1/recording/audio"
-	visitors := map[string]*testBrowser{}
+	browsers := map[string]*testBrowser{}
 	for name, settings := range map[string]client.Patch{
 		"boss": {"role": "admin"}, "shop": {"role": "portal", "account": "acme", "may_listen": true}, "ears": {"role": "viewer", "may_listen": true},
 	} {
-		visitors[name] = w.user(name, settings)
-		visitors[name].signIn(200, name, userPassword, "")
+		browsers[name] = w.user(name, settings)
+		browsers[name].signIn(200, name, userPassword, "")
 	}
 	for _, request := range []string{about, audio, live} {
-		visitors["boss"].gets(403, request, "")
-		visitors["shop"].gets(403, request, "")
+		browsers["boss"].gets(403, request, "")
+		browsers["shop"].gets(403, request, "")
 	}
-	v := visitors["ears"]
+	v := browsers["ears"]
 	if got := v.gets(200, about, "").Body.String(); !strings.Contains(got, `"gaps":[{"from":0,"to":2.`) || !strings.Contains(got, `["node n1"]`) {
 		t.Errorf("a recording on a dead node: %s", got)
 	}

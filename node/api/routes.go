@@ -54,7 +54,7 @@ func (s *server) logTime(st *fsm.State) core.Time {
 }
 
 func (s *server) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &directory.GatewayHealth{Gateway: in.ID})
+	return s.commitAndConfirm(ctx, in.Key, &directory.GatewayHealth{Gateway: in.ID})
 }
 
 func (s *server) ping(ctx context.Context, in *Named) (*page[client.Ping], error) {

@@ -65,7 +65,7 @@ func (s *server) seekSink(ctx context.Context, in *seekSink) (*object[client.Don
 	if !ok {
 		return nil, problem.BadField("body.to", in.Body.To, "must be oldest, now, a date such as 2026-12-01, or a CDR number")
 	}
-	return s.remove(ctx, in.Key, &exports.SeekSink{Sink: in.ID, Next: next})
+	return s.commitAndConfirm(ctx, in.Key, &exports.SeekSink{Sink: in.ID, Next: next})
 }
 
 func sequenceAt(st *fsm.State, place string) (seq uint64, ok bool) {

@@ -80,5 +80,5 @@ func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sou
 }
 
 func (s *server) deleteSound(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &fsm.Delete{Entity: core.SubjectSound, ID: in.ID})
+	return s.commitAndConfirm(ctx, in.Key, &fsm.Delete{Entity: core.SubjectSound, ID: in.ID})
 }

@@ -68,8 +68,8 @@ func (s *server) traceback(ctx context.Context, in *traceBack) (*page[client.CDR
 	return out, nil
 }
 
-// prepareSigningKey encrypts the private key that a request gives, and checks that the key belongs to the certificate. The
-// argument stored is the encrypted key that stays in place if the request gives none.
+// prepareSigningKey encrypts the private key that a request gives, and checks that the key belongs to the certificate.
+// The argument stored is the encrypted key that stays in place if the request gives none.
 func prepareSigningKey(secrets *vault.Vault, k *stir.SigningKey, stored string, given map[string]any) error {
 	if text, _ := given["private_key"].(string); text != "" {
 		if err := shaken.Seal(secrets, k, text); err != nil {

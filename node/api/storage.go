@@ -44,7 +44,7 @@ func (s *server) purge(ctx context.Context, in *purgeCDRs) (*object[client.Done]
 		return nil, err
 	}
 	if !in.Body.DryRun {
-		return s.remove(ctx, in.Key, b)
+		return s.commitAndConfirm(ctx, in.Key, b)
 	}
 	var p core.Purge
 	var o core.Outcome

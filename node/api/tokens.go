@@ -64,7 +64,7 @@ func (s *server) revokeToken(ctx context.Context, in *deleteNamed) (*object[clie
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "token %q cannot revoke itself", in.ID).
 			WithHint("use another administrator's token to revoke this token")
 	}
-	return s.remove(ctx, in.Key, &fsm.Delete{Entity: core.SubjectToken, ID: in.ID})
+	return s.commitAndConfirm(ctx, in.Key, &fsm.Delete{Entity: core.SubjectToken, ID: in.ID})
 }
 
 // restrict gives a new token its scopes and networks.

@@ -71,7 +71,7 @@ type unlockUser struct {
 }
 
 func (s *server) unlockUser(ctx context.Context, in *unlockUser) (*object[client.Done], error) {
-	return s.remove(ctx, in.Key, &access.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
+	return s.commitAndConfirm(ctx, in.Key, &access.UnlockUser{User: in.ID, RemoveTOTP: in.Body.RemoveTOTP})
 }
 
 // sessions lists the active sign-in sessions. The page size limits the number of users per page, not the number of
@@ -103,5 +103,5 @@ func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session
 
 func (s *server) endSession(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	user, session, _ := strings.Cut(in.ID, ":")
-	return s.remove(ctx, in.Key, &access.EndSession{User: user, Session: session})
+	return s.commitAndConfirm(ctx, in.Key, &access.EndSession{User: user, Session: session})
 }

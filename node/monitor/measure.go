@@ -123,9 +123,9 @@ func drop(now, before, least float64) float64 {
 // is first raised to the given minimum, so that an idle gateway does not show a huge increase.
 func rise(now, before, least float64) float64 { return now/max(before, least) - 1 }
 
-// callCountChange returns a metric for the change in concurrent answered calls, in percent. It compares the current number with
-// the average over the alarm rule's time window. Pass the function drop to measure a decrease, or the function rise to
-// measure an increase. The average is computed from CDRs, so a new leader can use it immediately.
+// callCountChange returns a metric for the change in concurrent answered calls, in percent. It compares the current
+// number with the average over the alarm rule's time window. Pass the function drop to measure a decrease, or the
+// function rise to measure an increase. The average is computed from CDRs, so a new leader can use it immediately.
 func callCountChange(by stats.Dimension, share func(now, before, least float64) float64) measure {
 	return func(ctx context.Context, v *evaluation, r *alarms.AlarmRule) (map[string]float64, error) {
 		traffic, err := v.ended(ctx, by, r.Window)

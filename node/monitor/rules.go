@@ -22,7 +22,7 @@ const (
 	defaultWindow   = 15 * time.Minute
 	defaultMinCalls = 20
 	hysteresis      = 0.1              // as a fraction of the threshold
-	checkGrace   = 10 * time.Second // how long a failed check must last before its alarm opens
+	checkGrace      = 10 * time.Second // how long a failed check must last before its alarm opens
 )
 
 // metric describes a value that alarm rules compare with a threshold. It also holds the defaults of the built-in rule
@@ -33,63 +33,63 @@ type metric struct {
 	low            bool // alarm below the threshold instead of at or above it
 	followsCarrier bool // a carrier outage also triggers this metric
 
-	threshold uint32
-	patience  time.Duration
-	severity  core.Severity
-	disabled  bool // off by default, because no threshold suits everybody
+	threshold  uint32
+	pendingFor time.Duration
+	severity   core.Severity
+	disabled   bool // off by default, because no threshold suits everybody
 
 	text, meaning, next string // text is a format string for the value
 }
 
 var metrics = map[string]metric{
 	"egress-asr": {
-		measure: ratio(stats.Gateway, asr), scope: ofCarrier, low: true, threshold: 15, patience: 5 * time.Minute, severity: core.Major,
+		measure: ratio(stats.Gateway, asr), scope: ofCarrier, low: true, threshold: 15, pendingFor: 5 * time.Minute, severity: core.Major,
 		text: "has an ASR of %.0f%%", meaning: "calls fail or go to more expensive gateways", next: "review the gateway's " +
 			"quality, then contact the carrier: tandem route quality NAME",
 	},
 	"egress-acd": {
-		measure: ratio(stats.Gateway, acd), scope: ofCarrier, low: true, threshold: 15, patience: 10 * time.Minute, severity: core.Minor,
+		measure: ratio(stats.Gateway, acd), scope: ofCarrier, low: true, threshold: 15, pendingFor: 10 * time.Minute, severity: core.Minor,
 		text: "has an ACD of %.0f s", meaning: "callers hang up early, which suggests poor audio or false answer supervision", next: "review the " +
 			"gateway's quality and make a test call: tandem route quality NAME",
 	},
 	"egress-pdd": {
-		measure: ratio(stats.Gateway, pdd), scope: ofCarrier, threshold: 8, patience: 10 * time.Minute, severity: core.Minor,
+		measure: ratio(stats.Gateway, pdd), scope: ofCarrier, threshold: 8, pendingFor: 10 * time.Minute, severity: core.Minor,
 		text: "has a post-dial delay of %.1f s", meaning: "callers may give up before they hear ringing", next: "review the gateway's quality, " +
 			"then contact the carrier: tandem route quality NAME",
 	},
 	"egress-failures": {
-		measure: ratio(stats.Gateway, failures), scope: ofCarrier, threshold: 50, patience: 5 * time.Minute, severity: core.Major,
+		measure: ratio(stats.Gateway, failures), scope: ofCarrier, threshold: 50, pendingFor: 5 * time.Minute, severity: core.Major,
 		text: "fails %.0f%% of its calls", meaning: "the failures come from the carrier's network, not from the callees", next: "review the " +
 			"gateway's quality, then contact the carrier: tandem route quality NAME",
 	},
 	"egress-drop": {
-		measure: callCountChange(stats.Gateway, drop), scope: ofCarrier, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
+		measure: callCountChange(stats.Gateway, drop), scope: ofCarrier, threshold: 80, pendingFor: 3 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% fewer calls than before", meaning: "its calls are failing or going to other gateways", next: "check the gateway " +
 			"and recent changes to its settings: tandem gateway show NAME; tandem user audit search --since 1h",
 	},
 	"egress-rise": {
-		measure: callCountChange(stats.Gateway, rise), scope: ofCarrier, followsCarrier: true, threshold: 200, patience: 2 * time.Minute, severity: core.Warning,
+		measure: callCountChange(stats.Gateway, rise), scope: ofCarrier, followsCarrier: true, threshold: 200, pendingFor: 2 * time.Minute, severity: core.Warning,
 		text: "has %.0f%% more calls than before", meaning: "it is taking over the calls of another gateway, " +
 			"or the traffic is fraudulent", next: "review the quality " +
 			"of the other gateways, and the live calls: tandem route quality; tandem calls list",
 	},
 	"ingress-asr": {
-		measure: ratio(stats.Ingress, asr), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, patience: 5 * time.Minute, severity: core.Minor,
+		measure: ratio(stats.Ingress, asr), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, pendingFor: 5 * time.Minute, severity: core.Minor,
 		text: "has an ASR of %.0f%%", meaning: "the customer's calls are being rejected, " +
 			"or the customer dials invalid numbers", next: "check the end reasons in the CDRs: tandem cdr search --gateway NAME",
 	},
 	"ingress-acd": {
-		measure: ratio(stats.Ingress, acd), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, patience: 10 * time.Minute, severity: core.Warning,
+		measure: ratio(stats.Ingress, acd), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, pendingFor: 10 * time.Minute, severity: core.Warning,
 		text: "has an ACD of %.0f s", meaning: "the cause may be poor audio or an autodialler; carriers may add a surcharge " +
 			"for autodialler traffic", next: "review the gateway's CDRs: tandem cdr search --gateway NAME",
 	},
 	"ingress-drop": {
-		measure: callCountChange(stats.Ingress, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, patience: 3 * time.Minute, severity: core.Minor,
+		measure: callCountChange(stats.Ingress, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, pendingFor: 3 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% fewer calls than before", meaning: "the customer cannot get through, or has moved its traffic to another provider", next: "review the " +
 			"gateway's CDRs, then contact the customer: tandem cdr search --gateway NAME",
 	},
 	"ingress-rise": {
-		measure: callCountChange(stats.Ingress, rise), scope: ofCustomer, threshold: 200, patience: 2 * time.Minute, severity: core.Minor,
+		measure: callCountChange(stats.Ingress, rise), scope: ofCustomer, threshold: 200, pendingFor: 2 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% more calls than before", meaning: "the customer is running a calling campaign, or an attacker is " +
 			"making calls on the customer's account", next: "review the live calls, then contact the customer: tandem calls list",
 	},
@@ -103,22 +103,22 @@ var metrics = map[string]metric{
 		text: "has spent %.2f in its currency", meaning: "somebody may be calling at this customer's expense", next: "review the account's CDRs: tandem cdr search --account NAME",
 	},
 	"illegal-calls": {
-		measure: illegalCalls, threshold: 1000, patience: 5 * time.Minute, severity: core.Warning,
+		measure: illegalCalls, threshold: 1000, pendingFor: 5 * time.Minute, severity: core.Warning,
 		text: "has rejected %.0f unauthorised calls", meaning: "the cause may be a scanner, a customer with a new IP " +
 			"address, or calls to forbidden numbers", next: "check the source " +
 			"addresses in the CDRs: tandem cdr search --reason unknown-source",
 	},
 	"cpu": {
-		measure: gauge, scope: ofNode, threshold: 85, patience: 5 * time.Minute, severity: core.Major,
+		measure: gauge, scope: ofNode, threshold: 85, pendingFor: 5 * time.Minute, severity: core.Major,
 		text: "uses %.0f%% of its CPUs", meaning: "audio may stutter, and the node has no capacity to take " +
 			"over from another node", next: "check which processes use the CPUs of NAME; add CPUs or nodes",
 	},
 	"memory": {
-		measure: gauge, scope: ofNode, threshold: 90, patience: 5 * time.Minute, severity: core.Major,
+		measure: gauge, scope: ofNode, threshold: 90, pendingFor: 5 * time.Minute, severity: core.Major,
 		text: "uses %.0f%% of its memory", meaning: "the kernel may kill the Tandem process", next: "check which processes use the memory of NAME; add memory",
 	},
 	"disk-usage": {
-		measure: gauge, scope: ofNode, threshold: 85, patience: 5 * time.Minute, severity: core.Minor,
+		measure: gauge, scope: ofNode, threshold: 85, pendingFor: 5 * time.Minute, severity: core.Minor,
 		text: "uses %.0f%% of its disk", meaning: "when the disk is full, other nodes must take over this node's calls", next: "enlarge the disk of NAME, or keep CDRs for fewer days",
 	},
 	"rx-packets":   network("receives %.0f packets per second", 500_000),
@@ -126,24 +126,24 @@ var metrics = map[string]metric{
 	"rx-bandwidth": network("receives %.0f Mbit/s", 800),
 	"tx-bandwidth": network("sends %.0f Mbit/s", 800),
 	"sign-ins": {
-		measure: gauge, scope: ofRule, threshold: 10, patience: time.Minute, severity: core.Minor,
+		measure: gauge, scope: ofRule, threshold: 10, pendingFor: time.Minute, severity: core.Minor,
 		text: "rejects %.0f sign-ins per minute", meaning: "somebody is guessing console passwords", next: "block the API port " +
 			"from the Internet, and review the users: tandem user list",
 	},
 	"pending-cdrs": {
-		measure: gauge, scope: ofNode, threshold: 100, patience: time.Minute, severity: core.Major,
+		measure: gauge, scope: ofNode, threshold: 100, pendingFor: time.Minute, severity: core.Major,
 		text: "has %.0f ended calls waiting to be settled", meaning: "the money for these calls stays reserved, and their CDRs are delayed", next: "check the connections between the nodes: tandem cluster raft peers",
 	},
 	"replica-lag": {
-		measure: replicaLag, scope: ofNode, threshold: 10_000, patience: time.Minute, severity: core.Major,
+		measure: replicaLag, scope: ofNode, threshold: 10_000, pendingFor: time.Minute, severity: core.Major,
 		text: "is %.0f entries behind the leader", meaning: "the node would be slow to take over calls", next: "check the disk and the network of NAME: tandem cluster raft peers",
 	},
 	"restart": {
-		measure: restarts, scope: ofNode, threshold: 1, patience: time.Minute, severity: core.Warning,
+		measure: restarts, scope: ofNode, threshold: 1, pendingFor: time.Minute, severity: core.Warning,
 		text: "has restarted at least %.0f time(s)", meaning: "unless the restart was planned, the node crashed or lost its network", next: "read the log on NAME: journalctl -u tandem",
 	},
 	"failover": {
-		measure: addressesAway, scope: ofNode, threshold: 1, patience: 2 * time.Minute, severity: core.Minor,
+		measure: addressesAway, scope: ofNode, threshold: 1, pendingFor: 2 * time.Minute, severity: core.Minor,
 		text: "is not serving %.0f of its service addresses", meaning: "another node is carrying this node's calls in addition to its own", next: "check the state of the nodes: tandem cluster members",
 	},
 	"backup-age": {
@@ -151,7 +151,7 @@ var metrics = map[string]metric{
 		text: "has had no backup for %.0f hours", meaning: "changes since the last backup are lost if all nodes lose their disks", next: "create a backup: tandem cluster backup create FILE",
 	},
 	"undelivered": {
-		measure: undelivered, threshold: 1, patience: 10 * time.Minute, severity: core.Major,
+		measure: undelivered, threshold: 1, pendingFor: 10 * time.Minute, severity: core.Major,
 		text: "has %.0f undelivered messages", meaning: "the recipients of this channel are not being notified of alarms", next: "check the channel's " +
 			"settings and send a test message: tandem alarm channel undelivered; tandem alarm channel test NAME",
 	},
@@ -161,7 +161,7 @@ var metrics = map[string]metric{
 // correspond to 80% of a gigabit link carrying G.711.
 func network(text string, threshold uint32) metric {
 	return metric{
-		measure: gauge, scope: ofNode, threshold: threshold, patience: 2 * time.Minute, severity: core.Minor,
+		measure: gauge, scope: ofNode, threshold: threshold, pendingFor: 2 * time.Minute, severity: core.Minor,
 		text: text, meaning: "the node is being flooded with packets, or carries more audio than its network link can handle", next: "check the traffic on NAME, " +
 			"or raise this rule's threshold if the link is faster than 1 Gbit/s: ip -s link",
 	}
@@ -180,7 +180,7 @@ func ReadyRules() (rules []alarms.AlarmRule) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
 		m := metrics[name]
-		rules = append(rules, alarms.AlarmRule{ID: name, Metric: name, Threshold: m.threshold, For: m.patience, Severity: m.severity, Disabled: m.disabled})
+		rules = append(rules, alarms.AlarmRule{ID: name, Metric: name, Threshold: m.threshold, For: m.pendingFor, Severity: m.severity, Disabled: m.disabled})
 	}
 	return rules
 }

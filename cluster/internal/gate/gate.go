@@ -32,7 +32,7 @@ type Gate struct {
 	storedAt       time.Time // when stored last fired
 	returned       signal    // a follower answers heartbeats again
 	delaySuspended signal    // wakes the heartbeats
-	suspensions    int       // number of calls of Hurry that are not done
+	suspensions    int       // number of calls of SuspendDelay that are not done
 	over           bool
 }
 
@@ -216,7 +216,7 @@ func (g *Gate) LastProgress() time.Time {
 	return g.storedAt
 }
 
-// SuspendDelay turns off the delay of heartbeats until the returned function is called. Linearizable reads use Hurry, because
+// SuspendDelay turns off the delay of heartbeats until the returned function is called. Linearizable reads use it, because
 // they wait for a round of heartbeats.
 func (g *Gate) SuspendDelay() (done func()) {
 	g.mu.Lock()

@@ -19,7 +19,7 @@ import (
 const (
 	crackerIP = "127.0.0.1" // sipvicious always sends from this address
 	scannerIP = "127.0.0.91"
-	trustedIP  = "127.0.0.92"
+	trustedIP = "127.0.0.92"
 	spooferIP = "127.0.0.93"
 )
 
@@ -55,9 +55,9 @@ func (l *lab) runSIPVicious(t *testing.T, tool string, args ...string) string {
 	return string(out)
 }
 
-// sendUnauthenticated sends requests to all nodes from an address that has never authenticated. It gets at most five responses. A
-// later request is answered again, because a new phone at that address must not suffer for requests that were forged in
-// its name.
+// sendUnauthenticated sends requests to all nodes from an address that has never authenticated. It gets at most five
+// responses. A later request is answered again, because a new phone at that address must not suffer for requests that
+// were forged in its name.
 func (l *lab) sendUnauthenticated(t *testing.T) {
 	scanner := newRaw(t, scannerIP)
 	methods := []string{"REGISTER", "INVITE", "OPTIONS", "SUBSCRIBE", "MESSAGE"}

@@ -58,9 +58,9 @@ func TestAddressesStay(t *testing.T) {
 	s.callDuringFaults(office, false, s.strikes()[:3], 5*time.Second)
 }
 
-// callDuringFaults places calls from an office while faults are injected into the nodes, and checks the voice that both sides
-// received. The full-length run kills and restarts each node twice. Customers keep calling the same address if it can
-// move, and otherwise call other nodes.
+// callDuringFaults places calls from an office while faults are injected into the nodes, and checks the voice that both
+// sides received. The full-length run kills and restarts each node twice. Customers keep calling the same address if it
+// can move, and otherwise call other nodes.
 func (s *installed) callDuringFaults(office *host, moves bool, all []nodeFault, gap time.Duration) {
 	s.t.Helper()
 	f := s.call(voicePlan{

@@ -2,8 +2,8 @@
 // trail entries from other nodes, and makes the cluster delete the days that are past their retention period (RULES.md,
 // rule 8).
 //
-// It never stores a CDR that fails verification against the hash chain. The node runs [Keeper.Retain] and calls
-// [Keeper.Fill] and [Keeper.Purge] every [FillEvery].
+// It never stores a CDR that fails verification against the hash chain. The node runs [Maintainer.Retain] and calls
+// [Maintainer.Fill] and [Maintainer.Purge] every [FillEvery].
 package archive
 
 import (
@@ -18,7 +18,7 @@ import (
 	"tandem/node/data/replica"
 )
 
-// Config holds the dependencies of a [Keeper].
+// Config holds the dependencies of a [Maintainer].
 type Config struct {
 	Node    core.NodeID
 	Witness bool
@@ -38,7 +38,7 @@ type Maintainer struct {
 	purgeFailed time.Time // used only by Purge
 }
 
-// New returns a Keeper and registers its handlers for requests from other nodes.
+// New returns a Maintainer and registers its handlers for requests from other nodes.
 func New(cfg Config) *Maintainer {
 	k := &Maintainer{Config: cfg}
 	k.handleFill()

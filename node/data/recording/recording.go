@@ -165,14 +165,14 @@ func (s *Store) flush() (busy bool) {
 	s.mu.Lock()
 	parts := slices.Collect(maps.Keys(s.writing))
 	s.mu.Unlock()
-	noRoom := s.checkDiskSpace()
+	spaceErr := s.checkDiskSpace()
 	for _, p := range parts {
 		c, open := p.tap.Drain(time.Now())
 		if p.end != 0 && c.From > p.end {
 			s.lose(c.From-p.end, errors.New("the disk is too slow"))
 		}
 		p.end = c.To
-		err := noRoom
+		err := spaceErr
 		if err == nil {
 			err = s.write(p, c)
 		}
@@ -192,8 +192,8 @@ func (s *Store) flush() (busy bool) {
 	return len(s.writing)+len(s.listeners) > 0
 }
 
-// checkDiskSpace returns an error if there is no space for recordings: the node has no data directory, the recordings have
-// reached RECORDING_DISK_LIMIT, or the disk is nearly full.
+// checkDiskSpace returns an error if there is no space for recordings: the node has no data directory, the recordings
+// have reached RECORDING_DISK_LIMIT, or the disk is nearly full.
 func (s *Store) checkDiskSpace() error {
 	if s.cfg.Dir == "" {
 		return errors.New("the node has no data directory")

@@ -44,23 +44,23 @@ func (m *Message) decodeH323() (summary, text string) {
 // maskH323 replaces each DTMF digit in an H.323 message with "*", because the digits may be a PIN. A message with
 // digits is encoded again, and therefore loses the fields that package pdu does not know.
 func (m *Message) maskH323() {
-	veiled := false
-	veil := func(digits *string) {
-		*digits, veiled = strings.Repeat("*", len(*digits)), veiled || *digits != ""
+	masked := false
+	maskDigits := func(digits *string) {
+		*digits, masked = strings.Repeat("*", len(*digits)), masked || *digits != ""
 	}
 	var decoded interface{ Encode() ([]byte, error) }
 	if m.Transport == H245 {
 		control, _ := pdu.DecodeControl(m.payload()) // a malformed message stays as it is
-		veil(&control.Digits)
+		maskDigits(&control.Digits)
 		decoded = &control
 	} else if message, err := pdu.Decode(m.payload()); err == nil {
-		veil(&message.Keypad)
+		maskDigits(&message.Keypad)
 		for i := range message.Control {
-			veil(&message.Control[i].Digits)
+			maskDigits(&message.Control[i].Digits)
 		}
 		decoded = message
 	}
-	if veiled {
+	if masked {
 		payload, _ := decoded.Encode() // after a failure, the packet is empty and reveals nothing
 		m.Raw = pdu.Packet(payload)
 	}

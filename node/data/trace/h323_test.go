@@ -62,17 +62,17 @@ func TestH323Ladder(t *testing.T) {
 	}
 }
 
-func TestH323DigitsAreVeiled(t *testing.T) {
+func TestH323DigitsAreMasked(t *testing.T) {
 	messages := h323Call(t)
-	var plain, veiled strings.Builder
-	if err := Text(&veiled, Mask(messages)); err != nil {
+	var plain, masked strings.Builder
+	if err := Text(&masked, Mask(messages)); err != nil {
 		t.Fatal(err)
 	}
 	if err := Text(&plain, messages); err != nil {
 		t.Fatal(err)
 	}
-	if strings.Count(plain.String(), "987") != 3 || veiled.String() != strings.ReplaceAll(plain.String(), "987", "***") {
-		t.Errorf("the messages\n%s\nwere veiled as\n%s", &plain, &veiled)
+	if strings.Count(plain.String(), "987") != 3 || masked.String() != strings.ReplaceAll(plain.String(), "987", "***") {
+		t.Errorf("the messages\n%s\nwere masked as\n%s", &plain, &masked)
 	}
 }
 

@@ -14,7 +14,7 @@ const secrets = `(?im)(\b(?:response|rspauth|reg)\s*=\s*"?|\binline:|^k=[a-z0-9]
 // Mask returns copies of the messages with their secrets masked. Each byte of a secret is replaced by '*', so that
 // lengths stay correct.
 func Mask(messages []Message) []Message {
-	veiler := NewMasker()
+	masker := NewMasker()
 	out := slices.Clone(messages)
 	for i := range out {
 		if out[i].isH323() {
@@ -22,18 +22,18 @@ func Mask(messages []Message) []Message {
 			continue
 		}
 		out[i].Raw = bytes.Clone(out[i].Raw)
-		veiler.Mask(out[i].Raw)
+		masker.Mask(out[i].Raw)
 	}
 	return out
 }
 
-// Masker masks secrets in a stream of messages, as [Veil] does for a slice. It is not safe for concurrent use.
+// Masker masks secrets in a stream of messages, as [Mask] does for a slice. It is not safe for concurrent use.
 type Masker struct {
 	pattern *regexp.Regexp
 	lower   []byte
 }
 
-// NewMasker returns a Veiler, which masks the secrets in SIP messages.
+// NewMasker returns a Masker, which masks the secrets in SIP messages.
 func NewMasker() *Masker { return &Masker{pattern: regexp.MustCompile(secrets)} }
 
 // Mask overwrites the secrets in a raw SIP message, such as digest responses and SRTP keys. It modifies raw in place.

@@ -6,7 +6,7 @@ import (
 )
 
 // A key in an INFO may be a digit of a PIN.
-func TestVeilMasksKeys(t *testing.T) {
+func TestMaskHidesKeys(t *testing.T) {
 	for _, message := range []string{
 		"INFO sip:a SIP/2.0\r\nContent-Type: application/dtmf-relay\r\n\r\nSignal= 7\r\nDuration=160\r\n",
 		"INFO sip:a SIP/2.0\r\nContent-Type: application/dtmf\r\nContent-Length: 1\r\n\r\n7",

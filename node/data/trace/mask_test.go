@@ -6,7 +6,7 @@ import (
 )
 
 // A SIP trace does not reveal the credentials of the call's parties.
-func TestVeil(t *testing.T) {
+func TestMask(t *testing.T) {
 	const text = "INVITE sip:1@x;reg=SECRET SIP/2.0\r\n" +
 		"Contact: <sip:a@x;reg=SECRET>\r\n" +
 		"Authorization: Digest username=\"anna\", realm=\"response\", nonce=\"n\",\r\n RESPONSE = \"SECRET\", algorithm=MD5\r\n" +

@@ -162,8 +162,8 @@ func (c *Checker) addresses(t *Target) []netip.AddrPort {
 	return c.cfg.Resolve(t.Host, t.Via, 0)
 }
 
-// syncTargets updates the table of addresses to match the targets. The first check of a new address is scheduled at a random
-// time within the period, so that three nodes do not probe a thousand gateways simultaneously.
+// syncTargets updates the table of addresses to match the targets. The first check of a new address is scheduled at a
+// random time within the period, so that three nodes do not probe a thousand gateways simultaneously.
 func (c *Checker) syncTargets(now time.Time) {
 	for _, s := range c.peers {
 		s.used = false

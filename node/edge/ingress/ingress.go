@@ -227,15 +227,15 @@ func (f *Filter) mayRegister(from sip.Peer) bool {
 		f.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
 }
 
-// withinCallRate reports whether a new call is within this node's limit of calls per second, MaxCPS. It also counts the call
-// toward that limit.
+// withinCallRate reports whether a new call is within this node's limit of calls per second, MaxCPS. It also counts the
+// call toward that limit.
 func (f *Filter) withinCallRate(now time.Time) bool {
 	most := f.MaxCPS
 	return most <= 0 || f.Admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
 }
 
-// hasCapacity reports whether the cluster has capacity for a new call, before any work is spent on the call. Emergency calls
-// are always admitted.
+// hasCapacity reports whether the cluster has capacity for a new call, before any work is spent on the call. Emergency
+// calls are always admitted.
 func (f *Filter) hasCapacity(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
 	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {

@@ -18,7 +18,7 @@ import (
 // Conn is a TCP connection that another process can take over. It implements [net.Conn] for one reading and one writing
 // goroutine at a time.
 type Conn struct {
-	manager        *Manager
+	manager       *Manager
 	local, remote netip.AddrPort
 
 	// mu guards the fields below and the repair mode of the socket. It is held only for system calls that cannot block.
@@ -50,7 +50,7 @@ func addrPort(a net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
 }
 
-// Save returns a description of the connection for [Keeper.Restore], of less than 100 bytes. The description stays
+// Save returns a description of the connection for [Manager.Restore], of less than 100 bytes. The description stays
 // valid as long as the connection exists, even after a takeover. Save does not change the connection. It fails if the
 // connection is closed or the process lacks a capability.
 func (c *Conn) Save() ([]byte, error) {

@@ -132,7 +132,7 @@ type Copies struct {
 	fds  map[uint64]int // only receive may use it until done is closed
 }
 
-// Hold starts to receive the copies that [Keeper.Share] sends. It takes over the Unix socket.
+// Hold starts to receive the copies that [Manager.Share] sends. It takes over the Unix socket.
 func Hold(from *net.UnixConn) *Copies {
 	c := &Copies{from: from, done: make(chan struct{}), fds: map[uint64]int{}}
 	go c.receive()

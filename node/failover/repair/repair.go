@@ -4,11 +4,11 @@
 // The package owns the sockets of such connections. It never decides which node serves a connection, and never moves
 // an IP address.
 //
-//	c := keeper.Wrap(tcp)
+//	c := manager.Wrap(tcp)
 //	saved, err := c.Save() // commit the result once
 //	err = c.Keep()         // from now on, the death of this process is invisible to the peer
 //	...
-//	c, err = keeper.Restore(saved) // on the node that takes over, before the address arrives
+//	c, err = manager.Restore(saved) // on the node that takes over, before the address arrives
 //
 // Three things would end a connection when its process dies, and each has a remedy:
 //
@@ -34,7 +34,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Manager holds the state that all movable connections of one process share. A process needs only one Keeper. The zero
+// Manager holds the state that all movable connections of one process share. A process needs only one Manager. The zero
 // value is ready for use.
 type Manager struct {
 	mu     sync.Mutex // guards the fields below

@@ -141,8 +141,8 @@ func (g *watcher) read() {
 	}
 }
 
-// keepConnected keeps the watchdog's connections to the other nodes alive until ctx ends. It returns the last status that the
-// watched node reported.
+// keepConnected keeps the watchdog's connections to the other nodes alive until ctx ends. It returns the last status
+// that the watched node reported.
 func (g *watcher) keepConnected(ctx context.Context) Status {
 	var last Status
 	known := true

@@ -38,7 +38,7 @@ const Every = time.Second
 // and usually clear without intervention.
 const (
 	leaseGrace   = 2 * time.Second
-	diskWarning     = time.Second
+	diskWarning  = time.Second
 	hashGrace    = 3 * time.Second // nodes exchange their hashes each second
 	recordsGrace = time.Minute
 	addressGrace = 3 * time.Second
@@ -49,8 +49,8 @@ const (
 	overloadGrace = 2 * time.Second
 )
 
-// The disk space warning is raised when free space is below 10% of the disk and also below freeDiskBytes. That amount is
-// about what a node writes in a few days.
+// The disk space warning is raised when free space is below 10% of the disk and also below freeDiskBytes. That amount
+// is about what a node writes in a few days.
 const (
 	freeDiskShare = 10
 	freeDiskBytes = 2 << 30
@@ -83,7 +83,7 @@ type Checker struct {
 	Links     *address.Uplinks
 	Throttle  *admission.Throttle
 	Gateways  *gateways.Directory // nil on a node that handles no calls
-	DiskSpace      DiskSpace                // nil if the free disk space is unknown
+	DiskSpace DiskSpace           // nil if the free disk space is unknown
 	Logger    *slog.Logger
 
 	balances balanceScan // used only by Check

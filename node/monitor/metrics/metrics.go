@@ -70,7 +70,7 @@ type Sources struct {
 	RefusedSignIns func() uint64
 	// RejectedNotices returns the number of payment providers' notices that this node has rejected.
 	RejectedNotices func() uint64
-	Visitors        func() uint64            // number of rejected HTTP connections
+	HTTPRejected    func() uint64            // number of rejected HTTP connections
 	Unacknowledged  func() map[string]uint64 // answered calls without an ACK, by mapping gateway
 	Broken          func() uint64            // snapshots whose records do not match the stored hash
 	BadBackups      func() uint64            // backups that failed verification
@@ -312,8 +312,8 @@ func (s *scrape) api(from *Sources) {
 	if from.RejectedNotices != nil {
 		s.add(PaymentNoticesRejectedTotal, float64(from.RejectedNotices()))
 	}
-	if from.Visitors != nil {
-		s.add(HTTPRefusedTotal, float64(from.Visitors()))
+	if from.HTTPRejected != nil {
+		s.add(HTTPRefusedTotal, float64(from.HTTPRejected()))
 	}
 	if from.Throttled != nil {
 		for resource, n := range from.Throttled() {

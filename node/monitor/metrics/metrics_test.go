@@ -83,7 +83,7 @@ func sources(t *testing.T) Sources {
 		RejectedNotices: func() uint64 { return 1 },
 		Panics:          func() uint64 { return 0 },
 		DeniedWaivers:   func() uint64 { return 0 },
-		Visitors:        func() uint64 { return 1 },
+		HTTPRejected:    func() uint64 { return 1 },
 		Version:         "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, RAS: &gatekeeper.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
 		H323: func() []*h323.Stats { return []*h323.Stats{{}, {}} },
 		SIP:  func() []*sip.Stats { return []*sip.Stats{endpoint, endpoint} },

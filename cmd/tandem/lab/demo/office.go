@@ -70,7 +70,8 @@ func office() (bodies []core.Body) {
 	return append(bodies, &ledger.BuyPackage{Account: phoneCustomer, Package: "uk-500", Actor: "admin"})
 }
 
-// createLiveObjects creates the objects that need a running cluster: passwords, uploaded files, and a sink on one of the nodes.
+// createLiveObjects creates the objects that need a running cluster: passwords, uploaded files, and a sink on one of
+// the nodes.
 func createLiveObjects(ctx context.Context, cluster *local.Cluster) error {
 	c := cluster.Client()
 	var errs []error

@@ -45,14 +45,14 @@ func Showcase(ctx context.Context, cfg Config) (err error) {
 
 // welcome finishes setting up the demo cluster and prints suggestions for what the user can try.
 func welcome(ctx context.Context, cluster *local.Cluster, show *show) error {
-	guest := customers[0].id
-	for user, role := range map[string]string{guest: access.RolePortal, reseller: access.RoleAgent} {
+	portalUser := customers[0].id
+	for user, role := range map[string]string{portalUser: access.RolePortal, reseller: access.RoleAgent} {
 		settings := client.Patch{"role": role, "account": user, "password": cluster.Password()}
 		if _, err := cluster.Client().CreateObject(ctx, fsm.EntityOf(core.SubjectUser), user, settings); err != nil {
 			return err
 		}
 	}
-	show.event("to see the console as a customer, sign in as %s; as a reseller, sign in as %s; the password is the same", guest, reseller)
+	show.event("to see the console as a customer, sign in as %s; as a reseller, sign in as %s; the password is the same", portalUser, reseller)
 	if err := errors.Join(createLiveObjects(ctx, cluster), awaitVoters(ctx, cluster)); err != nil {
 		return err
 	}
