@@ -29,7 +29,7 @@ func newGroup(ctx context.Context, log *slog.Logger) *group {
 	return g
 }
 
-// run is like vital, but starts the function again after a panic.
+// run is like goCritical, but starts the function again after a panic.
 func (g *group) run(name string, job func(context.Context) error) {
 	g.goCritical(name, func(ctx context.Context) (err error) {
 		contain.Restart(ctx, g.log, name, func() { err = job(ctx) })
@@ -38,7 +38,7 @@ func (g *group) run(name string, job func(context.Context) error) {
 }
 
 // goCritical calls the function part in a new goroutine. If the function fails, name is added to the error. If it
-// panics, the process ends and another node takes over, so a vital part must contain the panics of single requests
+// panics, the process ends and another node takes over, so such a part must contain the panics of single requests
 // itself.
 func (g *group) goCritical(name string, part func(context.Context) error) {
 	g.wg.Go(func() {

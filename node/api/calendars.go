@@ -1,8 +1,6 @@
 package api
 
 import (
-	_ "time/tzdata" // embeds all time zones, so that the node does not depend on the host's database
-
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm/rates"

@@ -3,7 +3,7 @@ package api
 import (
 	"regexp"
 	"time"
-	_ "time/tzdata"
+	_ "time/tzdata" // embeds all time zones, so that the node does not depend on the host's database
 
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"

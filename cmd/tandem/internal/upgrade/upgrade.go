@@ -84,7 +84,7 @@ func (d *StepError) Unwrap() error { return d.Err }
 // Run upgrades the nodes one by one, the leader last. It skips nodes that are already recorded as upgraded. Unless
 // KeepLevel is set, it then raises the cluster to the highest feature level that all nodes support.
 //
-// Run returns a *Doubt error if a step fails, and ErrPaused if a pause was requested.
+// Run returns a *StepError if a step fails, and ErrPaused if a pause was requested.
 func Run(ctx context.Context, cfg Config) error {
 	cfg.Waits = cfg.Waits.withDefaults()
 	r := &run{Config: cfg}
@@ -158,7 +158,7 @@ func (r *run) roll(ctx context.Context, node client.Node, restarted bool) error 
 	return r.Store.Done(node.Node)
 }
 
-// stop saves the reason why the upgrade has stopped, and returns that reason as an error of type *Doubt.
+// stop saves the reason why the upgrade has stopped, and returns that reason as an error of type *StepError.
 func (r *run) stop(node, step string, err error, next string) error {
 	d := &StepError{Node: node, Step: step, Err: err, Next: fill(next, node)}
 	if serr := r.Store.Stopped(d.Error()); serr != nil {
