@@ -20,6 +20,7 @@ import (
 	"tandem/media/codec"
 	"tandem/media/kernel"
 	"tandem/media/record"
+	"tandem/media/sdp"
 )
 
 // TestKernelSuite runs the other tests of the package. With the tag e2e, every datagram on their simulated network
@@ -135,7 +136,7 @@ func TestKernelMovesStreams(t *testing.T) {
 		},
 		"srtp": func(w *world, s *Session) func() {
 			secured := at(carrier + ":5000")
-			secured.Crypto.Suite = SuiteNone + 1
+			secured.Crypto.Suite = sdp.SuiteNone + 1
 			w.setRemote(s, B, secured)
 			return func() { w.setRemote(s, B, at(carrier+":5000")) }
 		},

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "83aa681ce0d5"
+const Fingerprint = "24ebca69e64c"
