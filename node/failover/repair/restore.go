@@ -2,6 +2,7 @@ package repair
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,7 +92,8 @@ type restoration struct {
 	learner     *learner
 	prober      *prober
 	placeholder *os.File
-	placed      bool // the placeholder is connected
+	placed      bool  // the placeholder is connected
+	blocked     error // why the socket of an earlier connection could not be removed, or nil
 }
 
 // begin creates the placeholder, a muted socket that prevents resets, and starts to collect the peer's segments.
@@ -100,7 +102,11 @@ func (k *Manager) begin(d description) (r *restoration, err error) {
 	if r.placeholder, err = d.placeholder(); err != nil {
 		return nil, err
 	}
-	if err = r.place(); err == nil {
+	if err = r.place(); err == nil && !r.placed {
+		r.blocked = d.destroyClosed()
+		err = r.place()
+	}
+	if err == nil {
 		r.prober, err = k.join(r.learner)
 	}
 	if err != nil {
@@ -146,7 +152,7 @@ func (r *restoration) run(ctx context.Context) (tcp *net.TCPConn, early []byte, 
 func (r *restoration) learn(ctx context.Context) error {
 	for !r.placed {
 		if !sleep(ctx, heldPoll+heldPollEach*time.Duration(r.manager.learners(r.prober))) {
-			return errHeld
+			return cmp.Or(r.blocked, errHeld)
 		}
 		if err := r.place(); err != nil {
 			return err
