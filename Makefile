@@ -79,7 +79,7 @@ test: ## run the tests of all packages, with long tests shortened; needs only Go
 # The targets race-node, demo-plants and e2e depend on real time, so they run afterwards on an idle machine.
 .PHONY: acceptance
 acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests; as root, it installs missing programs
-	@$(MAKE) --no-print-directory -j 2 -O long race swarm repeat alone plants planted fuzz oracles SEEDS=24 RUNS=120 FUZZTIME=2000x FUZZ='./sip ./sip/h323/per ./sip/h323/pdu ./media ./media/sdp ./media/codec ./media/codec/internal/g729'
+	@$(MAKE) --no-print-directory -j 2 -O long race swarm repeat alone plants planted fuzz oracles SEEDS=24 RUNS=120 FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/codec ./media/codec/internal/g729'
 	@$(MAKE) --no-print-directory race-node demo-plants e2e
 
 .PHONY: long

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tandem/fsm"
@@ -31,6 +32,7 @@ type streams struct {
 	port      uint16
 	options   h323.Options // for all gateways
 	stuck     bool         // connections cannot be restored
+	delay     atomic.Int64 // nanoseconds that each message takes to arrive
 }
 
 // streamEnd is one end of a connection.
@@ -40,6 +42,7 @@ type streamEnd struct {
 	in            chan []byte
 	closed        chan struct{}
 	peer          *streamEnd
+	delay         *atomic.Int64
 	close         func()
 }
 
@@ -58,6 +61,7 @@ func (c *streamConn) Read(b []byte) (int, error) {
 	if len(c.rest) == 0 {
 		select {
 		case c.rest = <-c.in:
+			time.Sleep(time.Duration(c.delay.Load()))
 		case <-c.abandoned:
 			return 0, net.ErrClosed
 		case <-c.closed:
@@ -129,7 +133,7 @@ func (s *streams) dial(from netip.Addr, to netip.AddrPort) (net.Conn, error) {
 	}
 	s.port++
 	end := func(local, remote netip.AddrPort) *streamEnd {
-		e := &streamEnd{local: local, remote: remote, in: make(chan []byte, 1000), closed: make(chan struct{})}
+		e := &streamEnd{local: local, remote: remote, delay: &s.delay, in: make(chan []byte, 1000), closed: make(chan struct{})}
 		e.close = sync.OnceFunc(func() { close(e.closed) })
 		s.ends[local.String()+remote.String()] = e
 		return e

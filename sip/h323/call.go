@@ -13,6 +13,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/sip"
+	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
 )
 
@@ -57,14 +58,13 @@ type call struct {
 	received   chan func()      // events from the call's own goroutines
 	tasks      sync.WaitGroup
 
-	state
+	savedState
 	options Options
 	sipSide
 	progress
 	negotiation
 
-	signalling, control *link // control is nil unless H.245 has its own connection
-	ended               bool
+	signalling, control *link  // control is nil unless H.245 has its own connection
 	admitted            func() // tells the gatekeeper that the call has ended; may be nil
 	window              time.Time
 	messages            int // number received in the current one-second window
@@ -85,6 +85,9 @@ func (a *Adapter) newCall(id string, peer netip.AddrPort, incoming bool) *call {
 	return c
 }
 
+// ended reports whether the call is over on this node, or is being released.
+func (c *call) ended() bool { return c.Call == state.CallReleasing || c.Call == state.CallReleased }
+
 // run handles the events of the call until it ends.
 func (c *call) run(first func()) {
 	contained := func(work func()) error { return contain.Do(c.a.cfg.Logger, "H.323 call", work) }
@@ -103,8 +106,8 @@ func (c *call) serve(first func()) {
 	if c.a.cfg.Options != nil {
 		c.options = c.a.cfg.Options(c.peer, c.Incoming)
 	}
-	for first(); !c.ended; {
-		if c.advance(); c.ended {
+	for first(); !c.ended(); {
+		if c.advance(); c.ended() {
 			break
 		}
 		select {
@@ -128,7 +131,7 @@ func (c *call) advance() {
 		c.handOver()
 	}
 	for _, step := range [...]func(){c.advanceSetup, c.advanceControl, c.flush, c.advanceDialog} {
-		if !c.ended && c.signalling != nil {
+		if !c.ended() && c.signalling != nil {
 			step()
 		}
 	}
@@ -139,7 +142,7 @@ func (c *call) after(d time.Duration, f func()) *time.Timer {
 	a, id := c.a, c.id
 	return time.AfterFunc(d, func() {
 		a.post(id, func(to *call) {
-			if to == c && !c.ended {
+			if to == c && !c.ended() {
 				f()
 			}
 		})
@@ -209,11 +212,11 @@ func (c *call) read(l *link, payload []byte, err error) {
 
 // withinRate counts a message, and releases the call if the peer sends too many.
 func (c *call) withinRate() bool {
-	if c.messages++; c.messages > maxRate && !c.ended {
+	if c.messages++; c.messages > maxRate && !c.ended() {
 		c.a.stats.Limited.Add(1)
 		c.release(causeProtocol)
 	}
-	return !c.ended
+	return !c.ended()
 }
 
 func (c *call) decode(l *link, payload []byte) error {
@@ -225,7 +228,7 @@ func (c *call) decode(l *link, payload []byte) error {
 		return err
 	}
 	m, err := pdu.Decode(payload)
-	if err == nil && !c.began { // the CDR shows the Call-ID, so it should contain the identifier that the caller knows
+	if err == nil && c.Call == state.CallNull { // the CDR shows the Call-ID, so it should contain the identifier that the caller knows
 		c.a.rename(c, hex.EncodeToString(m.CallID[:])+"@"+c.id)
 	}
 	if c.trace(l, false, payload); err == nil {
@@ -244,7 +247,7 @@ func (c *call) write(l *link, m interface{ Encode() ([]byte, error) }) {
 		c.trace(l, true, payload)
 		_, err = l.Write(pdu.Packet(payload))
 	}
-	if err != nil && !c.ended {
+	if err != nil && !c.ended() {
 		c.end(causeTemporary)
 	}
 }
@@ -257,11 +260,12 @@ func (c *call) trace(l *link, sent bool, payload []byte) {
 
 // release ends the call on both sides with a Q.850 cause.
 func (c *call) release(cause uint8) {
-	if c.ended {
+	if c.ended() {
 		return
 	}
-	if c.ended = true; c.signalling != nil && c.began {
-		if c.queued = nil; c.started {
+	c.Call.On(state.CallRelease)
+	if c.signalling != nil && c.Call == state.CallReleasing {
+		if c.queued = nil; c.Determination != state.MasterIdle {
 			c.sendControl(pdu.Control{Kind: pdu.EndSession})
 		}
 		c.send(&pdu.Message{Type: pdu.ReleaseComplete, Cause: cause})
@@ -271,7 +275,7 @@ func (c *call) release(cause uint8) {
 
 // end closes the connections of a call that the peer has released or can no longer use, and ends the SIP dialog.
 func (c *call) end(cause uint8) {
-	c.ended = true
+	c.Call.On(state.CallEnd)
 	c.closeLinks(net.Conn.Close)
 	c.endDialog(sip.StatusOf(cause), cause)
 	if c.admitted != nil {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
 )
 
@@ -13,25 +14,35 @@ const firstChannel = 100
 
 // mediaReady reports whether the channel to the device is open, and the channels match the switch's SDP (c.local).
 func (c *call) mediaReady() bool {
-	return c.Sending != 0 && !c.opening && !c.switching && c.Ours.get() == c.local.rtp && (c.guessing || c.local.supports(c.Format))
+	return c.Send == state.SendOpen && c.mode == state.ModeIdle && c.Ours.get() == c.local.rtp && (c.tentative || c.local.supports(c.Format))
 }
+
+// settled reports whether H.245 has nothing more to do for the switch's SDP.
+func (c *call) settled() bool {
+	return c.mediaReady() || c.held() && c.mode == state.ModeIdle && (c.tentative || c.local.supports(c.Format))
+}
+
+// hasSendChannel reports whether our channel to the device is open or being opened.
+func (c *call) hasSendChannel() bool { return c.Send == state.SendOpening || c.Send == state.SendOpen }
 
 // expectMedia releases the call unless its channels are ready in time. Otherwise the caller would pay for silence.
 func (c *call) expectMedia() {
 	c.attempts++
 	if attempt := c.attempts; !c.mediaReady() {
-		c.expect(mediaTimeout, func() bool { return c.attempts != attempt || c.Held || c.Sending != 0 && !c.opening && !c.switching })
+		c.expect(mediaTimeout, func() bool {
+			return c.attempts != attempt || c.held() || c.Send == state.SendOpen && c.mode == state.ModeIdle
+		})
 	}
 }
 
 // describe returns the device's media parameters, for the SDP that we send to the switch's SIP call logic.
 func (c *call) describe() stream {
-	s := stream{rtp: c.RTP.get(), rtcp: c.RTCP.get(), format: c.Format, events: c.local.events, held: c.Held}
+	s := stream{rtp: c.RTP.get(), rtcp: c.RTCP.get(), format: c.Format, events: c.local.events, held: c.held()}
 	if !s.rtp.IsValid() { // placeholder until H.245 supplies the RTP port; no other call uses this UDP port
 		s.rtp = netip.AddrPortFrom(c.peer.Addr(), Port)
 	}
-	if c.wish != nil {
-		s.format = wished(c.wish)
+	if c.peerRequest != nil && c.offer == nil { // an SDP answer cannot propose another format
+		s.format = requestedFormat(c.peerRequest)
 	}
 	if s.format.Codec != pdu.T38 {
 		s.format.Milliseconds = 0 // our SDP has no packet time
@@ -45,8 +56,8 @@ func (c *call) describe() stream {
 	return s
 }
 
-// wished returns the format of an OpenChannel or the first format of a RequestMode.
-func wished(m *pdu.Control) pdu.Format {
+// requestedFormat returns the format of an OpenChannel or the first format of a RequestMode.
+func requestedFormat(m *pdu.Control) pdu.Format {
 	if m.Kind == pdu.OpenChannel || len(m.Formats) == 0 {
 		return m.Channel.Format
 	}
@@ -57,24 +68,34 @@ func wished(m *pdu.Control) pdu.Format {
 func (c *call) followSDP() {
 	open := c.Format.Codec != pdu.UnknownCodec
 	switch {
-	case c.unsure:
-		c.unsure, c.Sending = false, c.nextChannel()
+	case c.Send == state.SendUnknown:
+		c.Sending = c.nextChannel()
 		c.reopen()
-	case !open || c.switching || c.wish != nil:
-	case c.Held && !c.local.supports(c.Format):
-		c.Format, _ = c.common(false)
+	case c.mode == state.ModePending, c.peerRequest != nil && c.offer == nil:
+	case c.peerRequest != nil && c.Send == state.SendSuspended: // the master insists on its own format
+		c.rejectOffer()
+	case c.held() && !c.local.supports(c.Format):
+		if format, ok := c.common(false); ok {
+			c.changeMode(format)
+		} else if c.offer != nil {
+			c.rejectOffer()
+		}
+	case !open:
 	case c.local.isFax() != (c.Format.Codec == pdu.T38):
 		if format, ok := c.common(false); ok {
-			c.switching = true
+			c.announceFormat(format)
+			c.mode.On(state.ModeRequest)
 			c.request(pdu.Control{Kind: pdu.RequestMode, Formats: []pdu.Format{format}})
-		} else if c.known {
-			c.refuseOffer()
+			c.modeSequence = c.sequence
+			c.expectMedia()
+		} else if c.hasCapabilities() {
+			c.rejectOffer()
 		}
-	case c.Ours.get() != c.local.rtp && c.Receiving != 0, !c.guessing && !c.local.supports(c.Format):
+	case c.Ours.get() != c.local.rtp && c.Receive == state.ReceiveOpen, !c.tentative && !c.local.supports(c.Format):
 		if _, ok := c.common(false); ok {
 			c.reopen()
-		} else if c.known {
-			c.refuseOffer()
+		} else if c.hasCapabilities() {
+			c.rejectOffer()
 		}
 	default:
 		c.Ours = addressOf(c.local.rtp)
@@ -86,8 +107,13 @@ func (c *call) followSDP() {
 func (c *call) reopen() {
 	c.request(pdu.Control{Kind: pdu.Capabilities, Empty: true})
 	c.closeChannel()
-	c.Format, c.Receiving, c.muted = pdu.Format{}, 0, false
-	c.started, c.determined, c.announced = false, false, false
+	c.Format = pdu.Format{}
+	if c.held() { // no channel will select the format for our SDP
+		c.Format, _ = c.common(false)
+	}
+	c.Send.On(state.SendResume)
+	c.Receive.On(state.ReceiveReset)
+	c.restartNegotiation()
 	c.expectMedia()
 }
 
@@ -100,125 +126,179 @@ func (c *call) nextChannel() uint16 {
 // different codec for each direction. If the device has not chosen the codec yet, the H.245 master's order of
 // preference decides.
 func (c *call) openChannel() {
-	format, ok := c.common(!c.Master && !c.guessing)
+	format, ok := c.common(!c.Master && !c.tentative)
 	theirs := c.Formats.audio()
 	chosen := c.local.supports(c.Format) && position(theirs, c.Format) >= 0 // by a RequestMode, or before a hold
-	if chosen || c.Receiving != 0 || c.Format.Codec == pdu.T38 {
+	if chosen || c.Receive == state.ReceiveOpen || c.Format.Codec == pdu.T38 {
 		if format, ok = c.Format, true; position(theirs, format) >= 0 {
 			format.Milliseconds = min(format.Milliseconds, theirs[position(theirs, format)].Milliseconds)
 		}
-	} else if !ok && c.guessing && len(theirs) > 0 {
+	} else if !ok && c.tentative && len(theirs) > 0 {
 		format, ok = theirs[0], true
 	}
 	if !ok {
-		c.release(causeIncompatible)
+		if c.rejectOffer(); !c.ended() {
+			c.LocalCaps.On(state.LocalCapsReset)
+			c.advanceControl() // with the previous SDP
+		}
 		return
 	}
-	c.Format, c.Ours, c.Sending, c.opening = format, addressOf(c.local.rtp), c.nextChannel(), true
+	if c.Receive != state.ReceiveOpen {
+		c.Ours = addressOf(c.local.rtp)
+	}
+	c.announceFormat(format)
+	c.Format, c.Sending = format, c.nextChannel()
+	c.Send.On(state.SendRequest)
 	c.sendControl(pdu.Control{Kind: pdu.OpenChannel, Channel: c.channel(c.Sending, format, false, false)})
 }
 
 func (c *call) closeChannel() {
-	if c.Sending != 0 {
+	if c.hasSendChannel() || c.Send == state.SendUnknown {
 		c.sendControl(pdu.Control{Kind: pdu.CloseChannel, Channel: pdu.Channel{Number: c.Sending}})
 	}
-	c.Sending, c.opening = 0, false
+	c.Send.On(state.SendClose)
 }
 
 // onChannel handles the H.245 messages that open, close or change channels.
 func (c *call) onChannel(m pdu.Control) {
 	number := pdu.Channel{Number: m.Channel.Number}
-	ours := c.Sending != 0 && m.Channel.Number == c.Sending
+	ours := c.hasSendChannel() && m.Channel.Number == c.Sending
 	switch {
 	case m.Kind == pdu.OpenChannel, m.Kind == pdu.RequestMode:
-		c.onWish(m)
+		c.onPeerRequest(m)
 	case m.Kind == pdu.OpenChannelAck && ours && !m.Channel.RTP.IsValid():
 		c.release(causeProtocol)
 	case m.Kind == pdu.OpenChannelAck && ours:
-		c.opening, c.RTP, c.RTCP = false, addressOf(m.Channel.RTP), addressOf(m.Channel.RTCP)
-	case m.Kind == pdu.OpenChannelReject && ours && m.Conflict && c.Receiving == 0:
-		c.Sending, c.opening, c.muted = 0, false, true // the master's own channel will tell us the codec
+		c.Send.On(state.SendAccept)
+		c.RTP, c.RTCP = addressOf(m.Channel.RTP), addressOf(m.Channel.RTCP)
+	case m.Kind == pdu.OpenChannelReject && ours && m.Conflict && (c.Receive != state.ReceiveOpen || c.peerRequest != nil):
+		c.expectChannel()
+		c.Send.On(state.SendClose)
+		c.Send.On(state.SendSuspend) // the master's own channel will tell us the codec
 	case m.Kind == pdu.OpenChannelReject && ours:
-		c.release(causeIncompatible)
+		c.Send.On(state.SendClose)
+		c.rejectOffer()
 	case m.Kind == pdu.CloseChannel:
 		c.sendControl(pdu.Control{Kind: pdu.CloseChannelAck, Channel: number})
 		if m.Channel.Number == c.Receiving {
-			c.Receiving = 0
+			c.Receive.On(state.ReceiveClose)
+		}
+		if r := c.peerRequest; r != nil && r.Kind == pdu.OpenChannel && r.Channel.Number == m.Channel.Number {
+			c.peerRequest = nil // the device has withdrawn its request
 		}
 	case m.Kind == pdu.RequestCloseChannel:
 		c.sendControl(pdu.Control{Kind: pdu.RequestCloseChannelAck, Channel: number})
 		if ours {
 			c.closeChannel()
-			c.muted = true
+			c.Send.On(state.SendSuspend)
 		}
-	case m.Kind == pdu.RequestModeAck && c.switching:
-		c.closeChannel()
-		c.Format, _ = c.common(false)
-		c.switching, c.Receiving = false, 0
-	case (m.Kind == pdu.RequestModeReject || m.Kind == pdu.NotSupported) && c.switching:
-		c.switching = false
-		c.refuseOffer()
+	case m.Kind == pdu.RequestModeAck && c.mode == state.ModePending && m.Sequence == c.modeSequence:
+		c.mode.On(state.ModeFinish)
+		format, _ := c.common(false)
+		c.changeMode(format)
+	case (m.Kind == pdu.RequestModeReject && m.Sequence == c.modeSequence || m.Kind == pdu.NotSupported) && c.mode == state.ModePending:
+		c.mode.On(state.ModeFinish)
+		c.rejectOffer()
 	}
 }
 
-// onWish handles the device's request to open a channel or to change the mode.
-func (c *call) onWish(m pdu.Control) {
+// onPeerRequest handles the device's request to open a channel or to change the mode.
+func (c *call) onPeerRequest(m pdu.Control) {
 	if i := slices.IndexFunc(m.Formats, c.local.supports); i > 0 {
 		m.Formats = m.Formats[i:]
 	}
-	format := wished(&m)
-	conflict := m.Kind == pdu.OpenChannel && c.Master && c.Sending != 0 && c.Receiving == 0 &&
+	format := requestedFormat(&m)
+	conflict := m.Kind == pdu.OpenChannel && c.Master && c.hasSendChannel() && c.Receive != state.ReceiveOpen &&
 		isAudio(format.Codec) && isAudio(c.Format.Codec) && !compatible(format, c.Format)
 	if format.Codec == pdu.UnknownCodec || conflict {
 		c.reject(&m, conflict)
 		return
 	}
-	if c.wish != nil {
-		c.reject(c.wish, false)
+	if c.peerRequest != nil {
+		c.rejectPeerRequest()
 	}
-	c.wish, c.fastRefused, c.Proposing = &m, c.fastRefused || c.Proposing, false // H.323 section 8.1.7.2
+	c.peerRequest = &m
+	c.Fast.On(state.FastRefuse) // H.323 section 8.1.7.2
 	if c.local.valid() && c.hasControl() {
-		c.grantWish() // the next message in the same packet may depend on it
+		c.acceptPeerRequest() // the next message in the same packet may depend on it
 	}
 }
 
-// grantWish accepts the device's pending OpenChannel or RequestMode if the switch's SDP includes the requested format.
+// acceptPeerRequest accepts the device's pending OpenChannel or RequestMode if the switch's SDP includes the requested format.
 // Otherwise the request waits for the re-INVITE that advanceDialog sends. If the call is not answered yet, a re-INVITE
 // is impossible, so the request is rejected.
-func (c *call) grantWish() {
-	m := c.wish
+func (c *call) acceptPeerRequest() {
+	m := c.peerRequest
 	if m == nil {
 		return
 	}
-	format := wished(m)
-	if !c.local.supports(format) && !(c.guessing && isAudio(format.Codec)) {
-		if !c.confirmed {
-			c.refuseWish()
+	format := requestedFormat(m)
+	if !c.local.supports(format) && !(c.tentative && isAudio(format.Codec)) {
+		if !c.established() {
+			c.rejectPeerRequest()
 		}
 		return
 	}
+	if c.established() && c.ownRequest == state.RequestPending && !compatible(format, c.described.format) {
+		return // the answer to our re-INVITE is about to replace the switch's SDP
+	}
+	c.peerRequest = nil
+	c.mode.On(state.ModeFinish)
+	c.Send.On(state.SendResume)
 	if m.Kind == pdu.RequestMode {
+		c.announceFormat(format)
 		c.sendControl(pdu.Control{Kind: pdu.RequestModeAck, Sequence: m.Sequence})
+		format.Milliseconds = cmp.Or(format.Milliseconds, formatOf(format.Codec, 0).Milliseconds)
 	} else {
-		c.Receiving = m.Channel.Number
-		c.sendControl(pdu.Control{Kind: pdu.OpenChannelAck, Channel: c.channel(c.Receiving, format, true, false)})
+		c.sendControl(pdu.Control{Kind: pdu.OpenChannelAck, Channel: c.channel(m.Channel.Number, format, true, false)})
 	}
 	if !compatible(format, c.Format) {
-		c.closeChannel()
-		if c.Format = format; m.Kind == pdu.RequestMode {
-			c.Receiving = 0
-			c.Format.Milliseconds = cmp.Or(format.Milliseconds, formatOf(format.Codec, 0).Milliseconds)
-		}
-		if c.Connected {
-			c.expectMedia()
-		}
+		c.changeMode(format)
 	}
-	c.wish, c.muted, c.switching, c.Ours = nil, false, false, addressOf(c.local.rtp)
+	if m.Kind == pdu.OpenChannel {
+		c.Receiving, c.Ours, c.recoveries = m.Channel.Number, addressOf(c.local.rtp), 0
+		c.Receive.On(state.ReceiveAccept)
+	}
 }
 
-func (c *call) refuseWish() {
-	c.reject(c.wish, false)
-	c.wish = nil
+// changeMode selects another format, for which both sides must open new channels.
+func (c *call) changeMode(format pdu.Format) {
+	c.closeChannel()
+	c.Format = format
+	c.Send.On(state.SendResume)
+	c.expectChannel()
+	if c.Call == state.CallActive {
+		c.expectMedia()
+	}
+}
+
+// expectChannel negotiates both channels again unless the device opens a new channel in time. H.245 does not oblige a
+// device to try again after a rejection, or to change its own channel when ours changes.
+func (c *call) expectChannel() {
+	c.Receive.On(state.ReceiveExpect)
+	c.channelWaits++
+	wait := c.channelWaits
+	c.after(channelTimeout, func() {
+		switch {
+		case wait != c.channelWaits || c.Receive != state.ReceiveExpected || c.held():
+		case c.peerRequest != nil || c.mode == state.ModePending || c.Call != state.CallActive:
+			c.expectChannel()
+		case c.recoveries == maxRecoveries:
+			c.a.stats.Timeouts.Add(1)
+			c.release(causeIncompatible)
+		default:
+			c.recoveries++
+			c.reopen()
+		}
+	})
+}
+
+func (c *call) rejectPeerRequest() {
+	c.reject(c.peerRequest, false)
+	if c.peerRequest.Kind == pdu.OpenChannel && c.Receive != state.ReceiveOpen {
+		c.expectChannel()
+	}
+	c.peerRequest = nil
 }
 
 // reject rejects an OpenChannel or a RequestMode.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/chaos/contain"
+	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
 )
 
@@ -19,10 +20,14 @@ const (
 	maxQueued = 32
 	// maxDials limits how often a call tries to open an H.245 connection, because the peer chooses the host and port.
 	maxDials = 3
-	// patience is how long we wait for the peer's next step before we proceed without it.
-	patience = time.Second
+	// stepTimeout is how long we wait for the peer's next step before we proceed without it.
+	stepTimeout = time.Second
 	// mediaTimeout is how long a connected call may be without an open channel to the device.
 	mediaTimeout = 10 * time.Second
+	// channelTimeout is how long the device may take to replace its channel before we negotiate both channels again.
+	channelTimeout = 3 * time.Second
+	// maxRecoveries limits how often in a row we negotiate again after a channelTimeout.
+	maxRecoveries = 2
 )
 
 // capability is a format that the device has announced or proposed. It omits the parameters that we do not use.
@@ -71,54 +76,68 @@ func (cs *capabilities) audio() (formats []pdu.Format) {
 
 // negotiation tracks the H.245 procedures of a call.
 type negotiation struct {
-	offered    netip.AddrPort // where the peer accepts an H.245 connection
-	source     netip.Addr     // the caller's own address; differs from the peer's if a gatekeeper routes the call
-	connecting bool           // we listen for an H.245 connection, or are opening one
-	dials      int            // the number of H.245 connections that we have tried to open
-	queued     []pdu.Control  // messages that wait to be tunnelled
+	offered      netip.AddrPort // where the peer accepts an H.245 connection
+	source       netip.Addr     // the caller's own address; differs from the peer's if a gatekeeper routes the call
+	controlState state.Control
+	dials        int           // the number of H.245 connections that we have tried to open
+	queued       []pdu.Control // messages that wait to be tunnelled
 
-	sequence   uint8
-	random     uint32 // our number in the master-slave determination
-	started    bool   // we have begun the master-slave determination
-	determined bool
-	announced  bool // we have sent our capabilities
-	known      bool // we have received the device's capabilities
-	mustAsk    bool // the device may have sent its capabilities to the previous node, so we must request them
-	waiting    bool // we wait for the device's capabilities before we send ours
-	impatient  bool // the wait for the device's capabilities has timed out
+	sequence  uint8
+	random    uint32       // our number in the master-slave determination
+	announced []pdu.Format // the formats in our last capability set
 
-	opening   bool         // our channel awaits its acknowledgement
-	muted     bool         // the device has closed our channel, and has not asked for another one yet
-	switching bool         // our RequestMode awaits its response
-	unsure    bool         // the previous node may have opened or accepted channels that the saved state lacks
-	wish      *pdu.Control // the device's OpenChannel or RequestMode that we have not answered yet
-	attempts  int          // the number of times that the media timeout was started
+	mode         state.Mode
+	modeSequence uint8        // the sequence number of our last RequestMode
+	peerRequest  *pdu.Control // the device's OpenChannel or RequestMode that we have not answered yet
+	attempts     int          // the number of times that the media timeout was started
+	channelWaits int          // the number of times that the channel timeout was started
+	recoveries   int          // the number of channel timeouts since the device last opened a channel
+}
+
+// held reports whether the device holds the call.
+func (c *call) held() bool { return c.RemoteCaps == state.RemoteCapsEmpty }
+
+// hasCapabilities reports whether the device has sent a capability set.
+func (c *call) hasCapabilities() bool { return c.RemoteCaps == state.RemoteCapsKnown || c.held() }
+
+// negotiated reports whether both sides have sent their capabilities, and the master is determined.
+func (c *call) negotiated() bool {
+	return c.Determination == state.MasterDetermined && c.LocalCaps == state.LocalCapsSent && c.hasCapabilities()
 }
 
 // resumeControl continues H.245 after a node failover. Procedures that were incomplete at the last commit start again.
 func (c *call) resumeControl() {
-	c.sequence = uint8(rand.Uint32())
-	c.started, c.determined, c.announced, c.known = c.Negotiated, c.Negotiated, c.Negotiated, c.Negotiated
-	c.unsure = c.local.valid() && !c.Proposing && !c.Held && (c.Sending == 0 || c.Receiving == 0)
-	c.mustAsk = !c.Negotiated
-	if c.Connected {
+	c.sequence, c.announced = uint8(rand.Uint32()), []pdu.Format{c.Format, {Codec: pdu.T38}}
+	if !c.negotiated() {
+		c.restartNegotiation()
+		c.RemoteCaps.On(state.RemoteCapsFailover)
+	}
+	if c.LocalCaps == state.LocalCapsDeferred {
+		c.deferCapabilities()
+	}
+	if c.local.valid() && c.Fast != state.FastProposed && !c.held() && (c.Send != state.SendOpen || c.Receive != state.ReceiveOpen) {
+		c.Send.On(state.SendFailover)
+	}
+	if c.Call == state.CallActive {
 		c.expectMedia()
 	}
 }
 
-// askAgain asks for the device's capabilities after a node failover. The device may still wait for responses that the
+// requestCapabilities asks for the device's capabilities after a node failover. The device may still wait for responses that the
 // previous node did not send. H323Plus then sends no new capabilities until its first set is acknowledged, and drops
 // the next master-slave determination without a response.
-func (c *call) askAgain() {
-	c.mustAsk = false
+func (c *call) requestCapabilities() {
+	c.RemoteCaps.On(state.RemoteCapsRequest)
 	c.sendControl(pdu.Control{Kind: pdu.CapabilitiesAck, Sequence: 1}) // a device that does not wait for this ignores it
 	c.sendControl(pdu.Control{Kind: pdu.SendCapabilities})
-	c.after(patience, func() { c.started = c.started && c.determined })
+	c.after(stepTimeout, func() { c.Determination.On(state.MasterFail) })
 }
 
 // mayTunnel reports whether H.245 can be tunnelled now. A callee must answer Fast Connect proposals first, because the
 // caller would treat an earlier H.245 message as a refusal of the proposals (H.323 section 8.2.1).
-func (c *call) mayTunnel() bool { return c.Tunnelled && c.proceeded && !(c.Incoming && c.Proposing) }
+func (c *call) mayTunnel() bool {
+	return c.Tunnelled && c.Call >= state.CallProceeding && !(c.Incoming && c.Fast == state.FastProposed)
+}
 
 func (c *call) hasControl() bool { return c.control != nil || c.mayTunnel() }
 
@@ -151,40 +170,58 @@ func (c *call) flush() {
 
 // advanceControl takes the next steps of the H.245 negotiation that the switch's SDP and the device's messages allow.
 func (c *call) advanceControl() {
-	if !c.local.valid() || c.Incoming && !c.Connected && !c.sentInBand {
+	if c.controlState == state.ControlEnded {
+		return
+	}
+	if !c.local.valid() || c.Incoming && c.Call != state.CallActive && c.earlyMedia != state.ProgressSent {
 		return
 	}
 	if !c.hasControl() {
 		c.openControl()
 		return
 	}
-	if c.Proposing && !c.known {
+	if c.Fast == state.FastProposed && !c.hasCapabilities() {
 		return
 	}
-	if c.mustAsk && !c.known {
-		c.askAgain()
+	if c.RemoteCaps == state.RemoteCapsLost {
+		c.requestCapabilities()
 	}
-	c.grantWish()
+	c.acceptPeerRequest()
 	c.followSDP()
-	if !c.started {
+	if c.Determination == state.MasterIdle {
 		c.determine()
 	}
-	if !c.announced {
+	if c.LocalCaps != state.LocalCapsSent {
 		c.announce()
 	}
-	c.Negotiated = c.determined && c.announced && c.known
-	if c.Negotiated && c.Sending == 0 && !c.Proposing && !c.Held && !c.muted && !c.switching && !c.ended {
+	if c.negotiated() && c.Send == state.SendClosed && c.Fast != state.FastProposed && !c.held() && c.mode == state.ModeIdle && !c.ended() {
 		c.openChannel()
 	}
 }
 
-// startAgain makes advanceControl repeat the master-slave determination and send our capabilities again.
-func (c *call) startAgain() {
-	c.started, c.determined, c.announced, c.Negotiated, c.queued = false, false, false, false, nil
+// restartNegotiation makes advanceControl repeat the master-slave determination and send our capabilities again.
+func (c *call) restartNegotiation() {
+	c.Determination.On(state.MasterReset)
+	c.LocalCaps.On(state.LocalCapsReset)
+}
+
+// deferCapabilities starts the wait for the device's capabilities.
+func (c *call) deferCapabilities() {
+	c.LocalCaps.On(state.LocalCapsDefer)
+	c.after(stepTimeout, func() { c.LocalCaps.On(state.LocalCapsTimeout) })
+}
+
+// announceFormat sends our capabilities again if the last set lacks a format of the switch's SDP. A device may open a
+// channel only with a format that we have announced (H.245 section 5.2).
+func (c *call) announceFormat(f pdu.Format) {
+	if c.LocalCaps == state.LocalCapsSent && position(c.announced, f) < 0 && c.local.supports(f) {
+		c.announce()
+	}
 }
 
 func (c *call) determine() {
-	c.started, c.random = true, rand.Uint32N(1<<24)
+	c.Determination.On(state.MasterStart)
+	c.random = rand.Uint32N(1 << 24)
 	c.sendControl(pdu.Control{Kind: pdu.MasterSlave, TerminalType: terminalType, Random: c.random})
 }
 
@@ -192,11 +229,10 @@ func (c *call) determine() {
 // device's capabilities. If the device supports no codec in the switch's SDP, announce adds all other audio codecs.
 func (c *call) announce() {
 	formats := c.local.formats
-	if c.guessing {
-		if !c.known && !c.impatient {
-			if !c.waiting {
-				c.waiting = true
-				c.after(patience, func() { c.impatient = true })
+	if c.tentative {
+		if !c.hasCapabilities() && c.LocalCaps != state.LocalCapsOverdue {
+			if c.LocalCaps == state.LocalCapsDue {
+				c.deferCapabilities()
 			}
 			return
 		}
@@ -209,7 +245,8 @@ func (c *call) announce() {
 	} else { // a device requests T.38 only if we announce it; the switch can still reject the request
 		formats = append(slices.Clip(formats), pdu.Format{Codec: pdu.T38, Fax: pdu.Fax{MaxBitRate: 14400}})
 	}
-	c.announced = true
+	c.announced = formats
+	c.LocalCaps.On(state.LocalCapsSend)
 	c.request(pdu.Control{Kind: pdu.Capabilities, Formats: c.options.offered(formats), Events: c.local.events})
 }
 
@@ -252,20 +289,22 @@ func (c *call) onControl(m pdu.Control) {
 	case pdu.MasterSlave:
 		c.onMasterSlave(m)
 	case pdu.MasterSlaveAck:
-		if !c.determined {
-			c.Master, c.determined = m.Master, true
+		if c.Determination != state.MasterDetermined {
+			c.Master = m.Master
+			c.Determination.On(state.MasterDecide)
 			c.sendControl(pdu.Control{Kind: pdu.MasterSlaveAck, Master: !c.Master})
 		}
 	case pdu.MasterSlaveReject:
-		c.started = c.determined
+		c.Determination.On(state.MasterFail)
 	case pdu.Capabilities:
 		c.onCapabilities(m)
 	case pdu.CapabilitiesReject:
-		if c.Sending == 0 {
-			c.release(causeIncompatible)
+		if !c.hasSendChannel() {
+			c.rejectOffer()
+			c.LocalCaps.On(state.LocalCapsReset)
 		}
 	case pdu.SendCapabilities:
-		c.announced = false
+		c.LocalCaps.On(state.LocalCapsReset)
 	case pdu.RoundTrip:
 		c.sendControl(pdu.Control{Kind: pdu.RoundTripResponse, Sequence: m.Sequence})
 	case pdu.RoundTripResponse:
@@ -283,8 +322,9 @@ func (c *call) onControl(m pdu.Control) {
 
 // onMasterSlave decides which side is the master (H.245 Annex C.2).
 func (c *call) onMasterSlave(m pdu.Control) {
-	if !c.started {
-		c.started, c.random = true, rand.Uint32N(1<<24)
+	if c.Determination == state.MasterIdle {
+		c.Determination.On(state.MasterStart)
+		c.random = rand.Uint32N(1 << 24)
 	}
 	difference := (m.Random - c.random) % (1 << 24)
 	switch {
@@ -296,7 +336,7 @@ func (c *call) onMasterSlave(m pdu.Control) {
 	default:
 		c.Master = difference < 1<<23
 	}
-	c.determined = true
+	c.Determination.On(state.MasterDecide)
 	c.sendControl(pdu.Control{Kind: pdu.MasterSlaveAck, Master: !c.Master})
 }
 
@@ -305,16 +345,21 @@ func (c *call) onMasterSlave(m pdu.Control) {
 func (c *call) onCapabilities(m pdu.Control) {
 	c.sendControl(pdu.Control{Kind: pdu.CapabilitiesAck, Sequence: m.Sequence})
 	if m.Empty {
-		c.Held = true
+		c.RemoteCaps.On(state.RemoteCapsPause)
 		c.closeChannel()
 		return
 	}
-	if c.Held {
-		c.started, c.determined, c.announced, c.Held = false, false, false, false
+	if c.held() {
+		c.restartNegotiation()
+		if c.Receive == state.ReceiveExpected {
+			c.expectChannel()
+		}
 		c.expectMedia()
 	}
-	c.known, c.muted, c.Events, c.Signals = true, false, m.Events, m.UserInput
-	proposed := c.Incoming && c.Proposing // keep the stored proposals, which list the same audio codecs but not T.38
+	c.RemoteCaps.On(state.RemoteCapsReceive)
+	c.Send.On(state.SendResume)
+	c.Events, c.Signals = m.Events, m.UserInput
+	proposed := c.Incoming && c.Fast == state.FastProposed // keep the stored proposals, which list the same audio codecs but not T.38
 	if !proposed {
 		c.Formats = capabilities{}
 	}
@@ -328,9 +373,9 @@ func (c *call) onCapabilities(m pdu.Control) {
 // controlEnded releases a call whose H.245 session has ended. If H.245 had started, it first waits briefly for the
 // peer's Release Complete, which has a more accurate cause.
 func (c *call) controlEnded() {
-	c.muted = true
-	if c.started {
-		c.after(patience/4, func() { c.release(causeNormal) })
+	c.controlState.On(state.ControlEnd)
+	if c.Determination != state.MasterIdle {
+		c.after(stepTimeout/4, func() { c.release(causeNormal) })
 		return
 	}
 	c.release(causeNormal)
@@ -339,14 +384,15 @@ func (c *call) controlEnded() {
 // openControl sets up a separate H.245 connection once the call needs it.
 func (c *call) openControl() {
 	switch {
-	case c.Tunnelled || c.connecting && !c.offered.IsValid():
+	case c.Tunnelled || c.controlState == state.ControlSeparate && !c.offered.IsValid():
 	case c.offered.IsValid() && c.dials == maxDials:
 		c.a.stats.Limited.Add(1)
 		c.release(causeProtocol)
 	case c.offered.IsValid():
 		to := c.controlTarget()
 		c.dials++
-		c.offered, c.connecting = netip.AddrPort{}, true
+		c.offered = netip.AddrPort{}
+		c.controlState.On(state.ControlConnect)
 		c.tasks.Go(contain.Func(c.a.cfg.Logger, "H.323 call", func() {
 			nc, err := c.a.connect(c.ctx, to)
 			if err != nil {
@@ -355,7 +401,7 @@ func (c *call) openControl() {
 			}
 			c.deliverControl(nc)
 		}))
-	case c.Connected && (c.Sending == 0 || c.offer != nil):
+	case c.Call == state.CallActive && (!c.hasSendChannel() || c.offer != nil):
 		if at := c.listen(); at.IsValid() {
 			c.send(&pdu.Message{Type: pdu.Facility, ControlAddress: at})
 		}
@@ -376,7 +422,7 @@ func (c *call) controlTarget() netip.AddrPort {
 // listen opens a port for the H.245 connection and returns its address. It returns the zero value if the call does not
 // need a port, or has one already.
 func (c *call) listen() netip.AddrPort {
-	if c.Tunnelled || c.control != nil || c.connecting || c.offered.IsValid() {
+	if c.Tunnelled || c.control != nil || c.controlState == state.ControlSeparate || c.offered.IsValid() {
 		return netip.AddrPort{}
 	}
 	l, err := c.a.cfg.Network.Listen()
@@ -384,7 +430,7 @@ func (c *call) listen() netip.AddrPort {
 		c.a.cfg.Logger.Warn("cannot listen for an H.245 connection", "err", err)
 		return netip.AddrPort{}
 	}
-	c.connecting = true
+	c.controlState.On(state.ControlConnect)
 	allowed := []netip.Addr{c.signalling.remote.Addr(), c.source}
 	c.tasks.Go(contain.Func(c.a.cfg.Logger, "H.323 call", func() {
 		defer context.AfterFunc(c.ctx, contain.Func(c.a.cfg.Logger, "H.323 call", func() { l.Close() }))()
@@ -412,7 +458,8 @@ func (c *call) deliverControl(nc net.Conn) {
 			nc.Close()
 			return
 		}
-		c.control, c.Tunnelled, c.saveNow = c.attach(nc, true), false, true
+		c.control, c.Tunnelled = c.attach(nc, true), false
+		c.save.On(state.SaveForce)
 		if c.kept() {
 			c.keep()
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/sip"
+	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
 )
 
@@ -29,25 +30,29 @@ type sipSide struct {
 	server      *sip.ServerTx   // the INVITE to a called device, until our final response
 	inviteState sip.InviteState // belongs to server
 	dialog      sip.Dialog      // valid once the call is answered, or a caller has an early dialog
-	confirmed   bool            // the dialog exists, and no BYE was sent or received
-	unacked     bool            // our 2xx awaits its ACK
+	dialogState state.Dialog
 
 	local     session // the switch's latest SDP
 	described stream  // the device's media, as last sent to the switch
-	early     address // the RTP address that we have sent in the early dialog
-	guessing  bool    // we have offered codecs that the device may not have
+	early     stream  // the media that we have sent in the early dialog
+	sdpsSent  int     // the number of SDPs that we have sent
+	tentative bool    // we have offered codecs that the device may not have
 	version   int     // the version of our last SDP
 	direction string  // the direction attribute of our last SDP
 	offer     *offer  // the switch's re-INVITE, while we negotiate it with the device
 
-	stored    string // the Contact that we last sent to the switch
-	asking    bool   // our re-INVITE or UPDATE is pending, or waits for its retry
-	saveNow   bool   // save a changed state without further delay
-	saveTimer bool   // the timer that sets saveNow is running
+	stored     string // the Contact that we last sent to the switch
+	ownRequest state.Request
+	save       state.Save
 
 	probe  *sip.Request  // the switch's OPTIONS, while we wait for the device's response
 	prober *sip.ServerTx // the transaction of probe
 	digits []digit       // key presses queued for the switch; the first has been sent
+}
+
+// established reports whether the dialog has been answered and has not ended.
+func (s *sipSide) established() bool {
+	return s.dialogState == state.DialogAccepted || s.dialogState == state.DialogConfirmed
 }
 
 // offer is a re-INVITE whose SDP is being negotiated with the device.
@@ -93,7 +98,7 @@ func (h handler) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 // AckTimeout implements sip.Handler.
 func (h handler) AckTimeout(tx *sip.ServerTx) {
 	h.post(tx.CallID(), func(c *call) {
-		if c.unacked {
+		if c.dialogState == state.DialogAccepted {
 			c.release(causeTimeout)
 		}
 	})
@@ -102,7 +107,7 @@ func (h handler) AckTimeout(tx *sip.ServerTx) {
 // UnmatchedResponse implements sip.Handler. It acknowledges a 2xx to an INVITE that the call's previous node sent.
 func (h handler) UnmatchedResponse(res *sip.Response) {
 	h.post(res.CallID, func(c *call) {
-		if res.CSeqMethod == sip.INVITE && res.Status/100 == 2 && c.confirmed {
+		if res.CSeqMethod == sip.INVITE && res.Status/100 == 2 && c.established() {
 			_ = h.agent.Send(c.dialog.AckTo(res)) // if it is lost, the 2xx comes again
 		}
 	})
@@ -111,7 +116,7 @@ func (h handler) UnmatchedResponse(res *sip.Response) {
 // ping answers a request outside a dialog, such as a health check, by testing whether the gateway accepts a TCP
 // connection.
 func (c *call) ping(req *sip.Request, tx *sip.ServerTx) {
-	c.ended = true
+	c.Call.On(state.CallEnd)
 	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
 	defer cancel()
 	if nc, err := c.a.cfg.Network.Dial(ctx, c.peer); err == nil {
@@ -139,7 +144,7 @@ func (c *call) invite(setup *pdu.Message) {
 	if setup.Calling.Restricted {
 		spec.Pass.Add("Privacy", "id")
 	}
-	c.stored, c.guessing, spec.Body = spec.Contact, !c.Proposing, c.sdp(false)
+	c.stored, c.tentative, spec.Body = spec.Contact, c.Fast != state.FastProposed, c.sdp(false)
 	req, err := sip.NewInvite(spec)
 	if err != nil {
 		c.release(causeBadNumber)
@@ -182,7 +187,7 @@ func (a *Adapter) hangUp(invite *sip.Request, res *sip.Response) {
 // onInviteResponse handles the responses to the INVITE of an incoming call.
 func (c *call) onInviteResponse(req *sip.Request, res *sip.Response, err error) {
 	switch {
-	case c.ended:
+	case c.ended():
 		if err == nil && res.Status/100 == 2 {
 			c.a.hangUp(req, res)
 		}
@@ -198,31 +203,34 @@ func (c *call) onInviteResponse(req *sip.Request, res *sip.Response, err error) 
 		c.release(cmp.Or(sip.PeerCause(res.Headers), sip.CauseOf(res.Status), causeUnspecified))
 		return
 	case res.Status >= 200:
-		if !c.confirmed {
+		if !c.established() {
 			c.openDialog(req, res)
-			c.confirmed = true
+			c.dialogState.On(state.DialogAnswer)
 		}
 		_ = c.a.agent.Send(c.dialog.AckTo(res)) // if it is lost, the 2xx comes again
 		if c.client == nil {
 			return
 		}
 		c.client = nil
-	case res.Status > 100 && !c.confirmed:
+	case res.Status > 100 && !c.established():
 		c.openDialog(req, res)
-		c.early = address{} // an announcement starts with the address from the INVITE
+		c.dialogState.On(state.DialogProgress)
+		c.early = stream{} // an announcement starts with the address from the INVITE
 	}
 	c.keep()
-	if !c.proceeded {
-		c.send(&pdu.Message{Type: pdu.CallProceeding, FastStartRefused: c.fastRefused})
-		c.proceeded = true
+	if c.Call < state.CallProceeding {
+		c.send(&pdu.Message{Type: pdu.CallProceeding, FastStartRefused: c.Fast == state.FastRefused})
+		c.Call.On(state.CallProceed)
 	}
-	c.ringing = c.ringing || res.Status == 180
-	if local, ok := parseSDP(res.Body); ok && !(c.Connected && c.local.valid()) {
+	if res.Status == 180 {
+		c.ringing.On(state.ProgressReceive)
+	}
+	if local, ok := parseSDP(res.Body); ok && !(c.Call == state.CallActive && c.local.valid()) {
 		c.setLocal(local)
-		if _, ok := c.common(false); ok && c.Sending != 0 && !local.supports(c.Format) {
-			c.guessing = false // after a route failover, change the codec of the channels instead of the carrier's codec
+		if _, ok := c.common(false); ok && c.hasSendChannel() && !local.supports(c.Format) {
+			c.tentative = false // after a route failover, change the codec of the channels instead of the carrier's codec
 		}
-	} else if c.confirmed && !c.local.valid() {
+	} else if c.established() && !c.local.valid() {
 		c.release(causeIncompatible)
 	}
 }
@@ -232,16 +240,6 @@ func (c *call) openDialog(req *sip.Request, res *sip.Response) {
 	sent := c.dialog.LocalSeq
 	c.dialog, _ = sip.NewClientDialog(req, res) // our own Contact is short enough
 	c.dialog.Flow, c.dialog.LocalSeq = true, max(c.dialog.LocalSeq, sent)
-}
-
-// updateEarly tells the switch where a caller receives early media. The response does not matter, because the re-INVITE
-// after the answer repeats the offer. The new Contact is committed with the answer, and includes any H.245 connection.
-func (c *call) updateEarly() {
-	c.dialog.Contact = c.contact()
-	req, before := c.dialog.Request(sip.UPDATE), c.described
-	req.SetBody(sdpType, c.sdp(false))
-	c.described, c.early = before, c.RTP
-	c.transact(req, func(*sip.Response) {})
 }
 
 // sdp returns an SDP that describes the device's media, and records that media in c.described.
@@ -258,6 +256,7 @@ func (c *call) sdp(answer bool) []byte {
 		c.described, c.direction = now, direction
 		c.version++
 	}
+	c.sdpsSent++
 	return c.described.sdp(c.version, formats, direction, c.local.sections)
 }
 
@@ -269,108 +268,80 @@ func (c *call) accept(tx *sip.ServerTx, res *sip.Response, body []byte) {
 	if body != nil {
 		res.SetBody(sdpType, body)
 	}
-	c.unacked = c.unacked || res.Status == 200 && res.CSeqMethod == sip.INVITE
+	if res.Status == 200 && res.CSeqMethod == sip.INVITE {
+		c.dialogState.On(state.DialogAccept)
+	}
 	c.respond(tx, res)
 }
 
 // advanceDialog reports changes on the H.323 side to the switch's SIP call logic.
 func (c *call) advanceDialog() {
-	settled := c.mediaReady() || c.Held
+	settled := c.settled()
 	switch {
 	case c.server != nil:
 		c.advanceInvite()
 	case c.offer != nil && settled:
 		c.accept(c.offer.tx, c.offer.req.Response(200, ""), c.sdp(true))
 		c.offer = nil
-	case !c.confirmed && c.dialog.CallID != "" && c.mediaReady() && c.RTP.get() != c.described.rtp && c.RTP != c.early:
+		c.advanceDialog() // a request from the device may have waited, and no ACK follows an UPDATE
+	case c.ownRequest != state.RequestIdle:
+	case c.dialogState == state.DialogEarly && c.mediaReady() && c.earlyMediaChanged():
 		c.updateEarly()
-	case !c.confirmed || c.unacked || c.asking || c.offer != nil:
-	case (settled || c.wish != nil) && c.local.valid() && c.describe() != c.described:
-		c.ask(sip.INVITE)
-	case !c.kept() || c.opening:
+	case c.dialogState != state.DialogConfirmed || c.offer != nil:
+	case (settled || c.peerRequest != nil) && c.local.valid() && c.describe() != c.described:
+		c.sendUpdate(sip.INVITE)
+	case !c.kept() || c.Send == state.SendOpening:
 	case c.contact() == c.stored:
-		c.saveNow = false
-	case c.saveNow, settled && c.Receiving != 0 && (c.Negotiated || !c.hasControl() && !c.connecting):
-		c.ask(sip.UPDATE)
-	case !c.saveTimer:
-		c.saveTimer = true
-		c.after(saveDelay, func() { c.saveNow, c.saveTimer = true, false })
+		c.save.On(state.SaveFinish)
+	case c.save == state.SaveDue,
+		settled && c.Receive == state.ReceiveOpen && (c.negotiated() || !c.hasControl() && c.controlState != state.ControlSeparate):
+		c.sendUpdate(sip.UPDATE)
+	case c.save == state.SaveIdle:
+		c.save.On(state.SaveDelay)
+		c.after(saveDelay, func() { c.save.On(state.SaveForce) })
 	}
 }
 
 // advanceInvite responds to the INVITE of an outgoing call. The 200 waits until the channel to the callee is open, so a
 // call that connects without a common codec fails and is not charged.
 func (c *call) advanceInvite() {
-	early := c.inBand && c.mediaReady()
+	early := c.earlyMedia != state.ProgressNone && c.mediaReady()
 	switch {
-	case c.Connected && (c.mediaReady() || !c.local.valid()):
+	case c.Call == state.CallActive && (c.mediaReady() || !c.local.valid()):
 		c.keep()
 		c.dialog, _ = c.inviteState.Dialog("") // the switch's INVITE always has a Contact
-		c.dialog.Flow, c.confirmed, c.guessing = true, true, !c.local.valid()
+		c.dialog.Flow, c.tentative = true, !c.local.valid()
 		c.accept(c.server, c.inviteState.Response(200), c.sdp(true))
 		c.server, c.inviteState = nil, sip.InviteState{}
-	case c.ringing && !c.sentRinging, early && !c.sentInBand:
+	case c.ringing == state.ProgressDue, early && c.earlyMedia != state.ProgressSent:
 		status, body := 183, []byte(nil)
-		if c.ringing && !c.sentRinging {
-			status, c.sentRinging = 180, true
+		if c.ringing == state.ProgressDue {
+			status = 180
+			c.ringing.On(state.ProgressSend)
 		}
-		if c.sentInBand = early; early {
+		if early {
 			body = c.sdp(true)
+			c.earlyMedia.On(state.ProgressSend)
+		} else {
+			c.earlyMedia.On(state.ProgressRepeat)
 		}
 		c.keep()
 		c.accept(c.server, c.inviteState.Response(status), body)
 	}
 }
 
-// ask sends either a re-INVITE with the device's media, or an UPDATE that only saves the call state in the Contact.
-func (c *call) ask(method sip.Method) {
-	before, stored := c.described, c.stored
-	c.dialog.Contact = c.contact()
-	req := c.dialog.Request(method)
-	if method == sip.INVITE {
-		req.SetBody(sdpType, c.sdp(false))
-	}
-	c.stored, c.asking, c.saveNow = c.dialog.Contact, true, false
-	answered := false
-	c.transact(req, func(res *sip.Response) {
-		if res.Status < 300 && method == sip.INVITE {
-			_ = c.a.agent.Send(c.dialog.AckTo(res)) // if it is lost, the 2xx comes again
-		}
-		if answered {
-			return
-		}
-		answered, c.asking = true, false
-		switch local, ok := parseSDP(res.Body); {
-		case res.Status < 300 && ok:
-			c.setLocal(local)
-			if c.guessing = false; c.wish != nil && !local.supports(wished(c.wish)) {
-				c.refuseWish()
-			}
-		case res.Status < 300:
-		case res.Status == 408, res.Status == 491, res.Status == 500, res.Status == 503:
-			c.described, c.stored, c.asking = before, stored, true
-			c.after(retryDelay, func() { c.asking = false })
-		case c.wish != nil:
-			c.described = before
-			c.refuseWish()
-		case method == sip.INVITE && c.described.held == before.held: // the media cannot reach the device
-			c.release(causeIncompatible)
-		}
-	})
-}
-
 // transact sends a request in the dialog, and calls done with each final response. A timeout is reported as 408.
 func (c *call) transact(req *sip.Request, done func(*sip.Response)) {
-	a, confirmed := c.a, c.confirmed
+	a, confirmed := c.a, c.established()
 	handle := func(res *sip.Response, err error) {
 		if err != nil {
 			res = &sip.Response{Status: 408}
 		}
 		a.post(req.CallID, func(to *call) {
 			switch {
-			case to != c || c.ended || res.Status < 200:
+			case to != c || c.ended() || res.Status < 200:
 			case res.Status == 481 && confirmed: // an early dialog ends with the final response, which has the cause
-				c.confirmed = false
+				c.dialogState.On(state.DialogEnd)
 				c.release(causeTemporary)
 			default:
 				done(res)
@@ -393,7 +364,7 @@ func (c *call) endDialog(status int, cause uint8) {
 		res := c.inviteState.Response(status)
 		res.Headers = append(res.Headers, reason)
 		c.respond(c.server, res)
-	case c.confirmed:
+	case c.established():
 		bye := c.dialog.Request(sip.BYE)
 		bye.Headers = append(bye.Headers, reason)
 		if _, err := c.a.agent.Request(bye, sip.Options{}, nil); err != nil {
@@ -402,14 +373,16 @@ func (c *call) endDialog(status int, cause uint8) {
 	case c.client != nil:
 		_ = c.client.Cancel(reason) // if the CANCEL is lost, hangUp ends the answered dialog
 	}
-	c.offer, c.server, c.client, c.confirmed = nil, nil, nil, false
+	c.offer, c.server, c.client = nil, nil, nil
+	c.dialogState.On(state.DialogEnd)
 }
 
 // resumeDialog rebuilds the adapter's end of the SIP dialog from the switch's end, by swapping local and remote.
 func (c *call) resumeDialog(leg Leg) {
 	c.version = int(leg.Dialog.LocalSeq) // grows with each node failover
 	if d := leg.Dialog; leg.Answered {
-		c.confirmed, c.dialog = true, sip.Dialog{
+		c.dialogState.On(state.DialogAnswer)
+		c.dialog = sip.Dialog{
 			Transport: sip.H323, Flow: true, Peer: d.Peer, CallID: d.CallID, RemoteTarget: d.Contact,
 			Local: d.Remote, LocalTag: d.RemoteTag, Remote: d.Local, RemoteTag: d.LocalTag, LocalSeq: d.RemoteSeq + sip.CSeqJump,
 		}

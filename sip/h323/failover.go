@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/sip"
+	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
 )
 
@@ -21,26 +22,30 @@ const forgetAfter = 2 * time.Second
 // stateVersion is the first byte of an encoded state.
 const stateVersion = 1
 
-// state is what another node needs to continue a call. All fields have a fixed size, for package encoding/binary.
-type state struct {
+// savedState is what another node needs to continue a call. All fields have a fixed size, for encoding/binary.
+type savedState struct {
 	Reference            uint16
 	CallID, ConferenceID pdu.GUID
 	Incoming             bool // the device is the caller
-	Connected            bool // Connect was sent or received
 	Tunnelled            bool
-	Proposing            bool // Fast Connect proposals await their answer
 	WaitForConnect       bool // the caller accepts no early media
 
-	Negotiated bool // both sides have announced their capabilities, and the master is determined
+	Call          state.Call
+	Fast          state.Fast
+	Determination state.Master
+	LocalCaps     state.LocalCaps
+	RemoteCaps    state.RemoteCaps
+	Send          state.Send
+	Receive       state.Receive
+
 	Master     bool
 	Formats    capabilities // what the device can receive, or what it has proposed
 	Events     uint8        // the device's payload type for telephone events
 	Signals    bool         // the device accepts userInput signals
-	Held       bool         // the device has sent an empty capability set
 	Unreported bool         // the switch has not accepted an SDP with the device's current media yet
 
 	Format             pdu.Format // the format of both channels
-	Sending, Receiving uint16     // the numbers of the open channels; 0 if there is none
+	Sending, Receiving uint16     // the channel numbers; Send and Receive say whether the channels exist
 	LastChannel        uint16     // the number of the last channel that we opened by H.245
 	Ours               address    // our RTP address for which the channels were opened
 	RTP, RTCP          address    // where the device receives
@@ -79,7 +84,7 @@ func (c *call) keep() {
 			continue
 		}
 		saved, err := m.Save()
-		if err == nil && (c.Incoming || c.Connected) {
+		if err == nil && (c.Incoming || c.Call == state.CallActive) {
 			err = m.Keep()
 		}
 		if err != nil {
@@ -101,7 +106,7 @@ func (c *call) contact() string {
 		return uri
 	}
 	c.Unreported = c.describe() != c.described
-	b, _ := binary.Append([]byte{stateVersion}, binary.BigEndian, &c.state) // the type has a fixed size
+	b, _ := binary.Append([]byte{stateVersion}, binary.BigEndian, &c.savedState) // the type has a fixed size
 	b = append(append(b, byte(len(c.signalling.saved))), c.signalling.saved...)
 	if c.control != nil {
 		b = append(b, c.control.saved...)
@@ -112,7 +117,7 @@ func (c *call) contact() string {
 var errNotKept = errors.New("its connection could not be prepared for a node failover")
 
 // readContact decodes the result of contact. It returns the descriptions of the two connections as well.
-func readContact(contact string) (s state, signalling, control []byte, err error) {
+func readContact(contact string) (s savedState, signalling, control []byte, err error) {
 	uri, err := sip.ParseURI(contact)
 	text, ok := uri.Param("state")
 	if err != nil || !ok {
@@ -182,14 +187,14 @@ func (c *call) awaitRelease() bool {
 	}
 	ctx, cancel := context.WithTimeout(old.(*call).ctx, maxReleaseWait)
 	defer cancel()
-	for !c.ended && ctx.Err() == nil {
+	for !c.ended() && ctx.Err() == nil {
 		select {
 		case event := <-c.mail: // such as a CANCEL
 			event(c)
 		case <-ctx.Done():
 		}
 	}
-	return !c.ended
+	return !c.ended()
 }
 
 // restore reads the call's state from a Contact URI. It returns the signalling connection and, if there is one, the
@@ -215,13 +220,13 @@ func (c *call) restore(contact string, displaced bool) (conns []net.Conn, err er
 		}
 		conns = append(conns, nc)
 	}
-	c.state, c.restored = s, [2][]byte{signalling, control}
+	c.savedState, c.restored = s, [2][]byte{signalling, control}
 	return conns, nil
 }
 
 // resume rebuilds the parts of a call that are not in its state.
 func (c *call) resume(leg Leg, conns []net.Conn) {
-	c.began, c.proceeded = true, true
+	c.Call.On(state.CallProceed)
 	c.local, _ = parseSDP(leg.SDP) // without an SDP, the channels stay unchanged until the switch sends a new SDP
 	c.resumeDialog(leg)
 	if admit := c.a.cfg.Admit; admit != nil && len(conns) > 0 {
@@ -246,7 +251,7 @@ func (c *call) resume(leg Leg, conns []net.Conn) {
 	if !c.Unreported { // otherwise advanceDialog repeats the re-INVITE that the previous node did not complete
 		c.described = c.describe()
 	}
-	c.stored, c.guessing = c.contact(), c.Format.Codec == pdu.UnknownCodec && !c.Proposing
+	c.stored, c.tentative = c.contact(), c.Format.Codec == pdu.UnknownCodec && c.Fast != state.FastProposed
 	c.resumeControl()
 	// The peer may have sent a Release Complete that the previous node never handled. In that case, the peer answers
 	// this enquiry with the null call state.
@@ -287,7 +292,8 @@ func (c *call) handOver() {
 		return
 	}
 	<-c.ctx.Done()
-	c.ended, c.sipSide = true, sipSide{}
+	c.Call.On(state.CallEnd)
+	c.sipSide = sipSide{}
 	c.closeLinks(abandon)
 }
 

@@ -12,6 +12,9 @@
 // advance then compares the H.323 side with the SIP side, and sends the messages that are needed to make them match.
 // The order in which a device sends its messages therefore needs no special handling.
 //
+// The state of a call consists of small state machines, such as the Q.931 call state, each H.245 procedure, each logical
+// channel and the SIP dialog. Package [tandem/sip/h323/internal/state] has their transition tables.
+//
 // # Node failover
 //
 // The adapter has no persistent storage. It encodes the state of a call, including a description of its TCP

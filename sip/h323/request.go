@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/sip"
+	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
 )
 
@@ -27,20 +28,20 @@ type digit struct {
 func (c *call) onRequest(req *sip.Request, tx *sip.ServerTx) {
 	switch {
 	case tx == nil: // an ACK
-		if local, ok := parseSDP(req.Body); ok && c.unacked {
+		if local, ok := parseSDP(req.Body); ok && c.dialogState == state.DialogAccepted {
 			c.setLocal(local)
-		} else if c.confirmed && !c.local.valid() {
+		} else if c.established() && !c.local.valid() {
 			c.release(causeIncompatible)
 		}
-		c.unacked = false
-	case c.ended:
+		c.dialogState.On(state.DialogAck)
+	case c.ended():
 		c.respond(tx, req.Response(481, ""))
 	case req.Method == sip.BYE:
 		c.respond(tx, req.Response(200, ""))
-		if c.confirmed && c.Incoming && !c.Connected {
+		if c.established() && c.Incoming && c.Call != state.CallActive {
 			c.advanceSetup() // the call is charged, so the caller must see that it was answered
 		}
-		c.confirmed = false
+		c.dialogState.On(state.DialogEnd)
 		c.release(cmp.Or(sip.PeerCause(req.Headers), causeNormal))
 	case req.Method == sip.INVITE, req.Method == sip.UPDATE:
 		c.onOffer(req, tx)
@@ -61,24 +62,25 @@ func (c *call) onOffer(req *sip.Request, tx *sip.ServerTx) {
 	switch {
 	case len(req.Body) == 0 && req.Method == sip.UPDATE:
 		c.accept(tx, req.Response(200, ""), nil)
-	case !c.confirmed || c.offer != nil || c.guessing || c.wish != nil && !c.yields(&local):
+	case !c.established() || c.offer != nil || c.tentative || c.peerRequest != nil && !c.yields(&local):
 		c.respond(tx, req.Response(491, ""))
 	case len(req.Body) == 0:
 		c.accept(tx, req.Response(200, ""), c.sdp(false))
 	case !ok:
 		c.respond(tx, req.Response(488, ""))
 	default:
-		if c.wish != nil && !local.supports(wished(c.wish)) {
-			c.refuseWish()
+		if c.peerRequest != nil && !local.supports(requestedFormat(c.peerRequest)) {
+			c.rejectPeerRequest()
 		}
 		o := &offer{req, tx, c.local}
-		c.offer, c.unacked = o, false
+		c.offer = o
+		c.dialogState.On(state.DialogAck)
 		c.setLocal(local)
-		if !c.mediaReady() && !c.Held {
+		if !c.mediaReady() {
 			c.after(mediaTimeout/2, func() {
 				if c.offer == o {
-					c.switching = false
-					c.refuseOffer()
+					c.mode.On(state.ModeFinish)
+					c.rejectOffer()
 				}
 			})
 		}
@@ -97,12 +99,12 @@ func (c *call) setLocal(local session) {
 // yields reports whether the switch's offer takes precedence over the device's pending OpenChannel or RequestMode. If
 // both legs of a call use H.323, one leg must yield, or each would reject the other's re-INVITE forever.
 func (c *call) yields(offered *session) bool {
-	return offered.valid() && (!c.Incoming || offered.supports(wished(c.wish)))
+	return offered.valid() && (!c.Incoming || offered.supports(requestedFormat(c.peerRequest)))
 }
 
-// refuseOffer handles an SDP from the switch that the device cannot support. If the SDP came in a re-INVITE, the
+// rejectOffer handles an SDP from the switch that the device cannot support. If the SDP came in a re-INVITE, the
 // re-INVITE is rejected and the call continues as before. Any other SDP cannot be rejected, so the call ends.
-func (c *call) refuseOffer() {
+func (c *call) rejectOffer() {
 	if c.offer == nil {
 		c.release(causeIncompatible)
 		return
@@ -115,7 +117,7 @@ func (c *call) refuseOffer() {
 // device responds. Some devices ignore a Status Enquiry, so H.245 is preferred.
 func (c *call) sendProbe(req *sip.Request, tx *sip.ServerTx) {
 	c.probe, c.prober = req, tx
-	if c.Negotiated && c.hasControl() {
+	if c.negotiated() && c.hasControl() {
 		c.request(pdu.Control{Kind: pdu.RoundTrip})
 	} else {
 		c.send(&pdu.Message{Type: pdu.StatusEnquiry})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/sip"
+	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
 )
 
@@ -36,14 +37,7 @@ const (
 
 // progress tracks the set-up of a call.
 type progress struct {
-	began     bool // a Setup was sent or received
-	proceeded bool // the Setup has had a response
-	ringing   bool // the callee is being alerted
-	inBand    bool // the callee sends early media
-
-	// These fields say what the caller has been told so far.
-	sentRinging, sentInBand bool
-	fastRefused             bool // the caller's Fast Connect proposals are not used
+	ringing, earlyMedia state.Progress
 
 	restored  [2][]byte // the descriptions from which the two connections were restored
 	forgotten bool      // Adapter.Forget was called for this call
@@ -52,7 +46,7 @@ type progress struct {
 // awaitSetup starts an incoming call.
 func (c *call) awaitSetup(nc net.Conn) {
 	c.signalling = c.attach(nc, false)
-	c.expect(setupTimeout, func() bool { return c.began })
+	c.expect(setupTimeout, func() bool { return c.Call != state.CallNull })
 }
 
 // send sends a call signalling message. Waiting H.245 messages are tunnelled in it.
@@ -70,9 +64,9 @@ func (c *call) send(m *pdu.Message) {
 // onMessage handles a call signalling message.
 func (c *call) onMessage(m *pdu.Message) {
 	switch {
-	case !c.began && m.Type == pdu.Setup:
+	case c.Call == state.CallNull && m.Type == pdu.Setup:
 		c.onSetup(m)
-	case !c.began:
+	case c.Call == state.CallNull:
 		c.end(causeProtocol)
 	case m.Reference != c.Reference, m.Type == pdu.Setup: // we never offer to carry several calls on one connection
 		return
@@ -88,7 +82,7 @@ func (c *call) onMessage(m *pdu.Message) {
 		c.release(causeTemporary)
 	case m.Type == pdu.Information:
 		c.onDigits(m.Keypad, 0)
-	case !c.Incoming && !c.Connected:
+	case !c.Incoming && c.Call != state.CallActive:
 		c.onResponse(m)
 	}
 	if m.ControlAddress.IsValid() {
@@ -104,7 +98,7 @@ func (c *call) onMessage(m *pdu.Message) {
 
 func (c *call) callState() uint8 {
 	switch {
-	case c.Connected:
+	case c.Call == state.CallActive:
 		return stateActive
 	case c.Incoming:
 		return stateIncomingProceeding
@@ -114,7 +108,8 @@ func (c *call) callState() uint8 {
 
 // onSetup handles the Setup of an incoming call.
 func (c *call) onSetup(m *pdu.Message) {
-	c.began, c.source = true, m.Source.Addr()
+	c.Call.On(state.CallSetup)
+	c.source = m.Source.Addr()
 	c.Reference, c.CallID, c.ConferenceID = m.Reference, m.CallID, m.ConferenceID
 	c.Tunnelled, c.WaitForConnect = m.Tunnelling && !c.options.NoTunnelling, m.MediaWaitForConnect
 	if m.Called.Digits == "" { // we do not support overlap receiving
@@ -124,10 +119,15 @@ func (c *call) onSetup(m *pdu.Message) {
 	if _, ok := c.admit(m); !ok {
 		return
 	}
+	if len(m.FastStart) > 0 {
+		c.Fast.On(state.FastPropose)
+	}
 	if !c.options.SlowStart {
 		c.readProposals(m.FastStart)
 	}
-	c.fastRefused = len(m.FastStart) > 0 && !c.Proposing
+	if len(c.Formats.audio()) == 0 {
+		c.Fast.On(state.FastRefuse)
+	}
 	if !c.unknown {
 		c.keep() // the call may be answered and charged before this node can send another message
 	}
@@ -164,8 +164,8 @@ func (c *call) readProposals(proposals []pdu.Channel) {
 		if !reverse.Reverse || i < 0 || !isAudio(reverse.Format.Codec) || !reverse.RTP.IsValid() {
 			continue
 		}
-		if !c.Proposing {
-			c.Proposing, c.RTP, c.RTCP = true, addressOf(reverse.RTP), addressOf(reverse.RTCP)
+		if c.RTP == (address{}) {
+			c.RTP, c.RTCP = addressOf(reverse.RTP), addressOf(reverse.RTCP)
 		}
 		c.Formats.add(reverse.Format, proposal{proposals[i].Number, proposals[i].Format.Milliseconds, reverse.RTP.Port(), reverse.RTCP.Port()})
 	}
@@ -173,31 +173,34 @@ func (c *call) readProposals(proposals []pdu.Channel) {
 
 // advanceSetup sends Alerting, Progress or Connect to a calling device when the call reaches that stage.
 func (c *call) advanceSetup() {
-	if !c.Incoming || c.Connected {
+	if !c.Incoming || c.Call == state.CallActive {
 		return
 	}
-	m := &pdu.Message{FastStartRefused: c.fastRefused}
+	m := &pdu.Message{FastStartRefused: c.Fast == state.FastRefused}
 	early := c.local.valid() && !c.WaitForConnect
 	switch {
-	case c.confirmed:
-		m.Type, c.Connected = pdu.Connect, true
+	case c.established():
+		m.Type = pdu.Connect
+		c.Call.On(state.CallConnect)
 		c.expectMedia()
-	case c.ringing && !c.sentRinging:
-		m.Type, c.sentRinging = pdu.Alerting, true
-	case early && !c.sentInBand:
+	case c.ringing == state.ProgressDue:
+		m.Type = pdu.Alerting
+		c.ringing.On(state.ProgressSend)
+	case early && c.earlyMedia != state.ProgressSent:
 		m.Type = pdu.Progress
 	default:
 		return
 	}
-	if early && !c.Connected {
-		m.Progress, c.sentInBand = progressInBand, true
+	if early && c.Call != state.CallActive {
+		m.Progress = progressInBand
+		c.earlyMedia.On(state.ProgressSend)
 	}
-	if early || c.Connected {
-		if c.Proposing {
+	if early || c.Call == state.CallActive {
+		if c.Fast == state.FastProposed {
 			m.FastStart = c.acceptProposal()
 			m.FastStartRefused = m.FastStart == nil
 		}
-		if c.Connected || c.Sending == 0 {
+		if c.Call == state.CallActive || !c.hasSendChannel() {
 			m.ControlAddress = c.listen()
 		}
 	}
@@ -207,13 +210,15 @@ func (c *call) advanceSetup() {
 // acceptProposal opens the Fast Connect channels for the codec in the switch's SDP, and returns them. It returns nil if
 // the caller did not propose that codec. The codec must then be negotiated by H.245.
 func (c *call) acceptProposal() []pdu.Channel {
-	c.Proposing = false
+	c.Fast.On(state.FastAnswer)
 	format, ok := c.common(false)
 	if !ok || !isAudio(format.Codec) {
 		return nil
 	}
 	proposed, received := c.Formats.find(format.Codec).Proposal, format
 	c.Format, c.Ours, c.Sending, c.Receiving = format, addressOf(c.local.rtp), 1, proposed.Number
+	c.Send.On(state.SendAccept)
+	c.Receive.On(state.ReceiveAccept)
 	c.described = c.describe() // the offer had the ports of the first proposal; other ports need a re-INVITE
 	c.RTP.Port, c.RTCP.Port, received.Milliseconds = proposed.RTP, proposed.RTCP, proposed.Milliseconds
 	return []pdu.Channel{c.channel(c.Receiving, received, true, false), c.channel(c.Sending, format, false, true)}
@@ -258,15 +263,17 @@ func (c *call) dial(req *sip.Request, tx *sip.ServerTx) {
 		c.end(causeOutOfOrder)
 		return
 	}
-	c.signalling, c.began = c.attach(nc, false), true
-	if c.Proposing = !c.options.SlowStart && c.local.valid() && !c.local.isFax(); c.Proposing {
+	c.signalling = c.attach(nc, false)
+	c.Call.On(state.CallSetup)
+	if !c.options.SlowStart && c.local.valid() && !c.local.isFax() {
+		c.Fast.On(state.FastPropose)
 		for i, format := range c.options.offered(c.local.formats) {
 			number := uint16(i + 1)
 			setup.FastStart = append(setup.FastStart, c.channel(number, format, true, true), c.channel(number, format, false, false))
 		}
 	}
 	c.send(setup)
-	c.expect(setupTimeout, func() bool { return c.proceeded })
+	c.expect(setupTimeout, func() bool { return c.Call >= state.CallProceeding })
 }
 
 func (a *Adapter) connect(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
@@ -281,25 +288,33 @@ func (c *call) onResponse(m *pdu.Message) {
 		c.release(causeBadNumber)
 		return
 	}
-	if !c.proceeded {
-		c.proceeded = true
+	if c.Call < state.CallProceeding {
+		c.Call.On(state.CallProceed)
 		c.respond(c.server, c.inviteState.Response(100))
 	}
 	if m.Type != pdu.Facility && m.Type != pdu.Notify && !m.TunnellingUnknown {
 		tunnelled := m.Tunnelling && !c.options.NoTunnelling && c.control == nil
 		if c.Tunnelled && !tunnelled { // the callee has ignored our tunnelled messages (H.323 section 8.2.1)
-			c.startAgain()
+			c.restartNegotiation()
+			c.queued = nil
 		}
 		c.Tunnelled = tunnelled
 	}
-	c.ringing = c.ringing || m.Type == pdu.Alerting
-	c.inBand = c.inBand || m.Progress == progressInBand || m.Progress == progressInterworking
-	if c.Connected = m.Type == pdu.Connect; c.Connected {
+	if m.Type == pdu.Alerting {
+		c.ringing.On(state.ProgressReceive)
+	}
+	if m.Progress == progressInBand || m.Progress == progressInterworking {
+		c.earlyMedia.On(state.ProgressReceive)
+	}
+	if m.Type == pdu.Connect {
+		c.Call.On(state.CallConnect)
 		c.expectMedia()
 	}
-	if c.Proposing {
+	if c.Fast == state.FastProposed {
 		c.readAccepted(m.FastStart)
-		c.Proposing = len(m.FastStart) == 0 && !m.FastStartRefused && !c.Connected
+		if len(m.FastStart) > 0 || m.FastStartRefused || c.Call == state.CallActive {
+			c.Fast.On(state.FastAnswer)
+		}
 	}
 }
 
@@ -311,8 +326,10 @@ func (c *call) readAccepted(channels []pdu.Channel) {
 		}
 		c.Format, c.Ours = ch.Format, addressOf(c.local.rtp)
 		if ch.Reverse {
+			c.Receive.On(state.ReceiveAccept)
 			c.Receiving = max(ch.Number, 1)
 		} else if ch.RTP.IsValid() {
+			c.Send.On(state.SendAccept)
 			c.Sending, c.RTP, c.RTCP = max(ch.Number, 1), addressOf(ch.RTP), addressOf(ch.RTCP)
 		}
 	}

@@ -40,7 +40,7 @@ func TestRestoreReplacesAClosedSocket(t *testing.T) {
 					closeInto(t, state, c, peer)
 					r := must(new(Manager).begin(must(decode(saved))))
 					defer r.placeholder.Close()
-					defer r.keeper.leave(r.prober, r.learner)
+					defer r.manager.leave(r.prober, r.learner)
 					if !r.placed {
 						t.Error("the closed socket blocks the restoration")
 					}

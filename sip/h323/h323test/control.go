@@ -16,6 +16,7 @@ type negotiation struct {
 	holding            bool
 	mode               pdu.Codec // the codec that a RequestMode or the other side's channel has selected
 	requested          pdu.Codec // the codec of our pending RequestMode
+	modeSequence       uint8     // the number of that request; responses to earlier requests are ignored (H.245 Annex C.9)
 	opening            pdu.Codec
 	sending, receiving uint16
 	last               uint16 // the last channel number and sequence number that we used
@@ -40,7 +41,8 @@ func (c *Call) Retrieve(rtp netip.AddrPort) {
 func (c *Call) RequestMode(codec pdu.Codec) {
 	c.do(func() {
 		c.requested = codec
-		c.sendControl(pdu.Control{Kind: pdu.RequestMode, Sequence: 1, Formats: []pdu.Format{format(codec)}})
+		c.modeSequence++
+		c.sendControl(pdu.Control{Kind: pdu.RequestMode, Sequence: c.modeSequence, Formats: []pdu.Format{format(codec)}})
 	})
 }
 
@@ -177,7 +179,7 @@ func (c *Call) onChannel(m pdu.Control) {
 		c.closeChannel()
 	case m.Kind == pdu.RequestMode:
 		c.sendControl(pdu.Control{Kind: pdu.RequestModeReject, Sequence: m.Sequence})
-	case m.Kind == pdu.RequestModeAck:
+	case m.Kind == pdu.RequestModeAck && m.Sequence == c.modeSequence:
 		c.mode = c.requested
 		c.closeChannel()
 	case m.Kind == pdu.RequestModeReject:

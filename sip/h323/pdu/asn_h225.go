@@ -1,6 +1,6 @@
 package pdu
 
-import "tandem/sip/h323/per"
+import "tandem/sip/h323/internal/per"
 
 // The files asn_*.go declare the ASN.1 types in the notation of package per. A field has the name that the standard
 // gives it, so that tests can compare it with an independent decoder. An array named Unread stands for several fields

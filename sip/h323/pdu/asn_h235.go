@@ -1,6 +1,6 @@
 package pdu
 
-import "tandem/sip/h323/per"
+import "tandem/sip/h323/internal/per"
 
 // This file holds the security tokens of H.235.0 Annex A, and CryptoH323Token of H.225.0 Annex H.
 

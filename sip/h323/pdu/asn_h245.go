@@ -1,6 +1,6 @@
 package pdu
 
-import "tandem/sip/h323/per"
+import "tandem/sip/h323/internal/per"
 
 // This file holds the messages of H.245 Annex A.
 

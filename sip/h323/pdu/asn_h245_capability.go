@@ -1,6 +1,6 @@
 package pdu
 
-import "tandem/sip/h323/per"
+import "tandem/sip/h323/internal/per"
 
 // This file holds the capabilities of H.245 Annex A. Video and other unused capabilities must be declared too, because
 // their encoding has no length prefix that would let the decoder skip them.

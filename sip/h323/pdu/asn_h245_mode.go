@@ -1,6 +1,6 @@
 package pdu
 
-import "tandem/sip/h323/per"
+import "tandem/sip/h323/internal/per"
 
 // This file holds the mode requests of H.245 Annex A.
 

@@ -1,6 +1,6 @@
 package pdu
 
-import "tandem/sip/h323/per"
+import "tandem/sip/h323/internal/per"
 
 // This file holds the RAS messages of H.225.0 Annex H.
 

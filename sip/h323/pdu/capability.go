@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"tandem/sip/h323/per"
+	"tandem/sip/h323/internal/per"
 )
 
 // H.245 states packet sizes in frames or bytes, and bit rates in hundreds. These constants convert them. G.711 and

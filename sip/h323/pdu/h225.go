@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"tandem/sip/h323/per"
+	"tandem/sip/h323/internal/per"
 )
 
 // Limits on the number of nested elements in one call signalling message.

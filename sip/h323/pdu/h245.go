@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"tandem/sip/h323/per"
+	"tandem/sip/h323/internal/per"
 )
 
 // maxReturned is the size of the largest request that NotSupported returns to its sender, in bytes.

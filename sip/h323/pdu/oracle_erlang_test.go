@@ -17,7 +17,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"tandem/sip/h323/per"
+	"tandem/sip/h323/internal/per"
 )
 
 // encoding is one PER encoding, which may have been nested in a payload.

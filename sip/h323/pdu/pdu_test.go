@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"tandem/sip/h323/per"
+	"tandem/sip/h323/internal/per"
 )
 
 func diff(want, got any) string {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/sip/h323/per"
+	"tandem/sip/h323/internal/per"
 )
 
 // RASKind is the type of a RAS message. The values are the alternatives of RasMessage.

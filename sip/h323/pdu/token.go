@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/sip/h323/per"
+	"tandem/sip/h323/internal/per"
 )
 
 // Method is a password authentication method for RAS messages.
