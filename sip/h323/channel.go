@@ -73,7 +73,7 @@ func (c *call) followSDP() {
 		c.reopen()
 	case c.mode == state.ModePending, c.peerRequest != nil && c.offer == nil:
 	case c.peerRequest != nil && c.Send == state.SendSuspended: // the master insists on its own format
-		c.rejectOffer()
+		c.failOffer(491)
 	case c.held() && !c.local.supports(c.Format):
 		if format, ok := c.common(false); ok {
 			c.changeMode(format)

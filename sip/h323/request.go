@@ -109,7 +109,12 @@ func (c *call) rejectOffer() {
 		c.release(causeIncompatible)
 		return
 	}
-	c.respond(c.offer.tx, c.offer.req.Response(488, ""))
+	c.failOffer(488)
+}
+
+// failOffer rejects the switch's pending offer with a SIP status, and returns to the previous SDP.
+func (c *call) failOffer(status int) {
+	c.respond(c.offer.tx, c.offer.req.Response(status, ""))
 	c.local, c.offer = c.offer.before, nil
 }
 

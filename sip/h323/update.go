@@ -69,13 +69,18 @@ func (c *call) onUpdateResponse(u update, res *sip.Response) {
 	waiting := u.peerRequest != nil && u.peerRequest == c.peerRequest
 	latest := u.sdpsSent == c.sdpsSent // false if we have answered an offer from the switch meanwhile
 	switch local, ok := parseSDP(res.Body); {
-	case res.Status < 300 && ok:
-		c.setLocal(local)
-		c.tentative = false
-		if waiting && !local.supports(requestedFormat(c.peerRequest)) {
+	case res.Status < 300:
+		switch { // the switch delays an answer until its commit, so a later offer can overtake the answer
+		case !ok || !latest:
+		case c.offer != nil:
+			c.offer.before = local
+		default:
+			c.setLocal(local)
+			c.tentative = false
+		}
+		if waiting && !c.local.supports(requestedFormat(c.peerRequest)) {
 			c.rejectPeerRequest()
 		}
-	case res.Status < 300:
 	case res.Status == 408, res.Status == 491, res.Status == 500, res.Status == 503:
 		if c.stored = u.stored; latest {
 			c.described = u.before

@@ -157,7 +157,7 @@ func (c *Call) onControl(m pdu.Control) {
 func (c *Call) onChannel(m pdu.Control) {
 	s, ch := &c.status, m.Channel
 	switch {
-	case m.Kind == pdu.OpenChannel && !slices.Contains(c.device.Codecs, ch.Format.Codec):
+	case m.Kind == pdu.OpenChannel && (!slices.Contains(c.device.Codecs, ch.Format.Codec) || ch.Format.Codec == c.device.Unavailable):
 		c.sendControl(pdu.Control{Kind: pdu.OpenChannelReject, Channel: ch})
 	case m.Kind == pdu.OpenChannel && c.master && c.sending != 0 && s.Receiving == pdu.UnknownCodec && c.opening != pdu.UnknownCodec && ch.Format.Codec != c.opening:
 		c.sendControl(pdu.Control{Kind: pdu.OpenChannelReject, Channel: ch, Conflict: true})

@@ -23,6 +23,7 @@ import (
 type Device struct {
 	RTP          netip.AddrPort // where the device receives media
 	Codecs       []pdu.Codec    // in order of preference; the default is PCMA and PCMU
+	Unavailable  pdu.Codec      // the device announces this codec, but rejects an H.245 channel for it
 	SlowStart    bool
 	NoTunnelling bool // needs Dial for a caller, and Listen for a callee
 	Terminal     bool // the device is a terminal instead of a large gateway, and therefore the slave in H.245
