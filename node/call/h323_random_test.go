@@ -104,7 +104,7 @@ func (p *sipParty) agree(body []byte) {
 
 func (p *sipParty) describe(mode pdu.Codec, holding, held bool) []byte {
 	p.version++
-	body := sdp(p.at.String(), int(p.at.Port()), p.version)
+	body := sdpAt(p.at.String(), int(p.at.Port()), p.version)
 	switch mode {
 	case pdu.PCMU:
 		body = strings.NewReplacer("AVP 8", "AVP 0", "8 PCMA", "0 PCMU").Replace(body)

@@ -228,7 +228,8 @@ func (c *call) decode(l *link, payload []byte) error {
 		return err
 	}
 	m, err := pdu.Decode(payload)
-	if err == nil && c.Call == state.CallNull { // the CDR shows the Call-ID, so it should contain the identifier that the caller knows
+	if err == nil && c.Call == state.CallNull {
+		// The CDR shows the Call-ID, so it should contain the identifier that the caller knows.
 		c.a.rename(c, hex.EncodeToString(m.CallID[:])+"@"+c.id)
 	}
 	if c.trace(l, false, payload); err == nil {

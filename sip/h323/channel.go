@@ -14,7 +14,8 @@ const firstChannel = 100
 
 // mediaReady reports whether the channel to the device is open, and the channels match the switch's SDP (c.local).
 func (c *call) mediaReady() bool {
-	return c.Send == state.SendOpen && c.mode == state.ModeIdle && c.Ours.get() == c.local.rtp && (c.tentative || c.local.supports(c.Format))
+	return c.Send == state.SendOpen && c.mode == state.ModeIdle && c.Ours.get() == c.local.rtp &&
+		(c.tentative || c.local.supports(c.Format))
 }
 
 // settled reports whether H.245 has nothing more to do for the switch's SDP.
@@ -196,7 +197,8 @@ func (c *call) onChannel(m pdu.Control) {
 		c.mode.On(state.ModeFinish)
 		format, _ := c.common(false)
 		c.changeMode(format)
-	case (m.Kind == pdu.RequestModeReject && m.Sequence == c.modeSequence || m.Kind == pdu.NotSupported) && c.mode == state.ModePending:
+	case (m.Kind == pdu.RequestModeReject && m.Sequence == c.modeSequence || m.Kind == pdu.NotSupported) &&
+		c.mode == state.ModePending:
 		c.mode.On(state.ModeFinish)
 		c.rejectOffer()
 	}
@@ -224,9 +226,9 @@ func (c *call) onPeerRequest(m pdu.Control) {
 	}
 }
 
-// acceptPeerRequest accepts the device's pending OpenChannel or RequestMode if the switch's SDP includes the requested format.
-// Otherwise the request waits for the re-INVITE that advanceDialog sends. If the call is not answered yet, a re-INVITE
-// is impossible, so the request is rejected.
+// acceptPeerRequest accepts the device's pending OpenChannel or RequestMode if the switch's SDP includes the requested
+// format. Otherwise the request waits for the re-INVITE that advanceDialog sends. If the call is not answered yet, a
+// re-INVITE is impossible, so the request is rejected.
 func (c *call) acceptPeerRequest() {
 	m := c.peerRequest
 	if m == nil {

@@ -115,7 +115,8 @@ func (c *call) resumeControl() {
 	if c.LocalCaps == state.LocalCapsDeferred {
 		c.deferCapabilities()
 	}
-	if c.local.valid() && c.Fast != state.FastProposed && !c.held() && (c.Send != state.SendOpen || c.Receive != state.ReceiveOpen) {
+	incomplete := c.Send != state.SendOpen || c.Receive != state.ReceiveOpen && c.hasControl()
+	if c.local.valid() && c.Fast != state.FastProposed && !c.held() && incomplete {
 		c.Send.On(state.SendFailover)
 	}
 	if c.Call == state.CallActive {
@@ -123,9 +124,9 @@ func (c *call) resumeControl() {
 	}
 }
 
-// requestCapabilities asks for the device's capabilities after a node failover. The device may still wait for responses that the
-// previous node did not send. H323Plus then sends no new capabilities until its first set is acknowledged, and drops
-// the next master-slave determination without a response.
+// requestCapabilities asks for the device's capabilities after a node failover. The device may still wait for responses
+// that the previous node did not send. H323Plus then sends no new capabilities until its first set is acknowledged, and
+// drops the next master-slave determination without a response.
 func (c *call) requestCapabilities() {
 	c.RemoteCaps.On(state.RemoteCapsRequest)
 	c.sendControl(pdu.Control{Kind: pdu.CapabilitiesAck, Sequence: 1}) // a device that does not wait for this ignores it
@@ -194,7 +195,8 @@ func (c *call) advanceControl() {
 	if c.LocalCaps != state.LocalCapsSent {
 		c.announce()
 	}
-	if c.negotiated() && c.Send == state.SendClosed && c.Fast != state.FastProposed && !c.held() && c.mode == state.ModeIdle && !c.ended() {
+	if c.negotiated() && c.Send == state.SendClosed && c.Fast != state.FastProposed && !c.held() &&
+		c.mode == state.ModeIdle && !c.ended() {
 		c.openChannel()
 	}
 }
@@ -359,7 +361,8 @@ func (c *call) onCapabilities(m pdu.Control) {
 	c.RemoteCaps.On(state.RemoteCapsReceive)
 	c.Send.On(state.SendResume)
 	c.Events, c.Signals = m.Events, m.UserInput
-	proposed := c.Incoming && c.Fast == state.FastProposed // keep the stored proposals, which list the same audio codecs but not T.38
+	// Keep the stored proposals, which list the same audio codecs but not T.38.
+	proposed := c.Incoming && c.Fast == state.FastProposed
 	if !proposed {
 		c.Formats = capabilities{}
 	}
