@@ -273,7 +273,7 @@ func TestCryptoLines(t *testing.T) {
 func TestWithCrypto(t *testing.T) {
 	line := sdp.CryptoLine{Tag: 3, Suite: sdp.SuiteAES128SHA80}
 	plain := "v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\nm=audio 4000 RTP/AVPF 8\r\na=x-unknown: 1\r\nm=video 0 RTP/AVP 96\r\n"
-	secured, err := sdp.WithCrypto([]byte(plain), 0, line)
+	secured, err := sdp.WithCrypto([]byte(plain), 0, sdp.Mandatory, line)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -281,11 +281,11 @@ func TestWithCrypto(t *testing.T) {
 	if string(secured) != want {
 		t.Errorf("got\n%s\nwant\n%s", secured, want)
 	}
-	back, err := sdp.WithCrypto(secured, 0)
+	back, err := sdp.WithCrypto(secured, 0, sdp.Plain)
 	if err != nil || string(back) != plain {
 		t.Errorf("got %v\n%s\nwant\n%s", err, back, plain)
 	}
-	cut, err := sdp.WithCrypto([]byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n")), 0, line)
+	cut, err := sdp.WithCrypto([]byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n")), 0, sdp.Mandatory, line)
 	if err != nil || !strings.HasSuffix(string(cut), "a=x-unknown: 1\r\n"+line.String()+"\r\n") {
 		t.Errorf("got %v\n%s", err, cut)
 	}

@@ -293,6 +293,7 @@ func (s *admission) findRoutes(d *decision) {
 	case d.is(KindVoicemail):
 		d.maxLength = longestVoicemailCall
 		d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Service: ServiceVoicemail, Greeting: d.phone.Greeting}}
+		d.routes[0].Profile.Language = d.phone.Profile.Language
 	case d.is(KindDelivery):
 		d.maxLength = d.waiting.MaxLength
 		s.routeLocally(d)

@@ -115,6 +115,8 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
 	case decided && e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0:
 		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedUnacknowledged)
+	case b.NoMedia:
+		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedUnconnected)
 	case e.at.Sub(c.Answered) < shortestConnection && e.reason != core.EndReaped:
 		s.charger.waiveShort(tx, c, e, b.Accepted)
 	case decided && e.reason == core.EndReaped:

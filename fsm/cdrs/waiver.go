@@ -16,7 +16,7 @@ const (
 	WaivedUnacknowledged WaiverReason = iota // the caller never confirmed the answer, so the INVITE may have been forged
 	WaivedVanished                           // a party stopped responding some time before the switch hung up
 	WaivedShort                              // the call was shorter than the billing precision
-	WaivedUnconnected                        // a carrier answered, but the answer did not reach the caller
+	WaivedUnconnected                        // a carrier answered, but the caller got no answer or no usable media
 	WaivedOutage                             // the cluster was at fault
 	WaivedUnreserved                         // an emergency call, or a charge beyond the reserved money
 	WaiverReasons                            // the number of reasons

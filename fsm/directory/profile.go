@@ -375,7 +375,7 @@ type SRTPMode uint8
 
 // The modes of SRTP.
 const (
-	SRTPPass SRTPMode = iota // same as the other leg, with the keys passed through
+	SRTPPass SRTPMode = iota // same as the other leg, if the signalling is encrypted
 	SRTPOff                  // plain RTP, regardless of the other leg
 	SRTPOn                   // SRTP, regardless of the other leg
 )

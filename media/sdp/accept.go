@@ -8,15 +8,11 @@ import (
 
 // Accept answers an SDP offer on behalf of a party. The second argument is an earlier SDP from that party. The answer
 // has the codecs that both SDPs contain, and reverses the offer's direction attribute (RFC 3264 section 6). Accept
-// returns ErrNoAudio if there is no common codec. It also returns ErrNoAudio for an SRTP offer, because we do not have
-// the party's keys.
+// returns ErrNoAudio if there is no common codec.
 func Accept(offer, known []byte) ([]byte, error) {
 	codecs, err := codecsOf(known)
 	if err != nil {
 		return nil, err
-	}
-	if HasSRTP(offer) {
-		return nil, ErrNoAudio
 	}
 	return Answer(offer, Restriction{Codecs: codecs})
 }

@@ -16,6 +16,32 @@ type CryptoLine struct {
 	Key   Keying
 }
 
+// Security says whether a stream is encrypted.
+type Security uint8
+
+// The levels of security. Do not change the numeric values, because they are stored with calls.
+const (
+	Plain         Security = iota
+	Opportunistic          // RTP/AVP with keys, which the receiver may ignore (RFC 8643)
+	Mandatory              // RTP/SAVP
+)
+
+// SecurityOf returns the security of a stream of an SDP, and the result of [CryptoLines].
+func SecurityOf(body []byte, m Media) (Security, []CryptoLine) {
+	mandatory := strings.HasPrefix(strings.ToUpper(m.Proto), "RTP/SAVP")
+	if !mandatory && !HasSRTP(body) || m.Fax() {
+		return Plain, nil
+	}
+	keys, _ := CryptoLines(body, m.Section) // the SDP has been parsed before
+	switch {
+	case mandatory:
+		return Mandatory, keys
+	case len(keys) > 0:
+		return Opportunistic, keys
+	}
+	return Plain, nil
+}
+
 // maxCryptoTag is the highest tag: nine digits (RFC 4568 section 9.1).
 const maxCryptoTag = 999_999_999
 
@@ -96,9 +122,9 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 	return c, true
 }
 
-// WithCrypto returns the SDP with one m= section changed to SRTP with the given keys, or to plain RTP if no keys are
-// given. It replaces the m= and a=crypto lines and keeps everything else byte for byte.
-func WithCrypto(body []byte, section int, lines ...CryptoLine) ([]byte, error) {
+// WithCrypto returns the SDP with the security and the keys of one m= section changed. It replaces the m= and a=crypto
+// lines and keeps everything else byte for byte.
+func WithCrypto(body []byte, section int, security Security, lines ...CryptoLine) ([]byte, error) {
 	parts, err := sectionsUpTo(body, section)
 	if err != nil {
 		return nil, err
@@ -111,7 +137,7 @@ func WithCrypto(body []byte, section int, lines ...CryptoLine) ([]byte, error) {
 			continue
 		}
 		m := p.lines[0]
-		out.WriteString("m=" + withProfile(m.value, len(lines) > 0))
+		out.WriteString("m=" + withProfile(m.value, security == Mandatory))
 		out.Write(m.raw[2+len(m.value):])
 		writeLines(&out, slices.DeleteFunc(p.lines[1:], isCrypto))
 		for _, c := range lines {

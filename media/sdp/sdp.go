@@ -27,6 +27,8 @@ var (
 	// ErrNoAudio says that a description has no audio stream that can be
 	// relayed (SIP 488).
 	ErrNoAudio = errors.New("sdp has no audio stream to relay")
+	// ErrDTLS is the ErrNoAudio of a description that needs DTLS-SRTP (RFC 5764).
+	ErrDTLS = fmt.Errorf("browser phones (WebRTC with ICE and DTLS-SRTP) are not supported; use RTP, or SRTP with keys in the SDP: %w", ErrNoAudio)
 )
 
 // DefaultClock is the RTP clock rate in Hz of a format that states none.
@@ -117,6 +119,9 @@ func (d Description) Audio() (Media, error) {
 		if m.Fax() && m.RTP.Port() != 0 {
 			return m, nil
 		}
+	}
+	if slices.ContainsFunc(d.Media, func(m Media) bool { return strings.HasPrefix(strings.ToUpper(m.Proto), "UDP/TLS/") }) {
+		return Media{}, ErrDTLS
 	}
 	return Media{}, ErrNoAudio
 }

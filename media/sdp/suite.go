@@ -5,7 +5,7 @@ import "github.com/pion/srtp/v3"
 // Suite is an SRTP crypto suite of SDES (RFC 4568 section 6.2, RFC 6188, RFC 7714).
 type Suite uint8
 
-// The suites that the relay can terminate. SuiteNone means plain RTP, or SRTP whose keys are passed end to end.
+// The suites that the relay can terminate. SuiteNone means plain RTP.
 const (
 	SuiteNone Suite = iota
 	SuiteAES128SHA80

@@ -13,6 +13,7 @@ import (
 	"tandem/media/codec"
 	"tandem/node/call/announce"
 	"tandem/node/call/codecs"
+	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -65,7 +66,7 @@ func (an *announcer) explain(now time.Time, r core.Refusal) {
 	if err == nil {
 		mp.stream, mp.secondary, mp.relayed = stream{session: session}, nil, true
 		an.steering.vacancy, a.source = calls.LegB, codecs.SourceRule(an.plan.Source)
-		err = mp.pointOffer(media.A, s.offer, s.invite.Source.Addr.Addr(), a.source)
+		err = mp.pointOffer(media.A, s.offer, s.invite.Source.Addr.Addr())
 	}
 	if err != nil || !an.answer(nil) {
 		an.count(AnnouncementsSkipped)
@@ -97,20 +98,13 @@ func (an *announcer) refuse(canceled bool) {
 
 // answer builds an SDP answer so that the switch can play early media to the caller. It returns false on failure.
 func (an *announcer) answer(callee *directory.Profile) bool {
-	offer, err := an.media.usable(media.A, an.setup.offer)
-	var id codec.ID
-	if err == nil {
-		offer, id, err = announce.Answer(offer, an.media.remote[media.A].Formats, &an.plan.Profile, callee)
-	}
-	if err == nil {
-		_, err = an.media.rewrite(media.A, offer)
-	}
+	a := &an.legs[media.A]
+	a.useCodec(announce.Format(an.media.remote[media.A].Formats, &an.plan.Profile, callee).Codec)
+	_, err := a.answerOffer(an.setup.offer, an.setup.invite.Source.Addr.Addr(), saved.Partner{})
 	if err != nil {
 		an.note(slog.LevelDebug, "cannot play early media to the caller", "err", err)
-		return false
 	}
-	an.media.session.Agree([2]codec.ID{media.A: id})
-	return true
+	return err == nil
 }
 
 // progress sends the caller a provisional response that repeats the SDP that we last sent to the caller.
@@ -127,7 +121,7 @@ func (an *announcer) progress(now time.Time, status int) {
 // that status, but only after the cluster has committed the response's SDP and the RTP sequence number.
 func (an *announcer) playEarly(now time.Time, status int, p media.Playback) bool {
 	a, session := &an.legs[media.A], an.media.session
-	if an.setup.late || an.setup.tx == nil || !an.media.canDecode(an.setup.offer) || !an.listener.relay.HasFreeCPU() ||
+	if an.setup.late || an.setup.tx == nil || !an.media.canDecode() || !an.listener.relay.HasFreeCPU() ||
 		a.Sent() == nil && !an.answer(an.legs[media.B].profile()) || session.Format(media.A).Codec == codec.None {
 		an.count(AnnouncementsSkipped)
 		return false
@@ -260,9 +254,6 @@ func (an *announcer) music(l *party) string {
 // stop music on hold. If the switch originated this call, the bridged call may also need a new cut-off time.
 func (an *announcer) tellPeer() {
 	if v := an.steering.vacancy; v == calls.LegA || v != 0 && an.legs[partyWithout(v)].profile().HoldMusic != "" {
-		rec, _ := an.kit.cfg.Records.Call(an.id)
-		if peer := rec.Controlled().Peer; peer != (core.CallID{}) {
-			an.listener.control.Controlled(peer)
-		}
+		an.steering.tellBridged(controlled{})
 	}
 }

@@ -70,6 +70,18 @@ func newCall(id core.CallID, k *kit, l *Listener) *Call {
 // step applies one event to the call and returns the actions that the shard must execute.
 func (c *Call) step(now time.Time, ev event) []action {
 	c.actions = nil
+	c.handle(now, ev)
+	c.hunt.followOpenLegs(now)
+	for i := range c.legs {
+		if err := c.legs[i].Fault(); err != nil {
+			c.do(bug{err})
+		}
+	}
+	return c.actions
+}
+
+// handle passes an event to the part of the call that it concerns.
+func (c *Call) handle(now time.Time, ev event) {
 	switch ev := ev.(type) {
 	case invite:
 		c.setup.open(now, ev)
@@ -109,6 +121,12 @@ func (c *Call) step(now time.Time, ev event) []action {
 		if plant.On(plant.DroppedCall) {
 			c.teardown.decide(now, core.EndInternal)
 		}
+	case bridgedOffer:
+		c.offers.offered(now, ev)
+	case bridgedAnswer:
+		c.offers.answered(now, ev)
+	case faxHeard:
+		c.media.switchToFax(now)
 	case controlled:
 		c.steering.changed(now)
 	case endedElsewhere:
@@ -124,13 +142,6 @@ func (c *Call) step(now time.Time, ev event) []action {
 	case funded:
 		c.credit.funded(now, ev.account)
 	}
-	c.hunt.followOpenLegs(now)
-	for i := range c.legs {
-		if err := c.legs[i].Fault(); err != nil {
-			c.do(bug{err})
-		}
-	}
-	return c.actions
 }
 
 func (c *Call) do(a action) { c.actions = append(c.actions, a) }

@@ -88,7 +88,7 @@ func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 		(res.Status == 401 || res.Status == 407) && h.authenticate(now, t, res),
 		res.Status == 422 && h.longerSession(now, t, res),
 		h.carry.Retry(t.req, res.Status) && h.redial(now, t, t.interval),
-		refusesMedia(res.Status) && h.offerOtherCodecs(now, t):
+		(refusesMedia(res.Status) || res.Status == 400 && t.offerless) && h.offerOtherCodecs(now, t):
 		return
 	}
 	profile := &h.plan.Candidates[t.candidate].Profile
@@ -131,6 +131,9 @@ func (h *hunt) provisional(now time.Time, t *attempt, res *sip.Response) {
 	}
 	before := h.legs[media.B].Received()
 	h.passProgress(now, t, res)
+	if h.legs[media.A].vacant() {
+		h.steering.bridgeEarly()
+	}
 	if t.rang && h.legs[media.B].Received() != before {
 		h.journal.afterCommit(now, prack...) // after the PRACK, the callee need not send this SDP again
 		return
@@ -157,7 +160,7 @@ func (h *hunt) passProgress(now time.Time, t *attempt, res *sip.Response) {
 	out := h.setup.invite.Response(announce.Status(&h.plan.Profile, &h.plan.Candidates[t.candidate].Profile, status, early))
 	if early {
 		t.sdp = true
-		if body, err := h.media.carrySDP(h.setup.late, media.B, res.Body, res.Source.Addr.Addr(), h.media.sourceOf(t)); err == nil {
+		if body, err := h.media.carrySDP(h.setup.late, media.B, res.Body, res.Source.Addr.Addr()); err == nil {
 			out.SetBody(sipbody.SDP, body)
 		} else {
 			h.note(slog.LevelWarn, "the SDP in a provisional response cannot be used", "gateway", t.cdr.Gateway, "err", err)

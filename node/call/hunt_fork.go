@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/node/call/codecs"
 	"tandem/node/call/verdict"
 	"tandem/sip"
 )
@@ -67,6 +68,7 @@ func elsewhere() sip.Header {
 // matched against the offer that was sent to this contact.
 func (h *hunt) selectCallee(t *attempt) {
 	b := &h.legs[media.B]
+	b.source = codecs.SourceRule(h.plan.Candidates[t.candidate].Source)
 	if tried := [2]uint8{t.candidate, t.number}; h.forks() && b.tried != tried {
 		b.tried = tried
 		b.SetSent(t.req.Body)

@@ -55,8 +55,8 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		t.cdr.Signed = h.kit.cfg.Identities.Sign(&spec, shaken.Attempt{Route: candidate, Identity: h.plan.Identity, Arrived: h.setup.arrived, Now: t.started})
 	}
 	h.legs[media.B].tried = [2]uint8{t.candidate, t.number}
-	t.offerless = h.setup.late || t.restored && h.setup.settled18x
-	if onlyCanceled := t.restored && h.takeover.displaced != nil; !h.setup.late && !onlyCanceled {
+	t.offerless = (h.setup.late || t.restored && h.setup.settled18x) && !t.refusedBefore()
+	if onlyCanceled := t.restored && h.takeover.displaced != nil; (!h.setup.late || t.refusedBefore()) && !onlyCanceled {
 		body, err := h.media.offerTo(t)
 		if err != nil {
 			return nil, err

@@ -67,8 +67,7 @@ func (mp *mediaPath) pointCaller(now time.Time) bool {
 		return true
 	}
 	mp.openSecondary()
-	a := &mp.legs[media.A]
-	if err := mp.pointOffer(media.A, mp.setup.offer, mp.setup.invite.Source.Addr.Addr(), a.source); err != nil {
+	if err := mp.pointOffer(media.A, mp.setup.offer, mp.setup.invite.Source.Addr.Addr()); err != nil {
 		mp.note(slog.LevelInfo, "the SDP offer cannot be used", "err", err)
 		mp.teardown.explain("%s", sipbody.Detail("caller", err))
 		mp.teardown.abandon(now, core.EndMalformed, sipbody.Status(err), 0)
@@ -99,27 +98,19 @@ func (mp *mediaPath) close() {
 }
 
 // carrySDP forwards the SDP of a response. That SDP is an offer if the request had no SDP, and an answer otherwise.
-func (mp *mediaPath) carrySDP(offer bool, from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
-	if offer {
-		return mp.carryOffer(from, body, signalling, rule)
+func (mp *mediaPath) carrySDP(offer bool, from media.Side, body []byte, signalling netip.Addr) ([]byte, error) {
+	if offer && mp.setup.offersItself() {
+		return mp.offerToCaller(body, signalling)
 	}
-	return mp.carry(from, body, signalling, rule)
+	if offer {
+		return mp.carryOffer(from, body, signalling)
+	}
+	return mp.carry(from, body, signalling)
 }
 
 // carry passes the media address in a leg's SDP answer to the relay, and rewrites the answer for the other leg.
-func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
-	received := body
-	if offer := mp.legs[from].Sent(); offer != nil {
-		var err error
-		if body, err = sdp.Match(offer, body); err != nil {
-			return nil, err
-		}
-	}
-	if err := mp.point(from, body, signalling, rule); err != nil {
-		return nil, err
-	}
-	mp.legs[from].SetReceived(received)
-	body, err := mp.agree(from, body)
+func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr) ([]byte, error) {
+	body, err := mp.pointAnswer(from, body, signalling)
 	if err != nil {
 		return nil, err
 	}
@@ -127,22 +118,37 @@ func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr, 
 	return mp.rewrite(to, announce.HoldAnswer(mp.legs[to].profile(), &mp.remote[to], body, mp.listener.ip))
 }
 
-// carryOffer forwards an SDP offer to the other leg, without the codecs and streams that the other leg may not use.
-func (mp *mediaPath) carryOffer(from media.Side, body []byte, signalling netip.Addr, rule media.Source) ([]byte, error) {
-	mp.addSecondary(from, body)
-	if err := mp.pointOffer(from, body, signalling, rule); err != nil {
+// pointAnswer applies a leg's SDP answer to the relay. It returns the answer with the codecs of the other leg.
+func (mp *mediaPath) pointAnswer(from media.Side, answer []byte, signalling netip.Addr) (body []byte, err error) {
+	body = answer
+	if offer := mp.legs[from].Sent(); offer != nil {
+		if body, err = sdp.Match(offer, answer); err != nil {
+			return nil, err
+		}
+	}
+	if err := mp.point(from, body, signalling); err != nil {
 		return nil, err
 	}
-	return mp.legs[from.Other()].sends(mp.reoffer(from.Other(), body))
+	mp.legs[from].SetReceived(answer)
+	return mp.agree(from, body)
+}
+
+// carryOffer forwards an SDP offer to the other leg, without the codecs and streams that the other leg may not use.
+func (mp *mediaPath) carryOffer(from media.Side, body []byte, signalling netip.Addr) ([]byte, error) {
+	mp.addSecondary(from, body)
+	if err := mp.pointOffer(from, body, signalling); err != nil {
+		return nil, err
+	}
+	return mp.legs[from.Other()].sends(mp.reoffer(from.Other(), body, false))
 }
 
 // pointOffer tells the RTP relay to send a leg's media to the address in that leg's SDP offer.
-func (mp *mediaPath) pointOffer(from media.Side, body []byte, signalling netip.Addr, rule media.Source) error {
+func (mp *mediaPath) pointOffer(from media.Side, body []byte, signalling netip.Addr) error {
 	usable, err := mp.usable(from, body)
 	if err != nil {
 		return err
 	}
-	if err := mp.point(from, usable, signalling, rule); err != nil {
+	if err := mp.point(from, usable, signalling); err != nil {
 		return err
 	}
 	mp.legs[from].SetReceived(body)
@@ -150,7 +156,7 @@ func (mp *mediaPath) pointOffer(from media.Side, body []byte, signalling netip.A
 }
 
 // point tells the relay to send a leg's media to the address in that leg's SDP.
-func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, rule media.Source) error {
+func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr) error {
 	d, audio, err := parseAudio(body)
 	if err != nil {
 		return err
@@ -165,14 +171,19 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, 
 		signalling = l.behind
 	}
 	mp.chooseVoice(audio.Section)
-	if err := mp.pointStream(&mp.stream, from, body, audio, signalling, rule); err != nil {
+	if err := mp.pointStream(&mp.stream, from, body, audio, signalling); err != nil {
 		return err
+	}
+	if security, _ := sdp.SecurityOf(body, audio); mp.remote[from].Crypto.Suite != sdp.SuiteNone {
+		l.SetSecurity(security)
+	} else if !audio.Fax() {
+		l.SetSecurity(sdp.Plain)
 	}
 	l.events = audio.Events
 	mp.setTones()
 	mp.closeSecondary(func(s *stream) bool {
 		open := s.session != nil && s.section < len(d.Media) && d.Media[s.section].Relayable()
-		return open && mp.streamFailed(s, mp.pointStream(s, from, body, d.Media[s.section], signalling, rule))
+		return open && mp.streamFailed(s, mp.pointStream(s, from, body, d.Media[s.section], signalling))
 	})
 	return nil
 }
@@ -180,15 +191,22 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr, 
 // offerTo returns the caller's SDP offer, filtered and rewritten for the gateway that attempt t dials.
 func (mp *mediaPath) offerTo(t *attempt) ([]byte, error) {
 	path := codecs.Path{From: &mp.plan.Profile, To: &mp.plan.Candidates[t.candidate].Profile}
+	if mp.setup.late {
+		offer, err := path.EarlyOffer(mp.listener.ip)
+		if err != nil {
+			return nil, err
+		}
+		return mp.rewrite(media.B, offer)
+	}
 	return mp.legs[media.B].sends(mp.offerFor(media.B, path, mp.setup.offer, t.refusedBefore()))
 }
 
 // reoffer filters and rewrites one leg's SDP offer for sending to the other leg.
-func (mp *mediaPath) reoffer(to media.Side, body []byte) ([]byte, error) {
-	if mp.canDecode(body) {
+func (mp *mediaPath) reoffer(to media.Side, body []byte, refused bool) ([]byte, error) {
+	if mp.canDecode() {
 		body = announce.HoldOffer(mp.legs[to.Other()].profile(), body, mp.listener.ip)
 	}
-	return mp.offerFor(to, codecs.Path{From: mp.legs[to.Other()].profile(), To: mp.legs[to].profile()}, body, false)
+	return mp.offerFor(to, mp.pathTo(to), body, refused)
 }
 
 // sends stores an SDP as the latest that the party was sent, unless building it has failed.
@@ -254,13 +272,6 @@ func (mp *mediaPath) rtpTimeout() time.Duration {
 	return cmp.Or(mp.kit.cfg.Media.End, mp.params().RTPTimeout)
 }
 
-// sourceOf sets and returns the RTP source validation rule for the gateway of an attempt.
-func (mp *mediaPath) sourceOf(t *attempt) media.Source {
-	rule := codecs.SourceRule(mp.plan.Candidates[t.candidate].Source)
-	mp.legs[media.B].source = rule
-	return rule
-}
-
 // silentSince reports whether no RTP has arrived from either side since t.
 func (mp *mediaPath) silentSince(t time.Time) bool {
 	if mp.session == nil {
@@ -271,13 +282,20 @@ func (mp *mediaPath) silentSince(t time.Time) bool {
 	return silent(media.A) && silent(media.B)
 }
 
-// checkOffer returns the audio stream of an SDP offer. It fails if there is none, or if its RTP address is not allowed.
+// checkOffer returns the audio stream of an SDP offer. It fails if there is none, or if its keys or its RTP
+// address are not acceptable.
 func (mp *mediaPath) checkOffer(from media.Side, body []byte) (audio sdp.Media, err error) {
 	if body, err = mp.usable(from, body); err != nil {
 		return audio, err
 	}
 	if audio, err = sdp.MainStream(body); err != nil {
 		return audio, err
+	}
+	if mp.relayed {
+		trial := mp.stream
+		if _, err := mp.keysOf(&trial, from, body, audio); err != nil {
+			return audio, err
+		}
 	}
 	return audio, mp.listener.relay.Check(audio.RTP)
 }
@@ -299,6 +317,7 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 		mp.teardown.decide(now, core.EndInternal)
 	case media.EventFax:
 		mp.switchToFax(now)
+		mp.steering.tellBridged(faxHeard{})
 	case media.EventTimeout:
 		if mp.session != nil && !mp.presentFor(mp.rtpTimeout()) {
 			mp.session.RestartTimeout()

@@ -3,6 +3,7 @@ package call
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"tandem/media"
@@ -25,9 +26,29 @@ func (mp *mediaPath) affordsMusic(to media.Side) bool {
 	return mp.session.Format(to).Codec.G711() || mp.transcodes() || mp.listener.relay.HasFreeCPU()
 }
 
-// canDecode reports whether the relay can read the audio of a call with the given SDP.
-func (mp *mediaPath) canDecode(body []byte) bool {
-	return mp.relayed && mp.session != nil && (mp.endsSRTP() || !sdp.HasSRTP(body))
+// canDecode reports whether the call's audio passes through the relay.
+func (mp *mediaPath) canDecode() bool { return mp.relayed && mp.session != nil }
+
+// pathTo returns the profiles that apply to an SDP for a leg.
+func (mp *mediaPath) pathTo(to media.Side) codecs.Path {
+	return codecs.Path{From: mp.legs[to.Other()].profile(), To: mp.legs[to].profile()}
+}
+
+// recordable removes the codecs that we cannot decode from an offer, if the call may be recorded. A first offer without
+// any other codec is left as it is, but a call cannot escape its recording by changing to such a codec.
+func (mp *mediaPath) recordable(offer []byte) ([]byte, error) {
+	if !mp.plan.MayRecord {
+		return offer, nil
+	}
+	switch audio, err := sdp.MainStream(offer); {
+	case err != nil || audio.Fax():
+		return offer, err
+	case audio.Known.Len() > 0:
+		return sdp.WithCodecs(offer, audio.Known)
+	case mp.steering.recording != nil && mp.session.Format(partyWithout(mp.steering.vacancy)).Codec != codec.None:
+		return nil, fmt.Errorf("%s cannot be recorded: %w", audio.Codec, sdp.ErrNoAudio)
+	}
+	return offer, nil
 }
 
 // offerFor converts one leg's SDP offer into the offer for the other leg. The argument refused is true if the receiving
@@ -41,7 +62,10 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 		return nil, err
 	}
 	shared, err := codecs.Restrict(body, path.To)
-	if unshared := refused || errors.Is(err, sdp.ErrNoAudio); (unshared || path.ConvertsTones() || mp.legs[to].Sent() != nil) && mp.canDecode(body) {
+	if err == nil {
+		shared, err = mp.recordable(shared)
+	}
+	if unshared := refused || errors.Is(err, sdp.ErrNoAudio); (unshared || path.ConvertsTones() || mp.legs[to].Sent() != nil) && mp.canDecode() {
 		if own, instead := mp.otherFormats(to, path, body, unshared); instead.Len() > 0 {
 			if !mp.session.Admit(own, instead.Costliest()) && !mp.transcodes() {
 				return nil, errNoCPU
@@ -55,6 +79,9 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 		} else if refused {
 			err = sdp.ErrNoAudio
 		}
+	}
+	if err == nil && mp.canDecode() {
+		shared, err = path.OfferEvents(shared)
 	}
 	if err == nil {
 		shared, err = path.Annexes(shared)
@@ -70,9 +97,12 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 func (mp *mediaPath) otherFormats(to media.Side, path codecs.Path, offer []byte, unshared bool) (own codec.ID, instead sdp.Formats) {
 	audio, _ := sdp.MainStream(offer) // a malformed offer has no formats
 	theirs, ours := mp.session.Format(to), mp.session.Format(to.Other())
-	established := mp.legs[to].Sent() != nil && theirs.Codec != codec.None && audio.Known.Has(ours.Codec)
-	if established && (!audio.Known.Has(theirs.Codec) || path.ConvertsTones()) {
+	established := mp.legs[to].Sent() != nil && theirs.Codec != codec.None
+	if established && audio.Known.Has(ours.Codec) && (!audio.Known.Has(theirs.Codec) || path.ConvertsTones()) {
 		return ours.Codec, sdp.Formats{theirs}
+	}
+	if established && unshared && path.MayTranscode() && audio.Known.Len() > 0 && !audio.Known.Has(theirs.Codec) {
+		return audio.Known[0].Codec, sdp.Formats{theirs}
 	}
 	return audio.Known[0].Codec, path.Instead(audio.Known, unshared)
 }
@@ -81,8 +111,8 @@ func (mp *mediaPath) otherFormats(to media.Side, path codecs.Path, offer []byte,
 // the other leg. The call is transcoded if the answer chose a codec that the other leg did not offer.
 func (mp *mediaPath) agree(from media.Side, answer []byte) ([]byte, error) {
 	to := from.Other()
-	path := codecs.Path{From: mp.legs[from].profile(), To: mp.legs[to].profile()}
-	if mp.callerCodec = ""; !mp.canDecode(answer) || mp.remote[from].Opaque {
+	path := mp.pathTo(to)
+	if mp.callerCodec = ""; !mp.canDecode() || mp.remote[from].Opaque {
 		if mp.session != nil && !mp.remote[from].Opaque { // during a T.38 fax, the codecs are kept for later
 			mp.session.Agree([2]codec.ID{})
 		}
@@ -107,16 +137,30 @@ func (mp *mediaPath) agree(from media.Side, answer []byte) ([]byte, error) {
 	if replaced {
 		chosen[to] = format.Codec
 	}
-	if mp.session.Agree(chosen); chosen[media.A] != chosen[media.B] {
-		mp.callerCodec, mp.codec = chosen[media.A].String(), chosen[media.B].String()
+	mp.useCodecs(chosen)
+	var err error
+	if replaced {
+		answer, err = path.Replace(answer, sdp.Formats{format})
+	} else if chosen[from] != codec.None {
+		answer, err = path.AnswerEvents(answer, mp.session.Format(from), format)
 	}
-	if mp.setTones(); replaced {
-		var err error
-		if answer, err = path.Replace(answer, sdp.Formats{format}); err != nil {
-			return nil, err
-		}
+	if err != nil {
+		return nil, err
 	}
 	return path.Annexes(answer)
+}
+
+// useCodecs sets the codec of each leg. The relay then decides how to join the legs.
+func (mp *mediaPath) useCodecs(chosen [2]codec.ID) {
+	mp.session.Agree(chosen)
+	mp.setTones()
+	switch a, b := chosen[media.A], chosen[media.B]; {
+	case a == b:
+	case a == codec.None || b == codec.None:
+		mp.callerCodec, mp.codec = "", cmp.Or(a, b).String()
+	default:
+		mp.callerCodec, mp.codec = a.String(), b.String()
+	}
 }
 
 // firstTranscoded splits each node's range of call attempt numbers in half. The upper half is for INVITEs that offer
@@ -125,19 +169,22 @@ func (mp *mediaPath) agree(from media.Side, answer []byte) ([]byte, error) {
 const firstTranscoded = numbersPerOwner / 2
 
 // refusedBefore reports whether this attempt is a retry after the gateway rejected the caller's codecs.
-func (t *attempt) refusedBefore() bool { return t.number%numbersPerOwner >= firstTranscoded }
+func (t *attempt) refusedBefore() bool { return retriesMedia(t.number) }
+
+func retriesMedia(attempt uint8) bool { return attempt%numbersPerOwner >= firstTranscoded }
 
 // offerOtherCodecs repeats an INVITE that was rejected because of its codecs, with the codecs that we can transcode to.
-// It returns false if that is impossible or has already been tried.
+// An INVITE without SDP is repeated with the switch's own offer. It returns false if that is impossible or has
+// already been tried.
 func (h *hunt) offerOtherCodecs(now time.Time, t *attempt) bool {
-	if t.req == nil || t.refusedBefore() || !h.media.canDecode(h.setup.offer) {
+	if t.req == nil || t.refusedBefore() || !h.media.canDecode() {
 		return false
 	}
 	path := codecs.Path{From: &h.plan.Profile, To: &h.plan.Candidates[t.candidate].Profile}
 	sent, _ := sdp.MainStream(t.req.Body) // an INVITE without SDP has no formats
 	offer, _ := sdp.MainStream(h.setup.offer)
 	own := codecs.Allowed(offer.Known, path.From)
-	if instead := path.Instead(own, true); instead.Len() == 0 || !own.Has(sent.Known[0].Codec) {
+	if instead := path.Instead(own, true); !h.setup.late && (instead.Len() == 0 || !own.Has(sent.Known[0].Codec)) {
 		return false
 	}
 	number, ok := h.number(int(t.candidate))

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"strings"
+	"slices"
 
 	"tandem/fsm/directory"
 	"tandem/media"
@@ -12,17 +12,14 @@ import (
 	"tandem/sip"
 )
 
-// endsSRTP reports whether the relay terminates SRTP instead of passing the keys end to end in the SDP. It does so if a
-// gateway has its own SRTP setting, if a gateway must not be sent a key, or if the call may be recorded.
-func (mp *mediaPath) endsSRTP() bool {
-	return mp.relayed && (mp.legs[media.A].profile().SRTP != directory.SRTPPass || mp.legs[media.B].profile().SRTP != directory.SRTPPass ||
-		!mp.legs[media.A].encrypts() || !mp.legs[media.B].encrypts() || mp.steering.vacancy != 0 || mp.plan.MayRecord)
-}
+// The relay terminates SRTP, so each leg has its own keys. A party's own SDP decides whether its leg is encrypted, and
+// nothing that happens on the other leg changes that. Keys pass from one party to the other only with direct media.
 
-// needsRelay reports whether the call must be relayed: the parties have different IP versions, the callee must not get
-// the caller's SRTP key, or both use H.323. An H.323 device may choose a new port whenever the other does, without end.
+// needsRelay reports whether the call must be relayed: one side has no party, the parties have different IP versions, the
+// callee must not get the caller's SRTP key, or both use H.323.
+// An H.323 device may choose a new port whenever the other does, without end.
 func (mp *mediaPath) needsRelay() bool {
-	return mp.legs[media.B].at.Addr.Addr().Is4() != mp.listener.ip.Is4() ||
+	return mp.steering.vacancy != 0 || mp.legs[media.B].at.Addr.Addr().Is4() != mp.listener.ip.Is4() ||
 		sdp.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts() ||
 		mp.setup.invite.Source.Transport == sip.H323 && mp.legs[media.B].at.Transport == sip.H323
 }
@@ -38,79 +35,93 @@ func (mp *mediaPath) usable(from media.Side, body []byte) ([]byte, error) {
 // keysOf returns the two SRTP keys for one side of a call: the key in that side's SDP, and our own key. Our previous
 // key for that side, if there is one, is reused unless the crypto suite has changed.
 func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m sdp.Media) (media.Crypto, error) {
-	if !mp.endsSRTP() || m.Fax() {
+	l := &mp.legs[from]
+	security, lines := sdp.SecurityOf(body, m)
+	switch {
+	case !mp.relayed || m.Fax():
 		return media.Crypto{}, nil
-	}
-	if !strings.HasPrefix(strings.ToUpper(m.Proto), "RTP/SAVP") {
-		if mp.legs[from].profile().SRTP == directory.SRTPOn {
-			return media.Crypto{}, fmt.Errorf("%s is not encrypted: %w", m.Proto, sdp.ErrNoAudio)
-		}
+	case security != sdp.Mandatory && l.profile().SRTP == directory.SRTPOn:
+		return media.Crypto{}, fmt.Errorf("%s is not encrypted: %w", m.Proto, sdp.ErrNoAudio)
+	case security == sdp.Plain, security == sdp.Opportunistic && !l.followsSRTP():
 		return media.Crypto{}, nil
-	}
-	lines, err := sdp.CryptoLines(body, m.Section)
-	if err != nil {
-		return media.Crypto{}, err
-	}
-	if len(lines) == 0 {
+	case len(lines) == 0:
 		return media.Crypto{}, fmt.Errorf("%s has no usable key: %w", m.Proto, sdp.ErrNoAudio)
 	}
-	keys := media.Crypto{Suite: lines[0].Suite, Theirs: lines[0].Key}
-	s.keyTag[from] = lines[0].Tag
-	if sent := sentKey(&mp.legs[from], m.Section); s.remote[from].Crypto.Suite == keys.Suite {
-		keys.Ours = s.remote[from].Crypto.Ours
-	} else if sent.Suite == keys.Suite {
-		keys.Ours = sent.Key
-	} else {
-		keys.Ours = mp.keying(s, from, keys.Suite)
+	current := s.remote[from].Crypto
+	theirs := lines[max(0, slices.IndexFunc(lines, func(c sdp.CryptoLine) bool { return c.Suite == current.Suite }))]
+	s.keyTag[from] = theirs.Tag
+	keys := media.Crypto{Suite: theirs.Suite, Theirs: theirs.Key, Ours: current.Ours}
+	if current.Suite != keys.Suite {
+		keys.Ours = mp.ourKey(s, from, m.Section, keys.Suite).Key
 	}
 	return keys, nil
 }
+
+// followsSRTP reports whether the leg is offered SRTP when the other party offers it.
+func (l *party) followsSRTP() bool { return l.profile().SRTP == directory.SRTPPass && l.encrypts() }
 
 // keying derives our SRTP key for one side. The inputs are the call, the route attempt (for the callee) and the port
 // (for a secondary stream, so that no two streams share a key). The result is deterministic, because after a node
 // failover the new owner must use the key that was already sent in an SDP.
 func (mp *mediaPath) keying(s *stream, to media.Side, suite sdp.Suite) sdp.Keying {
-	use := mp.legs[to].tried[:]
+	use := append(mp.legs[to].tried[:], byte(suite))
+	if mp.phase == talking { // a stream that starts again, as after a fax, must not repeat its key stream
+		use = binary.BigEndian.AppendUint64(use, mp.legs[to].Version())
+	}
 	if s != &mp.stream {
 		use = binary.BigEndian.AppendUint16(use, s.session.Local(to).Port())
 	}
 	return sdp.NewKeying(suite, mp.kit.names.Secret(mp.salt, to, use))
 }
 
-// sentKey returns the a=crypto line in the latest SDP sent to a leg, or the zero value if there is none.
-func sentKey(l *party, section int) sdp.CryptoLine {
-	lines, err := sdp.CryptoLines(l.Sent(), section)
-	if err != nil || len(lines) == 0 {
-		return sdp.CryptoLine{}
+// ourKey returns the a=crypto line for a suite from the latest SDP sent to a leg, or else a line with a new key.
+func (mp *mediaPath) ourKey(s *stream, to media.Side, section int, suite sdp.Suite) sdp.CryptoLine {
+	sent, _ := sdp.CryptoLines(mp.legs[to].Sent(), section) // there may be no SDP yet
+	for _, line := range sent {
+		if line.Suite == suite {
+			return line
+		}
 	}
-	return lines[0]
+	return sdp.CryptoLine{Tag: 1, Suite: suite, Key: mp.keying(s, to, suite)}
 }
 
-// rekeys reports whether we must rewrite the RTP profiles and SRTP keys in an SDP before we send it to a leg.
-func (mp *mediaPath) rekeys(to media.Side, body []byte) (bool, error) {
-	if mp.legs[to].profile().SRTP == directory.SRTPOn && !mp.legs[to].encrypts() {
-		return false, fmt.Errorf("SRTP is enabled for a gateway that does not use TLS: %w", sdp.ErrNoAudio)
+// security returns the security of new streams to a leg, apart from what the leg inherits.
+func (l *party) security() sdp.Security {
+	if l.profile().SRTP == directory.SRTPOn {
+		return sdp.Mandatory
 	}
-	return mp.endsSRTP() && (mp.wantsSRTP(to) || sdp.HasSRTP(body)), nil
+	return l.Security()
 }
 
-// wantsSRTP reports whether new streams to a leg use SRTP, because its gateway demands SRTP or its main stream uses it.
-func (mp *mediaPath) wantsSRTP(to media.Side) bool {
-	return mp.legs[to].profile().SRTP == directory.SRTPOn || mp.remote[to].Crypto.Suite != sdp.SuiteNone
+// inheritsSRTP reports whether a leg is offered the same security as the other party has offered. That ends with the
+// first SDP from the leg's own party.
+func (l *party) inheritsSRTP() bool {
+	other := l.other()
+	return !l.media.remote[l.side].RTP.IsValid() && l.followsSRTP() && (other.vacant() || other.profile().SRTP == directory.SRTPPass)
 }
 
-// keyLines returns the a=crypto line for a stream sent to a leg, or nil for plain RTP. The leg's own SDP for the stream
-// decides whether SRTP is used. If the leg has sent no SDP yet, wantsSRTP decides.
-func (mp *mediaPath) keyLines(s *stream, to media.Side, section int) []sdp.CryptoLine {
-	const suite = sdp.SuiteAES128SHA80 // the suite that every peer supports (RFC 4568 section 6.2.1)
-	key := sentKey(&mp.legs[to], section)
-	switch remote := &s.remote[to]; {
+// protect sets the RTP profile and our keys in one stream of an SDP that is sent to a leg.
+func (mp *mediaPath) protect(s *stream, to media.Side, body []byte, m sdp.Media) ([]byte, error) {
+	l, remote := &mp.legs[to], &s.remote[to]
+	security, keys := l.security(), []sdp.CryptoLine(nil)
+	switch {
+	case m.Fax() && security != sdp.Plain && !remote.Opaque:
+		return nil, fmt.Errorf("T.38 would end the encryption of the %s: %w", partyName(to), sdp.ErrNoAudio)
+	case m.Fax():
+		return body, nil
 	case remote.Crypto.Suite != sdp.SuiteNone:
-		key = sdp.CryptoLine{Tag: cmp.Or(s.keyTag[to], key.Tag), Suite: remote.Crypto.Suite, Key: remote.Crypto.Ours}
-	case remote.RTP.IsValid() || !mp.wantsSRTP(to):
-		return nil
-	case key.Suite == sdp.SuiteNone:
-		key = sdp.CryptoLine{Tag: 1, Suite: suite, Key: mp.keying(s, to, suite)}
+		key := mp.ourKey(s, to, m.Section, remote.Crypto.Suite)
+		key.Tag, key.Key = cmp.Or(s.keyTag[to], key.Tag), remote.Crypto.Ours
+		security, keys = cmp.Or(security, sdp.Mandatory), append(keys, key)
+	case remote.RTP.IsValid() && !remote.Opaque:
+		security = sdp.Plain
+	case l.inheritsSRTP():
+		security, keys = sdp.SecurityOf(body, m)
+		for i := range keys {
+			keys[i].Key = mp.ourKey(s, to, m.Section, keys[i].Suite).Key
+		}
+	case security != sdp.Plain: // every peer supports the second suite (RFC 4568 section 6.2.1)
+		keys = append(keys, mp.ourKey(s, to, m.Section, cmp.Or(mp.remote[to].Crypto.Suite, sdp.SuiteAES128SHA80)))
 	}
-	return []sdp.CryptoLine{key}
+	return sdp.WithCrypto(body, m.Section, security, keys...)
 }

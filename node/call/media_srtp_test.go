@@ -17,7 +17,7 @@ import (
 func secured(t *testing.T, body string, tag int, suite sdp.Suite) (string, sdp.Keying) {
 	t.Helper()
 	key := sdp.NewKeying(suite, [64]byte{byte(tag)})
-	out, err := sdp.WithCrypto([]byte(body), 0, sdp.CryptoLine{Tag: tag, Suite: suite, Key: key})
+	out, err := sdp.WithCrypto([]byte(body), 0, sdp.Mandatory, sdp.CryptoLine{Tag: tag, Suite: suite, Key: key})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,12 @@
 package call
 
 import (
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
 
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/media/sdp"
 	"tandem/node/call/saved"
@@ -176,9 +178,9 @@ func (mp *mediaPath) chooseVoice(section int) {
 }
 
 // pointStream sets a stream's remote address and SRTP keys for one side, as given in that side's SDP.
-func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m sdp.Media, signalling netip.Addr, rule media.Source) (err error) {
+func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m sdp.Media, signalling netip.Addr) (err error) {
 	remote := media.RemoteOf(m, signalling)
-	remote.Source = rule
+	remote.Source = mp.legs[from].source
 	if remote.Crypto, err = mp.keysOf(s, from, body, m); err != nil {
 		return err
 	}
@@ -196,6 +198,7 @@ func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m sdp.
 
 // forgetCallee discards the callee's media addresses and keys before the SDP of another callee is read.
 func (mp *mediaPath) forgetCallee() {
+	mp.legs[media.B].SetSecurity(sdp.Plain)
 	for s := range mp.openStreams {
 		s.remote[media.B] = media.Remote{}
 	}
@@ -203,9 +206,13 @@ func (mp *mediaPath) forgetCallee() {
 
 // localize sets the SRTP keys and RTP profile in an SDP that we send to a leg. It also returns our RTP ports.
 func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uint16, err error) {
-	rekey, err := mp.rekeys(to, body)
-	if err != nil || !rekey && len(mp.secondary) == 0 {
-		return body, nil, err
+	l := &mp.legs[to]
+	if l.profile().SRTP == directory.SRTPOn && !l.encrypts() {
+		return nil, nil, fmt.Errorf("SRTP is enabled for a gateway that does not use TLS: %w", sdp.ErrNoAudio)
+	}
+	rekey := l.security() != sdp.Plain || mp.remote[to].Crypto.Suite != sdp.SuiteNone || sdp.HasSRTP(body)
+	if !rekey && len(mp.secondary) == 0 {
+		return body, nil, nil
 	}
 	d, audio, err := parseAudio(body)
 	if err != nil {
@@ -216,16 +223,20 @@ func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uin
 		s := mp.streamAt(i, audio.Section)
 		// Skip a stream that differs from the main stream only in its RTP profile. We overwrite the profile, so the two
 		// streams would be identical.
-		twin := rekey && i != audio.Section && m.Type == audio.Type && m.RTP == audio.RTP
+		twin := rekey && i != audio.Section && m.Type == audio.Type && m.RTP == audio.RTP && !l.inheritsSRTP()
 		if s == nil || s.session == nil || !m.Relayable() || twin {
 			continue
 		}
-		ports[i] = s.session.Local(to).Port()
-		if rekey && !m.Fax() {
-			if body, err = sdp.WithCrypto(body, i, mp.keyLines(s, to, i)...); err != nil {
+		if rekey {
+			protected, err := mp.protect(s, to, body, m)
+			if err != nil && i == audio.Section {
 				return nil, nil, err
+			} else if err != nil {
+				continue
 			}
+			body = protected
 		}
+		ports[i] = s.session.Local(to).Port()
 	}
 	return body, ports, nil
 }

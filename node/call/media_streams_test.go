@@ -206,7 +206,7 @@ func TestSeveralStreams(t *testing.T) {
 		body := []byte(w.caller.sdp + videoAt(40004) + videoAt(0))
 		for section := range 3 {
 			var err error
-			body, err = sdp.WithCrypto(body, section, sdp.CryptoLine{Tag: 1 + section, Suite: sdp.SuiteAES128SHA80})
+			body, err = sdp.WithCrypto(body, section, sdp.Mandatory, sdp.CryptoLine{Tag: 1 + section, Suite: sdp.SuiteAES128SHA80})
 			w.check(err)
 		}
 		w.caller.sdp = string(body)

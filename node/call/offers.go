@@ -4,30 +4,48 @@ import (
 	"log/slog"
 	"time"
 
+	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/media/codec"
 	"tandem/media/sdp"
 	"tandem/node/call/codecs"
 	"tandem/node/call/leg"
+	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
-// offerExchange passes a re-INVITE or UPDATE from one leg to the other.
+// offerExchange passes a re-INVITE or UPDATE from one party to the other, in the same call or in a bridged call.
 type offerExchange struct {
 	*Call
 	pending *update // the update being forwarded, or nil
+
+	answerBy deadline // timeout for the response of a bridged call
 }
 
 // update is a re-INVITE or UPDATE with SDP that is being forwarded from one leg to the other. A call has at most one at
 // a time (RFC 3261 section 14.1, RFC 3311 section 5.2).
 type update struct {
-	from      media.Side
+	from      media.Side // a vacant side stands for the bridged call
 	peer      peer
-	lateOffer bool // the SDP offer is in the other leg's 2xx, and the answer is in the ACK
+	bridged   core.CallID // the call that has passed the request to us, if any
+	lateOffer bool        // the SDP offer is in the other leg's 2xx, and the answer is in the ACK
+	refused   bool        // the other party has rejected the offer's codecs, and is now offered codecs to transcode to
 	stage     updateStage
 	sent      *sip.Request  // the request to the other leg
 	tx        *sip.ClientTx // transaction towards the other leg, set by the shard
 }
+
+// respond returns the action that delivers the final response to the requester.
+func (u *update) respond(res *sip.Response) action {
+	if u.bridged != (core.CallID{}) {
+		return tell{u.bridged, bridgedAnswer{req: u.peer.req, status: res.Status, body: res.Body}}
+	}
+	return respond{u.peer.tx, res}
+}
+
+// reject returns the action that rejects the update.
+func (u *update) reject(status int) action { return u.respond(u.peer.req.Response(status, "")) }
 
 // updateStage says what a forwarded update is waiting for.
 type updateStage uint8
@@ -49,10 +67,14 @@ type peer struct {
 func (ex *offerExchange) receive(now time.Time, ev request) {
 	l, other := &ex.legs[ev.leg], &ex.legs[ev.leg.Other()]
 	hasSDP := sipbody.IsSDP(ev.req.Headers, ev.req.Body)
+	u := &update{from: ev.leg, peer: peer{tx: ev.tx, req: ev.req}, lateOffer: !hasSDP}
+	h323 := hasSDP && ev.req.Source.Transport == sip.H323 && ex.pending == nil
 	l.ReadAllow(ev.req.Headers)
 	switch {
-	case hasSDP && ev.req.Source.Transport == sip.H323 && ex.pending == nil && ex.repoint(l, ev.req.Body):
+	case h323 && ex.repoint(l, ev.req.Body):
 		l.answerRefresh(now, ev, l.Sent())
+	case h323 && l.side == media.A && ex.media.relayed && (ex.phase == hunting || ex.announcer.refusal != nil):
+		ex.answerLocally(now, u, l.partner()) // a caller with slow start reveals its codec
 	case ex.phase == ending || ex.phase == over:
 		ex.deny(ev, 481)
 	case l.timer().TooSmall(ev.req.Headers):
@@ -68,17 +90,17 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 	case ex.pending != nil || ex.takeover.displaced != nil && len(ex.takeover.displaced.media) > 0 || l.Offering() || other.Offering():
 		ex.glare(ev, 491)
 	case ex.phase == hunting:
-		ex.earlyUpdate(now, ev)
+		ex.earlyUpdate(now, ev, u)
 	case ex.phase != talking || !l.Acked() || other.Ended() && !other.vacant():
 		ex.glare(ev, 491)
 	case hasSDP && l.Unchanged(ev.req.Body) && !ex.carry.Locates(ev.req):
 		ex.legs[ev.leg].answerRefresh(now, ev, l.Sent())
 	case other.vacant():
-		l.negotiateHere(now, ev)
+		ex.receiveBridged(now, u)
 	case !other.Acked() || other.Busy(): // RFC 3261 section 14.1
-		ex.pending = &update{from: ev.leg, peer: peer{tx: ev.tx, req: ev.req}, stage: queued}
+		ex.pending = u
 	default:
-		ex.pass(now, ev, hasSDP)
+		ex.pass(now, u)
 	}
 }
 
@@ -103,7 +125,7 @@ func (ex *offerExchange) resume(now time.Time) {
 
 // earlyUpdate handles an UPDATE with SDP before the call is answered (RFC 3311 section 5.1). It is forwarded only if
 // the other side has completed its offer/answer exchange too.
-func (ex *offerExchange) earlyUpdate(now time.Time, ev request) {
+func (ex *offerExchange) earlyUpdate(now time.Time, ev request, u *update) {
 	f := ex.hunt.earlyFork(ex.legs[media.B].Key().RemoteTag)
 	callerSettled := ex.setup.progress.on && ex.setup.progress.seq > 0 && ex.setup.progress.out == nil
 	switch {
@@ -111,38 +133,36 @@ func (ex *offerExchange) earlyUpdate(now time.Time, ev request) {
 		ex.glare(ev, 491)
 	case ex.legs[ev.leg].Unchanged(ev.req.Body):
 		ex.legs[ev.leg].answerRefresh(now, ev, ex.legs[ev.leg].Sent())
-	case !callerSettled || !ex.legs[ev.leg.Other()].AllowsUpdate():
-		ex.acceptHere(now, ev)
-	default:
-		ex.pass(now, ev, true)
+	case callerSettled && ex.legs[ev.leg.Other()].AllowsUpdate():
+		ex.pass(now, u)
+	case ev.leg == media.A || ex.setup.offer == nil:
+		ex.deny(ev, 488) // the session stays as it is
+	default: // we cannot send an offer to the caller while its INVITE is unanswered
+		ex.answerLocally(now, u, ex.legs[ev.leg].partner())
 	}
 }
 
-// acceptHere answers an SDP offer from the callee without forwarding it, because we cannot send an offer to the caller
-// while the caller's INVITE is unanswered. Our answer is based on the caller's original SDP. The RTP relay switches to
-// the callee's new media address, so the caller notices no change.
-func (ex *offerExchange) acceptHere(now time.Time, ev request) {
-	if ev.leg == media.A || !ex.media.relayed || ex.setup.offer == nil {
-		ex.deny(ev, 488) // the session stays as it is
-		return
-	}
-	l := &ex.legs[media.B]
-	known := ex.setup.offer
-	if ex.media.transcodes() { // the callee keeps its codec; if that fails, known is nil and Accept fails too
-		known, _ = sdp.WithFormats(known, sdp.Formats{ex.media.session.Format(media.B)})
-	}
-	body, err := sdp.Accept(ev.req.Body, known)
-	if err == nil {
-		err = ex.media.point(media.B, ev.req.Body, ev.req.Source.Addr.Addr(), l.source)
-	}
-	if err == nil {
-		body, err = ex.media.rewrite(media.B, body)
-	}
+// answerLocally answers an offer without the other party, whose session stays as it is.
+func (ex *offerExchange) answerLocally(now time.Time, u *update, p saved.Partner) {
+	body, err := ex.legs[u.from].answerOffer(u.peer.req.Body, u.peer.req.Source.Addr.Addr(), p)
+	ex.conclude(now, u, body, err)
+}
+
+// conclude accepts an update with the switch's own SDP, or rejects it if building that SDP has failed.
+func (ex *offerExchange) conclude(now time.Time, u *update, body []byte, err error) {
 	if err != nil {
-		ex.deny(ev, sipbody.Status(err))
+		ex.count(Denied)
+		ex.do(u.reject(sipbody.Status(err)))
 		return
 	}
-	ex.legs[ev.leg].answerRefresh(now, ev, body)
+	ok := u.respond(ex.legs[u.from].accept(now, u.peer.req, body))
+	if ex.phase != talking {
+		ex.do(ok)
+		return
+	}
+	ex.pending, u.stage = u, committing
+	ex.journal.afterCommit(now, ok)
+	ex.steering.follow(now)
 }
 
 func (ex *offerExchange) glare(ev request, status int) {
@@ -155,40 +175,59 @@ func (ex *offerExchange) glare(ev request, status int) {
 }
 
 // pass forwards the update to the other leg. The relay switches to the new addresses only after that leg accepts.
-func (ex *offerExchange) pass(now time.Time, ev request, hasSDP bool) {
-	side := ev.leg.Other()
-	other := &ex.legs[side]
-	u := &update{from: ev.leg, peer: peer{tx: ev.tx, req: ev.req}, lateOffer: !hasSDP, stage: forwarded}
-	var body []byte
-	if hasSDP {
-		_, err := ex.media.checkOffer(ev.leg, ev.req.Body)
-		if err == nil {
-			ex.media.addSecondary(ev.leg, ev.req.Body)
-			body, err = ex.media.reoffer(side, ev.req.Body)
-		}
-		if err != nil {
-			ex.media.closeRefused()
-			ex.deny(ev, sipbody.Status(err))
-			return
-		}
-	}
-	req, err := other.Begin(leg.Forward, ev.req.Method, body, other.timer())
+func (ex *offerExchange) pass(now time.Time, u *update) {
+	other, asked := &ex.legs[u.from.Other()], u.peer.req
+	body, err := ex.offerOf(u)
 	if err != nil {
-		ex.glare(ev, 491)
+		ex.media.closeRefused()
+		ex.conclude(now, u, nil, err)
+		return
+	}
+	req, err := other.Begin(leg.Forward, asked.Method, body, other.timer())
+	if err != nil {
+		ex.count(Glares)
+		ex.do(u.reject(491))
 		return
 	}
 	other.syncFork()
-	ex.carry.Request(req, ev.req)
-	if ev.req.Method == sip.INVITE && ev.req.Source.Transport != sip.UDP {
+	if !ex.legs[u.from].vacant() {
+		ex.carry.Request(req, asked)
+		ex.keepWaiting(now, u)
+	}
+	ex.pending, u.stage, u.sent = u, forwarded, req
+	ex.sendRequest(ask{leg: other.side, to: forExchange, req: req, update: u, patience: other.patience()})
+}
+
+// offerOf returns the SDP with which an update is forwarded, or nil if the update asks for an offer.
+func (ex *offerExchange) offerOf(u *update) (offer []byte, err error) {
+	to := u.from.Other()
+	switch offer = u.peer.req.Body; {
+	case u.lateOffer:
+		return nil, nil
+	case ex.legs[u.from].vacant(): // the two parties have different sessions, and share only the main stream
+		offer, err = sdp.WithMainStream(sdp.Resume(ex.legs[to].Sent(), ex.listener.ip), offer)
+	default:
+		if _, err = ex.media.checkOffer(u.from, offer); err == nil {
+			ex.media.addSecondary(u.from, offer)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ex.media.reoffer(to, offer, u.refused)
+}
+
+// keepWaiting prepares the requester's leg for the time in which the other party considers an update.
+func (ex *offerExchange) keepWaiting(now time.Time, u *update) {
+	req := u.peer.req
+	if req.Method == sip.INVITE && req.Source.Transport != sip.UDP {
 		// Over UDP, the SIP endpoint sends 100 Trying later. Until then the peer keeps retransmitting the re-INVITE, so
 		// the request is not lost if this node fails.
-		ex.do(respond{ev.tx, ev.req.Response(100, "")})
+		ex.do(respond{u.peer.tx, req.Response(100, "")})
 	}
-	if ev.req.Source.Transport == sip.H323 { // the device has changed its channels already, and will not repeat that
+	if req.Source.Transport == sip.H323 { // the device has changed its channels already, and will not repeat that
 		ex.journal.save(now)
 	}
-	ex.pending, u.sent = u, req
-	ex.sendRequest(ask{leg: side, to: forExchange, req: req, update: u, patience: other.patience()})
 }
 
 // withdraw forwards the CANCEL of a re-INVITE to the other leg. That leg's response decides the outcome, because it may
@@ -199,7 +238,7 @@ func (ex *offerExchange) withdraw(ev withdrawn) {
 	case u == nil || u.from != ev.leg || u.stage > forwarded || u.peer.req.CSeq != ev.cancel.CSeq:
 	case u.stage == queued:
 		ex.pending = nil
-		ex.do(respond{u.peer.tx, u.peer.req.Response(487, "")})
+		ex.do(u.reject(487))
 	default:
 		ex.do(withdraw{update: u, headers: ev.cancel.Headers})
 	}
@@ -215,12 +254,20 @@ func (ex *offerExchange) reply(now time.Time, ev reply, o leg.Outcome, ack []act
 	case u.stage != forwarded: // a retransmission
 		return
 	case o.Result == leg.Retry:
-		u.stage = queued
-		ex.resume(now)
+		ex.pending = nil
+		ex.pass(now, u)
 		return
 	case o.Result != leg.Agreed:
 		ex.actions = append(ex.actions, ack...)
-		ex.refuse(now, ev)
+		ex.refuse(now, ev.status(), ev.res)
+		if o.Result == leg.PeerGone {
+			ex.teardown.gone(now, ev.leg)
+		}
+		return
+	case ex.legs[u.from].vacant():
+		ex.legs[ev.leg].takeAnswer(ev.res)
+		u.stage = committing
+		ex.journal.afterCommit(now, append(ack, u.respond(ev.res))...)
 		return
 	}
 	res := ex.carry.Response(u.peer.req.Response(ev.res.Status, ""), ev.res)
@@ -244,15 +291,14 @@ func (ex *offerExchange) reply(now time.Time, ev reply, o leg.Outcome, ack []act
 // agreed applies a completed offer/answer exchange to the relay, and returns the SDP for the requesting side.
 func (ex *offerExchange) agreed(u *update, ev reply) []byte {
 	if !u.lateOffer {
-		rule := ex.legs[u.from].source
-		if err := ex.media.pointOffer(u.from, u.peer.req.Body, u.peer.req.Source.Addr.Addr(), rule); err != nil {
+		if err := ex.media.pointOffer(u.from, u.peer.req.Body, u.peer.req.Source.Addr.Addr()); err != nil {
 			ex.note(slog.LevelWarn, "the SDP offer cannot be used", "leg", u.from, "err", err)
 		}
 	}
 	if !sipbody.IsSDP(ev.res.Headers, ev.res.Body) {
 		return nil
 	}
-	body, err := ex.media.carrySDP(u.lateOffer, ev.leg, ev.res.Body, ev.res.Source.Addr.Addr(), ex.legs[ev.leg].source)
+	body, err := ex.media.carrySDP(u.lateOffer, ev.leg, ev.res.Body, ev.res.Source.Addr.Addr())
 	if err != nil {
 		ex.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", ev.leg, "err", err)
 		return nil
@@ -260,26 +306,49 @@ func (ex *offerExchange) agreed(u *update, ev reply) []byte {
 	return body
 }
 
-// refuse passes on the rejection of a re-INVITE or UPDATE. Only a 408 or 481 ends the call (RFC 3261 section 14.1).
-func (ex *offerExchange) refuse(now time.Time, ev reply) {
+// refuse handles the rejection of the forwarded update. If the other party only lacks the new codec, the call is
+// transcoded. Otherwise the rejection is passed on, and both sessions stay as they were (RFC 3261 section 14.1).
+func (ex *offerExchange) refuse(now time.Time, status int, res *sip.Response) {
 	u := ex.pending
 	ex.pending = nil
 	ex.media.closeRefused()
-	status := ev.status()
 	if status == 401 || status == 407 || status < 400 {
 		status = 488 // challenges, redirects and unusable answers concern only us and the other leg
 	}
-	ex.do(respond{u.peer.tx, ex.carry.Response(u.peer.req.Response(status, ""), ev.res)})
-	if status == 481 || status == 408 {
-		ex.teardown.gone(now, ev.leg)
+	if !refusesMedia(status) || !ex.transcodeInstead(now, u) {
+		ex.do(u.respond(ex.carry.Response(u.peer.req.Response(status, ""), res)))
 	}
+}
+
+// transcodeInstead continues an update whose codecs the other party has rejected. It returns false if transcoding
+// would not help.
+func (ex *offerExchange) transcodeInstead(now time.Time, u *update) bool {
+	l := &ex.legs[u.from]
+	audio, _ := sdp.MainStream(u.peer.req.Body) // a request without an offer has no formats
+	if u.refused || !ex.media.canDecode() || audio.Known.Len() == 0 {
+		return false
+	}
+	u.refused = true
+	before := &ex.media.remote[u.from]
+	sameHold := audio.Direction == before.Direction && audio.RTP.Addr().IsUnspecified() == before.RTP.Addr().IsUnspecified()
+	switch p := l.partner(); {
+	case p.Codec == codec.None || audio.Known.Has(p.Codec) || audio.Known.Has(ex.media.session.Format(u.from).Codec):
+		return false
+	case l.other().vacant(), !l.vacant() && sameHold && !p.Fax && len(ex.media.secondary) == 0:
+		ex.answerLocally(now, u, p)
+	case l.vacant() && !p.Fax: // the bridged call answers locally
+		return false
+	default: // the other party must learn of the rest of the change
+		ex.pass(now, u)
+	}
+	return true
 }
 
 // abort rejects any unanswered re-INVITE or UPDATE with 487, because the call is ending.
 func (ex *offerExchange) abort() {
 	ex.journal.release()
 	if u := ex.pending; u != nil && u.stage <= forwarded {
-		ex.do(respond{u.peer.tx, u.peer.req.Response(487, "")})
+		ex.do(u.reject(487))
 	}
 	ex.pending = nil
 }

@@ -82,7 +82,7 @@ func (l *party) syncFork() {
 // sendBye ends a leg with a BYE, at most once.
 func (l *party) sendBye(headers []sip.Header, parts ...sip.Part) {
 	var unanswered []byte
-	if l.setup.late { // the callee's offer went to the caller, which has not answered it yet
+	if l.setup.late && !l.setup.offersItself() { // the callee's offer went to the caller, which has not answered it yet
 		unanswered = l.other().Sent()
 	}
 	l.sendDue(l.HangUp(headers, unanswered), parts...)
@@ -114,8 +114,8 @@ func (l *party) record() []byte {
 	return l.Record(listener, carried)
 }
 
-// encrypts reports whether the leg's signalling is encrypted. Only then may we send it an SRTP key (RFC 4568 section
-// 9).
+// encrypts reports whether the leg's signalling is encrypted, or never leaves the switch. Only then may we send it an
+// SRTP key (RFC 4568 section 9).
 func (l *party) encrypts() bool {
 	at := l.legs[media.B].at
 	if l.side == media.A {
@@ -124,7 +124,7 @@ func (l *party) encrypts() bool {
 			at = sip.Peer{Transport: d.Transport, Addr: d.Peer}
 		}
 	}
-	return l.kit.cfg.Policy.Encrypted(at)
+	return l.kit.cfg.Policy.Encrypted(at) || l.vacant() || at.Addr.Addr() == l.listener.ip && at == l.listener.self()
 }
 
 // breaksSIPS reports whether the call is to a sips URI but the signalling of this leg is not encrypted.

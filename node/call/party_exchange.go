@@ -118,7 +118,7 @@ func (l *party) finish(now time.Time, ev reply) {
 	case o.Result == leg.Retry && o.Why != leg.Forward:
 		l.want(o.Why, o.RetryAt)
 	case o.Result == leg.Agreed && o.Why != leg.Refresh:
-		l.readAnswer(ev.res)
+		l.takeAnswer(ev.res)
 		l.journal.afterCommit(now, acks...)
 		acks = nil
 	}
@@ -129,12 +129,12 @@ func (l *party) finish(now time.Time, ev reply) {
 	l.offers.resume(now)
 }
 
-// readAnswer passes the party's answer to an offer of the switch's own to the relay.
-func (l *party) readAnswer(res *sip.Response) {
+// takeAnswer passes the party's answer to an offer of the switch's own to the relay.
+func (l *party) takeAnswer(res *sip.Response) {
 	if !sipbody.IsSDP(res.Headers, res.Body) {
 		return
 	}
-	if err := l.media.point(l.side, res.Body, res.Source.Addr.Addr(), l.source); err != nil {
+	if err := l.readAnswer(res.Body, res.Source.Addr.Addr()); err != nil {
 		l.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", l.side, "err", err)
 	}
 }

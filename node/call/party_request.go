@@ -135,40 +135,45 @@ func isHost(uri string, ip netip.Addr) bool {
 // takeAck handles the ACK for our 2xx. If that 2xx forwarded an SDP offer, the ACK carries the SDP answer. The answer
 // is then forwarded to the other leg in our own ACK.
 func (l *party) takeAck(now time.Time, ev request) {
-	other := l.other()
 	if !l.Expects(ev.req) {
 		return // the ACK belongs to another INVITE
 	}
-	late := l.side == media.A && l.phase == talking && !l.Acked() && l.setup.late
-	silent := late // no media until the caller's SDP answer is accepted
-	l.confirm()
+	first := l.side == media.A && !l.Acked() && l.setup.late
+	again := l.other().vacant() && sipbody.IsSDP(ev.req.Headers, ev.req.Body)
 	if u := l.offers.pending; u != nil && u.from == l.side && u.stage == awaitingAnswer {
-		l.offers.pending = nil
-		late = true
+		l.offers.pending, again = nil, true
 	}
-	if other.vacant() {
-		l.answerInAck(now, ev.req, silent)
-		late, silent = false, false
-	}
-	if late {
-		if sipbody.IsSDP(ev.req.Headers, ev.req.Body) {
-			_, err := l.media.carry(l.side, ev.req.Body, ev.req.Source.Addr.Addr(), l.source)
-			if err != nil {
-				l.note(slog.LevelWarn, "the SDP answer in the ACK cannot be used", "leg", l.side, "err", err)
-			} else {
-				other.AnswerInAck()
-				silent = false
-				l.media.closeRefused()
-				l.journal.save(now) // no earlier commit contains this leg's media address
-				l.steering.follow(now)
-			}
-		}
-		l.do(send{other.Ack()})
-	}
-	if silent { // RFC 3261 section 13.2.1; a call without media must not be charged
-		l.teardown.decide(now, core.EndMalformed)
+	l.confirm()
+	if l.phase == talking && (first || again) {
+		l.answerInAck(now, ev.req, first)
 	}
 	l.acknowledged(now)
+}
+
+// answerInAck handles an ACK that must carry an SDP answer. If the call's first answer is unusable, the call ends (RFC
+// 3261 section 13.2.1).
+func (l *party) answerInAck(now time.Time, ack *sip.Request, first bool) {
+	other := l.other()
+	owed, err := l.lateAnswer(ack)
+	if owed != nil {
+		other.AnswerInAck()
+	}
+	if !other.vacant() {
+		l.do(send{other.Ack()})
+	}
+	switch {
+	case err != nil && first:
+		l.teardown.explain("%s", sipbody.Detail("caller", err))
+		l.teardown.decide(now, core.EndMalformed)
+	case err != nil:
+		l.note(slog.LevelWarn, "the SDP answer in the ACK cannot be used", "leg", l.side, "err", err)
+	case other.vacant():
+		l.journal.afterCommit(now) // sounds wait for this commit
+	default:
+		l.media.closeRefused()
+		l.journal.save(now) // no earlier commit contains this leg's media address
+		l.steering.follow(now)
+	}
 }
 
 // acknowledged handles the peer's ACK for our 2xx, and sends any re-INVITE or BYE that was waiting for it.

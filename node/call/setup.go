@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/callerid"
 	"tandem/node/call/carry"
 	"tandem/node/call/leg"
@@ -183,6 +184,9 @@ func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
 	audio, err := s.media.checkOffer(media.A, req.Body)
 	if err != nil {
 		s.teardown.explain("%s", sipbody.Detail("caller", err))
+		if errors.Is(err, sdp.ErrDTLS) {
+			s.warning = `302 ` + s.listener.host() + ` "Browser phones (ICE and DTLS-SRTP) are not supported"`
+		}
 		return sipbody.Status(err)
 	}
 	s.offer = req.Body

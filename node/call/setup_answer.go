@@ -91,9 +91,9 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 		s.legs[media.B].AnswerInAck()
 	}
 	if !sipbody.IsSDP(res.Headers, res.Body) {
-		if f := t.forks[res.ToTag]; f != nil && f.sdp != nil && !s.late && (len(t.forks) > 1 || s.hunt.forks()) {
+		if f := t.forks[res.ToTag]; f != nil && f.sdp != nil && (s.offersItself() || !s.late && (len(t.forks) > 1 || s.hunt.forks())) {
 			// Apply this fork's SDP again, because another fork of the INVITE may have sent its own SDP since.
-			return s.media.carry(media.B, f.sdp, res.Source.Addr.Addr(), s.media.sourceOf(t))
+			return s.media.carrySDP(s.late, media.B, f.sdp, res.Source.Addr.Addr())
 		}
 		if s.settled18x {
 			return nil, nil
@@ -104,7 +104,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 		}
 		return sent, nil
 	}
-	return s.media.carrySDP(s.late, media.B, res.Body, res.Source.Addr.Addr(), s.media.sourceOf(t))
+	return s.media.carrySDP(s.late, media.B, res.Body, res.Source.Addr.Addr())
 }
 
 func (s *setup) proposeAnswer(now time.Time, t *attempt) {

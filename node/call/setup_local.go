@@ -1,15 +1,13 @@
 package call
 
 import (
-	"errors"
 	"time"
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
-	"tandem/media/codec"
-	"tandem/media/sdp"
 	"tandem/node/call/codecs"
+	"tandem/node/call/saved"
 )
 
 // answerHere answers a call that is routed to a service of the switch itself, such as a voice menu. The call has no
@@ -44,32 +42,5 @@ func (s *setup) localSDP() ([]byte, error) {
 		}
 		return s.media.rewrite(media.A, offer)
 	}
-	offer, err := s.media.usable(media.A, s.offer)
-	if err != nil {
-		return nil, err
-	}
-	format, ok := s.agreeHere()
-	if !ok {
-		return nil, errNoCodec
-	}
-	answer, err := codecs.LocalAnswer(offer, format, &s.plan.Profile)
-	if err != nil {
-		return nil, err
-	}
-	return s.media.rewrite(media.A, answer)
+	return s.legs[media.A].answerOffer(s.offer, s.invite.Source.Addr.Addr(), saved.Partner{})
 }
-
-// agreeHere picks the first codec in the caller's offer that its gateway allows and that we have enough CPU to run.
-func (s *setup) agreeHere() (sdp.Format, bool) {
-	own := codecs.Allowed(s.media.remote[media.A].Formats, &s.plan.Profile)
-	for _, f := range own[:own.Len()] {
-		if f.Codec.G711() || s.media.session.Admit(f.Codec, codec.PCMA) {
-			s.media.session.Agree([2]codec.ID{media.A: f.Codec})
-			s.media.codec, s.media.callerCodec = f.Codec.String(), ""
-			return f, true
-		}
-	}
-	return sdp.Format{}, false
-}
-
-var errNoCodec = errors.New("each codec is either not allowed, cannot be encoded, or would exceed the CPU budget for transcoding")

@@ -8,7 +8,6 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
-	"tandem/media/sdp"
 	"tandem/node/call/leg"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
@@ -29,11 +28,7 @@ func (s *setup) offersEarly() bool { return s.late && s.wantsReliable() }
 // answerEarly reads the caller's SDP answer to the callee's offer from a PRACK. From then on, the call is handled as if
 // the caller had made the offer.
 func (s *setup) answerEarly(now time.Time, ev request) {
-	a, err := &s.legs[media.A], error(sdp.ErrNoAudio)
-	var body []byte
-	if sipbody.IsSDP(ev.req.Headers, ev.req.Body) {
-		body, err = s.media.carry(media.A, ev.req.Body, ev.req.Source.Addr.Addr(), a.source)
-	}
+	body, err := s.legs[media.A].lateAnswer(ev.req)
 	if err != nil {
 		s.note(slog.LevelWarn, "the SDP answer in the PRACK cannot be used", "err", err)
 		s.deny(ev, sipbody.Status(err))
@@ -49,7 +44,7 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 			b.Open(f.dialog)
 		}
 	}
-	if b.State() != leg.Early { // the callee's 200 has come meanwhile
+	if b.State() != leg.Early && body != nil { // the callee's 200 has come meanwhile
 		b.AnswerInAck()
 	}
 	if s.phase == talking {

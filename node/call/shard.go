@@ -215,6 +215,8 @@ func (s *shard) meet(it item) *entry {
 		if rec, ok := s.control.cfg.Records.Call(it.id); ok && rec.Owner == s.control.cfg.Node {
 			return s.addAdopted(adopted{record: rec, at: s.control.cfg.Records.LogTime()})
 		}
+	case bridgedOffer:
+		s.control.shard(ev.from).post(item{id: ev.from, ev: bridgedAnswer{req: ev.req, status: 491}, sure: true})
 	case orphaned:
 		return s.addOrphan(ev)
 	case request:
@@ -407,6 +409,8 @@ func (s *shard) execute(call *Call, a action) {
 		c.cfg.Gateways.Backoff(a.gateway, a.wait)
 	case count:
 		c.stats.add(a.counter)
+	case tell:
+		c.shard(a.to).post(item{id: a.to, ev: a.ev, sure: true})
 	case bug:
 		contain.Bug(c.log, "call", a.err)
 	case note:

@@ -89,6 +89,9 @@ func (st *steering) follow(now time.Time) {
 		if st.announcer.spoke() && st.media.session != nil {
 			st.resumeSequences(&rec)
 		}
+		if k.Vacant == calls.LegA {
+			st.bridgeEarly()
+		}
 		if k.PartnerLost != 0 {
 			st.count(Canceled)
 			st.teardown.failBy(now, core.ByCaller, core.EndCanceled, 487, 0)
@@ -196,7 +199,7 @@ func (st *steering) play(now time.Time, p calls.Playback, until time.Time) {
 			want, end = st.recordingNotice(l)
 		}
 		switch {
-		case l.vacant(), st.orders.voice.Codec == "": // the media bypasses the relay, is a fax, or is encrypted from end to end
+		case l.vacant(), st.orders.voice.Codec == "": // the media bypasses the relay or is a fax
 			want = calls.Playback{}
 		case end.After(now):
 			if st.followAt.IsZero() || st.followAt.After(end) {
@@ -212,7 +215,7 @@ func (st *steering) play(now time.Time, p calls.Playback, until time.Time) {
 		}
 		if want != st.orders.playing[i] {
 			st.orders.playing[i] = want
-			st.media.session.Play(l.side, media.Playback{Sound: st.sound(want.Sound), Start: end.Add(-want.Length), End: end})
+			st.media.session.Play(l.side, media.Playback{Sound: st.sound(want.Sound), Start: end.Add(-want.Length), End: end, Yields: want.Sound == ringback})
 		}
 	}
 }

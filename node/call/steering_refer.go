@@ -41,7 +41,7 @@ func (st *steering) refer(now time.Time, ev request) {
 	case !st.bridgeable(st.id), order.Replaces != core.CallID{} && !st.bridgeable(order.Replaces):
 		status = 488
 	case !st.affordsBridge(now, calls.CallLeg{Call: st.id, Leg: st.legs[ev.leg].bit()},
-		saved.PeerCodec(st.kit.cfg.Records.Call, calls.CallLeg{Call: order.Replaces, Leg: order.Replaced})):
+		saved.PartnerOf(st.kit.cfg.Records.Call, calls.CallLeg{Call: order.Replaces, Leg: order.Replaced}).Codec):
 		status = 503
 	}
 	if status != 0 {
@@ -63,7 +63,7 @@ func (st *steering) bridgeable(id core.CallID) bool {
 // affordsBridge reports whether the node has enough spare CPU to transcode after a call transfer. The last argument is
 // the codec of the new party, which may differ from the codec of the party that stays in the call.
 func (st *steering) affordsBridge(now time.Time, leaving calls.CallLeg, other codec.ID) bool {
-	if st.listener.relay.AdmitsBridge(saved.PeerCodec(st.kit.cfg.Records.Call, leaving), other) {
+	if st.listener.relay.AdmitsBridge(saved.PartnerOf(st.kit.cfg.Records.Call, leaving).Codec, other) {
 		return true
 	}
 	st.listener.control.noCPU.raise(now, st.listener.control, alarm.Transcoding, "has no CPU left for calls that need transcoding")

@@ -174,10 +174,6 @@ func TestTransfer(t *testing.T) {
 
 func TestCodecOfCallsBeyondReach(t *testing.T) {
 	for want, prepare := range map[error]func(*world){
-		saved.ErrEndToEnd: func(w *world) {
-			w.caller.sdp, _ = secured(w.t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
-			w.one.sdp, _ = secured(w.t, w.one.sdp, 1, sdp.SuiteAES128SHA80)
-		},
 		saved.ErrNotRelayed: func(w *world) {
 			g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
 			g.Media = directory.MediaOff

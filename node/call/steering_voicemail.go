@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/voicemail"
 	"tandem/media/record"
+	"tandem/node/call/announce"
 	"tandem/node/call/callerid"
 	"tandem/node/call/saved"
 )
@@ -21,9 +22,14 @@ const storeEvery = 2 * time.Second
 func (st *steering) takeMessage(now time.Time, rec *calls.Call) {
 	o := st.orders
 	if o.greeting.Sound == "" {
-		phrase := rec.Candidates[rec.Candidate].Greeting + ",beep"
-		if phrase == ",beep" || st.sound(phrase) == "" {
-			phrase = "leave-message,beep"
+		mailbox := &rec.Candidates[rec.Candidate]
+		language := &mailbox.Profile
+		if language.Language == "" {
+			language = &st.plan.Profile
+		}
+		phrase := announce.In(language, st.params(), mailbox.Greeting+",beep")
+		if mailbox.Greeting == "" || st.sound(phrase) == "" {
+			phrase = announce.In(language, st.params(), "leave-message,beep")
 		}
 		o.greeting = calls.Playback{Sound: phrase, To: calls.LegA, Length: st.sound(phrase).Length()}
 		if r, err := saved.ReadInvite(rec.Invite); err == nil {

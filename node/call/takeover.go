@@ -109,9 +109,13 @@ func fromRecord(now time.Time, rec *calls.Call, k *kit, listener func(netip.Addr
 		c.carry.Answer += r.Carried // set only for the caller's leg
 		c.legs[side].Leg = leg.Restore(r, now, taken)
 	}
-	if b := &c.legs[media.B]; c.setup.late && b.Sent() != nil { // the caller has answered the callee's offer
+	b := &c.legs[media.B]
+	if nm, ok := k.names.Parse(b.Key().LocalTag); ok {
+		b.tried = [2]uint8{nm.Candidate, nm.Attempt}
+	}
+	if c.setup.late && b.Sent() != nil && !c.setup.offersItself() { // the caller has answered the callee's offer
 		c.setup.late, c.setup.settled18x, c.setup.offer = false, true, b.Sent()
-		if rec.State == calls.CallAnswered && b.Dialog().InviteSeq <= maxTurns {
+		if rec.State == calls.CallAnswered && b.Dialog().InviteSeq <= maxTurns && !retriesMedia(b.tried[1]) {
 			b.AnswerInAck()
 		}
 	}

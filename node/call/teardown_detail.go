@@ -2,10 +2,12 @@ package call
 
 import (
 	"fmt"
+	"time"
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/sip"
 )
 
 // maxDetail is the maximum length of the explanation in a CDR, as set by package fsm.
@@ -38,3 +40,26 @@ func unacknowledged() *calls.EndCall {
 		Detail: "the caller never acknowledged the answer and sent no RTP: it is unreachable, or its IP address is being spoofed",
 	}
 }
+
+// lacksMedia reports whether an answered call ends without ever having had usable media: the caller has not answered
+// our SDP offer, or an H.323 device and the switch have found no common codec.
+func (td *teardown) lacksMedia(end *calls.EndCall, talk time.Duration) bool {
+	if !td.setup.connected {
+		return false
+	}
+	if end.Reason == core.EndMalformed || td.setup.late && td.media.relayed && td.legs[media.A].Received() == 0 {
+		return true
+	}
+	for i := range td.legs {
+		l := &td.legs[i]
+		if end.Q850 == 88 && end.By == core.ByCaller+core.Party(i) && l.Dialog().Transport == sip.H323 &&
+			(talk < noMediaWithin || td.media.canDecode() && td.epoch == firstEpoch && td.media.session.Heard(l.side).IsZero()) {
+			td.explain("the %s has no codec that the call can use", partyName(l.side))
+			return true
+		}
+	}
+	return false
+}
+
+// noMediaWithin is how soon after the answer an H.323 device with slow start normally reveals its codecs.
+const noMediaWithin = 2 * time.Second

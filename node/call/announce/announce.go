@@ -99,20 +99,14 @@ func (w Warning) Phrase() string {
 	return "time-warning,duration:" + strconv.Itoa(int(w.Left/time.Second))
 }
 
-// Answer builds the SDP answer with which the switch itself answers a caller's offer. It selects one codec, preferably
-// one that the callee's profile also allows. Without a callee it prefers G.711, which takes the least CPU time. The
-// result still contains the addresses and SRTP keys copied from the offer.
-func Answer(offer []byte, formats sdp.Formats, caller, callee *directory.Profile) ([]byte, codec.ID, error) {
+// Format selects the caller's format for an announcement, preferably one that the callee's profile also allows. Without
+// a callee it prefers G.711, which takes the least CPU time.
+func Format(formats sdp.Formats, caller, callee *directory.Profile) sdp.Format {
 	own := codecs.Allowed(formats, caller)
-	format := cmp.Or(own.Find(codec.PCMA), own.Find(codec.PCMU), own[0])
 	if callee != nil {
-		format = cmp.Or(codecs.Allowed(own, callee)[0], own[0])
+		return cmp.Or(codecs.Allowed(own, callee)[0], own[0])
 	}
-	answer, err := sdp.Answer(offer, sdp.Restriction{NoFax: true})
-	if err == nil {
-		answer, err = codecs.Path{To: caller}.Replace(answer, sdp.Formats{format})
-	}
-	return answer, format.Codec, err
+	return cmp.Or(own.Find(codec.PCMA), own.Find(codec.PCMU), own[0])
 }
 
 // Status returns the status code to send to the caller for a provisional response from the callee. The profiles'

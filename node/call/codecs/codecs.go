@@ -78,6 +78,29 @@ func (p Path) Replace(body []byte, formats sdp.Formats) ([]byte, error) {
 	return sdp.WithFormats(body, formats)
 }
 
+// OfferEvents adds telephone events to an offer that has none, if its receiver needs them.
+func (p Path) OfferEvents(offer []byte) ([]byte, error) {
+	if p.To.DTMF != directory.DTMFRTP {
+		return offer, nil
+	}
+	audio, err := sdp.MainStream(offer)
+	if err != nil || audio.Events != 0 || audio.Known.Len() == 0 || audio.Known[0].Events != 0 {
+		return offer, err
+	}
+	return sdp.WithEvents(offer, sdp.DefaultFormat(audio.Known[0].Codec))
+}
+
+// AnswerEvents gives an answer the telephone events of its receiver's format, if the sender's format differs because the
+// two gateways have different DTMF methods.
+func (p Path) AnswerEvents(answer []byte, sender, receiver sdp.Format) ([]byte, error) {
+	surplus := sender.Events != 0 && receiver.Events == 0 && p.From.DTMF == directory.DTMFRTP
+	missing := sender.Events == 0 && receiver.Events != 0 && (p.To.DTMF == directory.DTMFRTP || p.From.DTMF == directory.DTMFInfo)
+	if !surplus && !missing {
+		return answer, nil
+	}
+	return sdp.WithEvents(answer, receiver)
+}
+
 // Annexes applies both gateways' silence suppression settings (G.729 Annex B, G.723 Annex A) to an SDP that is being
 // forwarded. If either gateway forbids silence suppression, neither side may use it, because the relay forwards packets
 // unchanged.

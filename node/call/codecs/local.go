@@ -11,11 +11,7 @@ import (
 // LocalOffer returns the SDP offer of a call that the switch answers itself, for a caller whose INVITE had no offer. It
 // lists all codecs that we can encode and that the caller's profile allows.
 func LocalOffer(host netip.Addr, caller *directory.Profile) ([]byte, error) {
-	var all sdp.Formats
-	for id := codec.PCMA; id < codec.End; id++ {
-		all.Add(sdp.DefaultFormat(id))
-	}
-	return Path{To: caller}.Replace(sdp.PlayableOffer(host), Allowed(all, caller))
+	return Path{To: caller}.Replace(sdp.PlayableOffer(host), Allowed(allFormats(), caller))
 }
 
 // LocalAnswer returns the SDP answer of a call that the switch answers itself. The answer has only the given format.
@@ -25,4 +21,23 @@ func LocalAnswer(offer []byte, format sdp.Format, caller *directory.Profile) ([]
 		return nil, err
 	}
 	return Path{To: caller}.Replace(answer, sdp.Formats{format})
+}
+
+// EarlyOffer returns the SDP offer for a callee that needs one, although the caller has made none. It prefers the codecs
+// that the caller's profile allows too.
+func (p Path) EarlyOffer(host netip.Addr) ([]byte, error) {
+	formats := Allowed(Allowed(allFormats(), p.From), p.To)
+	if p.MayTranscode() {
+		for _, f := range Allowed(allFormats(), p.To) {
+			formats.Add(f)
+		}
+	}
+	return p.Replace(sdp.PlayableOffer(host), formats)
+}
+
+func allFormats() (all sdp.Formats) {
+	for id := codec.PCMA; id < codec.End; id++ {
+		all.Add(sdp.DefaultFormat(id))
+	}
+	return all
 }

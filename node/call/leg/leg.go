@@ -231,6 +231,12 @@ func (l *Leg) Unchanged(body []byte) bool {
 	return l.Received() != 0 && l.saved.Sent != nil && l.Received() == sipbody.Sum(body)
 }
 
+// Security returns how the party's latest audio stream was protected. A fax does not change it.
+func (l *Leg) Security() sdp.Security { return l.saved.Security }
+
+// SetSecurity notes how the party's audio stream is protected.
+func (l *Leg) SetSecurity(s sdp.Security) { l.saved.Security = s }
+
 // AllowsUpdate reports whether the party supports UPDATE (RFC 3311).
 func (l *Leg) AllowsUpdate() bool { return l.saved.Update }
 

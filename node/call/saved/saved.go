@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/announce"
 	"tandem/node/call/callerid"
 	"tandem/sip"
@@ -37,6 +38,7 @@ type Leg struct {
 	Ours     bool          // we are the side that sends the session refreshes
 	Update   bool          // the party supports UPDATE
 	Device   string        // ID of the phone's registration binding
+	Security sdp.Security  // of the party's latest audio stream
 	Mark     SequenceMark
 	Warning  announce.Warning
 	Carried  string // what our 2xx carries from the callee, until the caller has acknowledged it
@@ -65,7 +67,7 @@ func (r *Leg) wire(c *wire.Codec) {
 			c.Fail("%w", err)
 		}
 	}
-	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.MinSE != 0 || r.Carried != "") {
+	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.MinSE != 0 || r.Security != sdp.Plain || r.Carried != "") {
 		x := c.Extra()
 		wire.Add(&x, 1, &r.Dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
 			ip, port := at.Addr(), at.Port()
@@ -78,6 +80,7 @@ func (r *Leg) wire(c *wire.Codec) {
 			c.U16(&m.Number)
 		})
 		wire.Add(&x, 3, &r.MinSE, wire.Int)
+		wire.Add(&x, 4, &r.Security, func(c *wire.Codec, s *sdp.Security) { wire.Enum(c, s, sdp.Mandatory) })
 		wire.Add(&x, 41, &r.Carried, wireCarried)
 		wire.Add(&x, 70, &r.Warning.At, wire.Int)
 		wire.Add(&x, 71, &r.Warning.Left, wire.Int)

@@ -7,6 +7,7 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/media/codec"
 	"tandem/media/sdp"
@@ -18,11 +19,8 @@ type Voice struct {
 	Offer []byte // SDP offer for a third party that is to be bridged to the call
 }
 
-// The reasons why the switch cannot reach the audio of a call.
-var (
-	ErrNotRelayed = errors.New("its media bypasses the relay")
-	ErrEndToEnd   = errors.New("its media is encrypted from end to end")
-)
+// ErrNotRelayed means that the switch cannot reach the audio of a call.
+var ErrNotRelayed = errors.New("its media bypasses the relay")
 
 // VoiceOf returns the codec details of an answered call. It fails if we cannot play sounds into the call or bridge it.
 func VoiceOf(rec *calls.Call) (Voice, error) {
@@ -48,12 +46,17 @@ func VoiceOf(rec *calls.Call) (Voice, error) {
 	if err != nil {
 		return Voice{}, fmt.Errorf("its parties have not agreed on an audio codec: %w", err)
 	}
-	switch sent, _ := sdp.MainStream(party.Sent); {
-	case k.Vacant != 0:
-	case sent.RTP.Port() != streams[0].Port[side]:
+	if sent, _ := sdp.MainStream(party.Sent); k.Vacant == 0 && sent.RTP.Port() != streams[0].Port[side] {
 		return Voice{}, ErrNotRelayed
-	case sdp.HasSRTP(party.Sent) && sdp.HasSRTP(other.Sent) && streams[0].Remote[side].Crypto.Suite == sdp.SuiteNone:
-		return Voice{}, ErrEndToEnd
+	}
+	if suite := streams[0].Remote[side].Crypto.Suite; suite != sdp.SuiteNone && profileOf(rec, side).SRTP == directory.SRTPPass {
+		keys := []sdp.CryptoLine{{Tag: 1, Suite: suite}} // the third party's leg fills in its own keys
+		if suite != sdp.SuiteAES128SHA80 {
+			keys = append(keys, sdp.CryptoLine{Tag: 2, Suite: sdp.SuiteAES128SHA80})
+		}
+		if offer, err = sdp.WithCrypto(offer, 0, cmp.Or(party.Security, sdp.Mandatory), keys...); err != nil {
+			return Voice{}, err
+		}
 	}
 	audio, err := sdp.MainStream(offer)
 	return Voice{Codec: audio.Codec, Offer: offer}, err
@@ -67,10 +70,23 @@ func partyOf(rec *calls.Call) media.Side {
 	return media.A
 }
 
-// PeerCodec returns the codec of the party that the given leg is talking to, even if that party is in another, bridged
-// call. It returns [codec.None] if the relay cannot decode that party's audio. The first argument looks up a live call
-// by its ID.
-func PeerCodec(find func(core.CallID) (calls.Call, bool), of calls.CallLeg) codec.ID {
+func profileOf(rec *calls.Call, side media.Side) *directory.Profile {
+	if side == media.B && int(rec.Candidate) < len(rec.Candidates) {
+		return &rec.Candidates[rec.Candidate].Profile
+	}
+	return &rec.Profile
+}
+
+// Partner describes the party at the other end of a conversation.
+type Partner struct {
+	Profile *directory.Profile // nil if there is no party, or if its media is unknown
+	Codec   codec.ID           // None if the relay cannot decode the party's media
+	Fax     bool               // the party uses T.38
+}
+
+// PartnerOf returns the party that the given leg is talking to, even if that party is in another, bridged call. The first
+// argument looks up a live call by its ID.
+func PartnerOf(find func(core.CallID) (calls.Call, bool), of calls.CallLeg) Partner {
 	rec, _ := find(of.Call)
 	side := media.A
 	if k := rec.Controlled(); k.Vacant != 0 {
@@ -80,8 +96,8 @@ func PeerCodec(find func(core.CallID) (calls.Call, bool), of calls.CallLeg) code
 		side = media.B
 	}
 	streams, err := media.ReadStreams(rec.Media)
-	if err != nil {
-		return codec.None
+	if err != nil || !streams[0].Remote[side].RTP.IsValid() {
+		return Partner{}
 	}
-	return streams[0].Codec[side]
+	return Partner{Profile: profileOf(&rec, side), Codec: streams[0].Codec[side], Fax: streams[0].Remote[side].Opaque}
 }
