@@ -143,7 +143,7 @@ e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes aga
 # send no other traffic. The compiled modules are kept in the user's cache directory.
 .PHONY: oracles
 oracles: decoders ## compare the H.323 codec with Erlang's ASN.1 decoder and with tshark, and ISUP with tshark
-	@.ci/timed oracles go test -tags e2e -count=1 -run 'Erlang|Tshark' ./sip/h323/pdu ./node/call/isup
+	@.ci/timed oracles go test -tags e2e -count=1 -run 'Erlang|Tshark' ./sip/h323/pdu ./node/call/internal/isup
 
 # This target waits for the target gcc, because two parallel targets cannot install packages at the same time.
 .PHONY: decoders

@@ -193,9 +193,9 @@ func (l *latch) straggler(now time.Duration) verdict {
 	return believed
 }
 
-// believes reports whether an RTCP packet that arrived on the RTP port comes from an acceptable source address. It
+// acceptsSource reports whether an RTCP packet that arrived on the RTP port comes from an acceptable source address. It
 // never changes the peer address that was learned from RTP.
-func (l *latch) believes(src netip.AddrPort) bool {
+func (l *latch) acceptsSource(src netip.AddrPort) bool {
 	if l.peer.IsValid() {
 		return src == l.peer
 	}

@@ -59,15 +59,15 @@ const (
 // ports allocates pairs of RTP and RTCP ports. A pair is free, in use, or in quarantine for a while after use. The
 // allocator is not safe for concurrent use.
 type ports struct {
-	base    uint32
-	free    []uint16  // numbers of the free pairs, unordered
-	place   []int32   // for each pair: its index in free, or pairHeld or pairResting
-	resting []resting // pairs in quarantine, oldest first
-	held    int
-	rand    func(n int) int
+	base        uint32
+	free        []uint16      // numbers of the free pairs, unordered
+	place       []int32       // for each pair: its index in free, or pairHeld or pairResting
+	quarantined []quarantined // pairs in quarantine, oldest first
+	held        int
+	rand        func(n int) int
 }
 
-type resting struct {
+type quarantined struct {
 	pair  uint16
 	until time.Duration
 }
@@ -113,9 +113,9 @@ func (p *ports) takeExactly(port uint16) error {
 	case pairHeld:
 		return fmt.Errorf("port %d: %w", port, ErrPortTaken)
 	case pairResting:
-		for i := range p.resting {
-			if p.resting[i].pair == pair {
-				p.resting = append(p.resting[:i], p.resting[i+1:]...)
+		for i := range p.quarantined {
+			if p.quarantined[i].pair == pair {
+				p.quarantined = append(p.quarantined[:i], p.quarantined[i+1:]...)
 				break
 			}
 		}
@@ -135,7 +135,7 @@ func (p *ports) release(port uint16, now time.Duration) {
 	}
 	p.held--
 	p.place[pair] = pairResting
-	p.resting = append(p.resting, resting{pair: pair, until: now + quarantine})
+	p.quarantined = append(p.quarantined, quarantined{pair: pair, until: now + quarantine})
 }
 
 // putBack frees a port pair without quarantine. It is for pairs that were never announced in an SDP.
@@ -152,14 +152,14 @@ func (p *ports) putBack(port uint16) {
 // expire frees the port pairs whose quarantine has ended.
 func (p *ports) expire(now time.Duration) {
 	n := 0
-	for n < len(p.resting) && p.resting[n].until <= now {
-		pair := p.resting[n].pair
+	for n < len(p.quarantined) && p.quarantined[n].until <= now {
+		pair := p.quarantined[n].pair
 		p.place[pair] = int32(len(p.free))
 		p.free = append(p.free, pair)
 		n++
 	}
 	if n > 0 {
-		p.resting = append(p.resting[:0], p.resting[n:]...)
+		p.quarantined = append(p.quarantined[:0], p.quarantined[n:]...)
 	}
 }
 

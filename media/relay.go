@@ -157,8 +157,8 @@ func (r *Relay) Free(ports [2]uint16) {
 	r.ports.putBack(ports[B])
 }
 
-// Room returns how many more sessions can get ports from Reserve.
-func (r *Relay) Room() int {
+// FreeSessions returns how many more sessions can get ports from Reserve.
+func (r *Relay) FreeSessions() int {
 	now := r.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -261,7 +261,7 @@ func (r *Relay) Totals() Totals {
 	t := r.past
 	t.Sessions = len(r.sessions)
 	if !r.borrows {
-		t.PortsInUse, t.PortsQuarantined = 2*r.ports.held, 2*len(r.ports.resting)
+		t.PortsInUse, t.PortsQuarantined = 2*r.ports.held, 2*len(r.ports.quarantined)
 	}
 	for s := range r.sessions {
 		s.counts(&t)

@@ -105,8 +105,8 @@ func TestPortsAreNeverGivenTwice(t *testing.T) {
 				now += time.Duration(rapid.IntRange(0, 3000).Draw(t, "ms")) * time.Millisecond
 			},
 			"": func(t *rapid.T) {
-				if p.held != len(held) || p.held+len(p.free)+len(p.resting) != r.pairs() {
-					t.Fatalf("held %d of %d, free %d, resting %d of %d pairs", p.held, len(held), len(p.free), len(p.resting), r.pairs())
+				if p.held != len(held) || p.held+len(p.free)+len(p.quarantined) != r.pairs() {
+					t.Fatalf("held %d of %d, free %d, resting %d of %d pairs", p.held, len(held), len(p.free), len(p.quarantined), r.pairs())
 				}
 			},
 		})

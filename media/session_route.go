@@ -257,7 +257,7 @@ func (s *Session) acceptRTCP(l *leg, at component, src netip.AddrPort, now time.
 	case !l.known:
 		return false
 	case !at.rtcp():
-		return l.rtp.believes(src)
+		return l.rtp.acceptsSource(src)
 	}
 	verdict := l.rtcp.accept(src, 0, now)
 	if verdict == learned {

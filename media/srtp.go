@@ -24,9 +24,9 @@ const (
 	// replayWindow is how far out of order, in packets, an SRTP packet may arrive and still be accepted. RFC 3711
 	// section 3.3.2 requires at least 64.
 	replayWindow = 128
-	// maxStrange is the number of undecryptable packets with an unknown SSRC after which the SRTP context is recreated.
+	// maxUndecryptable is the number of undecryptable packets with an unknown SSRC after which the SRTP context is recreated.
 	// This frees memory, because the context remembers every SSRC that it has seen.
-	maxStrange = 256
+	maxUndecryptable = 256
 	// indexJump is added to the SRTCP index after a node failover, to skip all indexes that the former node may have
 	// used since the state was stored. Using an index twice with the same key reveals the XOR of the two packets.
 	indexJump = 1 << 16
@@ -35,14 +35,14 @@ const (
 // secure is the SRTP state for one party of a media session. It decrypts the packets from that party and encrypts the
 // packets to it. The session's lock must be held.
 type secure struct {
-	crypto  Crypto
-	in, out *srtp.Context
-	heard   counters // SRTP counters of the streams from the side
-	said    counters // SRTP counters of the streams to the side
-	strange int      // failed packets with an unknown SSRC; see maxStrange
-	jump    bool     // a former owner may have used these keys, with unknown counters
-	own     position // the newest packet of the relay's own stream; not valid once a packet has been relayed
-	source  uint32   // the SSRC that own.ssrc replaces
+	crypto        Crypto
+	in, out       *srtp.Context
+	heard         counters // SRTP counters of the streams from the side
+	said          counters // SRTP counters of the streams to the side
+	undecryptable int      // failed packets with an unknown SSRC; see maxUndecryptable
+	jump          bool     // a former owner may have used these keys, with unknown counters
+	own           position // the newest packet of the relay's own stream; not valid once a packet has been relayed
+	source        uint32   // the SSRC that own.ssrc replaces
 }
 
 // newSecure creates the SRTP contexts of a side. It returns nil for plain RTP.
@@ -120,20 +120,20 @@ func plainOf(b []byte, err error) []byte {
 	return b
 }
 
-// mind counts packets that have an unknown SSRC and fail to decrypt. When the count reaches maxStrange, it recreates
+// mind counts packets that have an unknown SSRC and fail to decrypt. When the count reaches maxUndecryptable, it recreates
 // the SRTP context. This stops an attacker from filling the context with forged SSRCs.
 func (s *secure) mind(ssrc uint32, err error) {
 	if err == nil || s.heard.find(ssrc) >= 0 {
 		return
 	}
-	if s.strange++; s.strange < maxStrange {
+	if s.undecryptable++; s.undecryptable < maxUndecryptable {
 		return
 	}
 	fresh, err := newContext(s.crypto.Suite, s.crypto.Theirs)
 	if err != nil {
 		return // cannot happen: the same keys worked before
 	}
-	s.in, s.strange = fresh, 0
+	s.in, s.undecryptable = fresh, 0
 	s.heard.resume()
 }
 

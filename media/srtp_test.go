@@ -168,7 +168,7 @@ func TestSRTPStrangeSSRCs(t *testing.T) {
 		c.send(rtpPacket(7, sequence, 0), 0)
 	}
 	first := c.session.legs[A].secure.in
-	for i := range uint32(3 * maxStrange) {
+	for i := range uint32(3 * maxUndecryptable) {
 		c.session.route(componentOf(A, false), buffer(rtpPacket(100+i, 1, 1)), c.from[A], 0)
 	}
 	if c.session.legs[A].secure.in == first {

@@ -46,7 +46,7 @@ func TestFingerprintIsCurrent(t *testing.T) {
 
 // Patterns for file names, and for declarations whose tokens are separated by spaces.
 var (
-	storing     = regexp.MustCompile(`^(billing|cluster|fsm|node/data|node/call/saved)/`)
+	storing     = regexp.MustCompile(`^(billing|cluster|fsm|node/data|node/call/internal/saved)/`)
 	usesCodec   = regexp.MustCompile(`\bwire \. (Codec|Encoder|Decoder|AppendFrame|NewWriter)\b|\bschema \. Description\b|^func \(.*\) (Append|Marshal|Unmarshal)Binary `)
 	usesBytes   = regexp.MustCompile(`\bbinary \. |^const .*(\biota\b|[vV]ersion = )`)
 	settingType = regexp.MustCompile(`^var .*\bschema \. `)

@@ -45,7 +45,7 @@ func (s *setup) recoverACK(now time.Time) bool {
 	case s.ackProbed.IsZero() || !s.presentFor(now.Sub(s.ackProbed)):
 		s.ackProbed = now
 		s.ackBy.set(now.Add(ackSoon))
-		s.sendRequest(ask{leg: media.A, to: forACK, req: a.Request(sip.OPTIONS), patience: ackSoon})
+		s.sendRequest(ask{leg: media.A, to: forACK, req: a.Request(sip.OPTIONS), timeout: ackSoon})
 	default:
 		return false
 	}

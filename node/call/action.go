@@ -78,8 +78,8 @@ type ask struct {
 	peer *peer
 	// update is the forwarded re-INVITE or UPDATE, if any. It is needed to cancel the request.
 	update *update
-	// patience is the timeout for the response. Zero selects the SIP endpoint's default timeout.
-	patience time.Duration
+	// timeout is the timeout for the response. Zero selects the SIP endpoint's default timeout.
+	timeout time.Duration
 }
 
 // submit is the action that proposes a command. The call later receives the result in an event of type committed.

@@ -13,7 +13,7 @@ import (
 	"tandem/media/codec"
 	"tandem/node/call/announce"
 	"tandem/node/call/codecs"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -57,7 +57,7 @@ func (an *announcer) explain(now time.Time, r core.Refusal) {
 	}
 	sound, relay := an.sound(phrase), an.listener.relay
 	length := announce.Lead + min(sound.Length(), announce.Longest)
-	if !relay.HasFreeCPU() || !an.listener.control.announcements.Take(an.plan.Account, now, length, relay.Room()) {
+	if !relay.HasFreeCPU() || !an.listener.control.announcements.Take(an.plan.Account, now, length, relay.FreeSessions()) {
 		an.count(AnnouncementsSkipped)
 		return
 	}
@@ -66,7 +66,7 @@ func (an *announcer) explain(now time.Time, r core.Refusal) {
 	if err == nil {
 		mp.stream, mp.secondary, mp.relayed = stream{session: session}, nil, true
 		an.steering.vacancy, a.source = calls.LegB, codecs.SourceRule(an.plan.Source)
-		err = mp.pointOffer(media.A, s.offer, s.invite.Source.Addr.Addr())
+		err = mp.applyOffer(media.A, s.offer, s.invite.Source.Addr.Addr())
 	}
 	if err != nil || !an.answer(nil) {
 		an.count(AnnouncementsSkipped)
@@ -181,8 +181,8 @@ func (an *announcer) ring(now time.Time) {
 	an.playEarly(now, status, media.Playback{Sound: media.Ringback(), Start: now.Add(announce.Lead), End: now.Add(announce.Endless), Yields: true})
 }
 
-// hush stops local ringback, because the attempt has been answered or has failed.
-func (an *announcer) hush() {
+// stopRingback stops local ringback, because the attempt has been answered or has failed.
+func (an *announcer) stopRingback() {
 	if an.phase == hunting {
 		if an.dueAt.stop(); an.spoke() && an.media.session != nil {
 			an.media.session.Play(media.A, media.Playback{})

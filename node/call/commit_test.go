@@ -10,7 +10,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/node/call/pace"
+	"tandem/node/call/internal/pace"
 	"tandem/sip"
 )
 

@@ -305,5 +305,5 @@ func (h *hunt) restore(records []calls.Attempt) {
 // stopTimers stops the timers and the local ringback of the current attempt.
 func (h *hunt) stopTimers() {
 	h.ringBy, h.timerC = deadline{}, deadline{}
-	h.announcer.hush()
+	h.announcer.stopRingback()
 }

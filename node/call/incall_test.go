@@ -8,7 +8,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )

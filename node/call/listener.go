@@ -186,7 +186,7 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 	switch {
 	case !c.serving():
 		refuse(RefusedServing)
-	case !c.pending.Room(req.Source.Addr.Addr()):
+	case !c.pending.HasCapacity(req.Source.Addr.Addr()):
 		refuse(RefusedPending)
 	case !c.shard(id).post(item{id: id, listener: l, ev: invite{req: req, tx: tx}, fresh: true}):
 		refuse(RefusedBusy)

@@ -73,7 +73,7 @@ func (lv *liveness) check(now time.Time) {
 		default:
 			l.asked++
 			next = sooner(next, now.Add(probeEvery))
-			lv.sendRequest(ask{leg: side, to: forLiveness, req: l.Request(sip.OPTIONS), patience: lv.patience(side)})
+			lv.sendRequest(ask{leg: side, to: forLiveness, req: l.Request(sip.OPTIONS), timeout: lv.probeTimeout(side)})
 		}
 	}
 	lv.checkAt.set(next)

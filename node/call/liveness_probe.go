@@ -27,7 +27,7 @@ func (lv *liveness) probeDue(now time.Time) {
 		}
 		p.sent[side]++
 		again, p.first = true, cmp.Or(p.first, now)
-		lv.sendRequest(ask{leg: media.Side(side), to: forProbe, req: l.Request(sip.OPTIONS), patience: lv.patience(media.Side(side))})
+		lv.sendRequest(ask{leg: media.Side(side), to: forProbe, req: l.Request(sip.OPTIONS), timeout: lv.probeTimeout(media.Side(side))})
 	}
 	lively := p.alive[media.A] || p.alive[media.B]
 	switch {
@@ -102,8 +102,8 @@ func (lv *liveness) reapLater(now time.Time, end func()) {
 	lv.probeAt.set(now.Add(wait))
 }
 
-// patience returns how long a side may take to respond to an OPTIONS probe.
-func (lv *liveness) patience(side media.Side) time.Duration {
+// probeTimeout returns how long a side may take to respond to an OPTIONS probe.
+func (lv *liveness) probeTimeout(side media.Side) time.Duration {
 	if side == media.A {
 		return cmp.Or(lv.params().IngressTimeout, probeWait)
 	}

@@ -42,14 +42,14 @@ type mediaPath struct {
 func (mp *mediaPath) open(now time.Time, candidate *calls.Candidate) bool {
 	wanted := codecs.Relays(mp.plan.Media, candidate.Media) || mp.needsRelay()
 	if mp.relayed && (mp.legs[media.A].Sent() != nil || wanted) {
-		return mp.legs[media.A].Sent() != nil || mp.pointCaller(now)
+		return mp.legs[media.A].Sent() != nil || mp.applyCallerOffer(now)
 	}
 	if mp.relayed = false; !wanted {
 		return true
 	}
 	if mp.session != nil {
 		mp.relayed = true
-		return mp.pointCaller(now)
+		return mp.applyCallerOffer(now)
 	}
 	session, err := mp.openSession(now)
 	if err != nil {
@@ -58,16 +58,16 @@ func (mp *mediaPath) open(now time.Time, candidate *calls.Candidate) bool {
 	}
 	mp.session, mp.relayed = session, true
 	mp.legs[media.A].source = codecs.SourceRule(mp.plan.Source)
-	return mp.pointCaller(now)
+	return mp.applyCallerOffer(now)
 }
 
-// pointCaller tells the RTP relay where to send the caller's audio. It applies the settings of the gateway being tried.
-func (mp *mediaPath) pointCaller(now time.Time) bool {
+// applyCallerOffer tells the RTP relay where to send the caller's audio. It applies the settings of the gateway being tried.
+func (mp *mediaPath) applyCallerOffer(now time.Time) bool {
 	if mp.setup.late || mp.legs[media.A].vacant() {
 		return true
 	}
 	mp.openSecondary()
-	if err := mp.pointOffer(media.A, mp.setup.offer, mp.setup.invite.Source.Addr.Addr()); err != nil {
+	if err := mp.applyOffer(media.A, mp.setup.offer, mp.setup.invite.Source.Addr.Addr()); err != nil {
 		mp.note(slog.LevelInfo, "the SDP offer cannot be used", "err", err)
 		mp.teardown.explain("%s", sipbody.Detail("caller", err))
 		mp.teardown.abandon(now, core.EndMalformed, sipbody.Status(err), 0)
@@ -110,7 +110,7 @@ func (mp *mediaPath) carrySDP(offer bool, from media.Side, body []byte, signalli
 
 // carry passes the media address in a leg's SDP answer to the relay, and rewrites the answer for the other leg.
 func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr) ([]byte, error) {
-	body, err := mp.pointAnswer(from, body, signalling)
+	body, err := mp.applyAnswer(from, body, signalling)
 	if err != nil {
 		return nil, err
 	}
@@ -118,15 +118,15 @@ func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr) 
 	return mp.rewrite(to, announce.HoldAnswer(mp.legs[to].profile(), &mp.remote[to], body, mp.listener.ip))
 }
 
-// pointAnswer applies a leg's SDP answer to the relay. It returns the answer with the codecs of the other leg.
-func (mp *mediaPath) pointAnswer(from media.Side, answer []byte, signalling netip.Addr) (body []byte, err error) {
+// applyAnswer applies a leg's SDP answer to the relay. It returns the answer with the codecs of the other leg.
+func (mp *mediaPath) applyAnswer(from media.Side, answer []byte, signalling netip.Addr) (body []byte, err error) {
 	body = answer
 	if offer := mp.legs[from].Sent(); offer != nil {
 		if body, err = sdp.Match(offer, answer); err != nil {
 			return nil, err
 		}
 	}
-	if err := mp.point(from, body, signalling); err != nil {
+	if err := mp.setRemote(from, body, signalling); err != nil {
 		return nil, err
 	}
 	mp.legs[from].SetReceived(answer)
@@ -136,27 +136,27 @@ func (mp *mediaPath) pointAnswer(from media.Side, answer []byte, signalling neti
 // carryOffer forwards an SDP offer to the other leg, without the codecs and streams that the other leg may not use.
 func (mp *mediaPath) carryOffer(from media.Side, body []byte, signalling netip.Addr) ([]byte, error) {
 	mp.addSecondary(from, body)
-	if err := mp.pointOffer(from, body, signalling); err != nil {
+	if err := mp.applyOffer(from, body, signalling); err != nil {
 		return nil, err
 	}
 	return mp.legs[from.Other()].sends(mp.reoffer(from.Other(), body, false))
 }
 
-// pointOffer tells the RTP relay to send a leg's media to the address in that leg's SDP offer.
-func (mp *mediaPath) pointOffer(from media.Side, body []byte, signalling netip.Addr) error {
+// applyOffer tells the RTP relay to send a leg's media to the address in that leg's SDP offer.
+func (mp *mediaPath) applyOffer(from media.Side, body []byte, signalling netip.Addr) error {
 	usable, err := mp.usable(from, body)
 	if err != nil {
 		return err
 	}
-	if err := mp.point(from, usable, signalling); err != nil {
+	if err := mp.setRemote(from, usable, signalling); err != nil {
 		return err
 	}
 	mp.legs[from].SetReceived(body)
 	return nil
 }
 
-// point tells the relay to send a leg's media to the address in that leg's SDP.
-func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr) error {
+// setRemote tells the relay to send a leg's media to the address in that leg's SDP.
+func (mp *mediaPath) setRemote(from media.Side, body []byte, signalling netip.Addr) error {
 	d, audio, err := parseAudio(body)
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr) 
 		signalling = l.behind
 	}
 	mp.chooseVoice(audio.Section)
-	if err := mp.pointStream(&mp.stream, from, body, audio, signalling); err != nil {
+	if err := mp.setStreamRemote(&mp.stream, from, body, audio, signalling); err != nil {
 		return err
 	}
 	if security, _ := sdp.SecurityOf(body, audio); mp.remote[from].Crypto.Suite != sdp.SuiteNone {
@@ -183,7 +183,7 @@ func (mp *mediaPath) point(from media.Side, body []byte, signalling netip.Addr) 
 	mp.setTones()
 	mp.closeSecondary(func(s *stream) bool {
 		open := s.session != nil && s.section < len(d.Media) && d.Media[s.section].Relayable()
-		return open && mp.streamFailed(s, mp.pointStream(s, from, body, d.Media[s.section], signalling))
+		return open && mp.streamFailed(s, mp.setStreamRemote(s, from, body, d.Media[s.section], signalling))
 	})
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
-	"tandem/node/call/pace"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/pace"
+	"tandem/node/call/internal/saved"
 	"tandem/node/notify/alarm"
 )
 
@@ -60,7 +60,7 @@ func (mp *mediaPath) openSession(now time.Time) (*media.Session, error) {
 	if mp.ports == [2]uint16{} {
 		return nil, media.ErrNoPorts
 	}
-	if !mp.listener.ringing.enter(mp.plan.Account, mp.listener.relay.Room()) {
+	if !mp.listener.ringing.enter(mp.plan.Account, mp.listener.relay.FreeSessions()) {
 		return nil, errShare
 	}
 	mp.rings = true

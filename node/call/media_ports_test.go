@@ -98,7 +98,7 @@ func TestRingingCallsLeavePorts(t *testing.T) {
 		}
 		w.over()
 		pause(3 * time.Second) // wait for the quarantine of the freed ports
-		if in, rest := w.node.relay.Totals().PortsInUse, w.node.relay.Room(); in != 0 || rest != 45 {
+		if in, rest := w.node.relay.Totals().PortsInUse, w.node.relay.FreeSessions(); in != 0 || rest != 45 {
 			t.Errorf("%d ports are in use, there is room for %d calls", in, rest)
 		}
 	})

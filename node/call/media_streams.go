@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/media/sdp"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 )
 
 // Each relayed m= section of a call is a stream with its own media session. The main stream, or "voice", is the first
@@ -177,8 +177,8 @@ func (mp *mediaPath) chooseVoice(section int) {
 	mp.section = section
 }
 
-// pointStream sets a stream's remote address and SRTP keys for one side, as given in that side's SDP.
-func (mp *mediaPath) pointStream(s *stream, from media.Side, body []byte, m sdp.Media, signalling netip.Addr) (err error) {
+// setStreamRemote sets a stream's remote address and SRTP keys for one side, as given in that side's SDP.
+func (mp *mediaPath) setStreamRemote(s *stream, from media.Side, body []byte, m sdp.Media, signalling netip.Addr) (err error) {
 	remote := media.RemoteOf(m, signalling)
 	remote.Source = mp.legs[from].source
 	if remote.Crypto, err = mp.keysOf(s, from, body, m); err != nil {

@@ -9,8 +9,8 @@ import (
 	"tandem/media/codec"
 	"tandem/media/sdp"
 	"tandem/node/call/codecs"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/leg"
-	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
@@ -71,7 +71,7 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 	h323 := hasSDP && ev.req.Source.Transport == sip.H323 && ex.pending == nil
 	l.ReadAllow(ev.req.Headers)
 	switch {
-	case h323 && ex.repoint(l, ev.req.Body):
+	case h323 && ex.changeAddress(l, ev.req.Body):
 		l.answerRefresh(now, ev, l.Sent())
 	case h323 && l.side == media.A && ex.media.relayed && (ex.phase == hunting || ex.announcer.refusal != nil):
 		ex.answerLocally(now, u, l.partner()) // a caller with slow start reveals its codec
@@ -104,9 +104,9 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 	}
 }
 
-// repoint applies an offer that changes only the RTP address of a relayed leg, and returns false for any other offer.
+// changeAddress applies an offer that changes only the RTP address of a relayed leg, and returns false for any other offer.
 // An H.323 caller with slow start reveals its address in this way, even during early media or an announcement.
-func (ex *offerExchange) repoint(l *party, offer []byte) bool {
+func (ex *offerExchange) changeAddress(l *party, offer []byte) bool {
 	mp := &ex.media
 	remote, ok := codecs.Moved(mp.remote[l.side], l.events, offer, l.Sent())
 	if ok = ok && mp.relayed && mp.session != nil && mp.session.SetRemote(l.side, remote) == nil; ok {
@@ -195,7 +195,7 @@ func (ex *offerExchange) pass(now time.Time, u *update) {
 		ex.keepWaiting(now, u)
 	}
 	ex.pending, u.stage, u.sent = u, forwarded, req
-	ex.sendRequest(ask{leg: other.side, to: forExchange, req: req, update: u, patience: other.patience()})
+	ex.sendRequest(ask{leg: other.side, to: forExchange, req: req, update: u, timeout: other.responseTimeout()})
 }
 
 // offerOf returns the SDP with which an update is forwarded, or nil if the update asks for an offer.
@@ -291,7 +291,7 @@ func (ex *offerExchange) reply(now time.Time, ev reply, o leg.Outcome, ack []act
 // agreed applies a completed offer/answer exchange to the relay, and returns the SDP for the requesting side.
 func (ex *offerExchange) agreed(u *update, ev reply) []byte {
 	if !u.lateOffer {
-		if err := ex.media.pointOffer(u.from, u.peer.req.Body, u.peer.req.Source.Addr.Addr()); err != nil {
+		if err := ex.media.applyOffer(u.from, u.peer.req.Body, u.peer.req.Source.Addr.Addr()); err != nil {
 			ex.note(slog.LevelWarn, "the SDP offer cannot be used", "leg", u.from, "err", err)
 		}
 	}

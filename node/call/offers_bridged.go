@@ -8,7 +8,7 @@ import (
 	"tandem/media/codec"
 	"tandem/media/sdp"
 	"tandem/node/call/codecs"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 	"tandem/sip"
 )
 
@@ -140,7 +140,7 @@ func (ex *offerExchange) answered(now time.Time, ev bridgedAnswer) {
 		answer, err = sdp.WithMainStream(answer, ev.body)
 	}
 	if err == nil {
-		answer, err = l.applyAnswer(offer.Body, offer.Source.Addr.Addr(), answer, codec.None)
+		answer, err = l.completeOffer(offer.Body, offer.Source.Addr.Addr(), answer, codec.None)
 	}
 	ex.conclude(now, u, answer, err)
 }

@@ -58,14 +58,14 @@ func (l *party) begin(why leg.Purpose, method sip.Method, offer []byte) bool {
 	}
 	a := ask{leg: l.side, to: forExchange, req: req}
 	if why == leg.Refresh {
-		a.patience = l.patience()
+		a.timeout = l.responseTimeout()
 	}
 	l.sendRequest(a)
 	return true
 }
 
-// patience returns how long the party may take to respond to a refresh or a forwarded offer, or 0 for the default.
-func (l *party) patience() time.Duration {
+// responseTimeout returns how long the party may take to respond to a refresh or a forwarded offer, or 0 for the default.
+func (l *party) responseTimeout() time.Duration {
 	if l.side == media.A {
 		return l.params().IngressTimeout
 	}

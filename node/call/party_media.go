@@ -10,7 +10,7 @@ import (
 	"tandem/media/codec"
 	"tandem/media/sdp"
 	"tandem/node/call/codecs"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 )
 
 // This file negotiates with one party alone. The switch does so if the party talks to the switch itself, if the other
@@ -98,12 +98,12 @@ func (l *party) answerOffer(offer []byte, from netip.Addr, p saved.Partner) ([]b
 	if err != nil {
 		return nil, err
 	}
-	return l.applyAnswer(offer, from, answer, format.Codec)
+	return l.completeOffer(offer, from, answer, format.Codec)
 }
 
-// applyAnswer makes the relay follow the party's offer and our own answer to it, and returns the answer to send.
-func (l *party) applyAnswer(offer []byte, from netip.Addr, answer []byte, id codec.ID) ([]byte, error) {
-	if err := l.media.pointOffer(l.side, offer, from); err != nil {
+// completeOffer makes the relay follow the party's offer and our own answer to it, and returns the answer to send.
+func (l *party) completeOffer(offer []byte, from netip.Addr, answer []byte, id codec.ID) ([]byte, error) {
+	if err := l.media.applyOffer(l.side, offer, from); err != nil {
 		return nil, err
 	}
 	answer, err := l.media.rewrite(l.side, answer)
@@ -116,14 +116,14 @@ func (l *party) applyAnswer(offer []byte, from netip.Addr, answer []byte, id cod
 // readAnswer applies the party's answer to an offer that the other leg of the call has not made.
 func (l *party) readAnswer(answer []byte, from netip.Addr) error {
 	if !l.media.canDecode() || l.Sent() == nil {
-		return l.media.point(l.side, answer, from)
+		return l.media.setRemote(l.side, answer, from)
 	}
 	body, err := sdp.Match(l.Sent(), answer)
 	if err != nil {
 		return err
 	}
 	current := l.media.session.Format(l.side).Codec
-	if err := l.media.point(l.side, body, from); err != nil {
+	if err := l.media.setRemote(l.side, body, from); err != nil {
 		return err
 	}
 	l.SetReceived(answer)

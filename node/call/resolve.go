@@ -71,7 +71,7 @@ func (s *shard) park(it item) bool {
 	if len(s.parked[it.id]) >= maxParked {
 		s.unpark(it.id, false)
 	}
-	if len(s.parked[it.id]) == 0 && (m.body == nil || s.resolve(it.id, m, !it.hurried)) {
+	if len(s.parked[it.id]) == 0 && (m.body == nil || s.resolve(it.id, m, !it.skipDNS)) {
 		return false
 	}
 	s.parked[it.id] = append(s.parked[it.id], it)
@@ -83,7 +83,7 @@ func (s *shard) unpark(id core.CallID, mayWait bool) {
 	items := s.parked[id]
 	delete(s.parked, id)
 	for _, it := range items {
-		if it.hurried = !mayWait; s.control.listener(it.listener.ip) == it.listener { // otherwise the listener is gone
+		if it.skipDNS = !mayWait; s.control.listener(it.listener.ip) == it.listener { // otherwise the listener is gone
 			s.deliver(it)
 		}
 	}

@@ -18,10 +18,10 @@ import (
 	"tandem/media/sdp"
 	"tandem/node/call/callerid"
 	"tandem/node/call/carry"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/leg"
 	"tandem/node/call/legid"
 	"tandem/node/call/passport"
-	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
 	"tandem/sip"
@@ -216,7 +216,7 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 			s.notStarted(ev.err)
 		}
 		if !errors.Is(ev.err, cluster.ErrBusy) && !errors.Is(ev.err, cluster.ErrUnsent) { // the command may have committed
-			s.unheard(now, core.EndCommitTimeout, 504)
+			s.voidUnknown(now, core.EndCommitTimeout, 504)
 		} else {
 			s.enter(over)
 		}
@@ -225,13 +225,13 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 			s.count(RefusedBusy)
 			s.retryAfter = s.kit.cfg.RetryAfter
 		}
-		s.unheard(now, core.EndOverload, 503)
+		s.voidUnknown(now, core.EndOverload, 503)
 	case ev.result.Code == core.CallExists && !s.ours():
 		s.enter(over) // the INVITE was a retransmission; the call's owner responds to it
 	case ev.result.Code == core.OK || ev.result.Code == core.CallExists:
 		if ev.result.Plan == nil {
 			s.note(slog.LevelError, "the call was admitted without a list of routes", "code", ev.result.Code)
-			s.unheard(now, core.EndInternal, 500)
+			s.voidUnknown(now, core.EndInternal, 500)
 			return
 		}
 		s.plan = *ev.result.Plan
@@ -306,10 +306,10 @@ func (s *setup) commitTimedOut(now time.Time) {
 // firstEpoch is the epoch of a call that has never changed its owner.
 const firstEpoch core.Epoch = 1
 
-// unheard ends a call whose StartCall gave no usable result. That command may still commit and reserve money, so an EndCall
+// voidUnknown ends a call whose StartCall gave no usable result. That command may still commit and reserve money, so an EndCall
 // is submitted. If the EndCall commits first, the state machine ignores the StartCall (RULES.md, rule 4).
 // A caller that is still waiting gets the given status after that commit, because a new owner could dial the call until then.
-func (s *setup) unheard(now time.Time, reason core.EndReason, status int) {
+func (s *setup) voidUnknown(now time.Time, reason core.EndReason, status int) {
 	if s.teardown.end == nil {
 		s.teardown.giveUp(now, reason, uint16(status), sip.CauseOf(status))
 	}

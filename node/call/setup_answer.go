@@ -11,8 +11,8 @@ import (
 	"tandem/media"
 	"tandem/media/sdp"
 	"tandem/node/call/carry"
+	"tandem/node/call/internal/refer"
 	"tandem/node/call/leg"
-	"tandem/node/call/refer"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )

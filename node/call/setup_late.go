@@ -21,7 +21,7 @@ func (s *setup) offersItself() bool {
 
 // offerToCaller applies the callee's answer to the switch's own offer, and returns the offer for the caller.
 func (mp *mediaPath) offerToCaller(answer []byte, signalling netip.Addr) ([]byte, error) {
-	body, err := mp.pointAnswer(media.B, answer, signalling)
+	body, err := mp.applyAnswer(media.B, answer, signalling)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (l *party) lateAnswer(req *sip.Request) ([]byte, error) {
 	case l.other().vacant():
 		return nil, l.readAnswer(req.Body, from)
 	case l.setup.offersItself():
-		_, err := l.media.pointAnswer(l.side, req.Body, from)
+		_, err := l.media.applyAnswer(l.side, req.Body, from)
 		return nil, err
 	default:
 		return l.media.carry(l.side, req.Body, from)

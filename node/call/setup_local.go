@@ -7,7 +7,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/call/codecs"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 )
 
 // answerHere answers a call that is routed to a service of the switch itself, such as a voice menu. The call has no

@@ -32,7 +32,7 @@ type item struct {
 	ev       event
 	fresh    bool // the event starts a new call
 	sure     bool // the event must not be dropped
-	hurried  bool // the event must not wait for a DNS lookup
+	skipDNS  bool // the event must not wait for a DNS lookup
 }
 
 // shard is a goroutine together with the calls that it owns.
@@ -52,7 +52,7 @@ type shard struct {
 	late    map[string]bool           // Call-IDs of the late answers that were reported recently
 	alarms  alarms
 	local   []item // events caused by executing an action
-	retired retirees
+	retired drainingSessions
 }
 
 // entry is the shard's bookkeeping for one call.
@@ -191,15 +191,15 @@ func (s *shard) deliver(it item) {
 		e = s.calls[it.id]
 	}
 	if e == nil {
-		if e = s.meet(it); e == nil {
+		if e = s.create(it); e == nil {
 			return
 		}
 	}
 	s.step(it.id, e, it.ev)
 }
 
-// meet handles an event for a call that is not in the shard. It creates or adopts the call, or returns nil.
-func (s *shard) meet(it item) *entry {
+// create handles an event for a call that is not in the shard. It creates or adopts the call, or returns nil.
+func (s *shard) create(it item) *entry {
 	switch ev := it.ev.(type) {
 	case invite:
 		// This node may have taken over the call while the INVITE was waiting in the socket buffer.
@@ -454,7 +454,7 @@ func (s *shard) ask(call *Call, a ask) {
 		ev := reply{leg: a.leg, to: a.to, req: a.req, sent: now, first: first, peer: a.peer, res: res, err: err}
 		return item{id: id, listener: listener, call: call, sure: first, ev: ev}
 	}
-	opts := sip.Options{FirstResponse: a.patience, Hangup: a.to == forBye && call.teardown.byeHeard}
+	opts := sip.Options{FirstResponse: a.timeout, Hangup: a.to == forBye && call.teardown.byeHeard}
 	ended := false // as in dial
 	tx, err := listener.to(a.req).Request(call.carry.SendRequest(a.req), opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200

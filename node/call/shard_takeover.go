@@ -34,17 +34,17 @@ type retired struct {
 	end     time.Time
 }
 
-// retirees holds the relay sessions of calls that moved to another node, in the order of their next check for idleness.
-type retirees []retired
+// drainingSessions holds the relay sessions of calls that moved to another node, in the order of their next check for idleness.
+type drainingSessions []retired
 
-func (r *retirees) add(id core.CallID, session *media.Session, now time.Time) {
+func (r *drainingSessions) add(id core.CallID, session *media.Session, now time.Time) {
 	*r = append(*r, retired{
 		id: id, session: session, relayed: session.Relayed(), look: now.Add(retireQuiet), end: now.Add(retireMax),
 	})
 }
 
 // expire closes the relay sessions of moved calls once they are idle, or at the latest after the time retireMax.
-func (r *retirees) expire(now time.Time) {
+func (r *drainingSessions) expire(now time.Time) {
 	due := 0
 	for due < len(*r) && !(*r)[due].look.After(now) {
 		due++
@@ -62,7 +62,7 @@ func (r *retirees) expire(now time.Time) {
 }
 
 // close immediately closes the media session that remains here for a call that has moved to another node.
-func (r *retirees) close(id core.CallID) {
+func (r *drainingSessions) close(id core.CallID) {
 	*r = slices.DeleteFunc(*r, func(left retired) bool {
 		if left.id == id {
 			left.session.Close() //nolint:errcheck // nothing follows from it
@@ -72,7 +72,7 @@ func (r *retirees) close(id core.CallID) {
 }
 
 // wait returns the time until the next of these relay sessions must be checked for idleness.
-func (r retirees) wait(now time.Time) time.Duration {
+func (r drainingSessions) wait(now time.Time) time.Duration {
 	if len(r) == 0 {
 		return time.Hour
 	}

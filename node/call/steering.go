@@ -12,8 +12,8 @@ import (
 	"tandem/media/prompt"
 	"tandem/media/record"
 	"tandem/node/call/announce"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/leg"
-	"tandem/node/call/saved"
 	"tandem/node/call/verdict"
 	"tandem/node/host/vault"
 	"tandem/sip"
@@ -40,12 +40,12 @@ type ordersDone struct {
 	numbered bool              // the relay continues the committed RTP sequence numbers
 	markedBy time.Time         // deadline for committing the first RTP sequence numbers; zero until awaitsMarks runs
 
-	referring []request      // the REFER and the BYE after it, while they wait for their commits
-	doubted   time.Time      // when the commit of the waiting REFER first timed out
-	refers    int            // number of REFER requests received
-	notified  calls.Referral // the state of the transfer that was last reported
-	left      bool           // the transferring party has hung up
-	success   *sip.Request   // the pending NOTIFY that reports success; our BYE must not overtake it
+	referring  []request      // the REFER and the BYE after it, while they wait for their commits
+	timedOutAt time.Time      // when the commit of the waiting REFER first timed out
+	refers     int            // number of REFER requests received
+	notified   calls.Referral // the state of the transfer that was last reported
+	left       bool           // the transferring party has hung up
+	success    *sip.Request   // the pending NOTIFY that reports success; our BYE must not overtake it
 
 	greeting calls.Playback  // of a voicemail call
 	message  *record.Tap     // nil until the greeting has ended

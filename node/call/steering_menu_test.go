@@ -16,7 +16,7 @@ import (
 	"tandem/fsm/ivr"
 	"tandem/fsm/menu"
 	"tandem/media/codec"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 	"tandem/sip"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/media/sdp"
 	"tandem/node/call/callerid"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 	"tandem/sip"
 )
 

@@ -13,9 +13,9 @@ import (
 	"tandem/media"
 	"tandem/media/codec"
 	"tandem/media/sdp"
+	"tandem/node/call/internal/refer"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/leg"
-	"tandem/node/call/refer"
-	"tandem/node/call/saved"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 )
@@ -23,8 +23,8 @@ import (
 // maxRefers limits the REFER requests of one call, because each of them costs a commit.
 const maxRefers = 20
 
-// referPatience is how long a ReferCall with an unknown result is retried. The REFER itself times out after 32 s.
-const referPatience = 20 * time.Second
+// referRetryTime is how long a ReferCall with an unknown result is retried. The REFER itself times out after 32 s.
+const referRetryTime = 20 * time.Second
 
 // refer handles a party's request to transfer the call (RFC 3515). The response waits for the commit.
 func (st *steering) refer(now time.Time, ev request) {
@@ -111,12 +111,12 @@ func (st *steering) referred(now time.Time, order *calls.ReferCall, ev committed
 	o := st.orders
 	// A command that has timed out may still commit and dial the target, so the REFER must not be rejected (RULES.md, rule 4).
 	unknown := ev.err != nil && !order.Leave && st.phase == talking &&
-		(!o.doubted.IsZero() || errors.Is(ev.err, cluster.ErrTimeout) && !errors.Is(ev.err, cluster.ErrUnsent))
-	if o.doubted = cmp.Or(o.doubted, now); unknown && errors.Is(ev.err, cluster.ErrTimeout) && now.Sub(o.doubted) < referPatience {
+		(!o.timedOutAt.IsZero() || errors.Is(ev.err, cluster.ErrTimeout) && !errors.Is(ev.err, cluster.ErrUnsent))
+	if o.timedOutAt = cmp.Or(o.timedOutAt, now); unknown && errors.Is(ev.err, cluster.ErrTimeout) && now.Sub(o.timedOutAt) < referRetryTime {
 		st.journal.commit(now, cluster.PriorityExtend, order) // the state machine recognises the REFER's CSeq
 		return
 	}
-	o.doubted = time.Time{}
+	o.timedOutAt = time.Time{}
 	asked := st.orders.referring[0]
 	st.orders.referring = st.orders.referring[1:]
 	status := refer.Status(ev.result.Code, ev.err)

@@ -7,7 +7,7 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/media"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 )
 
 // The relay renumbers RTP packets when a party hears several sources in turn. After a node failover, the call's new

@@ -14,7 +14,7 @@ import (
 	"tandem/fsm/fraud"
 	"tandem/fsm/sounds"
 	"tandem/media/sdp"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 	"tandem/sip"
 )
 

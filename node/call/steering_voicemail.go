@@ -11,7 +11,7 @@ import (
 	"tandem/media/record"
 	"tandem/node/call/announce"
 	"tandem/node/call/callerid"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 )
 
 // storeEvery is how often the audio of a voice message is committed. A node failure loses at most this much audio.

@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/node/call/carry"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/leg"
-	"tandem/node/call/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )

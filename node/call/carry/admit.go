@@ -12,7 +12,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/headers"
 	"tandem/node/call/callerid"
-	"tandem/node/call/isup"
+	"tandem/node/call/internal/isup"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )

@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/headers"
 	"tandem/node/call/callerid"
-	"tandem/node/call/isup"
+	"tandem/node/call/internal/isup"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )

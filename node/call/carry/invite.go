@@ -10,7 +10,7 @@ import (
 	"tandem/fsm/headers"
 	"tandem/fsm/number"
 	"tandem/node/call/callerid"
-	"tandem/node/call/isup"
+	"tandem/node/call/internal/isup"
 	"tandem/node/call/rewrite"
 	"tandem/sip"
 )

@@ -7,7 +7,7 @@ import (
 
 	"tandem/media/sdp"
 	"tandem/node/call/announce"
-	"tandem/node/call/saved"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/sipbody"
 	"tandem/sip"
 )

@@ -1,6 +1,7 @@
 package leg
 
 import (
+	"errors"
 	"os"
 	"regexp"
 	"strings"
@@ -10,10 +11,11 @@ import (
 // TestTransitions compares every pair of state and input with the table in the package comment.
 func TestTransitions(t *testing.T) {
 	source, err := os.ReadFile("state.go")
-	if err != nil {
+	doc, errDoc := os.ReadFile("doc.go")
+	if err := errors.Join(err, errDoc); err != nil {
 		t.Fatal(err)
 	}
-	rows := regexp.MustCompile(`(?m)^//\t.*`).FindAllString(string(source), -1)
+	rows := regexp.MustCompile(`(?m)^//\t.*`).FindAllString(string(doc), -1)
 	if len(rows) != int(Closed)+2 {
 		t.Fatalf("the table has %d lines", len(rows))
 	}

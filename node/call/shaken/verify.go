@@ -12,8 +12,8 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/stir"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/passport"
-	"tandem/node/call/saved"
 )
 
 // longestForwarding limits the age of the caller's signature in a forwarded call that has a fresh div signature. The

@@ -11,7 +11,7 @@ func TestHeldIsBounded(t *testing.T) {
 	for round := range MaxPending {
 		for n := range 300 {
 			src := netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)})
-			if h.Room(src) {
+			if h.HasCapacity(src) {
 				h.Add(src, 1)
 			}
 			if round == 0 && h.by[src] != 1 {

@@ -16,9 +16,9 @@ type Pending struct {
 	total int
 }
 
-// Room reports whether the limit on pending INVITEs allows another one from the given source address. The limit is
+// HasCapacity reports whether the limit on pending INVITEs allows another one from the given source address. The limit is
 // divided equally among the active sources, with one share kept free for a new source.
-func (h *Pending) Room(src netip.Addr) bool {
+func (h *Pending) HasCapacity(src netip.Addr) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	sources := len(h.by)
