@@ -15,7 +15,6 @@ func TestAccept(t *testing.T) {
 		{"what both have", offer("RTP/AVP 0 8 101", "a=rtpmap:101 telephone-event/8000\r\na=sendonly\r\n"), "m=audio 5000 RTP/AVP 8 101\r\na=rtpmap:101 telephone-event/8000\r\na=recvonly\r\n"},
 		{"on hold by the other side", offer("RTP/AVP 8", "a=recvonly\r\n"), "a=sendonly\r\n"},
 		{"no codec in common", offer("RTP/AVP 0", ""), ""},
-		{"keys that only the sides have", offer("RTP/SAVP 8", "a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:"+strings.Repeat("A", 40)+"\r\n"), ""},
 	} {
 		got, err := Accept([]byte(tt.offer), []byte(known))
 		if tt.want == "" && !errors.Is(err, ErrNoAudio) || tt.want != "" && !strings.HasSuffix(string(got), tt.want) {

@@ -104,13 +104,13 @@ func TestSRTP(t *testing.T) {
 		w.caller.sendBye()
 		w.over()
 	})
-	bubble(t, "keys pass where nobody wants otherwise", "10", func(t *testing.T, w *world) {
+	bubble(t, "the callee inherits SRTP, but not the caller's key", "10", func(t *testing.T, w *world) {
 		var key sdp.Keying
 		w.caller.sdp, key = secured(t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
 		w.caller.call("4420")
 		settle()
 		offer, _ := w.one.last(sip.INVITE)
-		if lines := cryptoIn(t, offer.Body); len(lines) != 1 || lines[0].Key != key {
+		if lines := cryptoIn(t, offer.Body); len(lines) != 1 || lines[0].Key == key {
 			t.Errorf("offer:\n%s", offer.Body)
 		}
 		w.one.says(486, false)

@@ -54,6 +54,7 @@ func TestRecording(t *testing.T) {
 		w.set("RECORDING_PERCENT", "100")
 		var key sdp.Keying
 		w.caller.sdp, key = secured(t, w.caller.sdp, 1, sdp.SuiteAES128SHA80)
+		w.one.sdp, _ = secured(t, w.one.sdp, 1, sdp.SuiteAES128SHA80)
 		w.connect()
 		for _, line := range cryptoIn(t, w.one.offered()) {
 			if line.Key == key {

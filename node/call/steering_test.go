@@ -61,7 +61,7 @@ func TestControl(t *testing.T) {
 			s.released(s.two)
 			s.books("c1 gw1 operator", "c2 gw2 normal")
 		},
-		"a party holds, is asked for an offer, and cannot change the codec": func(s *stage) {
+		"a party holds, is asked for an offer, and cannot change to an unknown codec": func(s *stage) {
 			s.callBack()
 			talks := s.one.sdp
 			s.hold(s.one)
@@ -69,7 +69,7 @@ func TestControl(t *testing.T) {
 			s.one.sdp = talks
 			s.asks(s.one, sip.INVITE, "")
 			contains(s.t, string(s.one.answers()[1].Body), "a=sendrecv")
-			s.one.asks(sip.INVITE, strings.NewReplacer(" 8 101", " 0 101", "8 PCMA", "0 PCMU").Replace(talks))
+			s.one.asks(sip.INVITE, strings.NewReplacer(" 8 101", " 4 101", "8 PCMA", "4 G723").Replace(talks))
 			s.converse(s.one, s.two)
 			if got := s.one.answers()[2].Status; got != 488 {
 				s.miss("another codec got %d", got)
@@ -140,7 +140,7 @@ func TestTransfer(t *testing.T) {
 	})
 	bubble(t, "keeps a number withheld, and a caller's key from the new party", "10", func(t *testing.T, w *world) {
 		w.takeOrders()
-		w.public[gwOneAddr] = true
+		w.public[gwOneAddr], w.public[gwTwoAddr] = true, true
 		w.caller.sdp, _ = secured(t, w.caller.sdp, 7, sdp.SuiteAES128SHA80)
 		w.caller.call("4420", inviteHeader("Privacy", "id"))
 		settle()
