@@ -310,7 +310,7 @@ func (l *epollLoop) serve(link *epollLink, at component, now time.Duration) {
 	if packet == nil {
 		return
 	}
-	if to.Addr().Is4() != src.Addr().Is4() { // the packet leaves through the session's other link
+	if link.session.linkOf(out.side()) != link { // the packet leaves from another service address
 		if link.session.send(out, packet, to) != nil {
 			link.session.unsent(at, len(packet))
 		}

@@ -83,11 +83,14 @@ func (o *offload) wanted() (peers [2]netip.AddrPort) {
 	s := o.session
 	a, b := &s.legs[A], &s.legs[B]
 	simple := func(l *leg) bool {
-		return l.rtp.peer.IsValid() && l.known && l.secure == nil && l.ring == nil && !l.remote.Opaque && !s.relay.foreign(l.rtp.peer.Addr())
+		return l.rtp.peer.IsValid() && l.known && l.secure == nil && l.ring == nil && !l.remote.Opaque
 	}
 	// Do not let the kernel forward the call's RTP until a packet has arrived. After a node failover, only a received
 	// packet proves that the service address has moved to this host.
 	heard := a.flow.counts.Packets > 0 || b.flow.counts.Packets > 0
+	if s.via[A].Load() != nil || s.via[B].Load() != nil {
+		return peers
+	}
 	if !simple(a) || !simple(b) || !heard || s.ended || len(s.taps) > 0 || s.converts() || s.relay.offloader.left.Load() {
 		return peers
 	}

@@ -19,10 +19,7 @@ func isPrivate(ip netip.Addr) bool {
 // checkDestination implements [Relay.Check]. It stops a hostile SDP from using the relay as an amplifier or a scanner.
 func (r *Relay) checkDestination(addr netip.AddrPort) error {
 	ip, port := addr.Addr().Unmap(), addr.Port()
-	own := r.cfg.IP
-	if r.foreign(ip) {
-		own = r.cfg.Twin.IP
-	}
+	own := r.localFor(r.cfg.IP, ip)
 	deny := func(why string) error {
 		return fmt.Errorf("%s: %s: %w", addr, why, ErrDestination)
 	}

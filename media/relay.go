@@ -1,7 +1,6 @@
 package media
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,10 +19,11 @@ const openAttempts = 8
 type Config struct {
 	// IP is the service address that all sockets bind to.
 	IP netip.Addr
-	// Advertise is the address written into SDP. If it is not set, the field IP is used.
-	Advertise netip.Addr
-	// Twin lets the sessions reach peers of the other IP version.
-	Twin Twin
+	// Others lists further service addresses that a side may use; see Remote.Local.
+	Others []netip.Addr
+	// Shares is an open relay on one of those addresses, or nil. The new relay takes its ports from the same pool, so
+	// that no port is given to two sessions.
+	Shares *Relay
 	// Ports is the range that port pairs come from; zero means 20000-39999.
 	Ports PortRange
 	// Listen opens a UDP socket. If it returns a *net.UDPConn and the system supports epoll, the relay takes over the
@@ -108,8 +108,6 @@ func New(cfg Config) (*Relay, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	cfg.IP = cfg.IP.Unmap()
-	cfg.Advertise = cfg.Advertise.Unmap()
-	cfg.Advertise, cfg.Twin.Advertise = cmp.Or(cfg.Advertise, cfg.IP), cmp.Or(cfg.Twin.Advertise, cfg.Twin.IP)
 	r := &Relay{
 		cfg:      cfg,
 		start:    time.Now(),
@@ -119,8 +117,8 @@ func New(cfg Config) (*Relay, error) {
 		sessions: make(map[*Session]struct{}),
 		bridges:  make(map[string]bridgeEnd),
 	}
-	if other := cfg.Twin.Shares; other != nil {
-		r.start, r.mu, r.ports, r.borrows, r.cfg.Twin.Shares = other.start, other.mu, other.ports, true, nil
+	if other := cfg.Shares; other != nil {
+		r.start, r.mu, r.ports, r.borrows, r.cfg.Shares = other.start, other.mu, other.ports, true, nil
 	} else {
 		r.mu, r.ports = new(sync.Mutex), newPorts(cfg.Ports, cfg.Rand)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"sync/atomic"
 	"syscall"
 )
 
@@ -84,15 +83,16 @@ func closeDescriptors(fds []int32) error {
 	return errs
 }
 
-// closeSockets closes the session's sockets on both of the relay's addresses.
+// closeSockets closes the session's sockets on all of the relay's addresses.
 func (s *Session) closeSockets() (errs error) {
 	s.sockets.Lock()
 	s.closed = true
 	s.sockets.Unlock()
-	for _, at := range [...]*atomic.Pointer[link]{&s.link, &s.twin} {
-		if l := at.Load(); l != nil {
-			errs = errors.Join(errs, (*l).close())
-		}
+	if l := s.link.Load(); l != nil {
+		errs = (*l).close()
+	}
+	for _, l := range s.others {
+		errs = errors.Join(errs, l.close())
 	}
 	return errs
 }

@@ -59,7 +59,7 @@ func (r *ring) again(b []byte, rtp bool, now time.Duration) bool {
 // service address of the cluster, or the public address that maps to it. For any other argument, bound returns the zero
 // address.
 func (r *Relay) bound(ip netip.Addr) netip.Addr {
-	if ip = ip.Unmap(); ip == r.cfg.IP || ip == r.cfg.Advertise {
+	if ip = ip.Unmap(); ip == r.cfg.IP {
 		return r.cfg.IP
 	}
 	if r.cfg.Ours == nil || !ip.IsValid() {

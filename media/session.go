@@ -70,6 +70,7 @@ type Remote struct {
 	RTCP       netip.AddrPort // zero means the RTP port plus one
 	Mux        bool           // a=rtcp-mux; RTCP shares RTP's port if both sides have it
 	Signalling netip.Addr     // where the side's SIP came from
+	Local      netip.Addr     // the service address that faces the side, if it is one of Config.Others
 	Source     Source         // RTP source validation rule
 	Direction  sdp.Direction  // the direction attribute in the side's SDP
 	ClockRate  uint32         // clock rate of the RTP timestamps in Hz; zero means 8000
@@ -148,9 +149,11 @@ type Session struct {
 	ending sync.Once
 	err    error // result of Close, written once under the field ending
 
-	link, twin atomic.Pointer[link] // the sockets on the relay's own address and, once they are needed, on its twin
-	sockets    sync.Mutex           // guards closed, and serializes the opening of twin
-	closed     bool
+	link    atomic.Pointer[link]         // the sockets on the relay's own address
+	via     [2]atomic.Pointer[otherLink] // the sockets that each side uses instead, or nil
+	sockets sync.Mutex                   // guards others and closed
+	others  []*otherLink
+	closed  bool
 
 	bridged atomic.Pointer[Session] // the session at the other end of the bridge, if any
 
@@ -190,19 +193,6 @@ type leg struct {
 	playback  *Playback  // played instead of the other side's audio; may be nil
 }
 
-// Local returns the RTP address to advertise in the SDP that is sent to a side. RTCP uses the next port. The
-// address has the IP version of the side's own media address.
-func (s *Session) Local(side Side) netip.AddrPort {
-	var peer netip.Addr
-	if s.relay.cfg.Twin.IP.IsValid() {
-		s.mu.Lock()
-		l := &s.legs[side]
-		peer = cmp.Or(l.rtp.dest.Addr(), l.remote.Signalling) // a side that began on hold has no destination
-		s.mu.Unlock()
-	}
-	return s.LocalFor(side, peer)
-}
-
 // SetRemote sets a side's media address. Call it for each new SDP from that side. If the address has changed, the
 // session learns again where the side's RTP actually comes from. If the address is forbidden, SetRemote changes nothing
 // and returns ErrDestination.
@@ -221,11 +211,14 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 		}
 	}
 	source := rtp.dest.Addr()
-	if remote.held() && s.relay.Twin().IsValid() {
+	if remote.held() {
 		source = remote.Signalling // music on hold is accepted from there
 	}
 	secured, err := newSecure(remote.Crypto)
-	if err = cmp.Or(err, s.openTwin(source), s.openTwin(rtcp.dest.Addr())); err != nil {
+	if err == nil {
+		err = s.bind(side, remote.Local, source)
+	}
+	if err != nil {
 		return fmt.Errorf("side %s: %w", side, err)
 	}
 	now := s.relay.now()
@@ -324,7 +317,7 @@ func (s *Session) restore(state State) error {
 		if err := s.SetRemote(Side(side), remote); err != nil {
 			return err
 		}
-		s.locked(func() { // the sockets on the twin may be receiving already
+		s.locked(func() { // the sockets on another address may be receiving already
 			l := &s.legs[side]
 			l.format = remote.Formats.Find(state.Codec[side])
 			l.rtp.restore(state.Learned[side].RTP, state.Learned[side].LeftRTP, now)

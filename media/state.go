@@ -22,6 +22,7 @@ const (
 	flagOpaque
 	flagLeft    // the stream's old addresses are encoded after its sources
 	flagFormats // the side's codec and formats are encoded after the addresses
+	flagLocal   // Remote.Local is encoded after the sources
 )
 
 // State holds the data that another node needs to continue a session. It is replicated with the call. The zero State
@@ -73,6 +74,9 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 		if remote.Mux {
 			flags |= flagMux
 		}
+		if remote.Local.IsValid() {
+			flags |= flagLocal
+		}
 		if remote.Opaque {
 			flags |= flagOpaque
 		}
@@ -90,6 +94,9 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 		b = appendAddrPort(b, netip.AddrPortFrom(remote.Signalling, 0))
 		b = appendAddrPort(b, s.Learned[side].RTP)
 		b = appendAddrPort(b, s.Learned[side].RTCP)
+		if flags&flagLocal != 0 {
+			b = appendAddrPort(b, netip.AddrPortFrom(remote.Local, 0))
+		}
 		for _, place := range s.Learned[side].left() {
 			if flags&flagLeft != 0 {
 				b = appendAddrPort(b, *place)
@@ -198,7 +205,7 @@ func (d *stateReader) state() (state State) {
 	for side := range state.Port {
 		state.Port[side] = binary.BigEndian.Uint16(d.bytes(2))
 		flags := [3]byte(d.bytes(3))
-		if flags[0]&^(flagMux|flagOpaque|flagLeft|flagFormats) != 0 || Source(flags[1]) > SourceAny || sdp.Direction(flags[2]) > sdp.Inactive {
+		if flags[0]&^(flagMux|flagOpaque|flagLeft|flagFormats|flagLocal) != 0 || Source(flags[1]) > SourceAny || sdp.Direction(flags[2]) > sdp.Inactive {
 			d.bad = true
 		}
 		remote := &state.Remote[side]
@@ -212,6 +219,11 @@ func (d *stateReader) state() (state State) {
 		}
 		remote.Signalling = signalling.Addr()
 		state.Learned[side] = Learned{RTP: d.addrPort(), RTCP: d.addrPort()}
+		if flags[0]&flagLocal != 0 {
+			local := d.addrPort()
+			remote.Local = local.Addr()
+			d.bad = d.bad || !local.IsValid() || local.Port() != 0
+		}
 		if flags[0]&flagLeft != 0 {
 			for _, place := range state.Learned[side].left() {
 				*place = d.addrPort()

@@ -5,7 +5,9 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"tandem/chaos/plant"
@@ -33,7 +35,9 @@ func (n *Node) newFailover() *failover.Agent {
 		if a.Name == "" && a.Public.IsValid() {
 			a.Name = a.Public.String()
 		}
-		self.Addresses = append(self.Addresses, members.ServiceAddress{IP: a.IP.String(), Public: a.Name, Move: a.Move})
+		self.Addresses = append(self.Addresses, members.ServiceAddress{
+			IP: a.IP.String(), Public: a.Name, Move: a.Move, Networks: strings.Join(slices.Sorted(slices.Values(a.Networks)), " "),
+		})
 	}
 	return failover.New(failover.Config{
 		Self: self, State: n, CommitWait: n.opts.SIP.CommitWait, Opened: n.refreshTrunks, LeaveAll: n.rest, Link: n.uplinks.State,

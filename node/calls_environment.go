@@ -1,16 +1,15 @@
 package node
 
 import (
-	"cmp"
 	"net/netip"
 	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/directory"
-	"tandem/fsm/members"
 	"tandem/node/data/replica"
 	"tandem/node/edge/admission"
+	"tandem/node/edge/topology"
 	"tandem/node/monitor/checks"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
@@ -41,17 +40,10 @@ func (callEnvironment) Encrypted(p sip.Peer) bool {
 // Unacknowledged records that a caller on the given mapping gateway never sent an ACK for our 200 OK.
 func (n callEnvironment) Unacknowledged(ingress string) { n.unacked.Add(ingress) }
 
-// PublicHost returns the host by which a peer knows a service address. For a peer of the other IP version, it returns
-// the host of the address's twin.
-func (n callEnvironment) PublicHost(ip, peer netip.Addr) string {
-	var a members.Address
-	n.replica.View(func(s *fsm.State) {
-		a, _ = s.Members.Address(ip.String())
-		if ip.Is4() != peer.Is4() {
-			a, _ = s.Members.Address(a.Twin)
-		}
-	})
-	return cmp.Or(a.Public, a.IP, ip.String())
+// Addresses returns the group of a service address of any node.
+func (n callEnvironment) Addresses(ip netip.Addr) (g topology.Group) {
+	n.replica.View(func(s *fsm.State) { g = topology.GroupOf(s.Members, ip) })
+	return g
 }
 
 // Answers reports whether we may send a rejection of the given size, in bytes, for a request that matches no call on

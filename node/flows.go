@@ -60,13 +60,14 @@ func (n *Node) probePhone(to directory.Binding, done func(status int)) {
 	peer := replica.AddrPort(to.Flow.Peer)
 	conn, _ := strconv.ParseUint(to.Flow.ID, 10, 64) // 0 for datagram transports
 	e := l.Endpoint
+	dest := sip.Peer{Transport: via, Addr: peer}
 	tag := e.NewIdentifier()
 	req := &sip.Request{
-		Method: sip.OPTIONS, URI: to.Contact, Dest: sip.Peer{Transport: via, Addr: peer}, Flow: peer, FlowConn: sip.Conn(conn),
-		From: "<" + e.Contact("check", via) + ">;tag=" + tag, FromTag: tag, To: "<" + to.Contact + ">",
+		Method: sip.OPTIONS, URI: to.Contact, Dest: dest, Flow: peer, FlowConn: sip.Conn(conn),
+		From: "<" + e.ContactAt("", "check", dest, 0) + ">;tag=" + tag, FromTag: tag, To: "<" + to.Contact + ">",
 		CallID: e.NewIdentifier(), CSeq: 1, MaxForwards: 70,
 	}
-	req.Headers.Add("Contact", "<"+e.Contact("check", via)+">")
+	req.Headers.Add("Contact", "<"+e.ContactAt("", "check", dest, 0)+">")
 	req.Headers.Add("Accept", "application/sdp")
 	_, err := e.Request(req, sip.Options{FirstResponse: phoneWait}, func(res *sip.Response, err error) {
 		switch {

@@ -186,7 +186,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 // addresses copies addresses, networks and digest algorithms from the validated configuration to opts.
 func (o *opening) addresses(opts *Options) {
 	for _, a := range o.file.Address {
-		own := Address{IP: netip.MustParseAddr(a.IP), Move: a.Move}
+		own := Address{IP: netip.MustParseAddr(a.IP), Move: a.Move, Networks: a.Networks}
 		if ip, err := netip.ParseAddr(a.Public); err == nil {
 			own.Public = ip
 		} else {

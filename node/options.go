@@ -117,10 +117,11 @@ type Options struct {
 
 // Address is a service address: an IP address for SIP and RTP that another node can take over.
 type Address struct {
-	IP     netip.Addr
-	Public netip.Addr // advertised in Contact and SDP; defaults to IP
-	Name   string     // advertised in Contact instead of Public, if set
-	Move   string     // how the address moves to another host; defaults to address.Bind
+	IP       netip.Addr
+	Public   netip.Addr // advertised in Contact and SDP; defaults to IP
+	Name     string     // advertised in Contact instead of Public, if set
+	Networks []string   // the networks that the address reaches without NAT, in CIDR notation
+	Move     string     // how the address moves to another host; defaults to address.Bind
 }
 
 // SIP configures signalling on every service address.

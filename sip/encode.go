@@ -180,9 +180,9 @@ func appendHeader(b []byte, name, value string) []byte {
 
 // via returns the value of our Via header. If the argument name is empty, the endpoint's public address is used. The
 // rport parameter asks the peer to respond to the source port of the request (RFC 3581 section 3).
-func (e *Endpoint) via(transport Transport, name, branch string) string {
+func (e *Endpoint) via(to Peer, name, branch string) string {
 	if name == "" {
-		name = e.public[transport]
+		name = e.hostPort(to)
 	}
-	return "SIP/2.0/" + transport.String() + " " + name + ";branch=" + branch + ";rport"
+	return "SIP/2.0/" + to.Transport.String() + " " + name + ";branch=" + branch + ";rport"
 }

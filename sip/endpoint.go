@@ -81,9 +81,11 @@ type Config struct {
 	// opened.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Public is the host:port to put into Via and Contact. If it is empty, the local address of Packet is used.
-	Public  string
-	Handler Handler
-	Logger  *slog.Logger // nil disables logging
+	Public string
+	// BypassesNAT, if not nil, reports whether a peer must be given the local address of Packet instead of Public.
+	BypassesNAT func(peer netip.Addr) bool
+	Handler     Handler
+	Logger      *slog.Logger // nil disables logging
 	// Gate is called for every received message before it is parsed. If it returns false, the message is dropped
 	// silently. It is also called with an empty b when a TCP peer connects. It runs in the socket readers and must not
 	// keep b. If Gate is nil, all messages pass.
@@ -211,18 +213,14 @@ func (e *Endpoint) Stats() *Stats { return &e.stats }
 // Contact returns the URI under which this endpoint is reached, with the given
 // user part and over the given transport.
 func (e *Endpoint) Contact(user string, transport Transport) string {
-	return e.ContactAs("", user, transport)
+	return e.ContactAt("", user, Peer{Transport: transport}, 0)
 }
 
-// ContactAs is like Contact, but uses the given host name, for a peer that knows us by that name. An empty name means
-// the endpoint's own host.
-func (e *Endpoint) ContactAs(name, user string, transport Transport) string {
-	return e.ContactAt(name, user, transport, 0)
-}
-
-// ContactAt is like ContactAs, but names an additional UDP port if conn stands for one that is open.
-func (e *Endpoint) ContactAt(name, user string, transport Transport, conn Conn) string {
-	at := atPort(e.public[transport], e.openPort(conn, transport))
+// ContactAt is like Contact, for a particular peer. A non-empty name replaces the endpoint's own host. The URI names an
+// additional UDP port if conn stands for one that is open.
+func (e *Endpoint) ContactAt(name, user string, peer Peer, conn Conn) string {
+	transport := peer.Transport
+	at := atPort(e.hostPort(peer), e.openPort(conn, transport))
 	if _, port, err := net.SplitHostPort(at); name != "" && err == nil {
 		at = name + ":" + port
 	}
@@ -231,6 +229,17 @@ func (e *Endpoint) ContactAt(name, user string, transport Transport, conn Conn) 
 		uri += ";transport=" + strings.ToLower(transport.String())
 	}
 	return uri
+}
+
+// hostPort returns the host:port under which a peer reaches the endpoint.
+func (e *Endpoint) hostPort(peer Peer) string {
+	public := e.public[peer.Transport]
+	if e.cfg.BypassesNAT == nil || !e.cfg.BypassesNAT(peer.Addr.Addr().Unmap()) {
+		return public
+	}
+	local, _, _ := net.SplitHostPort(e.cfg.Packet.LocalAddr().String())
+	_, port, _ := net.SplitHostPort(public) // validated by New
+	return net.JoinHostPort(local, port)
 }
 
 // SentBy sets the host in the Via of req. After a node failover, pass the host that the former node used for this

@@ -86,7 +86,7 @@ func TestViaCarriesTheNameOfTheContact(t *testing.T) {
 		far := n.packet("192.0.2.2:5060")
 		req, err := sip.NewInvite(sip.InviteSpec{
 			URI: "sip:2@192.0.2.2", Dest: sip.Peer{Addr: far.addr}, CallID: "c", FromTag: "f", Branch: sip.Branch("b"), MaxForwards: 70,
-			From: "<sip:1@sbc.example.com>", To: "<sip:2@192.0.2.2>", Contact: a.ContactAs("sbc.example.com", "leg", sip.UDP),
+			From: "<sip:1@sbc.example.com>", To: "<sip:2@192.0.2.2>", Contact: a.ContactAt("sbc.example.com", "leg", sip.Peer{}, 0),
 		})
 		if err != nil {
 			t.Fatal(err)

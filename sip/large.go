@@ -57,11 +57,11 @@ func (n *narrow) add(peer netip.AddrPort, now time.Time) {
 func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
 	sentBy, port := req.sentBy, e.openPort(req.FlowConn, req.Dest.Transport)
 	if port != 0 {
-		sentBy = atPort(cmp.Or(sentBy, e.public[UDP]), port)
+		sentBy = atPort(cmp.Or(sentBy, e.hostPort(req.Dest)), port)
 	}
 	out = packet{
 		dest: req.Dest, flow: flow{req.Flow, req.FlowConn}, method: req.Method,
-		raw: req.encode(e.via(req.Dest.Transport, sentBy, req.Branch)),
+		raw: req.encode(e.via(req.Dest, sentBy, req.Branch)),
 	}
 	if req.FlowLast && req.Dest.Transport.Stream() {
 		last := out
@@ -74,7 +74,7 @@ func (e *Endpoint) packet(req *Request) (out packet, fallback *packet) {
 	}
 	datagram := out
 	out.dest.Transport = TCP
-	out.raw = req.encode(e.via(TCP, req.sentBy, req.Branch))
+	out.raw = req.encode(e.via(Peer{TCP, req.Dest.Addr}, req.sentBy, req.Branch))
 	return out, &datagram
 }
 

@@ -249,7 +249,7 @@ func (e *Endpoint) passRequest(req *Request, routes []string, flow, to, back way
 	b = append(b, " SIP/2.0\r\n"...)
 	// RFC 3261 section 16.11: retransmissions, the CANCEL and the ACK must get the same branch.
 	over := to.peer.Transport
-	b = appendHeader(b, "Via", e.via(over, atPort(e.public[over], e.openPort(to.conn, over)), Branch(stableTag(req)))+";"+wayParam+"="+e.cfg.Relay.name(back))
+	b = appendHeader(b, "Via", e.via(to.peer, atPort(e.hostPort(to.peer), e.openPort(to.conn, over)), Branch(stableTag(req)))+";"+wayParam+"="+e.cfg.Relay.name(back))
 	for _, via := range req.vias {
 		b = appendHeader(b, "Via", via)
 	}
@@ -283,7 +283,7 @@ func (e *Endpoint) recordRoutes(flow way) [2]string {
 	if err != nil {
 		host = e.public[UDP]
 	}
-	return [2]string{"<" + e.ContactAt("", name, flow.peer.Transport, flow.conn) + ";lr>", "<sip:" + name + "@" + host + ";lr>"}
+	return [2]string{"<" + e.ContactAt("", name, flow.peer, flow.conn) + ";lr>", "<sip:" + name + "@" + host + ";lr>"}
 }
 
 // relayBack forwards the response to a request that this endpoint has relayed, which it recognises by the top Via (RFC

@@ -233,7 +233,7 @@ func (d *device) send(req *sip.Request) *sip.Response {
 // service returns the service address of a node that has the device's IP version.
 func (d *device) service(index int) netip.AddrPort {
 	if d.ip.Is6() {
-		return at(twinOf(services[index]), 5060)
+		return at(ipv6Of(services[index]), 5060)
 	}
 	return at(services[index], 5060)
 }

@@ -133,23 +133,23 @@ func TestDIDTargets(t *testing.T) {
 			t.Errorf("From %s, Diversion %s", b.invite.From, got)
 		}
 		o.routeDID(phone, dids.Target{})
-		o.callDID("phone", 1500*time.Millisecond, o.apiCluster, incoming)
+		o.callDID("phone", 1500*time.Millisecond, o.desk, incoming)
 
 		o.routeDID(phone, trunk)
-		o.callDID("phone with a fallback", -1, o.apiCluster, incoming)
+		o.callDID("phone with a fallback", -1, o.desk, incoming)
 		for _, status := range []int32{486, 180} {
 			o.routeDID(phone, trunk)
-			o.apiCluster.status.Store(status)
+			o.desk.status.Store(status)
 			o.callDID(fmt.Sprint("the phone responds with ", status), time.Millisecond, o.trunk, incoming)
-			o.apiCluster.status.Store(0)
+			o.desk.status.Store(0)
 			o.routeDID(trunk, phone)
 			o.trunk.status.Store(status)
-			o.callDID(fmt.Sprint("the trunk responds with ", status), 1500*time.Millisecond, o.apiCluster, incoming)
+			o.callDID(fmt.Sprint("the trunk responds with ", status), 1500*time.Millisecond, o.desk, incoming)
 			o.trunk.status.Store(0)
 		}
 
 		o.do(&fsm.Put{Record: &ivr.AccessNumber{Number: "600", Service: ivr.ServiceEcho}})
-		o.apiCluster.status.Store(486)
+		o.desk.status.Store(486)
 		for _, targets := range [][2]dids.Target{{{Menu: "600"}}, {phone, {Menu: "600"}}} {
 			o.routeDID(targets[0], targets[1])
 			a, status := o.caller.call(0, didNumber)

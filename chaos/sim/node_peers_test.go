@@ -140,8 +140,8 @@ func TestDynamicSIPGateway(t *testing.T) {
 	})
 }
 
-// twinOf returns the IPv6 service address of the node that has an IPv4 service address.
-func twinOf(service netip.Addr) netip.Addr {
+// ipv6Of returns the IPv6 service address of the node that has an IPv4 service address.
+func ipv6Of(service netip.Addr) netip.Addr {
 	return netip.MustParseAddr(fmt.Sprint("2001:db8:9::", service.As4()[3]))
 }
 
@@ -163,7 +163,7 @@ func dualStack(t *testing.T, move string, test func(o *office, caller6, trunk6 *
 		test(o, caller6, trunk6)
 	}, func(o *node.Options) {
 		o.Addresses[0].Move = move
-		o.Addresses = append(o.Addresses, node.Address{IP: twinOf(o.Addresses[0].IP), Move: move})
+		o.Addresses = append(o.Addresses, node.Address{IP: ipv6Of(o.Addresses[0].IP), Move: move})
 	})
 }
 
@@ -195,7 +195,7 @@ func TestCallsBetweenIPVersions(t *testing.T) {
 			o.bridged(fmt.Sprint("4 to 6, kill after ", kill), a, b)
 			restart()
 		}
-		a, b := o.connect(caller6, 0, phoneNumber, o.apiCluster)
+		a, b := o.connect(caller6, 0, phoneNumber, o.desk)
 		o.bridged("to a phone at another node", a, b)
 
 		a, b = o.connect(caller6, 0, outsideNumber, o.trunk)

@@ -33,7 +33,7 @@ import (
 // office is a cluster with a caller, a desk phone and a carrier that the test controls. The phone is registered at n3.
 type office struct {
 	*day
-	caller, apiCluster, trunk *device
+	caller, desk, trunk *device
 	inbox               chan mailtest.Mail
 	read                uint64 // number of CDRs that paid has seen
 }
@@ -49,7 +49,7 @@ func inOffice(t *testing.T, covered *workload.Coverage, test func(*office), tune
 		o.provision(100 * billing.Unit)
 		o.subscribe()
 		ctx, stop := context.WithCancel(t.Context())
-		o.caller, o.apiCluster, o.trunk = o.device(ctx, "customer", customer), o.device(ctx, "phone", phoneAddr), o.device(ctx, "carrier", carrier)
+		o.caller, o.desk, o.trunk = o.device(ctx, "customer", customer), o.device(ctx, "phone", phoneAddr), o.device(ctx, "carrier", carrier)
 		o.do(&directory.PutBinding{
 			Number: phoneNumber, CallID: "register", CSeq: 1, Contacts: []directory.Contact{{URI: "sip:desk@" + phoneAddr.String(), For: time.Hour}},
 			Flow: directory.Flow{ServiceAddr: services[2].String(), Via: "udp", Peer: core.Addr{IP: phoneAddr.As16(), Port: 5060}},
@@ -143,7 +143,7 @@ func moments() []time.Duration {
 func (o *office) blindTransfer(kill time.Duration, hangsUp bool) {
 	what := fmt.Sprint("blind transfer, kill after ", kill)
 	a, _ := o.caller.call(0, phoneNumber)
-	d := o.apiCluster.next()
+	d := o.desk.next()
 	restart := o.killAfter(0, kill)
 	if status := d.ask(sip.REFER, sip.Header{Name: "Refer-To", Value: "<sip:" + outsideNumber + "@x>"}); status != 202 {
 		o.t.Errorf("%s: REFER got %d", what, status)
@@ -165,9 +165,9 @@ func TestTransferByPhone(t *testing.T) {
 
 			what := fmt.Sprint("attended transfer, kill after ", kill)
 			a, _ := o.caller.call(0, phoneNumber)
-			first := o.apiCluster.next()
+			first := o.desk.next()
 			b, _ := o.caller.call(1, phoneNumber)
-			second := o.apiCluster.next().dialog
+			second := o.desk.next().dialog
 			restart := o.killAfter(i%2, kill)
 			replaces := url.QueryEscape(second.CallID + ";to-tag=" + second.RemoteTag + ";from-tag=" + second.LocalTag)
 			if status := first.ask(sip.REFER, sip.Header{Name: "Refer-To", Value: "<sip:x@x?Replaces=" + replaces + ">"}); status != 202 {
@@ -182,12 +182,12 @@ func TestTransferByPhone(t *testing.T) {
 		const colleague = "8619000002"
 		o.do(&fsm.Put{Record: &directory.Phone{Number: colleague, Account: "acme", PhoneServices: directory.PhoneServices{ForwardOffline: []string{outsideNumber}}}})
 		a, _ := o.caller.call(0, phoneNumber)
-		o.apiCluster.next().ask(sip.REFER, sip.Header{Name: "Refer-To", Value: "<sip:" + colleague + "@x>"})
+		o.desk.next().ask(sip.REFER, sip.Header{Name: "Refer-To", Value: "<sip:" + colleague + "@x>"})
 		o.talk("transfer to a forwarded phone", o.trunk.next(), a)
 		o.paid("transfer to a forwarded phone", "acme "+outsideNumber, "acme "+phoneNumber, "home "+colleague)
 
 		a, _ = o.caller.call(0, phoneNumber)
-		d, to := o.apiCluster.next(), sip.Header{Name: "Refer-To", Value: "<sip:" + outsideNumber + "@x>"}
+		d, to := o.desk.next(), sip.Header{Name: "Refer-To", Value: "<sip:" + outsideNumber + "@x>"}
 		o.trunk.status.Store(486)
 		d.ask(sip.REFER, to)
 		o.until("NOTIFY of the failure", func() bool { return d.notified.Load() == 486 })
@@ -217,7 +217,7 @@ func TestReplaces(t *testing.T) {
 		if _, status := move(a, 0); status != 403 {
 			t.Errorf("a gateway that may not transfer got %d", status)
 		}
-		o.talk("rejected move", a, o.apiCluster.next())
+		o.talk("rejected move", a, o.desk.next())
 		o.paid("rejected move", "acme "+phoneNumber)
 		var g directory.MappingGateway
 		o.nodes[0].running().View(func(s *fsm.State) {
@@ -235,7 +235,7 @@ func TestReplaces(t *testing.T) {
 				t.Fatalf("%s: the INVITE got %d", what, status)
 			}
 			o.until(what+": BYE in the old dialog", a.ended.Load)
-			o.talk(what, moved, o.apiCluster.next())
+			o.talk(what, moved, o.desk.next())
 			restart()
 			o.paid(what, "acme "+phoneNumber)
 
@@ -256,7 +256,7 @@ func TestReplaces(t *testing.T) {
 			if second.Wait(); status != 487 {
 				t.Errorf("%s: the second call got %d", what, status)
 			}
-			o.talk(what, o.apiCluster.next(), o.trunk.next())
+			o.talk(what, o.desk.next(), o.trunk.next())
 			restart()
 			o.paid(what, "acme "+outsideNumber, "acme "+phoneNumber)
 		}
@@ -291,12 +291,12 @@ func TestForwarding(t *testing.T) {
 	inOffice(t, new(workload.Coverage), func(o *office) {
 		o.wantDiversion()
 		to := []string{"99999", outsideNumber} // the first target has no rate
-		o.apiCluster.status.Store(486)
+		o.desk.status.Store(486)
 		o.configure(directory.PhoneServices{ForwardBusy: to})
 		for _, kill := range moments() {
 			o.forwarded("user-busy", kill)
 		}
-		o.apiCluster.status.Store(180)
+		o.desk.status.Store(180)
 		for reason, v := range map[string]directory.PhoneServices{
 			"unconditional": {ForwardAlways: to}, "do-not-disturb": {DoNotDisturb: true, ForwardBusy: to},
 			"no-answer": {ForwardNoAnswer: to, ForwardAfter: 2 * time.Second}, "time-of-day": {ForwardScheduled: to, ForwardHours: "00:00-24:00"},
@@ -304,7 +304,7 @@ func TestForwarding(t *testing.T) {
 			o.configure(v)
 			o.forwarded(reason, -1)
 		}
-		o.apiCluster.status.Store(302)
+		o.desk.status.Store(302)
 		o.do(&fsm.Put{Record: &directory.Phone{Number: phoneNumber, Account: "home", Profile: directory.Profile{Redirect: directory.RedirectRecurse}}})
 		o.forwarded("deflection", -1)
 		o.do(&directory.DropBinding{Number: phoneNumber})
@@ -383,7 +383,7 @@ func TestForwardingToAllAtOnce(t *testing.T) {
 		v.ForwardAlways, v.ForwardBusy = nil, append([]string{directory.Voicemail}, v.ForwardAlways...)
 		v.ForwardAfter, v.VoicemailTo = 3*time.Second, []string{"desk@example.com"}
 		o.configure(v)
-		o.apiCluster.status.Store(486)
+		o.desk.status.Store(486)
 		for status, kill := range map[int32]time.Duration{603: -1, 180: time.Second} {
 			o.trunk.status.Store(status)
 			restart := o.killAfter(0, kill)

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -161,13 +162,17 @@ func (s *State) Registrant(g *RoutingGateway) (members.Address, bool) {
 	}
 	var best *members.Address
 	var highest uint64
+	var peer core.Addr
+	if len(g.Addrs) > 0 {
+		peer = g.Addrs[0]
+	}
 	for _, a := range s.members.Addresses() {
 		ip := a.IP
 		own, _ := core.ParseIP(ip)
 		if a.Owner == "" || len(g.Addrs) > 0 && core.Is4(own) != g.Addrs[0].Is4() {
 			continue
 		}
-		if w := weight(g.ID, ip); best == nil || w > highest {
+		if w := weight(g.ID, ip); best == nil || cmp.Or(a.Reach(peer)-best.Reach(peer), cmp.Compare(w, highest)) > 0 {
 			best, highest = &a, w
 		}
 	}

@@ -21,9 +21,10 @@ const (
 
 // ServiceAddress is an IP address on which the cluster serves calls, as given in a node's configuration.
 type ServiceAddress struct {
-	IP     string
-	Public string // address advertised in Contact and SDP; empty means IP
-	Move   string // a Move constant; empty means MoveBind
+	IP       string
+	Public   string // address advertised in Contact and SDP; empty means IP
+	Move     string // a Move constant; empty means MoveBind
+	Networks string // the networks that the address reaches without NAT, in CIDR notation and separated by spaces
 }
 
 // Fields implements [core.Encodable].
@@ -31,7 +32,16 @@ func (a *ServiceAddress) Fields(c *wire.Codec) {
 	core.WireName(c, &a.IP)
 	core.WireName(c, &a.Public)
 	core.WireName(c, &a.Move)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &a.Networks, wireNetworks)
+	x.End()
+}
+
+// MaxNetworks is the maximum number of networks of one service address.
+const MaxNetworks = 32
+
+func wireNetworks(c *wire.Codec, s *string) {
+	c.String(s, MaxNetworks*len("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff/128 "))
 }
 
 // Address is the cluster's record of a service address. Its key is the IP address, which each call records in
@@ -46,9 +56,8 @@ type Address struct {
 	Epoch       core.Epoch  // increases whenever Owner or Incarnation changes
 	Since       core.Time   // when the current owner took over
 	Assigned    bool        // an operator set Home to a node whose configuration does not list the address
-	// Twin is the service address that has the other IP version. This address's calls use it to reach peers of that
-	// version. It is empty if the home node has no such address. See [State.Together].
-	Twin string
+	Networks    string      // see ServiceAddress
+	Rank        uint8       // position in the configuration, from 1; 0 if the address is in no group. See [State.Together].
 }
 
 // Fields implements [core.Encodable].
@@ -63,7 +72,8 @@ func (a *Address) Fields(c *wire.Codec) {
 	wire.Int(c, &a.Since)
 	x := c.Extra()
 	wire.Add(&x, 1, &a.Assigned, (*wire.Codec).Bool)
-	wire.Add(&x, 2, &a.Twin, core.WireName)
+	wire.Add(&x, 2, &a.Rank, (*wire.Codec).U8)
+	wire.Add(&x, 3, &a.Networks, wireNetworks)
 	x.End()
 }
 
@@ -112,13 +122,16 @@ func (s *State) checkAddresses(b *NodeUp) core.Outcome {
 // configure updates the service addresses to match the configuration of a node that is starting. An address that
 // another node currently serves stays with that node until a HandOver returns it.
 func (s *State) configure(tx *core.Tx, b *NodeUp) {
-	for _, own := range b.Addresses {
+	for i, own := range b.Addresses {
 		a := s.addresses.Edit(own.IP)
 		if a == nil {
 			a = s.addresses.Put(own.IP, Address{IP: own.IP})
 		}
 		a.Home, a.Public, a.Move, a.Assigned = b.Node, own.Public, own.Move, false
-		a.Twin = twinOf(own, b.Addresses)
+		a.Networks, a.Rank = own.Networks, 0
+		if grouped(own, b.Addresses) {
+			a.Rank = uint8(i + 1)
+		}
 		if a.Move == "" {
 			a.Move = MoveBind
 		}
@@ -139,7 +152,7 @@ func (s *State) configure(tx *core.Tx, b *NodeUp) {
 		}
 		if a.Home == b.Node && !a.Assigned && !configured(ip) {
 			a = s.addresses.Edit(ip)
-			a.Home, a.Twin = "", ""
+			a.Home, a.Rank = "", 0
 		}
 	}
 	s.sweepAddresses(tx)

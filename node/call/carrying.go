@@ -2,6 +2,7 @@ package call
 
 import (
 	"cmp"
+	"net/netip"
 
 	"tandem/fsm/calls"
 	"tandem/media"
@@ -34,5 +35,5 @@ func (c *Call) Leg(callID string) carry.Leg {
 
 // Addresses implements [carry.Owner].
 func (c *Call) Addresses() (source, ourHost string) {
-	return cmp.Or(c.setup.invite.Source.Addr, c.legs[media.A].Dialog().Peer).Addr().String(), c.listener.host()
+	return cmp.Or(c.setup.invite.Source.Addr, c.legs[media.A].Dialog().Peer).Addr().String(), c.listener.host(netip.AddrPort{})
 }

@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/call/carry"
+	"tandem/node/edge/topology"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -25,8 +26,8 @@ type Host interface {
 	// StandIn is for service addresses that cannot move between nodes (RULES.md, rule 16). It returns the address of
 	// this node that takes over the calls of ip, or false if there is none.
 	StandIn(ip netip.Addr) (netip.Addr, bool)
-	// PublicHost returns the host by which a peer knows a service address of any node, or that address's twin.
-	PublicHost(ip, peer netip.Addr) string
+	// Addresses returns the group of a service address of any node.
+	Addresses(ip netip.Addr) topology.Group
 }
 
 // Gateways provides this node's information about gateways and their addresses. Its methods must not block.

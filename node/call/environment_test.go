@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media/record"
+	"tandem/node/edge/topology"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -80,7 +81,7 @@ func (f *fake) Confirm(done func(ok bool)) { f.confirm(done) }
 
 func (f *fake) StandIn(ip netip.Addr) (netip.Addr, bool) { return f.standIn(ip) }
 
-func (f *fake) PublicHost(ip, _ netip.Addr) string { return ip.String() }
+func (f *fake) Addresses(ip netip.Addr) topology.Group { return topology.Group{{IP: ip, Public: ip}} }
 
 func (f *fake) Params() *core.Params { return f.params() }
 

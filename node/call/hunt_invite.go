@@ -48,7 +48,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		URI: uri, Dest: dest,
 		From: from, To: "<sip:" + callee + "@" + host + ">",
 		CallID: own.CallID, FromTag: own.FromTag, Branch: h.kit.names.Branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
-		Contact: h.setup.withScheme(h.listener.contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
+		Contact: h.setup.withScheme(h.listener.facing(dest.Addr).contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
 		Pass: append(identity, h.extensions(t, candidate)...),
 	}
 	if h.caller().KeepTo(&spec, candidate); candidate.Signing != nil {
@@ -98,7 +98,7 @@ func (h *hunt) domain(candidate *calls.Candidate, to netip.AddrPort) string {
 			return host
 		}
 	}
-	return cmp.Or(candidate.Profile.OurName, h.listener.facing(to).host())
+	return cmp.Or(candidate.Profile.OurName, h.listener.facing(to).host(to))
 }
 
 func transportOf(via string) sip.Transport {
@@ -168,7 +168,9 @@ func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string
 func (h *hunt) noteCallee(candidate *calls.Candidate, at netip.AddrPort) {
 	b := &h.legs[media.B]
 	b.behind, b.at = netip.Addr{}, sip.Peer{Transport: transportOf(candidate.Via), Addr: at}
-	if _, ok := h.detour(candidate, at); ok {
+	service, detour := h.detour(candidate, at)
+	b.service = service
+	if detour {
 		b.behind = at.Addr()
 	}
 }

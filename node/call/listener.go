@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"tandem/node/call/leg"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
+	"tandem/node/edge/topology"
 	"tandem/sip"
 	"tandem/sip/h323"
 )
@@ -28,6 +28,7 @@ import (
 type Listener struct {
 	control  *Control
 	ip       netip.Addr
+	group    topology.Group
 	fixed    bool
 	relay    *media.Relay
 	h323     *h323.Adapter
@@ -38,6 +39,7 @@ type Listener struct {
 // ListenerConfig describes a service address.
 type ListenerConfig struct {
 	IP    netip.Addr
+	Group topology.Group // nil if the address is in no group and has no NAT
 	Relay *media.Relay
 	H323  *h323.Adapter // required only if the address has H.323 calls
 	Fixed bool          // the address cannot move, so its calls continue at another address after a node failover
@@ -57,7 +59,10 @@ func (c *Control) Listener(cfg ListenerConfig) (*Listener, error) {
 	if _, there := c.listeners[cfg.IP]; there {
 		return nil, fmt.Errorf("call: listener %s already exists", cfg.IP)
 	}
-	l := &Listener{control: c, ip: cfg.IP, fixed: cfg.Fixed, relay: cfg.Relay, h323: cfg.H323}
+	if cfg.Group == nil {
+		cfg.Group = topology.Group{{IP: cfg.IP, Public: cfg.IP}}
+	}
+	l := &Listener{control: c, ip: cfg.IP, group: cfg.Group, fixed: cfg.Fixed, relay: cfg.Relay, h323: cfg.H323}
 	c.listeners[cfg.IP] = l
 	return l, nil
 }
@@ -84,33 +89,26 @@ func Extensions() []string {
 // Serve sets the SIP endpoint that the listener uses to send messages.
 func (l *Listener) Serve(e *sip.Endpoint) { l.endpoint.Store(e) }
 
-// facing returns the listener through which l reaches a peer: its twin if the peer has the other IP version, or else l.
-func (l *Listener) facing(peer netip.AddrPort) *Listener {
-	if peer.IsValid() && peer.Addr().Is4() != l.ip.Is4() {
-		return cmp.Or(l.control.listener(l.relay.Twin()), l)
+// at returns the listener of an address in the group of l. While that listener is closed, it returns l.
+func (l *Listener) at(a *topology.Address) *Listener {
+	if a.IP == l.ip {
+		return l
 	}
-	return l
+	return cmp.Or(l.control.listener(a.IP), l)
 }
 
-// to returns the SIP endpoint that sends a request.
-func (l *Listener) to(req *sip.Request) *sip.Endpoint { return l.facing(req.Dest.Addr).endpoint.Load() }
+// facing returns the listener through which the calls of l reach a peer that has no service address of its own choice.
+func (l *Listener) facing(peer netip.AddrPort) *Listener { return l.at(l.group.Facing(peer.Addr())) }
 
 // contact returns our Contact URI for a peer on a connection or port. If name is not empty, it is used as the host.
 func (l *Listener) contact(name, user string, peer sip.Peer, conn sip.Conn) string {
-	return l.facing(peer.Addr).endpoint.Load().ContactAt(name, user, peer.Transport, conn)
+	return l.endpoint.Load().ContactAt(name, user, peer, conn)
 }
 
 // host returns the host part for our From headers.
-func (l *Listener) host() string {
-	hostport := strings.TrimPrefix(l.endpoint.Load().Contact("", sip.UDP), "sip:@")
-	host, _, err := net.SplitHostPort(hostport)
-	if err != nil {
-		return hostport
-	}
-	if strings.Contains(host, ":") {
-		return "[" + host + "]"
-	}
-	return host
+func (l *Listener) host(peer netip.AddrPort) string {
+	own := &l.group[0]
+	return cmp.Or(own.Name, hostOf(own.Advertised(peer.Addr())))
 }
 
 // mediaNotify returns a callback that posts the relay's events to the call's shard.

@@ -231,10 +231,7 @@ func (mp *mediaPath) render(to media.Side, body []byte) ([]byte, error) {
 	if !mp.relayed {
 		return body, nil // forward the SDP unchanged, including its version
 	}
-	rw := sdp.Rewriting{Local: mp.session.Local(to), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.Version(), 1)}
-	if to == media.B && !mp.remote[to].RTP.IsValid() { // the session may still know the callee of an earlier attempt
-		rw.Local = mp.session.LocalFor(to, l.at.Addr.Addr())
-	}
+	rw := sdp.Rewriting{Local: l.advertised(), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.Version(), 1)}
 	body, ports, err := mp.localize(to, body)
 	if err != nil {
 		return nil, err

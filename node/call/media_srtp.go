@@ -15,11 +15,11 @@ import (
 // The relay terminates SRTP, so each leg has its own keys. A party's own SDP decides whether its leg is encrypted, and
 // nothing that happens on the other leg changes that. Keys pass from one party to the other only with direct media.
 
-// needsRelay reports whether the call must be relayed: one side has no party, the parties have different IP versions, the
+// needsRelay reports whether the call must be relayed: one side has no party, the legs have different addresses, the
 // callee must not get the caller's SRTP key, or both use H.323.
 // An H.323 device may choose a new port whenever the other does, without end.
 func (mp *mediaPath) needsRelay() bool {
-	return mp.steering.vacancy != 0 || mp.legs[media.B].at.Addr.Addr().Is4() != mp.listener.ip.Is4() ||
+	return mp.steering.vacancy != 0 || mp.legs[media.A].local() != mp.legs[media.B].local() ||
 		sdp.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts() ||
 		mp.setup.invite.Source.Transport == sip.H323 && mp.legs[media.B].at.Transport == sip.H323
 }

@@ -180,7 +180,7 @@ func (mp *mediaPath) chooseVoice(section int) {
 // setStreamRemote sets a stream's remote address and SRTP keys for one side, as given in that side's SDP.
 func (mp *mediaPath) setStreamRemote(s *stream, from media.Side, body []byte, m sdp.Media, signalling netip.Addr) (err error) {
 	remote := media.RemoteOf(m, signalling)
-	remote.Source = mp.legs[from].source
+	remote.Source, remote.Local = mp.legs[from].source, mp.legs[from].otherLocal()
 	if remote.Crypto, err = mp.keysOf(s, from, body, m); err != nil {
 		return err
 	}
@@ -223,8 +223,8 @@ func (mp *mediaPath) localize(to media.Side, body []byte) (_ []byte, ports []uin
 		s := mp.streamAt(i, audio.Section)
 		// Skip a stream that differs from the main stream only in its RTP profile. We overwrite the profile, so the two
 		// streams would be identical.
-		twin := rekey && i != audio.Section && m.Type == audio.Type && m.RTP == audio.RTP && !l.inheritsSRTP()
-		if s == nil || s.session == nil || !m.Relayable() || twin {
+		duplicate := rekey && i != audio.Section && m.Type == audio.Type && m.RTP == audio.RTP && !l.inheritsSRTP()
+		if s == nil || s.session == nil || !m.Relayable() || duplicate {
 			continue
 		}
 		if rekey {

@@ -25,7 +25,8 @@ type party struct {
 	source    media.Source
 	moved     bool       // the party accepted the re-INVITE to our new service address
 	immovable bool       // the party has rejected all such re-INVITEs
-	at        sip.Peer   // address at which the callee is called
+	at        sip.Peer   // the source of the caller's INVITE, or the address at which the callee is called
+	service   netip.Addr // the service address that the party has called, has registered at, or is bound to; may be zero
 	behind    netip.Addr // the party's real address, if another service address relays its messages
 	lost      string     // ID of the phone's connection that was lost
 	seen      time.Time  // when the party's latest message arrived
@@ -45,9 +46,9 @@ func (l *party) advance(now time.Time) {
 
 func (l *party) other() *party { return &l.legs[l.side.Other()] }
 
-// reset discards all state of the leg.
+// reset discards all state of the leg except its addresses.
 func (l *party) reset() {
-	*l = party{Call: l.Call, side: l.side}
+	*l = party{Call: l.Call, side: l.side, at: l.at, service: l.service}
 	if l.vacant() {
 		l.steering.vacate(l.bit())
 	}
@@ -117,12 +118,9 @@ func (l *party) record() []byte {
 // encrypts reports whether the leg's signalling is encrypted, or never leaves the switch. Only then may we send it an
 // SRTP key (RFC 4568 section 9).
 func (l *party) encrypts() bool {
-	at := l.legs[media.B].at
-	if l.side == media.A {
-		at = l.setup.invite.Source
-		if d := l.legs[media.A].Dialog(); d.CallID != "" {
-			at = sip.Peer{Transport: d.Transport, Addr: d.Peer}
-		}
+	at := l.at
+	if d := l.Dialog(); l.side == media.A && d.CallID != "" {
+		at = sip.Peer{Transport: d.Transport, Addr: d.Peer}
 	}
 	return l.kit.cfg.Policy.Encrypted(at) || l.vacant() || at.Addr.Addr() == l.listener.ip && at == l.listener.self()
 }

@@ -97,7 +97,7 @@ func (l *party) offerDue(now time.Time) {
 
 // finish handles the final response to any re-INVITE or UPDATE that we sent.
 func (l *party) finish(now time.Time, ev reply) {
-	target := l.Dialog().RemoteTarget
+	target, interval := l.Dialog().RemoteTarget, l.Interval()
 	ack, o := l.Finish(now, cmp.Or(ev.res, &sip.Response{Status: ev.status(), CSeq: ev.req.CSeq}), l.timer())
 	l.retarget(target)
 	var acks []action
@@ -121,6 +121,9 @@ func (l *party) finish(now time.Time, ev reply) {
 		l.takeAnswer(ev.res)
 		l.journal.afterCommit(now, acks...)
 		acks = nil
+	}
+	if l.Dirty() && (l.Interval() != interval || l.Dialog().RemoteTarget != target) {
+		l.journal.save(now)
 	}
 	if o.Result == leg.Retry && ev.status() == 491 {
 		l.count(Glares)

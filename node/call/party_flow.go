@@ -64,7 +64,7 @@ func (l *party) routeToBinding(now time.Time, req *sip.Request) {
 	if !ok {
 		return
 	}
-	from := l.listener.facing(netAddr(b.Flow.Peer))
+	from := l.facing(netAddr(b.Flow.Peer))
 	e := from.endpoint.Load()
 	if len(b.Path) > 0 || !e.OnlyFlows(l.Dialog().Routes) {
 		return // the phone is behind its own proxies

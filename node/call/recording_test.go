@@ -1,6 +1,7 @@
 package call
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/media/record"
 	"tandem/media/sdp"
+	"tandem/sip"
 )
 
 // Start keeps the taps that call control asks for.
@@ -63,6 +65,17 @@ func TestRecording(t *testing.T) {
 		}
 		w.caller.sendBye()
 		w.over()
+	})
+	bubble(t, "cannot be avoided by the choice of a codec", "10", func(t *testing.T, w *world) {
+		w.set("RECORDING_PERCENT", "100")
+		w.caller.sdp = strings.Replace(w.caller.sdp, "AVP 8", "AVP 4 8", 1)
+		w.connect()
+		contains(t, string(w.one.offered()), "AVP 8 101")
+		w.caller.asks(sip.INVITE, strings.Replace(w.caller.sdp, "AVP 4 8", "AVP 4", 1))
+		settle()
+		if got := w.caller.answers(); len(got) != 1 || got[0].Status != 488 {
+			t.Errorf("the change to G.723.1 got %v", got)
+		}
 	})
 	bubble(t, "is announced", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "", func(p *directory.Profile) { p.Recording = core.Recording{Percent: 100, Announce: 2} })

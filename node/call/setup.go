@@ -88,6 +88,7 @@ func (s *setup) open(now time.Time, ev invite) {
 	s.arrived = now
 	s.tx = ev.tx
 	s.invite = ev.req.Invite(s.kit.names.ToTag(s.id))
+	s.legs[media.A].at, s.legs[media.A].service = ev.req.Source, s.listener.ip
 	s.count(Received)
 	start, status := s.read(ev.req)
 	if status != 0 {
@@ -136,7 +137,7 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 	case !forwarded && s.loops(req, start.Callee):
 		return start, 482
 	case s.legs[media.A].breaksSIPS():
-		s.warning = `380 ` + s.listener.host() + ` "SIPS Not Allowed"` // RFC 5630
+		s.warning = `380 ` + s.listener.host(req.Source.Addr) + ` "SIPS Not Allowed"` // RFC 5630
 		return start, 480
 	}
 	if s.kit.timerPolicy(s.kit.plain).TooSmall(req.Headers) {
@@ -185,7 +186,7 @@ func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
 	if err != nil {
 		s.teardown.explain("%s", sipbody.Detail("caller", err))
 		if errors.Is(err, sdp.ErrDTLS) {
-			s.warning = `302 ` + s.listener.host() + ` "Browser phones (ICE and DTLS-SRTP) are not supported"`
+			s.warning = `302 ` + s.listener.host(req.Source.Addr) + ` "Browser phones (ICE and DTLS-SRTP) are not supported"`
 		}
 		return sipbody.Status(err)
 	}

@@ -266,7 +266,8 @@ func (s *setup) dialogA() {
 }
 
 func (s *setup) contactA() string {
-	return s.withScheme(s.listener.contact(s.plan.Profile.OurName, s.kit.names.ContactA(s.id), s.invite.Source, s.invite.Conn))
+	at := s.legs[media.A].facing(s.invite.Source.Addr)
+	return s.withScheme(at.contact(s.plan.Profile.OurName, s.kit.names.ContactA(s.id), s.invite.Source, s.invite.Conn))
 }
 
 func (s *setup) addContact(res *sip.Response) {

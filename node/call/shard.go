@@ -335,7 +335,7 @@ func (s *shard) forget(id core.CallID, e *entry) {
 	e.call.media.free()
 	for i := range e.call.legs {
 		if d := e.call.legs[i].Dialog(); d.Transport == sip.H323 {
-			e.call.listener.facing(d.Peer).h323.Forget(d.CallID)
+			e.call.legs[i].facing(d.Peer).h323.Forget(d.CallID)
 		}
 	}
 }
@@ -372,7 +372,7 @@ func (s *shard) execute(call *Call, a action) {
 	case rejectOnce:
 		call.listener.rejectOnce(a.req, a.tx, a.status)
 	case send:
-		if err := call.listener.to(a.req).Send(call.carry.SendRequest(a.req)); err != nil {
+		if err := call.endpointFor(a.req).Send(call.carry.SendRequest(a.req)); err != nil {
 			c.log.Warn("sending a request failed", "call", idText(id), "method", a.req.Method, "err", err)
 		}
 	case dial:
@@ -435,7 +435,7 @@ func (s *shard) dial(call *Call, a dial) {
 		}
 	}
 	ended := false // used only by the endpoint's goroutine; events after the final response may be dropped
-	tx, err := listener.to(t.req).Request(t.req, opts, func(res *sip.Response, err error) {
+	tx, err := call.endpointFor(t.req).Request(t.req, opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200
 		s.post(item{id: id, listener: listener, ev: response{attempt: t, res: res, err: err}, sure: final && !ended})
 		ended = ended || final
@@ -456,7 +456,7 @@ func (s *shard) ask(call *Call, a ask) {
 	}
 	opts := sip.Options{FirstResponse: a.timeout, Hangup: a.to == forBye && call.teardown.byeHeard}
 	ended := false // as in dial
-	tx, err := listener.to(a.req).Request(call.carry.SendRequest(a.req), opts, func(res *sip.Response, err error) {
+	tx, err := call.endpointFor(a.req).Request(call.carry.SendRequest(a.req), opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200
 		s.post(brought(res, err, final && !ended))
 		ended = ended || final

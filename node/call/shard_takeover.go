@@ -110,14 +110,14 @@ func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.L
 	if ended&calls.LegA == 0 && call.takeover.mayWait(rec, at) {
 		var err error
 		invite = &call.setup.invite
-		if call.setup.tx, err = call.listener.facing(invite.Source.Addr).endpoint.Load().Restore(*invite); err != nil {
+		if call.setup.tx, err = call.legs[media.A].facing(invite.Source.Addr).endpoint.Load().Restore(*invite); err != nil {
 			s.control.log.Warn("caller's transaction cannot be restored", "call", idText(call.id), "err", err)
 		}
 	}
 	for i := range call.legs {
 		l := &call.legs[i]
 		if ended&l.bit() == 0 && l.Dialog().Transport == sip.H323 || invite != nil && invite.Source.Transport == sip.H323 {
-			call.listener.facing(l.Dialog().Peer).h323.Resume(h323.Leg{
+			l.facing(l.Dialog().Peer).h323.Resume(h323.Leg{
 				Dialog: l.Dialog(), Invite: invite, SDP: l.Sent(), Answered: rec.State == calls.CallAnswered, Displaced: call.takeover.displaced != nil,
 			})
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"time"
 
 	"tandem/chaos/plant"
@@ -85,6 +86,7 @@ func fromRecord(now time.Time, rec *calls.Call, k *kit, listener func(netip.Addr
 	}
 	c := newCall(rec.ID, k, l)
 	c.setup.invite, c.setup.pass, c.setup.offer, c.setup.replied = r.Invite, r.Pass, rec.Offer, true
+	c.legs[media.A].at, c.legs[media.A].service = r.Invite.Source, r.Listener
 	c.setup.late = len(rec.Offer) == 0
 	c.epoch, c.media.salt, c.carry.Stored = rec.Epoch, r.Salt, rec.Stored
 	c.plan = *rec.Plan()
@@ -286,9 +288,11 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	}
 	if int(rec.Candidate) < len(rec.Candidates) {
 		tk.legs[media.B].setProfile(&rec.Candidates[rec.Candidate].Profile)
-		if addrs := tk.hunt.addresses(&rec.Candidates[rec.Candidate]); len(addrs) > 0 {
-			tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], addrs[0])
+		at := b.Dialog().Peer // may be a node that forwards the callee's messages
+		if i := slices.IndexFunc(rec.Attempts, func(a calls.Attempt) bool { return a.Status/100 == 2 }); i >= 0 {
+			at = netAddr(rec.Attempts[i].Address)
 		}
+		tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], at)
 	}
 	tk.media.retune()
 	p := &tk.liveness.probe
@@ -361,7 +365,8 @@ func (tk *takeover) adoptAttempt(now time.Time, candidate, number uint8, seq uin
 		return nil
 	}
 	if tk.displaced != nil && cand.Profile.OurName == "" {
-		tk.listener.to(req).SentBy(req, tk.kit.cfg.Host.PublicHost(tk.displaced.from, addr.Addr())) // RFC 3261 section 17.2.3
+		former := tk.kit.cfg.Host.Addresses(tk.displaced.from).Facing(addr.Addr())
+		tk.endpointFor(req).SentBy(req, former.Host(addr.Addr())) // RFC 3261 section 17.2.3
 	}
 	t.req, t.cdr.CallID = req, req.CallID
 	tk.hunt.attempts = append(tk.hunt.attempts, t)

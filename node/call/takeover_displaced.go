@@ -112,6 +112,13 @@ func (tk *takeover) openHere() bool {
 		return true
 	}
 	states, err := media.ReadStreams(tk.displaced.media)
+	for i := range states {
+		for side := range tk.legs {
+			if remote := &states[i].Remote[side]; remote.RTP.IsValid() {
+				remote.Local = tk.legs[side].otherLocal()
+			}
+		}
+	}
 	if err == nil {
 		err = tk.media.restoreStreams(states, tk.listener.relay.Relocate)
 	}
@@ -140,7 +147,7 @@ func (tk *takeover) inviteHere(now time.Time, side media.Side) {
 		user = tk.kit.names.LegB(tk.id, nm.Candidate, nm.Attempt).Contact
 	}
 	d := l.Dialog()
-	l.SetContact(tk.listener.contact(l.profile().OurName, user, sip.Peer{Transport: d.Transport, Addr: d.Peer}, d.Conn), tk.listener.ip)
+	l.SetContact(l.facing(d.Peer).contact(l.profile().OurName, user, sip.Peer{Transport: d.Transport, Addr: d.Peer}, d.Conn), tk.listener.ip)
 	var offer []byte
 	if l.Sent() != nil {
 		var err error

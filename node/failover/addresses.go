@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/members"
+	"tandem/node/edge/topology"
 	"tandem/node/failover/listener"
 )
 
@@ -18,33 +19,27 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 	if f.calls == nil || !f.Announced() {
 		return
 	}
-	mine := map[netip.Addr]members.Address{}
+	mine := map[netip.Addr]listener.Opening{}
 	f.cfg.State.View(func(s *fsm.State) {
 		for _, a := range s.Members.Addresses() {
 			ip, err := netip.ParseAddr(a.IP)
 			switch {
 			case err != nil: // cannot happen: Apply has validated the IP
 			case a.Owner == f.id && a.Incarnation == f.cluster.Incarnation():
-				mine[ip] = a
+				mine[ip] = listener.Opening{Address: a, Group: topology.GroupOf(s.Members, ip)}
 			default:
 				f.former[ip] = a.Owner
 			}
 		}
 	})
-	for ip, a := range mine {
-		if twin, _ := netip.ParseAddr(a.Twin); mine[twin].IP == "" { // only a twin on this node is of use
-			a.Twin = ""
-			mine[ip] = a
-		}
-	}
 	for _, l := range f.listeners.All() {
-		a, ok := mine[l.IP]
+		o, ok := mine[l.IP]
 		switch {
 		case !ok:
 			f.listeners.Leave(l, f.movedOn(l.IP))
-		case a.Public != l.Address.Public || a.Move != l.Address.Move || a.Twin != l.Address.Twin:
+		case o.Address.Move != l.Address.Move || !o.Group.Equal(l.Group):
 			f.listeners.Leave(l, false) // the node that configures the address restarted with other settings
-		case a.Epoch != l.Address.Epoch:
+		case o.Address.Epoch != l.Address.Epoch:
 			f.listeners.Leave(l, false) // the address moved away and back; this listener is stale
 		case l.Failed():
 			f.listeners.Leave(l, false)
@@ -53,19 +48,20 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 	if !f.Serving() {
 		return
 	}
-	var twins []listener.Opening // they are opened together, because their calls need both addresses
+	var grouped []listener.Opening // they are opened together, because their calls need all of the addresses
 	for _, ip := range slices.SortedFunc(maps.Keys(mine), netip.Addr.Compare) {
 		if f.listeners.Get(ip) != nil {
 			continue
 		}
-		twin, _ := netip.ParseAddr(mine[ip].Twin)
-		if o := (listener.Opening{Address: mine[ip], Twin: mine[twin], Handed: f.handedOver(ip)}); twin.IsValid() {
-			twins = append(twins, o)
+		o := mine[ip]
+		o.Handed = f.handedOver(ip)
+		if len(o.Group) > 1 {
+			grouped = append(grouped, o)
 		} else {
 			f.takeListeners(ctx, o)
 		}
 	}
-	f.takeListeners(ctx, twins...)
+	f.takeListeners(ctx, grouped...)
 }
 
 // movedOn reports whether this node has handed a service address over to another node while both were running. It

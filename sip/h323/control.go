@@ -451,7 +451,7 @@ func (c *call) listen() netip.AddrPort {
 			nc.Close()
 		}
 	}))
-	return netip.AddrPortFrom(c.a.cfg.Local.Addr(), addrOf(l.Addr()).Port())
+	return netip.AddrPortFrom(c.advertised().Addr(), addrOf(l.Addr()).Port())
 }
 
 // deliverControl hands a new H.245 connection to the call's goroutine.

@@ -135,7 +135,7 @@ func (c *call) respond(tx *sip.ServerTx, res *sip.Response) {
 // the device's codecs and media address are not known yet. The SDP offer then holds guessed values, and a re-INVITE
 // corrects them later.
 func (c *call) invite(setup *pdu.Message) {
-	callee := uriOf(setup.Called, c.a.cfg.Local)
+	callee := uriOf(setup.Called, c.advertised())
 	spec := sip.InviteSpec{
 		URI: callee, To: "<" + callee + ">", From: displayName(setup.Name) + "<" + uriOf(setup.Calling, c.peer) + ">",
 		Dest: sip.Peer{Transport: sip.H323, Addr: c.peer}, CallID: c.id, FromTag: c.a.agent.NewIdentifier(),

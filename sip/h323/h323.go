@@ -115,9 +115,11 @@ type Movable interface {
 
 // Config configures an adapter. Local and Network are required.
 type Config struct {
-	Local   netip.AddrPort // our call signalling address, as peers see it
-	Network Network
-	Fixed   bool // the service address cannot move, so its connections end with this process
+	Local netip.AddrPort // our call signalling address
+	// Advertised, if not nil, returns the IP address that a peer is told instead of the address in Local.
+	Advertised func(peer netip.Addr) netip.Addr
+	Network    Network
+	Fixed      bool // the service address cannot move, so its connections end with this process
 	// Options returns the settings of the gateway at an address. If it is nil, all gateways have the default settings.
 	Options func(peer netip.AddrPort, incoming bool) Options
 	// Admit, if not nil, is called before a Setup is sent, and after a Setup is received. It returns the address to
@@ -297,6 +299,14 @@ func (a *Adapter) post(callID string, event func(*call)) bool {
 		c.overflowed.Store(true)
 		return false
 	}
+}
+
+// advertised returns our call signalling address as the device sees it.
+func (c *call) advertised() netip.AddrPort {
+	if cfg := &c.a.cfg; cfg.Advertised != nil {
+		return netip.AddrPortFrom(cfg.Advertised(c.peer.Addr()), cfg.Local.Port())
+	}
+	return c.a.cfg.Local
 }
 
 // addrOf converts the address of a TCP socket.

@@ -250,7 +250,7 @@ func (c *call) dial(req *sip.Request, tx *sip.ServerTx) {
 	random := sha256.Sum256([]byte(c.inviteState.ToTag))
 	c.CallID, c.ConferenceID = pdu.GUID(random[:16]), pdu.GUID(random[16:])
 	c.Reference, c.Tunnelled = binary.BigEndian.Uint16(random[:])%0x7fff+1, !c.options.NoTunnelling
-	setup.Reference, setup.CallID, setup.ConferenceID, setup.Source = c.Reference, c.CallID, c.ConferenceID, c.a.cfg.Local
+	setup.Reference, setup.CallID, setup.ConferenceID, setup.Source = c.Reference, c.CallID, c.ConferenceID, c.advertised()
 	if !c.awaitRelease() {
 		return
 	}

@@ -123,6 +123,9 @@ func (l *Leg) RestartTimer(now time.Time, p TimerPolicy) {
 	}
 }
 
+// Interval returns the agreed Session-Expires, or 0 if the party has no session timer.
+func (l *Leg) Interval() time.Duration { return l.saved.Interval }
+
 // Refreshed returns when the session timer was last restarted.
 func (l *Leg) Refreshed() time.Time { return l.refreshed }
 

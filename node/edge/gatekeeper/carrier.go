@@ -114,7 +114,7 @@ func (s *Service) loginOf(c *carrier, k *socket) ras.Login {
 	return ras.Login{
 		Gatekeeper: netip.AddrPortFrom(c.addrs[0].Addr(), cmp.Or(l.Port, ras.Port)), Zone: l.Zone,
 		Alias: l.User, Password: credentials.Password, Lifetime: l.Expires,
-		Address: netip.AddrPortFrom(k.at.Public, ras.Port), Signalling: s.addresses(k.at, s.cfg.CallPort),
+		Address: netip.AddrPortFrom(k.at.Advertised(c.addrs[0].Addr()), ras.Port), Signalling: s.addresses(k.at, c.addrs[0].Addr(), s.cfg.CallPort),
 	}
 }
 

@@ -33,6 +33,7 @@ import (
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/phones"
+	"tandem/node/edge/topology"
 	"tandem/node/failover/listener"
 	"tandem/node/host/vault"
 	"tandem/sip"
@@ -302,17 +303,15 @@ func (s *Service) handle(k *socket, m ras.Message) {
 // maxAddresses is the maximum number of service addresses that one message announces.
 const maxAddresses = 8
 
-// addresses returns the public service addresses in the address family of a listener, with the given port. The
+// addresses returns the service addresses in the family of a listener as a peer knows them, with the given port. The
 // listener's own address comes first.
-func (s *Service) addresses(l *listener.Listener, port uint16) []netip.AddrPort {
-	all := []netip.AddrPort{netip.AddrPortFrom(l.Public, port)}
+func (s *Service) addresses(l *listener.Listener, peer netip.Addr, port uint16) []netip.AddrPort {
+	own := l.Advertised(peer)
+	all := []netip.AddrPort{netip.AddrPortFrom(own, port)}
 	s.cfg.State.View(func(st *fsm.State) {
-		for _, a := range st.Members.Addresses() {
-			ip, err := netip.ParseAddr(a.Public)
-			if err != nil { // the address has a host name, or no public address
-				ip, _ = netip.ParseAddr(a.IP)
-			}
-			if ip != l.Public && ip.BitLen() == l.Public.BitLen() && len(all) < maxAddresses {
+		for _, record := range st.Members.Addresses() {
+			a := topology.Of(record)
+			if ip := a.Advertised(peer); ip != own && ip.BitLen() == own.BitLen() && len(all) < maxAddresses {
 				all = append(all, netip.AddrPortFrom(ip, port))
 			}
 		}

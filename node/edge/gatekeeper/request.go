@@ -56,7 +56,7 @@ func (r *request) serve() {
 	switch r.Kind {
 	case pdu.GRQ:
 		// Every source gets the same answer, which therefore does not reveal whether a user name exists.
-		r.confirm(pdu.RAS{Address: netip.AddrPortFrom(r.socket.at.Public, ras.Port), Methods: r.Methods})
+		r.confirm(pdu.RAS{Address: netip.AddrPortFrom(r.socket.at.Advertised(r.From.Addr()), ras.Port), Methods: r.Methods})
 		return
 	case pdu.RRQ, pdu.URQ, pdu.ARQ, pdu.BRQ, pdu.DRQ, pdu.IRR, pdu.RAI:
 	default:
@@ -189,13 +189,13 @@ func (r *request) register() {
 	r.commit(b, func() {
 		r.confirm(pdu.RAS{
 			Endpoint: r.user, Lifetime: uint32(lifetime / time.Second), Signalling: []netip.AddrPort{r.signalling()},
-			Alternates: r.s.addresses(r.socket.at, ras.Port)[1:],
+			Alternates: r.s.addresses(r.socket.at, r.From.Addr(), ras.Port)[1:],
 		})
 	})
 }
 
 func (r *request) signalling() netip.AddrPort {
-	return netip.AddrPortFrom(r.socket.at.Public, r.s.cfg.CallPort)
+	return netip.AddrPortFrom(r.socket.at.Advertised(r.From.Addr()), r.s.cfg.CallPort)
 }
 
 // serveCall confirms a registered gateway's request about a call or its resources.

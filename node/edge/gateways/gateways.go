@@ -335,7 +335,8 @@ func (d *Directory) probe(to health.Peer, service netip.Addr, conn sip.Conn, don
 	}
 	via, _ := sip.ParseTransport(to.Via)
 	dest, route := sip.Peer{Transport: via, Addr: to.Addr}, ""
-	if service.IsValid() && service != from.IP {
+	service = cmp.Or(service, from.Group.Facing(to.Addr.Addr()).IP)
+	if service != from.IP {
 		if l := d.cfg.Listeners.Get(service); l != nil {
 			from = l
 		} else if by, first := from.Endpoint.Through(service, dest, conn); by != "" {
@@ -370,7 +371,7 @@ func (d *Directory) question(e *sip.Endpoint, to netip.AddrPort, via sip.Transpo
 	if name := known.names[to.Addr()]; name != "" {
 		uri = "sip:" + net.JoinHostPort(name, strconv.Itoa(int(to.Port())))
 	}
-	contact, tag := e.ContactAs(known.ours[to.Addr()], "check", via), e.NewIdentifier()
+	contact, tag := e.ContactAt(known.ours[to.Addr()], "check", sip.Peer{Transport: via, Addr: to}, 0), e.NewIdentifier()
 	req := &sip.Request{
 		Method: sip.OPTIONS, URI: uri, From: "<" + contact + ">;tag=" + tag, FromTag: tag, To: "<" + uri + ">",
 		CallID: e.NewIdentifier(), CSeq: 1, MaxForwards: 70, Dest: sip.Peer{Transport: via, Addr: to},

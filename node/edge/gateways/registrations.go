@@ -89,7 +89,7 @@ func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t tr
 	if r.Mark == "" {
 		return t, false // retried when the new Contact token is committed
 	}
-	t.Contact = l.Endpoint.ContactAt("", t.As.User, via, t.Port) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
+	t.Contact = l.Endpoint.ContactAt("", t.As.User, sip.Peer{Transport: via, Addr: t.To}, t.Port) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
 	return t, true
 }
 

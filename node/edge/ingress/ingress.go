@@ -72,7 +72,7 @@ func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.HasCapacity = a, a.gate, f.hasCapacity
 	cfg.Known = func(src netip.Addr) bool { return src == l.IP || f.Admission.Known(src) || !f.Phones.Unproven(src) }
-	a.phones, err = f.Phones.Listener(l.IP, l.Public)
+	a.phones, err = f.Phones.Listener(l.IP, l.Group[0].Public)
 	return err
 }
 

@@ -27,7 +27,7 @@ func (c *H323Config) enabled() bool { return c.Enabled != nil && c.Enabled() }
 func (l *Listener) newAdapter(fixed bool) (*h323.Adapter, error) {
 	cfg, media := &l.cfg.H323, &l.cfg.Media
 	return h323.New(h323.Config{
-		Local: netip.AddrPortFrom(l.Public, cfg.Port), Network: movableNetwork{l.cfg.Network, l.IP}, Fixed: fixed,
+		Local: netip.AddrPortFrom(l.IP, cfg.Port), Advertised: l.Advertised, Network: movableNetwork{l.cfg.Network, l.IP}, Fixed: fixed,
 		Options: cfg.Options, Admit: cfg.Admit, Trace: cfg.Trace, Denied: media.Denied, Logger: l.cfg.Logger,
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
+	"tandem/node/edge/topology"
 	"tandem/node/failover/address"
 	"tandem/sip"
 	"tandem/sip/h323"
@@ -42,8 +43,8 @@ const (
 type Listener struct {
 	Address  members.Address // the replicated record when the listener was opened
 	IP       netip.Addr
-	Public   netip.Addr // the address as seen by peers
-	Handed   bool       // the previous owner is alive and handed the address over
+	Group    topology.Group // begins with this address
+	Handed   bool           // the previous owner is alive and handed the address over
 	Endpoint *sip.Endpoint
 	Calls    *call.Listener
 
@@ -71,20 +72,24 @@ type Listener struct {
 // New returns a Listener for an address. It does not open any socket.
 func New(cfg *Config, a members.Address) *Listener {
 	l := &Listener{Address: a, IP: netip.MustParseAddr(a.IP), cfg: cfg, done: make(chan struct{}), adopted: make(chan struct{}), gone: make(chan struct{})}
-	public, _ := netip.ParseAddr(a.Public) // a.Public may be a host name or empty
-	l.Public = cmp.Or(public, l.IP)
+	l.Group = topology.Group{topology.Of(a)}
 	l.present.Store(a.Move == members.MoveBind || a.Move == members.MoveReinvite)
 	return l
 }
 
+// Advertised returns the IP address under which a peer knows the listener.
+func (l *Listener) Advertised(peer netip.Addr) netip.Addr { return l.Group[0].Advertised(peer) }
+
 // open opens the sockets. It runs before the address is added to this host.
-func (l *Listener) open(twin media.Twin) (err error) {
+func (l *Listener) open(shared *media.Relay) (err error) {
 	if l.mover, err = l.cfg.Movers(l.Address.Move); err != nil {
 		return err
 	}
 	cfg := l.cfg.Media
-	cfg.IP, cfg.Advertise, cfg.Listen = l.IP, l.Public, l.cfg.Network.ListenPacket
-	cfg.Twin = twin
+	cfg.IP, cfg.Shares, cfg.Listen = l.IP, shared, l.cfg.Network.ListenPacket
+	for _, a := range l.Group[1:] {
+		cfg.Others = append(cfg.Others, a.IP)
+	}
 	if system, ok := l.cfg.Network.(SystemNetwork); ok {
 		cfg.Open = system.Open
 	}
@@ -103,7 +108,7 @@ func (l *Listener) open(twin media.Twin) (err error) {
 
 // connect creates the SIP endpoint and connects it to call control.
 func (l *Listener) connect(packet net.PacketConn) (err error) {
-	calls := call.ListenerConfig{IP: l.IP, Relay: l.relay, Fixed: l.Address.Move == members.MoveReinvite}
+	calls := call.ListenerConfig{IP: l.IP, Group: l.Group, Relay: l.relay, Fixed: l.Address.Move == members.MoveReinvite}
 	if l.h323, err = l.newAdapter(calls.Fixed); err != nil {
 		return err
 	}
@@ -113,7 +118,7 @@ func (l *Listener) connect(packet net.PacketConn) (err error) {
 	}
 	tcp := l.addStreams(l.cfg.Port, l.cfg.TCP)
 	public := net.JoinHostPort(cmp.Or(l.Address.Public, l.Address.IP), strconv.Itoa(int(l.cfg.Port)))
-	cfg := sip.Config{Packet: packet, Listener: tcp, Dial: tcp.Dial, H323: l.h323.Inject, Public: public}
+	cfg := sip.Config{Packet: packet, Listener: tcp, Dial: tcp.Dial, H323: l.h323.Inject, Public: public, BypassesNAT: l.Group[0].BypassesNAT}
 	if l.Endpoint, err = l.cfg.Endpoint(l, cfg); err != nil {
 		l.cfg.Calls.Remove(l.Calls)
 		return err

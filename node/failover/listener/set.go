@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
+	"tandem/node/edge/topology"
 	"tandem/node/failover/address"
 	"tandem/sip"
 )
@@ -63,8 +64,8 @@ func NewSet() *Set {
 // Opening describes a service address that is to be opened.
 type Opening struct {
 	Address members.Address
-	Twin    members.Address // the record of Address.Twin, if that is set
-	Handed  bool            // see Listener.Handed
+	Group   topology.Group
+	Handed  bool // see Listener.Handed
 }
 
 // Open serves SIP on service addresses until Leave is called or ctx is done. It opens all addresses, and then runs the
@@ -74,11 +75,12 @@ func (s *Set) Open(ctx context.Context, all []Opening, adopt func(*Listener)) (e
 	var opened []*Listener
 	for _, o := range all {
 		l := New(&s.Config, o.Address)
+		l.Group = o.Group
 		l.Handed, l.former = o.Handed, s.former(l.IP)
 		for _, old := range l.former {
 			old.end() // the address has come back within the grace period
 		}
-		if err := l.open(s.twinOf(o)); err != nil {
+		if err := l.open(s.sharedRelay(o.Group)); err != nil {
 			errs = errors.Join(errs, fmt.Errorf("%s: %w", l.IP, err))
 			continue
 		}
@@ -98,19 +100,14 @@ func (s *Set) Open(ctx context.Context, all []Opening, adopt func(*Listener)) (e
 	return errs
 }
 
-// twinOf describes the twin of a service address for the address's media relay.
-func (s *Set) twinOf(o Opening) (t media.Twin) {
-	if o.Address.Twin == "" {
-		return t
-	}
-	t.IP = netip.MustParseAddr(o.Twin.IP)
-	t.Advertise, _ = netip.ParseAddr(o.Twin.Public) // it may be a host name or empty
-	for _, l := range s.All() {
-		if l.IP == t.IP || l.Address.Twin == o.Address.IP || l.Address.Twin == o.Address.Twin {
-			t.Shares = l.relay
+// sharedRelay returns the open media relay of another address in a group, or nil.
+func (s *Set) sharedRelay(g topology.Group) *media.Relay {
+	for _, a := range g[1:] {
+		if l := s.Get(a.IP); l != nil {
+			return l.relay
 		}
 	}
-	return t
+	return nil
 }
 
 // Leave stops serving an address. If the address was handed over, the listener keeps relaying media for a grace period,

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tandem/fsm/directory"
+	"tandem/fsm/members"
 )
 
 // These are the values of the setting address.move. It determines how calls continue after the node that serves their
@@ -56,6 +57,14 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 	}
 	if _, err := netip.ParseAddr(a.Public); err != nil && (len(a.Public) > maxName || !directory.IsHostName(a.Public)) {
 		return "address.public", fmt.Sprintf("%q is neither an IP address nor a host name of up to %d characters", a.Public, maxName)
+	}
+	if len(a.Networks) > members.MaxNetworks {
+		return "address.networks", fmt.Sprintf("has %d entries, but the limit is %d", len(a.Networks), members.MaxNetworks)
+	}
+	for _, text := range a.Networks {
+		if network, err := netip.ParsePrefix(text); err != nil || network.Addr().Is4() != ip.Is4() {
+			return "address.networks", fmt.Sprintf("%q is not a network of the same IP version as %s: write it like 172.16.5.0/24", text, ip)
+		}
 	}
 	if key, problem := oneOf("address.move", a.Move, moveBind, moveNetlink, moveHook, moveReinvite); problem != "" {
 		return key, problem

@@ -20,6 +20,7 @@ func TestKeys(t *testing.T) {
 	// Defaults that depend on the host or on other keys are described in words.
 	words := map[string]string{
 		"node.name": "the host's name", "address.public": "ip", "address.move": "bind on loopback, else reinvite",
+		"address.networks":  "behind NAT, the private range of ip",
 		"address.interface": "the interface whose network contains ip", "log.format": "text on a terminal, else json",
 	}
 	given := map[string]bool{"cluster.expect": true, "address.ip": true}

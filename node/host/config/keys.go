@@ -44,6 +44,7 @@ type Cluster struct {
 type Address struct {
 	IP          string   `toml:"ip" doc:"IP address that receives calls. With move = \"netlink\" or \"hook\" it must be a spare address, not the address of a host"`
 	Public      string   `toml:"public" default:"ip" doc:"Public IP address to use in Contact headers and SDP when the node is behind NAT. A host name is used only in Contact headers"`
+	Networks    []string `toml:"networks" default:"behind NAT, the private range of ip" doc:"Networks that this address reaches directly, such as [\"172.16.5.0/24\"]. Calls to peers in them leave from this address, and name ip instead of public. Without public, the address is a private link, and calls to other peers leave from another address of the node"`
 	Move        string   `toml:"move" default:"bind on loopback, else reinvite" doc:"How calls continue when the node fails. \"netlink\": another node on the same Ethernet takes over the address. \"hook\": your own program moves the address. \"reinvite\": the address stays, and another node re-INVITEs both sides of each call to its own address; trunks must allow the addresses of all nodes. \"bind\": every node has the address already, as on loopback"`
 	Interface   string   `toml:"interface" default:"the interface whose network contains ip" doc:"Network interface to which move = \"netlink\" adds the address"`
 	Hook        string   `toml:"hook" doc:"Program for move = \"hook\". It is run as \"HOOK add IP\" and \"HOOK del IP\", possibly more than once, and must exit with status 0 on success"`

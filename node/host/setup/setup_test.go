@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -141,7 +142,7 @@ func TestServiceAddresses(t *testing.T) {
 				t.Fatal(err)
 			}
 			tt.want.HookTimeout = file.Address[0].HookTimeout
-			if got := file.Address[0]; got != tt.want || made.Nodes[0].Calls != got.Public || made.Nodes[0].Move != got.Move {
+			if got := file.Address[0]; !reflect.DeepEqual(got, tt.want) || made.Nodes[0].Calls != got.Public || made.Nodes[0].Move != got.Move {
 				t.Errorf("%+v, made %+v", got, made.Nodes[0])
 			}
 		})

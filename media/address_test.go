@@ -10,13 +10,13 @@ import (
 	"tandem/media/sdp"
 )
 
-// TestTwinsShareTheirPorts checks that the relays of two twins never give out the same port.
-func TestTwinsShareTheirPorts(t *testing.T) {
+// TestGroupSharesItsPorts checks that the relays of grouped addresses never give out the same port.
+func TestGroupSharesItsPorts(t *testing.T) {
 	ips := []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")}
 	var relays [2]*Relay
 	for i, ip := range ips {
 		r, err := New(Config{
-			IP: ip, Twin: Twin{IP: ips[1-i], Shares: relays[0]}, Ports: PortRange{First: 20000, Last: 20015},
+			IP: ip, Others: []netip.Addr{ips[1-i]}, Shares: relays[0], Ports: PortRange{First: 20000, Last: 20015},
 			Listen: func(netip.AddrPort) (net.PacketConn, error) { return nil, errors.ErrUnsupported },
 		})
 		if err != nil {

@@ -1,0 +1,152 @@
+// Package topology decides which service address faces a peer, and under which address the peer knows it. Private
+// links, 1:1 NAT and calls between IPv4 and IPv6 all follow from these two decisions, for signalling and media alike.
+//
+// The decisions depend only on the replicated records of the addresses, so a node that takes over a call repeats them.
+package topology
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"tandem/fsm/members"
+)
+
+// Address is a service address and its place in the network.
+type Address struct {
+	IP       netip.Addr
+	Public   netip.Addr     // the address outside a 1:1 NAT; equal to IP without NAT
+	Name     string         // the host name for Via and Contact, if any
+	Networks []netip.Prefix // the networks that are reached from IP without NAT, if they are configured
+}
+
+// Of converts the replicated record of a service address.
+func Of(record members.Address) Address {
+	var a Address
+	a.IP, _ = netip.ParseAddr(record.IP) // the zero record gives the zero Address
+	public, err := netip.ParseAddr(record.Public)
+	if err != nil {
+		a.Name = record.Public
+	}
+	a.Public = cmp.Or(public, a.IP)
+	for text := range strings.FieldsSeq(record.Networks) {
+		if network, err := netip.ParsePrefix(text); err == nil {
+			a.Networks = append(a.Networks, network)
+		}
+	}
+	return a
+}
+
+func (a *Address) translated() bool { return a.Public != a.IP }
+
+func (a *Address) lists(peer netip.Addr) bool {
+	return slices.ContainsFunc(a.Networks, func(network netip.Prefix) bool { return network.Contains(peer) })
+}
+
+// BypassesNAT reports whether the address is behind a NAT, and the peer is on the same side of it. Unless networks are
+// configured, that is assumed of the peers in the same private range (RFC 1918), such as 10.0.0.0/8.
+func (a *Address) BypassesNAT(peer netip.Addr) bool {
+	if !a.translated() {
+		return false
+	}
+	if len(a.Networks) > 0 {
+		return peer == a.IP || a.lists(peer)
+	}
+	return a.IP.IsPrivate() && peer.IsPrivate() && !a.Public.IsPrivate() && sharedBits(a.IP, peer) >= 8
+}
+
+// Advertised returns the IP address that a peer is given in SDP and in H.323 messages.
+func (a *Address) Advertised(peer netip.Addr) netip.Addr {
+	if a.BypassesNAT(peer) {
+		return a.IP
+	}
+	return a.Public
+}
+
+// Host returns the host that a peer is given in Via and Contact.
+func (a *Address) Host(peer netip.Addr) string { return cmp.Or(a.Name, a.Advertised(peer).String()) }
+
+// Group lists the service addresses that a call can use, because they always have the same owner. The call's own
+// address comes first, and the others follow in the order of the configuration. A Group is never empty.
+type Group []Address
+
+// GroupOf returns the group of a service address.
+func GroupOf(s *members.State, ip netip.Addr) Group {
+	own, ok := s.Address(ip.String())
+	if !ok {
+		return Group{{IP: ip, Public: ip}}
+	}
+	g := Group{Of(own)}
+	for _, other := range s.Together(own.IP) {
+		if a, _ := s.Address(other); other != own.IP {
+			g = append(g, Of(a))
+		}
+	}
+	return g
+}
+
+// Equal reports whether two groups have the same addresses with the same settings.
+func (g Group) Equal(other Group) bool {
+	return slices.EqualFunc(g, other, func(a, b Address) bool {
+		return a.IP == b.IP && a.Public == b.Public && a.Name == b.Name && slices.Equal(a.Networks, b.Networks)
+	})
+}
+
+// Find returns the address with the given IP, or the first address if there is none.
+func (g Group) Find(ip netip.Addr) *Address {
+	return &g[max(0, slices.IndexFunc(g, func(a Address) bool { return a.IP == ip }))]
+}
+
+// Facing returns the address from which a peer is reached. An address that lists the peer's network is preferred. An
+// address that lists other networks and has no public address is a private link, and is the last resort.
+func (g Group) Facing(peer netip.Addr) *Address {
+	return g.best(func(a *Address) int {
+		switch {
+		case a.IP.BitLen() != peer.BitLen():
+			return 0
+		case a.lists(peer), peer == g[0].IP:
+			return 3
+		case len(a.Networks) == 0 || a.translated():
+			return 2
+		}
+		return 1
+	})
+}
+
+// Counterpart returns the given service address if it is in the group. For an address of another node, it returns the
+// address that has the same role: the same IP version, the same networks, the same use of NAT, and the nearest number.
+func (g Group) Counterpart(of Address) *Address {
+	if a := g.Find(of.IP); a.IP == of.IP {
+		return a
+	}
+	return g.best(func(a *Address) int {
+		score := 0
+		for _, same := range [...]bool{a.IP.BitLen() == of.IP.BitLen(), slices.Equal(a.Networks, of.Networks), a.translated() == of.translated()} {
+			score <<= 1
+			if same {
+				score++
+			}
+		}
+		return score<<8 | sharedBits(a.IP, of.IP)
+	})
+}
+
+// best returns the first address with the highest score.
+func (g Group) best(score func(*Address) int) *Address {
+	best := &g[0]
+	for i := 1; i < len(g); i++ {
+		if score(&g[i]) > score(best) {
+			best = &g[i]
+		}
+	}
+	return best
+}
+
+// sharedBits returns the length of the longest prefix that contains both addresses.
+func sharedBits(a, b netip.Addr) (n int) {
+	for netip.PrefixFrom(a, n+1).Contains(b) {
+		n++
+	}
+	return n
+}
