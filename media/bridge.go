@@ -1,8 +1,8 @@
 package media
 
 import (
-	"cmp"
 	"net/netip"
+	"time"
 
 	"tandem/media/sdp"
 )
@@ -14,13 +14,11 @@ import (
 // Vacate disconnects the caller or callee from the media session. The session then stops sending packets to that party,
 // accepts no packets from it, and no longer reports RTP timeouts for it.
 func (s *Session) Vacate(side Side) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := &s.legs[side]
-	l.vacant, l.known, l.remote, l.secure, l.tones.queue = true, false, Remote{}, nil, nil
-	l.format, l.tones.Inband = sdp.Format{}, false
-	s.legs[side.Other()].splice.on = true
-	s.charge()
+	s.change(func() {
+		l := &s.legs[side]
+		l.vacant, l.known, l.remote, l.secure, l.format = true, false, Remote{}, nil, sdp.Format{}
+		s.ownStream(side.Other())
+	})
 }
 
 // Bridge exchanges audio between this session and the session with the given SessionConfig.ID. Each session must have a
@@ -34,13 +32,21 @@ func (s *Session) Bridge(id string) {
 		return
 	}
 	r.bridges[s.id] = bridgeEnd{s, id}
-	other := r.bridges[id]
-	if other.wants != s.id {
-		s.bridged.Store(nil)
-		return
+	var next *Session
+	if other := r.bridges[id]; other.wants == s.id && other.session != nil {
+		next = other.session
+		next.bridged.Store(s)
 	}
-	s.bridged.Store(other.session)
-	other.session.bridged.Store(s)
+	s.setBridged(next)
+}
+
+// setBridged changes the other end of the bridge, and compares the legs of all affected sessions again.
+func (s *Session) setBridged(next *Session) {
+	for _, affected := range [...]*Session{s.bridged.Swap(next), s, next} {
+		if affected != nil {
+			affected.locked(affected.replan)
+		}
+	}
 }
 
 // bridgeEnd is a session together with the ID of the session that it wants to be bridged to.
@@ -68,90 +74,26 @@ func (s *Session) vacancy() Side {
 // ssrcOffset is the position of the SSRC in an RTP packet.
 const ssrcOffset = 8
 
-// cross forwards an accepted packet over the bridge. It never holds the locks of both sessions at once.
-func (s *Session) cross(side Side, b []byte) {
+// cross hands an accepted packet to the bridged session, which forwards it as if it had arrived on its vacant side. It
+// never holds the locks of both sessions at once.
+func (s *Session) cross(side Side, b []byte, now time.Duration) {
 	other := s.across()
-	s.mu.Lock()
-	l := &s.legs[side]
-	sender := origin{l.tones.Tones, l.format, l.remote.Formats}
 	if other == nil {
-		s.legs[side].drop(DropNoPeer)
+		s.locked(func() { s.legs[side].drop(DropNoPeer) })
+		return
 	}
-	s.mu.Unlock()
-	if other == s {
-		if isRTCP(b) {
-			return
-		}
+	if other == s && len(b) >= rtpHeader {
 		b[ssrcOffset] ^= 0x80 // the party would drop packets with its own SSRC as a loop (RFC 3550 section 8.2)
 	}
-	if other != nil {
-		other.emit(b, &sender)
-	}
-}
-
-// origin holds the media formats of the party that sent a packet from a bridged session.
-type origin struct {
-	tones   Tones
-	format  sdp.Format
-	formats sdp.Formats
-}
-
-// emit sends a packet from a bridged session to this session's only party. The packet is treated as if it had arrived
-// on this session's unused side. The audio is transcoded if the two parties use different codecs.
-func (s *Session) emit(b []byte, sender *origin) {
-	if out, to, packet := s.admitBridged(b, sender); packet != nil && s.send(out, packet, to) != nil {
-		s.unsent(componentOf(out.side().Other(), isRTCP(packet)), len(packet))
-	}
-}
-
-// admitBridged processes a packet for emit, and returns what to send. The packet is nil if there is nothing to send.
-func (s *Session) admitBridged(b []byte, sender *origin) (out component, to netip.AddrPort, packet []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	side, rtcp := s.vacancy(), isRTCP(b)
-	from, party := &s.legs[side], &s.legs[side.Other()]
-	from.tones.Payload, from.remote.Mux = sender.tones.Payload, party.remote.Mux
-	from.remote.ClockRate = cmp.Or(sender.format.Codec.Clock(), party.remote.ClockRate)
-	if from.format != sender.format || from.tones.Inband != sender.tones.Inband {
-		from.format, from.remote.Formats, from.tones.Inband = sender.format, sender.formats, sender.tones.Inband
-		s.charge()
-	}
-	switch h := &s.packet.Header; {
-	case rtcp:
-	case parseRTP(&s.packet, b):
-		from.flow.rtp(h, len(b), max(from.remote.ClockRate, 1), s.relay.now())
-		if len(s.taps) > 0 {
-			s.tap(side, &s.packet, s.relay.now())
+	var out component
+	var to netip.AddrPort
+	other.locked(func() {
+		side = other.vacancy()
+		if from := &other.legs[side]; from.vacant && !other.ended && (from.plan.opaque || parseRTP(&other.packet, b)) {
+			out, to, b = other.forward(side, b, now)
 		}
-		if s.converts() {
-			s.convert(side, &s.packet, s.relay.now())
-			b = nil
-			break
-		}
-		b = s.convertDigits(side, b, &s.packet, s.relay.now())
-	default:
-		b = nil
+	})
+	if to.IsValid() && other.send(out, b, to) != nil {
+		other.unsent(componentOf(side, false), len(b))
 	}
-	if b == nil || s.ended {
-		return out, to, nil
-	}
-	return s.pass(side, b, rtcp)
-}
-
-// SendDigitAcross sends a digit to the party at the other end of the bridge, using that party's DTMF method. It returns
-// ErrDigit on failure.
-func (s *Session) SendDigitAcross(d Digit) error {
-	other := s.across()
-	if other == nil || !d.valid() {
-		return ErrDigit
-	}
-	other.mu.Lock()
-	defer other.mu.Unlock()
-	side := other.vacancy()
-	if t := &other.legs[side].tones; t.Take && len(t.taken) < maxDigits {
-		t.taken = append(t.taken, d)
-		other.raise(EventDigit, side)
-		return nil
-	}
-	return other.legs[side.Other()].tones.enqueue(d)
 }

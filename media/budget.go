@@ -36,7 +36,7 @@ func (r *Relay) HasFreeCPU() bool {
 }
 
 // AdmitsBridge reports whether the budget has room for bridging two parties with the given codecs. It reserves nothing:
-// the two sessions count against the budget only when audio crosses the bridge.
+// the two sessions count against the budget only once they are bridged.
 func (r *Relay) AdmitsBridge(a, b codec.ID) bool {
 	budget := r.cfg.Budget
 	if budget == nil || a == b || a == codec.None || b == codec.None || budget.Used()+2*(a.Cost()+b.Cost()) <= budget.Limit {
@@ -69,7 +69,7 @@ func (s *Session) charge() {
 	var cost time.Duration
 	for i := range s.legs {
 		if l := &s.legs[i]; s.converts() || l.playback != nil {
-			cost += l.format.Codec.Cost()
+			cost += l.agreed.audio.Codec.Cost()
 		}
 	}
 	if cost = max(cost, s.admitted); s.ended {

@@ -15,8 +15,6 @@ import (
 const (
 	// noisePayload is the static payload type of comfort noise (RFC 3389).
 	noisePayload = 13
-	// firstDynamic is the first dynamic payload type (RFC 3551 section 3).
-	firstDynamic = 96
 	// maxFaxEvents is the maximum number of fax tone events that a transcoder raises. A single event would not be
 	// enough, because it may come too early, before the call is answered.
 	maxFaxEvents = 8
@@ -30,15 +28,14 @@ const (
 // later SDP from a side omits the agreed codec, the side switches to the first codec in that SDP, unless the switch
 // would start transcoding.
 func (s *Session) Agree(codecs [2]codec.ID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for side, id := range codecs {
-		if l := &s.legs[side]; !l.vacant {
-			l.format = l.remote.Formats.Find(id)
+	s.change(func() {
+		for side, id := range codecs {
+			if l := &s.legs[side]; !l.vacant {
+				l.format = l.remote.Formats.Find(id)
+			}
 		}
-	}
-	s.admitted = 0
-	s.charge()
+		s.admitted = 0
+	})
 }
 
 // Format returns the audio format that the session sends to the caller or callee. It returns the zero Format if no
@@ -46,6 +43,9 @@ func (s *Session) Agree(codecs [2]codec.ID) {
 func (s *Session) Format(side Side) sdp.Format {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if l := &s.legs[side]; l.vacant {
+		return l.agreed.audio
+	}
 	return s.legs[side].format
 }
 
@@ -56,12 +56,8 @@ func (s *Session) Transcodes() bool {
 	return s.converts()
 }
 
-// converts reports whether the session has to transcode the audio between its two sides. The caller holds s.mu.
-func (s *Session) converts() bool {
-	a, b := &s.legs[A], &s.legs[B]
-	return (a.format.Codec != b.format.Codec || a.tones.Inband != b.tones.Inband) &&
-		a.format.Codec != codec.None && b.format.Codec != codec.None && !a.remote.Opaque && !b.remote.Opaque
-}
+// converts reports whether the session decodes the audio of either side. The caller holds s.mu.
+func (s *Session) converts() bool { return s.legs[A].plan.decodes() || s.legs[B].plan.decodes() }
 
 // converter transcodes the audio from one side to the other. The code that receives packets only puts them into the
 // converter's jitter buffer. A separate goroutine decodes, encodes and sends one packet per packet time, so that
@@ -85,7 +81,6 @@ type converter struct {
 	detector dtmf.Detector
 	fax      bool // a fax tone is sounding
 	faxes    int  // how often EventFax has been raised
-	key      dtmf.Generator
 	out      *packetizer
 }
 
@@ -93,6 +88,9 @@ func newConverter(from, to sdp.Format) *converter {
 	c := &converter{from: from, to: to, rate: codec.NarrowRate, current: from.Codec, buffer: jitterBuffer{clock: from.Codec.Clock()}}
 	if from.Codec.Wide() && to.Codec.Wide() {
 		c.rate = codec.WideRate
+	}
+	if from.Codec == codec.Opus {
+		c.buffer.lookahead = from.PacketTime()
 	}
 	return c
 }
@@ -105,6 +103,11 @@ func (c *converter) prepare() {
 	}
 }
 
+// joins reports whether c is the current converter between two legs. The caller holds the session's lock.
+func (c *converter) joins(from, to *leg) bool {
+	return c != nil && from.converter == c && c.from == from.agreed.audio && c.to == to.agreed.audio && from.plan.decodes()
+}
+
 // convert takes a received RTP packet for transcoding. s.mu must be held.
 func (s *Session) convert(side Side, p *rtp.Packet, now time.Duration) {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
@@ -113,20 +116,12 @@ func (s *Session) convert(side Side, p *rtp.Packet, now time.Duration) {
 		return
 	}
 	c := from.converter
-	if c == nil || c.from != from.format || c.to != peer.format {
-		c = newConverter(from.format, peer.format)
-		from.converter, peer.splice.on = c, true
+	if !c.joins(from, peer) {
+		c = newConverter(from.agreed.audio, peer.agreed.audio)
+		from.converter = c
+		s.ownStream(side.Other())
 	}
-	if p.PayloadType >= firstDynamic && p.PayloadType != from.tones.Payload && from.remote.Formats.ByPayload(p.PayloadType).Codec == codec.None {
-		// The peer sends with the payload type from our SDP instead of the one from its own SDP (RFC 3264 section 6.1
-		// allows both).
-		if p.PayloadType = c.from.Payload; len(p.Payload) == eventBody && from.tones.Payload != 0 {
-			p.PayloadType = from.tones.Payload
-		}
-	}
-	if from.tones.takeDigit(p, c.buffer.clock, now) {
-		s.reportDigits(side, now)
-	} else if !c.buffer.push(p) {
+	if !c.buffer.push(p) {
 		from.drop(DropLate)
 	}
 	if c.heard = now; !c.running {
@@ -135,7 +130,7 @@ func (s *Session) convert(side Side, p *rtp.Packet, now time.Duration) {
 		// With SRTP, sealOwn replaces the SSRC.
 		first := rtp.Header{Marker: true, SSRC: p.SSRC, SequenceNumber: p.SequenceNumber}
 		first.Timestamp = uint32(uint64(p.Timestamp) * uint64(c.to.Codec.Clock()) / uint64(c.buffer.clock))
-		peer.splice.mapped = false
+		peer.sender.mapped = false
 		s.relay.players.Go(func() { s.contained(func() { c.run(s, side, first) }) })
 	}
 }
@@ -176,77 +171,74 @@ func (c *converter) step(s *Session, side Side) bool {
 	var over, inband bool
 	s.locked(func() {
 		now := s.relay.now()
-		if over = s.ended || from.converter != c || !s.converts() || c.idle(now, &peer.tones); over {
+		if over = s.ended || !c.joins(from, peer) || c.idle(now); over {
 			c.running, c.buffer.started, c.pcm = false, false, c.pcm[:0]
 			return
 		}
-		inband = from.tones.Payload == 0 || from.tones.Inband
-		if inband {
-			from.tones.heard(found.Key, found.Length)
+		if inband = from.plan.takesTones; inband {
+			s.heardTones(side, found, now)
 		}
-		s.reportDigits(side, now)
 		if found.Fax && !c.fax && c.faxes < maxFaxEvents {
 			c.faxes++
 			s.raise(EventFax, side)
 		}
 		c.fax = found.Fax
-		if t := &peer.tones; t.Payload == 0 && len(t.queue) > 0 && !c.key.Playing() {
-			c.key, t.queue = dtmf.NewGenerator(t.queue[0].Key, t.queue[0].Duration, c.rate), t.queue[1:]
-		}
 	})
 	if over {
 		return false
 	}
 
-	if inband && found.Tone { // the digit is sent when it is complete, so the receiver must not hear it now
+	if inband && found.Tone { // the receiver gets the key press from sendKeys or in the signalling
 		clear(pcm)
 	}
-	c.key.Play(pcm)
 	b := c.out.packet(pcm)
 	c.pcm = c.pcm[:copy(c.pcm, c.pcm[len(pcm):])]
 
 	s.sendOwn(side.Other(), &c.out.header, func() []byte {
-		if b = peer.tones.replace(b, &c.out.header, c.to.Codec.Clock()); peer.playback != nil || s.ended || from.converter != c {
-			b = nil
+		if peer.playing() || s.ended || from.converter != c {
+			return nil
 		}
-		if b != nil {
-			from.flow.counts.Relayed++
-			from.flow.counts.RelayedBytes += uint64(len(b))
-		}
+		from.flow.relayed(b)
 		return b
 	})
 	return true
 }
 
 // idle reports whether the converter has nothing left to send. The caller holds the session's lock.
-func (c *converter) idle(now time.Duration, to *tones) bool {
+func (c *converter) idle(now time.Duration) bool {
 	limit := idleAfter
 	if c.paused {
 		limit = idleInPause
 	}
-	return now-c.heard > limit && len(to.queue) == 0 && !to.active.remaining && !c.key.Playing()
+	return now-c.heard > limit
 }
 
 // decodeNext appends the next packet's audio to c.pcm, or a substitute if the packet is missing or malformed.
 func (c *converter) decodeNext(s *Session, from *leg) {
 	var due bool
+	var gap int
 	var id codec.ID
 	s.locked(func() {
-		due = c.buffer.pop(&c.packet)
-		id = from.remote.Formats.ByPayload(c.packet.kind).Codec
+		if due = c.buffer.pop(&c.packet); !due {
+			gap = c.buffer.peek(&c.packet)
+		}
+		id, _ = from.agreed.content(c.packet.kind)
 	})
 
 	before, payload := len(c.pcm), c.packet.payload
 	var err error
 	switch {
 	case !due:
+		if fec, ok := c.decoder().(codec.Corrector); ok && gap > 0 && id == c.current {
+			c.pcm = fec.Recover(c.pcm, payload, gap)
+		}
 	case c.packet.kind == noisePayload && len(payload) > 0: // the first byte is the level in -dBov
 		c.paused, c.noise = true, math.MaxInt16*math.Pow(10, -float64(max(payload[0]&0x7f, 20))/20)
 	case id.Clock() != c.from.Codec.Clock() || c.rate == codec.WideRate && !id.Wide():
 		err = codec.ErrPayload
 	default:
 		c.current, c.noise = id, 0
-		c.paused = id == codec.G729 && len(payload)%10 == 2 // ends with a silence descriptor (RFC 3551 section 4.5.6)
+		c.paused = id == codec.G729 && len(payload)%g729Frame == g729SID // ends with a silence descriptor (RFC 3551 section 4.5.6)
 		c.pcm, err = c.decoder().Decode(c.pcm, payload)
 	}
 	if len(c.pcm) == before {

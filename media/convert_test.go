@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/pion/rtp"
+	"github.com/thesyncim/gopus"
 
 	"tandem/media/codec"
 	"tandem/media/codec/speech"
-	"tandem/media/dtmf"
 	"tandem/media/sdp"
 )
 
@@ -63,7 +63,7 @@ func (p *peer) listen(f sdp.Format, talk func()) (pcm []int16, keys string) {
 	p.w.Helper()
 	done := make(chan struct{})
 	go func() { talk(); time.Sleep(time.Second); close(done) }()
-	decoder, events := f.Codec.NewDecoder(codec.NarrowRate), tones{Tones: Tones{Payload: f.Events}}
+	decoder, events := f.Codec.NewDecoder(codec.NarrowRate), map[uint32]bool{}
 	var last, packet rtp.Packet
 	for over := false; !over; {
 		select {
@@ -76,7 +76,11 @@ func (p *peer) listen(f sdp.Format, talk func()) (pcm []int16, keys string) {
 			if last.Version != 0 && packet.SequenceNumber != last.SequenceNumber+1 {
 				p.w.Errorf("packet %d follows %d", packet.SequenceNumber, last.SequenceNumber)
 			}
-			if last = packet; err == nil && !events.takeDigit(&packet, f.Codec.Clock(), 0) {
+			if last = packet; err == nil && f.Events != 0 && packet.PayloadType == f.Events {
+				if !events[packet.Timestamp] {
+					events[packet.Timestamp], keys = true, keys+string(digits[packet.Payload[0]])
+				}
+			} else if err == nil {
 				before := len(pcm)
 				pcm, err = decoder.Decode(pcm, packet.Payload)
 				if n := len(pcm) - before; packet.PayloadType != f.Payload || n != 8*int(f.Millis) {
@@ -87,9 +91,6 @@ func (p *peer) listen(f sdp.Format, talk func()) (pcm []int16, keys string) {
 				p.w.Error(err)
 			}
 		}
-	}
-	for _, d := range events.taken {
-		keys += string(d.Key)
 	}
 	return pcm, keys
 }
@@ -137,7 +138,7 @@ func TestTranscodePacketTimes(t *testing.T) {
 	for _, millis := range [][2]uint8{{10, 60}, {60, 10}, {30, 20}, {20, 30}} {
 		inBubble(t, func(w *world) {
 			s, a, b := w.call()
-			w.agree(s, codec.PCMU, codec.PCMA)
+			w.agree(s, codec.PCMU, codec.G722)
 			for side := range millis {
 				remote := s.State().Remote[side]
 				remote.Formats[0].Millis = millis[side]
@@ -154,7 +155,7 @@ func TestTranscodePacketTimes(t *testing.T) {
 func TestJitterBufferAdapts(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
-		w.agree(s, codec.PCMU, codec.PCMA)
+		w.agree(s, codec.PCMU, codec.G722)
 		var waiting [2]int
 		b.listen(s.Format(B), func() {
 			out, random := newPacketizer(s.Format(A), codec.NarrowRate), rand.New(rand.NewPCG(3, 4))
@@ -178,84 +179,40 @@ func TestJitterBufferAdapts(t *testing.T) {
 	})
 }
 
-// dial returns keys as in-band tones.
-func dial(keys string) (pcm []int16) {
-	for _, key := range []byte(keys) {
-		tone, g := make([]int16, 1600), dtmf.NewGenerator(key, 80*time.Millisecond, codec.NarrowRate)
-		g.Play(tone)
-		pcm = append(pcm, tone...)
-	}
-	return pcm
-}
-
-// keysIn returns the in-band digits in audio.
-func keysIn(pcm []int16) (keys string) {
-	d := dtmf.NewDetector(codec.NarrowRate)
-	for block := range slices.Chunk(pcm, 160) {
-		if key := d.Detect(block).Key; key != 0 {
-			keys += string(key)
-		}
-	}
-	return keys
-}
-
-// TestDigitsInEveryDirection sends keys as tones, events and INFO to a side that wants tones, events or INFO. Each key
-// must arrive once, and only in the wanted form.
-func TestDigitsInEveryDirection(t *testing.T) {
-	const keys = "1155#D"
-	for _, from := range []string{"tones", "events", "info"} {
-		for _, to := range []string{"tones", "events", "info"} {
-			if from == "info" && to == "info" {
-				continue // call control forwards the request
+// TestOpusErrorCorrection loses every tenth packet of a stream with and without in-band FEC.
+func TestOpusErrorCorrection(t *testing.T) {
+	said := speech.Synthetic(codec.NarrowRate, 6*time.Second)
+	var scores [2]float64
+	for i := range scores {
+		inBubble(t, func(w *world) {
+			s, a, b := w.call()
+			w.agree(s, codec.Opus, codec.PCMA)
+			e, err := gopus.NewEncoder(gopus.EncoderConfig{SampleRate: codec.NarrowRate, Channels: 1, Application: gopus.ApplicationVoIP})
+			if err != nil || e.SetFrameSize(160) != nil || e.SetBitrate(24000) != nil || e.SetPacketLoss(20) != nil || e.SetSignal(gopus.SignalVoice) != nil {
+				w.Fatal("cannot configure the encoder: ", err)
 			}
-			inBubble(t, func(w *world) {
-				var mu sync.Mutex
-				got := map[string]string{}
-				s := w.open(SessionConfig{Notify: func(e Event) {
-					mu.Lock()
-					defer mu.Unlock()
-					if e.Kind == EventDigit {
-						got["info"] += string(e.Digit.Key)
+			e.SetFEC(i == 1)
+			heard, _ := b.listen(s.Format(B), func() {
+				for n := range len(said) / 160 {
+					packet := append(typed(rtpPacket(7, uint16(n), uint32(n)*960), 111), make([]byte, 400)...)
+					if size, _ := e.EncodeInt16(said[n*160:][:160], packet[rtpHeader:]); n%10 != 5 {
+						a.conn.WriteTo(packet[:rtpHeader+size], net.UDPAddrFromAddrPort(s.Local(A)))
 					}
-				}})
-				a, b := w.peer(phone+":4000"), w.peer(carrier+":5000")
-				w.agree(s, codec.PCMU, codec.PCMA)
-				forms := map[string]Tones{"tones": {Inband: true}, "events": {Payload: 101}, "info": {}}
-				sender := forms[from]
-				sender.Take = to == "info"
-				s.SetTones(A, sender)
-				s.SetTones(B, forms[to])
-				heard, events := b.listen(s.Format(B), func() {
-					pcm := make([]int16, 2*codec.NarrowRate)
-					for i, key := range []byte(keys) {
-						switch from {
-						case "tones":
-							copy(pcm, dial(keys))
-						case "info":
-							if err := s.SendDigit(B, Digit{Key: key}); err != nil {
-								w.Error(err)
-							}
-						case "events":
-							a.raw(s.Local(A).Port(), eventPacket(uint16(i), uint32(i)*1600, byte(slices.Index([]byte(digits), key)), true, 640))
-						}
-					}
-					a.speak(s.Local(A).Port(), s.Format(A), pcm, network{})
-				})
-				mu.Lock()
-				defer mu.Unlock()
-				got["tones"], got["events"] = keysIn(heard), events
-				if got[to] != keys || len(got["tones"]+got["events"]+got["info"]) != len(keys) {
-					w.Errorf("%s to %s: got %q", from, to, got)
+					time.Sleep(20 * time.Millisecond)
 				}
 			})
-		}
+			scores[i] = speech.ScoreCall(said, heard)
+		})
+	}
+	if t.Logf("STOI %.3f without FEC, %.3f with FEC", scores[0], scores[1]); scores[1] < scores[0]+0.015 {
+		t.Error("FEC does not improve the audio")
 	}
 }
 
 func TestComfortNoiseAndSilence(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
-		w.agree(s, codec.PCMU, codec.PCMA)
+		w.agree(s, codec.G722, codec.PCMA)
 		noise, _ := (&rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: noisePayload}, Payload: []byte{40}}).Marshal()
 		heard, _ := b.listen(s.Format(B), func() { a.raw(s.Local(A).Port(), noise); time.Sleep(time.Minute) })
 		var energy float64
@@ -304,7 +261,7 @@ func TestBudget(t *testing.T) {
 // TestSpeechSurvivesJitterAndLoss sends speech with 60 ms of jitter and 3 % loss.
 func TestSpeechSurvivesJitterAndLoss(t *testing.T) {
 	said := speech.Synthetic(codec.NarrowRate, 6*time.Second)
-	for _, from := range []codec.ID{codec.PCMU, codec.G729, codec.Opus} {
+	for _, from := range []codec.ID{codec.G722, codec.G729, codec.Opus} {
 		var scores [2]float64
 		for i, over := range []network{{}, {jitter: 60 * time.Millisecond, loss: 0.03}} {
 			inBubble(t, func(w *world) {
@@ -364,6 +321,7 @@ func manualCall(codecs [2]codec.ID) (step func()) {
 			packets[side] = append(packets[side], slices.Clone(out.packet(pcm)))
 		}
 	}
+	s.replan()
 	for side := range s.legs {
 		c := newConverter(s.legs[side].format, s.legs[1-side].format)
 		c.running, s.legs[side].converter = true, c
@@ -375,7 +333,9 @@ func manualCall(codecs [2]codec.ID) (step func()) {
 			b := packets[side][n%50]
 			binary.BigEndian.PutUint32(b[4:], n*codecs[side].Clock()/50)
 			s.route(componentOf(Side(side), false), b, s.legs[side].remote.RTP, s.relay.now())
-			s.legs[side].converter.step(s, Side(side))
+			if c := s.legs[side].converter; c != nil {
+				c.step(s, Side(side))
+			}
 		}
 		n = (n + 1) % 50_000
 	}

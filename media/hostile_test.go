@@ -2,49 +2,48 @@ package media
 
 import (
 	"encoding/binary"
+	"math/rand/v2"
 	"testing"
 	"time"
-
-	"github.com/pion/rtp"
 
 	"tandem/media/codec"
 	"tandem/media/sdp"
 )
 
-// own sends a packet that the relay has encoded to side A, and returns its header.
-func (c *ciphers) own(ssrc uint32, sequence uint16) rtp.Header {
-	h, l := rtp.Header{Version: rtpVersion, SSRC: ssrc, SequenceNumber: sequence}, &c.session.legs[A]
-	b := buffer(rtpPacket(ssrc, sequence, 0))
-	l.splice.on = true
-	l.splice.number(b, &h)
-	if _, err := c.dec.DecryptRTP(nil, l.secure.sealOwn(b, &h), nil); err != nil {
-		c.t.Fatalf("the phone cannot decrypt: %v", err)
-	}
-	return h
-}
-
-// Music on hold uses up half of the sequence numbers in eleven minutes. The phone rejects a repeated index as a replay.
-func TestSRTPResumesAfterLongPlayback(t *testing.T) {
-	for _, played := range []uint16{50, 1<<15 - 1, 40000, 1<<16 - 5} {
-		c := secureCall(t, sdp.SuiteAES128SHA80)
-		for i := range uint16(10) {
-			c.hear(rtpPacket(7, 1000+i, 0), time.Second)
+// The phone rejects a repeated index as a replay. The source repeats, reorders and restarts its numbers, changes its
+// SSRC, is interrupted by long playbacks, and the call changes its node.
+func TestSRTPNeverRepeatsAnIndex(t *testing.T) {
+	for seed := range uint64(100) {
+		c, random := secureCall(t, sdp.SuiteAES128SHA80), rand.New(rand.NewPCG(seed, 0))
+		ssrc, sequence := uint32(7), uint16(random.Uint32())
+		for range 30 {
+			switch random.IntN(12) {
+			case 0:
+				sequence = uint16(random.Uint32())
+			case 1, 2, 3, 4:
+				ssrc = 1 + random.Uint32N(2*maxSources)
+			case 5:
+				c.session.Renumber(A, uint16(random.Uint32()))
+			case 6, 7:
+				c.session = takeOver(t, c.session)
+			case 8:
+				remote := c.session.State().Remote[A]
+				remote.Crypto.Theirs[0]++
+				if err := c.session.SetRemote(A, remote); err != nil {
+					t.Fatal(err)
+				}
+			default:
+				sequence -= uint16(random.IntN(maxStep))
+			}
+			var last []byte
+			for range maxStep + 2 {
+				sequence++
+				last = c.hear(rtpPacket(ssrc, sequence, 0), time.Second)
+			}
+			if last == nil {
+				t.Fatalf("seed %d: the phone hears nothing", seed)
+			}
 		}
-		c.own(8, 0)
-		c.session.legs[A].splice.last += played
-		for i := range uint16(10) {
-			c.hear(rtpPacket(7, 1010+i, 0), time.Second)
-		}
-	}
-}
-
-func TestOwnSRTPStreamNeverRepeatsAnIndex(t *testing.T) {
-	c := secureCall(t, sdp.SuiteAES128SHA80)
-	first := c.own(7, 1000)
-	c.session.legs[A].splice.last += 40000 // a playback has replaced the converter's packets
-	c.session.legs[A].splice.mapped = false
-	if second := c.own(7, 1001); first.SSRC == 7 || second.SSRC == first.SSRC || c.own(7, 1001).SSRC == second.SSRC {
-		t.Error("an SSRC was used again")
 	}
 }
 
@@ -52,13 +51,14 @@ func TestOwnSRTPStreamNeverRepeatsAnIndex(t *testing.T) {
 func TestPausesKeepTheSSRC(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
-		w.agree(s, codec.PCMU, codec.PCMA)
+		w.agree(s, codec.GSM, codec.PCMA)
 		remote := s.State().Remote[A]
 		remote.Crypto = secureCall(w.T, sdp.SuiteAES128SHA80).crypto
 		w.setRemote(s, A, remote)
 		sources := map[uint32]bool{}
 		for range 3 {
 			b.speak(s.Local(B).Port(), s.Format(B), sine(450, 40*time.Millisecond), network{})
+			s.Play(A, Playback{Sound: Tone(), Start: time.Now(), End: time.Now().Add(100 * time.Millisecond)})
 			for time.Sleep(2 * idleAfter); len(a.conn.queue) > 0; {
 				sources[binary.BigEndian.Uint32(a.next()[8:])] = true
 			}

@@ -25,12 +25,13 @@ const (
 // whenever a packet comes too late, and shrinks when all packets of a window have come early. Positions and lengths
 // are in RTP timestamp units.
 type jitterBuffer struct {
-	clock   uint32
-	started bool
-	ssrc    uint32
-	next    uint32     // the position of the audio that is played next
-	played  uint32     // the position of the newest packet that has been played
-	packets []buffered // sorted by position; the elements beyond the length keep their memory
+	clock     uint32
+	lookahead time.Duration // extra delay, so that the packet after a lost packet arrives in time to repair the loss
+	started   bool
+	ssrc      uint32
+	next      uint32     // the position of the audio that is played next
+	played    uint32     // the position of the newest packet that has been played
+	packets   []buffered // sorted by position; the elements beyond the length keep their memory
 
 	seen     int   // number of packets in the current window
 	earliest int32 // how early the slowest packet of the window came
@@ -50,15 +51,15 @@ func (j *jitterBuffer) ticks(d time.Duration) int32 {
 // push stores a copy of a packet. It returns false if the packet is a duplicate, or comes after later packets have been
 // played, or if the buffer is full.
 func (j *jitterBuffer) push(p *rtp.Packet) bool {
-	margin, early := j.ticks(jitterMargin), int32(p.Timestamp-j.next)
+	margin, early := j.ticks(jitterMargin+j.lookahead), int32(p.Timestamp-j.next)
 	if !j.started || p.SSRC != j.ssrc || early > j.ticks(longestJump) || early < -j.ticks(longestJump) {
 		next := p.Timestamp - uint32(margin)
-		*j = jitterBuffer{clock: j.clock, started: true, ssrc: p.SSRC, next: next, played: next - 1, packets: j.packets[:0]}
+		*j = jitterBuffer{clock: j.clock, lookahead: j.lookahead, started: true, ssrc: p.SSRC, next: next, played: next - 1, packets: j.packets[:0]}
 		early = margin
 	}
 	if int32(p.Timestamp-j.played) <= 0 {
 		if p.Timestamp != j.played && early > -j.ticks(longestJitter) && j.seen > 0 {
-			j.next -= uint32(margin) // reordering exceeds the delay, so wait longer from now on
+			j.next -= uint32(j.ticks(jitterMargin)) // reordering exceeds the delay, so wait longer from now on
 			j.seen = 0
 		}
 		return false
@@ -81,7 +82,7 @@ func (j *jitterBuffer) measure(early int32) {
 		j.earliest = early
 	}
 	if j.seen++; j.seen == jitterWindow {
-		j.skip(j.earliest - j.ticks(jitterMargin))
+		j.skip(j.earliest - j.ticks(jitterMargin+j.lookahead))
 	} else if excess := early - j.ticks(longestJitter); excess > 0 {
 		j.skip(excess)
 	}
@@ -116,6 +117,17 @@ func (j *jitterBuffer) pop(p *buffered) bool {
 	j.removeFirst(memory)
 	j.next, j.played = p.stamp, p.stamp
 	return true
+}
+
+// peek copies the oldest packet to p, and returns the length of the audio that is missing before it. It returns 0 if the
+// buffer is empty.
+func (j *jitterBuffer) peek(p *buffered) (gap int) {
+	if len(j.packets) == 0 {
+		return 0
+	}
+	first := &j.packets[0]
+	*p = buffered{first.stamp, first.kind, append(p.payload[:0], first.payload...)}
+	return int(int32(first.stamp - j.next))
 }
 
 // advance moves the playback position forward by the length of the audio that has been decoded or concealed.

@@ -1,8 +1,7 @@
 // Package media owns the voice path: RTP and RTCP relay sessions, their ports, and RTP source validation.
 //
-// It never parses SIP (bodies are passed as bytes), never decides what a call may do or cost, and never looks at the
-// payload that it relays. It decodes the audio only if the two sides have agreed on different codecs (see
-// [Session.Agree]).
+// It never parses SIP (bodies are passed as bytes), and never decides what a call may do or cost. It changes packets only
+// if the formats of the two sides differ (see plan.go).
 //
 // A node creates one [Relay] for each service address. Each stream of a call is one [Session] with two sides, A (the
 // caller) and B (the callee), each with a local pair of ports. A call uses the package like this:

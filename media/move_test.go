@@ -1,7 +1,6 @@
 package media
 
 import (
-	"encoding/binary"
 	"maps"
 	"math/rand/v2"
 	"net/netip"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	"tandem/media/sdp"
-
-	"github.com/pion/rtp"
 )
 
 // takeOver returns the session that another node builds from the encoded state of s.
@@ -121,11 +118,11 @@ func TestEachKeyIsTakenOnce(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		got, want := map[byte]int{}, map[byte]int{}
 		s := bareCall(t, func(e Event) {
-			if e.Kind == EventDigit {
+			if e.Kind == EventInfo {
 				got[e.Digit.Key]++
 			}
 		})
-		s.SetTones(A, Tones{Payload: eventType, Take: true})
+		s.SetTones(B, Tones{Info: true})
 		var packets [][]byte
 		for key := range uint16(10) {
 			code, sure := byte(random.IntN(3)), uint16(random.IntN(7))
@@ -148,32 +145,9 @@ func TestEachKeyIsTakenOnce(t *testing.T) {
 		for _, b := range packets {
 			s.route(componentOf(A, false), buffer(b), fromPhone, time.Second)
 		}
-		s.checkSilence(2 * time.Second)
+		s.tick(2 * time.Second)
 		if s.tell(); !maps.Equal(got, want) {
 			t.Fatalf("seed %d: got the keys %v, want %v", seed, got, want)
 		}
-	}
-}
-
-// TestEachKeyIsSentOnce sends two equal keys in a stream whose packets are all repeated a little later.
-func TestEachKeyIsSentOnce(t *testing.T) {
-	s := bareCall(t, nil)
-	for range 2 {
-		if err := s.SendDigit(B, Digit{Key: '7', Duration: 100 * time.Millisecond}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	lengths := map[uint32]uint16{}
-	for i := range uint16(40) {
-		for _, n := range []uint16{i, i - min(i, 7)} {
-			var p rtp.Packet
-			_, _, out := s.route(componentOf(A, false), buffer(rtpPacket(7, 100+n, uint32(n)*160)), fromPhone, time.Second)
-			if parseRTP(&p, out) && p.PayloadType == eventType && p.Payload[1]&0x80 != 0 {
-				lengths[p.Timestamp] = binary.BigEndian.Uint16(p.Payload[2:])
-			}
-		}
-	}
-	if want := map[uint32]uint16{0: 800, 1280: 800}; !maps.Equal(lengths, want) {
-		t.Errorf("events by timestamp: %v, want %v", lengths, want)
 	}
 }

@@ -83,7 +83,7 @@ func (o *offload) wanted() (peers [2]netip.AddrPort) {
 	s := o.session
 	a, b := &s.legs[A], &s.legs[B]
 	simple := func(l *leg) bool {
-		return l.rtp.peer.IsValid() && l.known && l.secure == nil && l.ring == nil && !l.remote.Opaque
+		return l.rtp.peer.IsValid() && l.known && l.plan.kernel && l.ring == nil
 	}
 	// Do not let the kernel forward the call's RTP until a packet has arrived. After a node failover, only a received
 	// packet proves that the service address has moved to this host.
@@ -91,7 +91,7 @@ func (o *offload) wanted() (peers [2]netip.AddrPort) {
 	if s.via[A].Load() != nil || s.via[B].Load() != nil {
 		return peers
 	}
-	if !simple(a) || !simple(b) || !heard || s.ended || len(s.taps) > 0 || s.converts() || s.relay.offloader.left.Load() {
+	if !simple(a) || !simple(b) || !heard || s.ended || len(s.taps) > 0 || s.relay.offloader.left.Load() {
 		return peers
 	}
 	return [2]netip.AddrPort{a.rtp.peer, b.rtp.peer}
@@ -101,18 +101,16 @@ func (o *offload) wanted() (peers [2]netip.AddrPort) {
 // Session.route). It assumes that the packet has the same SSRC and payload type as the previous packet.
 func (s *Session) forwardsOnly(side Side) bool {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
-	c, numbers, payload := &from.flow.counts, &peer.splice, from.flow.counts.PayloadType
+	c, numbers, payload := &from.flow.counts, &peer.sender, from.flow.counts.PayloadType
 	switch {
 	case c.Packets == 0 || from.withheld || !peer.reachable() || peer.playback != nil:
 		return false
 	case payload >= 64 && payload <= 95: // with the marker bit, the next packet would be RTCP (see isRTCP)
 		return false
-	case from.tones.pressed.held || from.tones.Payload != 0 && payload == from.tones.Payload: // the side is sending a digit
-		return false
-	case len(peer.tones.queue) > 0 || peer.tones.active.remaining || peer.tones.replaced.valid: // we are inserting a digit
+	case from.holdsKey() || peer.keysOut.sending || !keepsType(&from.agreed, &peer.agreed, payload):
 		return false
 	}
-	return numbers.mapped && numbers.source == c.SSRC && (!numbers.on || numbers.last == from.flow.highest+numbers.offset)
+	return numbers.mapped && numbers.source == c.SSRC && (!numbers.own || numbers.last == from.flow.highest+numbers.offset)
 }
 
 // start hands the forwarding of the session's RTP streams to the kernel, where possible. If the kernel's session table
@@ -130,13 +128,13 @@ func (o *offload) start() {
 		if o.kernel == nil || !s.forwardsOnly(Side(side)) {
 			continue
 		}
-		f, numbers := &s.legs[side].flow, &s.legs[Side(side).Other()].splice
+		f, numbers := &s.legs[side].flow, &s.legs[Side(side).Other()].sender
 		state := kernel.State{
-			Epoch: s.relay.offloader.epoch, Until: o.until, ClockRate: s.legs[side].remote.ClockRate,
+			Epoch: s.relay.offloader.epoch, Until: o.until, ClockRate: s.legs[side].agreed.clock,
 			SSRC: f.counts.SSRC, PayloadType: f.counts.PayloadType, Offset: numbers.offset, MaxStep: maxDropout - 1,
 			Highest: f.cycles + uint32(f.highest), Timestamp: f.timestamp, Transit: f.transit, Jitter: f.jitter, MaxJitter: f.maxJitter,
 		}
-		if numbers.on {
+		if numbers.own {
 			state.MaxStep = maxStep
 		}
 		o.kernel.Start(side, state)
@@ -162,7 +160,9 @@ func (o *offload) stop() {
 		f.timestamp, f.transit, f.jitter, f.maxJitter = k.Timestamp, k.Transit, k.Jitter, k.MaxJitter
 		c.Packets, c.Bytes = c.Packets+k.Packets, c.Bytes+k.Bytes
 		c.Relayed, c.RelayedBytes = c.Relayed+k.Packets, c.RelayedBytes+k.Bytes
-		o.session.legs[Side(side).Other()].splice.last = f.highest + k.Offset
+		t := &o.session.legs[Side(side).Other()].sender
+		t.last, t.stamp, t.stampAt = f.highest+k.Offset, k.Timestamp, k.Last
+		t.packets, t.octets = t.packets+uint32(k.Packets), t.octets+uint32(k.Bytes-rtpHeader*k.Packets)
 		o.packets, o.last[side] = o.packets+k.Packets, k.Last
 	}
 }

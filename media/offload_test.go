@@ -235,8 +235,8 @@ func (w *world) converse(r *rand.Rand) (heard []datagram, stats Stats) {
 	s, a, b := w.call()
 	parties, unknown := [2]*peer{a, b}, w.peer(phone+":4002")
 	a.seq = 65000
-	s.SetTones(A, Tones{Payload: 101, Take: r.IntN(2) == 0})
-	s.SetTones(B, Tones{Payload: 96})
+	s.SetTones(A, Tones{Payload: 101})
+	s.SetTones(B, Tones{Payload: 96, Info: r.IntN(2) == 0})
 	for range 3000 {
 		time.Sleep(time.Duration(r.IntN(20e6)))
 		side := Side(r.IntN(2))
@@ -262,7 +262,7 @@ func (w *world) converse(r *rand.Rand) (heard []datagram, stats Stats) {
 		case 8:
 			packet = append(packet, make([]byte, r.IntN(3000))...)
 		case 9:
-			if r.IntN(4) == 0 && s.SendDigit(side, Digit{Key: '5'}) != nil {
+			if r.IntN(4) == 0 && s.SendDigit(A, Digit{Key: '5'}) != nil {
 				w.Error("cannot send a digit")
 			}
 		}

@@ -2,7 +2,6 @@ package media
 
 import (
 	"math/rand/v2"
-	"net/netip"
 	"time"
 
 	"tandem/media/codec"
@@ -31,18 +30,28 @@ func (s *Session) Play(to Side, p Playback) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.legs[to].playback = next; next != nil {
-		s.legs[to].splice.on = true
+		s.ownStream(to)
 		s.relay.players.Go(func() { s.contained(func() { s.play(to, next) }) })
 	}
 	s.charge()
 }
 
-// play sends a playback as a separate RTP stream. It picks a new SSRC each time, also after a node failover, because
-// SRTP must never use a packet index twice.
+// play sends a playback as a source of its own. It pauses while the side has no codec that we can encode, as happens
+// between an offer of a new codec and its answer.
 func (s *Session) play(to Side, p *Playback) {
-	for changed := true; changed; {
-		format := s.Format(to)
-		changed = format.Codec != codec.None && s.playIn(format, to, p, rand.Uint32())
+	for more := true; more; {
+		var format sdp.Format
+		s.locked(func() { format, more = s.legs[to].agreed.audio, s.legs[to].playback == p && !s.ended })
+		if format.Codec != codec.None {
+			more = more && s.playIn(format, to, p, rand.Uint32())
+			continue
+		}
+		select {
+		case <-s.relay.closing:
+			more = false
+		case now := <-time.After(streamPtime):
+			more = more && now.Before(p.End)
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,12 +74,12 @@ func (s *Session) playIn(format sdp.Format, to Side, p *Playback, ssrc uint32) b
 			if time.Duration(frame)*format.PacketTime() >= p.End.Sub(p.Start) {
 				return false
 			}
-			out.header.SSRC, out.header.SequenceNumber, out.header.Timestamp = ssrc, uint16(frame), uint32(frame)*out.ticks
+			out.header = rtp.Header{SSRC: ssrc, SequenceNumber: uint16(frame), Timestamp: uint32(frame) * out.ticks}
 			b := out.packet(p.Sound.appendSamples(pcm, frame*out.samples, out.samples))
 			var over, changed bool
 			s.sendOwn(to, &out.header, func() []byte {
 				l := &s.legs[to]
-				if over, changed = l.playback != p || s.ended, l.format != format; over || changed {
+				if over, changed = l.playback != p || s.ended, l.agreed.audio != format; over || changed {
 					return nil
 				}
 				return b
@@ -113,25 +122,5 @@ func (p *packetizer) packet(pcm []int16) []byte {
 	return p.encoder.Encode(p.buffer, pcm)
 }
 
-// sendOwn sends a packet that the relay has encoded, unless the side does not want audio. The function packet runs
-// while s.mu is held, and returns the packet or nil.
-func (s *Session) sendOwn(side Side, h *rtp.Header, packet func() []byte) {
-	var b []byte
-	var to netip.AddrPort
-	s.locked(func() {
-		l := &s.legs[side]
-		b, to = packet(), l.rtp.target()
-		switch direction := l.remote.Direction; {
-		case b == nil:
-		case !l.reachable() || !to.IsValid() || direction == sdp.SendOnly || direction == sdp.Inactive:
-			b = nil
-		default:
-			if l.splice.number(b, h); l.secure != nil {
-				b = l.secure.sealOwn(b, h)
-			}
-		}
-	})
-	if b != nil {
-		_ = s.send(componentOf(side, false), b, to) // an error is just packet loss
-	}
-}
+// playing reports whether the party hears a playback instead of the other side.
+func (l *leg) playing() bool { return l.playback != nil && l.agreed.audio.Codec != codec.None }

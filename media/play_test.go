@@ -80,7 +80,7 @@ func TestBridge(t *testing.T) {
 		if a.raw(one.Local(B).Port(), eventPacket(7, 0, 5, true, 160)); b.next()[1]&0x7f != 96 {
 			w.Error("a digit has kept the payload type of its sender")
 		}
-		if err := two.SendDigitAcross(Digit{Key: '7'}); err != nil {
+		if err := two.SendDigit(A, Digit{Key: '7'}); err != nil {
 			w.Error(err)
 		}
 		if b.rtp(two.Local(B).Port(), 1); a.next()[rtpHeader] != 7 {

@@ -359,6 +359,7 @@ func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session
 		err = r.attach(s, r.cfg.IP, func(l link) { s.link.Store(&l) })
 	}
 	if err != nil {
+		s.change(func() { s.ended = true }) // returns the CPU budget
 		err = errors.Join(err, s.closeSockets())
 		r.release(ports)
 		return nil, err
@@ -366,9 +367,6 @@ func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session
 	r.mu.Lock()
 	r.sessions[s] = struct{}{}
 	r.mu.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.charge() // a call that is taken over is never rejected, even if it exceeds the budget
 	return s, nil
 }
 
@@ -405,7 +403,7 @@ func (r *Relay) forget(s *Session) {
 	delete(r.sessions, s)
 	if r.bridges[s.id].session == s {
 		delete(r.bridges, s.id)
-		s.bridged.Store(nil)
+		s.setBridged(nil)
 	}
 	s.counts(&r.past)
 }

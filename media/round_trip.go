@@ -21,8 +21,8 @@ const reportClock = 1 << 16
 // maxRoundTrip is the longest plausible round-trip delay. A longer result comes from a faulty report and is ignored.
 const maxRoundTrip = 10 * reportClock
 
-// roundTrip measures the round-trip delay between the relay and one side (RFC 3550 section 6.4.1). The relay sends no
-// RTCP reports of its own, but records when it forwards a sender report to the side. The side's next report identifies
+// roundTrip measures the round-trip delay between the relay and one side (RFC 3550 section 6.4.1). The relay
+// records when it sends or forwards a sender report to the side. The side's next report identifies
 // that sender report (LSR) and states the delay since its arrival (DLSR). The round trip is the elapsed time minus
 // DLSR. Times are in units of reportClock.
 type roundTrip struct {

@@ -56,6 +56,7 @@ func TestRelayDoesNotAllocate(t *testing.T) {
 		s, relay := router(t)
 		if renumber {
 			s.Renumber(B, 1000)
+			delete(packets, "RTCP") // the relay now sends its own reports
 		}
 		// The packet layouts alternate, to detect a header that frees its memory after a simpler packet.
 		allocs := testing.AllocsPerRun(100, func() {

@@ -46,14 +46,16 @@ type EventKind uint8
 
 // The kinds of event.
 const (
-	EventLearned   EventKind = iota // a peer's source was locked, so State must be replicated again
-	EventAnySource                  // Side's source was accepted unverified (SourceAny); once per session
-	EventSilent                     // no RTP from Side for Timeout.Alarm
-	EventTimeout                    // no RTP from Side for Timeout.End
-	EventDigit                      // Side has pressed a key, see Tones.Take
-	EventFax                        // Side sends a fax tone in a transcoded call
-	EventFailed                     // processing the media has panicked, so the call must end
-	eventKinds                      // number of kinds
+	EventLearned    EventKind = iota // a peer's source was locked, so State must be replicated again
+	EventAnySource                   // Side's source was accepted unverified (SourceAny); once per session
+	EventSilent                      // no RTP from Side for Timeout.Alarm
+	EventTimeout                     // no RTP from Side for Timeout.End
+	EventDigit                       // Side has pressed a key, see Tones.Menu
+	EventFax                         // Side sends a fax tone in a transcoded call
+	EventFailed                      // processing the media has panicked, so the call must end
+	EventInfo                        // Side must be sent a key press in the signalling
+	EventRenumbered                  // the relay has begun to number the packets to Side itself
+	eventKinds                       // number of kinds
 )
 
 // Event notifies call control of something that happened in a media session.
@@ -61,7 +63,7 @@ type Event struct {
 	Kind  EventKind
 	Side  Side
 	Since time.Time // when the silence began; set for EventSilent and EventTimeout
-	Digit Digit     // the key that was pressed; set for EventDigit
+	Digit Digit     // the key that was pressed; set for EventDigit and EventInfo
 }
 
 // Remote describes the media of one side, according to its SDP and its signalling.
@@ -77,9 +79,11 @@ type Remote struct {
 	Crypto     Crypto         // keys if the relay terminates SRTP; zero: none
 	Opaque     bool           // the datagrams are not RTP (T.38 over UDPTL) and are not parsed
 	Formats    sdp.Formats    // the side's formats that can be transcoded
+	Parameters sdp.Parameters // zero for a stream whose payload types need no mapping
 }
 
-// RemoteOf converts a stream of an SDP to an argument for [Session.SetRemote]. The caller must fill in Source and Crypto.
+// RemoteOf converts a stream of an SDP to an argument for [Session.SetRemote]. The caller must fill in Source, Crypto
+// and Parameters.
 func RemoteOf(m sdp.Media, signalling netip.Addr) Remote {
 	return Remote{
 		RTP: m.RTP, RTCP: m.RTCP, Mux: m.Mux, Signalling: signalling,
@@ -155,7 +159,8 @@ type Session struct {
 	others  []*otherLink
 	closed  bool
 
-	bridged atomic.Pointer[Session] // the session at the other end of the bridge, if any
+	bridged atomic.Pointer[Session]   // the session at the other end of the bridge, if any
+	party   atomic.Pointer[legFormat] // the format of the only party, for the bridged session; nil if no side is vacant
 
 	mu        sessionLock // guards the fields below; never held during I/O
 	policy    Timeout
@@ -163,7 +168,7 @@ type Session struct {
 	packet    rtp.Packet // the RTP packet that is being relayed; reused, so that parsing does not allocate
 	taps      []*record.Tap
 	anySource bool
-	raised    [2]uint8      // for each side, a bit mask of the event kinds to be reported
+	raised    [2]uint16     // for each side, a bit mask of the event kinds to be reported
 	queued    bool          // the session is in Relay.eventful
 	ended     bool          // the session is closed and relays nothing
 	inherited bool          // the session was taken over from another node
@@ -182,12 +187,16 @@ type leg struct {
 	ring      *ring   // loop detection; nil if a loop is impossible
 	secure    *secure // nil: plain RTP
 	flow      flow
-	tones     tones
+	keys      *keysIn // nil until it is needed
+	keysOut   keysOut
 	awaited   time.Duration // when we began to expect packets from the side
 	reported  uint8         // bit mask of the silence events that were already raised
 	withheld  bool          // the side is restricted until its address is verified; see Withhold
 	vacant    bool          // the side has no party; see Vacate
-	splice    splice
+	sender    sender
+	reporter  reporter
+	agreed    legFormat
+	plan      plan       // for the packets from this side
 	format    sdp.Format // the format in which the side is sent audio; zero until Agree
 	converter *converter // transcodes the side's audio for the other side; may be nil
 	playback  *Playback  // played instead of the other side's audio; may be nil
@@ -221,15 +230,16 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 	if err != nil {
 		return fmt.Errorf("side %s: %w", side, err)
 	}
-	now := s.relay.now()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := &s.legs[side]
-	if remote.Crypto != l.remote.Crypto { // unchanged keys keep their SRTP counters
-		if l.secure = secured; secured != nil {
-			secured.jump = s.inherited
-		}
-	}
+	s.change(func() {
+		s.legs[side].rekey(secured, s.inherited)
+		s.place(side, remote, rtp, rtcp, relayed)
+	})
+	return nil
+}
+
+// place stores a side's validated SDP, with the source validation for its addresses. The caller holds s.mu.
+func (s *Session) place(side Side, remote Remote, rtp, rtcp latch, relayed bool) {
+	l, now := &s.legs[side], s.relay.now()
 	if !l.known || !remote.held() && !remote.sameMedia(l.placed) {
 		rtp.succeed(&l.rtp)
 		rtcp.succeed(&l.rtcp)
@@ -238,17 +248,15 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 	}
 	if l.remote, l.known = remote, true; l.format.Codec != codec.None && !remote.Opaque {
 		peer, instead := &s.legs[side.Other()], remote.Formats[0]
-		if !peer.vacant && peer.format.Codec == l.format.Codec && peer.tones.Inband == l.tones.Inband {
+		if !peer.vacant && peer.format.Codec == l.format.Codec && peer.agreed.Inband == l.agreed.Inband {
 			instead = sdp.Format{} // only Agree may start transcoding, because the budget or a setting can forbid it
 		}
 		l.format = cmp.Or(remote.Formats.Find(l.format.Codec), instead)
-		s.charge()
 	}
 	s.watchRing()
 	for i := range s.legs {
 		s.legs[i].awaited, s.legs[i].reported = now, 0
 	}
-	return nil
 }
 
 // Stats returns the statistics of both directions. It also works after Close.
@@ -258,7 +266,7 @@ func (s *Session) Stats() Stats {
 	stats := Stats{AnySource: s.anySource}
 	for side := range s.legs {
 		l := &s.legs[side]
-		stats.From[side] = l.flow.report(s.relay.start, max(l.remote.ClockRate, 1))
+		stats.From[side] = l.flow.report(s.relay.start, max(l.agreed.clock, 1))
 	}
 	return stats
 }
@@ -302,6 +310,7 @@ func (s *Session) State() State {
 		state.Learned[side] = Learned{RTP: l.rtp.peer, RTCP: l.rtcp.peer, LeftRTP: l.rtp.left, LeftRTCP: l.rtcp.left}
 		if l.secure != nil {
 			state.Heard[side], state.Said[side] = l.secure.heard.Sources, l.secure.said.Sources
+			state.Renumbered[side] = l.sender.own
 		}
 	}
 	return state
@@ -317,12 +326,13 @@ func (s *Session) restore(state State) error {
 		if err := s.SetRemote(Side(side), remote); err != nil {
 			return err
 		}
-		s.locked(func() { // the sockets on another address may be receiving already
+		s.change(func() { // a call that is taken over is never rejected, even if it exceeds the budget
 			l := &s.legs[side]
 			l.format = remote.Formats.Find(state.Codec[side])
 			l.rtp.restore(state.Learned[side].RTP, state.Learned[side].LeftRTP, now)
 			l.rtcp.restore(state.Learned[side].RTCP, state.Learned[side].LeftRTCP, now)
 			if l.secure != nil {
+				l.sender.own = state.Renumbered[side]
 				l.secure.restore(state.Heard[side], state.Said[side])
 				s.raise(EventLearned, Side(side)) // store the state, so that the next owner starts above our SRTCP index
 			}

@@ -14,7 +14,7 @@ func (s *Session) route(at component, b []byte, src netip.AddrPort, now time.Dur
 	s.contained(func() {
 		if out, to, packet = s.admit(at, b, src, now); packet != nil && !to.IsValid() {
 			b, packet = packet, nil
-			s.cross(at.side(), b)
+			s.cross(at.side(), b, now)
 		}
 	})
 	return out, to, packet
@@ -27,7 +27,7 @@ func (s *Session) admit(at component, b []byte, src netip.AddrPort, now time.Dur
 	side := at.side()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	from, peer := &s.legs[side], &s.legs[side.Other()]
+	from := &s.legs[side]
 	if s.ended {
 		return 0, netip.AddrPort{}, nil
 	}
@@ -39,92 +39,28 @@ func (s *Session) admit(at component, b []byte, src netip.AddrPort, now time.Dur
 			return 0, netip.AddrPort{}, nil
 		}
 	}
-	rtcp := isRTCP(b)
-	if from.remote.Opaque && peer.remote.Opaque {
-		return s.routeOpaque(at, b, src, now)
-	}
-	if rtcp {
-		if !s.acceptRTCP(from, at, src, now) {
-			return from.drop(DropSource)
-		}
-		if from.ring != nil && from.ring.again(b, false, now) {
-			return from.drop(DropRing)
-		}
-		from.flow.counts.RTCP++
-		from.flow.heard = now
-		timeReports(b, &from.flow.roundTrip, &peer.flow.roundTrip, now)
-	} else {
-		h := &s.packet.Header
-		if at.rtcp() || !parseRTP(&s.packet, b) {
-			return from.drop(DropMalformed)
-		}
-		if !s.acceptRTP(from, side, src, h.SSRC, now) {
-			return from.drop(DropSource)
-		}
-		if from.ring != nil && from.ring.again(b, true, now) {
-			return from.drop(DropRing)
-		}
-		from.flow.rtp(h, len(b), from.remote.ClockRate, now)
-		if len(s.taps) > 0 {
-			s.tap(side, &s.packet, now)
-		}
-		if peer.playback != nil && peer.playback.Yields {
-			peer.playback = nil
-			s.charge()
-		}
-		if !peer.vacant && s.converts() {
-			s.convert(side, &s.packet, now)
-			return 0, netip.AddrPort{}, nil
-		}
-		if b = s.convertDigits(side, b, &s.packet, now); b == nil {
-			return 0, netip.AddrPort{}, nil
-		}
-	}
-	if peer.vacant {
-		return 0, netip.AddrPort{}, b
-	}
-	return s.pass(side, b, rtcp)
-}
-
-// convertDigits removes DTMF events from one party's RTP if the other party needs DTMF in a different format. It also
-// inserts digits that are waiting to be sent. It returns nil if the packet must not be forwarded.
-func (s *Session) convertDigits(side Side, b []byte, p *rtp.Packet, now time.Duration) []byte {
-	from, peer := &s.legs[side], &s.legs[side.Other()]
-	taken := from.tones.Take && from.tones.takeDigit(p, from.remote.ClockRate, now)
-	if from.tones.Take && from.tones.Inband && peer.vacant {
-		from.tones.listen(p, from.remote.Formats.ByPayload(p.PayloadType).Codec)
-	}
-	s.reportDigits(side, now)
-	if taken {
-		return nil
-	}
-	if from.tones.Payload != 0 && p.PayloadType == from.tones.Payload {
-		if peer.tones.Payload != 0 && peer.tones.Payload != p.PayloadType && len(p.Payload) == eventBody {
-			p.PayloadType = peer.tones.Payload // the sides have negotiated separately, as in a bridged call
-			rewriteRTP(b, &p.Header)
-		}
-		return b // do not overwrite the side's own digit with a queued digit
-	}
-	return peer.tones.replace(b, &p.Header, peer.remote.ClockRate)
-}
-
-// reportDigits handles the complete DTMF digits that one party has sent. It reports them with EventDigit or, in a
-// transcoded call, queues them to be sent to the other party. s.mu must be held.
-func (s *Session) reportDigits(side Side, now time.Duration) {
-	t := &s.legs[side].tones
-	if t.pressed.held && now-t.pressed.seen >= releaseAfter {
-		t.release()
+	opaque := from.plan.opaque
+	rtcp := !opaque && isRTCP(b)
+	var accepted bool
+	switch {
+	case rtcp:
+		accepted = s.acceptRTCP(from, at, src, now)
+	case at.rtcp(), !opaque && !parseRTP(&s.packet, b):
+		return from.drop(DropMalformed)
+	case opaque:
+		accepted = s.acceptRTP(from, side, src, 0, now)
+	default:
+		accepted = s.acceptRTP(from, side, src, s.packet.SSRC, now)
 	}
 	switch {
-	case len(t.taken) == 0:
-	case t.Take:
-		s.raise(EventDigit, side)
-	default:
-		for _, d := range t.taken {
-			s.legs[side.Other()].tones.push(d)
-		}
-		t.taken = t.taken[:0]
+	case !accepted:
+		return from.drop(DropSource)
+	case from.ring != nil && from.ring.again(b, !rtcp && !opaque, now):
+		return from.drop(DropRing)
+	case rtcp:
+		return s.forwardRTCP(side, b, now)
 	}
+	return s.forward(side, b, now)
 }
 
 // reachable reports whether media may be sent to a side.
@@ -132,62 +68,13 @@ func (l *leg) reachable() bool {
 	return l.known && !l.remote.held() && (!l.withheld || l.flow.heard != 0)
 }
 
-// pass prepares to forward a packet that was received from one side. It returns the outgoing socket, the destination
-// and the packet. For an RTP packet, s.packet must hold the packet's header.
-func (s *Session) pass(side Side, b []byte, rtcp bool) (out component, to netip.AddrPort, packet []byte) {
-	from, peer := &s.legs[side], &s.legs[side.Other()]
-	if from.withheld || !peer.reachable() || peer.playback != nil && !rtcp {
-		return from.drop(DropNoPeer)
+// seal encrypts a packet for a side, if the side uses SRTP. It returns nil on failure.
+func (s *Session) seal(to Side, b []byte, h *rtp.Header) []byte {
+	if s.legs[to].secure == nil {
+		return b
 	}
-	out, to = componentOf(side.Other(), rtcp && !(from.remote.Mux && peer.remote.Mux)), peer.rtp.target()
-	if out.rtcp() {
-		to = peer.rtcp.target()
-	}
-	if !to.IsValid() {
-		return from.drop(DropNoPeer)
-	}
-	if !rtcp {
-		if peer.secure != nil {
-			peer.secure.rejoin(&peer.splice, s.packet.SSRC)
-		}
-		peer.splice.number(b, &s.packet.Header)
-	}
-	if peer.secure != nil {
-		if b = s.seal(side.Other(), b); b == nil {
-			return from.drop(DropCrypto)
-		}
-	}
-	from.flow.counts.Relayed++
-	from.flow.counts.RelayedBytes += uint64(len(b))
-	return out, to, b
-}
-
-// routeOpaque is like route, for a stream that is not RTP. It validates the source but does not parse the packet.
-func (s *Session) routeOpaque(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
-	side := at.side()
-	from, peer := &s.legs[side], &s.legs[side.Other()]
-	if at.rtcp() {
-		return from.drop(DropMalformed)
-	}
-	if !s.acceptRTP(from, side, src, 0, now) {
-		return from.drop(DropSource)
-	}
-	if from.ring != nil && from.ring.again(b, false, now) {
-		return from.drop(DropRing)
-	}
-	if to = peer.rtp.target(); !to.IsValid() || from.withheld || peer.remote.held() || peer.withheld && peer.flow.heard == 0 {
-		return from.drop(DropNoPeer)
-	}
-	from.flow.last, from.flow.heard = now, now
-	from.flow.counts.Relayed++
-	from.flow.counts.RelayedBytes += uint64(len(b))
-	return componentOf(side.Other(), false), to, b
-}
-
-// seal encrypts an RTP packet that is being sent to the given side. It returns nil on failure.
-func (s *Session) seal(to Side, b []byte) []byte {
-	sealed, wrapped := s.legs[to].secure.seal(b, &s.packet.Header)
-	trimExtensions(&s.packet.Header)
+	sealed, wrapped := s.legs[to].secure.seal(b, h)
+	trimExtensions(h)
 	if sealed != nil && wrapped {
 		s.raise(EventLearned, to)
 	}

@@ -41,8 +41,8 @@ type secure struct {
 	said          counters // SRTP counters of the streams to the side
 	undecryptable int      // failed packets with an unknown SSRC; see maxUndecryptable
 	jump          bool     // a former owner may have used these keys, with unknown counters
-	own           position // the newest packet of the relay's own stream; not valid once a packet has been relayed
-	source        uint32   // the SSRC that own.ssrc replaces
+	ownSSRC       uint32   // the SSRC of all packets that the relay numbers itself
+	own           window   // the sequence numbers that were used with ownSSRC
 }
 
 // newSecure creates the SRTP contexts of a side. It returns nil for plain RTP.
@@ -53,13 +53,30 @@ func newSecure(c Crypto) (*secure, error) {
 	if !c.Suite.Valid() {
 		return nil, fmt.Errorf("srtp suite %d: %w", c.Suite, ErrState)
 	}
-	s := &secure{crypto: c}
+	s := &secure{crypto: c, ownSSRC: rand.Uint32()}
 	var err error
 	if s.in, err = newContext(c.Suite, c.Theirs); err != nil {
 		return nil, err
 	}
 	s.out, err = newContext(c.Suite, c.Ours)
 	return s, err
+}
+
+// rekey gives the leg new SRTP contexts, or none. A direction whose key is unchanged keeps its counters.
+func (l *leg) rekey(next *secure, inherited bool) {
+	old := l.secure
+	if l.secure = next; next == nil {
+		return
+	}
+	if next.jump = inherited; old == nil || old.crypto.Suite != next.crypto.Suite {
+		return
+	}
+	if old.crypto.Theirs == next.crypto.Theirs {
+		next.in, next.heard, next.undecryptable = old.in, old.heard, old.undecryptable
+	}
+	if old.crypto.Ours == next.crypto.Ours {
+		next.out, next.said, next.ownSSRC, next.own = old.out, old.said, old.ownSSRC, old.own
+	}
 }
 
 // newContext derives the session keys of one direction.
@@ -143,6 +160,9 @@ func (s *secure) mind(ssrc uint32, err error) {
 func (s *secure) seal(b []byte, h *rtp.Header) (sealed []byte, wrapped bool) {
 	if isRTCP(b) {
 		ssrc := rtcpSender(b)
+		if ssrc == s.ownSSRC {
+			return plainOf(s.out.EncryptRTCP(b, b, nil)), false
+		}
 		if _, used := s.out.Index(ssrc); s.jump && !used {
 			s.out.SetIndex(ssrc, indexJump)
 		}
@@ -154,6 +174,10 @@ func (s *secure) seal(b []byte, h *rtp.Header) (sealed []byte, wrapped bool) {
 		r.Index, _ = s.out.Index(ssrc)
 		return sealed, added
 	}
+	used := s.said.window(h)
+	if !used.take(h.SequenceNumber) {
+		return nil, false
+	}
 	if roc, ok := s.said.storedROC(h.SSRC, h.SequenceNumber); ok {
 		s.out.SetROC(h.SSRC, roc)
 	}
@@ -162,32 +186,22 @@ func (s *secure) seal(b []byte, h *rtp.Header) (sealed []byte, wrapped bool) {
 		return nil, false
 	}
 	roc, _ := s.out.ROC(h.SSRC)
-	return sealed, s.said.note(h.SSRC, roc, h.SequenceNumber)
+	wrapped = s.said.note(h.SSRC, roc, used.newest)
+	s.said.used[0] = used.bits
+	return sealed, wrapped
 }
 
-// sealOwn encrypts an RTP packet that the relay has encoded itself, such as a prompt or transcoded speech. Such a
-// stream gets a random SSRC, so its SRTP counters need not survive a failover. A new SSRC is chosen whenever the source
-// changes or the sequence numbers jump.
+// sealOwn encrypts an RTP packet that the relay has numbered itself. All such packets get one SSRC, because phones accept
+// only a few SSRCs for each key. Each node picks that SSRC at random, so two nodes never use the same packet index, even
+// if they send at the same time. It returns nil if the packet's index was used before.
 func (s *secure) sealOwn(b []byte, h *rtp.Header) []byte {
-	if step := h.SequenceNumber - s.own.last; !s.own.valid || h.SSRC != s.source || step == 0 || step > maxStep {
-		s.own, s.source = position{ssrc: rand.Uint32(), valid: true}, h.SSRC
+	if s.own.restartsAt(h.SequenceNumber) {
+		s.ownSSRC, s.own = rand.Uint32(), window{}
 	}
-	s.own.last, h.SSRC = h.SequenceNumber, s.own.ssrc
+	if !s.own.take(h.SequenceNumber) {
+		return nil
+	}
+	h.SSRC = s.ownSSRC
 	rewriteRTP(b, h)
 	return plainOf(s.out.EncryptRTP(b, b, h))
-}
-
-// rejoin adjusts the RTP sequence numbers when relayed audio resumes after the relay has played its own audio, such as
-// a prompt. SRTP treats a jump of half the sequence number range or more as a step back, and would then reuse old
-// packet indexes (RFC 3711 section 3.3.1). To avoid such a jump after a long prompt, numbering resumes just above the
-// number of the last relayed packet.
-func (s *secure) rejoin(p *splice, ssrc uint32) {
-	if !s.own.valid {
-		return
-	}
-	s.own.valid = false
-	if i := s.said.find(ssrc); i >= 0 && p.last-s.said.Sources[i].Sequence >= 1<<15-2*maxStep {
-		p.last = s.said.Sources[i].Sequence + maxStep // the stored number may belong to a reordered packet
-	}
-	p.mapped = false
 }

@@ -2,6 +2,7 @@ package media
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"net/netip"
@@ -299,6 +300,7 @@ func BenchmarkRouteSRTP(b *testing.B) {
 	packet := buffer(rtpPacket(1, 1, 1))
 	b.ReportAllocs()
 	for b.Loop() { // from the plain side: one encryption
+		binary.BigEndian.PutUint16(packet[2:], binary.BigEndian.Uint16(packet[2:])+1)
 		if _, _, sent := s.route(componentOf(B, false), packet, c.from[B], time.Second); sent == nil {
 			b.Fatal("dropped")
 		}

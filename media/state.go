@@ -20,9 +20,12 @@ const (
 const (
 	flagMux = 1 << iota
 	flagOpaque
-	flagLeft    // the stream's old addresses are encoded after its sources
-	flagFormats // the side's codec and formats are encoded after the addresses
-	flagLocal   // Remote.Local is encoded after the sources
+	flagLeft       // the stream's old addresses are encoded after its sources
+	flagFormats    // the side's codec and formats are encoded after the addresses
+	flagLocal      // Remote.Local is encoded after the sources
+	flagParameters // the side's parameters are encoded after the formats
+	flagRenumbered
+	flagsEnd
 )
 
 // State holds the data that another node needs to continue a session. It is replicated with the call. The zero State
@@ -34,6 +37,8 @@ type State struct {
 	Learned [2]Learned
 	Heard   [2]Sources // counters of the SRTP streams from each side
 	Said    [2]Sources // counters of the SRTP streams to each side
+
+	Renumbered [2]bool // the side's SRTP has the relay's own SSRC, so the counters in Said are out of date
 }
 
 // version returns the format version in which s must be encoded. A state with SRTP uses a different version.
@@ -70,22 +75,9 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 	b = append(b, version)
 	for side := range s.Port {
 		remote := s.Remote[side]
-		flags := byte(0)
-		if remote.Mux {
-			flags |= flagMux
-		}
-		if remote.Local.IsValid() {
-			flags |= flagLocal
-		}
-		if remote.Opaque {
-			flags |= flagOpaque
-		}
-		if s.Learned[side].hasLeft() {
-			flags |= flagLeft
-		}
-		if remote.Formats.Len() > 0 {
-			flags |= flagFormats
-		}
+		flags := flagIf(remote.Mux, flagMux) | flagIf(remote.Opaque, flagOpaque) | flagIf(remote.Local.IsValid(), flagLocal)
+		flags |= flagIf(s.Learned[side].hasLeft(), flagLeft) | flagIf(remote.Formats.Len() > 0, flagFormats)
+		flags |= flagIf(remote.Parameters != sdp.Parameters{}, flagParameters) | flagIf(s.Renumbered[side], flagRenumbered)
 		b = binary.BigEndian.AppendUint16(b, s.Port[side])
 		b = append(b, flags, byte(remote.Source), byte(remote.Direction))
 		b = binary.BigEndian.AppendUint32(b, remote.ClockRate)
@@ -105,11 +97,44 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 		if flags&flagFormats != 0 {
 			b = appendFormats(b, s.Codec[side], &remote.Formats)
 		}
+		if flags&flagParameters != 0 {
+			b = appendParameters(b, &remote.Parameters)
+		}
 		if version == secureStateVersion {
 			b = appendCrypto(b, &remote.Crypto, s.Heard[side], s.Said[side])
 		}
 	}
 	return b, nil
+}
+
+func flagIf(set bool, flag byte) byte {
+	if set {
+		return flag
+	}
+	return 0
+}
+
+// These flags share a byte with the number of dynamic payload types.
+const flagMode20, flagNoAnnexB = 0x80, 0x40
+
+func appendParameters(b []byte, p *sdp.Parameters) []byte {
+	b = append(b, p.Millis, p.MaxMillis, byte(p.Len())|flagIf(p.Mode20, flagMode20)|flagIf(p.NoAnnexB, flagNoAnnexB))
+	for _, entry := range p.Payloads[:p.Len()] {
+		b = binary.BigEndian.AppendUint16(append(b, entry.Type, entry.KHz), entry.Name)
+	}
+	return b
+}
+
+func (d *stateReader) parameters(p *sdp.Parameters) {
+	b := d.bytes(3)
+	*p = sdp.Parameters{Millis: b[0], MaxMillis: b[1], Mode20: b[2]&flagMode20 != 0, NoAnnexB: b[2]&flagNoAnnexB != 0}
+	n := int(b[2] &^ (flagMode20 | flagNoAnnexB))
+	for i := range min(n, len(p.Payloads)) {
+		b = d.bytes(4)
+		p.Payloads[i] = sdp.Payload{Type: b[0], KHz: b[1], Name: binary.BigEndian.Uint16(b[2:])}
+		d.bad = d.bad || b[0] >= 128
+	}
+	d.bad = d.bad || n != p.Len() || *p == sdp.Parameters{}
 }
 
 // appendFormats appends the agreed codec, the number of formats and the formats.
@@ -205,7 +230,7 @@ func (d *stateReader) state() (state State) {
 	for side := range state.Port {
 		state.Port[side] = binary.BigEndian.Uint16(d.bytes(2))
 		flags := [3]byte(d.bytes(3))
-		if flags[0]&^(flagMux|flagOpaque|flagLeft|flagFormats|flagLocal) != 0 || Source(flags[1]) > SourceAny || sdp.Direction(flags[2]) > sdp.Inactive {
+		if flags[0] >= flagsEnd || Source(flags[1]) > SourceAny || sdp.Direction(flags[2]) > sdp.Inactive {
 			d.bad = true
 		}
 		remote := &state.Remote[side]
@@ -233,6 +258,10 @@ func (d *stateReader) state() (state State) {
 		if flags[0]&flagFormats != 0 {
 			state.Codec[side] = d.formats(&remote.Formats)
 		}
+		if flags[0]&flagParameters != 0 {
+			d.parameters(&remote.Parameters)
+		}
+		state.Renumbered[side] = flags[0]&flagRenumbered != 0
 		if version == secureStateVersion {
 			d.crypto(&remote.Crypto, &state.Heard[side], &state.Said[side])
 		}

@@ -112,6 +112,12 @@ func (f *flow) rtp(h *rtp.Header, size int, clock uint32, now time.Duration) {
 	c.PayloadType = h.PayloadType
 }
 
+// relayed counts a packet that is sent to the other side.
+func (f *flow) relayed(b []byte) {
+	f.counts.Relayed++
+	f.counts.RelayedBytes += uint64(len(b))
+}
+
 // begin starts counting a new series of sequence numbers, like init_seq in RFC 3550 appendix A.1.
 func (f *flow) begin(h *rtp.Header) {
 	f.lostBefore = f.lost()

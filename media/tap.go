@@ -1,7 +1,6 @@
 package media
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -25,18 +24,9 @@ func (s *Session) Tap(t *record.Tap) {
 }
 
 // tap passes an accepted RTP packet to the taps, and removes the taps that have been closed. The caller holds s.mu.
-func (s *Session) tap(side Side, p *rtp.Packet, now time.Duration) {
-	from, peer := &s.legs[side], &s.legs[side.Other()]
-	id := from.remote.Formats.ByPayload(p.PayloadType).Codec
-	if !s.converts() && !from.vacant { // a sender uses the payload types from the receiver's SDP (RFC 3264 section 5.1)
-		id = cmp.Or(peer.remote.Formats.ByPayload(p.PayloadType).Codec, id)
-	}
-	dynamic := p.PayloadType >= firstDynamic
-	if p.PayloadType == noisePayload || len(p.Payload) == 0 || dynamic && id == codec.None && len(p.Payload) == eventBody {
+func (s *Session) tap(side Side, id codec.ID, p *rtp.Packet, now time.Duration) {
+	if p.PayloadType == noisePayload || len(p.Payload) == 0 || id == codec.None && len(p.Payload) == eventBody {
 		return
-	}
-	if dynamic && id == codec.None && (s.converts() || from.vacant || peer.vacant) {
-		id = from.format.Codec // the side uses the payload type from our own SDP
 	}
 	frame := record.Frame{Channel: uint8(side), Codec: id, Timestamp: p.Timestamp}
 	if id != codec.None {

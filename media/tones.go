@@ -1,11 +1,9 @@
 package media
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/media/codec"
@@ -14,8 +12,8 @@ import (
 	"github.com/pion/rtp"
 )
 
-// ErrDigit means that a digit cannot be sent: it is not a valid key, the side has not negotiated telephone-event, or
-// too many digits are queued.
+// ErrDigit means that a digit cannot be sent in RTP: it is not a valid key, the side needs it in the signalling, or too
+// many digits are queued.
 var ErrDigit = errors.New("digit cannot be sent")
 
 // digits lists the DTMF keys by event code (RFC 4733 section 3.2).
@@ -33,6 +31,16 @@ const (
 	// minDigit and maxDigit limit the duration of a digit that we send.
 	minDigit = 40 * time.Millisecond
 	maxDigit = 8 * time.Second
+	// minTone is the shortest DTMF tone that we send (ETSI ES 201 235-2 asks for 65 ms).
+	minTone = 70 * time.Millisecond
+	// usualDigit is the duration of a digit whose sender has stated none.
+	usualDigit = 160 * time.Millisecond
+	// reportAfter is how long a key may be held before it is reported without waiting for its release.
+	reportAfter = 300 * time.Millisecond
+	// sameKeyWithin is the longest pause after which the same key in another form counts as the same key press.
+	sameKeyWithin = 500 * time.Millisecond
+	// endOfEvent is the E bit in the second byte of a telephone event (RFC 4733 section 2.3.2).
+	endOfEvent = 0x80
 	// eventBody is the length in bytes of a telephone event's payload.
 	eventBody = 4
 	// releaseAfter is the timeout for a DTMF key press whose end packet never arrives. It is measured from the last
@@ -57,25 +65,56 @@ type Tones struct {
 	// Payload is the payload type of telephone-event that the side agreed to, or 0 if there is none. Type 0 itself
 	// always means G.711.
 	Payload uint8
-	// If Take is set, the relay removes DTMF packets (RFC 4733) from this party's RTP and raises EventDigit for each
-	// digit. Set it if the other party needs DTMF in another form, such as SIP INFO.
-	Take bool
-	// Inband means that the side sends and expects its digits as tones in the audio. If it is set for only one side,
-	// the audio is decoded so that the digits can be converted.
+	// Info means that the side expects its digits in the signalling, even if it has agreed to telephone events.
+	Info bool
+	// Inband means that the side sends and expects its digits as tones, even with a codec other than G.711.
 	Inband bool
+	// KeepAudio forbids changing the audio between two sides that have the same codec.
+	KeepAudio bool
+	// Menu says whether the side's key presses raise EventDigit. It applies only while the other side is vacant.
+	Menu MenuMode
 }
 
-// tones is the DTMF state of a side.
-type tones struct {
-	Tones
-	taken    []Digit // digits from the side that have yet to be reported
-	pressed  pressing
-	recent   [maxRecent]eventID // the events that were reported last
-	reported int                // number of events ever reported
-	queue    []Digit            // digits waiting to be sent to the side
-	active   sending
-	listener *listener // finds in-band digits while the other side is vacant; may be nil
-	replaced position  // the newest packet to the side that a digit has replaced
+// usesTones reports whether tones are the side's only agreed form of DTMF.
+func (t Tones) usesTones() bool { return t.Payload == 0 && !t.Info }
+
+// MenuMode says what a voice menu does with a party's key presses.
+type MenuMode uint8
+
+// The menu modes.
+const (
+	MenuNone    MenuMode = iota // only the other party gets the keys
+	MenuWatches                 // the menu and the other party get the keys
+	MenuTakes                   // only the menu gets the keys
+)
+
+// keyForm is a way to transport a key press. Forms can be combined as a bit mask.
+type keyForm uint8
+
+const (
+	asEvents keyForm = 1 << iota // RFC 4733
+	asTones                      // in the audio
+	asInfo                       // SIP INFO, H.245 or Q.931
+)
+
+// keysIn merges the forms in which one party sends DTMF into one stream of key presses.
+type keysIn struct {
+	pressed pressing
+	history [8]pastKey // the latest key presses, oldest first
+	taken   []Digit    // to be reported with EventDigit
+
+	recent   [maxRecent]pastEvent // the telephone events that ended last
+	finished int                  // number of events that have ended
+
+	detector *dtmf.Detector // for audio that is not transcoded; may be nil
+}
+
+// keysIn returns the state of the party's key presses. It is created on demand, because most calls have none.
+func (l *leg) keysIn() *keysIn {
+	if l.keys == nil {
+		l.keys = new(keysIn)
+	}
+	return l.keys
 }
 
 // eventID identifies a telephone event. All packets of an event have the timestamp of its beginning.
@@ -84,200 +123,215 @@ type eventID struct {
 	code        byte
 }
 
-// pressing is the telephone event that a side is currently sending and that has not been reported yet.
-type pressing struct {
+// pastEvent is a telephone event, and whether its packets are forwarded.
+type pastEvent struct {
 	eventID
-	held   bool          // the other fields are valid
-	length time.Duration // duration so far
-	seen   time.Duration // when the event's newest packet arrived
+	passes bool
 }
 
-// position is an RTP sequence number together with its source.
-type position struct {
-	ssrc  uint32
-	last  uint16
-	valid bool
+// pastKey is a key press with the forms in which it has arrived.
+type pastKey struct {
+	key   byte
+	forms keyForm
+	seen  time.Duration
 }
 
-// sending is a DTMF telephone event that the relay is sending to one party. The event's packets take the place of the
-// audio packets relayed to that party. The stream's sequence numbers and SSRC are therefore unaffected, even after a
-// node failover.
-type sending struct {
-	code      byte
-	begun     bool
-	stamp     uint32 // timestamp of the event's first packet
-	length    uint32 // duration in timestamp units
-	ends      int    // end packets still to be sent
-	remaining bool
+// pressing is the key that a party is holding down. Its form is 0 if there is none.
+type pressing struct {
+	Digit
+	pastEvent
+	form     keyForm
+	seen     time.Duration // when the newest packet arrived
+	reported bool          // call control needs no further report
+	out      *outgoingKey  // the copy that the relay generates for the other party; may be nil
 }
 
-// SetTones sets the DTMF handling of a side. Call it for each new SDP from that side.
+// SetTones sets the DTMF handling of a side. Call it for each new SDP from or to that side.
 func (s *Session) SetTones(side Side, t Tones) {
+	s.change(func() { s.legs[side].agreed.Tones = t })
+}
+
+// Signalled records a key press that a side has sent in the signalling. It returns false if the same key press has
+// already arrived in RTP, and must therefore be ignored.
+func (s *Session) Signalled(from Side, d Digit) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.legs[side].tones.Tones = t
-	s.charge()
+	return !s.legs[from].keysIn().repeats(d.Key, asInfo, s.relay.now())
 }
 
-// SendDigit queues a DTMF digit for one side of the call. The digit is sent as RFC 4733 events or as in-band tones, in
-// place of audio packets from the other side. It is therefore delayed while the other side sends no audio. SendDigit
-// returns ErrDigit on failure.
-func (s *Session) SendDigit(to Side, d Digit) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.legs[to].tones.enqueue(d)
-}
-
-func (d Digit) valid() bool { return strings.IndexByte(digits, d.Key) >= 0 }
-
-func (t *tones) enqueue(d Digit) error {
-	if !d.valid() || t.Payload == 0 && !t.Inband || !t.push(d) {
-		return ErrDigit
+// repeats records the start of a key press, and reports whether it has already arrived in another form.
+func (in *keysIn) repeats(key byte, form keyForm, now time.Duration) bool {
+	for i := range in.history {
+		if past := &in.history[i]; past.key == key && past.forms&form == 0 && now-past.seen < sameKeyWithin {
+			past.forms |= form
+			return true
+		}
 	}
-	return nil
+	in.history[copy(in.history[:], in.history[1:])] = pastKey{key, form, now}
+	return false
 }
 
-// push queues a digit for the side. It returns false if the queue is full.
-func (t *tones) push(d Digit) bool {
-	if len(t.queue) >= maxDigits {
-		return false
-	}
-	d.Duration = min(max(cmp.Or(d.Duration, 160*time.Millisecond), minDigit), maxDigit)
-	t.queue = append(t.queue, d)
-	return true
-}
-
-// heard records a DTMF digit that a party has sent. A zero byte means no digit and is ignored; the digit '0' is not.
-func (t *tones) heard(key byte, length time.Duration) {
-	if key != 0 && len(t.taken) < maxDigits {
-		t.taken = append(t.taken, Digit{Key: key, Duration: length})
+// pressKey begins a key press in a side's RTP, and decides how the other party gets it.
+func (s *Session) pressKey(side Side, key byte, form keyForm, id eventID, now time.Duration) {
+	s.releaseKey(side)
+	from, peer := &s.legs[side], &s.legs[side.Other()]
+	k := &from.keys.pressed
+	*k = pressing{Digit: Digit{Key: key}, pastEvent: pastEvent{eventID: id}, form: form}
+	switch {
+	case from.keys.repeats(key, form, now), from.withheld && !peer.vacant:
+		k.reported = true
+	case form == asEvents && s.passesEvents(side, id.ssrc):
+		k.passes = true
+	case !peer.vacant && from.plan.keys != asInfo:
+		if k.out = (&outgoingKey{Digit: k.Digit, held: true}); !s.queueKey(side.Other(), k.out) {
+			from.drop(DropNoPeer)
+		}
 	}
 }
 
-// listener detects in-band DTMF digits in one party's audio when the call is not transcoded.
-type listener struct {
-	detector dtmf.Detector
-	pcm      []int16
+// passesEvents reports whether a side's telephone events fit into the stream to the other side as they are.
+func (s *Session) passesEvents(side Side, ssrc uint32) bool {
+	from, peer := &s.legs[side], &s.legs[side.Other()]
+	if peer.vacant {
+		return from.agreed.Menu != MenuTakes
+	}
+	shifted := peer.secure != nil && peer.sender.own && ssrc != peer.sender.source // the event could get several timestamps
+	return from.plan.keys == asEvents && from.plan.treatment != transcoding && !peer.keysOut.sending && !peer.playing() && !shifted
 }
 
-// listen searches a G.711 packet for digits.
-func (t *tones) listen(p *rtp.Packet, id codec.ID) {
-	if !id.G711() {
+// holdKey updates the duration of a side's current key press.
+func (s *Session) holdKey(side Side, length, now time.Duration) {
+	in := s.legs[side].keys
+	k := &in.pressed
+	k.Duration, k.seen = max(k.Duration, length), now
+	if newest := &in.history[len(in.history)-1]; newest.key == k.Key {
+		newest.seen = now
+	}
+	if k.out != nil {
+		k.out.Duration = k.Duration
+	}
+	if k.Duration >= reportAfter {
+		s.reportKey(side)
+	}
+}
+
+// releaseKey ends a side's current key press, if there is one.
+func (s *Session) releaseKey(side Side) {
+	in := s.legs[side].keys
+	if in.pressed.form == 0 {
 		return
 	}
-	if t.listener == nil {
-		t.listener = &listener{detector: dtmf.NewDetector(codec.NarrowRate)}
+	if s.reportKey(side); in.pressed.out != nil {
+		in.pressed.out.held = false
 	}
-	l, expand := t.listener, codec.FromALaw
-	if id == codec.PCMU {
-		expand = codec.FromMuLaw
+	if in.pressed.form == asEvents {
+		in.remember()
 	}
-	l.pcm = l.pcm[:0]
-	for _, code := range p.Payload {
-		l.pcm = append(l.pcm, int16(expand(code)))
-	}
-	found := l.detector.Detect(l.pcm)
-	t.heard(found.Key, found.Length)
+	in.pressed = pressing{}
 }
 
-// takeDigit reports whether a packet is a DTMF telephone event, which the caller must then not relay. A key press spans
-// several packets, but is added to t.taken only once, when its first end-of-event packet arrives. If all end-of-event
-// packets are lost, the key press is added when the next key press begins or when its packets stop arriving (see
-// Session.reportDigits).
-func (t *tones) takeDigit(p *rtp.Packet, clock uint32, now time.Duration) bool {
-	if t.Payload == 0 || p.PayloadType != t.Payload {
-		return false
+// holdsKey reports whether the party is holding a key down.
+func (l *leg) holdsKey() bool { return l.keys != nil && l.keys.pressed.form != 0 }
+
+// expireKey ends a key press whose packets have stopped.
+func (s *Session) expireKey(side Side, now time.Duration) {
+	if l := &s.legs[side]; l.holdsKey() && now-l.keys.pressed.seen >= releaseAfter {
+		s.releaseKey(side)
 	}
+}
+
+// reportKey tells call control about a side's current key press once, if a menu or the other party's signalling needs it.
+func (s *Session) reportKey(side Side) {
+	from := &s.legs[side]
+	in, k := from.keys, &from.keys.pressed
+	switch vacant := s.legs[side.Other()].vacant; {
+	case k.reported:
+	case vacant && from.agreed.Menu != MenuNone && len(in.taken) < maxDigits:
+		in.taken = append(in.taken, k.Digit)
+		s.raise(EventDigit, side)
+	case !vacant && !k.passes && k.out == nil:
+		s.queueInfo(side.Other(), k.Digit)
+	}
+	k.reported = true
+}
+
+// remember adds the current telephone event to the events that have ended.
+func (in *keysIn) remember() {
+	in.recent[in.finished%maxRecent] = in.pressed.pastEvent
+	in.finished++
+}
+
+// readEvents reads the key presses in a packet of telephone events, and reports whether the packet is to be forwarded.
+func (s *Session) readEvents(side Side, p *rtp.Packet, now time.Duration) (passes bool) {
 	stamp := p.Timestamp
 	for events := p.Payload; len(events) >= eventBody; events = events[eventBody:] { // RFC 4733 section 2.5.1.5
 		length := uint32(binary.BigEndian.Uint16(events[2:]))
-		t.press(eventID{p.SSRC, stamp, events[0]}, ticks(length, max(clock, 1)), events[1]&0x80 != 0, now)
+		passes = s.readEvent(side, eventID{p.SSRC, stamp, events[0]}, ticks(length, s.legs[side].agreed.clock), events[1]&endOfEvent != 0, now)
 		stamp += length
 	}
-	return true
+	return passes && (s.legs[side.Other()].vacant || s.legs[side].plan.keys == asEvents)
 }
 
-// press records the state of a telephone event from one received packet.
-func (t *tones) press(id eventID, length time.Duration, end bool, now time.Duration) {
-	if int(id.code) >= len(digits) || slices.Contains(t.recent[:min(t.reported, maxRecent)], id) {
-		return
+// readEvent is like readEvents, for one event. Any of the packets of a key press may be lost, repeated or late.
+func (s *Session) readEvent(side Side, id eventID, length time.Duration, end bool, now time.Duration) (passes bool) {
+	if int(id.code) >= len(digits) { // not a key, but for example a hook flash
+		return s.passesEvents(side, id.ssrc)
 	}
-	k := &t.pressed
-	if k.held && k.eventID != id {
-		if step := id.stamp - k.stamp; id.ssrc == k.ssrc && id.code == k.code && step >= longestSegment && step <= 1<<16 {
-			t.remember(k.eventID) // the same key continues in a new segment
-			k.eventID = id
-		} else {
-			t.release()
+	in := s.legs[side].keysIn()
+	for _, past := range in.recent[:min(in.finished, maxRecent)] {
+		if past.eventID == id {
+			return past.passes
 		}
 	}
-	*k = pressing{eventID: id, held: true, length: max(k.length, length), seen: now}
-	if end {
-		t.release()
+	k := &in.pressed
+	switch same, step := k.form == asEvents && id.ssrc == k.ssrc && id.code == k.code, id.stamp-k.stamp; {
+	case same && step == 0:
+	case same && step >= longestSegment && step <= 1<<16: // the key continues in a new segment
+		in.remember()
+		k.eventID = id
+	default:
+		s.pressKey(side, digits[id.code], asEvents, id, now)
 	}
-}
-
-// release ends the current key press and queues its digit to be reported.
-func (t *tones) release() {
-	t.heard(digits[t.pressed.code], t.pressed.length)
-	t.remember(t.pressed.eventID)
-	t.pressed = pressing{}
-}
-
-func (t *tones) remember(id eventID) {
-	t.recent[t.reported%maxRecent] = id
-	t.reported++
-}
-
-// late reports whether an audio packet is too old to be sent, as can happen with duplicated or reordered packets. A
-// packet is too old if we have already sent a DTMF event with the same or a later sequence number. Sending the packet
-// could use a sequence number twice.
-func (s *position) late(h *rtp.Header) bool {
-	if ahead := int16(h.SequenceNumber - s.last); h.SSRC != s.ssrc || ahead > maxStep || ahead < -maxStep {
-		s.valid = false
+	passes = k.passes
+	if s.holdKey(side, length, now); end {
+		s.releaseKey(side)
 	}
-	return s.valid && int16(h.SequenceNumber-s.last) <= 0
+	return passes
 }
 
-// replace overwrites an outgoing audio packet with a telephone event if a DTMF digit is waiting to be sent. It modifies
-// and truncates the packet b in place, and updates its header h. It returns nil for a packet that arrives too late (see
-// position.late).
-func (t *tones) replace(b []byte, h *rtp.Header, clock uint32) []byte {
-	if t.replaced.late(h) {
-		return nil
+// readTones searches a G.711 payload for key presses, and reports whether it contains part of one.
+func (s *Session) readTones(side Side, id codec.ID, payload []byte, now time.Duration) (tone bool) {
+	in := s.legs[side].keysIn()
+	if in.detector == nil {
+		in.detector = new(dtmf.NewDetector(codec.NarrowRate))
 	}
-	a := &t.active
-	if !a.remaining {
-		if len(t.queue) == 0 || t.Payload == 0 {
-			return b
+	expand := codec.FromALaw
+	if id == codec.PCMU {
+		expand = codec.FromMuLaw
+	}
+	var pcm [streamSamples]int16
+	for piece := range slices.Chunk(payload, len(pcm)) {
+		for i, code := range piece {
+			pcm[i] = int16(expand(code))
 		}
-		d := t.queue[0]
-		t.queue = t.queue[1:]
-		*a = sending{
-			code: byte(strings.IndexByte(digits, d.Key)), ends: endPackets, remaining: true,
-			length: uint32(d.Duration * time.Duration(max(clock, 1)) / time.Second),
-		}
+		found := in.detector.Detect(pcm[:len(piece)])
+		s.heardTones(side, found, now)
+		tone = tone || found.Tone
 	}
-	size := h.MarshalSize()
-	if h.Extension || len(b) < size+eventBody {
-		return b // the packet has an extension or is too short; use the next packet
+	return tone
+}
+
+// heardTones follows the key presses that a detector finds in a side's audio.
+func (s *Session) heardTones(side Side, found dtmf.Result, now time.Duration) {
+	k := &s.legs[side].keysIn().pressed
+	if found.Key != 0 && k.form == asTones {
+		s.holdKey(side, found.Length, now)
+		s.releaseKey(side)
 	}
-	first := !a.begun
-	if first {
-		a.begun, a.stamp = true, h.Timestamp
+	if found.Pressed != 0 {
+		s.pressKey(side, found.Pressed, asTones, eventID{}, now)
 	}
-	length := h.Timestamp - a.stamp
-	end := byte(0)
-	if length >= a.length {
-		length, end = a.length, 0x80
-		a.ends--
-		a.remaining = a.ends > 0
+	if found.Held > 0 && k.form == asTones {
+		s.holdKey(side, found.Held, now)
 	}
-	t.replaced = position{h.SSRC, h.SequenceNumber, true}
-	b = b[:size+eventBody]
-	h.Padding, h.PayloadType, h.Marker, h.Timestamp = false, t.Payload, first, a.stamp
-	h.MarshalTo(b) // cannot fail, because b has room for size bytes
-	b[size], b[size+1] = a.code, end|volume
-	binary.BigEndian.PutUint16(b[size+2:], uint16(min(length, 1<<16-1)))
-	return b
 }

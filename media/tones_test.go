@@ -2,13 +2,12 @@ package media
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"net/netip"
 	"testing"
 	"time"
 
-	"github.com/pion/rtp"
+	"tandem/media/codec"
 )
 
 const eventType = 101 // payload type of telephone-event in these tests
@@ -41,11 +40,11 @@ var fromPhone = netip.MustParseAddrPort(phone + ":4000")
 func TestDigitsAreTaken(t *testing.T) {
 	var got []Digit
 	s := bareCall(t, func(e Event) {
-		if e.Kind == EventDigit && e.Side == A {
+		if e.Kind == EventInfo && e.Side == B {
 			got = append(got, e.Digit)
 		}
 	})
-	s.SetTones(A, Tones{Payload: eventType, Take: true})
+	s.SetTones(B, Tones{Info: true})
 	seq := uint16(0)
 	relayed := 0
 	send := func(b []byte) {
@@ -78,46 +77,38 @@ func TestDigitsAreTaken(t *testing.T) {
 	}
 }
 
-// A telephone event replaces audio packets and keeps their SSRC and sequence numbers. It has one timestamp, the marker
-// bit on its first packet, and three end packets.
+// A telephone event interrupts the audio and continues its SSRC and sequence numbers, although the other side is silent.
+// It has one timestamp, the marker bit on its first packet, and three end packets.
 func TestDigitsAreSent(t *testing.T) {
-	s := bareCall(t, nil)
-	if err := s.SendDigit(B, Digit{Key: '7', Duration: 100 * time.Millisecond}); err != nil {
-		t.Fatal(err)
-	}
-	var events, ends int
-	for i := range uint16(12) {
-		audio := rtpPacket(7, 100+i, 5000+uint32(i)*160)
-		_, _, out := s.route(componentOf(A, false), buffer(audio), fromPhone, time.Second)
-		var h rtp.Packet
-		if !parseRTP(&h, out) || h.SSRC != 7 || h.SequenceNumber != 100+i {
-			t.Fatalf("packet %d: %x", i, out)
-		}
-		if h.PayloadType != eventType {
-			if !bytes.Equal(out, audio) {
-				t.Errorf("packet %d: audio was changed", i)
-			}
-			continue
-		}
-		event := out[rtpHeader:]
-		if len(event) != eventBody || event[0] != 7 || h.Timestamp != 5000 || (out[1]&0x80 != 0) != (events == 0) {
-			t.Errorf("packet %d: %x", i, out)
-		}
-		events++
-		if event[1]&0x80 != 0 {
-			ends++
-			if length := binary.BigEndian.Uint16(event[2:]); length != 800 {
-				t.Errorf("the event ends after %d units, want 800", length)
+	inBubble(t, func(w *world) {
+		s, a, b := w.call()
+		w.agree(s, codec.PCMA, codec.PCMA)
+		a.raw(s.Local(A).Port(), rtpPacket(7, 100, 5000))
+		b.next()
+		for range 2 {
+			if err := s.SendDigit(B, Digit{Key: '7', Duration: 100 * time.Millisecond}); err != nil {
+				w.Fatal(err)
 			}
 		}
-	}
-	if events != 8 || ends != endPackets { // 0, 160, 320, 480, 640, then three times 800
-		t.Errorf("%d event packets, %d of them ends", events, ends)
-	}
+		time.Sleep(time.Second)
+		for i := range uint16(16) {
+			want := eventPacket(101+i, 5160+uint32(i/8)*1280, 7, i%8 >= 5, min(i%8+1, 5)*160)
+			if i%8 == 0 {
+				want[1] |= 0x80
+			}
+			if got := b.next(); !bytes.Equal(got, want) {
+				w.Errorf("packet %d: %x, want %x", i, got, want)
+			}
+		}
+		if a.raw(s.Local(A).Port(), rtpPacket(7, 101, 13000)); !bytes.Equal(b.next()[2:], rtpPacket(7, 117, 13000)[2:]) {
+			w.Error("the audio does not continue the sequence")
+		}
+	})
 }
 
 func TestDigitsAreBounded(t *testing.T) {
 	s := bareCall(t, nil)
+	s.legs[B].keysOut.sending = true // nothing empties the queue
 	for i := range maxDigits {
 		if err := s.SendDigit(B, Digit{Key: '1'}); err != nil {
 			t.Fatalf("digit %d: %v", i, err)

@@ -42,12 +42,15 @@ func (s *Session) takeEvents() (events []Event) {
 			if bits&(1<<kind) == 0 {
 				continue
 			}
-			if kind == EventDigit {
-				t := &s.legs[side].tones
-				for _, d := range t.taken {
+			if kind == EventDigit || kind == EventInfo {
+				waiting := &s.legs[side].keysOut.info
+				if kind == EventDigit {
+					waiting = &s.legs[side].keysIn().taken
+				}
+				for _, d := range *waiting {
 					events = append(events, Event{Kind: kind, Side: Side(side), Digit: d})
 				}
-				t.taken = nil
+				*waiting = nil
 				continue
 			}
 			e := Event{Kind: kind, Side: Side(side)}
@@ -57,17 +60,29 @@ func (s *Session) takeEvents() (events []Event) {
 			events = append(events, e)
 		}
 	}
-	s.raised, s.queued = [2]uint8{}, false
+	s.raised, s.queued = [2]uint16{}, false
 	return events
 }
 
-// checkSilence raises an event for each side that has been silent for longer than a time limit. It also reports a DTMF
-// digit whose packets have stopped.
+// tick does the session's periodic work: it checks the timeouts and sends the relay's RTCP reports.
+func (s *Session) tick(now time.Duration) {
+	var reports [2]report
+	s.locked(func() {
+		s.checkSilence(now)
+		for side := range reports {
+			s.expireKey(Side(side), now)
+			reports[side] = s.dueReport(Side(side), now)
+		}
+	})
+	for _, r := range reports {
+		if r.packet != nil {
+			_ = s.send(r.from, r.packet, r.to) // an error is just packet loss
+		}
+	}
+}
+
+// checkSilence raises an event for each side that has been silent for longer than a time limit. The caller holds s.mu.
 func (s *Session) checkSilence(now time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.reportDigits(A, now)
-	s.reportDigits(B, now)
 	if s.ended || !s.legs[A].sending() || !s.legs[B].sending() {
 		return
 	}
@@ -135,9 +150,8 @@ func (r *Relay) watch() {
 		case <-r.closing:
 			return
 		case <-ticker.C:
-			now := r.now()
 			for _, s := range r.open() {
-				s.contained(func() { s.checkSilence(now) })
+				s.contained(func() { s.tick(r.now()) })
 			}
 		case <-r.wake:
 		}

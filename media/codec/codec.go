@@ -64,6 +64,13 @@ type Decoder interface {
 	Conceal(dst []int16) []int16
 }
 
+// Corrector is a Decoder whose payloads can hold a copy of the preceding audio (forward error correction, FEC).
+type Corrector interface {
+	// Recover appends the audio that is missing before the payload next, which must still be decoded afterwards. The gap
+	// is in RTP timestamp units. Recover appends nothing unless the payload has a copy of exactly that length.
+	Recover(dst []int16, next []byte, gap int) []int16
+}
+
 // properties are the fixed facts about a codec.
 type properties struct {
 	name    string        // encoding name in a=rtpmap
@@ -103,6 +110,16 @@ func ByName(name string) ID {
 	}
 	if strings.EqualFold(name, "G729a") { // not registered, but some gateways send it
 		return G729
+	}
+	return None
+}
+
+// ByPayload returns the codec that we offer with an RTP payload type, or None.
+func ByPayload(payload uint8) ID {
+	for id := PCMA; id < End; id++ {
+		if id.Payload() == payload {
+			return id
+		}
 	}
 	return None
 }

@@ -77,3 +77,25 @@ func FromMuLaw(code byte) int {
 	}
 	return sample
 }
+
+// SwapLaw converts a payload of the codec, which must be PCMA or PCMU, to the other of the two in place.
+func (id ID) SwapLaw(payload []byte) {
+	for i, code := range payload {
+		if id == PCMU {
+			payload[i] = ALaw(FromMuLaw(code))
+		} else {
+			payload[i] = MuLaw(FromALaw(code))
+		}
+	}
+}
+
+// Silence overwrites a payload of the codec, which must be PCMA or PCMU, with silence.
+func (id ID) Silence(payload []byte) {
+	code := ALaw(0)
+	if id == PCMU {
+		code = MuLaw(0)
+	}
+	for i := range payload {
+		payload[i] = code
+	}
+}

@@ -81,6 +81,19 @@ func (o *opusDecoder) Decode(dst []int16, payload []byte) ([]int16, error) {
 	return appendScaled(dst, o.pcm[:n]), nil
 }
 
+// Recover decodes the in-band FEC data of a payload (RFC 6716 section 2.1.7).
+func (o *opusDecoder) Recover(dst []int16, next []byte, gap int) []int16 {
+	if len(next) == 0 || gopus.ParseTOC(next[0]).FrameSize != gap || !gopus.PacketHasLBRR(next) {
+		return dst
+	}
+	n, err := o.decoder.DecodeWithFEC(next, o.pcm[:gap*o.decoder.SampleRate()/int(Opus.Clock())], true)
+	if err != nil {
+		return dst
+	}
+	o.lost = 0
+	return appendScaled(dst, o.pcm[:n])
+}
+
 // Conceal generates 10 ms of audio to replace lost audio. During a long loss the output fades out, and it is silent
 // after opusSilentBlocks blocks of 10 ms. Without this fade, Opus would keep playing comfort noise, which is loud after
 // a steady tone.

@@ -1,7 +1,8 @@
 // Package dtmf finds DTMF digits and fax tones in audio, and generates DTMF digits (ITU-T Q.23, Q.24 and T.30).
 //
 // It works on mono 16-bit PCM at any sample rate, and knows nothing about RTP. Pass each piece of a stream's audio to
-// one [Detector], which reports a key when it is released. A [Generator] writes one digit over successive pieces of
+// one [Detector], which reports a key when it is pressed and when it is released.
+// A [Generator] writes one digit over successive pieces of
 // audio. Neither allocates memory.
 package dtmf
 
@@ -66,10 +67,12 @@ type Detector struct {
 
 // Result is what a [Detector] has found in a piece of audio.
 type Result struct {
-	Key    byte          // the key that has just been released, one of 0-9 * # A-D; 0 if none
-	Length time.Duration // how long that key was pressed
-	Tone   bool          // the audio contains part of a digit
-	Fax    bool          // a fax tone has lasted for about 400 ms
+	Key     byte          // the key that has just been released, one of 0-9 * # A-D; 0 if none
+	Length  time.Duration // how long that key was pressed
+	Pressed byte          // the key that has just been pressed; 0 if none
+	Held    time.Duration // how long the current key has been sounding; 0 if none
+	Tone    bool          // the audio contains part of a digit
+	Fax     bool          // a fax tone has lasted for about 400 ms
 }
 
 // NewDetector returns a detector for audio with the given sample rate in Hz.
@@ -124,7 +127,10 @@ func (d *Detector) endBlock(found *Result) {
 		if d.held != 0 {
 			found.Key, found.Length = d.held, time.Duration(d.length-d.repeats)*block
 		}
-		d.held, d.length = key, d.repeats
+		d.held, d.length, found.Pressed, found.Held = key, d.repeats, key, 0
+	}
+	if key != 0 && key == d.held {
+		found.Held = time.Duration(d.length) * block
 	}
 }
 
@@ -170,6 +176,11 @@ func NewGenerator(key byte, length time.Duration, rate int) Generator {
 	i, f, step := strings.IndexByte(keys, key), frequencies(), 2*math.Pi/float64(rate)
 	samples := func(d time.Duration) int { return int(d * time.Duration(rate) / time.Second) }
 	return Generator{low: f[firstRow+i/4] * step, high: f[firstColumn+i%4] * step, start: samples(pause / 2), end: samples(pause/2 + length)}
+}
+
+// Shorten ends the digit after the given length, or at once if more has been played already. The rate is in Hz.
+func (g *Generator) Shorten(length time.Duration, rate int) {
+	g.end = min(g.end, max(g.at, g.start+int(length*time.Duration(rate)/time.Second)))
 }
 
 // Playing reports whether any part of the digit or its pauses remains to be played.

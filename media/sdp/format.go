@@ -163,7 +163,7 @@ func describe(formats []Format) (payloads []string, lines []byte) {
 		encoding, parameters := fmt.Sprintf("%s/%d", f.Codec, f.Codec.Clock()), ""
 		switch {
 		case f.Codec == codec.Opus: // RFC 7587 section 7: always two channels in a=rtpmap
-			encoding, parameters = encoding+"/2", "maxplaybackrate=16000;sprop-maxcapturerate=16000"
+			encoding, parameters = encoding+"/2", "maxplaybackrate=16000;sprop-maxcapturerate=16000;useinbandfec=1"
 		case f.Codec == codec.G729: // "no" is a valid answer to every offer (RFC 7261 section 3.3)
 			parameters = "annexb=no"
 		case f.Mode30():

@@ -132,6 +132,7 @@ func (c *Call) handle(now time.Time, ev event) {
 	case endedElsewhere:
 		c.teardown.endedElsewhere(now)
 	case flush:
+		c.steering.markForMove()
 		c.journal.flush(now)
 	case orphaned:
 		c.takeover.endOrphan(now, ev)

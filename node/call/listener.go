@@ -114,7 +114,8 @@ func (l *Listener) host(peer netip.AddrPort) string {
 // mediaNotify returns a callback that posts the relay's events to the call's shard.
 func (l *Listener) mediaNotify(id core.CallID) func(media.Event) {
 	return func(ev media.Event) {
-		l.control.shard(id).post(item{id: id, listener: l, ev: mediaEvent{event: ev}, sure: ev.Kind == media.EventTimeout})
+		sure := ev.Kind == media.EventTimeout || ev.Kind == media.EventRenumbered // these are not repeated
+		l.control.shard(id).post(item{id: id, listener: l, ev: mediaEvent{event: ev}, sure: sure})
 	}
 }
 

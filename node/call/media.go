@@ -179,7 +179,6 @@ func (mp *mediaPath) setRemote(from media.Side, body []byte, signalling netip.Ad
 	} else if !audio.Fax() {
 		l.SetSecurity(sdp.Plain)
 	}
-	l.events = audio.Events
 	mp.setTones()
 	mp.closeSecondary(func(s *stream) bool {
 		open := s.session != nil && s.section < len(d.Media) && d.Media[s.section].Relayable()
@@ -213,6 +212,7 @@ func (mp *mediaPath) reoffer(to media.Side, body []byte, refused bool) ([]byte, 
 func (l *party) sends(body []byte, err error) ([]byte, error) {
 	if err == nil {
 		l.SetSent(body)
+		l.media.setTones()
 	}
 	return body, err
 }
@@ -307,8 +307,12 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	case media.EventAnySource:
 		mp.note(slog.LevelWarn, "rtp source accepted without validation", "leg", ev.Side)
 	case media.EventDigit:
-		if !mp.steering.pressed(now, ev.Side, ev.Digit, nil) {
-			mp.pressed(ev.Side, ev.Digit)
+		mp.steering.pressed(now, ev.Side, ev.Digit, nil)
+	case media.EventInfo:
+		mp.legs[ev.Side].signalKey(ev.Digit)
+	case media.EventRenumbered:
+		if mp.phase == talking && mp.steering.orders == nil {
+			mp.steering.follow(now)
 		}
 	case media.EventFailed:
 		mp.teardown.decide(now, core.EndInternal)

@@ -181,6 +181,9 @@ func (mp *mediaPath) chooseVoice(section int) {
 func (mp *mediaPath) setStreamRemote(s *stream, from media.Side, body []byte, m sdp.Media, signalling netip.Addr) (err error) {
 	remote := media.RemoteOf(m, signalling)
 	remote.Source, remote.Local = mp.legs[from].source, mp.legs[from].otherLocal()
+	if s == &mp.stream {
+		remote.Parameters = sdp.ParametersOf(body, m.Section)
+	}
 	if remote.Crypto, err = mp.keysOf(s, from, body, m); err != nil {
 		return err
 	}

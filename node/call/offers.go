@@ -108,7 +108,7 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 // An H.323 caller with slow start reveals its address in this way, even during early media or an announcement.
 func (ex *offerExchange) changeAddress(l *party, offer []byte) bool {
 	mp := &ex.media
-	remote, ok := codecs.Moved(mp.remote[l.side], l.events, offer, l.Sent())
+	remote, ok := codecs.Moved(mp.remote[l.side], offer, l.Sent())
 	if ok = ok && mp.relayed && mp.session != nil && mp.session.SetRemote(l.side, remote) == nil; ok {
 		mp.remote[l.side], mp.rtp[l.side], ex.journal.mediaDirty = remote, remote.RTP, true
 	}

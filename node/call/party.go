@@ -19,7 +19,6 @@ type party struct {
 	wants   leg.Purpose // the re-INVITE that is sent at offerAt, or as soon as possible afterwards
 	offerAt deadline
 
-	events    uint8              // the party's payload type for telephone events; 0: none
 	tried     [2]uint8           // candidate and attempt number of this leg
 	settings  *directory.Profile // the gateway's profile; nil selects the mapping gateway's profile
 	source    media.Source

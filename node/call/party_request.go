@@ -189,7 +189,9 @@ func (l *party) acknowledged(now time.Time) {
 func (l *party) info(now time.Time, ev request) {
 	other := l.other()
 	if other.vacant() {
-		l.infoHere(now, ev)
+		if !l.pressInfo(now, ev) { // other content does not cross a bridge
+			l.do(respond{ev.tx, ev.req.Response(200, "")})
+		}
 		return
 	}
 	// Before the call is answered, the caller may send digits to a voice menu that plays as early media.
@@ -202,7 +204,7 @@ func (l *party) info(now time.Time, ev request) {
 		l.deny(ev, 415, sipbody.Readable()...)
 		return
 	}
-	if l.media.pressInfo(ev) {
+	if l.pressInfo(now, ev) {
 		return
 	}
 	req := other.Request(sip.INFO)

@@ -1,11 +1,8 @@
 package call
 
 import (
-	"time"
-
 	"tandem/fsm/calls"
 	"tandem/media"
-	"tandem/node/call/sipbody"
 	"tandem/sip"
 )
 
@@ -31,15 +28,4 @@ func (l *party) requestOfReleased(ev request) {
 	default:
 		l.deny(ev, 481)
 	}
-}
-
-// infoHere answers an INFO locally. It passes a DTMF digit to the voice menu or bridged call, and drops other content.
-func (l *party) infoHere(now time.Time, ev request) {
-	if d, ok := sipbody.ReadDigit(ev.req.Headers.Get("Content-Type"), string(ev.req.Body)); ok && l.media.session != nil {
-		if l.steering.pressed(now, l.side, d, &peer{tx: ev.tx, req: ev.req}) {
-			return
-		}
-		_ = l.media.session.SendDigitAcross(d) // on error the digit is simply lost
-	}
-	l.do(respond{ev.tx, ev.req.Response(200, "")})
 }

@@ -86,7 +86,7 @@ func (st *steering) follow(now time.Time) {
 	k, logTime := rec.Controlled(), st.kit.cfg.Records.LogTime()
 	local := func(t core.Time) time.Time { return now.Add(t.Sub(logTime)) }
 	if st.phase == hunting {
-		if st.announcer.spoke() && st.media.session != nil {
+		if (st.announcer.spoke() || k.Vacant == calls.LegA) && st.media.session != nil {
 			st.resumeSequences(&rec)
 		}
 		if k.Vacant == calls.LegA {

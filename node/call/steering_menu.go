@@ -6,7 +6,6 @@ import (
 	"tandem/cluster"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/fsm/directory"
 	"tandem/fsm/ivr"
 	"tandem/fsm/menu"
 	"tandem/media"
@@ -62,14 +61,11 @@ func (st *steering) pressed(now time.Time, from media.Side, d media.Digit, info 
 		if m.hashAt = (time.Time{}); d.Key == '#' {
 			m.hashAt = now
 		}
-		if info == nil && st.legs[from].profile().DTMF != directory.DTMFInband { // tones cross the bridge in the audio
-			_ = st.media.session.SendDigitAcross(d) // on error the digit is simply lost
-		}
-		return info == nil
+		return false
 	}
 	if len(m.keys) >= maxWaitingKeys {
 		st.count(MenuKeysDropped)
-		return info == nil
+		return false
 	}
 	st.count(MenuKeys)
 	m.keys, m.hashAt = append(m.keys, keyPress{d.Key, info}), time.Time{}
@@ -120,12 +116,13 @@ func (st *steering) continued(now time.Time, ev committed) {
 	st.follow(now)
 }
 
-// tonesOf adapts the DTMF settings of a party that is in a voice menu, so that the relay reports the party's key
-// presses. In-band tone detection is turned on if the party has no other way to send DTMF.
-func (st *steering) tonesOf(l *party, t media.Tones) media.Tones {
-	if st.orders != nil && st.orders.menu.dialogue != nil && !l.vacant() {
-		mode, connected := l.profile().DTMF, st.orders.menu.dialogue.Wait == menu.Talking
-		t.Take, t.Inband = true, t.Inband || !connected && t.Payload == 0 && mode != directory.DTMFInfo
+// menuMode returns what the call's voice menu does with key presses. While the party talks, the menu waits for "##".
+func (st *steering) menuMode() media.MenuMode {
+	switch {
+	case st.orders == nil || st.orders.menu.dialogue == nil:
+		return media.MenuNone
+	case st.orders.menu.dialogue.Wait == menu.Talking:
+		return media.MenuWatches
 	}
-	return t
+	return media.MenuTakes
 }

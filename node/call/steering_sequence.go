@@ -21,18 +21,21 @@ const (
 	shortestPacket = 10 * time.Millisecond
 	// maxSkipped limits the outage time by which RTP sequence numbers advance, keeping the jump below 32768.
 	maxSkipped = 4 * time.Minute
+	// moveWithin is how long the mark of a planned move predicts the sequence numbers. moveMargin allows for jitter and for
+	// the difference between the two nodes' estimates of the log time.
+	moveWithin, moveMargin = 5 * time.Second, 60 * time.Millisecond
 	// markWait is how long to wait for the relay to send its first RTP packet to a party. A party on hold may get none.
 	markWait, markPoll = 200 * time.Millisecond, 10 * time.Millisecond
 )
 
-// renumbers reports whether the relay must rewrite RTP sequence numbers for transcoding, a warning or music on hold.
+// renumbers reports whether the relay must rewrite RTP sequence numbers because it adds or removes packets.
 func (st *steering) renumbers() bool {
 	for i := range st.legs {
 		if l := &st.legs[i]; l.Mark().At != 0 || l.Warning().At != 0 || st.phase == talking && st.announcer.music(l) != "" {
 			return true
 		}
 	}
-	return st.media.transcodes()
+	return st.media.session != nil && st.media.session.Renumbers()
 }
 
 // numberEarlyMedia notes the last RTP sequence number sent to the caller before early media. It is replicated later.
@@ -67,18 +70,41 @@ func (st *steering) unmarked() bool {
 // resumeSequences advances our RTP sequence numbers after a node failover, so that they are higher than any that the
 // previous node may have sent. Calling it again has no effect.
 func (st *steering) resumeSequences(rec *calls.Call) {
-	if st.orders.numbered {
-		return
-	}
-	st.orders.numbered = true
 	for i := range st.legs {
 		l := &st.legs[i]
-		if l.Mark().At == 0 && l.other().Key().CallID == "" {
-			l.SetMark(saved.SequenceMark{At: rec.Answered}) // we originated the call, so numbering began at 0
+		if l.Mark().At == 0 && l.other().Key().CallID == "" && !l.vacant() {
+			began := rec.Answered // the party has only ever talked to the switch, so numbering began at 0
+			if l.side == media.B {
+				began = rec.Started // a call that we originate is bridged while it rings
+			}
+			l.SetMark(saved.SequenceMark{At: began})
 		}
-		if l.Mark().At != 0 {
-			since := min(st.kit.cfg.Records.LogTime().Sub(l.Mark().At)+time.Second, maxSkipped)
-			st.media.session.Renumber(l.side, l.Mark().Number+uint16(since/shortestPacket))
+		mark := l.Mark()
+		switch since := max(st.kit.cfg.Records.LogTime().Sub(mark.At), 0); {
+		case mark.At == 0 || st.orders.numbered:
+		case mark.Millis != 0 && since < moveWithin:
+			interval := time.Duration(mark.Millis) * time.Millisecond
+			st.media.session.Continue(l.side, mark.Number+uint16((since+moveMargin)/interval), interval)
+			mark.Millis = 0 // the next owner cannot rely on the prediction
+			l.SetMark(mark)
+		default:
+			st.media.session.Renumber(l.side, mark.Number+uint16(min(since+time.Second, maxSkipped)/shortestPacket))
+		}
+	}
+	st.orders.numbered = true
+}
+
+// markForMove notes each leg's RTP sequence number and packet interval before a planned move. The new owner then skips
+// hardly more numbers than this node goes on to use.
+func (st *steering) markForMove() {
+	if st.phase != talking || st.media.session == nil {
+		return
+	}
+	for i := range st.legs {
+		l := &st.legs[i]
+		if number, ok := st.media.session.Sequence(l.side); ok && l.Mark().At != 0 && !l.vacant() {
+			interval := max(st.media.session.PacketInterval(l.side), shortestPacket)
+			l.SetMark(saved.SequenceMark{At: st.kit.cfg.Records.LogTime(), Number: number, Millis: uint8(interval.Milliseconds())})
 		}
 	}
 }

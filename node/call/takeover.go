@@ -294,7 +294,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 		}
 		tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], at)
 	}
-	tk.media.retune()
+	tk.media.setTones()
 	p := &tk.liveness.probe
 	p.since, p.gap, p.displaced = now, ev.at.Sub(rec.Alive), tk.displaced != nil
 	tk.liveness.start(now)

@@ -173,9 +173,8 @@ func SourceRule(p directory.SourcePolicy) media.Source {
 }
 
 // Moved returns a party's media with the address from its new offer. It returns false if the offer changes more than the
-// address, so that the SDP that the party last received (sent) is not a valid answer. The argument events is the party's
-// current payload type for telephone events.
-func Moved(remote media.Remote, events uint8, offer, sent []byte) (media.Remote, bool) {
+// address, so that the SDP that the party last received (sent) is not a valid answer.
+func Moved(remote media.Remote, offer, sent []byte) (media.Remote, bool) {
 	var audio [2]sdp.Media
 	for i, body := range [...][]byte{offer, sent} {
 		d, err := sdp.Parse(body)
@@ -189,5 +188,5 @@ func Moved(remote media.Remote, events uint8, offer, sent []byte) (media.Remote,
 	now, agreed := audio[0], audio[1]
 	remote.RTP, remote.RTCP = now.RTP, now.RTCP
 	return remote, !remote.Opaque && now.Proto == agreed.Proto && strings.EqualFold(now.Codec, agreed.Codec) && now.Direction == remote.Direction &&
-		now.Events == agreed.Events && (now.Events == 0 || now.Events == events) && !now.RTP.Addr().IsUnspecified()
+		now.Events == agreed.Events && (now.Events == 0 || now.Events == remote.Parameters.Events(now.ClockRate)) && !now.RTP.Addr().IsUnspecified()
 }
