@@ -72,8 +72,11 @@ func newBaresip(t *testing.T, p phoneSet) *baresip {
 	if p.Opus {
 		codecs = "opus/8000/1"
 	}
-	b.do("uanew", fmt.Sprintf(`<sip:%s@tandem;transport=udp>;auth_user=%[1]s;auth_pass=%s;outbound="sip:%s;transport=udp";regint=60;`+
-		`audio_codecs=%s;answermode=auto`, p.User, p.Password, p.Registrar, codecs))
+	if p.CA != "" {
+		codecs += ";mediaenc=srtp-mand"
+	}
+	b.do("uanew", fmt.Sprintf(`<sip:%[1]s@tandem;transport=%[2]s>;auth_user=%[1]s;auth_pass=%[3]s;outbound="sip:%[4]s;transport=%[2]s";regint=60;`+
+		`audio_codecs=%[5]s;answermode=auto`, p.User, p.Transport("udp"), p.Password, p.Registrar, codecs))
 	b.wait("REGISTER_OK")
 	return b
 }

@@ -26,8 +26,9 @@ type phoneSet struct {
 	Ports          string // RTP port range
 	Play           string // file that it plays
 	Dir            string
-	Opus           bool  // baresip offers only Opus
-	Host           *host // the host on which baresip runs; nil: the test's own
+	Opus           bool   // the phone prefers Opus; baresip offers nothing else
+	CA             string // file with the certificate of the nodes; if it is set, the phone requires TLS and SRTP
+	Host           *host  // the host on which baresip runs; nil: the test's own
 }
 
 // IP returns the address of the phone's network interface.
@@ -36,6 +37,14 @@ func (p *phoneSet) IP() string {
 		return p.Host.ip.String()
 	}
 	return "127.0.0.1"
+}
+
+// Transport returns "tls" for a phone that requires TLS, and otherwise its argument.
+func (p *phoneSet) Transport(plain string) string {
+	if p.CA != "" {
+		return "tls"
+	}
+	return plain
 }
 
 // write makes the configuration file of a phone.

@@ -82,13 +82,15 @@ func heard(path string, hz int) (time.Duration, error) {
 	if !ok || len(sound) < 4 {
 		return 0, nil // the recording has only just started
 	}
-	if rate := endian.LittleEndian.Uint32(file[24:]); rate != toneRate {
-		return 0, fmt.Errorf("%s: %d samples a second, want %d", path, rate, toneRate)
+	rate := int(endian.LittleEndian.Uint32(file[24:]))
+	if rate == 0 || rate%toneRate != 0 {
+		return 0, fmt.Errorf("%s: %d samples a second, want a multiple of %d", path, rate, toneRate)
 	}
 	sound = sound[4:] // skip the length field, which is not set until the recording ends
-	samples := make([]float64, len(sound)/2)
+	step := 2 * rate / toneRate
+	samples := make([]float64, len(sound)/step)
 	for i := range samples {
-		samples[i] = float64(int16(endian.LittleEndian.Uint16(sound[2*i:])))
+		samples[i] = float64(int16(endian.LittleEndian.Uint16(sound[step*i:])))
 	}
 	windows := 0
 	for ; len(samples) >= toneWindow; samples = samples[toneWindow:] {
