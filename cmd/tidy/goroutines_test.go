@@ -23,7 +23,7 @@ var uncontained = map[string][]string{
 	},
 	"the code runs in a tool or a test, or injects faults": {
 		"media Run", "node/client/", "node/data/recovery/", "node/host/faults/", "node/data/replica/replicatest/",
-		"node/notify/mail/mailtest/", "sip/h323/h323test/",
+		"node/notify/mail/mailtest/", "sip/h323/h323test/", "sip/siptest/",
 	},
 }
 

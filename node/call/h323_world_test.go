@@ -33,6 +33,8 @@ type streams struct {
 	options   h323.Options // for all gateways
 	stuck     bool         // connections cannot be restored
 	delay     atomic.Int64 // nanoseconds that each message takes to arrive
+	// lookUp, if not nil, returns the options of each gateway.
+	lookUp func(peer netip.AddrPort, incoming bool) h323.Options
 }
 
 // streamEnd is one end of a connection.
@@ -164,7 +166,10 @@ func (s *streams) Restore(saved []byte) (net.Conn, error) {
 	return s.ends[string(saved)].open(), nil
 }
 
-func (s *streams) optionsOf(netip.AddrPort, bool) h323.Options {
+func (s *streams) optionsOf(peer netip.AddrPort, incoming bool) h323.Options {
+	if s.lookUp != nil {
+		return s.lookUp(peer, incoming)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.options

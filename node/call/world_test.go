@@ -56,19 +56,32 @@ type node struct {
 // newWorld creates a world. It must be called inside a synctest bubble.
 func newWorld(t *testing.T, funds string, change ...func(*Config)) *world {
 	t.Helper()
+	w := newEmptyWorld(t, funds)
+	w.caller = w.phone(callerAddr)
+	w.one, w.two = w.phone(gwOneAddr), w.phone(gwTwoAddr)
+	w.open(change...)
+	return w
+}
+
+// newEmptyWorld creates a world that has no phones and no running node.
+func newEmptyWorld(t *testing.T, funds string) *world {
+	t.Helper()
 	w := &world{t: t, net: newNetwork(), ledger: newLedger(t), ports: media.PortRange{First: 20000, Last: 20999}, public: map[string]bool{}}
 	w.tcp = &streams{listeners: map[netip.AddrPort]*streamListener{}, ends: map[string]*streamEnd{}}
 	w.budget = &media.Budget{Limit: time.Second}
 	w.ledger.setUp(t, funds, "10.1.0.0/16", map[string]string{"gw1": gwOneAddr, "gw2": gwTwoAddr})
-	w.caller = w.phone(callerAddr)
-	w.one, w.two = w.phone(gwOneAddr), w.phone(gwTwoAddr)
+	return w
+}
+
+// open runs the first node. When the test ends, it stops the node that is running then.
+func (w *world) open(change ...func(*Config)) {
+	w.t.Helper()
 	w.start(change...)
-	t.Cleanup(func() {
+	w.t.Cleanup(func() {
 		w.node.stop()
 		w.mute("")
 		time.Sleep(2 * time.Minute) // let pending transactions end
 	})
-	return w
 }
 
 // start runs the node.

@@ -1,0 +1,299 @@
+// Package siptest provides a scripted SIP user agent for tests. An [Agent] places or answers one call at a time,
+// responds to re-INVITEs on its own, and reports each violation of the offer/answer rules (RFC 3264). [Media] sends a
+// tone, keys and fax datagrams, and decodes the packets that arrive, so that a test can judge what a user would hear.
+//
+// The package shares the SIP transaction layer and the codecs with Tandem, but none of its SDP or RTP code. It works
+// with any IPv4 [net.PacketConn], in real time or in a synctest bubble.
+//
+//	alice := siptest.New(t, conn, siptest.Device{RTP: rtpAddr})
+//	audio := siptest.NewMedia(t, rtpConn, 550, alice.Stream)
+//	alice.Call("sip:4420@example.com", node)
+//	// Wait until alice.Status().Connected is true, and let some time pass.
+//	heard := audio.Heard(800, start)
+package siptest
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tandem/media/codec"
+	"tandem/sip"
+)
+
+const sdpType = "application/sdp"
+
+// Device describes how a user agent behaves. Only RTP is required.
+type Device struct {
+	RTP          netip.AddrPort // where the device receives media
+	Codecs       []codec.ID     // in order of preference; the default is PCMA
+	DTMF         Method         // telephone-event is negotiated only with RFC4733
+	FirstDynamic uint8          // the first dynamic payload type that the device assigns; 0 means 101
+	Renumbers    bool           // answers have the device's own payload types, which RFC 3264 section 6.1 allows
+	SRTP         bool           // the device requires SRTP; otherwise it rejects SRTP
+	NoOffer      bool           // the first INVITE has no SDP
+	NeedsOffer   bool           // a first INVITE without SDP gets 488
+	AutoAnswer   bool           // the device answers each call at once
+	// Intercept, if not nil, sees each request first. If it returns true, the Agent ignores the request.
+	Intercept func(req *sip.Request, tx *sip.ServerTx) bool
+}
+
+// Status is what an Agent knows about its call.
+type Status struct {
+	Invited   bool  // an acceptable INVITE is waiting for Answer
+	Connected bool  // the call was answered
+	Ended     bool  // a BYE was sent or received
+	Result    int   // final status of the Agent's last INVITE, REFER or BYE; 0 while that request is pending
+	Keys      []Key // received by INFO
+}
+
+// Agent is a SIP user agent. Its methods do not wait for responses, and may be called from any goroutine.
+type Agent struct {
+	// Endpoint lets a test send requests that the Agent has no method for.
+	Endpoint *sip.Endpoint
+	// Stop closes the Agent's sockets without a BYE. It is also called when the test ends.
+	Stop func()
+
+	t        testing.TB
+	device   Device
+	mu       sync.Mutex
+	session  session
+	status   Status
+	dialog   sip.Dialog
+	inviting bool // our INVITE has no final response yet
+	incoming *invitation
+}
+
+// New starts a user agent on a socket. Protocol violations by its peer fail the test.
+func New(t testing.TB, conn net.PacketConn, d Device) *Agent {
+	t.Helper()
+	if d.Codecs == nil {
+		d.Codecs = []codec.ID{codec.PCMA}
+	}
+	a := &Agent{t: t, device: d}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: conn.LocalAddr().(*net.UDPAddr).IP}}
+	var err error
+	if a.Endpoint, err = sip.New(sip.Config{Packet: conn, Handler: handler{a}, Dial: dialer.DialContext, Shards: 1}); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- a.Endpoint.Run(ctx) }()
+	a.Stop = sync.OnceFunc(func() {
+		cancel()
+		a.check(<-done)
+	})
+	t.Cleanup(a.Stop)
+	return a
+}
+
+// check reports an error to the test, and returns true if there is no error.
+func (a *Agent) check(err error) bool {
+	if err != nil {
+		a.t.Errorf("user agent %s: %v", a.device.RTP.Addr(), err)
+	}
+	return err == nil
+}
+
+// reset prepares for a new call.
+func (a *Agent) reset() {
+	a.session, a.status, a.dialog = session{device: a.device}, Status{}, sip.Dialog{}
+	if a.device.SRTP {
+		key := sha256.Sum256([]byte(a.device.RTP.String()))
+		a.session.key = base64.StdEncoding.EncodeToString(key[:keyLength+saltLength])
+	}
+}
+
+// Status returns the current status.
+func (a *Agent) Status() Status {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	status := a.status
+	status.Keys = slices.Clone(status.Keys)
+	return status
+}
+
+// Stream returns the result of the last completed offer and answer.
+func (a *Agent) Stream() Stream {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := a.session.stream
+	s.Paused = s.Paused || a.status.Ended
+	return s
+}
+
+// Call sends an INVITE for a URI to an address. The caller's number is 4930123.
+func (a *Agent) Call(uri string, to netip.AddrPort) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.reset()
+	e := a.Endpoint
+	contact := e.Contact("4930123", sip.UDP)
+	req, err := sip.NewInvite(sip.InviteSpec{
+		URI: uri, Dest: sip.Peer{Addr: to}, From: "<" + contact + ">", To: "<" + uri + ">", Contact: contact,
+		CallID: e.NewIdentifier(), FromTag: "caller", Branch: sip.Branch(e.NewIdentifier()), MaxForwards: 70,
+	})
+	switch {
+	case !a.check(err):
+	case a.device.NoOffer:
+		a.invite(req, nil)
+	default:
+		a.invite(req, a.session.offer(false))
+	}
+}
+
+// Hold sends a re-INVITE with sendonly, or with sendrecv if on is false.
+func (a *Agent) Hold(on bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.session.holding = on
+	a.invite(a.dialog.Request(sip.INVITE), a.session.offer(false))
+}
+
+// ChangeCodec sends a re-INVITE with one codec. The Agent accepts no other codec for the rest of the call.
+func (a *Agent) ChangeCodec(id codec.ID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.session.device.Codecs = []codec.ID{id}
+	a.invite(a.dialog.Request(sip.INVITE), a.session.offer(false))
+}
+
+// Fax sends a re-INVITE for T.38, or for audio if on is false.
+func (a *Agent) Fax(on bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.invite(a.dialog.Request(sip.INVITE), a.session.offer(on))
+}
+
+// invite sends an INVITE and acknowledges each 2xx. If the offer is nil, the ACK has the answer.
+func (a *Agent) invite(req *sip.Request, offer []section) {
+	if offer != nil {
+		req.SetBody(sdpType, a.session.write(offer))
+	}
+	a.inviting, a.status.Result = true, 0
+	var ack *sip.Request
+	var early *sip.Response
+	a.request(req, func(res *sip.Response) {
+		if ack != nil {
+			a.check(a.Endpoint.Send(ack))
+			return
+		}
+		if offer != nil && res.Status < 300 && (res.Status >= 200 || len(res.Body) > 0) {
+			if early != nil && early.To != res.To {
+				a.session.remote = description{} // each early dialog has its own session
+			} else if early != nil && string(early.Body) != string(res.Body) {
+				a.check(fmt.Errorf("the %d changes the answer of the %d (RFC 3261 section 13.2.1)", res.Status, early.Status))
+			}
+			early = res
+			a.readAnswer(offer, res.Body)
+		}
+		if res.Status >= 200 {
+			a.inviting, a.status.Result = false, res.Status
+		}
+		if res.Status/100 == 2 {
+			ack = a.confirm(req, res)
+			a.check(a.Endpoint.Send(ack))
+		}
+	})
+}
+
+// confirm handles the first 2xx to an INVITE, and returns the ACK.
+func (a *Agent) confirm(req *sip.Request, res *sip.Response) *sip.Request {
+	if a.status.Connected {
+		a.dialog.Answered(res)
+	} else if d, err := sip.NewClientDialog(req, res); a.check(err) {
+		a.dialog, a.status.Connected = d, true
+	}
+	ack := a.dialog.Ack()
+	if len(req.Body) == 0 {
+		offer, err := a.session.read(res.Body)
+		a.check(err)
+		answer, _ := a.session.answer(offer)
+		a.session.complete(answer, offer)
+		ack.SetBody(sdpType, a.session.write(answer))
+	}
+	return ack
+}
+
+func (a *Agent) readAnswer(offer []section, body []byte) {
+	answer, err := a.session.read(body)
+	a.check(err)
+	if answer != nil && a.check(checkAnswer(offer, answer)) {
+		a.session.complete(offer, answer)
+	}
+}
+
+// request sends a request, and calls handle with the lock held for each response. A timeout counts as a 408.
+func (a *Agent) request(req *sip.Request, handle func(*sip.Response)) {
+	_, err := a.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, err error) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if err != nil {
+			res = &sip.Response{Status: 408}
+		}
+		handle(res)
+	})
+	a.check(err)
+}
+
+// requestResult sends a request whose final status becomes Status.Result.
+func (a *Agent) requestResult(req *sip.Request) {
+	a.status.Result = 0
+	a.request(req, func(res *sip.Response) {
+		if res.Status >= 200 {
+			a.status.Result = res.Status
+		}
+	})
+}
+
+// SendInfo sends a key in an INFO request.
+func (a *Agent) SendInfo(key byte, length time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	req := a.dialog.Request(sip.INFO)
+	req.SetBody("application/dtmf-relay", fmt.Appendf(nil, "Signal=%c\r\nDuration=%d\r\n", key, length.Milliseconds()))
+	a.request(req, func(*sip.Response) {})
+}
+
+// Refer transfers the call to a URI (RFC 3515). For an attended transfer, pass the result of [Agent.ReplacesURI].
+func (a *Agent) Refer(uri string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	req := a.dialog.Request(sip.REFER)
+	req.Headers.Add("Refer-To", "<"+uri+">")
+	a.requestResult(req)
+}
+
+// ReplacesURI returns the peer's URI with a Replaces header that names this call (RFC 3891).
+func (a *Agent) ReplacesURI() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	d := &a.dialog
+	return d.RemoteTarget + "?Replaces=" + url.QueryEscape(d.CallID+";to-tag="+d.RemoteTag+";from-tag="+d.LocalTag)
+}
+
+// HangUp sends a BYE.
+func (a *Agent) HangUp() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.status.Ended = true
+	a.requestResult(a.dialog.Request(sip.BYE))
+}
+
+// infoKey returns the key in the body of an INFO request, or 0.
+func infoKey(body []byte) byte {
+	line, _, _ := strings.Cut(strings.TrimPrefix(string(body), "Signal="), "\n")
+	if line = strings.TrimSpace(line); len(line) == 1 {
+		return line[0]
+	}
+	return 0
+}
