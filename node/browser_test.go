@@ -17,9 +17,11 @@ import (
 	"tandem/fsm/directory"
 	"tandem/node"
 	"tandem/node/host/config"
-	"tandem/sip"
 	"tandem/sip/auth"
+	"tandem/sip/siptest"
 )
+
+const someSDP = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\nm=audio 4000 RTP/AVP 8\r\na=rtpmap:8 PCMA/8000\r\n"
 
 const webPage = "https://phone.example.com"
 
@@ -165,14 +167,14 @@ func TestBrowser(t *testing.T) {
 		}
 	}()
 
-	caller := newUA(t, "127.0.0.51")
+	caller := newAgent(t, "127.0.0.51", siptest.Device{})
 	l.eventually("the caller's node knows where the phone is", func() bool {
 		var there bool
 		l.nodes[0].View(func(s *fsm.State) { there = len(s.Directory.Bindings(number)) == 1 })
 		return there
 	})
-	if res := caller.invite("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); res.Status != 200 {
-		t.Fatalf("a call to the browser: %d %s", res.Status, res.Reason)
+	if status := caller.Connect("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); status != 200 {
+		t.Fatalf("a call to the browser: %d", status)
 	}
 	hear := func(want string) {
 		t.Helper()
@@ -187,8 +189,8 @@ func TestBrowser(t *testing.T) {
 	}
 	hear("INVITE")
 	hear("ACK")
-	if res := caller.ask(caller.dialog.Request(sip.BYE)); res.Status != 200 {
-		t.Errorf("the caller's BYE: %d", res.Status)
+	if status := caller.Disconnect(); status != 200 {
+		t.Errorf("the caller's BYE: %d", status)
 	}
 	hear("BYE")
 	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCaller || !strings.HasSuffix(r.Egress, number) {

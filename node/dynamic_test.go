@@ -9,6 +9,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/directory"
 	"tandem/sip"
+	"tandem/sip/siptest"
 )
 
 // TestGatewayRegistersOverTCP calls a gateway over its own connection to another node. After that node has stopped, the
@@ -21,21 +22,18 @@ func TestGatewayRegistersOverTCP(t *testing.T) {
 		ID: "gsm", Account: "telco", Prefixes: []string{"86139"}, Via: "tcp",
 		Login: directory.Login{Dynamic: true, User: "box", Password: l.nodes[0].Seal("gsm", "wonder")},
 	}})
-	caller := newUA(t, "127.0.0.51")
+	caller := newAgent(t, "127.0.0.51", siptest.Device{})
 	for round := range 2 {
-		box := newUA(t, "127.0.0.71")
-		box.register(l.sip(1), "box", "wonder")
-		if res := caller.invite("sip:8613900000009@"+l.sip(0).String(), l.sip(0)); res.Status != 200 {
-			t.Fatalf("call %d: %d %s", round+1, res.Status, res.Reason)
+		box := registered(t, "127.0.0.71", "box", l.sip(1))
+		if status := caller.Connect("sip:8613900000009@"+l.sip(0).String(), l.sip(0)); status != 200 {
+			t.Fatalf("call %d: %d", round+1, status)
 		}
-		box.mu.Lock()
-		bye, invite := box.dialog.Request(sip.BYE), box.got[0]
-		box.mu.Unlock()
+		invite := box.Received(sip.INVITE)[0]
 		if invite.Source != (sip.Peer{Transport: sip.TCP, Addr: l.sip(1)}) || !strings.HasPrefix(invite.URI, "sip:8613900000009@") {
 			t.Errorf("call %d: INVITE %s from %s", round+1, invite.URI, invite.Source)
 		}
-		if res := box.ask(bye); res.Status != 200 {
-			t.Errorf("call %d: the BYE got %d", round+1, res.Status)
+		if status := box.Disconnect(); status != 200 {
+			t.Errorf("call %d: the BYE got %d", round+1, status)
 		}
 		if r := l.record(uint64(round + 1)); r.Egress != "gsm" {
 			t.Errorf("call %d went to %s", round+1, r.Egress)

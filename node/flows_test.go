@@ -2,12 +2,10 @@ package node_test
 
 import (
 	"context"
-	"net"
 	"net/netip"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -17,144 +15,28 @@ import (
 	"tandem/node/data/trace"
 	"tandem/sip"
 	"tandem/sip/auth"
+	"tandem/sip/siptest"
 )
 
-// ua is a SIP user agent that acts as a phone, a caller or a carrier's registrar.
-type ua struct {
-	*sip.Endpoint
-	t      *testing.T
-	proofs auth.Trunks
-	stop   func()
-
-	mu      sync.Mutex
-	dialog  sip.Dialog
-	got     []*sip.Request
-	request func(req *sip.Request, tx *sip.ServerTx) // if nil, every request gets 200
-	asks    bool                                     // whether to demand a password before accepting a call
-}
-
-func newUA(t *testing.T, ip string) *ua {
+// newAgent starts a SIP user agent that answers every call.
+func newAgent(t *testing.T, ip string, d siptest.Device) *siptest.Agent {
 	t.Helper()
-	u := &ua{t: t}
 	conn, err := listen(netip.AddrPortFrom(netip.MustParseAddr(ip), 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
-	if u.Endpoint, err = sip.New(sip.Config{Packet: conn, Handler: u, Dial: dialer.DialContext}); err != nil {
-		t.Fatal(err)
-	}
-	incarnation, stop := context.WithCancel(context.Background())
-	u.stop = stop
-	run(t, func(ctx context.Context) error {
-		defer context.AfterFunc(ctx, stop)()
-		return u.Run(incarnation)
-	})
-	return u
+	d.RTP, d.AutoAnswer = netip.AddrPortFrom(netip.MustParseAddr(ip), 4000), true
+	return siptest.New(t, conn, d)
 }
 
-const someSDP = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\nm=audio 4000 RTP/AVP 8\r\na=rtpmap:8 PCMA/8000\r\n"
-
-func (u *ua) Request(req *sip.Request, tx *sip.ServerTx) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.got = append(u.got, req)
-	switch {
-	case tx == nil:
-	case u.request != nil:
-		u.request(req, tx)
-	case u.asks && req.Method == sip.INVITE && req.Headers.Get("Proxy-Authorization") == "":
-		res := req.Response(407, "")
-		res.Headers.Add("Proxy-Authenticate", `Digest realm="telco", nonce="1", qop="auth"`)
-		tx.Respond(res)
-	case req.Method == sip.INVITE:
-		state := req.Invite("ua")
-		contact := u.Contact("ua", req.Source.Transport)
-		var err error
-		if u.dialog, err = state.Dialog(contact); err != nil {
-			u.t.Error(err)
-		}
-		res := state.Response(200)
-		res.Headers.Add("Contact", "<"+contact+">")
-		res.SetBody("application/sdp", []byte(someSDP))
-		tx.Respond(res)
-	default:
-		tx.Respond(req.Response(200, ""))
+// registered starts a user agent that has registered over TCP with the password "wonder".
+func registered(t *testing.T, ip, user string, at netip.AddrPort) *siptest.Agent {
+	t.Helper()
+	a := newAgent(t, ip, siptest.Device{User: user, Password: "wonder"})
+	if status := a.Register(sip.Peer{Transport: sip.TCP, Addr: at}); status != 200 {
+		t.Fatalf("REGISTER: %d", status)
 	}
-}
-func (u *ua) Canceled(*sip.ServerTx, *sip.Request) {}
-func (u *ua) AckTimeout(*sip.ServerTx)             {}
-func (u *ua) UnmatchedResponse(*sip.Response)      {}
-
-// ask sends a request and returns its final response.
-func (u *ua) ask(req *sip.Request) *sip.Response {
-	u.t.Helper()
-	answer := make(chan *sip.Response, 1)
-	_, err := u.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, err error) {
-		if err != nil || res.Status >= 200 {
-			select {
-			case answer <- res:
-			default: // a retransmitted 200
-			}
-		}
-	})
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	select {
-	case res := <-answer:
-		if res == nil {
-			u.t.Fatalf("%s: no answer", req.Method)
-		}
-		return res
-	case <-time.After(20 * time.Second):
-		u.t.Fatalf("%s: no answer", req.Method)
-	}
-	return nil
-}
-
-// register registers a phone over TCP.
-func (u *ua) register(at netip.AddrPort, number, password string) {
-	u.t.Helper()
-	req := &sip.Request{
-		Method: sip.REGISTER, URI: "sip:" + at.String(), Dest: sip.Peer{Transport: sip.TCP, Addr: at}, MaxForwards: 70,
-		From: "<sip:" + number + "@x>;tag=a", FromTag: "a", To: "<sip:" + number + "@x>", CallID: u.NewIdentifier(), CSeq: 1,
-	}
-	req.Headers.Add("Contact", "<"+u.Contact(number, sip.TCP)+">")
-	res := u.ask(req)
-	proof, err := u.proofs.Answer("", auth.Credentials{User: number, Password: password},
-		auth.Refusal{Status: res.Status, Challenges: res.Headers.All("WWW-Authenticate")}, "REGISTER", req.URI)
-	if err != nil {
-		u.t.Fatalf("%d: %v", res.Status, err)
-	}
-	again := *req
-	again.CSeq, again.Branch = 2, ""
-	again.Headers = append(append(sip.Headers{}, req.Headers...), sip.Header{Name: proof.Name, Value: proof.Value})
-	if res := u.ask(&again); res.Status != 200 {
-		u.t.Fatalf("REGISTER: %d", res.Status)
-	}
-}
-
-// invite calls a URI at an address and acknowledges the answer.
-func (u *ua) invite(uri string, at netip.AddrPort) *sip.Response {
-	u.t.Helper()
-	req, err := sip.NewInvite(sip.InviteSpec{
-		URI: uri, Dest: sip.Peer{Addr: at}, From: "<sip:4930@x>", To: "<" + uri + ">", CallID: u.NewIdentifier(), FromTag: "ua",
-		Branch: sip.Branch(u.NewIdentifier()), Contact: u.Contact("ua", sip.UDP), MaxForwards: 70, ContentType: "application/sdp", Body: []byte(someSDP),
-	})
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	res := u.ask(req)
-	if res.Status == 200 {
-		if u.dialog, err = sip.NewClientDialog(req, res); err != nil {
-			u.t.Fatal(err)
-		}
-		if err := u.Send(u.dialog.Ack()); err != nil {
-			u.t.Fatal(err)
-		}
-	}
-	return res
+	return a
 }
 
 // record waits for the newest CDR.
@@ -184,20 +66,17 @@ func TestFlows(t *testing.T) {
 	l.do(0, &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
-	phone, caller := newUA(t, "127.0.0.71"), newUA(t, "127.0.0.51")
-	phone.register(l.sip(1), number, "wonder")
-	if res := caller.invite("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); res.Status != 200 {
-		t.Fatalf("a call to the phone at another node: %d %s", res.Status, res.Reason)
+	caller := newAgent(t, "127.0.0.51", siptest.Device{})
+	phone := registered(t, "127.0.0.71", number, l.sip(1))
+	if status := caller.Connect("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); status != 200 {
+		t.Fatalf("a call to the phone at another node: %d", status)
 	}
-	phone.mu.Lock()
-	bye := phone.dialog.Request(sip.BYE)
-	from := phone.got[0].Source.Addr
-	phone.mu.Unlock()
+	from := phone.Received(sip.INVITE)[0].Source.Addr
 	if from != l.sip(1) {
 		t.Errorf("the phone was called from %s, not over its connection to %s", from, l.sip(1))
 	}
-	if res := phone.ask(bye); res.Status != 200 {
-		t.Errorf("its BYE: %d", res.Status)
+	if status := phone.Disconnect(); status != 200 {
+		t.Errorf("its BYE: %d", status)
 	}
 	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || !strings.HasSuffix(r.Egress, number) {
 		t.Errorf("%+v", r)
@@ -215,22 +94,13 @@ func TestFlows(t *testing.T) {
 		t.Errorf("the trace has %d messages, INVITEs by peer: %v, %v", len(messages), heard, err)
 	}
 
-	registrar := newUA(t, "127.0.0.72")
-	at := netip.MustParseAddrPort(strings.TrimPrefix(registrar.Contact("", sip.UDP), "sip:@"))
+	registrar := newAgent(t, "127.0.0.72", siptest.Device{})
+	at := netip.MustParseAddrPort(strings.TrimPrefix(registrar.Endpoint.Contact("", sip.UDP), "sip:@"))
 	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{
 		ID: "reg", Account: "telco", Prefixes: []string{"99"}, Addrs: []core.Addr{{IP: at.Addr().As16(), Port: at.Port()}}, NoCheck: true,
 		Login: directory.Login{User: "4930", Register: true, Ingress: "in"},
 	}})
-	registers := func() (list []*sip.Request) {
-		registrar.mu.Lock()
-		defer registrar.mu.Unlock()
-		for _, req := range registrar.got {
-			if req.Method == sip.REGISTER {
-				list = append(list, req)
-			}
-		}
-		return list
-	}
+	registers := func() []*sip.Request { return registrar.Received(sip.REGISTER) }
 	l.eventually("registration", func() bool { return len(registers()) > 0 })
 	first := registers()[0]
 	for i := range l.nodes {
@@ -248,11 +118,11 @@ func TestFlows(t *testing.T) {
 		t.Fatal(err)
 	}
 	uri := contact.URI.String()
-	if res := registrar.invite(uri, first.Source.Addr); res.Status != 503 { // no phone has that number, and there is no other route
-		t.Errorf("a call over the registration: %d %s", res.Status, res.Reason)
+	if status := registrar.Connect(uri, first.Source.Addr); status != 503 { // no phone has that number, and there is no other route
+		t.Errorf("a call over the registration: %d", status)
 	}
-	if res := newUA(t, "127.0.0.73").invite(uri, first.Source.Addr); res.Status != 407 {
-		t.Errorf("an unknown source who has seen our Contact: %d %s", res.Status, res.Reason)
+	if status := newAgent(t, "127.0.0.73", siptest.Device{}).Connect(uri, first.Source.Addr); status != 407 {
+		t.Errorf("an unknown source who has seen our Contact: %d", status)
 	}
 }
 
@@ -269,43 +139,29 @@ func calledByItsAddress(t *testing.T, victim int) {
 	l := newLab(t)
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
-	carrier, caller := newUA(t, "127.0.0.72"), newUA(t, "127.0.0.51")
-	carrier.asks = true
-	at := netip.MustParseAddrPort(strings.TrimPrefix(carrier.Contact("", sip.UDP), "sip:@"))
+	carrier, caller := newAgent(t, "127.0.0.72", siptest.Device{Challenges: true}), newAgent(t, "127.0.0.51", siptest.Device{})
+	at := netip.MustParseAddrPort(strings.TrimPrefix(carrier.Endpoint.Contact("", sip.UDP), "sip:@"))
 	l.do(0, &core.SetParameter{Name: "SS_SIP_OPTIONS_CHECK_PERIOD", Value: "10"})
 	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{
 		ID: "strict", Account: "telco", Prefixes: []string{"86139"}, Addrs: []core.Addr{{IP: at.Addr().As16(), Port: at.Port()}},
 		Login: directory.Login{User: "4930", Password: l.nodes[0].Seal("strict", "secret"), ServiceAddr: l.sip(1).Addr().String()},
 	}})
-	heard := func(method sip.Method) (list []*sip.Request) {
-		carrier.mu.Lock()
-		defer carrier.mu.Unlock()
-		for _, req := range carrier.got {
-			if req.Method == method {
-				list = append(list, req)
-			}
-		}
-		return list
-	}
-	l.eventually("checks by two nodes", func() bool { return len(heard(sip.OPTIONS)) > 1 })
+	l.eventually("checks by two nodes", func() bool { return len(carrier.Received(sip.OPTIONS)) > 1 })
 	for i, at := range []int{0, 2} { // the nodes at whose addresses the calls arrive
-		if res := caller.invite("sip:8613900000009@"+l.sip(at).String(), l.sip(at)); res.Status != 200 {
-			t.Fatalf("call %d: %d %s", i+1, res.Status, res.Reason)
+		if status := caller.Connect("sip:8613900000009@"+l.sip(at).String(), l.sip(at)); status != 200 {
+			t.Fatalf("call %d: %d", i+1, status)
 		}
 		if i > 0 {
 			l.stops[victim]()
 		}
-		carrier.mu.Lock()
-		bye := carrier.dialog.Request(sip.BYE)
-		carrier.mu.Unlock()
-		if res := carrier.ask(bye); res.Status != 200 {
-			t.Errorf("the carrier's BYE to call %d: %d", i+1, res.Status)
+		if status := carrier.Disconnect(); status != 200 {
+			t.Errorf("the carrier's BYE to call %d: %d", i+1, status)
 		}
 		if r := l.record(uint64(i + 1)); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || r.Egress != "strict" {
 			t.Errorf("%+v", r)
 		}
 	}
-	for _, req := range append(heard(sip.OPTIONS), heard(sip.INVITE)...) {
+	for _, req := range append(carrier.Received(sip.OPTIONS), carrier.Received(sip.INVITE)...) {
 		if req.Source.Addr != l.sip(1) {
 			t.Errorf("%s from %s, not from %s", req.Method, req.Source.Addr, l.sip(1))
 		}
@@ -322,45 +178,34 @@ func TestPhoneComesBack(t *testing.T) {
 	l.do(0, &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
-	caller := newUA(t, "127.0.0.51")
+	caller := newAgent(t, "127.0.0.51", siptest.Device{})
 	for round, hangsUp := range []bool{false, true} {
-		first := newUA(t, "127.0.0.71")
-		first.register(l.sip(1), number, "wonder")
-		if res := caller.invite("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); res.Status != 200 {
-			t.Fatalf("a call to the phone: %d %s", res.Status, res.Reason)
+		first := registered(t, "127.0.0.71", number, l.sip(1))
+		if status := caller.Connect("sip:"+number+"@"+l.sip(0).String(), l.sip(0)); status != 200 {
+			t.Fatalf("a call to the phone: %d", status)
 		}
-		first.mu.Lock()
-		dialog := first.dialog
-		first.mu.Unlock()
-		first.stop()
-		again := newUA(t, "127.0.0.74") // the phone has moved to another network
-		again.register(l.sip(2), number, "wonder")
+		dialog := first.Dialog()
+		first.Stop()
+		again := registered(t, "127.0.0.74", number, l.sip(2)) // the phone has moved to another network
 		l.catchUp(l.nodes[2].Cluster().Applied())
 		if hangsUp {
 			dialog.Routes = "" // the old route set no longer applies
 			req := dialog.Request(sip.BYE)
 			req.Dest, req.Flow, req.FlowConn = sip.Peer{Addr: l.sip(0)}, netip.AddrPort{}, 0
-			if res := again.ask(req); res.Status != 200 {
-				t.Errorf("its BYE: %d", res.Status)
+			if status := again.Do(req); status != 200 {
+				t.Errorf("its BYE: %d", status)
 			}
 		} else {
-			if res := caller.ask(caller.dialog.Request(sip.BYE)); res.Status != 200 {
-				t.Errorf("the caller's BYE: %d", res.Status)
+			if status := caller.Disconnect(); status != 200 {
+				t.Errorf("the caller's BYE: %d", status)
 			}
 			l.eventually("the phone hears that the call is over", func() bool {
-				again.mu.Lock()
-				defer again.mu.Unlock()
-				for _, req := range again.got {
-					if req.Method == sip.BYE && req.CallID == dialog.CallID {
-						return true
-					}
-				}
-				return false
+				return slices.ContainsFunc(again.Received(sip.BYE), func(req *sip.Request) bool { return req.CallID == dialog.CallID })
 			})
 		}
 		if r := l.record(uint64(round + 1)); r.Reason != core.EndNormal {
 			t.Errorf("%+v", r)
 		}
-		again.stop()
+		again.Stop()
 	}
 }

@@ -45,8 +45,8 @@ func (c matrixCell) describe(name, other string) (d siptest.Device, p directory.
 	switch {
 	case c.has("opus"):
 		d.Codecs[0], d.FirstDynamic = codec.Opus, map[string]uint8{"a": 111, "b": 96}[name]
-	case c.has("gsm") && name == "a":
-		d.Codecs[0] = codec.GSM
+	case c.has("g722") && name == "a":
+		d.Codecs[0] = codec.G722
 	}
 	if c.has(other + "-changes") {
 		d.Codecs = append(d.Codecs, codec.PCMU)
@@ -55,7 +55,7 @@ func (c matrixCell) describe(name, other string) (d siptest.Device, p directory.
 		d.Renumbers, d.FirstDynamic = true, 120
 	}
 	d.NoOffer, d.NeedsOffer = c.has(noOffer), name == "b" && c.has("needs-offer")
-	if name == "a" && d.NoOffer && c.has("gsm opus") { // the manual asks for this setting
+	if name == "a" && d.NoOffer && c.has("g722 opus") { // the manual asks for this setting
 		p.Codecs = d.Codecs[0].String() + ",PCMU"
 	}
 	switch {
@@ -137,7 +137,7 @@ func (p *matrixParty) press(key byte, length time.Duration) siptest.Method {
 // keys returns the keys that the party has received by any method.
 func (p *matrixParty) keys() []siptest.Key { return slices.Concat(p.Status().Keys, p.media.Keys()) }
 
-var h323Codecs = map[codec.ID]pdu.Codec{codec.PCMA: pdu.PCMA, codec.PCMU: pdu.PCMU, codec.GSM: pdu.GSM}
+var h323Codecs = map[codec.ID]pdu.Codec{codec.PCMA: pdu.PCMA, codec.PCMU: pdu.PCMU, codec.G722: pdu.G722}
 
 // h323Agent gives an H.323 device the methods of a siptest.Agent.
 type h323Agent struct {

@@ -21,8 +21,8 @@ var matrixFeatures = [][]string{
 	{"a-holds", "b-holds"},
 	// A party changes to PCMU. With "alone", the other party lacks PCMU.
 	{"a-changes", "b-changes", "a-changes-alone", "b-changes-alone"},
-	// A has only GSM, or both have only Opus and prefer different payload types.
-	{"gsm", "opus"},
+	// A has only G.722, or both have only Opus and prefer different payload types.
+	{"g722", "opus"},
 	{"renumbered"},              // B answers with its own dynamic payload types
 	{"no-offer", "needs-offer"}, // the caller sends no offer; with "needs-offer", B rejects such an INVITE
 	// The party uses one DTMF method, which is set on its gateway. "tones" is "inband" without that setting.
@@ -57,7 +57,7 @@ var matrixImpossible = []matrixLimit{
 	{[]string{"direct forwarding did", noOffer, "early"}, "without PRACK, the caller has no session before the 200"},
 	{[]string{"direct forwarding did menu card", noOffer, aH323}, "slow start is the H.323 form of a call without an offer"},
 	{[]string{noOffer, "srtp-pass"}, "the caller has offered no SRTP that could be passed on"},
-	{[]string{"a-inband", "gsm opus"}, "tones need G.711"},
+	{[]string{"a-inband", "g722 opus"}, "tones need G.711"},
 	{[]string{"b-inband b-tones", "opus"}, "tones need G.711"},
 	{[]string{anyH323, "opus srtp-pass"}, "H.323 has neither Opus nor SRTP"},
 	{[]string{aH323, "a-srtp a-info"}, "these features exist only in SIP"},
@@ -118,7 +118,7 @@ func matrixCells(way string, random *rand.Rand) []matrixCell {
 // TestMatrix checks that two parties get the same features however they were joined. Every cell checks the audio and
 // the keys in both directions. A failing cell prints its signalling. To run one cell:
 //
-//	go test ./node/call -run 'TestMatrix/menu/^a-holds,gsm$'
+//	go test ./node/call -run 'TestMatrix/menu/^a-holds,g722$'
 func TestMatrix(t *testing.T) {
 	for i, way := range matrixWays {
 		t.Run(way, func(t *testing.T) {

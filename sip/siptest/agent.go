@@ -13,6 +13,7 @@
 package siptest
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -21,6 +22,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -28,6 +30,7 @@ import (
 
 	"tandem/media/codec"
 	"tandem/sip"
+	"tandem/sip/auth"
 )
 
 const sdpType = "application/sdp"
@@ -43,8 +46,11 @@ type Device struct {
 	NoOffer      bool           // the first INVITE has no SDP
 	NeedsOffer   bool           // a first INVITE without SDP gets 488
 	AutoAnswer   bool           // the device answers each call at once
-	// Intercept, if not nil, sees each request first. If it returns true, the Agent ignores the request.
-	Intercept func(req *sip.Request, tx *sip.ServerTx) bool
+	Challenges   bool           // a first INVITE without credentials gets 407
+	User         string         // the device's number and login name; the default is 4930123
+	Name         string         // display name in From
+	Password     string         // if empty, challenges are not answered
+	Timeout      time.Duration  // for the first response to a request; 0 means 32 s
 }
 
 // Status is what an Agent knows about its call.
@@ -52,11 +58,12 @@ type Status struct {
 	Invited   bool  // an acceptable INVITE is waiting for Answer
 	Connected bool  // the call was answered
 	Ended     bool  // a BYE was sent or received
-	Result    int   // final status of the Agent's last INVITE, REFER or BYE; 0 while that request is pending
+	Result    int   // final status of the Agent's last request other than INFO; 0 while that request is pending
 	Keys      []Key // received by INFO
 }
 
-// Agent is a SIP user agent. Its methods do not wait for responses, and may be called from any goroutine.
+// Agent is a SIP user agent. Its methods may be called from any goroutine. They do not wait for a response unless
+// they return a status.
 type Agent struct {
 	// Endpoint lets a test send requests that the Agent has no method for.
 	Endpoint *sip.Endpoint
@@ -71,6 +78,9 @@ type Agent struct {
 	dialog   sip.Dialog
 	inviting bool // our INVITE has no final response yet
 	incoming *invitation
+	received []*sip.Request
+	proofs   auth.Trunks
+	changed  sync.Cond // signalled after each response
 }
 
 // New starts a user agent on a socket. Protocol violations by its peer fail the test.
@@ -79,7 +89,9 @@ func New(t testing.TB, conn net.PacketConn, d Device) *Agent {
 	if d.Codecs == nil {
 		d.Codecs = []codec.ID{codec.PCMA}
 	}
+	d.User = cmp.Or(d.User, "4930123")
 	a := &Agent{t: t, device: d}
+	a.changed.L = &a.mu
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: conn.LocalAddr().(*net.UDPAddr).IP}}
 	var err error
 	if a.Endpoint, err = sip.New(sip.Config{Packet: conn, Handler: handler{a}, Dial: dialer.DialContext, Shards: 1}); err != nil {
@@ -131,19 +143,24 @@ func (a *Agent) Stream() Stream {
 	return s
 }
 
-// Call sends an INVITE for a URI to an address. The caller's number is 4930123.
+// Call sends an INVITE for a URI to an address.
 func (a *Agent) Call(uri string, to netip.AddrPort) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.reset()
 	e := a.Endpoint
-	contact := e.Contact("4930123", sip.UDP)
+	contact := e.Contact(a.device.User, sip.UDP)
+	from := "<sip:" + a.device.User + "@tandem>"
+	if a.device.Name != "" {
+		from = strconv.Quote(a.device.Name) + " " + from
+	}
 	req, err := sip.NewInvite(sip.InviteSpec{
-		URI: uri, Dest: sip.Peer{Addr: to}, From: "<" + contact + ">", To: "<" + uri + ">", Contact: contact,
+		URI: uri, Dest: sip.Peer{Addr: to}, From: from, To: "<" + uri + ">", Contact: contact,
 		CallID: e.NewIdentifier(), FromTag: "caller", Branch: sip.Branch(e.NewIdentifier()), MaxForwards: 70,
 	})
 	switch {
 	case !a.check(err):
+		a.status.Result = 400
 	case a.device.NoOffer:
 		a.invite(req, nil)
 	default:
@@ -182,7 +199,7 @@ func (a *Agent) invite(req *sip.Request, offer []section) {
 	a.inviting, a.status.Result = true, 0
 	var ack *sip.Request
 	var early *sip.Response
-	a.request(req, func(res *sip.Response) {
+	a.request(req, func(req *sip.Request, res *sip.Response) {
 		if ack != nil {
 			a.check(a.Endpoint.Send(ack))
 			return
@@ -232,36 +249,13 @@ func (a *Agent) readAnswer(offer []section, body []byte) {
 	}
 }
 
-// request sends a request, and calls handle with the lock held for each response. A timeout counts as a 408.
-func (a *Agent) request(req *sip.Request, handle func(*sip.Response)) {
-	_, err := a.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, err error) {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if err != nil {
-			res = &sip.Response{Status: 408}
-		}
-		handle(res)
-	})
-	a.check(err)
-}
-
-// requestResult sends a request whose final status becomes Status.Result.
-func (a *Agent) requestResult(req *sip.Request) {
-	a.status.Result = 0
-	a.request(req, func(res *sip.Response) {
-		if res.Status >= 200 {
-			a.status.Result = res.Status
-		}
-	})
-}
-
 // SendInfo sends a key in an INFO request.
 func (a *Agent) SendInfo(key byte, length time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	req := a.dialog.Request(sip.INFO)
 	req.SetBody("application/dtmf-relay", fmt.Appendf(nil, "Signal=%c\r\nDuration=%d\r\n", key, length.Milliseconds()))
-	a.request(req, func(*sip.Response) {})
+	a.request(req, func(*sip.Request, *sip.Response) {})
 }
 
 // Refer transfers the call to a URI (RFC 3515). For an attended transfer, pass the result of [Agent.ReplacesURI].

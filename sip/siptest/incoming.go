@@ -19,11 +19,9 @@ type handler struct{ *Agent }
 
 // Request responds to every request except an acceptable first INVITE, which waits for Answer.
 func (a handler) Request(req *sip.Request, tx *sip.ServerTx) {
-	if a.device.Intercept != nil && a.device.Intercept(req, tx) {
-		return
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.received = append(a.received, req)
 	status := 200
 	switch {
 	case req.Method == sip.ACK:
@@ -37,6 +35,11 @@ func (a handler) Request(req *sip.Request, tx *sip.ServerTx) {
 		status = 481
 	case req.ToTag != "" && !a.check(a.dialog.Receive(req)):
 		status = 500
+	case req.Method == sip.INVITE && req.ToTag == "" && a.device.Challenges && req.Headers.Get("Proxy-Authorization") == "":
+		res := req.Response(407, "")
+		res.Headers.Add("Proxy-Authenticate", `Digest realm="siptest", nonce="1", qop="auth"`)
+		a.check(tx.Respond(res))
+		return
 	case req.Method == sip.INVITE:
 		status = a.invited(req, tx)
 	case req.Method == sip.UPDATE:
@@ -107,7 +110,7 @@ func (a *Agent) respond(status int) {
 		a.check(errors.New("no INVITE is waiting for a response"))
 		return
 	}
-	state, contact := in.req.Invite("callee"), a.Endpoint.Contact("callee", in.req.Source.Transport)
+	state, contact := in.req.Invite("callee"), a.Endpoint.Contact(a.device.User, in.req.Source.Transport)
 	res := state.Response(status)
 	res.Headers.Add("Contact", "<"+contact+">")
 	res.Headers.Add("Allow", "INVITE, ACK, CANCEL, BYE, OPTIONS, INFO, NOTIFY")
