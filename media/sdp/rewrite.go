@@ -2,6 +2,7 @@ package sdp
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -13,6 +14,9 @@ type Rewriting struct {
 	Local     netip.AddrPort // our RTP address for the receiver of the SDP; see Session.Local
 	SessionID uint64         // o= session ID, fixed for each leg
 	Version   uint64         // o= version, incremented with each change
+	// Previous is the last SDP sent on the leg, or nil. Its o= address is kept even if our address has changed (RFC 3264
+	// section 8).
+	Previous []byte
 	// Ports has our RTP port for each m= section, or 0 for a rejected section. If Ports is nil, only the audio stream
 	// is relayed, at the port of Local.
 	Ports []uint16
@@ -57,6 +61,7 @@ func (w *rewriter) line(l sdpLine) {
 	switch l.kind {
 	case 'o':
 		// Replace the o= line, because its user name may reveal the caller or the caller's software.
+		host = cmp.Or(w.previousOrigin(), host)
 		w.replace(l, fmt.Sprintf("o=- %d %d IN %s %s", w.SessionID, w.Version, family(host), host))
 	case 's':
 		w.replace(l, "s=-")
@@ -82,6 +87,17 @@ func (w *rewriter) line(l sdpLine) {
 	default:
 		w.out.Write(l.raw)
 	}
+}
+
+// previousOrigin returns the o= address of the previous SDP, if that SDP was written by Rewrite too.
+func (w *rewriter) previousOrigin() (host netip.Addr) {
+	if w.Previous == nil {
+		return host
+	}
+	_, rest, _ := bytes.Cut(w.Previous, fmt.Appendf(nil, "\no=- %d ", w.SessionID))
+	line, _, _ := bytes.Cut(rest, []byte{'\n'})
+	host, _ = netip.ParseAddr(string(bytes.TrimSpace(line[bytes.LastIndexByte(line, ' ')+1:])))
+	return host
 }
 
 func (w *rewriter) portOf(section int) uint16 {

@@ -231,7 +231,7 @@ func (mp *mediaPath) render(to media.Side, body []byte) ([]byte, error) {
 	if !mp.relayed {
 		return body, nil // forward the SDP unchanged, including its version
 	}
-	rw := sdp.Rewriting{Local: l.advertised(), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.Version(), 1)}
+	rw := sdp.Rewriting{Local: l.advertised(), SessionID: mp.kit.names.Session(mp.id, to), Version: max(l.Version(), 1), Previous: l.Sent()}
 	body, ports, err := mp.localize(to, body)
 	if err != nil {
 		return nil, err

@@ -81,7 +81,7 @@ func (mp *mediaPath) offerFor(to media.Side, path codecs.Path, body []byte, refu
 		}
 	}
 	if err == nil && mp.canDecode() {
-		shared, err = path.OfferEvents(shared)
+		shared, err = path.OfferEvents(shared, mp.legs[to.Other()].vacant())
 	}
 	if err == nil {
 		shared, err = path.Annexes(shared)

@@ -78,9 +78,15 @@ func (p Path) Replace(body []byte, formats sdp.Formats) ([]byte, error) {
 	return sdp.WithFormats(body, formats)
 }
 
-// OfferEvents adds telephone events to an offer that has none, if its receiver needs them.
-func (p Path) OfferEvents(offer []byte) ([]byte, error) {
-	if p.To.DTMF != directory.DTMFRTP {
+// needsEvents reports whether the receiver must be offered telephone events even if the sender offers none.
+func (p Path) needsEvents() bool {
+	return p.To.DTMF == directory.DTMFRTP || p.To.DTMF == directory.DTMFAuto && p.From.DTMF == directory.DTMFInfo
+}
+
+// OfferEvents adds telephone events to an offer that has none, if its receiver needs them. The receiver of an offer from
+// a bridged call needs them by default, because it may later talk to any other party.
+func (p Path) OfferEvents(offer []byte, bridged bool) ([]byte, error) {
+	if !p.needsEvents() && !(bridged && p.To.DTMF == directory.DTMFAuto) {
 		return offer, nil
 	}
 	audio, err := sdp.MainStream(offer)
@@ -93,8 +99,8 @@ func (p Path) OfferEvents(offer []byte) ([]byte, error) {
 // AnswerEvents gives an answer the telephone events of its receiver's format, if the sender's format differs because the
 // two gateways have different DTMF methods.
 func (p Path) AnswerEvents(answer []byte, sender, receiver sdp.Format) ([]byte, error) {
-	surplus := sender.Events != 0 && receiver.Events == 0 && p.From.DTMF == directory.DTMFRTP
-	missing := sender.Events == 0 && receiver.Events != 0 && (p.To.DTMF == directory.DTMFRTP || p.From.DTMF == directory.DTMFInfo)
+	surplus := sender.Events != 0 && receiver.Events == 0 && Path{From: p.To, To: p.From}.needsEvents()
+	missing := sender.Events == 0 && receiver.Events != 0 && p.needsEvents()
 	if !surplus && !missing {
 		return answer, nil
 	}
