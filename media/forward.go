@@ -26,6 +26,10 @@ func (s *Session) forward(side Side, b []byte, now time.Duration) (out component
 		return from.drop(DropNoPeer)
 	}
 	if !from.plan.opaque {
+		if from.vacant && !peer.listening() { // the bridged party is not told of a hold
+			peer.sender.skip(&s.packet.Header)
+			return from.drop(DropNoPeer)
+		}
 		if b = s.transmit(side.Other(), b, &s.packet.Header, now); b == nil {
 			return from.drop(DropCrypto)
 		}
