@@ -86,7 +86,8 @@ func (j *journal) updated(now time.Time, ev committed) {
 	case ev.result.Code == core.CallEnded, ev.result.Code == core.UnknownCall:
 		j.teardown.endedElsewhere(now)
 	default:
-		if j.release(); j.legs[media.B].vacant() {
+		j.release()
+		if j.phase == talking {
 			j.steering.follow(now) // after a late offer, sounds wait until the record has the caller's codec
 		}
 	}

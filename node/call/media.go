@@ -174,11 +174,11 @@ func (mp *mediaPath) setRemote(from media.Side, body []byte, signalling netip.Ad
 	if err := mp.setStreamRemote(&mp.stream, from, body, audio, signalling); err != nil {
 		return err
 	}
-	if security, _ := sdp.SecurityOf(body, audio); mp.remote[from].Crypto.Suite != sdp.SuiteNone {
-		l.SetSecurity(security)
-	} else if !audio.Fax() {
-		l.SetSecurity(sdp.Plain)
+	security := sdp.Plain
+	if mp.remote[from].Crypto.Suite != sdp.SuiteNone {
+		security, _ = sdp.SecurityOf(body, audio)
 	}
+	l.SetSecurity(security)
 	mp.setTones()
 	mp.closeSecondary(func(s *stream) bool {
 		open := s.session != nil && s.section < len(d.Media) && d.Media[s.section].Relayable()

@@ -38,8 +38,10 @@ func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m sdp.Media
 	l := &mp.legs[from]
 	security, lines := sdp.SecurityOf(body, m)
 	switch {
-	case !mp.relayed || m.Fax():
+	case !mp.relayed:
 		return media.Crypto{}, nil
+	case m.Fax():
+		return media.Crypto{}, l.checkFax()
 	case security != sdp.Mandatory && l.profile().SRTP == directory.SRTPOn:
 		return media.Crypto{}, fmt.Errorf("%s is not encrypted: %w", m.Proto, sdp.ErrNoAudio)
 	case security == sdp.Plain, security == sdp.Opportunistic && !l.followsSRTP():
@@ -65,7 +67,7 @@ func (l *party) followsSRTP() bool { return l.profile().SRTP == directory.SRTPPa
 // failover the new owner must use the key that was already sent in an SDP.
 func (mp *mediaPath) keying(s *stream, to media.Side, suite sdp.Suite) sdp.Keying {
 	use := append(mp.legs[to].tried[:], byte(suite))
-	if mp.phase == talking { // a stream that starts again, as after a fax, must not repeat its key stream
+	if mp.phase == talking { // a stream that is encrypted again must not repeat its key stream
 		use = binary.BigEndian.AppendUint64(use, mp.legs[to].Version())
 	}
 	if s != &mp.stream {
@@ -93,6 +95,14 @@ func (l *party) security() sdp.Security {
 	return l.Security()
 }
 
+// checkFax fails if the leg uses SRTP, because T.38 has no encryption.
+func (l *party) checkFax() error {
+	if l.security() != sdp.Plain {
+		return fmt.Errorf("T.38 would end the encryption of the %s: %w", partyName(l.side), sdp.ErrNoAudio)
+	}
+	return nil
+}
+
 // inheritsSRTP reports whether a leg is offered the same security as the other party has offered. That ends with the
 // first SDP from the leg's own party.
 func (l *party) inheritsSRTP() bool {
@@ -105,15 +115,13 @@ func (mp *mediaPath) protect(s *stream, to media.Side, body []byte, m sdp.Media)
 	l, remote := &mp.legs[to], &s.remote[to]
 	security, keys := l.security(), []sdp.CryptoLine(nil)
 	switch {
-	case m.Fax() && security != sdp.Plain && !remote.Opaque:
-		return nil, fmt.Errorf("T.38 would end the encryption of the %s: %w", partyName(to), sdp.ErrNoAudio)
 	case m.Fax():
-		return body, nil
+		return body, l.checkFax()
 	case remote.Crypto.Suite != sdp.SuiteNone:
 		key := mp.ourKey(s, to, m.Section, remote.Crypto.Suite)
 		key.Tag, key.Key = cmp.Or(s.keyTag[to], key.Tag), remote.Crypto.Ours
 		security, keys = cmp.Or(security, sdp.Mandatory), append(keys, key)
-	case remote.RTP.IsValid() && !remote.Opaque:
+	case remote.RTP.IsValid():
 		security = sdp.Plain
 	case l.inheritsSRTP():
 		security, keys = sdp.SecurityOf(body, m)

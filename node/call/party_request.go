@@ -167,7 +167,8 @@ func (l *party) answerInAck(now time.Time, ack *sip.Request, first bool) {
 		l.teardown.decide(now, core.EndMalformed)
 	case err != nil:
 		l.note(slog.LevelWarn, "the SDP answer in the ACK cannot be used", "leg", l.side, "err", err)
-	case other.vacant():
+	case l.steering.orders != nil:
+		l.media.closeRefused()
 		l.journal.afterCommit(now) // sounds wait for this commit
 	default:
 		l.media.closeRefused()

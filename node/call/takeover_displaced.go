@@ -168,6 +168,7 @@ func (tk *takeover) moveFinished(now time.Time, ev reply, o leg.Outcome) {
 		l.moved = true
 		if d := tk.displaced; ev.leg == media.A && d != nil && d.answer != nil {
 			tk.do(confirm{d.answer}) // a caller that accepts a re-INVITE has received the 200
+			l.confirm()
 		}
 		l.takeAnswer(ev.res)
 		tk.arrivedHere(now)

@@ -111,7 +111,7 @@ func (l *Leg) SetNextHop(resolved netip.AddrPort, forbidden bool) {
 }
 
 // SetPeer changes the party's address. It is for a party that is the switch itself, and has moved with the call.
-func (l *Leg) SetPeer(at netip.AddrPort) { l.saved.Dialog.Peer = at }
+func (l *Leg) SetPeer(at netip.AddrPort) { l.saved.Dialog.Peer, l.saved.Dialog.Flow = at, true }
 
 // SetContact changes our Contact URI and service address. The party learns of them with our next re-INVITE.
 func (l *Leg) SetContact(uri string, local netip.Addr) {
@@ -231,7 +231,7 @@ func (l *Leg) Unchanged(body []byte) bool {
 	return l.Received() != 0 && l.saved.Sent != nil && l.Received() == sipbody.Sum(body)
 }
 
-// Security returns how the party's latest audio stream was protected. A fax does not change it.
+// Security returns how the party's latest audio stream was protected.
 func (l *Leg) Security() sdp.Security { return l.saved.Security }
 
 // SetSecurity notes how the party's audio stream is protected.
