@@ -2,6 +2,7 @@ package media
 
 import (
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -30,6 +31,13 @@ func TestSRTPNeverRepeatsAnIndex(t *testing.T) {
 				remote := c.session.State().Remote[A]
 				remote.Crypto.Theirs[0]++
 				if err := c.session.SetRemote(A, remote); err != nil {
+					t.Fatal(err)
+				}
+			case 9: // an offer of another key fails, and the previous key returns
+				before := c.session.State().Remote[A]
+				offered := before
+				offered.Crypto.Ours[0]++
+				if err := errors.Join(c.session.SetRemote(A, offered), c.session.SetRemote(A, before)); err != nil {
 					t.Fatal(err)
 				}
 			default:

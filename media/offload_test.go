@@ -128,7 +128,7 @@ func TestKernelMovesStreams(t *testing.T) {
 			if err := s.SendDigit(B, Digit{Key: '1'}); err != nil {
 				w.Fatal(err)
 			}
-			return func() {}
+			return func() { time.Sleep(time.Second) }
 		},
 		"bridge": func(w *world, s *Session) func() {
 			s.Vacate(B)

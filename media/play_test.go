@@ -3,6 +3,7 @@ package media
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -103,8 +104,47 @@ func TestReadWAV(t *testing.T) {
 			t.Errorf("%d bytes are a sound", size)
 		}
 	}
-	binary.LittleEndian.PutUint32(file[24:], 44100)
-	if _, err := ReadWAV(file); err == nil || !strings.Contains(err.Error(), "44100 Hz") {
+	binary.LittleEndian.PutUint32(file[24:], 441)
+	if _, err := ReadWAV(file); err == nil || !strings.Contains(err.Error(), "441 Hz") {
 		t.Error(err)
+	}
+}
+
+// TestWAVIsConverted uses a tone of 500 Hz, together with a tone of 5 kHz that must not fold down to 3 kHz.
+func TestWAVIsConverted(t *testing.T) {
+	le := binary.LittleEndian
+	for _, f := range []wavFormat{
+		{Encoding: wavPCM, Bits: 8, Channels: 1, Rate: 11025},
+		{Encoding: wavPCM, Bits: 16, Channels: 2, Rate: 44100},
+		{Encoding: wavExtensible, Bits: 24, Channels: 6, Rate: 48000},
+		{Encoding: wavPCM, Bits: 32, Channels: 1, Rate: 96000},
+		{Encoding: wavFloat, Bits: 32, Channels: 2, Rate: 22050},
+		{Encoding: wavFloat, Bits: 64, Channels: 1, Rate: 16000},
+	} {
+		file, _ := binary.Append(le.AppendUint32([]byte("RIFF....WAVEfmt "), 26), le, f)
+		file = append(file, "........\x01\x00data\xff\xff\xff\xff"...)
+		for i := range int(f.Rate) * int(f.Channels) {
+			phase := 2 * math.Pi * float64(i/int(f.Channels)) / float64(f.Rate)
+			switch x := (math.Sin(500*phase) + math.Sin(5000*phase)) * 8000 / 32768; {
+			case f.Bits == 8:
+				file = append(file, byte(128.5+128*x))
+			case f.Bits == 64:
+				file = le.AppendUint64(file, math.Float64bits(x))
+			case f.Encoding == wavFloat:
+				file = le.AppendUint32(file, math.Float32bits(float32(x)))
+			default:
+				file = append(file, le.AppendUint32(nil, uint32(int32(x*math.MaxInt32)))[4-f.Bits/8:]...)
+			}
+		}
+		sound, err := ReadWAV(file)
+		if err != nil || sound.Length() != time.Second {
+			t.Fatalf("%+v: %v, %v", f, sound.Length(), err)
+		}
+		want := sine(500, time.Second)
+		for i, got := range sound.appendSamples(nil, 100, 7800) {
+			if math.Abs(float64(got-want[100+i])) > 400 {
+				t.Fatalf("%+v: sample %d is %d, want %d", f, 100+i, got, want[100+i])
+			}
+		}
 	}
 }

@@ -108,8 +108,8 @@ func (l *leg) describeStreams(wall time.Time, now time.Duration) rtcp.Packet {
 		}
 		blocks, r.received, r.lost = append(blocks, block), uint32(f.counts.Packets), uint32(f.lost())
 	}
-	if t.packets == 0 && l.secure != nil {
-		t.ssrc = l.secure.ownSSRC
+	if l.secure != nil && t.ssrc != l.secure.ownSSRC && (t.own || t.packets == 0) {
+		t.ssrc, t.packets, t.octets, r.packets = l.secure.ownSSRC, 0, 0, 0
 	} else if t.packets == 0 && t.ssrc == 0 {
 		t.ssrc = rand.Uint32()
 	}

@@ -231,7 +231,7 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 		return fmt.Errorf("side %s: %w", side, err)
 	}
 	s.change(func() {
-		s.legs[side].rekey(secured, s.inherited)
+		s.rekey(side, secured)
 		s.place(side, remote, rtp, rtcp, relayed)
 	})
 	return nil

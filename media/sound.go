@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -47,9 +48,16 @@ const (
 	wavPCM   = 1
 	wavALaw  = 6
 	wavMuLaw = 7
+	wavFloat = 3
+	// wavExtensible means that the encoding is stated at the position wavSubformat of the chunk "fmt ".
+	wavExtensible, wavSubformat = 0xfffe, 24
 )
 
-// ReadWAV reads a mono WAV file with 8,000 samples per second in 16-bit PCM, A-law or µ-law.
+// The range of accepted sample rates in Hz.
+const lowestRate, highestRate = 8000, 384000
+
+// ReadWAV converts a WAV file to a Sound, mixing all its channels. The samples may be PCM with 8 to 32 bits, floating-point
+// numbers, A-law or µ-law, at 8 to 384 kHz.
 func ReadWAV(file []byte) (Sound, error) {
 	if len(file) < 12 || string(file[:4]) != "RIFF" || string(file[8:12]) != "WAVE" {
 		return "", errors.New("not a WAV file")
@@ -64,6 +72,9 @@ func ReadWAV(file []byte) (Sound, error) {
 			if _, err := binary.Decode(chunk, binary.LittleEndian, &format); err != nil {
 				return "", fmt.Errorf("format of the WAV file: %w", err)
 			}
+			if format.Encoding == wavExtensible && size >= wavSubformat+2 {
+				format.Encoding = binary.LittleEndian.Uint16(chunk[wavSubformat:])
+			}
 		case "data":
 			return format.decode(chunk)
 		}
@@ -73,27 +84,51 @@ func ReadWAV(file []byte) (Sound, error) {
 }
 
 func (f wavFormat) decode(data []byte) (Sound, error) {
-	var out []byte
+	read, width, channels := f.sampleReader(), int(f.Bits/8), int(f.Channels)
 	switch {
-	case f.Channels != 1 || f.Rate != sdp.DefaultClock:
-		return "", fmt.Errorf("%d channels at %d Hz: want one at %d Hz", f.Channels, f.Rate, sdp.DefaultClock)
-	case f.Encoding == wavALaw:
-		out = data
-	case f.Encoding == wavMuLaw:
-		for _, sample := range data {
-			out = append(out, codec.ALaw(codec.FromMuLaw(sample)))
-		}
-	case f.Encoding == wavPCM && f.Bits == 16:
-		for ; len(data) >= 2; data = data[2:] {
-			out = append(out, codec.ALaw(int(int16(binary.LittleEndian.Uint16(data)))))
-		}
-	default:
-		return "", fmt.Errorf("encoding %d with %d bits: want 16-bit PCM, A-law or µ-law", f.Encoding, f.Bits)
+	case read == nil:
+		return "", fmt.Errorf("encoding %d with %d bits is not supported: use PCM, floating point, A-law or µ-law", f.Encoding, f.Bits)
+	case channels == 0 || f.Rate < lowestRate || f.Rate > highestRate:
+		return "", fmt.Errorf("%d channels at %d Hz are not supported: use %d to %d Hz", channels, f.Rate, lowestRate, highestRate)
 	}
-	if len(out) == 0 {
+	mono := make([]int16, len(data)/width/channels)
+	for i := range mono {
+		sum := 0
+		for range channels {
+			sum, data = sum+read(data[:width]), data[width:]
+		}
+		mono[i] = int16(sum / channels)
+	}
+	mono = codec.ToNarrow(mono, int(f.Rate))
+	if len(mono) == 0 {
 		return "", errors.New("the WAV file has no samples")
 	}
+	out := make([]byte, len(mono))
+	for i, sample := range mono {
+		out[i] = codec.ALaw(int(sample))
+	}
 	return Sound(out), nil
+}
+
+// sampleReader returns a function that converts one sample to 16 bits. It returns nil for an unsupported format.
+func (f wavFormat) sampleReader() func([]byte) int {
+	le := binary.LittleEndian
+	scale := func(x float64) int { return int(int16(min(max(x, -1), 1) * math.MaxInt16)) }
+	switch [2]uint16{f.Encoding, f.Bits} {
+	case [2]uint16{wavALaw, 8}:
+		return func(b []byte) int { return codec.FromALaw(b[0]) }
+	case [2]uint16{wavMuLaw, 8}:
+		return func(b []byte) int { return codec.FromMuLaw(b[0]) }
+	case [2]uint16{wavPCM, 8}: // the only unsigned format
+		return func(b []byte) int { return (int(b[0]) - 128) << 8 }
+	case [2]uint16{wavPCM, 16}, [2]uint16{wavPCM, 24}, [2]uint16{wavPCM, 32}:
+		return func(b []byte) int { return int(int16(le.Uint16(b[len(b)-2:]))) }
+	case [2]uint16{wavFloat, 32}:
+		return func(b []byte) int { return scale(float64(math.Float32frombits(le.Uint32(b)))) }
+	case [2]uint16{wavFloat, 64}:
+		return func(b []byte) int { return scale(math.Float64frombits(le.Uint64(b))) }
+	}
+	return nil
 }
 
 // WAV returns the sound as a file of 16-bit PCM, which every player reads.

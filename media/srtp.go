@@ -62,20 +62,22 @@ func newSecure(c Crypto) (*secure, error) {
 	return s, err
 }
 
-// rekey gives the leg new SRTP contexts, or none. A direction whose key is unchanged keeps its counters.
-func (l *leg) rekey(next *secure, inherited bool) {
+// rekey gives a side new SRTP contexts, or none. A direction whose key is unchanged keeps its counters. The caller holds
+// s.mu.
+func (s *Session) rekey(side Side, next *secure) {
+	l := &s.legs[side]
 	old := l.secure
-	if l.secure = next; next == nil {
-		return
+	if l.secure = next; next != nil {
+		next.jump = s.inherited
 	}
-	if next.jump = inherited; old == nil || old.crypto.Suite != next.crypto.Suite {
-		return
-	}
-	if old.crypto.Theirs == next.crypto.Theirs {
+	sameSuite := old != nil && next != nil && old.crypto.Suite == next.crypto.Suite
+	if sameSuite && old.crypto.Theirs == next.crypto.Theirs {
 		next.in, next.heard, next.undecryptable = old.in, old.heard, old.undecryptable
 	}
-	if old.crypto.Ours == next.crypto.Ours {
+	if sameSuite && old.crypto.Ours == next.crypto.Ours {
 		next.out, next.said, next.ownSSRC, next.own = old.out, old.said, old.ownSSRC, old.own
+	} else if old != nil && old.said.Sources != (Sources{}) && l.agreed.clock != videoClock {
+		s.ownStream(side) // the old key may return after a failed offer, and its counters are gone then
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func (a *app) soundCommand() *cobra.Command {
 	return cli.Group("sound", "Manage sounds that can be played into calls",
 		&cobra.Command{Use: "list", Short: "List sounds", Args: cobra.NoArgs, RunE: a.API(a.soundList)},
-		&cobra.Command{Use: "import ID FILE", Short: "Import a WAV file (mono, 8,000 Hz, at most one minute)", Args: cobra.ExactArgs(2), RunE: a.API(a.soundImport)},
+		&cobra.Command{Use: "import ID FILE", Short: "Import a WAV file of at most five minutes", Args: cobra.ExactArgs(2), RunE: a.API(a.soundImport)},
 		&cobra.Command{Use: "export ID FILE", Short: "Write a sound to a WAV file", Args: cobra.ExactArgs(2), RunE: a.API(soundExport)},
 		&cobra.Command{Use: "rm ID", Short: "Remove a sound", Args: cobra.ExactArgs(1), RunE: a.API(a.soundRemove)},
 	)

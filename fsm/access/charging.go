@@ -79,7 +79,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 	core.SubjectNumberList:   {harmless: `groups memo numbers`},
 	core.SubjectNumberGroup:  {harmless: `note numbers prefixes ranges table`},
 	core.SubjectNetworkList:  {harmless: `accounts allow expires networks table`},
-	core.SubjectSound:        {harmless: `audio`},
+	core.SubjectSound:        {harmless: `audio follows remaining`},
 	core.SubjectSigningKey:   {harmless: `certificate disabled note private_key url`},
 	core.SubjectTrustList:    {harmless: `certificates crls disabled note`},
 	core.SubjectCertificate:  {harmless: `accept_terms directory ecdsa email names only`},

@@ -210,7 +210,7 @@ func (p *Profile) describeMedia(d *schema.Description) {
 		"Allow only these codecs, in this order of preference. If the other side of a call has none of them, the call is transcoded").
 		Label("Allowed codecs").Example("PCMA,G729").Default("all codecs")
 	schema.Add(d, 61, "dtmf", &p.DTMF, dtmfMode,
-		"How key presses (DTMF) are sent to this device. The value \"auto\" keeps the format in which they arrive. "+
+		"How key presses (DTMF) are sent to this device. The value \"auto\" uses RFC 4733 if the device has negotiated it. "+
 			"The value \"inband\" sends them as audio tones, and also makes the switch detect the tones that this "+
 			"device sends. The H.245 and Q.931 methods are for H.323 gateways only").
 		Label("DTMF method").Default("auto")
@@ -385,7 +385,7 @@ type DTMFMode uint8
 
 // The ways in which DTMF digits can be sent.
 const (
-	DTMFAuto         DTMFMode = iota // in the form in which they were received
+	DTMFAuto         DTMFMode = iota // RFC 4733 if it was negotiated, and otherwise tones or INFO
 	DTMFRTP                          // RFC 4733
 	DTMFInfo                         // INFO with application/dtmf-relay
 	DTMFInband                       // tones in the audio

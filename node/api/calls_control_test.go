@@ -113,15 +113,27 @@ func TestSounds(t *testing.T) {
 	if wav, err := w.admin.SoundFile(ctx, "hello"); string(wav) != string(minute.WAV()) {
 		t.Errorf("%d bytes came back: %v", len(wav), err)
 	}
-	_, _, err := w.admin.PutSound(ctx, "long", (minute + "x").WAV())
+	music := media.Sound(strings.Repeat(string(minute[1:]), 5) + "12345")
+	if _, _, err := w.admin.PutSound(ctx, "music", music.WAV()); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := w.admin.PutSound(ctx, "long", (music + "x").WAV())
 	wants(t, err, http.StatusRequestEntityTooLarge, client.CodeTooLarge)
 	_, _, err = w.admin.PutSound(ctx, "song", []byte("ID3"))
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
-	for i := 1; i < sounds.MaxBytes/len(minute); i++ {
+	for i := 6; i < sounds.MaxBytes/len(minute); i++ {
 		w.must(&fsm.Put{Record: &sounds.Sound{ID: fmt.Sprint(i), Audio: string(minute)}})
 	}
 	if _, _, err = w.admin.PutSound(ctx, "hello", minute.WAV()); err != nil {
 		t.Errorf("a sound cannot be replaced at the limit: %v", err)
+	}
+	if wav, err := w.admin.SoundFile(ctx, "music"); string(wav) != string(music.WAV()) {
+		t.Errorf("%d bytes of music came back: %v", len(wav), err)
+	}
+	_, _, err = w.admin.PutSound(ctx, "hello", music.WAV())
+	wants(t, err, http.StatusInsufficientStorage, core.Full.String())
+	if wav, _ := w.admin.SoundFile(ctx, "hello"); string(wav) != string(minute.WAV()) {
+		t.Error("a rejected upload has changed the sound")
 	}
 	_, _, err = w.admin.PutSound(ctx, "more", minute[:8].WAV())
 	wants(t, err, http.StatusInsufficientStorage, core.Full.String())

@@ -2,7 +2,9 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -16,6 +18,9 @@ import (
 	"tandem/node/client"
 )
 
+// maxSoundFile is the size limit of a WAV file. Five minutes of stereo with 24 bits at 48 kHz take 87 MB.
+const maxSoundFile = 100 << 20
+
 func (s *server) addSounds(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("calls", openapi.Operation(api, method, path, id, summary, roles...))
@@ -24,8 +29,10 @@ func (s *server) addSounds(api huma.API) {
 	get.Responses["200"] = soundResponse()
 	openapi.Register(api, op(http.MethodGet, "/sounds", "list-sounds", "List the sounds that can be played into calls"), s.sounds)
 	openapi.Register(api, get, s.sound)
-	openapi.Register(api, op(http.MethodPut, "/sounds/{id}", "put-sound",
-		"Upload a sound: a mono WAV file at 8,000 Hz, up to one minute long", client.RoleOperator, client.RoleBilling), s.putSound)
+	put := s.takingFile(op(http.MethodPut, "/sounds/{id}", "put-sound", "Upload a sound", client.RoleOperator, client.RoleBilling),
+		"The body is a WAV file of up to five minutes and 100 MB. It is converted to mono at 8,000 Hz.")
+	put.RequestBody.Content = soundResponse().Content
+	openapi.Register(api, put, s.putSound)
 	openapi.Register(api, op(http.MethodDelete, "/sounds/{id}", "delete-sound", "Delete a sound", client.RoleOperator, client.RoleBilling), s.deleteSound)
 	s.addPrompts(api)
 }
@@ -59,11 +66,16 @@ func (s *server) sound(_ context.Context, in *getNamed) (*soundFile, error) {
 type putSound struct {
 	Named
 	Keyed
-	RawBody []byte `contentType:"audio/wav"`
 }
 
 func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sound], error) {
-	audio, err := media.ReadWAV(in.RawBody)
+	file, err := uploaded(ctx, maxSoundFile)
+	if p, ok := errors.AsType[*problem.Error](err); ok && p.Code == client.CodeTooLarge {
+		return nil, p.WithHint("convert the file to a mono WAV file at 8,000 Hz")
+	} else if err != nil {
+		return nil, err
+	}
+	audio, err := media.ReadWAV(file)
 	if err != nil {
 		return nil, problem.BadField("body", "", "%v", err).WithHint("convert the file to a mono WAV file at 8,000 Hz")
 	}
@@ -72,9 +84,15 @@ func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sou
 		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the sound is %s long, but the limit is %s", n.Length(), sounds.Longest).
 			WithHint("upload a shorter sound; for a longer playback, set the number of repetitions when you play the sound")
 	}
-	r, err := s.commit(ctx, in.Key, &fsm.Put{Record: n})
-	if err != nil {
-		return nil, err
+	var r fsm.Result
+	for i, part := range n.Parts() {
+		key := in.Key
+		if key != "" && i > 0 {
+			key += "#" + strconv.Itoa(i)
+		}
+		if r, err = s.commit(ctx, key, &fsm.Put{Record: part}); err != nil {
+			return nil, err
+		}
 	}
 	return &object[client.Sound]{Index: r.Index, Body: view.Sound(n)}, nil
 }

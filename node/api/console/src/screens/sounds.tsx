@@ -97,7 +97,7 @@ function UploadLanguage() {
     <Action title={t("Upload a language")} needs="PUT /sounds/{id}" run={upload}>
       <Input name="language" title={t("Language code")} placeholder="de" pattern="[A-Za-z0-9_\-]{1,32}" required />
       <div class="field">
-        <label for={id}>{t("WAV files named after their prompts, such as no-balance.wav: mono, 8,000 Hz")}</label>
+        <label for={id}>{t("WAV files named after their prompts, such as no-balance.wav")}</label>
         <input id={id} ref={files} type="file" accept=".wav" multiple required />
       </div>
     </Action>
@@ -113,7 +113,7 @@ export function Sounds() {
       <Action title={t("New")} primary needs="PUT /sounds/{id}" run={upload}>
         <Input name="name" title={t("Name")} required />
         <div class="field">
-          <label for={id}>{t("WAV file: mono, 8,000 Hz, at most a minute")}</label>
+          <label for={id}>{t("WAV file of at most five minutes")}</label>
           <input id={id} name="file" type="file" accept=".wav" required />
         </div>
       </Action>
