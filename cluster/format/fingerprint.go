@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "24ebca69e64c"
+const Fingerprint = "a3871a2f8743"
