@@ -16,6 +16,9 @@ func FuzzSDP(f *testing.F) {
 	f.Add([]byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 phone.example"))
 	rw := Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000"), SessionID: 7, Version: 9}
 	f.Fuzz(func(t *testing.T, body []byte) {
+		if p := ParametersOf(body, 0); p.Events(DefaultClock) >= 128 {
+			t.Errorf("invalid payload type in %+v", p)
+		}
 		before, parseErr := Parse(body)
 		out, err := Rewrite(body, rw)
 		if err != nil {

@@ -117,6 +117,9 @@ func TestSounds(t *testing.T) {
 	if _, _, err := w.admin.PutSound(ctx, "music", music.WAV()); err != nil {
 		t.Fatal(err)
 	}
+	if r := w.apply("", &fsm.Put{Record: (&sounds.Sound{ID: "hello", Audio: string(music)}).Parts()[1]}); r.Code != core.Conflict {
+		t.Errorf("a part was appended to another upload: %s", r.Code)
+	}
 	_, _, err := w.admin.PutSound(ctx, "long", (music + "x").WAV())
 	wants(t, err, http.StatusRequestEntityTooLarge, client.CodeTooLarge)
 	_, _, err = w.admin.PutSound(ctx, "song", []byte("ID3"))

@@ -67,7 +67,7 @@ var unsaved = map[string]string{
 		announcer dueAt
 		carry Private Stored
 		hunt calledPhone
-		legs events behind
+		legs behind
 		media.stream keyTag
 		media.stream.remote RTCP
 		media.secondary keyTag
