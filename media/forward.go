@@ -48,11 +48,11 @@ func (s *Session) adapt(side Side, b []byte, now time.Duration) []byte {
 		s.charge()
 	}
 	s.expireKey(side, now)
-	id, events := from.agreed.content(p.PayloadType)
+	m := s.mapping(side, p.PayloadType)
+	id, events := m.codec, m.events
 	if len(s.taps) > 0 && !events {
 		s.tap(side, id, p, now)
 	}
-	received := p.PayloadType
 	switch {
 	case events && !s.readEvents(side, p, now):
 		b = nil
@@ -61,7 +61,7 @@ func (s *Session) adapt(side Side, b []byte, now time.Duration) []byte {
 			s.readTones(side, id, p.Payload, now)
 		}
 	case events:
-		p.PayloadType = peer.agreed.Payload
+		p.PayloadType = m.out
 	case from.plan.treatment == transcoding, from.plan.recodes && id != codec.None && !id.G711():
 		s.convert(side, p, now)
 		return nil
@@ -69,13 +69,15 @@ func (s *Session) adapt(side Side, b []byte, now time.Duration) []byte {
 		if id != codec.None {
 			from.converter = nil
 		}
-		b = s.rewrite(side, id, b, now)
+		if p.PayloadType = m.out; from.plan.treatment == rewriting {
+			b = s.rewrite(side, id, b, now)
+		}
 	}
 	if b == nil || peer.keysOut.sending && !events {
 		peer.sender.skip(&p.Header)
 		return nil
 	}
-	if p.PayloadType != received {
+	if p.PayloadType != m.in {
 		rewriteRTP(b, &p.Header)
 	}
 	return b
@@ -85,7 +87,6 @@ func (s *Session) adapt(side Side, b []byte, now time.Duration) []byte {
 // is left of the packet.
 func (s *Session) rewrite(side Side, id codec.ID, b []byte, now time.Duration) []byte {
 	from, to, p := &s.legs[side], &s.legs[side.Other()].agreed, &s.packet
-	p.PayloadType = mapType(&from.agreed, to, p.PayloadType)
 	if from.plan.takesTones && id.G711() && s.readTones(side, id, p.Payload, now) {
 		id.Silence(p.Payload)
 	}

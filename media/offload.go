@@ -102,12 +102,12 @@ func (o *offload) wanted() (peers [2]netip.AddrPort) {
 func (s *Session) forwardsOnly(side Side) bool {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
 	c, numbers, payload := &from.flow.counts, &peer.sender, from.flow.counts.PayloadType
-	switch {
+	switch m := s.mapping(side, payload); {
 	case c.Packets == 0 || from.withheld || !peer.reachable() || peer.playback != nil:
 		return false
 	case payload >= 64 && payload <= 95: // with the marker bit, the next packet would be RTCP (see isRTCP)
 		return false
-	case from.holdsKey() || peer.keysOut.sending || !keepsType(&from.agreed, &peer.agreed, payload):
+	case from.holdsKey() || peer.keysOut.sending || m.events || m.out != payload:
 		return false
 	}
 	return numbers.mapped && numbers.source == c.SSRC && (!numbers.own || numbers.last == from.flow.highest+numbers.offset)

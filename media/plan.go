@@ -38,6 +38,8 @@ type plan struct {
 	takesTones bool    // DTMF tones are detected and removed from the audio
 	keys       keyForm // how the receiver gets key presses
 	infoKeys   keyForm // how the receiver gets key presses that arrived in the signalling
+
+	latest payloadMapping // see Session.mapping
 }
 
 // decodes reports whether the relay reads the audio samples, which counts against the CPU budget.
@@ -125,10 +127,24 @@ func mapType(from, to *legFormat, payloadType uint8) uint8 {
 	return cmp.Or(to.theirs.Type(e), payloadType)
 }
 
-// keepsType reports whether packets of a payload type are audio that the receiver expects with the same type.
-func keepsType(from, to *legFormat, payloadType uint8) bool {
-	_, events := from.content(payloadType)
-	return !events && mapType(from, to, payloadType) == payloadType
+// payloadMapping says what a sender's packets of one payload type contain, and with which type the receiver gets them.
+type payloadMapping struct {
+	valid, events bool
+	in, out       uint8
+	codec         codec.ID
+}
+
+// mapping returns the mapping of a payload type in a side's packets. It caches the result, because the type rarely changes.
+func (s *Session) mapping(side Side, payloadType uint8) *payloadMapping {
+	from, to := &s.legs[side], &s.legs[side.Other()].agreed
+	m := &from.plan.latest
+	if !m.valid || m.in != payloadType {
+		*m = payloadMapping{valid: true, in: payloadType, out: mapType(&from.agreed, to, payloadType)}
+		if m.codec, m.events = from.agreed.content(payloadType); m.events {
+			m.out = to.Payload
+		}
+	}
+	return m
 }
 
 // negotiate derives the leg's format from its two SDPs.

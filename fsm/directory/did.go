@@ -29,7 +29,7 @@ func (s *State) OwnsCaller(a *ledger.Account, caller string) bool {
 // Hop returns a route on which the switch sends an INVITE to itself on behalf of a DID. The argument is the route's ID.
 func Hop(id string) *Egress {
 	return &Egress{
-		Gateway: id, Via: "udp", Media: MediaMustOn, Profile: ForwardingProfile(true),
+		Gateway: id, Via: "udp", Media: MediaMustOn, Profile: ForwardingProfile(false),
 		Forward: ForwardAlways, Ring: longestForward, FirstTry: forwardResponse,
 	}
 }

@@ -211,7 +211,7 @@ func (p *Phone) Forwarding(call core.CallID, why ForwardReason, targets []string
 	return func(yield func(string, *Egress) bool) {
 		for i, target := range targets {
 			to := &Egress{
-				Gateway: core.PhoneID(p.Number), Phone: p.Number, Via: "udp", Media: MediaMustOn, Profile: ForwardingProfile(true),
+				Gateway: core.PhoneID(p.Number), Phone: p.Number, Via: "udp", Media: MediaMustOn, Profile: ForwardingProfile(false),
 				Forward: why, Together: together, Forwards: together && voicemail,
 				Ring: cmp.Or(p.ForwardAfter, defaultForwardAfter), FirstTry: forwardResponse,
 			}
@@ -226,8 +226,7 @@ func (p *Phone) Forwarding(call core.CallID, why ForwardReason, targets []string
 }
 
 // ForwardingProfile returns the SIP profile used for call forwarding. To forward a call, the switch sends an INVITE to
-// itself, which starts a second call. This internal leg passes the caller's identity on unchanged, and leaves any
-// transcoding to the second call.
+// itself, which starts a second call. This internal leg passes the caller's identity on unchanged.
 func ForwardingProfile(noTranscoding bool) Profile {
 	return Profile{Trusted: true, Diversion: true, Timer: SupportOff, Reliable: SupportOff, NoTranscoding: noTranscoding}
 }

@@ -62,6 +62,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 			return nil, err
 		}
 		spec.ContentType, spec.Body = sipbody.SDP, body
+		h.media.offerFallback(&spec.Pass)
 	}
 	for i := len(candidate.Path) - 1; i >= 0; i-- { // RFC 3327 section 5.5
 		spec.Pass = append(sip.Headers{{Name: "Route", Value: "<" + candidate.Path[i] + ">"}}, spec.Pass...)

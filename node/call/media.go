@@ -121,6 +121,9 @@ func (mp *mediaPath) carry(from media.Side, body []byte, signalling netip.Addr) 
 // applyAnswer applies a leg's SDP answer to the relay. It returns the answer with the codecs of the other leg.
 func (mp *mediaPath) applyAnswer(from media.Side, answer []byte, signalling netip.Addr) (body []byte, err error) {
 	body = answer
+	if from == media.B {
+		mp.acceptFallback(answer)
+	}
 	if offer := mp.legs[from].Sent(); offer != nil {
 		if body, err = sdp.Match(offer, answer); err != nil {
 			return nil, err
@@ -179,7 +182,7 @@ func (mp *mediaPath) setRemote(from media.Side, body []byte, signalling netip.Ad
 		security, _ = sdp.SecurityOf(body, audio)
 	}
 	l.SetSecurity(security)
-	mp.setTones()
+	l.setTones()
 	mp.closeSecondary(func(s *stream) bool {
 		open := s.session != nil && s.section < len(d.Media) && d.Media[s.section].Relayable()
 		return open && mp.streamFailed(s, mp.setStreamRemote(s, from, body, d.Media[s.section], signalling))
@@ -212,7 +215,7 @@ func (mp *mediaPath) reoffer(to media.Side, body []byte, refused bool) ([]byte, 
 func (l *party) sends(body []byte, err error) ([]byte, error) {
 	if err == nil {
 		l.SetSent(body)
-		l.media.setTones()
+		l.setTones()
 	}
 	return body, err
 }

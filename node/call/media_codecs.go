@@ -13,6 +13,8 @@ import (
 	"tandem/node/call/leg"
 	"tandem/node/call/verdict"
 	"tandem/node/notify/alarm"
+	"tandem/sip"
+	"tandem/sip/h323"
 )
 
 // errNoCPU means that a call needs transcoding, but the node's budget for it is used up.
@@ -177,7 +179,8 @@ func retriesMedia(attempt uint8) bool { return attempt%numbersPerOwner >= firstT
 // An INVITE without SDP is repeated with the switch's own offer. It returns false if that is impossible or has
 // already been tried.
 func (h *hunt) offerOtherCodecs(now time.Time, t *attempt) bool {
-	if t.req == nil || t.refusedBefore() || !h.media.canDecode() {
+	forwarded := h.plan.Candidates[t.candidate].Forward != "" // the forwarded call has tried that itself
+	if t.req == nil || forwarded || t.refusedBefore() || !h.media.canDecode() {
 		return false
 	}
 	path := codecs.Path{From: &h.plan.Profile, To: &h.plan.Candidates[t.candidate].Profile}
@@ -192,6 +195,36 @@ func (h *hunt) offerOtherCodecs(now time.Time, t *attempt) bool {
 		place: place{int(t.candidate), max(number, h.takeover.firstNumber()+firstTranscoded)},
 		addr:  netAddr(t.cdr.Address), callee: t.cdr.Callee, interval: t.interval,
 	})
+}
+
+// fallback returns the formats that an H.323 callee may use instead of those in our first offer; see h323.FallbackHeader.
+func (mp *mediaPath) fallback() (own codec.ID, formats sdp.Formats) {
+	if mp.phase != hunting || mp.legs[media.B].at.Transport != sip.H323 || !mp.canDecode() {
+		return own, formats
+	}
+	offer, _ := sdp.MainStream(mp.setup.offer) // without an offer, there are no formats
+	return offer.Known[0].Codec, mp.pathTo(media.B).Instead(codecs.Allowed(offer.Known, &mp.plan.Profile), true)
+}
+
+// offerFallback lists the result of fallback in an INVITE, if the node has CPU time to spare.
+func (mp *mediaPath) offerFallback(headers *sip.Headers) {
+	if _, formats := mp.fallback(); formats.Len() > 0 && mp.listener.relay.HasFreeCPU() {
+		for _, f := range formats[:formats.Len()] {
+			headers.Add(h323.FallbackHeader, f.Codec.String())
+		}
+	}
+}
+
+// acceptFallback treats the codec of the callee's answer as offered, if it is a result of fallback.
+func (mp *mediaPath) acceptFallback(answer []byte) {
+	b := &mp.legs[media.B]
+	own, formats := mp.fallback()
+	if formats.Len() == 0 || sdp.Answers(b.Sent(), answer) {
+		return
+	}
+	if audio, _ := sdp.MainStream(answer); formats.Has(audio.Known[0].Codec) && mp.session.Admit(own, audio.Known[0].Codec) {
+		_, _ = b.sends(sdp.WithFormats(b.Sent(), sdp.Formats{audio.Known[0]})) // on error, the answer is rejected
+	}
 }
 
 // withoutCPU records that a gateway was skipped because the node has no CPU time left for transcoding.

@@ -11,26 +11,27 @@ import (
 	"tandem/sip"
 )
 
-// setTones tells the relay each leg's DTMF method and the parameters of our SDP. It uses only replicated data, so a node
-// that takes over the call reaches the same result.
+// setTones calls party.setTones for both legs.
 func (mp *mediaPath) setTones() {
-	if mp.session == nil {
+	mp.legs[media.A].setTones()
+	mp.legs[media.B].setTones()
+}
+
+// setTones tells the relay the leg's DTMF method and the parameters of our SDP. It uses only replicated data, so a node
+// that takes over the call reaches the same result.
+func (l *party) setTones() {
+	mp, theirs := &l.media, &l.media.remote[l.side]
+	if mp.session == nil || l.vacant() || !theirs.RTP.IsValid() {
 		return
 	}
-	for i := range mp.legs {
-		l, theirs := &mp.legs[i], &mp.remote[i]
-		if l.vacant() || !theirs.RTP.IsValid() {
-			continue
-		}
-		mode, ours := l.profile().DTMF, sdp.ParametersOf(l.Sent(), mp.section)
-		tones := media.Tones{Info: mode == directory.DTMFInfo, KeepAudio: l.profile().NoTranscoding, Menu: mp.steering.menuMode()}
-		tones.Inband = mode == directory.DTMFInband && !tones.KeepAudio && (l.other().vacant() || !l.other().profile().NoTranscoding)
-		if clock := cmp.Or(mp.session.Format(l.side).Codec.Clock(), theirs.ClockRate); !tones.Inband && (l.Sent() == nil || ours.Events(clock) != 0) {
-			tones.Payload = theirs.Parameters.Events(clock)
-		}
-		mp.session.SetLocal(l.side, ours)
-		mp.session.SetTones(l.side, tones)
+	mode, ours := l.profile().DTMF, sdp.ParametersOf(l.Sent(), mp.section)
+	tones := media.Tones{Info: mode == directory.DTMFInfo, KeepAudio: l.profile().NoTranscoding, Menu: mp.steering.menuMode()}
+	tones.Inband = mode == directory.DTMFInband && !tones.KeepAudio && (l.other().vacant() || !l.other().profile().NoTranscoding)
+	if clock := cmp.Or(mp.session.Format(l.side).Codec.Clock(), theirs.ClockRate); !tones.Inband && (l.Sent() == nil || ours.Events(clock) != 0) {
+		tones.Payload = theirs.Parameters.Events(clock)
 	}
+	mp.session.SetLocal(l.side, ours)
+	mp.session.SetTones(l.side, tones)
 }
 
 // maxWaitingKeys limits the digits that wait to be sent to one side as INFO.

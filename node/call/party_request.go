@@ -158,7 +158,7 @@ func (l *party) answerInAck(now time.Time, ack *sip.Request, first bool) {
 	if owed != nil {
 		other.AnswerInAck()
 	}
-	if !other.vacant() {
+	if !other.vacant() && (err == nil || !first) { // otherwise the ACK declines the offer, and precedes our BYE
 		l.do(send{other.Ack()})
 	}
 	switch {

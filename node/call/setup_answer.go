@@ -55,7 +55,11 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	if err != nil {
 		s.note(slog.LevelWarn, "the SDP in the callee's answer cannot be used", "gateway", t.cdr.Gateway, "err", err)
 		s.teardown.explain("%s", sipbody.Detail("callee at gateway "+t.cdr.Gateway, err))
-		b.sendBye(nil)
+		var offer []byte
+		if t.offerless && s.late {
+			offer = res.Body
+		}
+		b.sendDue(b.HangUp(nil, offer))
 		s.teardown.abandon(now, core.EndRejected, 488, 88)
 		return
 	}

@@ -311,3 +311,15 @@ func (c *call) reject(m *pdu.Control, conflict bool) {
 	}
 	c.sendControl(pdu.Control{Kind: pdu.OpenChannelReject, Channel: pdu.Channel{Number: m.Channel.Number}, Conflict: conflict})
 }
+
+// useFallback replaces the codecs of the switch's first offer with those of FallbackHeader, if the callee has none of them.
+func (c *call) useFallback() {
+	if _, ok := c.common(false); ok || c.server == nil || !c.local.valid() || c.local.isFax() {
+		return
+	}
+	formats := slices.DeleteFunc(allFormats(), func(f pdu.Format) bool { return !slices.Contains(c.fallback, encodingOf(f.Codec).name) })
+	if len(formats) > 0 {
+		c.local.formats, c.fallback = formats, nil
+		c.LocalCaps.On(state.LocalCapsReset)
+	}
+}

@@ -371,6 +371,7 @@ func (c *call) onCapabilities(m pdu.Control) {
 			c.Formats.add(f, proposal{})
 		}
 	}
+	c.useFallback()
 }
 
 // controlEnded releases a call whose H.245 session has ended. If H.245 had started, it first waits briefly for the

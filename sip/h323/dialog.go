@@ -32,14 +32,15 @@ type sipSide struct {
 	dialog      sip.Dialog      // valid once the call is answered, or a caller has an early dialog
 	dialogState state.Dialog
 
-	local     session // the switch's latest SDP
-	described stream  // the device's media, as last sent to the switch
-	early     stream  // the media that we have sent in the early dialog
-	sdpsSent  int     // the number of SDPs that we have sent
-	tentative bool    // we have offered codecs that the device may not have
-	version   int     // the version of our last SDP
-	direction string  // the direction attribute of our last SDP
-	offer     *offer  // the switch's re-INVITE, while we negotiate it with the device
+	local     session  // the switch's latest SDP
+	described stream   // the device's media, as last sent to the switch
+	early     stream   // the media that we have sent in the early dialog
+	fallback  []string // the codecs in FallbackHeader
+	sdpsSent  int      // the number of SDPs that we have sent
+	tentative bool     // we have offered codecs that the device may not have
+	version   int      // the version of our last SDP
+	direction string   // the direction attribute of our last SDP
+	offer     *offer   // the switch's re-INVITE, while we negotiate it with the device
 
 	stored     string // the Contact that we last sent to the switch
 	ownRequest state.Request

@@ -46,6 +46,11 @@ import (
 // Port is the well-known TCP port for call signalling (H.225.0 Appendix IV).
 const Port = 1720
 
+// FallbackHeader is a header of an INVITE to a device. It lists codecs, such as "PCMA, G729", that the SDP answer may use
+// if the device has none of the offered codecs. A device may reveal its codecs only after the callee has answered, when
+// it is too late for another INVITE.
+const FallbackHeader = "Fallback-Codecs"
+
 // Limits for the connections that peers open.
 const (
 	maxCalls    = 50_000                // connections of one service address, in both directions

@@ -247,6 +247,7 @@ func (c *call) dial(req *sip.Request, tx *sip.ServerTx) {
 			return
 		}
 	}
+	c.fallback = req.Headers.List(FallbackHeader)
 	random := sha256.Sum256([]byte(c.inviteState.ToTag))
 	c.CallID, c.ConferenceID = pdu.GUID(random[:16]), pdu.GUID(random[16:])
 	c.Reference, c.Tunnelled = binary.BigEndian.Uint16(random[:])%0x7fff+1, !c.options.NoTunnelling
