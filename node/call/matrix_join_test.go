@@ -67,6 +67,7 @@ func newMatrixCall(t *testing.T, c matrixCell) *matrixCall {
 		}
 		return o
 	}
+	m.net.queue = 64 // allocating long queues would take much of the time of a cell
 	m.open(m.configure)
 	m.takeOrders()
 	for id, number := range map[string]string{"gw1": numberB, "gw2": numberA} {

@@ -2,6 +2,7 @@ package call
 
 import (
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -90,7 +91,9 @@ func (m *matrixCall) newParty(name, other, gateway, address string) *matrixParty
 		p.profile.Language = map[string]string{"a": "de", "b": "fr"}[name]
 		p.notice = noticeTones[p.profile.Language+".recorded"]
 	}
-	m.ledger.profile(m.t, gateway, func(profile *directory.Profile) { *profile = p.profile })
+	if !reflect.ValueOf(p.profile).IsZero() {
+		m.ledger.profile(m.t, gateway, func(profile *directory.Profile) { *profile = p.profile })
+	}
 	if m.usesH323(name) {
 		m.speakH323(gateway)
 		p.signaller = m.newH323Agent(p)

@@ -20,11 +20,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type network struct {
 	mu    sync.Mutex
 	conns map[netip.AddrPort]*packetConn
+	queue int      // datagrams that a new socket can hold
 	lines []string // first lines of the SIP messages, "10.0.0.1>10.0.0.2 INVITE"
 	lost  func(from, to netip.AddrPort, raw []byte) bool
 }
 
-func newNetwork() *network { return &network{conns: map[netip.AddrPort]*packetConn{}} }
+func newNetwork() *network { return &network{conns: map[netip.AddrPort]*packetConn{}, queue: 4096} }
 
 type datagram struct {
 	data []byte
@@ -45,7 +46,7 @@ func (n *network) listen(addr netip.AddrPort) (net.PacketConn, error) {
 	if n.conns[addr] != nil {
 		return nil, fmt.Errorf("bind %s: address in use", addr)
 	}
-	c := &packetConn{net: n, addr: addr, in: make(chan datagram, 4096), done: make(chan struct{})}
+	c := &packetConn{net: n, addr: addr, in: make(chan datagram, n.queue), done: make(chan struct{})}
 	n.conns[addr] = c
 	return c, nil
 }
