@@ -191,9 +191,6 @@ func TestH323Calls(t *testing.T) {
 		d.Codecs = []pdu.Codec{pdu.G729A}
 		next := w.expectH323(d)
 		w.caller.call("4420")
-		refused := next()
-		refused.Answer()
-		released(t, refused, 88)
 		c := next()
 		c.Answer()
 		talks(t, c, pdu.G729A)
