@@ -95,8 +95,10 @@ func newMatrixCall(t *testing.T, c matrixCell) *matrixCall {
 // configure completes the configuration of each node that serves the call.
 func (m *matrixCall) configure(c *Config) {
 	c.Recorder, c.Shards = m, 1
+	serviceAddresses := netip.PrefixFrom(nodePort.Addr(), 24)
+	fakeOf(c).reaches = func(_ string, _ bool, to netip.Addr) bool { return !serviceAddresses.Contains(to) }
 	if ip := m.address.Addr(); ip != nodePort.Addr() {
-		fakeOf(c).standIn = func(netip.Addr) (netip.Addr, bool) { return ip, true }
+		fakeOf(c).standIn = func(old netip.Addr) (netip.Addr, bool) { return ip, old != ip }
 	}
 }
 
@@ -127,7 +129,10 @@ func (m *matrixCall) join() {
 		m.put(&directory.Phone{Number: "4477", Account: "c2", PhoneServices: directory.PhoneServices{ForwardAlways: []string{numberB}}})
 		m.dial(m.a, "4477")
 	case "did":
-		m.put(&dids.DID{Number: "4488", Account: "c2", Target: dids.Target{Gateway: "gw1"}})
+		g, _ := m.ledger.state.Directory.MappingGateway("in")
+		g.Account, g.DeliversDIDs = "v1", true
+		m.put(&g)
+		m.put(&dids.DID{Number: "4488", Supplier: "v1", Account: "c2", Target: dids.Target{Gateway: "gw1"}})
 		m.dial(m.a, "4488")
 	case "menu":
 		m.put(&menu.Menu{ID: "m", Account: "c2", Steps: []menu.Step{
@@ -145,7 +150,11 @@ func (m *matrixCall) join() {
 		})
 		m.pickUp(m.a)
 	case "blind":
-		m.refer(m.consult(m.a, numberA, callerAddr), "sip:"+numberB+"@"+nodeAddr)
+		line := m.consult(m.a, numberA, callerAddr)
+		m.refer(line, "sip:"+numberB+"@"+nodeAddr)
+		if m.has("early") { // otherwise A stays with the PBX until B answers
+			line.HangUp()
+		}
 	case "attended":
 		first := m.consult(m.a, numberA, callerAddr)
 		m.refer(first, m.consult(m.b, numberB, "10.1.0.2:5060").ReplacesURI())

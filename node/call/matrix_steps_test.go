@@ -212,8 +212,8 @@ func (m *matrixCall) hold(p, other *matrixParty) {
 func (m *matrixCall) fax(p *matrixParty) {
 	m.begin("fax")
 	p.Fax(true)
-	if m.within(faxRejected) {
-		m.log("%s", faxRejected.reason)
+	if i := slices.IndexFunc(matrixRejected, m.within); i >= 0 {
+		m.log("%s", matrixRejected[i].reason)
 		m.result(p, 488)
 		m.converse()
 		return

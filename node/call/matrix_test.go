@@ -65,8 +65,11 @@ var matrixImpossible = []matrixLimit{
 	{[]string{anyH323, "displaced"}, "a TCP connection cannot move to another address"},
 }
 
-// faxRejected is the only intended rejection. Its cells check that the request fails and that the audio continues.
-var faxRejected = matrixLimit{[]string{"a-srtp b-srtp srtp-pass"}, "T.38 would lower the encryption of a leg"}
+// matrixRejected lists the intended rejections. Their cells check that the request fails and that the audio continues.
+var matrixRejected = []matrixLimit{
+	{[]string{"a-faxes", "b-srtp srtp-pass"}, "T.38 would end the encryption of B's leg"},
+	{[]string{"b-faxes", "a-srtp srtp-pass"}, "T.38 would end the encryption of A's leg"},
+}
 
 // matrixCell is a way of joining, followed by features.
 type matrixCell []string
