@@ -43,7 +43,13 @@ type matrixCall struct {
 
 	mu         sync.Mutex
 	transcript []string
-	taps       []*record.Tap
+	taps       []*matrixTap
+}
+
+// matrixTap is a recording with the decoders of its two channels.
+type matrixTap struct {
+	*record.Tap
+	decoders [2][codec.End]codec.Decoder
 }
 
 func newMatrixCall(t *testing.T, c matrixCell) *matrixCall {
@@ -106,8 +112,8 @@ func (m *matrixCall) configure(c *Config) {
 func (m *matrixCall) Start(_ core.CallID, _ core.Time, origin time.Time) *record.Tap {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.taps = append(m.taps, record.NewTap(origin))
-	return m.taps[len(m.taps)-1]
+	m.taps = append(m.taps, &matrixTap{Tap: record.NewTap(origin)})
+	return m.taps[len(m.taps)-1].Tap
 }
 
 func (m *matrixCall) log(format string, args ...any) {

@@ -129,13 +129,12 @@ func (m *matrixCall) recordings() (voices [][2]string) {
 		if !open {
 			continue
 		}
-		var decoders [2][codec.End]codec.Decoder
 		var names [2]string
 		for _, f := range chunk.Frames() {
 			if f.Codec == codec.None {
 				continue
 			}
-			d := &decoders[f.Channel][f.Codec]
+			d := &tap.decoders[f.Channel][f.Codec]
 			if *d == nil {
 				*d = f.Codec.NewDecoder(codec.NarrowRate)
 			}
