@@ -25,6 +25,7 @@ var imports = map[string][]string{
 	"cluster/format": {},
 	"media":          {"chaos/contain"},
 	"sip":            {"chaos/contain"},
+	"sip/siptest":    {"sip", "media"},
 	"cluster":        {"cluster/format", "cluster/wire", "chaos/plant", "chaos/contain"},
 	"node":           {"cluster/format", "fsm", "cluster/wire", "billing", "sip", "media", "cluster", "chaos", "chaos/plant", "chaos/contain"},
 	"chaos":          {"fsm", "billing", "cluster/wire"},
@@ -56,7 +57,7 @@ var homes = map[string][]string{
 	"":                                {"node", "cmd"},
 	"github.com/cilium/ebpf":          {"media"},
 	"github.com/vishvananda/netlink":  {"media", "node", "cmd"},
-	"github.com/pion":                 {"media"},
+	"github.com/pion":                 {"media", "sip/siptest"},
 	"github.com/thesyncim/gopus":      {"media"},
 	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
 	"github.com/gobwas/ws":            {"sip"},
@@ -177,6 +178,8 @@ func refuseOwn(from, row, to string, test bool) string {
 	switch {
 	case target == "chaos/sim" && !test && row != target:
 		return "the simulator is for _test packages only"
+	case target == "sip/siptest" && test:
+		return ""
 	case target == row && rank(to) < rank(from):
 		return "a package imports only those after it in the order " + row + ", " + strings.Join(orders[row], ", ")
 	case target == row, slices.Contains(imports[row], target):

@@ -71,6 +71,12 @@ var matrixRejected = []matrixLimit{
 	{[]string{"b-faxes", "a-srtp srtp-pass"}, "T.38 would end the encryption of A's leg"},
 }
 
+// matrixAudibleHold lists the cells in which the holding party may still receive audio.
+var matrixAudibleHold = []matrixLimit{
+	{[]string{"direct forwarding did", "a-holds", bH323}, "B's H.323 channels stay open during a SIP hold"},
+	{[]string{"direct forwarding did", "b-holds", aH323}, "A's H.323 channels stay open during a SIP hold"},
+}
+
 // matrixCell is a way of joining, followed by features.
 type matrixCell []string
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/pion/rtp"
@@ -82,7 +81,7 @@ type Media struct {
 	// Stop closes the socket. It is also called when the test ends.
 	Stop func()
 
-	t      testing.TB
+	t      Test
 	conn   net.PacketConn
 	stream func() Stream
 	tone   []int16
@@ -120,7 +119,7 @@ type fragment struct {
 
 // NewMedia starts to send a tone, whose frequency must be a multiple of 50 Hz. The function stream is called for each
 // packet. It is usually [Agent.Stream], but can also describe the channels of an H.323 device.
-func NewMedia(t testing.TB, conn net.PacketConn, hz int, stream func() Stream) *Media {
+func NewMedia(t Test, conn net.PacketConn, hz int, stream func() Stream) *Media {
 	m := &Media{
 		t: t, conn: conn, stream: stream, tone: Tone(hz, packetTime), contexts: map[string]*srtp.Context{},
 		header:   rtp.Header{Version: 2, SSRC: uint32(hz), SequenceNumber: uint16(hz * 37), Timestamp: uint32(hz) << 20},

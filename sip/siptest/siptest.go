@@ -25,7 +25,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"tandem/media/codec"
@@ -34,6 +33,15 @@ import (
 )
 
 const sdpType = "application/sdp"
+
+// Test is the part of testing.T that this package uses.
+type Test interface {
+	Helper()
+	Cleanup(func())
+	Error(args ...any)
+	Errorf(format string, args ...any)
+	Fatal(args ...any)
+}
 
 // Device describes how a user agent behaves. Only RTP is required.
 type Device struct {
@@ -70,7 +78,7 @@ type Agent struct {
 	// Stop closes the Agent's sockets without a BYE. It is also called when the test ends.
 	Stop func()
 
-	t        testing.TB
+	t        Test
 	device   Device
 	mu       sync.Mutex
 	session  session
@@ -84,7 +92,7 @@ type Agent struct {
 }
 
 // New starts a user agent on a socket. Protocol violations by its peer fail the test.
-func New(t testing.TB, conn net.PacketConn, d Device) *Agent {
+func New(t Test, conn net.PacketConn, d Device) *Agent {
 	t.Helper()
 	if d.Codecs == nil {
 		d.Codecs = []codec.ID{codec.PCMA}
