@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/media/codec"
+	"tandem/media/sdp"
 )
 
 // Sizes in bytes of the parts of a G.729 payload (RFC 3551 section 4.5.6).
@@ -26,7 +27,7 @@ func (s *Session) forward(side Side, b []byte, now time.Duration) (out component
 		return from.drop(DropNoPeer)
 	}
 	if !from.plan.opaque {
-		if from.vacant && !peer.listening() { // the bridged party is not told of a hold
+		if from.heldBy(peer) {
 			peer.sender.skip(&s.packet.Header)
 			return from.drop(DropNoPeer)
 		}
@@ -36,6 +37,12 @@ func (s *Session) forward(side Side, b []byte, now time.Duration) (out component
 	}
 	from.flow.relayed(b)
 	return componentOf(side.Other(), false), to, b
+}
+
+// heldBy reports whether a party's audio is unwanted because the other party holds the call. A bridged party and an
+// H.323 device are not told of a hold, so they go on sending.
+func (l *leg) heldBy(peer *leg) bool {
+	return (l.vacant || l.remote.Direction == sdp.RecvOnly || l.remote.Direction == sdp.Inactive) && !peer.listening()
 }
 
 // adapt counts and records an RTP packet, reads its key presses, and changes it in place to the receiver's format. It

@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/node/data/replica"
 	"tandem/node/edge/admission"
-	"tandem/node/edge/topology"
+	"tandem/node/host/topology"
 	"tandem/node/monitor/checks"
 	"tandem/node/notify/alarm"
 	"tandem/sip"

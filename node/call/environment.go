@@ -8,7 +8,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/call/carry"
-	"tandem/node/edge/topology"
+	"tandem/node/host/topology"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"

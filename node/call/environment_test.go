@@ -9,7 +9,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media/record"
-	"tandem/node/edge/topology"
+	"tandem/node/host/topology"
 	"tandem/node/notify/alarm"
 	"tandem/sip"
 	"tandem/sip/auth"

@@ -18,7 +18,7 @@ import (
 	"tandem/node/call/leg"
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
-	"tandem/node/edge/topology"
+	"tandem/node/host/topology"
 	"tandem/sip"
 	"tandem/sip/h323"
 )

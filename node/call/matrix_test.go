@@ -67,14 +67,7 @@ var matrixImpossible = []matrixLimit{
 
 // matrixRejected lists the intended rejections. Their cells check that the request fails and that the audio continues.
 var matrixRejected = []matrixLimit{
-	{[]string{"a-faxes", "b-srtp srtp-pass"}, "T.38 would end the encryption of B's leg"},
-	{[]string{"b-faxes", "a-srtp srtp-pass"}, "T.38 would end the encryption of A's leg"},
-}
-
-// matrixAudibleHold lists the cells in which the holding party may still receive audio.
-var matrixAudibleHold = []matrixLimit{
-	{[]string{"direct forwarding did", "a-holds", bH323}, "B's H.323 channels stay open during a SIP hold"},
-	{[]string{"direct forwarding did", "b-holds", aH323}, "A's H.323 channels stay open during a SIP hold"},
+	{[]string{"a-faxes b-faxes", "a-srtp b-srtp srtp-pass"}, "T.38 would end the encryption of a leg"},
 }
 
 // matrixCell is a way of joining, followed by features.

@@ -87,6 +87,8 @@ func (ex *offerExchange) receive(now time.Time, ev request) {
 		ex.glare(ev, 500) // RFC 3261 section 14.2: the initial INVITE has not been answered yet
 	case ex.pending != nil && ex.pending.from == ev.leg:
 		ex.glare(ev, 500) // RFC 3261 section 14.2: an earlier offer is still pending
+	case ex.pending == nil && ex.takeover.followsCaller(now, l):
+		ex.pending = u
 	case ex.pending != nil || ex.takeover.displaced != nil && len(ex.takeover.displaced.media) > 0 || l.Offering() || other.Offering():
 		ex.glare(ev, 491)
 	case ex.phase == hunting:

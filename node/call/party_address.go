@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"tandem/media"
-	"tandem/node/edge/topology"
+	"tandem/node/host/topology"
 	"tandem/sip"
 )
 

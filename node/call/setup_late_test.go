@@ -90,7 +90,7 @@ func TestCallWithoutMediaIsWaived(t *testing.T) {
 	}
 }
 
-func TestBrowserIsToldWhy(t *testing.T) {
+func TestBrowserRejectionSaysWhy(t *testing.T) {
 	bubble(t, "DTLS", "10", func(t *testing.T, w *world) {
 		w.caller.sdp = strings.Replace(w.caller.sdp, "RTP/AVP", "UDP/TLS/RTP/SAVPF", 1)
 		w.caller.call("4420")

@@ -105,6 +105,16 @@ func (tk *takeover) moveDue(now time.Time) {
 	}
 }
 
+// followsCaller moves a forwarded call at once if the original call has sent its re-INVITE first. It reports whether
+// that re-INVITE must wait until the callee has moved. A 491 would prolong the silence.
+func (tk *takeover) followsCaller(now time.Time, l *party) bool {
+	if tk.displaced == nil || tk.phase != talking || l.side != media.A || l.Dialog().Peer != tk.listener.self().Addr {
+		return false
+	}
+	tk.moveDue(now)
+	return l.other().Busy()
+}
+
 // openHere opens the call's media ports on the new service address, keeping the remote addresses of both sides. It
 // reports whether the media is ready.
 func (tk *takeover) openHere() bool {

@@ -9,8 +9,8 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/members"
-	"tandem/node/edge/topology"
 	"tandem/node/failover/listener"
+	"tandem/node/host/topology"
 )
 
 // SyncAddresses opens the service addresses that the replicated state assigns to this process and releases all others.

@@ -14,8 +14,8 @@ import (
 	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
-	"tandem/node/edge/topology"
 	"tandem/node/failover/address"
+	"tandem/node/host/topology"
 	"tandem/sip"
 )
 

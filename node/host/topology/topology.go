@@ -1,7 +1,12 @@
 // Package topology decides which service address faces a peer, and under which address the peer knows it. Private
 // links, 1:1 NAT and calls between IPv4 and IPv6 all follow from these two decisions, for signalling and media alike.
 //
-// The decisions depend only on the replicated records of the addresses, so a node that takes over a call repeats them.
+// The package never reads the host's interfaces or routes. Its decisions depend only on the replicated records of the
+// addresses, so a node that takes over a call repeats them.
+//
+//	group := topology.GroupOf(state.Members, arrivedAt)
+//	local := group.Facing(carrier) // send from local.IP
+//	inSDP := local.Advertised(carrier)
 package topology
 
 import (
