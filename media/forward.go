@@ -65,7 +65,7 @@ func (s *Session) adapt(side Side, b []byte, now time.Duration) []byte {
 		b = nil
 	case peer.vacant: // the bridged session adapts the packet
 		if id.G711() && from.agreed.Menu != MenuNone && from.agreed.usesTones() {
-			s.readTones(side, id, p.Payload, now)
+			s.readTones(side, id, p, now)
 		}
 	case events:
 		p.PayloadType = m.out
@@ -94,7 +94,7 @@ func (s *Session) adapt(side Side, b []byte, now time.Duration) []byte {
 // is left of the packet.
 func (s *Session) rewrite(side Side, id codec.ID, b []byte, now time.Duration) []byte {
 	from, to, p := &s.legs[side], &s.legs[side.Other()].agreed, &s.packet
-	if from.plan.takesTones && id.G711() && s.readTones(side, id, p.Payload, now) {
+	if from.plan.takesTones && id.G711() && s.readTones(side, id, p, now) {
 		id.Silence(p.Payload)
 	}
 	if from.plan.recodes && id.G711() && id != to.audio.Codec {

@@ -198,6 +198,27 @@ func TestKeysInEveryForm(t *testing.T) {
 	}
 }
 
+// The sender suppresses all silence, so nothing follows a tone.
+func TestTonesWithSilenceSuppression(t *testing.T) {
+	inBothJoins(t, "8", "8", func(j *joined) {
+		j.sessions[B].SetTones(B, Tones{Info: true})
+		for key := range 2 {
+			tone, out := dtmf.NewGenerator('5', time.Second, codec.NarrowRate), newPacketizer(sdp.DefaultFormat(codec.PCMA), codec.NarrowRate)
+			pcm := make([]int16, 160)
+			tone.Play(make([]int16, 800))
+			for i := range 5 {
+				tone.Play(pcm)
+				out.header = rtp.Header{SSRC: 7, SequenceNumber: uint16(5*key + i), Timestamp: uint32(15*key+i) * 160}
+				j.send(out.packet(pcm))
+			}
+			time.Sleep(reportAfter)
+		}
+		if got := j.keys(nil)["info"]; got != "55" {
+			j.Errorf("got %q", got)
+		}
+	})
+}
+
 // keys returns the keys that party B has received, by form.
 func (j *joined) keys(packets [][]byte) map[string]string {
 	j.mu.Lock()

@@ -36,7 +36,7 @@ const (
 	// usualDigit is the duration of a digit whose sender has stated none.
 	usualDigit = 160 * time.Millisecond
 	// reportAfter is how long a key may be held before it is reported without waiting for its release.
-	reportAfter = 300 * time.Millisecond
+	reportAfter = 200 * time.Millisecond
 	// sameKeyWithin is the longest pause after which the same key in another form counts as the same key press.
 	sameKeyWithin = 500 * time.Millisecond
 	// endOfEvent is the E bit in the second byte of a telephone event (RFC 4733 section 2.3.2).
@@ -100,13 +100,15 @@ const (
 // keysIn merges the forms in which one party sends DTMF into one stream of key presses.
 type keysIn struct {
 	pressed pressing
-	history [8]pastKey // the latest key presses, oldest first
-	taken   []Digit    // to be reported with EventDigit
+	history [8]pastKey  // the latest key presses, oldest first
+	taken   []Digit     // to be reported with EventDigit
+	timer   *time.Timer // see reportLater; may be nil
 
 	recent   [maxRecent]pastEvent // the telephone events that ended last
 	finished int                  // number of events that have ended
 
 	detector *dtmf.Detector // for audio that is not transcoded; may be nil
+	next     rtp.Header     // the SSRC, sequence number and timestamp that would continue the detector's audio
 }
 
 // keysIn returns the state of the party's key presses. It is created on demand, because most calls have none.
@@ -187,6 +189,27 @@ func (s *Session) pressKey(side Side, key byte, form keyForm, id eventID, now ti
 			from.drop(DropNoPeer)
 		}
 	}
+	if from.agreed.Menu != MenuNone || !k.passes && k.out == nil {
+		s.reportLater(side)
+	}
+}
+
+// reportLater reports a side's new key press after reportAfter, even if the key is still held or its packets have stopped.
+func (s *Session) reportLater(side Side) {
+	in := s.legs[side].keys
+	if in.timer != nil {
+		in.timer.Reset(reportAfter)
+		return
+	}
+	in.timer = time.AfterFunc(reportAfter, func() {
+		s.contained(func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if !s.ended && s.legs[side].holdsKey() {
+				s.reportKey(side)
+			}
+		})
+	})
 }
 
 // passesEvents reports whether a side's telephone events fit into the stream to the other side as they are.
@@ -209,9 +232,6 @@ func (s *Session) holdKey(side Side, length, now time.Duration) {
 	}
 	if k.out != nil {
 		k.out.Duration = k.Duration
-	}
-	if k.Duration >= reportAfter {
-		s.reportKey(side)
 	}
 }
 
@@ -299,18 +319,27 @@ func (s *Session) readEvent(side Side, id eventID, length time.Duration, end boo
 	return passes
 }
 
-// readTones searches a G.711 payload for key presses, and reports whether it contains part of one.
-func (s *Session) readTones(side Side, id codec.ID, payload []byte, now time.Duration) (tone bool) {
+// readTones searches a G.711 packet for key presses, and reports whether it contains part of one.
+func (s *Session) readTones(side Side, id codec.ID, p *rtp.Packet, now time.Duration) (tone bool) {
 	in := s.legs[side].keysIn()
 	if in.detector == nil {
 		in.detector = new(dtmf.NewDetector(codec.NarrowRate))
 	}
+	ahead, same := int16(p.SequenceNumber-in.next.SequenceNumber), p.SSRC == in.next.SSRC
+	if same && ahead < 0 && ahead > -maxStep { // a late or repeated packet
+		return in.pressed.form == asTones
+	}
+	if same && (ahead == 0 || p.Marker) && int32(p.Timestamp-in.next.Timestamp) > 0 { // the sender has suppressed silence
+		var pause [4 * streamSamples]int16
+		s.heardTones(side, in.detector.Detect(pause[:min(p.Timestamp-in.next.Timestamp, uint32(len(pause)))]), now)
+	}
+	in.next = rtp.Header{SSRC: p.SSRC, SequenceNumber: p.SequenceNumber + 1, Timestamp: p.Timestamp + uint32(len(p.Payload))}
 	expand := codec.FromALaw
 	if id == codec.PCMU {
 		expand = codec.FromMuLaw
 	}
 	var pcm [streamSamples]int16
-	for piece := range slices.Chunk(payload, len(pcm)) {
+	for piece := range slices.Chunk(p.Payload, len(pcm)) {
 		for i, code := range piece {
 			pcm[i] = int16(expand(code))
 		}

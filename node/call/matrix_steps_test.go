@@ -196,7 +196,7 @@ func (m *matrixCall) hold(p, other *matrixParty) {
 	p.Hold(true)
 	m.result(p, 200)
 	held := func() {
-		if got := p.media.Heard(other.tone, m.listen()); got > 0 && !slices.ContainsFunc(matrixAudibleHold, m.within) {
+		if got := p.media.Heard(other.tone, m.listen()); got > 0 {
 			m.fail("%s still hears %s", p.name, other.name)
 		}
 	}
