@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "a3871a2f8743"
+const Fingerprint = "5926ab31d0b9"
