@@ -19,7 +19,7 @@ const (
 // Term is the period in which a number was blocked or a phone was registered, as observed by the test client that
 // requested it.
 type Term struct {
-	BlockRequest         BlockRequest
+	BlockRequest BlockRequest
 	Number       string
 	Asked, Set   time.Duration // when first requested, and when acknowledged (0: never)
 	Undo, Lifted time.Duration // when ending the term was first requested, and when acknowledged (0: never)

@@ -16,12 +16,12 @@ type Struck struct {
 type effect uint8
 
 const (
-	harmless effect = iota // no guarantee is relaxed, as for clock faults
-	downs                  // the affected nodes serve nothing during the fault
-	parts                  // nodes cannot reach each other during the fault
-	worsens                // calls may be delayed or fail during the fault
+	harmless    effect = iota // no guarantee is relaxed, as for clock faults
+	downs                     // the affected nodes serve nothing during the fault
+	parts                     // nodes cannot reach each other during the fault
+	worsens                   // calls may be delayed or fail during the fault
 	atStartOnly               // calls are affected only at the start of the fault
-	moves                  // calls move to other nodes at the start of the fault, and return at its end
+	moves                     // calls move to other nodes at the start of the fault, and return at its end
 )
 
 // effects maps each kind of fault to its effect on the cluster. Harmless kinds are not listed.
@@ -78,7 +78,7 @@ func Windows(struck []Struck, nodes []string, recovery time.Duration, witnesses 
 type view struct {
 	nodes         []string
 	down, drained map[string]bool
-	linkBlocked          map[[2]string]bool // messages from the first node do not reach the second
+	linkBlocked   map[[2]string]bool // messages from the first node do not reach the second
 }
 
 func look(struck []Struck, nodes []string, at time.Duration) view {

@@ -55,7 +55,7 @@ func TestGossipAloneMovesNobody(t *testing.T) {
 	c := &Cluster{
 		gossip: &gossip{members: map[string]member{}, notify: func(Event) {}},
 		memberNetwork: &memberNetwork{
-			Network:  directory{at: map[string]string{"10.0.0.3:1": "n3", "10.0.0.4:1": "n2"}},
+			Network:     directory{at: map[string]string{"10.0.0.3:1": "n3", "10.0.0.4:1": "n2"}},
 			accessLevel: func(string) AccessLevel { return Full },
 		},
 	}

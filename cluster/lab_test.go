@@ -191,7 +191,7 @@ type labNode struct {
 	events        []cluster.Event
 	fatal         error
 	stable        *failingStore // wraps the stable store, to inject failures
-	corrupt       []string // snapshots that cannot be read
+	corrupt       []string      // snapshots that cannot be read
 	snapshots     *damaged
 	buggy         bool // see ledger.buggy
 	refusals      int

@@ -58,7 +58,7 @@ type lease struct {
 	mu       sync.Mutex // guards the fields below; never held during RPCs or callbacks
 	pingLog  *voting.PingLog
 	roster   voting.Roster            // as of the last tick
-	inFlight   map[string]int           // outstanding pings, by member
+	inFlight map[string]int           // outstanding pings, by member
 	seen     map[string]time.Duration // when each member last sent a ping or an answer
 	echoed   map[string]time.Duration // when each member last answered a ping
 	holds    bool                     // whether the node had a lease at the last report

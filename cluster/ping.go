@@ -28,24 +28,24 @@ type pong struct {
 	Synchronised bool // see Config.Synchronised
 	Waited       bool // log time has been running for at least clockWait
 
-	ID       string
-	Wall     int64  // the node's wall clock, in µs
-	LogTime  int64  // the node's estimate of log time, in µs
-	Live     bool   // LogTime is current, not derived from replayed entries
-	Term     uint64 // Raft term
-	Commit   uint64
-	Applied  uint64
-	Last     uint64
-	Snapshot uint64
-	Stalled  time.Duration // age of the node's oldest unfinished log write
-	Witness  bool
-	Build    string
-	Checks   []Checkpoint
-	Reach    uint64 // number of members that the node reaches, including itself
-	Leads    bool
-	Voters   uint64 // version of the list of voters that the node enforces
+	ID         string
+	Wall       int64  // the node's wall clock, in µs
+	LogTime    int64  // the node's estimate of log time, in µs
+	Live       bool   // LogTime is current, not derived from replayed entries
+	Term       uint64 // Raft term
+	Commit     uint64
+	Applied    uint64
+	Last       uint64
+	Snapshot   uint64
+	Stalled    time.Duration // age of the node's oldest unfinished log write
+	Witness    bool
+	Build      string
+	Checks     []Checkpoint
+	Reach      uint64 // number of members that the node reaches, including itself
+	Leads      bool
+	Voters     uint64 // version of the list of voters that the node enforces
 	Impairment impairment
-	Failure  Failure // why the node has paused; zero if it has not
+	Failure    Failure // why the node has paused; zero if it has not
 }
 
 func (p *pong) code(c *wire.Codec) {

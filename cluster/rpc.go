@@ -56,15 +56,15 @@ func (h *hello) code(c *wire.Codec) {
 // rpc calls the handlers of other nodes. It keeps one connection per peer, which is dialled on demand and closed at its
 // first error.
 type rpc struct {
-	self     hello
-	network  Network
-	handlers map[string]handling // read-only after serving has started
+	self        hello
+	network     Network
+	handlers    map[string]handling // read-only after serving has started
 	accessLevel func(node string) AccessLevel
-	refusals *Refusals // counts rejected peers; if nil, each rejection is logged
-	log      *slog.Logger
-	maxSilence time.Duration     // how long a connection may be silent while calls time out
-	lost     func(addr string) // called for each connection to a peer that ends; may be nil
-	all      sync.WaitGroup
+	refusals    *Refusals // counts rejected peers; if nil, each rejection is logged
+	log         *slog.Logger
+	maxSilence  time.Duration     // how long a connection may be silent while calls time out
+	lost        func(addr string) // called for each connection to a peer that ends; may be nil
+	all         sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
 	clients map[string]*client

@@ -28,7 +28,7 @@ func subscribers() []subscriber {
 // trial is a random configuration and one call. The naive model knows the real caller and callee and decides from them
 // alone. It never looks at dial plans or number formats, because these must not affect the result.
 type trial struct {
-	rng           *rand.Rand
+	rng            *rand.Rand
 	lines          []string
 	caller, callee subscriber
 	white          string

@@ -22,7 +22,7 @@ import (
 type market struct {
 	traffic
 	t       *testing.T
-	rng    *rand.Rand
+	rng     *rand.Rand
 	version uint64
 }
 

@@ -18,11 +18,11 @@ type SecretOwner uint8
 // The kinds of records that hold secrets.
 const (
 	SecretOfPhone     SecretOwner = 1 + iota // a phone's password digests
-	SecretOfMapping                     // a mapping gateway's password digests
-	SecretOfRouting                     // our password for a routing gateway
-	SecretOfUser                        // a user's TOTP key
-	SecretOfRecord                      // the secret of a [core.SecretRecord]
-	SecretOfVoicemail                   // a key of a voice message; the ID is the call's ID in hexadecimal
+	SecretOfMapping                          // a mapping gateway's password digests
+	SecretOfRouting                          // our password for a routing gateway
+	SecretOfUser                             // a user's TOTP key
+	SecretOfRecord                           // the secret of a [core.SecretRecord]
+	SecretOfVoicemail                        // a key of a voice message; the ID is the call's ID in hexadecimal
 )
 
 // SecretRecords returns copies of all records that implement [core.SecretRecord].
@@ -40,10 +40,10 @@ func (s *State) SecretRecords() (out []core.SecretRecord) {
 // Resealed is a secret that was decrypted and encrypted again with the cluster's new key.
 type Resealed struct {
 	SecretOwner SecretOwner
-	Entity core.SubjectKind // only for SecretOfRecord
-	ID     string
-	Old    string
-	New    string
+	Entity      core.SubjectKind // only for SecretOfRecord
+	ID          string
+	Old         string
+	New         string
 }
 
 // Fields implements [core.Encodable].

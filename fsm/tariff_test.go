@@ -22,7 +22,7 @@ import (
 type tariffs struct {
 	*story
 	*paperWorld
-	rng      *rand.Rand
+	rng       *rand.Rand
 	tables    int
 	customers []*paperAccount
 }

@@ -129,10 +129,10 @@ type Node struct {
 	refusedSignIns, rejectedNotices atomic.Uint64
 	badBackups                      atomic.Uint64 // backups that failed verification
 
-	awake        awake              // detects stale socket data after a suspension
-	releaseRequests      chan chan struct{} // asks the reconciliation loop to release all addresses
-	turns        chan chan struct{} // asks the reconciliation loop to process pending changes
-	contradicted chan struct{}      // capacity 1; signals that this node's state has diverged
+	awake           awake              // detects stale socket data after a suspension
+	releaseRequests chan chan struct{} // asks the reconciliation loop to release all addresses
+	turns           chan chan struct{} // asks the reconciliation loop to process pending changes
+	contradicted    chan struct{}      // capacity 1; signals that this node's state has diverged
 }
 
 // New creates a node, and opens its Raft layer and its sockets. The caller must then call Run once.

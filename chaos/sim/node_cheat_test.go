@@ -106,7 +106,9 @@ func (c *cheat) sdp() []byte {
 	return fmt.Appendf(nil, "v=0\r\no=- 1 1 IN IP4 %s\r\ns=-\r\nc=IN IP4 %[1]s\r\nt=0 0\r\nm=audio 4000 RTP/AVP 8\r\n", c.ip)
 }
 
-func fraudMethodOf(uri string) fraudMethod { return fraudMethod(uri[strings.IndexByte(uri, '@')-1] - '0') }
+func fraudMethodOf(uri string) fraudMethod {
+	return fraudMethod(uri[strings.IndexByte(uri, '@')-1] - '0')
+}
 
 // call places a call and plays the caller's part of its trick.
 func (c *cheat) call(to netip.Addr, number string) {

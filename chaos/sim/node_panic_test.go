@@ -33,10 +33,10 @@ func withBug(bug func(index uint64, step core.Step, cmd *core.Command)) func(*no
 // traps makes each kind of command and each scheduled job panic once, before a random change of a record. The point is
 // the same on all nodes.
 type traps struct {
-	mu     sync.Mutex // guards the fields below
-	rng   *rand.Rand // nil until the cluster is set up
-	points map[trapKey]int
-	tries  map[string]int
+	mu        sync.Mutex // guards the fields below
+	rng       *rand.Rand // nil until the cluster is set up
+	points    map[trapKey]int
+	tries     map[string]int
 	triggered map[string]bool
 }
 

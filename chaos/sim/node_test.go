@@ -152,16 +152,16 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 // exchange is a simulated cluster, usually of three nodes, with a customer and a carrier.
 type exchange struct {
 	*sim.World
-	t        *testing.T
-	start    time.Time
-	nodes    []*softswitch
-	recorder chaos.Recorder
-	limits   chaos.Limits               // what callers must tolerate
-	join     []string                   // the cluster addresses of the first nodes
-	crash    string                     // part of the error with which one node must exit; if empty, no node may exit
-	serial   func(callee string) string // returns the part of a number by which a call is matched with its legs
-	cue      atomic.Pointer[cue]        // the SIP message that triggers the first fault
-	unwatched    atomic.Bool                // the owners of the addresses are no longer being watched
+	t         *testing.T
+	start     time.Time
+	nodes     []*softswitch
+	recorder  chaos.Recorder
+	limits    chaos.Limits               // what callers must tolerate
+	join      []string                   // the cluster addresses of the first nodes
+	crash     string                     // part of the error with which one node must exit; if empty, no node may exit
+	serial    func(callee string) string // returns the part of a number by which a call is matched with its legs
+	cue       atomic.Pointer[cue]        // the SIP message that triggers the first fault
+	unwatched atomic.Bool                // the owners of the addresses are no longer being watched
 }
 
 // newExchange starts a simulated cluster of three nodes. The functions in tune modify the nodes' options.

@@ -78,7 +78,7 @@ func Serial(callee string) string {
 
 // Generator generates random commands from a seed. It is not safe for concurrent use.
 type Generator struct {
-	rng   *rand.Rand
+	rng    *rand.Rand
 	items  []item
 	deck   []operation // operations that have not been used in the current round
 	serial uint64

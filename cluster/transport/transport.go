@@ -69,11 +69,11 @@ type Network struct {
 	all    sync.WaitGroup
 	places places
 
-	mu     sync.Mutex // guards the fields below
-	queues map[cluster.Proto]*queue
-	handshaking  map[net.Conn]bool // connections whose handshake is in progress
-	open   map[*Conn]bool    // connections that have completed the handshake
-	creds  pki.Credentials   // the current credentials
+	mu          sync.Mutex // guards the fields below
+	queues      map[cluster.Proto]*queue
+	handshaking map[net.Conn]bool // connections whose handshake is in progress
+	open        map[*Conn]bool    // connections that have completed the handshake
+	creds       pki.Credentials   // the current credentials
 }
 
 var _ cluster.Network = (*Network)(nil)

@@ -53,7 +53,7 @@ type model struct {
 	mail      []modelMessage
 	proposals []modelProposal
 	cut       map[[2]int]bool
-	history     []string
+	history   []string
 
 	leases, deaths, changes int
 }

@@ -23,8 +23,8 @@ const (
 	attemptLease = 90 * time.Second
 	// After a failed attempt to deliver an alarm, the retry delay starts at firstRetry and doubles up to lastRetry.
 	// Retries stop once deliveryTimeout has elapsed.
-	firstRetry       = 10 * time.Second
-	lastRetry        = 15 * time.Minute
+	firstRetry      = 10 * time.Second
+	lastRetry       = 15 * time.Minute
 	deliveryTimeout = 24 * time.Hour
 )
 

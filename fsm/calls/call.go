@@ -116,26 +116,26 @@ type Call struct {
 	FraudRules  []string // the fraud rules that count this call
 	// Exposed is the largest amount that anybody (the customer, a reseller or the switch's operator) would lose if the
 	// call were fraudulent and used all its granted talk time. It is set only if FraudRules is not empty.
-	Exposed    billing.Amount
-	Screened   billing.Amount  // the part of Exposed that the fraud rules have counted as spent
-	TaxRate    billing.Percent // the account reserves this tax in addition to Reserved
-	Agents     []billing.Share
-	Recording  Recording
-	Rating     Rating   // data for pricing the call again; kept only until the answer
-	Control    *Control // nil unless third-party call control has affected the call
-	Outages    []Outage // periods in which no node relayed the voice, in order
-	Takeover   Takeover
-	LateLegs   []core.CallID  // the late answers that were booked while the call was live; see endLeg
-	Forwarders []string       // the phones that have forwarded the call, in order; the last one pays
-	Forwarded  core.CallID    // the call that was forwarded to start this call
-	Target     uint8          // the index of this call among the candidates of Forwarded
-	Winner     core.CallID    // the forwarded call that has answered first among the targets that ring together
-	Stored     headers.Values // what header rules have stored until the answer
-	ForwardedCalls  uint8          // the number of calls that were started by forwarding this call, directly or not
-	Identity   *stir.Record
-	DID        string     // see CDR.DID
-	Withheld   bool       // see CDR.Withheld
-	Unsettled  *Unsettled // nil unless the call has ended but could not be settled
+	Exposed        billing.Amount
+	Screened       billing.Amount  // the part of Exposed that the fraud rules have counted as spent
+	TaxRate        billing.Percent // the account reserves this tax in addition to Reserved
+	Agents         []billing.Share
+	Recording      Recording
+	Rating         Rating   // data for pricing the call again; kept only until the answer
+	Control        *Control // nil unless third-party call control has affected the call
+	Outages        []Outage // periods in which no node relayed the voice, in order
+	Takeover       Takeover
+	LateLegs       []core.CallID  // the late answers that were booked while the call was live; see endLeg
+	Forwarders     []string       // the phones that have forwarded the call, in order; the last one pays
+	Forwarded      core.CallID    // the call that was forwarded to start this call
+	Target         uint8          // the index of this call among the candidates of Forwarded
+	Winner         core.CallID    // the forwarded call that has answered first among the targets that ring together
+	Stored         headers.Values // what header rules have stored until the answer
+	ForwardedCalls uint8          // the number of calls that were started by forwarding this call, directly or not
+	Identity       *stir.Record
+	DID            string     // see CDR.DID
+	Withheld       bool       // see CDR.Withheld
+	Unsettled      *Unsettled // nil unless the call has ended but could not be settled
 }
 
 // Fields implements [core.Encodable].

@@ -17,19 +17,19 @@ import (
 // Control is the desired state of a call, as set by third-party call control commands. The node that owns the call acts
 // on the call's legs and media to reach this state.
 type Control struct {
-	Vacant   Legs        // the leg without a party, because it never had one or a transfer released it
-	Peer     core.CallID // the call that this call is bridged to once both are answered
-	Pending  core.CallID // the call that is being set up and will be bridged to this call
-	Keep     core.Party  // the party that stays when Pending is answered
+	Vacant      Legs        // the leg without a party, because it never had one or a transfer released it
+	Peer        core.CallID // the call that this call is bridged to once both are answered
+	Pending     core.CallID // the call that is being set up and will be bridged to this call
+	Keep        core.Party  // the party that stays when Pending is answered
 	PartnerLost core.Time   // when the other call of the bridge ended or was bridged elsewhere; this call must then end
-	Settled  uint64      // Seq of the CDR written when the callee was released; talk time after that is not charged
-	Final    *CDR        // the CDR named by Settled, kept so a late BYE can amend it; read-only
-	Next     Dial        // callbacks only: the party to dial when this call is answered
-	Playback Playback
-	Service  string // the service that has answered the call; see [Candidate]
-	Referral Referral
-	Referrer core.CallID    // the call whose party has asked for this call with a REFER
-	Dialogue *menu.Dialogue // the position of the party in a voice menu; nil: it is in no menu
+	Settled     uint64      // Seq of the CDR written when the callee was released; talk time after that is not charged
+	Final       *CDR        // the CDR named by Settled, kept so a late BYE can amend it; read-only
+	Next        Dial        // callbacks only: the party to dial when this call is answered
+	Playback    Playback
+	Service     string // the service that has answered the call; see [Candidate]
+	Referral    Referral
+	Referrer    core.CallID    // the call whose party has asked for this call with a REFER
+	Dialogue    *menu.Dialogue // the position of the party in a voice menu; nil: it is in no menu
 }
 
 // Fields implements [core.Encodable].

@@ -40,7 +40,7 @@ type Explanation struct {
 	Order      route.Order
 	Profile    directory.Profile   // of the mapping gateway or calling phone
 	Media      directory.MediaMode // of the mapping gateway or calling phone
-	Merits     []RankValues             // one for each candidate that is a gateway
+	Merits     []RankValues        // one for each candidate that is a gateway
 }
 
 // CarrierTime returns a carrier's rate for a call at the given time, and the talk time that the operator can still

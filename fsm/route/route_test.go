@@ -422,5 +422,5 @@ type fixed struct{ facts []route.Facts }
 
 func (f *fixed) Quote([]route.Ref)                  {}
 func (f *fixed) Facts(g route.Ref, to *route.Facts) { *to = f.facts[g] }
-func (f *fixed) Score([]route.RankEntry, route.Key)     {}
+func (f *fixed) Score([]route.RankEntry, route.Key) {}
 func (f *fixed) Refuse(route.Ref) route.Reason      { return route.Usable }

@@ -11,7 +11,7 @@ import (
 // Set holds all tables of a state. It is used by one goroutine at a time. The zero value is an empty set.
 type Set struct {
 	tables []anyTable // ordered by kind
-	views  []*View // views that have not been released yet
+	views  []*View    // views that have not been released yet
 	// OnWrite, if not nil, is called before each change of a record. Tests use it to interrupt a command.
 	OnWrite func()
 }

@@ -39,7 +39,7 @@ const (
 )
 
 var (
-	errDisk    = errors.New("the node's disk hangs or is full, so other nodes have taken over its calls")
+	errDisk             = errors.New("the node's disk hangs or is full, so other nodes have taken over its calls")
 	errRepeatedDiskHang = errors.New("the node's disk has hung repeatedly, so its addresses stay on other nodes for a while")
 )
 

@@ -13,7 +13,7 @@ type Gauges map[string]float64
 // Host measures the resource usage of a node and its machine. Values that cannot be read are omitted.
 type Host struct {
 	Proc           string                                 // mount point of procfs; empty if unavailable
-	DiskSpace           func() (free, total uint64, err error) // disk space of the data directory; may be nil
+	DiskSpace      func() (free, total uint64, err error) // disk space of the data directory; may be nil
 	Unsettled      func() int                             // number of ended calls that wait in the outbox; may be nil
 	RefusedSignIns func() uint64
 

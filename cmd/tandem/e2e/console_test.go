@@ -22,8 +22,8 @@ import (
 
 const (
 	consolePassword = "seven lazy herons"
-	newCustomer  = "127.0.0.73"
-	otherVendor  = "127.0.0.74"
+	newCustomer     = "127.0.0.73"
+	otherVendor     = "127.0.0.74"
 )
 
 // consoleUser is an operator at the console of a lab's leader.

@@ -14,18 +14,18 @@ import (
 // in order, one per line. Each party's steps become a SIPp scenario. The files in testdata/matrix begin with a guide to
 // the syntax.
 type row struct {
-	name     string
-	where    string            // file and line
-	bothWays bool              // run twice: with x as caller and y as carrier, and then swapped
-	only     string            // transport; empty: UDP and TCP
-	exact    bool              // SIPp does not absorb retransmissions, so the ladder must list them all
-	longTimeout  bool              // a minute may pass without a message
-	numbers  string            // prefix of the called number, which selects the rate
-	each     []string          // the row runs once for each of these values, which replaces {each}
-	twice    string            // parties that receive two calls, both of which follow the ladder
-	settings map[string]string // JSON by object: "account", or a party for its gateway
-	cdrs     []string          // the expected CDRs
-	steps    []step
+	name        string
+	where       string            // file and line
+	bothWays    bool              // run twice: with x as caller and y as carrier, and then swapped
+	only        string            // transport; empty: UDP and TCP
+	exact       bool              // SIPp does not absorb retransmissions, so the ladder must list them all
+	longTimeout bool              // a minute may pass without a message
+	numbers     string            // prefix of the called number, which selects the rate
+	each        []string          // the row runs once for each of these values, which replaces {each}
+	twice       string            // parties that receive two calls, both of which follow the ladder
+	settings    map[string]string // JSON by object: "account", or a party for its gateway
+	cdrs        []string          // the expected CDRs
+	steps       []step
 }
 
 // step is one line of a ladder.

@@ -68,10 +68,10 @@ func (w *world) newNode(id core.NodeID) *node {
 	n.free.Store(FreeFloor)
 	n.Store = New(Config{
 		Node: id, Dir: w.t.TempDir(), Key: []byte("key"), Peers: n, Now: w.now, Alarms: alarm.New(string(id), nil),
-		Params:   func() core.Params { return core.Params{RecordingDays: 30, RecordingMB: w.limit.Load()} },
-		DiskSpace:     func() (uint64, uint64, error) { return n.free.Load(), 0, nil },
-		Archives: func() []Archive { return append([]Archive(nil), w.archives...) },
-		InCharge: func() bool { return id == "n2" },
+		Params:    func() core.Params { return core.Params{RecordingDays: 30, RecordingMB: w.limit.Load()} },
+		DiskSpace: func() (uint64, uint64, error) { return n.free.Load(), 0, nil },
+		Archives:  func() []Archive { return append([]Archive(nil), w.archives...) },
+		InCharge:  func() bool { return id == "n2" },
 		Tap: func(context.Context, core.CallID) (*record.Tap, error) {
 			tap := record.NewTap(w.origin)
 			n.taps <- tap

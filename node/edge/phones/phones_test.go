@@ -181,7 +181,7 @@ type phone struct {
 	cseq           int
 	count          int
 	once           bool // the phone never retransmits
-	fastRetransmit          bool // the phone retransmits requests with credentials as quickly as other requests
+	fastRetransmit bool // the phone retransmits requests with credentials as quickly as other requests
 }
 
 func (w *world) phone(user, password string) *phone {

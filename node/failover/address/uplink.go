@@ -20,7 +20,7 @@ const (
 	// suspect and lost, respectively. Counting checks instead of time keeps a pause of the process from looking like a
 	// link failure.
 	suspectAfter = 2
-	lostAfter  = 5
+	lostAfter    = 5
 	// trustAfter is how long a network link must work before it counts as healthy again. The delay keeps calls from
 	// moving back and forth between nodes when a link flaps.
 	trustAfter = 5 * time.Second
@@ -38,10 +38,10 @@ const (
 
 // LinkState describes the worst of the links that carry a node's calls.
 type LinkState struct {
-	Lost   Fault         // the fault that has lasted for about a second
-	RecentFault  Fault         // the worst fault of the last few seconds, however brief
-	For    time.Duration // how long the link has been lost
-	Reason string        // why the link is lost, such as "eth1 is down"
+	Lost        Fault         // the fault that has lasted for about a second
+	RecentFault Fault         // the worst fault of the last few seconds, however brief
+	For         time.Duration // how long the link has been lost
+	Reason      string        // why the link is lost, such as "eth1 is down"
 }
 
 // Uplinks watches the interfaces of a node's own service addresses and the default routers behind them. The zero value
@@ -57,10 +57,10 @@ type uplink struct {
 	is4   bool
 	watch *watch // nil until a router is found
 
-	failures int       // failed checks in a row
-	failing  time.Time // when the first of the consecutive failed checks began
-	suspectedAt  time.Time // when the link was last in doubt
-	state    LinkState
+	failures    int       // failed checks in a row
+	failing     time.Time // when the first of the consecutive failed checks began
+	suspectedAt time.Time // when the link was last in doubt
+	state       LinkState
 }
 
 // Run watches the network links of the addresses in cfg.Own until ctx ends, and runs the callback when a link is lost.

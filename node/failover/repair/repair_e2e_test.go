@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 
 type noPeers struct{}
 
-func (noPeers) ConnectPeers(context.Context, []string) error          { return nil }
+func (noPeers) ConnectPeers(context.Context, []string) error   { return nil }
 func (noPeers) Exited(context.Context, uint64, []string) error { return nil }
 
 func part(name string, args ...string) *exec.Cmd {

@@ -88,7 +88,7 @@ func (c *Conn) restored(ctx context.Context, tcp *net.TCPConn, early []byte, err
 
 // restoration is the work of one call of Restore.
 type restoration struct {
-	manager      *Manager
+	manager     *Manager
 	learner     *learner
 	prober      *prober
 	placeholder *os.File

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	alarmGrace = time.Minute // delay of the alarm, long enough for a database to restart
-	alarmBacklog  = 100_000
-	alarmLostFor  = 24 * time.Hour
+	alarmGrace   = time.Minute // delay of the alarm, long enough for a database to restart
+	alarmBacklog = 100_000
+	alarmLostFor = 24 * time.Hour
 )
 
 // Status returns the delivery status of a sink. The status is cluster-wide, but for a sink of SIP messages or

@@ -48,8 +48,8 @@ type conns struct {
 	open      map[net.Conn]*clientConn
 	sources   map[netip.Addr]int
 	anonymous map[netip.Addr][]*clientConn // unauthenticated connections by source, oldest first
-	tenants   map[string]int            // protected connections by account
-	ofTenants int                       // total number of protected connections of all accounts
+	tenants   map[string]int               // protected connections by account
+	ofTenants int                          // total number of protected connections of all accounts
 	refused   uint64
 }
 
