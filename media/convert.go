@@ -171,7 +171,7 @@ func (c *converter) step(s *Session, side Side) bool {
 	var over, inband bool
 	s.locked(func() {
 		now := s.relay.now()
-		if over = s.ended || !c.joins(from, peer) || c.idle(now); over {
+		if over = s.ended || !c.joins(from, peer) || c.idle(now, s.retired); over {
 			c.running, c.buffer.started, c.pcm = false, false, c.pcm[:0]
 			return
 		}
@@ -205,9 +205,11 @@ func (c *converter) step(s *Session, side Side) bool {
 }
 
 // idle reports whether the converter has nothing left to send. The caller holds the session's lock.
-func (c *converter) idle(now time.Duration) bool {
+func (c *converter) idle(now time.Duration, retired bool) bool {
 	limit := idleAfter
-	if c.paused {
+	if retired {
+		limit = 2 * c.from.PacketTime()
+	} else if c.paused {
 		limit = idleInPause
 	}
 	return now-c.heard > limit

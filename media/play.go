@@ -124,3 +124,11 @@ func (p *packetizer) packet(pcm []int16) []byte {
 
 // playing reports whether the party hears a playback instead of the other side.
 func (l *leg) playing() bool { return l.playback != nil && l.agreed.audio.Codec != codec.None }
+
+// Retire notes that another node has taken the session over. Packets that still arrive are forwarded, but the session
+// stops its sounds and no longer conceals missing audio, because the party would get two streams.
+func (s *Session) Retire() {
+	s.Play(A, Playback{})
+	s.Play(B, Playback{})
+	s.locked(func() { s.retired = true })
+}

@@ -171,6 +171,7 @@ type Session struct {
 	raised    [2]uint16     // for each side, a bit mask of the event kinds to be reported
 	queued    bool          // the session is in Relay.eventful
 	ended     bool          // the session is closed and relays nothing
+	retired   bool          // another node has taken the session over
 	inherited bool          // the session was taken over from another node
 	admitted  time.Duration // CPU cost that Admit has reserved for a call that is being set up
 	charged   time.Duration // CPU cost that the session currently counts in the budget

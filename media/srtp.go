@@ -15,6 +15,7 @@ type Crypto struct {
 	Suite  sdp.Suite
 	Theirs sdp.Keying // key for the packets from the side
 	Ours   sdp.Keying // key for the packets to the side
+	MKI    sdp.MKI    // in the packets from the side
 }
 
 // Limits of SRTP.
@@ -55,10 +56,10 @@ func newSecure(c Crypto) (*secure, error) {
 	}
 	s := &secure{crypto: c, ownSSRC: rand.Uint32()}
 	var err error
-	if s.in, err = newContext(c.Suite, c.Theirs); err != nil {
+	if s.in, err = newContext(c.Suite, c.Theirs, c.MKI); err != nil {
 		return nil, err
 	}
-	s.out, err = newContext(c.Suite, c.Ours)
+	s.out, err = newContext(c.Suite, c.Ours, "")
 	return s, err
 }
 
@@ -71,7 +72,7 @@ func (s *Session) rekey(side Side, next *secure) {
 		next.jump = s.inherited
 	}
 	sameSuite := old != nil && next != nil && old.crypto.Suite == next.crypto.Suite
-	if sameSuite && old.crypto.Theirs == next.crypto.Theirs {
+	if sameSuite && old.crypto.Theirs == next.crypto.Theirs && old.crypto.MKI == next.crypto.MKI {
 		next.in, next.heard, next.undecryptable = old.in, old.heard, old.undecryptable
 	}
 	if sameSuite && old.crypto.Ours == next.crypto.Ours {
@@ -82,9 +83,9 @@ func (s *Session) rekey(side Side, next *secure) {
 }
 
 // newContext derives the session keys of one direction.
-func newContext(s sdp.Suite, k sdp.Keying) (*srtp.Context, error) {
+func newContext(s sdp.Suite, k sdp.Keying, mki sdp.MKI) (*srtp.Context, error) {
 	key, salt := s.Split(k)
-	ctx, err := srtp.CreateContext(key, salt, s.Profile(),
+	ctx, err := srtp.CreateContext(key, salt, s.Profile(), srtp.MasterKeyIndicator([]byte(mki)),
 		srtp.SRTPReplayProtection(replayWindow), srtp.SRTCPReplayProtection(replayWindow))
 	if err != nil {
 		return nil, fmt.Errorf("srtp keys of %s: %w", s, err)
@@ -148,7 +149,7 @@ func (s *secure) mind(ssrc uint32, err error) {
 	if s.undecryptable++; s.undecryptable < maxUndecryptable {
 		return
 	}
-	fresh, err := newContext(s.crypto.Suite, s.crypto.Theirs)
+	fresh, err := newContext(s.crypto.Suite, s.crypto.Theirs, s.crypto.MKI)
 	if err != nil {
 		return // cannot happen: the same keys worked before
 	}

@@ -34,6 +34,9 @@ func secureCall(t *testing.T, suite sdp.Suite) *ciphers {
 		crypto: Crypto{Suite: suite, Theirs: sdp.NewKeying(suite, [64]byte{1}), Ours: sdp.NewKeying(suite, [64]byte{2})},
 		from:   [2]netip.AddrPort{netip.MustParseAddrPort(phone + ":4000"), netip.MustParseAddrPort(carrier + ":5000")},
 	}
+	if suite == sdp.SuiteAES128SHA32 || suite == sdp.SuiteAEAD256 {
+		c.crypto.MKI = "\x00\x01"
+	}
 	c.phones()
 	c.session = c.bare()
 	return c
@@ -56,10 +59,10 @@ func (c *ciphers) bare() *Session {
 
 func (c *ciphers) phones() {
 	var err error
-	if c.enc, err = newContext(c.crypto.Suite, c.crypto.Theirs); err != nil {
+	if c.enc, err = newContext(c.crypto.Suite, c.crypto.Theirs, c.crypto.MKI); err != nil {
 		c.t.Fatal(err)
 	}
-	if c.dec, err = newContext(c.crypto.Suite, c.crypto.Ours); err != nil {
+	if c.dec, err = newContext(c.crypto.Suite, c.crypto.Ours, ""); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -242,7 +245,8 @@ func TestCryptoLines(t *testing.T) {
 		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key, sdp.SuiteAES128SHA80},
 		{"a=crypto:1 AES_CM_128_HMAC_SHA1_32 inline:" + key + "|2^20", sdp.SuiteAES128SHA32},
 		{"a=crypto:1 aes_cm_128_hmac_sha1_80 inline:" + key + " WSH=128", sdp.SuiteAES128SHA80},
-		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + "|2^20|1:4", sdp.SuiteNone}, // MKI
+		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + "|2^20|1:4", sdp.SuiteAES128SHA80}, // MKI
+		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + "|256:1", sdp.SuiteNone},
 		{"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:" + key + " UNENCRYPTED_SRTP", sdp.SuiteNone},
 		{"a=crypto:1 F8_128_HMAC_SHA1_80 inline:" + key, sdp.SuiteNone},
 		{"a=crypto:1 AEAD_AES_128_GCM inline:" + key, sdp.SuiteNone}, // 28 bytes, not 30

@@ -154,6 +154,7 @@ func appendCrypto(b []byte, c *Crypto, heard, said Sources) []byte {
 	}
 	b = append(b, c.Theirs[:c.Suite.Length()]...)
 	b = append(b, c.Ours[:c.Suite.Length()]...)
+	b = append(append(b, byte(len(c.MKI))), c.MKI...)
 	return appendSources(appendSources(b, heard[:]), said[:])
 }
 
@@ -312,6 +313,9 @@ func (d *stateReader) crypto(c *Crypto, heard, said *Sources) {
 	c.Suite = suite
 	d.copy(c.Theirs[:suite.Length()])
 	d.copy(c.Ours[:suite.Length()])
+	mki := make([]byte, d.bytes(1)[0])
+	d.copy(mki)
+	c.MKI, d.bad = sdp.MKI(mki), d.bad || len(mki) > sdp.MaxMKI
 	d.sources(heard)
 	d.sources(said)
 }

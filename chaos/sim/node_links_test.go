@@ -25,6 +25,7 @@ func TestPrivateLink(t *testing.T) {
 	onLink := func(ip netip.Addr) bool { return ip.As4()[3] > 200 }
 	for _, tc := range []struct{ move, carrier, bound string }{
 		{members.MoveBind, "172.16.5.6", ""}, {members.MoveReinvite, "172.16.5.6", ""}, {members.MoveBind, "172.16.9.6", linkOf(services[1]).String()},
+		{members.MoveReinvite, "172.16.9.6", linkOf(services[0]).String()},
 	} {
 		inOffice(t, new(workload.Coverage), func(o *office) {
 			carrier, stop := o.peer(tc.carrier)

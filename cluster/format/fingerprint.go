@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "5926ab31d0b9"
+const Fingerprint = "c69bb67fa71e"

@@ -3,6 +3,7 @@ package sdp
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,6 +15,25 @@ type CryptoLine struct {
 	Tag   int // the answer repeats the tag from the offer
 	Suite Suite
 	Key   Keying
+	MKI   MKI // only in a party's keys; String omits it
+}
+
+// MKI is a master key identifier, which the owner of a key adds to each packet (RFC 3711 section 3.1). It has up to MaxMKI
+// bytes, and is empty if the key has none.
+type MKI string
+
+// MaxMKI is the maximum length of an MKI in bytes.
+const MaxMKI = 8
+
+// parseMKI parses "value:length" (RFC 4568 section 6.1).
+func parseMKI(text string) (MKI, bool) {
+	value, length, _ := strings.Cut(text, ":")
+	n, err := strconv.Atoi(length)
+	if err != nil || n < 1 || n > MaxMKI {
+		return "", false
+	}
+	v, err := strconv.ParseUint(value, 10, 8*n)
+	return MKI(binary.BigEndian.AppendUint64(nil, v)[MaxMKI-n:]), err == nil
 }
 
 // Security says whether a stream is encrypted.
@@ -108,8 +128,10 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 	}
 	text, found := strings.CutPrefix(fields[2], "inline:")
 	text, rest, _ := strings.Cut(text, "|")
-	if strings.Contains(rest, ":") { // an MKI would be added to each packet
-		return c, false
+	if strings.Contains(rest, ":") {
+		if c.MKI, ok = parseMKI(rest[strings.LastIndexByte(rest, '|')+1:]); !ok || strings.Contains(rest, ";") {
+			return c, false // several keys are not supported
+		}
 	}
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil { // some devices omit the base64 padding

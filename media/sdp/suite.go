@@ -13,7 +13,9 @@ const (
 	SuiteAES256SHA80
 	SuiteAEAD128
 	SuiteAEAD256
-	suites // number of suites
+	SuiteAES256SHA32
+	SuiteDraft256SHA80 // SuiteAES256SHA80 under the name that it had before RFC 6188
+	suites             // number of suites
 )
 
 // maxKeying is the longest master key with its salt, in bytes.
@@ -35,6 +37,10 @@ func (s Suite) shape() suiteShape {
 		return suiteShape{"AES_CM_128_HMAC_SHA1_32", 16, 14, srtp.ProtectionProfileAes128CmHmacSha1_32}
 	case SuiteAES256SHA80:
 		return suiteShape{"AES_256_CM_HMAC_SHA1_80", 32, 14, srtp.ProtectionProfileAes256CmHmacSha1_80}
+	case SuiteAES256SHA32:
+		return suiteShape{"AES_256_CM_HMAC_SHA1_32", 32, 14, srtp.ProtectionProfileAes256CmHmacSha1_32}
+	case SuiteDraft256SHA80:
+		return suiteShape{"AES_CM_256_HMAC_SHA1_80", 32, 14, srtp.ProtectionProfileAes256CmHmacSha1_80}
 	case SuiteAEAD128:
 		return suiteShape{"AEAD_AES_128_GCM", 16, 12, srtp.ProtectionProfileAeadAes128Gcm}
 	case SuiteAEAD256:

@@ -20,6 +20,7 @@ type attempt struct {
 	number     uint8 // index of the address within the candidate
 	turn       uint8 // 0 for the first INVITE; incremented for each retry with our credentials
 	req        *sip.Request
+	from       *Listener     // sends the INVITE; the forks of a call may use different addresses
 	tx         *sip.ClientTx // set by the shard; nil until the INVITE is sent
 	offerless  bool          // the INVITE has no SDP
 	restored   bool          // the INVITE was sent by another node

@@ -125,6 +125,8 @@ func (c *Call) handle(now time.Time, ev event) {
 		c.offers.offered(now, ev)
 	case bridgedAnswer:
 		c.offers.answered(now, ev)
+	case bridgedCancel:
+		c.offers.canceled(ev)
 	case faxHeard:
 		c.media.switchToFax(now)
 	case controlled:

@@ -214,5 +214,8 @@ func (h *hunt) unmatched(now time.Time, ev unmatched) {
 		h.endFork(ev.res, h.setup.late || h.setup.settled18x)
 	case l.Acked():
 		h.do(send{l.AckTo(ev.res)})
+		if ev.res.CSeq >= l.Dialog().InviteSeq && h.epoch > firstEpoch && sipbody.IsSDP(ev.res.Headers, ev.res.Body) && !l.Unchanged(ev.res.Body) {
+			l.revert(now.Add(revertAfter)) // the former owner has not committed this change
+		}
 	}
 }

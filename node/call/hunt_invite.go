@@ -25,6 +25,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 	}
 	dest := sip.Peer{Transport: transportOf(candidate.Via), Addr: addr}
 	route, port := h.through(candidate, &dest)
+	t.from = h.legs[media.B].facing(dest.Addr)
 	own := h.kit.names.LegB(h.id, t.candidate, t.number)
 	from, identity := h.caller().Present(candidate, h.domain(candidate, addr), candidate.Phone != "")
 	callee, host, hostPort := callerid.UserPart(cmp.Or(t.cdr.Callee, candidate.Callee)), hostOf(addr.Addr()), addr.String()
@@ -48,7 +49,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		URI: uri, Dest: dest,
 		From: from, To: "<sip:" + callee + "@" + host + ">",
 		CallID: own.CallID, FromTag: own.FromTag, Branch: h.kit.names.Branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
-		Contact: h.setup.withScheme(h.listener.facing(dest.Addr).contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
+		Contact: h.setup.withScheme(t.from.contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
 		Pass: append(identity, h.extensions(t, candidate)...),
 	}
 	if h.caller().KeepTo(&spec, candidate); candidate.Signing != nil {
@@ -99,7 +100,7 @@ func (h *hunt) domain(candidate *calls.Candidate, to netip.AddrPort) string {
 			return host
 		}
 	}
-	return cmp.Or(candidate.Profile.OurName, h.listener.facing(to).host(to))
+	return cmp.Or(candidate.Profile.OurName, h.legs[media.B].facing(to).host(to))
 }
 
 func transportOf(via string) sip.Transport {
@@ -137,28 +138,16 @@ func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.H
 	return headers
 }
 
-// detour returns the service address through which a candidate must be called, if that is not the call's own address. A
-// phone's connection or NAT binding exists only at the address where the phone registered. A gateway may accept calls
-// from only one of our addresses.
-func (h *hunt) detour(candidate *calls.Candidate, to netip.AddrPort) (service netip.Addr, ok bool) {
-	if candidate.Flow.ServiceAddr != "" {
-		service, _ = netip.ParseAddr(candidate.Flow.ServiceAddr)
-	} else {
-		service = h.kit.cfg.Gateways.Leaves(candidate.Gateway)
-	}
-	return service, service.IsValid() && service != h.listener.facing(to).ip
-}
-
 // through returns the Route header that sends an INVITE through another service address of the cluster, and sets dest
 // to the first hop. It returns "" if the gateway or phone is called directly, and then also our port, or 0.
 func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string, port sip.Conn) {
 	port = sip.PortConn(candidate.Profile.LocalPort)
-	service, ok := h.detour(candidate, dest.Addr)
-	if !ok {
+	b := &h.legs[media.B]
+	if !b.detoured() {
 		return "", port
 	}
 	conn, _ := strconv.ParseUint(candidate.Flow.ID, 10, 64) // 0 for UDP
-	route, first := h.listener.facing(dest.Addr).endpoint.Load().Through(service, *dest, cmp.Or(sip.Conn(conn), port))
+	route, first := b.facing(dest.Addr).endpoint.Load().Through(b.service, *dest, cmp.Or(sip.Conn(conn), port))
 	if route != "" {
 		*dest = first
 	}
@@ -169,9 +158,12 @@ func (h *hunt) through(candidate *calls.Candidate, dest *sip.Peer) (route string
 func (h *hunt) noteCallee(candidate *calls.Candidate, at netip.AddrPort) {
 	b := &h.legs[media.B]
 	b.behind, b.at = netip.Addr{}, sip.Peer{Transport: transportOf(candidate.Via), Addr: at}
-	service, detour := h.detour(candidate, at)
-	b.service = service
-	if detour {
+	if candidate.Flow.ServiceAddr != "" {
+		b.service, _ = netip.ParseAddr(candidate.Flow.ServiceAddr)
+	} else {
+		b.service = h.kit.cfg.Gateways.Leaves(candidate.Gateway)
+	}
+	if b.detoured() {
 		b.behind = at.Addr()
 	}
 }

@@ -350,8 +350,7 @@ func (mp *mediaPath) learned(now time.Time, side media.Side) {
 func (mp *mediaPath) retire() {
 	if mp.session != nil && mp.phase < over {
 		mp.free()
-		mp.session.Play(media.A, media.Playback{}) // the new owner continues the playback
-		mp.session.Play(media.B, media.Playback{})
+		mp.session.Retire()
 		for s := range mp.openStreams {
 			mp.do(retire{s.session})
 		}

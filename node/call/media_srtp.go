@@ -15,11 +15,11 @@ import (
 // The relay terminates SRTP, so each leg has its own keys. A party's own SDP decides whether its leg is encrypted, and
 // nothing that happens on the other leg changes that. Keys pass from one party to the other only with direct media.
 
-// needsRelay reports whether the call must be relayed: one side has no party, the legs have different addresses, the
+// needsRelay reports whether the call must be relayed: one side has no party, the parties are in different networks, the
 // callee must not get the caller's SRTP key, or both use H.323.
 // An H.323 device may choose a new port whenever the other does, without end.
 func (mp *mediaPath) needsRelay() bool {
-	return mp.steering.vacancy != 0 || mp.legs[media.A].local() != mp.legs[media.B].local() ||
+	return mp.steering.vacancy != 0 || !mp.legs[media.A].sharesNetwork() ||
 		sdp.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts() ||
 		mp.setup.invite.Source.Transport == sip.H323 && mp.legs[media.B].at.Transport == sip.H323
 }
@@ -52,7 +52,7 @@ func (mp *mediaPath) keysOf(s *stream, from media.Side, body []byte, m sdp.Media
 	current := s.remote[from].Crypto
 	theirs := lines[max(0, slices.IndexFunc(lines, func(c sdp.CryptoLine) bool { return c.Suite == current.Suite }))]
 	s.keyTag[from] = theirs.Tag
-	keys := media.Crypto{Suite: theirs.Suite, Theirs: theirs.Key, Ours: current.Ours}
+	keys := media.Crypto{Suite: theirs.Suite, Theirs: theirs.Key, MKI: theirs.MKI, Ours: current.Ours}
 	if current.Suite != keys.Suite {
 		keys.Ours = mp.ourKey(s, from, m.Section, keys.Suite).Key
 	}

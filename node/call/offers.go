@@ -241,6 +241,8 @@ func (ex *offerExchange) withdraw(ev withdrawn) {
 	case u.stage == queued:
 		ex.pending = nil
 		ex.do(u.reject(487))
+	case ex.legs[u.from.Other()].vacant():
+		ex.steering.tellBridged(bridgedCancel{u.sent})
 	default:
 		ex.do(withdraw{update: u, headers: ev.cancel.Headers})
 	}
@@ -272,11 +274,18 @@ func (ex *offerExchange) reply(now time.Time, ev reply, o leg.Outcome, ack []act
 		ex.journal.afterCommit(now, append(ack, u.respond(ev.res))...)
 		return
 	}
+	body := ex.agreed(u, ev)
+	if l := &ex.legs[ev.leg]; body == nil && u.lateOffer { // a 2xx cannot be rejected (RFC 3261 section 13.2.2.4)
+		ex.do(send{leg.Decline(l.AckTo(ev.res), ev.res.Body)})
+		ex.refuse(now, 488, nil)
+		l.revert(now)
+		return
+	}
 	res := ex.carry.Response(u.peer.req.Response(ev.res.Status, ""), ev.res)
 	res.Headers.Add("Contact", "<"+ex.legs[u.from].Dialog().Contact+">")
 	res.Headers.Add("Allow", sip.Allow)
 	ex.legs[u.from].accept2xx(now, u.peer.req, res)
-	if body := ex.agreed(u, ev); body != nil {
+	if body != nil {
 		res.SetBody(sipbody.SDP, body)
 	}
 	if u.lateOffer && ev.req.Method == sip.INVITE {

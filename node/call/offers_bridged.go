@@ -30,7 +30,8 @@ type (
 		status int
 		body   []byte
 	}
-	faxHeard struct{}
+	bridgedCancel struct{ req *sip.Request } // from bridgedOffer
+	faxHeard      struct{}
 )
 
 // tell is the action that sends an event to another call of this node.
@@ -111,6 +112,13 @@ func (ex *offerExchange) offered(now time.Time, ev bridgedOffer) {
 		ex.do(u.reject(491))
 	default:
 		ex.pass(now, u)
+	}
+}
+
+// canceled forwards the bridged party's CANCEL of its offer.
+func (ex *offerExchange) canceled(ev bridgedCancel) {
+	if u := ex.pending; u != nil && u.peer.req == ev.req && u.stage == forwarded {
+		ex.do(withdraw{update: u})
 	}
 }
 

@@ -8,16 +8,29 @@ import (
 	"tandem/sip"
 )
 
-// local returns the service address of the leg's media (RULES.md, The addresses of a leg).
+// local returns the service address of the leg's signalling and media (RULES.md, The addresses of a leg).
 func (l *party) local() *topology.Address {
 	switch group := l.listener.group; {
 	case len(group) == 1 || l.service == l.listener.ip:
 		return &group[0]
 	case l.service.IsValid():
 		return group.Counterpart(l.kit.cfg.Host.Addresses(l.service)[0])
+	case l.side == media.A:
+		return &group[0]
 	default:
-		return group.Facing(l.at.Addr.Addr())
+		return group.FacingFrom(l.other().local(), l.at.Addr.Addr())
 	}
+}
+
+// detoured reports whether the party must be reached through a service address that is not the leg's own. A phone's
+// connection or NAT binding exists only at the address where the phone registered. A gateway may accept calls from only
+// one of our addresses.
+func (l *party) detoured() bool { return l.service.IsValid() && l.service != l.local().IP }
+
+// sharesNetwork reports whether the two parties can be expected to reach each other without the relay.
+func (l *party) sharesNetwork() bool {
+	own, other := l.local(), l.other()
+	return own == other.local() && own.BypassesNAT(l.at.Addr.Addr()) == own.BypassesNAT(other.at.Addr.Addr())
 }
 
 // otherLocal returns the result of local for media.Remote, which needs it only if it is not the call's own address.
@@ -37,13 +50,10 @@ func (l *party) advertised() netip.AddrPort {
 	return netip.AddrPortFrom(l.local().Advertised(l.at.Addr.Addr()), bound.Port())
 }
 
-// facing returns the listener that sends the leg's signalling to a next hop. The next hop towards a callee with a
-// service address of its own choice is that address; see hunt.through.
+// facing returns the listener that sends the leg's signalling to a next hop, which may have another IP version.
 func (l *party) facing(hop netip.AddrPort) *Listener {
-	if l.side == media.A {
-		if own := l.local(); own.IP.Is4() == hop.Addr().Is4() {
-			return l.listener.at(own)
-		}
+	if own := l.local(); own.IP.Is4() == hop.Addr().Is4() {
+		return l.listener.at(own)
 	}
 	return l.listener.facing(hop)
 }

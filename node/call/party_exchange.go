@@ -72,10 +72,21 @@ func (l *party) responseTimeout() time.Duration {
 	return 0
 }
 
-// want schedules a re-INVITE for a fax, or to take the party off hold.
+// want schedules a re-INVITE of the switch's own.
 func (l *party) want(why leg.Purpose, at time.Time) {
 	l.wants = why
 	l.offerAt.set(at)
+}
+
+// revertAfter is how long a party may stay alone in a changed session. Until then the other party can complete the change.
+const revertAfter = 2 * time.Second
+
+// revert schedules an offer of the committed session, because the party has moved on to another.
+func (l *party) revert(at time.Time) {
+	if l.wants != leg.Revert || l.offerAt.IsZero() {
+		l.UseVersion(l.Version() + 1) // the lost offer has used a version
+		l.want(leg.Revert, at)
+	}
 }
 
 // offerDue sends the re-INVITE that want has scheduled, if it is still needed.
@@ -87,8 +98,10 @@ func (l *party) offerDue(now time.Time) {
 		l.offerAt.set(now.Add(busyRetry))
 	case l.wants == leg.Fax:
 		offer = l.faxOffer()
-	case l.held():
-		offer, _ = l.ownOffer() // on error, the party stays on hold
+	case l.other().vacant() && l.media.remote[l.side].Opaque && !l.partner().Fax && l.wants == leg.Resume:
+		offer, _ = l.audioOffer() // on error, the session stays as it is
+	case l.wants == leg.Revert, l.held():
+		offer, _ = l.ownOffer()
 	}
 	if offer != nil {
 		l.begin(l.wants, sip.INVITE, offer)
@@ -100,6 +113,9 @@ func (l *party) finish(now time.Time, ev reply) {
 	target, interval := l.Dialog().RemoteTarget, l.Interval()
 	ack, o := l.Finish(now, cmp.Or(ev.res, &sip.Response{Status: ev.status(), CSeq: ev.req.CSeq}), l.timer())
 	l.retarget(target)
+	if o.Result == leg.Agreed && o.Why != leg.Refresh && l.wants == leg.Revert {
+		l.offerAt.stop()
+	}
 	var acks []action
 	if ack != nil && !l.Ended() {
 		acks = append(acks, send{ack})

@@ -74,6 +74,9 @@ func (l *party) routeToBinding(now time.Time, req *sip.Request) {
 	req.Headers = slices.DeleteFunc(req.Headers, func(h sip.Header) bool { return h.Name == "Route" })
 	req.Dest, req.Flow, req.FlowConn, req.FlowLast = peer, netip.AddrPort{}, 0, false
 	if service, err := netip.ParseAddr(b.Flow.ServiceAddr); err == nil && service != from.ip {
+		if l.kit.cfg.Host.Addresses(service)[0].Unowned {
+			return // the address has failed with its node, so only the direct path can work
+		}
 		if route, first := e.Through(service, peer, sip.Conn(conn)); route != "" {
 			req.Headers.Add("Route", route)
 			req.Dest = first

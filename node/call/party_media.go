@@ -27,6 +27,21 @@ func (l *party) ownOffer() ([]byte, error) {
 	return l.media.render(l.side, l.Sent())
 }
 
+// audioOffer returns an offer that ends a T.38 session, with the party's earlier codec if it is known.
+func (l *party) audioOffer() ([]byte, error) {
+	audio, err := codecs.LocalOffer(l.listener.ip, l.profile())
+	if own := codecs.Allowed(sdp.Formats{sdp.DefaultFormat(l.media.session.Format(l.side).Codec)}, l.profile()); own[0].Codec != codec.None {
+		audio, err = l.media.pathTo(l.side).Replace(audio, own)
+	}
+	if err == nil {
+		audio, err = sdp.WithMainStream(l.Sent(), audio)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return l.media.render(l.side, audio)
+}
+
 // held reports whether our latest SDP tells the party not to send (RFC 3264 section 8.4).
 func (l *party) held() bool {
 	audio, err := sdp.MainStream(l.Sent())

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/fsm"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/directory"
 	"tandem/media/codec"
@@ -88,6 +89,25 @@ func TestCallWithoutMediaIsWaived(t *testing.T) {
 			})
 		}
 	}
+}
+
+// With direct media, the parties can talk although the caller never answers the offer.
+func TestDirectMediaIsNotWaived(t *testing.T) {
+	bubble(t, "no answer in the ACK", "10", func(t *testing.T, w *world) {
+		g, _ := w.ledger.state.Directory.RoutingGateway("gw1")
+		g.Media = directory.MediaOff
+		w.ledger.must(t, &fsm.Put{Record: &g})
+		w.caller.call("4420", withoutOffer)
+		settle()
+		w.mute(callerAddr)
+		w.one.says(200, true)
+		pause(3 * time.Second)
+		w.mute("")
+		w.over()
+		if r := w.ledger.lastCDR(t); r.Fee == 0 {
+			t.Errorf("the call was free: %+v", r.Waivers)
+		}
+	})
 }
 
 func TestBrowserRejectionSaysWhy(t *testing.T) {

@@ -435,7 +435,7 @@ func (s *shard) dial(call *Call, a dial) {
 		}
 	}
 	ended := false // used only by the endpoint's goroutine; events after the final response may be dropped
-	tx, err := call.endpointFor(t.req).Request(t.req, opts, func(res *sip.Response, err error) {
+	tx, err := t.from.endpoint.Load().Request(t.req, opts, func(res *sip.Response, err error) {
 		final := err != nil || res.Status >= 200
 		s.post(item{id: id, listener: listener, ev: response{attempt: t, res: res, err: err}, sure: final && !ended})
 		ended = ended || final

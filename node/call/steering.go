@@ -152,6 +152,9 @@ func (st *steering) bridge(now time.Time, rec *calls.Call) {
 			gone.other().want(leg.Resume, now)
 		}
 	}
+	if l := gone.other(); st.media.remote[l.side].Opaque && l.offerAt.IsZero() {
+		l.want(leg.Resume, now.Add(revertAfter)) // in case the new partner does not use T.38
+	}
 	if k.Settled != 0 && !st.orders.settled {
 		st.orders.settled = true
 		st.credit.limit(&rec.Candidates[rec.Candidate])

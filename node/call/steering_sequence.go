@@ -19,6 +19,8 @@ const (
 	markEvery = 25 * time.Second
 	// shortestPacket is the shortest audio duration of one RTP packet.
 	shortestPacket = 10 * time.Millisecond
+	// usualMillis is the longest packet time that a mark relies on, because sounds and key presses may use it at any time.
+	usualMillis = 20
 	// maxSkipped limits the outage time by which RTP sequence numbers advance, keeping the jump below 32768.
 	maxSkipped = 4 * time.Minute
 	// moveWithin is how long the mark of a planned move predicts the sequence numbers. moveMargin allows for jitter and for
@@ -82,13 +84,14 @@ func (st *steering) resumeSequences(rec *calls.Call) {
 		mark := l.Mark()
 		switch since := max(st.kit.cfg.Records.LogTime().Sub(mark.At), 0); {
 		case mark.At == 0 || st.orders.numbered:
-		case mark.Millis != 0 && since < moveWithin:
+		case mark.Moving && since < moveWithin:
 			interval := time.Duration(mark.Millis) * time.Millisecond
 			st.media.session.Continue(l.side, mark.Number+uint16((since+moveMargin)/interval), interval)
-			mark.Millis = 0 // the next owner cannot rely on the prediction
+			mark.Moving = false // the next owner cannot rely on the prediction
 			l.SetMark(mark)
 		default:
-			st.media.session.Renumber(l.side, mark.Number+uint16(min(since+time.Second, maxSkipped)/shortestPacket))
+			interval := max(time.Duration(min(mark.Millis, usualMillis))*time.Millisecond, shortestPacket)
+			st.media.session.Renumber(l.side, mark.Number+uint16(min(since+time.Second, maxSkipped)/interval))
 		}
 	}
 	st.orders.numbered = true
@@ -103,8 +106,7 @@ func (st *steering) markForMove() {
 	for i := range st.legs {
 		l := &st.legs[i]
 		if number, ok := st.media.session.Sequence(l.side); ok && l.Mark().At != 0 && !l.vacant() {
-			interval := max(st.media.session.PacketInterval(l.side), shortestPacket)
-			l.SetMark(saved.SequenceMark{At: st.kit.cfg.Records.LogTime(), Number: number, Millis: uint8(interval.Milliseconds())})
+			l.SetMark(saved.SequenceMark{At: st.kit.cfg.Records.LogTime(), Number: number, Millis: l.packetMillis(), Moving: true})
 		}
 	}
 }
@@ -114,8 +116,10 @@ func (st *steering) markSequences(now time.Time) {
 	at, renewed := st.kit.cfg.Records.LogTime(), false
 	for i := range st.legs {
 		l := &st.legs[i]
-		if number, ok := st.media.session.Sequence(l.side); ok && !l.vacant() && at.Sub(l.Mark().At) >= markEvery {
-			l.SetMark(saved.SequenceMark{At: at, Number: number})
+		millis, age := min(l.packetMillis(), usualMillis), at.Sub(l.Mark().At)
+		due := age >= markEvery || millis < min(l.Mark().Millis, usualMillis)
+		if number, ok := st.media.session.Sequence(l.side); ok && !l.vacant() && due {
+			l.SetMark(saved.SequenceMark{At: at, Number: number, Millis: millis})
 			renewed = true
 		}
 	}
@@ -123,4 +127,11 @@ func (st *steering) markSequences(now time.Time) {
 		st.journal.flush(now)
 	}
 	st.markAt.set(now.Add(time.Second))
+}
+
+// packetMillis returns the time between the RTP packets to the party in milliseconds. Until it has been measured, that is
+// the negotiated packet time.
+func (l *party) packetMillis() uint8 {
+	session := l.media.session
+	return uint8(max(cmp.Or(session.PacketInterval(l.side), session.Format(l.side).PacketTime()), shortestPacket).Milliseconds())
 }

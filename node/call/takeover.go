@@ -292,6 +292,9 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 		if i := slices.IndexFunc(rec.Attempts, func(a calls.Attempt) bool { return a.Status/100 == 2 }); i >= 0 {
 			at = netAddr(rec.Attempts[i].Address)
 		}
+		if rec.Candidates[rec.Candidate].Forward != "" { // the forwarded call may have moved with this call
+			at = b.Dialog().Peer
+		}
 		tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], at)
 	}
 	tk.media.setTones()

@@ -47,7 +47,7 @@ var unsaved = map[string]string{
 		carry Answer bare emergency invite
 		hunt abandoning barred best contacts dead followed forwarded inherited next redirects ringBy seized timerC winner
 		hunt.attempts abandoned answered cancelSeen canceled candidate closed forks heard interval number offerless rang
-		hunt.attempts req restored retries sdp started turn tx uncovered
+		hunt.attempts from req restored retries sdp started turn tx uncovered
 		media claimed rings rtp codec callerCodec
 		media.stream ports
 		media.secondary ports

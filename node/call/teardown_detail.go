@@ -42,12 +42,13 @@ func unacknowledged() *calls.EndCall {
 }
 
 // lacksMedia reports whether an answered call ends without ever having had usable media: the caller has not answered
-// our SDP offer, or an H.323 device and the switch have found no common codec.
+// our SDP offer, or an H.323 device and the switch have found no common codec. With direct media, a caller can talk
+// without answering the offer.
 func (td *teardown) lacksMedia(end *calls.EndCall, talk time.Duration) bool {
 	if !td.setup.connected {
 		return false
 	}
-	if end.Reason == core.EndMalformed || td.setup.late && td.media.relayed && td.legs[media.A].Received() == 0 {
+	if unanswered := td.setup.late && td.legs[media.A].Received() == 0; td.media.relayed && (unanswered || end.Reason == core.EndMalformed) {
 		return true
 	}
 	for i := range td.legs {

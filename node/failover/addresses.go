@@ -116,10 +116,14 @@ func (f *Agent) StandIn(ip netip.Addr) (own netip.Addr, ok bool) {
 	if !ok || a.Move != members.MoveReinvite || a.Owner == f.id {
 		return netip.Addr{}, false
 	}
+	var candidates topology.Group
 	for _, l := range f.listeners.All() {
 		if l.Address.Home == f.id && l.IP.Is4() == ip.Is4() {
-			return l.IP, true
+			candidates = append(candidates, l.Group[0])
 		}
 	}
-	return netip.Addr{}, false
+	if len(candidates) == 0 {
+		return netip.Addr{}, false
+	}
+	return candidates.Counterpart(topology.Of(a)).IP, true
 }

@@ -19,11 +19,12 @@ const (
 	Refresh                    // the session timer is due (RFC 4028)
 	Move                       // the call has moved to another service address
 	Fax                        // a transcoded call needs G.711
-	Resume                     // the party that held the call has left it
+	Resume                     // the party that held the call, or exchanged a fax with this party, has left
+	Revert                     // the party has accepted a change that the other party has not completed
 )
 
 const (
-	// MoveRetry is the pause before a rejected Move or Resume is retried. A fixed pause is enough even after glare (RFC
+	// MoveRetry is the pause before a rejected Move, Resume or Revert is retried. A fixed pause is enough even after glare (RFC
 	// 3261 section 14.1), because the peer picks a random pause.
 	MoveRetry = 1500 * time.Millisecond
 	// MaxTries is the maximum number of consecutive attempts at an exchange.
@@ -154,7 +155,7 @@ func (l *Leg) failed(now time.Time, x exchange, res *sip.Response, p TimerPolicy
 		l.saved.Update = false
 	case x.why == Forward: // the other party decides whether to try again
 		return Rejected, time.Time{}
-	case x.why == Move || x.why == Resume: // the peer may count re-INVITEs against its limit for new calls
+	case x.why == Move || x.why == Resume || x.why == Revert: // the peer may count re-INVITEs against its limit for new calls
 		wait = MoveRetry
 	case status == 491:
 		wait = l.glareWait()

@@ -70,6 +70,8 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 		return key, problem
 	}
 	switch {
+	case len(a.Networks) > 0 && slices.ContainsFunc(c.Address, func(b Address) bool { return (a.Move == moveReinvite) != (b.Move == moveReinvite) }):
+		return "address.move", `must be "reinvite" for all addresses or for none, because a call can use ` + a.IP + " together with another address"
 	case a.Move == moveHook && a.Hook == "":
 		return "address.hook", "is missing: move = \"hook\" needs a program"
 	case a.Move != moveHook && a.Hook != "":

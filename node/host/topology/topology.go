@@ -24,12 +24,13 @@ type Address struct {
 	Public   netip.Addr     // the address outside a 1:1 NAT; equal to IP without NAT
 	Name     string         // the host name for Via and Contact, if any
 	Networks []netip.Prefix // the networks that are reached from IP without NAT, if they are configured
+	Unowned  bool           // no node serves the address
 }
 
 // Of converts the replicated record of a service address.
 func Of(record members.Address) Address {
-	var a Address
-	a.IP, _ = netip.ParseAddr(record.IP) // the zero record gives the zero Address
+	a := Address{Unowned: record.Owner == ""}
+	a.IP, _ = netip.ParseAddr(record.IP) // Apply has validated it
 	public, err := netip.ParseAddr(record.Public)
 	if err != nil {
 		a.Name = record.Public
@@ -104,13 +105,20 @@ func (g Group) Find(ip netip.Addr) *Address {
 }
 
 // Facing returns the address from which a peer is reached. An address that lists the peer's network is preferred. An
-// address that lists other networks and has no public address is a private link, and is the last resort.
-func (g Group) Facing(peer netip.Addr) *Address {
-	return g.best(func(a *Address) int {
+// address that lists other networks and has no public address is a private link, and is the last resort. Among
+// equals, the first address of the group wins.
+func (g Group) Facing(peer netip.Addr) *Address { return g.FacingFrom(&g[0], peer) }
+
+// FacingFrom is like Facing, but prefers the given member of the group among equals.
+func (g Group) FacingFrom(preferred *Address, peer netip.Addr) *Address {
+	if peer == g[0].IP { // a call that the switch forwards to itself
+		return &g[0]
+	}
+	return g.best(preferred, func(a *Address) int {
 		switch {
 		case a.IP.BitLen() != peer.BitLen():
 			return 0
-		case a.lists(peer), peer == g[0].IP:
+		case a.lists(peer):
 			return 3
 		case len(a.Networks) == 0 || a.translated():
 			return 2
@@ -125,7 +133,7 @@ func (g Group) Counterpart(of Address) *Address {
 	if a := g.Find(of.IP); a.IP == of.IP {
 		return a
 	}
-	return g.best(func(a *Address) int {
+	return g.best(&g[0], func(a *Address) int {
 		score := 0
 		for _, same := range [...]bool{a.IP.BitLen() == of.IP.BitLen(), slices.Equal(a.Networks, of.Networks), a.translated() == of.translated()} {
 			score <<= 1
@@ -137,10 +145,9 @@ func (g Group) Counterpart(of Address) *Address {
 	})
 }
 
-// best returns the first address with the highest score.
-func (g Group) best(score func(*Address) int) *Address {
-	best := &g[0]
-	for i := 1; i < len(g); i++ {
+// best returns the address with the highest score. Among equals it returns best, or else the first.
+func (g Group) best(best *Address, score func(*Address) int) *Address {
+	for i := range g {
 		if score(&g[i]) > score(best) {
 			best = &g[i]
 		}

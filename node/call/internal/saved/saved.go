@@ -79,6 +79,7 @@ func (r *Leg) wire(c *wire.Codec) {
 			wire.Int(c, &m.At)
 			c.U16(&m.Number)
 			c.U8(&m.Millis)
+			c.Bool(&m.Moving)
 		})
 		wire.Add(&x, 3, &r.MinSE, wire.Int)
 		wire.Add(&x, 4, &r.Security, func(c *wire.Codec, s *sdp.Security) { wire.Enum(c, s, sdp.Mandatory) })
@@ -183,7 +184,8 @@ func ReadInvite(b []byte) (Invite, error) {
 type SequenceMark struct {
 	At     core.Time
 	Number uint16
-	Millis uint8 // the time between two packets in milliseconds; 0 unless the call is about to move
+	Millis uint8 // the time between two packets in milliseconds; 0 if it is unknown
+	Moving bool  // the call is about to move, so the mark is fresh
 }
 
 // MaxSecondary is the maximum number of media streams that a call may have besides its main audio stream.
