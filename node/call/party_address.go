@@ -24,8 +24,10 @@ func (l *party) local() *topology.Address {
 
 // detoured reports whether the party must be reached through a service address that is not the leg's own. A phone's
 // connection or NAT binding exists only at the address where the phone registered. A gateway may accept calls from only
-// one of our addresses.
-func (l *party) detoured() bool { return l.service.IsValid() && l.service != l.local().IP }
+// one of our addresses. If that address has failed with its node, only the direct path can work.
+func (l *party) detoured() bool {
+	return l.service.IsValid() && l.service != l.local().IP && !l.kit.cfg.Host.Addresses(l.service)[0].Unowned
+}
 
 // sharesNetwork reports whether the two parties can be expected to reach each other without the relay.
 func (l *party) sharesNetwork() bool {

@@ -31,6 +31,7 @@ import (
 	"tandem/node/edge/internal/trunks"
 	"tandem/node/failover"
 	"tandem/node/failover/listener"
+	"tandem/node/host/topology"
 	"tandem/node/host/vault"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -279,11 +280,11 @@ func (d *Directory) Unreachable() (ids []string, changed bool) {
 }
 
 // Leaves returns the fixed service address from which calls to a routing gateway must be sent. It returns the zero
-// address if the gateway requires no fixed address, or if no node owns that address.
+// address if the gateway requires no fixed address.
 func (d *Directory) Leaves(gateway string) (service netip.Addr) {
 	d.cfg.State.View(func(s *fsm.State) {
 		g, _ := s.Directory.RoutingGateway(gateway)
-		if a, ok := s.Members.Address(g.Login.ServiceAddr); ok && a.Owner != "" {
+		if a, ok := s.Members.Address(g.Login.ServiceAddr); ok {
 			service, _ = netip.ParseAddr(a.IP)
 		}
 	})
@@ -335,7 +336,7 @@ func (d *Directory) probe(to health.Peer, service netip.Addr, conn sip.Conn, don
 	}
 	via, _ := sip.ParseTransport(to.Via)
 	dest, route := sip.Peer{Transport: via, Addr: to.Addr}, ""
-	service = cmp.Or(service, from.Group.Facing(to.Addr.Addr()).IP)
+	service = d.sourceOf(from.Group, service, to.Addr.Addr())
 	if service != from.IP {
 		if l := d.cfg.Listeners.Get(service); l != nil {
 			from = l
@@ -361,6 +362,20 @@ func (d *Directory) probe(to health.Peer, service netip.Addr, conn sip.Conn, don
 	if err != nil {
 		done(0) // a local error says nothing about the gateway
 	}
+}
+
+// sourceOf returns the service address from which a peer is checked. The peer may be bound to an address; if no node owns
+// that address, its counterpart in the given group is used.
+func (d *Directory) sourceOf(group topology.Group, bound, peer netip.Addr) netip.Addr {
+	if !bound.IsValid() {
+		return group.Facing(peer).IP
+	}
+	d.cfg.State.View(func(s *fsm.State) {
+		if a := topology.GroupOf(s.Members, bound)[0]; a.Unowned {
+			bound = group.Counterpart(a).IP
+		}
+	})
+	return bound
 }
 
 // question builds the OPTIONS request that checks a gateway. Some gateways answer only if the request contains their
