@@ -24,8 +24,8 @@ const (
 	maxWithhold = 2 * time.Second
 	// maxBurst is how many session changes of a call may be committed in quick succession. After that, the limit is one
 	// per second. Normally a change is confirmed to the parties only after its commit. A change above the limit is
-	// confirmed immediately and committed later.
-	maxBurst = 4
+	// confirmed immediately and committed later. One change of an H.323 call can take four commits.
+	maxBurst = 8
 )
 
 // journal orders the commands of a call, and keeps the cluster's record of its legs up to date.
