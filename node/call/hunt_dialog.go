@@ -212,7 +212,7 @@ func (h *hunt) unmatched(now time.Time, ev unmatched) {
 	case ev.res.Status/100 != 2, known && h.phase == answering:
 	case !known || h.phase != talking:
 		h.endFork(ev.res, h.setup.late || h.setup.settled18x)
-	case l.Acked():
+	case l.Acked() || l.side == media.A: // a caller gets no INVITE from us but a re-INVITE
 		h.do(send{l.AckTo(ev.res)})
 		if ev.res.CSeq >= l.Dialog().InviteSeq && h.epoch > firstEpoch && sipbody.IsSDP(ev.res.Headers, ev.res.Body) && !l.Unchanged(ev.res.Body) {
 			l.revert(now.Add(revertAfter)) // the former owner has not committed this change

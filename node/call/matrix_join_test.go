@@ -101,8 +101,6 @@ func newMatrixCall(t *testing.T, c matrixCell) *matrixCall {
 // configure completes the configuration of each node that serves the call.
 func (m *matrixCall) configure(c *Config) {
 	c.Recorder, c.Shards = m, 1
-	serviceAddresses := netip.PrefixFrom(nodePort.Addr(), 24)
-	fakeOf(c).reaches = func(_ string, _ bool, to netip.Addr) bool { return !serviceAddresses.Contains(to) }
 	if ip := m.address.Addr(); ip != nodePort.Addr() {
 		fakeOf(c).standIn = func(old netip.Addr) (netip.Addr, bool) { return ip, old != ip }
 	}

@@ -21,6 +21,9 @@ const (
 	shortestPacket = 10 * time.Millisecond
 	// usualMillis is the longest packet time that a mark relies on, because sounds and key presses may use it at any time.
 	usualMillis = 20
+	// maxAhead is how many packets more than a mark predicts may be sent before it is renewed, which is checked every
+	// second. Key presses can double the packet rate. A new owner skips skipMargin further numbers.
+	maxAhead, skipMargin = 20, 100
 	// maxSkipped limits the outage time by which RTP sequence numbers advance, keeping the jump below 32768.
 	maxSkipped = 4 * time.Minute
 	// moveWithin is how long the mark of a planned move predicts the sequence numbers. moveMargin allows for jitter and for
@@ -90,11 +93,16 @@ func (st *steering) resumeSequences(rec *calls.Call) {
 			mark.Moving = false // the next owner cannot rely on the prediction
 			l.SetMark(mark)
 		default:
-			interval := max(time.Duration(min(mark.Millis, usualMillis))*time.Millisecond, shortestPacket)
-			st.media.session.Renumber(l.side, mark.Number+uint16(min(since+time.Second, maxSkipped)/interval))
+			st.media.session.Renumber(l.side, predict(mark, since)+skipMargin)
 		}
 	}
 	st.orders.numbered = true
+}
+
+// predict returns the sequence number that a stream has reached some time after a mark.
+func predict(mark saved.SequenceMark, since time.Duration) uint16 {
+	interval := max(time.Duration(min(mark.Millis, usualMillis))*time.Millisecond, shortestPacket)
+	return mark.Number + uint16(min(since, maxSkipped)/interval)
 }
 
 // markForMove notes each leg's RTP sequence number and packet interval before a planned move. The new owner then skips
@@ -116,9 +124,10 @@ func (st *steering) markSequences(now time.Time) {
 	at, renewed := st.kit.cfg.Records.LogTime(), false
 	for i := range st.legs {
 		l := &st.legs[i]
-		millis, age := min(l.packetMillis(), usualMillis), at.Sub(l.Mark().At)
-		due := age >= markEvery || millis < min(l.Mark().Millis, usualMillis)
-		if number, ok := st.media.session.Sequence(l.side); ok && !l.vacant() && due {
+		number, ok := st.media.session.Sequence(l.side)
+		mark, millis := l.Mark(), l.packetMillis()
+		age := at.Sub(mark.At)
+		if ahead := int16(number-predict(mark, age)) > maxAhead; ok && !l.vacant() && (age >= markEvery || ahead) {
 			l.SetMark(saved.SequenceMark{At: at, Number: number, Millis: millis})
 			renewed = true
 		}

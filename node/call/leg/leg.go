@@ -111,7 +111,8 @@ func (l *Leg) SetNextHop(resolved netip.AddrPort, forbidden bool) {
 }
 
 // SetPeer changes the party's address. It is for a party that is the switch itself, and has moved with the call.
-func (l *Leg) SetPeer(at netip.AddrPort) { l.saved.Dialog.Peer = at }
+// Requests then ignore the party's Contact, which still names the old address.
+func (l *Leg) SetPeer(at netip.AddrPort) { l.saved.Dialog.Peer, l.saved.Dialog.Flow = at, true }
 
 // SetContact changes our Contact URI and service address. The party learns of them with our next re-INVITE.
 func (l *Leg) SetContact(uri string, local netip.Addr) {
