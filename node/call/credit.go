@@ -31,6 +31,7 @@ type credit struct {
 	shortened  bool // the state machine has reduced a grant of this call
 	cutDue     bool // the grant ran out while an ExtendCall was in progress
 	muted      bool // the grant ran out and the media is closed, so no later grant can continue the call
+	toppedUp   bool // the account has received money since the last request for more talk time
 
 	extendAt deadline // when to request the next quota of talk time
 	cutAt    deadline // when to end the call, shortly before its talk time runs out
@@ -122,6 +123,7 @@ func (cr *credit) extend(now time.Time) {
 		return
 	}
 	cr.extendAt.stop()
+	cr.toppedUp = false
 	cr.request(now, cr.grant.QuotaSeq+1)
 }
 
@@ -169,6 +171,9 @@ func (cr *credit) extended(now time.Time, ev committed) {
 		cr.endAt(cr.answeredAt.Add(cr.grant.For))
 		cr.announcer.watchTalkTime()
 	}
+	if cr.toppedUp { // a command that only saves the legs repeats the old grant
+		cr.funded(now, cr.plan.Account)
+	}
 	if cr.cutDue {
 		cr.cut(now)
 	}
@@ -203,7 +208,7 @@ func (cr *credit) funded(now time.Time, account string) {
 	if cr.phase != talking || !cr.last || cr.plan.Account != account {
 		return
 	}
-	cr.last = false
+	cr.last, cr.toppedUp = false, true
 	at := now.Add(fundedSpread)
 	if latest := cr.cutAt.Add(-minExtend); latest.Before(at) {
 		at = latest

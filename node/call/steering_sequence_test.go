@@ -23,6 +23,7 @@ func TestSequenceNumbersAcrossTakeover(t *testing.T) {
 			w.takeOrders()
 			w.connect()
 			w.transfer()
+			w.listenAt(callerVoice)
 			var last atomic.Int32
 			w.lose(func(_, to netAddrPort, raw []byte) bool {
 				if to.String() == callerVoice && isRTP(raw) {
@@ -30,7 +31,6 @@ func TestSequenceNumbersAcrossTakeover(t *testing.T) {
 				}
 				return false
 			})
-			w.listenAt(callerVoice)
 			conn, err := w.net.listen(netipAddr("10.2.0.2:40000"))
 			w.check(err)
 			defer conn.Close()
@@ -52,7 +52,7 @@ func TestSequenceNumbersAcrossTakeover(t *testing.T) {
 			}
 			w.restart(0)
 			if step := send(1) - before; step <= 0 || step > tc.maxStep {
-				t.Errorf("the numbers step by %d, want 1 to %d", step, tc.maxStep)
+				t.Errorf("the numbers step from %d by %d, want 1 to %d", before, step, tc.maxStep)
 			}
 		})
 	}

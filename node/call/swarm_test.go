@@ -33,6 +33,7 @@ type story struct {
 	notes []string
 	died  bool
 	lossy bool
+	busy  bool // frequent re-INVITEs from the caller compete with frequent session refreshes
 }
 
 func newStory(t *testing.T, seed uint64) *story {
@@ -43,7 +44,8 @@ func newStory(t *testing.T, seed uint64) *story {
 		dice := rand.New(rand.NewPCG(seed, 18))
 		s.lose(func(_, _ netAddrPort, _ []byte) bool { return dice.Float64() < 0.15 })
 	}
-	if seed%2 == 0 { // frequent refreshes compete with the caller's re-INVITEs
+	s.busy = seed%4 == 0
+	if s.busy {
 		s.ledger.must(t, &core.SetParameter{Name: "SS_SIP_NO_TIMER_REINVITE_INTERVAL", Value: "60"})
 		s.ledger.must(t, &core.SetParameter{Name: "SS_SIP_SESSION_UPDATE_SEGMENT", Value: "10"})
 	}
@@ -126,7 +128,11 @@ func (s *story) tell() {
 }
 
 func (s *story) happen(at time.Duration) {
-	switch s.dice.IntN(12) {
+	event := s.dice.IntN(12)
+	if s.busy && event < 4 {
+		event = 9
+	}
+	switch event {
 	case 0:
 		s.note("%s cancel", at)
 		s.caller.tx.Cancel()

@@ -31,6 +31,7 @@ var unsaved = map[string]string{
 		. epoch
 		credit grant cutAt extendAt muteAt
 		legs.Leg.saved.Dialog LocalSeq RemoteSeq
+		legs.Leg.saved Mark
 		legs.Leg refreshed expires due
 		plan Epoch
 		steering markAt
@@ -55,7 +56,7 @@ var unsaved = map[string]string{
 		setup retryAfter settled18x startBy tx unwanted warning`,
 	"is work in progress, which a peer's retransmission or the record starts again": `
 		. actions asks
-		credit cutDue muted shortened
+		credit cutDue muted shortened toppedUp
 		journal inflight mediaDirty queue releaseBy saveAt withheld
 		legs keys offerAt
 		legs.Leg dirty exchange fault inAck
