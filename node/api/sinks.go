@@ -15,7 +15,7 @@ import (
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
-	"tandem/node/data/recording/bucket"
+	"tandem/node/data/bucket"
 	"tandem/node/office/sink/target"
 )
 

@@ -29,7 +29,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm/core"
 	"tandem/media/record"
-	"tandem/node/data/recording/bucket"
+	"tandem/node/data/bucket"
 	"tandem/node/notify/alarm"
 )
 

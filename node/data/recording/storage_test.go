@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/node/data/recording/bucket"
+	"tandem/node/data/bucket"
 )
 
 // fakeStorage is an S3 server with the bucket "calls". It lists one object at a time, so that paging is tested.

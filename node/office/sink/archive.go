@@ -3,8 +3,8 @@ package sink
 import (
 	"tandem/fsm"
 	"tandem/fsm/exports"
+	"tandem/node/data/bucket"
 	"tandem/node/data/recording"
-	"tandem/node/data/recording/bucket"
 )
 
 // Archives returns the s3 sinks, sorted by name. Package recording uploads to them and reads from them.
