@@ -69,11 +69,14 @@ func (c *Call) mayHaveLostBye(silent core.Party) bool {
 // heartbeat and the time when the next heartbeat was due, so the outage begins in the middle of that interval.
 func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
 	t := Takeover{Since: max(owner.LastBeat, c.Answered, c.Owners[len(c.Owners)-1].Since), Silenced: now, At: now, First: now, Planned: !dead}
+	silent := c.Flags&FlagSilent != 0
 	if dead {
 		t.Silenced = t.Since.Add(BeatEvery / 2)
+		if silent && c.Alive <= c.Answered && c.Takeover.At < c.Answered { // the caller may never have received the 200
+			t.Since, t.Silenced = c.Answered, c.Answered
+		}
 		c.addOutage(t.Silenced, now)
 	}
-	silent := c.Flags&FlagSilent != 0
 	again := silent && c.Takeover.recent(t.Since) && c.Alive <= c.Takeover.At
 	if again {
 		t.Since, t.First, t.Planned = c.Takeover.Since, c.Takeover.First, t.Planned && c.Takeover.Planned

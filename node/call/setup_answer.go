@@ -229,6 +229,12 @@ func (s *setup) answerTimedOut(now time.Time) {
 	s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
 }
 
+// mayReject reports whether the caller can get a failure response, or has got one, that the cluster does not know of.
+func (s *setup) mayReject() bool {
+	return s.phase == starting || s.phase == answering || s.progress.held ||
+		s.phase == ending && (!s.connected || s.progress.expired)
+}
+
 // callerCanceled handles the caller's CANCEL. If the callee's 200 has already arrived, the CANCEL has no effect. The
 // caller then receives the 200 and must hang up with a BYE (RFC 3261 section 9.1).
 func (s *setup) callerCanceled(now time.Time, ev canceled) {

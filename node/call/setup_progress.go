@@ -55,13 +55,14 @@ func (s *setup) answerEarly(now time.Time, ev request) {
 
 // progress holds the reliable provisional responses that the caller has not acknowledged.
 type progress struct {
-	on    bool   // the caller gets reliable responses
-	seq   uint32 // RSeq of the last reliable response
-	out   *sip.Response
-	queue []*sip.Response // responses that wait for the PRACK of the outstanding response
-	pause time.Duration
-	until time.Time
-	held  bool // the 200 waits for the PRACK
+	on      bool   // the caller gets reliable responses
+	seq     uint32 // RSeq of the last reliable response
+	out     *sip.Response
+	queue   []*sip.Response // responses that wait for the PRACK of the outstanding response
+	pause   time.Duration
+	until   time.Time
+	held    bool // the 200 waits for the PRACK
+	expired bool // the PRACK never came, so the caller got 504 instead of the 200
 }
 
 // wantsReliable reports whether the caller gets reliable provisional responses: either it requires them, or it supports
@@ -120,11 +121,11 @@ func (s *setup) retransmit(now time.Time) {
 		}
 		s.resendAt.set(now.Add(p.pause))
 		s.do(respond{s.tx, p.out})
-	case p.held: // the caller never received the 200 and must not pay for the call
-		p.held, s.final = false, false
+	case p.held: // the caller never received the 200, so the call is waived if its budget allows
+		p.held, p.expired, s.final = false, true, false
 		s.refuse(504, 102, 0)
 		s.legs[media.A].End()
-		s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
+		s.teardown.fail(now, core.EndTimeout, 504, 102)
 	default:
 		s.hunt.cancelPending()
 		s.teardown.abandon(now, core.EndTimeout, 504, 102)

@@ -248,3 +248,64 @@ func TestTransferThatMayCommitIsNotRejected(t *testing.T) {
 		}
 	})
 }
+
+// unreportedAnswer commits AnswerCall without reporting its result, and never commits EndCall.
+type unreportedAnswer struct{ endless }
+
+func (u unreportedAnswer) Submit(cmd Command, done func(fsm.Result, error)) {
+	if cmd.Body.Kind() == core.KindAnswerCall {
+		done = func(fsm.Result, error) {}
+	}
+	u.endless.Submit(cmd, done)
+}
+
+// A node commits the answer and its heartbeats, sends 504 instead of the 200, and dies before it can commit EndCall.
+func TestRejectedAnswerIsNeverCharged(t *testing.T) {
+	for _, withoutPrack := range []bool{false, true} {
+		for later := range 3 {
+			bubble(t, fmt.Sprint(withoutPrack, later), "10", func(t *testing.T, w *world) {
+				w.restart(0, func(cfg *Config) {
+					if cfg.Proposer, cfg.Outbox = (endless{books: w.ledger}), (endless{}); !withoutPrack {
+						cfg.Proposer = unreportedAnswer{endless{books: w.ledger}}
+					}
+				})
+				seconds := 5
+				w.caller.call("4420", inviteHeader("Require", "100rel"))
+				if settle(); withoutPrack {
+					seconds = 33
+					w.one.says(183, true)
+				}
+				w.one.says(200, true)
+				for range seconds + later {
+					pause(time.Second)
+					beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil)
+					w.check(err)
+					w.ledger.must(t, beat)
+				}
+				if status := w.caller.final().Status; status != 504 {
+					t.Fatalf("the caller got %d", status)
+				}
+				w.mute(callerAddr)
+				w.restart(0)
+				pause(3 * time.Minute)
+				if r := w.ledger.lastCDR(t); r.Fee != 0 {
+					t.Errorf("charged %v for %v, end reason %v", r.Fee, r.Duration, r.Reason)
+				}
+			})
+		}
+	}
+}
+
+// The media path is open while the 200 waits for a PRACK, so a caller must not get this time for free without limit.
+func TestWithheldPrackUsesWaiverBudget(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.caller.call("4420", inviteHeader("Require", "100rel"))
+		settle()
+		w.one.says(183, true)
+		w.one.says(200, true)
+		pause(40 * time.Second)
+		if r := w.ledger.lastCDR(t); r.Fee != 0 || w.ledger.account(t, "c1").Waived == 0 {
+			t.Errorf("fee %v, waivers %+v", r.Fee, r.Waivers)
+		}
+	})
+}

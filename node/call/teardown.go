@@ -118,7 +118,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		end.MediaA, end.MediaB = flow(stats.From[media.A]), flow(stats.From[media.B])
 		td.explainSilence(&stats)
 	}
-	end.NoMedia = td.lacksMedia(end, since.Sub(td.credit.answeredAt))
+	end.NoMedia = td.setup.progress.expired || td.lacksMedia(end, since.Sub(td.credit.answeredAt))
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since

@@ -77,7 +77,8 @@ func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
 // direct media are not silent, because no RTP is expected. A call taken over from another node is silent until we have
 // heard from both parties. A call in the set wasSilent is revived if this node serves it and it is no longer silent.
 //
-// A call that this node may reject without a commit is silent too, so that a new owner does not dial it (rule 4).
+// A call that this node may reject without a commit is silent too, so that a new owner neither dials it nor charges
+// for it (rule 4).
 func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent map[core.CallID]struct{}) (*calls.Beat, error) {
 	now := time.Now()
 	since := now.Add(-quiet)
@@ -89,8 +90,7 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 			lv.reports--
 			beat.Interrupted = append(beat.Interrupted, lv.interruption)
 		}
-		mayReject := call.phase == starting || call.phase == ending && !call.setup.connected
-		if mayReject || call.phase == talking && (stopped || call.liveness.lacksParty()) {
+		if call.setup.mayReject() || call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			beat.Silent = append(beat.Silent, call.id)
 		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {
 			beat.Revived = append(beat.Revived, call.id)
