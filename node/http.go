@@ -55,6 +55,7 @@ func (n *Node) sources() metrics.Sources {
 	s.DeniedWaivers = n.replica.DeniedWaivers.Load
 	s.BadBackups, s.Inconsistent = n.badBackups.Load, n.replica.Inconsistent.Load
 	s.Stats, s.Recordings = n.stats, n.recordings.Stats
+	s.Traces = n.traces.Stats
 	s.APILimited, s.Throttled = n.limited.Totals, n.budgets.Rejected
 	s.RefusedSignIns, s.RejectedNotices = n.refusedSignIns.Load, n.rejectedNotices.Load
 	s.HTTPRejected = n.web.TurnedAway

@@ -95,7 +95,7 @@ type Node struct {
 	stats      *stats.Store
 	sinks      *sink.Service
 	recordings *recording.Store
-	ring       *trace.Ring
+	traces     *trace.Store
 	listeners  *listener.Set
 	failover   *failover.Agent
 	uplinks    address.Uplinks
@@ -182,7 +182,7 @@ func New(opts Options) (*Node, error) {
 	n.admission = admission.New(n.report)
 	n.confirmer, n.spreader = newConfirmer(n.upToDate), newConfirmer(n.spreadRound)
 	n.stats = stats.New(opts.CDRs, n.log)
-	n.ring, n.sinks = trace.New(opts.Trace), n.newSinks()
+	n.traces, n.sinks = n.newTraces(), n.newSinks()
 	n.recordings = n.newRecordings()
 	n.archive = archive.New(archive.Config{
 		Node: n.id, Witness: opts.Witness, State: n.replica, Cluster: n.cluster, CDRs: opts.CDRs, Serving: n.Serving, Propose: n.Propose, Logger: n.log,
@@ -250,6 +250,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 	store.goCritical("cdr store", n.opts.CDRs.Run)
 	store.run("recordings", n.recordings.Run)
+	core.run("traces", n.saveTraces)
 	core.goCritical("cluster", n.cluster.Run)
 	edge.run("awake", n.awake.run)
 	edge.goCritical("incarnation", n.failover.Run)

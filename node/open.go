@@ -152,7 +152,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.SIP.Secure, err = certs.Load(&o.file.SIP); err != nil {
 		return Options{}, err
 	}
-	opts.Recordings = o.dir.Path(datadir.DirRecordings)
+	opts.Recordings, opts.Trace.Dir = o.dir.Path(datadir.DirRecordings), o.dir.Path(datadir.DirTraces)
 	opts.Sinks.Dir = cmp.Or(o.file.Sinks.Dir, o.dir.Path("export"))
 	first, last, _ := o.file.Media.Range()
 	opts.Media = media.PortRange{First: first, Last: last}

@@ -94,7 +94,7 @@ type Options struct {
 	// Proc is where procfs is mounted. If it is empty, the host's resource usage is not measured.
 	Proc string
 
-	// Trace limits the memory that holds recent SIP messages.
+	// Trace configures the store of SIP messages; the node fills in DiskSpace and Logger.
 	Trace trace.Config
 	// Sinks restricts where CDRs, events and SIP messages may be sent.
 	Sinks sink.Limits

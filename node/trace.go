@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/cluster/wire"
+	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/api/view"
 	"tandem/node/call/legid"
@@ -23,6 +25,8 @@ const (
 	rpcTrace = "trace.find"
 	// traceWait is the timeout for fetching SIP messages from a peer.
 	traceWait = 3 * time.Second
+	// traceSearch is the time that a node may spend on searching its own files.
+	traceSearch = 2 * time.Second
 	// These limits apply to a trace request and its response.
 	maxTraceIDs = 16
 	maxTraceID  = 512
@@ -39,6 +43,31 @@ func (n *Node) newSinks() *sink.Service {
 	})
 }
 
+func (n *Node) newTraces() *trace.Store {
+	cfg := n.opts.Trace
+	cfg.DiskSpace, cfg.Logger = n.opts.DiskSpace, n.log
+	return trace.New(cfg)
+}
+
+// saveTraces writes the recorded messages to disk periodically, and once more when ctx ends.
+func (n *Node) saveTraces(ctx context.Context) error {
+	tick := time.NewTicker(trace.SaveEvery)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+		limits := trace.Limits{Tentative: !n.Serving()} // a node that is catching up may have old parameters
+		n.View(func(s *fsm.State) {
+			params := s.Params()
+			limits.Bytes, limits.Age = int64(params.TraceMB)*1e6, time.Duration(params.TraceDays)*24*time.Hour
+		})
+		n.traces.Save(limits)
+	}
+	return nil
+}
+
 // record returns a function that passes the SIP messages of a service address to the trace buffer and to the sinks.
 func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 	return func(sent bool, peer sip.Peer, raw []byte) {
@@ -46,7 +75,7 @@ func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 		if sent {
 			m.Direction = trace.Out
 		}
-		n.ring.Record(m)
+		n.traces.Record(m)
 		n.sinks.Capture(m)
 	}
 }
@@ -60,22 +89,28 @@ func (n *Node) recordH323(local, peer netip.AddrPort, sent bool, callID string, 
 	if sent {
 		m.Direction = trace.Out
 	}
-	n.ring.Record(m)
+	n.traces.Record(m)
 }
 
 // The type tracing is a request for recorded SIP messages. The type traced is the response to that request.
 type (
 	tracing struct{ trace.Query }
-	traced  struct{ messages []trace.Message }
+	traced  struct {
+		messages []trace.Message
+		partial  bool // the node could not read all of its files
+	}
 )
 
 func (q *tracing) fields(c *wire.Codec) {
 	c.String(&q.Prefix, maxTraceID)
 	c.String(&q.Registrant, maxTraceID)
+	c.Int(&q.From)
+	c.Int(&q.To)
 	wire.Slice(c, &q.CallIDs, maxTraceIDs, func(c *wire.Codec, s *string) { c.String(s, maxTraceID) })
 }
 
 func (t *traced) fields(c *wire.Codec) {
+	c.Bool(&t.partial)
 	wire.Slice(c, &t.messages, maxTraced, func(c *wire.Codec, m *trace.Message) {
 		at, way := m.At.UnixNano(), uint8(m.Direction)
 		c.Int(&at)
@@ -94,19 +129,20 @@ func (t *traced) fields(c *wire.Codec) {
 
 // handleTrace registers the handler for peers' requests for the SIP messages of a call.
 func (n *Node) handleTrace() {
-	n.cluster.Handle(rpcTrace, func(_ context.Context, _ string, req []byte) ([]byte, error) {
+	n.cluster.Handle(rpcTrace, func(ctx context.Context, _ string, req []byte) ([]byte, error) {
 		var q tracing
 		d := wire.Decoder(req)
 		q.fields(d)
 		if err := d.Finish(); err != nil {
 			return nil, err
 		}
-		var answer traced
-		size := 0
-		found := n.ring.Find(q.Query)
-		for i := len(found) - 1; i >= 0 && size+len(found[i].Raw) <= traceBytes; i-- { // newest first
+		ctx, cancel := context.WithTimeout(ctx, traceSearch)
+		defer cancel()
+		found, err := n.traces.Find(ctx, q.Query)
+		answer, size := traced{partial: err != nil}, 0
+		for i := len(found) - 1; i >= 0 && size+len(found[i].Raw) <= traceBytes; i-- { // keep the newest
 			size += len(found[i].Raw)
-			answer.messages = append(answer.messages, found[i])
+			answer.messages = found[i:]
 		}
 		c := wire.Encoder(nil)
 		answer.fields(c)
@@ -127,7 +163,7 @@ func (n *Node) Trace(ctx context.Context, id core.CallID, query trace.Query) ([]
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	found := n.ring.Find(query)
+	var found []trace.Message
 	var mu sync.Mutex // guards found and failed
 	var failed error
 	var all contain.Group
@@ -149,9 +185,13 @@ func (n *Node) Trace(ctx context.Context, id core.CallID, query trace.Query) ([]
 				failed = errors.Join(failed, err)
 				return
 			}
+			if answer.partial {
+				failed = errors.Join(failed, fmt.Errorf("node %s could not read all of its trace files", m.ID))
+			}
 			found = append(found, answer.messages...)
 		})
 	}
+	own, err := n.traces.Find(ctx, query)
 	all.Wait()
-	return trace.Newest(found), failed
+	return trace.Newest(append(own, found...)), errors.Join(err, failed)
 }

@@ -128,7 +128,8 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 		Recordings: filepath.Join(s.dir, "recordings"),
 		CDRs:       cdrs, Outbox: outbox.Config{Store: queue, Wall: host.Wall},
 		Network: edge{inc.Process}, Addresses: []node.Address{{IP: s.home}},
-		SIP: node.SIP{Port: 5060}, Media: media.PortRange{First: 20000, Last: 20999}, Trace: trace.Config{Bytes: traced},
+		SIP: node.SIP{Port: 5060}, Media: media.PortRange{First: 20000, Last: 20999},
+		Trace: trace.Config{Bytes: traced, Dir: filepath.Join(s.dir, "traces")},
 	}
 	opts.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return edge{inc.Process}.Dial(ctx, host.Addr(), network, addr)

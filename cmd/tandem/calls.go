@@ -159,7 +159,7 @@ func (a *app) callsTrace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "trace ID", Short: "Show the SIP or H.323 messages of both legs of a call", Args: cobra.ExactArgs(1),
 		Long: "Shows the signalling messages of a live or finished call as a ladder diagram.\n\n" +
-			"Nodes keep only the most recent messages, usually for a few minutes.",
+			"ID is a live call's ID or the number of a CDR. By default, nodes keep messages for up to 14 days: tandem help traces",
 	}
 	return a.tracing(cmd, "")
 }

@@ -21,7 +21,7 @@ func sortedParameters() []Parameter {
 	all := slices.Concat(
 		billingParameters(), callParameters(), routingParameters(), sipParameters(),
 		securityParameters(), blacklistParameters(), clusterParameters(),
-		recordingParameters(), stirParameters(), callerParameters(),
+		recordingParameters(), traceParameters(), stirParameters(), callerParameters(),
 	)
 	slices.SortFunc(all, func(a, b Parameter) int { return cmp.Compare(a.Name, b.Name) })
 	return all

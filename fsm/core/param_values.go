@@ -114,6 +114,9 @@ type Params struct {
 	RecordingDays uint32
 	RecordingMB   uint32 // RECORDING_DISK_LIMIT
 
+	TraceDays uint32
+	TraceMB   uint32 // TRACE_DISK_LIMIT
+
 	SnapshotEntries uint32
 	TrailingLogs    uint32
 }

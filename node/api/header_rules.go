@@ -8,7 +8,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/fsm/calls"
 	"tandem/fsm/headers"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
@@ -39,7 +38,8 @@ func (s *server) try(ctx context.Context, in *tryMessage) (out *object[client.Tr
 			return nil, problem.NotFound("mapping gateway of call %s", in.Body.Call)
 		}
 		in.Body.Ingress = cmp.Or(in.Body.Ingress, r.Ingress)
-		in.Body.Message, notes = trial.InviteOf(&r, s.messagesOf(ctx, &r))
+		messages, _ := s.messagesOf(ctx, &r, trace.Query{}) // InviteOf notes a missing INVITE
+		in.Body.Message, notes = trial.InviteOf(&r, messages)
 	}
 	out = new(object[client.Trial])
 	s.cfg.State.View(func(st *fsm.State) {
@@ -48,12 +48,4 @@ func (s *server) try(ctx context.Context, in *tryMessage) (out *object[client.Tr
 	})
 	out.Body.Notes = append(notes, out.Body.Notes...)
 	return out, err
-}
-
-// messagesOf returns the SIP messages of a call that the reachable nodes still have.
-func (s *server) messagesOf(ctx context.Context, r *calls.CDR) (messages []trace.Message) {
-	if s.cfg.Traces != nil {
-		messages, _ = s.cfg.Traces.Trace(ctx, r.Call, trace.Query{CallIDs: []string{r.SIPCallIDA}}) // the caller notes a missing INVITE
-	}
-	return messages
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -22,9 +23,8 @@ import (
 func (s *server) addTraces(api huma.API) {
 	op := openapi.Tagged("calls", openapi.Operation(api, http.MethodGet, "/traces/{id}", "trace-call",
 		"Show the SIP and H.323 messages of a call, both legs", client.RoleOperator, client.RoleBilling, client.RoleRouting))
-	op.Description = "Each node keeps its most recent SIP messages in memory. " +
-		"Messages are missing if their node is unreachable or has restarted. " +
-		"Digest responses and SRTP keys are hidden from all roles except admin."
+	op.Description = "Each node stores the messages of its calls, within the parameters TRACE_DAYS_KEPT and TRACE_DISK_LIMIT. " +
+		"Messages are missing if their node is unreachable. Credentials, SRTP keys and DTMF digits are masked."
 	content := map[string]*huma.MediaType{}
 	for _, f := range traceForms() {
 		content[f.kind] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString, Format: f.format}}
@@ -69,25 +69,18 @@ func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) 
 		q.Registrant = user
 	} else if r, err = s.recordOf(ctx, "path.id", in.ID); err != nil {
 		return nil, err
-	} else {
-		q.CallIDs = []string{r.SIPCallIDA} // the Call-IDs of our own legs are derived from the call's ID
 	}
-	var messages []trace.Message
-	if s.cfg.Traces != nil {
-		if messages, err = s.cfg.Traces.Trace(ctx, r.Call, q); err != nil {
-			s.cfg.Logger.Warn("trace is incomplete", "call", in.ID, "err", err)
-		}
+	messages, err := s.messagesOf(ctx, &r, q)
+	if err != nil {
+		s.cfg.Logger.Warn("trace is incomplete", "call", in.ID, "err", err)
 	}
 	if len(messages) == 0 && q.Registrant != "" {
 		return nil, problem.NotFound("SIP trace of the registrations of %s", q.Registrant).
-			WithHint("SIP messages are kept in memory for a few minutes only: make the phone register again, then repeat the trace")
+			WithHint("registrations are kept in memory for a few minutes only: make the phone register again, then repeat the trace")
 	}
 	if len(messages) == 0 {
-		return nil, problem.NotFound("trace of call %s", in.ID).WithHint("messages are kept in memory for a few " +
-			"minutes only, and not at all for an unknown source or a connection that could not be opened")
-	}
-	if requesterFrom(ctx).token.Role != client.RoleAdmin {
-		messages = trace.Mask(messages)
+		return nil, problem.NotFound("trace of call %s", in.ID).WithHint("messages are kept within TRACE_DAYS_KEPT " +
+			"and TRACE_DISK_LIMIT, and not at all for an unknown source or a connection that could not be opened")
 	}
 	out := &traceAnswer{Partial: err != nil}
 	var body bytes.Buffer
@@ -103,8 +96,32 @@ func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) 
 	return out, nil
 }
 
+// traceMargin is how long before the start and after the end of a call its messages are expected.
+const traceMargin = 10 * time.Minute
+
+// messagesOf returns the messages of a call, and any other messages that q selects. An error means that messages may
+// be missing. It searches the time of the call first, which is faster and ignores other calls with the same Call-ID.
+// It then searches all times, because the time in a CDR can differ from the hosts' clocks.
+func (s *server) messagesOf(ctx context.Context, r *calls.CDR, q trace.Query) ([]trace.Message, error) {
+	if s.cfg.Traces == nil {
+		return nil, nil
+	}
+	q.CallIDs = []string{r.SIPCallIDA} // the Call-IDs of our own legs are derived from the call's ID
+	if r.Started != 0 {
+		during := q
+		during.From = r.Started.Add(-traceMargin).Std().Unix()
+		if r.Ended != 0 {
+			during.To = r.Ended.Add(traceMargin).Std().Unix()
+		}
+		if messages, err := s.cfg.Traces.Trace(ctx, r.Call, during); len(messages) > 0 {
+			return messages, err
+		}
+	}
+	return s.cfg.Traces.Trace(ctx, r.Call, q)
+}
+
 // recordOf returns the CDR of a call that is given by its ID or its CDR number. For a live call, only the identifiers,
-// the mapping gateway and the numbers as received are set. The argument field names the input in an error.
+// the start, the mapping gateway and the numbers as received are set. The argument field names the input in an error.
 func (s *server) recordOf(ctx context.Context, field, text string) (r calls.CDR, err error) {
 	var number uint64
 	if len(text) < hex.EncodedLen(len(r.Call)) {
@@ -116,6 +133,7 @@ func (s *server) recordOf(ctx context.Context, field, text string) (r calls.CDR,
 		s.cfg.State.View(func(st *fsm.State) {
 			live, isLive := st.Calls.Call(r.Call)
 			r.SIPCallIDA, r.Ingress, r.RawCaller, r.RawCallee = live.SIPCallID, live.Ingress, live.RawCaller, live.RawCallee
+			r.Started = live.Started
 			if !isLive {
 				seq, _ := st.Calls.Ended(r.Call)
 				number = st.Serials().CDR(seq)

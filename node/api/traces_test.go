@@ -19,11 +19,12 @@ import (
 )
 
 // ring provides the SIP traces of all nodes, and simulates one node that does not respond.
-type ring struct{ *trace.Ring }
+type ring struct{ *trace.Store }
 
-func (r ring) Trace(_ context.Context, id core.CallID, q trace.Query) ([]trace.Message, error) {
+func (r ring) Trace(ctx context.Context, id core.CallID, q trace.Query) ([]trace.Message, error) {
 	q.Prefix = view.CallID(id)
-	return r.Find(q), errors.New("n3: no answer")
+	found, err := r.Find(ctx, q)
+	return found, errors.Join(err, errors.New("n3: no answer"))
 }
 
 // keep records a SIP message with the given Call-ID.
@@ -52,7 +53,7 @@ func TestTrace(t *testing.T) {
 	if got := string(text); err != nil || !strings.Contains(got, "sip:a@x") || !strings.Contains(got, "sip:b@x") || strings.Contains(got, "other") || strings.Contains(got, "secret") {
 		t.Errorf("got %v\n%s", err, got)
 	}
-	if text, err := w.as(client.RoleAdmin).Trace(t.Context(), view.CallID(id), "text"); err != nil || !strings.Contains(string(text), "secret") {
+	if text, err := w.as(client.RoleAdmin).Trace(t.Context(), view.CallID(id), "text"); err != nil || strings.Contains(string(text), "secret") {
 		t.Errorf("the administrator got %v\n%s", err, text)
 	}
 	if pcap, err := c.Trace(t.Context(), view.CallID(id), "pcap"); err != nil || len(pcap) < 24 || pcap[0] != 0xd4 {

@@ -245,9 +245,9 @@ func (x *intrusion) secretsAndRights(t *testing.T) {
 	invite := carrier.await("^INVITE sip:15550030")
 	carrier.send(x.sip[0], sipResponse(invite, "180 Ringing", carrier.at.Addr()))
 	id := found(x.tandem("calls", "list", "--output", "json"), `"id": *"(\w+)"`)
-	for token, shown := range map[string]bool{x.token: true, routing: false} {
-		if trace := x.tandem("calls", "trace", id, "--full", "--token", token); strings.Contains(trace, "5ec2e7") != shown {
-			t.Errorf("the digest is to be shown: %t\n%s", shown, trace)
+	for _, token := range []string{x.token, routing} {
+		if trace := x.tandem("calls", "trace", id, "--full", "--token", token); strings.Contains(trace, "5ec2e7") {
+			t.Errorf("the digest is shown:\n%s", trace)
 		}
 	}
 	carrier.send(x.sip[0], sipResponse(invite, "486 Busy Here", carrier.at.Addr()))

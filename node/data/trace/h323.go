@@ -41,29 +41,42 @@ func (m *Message) decodeH323() (summary, text string) {
 	return summary, text
 }
 
-// maskH323 replaces each DTMF digit in an H.323 message with "*", because the digits may be a PIN. A message with
-// digits is encoded again, and therefore loses the fields that package pdu does not know.
-func (m *Message) maskH323() {
-	masked := false
-	maskDigits := func(digits *string) {
-		*digits, masked = strings.Repeat("*", len(*digits)), masked || *digits != ""
-	}
-	var decoded interface{ Encode() ([]byte, error) }
+// q931Header is the length of the protocol discriminator, call reference and message type (H.225.0 section 7.2.1).
+const q931Header = 5
+
+// maskedH323 returns the packet of an H.323 message without its secrets. Each DTMF digit becomes "*", because the digits
+// may be a PIN. The message is encoded again, which drops H.235 tokens, keys and all other fields that package pdu does
+// not know. If that fails, only the first bytes remain, which give the type of the message.
+func (m *Message) maskedH323() []byte {
+	payload := m.payload()
 	if m.Transport == H245 {
-		control, _ := pdu.DecodeControl(m.payload()) // a malformed message stays as it is
-		maskDigits(&control.Digits)
-		decoded = &control
-	} else if message, err := pdu.Decode(m.payload()); err == nil {
-		maskDigits(&message.Keypad)
-		for i := range message.Control {
-			maskDigits(&message.Control[i].Digits)
+		if control, err := pdu.DecodeControl(payload); err == nil {
+			if masked, err := maskControl(&control); err == nil {
+				return pdu.Packet(masked)
+			}
 		}
-		decoded = message
+		return pdu.Packet(payload[:min(len(payload), 1)])
 	}
-	if masked {
-		payload, _ := decoded.Encode() // after a failure, the packet is empty and reveals nothing
-		m.Raw = pdu.Packet(payload)
+	if message, err := pdu.Decode(payload); err == nil {
+		message.Keypad = strings.Repeat("*", len(message.Keypad))
+		tunnelled := message.Control
+		message.Control = nil
+		for _, control := range tunnelled {
+			if _, err := maskControl(&control); err == nil {
+				message.Control = append(message.Control, control)
+			}
+		}
+		if masked, err := message.Encode(); err == nil {
+			return pdu.Packet(masked)
+		}
 	}
+	return pdu.Packet(payload[:min(len(payload), q931Header)])
+}
+
+// maskControl removes the digits and the undecoded content from an H.245 message, and encodes the message.
+func maskControl(c *pdu.Control) ([]byte, error) {
+	c.Digits, c.Raw = strings.Repeat("*", len(c.Digits)), c.Raw[:min(len(c.Raw), 1)]
+	return c.Encode()
 }
 
 // inColumns returns the messages with their addresses normalised for a ladder diagram. H.323 connections use ephemeral

@@ -3,6 +3,7 @@ package trace
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -14,7 +15,7 @@ import (
 // h323Call returns the recorded messages of a call that arrives by H.323, with H.245 on its own connection, and leaves
 // by SIP.
 func h323Call(t *testing.T) []Message {
-	ring, at := New(Config{}), time.Unix(1e9, 0)
+	ring, at := New(Config{Dir: t.TempDir()}), time.Now()
 	record := func(way Direction, transport, local, peer string, raw []byte) {
 		at = at.Add(time.Second)
 		ring.Record(Message{
@@ -39,8 +40,9 @@ func h323Call(t *testing.T) []Message {
 	record(In, H245, "192.0.2.1:33000", "192.0.2.7:40001", packet(&pdu.Control{Kind: pdu.UserInput, Digits: "987"}))
 	signal(In, &pdu.Message{Type: pdu.Information, Keypad: "987"})
 	signal(In, &pdu.Message{Type: pdu.Facility, Tunnelling: true, Control: []pdu.Control{{Kind: pdu.UserInput, Digits: "987"}}})
-	record(In, H323, "192.0.2.1:1720", "192.0.2.7:40000", pdu.Packet([]byte("junk")))
-	return ring.Find(Query{CallIDs: []string{"a", "b"}})
+	record(In, H323, "192.0.2.1:1720", "192.0.2.7:40000", pdu.Packet([]byte("junk 987")))
+	ring.Save(roomy)
+	return find(t, New(ring.cfg), Query{CallIDs: []string{"a", "b"}})
 }
 
 func TestH323Ladder(t *testing.T) {
@@ -64,15 +66,12 @@ func TestH323Ladder(t *testing.T) {
 
 func TestH323DigitsAreMasked(t *testing.T) {
 	messages := h323Call(t)
-	var plain, masked strings.Builder
-	if err := Text(&masked, Mask(messages)); err != nil {
+	var text, capture strings.Builder
+	if err := errors.Join(Text(&text, messages), PCAP(&capture, messages)); err != nil {
 		t.Fatal(err)
 	}
-	if err := Text(&plain, messages); err != nil {
-		t.Fatal(err)
-	}
-	if strings.Count(plain.String(), "987") != 3 || masked.String() != strings.ReplaceAll(plain.String(), "987", "***") {
-		t.Errorf("the messages\n%s\nwere masked as\n%s", &plain, &masked)
+	if strings.Count(text.String(), "***") != 3 || strings.Contains(capture.String(), "987") {
+		t.Errorf("the messages were masked as\n%s", &text)
 	}
 }
 

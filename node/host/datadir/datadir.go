@@ -32,6 +32,7 @@ const (
 	FileOutbox     = "outbox.db"
 	DirCDRs        = "cdr"
 	DirRecordings  = "recordings"
+	DirTraces      = "traces"
 )
 
 // Dir is a node's data directory.

@@ -29,6 +29,7 @@ import (
 	"tandem/node/data/cdr"
 	"tandem/node/data/recording"
 	"tandem/node/data/stats"
+	"tandem/node/data/trace"
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/health"
@@ -70,13 +71,15 @@ type Sources struct {
 	RefusedSignIns func() uint64
 	// RejectedNotices returns the number of payment providers' notices that this node has rejected.
 	RejectedNotices func() uint64
-	HTTPRejected    func() uint64            // number of rejected HTTP connections
-	Unacknowledged  func() map[string]uint64 // answered calls without an ACK, by mapping gateway
-	Broken          func() uint64            // snapshots whose records do not match the stored hash
-	BadBackups      func() uint64            // backups that failed verification
-	Panics          func() uint64            // panics that were contained
-	DeniedWaivers   func() uint64            // waivers that did not fit into a budget
-	Inconsistent    func() uint64            // snapshots that break an invariant
+	// Traces returns the counters of the store of SIP messages.
+	Traces         func() trace.Stats
+	HTTPRejected   func() uint64            // number of rejected HTTP connections
+	Unacknowledged func() map[string]uint64 // answered calls without an ACK, by mapping gateway
+	Broken         func() uint64            // snapshots whose records do not match the stored hash
+	BadBackups     func() uint64            // backups that failed verification
+	Panics         func() uint64            // panics that were contained
+	DeniedWaivers  func() uint64            // waivers that did not fit into a budget
+	Inconsistent   func() uint64            // snapshots that break an invariant
 }
 
 // Handler returns the HTTP handler for /metrics. It serves the metrics of the node, the Go runtime and the process.
@@ -155,6 +158,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	s.api(&c.from)
+	s.traces(&c.from)
 	if c.from.H323 != nil {
 		s.h323(c.from.H323())
 	}
@@ -303,6 +307,17 @@ func (s *scrape) transcoding(b *media.Budget) {
 	s.add(TranscodingCores, b.Used().Seconds(), "used")
 	s.add(TranscodingCores, b.Limit.Seconds(), "limit")
 	s.add(TranscodingRejectedTotal, float64(b.Rejected()))
+}
+
+func (s *scrape) traces(from *Sources) {
+	if from.Traces == nil {
+		return
+	}
+	stats := from.Traces()
+	s.add(TraceBytes, float64(stats.Bytes))
+	s.add(TraceLostTotal, float64(stats.Unwritten), "disk")
+	s.add(TraceLostTotal, float64(stats.Overrun), "overrun")
+	s.add(TraceReadErrorsTotal, float64(stats.Damaged))
 }
 
 func (s *scrape) api(from *Sources) {

@@ -30,6 +30,7 @@ import (
 	"tandem/node/data/cdr"
 	"tandem/node/data/recording"
 	"tandem/node/data/stats"
+	"tandem/node/data/trace"
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/health"
@@ -80,6 +81,7 @@ func sources(t *testing.T) Sources {
 		RefusedSignIns:  func() uint64 { return 1 },
 		Recordings:      func() recording.Stats { return recording.Stats{} },
 		Sinks:           func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": {}} },
+		Traces:          func() trace.Stats { return trace.Stats{} },
 		RejectedNotices: func() uint64 { return 1 },
 		Panics:          func() uint64 { return 0 },
 		DeniedWaivers:   func() uint64 { return 0 },

@@ -47,6 +47,13 @@ const (
 	// PaymentNoticesRejectedTotal counts the notices of payment providers that were rejected.
 	PaymentNoticesRejectedTotal = "tandem_payment_notices_rejected_total"
 
+	// TraceBytes is the size of the stored SIP and H.323 messages.
+	TraceBytes = "tandem_trace_bytes"
+	// TraceLostTotal counts the messages that were not stored, by reason.
+	TraceLostTotal = "tandem_trace_lost_total"
+	// TraceReadErrorsTotal counts the reads that found a damaged trace file.
+	TraceReadErrorsTotal = "tandem_trace_read_errors_total"
+
 	// H323Legs is the number of H.323 call legs on this node, including connections that have sent no Setup yet.
 	H323Legs = "tandem_h323_legs"
 	// H323MessagesTotal counts the packets on H.323 connections, by direction.
@@ -293,6 +300,10 @@ func all() []metric {
 		{APILimitedTotal, "API requests rejected by a size, rate or capacity limit.", counter, []string{"operation", "code"}},
 		{SignInsRefusedTotal, "Console sign-ins rejected for wrong credentials, a lockout or the rate limit.", counter, nil},
 		{PaymentNoticesRejectedTotal, "Notices of payment providers that had a wrong signature or could not be booked.", counter, nil},
+
+		{TraceBytes, "Disk space used by stored SIP and H.323 messages.", gauge, nil},
+		{TraceLostTotal, "SIP and H.323 messages that were not stored on disk.", counter, []string{"reason"}},
+		{TraceReadErrorsTotal, "Reads that found a damaged trace file.", counter, nil},
 
 		{H323Legs, "H.323 call legs on this node, including connections that have sent no Setup yet.", gauge, nil},
 		{H323MessagesTotal, "H.323 messages on call signalling and H.245 connections.", counter, []string{"direction"}},

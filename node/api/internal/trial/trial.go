@@ -235,7 +235,7 @@ func complete(text string) []byte {
 // InviteOf returns the caller's INVITE of a past or live call, given its CDR and the messages that the nodes still
 // have. If the INVITE is not among them, InviteOf builds one from the numbers and returns a note that says so.
 func InviteOf(r *calls.CDR, messages []trace.Message) (invite string, notes []string) {
-	for _, m := range trace.Mask(messages) {
+	for _, m := range messages {
 		if m.Direction == trace.In && m.CallID() == r.SIPCallIDA && strings.HasPrefix(string(m.Raw), "INVITE ") {
 			if req, _, err := sip.Parse(m.Raw); err == nil && req.ToTag == "" {
 				return string(m.Raw), nil

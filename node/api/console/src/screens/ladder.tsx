@@ -22,7 +22,7 @@ export function Ladder({ id }: { id: string }) {
       actions={messages && <Task title={t("Download pcap")} run={() => download(`${path}?form=pcap`, `call-${id}.pcap`)} />}
     >
       {expired ? (
-        <p class="empty">{t("No signalling messages found. Nodes keep them for only a few minutes.")}</p>
+        <p class="empty">{t("No signalling messages found. They may have expired, or their node may be down.")}</p>
       ) : (
         <Failure error={error} />
       )}

@@ -91,7 +91,6 @@ func (e *Exporter) Run(ctx context.Context) error {
 	}
 	defer conn.Close()
 	var packet []byte
-	masker := trace.NewMasker()
 	for {
 		select {
 		case <-ctx.Done():
@@ -105,7 +104,7 @@ func (e *Exporter) Run(ctx context.Context) error {
 			return err
 		}
 		for i, m := range e.sending.messages {
-			masker.Mask(m.Raw)
+			trace.Mask(m.Raw)
 			packet = e.encode(packet, &m)
 			if _, err := conn.Write(packet); err != nil {
 				e.Dropped.Add(uint64(len(e.sending.messages) - i))

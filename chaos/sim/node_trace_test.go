@@ -1,0 +1,41 @@
+package sim_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/billing"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/node/data/trace"
+)
+
+// TestTraceThroughTakeover kills the owner of calls. When it is back, any node shows both legs from INVITE to BYE.
+func TestTraceThroughTakeover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, 3)
+		x.provision(100 * billing.Unit)
+		x.traffic(load.CallersConfig{CPS: 5, Calls: 3, Talk: 10 * time.Second, RTP: true}, schedule(t, "5s kill follower for 3s"))
+		x.eventually("all addresses are home", atHome)
+		moved := false
+		for i, s := range x.nodes {
+			r, _, err := s.running().CDRs().Get(t.Context(), uint64(i+1))
+			if err != nil {
+				t.Fatal(err)
+			}
+			moved = moved || len(r.Owners) > 1
+			messages, err := s.running().Trace(t.Context(), r.Call, trace.Query{CallIDs: []string{r.SIPCallIDA}})
+			count := map[string]int{}
+			for _, m := range messages {
+				count[trace.Summary(m.Raw)]++
+			}
+			if err != nil || count["INVITE sdp"] < 2 || count["BYE"] != 2 || messages[0].At.After(r.Answered.Std()) {
+				t.Errorf("CDR %d: %v, %v", r.Seq, count, err)
+			}
+		}
+		if !moved {
+			t.Error("no call was taken over")
+		}
+		x.finish()
+	})
+}
