@@ -11,16 +11,17 @@ import (
 
 // Token is the record of an API token. The secret itself is never stored.
 type Token struct {
-	ID        string
-	Name      string
-	Hash      [32]byte // SHA-256 of the secret
-	Role      string   // such as viewer, operator, billing, routing or admin
-	Expires   core.Time
-	Created   core.Time
-	Agent     string        // for RoleAgent: the reseller to whose accounts the token is limited
-	Scopes    []string      // parts of the API that the token may use within its role; empty means all
-	Networks  []core.Prefix // allowed source networks; empty means any
-	MayListen bool
+	ID          string
+	Name        string
+	Hash        [32]byte // SHA-256 of the secret
+	Role        string   // such as viewer, operator, billing, routing or admin
+	Expires     core.Time
+	Created     core.Time
+	Agent       string        // for RoleAgent: the reseller to whose accounts the token is limited
+	Scopes      []string      // parts of the API that the token may use within its role; empty means all
+	Networks    []core.Prefix // allowed source networks; empty means any
+	MayListen   bool
+	HideNumbers bool
 }
 
 // maxScopes limits the number of scopes of a token, because each request checks all of them.
@@ -68,6 +69,7 @@ func (t *Token) Describe(d *schema.Description) {
 		"Accept the token only from these addresses or networks").
 		Label("Allowed IP addresses").Example("203.0.113.0/24").Default("any address")
 	describeListening(d, &t.MayListen)
+	describeHiding(d, &t.HideNumbers)
 }
 
 // Fields implements [core.Encodable].

@@ -39,6 +39,7 @@ type User struct {
 	IdleLimit    time.Duration
 	SessionLimit time.Duration
 	MayListen    bool
+	HideNumbers  bool
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	TOTP       string // encrypted authenticator key; empty means no second factor
@@ -108,6 +109,8 @@ func (u *User) Describe(d *schema.Description) {
 		Label("Maximum session length").Default("12h").Within(shortest, longest)
 	d.Group("call recording")
 	describeListening(d, &u.MayListen)
+	d.Group("personal data")
+	describeHiding(d, &u.HideNumbers)
 }
 
 // Fields implements [core.Encodable].

@@ -35,6 +35,7 @@ import (
 	"tandem/fsm/exports"
 	"tandem/node/api/console"
 	"tandem/node/api/internal/intake"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/limit"
@@ -283,7 +284,8 @@ func (s *server) notFound(mux *http.ServeMux) http.HandlerFunc {
 // metrics serves /metrics. It requires a token with a staff role, because the metrics name all gateways and their load.
 func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	token, p := s.authenticate(r.Header.Get("Authorization"))
-	p = cmp.Or(p, rights.CheckSource(&token, requesterOf(r).from), rights.CheckScopes(&token, rights.Metrics()))
+	p = cmp.Or(p, rights.CheckSource(&token, requesterOf(r).from), rights.CheckScopes(&token, rights.Metrics()),
+		privacy.CheckOperation(&token, rights.Metrics()))
 	if token.Agent != "" {
 		p = problem.New(http.StatusForbidden, client.CodeForbidden, "only the provider's staff can read metrics").WithHint("ask your provider")
 	}

@@ -63,7 +63,7 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	items := make([]client.AuditedChange, 0, len(found))
 	for i := range found {
 		items = append(items, view.AuditedChange(&found[i]))
-		items[i].Undoable = s.undoOf(&found[i]) != nil && who.permitted(s.editors[found[i].About.Kind].write)
+		items[i].Undoable = !who.token.HideNumbers && s.undoOf(&found[i]) != nil && who.permitted(s.editors[found[i].About.Kind].write)
 	}
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()

@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
@@ -164,7 +165,14 @@ func (s *server) identify(who *requester, op *huma.Operation) (p *problem.Error)
 	if p != nil {
 		return p
 	}
-	return cmp.Or(rights.CheckSource(&who.token, who.from), who.authorize(op), rights.CheckListening(&who.token, op))
+	return cmp.Or(rights.CheckSource(&who.token, who.from), who.authorize(op), rights.CheckListening(&who.token, op),
+		privacy.CheckRequest(&who.token, op, who.request.URL))
+}
+
+// maskAnswer masks the numbers in a JSON response if they are hidden from the requester.
+func maskAnswer(ctx huma.Context, _ string, body any) (any, error) {
+	who := requesterFrom(ctx.Context())
+	return privacy.Response(&who.token, ctx.Operation(), body), nil
 }
 
 // isStale reports whether the client accepts possibly outdated data from this node's replica.

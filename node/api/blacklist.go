@@ -45,7 +45,7 @@ type listBlacklist struct {
 }
 
 func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.BlacklistEntry], error) {
-	after, err := in.afterBlock()
+	after, err := s.afterBlock(&in.Paging)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 	})
 	next := ""
 	if len(records) == in.Limit {
-		next = blacklistKey(&records[len(records)-1])
+		next = s.cfg.Vault.Seal(blacklistCursor, blacklistKey(&records[len(records)-1]))
 	}
 	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
@@ -68,13 +68,18 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 	return listed(ctx, items, next, index), nil
 }
 
-func (p *Paging) afterBlock() (*fraud.BlacklistEntry, error) {
+// blacklistCursor is the purpose for which the blacklist's page cursors are encrypted. A cursor contains a number, which
+// a user with hide_numbers must not be able to read or choose.
+const blacklistCursor = "blacklist cursor"
+
+func (s *server) afterBlock(p *Paging) (*fraud.BlacklistEntry, error) {
 	text, err := p.after()
 	if err != nil || text == "" {
 		return nil, err
 	}
+	text, err = s.cfg.Vault.Open(blacklistCursor, text)
 	parts := strings.Split(text, " ")
-	if len(parts) != 4 {
+	if err != nil || len(parts) != 4 {
 		return nil, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
 	}
 	list, err := strconv.ParseUint(parts[0], 10, 8)

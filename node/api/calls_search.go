@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/ledger"
 	"tandem/node/api/internal/callsearch"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -34,6 +35,9 @@ func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[clie
 		return nil, problem.BadField("query.q", in.Text, "has more than %d words", maxSearchWords)
 	}
 	has := matcherFor(requesterFrom(ctx))
+	if requesterFrom(ctx).token.HideNumbers {
+		has = privacy.Matcher(has)
+	}
 	var matches []callsearch.Match
 	replica.EachCall(s.cfg.State, func(callList []*calls.Call) {
 		for batch := range slices.Chunk(callList, callsearch.Batch) {

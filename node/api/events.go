@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/events"
@@ -76,6 +77,9 @@ func (s *server) stream(ctx huma.Context, after events.Position, filter events.F
 	for !s.cfg.Events.Closed() && s.identify(&who, ctx.Operation()) == nil {
 		end := s.cfg.Events.End()
 		list, next := s.cfg.Events.Read(after, filter)
+		if who.token.HideNumbers {
+			list = privacy.Mask(list)
+		}
 		if len(list) > 0 || time.Since(written) >= client.EventHeartbeat {
 			if writeEvents(w, list, next) != nil || len(list) == 0 && s.cfg.Cluster.Status().Leader == "" {
 				return

@@ -36,7 +36,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		"Responses with status 429 or 503 include a Retry-After header."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", "" // huma's docs page loads its viewer from a CDN
 	config.CreateHooks = nil                                             // omit $schema from responses
-	config.Transformers = []huma.Transformer{s.finish, redactAnswer}
+	config.Transformers = []huma.Transformer{s.finish, redactAnswer, maskAnswer}
 	config.OnAddOperation = append(config.OnAddOperation, func(_ *huma.OpenAPI, op *huma.Operation) { s.operations = append(s.operations, op) })
 	config.RejectUnknownQueryParameters = true
 	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[client.Time](), reflect.TypeFor[time.Time]())

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/ledger"
 	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
@@ -182,6 +183,9 @@ func (x reports) file(ctx context.Context, in *exportReport) (*huma.StreamRespon
 	err := x.make(ctx, &in.Reporting, func(r *client.Report) (err error) {
 		if r.Partial && in.Format == "csv" { // CSV cannot carry a warning that the report is incomplete
 			return report.ErrIncomplete
+		}
+		if requesterFrom(ctx).token.HideNumbers {
+			r = privacy.Mask(r)
 		}
 		file, err = export.As(in.Format, r)
 		return err

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/schema"
 	"tandem/node/api/internal/listing"
 	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/redact"
 	"tandem/node/client"
@@ -111,7 +112,11 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 		})
 		return rows
 	}
-	source := listing.Source{Entity: e, Object: new(T), Read: read, Visible: redact.VisibleFields(who.token.Role, e.Kind)}
+	visible := redact.VisibleFields(who.token.Role, e.Kind)
+	searchable := func(field string) bool {
+		return visible(field) && (!who.token.HideNumbers || privacy.Searchable(field))
+	}
+	source := listing.Source{Entity: e, Object: new(T), Read: read, Visible: searchable}
 	found, err := listing.Find(ctx, source, in.Query, after, in.Limit)
 	if err != nil {
 		return nil, err

@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
@@ -151,6 +152,7 @@ func (s *server) tooManyTries(wait time.Duration) error {
 
 func (s *server) identity(who requester) client.Identity {
 	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Agent, Origins: s.origins(who.request)}
+	out.HideNumbers = who.token.HideNumbers
 	readOnly := false // a reseller on commission may change only its own login
 	s.cfg.State.View(func(st *fsm.State) {
 		a := st.Ledger.FindAccount(who.token.Agent)
@@ -162,7 +164,8 @@ func (s *server) identity(who requester) client.Identity {
 		}
 	})
 	for _, op := range s.operations {
-		if who.permitted(op) && rights.CheckListening(&who.token, op) == nil && (!readOnly || op.Method == http.MethodGet || portalOperations[op.OperationID] == scopeNone) {
+		allowed := who.permitted(op) && rights.CheckListening(&who.token, op) == nil && privacy.CheckOperation(&who.token, op) == nil
+		if allowed && (!readOnly || op.Method == http.MethodGet || portalOperations[op.OperationID] == scopeNone) {
 			out.Operations = append(out.Operations, op.Method+" "+op.Path)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/trace"
@@ -81,6 +82,9 @@ func (s *server) trace(ctx context.Context, in *getTrace) (*traceAnswer, error) 
 	if len(messages) == 0 {
 		return nil, problem.NotFound("trace of call %s", in.ID).WithHint("messages are kept within TRACE_DAYS_KEPT " +
 			"and TRACE_DISK_LIMIT, and not at all for an unknown source or a connection that could not be opened")
+	}
+	if requesterFrom(ctx).token.HideNumbers {
+		trace.Outline(messages, privacy.Text)
 	}
 	out := &traceAnswer{Partial: err != nil}
 	var body bytes.Buffer

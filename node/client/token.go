@@ -27,7 +27,8 @@ type Token struct {
 	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Limits the token to parts of the API that its role allows, such as accounts, cdrs:read or an operation ID"`
 	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`
 
-	MayListen bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
+	MayListen   bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
+	HideNumbers bool `json:"hide_numbers,omitempty" doc:"The token sees only the first digits of telephone numbers, and cannot change the configuration"`
 }
 
 // TokenSettings holds the settings of a new API token.
@@ -40,7 +41,8 @@ type TokenSettings struct {
 	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Limits the token to parts of the API that its role allows, such as accounts, cdrs:read or an operation ID"`
 	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`
 
-	MayListen bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
+	MayListen   bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
+	HideNumbers bool `json:"hide_numbers,omitempty" doc:"The token sees only the first digits of telephone numbers, and cannot change the configuration"`
 }
 
 // TokenQuery selects tokens.

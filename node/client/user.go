@@ -39,6 +39,7 @@ type Identity struct {
 	Account     string   `json:"account,omitempty" doc:"The only account that a portal user can see, or the reseller account of a reseller's user"`
 	Session     string   `json:"session,omitempty" doc:"The current session; absent if the request used an API token"`
 	HasTOTP     bool     `json:"has_totp,omitempty"`
+	HideNumbers bool     `json:"hide_numbers,omitempty" doc:"True if telephone numbers are masked in all responses"`
 	Ticket      string   `json:"ticket,omitempty" doc:"Bearer token that all nodes accept from this IP address until the session ends"`
 	Operations  []string `json:"operations" nullable:"false" doc:"Method and path of each operation that the role may use"`
 	Origins     []string `json:"origins" nullable:"false" doc:"URLs at which a browser can reach the cluster's nodes"`

@@ -109,8 +109,19 @@ func shaft(text string, width int, head, tail bool) string {
 	return line
 }
 
+// Outline removes the contents of the messages. Each keeps only its summary for a ladder diagram, passed through edit.
+func Outline(messages []Message, edit func(summary string) string) {
+	for i := range messages {
+		summary, _ := messages[i].describe()
+		messages[i].outline, messages[i].Raw = edit(summary), nil
+	}
+}
+
 // describe returns a summary of the message and its full text.
 func (m *Message) describe() (summary, text string) {
+	if m.outline != "" {
+		return m.outline, m.outline
+	}
 	if m.isH323() {
 		return m.decodeH323()
 	}

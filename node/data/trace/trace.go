@@ -42,6 +42,8 @@ type Message struct {
 	Raw       []byte
 	// Dialog is the SIP Call-ID under which [Store.Record] stores an H.323 message. [Store.Find] leaves it empty.
 	Dialog string
+
+	outline string // replaces Raw; see Outline
 }
 
 // CallID returns the Call-ID of the message, or "".

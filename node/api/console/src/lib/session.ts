@@ -32,6 +32,9 @@ export async function signOut() {
 /** may reports whether to offer an operation, such as "DELETE /calls/{id}". Only the API enforces the rights. */
 export const may = (operation: string) => identity.value?.operations.includes(operation) ?? false;
 
+/** seesNumbers is false if the API masks telephone numbers for the user. */
+export const seesNumbers = () => !identity.value?.hide_numbers;
+
 /** mayAssign is false if the user has a custom role, and the given role has rights that the user lacks. */
 export const mayAssign = (role = "") => !identity.value?.custom_role || !!identity.value.assignable_roles?.includes(role);
 

@@ -3,7 +3,7 @@ import { pace, useGet, usePages } from "../lib/data";
 import { command, curl, exportColumns } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
-import { hasCustomers, isStaff } from "../lib/session";
+import { hasCustomers, isStaff, seesNumbers } from "../lib/session";
 import { preference, useStore } from "../lib/store";
 import {
   aligned,
@@ -175,7 +175,7 @@ export function CDRs() {
       curl={curl(withQuery("/cdrs", search))}
     >
       <Form key={link} inline submit={t("Search")} run={run}>
-        <Input name="part" title={t("Number or Call-ID")} value={part} />
+        {seesNumbers() && <Input name="part" title={t("Number or Call-ID")} value={part} />}
         {hasCustomers() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
         {isStaff() && <Input name="gateway" title={t("Gateway")} value={gateway} suggest="/gateways/routing" />}
         <Input name="reason" title={t("Result")} value={reason} placeholder="no-money" />

@@ -1,7 +1,7 @@
 import { download, Refusal } from "../lib/api";
 import { pace, useGet } from "../lib/data";
 import { child } from "../lib/route";
-import { may } from "../lib/session";
+import { may, seesNumbers } from "../lib/session";
 import { t } from "../lib/text";
 import { Failure, Task } from "../ui/feedback";
 import { Card } from "../ui/layout";
@@ -19,7 +19,9 @@ export function Ladder({ id }: { id: string }) {
   return (
     <Card
       title={t("Signalling messages")}
-      actions={messages && <Task title={t("Download pcap")} run={() => download(`${path}?form=pcap`, `call-${id}.pcap`)} />}
+      actions={
+        messages && seesNumbers() && <Task title={t("Download pcap")} run={() => download(`${path}?form=pcap`, `call-${id}.pcap`)} />
+      }
     >
       {expired ? (
         <p class="empty">{t("No signalling messages found. They may have expired, or their node may be down.")}</p>
