@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	blockBytes    = 128 << 10      // a block ends when its records reach this size
-	maxBlockBytes = 2 * blockBytes // a larger block is damaged
-	fileSpan      = time.Hour      // the longest period that one file covers
+	blockBytes    = 62 << 10  // a block ends when its records reach this size; zstd is fastest up to 64 KiB
+	maxBlockBytes = 128 << 10 // a larger block is damaged
+	fileSpan      = time.Hour // the longest period that one file covers
 	maxFileBytes  = 16 << 20
 	minFiles      = 16 // a small budget is divided into this many files, so that deleting one file loses little
 
@@ -96,7 +96,7 @@ type blockWriter struct {
 func (w *blockWriter) appendBlock(f *file, batch []record) (n int, err error) {
 	if w.encoder == nil {
 		w.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
-			zstd.WithWindowSize(blockBytes), zstd.WithLowerEncoderMem(true))
+			zstd.WithWindowSize(maxBlockBytes), zstd.WithLowerEncoderMem(true))
 		if err != nil {
 			return 0, err
 		}
@@ -124,10 +124,10 @@ func (w *blockWriter) appendBlock(f *file, batch []record) (n int, err error) {
 // writeAt writes b at an offset of a file, and advances the offset if it succeeds. It opens the file each time, so
 // that an operator can delete the directory of a running node.
 func writeAt(path string, b []byte, offset *int64) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
 	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if errors.Is(err, fs.ErrNotExist) && os.Mkdir(filepath.Dir(path), 0o700) == nil {
+		return writeAt(path, b, offset)
+	}
 	if err != nil {
 		return err
 	}

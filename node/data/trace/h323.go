@@ -41,42 +41,12 @@ func (m *Message) decodeH323() (summary, text string) {
 	return summary, text
 }
 
-// q931Header is the length of the protocol discriminator, call reference and message type (H.225.0 section 7.2.1).
-const q931Header = 5
-
-// maskedH323 returns the packet of an H.323 message without its secrets. Each DTMF digit becomes "*", because the digits
-// may be a PIN. The message is encoded again, which drops H.235 tokens, keys and all other fields that package pdu does
-// not know. If that fails, only the first bytes remain, which give the type of the message.
+// maskedH323 returns the packet of an H.323 message without its secrets.
 func (m *Message) maskedH323() []byte {
-	payload := m.payload()
 	if m.Transport == H245 {
-		if control, err := pdu.DecodeControl(payload); err == nil {
-			if masked, err := maskControl(&control); err == nil {
-				return pdu.Packet(masked)
-			}
-		}
-		return pdu.Packet(payload[:min(len(payload), 1)])
+		return pdu.Packet(pdu.MaskControl(m.payload()))
 	}
-	if message, err := pdu.Decode(payload); err == nil {
-		message.Keypad = strings.Repeat("*", len(message.Keypad))
-		tunnelled := message.Control
-		message.Control = nil
-		for _, control := range tunnelled {
-			if _, err := maskControl(&control); err == nil {
-				message.Control = append(message.Control, control)
-			}
-		}
-		if masked, err := message.Encode(); err == nil {
-			return pdu.Packet(masked)
-		}
-	}
-	return pdu.Packet(payload[:min(len(payload), q931Header)])
-}
-
-// maskControl removes the digits and the undecoded content from an H.245 message, and encodes the message.
-func maskControl(c *pdu.Control) ([]byte, error) {
-	c.Digits, c.Raw = strings.Repeat("*", len(c.Digits)), c.Raw[:min(len(c.Raw), 1)]
-	return c.Encode()
+	return pdu.Packet(pdu.Mask(m.payload()))
 }
 
 // inColumns returns the messages with their addresses normalised for a ladder diagram. H.323 connections use ephemeral

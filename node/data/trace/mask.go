@@ -48,13 +48,17 @@ func (b *body) maskHeader(field []byte) {
 		blank(field)
 		return
 	}
+	switch string(field[:colon]) { // the most frequent headers, in their usual spelling
+	case "Via", "CSeq", "Call-ID", "Content-Length", "Max-Forwards", "Allow", "Supported", "User-Agent", "Server", "Session-Expires":
+		return
+	case "From", "To", "Contact":
+		maskURIs(field[colon+1:])
+		return
+	}
 	var buffer [32]byte
 	name, value := appendLower(buffer[:0], bytes.TrimSpace(field[:colon])), field[colon+1:]
 	switch string(name) {
-	case "via", "v", "call-id", "i", "cseq", "content-length", "max-forwards", "allow", "supported", "user-agent", "server",
-		"session-expires", "www-authenticate", "proxy-authenticate":
-	case "from", "to", "contact":
-		maskURIs(value)
+	case "call-id", "i", "www-authenticate", "proxy-authenticate":
 	case "content-type", "c":
 		b.isup = !b.mayHaveKeys && hasPrefix(bytes.TrimSpace(value), "application/isup")
 	case "authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info":
@@ -107,12 +111,15 @@ func maskURIs(text []byte) {
 		if at < 0 {
 			return
 		}
-		name := bytes.TrimSpace(text[:at])
+		name := text[:at]
+		if text = text[at+1:]; bytes.HasSuffix(name, []byte(";tag")) { // by far the most frequent parameter
+			continue
+		}
+		name = bytes.TrimSpace(name)
 		start := len(name)
 		for start > 0 && name[start-1]|0x20 >= 'a' && name[start-1]|0x20 <= 'z' {
 			start--
 		}
-		text = text[at+1:]
 		var buffer [32]byte
 		switch string(appendLower(buffer[:0], name[start:])) {
 		case "reg", "postd", "pin", "password", "pwd", "secret", "token", "prid", "authorization", "response", "rspauth":

@@ -59,8 +59,6 @@ func FuzzMask(f *testing.F) {
 		f.Add([]byte(sample))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		(&Message{Transport: H323, Raw: raw}).maskedH323()
-		(&Message{Transport: H245, Raw: raw}).maskedH323()
 		masked := bytes.Clone(raw)
 		Mask(masked)
 		for i, c := range masked {

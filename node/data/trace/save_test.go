@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -243,6 +244,13 @@ func TestOnlyCallsAreSaved(t *testing.T) {
 	}
 }
 
+// cpuTime returns the CPU time of the process, which depends less on other processes than the elapsed time does.
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
 // BenchmarkCall measures one answered call at 100 calls per second. Its setup, answer and end are in different blocks.
 func BenchmarkCall(b *testing.B) {
 	var calls [3000][]Message
@@ -253,6 +261,7 @@ func BenchmarkCall(b *testing.B) {
 		b.Run(place.name, func(b *testing.B) {
 			s := New(Config{Dir: place.dir})
 			b.ReportAllocs()
+			start := cpuTime()
 			for n := 0; b.Loop(); n++ {
 				recordNow(s, calls[(n+2000)%len(calls)][:6]...)
 				recordNow(s, calls[(n+1000)%len(calls)][6:10]...)
@@ -261,6 +270,7 @@ func BenchmarkCall(b *testing.B) {
 					s.Save(roomy)
 				}
 			}
+			b.ReportMetric(float64((cpuTime()-start).Microseconds())/float64(b.N), "CPU-µs/call")
 			b.ReportMetric(float64(s.Size())/float64(b.N), "disk-B/call")
 		})
 	}
