@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "c69bb67fa71e"
+const Fingerprint = "4514edc49198"

@@ -37,8 +37,8 @@ func privateWorld(t *testing.T) (w *world, hidden string) {
 	}
 	send("DELETE", "/calls/"+view.CallID(w.place(1, privateNumber)), "")
 	w.place(2, privateNumber)
-	stranger, _ := core.ParseAddr("198.51.100.99:5060")
-	w.tryOwned(&calls.StartCall{Call: core.CallID{15: 3}, Source: stranger, SourceVia: "udp", Caller: "1", Callee: privateNumber, SIPCallID: privateNumber})
+	unknown, _ := core.ParseAddr("198.51.100.99:5060")
+	w.tryOwned(&calls.StartCall{Call: core.CallID{15: 3}, Source: unknown, SourceVia: "udp", Caller: "1", Callee: privateNumber, SIPCallID: privateNumber})
 	w.kept.keep("INVITE sip:"+privateNumber+"@x SIP/2.0", "x@y")
 	w.kept.keep("SIP/2.0 404 No "+privateNumber, "x@y")
 	send("PUT", "/blacklist/"+privateNumber, `{"memo": "complaint by #"}`)

@@ -257,9 +257,9 @@ func BenchmarkCall(b *testing.B) {
 	for n := range calls {
 		calls[n] = answeredCall(n)
 	}
-	for _, place := range []struct{ name, dir string }{{"memory", ""}, {"disk", b.TempDir()}} {
-		b.Run(place.name, func(b *testing.B) {
-			s := New(Config{Dir: place.dir})
+	for _, place := range []string{"memory", "disk"} {
+		b.Run(place, func(b *testing.B) {
+			s := New(Config{Dir: map[string]string{"disk": b.TempDir()}[place]})
 			b.ReportAllocs()
 			start := cpuTime()
 			for n := 0; b.Loop(); n++ {
