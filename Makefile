@@ -176,11 +176,9 @@ LARGE ?= 1000
 large: ## measure pauses, memory and snapshots with LARGE=1000 thousand accounts and ten times as many rates
 	@.ci/timed large go test -count=1 -v -timeout 40m -run TestLarge ./chaos/workload -size $(LARGE)
 
-WEED ?= weed
 .PHONY: s3
-s3: ## store recordings in SeaweedFS; WEED=PATH names its program
-	@command -v $(WEED) >/dev/null || { echo "SeaweedFS is not installed: run 'micromamba create -y -p /tmp/seaweedfs -c conda-forge seaweedfs', then 'make s3 WEED=/tmp/seaweedfs/bin/weed'" >&2; exit 1; }
-	@.ci/timed s3 env TANDEM_WEED=$(WEED) .ci/alone go test -count=1 -v -run TestStorage ./node/data/recording
+s3: ## run the tests of S3 storage against SeaweedFS, which micromamba installs from conda-forge
+	@bin=$$(.ci/conda seaweedfs=4.18); TANDEM_WEED=$$bin/weed .ci/timed s3 .ci/alone go test -p 1 -count=1 -v -run TestStorage ./node/data/bucket ./node/data/recording
 
 .PHONY: overload
 overload: build ## benchmark a dialler at 0.5, 1, 2 and 4 times CAPACITY=600 calls per second

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
@@ -68,6 +69,38 @@ func (b Bucket) Get(ctx context.Context, name string, offset, size int64) ([]byt
 	return b.do(ctx, operation{method: http.MethodGet, name: name, span: fmt.Sprintf("bytes=%d-%d", offset, offset+size-1)})
 }
 
+// Open starts to download an object of any size. The error matches fs.ErrNotExist if the object does not exist. A read
+// fails if ctx ends or the storage sends nothing for 30 seconds.
+func (b Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	stalled := time.AfterFunc(timeout, cancel)
+	defer stalled.Stop()
+	body, err := b.send(ctx, operation{method: http.MethodGet, name: name})
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	return download{body, stalled, cancel}, nil
+}
+
+// download is the body of a response, with a time limit on each read.
+type download struct {
+	body    io.ReadCloser
+	stalled *time.Timer
+	cancel  context.CancelFunc
+}
+
+func (d download) Read(p []byte) (int, error) {
+	d.stalled.Reset(timeout)
+	defer d.stalled.Stop()
+	return d.body.Read(p)
+}
+
+func (d download) Close() error {
+	defer d.cancel()
+	return d.body.Close()
+}
+
 // Delete removes an object. It succeeds if the object does not exist.
 func (b Bucket) Delete(ctx context.Context, name string) error {
 	_, err := b.do(ctx, operation{method: http.MethodDelete, name: name})
@@ -115,6 +148,16 @@ func (b Bucket) do(ctx context.Context, op operation) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	body, err := b.send(ctx, op)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(io.LimitReader(body, maxAnswer))
+}
+
+// send sends a request and returns the body of a successful response.
+func (b Bucket) send(ctx context.Context, op operation) (io.ReadCloser, error) {
 	req, err := b.request(ctx, op)
 	if err != nil {
 		return nil, err
@@ -123,17 +166,20 @@ func (b Bucket) do(ctx context.Context, op operation) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if res.StatusCode/100 == 2 {
+		return res.Body, nil
+	}
 	defer res.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	switch {
-	case op.span != "" && res.StatusCode == http.StatusRequestedRangeNotSatisfiable:
-		return nil, nil
-	case res.StatusCode/100 == 2:
-		return answer, err
+	if op.span != "" && res.StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return http.NoBody, nil
 	}
 	var problem struct{ Code string }
-	_ = xml.Unmarshal(answer, &problem) // without a code, the status must do
-	return nil, fmt.Errorf("the storage answered %s with status %d %.64q", op.method, res.StatusCode, problem.Code)
+	_ = xml.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&problem) // without a code, the status must do
+	err = fmt.Errorf("the storage answered %s with status %d %.64q", op.method, res.StatusCode, problem.Code)
+	if problem.Code == "NoSuchKey" {
+		err = fmt.Errorf("%w: %w", err, fs.ErrNotExist)
+	}
+	return nil, err
 }
 
 // request builds and signs the HTTP request of an operation.
