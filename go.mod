@@ -28,6 +28,7 @@ require (
 	github.com/miekg/dns v1.1.73 // SRV and address records of gateways
 	github.com/nats-io/nats.go v1.55.0 // CDRs to NATS JetStream
 	github.com/nyaruka/phonenumbers v1.8.1 // generates the table of number lengths and dialling prefixes; not in the program
+	github.com/parquet-go/parquet-go v0.32.1 // the files of sealed history
 	github.com/pelletier/go-toml/v2 v2.4.3 // configuration and objects files
 	github.com/pion/rtcp v1.2.16 // RTCP headers
 	github.com/pion/rtp v1.10.6 // RTP packets
@@ -42,7 +43,7 @@ require (
 	github.com/vishvananda/netlink v1.3.1 // service addresses on interfaces; routes of the RTP relay in the kernel
 	github.com/wneessen/go-mail v0.8.1 // sends mail
 	github.com/xuri/excelize/v2 v2.11.1 // price lists in workbooks
-	go.etcd.io/bbolt v1.5.0 // log, outbox, CDRs
+	go.etcd.io/bbolt v1.5.0 // log, outbox, statistics
 	go.uber.org/goleak v1.3.0 // tests
 	golang.org/x/crypto v0.58.0 // argon2id; the ACME client
 	golang.org/x/image v0.44.0 // fonts of statements
@@ -54,9 +55,10 @@ require (
 	rsc.io/qr v0.2.0 // keys for authenticator apps
 )
 
-require github.com/klauspost/compress v1.20.1
+require github.com/klauspost/compress v1.20.4
 
 require (
+	github.com/andybalholm/brotli v1.3.0 // indirect
 	github.com/aws/smithy-go v1.28.11 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
@@ -80,6 +82,9 @@ require (
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/nats-io/nkeys v0.4.16 // indirect
 	github.com/nats-io/nuid v1.0.1 // indirect
+	github.com/parquet-go/bitpack v1.0.3 // indirect
+	github.com/parquet-go/jsonlite v1.5.5 // indirect
+	github.com/pierrec/lz4/v4 v4.1.33 // indirect
 	github.com/pion/logging v0.2.4 // indirect
 	github.com/pion/randutil v0.1.0 // indirect
 	github.com/pion/transport/v4 v4.0.1 // indirect
@@ -90,6 +95,7 @@ require (
 	github.com/russross/blackfriday/v2 v2.1.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/tiendc/go-deepcopy v1.7.2 // indirect
+	github.com/twpayne/go-geom v1.6.1 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
 	github.com/xuri/efp v0.0.3-0.20260924042702-217b81952dec // indirect
 	github.com/xuri/nfp v0.0.2-0.20250530014748-2ddeb826f9a9 // indirect

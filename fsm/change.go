@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/history"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
@@ -232,7 +233,8 @@ func subjectOf(b core.Body) core.Subject {
 		return core.Subject{Kind: core.SubjectNode, ID: string(b.Node)}
 	case *members.AdmitMember:
 		return core.Subject{Kind: core.SubjectNode, ID: string(b.Node)}
-	case *RaiseFeatureLevel, *Compare, *AdvanceTime, *members.SetHome, *calls.PurgeCDRs:
+	case *RaiseFeatureLevel, *Compare, *AdvanceTime, *members.SetHome,
+		*history.PurgeCDRs, *history.EraseCustomer, *history.SealHistory, *history.AbandonSegment:
 		return core.Subject{Kind: core.SubjectCluster, ID: "cluster"}
 	}
 	return core.Subject{}

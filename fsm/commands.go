@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/history"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
@@ -104,7 +105,12 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindAdvanceSink:          empty[exports.AdvanceSink],
 	core.KindListen:               empty[access.Listen],
 	core.KindSeekSink:             empty[exports.SeekSink],
-	core.KindPurgeCDRs:            empty[calls.PurgeCDRs],
+	core.KindPurgeCDRs:            empty[history.PurgeCDRs],
+	core.KindPutSegment:           empty[history.PutSegment],
+	core.KindFinishOrder:          empty[history.FinishOrder],
+	core.KindSealHistory:          empty[history.SealHistory],
+	core.KindEraseCustomer:        empty[history.EraseCustomer],
+	core.KindAbandonSegment:       empty[history.AbandonSegment],
 	core.KindForgetDays:           empty[ledger.ForgetDays],
 	core.KindChargeExternal:       empty[calls.ChargeExternal],
 	core.KindBuyPackage:           empty[ledger.BuyPackage],

@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/history"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
@@ -244,13 +245,20 @@ func (s *State) body(cmd *core.Command) Result {
 	case *exports.AdvanceSink:
 		return calls.ResultOf(s.Exports.AdvanceSink(s.tx, cmd.Origin.Node, b))
 	case *ledger.ForgetDays:
-		o := s.Ledger.ForgetDays(s.tx, b)
-		s.Exports.SkipForgotten(s.tx)
-		return calls.ResultOf(o)
+		return calls.ResultOf(s.forgetDays(b))
+	case *history.PutSegment, *history.FinishOrder:
+		return calls.ResultOf(s.History.Apply(s.tx, b.(history.Command)))
 	case *Tick:
 		return Result{}
 	}
 	return s.setting(cmd)
+}
+
+func (s *State) forgetDays(b *ledger.ForgetDays) core.Outcome {
+	o := s.Ledger.ForgetDays(s.tx, b)
+	s.Exports.SkipForgotten(s.tx)
+	s.History.DropExpired(s.tx)
+	return o
 }
 
 // fencing applies a membership change for node n. If the change declares the node dead or removes it, fencing also
@@ -347,8 +355,8 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 		return s.Directory.DropBinding(s.tx, b)
 	case *directory.GatewayHealth:
 		return s.Directory.GatewayHealth(s.tx, b)
-	case *calls.PurgeCDRs:
-		return s.Calls.PurgeCDRs(s.tx, b)
+	case history.Command:
+		return s.History.Apply(s.tx, b)
 	case *access.Listen:
 		return core.Outcome{}
 	case *exports.SeekSink:

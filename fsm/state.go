@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/history"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ivr"
 	"tandem/fsm/ledger"
@@ -63,6 +64,7 @@ type State struct {
 	Exports      *exports.State
 	Invoices     *invoices.State
 	Access       *access.State
+	History      *history.State
 
 	env *core.Env
 	tx  *core.Tx
@@ -124,6 +126,7 @@ func blank(cfg Config) *State {
 	s.Checkout = checkout.New(env, s.Ledger, s.Invoices)
 	s.Certificates = certificates.New(env)
 	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud, s.Calls)
+	s.History = history.New(env, s.Ledger, s.Exports, s.Access)
 
 	// To avoid import cycles, the packages of the state machine call each other through interfaces. Connect those
 	// interfaces here.
@@ -131,6 +134,7 @@ func blank(cfg Config) *State {
 	s.Rates.Connect(s.Access)
 	s.Ledger.Connect(s.Calls, s.Directory, s.DIDs, s.Fraud, s.Invoices)
 	s.Directory.Connect(s.Calls, s.DIDs)
+	s.Exports.Connect(s.History)
 	s.DIDs.Connect(s.IVR)
 	s.Calls.ConnectServices(s.IVR)
 
@@ -261,6 +265,7 @@ func (s *State) reindex() {
 	s.Alarms.Reindex(s.tx)
 	s.Invoices.Reindex(s.tx)
 	s.Access.Reindex(s.tx)
+	s.History.Reindex(s.tx)
 	s.ix = indexes{keys: core.NewSchedule(strings.Compare), keysOf: map[string]*core.Schedule[string]{}}
 	s.keys.Each(func(k string, r *adminResult) { s.ix.addKey(k, r.At) })
 }

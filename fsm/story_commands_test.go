@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
 	"tandem/fsm/fraud"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
@@ -41,7 +42,7 @@ var commands = map[string]func(*story, words) core.Body{
 	"remove":  func(_ *story, w words) core.Body { return &members.RemoveMember{Node: core.NodeID(w.at(1))} },
 	"leap":    func(p *story, w words) core.Body { return &fsm.AdvanceTime{To: p.state.At().Add(w.duration("by"))} },
 	"purge": func(p *story, w words) core.Body {
-		return &calls.PurgeCDRs{From: p.state.At().Add(-w.duration("last")), To: p.state.At()}
+		return &history.PurgeCDRs{From: p.state.At().Add(-w.duration("last")), To: p.state.At()}
 	},
 	"home": func(_ *story, w words) core.Body {
 		return &members.SetHome{IP: w.at(1), Node: core.NodeID(w.text("to", ""))}

@@ -424,6 +424,7 @@ func TestTenantBenchmarkCoversAllCommands(t *testing.T) {
 		RaiseFeatureLevel HandOver SetDrain RemoveMember ForgetDays BuyPackage Registered AdmitMember Reseal Compare ClearIncidents
 		UnlockUser ChargeExternal Originate TransferCall Play InstallAlarmRules ReportSymptoms SetAlarm RaiseAlarm Deliver Redeliver
 		BackupTaken ImportNumbers ActivateNumbers AdvanceMailing AdvanceSink SeekSink AdvanceTime SetHome PurgeCDRs Listen
+		PutSegment FinishOrder SealHistory EraseCustomer AbandonSegment
 		MailVoicemail GenerateCards SetCardStatus RedeemCard ChangeVoters Ordered AdvanceInvoiceMail AssignPayment ImportDIDs
 		MailBalance`)
 	h := newHostile(t, 500)

@@ -59,7 +59,7 @@ func TestAuditTrailCannotBePushedOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.stops[2]()
-	if err := os.Remove(filepath.Join(l.files[2].Node.DataDir, datadir.DirCDRs, "audit.db")); err != nil {
+	if err := os.RemoveAll(filepath.Join(l.files[2].Node.DataDir, datadir.DirCDRs, "tail")); err != nil {
 		t.Fatal(err)
 	}
 	l.start(2)

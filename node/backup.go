@@ -69,7 +69,7 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer, keys [][]byte) (bac
 	var counts fsm.Counts
 	n.replica.View(func(s *fsm.State) { counts = s.Counts() })
 	n.archive.Fill(ctx) // after downtime, the node may still lack rows that its peers have
-	out.Lacks(n.opts.CDRs.MissingRows(counts.CDRs, counts.Transfers))
+	out.Lacks(n.opts.CDRs.MissingRows())
 	for first := uint64(1); first <= max(counts.CDRs, counts.Transfers); first += backupRows {
 		span := cdr.Span{First: first, Last: first + backupRows - 1}
 		cdrs, transfers, err := n.opts.CDRs.Range(ctx, span, span, 2*backupRows)

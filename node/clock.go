@@ -40,11 +40,12 @@ func (n *Node) leap(ctx context.Context) {
 	n.log.Info("advanced the cluster's time to the hosts' synchronised clocks", "by", behind.Round(time.Second))
 }
 
-// pausesCalls reports whether the node rejects new calls because the cluster's time or the node's own state may be wrong.
+// pausesCalls reports whether the node rejects new calls because the cluster's time or the node's own state may be wrong,
+// or because it has no room for their CDRs.
 func (n *Node) pausesCalls() (unverified bool) {
 	n.replica.View(func(s *fsm.State) {
 		m := s.Members.FindMember(n.id)
 		unverified = m != nil && m.Unverified
 	})
-	return unverified || n.cluster.AwaitsClock()
+	return unverified || n.cluster.AwaitsClock() || n.archive.Full()
 }

@@ -184,10 +184,7 @@ func New(opts Options) (*Node, error) {
 	n.stats = stats.New(opts.CDRs, n.log)
 	n.traces, n.sinks = n.newTraces(), n.newSinks()
 	n.recordings = n.newRecordings()
-	n.archive = archive.New(archive.Config{
-		Node: n.id, Witness: opts.Witness, State: n.replica, Cluster: n.cluster, CDRs: opts.CDRs, Serving: n.Serving, Propose: n.Propose, Logger: n.log,
-		Recount: n.stats.Recount,
-	})
+	n.archive = n.newArchive()
 	n.handleSources()
 	n.handleCatchUp()
 	n.handleTrace()
@@ -258,10 +255,9 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.goCritical("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
 	edge.run("rate indexes", n.replica.RunIndexes)
-	edge.every(archive.FillEvery, func(ctx context.Context) {
-		n.archive.Fill(ctx)
-		n.archive.Purge(ctx)
-	})
+	for _, job := range n.archive.Jobs() {
+		edge.every(archive.Every, job)
+	}
 	edge.run("resource usage", n.usage.Run)
 	edge.run("cdr retention", n.archive.Retain)
 	if n.opts.HTTP != nil {

@@ -52,6 +52,8 @@ type Options struct {
 	Features fsm.Features
 
 	CDRs *cdr.Store
+	// SegmentRows is the number of rows in a full segment of the history. Only tests change it from 0, the default.
+	SegmentRows uint64
 	// Recordings is the directory for the recordings of calls. If it is empty, none are stored.
 	Recordings string
 	// Outbox configures the durable queue of settlements; the node fills in Proposer, Done and Logger. A witness needs

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media/record"
 	"tandem/node/data/recording"
@@ -38,6 +39,19 @@ func (n *Node) maintainRecordings(ctx context.Context) {
 	if n.Serving() {
 		n.recordings.Maintain(ctx)
 	}
+}
+
+// deleteRecording removes a call's recording from the S3 sinks and from those of its owners that are still members.
+func (n *Node) deleteRecording(ctx context.Context, r *calls.CDR) error {
+	var nodes []core.NodeID
+	n.View(func(s *fsm.State) {
+		for _, o := range r.Owners {
+			if s.Members.FindMember(o.Node) != nil {
+				nodes = append(nodes, o.Node)
+			}
+		}
+	})
+	return n.recordings.Delete(ctx, r.Call, r.Answered, nodes)
 }
 
 // Recordings returns the node's store of recordings.

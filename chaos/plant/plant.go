@@ -30,6 +30,8 @@ const (
 	OldPrices     Bug = "old-prices"     // the activation of new rates is acknowledged but has no effect
 	MapOrder      Bug = "map-order"      // a CDR depends on the order of a map, so replicas differ
 
+	EagerTrim Bug = "eager-trim" // the tail loses the row that follows a sealed segment
+
 	FreeSilence    Bug = "free-silence"    // the time after a party's last sign of life is free without a waiver
 	EndlessWaivers Bug = "endless-waivers" // each waiver finds an unused budget
 	LostCost       Bug = "lost-cost"       // an answer that crosses our CANCEL books no cost

@@ -35,6 +35,7 @@ var (
 // for work would add a fifth to the cost.
 func TestMain(m *testing.M) {
 	runtime.GOMAXPROCS(1)
+	shareDecoder()
 	os.Exit(m.Run())
 }
 

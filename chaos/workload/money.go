@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/rates"
@@ -211,6 +212,6 @@ func (g *Generator) maintain(s *fsm.State) []core.Body {
 		home, &ledger.ForgetDays{Before: core.DayOf(s.At().Add(-24 * time.Hour))}, &fsm.Compare{}, &alarms.BackupTaken{}, &fsm.Tick{},
 		&fsm.RaiseFeatureLevel{Level: s.Level()}, &fsm.AdvanceTime{To: s.At().Add(time.Millisecond)},
 		&access.Listen{CDR: 1},
-		&calls.PurgeCDRs{From: 1, To: 2}, // selects no CDR, because the checkers need all of them
+		&history.PurgeCDRs{From: 1, To: 2}, // selects no CDR, because the checkers need all of them
 	}
 }

@@ -38,6 +38,7 @@ type Audited struct {
 	// secret or too long.
 	Withheld []uint16
 	Previous [32]byte // the [Audited.Hash] of the previous change
+	Erased   [32]byte // the hash of the whole entry before [Audited.Erase]; zero if nothing is erased
 }
 
 // Fields implements [core.Encodable].
@@ -53,12 +54,47 @@ func (a *Audited) Fields(c *wire.Codec) {
 	wire.Slice(c, &a.Withheld, core.MaxSettings, (*wire.Codec).U16)
 	x := c.Extra()
 	wire.Add(&x, 1, &a.Previous, func(c *wire.Codec, hash *[32]byte) { c.Fixed(hash[:]) })
+	wire.Add(&x, 2, &a.Erased, func(c *wire.Codec, hash *[32]byte) { c.Fixed(hash[:]) })
 	x.End()
 }
 
 // Hash returns the SHA-256 hash of a change. The hashed data includes the hash of the previous change. A single hash
 // that is stored outside the cluster can therefore verify the whole audit trail up to that change.
-func (a *Audited) Hash() [32]byte { return sha256.Sum256(core.Encode(nil, a)) }
+// An erasure does not change the hash.
+func (a *Audited) Hash() [32]byte {
+	erased := *a
+	erased.Erase()
+	return sha256.Sum256(core.Encode(nil, &erased))
+}
+
+// Erase replaces the personal data in an entry by a hash. The entry still shows which member of the staff made which
+// kind of change, and when.
+func (a *Audited) Erase() {
+	if a.Erased != [32]byte{} {
+		return
+	}
+	a.Erased = sha256.Sum256(core.Encode(nil, a))
+	a.Before, a.After, a.Withheld, a.By.Reason = nil, nil, nil, ""
+	if a.About.Kind != core.SubjectAccount {
+		a.About.ID = ErasedName
+	}
+	if a.By.Account != "" {
+		a.By.Token, a.By.Name, a.By.From = ErasedName, ErasedName, ""
+	}
+}
+
+// ErasedName replaces the names in an erased entry.
+const ErasedName = "erased"
+
+// EraseChanges erases those of the given entries that are still in the replicated state.
+func (s *State) EraseChanges(_ *core.Tx, changes []uint64) {
+	for _, seq := range changes {
+		if a := s.trail.Edit(seq); a != nil {
+			s.ix.trail -= a.Size()
+			a.Erase()
+		}
+	}
+}
 
 // Author identifies the origin of a change in the audit trail.
 type Author struct {

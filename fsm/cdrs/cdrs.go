@@ -103,10 +103,10 @@ const (
 	ModeCard     BillingMode = 3  // the caller has entered the PIN of a calling card
 	ModeExternal BillingMode = 8  // carried by another switch
 	ModeIllegal  BillingMode = 9  // an illegal call; this value is specific to Tandem
-	ModePurged   BillingMode = -2 // the placeholder of an erased CDR; see [Chain.Placeholder]
+	ModePurged   BillingMode = -2 // the placeholder of a purged CDR; see [CDR.Placeholder]
 )
 
-// CDR is the call detail record of one call or rejected attempt. It is never changed, but a purge may erase it. Times
+// CDR is the call detail record of one call or rejected attempt. Its amounts are never changed. Times
 // are in log time. Fee is in Currency, and Cost is in CostCurrency.
 type CDR struct {
 	Seq          uint64 // sequential across the cluster, without gaps
@@ -269,7 +269,6 @@ func (r *CDR) Fields(c *wire.Codec) {
 	if r.Mode == ModePurged {
 		wire.Int(c, &r.Ended)
 		wire.Int(c, &r.At)
-		c.Fixed(r.Link[:])
 		return
 	}
 	r.parties(c)

@@ -2,6 +2,7 @@ package cdrs
 
 import (
 	"fmt"
+
 	"tandem/fsm/core"
 	"tandem/fsm/table"
 )
@@ -26,24 +27,12 @@ func (c Chain) Verify(before core.Hash, rows []CDR) error {
 		if i > 0 && r.Seq != rows[i-1].Seq+1 {
 			return fmt.Errorf("CDR %d is not the next CDR after CDR %d: %w", r.Seq, rows[i-1].Seq, core.ErrChain)
 		}
-		if r.Mode == ModePurged && r.Call != c.Placeholder(&r).Call || r.Mode != ModePurged && Link(&h, before, &r) != rows[i].Link {
+		if Link(&h, before, &r) != rows[i].Link {
 			return fmt.Errorf("record %d: %w", r.Seq, core.ErrChain)
 		}
 		before = rows[i].Link
 	}
 	return nil
-}
-
-// Placeholder returns the stub that replaces the CDR r when r is purged. The stub keeps the CDR's sequence number,
-// times and hash chain value, so the sequence has no gap and the next CDR can still be verified. The stub's own chain
-// value cannot be verified without the erased fields. The stub therefore stores a keyed hash of itself in its Call
-// field, which [Chain.Verify] checks instead.
-func (c Chain) Placeholder(r *CDR) CDR {
-	out := CDR{Seq: r.Seq, Mode: ModePurged, Ended: r.Ended, At: r.At, Link: r.Link}
-	h := table.NewHasher(c.Key)
-	out.Fields(h.Begin(byte(core.RecordDay)))
-	out.Call = core.CallID(h.Sum().Hash())
-	return out
 }
 
 // Link computes a CDR's hash in the hash chain, from its fields and the previous hash. It sets and returns r.Link.
@@ -52,13 +41,4 @@ func Link(h *table.Hasher, before core.Hash, r *CDR) core.Hash {
 	r.Fields(h.Begin(byte(core.RecordDay)))
 	r.Link = h.Sum().Hash()
 	return r.Link
-}
-
-// SelectedBy reports whether the purge erases the CDR r. A purge never erases the CDR of a call that was answered or
-// that changed a balance.
-func (r *CDR) SelectedBy(p *core.Purge) bool {
-	money := r.Answered != 0 || r.Unsold != 0 || r.Fee != 0 || r.Cost != 0 || r.ChargeSeq != 0 || r.CostSeq != 0 || r.Amends != 0
-	return !money && (r.Mode == ModeIllegal || r.Mode == ModeNone && p.Unanswered) &&
-		r.Seq <= p.Last && r.Ended >= p.From && r.Ended < p.To &&
-		(p.Source == core.Prefix{} || p.Source.Contains(r.Source))
 }

@@ -114,6 +114,11 @@ const (
 	KindImportDIDs
 	KindMailBalance
 	KindAbandonRoute
+	KindPutSegment
+	KindFinishOrder
+	KindSealHistory
+	KindEraseCustomer
+	KindAbandonSegment
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -199,6 +204,11 @@ var commands = [...]struct {
 	KindAdvanceTime:          {"AdvanceTime", true, 1},
 	KindSetHome:              {"SetHome", true, 1},
 	KindPurgeCDRs:            {"PurgeCDRs", true, 1},
+	KindPutSegment:           {"PutSegment", false, 1},
+	KindFinishOrder:          {"FinishOrder", false, 1},
+	KindSealHistory:          {"SealHistory", true, 1},
+	KindEraseCustomer:        {"EraseCustomer", true, 1},
+	KindAbandonSegment:       {"AbandonSegment", true, 1},
 	KindAdvanceMailing:       {"AdvanceMailing", false, 1},
 	KindIssueInvoice:         {"IssueInvoice", true, 1},
 	KindCreditInvoice:        {"CreditInvoice", true, 1},

@@ -25,10 +25,9 @@ type Header struct {
 	Calls    uint64        // total number of calls ever started
 	Leap     time.Duration // how far an operator last advanced log time
 	LeapTo   Time          // log time immediately after an operator last advanced it
-	// Purges lists the requests to erase CDRs, oldest first. A request is dropped once the days that it covers have
-	// passed the retention period. The slice is never modified in place.
-	Purges []Purge
-	Voters Voters
+	// LastErasedCall is when the last call ended whose customer has been erased.
+	LastErasedCall Time
+	Voters         Voters
 
 	ReplacedBindings uint64 // number of SIP registrations that were replaced
 }
@@ -57,7 +56,7 @@ func (h *Header) Fields(c *wire.Codec) {
 	wire.Add(&x, 3, &h.Calls, (*wire.Codec).Uint)
 	wire.Add(&x, 10, &h.Leap, wire.Int)
 	wire.Add(&x, 11, &h.LeapTo, wire.Int)
-	wire.AddSlice(&x, 12, &h.Purges, MaxPurges, WireEach[Purge])
+	wire.Add(&x, 12, &h.LastErasedCall, wire.Int)
 	wire.Add(&x, 30, &h.ReplacedBindings, (*wire.Codec).Uint)
 	wire.AddSlice(&x, 230, &h.Voters.Names, MaxMembers, WireNode)
 	wire.Add(&x, 231, &h.Voters.Version, (*wire.Codec).Uint)
@@ -79,29 +78,5 @@ type Removal struct {
 func (r *Removal) Fields(c *wire.Codec) {
 	WireNode(c, &r.Node)
 	wire.Int(c, &r.At)
-	c.Extra().End()
-}
-
-// MaxPurges is the maximum number of CDR erasure requests ([Purge]) that the state keeps.
-const MaxPurges = 1000
-
-// Purge tells all nodes to erase selected CDRs of calls that were not charged. The Purge is kept in the replicated
-// state, so that a node that was down erases the CDRs when it returns.
-type Purge struct {
-	From, To   Time   // selects calls that ended at or after From and before To
-	Source     Prefix // selects calls from this network; zero: from anywhere
-	Unanswered bool   // all unanswered calls are selected, not only illegal calls
-	Last       uint64 // sequence number of the last CDR that existed when the purge was ordered
-	At         Time   // when the purge was ordered
-}
-
-// Fields implements [Encodable].
-func (p *Purge) Fields(c *wire.Codec) {
-	wire.Int(c, &p.From)
-	wire.Int(c, &p.To)
-	p.Source.Fields(c)
-	c.Bool(&p.Unanswered)
-	c.Uint(&p.Last)
-	wire.Int(c, &p.At)
 	c.Extra().End()
 }

@@ -19,7 +19,7 @@ var registry = sortedParameters()
 
 func sortedParameters() []Parameter {
 	all := slices.Concat(
-		billingParameters(), callParameters(), routingParameters(), sipParameters(),
+		billingParameters(), historyParameters(), callParameters(), routingParameters(), sipParameters(),
 		securityParameters(), blacklistParameters(), clusterParameters(),
 		recordingParameters(), traceParameters(), stirParameters(), callerParameters(),
 	)
@@ -120,12 +120,6 @@ func billingParameters() []Parameter {
 			Label: "System time zone", Example: "Europe/Berlin", Level: schema.Basic,
 			About: "The time zone for daily limits. Calendars and statements also use it unless they have their own time zone",
 			field: func(p *Params) any { return &p.Zone },
-		},
-		Parameter{
-			Name: "CDR_DAYS_KEPT", Kind: ParameterCount, Unit: "days", Min: 1, Max: 10_000, Default: "400",
-			Label: "CDR retention", Level: schema.Basic,
-			About: "Delete CDRs after this many days",
-			field: func(p *Params) any { return &p.CDRDays },
 		},
 		Parameter{
 			Name: "INVOICE_DAYS_KEPT", Kind: ParameterCount, Unit: "days", Min: 90, Max: 36_500, Default: "4020",

@@ -32,6 +32,10 @@ type Params struct {
 	LowBalances       uint32 // SERVER_ALARM_CUSTOMER_BALANCE_MAX_SIZE
 	Zone              Zone
 	CDRDays           uint32
+	UnansweredDays    uint32
+	WholeNumberDays   uint32
+	DigitsRemoved     uint32
+	HistoryBudget     uint32 // in MB
 	InvoiceDays       uint32
 
 	MaxCallTime       time.Duration // CALL_MAX_DURATION

@@ -96,6 +96,8 @@ const (
 	RecordFailure
 	RecordOpenLeg
 	RecordHangUp
+	RecordSegment
+	RecordHistoryOrder
 )
 
 // VersionKey identifies a version of a rate table or number table.

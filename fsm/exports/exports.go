@@ -19,6 +19,7 @@ type State struct {
 	members *members.State
 	ledger  *ledger.State
 	alarms  *alarms.State
+	history History
 
 	sinks           table.Table[string, Sink]
 	reportSchedules table.Table[string, ReportSchedule]
@@ -29,7 +30,7 @@ type State struct {
 func New(env *core.Env, members *members.State, ledger *ledger.State, alarms *alarms.State) *State {
 	s := &State{env: env, members: members, ledger: ledger, alarms: alarms}
 	s.sinks = core.AddStore(env, core.RecordSink, SinkEntity, core.StoreRules[Sink]{
-		Limit: maxSinks, ValidID: validSinkName, Admit: s.admitSink,
+		Limit: maxSinks, ValidID: validSinkName, Admit: s.admitSink, Release: s.releaseSink,
 	})
 	s.reportSchedules = core.AddStore(env, core.RecordReportSchedule, ReportScheduleEntity, core.StoreRules[ReportSchedule]{
 		Limit: maxReportSchedules, ValidID: core.ValidName, Admit: s.admitReportSchedule,

@@ -12,7 +12,7 @@ import (
 	"tandem/fsm/table"
 )
 
-// The sink types. All except SinkEvents, SinkAudit, SinkHEP and SinkS3 receive CDRs.
+// The sink types. [Sink.TakesCDRs] says which of them receive CDRs.
 const (
 	SinkFile       = "file"
 	SinkPostgres   = "postgres"
@@ -21,6 +21,7 @@ const (
 	SinkRADIUS     = "radius"
 	SinkNATS       = "nats"
 	SinkOTLP       = "otlp"
+	SinkHistory    = "history"
 	SinkEvents     = "events"
 	SinkAudit      = "audit"
 	SinkHEP        = "hep"
@@ -84,6 +85,7 @@ var sinkTypes = map[string]struct{ schemes, needs, allows string }{
 	SinkRADIUS:     {"udp", "url password", "node backfill accounts answered"},
 	SinkNATS:       {"nats tls", "url", "username password node subject backfill accounts answered"},
 	SinkOTLP:       {"https http", "url", "username password node backfill accounts slow"},
+	SinkHistory:    {"https http", "url username password", "region"},
 	SinkEvents:     {"https http", "url", "password node accounts topics"},
 	SinkAudit:      {"https http", "url", "password node backfill"},
 	SinkHEP:        {"udp tcp tls", "url", "password"},
@@ -104,7 +106,7 @@ func usersOfSettings() map[string]string {
 }
 
 var (
-	sinkType     = schema.OneOf(SinkFile, SinkPostgres, SinkClickHouse, SinkWebhook, SinkRADIUS, SinkNATS, SinkOTLP, SinkEvents, SinkHEP, SinkAudit, SinkS3)
+	sinkType     = schema.OneOf(SinkFile, SinkPostgres, SinkClickHouse, SinkWebhook, SinkRADIUS, SinkNATS, SinkOTLP, SinkEvents, SinkHEP, SinkAudit, SinkS3, SinkHistory)
 	sinkFormat   = schema.OneOf("csv", "jsonl", "pipe")
 	sinkTable    = schema.Text(maxSinkTable).Checked(validTable)
 	sinkAccounts = schema.List(core.AccountRef, maxSinkAccounts)
@@ -118,9 +120,9 @@ func (k *Sink) Subject() core.Subject { return core.Subject{Kind: core.SubjectSi
 func (k *Sink) Describe(d *schema.Description) {
 	d.Group("target system")
 	schema.Add(d, 1, "type", &k.Type, sinkType,
-		"The kind of target system. Most types receive CDRs, but five receive other data: \"events\" (events, by "+
-			"webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages) and \"s3\" "+
-			"(recordings)").
+		"The kind of target system. Most types receive CDRs, but these receive other data: \"events\" (events, by "+
+			"webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages), \"s3\" "+
+			"(recordings) and \"history\" (the sealed history as Parquet files)").
 		Label("Target type").Required()
 	schema.Add(d, 2, "url", &k.URL, core.LongText,
 		"The address of the target system, without a password").
@@ -188,14 +190,20 @@ func (k *Sink) Sealed() (owner string, secret *string) {
 
 // TakesCDRs reports whether the sink receives CDRs, in which case its cursor is a CDR sequence number.
 func (k *Sink) TakesCDRs() bool {
-	return k.Type != SinkEvents && k.Type != SinkAudit && k.Type != SinkHEP && k.Type != SinkS3
+	return k.Type != SinkEvents && k.Type != SinkAudit && k.Type != SinkHEP && !k.HoldsFiles()
 }
 
-func (s *State) admitSink(_ *core.Tx, k, old *Sink) core.Outcome {
+// HoldsFiles reports whether the sink is a bucket that the nodes also read from. Such a sink has no cursor.
+func (k *Sink) HoldsFiles() bool { return k.Type == SinkS3 || k.Type == SinkHistory }
+
+func (s *State) admitSink(tx *core.Tx, k, old *Sink) core.Outcome {
 	if old != nil && old.Type != k.Type {
 		return core.Invalidf("type", "the type of a %s sink cannot be changed: create another sink", old.Type)
 	}
 	if r := k.checkType(); r.Code != core.OK {
+		return r
+	}
+	if r := s.admitHistorySink(tx, k, old); r.Code != core.OK {
 		return r
 	}
 	if m := s.members.FindMember(core.NodeID(k.Node)); k.Node != "" && (old == nil || old.Node != k.Node) && (m == nil || m.Witness) {

@@ -2,9 +2,8 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -41,7 +40,7 @@ type searchCDRs struct {
 }
 
 func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
-	before, day, err := in.row()
+	before, err := in.sequence()
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +54,7 @@ func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], e
 	s.cfg.State.View(func(st *fsm.State) { index, counts, serials = st.Index(), st.Counts(), st.Serials() })
 	_, confined := portalOf(requesterFrom(ctx)) // a customer must not discover tech prefixes by trying searches
 	q.CallerSide, q.From = confined || confinedTo(ctx) != "", max(q.From, s.visibleSince(ctx, in.Account))
-	q.Before, q.Day, q.Limit = before, day, in.Limit
+	q.Before, q.Limit = before, in.Limit
 	found, err := s.cfg.CDRs.Search(ctx, q)
 	if err != nil {
 		return nil, s.unavailable(err)
@@ -64,31 +63,10 @@ func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], e
 	for i := range found.CDRs {
 		items = append(items, s.cdrWithProfit(&found.CDRs[i], serials))
 	}
-	out := listed(ctx, items, rowKey(&found), index)
+	out := listed(ctx, items, sequenceKey(found.Next), index)
 	gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
 	out.Body.Partial = found.Partial || len(gaps) > 0
 	return out, nil
-}
-
-// row parses the page cursor. It returns the two parts of the cursor: a row's sequence number and the day under which
-// that row is stored.
-func (p *Paging) row() (before uint64, day string, err error) {
-	text, err := p.after()
-	if err != nil || text == "" {
-		return 0, "", err
-	}
-	number, day, _ := strings.Cut(text, "/")
-	if before, err = strconv.ParseUint(number, 10, 64); err != nil {
-		return 0, "", problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
-	return before, day, nil
-}
-
-func rowKey(found *cdr.Page) string {
-	if found.Next == 0 {
-		return ""
-	}
-	return sequenceKey(found.Next) + "/" + found.Day
 }
 
 // chargeExternal charges for a call that another switch carried. The call's reference serves as the idempotency key.
@@ -131,13 +109,16 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 	}
 	r, ok, err := s.cfg.CDRs.Get(ctx, seq)
 	switch {
+	case errors.Is(err, cdr.ErrLost):
+		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d is lost: all copies of its file were damaged", number)
 	case err != nil:
 		return r, serials, s.unavailable(err)
 	case !ok && seq < s.cfg.CDRs.Horizon().CDR:
 		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d has expired and was deleted", number).
 			WithHint("the parameter CDR_DAYS_KEPT sets how long CDRs are kept: tandem param get CDR_DAYS_KEPT")
 	case r.Mode == cdrs.ModePurged:
-		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d has been purged", number).WithHint("search the audit trail to see who purged the CDR")
+		return r, serials, problem.New(http.StatusGone, client.CodeExpired, "CDR %d has been purged", number).WithHint(
+			"the audit trail shows purges; unanswered calls can also have a shorter retention period")
 	case !ok:
 		return r, serials, problem.NotFound("CDR %d", number).WithHint("tandem cdr search")
 	}

@@ -123,7 +123,7 @@ func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *call
 			}
 		})
 		records += len(page.CDRs)
-		q.Before, q.Day = page.Next, page.Day
+		q.Before = page.Next
 		if page.Next == 0 {
 			return records, view.Time(q.From), nil
 		}

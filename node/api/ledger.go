@@ -14,6 +14,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/cdr"
 )
 
 func (s *server) addLedger(api huma.API) {
@@ -47,7 +48,7 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 		return nil, problem.NotFound("account %q", in.ID).WithHint("tandem account list")
 	}
 	rows, next, err := s.cfg.CDRs.Ledger(ctx, name, before, in.Limit)
-	if err != nil {
+	if err != nil && !cdr.Incomplete(err) {
 		return nil, s.unavailable(err)
 	}
 	items := make([]client.Transfer, 0, len(rows))
@@ -61,7 +62,7 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 	}
 	out := listed(ctx, items, sequenceKey(next), index)
 	_, gaps := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
-	out.Body.Partial = len(gaps) > 0
+	out.Body.Partial = err != nil || len(gaps) > 0
 	return out, nil
 }
 

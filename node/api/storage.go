@@ -20,16 +20,12 @@ func (s *server) addStorage(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("cdrs", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	openapi.Register(api, op(http.MethodGet, "/cdrs/days", "list-cdr-days", "List the days of CDRs with their sizes on this node"), s.storedDays)
+	openapi.Register(api, op(http.MethodGet, "/cdrs/days", "list-cdr-days", "List the days of CDRs with their sizes"), s.storedDays)
 	openapi.Register(api, op(http.MethodPost, "/cdrs/purge", "purge-cdrs", "Erase the CDRs of illegal calls on all nodes, for example after a flood", client.RoleAdmin), s.purge)
 }
 
 func (s *server) storedDays(ctx context.Context, _ *Reading) (out *page[client.StoredDay], _ error) {
-	files, err := s.cfg.CDRs.Files()
-	if err != nil {
-		return nil, s.unavailable(err)
-	}
-	s.cfg.State.View(func(st *fsm.State) { out = listed(ctx, view.StoredDays(st, files), "", st.Index()) })
+	s.cfg.State.View(func(st *fsm.State) { out = listed(ctx, view.StoredDays(st), "", st.Index()) })
 	return out, nil
 }
 
@@ -46,17 +42,16 @@ func (s *server) purge(ctx context.Context, in *purgeCDRs) (*object[client.Done]
 	if !in.Body.DryRun {
 		return s.commitAndConfirm(ctx, in.Key, b)
 	}
-	var p core.Purge
 	var o core.Outcome
 	var r fsm.Result
 	s.cfg.State.View(func(st *fsm.State) {
-		p, o = st.Calls.PurgeOf(b)
+		o = b.Check(st.At())
 		r.Index, r.At = st.Index(), st.At()
 	})
 	if o.Code != core.OK {
 		return nil, problem.FromResult(calls.ResultOf(o))
 	}
-	if r.Count, err = s.cfg.CDRs.Purgeable(ctx, &p); err != nil {
+	if r.Count, err = s.cfg.CDRs.Purgeable(ctx, b); err != nil {
 		return nil, s.unavailable(err)
 	}
 	return confirmation(r, nil)

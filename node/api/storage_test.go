@@ -8,6 +8,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/client"
 )
 
@@ -38,7 +39,7 @@ func TestPurgeCDRs(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.View(func(s *fsm.State) {
-		if purges := s.Calls.Purges(); len(purges) != 1 || purges[0].Last != 3 {
+		if purges := s.History.Orders(); len(purges) != 1 || purges[0].Last[history.CDRs] != 3 {
 			t.Errorf("purges: %+v", purges)
 		}
 	})

@@ -7,7 +7,7 @@ type StoredDay struct {
 	Day       string `json:"day" example:"2026-11-21"`
 	CDRs      uint64 `json:"cdrs" doc:"CDRs written on this day, including purged CDRs"`
 	Transfers uint64 `json:"transfers" doc:"Ledger transfers written on this day"`
-	Bytes     uint64 `json:"bytes" doc:"Size of the day's file on the node that answers"`
+	Bytes     uint64 `json:"bytes" doc:"Size of the day's sealed files"`
 }
 
 // Purge selects CDRs to erase. CDRs of answered calls and CDRs with a charge or cost are never erased.

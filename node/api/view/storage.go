@@ -1,28 +1,25 @@
 package view
 
 import (
+	"slices"
 	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/core"
-	"tandem/fsm/ledger"
 	"tandem/node/client"
-	"tandem/node/data/cdr"
 )
 
-// StoredDays converts the list of a node's daily CDR files to its API representation. It adds the number of CDRs and
-// ledger transfers that the cluster wrote on each day.
-func StoredDays(st *fsm.State, files []cdr.DayFile) (out []client.StoredDay) {
-	written := map[int32]ledger.Day{}
-	for _, d := range st.Ledger.Days() {
-		written[d.Day] = d
+// StoredDays lists the retained days, newest first, with their numbers of rows and the size of their sealed files.
+func StoredDays(st *fsm.State) (out []client.StoredDay) {
+	bytes := map[int32]uint64{}
+	for _, g := range st.History.Catalogue().All() {
+		bytes[core.DayOf(g.Booked)] += uint64(g.Bytes)
 	}
 	count := func(first, last uint64) uint64 { return last + 1 - max(first, 1) }
-	for _, f := range files {
-		start, _ := time.Parse("20060102", f.Day) // an unrecognised file is listed under the zero date
-		d := written[core.DayOf(core.Time(start.UnixMicro()))]
+	for _, d := range slices.Backward(st.Ledger.Days()) {
 		out = append(out, client.StoredDay{
-			Day: start.Format(time.DateOnly), CDRs: count(d.First, d.Last), Transfers: count(d.FirstTransfer, d.LastTransfer), Bytes: uint64(f.Bytes),
+			Day:  time.Unix(int64(d.Day)*core.SecondsPerDay, 0).UTC().Format(time.DateOnly),
+			CDRs: count(d.First, d.Last), Transfers: count(d.FirstTransfer, d.LastTransfer), Bytes: bytes[d.Day],
 		})
 	}
 	return out

@@ -1,48 +1,194 @@
-// Package archive keeps a node's CDR store complete and limits its size. It fetches missing CDRs, transfers and audit
-// trail entries from other nodes, and makes the cluster delete the days that are past their retention period (RULES.md,
-// rule 8).
+// Package archive manages the history of a cluster across its nodes. It seals rows into segments, copies and repairs
+// the files, carries out purges and erasures, uses the history bucket, and keeps each node within its disk budget
+// (RULES.md, rule 8).
 //
-// It never stores a CDR that fails verification against the hash chain. The node runs [Maintainer.Retain] and calls
-// [Maintainer.Fill] and [Maintainer.Purge] every [FillEvery].
+// It never commits a file that a second node has not checked and stored, and never deletes the last copy of a charged
+// CDR before its retention period ends. The node runs [Maintainer.Retain], and each of [Maintainer.Jobs] periodically.
 package archive
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
+	"tandem/node/notify/alarm"
 )
+
+const (
+	// Every is the pause between two runs of a job.
+	Every = 2 * time.Second
+	// SegmentRows is the default number of rows in a full segment.
+	SegmentRows = 131_072
+	// alarmGrace is how long a job may fail before an alarm opens.
+	alarmGrace = time.Minute
+)
+
+// Cluster is the part of [cluster.Cluster] that a [Maintainer] uses.
+type Cluster interface {
+	Status() cluster.Status
+	Call(ctx context.Context, node, name string, req []byte) ([]byte, error)
+	HandleAll(name string, h cluster.Handler)
+}
+
+// Traces is the store of SIP messages, which shares the disk budget.
+type Traces interface {
+	Size() int64
+	Shrink(bytes int64)
+	DropBefore(time.Time)
+}
 
 // Config holds the dependencies of a [Maintainer].
 type Config struct {
 	Node    core.NodeID
 	Witness bool
 	State   *replica.Replica
-	Cluster *cluster.Cluster
+	Cluster Cluster
 	CDRs    *cdr.Store
-	Serving func() bool // reports whether the node is recorded as up and holds its lease
-	Propose func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
-	// Recount recomputes the statistics from the CDRs that were booked at or after the given time.
-	Recount func(ctx context.Context, from core.Time) error
+	Traces  Traces
+	Alarms  *alarm.List
 	Logger  *slog.Logger
+
+	Serving func() bool // reports whether the node is recorded as up and holds its lease
+	Now     func() core.Time
+	Propose func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
+	// Recount recomputes the statistics from the rows that were booked at or after the given time.
+	Recount func(ctx context.Context, from core.Time) error
+	// DeleteRecording deletes all copies of a call's recording.
+	DeleteRecording func(context.Context, *calls.CDR) error
+	Bucket          func() *Bucket                         // returns nil if the cluster has no history bucket
+	Sources         func() []Source                        // further places that have segments; may be nil
+	DiskSpace       func() (free, total uint64, err error) // may be nil
+	SegmentRows     uint64                                 // 0 means [SegmentRows]
 }
 
-// Maintainer fills gaps in one node's CDR store and enforces the retention period.
+// Maintainer does one node's part of the work.
 type Maintainer struct {
 	Config
-	purgeFailed time.Time // used only by Purge
+	full atomic.Bool
+
+	// Each of these belongs to one job.
+	sealing  sealing
+	editing  editing
+	scrubber scrubber
+	uploader uploader
+	squeeze  squeeze
+	retryAt  map[[32]byte]time.Time // of the segments that could not be fetched
+	tracesTo core.Time              // the traces before this time have been dropped
+
+	mu       sync.Mutex // guards the field below
+	fetching map[[32]byte]chan struct{}
 }
 
 // New returns a Maintainer and registers its handlers for requests from other nodes.
 func New(cfg Config) *Maintainer {
-	k := &Maintainer{Config: cfg}
-	k.handleFill()
+	cfg.SegmentRows = cmp.Or(cfg.SegmentRows, SegmentRows)
+	k := &Maintainer{Config: cfg, fetching: map[[32]byte]chan struct{}{}}
+	k.CDRs.Fetch = k.fetch
+	k.Cluster.HandleAll(rpcRows, k.serveRows)
+	k.Cluster.HandleAll(rpcRead, k.serveRead)
+	k.Cluster.HandleAll(rpcCheck, k.serveCheck)
+	k.Cluster.HandleAll(rpcLacks, k.serveLacks)
 	k.handleChanges()
 	k.handleMissing()
 	return k
+}
+
+// Jobs returns the background work. Each job needs its own goroutine, so that an unreachable bucket or a long rewrite
+// delays nothing else.
+func (k *Maintainer) Jobs() []func(context.Context) {
+	jobs := []func(context.Context){k.Fill, k.tidy}
+	for _, job := range []func(context.Context){
+		k.leading("sealing", k.seal), k.leading("rewriting", k.edit), k.leading("uploading", k.upload),
+		k.fetchSegments, k.scrub, k.keepBudget,
+	} {
+		jobs = append(jobs, func(ctx context.Context) {
+			if k.Serving() { // otherwise the catalogue and the parameters may be out of date
+				job(ctx)
+			}
+		})
+	}
+	return jobs
+}
+
+// leading returns a job that only one node of the cluster runs. If it fails, it raises an alarm and pauses, so that
+// its retries use only a small part of a core.
+func (k *Maintainer) leading(name string, work func(context.Context) error) func(context.Context) {
+	var retry time.Time
+	return func(ctx context.Context) {
+		begun := time.Now()
+		if begun.Before(retry) {
+			return
+		}
+		var err error
+		if k.inCharge() {
+			err = work(ctx)
+		}
+		if k.report(name, err); err != nil {
+			retry = time.Now().Add(min(4*time.Since(begun), alarmGrace/2))
+		}
+	}
+}
+
+func (k *Maintainer) inCharge() bool { return !k.Witness && k.State.InCharge(k.Cluster.Status()) }
+
+// report raises or clears the alarm about a job.
+func (k *Maintainer) report(job string, err error) {
+	subject := string(k.Node) + "/" + job
+	if err == nil {
+		k.Alarms.Clear(alarm.History, subject)
+		return
+	}
+	k.Alarms.Raise(alarm.Alarm{Kind: alarm.History, Subject: subject, Text: "fails: " + err.Error(), After: alarmGrace})
+}
+
+// tidy applies the committed changes of the history to this node's files, statistics and traces.
+func (k *Maintainer) tidy(ctx context.Context) {
+	var erased core.Time
+	if k.State.View(func(s *fsm.State) { erased = s.History.LastErasedCall() }); erased > k.tracesTo {
+		k.Traces.DropBefore(erased.Std().Add(traceMargin))
+		k.tracesTo = erased
+	}
+	k.report("cleanup", cmp.Or(k.CDRs.Tidy(ctx), k.recount(ctx)))
+}
+
+// traceMargin covers the messages that follow the end of a call.
+const traceMargin = 40 * time.Second
+
+// peers returns the other nodes that are alive.
+func (k *Maintainer) peers() (names []string) {
+	for _, m := range k.Cluster.Status().Members {
+		if m.ID != string(k.Node) && m.Alive {
+			names = append(names, m.ID)
+		}
+	}
+	return names
+}
+
+func (k *Maintainer) commit(ctx context.Context, body core.Body) error {
+	r, err := k.Propose(ctx, cluster.PriorityStart, "", body)
+	if err == nil && r.Code != core.OK {
+		return fmt.Errorf("%s: %s", body.Kind(), r.Detail)
+	}
+	return err
+}
+
+func (k *Maintainer) orders() (orders []history.Order) {
+	k.State.View(func(s *fsm.State) { orders = s.History.Orders() })
+	return orders
+}
+
+func (k *Maintainer) params() (p core.Params) {
+	k.State.View(func(s *fsm.State) { p = s.Params() })
+	return p
 }

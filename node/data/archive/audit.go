@@ -8,6 +8,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/data/cdr"
 )
 
@@ -45,13 +46,10 @@ func (k *Maintainer) handleChanges() {
 }
 
 // fillChanges fetches the missing entries of the audit trail. It works from newest to oldest, because each entry holds
-// the hash that verifies the previous entry. A gap remains if no node has the missing entries. This happens after a
-// restore, because a backup contains only the most recent entries.
+// the hash that verifies the previous entry. A gap remains if no node has the missing entries.
 func (k *Maintainer) fillChanges(ctx context.Context) error {
 	for ctx.Err() == nil {
-		var last uint64
-		k.State.View(func(s *fsm.State) { last = s.Counts().Changes })
-		gaps := k.CDRs.MissingChanges(last)
+		gaps := k.tailGaps(history.Audit)
 		if len(gaps) == 0 {
 			return nil
 		}
@@ -82,17 +80,14 @@ func (k *Maintainer) fetchChanges(ctx context.Context, gap cdr.Span) []access.Au
 	if err != nil || len(next) == 0 {
 		return nil
 	}
-	for _, m := range k.Cluster.Status().Members {
-		if m.ID == string(k.Node) || !m.Alive {
-			continue
-		}
+	for _, peer := range k.peers() {
 		var found changes
-		b, err := k.Cluster.Call(ctx, m.ID, rpcChanges, core.Encode(nil, new(newest(gap.Last))))
+		b, err := k.Cluster.Call(ctx, peer, rpcChanges, core.Encode(nil, new(newest(gap.Last))))
 		if err != nil || core.Decode(b, &found) != nil || len(found) == 0 {
 			continue
 		}
 		if err := access.VerifyTrail(slices.Concat(next, found)); err != nil {
-			k.Logger.Error("a peer's audit trail does not match the hash chain", "node", m.ID, "err", err)
+			k.Logger.Error("a peer's audit trail does not match the hash chain", "node", peer, "err", err)
 			continue
 		}
 		return found

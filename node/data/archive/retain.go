@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
-	"tandem/node/data/cdr"
 )
 
 const (
@@ -45,43 +43,15 @@ func (k *Maintainer) Retain(ctx context.Context) error {
 	}
 }
 
-// expire tells the CDR store to delete the CDRs and ledger transfers that are past the cluster's retention period.
-// Without this call, a newly opened store would report the expired rows as missing.
-func (k *Maintainer) expire() {
-	var h cdr.Horizon
-	k.State.View(func(s *fsm.State) { h = Horizon(s) })
-	if err := k.CDRs.Expire(h); err != nil {
-		k.Logger.Error("deleting expired cdrs failed", "err", err)
-	}
-}
-
-// Horizon returns the sequence numbers of the oldest CDR and the oldest transfer that are still retained.
-func Horizon(s *fsm.State) cdr.Horizon {
-	if day, _ := s.Ledger.Horizon(); day == 0 {
-		return cdr.Horizon{} // no day has expired yet
-	}
-	counts := s.Counts()
-	h := cdr.Horizon{CDR: counts.CDRs + 1, Transfer: counts.Transfers + 1}
-	for _, d := range s.Ledger.Days() {
-		if d.First != 0 {
-			h.CDR = min(h.CDR, d.First)
-		}
-		if d.FirstTransfer != 0 {
-			h.Transfer = min(h.Transfer, d.FirstTransfer)
-		}
-	}
-	return h
-}
-
 // forget proposes a command that deletes the days whose retention period has ended. It does nothing unless this node is
 // the one that runs cluster-wide tasks (see [replica.Replica.InCharge]).
 func (k *Maintainer) forget(ctx context.Context) {
-	if k.Witness || !k.State.InCharge(k.Cluster.Status()) {
+	if !k.inCharge() {
 		return
 	}
 	var before, oldest int32
 	k.State.View(func(s *fsm.State) {
-		before = firstKept(s)
+		before = firstKept(s, core.DayOf(s.At()), s.Params().CDRDays)
 		if days := s.Ledger.Days(); s.Params().CDRDays > 0 && len(days) > 0 {
 			oldest = days[0].Day
 		} else {
@@ -99,16 +69,19 @@ func (k *Maintainer) forget(ctx context.Context) {
 		k.Logger.Error("alarm", "kind", "cdr", "text", fmt.Sprintf("deleting cdrs %d days after they expired, "+
 			"although another node may be missing some of them: %v", retainGrace, err))
 	}
-	r, err := k.Propose(ctx, cluster.PriorityStart, "", &ledger.ForgetDays{Before: before})
-	if err != nil || r.Code != core.OK {
-		k.Logger.Warn("recording the expiry of cdrs failed", "code", r.Code, "detail", r.Detail, "err", err)
+	if err := k.commit(ctx, &ledger.ForgetDays{Before: before}); err != nil {
+		k.Logger.Warn("recording the expiry of cdrs failed", "err", err)
 	}
 }
 
-// firstKept returns the oldest day whose CDRs must be kept. CDRs that a sink has not received yet are kept for up to
-// retainGrace extra days. That limit keeps an abandoned sink from filling the disks.
-func firstKept(s *fsm.State) int32 {
-	due := core.DayOf(s.At()) - int32(s.Params().CDRDays)
+// firstKept returns the oldest day that a retention period of the given days keeps; 0 days keep everything. CDRs that a
+// sink has not received yet are kept for up to retainGrace extra days. That limit keeps an abandoned sink from filling
+// the disks.
+func firstKept(s *fsm.State, today int32, days uint32) int32 {
+	if days == 0 {
+		return 0
+	}
+	due := today - int32(days)
 	return max(min(due, s.Exports.OldestUndeliveredDay()), due-retainGrace)
 }
 
@@ -121,8 +94,7 @@ func (k *Maintainer) incomplete(ctx context.Context) (bool, error) {
 	if err := k.CDRs.SyncAll(ctx); err != nil {
 		return false, err
 	}
-	_, missing := k.gap()
-	return missing, nil
+	return k.CDRs.MissingRows() > 0, nil
 }
 
 // complete returns nil if every node confirms that its CDR store has no gaps.

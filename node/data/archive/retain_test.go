@@ -18,7 +18,7 @@ func TestRetentionWaitsForSinks(t *testing.T) {
 		if r := s.Apply(s.Index()+1, fsm.Entry{At: at, Commands: []core.Command{{Body: body}}}).Results[0]; r.Code != core.OK {
 			t.Fatal(r.Detail)
 		}
-		return firstKept(s)
+		return firstKept(s, int32(day), s.Params().CDRDays)
 	}
 	on(100, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	on(100, &fsm.Put{Record: &exports.Sink{ID: "s", Type: exports.SinkFile, Node: "n1"}})

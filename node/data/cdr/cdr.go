@@ -1,5 +1,6 @@
-// Package cdr stores the rows that the state machine produces, call detail records (CDRs) and ledger transfers, in one
-// bbolt file per UTC day. It stores the audit trail in the same way, but in a single file.
+// Package cdr stores one node's copy of the history: the CDRs, ledger transfers and audit entries that the state machine
+// produces. Recent rows are in an append-only tail. Older rows are sealed in segments, which are Parquet files that the
+// replicated catalogue lists with their hashes. [Store.Scan] reads both.
 //
 // The rows are derived from the log and have consecutive sequence numbers, so the store can write them asynchronously.
 // Apply queues the rows, and the store writes and fsyncs them in groups. When the log is replayed, duplicates are
@@ -7,27 +8,30 @@
 // which can be filled from any other node. A snapshot at an index may be persisted only after [Store.Sync] has returned
 // for that index, because the log below the index is then compacted (RULES.md, rule 8).
 //
-// The package never makes decisions about money and never changes a row, except that [Store.Purge] replaces CDRs with
-// placeholders.
+// The package never talks to other nodes, and never decides what is sealed or removed; package archive does. A damaged
+// file is never an error of the store: its rows become a gap.
 package cdr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sort"
-	"strings"
+	"runtime"
+	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
-	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 )
 
@@ -52,8 +56,26 @@ var ErrClosed = errors.New("cdr store closed")
 
 // Store is the CDR store of one node.
 type Store struct {
-	dir string
-	log *slog.Logger
+	// Fetch, if not nil, installs a segment that a reader needs and this node lacks. Set it before the store is used.
+	Fetch func(context.Context, *history.Segment) error
+
+	dir   string
+	log   *slog.Logger
+	lock  *os.File
+	cores chan struct{} // a semaphore for the scans that are decompressing
+
+	cdrs      *stream[calls.CDR]
+	transfers *stream[ledger.Transfer]
+	changes   *stream[access.Audited]
+	sealers   [history.Streams]sealer
+	tails     [history.Streams]*tail
+
+	catalogue atomic.Pointer[history.Catalogue]
+	newest    [history.Streams]atomic.Uint64
+	listed    *history.Catalogue // the segments that Open has found
+	files     files
+	counted   *inventory // guarded by files.mu
+	tidied    *inventory // used only by Tidy
 
 	wake  chan struct{} // capacity 1; signals that rows are pending
 	flush chan struct{} // capacity 1; asks the writer to write without further delay
@@ -65,9 +87,7 @@ type Store struct {
 	queued  uint64     // last log index passed to Append
 	synced  uint64     // all rows up to this log index are on disk
 	err     error      // why the writer stopped
-
-	days  *days
-	audit *auditTrail
+	damage  Damage
 }
 
 // batch holds the rows that are written to disk together.
@@ -80,26 +100,61 @@ type batch struct {
 
 func (b *batch) rows() int { return len(b.cdrs) + len(b.transfers) + len(b.changes) }
 
-// Open opens the store in dir, creating the directory if necessary.
+// held returns the sequence numbers of the batch's rows of one stream.
+func (b *batch) held(stream history.Stream) (s spans) {
+	switch stream {
+	case history.CDRs:
+		s.addEach(len(b.cdrs), func(i int) uint64 { return b.cdrs[i].Seq })
+	case history.Transfers:
+		s.addEach(len(b.transfers), func(i int) uint64 { return b.transfers[i].Seq })
+	default:
+		s.addEach(len(b.changes), func(i int) uint64 { return b.changes[i].Seq })
+	}
+	return s
+}
+
+// scanShare is the number of cores for each scan that may decompress rows at the same time.
+const scanShare = 4
+
+// Open opens the store in dir, creating the directory if necessary. It reads the tail, but no segment. It fails if
+// another process uses the store.
 func Open(dir string, log *slog.Logger) (*Store, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, dirTail), 0o750); err != nil {
 		return nil, fmt.Errorf("create %s: %w", dir, err)
 	}
 	s := &Store{dir: dir, log: log, wake: make(chan struct{}, 1), flush: make(chan struct{}, 1)}
 	s.free = sync.NewCond(&s.mu)
-	days, err := openDays(dir)
-	if err != nil {
+	s.cores = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/scanShare))
+	s.addStreams()
+	var err error
+	if s.lock, err = os.Open(dir); err != nil {
 		return nil, err
 	}
-	s.days = days
-	if s.audit, err = openAuditTrail(filepath.Join(dir, auditFile)); err != nil {
-		return nil, errors.Join(err, days.close())
+	if err := s.load(); err != nil {
+		return nil, errors.Join(err, s.lock.Close())
 	}
 	return s, nil
 }
+
+func (s *Store) load() error {
+	if err := syscall.Flock(int(s.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return fmt.Errorf("%s is in use by another process: %w", s.dir, err)
+	}
+	c, err := s.listFiles()
+	s.listed = c
+	s.catalogue.Store(c)
+	for stream := history.CDRs; stream < history.Streams && err == nil; stream++ {
+		s.tails[stream], err = openTail(filepath.Join(s.dir, dirTail), stream.String(), s.reportDamage)
+	}
+	return errors.Join(err, os.RemoveAll(filepath.Join(s.dir, dirPartial)))
+}
+
+// Dir returns the directory of the store. Keep data that is derived from the rows in this directory, so that it is
+// deleted when the store's contents are replaced.
+func (s *Store) Dir() string { return s.dir }
 
 // Run writes queued records to disk until ctx ends. It then writes the remaining records and closes the files. If the
 // disk is full, it retries until there is space; meanwhile the records are safe in the Raft log. Any other write error
@@ -194,7 +249,7 @@ func (s *Store) writePending() error {
 	b := s.pending
 	s.pending, s.writing = b.successor(), b
 	s.mu.Unlock()
-	if err := errors.Join(s.days.write(&b), s.audit.write(b.changes)); err != nil {
+	if err := errors.Join(s.Fill(b.cdrs, b.transfers), s.FillChanges(b.changes)); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.pending.cdrs, s.pending.transfers = append(b.cdrs, s.pending.cdrs...), append(b.transfers, s.pending.transfers...)
@@ -229,41 +284,17 @@ func (s *Store) finish(err error) error {
 	}
 	s.free.Broadcast()
 	s.mu.Unlock()
-	return errors.Join(err, s.days.close(), s.audit.db.Close())
+	return errors.Join(err, syscall.Flock(int(s.lock.Fd()), syscall.LOCK_UN), s.lock.Close())
 }
 
 // Fill stores rows that another node sent to fill a gap. Rows that are not in a gap are ignored.
 func (s *Store) Fill(cdrs []calls.CDR, transfers []ledger.Transfer) error {
-	return s.days.write(&batch{cdrs: cdrs, transfers: transfers})
+	return errors.Join(s.cdrs.write(cdrs), s.transfers.write(transfers))
 }
 
-// Missing returns the gaps up to lastCDR and lastTransfer, the newest sequence numbers that the state machine has
-// assigned. Rows that are queued for writing do not count as missing.
-func (s *Store) Missing(lastCDR, lastTransfer uint64) (cdrs, transfers []Span) {
-	s.mu.Lock()
-	writing, pending := s.writing, s.pending
-	s.mu.Unlock()
-	return s.days.missing(lastCDR, lastTransfer, &writing, &pending)
-}
-
-// MissingRows returns the number of CDRs and transfers in the gaps that [Store.Missing] reports.
-func (s *Store) MissingRows(lastCDR, lastTransfer uint64) (rows uint64) {
-	cdrs, transfers := s.Missing(lastCDR, lastTransfer)
-	for _, span := range append(cdrs, transfers...) {
-		rows += span.Len()
-	}
-	return rows
-}
-
-// Span is an inclusive range of sequence numbers.
-type Span struct{ First, Last uint64 }
-
-// Len returns the number of sequence numbers in the span.
-func (s Span) Len() uint64 { return s.Last - s.First + 1 }
-
-// meets reports whether two ranges of sequence numbers overlap. A range whose Last is 0 is empty.
-func (s Span) meets(r Span) bool {
-	return s.Last > 0 && r.Last > 0 && s.First <= r.Last && r.First <= s.Last
+// FillChanges is like [Store.Fill] for entries of the audit trail, in any order.
+func (s *Store) FillChanges(changes []access.Audited) error {
+	return s.changes.write(slices.SortedFunc(slices.Values(changes), func(a, b access.Audited) int { return cmp.Compare(a.Seq, b.Seq) }))
 }
 
 func wakeUp(c chan struct{}) {
@@ -272,26 +303,3 @@ func wakeUp(c chan struct{}) {
 	default:
 	}
 }
-
-const fileSuffix = ".cdr"
-
-// dayOf returns the name of the day file (YYYYMMDD) for rows with log time t.
-func dayOf(t core.Time) string { return t.Std().Format("20060102") }
-
-// dayFiles returns the days that have a file in dir, oldest first.
-func dayFiles(dir string) ([]string, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, e := range entries {
-		if day, ok := strings.CutSuffix(e.Name(), fileSuffix); ok && len(day) == 8 {
-			names = append(names, day)
-		}
-	}
-	sort.Strings(names)
-	return names, nil
-}
-
-func dayPath(dir, day string) string { return filepath.Join(dir, day+fileSuffix) }

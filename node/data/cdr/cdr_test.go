@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -17,10 +15,14 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// Match gives the tests in package cdr_test the exact filter of a query.
+func Match(q *Query, r *calls.CDR) bool { return q.match(r) }
 
 // start runs a store in dir; the function it returns stops it.
 func start(t *testing.T, dir string) (*Store, func()) {
@@ -62,7 +64,7 @@ func record(n uint64) calls.CDR {
 // still wait for the older rows, or a snapshot would discard their log entries too early.
 func TestSyncWaitsForRowsOnTheirWay(t *testing.T) {
 	s, _ := start(t, t.TempDir())
-	s.days.writing.Lock() // the disk is busy
+	s.tails[history.CDRs].writing.Lock() // the disk is busy
 	if err := s.Append(applied(1, 1)); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +87,7 @@ func TestSyncWaitsForRowsOnTheirWay(t *testing.T) {
 	if cdrs, _ := s.Missing(9, 0); !slices.Equal(cdrs, []Span{{2, 9}}) { // after an installed snapshot
 		t.Errorf("missing are %v, want 2 to 9", cdrs)
 	}
-	s.days.writing.Unlock()
+	s.tails[history.CDRs].writing.Unlock()
 	if err := s.Sync(t.Context(), 2); err != nil {
 		t.Error(err)
 	}
@@ -141,7 +143,7 @@ func TestSearchPages(t *testing.T) {
 		if page.Next == 0 {
 			break
 		}
-		q.Before, q.Day = page.Next, page.Day
+		q.Before = page.Next
 		if pages > 10 {
 			t.Fatal("the cursor does not move")
 		}
@@ -175,11 +177,11 @@ func TestRowsOfMidnight(t *testing.T) {
 				t.Fatal(err)
 			}
 			found = append(found, sequences(page.CDRs)...)
-			if q.Before, q.Day = page.Next, page.Day; q.Before == 0 || len(found) > 6 {
+			if q.Before = page.Next; q.Before == 0 || len(found) > 6 {
 				break
 			}
 		}
-		if diff := cmp.Diff([]uint64{6, 4, 2, 5, 3, 1}, found); diff != "" {
+		if diff := cmp.Diff([]uint64{6, 5, 4, 3, 2, 1}, found); diff != "" {
 			t.Errorf("pages of %d (-want +got):\n%s", limit, diff)
 		}
 	}
@@ -285,20 +287,9 @@ func TestGet(t *testing.T) {
 	s, _ := start(t, t.TempDir())
 	fill(t, s, 5, 9)
 	for seq, want := range map[uint64]bool{4: false, 5: true, 9: true, 10: false} {
-		if _, ok, err := s.Get(t.Context(), seq); ok != want || err != nil {
+		if _, ok, err := s.Get(t.Context(), seq); ok != want || errors.Is(err, ErrMissing) != (seq < 5) {
 			t.Errorf("Get(%d) = %v, %v", seq, ok, err)
 		}
-	}
-}
-
-// An unreadable day file is reported by name and is not silently skipped.
-func TestDamagedDay(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "20261121.cdr"), []byte("not a database"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Open(dir, nil); err == nil {
-		t.Error("a damaged day was opened")
 	}
 }
 
@@ -340,107 +331,6 @@ func BenchmarkAppend(b *testing.B) {
 	}
 	cancel()
 	<-done
-}
-
-// Expired days are deleted, and their rows are neither reported as missing nor accepted again. Newer rows are kept,
-// also across a restart.
-func TestExpire(t *testing.T) {
-	dir := t.TempDir()
-	s, stop := start(t, dir)
-	const last = 500 // 144 a day: 20261121 to 20261124
-	fill(t, s, 1, last)
-	if err := s.SyncAll(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	before, err := s.Size()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Expire(Horizon{CDR: 200, Transfer: 200}); err != nil {
-		t.Fatal(err)
-	}
-	days := func() []string {
-		names, err := dayFiles(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return names
-	}
-	if diff := cmp.Diff([]string{"20261122", "20261123", "20261124"}, days()); diff != "" {
-		t.Errorf("days (-want +got):\n%s", diff)
-	}
-	if after, err := s.Size(); err != nil || after >= before {
-		t.Errorf("size %d, before %d, %v", after, before, err)
-	}
-	if err := s.Fill([]calls.CDR{record(10)}, nil); err != nil {
-		t.Fatal(err)
-	}
-	if _, found, err := s.Get(t.Context(), 10); found || err != nil {
-		t.Errorf("an expired row came back: %v", err)
-	}
-	if err := s.Expire(Horizon{CDR: 5, Transfer: 5}); err != nil || s.Horizon().CDR != 200 {
-		t.Errorf("the horizon went back to %d, %v", s.Horizon().CDR, err)
-	}
-	stop()
-	s, _ = start(t, dir)
-	if err := s.Expire(Horizon{CDR: 200, Transfer: 200}); err != nil {
-		t.Fatal(err)
-	}
-	if cdrs, transfers := s.Missing(last, last); len(cdrs)+len(transfers) != 0 {
-		t.Errorf("missing %v, %v", cdrs, transfers)
-	}
-	page, err := s.Search(t.Context(), Query{Limit: MaxLimit})
-	if err != nil || len(page.CDRs) == 0 || page.CDRs[0].Seq != last {
-		t.Errorf("%d rows, %v", len(page.CDRs), err)
-	}
-	if err := s.Expire(Horizon{CDR: last + 1, Transfer: last + 1}); err != nil {
-		t.Fatal(err)
-	}
-	if got := days(); len(got) != 1 {
-		t.Errorf("days %v: the newest stays", got)
-	}
-}
-
-// TestEncoded checks that a peer gets the oldest rows first, as many as fit. Rows that are on disk are returned without
-// waiting for pending writes.
-func TestEncoded(t *testing.T) {
-	s, _ := start(t, t.TempDir())
-	var cdrs []calls.CDR
-	var transfers []ledger.Transfer
-	for n := uint64(1); n <= 400; n++ { // three days
-		cdrs = append(cdrs, record(n))
-		transfers = append(transfers, ledger.Transfer{Seq: n, At: record(n).Ended, Debit: "client:acme", Credit: "house:revenue"})
-	}
-	if err := s.Fill(cdrs, transfers); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Append(&fsm.Applied{Index: 1, CDRs: []calls.CDR{record(401)}}); err != nil {
-		t.Fatal(err)
-	}
-	size := len(fsm.AppendCDR(nil, &cdrs[299]))
-	for _, c := range []struct {
-		cdrs, transfers Span
-		rows, size      int
-		wantC, wantT    int
-	}{
-		{Span{100, 350}, Span{}, 1000, 1 << 20, 251, 0},
-		{Span{100, 350}, Span{1, 10}, 1000, 1 << 20, 251, 10},
-		{Span{100, 350}, Span{1, 10}, 120, 1 << 20, 110, 10}, // a day's transfers follow its CDRs
-		{Span{300, 350}, Span{}, 1000, 10*size - 1, 10, 0},
-		{Span{}, Span{390, 500}, 1000, 1 << 20, 0, 11},
-		{Span{400, 401}, Span{}, 1000, 1 << 20, 2, 0}, // the last CDR is still being written
-	} {
-		gotC, gotT, err := s.Encoded(t.Context(), c.cdrs, c.transfers, c.rows, c.size)
-		if err != nil || len(gotC) != c.wantC || len(gotT) != c.wantT {
-			t.Errorf("%+v: %d records, %d transfers, %v", c, len(gotC), len(gotT), err)
-			continue
-		}
-		for i, b := range gotC {
-			if r, err := fsm.DecodeCDR(b); err != nil || r.Seq != c.cdrs.First+uint64(i) {
-				t.Errorf("%+v: record %d at place %d, %v", c, r.Seq, i, err)
-			}
-		}
-	}
 }
 
 func TestSearchByModeSourceAndDuration(t *testing.T) {

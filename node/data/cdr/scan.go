@@ -1,93 +1,296 @@
 package cdr
 
 import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"os"
+	"runtime"
+	"slices"
 
-	bolt "go.etcd.io/bbolt"
-
-	"tandem/fsm"
-	"tandem/fsm/calls"
-	"tandem/fsm/ledger"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+	"tandem/fsm/history"
+	"tandem/node/data/segment"
 )
 
-// Dir returns the directory of the CDR store. Keep data that is derived from the CDRs in this directory, so that it is
-// deleted when the store's contents are replaced.
-func (s *Store) Dir() string { return s.dir }
+var (
+	// ErrStop ends a scan without an error if a callback returns it.
+	ErrStop = errors.New("stop the scan")
+	// ErrMissing means that a scan has skipped rows that this node could not get. It has visited all other rows.
+	ErrMissing = errors.New("a part of the history is not available on this node")
+	// ErrLost is like ErrMissing, but an operator has abandoned all the skipped rows, so waiting does not help.
+	ErrLost = errors.New("a part of the history is lost")
+)
 
-// OnDisk returns the sequence number ranges of the CDRs and ledger transfers that have already been written to disk, in
-// order.
-func (s *Store) OnDisk() (cdrs, transfers []Span) {
-	s.days.mu.Lock()
-	defer s.days.mu.Unlock()
-	return s.days.cdrs, s.days.transfers
+// Incomplete reports whether a scan has skipped rows, but has not failed otherwise.
+func Incomplete(err error) bool { return errors.Is(err, ErrMissing) || errors.Is(err, ErrLost) }
+
+const (
+	// cachedGroups is the number of decompressed row groups that a stream keeps, about 5 MB each. They serve readers
+	// that come back for the next rows, such as sinks and the statistics.
+	cachedGroups = 2
+	// yieldRows is the number of rows after which a scan lets the goroutines of calls run.
+	yieldRows = 64
+)
+
+type cachedGroup[T any] struct {
+	file fileID
+	Span
+	rows *segment.Rows[T]
 }
 
-// EachCDR calls visit for each stored CDR in span, in no particular order. If account is not empty, only the CDRs of
-// that account are visited. The function visit must not retain the CDR or use the store.
-func (s *Store) EachCDR(span Span, account string, visit func(*calls.CDR)) error {
-	var r calls.CDR
-	return s.scan(s.days.with(span, Span{}), bucketCDR, bucketAccount, account, span, func(row []byte) (_ bool, err error) {
-		if r, err = fsm.DecodeCDR(row); err == nil {
-			visit(&r)
+// selection says which rows a scan visits. Only span is exact. The other filters save work, and may let more rows pass.
+type selection struct {
+	span       Span
+	backward   bool
+	from, to   core.Time           // see Query
+	needles    [][]byte            // a row in the tail contains one of these, if there are any
+	conditions []segment.Condition // a sealed row meets all of these
+	// progress, if not nil, receives the rows that are left, after each part. An error from it ends the scan.
+	progress func(all, left Span) error
+}
+
+func (sel *selection) excludes(from, to core.Time) bool {
+	return to < sel.from || sel.to != 0 && from >= sel.to
+}
+
+// scanner holds the state of one scan.
+type scanner[T any] struct {
+	*stream[T]
+	selection
+	all     Span // the rows of the whole scan; selection.span has those that are left
+	columns *segment.Format[T]
+	visit   func(*T) error
+	row     T
+	skipped error // why rows were skipped
+}
+
+// scan is the one way to read rows. It calls visit for each row in order, holds no lock meanwhile, and needs memory for
+// one row group. The row is overwritten afterwards, but a copy of it stays valid.
+func (st *stream[T]) scan(ctx context.Context, sel selection, visit func(*T) error) (err error) {
+	s := st.store
+	if sel.span.Last > max(s.tails[st.id].rows().last(), s.Catalogue().Sealed(st.id)) || !spans(s.Readable(st.id)).covers(sel.span) {
+		newest := s.newest[st.id].Load() // rows that are appended from now on may not be written yet
+		if err := s.SyncAll(ctx); err != nil {
+			return err
 		}
-		return true, err
-	})
-}
-
-// EachTransfer calls visit for each stored transfer of a ledger account in span, in no particular order. The function
-// visit must not retain the transfer or use the store.
-func (s *Store) EachTransfer(span Span, account string, visit func(*ledger.Transfer)) error {
-	var t ledger.Transfer
-	return s.scan(s.days.with(Span{}, span), bucketTransfer, bucketLedger, account, span, func(row []byte) (_ bool, err error) {
-		if t, err = fsm.DecodeTransfer(row); err == nil {
-			visit(&t)
-		}
-		return true, err
-	})
-}
-
-// Superseded returns the CDR that an amendment replaces: either the call's original CDR or the previous amendment. If
-// that CDR is not stored, the result has sequence number 0.
-func (s *Store) Superseded(amendment *calls.CDR) (last calls.CDR, err error) {
-	span := Span{amendment.Amends, amendment.Seq - 1}
-	err = s.scan(s.days.with(span, Span{}), bucketCDR, bucketNumber, amendment.Callee, span, func(row []byte) (bool, error) {
-		r, err := fsm.DecodeCDR(row)
-		if (r.Seq == amendment.Amends || r.Amends == amendment.Amends) && r.Seq > last.Seq {
-			last = r
-		}
-		return r.Seq > last.Seq, err
-	})
-	return last, err
-}
-
-// scan passes each stored row in a range of sequence numbers to the callback. If a search text is given, scan uses the
-// given index to find only the matching rows. Each day's rows come newest first. If the callback returns false, scan
-// skips to the next day.
-func (s *Store) scan(days []string, bucket, index []byte, text string, span Span, visit func([]byte) (bool, error)) error {
-	if text == "" {
-		index = bucket
+		sel.span.Last = min(sel.span.Last, max(newest, s.tails[st.id].rows().last(), s.Catalogue().Sealed(st.id)))
 	}
-	for _, day := range days {
-		err := s.days.view(day, func(tx *bolt.Tx) error {
-			rows, walk := tx.Bucket(bucket).Cursor(), indexWalk(tx.Bucket(index), text, span.Last+1)
-			var last uint64
-			for seq, ok := walk(); ok && seq >= span.First; seq, ok = walk() {
-				var row []byte
-				if seq+1 == last {
-					_, row = rows.Prev()
-				} else {
-					_, row = rows.Seek(seqKey(seq))
-				}
-				if more, err := visit(row); err != nil || !more {
-					return err
-				}
-				last = seq
+	sel.span.First = max(sel.span.First, s.Catalogue().Expired[st.id]+1)
+	sc := &scanner[T]{stream: st, selection: sel, all: sel.span, visit: visit}
+	for err == nil && sc.span.First <= sc.span.Last {
+		err = cmp.Or(sc.step(ctx), ctx.Err())
+	}
+	if err == nil || errors.Is(err, ErrStop) {
+		return sc.skipped
+	}
+	return err
+}
+
+// step reads the next segment, or the next part of the tail. Rows can be sealed, rewritten or expire at any time, so it
+// consults the catalogue again before it reports rows as missing.
+func (sc *scanner[T]) step(ctx context.Context) error {
+	c, seq := sc.store.Catalogue(), sc.span.end(sc.backward)
+	g := c.Find(sc.id, seq)
+	switch {
+	case seq <= c.Expired[sc.id]:
+		return sc.advance(Span{1, c.Expired[sc.id]})
+	case g == nil && seq > c.Sealed(sc.id):
+		return sc.readTail(c, sc.span.within(Span{c.Sealed(sc.id) + 1, sc.span.Last}))
+	case g == nil: // the catalogue of listFiles can have gaps
+		return sc.readTail(c, sc.span.within(gapAround(c.Segments[sc.id], seq)))
+	case sc.excludes(g.From, g.To) || sc.excludedByIndex(g):
+		return sc.advance(SpanOf(g))
+	case g.Lost:
+		sc.skipped = cmp.Or(sc.skipped, fmt.Errorf("%s: %w", g.Name(), ErrLost))
+		return sc.advance(SpanOf(g))
+	case !sc.store.Has(g) && sc.store.InTail(g):
+		return sc.readTail(nil, sc.span.within(SpanOf(g)))
+	}
+	f, err := sc.store.OpenLocal(g)
+	if errors.Is(err, ErrMissing) && !errors.Is(sc.skipped, ErrMissing) { // wait only once for an unreachable bucket
+		f, err = sc.store.OpenSegment(ctx, g)
+	}
+	switch {
+	case errors.Is(err, ErrMissing) && sc.store.Catalogue().Find(sc.id, seq) != g:
+		return nil
+	case errors.Is(err, ErrMissing):
+		sc.skipped = err
+		return sc.advance(SpanOf(g))
+	case err != nil:
+		return err
+	}
+	defer f.Close()
+	err = sc.readSegment(ctx, g, f)
+	if errors.Is(err, segment.ErrDamaged) && errors.Is(sc.store.Scrub(g), ErrMissing) {
+		return nil // continue with another copy
+	}
+	return err
+}
+
+// gapAround returns the rows around seq that none of the segments has. A later segment must exist.
+func gapAround(list []*history.Segment, seq uint64) Span {
+	i := slices.IndexFunc(list, func(g *history.Segment) bool { return g.First > seq })
+	if i == 0 {
+		return Span{1, list[i].First - 1}
+	}
+	return Span{list[i-1].Last + 1, list[i].First - 1}
+}
+
+// advance marks the next rows as done.
+func (sc *scanner[T]) advance(done Span) error {
+	if done = done.within(sc.span); sc.backward {
+		sc.span.Last = done.First - 1
+	} else {
+		sc.span.First = done.Last + 1
+	}
+	if sc.progress == nil {
+		return nil
+	}
+	return sc.progress(sc.all, sc.span)
+}
+
+// readTail reads the first rows of span. It reports a gap only if c is still the current catalogue.
+func (sc *scanner[T]) readTail(c *history.Catalogue, span Span) error {
+	part, rows, err := sc.store.tails[sc.id].read(span, sc.backward)
+	switch {
+	case err != nil || rows == nil && c != sc.store.Catalogue():
+		return err
+	case rows == nil:
+		sc.skipped = fmt.Errorf("%s %d to %d: %w", sc.id, part.First, part.Last, ErrMissing)
+		return sc.advance(part)
+	}
+	return sc.each(part, func(seq uint64) (bool, error) {
+		b := rows[seq-part.First]
+		if len(sc.needles) > 0 && !slices.ContainsFunc(sc.needles, func(n []byte) bool { return bytes.Contains(b, n) }) {
+			return false, nil
+		}
+		var h header
+		d := wire.Decoder(b)
+		if h.fields(d); sc.excludes(h.filed, h.filed) {
+			return false, nil
+		}
+		sc.row = *new(T)
+		sc.fields(&sc.row, d)
+		if err := d.Finish(); err != nil || sc.header(&sc.row).seq != seq {
+			sc.store.Discard(sc.id, Span{seq, seq}, cmp.Or(err, wire.ErrMalformed))
+			sc.skipped = fmt.Errorf("%s %d: %w", sc.id, seq, ErrMissing)
+			return false, nil
+		}
+		return true, nil
+	})
+}
+
+// each visits the rows of a part. The function load puts a row into sc.row, or reports that the row is not wanted.
+func (sc *scanner[T]) each(part Span, load func(seq uint64) (bool, error)) error {
+	visited := 0
+	for i := range part.Len() {
+		seq := part.First + i
+		if sc.backward {
+			seq = part.Last - i
+		}
+		wanted, err := load(seq)
+		if wanted && err == nil {
+			if visited++; visited%yieldRows == 0 {
+				runtime.Gosched()
 			}
-			return nil
-		})
+			err = sc.visit(&sc.row)
+		}
 		if err != nil {
-			return fmt.Errorf("read cdr day %s: %w", day, err)
+			return err
+		}
+	}
+	return sc.advance(part)
+}
+
+func (sc *scanner[T]) fileFormat() *segment.Format[T] {
+	if sc.columns == nil {
+		sc.columns = sc.format(core.Serials{})
+	}
+	return sc.columns
+}
+
+func (sc *scanner[T]) excludedByIndex(g *history.Segment) (excluded bool) {
+	size := sc.store.files.get(idOf(g)).indexBytes
+	if size == 0 || len(sc.conditions) == 0 {
+		return false
+	}
+	f, err := os.Open(sc.store.path(dirIndex, idOf(g)))
+	if err == nil {
+		defer f.Close()
+		excluded, err = sc.fileFormat().Excludes(f, size, sc.conditions)
+	}
+	if err != nil {
+		sc.store.files.update(idOf(g), func(f *localFile) { f.indexBytes = 0 }) // Tidy builds the index again
+	}
+	return excluded
+}
+
+func (sc *scanner[T]) readSegment(ctx context.Context, g *history.Segment, f *os.File) error {
+	file, err := sc.fileFormat().Open(f, g.Bytes, g.First, g.Last)
+	if err != nil {
+		return err
+	}
+	if sc.backward {
+		slices.Reverse(file.Groups)
+	}
+	for _, group := range file.Groups {
+		part := sc.span.within(Span{group.First, group.Last})
+		if part.First > part.Last {
+			continue
+		}
+		selected, rows, err := sc.decompress(ctx, idOf(g), file, group)
+		if err == nil {
+			err = sc.each(part, func(seq uint64) (bool, error) {
+				if selected == nil || !selected[seq-group.First] {
+					return false, nil
+				}
+				return true, rows.Decode(seq, &sc.row)
+			})
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// decompress selects and reads the rows of a group. All scans together use only a part of the cores for this.
+func (sc *scanner[T]) decompress(ctx context.Context, id fileID, file *segment.File[T], group segment.Group) ([]bool, *segment.Rows[T], error) {
+	select {
+	case sc.store.cores <- struct{}{}:
+		defer func() { <-sc.store.cores }()
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	selected, err := file.Select(group, sc.conditions)
+	if selected == nil {
+		return nil, nil, err
+	}
+	entry := sc.takeCached(id, Span{group.First, group.Last})
+	if entry.rows == nil {
+		if entry.rows, err = file.Rows(group); err != nil {
+			return nil, nil, err
+		}
+	}
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	sc.recent = append(slices.Delete(sc.recent, 0, max(0, len(sc.recent)+1-cachedGroups)), entry)
+	return selected, entry.rows, nil
+}
+
+// takeCached removes a group from the cache. The result has no rows if the group was not there.
+func (st *stream[T]) takeCached(id fileID, span Span) cachedGroup[T] {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	for i, entry := range st.recent {
+		if entry.file == id && entry.Span == span {
+			st.recent = slices.Delete(st.recent, i, i+1)
+			return entry
+		}
+	}
+	return cachedGroup[T]{file: id, Span: span}
 }

@@ -1,6 +1,35 @@
 package cdr
 
-import "sort"
+import (
+	"sort"
+
+	"tandem/fsm/history"
+)
+
+// Span is an inclusive range of sequence numbers.
+type Span struct{ First, Last uint64 }
+
+// SpanOf returns the rows of a segment.
+func SpanOf(g *history.Segment) Span { return Span{g.First, g.Last} }
+
+// Len returns the number of sequence numbers in the span.
+func (s Span) Len() uint64 { return s.Last - s.First + 1 }
+
+// meets reports whether two ranges of sequence numbers overlap. A range whose Last is 0 is empty.
+func (s Span) meets(r Span) bool {
+	return s.Last > 0 && r.Last > 0 && s.First <= r.Last && r.First <= s.Last
+}
+
+// within returns the part of s that is also in r. If there is none, First is greater than Last.
+func (s Span) within(r Span) Span { return Span{max(s.First, r.First), min(s.Last, r.Last)} }
+
+// end returns the number at which a scan of s begins.
+func (s Span) end(backward bool) uint64 {
+	if backward {
+		return s.Last
+	}
+	return s.First
+}
 
 // spans is a set of sequence numbers, stored as sorted, disjoint, non-adjacent ranges. Sequence numbers are
 // consecutive, so the set nearly always consists of one range.
@@ -61,4 +90,20 @@ func (s spans) gaps(first, last uint64) []Span {
 		out = append(out, Span{next, last})
 	}
 	return out
+}
+
+// union returns the numbers that are in either set.
+func (s spans) union(other spans) spans {
+	for _, r := range other {
+		s.add(r)
+	}
+	return s
+}
+
+// last returns the highest number in the set, or 0.
+func (s spans) last() uint64 {
+	if len(s) == 0 {
+		return 0
+	}
+	return s[len(s)-1].Last
 }

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/chaos/contain"
@@ -77,6 +79,34 @@ func (s *Store) Maintain(ctx context.Context) {
 	if len(archives) > 0 {
 		s.upload(ctx, archives[0])
 	}
+}
+
+// Delete removes a call's recording from the given nodes and from all S3 sinks. It fails if any of them cannot be
+// reached, and can be repeated.
+func (s *Store) Delete(ctx context.Context, call core.CallID, answered core.Time, nodes []core.NodeID) error {
+	for _, node := range nodes { // first, because files move from the nodes to the sinks
+		if _, err := s.ask(ctx, node, rpcDelete, request{Call: call, Answered: answered}); err != nil {
+			return fmt.Errorf("node %s: %w", node, err)
+		}
+	}
+	for _, a := range s.cfg.Archives() {
+		names, err := a.Bucket.List(ctx, prefixOf(call, answered), "")
+		if err == nil {
+			_, err = forEach(names, func(name string) error { return a.Bucket.Delete(ctx, name) })
+		}
+		if err != nil {
+			return fmt.Errorf("sink %s: %w", a.Sink, err)
+		}
+	}
+	return nil
+}
+
+func (s *Store) deleteParts(ctx context.Context, prefix string) error {
+	names, err := s.list(ctx, prefix)
+	for name := range strings.FieldsSeq(string(names)) {
+		err = cmp.Or(err, os.RemoveAll(s.path(name))) // the next sweep corrects the used space
+	}
+	return err
 }
 
 // eachPart visits the recording files (parts) on the disk, oldest day first, until the function returns false.

@@ -27,6 +27,7 @@ const (
 	rpcParts  = "recording.parts"
 	rpcRead   = "recording.read"
 	rpcListen = "recording.listen"
+	rpcDelete = "recording.delete"
 
 	// MaxPlaying is the number of playbacks and live streams that one node serves at a time. Decoding takes CPU time
 	// that calls need.
@@ -54,7 +55,7 @@ func (s *Store) Admit() (release func(), ok bool) {
 // request is the argument of all requests between nodes.
 type request struct {
 	Call     core.CallID
-	Answered core.Time // for rpcParts
+	Answered core.Time // for rpcParts and rpcDelete
 	Name     string    // the part for rpcRead, or the listener for rpcListen
 	Offset   int64     // for rpcRead
 }
@@ -82,6 +83,8 @@ func (s *Store) answer(ctx context.Context, name string, req []byte) ([]byte, er
 		return nil, nil
 	case name == rpcParts:
 		return s.list(ctx, prefixOf(q.Call, q.Answered))
+	case name == rpcDelete:
+		return nil, s.deleteParts(ctx, prefixOf(q.Call, q.Answered))
 	case !partName.MatchString(q.Name):
 		return nil, fmt.Errorf("%q is not the name of a part", q.Name)
 	}

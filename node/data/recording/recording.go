@@ -107,7 +107,7 @@ func New(cfg Config) *Store {
 		cfg: cfg, wake: make(chan struct{}, 1),
 		writing: map[*part]string{}, listeners: map[string]*listener{}, uploads: map[string]Uploads{},
 	}
-	for _, name := range []string{rpcParts, rpcRead, rpcListen} {
+	for _, name := range []string{rpcParts, rpcRead, rpcListen, rpcDelete} {
 		cfg.Peers.Handle(name, func(ctx context.Context, _ string, req []byte) ([]byte, error) { return s.answer(ctx, name, req) })
 	}
 	return s

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"tandem/cluster/store"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/history"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
 )
@@ -146,7 +146,7 @@ func (r *recovery) newestRow() (index uint64, err error) {
 			}
 			return s
 		}
-		cdrSpans, transferSpans := rows.OnDisk()
+		cdrSpans, transferSpans := rows.Readable(history.CDRs), rows.Readable(history.Transfers)
 		cdrs, transfers, err := rows.Range(ctx, newest(cdrSpans), newest(transferSpans), 2)
 		for i := range cdrs {
 			index = max(index, cdrs[i].Index)
@@ -154,8 +154,7 @@ func (r *recovery) newestRow() (index uint64, err error) {
 		for i := range transfers {
 			index = max(index, transfers[i].Index)
 		}
-		gaps := rows.MissingChanges(math.MaxInt64) // the last gap follows the newest audit record
-		return errors.Join(err, rows.Changes(ctx, gaps[len(gaps)-1].First-1, func(a *access.Audited) bool {
+		return errors.Join(err, rows.Changes(ctx, rows.Newest(history.Audit), func(a *access.Audited) bool {
 			index = max(index, a.Index)
 			return false
 		}))

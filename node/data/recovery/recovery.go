@@ -21,7 +21,6 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/ledger"
-	"tandem/node/data/archive"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
@@ -180,7 +179,6 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 		err = r.cdrs.SyncAll(ctx)
 	}
 	r.machine.View(func(s *fsm.State) {
-		err = errors.Join(err, r.cdrs.Expire(archive.Horizon(s)))
 		r.out.Missing, _ = r.cdrs.Missing(s.Counts().CDRs, s.Counts().Transfers)
 		r.out.At = s.At().Std()
 	})

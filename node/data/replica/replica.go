@@ -111,11 +111,19 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	if err := r.cdrs.Append(&applied); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", e.Index, err)
 	}
+	r.shareCatalogue()
 	r.Changes.add(applied.Events)
 	for i := 0; i < len(results) && r.Applied != nil; i++ {
 		_ = contain.Do(r.log, "change log", func() { r.Applied(e.Index, &entry.Commands[i], &applied.Results[i]) })
 	}
 	return results, nil
+}
+
+// shareCatalogue tells the CDR store which rows and segments exist.
+func (r *Replica) shareCatalogue() {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	r.cdrs.Follow(r.state.History.Catalogue(), r.state.History.Newest())
 }
 
 // Snapshot implements cluster.Machine.
@@ -137,6 +145,7 @@ func (r *Replica) Restore(from io.Reader) error {
 		r.Feed.Reset(state.Index())
 	}
 	r.mu.Unlock()
+	r.shareCatalogue()
 	r.Changes.Lost()
 	return nil
 }

@@ -2,6 +2,7 @@ package stats
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/data/cdr"
 )
 
@@ -18,13 +20,12 @@ import (
 type callSource struct{ rows *cdr.Store }
 
 func (s callSource) stored() ([]cdr.Span, uint64) {
-	spans, _ := s.rows.OnDisk()
-	return spans, s.rows.Horizon().CDR
+	return s.rows.Readable(history.CDRs), s.rows.Horizon().CDR
 }
 
-func (s callSource) read(span cdr.Span, account string, b *batch) error {
+func (s callSource) read(ctx context.Context, span cdr.Span, account string, b *batch) error {
 	var amendments []calls.CDR
-	err := s.rows.EachCDR(span, account, func(r *calls.CDR) {
+	err := s.rows.EachCDR(ctx, span, account, func(r *calls.CDR) {
 		if r.Mode == cdrs.ModePurged {
 			b.add(r.Seq, r.At, b.facts)
 			return
@@ -40,7 +41,7 @@ func (s callSource) read(span cdr.Span, account string, b *batch) error {
 	}
 	for i := range amendments {
 		r := &amendments[i]
-		was, err := s.rows.Superseded(r)
+		was, err := s.rows.Superseded(ctx, r)
 		if err != nil {
 			return err
 		}

@@ -1,11 +1,13 @@
 package stats
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/node/data/cdr"
 )
@@ -23,12 +25,11 @@ const ReversedCommissions = "reversed commission"
 type ledgerSource struct{ rows *cdr.Store }
 
 func (s ledgerSource) stored() ([]cdr.Span, uint64) {
-	_, spans := s.rows.OnDisk()
-	return spans, s.rows.Horizon().Transfer
+	return s.rows.Readable(history.Transfers), s.rows.Horizon().Transfer
 }
 
-func (s ledgerSource) read(span cdr.Span, book string, b *batch) error {
-	return s.rows.EachTransfer(span, book, func(t *ledger.Transfer) { b.add(t.Seq, t.At, appendTransfer(b.facts, t)) })
+func (s ledgerSource) read(ctx context.Context, span cdr.Span, book string, b *batch) error {
+	return s.rows.EachTransfer(ctx, span, book, func(t *ledger.Transfer) { b.add(t.Seq, t.At, appendTransfer(b.facts, t)) })
 }
 
 func appendTransfer(facts []fact, t *ledger.Transfer) []fact {

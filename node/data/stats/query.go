@@ -142,7 +142,7 @@ func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(K
 	var tx *bolt.Tx
 	var open period
 	err := s.exclusively(ctx, func() (err error) {
-		if err := s.load(); err != nil || s.open.first == 0 {
+		if err := s.load(ctx); err != nil || s.open.first == 0 {
 			return err
 		}
 		open = s.open
@@ -249,7 +249,7 @@ func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 	for _, e := range sc.edges {
 		last := min(e.rows.Last, cmp.Or(sc.Last, e.rows.Last))
 		for first := e.rows.First; first <= last; first += stepRows {
-			if err := cmp.Or(ctx.Err(), b.load(from, cdr.Span{First: first, Last: min(first+stepRows-1, last)}, account)); err != nil {
+			if err := cmp.Or(ctx.Err(), b.load(ctx, from, cdr.Span{First: first, Last: min(first+stepRows-1, last)}, account)); err != nil {
 				return err
 			}
 			if budget -= len(b.rows); budget < 0 {

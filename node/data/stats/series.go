@@ -29,7 +29,7 @@ type source interface {
 	stored() (spans []cdr.Span, horizon uint64)
 	// read adds the CDRs or transfers in a range of sequence numbers to a batch. If account is not "", it adds only
 	// those of that account.
-	read(span cdr.Span, account string, into *batch) error
+	read(ctx context.Context, span cdr.Span, account string, into *batch) error
 }
 
 // batch holds rows that have been converted to statistics entries (facts). Its memory is reused.
@@ -50,9 +50,9 @@ func (b *batch) add(seq uint64, at core.Time, facts []fact) {
 	b.rows, b.facts = append(b.rows, row{seq, at, len(b.facts), len(facts)}), facts
 }
 
-func (b *batch) load(from source, span cdr.Span, account string) error {
+func (b *batch) load(ctx context.Context, from source, span cdr.Span, account string) error {
 	b.rows, b.facts = b.rows[:0], b.facts[:0]
-	err := from.read(span, account, b)
+	err := from.read(ctx, span, account, b)
 	slices.SortFunc(b.rows, func(a, b row) int { return cmp.Compare(a.seq, b.seq) })
 	return err
 }
@@ -64,6 +64,8 @@ type series struct {
 	views  []view
 	source source
 	codec  codec
+	// replaying reports whether rows that were counted before a restart may not be readable yet.
+	replaying func() bool
 
 	counted  atomic.Uint64 // sequence number of the last row counted
 	restarts atomic.Uint64
@@ -97,8 +99,8 @@ type gap struct {
 	before core.Time // the skipped rows were booked at or before this time
 }
 
-func newSeries(path string, views []view, from source) *series {
-	return &series{path: path, views: views, source: from, codec: newCodec(), turn: make(chan struct{}, 1)}
+func newSeries(path string, views []view, from source, replaying func() bool) *series {
+	return &series{path: path, views: views, source: from, replaying: replaying, codec: newCodec(), turn: make(chan struct{}, 1)}
 }
 
 func (s *series) exclusively(ctx context.Context, do func() error) error {
@@ -119,7 +121,7 @@ func (s *series) exclusively(ctx context.Context, do func() error) error {
 func (s *series) follow(ctx context.Context, steps int) (more bool, err error) {
 	for more = true; more && err == nil && steps > 0; steps-- {
 		err = s.exclusively(ctx, func() (err error) {
-			if more, err = s.step(); err != nil {
+			if more, err = s.step(ctx); err != nil {
 				err = errors.Join(err, s.unload()) // the next step resumes from the progress in the file
 			}
 			s.behind.Store(err != nil || !s.stalled.IsZero() || more && (steps == 1 || s.behind.Load()))
@@ -129,8 +131,8 @@ func (s *series) follow(ctx context.Context, steps int) (more bool, err error) {
 	return more, err
 }
 
-func (s *series) step() (more bool, _ error) {
-	if err := s.load(); err != nil {
+func (s *series) step(ctx context.Context) (more bool, _ error) {
+	if err := s.load(ctx); err != nil {
 		return false, err
 	}
 	spans, horizon := s.source.stored()
@@ -148,7 +150,7 @@ func (s *series) step() (more bool, _ error) {
 		return false, nil
 	}
 	s.stalled = time.Time{}
-	if err := s.batch.load(s.source, span, ""); err != nil {
+	if err := s.batch.load(ctx, s.source, span, ""); err != nil {
 		return false, err
 	}
 	if span.First > next && len(s.batch.rows) > 0 {

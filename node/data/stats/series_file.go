@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func readAhead(tx *bolt.Tx) {
 
 // load opens the file if it exists. It discards a file that is damaged, has a different format or does not match the
 // stored rows.
-func (s *series) load() (err error) {
+func (s *series) load(ctx context.Context) (err error) {
 	if s.loaded {
 		return nil
 	}
@@ -79,8 +80,11 @@ func (s *series) load() (err error) {
 	if err != nil || p.format != format {
 		return s.discard()
 	}
-	if err := s.batch.load(s.source, cdr.Span{First: p.next.seq, Last: p.next.seq}, ""); err != nil {
-		return err
+	if err := s.batch.load(ctx, s.source, cdr.Span{First: p.next.seq, Last: p.next.seq}, ""); err != nil && !errors.Is(err, cdr.ErrLost) {
+		return errors.Join(err, s.unload())
+	}
+	if len(s.batch.rows) == 0 && s.replaying() {
+		return errors.Join(cdr.ErrMissing, s.unload())
 	}
 	if len(s.batch.rows) == 0 || s.batch.rows[0].at != p.next.at {
 		return s.discard() // the rows were replaced after the file was written
@@ -111,13 +115,13 @@ func (s *series) discard() error {
 
 // rewind deletes all statistics from the given time onwards, so that they are counted again. The time must be the
 // beginning of a UTC day.
-func (s *series) rewind(start core.Time) error {
-	if err := s.load(); err != nil || s.db == nil {
+func (s *series) rewind(ctx context.Context, start core.Time) error {
+	if err := s.load(ctx); err != nil || s.db == nil {
 		return errors.Join(err, s.unload())
 	}
 	err := s.db.Update(func(tx *bolt.Tx) error {
 		first := firstRow(tx, start, s.open.first)
-		if err := s.batch.load(s.source, cdr.Span{First: first, Last: first}, ""); err != nil {
+		if err := s.batch.load(ctx, s.source, cdr.Span{First: first, Last: first}, ""); err != nil {
 			return err
 		}
 		next := row{seq: first} // if the row has expired, load discards the file

@@ -47,8 +47,8 @@ func New(rows *cdr.Store, log *slog.Logger) *Store {
 	}
 	return &Store{
 		rows: rows, log: log,
-		calls:  newSeries(filepath.Join(rows.Dir(), "calls.stats"), callViews, callSource{rows}),
-		ledger: newSeries(filepath.Join(rows.Dir(), "ledger.stats"), ledgerViews, ledgerSource{rows}),
+		calls:  newSeries(filepath.Join(rows.Dir(), "calls.stats"), callViews, callSource{rows}, rows.Replaying),
+		ledger: newSeries(filepath.Join(rows.Dir(), "ledger.stats"), ledgerViews, ledgerSource{rows}, rows.Replaying),
 	}
 }
 
@@ -58,7 +58,7 @@ func (s *Store) Run(ctx context.Context) error {
 	for failing := false; ctx.Err() == nil; {
 		begun, pause := time.Now(), followEvery
 		more, err := s.follow(ctx, syncSteps)
-		if err != nil && !failing && ctx.Err() == nil {
+		if err != nil && !cdr.Incomplete(err) && !failing && ctx.Err() == nil {
 			s.log.Error("statistics are not updated: if the disk works, run tandem report rebuild", "err", err)
 		}
 		if failing = err != nil; more && !failing {
@@ -110,8 +110,11 @@ func (s *Store) Rebuild(ctx context.Context) error {
 	return errors.Join(s.calls.exclusively(ctx, s.calls.discard), s.ledger.exclusively(ctx, s.ledger.discard))
 }
 
-// Recount discards the call statistics from the start of the given time's UTC day onwards, so that they are computed
-// again from the CDRs. It must be called after CDRs have been purged.
+// Recount discards the statistics from the start of the given time's UTC day onwards, so that they are computed
+// again from the rows. It must be called after a purge or an erasure.
 func (s *Store) Recount(ctx context.Context, from core.Time) error {
-	return s.calls.exclusively(ctx, func() error { return s.calls.rewind(floor(from, day)) })
+	rewind := func(of *series) error {
+		return of.exclusively(ctx, func() error { return of.rewind(ctx, floor(from, day)) })
+	}
+	return errors.Join(rewind(s.calls), rewind(s.ledger))
 }

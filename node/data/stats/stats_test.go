@@ -19,7 +19,9 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/data/cdr"
+	"tandem/node/data/cdr/cdrtest"
 )
 
 var midnight = core.Time(time.Date(2026, 10, 28, 0, 0, 0, 0, time.UTC).UnixMicro())
@@ -258,11 +260,20 @@ func TestRecountAfterPurge(t *testing.T) {
 	for i := 15; i < 30; i++ {
 		rows[i].Mode, rows[i].Answered, rows[i].Fee = cdrs.ModeIllegal, 0, 0
 	}
+	var link core.Hash
+	for i := range rows {
+		link = cdrs.Chain{}.Link(link, rows[i])
+		rows[i].Link = link
+	}
 	s := newStore(t, rows...)
 	sum(t, s, Query{})
-	p := core.Purge{From: rows[20].At, To: rows[39].At, Last: 40}
-	_, err := s.rows.Purge(t.Context(), &p, cdrs.Chain{})
-	must(t, err)
+	must(t, cdrtest.Seal(t.Context(), s.rows))
+	p := history.PurgeCDRs{From: rows[20].At, To: rows[39].At}
+	for _, g := range s.rows.Catalogue().Segments[history.CDRs] {
+		g, err := s.rows.Rewrite(t.Context(), g, &history.Edit{Order: history.Order{Last: history.Positions{40}, Purge: p}})
+		must(t, err)
+		cdrtest.Commit(s.rows, g)
+	}
 	must(t, s.Recount(t.Context(), p.From))
 	if got := sum(t, s, Query{})[""]; got[Attempts] != 30 || got[Answered] != 25 {
 		t.Errorf("%d attempts and %d answers, want 30 and 25", got[Attempts], got[Answered])

@@ -111,8 +111,8 @@ func (c *Checker) Check(context.Context) {
 	if off := c.Cluster.ClockOff(); off != 0 {
 		clock = append(clock, alarm.Alarm{Subject: self, Text: fmt.Sprintf("has a clock that differs from the other nodes by %s", off.Round(time.Second/10))})
 	}
-	if rows := c.missingRows(); rows > 0 {
-		records = append(records, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is missing %d CDRs and transfers", rows), After: recordsGrace})
+	if rows := c.CDRs.MissingRows(); rows > 0 {
+		records = append(records, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is missing %d CDRs, transfers and audit entries", rows), After: recordsGrace})
 	}
 	for _, a := range c.unreachable() {
 		c.Alarms.Raise(a)
@@ -350,13 +350,6 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 		})
 	}
 	return out
-}
-
-// missingRows returns the number of CDRs and ledger transfers that this node still has to fetch from other nodes.
-func (c *Checker) missingRows() uint64 {
-	var counts fsm.Counts
-	c.Node.View(func(s *fsm.State) { counts = s.Counts() })
-	return c.CDRs.MissingRows(counts.CDRs, counts.Transfers)
 }
 
 // errorAlarm returns an alarm about a node unless err is nil.

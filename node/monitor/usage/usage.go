@@ -175,12 +175,12 @@ func storedIn(dir string) (s client.StoredBytes) {
 		switch name, _ := filepath.Rel(dir, path); {
 		case strings.HasPrefix(name, "raft/"):
 			part = &s.State
-		case strings.HasSuffix(name, ".cdr"):
-			part = &s.CDRs
 		case strings.HasSuffix(name, ".stats"):
 			part = &s.Statistics
-		case entry.Name() == "audit.db":
+		case strings.HasPrefix(name, "cdr/audit/"), strings.HasPrefix(name, "cdr/tail/audit"):
 			part = &s.Audit
+		case strings.HasPrefix(name, "cdr/"):
+			part = &s.CDRs
 		}
 		if info, err := entry.Info(); err == nil {
 			*part += uint64(info.Size())

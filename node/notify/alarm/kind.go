@@ -41,6 +41,10 @@ const (
 	Payment      Kind = "payment"      // an online payment could not be credited; subject: the payment provider
 	Emergency    Kind = "emergency"    // a customer or reseller has unusually many emergency calls; subject: the account
 	Loss         Kind = "loss"         // calls cost more than they earn; subject: the customer or the carrier
+
+	History       Kind = "history"        // sealing, copying or rewriting the history fails; subject: node/job
+	HistoryDamage Kind = "history-damage" // a history file was found damaged; subject: the node or the sink
+	HistoryBudget Kind = "history-budget" // the disk budget for history is running out; subject: the node
 )
 
 // About describes one kind of alarm: its default severity, its impact, and what the operator should do next.
@@ -90,6 +94,12 @@ func Kinds() []About {
 		{Command, Critical, "a bug in Tandem keeps this work from being carried out", "read what to do: tandem help internal-errors"},
 		{Records, Warning, "CDR searches on this node are incomplete; nothing is lost as long as another node has the CDRs", "wait while the node " +
 			"fetches the CDRs; if the alarm persists, read the node's log"},
+		{History, Minor, "calls continue, but old CDRs may be unavailable and the history may need more disk space", "check the state of the " +
+			"history: tandem cdr history status"},
+		{HistoryDamage, Minor, "the file is replaced by another copy automatically, but a disk may be failing or someone may have edited the file",
+			"check the disk, and then the repair: tandem cdr history status"},
+		{HistoryBudget, Warning, "without more space, traces and the CDRs of unanswered calls are deleted, and then new calls are rejected",
+			"add disk space or a bucket, or shorten the retention: tandem help history"},
 		{Sink, Minor, "calls continue and CDRs are queued, but events and SIP messages are kept only briefly", "check the sink's last error: tandem cdr sink list"},
 		{Overload, Minor, "excess calls are rejected with 503 and Retry-After; live calls are not affected", "add CPU capacity, " +
 			"or limit the customers' calls per second: tandem gateway set NAME --max-cps N"},

@@ -85,6 +85,6 @@ func eachRecord(ctx context.Context, store *cdr.Store, q cdr.Query, visit func(*
 		if err != nil || page.Next == 0 {
 			return err
 		}
-		q.Before, q.Day = page.Next, page.Day
+		q.Before = page.Next
 	}
 }

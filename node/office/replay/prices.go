@@ -57,7 +57,7 @@ func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, 
 				}
 			})
 		}
-		q.Before, q.Day = page.Next, page.Day
+		q.Before = page.Next
 		if page.Next == 0 {
 			return 0, nil
 		}

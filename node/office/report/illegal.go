@@ -78,7 +78,7 @@ func (j *job) illegalSources(ctx context.Context) (_ []*illegalSource, total ill
 			sources[ip].add(&page.CDRs[i])
 			total.add(&page.CDRs[i])
 		}
-		if q.Before, q.Day = page.Next, page.Day; q.Before == 0 {
+		if q.Before = page.Next; q.Before == 0 {
 			break
 		}
 	}

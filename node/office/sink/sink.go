@@ -132,7 +132,7 @@ func (s *Service) reconcile(ctx context.Context) {
 	versions, serving := map[string]version{}, s.cfg.Node.Serving()
 	s.cfg.Node.View(func(st *fsm.State) {
 		for _, k := range st.Exports.Sinks() {
-			if serving && !k.Paused && k.Type != exports.SinkS3 && (k.Type == exports.SinkHEP || st.Exports.SinkRunner(&k) == s.cfg.ID) {
+			if serving && !k.Paused && !k.HoldsFiles() && (k.Type == exports.SinkHEP || st.Exports.SinkRunner(&k) == s.cfg.ID) {
 				mine, versions[k.ID] = append(mine, k), version{st.Access.Revision(k.Subject()), k.Progress.Epoch, k.Password}
 			}
 		}

@@ -28,6 +28,10 @@ func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 	if k.TakesCDRs() {
 		out.Cursor = st.Serials().CDR(p.Cursor)
 	}
+	if k.Type == exports.SinkHistory {
+		out.Runner = ""
+		out.Delivered, out.Backlog = countUploads(st)
+	}
 	if k.Type == exports.SinkS3 {
 		u := s.cfg.Uploads(k.ID)
 		out.Runner, out.Delivered, out.Backlog, out.Error = string(s.cfg.ID), u.Done, uint64(u.Waiting), u.Error

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
@@ -47,9 +47,9 @@ func (f *CDRFilter) Query() (q cdr.Query, err error) {
 }
 
 // Purge builds the command for an API request to delete CDRs. The error names the invalid field.
-func Purge(p *client.Purge) (*calls.PurgeCDRs, error) {
+func Purge(p *client.Purge) (*history.PurgeCDRs, error) {
 	source, err := network("body.source", p.Source)
-	return &calls.PurgeCDRs{From: logTime(p.From.Time), To: logTime(p.To.Time), Source: source, Unanswered: p.Unanswered}, err
+	return &history.PurgeCDRs{From: logTime(p.From.Time), To: logTime(p.To.Time), Source: source, Unanswered: p.Unanswered}, err
 }
 
 // endReason finds an end reason by its name. It returns 0, which matches every reason, for the empty name.

@@ -62,7 +62,7 @@ func (t *Traceback) Find(ctx context.Context, search func(context.Context, cdr.Q
 		slices.SortStableFunc(found.CDRs, func(a, b calls.CDR) int { return cmp.Compare(distance(&a), distance(&b)) })
 		found.Partial = found.Partial || page.Partial || len(found.CDRs) > maxTraced
 		found.CDRs = found.CDRs[:min(len(found.CDRs), maxTraced)]
-		q.Before, q.Day = page.Next, page.Day
+		q.Before = page.Next
 		if page.Next == 0 {
 			return found, nil
 		}

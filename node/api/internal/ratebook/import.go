@@ -222,7 +222,7 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) []clie
 				calls[r.CostPrefix]++
 			}
 		}
-		q.Before, q.Day = page.Next, page.Day
+		q.Before = page.Next
 		if page.Next == 0 {
 			break
 		}

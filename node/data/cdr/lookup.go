@@ -1,0 +1,161 @@
+package cdr
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"math"
+	"strings"
+
+	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/history"
+	"tandem/fsm/ledger"
+	"tandem/node/data/segment"
+)
+
+// ignoreGaps is for readers that detect gaps by the sequence numbers.
+func ignoreGaps(err error) error {
+	if Incomplete(err) {
+		return nil
+	}
+	return err
+}
+
+// Get returns the CDR with sequence number seq and reports whether it exists.
+func (s *Store) Get(ctx context.Context, seq uint64) (calls.CDR, bool, error) {
+	rows, err := s.cdrs.collect(ctx, Span{seq, seq}, 1)
+	if len(rows) == 0 {
+		return calls.CDR{}, false, err
+	}
+	return rows[0], true, nil
+}
+
+// Range returns the available CDRs and transfers in the given spans, oldest first, and at most limit of each. The CDRs
+// include the placeholders of purged CDRs.
+func (s *Store) Range(ctx context.Context, cdrs, transfers Span, limit int) ([]calls.CDR, []ledger.Transfer, error) {
+	outC, errC := s.cdrs.collect(ctx, cdrs, limit)
+	outT, errT := s.transfers.collect(ctx, transfers, limit)
+	return outC, outT, cmp.Or(ignoreGaps(errC), ignoreGaps(errT))
+}
+
+func (st *stream[T]) collect(ctx context.Context, span Span, limit int) (rows []T, err error) {
+	err = st.scan(ctx, selection{span: span}, func(r *T) error {
+		if rows = append(rows, *r); len(rows) >= limit {
+			return ErrStop
+		}
+		return nil
+	})
+	return rows, err
+}
+
+// EachCDR calls visit for each CDR or placeholder in span, oldest first. If account is not empty, it visits only the
+// CDRs of that account.
+func (s *Store) EachCDR(ctx context.Context, span Span, account string, visit func(*calls.CDR)) error {
+	sel := (&Query{Account: account, OldestFirst: true}).selection()
+	sel.span = span
+	return s.cdrs.scan(ctx, sel, func(r *calls.CDR) error {
+		if account == "" || r.Involves(account) {
+			visit(r)
+		}
+		return nil
+	})
+}
+
+// Superseded returns the CDR that an amendment replaces: either the call's original CDR or the previous amendment. If
+// that CDR has expired or is lost, the result has sequence number 0.
+func (s *Store) Superseded(ctx context.Context, amendment *calls.CDR) (last calls.CDR, err error) {
+	q := Query{After: amendment.Amends - 1, Before: amendment.Seq}
+	if amendment.Call != (core.CallID{}) {
+		q.Part = hex.EncodeToString(amendment.Call[:])
+	}
+	err = s.Scan(ctx, q, func(r *calls.CDR) error {
+		if r.Seq != amendment.Amends && r.Amends != amendment.Amends {
+			return nil
+		}
+		last = *r
+		return ErrStop
+	})
+	if errors.Is(err, ErrLost) {
+		err = nil
+	}
+	return last, err
+}
+
+// Purgeable returns the number of CDRs that a purge would remove.
+func (s *Store) Purgeable(ctx context.Context, p *history.PurgeCDRs) (n uint64, err error) {
+	err = s.Scan(ctx, Query{From: p.From, To: p.To}, func(r *calls.CDR) error {
+		if p.Selects(r) {
+			n++
+		}
+		return nil
+	})
+	return n, ignoreGaps(err)
+}
+
+// EachTransfer calls visit for each transfer of a ledger account in span, oldest first. The empty account selects all.
+func (s *Store) EachTransfer(ctx context.Context, span Span, account string, visit func(*ledger.Transfer)) error {
+	return s.scanBook(ctx, span, false, account, func(t *ledger.Transfer) error {
+		visit(t)
+		return nil
+	})
+}
+
+// Ledger returns a page of an account's transfers, newest first. The account is a ledger name such as "client:acme".
+// The argument before is the cursor: only transfers with lower sequence numbers are returned, and 0 starts at the
+// newest transfer. Ledger also returns the cursor for the next page, which is 0 on the last page. The page is valid
+// also if the error is [Incomplete].
+func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit int) (page []ledger.Transfer, next uint64, err error) {
+	err = s.scanBook(ctx, Span{1, cmp.Or(before, math.MaxUint64) - 1}, true, account, func(t *ledger.Transfer) error {
+		if len(page) == pageSize(limit) {
+			next = t.Seq + 1
+			return ErrStop
+		}
+		page = append(page, *t)
+		return nil
+	})
+	return page, next, err
+}
+
+func (s *Store) scanBook(ctx context.Context, span Span, backward bool, account string, visit func(*ledger.Transfer) error) error {
+	var sel selection
+	gift := account
+	if id, ok := strings.CutPrefix(account, "client:"); ok { // a customer's transfers include the grant and expiry of its call credit
+		gift = ledger.GiftPrefix + id
+	}
+	if account != "" {
+		sel = bookSelection(account, gift)
+	}
+	sel.span, sel.backward = span, backward
+	return s.transfers.scan(ctx, sel, func(t *ledger.Transfer) error {
+		if account == "" || t.Debit == account || t.Credit == account || t.Kind != ledger.TransferGiftUse && (t.Debit == gift || t.Credit == gift) {
+			return visit(t)
+		}
+		return nil
+	})
+}
+
+func bookSelection(books ...string) selection {
+	sel := selection{conditions: []segment.Condition{{Columns: []string{"debit", "credit"}, Equal: books}}}
+	for _, book := range books {
+		sel.needles = append(sel.needles, []byte(book))
+	}
+	return sel
+}
+
+// Changes calls visit for each entry of the audit trail, going backwards from the given sequence number. It stops when
+// visit returns false or at the first entry that is missing on this node. It passes over abandoned entries.
+func (s *Store) Changes(ctx context.Context, newest uint64, visit func(*access.Audited) bool) error {
+	return ignoreGaps(s.changes.scan(ctx, selection{span: Span{1, newest}, backward: true}, func(a *access.Audited) error {
+		for g := s.Catalogue().Find(history.Audit, newest); g != nil && g.Lost; g = s.Catalogue().Find(history.Audit, newest) {
+			newest = g.First - 1
+		}
+		if a.Seq != newest || !visit(new(*a)) {
+			return ErrStop
+		}
+		newest--
+		return nil
+	}))
+}

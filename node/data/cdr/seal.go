@@ -1,0 +1,275 @@
+package cdr
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"math"
+	"os"
+
+	"tandem/cluster/wire"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
+	"tandem/fsm/history"
+	"tandem/fsm/table"
+)
+
+// maxSegmentBytes ends a segment early if its rows are unusually large. It counts their bytes before compression.
+const maxSegmentBytes = 256 << 20
+
+// ErrDifferent means that a draft does not have the rows that this node has.
+var ErrDifferent = errors.New("the file's rows differ from this node's rows")
+
+// sealer is the part of a [stream] that does not depend on the type of its rows.
+type sealer interface {
+	draft(ctx context.Context, g *history.Segment, e *history.Edit, from *os.File) error
+	verify(ctx context.Context, g *history.Segment, f *os.File) (label []byte, _ error)
+	compare(ctx context.Context, g *history.Segment, e *history.Edit, label []byte) error
+	index(g *history.Segment, f *os.File) ([]byte, error)
+	eachHeader(ctx context.Context, span Span, visit func(header)) error
+	affects(ctx context.Context, sel selection, e *history.Edit) (bool, error)
+}
+
+// Draft writes the next segment of a stream. It has the oldest unsealed rows up to last, but only those of one UTC day.
+// The draft has no effect until [history.PutSegment] commits it.
+func (s *Store) Draft(ctx context.Context, stream history.Stream, last uint64) (*history.Segment, error) {
+	g := &history.Segment{Stream: stream, First: s.Catalogue().Sealed(stream) + 1, Last: last}
+	if err := s.ScrubTail(ctx, stream, last); err != nil {
+		return nil, err
+	}
+	return g, s.sealers[stream].draft(ctx, g, new(history.Edit), nil)
+}
+
+// Rewrite writes a draft of the next revision of a segment.
+func (s *Store) Rewrite(ctx context.Context, old *history.Segment, e *history.Edit) (*history.Segment, error) {
+	g := *old
+	g.Revision, g.Folder, g.Shortened = g.Revision+1, 0, max(g.Shortened, e.Shorten)
+	return &g, s.sealers[g.Stream].draft(ctx, &g, e, nil)
+}
+
+// Adopt writes a draft from a later revision of a segment than the catalogue knows. After a restore, a bucket may have
+// nothing else. The content must have been written by this cluster.
+func (s *Store) Adopt(ctx context.Context, old *history.Segment, content io.Reader) (*history.Segment, error) {
+	g := *old
+	return &g, s.withPartial(func(f *os.File) error {
+		hash := sha256.New()
+		size, err := io.Copy(io.MultiWriter(f, hash), io.LimitReader(content, 2*maxSegmentBytes))
+		if err != nil {
+			return err
+		}
+		g.Bytes, g.Sum = size, [32]byte(hash.Sum(nil))
+		label, err := s.sealers[g.Stream].verify(ctx, &g, f)
+		if err != nil {
+			return cmp.Or(ctx.Err(), fmt.Errorf("%w: %v", ErrWrongHash, err))
+		}
+		var later history.Segment
+		if core.Decode(label[sha256.Size:], &later) != nil || later.Revision <= old.Revision || later.Link != old.Link || later.Booked != old.Booked {
+			return ErrWrongHash
+		}
+		g.Revision, g.Folder, g.Shortened, g.Recount = later.Revision, 0, later.Shortened, later.Recount
+		return s.sealers[g.Stream].draft(ctx, &g, new(history.Edit), f)
+	})
+}
+
+// CheckDraft reads an installed draft back. Unless e is nil, the draft must also have this node's own rows after that
+// edit; otherwise the error is [ErrDifferent].
+func (s *Store) CheckDraft(ctx context.Context, g *history.Segment, e *history.Edit) error {
+	f, err := s.OpenLocal(g)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	label, err := s.sealers[g.Stream].verify(ctx, g, f)
+	if err != nil || e == nil {
+		return err
+	}
+	return s.sealers[g.Stream].compare(ctx, g, e, label)
+}
+
+// digest computes the label of a file. A label is an HMAC of the rows and of the segment's description, followed by
+// that description. Unlike the hash of the file, it does not depend on the version of the Parquet library.
+type digest[T any] struct {
+	*stream[T]
+	mac   hash.Hash
+	buf   []byte
+	bytes int
+}
+
+func (st *stream[T]) newDigest() *digest[T] {
+	return &digest[T]{stream: st, mac: hmac.New(sha256.New, append([]byte("segment "), st.store.Catalogue().Key[:]...))}
+}
+
+func (d *digest[T]) add(r *T) error {
+	d.buf = d.identity(d.buf[:0], r)
+	d.bytes += len(d.buf)
+	_, err := d.mac.Write(d.buf)
+	return err
+}
+
+func (d *digest[T]) label(description []byte) []byte {
+	d.mac.Write(description)
+	return append(d.mac.Sum(nil), description...)
+}
+
+func (d *digest[T]) check(label []byte) error {
+	if len(label) < sha256.Size || !hmac.Equal(label, d.label(label[sha256.Size:])) {
+		return ErrDifferent
+	}
+	return nil
+}
+
+// read visits the rows of a segment in the given file, or in the store if the file is nil.
+func (st *stream[T]) read(ctx context.Context, g *history.Segment, f *os.File, visit func(*T) error) error {
+	if f == nil {
+		return st.scan(ctx, selection{span: SpanOf(g)}, visit)
+	}
+	return (&scanner[T]{stream: st, selection: selection{span: SpanOf(g)}, visit: visit}).readSegment(ctx, g, f)
+}
+
+// draft writes the rows of g after an edit, and completes the description in g.
+func (st *stream[T]) draft(ctx context.Context, g *history.Segment, e *history.Edit, from *os.File) error {
+	source, sum := *g, st.newDigest()
+	g.Last, g.From, g.To, g.Uncharged, g.Bytes, g.Sum = g.First-1, math.MaxInt64, 0, 0, 0, [32]byte{}
+	return st.store.create(g, func(out io.Writer) error {
+		w, err := st.format(st.store.Catalogue().Serials).NewWriter(out, int(source.Rows()))
+		if err != nil {
+			return err
+		}
+		err = st.read(ctx, &source, from, func(r *T) error {
+			if st.edit(e, r) {
+				g.Recount = max(g.Recount, e.Order.At)
+			}
+			h := st.header(r)
+			full := g.Revision == 0 && h.seq > g.First && (core.DayOf(h.booked) != core.DayOf(g.Booked) || sum.bytes > maxSegmentBytes)
+			if full || h.seq != g.Last+1 {
+				return ErrStop
+			}
+			g.Last, g.From, g.To, g.Booked = h.seq, min(g.From, h.filed), max(g.To, h.filed), h.booked
+			if g.Revision == 0 {
+				g.Link = h.link
+			}
+			if h.uncharged {
+				g.Uncharged++
+			}
+			return cmp.Or(sum.add(r), w.Write(r))
+		})
+		if err != nil || g.Last < g.First || g.Revision > 0 && g.Last != source.Last {
+			return cmp.Or(err, ErrMissing)
+		}
+		return w.Close(sum.label(core.Encode(nil, g)))
+	}, nil)
+}
+
+// verify checks that a file's rows match its label, and returns the label.
+func (st *stream[T]) verify(ctx context.Context, g *history.Segment, f *os.File) ([]byte, error) {
+	file, err := st.format(core.Serials{}).Open(f, g.Bytes, g.First, g.Last)
+	if err != nil {
+		return nil, err
+	}
+	label, err := file.Label()
+	sum := st.newDigest()
+	if err := cmp.Or(err, st.read(ctx, g, f, sum.add)); err != nil {
+		return nil, err
+	}
+	if sum.check(label) != nil {
+		return nil, errors.New("the file's rows do not match its label")
+	}
+	return label, nil
+}
+
+func (st *stream[T]) compare(ctx context.Context, g *history.Segment, e *history.Edit, label []byte) error {
+	sum, rows := st.newDigest(), uint64(0)
+	err := st.read(ctx, g, nil, func(r *T) error {
+		st.edit(e, r)
+		rows++
+		return sum.add(r)
+	})
+	if err != nil || rows != g.Rows() {
+		return cmp.Or(err, ErrMissing)
+	}
+	return sum.check(label)
+}
+
+func (st *stream[T]) index(g *history.Segment, f *os.File) ([]byte, error) {
+	file, err := st.format(core.Serials{}).Open(f, g.Bytes, g.First, g.Last)
+	if err != nil {
+		return nil, err
+	}
+	return file.Index()
+}
+
+func (st *stream[T]) eachHeader(ctx context.Context, span Span, visit func(header)) error {
+	return st.scan(ctx, selection{span: span}, func(r *T) error {
+		visit(st.header(r))
+		return nil
+	})
+}
+
+// Booked returns when a row was booked, or 0 if the row does not exist.
+func (s *Store) Booked(ctx context.Context, stream history.Stream, seq uint64) (at core.Time, err error) {
+	err = s.sealers[stream].eachHeader(ctx, Span{seq, seq}, func(h header) { at = h.booked })
+	return at, err
+}
+
+// Affects reports whether an order would change a row of a segment.
+func (s *Store) Affects(ctx context.Context, g *history.Segment, o *history.Order) (bool, error) {
+	var sel selection
+	switch {
+	case g.First > o.Last[g.Stream] || g.Lost:
+		return false, nil
+	case g.Stream == history.CDRs && (o.Erase.Account != "" || o.Purge.To != 0 && g.Uncharged > 0):
+		sel = (&Query{Account: o.Erase.Account, From: o.Purge.From, To: o.Purge.To}).selection()
+	case o.Erase.Account == "":
+		return false, nil
+	case g.Stream == history.Transfers:
+		sel = bookSelection(o.Erase.Books()...)
+	}
+	sel.span = SpanOf(g)
+	return s.sealers[g.Stream].affects(ctx, sel, &history.Edit{Order: *o})
+}
+
+func (st *stream[T]) affects(ctx context.Context, sel selection, e *history.Edit) (found bool, err error) {
+	var before, after []byte
+	encode := func(dst []byte, r *T) []byte {
+		c := wire.ClippingEncoder(dst[:0])
+		st.fields(r, c)
+		return c.Buffer()
+	}
+	err = st.scan(ctx, sel, func(r *T) error {
+		before = encode(before, r)
+		st.edit(e, r)
+		if after = encode(after, r); bytes.Equal(before, after) {
+			return nil
+		}
+		found = true
+		return ErrStop
+	})
+	return found, err
+}
+
+// ScrubTail reads the unsealed rows up to last, and verifies CDRs against their hash chain. A bad row becomes a gap. The
+// error wraps [ErrMissing] if there is a gap.
+func (s *Store) ScrubTail(ctx context.Context, stream history.Stream, last uint64) error {
+	c := s.Catalogue()
+	span := Span{c.Sealed(stream) + 1, last}
+	if stream != history.CDRs {
+		return s.sealers[stream].eachHeader(ctx, span, func(header) {})
+	}
+	link, known := c.SealedLink()
+	next, hasher := span.First, table.NewHasher(c.Key)
+	return s.cdrs.scan(ctx, selection{span: span}, func(r *cdrs.CDR) error {
+		stored := r.Link
+		if known && r.Seq == next && cdrs.Link(&hasher, link, r) != stored {
+			s.Discard(stream, Span{r.Seq, r.Seq}, fmt.Errorf("CDR %d: %w", r.Seq, core.ErrChain))
+			return ErrMissing
+		}
+		link, known, next = stored, true, r.Seq+1
+		return nil
+	})
+}
