@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "4514edc49198"
+const Fingerprint = "415c8eac97d7"

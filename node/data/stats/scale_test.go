@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -103,7 +104,7 @@ func (*wholesaler) stored() ([]cdr.Span, uint64) {
 	return []cdr.Span{{First: 1, Last: callsADay + 1}}, 0
 }
 
-func (w *wholesaler) read(span cdr.Span, _ string, b *batch) error {
+func (w *wholesaler) read(_ context.Context, span cdr.Span, _ string, b *batch) error {
 	for seq := span.First; seq <= span.Last; seq++ {
 		r := w.call(seq)
 		b.add(seq, r.At, appendCall(b.facts, &r))
