@@ -25,9 +25,14 @@ func TestTraceThroughTakeover(t *testing.T) {
 			}
 			moved = moved || len(r.Owners) > 1
 			messages, err := s.running().Trace(t.Context(), r.Call, trace.Query{CallIDs: []string{r.SIPCallIDA}})
-			count := map[string]int{}
+			count, seen := map[string]int{}, map[string]time.Time{} // count ignores retransmissions
 			for _, m := range messages {
-				count[trace.Summary(m.Raw)]++
+				if at, again := seen[string(m.Raw)]; !again {
+					count[trace.Summary(m.Raw)]++
+				} else if at.Equal(m.At) {
+					t.Errorf("CDR %d has this message twice: %s", r.Seq, m.Raw)
+				}
+				seen[string(m.Raw)] = m.At
 			}
 			if err != nil || count["INVITE sdp"] < 2 || count["BYE"] != 2 || messages[0].At.After(r.Answered.Std()) {
 				t.Errorf("CDR %d: %v, %v", r.Seq, count, err)

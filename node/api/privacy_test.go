@@ -163,6 +163,7 @@ func TestHiddenNumbersOfUsers(t *testing.T) {
 				t.Errorf("%s: %s", request, body)
 			}
 		}
+		v.gets(200, "GET /cdrs?account=acme&part="+strings.Repeat("a1", 16), "")
 		v.gets(403, "PATCH /users/"+name, `{"hide_numbers": false}`)
 		v.gets(403, "POST /tokens", `{"name": "mine", "role": "viewer"}`)
 		v.gets(403, "POST /audit/1/undo", "")

@@ -7,6 +7,7 @@
 package privacy
 
 import (
+	"encoding/hex"
 	"maps"
 	"net/http"
 	"net/url"
@@ -17,6 +18,7 @@ import (
 
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
@@ -60,6 +62,9 @@ func allowsParameter(op *huma.Operation, name, value string) bool {
 		return true
 	case "gateway", "ingress", "destination", "scope", "name", "id", "reference": // for example, a phone is a gateway
 		return Text(value) == value
+	case "part": // only the ID of a call, which leads from a live call to its CDR
+		id, err := hex.DecodeString(value)
+		return err == nil && len(id) == len(core.CallID{}) && strings.ContainsAny(value, "abcdef")
 	case "where", "totals": // limited by Searchable
 		return true
 	case "q", "sort":
