@@ -25,17 +25,19 @@ func TestTraceThroughTakeover(t *testing.T) {
 			}
 			moved = moved || len(r.Owners) > 1
 			messages, err := s.running().Trace(t.Context(), r.Call, trace.Query{CallIDs: []string{r.SIPCallIDA}})
-			count, seen := map[string]int{}, map[string]time.Time{} // count ignores retransmissions
+			count, seen := map[string]int{}, map[string]time.Time{} // counts legs, because a new owner repeats a BYE
 			for _, m := range messages {
-				if at, again := seen[string(m.Raw)]; !again {
+				key := trace.Summary(m.Raw) + m.CallID()
+				if at, again := seen[key]; !again {
 					count[trace.Summary(m.Raw)]++
 				} else if at.Equal(m.At) {
 					t.Errorf("CDR %d has this message twice: %s", r.Seq, m.Raw)
 				}
-				seen[string(m.Raw)] = m.At
+				seen[key] = m.At
 			}
-			if err != nil || count["INVITE sdp"] < 2 || count["BYE"] != 2 || messages[0].At.After(r.Answered.Std()) {
+			if err != nil || count["INVITE sdp"] != 2 || count["BYE"] != 2 || messages[0].At.After(r.Answered.Std()) {
 				t.Errorf("CDR %d: %v, %v", r.Seq, count, err)
+				_ = trace.Text(t.Output(), messages)
 			}
 		}
 		if !moved {

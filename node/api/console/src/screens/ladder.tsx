@@ -20,7 +20,8 @@ export function Ladder({ id }: { id: string }) {
     <Card
       title={t("Signalling messages")}
       actions={
-        messages && seesNumbers() && <Task title={t("Download pcap")} run={() => download(`${path}?form=pcap`, `call-${id}.pcap`)} />
+        messages &&
+        seesNumbers() && <Task title={t("Download pcap")} run={() => download(`${path}?form=pcap`, `call-${id}.pcap`)} />
       }
     >
       {expired ? (
