@@ -261,11 +261,11 @@ func (s *State) recording(cmd *core.Command, by access.Author, about core.Subjec
 }
 
 // AuditedRecords returns the record as it was before and after a change of settings. Only the settings that changed are
-// filled in, and a record that did not exist is blank. Both results are nil for other commands.
+// filled in, and a record that did not exist is blank. Both results are nil for other commands and erased entries.
 func AuditedRecords(a *access.Audited) (before, after core.Record) {
 	read := func(b []byte) core.Record {
 		r := blankOf(a.About)
-		if !a.Action.ChangesSettings() || r == nil || len(b) > 0 && core.Decode(b, core.SettingsOf{Record: r}) != nil {
+		if a.IsErased() || !a.Action.ChangesSettings() || r == nil || len(b) > 0 && core.Decode(b, core.SettingsOf{Record: r}) != nil {
 			return nil
 		}
 		return r

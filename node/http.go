@@ -26,7 +26,7 @@ func (n *Node) openAPI() error {
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Stats: n.stats, Traces: n, Vault: n.vault,
 		Authenticated: n.web.Authenticated, Limited: &n.limited, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
 		RejectedNotices: &n.rejectedNotices, Budgets: &n.budgets,
-		Events: n.replica.Feed, SinkStatus: n.sinks.Status,
+		History: n.archive, Events: n.replica.Feed, SinkStatus: n.sinks.Status,
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
 	n.resets = reset.NewMailer(reset.Config{View: n.View, Propose: n.proposer.Propose, Channels: n.channels, Logger: n.log})
@@ -55,7 +55,7 @@ func (n *Node) sources() metrics.Sources {
 	s.DeniedWaivers = n.replica.DeniedWaivers.Load
 	s.BadBackups, s.Inconsistent = n.badBackups.Load, n.replica.Inconsistent.Load
 	s.Stats, s.Recordings = n.stats, n.recordings.Stats
-	s.Traces = n.traces.Stats
+	s.Traces, s.History = n.traces.Stats, n.archive.Status
 	s.APILimited, s.Throttled = n.limited.Totals, n.budgets.Rejected
 	s.RefusedSignIns, s.RejectedNotices = n.refusedSignIns.Load, n.rejectedNotices.Load
 	s.HTTPRejected = n.web.TurnedAway

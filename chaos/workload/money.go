@@ -212,6 +212,7 @@ func (g *Generator) maintain(s *fsm.State) []core.Body {
 		home, &ledger.ForgetDays{Before: core.DayOf(s.At().Add(-24 * time.Hour))}, &fsm.Compare{}, &alarms.BackupTaken{}, &fsm.Tick{},
 		&fsm.RaiseFeatureLevel{Level: s.Level()}, &fsm.AdvanceTime{To: s.At().Add(time.Millisecond)},
 		&access.Listen{CDR: 1},
-		&history.PurgeCDRs{From: 1, To: 2}, // selects no CDR, because the checkers need all of them
+		// These select no row, because the checkers need all of them.
+		&history.PurgeCDRs{From: 1, To: 2}, &history.EraseCustomer{Account: "former-customer"}, &history.SealHistory{},
 	}
 }

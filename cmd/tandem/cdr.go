@@ -18,7 +18,8 @@ import (
 )
 
 func (a *app) cdrCommand() *cobra.Command {
-	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrShow(), a.cdrTraceback(), a.cdrCharge(), a.cdrDays(), a.cdrPurge())
+	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrShow(), a.cdrTraceback(), a.cdrCharge(), a.cdrDays(), a.cdrPurge(),
+		a.cdrHistory())
 }
 
 func cdrColumns() []render.Column[client.CDR] {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -97,7 +98,14 @@ func (a *app) paramSet() *cobra.Command {
 		if old.Value == args[1] {
 			return a.Unchanged("parameter %s", old.Name)
 		}
-		p, r, err := c.SetParameter(ctx, args[0], args[1])
+		set := c.SetParameter
+		if a.Flags.Yes {
+			set = c.ConfirmParameter
+		}
+		p, r, err := set(ctx, args[0], args[1])
+		if why, ok := errors.AsType[*client.Problem](err); ok && why.Code == client.CodeConflict && old.Group == "history" {
+			return cli.Refused("set "+old.Name, why.Detail)
+		}
 		if err != nil {
 			return fmt.Errorf("parameter %s not set: %w", args[0], err)
 		}

@@ -85,7 +85,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		return parent
 	}
 	section("business", "Customers, carriers and rates:",
-		with(a.accountCommand(), a.paymentCommand(), a.packageCommand(), a.subscriptionCommand(), a.cardCommand(),
+		with(a.accountCommand(), a.accountErase(), a.paymentCommand(), a.packageCommand(), a.subscriptionCommand(), a.cardCommand(),
 			a.invoiceCommand(), a.onlinePaymentCommand(), a.entityCommand(core.SubjectPaymentProvider)),
 		with(a.gatewayCommand(), a.entityCommand(core.SubjectGatewayGroup), a.entityCommand(core.SubjectTimeRule),
 			with(a.entityCommand(core.SubjectHeaderRule), a.headerRuleTry())),

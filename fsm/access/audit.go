@@ -70,21 +70,24 @@ func (a *Audited) Hash() [32]byte {
 // Erase replaces the personal data in an entry by a hash. The entry still shows which member of the staff made which
 // kind of change, and when.
 func (a *Audited) Erase() {
-	if a.Erased != [32]byte{} {
+	if a.IsErased() {
 		return
 	}
 	a.Erased = sha256.Sum256(core.Encode(nil, a))
 	a.Before, a.After, a.Withheld, a.By.Reason = nil, nil, nil, ""
 	if a.About.Kind != core.SubjectAccount {
-		a.About.ID = ErasedName
+		a.About.ID = erasedName
 	}
 	if a.By.Account != "" {
-		a.By.Token, a.By.Name, a.By.From = ErasedName, ErasedName, ""
+		a.By.Token, a.By.Name, a.By.From = erasedName, erasedName, ""
 	}
 }
 
-// ErasedName replaces the names in an erased entry.
-const ErasedName = "erased"
+// IsErased reports whether the entry has lost its values.
+func (a *Audited) IsErased() bool { return a.Erased != [32]byte{} }
+
+// erasedName replaces the names in an erased entry.
+const erasedName = "erased"
 
 // EraseChanges erases those of the given entries that are still in the replicated state.
 func (s *State) EraseChanges(_ *core.Tx, changes []uint64) {

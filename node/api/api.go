@@ -111,6 +111,7 @@ type Config struct {
 	Manual     Manual  // if nil, the manual is empty
 	Resets     *reset.Mailer
 	CDRs       *cdr.Store
+	History    History
 	Stats      *stats.Store
 	Recordings *recording.Store
 	Traces     Traces        // if nil, SIP traces are not available

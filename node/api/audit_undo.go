@@ -179,6 +179,9 @@ func (s *server) undoParameter(ctx context.Context, u *undoing) error {
 	case old:
 		return nil
 	case valueOf(after):
+		if err := s.checkRetention(p.Name, old); err != nil {
+			return err
+		}
 		_, err := s.commitAt(ctx, u.Key, authorOf(ctx), u.revision, &core.SetParameter{Name: p.Name, Value: old})
 		return err
 	}

@@ -32,6 +32,7 @@ func (s *server) addCDRs(api huma.API) {
 	s.addReconciliations(api)
 	s.addTraffic(api)
 	s.addStorage(api)
+	s.addHistory(api)
 }
 
 type searchCDRs struct {

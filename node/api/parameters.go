@@ -75,6 +75,9 @@ func (s *server) setParameter(ctx context.Context, in *setParameter) (*object[cl
 	if _, err := p.Parse(in.Body.Value); err != nil {
 		return nil, problem.BadField("body.value", in.Body.Value, "%v", err).WithHint("allowed values for %s: %s", p.Name, p.Range())
 	}
+	if err := s.checkRetention(p.Name, in.Body.Value); err != nil && !in.Body.Confirm {
+		return nil, err
+	}
 	r, err := s.commit(ctx, in.Key, &core.SetParameter{Name: p.Name, Value: in.Body.Value})
 	if err != nil {
 		return nil, err

@@ -23,7 +23,8 @@ type Parameter struct {
 
 // ParameterValue is the new value of a parameter.
 type ParameterValue struct {
-	Value string `json:"value" maxLength:"4096"`
+	Value   string `json:"value" maxLength:"4096"`
+	Confirm bool   `json:"confirm,omitempty" doc:"Required for a value that removes stored CDRs or parts of them"`
 }
 
 // Parameters returns all system parameters, sorted by name.
@@ -39,6 +40,12 @@ func (c *Client) Parameter(ctx context.Context, name string) (p Parameter, r Rec
 
 // SetParameter changes a system parameter by its name or an alias.
 func (c *Client) SetParameter(ctx context.Context, name, value string) (p Parameter, r Receipt, err error) {
-	r, err = c.put(ctx, path("params", name), ParameterValue{value}, &p)
+	r, err = c.put(ctx, path("params", name), ParameterValue{Value: value}, &p)
+	return p, r, err
+}
+
+// ConfirmParameter is like [Client.SetParameter], but also accepts a value that removes a part of the history.
+func (c *Client) ConfirmParameter(ctx context.Context, name, value string) (p Parameter, r Receipt, err error) {
+	r, err = c.put(ctx, path("params", name), ParameterValue{Value: value, Confirm: true}, &p)
 	return p, r, err
 }

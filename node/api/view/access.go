@@ -141,6 +141,9 @@ func AuditedChange(a *access.Audited) client.AuditedChange {
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: AuditAction(a), Changes: []client.FieldChange{},
 		Hash: AuditHash(a),
 	}
+	if a.IsErased() {
+		out.Reason = "the personal data in this entry has been erased"
+	}
 	if before, after := fsm.AuditedRecords(a); before != nil && after != nil {
 		out.Changes = append(out.Changes, SettingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
 	} else if attempt, ok := fsm.AuditedCommand(a).(*access.SignIn); ok {

@@ -212,12 +212,3 @@ func (f *folder) sweep(ctx context.Context, c *history.Catalogue) error {
 	}
 	return nil
 }
-
-// BucketURL returns the address of the folder in which other programs find the history, or "" if there is no bucket.
-func (k *Maintainer) BucketURL() string {
-	f := k.folder()
-	if f == nil || f.Paused {
-		return ""
-	}
-	return strings.TrimRight(f.URL, "/") + "/" + strings.TrimSuffix(f.prefix(f.generation), "/")
-}

@@ -29,24 +29,24 @@ const (
 	day        = 24 * time.Hour
 )
 
-// Usage describes the disk space of the history on one node, in bytes.
-type Usage struct {
-	Unsealed, Sealed, Traces int64
-	Budget                   int64
-	LimitedByDisk            bool // the disk has less room than HISTORY_DISK_BUDGET allows
+// usage describes the disk space of the history on one node, in bytes.
+type usage struct {
+	unsealed, sealed, traces int64
+	budget                   int64
+	limitedByDisk            bool // the disk has less room than HISTORY_DISK_BUDGET allows
 }
 
-// Bytes returns the space that counts against the budget.
-func (u Usage) Bytes() int64 { return u.Unsealed + u.Sealed + u.Traces }
+// bytes returns the space that counts against the budget.
+func (u usage) bytes() int64 { return u.unsealed + u.sealed + u.traces }
 
-func (u Usage) excess() int64 { return u.Bytes() - u.Budget }
+func (u usage) excess() int64 { return u.bytes() - u.budget }
 
-// Usage returns the space that the history uses on this node, and its budget.
-func (k *Maintainer) Usage() Usage {
-	u := Usage{Traces: k.Traces.Size(), Budget: cmp.Or(int64(k.params().HistoryBudget)*1e6, math.MaxInt64)}
-	u.Unsealed, u.Sealed = k.CDRs.Size()
-	if free, reserve, ok := k.disk(); ok && u.Bytes()+free-reserve < u.Budget {
-		u.Budget, u.LimitedByDisk = max(u.Bytes()+free-reserve, 0), true
+// usage returns the space that the history uses on this node, and its budget.
+func (k *Maintainer) usage() usage {
+	u := usage{traces: k.Traces.Size(), budget: cmp.Or(int64(k.params().HistoryBudget)*1e6, math.MaxInt64)}
+	u.unsealed, u.sealed = k.CDRs.Size()
+	if free, reserve, ok := k.disk(); ok && u.bytes()+free-reserve < u.budget {
+		u.budget, u.limitedByDisk = max(u.bytes()+free-reserve, 0), true
 	}
 	return u
 }
@@ -65,11 +65,11 @@ func (k *Maintainer) hasRoomFor(bytes int64) bool {
 	return !known || free-bytes >= reserve/2
 }
 
-// Forecast returns the recent growth of the history in bytes per day, and the days until the budget is used up. The days
+// forecast returns the recent growth of the history in bytes per day, and the days until the budget is used up. The days
 // are -1 if the retention period or the bucket keeps the history within the budget.
-func (k *Maintainer) Forecast(u Usage) (perDay int64, days int) {
+func (k *Maintainer) forecast(u usage) (perDay int64, days int) {
 	now := k.Now()
-	oldest, needed, recent := now, u.Unsealed, int64(0)
+	oldest, needed, recent := now, u.unsealed, int64(0)
 	for _, g := range k.CDRs.Catalogue().All() {
 		if oldest = min(oldest, g.From); now.Sub(g.Booked) < growthDays*day {
 			recent += g.Bytes
@@ -79,11 +79,11 @@ func (k *Maintainer) Forecast(u Usage) (perDay int64, days int) {
 		}
 	}
 	perDay = int64(float64(recent) / (min(max(now.Sub(oldest), time.Hour), growthDays*day).Hours() / 24))
-	uploading := k.Bucket() != nil && needed-u.Unsealed <= max(perDay/24, u.Budget/10)
-	if perDay == 0 || uploading || perDay*int64(k.params().CDRDays+1) < u.Budget-u.Unsealed && needed < u.Budget {
+	uploading := k.Bucket() != nil && needed-u.unsealed <= max(perDay/24, u.budget/10)
+	if perDay == 0 || uploading || perDay*int64(k.params().CDRDays+1) < u.budget-u.unsealed && needed < u.budget {
 		return perDay, -1
 	}
-	return perDay, int(max(u.Budget-needed, 0) / perDay)
+	return perDay, int(max(u.budget-needed, 0) / perDay)
 }
 
 // Full reports whether this node must reject new calls, because it cannot make room for their CDRs.
@@ -99,22 +99,22 @@ type squeeze struct {
 // keepBudget frees space step by step: first traces, then copies of segments that are in the bucket, then the CDRs of
 // unanswered calls. If that is not enough, the node rejects new calls.
 func (k *Maintainer) keepBudget(ctx context.Context) {
-	u := k.Usage()
-	if u.excess() > 0 && u.Traces > 0 {
-		k.Traces.Shrink(max(u.Traces-u.excess(), 0))
+	u := k.usage()
+	if u.excess() > 0 && u.traces > 0 {
+		k.Traces.Shrink(max(u.traces-u.excess(), 0))
 		k.notice("traces", "deletes SIP traces early")
 	}
 	k.report("eviction", k.evict(ctx))
-	if u = k.Usage(); u.excess() <= 0 {
+	if u = k.usage(); u.excess() <= 0 {
 		k.squeeze.since = time.Time{}
 	}
 	k.full.Store(u.excess() > 0 && !k.dropUnanswered(ctx, u))
 
 	a := alarm.Alarm{Kind: alarm.HistoryBudget, Subject: string(k.Node)}
-	switch _, days := k.Forecast(u); {
+	switch _, days := k.forecast(u); {
 	case k.Full():
 		a.Severity, a.Meaning = alarm.Critical, "the node rejects all new calls except emergency calls"
-		a.Text = fmt.Sprintf("has %d MB of history, but a budget of %d MB", u.Bytes()/1e6, u.Budget/1e6)
+		a.Text = fmt.Sprintf("has %d MB of history, but a budget of %d MB", u.bytes()/1e6, u.budget/1e6)
 	case u.excess() > 0:
 		a.Severity, a.Text = alarm.Minor, "has used up its disk budget for history"
 	case days >= 0 && days < warnDays:
@@ -136,8 +136,8 @@ func (k *Maintainer) notice(step, text string) {
 // evict deletes copies of segments after checking that the bucket has them. A witness cannot check, and leaves that to
 // the other nodes.
 func (k *Maintainer) evict(ctx context.Context) error {
-	u := k.Usage()
-	surplus := u.Bytes() - u.Budget/100*cachePercent
+	u := k.usage()
+	surplus := u.bytes() - u.budget/100*cachePercent
 	if surplus <= 0 {
 		return nil
 	}
@@ -163,17 +163,17 @@ func (k *Maintainer) evict(ctx context.Context) error {
 
 // dropUnanswered takes the next step to shrink the history of the whole cluster. It reports whether new calls can
 // continue.
-func (k *Maintainer) dropUnanswered(ctx context.Context, u Usage) bool {
+func (k *Maintainer) dropUnanswered(ctx context.Context, u usage) bool {
 	q, now := &k.squeeze, time.Now()
 	q.since = cmp.Or(q.since, now)
 	// A node that cannot evict its cache only because the bucket is unreachable keeps working while its disk has room.
-	if k.Witness || k.Bucket() != nil && !u.LimitedByDisk {
+	if k.Witness || k.Bucket() != nil && !u.limitedByDisk {
 		return true
 	}
-	if u.LimitedByDisk && now.Sub(q.since) < diskGrace || now.Sub(q.since) < 2*Every {
+	if u.limitedByDisk && now.Sub(q.since) < diskGrace || now.Sub(q.since) < 2*Every {
 		return true
 	}
-	if u.Unsealed > u.excess() && now.Sub(q.sealAsked) > diskGrace { // sealed rows need a third of the space
+	if u.unsealed > u.excess() && now.Sub(q.sealAsked) > diskGrace { // sealed rows need a third of the space
 		q.sealAsked = now
 		return k.commit(ctx, new(history.SealHistory)) == nil
 	}

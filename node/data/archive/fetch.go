@@ -141,8 +141,8 @@ func (k *Maintainer) copyOrAdopt(ctx context.Context, from Source, g *history.Se
 // fetchSegments copies the segments that this node should have, newest first. Segments that are in the bucket are
 // copied only while there is plenty of room, or when the cluster is leaving the bucket.
 func (k *Maintainer) fetchSegments(ctx context.Context) {
-	b, disk := k.Bucket(), k.Usage()
-	room := disk.Budget/100*prefetchPercent - disk.Bytes()
+	b, disk := k.Bucket(), k.usage()
+	room := disk.budget/100*prefetchPercent - disk.bytes()
 	absent := slices.DeleteFunc(k.CDRs.Catalogue().All(), func(g *history.Segment) bool { return g.Lost || k.CDRs.Has(g) })
 	slices.SortStableFunc(absent, func(a, b *history.Segment) int { return cmp.Compare(b.Booked, a.Booked) })
 	var last error

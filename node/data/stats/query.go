@@ -153,7 +153,10 @@ func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(K
 	})
 	if tx != nil {
 		readAhead(tx)
-		err = errors.Join(sc.readStored(ctx, tx, &open), tx.Rollback())
+		err = errors.Join(guarded(func() error { return sc.readStored(ctx, tx, &open) }), tx.Rollback())
+		if errors.Is(err, ErrDamaged) {
+			err = errors.Join(err, s.exclusively(ctx, s.discard))
+		}
 	}
 	if err != nil {
 		return err

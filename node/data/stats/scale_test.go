@@ -115,7 +115,9 @@ func (w *wholesaler) read(_ context.Context, span cdr.Span, _ string, b *batch) 
 // year counts one day of traffic. It then copies the day's last block of each period length to all retained periods of
 // a year.
 func year(b *testing.B) *series {
-	one, all := newSeries(filepath.Join(b.TempDir(), "day"), callViews, newWholesaler()), newSeries(filepath.Join(b.TempDir(), "year"), callViews, nil)
+	replaying := func() bool { return false }
+	one := newSeries(filepath.Join(b.TempDir(), "day"), callViews, newWholesaler(), replaying)
+	all := newSeries(filepath.Join(b.TempDir(), "year"), callViews, nil, replaying)
 	b.Cleanup(func() { must(b, all.close()) })
 	defer func() { must(b, one.close()) }()
 	_, err := one.follow(b.Context(), callsADay)

@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"runtime/debug"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
 
+	"tandem/chaos/contain"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 )
@@ -113,7 +117,27 @@ func (s *series) exclusively(ctx context.Context, do func() error) error {
 	if s.closed {
 		return cdr.ErrClosed
 	}
-	return do()
+	err := guarded(do)
+	if errors.Is(err, ErrDamaged) {
+		if _, panicked := errors.AsType[*contain.Panic](err); panicked {
+			s.db = nil // it may still hold its locks, so it cannot be closed
+		}
+		err = errors.Join(err, s.discard())
+	}
+	return err
+}
+
+// guarded runs code that reads the file. A damaged page makes bbolt panic or read outside its memory map.
+func guarded(do func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	p := contain.Catch(func() { err = do() })
+	switch {
+	case p == nil:
+		return err
+	case !strings.Contains(p.Stack, "go.etcd.io/bbolt"):
+		panic(p)
+	}
+	return fmt.Errorf("%w: %w", ErrDamaged, p)
 }
 
 // follow adds newly stored rows to the statistics, in batches. It processes at most the given number of batches, and

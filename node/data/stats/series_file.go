@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"syscall"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -66,7 +67,10 @@ func (s *series) load(ctx context.Context) (err error) {
 		return nil
 	}
 	if s.db, err = openFile(s.path); err != nil {
-		return fmt.Errorf("open %s: %w", s.path, err)
+		if _, fromSystem := errors.AsType[syscall.Errno](err); fromSystem {
+			return fmt.Errorf("open %s: %w", s.path, err)
+		}
+		return s.discard()
 	}
 	var p progress
 	err = s.db.View(func(tx *bolt.Tx) error {

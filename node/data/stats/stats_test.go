@@ -222,7 +222,8 @@ func TestSumsExpireWithTheirRows(t *testing.T) {
 	rows := drawCalls(8, every(12*hour))
 	s := newStore(t, rows[:7]...)
 	must(t, s.Sync(t.Context()))
-	must(t, errors.Join(s.rows.Expire(cdr.Horizon{CDR: 3, Transfer: 1}), s.rows.Fill(rows[7:], nil)))
+	s.rows.Follow(&history.Catalogue{Expired: history.Positions{history.CDRs: 2}}, history.Positions{})
+	must(t, s.rows.Fill(rows[7:], nil))
 	kept := sum(t, s, Query{})
 	must(t, s.Rebuild(t.Context()))
 	if rebuilt := sum(t, s, Query{}); kept[""][Attempts] != 6 || !cmp.Equal(kept, rebuilt) {
@@ -239,11 +240,27 @@ func TestDamagedAndForeignFiles(t *testing.T) {
 	if _, err := s.Sum(t.Context(), Query{To: forever}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("damaged: %v", err)
 	}
-	must(t, s.Rebuild(t.Context()))
 	other := newStore(t, drawCalls(4, every(hour))...)
 	must(t, os.WriteFile(other.calls.path, file, 0o600))
 	if a, b := sum(t, s, Query{})[""][Attempts], sum(t, other, Query{})[""][Attempts]; a != 10 || b != 4 {
 		t.Errorf("%d calls after a rebuild, %d with the file of other rows", a, b)
+	}
+}
+
+// A zeroed page makes bbolt panic. The file is then rebuilt, so at most one query fails.
+func TestZeroedPageIsRebuilt(t *testing.T) {
+	s := newStore(t, drawCalls(10, every(minute))...)
+	must(t, errors.Join(s.Sync(t.Context()), s.calls.unload()))
+	good, err := os.ReadFile(s.calls.path)
+	must(t, err)
+	for at := 0; at+8192 <= len(good); at += 4096 {
+		bad := bytes.Clone(good)
+		clear(bad[at : at+8192])
+		must(t, errors.Join(s.calls.unload(), os.WriteFile(s.calls.path, bad, 0o600)))
+		_, _ = s.Sum(t.Context(), Query{To: forever})
+		if n := sum(t, s, Query{})[""][Attempts]; n != 10 {
+			t.Errorf("%d calls after damage at offset %d", n, at)
+		}
 	}
 }
 

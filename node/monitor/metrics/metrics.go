@@ -71,6 +71,8 @@ type Sources struct {
 	RefusedSignIns func() uint64
 	// RejectedNotices returns the number of payment providers' notices that this node has rejected.
 	RejectedNotices func() uint64
+	// History describes the sealed history and its disk budget.
+	History func() client.History
 	// Traces returns the counters of the store of SIP messages.
 	Traces         func() trace.Stats
 	HTTPRejected   func() uint64            // number of rejected HTTP connections
@@ -159,6 +161,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	s.api(&c.from)
 	s.traces(&c.from)
+	s.history()
 	if c.from.H323 != nil {
 		s.h323(c.from.H323())
 	}

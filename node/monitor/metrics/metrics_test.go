@@ -83,6 +83,7 @@ func sources(t *testing.T) Sources {
 		Sinks:           func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": {}} },
 		Traces:          func() trace.Stats { return trace.Stats{} },
 		RejectedNotices: func() uint64 { return 1 },
+		History:         func() client.History { return client.History{Tables: []client.HistoryTable{{Name: "cdrs"}}} },
 		Panics:          func() uint64 { return 0 },
 		DeniedWaivers:   func() uint64 { return 0 },
 		HTTPRejected:    func() uint64 { return 1 },

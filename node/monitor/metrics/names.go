@@ -234,6 +234,18 @@ const (
 
 	// CDRSequence is the sequence number of the cluster's latest CDR.
 	CDRSequence = "tandem_cdr_sequence"
+	// HistoryBytes is the disk space that counts against the budget of the history.
+	HistoryBytes = "tandem_history_bytes"
+	// HistoryBudgetBytes is the disk space that the history may use on this node.
+	HistoryBudgetBytes = "tandem_history_budget_bytes"
+	// HistoryDaysLeft is the number of days until the budget is used up, or -1 if that is not expected.
+	HistoryDaysLeft = "tandem_history_days_left"
+	// HistoryOrders is the number of unfinished purges and erasures.
+	HistoryOrders = "tandem_history_orders"
+	// HistoryDamageTotal is the number of times that a damaged history file was found.
+	HistoryDamageTotal = "tandem_history_damage_total"
+	// HistoryRows is the number of CDRs, transfers and audit entries by their state.
+	HistoryRows = "tandem_history_rows"
 	// CDRMissing is the number of CDRs up to CDRSequence that are still missing on this node.
 	CDRMissing = "tandem_cdr_missing"
 	// WaiversDeniedTotal counts the calls that were charged in full because a waiver budget was used up.
@@ -389,6 +401,12 @@ func all() []metric {
 		{VoterChangesTotal, "Changes of the cluster's list of voters.", counter, nil},
 
 		{CDRSequence, "Number of the cluster's last CDR.", gauge, nil},
+		{HistoryBytes, "Disk space that counts against the budget of the history.", gauge, nil},
+		{HistoryBudgetBytes, "Disk space that the history may use on this node.", gauge, nil},
+		{HistoryDaysLeft, "Number of days until the budget is used up, or -1 if that is not expected.", gauge, nil},
+		{HistoryOrders, "Number of unfinished purges and erasures.", gauge, nil},
+		{HistoryDamageTotal, "Number of times that a damaged history file was found.", counter, nil},
+		{HistoryRows, "Number of CDRs, transfers and audit entries by their state.", gauge, []string{"table", "state"}},
 		{CDRMissing, "CDRs that this node still has to fetch from other nodes.", gauge, nil},
 		{WaiversDeniedTotal, "Calls in the cluster that were charged in full because a waiver budget was used up.", counter, nil},
 		{StatsBacklog, "CDRs and transfers that this node's reports do not include yet.", gauge, nil},

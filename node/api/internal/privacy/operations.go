@@ -32,7 +32,7 @@ var operations = [...]string{
 	Plain: `sign-in sign-out get-session touch-session change-password offer-totp enrol-totp list-sessions end-session list-tokens
 		get-password-reset request-password-reset reset-password list-schemas search-manual get-manual-page
 		list-nodes get-node drain-node undrain-node list-members list-hosts list-addresses list-peers list-elections
-		list-hashes compare-states get-clock get-game list-parameters get-parameter list-cdr-days list-reports
+		list-hashes compare-states get-clock get-game list-parameters get-parameter list-cdr-days get-history list-reports
 		rebuild-statistics ledger-sums export-invoices list-payment-options start-checkout list-online-payments
 		assign-online-payment dismiss-online-payment receive-payment-notice
 		list-rates get-rate list-rate-versions diff-rates export-rates make-price-list list-prompts list-sounds`,
@@ -49,7 +49,8 @@ const (
 	escaping = ` create-token revoke-token unlock-user undo-change set-parameter get-node-keys put-node-keys admit-node
 		remove-node retire-address rehome-address raise-level advance-clock play-game strike-node purge-cdrs seek-sink
 		test-channel retry-deliveries discard-deliveries originate-call transfer-call play-sound stop-playback put-sound
-		delete-sound import-numbers roll-back-numbers import-rates set-rate close-rate rollback-rates `
+		delete-sound import-numbers roll-back-numbers import-rates set-rate close-rate rollback-rates
+		seal-history abandon-history erase-customer `
 )
 
 // entities lists the paths of entities by the class of reading them. Changing an entity is always closed: a user could

@@ -86,6 +86,7 @@ var exceptions = map[string]access.Rights{
 	"try-message":     {access.Gateways: view, access.Accounts: view, access.Calls: view, access.CDRs: view},
 	"simulate-route":  {access.Gateways: view, access.Accounts: view, access.Rates: view},
 
+	"get-history":        {access.Cluster: view},
 	"list-cdr-days":      {access.Cluster: view},
 	"dry-run-fraud-rule": {access.Fraud: edit},
 	"undo-change":        {access.Audit: view},  // the handler also requires the right to edit the changed object
@@ -112,7 +113,7 @@ var reserved = []string{
 	"put-trust-list", "patch-trust-list", "delete-trust-list",
 	"put-lookup", "patch-lookup", "delete-lookup",
 	"get-node-keys", "put-node-keys", "admit-node", "remove-node", "retire-address", "rehome-address", "advance-clock",
-	"purge-cdrs", "play-game", "strike-node",
+	"purge-cdrs", "seal-history", "abandon-history", "erase-customer", "play-game", "strike-node",
 }
 
 // collectionOf returns the first part of a path, such as "accounts".

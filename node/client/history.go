@@ -1,0 +1,81 @@
+package client
+
+import "context"
+
+// History describes the cluster's history, and the copy on the node that answers.
+type History struct {
+	Node      string         `json:"node"`
+	Tables    []HistoryTable `json:"tables" nullable:"false"`
+	Orders    int            `json:"orders" doc:"Purges, erasures and requests to seal that have not finished"`
+	Bytes     int64          `json:"bytes" doc:"Disk space that the history and the SIP traces use on this node"`
+	Budget    int64          `json:"budget" doc:"Disk space in bytes that they may use on this node"`
+	PerDay    int64          `json:"bytes_per_day" doc:"Growth of the sealed history over the last seven days"`
+	DaysLeft  int            `json:"days_left" doc:"Days until the budget is used up; -1 if that is not expected"`
+	Full      bool           `json:"full" doc:"True if this node rejects new calls because its budget is used up"`
+	Damaged   uint64         `json:"damaged" doc:"How often this node has found damage since it started"`
+	Directory string         `json:"directory" doc:"Where this node keeps the files"`
+	Bucket    string         `json:"bucket,omitempty" doc:"URL of the folder in the history bucket"`
+	Region    string         `json:"region,omitempty" doc:"Region of the history bucket"`
+}
+
+// HistoryTable describes one kind of rows in the history.
+type HistoryTable struct {
+	Name     string `json:"name" enum:"cdrs,transfers,audit"`
+	Sealed   uint64 `json:"sealed" doc:"Rows in Parquet files"`
+	Unsealed uint64 `json:"unsealed" doc:"Recent rows that are not in a Parquet file yet"`
+	Missing  uint64 `json:"missing" doc:"Rows that this node still has to fetch"`
+	Lost     uint64 `json:"lost" doc:"Rows that an operator has abandoned"`
+	Files    int    `json:"files"`
+	Local    int    `json:"local" doc:"Files on this node"`
+	InBucket int    `json:"in_bucket" doc:"Files in the history bucket"`
+	Bytes    int64  `json:"bytes" doc:"Size of all files"`
+}
+
+// Erasure asks to erase a former customer's personal data.
+type Erasure struct {
+	Account string `json:"account" minLength:"1" maxLength:"64" doc:"ID of the deleted account"`
+	DryRun  bool   `json:"dry_run,omitempty" doc:"Erase nothing, and only report what was found"`
+}
+
+// Erased describes the data that an erasure covers.
+type Erased struct {
+	LastCall Time `json:"last_call,omitzero" doc:"When the customer's last stored call ended. All older SIP traces are deleted"`
+	Changes  int  `json:"changes" doc:"Entries of the audit trail whose values are erased"`
+}
+
+// Abandonment asks to continue without the rows of which no intact copy exists.
+type Abandonment struct {
+	DryRun bool `json:"dry_run,omitempty" doc:"Change nothing, and only list the rows"`
+}
+
+// LostRows describes a part of the history of which no intact copy exists.
+type LostRows struct {
+	File string `json:"file"`
+	Rows uint64 `json:"rows"`
+	From Time   `json:"from,omitzero"`
+	To   Time   `json:"to"`
+}
+
+// History returns the state of the history.
+func (c *Client) History(ctx context.Context) (h History, err error) {
+	_, err = c.get(ctx, "/cdrs/history", nil, &h)
+	return h, err
+}
+
+// SealHistory orders the cluster to seal all recent rows. It has finished when [History.Orders] is 0.
+func (c *Client) SealHistory(ctx context.Context) (d Done, err error) {
+	_, err = c.post(ctx, "/cdrs/history/seal", NewKey(), nil, &d)
+	return d, err
+}
+
+// EraseCustomer orders the cluster to erase personal data. It has finished when [History.Orders] is 0.
+func (c *Client) EraseCustomer(ctx context.Context, e Erasure) (out Erased, r Receipt, err error) {
+	r, err = c.post(ctx, "/cdrs/erase", NewKey(), e, &out)
+	return out, r, err
+}
+
+// AbandonHistory gives up the rows of which no intact copy exists, and returns them.
+func (c *Client) AbandonHistory(ctx context.Context, a Abandonment) (out List[LostRows], err error) {
+	_, err = c.post(ctx, "/cdrs/history/abandon", NewKey(), a, &out)
+	return out, err
+}

@@ -1,0 +1,18 @@
+package metrics
+
+func (s *scrape) history() {
+	if s.from.History == nil {
+		return
+	}
+	h := s.from.History()
+	s.add(HistoryBytes, float64(h.Bytes))
+	s.add(HistoryBudgetBytes, float64(h.Budget))
+	s.add(HistoryDaysLeft, float64(h.DaysLeft))
+	s.add(HistoryOrders, float64(h.Orders))
+	s.add(HistoryDamageTotal, float64(h.Damaged))
+	for _, t := range h.Tables {
+		for state, rows := range map[string]uint64{"sealed": t.Sealed, "unsealed": t.Unsealed, "lost": t.Lost} {
+			s.add(HistoryRows, float64(rows), t.Name, state)
+		}
+	}
+}
