@@ -1,10 +1,10 @@
 package sim_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"os"
@@ -25,7 +25,6 @@ import (
 	"tandem/cluster/store"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
@@ -96,7 +95,12 @@ func (s *softswitch) running() *node.Node {
 // remaining goroutines write only to the old files.
 func (s *softswitch) inherit(t *testing.T) {
 	next := t.TempDir()
-	if err := os.CopyFS(next, os.DirFS(s.dir)); err != nil {
+	err := os.CopyFS(next, os.DirFS(s.dir))
+	for tries := 0; errors.Is(err, fs.ErrNotExist) && tries < 100; tries++ { // one of those goroutines has moved a file
+		next = t.TempDir()
+		err = os.CopyFS(next, os.DirFS(s.dir))
+	}
+	if err != nil {
 		t.Errorf("files of %s: %v", s.Host.Name(), err)
 	}
 	s.dir = next
@@ -347,7 +351,6 @@ func (x *exchange) finish() {
 		if err != nil {
 			x.t.Errorf("%s: %v", s.Host.Name(), err)
 		}
-		slices.SortStableFunc(f.CDRs, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // days overlap at midnight
 		x.recorder.Final(f)
 	}
 	crashes := x.Close()

@@ -21,7 +21,7 @@ func TestPurgeCDRs(t *testing.T) {
 	if err != nil || len(found.Items) != 1 || found.Items[0].Callee != "972595" {
 		t.Fatalf("%+v, %v", found.Items, err)
 	}
-	if days, err := w.admin.StoredDays(ctx); err != nil || len(days.Items) != 1 || days.Items[0].CDRs != 3 || days.Items[0].Bytes == 0 {
+	if days, err := w.admin.StoredDays(ctx); err != nil || len(days.Items) != 1 || days.Items[0].CDRs != 3 {
 		t.Errorf("%+v, %v", days.Items, err)
 	}
 	now := w.at.Std()

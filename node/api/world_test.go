@@ -109,7 +109,7 @@ func newWorld(t *testing.T) *world {
 	handler, err := New(Config{
 		Resets: w.resets, Recordings: w.recordings,
 		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
-		Lookups: refuseAll,
+		Lookups: refuseAll, History: fixedHistory{},
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "tandem_calls_active 7") }),
 		Events:  w.feed,

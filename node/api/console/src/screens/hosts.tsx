@@ -1,17 +1,17 @@
 // The resources of the nodes' machines, and the data that the nodes store.
 import { useState } from "preact/hooks";
 import { ask, change, transferTimeout } from "../lib/api";
-import { useList } from "../lib/data";
+import { useGet, useList } from "../lib/data";
 import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { count, dateTime, instant, percent, t } from "../lib/text";
-import type { Done, Host, StoredDay, Usage } from "../lib/types";
+import type { Done, Erased, History, Host, StoredDay, Usage } from "../lib/types";
 import { Bar, Chart } from "../ui/chart";
 import { toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
-import { Badge, Card } from "../ui/layout";
+import { Badge, Card, Facts } from "../ui/layout";
 import { Periods, usePeriod, zoom } from "../ui/period";
-import { type Column, Table } from "../ui/table";
+import { type Column, Rows, Table } from "../ui/table";
 
 function size(bytes: number) {
   const unit = Math.min(Math.max(Math.floor(Math.log10(bytes) / 3), 1), 4);
@@ -107,7 +107,9 @@ export function StoredData() {
           )}
         />
       </Card>
+      <SealedHistory />
       {may("POST /cdrs/purge") && <Purge />}
+      {may("POST /cdrs/erase") && <Erase />}
       <Card title={t("CDRs by day (UTC)")}>
         <Table
           list={useList<StoredDay>("/cdrs/days")}
@@ -120,6 +122,68 @@ export function StoredData() {
         />
       </Card>
     </>
+  );
+}
+
+function SealedHistory() {
+  const h = useGet<History>("/cdrs/history").data;
+  if (!h) return null;
+  const names: Record<string, string> = { cdrs: t("CDRs"), transfers: t("Ledger entries"), audit: t("Audit trail") };
+  return (
+    <Card title={t("History on node {0}", h.node)}>
+      <Facts
+        of={[
+          [t("Disk budget"), `${size(h.bytes)} / ${size(h.budget)}`],
+          [t("Growth per day"), size(h.bytes_per_day)],
+          [t("Days until the budget is full"), h.days_left < 0 ? t("No limit at the current growth") : count(h.days_left)],
+          [t("Purges and erasures in progress"), count(h.orders)],
+          [t("Location of the files"), h.bucket || h.directory],
+        ]}
+      />
+      <Rows
+        rows={h.tables}
+        columns={[
+          [t("Name"), (r) => names[r.name]],
+          [t("Sealed rows"), (r) => count(r.sealed), "number"],
+          [t("Recent rows"), (r) => count(r.unsealed), "number"],
+          [t("Missing or lost rows"), (r) => count(r.missing + r.lost), "number"],
+          [t("Files in the bucket"), (r) => `${count(r.in_bucket)} / ${count(r.files)}`, "number"],
+          [t("Size"), (r) => size(r.bytes), "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+/** Erase first shows what it has found. The same button then erases it. */
+function Erase() {
+  const [found, setFound] = useState<Erased>();
+
+  async function run({ account }: Values) {
+    const result = await ask<Erased>("POST", "/cdrs/erase", { body: { account, dry_run: !found }, timeout: transferTimeout });
+    if (found) toast(t("The erasure has started."));
+    setFound(found ? undefined : result);
+  }
+
+  const summary = (e: Erased) => t("Audit entries: {0}. Last call: {1}.", count(e.changes), e.last_call ? dateTime(e.last_call) : "–");
+  return (
+    <Card title={t("Erase a former customer's personal data")}>
+      <p>
+        {t(
+          "Permanently removes the numbers, addresses, recordings and settings of a deleted account, and all SIP traces up to its last call. Amounts and invoices stay.",
+        )}
+      </p>
+      <Form
+        inline
+        submit={found ? t("Erase the data") : t("Find the data")}
+        danger={!!found}
+        run={run}
+        onInput={() => setFound(undefined)}
+        footer={<span role="status">{found && summary(found)}</span>}
+      >
+        <Input name="account" title={t("ID of the deleted account")} required />
+      </Form>
+    </Card>
   );
 }
 

@@ -76,7 +76,7 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
       title={t("Edit")}
       subject={p.name}
       needs="PUT /params/{id}"
-      run={({ value = "" }, key) => change("PUT", child("/params", p.name), { key, body: { value } })}
+      run={({ value = "", confirm }, key) => change("PUT", child("/params", p.name), { key, body: { value, confirm: !!confirm } })}
     >
       <Input
         name="value"
@@ -86,6 +86,7 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
         detail={p.example && t("Example: {0}", p.example)}
         {...controlOf(p)}
       />
+      {p.group === "history" && <Input name="confirm" title={t("Confirm that this may remove stored data")} type="checkbox" />}
       <Facts
         of={[
           [t("Range"), p.range],

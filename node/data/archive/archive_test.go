@@ -1,0 +1,246 @@
+package archive
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
+	"tandem/fsm/history"
+	"tandem/fsm/ledger"
+	"tandem/node/data/cdr"
+)
+
+// The cluster seals, uploads, purges and repairs. Each node in turn dies at each step, and must not be needed.
+func TestKillBetweenAnyTwoSteps(t *testing.T) {
+	stride := 1
+	if testing.Short() {
+		stride = 17
+	}
+	for n, killed := 0, true; killed && !t.Failed(); n += stride {
+		inLab(t, func(l *lab) {
+			victim, left := n%3, n/3
+			l.calls(4)
+			l.step = func() {
+				if left--; left == -1 {
+					l.kill(victim)
+				}
+			}
+			l.do(&history.PurgeCDRs{From: 1, To: now() + 1})
+			l.run(10 * time.Second)
+			l.expect(4, 0, callee)
+			l.nodes[(victim+1)%3].damage("cdrs/*")
+			l.useBucket(false)
+			l.run(40 * time.Second)
+			l.expect(4, 0, callee)
+			if killed, l.step = left < 0, func() {}; killed {
+				l.calls(1)
+				l.restart(victim)
+				l.run(10 * time.Second)
+				l.expect(5, 1, callee)
+				if v := l.nodes[victim]; len(v.files("cdrs/*")) != 1 || len(v.files("d*/*")) != 0 {
+					l.t.Errorf("files: %v", v.files("*/*"))
+				}
+			}
+		})
+		if !killed || t.Failed() {
+			t.Logf("ended at step %d with node %d", n/3, n%3+1)
+		}
+	}
+}
+
+func TestNothingIsCommittedWithOneCopy(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.calls(6)
+		l.kill(1)
+		l.kill(2)
+		if l.run(2 * time.Minute); len(l.nodes[0].CDRs.Catalogue().All()) > 0 {
+			l.t.Error("a segment was committed")
+		}
+		l.nodes[0].expectAlarm("no other node is up")
+	})
+}
+
+func TestBackgroundCheckRepairs(t *testing.T) {
+	for _, pattern := range []string{"cdrs/*", "transfers/*", "audit/*", "tail/cdrs*", "tail/transfers*", "tail/audit*"} {
+		inLab(t, func(l *lab) {
+			l.calls(3)
+			l.do(new(history.SealHistory))
+			l.run(6 * time.Second)
+			l.do(&core.SetParameter{Name: "CDR_DAYS_KEPT", Value: "500"})
+			l.calls(3)
+			l.nodes[2].damage(pattern)
+			l.run(80 * time.Second)
+			l.nodes[2].expectAlarm("history-damage")
+			l.kill(0)
+			l.kill(1)
+			l.expect(6, 6, callee)
+		})
+	}
+}
+
+// Transfers have no hash chain, so only the other nodes can notice an edit.
+func TestEditedTransferIsOutvoted(t *testing.T) {
+	for node := range 3 {
+		inLab(t, func(l *lab) {
+			l.calls(3)
+			store, span := l.nodes[node].CDRs, cdr.Span{First: 2, Last: 2}
+			_, edited, err := store.Range(l.t.Context(), cdr.Span{}, span, 1)
+			edited[0].Amount++
+			store.Discard(history.Transfers, span, nil)
+			l.must(errors.Join(err, store.Fill(nil, edited)))
+			l.do(new(history.SealHistory))
+			l.run(10 * time.Second)
+			l.expect(3, 3, callee)
+		})
+	}
+}
+
+func TestRowsOfPeersAreVerified(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.calls(4)
+		n := l.nodes[0]
+		good, _, err := n.CDRs.Range(l.t.Context(), cdr.Span{First: 3, Last: 5}, cdr.Span{}, 3)
+		l.must(errors.Join(err, n.verify(l.t.Context(), good)))
+		for name, change := range map[string]func([]calls.CDR){
+			"another callee": func(r []calls.CDR) { r[0].Callee = "1" },
+			"another link":   func(r []calls.CDR) { r[1].Link[0]++ },
+			"a fork": func(r []calls.CDR) {
+				r[2].Detail = "forked"
+				r[2].Link = cdrs.Chain{Key: n.CDRs.Catalogue().Key}.Link(r[1].Link, r[2])
+			},
+		} {
+			bad := slices.Clone(good)
+			if change(bad); !errors.Is(n.verify(l.t.Context(), bad), core.ErrChain) {
+				l.t.Errorf("%s is accepted", name)
+			}
+		}
+	})
+}
+
+func TestAbandonsOnlyWhatNobodyHas(t *testing.T) {
+	for _, pattern := range []string{"cdrs/*", "tail/cdrs*"} {
+		inLab(t, func(l *lab) {
+			l.calls(8)
+			l.run(6 * time.Second)
+			for _, n := range l.nodes {
+				n.damage(pattern)
+			}
+			l.run(3 * time.Minute)
+			l.nodes[0].expectAlarm("fails")
+			l.kill(2)
+			if _, err := l.nodes[0].Unrecoverable(l.t.Context()); err == nil {
+				l.t.Error("a dead node is assumed to have no copy")
+			}
+			l.restart(2)
+			lost, err := l.nodes[0].Unrecoverable(l.t.Context())
+			if len(lost) != 1 {
+				l.t.Fatalf("%s: %v, %v", pattern, lost, err)
+			}
+			l.do(&history.AbandonSegment{Segment: *lost[0]}, new(history.SealHistory))
+			l.run(10 * time.Second)
+			for _, n := range l.nodes {
+				rows := lost[0].Rows()
+				err := n.CDRs.Scan(l.t.Context(), cdr.Query{}, func(*calls.CDR) error { rows++; return nil })
+				if !errors.Is(err, cdr.ErrLost) || rows != 16 || len(n.orders()) > 0 || strings.Contains(n.alarmed(), "fails") {
+					l.t.Errorf("%s: %d rows, %v, %s", pattern, rows, err, n.alarmed())
+				}
+			}
+		})
+	}
+}
+
+func TestRetention(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.useBucket(false)
+		l.do(&core.SetParameter{Name: "CDR_UNANSWERED_DAYS_KEPT", Value: "1"}, &core.SetParameter{Name: "CDR_WHOLE_NUMBERS_DAYS_KEPT", Value: "2"})
+		l.calls(7)
+		nextDay := func() {
+			time.Sleep(day)
+			l.do(new(fsm.Tick))
+			l.run(10 * time.Second)
+		}
+		nextDay()
+		l.expect(7, 7, callee)
+		nextDay()
+		l.expect(7, 0, callee)
+		nextDay()
+		l.expect(7, 0, "4915112345xxx")
+		l.do(&ledger.ForgetDays{Before: core.DayOf(now())})
+		l.run(10 * time.Second)
+		l.expect(0, 0, "")
+		names, err := l.storage.Bucket().List(l.t.Context(), "lab", "")
+		if files := l.nodes[1].files("*/*.parquet"); len(names) != 1 || len(files) != 1 {
+			l.t.Errorf("only the audit trail should remain: %v, %v, %v", names, files, err)
+		}
+	})
+}
+
+func TestBudgetSteps(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.calls(10)
+		l.run(6 * time.Second)
+		n := l.nodes[1]
+		n.free = maxReserve + 2e6
+		l.run(Every)
+		n.expectAlarm("more days")
+		n.free, n.traces = maxReserve-1e6, 1000
+		l.run(diskGrace - time.Minute)
+		n.expectAlarm("deletes SIP traces")
+		if l.expect(10, 10, callee); n.Full() || n.traces > 0 {
+			l.t.Fatalf("full %v, %d bytes of traces", n.Full(), n.traces)
+		}
+		l.run(2 * time.Minute)
+		n.expectAlarm("unanswered")
+		if l.expect(10, 0, callee); !n.Full() || l.nodes[0].Full() {
+			l.t.Error("exactly the node without space must reject calls")
+		}
+		n.free = 1e12
+		if l.run(Every); n.Full() {
+			l.t.Error("the node still rejects calls")
+		}
+	})
+}
+
+func TestDisksAreACacheOfTheBucket(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.useBucket(false)
+		l.calls(10)
+		l.run(6 * time.Second)
+		l.storage.Down.Store(true)
+		l.do(&core.SetParameter{Name: "HISTORY_DISK_BUDGET", Value: "1"})
+		for _, n := range l.nodes {
+			n.traces = 900_000
+		}
+		n, first := l.nodes[0], l.nodes[0].CDRs.Catalogue().Find(history.CDRs, 1)
+		if l.run(2 * time.Minute); len(n.files("cdrs/*")) != 2 {
+			l.t.Fatal("files were evicted while the bucket was down")
+		}
+		l.storage.Down.Store(false)
+		l.must(l.storage.Bucket().Put(l.t.Context(), "lab-1/"+first.Name(), strings.NewReader("damage"), 6))
+		if l.run(20 * time.Second); len(n.files("cdrs/*")) != 0 {
+			l.t.Fatal("nothing was evicted")
+		}
+		l.storage.Down.Store(true)
+		for number, partial := range map[string]bool{callee: true, "4420": false} { // the index knows that the second is absent
+			if page, err := n.CDRs.Search(l.t.Context(), cdr.Query{Number: number}); page.Partial != partial || err != nil {
+				l.t.Errorf("%s without the bucket: %+v, %v", number, page, err)
+			}
+		}
+		l.storage.Down.Store(false)
+		l.expect(10, 10, callee)
+		remove := &fsm.Delete{Entity: core.SubjectSink, ID: "s3"}
+		if l.run(10 * time.Second); l.apply(remove).Code != core.Conflict {
+			l.t.Fatal("the sink with the only copies was deleted")
+		}
+		l.useBucket(true)
+		l.run(10 * time.Second)
+		l.do(remove)
+		l.expect(10, 10, callee)
+	})
+}
