@@ -137,7 +137,7 @@ e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes aga
 	@.ci/need /usr/include/bcg729/decoder.h libbcg729-dev
 	@.ci/need /usr/share/asterisk/sounds/en_US_f_Allison/demo-congrats.wav asterisk-core-sounds-en-wav
 	@.ci/need /usr/share/asterisk/sounds/en_US_f_Allison/demo-congrats.g722 asterisk-core-sounds-en-g722
-	@.ci/timed e2e .ci/e2e '$(E2E)'
+	@duckdb=$$(.ci/conda $(DUCKDB)); PATH=$$PATH:$$duckdb .ci/timed e2e .ci/e2e '$(E2E)'
 
 # The first run downloads the ASN.1 modules, so these tests cannot run in a network namespace like the target e2e. They
 # send no other traffic. The compiled modules are kept in the user's cache directory.
@@ -170,6 +170,18 @@ full: ## run the end-to-end tests and the large simulations at full length, whic
 	@if [[ TestSinks =~ $$E2E || $$E2E == *Sink* ]]; then for p in clickhouse-server nats-server freeradius; do .ci/need $$p $$p; done; fi
 	@.ci/timed simulated go test -count=1 -v -timeout 2h -run "$$E2E" -skip 'Swarm$$' ./chaos/sim
 	@TANDEM_E2E_FROM=$(ROLL_FROM) SOAK=$(SOAK) $(MAKE) --no-print-directory e2e
+
+DUCKDB := duckdb-cli=1.5.1
+DAYS   ?= 400
+.PHONY: history
+history: ## measure the size and speed of DAYS=400 days of history with 25,000 CDRs each, and compare searches with DuckDB
+	@bin=$$(.ci/conda $(DUCKDB)); go test -run '^$$' -bench History -benchtime 1x -timeout 2h ./node/data/cdr -days $(DAYS) -duckdb $$bin/duckdb
+
+.PHONY: engines
+engines: ## check that DuckDB, and two Trino nodes that read from SeaweedFS, compute the revenue of our report
+	@.ci/need sipp sip-tester
+	@duckdb=$$(.ci/conda $(DUCKDB)); weed=$$(.ci/conda seaweedfs=4.18); trino=$$(.ci/conda trino-server=434); \
+		PATH=$$PATH:$$duckdb TANDEM_WEED=$$weed/weed TANDEM_TRINO=$$trino .ci/timed engines .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run 'TestHistory$$' ./cmd/tandem/e2e
 
 LARGE ?= 1000
 .PHONY: large

@@ -62,8 +62,8 @@ func parseID(name string) (id fileID, ok bool) {
 type localFile struct {
 	dir        string // where the file is; empty if only its index is here
 	bytes      int64
-	indexBytes int64            // 0: there is no index
-	checked    syscall.Timespec // the file's change time when its hash was last found correct
+	indexBytes int64 // 0: there is no index
+	checked    stamp // the state of the file when its hash was last found correct
 	used       time.Time
 }
 
@@ -186,7 +186,8 @@ func (s *Store) create(g *history.Segment, write func(io.Writer) error, want *[3
 		if err := s.rename(f.Name(), dir, id); err != nil {
 			return err
 		}
-		s.files.update(id, func(f *localFile) { f.dir, f.bytes, f.used = dir, g.Bytes, time.Now() })
+		checked := stampOf(f.Stat())
+		s.files.update(id, func(f *localFile) { f.dir, f.bytes, f.used, f.checked = dir, g.Bytes, time.Now(), checked })
 		return os.RemoveAll(s.path(dirDamaged, id))
 	})
 }
@@ -237,18 +238,31 @@ func (s *Store) OpenLocal(g *history.Segment) (*os.File, error) {
 	return nil, fmt.Errorf("%s: %w", g.Name(), err)
 }
 
-// checkHash hashes a file unless its change time is the given time. It returns the change time.
-func checkHash(f *os.File, want [32]byte, checked syscall.Timespec) (syscall.Timespec, error) {
-	var info syscall.Stat_t
-	if err := syscall.Fstat(int(f.Fd()), &info); err != nil || info.Ctim == checked {
+// stamp differs after any change to a file. Unlike the modification time, the change time cannot be set.
+type stamp struct {
+	changed syscall.Timespec
+	size    int64
+}
+
+func stampOf(info fs.FileInfo, err error) stamp {
+	if err != nil {
+		return stamp{}
+	}
+	return stamp{info.Sys().(*syscall.Stat_t).Ctim, info.Size()}
+}
+
+// checkHash hashes a file unless it still has the given stamp. It returns the file's stamp.
+func checkHash(f *os.File, want [32]byte, checked stamp) (stamp, error) {
+	info, err := f.Stat()
+	if err != nil || stampOf(info, nil) == checked {
 		return checked, err
 	}
 	hash := sha256.New()
-	_, err := io.Copy(hash, io.NewSectionReader(f, 0, info.Size))
+	_, err = io.Copy(hash, io.NewSectionReader(f, 0, info.Size()))
 	if err == nil && [32]byte(hash.Sum(nil)) != want {
 		err = ErrWrongHash
 	}
-	return info.Ctim, err
+	return stampOf(info, nil), err
 }
 
 // OpenSegment is like [Store.OpenLocal], but fetches the file first if this node has no intact copy.
@@ -266,7 +280,7 @@ func (s *Store) OpenSegment(ctx context.Context, g *history.Segment) (*os.File, 
 // Scrub reads a segment's file and checks its hash. A damaged file is set aside, and then counts as missing.
 func (s *Store) Scrub(g *history.Segment) error {
 	var used time.Time
-	s.files.update(idOf(g), func(f *localFile) { f.checked, used = syscall.Timespec{}, f.used })
+	s.files.update(idOf(g), func(f *localFile) { f.checked, used = stamp{}, f.used })
 	f, err := s.OpenLocal(g)
 	if err != nil {
 		return err

@@ -149,14 +149,14 @@ func (s *Store) tidyFile(c *history.Catalogue, id fileID) error {
 	local, g := s.files.get(id), c.Find(id.stream, id.rows.First)
 	switch {
 	case g != nil && idOf(g) == id:
+		var err error
+		if local.usable() && local.indexBytes == 0 { // first, because a renamed file is hashed again
+			err = s.buildIndex(g)
+		}
 		if local.dir == dirDrafts {
-			if err := s.relocate(id, id.stream.String()); err != nil {
-				return err
-			}
+			err = cmp.Or(s.relocate(id, id.stream.String()), err)
 		}
-		if local.usable() && local.indexBytes == 0 {
-			return s.buildIndex(g)
-		}
+		return err
 	case id.rows.Last <= c.Expired[id.stream],
 		g != nil && id.revision <= g.Revision && (g.InBucket() || s.Has(g)):
 		s.files.update(id, func(f *localFile) { f.indexBytes = 0 })

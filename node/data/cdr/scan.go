@@ -63,6 +63,7 @@ type scanner[T any] struct {
 	selection
 	all     Span // the rows of the whole scan; selection.span has those that are left
 	columns *segment.Format[T]
+	inFile  []segment.Condition // the conditions without the alternatives that the current file cannot meet
 	visit   func(*T) error
 	row     T
 	skipped error // why rows were skipped
@@ -102,7 +103,7 @@ func (sc *scanner[T]) step(ctx context.Context) error {
 		return sc.readTail(c, sc.span.within(Span{c.Sealed(sc.id) + 1, sc.span.Last}))
 	case g == nil: // the catalogue of listFiles can have gaps
 		return sc.readTail(c, sc.span.within(gapAround(c.Segments[sc.id], seq)))
-	case sc.excludes(g.From, g.To) || sc.excludedByIndex(g):
+	case sc.excludes(g.From, g.To) || sc.excludedByIndex(g, sc.conditions...):
 		return sc.advance(SpanOf(g))
 	case g.Lost:
 		sc.skipped = cmp.Or(sc.skipped, fmt.Errorf("%s: %w", g.Name(), ErrLost))
@@ -213,15 +214,15 @@ func (sc *scanner[T]) fileFormat() *segment.Format[T] {
 	return sc.columns
 }
 
-func (sc *scanner[T]) excludedByIndex(g *history.Segment) (excluded bool) {
+func (sc *scanner[T]) excludedByIndex(g *history.Segment, conditions ...segment.Condition) (excluded bool) {
 	size := sc.store.files.get(idOf(g)).indexBytes
-	if size == 0 || len(sc.conditions) == 0 {
+	if size == 0 || len(conditions) == 0 {
 		return false
 	}
 	f, err := os.Open(sc.store.path(dirIndex, idOf(g)))
 	if err == nil {
 		defer f.Close()
-		excluded, err = sc.fileFormat().Excludes(f, size, sc.conditions)
+		excluded, err = sc.fileFormat().Excludes(f, size, conditions)
 	}
 	if err != nil {
 		sc.store.files.update(idOf(g), func(f *localFile) { f.indexBytes = 0 }) // Tidy builds the index again
@@ -236,6 +237,12 @@ func (sc *scanner[T]) readSegment(ctx context.Context, g *history.Segment, f *os
 	}
 	if sc.backward {
 		slices.Reverse(file.Groups)
+	}
+	sc.inFile = slices.Clone(sc.conditions)
+	for i, c := range sc.inFile {
+		if c.Or != nil && sc.excludedByIndex(g, *c.Or) {
+			sc.inFile[i].Or = nil
+		}
 	}
 	for _, group := range file.Groups {
 		part := sc.span.within(Span{group.First, group.Last})
@@ -266,7 +273,7 @@ func (sc *scanner[T]) decompress(ctx context.Context, id fileID, file *segment.F
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
-	selected, err := file.Select(group, sc.conditions)
+	selected, err := file.Select(group, sc.inFile)
 	if selected == nil {
 		return nil, nil, err
 	}

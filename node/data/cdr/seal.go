@@ -32,7 +32,8 @@ type sealer interface {
 	verify(ctx context.Context, g *history.Segment, f *os.File) (label []byte, _ error)
 	compare(ctx context.Context, g *history.Segment, e *history.Edit, label []byte) error
 	index(g *history.Segment, f *os.File) ([]byte, error)
-	eachHeader(ctx context.Context, span Span, visit func(header)) error
+	scrub(ctx context.Context, span Span) error
+	booked(ctx context.Context, seq uint64) (core.Time, error)
 	affects(ctx context.Context, sel selection, e *history.Edit) (bool, error)
 }
 
@@ -40,9 +41,6 @@ type sealer interface {
 // The draft has no effect until [history.PutSegment] commits it.
 func (s *Store) Draft(ctx context.Context, stream history.Stream, last uint64) (*history.Segment, error) {
 	g := &history.Segment{Stream: stream, First: s.Catalogue().Sealed(stream) + 1, Last: last}
-	if err := s.ScrubTail(ctx, stream, last); err != nil {
-		return nil, err
-	}
 	return g, s.sealers[stream].draft(ctx, g, new(history.Edit), nil)
 }
 
@@ -141,7 +139,11 @@ func (st *stream[T]) draft(ctx context.Context, g *history.Segment, e *history.E
 		if err != nil {
 			return err
 		}
+		check := st.newCheck(g.First)
 		err = st.read(ctx, &source, from, func(r *T) error {
+			if g.Revision == 0 && !check(r) {
+				return ErrMissing
+			}
 			if st.edit(e, r) {
 				g.Recount = max(g.Recount, e.Order.At)
 			}
@@ -204,17 +206,17 @@ func (st *stream[T]) index(g *history.Segment, f *os.File) ([]byte, error) {
 	return file.Index()
 }
 
-func (st *stream[T]) eachHeader(ctx context.Context, span Span, visit func(header)) error {
-	return st.scan(ctx, selection{span: span}, func(r *T) error {
-		visit(st.header(r))
-		return nil
-	})
+// Booked returns when a row was booked, or 0 if the row does not exist.
+func (s *Store) Booked(ctx context.Context, stream history.Stream, seq uint64) (core.Time, error) {
+	return s.sealers[stream].booked(ctx, seq)
 }
 
-// Booked returns when a row was booked, or 0 if the row does not exist.
-func (s *Store) Booked(ctx context.Context, stream history.Stream, seq uint64) (at core.Time, err error) {
-	err = s.sealers[stream].eachHeader(ctx, Span{seq, seq}, func(h header) { at = h.booked })
-	return at, err
+func (st *stream[T]) booked(ctx context.Context, seq uint64) (core.Time, error) {
+	rows, err := st.collect(ctx, Span{seq, seq}, 1)
+	if len(rows) == 0 {
+		return 0, err
+	}
+	return st.header(&rows[0]).booked, nil
 }
 
 // Affects reports whether an order would change a row of a segment.
@@ -256,20 +258,36 @@ func (st *stream[T]) affects(ctx context.Context, sel selection, e *history.Edit
 // ScrubTail reads the unsealed rows up to last, and verifies CDRs against their hash chain. A bad row becomes a gap. The
 // error wraps [ErrMissing] if there is a gap.
 func (s *Store) ScrubTail(ctx context.Context, stream history.Stream, last uint64) error {
-	c := s.Catalogue()
-	span := Span{c.Sealed(stream) + 1, last}
-	if stream != history.CDRs {
-		return s.sealers[stream].eachHeader(ctx, span, func(header) {})
-	}
-	link, known := c.SealedLink()
-	next, hasher := span.First, table.NewHasher(c.Key)
-	return s.cdrs.scan(ctx, selection{span: span}, func(r *cdrs.CDR) error {
-		stored := r.Link
-		if known && r.Seq == next && cdrs.Link(&hasher, link, r) != stored {
-			s.Discard(stream, Span{r.Seq, r.Seq}, fmt.Errorf("CDR %d: %w", r.Seq, core.ErrChain))
+	return s.sealers[stream].scrub(ctx, Span{s.Catalogue().Sealed(stream) + 1, last})
+}
+
+func (st *stream[T]) scrub(ctx context.Context, span Span) error {
+	check := st.newCheck(span.First)
+	return st.scan(ctx, selection{span: span}, func(r *T) error {
+		if !check(r) {
 			return ErrMissing
 		}
-		link, known, next = stored, true, r.Seq+1
 		return nil
 	})
 }
+
+// checkChain returns a function that verifies the unsealed CDRs from next on, in order. It discards a bad CDR.
+func (s *Store) checkChain(next uint64) func(*cdrs.CDR) bool {
+	c := s.Catalogue()
+	link, known := c.SealedLink()
+	known, hasher := known && next == c.Sealed(history.CDRs)+1, table.NewHasher(c.Key)
+	return func(r *cdrs.CDR) bool {
+		stored := r.Link
+		if known && r.Seq == next && cdrs.Link(&hasher, link, r) != stored {
+			if r.Seq > s.Catalogue().Sealed(history.CDRs) { // otherwise it has been sealed and rewritten meanwhile
+				s.Discard(history.CDRs, Span{r.Seq, r.Seq}, fmt.Errorf("CDR %d: %w", r.Seq, core.ErrChain))
+			}
+			return false
+		}
+		link, known, next = stored, true, r.Seq+1
+		return true
+	}
+}
+
+// uncheckedRows is the check of the streams whose rows only another node can verify.
+func uncheckedRows[T any](uint64) func(*T) bool { return func(*T) bool { return true } }

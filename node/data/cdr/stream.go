@@ -21,6 +21,8 @@ type stream[T any] struct {
 	fields func(*T, *wire.Codec)
 	header func(*T) header
 	edit   func(*history.Edit, *T) (recount bool)
+	// newCheck returns a function that verifies consecutive unsealed rows.
+	newCheck func(first uint64) func(*T) bool
 	// identity appends the bytes by which two nodes compare a row.
 	identity func(dst []byte, r *T) []byte
 
@@ -40,6 +42,7 @@ type header struct {
 func (s *Store) addStreams() {
 	s.cdrs = &stream[cdrs.CDR]{
 		store: s, id: history.CDRs, format: segment.CDRs, fields: (*cdrs.CDR).Fields, edit: (*history.Edit).CDR,
+		newCheck: s.checkChain,
 		identity: func(dst []byte, r *cdrs.CDR) []byte { return core.Encode(dst, r) },
 		header: func(r *cdrs.CDR) header {
 			h := header{seq: r.Seq, filed: r.Filed(), booked: r.At, link: r.Link, uncharged: r.Uncharged()}
@@ -51,17 +54,22 @@ func (s *Store) addStreams() {
 	}
 	s.transfers = &stream[ledger.Transfer]{
 		store: s, id: history.Transfers, format: segment.Transfers, fields: (*ledger.Transfer).Fields, edit: (*history.Edit).Transfer,
+		newCheck: uncheckedRows[ledger.Transfer],
 		identity: func(dst []byte, t *ledger.Transfer) []byte { return core.Encode(dst, t) },
 		header:   func(t *ledger.Transfer) header { return header{seq: t.Seq, filed: t.At, booked: t.At} },
 	}
 	s.changes = &stream[access.Audited]{
 		store: s, id: history.Audit, format: segment.Audit, fields: (*access.Audited).Fields, edit: (*history.Edit).Change,
+		newCheck: uncheckedRows[access.Audited],
 		// One node may have copied an entry from the state after it was erased there. The hash is the same.
 		identity: func(dst []byte, a *access.Audited) []byte { return append(dst, new(a.Hash())[:]...) },
 		header:   func(a *access.Audited) header { return header{seq: a.Seq, filed: a.At, booked: a.At} },
 	}
 	s.sealers = [...]sealer{s.cdrs, s.transfers, s.changes}
 }
+
+// usualRowBytes is a little more than the size of an ordinary CDR in the tail.
+const usualRowBytes = 800
 
 // write appends those rows to the tail that the node does not have yet.
 func (st *stream[T]) write(rows []T) error {
@@ -72,7 +80,7 @@ func (st *stream[T]) write(rows []T) error {
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	held := t.rows().union(st.store.inventory().settled[st.id])
-	var frames, payload []byte
+	frames, payload := make([]byte, 0, min(len(rows)*usualRowBytes, tailFileBytes+usualRowBytes)), []byte(nil)
 	for i := range rows {
 		h := st.header(&rows[i])
 		if held.has(h.seq) {
