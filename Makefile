@@ -190,7 +190,8 @@ large: ## measure pauses, memory and snapshots with LARGE=1000 thousand accounts
 
 .PHONY: s3
 s3: ## run the tests of S3 storage against SeaweedFS, which micromamba installs from conda-forge
-	@bin=$$(.ci/conda seaweedfs=4.18); TANDEM_WEED=$$bin/weed .ci/timed s3 .ci/alone go test -p 1 -count=1 -v -run TestStorage ./node/data/bucket ./node/data/recording
+	@.ci/need sipp sip-tester
+	@bin=$$(.ci/conda seaweedfs=4.18); TANDEM_WEED=$$bin/weed .ci/timed s3 .ci/alone go test -tags e2e -p 1 -count=1 -v -run TestStorage ./node/data/bucket ./node/data/recording ./cmd/tandem/e2e
 
 .PHONY: overload
 overload: build ## benchmark a dialler at 0.5, 1, 2 and 4 times CAPACITY=600 calls per second

@@ -164,6 +164,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindBackupTaken:          empty[alarms.BackupTaken],
 	core.KindMailBalance:          empty[ledger.MailBalance],
 	core.KindAdvanceMailing:       empty[exports.AdvanceMailing],
+	core.KindSetInvoiceNumbers:    empty[invoices.SetNumbers],
 	core.KindIssueInvoice:         empty[invoices.Issue],
 	core.KindCreditInvoice:        empty[invoices.Credit],
 	core.KindSendInvoice:          empty[invoices.Send],

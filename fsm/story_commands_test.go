@@ -30,7 +30,8 @@ var commands = map[string]func(*story, words) core.Body{
 	"voters":   changeVotersCommand,
 	"provider": providerCommand, "checkout": checkoutCommand, "report": noticeCommand, "assign-payment": assignCommand,
 
-	"invoice": issueCommand, "credit": creditCommand, "talked": talkedCommand, "reverse": reverseCommand, "invoice-mail": invoiceMailCommand,
+	"invoice-numbers": invoiceNumbersCommand,
+	"invoice":         issueCommand, "credit": creditCommand, "talked": talkedCommand, "reverse": reverseCommand, "invoice-mail": invoiceMailCommand,
 
 	"handover": func(_ *story, w words) core.Body {
 		return &members.HandOver{IP: w.at(1), To: core.NodeID(w.text("to", ""))}

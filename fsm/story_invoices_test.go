@@ -18,6 +18,10 @@ func issueCommand(_ *story, w words) core.Body {
 	return &invoices.Issue{Account: w.at(1), Until: until}
 }
 
+func invoiceNumbersCommand(_ *story, w words) core.Body {
+	return &invoices.SetNumbers{Next: strings.Fields(strings.ReplaceAll(w.text("next", ""), ",", " ")), Confirm: w.at(1) == "confirm"}
+}
+
 func creditCommand(_ *story, w words) core.Body {
 	rate, err := billing.ParsePercent(w.text("rate", "0"))
 	w.check(err)

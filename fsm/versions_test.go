@@ -125,7 +125,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"area type": "mobile", "ranges": "4410-4419", "deny_pairs": "44:49", "inbound_caller_plan": "44:0", "inbound_callee_plan": "44:0",
 		"codecs": "PCMA,G729", "caller_pool": filledVendor, "gateway group max_calls": "100",
 		"duration_spread": "10", "lookup url": "https://lrn.example/{callee}", "lookup timeout": "1",
-		"cutoff_warning": "60", "ringback": "2", "sink region": "", "menu steps": "hello|play|beep", "bound number card": "", "voicemail_to": "d@example.com",
+		"cutoff_warning": "60", "ringback": "2", "sink region": "", "keep_days": "", "menu steps": "hello|play|beep", "bound number card": "", "voicemail_to": "d@example.com",
 		"protocol": "", "dtmf": "inband", // H.323 excludes many of the other settings
 		"access number service": "callback", "forward_after": "20", "forward_hours": "peak",
 		"call_contact": "false", "local_port": "", "domain": "", // these need dynamic, UDP and a domain name

@@ -7,16 +7,38 @@ import (
 	"time"
 
 	"tandem/chaos/contain"
+	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
 	"tandem/node/data/recovery"
 	"tandem/node/host/datadir"
 	"tandem/node/notify/alarm"
+	"tandem/node/office/sink"
 )
 
 // backupRows is the number of rows that a backup reads at once.
 const backupRows = 1000
+
+// backups returns what the sinks need to write a continuous backup.
+func (n *Node) backups() sink.Backups {
+	return sink.Backups{
+		Repository: backup.Repository{ClusterID: n.opts.Cluster.ClusterID, Keys: func() [][]byte { return datadir.BackupKeys(n.keys()) }},
+		Generation: n.cluster.Status().Generation, Origin: backupOrigin{n},
+	}
+}
+
+// backupOrigin implements [backup.Origin].
+type backupOrigin struct{ *Node }
+
+func (o backupOrigin) Committed(ctx context.Context, after uint64, visit func(cluster.Entry) bool) (uint64, error) {
+	return o.cluster.Committed(ctx, after, visit)
+}
+
+func (o backupOrigin) WriteBase(ctx context.Context, w io.Writer) (backup.Manifest, error) {
+	return o.Backup(ctx, w)
+}
 
 // Backup writes a backup of the cluster's state and of the CDRs and ledger transfers that led to that state. It
 // includes every change that was acknowledged before Backup was called.
@@ -79,6 +101,9 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer, keys [][]byte) (bac
 		if err != nil {
 			return backup.Manifest{}, fmt.Errorf("records from %d: %w", first, err)
 		}
+	}
+	if err := n.opts.CDRs.Changes(ctx, counts.Changes, func(a *access.Audited) bool { return out.Change(a) == nil }); err != nil {
+		return backup.Manifest{}, fmt.Errorf("audit trail: %w", err)
 	}
 	return out.Close(head.Index, time.UnixMicro(head.At).UTC())
 }

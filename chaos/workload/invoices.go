@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"fmt"
+
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -15,6 +17,10 @@ func (g *Generator) invoice(s *fsm.State) []core.Body {
 		d = *newest
 		return newest.IsCreditNote()
 	})
+	if s.Invoices.Paused() || g.oneIn(6) { // as after a restore that has lost some documents
+		lost := []string{fmt.Sprintf("LOST-%06d", 1+g.rng.IntN(100))}
+		return []core.Body{&invoices.SetNumbers{Next: lost}, &invoices.Issue{Account: "acme"}, &invoices.SetNumbers{Confirm: true}}
+	}
 	if d.ID == 0 || g.oneIn(3) {
 		account := pick(g, "acme", "acme", "north", g.customer())
 		return g.authored(s, account, &invoices.Issue{Account: account})

@@ -107,7 +107,7 @@ func (g *Generator) advanceSink(s *fsm.State) []core.Body {
 	}
 	p, backlog := k.Progress, s.Exports.SinkBacklog(&k)
 	return []core.Body{
-		&exports.AdvanceSink{Sink: k.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor + backlog, Delivered: backlog, Error: pick(g, "", "", "timeout")},
+		&exports.AdvanceSink{Sink: k.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor + backlog, Delivered: backlog, Restorable: s.At(), Error: pick(g, "", "", "timeout")},
 		&exports.SeekSink{Sink: k.ID, Next: 1 + g.rng.Uint64N(p.Cursor+backlog+1)},
 	}
 }

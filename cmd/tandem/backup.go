@@ -22,7 +22,10 @@ import (
 )
 
 func (a *app) backupCommand() *cobra.Command {
-	return cli.Group("backup", "Create, verify and restore backups", a.backupCreate(), a.backupVerify(), a.backupRestore())
+	cmd := cli.Group("backup", "Create, verify and restore backups", a.backupCreate(), a.backupVerify(), a.backupList(), a.backupRehearse(), a.backupRestore())
+	cmd.Long = "Creates, verifies and restores backups. To turn on continuous backup, create a sink of the type backup, as\n" +
+		"\"tandem help backup\" explains."
+	return cmd
 }
 
 func (a *app) backupCreate() *cobra.Command {
@@ -136,31 +139,27 @@ func (a *app) showManifest(m backup.Manifest) error {
 
 func (a *app) backupRestore() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Restore a cluster from a backup, starting with this machine", Args: cobra.ExactArgs(1),
+		Use: "restore FILE|DIRECTORY|URL", Short: "Restore a cluster from a backup, starting with this machine", Args: cobra.ExactArgs(1),
 		Long: "Restores the backup into the empty data directory of one node that tandem init has created. Start that node first,\n" +
 			"and then the other nodes, also with empty data directories. Nodes that still have the old data are rejected.\n" +
 			"Changes made after the backup are lost. If you still have an old data directory, pass it as --survivor. The\n" +
-			"command then lists the lost payments, so that you can book them again.",
+			"command then lists the lost payments and changes, so that you can repeat them.\n" + bucketHelp,
 		Example: "  mv /var/lib/tandem/{raft,cdr,outbox.db} /var/lib/tandem.old/\n" +
-			"  tandem cluster backup restore monday.backup --survivor /var/lib/tandem.old",
+			"  tandem cluster backup restore monday.backup --survivor /var/lib/tandem.old\n" +
+			"  tandem cluster backup restore https://s3.example.com/backups --at 2027-01-15T09:30:00Z",
 	}
 	survivors := survivorFlag(cmd)
-	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "the node's configuration file")
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		c, err := config.Load(*file)
+	flags := newSourceFlags(cmd).withMoment(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c, from, err := flags.open(a, args[0])
 		if err != nil {
 			return fmt.Errorf("nothing restored: %w", err)
 		}
-		f, err := os.Open(args[0])
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		r, err := recovery.Restore(c, f, *survivors, a.logger(c.Log))
+		r, err := recovery.Restore(cmd.Context(), c, from, *survivors, a.logger(c.Log))
 		if err != nil {
 			return unrecovered("nothing restored", c, err)
 		}
-		return a.showRecovered(*file, r)
+		return a.showRecovered(flags.config, r)
 	}
 	return cmd
 }
@@ -209,10 +208,8 @@ func unrecovered(what string, c config.Config, err error) error {
 		f.Next = "move everything except pki/ and cluster.json out of the data directory; existing data is never overwritten"
 	case errors.Is(err, recovery.ErrNoSurvivor):
 		f.Next = "give the data directory of a stopped node (it contains raft/), or restore without --survivor"
-	case errors.Is(err, backup.ErrForeign):
-		f.Next = "tandem cluster backup verify FILE --key pki/cluster.key; restore it with the pki/ and cluster.json of its own cluster"
 	default:
-		f.Next = "tandem cluster backup verify FILE"
+		f.Next = backupAdvice(err)
 	}
 	return f
 }
@@ -232,7 +229,7 @@ func (a *app) showRecovered(file string, r recovery.Recovered) error {
 			return fmt.Sprintf("%d, charged up to the time when they were last reported alive", r.Ended)
 		}),
 		cli.Col("CDRS MISSING", func(r R) any { return spans(r) }),
-		cli.Col("LOST", func(R) any { return "all payments, changes and calls after the log index shown above" }),
+		cli.Col("NEXT INVOICES", func(r R) any { return r.Numbers }),
 	})
 	if err != nil {
 		return err
@@ -246,6 +243,14 @@ func (a *app) showRecovered(file string, r recovery.Recovered) error {
 		if err := a.Say("  lost %s  %s  %s -> %s  %s %s  %s\n", l.At.Format(time.RFC3339), l.Kind, l.Debit, l.Credit, l.Amount, l.Currency, l.Memo); err != nil {
 			return err
 		}
+	}
+	for _, c := range r.Changes {
+		if err := a.Say("  undone %s  %s %s  by %s\n", c.At.Format(time.RFC3339), c.Action, c.About, c.By); err != nil {
+			return err
+		}
+	}
+	if err := a.Say("What may have been lost:\n* %s\n", strings.Join(r.Warnings, "\n* ")); err != nil {
+		return err
 	}
 	return a.Say("next: tandem serve --config %s\n"+
 		"when it runs, start each other node with a data_dir that contains only pki/ and %s\n", file, datadir.FileCluster)

@@ -21,7 +21,7 @@ import (
 // invoiceCommand returns the command "invoice" with its subcommands.
 func (a *app) invoiceCommand() *cobra.Command {
 	cmd := cli.Group("invoice", "List, issue and export invoices and credit notes",
-		a.invoiceList(), a.invoiceShow(), a.invoiceCreate(), a.invoiceCredit(), a.invoiceSend(), a.invoiceExport())
+		a.invoiceList(), a.invoiceShow(), a.invoiceCreate(), a.invoiceCredit(), a.invoiceSend(), a.invoiceExport(), a.invoiceNumbers(), a.invoiceResume())
 	cmd.Long = "Lists, issues and exports invoices and credit notes. To invoice a customer every month, run\n" +
 		"\"tandem account set ID --invoice-period month\". \"tandem help invoices\" explains the steps."
 	return cmd
@@ -234,6 +234,46 @@ func (a *app) invoiceExport() *cobra.Command {
 		}
 		_, err = a.Out.Write(data)
 		return err
+	})
+	return cmd
+}
+
+func (a *app) invoiceNumbers() *cobra.Command {
+	cmd := &cobra.Command{Use: "numbers", Short: "Show the next number of each series of invoices and credit notes", Args: cobra.NoArgs}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+		numbers, err := c.Invoices().Numbers(ctx)
+		if err != nil {
+			return err
+		}
+		type N = client.InvoiceNumbers
+		err = render.Object(a.Printer(), numbers, []render.Column[N]{
+			cli.Col("ON HOLD", func(n N) any { return n.Paused }),
+			cli.Col("NEXT", func(n N) any { return n.Next }),
+		})
+		if err != nil || !numbers.Paused {
+			return err
+		}
+		return a.Say("next: compare these numbers with the documents that were sent before the restore, then run tandem invoice resume\n")
+	})
+	return cmd
+}
+
+func (a *app) invoiceResume() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "resume [NUMBER...]", Short: "Confirm the next invoice numbers after a restore, and resume invoicing", Args: cobra.ArbitraryArgs,
+		Long: "A restore can lose documents that customers have already received. Give the next unused number of each series that\n" +
+			"has lost documents. The other series continue as \"tandem invoice numbers\" shows.",
+		Example: "  tandem invoice resume INV-2027-000018 CN-2027-000003 --yes",
+	}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, next []string) error {
+		if !a.Flags.Yes {
+			return cli.Refused("resume invoicing", "if a next number is too low, two documents get the same number; check it with tandem invoice numbers")
+		}
+		done, err := c.Invoices().ConfirmNumbers(ctx, next)
+		if err != nil {
+			return err
+		}
+		return a.Changed(cli.Change{What: "invoicing resumed", Index: done.Index, Object: done})
 	})
 	return cmd
 }

@@ -100,6 +100,7 @@ func summary(p render.Printer, s client.Status) string {
 	line("calls", "%s   %s   %s", calls, cli.Count(s.CDRs, "CDR"), cli.Count(s.Transfers, "transfer"))
 	line("objects", "%s   %s   %s   %s", cli.Count(s.Accounts, "account"), cli.Count(s.Gateways, "gateway"),
 		cli.Count(s.Tables, "rate table"), cli.Count(s.Blocked, "blocked number"))
+	line("backup", "%s", backupSummary(s.Backup))
 	asked := s.Node + " answered this request and accepts calls"
 	if !s.Ready {
 		asked = p.Warn(s.Node + " answered this request but accepts no calls: " + cmp.Or(s.NotReady, "not ready"))

@@ -87,7 +87,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 		max_parallel max_sequential max_short max_spend max_unanswered min_price prefixes types window`},
 	core.SubjectAlarmRule: {harmless: `calendar channels clear_after clear_at disabled except for hours metric min_calls next
 		quiet_hours remind severity subjects threshold window`},
-	core.SubjectSink: {harmless: `accounts answered backfill format node note password paused region slow subject table topics type
+	core.SubjectSink: {harmless: `accounts answered backfill format keep_days node note password paused region slow subject table topics type
 		url username`},
 	core.SubjectLetterhead: {harmless: `address channel credit_prefix footer invoice_prefix logo name payment_details reminder_days
 		tax_currency tax_id`},

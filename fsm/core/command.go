@@ -119,6 +119,7 @@ const (
 	KindSealHistory
 	KindEraseCustomer
 	KindAbandonSegment
+	KindSetInvoiceNumbers
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -210,6 +211,7 @@ var commands = [...]struct {
 	KindEraseCustomer:        {"EraseCustomer", true, 1},
 	KindAbandonSegment:       {"AbandonSegment", true, 1},
 	KindAdvanceMailing:       {"AdvanceMailing", false, 1},
+	KindSetInvoiceNumbers:    {"SetInvoiceNumbers", true, 1},
 	KindIssueInvoice:         {"IssueInvoice", true, 1},
 	KindCreditInvoice:        {"CreditInvoice", true, 1},
 	KindSendInvoice:          {"SendInvoice", true, 1},

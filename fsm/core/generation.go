@@ -82,5 +82,6 @@ func (h *Header) BeginGeneration(number uint32) error {
 		return ErrGenerations
 	}
 	h.Generations = append(slices.Clip(old), generation{Number: number, CDRs: h.CDRs, Transfers: h.Transfers})
+	h.InvoicesPaused = true
 	return nil
 }

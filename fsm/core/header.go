@@ -30,6 +30,7 @@ type Header struct {
 	Voters         Voters
 
 	ReplacedBindings uint64 // number of SIP registrations that were replaced
+	InvoicesPaused   bool   // the cluster was restored, and no operator has confirmed the next invoice numbers yet
 }
 
 // Voters lists the nodes that grant leases and cast fencing votes (RULES.md, rule 23).
@@ -58,6 +59,7 @@ func (h *Header) Fields(c *wire.Codec) {
 	wire.Add(&x, 11, &h.LeapTo, wire.Int)
 	wire.Add(&x, 12, &h.LastErasedCall, wire.Int)
 	wire.Add(&x, 30, &h.ReplacedBindings, (*wire.Codec).Uint)
+	wire.Add(&x, 45, &h.InvoicesPaused, (*wire.Codec).Bool)
 	wire.AddSlice(&x, 230, &h.Voters.Names, MaxMembers, WireNode)
 	wire.Add(&x, 231, &h.Voters.Version, (*wire.Codec).Uint)
 	wire.Add(&x, 232, &h.Voters.Changing, (*wire.Codec).Bool)

@@ -26,9 +26,10 @@ const (
 	SinkAudit      = "audit"
 	SinkHEP        = "hep"
 	SinkS3         = "s3"
+	SinkBackup     = "backup"
 )
 
-// Sink is an external system that receives CDRs, events, SIP messages or recordings.
+// Sink is an external system that receives CDRs, events, SIP messages, recordings or a continuous backup.
 type Sink struct {
 	ID       string
 	Type     string
@@ -43,6 +44,7 @@ type Sink struct {
 	NATSSubject string
 	Format      string
 	Region      string
+	KeepDays    uint16
 
 	Backfill bool
 	Accounts []string
@@ -90,6 +92,7 @@ var sinkTypes = map[string]struct{ schemes, needs, allows string }{
 	SinkAudit:      {"https http", "url", "password node backfill"},
 	SinkHEP:        {"udp tcp tls", "url", "password"},
 	SinkS3:         {"https http", "url username password", "region"},
+	SinkBackup:     {"https http", "", "url username password region node keep_days"},
 }
 
 // sinkUsers maps the name of a setting to the sink types that use it, separated by spaces.
@@ -106,7 +109,8 @@ func usersOfSettings() map[string]string {
 }
 
 var (
-	sinkType     = schema.OneOf(SinkFile, SinkPostgres, SinkClickHouse, SinkWebhook, SinkRADIUS, SinkNATS, SinkOTLP, SinkEvents, SinkHEP, SinkAudit, SinkS3, SinkHistory)
+	sinkType     = schema.OneOf(SinkFile, SinkPostgres, SinkClickHouse, SinkWebhook, SinkRADIUS, SinkNATS, SinkOTLP, SinkEvents, SinkHEP, SinkAudit, SinkS3, SinkHistory, SinkBackup)
+	backupDays   = schema.Integer[uint16]("days", 0, maxBackupDays)
 	sinkFormat   = schema.OneOf("csv", "jsonl", "pipe")
 	sinkTable    = schema.Text(maxSinkTable).Checked(validTable)
 	sinkAccounts = schema.List(core.AccountRef, maxSinkAccounts)
@@ -122,7 +126,7 @@ func (k *Sink) Describe(d *schema.Description) {
 	schema.Add(d, 1, "type", &k.Type, sinkType,
 		"The kind of target system. Most types receive CDRs, but these receive other data: \"events\" (events, by "+
 			"webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages), \"s3\" "+
-			"(recordings) and \"history\" (the sealed history as Parquet files)").
+			"(recordings), \"backup\" (a continuous backup of the cluster) and \"history\" (the sealed history as Parquet files)").
 		Label("Target type").Required()
 	schema.Add(d, 2, "url", &k.URL, core.LongText,
 		"The address of the target system, without a password").
@@ -156,6 +160,9 @@ func (k *Sink) Describe(d *schema.Description) {
 	schema.Add(d, 23, "region", &k.Region, core.NameText,
 		"The region of the S3 bucket. Requests are signed for this region").
 		Label("S3 region").Example("eu-central-1").Default("us-east-1").For(sinkUsers["region"])
+	schema.Add(d, 25, "keep_days", &k.KeepDays, backupDays,
+		"The number of days that a restore can go back, at most 30. Erased personal data stays in the backup for this long").
+		Label("Days of backup").Default("7").For(sinkUsers["keep_days"])
 	d.Group("what to send")
 	schema.Add(d, 30, "backfill", &k.Backfill, schema.Bool,
 		"When the sink is created, first send the CDRs that are already stored. If the sink's type is \"audit\", it"+
@@ -190,7 +197,7 @@ func (k *Sink) Sealed() (owner string, secret *string) {
 
 // TakesCDRs reports whether the sink receives CDRs, in which case its cursor is a CDR sequence number.
 func (k *Sink) TakesCDRs() bool {
-	return k.Type != SinkEvents && k.Type != SinkAudit && k.Type != SinkHEP && !k.HoldsFiles()
+	return k.Type != SinkEvents && k.Type != SinkAudit && k.Type != SinkHEP && k.Type != SinkBackup && !k.HoldsFiles()
 }
 
 // HoldsFiles reports whether the sink is a bucket that the nodes also read from. Such a sink has no cursor.
@@ -211,9 +218,11 @@ func (s *State) admitSink(tx *core.Tx, k, old *Sink) core.Outcome {
 	}
 	switch {
 	case old == nil:
-		k.Progress = SinkProgress{Epoch: s.env.Now, Cursor: s.firstCursor(k)}
+		k.Progress = s.newProgress(k)
 	case old.URL != k.URL && k.Password != "" && old.Password == k.Password:
 		return core.Invalidf("password", "the URL has changed, so enter the password again")
+	case old.URL != k.URL && k.Type == SinkBackup:
+		k.Progress = s.newProgress(k)
 	default:
 		k.Progress.Error, k.Progress.FailingSince = "", 0 // the new settings have not failed yet
 	}
@@ -235,6 +244,9 @@ func (k *Sink) checkType() core.Outcome {
 	}
 	if scheme, _, _ := strings.Cut(k.URL, "://"); k.URL != "" && !among(t.schemes, scheme) {
 		return core.Invalidf("url", "a sink of type %s needs a URL like %s://HOST", k.Type, strings.ReplaceAll(t.schemes, " ", "://HOST or "))
+	}
+	if k.Type == SinkBackup {
+		return k.checkBackup()
 	}
 	return core.Outcome{}
 }

@@ -14,7 +14,8 @@ type SinkProgress struct {
 	// happened. An [AdvanceSink] command with a different epoch is rejected, because its delivery began before the
 	// cursor was moved. A time is used because a counter could repeat its values after a restore from backup.
 	Epoch core.Time
-	// Cursor is the sequence number of the last processed CDR or change. For an events sink it is a log index.
+	// Cursor is the sequence number of the last processed CDR or change. For an events sink it is a log index. For a
+	// backup sink it rises by one with each delivery.
 	Cursor       uint64
 	Runner       core.NodeID // the node that delivers to the sink, as long as that node is up
 	Delivered    uint64
@@ -23,6 +24,8 @@ type SinkProgress struct {
 	LostAt       core.Time
 	Error        string
 	FailingSince core.Time
+	Restorable   core.Time // the newest moment that a backup sink can restore
+	Restores     uint64    // how often the cluster had been restored when the delivery began
 }
 
 // Fields implements [core.Encodable].
@@ -36,6 +39,8 @@ func (p *SinkProgress) Fields(c *wire.Codec) {
 	wire.Int(c, &p.LostAt)
 	core.WireDetail(c, &p.Error)
 	wire.Int(c, &p.FailingSince)
+	wire.Int(c, &p.Restorable)
+	c.Uint(&p.Restores)
 	c.Extra().End()
 }
 
@@ -43,12 +48,13 @@ func (p *SinkProgress) Fields(c *wire.Codec) {
 // position To, the last item that the sink has acknowledged. On failure, it carries the error. The command is rejected
 // with [core.LostRace] if the cursor has been moved in the meantime.
 type AdvanceSink struct {
-	Sink      string
-	Epoch     core.Time
-	From, To  uint64
-	Delivered uint64 // number of items in the range that matched the sink's filters
-	Gap       bool   // some events in the range were no longer available
-	Error     string
+	Sink       string
+	Epoch      core.Time
+	From, To   uint64
+	Delivered  uint64 // number of items in the range that matched the sink's filters
+	Gap        bool   // some events in the range were no longer available
+	Error      string
+	Restorable core.Time // see [SinkProgress]
 }
 
 // Kind returns [core.KindAdvanceSink].
@@ -63,6 +69,7 @@ func (b *AdvanceSink) Fields(c *wire.Codec) {
 	c.Uint(&b.Delivered)
 	c.Bool(&b.Gap)
 	core.WireDetail(c, &b.Error)
+	wire.Int(c, &b.Restorable)
 	c.Extra().End()
 }
 
@@ -78,6 +85,9 @@ func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.O
 	switch {
 	case p.Epoch != b.Epoch || p.Cursor != b.From:
 		return core.Reject(core.LostRace, fmt.Sprintf("the sink's cursor has moved to %d in the meantime", p.Cursor))
+	case s.NeedsTimeline(k):
+		*p = s.newProgress(k)
+		return core.Outcome{}
 	case b.Error != "" && p.Error == "":
 		p.Error, p.FailingSince = b.Error, s.env.Now
 		return core.Outcome{}
@@ -88,6 +98,7 @@ func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.O
 		return core.Invalidf("to", "position %d is out of range: use %d to %d", b.To, b.From, s.lastCursor(k))
 	}
 	p.Cursor, p.Runner, p.Error, p.FailingSince = b.To, from, "", 0
+	p.Restorable = max(p.Restorable, min(b.Restorable, s.env.Now))
 	if b.Delivered > 0 {
 		p.Delivered, p.DeliveredAt = p.Delivered+b.Delivered, s.env.Now
 	}

@@ -3,8 +3,6 @@ package invoices
 import (
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"tandem/billing"
 	"tandem/fsm/core"
@@ -57,7 +55,7 @@ func (s *State) Check() error {
 // checkDocument returns what is wrong with a document, or "".
 func (s *State) checkDocument(d *Document) string {
 	k, unit := seriesOf(d), billing.MinorUnit(d.Currency)
-	n, _ := strconv.ParseUint(d.Number[len(strings.TrimRight(d.Number, "0123456789")):], 10, 64)
+	_, n, _ := parseNumber(d.Number)
 	net, tax := Sum(d.Totals)
 	lines := billing.Amount(0)
 	for _, l := range d.Lines {

@@ -183,7 +183,7 @@ func (s *State) Bounds() []core.Bound {
 // Command is a command of this package that operators send.
 type Command interface {
 	core.Body
-	// Subject returns the customer account that the command is about.
+	// Subject returns the customer account that the command is about, or the cluster.
 	Subject() core.Subject
 	apply(tx *core.Tx, s *State) core.Outcome
 }

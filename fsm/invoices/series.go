@@ -27,10 +27,12 @@ func (k seriesKey) number(n uint64) string {
 }
 
 func seriesOf(d *Document) seriesKey {
-	return seriesKey{d.Reseller, strings.TrimRight(d.Number[strings.LastIndexByte(d.Number, '.')+1:], "0123456789")}
+	k, _, _ := parseNumber(d.Number)
+	return seriesKey{d.Reseller, k.Prefix}
 }
 
-// series counts the documents that were issued under one prefix, and how many of them have expired and been deleted.
+// series counts the documents that were issued under one prefix, and how many of them have expired or were lost in
+// a restore.
 type series struct{ Last, Deleted uint64 }
 
 // seriesFor returns the series of a new document. It rejects the document if there is no room for it.
@@ -51,6 +53,8 @@ func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outco
 	}
 	const shorten = "export old invoices, and then lower the parameter INVOICE_DAYS_KEPT"
 	switch {
+	case s.Paused():
+		return k, core.Reject(core.Conflict, "invoicing is on hold after a restore, until the operator confirms the next invoice numbers")
 	case others >= maxSeriesEach:
 		return k, core.Reject(core.Full, fmt.Sprintf("the seller has used %d number prefixes, which is the limit: go back to an earlier prefix", others))
 	case s.documents.Len() >= maxDocuments:

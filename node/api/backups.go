@@ -11,8 +11,10 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/alarms"
+	"tandem/fsm/core"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/view"
 	"tandem/node/client"
 )
 
@@ -52,6 +54,14 @@ func (s *server) backup(_ context.Context, _ *struct{}) (*huma.StreamResponse, e
 			s.log.Warn("recording the time of the backup failed", "err", err)
 		}
 	}}, nil
+}
+
+func backupStatus(st *fsm.State, now core.Time) client.BackupStatus {
+	newest, active := st.Exports.Restorable()
+	if newest == 0 {
+		return client.BackupStatus{Active: active}
+	}
+	return client.BackupStatus{Active: active, Restorable: view.Time(newest), Age: int64(max(now.Sub(newest), 0) / time.Second)}
 }
 
 // startedWriter records whether a response has begun. After that, its status cannot be changed.

@@ -91,6 +91,7 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 		out.Tables = n.RateTables
 		out.Blocked = n.BlacklistEntries
 		out.Gateways, out.CDRs, out.Transfers = n.MappingGateways+n.RoutingGateways, n.CDRs, n.Transfers
+		out.Backup = backupStatus(st, s.logTime(st))
 		view.NoteOwners(&out, st)
 		out.Alarms = slices.DeleteFunc(monitor.Current(st, seen, s.logTime(st)), func(a client.Alarm) bool { return !a.Gone.IsZero() })
 	})

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/node/client"
 )
 
@@ -49,6 +52,22 @@ func TestFindings(t *testing.T) {
 			out = append(out, f.ID+": "+f.Problem)
 		}
 		return out
+	}
+	for _, step := range []struct {
+		problem string
+		fix     func() core.Body
+	}{
+		{"no continuous backup", func() core.Body { return &fsm.Put{Record: &exports.Sink{ID: "offsite", Type: exports.SinkBackup}} }},
+		{"no restorable moment", func() core.Body {
+			var k exports.Sink
+			w.View(func(s *fsm.State) { k, _ = s.Exports.Sink("offsite") })
+			return &exports.AdvanceSink{Sink: k.ID, Epoch: k.Progress.Epoch, From: k.Progress.Cursor, To: k.Progress.Cursor, Restorable: 1}
+		}},
+	} {
+		if got := findings(); len(got) != 1 || !strings.Contains(got[0], step.problem) {
+			t.Errorf("findings %q, want %q", got, step.problem)
+		}
+		w.must(step.fix())
 	}
 	if got := findings(); len(got) > 0 {
 		t.Errorf("findings in sound settings: %q", got)

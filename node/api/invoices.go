@@ -81,6 +81,31 @@ func (s *server) addInvoices(api huma.API) {
 	openapi.Register(api, openapi.Once(post("/accounts/{id}/invoices", "issue-invoice", "Issue an invoice for the charges that are on no invoice yet")), s.issueInvoice)
 	openapi.Register(api, openapi.Once(post("/invoices/{number}/credit-notes", "credit-invoice", "Issue a credit note for an invoice")), s.creditInvoice)
 	openapi.Register(api, post("/invoices/{number}/mails", "send-invoice", "Mail an invoice or a credit note to its account"), s.sendInvoice)
+	openapi.Register(api, openapi.Tagged("invoices", openapi.Operation(api, http.MethodGet, "/invoice-numbers", "get-invoice-numbers",
+		"Show the next number of each series", client.RoleBilling, client.RoleAuditor)), s.invoiceNumbers)
+	openapi.Register(api, post("/invoice-numbers", "confirm-invoice-numbers", "Confirm the next numbers after a restore, and resume invoicing"), s.confirmNumbers)
+}
+
+func (s *server) invoiceNumbers(context.Context, *Reading) (*object[client.InvoiceNumbers], error) {
+	out := new(object[client.InvoiceNumbers])
+	s.cfg.State.View(func(st *fsm.State) {
+		out.Index, out.Body = st.Index(), client.InvoiceNumbers{Paused: st.Invoices.Paused(), Next: st.Invoices.NextNumbers()}
+	})
+	return out, nil
+}
+
+type confirmNumbers struct {
+	Keyed
+	Body client.NumberConfirmation
+}
+
+func (s *server) confirmNumbers(ctx context.Context, in *confirmNumbers) (*object[client.Done], error) {
+	for _, number := range in.Body.Next {
+		if len(number) > invoices.MaxNumber {
+			return nil, problem.BadField("body.next", problem.Shown(number), "must be at most %d bytes long", invoices.MaxNumber)
+		}
+	}
+	return s.commitAndConfirm(ctx, in.Key, &invoices.SetNumbers{Next: in.Body.Next, Confirm: true})
 }
 
 // OneInvoice holds the number of a document from a URL path.

@@ -42,7 +42,7 @@ func (s *server) prepareSink(k *exports.Sink, given map[string]any) error {
 	if _, err := target.ParseURL(k.URL); k.URL != "" && err != nil {
 		return problem.BadField("body.url", "", "%v", err)
 	}
-	if err := (bucket.Bucket{URL: k.URL}).Validate(); k.HoldsFiles() && k.URL != "" && err != nil {
+	if err := (bucket.Bucket{URL: k.URL}).Validate(); (k.HoldsFiles() || k.Type == exports.SinkBackup) && k.URL != "" && err != nil {
 		return problem.BadField("body.url", "", "%v", err)
 	}
 	if password := passwordOf(given); password != "" {

@@ -11,6 +11,13 @@ import (
 // BackupType is the content type of a backup.
 const BackupType = "application/vnd.tandem.backup"
 
+// BackupStatus describes the continuous backup of a cluster.
+type BackupStatus struct {
+	Active     bool  `json:"active" doc:"True if a backup sink exists and is not paused"`
+	Restorable Time  `json:"restorable,omitzero" doc:"The newest restorable moment"`
+	Age        int64 `json:"age" doc:"Seconds since the newest restorable moment"`
+}
+
 // Backup downloads a backup of the cluster from the first node that responds and writes it to w. To check that the
 // download is complete and intact, read it with backup.Read.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {

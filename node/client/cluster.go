@@ -22,34 +22,35 @@ type CertificateExpiry struct {
 
 // Status is a one-screen summary of the cluster, as the queried node sees it.
 type Status struct {
-	Cluster     string `json:"cluster" doc:"Identifier of the cluster"`
-	Node        string `json:"node" doc:"Node that sent this response"`
-	Version     string `json:"version" doc:"Software version of the responding node"`
-	Format      string `json:"format,omitempty" doc:"Fingerprint of the data formats of the responding node"`
-	Health      string `json:"health" enum:"healthy,degraded,no-quorum"`
-	Survives    int    `json:"survives" doc:"How many more voters may fail"`
-	Leader      string `json:"leader,omitempty"`
-	Term        uint64 `json:"term"`
-	Commit      uint64 `json:"commit"`
-	Applied     uint64 `json:"applied"`
-	At          Time   `json:"at" doc:"The cluster's current time"`
-	Level       uint16 `json:"level" doc:"Feature level in force"`
-	Voters      int    `json:"voters"`
-	VotersUp    int    `json:"voters_up"`
-	InStep      int    `json:"in_step" doc:"Number of voters that are up and have caught up with the leader"`
-	NonVoters   int    `json:"non_voters" doc:"Number of nodes that carry calls without voting"`
-	NonVotersUp int    `json:"non_voters_up"`
-	Calls       int    `json:"calls" doc:"Live calls of the whole cluster, on nodes that are up"`
-	Waiting     int    `json:"waiting,omitempty" doc:"Live calls of nodes that are down, which no node could take over yet"`
-	Accounts    int    `json:"accounts"`
-	Gateways    int    `json:"gateways" doc:"Number of mapping and routing gateways"`
-	Tables      int    `json:"rate_tables"`
-	Blocked     int    `json:"blocked" doc:"Number of entries in the dynamic blacklist"`
-	CDRs        uint64 `json:"cdrs" doc:"Number of CDRs written since the cluster was created"`
-	Transfers   uint64 `json:"transfers" doc:"Number of ledger transfers written since the cluster was created"`
-	Ready       bool   `json:"ready" doc:"True if the responding node takes calls"`
-	NotReady    string `json:"not_ready,omitempty" doc:"Why the responding node does not take calls"`
-	Relay       Relay  `json:"rtp_relay,omitzero" doc:"Where the responding node relays RTP. Absent for a witness."`
+	Cluster     string       `json:"cluster" doc:"Identifier of the cluster"`
+	Node        string       `json:"node" doc:"Node that sent this response"`
+	Version     string       `json:"version" doc:"Software version of the responding node"`
+	Format      string       `json:"format,omitempty" doc:"Fingerprint of the data formats of the responding node"`
+	Health      string       `json:"health" enum:"healthy,degraded,no-quorum"`
+	Survives    int          `json:"survives" doc:"How many more voters may fail"`
+	Leader      string       `json:"leader,omitempty"`
+	Term        uint64       `json:"term"`
+	Commit      uint64       `json:"commit"`
+	Applied     uint64       `json:"applied"`
+	At          Time         `json:"at" doc:"The cluster's current time"`
+	Level       uint16       `json:"level" doc:"Feature level in force"`
+	Voters      int          `json:"voters"`
+	VotersUp    int          `json:"voters_up"`
+	InStep      int          `json:"in_step" doc:"Number of voters that are up and have caught up with the leader"`
+	NonVoters   int          `json:"non_voters" doc:"Number of nodes that carry calls without voting"`
+	NonVotersUp int          `json:"non_voters_up"`
+	Calls       int          `json:"calls" doc:"Live calls of the whole cluster, on nodes that are up"`
+	Waiting     int          `json:"waiting,omitempty" doc:"Live calls of nodes that are down, which no node could take over yet"`
+	Accounts    int          `json:"accounts"`
+	Gateways    int          `json:"gateways" doc:"Number of mapping and routing gateways"`
+	Tables      int          `json:"rate_tables"`
+	Blocked     int          `json:"blocked" doc:"Number of entries in the dynamic blacklist"`
+	CDRs        uint64       `json:"cdrs" doc:"Number of CDRs written since the cluster was created"`
+	Transfers   uint64       `json:"transfers" doc:"Number of ledger transfers written since the cluster was created"`
+	Ready       bool         `json:"ready" doc:"True if the responding node takes calls"`
+	NotReady    string       `json:"not_ready,omitempty" doc:"Why the responding node does not take calls"`
+	Relay       Relay        `json:"rtp_relay,omitzero" doc:"Where the responding node relays RTP. Absent for a witness."`
+	Backup      BackupStatus `json:"backup,omitzero" doc:"The continuous backup. Absent if there is none."`
 
 	Alarms       []Alarm             `json:"alarms" nullable:"false" doc:"Current problems, most severe first"`
 	Certificates []CertificateExpiry `json:"certificates,omitempty" nullable:"false" doc:"Certificates that the responding node presents or trusts"`

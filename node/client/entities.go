@@ -1359,6 +1359,7 @@ type SinkSettings struct {
 	Subject  string   `json:"subject,omitzero" maxLength:"64" doc:"The JetStream subject under which CDRs are published; example: billing.cdr; default: tandem.cdr"`
 	Format   string   `json:"format,omitzero" enum:"csv,jsonl,pipe" doc:"The format of the hourly CDR files; default: csv"`
 	Region   string   `json:"region,omitzero" maxLength:"64" doc:"The region of the S3 bucket. Requests are signed for this region; example: eu-central-1; default: us-east-1"`
+	KeepDays uint16   `json:"keep_days,omitzero" minimum:"0" maximum:"30" doc:"The number of days that a restore can go back, at most 30. Erased personal data stays in the backup for this long; default: 7"`
 	Backfill bool     `json:"backfill,omitzero" doc:"When the sink is created, first send the CDRs that are already stored. If the sink's type is \"audit\", it first sends the last 20,000 changes in the audit trail"`
 	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Send only data about these accounts; default: all accounts"`
 	Answered bool     `json:"answered,omitzero" doc:"Do not send the CDRs of unanswered calls"`

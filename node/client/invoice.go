@@ -196,3 +196,26 @@ func (c Invoices) Send(ctx context.Context, number string) (out Invoice, r Recei
 	r, err = c.post(ctx, path("invoices", number, "mails"), NewKey(), nil, &out)
 	return out, r, err
 }
+
+// InvoiceNumbers holds the next number of each series of invoices and credit notes.
+type InvoiceNumbers struct {
+	Paused bool     `json:"paused" doc:"True if no document is issued until the numbers are confirmed, because the cluster was restored"`
+	Next   []string `json:"next" nullable:"false"`
+}
+
+// NumberConfirmation resumes invoicing after a restore.
+type NumberConfirmation struct {
+	Next []string `json:"next,omitempty" maxItems:"1000" doc:"The next number of each series that must skip lost documents, such as INV-2027-000018"`
+}
+
+// Numbers returns the next number of each series.
+func (c Invoices) Numbers(ctx context.Context) (out InvoiceNumbers, err error) {
+	_, err = c.get(ctx, "/invoice-numbers", nil, &out)
+	return out, err
+}
+
+// ConfirmNumbers resumes invoicing after a restore. A series that is not named continues without a gap.
+func (c Invoices) ConfirmNumbers(ctx context.Context, next []string) (d Done, err error) {
+	_, err = c.post(ctx, "/invoice-numbers", NewKey(), NumberConfirmation{next}, &d)
+	return d, err
+}

@@ -29,6 +29,7 @@ type SinkStatus struct {
 	Lost         uint64 `json:"lost" doc:"CDRs deleted before their delivery, gaps in the events, or SIP messages dropped"`
 	Error        string `json:"error,omitempty"`
 	FailingSince Time   `json:"failing_since,omitzero"`
+	Restorable   Time   `json:"restorable,omitzero" doc:"The newest moment that a backup sink can restore"`
 }
 
 // Seek specifies the position from which delivery to a sink continues.

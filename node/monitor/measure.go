@@ -218,7 +218,8 @@ func addressesAway(_ context.Context, v *evaluation, _ *alarms.AlarmRule) (map[s
 
 func backupAge(_ context.Context, v *evaluation, _ *alarms.AlarmRule) (map[string]float64, error) {
 	return v.inState(func(s *fsm.State, values map[string]float64) {
-		values[wholeCluster] = v.now.Sub(s.Alarms.AlarmTotals().Backup).Hours()
+		continuous, _ := s.Exports.Restorable()
+		values[wholeCluster] = v.now.Sub(max(s.Alarms.AlarmTotals().Backup, continuous)).Hours()
 	})
 }
 

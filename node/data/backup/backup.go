@@ -3,8 +3,10 @@
 //
 // A file is a series of frames, each with a checksum, and ends with a seal. The seal holds a SHA-256 hash of the
 // contents and an HMAC of the contents under the cluster's key, so that a truncated, damaged or forged file is never
-// restored. Everything except the head and the seal is encrypted with that key (AES-256-GCM). The package never opens a
-// file or a store itself, and makes no decisions about lost data.
+// restored. Everything except the head and the seal is encrypted with that key (AES-256-GCM).
+//
+// A continuous backup is a [Repository] of such files and of pieces of the log, which a [Shipper] writes. The package
+// never changes a node's data, and makes no decisions about lost data.
 //
 //	w := backup.NewWriter(out, key, head)
 //	_, err = io.Copy(w.State(), state)
@@ -28,7 +30,9 @@ import (
 	"tandem/cluster/format"
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
 
@@ -41,7 +45,9 @@ const (
 	frameState    = 2
 	frameCDR      = 3
 	frameTransfer = 4
-	frameSeal     = 5
+	frameChange   = 5
+	frameSeal     = 6
+	frameEntry    = 7 // only in pieces of the log
 )
 
 // chunk is the maximum number of bytes of the state in one frame.
@@ -108,6 +114,7 @@ func (s sums) add(kind uint8, payload []byte) {
 // and by Close.
 func NewWriter(w io.Writer, key []byte, head Head) *Writer {
 	head.Key, head.Salt, head.Format = nameOf(key), newSalt(), format.Fingerprint
+	head.Taken = head.Taken.UTC()
 	b := &Writer{frames: wire.NewWriter(w), sums: newSums(key), m: Manifest{Head: head}}
 	payload, err := json.Marshal(head)
 	if err == nil {
@@ -161,6 +168,12 @@ func (b *Writer) Rows(cdrs []calls.CDR, transfers []ledger.Transfer) error {
 	return b.err
 }
 
+// Change appends an entry of the audit trail to the backup.
+func (b *Writer) Change(a *access.Audited) error {
+	b.frame(frameChange, core.Encode(nil, a))
+	return b.err
+}
+
 // Lacks records in the manifest how many CDRs and transfers are missing from the backup.
 func (b *Writer) Lacks(rows uint64) { b.m.Missing = rows }
 
@@ -192,12 +205,13 @@ func (s sums) texts() (plain, keyed string) {
 // rowsAtOnce is the maximum number of CDRs and transfers that Sink.Rows receives in one call.
 const rowsAtOnce = 30_000
 
-// Sink receives the contents of a backup. Either function may be nil.
+// Sink receives the contents of a backup. Each function may be nil.
 type Sink struct {
 	// State receives the snapshot of the replicated state from the backup. It is called once and must read the snapshot
 	// to its end.
-	State func(io.Reader) error
-	Rows  func([]calls.CDR, []ledger.Transfer) error
+	State   func(io.Reader) error
+	Rows    func([]calls.CDR, []ledger.Transfer) error
+	Changes func([]access.Audited) error
 }
 
 // Read reads a whole backup, verifies it and passes its contents to sink. One of the keys must be the key of the
@@ -213,6 +227,8 @@ func Read(r io.Reader, keys [][]byte, sink Sink) (Manifest, error) {
 	switch {
 	case plain != m.SHA256:
 		return m, fmt.Errorf("%w: checksum mismatch", ErrDamaged)
+	case m.Head != in.m.Head:
+		return m, fmt.Errorf("%w: its head does not match its manifest", ErrDamaged)
 	case len(keys) == 0:
 		return m, nil
 	case in.m.State != m.State || in.m.CDRs != m.CDRs || in.m.Transfers != m.Transfers:

@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 )
 
 // saltSize is the length in bytes of the salt that gives each file its own encryption key.
@@ -22,6 +23,16 @@ type secrecy struct {
 
 // nameOf returns an identifier for key that reveals nothing about the key.
 func nameOf(key []byte) string { return hex.EncodeToString(keyed(key, "name")[:8]) }
+
+// keyNamed returns the key with the given identifier.
+func keyNamed(keys [][]byte, name string) ([]byte, error) {
+	for _, key := range keys {
+		if nameOf(key) == name {
+			return key, nil
+		}
+	}
+	return nil, fmt.Errorf("%w, or needs a key from before or after a rotation: the key %q is not in cluster.key", ErrForeign, name)
+}
 
 func keyed(key []byte, purpose string) []byte {
 	mac := hmac.New(sha256.New, key)

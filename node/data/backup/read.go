@@ -11,7 +11,9 @@ import (
 	"tandem/cluster/format"
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
 
@@ -29,6 +31,7 @@ type reader struct {
 	panicked  atomic.Pointer[contain.Panic] // a panic of Sink.State, which continues in read
 	cdrs      []calls.CDR                   // not yet passed to the sink
 	transfers []ledger.Transfer
+	changes   []access.Audited
 }
 
 // read passes the contents of all frames to the sink and returns the manifest stored in the file.
@@ -84,18 +87,16 @@ func (r *reader) begin(head []byte) error {
 	if !format.Compatible(h.Format, format.Fingerprint) {
 		return format.Mismatch("the backup of version "+h.Version, h.Format)
 	}
-	if len(r.keys) == 0 {
+	if r.m.Head = h; len(r.keys) == 0 {
 		return nil
 	}
-	for _, key := range r.keys {
-		if nameOf(key) == h.Key {
-			r.sums = newSums(key)
-			var err error
-			r.cipher, err = newSecrecy(key, h.Salt)
-			return err
-		}
+	key, err := keyNamed(r.keys, h.Key)
+	if err != nil {
+		return err
 	}
-	return fmt.Errorf("%w: it is encrypted with the key %s, which is not this cluster's", ErrForeign, h.Key)
+	r.sums = newSums(key)
+	r.cipher, err = newSecrecy(key, h.Salt)
+	return err
 }
 
 // take decrypts and processes one frame of the backup's body, between the file header and the final hash.
@@ -121,6 +122,12 @@ func (r *reader) take(f wire.Frame) (err error) {
 		}
 		r.transfers = append(r.transfers, t)
 		r.m.Transfers++
+	case frameChange:
+		var a access.Audited
+		if err := core.Decode(f.Payload, &a); err != nil {
+			return fmt.Errorf("%w: %w", ErrDamaged, err)
+		}
+		r.changes = append(r.changes, a)
 	default:
 		return fmt.Errorf("%w: frame of kind %d", ErrDamaged, f.Kind)
 	}
@@ -174,14 +181,19 @@ func (r *reader) endState() error {
 // flush passes the buffered CDRs and transfers to the sink. It does nothing if fewer rows are buffered than the given
 // minimum.
 func (r *reader) flush(least int) error {
-	n := len(r.cdrs) + len(r.transfers)
+	n := len(r.cdrs) + len(r.transfers) + len(r.changes)
 	if n == 0 || n < least {
 		return nil
 	}
-	cdrs, transfers := r.cdrs, r.transfers
-	r.cdrs, r.transfers = nil, nil
+	cdrs, transfers, changes := r.cdrs, r.transfers, r.changes
+	r.cdrs, r.transfers, r.changes = nil, nil, nil
 	if err := r.endState(); err != nil {
 		return err
+	}
+	if r.sink.Changes != nil {
+		if err := r.sink.Changes(changes); err != nil {
+			return err
+		}
 	}
 	if r.sink.Rows == nil {
 		return nil

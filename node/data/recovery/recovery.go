@@ -6,6 +6,7 @@
 package recovery
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,13 +14,16 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"slices"
 	"time"
 
 	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/store"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
@@ -36,8 +40,10 @@ type Recovered struct {
 	Ended      int             `json:"calls_ended"` // number of live calls that were ended; each is charged up to its last heartbeat
 	Charged    []calls.CDR     `json:"-"`           // CDRs of the calls that were ended
 	Missing    []cdr.Span      `json:"records_missing,omitempty"`
-	Behind     int             `json:"records_behind"`          // records in the backup that are newer than its state and were dropped
 	Lost       []LostPayment   `json:"payments_lost,omitempty"` // payments that exist only in the old nodes' data directories
+	Changes    []LostChange    `json:"changes_lost,omitempty"`  // as far as old data directories or the backup show them
+	Numbers    []string        `json:"next_invoice_numbers"`
+	Warnings   []string        `json:"warnings"` // what else may have been lost
 	Manifest   backup.Manifest `json:"manifest,omitzero"`
 }
 
@@ -45,9 +51,9 @@ type Recovered struct {
 var ErrDataThere = errors.New("data directory already contains a node's data")
 
 // Inspect reads a whole backup and verifies it, including its state. The backup must have been written with one of the
-// given cluster keys. Without keys, Inspect only detects corruption. A state that can be restored but breaks an
-// invariant is not an error; the manifest reports it.
-func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
+// given cluster keys. Without keys, Inspect only detects corruption and returns no state. A state that can be restored
+// but breaks an invariant is not an error; the manifest reports it.
+func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, *fsm.State, error) {
 	var state *fsm.State
 	var head cluster.BackupHead
 	m, err := backup.Read(r, datadir.BackupKeys(keys), backup.Sink{State: func(r io.Reader) (err error) {
@@ -58,48 +64,63 @@ func Inspect(r io.Reader, keys [][]byte) (backup.Manifest, fsm.Counts, error) {
 		return err
 	}})
 	if err != nil || len(keys) == 0 {
-		return m, fsm.Counts{}, err
+		return m, nil, err
 	}
 	if state == nil {
-		return m, fsm.Counts{}, fmt.Errorf("%w: it has no state", backup.ErrDamaged)
+		return m, nil, fmt.Errorf("%w: it has no state", backup.ErrDamaged)
 	}
 	// The state's log index can be lower than the backup's, if the last entries changed only Raft membership.
 	if head.Index != m.Index || state.Index() > m.Index {
-		return m, state.Counts(), fmt.Errorf("%w: its state has index %d, not %d", backup.ErrDamaged, state.Index(), m.Index)
+		return m, state, fmt.Errorf("%w: its state has index %d, not %d", backup.ErrDamaged, state.Index(), m.Index)
 	}
 	if err := state.Check(); err != nil {
 		m.Inconsistent = err.Error()
 	}
-	return m, state.Counts(), nil
+	return m, state, nil
 }
 
 // Restore starts a new generation of a cluster from a backup, in the empty data directory of a node created by "tandem
 // init". The other nodes join that node afterwards. The backup is read twice, so that nothing is written before it has
 // been verified. The argument survivors lists the remaining data directories of the old generation. Restore searches
 // them for payments that the backup lacks.
-func Restore(file config.Config, from io.ReadSeeker, survivors []string, log *slog.Logger) (Recovered, error) {
+func Restore(ctx context.Context, file config.Config, from Source, survivors []string, log *slog.Logger) (Recovered, error) {
 	r, err := openRecovery(file, log)
 	if err != nil {
 		return Recovered{}, err
 	}
-	m, counts, err := Inspect(from, r.keys)
-	switch {
-	case err != nil:
-		return Recovered{}, err
-	case m.ClusterID != r.id.ClusterID:
-		return Recovered{}, fmt.Errorf("%w: it belongs to cluster %s, but this is cluster %s", backup.ErrForeign, m.ClusterID, r.id.ClusterID)
-	}
-	if _, err := from.Seek(0, io.SeekStart); err != nil {
+	m, err := r.find(ctx, from)
+	if err != nil {
 		return Recovered{}, err
 	}
-	if err := r.lost(survivors, counts.Transfers); err != nil {
+	head := cluster.BackupHead{Index: m.manifest.Index, At: int64(m.state.At())}
+	err = m.replay(func(e cluster.Entry) error {
+		head = cluster.BackupHead{Index: e.Index, At: max(head.At, e.At)}
+		return nil
+	})
+	if err == nil {
+		err = r.lost(survivors, m.state.Counts().Transfers)
+	}
+	if err != nil {
 		return Recovered{}, err
 	}
-	r.out.Manifest, r.marker = m, m.SHA256
-	r.out.Generation = max(r.id.Generation, m.Generation) + 1
+	r.out.Manifest, r.marker = m.manifest, fmt.Sprint(m.manifest.SHA256, " ", head.Index)
+	r.out.Generation = max(r.id.Generation, m.manifest.Generation) + 1
+	for _, p := range m.periods { // the node's identity may be a copy from before an earlier restore
+		r.out.Generation = max(r.out.Generation, p.Generation+1)
+	}
 	return r.run(func() error {
-		_, err := backup.Read(from, datadir.BackupKeys(r.keys), backup.Sink{State: r.recover, Rows: r.rows})
-		return err
+		if !m.latest {
+			r.lookAhead(ctx, r.repository(from.Storage), m.periods, core.Time(head.At))
+		}
+		if err := r.storeHistory(m); err != nil {
+			return err
+		}
+		if err := r.advance(m, r.cdrs.Append); err != nil {
+			return err
+		}
+		last := m.state.Counts().Transfers
+		r.out.Lost = slices.DeleteFunc(r.out.Lost, func(p LostPayment) bool { return p.Seq <= last })
+		return r.startFrom(m.state, head)
 	})
 }
 
@@ -141,17 +162,25 @@ type recovery struct {
 	skip    []cluster.Skip
 	cdrs    *cdr.Store
 	machine *successor
+	later   hindsight
+	again   bool // an earlier attempt was interrupted
 	out     Recovered
 }
 
 func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
+	r, err := readRecovery(file, log)
+	if err != nil {
+		return nil, err
+	}
+	return r, r.dir.ClaimFormat()
+}
+
+// readRecovery reads a node's identity and keys.
+func readRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	r := &recovery{dir: datadir.Of(&file), file: file}
 	r.log = contain.Logger(log, func(p *contain.Panic) { log.Error("panic", "err", p, "stack", p.Stack) })
 	var err error
 	if r.id, _, err = r.dir.Identity(); err != nil {
-		return nil, err
-	}
-	if err := r.dir.ClaimFormat(); err != nil {
 		return nil, err
 	}
 	r.secret, r.keys, err = r.dir.Secrets()
@@ -166,11 +195,15 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 			return Recovered{}, errors.Join(fmt.Errorf("%s: %w", used, ErrDataThere), err)
 		}
 	}
-	var err error
+	r.again = r.begun()
+	err := os.WriteFile(r.dir.Path(fileBegun), []byte(r.marker), 0o600)
+	if err != nil {
+		return Recovered{}, err
+	}
 	if r.cdrs, err = cdr.Open(r.dir.Path(datadir.DirCDRs), r.log); err != nil {
 		return Recovered{}, err
 	}
-	r.machine = &successor{cdrs: r.cdrs, log: r.log, Replica: replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, r.cdrs, r.log), out: &r.out}
+	r.machine = &successor{cdrs: r.cdrs, log: r.log, Replica: replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, r.cdrs, r.log), out: &r.out, later: &r.later}
 	ctx, stop := context.WithCancel(context.Background())
 	written := make(chan error, 1)
 	go func() { written <- r.cdrs.Run(ctx) }()
@@ -180,8 +213,9 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 	}
 	r.machine.View(func(s *fsm.State) {
 		r.out.Missing, _ = r.cdrs.Missing(s.Counts().CDRs, s.Counts().Transfers)
-		r.out.At = s.At().Std()
+		r.out.At, r.out.Numbers = s.At().Std(), s.Invoices.NextNumbers()
 	})
+	r.out.Warnings = append(warnings(), r.out.Warnings...)
 	stop()
 	err = errors.Join(err, <-written)
 	if err == nil {
@@ -197,17 +231,13 @@ func (r *recovery) begun() bool {
 	return err == nil && (r.keep || string(b) == r.marker)
 }
 
-// fileBegun is a marker file that exists while a restore is in progress. It contains the SHA-256 hash of the backup,
-// or a line for each position that a recovery skips.
+// fileBegun is a marker file that exists while a restore is in progress. It contains the SHA-256 hash of the backup
+// and the last log index, or a line for each position that a recovery skips.
 const fileBegun = "restore.begun"
 
 // recover initializes Raft with the given state, which was read from a backup. If state is nil, it uses the log and
 // snapshots on the node's own disk instead.
 func (r *recovery) recover(state io.Reader) (err error) {
-	again := r.begun()
-	if err := os.WriteFile(r.dir.Path(fileBegun), []byte(r.marker), 0o600); err != nil {
-		return err
-	}
 	log, snapshots, err := store.Open(r.file.Node.DataDir)
 	if err != nil {
 		return err
@@ -215,28 +245,44 @@ func (r *recovery) recover(state io.Reader) (err error) {
 	defer func() { err = errors.Join(err, log.Close()) }()
 	r.out.Index, err = cluster.Recover(cluster.Recovery{
 		ID: r.file.Node.Name, ClusterID: r.id.ClusterID, Advertise: r.file.Advertise(), Generation: r.out.Generation,
-		Log: log, Stable: log, Snapshots: snapshots, Machine: r.machine, Backup: state, Again: again, Skip: r.skip, Logger: r.log,
+		Log: log, Stable: log, Snapshots: snapshots, Machine: r.machine, Backup: state, Again: r.again, Skip: r.skip, Logger: r.log,
 	})
 	return err
 }
 
-// rows stores the CDRs and ledger transfers of a backup. It drops those that are newer than the backup's snapshot of
-// the state, because the restored cluster knows nothing about those calls and transfers.
-func (r *recovery) rows(cdrs []calls.CDR, transfers []ledger.Transfer) error {
-	last := r.machine.before
-	keptC, keptT := cdrs[:0], transfers[:0]
-	for _, c := range cdrs {
-		if c.Seq <= last.CDRs {
-			keptC = append(keptC, c)
-		}
+// startFrom initializes Raft with a state.
+func (r *recovery) startFrom(state *fsm.State, head cluster.BackupHead) error {
+	view := state.Snapshot()
+	defer view.Release()
+	image := bytes.NewBuffer(head.Bytes())
+	if _, err := view.WriteTo(image); err != nil {
+		return err
 	}
-	for _, t := range transfers {
-		if t.Seq <= last.Transfers {
-			keptT = append(keptT, t)
-		}
+	return r.recover(image)
+}
+
+// storeHistory stores the CDRs, transfers and audit trail of a base. It drops the rows that are newer than the base's
+// state, because the restored cluster may give their sequence numbers to other rows.
+func (r *recovery) storeHistory(m moment) error {
+	in, err := m.open()
+	if err != nil {
+		return err
 	}
-	r.out.Behind += len(cdrs) - len(keptC) + len(transfers) - len(keptT)
-	return r.cdrs.Fill(keptC, keptT)
+	defer in.Close()
+	last := m.state.Counts()
+	again, err := backup.Read(in, datadir.BackupKeys(r.keys), backup.Sink{
+		Rows: func(cdrs []calls.CDR, transfers []ledger.Transfer) error {
+			return r.cdrs.Fill(slices.DeleteFunc(cdrs, func(c calls.CDR) bool { return c.Seq > last.CDRs }),
+				slices.DeleteFunc(transfers, func(t ledger.Transfer) bool { return t.Seq > last.Transfers }))
+		},
+		Changes: func(changes []access.Audited) error {
+			return r.cdrs.FillChanges(slices.DeleteFunc(changes, func(a access.Audited) bool { return a.Seq > last.Changes }))
+		},
+	})
+	if err == nil && again.SHA256 != m.manifest.SHA256 {
+		err = fmt.Errorf("%w: it has changed during the restore", backup.ErrDamaged)
+	}
+	return err
 }
 
 // commit records the new generation in the node's identity, so that the node starts in that generation from now on.

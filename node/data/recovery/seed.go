@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"bytes"
 	"log/slog"
 
 	"tandem/cluster"
@@ -29,13 +28,7 @@ func Seed(file config.Config, history func(apply func(fsm.Entry) (fsm.Applied, e
 		if err != nil {
 			return err
 		}
-		view := state.Snapshot()
-		defer view.Release()
-		image := bytes.NewBuffer(cluster.BackupHead{Index: state.Index(), At: int64(state.At())}.Bytes())
-		if _, err := view.WriteTo(image); err != nil {
-			return err
-		}
-		return r.recover(image)
+		return r.startFrom(state, cluster.BackupHead{Index: state.Index(), At: int64(state.At())})
 	})
 	return err
 }

@@ -24,11 +24,11 @@ import (
 // join as new members. With no members left, the feature level can safely be raised to the newest level.
 type successor struct {
 	*replica.Replica
-	cdrs   *cdr.Store
-	log    *slog.Logger
-	begun  bool
-	before fsm.Counts // counts at the end of the old generation
-	out    *Recovered
+	cdrs  *cdr.Store
+	log   *slog.Logger
+	begun bool
+	later *hindsight
+	out   *Recovered
 }
 
 // Snapshot implements cluster.Machine.
@@ -74,7 +74,8 @@ func (s *successor) beginDespitePanics() (err error) {
 // begin ends all calls and node memberships from before the recovery, and starts the cluster's new generation. If an
 // interrupted recovery has already done this, there is nothing left to end.
 func (s *successor) begin(st *fsm.State, skip []string) error {
-	s.before = st.Counts()
+	before := st.Counts()
+	s.out.Changes = s.later.lostChanges(st)
 	if err := st.BeginGeneration(s.out.Generation); err != nil {
 		return err
 	}
@@ -102,12 +103,13 @@ func (s *successor) begin(st *fsm.State, skip []string) error {
 		entry.Commands = append(entry.Commands, core.Command{Body: &members.RemoveMember{Node: m.Node, MayRejoin: true}})
 	}
 	entry.Commands = append(entry.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: fsm.Level}})
+	entry.Commands = append(entry.Commands, s.later.skipNumbers()...)
 	applied := st.Apply(st.Index(), entry)
 	for i, r := range applied.Results {
 		if r.Code != core.OK {
 			return fmt.Errorf("begin the new generation: %s: %s: %s", entry.Commands[i].Body.Kind(), r.Code, r.Detail)
 		}
 	}
-	s.out.Ended, s.out.Charged = s.before.Calls-st.Counts().Calls, applied.CDRs
+	s.out.Ended, s.out.Charged = before.Calls-st.Counts().Calls, applied.CDRs
 	return s.cdrs.Append(&applied)
 }

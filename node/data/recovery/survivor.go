@@ -76,6 +76,7 @@ func (r *recovery) transfersOf(dir string, behind uint64) (last uint64, moved []
 			if err := cluster.Replay(remains, old); err != nil {
 				return err
 			}
+			old.View(r.later.learn)
 			if old.View(func(s *fsm.State) { last = s.Counts().Transfers }); last > behind {
 				_, moved, err = rows.Range(ctx, cdr.Span{}, cdr.Span{First: behind + 1, Last: last}, maxLost)
 			}

@@ -98,7 +98,7 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := leftBehind(entry.Commands, applied.Results); err != nil {
+	if err := LeftBehind(entry.Commands, applied.Results); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", e.Index, err)
 	}
 	for i := range applied.CDRs {
@@ -312,10 +312,10 @@ func (c *Changes) Take() (events []core.Event, all bool) {
 	return events, all
 }
 
-// leftBehind returns an error if the cluster has enabled features (raised its feature level) that this version of the
+// LeftBehind returns an error if the cluster has enabled features (raised its feature level) that this version of the
 // program does not support. This happens when an older version replays the log. The replica must then stop, because its
 // state would differ from the state of the other members.
-func leftBehind(commands []core.Command, results []fsm.Result) error {
+func LeftBehind(commands []core.Command, results []fsm.Result) error {
 	for i := range commands {
 		if results[i].Code != core.Unsupported {
 			continue

@@ -42,7 +42,17 @@ func Examine(view func(func(*fsm.State)), repair error) []client.SettingFinding 
 	each(e, core.SubjectPhone, e.phone)
 	each(e, core.SubjectAccount, e.account)
 	each(e, core.SubjectRateTable, e.rateTable)
+	view(e.backup)
 	return e.findings
+}
+
+func (e *examination) backup(s *fsm.State) {
+	switch newest, active := s.Exports.Restorable(); {
+	case !active:
+		e.report(&exports.Sink{}, "the cluster has no continuous backup", "create or resume a sink of type backup")
+	case newest == 0:
+		e.report(&exports.Sink{}, "the continuous backup has no restorable moment yet", "check the last error of the backup sink")
+	}
 }
 
 type examination struct {

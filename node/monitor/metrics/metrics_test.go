@@ -75,12 +75,13 @@ func sources(t *testing.T) Sources {
 	if err != nil {
 		t.Fatal(err)
 	}
+	backedUp := client.SinkStatus{Restorable: client.Time{Time: time.Now()}}
 	return Sources{
 		Throttled:       new(budget.Meter).Rejected,
 		APILimited:      func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
 		RefusedSignIns:  func() uint64 { return 1 },
 		Recordings:      func() recording.Stats { return recording.Stats{} },
-		Sinks:           func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": {}} },
+		Sinks:           func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": backedUp} },
 		Traces:          func() trace.Stats { return trace.Stats{} },
 		RejectedNotices: func() uint64 { return 1 },
 		History:         func() client.History { return client.History{Tables: []client.HistoryTable{{Name: "cdrs"}}} },

@@ -272,6 +272,8 @@ const (
 	// SinkLostTotal counts the data that will never be delivered to a sink. Depending on the sink, it counts deleted
 	// CDRs, gaps in the event stream or dropped SIP messages.
 	SinkLostTotal = "tandem_sink_lost_total"
+	// BackupAge is the age of the newest moment that a continuous backup can restore. It is absent while there is none.
+	BackupAge = "tandem_backup_age_seconds"
 	// OutboxDepth is the number of call settlements that are waiting for a leader.
 	OutboxDepth = "tandem_outbox_depth"
 )
@@ -419,6 +421,7 @@ func all() []metric {
 		{SinkFailing, "1 while delivery to a sink is failing.", gauge, []string{"sink"}},
 		{SinkDeliveredTotal, "CDRs or events that the cluster has delivered to a sink, or SIP messages that this node has delivered.", counter, []string{"sink"}},
 		{SinkLostTotal, "CDRs deleted before their delivery, gaps in the events, or SIP messages that this node has dropped.", counter, []string{"sink"}},
+		{BackupAge, "Age of the newest moment that a continuous backup can restore.", gauge, []string{"sink"}},
 		{OutboxDepth, "Ended calls waiting for a leader so that they can be settled.", gauge, nil},
 	}
 }

@@ -1,6 +1,10 @@
 package metrics
 
-import "tandem/node/client"
+import (
+	"time"
+
+	"tandem/node/client"
+)
 
 func (s *scrape) sinks() {
 	if s.from.Sinks == nil {
@@ -10,6 +14,9 @@ func (s *scrape) sinks() {
 		failing := 0.0
 		if k.State == client.SinkFailing {
 			failing = 1
+		}
+		if !k.Restorable.IsZero() {
+			s.add(BackupAge, max(time.Since(k.Restorable.Time), 0).Seconds(), id)
 		}
 		s.add(SinkFailing, failing, id)
 		s.add(SinkBacklog, float64(k.Backlog), id)

@@ -32,10 +32,11 @@ type stream interface {
 
 // step is the result of delivering one batch.
 type step struct {
-	cursor    uint64
-	delivered int
-	gap       bool // events were missed
-	more      bool // another batch is already waiting
+	cursor     uint64
+	delivered  int
+	gap        bool      // events were missed
+	more       bool      // another batch is already waiting
+	restorable core.Time // see [exports.SinkProgress]
 }
 
 // delivery sends the batches of one sink and advances its cursor.
@@ -64,6 +65,7 @@ func (d *delivery) run(ctx context.Context) {
 			attempt, pause, retry = attempt+1, retry, min(2*retry, longestRetry)
 		} else {
 			report.To, report.Delivered, report.Gap = done.cursor, uint64(done.delivered), done.gap
+			report.Restorable = done.restorable
 			changed = done.cursor != p.Cursor || p.Error != ""
 			attempt, retry = 1, firstRetry
 		}

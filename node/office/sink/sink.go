@@ -1,4 +1,4 @@
-// Package sink delivers CDRs, events and SIP messages to the sinks configured in the replicated state.
+// Package sink delivers CDRs, events, SIP messages and backups to the sinks configured in the replicated state.
 //
 // The state assigns one node to each sink. That node reads the data after the sink's cursor, writes it to the target,
 // and commits the new cursor once the target has acknowledged the data. If anything fails in between, the batch is sent
@@ -73,6 +73,7 @@ type Config struct {
 	ShowChange func(*access.Audited) client.AuditedChange
 	// Uploads returns the status of this node's uploads to an s3 sink.
 	Uploads func(sink string) recording.Uploads
+	Backups Backups
 }
 
 // Service runs the sinks of one node. Witness nodes do not run a Service.
@@ -86,7 +87,8 @@ type Service struct {
 // worker is the handle of the goroutine that serves one sink.
 type worker struct {
 	version version
-	capture *capture // nil unless the sink takes SIP messages
+	capture *capture      // nil unless the sink takes SIP messages
+	backup  *backupStream // nil unless the sink takes backups
 	cancel  context.CancelFunc
 	done    chan struct{}
 }
@@ -167,6 +169,9 @@ func (s *Service) start(ctx context.Context, k exports.Sink, v version) *worker 
 	case exports.SinkHEP:
 		w.capture = newCapture(&s.cfg, &k)
 		run = w.capture.run
+	case exports.SinkBackup:
+		w.backup = s.newBackupStream(&k)
+		run = func(ctx context.Context) { w.backup.run(ctx, k) }
 	case exports.SinkEvents:
 		run = (&delivery{cfg: &s.cfg, sink: k, stream: eventStream{&s.cfg}, every: eventsEvery}).run
 	case exports.SinkAudit:
@@ -194,7 +199,7 @@ func (c *Config) targetOf(k *exports.Sink) (t target.Config, err error) {
 			return t, fmt.Errorf("set the password again: %w", err)
 		}
 	}
-	if k.Type != exports.SinkFile {
+	if k.URL != "" {
 		t.URL, err = target.ParseURL(k.URL)
 	} else if c.Dir == "" {
 		err = errors.New("this node has no directory for sink files: set sinks.dir in its configuration")

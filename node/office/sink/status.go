@@ -24,6 +24,7 @@ func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 	out := client.SinkStatus{
 		State: client.SinkOK, Runner: string(st.Exports.SinkRunner(k)), Backlog: st.Exports.SinkBacklog(k),
 		Delivered: p.Delivered, DeliveredAt: timeOf(p.DeliveredAt), Lost: p.Lost, Error: p.Error, FailingSince: timeOf(p.FailingSince),
+		Restorable: timeOf(p.Restorable),
 	}
 	if k.TakesCDRs() {
 		out.Cursor = st.Serials().CDR(p.Cursor)
@@ -71,6 +72,12 @@ func (s *Service) reportAlarms() {
 	now := s.cfg.Node.LogTime()
 	s.cfg.Node.View(func(st *fsm.State) {
 		for _, k := range st.Exports.Sinks() {
+			if k.Type == exports.SinkBackup {
+				if a, raised := s.backupAlarm(&k, now); raised {
+					alarms = append(alarms, a)
+				}
+				continue
+			}
 			a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID, After: alarmGrace}
 			status, lost := s.Status(st, &k), k.Progress.Lost > 0 && now.Sub(k.Progress.LostAt) < alarmLostFor
 			switch {

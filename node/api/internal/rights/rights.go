@@ -30,7 +30,7 @@ const (
 // [exceptions] or [reserved] have their own rules.
 var collections = map[access.Resource][]string{
 	access.Accounts:   {"accounts", "packages", "subscriptions"},
-	access.Payments:   {"payments", "invoices", "ledger", "card-batches", "online-payments", "payment-providers", "bound-numbers"},
+	access.Payments:   {"payments", "invoices", "invoice-numbers", "ledger", "card-batches", "online-payments", "payment-providers", "bound-numbers"},
 	access.Rates:      {"rate-tables", "calendars", "exchange-rates"},
 	access.Gateways:   {"gateways", "gateway-groups", "time-rules", "header-rules", "routes"},
 	access.Phones:     {"phones", "domains"},

@@ -4,7 +4,7 @@ import { command, curl } from "../lib/export";
 import { child } from "../lib/route";
 import { may } from "../lib/session";
 import { useStore } from "../lib/store";
-import { clock, count, delay, label, t } from "../lib/text";
+import { clock, count, delay, duration, label, t } from "../lib/text";
 import type { Checkpoint, Election, Node, Peer, ServiceAddress, Status } from "../lib/types";
 import { Task } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
@@ -81,6 +81,11 @@ function Health() {
           )}
           <Tile title={t("Log index")} value={count(cluster.commit)} />
           <Tile title={t("Call records")} value={count(cluster.cdrs)} />
+          <Tile
+            title={t("Age of backup")}
+            value={cluster.backup?.restorable ? duration(cluster.backup.age) : "–"}
+            note={cluster.backup?.active ? clock(cluster.backup.restorable) : t("no continuous backup")}
+          />
         </div>
       )}
       <Nodes />

@@ -5,7 +5,7 @@ import { command, curl } from "../lib/export";
 import { child, here, type Query, refine, to, useRoute, withQuery } from "../lib/route";
 import { hasCustomers, may, ownAgent } from "../lib/session";
 import { count, dateTime, money, t } from "../lib/text";
-import type { Account, Invoice, InvoiceLine, InvoiceSettlement } from "../lib/types";
+import type { Account, Invoice, InvoiceLine, InvoiceNumbers, InvoiceSettlement } from "../lib/types";
 import { Failure, Task } from "../ui/feedback";
 import { Action, Input, type Values } from "../ui/form";
 import { Badge, Card, type Content, Drawer, Facts, Filter, Page, type Tone } from "../ui/layout";
@@ -219,6 +219,27 @@ export function InvoicesOf({ account: { id } }: { account: Account }) {
   return <InvoiceList search={{ account: id }} actions={action} empty={t("No invoices yet.")} />;
 }
 
+/** Hold asks for the next invoice numbers after a restore. */
+function Hold() {
+  const numbers = useGet<InvoiceNumbers>(may("GET /invoice-numbers") && "/invoice-numbers").data;
+  if (!numbers?.paused) return null;
+  const resume = ({ next }: Values, key: string) =>
+    change("POST", "/invoice-numbers", { key, body: { next: `${next ?? ""}`.split(/[\s,]+/).filter(Boolean) } });
+  return (
+    <div class="card tolerance warn">
+      <strong>{t("The cluster was restored. No invoice is issued until you confirm the next numbers.")}</strong>
+      <Action title={t("Resume invoicing")} needs="POST /invoice-numbers" run={resume}>
+        <p>{t("Next numbers: {0}", numbers.next.join(", ") || "–")}</p>
+        <Input
+          name="next"
+          title={t("Higher numbers")}
+          help={t("If a lost document has used a number, enter the next unused number of its series, such as INV-2027-000018.")}
+        />
+      </Action>
+    </div>
+  );
+}
+
 export function Invoices() {
   const { q, state = "", account, from, to: until, open } = useRoute().query;
   const states = { "": t("All"), open: t("Not paid"), overdue: t("Overdue"), paid: t("Paid"), "credit-note": t("Credit notes") };
@@ -243,6 +264,7 @@ export function Invoices() {
       command={command("invoice list", [], { state: state || undefined, account, from, to: until })}
       curl={curl("/invoices")}
     >
+      <Hold />
       <div class="row">
         <Filter hint={t("Invoice number or customer")} />
         <div class="segments">

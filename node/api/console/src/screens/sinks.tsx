@@ -12,7 +12,7 @@ function state(s: Sink) {
   return s.paused ? <Badge tone="warn">{t("Paused")}</Badge> : <Badge tone="good">{t("Delivering")}</Badge>;
 }
 
-const takesCDRs = (s: Sink) => !["events", "audit", "hep", "s3"].includes(s.type);
+const takesCDRs = (s: Sink) => !["events", "audit", "hep", "s3", "backup"].includes(s.type);
 const backlog = (s: Sink) => (takesCDRs(s) || s.type === "audit") && count(s.backlog);
 
 export const sinks: Extras<Sink> = {
@@ -36,6 +36,7 @@ export const sinks: Extras<Sink> = {
           [t("Backlog"), backlog(s)],
           [t("Delivered"), count(s.delivered)],
           [t("Cursor"), s.cursor],
+          [t("Newest restorable moment"), clock(s.restorable)],
         ]}
       />
       {s.error && <p>{s.error}</p>}

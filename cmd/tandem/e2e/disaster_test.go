@@ -1,0 +1,156 @@
+//go:build e2e
+
+package e2e_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/node/client"
+	"tandem/node/data/bucket/buckettest"
+)
+
+// disaster is a cluster with a continuous backup in S3 storage.
+type disaster struct {
+	*lab
+	url string
+}
+
+func newDisaster(t *testing.T) disaster {
+	b := buckettest.Start(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", b.AccessKey)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", b.SecretKey)
+	d := disaster{lab: newLab(t, "1000", ""), url: b.URL}
+	d.says("no continuous backup", "config", "doctor")
+	d.must("cdr", "sink", "create", "offsite", "--type", "backup", "--url", b.URL, "--username", b.AccessKey, "--password", b.SecretKey)
+	d.backedUp()
+	return d
+}
+
+func (d disaster) says(want string, args ...string) {
+	d.t.Helper()
+	if out, errs, _ := d.command(args...); !strings.Contains(out+errs, want) {
+		d.t.Errorf("tandem %v does not say %q:\n%s%s", args, want, out, errs)
+	}
+}
+
+// backedUp waits until the present is restorable, and returns its log time.
+func (d disaster) backedUp() time.Time {
+	d.t.Helper()
+	d.must("account", "topup", "acme", "1") // a status reports the time of the last log entry
+	now, _, err := d.api.Status(d.t.Context())
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	within(d.t, time.Minute, "the present is restorable", func() (bool, string) {
+		s, _, err := d.api.Status(d.t.Context())
+		return err == nil && s.Backup.Restorable.After(now.At.Time), fmt.Sprint(s.Backup, s.Alarms, err)
+	})
+	return now.At.Time
+}
+
+// restore destroys all nodes and their data, restores the cluster, and returns the report.
+func (d disaster) restore(flags ...string) string {
+	d.t.Helper()
+	for _, m := range d.nodes {
+		m.proc.kill()
+	}
+	for _, m := range d.nodes {
+		identity, err := os.ReadFile(filepath.Join(d.dir, "cluster", "cluster", "cluster.json")) // as "tandem init" wrote it
+		if err := errors.Join(err, os.RemoveAll(d.emptied(m)), os.WriteFile(filepath.Join(d.dir, "cluster", m.name, "cluster.json"), identity, 0o600)); err != nil {
+			d.t.Fatal(err)
+		}
+	}
+	report := d.must(append([]string{"cluster", "backup", "restore", d.url, "--config", d.nodes[0].file()}, flags...)...)
+	d.start(d.nodes[0])
+	within(d.t, 20*time.Second, "the restored node serves", func() (bool, string) {
+		s, _, err := d.nodes[0].api.Status(d.t.Context())
+		return err == nil && s.Ready, s.NotReady
+	})
+	for _, m := range d.nodes[1:] {
+		d.start(m)
+	}
+	d.ready()
+	return report
+}
+
+// complete waits until each node has every CDR, and checks the ledger.
+func (d disaster) complete(atLeast uint64) {
+	d.t.Helper()
+	for _, m := range d.nodes {
+		within(d.t, time.Minute, m.name+" has all CDRs", func() (bool, string) {
+			s, _, err := m.api.Status(d.t.Context())
+			list := all(d.t, client.CDRQuery{Page: client.Page{Limit: 1000}}, m.api.CDRs)
+			return err == nil && s.CDRs >= atLeast && uint64(len(list)) == s.CDRs, fmt.Sprint(len(list), " of ", s.CDRs)
+		})
+	}
+	sums, err := d.api.Cluster().LedgerSums(d.t.Context())
+	if err != nil || len(sums.Items) != 1 || sums.Items[0].Sum != 0 {
+		d.t.Errorf("ledger %+v, %v", sums, err)
+	}
+}
+
+func (d disaster) call(n int) {
+	d.t.Helper()
+	d.finish(d.customers(traffic{prefix: "49", caller: "442079460000", cps: 10, calls: n, talk: 500 * time.Millisecond}), 30*time.Second)
+}
+
+// All nodes and disks are destroyed during calls and payments. A second restore undoes the deletion of an account.
+func TestStorageSurvivesDisaster(t *testing.T) {
+	d := newDisaster(t)
+	d.vendor("vendor")
+	d.call(21)
+	d.must("cluster", "rotate", "--dir", "cluster")
+	d.must("account", "create", "payer", "--currency", "USD")
+	d.must("account", "create", "victim", "--currency", "USD")
+	d.backedUp()
+	before := d.backedUp()
+	d.must("account", "rm", "victim", "--yes")
+	d.says("-000001", "invoice", "create", "acme", "--yes")
+	d.says("the newest restorable moment is", "status")
+
+	callers := d.customers(traffic{prefix: "49", caller: "442079460000", cps: 10, calls: 6000, talk: 2 * time.Second})
+	var paid []time.Time
+	for tick := time.Tick(100 * time.Millisecond); len(paid) < 190; <-tick {
+		d.must("account", "topup", "payer", "1")
+		paid = append(paid, time.Now())
+	}
+	destroyed := time.Now()
+	report := d.restore()
+	for _, c := range callers {
+		c.stop()
+	}
+	payer, _, err := d.api.Account(t.Context(), "payer")
+	kept := int(payer.Balance / billing.Unit)
+	if err != nil || kept == 0 || destroyed.Sub(paid[kept-1]) > 15*time.Second {
+		t.Fatalf("%d of %d payments were restored: %v\n%s", kept, len(paid), err, report)
+	}
+	t.Logf("lost: %.1f s, %d of %d payments", destroyed.Sub(paid[kept-1]).Seconds(), len(paid)-kept, len(paid))
+	d.complete(60)
+	d.says("not found", "account", "show", "victim")
+	d.says("on hold", "invoice", "create", "acme", "--yes")
+	d.must("invoice", "resume", fmt.Sprintf("INV-%d-000005", before.Year()), "--yes")
+	d.says("-000005", "invoice", "create", "acme", "--yes")
+	d.backedUp()
+	d.must("cluster", "backup", "rehearse", d.url, "--config", d.nodes[0].file())
+	d.says("-2\n", "cluster", "backup", "list", d.url, "--config", d.nodes[0].file())
+
+	report = d.restore("--at", before.Format(time.RFC3339Nano))
+	for _, want := range []string{`GENERATION +3`, `undone .*Delete.*victim`, `INV-\d+-000006`, `revoked`, `Recordings`} {
+		if !regexp.MustCompile(want).MatchString(report) {
+			t.Errorf("the report lacks %q:\n%s", want, report)
+		}
+	}
+	d.must("account", "show", "victim")
+	d.says("invoice resume", "invoice", "numbers")
+	d.call(3)
+	d.complete(24)
+	d.backedUp()
+}

@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"tandem/node/host/datadir"
+)
+
+// Storage holds the objects of a continuous backup. It is a bucket.Bucket, which documents the methods, or a [Directory].
+type Storage interface {
+	Put(ctx context.Context, name string, content io.ReaderAt, size int64) error
+	Open(ctx context.Context, name string) (io.ReadCloser, error)
+	Delete(ctx context.Context, name string) error
+	List(ctx context.Context, prefix, after string) ([]string, error)
+}
+
+// Directory is the path of a directory that serves as [Storage]. The directory is never created, so a backup fails if
+// its file system is not mounted.
+type Directory string
+
+const (
+	// unfinished begins the name of a file that is being written.
+	unfinished = ".unfinished-"
+	// abandonedAfter is the time without a write after which such a file is deleted.
+	abandonedAfter = time.Hour
+)
+
+func (d Directory) path(name string) string { return filepath.Join(string(d), name) }
+
+// Put implements [Storage]. The file appears only when it is complete and durable.
+func (d Directory) Put(_ context.Context, name string, content io.ReaderAt, size int64) error {
+	f, err := os.CreateTemp(string(d), unfinished)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) // the name remains only after a failure
+	_, err = io.Copy(f, io.NewSectionReader(content, 0, size))
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(f.Name(), d.path(name)), datadir.Sync(string(d)))
+}
+
+// Open implements [Storage].
+func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(d.path(name))
+}
+
+// Delete implements [Storage].
+func (d Directory) Delete(_ context.Context, name string) error {
+	if err := os.Remove(d.path(name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// List implements [Storage]. It also deletes the unfinished files that a crash has left behind.
+func (d Directory) List(_ context.Context, prefix, after string) (names []string, err error) {
+	files, err := os.ReadDir(string(d))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("the directory %s does not exist: mount or create it", d)
+	}
+	for _, f := range files {
+		if name := f.Name(); strings.HasPrefix(name, unfinished) {
+			if info, err := f.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
+				_ = os.Remove(d.path(name)) // a restore may have read-only access
+			}
+		} else if strings.HasPrefix(name, prefix) && name > after {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// maxObjects limits a listing. The longest retention needs about 520,000 objects.
+const maxObjects = 2_000_000
+
+// listAll returns all names that have a prefix and follow the name after, in sorted order.
+func listAll(ctx context.Context, s Storage, prefix, after string) (names []string, err error) {
+	for {
+		page, err := s.List(ctx, prefix, after)
+		if err != nil || len(page) == 0 {
+			return names, err
+		}
+		if names = append(names, page...); len(names) > maxObjects || page[len(page)-1] <= after {
+			return nil, fmt.Errorf("the storage lists more than %d objects, or lists them out of order", maxObjects)
+		}
+		after = page[len(page)-1]
+	}
+}

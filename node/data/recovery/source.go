@@ -1,0 +1,146 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"tandem/chaos/contain"
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/node/data/backup"
+	"tandem/node/data/replica"
+	"tandem/node/host/config"
+	"tandem/node/host/datadir"
+)
+
+// Source selects what to restore: a backup file, or a moment of a continuous backup.
+type Source struct {
+	File     string
+	Storage  backup.Storage // nil selects File
+	At       time.Time      // zero selects the newest moment
+	Timeline string         // needed only if two clusters have written to the storage at the same time
+}
+
+// ErrNoMoment means that a continuous backup does not cover the requested moment.
+var ErrNoMoment = errors.New("no restorable moment")
+
+// newest stands for the end of a period.
+const newest = core.Time(math.MaxInt64)
+
+// moment is a verified base, and the log that leads from it to the state to restore.
+type moment struct {
+	manifest backup.Manifest
+	state    *fsm.State // the state of the base
+	open     func() (io.ReadCloser, error)
+	replay   func(apply func(cluster.Entry) error) error
+	periods  []backup.Period // all periods of a continuous backup
+	latest   bool            // the backup holds nothing newer
+}
+
+// Periods returns the restorable periods in the continuous backup of a node's cluster.
+func Periods(ctx context.Context, file config.Config, from backup.Storage) ([]backup.Period, error) {
+	id, _, err := datadir.Of(&file).Identity()
+	if err != nil {
+		return nil, err
+	}
+	return backup.Repository{Storage: from, ClusterID: id.ClusterID}.Periods(ctx)
+}
+
+// Rehearse restores a moment in memory with the keys of a node, and returns the state and the manifest of its base. It
+// writes nothing, so the node may be running.
+func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Logger) (*fsm.State, backup.Manifest, error) {
+	r, err := readRecovery(file, log)
+	if err != nil {
+		return nil, backup.Manifest{}, err
+	}
+	m, err := r.find(ctx, from)
+	if err == nil {
+		err = r.advance(m, func(*fsm.Applied) error { return nil })
+	}
+	return m.state, m.manifest, err
+}
+
+func (r *recovery) repository(s backup.Storage) backup.Repository {
+	return backup.Repository{Storage: s, ClusterID: r.id.ClusterID, Keys: func() [][]byte { return datadir.BackupKeys(r.keys) }}
+}
+
+// find returns the moment that a source selects.
+func (r *recovery) find(ctx context.Context, from Source) (moment, error) {
+	if from.Storage == nil {
+		return r.verified(func() (io.ReadCloser, error) { return os.Open(from.File) })
+	}
+	repository, until := r.repository(from.Storage), newest
+	if !from.At.IsZero() {
+		until = core.Time(from.At.UnixMicro())
+	}
+	periods, err := repository.Periods(ctx)
+	if err != nil {
+		return moment{}, err
+	}
+	if len(periods) == 0 {
+		return moment{}, fmt.Errorf("%w: the storage holds no backup of cluster %s", ErrNoMoment, r.id.ClusterID)
+	}
+	for i, p := range slices.Backward(periods) {
+		if (until == newest || p.From <= until && until <= p.To) && (from.Timeline == "" || from.Timeline == p.Timeline.String()) {
+			m, err := r.within(ctx, repository, p, until)
+			m.periods, m.latest = periods, until == newest && i == len(periods)-1
+			return m, err
+		}
+	}
+	return moment{}, fmt.Errorf("%w: the backup does not cover this time or timeline", ErrNoMoment)
+}
+
+// within returns a moment of a period. If the nearest base is damaged, it uses an earlier base and more of the log.
+func (r *recovery) within(ctx context.Context, from backup.Repository, p backup.Period, until core.Time) (m moment, err error) {
+	for _, base := range slices.Backward(p.Bases) {
+		if base.At > until {
+			continue
+		}
+		m, err = r.verified(func() (io.ReadCloser, error) { return from.OpenBase(ctx, base) })
+		if err == nil && (m.manifest.Index != base.Last || m.manifest.Generation != base.Generation) {
+			err = fmt.Errorf("%w: a snapshot has been renamed", backup.ErrDamaged)
+		}
+		m.replay = func(apply func(cluster.Entry) error) error { return from.Replay(ctx, p, base, until, apply) }
+		if !errors.Is(err, backup.ErrDamaged) {
+			break
+		}
+		r.log.Warn("a snapshot in the backup is damaged", "index", base.Last, "err", err)
+	}
+	return m, err
+}
+
+// verified reads a whole base and returns its moment.
+func (r *recovery) verified(open func() (io.ReadCloser, error)) (moment, error) {
+	m := moment{open: open, replay: func(func(cluster.Entry) error) error { return nil }}
+	in, err := open()
+	if err != nil {
+		return m, err
+	}
+	defer in.Close()
+	if m.manifest, m.state, err = Inspect(in, r.keys); err == nil && m.manifest.ClusterID != r.id.ClusterID {
+		err = fmt.Errorf("%w: it belongs to cluster %s, but this is cluster %s", backup.ErrForeign, m.manifest.ClusterID, r.id.ClusterID)
+	}
+	return m, err
+}
+
+// advance applies the log of a moment to its state, and passes the output of each entry to store.
+func (r *recovery) advance(m moment, store func(*fsm.Applied) error) error {
+	return m.replay(func(e cluster.Entry) error {
+		return contain.Try(r.log, "recovery", func() error {
+			entry, err := replica.Decode(e)
+			if err != nil {
+				return err
+			}
+			applied := m.state.Apply(e.Index, entry)
+			return errors.Join(replica.LeftBehind(entry.Commands, applied.Results), store(&applied))
+		})
+	})
+}

@@ -1,0 +1,119 @@
+package sink
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"tandem/chaos/contain"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
+	"tandem/node/data/backup"
+	"tandem/node/notify/alarm"
+)
+
+const (
+	// maintainEvery is how often a backup sink checks whether a base is due. After failures, the pause doubles up to
+	// longestMaintenancePause, because each attempt takes a snapshot.
+	maintainEvery           = time.Second
+	longestMaintenancePause = 5 * time.Minute
+	// staleBackup is the age of the newest restorable moment at which an alarm is raised.
+	staleBackup = 2 * time.Minute
+)
+
+// Backups holds what backup sinks need from their node.
+type Backups struct {
+	Repository backup.Repository // without its Storage
+	Generation uint32
+	Origin     backup.Origin
+}
+
+// backupStream writes a continuous backup.
+type backupStream struct {
+	cfg     *Config
+	shipper *backup.Shipper
+	invalid error                 // why the sink's settings cannot be used on this node
+	failure atomic.Pointer[error] // of the latest maintenance; nil after a success
+}
+
+func (s *Service) newBackupStream(k *exports.Sink) *backupStream {
+	repository, err := s.repository(k)
+	return &backupStream{cfg: &s.cfg, invalid: err, shipper: &backup.Shipper{
+		Repository: repository, Timeline: backup.Timeline{Began: k.Progress.Epoch, Generation: s.cfg.Backups.Generation},
+		Origin: s.cfg.Backups.Origin, Keep: k.Retention(), Spool: s.cfg.CDRs.Dir(),
+	}}
+}
+
+// repository returns the continuous backup that a backup sink writes.
+func (s *Service) repository(k *exports.Sink) (backup.Repository, error) {
+	r := s.cfg.Backups.Repository
+	t, err := s.cfg.targetOf(k)
+	if r.Storage = s.bucketOf(k, t); k.URL == "" {
+		r.Storage = backup.Directory(t.Dir)
+	}
+	return r, err
+}
+
+// run writes the backup until ctx ends or another node has taken over.
+func (b *backupStream) run(ctx context.Context, k exports.Sink) {
+	d := delivery{cfg: b.cfg, sink: k, stream: b, every: backup.ShipEvery}
+	var restored bool
+	if b.cfg.Node.View(func(st *fsm.State) { restored = st.Exports.NeedsTimeline(&k) }); restored {
+		d.commit(ctx, &exports.AdvanceSink{Sink: k.ID, Epoch: k.Progress.Epoch, From: k.Progress.Cursor})
+		return // the next worker starts with the new timeline
+	}
+	var maintenance contain.Group
+	defer maintenance.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	maintenance.Go(func() { b.repeat(ctx, &b.failure, b.shipper.Maintain) })
+	d.run(ctx)
+}
+
+// repeat runs a job until ctx ends, and keeps its latest error in failure.
+func (b *backupStream) repeat(ctx context.Context, failure *atomic.Pointer[error], job func(context.Context) error) {
+	for pause := maintainEvery; sleep(ctx, pause); {
+		if err := contain.Try(b.cfg.Logger, "backup", func() error { return job(ctx) }); err != nil {
+			failure.Store(&err)
+			pause = min(2*pause, longestMaintenancePause)
+		} else {
+			failure.Store(nil)
+			pause = maintainEvery
+		}
+	}
+}
+
+func (b *backupStream) deliver(ctx context.Context, k *exports.Sink, _ int) (step, error) {
+	if b.invalid != nil {
+		return step{}, b.invalid
+	}
+	more, err := b.shipper.ShipLog(ctx)
+	done := step{cursor: k.Progress.Cursor + 1, delivered: 1, more: more, restorable: b.shipper.Restorable()}
+	if failure := b.failure.Load(); err == nil && done.restorable == 0 && failure != nil {
+		err = *failure // the log is useless without a base, so another node should try
+	}
+	return done, err
+}
+
+func (*backupStream) close() {}
+
+// backupAlarm returns the alarm of a backup sink, if it has one.
+func (s *Service) backupAlarm(k *exports.Sink, now core.Time) (alarm.Alarm, bool) {
+	a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID}
+	p, w := &k.Progress, s.workers[k.ID]
+	if now.Sub(max(p.Restorable, p.Epoch)) >= staleBackup {
+		a.Severity, a.Meaning = alarm.Major, "changes since the last good backup are lost if all nodes lose their disks"
+		a.After = 2 * backup.ShipEvery // a cluster that has just started needs time to catch up
+		if a.Text = "has no restorable moment yet"; p.Restorable != 0 {
+			a.Text = fmt.Sprintf("has had no backup for %.0f minutes", now.Sub(p.Restorable).Minutes())
+		}
+	} else if w != nil && w.backup != nil {
+		if failure := w.backup.failure.Load(); failure != nil {
+			a.Text, a.After = "is failing: "+errorText(s.cfg.ID, *failure), alarmGrace
+			a.Meaning, a.Next = "the backup can be restored, but it keeps growing", "correct the cause that the alarm names; Tandem retries by itself"
+		}
+	}
+	return a, a.Text != ""
+}
