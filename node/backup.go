@@ -1,7 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -10,6 +13,9 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/calls"
+	"tandem/fsm/history"
+	"tandem/fsm/ledger"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
 	"tandem/node/data/recovery"
@@ -18,13 +24,10 @@ import (
 	"tandem/node/office/sink"
 )
 
-// backupRows is the number of rows that a backup reads at once.
-const backupRows = 1000
-
 // backups returns what the sinks need to write a continuous backup.
 func (n *Node) backups() sink.Backups {
 	return sink.Backups{
-		Repository: backup.Repository{ClusterID: n.opts.Cluster.ClusterID, Keys: func() [][]byte { return datadir.BackupKeys(n.keys()) }},
+		Repository: backup.NewRepository(n.opts.Cluster.ClusterID, n.opts.Secret, n.keys),
 		Generation: n.cluster.Status().Generation, Origin: backupOrigin{n},
 	}
 }
@@ -37,7 +40,22 @@ func (o backupOrigin) Committed(ctx context.Context, after uint64, visit func(cl
 }
 
 func (o backupOrigin) WriteBase(ctx context.Context, w io.Writer) (backup.Manifest, error) {
-	return o.Backup(ctx, w)
+	return o.writeVerified(ctx, w, false)
+}
+
+func (o backupOrigin) Catalogue() *history.Catalogue { return o.opts.CDRs.Catalogue() }
+
+func (o backupOrigin) ReadSegment(ctx context.Context, g *history.Segment) ([]byte, error) {
+	f, err := o.opts.CDRs.OpenSegment(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content := make([]byte, g.Bytes)
+	if _, err := f.ReadAt(content, 0); err != nil || sha256.Sum256(content) != g.Sum {
+		return nil, cmp.Or(o.opts.CDRs.Scrub(g), err, cdr.ErrWrongHash)
+	}
+	return content, nil
 }
 
 // Backup writes a backup of the cluster's state and of the CDRs and ledger transfers that led to that state. It
@@ -46,7 +64,12 @@ func (o backupOrigin) WriteBase(ctx context.Context, w io.Writer) (backup.Manife
 // Backup verifies its output by reading it as "tandem cluster backup restore" would. If the output cannot be restored,
 // Backup raises an alarm and returns an error, and the caller must discard the output.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error) {
-	keys := n.keys()
+	return backupOrigin{n}.writeVerified(ctx, w, true)
+}
+
+// writeVerified writes and verifies a backup, with or without the sealed history.
+func (o backupOrigin) writeVerified(ctx context.Context, w io.Writer, sealed bool) (backup.Manifest, error) {
+	n, keys := o.Node, o.keys()
 	written, copied := io.Pipe()
 	verdict := make(chan error, 1)
 	go func() {
@@ -57,7 +80,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
 		_, _ = io.Copy(io.Discard, written) // the writer must not block after an early failure
 		verdict <- err
 	}()
-	m, err := n.writeBackup(ctx, io.MultiWriter(w, copied), keys)
+	m, err := o.write(ctx, io.MultiWriter(w, copied), keys, sealed)
 	_ = copied.Close() // never fails
 	invalid := <-verdict
 	if err != nil {
@@ -72,38 +95,95 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
 	return m, nil
 }
 
-// writeBackup writes a backup that is encrypted with the first of the cluster's keys.
-func (n *Node) writeBackup(ctx context.Context, w io.Writer, keys [][]byte) (backup.Manifest, error) {
-	if _, err := n.cluster.ReadIndex(ctx); err != nil {
+// errRewritten means that a backup's history would not match its state.
+var errRewritten = errors.New("a purge or erasure has changed the history during the backup: try again when it has finished")
+
+// write writes a backup that is encrypted with the first of the cluster's keys.
+func (o backupOrigin) write(ctx context.Context, w io.Writer, keys [][]byte, sealed bool) (backup.Manifest, error) {
+	if _, err := o.cluster.ReadIndex(ctx); err != nil {
 		return backup.Manifest{}, err
 	}
-	st := n.cluster.Status()
+	st, before := o.cluster.Status(), o.Catalogue() // rows that are sealed from now on are written as rows
 	out := backup.NewWriter(w, datadir.BackupKeys(keys)[0], backup.Head{
-		ClusterID: st.ClusterID, Generation: st.Generation, Node: string(n.id), Version: n.opts.Version, Taken: time.Now().UTC(),
+		ClusterID: st.ClusterID, Generation: st.Generation, Node: string(o.id), Version: o.opts.Version, Taken: time.Now(),
 	})
-	head, err := n.cluster.Backup(ctx, out.State())
+	head, err := o.cluster.Backup(ctx, out.State())
+	if err == nil {
+		err = o.writeRows(ctx, out, before)
+	}
 	if err != nil {
 		return backup.Manifest{}, err
 	}
-	if err := n.replica.Inconsistency(); err != nil {
+	if err := o.replica.Inconsistency(); err != nil {
 		out.Inconsistent(err)
 	}
-	var counts fsm.Counts
-	n.replica.View(func(s *fsm.State) { counts = s.Counts() })
-	n.archive.Fill(ctx) // after downtime, the node may still lack rows that its peers have
-	out.Lacks(n.opts.CDRs.MissingRows())
-	for first := uint64(1); first <= max(counts.CDRs, counts.Transfers); first += backupRows {
-		span := cdr.Span{First: first, Last: first + backupRows - 1}
-		cdrs, transfers, err := n.opts.CDRs.Range(ctx, span, span, 2*backupRows)
-		if err == nil {
-			err = out.Rows(cdrs, transfers)
-		}
-		if err != nil {
-			return backup.Manifest{}, fmt.Errorf("records from %d: %w", first, err)
+	for _, g := range o.Catalogue().All() {
+		if old := before.Find(g.Stream, g.First); old == nil && g.Revision > 0 || old != nil && old.Sum != g.Sum && sealed {
+			return backup.Manifest{}, errRewritten
 		}
 	}
-	if err := n.opts.CDRs.Changes(ctx, counts.Changes, func(a *access.Audited) bool { return out.Change(a) == nil }); err != nil {
-		return backup.Manifest{}, fmt.Errorf("audit trail: %w", err)
+	if sealed {
+		if err := o.writeSegments(ctx, out, before); err != nil {
+			return backup.Manifest{}, err
+		}
 	}
 	return out.Close(head.Index, time.UnixMicro(head.At).UTC())
+}
+
+// writeRows writes the rows that follow the segments of a catalogue.
+func (o backupOrigin) writeRows(ctx context.Context, out *backup.Writer, c *history.Catalogue) error {
+	var newest history.Positions
+	o.View(func(s *fsm.State) { newest = s.History.Newest() })
+	o.archive.Fill(ctx) // after downtime, the node may still lack rows that its peers have
+	unsealed := func(s history.Stream) cdr.Span { return cdr.Span{First: c.Sealed(s) + 1, Last: newest[s]} }
+	var missing uint64
+	for s := range history.Streams {
+		missing += newest[s] - c.Sealed(s)
+	}
+	// The writer keeps its first error for Close.
+	for _, err := range []error{
+		o.opts.CDRs.EachCDR(ctx, unsealed(history.CDRs), "", func(r *calls.CDR) {
+			missing--
+			_ = out.Rows([]calls.CDR{*r}, nil)
+		}),
+		o.opts.CDRs.EachTransfer(ctx, unsealed(history.Transfers), "", func(t *ledger.Transfer) {
+			missing--
+			_ = out.Rows(nil, []ledger.Transfer{*t})
+		}),
+	} {
+		if err != nil && !cdr.Incomplete(err) {
+			return err
+		}
+	}
+	var err error
+	if span := unsealed(history.Audit); span.First <= span.Last {
+		err = o.opts.CDRs.Changes(ctx, span.Last, func(a *access.Audited) bool {
+			missing--
+			return out.Change(a) == nil && a.Seq > span.First
+		})
+	}
+	out.Lacks(missing)
+	return err
+}
+
+func (o backupOrigin) writeSegments(ctx context.Context, out *backup.Writer, c *history.Catalogue) error {
+	for _, g := range c.All() {
+		if g.Lost {
+			continue
+		}
+		content, err := o.ReadSegment(ctx, g)
+		switch now := o.Catalogue().Find(g.Stream, g.First); {
+		case err == nil:
+			err = out.Segment(g, content)
+		case now != nil && now.Sum != g.Sum:
+			err = errRewritten
+		case errors.Is(err, cdr.ErrMissing):
+			out.Lacks(g.Rows())
+			continue
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -22,6 +21,7 @@ import (
 	restoring "tandem/node/data/recovery"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
+	"tandem/node/host/setup"
 	"tandem/node/notify/alarm"
 )
 
@@ -33,21 +33,26 @@ type backedUp struct {
 }
 
 func newBackedUp(t *testing.T) backedUp {
-	key, root := make([]byte, 32), t.TempDir()
-	b := backedUp{dir: filepath.Join(root, "offsite")}
-	b.standby.Node.DataDir = t.TempDir()
-	standby := datadir.Of(&b.standby)
-	err := errors.Join(os.Mkdir(b.dir, 0o700), os.Mkdir(filepath.Dir(standby.Path(datadir.FileClusterKey)), 0o700),
-		os.WriteFile(standby.Path(datadir.FileClusterKey), fmt.Appendf(nil, "%x", key), 0o600),
-		standby.WriteIdentity(datadir.Identity{ClusterID: "sim", Generation: 1, AdminToken: datadir.AdminToken{ID: "a", SHA256: fmt.Sprintf("%x", key)}}))
+	root := t.TempDir()
+	made, err := setup.Run(setup.Config{Dir: t.TempDir(), Nodes: []setup.Node{{Name: "n1", IP: addrA}}}, time.Now())
 	if err != nil {
+		t.Fatal(err)
+	}
+	b := backedUp{dir: filepath.Join(root, "offsite")}
+	b.standby, err = config.Load(made.Nodes[0].File)
+	id, _, errID := datadir.Of(&b.standby).Identity()
+	secret, keys, errKeys := datadir.Of(&b.standby).Secrets()
+	if err := errors.Join(err, errID, errKeys, os.Mkdir(b.dir, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	b.exchange = newExchange(t, 1, withBug(func(_ uint64, _ core.Step, cmd *core.Command) {
 		if cmd != nil && cmd.Key == "t/poison" {
 			panic("planted")
 		}
-	}), func(o *node.Options) { o.Keys, o.Sinks.Dir = [][]byte{key}, root })
+	}), func(o *node.Options) {
+		o.Cluster.ClusterID, o.Secret, o.Keys = id.ClusterID, secret, keys
+		o.Sinks.Dir, o.SegmentRows = root, 2
+	})
 	b.provision(1)
 	b.do(&fsm.Put{Record: &exports.Sink{ID: "offsite", Type: exports.SinkBackup}})
 	time.Sleep(3 * backup.ShipEvery)

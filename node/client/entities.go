@@ -1348,7 +1348,7 @@ func (c *Client) DeleteSubscription(ctx context.Context, id string) (Done, error
 
 // SinkSettings is what operators decide about sinks.
 type SinkSettings struct {
-	Type     string   `json:"type" enum:"file,postgres,clickhouse,webhook,radius,nats,otlp,events,hep,audit,s3,history" doc:"The kind of target system. Most types receive CDRs, but these receive other data: \"events\" (events, by webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages), \"s3\" (recordings) and \"history\" (the sealed history as Parquet files)"`
+	Type     string   `json:"type" enum:"file,postgres,clickhouse,webhook,radius,nats,otlp,events,hep,audit,s3,history,backup" doc:"The kind of target system. Most types receive CDRs, but these receive other data: \"events\" (events, by webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages), \"s3\" (recordings), \"backup\" (a continuous backup of the cluster) and \"history\" (the sealed history as Parquet files)"`
 	URL      string   `json:"url,omitzero" maxLength:"256" doc:"The address of the target system, without a password; example: postgres://db.example.com/billing"`
 	Username string   `json:"username,omitzero" maxLength:"64" doc:"The user name for signing in to the target system"`
 	Password string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password, token, shared secret or signing key. It cannot be displayed after it is saved"`

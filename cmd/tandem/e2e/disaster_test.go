@@ -81,14 +81,15 @@ func (d disaster) restore(flags ...string) string {
 	return report
 }
 
-// complete waits until each node has every CDR, and checks the ledger.
-func (d disaster) complete(atLeast uint64) {
+// complete waits until each node has every CDR that was not purged, and checks the ledger.
+func (d disaster) complete(atLeast, purged uint64) {
 	d.t.Helper()
 	for _, m := range d.nodes {
 		within(d.t, time.Minute, m.name+" has all CDRs", func() (bool, string) {
 			s, _, err := m.api.Status(d.t.Context())
-			list := all(d.t, client.CDRQuery{Page: client.Page{Limit: 1000}}, m.api.CDRs)
-			return err == nil && s.CDRs >= atLeast && uint64(len(list)) == s.CDRs, fmt.Sprint(len(list), " of ", s.CDRs)
+			page, missing := m.api.CDRs(d.t.Context(), client.CDRQuery{Page: client.Page{Limit: 1000}})
+			found := uint64(len(page.Items))
+			return err == nil && missing == nil && found >= atLeast && found+purged == s.CDRs, fmt.Sprint(found, " of ", s.CDRs, missing)
 		})
 	}
 	sums, err := d.api.Cluster().LedgerSums(d.t.Context())
@@ -97,26 +98,39 @@ func (d disaster) complete(atLeast uint64) {
 	}
 }
 
-func (d disaster) call(n int) {
+func (d disaster) call(prefix string, n int) {
 	d.t.Helper()
-	d.finish(d.customers(traffic{prefix: "49", caller: "442079460000", cps: 10, calls: n, talk: 500 * time.Millisecond}), 30*time.Second)
+	d.finish(d.customers(traffic{prefix: prefix, caller: "442079460000", cps: 10, calls: n, talk: 500 * time.Millisecond}), 30*time.Second)
+}
+
+// purge seals the history and purges some CDRs. It waits until the first segment has the given revision.
+func (d disaster) purge(revision int, flags ...string) {
+	d.t.Helper()
+	d.must(append([]string{"cdr", "purge", "--yes", "--from", "1h"}, flags...)...)
+	within(d.t, time.Minute, "the segment is written", func() (bool, string) {
+		files, _ := filepath.Glob(fmt.Sprintf("%s/cluster/n?/cdr/cdrs/0-*-*-%d-*", d.dir, revision))
+		return len(files) >= len(d.nodes), fmt.Sprint(files)
+	})
 }
 
 // All nodes and disks are destroyed during calls and payments. A second restore undoes the deletion of an account.
 func TestStorageSurvivesDisaster(t *testing.T) {
 	d := newDisaster(t)
 	d.vendor("vendor")
-	d.call(21)
-	d.must("cluster", "rotate", "--dir", "cluster")
+	d.call("49", 21)
+	d.call("999", 3) // rejected
+	d.purge(0, "--source", "192.0.2.1")
+	d.must("cluster", "rotate", "--dir", "cluster") // causes a base, which lacks the sealed rows
 	d.must("account", "create", "payer", "--currency", "USD")
 	d.must("account", "create", "victim", "--currency", "USD")
 	d.backedUp()
 	before := d.backedUp()
+	d.purge(1, "--unanswered")
 	d.must("account", "rm", "victim", "--yes")
 	d.says("-000001", "invoice", "create", "--account", "acme", "--yes")
 	d.says("the newest restorable moment is", "status")
 
-	callers := d.customers(traffic{prefix: "49", caller: "442079460000", cps: 10, calls: 6000, talk: 2 * time.Second})
+	callers := d.customers(traffic{prefix: "49", caller: "442079460000", cps: 10, calls: 900, talk: 2 * time.Second})
 	var paid []time.Time
 	for tick := time.Tick(100 * time.Millisecond); len(paid) < 190; <-tick {
 		d.must("account", "topup", "payer", "1")
@@ -133,7 +147,7 @@ func TestStorageSurvivesDisaster(t *testing.T) {
 		t.Fatalf("%d of %d payments were restored: %v\n%s", kept, len(paid), err, report)
 	}
 	t.Logf("lost: %.1f s, %d of %d payments", destroyed.Sub(paid[kept-1]).Seconds(), len(paid)-kept, len(paid))
-	d.complete(60)
+	d.complete(60, 3)
 	d.says("not found", "account", "show", "victim")
 	d.says("on hold", "invoice", "create", "--account", "acme", "--yes")
 	d.must("invoice", "resume", fmt.Sprintf("INV-%d-000005", before.Year()), "--yes")
@@ -150,7 +164,14 @@ func TestStorageSurvivesDisaster(t *testing.T) {
 	}
 	d.must("account", "show", "victim")
 	d.says("invoice resume", "invoice", "numbers")
-	d.call(3)
-	d.complete(24)
+	d.call("49", 3)
+	d.complete(24, 3) // the purge is not undone
 	d.backedUp()
+
+	// A backup file needs no other source for its sealed history.
+	d.must("cdr", "sink", "rm", "offsite", "--yes")
+	d.url = "file.backup"
+	d.must("cluster", "backup", "create", d.url)
+	d.restore()
+	d.complete(24, 3)
 }

@@ -1,5 +1,5 @@
 // Package backup reads and writes the file that a cluster can be restored from. The file holds the cluster's state at
-// one log index, and the CDRs and transfers up to that index.
+// one log index, and the history up to that index: the unsealed rows, and the files of the sealed segments.
 //
 // A file is a series of frames, each with a checksum, and ends with a seal. The seal holds a SHA-256 hash of the
 // contents and an HMAC of the contents under the cluster's key, so that a truncated, damaged or forged file is never
@@ -25,6 +25,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"slices"
 	"time"
 
 	"tandem/cluster/format"
@@ -33,6 +34,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 )
 
@@ -46,11 +48,13 @@ const (
 	frameCDR      = 3
 	frameTransfer = 4
 	frameChange   = 5
-	frameSeal     = 6
-	frameEntry    = 7 // only in pieces of the log
+	frameSegment  = 6 // the description of a segment
+	frameFile     = 7 // a part of its file
+	frameSeal     = 8
+	frameEntry    = 9 // only in pieces of the log
 )
 
-// chunk is the maximum number of bytes of the state in one frame.
+// chunk is the maximum number of bytes of the state or of a segment in one frame.
 const chunk = 64 << 10
 
 // Errors returned by Read.
@@ -174,8 +178,28 @@ func (b *Writer) Change(a *access.Audited) error {
 	return b.err
 }
 
-// Lacks records in the manifest how many CDRs and transfers are missing from the backup.
-func (b *Writer) Lacks(rows uint64) { b.m.Missing = rows }
+// Segment appends the file of a sealed segment to the backup.
+func (b *Writer) Segment(g *history.Segment, content []byte) error {
+	b.frame(frameSegment, core.Encode(nil, g))
+	for part := range slices.Chunk(content, chunk) {
+		b.frame(frameFile, part)
+	}
+	b.m.count(g)
+	return b.err
+}
+
+// count adds the rows of a segment.
+func (m *Manifest) count(g *history.Segment) {
+	switch g.Stream {
+	case history.CDRs:
+		m.CDRs += g.Rows()
+	case history.Transfers:
+		m.Transfers += g.Rows()
+	}
+}
+
+// Lacks records in the manifest that further rows are missing from the backup.
+func (b *Writer) Lacks(rows uint64) { b.m.Missing += rows }
 
 // Inconsistent adds a note to the backup's manifest that the state has failed a consistency check with the given error.
 func (b *Writer) Inconsistent(err error) { b.m.Inconsistent = err.Error() }
@@ -212,6 +236,8 @@ type Sink struct {
 	State   func(io.Reader) error
 	Rows    func([]calls.CDR, []ledger.Transfer) error
 	Changes func([]access.Audited) error
+	// Segment receives a file whose hash has been checked. It must not retain the content.
+	Segment func(g *history.Segment, content []byte) error
 }
 
 // Read reads a whole backup, verifies it and passes its contents to sink. One of the keys must be the key of the

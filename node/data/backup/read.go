@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 )
 
@@ -32,6 +34,8 @@ type reader struct {
 	cdrs      []calls.CDR                   // not yet passed to the sink
 	transfers []ledger.Transfer
 	changes   []access.Audited
+	segment   history.Segment // whose file is being read
+	file      []byte
 }
 
 // read passes the contents of all frames to the sink and returns the manifest stored in the file.
@@ -128,10 +132,29 @@ func (r *reader) take(f wire.Frame) (err error) {
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 		r.changes = append(r.changes, a)
+	case frameSegment:
+		r.file = r.file[:0]
+		return core.Decode(f.Payload, &r.segment)
+	case frameFile:
+		return r.takeFile(f.Payload)
 	default:
 		return fmt.Errorf("%w: frame of kind %d", ErrDamaged, f.Kind)
 	}
 	return r.flush(rowsAtOnce)
+}
+
+// takeFile collects the file of a segment, and passes it to the sink when it is complete.
+func (r *reader) takeFile(part []byte) error {
+	if r.file = append(r.file, part...); int64(len(r.file)) < r.segment.Bytes {
+		return nil
+	}
+	if sha256.Sum256(r.file) != r.segment.Sum {
+		return fmt.Errorf("%w: %s has the wrong hash", ErrDamaged, r.segment.Name())
+	}
+	if r.m.count(&r.segment); r.sink.Segment == nil {
+		return nil
+	}
+	return r.sink.Segment(&r.segment, r.file)
 }
 
 // takeState passes the next chunk of the backup's state snapshot through a pipe to the callback Sink.State. The first

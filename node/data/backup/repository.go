@@ -16,15 +16,27 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/node/host/datadir"
 )
 
-// Repository is the continuous backup of one cluster. It consists of bases, which are backup files, and pieces of the
-// committed log. The names of these objects say what they hold, so two nodes can write at once without an index file.
+// Repository is the continuous backup of one cluster. It consists of bases, which are backup files without sealed
+// history, of pieces of the committed log, and of segments. The names of these objects say what they hold, so two nodes
+// can write at once without an index file.
 type Repository struct {
 	Storage   Storage
 	ClusterID string
 	// Keys returns the backup keys, newest first.
 	Keys func() [][]byte
+	// HistoryKey encrypts the segments. It is never rotated, because each segment is uploaded only once.
+	HistoryKey []byte
+}
+
+// NewRepository returns a repository without its Storage. It derives its keys from the cluster's secret and keys.
+func NewRepository(clusterID string, secret []byte, keys func() [][]byte) Repository {
+	return Repository{
+		ClusterID: clusterID, HistoryKey: datadir.Derive(secret, "history in backups"),
+		Keys: func() [][]byte { return datadir.BackupKeys(keys()) },
+	}
 }
 
 // Timeline identifies one log. A restored cluster reuses log indexes, so it writes a new timeline.

@@ -15,6 +15,7 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 )
 
 const (
@@ -33,10 +34,13 @@ type Origin interface {
 	// WriteBase writes and verifies a base.
 	WriteBase(ctx context.Context, w io.Writer) (Manifest, error)
 	LogTime() core.Time
+	Catalogue() *history.Catalogue
+	// ReadSegment returns the verified file of a segment. The error wraps cdr.ErrMissing if no copy is available.
+	ReadSegment(context.Context, *history.Segment) ([]byte, error)
 }
 
-// Shipper writes one timeline of a continuous backup. It learns from the storage where to continue. Call ShipLog and
-// Maintain from one goroutine each, so that a large base does not delay the log.
+// Shipper writes one timeline of a continuous backup. It learns from the storage where to continue. Call ShipLog,
+// ShipHistory and Maintain from one goroutine each, so that a large upload does not delay the log.
 type Shipper struct {
 	Repository
 	Timeline Timeline
@@ -44,7 +48,8 @@ type Shipper struct {
 	Keep     time.Duration // how far back a restore must be able to go
 	Spool    string        // the directory in which a base waits for its upload
 
-	pruned Object // the base after which Maintain has last pruned
+	pruned  Object // the base after which Maintain has last pruned
+	history shippedHistory
 
 	mu       sync.Mutex // guards position
 	position position
@@ -52,9 +57,10 @@ type Shipper struct {
 
 // position is what a shipper knows about its timeline.
 type position struct {
-	base      Object // the newest base
-	log       Object // the newest part of the log that has no gap
-	reachable bool   // the last piece of the log was stored
+	base      Object    // the newest base
+	log       Object    // the newest part of the log that has no gap
+	history   core.Time // the segments of this moment are stored
+	reachable bool      // the last piece of the log was stored
 }
 
 // anchored reports whether the log continues the base.
@@ -71,10 +77,10 @@ func (s *Shipper) current() (now position) {
 	return now
 }
 
-// Restorable returns the newest restorable moment, or 0 while the log is waiting for a base.
+// Restorable returns the newest restorable moment, or 0 while the log is waiting for a base or its segments.
 func (s *Shipper) Restorable() core.Time {
-	if p := s.current(); p.anchored() {
-		return max(p.base.At, p.log.At)
+	if p := s.current(); p.anchored() && p.history >= p.base.At {
+		return min(max(p.base.At, p.log.At), p.history)
 	}
 	return 0
 }

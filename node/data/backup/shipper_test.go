@@ -13,6 +13,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/data/backup"
 	"tandem/node/data/bucket/buckettest"
 )
@@ -23,6 +24,9 @@ type origin struct {
 	last, compacted uint64
 	keys            [][]byte
 	body            []byte
+	catalogue       *history.Catalogue
+	missing         *history.Segment // no node has its file
+	reads           int
 }
 
 func minute(n uint64) core.Time { return core.Time(0).Add(time.Duration(n) * time.Minute) }
@@ -45,7 +49,9 @@ func (o *origin) WriteBase(_ context.Context, w io.Writer) (backup.Manifest, err
 	return backup.NewWriter(w, o.keys[0], backup.Head{}).Close(o.last, o.LogTime().Std())
 }
 
-func newOrigin(t *testing.T) *origin { return &origin{t: t, keys: [][]byte{key}} }
+func newOrigin(t *testing.T) *origin {
+	return &origin{t: t, keys: [][]byte{key}, catalogue: new(history.Catalogue)}
+}
 
 func (o *origin) shipper(s backup.Storage, generation uint32) *backup.Shipper {
 	return &backup.Shipper{
@@ -65,7 +71,7 @@ func (o *origin) ship(s *backup.Shipper, until uint64) {
 				o.t.Fatal(err)
 			}
 		}
-		if err := s.Maintain(o.t.Context()); err != nil || s.Restorable() != o.LogTime() {
+		if err := errors.Join(s.Maintain(o.t.Context()), s.ShipHistory(o.t.Context())); err != nil || s.Restorable() != o.LogTime() {
 			o.t.Fatalf("minute %d is not restorable: %v", o.last, err)
 		}
 	}

@@ -93,6 +93,8 @@ func warnings() []string {
 		"Tokens, users, passwords, sessions and cards that were revoked, changed or spent after that time work again, and numbers " +
 			"that were blocked are open again. Repeat those changes.",
 		"Recordings and SIP traces are in no backup. Only those on surviving disks and the recordings in an s3 sink remain.",
+		"Later purges and erasures are not undone in the sealed history of a continuous backup or a bucket. Other erased " +
+			"data can return, so repeat the erasures.",
 		"Invoices and credit notes may have been issued after that time. None is issued until you confirm the next numbers: " +
 			"tandem invoice numbers",
 	}

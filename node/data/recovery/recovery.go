@@ -24,6 +24,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
@@ -118,6 +119,12 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 		if err := r.advance(m, r.cdrs.Append); err != nil {
 			return err
 		}
+		if from.Storage != nil {
+			r.fetched = m.state.History.Catalogue().Sealed(history.CDRs)
+			if err := r.checkSegments(ctx, from.Storage, m); err != nil {
+				r.out.Warnings = append(r.out.Warnings, fmt.Sprintf("The history may be incomplete: %v.", err))
+			}
+		}
 		last := m.state.Counts().Transfers
 		r.out.Lost = slices.DeleteFunc(r.out.Lost, func(p LostPayment) bool { return p.Seq <= last })
 		return r.startFrom(m.state, head)
@@ -163,7 +170,8 @@ type recovery struct {
 	cdrs    *cdr.Store
 	machine *successor
 	later   hindsight
-	again   bool // an earlier attempt was interrupted
+	fetched uint64 // the node will fetch the CDRs up to this one from a continuous backup
+	again   bool   // an earlier attempt was interrupted
 	out     Recovered
 }
 
@@ -213,6 +221,7 @@ func (r *recovery) run(work func() error) (Recovered, error) {
 	}
 	r.machine.View(func(s *fsm.State) {
 		r.out.Missing, _ = r.cdrs.Missing(s.Counts().CDRs, s.Counts().Transfers)
+		r.out.Missing = slices.DeleteFunc(r.out.Missing, func(gap cdr.Span) bool { return gap.Last <= r.fetched })
 		r.out.At, r.out.Numbers = s.At().Std(), s.Invoices.NextNumbers()
 	})
 	r.out.Warnings = append(warnings(), r.out.Warnings...)
@@ -275,6 +284,7 @@ func (r *recovery) storeHistory(m moment) error {
 			return r.cdrs.Fill(slices.DeleteFunc(cdrs, func(c calls.CDR) bool { return c.Seq > last.CDRs }),
 				slices.DeleteFunc(transfers, func(t ledger.Transfer) bool { return t.Seq > last.Transfers }))
 		},
+		Segment: func(g *history.Segment, content []byte) error { return r.cdrs.Install(g, bytes.NewReader(content)) },
 		Changes: func(changes []access.Audited) error {
 			return r.cdrs.FillChanges(slices.DeleteFunc(changes, func(a access.Audited) bool { return a.Seq > last.Changes }))
 		},

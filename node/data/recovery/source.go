@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/node/data/backup"
 	"tandem/node/data/replica"
 	"tandem/node/host/config"
@@ -41,8 +43,10 @@ type moment struct {
 	state    *fsm.State // the state of the base
 	open     func() (io.ReadCloser, error)
 	replay   func(apply func(cluster.Entry) error) error
-	periods  []backup.Period // all periods of a continuous backup
-	latest   bool            // the backup holds nothing newer
+	periods  []backup.Period        // all periods of a continuous backup
+	latest   bool                   // the backup holds nothing newer
+	sealed   *history.Catalogue     // the catalogue of the base
+	before   map[[32]byte]core.Time // for each segment that the log adds, the last moment without it
 }
 
 // Periods returns the restorable periods in the continuous backup of a node's cluster.
@@ -65,11 +69,16 @@ func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Lo
 	if err == nil {
 		err = r.advance(m, func(*fsm.Applied) error { return nil })
 	}
+	if err == nil && from.Storage != nil {
+		err = r.checkSegments(ctx, from.Storage, m)
+	}
 	return m.state, m.manifest, err
 }
 
 func (r *recovery) repository(s backup.Storage) backup.Repository {
-	return backup.Repository{Storage: s, ClusterID: r.id.ClusterID, Keys: func() [][]byte { return datadir.BackupKeys(r.keys) }}
+	repository := backup.NewRepository(r.id.ClusterID, r.secret, func() [][]byte { return r.keys })
+	repository.Storage = s
+	return repository
 }
 
 // find returns the moment that a source selects.
@@ -128,6 +137,9 @@ func (r *recovery) verified(open func() (io.ReadCloser, error)) (moment, error) 
 	if m.manifest, m.state, err = Inspect(in, r.keys); err == nil && m.manifest.ClusterID != r.id.ClusterID {
 		err = fmt.Errorf("%w: it belongs to cluster %s, but this is cluster %s", backup.ErrForeign, m.manifest.ClusterID, r.id.ClusterID)
 	}
+	if err == nil {
+		m.sealed, m.before = m.state.History.Catalogue(), map[[32]byte]core.Time{}
+	}
 	return m, err
 }
 
@@ -139,8 +151,33 @@ func (r *recovery) advance(m moment, store func(*fsm.Applied) error) error {
 			if err != nil {
 				return err
 			}
+			for _, c := range entry.Commands {
+				if put, ok := c.Body.(*history.PutSegment); ok && put.Replaces != put.Segment.Sum {
+					m.before[put.Segment.Sum] = cmp.Or(m.before[put.Segment.Sum], m.state.At())
+				}
+			}
 			applied := m.state.Apply(e.Index, entry)
 			return errors.Join(replica.LeftBehind(entry.Commands, applied.Results), store(&applied))
 		})
 	})
+}
+
+// checkSegments returns an error if a continuous backup lacks sealed history of a moment whose log has been applied.
+func (r *recovery) checkSegments(ctx context.Context, from backup.Storage, m moment) error {
+	absent, err := r.repository(from).Absent(ctx, m.state.History.Catalogue())
+	absent = slices.DeleteFunc(absent, func(g *history.Segment) bool {
+		return g.Revision == 0 && g.First > m.sealed.Sealed(g.Stream) // the base and the log have its rows
+	})
+	if err != nil || len(absent) == 0 {
+		return err
+	}
+	complete := newest
+	for _, g := range absent {
+		complete = min(complete, m.before[g.Sum])
+	}
+	err = fmt.Errorf("the backup lacks %d files of the history, such as %s", len(absent), absent[0].Name())
+	if complete != 0 {
+		err = fmt.Errorf("%w; a restore to %s does not need them", err, complete.Std().Format(time.RFC3339Nano))
+	}
+	return err
 }

@@ -1,6 +1,7 @@
 package sink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/node/data/archive"
 	"tandem/node/data/backup"
 	"tandem/node/notify/alarm"
 )
@@ -32,10 +34,11 @@ type Backups struct {
 
 // backupStream writes a continuous backup.
 type backupStream struct {
-	cfg     *Config
-	shipper *backup.Shipper
-	invalid error                 // why the sink's settings cannot be used on this node
-	failure atomic.Pointer[error] // of the latest maintenance; nil after a success
+	cfg            *Config
+	shipper        *backup.Shipper
+	invalid        error                 // why the sink's settings cannot be used on this node
+	failure        atomic.Pointer[error] // of the latest maintenance; nil after a success
+	historyFailure atomic.Pointer[error] // of the latest upload of segments
 }
 
 func (s *Service) newBackupStream(k *exports.Sink) *backupStream {
@@ -56,6 +59,21 @@ func (s *Service) repository(k *exports.Sink) (backup.Repository, error) {
 	return r, err
 }
 
+// BackupSources returns the continuous backups, from which a restored or damaged node can fetch segments.
+func (s *Service) BackupSources() (sources []archive.Source) {
+	var sinks []exports.Sink
+	s.cfg.Node.View(func(st *fsm.State) { sinks = st.Exports.Sinks() })
+	for _, k := range sinks {
+		if k.Type != exports.SinkBackup {
+			continue
+		}
+		if r, err := s.repository(&k); err == nil { // the sink's status shows the error
+			sources = append(sources, r)
+		}
+	}
+	return sources
+}
+
 // run writes the backup until ctx ends or another node has taken over.
 func (b *backupStream) run(ctx context.Context, k exports.Sink) {
 	d := delivery{cfg: b.cfg, sink: k, stream: b, every: backup.ShipEvery}
@@ -69,6 +87,7 @@ func (b *backupStream) run(ctx context.Context, k exports.Sink) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	maintenance.Go(func() { b.repeat(ctx, &b.failure, b.shipper.Maintain) })
+	maintenance.Go(func() { b.repeat(ctx, &b.historyFailure, b.shipper.ShipHistory) })
 	d.run(ctx)
 }
 
@@ -99,21 +118,28 @@ func (b *backupStream) deliver(ctx context.Context, k *exports.Sink, _ int) (ste
 
 func (*backupStream) close() {}
 
-// backupAlarm returns the alarm of a backup sink, if it has one.
-func (s *Service) backupAlarm(k *exports.Sink, now core.Time) (alarm.Alarm, bool) {
-	a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID}
-	p, w := &k.Progress, s.workers[k.ID]
-	if now.Sub(max(p.Restorable, p.Epoch)) >= staleBackup {
-		a.Severity, a.Meaning = alarm.Major, "changes since the last good backup are lost if all nodes lose their disks"
-		a.After = 2 * backup.ShipEvery // a cluster that has just started needs time to catch up
-		if a.Text = "has no restorable moment yet"; p.Restorable != 0 {
+// backupAlarms returns the alarms of a backup sink.
+func (s *Service) backupAlarms(k *exports.Sink, now core.Time) (alarms []alarm.Alarm) {
+	if p := &k.Progress; now.Sub(max(p.Restorable, p.Epoch)) >= staleBackup {
+		a := alarm.Alarm{
+			Subject: k.ID, Text: "has no restorable moment yet", Severity: alarm.Major,
+			Meaning: "changes since the last good backup are lost if all nodes lose their disks",
+			Next:    "check the sink's last error: tandem cdr sink show " + k.ID,
+			After:   3 * backup.ShipEvery, // a cluster that has just started needs time to catch up
+		}
+		if p.Restorable != 0 {
 			a.Text = fmt.Sprintf("has had no backup for %.0f minutes", now.Sub(p.Restorable).Minutes())
 		}
-	} else if w != nil && w.backup != nil {
-		if failure := w.backup.failure.Load(); failure != nil {
-			a.Text, a.After = "is failing: "+errorText(s.cfg.ID, *failure), alarmGrace
-			a.Meaning, a.Next = "the backup can be restored, but it keeps growing", "correct the cause that the alarm names; Tandem retries by itself"
+		alarms = append(alarms, a)
+	}
+	if w := s.workers[k.ID]; w != nil && w.backup != nil {
+		if failure := cmp.Or(w.backup.historyFailure.Load(), w.backup.failure.Load()); failure != nil {
+			alarms = append(alarms, alarm.Alarm{
+				Subject: k.ID + "/files", Text: "is failing: " + errorText(s.cfg.ID, *failure), After: alarmGrace,
+				Meaning: "the backup lacks a new snapshot or some history, or keeps expired data",
+				Next:    "correct the cause that the alarm names; Tandem retries by itself",
+			})
 		}
 	}
-	return a, a.Text != ""
+	return alarms
 }

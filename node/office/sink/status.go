@@ -73,9 +73,7 @@ func (s *Service) reportAlarms() {
 	s.cfg.Node.View(func(st *fsm.State) {
 		for _, k := range st.Exports.Sinks() {
 			if k.Type == exports.SinkBackup {
-				if a, raised := s.backupAlarm(&k, now); raised {
-					alarms = append(alarms, a)
-				}
+				alarms = append(alarms, s.backupAlarms(&k, now)...)
 				continue
 			}
 			a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID, After: alarmGrace}
