@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "a39abc70c1b6"
+const Fingerprint = "d5134a3111f2"
