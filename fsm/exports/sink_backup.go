@@ -36,10 +36,14 @@ func (s *State) newProgress(k *Sink) SinkProgress {
 	return SinkProgress{Epoch: s.env.Now, Cursor: s.firstCursor(k), Restores: uint64(len(s.env.Head.Generations))}
 }
 
-// NeedsTimeline reports whether the progress of a backup sink dates from before a restore. The next [AdvanceSink]
-// then begins a new timeline, and nothing may be written until it has done so.
+// hasTimelines reports whether the names of the sink's objects include its epoch, so that two clusters that were
+// restored from one backup never overwrite each other.
+func (k *Sink) hasTimelines() bool { return k.Type == SinkBackup || k.Type == SinkHistory }
+
+// NeedsTimeline reports whether the progress of a backup or history sink dates from before a restore. The next
+// [AdvanceSink] then begins a new timeline, and nothing may be written until it has done so.
 func (s *State) NeedsTimeline(k *Sink) bool {
-	return k.Type == SinkBackup && k.Progress.Restores != uint64(len(s.env.Head.Generations))
+	return k.hasTimelines() && k.Progress.Restores != uint64(len(s.env.Head.Generations))
 }
 
 // Restorable returns the newest moment that a continuous backup can restore, or 0 if there is none. It also reports

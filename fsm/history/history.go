@@ -111,10 +111,7 @@ func (s *State) Apply(tx *core.Tx, b Command) core.Outcome { return b.apply(s, t
 type PutSegment struct {
 	Segment  Segment
 	Replaces [32]byte // the hash of the segment that is replaced; zero for a new segment
-	Bucket   string   // the URL of the history sink, if the segment has been uploaded
 }
-
-const maxURL = 1024
 
 // Kind returns [core.KindPutSegment].
 func (*PutSegment) Kind() core.Kind { return core.KindPutSegment }
@@ -123,7 +120,6 @@ func (*PutSegment) Kind() core.Kind { return core.KindPutSegment }
 func (b *PutSegment) Fields(c *wire.Codec) {
 	b.Segment.Fields(c)
 	c.Fixed(b.Replaces[:])
-	c.String(&b.Bucket, maxURL)
 	c.Extra().End()
 }
 
@@ -133,7 +129,7 @@ func (b *PutSegment) apply(s *State, _ *core.Tx) core.Outcome {
 	switch old := s.segments.Get(next.key()); {
 	case next.First > next.Last || next.Last > s.Newest()[next.Stream]:
 		return core.Invalidf("segment", "rows %d to %d do not exist", next.First, next.Last)
-	case next.InBucket() && (sink.URL == "" || sink.URL != b.Bucket):
+	case next.InBucket() && next.Folder != sink.Progress.Epoch:
 		return core.Reject(core.Conflict, "the history sink has changed in the meantime")
 	case old == nil && (b.Replaces != [32]byte{} || next.First != s.catalogue.Sealed(next.Stream)+1):
 		return core.Reject(core.Conflict, "the segment does not follow the newest sealed row")

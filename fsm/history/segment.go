@@ -43,7 +43,7 @@ type Segment struct {
 	Uncharged uint32    // the number of CDRs that the retention of unanswered calls would remove
 	Shortened uint32    // the number of digits that have been removed from each phone number
 	Recount   core.Time // when a rewrite last changed something that the statistics count
-	Folder    uint32    // the generation in whose folder of the history bucket the file is; 0: not uploaded
+	Folder    core.Time // names the folder of the history bucket that has the file; 0: not uploaded
 	Lost      bool      // there is no file, because an operator has abandoned the rows
 }
 
@@ -62,7 +62,7 @@ func (g *Segment) Fields(c *wire.Codec) {
 	c.U32(&g.Uncharged)
 	c.U32(&g.Shortened)
 	wire.Int(c, &g.Recount)
-	c.U32(&g.Folder)
+	wire.Int(c, &g.Folder)
 	c.Bool(&g.Lost)
 	c.Extra().End()
 }

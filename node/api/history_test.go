@@ -30,9 +30,9 @@ func (fixedHistory) Unrecoverable(context.Context) ([]*history.Segment, error) {
 func TestErasureKeepsTheAuditChain(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	for _, id := range []string{"former", "next"} {
-		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", Name: "person of " + id}})
+		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", Name: "person-of-" + id}})
 		w.must(&fsm.Put{Record: &directory.Phone{Number: "4930123456", Account: id}})
-		w.must(&fsm.Put{Record: &directory.Phone{Number: "4930123456", Account: id, Note: "desk of " + id}})
+		w.must(&fsm.Put{Record: &directory.Phone{Number: "4930123456", Account: id, User: "desk-of-" + id}})
 		w.must(&fsm.Delete{Entity: core.SubjectPhone, ID: "4930123456"})
 	}
 	_, _, err := w.admin.EraseCustomer(ctx, client.Erasure{Account: "former"})
@@ -44,7 +44,7 @@ func TestErasureKeepsTheAuditChain(t *testing.T) {
 		t.Fatalf("%+v, %v", found, err)
 	}
 	trail, err := w.admin.Audit(ctx, client.AuditQuery{})
-	if text := fmt.Sprint(trail.Items); err != nil || strings.Contains(text, "of former") || !strings.Contains(text, "desk of next") {
+	if text := fmt.Sprint(trail.Items); err != nil || strings.Contains(text, "of-former") || !strings.Contains(text, "desk-of-next") {
 		t.Errorf("%s, %v", text, err)
 	}
 	w.View(func(s *fsm.State) {

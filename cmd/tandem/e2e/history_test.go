@@ -36,7 +36,7 @@ func TestHistory(t *testing.T) {
 			l.must("account", "create", id, "--currency", "USD", "--rate-table", acme.RateTable)
 			l.must("account", "topup", id, "1000")
 		}
-		l.must("cdr", "charge", id, "4915112345", fmt.Sprint(7+i*i, "s"), "--reference", fmt.Sprint(i))
+		l.must("cdr", "charge", id, fmt.Sprint("call", i), "4915112345", time.Now().Add(-time.Hour).Format(time.RFC3339), fmt.Sprint(7+i*i, "s"))
 	}
 	l.must("cdr", "history", "seal")
 	h := l.historyHas("all rows in files", func(h client.History) bool { return h.Tables[0].Unsealed == 0 })

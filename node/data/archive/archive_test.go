@@ -174,7 +174,7 @@ func TestRetention(t *testing.T) {
 		l.do(&ledger.ForgetDays{Before: core.DayOf(now())})
 		l.run(10 * time.Second)
 		l.expect(0, 0, "")
-		names, err := l.storage.Bucket().List(l.t.Context(), "lab", "")
+		names, err := l.storage.Bucket().List(l.t.Context(), "history", "")
 		if files := l.nodes[1].files("*/*.parquet"); len(names) != 1 || len(files) != 1 {
 			l.t.Errorf("only the audit trail should remain: %v, %v, %v", names, files, err)
 		}
@@ -222,7 +222,7 @@ func TestDisksAreACacheOfTheBucket(t *testing.T) {
 			l.t.Fatal("files were evicted while the bucket was down")
 		}
 		l.storage.Down.Store(false)
-		l.must(l.storage.Bucket().Put(l.t.Context(), "lab-1/"+first.Name(), strings.NewReader("damage"), 6))
+		l.must(l.storage.Bucket().Put(l.t.Context(), folderName(first.Folder)+first.Name(), strings.NewReader("damage"), 6))
 		if l.run(20 * time.Second); len(n.files("cdrs/*")) != 0 {
 			l.t.Fatal("nothing was evicted")
 		}
@@ -242,5 +242,24 @@ func TestDisksAreACacheOfTheBucket(t *testing.T) {
 		l.run(10 * time.Second)
 		l.do(remove)
 		l.expect(10, 10, callee)
+	})
+}
+
+// The original cluster may still run, for example during a drill, and its folder may have its only copies.
+func TestRestoredClusterLeavesTheOldFolderAlone(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.useBucket(false)
+		l.calls(5)
+		l.run(6 * time.Second)
+		original := l.nodes[0].CDRs.Catalogue().Find(history.CDRs, 1)
+		for _, n := range l.nodes {
+			n.State.Update(func(s *fsm.State) { l.must(s.BeginGeneration(2)) })
+			l.must(n.CDRs.Evict(original))
+		}
+		l.do(&history.PurgeCDRs{From: 1, To: now()})
+		l.run(10 * time.Second)
+		l.expect(5, 0, callee)
+		l.must(l.nodes[0].bucket().verify(l.t.Context(), original))
+		l.must(l.nodes[0].bucket().verify(l.t.Context(), l.nodes[0].CDRs.Catalogue().Find(history.CDRs, 1)))
 	})
 }

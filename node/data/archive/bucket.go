@@ -12,6 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/fsm/history"
 	"tandem/node/data/bucket"
 	"tandem/node/data/cdr"
@@ -29,43 +32,31 @@ type Bucket struct {
 	bucket.Bucket
 	Sink   string // the name of its sink
 	Paused bool   // the cluster is leaving the bucket: the nodes copy all segments back
+	// Folder names the folder that this cluster writes to. A restored cluster gets a new folder and only reads the old
+	// one, because the old cluster may still be running.
+	Folder core.Time
 }
 
-// folder is the part of the bucket that one generation of the cluster writes to. A restored cluster only reads the
-// folders of earlier generations, because their cluster may still be running.
-type folder struct {
-	*Bucket
-	cluster    string
-	generation uint32
-}
-
-// folder returns nil if this node cannot use a bucket. A witness cannot decrypt the password.
-func (k *Maintainer) folder() *folder {
-	b := k.Bucket()
-	if b == nil || k.Witness {
+// usableBucket returns nil if this node cannot use a bucket. A witness cannot decrypt the password.
+func (k *Maintainer) usableBucket() *Bucket {
+	if k.Witness {
 		return nil
 	}
-	st := k.Cluster.Status()
-	return &folder{b, st.ClusterID, max(st.Generation, 1)}
+	return k.Bucket()
 }
 
-func (f *folder) prefix(generation uint32) string {
-	return fmt.Sprintf("%s-%d/", f.cluster, generation)
+func folderName(folder core.Time) string {
+	return folder.Std().Format("history-20060102-150405.000000/")
 }
 
-// Open implements [Source]. After a restore, the catalogue may not know that an earlier generation has uploaded a file.
-func (f *folder) Open(ctx context.Context, g *history.Segment) (io.ReadCloser, error) {
-	for generation := cmp.Or(g.Folder, f.generation); ; generation-- {
-		content, err := f.Bucket.Open(ctx, f.prefix(generation)+g.Name())
-		if !errors.Is(err, fs.ErrNotExist) || generation == 1 {
-			return content, err
-		}
-	}
+// Open implements [Source].
+func (b *Bucket) Open(ctx context.Context, g *history.Segment) (io.ReadCloser, error) {
+	return b.Bucket.Open(ctx, folderName(cmp.Or(g.Folder, b.Folder))+g.Name())
 }
 
 // verify downloads a segment from the folder that the catalogue names, and checks its hash.
-func (f *folder) verify(ctx context.Context, g *history.Segment) error {
-	content, err := f.Bucket.Open(ctx, f.prefix(g.Folder)+g.Name())
+func (b *Bucket) verify(ctx context.Context, g *history.Segment) error {
+	content, err := b.Open(ctx, g)
 	if err != nil {
 		return err
 	}
@@ -79,8 +70,8 @@ func (f *folder) verify(ctx context.Context, g *history.Segment) error {
 
 // confirm checks the bucket's copy of a segment. If the copy is bad, the catalogue stops relying on it. The nodes then
 // keep their copies and upload the file again.
-func (k *Maintainer) confirm(ctx context.Context, f *folder, g *history.Segment) error {
-	err := f.verify(ctx, g)
+func (k *Maintainer) confirm(ctx context.Context, b *Bucket, g *history.Segment) error {
+	err := b.verify(ctx, g)
 	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, cdr.ErrWrongHash) {
 		return err
 	}
@@ -89,7 +80,7 @@ func (k *Maintainer) confirm(ctx context.Context, f *folder, g *history.Segment)
 	if failed := k.commit(ctx, &history.PutSegment{Segment: local, Replaces: g.Sum}); failed != nil {
 		return failed // for example, the segment has been rewritten
 	}
-	k.Alarms.Raise(alarm.Alarm{Kind: alarm.HistoryDamage, Subject: f.Sink, Text: "has no intact copy of " + g.Name(), For: noticeFor})
+	k.Alarms.Raise(alarm.Alarm{Kind: alarm.HistoryDamage, Subject: b.Sink, Text: "has no intact copy of " + g.Name(), For: noticeFor})
 	return err
 }
 
@@ -102,34 +93,43 @@ type uploader struct {
 
 // upload copies new and rewritten segments to the bucket, deletes the expired ones, and checks the others.
 func (k *Maintainer) upload(ctx context.Context) (err error) {
-	f, c := k.folder(), k.CDRs.Catalogue()
-	if f == nil {
+	var sink exports.Sink
+	var restored bool
+	k.State.View(func(s *fsm.State) {
+		sink, _ = s.Exports.HistorySink()
+		restored = s.Exports.NeedsTimeline(&sink)
+	})
+	if restored {
+		return k.commit(ctx, &exports.AdvanceSink{Sink: sink.ID, Epoch: sink.Progress.Epoch, From: sink.Progress.Cursor})
+	}
+	b, c := k.usableBucket(), k.CDRs.Catalogue()
+	if b == nil {
 		return nil
 	}
 	for _, g := range slices.Backward(c.All()) {
-		if g.Lost || f.Paused && !g.InBucket() || !f.Paused && g.Folder == f.generation {
+		if g.Lost || b.Paused && !g.InBucket() || !b.Paused && g.Folder == b.Folder {
 			continue
 		}
 		var failed error
 		switch now := k.Bucket(); {
-		case now == nil || now.URL != f.URL || now.Paused != f.Paused:
+		case now == nil || now.Folder != b.Folder || now.Paused != b.Paused:
 			return err
-		case f.Paused:
+		case b.Paused:
 			failed = k.withdraw(ctx, g)
 		default:
-			failed = k.put(ctx, f, g)
+			failed = k.put(ctx, b, g)
 		}
 		if err = cmp.Or(err, failed); failed != nil && !errors.Is(failed, cdr.ErrMissing) {
 			return failed
 		}
 	}
-	if f.Paused {
+	if b.Paused {
 		return err
 	}
-	return cmp.Or(err, k.scrubBucket(ctx, f, c))
+	return cmp.Or(err, k.scrubBucket(ctx, b, c))
 }
 
-func (k *Maintainer) put(ctx context.Context, f *folder, g *history.Segment) error {
+func (k *Maintainer) put(ctx context.Context, b *Bucket, g *history.Segment) error {
 	if k.CDRs.Catalogue().Find(g.Stream, g.First) != g {
 		return nil // an old revision must not overwrite a new one
 	}
@@ -138,12 +138,12 @@ func (k *Maintainer) put(ctx context.Context, f *folder, g *history.Segment) err
 		return err
 	}
 	defer file.Close()
-	if err := f.Put(ctx, f.prefix(f.generation)+g.Name(), file, g.Bytes); err != nil {
-		return fmt.Errorf("sink %s: %w", f.Sink, err)
+	if err := b.Put(ctx, folderName(b.Folder)+g.Name(), file, g.Bytes); err != nil {
+		return fmt.Errorf("sink %s: %w", b.Sink, err)
 	}
 	stored := *g
-	stored.Folder = f.generation
-	return k.commit(ctx, &history.PutSegment{Segment: stored, Replaces: g.Sum, Bucket: f.URL})
+	stored.Folder = b.Folder
+	return k.commit(ctx, &history.PutSegment{Segment: stored, Replaces: g.Sum})
 }
 
 // withdraw makes the cluster independent of the bucket's copy of a segment.
@@ -158,12 +158,12 @@ func (k *Maintainer) withdraw(ctx context.Context, g *history.Segment) error {
 	return k.publish(ctx, &local, g.Sum)
 }
 
-func (k *Maintainer) scrubBucket(ctx context.Context, f *folder, c *history.Catalogue) error {
+func (k *Maintainer) scrubBucket(ctx context.Context, b *Bucket, c *history.Catalogue) error {
 	u, now := &k.uploader, time.Now()
 	newPass := len(u.left) == 0 && !now.Before(u.nextPass)
 	if newPass || u.swept != c.Expired {
-		if err := f.sweep(ctx, c); err != nil {
-			return fmt.Errorf("sink %s: %w", f.Sink, err)
+		if err := b.sweep(ctx, c); err != nil {
+			return fmt.Errorf("sink %s: %w", b.Sink, err)
 		}
 		u.swept = c.Expired
 	}
@@ -177,8 +177,8 @@ func (k *Maintainer) scrubBucket(ctx context.Context, f *folder, c *history.Cata
 		return nil
 	}
 	if g := k.CDRs.Catalogue().Find(u.left[0].Stream, u.left[0].First); g != nil && g.InBucket() {
-		if err := k.confirm(ctx, f, g); err != nil {
-			return fmt.Errorf("sink %s: %w", f.Sink, err)
+		if err := k.confirm(ctx, b, g); err != nil {
+			return fmt.Errorf("sink %s: %w", b.Sink, err)
 		}
 	}
 	u.left, u.next = u.left[1:], now.Add(bucketScrubEvery)
@@ -186,11 +186,11 @@ func (k *Maintainer) scrubBucket(ctx context.Context, f *folder, c *history.Cata
 }
 
 // sweep deletes the segments in the folder that the catalogue has passed and does not list. They have expired.
-func (f *folder) sweep(ctx context.Context, c *history.Catalogue) error {
+func (b *Bucket) sweep(ctx context.Context, c *history.Catalogue) error {
 	for stream := range history.Streams {
-		prefix := f.prefix(f.generation) + stream.String() + "/"
+		prefix := folderName(b.Folder) + stream.String() + "/"
 		for after := ""; ; {
-			names, err := f.List(ctx, prefix, after)
+			names, err := b.List(ctx, prefix, after)
 			if err != nil {
 				return err
 			}
@@ -203,7 +203,7 @@ func (f *folder) sweep(ctx context.Context, c *history.Catalogue) error {
 					continue
 				}
 				if g := c.Find(stream, first); g == nil || !strings.HasSuffix(after, g.Name()) {
-					if err := f.Delete(ctx, after); err != nil {
+					if err := b.Delete(ctx, after); err != nil {
 						return err
 					}
 				}

@@ -142,7 +142,7 @@ func (k *Maintainer) evict(ctx context.Context) error {
 		return nil
 	}
 	for _, g := range k.CDRs.Cached() {
-		if f := k.folder(); f != nil && !f.Paused {
+		if f := k.usableBucket(); f != nil && !f.Paused {
 			if err := k.confirm(ctx, f, g); err != nil {
 				return err
 			}

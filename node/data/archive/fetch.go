@@ -35,7 +35,7 @@ type Source interface {
 
 // externalSources returns the sources outside the cluster.
 func (k *Maintainer) externalSources() (sources []Source) {
-	if f := k.folder(); f != nil {
+	if f := k.usableBucket(); f != nil {
 		sources = append(sources, f)
 	}
 	if k.Sources != nil && !k.Witness {
@@ -77,7 +77,7 @@ func (k *Maintainer) fetch(ctx context.Context, g *history.Segment) error {
 			return nil
 		}
 	}
-	if f := k.folder(); f != nil && g.InBucket() && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, cdr.ErrWrongHash)) {
+	if f := k.usableBucket(); f != nil && g.InBucket() && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, cdr.ErrWrongHash)) {
 		return cmp.Or(k.confirm(ctx, f, g), err)
 	}
 	if k.CDRs.InTail(g) && !k.Witness { // both copies were lost before this node had fetched the file

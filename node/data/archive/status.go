@@ -16,8 +16,8 @@ func (k *Maintainer) Status() client.History {
 	}
 	out.PerDay, out.DaysLeft = k.forecast(u)
 	out.Directory, _ = filepath.Abs(k.CDRs.Dir()) // empty if the working directory is gone
-	if f := k.folder(); f != nil && !f.Paused {
-		out.Bucket, out.Region = strings.TrimRight(f.URL, "/")+"/"+strings.TrimSuffix(f.prefix(f.generation), "/"), f.Region
+	if b := k.usableBucket(); b != nil && !b.Paused {
+		out.Bucket, out.Region = strings.TrimRight(b.URL, "/")+"/"+strings.TrimSuffix(folderName(b.Folder), "/"), b.Region
 	}
 	for stream := range history.Streams {
 		out.Tables = append(out.Tables, k.table(stream))
@@ -26,7 +26,7 @@ func (k *Maintainer) Status() client.History {
 }
 
 func (k *Maintainer) table(stream history.Stream) client.HistoryTable {
-	c := k.CDRs.Catalogue()
+	c, b := k.CDRs.Catalogue(), k.Bucket()
 	newest := max(k.CDRs.Newest(stream), c.Sealed(stream))
 	t := client.HistoryTable{Name: stream.String(), Unsealed: newest - c.Sealed(stream)}
 	for _, gap := range k.CDRs.Gaps(stream, newest) {
@@ -41,7 +41,7 @@ func (k *Maintainer) table(stream history.Stream) client.HistoryTable {
 		if k.CDRs.Has(g) {
 			t.Local++
 		}
-		if g.InBucket() {
+		if g.InBucket() && b != nil && (b.Paused || g.Folder == b.Folder) {
 			t.InBucket++
 		}
 	}

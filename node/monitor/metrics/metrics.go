@@ -160,7 +160,6 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	s.api(&c.from)
-	s.traces(&c.from)
 	s.history()
 	if c.from.H323 != nil {
 		s.h323(c.from.H323())

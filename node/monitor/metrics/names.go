@@ -238,8 +238,8 @@ const (
 	HistoryBytes = "tandem_history_bytes"
 	// HistoryBudgetBytes is the disk space that the history may use on this node.
 	HistoryBudgetBytes = "tandem_history_budget_bytes"
-	// HistoryDaysLeft is the number of days until the budget is used up, or -1 if that is not expected.
-	HistoryDaysLeft = "tandem_history_days_left"
+	// HistoryLeftSeconds is the time until the budget is used up, or -1 if that is not expected.
+	HistoryLeftSeconds = "tandem_history_left_seconds"
 	// HistoryOrders is the number of unfinished purges and erasures.
 	HistoryOrders = "tandem_history_orders"
 	// HistoryDamageTotal is the number of times that a damaged history file was found.
@@ -405,7 +405,7 @@ func all() []metric {
 		{CDRSequence, "Number of the cluster's last CDR.", gauge, nil},
 		{HistoryBytes, "Disk space that counts against the budget of the history.", gauge, nil},
 		{HistoryBudgetBytes, "Disk space that the history may use on this node.", gauge, nil},
-		{HistoryDaysLeft, "Number of days until the budget is used up, or -1 if that is not expected.", gauge, nil},
+		{HistoryLeftSeconds, "Time until the budget is used up, or -1 if that is not expected.", gauge, nil},
 		{HistoryOrders, "Number of unfinished purges and erasures.", gauge, nil},
 		{HistoryDamageTotal, "Number of times that a damaged history file was found.", counter, nil},
 		{HistoryRows, "Number of CDRs, transfers and audit entries by their state.", gauge, []string{"table", "state"}},

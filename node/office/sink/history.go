@@ -14,13 +14,13 @@ func (s *Service) HistoryBucket() *archive.Bucket {
 		return nil
 	}
 	t, _ := s.cfg.targetOf(&k) // if the password cannot be decrypted, the storage rejects the signature
-	return &archive.Bucket{Sink: k.ID, Paused: k.Paused, Bucket: s.bucketOf(&k, t)}
+	return &archive.Bucket{Sink: k.ID, Paused: k.Paused, Folder: k.Progress.Epoch, Bucket: s.bucketOf(&k, t)}
 }
 
 // countUploads returns the number of segments that are in the history bucket, and the number of the others.
-func countUploads(st *fsm.State) (uploaded, waiting uint64) {
+func countUploads(st *fsm.State, k *exports.Sink) (uploaded, waiting uint64) {
 	for _, g := range st.History.Catalogue().All() {
-		if g.InBucket() {
+		if g.Folder == k.Progress.Epoch {
 			uploaded++
 		} else if !g.Lost {
 			waiting++

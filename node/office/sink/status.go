@@ -31,7 +31,7 @@ func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 	}
 	if k.Type == exports.SinkHistory {
 		out.Runner = ""
-		out.Delivered, out.Backlog = countUploads(st)
+		out.Delivered, out.Backlog = countUploads(st, k)
 	}
 	if k.Type == exports.SinkS3 {
 		u := s.cfg.Uploads(k.ID)
