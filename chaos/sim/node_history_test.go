@@ -72,7 +72,8 @@ func (d *day) awaitHistory() {
 	for _, s := range d.nodes {
 		for done := false; !done; time.Sleep(200 * time.Millisecond) {
 			n := s.running()
-			n.View(func(st *fsm.State) { done = len(st.History.Orders()) == 0 })
+			_, err := n.Cluster().ReadIndex(d.t.Context())
+			n.View(func(st *fsm.State) { done = err == nil && len(st.History.Orders()) == 0 })
 			for _, g := range n.CDRs().Catalogue().All() {
 				done = done && n.CDRs().Scrub(g) == nil
 			}

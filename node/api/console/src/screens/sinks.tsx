@@ -12,8 +12,8 @@ function state(s: Sink) {
   return s.paused ? <Badge tone="warn">{t("Paused")}</Badge> : <Badge tone="good">{t("Delivering")}</Badge>;
 }
 
-const takesCDRs = (s: Sink) => !["events", "audit", "hep", "s3", "backup"].includes(s.type);
-const backlog = (s: Sink) => (takesCDRs(s) || s.type === "audit") && count(s.backlog);
+const takesCDRs = (s: Sink) => !["events", "audit", "hep", "s3", "backup", "history"].includes(s.type);
+const backlog = (s: Sink) => (takesCDRs(s) || s.type === "audit" || s.type === "history") && count(s.backlog);
 
 export const sinks: Extras<Sink> = {
   columns: () => [
