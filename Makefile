@@ -132,6 +132,7 @@ e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes aga
 	@.ci/need sngrep sngrep
 	@.ci/need pebble pebble
 	@.ci/need pg_ctlcluster postgresql
+	@.ci/need clickhouse-server clickhouse-server
 	@.ci/need ffmpeg ffmpeg
 	@.ci/need gcc gcc libc6-dev
 	@.ci/need /usr/include/bcg729/decoder.h libbcg729-dev
@@ -167,7 +168,7 @@ matrix: ## test SIP signalling over UDP and TCP (part of e2e); ROW=hold selects 
 .PHONY: full
 full: export TANDEM_E2E_FULL := 1
 full: ## run the end-to-end tests and the large simulations at full length, which takes hours; E2E=regexp selects tests
-	@if [[ TestSinks =~ $$E2E || $$E2E == *Sink* ]]; then for p in clickhouse-server nats-server freeradius; do .ci/need $$p $$p; done; fi
+	@if [[ TestSinks =~ $$E2E || $$E2E == *Sink* ]]; then for p in nats-server freeradius; do .ci/need $$p $$p; done; fi
 	@.ci/timed simulated go test -count=1 -v -timeout 2h -run "$$E2E" -skip 'Swarm$$' ./chaos/sim
 	@TANDEM_E2E_FROM=$(ROLL_FROM) SOAK=$(SOAK) $(MAKE) --no-print-directory e2e
 

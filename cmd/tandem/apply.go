@@ -23,7 +23,7 @@ func (a *app) applyCommand() *cobra.Command {
 	}
 	files := cmd.Flags().StringSliceP("file", "f", nil, "TOML file to apply; can be repeated")
 	dryRun := cmd.Flags().Bool("dry-run", false, "show the changes without making them")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
 		if len(*files) == 0 {
 			return cli.BadUsage("no file given: add -f FILE.toml")
 		}

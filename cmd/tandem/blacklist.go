@@ -264,7 +264,7 @@ func (a *app) blacklistDryRun() *cobra.Command {
 		Use: "dry-run [PARAMETER=VALUE...]", Short: "Show how different thresholds for automatic blacklisting would have affected the calls of the last day",
 		Example: "  tandem blacklist dry-run SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT=10",
 	}
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, args []string) error {
 		trial := client.BlacklistTrial{Parameters: map[string]string{}}
 		for _, arg := range args {
 			name, value, ok := strings.Cut(arg, "=")
@@ -276,6 +276,9 @@ func (a *app) blacklistDryRun() *cobra.Command {
 		run, err := c.DryRunBlacklist(ctx, trial)
 		if err != nil {
 			return err
+		}
+		if run.Partial {
+			a.warnPartial()
 		}
 		p := a.Printer()
 		if p.Format == render.Table {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,11 +17,13 @@ import (
 )
 
 func (a *app) cdrCommand() *cobra.Command {
-	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrShow(), a.cdrTraceback(), a.cdrCharge(), a.cdrDays(), a.cdrPurge(),
+	return cli.Group("cdr", "Search, reconcile and export call detail records (CDRs)", a.cdrSearch(), a.cdrExport(), a.cdrShow(), a.cdrTraceback(), a.cdrCharge(), a.cdrDays(), a.cdrPurge(),
 		a.cdrHistory())
 }
 
-func cdrColumns() []render.Column[client.CDR] {
+// cdrSummary returns the CDR columns for human readers. The cost column includes the currency if the cost and the fee
+// are in different currencies.
+func cdrSummary() []render.Column[client.CDR] {
 	type R = client.CDR
 	return []render.Column[R]{
 		cli.Col("SEQ", func(r R) any { return id(r.Seq) }),
@@ -35,27 +36,18 @@ func cdrColumns() []render.Column[client.CDR] {
 		cli.Col("DURATION", func(r R) any { return r.Duration }),
 		cli.Col("BILLED", func(r R) any { return r.Billed }),
 		cli.Col("FEE", func(r R) any { return r.Fee }),
-		cli.Col("COST", func(r R) any { return r.Cost }),
+		cli.Col("COST", func(r R) any {
+			if r.Cost != 0 && r.CostCurrency != r.Currency {
+				return r.Cost.String() + " " + r.CostCurrency
+			}
+			return r.Cost
+		}),
 		cli.Col("CUR", func(r R) any { return r.Currency }),
 		cli.Col("REASON", func(r R) any { return r.Reason }),
 		cli.Col("SIP", func(r R) any { return cli.OrNone(uint64(r.SIPStatus)) }),
 		cli.Col("BY", func(r R) any { return r.EndedBy }),
 		cli.Col("ESTIMATED", func(r R) any { return r.Estimated }),
 	}
-}
-
-// cdrSummary returns the CDR columns for human readers. The cost column includes the currency if the cost and the fee
-// are in different currencies.
-func cdrSummary() []render.Column[client.CDR] {
-	columns := cdrColumns()
-	cost := slices.IndexFunc(columns, func(c render.Column[client.CDR]) bool { return c.Head == "COST" })
-	columns[cost].Value = func(r client.CDR) any {
-		if r.Cost != 0 && r.CostCurrency != r.Currency {
-			return r.Cost.String() + " " + r.CostCurrency
-		}
-		return r.Cost
-	}
-	return columns
 }
 
 // id formats a number without thousands separators, so that users can copy it into commands. It returns nil for 0.
@@ -66,124 +58,8 @@ func id(n uint64) any {
 	return strconv.FormatUint(n, 10)
 }
 
-// cdrBilling returns the CDR columns needed to write or check an invoice, or to dispute a carrier's charges.
-func cdrBilling(account string) []render.Column[client.CDR] {
-	type R = client.CDR
-	price := func(pick func(R) *client.CallRate, get func(*client.CallRate) any) func(R) any {
-		return func(r R) any {
-			if rate := pick(r); rate != nil {
-				return get(rate)
-			}
-			return nil
-		}
-	}
-	share := func(get func(*client.Share) any) func(R) any { return resellerCell(account, get) }
-	sell, buy := func(r R) *client.CallRate { return r.Rate }, func(r R) *client.CallRate { return r.CostRate }
-	return append(cdrColumns(),
-		cli.Col("STARTED", func(r R) any { return r.Started }),
-		cli.Col("ANSWERED", func(r R) any { return r.Answered }),
-		cli.Col("CARRIER", func(r R) any { return r.Vendor }),
-		cli.Col("RATE", price(sell, func(c *client.CallRate) any { return c.Price })),
-		cli.Col("RATE PREFIX", price(sell, func(c *client.CallRate) any { return c.Prefix })),
-		cli.Col("CONNECT FEE", price(sell, func(c *client.CallRate) any { return c.ConnectFee })),
-		cli.Col("RATE TABLE", price(sell, func(c *client.CallRate) any { return c.Table })),
-		cli.Col("COST RATE", price(buy, func(c *client.CallRate) any { return c.Price })),
-		cli.Col("COST PREFIX", price(buy, func(c *client.CallRate) any { return c.Prefix })),
-		cli.Col("COST CUR", func(r R) any { return r.CostCurrency }),
-		cli.Col("SOURCE", func(r R) any { return r.Source }),
-		cli.Col("SENT TO", func(r R) any { return r.EgressAddr }),
-		cli.Col("SENT CALLER", func(r R) any { return r.SentCaller }),
-		cli.Col("SENT CALLEE", func(r R) any { return r.SentCallee }),
-		cli.Col("Q.850", func(r R) any { return cli.OrNone(uint64(r.Q850)) }),
-		cli.Col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
-		cli.Col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
-		cli.Col("AMENDS", func(r R) any { return id(r.Amends) }),
-		cli.Col("TAX", func(r R) any { return r.Tax }),
-		cli.Col("COST TAX", func(r R) any { return r.CostTax }),
-		cli.Col("MODE", func(r R) any { return r.Mode }),
-		cli.Col("AREA", func(r R) any { return areaOf(r) }),
-		cli.Col("METHOD", func(r R) any { return r.Method }),
-		cli.Col("CALLS", func(r R) any { return uint64(max(r.Aggregate, 1)) }),
-		cli.Col("UNRELAYED", func(r R) any { return r.Unrelayed }),
-		cli.Col("UNSOLD", func(r R) any { return r.Unsold }),
-		cli.Col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
-		cli.Col("RESELLER", share(func(h *client.Share) any { return h.Account })),
-		cli.Col("RESELLER PAID", share(func(h *client.Share) any { return h.Fee })),
-		cli.Col("RATE CLASS", price(sell, func(c *client.CallRate) any { return c.Class })),
-		cli.Col("COST CLASS", price(buy, func(c *client.CallRate) any { return c.Class })),
-		cli.Col("RESELLER TAX", share(func(h *client.Share) any { return h.Tax })),
-		cli.Col("RESELLER PROFIT", share(func(h *client.Share) any { return h.Profit })),
-		cli.Col("RESELLER PREFIX", share(func(h *client.Share) any { return cmp.Or(h.Rate, &client.CallRate{}).Prefix })),
-	)
-}
-
 // areaOf returns the display name of the callee's area, or else the destination of the call's rate.
 func areaOf(r client.CDR) string { return cmp.Or(r.AreaName, cmp.Or(r.Rate, &client.CallRate{}).Area) }
-
-// resellerCell returns a table cell that shows the given reseller's share of a call. If the CDR does not list that
-// reseller, the cell shows the share of the topmost reseller listed. For a signed-in reseller this is its own share,
-// because the resellers above it are hidden.
-func resellerCell(account string, get func(*client.Share) any) func(client.CDR) any {
-	return func(r client.CDR) any {
-		for i := range r.Agents {
-			if r.Agents[i].Account == account || i == len(r.Agents)-1 {
-				return get(&r.Agents[i])
-			}
-		}
-		return nil
-	}
-}
-
-func (a *app) cdrSearch() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "search", Args: cobra.NoArgs, Short: "Search CDRs, newest first",
-		Example: "  tandem cdr search --account acme --from 24h --answered -o csv > calls.csv\n  tandem cdr search --mode illegal --source 203.0.113.0/24",
-	}
-	var q client.CDRQuery
-	f := cmd.Flags()
-	from := f.String("from", "", "only calls that ended at or after this time: RFC 3339, an age (24h) or a date "+
-		"(2026-11-21). Dates are in local time, or in UTC if you use --utc, -o csv or -o json")
-	to := f.String("to", "", "only calls that ended before this time, in the same formats as --from")
-	f.StringVar(&q.Account, "account", "", "only calls of this customer or carrier")
-	f.StringVar(&q.Number, "number", "", "only calls from or to this number")
-	f.StringVar(&q.Part, "part", "", "only calls whose caller or callee contains these digits (at least 3); this scans every CDR, so also give --from")
-	f.StringVar(&q.Gateway, "gateway", "", "only calls through this mapping or routing gateway")
-	f.StringVar(&q.Reason, "reason", "", "only calls with this end reason, such as normal or no-money")
-	f.BoolVar(&q.Answered, "answered", false, "only answered calls")
-	f.StringVar(&q.Mode, "mode", "", "billing mode: mapping, phone, bound, card, external, illegal or none")
-	f.StringVar(&q.Source, "source", "", "IP address or network that the call came from, such as 203.0.113.0/24")
-	f.Uint32Var(&q.MinDuration, "min-duration", 0, "only calls that lasted at least this many seconds")
-	f.Uint32Var(&q.MaxDuration, "max-duration", 0, "only calls that lasted at most this many seconds")
-	limit := f.Int("limit", 50, "maximum number of CDRs; 0 lists all, which is the default with -o csv")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		now := time.Now()
-		var err error
-		if q.From, err = a.moment(*from, now); err != nil {
-			return cli.BadUsage("--from: %v", err)
-		}
-		if q.To, err = a.moment(*to, now); err != nil {
-			return cli.BadUsage("--to: %v", err)
-		}
-		if a.Flags.Format == render.CSV && !f.Changed("limit") {
-			*limit = 0 // an export for billing must contain all calls
-		}
-		q.Page = cli.Page(*limit)
-		partial := false
-		items, err := cli.Collect(*limit, client.Each(ctx, q, noting(&partial, c.CDRs)))
-		if err != nil {
-			return err
-		}
-		if partial {
-			a.warnPartial()
-		}
-		columns := cdrSummary()
-		if a.Flags.Format == render.CSV {
-			columns = cdrBilling(q.Account)
-		}
-		return cli.Listing(a.Session, items, *limit, columns)
-	})
-	return cmd
-}
 
 // noting wraps a function that fetches pages. The wrapper sets *partial if any fetched page may be incomplete.
 func noting[Q, T any](partial *bool, list func(context.Context, Q) (client.List[T], error)) func(context.Context, Q) (client.List[T], error) {
@@ -194,9 +70,9 @@ func noting[Q, T any](partial *bool, list func(context.Context, Q) (client.List[
 	}
 }
 
-// warnPartial warns that the list may be incomplete, because the contacted node is still fetching missing records.
+// warnPartial warns that a result may be incomplete, because the contacted node could not read all of the history.
 func (a *app) warnPartial() {
-	fmt.Fprintln(a.ErrOut, "warning: this node is still fetching data from other nodes, so the list may be incomplete; use --addr to ask another node")
+	fmt.Fprintln(a.ErrOut, "warning: the result may be incomplete, because this node is still fetching data or a part of the history is lost; use --addr to ask another node")
 }
 
 // moment parses an RFC 3339 time, a date in the output's time zone, or an age such as "24h".
@@ -279,7 +155,7 @@ func cdrDetails() []render.Column[client.CDR] {
 		}),
 		cli.Col("FROM CALLER", func(r R) any { return mediaText(r.MediaA) }),
 		cli.Col("FROM CALLEE", func(r R) any { return mediaText(r.MediaB) }),
-		cli.Col("PACKAGES", func(r R) any { return packagesText(r.Packages) }),
+		cli.Col("PACKAGES", func(r R) any { return client.PackagesText(r.Packages) }),
 		cli.Col("TAX", func(r R) any { return unlessZero(r.Tax) }),
 		cli.Col("COST TAX", func(r R) any { return unlessZero(r.CostTax) }),
 		cli.Col("PROFIT", func(r R) any {
@@ -372,15 +248,6 @@ func (a *app) attempts(list []client.Attempt) error {
 		cli.Col("Q.850", func(t A) any { return cli.OrNone(uint64(t.Q850)) }),
 		cli.Col("SKIPPED", func(t A) any { return t.Skipped }),
 	})
-}
-
-// packagesText describes the part of a call that packages paid for.
-func packagesText(uses []client.PackageUse) string {
-	var texts []string
-	for _, u := range uses {
-		texts = append(texts, fmt.Sprintf("%v of %s (purchase %d)", u.Time.Duration(), u.Package, u.Purchase))
-	}
-	return strings.Join(texts, ", ")
 }
 
 // sharesText describes what each reseller paid and earned for a call.

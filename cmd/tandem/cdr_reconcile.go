@@ -34,7 +34,7 @@ func (a *app) reconcileCommand() *cobra.Command {
 	f.StringVar(&q.Separator, "separator", "", "separator of a CSV file: comma, semicolon, tab or pipe")
 	f.StringVar(&q.Decimal, "decimal", "", "decimal separator in the file: point or comma")
 	f.StringVar(&q.Dates, "dates", "", "order of dates in the file: day-month-year or month-day-year")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, args []string) error {
 		file, err := a.ReadFile(args[1])
 		if err != nil {
 			return err
@@ -57,6 +57,9 @@ func (a *app) reconcileCommand() *cobra.Command {
 func (a *app) reconciled(found *client.Reconciliation) error {
 	if err := a.Say("%s", interpretation(&found.Reading, "not used")); err != nil {
 		return err
+	}
+	if found.Partial {
+		fmt.Fprintln(a.ErrOut, `warning: some of our CDRs of this period are lost; do not dispute the calls that are "only theirs"`)
 	}
 	type S = client.FindingSum
 	err := render.List(a.Printer(), found.Sums, []render.Column[S]{

@@ -44,7 +44,7 @@ func (a *app) cdrPurge() *cobra.Command {
 	to := f.String("to", "0s", "end of the period, in the same forms")
 	f.StringVar(&p.Source, "source", "", "only calls from this IP address or network")
 	f.BoolVar(&p.Unanswered, "unanswered", false, "erase all unanswered calls, not only illegal calls")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) (err error) {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) (err error) {
 		if p.From, err = a.moment(*from, time.Now()); err != nil || p.From.IsZero() {
 			return cli.BadUsage("--from needs the start of the period, such as 2026-11-21 or 24h")
 		}

@@ -22,7 +22,7 @@ func (a *app) cdrTraceback() *cobra.Command {
 	at := cmd.Flags().String("at", "", "when the call started: RFC 3339, an age such as 2h, or a date to search that whole day (required)")
 	cmd.Flags().StringVar(&q.Caller, "caller", "", "only calls from this number, as we received it or as we sent it")
 	cmd.Flags().DurationVar(&q.Within, "within", 5*time.Minute, "how long before or after that time the call may have started")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) (err error) {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if q.At, err = a.moment(*at, time.Now()); err != nil {
 			return cli.BadUsage("--at: %v", err)
 		} else if *at == "" {

@@ -74,10 +74,13 @@ func (a *app) fraudDryRun() *cobra.Command {
 		Use: "dry-run ID", Short: "Show how a fraud rule would have affected the calls of the last day", Args: cobra.ExactArgs(1),
 		Example: "  tandem fraud rule create expensive --min-price 0.30 --disabled\n  tandem fraud rule dry-run expensive",
 	}
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, args []string) error {
 		run, err := c.DryRunFraudRule(ctx, args[0])
 		if err != nil {
 			return err
+		}
+		if run.Partial {
+			a.warnPartial()
 		}
 		p := a.Printer()
 		if p.Format == render.Table {

@@ -37,6 +37,9 @@ func main() {
 		In:      os.Stdin, Out: os.Stdout, ErrOut: os.Stderr, Env: os.Getenv,
 		Terminal: isTerminal(os.Stdout), Keyboard: isTerminal(os.Stdin), Unicode: speaksUnicode(os.Getenv),
 	}}
+	if isTerminal(os.Stderr) {
+		a.Screen = os.Stderr
+	}
 	code := a.run(ctx, os.Args[1:])
 	os.Exit(code)
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/node/client"
@@ -15,11 +14,7 @@ func impactText(x *client.Impact) string {
 		return ""
 	}
 	var b strings.Builder
-	period := "in the last 7 days"
-	if !x.Since.IsZero() {
-		period = "since " + x.Since.Format(time.RFC3339)
-	}
-	fmt.Fprintf(&b, "effect on the %s that this table priced %s, as charged -> with this deck:\n", cli.Count(x.Calls+x.Unpriced, "call"), period)
+	fmt.Fprintf(&b, "effect on the %s that this table priced in the last 7 days, as charged -> with this deck:\n", cli.Count(x.Calls+x.Unpriced, "call"))
 	for _, e := range x.Totals {
 		fmt.Fprintf(&b, "  %s: revenue %s -> %s, cost %s -> %s, margin %s -> %s\n", e.Currency, e.Revenue, e.NewRevenue, e.Cost, e.NewCost, e.Margin, e.NewMargin)
 	}

@@ -64,9 +64,6 @@ func (a *app) rateImport() *cobra.Command {
 			if err := a.confirmImport(ctx, c, table, text, q); err != nil {
 				return err
 			}
-			var cancel context.CancelFunc // restart the timeout after the operator has answered
-			ctx, cancel = context.WithTimeout(cmd.Context(), a.Flags.Timeout)
-			defer cancel()
 		}
 		done, err := c.ImportRates(ctx, table, text, q)
 		if err != nil {
@@ -172,6 +169,9 @@ func importPreview(done client.Import) string {
 		fmt.Fprintf(&b, "this table has a notice period: the import is rejected if it makes a call more expensive before %s\n", done.NoticeEnds.Format(time.RFC3339))
 	}
 	b.WriteString(impactText(done.Impact))
+	if done.Partial {
+		b.WriteString("warning: CDRs of the last 7 days are missing or lost, so the figures about past calls may be too low\n")
+	}
 	for i, code := range done.Called {
 		if i == 0 {
 			b.WriteString("these prefixes lose their rate, although they were called in the last 7 days:\n")

@@ -51,7 +51,7 @@ func (a *app) inTable(cmd *cobra.Command, others int, do func(ctx context.Contex
 		}
 		return nil
 	}
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, args []string) error {
 		if *table != "" {
 			return do(ctx, c, *table, args)
 		}

@@ -80,7 +80,7 @@ func (a *app) reportCommand(k client.ReportKind) *cobra.Command {
 		f.StringVar(selections[name].value, name, "", selections[name].help)
 	}
 	file := f.String("file", "", "write the report to this .pdf, .xlsx or .csv file")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
 		if a.Flags.UTC && q.Zone == "" {
 			q.Zone = "UTC"
 		}

@@ -19,7 +19,7 @@ type SinkProgress struct {
 	Runner       core.NodeID // the node that delivers to the sink, as long as that node is up
 	Delivered    uint64
 	DeliveredAt  core.Time
-	Lost         uint64 // CDRs deleted before delivery; for events, the number of gaps
+	Lost         uint64 // CDRs or changes deleted or abandoned before delivery; for events, the number of gaps
 	LostAt       core.Time
 	Error        string
 	FailingSince core.Time
@@ -47,7 +47,7 @@ type AdvanceSink struct {
 	Epoch     core.Time
 	From, To  uint64
 	Delivered uint64 // number of items in the range that matched the sink's filters
-	Gap       bool   // some events in the range were no longer available
+	Lost      uint64 // items in the range that were no longer available; for events, the number of gaps
 	Error     string
 }
 
@@ -61,7 +61,7 @@ func (b *AdvanceSink) Fields(c *wire.Codec) {
 	c.Uint(&b.From)
 	c.Uint(&b.To)
 	c.Uint(&b.Delivered)
-	c.Bool(&b.Gap)
+	c.Uint(&b.Lost)
 	core.WireDetail(c, &b.Error)
 	c.Extra().End()
 }
@@ -91,8 +91,8 @@ func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.O
 	if b.Delivered > 0 {
 		p.Delivered, p.DeliveredAt = p.Delivered+b.Delivered, s.env.Now
 	}
-	if b.Gap {
-		p.Lost, p.LostAt = p.Lost+1, s.env.Now
+	if b.Lost > 0 {
+		p.Lost, p.LostAt = p.Lost+b.Lost, s.env.Now
 	}
 	return core.Outcome{}
 }

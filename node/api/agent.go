@@ -20,7 +20,7 @@ import (
 // path. This file decides what a reseller may see. The state machine decides what a reseller may change.
 var agentOperations = map[string]core.SubjectKind{
 	"list-schemas": 0, "list-accounts": 0, "list-phones": 0, "list-rate-tables": 0, "list-subscriptions": 0,
-	"search-cdrs": 0, "get-cdr": 0, "put-account": 0,
+	"search-cdrs": 0, "export-cdrs": 0, "get-cdr": 0, "put-account": 0,
 
 	"get-account": core.SubjectAccount, "patch-account": core.SubjectAccount, "delete-account": core.SubjectAccount,
 	"lock-account": core.SubjectAccount, "unlock-account": core.SubjectAccount, "top-up": core.SubjectAccount, "adjust": core.SubjectAccount,
@@ -64,11 +64,11 @@ func (s *server) confineAgent(ctx huma.Context, who requester) *problem.Error {
 	about := core.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
 	own, written := true, core.Time(0)
 	switch op {
-	case "list-payments", "search-cdrs":
+	case "list-payments", "search-cdrs", "export-cdrs":
 		query.Del("gateway") // filtering by guessed gateway names would reveal carriers
 		query.Del("actor")
 		about = core.Subject{Kind: core.SubjectAccount, ID: cmp.Or(query.Get("account"), agent)}
-		if op == "search-cdrs" {
+		if op != "list-payments" {
 			query.Set("account", about.ID)
 		}
 	case "search-calls":

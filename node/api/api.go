@@ -37,6 +37,7 @@ import (
 	"tandem/node/api/internal/intake"
 	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/progress"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/limit"
 	"tandem/node/api/reset"
@@ -158,6 +159,7 @@ type Config struct {
 	// Repair is the reason why this node cannot move TCP connections between nodes, or nil if it can.
 	Repair error
 	// DataDir is the directory in which [Rescue] stores its token. If it is empty, rescue tokens are disabled.
+	// It also holds the temporary files of reconciliations.
 	DataDir string
 	// Metrics serves /metrics. If it is nil, that path returns 404.
 	Metrics http.Handler
@@ -247,7 +249,7 @@ func New(cfg Config) (http.Handler, error) {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	mux.HandleFunc("/", s.notFound(mux))
-	return s.outer(s.crossOrigin(compressResponses(mux, ticketPrefix))), nil
+	return s.outer(s.crossOrigin(compressResponses(progress.Handler(mux), ticketPrefix))), nil
 }
 
 // outer is the middleware that sets the headers common to all responses.

@@ -15,6 +15,7 @@ import (
 	"tandem/node/api/internal/callsearch"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/progress"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
@@ -29,6 +30,7 @@ func (s *server) addCDRs(api huma.API) {
 	openapi.Register(api, op(http.MethodGet, "/cdrs/{seq}", "get-cdr", "Show a CDR"), s.cdr)
 	openapi.Register(api, openapi.Tagged("cdrs", openapi.Operation(api, http.MethodPost, "/cdrs", "charge-external",
 		"Charge a call that another switch carried", client.RoleBilling)), s.chargeExternal)
+	s.addExport(api)
 	s.addReconciliations(api)
 	s.addTraffic(api)
 	s.addStorage(api)
@@ -45,26 +47,33 @@ func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], e
 	if err != nil {
 		return nil, err
 	}
-	q, err := in.Query()
+	q, err := s.visibleCDRs(ctx, &in.CDRFilter)
 	if err != nil {
 		return nil, err
 	}
+	q.Before, q.Limit = before, in.Limit
+	return s.pageOfCDRs(ctx, func() (cdr.Page, error) { return s.cfg.CDRs.Search(ctx, q) })
+}
+
+// visibleCDRs converts the filter of a search or an export to a query for the CDRs that the requester may see.
+func (s *server) visibleCDRs(ctx context.Context, f *callsearch.CDRFilter) (cdr.Query, error) {
+	q, err := f.Query()
+	q.CallerSide = requesterFrom(ctx).tenant() != "" // a customer must not discover tech prefixes by trying searches
+	q.From = max(q.From, s.visibleSince(ctx, f.Account))
+	return q, err
+}
+
+// pageOfCDRs runs a search and converts its result to a response.
+func (s *server) pageOfCDRs(ctx context.Context, search func() (cdr.Page, error)) (*page[client.CDR], error) {
 	var index uint64
 	var counts fsm.Counts
-	var serials core.Serials
-	s.cfg.State.View(func(st *fsm.State) { index, counts, serials = st.Index(), st.Counts(), st.Serials() })
-	_, confined := portalOf(requesterFrom(ctx)) // a customer must not discover tech prefixes by trying searches
-	q.CallerSide, q.From = confined || confinedTo(ctx) != "", max(q.From, s.visibleSince(ctx, in.Account))
-	q.Before, q.Limit = before, in.Limit
-	found, err := s.cfg.CDRs.Search(ctx, q)
+	s.cfg.State.View(func(st *fsm.State) { index, counts = st.Index(), st.Counts() })
+	progress.Begin(ctx) // a segment may have to be downloaded
+	found, err := search()
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
-	items := make([]client.CDR, 0, len(found.CDRs))
-	for i := range found.CDRs {
-		items = append(items, s.cdrWithProfit(&found.CDRs[i], serials))
-	}
-	out := listed(ctx, items, sequenceKey(found.Next), index)
+	out := listed(ctx, s.showCDRs(nil, found.CDRs), sequenceKey(found.Next), index)
 	gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
 	out.Body.Partial = found.Partial || len(gaps) > 0
 	return out, nil
@@ -124,6 +133,16 @@ func (s *server) numbered(ctx context.Context, number uint64) (r calls.CDR, seri
 		return r, serials, problem.NotFound("CDR %d", number).WithHint("tandem cdr search")
 	}
 	return r, serials, nil
+}
+
+// showCDRs converts CDRs for the API and appends them to items.
+func (s *server) showCDRs(items []client.CDR, rows []calls.CDR) []client.CDR {
+	var serials core.Serials
+	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
+	for i := range rows {
+		items = append(items, s.cdrWithProfit(&rows[i], serials))
+	}
+	return items
 }
 
 // cdrWithProfit converts a CDR for the API and adds the profit, which needs the exchange rates in the state.

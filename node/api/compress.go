@@ -33,8 +33,8 @@ func compressResponses(next http.Handler, tickets string) http.Handler {
 	})
 }
 
-// compressor is a ResponseWriter that compresses only successful JSON responses. It decides by the response headers, so
-// files and event streams pass through unchanged.
+// compressor is a ResponseWriter that compresses only successful JSON responses and frames. It decides by the response
+// headers, so files and event streams pass through unchanged.
 type compressor struct {
 	http.ResponseWriter
 	pool *sync.Pool
@@ -42,7 +42,8 @@ type compressor struct {
 }
 
 func (c *compressor) WriteHeader(status int) {
-	if h := c.Header(); status == http.StatusOK && h.Get("Content-Type") == "application/json" && h.Get("Content-Encoding") == "" {
+	h := c.Header()
+	if kind := h.Get("Content-Type"); status == http.StatusOK && (kind == "application/json" || kind == client.FramesType) && h.Get("Content-Encoding") == "" {
 		h.Set("Content-Encoding", "gzip")
 		h.Del("Content-Length")
 		c.gzip = c.pool.Get().(*gzip.Writer)
@@ -56,6 +57,16 @@ func (c *compressor) Write(p []byte) (int, error) {
 		return c.gzip.Write(p)
 	}
 	return c.ResponseWriter.Write(p)
+}
+
+// FlushError sends the buffered data, for [http.ResponseController].
+func (c *compressor) FlushError() error {
+	if c.gzip != nil {
+		if err := c.gzip.Flush(); err != nil {
+			return err
+		}
+	}
+	return http.NewResponseController(c.ResponseWriter).Flush()
 }
 
 // Unwrap returns the underlying writer for [http.ResponseController].

@@ -93,7 +93,7 @@ const stoppedTalk = time.Minute
 func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
 	byAccount := map[string][]fraud.PastCall{}
 	var err error
-	run.Records, run.Since, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
+	run.Records, run.Since, run.Partial, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
 		for _, account := range st.Calls.Watches(rule, r) {
 			call := fraud.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: st.Calls.Exposure(r)}
 			if r.StoppedAsFraud() {
@@ -107,26 +107,25 @@ func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *c
 }
 
 // eachOfLastDay calls visit for the CDRs of the last 24 hours, newest first, until it reaches the limit for a dry run
-// (maxDryRun). It returns the number of CDRs visited and the end time of the oldest one.
-func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, _ error) {
-	q := cdr.Query{Limit: cdr.MaxLimit}
+// (maxDryRun). It returns the number of CDRs visited, the start of their period, and whether CDRs are missing or lost.
+func (s *server) eachOfLastDay(ctx context.Context, visit func(*fsm.State, *calls.CDR)) (records int, since client.Time, partial bool, _ error) {
+	q := cdr.Query{Progress: cdr.Progress(ctx)}
 	s.cfg.State.View(func(st *fsm.State) { q.From = s.logTime(st).Add(-24 * time.Hour) })
-	for records < maxDryRun {
-		page, err := s.cfg.CDRs.Search(ctx, q)
-		if err != nil {
-			return 0, since, err
-		}
+	since = view.Time(q.From)
+	err := s.cfg.CDRs.ScanBatches(ctx, q, func(batch []calls.CDR) error {
 		s.cfg.State.View(func(st *fsm.State) {
-			for i := range page.CDRs {
-				since = view.Time(page.CDRs[i].Ended)
-				visit(st, &page.CDRs[i])
+			for i := range batch {
+				visit(st, &batch[i])
 			}
 		})
-		records += len(page.CDRs)
-		q.Before = page.Next
-		if page.Next == 0 {
-			return records, view.Time(q.From), nil
+		if records += len(batch); records < maxDryRun {
+			return nil
 		}
+		since = view.Time(batch[len(batch)-1].Ended)
+		return cdr.ErrStop
+	})
+	if cdr.Incomplete(err) {
+		return records, since, true, nil
 	}
-	return records, since, nil
+	return records, since, false, err
 }

@@ -83,7 +83,7 @@ func TestHiddenNumbersInAllOperations(t *testing.T) {
 			masked[op.OperationID] = masked[op.OperationID] || strings.Contains(body, "861380xxxxxxx")
 		}
 	}
-	for id := range strings.FieldsSeq(`search-cdrs follow-cdrs get-cdr list-calls search-calls get-call trace-call list-blocks
+	for id := range strings.FieldsSeq(`search-cdrs export-cdrs follow-cdrs get-cdr list-calls search-calls get-call trace-call list-blocks
 		list-changes list-alarms get-account account-ledger list-payments get-report export-report`) {
 		if !masked[id] {
 			t.Errorf("%s shows no masked number", id)

@@ -13,6 +13,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
+	"tandem/node/data/cdr"
 )
 
 // fail writes an error response from a handler that is not a huma operation.
@@ -76,6 +77,11 @@ func (s *server) unavailable(err error) *problem.Error {
 	switch {
 	case errors.Is(err, wire.ErrTooLong):
 		return problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
+	case errors.Is(err, cdr.ErrMissing):
+		return problem.New(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s does not have all CDRs yet", s.cfg.Node).
+			WithHint("wait until this node has fetched the missing CDRs, or use another node (--addr)")
+	case errors.Is(err, context.Canceled):
+		p = problem.New(http.StatusServiceUnavailable, client.CodeTimeout, "the request was cancelled").WithHint("try again in a moment")
 	case errors.Is(err, cluster.ErrBusy):
 		p = problem.New(http.StatusServiceUnavailable, client.CodeBusy, "the cluster is overloaded (nothing was changed)").
 			WithHint("try again in a moment")

@@ -16,16 +16,22 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
+	"tandem/node/api/internal/intake"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/progress"
 	"tandem/node/api/internal/sheet"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/cdr"
 	"tandem/node/office/deck"
 	"tandem/node/office/reconcile"
 )
 
-const maxBill = 256 << 20
+const (
+	maxBill     = 16 << 30  // bytes, or about 200 million calls
+	maxReported = 1_000_000 // differences in the report for the carrier, which is built in memory
+)
 
 func (s *server) addReconciliations(api huma.API) {
 	op := openapi.Operation(api, http.MethodPost, "/accounts/{id}/reconciliations", "reconcile-calls",
@@ -53,48 +59,55 @@ func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[cli
 	if err != nil {
 		return nil, err
 	}
-	file, err := uploaded(ctx, maxBill)
-	if err != nil {
-		return nil, err
+	c := reconcile.New(s.cfg.DataDir, rules)
+	defer c.Close()
+	out := client.Reconciliation{Currency: vendor.Currency, Differences: []client.CallDifference{}}
+	if out.Reading, err = s.readBill(ctx, c, layout); err == nil {
+		err = s.compareBill(ctx, c, in, &out)
 	}
-	bill, err := reconcile.ReadBill(file, layout)
-	if err != nil {
-		return nil, sheet.Unreadable(err, "describe the file's format: its columns (by title or number), sheet, separator, decimal separator and date order")
-	}
-	rules.From, rules.To = cmp.Or(rules.From, bill.First), cmp.Or(rules.To, bill.Last+time.Second.Milliseconds())
-	if rules.From <= 0 || rules.To <= rules.From {
-		return nil, problem.BadField("query.from", in.From, "the period cannot be read from the file: set from and to")
-	}
-	report, err := s.compareBill(ctx, in.ID, bill, rules)
-	if err != nil {
-		return nil, err
-	}
-	out := reconcileSummary(bill, report, rules, vendor.Currency)
-	if in.Report != "" {
-		out.Report, _, err = sheet.Write(in.Report, report.Rows)
+	switch _, explained := errors.AsType[*problem.Error](err); {
+	case errors.Is(err, reconcile.ErrNoRoom):
+		return nil, problem.New(http.StatusInsufficientStorage, client.CodeTooLarge, "%v", err).
+			WithHint("split the carrier's file into one file per day, and reconcile each file separately")
+	case err != nil && !explained:
+		return nil, s.unavailable(err)
 	}
 	return &object[client.Reconciliation]{Index: index, Body: out}, err
 }
 
-// compareBill compares a carrier's CDRs with ours. It fails if this node's copy of our CDRs is incomplete.
-func (s *server) compareBill(ctx context.Context, vendor string, bill *reconcile.Bill, rules reconcile.Rules) (*reconcile.Report, error) {
-	var counts fsm.Counts
+// readBill receives the carrier's file and adds its calls to c.
+func (s *server) readBill(ctx context.Context, c *reconcile.Comparison, layout deck.CallOptions) (reading client.DeckReading, _ error) {
+	file, err := reconcile.NewScratch(s.cfg.DataDir)
+	if err != nil {
+		return reading, err
+	}
+	defer file.Close()
+	if err := intake.Copy(file, requesterFrom(ctx).request, maxBill); err != nil {
+		return reading, err
+	}
+	progress.Begin(ctx)
+	if reading, err = c.ReadTheirs(ctx, file.From(0), layout); err != nil {
+		err = sheet.Unreadable(err, "describe the file's format: its columns (by title or number), sheet, separator, decimal separator and date order")
+	}
+	return reading, err
+}
+
+// compareBill compares a carrier's CDRs with ours. It fails if this node has yet to fetch CDRs of the period.
+func (s *server) compareBill(ctx context.Context, c *reconcile.Comparison, in *reconcileCalls, out *client.Reconciliation) error {
+	if c.From <= 0 || c.To <= c.From {
+		return problem.BadField("query.from", in.From, "the period cannot be read from the file: set from and to")
+	}
+	out.From, out.To = view.Time(core.Time(c.From*1000)), view.Time(core.Time(c.To*1000))
 	var serials core.Serials
-	s.cfg.State.View(func(st *fsm.State) { counts, serials = st.Counts(), st.Serials() })
-	if err := s.cfg.CDRs.SyncAll(ctx); err != nil {
-		return nil, s.unavailable(err)
+	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
+	err := c.ReadOurs(ctx, s.cfg.CDRs, serials, in.ID)
+	if out.Partial = errors.Is(err, cdr.ErrLost); err != nil && !out.Partial {
+		return err
 	}
-	if gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers); len(gaps) > 0 {
-		return nil, problem.New(http.StatusMisdirectedRequest, client.CodeElsewhere, "%s does not have all CDRs yet", s.cfg.Node).WithHint("wait until this node has fetched the missing CDRs, or use another node (--addr)")
+	if out.Sums, err = c.Compare(ctx); err != nil {
+		return err
 	}
-	ours, err := reconcile.Ours(ctx, s.cfg.CDRs, serials, vendor, rules)
-	switch {
-	case errors.Is(err, reconcile.ErrTooMany):
-		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("split the carrier's file into one file per day, and reconcile each file separately")
-	case err != nil:
-		return nil, s.unavailable(err)
-	}
-	return reconcile.Compare(ctx, ours, &bill.Calls, rules)
+	return listDifferences(ctx, c, in.Report, out)
 }
 
 const (
@@ -148,17 +161,27 @@ func parseMillis(text string, zone *time.Location) (int64, error) {
 	return 0, problem.ErrLocalTime
 }
 
-// reconcileSummary returns the totals of a CDR comparison. It also lists the first few differences of each kind.
-func reconcileSummary(bill *reconcile.Bill, report *reconcile.Report, rules reconcile.Rules, currency string) client.Reconciliation {
-	out := client.Reconciliation{
-		Currency: currency, From: view.Time(core.Time(rules.From * 1000)), To: view.Time(core.Time(rules.To * 1000)),
-		Reading: bill.Reading, Sums: report.Sums(), Differences: []client.CallDifference{},
-	}
+// listDifferences adds the first few differences of each kind to out, and the report if a format is given.
+func listDifferences(ctx context.Context, c *reconcile.Comparison, format string, out *client.Reconciliation) (err error) {
 	shown := map[string]int{}
-	for d := range report.Differences {
+	show := func(d client.CallDifference) bool {
 		if shown[d.Finding]++; shown[d.Finding] <= shownDifferences {
 			out.Differences = append(out.Differences, d)
 		}
+		return true
 	}
-	return out
+	if format == "" {
+		return c.Differences(ctx, show)
+	}
+	if n := out.Sums[len(out.Sums)-1].Calls - out.Sums[reconcile.Matched].Calls; n > maxReported {
+		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%d calls differ, but a report can list only %d", n, maxReported).
+			WithHint("check the time zone and the tech prefix, or split the carrier's file")
+	}
+	var unread error
+	out.Report, _, err = sheet.Write(format, func(yield func([]any) bool) {
+		if yield(reconcile.Titles()) {
+			unread = c.Differences(ctx, func(d client.CallDifference) bool { return show(d) && yield(reconcile.Row(d)) })
+		}
+	})
+	return cmp.Or(unread, err)
 }

@@ -17,6 +17,7 @@ import (
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/progress"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -128,6 +129,7 @@ func (x reports) make(ctx context.Context, in *Reporting, use func(*client.Repor
 	if err != nil {
 		return err
 	}
+	progress.Begin(ctx)
 	select {
 	case queue <- struct{}{}:
 		defer func() { <-queue }()

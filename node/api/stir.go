@@ -9,7 +9,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/fsm/core"
 	"tandem/fsm/stir"
 	"tandem/node/api/internal/callsearch"
 	"tandem/node/api/internal/openapi"
@@ -17,6 +16,7 @@ import (
 	"tandem/node/call/passport"
 	"tandem/node/call/shaken"
 	"tandem/node/client"
+	"tandem/node/data/cdr"
 	"tandem/node/host/vault"
 )
 
@@ -47,25 +47,9 @@ func (s *server) traceback(ctx context.Context, in *traceBack) (*page[client.CDR
 	if err := in.Validate(); err != nil {
 		return nil, err
 	}
-	var index uint64
-	var counts fsm.Counts
-	var serials core.Serials
 	var longest time.Duration
-	s.cfg.State.View(func(st *fsm.State) {
-		index, counts, serials, longest = st.Index(), st.Counts(), st.Serials(), st.Params().MaxCallTime
-	})
-	found, err := in.Find(ctx, s.cfg.CDRs.Search, longest)
-	if err != nil {
-		return nil, s.unavailable(err)
-	}
-	items := make([]client.CDR, 0, len(found.CDRs))
-	for i := range found.CDRs {
-		items = append(items, s.cdrWithProfit(&found.CDRs[i], serials))
-	}
-	out := listed(ctx, items, "", index)
-	gaps, _ := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
-	out.Body.Partial = found.Partial || len(gaps) > 0
-	return out, nil
+	s.cfg.State.View(func(st *fsm.State) { longest = st.Params().MaxCallTime })
+	return s.pageOfCDRs(ctx, func() (cdr.Page, error) { return in.Find(ctx, s.cfg.CDRs, longest) })
 }
 
 // prepareSigningKey encrypts the private key that a request gives, and checks that the key belongs to the certificate.

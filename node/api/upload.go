@@ -72,11 +72,12 @@ func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
 	budget.From(ctx.Context()).Waited(arrived)
 	release := sync.OnceFunc(func() { <-turn })
 	defer release()
-	_ = control.SetWriteDeadline(time.Now().Add(longestTurn))
+	extra := time.Duration(min(r.ContentLength, maxBill)>>20) * time.Second // a large file may arrive at 1 MB/s
+	_ = control.SetWriteDeadline(time.Now().Add(longestTurn + extra))
 	if isTenant {
 		ctx = intake.BeforeAnswer(ctx, release)
 	} else if r.ContentLength != 0 {
-		_ = control.SetReadDeadline(time.Now().Add(uploadTime))
+		_ = control.SetReadDeadline(time.Now().Add(max(uploadTime, extra)))
 	}
 	next(ctx)
 }

@@ -45,7 +45,7 @@ var epoch = core.Time(time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC).UnixMicro()
 // world is the API over a real state machine, behind a cluster of one node that
 // applies commands directly.
 type world struct {
-	t           *testing.T
+	t           testing.TB
 	url         string
 	handler     http.Handler
 	dataDir     string
@@ -72,7 +72,7 @@ type world struct {
 	tokens map[string]client.Credential
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t testing.TB) *world {
 	t.Helper()
 	w := &world{
 		t: t, state: fsm.New(fsm.Config{}), at: epoch, logs: &bytes.Buffer{}, tokens: map[string]client.Credential{},

@@ -19,9 +19,17 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 
 // download fetches a resource of any size and writes it to w. It uses the first node that responds.
 func (c *Client) download(ctx context.Context, path, accept string, w io.Writer) error {
+	return c.receive(ctx, request{method: http.MethodGet, path: path, accept: accept}, func(res *http.Response) error {
+		_, err := io.Copy(w, res.Body)
+		return err
+	})
+}
+
+// receive passes the response of the first node that responds to read. It does not retry after that.
+func (c *conn) receive(ctx context.Context, r request, read func(*http.Response) error) error {
 	var last error
 	for _, base := range c.bases {
-		res, err := c.do(ctx, base, request{method: http.MethodGet, path: path, accept: accept})
+		res, err := c.do(ctx, base, r)
 		if err != nil {
 			last = err
 			continue
@@ -30,7 +38,7 @@ func (c *Client) download(ctx context.Context, path, accept string, w io.Writer)
 			body, err := io.ReadAll(res.Body)
 			return errors.Join(problemOf(res, body, 0), err, res.Body.Close())
 		}
-		if _, err = io.Copy(w, res.Body); errors.Is(err, io.ErrUnexpectedEOF) {
+		if err = read(res); errors.Is(err, io.ErrUnexpectedEOF) {
 			err = fmt.Errorf("the node aborted the download; see its alarms or its log: %w", err)
 		}
 		return errors.Join(err, res.Body.Close())

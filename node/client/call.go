@@ -1,7 +1,10 @@
 package client
 
 import (
+	"bufio"
+	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"net/url"
 
@@ -314,6 +317,32 @@ func (c *Client) EndCall(ctx context.Context, id string) (e Ended, err error) {
 // CDRs returns a page of CDRs, newest first.
 func (c *Client) CDRs(ctx context.Context, q CDRQuery) (List[CDR], error) {
 	return fetch[CDR](ctx, c, "/cdrs", q.values())
+}
+
+// ExportCDRs writes the CDRs that match q to w, newest first, with whole lines in each write. The format is "csv" or
+// "ndjson", and a q.Limit of 0 means all CDRs. It reports whether CDRs of the period are lost. After an error, the
+// output is incomplete.
+func (c *Client) ExportCDRs(ctx context.Context, q CDRQuery, format string, w io.Writer) (lost bool, err error) {
+	v := q.values()
+	v.set("format", format)
+	err = c.receive(ctx, request{method: http.MethodGet, path: "/cdrs/export", query: v.Values}, func(res *http.Response) error {
+		lost = res.Header.Get(HeaderPartial) == "true"
+		lines := bufio.NewScanner(res.Body)
+		lines.Buffer(make([]byte, 1<<20), 0)
+		lines.Split(func(data []byte, _ bool) (n int, whole []byte, _ error) {
+			if n = bytes.LastIndexByte(data, '\n') + 1; n > 0 {
+				whole = data[:n]
+			}
+			return n, whole, nil
+		})
+		for lines.Scan() {
+			if _, err := w.Write(lines.Bytes()); err != nil {
+				return err
+			}
+		}
+		return lines.Err()
+	})
+	return lost, err
 }
 
 // CDR returns the CDR with sequence number seq.

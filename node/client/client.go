@@ -38,6 +38,8 @@ const (
 	HeaderIndex = "X-Tandem-Index"  // log index that the response reflects
 	HeaderNode  = "X-Tandem-Node"   // name of the node that responded
 	HeaderKey   = "Idempotency-Key" // makes it safe to repeat a change
+	// HeaderPartial is "true" if a file lacks data that is lost.
+	HeaderPartial = "X-Tandem-Partial"
 	// HeaderReason gives the reason for a change, which is stored in the audit trail.
 	HeaderReason = "X-Tandem-Reason"
 	// HeaderBatch is the HTTP header that marks a request as part of a batch of changes. The API then waits for all
@@ -74,9 +76,10 @@ type Client struct{ conn }
 
 // conn sends HTTP requests to the first node that answers. The methods of Client build the requests.
 type conn struct {
-	bases []string
-	cfg   Config
-	batch string // value of [HeaderBatch]; empty outside a batch
+	bases   []string
+	cfg     Config
+	batch   string   // value of [HeaderBatch]; empty outside a batch
+	watcher *Watcher // may be nil
 }
 
 // New returns a client for cfg. It returns an error if cfg has no address or an invalid address.
@@ -275,6 +278,9 @@ func (c *conn) do(ctx context.Context, base string, r request) (*http.Response, 
 	}
 	if r.accept != "" {
 		req.Header.Set("Accept", r.accept+", application/problem+json")
+	}
+	if c.watcher != nil {
+		return c.watcher.do(c.cfg.HTTP, req)
 	}
 	return c.cfg.HTTP.Do(req)
 }

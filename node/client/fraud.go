@@ -38,6 +38,7 @@ type Incident struct {
 type DryRun struct {
 	Since    Time      `json:"since" doc:"Start of the simulated period: 24 hours ago, or later if there were too many CDRs"`
 	Records  int       `json:"records" doc:"Number of CDRs read"`
+	Partial  bool      `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, so that the figures may be too low"`
 	Watched  int       `json:"watched" doc:"Number of those calls that the rule applies to"`
 	Findings []Finding `json:"findings" nullable:"false"`
 }

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"tandem/billing"
 )
@@ -72,4 +74,13 @@ func (c *Client) BuyPackage(ctx context.Context, account string, b Buy, key stri
 // Purchases returns the packages that an account has bought, in the order in which its calls use them.
 func (c *Client) Purchases(ctx context.Context, account string) (List[Purchase], error) {
 	return fetch[Purchase](ctx, c, path("accounts", account, "packages"), query{})
+}
+
+// PackagesText describes the part of a call that packages paid for.
+func PackagesText(uses []PackageUse) string {
+	var texts []string
+	for _, u := range uses {
+		texts = append(texts, fmt.Sprintf("%v of %s (purchase %d)", u.Time.Duration(), u.Package, u.Purchase))
+	}
+	return strings.Join(texts, ", ")
 }

@@ -20,7 +20,7 @@ type List[T any] struct {
 	Items   []T     `json:"items" nullable:"false"`
 	Next    string  `json:"next,omitempty" doc:"Cursor of the next page; absent on the last page"`
 	Index   uint64  `json:"index" doc:"Log index at which the list was read"`
-	Partial bool    `json:"partial,omitempty" doc:"True if the node is still fetching data from other nodes, so that items may be missing"`
+	Partial bool    `json:"partial,omitempty" doc:"True if items may be missing, because the node is still fetching data or a part of the history is lost"`
 	Totals  *Totals `json:"totals,omitempty" doc:"Present if the request asks for totals"`
 }
 

@@ -32,6 +32,7 @@ type Reconciliation struct {
 	Reading     DeckReading      `json:"reading"`
 	Sums        []FindingSum     `json:"sums" nullable:"false" doc:"Totals for each kind of finding, followed by the grand total"`
 	Differences []CallDifference `json:"differences" nullable:"false" doc:"The first 100 calls of each kind of finding"`
+	Partial     bool             `json:"partial,omitempty" doc:"True if some of our CDRs of the period are lost. Their calls are listed as only theirs"`
 	Report      []byte           `json:"report,omitempty" doc:"All differences, as a file for the carrier"`
 }
 

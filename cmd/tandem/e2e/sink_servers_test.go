@@ -114,9 +114,13 @@ func (s *sinkServer) postgres() {
 
 func (s *sinkServer) clickHouse() {
 	s.kind, s.url, s.ready = "clickhouse", "http://"+sinkIP+":18123", "Ready for connections"
+	shard := func(database string) string { // the server treats a shard with its own database as remote
+		return "<shard><replica><host>$IP</host><port>19000</port><password>$PASSWORD</password><default_database>" + database + "</default_database></replica></shard>"
+	}
 	s.command = []string{"clickhouse-server", "--config-file", s.write("config.xml", `<yandex>
 		<logger><level>information</level><console>1</console></logger><listen_host>$IP</listen_host><http_port>18123</http_port>
 		<path>$DIR/</path><mark_cache_size>100000000</mark_cache_size><timezone>Asia/Tokyo</timezone>
+		<tcp_port>19000</tcp_port><remote_servers><two>`+shard("one")+shard("two")+`</two></remote_servers>
 		<profiles><default/></profiles><quotas><default/></quotas><users><default>
 		<password>$PASSWORD</password><networks><ip>::/0</ip></networks><profile>default</profile><quota>default</quota>
 		</default></users></yandex>`)}

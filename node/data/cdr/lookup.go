@@ -86,7 +86,7 @@ func (s *Store) Superseded(ctx context.Context, amendment *calls.CDR) (last call
 
 // Purgeable returns the number of CDRs that a purge would remove.
 func (s *Store) Purgeable(ctx context.Context, p *history.PurgeCDRs) (n uint64, err error) {
-	err = s.Scan(ctx, Query{From: p.From, To: p.To}, func(r *calls.CDR) error {
+	err = s.Scan(ctx, Query{From: p.From, To: p.To, Progress: Progress(ctx)}, func(r *calls.CDR) error {
 		if p.Selects(r) {
 			n++
 		}

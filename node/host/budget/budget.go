@@ -154,6 +154,16 @@ func (m *Meter) Charge(t ledger.Tenant, r Resource, n int64) {
 	}
 }
 
+func (m *Meter) untilHalfFree(t ledger.Tenant, r Resource) (wait time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	rate, burst := r.Limit()
+	for _, u := range m.of(t) {
+		wait = max(wait, time.Duration((u.used[r]/float64(u.factor)-burst/2)/rate*float64(time.Second)))
+	}
+	return wait
+}
+
 // Rejected returns the number of rejections since the start, by the name of the resource.
 func (m *Meter) Rejected() map[string]uint64 {
 	m.mu.Lock()

@@ -95,13 +95,35 @@ func (r *Request) Take(resource Resource, n int) error {
 // count as work.
 func (r *Request) Waited(since time.Time) { r.waited.Add(int64(time.Since(since))) }
 
+// Pace charges the working time of a long request so far. It then waits until half of the tenant's working time is
+// unused, so that the tenant's other requests are not rejected. It returns the error of ctx.
+func (r *Request) Pace(ctx context.Context) error {
+	if r.began.IsZero() {
+		return ctx.Err()
+	}
+	r.chargeWork()
+	if wait := r.meter.untilHalfFree(r.tenant, Work); wait > 0 {
+		defer r.Waited(time.Now())
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *Request) chargeWork() {
+	r.meter.Charge(r.tenant, Work, max(int64(time.Since(r.began))-r.waited.Swap(0), 0))
+	r.began = time.Now()
+}
+
 // End charges the working time of the request, and lets the tenant's next request run.
 func (r *Request) End() {
 	if len(r.joined) == 0 {
 		return
 	}
 	if !r.began.IsZero() {
-		r.meter.Charge(r.tenant, Work, max(int64(time.Since(r.began))-r.waited.Load(), 0))
+		r.chargeWork()
 	}
 	for _, u := range r.slots {
 		<-u.running

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"strconv"
 	"strings"
@@ -12,9 +13,6 @@ import (
 	"tandem/billing"
 	"tandem/node/client"
 )
-
-// MaxCalls is the maximum number of rows in a carrier's CDR file.
-const MaxCalls = 3_000_000
 
 // Call is one row of a carrier's CDR file.
 type Call struct {
@@ -51,9 +49,9 @@ var callTerms = []term{
 
 // ReadCalls reads a carrier's CDR file in any format that [Read] accepts and passes every call to the given callback.
 // It returns a description of how it interpreted the file. It stops with an error at the first row that cannot be
-// parsed, because the totals would be wrong without that row.
-func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading, error) {
-	source, head, err := open(file, &finder{answers: o.Layout, terms: callTerms, complete: (*heading).hasCalls, bestMatch: true})
+// parsed, because the totals would be wrong without that row, and at the first error of the callback.
+func ReadCalls(file *io.SectionReader, o CallOptions, each func(Call) error) (client.DeckReading, error) {
+	source, head, err := openLarge(file, &finder{answers: o.Layout, terms: callTerms, complete: (*heading).hasCalls, bestMatch: true})
 	if err != nil {
 		return client.DeckReading{}, err
 	}
@@ -76,8 +74,6 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 	var wrong error
 	err = source(func(line int, cells []string) bool {
 		switch {
-		case line-head.line > MaxCalls:
-			wrong = tooMany(MaxCalls, "calls")
 		case line <= head.line || blank(cells):
 		case !strings.ContainsAny(head.at(cells, callee)+head.at(cells, from), "0123456789") && head.at(cells, callID) == "":
 			if len(head.reading.Notes) < maxNotes { // the row holds a total or a remark, not a call
@@ -90,7 +86,7 @@ func ReadCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading,
 			case wrong != nil:
 			case c.At.IsZero() && head.has(from): // the call was not answered
 			default:
-				each(c)
+				wrong = each(c)
 			}
 		}
 		return wrong == nil

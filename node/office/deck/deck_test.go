@@ -153,7 +153,7 @@ func TestLongTitlesAreNotRepeated(t *testing.T) {
 	if d, err := Read(file, o); err != nil || len(d.Problems) != 1 || d.Problems[0].Column != "column 2" {
 		t.Errorf("rates: %+v, %v", d, err)
 	}
-	if _, err := ReadCalls(file, CallOptions{}, func(Call) {}); err == nil || len(err.Error()) > maxTitleBytes {
+	if _, err := readCalls(file, CallOptions{}, func(Call) {}); err == nil || len(err.Error()) > maxTitleBytes {
 		t.Errorf("calls: %v", err)
 	}
 }

@@ -172,7 +172,7 @@ func TestTimesOfCalls(t *testing.T) {
 		"Date,Time (GMT+8),dst,billsec,cost\n2027-01-15,08:00:00,4930,60,0.01\n",
 	} {
 		var got []string
-		_, err := ReadCalls([]byte(file), CallOptions{}, func(c Call) { got = append(got, c.At.UTC().Format(time.DateTime)) })
+		_, err := readCalls([]byte(file), CallOptions{}, func(c Call) { got = append(got, c.At.UTC().Format(time.DateTime)) })
 		if err != nil || len(got) != 1 || got[0] != "2027-01-15 00:00:00" {
 			t.Errorf("%q: %v, %v", file, got, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/node/client"
 	"tandem/node/office/tabular"
 )
 
@@ -62,7 +63,7 @@ func TestReadCalls(t *testing.T) {
 		"callee,duration,cost\n4420,90,0.015\n":                                                                                    false,
 	} {
 		var calls []Call
-		_, err := ReadCalls([]byte(file), CallOptions{Zone: zone, Currency: "EUR"}, func(c Call) { calls = append(calls, c) })
+		_, err := readCalls([]byte(file), CallOptions{Zone: zone, Currency: "EUR"}, func(c Call) { calls = append(calls, c) })
 		if (err == nil) != readable {
 			t.Errorf("%q: %v", file, err)
 		} else if readable && (!calls[0].At.Equal(want) || calls[0].Callee != "4420" || calls[0].Duration != 90*time.Second || calls[0].Cost != 15_000) {
@@ -84,4 +85,11 @@ func TestBombs(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func readCalls(file []byte, o CallOptions, each func(Call)) (client.DeckReading, error) {
+	return ReadCalls(io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), o, func(c Call) error {
+		each(c)
+		return nil
+	})
 }

@@ -140,7 +140,7 @@ func TestNothingIsDropped(t *testing.T) {
 func TestCallsWithoutHeader(t *testing.T) {
 	o := CallOptions{Layout: layout(t, `"columns":{"start":"1","callee":"3","duration":"4","cost":"5"}`)}
 	var got []string
-	_, err := ReadCalls([]byte("2027-01-15 08:00:00,x,4930,4,0.5\n2027-01-15 09:00:00,y,4940,60,1\n"), o, func(c Call) {
+	_, err := readCalls([]byte("2027-01-15 08:00:00,x,4930,4,0.5\n2027-01-15 09:00:00,y,4940,60,1\n"), o, func(c Call) {
 		got = append(got, fmt.Sprint(c.Row, " ", c.Callee, " ", c.Duration, " ", c.Cost))
 	})
 	if want := []string{"1 4930 4s 0.50", "2 4940 1m0s 1.00"}; err != nil || !slices.Equal(got, want) {

@@ -85,8 +85,13 @@ func plainFormulas(text []byte) []byte {
 
 // lines returns a table that reads text as CSV with the given separator.
 func lines(text []byte, separator rune) table {
+	return linesOf(func() io.Reader { return bytes.NewReader(text) }, separator)
+}
+
+// linesOf is like [lines]. It calls text each time that the table is read.
+func linesOf(text func() io.Reader, separator rune) table {
 	return func(yield func(int, []string) bool) error {
-		row := &io.LimitedReader{R: bytes.NewReader(text)} // limit the row length: the CSV reader allocates 40 bytes per separator
+		row := &io.LimitedReader{R: text()} // limit the row length: the CSV reader allocates 40 bytes per separator
 		r := csv.NewReader(row)
 		r.Comma, r.FieldsPerRecord, r.ReuseRecord = separator, -1, true
 		for {

@@ -1,20 +1,24 @@
 // Package reconcile compares the calls that a carrier bills with our own CDRs. It owns the pairing of calls and the
 // report for the carrier. It never changes a CDR or a balance: people decide what to do about a difference.
+// It sorts the calls in temporary files, so its memory use hardly depends on their number.
 //
-//	bill, err := reconcile.ReadBill(file, options)
-//	ours, err := reconcile.Ours(ctx, store, serials, "telco", rules)
-//	report, err := reconcile.Compare(ctx, ours, &bill.Calls, rules)
+//	c := reconcile.New(dir, rules)
+//	defer c.Close()
+//	reading, err := c.ReadTheirs(ctx, file, options)
+//	err = c.ReadOurs(ctx, store, serials, "telco")
+//	sums, err := c.Compare(ctx)
 package reconcile
 
 import (
 	"cmp"
 	"context"
-	"hash/maphash"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
 	"tandem/billing"
+	"tandem/node/client"
 )
 
 // Rules sets how much our record of a call may differ from the carrier's record. It also selects which of our calls are
@@ -29,96 +33,136 @@ type Rules struct {
 	From, To int64
 }
 
-// Report is the outcome of a comparison.
-type Report struct {
-	ours, theirs *List
-	rules        Rules
-	seed         maphash.Seed
+// Comparison compares one file of a carrier with our CDRs.
+type Comparison struct {
+	Rules
+	// A call passes through these sorters until it is paired.
+	byCallID, exact, inexact sorter
+	differences              sorter
+	hasCallIDs               bool // the carrier's file lists Call-IDs
+	sums                     [total + 1]client.FindingSum
+}
+
+// New returns an empty comparison that keeps its temporary files on the disk of dir.
+func New(dir string, rules Rules) *Comparison {
+	c := &Comparison{Rules: rules}
+	c.byCallID, c.differences = sorter{dir: dir, order: callIDOrder}, sorter{dir: dir, order: reportOrder}
+	c.exact, c.inexact = sorter{dir: dir, order: c.timeOrder}, sorter{dir: dir, order: c.timeOrder}
+	for f := range total + 1 {
+		c.sums[f].Finding = f.String()
+	}
+	return c
+}
+
+// Close frees the temporary files.
+func (c *Comparison) Close() {
+	for _, s := range []*sorter{&c.byCallID, &c.exact, &c.inexact, &c.differences} {
+		s.file.Close()
+	}
+}
+
+// add adds a call of one side. The carrier's calls must be added first.
+func (c *Comparison) add(p pair) error {
+	*p.call() = p.call().normalised()
+	first := &c.exact
+	if c.hasCallIDs = c.hasCallIDs || p.theirs.CallID != ""; c.hasCallIDs && p.call().CallID != "" {
+		first = &c.byCallID
+	}
+	first.add(p)
+	return first.err
 }
 
 // Compare pairs each call with at most one call of the other side, by Call-ID or else by numbers and time. Calls that
-// agree in every respect are paired first, so that a redial is not mistaken for the call before or after it. The report
-// takes ownership of both lists.
-func Compare(ctx context.Context, ours, theirs *List, rules Rules) (*Report, error) {
-	r := &Report{ours, theirs, rules, maphash.MakeSeed()}
-	r.pairByCallID()
-	r.pairByTime(ctx, true)
-	r.pairByTime(ctx, false)
-	return r, ctx.Err()
-}
-
-// key orders calls by the hash of a text field, such as the Call-ID or the callee, and then by answer time.
-type key struct {
-	hash     uint64
-	answered int64
-	place    int32
-}
-
-func (k key) compare(o key) int {
-	if k.hash != o.hash {
-		return cmp.Compare(k.hash, o.hash)
+// agree in every respect are paired first, so that a redial is not mistaken for the call before or after it. It returns
+// the totals for each Finding, in the order of the constants, followed by the grand total.
+func (c *Comparison) Compare(ctx context.Context) ([]client.FindingSum, error) {
+	agree := func(p *pair) bool { return c.classify(p) == Matched }
+	err := c.pairByCallID(ctx)
+	if err == nil {
+		err = c.pairByTime(ctx, &c.exact, agree, c.inexact.add)
 	}
-	return cmp.Or(cmp.Compare(k.answered, o.answered), cmp.Compare(k.place, o.place))
+	if err == nil {
+		err = c.pairByTime(ctx, &c.inexact, func(p *pair) bool { return p.theirs.Duration > 0 || agree(p) }, c.count)
+	}
+	return c.sums[:], err
 }
 
-// unpairedBy returns sorted lookup keys for the calls in l that reconciliation has not matched yet. The callback
-// returns the field of a call from which the key is built. Calls in which that field is empty are omitted.
-func (r *Report) unpairedBy(l *List, text func(Call) string) []key {
-	keys := make([]key, 0, l.count)
-	for i := range l.count {
-		if c := l.at(i); !l.paired(i) && text(c) != "" {
-			keys = append(keys, key{maphash.String(r.seed, text(c)), c.Answered, i})
+// callIDOrder puts our calls before the carrier's calls with the same Call-ID.
+func callIDOrder(a, b *pair) int {
+	if n := strings.Compare(a.call().CallID, b.call().CallID); n != 0 {
+		return n
+	}
+	return cmp.Or(cmp.Compare(a.theirs.Number, b.theirs.Number), cmp.Compare(a.ours.Answered, b.ours.Answered))
+}
+
+func (c *Comparison) pairByCallID(ctx context.Context) error {
+	var waiting Call // our first call with the current Call-ID
+	giveUp := func() {
+		if waiting.Number != 0 {
+			c.exact.add(pair{ours: waiting})
 		}
 	}
-	slices.SortFunc(keys, key.compare)
-	return keys
-}
-
-func (r *Report) pair(our, their int32) {
-	r.ours.record(our).other, r.theirs.record(their).other = their, our
-}
-
-func (r *Report) pairByCallID() {
-	ours := r.unpairedBy(r.ours, func(c Call) string { return c.CallID })
-	for their := range r.theirs.count {
-		c := r.theirs.at(their)
-		i, _ := slices.BinarySearchFunc(ours, key{hash: maphash.String(r.seed, c.CallID)}, key.compare)
-		if i == len(ours) || r.ours.paired(ours[i].place) {
-			continue
-		}
+	defer giveUp()
+	return c.byCallID.drain(ctx, func(p *pair) bool {
+		switch {
+		case p.ours.Number != 0 && p.ours.CallID != waiting.CallID:
+			giveUp()
+			waiting = p.ours
 		// A rejected INVITE and its retry with credentials have the same Call-ID, so the Call-ID alone is not enough.
-		if o := r.ours.at(ours[i].place); o.CallID == c.CallID && (c.Duration > 0 || o.Duration < time.Second) {
-			r.pair(ours[i].place, their)
+		case p.theirs.CallID == waiting.CallID && (p.theirs.Duration > 0 || waiting.Duration < time.Second):
+			c.count(pair{waiting, p.theirs})
+			waiting = Call{}
+		default:
+			c.exact.add(*p)
 		}
-	}
+		return true
+	})
 }
 
-func (r *Report) pairByTime(ctx context.Context, exact bool) {
-	callee := func(c Call) string { return c.Callee }
-	ours, slack, ringing := r.unpairedBy(r.ours, callee), r.rules.Time.Milliseconds(), int64(0)
-	for i := range r.ours.count {
-		ringing = max(ringing, int64(r.ours.record(i).ringing))
+// earliest returns the earliest time that the carrier's file may give for a call.
+func (r *Rules) earliest(p *pair) int64 {
+	if p.ours.Number != 0 {
+		return p.ours.Started - r.Time.Milliseconds()
 	}
-	for _, their := range r.unpairedBy(r.theirs, callee) {
-		if ctx.Err() != nil {
-			return
-		}
-		c, earliest := r.theirs.at(their.place), key{hash: their.hash, answered: their.answered - slack}
-		for len(ours) > 0 && (ours[0].compare(earliest) < 0 || r.ours.paired(ours[0].place)) {
-			ours = ours[1:]
-		}
-		for _, our := range ours {
-			if our.hash != their.hash || our.answered > c.Answered+ringing+slack {
-				break
-			}
-			o := r.ours.at(our.place)
-			fits := !r.ours.paired(our.place) && o.Callee == c.Callee && o.Started-slack <= c.Answered && sameCaller(o.Caller, c.Caller)
-			if fits && (r.rules.classify(&o, &c) == Matched || !exact && c.Duration > 0) {
-				r.pair(our.place, their.place)
-				break
-			}
-		}
+	return p.theirs.Answered
+}
+
+// timeOrder puts each of our calls before all calls of the carrier with which it can be paired.
+func (r *Rules) timeOrder(a, b *pair) int {
+	if n := strings.Compare(a.call().Callee, b.call().Callee); n != 0 {
+		return n
 	}
+	return cmp.Or(cmp.Compare(r.earliest(a), r.earliest(b)), cmp.Compare(a.theirs.Number, b.theirs.Number), cmp.Compare(a.ours.Number, b.ours.Number))
+}
+
+// pairByTime pairs calls with the same numbers and time if accept agrees, and passes the other calls to unpaired.
+func (c *Comparison) pairByTime(ctx context.Context, from *sorter, accept func(*pair) bool, unpaired func(pair)) error {
+	var open []Call // our calls that fit the current callee and time, by answer time
+	var candidate pair
+	err := from.drain(ctx, func(p *pair) bool {
+		for len(open) > 0 && (open[0].Callee != p.call().Callee || open[0].Answered+c.Time.Milliseconds() < c.earliest(p)) {
+			unpaired(pair{ours: open[0]})
+			open = open[1:]
+		}
+		if p.ours.Callee != "" {
+			open = slices.Insert(open, sort.Search(len(open), func(i int) bool { return open[i].Answered > p.ours.Answered }), p.ours)
+			return true
+		}
+		for i := range open {
+			if candidate = (pair{open[i], p.theirs}); sameCaller(open[i].Caller, p.theirs.Caller) && accept(&candidate) {
+				c.count(candidate)
+				copy(open[1:], open[:i])
+				open = open[1:]
+				return true
+			}
+		}
+		unpaired(*p)
+		return true
+	})
+	for _, ours := range open {
+		unpaired(pair{ours: ours})
+	}
+	return err
 }
 
 // sameCaller reports whether two caller numbers match. It allows for a carrier that lists no caller, or lists the
@@ -130,8 +174,10 @@ func sameCaller(ours, theirs string) bool {
 
 // classify compares our CDR of a call with the carrier's CDR, and returns the kind of difference, if any. Some carriers
 // list the talk time as the duration and others list the billed time, so both are accepted.
-func (r *Rules) classify(ours, theirs *Call) Finding {
-	switch {
+func (r *Rules) classify(p *pair) Finding {
+	switch ours, theirs := &p.ours, &p.theirs; {
+	case theirs.Number == 0:
+		return OnlyOurs
 	case ours.Number == 0:
 		return OnlyTheirs
 	case (theirs.Duration-ours.Duration).Abs() > r.Duration && theirs.Duration != ours.Billed:

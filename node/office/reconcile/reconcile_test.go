@@ -1,16 +1,21 @@
 package reconcile
 
 import (
-	"cmp"
+	"bufio"
+	"bytes"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"tandem/billing"
+	"tandem/node/client"
 	"tandem/node/office/deck"
 	"tandem/node/office/tabular"
 )
@@ -49,35 +54,73 @@ func findPlanted(t testing.TB, calls int) {
 			file = fmt.Appendf(file, "%s;+%s;00%s;%d;%s;%s\n", at.UTC().Format(time.DateTime), c.Caller, c.Callee, seconds, cost, id)
 		}
 	}
-	bill, err := ReadBill(file, deck.CallOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	report, got := compare(t, listOf(ours...), &bill.Calls, Rules{Time: 5 * time.Second, Duration: time.Second, Cost: 100}), map[int]string{}
-	for o := range report.outcomes {
-		if caller, _ := strconv.Atoi(cmp.Or(o.ours, o.theirs).Caller); o.finding != Matched {
-			got[caller-4420000000] = o.finding.String()
-		}
-	}
-	if sums := report.Sums(); !maps.Equal(got, want) || sums[total].Calls != calls || sums[total].Disputed != disputed {
+	c, got := withBill(t, file, Rules{Time: 5 * time.Second, Duration: time.Second, Cost: 100, From: 1, To: 19e11}), map[int]string{}
+	sums := compare(t, c, ours, nil)
+	check(t, c.differences.drain(t.Context(), func(p *pair) bool {
+		caller, _ := strconv.Atoi(p.call().Caller)
+		got[caller-4420000000] = c.classify(p).String()
+		return true
+	}))
+	if !maps.Equal(got, want) || sums[total].Calls != calls || sums[total].Disputed != disputed {
 		t.Errorf("%d differences, want %d; want %s disputed: %+v", len(got), len(want), disputed, sums)
 	}
 }
 
-func listOf(calls ...Call) *List {
-	l := new(List)
-	for _, c := range calls {
-		l.Add(c)
-	}
-	return l
-}
-
-func compare(t testing.TB, ours, theirs *List, rules Rules) *Report {
-	r, err := Compare(t.Context(), ours, theirs, rules)
+func check(t testing.TB, err error) {
 	if err != nil {
+		t.Helper()
 		t.Fatal(err)
 	}
-	return r
+}
+
+func listOf(calls ...Call) []Call { return calls }
+
+func withBill(t testing.TB, file []byte, rules Rules) *Comparison {
+	c := New(t.TempDir(), rules)
+	_, err := c.ReadTheirs(t.Context(), io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), deck.CallOptions{})
+	check(t, err)
+	return c
+}
+
+func compare(t testing.TB, c *Comparison, ours, theirs []Call) []client.FindingSum {
+	t.Cleanup(c.Close)
+	for _, call := range theirs {
+		check(t, c.add(pair{theirs: call}))
+	}
+	for _, call := range ours {
+		check(t, c.add(pair{ours: call}))
+	}
+	sums, err := c.Compare(t.Context())
+	check(t, err)
+	return sums
+}
+
+// BenchmarkMemory compares a file of four million calls, and reports the largest size of the heap.
+func BenchmarkMemory(b *testing.B) {
+	const calls = 4_000_000
+	for b.Loop() {
+		file, err := NewScratch(b.TempDir())
+		check(b, err)
+		out, c := bufio.NewWriter(file), New(b.TempDir(), Rules{})
+		fmt.Fprintln(out, "start,callee,duration,cost")
+		for i := range int64(calls) {
+			fmt.Fprintf(out, "%d,%d,60,0.01\n", 18e8+i, 4930e7+i*7919%calls)
+		}
+		check(b, out.Flush())
+		_, err = c.ReadTheirs(b.Context(), file.From(0), deck.CallOptions{})
+		check(b, err)
+		file.Close()
+		for i := range int64(calls) {
+			at := 18e11 + 1000*i
+			check(b, c.add(pair{ours: Call{Number: 1, Callee: fmt.Sprint(4930e7 + i*7919%calls), Started: at, Answered: at, Duration: time.Minute, Cost: 10_000}}))
+		}
+		if sums := compare(b, c, nil, nil); sums[Matched].Calls != calls {
+			b.Fatal(sums)
+		}
+	}
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	b.ReportMetric(float64(m.HeapSys)/1e6, "heap-MB")
 }
 
 func TestPlantedDifferences(t *testing.T) { findPlanted(t, 100_000) }
@@ -95,12 +138,8 @@ func TestBillsOfOtherMakes(t *testing.T) {
 		"timestamp,src,dst,billsec,price,total charge\n1800000000,442079460001,4930123456,60,0.5,0.01\n",
 		"Connect Time (GMT-5),CLI,Dialed Digits,Billed Duration,Cost\n1/15/2027 3:00:00 AM,,4930123456,1:00,0.01\n",
 	} {
-		bill, err := ReadBill([]byte(file), deck.CallOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
 		ours := listOf(Call{Number: 1, Caller: "442079460001", Callee: "4930123456", Started: at, Answered: at, Duration: time.Minute, Cost: 10_000})
-		if sums := compare(t, ours, &bill.Calls, Rules{}).Sums(); sums[Matched].Calls != 1 {
+		if sums := compare(t, withBill(t, []byte(file), Rules{}), ours, nil); sums[Matched].Calls != 1 {
 			t.Errorf("%s%+v", file, sums)
 		}
 	}
@@ -112,7 +151,7 @@ func TestRedialsAndDoubleBilling(t *testing.T) {
 	}
 	ours := listOf(call(1000, 2, 2), call(4000, 50, 50), call(20_000, 7, 60), call(99_000, 1, 1))
 	theirs := listOf(call(0, 0, 0), call(2000, 50, 50), call(2000, 50, 50), call(3000, 2, 2), call(20_000, 60, 60))
-	sums := compare(t, ours, theirs, Rules{Time: 5 * time.Second, To: 50_000}).Sums()
+	sums := compare(t, New(t.TempDir(), Rules{Time: 5 * time.Second, To: 50_000}), ours, theirs)
 	if sums[Matched].Calls != 3 || sums[total].Calls != 4 || sums[OnlyTheirs].Disputed != 50 {
 		t.Errorf("%+v", sums)
 	}
@@ -120,8 +159,13 @@ func TestRedialsAndDoubleBilling(t *testing.T) {
 
 func TestReportKeepsWithheldCallers(t *testing.T) {
 	var file strings.Builder
-	r := compare(t, listOf(Call{Number: 7, Caller: "4420", Callee: "86", Answered: 1000, Cost: 10_000}), listOf(), Rules{})
-	if err := tabular.WriteCSV(&file, r.Rows); err != nil || !strings.HasSuffix(file.String(), "\nonly ours,1970-01-01 00:00:01,,86,,0.00,,,,7,0.000,0.01\n") {
+	c, rows := New(t.TempDir(), Rules{}), [][]any{Titles()}
+	compare(t, c, listOf(Call{Number: 7, Caller: "4420", Callee: "86", Answered: 1000, Cost: 10_000}), nil)
+	check(t, c.Differences(t.Context(), func(d client.CallDifference) bool {
+		rows = append(rows, Row(d))
+		return true
+	}))
+	if err := tabular.WriteCSV(&file, slices.Values(rows)); err != nil || !strings.HasSuffix(file.String(), "\nonly ours,1970-01-01 00:00:01,,86,,0.00,,,,7,0.000,0.01\n") {
 		t.Errorf("%v\n%s", err, &file)
 	}
 }

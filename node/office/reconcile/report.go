@@ -2,6 +2,8 @@ package reconcile
 
 import (
 	"cmp"
+	"context"
+	"math"
 	"strconv"
 	"time"
 
@@ -27,97 +29,69 @@ func (f Finding) String() string {
 	return [...]string{"matched", "only ours", "only theirs", "other duration", "other price", "total"}[f]
 }
 
-// outcome holds both sides' records of one call and the finding. A side that lacks the call has the zero Call.
-type outcome struct {
-	finding      Finding
-	ours, theirs Call
-}
+func (p *pair) disputed() billing.Amount { return max(p.theirs.Cost-p.ours.Cost, 0) }
 
-func (o *outcome) disputed() billing.Amount {
-	if o.finding == Matched {
-		return 0
+// count adds the final result for a call to the totals and the differences.
+func (c *Comparison) count(p pair) {
+	finding, disputed := c.classify(&p), billing.Amount(0)
+	switch {
+	case finding == OnlyTheirs && p.theirs.Duration <= 0 && p.theirs.Cost <= 0,
+		finding == OnlyOurs && c.To != 0 && (p.ours.Answered < c.From || p.ours.Answered >= c.To):
+		return
+	case finding != Matched:
+		disputed = p.disputed()
+		c.differences.add(p)
 	}
-	return max(o.theirs.Cost-o.ours.Cost, 0)
-}
-
-// outcomes yields the calls in the order of the carrier's file, followed by the calls that only we have.
-func (r *Report) outcomes(yield func(outcome) bool) {
-	for i := range r.theirs.count {
-		theirs, ours := r.theirs.at(i), r.ours.at(r.theirs.record(i).other)
-		billed := r.theirs.paired(i) || theirs.Duration > 0 || theirs.Cost > 0
-		if billed && !yield(outcome{r.rules.classify(&ours, &theirs), ours, theirs}) {
-			return
-		}
-	}
-	for i := range r.ours.count {
-		c := r.ours.at(i)
-		inPeriod := r.rules.To == 0 || r.rules.From <= c.Answered && c.Answered < r.rules.To
-		if inPeriod && !r.ours.paired(i) && !yield(outcome{finding: OnlyOurs, ours: c}) {
-			return
-		}
+	for _, s := range [...]*client.FindingSum{&c.sums[finding], &c.sums[total]} {
+		s.Calls++
+		s.Ours, s.Theirs, s.Disputed = s.Ours.Plus(p.ours.Cost), s.Theirs.Plus(p.theirs.Cost), s.Disputed.Plus(disputed)
 	}
 }
 
-// Sums returns the totals for each Finding, in the order of the constants, followed by the grand total.
-func (r *Report) Sums() []client.FindingSum {
-	sums := make([]client.FindingSum, total+1)
-	for f := range total + 1 {
-		sums[f].Finding = f.String()
-	}
-	for o := range r.outcomes {
-		for _, s := range [...]*client.FindingSum{&sums[o.finding], &sums[total]} {
-			s.Calls++
-			s.Ours, s.Theirs, s.Disputed = s.Ours.Plus(o.ours.Cost), s.Theirs.Plus(o.theirs.Cost), s.Disputed.Plus(o.disputed())
-		}
-	}
-	return sums
+// reportOrder is the order of the carrier's file, followed by the calls that only we have.
+func reportOrder(a, b *pair) int {
+	row := func(p *pair) uint64 { return cmp.Or(p.theirs.Number, math.MaxUint64) }
+	return cmp.Or(cmp.Compare(row(a), row(b)), cmp.Compare(a.ours.Number, b.ours.Number))
 }
 
-// Differences yields the calls on which the two sides disagree.
-func (r *Report) Differences(yield func(client.CallDifference) bool) {
+// Differences yields the calls on which the two sides disagree. It can be called once, after [Comparison.Compare].
+func (c *Comparison) Differences(ctx context.Context, yield func(client.CallDifference) bool) error {
 	side := func(c *Call) *client.CallSide {
 		if c.Number == 0 {
 			return nil
 		}
 		return &client.CallSide{Number: c.Number, Duration: client.Seconds(c.Duration), Cost: c.Cost}
 	}
-	for o := range r.outcomes {
-		if o.finding == Matched {
-			continue
-		}
-		c := cmp.Or(o.ours, o.theirs)
+	return c.differences.drain(ctx, func(p *pair) bool {
+		call := p.call()
 		d := client.CallDifference{
-			Finding: o.finding.String(), Callee: c.Callee, CallID: c.CallID, Disputed: o.disputed(), Ours: side(&o.ours), Theirs: side(&o.theirs),
-			Caller: o.theirs.Caller, // not from our CDR, which may hold a number withheld from the carrier
+			Finding: c.classify(p).String(), Callee: call.Callee, CallID: call.CallID, Disputed: p.disputed(), Ours: side(&p.ours), Theirs: side(&p.theirs),
+			Caller: p.theirs.Caller, // not from our CDR, which may hold a number withheld from the carrier
 		}
-		if c.Answered != 0 {
-			d.At.Time = time.UnixMilli(c.Answered).UTC()
+		if call.Answered != 0 {
+			d.At.Time = time.UnixMilli(call.Answered).UTC()
 		}
-		if !yield(d) {
-			return
-		}
-	}
+		return yield(d)
+	})
 }
 
-// Rows yields a header row and then the differences, formatted for sending to the carrier.
-func (r *Report) Rows(yield func([]any) bool) {
+// Titles returns the header row of the report for the carrier.
+func Titles() []any {
+	return []any{"Finding", "Time (UTC)", "Caller", "Callee", "Call-ID", "Disputed", "Your Row", "Your Seconds", "Your Cost", "Our CDR", "Our Seconds", "Our Cost"}
+}
+
+// Row formats a difference for the report to the carrier.
+func Row(d client.CallDifference) []any {
 	side := func(c *client.CallSide) []any {
 		if c == nil {
 			return make([]any, 3)
 		}
 		return []any{strconv.FormatUint(c.Number, 10), tabular.Number(strconv.FormatFloat(c.Duration.Duration().Seconds(), 'f', 3, 64)), tabular.Number(c.Cost.String())}
 	}
-	if !yield([]any{"Finding", "Time (UTC)", "Caller", "Callee", "Call-ID", "Disputed", "Your Row", "Your Seconds", "Your Cost", "Our CDR", "Our Seconds", "Our Cost"}) {
-		return
+	at := ""
+	if !d.At.IsZero() {
+		at = d.At.Format(time.DateTime)
 	}
-	for d := range r.Differences {
-		at := ""
-		if !d.At.IsZero() {
-			at = d.At.Format(time.DateTime)
-		}
-		row := []any{d.Finding, at, d.Caller, d.Callee, d.CallID, tabular.Number(d.Disputed.String())}
-		if !yield(append(append(row, side(d.Theirs)...), side(d.Ours)...)) {
-			return
-		}
-	}
+	row := []any{d.Finding, at, d.Caller, d.Callee, d.CallID, tabular.Number(d.Disputed.String())}
+	return append(append(row, side(d.Theirs)...), side(d.Ours)...)
 }

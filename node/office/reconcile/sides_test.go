@@ -28,11 +28,11 @@ func TestOursCountsTheLastAmendment(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	ours, err := Ours(t.Context(), store, fsm.New(fsm.Config{}).Serials(), "telco", Rules{From: 18e11, To: 18e11 + 1, Prefix: "77"})
-	if err != nil || ours.Len() != 1 {
-		t.Fatal(ours.Len(), err)
+	both := New(t.TempDir(), Rules{From: 18e11, To: 18e11 + 1, Prefix: "77"})
+	if err := both.ReadOurs(t.Context(), store, fsm.New(fsm.Config{}).Serials(), "telco"); err != nil || both.exact.count != 1 {
+		t.Fatal(both.exact.count, err)
 	}
-	if c := ours.at(0); c.Number != 4 || c.Duration != time.Second || c.Callee != "49" {
+	if c := both.exact.pending[0].ours; c.Number != 4 || c.Duration != time.Second || c.Callee != "49" {
 		t.Errorf("%+v", c)
 	}
 }

@@ -20,14 +20,8 @@ import (
 	"tandem/node/data/cdr"
 )
 
-const (
-	// MaxCalls is the number of answered calls that are read, newest first.
-	MaxCalls = 200_000
-	// batch is the number of calls that are priced at a time, because Apply is blocked meanwhile.
-	batch = 50
-)
-
-// Traffic selects the answered calls of a period.
+// Traffic selects the answered calls of a period. If a method returns an error for which [cdr.Incomplete] is true, its
+// result covers the available calls.
 type Traffic struct {
 	View     func(func(*fsm.State))
 	CDRs     *cdr.Store
@@ -35,36 +29,25 @@ type Traffic struct {
 	Account  string    // only the calls of this customer, reseller or carrier
 }
 
-// each calls visit for each call. If there are more than MaxCalls calls, it returns the time of the oldest call that it
-// has visited.
-func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, *cdrs.CDR)) (since core.Time, _ error) {
-	q := cdr.Query{From: t.From, To: t.To, Account: t.Account, Answered: true, Limit: cdr.MaxLimit}
-	corrected := map[core.CallID]bool{} // calls whose newest CDR replaces older ones
-	for read := 0; ; {
-		page, err := t.CDRs.Search(ctx, q)
-		if err != nil {
-			return 0, err
-		}
-		for calls := range slices.Chunk(page.CDRs, batch) {
-			t.View(func(st *fsm.State) {
-				prices := st.Rates.Replay()
-				for i := range calls {
-					if r := &calls[i]; !corrected[r.Call] {
-						if visit(st, prices, r); r.Amends != 0 {
-							corrected[r.Call] = true
-						}
-					}
+// each calls visit for the newest CDR of each call.
+func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, *cdrs.CDR)) error {
+	q := cdr.Query{From: t.From, To: t.To, Account: t.Account, Answered: true, Progress: cdr.Progress(ctx)}
+	amended := map[uint64]bool{} // the original CDRs that the scan has yet to reach
+	return t.CDRs.ScanBatches(ctx, q, func(batch []cdrs.CDR) error {
+		t.View(func(st *fsm.State) {
+			prices := st.Rates.Replay()
+			for i := range batch {
+				r := &batch[i]
+				if !amended[cmp.Or(r.Amends, r.Seq)] {
+					visit(st, prices, r)
 				}
-			})
-		}
-		q.Before = page.Next
-		if page.Next == 0 {
-			return 0, nil
-		}
-		if read += len(page.CDRs); read >= MaxCalls {
-			return page.CDRs[len(page.CDRs)-1].Ended, nil
-		}
-	}
+				if delete(amended, r.Seq); r.Amends != 0 {
+					amended[r.Amends] = true
+				}
+			}
+		})
+		return nil
+	})
 }
 
 // queryOf returns the numbers by which a call was priced. A CDR does not record which form of the callee was looked up,
@@ -110,7 +93,7 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 		owner = table.Agent
 	})
 	t.Account = owner
-	since, err := t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
+	err := t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
 		again, used, priced := reprice(st, prices, r, id, func(q rates.Query) (rates.Priced, bool) { return prices.Price(id, draft, q, r.Answered) })
 		if _, _, involved := r.Margin(owner); !used || owner != "" && !involved {
 			return
@@ -139,17 +122,14 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 		add(cost, costCurrency, func(e *client.Earnings) *billing.Amount { return &e.Cost })
 		add(newCost, costCurrency, func(e *client.Earnings) *billing.Amount { return &e.NewCost })
 	})
-	if err != nil || out.Calls+out.Unpriced == 0 {
+	if err != nil && !cdr.Incomplete(err) || out.Calls+out.Unpriced == 0 {
 		return nil, err
 	}
 	for i := range out.Totals {
 		e := &out.Totals[i]
 		e.Margin, e.NewMargin = e.Revenue-e.Cost, e.NewRevenue-e.NewCost
 	}
-	if since != 0 {
-		out.Since = client.Time{Time: since.Std().UTC()}
-	}
-	return out, nil
+	return out, err
 }
 
 // reprice returns a call with its fees and cost recalculated, taking the rates of one table from the given function. It
@@ -204,8 +184,7 @@ type Market struct {
 type Comparison struct {
 	Currency     string
 	Destinations map[string]*Market
-	Since        core.Time // not 0 if only the calls since this time were read
-	Unconverted  []string  // the currencies of carriers that were left out, because they have no exchange rate
+	Unconverted  []string // the currencies of carriers that were left out, because they have no exchange rate
 }
 
 // Compare prices each call that a carrier has completed at the current rates of all carriers. If destination is not
@@ -218,7 +197,7 @@ func (t Traffic) Compare(ctx context.Context, destination string) (c Comparison,
 	if len(carriers) > 0 && !slices.ContainsFunc(carriers, func(a ledger.Account) bool { return a.Currency != carriers[0].Currency }) {
 		c.Currency = carriers[0].Currency
 	}
-	c.Since, err = t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
+	err = t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
 		convert := func(amount billing.Amount, currency string) (billing.Amount, bool) {
 			if currency != c.Currency {
 				amount, currency = st.Rates.InBase(amount, currency, st.At())

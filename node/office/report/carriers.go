@@ -20,15 +20,11 @@ func (j *job) carrierPrices(ctx context.Context) error {
 		return &QueryError{"sort", j.Sort, "is not available for this report, which shows the largest saving first"}
 	}
 	c, err := replay.Traffic{View: j.State.View, CDRs: j.CDRs, From: j.start(), To: logTime(j.to), Account: j.Account}.Compare(ctx, j.Destination)
-	if err != nil {
+	if err = j.tolerateGaps(err); err != nil {
 		return err
 	}
 	j.fact("Currency", c.Currency)
 	j.note("Each call is priced again at the current rates of every carrier, with their increments, fees and prices by origin.")
-	if c.Since != 0 {
-		j.fact("Calls since", c.Since.Std().In(j.from.Location()).Format(time.DateTime))
-		j.note("The period has too many calls, so only the newest 200,000 calls are used.")
-	}
 	if len(c.Unconverted) > 0 {
 		j.note(fmt.Sprintf("Carriers that charge in %s are left out, because there is no exchange rate.", strings.Join(c.Unconverted, ", ")))
 	}

@@ -13,9 +13,6 @@ import (
 	"tandem/node/data/cdr"
 )
 
-// maxIllegalPages limits how many pages of CDRs one report reads, so that it never has more than maxRows sources.
-const maxIllegalPages = maxRows / cdr.MaxLimit
-
 // illegalSource sums up the illegal calls from one IP address.
 type illegalSource struct {
 	address, callee string
@@ -64,26 +61,19 @@ func (j *job) illegalCalls(ctx context.Context) error {
 // them arbitrarily large.
 func (j *job) illegalSources(ctx context.Context) (_ []*illegalSource, total illegalSource, _ error) {
 	sources := map[core.Addr]*illegalSource{}
-	q := cdr.Query{From: j.start(), To: logTime(j.to), Mode: cdrs.ModeIllegal.String(), Limit: cdr.MaxLimit}
-	for range maxIllegalPages {
-		page, err := j.CDRs.Search(ctx, q)
-		if err != nil {
-			return nil, total, err
-		}
-		for i := range page.CDRs {
-			ip := core.Addr{IP: page.CDRs[i].Source.IP}
-			if sources[ip] == nil {
-				sources[ip] = &illegalSource{address: ip.String()}
+	q := cdr.Query{From: j.start(), To: logTime(j.to), Mode: cdrs.ModeIllegal.String(), Progress: cdr.Progress(ctx)}
+	err := j.CDRs.Scan(ctx, q, func(r *cdrs.CDR) error {
+		ip := core.Addr{IP: r.Source.IP}
+		if sources[ip] == nil {
+			if len(sources) == maxRows {
+				j.note("The period has too many CDRs, so only the newest are counted. Choose a shorter period.")
+				return cdr.ErrStop
 			}
-			sources[ip].add(&page.CDRs[i])
-			total.add(&page.CDRs[i])
+			sources[ip] = &illegalSource{address: ip.String()}
 		}
-		if q.Before = page.Next; q.Before == 0 {
-			break
-		}
-	}
-	if q.Before != 0 {
-		j.note("The period has too many CDRs, so only the newest are counted. Choose a shorter period.")
-	}
-	return slices.Collect(maps.Values(sources)), total, nil
+		sources[ip].add(r)
+		total.add(r)
+		return nil
+	})
+	return slices.Collect(maps.Values(sources)), total, j.tolerateGaps(err)
 }

@@ -91,7 +91,7 @@ func (m Maker) Make(ctx context.Context, name string, q client.ReportQuery) (*cl
 	if err := j.kind.make(j, ctx); err != nil {
 		return nil, err
 	}
-	if j.out.Partial = !whole || m.Stats.Restarts() != restarts; j.out.Partial && j.kind.balances() {
+	if j.out.Partial = j.out.Partial || !whole || m.Stats.Restarts() != restarts; j.out.Partial && j.kind.balances() {
 		return nil, ErrIncomplete
 	} else if j.out.Partial {
 		j.note("This node is still counting CDRs, so the figures are incomplete.")
@@ -239,4 +239,18 @@ func lines(address string) (out []string) {
 		}
 	}
 	return out
+}
+
+// tolerateGaps turns the error of a scan that has skipped CDRs into a warning, and returns any other error. Lost CDRs
+// do not make the report partial, because a partial report is not mailed until it is complete.
+func (j *job) tolerateGaps(err error) error {
+	switch {
+	case errors.Is(err, cdr.ErrMissing):
+		j.out.Partial = true
+	case errors.Is(err, cdr.ErrLost):
+		j.note("Some CDRs of this period are lost, so the result is incomplete.")
+	default:
+		return err
+	}
+	return nil
 }

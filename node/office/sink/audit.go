@@ -9,6 +9,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/exports"
+	"tandem/fsm/history"
 	"tandem/node/client"
 	"tandem/node/notify/webhook"
 )
@@ -26,7 +27,13 @@ func (s auditStream) deliver(ctx context.Context, k *exports.Sink, attempt int) 
 	if backlog == 0 {
 		return step{cursor: cursor}, nil
 	}
-	last := cursor + min(backlog, auditBatch)
+	if lost := min(s.cfg.CDRs.LostThrough(history.Audit, cursor)-cursor, backlog); lost > 0 {
+		return step{cursor: cursor + lost, lost: lost, more: lost < backlog}, nil
+	}
+	last := cursor + 1
+	for last < cursor+min(backlog, auditBatch) && s.cfg.CDRs.LostThrough(history.Audit, last) == last {
+		last++
+	}
 	var list []client.AuditedChange
 	err := s.cfg.CDRs.Changes(ctx, last, func(a *access.Audited) bool {
 		list = append(list, s.cfg.ShowChange(a))
@@ -48,7 +55,7 @@ func (s auditStream) deliver(ctx context.Context, k *exports.Sink, attempt int) 
 		return step{}, err
 	}
 	message := webhook.Message{ID: fmt.Sprintf("changes_%d_%s", cursor+1, list[len(list)-1].Hash), Attempt: attempt, Body: body}
-	return step{cursor: last, delivered: len(list), more: backlog > auditBatch}, config.Endpoint().Post(ctx, message)
+	return step{cursor: last, delivered: len(list), more: last < cursor+backlog}, config.Endpoint().Post(ctx, message)
 }
 
 func (auditStream) close() {}

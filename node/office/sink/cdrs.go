@@ -49,45 +49,34 @@ func (s *cdrStream) deliver(ctx context.Context, k *exports.Sink, attempt int) (
 	var last uint64
 	var serials core.Serials
 	s.cfg.Node.View(func(st *fsm.State) { last, serials = cursor+st.Exports.SinkBacklog(k), st.Serials() })
-	rows, err := s.read(ctx, cdr.Span{First: cursor + 1, Last: min(last, cursor+uint64(target.BatchSize(k.Type)))})
+	next, err := s.read(ctx, cdr.Span{First: cursor + 1, Last: min(last, cursor+uint64(target.BatchSize(k.Type)))})
 	if err != nil {
 		return step{}, err
 	}
 	batch := target.Batch{Attempt: attempt}
-	for i := range rows {
-		if selects(k, &rows[i]) {
-			batch.Records = append(batch.Records, recordOf(&rows[i], serials))
+	for i := range next.CDRs {
+		if r := &next.CDRs[i]; selects(k, r) {
+			batch.Records = append(batch.Records, recordOf(r, serials))
 		}
 	}
-	if cursor += uint64(len(rows)); cursor == last {
+	if next.Last == last {
 		batch.Until = now.Add(-inFlight).Std()
 	}
-	return step{cursor: cursor, delivered: len(batch.Records), more: cursor < last}, s.target.Write(ctx, batch)
+	return step{cursor: next.Last, delivered: len(batch.Records), lost: next.Lost, more: next.Last < last}, s.target.Write(ctx, batch)
 }
 
 // read returns the CDRs in a range of sequence numbers, stopping before the first CDR that this node lacks. It returns
 // an error if the first CDR of the range is still missing after one retry.
-func (s *cdrStream) read(ctx context.Context, span cdr.Span) ([]calls.CDR, error) {
-	if span.First > span.Last {
-		return nil, nil
-	}
-	rows, _, err := s.cfg.CDRs.Range(ctx, span, cdr.Span{}, int(span.Len()))
-	if err != nil {
-		return nil, err
-	}
-	slices.SortFunc(rows, func(a, b calls.CDR) int { return cmp.Compare(a.Seq, b.Seq) }) // CDRs are stored by day, and their order can overlap at midnight
-	n := 0
-	for n < len(rows) && rows[n].Seq == span.First+uint64(n) {
-		n++
-	}
+func (s *cdrStream) read(ctx context.Context, span cdr.Span) (cdr.Sequel, error) {
+	next, err := s.cfg.CDRs.Next(ctx, span, int(span.Len()))
 	switch {
-	case n > 0:
-		return rows[:n], nil
+	case err != nil || span.First > span.Last || next.Last >= span.First:
+		return next, err
 	case s.missed != span.First && sleep(ctx, firstRetry): // retry, because a new CDR is stored shortly after the state counts it
 		s.missed = span.First
 		return s.read(ctx, span)
 	}
-	return nil, errors.New(`this node does not have the next CDR; if no node has it, skip it with "tandem cdr sink seek"`)
+	return next, errors.New(`this node does not have the next CDR; if no node has it, skip it with "tandem cdr sink seek"`)
 }
 
 func (s *cdrStream) close() {
@@ -100,8 +89,6 @@ func (s *cdrStream) close() {
 // selects reports whether a CDR passes a sink's filters.
 func selects(k *exports.Sink, r *calls.CDR) bool {
 	switch {
-	case r.Mode == cdrs.ModePurged:
-		return false
 	case len(k.Accounts) > 0 && !slices.ContainsFunc(k.Accounts, r.Involves):
 		return false
 	case k.Type == exports.SinkOTLP:

@@ -34,8 +34,8 @@ type stream interface {
 type step struct {
 	cursor    uint64
 	delivered int
-	gap       bool // events were missed
-	more      bool // another batch is already waiting
+	lost      uint64 // see [exports.AdvanceSink]
+	more      bool   // another batch is already waiting
 }
 
 // delivery sends the batches of one sink and advances its cursor.
@@ -63,7 +63,7 @@ func (d *delivery) run(ctx context.Context) {
 			changed = p.Error == "" || time.Since(reported) >= handOverAfter
 			attempt, pause, retry = attempt+1, retry, min(2*retry, longestRetry)
 		} else {
-			report.To, report.Delivered, report.Gap = done.cursor, uint64(done.delivered), done.gap
+			report.To, report.Delivered, report.Lost = done.cursor, uint64(done.delivered), done.lost
 			changed = done.cursor != p.Cursor || p.Error != ""
 			attempt, retry = 1, firstRetry
 		}

@@ -33,7 +33,9 @@ func (s eventStream) deliver(ctx context.Context, k *exports.Sink, attempt int) 
 		}
 		return done, nil
 	}
-	done.gap = list[0].Type == client.EventGap
+	if list[0].Type == client.EventGap {
+		done.lost = 1
+	}
 	config, err := s.cfg.targetOf(k)
 	if err != nil {
 		return done, err

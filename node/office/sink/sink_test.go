@@ -15,12 +15,16 @@ import (
 
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/node/data/cdr"
+	"tandem/node/data/cdr/cdrtest"
 	"tandem/node/notify/alarm"
 )
 
@@ -123,6 +127,30 @@ func TestWaitsAtAGap(t *testing.T) {
 		w.expect("does not have the next CDR", 1)
 		w.store(missing)
 		w.expect("none", 1, 2, 3)
+	})
+}
+
+func TestPassesLostAndPurgedCDRs(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.book(0)
+		w.book(0)
+		w.store([]calls.CDR{{Seq: w.book(0)[0].Seq, Mode: cdrs.ModePurged}})
+		w.store(w.book(0))
+		w.expect("does not have the next CDR")
+		cdrtest.Abandon(w.cfg.CDRs, history.CDRs, 1, 2)
+		w.expect("has missed 2 CDRs", 4)
+	})
+}
+
+func TestPassesLostChanges(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.apply(&fsm.Put{Record: &exports.Sink{ID: "a", Type: exports.SinkAudit, URL: "http://127.0.0.1:9", Password: "sealed"}})
+		do, err := fsm.AppendBody(nil, "", &exports.SeekSink{Sink: "s"})
+		w.check(err)
+		w.apply(&fsm.Change{By: access.Author{Token: "t"}, Do: do})
+		w.expect("is missing on this node")
+		cdrtest.Abandon(w.cfg.CDRs, history.Audit, 1, 1)
+		w.expect("has missed 1 changes")
 	})
 }
 

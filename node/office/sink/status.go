@@ -76,7 +76,9 @@ func (s *Service) reportAlarms() {
 			switch {
 			case lost && k.TakesCDRs():
 				a.Text, a.After = fmt.Sprintf("has missed %d CDRs", status.Lost), 0
-				a.Severity, a.Meaning = alarm.Critical, "the CDRs expired before they could be delivered, and now exist only in backups"
+				a.Severity, a.Meaning = alarm.Critical, "the CDRs expired or were lost before they could be delivered, and now exist only in backups"
+			case lost && k.Type == exports.SinkAudit:
+				a.Text, a.After = fmt.Sprintf("has missed %d changes", status.Lost), 0
 			case status.State == client.SinkFailing:
 				a.Text = "is failing: " + status.Error
 			case status.Backlog >= alarmBacklog:

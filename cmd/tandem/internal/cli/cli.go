@@ -31,11 +31,15 @@ type Session struct {
 	In          io.Reader
 	Out, ErrOut io.Writer
 	Raw         io.Writer // Out without escaping, for binary files and for moving the cursor
+	Screen      io.Writer // standard error without escaping if it is a terminal, or else nil
 	Env         func(string) string
 	Terminal    bool // whether Out is a terminal
 	Keyboard    bool // whether In is a terminal
 	Unicode     bool // whether Out can display non-ASCII characters
 	Flags       Flags
+
+	began         time.Time // when a long command started
+	progressShown bool
 }
 
 // EscapeOutput makes Out and ErrOut neutralise terminal escapes, and keeps the unfiltered output stream in Raw. It does

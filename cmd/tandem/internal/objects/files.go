@@ -130,6 +130,9 @@ func (a applier) reconciliation(d *Document, r Reconciliation) error {
 		Kind: "reconciliation", ID: r.File, Action: Unchanged,
 		Note: fmt.Sprintf("%d of %d calls matched, %s %s disputed", matched.Calls, total.Calls, total.Disputed, found.Currency),
 	}
+	if found.Partial {
+		s.Note += " (too high if the carrier has billed calls whose CDRs are lost)"
+	}
 	if err := a.write(d, r.Report, found.Report, &s); err != nil {
 		return err
 	}

@@ -1,9 +1,9 @@
 package callsearch
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -42,31 +42,27 @@ func (t *Traceback) Validate() error {
 }
 
 // Find returns the CDRs of the matching calls, nearest in time first. CDRs are stored by the end of their calls, so
-// Find needs the longest possible duration of a call. The result is partial if this node has not fetched all CDRs yet,
+// Find needs the longest possible duration of a call. The result is partial if CDRs are missing or lost,
 // or if more than 100 calls match.
-func (t *Traceback) Find(ctx context.Context, search func(context.Context, cdr.Query) (cdr.Page, error), longest time.Duration) (found cdr.Page, _ error) {
+func (t *Traceback) Find(ctx context.Context, store *cdr.Store, longest time.Duration) (found cdr.Page, _ error) {
 	at, within := logTime(t.At), time.Duration(t.Within)*time.Second
 	distance := func(r *calls.CDR) time.Duration { return r.Started.Sub(at).Abs() }
-	q := cdr.Query{Part: lastDigits(t.Callee), From: at.Add(-within), To: at.Add(within + longest + time.Hour), Limit: cdr.MaxLimit}
-	for {
-		page, err := search(ctx, q)
-		if err != nil {
-			return found, err
+	q := cdr.Query{Part: lastDigits(t.Callee), From: at.Add(-within), To: at.Add(within + longest + time.Hour), Progress: cdr.Progress(ctx)}
+	err := store.Scan(ctx, q, func(r *calls.CDR) error {
+		if r.Amends != 0 || distance(r) > within || !among(t.Callee, r.RawCallee, r.Callee, r.SentCallee) ||
+			t.Caller != "" && !among(t.Caller, r.RawCaller, r.Caller, r.SentCaller, r.Identity.Value().Orig) {
+			return nil
 		}
-		for i := range page.CDRs {
-			if r := &page.CDRs[i]; r.Amends == 0 && distance(r) <= within && among(t.Callee, r.RawCallee, r.Callee, r.SentCallee) &&
-				(t.Caller == "" || among(t.Caller, r.RawCaller, r.Caller, r.SentCaller, r.Identity.Value().Orig)) {
-				found.CDRs = append(found.CDRs, *r)
-			}
+		place := sort.Search(len(found.CDRs), func(i int) bool { return distance(&found.CDRs[i]) > distance(r) })
+		if found.CDRs = slices.Insert(found.CDRs, place, *r); len(found.CDRs) > maxTraced {
+			found.CDRs, found.Partial = found.CDRs[:maxTraced], true
 		}
-		slices.SortStableFunc(found.CDRs, func(a, b calls.CDR) int { return cmp.Compare(distance(&a), distance(&b)) })
-		found.Partial = found.Partial || page.Partial || len(found.CDRs) > maxTraced
-		found.CDRs = found.CDRs[:min(len(found.CDRs), maxTraced)]
-		q.Before = page.Next
-		if page.Next == 0 {
-			return found, nil
-		}
+		return nil
+	})
+	if cdr.Incomplete(err) {
+		found.Partial, err = true, nil
 	}
+	return found, err
 }
 
 // among reports whether one of the forms of a number ends with the last digits of the wanted number.

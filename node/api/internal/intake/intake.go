@@ -83,21 +83,33 @@ func (a answering) Unwrap() huma.Context { return a.request }
 // Receive reads a body of at most limit bytes at a limited rate. Unlike huma, it does not grow a buffer, because Go
 // cannot interrupt the copying of a large buffer, which would delay calls.
 func Receive(r *http.Request, limit int64) ([]byte, error) {
-	tooLarge := problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the file is larger than %d MB", limit>>20).WithHint("split the file, or save it as XLSX")
 	if r.ContentLength > limit {
-		return nil, tooLarge
+		return nil, tooLarge(limit)
 	}
-	file := bytes.NewBuffer(make([]byte, 0, r.ContentLength+bytes.MinRead))
+	file := bytes.NewBuffer(make([]byte, 0, max(r.ContentLength, 0)))
+	err := Copy(file, r, limit)
+	return file.Bytes(), err
+}
+
+// Copy is like [Receive], but writes the body to file. It returns the errors of file unchanged.
+func Copy(file io.Writer, r *http.Request, limit int64) error {
 	pace := time.NewTicker(uploadEvery)
 	defer pace.Stop()
-	for ; ; <-pace.C {
-		switch n, err := file.ReadFrom(io.LimitReader(r.Body, uploadStep)); {
-		case err != nil:
-			return nil, problem.BadField("body", "", "the upload failed: %v", err)
-		case int64(file.Len()) > limit:
-			return nil, tooLarge
-		case n < uploadStep:
-			return file.Bytes(), nil
+	var step bytes.Buffer
+	for size := int64(0); ; <-pace.C {
+		n, err := step.ReadFrom(io.LimitReader(r.Body, uploadStep))
+		if err != nil {
+			return problem.BadField("body", "", "the upload failed: %v", err)
+		}
+		if size += n; max(size, r.ContentLength) > limit {
+			return tooLarge(limit)
+		}
+		if _, err := step.WriteTo(file); err != nil || n < uploadStep {
+			return err
 		}
 	}
+}
+
+func tooLarge(limit int64) error {
+	return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the file is larger than %d MB", limit>>20).WithHint("split the file, or save it as XLSX")
 }

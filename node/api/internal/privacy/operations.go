@@ -28,7 +28,7 @@ var operations = [...]string{
 		account-ledger adjust top-up zero-account lock-account unlock-account redeem-card buy-package list-purchases
 		list-payments undo-payment list-cards set-card-status list-findings ping-routing-gateway resume-routing-gateway
 		list-invoices get-invoice preview-invoice issue-invoice credit-invoice send-invoice`,
-	SelfMasked: `follow-events export-report trace-call`,
+	SelfMasked: `follow-events export-cdrs export-report trace-call`,
 	Plain: `sign-in sign-out get-session touch-session change-password offer-totp enrol-totp list-sessions end-session list-tokens
 		get-password-reset request-password-reset reset-password list-schemas search-manual get-manual-page
 		list-nodes get-node drain-node undrain-node list-members list-hosts list-addresses list-peers list-elections

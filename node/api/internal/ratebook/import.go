@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
@@ -95,12 +96,13 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 	if err != nil {
 		return none, 0, err
 	}
-	out.Called = s.called(ctx, in.ID, lost)
+	out.Called, out.Partial = s.called(ctx, in.ID, lost)
 	if ends := old.Table.NoticeEnds(now()); in.DryRun && old.Table.NoticeDays > 0 && ends > start {
 		out.NoticeEnds = view.Time(ends)
 	}
 	if in.DryRun {
-		out.Impact = s.impact(ctx, in.ID, rows, groups, max(start, d.Begins.Time()))
+		impact, err := s.impact(ctx, in.ID, rows, groups, max(start, d.Begins.Time()))
+		out.Impact, out.Partial = impact, out.Partial || err != nil
 	}
 	out.Table, out.DryRun, out.Previous = in.ID, in.DryRun, old.Rows.Version
 	out.Pending, out.Until = old.begins != 0, view.Time(replacedAt(&old.Table, old.begins))
@@ -189,16 +191,16 @@ func (s Book) baseOf(in *Import, first, start core.Time, version uint64) (b impo
 
 const (
 	calledFor    = 7 * 24 * time.Hour
-	calledPages  = 20 // pages to scan, each with 1,000 answered calls, newest first
+	calledSample = 20_000 // the number of answered calls that are read, newest first
 	calledListed = 50
 )
 
 // called looks up which of the given prefixes had calls in recent days. It returns those prefixes, starting with the
-// one that had the most calls. The result is only advisory: errors are ignored, so it may be incomplete.
-func (s Book) called(ctx context.Context, tableID string, codes []string) []client.CodeCalls {
-	found := []client.CodeCalls{}
+// one that had the most calls. The result is only advisory, so an error just makes it partial.
+func (s Book) called(ctx context.Context, tableID string, codes []string) (found []client.CodeCalls, partial bool) {
+	found = []client.CodeCalls{}
 	if len(codes) == 0 {
-		return found
+		return found, false
 	}
 	calls := map[string]int{}
 	pricedByTable := func(carrier string) (yes bool) {
@@ -208,32 +210,26 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) []clie
 		})
 		return yes
 	}
-	q := cdr.Query{From: now().Add(-calledFor), Answered: true, Limit: cdr.MaxLimit}
-	for range calledPages {
-		page, err := s.CDRs.Search(ctx, q)
-		if err != nil {
-			break
+	read := 0
+	err := s.CDRs.Scan(ctx, cdr.Query{From: now().Add(-calledFor), Answered: true, Progress: cdr.Progress(ctx)}, func(r *cdrs.CDR) error {
+		switch {
+		case r.RateTable == tableID:
+			calls[r.RatePrefix]++
+		case pricedByTable(r.Vendor):
+			calls[r.CostPrefix]++
 		}
-		for i := range page.CDRs {
-			switch r := &page.CDRs[i]; {
-			case r.RateTable == tableID:
-				calls[r.RatePrefix]++
-			case pricedByTable(r.Vendor):
-				calls[r.CostPrefix]++
-			}
+		if read++; read == calledSample {
+			return cdr.ErrStop
 		}
-		q.Before = page.Next
-		if page.Next == 0 {
-			break
-		}
-	}
+		return nil
+	})
 	for _, code := range codes {
 		if n := calls[code]; n > 0 {
 			found = append(found, client.CodeCalls{Prefix: code, Calls: n})
 		}
 	}
 	slices.SortStableFunc(found, func(a, b client.CodeCalls) int { return b.Calls - a.Calls })
-	return found[:min(len(found), calledListed)]
+	return found[:min(len(found), calledListed)], err != nil
 }
 
 // readDeck reads the uploaded file using the table's import profile and the layout choices in the request. If those

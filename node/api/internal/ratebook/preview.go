@@ -11,8 +11,8 @@ import (
 )
 
 // impact returns what a table's new rows would have done to the calls of the last week. It uses the prices that apply
-// when the last of the dated changes has taken effect. The result is only advisory, so it is nil after an error.
-func (s Book) impact(ctx context.Context, table string, rows []rates.PackedRates, groups rates.Groups, from core.Time) *client.Impact {
+// when the last of the dated changes has taken effect. An error means that not all CDRs could be read.
+func (s Book) impact(ctx context.Context, table string, rows []rates.PackedRates, groups rates.Groups, from core.Time) (*client.Impact, error) {
 	for i := range rows {
 		for j := range rows[i].Len() {
 			from = max(from, rows[i].Row(j).From.Time())
@@ -20,13 +20,9 @@ func (s Book) impact(ctx context.Context, table string, rows []rates.PackedRates
 	}
 	draft, err := rates.NewDraft(rows, groups, from)
 	if err != nil {
-		return nil
+		return nil, nil // the import itself reports invalid rows
 	}
 	week := replay.Traffic{View: s.State.View, CDRs: s.CDRs}
 	s.State.View(func(st *fsm.State) { week.From = st.At().Add(-calledFor) })
-	out, err := week.Impact(ctx, table, draft)
-	if err != nil {
-		return nil
-	}
-	return out
+	return week.Impact(ctx, table, draft)
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -125,3 +126,8 @@ func Seal(ctx context.Context, s *cdr.Store) error {
 
 // Commit adds a draft to the catalogue of a store that follows no replica.
 func Commit(s *cdr.Store, g *history.Segment) { s.Follow(s.Catalogue().With(g), history.Positions{}) }
+
+// Abandon marks rows as lost in a store that follows no replica. They must directly follow the sealed rows.
+func Abandon(s *cdr.Store, stream history.Stream, first, last uint64) {
+	Commit(s, &history.Segment{Stream: stream, First: first, Last: last, To: math.MaxInt64, Lost: true})
+}

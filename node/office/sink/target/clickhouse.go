@@ -18,7 +18,13 @@ type clickHouse struct {
 
 func openClickHouse(ctx context.Context, c Config) (Target, error) {
 	c.Username = cmp.Or(c.Username, "default")
-	t := &clickHouse{newPoster(c), c.URL.String(), cmp.Or(c.Table, DefaultTable)}
+	// By default, a Distributed table acknowledges rows before its shards have them.
+	u, settings := *c.URL, c.URL.Query()
+	if !settings.Has("insert_distributed_sync") {
+		settings.Set("insert_distributed_sync", "1")
+	}
+	u.RawQuery = settings.Encode()
+	t := &clickHouse{newPoster(c), u.String(), cmp.Or(c.Table, DefaultTable)}
 	if err := t.create(ctx); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}

@@ -64,12 +64,13 @@ func postgresType(v any) string {
 }
 
 // clickHouseSchema uses only features that ClickHouse 18, the version in Debian, supports. The table engine merges
-// duplicate rows in the background, and FINAL hides them until then.
+// duplicate rows in the background, and FINAL hides them until then. The view needs GLOBAL if the operator has created
+// a Distributed table, because a CDR and its amendment can be on different shards.
 const clickHouseSchema = `CREATE TABLE IF NOT EXISTS %[1]s (
 %[2]s) ENGINE = ReplacingMergeTree PARTITION BY toYYYYMM(booked) ORDER BY (ended, id);
 CREATE VIEW IF NOT EXISTS %[1]s_calls AS SELECT * FROM %[1]s FINAL
-WHERE id NOT IN (SELECT amends FROM %[1]s WHERE amends != 0)
-  AND (amends = 0 OR id IN (SELECT max(id) FROM %[1]s WHERE amends != 0 GROUP BY amends))`
+WHERE id GLOBAL NOT IN (SELECT amends FROM %[1]s WHERE amends != 0)
+  AND (amends = 0 OR id GLOBAL IN (SELECT max(id) FROM %[1]s WHERE amends != 0 GROUP BY amends))`
 
 func clickHouseType(v any) string {
 	switch v.(type) {

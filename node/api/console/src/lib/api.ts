@@ -1,4 +1,5 @@
 // Sends requests to the cluster's API, retries them, and fails over to another node.
+import { framesType, unframe, type Unframed } from "./frames";
 import { serverText } from "./server-text";
 import { Store } from "./store";
 import { t } from "./text";
@@ -42,7 +43,9 @@ type Options = {
   etag?: string | null;
   /** token is an API token that is used instead of the session cookie. */
   token?: string;
+  /** timeout is in milliseconds. It starts again whenever a long request reports its progress. */
   timeout?: number;
+  signal?: AbortSignal;
   /** quiet skips the refresh of the screen, so that the caller can refresh once after a series of changes. */
   quiet?: boolean;
 };
@@ -60,15 +63,23 @@ export const newKey = () => crypto.getRandomValues(new BigUint64Array(2)).join("
 const unreachable = (node: string) => new Refusal({ status: 0, code: "unreachable", detail: t("{0} does not answer.", node) });
 
 /** send makes one request. If the node cannot answer, the next request goes to another node. */
-export async function send(method: string, path: string, options: Options = {}): Promise<Response> {
-  const { body, timeout = body instanceof Blob ? transferTimeout : answerTimeout } = options;
+export async function send(method: string, path: string, options: Options = {}): Promise<Unframed> {
+  const { body, timeout = body instanceof Blob ? Math.max(transferTimeout, body.size / 1000) : answerTimeout } = options;
   const asked = origin;
+const silence = new AbortController();
+let timer: number;
+const alive = () => {
+clearTimeout(timer);
+timer = setTimeout(() => silence.abort(), timeout);
+};
+alive();
   const response = await fetch(urlOf(path), {
     method,
     headers: headersOf(method, options),
     body: body instanceof Blob ? body : JSON.stringify(body),
-    signal: AbortSignal.timeout(timeout),
-  }).catch(() => undefined);
+    signal: AbortSignal.any([silence.signal, options.signal ?? []].flat()),
+}).then((r) => (r.headers.get("Content-Type") === framesType ? unframe(r, alive) : r)).catch(() => undefined);
+options.signal?.throwIfAborted();
   if (response?.ok) return response;
 
   const problem = await response?.json().catch(() => undefined);
@@ -79,7 +90,7 @@ export async function send(method: string, path: string, options: Options = {}):
 }
 
 function headersOf(method: string, { body, key, etag, token = identity.value?.ticket }: Options): Headers {
-  const headers = new Headers();
+  const headers = new Headers({ "X-Tandem-Progress": "1" });
   if (token) headers.set("Authorization", `Bearer ${token}`);
   if (key) headers.set("Idempotency-Key", key);
   if (etag) headers.set("If-Match", etag);

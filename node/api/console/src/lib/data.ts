@@ -1,6 +1,7 @@
 // Loads data from the API, and polls for updates while the screen is visible.
 import { useLayoutEffect, useState } from "preact/hooks";
 import { ask, commits, type List, Refusal, send } from "./api";
+import { setWorking } from "./frames";
 import { type Query, withQuery } from "./route";
 import { Store, useStore } from "./store";
 import type { Status } from "./types";
@@ -27,25 +28,27 @@ export type Loaded<T> = { data?: T; error?: Error };
 
 /**
  * useLoad calls load when key changes, after each commit, and at the interval given by every. If a request fails with a
- * transient error, the previous data stays on the screen.
+ * transient error, the previous data stays on the screen. The signal tells load that its result is no longer needed,
+ * and load can show a first part of its result.
  */
-export function useLoad<T>(key: string | false, load: () => Promise<T>, every = pace.normal): Loaded<T> {
+export function useLoad<T>(key: string | false, load: (signal: AbortSignal, show: (part: T) => void) => Promise<T>, every = pace.normal): Loaded<T> {
   const [loaded, setLoaded] = useState<Loaded<T>>({});
   useLayoutEffect(() => {
     if (!key) return setLoaded({});
     let timer: number;
-    let round = 0; // only the newest request counts
+    let round: AbortController | undefined; // only the newest request counts
     let fresh = Date.now();
 
     const refresh = async () => {
       clearTimeout(timer);
       if (document.hidden) return;
-      const mine = ++round;
-      const result: Loaded<T> = await load().then(
+      round?.abort();
+const { signal } = (round = new AbortController());
+      const result: Loaded<T> = await load(signal, (data) => signal.aborted || setLoaded({ data })).then(
         (data) => ({ data }),
         (error) => ({ error }),
       );
-      if (mine !== round) return;
+      if (signal.aborted) return;
       const failing = result.error instanceof Refusal && result.error.transient;
       if (!failing) {
         fresh = Date.now();
@@ -58,7 +61,7 @@ export function useLoad<T>(key: string | false, load: () => Promise<T>, every = 
     refresh();
     document.addEventListener("visibilitychange", refresh);
     return () => {
-      round++;
+      round?.abort();
       clearTimeout(timer);
       setOverdue(key);
       document.removeEventListener("visibilitychange", refresh);
@@ -69,10 +72,10 @@ export function useLoad<T>(key: string | false, load: () => Promise<T>, every = 
 
 // Without a quorum, a node cannot confirm that its data is current. The console then accepts stale data and shows a
 // warning banner.
-const reading = (path: string, query?: Query) =>
+export const reading = (path: string, query?: Query) =>
   withQuery(path, { ...query, consistency: status.value?.health === "no-quorum" && "stale" });
 
-export const get = <T>(path: string, query?: Query, timeout?: number) => ask<T>("GET", reading(path, query), { timeout });
+export const get = <T>(path: string, query?: Query, timeout?: number, signal?: AbortSignal) => ask<T>("GET", reading(path, query), { timeout, signal });
 
 /** useGet polls a path of the API. If path is false, it loads nothing. */
 export const useGet = <T>(path: string | false, query?: Query, every?: number) =>
@@ -87,13 +90,25 @@ export const useObject = <T>(path: string) =>
     return { object: (await response.json()) as T, etag: response.headers.get("ETag") ?? undefined };
   });
 
-/** getPages loads pages of a list until it has the wanted number of items or reaches the end. */
-export async function getPages<T>(path: string, query: Query, wanted: number): Promise<List<T>> {
+const slowSearch = 1_000;
+
+/**
+ * getPages loads pages of a list until it has the wanted number of items or reaches the end. A search can return short
+ * or empty pages for a long time, so show receives the items that have been found so far.
+ */
+export async function getPages<T>(path: string, query: Query, wanted: number, signal?: AbortSignal, show?: (part: List<T>) => void): Promise<List<T>> {
   let list: List<T> = { items: [] };
+  const job = { began: Date.now() };
+  try {
   do {
-    const page = await get<List<T>>(path, { ...query, cursor: list.next, limit: Math.min(wanted, 1000) });
+    if (Date.now() - job.began > slowSearch) {
+      setWorking(job, 0);
+      if (list.items.length) show?.({ ...list, next: undefined });
+    }
+    const page = await get<List<T>>(path, { ...query, cursor: list.next, limit: Math.min(wanted, 1000) }, undefined, signal);
     list = { ...page, items: list.items.concat(page.items), partial: list.partial || page.partial };
   } while (list.next && list.items.length < wanted);
+  } finally { setWorking(job); }
   return list;
 }
 
@@ -102,6 +117,6 @@ export type Paged<T> = Loaded<List<T>> & { more?: () => void };
 /** usePages polls a list. The list grows by one page whenever the user asks for more. */
 export function usePages<T>(path: string, query: Query = {}, size = 100, every?: number): Paged<T> {
   const [limit, setLimit] = useState(size);
-  const loaded = useLoad(withQuery(path, { ...query, limit }), () => getPages<T>(path, query, limit), every);
+  const loaded = useLoad(withQuery(path, { ...query, limit }), (signal, show) => getPages<T>(path, query, limit, signal, every === pace.once ? show : undefined), every);
   return { ...loaded, more: loaded.data?.next ? () => setLimit(limit + size) : undefined };
 }

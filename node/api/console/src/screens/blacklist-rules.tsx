@@ -7,7 +7,7 @@ import { child, to } from "../lib/route";
 import { may } from "../lib/session";
 import { clock, count, label, t } from "../lib/text";
 import type { BlacklistDryRun, Parameter } from "../lib/types";
-import { Copy, Failure } from "../ui/feedback";
+import { Copy, Failure, Incomplete } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Card, Drawer, Facts, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -82,7 +82,8 @@ function Outcome({ parameters, run }: Trial) {
   );
   return (
     <>
-      <div class="tiles">
+      {run.partial && <Incomplete />}
+<div class="tiles">
         <Tile title={t("Numbers blocked")} value={count(run.numbers)} note={`${t("Since")} ${clock(run.since)}`} />
         <Tile title={t("Calls refused")} value={count(run.refused)} note={t("{0} attempts", count(run.records))} />
         <Tile title={t("Answered calls lost")} value={count(run.answered)} />

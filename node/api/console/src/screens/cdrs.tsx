@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { pace, useGet, usePages } from "../lib/data";
-import { command, curl, exportColumns } from "../lib/export";
+import { command, curl, exportStream } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff, seesNumbers } from "../lib/session";
@@ -131,11 +131,6 @@ function visibleFields(search: Query, chosen: string[]): Field[] {
   return names.flatMap((name) => fields[name] || []);
 }
 
-function exportCDRs(search: Query) {
-  const cells = visibleFields(search, chosenColumns.value).flatMap((field) => field.csv);
-  return exportColumns("/cdrs", search, "cdrs.csv", cells);
-}
-
 export function CDRs() {
   const {
     open,
@@ -161,10 +156,19 @@ export function CDRs() {
     setSearches(searches + 1);
   }
 
+const [exportProblem, setExportProblem] = useState<Error>();
+async function exportAs(format: string) {
+setExportProblem(undefined);
+const cells = visibleFields(search, chosenColumns.value).flatMap((field) => field.csv);
+const lost = await exportStream("/cdrs/export", search, `cdrs.${format}`, format === "csv" ? cells : undefined).catch(setExportProblem);
+if (lost) setExportProblem(new Error(t("Some CDRs of this period are lost, so the result is incomplete.")));
+}
+
   const actions = (
     <>
       {mode !== "illegal" && <ColumnChooser />}
-      <Task title={t("Export CSV")} run={() => exportCDRs(search)} />
+      <Task title={t("Export CSV")} run={() => exportAs("csv")} />
+<Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />
     </>
   );
   return (
@@ -187,6 +191,7 @@ export function CDRs() {
         <Input name="max_duration" title={t("Maximum seconds")} type="number" min={0} value={max_duration} />
         <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
       </Form>
+<Failure error={exportProblem} />
       <Views current={link} />
       <Records key={link + searches} search={search} link={(r) => here({ open: r.seq })} />
       {open && <CallRecord key={open} seq={open} />}

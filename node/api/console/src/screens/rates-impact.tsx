@@ -1,5 +1,5 @@
 // What a rate deck would have done to the revenue, cost and margin of past calls.
-import { dateTime, money, t } from "../lib/text";
+import { money, t } from "../lib/text";
 import type { Impact } from "../lib/types";
 import { Card } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -15,7 +15,7 @@ export function DeckImpact({ of }: { of: Impact }) {
         rows={rows}
         columns={[
           [
-            of.since ? t("Calls since {0}: {1}", dateTime(of.since), of.calls) : t("Calls of the last seven days: {0}", of.calls),
+            t("Calls of the last seven days: {0}", of.calls),
             (row) => row[0],
           ],
           [t("Revenue"), (row) => row[1], "number"],

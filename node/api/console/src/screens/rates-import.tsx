@@ -5,7 +5,7 @@ import type { Loaded } from "../lib/data";
 import { go, here, type Query, withQuery } from "../lib/route";
 import { count, dateTime, instant, label, money, percent, t } from "../lib/text";
 import type { DeckLayout, Import, PriceMove } from "../lib/types";
-import { Failure, toast } from "../ui/feedback";
+import { Failure, Incomplete, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -177,7 +177,8 @@ function Changes({ of }: { of: Import }) {
           )}
         </p>
       )}
-      {of.impact && <DeckImpact of={of.impact} />}
+      {of.partial && <Incomplete />}
+{of.impact && <DeckImpact of={of.impact} />}
       {of.called.length > 0 && (
         <p class="notice warn">
           {t("This file removes the rates of prefixes that were called in the last seven days: {0}", prefixes(of.called))}

@@ -77,7 +77,8 @@ function Findings({ found, name }: { found: Reconciliation; name: string }) {
   const report = () => new Blob([Uint8Array.from(atob(found.report ?? ""), (c) => c.charCodeAt(0))]);
   return (
     <>
-      <div class="tiles">
+      {found.partial && <p class="notice warn">{t("Some CDRs of this period are lost, so the result is incomplete.")}</p>}
+<div class="tiles">
         <Tile title={t("Their cost")} value={money(total.their_cost, found.currency)} />
         <Tile title={t("Our cost")} value={money(total.our_cost, found.currency)} />
         <Tile

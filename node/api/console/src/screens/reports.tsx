@@ -112,7 +112,7 @@ function Question({ kind, query }: Props) {
 function Answer({ kind, query }: Props) {
   const { data: report, error } = useLoad(
     kind.name,
-    () => get<Report>(child("/reports", kind.name), query, transferTimeout),
+    (signal) => get<Report>(child("/reports", kind.name), query, transferTimeout, signal),
     pace.once,
   );
   if (error) return <Failure error={error} />;

@@ -8,7 +8,7 @@ import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { clock, count, duration, label, money, t } from "../lib/text";
 import type { DryRun, FraudRule, Incident, Ping, Quality } from "../lib/types";
-import { Failure } from "../ui/feedback";
+import { Failure, Incomplete } from "../ui/feedback";
 import { Action, Form } from "../ui/form";
 import { Badge, Card, Page } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -98,7 +98,8 @@ function RuleTrial({ id }: { id: string }) {
   return (
     <Card>
       <Form submit={t("Test on calls of the last day")} run={run} />
-      {result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
+{result?.partial && <Incomplete />}
+{result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
       {result && (
         <Table
           rows={result.findings}

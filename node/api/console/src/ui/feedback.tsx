@@ -1,6 +1,7 @@
 // Components that show the user whether an action has succeeded or failed.
 import { useEffect, useRef } from "preact/hooks";
 import { Refusal } from "../lib/api";
+import { working } from "../lib/frames";
 import { Store, useStore } from "../lib/store";
 import { t } from "../lib/text";
 
@@ -9,20 +10,25 @@ const toastTime = 5_000;
 
 export const toast = (text: string) => message.set({ text });
 
-/** Toast shows a brief message. It is a popover, because no other element can appear above an open dialog. */
+/**
+ * Toast shows a brief message, or the progress of a long request. It is a popover, because no other element can appear
+ * above an open dialog.
+ */
 export function Toast() {
   const shown = useStore(message);
+const shares = [...useStore(working).values()];
+const busy = shares.length > 0;
   const box = useRef<HTMLDivElement>(null);
   useEffect(() => {
     box.current!.togglePopover(false);
-    if (!shown) return;
+    if (!shown && !busy) return;
     box.current!.showPopover();
     const timer = setTimeout(() => message.set(undefined), toastTime);
     return () => clearTimeout(timer);
-  }, [shown]);
+  }, [shown, busy]);
   return (
     <div ref={box} class="toast" popover="manual" role="status">
-      {shown?.text}
+      {shown?.text ?? (busy && <label>{t("Searching")} <progress max={1} value={Math.max(...shares) || undefined} /></label>)}
     </div>
   );
 }
@@ -44,6 +50,9 @@ export function Failure({ error }: { error?: Error }) {
     </div>
   );
 }
+
+/** Incomplete warns that a result is not based on the whole history. */
+export const Incomplete = () => <p class="notice warn">{t("The result may be incomplete, because this node is still fetching data or a part of the history is lost.")}</p>;
 
 /** Task is a button for an action that needs no confirmation. */
 export function Task({ title, run, quiet }: { title: string; run: () => Promise<unknown>; quiet?: boolean }) {

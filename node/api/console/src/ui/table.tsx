@@ -1,7 +1,7 @@
 import type { Paged } from "../lib/data";
 import { go, here } from "../lib/route";
 import { t } from "../lib/text";
-import { Failure } from "./feedback";
+import { Failure, Incomplete } from "./feedback";
 import type { Content } from "./layout";
 
 /** A column has a title, a function that renders its cells, a style, and the API field that sorts and exports it. */
@@ -106,7 +106,7 @@ export function Table<T>({
   return (
     <>
       {list?.data?.partial && (
-        <p class="notice warn">{t("This node is still fetching data from other nodes, so the list may be incomplete.")}</p>
+        <Incomplete />
       )}
       {rows.length ? (
         <div class="scroll" tabIndex={0}>

@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tandem/node/client"
+)
+
+// LongAPI is like [Session.API] for a command that may read much of the history. The command shows its progress, and
+// --timeout limits only how long the node may be silent.
+func (a *Session) LongAPI(do func(context.Context, *client.Client, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := a.Client()
+		if err != nil {
+			return err
+		}
+		a.began, a.ErrOut = time.Now(), eraser{a, a.ErrOut}
+		if a.Terminal {
+			a.Out = eraser{a, a.Out}
+		}
+		defer a.eraseProgress()
+		return do(cmd.Context(), c.Watched(client.Watcher{Timeout: a.Flags.Timeout, Progress: a.Progress}), args)
+	}
+}
+
+// Progress shows how far a command of [Session.LongAPI] is, if standard error is a terminal. A total of 0 is unknown.
+func (a *Session) Progress(done, total uint64) {
+	if a.Screen == nil || a.Flags.Quiet {
+		return
+	}
+	share := ""
+	if total > 0 {
+		share = fmt.Sprintf(": %d%%", 100*done/total)
+	}
+	a.eraseProgress()
+	fmt.Fprintf(a.Screen, "searching%s (%v)", share, time.Since(a.began).Round(time.Second))
+	a.progressShown = true
+}
+
+func (a *Session) eraseProgress() {
+	if a.progressShown {
+		fmt.Fprint(a.Screen, "\r\x1b[K")
+		a.progressShown = false
+	}
+}
+
+// eraser removes the progress line before other output reaches the terminal.
+type eraser struct {
+	session *Session
+	out     io.Writer
+}
+
+func (e eraser) Write(text []byte) (int, error) {
+	e.session.eraseProgress()
+	return e.out.Write(text)
+}
