@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "415c8eac97d7"
+const Fingerprint = "7712b6d75bdd"

@@ -149,8 +149,8 @@ func TestPassesLostChanges(t *testing.T) {
 		w.check(err)
 		w.apply(&fsm.Change{By: access.Author{Token: "t"}, Do: do})
 		w.expect("is missing on this node")
-		cdrtest.Abandon(w.cfg.CDRs, history.Audit, 1, 1)
-		w.expect("has missed 1 changes")
+		cdrtest.Abandon(w.cfg.CDRs, history.Audit, 1, 3)
+		w.expect("has missed 2 changes")
 	})
 }
 

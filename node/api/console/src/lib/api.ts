@@ -66,20 +66,22 @@ const unreachable = (node: string) => new Refusal({ status: 0, code: "unreachabl
 export async function send(method: string, path: string, options: Options = {}): Promise<Unframed> {
   const { body, timeout = body instanceof Blob ? Math.max(transferTimeout, body.size / 1000) : answerTimeout } = options;
   const asked = origin;
-const silence = new AbortController();
-let timer: number;
-const alive = () => {
-clearTimeout(timer);
-timer = setTimeout(() => silence.abort(), timeout);
-};
-alive();
+  const silence = new AbortController();
+  let timer: number;
+  const alive = () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => silence.abort(), timeout);
+  };
+  alive();
   const response = await fetch(urlOf(path), {
     method,
     headers: headersOf(method, options),
     body: body instanceof Blob ? body : JSON.stringify(body),
     signal: AbortSignal.any([silence.signal, options.signal ?? []].flat()),
-}).then((r) => (r.headers.get("Content-Type") === framesType ? unframe(r, alive) : r)).catch(() => undefined);
-options.signal?.throwIfAborted();
+  })
+    .then((r) => (r.headers.get("Content-Type") === framesType ? unframe(r, alive) : r))
+    .catch(() => undefined);
+  options.signal?.throwIfAborted();
   if (response?.ok) return response;
 
   const problem = await response?.json().catch(() => undefined);

@@ -31,7 +31,11 @@ export type Loaded<T> = { data?: T; error?: Error };
  * transient error, the previous data stays on the screen. The signal tells load that its result is no longer needed,
  * and load can show a first part of its result.
  */
-export function useLoad<T>(key: string | false, load: (signal: AbortSignal, show: (part: T) => void) => Promise<T>, every = pace.normal): Loaded<T> {
+export function useLoad<T>(
+  key: string | false,
+  load: (signal: AbortSignal, show: (part: T) => void) => Promise<T>,
+  every = pace.normal,
+): Loaded<T> {
   const [loaded, setLoaded] = useState<Loaded<T>>({});
   useLayoutEffect(() => {
     if (!key) return setLoaded({});
@@ -43,7 +47,7 @@ export function useLoad<T>(key: string | false, load: (signal: AbortSignal, show
       clearTimeout(timer);
       if (document.hidden) return;
       round?.abort();
-const { signal } = (round = new AbortController());
+      const { signal } = (round = new AbortController());
       const result: Loaded<T> = await load(signal, (data) => signal.aborted || setLoaded({ data })).then(
         (data) => ({ data }),
         (error) => ({ error }),
@@ -75,7 +79,8 @@ const { signal } = (round = new AbortController());
 export const reading = (path: string, query?: Query) =>
   withQuery(path, { ...query, consistency: status.value?.health === "no-quorum" && "stale" });
 
-export const get = <T>(path: string, query?: Query, timeout?: number, signal?: AbortSignal) => ask<T>("GET", reading(path, query), { timeout, signal });
+export const get = <T>(path: string, query?: Query, timeout?: number, signal?: AbortSignal) =>
+  ask<T>("GET", reading(path, query), { timeout, signal });
 
 /** useGet polls a path of the API. If path is false, it loads nothing. */
 export const useGet = <T>(path: string | false, query?: Query, every?: number) =>
@@ -96,19 +101,27 @@ const slowSearch = 1_000;
  * getPages loads pages of a list until it has the wanted number of items or reaches the end. A search can return short
  * or empty pages for a long time, so show receives the items that have been found so far.
  */
-export async function getPages<T>(path: string, query: Query, wanted: number, signal?: AbortSignal, show?: (part: List<T>) => void): Promise<List<T>> {
+export async function getPages<T>(
+  path: string,
+  query: Query,
+  wanted: number,
+  signal?: AbortSignal,
+  show?: (part: List<T>) => void,
+): Promise<List<T>> {
   let list: List<T> = { items: [] };
   const job = { began: Date.now() };
   try {
-  do {
-    if (Date.now() - job.began > slowSearch) {
-      setWorking(job, 0);
-      if (list.items.length) show?.({ ...list, next: undefined });
-    }
-    const page = await get<List<T>>(path, { ...query, cursor: list.next, limit: Math.min(wanted, 1000) }, undefined, signal);
-    list = { ...page, items: list.items.concat(page.items), partial: list.partial || page.partial };
-  } while (list.next && list.items.length < wanted);
-  } finally { setWorking(job); }
+    do {
+      if (Date.now() - job.began > slowSearch) {
+        setWorking(job, 0);
+        if (list.items.length) show?.({ ...list, next: undefined });
+      }
+      const page = await get<List<T>>(path, { ...query, cursor: list.next, limit: Math.min(wanted, 1000) }, undefined, signal);
+      list = { ...page, items: list.items.concat(page.items), partial: list.partial || page.partial };
+    } while (list.next && list.items.length < wanted);
+  } finally {
+    setWorking(job);
+  }
   return list;
 }
 
@@ -117,6 +130,10 @@ export type Paged<T> = Loaded<List<T>> & { more?: () => void };
 /** usePages polls a list. The list grows by one page whenever the user asks for more. */
 export function usePages<T>(path: string, query: Query = {}, size = 100, every?: number): Paged<T> {
   const [limit, setLimit] = useState(size);
-  const loaded = useLoad(withQuery(path, { ...query, limit }), (signal, show) => getPages<T>(path, query, limit, signal, every === pace.once ? show : undefined), every);
+  const loaded = useLoad(
+    withQuery(path, { ...query, limit }),
+    (signal, show) => getPages<T>(path, query, limit, signal, every === pace.once ? show : undefined),
+    every,
+  );
   return { ...loaded, more: loaded.data?.next ? () => setLimit(limit + size) : undefined };
 }

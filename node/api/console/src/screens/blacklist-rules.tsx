@@ -83,7 +83,7 @@ function Outcome({ parameters, run }: Trial) {
   return (
     <>
       {run.partial && <Incomplete />}
-<div class="tiles">
+      <div class="tiles">
         <Tile title={t("Numbers blocked")} value={count(run.numbers)} note={`${t("Since")} ${clock(run.since)}`} />
         <Tile title={t("Calls refused")} value={count(run.refused)} note={t("{0} attempts", count(run.records))} />
         <Tile title={t("Answered calls lost")} value={count(run.answered)} />

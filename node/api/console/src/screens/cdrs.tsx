@@ -156,19 +156,21 @@ export function CDRs() {
     setSearches(searches + 1);
   }
 
-const [exportProblem, setExportProblem] = useState<Error>();
-async function exportAs(format: string) {
-setExportProblem(undefined);
-const cells = visibleFields(search, chosenColumns.value).flatMap((field) => field.csv);
-const lost = await exportStream("/cdrs/export", search, `cdrs.${format}`, format === "csv" ? cells : undefined).catch(setExportProblem);
-if (lost) setExportProblem(new Error(t("Some CDRs of this period are lost, so the result is incomplete.")));
-}
+  const [exportProblem, setExportProblem] = useState<Error>();
+  async function exportAs(format: string) {
+    setExportProblem(undefined);
+    const cells = visibleFields(search, chosenColumns.value).flatMap((field) => field.csv);
+    const lost = await exportStream("/cdrs/export", search, `cdrs.${format}`, format === "csv" ? cells : undefined).catch(
+      setExportProblem,
+    );
+    if (lost) setExportProblem(new Error(t("Some CDRs of this period are lost, so the result is incomplete.")));
+  }
 
   const actions = (
     <>
       {mode !== "illegal" && <ColumnChooser />}
       <Task title={t("Export CSV")} run={() => exportAs("csv")} />
-<Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />
+      <Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />
     </>
   );
   return (
@@ -191,7 +193,7 @@ if (lost) setExportProblem(new Error(t("Some CDRs of this period are lost, so th
         <Input name="max_duration" title={t("Maximum seconds")} type="number" min={0} value={max_duration} />
         <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
       </Form>
-<Failure error={exportProblem} />
+      <Failure error={exportProblem} />
       <Views current={link} />
       <Records key={link + searches} search={search} link={(r) => here({ open: r.seq })} />
       {open && <CallRecord key={open} seq={open} />}

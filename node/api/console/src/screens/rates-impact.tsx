@@ -14,10 +14,7 @@ export function DeckImpact({ of }: { of: Impact }) {
       <Table
         rows={rows}
         columns={[
-          [
-            t("Calls of the last seven days: {0}", of.calls),
-            (row) => row[0],
-          ],
+          [t("Calls of the last seven days: {0}", of.calls), (row) => row[0]],
           [t("Revenue"), (row) => row[1], "number"],
           [t("Cost"), (row) => row[2], "number"],
           [t("Margin"), (row) => row[3], "number"],

@@ -178,7 +178,7 @@ function Changes({ of }: { of: Import }) {
         </p>
       )}
       {of.partial && <Incomplete />}
-{of.impact && <DeckImpact of={of.impact} />}
+      {of.impact && <DeckImpact of={of.impact} />}
       {of.called.length > 0 && (
         <p class="notice warn">
           {t("This file removes the rates of prefixes that were called in the last seven days: {0}", prefixes(of.called))}

@@ -78,7 +78,7 @@ function Findings({ found, name }: { found: Reconciliation; name: string }) {
   return (
     <>
       {found.partial && <p class="notice warn">{t("Some CDRs of this period are lost, so the result is incomplete.")}</p>}
-<div class="tiles">
+      <div class="tiles">
         <Tile title={t("Their cost")} value={money(total.their_cost, found.currency)} />
         <Tile title={t("Our cost")} value={money(total.our_cost, found.currency)} />
         <Tile

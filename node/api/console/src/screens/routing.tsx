@@ -98,8 +98,8 @@ function RuleTrial({ id }: { id: string }) {
   return (
     <Card>
       <Form submit={t("Test on calls of the last day")} run={run} />
-{result?.partial && <Incomplete />}
-{result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
+      {result?.partial && <Incomplete />}
+      {result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
       {result && (
         <Table
           rows={result.findings}

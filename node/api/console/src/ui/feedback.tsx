@@ -16,8 +16,8 @@ export const toast = (text: string) => message.set({ text });
  */
 export function Toast() {
   const shown = useStore(message);
-const shares = [...useStore(working).values()];
-const busy = shares.length > 0;
+  const shares = [...useStore(working).values()];
+  const busy = shares.length > 0;
   const box = useRef<HTMLDivElement>(null);
   useEffect(() => {
     box.current!.togglePopover(false);
@@ -28,7 +28,12 @@ const busy = shares.length > 0;
   }, [shown, busy]);
   return (
     <div ref={box} class="toast" popover="manual" role="status">
-      {shown?.text ?? (busy && <label>{t("Searching")} <progress max={1} value={Math.max(...shares) || undefined} /></label>)}
+      {shown?.text ??
+        (busy && (
+          <label>
+            {t("Searching")} <progress max={1} value={Math.max(...shares) || undefined} />
+          </label>
+        ))}
     </div>
   );
 }
@@ -52,7 +57,11 @@ export function Failure({ error }: { error?: Error }) {
 }
 
 /** Incomplete warns that a result is not based on the whole history. */
-export const Incomplete = () => <p class="notice warn">{t("The result may be incomplete, because this node is still fetching data or a part of the history is lost.")}</p>;
+export const Incomplete = () => (
+  <p class="notice warn">
+    {t("The result may be incomplete, because this node is still fetching data or a part of the history is lost.")}
+  </p>
+);
 
 /** Task is a button for an action that needs no confirmation. */
 export function Task({ title, run, quiet }: { title: string; run: () => Promise<unknown>; quiet?: boolean }) {

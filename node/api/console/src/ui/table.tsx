@@ -105,9 +105,7 @@ export function Table<T>({
   if (!rows) return <Loading />;
   return (
     <>
-      {list?.data?.partial && (
-        <Incomplete />
-      )}
+      {list?.data?.partial && <Incomplete />}
       {rows.length ? (
         <div class="scroll" tabIndex={0}>
           <Rows rows={rows} {...rest} />
