@@ -27,7 +27,7 @@ import (
 type exportCDRs struct {
 	Reading
 	callsearch.CDRFilter
-	Format string `query:"format" enum:"csv,ndjson" default:"csv" doc:"ndjson has one CDR in JSON on each line"`
+	Format string `query:"format" enum:"csv,ndjson" default:"ndjson" doc:"ndjson has one CDR in JSON on each line"`
 	Limit  int    `query:"limit" minimum:"0" doc:"Maximum number of CDRs; 0 means all"`
 }
 

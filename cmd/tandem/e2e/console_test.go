@@ -266,6 +266,7 @@ func (d *consoleUser) copyCommands() {
 	d.run(`location.hash = "/cdrs?part=49302&account=blue&answered=true&from=2020-01-01T00:00:00Z"`)
 	d.sees("4930200000")
 	d.downloads("Export CSV", `"4930200000"`)
+	d.downloads("Export JSON lines", `"callee":"4930200000"`)
 	if out := try(); !strings.Contains(out, "4930200000") {
 		d.t.Errorf("the command finds other records:\n%s", out)
 	}

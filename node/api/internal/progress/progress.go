@@ -36,16 +36,15 @@ type writer struct {
 
 	done, total atomic.Uint64
 	turn        chan struct{} // holds an element during a write; nil unless this is a long request
-	stop        chan struct{}
-	reporter    contain.Group
+	stopReports func()
 }
 
 // Handler lets the requests of next become long requests.
 func Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(plain http.ResponseWriter, r *http.Request) {
-		w := &writer{ResponseWriter: plain, wanted: r.Header.Get(client.HeaderProgress) != ""}
+		w := &writer{ResponseWriter: plain, wanted: r.Header.Get(client.HeaderProgress) != "", stopReports: func() {}}
 		func() {
-			defer w.stopReports()
+			defer func() { w.stopReports() }()
 			next.ServeHTTP(w, r.WithContext(cdr.WithProgress(r.Context(), w.report)))
 		}()
 		if w.header != nil {
@@ -73,7 +72,7 @@ func (w *writer) report(done, total uint64) {
 	if w.turn != nil {
 		return
 	}
-	w.turn, w.stop = make(chan struct{}, 1), make(chan struct{})
+	w.turn = make(chan struct{}, 1)
 	if w.wanted && !w.answered {
 		outer := w.Header()
 		w.header = outer.Clone()
@@ -81,23 +80,22 @@ func (w *writer) report(done, total uint64) {
 		outer.Set("X-Accel-Buffering", "no") // otherwise nginx holds back the frames
 		w.ResponseWriter.WriteHeader(http.StatusOK)
 	}
-	w.reporter.Go(func() {
+	var reporter contain.Group
+	stop := make(chan struct{})
+	w.stopReports = func() {
+		close(stop)
+		reporter.Wait()
+	}
+	reporter.Go(func() {
 		for {
 			select {
-			case <-w.stop:
+			case <-stop:
 				return
 			case <-time.After(every):
 				_ = w.send(client.Frame{Done: w.done.Load(), Total: w.total.Load()}, nil) // an error also ends the request's context
 			}
 		}
 	})
-}
-
-func (w *writer) stopReports() {
-	if w.stop != nil {
-		close(w.stop)
-		w.reporter.Wait()
-	}
 }
 
 // send extends the deadline of the response, and writes a frame and its data. Without frames, it writes only the data.

@@ -130,7 +130,7 @@ export type Paged<T> = Loaded<List<T>> & { more?: () => void };
 /** usePages polls a list. The list grows by one page whenever the user asks for more. */
 export function usePages<T>(path: string, query: Query = {}, size = 100, every?: number): Paged<T> {
   const [limit, setLimit] = useState(size);
-  const loaded = useLoad(
+  const loaded = useLoad<List<T>>(
     withQuery(path, { ...query, limit }),
     (signal, show) => getPages<T>(path, query, limit, signal, every === pace.once ? show : undefined),
     every,

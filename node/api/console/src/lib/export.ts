@@ -1,7 +1,7 @@
 // Exports from the console: command lines and CSV files.
 import { type ComponentChildren, render } from "preact";
-import { Refusal, save, send, transferTimeout, urlOf } from "./api";
-import { getPages, reading } from "./data";
+import { save, urlOf } from "./api";
+import { getPages } from "./data";
 import type { Query } from "./route";
 import { count, t } from "./text";
 
@@ -36,41 +36,11 @@ async function readAll<T>(path: string, query: Query): Promise<T[]> {
   return items;
 }
 
-const line = (row: unknown[]) => `${row.map((value) => cell(value)).join(",")}\r\n`;
-const byteOrderMark = "\ufeff"; // Excel needs it to read UTF-8
+export const line = (row: unknown[]) => `${row.map((value) => cell(value)).join(",")}\r\n`;
+export const byteOrderMark = "\ufeff"; // Excel needs it to read UTF-8
 
 const saveRows = (rows: unknown[][], name: string) =>
   save(new Blob([byteOrderMark, ...rows.map(line)], { type: "text/csv" }), name);
-
-/**
- * exportStream saves an export of any size: the given columns as CSV, or else all fields as JSON lines. It saves nothing
- * unless the export is complete. The result is true if a part of the data is lost.
- */
-export async function exportStream<T>(path: string, query: Query, name: string, columns?: [string, (item: T) => unknown][]) {
-  const response = await send("GET", reading(path, { ...query, format: "ndjson" }), { timeout: transferTimeout });
-  let rest = "";
-  const csv =
-    columns &&
-    new TransformStream<string, string>({
-      start: (out) => out.enqueue(byteOrderMark + line(columns.map(([title]) => title))),
-      transform(text, out) {
-        const lines = (rest + text).split("\n");
-        rest = lines.pop()!;
-        const items = lines.map((json): T => JSON.parse(json));
-        out.enqueue(items.map((item) => line(columns.map(([, value]) => value(item)))).join(""));
-      },
-    });
-  const body = csv
-    ? response.body!.pipeThrough(new TextDecoderStream()).pipeThrough(csv).pipeThrough(new TextEncoderStream())
-    : response.body;
-  const file = await new Response(body).blob().catch(() => {
-    throw response.problem
-      ? new Refusal(response.problem)
-      : new Error(t("The export was interrupted, so no file was saved. Try again."));
-  });
-  save(file, name);
-  return response.headers.get("X-Tandem-Partial") === "true";
-}
 
 /** exportList saves a whole list with all its fields as a CSV file. It fails rather than save part of the list. */
 export async function exportList(path: string, query: Query, name: string) {

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { pace, useGet, usePages } from "../lib/data";
-import { command, curl, exportStream } from "../lib/export";
+import { command, curl } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff, seesNumbers } from "../lib/session";
@@ -160,6 +160,7 @@ export function CDRs() {
   async function exportAs(format: string) {
     setExportProblem(undefined);
     const cells = visibleFields(search, chosenColumns.value).flatMap((field) => field.csv);
+    const { exportStream } = await import("./deferred");
     const lost = await exportStream("/cdrs/export", search, `cdrs.${format}`, format === "csv" ? cells : undefined).catch(
       setExportProblem,
     );

@@ -1,4 +1,5 @@
 // The screens of the second script. Import them from "./later", so that they stay out of the first script.
+export { exportStream } from "../lib/export-stream";
 export { Profile, Sessions, Tokens } from "./access";
 export { Blacklist } from "./blacklist";
 export { Calls } from "./calls";
