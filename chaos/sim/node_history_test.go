@@ -6,7 +6,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tandem/chaos/workload"
@@ -96,4 +98,22 @@ func abandonDay(t *testing.T, covered *workload.Coverage) {
 	d.awaitHistory()
 	d.do(&history.AbandonSegment{Segment: *d.nodes[0].running().CDRs().Catalogue().Find(history.Audit, 1)})
 	d.run(nil, load.CallersConfig{CPS: 3, Calls: 3, Talk: time.Second})
+}
+
+func TestFullHistoryRejectsCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDay(t, 1, wires[0].link, func(o *node.Options) {
+			o.DiskSpace = func() (free, total uint64, _ error) { return 3 << 29, 1 << 40, nil }
+		})
+		defer d.Close()
+		time.Sleep(11 * time.Minute)
+		d.call(load.CallersConfig{
+			Listen: d.Net.Host("customer", customer).Start().ListenPacket, Addr: at(customer, 5060), CPS: 3, Calls: 3, Talk: time.Second,
+			Callee: func(int) string { return "8610000001" },
+		})
+		if len(d.outcomes) != 3 || slices.ContainsFunc(d.outcomes, func(o verdict) bool { return o.Status != 503 }) {
+			t.Errorf("outcomes: %+v", d.outcomes)
+		}
+
+	})
 }

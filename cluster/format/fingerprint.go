@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "d5134a3111f2"
+const Fingerprint = "e0f03e7a2176"

@@ -108,7 +108,7 @@ func (a *app) historyAbandon() *cobra.Command {
 		Long: "Lists the parts of the history that no node, bucket or backup can supply. With --yes, the cluster stops waiting\n" +
 			"for them. Balances and invoices do not change. Searches and exports of that period stay marked as incomplete.",
 	}
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
 		lost, err := c.AbandonHistory(ctx, client.Abandonment{DryRun: !a.Flags.Yes})
 		if err != nil {
 			return err
@@ -137,7 +137,7 @@ func (a *app) accountErase() *cobra.Command {
 		Long: "Removes the numbers, addresses, recordings and settings of a deleted account from the history. Amounts and\n" +
 			"invoices stay. Without --yes, the command only shows what it has found. See: tandem help personal-data",
 	}
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, args []string) error {
 		found, r, err := c.EraseCustomer(ctx, client.Erasure{Account: args[0], DryRun: !a.Flags.Yes})
 		if err != nil {
 			return err

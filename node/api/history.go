@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/schema"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/progress"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
@@ -50,6 +51,7 @@ func (s *server) history(context.Context, *Reading) (*object[client.History], er
 }
 
 func (s *server) abandonHistory(ctx context.Context, in *struct{ Body client.Abandonment }) (*page[client.LostRows], error) {
+	progress.Begin(ctx)
 	lost, err := s.cfg.History.Unrecoverable(ctx)
 	if err != nil {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict, "nothing was abandoned: %v", err).
@@ -76,6 +78,7 @@ func (s *server) erase(ctx context.Context, in *struct{ Body client.Erasure }) (
 	if s.cfg.State.View(func(st *fsm.State) { o = st.History.CheckErasure(b.Account) }); o.Code != core.OK {
 		return nil, problem.FromResult(calls.ResultOf(o))
 	}
+	progress.Begin(ctx)
 	if b.Changes, err = s.changesAbout(ctx, b.Account); err != nil {
 		return nil, err
 	}
@@ -123,7 +126,7 @@ func (s *server) changesAbout(ctx context.Context, account string) (found []uint
 		}
 		return true
 	})
-	if g := s.cfg.CDRs.Catalogue().Find(history.Audit, oldest-1); err == nil && oldest > 1 && (g == nil || !g.Lost) {
+	if err == nil && s.cfg.CDRs.LostThrough(history.Audit, 0) < oldest-1 {
 		err = s.unavailable(cdr.ErrMissing)
 	}
 	slices.Reverse(found)

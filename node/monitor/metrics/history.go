@@ -4,7 +4,7 @@ import "tandem/fsm/core"
 
 // history adds the metrics of everything that counts against the disk budget of the history.
 func (s *scrape) history() {
-	s.traces(s.from)
+	s.traces(&s.from)
 	if s.from.History == nil {
 		return
 	}

@@ -34,7 +34,7 @@ type stream interface {
 type step struct {
 	cursor     uint64
 	delivered  int
-	gap        bool      // events were missed
+	lost       uint64    // see [exports.AdvanceSink]
 	more       bool      // another batch is already waiting
 	restorable core.Time // see [exports.SinkProgress]
 }
@@ -64,7 +64,7 @@ func (d *delivery) run(ctx context.Context) {
 			changed = p.Error == "" || time.Since(reported) >= handOverAfter
 			attempt, pause, retry = attempt+1, retry, min(2*retry, longestRetry)
 		} else {
-			report.To, report.Delivered, report.Gap = done.cursor, uint64(done.delivered), done.gap
+			report.To, report.Delivered, report.Lost = done.cursor, uint64(done.delivered), done.lost
 			report.Restorable = done.restorable
 			changed = done.cursor != p.Cursor || p.Error != ""
 			attempt, retry = 1, firstRetry

@@ -36,16 +36,11 @@ async function readAll<T>(path: string, query: Query): Promise<T[]> {
   return items;
 }
 
-function saveRows(rows: unknown[][], name: string) {
-  const lines = rows.map((row) => `${row.map((value) => cell(value)).join(",")}\r\n`);
-  save(new Blob(["\ufeff", ...lines], { type: "text/csv" }), name); // Excel needs the byte order mark to read UTF-8
-}
+export const line = (row: unknown[]) => `${row.map((value) => cell(value)).join(",")}\r\n`;
+export const byteOrderMark = "\ufeff"; // Excel needs it to read UTF-8
 
-/** exportColumns saves the given columns of a whole list as a CSV file, or fails if the list is too long. */
-export async function exportColumns<T>(path: string, query: Query, name: string, columns: [string, (item: T) => unknown][]) {
-  const items = await readAll<T>(path, query);
-  saveRows([columns.map(([title]) => title), ...items.map((item) => columns.map(([, value]) => value(item)))], name);
-}
+const saveRows = (rows: unknown[][], name: string) =>
+  save(new Blob([byteOrderMark, ...rows.map(line)], { type: "text/csv" }), name);
 
 /** exportList saves a whole list with all its fields as a CSV file. It fails rather than save part of the list. */
 export async function exportList(path: string, query: Query, name: string) {

@@ -5,7 +5,7 @@ import type { Loaded } from "../lib/data";
 import { go, here, type Query, withQuery } from "../lib/route";
 import { count, dateTime, instant, label, money, percent, t } from "../lib/text";
 import type { DeckLayout, Import, PriceMove } from "../lib/types";
-import { Failure, toast } from "../ui/feedback";
+import { Failure, Incomplete, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -177,6 +177,7 @@ function Changes({ of }: { of: Import }) {
           )}
         </p>
       )}
+      {of.partial && <Incomplete />}
       {of.impact && <DeckImpact of={of.impact} />}
       {of.called.length > 0 && (
         <p class="notice warn">
