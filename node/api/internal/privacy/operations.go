@@ -33,6 +33,7 @@ var operations = [...]string{
 		get-password-reset request-password-reset reset-password list-schemas search-manual get-manual-page
 		list-nodes get-node drain-node undrain-node list-members list-hosts list-addresses list-peers list-elections
 		list-hashes compare-states get-clock get-game list-parameters get-parameter list-cdr-days get-history list-reports
+		get-invoice-numbers confirm-invoice-numbers
 		rebuild-statistics ledger-sums export-invoices list-payment-options start-checkout list-online-payments
 		assign-online-payment dismiss-online-payment receive-payment-notice
 		list-rates get-rate list-rate-versions diff-rates export-rates make-price-list list-prompts list-sounds`,
