@@ -10,6 +10,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/fsm/exports"
 	"tandem/fsm/schema"
 	"tandem/fsm/sounds"
 	"tandem/fsm/stir"
@@ -56,6 +57,9 @@ func (it *item) record(settings string, now core.Time) (r core.Record, named sch
 	}
 	if provider, ok := r.(*checkout.Provider); ok {
 		provider.Secret, provider.APIKey = "sealed", "sealed"
+	}
+	if sink, ok := r.(*exports.Sink); ok && sink.ID == "lake" {
+		sink.Password = "sealed"
 	}
 	fields := schema.Of(r)
 	for setting := range strings.FieldsSeq(settings) {

@@ -170,7 +170,7 @@ func importPreview(done client.Import) string {
 	}
 	b.WriteString(impactText(done.Impact))
 	if done.Partial {
-		b.WriteString("warning: CDRs of the last 7 days are missing or lost, so the figures about past calls may be too low\n")
+		b.WriteString("warning: not all CDRs of the last 7 days could be read, so the figures about past calls may be too low\n")
 	}
 	for i, code := range done.Called {
 		if i == 0 {

@@ -187,7 +187,7 @@ type Import struct {
 	Regrouped  []string      `json:"regrouped,omitempty" nullable:"false" doc:"The origin groups whose caller prefixes change"`
 	NoticeEnds Time          `json:"notice_ends,omitzero" doc:"Present if the table has a notice period. The import is rejected if it makes a call more expensive before this time"`
 	Impact     *Impact       `json:"impact,omitempty" doc:"Only in a dry run: what the deck would have done to the calls of the last 7 days. Absent if there were none"`
-	Partial    bool          `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, so that the figures in called and impact may be too low"`
+	Partial    bool          `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, or if a reseller's calls take more than 5 s to read, so that the figures in called and impact may be too low"`
 	Reading    DeckReading   `json:"reading"`
 	Saved      bool          `json:"profile_saved,omitempty" doc:"The answers were saved in the import profile of the rate table"`
 	DryRun     bool          `json:"dry_run,omitempty"`

@@ -3,6 +3,7 @@ package replay
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,10 @@ import (
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
+
+// resellerTime limits the preview of a reseller's deck, because all tenants share one queue for uploads. The result then
+// covers the newest calls, and comes with [context.DeadlineExceeded].
+const resellerTime = 5 * time.Second
 
 // Traffic selects the answered calls of a period. If a method returns an error for which [cdr.Incomplete] is true, its
 // result covers the available calls.
@@ -92,7 +97,11 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 		table, _ := st.Rates.RateTable(id)
 		owner = table.Agent
 	})
-	t.Account = owner
+	if t.Account = owner; owner != "" {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, resellerTime)
+		defer cancel()
+	}
 	err := t.each(ctx, func(st *fsm.State, prices rates.Replay, r *cdrs.CDR) {
 		again, used, priced := reprice(st, prices, r, id, func(q rates.Query) (rates.Priced, bool) { return prices.Price(id, draft, q, r.Answered) })
 		if _, _, involved := r.Margin(owner); !used || owner != "" && !involved {
@@ -122,7 +131,7 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 		add(cost, costCurrency, func(e *client.Earnings) *billing.Amount { return &e.Cost })
 		add(newCost, costCurrency, func(e *client.Earnings) *billing.Amount { return &e.NewCost })
 	})
-	if err != nil && !cdr.Incomplete(err) || out.Calls+out.Unpriced == 0 {
+	if err != nil && !cdr.Incomplete(err) && !errors.Is(err, context.DeadlineExceeded) || out.Calls+out.Unpriced == 0 {
 		return nil, err
 	}
 	for i := range out.Totals {

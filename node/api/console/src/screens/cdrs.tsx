@@ -27,8 +27,7 @@ import { Action, Form, Input, type Values, valuesOf } from "../ui/form";
 import { Badge, Card, Dialog, Drawer, Facts, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { Ref } from "./entities";
-import { Ladder } from "./ladder";
-import { Player, SimulateLink, TrialLink } from "./later";
+import { Ladder, Player, SimulateLink, TrialLink } from "./later";
 import { Remedy } from "./remedy";
 
 const chosenColumns = preference("cdr-columns", [

@@ -11,6 +11,7 @@ export { Help } from "./help";
 export { Resources, StoredData } from "./hosts";
 export { OnlinePaymentList, OnlinePayments, PayOnline, WebhookAddress } from "./online-payments";
 export { Invoices, InvoicesOf } from "./invoices";
+export { Ladder } from "./ladder";
 export { Parameters } from "./parameters";
 export { ForgotPassword, ResetPassword } from "./password-reset";
 export { ImportWizard } from "./rates-import";

@@ -165,7 +165,8 @@ function Erase() {
     setFound(found ? undefined : result);
   }
 
-  const summary = (e: Erased) => t("Audit entries: {0}. Last call: {1}.", count(e.changes), e.last_call ? dateTime(e.last_call) : "–");
+  const summary = (e: Erased) =>
+    t("Audit entries: {0}. Last call: {1}.", count(e.changes), e.last_call ? dateTime(e.last_call) : "–");
   return (
     <Card title={t("Erase a former customer's personal data")}>
       <p>

@@ -51,3 +51,4 @@ export const Inventory = later("Inventory");
 export const InventoryFiles = later("InventoryFiles");
 export const OwnDIDs = later("OwnDIDs");
 export const WebhookAddress = later("WebhookAddress");
+export const Ladder = later("Ladder");

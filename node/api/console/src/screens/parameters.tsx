@@ -76,7 +76,9 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
       title={t("Edit")}
       subject={p.name}
       needs="PUT /params/{id}"
-      run={({ value = "", confirm }, key) => change("PUT", child("/params", p.name), { key, body: { value, confirm: !!confirm } })}
+      run={({ value = "", confirm }, key) =>
+        change("PUT", child("/params", p.name), { key, body: { value, confirm: !!confirm } })
+      }
     >
       <Input
         name="value"
