@@ -6,11 +6,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"tandem/billing"
 	"tandem/chaos/workload"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
@@ -27,7 +27,12 @@ import (
 func TestHistorySwarm(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		time.Sleep(time.Until(workload.Start()))
-		d := newDay(t, seed, wires[0].link, func(o *node.Options) { o.SegmentRows = 16 })
+		tune := []func(*node.Options){func(o *node.Options) { o.SegmentRows = 16 }}
+		if seed%3 == 0 {
+			tune = append(tune, thirdIsWitness)
+		}
+		d := newDay(t, seed, wires[0].link, tune...)
+		d.provision(100 * billing.Unit)
 		random := rand.New(rand.NewPCG(seed, 45))
 		purge := &history.PurgeCDRs{From: 1, To: core.LatestTime}
 		d.errands = []backgroundTask{func(ctx context.Context) {
@@ -94,6 +99,7 @@ func (d *day) awaitHistory() {
 func abandonDay(t *testing.T, covered *workload.Coverage) {
 	d := newDay(t, 1, wires[0].link)
 	d.covered = covered
+	d.provision(100 * billing.Unit)
 	d.do(new(history.SealHistory))
 	d.awaitHistory()
 	d.do(&history.AbandonSegment{Segment: *d.nodes[0].running().CDRs().Catalogue().Find(history.Audit, 1)})
@@ -102,18 +108,17 @@ func abandonDay(t *testing.T, covered *workload.Coverage) {
 
 func TestFullHistoryRejectsCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDay(t, 1, wires[0].link, func(o *node.Options) {
+		x := newExchange(t, 1, func(o *node.Options) {
 			o.DiskSpace = func() (free, total uint64, _ error) { return 3 << 29, 1 << 40, nil }
 		})
-		defer d.Close()
+		x.provision(100 * billing.Unit)
+		x.limits.Refusals = []int{503}
+		calls := load.CallersConfig{CPS: 3, Calls: 3, Talk: time.Second}
+		before := x.traffic(calls, nil)
 		time.Sleep(11 * time.Minute)
-		d.call(load.CallersConfig{
-			Listen: d.Net.Host("customer", customer).Start().ListenPacket, Addr: at(customer, 5060), CPS: 3, Calls: 3, Talk: time.Second,
-			Callee: func(int) string { return "8610000001" },
-		})
-		if len(d.outcomes) != 3 || slices.ContainsFunc(d.outcomes, func(o verdict) bool { return o.Status != 503 }) {
-			t.Errorf("outcomes: %+v", d.outcomes)
+		if after := x.traffic(calls, nil); before.Answered != 3 || after.Answered != 0 {
+			t.Errorf("at first %+v, and then %+v", before, after)
 		}
-
+		x.finish()
 	})
 }

@@ -58,9 +58,7 @@ export function Failure({ error }: { error?: Error }) {
 
 /** Incomplete warns that a result is not based on the whole history. */
 export const Incomplete = () => (
-  <p class="notice warn">
-    {t("The result may be incomplete, because this node is still fetching data or a part of the history is lost.")}
-  </p>
+  <p class="notice warn">{t("The result may be incomplete, because this node could not read all of the history.")}</p>
 );
 
 /** Task is a button for an action that needs no confirmation. */
