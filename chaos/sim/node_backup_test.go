@@ -106,6 +106,7 @@ func TestContinuousBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBackedUp(t)
 		defer b.Net.Close()
+		defer time.Sleep(time.Minute) // memberlist ends its last probe by a timeout
 		defer b.Close()
 		checks := []func(){b.pay("at first")}
 		if r, err := b.survivor().Propose(t.Context(), cluster.PriorityStart, "t/poison", &ledger.TopUp{Account: "telco", Amount: 7}); err == nil && r.Code == core.OK {

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "e0f03e7a2176"
+const Fingerprint = "fe21e0494ed9"

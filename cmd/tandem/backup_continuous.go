@@ -119,7 +119,7 @@ func (a *app) backupRehearse() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rehearse FILE|DIRECTORY|URL", Short: "Test a restore in memory, without changing anything", Args: cobra.ExactArgs(1),
 		Long: "Decrypts the backup, replays its log and checks that the ledger balances. Run it with the copy of the keys that you\n" +
-			"keep off the nodes. It checks that all files of the sealed history exist, but reads only one of them.\n" + bucketHelp,
+			"keep off the nodes. It also downloads and checks the whole sealed history.\n" + bucketHelp,
 		Example: "  tandem cluster backup rehearse https://s3.example.com/backups",
 	}
 	flags := newSourceFlags(cmd).withMoment(cmd)

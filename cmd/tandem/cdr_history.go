@@ -119,14 +119,20 @@ func (a *app) historyAbandon() *cobra.Command {
 		type L = client.LostRows
 		err = render.List(a.Printer(), lost.Items, []render.Column[L]{
 			cli.Col("FILE", func(l L) any { return l.File }),
-			cli.Col("LOST ROWS", func(l L) any { return l.Rows }),
+			cli.Col("ROWS", func(l L) any { return l.Rows }),
 			cli.Col("FROM", func(l L) any { return l.From }),
 			cli.Col("TO", func(l L) any { return l.To }),
+			cli.Col("RESULT", func(l L) any {
+				if l.Earlier {
+					return "an earlier revision is used; repeat purges and erasures"
+				}
+				return "lost"
+			}),
 		})
 		if err != nil || a.Flags.Yes {
 			return err
 		}
-		return cli.Refused("abandon these rows", "the cluster will not use them even if a copy turns up later")
+		return cli.Refused("abandon these rows", "the damaged files are deleted, and a copy that turns up later is not used")
 	})
 	return cmd
 }

@@ -25,7 +25,7 @@ func (s *State) admitHistorySink(tx *core.Tx, k, old *Sink) core.Outcome {
 	if other, found := s.HistorySink(); k.Type == SinkHistory && found && other.ID != k.ID {
 		return core.Invalidf("type", "the history can have only one bucket, and sink %q already names one", other.ID)
 	}
-	if old != nil && old.URL != k.URL {
+	if old != nil && old.URL != k.URL && !old.Paused { // a paused sink may follow its files to a new address
 		return s.releaseSink(tx, old)
 	}
 	return core.Outcome{}

@@ -20,6 +20,7 @@ import (
 	"tandem/node/api/internal/progress"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/archive"
 	"tandem/node/data/cdr"
 )
 
@@ -27,7 +28,7 @@ import (
 type History interface {
 	Status() client.History
 	// Unrecoverable returns the parts of the history of which no intact copy exists.
-	Unrecoverable(context.Context) ([]*history.Segment, error)
+	Unrecoverable(context.Context) ([]archive.Loss, error)
 }
 
 func (s *server) addHistory(api huma.API) {
@@ -60,12 +61,17 @@ func (s *server) abandonHistory(ctx context.Context, in *struct{ Body client.Aba
 	var r fsm.Result
 	var items []client.LostRows
 	for _, g := range lost {
-		items = append(items, client.LostRows{File: g.Name(), Rows: g.Rows(), From: view.Time(g.From), To: view.Time(g.To)})
-		if in.Body.DryRun {
-			continue
-		}
-		if r, err = s.commit(ctx, "", &history.AbandonSegment{Segment: *g}); err != nil {
-			return nil, err
+		items = append(items, client.LostRows{File: g.Name(), Rows: g.Rows(), From: view.Time(g.From), To: view.Time(g.To), Earlier: g.Revert != nil})
+		switch {
+		case in.Body.DryRun:
+		case g.Revert != nil:
+			if err := g.Revert(ctx); err != nil {
+				return nil, s.unavailable(err)
+			}
+		default:
+			if r, err = s.commit(ctx, "", &history.AbandonSegment{Segment: *g.Segment}); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return listed(ctx, items, "", r.Index), nil

@@ -13,9 +13,9 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
-	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/node/client"
+	"tandem/node/data/archive"
 )
 
 // fixedHistory is a healthy history of 5 MB.
@@ -25,7 +25,7 @@ func (fixedHistory) Status() client.History {
 	return client.History{Bytes: 5e6, Tables: []client.HistoryTable{}}
 }
 
-func (fixedHistory) Unrecoverable(context.Context) ([]*history.Segment, error) { return nil, nil }
+func (fixedHistory) Unrecoverable(context.Context) ([]archive.Loss, error) { return nil, nil }
 
 func TestErasureKeepsTheAuditChain(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()

@@ -50,10 +50,11 @@ type Abandonment struct {
 
 // LostRows describes a part of the history of which no intact copy exists.
 type LostRows struct {
-	File string `json:"file"`
-	Rows uint64 `json:"rows"`
-	From Time   `json:"from,omitzero"`
-	To   Time   `json:"to"`
+	File    string `json:"file"`
+	Rows    uint64 `json:"rows"`
+	From    Time   `json:"from,omitzero"`
+	To      Time   `json:"to"`
+	Earlier bool   `json:"earlier" doc:"True if an earlier revision replaces the file. No row is lost, but purges and erasures must be repeated"`
 }
 
 // History returns the state of the history.

@@ -142,12 +142,12 @@ func TestAbandonsOnlyWhatNobodyHas(t *testing.T) {
 			if len(lost) != 1 {
 				l.t.Fatalf("%s: %v, %v", pattern, lost, err)
 			}
-			l.do(&history.AbandonSegment{Segment: *lost[0]}, new(history.SealHistory))
+			l.do(&history.AbandonSegment{Segment: *lost[0].Segment}, new(history.SealHistory))
 			l.run(10 * time.Second)
 			for _, n := range l.nodes {
 				rows := lost[0].Rows()
 				err := n.CDRs.Scan(l.t.Context(), cdr.Query{}, func(*calls.CDR) error { rows++; return nil })
-				if !errors.Is(err, cdr.ErrLost) || rows != 16 || len(n.orders()) > 0 || strings.Contains(n.alarmed(), "fails") {
+				if !errors.Is(err, cdr.ErrLost) || rows != 16 || len(n.files("damaged/*")) > 0 || len(n.orders()) > 0 || strings.Contains(n.alarmed(), "fails") {
 					l.t.Errorf("%s: %d rows, %v, %s", pattern, rows, err, n.alarmed())
 				}
 			}
@@ -261,5 +261,26 @@ func TestRestoredClusterLeavesTheOldFolderAlone(t *testing.T) {
 		l.expect(5, 0, callee)
 		l.must(l.nodes[0].bucket().verify(l.t.Context(), original))
 		l.must(l.nodes[0].bucket().verify(l.t.Context(), l.nodes[0].CDRs.Catalogue().Find(history.CDRs, 1)))
+	})
+}
+
+func TestEarlierRevisionIsNotAbandoned(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.calls(5)
+		l.run(6 * time.Second)
+		l.kill(2)
+		l.do(&history.PurgeCDRs{From: 1, To: now()})
+		l.run(10 * time.Second)
+		l.nodes[0].damage("cdrs/*")
+		l.nodes[1].damage("cdrs/*")
+		l.restart(2)
+		l.run(time.Minute)
+		if lost, err := l.nodes[0].Unrecoverable(l.t.Context()); err == nil {
+			l.t.Errorf("%v can be abandoned", lost)
+		}
+		lost, err := l.nodes[2].Unrecoverable(l.t.Context())
+		l.must(errors.Join(err, lost[0].Revert(l.t.Context())))
+		l.run(10 * time.Second)
+		l.expect(5, 5, callee)
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -72,7 +71,7 @@ func (b *Bucket) verify(ctx context.Context, g *history.Segment) error {
 // keep their copies and upload the file again.
 func (k *Maintainer) confirm(ctx context.Context, b *Bucket, g *history.Segment) error {
 	err := b.verify(ctx, g)
-	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, cdr.ErrWrongHash) {
+	if !lacks(err) {
 		return err
 	}
 	local := *g

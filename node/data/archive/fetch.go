@@ -28,7 +28,7 @@ const (
 
 // Source is a place that may have the file of a segment: another node, the history bucket or a backup.
 type Source interface {
-	// Open returns the content of the segment's file, which the caller checks. It may be a later revision. The error
+	// Open returns the content of the segment's file, which the caller checks. It may be another revision. The error
 	// wraps fs.ErrNotExist if the source is certain that it has no such file.
 	Open(context.Context, *history.Segment) (io.ReadCloser, error)
 }
@@ -77,13 +77,18 @@ func (k *Maintainer) fetch(ctx context.Context, g *history.Segment) error {
 			return nil
 		}
 	}
-	if f := k.usableBucket(); f != nil && g.InBucket() && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, cdr.ErrWrongHash)) {
+	if f := k.usableBucket(); f != nil && g.InBucket() && lacks(err) {
 		return cmp.Or(k.confirm(ctx, f, g), err)
 	}
 	if k.CDRs.InTail(g) && !k.Witness { // both copies were lost before this node had fetched the file
 		return k.reseal(ctx, g)
 	}
 	return err
+}
+
+// lacks reports whether an error proves that a source does not have the current revision of a segment.
+func lacks(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, cdr.ErrWrongHash) || errors.Is(err, cdr.ErrEarlier)
 }
 
 // reseal writes a segment again from the rows in the tail.
@@ -126,16 +131,20 @@ func (k *Maintainer) copyOrAdopt(ctx context.Context, from Source, g *history.Se
 	if err := k.copyFrom(ctx, from, g); !errors.Is(err, cdr.ErrWrongHash) {
 		return err
 	}
+	return k.adopt(ctx, from, g, false)
+}
+
+func (k *Maintainer) adopt(ctx context.Context, from Source, g *history.Segment, revert bool) error {
 	content, err := from.Open(ctx, g)
 	if err != nil {
 		return err
 	}
 	defer content.Close()
-	later, err := k.CDRs.Adopt(ctx, g, content)
+	next, err := k.CDRs.Adopt(ctx, g, content, revert)
 	if err != nil {
 		return err
 	}
-	return k.publish(ctx, &check{Segment: *later}, g.Sum)
+	return k.publish(ctx, &check{Segment: *next}, g.Sum)
 }
 
 // fetchSegments copies the segments that this node should have, newest first. Segments that are in the bucket are

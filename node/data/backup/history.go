@@ -58,14 +58,17 @@ func (r Repository) copyOf(stored []string, g *history.Segment) string {
 	return ""
 }
 
-// Open returns the file of a segment, or a later revision of it. It implements archive.Source.
+// Open returns the file of a segment, or else its newest revision. It implements archive.Source.
 func (r Repository) Open(ctx context.Context, g *history.Segment) (io.ReadCloser, error) {
 	stored, err := listAll(ctx, r.Storage, r.rowsOf(g), "")
-	name := r.copyOf(stored, g)
-	if err != nil || name == "" {
+	if err != nil || len(stored) == 0 {
 		return nil, fmt.Errorf("backup: %w", cmp.Or(err, fs.ErrNotExist))
 	}
+	name := cmp.Or(r.copyOf(stored, g), stored[len(stored)-1])
 	content, err := r.get(ctx, name, r.HistoryKey)
+	if errors.Is(err, ErrDamaged) {
+		err = fmt.Errorf("%w: %w", err, cdr.ErrWrongHash)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

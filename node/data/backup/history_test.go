@@ -70,7 +70,7 @@ func TestSegmentsAreStoredOnce(t *testing.T) {
 	if err := errors.Join(err, s.ShipHistory(t.Context())); !errors.Is(err, cdr.ErrMissing) || s.Restorable() != minute(100) {
 		t.Errorf("a moment is restorable without its segment: %v", err)
 	}
-	o.supplies(s, erased, nil)
+	o.supplies(s, erased, first) // only an operator can decide to use it
 	o.supplies(s, second, second)
 	o.missing = nil
 	o.ship(s, 120)

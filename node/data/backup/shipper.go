@@ -23,6 +23,8 @@ const (
 	ShipEvery = 5 * time.Second
 	// BaseEvery is the interval between two bases. It limits how much of the log a restore must replay.
 	BaseEvery = time.Hour
+	// listEvery is how often the shipper checks that the newest base and its log still exist.
+	listEvery = time.Minute
 	// maxPiece is the size in bytes, before compression, at which a piece of the log ends.
 	maxPiece = 8 << 20
 )
@@ -50,6 +52,7 @@ type Shipper struct {
 
 	pruned  Object // the base after which Maintain has last pruned
 	history shippedHistory
+	listed  time.Time // when ShipLog last listed the storage
 
 	mu       sync.Mutex // guards position
 	position position
@@ -89,7 +92,8 @@ func (s *Shipper) Restorable() core.Time {
 // discarded the next entries, ShipLog continues after a gap, and Maintain writes a new base.
 func (s *Shipper) ShipLog(ctx context.Context) (more bool, err error) {
 	defer s.update(func(p *position) { p.reachable = err == nil })
-	if !s.current().reachable { // the storage may have lost objects during an outage
+	if p := s.current(); !p.reachable || p.anchored() && time.Since(s.listed) >= listEvery { // the storage may have lost objects
+		s.listed = time.Now()
 		if err := s.resume(ctx); err != nil {
 			return false, err
 		}
@@ -176,6 +180,9 @@ func (s *Shipper) shipBase(ctx context.Context) error {
 	m, err := s.Origin.WriteBase(ctx, f)
 	if err != nil {
 		return err
+	}
+	if m.Missing > 0 && s.current().anchored() {
+		return fmt.Errorf("this node lacks %d recent rows, so the backup continues from its previous snapshot", m.Missing)
 	}
 	size, err := f.Seek(0, io.SeekCurrent)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tandem/cluster"
@@ -26,6 +27,7 @@ type origin struct {
 	body            []byte
 	catalogue       *history.Catalogue
 	missing         *history.Segment // no node has its file
+	lacks           uint64           // rows that a base does not have
 	reads           int
 }
 
@@ -46,7 +48,9 @@ func (o *origin) Committed(_ context.Context, after uint64, visit func(cluster.E
 }
 
 func (o *origin) WriteBase(_ context.Context, w io.Writer) (backup.Manifest, error) {
-	return backup.NewWriter(w, o.keys[0], backup.Head{}).Close(o.last, o.LogTime().Std())
+	out := backup.NewWriter(w, o.keys[0], backup.Head{})
+	out.Lacks(o.lacks)
+	return out.Close(o.last, o.LogTime().Std())
 }
 
 func newOrigin(t *testing.T) *origin {
@@ -169,4 +173,20 @@ func TestDamagedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.covers(s, 10, 20)
+}
+
+func TestOnlyCompleteBasesCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOrigin(t)
+		s := o.shipper(new(buckettest.Server).Bucket(), 1)
+		o.ship(s, 60)
+		if o.last, o.lacks = 80, 1; s.Maintain(t.Context()) == nil {
+			t.Error("a base hides rows that the log has")
+		}
+		s.Storage = new(buckettest.Server).Bucket() // someone has emptied the bucket
+		time.Sleep(time.Minute)
+		if _, err := s.ShipLog(t.Context()); err != nil || s.Restorable() != 0 {
+			t.Errorf("restorable without a base: %v", err)
+		}
+	})
 }

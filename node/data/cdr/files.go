@@ -148,6 +148,21 @@ func (s *Store) listFiles() (*history.Catalogue, error) {
 // Has reports whether this node has a segment's file.
 func (s *Store) Has(g *history.Segment) bool { return s.files.get(idOf(g)).usable() }
 
+// OpenEarlier opens the newest earlier revision of a segment on this node, or returns [fs.ErrNotExist].
+func (s *Store) OpenEarlier(g *history.Segment) (*os.File, error) {
+	for _, id := range slices.Backward(s.files.sorted()) {
+		if id.stream != g.Stream || id.rows != SpanOf(g) || id.revision >= g.Revision {
+			continue
+		}
+		earlier := *g
+		earlier.Revision, earlier.Sum = id.revision, id.sum
+		if f, err := s.OpenLocal(&earlier); !errors.Is(err, ErrMissing) {
+			return f, err
+		}
+	}
+	return nil, fs.ErrNotExist
+}
+
 // InTail reports whether the tail still has all rows of a segment, and no edit has changed them since.
 func (s *Store) InTail(g *history.Segment) bool {
 	return g.Revision == 0 && s.tails[g.Stream].rows().covers(SpanOf(g))
@@ -297,7 +312,9 @@ func (s *Store) relocate(id fileID, dir string) (err error) {
 	case from == "" || from == dirDamaged && dir != "":
 		return nil
 	case dir == "":
-		err = os.RemoveAll(s.path(from, id))
+		for _, from := range []string{from, dirDrafts, dirDamaged} { // an operator may have added a second copy
+			err = errors.Join(err, os.RemoveAll(s.path(from, id)))
+		}
 	default:
 		err = s.rename(s.path(from, id), dir, id)
 	}

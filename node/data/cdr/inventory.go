@@ -88,12 +88,17 @@ func (s *Store) Readable(stream history.Stream) []Span {
 	return s.tails[stream].rows().union(s.inventory().readable[stream])
 }
 
+// Settled is like [Store.Readable], but includes the rows that have expired or were abandoned.
+func (s *Store) Settled(stream history.Stream) []Span {
+	return s.tails[stream].rows().union(s.inventory().settled[stream])
+}
+
 // Gaps returns the rows of a stream up to last that this node has to fetch. Rows that wait to be written are no gap.
 func (s *Store) Gaps(stream history.Stream, last uint64) []Span {
 	s.mu.Lock()
 	writing, pending := s.writing, s.pending
 	s.mu.Unlock()
-	held := s.tails[stream].rows().union(s.inventory().settled[stream])
+	held := spans(s.Settled(stream))
 	return held.union(writing.held(stream)).union(pending.held(stream)).gaps(1, last)
 }
 
@@ -148,7 +153,7 @@ func (s *Store) Tidy(ctx context.Context) (err error) {
 func (s *Store) tidyFile(c *history.Catalogue, id fileID) error {
 	local, g := s.files.get(id), c.Find(id.stream, id.rows.First)
 	switch {
-	case g != nil && idOf(g) == id:
+	case g != nil && !g.Lost && idOf(g) == id:
 		var err error
 		if local.usable() && local.indexBytes == 0 { // first, because a renamed file is hashed again
 			err = s.buildIndex(g)
@@ -158,7 +163,7 @@ func (s *Store) tidyFile(c *history.Catalogue, id fileID) error {
 		}
 		return err
 	case id.rows.Last <= c.Expired[id.stream],
-		g != nil && id.revision <= g.Revision && (g.InBucket() || s.Has(g)):
+		g != nil && id.revision <= g.Revision && (g.Lost || g.InBucket() || s.Has(g)):
 		s.files.update(id, func(f *localFile) { f.indexBytes = 0 })
 		return errors.Join(s.relocate(id, ""), os.RemoveAll(s.path(dirIndex, id)))
 	}

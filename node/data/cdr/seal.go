@@ -26,6 +26,9 @@ const maxSegmentBytes = 256 << 20
 // ErrDifferent means that a draft does not have the rows that this node has.
 var ErrDifferent = errors.New("the file's rows differ from this node's rows")
 
+// ErrEarlier means that a file is intact, but has data that a later revision has removed.
+var ErrEarlier = errors.New("only an earlier revision of the file was found")
+
 // sealer is the part of a [stream] that does not depend on the type of its rows.
 type sealer interface {
 	draft(ctx context.Context, g *history.Segment, e *history.Edit, from *os.File) error
@@ -51,9 +54,9 @@ func (s *Store) Rewrite(ctx context.Context, old *history.Segment, e *history.Ed
 	return &g, s.sealers[g.Stream].draft(ctx, &g, e, nil)
 }
 
-// Adopt writes a draft from a later revision of a segment than the catalogue knows. After a restore, a bucket may have
-// nothing else. The content must have been written by this cluster.
-func (s *Store) Adopt(ctx context.Context, old *history.Segment, content io.Reader) (*history.Segment, error) {
+// Adopt writes a draft from another revision of a segment than the catalogue knows. After a restore, a bucket may have
+// nothing else. The content must have been written by this cluster. Unless revert is set, it must be a later revision.
+func (s *Store) Adopt(ctx context.Context, old *history.Segment, content io.Reader, revert bool) (*history.Segment, error) {
 	g := *old
 	return &g, s.withPartial(func(f *os.File) error {
 		hash := sha256.New()
@@ -66,11 +69,14 @@ func (s *Store) Adopt(ctx context.Context, old *history.Segment, content io.Read
 		if err != nil {
 			return cmp.Or(ctx.Err(), fmt.Errorf("%w: %v", ErrWrongHash, err))
 		}
-		var later history.Segment
-		if core.Decode(label[sha256.Size:], &later) != nil || later.Revision <= old.Revision || later.Link != old.Link || later.Booked != old.Booked {
+		var found history.Segment
+		if core.Decode(label[sha256.Size:], &found) != nil || found.Link != old.Link || found.Booked != old.Booked {
 			return ErrWrongHash
 		}
-		g.Revision, g.Folder, g.Shortened, g.Recount = later.Revision, 0, later.Shortened, later.Recount
+		if found.Revision <= old.Revision && !revert {
+			return ErrEarlier
+		}
+		g.Revision, g.Folder, g.Shortened, g.Recount = max(found.Revision, old.Revision+1), 0, found.Shortened, found.Recount
 		return s.sealers[g.Stream].draft(ctx, &g, new(history.Edit), f)
 	})
 }

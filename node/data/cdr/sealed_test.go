@@ -191,14 +191,14 @@ func TestAdoptsOnlyLaterRevisionsOfItsOwn(t *testing.T) {
 	old := s.Catalogue().Find(history.CDRs, 1)
 	later, err := s.Rewrite(t.Context(), old, &history.Edit{Shorten: 3})
 	must(t, err)
-	if g, err := s.Adopt(t.Context(), old, content(later)); err != nil || *g != *later {
+	if g, err := s.Adopt(t.Context(), old, content(later), false); err != nil || *g != *later {
 		t.Errorf("adopted %+v, want %+v: %v", g, later, err)
 	}
-	if _, err := s.Adopt(t.Context(), later, content(old)); err == nil {
+	if _, err := s.Adopt(t.Context(), later, content(old), false); err == nil {
 		t.Error("an earlier revision was adopted")
 	}
 	s.Follow(&history.Catalogue{Key: [16]byte{1}}, history.Positions{})
-	if _, err := s.Adopt(t.Context(), old, content(later)); err == nil {
+	if _, err := s.Adopt(t.Context(), old, content(later), false); err == nil {
 		t.Error("another cluster's file was adopted")
 	}
 }

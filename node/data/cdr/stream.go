@@ -79,7 +79,7 @@ func (st *stream[T]) write(rows []T) error {
 	t := st.store.tails[st.id]
 	t.writing.Lock()
 	defer t.writing.Unlock()
-	held := t.rows().union(st.store.inventory().settled[st.id])
+	held := spans(st.store.Settled(st.id))
 	frames, payload := make([]byte, 0, min(len(rows)*usualRowBytes, tailFileBytes+usualRowBytes)), []byte(nil)
 	for i := range rows {
 		h := st.header(&rows[i])

@@ -109,6 +109,10 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 	for _, p := range m.periods { // the node's identity may be a copy from before an earlier restore
 		r.out.Generation = max(r.out.Generation, p.Generation+1)
 	}
+	if slices.ContainsFunc(m.periods, func(p backup.Period) bool { return p.Timeline != m.periods[0].Timeline }) {
+		r.out.Warnings = append(r.out.Warnings, "The backup has several timelines, because of an earlier restore. What that restore has undone "+
+			"is only in the older timeline: see tandem cluster backup list and --timeline.")
+	}
 	return r.run(func() error {
 		if !m.latest {
 			r.lookAhead(ctx, r.repository(from.Storage), m.periods, core.Time(head.At))

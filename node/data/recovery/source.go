@@ -70,7 +70,7 @@ func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Lo
 		err = r.advance(m, func(*fsm.Applied) error { return nil })
 	}
 	if err == nil && from.Storage != nil {
-		err = cmp.Or(r.checkSegments(ctx, from.Storage, m), r.sampleSegment(ctx, from.Storage, m))
+		err = cmp.Or(r.checkSegments(ctx, from.Storage, m), r.readSegments(ctx, from.Storage, m))
 	}
 	return m.state, m.manifest, err
 }
@@ -182,16 +182,18 @@ func (r *recovery) checkSegments(ctx context.Context, from backup.Storage, m mom
 	return err
 }
 
-// sampleSegment decrypts one segment, because segments have another key than the rest of a continuous backup.
-func (r *recovery) sampleSegment(ctx context.Context, from backup.Storage, m moment) error {
+// readSegments downloads and decrypts the segments of a moment's base.
+func (r *recovery) readSegments(ctx context.Context, from backup.Storage, m moment) error {
 	for _, g := range m.sealed.All() {
-		if !g.Lost {
-			in, err := r.repository(from).Open(ctx, g)
-			if err != nil {
-				return fmt.Errorf("the sealed history cannot be read; check pki/names.key: %w", err)
-			}
-			return in.Close()
+		if g.Lost {
+			continue
 		}
+		in, err := r.repository(from).Open(ctx, g)
+		if err != nil {
+			return fmt.Errorf("the sealed history cannot be read: %w; if pki/names.key is right, delete that object, and a running "+
+				"cluster uploads it again within an hour", err)
+		}
+		in.Close()
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package stats
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +21,7 @@ import (
 type callSource struct{ rows *cdr.Store }
 
 func (s callSource) stored() ([]cdr.Span, uint64) {
-	return s.rows.Readable(history.CDRs), s.rows.Horizon().CDR
+	return s.rows.Settled(history.CDRs), s.rows.Horizon().CDR
 }
 
 func (s callSource) read(ctx context.Context, span cdr.Span, account string, b *batch) error {
@@ -36,7 +37,7 @@ func (s callSource) read(ctx context.Context, span cdr.Span, account string, b *
 		}
 		b.add(r.Seq, r.At, appendCall(b.facts, r))
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, cdr.ErrLost) { // reports warn of lost CDRs in their period
 		return err
 	}
 	for i := range amendments {

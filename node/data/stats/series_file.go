@@ -125,7 +125,7 @@ func (s *series) rewind(ctx context.Context, start core.Time) error {
 	}
 	err := s.db.Update(func(tx *bolt.Tx) error {
 		first := firstRow(tx, start, s.open.first)
-		if err := s.batch.load(ctx, s.source, cdr.Span{First: first, Last: first}, ""); err != nil {
+		if err := s.batch.load(ctx, s.source, cdr.Span{First: first, Last: first}, ""); err != nil && !errors.Is(err, cdr.ErrLost) {
 			return err
 		}
 		next := row{seq: first} // if the row has expired, load discards the file

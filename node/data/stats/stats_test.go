@@ -322,3 +322,11 @@ func TestNetworkQualityByGateway(t *testing.T) {
 		t.Errorf("mapping gateway: loss %v %%, measured %v", loss, ok)
 	}
 }
+
+func TestAbandonedCDRsAreNotAwaited(t *testing.T) {
+	s := newStore(t, drawCalls(10, every(minute))[2:]...)
+	cdrtest.Abandon(s.rows, history.CDRs, 1, 2)
+	if n := sum(t, s, Query{})[""][Attempts]; n != 8 || !s.Complete(t.Context(), 0, 10, 0) {
+		t.Errorf("%d calls, or still incomplete", n)
+	}
+}

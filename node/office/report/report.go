@@ -95,6 +95,9 @@ func (m Maker) Make(ctx context.Context, name string, q client.ReportQuery) (*cl
 		return nil, ErrIncomplete
 	} else if j.out.Partial {
 		j.note("This node is still counting CDRs, so the figures are incomplete.")
+	} else if m.CDRs.HasLost(cdr.Query{From: j.start(), To: logTime(j.to)}) {
+		j.out.Partial = true
+		j.note("Some CDRs of this period are lost, so the result is incomplete.")
 	}
 	for i := range j.out.Tables {
 		alignDecimals(&j.out.Tables[i])
@@ -241,16 +244,11 @@ func lines(address string) (out []string) {
 	return out
 }
 
-// tolerateGaps turns the error of a scan that has skipped CDRs into a warning, and returns any other error. Lost CDRs
-// do not make the report partial, because a partial report is not mailed until it is complete.
+// tolerateGaps makes the report partial if a scan has skipped missing CDRs, and returns any error that is not about a
+// gap. Every report gets its warning about lost CDRs at the end.
 func (j *job) tolerateGaps(err error) error {
-	switch {
-	case errors.Is(err, cdr.ErrMissing):
-		j.out.Partial = true
-	case errors.Is(err, cdr.ErrLost):
-		j.note("Some CDRs of this period are lost, so the result is incomplete.")
-	default:
-		return err
+	if j.out.Partial = j.out.Partial || errors.Is(err, cdr.ErrMissing); cdr.Incomplete(err) {
+		return nil
 	}
-	return nil
+	return err
 }

@@ -46,7 +46,7 @@ func newWorld(t *testing.T) *world {
 	w, log := &world{T: t, state: fsm.New(fsm.Config{}), server: mailtest.Serve(l, mailtest.Config{})}, slog.New(slog.DiscardHandler)
 	t.Cleanup(w.server.Close)
 	w.Sender = Sender{
-		Reports: report.Maker{State: w, Stats: stats.New(rows, nil)}, Proposer: w,
+		Reports: report.Maker{State: w, Stats: stats.New(rows, nil), CDRs: rows}, Proposer: w,
 		InCharge: func() bool { return true }, Alarms: alarm.New("n1", log), Log: log,
 	}
 	w.at("2026-12-22 12:00")
