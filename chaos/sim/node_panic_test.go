@@ -19,6 +19,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
+	"tandem/fsm/history"
 	"tandem/fsm/ivr"
 	"tandem/fsm/members"
 	"tandem/fsm/voicemail"
@@ -131,7 +132,7 @@ func nodeCommands(n int) []core.Body {
 		&calls.Play{Call: id}, &calls.TransferCall{Call: id, To: calls.Dial{Callee: workload.Callee(0, 1)}},
 		&calls.Beat{}, &calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact}, &directory.BindGateway{}, &directory.Registered{}, &certificates.Ordered{},
 		&members.NodeUp{}, &members.NodeDown{}, &members.HandOver{}, &members.ChangeVoters{}, &members.RemoveMember{}, &members.AdmitMember{},
-		&fsm.Tick{}, &fraud.ClearIncidents{Account: "acme"},
+		&fsm.Tick{}, &fraud.ClearIncidents{Account: "acme"}, &history.AbandonSegment{},
 	}
 }
 

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "fe21e0494ed9"
+const Fingerprint = "5546cda69325"

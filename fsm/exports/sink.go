@@ -221,7 +221,7 @@ func (s *State) admitSink(tx *core.Tx, k, old *Sink) core.Outcome {
 		k.Progress = s.newProgress(k)
 	case old.URL != k.URL && k.Password != "" && old.Password == k.Password:
 		return core.Invalidf("password", "the URL has changed, so enter the password again")
-	case old.URL != k.URL && k.Type == SinkBackup:
+	case old.URL != k.URL && k.hasTimelines():
 		k.Progress = s.newProgress(k)
 	default:
 		k.Progress.Error, k.Progress.FailingSince = "", 0 // the new settings have not failed yet

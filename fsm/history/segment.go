@@ -44,6 +44,7 @@ type Segment struct {
 	Shortened uint32    // the number of digits that have been removed from each phone number
 	Recount   core.Time // when a rewrite last changed something that the statistics count
 	Folder    core.Time // names the folder of the history bucket that has the file; 0: not uploaded
+	Former    core.Time // the folder in which the file was last found missing or damaged; it may reappear there
 	Lost      bool      // there is no file, because an operator has abandoned the rows
 }
 
@@ -63,6 +64,7 @@ func (g *Segment) Fields(c *wire.Codec) {
 	c.U32(&g.Shortened)
 	wire.Int(c, &g.Recount)
 	wire.Int(c, &g.Folder)
+	wire.Int(c, &g.Former)
 	c.Bool(&g.Lost)
 	c.Extra().End()
 }

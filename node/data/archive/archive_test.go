@@ -284,3 +284,38 @@ func TestEarlierRevisionIsNotAbandoned(t *testing.T) {
 		l.expect(5, 5, callee)
 	})
 }
+
+func TestFileReappearsInItsFormerFolder(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.useBucket(false)
+		l.calls(5)
+		l.run(6 * time.Second)
+		g, b := l.nodes[0].CDRs.Catalogue().Find(history.CDRs, 1), l.storage.Bucket()
+		file, err := l.nodes[0].CDRs.OpenLocal(g)
+		l.must(errors.Join(err, b.Delete(l.t.Context(), folderName(g.Folder)+g.Name())))
+		defer file.Close()
+		for _, n := range l.nodes {
+			n.State.Update(func(s *fsm.State) { l.must(s.BeginGeneration(2)) })
+			l.must(n.CDRs.Evict(g))
+		}
+		l.run(20 * time.Second)
+		l.must(b.Put(l.t.Context(), folderName(g.Folder)+g.Name(), file, g.Bytes))
+		l.run(20 * time.Second)
+		l.expect(5, 5, callee)
+	})
+}
+
+func TestSealsAgainBeforeItDropsCDRs(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.nodes[0].SegmentRows = SegmentRows
+		l.do(&core.SetParameter{Name: "HISTORY_DISK_BUDGET", Value: "1"})
+		for round := 1; round <= 2; round++ {
+			l.calls(2000)
+			if l.nodes[0].usage().excess() <= 0 {
+				l.t.Fatal("the calls fit into the budget")
+			}
+			l.run(30 * time.Second)
+			l.expect(round*2000, round*2000, callee)
+		}
+	})
+}

@@ -50,7 +50,7 @@ func folderName(folder core.Time) string {
 
 // Open implements [Source].
 func (b *Bucket) Open(ctx context.Context, g *history.Segment) (io.ReadCloser, error) {
-	return b.Bucket.Open(ctx, folderName(cmp.Or(g.Folder, b.Folder))+g.Name())
+	return b.Bucket.Open(ctx, folderName(cmp.Or(g.Folder, g.Former, b.Folder))+g.Name())
 }
 
 // verify downloads a segment from the folder that the catalogue names, and checks its hash.
@@ -75,7 +75,7 @@ func (k *Maintainer) confirm(ctx context.Context, b *Bucket, g *history.Segment)
 		return err
 	}
 	local := *g
-	local.Folder = 0
+	local.Folder, local.Former = 0, g.Folder
 	if failed := k.commit(ctx, &history.PutSegment{Segment: local, Replaces: g.Sum}); failed != nil {
 		return failed // for example, the segment has been rewritten
 	}

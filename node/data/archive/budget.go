@@ -22,6 +22,8 @@ const (
 	cachePercent    = 80
 	// diskGrace is how long a full disk must last before CDRs are dropped. Another program may have filled the disk.
 	diskGrace = 10 * time.Minute
+	// worthSealing is the size in bytes from which sealing frees space. Sealed rows need a third of the space.
+	worthSealing = 64 << 10
 	// warnDays is the number of days left at which an alarm opens.
 	warnDays = 14
 	// growthDays is the period over which the growth is measured.
@@ -92,7 +94,7 @@ func (k *Maintainer) Full() bool { return k.full.Load() }
 // squeeze is the state of the job that keeps the budget.
 type squeeze struct {
 	since     time.Time // when the budget was exceeded
-	dropped   bool      // a segment has been rewritten, and its old file may still be counted
+	shrinking bool      // rows have been sealed or rewritten, and their old files may still be counted
 	sealAsked time.Time
 }
 
@@ -173,12 +175,12 @@ func (k *Maintainer) dropUnanswered(ctx context.Context, u usage) bool {
 	if u.limitedByDisk && now.Sub(q.since) < diskGrace || now.Sub(q.since) < 2*Every {
 		return true
 	}
-	if u.unsealed > u.excess() && now.Sub(q.sealAsked) > diskGrace { // sealed rows need a third of the space
-		q.sealAsked = now
+	if u.unsealed > u.excess() && (u.unsealed > worthSealing || now.Sub(q.sealAsked) > diskGrace) && len(k.orders()) == 0 && !q.shrinking {
+		q.sealAsked, q.shrinking = now, true
 		return k.commit(ctx, new(history.SealHistory)) == nil
 	}
-	if q.dropped || now.Sub(q.sealAsked) < alarmGrace && len(k.orders()) > 0 {
-		q.dropped = !q.dropped
+	if sealing := now.Sub(q.sealAsked) < alarmGrace && len(k.orders()) > 0; q.shrinking || sealing {
+		q.shrinking = sealing
 		return true
 	}
 	list := k.CDRs.Catalogue().Segments[history.CDRs]
@@ -190,6 +192,6 @@ func (k *Maintainer) dropUnanswered(ctx context.Context, u usage) bool {
 	if err == nil {
 		k.notice("unanswered", "has deleted the CDRs of unanswered calls up to "+list[i].Booked.Std().Format(time.DateTime)+" UTC")
 	}
-	q.dropped = err == nil || k.CDRs.Catalogue().Find(history.CDRs, list[i].First) != list[i] // another node was faster
-	return q.dropped
+	q.shrinking = err == nil || k.CDRs.Catalogue().Find(history.CDRs, list[i].First) != list[i] // another node was faster
+	return q.shrinking
 }

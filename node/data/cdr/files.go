@@ -316,7 +316,11 @@ func (s *Store) relocate(id fileID, dir string) (err error) {
 			err = errors.Join(err, os.RemoveAll(s.path(from, id)))
 		}
 	default:
-		err = s.rename(s.path(from, id), dir, id)
+		unchanged := stampOf(os.Stat(s.path(from, id))) == s.files.get(id).checked
+		if err = s.rename(s.path(from, id), dir, id); unchanged { // renaming changes the stamp, but not the content
+			checked := stampOf(os.Stat(s.path(dir, id)))
+			s.files.update(id, func(f *localFile) { f.checked = checked })
+		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		dir, err = "", nil

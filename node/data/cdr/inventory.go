@@ -155,7 +155,7 @@ func (s *Store) tidyFile(c *history.Catalogue, id fileID) error {
 	switch {
 	case g != nil && !g.Lost && idOf(g) == id:
 		var err error
-		if local.usable() && local.indexBytes == 0 { // first, because a renamed file is hashed again
+		if local.usable() && local.indexBytes == 0 {
 			err = s.buildIndex(g)
 		}
 		if local.dir == dirDrafts {

@@ -78,10 +78,11 @@ type Config struct {
 
 // Service runs the sinks of one node. Witness nodes do not run a Service.
 type Service struct {
-	cfg      Config
-	workers  map[string]*worker // used only by Run
-	captures atomic.Pointer[[]*capture]
-	storage  *http.Transport // connects to s3 sinks
+	cfg       Config
+	workers   map[string]*worker // used only by Run
+	captures  atomic.Pointer[[]*capture]
+	storage   *http.Transport // connects to buckets
+	stopDials func()
 }
 
 // worker is the handle of the goroutine that serves one sink.
@@ -106,9 +107,17 @@ const reconcileEvery = time.Second
 // New returns a service that is not running yet.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, workers: map[string]*worker{}}
-	s.storage = &http.Transport{DialContext: target.Dialer(cfg.Allow).DialContext, MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute}
+	dial := target.Dialer(cfg.Allow).DialContext
 	if cfg.Dial != nil {
-		s.storage.DialContext = cfg.Dial
+		dial = cfg.Dial
+	}
+	running, stop := context.WithCancel(context.Background())
+	s.storage, s.stopDials = &http.Transport{MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute}, stop
+	s.storage.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithCancel(ctx) // net/http continues to dial after a request has been cancelled
+		defer cancel()
+		defer context.AfterFunc(running, cancel)()
+		return dial(ctx, network, addr)
 	}
 	s.captures.Store(new([]*capture))
 	return s
@@ -123,6 +132,7 @@ func (s *Service) Run(ctx context.Context) error {
 	for _, w := range s.workers {
 		<-w.done
 	}
+	s.stopDials()
 	s.storage.CloseIdleConnections()
 	return nil
 }

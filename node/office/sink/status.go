@@ -30,7 +30,7 @@ func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 		out.Cursor = st.Serials().CDR(p.Cursor)
 	}
 	if k.Type == exports.SinkHistory {
-		out.Runner = ""
+		out.Runner = string(s.cfg.ID)
 		out.Delivered, out.Backlog = countUploads(st, k)
 	}
 	if k.Type == exports.SinkS3 {
