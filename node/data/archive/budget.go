@@ -94,7 +94,7 @@ func (k *Maintainer) Full() bool { return k.full.Load() }
 // squeeze is the state of the job that keeps the budget.
 type squeeze struct {
 	since     time.Time // when the budget was exceeded
-	shrinking bool      // rows have been sealed or rewritten, and their old files may still be counted
+	shrinking bool      // a segment has been rewritten, and its old file may still be counted
 	sealAsked time.Time
 }
 
@@ -172,15 +172,18 @@ func (k *Maintainer) dropUnanswered(ctx context.Context, u usage) bool {
 	if k.Witness || k.Bucket() != nil && !u.limitedByDisk {
 		return true
 	}
-	if u.limitedByDisk && now.Sub(q.since) < diskGrace || now.Sub(q.since) < 2*Every {
+	overdue := now.Sub(q.since) - 2*Every
+	if u.limitedByDisk {
+		overdue -= diskGrace
+	}
+	switch {
+	case overdue < 0 || q.shrinking:
+		q.shrinking = false
 		return true
-	}
-	if u.unsealed > u.excess() && (u.unsealed > worthSealing || now.Sub(q.sealAsked) > diskGrace) && len(k.orders()) == 0 && !q.shrinking {
-		q.sealAsked, q.shrinking = now, true
-		return k.commit(ctx, new(history.SealHistory)) == nil
-	}
-	if sealing := now.Sub(q.sealAsked) < alarmGrace && len(k.orders()) > 0; q.shrinking || sealing {
-		q.shrinking = sealing
+	case u.unsealed > worthSealing && overdue < alarmGrace:
+		if q.sealAsked.Before(q.since) && k.commit(ctx, new(history.SealHistory)) == nil {
+			q.sealAsked = now
+		}
 		return true
 	}
 	list := k.CDRs.Catalogue().Segments[history.CDRs]

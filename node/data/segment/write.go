@@ -26,7 +26,7 @@ const (
 // Writer writes one file.
 type Writer[T any] struct {
 	format  *Format[T]
-	file    *parquet.Writer
+	file    *parquet.GenericWriter[any]
 	writers []*parquet.ColumnWriter // in the order of the format's columns, followed by the remainder
 	batch   [][]parquet.Value       // in the same order
 	texts   []byte                  // holds the bytes of the batch's values
@@ -62,7 +62,7 @@ func (f *Format[T]) NewWriter(out io.Writer, rows int) (*Writer[T], error) {
 		}
 	}
 	schema := parquet.NewSchema("row", group)
-	w := &Writer[T]{format: f, file: parquet.NewWriter(out, append(options, schema)...), batch: make([][]parquet.Value, len(columns))}
+	w := &Writer[T]{format: f, file: parquet.NewGenericWriter[any](out, append(options, schema)...), batch: make([][]parquet.Value, len(columns))}
 	for _, c := range columns {
 		leaf, _ := schema.Lookup(c.Name)
 		w.writers = append(w.writers, w.file.ColumnWriters()[leaf.ColumnIndex])
