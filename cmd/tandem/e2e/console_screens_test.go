@@ -262,7 +262,10 @@ func (d *consoleUser) costOfWatching() float64 {
 		const [realFetch, realTimeout, timers, sent] = [fetch, setTimeout, [], []];
 		let now = 0;
 		const read = async (response, body = response.json()) => (await body, Object.assign(response, { json: () => body }));
-		window.fetch = (...request) => sent[sent.push(realFetch(...request).then(read)) - 1];
+		window.fetch = (url, options) => {
+			options.headers.delete("X-Tandem-Progress"); // without frames, the page can use each response at once
+			return sent[sent.push(realFetch(url, options).then(read)) - 1];
+		};
 		window.setTimeout = (refresh, delay) => delay >= 500 ? -timers.push({ refresh, at: now + delay }) : realTimeout(refresh, delay);
 		document.dispatchEvent(new Event("visibilitychange"));
 		while (true) {

@@ -116,7 +116,7 @@ func New(cfg Config) *Service {
 	s.storage.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx) // net/http continues to dial after a request has been cancelled
 		defer cancel()
-		defer context.AfterFunc(running, cancel)()
+		defer context.AfterFunc(running, func() { _ = contain.Do(cfg.Logger, "sink", cancel) })()
 		return dial(ctx, network, addr)
 	}
 	s.captures.Store(new([]*capture))
