@@ -11,7 +11,7 @@ import { toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { Periods, usePeriod, zoom } from "../ui/period";
-import { type Column, Rows, Table } from "../ui/table";
+import { type Column, Table } from "../ui/table";
 
 function size(bytes: number) {
   const unit = Math.min(Math.max(Math.floor(Math.log10(bytes) / 3), 1), 4);
@@ -140,7 +140,7 @@ function SealedHistory() {
           [t("Location of the files"), h.bucket || h.directory],
         ]}
       />
-      <Rows
+      <Table
         rows={h.tables}
         columns={[
           [t("Name"), (r) => names[r.name]],
