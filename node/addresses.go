@@ -76,7 +76,8 @@ func (n *Node) listenerConfig() listener.Config {
 			Ports: n.opts.Media, Budget: n.opts.Transcoding, Kernel: n.opts.Kernel, Ours: n.boundAt, Denied: n.deniesMedia, Logger: n.log,
 		},
 		H323:     listener.H323Config{Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323},
-		Endpoint: n.newEndpoint, Leased: n.leased, ResetTCP: n.resetsTCP, Logger: n.log,
+		Endpoint: n.newEndpoint, Failed: n.failover.MoveFailed, Arrived: n.failover.Arrived,
+		Leased: n.leased, ResetTCP: n.resetsTCP, Logger: n.log,
 	}
 }
 
@@ -119,9 +120,6 @@ func (n *Node) makeMovers() func(kind string) (address.Mover, error) {
 	cfg.Alarm = func(ip netip.Addr, text string) {
 		n.conflicts.Add(1)
 		n.alarms.Raise(alarm.Alarm{Kind: alarm.Address, Subject: ip.String(), Text: "is in conflict: " + text, For: conflictLasts})
-	}
-	if n.opts.Movers != nil {
-		return n.opts.Movers(cfg)
 	}
 	return address.New(cfg)
 }

@@ -71,10 +71,7 @@ type Options struct {
 	Names health.Lookup
 	// Moving configures how service addresses are moved to this host. Leave its fields Leased, Alarm and Logger unset,
 	// because the node sets them.
-	Moving address.Config
-	// Movers creates the components that add service addresses to this host and remove them (address.Mover). If it is
-	// nil, address.New is used.
-	Movers      func(address.Config) func(kind string) (address.Mover, error)
+	Moving      address.Config
 	SIP         SIP
 	H323Port    uint16 // TCP port for H.323 calls; 0 means 1720
 	Media       media.PortRange

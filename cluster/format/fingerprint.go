@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "5546cda69325"
+const Fingerprint = "59ef8e7ccb5f"

@@ -16,6 +16,9 @@ const (
 	MoveBind     = "bind"     // default; every node can bind the address, such as 127.0.0.2
 	MoveNetlink  = "netlink"  // the node adds the address to its interface and announces it
 	MoveHook     = "hook"     // a program supplied by the operator moves the address
+	MoveBGP      = "bgp"      // the owner announces a host route
+	MoveAWS      = "aws"      // the owner associates an Elastic IP with its instance
+	MoveHetzner  = "hetzner"  // the owner assigns a floating IP to its server
 	MoveReinvite = "reinvite" // the address does not move; the new owner re-INVITEs the calls to its own address
 )
 
@@ -95,9 +98,9 @@ func (s *State) checkAddresses(b *NodeUp) core.Outcome {
 	added := 0
 	for _, a := range b.Addresses {
 		switch a.Move {
-		case "", MoveBind, MoveNetlink, MoveHook, MoveReinvite:
+		case "", MoveBind, MoveNetlink, MoveHook, MoveBGP, MoveAWS, MoveHetzner, MoveReinvite:
 		default:
-			return core.Invalidf("addresses", "unknown move method %q: use bind, netlink, hook or reinvite", a.Move)
+			return core.Invalidf("addresses", "unknown move method %q: use bind, netlink, bgp, aws, hetzner, hook or reinvite", a.Move)
 		}
 		// Require the canonical form, so that each address has only one spelling.
 		if ip, ok := core.ParseIP(a.IP); !ok || string(core.AppendIP(nil, ip)) != a.IP {
@@ -205,6 +208,8 @@ func (s *State) addressesOf(n core.NodeID) []string {
 type HandOver struct {
 	IP string
 	To core.NodeID
+	// Failed means that the owner could not take the address. A draining node then accepts it too.
+	Failed bool
 }
 
 // Kind returns [core.KindHandOver].
@@ -214,6 +219,7 @@ func (*HandOver) Kind() core.Kind { return core.KindHandOver }
 func (b *HandOver) Fields(c *wire.Codec) {
 	core.WireName(c, &b.IP)
 	core.WireNode(c, &b.To)
+	c.Bool(&b.Failed)
 	c.Extra().End()
 }
 
@@ -234,7 +240,7 @@ func (s *State) HandOver(tx *core.Tx, cmd *core.Command, b *HandOver) core.Outco
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is down", b.To))
 	case to.Witness:
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is a witness", b.To))
-	case to.Draining:
+	case to.Draining && (!b.Failed || to.Unverified):
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is draining", b.To))
 	}
 	served := a.Owner == from.Node && a.Incarnation == from.Incarnation

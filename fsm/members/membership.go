@@ -205,7 +205,7 @@ func (s *State) Targets(from core.NodeID) []core.NodeID {
 }
 
 // SetDrain starts or stops draining a node. A draining node is not chosen as a failover target while another node is
-// available, and it accepts no hand-overs.
+// available, and it accepts a hand-over only if the address has failed on its owner.
 type SetDrain struct {
 	Node       core.NodeID
 	On         bool

@@ -34,6 +34,7 @@ type Listener struct {
 	h323     *h323.Adapter
 	endpoint atomic.Pointer[sip.Endpoint]
 	ringing  ringing
+	reached  func() bool
 }
 
 // ListenerConfig describes a service address.
@@ -43,7 +44,11 @@ type ListenerConfig struct {
 	Relay *media.Relay
 	H323  *h323.Adapter // required only if the address has H.323 calls
 	Fixed bool          // the address cannot move, so its calls continue at another address after a node failover
+	// Reached reports whether the traffic of the address may still reach this host after a hand-over. It may be nil.
+	Reached func() bool
 }
+
+func (l *Listener) stillReceives() bool { return !l.fixed && l.reached != nil && l.reached() }
 
 // Listener adds a service address. It must be called before the calls on that address are adopted. [Listener.Serve]
 // must then be called before the SIP endpoint runs.
@@ -62,7 +67,7 @@ func (c *Control) Listener(cfg ListenerConfig) (*Listener, error) {
 	if cfg.Group == nil {
 		cfg.Group = topology.Group{{IP: cfg.IP, Public: cfg.IP}}
 	}
-	l := &Listener{control: c, ip: cfg.IP, group: cfg.Group, fixed: cfg.Fixed, relay: cfg.Relay, h323: cfg.H323}
+	l := &Listener{control: c, ip: cfg.IP, group: cfg.Group, fixed: cfg.Fixed, reached: cfg.Reached, relay: cfg.Relay, h323: cfg.H323}
 	c.listeners[cfg.IP] = l
 	return l, nil
 }

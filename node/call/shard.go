@@ -402,7 +402,7 @@ func (s *shard) execute(call *Call, a action) {
 	case lateAnswer:
 		s.reportLateAnswer(a)
 	case retire:
-		s.retired.add(id, a.session, time.Now())
+		s.retired.add(id, a.session, call.listener, time.Now())
 	case report:
 		c.cfg.Observer.Refused(a.refused)
 	case backoff:

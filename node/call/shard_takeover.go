@@ -29,6 +29,7 @@ const maxAsking = 1024
 type retired struct {
 	id      core.CallID
 	session *media.Session
+	from    *Listener
 	relayed uint64    // packet count at the last check
 	look    time.Time // time of the next check
 	end     time.Time
@@ -37,13 +38,14 @@ type retired struct {
 // drainingSessions holds the relay sessions of calls that moved to another node, in the order of their next check for idleness.
 type drainingSessions []retired
 
-func (r *drainingSessions) add(id core.CallID, session *media.Session, now time.Time) {
+func (r *drainingSessions) add(id core.CallID, session *media.Session, from *Listener, now time.Time) {
 	*r = append(*r, retired{
-		id: id, session: session, relayed: session.Relayed(), look: now.Add(retireQuiet), end: now.Add(retireMax),
+		id: id, session: session, from: from, relayed: session.Relayed(), look: now.Add(retireQuiet), end: now.Add(retireMax),
 	})
 }
 
-// expire closes the relay sessions of moved calls once they are idle, or at the latest after the time retireMax.
+// expire closes the relay sessions of moved calls once they are idle, or at the latest after the time retireMax. Silence
+// does not count while the move is unconfirmed, because a party may start to speak again.
 func (r *drainingSessions) expire(now time.Time) {
 	due := 0
 	for due < len(*r) && !(*r)[due].look.After(now) {
@@ -51,7 +53,7 @@ func (r *drainingSessions) expire(now time.Time) {
 	}
 	for _, left := range (*r)[:due] {
 		relayed := left.session.Relayed()
-		if relayed == left.relayed || !left.end.After(now) {
+		if relayed == left.relayed && !left.from.stillReceives() || !left.end.After(now) {
 			left.session.Close() //nolint:errcheck // nothing follows from it
 			continue
 		}

@@ -58,9 +58,10 @@ type Agent struct {
 	fenced      chan struct{} // capacity 1; signals that this incarnation was declared dead
 	aside       atomic.Bool   // the node has given up its addresses and calls until its disk works
 	relapses    relapses      // history of disk hangs
+	obstacles   obstacles     // why this node cannot take addresses
 	moves       chan struct{} // capacity 1; wakes RunMoves
 	moving      sync.Mutex    // serializes hand-overs
-	counters    struct{ taken, handedOver, declared, fenced, aside atomic.Uint64 }
+	counters    struct{ taken, handedOver, failed, declared, fenced, aside atomic.Uint64 }
 
 	// The fields below are used only by the goroutine that calls SyncAddresses and NotifyOrphans.
 	former   map[netip.Addr]core.NodeID // previous owner of each address
@@ -78,7 +79,7 @@ func New(cfg Config, listeners *listener.Set) *Agent {
 // Attach gives the agent the cluster and call control. They are created after the agent because they call back into it.
 func (f *Agent) Attach(c *cluster.Cluster, calls *call.Control) {
 	f.cluster, f.calls = c, calls
-	f.handleReady()
+	f.handleMoves()
 }
 
 // propose waits until the node has joined the cluster (see [Agent.Announced]) and then commits a command. Any result
@@ -104,6 +105,7 @@ type Takeover struct {
 
 	Taken      uint64 // addresses opened
 	HandedOver uint64 // addresses given to another node
+	Failed     uint64 // addresses that could not be moved to this node
 	Declared   uint64 // times that this node declared another node dead
 	Fenced     uint64 // times that other nodes declared this node dead
 	Aside      uint64 // times that this node gave up its calls because its disk hung
@@ -116,6 +118,7 @@ func (f *Agent) Stats() Takeover {
 	n := &f.counters
 	return Takeover{
 		Serving: f.Serving(), Leased: f.cluster.Lease(), LeaseLeft: f.cluster.LeaseLeft(), Draining: f.draining(), Open: open, Leaving: leaving,
-		Taken: n.taken.Load(), HandedOver: n.handedOver.Load(), Declared: n.declared.Load(), Fenced: n.fenced.Load(), Aside: n.aside.Load(),
+		Failed: n.failed.Load(),
+		Taken:  n.taken.Load(), HandedOver: n.handedOver.Load(), Declared: n.declared.Load(), Fenced: n.fenced.Load(), Aside: n.aside.Load(),
 	}
 }

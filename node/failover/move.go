@@ -41,26 +41,6 @@ const (
 	movePause = time.Second
 )
 
-// rpcReady is the RPC that asks a node whether it is ready to take over a service address. The request body is
-// non-empty if the address originally belonged to that node and is being returned to it.
-const rpcReady = "line.ready" // do not rename: rolling upgrades depend on it
-
-// handleReady registers the handler of rpcReady. The RPC succeeds if this node accepts calls and has applied every
-// entry that was committed when the request arrived. The response is one byte, which gives the worst fault of this
-// node's network link in the last few seconds ([address.LinkState.Doubt]).
-func (f *Agent) handleReady() {
-	f.cluster.Handle(rpcReady, func(ctx context.Context, _ string, home []byte) ([]byte, error) {
-		if err := f.Ready(); err != nil {
-			return nil, err
-		}
-		if len(home) > 0 && !f.relapses.over(time.Now()) {
-			return nil, errRepeatedDiskHang
-		}
-		_, err := f.cluster.ReadIndex(ctx)
-		return []byte{byte(f.cfg.Link().RecentFault)}, err
-	})
-}
-
 // RunMoves hands addresses over to other nodes until ctx is done. While this node drains or has lost the network link
 // that carries its calls, it hands over all addresses. Otherwise it returns each address that it took over to the node
 // that configured it, once that node is up again.
@@ -75,6 +55,7 @@ func (f *Agent) RunMoves(ctx context.Context) error {
 		if f.calls == nil || !f.Serving() {
 			continue
 		}
+		f.passOn(ctx)
 		switch lost := f.cfg.Link().Lost; {
 		case f.draining():
 			f.empty(ctx)
@@ -107,12 +88,12 @@ func (f *Agent) draining() (on bool) {
 // the addresses, this node keeps its existing calls until they end and rejects new calls.
 func (f *Agent) empty(ctx context.Context) {
 	for _, a := range f.served() {
-		to, ok := f.target(ctx, f.cfg.Link().RecentFault)
+		to, ok := f.target(ctx, a.IP, f.cfg.Link().RecentFault)
 		f.calls.Drain(!ok)
 		if !ok || ctx.Err() != nil {
 			return
 		}
-		if _, err := f.handOver(ctx, a, to); err != nil {
+		if _, err := f.handOver(ctx, a, to, leaving); err != nil {
 			f.log.Warn("handing over a service address failed", "ip", a.IP, "to", to, "err", err)
 			return
 		}
@@ -123,15 +104,43 @@ func (f *Agent) empty(ctx context.Context) {
 // fault, such as a failed router, nothing moves.
 func (f *Agent) evacuate(ctx context.Context, lost address.Fault) {
 	for _, a := range f.served() {
-		to, ok := f.target(ctx, lost-1)
+		to, ok := f.target(ctx, a.IP, lost-1)
 		if !ok {
 			return
 		}
-		if _, err := f.handOver(ctx, a, to); err != nil {
+		if _, err := f.handOver(ctx, a, to, leaving); err != nil {
 			f.log.Warn("handing over a service address failed", "ip", a.IP, "to", to, "err", err)
 			return
 		}
 	}
+}
+
+// passOn hands over each address that this node owns but cannot take. The former owner is asked first, because the
+// traffic may still reach it. If no other node can take the address, this node keeps trying.
+func (f *Agent) passOn(ctx context.Context) {
+	for _, a := range f.served() {
+		if !slices.ContainsFunc(f.group(a.IP), f.stranded) {
+			continue
+		}
+		var all []core.NodeID
+		f.cfg.State.View(func(s *fsm.State) { all = s.Members.Targets(f.id) })
+		for _, why := range []motive{undoing, failing} {
+			i := slices.IndexFunc(all, func(id core.NodeID) bool { return f.prepared(ctx, id, offer{a.IP, why}, f.cfg.Link().RecentFault) })
+			if i < 0 {
+				continue
+			}
+			if _, err := f.handOver(ctx, a, all[i], failing); err != nil {
+				f.log.Warn("passing on a service address failed", "ip", a.IP, "to", all[i], "err", err)
+			}
+			break
+		}
+	}
+}
+
+// stranded reports whether this node has failed to take an address that could move to another node.
+func (f *Agent) stranded(a members.Address) bool {
+	l := f.listeners.Find(a.IP)
+	return a.Move != members.MoveReinvite && (l == nil || !l.Reached()) && f.obstacles.get(a.IP) != nil
 }
 
 func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) }
@@ -163,31 +172,19 @@ func (f *Agent) served() (all []members.Address) {
 }
 
 // target selects the node that takes over when this node is drained. It returns the first ready node in the order of
-// [members.State.Targets]. A node is skipped if its network link has a more serious fault than the given one.
-func (f *Agent) target(ctx context.Context, tolerated address.Fault) (core.NodeID, bool) {
+// [members.State.Targets]. A node is skipped if its network link has a more serious fault than the given one, or if
+// it cannot take the address ip, which may be empty.
+func (f *Agent) target(ctx context.Context, ip string, tolerated address.Fault) (core.NodeID, bool) {
 	var all []core.NodeID
 	f.cfg.State.View(func(s *fsm.State) {
 		all = slices.DeleteFunc(s.Members.Targets(f.id), func(id core.NodeID) bool { return s.Members.FindMember(id).Draining })
 	})
 	for _, id := range all {
-		if f.isReady(ctx, id, nil, tolerated) {
+		if f.prepared(ctx, id, offer{ip, leaving}, tolerated) {
 			return id, true
 		}
 	}
 	return "", false
-}
-
-// isReady asks a node whether it can take over a service address. A non-empty argument "home" asks whether the node can
-// take back its own address (see rpcReady). The argument "tolerated" is the worst network link fault that the node may
-// have and still count as ready.
-func (f *Agent) isReady(ctx context.Context, node core.NodeID, home []byte, tolerated address.Fault) bool {
-	ctx, cancel := context.WithTimeout(ctx, handOverTime)
-	defer cancel()
-	link, err := f.cluster.Call(ctx, string(node), rpcReady, home)
-	if err != nil {
-		f.log.Debug("node is not ready to take over", "node", node, "err", err)
-	}
-	return err == nil && len(link) == 1 && address.Fault(link[0]) <= tolerated
 }
 
 // sendHome returns addresses to their home nodes, which are the nodes that have them in their configuration.
@@ -195,10 +192,10 @@ func (f *Agent) sendHome(ctx context.Context) {
 	f.calls.Drain(false)
 	for _, a := range f.served() {
 		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) ||
-			!f.isReady(ctx, a.Home, []byte(a.IP), f.cfg.Link().RecentFault) {
+			!f.prepared(ctx, a.Home, offer{a.IP, returning}, f.cfg.Link().RecentFault) {
 			continue
 		}
-		if _, err := f.handOver(ctx, a, a.Home); err != nil {
+		if _, err := f.handOver(ctx, a, a.Home, returning); err != nil {
 			f.log.Warn("returning a service address to its home node failed", "ip", a.IP, "to", a.Home, "err", err)
 		}
 		select {
@@ -221,7 +218,7 @@ func (f *Agent) settledHome(id core.NodeID) (ok bool) {
 
 // handOver moves an address and its calls to another node and returns the number of calls moved. This node accepts
 // nothing new on the address during the move, but keeps relaying media until the move is complete.
-func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID) (calls int, err error) {
+func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID, why motive) (calls int, err error) {
 	f.moving.Lock()
 	defer f.moving.Unlock()
 	began := time.Now()
@@ -246,7 +243,7 @@ func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID)
 	}
 	proposing, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	r, err := f.propose(proposing, &members.HandOver{IP: a.IP, To: to})
+	r, err := f.propose(proposing, &members.HandOver{IP: a.IP, To: to, Failed: why == failing})
 	if err != nil {
 		if setIntake(listener.InDoubt); errors.Is(err, cluster.ErrUnsent) || plant.On(plant.HastyResume) || f.stayed(ctx, a) {
 			setIntake(listener.TakesAll)
@@ -279,16 +276,23 @@ func (f *Agent) stayed(ctx context.Context, a members.Address) (same bool) {
 	return same
 }
 
-// together returns this node's listeners for a service address and for the addresses that move together with it.
-func (f *Agent) together(ip string) (all []*listener.Listener) {
-	var ips []string
+// group returns a service address and the addresses that move together with it.
+func (f *Agent) group(ip string) (all []members.Address) {
 	f.cfg.State.View(func(s *fsm.State) {
-		if s.Members.FindAddress(ip) != nil {
-			ips = s.Members.Together(ip)
+		if s.Members.FindAddress(ip) == nil {
+			return
+		}
+		for _, ip := range s.Members.Together(ip) {
+			all = append(all, *s.Members.FindAddress(ip))
 		}
 	})
-	for _, ip := range ips {
-		if l := f.listeners.Find(ip); l != nil {
+	return all
+}
+
+// together returns this node's listeners for the group of a service address.
+func (f *Agent) together(ip string) (all []*listener.Listener) {
+	for _, a := range f.group(ip) {
+		if l := f.listeners.Find(a.IP); l != nil {
 			all = append(all, l)
 		}
 	}

@@ -5,12 +5,13 @@
 // decision. It never opens a service socket either: the sockets are opened before the address is added (IP_FREEBIND),
 // so that they are ready for the first packet.
 //
-//	movers := address.New(address.Config{Leased: cluster.Lease})
-//	m, err := movers("netlink")
-//	err = m.Add(ctx, ip, false) // take the address once the sockets are open
-//	err = m.Keep(ctx, ip)       // renew, announce and defend it until ctx ends
-//	err = m.Yield(ctx, ip)      // hand-over: keep it until the new owner has it
-//	err = m.Remove(ctx, ip)     // or remove it immediately
+// Every kind of move follows one protocol (RULES.md, rule 21):
+//
+//	err = m.Check(ctx, c)       // prepare: the future owner, before the move is committed
+//	err = Take(ctx, m, c)       // move and verify: the new owner
+//	err = m.Keep(ctx, c)        // the new owner, until ctx ends
+//	m.Yield(ctx, ip)            // the former owner, until the new owner has verified the move
+//	err = m.Remove(ctx, ip)     // release: the former owner
 package address
 
 import (
@@ -31,40 +32,52 @@ const (
 	Reinvite = "reinvite" // the address cannot move; its calls are re-INVITEd to another node
 )
 
-// Mover adds and removes service addresses on this host, using one method of moving them. Its methods are idempotent
-// and may be called from any goroutine, but not concurrently for the same address.
-type Mover interface {
-	// Add configures ip on this host. The argument "handed" is true for a planned handover, in which the former owner
-	// is alive and will release the address itself. In any other case, Add returns ErrConflict if another host still
-	// answers for ip.
-	Add(ctx context.Context, ip netip.Addr, handed bool) error
-	// Keep maintains an IP address that was added to this host, until ctx ends. If another host starts to use the
-	// address while this node has no lease, Keep removes the address and returns ErrConflict.
-	Keep(ctx context.Context, ip netip.Addr) error
-	// Yield removes an IP address from this host after a hand-over. It first waits until the new owner has announced
-	// the address, but no longer than yieldTime. The caller cancels ctx if this host is about to get the address back.
-	Yield(ctx context.Context, ip netip.Addr) error
-	// Remove removes ip from the host immediately, even if an earlier process added it.
+// Claim describes a service address that this node owns or is asked to take.
+type Claim struct {
+	IP     netip.Addr
+	Public netip.Addr // the address outside a 1:1 NAT; invalid if there is none
+	Epoch  uint64     // rises with every change of owner
+	Handed bool       // the former owner is alive, and releases the address when the move is verified
+}
+
+// Driver makes one kind of network send the traffic of a service address to this host. Its methods are idempotent. Only
+// Check may run concurrently with another method for the same address. The caller sets timeouts and retries.
+type Driver interface {
+	// Check returns the reason why this host could not take the address, or nil. It changes nothing.
+	Check(context.Context, Claim) error
+	// Add first configures the address on this host, and then asks the network to send its traffic here.
+	Add(context.Context, Claim) error
+	// Verify reports whether the network sends the traffic here now, even if there is no traffic. An error means that
+	// the answer is unknown.
+	Verify(context.Context, Claim) (bool, error)
+	// Remove removes ip from this host, even if an earlier process added it. It never disturbs another owner.
 	Remove(ctx context.Context, ip netip.Addr) error
+}
+
+// Mover is a Driver that also looks after an address between Add and Remove.
+type Mover interface {
+	Driver
+	// Keep maintains an address until ctx ends. It returns an error if the address must be taken again.
+	Keep(context.Context, Claim) error
+	// Yield keeps ip on this host after a hand-over, until ctx ends or until it sees that another host takes ip.
+	Yield(ctx context.Context, ip netip.Addr)
 }
 
 // ErrConflict is returned when another host answers for an address.
 var ErrConflict = errors.New("address conflict")
 
-const (
-	// defaultHookTimeout is the timeout of a hook script if the configuration sets none.
-	defaultHookTimeout = 5 * time.Second
-	// yieldTime is the longest time for which a node keeps a service address after handing it over to another node.
-	// This leaves the other node enough time to take over a thousand calls.
-	yieldTime = 500 * time.Millisecond
-)
+// ErrNoLease is returned when a node may not claim an address, because another node may own it (RULES.md, rule 20).
+var ErrNoLease = errors.New("the node has no lease")
+
+// defaultHookTimeout is the timeout of a hook script if the configuration sets none.
+const defaultHookTimeout = 5 * time.Second
 
 // Way specifies how a service address is added to this host: through netlink or by a script.
 type Way struct {
 	// Interface names the interface that a netlink address is added to. If it is empty, the interface whose network
 	// contains the address is used.
 	Interface string
-	// Script is the hook script. It is run as "script add|del IP", and exit status 0 means success.
+	// Script is the hook script. It is run as "script check|add|verify|del IP", and exit status 0 means success.
 	Script string
 	// Timeout limits one run of the hook script. Zero means 5 seconds.
 	Timeout time.Duration
@@ -77,6 +90,10 @@ type Config struct {
 	// in one of this host's subnets is added to the interface of that subnet.
 	Own map[netip.Addr]Way
 	Way
+	// Drivers holds the drivers for routed networks and clouds, by kind of move.
+	Drivers map[string]Driver
+	// Kernel gives access to the host's Ethernet interfaces. If it is nil, the operating system is used.
+	Kernel Kernel
 	// Leased reports whether the node holds its lease, which is the cluster's permission to serve calls. A node without
 	// a lease gives up an address added through netlink as soon as another host claims it or starts to take it over. If
 	// Leased is nil, the node is assumed to hold the lease at all times.
@@ -92,6 +109,9 @@ type Config struct {
 
 // withDefaults returns c with its nil functions and logger replaced by defaults.
 func (c Config) withDefaults() Config {
+	if c.Kernel == nil {
+		c.Kernel = linux{}
+	}
 	if c.Leased == nil {
 		c.Leased = func() bool { return true }
 	}
@@ -117,12 +137,14 @@ func New(cfg Config) func(kind string) (Mover, error) {
 			return static{}, nil
 		case kind == Netlink:
 			return newLink(cfg), nil
+		case cfg.Drivers[kind] != nil:
+			return routed{timed{cfg.Drivers[kind]}, &cfg}, nil
 		case kind == Hook && cfg.Script == "":
 			return nil, errors.New("address.hook is missing")
 		case kind == Hook:
-			return &script{way: cfg.way}, nil
+			return routed{&script{way: cfg.way}, &cfg}, nil
 		}
-		return nil, fmt.Errorf("address.move %q must be bind, netlink, hook or reinvite", kind)
+		return nil, fmt.Errorf("this node has no address with move = %q in its configuration", kind)
 	}
 }
 
@@ -139,12 +161,13 @@ func (c *Config) way(ip netip.Addr) Way {
 // static is the Mover for addresses that need no action on the host.
 type static struct{}
 
-func (static) Add(context.Context, netip.Addr, bool) error { return nil }
+func (static) Check(context.Context, Claim) error          { return nil }
+func (static) Add(context.Context, Claim) error            { return nil }
+func (static) Verify(context.Context, Claim) (bool, error) { return true, nil }
+func (static) Remove(context.Context, netip.Addr) error    { return nil }
+func (static) Yield(ctx context.Context, _ netip.Addr)     { <-ctx.Done() }
 
-func (static) Keep(ctx context.Context, _ netip.Addr) error {
+func (static) Keep(ctx context.Context, _ Claim) error {
 	<-ctx.Done()
 	return nil
 }
-
-func (static) Yield(context.Context, netip.Addr) error  { return nil }
-func (static) Remove(context.Context, netip.Addr) error { return nil }

@@ -4,13 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
 	"time"
-
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 )
 
 // The lifetime of an address in the kernel, and how often it is renewed. The kernel removes an address that is not
@@ -36,6 +32,10 @@ const yieldTimeout = 200 * time.Millisecond
 // DEFEND_INTERVAL).
 const defendEvery = 10 * time.Second
 
+// announceEvery is the interval of the announcements after those of announceAt. They never stop, because a former owner
+// that is cut off from the other nodes cannot hear them, and its kernel still answers the router's ARP requests.
+const announceEvery = 3 * renewEvery
+
 // announceAt returns the times at which a newly added IP address is announced to the network, as delays after it was
 // added. The first announcement is immediate, and the others repeat it in case it was missed. By the last announcement,
 // the address has expired on the host that held it before, even if the node process there is frozen.
@@ -48,22 +48,22 @@ func announceAt() []time.Duration {
 // link is the Mover that adds addresses to an interface of this host through netlink. It never changes the host's own
 // addresses.
 type link struct {
+	kernel Kernel
 	place  func(netip.Addr) (string, error) // returns the name of the interface for an address
 	leased func() bool
 	moving func(netip.Addr) bool
 	alarm  func(netip.Addr, string)
-	log    *slog.Logger
 }
 
 func newLink(cfg Config) *link {
-	return &link{place: cfg.place, leased: cfg.Leased, moving: cfg.Moving, alarm: cfg.Alarm, log: cfg.Logger}
+	return &link{kernel: cfg.Kernel, place: cfg.place, leased: cfg.Leased, moving: cfg.Moving, alarm: cfg.Alarm}
 }
 
 // place returns the name of the network interface to which ip should be added. This node's own service addresses use
 // their configured interface, if any. Other addresses use the interface whose subnet contains them, or else the
 // configured default interface.
 func (c *Config) place(ip netip.Addr) (string, error) {
-	all, err := Interfaces()
+	all, err := c.Kernel.Interfaces()
 	if err != nil {
 		return "", err
 	}
@@ -76,29 +76,52 @@ func (c *Config) place(ip netip.Addr) (string, error) {
 	return Place(all, ip, given)
 }
 
-// Add implements Mover.
-func (l *link) Add(ctx context.Context, ip netip.Addr, handed bool) error {
-	name, err := l.place(ip)
-	switch {
-	case err != nil:
-	case !l.leased():
-		if err = carrier(name); err == nil {
-			_, err = l.probe(ctx, ip, name, standby)
-		}
-	case !handed:
-		err = l.takeOver(ctx, ip, name)
+// Check implements Driver.
+func (l *link) Check(_ context.Context, c Claim) error {
+	name, err := l.place(c.IP)
+	if err != nil {
+		return err
+	}
+	w, err := openWatch(l.kernel, name)
+	if err == nil {
+		w.close()
+	}
+	return err
+}
+
+// Add implements Driver. Unless the address was handed over, it returns ErrConflict if another host answers for it.
+func (l *link) Add(ctx context.Context, c Claim) error {
+	name, err := l.place(c.IP)
+	if err == nil {
+		err = l.kernel.Carrier(name)
+	}
+	if err == nil && !c.Handed {
+		err = l.takeOver(ctx, c.IP, name)
 	}
 	if err != nil {
 		return err
 	}
-	return l.renew(ip, name)
+	if !l.leased() { // the process may have been paused while it probed
+		return ErrNoLease
+	}
+	return l.kernel.Renew(name, c.IP)
+}
+
+// Verify implements Driver. On an Ethernet, the announcement is the move, so it is enough that the announcement leaves
+// on a working link. Keep repeats the announcement, and [Uplinks] checks the router.
+func (l *link) Verify(_ context.Context, c Claim) (bool, error) {
+	name, err := l.place(c.IP)
+	if err == nil {
+		err = l.kernel.Carrier(name)
+	}
+	return err == nil, err
 }
 
 // takeOver waits until no other host on the local network uses ip. If another host still answers probes for ip after
 // the timeout yieldTimeout, takeOver raises an alarm and returns ErrConflict.
 func (l *link) takeOver(ctx context.Context, ip netip.Addr, name string) error {
 	for began := time.Now(); ; {
-		mac, err := l.probe(ctx, ip, name, takeover)
+		mac, err := l.probe(ctx, ip, name)
 		if mac == nil {
 			return err
 		}
@@ -116,14 +139,14 @@ func (l *link) takeOver(ctx context.Context, ip netip.Addr, name string) error {
 
 // probe checks whether another host answers for ip on the named interface. If so, it returns that host's MAC address
 // and ErrConflict.
-func (l *link) probe(ctx context.Context, ip netip.Addr, name string, why intent) (net.HardwareAddr, error) {
-	w, err := openWatch(name)
+func (l *link) probe(ctx context.Context, ip netip.Addr, name string) (net.HardwareAddr, error) {
+	w, err := openWatch(l.kernel, name)
 	if err != nil {
 		return nil, err
 	}
 	defer w.close()
 	for range probes {
-		if err := w.send(probe(ip, w.mac, why)); err != nil {
+		if err := w.send(probe(ip, w.mac, takeover)); err != nil {
 			return nil, err
 		}
 		if mac := w.claimed(ctx, ip, probePause); mac != nil {
@@ -131,20 +154,6 @@ func (l *link) probe(ctx context.Context, ip netip.Addr, name string, why intent
 		}
 	}
 	return nil, ctx.Err()
-}
-
-// renew adds the address or extends its lifetime in the kernel.
-func (l *link) renew(ip netip.Addr, name string) error {
-	dev, err := netlink.LinkByName(name)
-	if err != nil {
-		return fmt.Errorf("interface %s: %w", name, err)
-	}
-	a := kernelAddr(ip)
-	a.ValidLft, a.PreferedLft = validSeconds, validSeconds
-	if err := netlink.AddrReplace(dev, a); err != nil {
-		return fmt.Errorf("add %s to %s: %w", ip, name, err)
-	}
-	return nil
 }
 
 // Remove implements Mover.
@@ -156,39 +165,21 @@ func (l *link) Remove(_ context.Context, ip netip.Addr) error {
 	if err != nil {
 		return err
 	}
-	dev, err := netlink.LinkByName(name)
-	if err != nil {
-		return fmt.Errorf("interface %s: %w", name, err)
-	}
-	err = netlink.AddrDel(dev, kernelAddr(ip))
-	if err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
-		return fmt.Errorf("remove %s from %s: %w", ip, name, err)
-	}
-	return nil
-}
-
-// kernelAddr returns ip as a /32 or /128 address. It disables the kernel's duplicate address detection for IPv6, which
-// would make the address unusable for a second.
-func kernelAddr(ip netip.Addr) *netlink.Addr {
-	a := &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ip.BitLen(), ip.BitLen())}}
-	if ip.Is6() {
-		a.Flags = unix.IFA_F_NODAD
-	}
-	return a
+	return l.kernel.Remove(name, ip)
 }
 
 // Keep implements Mover.
-func (l *link) Keep(ctx context.Context, ip netip.Addr) error {
-	name, err := l.place(ip)
+func (l *link) Keep(ctx context.Context, c Claim) error {
+	name, err := l.place(c.IP)
 	if err != nil {
 		return err
 	}
-	w, err := openWatch(name)
+	w, err := openWatch(l.kernel, name)
 	if err != nil {
 		return err
 	}
 	defer w.close()
-	h := holding{link: l, name: name, watch: w, ip: ip, began: time.Now(), rounds: announceAt()}
+	h := holding{link: l, name: name, watch: w, ip: c.IP, renewed: time.Now(), lapsed: true}
 	for ctx.Err() == nil {
 		if err := h.step(ctx); err != nil {
 			return err
@@ -198,38 +189,35 @@ func (l *link) Keep(ctx context.Context, ip netip.Addr) error {
 }
 
 // Yield implements Mover.
-func (l *link) Yield(ctx context.Context, ip netip.Addr) error {
+func (l *link) Yield(ctx context.Context, ip netip.Addr) {
 	name, err := l.place(ip)
 	if err != nil {
-		return err
+		return
 	}
-	w, err := openWatch(name)
+	w, err := openWatch(l.kernel, name)
 	if err != nil {
-		return errors.Join(err, l.Remove(ctx, ip))
+		return
 	}
 	defer w.close()
-	for end := time.Now().Add(yieldTime); ctx.Err() == nil && time.Now().Before(end); {
-		if err := l.renew(ip, name); err != nil {
-			l.log.Warn("keeping the address during its move failed", "ip", ip, "err", err)
-		}
-		if w.claimed(ctx, ip, min(renewEvery, time.Until(end))) != nil {
-			break
+	for ctx.Err() == nil && l.leased() && l.kernel.Renew(name, ip) == nil {
+		if mac, _ := w.await(ctx, ip, renewEvery, takeover); mac != nil {
+			return
 		}
 	}
-	return l.Remove(ctx, ip)
 }
 
 // holding is the state of an address that Keep maintains, including when it was last renewed, announced and defended.
 type holding struct {
 	*link
-	name     string // interface name
-	watch    *watch
-	ip       netip.Addr
-	began    time.Time
-	rounds   []time.Duration // delays of the announcements that are still to be sent
-	renewed  time.Time
-	defended time.Time
-	lapsed   bool // the node's lease was in doubt at the last check
+	name      string // interface name
+	watch     *watch
+	ip        netip.Addr
+	began     time.Time
+	rounds    []time.Duration // delays of the announcements that are still to be sent
+	announced time.Time
+	renewed   time.Time
+	defended  time.Time
+	lapsed    bool // the node's lease was in doubt at the last check
 }
 
 // step runs one round of maintaining a service address on this host. It renews and announces the address when these
@@ -246,14 +234,17 @@ func (h *holding) step(ctx context.Context) error {
 				return errors.Join(err, h.Remove(ctx, h.ip))
 			}
 		}
-		if err := h.renew(h.ip, h.name); err != nil {
+		if err := h.kernel.Renew(h.name, h.ip); err != nil {
 			return err
 		}
 		h.renewed = now
 	}
+	due := now.Sub(h.announced) >= announceEvery
 	for len(h.rounds) > 0 && now.Sub(h.began) >= h.rounds[0] {
-		h.rounds = h.rounds[1:]
-		if err := h.watch.send(announcement(h.ip, h.watch.mac)); err != nil {
+		h.rounds, due = h.rounds[1:], true
+	}
+	if due {
+		if err := h.announce(); err != nil {
 			return err
 		}
 	}
@@ -261,21 +252,30 @@ func (h *holding) step(ctx context.Context) error {
 	case mac == nil:
 	case why == intent{}, why == takeover && !h.leased():
 		return h.contested(ctx, mac)
-	case why == standby && h.leased() && !h.moving(h.ip):
+	case why == standby:
 		// Announce the IP address again. Neighbouring hosts may have mapped it to the MAC address of the other node.
-		return h.watch.send(announcement(h.ip, h.watch.mac))
+		return h.announce()
 	}
 	return nil
+}
+
+// announce tells the neighbours that the address is on this host, unless another node may own it by now.
+func (h *holding) announce() error {
+	if !h.leased() || h.moving(h.ip) {
+		return nil
+	}
+	h.announced = time.Now()
+	return h.watch.send(announcement(h.ip, h.watch.mac))
 }
 
 // standBy checks whether a node that has lost its lease may keep its service address. It returns an error if the node's
 // process was paused for too long or its interface has no link, because another node may have taken over unnoticed.
 // Otherwise it sends a probe to find out whether another host has the address.
 func (h *holding) standBy(now time.Time) error {
-	if !h.renewed.IsZero() && now.Sub(h.renewed) >= validSeconds*time.Second {
+	if now.Sub(h.renewed) >= validSeconds*time.Second {
 		return fmt.Errorf("%s expired while the node had no lease", h.ip)
 	}
-	if err := carrier(h.name); err != nil {
+	if err := h.kernel.Carrier(h.name); err != nil {
 		return err
 	}
 	return h.watch.send(probe(h.ip, h.watch.mac, standby))
@@ -303,7 +303,7 @@ func (h *holding) contested(ctx context.Context, mac net.HardwareAddr) error {
 	if now := time.Now(); now.Sub(h.defended) >= defendEvery {
 		h.defended = now
 		h.alarm(h.ip, fmt.Sprintf("the host with the MAC address %s also claims this address", mac))
-		return h.watch.send(announcement(h.ip, h.watch.mac))
+		return h.announce()
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func newHost(t *testing.T, name string) *host {
 func (h *host) hold(ip netip.Addr) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	said := make(chan error, 1)
-	go func() { said <- h.Keep(ctx, ip) }()
+	go func() { said <- h.Keep(ctx, address.Claim{IP: ip}) }()
 	return func() error {
 		cancel()
 		return <-said
@@ -124,7 +124,7 @@ func TestAddressIsTakenWhenNobodyAnswers(t *testing.T) {
 	}
 	ctx := context.Background()
 	a, b := newHost(t, "host0"), newHost(t, "host1")
-	if err := a.Add(ctx, service, false); err != nil {
+	if err := a.Add(ctx, address.Claim{IP: service}); err != nil {
 		t.Fatal(err)
 	}
 	stop := a.hold(service)
@@ -132,14 +132,14 @@ func TestAddressIsTakenWhenNobodyAnswers(t *testing.T) {
 	if !has(t, "host0", service) {
 		t.Fatal("the address is not kept")
 	}
-	if err := b.Add(ctx, service, false); !errors.Is(err, address.ErrConflict) || b.alarms.Load() != 1 {
+	if err := b.Add(ctx, address.Claim{IP: service}); !errors.Is(err, address.ErrConflict) || b.alarms.Load() != 1 {
 		t.Fatalf("taken from an owner who lives: %v, %d alarms", err, b.alarms.Load())
 	}
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	for b.Add(ctx, service, false) != nil {
+	for b.Add(ctx, address.Claim{IP: service}) != nil {
 		if time.Since(began) > 3*time.Second {
 			t.Fatal("the kernel does not let go")
 		}
@@ -158,7 +158,7 @@ func TestAddressIsHandedOver(t *testing.T) {
 	}
 	ctx := context.Background()
 	a, b := newHost(t, "host0"), newHost(t, "host1")
-	if err := a.Add(ctx, service, false); err != nil {
+	if err := a.Add(ctx, address.Claim{IP: service}); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.hold(service)(); err != nil {
@@ -166,12 +166,15 @@ func TestAddressIsHandedOver(t *testing.T) {
 	}
 	let := make(chan error, 1)
 	began := time.Now()
-	go func() { let <- a.Yield(ctx, service) }()
+	go func() {
+		a.Yield(ctx, service)
+		let <- a.Remove(ctx, service)
+	}()
 	time.Sleep(50 * time.Millisecond)
 	if !has(t, "host0", service) {
 		t.Error("let go before anybody else has it")
 	}
-	if err := b.Add(ctx, service, true); err != nil {
+	if err := b.Add(ctx, address.Claim{IP: service, Handed: true}); err != nil {
 		t.Fatal(err)
 	}
 	defer b.hold(service)()
@@ -194,13 +197,13 @@ func TestLoserLetsGo(t *testing.T) {
 	}
 	ctx := context.Background()
 	a, b := newHost(t, "host0"), newHost(t, "host1")
-	if err := a.Add(ctx, service, false); err != nil {
+	if err := a.Add(ctx, address.Claim{IP: service}); err != nil {
 		t.Fatal(err)
 	}
 	held := make(chan error, 1)
-	go func() { held <- a.Keep(ctx, service) }()
+	go func() { held <- a.Keep(ctx, address.Claim{IP: service}) }()
 	time.Sleep(100 * time.Millisecond)
-	if err := b.Add(ctx, service, true); err != nil {
+	if err := b.Add(ctx, address.Claim{IP: service, Handed: true}); err != nil {
 		t.Fatal(err)
 	}
 	stop := b.hold(service)
@@ -239,10 +242,11 @@ func TestOwnAddressStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	h, ctx := newHost(t, "host0"), context.Background()
-	if err := h.Add(ctx, service, true); !errors.Is(err, address.ErrOwn) {
+	if err := h.Add(ctx, address.Claim{IP: service, Handed: true}); !errors.Is(err, address.ErrOwn) {
 		t.Errorf("taken: %v", err)
 	}
-	if err := errors.Join(h.Remove(ctx, service), h.Yield(ctx, service)); err != nil && !errors.Is(err, address.ErrOwn) {
+	h.Yield(ctx, service)
+	if err := h.Remove(ctx, service); err != nil {
 		t.Error(err)
 	}
 	time.Sleep(1500 * time.Millisecond) // longer than the lifetime of a movable address
@@ -252,7 +256,7 @@ func TestOwnAddressStays(t *testing.T) {
 }
 
 // TestAddressIsKeptWithoutALease checks that a node without a lease keeps its address, that it gives way to the rightful
-// owner at once and without an alarm, and that it gets the address back only when that owner is gone.
+// owner at once and without an alarm, and that it never takes the address back.
 func TestAddressIsKeptWithoutALease(t *testing.T) {
 	if !inside(t) {
 		return
@@ -260,28 +264,24 @@ func TestAddressIsKeptWithoutALease(t *testing.T) {
 	ctx := context.Background()
 	for _, ip := range []netip.Addr{service, service6} {
 		a, b := newHost(t, "host0"), newHost(t, "host1")
-		a.leased.Store(false)
-		if err := a.Add(ctx, ip, false); err != nil {
+		if err := a.Add(ctx, address.Claim{IP: ip}); err != nil {
 			t.Fatal(err)
 		}
+		a.leased.Store(false)
 		held := make(chan error, 1)
-		go func() { held <- a.Keep(ctx, ip) }()
+		go func() { held <- a.Keep(ctx, address.Claim{IP: ip}) }()
 		time.Sleep(2500 * time.Millisecond) // longer than the announcements and the kernel's lifetime of the address
 		if !has(t, "host0", ip) {
 			t.Fatalf("%s is not kept without a lease", ip)
 		}
-		if err := b.Add(ctx, ip, false); err != nil || b.alarms.Load() != 0 {
+		if err := b.Add(ctx, address.Claim{IP: ip}); err != nil || b.alarms.Load() != 0 {
 			t.Fatalf("takeover of %s: %v, %d alarms", ip, err, b.alarms.Load())
 		}
 		if err := <-held; !errors.Is(err, address.ErrConflict) || has(t, "host0", ip) {
 			t.Fatalf("%s was not given up: %v", ip, err)
 		}
-		stop := b.hold(ip)
-		if err := a.Add(ctx, ip, false); !errors.Is(err, address.ErrConflict) {
-			t.Errorf("%s was taken from its owner: %v", ip, err)
-		}
-		if err := errors.Join(stop(), b.Remove(ctx, ip), a.Add(ctx, ip, false)); err != nil || b.alarms.Load() != 0 {
-			t.Errorf("%s was not retaken: %v, %d alarms", ip, err, b.alarms.Load())
+		if err := errors.Join(b.Remove(ctx, ip), a.Add(ctx, address.Claim{IP: ip})); !errors.Is(err, address.ErrNoLease) {
+			t.Errorf("%s was retaken without a lease: %v", ip, err)
 		}
 	}
 }

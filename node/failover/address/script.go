@@ -3,6 +3,7 @@ package address
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os/exec"
@@ -15,29 +16,39 @@ const maxOutput = 512
 // killDelay is how long the child processes of a killed script may keep its output open.
 const killDelay = 100 * time.Millisecond
 
-// script is the Mover that runs a program provided by the operator, for example to call a cloud API or to announce a
+// The exit statuses of a hook that are not failures.
+const (
+	exitUnsupported = 2 // the hook does not implement check or verify
+	exitElsewhere   = 3 // verify: the traffic does not reach this host
+)
+
+// script is the Driver that runs a program provided by the operator, for example to call a cloud API or to announce a
 // BGP route. The program must be idempotent, because a node may repeat an operation.
 type script struct{ way func(netip.Addr) Way }
 
-func (s *script) Add(ctx context.Context, ip netip.Addr, _ bool) error { return s.run(ctx, "add", ip) }
-
-func (s *script) Keep(ctx context.Context, _ netip.Addr) error {
-	<-ctx.Done()
+func (s *script) Check(ctx context.Context, c Claim) error {
+	if err := s.run(ctx, "check", c.IP); !exited(err, exitUnsupported) {
+		return err
+	}
 	return nil
 }
 
-// Yield gives up an address that is moving to another node. It waits for yieldTime, so that the new owner can add the
-// address first, and then runs the script with "del". Otherwise this host might keep announcing a route to the address
-// and attracting calls.
-//
-// Once the script has started, it is not cancelled, because its effects in other systems would continue anyway.
-func (s *script) Yield(ctx context.Context, ip netip.Addr) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-time.After(yieldTime):
+func (s *script) Add(ctx context.Context, c Claim) error { return s.run(ctx, "add", c.IP) }
+
+func (s *script) Verify(ctx context.Context, c Claim) (bool, error) {
+	switch err := s.run(ctx, "verify", c.IP); {
+	case err == nil || exited(err, exitUnsupported):
+		return true, nil
+	case exited(err, exitElsewhere):
+		return false, nil
+	default:
+		return false, err
 	}
-	return s.run(context.WithoutCancel(ctx), "del", ip)
+}
+
+func exited(err error, status int) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	return ok && exit.ExitCode() == status
 }
 
 func (s *script) Remove(ctx context.Context, ip netip.Addr) error { return s.run(ctx, "del", ip) }

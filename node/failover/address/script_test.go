@@ -2,6 +2,8 @@ package address_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -29,49 +31,38 @@ func hook(t *testing.T, text string, timeout time.Duration) address.Mover {
 func TestHookIsAnnouncedVerbAndAddress(t *testing.T) {
 	reported := filepath.Join(t.TempDir(), "told")
 	m := hook(t, "echo $1 $2 >> "+reported, 0)
-	ctx, ip := context.Background(), netip.MustParseAddr("203.0.113.20")
-	if err := m.Add(ctx, ip, false); err != nil {
-		t.Fatal(err)
-	}
-	if err := m.Yield(ctx, ip); err != nil {
-		t.Fatal(err)
-	}
-	if err := m.Add(ctx, ip, true); err != nil {
-		t.Fatal(err)
-	}
-	if err := m.Remove(ctx, ip); err != nil {
+	ctx, c := context.Background(), address.Claim{IP: netip.MustParseAddr("203.0.113.20")}
+	if err := errors.Join(m.Check(ctx, c), address.Take(ctx, m, c), m.Remove(ctx, c.IP)); err != nil {
 		t.Fatal(err)
 	}
 	got, err := os.ReadFile(reported)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := strings.Repeat("add 203.0.113.20\ndel 203.0.113.20\n", 2); string(got) != want {
+	if want := "check 203.0.113.20\nadd 203.0.113.20\nverify 203.0.113.20\ndel 203.0.113.20\n"; string(got) != want {
 		t.Errorf("the hook was told %q, want %q", got, want)
 	}
 }
 
-// If an address returns to this host, the hook does not remove it first.
-func TestHookOfAnAddressThatStays(t *testing.T) {
-	reported := filepath.Join(t.TempDir(), "told")
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := hook(t, "echo $1 >> "+reported, 0).Yield(ctx, netip.MustParseAddr("203.0.113.20")); err != nil {
-		t.Error(err)
-	}
-	if _, err := os.Stat(reported); err == nil {
-		t.Error("the hook was run")
+func TestHookExitStatuses(t *testing.T) {
+	c := address.Claim{IP: netip.MustParseAddr("203.0.113.20")}
+	for status, want := range []struct{ ready, here, known bool }{{true, true, true}, {}, {true, true, true}, {known: true}} {
+		m := hook(t, fmt.Sprint("exit ", status), 0)
+		here, err := m.Verify(t.Context(), c)
+		if check := m.Check(t.Context(), c); (check == nil) != want.ready || here != want.here || (err == nil) != want.known {
+			t.Errorf("status %d: check returns %v, and verify %v, %v; want %+v", status, check, here, err, want)
+		}
 	}
 }
 
 func TestHookThatFailsOrHangsIsAnError(t *testing.T) {
 	ctx, ip := context.Background(), netip.MustParseAddr("203.0.113.20")
-	err := hook(t, "echo no such route; exit 3", 0).Add(ctx, ip, false)
+	err := hook(t, "echo no such route; exit 3", 0).Add(ctx, address.Claim{IP: ip})
 	if err == nil || !strings.Contains(err.Error(), "no such route") {
 		t.Errorf("error %v does not show what the hook said", err)
 	}
 	start := time.Now()
-	err = hook(t, "sleep 60", 50*time.Millisecond).Add(ctx, ip, false)
+	err = hook(t, "sleep 60", 50*time.Millisecond).Add(ctx, address.Claim{IP: ip})
 	if err == nil || !strings.Contains(err.Error(), "timed out after 50ms") {
 		t.Errorf("a hook that hangs: %v", err)
 	}

@@ -153,7 +153,7 @@ func (l *uplink) check(ctx context.Context, deadline time.Time) (Fault, string) 
 	}
 	router, from := l.router()
 	if l.watch == nil && router.IsValid() {
-		l.watch, _ = openWatch(l.name)
+		l.watch, _ = openWatch(linux{}, l.name)
 	}
 	if l.watch == nil || !router.IsValid() {
 		return Working, ""

@@ -3,14 +3,9 @@ package address
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // maxFrame is the number of bytes read from each frame. A frame that claims an address fits completely; other frames
@@ -20,69 +15,23 @@ const maxFrame = 256
 // watch is a packet socket on a network interface. It sends Ethernet frames, and receives the frames with which other
 // hosts announce that they own an IP address.
 type watch struct {
-	file  *os.File // a packet socket
-	index int
-	mac   net.HardwareAddr
-	buf   [maxFrame]byte
+	file FrameConn
+	mac  net.HardwareAddr
+	buf  [maxFrame]byte
 }
 
 // openWatch opens a packet socket on the named interface. It needs CAP_NET_RAW.
-func openWatch(name string) (*watch, error) {
-	dev, err := net.InterfaceByName(name)
+func openWatch(k Kernel, name string) (*watch, error) {
+	file, mac, err := k.Listen(name)
 	if err != nil {
-		return nil, fmt.Errorf("interface %s: %w", name, err)
+		return nil, err
 	}
-	if len(dev.HardwareAddr) != len(broadcast) {
-		return nil, fmt.Errorf("interface %s has no Ethernet address", name)
-	}
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-	if err != nil {
-		return nil, fmt.Errorf("packet socket on %s: %w", name, err)
-	}
-	// Attach the packet filter before binding. Otherwise the socket would receive all traffic of the interface, instead
-	// of only the packets in which another host may claim an IP address.
-	if err = onlyClaims(fd); err == nil {
-		err = unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: network(unix.ETH_P_ALL), Ifindex: dev.Index})
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("packet socket on %s: %w", name, err), unix.Close(fd))
-	}
-	return &watch{file: os.NewFile(uintptr(fd), "packet "+name), index: dev.Index, mac: dev.HardwareAddr}, nil
-}
-
-// network converts a 16-bit number to network byte order by swapping its bytes.
-func network(n uint16) uint16 { return n<<8 | n>>8 }
-
-// onlyClaims attaches a classic BPF filter to fd that passes only ARP frames, neighbour solicitations and neighbour
-// advertisements.
-func onlyClaims(fd int) error {
-	program := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 12}, // Ethernet type
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: etherARP, Jt: 6},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: etherIPv6, Jf: 6},
-		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: etherSize + 6}, // IPv6 next header
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: icmpv6, Jf: 4},
-		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: etherSize + ipv6Size}, // ICMPv6 type
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: ndSolicit, Jt: 1},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: ndAdvert, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: maxFrame},
-		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
-	}
-	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
-		&unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
+	return &watch{file: file, mac: mac}, nil
 }
 
 func (w *watch) send(frame []byte) error {
-	raw, err := w.file.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var sent error
-	err = raw.Write(func(fd uintptr) bool {
-		sent = unix.Sendto(int(fd), frame, 0, &unix.SockaddrLinklayer{Ifindex: w.index, Halen: uint8(len(broadcast))})
-		return !errors.Is(sent, unix.EAGAIN)
-	})
-	return errors.Join(err, sent)
+	_, err := w.file.Write(frame)
+	return err
 }
 
 // claimed waits for another host on the LAN to announce that it has the given IP address, and returns that host's MAC

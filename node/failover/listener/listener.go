@@ -57,12 +57,14 @@ type Listener struct {
 	intake  atomic.Int32
 	broken  atomic.Bool   // the SIP endpoint has failed
 	present atomic.Bool   // the address is on this host, according to the mover
+	reached atomic.Bool   // the move to this host was verified, and nothing has contradicted that since
 	absence atomic.Value  // holds a string that says why the address is not on this host
 	adopted chan struct{} // closed when the calls of the address have been adopted
 
 	cancel  context.CancelFunc // stops the listener; set by start
 	unclaim context.CancelFunc // stops keeping the address on this host
-	stay    context.CancelFunc // cancels Mover.Yield if the address returns here; set by leave
+	stay    context.CancelFunc // cancels the release if the address returns here; set by leave
+	claims  sync.WaitGroup     // counts the goroutine that runs claim
 	gone    chan struct{}      // closed when the leaving listener has released the address
 	former  []*Listener        // earlier listeners of the same address that are still closing
 	done    chan struct{}      // closed when the listener has stopped completely
@@ -112,7 +114,7 @@ func (l *Listener) connect(packet net.PacketConn) (err error) {
 	if l.h323, err = l.newAdapter(calls.Fixed); err != nil {
 		return err
 	}
-	calls.H323 = l.h323
+	calls.H323, calls.Reached = l.h323, l.Reached
 	if l.Calls, err = l.cfg.Calls.Listener(calls); err != nil {
 		return err
 	}
@@ -149,19 +151,23 @@ func (l *Listener) CanSend() bool { return l.present.Load() && l.Intake() != Tak
 // Absence returns the reason why the address is not on this host. It returns "" if the address is present or is being
 // given up.
 func (l *Listener) Absence() string {
-	here := l.present.Load()
-	if _, system := l.cfg.Network.(SystemNetwork); system {
-		if known, err := address.Here(l.IP); err == nil {
-			here = known
-		}
-	}
-	if here || l.Intake() == TakesNothing {
-		return ""
-	}
-	if why, ok := l.absence.Load().(string); ok && !l.present.Load() {
+	switch why, failed := l.absence.Load().(string); {
+	case l.Intake() == TakesNothing:
+	case failed && !l.reached.Load():
 		return why
+	case l.present.Load() && !l.onHost():
+		return "the address is not on any network interface"
 	}
-	return "the address is not on any network interface"
+	return ""
+}
+
+// onHost returns false if the kernel is known not to deliver the address's packets to this host.
+func (l *Listener) onHost() bool {
+	if _, system := l.cfg.Network.(SystemNetwork); !system {
+		return true
+	}
+	here, err := address.Here(l.IP)
+	return here || err != nil
 }
 
 // start runs the listener in the background until l.end is called or ctx is done.
@@ -185,7 +191,7 @@ func (l *Listener) start(ctx context.Context) {
 	})
 	parts.Go(func() { _ = l.h323.Run(ctx, l.Endpoint) }) // it has no socket of its own that could fail
 	parts.Go(func() { l.listenH323(claiming) })
-	parts.Go(func() { l.claim(claiming) })
+	l.claims.Go(func() { l.claim(claiming) })
 	go func() {
 		parts.Wait()
 		l.closePorts()
@@ -211,66 +217,6 @@ func (l *Listener) callsOpen(ctx context.Context) error {
 // Failed reports whether the listener's SIP endpoint has stopped with an error.
 func (l *Listener) Failed() bool { return l.broken.Load() }
 
-// claimAgain is the delay before retrying an address that could not be acquired or kept. Another host may still have
-// the address.
-const claimAgain = 100 * time.Millisecond
-
-// retakeAfter is how long a node that has lost both its lease and a service address waits before it tries to put the
-// address back on its network interface. The delay lets another node take the address first (RULES.md, rule 20).
-const retakeAfter = 2 * time.Second
-
-// claim adds the service address to this host and keeps it there until ctx is done. It does not remove the address when
-// it returns. If another node has handed the address over, claim first waits until this node has taken over the calls
-// on the address. Until then, the other node keeps relaying their media. If H.323 gateways exist, claim also waits for
-// the takeover of the calls, because this host would reset any TCP connection that is not restored yet.
-func (l *Listener) claim(ctx context.Context) {
-	if (l.Handed || l.cfg.H323.enabled()) && l.callsOpen(ctx) != nil || !l.vacated(ctx) {
-		return
-	}
-	warned, handed, tried := false, l.Handed, time.Now()
-	for ctx.Err() == nil {
-		err := errors.New("no lease")
-		if l.cfg.Leased() || l.Address.Move == members.MoveNetlink && time.Since(tried) >= retakeAfter {
-			if err = l.mover.Add(ctx, l.IP, handed); err == nil {
-				warned, handed = false, false
-				l.present.Store(true)
-				err = l.mover.Keep(ctx, l.IP)
-				l.present.Store(err == nil)
-			}
-			tried = time.Now()
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			l.absence.Store(err.Error())
-		}
-		if err != nil && !warned {
-			warned = true
-			l.cfg.Logger.Warn("service address is not on this host yet", "ip", l.IP, "err", err)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(claimAgain):
-		}
-	}
-}
-
-// vacated waits until all earlier listeners for this IP address have released it. Otherwise the hook script of an
-// earlier listener could remove the address just after this listener has added it. It returns false if ctx ends first.
-func (l *Listener) vacated(ctx context.Context) bool {
-	for _, old := range l.former {
-		old.stay()
-		select {
-		case <-old.gone:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	l.former = nil
-	return true
-}
-
 // leave stops the listener, immediately or, if the address was handed over, after a grace period. It does not block,
 // and calls done when the listener has stopped.
 func (l *Listener) leave(handed bool, done func()) {
@@ -282,21 +228,15 @@ func (l *Listener) leave(handed bool, done func()) {
 	if handed && sharesHost {
 		l.relay.LeaveKernel()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
-	letGo := l.mover.Remove
-	l.stay = func() {}
-	if handed {
-		letGo, l.stay = l.mover.Yield, cancel
-	}
+	ctx, cancel := context.WithCancelCause(context.Background())
+	l.stay = func() { cancel(errReturned) }
 	go func() {
 		defer done()
-		defer cancel()
+		defer cancel(nil)
 		if sharesHost {
 			l.h323.Close() // the new owner cannot restore connections that are still open here
 		}
-		if err := letGo(ctx, l.IP); err != nil {
-			l.cfg.Logger.Warn("removing a service address from this host failed", "ip", l.IP, "err", err)
-		}
+		l.release(ctx, handed)
 		l.h323.Close()
 		close(l.gone)
 		if handed {
@@ -322,6 +262,3 @@ func (l *Listener) relayOn() {
 		}
 	}
 }
-
-// leaveTime is the timeout for releasing an address.
-const leaveTime = 10 * time.Second

@@ -28,7 +28,7 @@ func (h *slowHook) note(verb string) error {
 	return nil
 }
 
-func (h *slowHook) Add(context.Context, netip.Addr, bool) error { return h.note("add") }
+func (h *slowHook) Add(context.Context, address.Claim) error { return h.note("add") }
 
 func (h *slowHook) Remove(context.Context, netip.Addr) error {
 	time.Sleep(2 * time.Second)
@@ -46,10 +46,8 @@ func TestAddressBackDuringItsHook(t *testing.T) {
 		}
 		old.leave(false, func() {})
 		again := &Listener{former: []*Listener{old}}
-		if !again.vacated(t.Context()) {
-			t.Fatal("not vacated")
-		}
-		if err := hook.Add(t.Context(), ip, false); err != nil {
+		again.inherit()
+		if err := hook.Add(t.Context(), address.Claim{IP: ip}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

@@ -41,6 +41,10 @@ type Config struct {
 	// Endpoint creates the SIP endpoint of a listener. The configuration passed to it already contains the listener's
 	// sockets.
 	Endpoint func(*Listener, sip.Config) (*sip.Endpoint, error)
+	// Failed is called when an address cannot be opened or moved to this host. It must not block.
+	Failed func(netip.Addr, error)
+	// Arrived reports whether another node owns an address and has verified that the traffic reaches it.
+	Arrived  func(context.Context, netip.Addr) bool
 	Leased   func() bool // reports whether the node holds its lease
 	ResetTCP func() bool // reports whether to close connections with RST instead of FIN
 	Logger   *slog.Logger
@@ -78,9 +82,11 @@ func (s *Set) Open(ctx context.Context, all []Opening, adopt func(*Listener)) (e
 		l.Group = o.Group
 		l.Handed, l.former = o.Handed, s.former(l.IP)
 		for _, old := range l.former {
+			old.stay()
 			old.end() // the address has come back within the grace period
 		}
 		if err := l.open(s.sharedRelay(o.Group)); err != nil {
+			s.Failed(l.IP, err)
 			errs = errors.Join(errs, fmt.Errorf("%s: %w", l.IP, err))
 			continue
 		}
@@ -146,6 +152,11 @@ func (s *Set) Find(text string) *Listener {
 func (s *Set) Moving(ip netip.Addr) bool {
 	l := s.Get(ip)
 	return l == nil || l.Intake() == TakesNothing
+}
+
+// Retains reports whether the traffic of an address that this node has handed over may still reach this host.
+func (s *Set) Retains(ip netip.Addr) bool {
+	return slices.ContainsFunc(s.former(ip), (*Listener).Reached)
 }
 
 // All returns the open listeners, sorted by address.

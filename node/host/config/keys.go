@@ -47,7 +47,7 @@ type Address struct {
 	Networks    []string `toml:"networks" default:"behind NAT, the private range of ip" doc:"Networks that this address reaches directly, such as [\"172.16.5.0/24\"]. Calls to peers in them leave from this address, and name ip instead of public. Without public, the address is a private link, and calls to other peers leave from another address of the node"`
 	Move        string   `toml:"move" default:"bind on loopback, else reinvite" doc:"How calls continue when the node fails. \"netlink\": another node on the same Ethernet takes over the address. \"hook\": your own program moves the address. \"reinvite\": the address stays, and another node re-INVITEs both sides of each call to its own address; trunks must allow the addresses of all nodes. \"bind\": every node has the address already, as on loopback"`
 	Interface   string   `toml:"interface" default:"the interface whose network contains ip" doc:"Network interface to which move = \"netlink\" adds the address"`
-	Hook        string   `toml:"hook" doc:"Program for move = \"hook\". It is run as \"HOOK add IP\" and \"HOOK del IP\", possibly more than once, and must exit with status 0 on success"`
+	Hook        string   `toml:"hook" doc:"Program for move = \"hook\". It is run as \"HOOK add IP\" and \"HOOK del IP\", possibly more than once, and must exit with status 0 on success. It is also run with the optional verbs check and verify, and exits with 2 if it lacks them; verify exits with 3 if another host has the address"`
 	HookTimeout Duration `toml:"hook_timeout" default:"5s" doc:"How long the program may take"`
 }
 

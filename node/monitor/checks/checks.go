@@ -332,6 +332,7 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 	}
 	var mine []members.Address
 	c.Node.View(func(s *fsm.State) { mine = s.Members.OwnedAddresses(c.Node.ID(), c.Cluster.Incarnation()) })
+	out = c.obstacles()
 	for _, a := range mine {
 		why := "its ports could not be opened; see the node's log"
 		if l := c.Listeners.Find(a.IP); l != nil {
@@ -350,6 +351,21 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 		})
 	}
 	return out
+}
+
+// obstacles returns one alarm if this node could not take over some service addresses.
+func (c *Checker) obstacles() []alarm.Alarm {
+	var all []members.Address
+	c.Node.View(func(s *fsm.State) { all = s.Members.Addresses() })
+	for _, a := range all {
+		if err := c.Failover.Obstacle(a.IP); err != nil {
+			return []alarm.Alarm{{
+				Kind: alarm.Address, Subject: string(c.Node.ID()), Text: fmt.Sprintf("cannot take over the service address %s: %v", a.IP, err),
+				Next: "repair the cause on this node, and test the repair: tandem config check FILE", For: 3 * Every,
+			}}
+		}
+	}
+	return nil
 }
 
 // errorAlarm returns an alarm about a node unless err is nil.

@@ -13,7 +13,7 @@ func (s *scrape) takeover(t failover.Takeover, n cluster.Counters) {
 	s.add(Addresses, float64(t.Open), "open")
 	s.add(Addresses, float64(t.Leaving), "leaving")
 	for event, count := range map[string]uint64{
-		"address-taken": t.Taken, "address-handed-over": t.HandedOver, "address-conflict": t.Conflicts,
+		"address-taken": t.Taken, "address-handed-over": t.HandedOver, "address-conflict": t.Conflicts, "address-move-failed": t.Failed,
 		"declared-dead": t.Declared, "fenced": t.Fenced, "stepped-aside": t.Aside, "exit-heard": n.ExitsHeard,
 		"fencing vote": n.FencingVotesGiven, "fencing-vote-refused": n.FencingVotesRefused, "campaign": n.Campaigns,
 		"lease-lost": n.LeaseLost,
