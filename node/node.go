@@ -193,6 +193,9 @@ func New(opts Options) (*Node, error) {
 	if err := n.openCalls(); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
+	if n.calls != nil {
+		n.CDRs().YieldTo(n.calls.Pending)
+	}
 	n.listeners.Config = n.listenerConfig()
 	n.failover.Attach(n.cluster, n.calls)
 	n.openMonitor()
@@ -295,6 +298,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.every(recording.MaintainEvery, n.maintainRecordings)
 		n.startProposals(edge)
 		edge.run("moves", n.failover.RunMoves)
+		edge.run("address checks", n.failover.RunChecks)
 		edge.run("links", n.watchLinks)
 		edge.run("kernel relay", n.leaseKernel)
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
@@ -34,6 +35,11 @@ const (
 	cachedGroups = 2
 	// yieldRows is the number of rows after which a scan lets the goroutines of calls run.
 	yieldRows = 64
+	// A background scan rests after it has worked for workSlice. It counts at most maxWork, because a longer time was
+	// probably spent waiting for its client. A rest is at most maxRest times as long as the work, so every scan ends.
+	workSlice = 2 * time.Millisecond
+	maxWork   = 50 * time.Millisecond
+	maxRest   = 20
 )
 
 type cachedGroup[T any] struct {
@@ -46,6 +52,7 @@ type cachedGroup[T any] struct {
 type selection struct {
 	span       Span
 	backward   bool
+	background bool                // the scan slows down while calls wait; see [Store.YieldTo]
 	from, to   core.Time           // see Query
 	needles    [][]byte            // a row in the tail contains one of these, if there are any
 	conditions []segment.Condition // a sealed row meets all of these
@@ -66,7 +73,8 @@ type scanner[T any] struct {
 	inFile  []segment.Condition // the conditions without the alternatives that the current file cannot meet
 	visit   func(*T) error
 	row     T
-	skipped error // why rows were skipped
+	resumed time.Time // the end of the last rest
+	skipped error     // why rows were skipped
 }
 
 // scan is the one way to read rows. It calls visit for each row in order, holds no lock meanwhile, and needs memory for
@@ -81,7 +89,7 @@ func (st *stream[T]) scan(ctx context.Context, sel selection, visit func(*T) err
 		sel.span.Last = min(sel.span.Last, max(newest, s.tails[st.id].rows().last(), s.Catalogue().Sealed(st.id)))
 	}
 	sel.span.First = max(sel.span.First, s.Catalogue().Expired[st.id]+1)
-	sc := &scanner[T]{stream: st, selection: sel, all: sel.span, visit: visit}
+	sc := &scanner[T]{stream: st, selection: sel, all: sel.span, visit: visit, resumed: time.Now()}
 	for err == nil && sc.span.First <= sc.span.Last {
 		err = cmp.Or(sc.step(ctx), ctx.Err())
 	}
@@ -196,7 +204,7 @@ func (sc *scanner[T]) each(part Span, load func(seq uint64) (bool, error)) error
 		wanted, err := load(seq)
 		if wanted && err == nil {
 			if visited++; visited%yieldRows == 0 {
-				runtime.Gosched()
+				sc.yield()
 			}
 			err = sc.visit(&sc.row)
 		}
@@ -204,7 +212,23 @@ func (sc *scanner[T]) each(part Span, load func(seq uint64) (bool, error)) error
 			return err
 		}
 	}
+	sc.yield()
 	return sc.advance(part)
+}
+
+// YieldTo makes searches, exports and reports slow down when the node is short of CPU time. The function waiting returns
+// the number of new calls that wait for a commit.
+func (s *Store) YieldTo(waiting func() int) { s.waiting.Store(&waiting) }
+
+// yield lets calls run. Gosched alone would not do: it leaves the scan a whole core, even if calls need that core.
+func (sc *scanner[T]) yield() {
+	runtime.Gosched()
+	waiting, worked := sc.store.waiting.Load(), time.Since(sc.resumed)
+	if !sc.background || waiting == nil || worked < workSlice {
+		return
+	}
+	time.Sleep(min(worked, maxWork) * time.Duration(min(2*(*waiting)()/runtime.GOMAXPROCS(0), maxRest)))
+	sc.resumed = time.Now()
 }
 
 func (sc *scanner[T]) fileFormat() *segment.Format[T] {
