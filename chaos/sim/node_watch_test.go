@@ -72,8 +72,8 @@ func (all addressEpochs) of(x *exchange, a members.Address) uint64 {
 func (x *exchange) watch(ctx context.Context) {
 	seen := map[string]uint64{} // each node's log index at the last poll
 	epochs := addressEpochs{}
-	defer x.unwatched.Store(true)
-	for last, now := time.Duration(0), time.Since(x.start); ctx.Err() == nil; last, now = now, time.Since(x.start) {
+	for last, now := time.Duration(0), time.Since(x.start); !x.unwatched.Load(); last, now = now, time.Since(x.start) {
+		x.unwatched.Store(ctx.Err() != nil) // the last poll must follow the last recorded message
 		for _, s := range x.nodes {
 			n := s.running()
 			if n == nil {
