@@ -60,7 +60,7 @@ func (r *Process) Free(addr netip.AddrPort) bool {
 }
 
 func (n *Net) shared(addr netip.Addr) bool {
-	return n.cfg.Shared.Contains(addr) || n.cfg.Shared6.Contains(addr)
+	return (n.cfg.Shared.Contains(addr) || n.cfg.Shared6.Contains(addr)) && n.routing[addr] == 0
 }
 
 func (h *Host) add(addr netip.Addr, lifetime time.Duration) {
@@ -76,7 +76,7 @@ func (h *Host) add(addr netip.Addr, lifetime time.Duration) {
 
 func (h *Host) remove(addr netip.Addr) {
 	delete(h.held, addr)
-	if h.net.routes[addr] == h && addr != h.addr {
+	if h.net.routes[addr] == h && addr != h.addr && h.net.routing[addr] == 0 {
 		delete(h.net.routes, addr)
 	}
 }

@@ -124,6 +124,9 @@ func (n *Net) transmit(kind Kind, from *Host, src, dst netip.AddrPort, payload [
 	if !from.holds(src.Addr()) {
 		return // IP_FREEBIND lets a program bind a foreign address, but not send from it
 	}
+	if n.routing[src.Addr()] == ByCloud && n.routes[src.Addr()] != from {
+		return // a cloud checks source addresses
+	}
 	if kind == Datagram && n.cfg.Tap != nil {
 		n.cfg.Tap(from.name, src, dst, payload)
 	}
@@ -167,6 +170,7 @@ type Kind string
 // The kinds of packet.
 const (
 	Datagram Kind = "udp"
+	ARP      Kind = "arp"
 	SYN      Kind = "syn"
 	SYNACK   Kind = "synack"
 	Segment  Kind = "seg"

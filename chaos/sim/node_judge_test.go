@@ -30,7 +30,7 @@ func (x *exchange) promise() {
 			witnesses = append(witnesses, s.Host.Name())
 		}
 	}
-	x.recorder.Promise(chaos.Windows(x.Struck(x.start), x.mayVote(), recovery, witnesses...), x.limits)
+	x.recorder.Promise(chaos.Windows(x.Struck(x.start), x.mayVote(), recovery+time.Duration(x.moveTime.Load()), witnesses...), x.limits)
 }
 
 // mayVote returns the names of the nodes that can be part of a majority.

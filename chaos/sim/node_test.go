@@ -166,6 +166,7 @@ type exchange struct {
 	crash     string                     // part of the error with which one node must exit; if empty, no node may exit
 	serial    func(callee string) string // returns the part of a number by which a call is matched with its legs
 	cue       atomic.Pointer[cue]        // the SIP message that triggers the first fault
+	moveTime  atomic.Int64               // how long the network needs to move an address, in nanoseconds
 	unwatched atomic.Bool                // the owners of the addresses are no longer being watched
 }
 
@@ -203,6 +204,7 @@ func newExchangeOf(t *testing.T, seed uint64, size int, trace func(sim.Event), t
 		}
 	}
 	x.eventually("all nodes serve", func(n *node.Node) bool { return n.Serving() })
+	time.Sleep(time.Duration(x.moveTime.Load()))
 	return x
 }
 
@@ -216,6 +218,7 @@ func (x *exchange) addNode(tune ...func(*node.Options)) *softswitch {
 		for _, f := range tune {
 			f(o)
 		}
+		x.connect(o)
 	}}
 	s.Machine = x.Add(fmt.Sprint("n", number), addr, func(ctx context.Context, inc *sim.Incarnation) error { return s.serve(ctx, inc, x.join) })
 	s.Died = func() { s.inherit(x.t) }

@@ -70,19 +70,20 @@ type Net struct {
 	wake chan struct{} // capacity 1; signals that a new event is now the earliest
 	done chan struct{} // closed when run has returned
 
-	mu     sync.Mutex // guards the fields below, and all fields of every Host, socket and Conn
-	hosts  map[string]*Host
-	order  []*Host                          // hosts in order of creation
-	routes map[netip.Addr]*Host             // the host to which each address is routed
-	bound  map[netip.AddrPort][]*PacketConn // sockets at shared addresses, the newest last
-	links  map[[2]*Host]Link
-	muted  map[pair]muted // streams that were abandoned
-	events eventHeap
-	flows  map[flow]uint64 // number of packets in each flow so far
-	source *rand.PCG       // source of the generator rand
-	rand   *rand.Rand      // see dice
-	stats  Stats
-	closed bool
+	mu      sync.Mutex // guards the fields below, and all fields of every Host, socket and Conn
+	hosts   map[string]*Host
+	order   []*Host                          // hosts in order of creation
+	routes  map[netip.Addr]*Host             // the host to which each address is routed
+	routing map[netip.Addr]Routing           // see [Net.Route]
+	bound   map[netip.AddrPort][]*PacketConn // sockets at shared addresses, the newest last
+	links   map[[2]*Host]Link
+	muted   map[pair]muted // streams that were abandoned
+	events  eventHeap
+	flows   map[flow]uint64 // number of packets in each flow so far
+	source  *rand.PCG       // source of the generator rand
+	rand    *rand.Rand      // see dice
+	stats   Stats
+	closed  bool
 }
 
 // Stats counts the UDP datagrams and TCP packets in the simulated network.
@@ -96,16 +97,17 @@ type Stats struct {
 // called before the bubble ends.
 func New(cfg Config) *Net {
 	n := &Net{
-		cfg:    cfg.withDefaults(),
-		wake:   make(chan struct{}, 1),
-		done:   make(chan struct{}),
-		hosts:  map[string]*Host{},
-		routes: map[netip.Addr]*Host{},
-		bound:  map[netip.AddrPort][]*PacketConn{},
-		links:  map[[2]*Host]Link{},
-		muted:  map[pair]muted{},
-		flows:  map[flow]uint64{},
-		source: &rand.PCG{},
+		cfg:     cfg.withDefaults(),
+		wake:    make(chan struct{}, 1),
+		done:    make(chan struct{}),
+		hosts:   map[string]*Host{},
+		routes:  map[netip.Addr]*Host{},
+		routing: map[netip.Addr]Routing{},
+		bound:   map[netip.AddrPort][]*PacketConn{},
+		links:   map[[2]*Host]Link{},
+		muted:   map[pair]muted{},
+		flows:   map[flow]uint64{},
+		source:  &rand.PCG{},
 	}
 	n.rand = rand.New(n.source)
 	go n.run()
