@@ -77,7 +77,7 @@ func (n *Node) listenerConfig() listener.Config {
 		},
 		H323:     listener.H323Config{Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323},
 		Endpoint: n.newEndpoint, Failed: n.failover.MoveFailed, Arrived: n.failover.Arrived,
-		Leased: n.leased, ResetTCP: n.resetsTCP, Logger: n.log,
+		Leased: n.leased, Serving: n.Serving, ResetTCP: n.resetsTCP, Logger: n.log,
 	}
 }
 

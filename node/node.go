@@ -297,6 +297,7 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("sinks", n.sinks.Run)
 		edge.every(recording.MaintainEvery, n.maintainRecordings)
 		n.startProposals(edge)
+		edge.run("backlog", n.failover.RunBacklog)
 		edge.run("moves", n.failover.RunMoves)
 		edge.run("address checks", n.failover.RunChecks)
 		edge.run("links", n.watchLinks)

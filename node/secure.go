@@ -33,14 +33,18 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 		verify := func(src netip.AddrPort, state tls.ConnectionState) error {
 			return n.secure().Verify(n.tlsPeer(src.Addr()), state.PeerCertificates)
 		}
-		cfg.TLS = sip.TLSConfig{Listener: l.Listen(s.TLSPort), Server: server, Verify: verify, Client: func(dest netip.AddrPort) (*tls.Config, error) {
+		port := l.Listen(s.TLSPort)
+		cfg.TLS = sip.TLSConfig{Listener: port, Dial: port.Dial, Server: server, Verify: verify, Client: func(dest netip.AddrPort) (*tls.Config, error) {
 			trunk := n.trunkAt(dest.Addr(), false)
+			if trunk.Peers == nil && trunk.Certificate == nil && !n.gateways.IsEgress(dest.Addr()) {
+				trunk = n.trunkAt(dest.Addr(), true) // we reconnect to a customer
+			}
 			if trunk.Certificate == nil {
 				trunk.Certificate = n.sipCertificate(n.gateways.OurName(dest.Addr()))
 			}
 			client := n.secure().Client(cmp.Or(n.gateways.NameAt(dest.Addr()), dest.Addr().String()), trunk)
 			if !n.gateways.IsEgress(dest.Addr()) {
-				n.gateways.Behind(client)
+				n.gateways.Behind(client, dest.Addr())
 			}
 			return client, nil
 		}}

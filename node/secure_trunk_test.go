@@ -137,7 +137,7 @@ func TestCertificatesBehindADispatcher(t *testing.T) {
 			if trusted {
 				cfg.RootCAs.AddCert(leaf)
 			}
-			g.Behind(cfg)
+			g.Behind(cfg, netip.Addr{})
 			if err := cfg.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}}); (err == nil) != (good && trusted) {
 				t.Errorf("certificate of %s, trusted %t: %v", name, trusted, err)
 			}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -18,6 +19,7 @@ const (
 	maxUnknown   = maxConns - 1024       // above this many connections, only known sources may connect
 	maxHostConns = 64                    // per remote address, so that one host cannot take all connections
 	maxConnQueue = 256                   // messages queued for one peer; a few seconds of a busy trunk
+	maxDialQueue = 4096                  // the same while we open the connection, because a move causes a burst of messages
 	acceptPause  = 10 * time.Millisecond // after a failed accept, most likely for lack of file descriptors
 
 	// connCost is the weight of a new connection in the rate limit for unknown sources, measured in messages. A
@@ -44,30 +46,51 @@ type conn struct {
 	accepted net.Conn // nil for an outbound connection, which has to be dialled
 	queue    *queue[frame]
 
-	alias Peer // the peer's listening address (RFC 5923); guarded by connTable.mu
+	used atomic.Bool // a message has arrived
+
+	// connTable.mu guards the fields below.
+	alias    Peer // the peer's listening address (RFC 5923)
+	replaces Conn // see Endpoint.Replace
+}
+
+// push queues a frame, and returns false if the queue is full or closed.
+func (c *conn) push(f frame) bool {
+	if c.accepted == nil && !c.used.Load() {
+		return c.queue.push(f, maxDialQueue)
+	}
+	return c.queue.push(f, maxConnQueue)
 }
 
 // connTable holds an endpoint's connections. Sending a message may add a connection. The method run gives each
 // connection its own reader and writer goroutines, so that a peer that does not read cannot block other peers. A
 // connection is looked up by its ID or its remote address, never by the local address.
 type connTable struct {
-	e      *Endpoint
-	starts *queue[*conn]
+	e       *Endpoint
+	starts  *queue[*conn]
+	lost    *queue[Peer]  // see Endpoint.Reconnect
+	retired chan struct{} // closed by retire
+	retire  func()
+	opening sync.Mutex // keeps two shards from opening two connections to one peer
 
 	mu    sync.Mutex // guards the fields below
 	conns map[Peer]*conn
 	hosts map[netip.Addr]int // number of connections per remote host
 	count int
+
+	successors map[Conn]*conn // by the ID of the replaced connection
 }
 
 func (t *connTable) init(e *Endpoint) {
 	t.e, t.starts = e, newQueue[*conn]()
 	t.conns, t.hosts = make(map[Peer]*conn), make(map[netip.Addr]int)
+	t.lost, t.successors, t.retired = newQueue[Peer](), make(map[Conn]*conn), make(chan struct{})
+	t.retire = sync.OnceFunc(func() { close(t.retired) })
 }
 
 // run serves connections until ctx ends, and returns when all are closed.
 func (t *connTable) run(ctx context.Context) {
 	var wg sync.WaitGroup
+	wg.Go(func() { t.reconnect(ctx) })
 	var fresh []*conn
 	for {
 		fresh = t.starts.take(fresh)
@@ -88,6 +111,31 @@ func (t *connTable) run(ctx context.Context) {
 		t.remove(c, errConnClosed)
 	}
 	wg.Wait()
+}
+
+// reconnect opens the connections that [Endpoint.Reconnect] has asked for, until ctx ends. It leaves half of each limit
+// to the peers, which are reconnecting at the same time.
+func (t *connTable) reconnect(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.lost.wake:
+		}
+		for ctx.Err() == nil && !t.e.allowed(0, false) {
+			wait(ctx, holdPoll)
+		}
+		tried := map[Peer]bool{}
+		for _, peer := range t.lost.take(nil) {
+			t.mu.Lock()
+			room := t.count < maxConns/2 && t.hosts[peer.Addr.Addr()] < maxHostConns/2
+			t.mu.Unlock()
+			if room && !tried[peer] {
+				tried[peer] = true
+				_ = t.connect(packet{dest: peer}) // no message depends on this attempt
+			}
+		}
+	}
 }
 
 // accept accepts connections from a listener, and returns an error only if the listener is closed. Other errors, such
@@ -169,6 +217,9 @@ func (t *connTable) remove(c *conn, cause error) {
 			delete(t.conns, name)
 		}
 	}
+	if t.successors[c.replaces] == c {
+		delete(t.successors, c.replaces)
+	}
 	if t.hosts[host]--; t.hosts[host] == 0 {
 		delete(t.hosts, host)
 	}
@@ -189,7 +240,7 @@ func (t *connTable) send(out packet, fail func(error)) error {
 		c := find(out)
 		switch {
 		case c == nil:
-		case c.queue.push(f, maxConnQueue):
+		case c.push(f):
 			return nil
 		case find(out) == c:
 			return errConnBusy
@@ -198,13 +249,32 @@ func (t *connTable) send(out packet, fail func(error)) error {
 	if !t.e.dials(out.dest.Transport) {
 		return errConnNone
 	}
-	c := &conn{id: t.e.newConn(), peer: out.dest, queue: newQueue[frame]()}
-	c.queue.push(f, maxConnQueue)
+	return t.connect(out, f)
+}
+
+// connect opens a connection to the destination of a message, unless one exists by now, and queues the frames on it.
+func (t *connTable) connect(out packet, frames ...frame) error {
+	t.opening.Lock()
+	defer t.opening.Unlock()
+	c := t.byDest(out)
+	exists := c != nil
+	if !exists {
+		c = &conn{id: t.e.newConn(), peer: out.dest, queue: newQueue[frame]()}
+	}
+	for _, f := range frames {
+		if !c.push(f) {
+			return errConnBusy
+		}
+	}
+	if exists {
+		return nil
+	}
 	return t.enter(c, false)
 }
 
 // byFlow returns the open connection that an outgoing message asks for in out.flow, or nil if there is none. The remote
-// address must match. The connection ID must match too, unless the message asks for ID 0.
+// address must match. The connection ID must match too, unless the message asks for ID 0. If the connection is gone,
+// byFlow returns its successor.
 func (t *connTable) byFlow(out packet) *conn {
 	if !out.flow.addr.IsValid() {
 		return nil
@@ -212,10 +282,13 @@ func (t *connTable) byFlow(out packet) *conn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.conns[Peer{out.dest.Transport, out.flow.addr}]
-	if c == nil || out.flow.conn != 0 && out.flow.conn != c.id {
-		return nil
+	if c != nil && (out.flow.conn == 0 || out.flow.conn == c.id) {
+		return c
 	}
-	return c
+	if c = t.successors[out.flow.conn]; c != nil && c.peer.Transport == out.dest.Transport {
+		return c
+	}
+	return nil
 }
 
 // byDest returns a connection to the message's destination, or nil. If the message asked for a specific connection that

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"os"
 	"sync"
 	"time"
@@ -75,7 +74,7 @@ func (t *connTable) open(ctx context.Context, c *conn) (net.Conn, messages, erro
 	cfg := &t.e.cfg
 	nc, err := c.accepted, error(nil)
 	if nc == nil {
-		if nc, err = t.dial(ctx, c.peer.Addr); err != nil {
+		if nc, err = t.dial(ctx, c.peer); err != nil {
 			return nil, nil, err
 		}
 		if c.peer.Transport == TLS {
@@ -99,10 +98,14 @@ func (t *connTable) open(ctx context.Context, c *conn) (net.Conn, messages, erro
 	return nc, new(framer), err
 }
 
-func (t *connTable) dial(ctx context.Context, remote netip.AddrPort) (net.Conn, error) {
+func (t *connTable) dial(ctx context.Context, peer Peer) (net.Conn, error) {
 	ctx, stop := context.WithTimeout(ctx, dialTimeout)
 	defer stop()
-	nc, err := t.e.cfg.Dial(ctx, "tcp", remote.String())
+	dial, remote := t.e.cfg.Dial, peer.Addr
+	if peer.Transport == TLS && t.e.cfg.TLS.Dial != nil {
+		dial = t.e.cfg.TLS.Dial
+	}
+	nc, err := dial(ctx, "tcp", remote.String())
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", remote, err)
 	}
@@ -124,6 +127,9 @@ func (t *connTable) read(nc net.Conn, c *conn, cut messages) error {
 		}
 		if whole {
 			begun = time.Time{}
+			if !c.used.Swap(true) {
+				c.queue.signal() // the writer of a retired endpoint waits for this
+			}
 		}
 		if cut.partial() && begun.IsZero() {
 			begun = time.Now()
@@ -198,7 +204,7 @@ func (t *connTable) refuse(nc net.Conn, from arrival, head []byte, why error) {
 // write writes the queued messages to the connection.
 func (t *connTable) write(ctx context.Context, nc net.Conn, c *conn) error {
 	var frames []frame
-	for {
+	for retired := t.retired; ; {
 		frames = c.queue.take(frames)
 		for i, f := range frames {
 			err := nc.SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -210,9 +216,15 @@ func (t *connTable) write(ctx context.Context, nc net.Conn, c *conn) error {
 				return err
 			}
 		}
+		if retired == nil && (c.accepted == nil || c.used.Load()) {
+			closeWrite(nc)
+			<-ctx.Done()
+		}
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-retired:
+			retired = nil
 		case <-c.queue.wake:
 		}
 	}

@@ -238,6 +238,9 @@ func (d *Dialog) request(method Method, seq uint32) *Request {
 		req.FlowConn = d.Conn
 	case !onPort && req.Dest.Transport.Stream():
 		req.Flow, req.FlowConn, req.FlowLast = d.Peer, d.Conn, !d.leadsTo(req.Dest)
+		if req.Dest.Addr == d.Peer && d.Listens.Addr() == d.Peer.Addr() && !req.FlowLast && !d.Flow {
+			req.Dest.Addr = d.Listens // if the connection is gone, nobody listens on its source port
+		}
 	}
 	return req
 }

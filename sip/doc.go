@@ -28,6 +28,9 @@
 // connection. It is never sent to another peer that has since got the same address. A UDP request of more than 1,300
 // bytes is sent over TCP, and falls back to UDP if the peer does not accept TCP (RFC 3261 section 18.1.1).
 //
+// A message on a stream is sent only once, so it is held while it may not be sent (hold.go). The file move.go has the
+// operations that keep transactions alive when the address moves to another node.
+//
 // # A call through the endpoint
 //
 // Call control implements [Handler] and must not block in it: it posts the

@@ -179,10 +179,15 @@ func appendHeader(b []byte, name, value string) []byte {
 }
 
 // via returns the value of our Via header. If the argument name is empty, the endpoint's public address is used. The
-// rport parameter asks the peer to respond to the source port of the request (RFC 3581 section 3).
+// rport parameter asks the peer to respond to the source port of the request (RFC 3581 section 3). It is left out on a
+// connection: if the connection breaks, the peer must connect to the port on which we listen (RFC 3261 section 18.2.2).
 func (e *Endpoint) via(to Peer, name, branch string) string {
 	if name == "" {
 		name = e.hostPort(to)
 	}
-	return "SIP/2.0/" + to.Transport.String() + " " + name + ";branch=" + branch + ";rport"
+	rport := ";rport"
+	if to.Transport.Stream() {
+		rport = ""
+	}
+	return "SIP/2.0/" + to.Transport.String() + " " + name + ";branch=" + branch + rport
 }

@@ -90,6 +90,9 @@ type Config struct {
 	// silently. It is also called with an empty b when a TCP peer connects. It runs in the socket readers and must not
 	// keep b. If Gate is nil, all messages pass.
 	Gate func(src netip.AddrPort, b []byte) bool
+	// Intercept, if not nil, is called for each message that has passed Gate. If it returns true, the endpoint ignores the
+	// message until it is passed to [Endpoint.Deliver]. Intercept must not block, and must copy m.Raw to keep it.
+	Intercept func(m Message) bool
 	// Known reports whether src is the address of a trunk or a registered phone. Known sources are exempt from Budget,
 	// and are still served when new calls from other sources are rejected. Sources of answered calls and of accepted
 	// REGISTERs become known automatically. The socket readers call Known for each message. If it is nil, all sources
@@ -106,10 +109,14 @@ type Config struct {
 	ReplyTo func(src netip.Addr) func(source, via netip.AddrPort) netip.AddrPort
 	// Relay configures the forwarding of messages for other endpoints of the cluster.
 	Relay Relay
-	// Permit is called before each message is sent. If it returns false, the message is dropped. The argument status is
+	// Permit is called before each message is sent. If it returns false, a datagram is dropped, and a message for a
+	// connection is held for up to 32 s until Permit returns true. The argument status is
 	// the status code of a response, or 0 for a request. The argument hangup is true for a response to a BYE and for a
 	// request with [Options.Hangup]. If Permit is nil, all messages are sent.
 	Permit func(status int, hangup bool) bool
+	// Absent, if not nil, reports whether the address has yet to arrive on this host. Datagrams that Permit rejects during
+	// that time are held too.
+	Absent func() bool
 	// Trace, if not nil, is called for every received message that Gate has accepted and for every message that is
 	// about to be sent. It must not retain the slice raw.
 	Trace func(sent bool, peer Peer, raw []byte)

@@ -34,10 +34,7 @@ func listensAt(sentBy string, from Peer) netip.AddrPort {
 	if !from.Transport.Stream() {
 		return netip.AddrPort{}
 	}
-	usual := 5060
-	if from.Transport == TLS {
-		usual = 5061 // RFC 3261 section 18.1.1
-	}
+	usual := from.Transport.defaultPort()
 	host, port := splitHostPort(sentBy)
 	if at, ok := hostPort(host, port, usual); ok {
 		return at

@@ -132,6 +132,8 @@ type Request struct {
 	vias   []string // received Via values; the top one has received and rport filled in
 	sentBy string   // host:port of the top Via; when sending, empty selects the endpoint's own
 
+	original *Message // kept for Endpoint.Unanswered if the request arrived over a connection
+
 	viaParams string // parameters of the received top Via
 	badCSeq   string // the received CSeq if it is not a number, to be echoed in the response
 	rport     bool   // the received top Via has the rport parameter (RFC 3581)

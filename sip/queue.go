@@ -23,12 +23,17 @@ func (q *queue[T]) push(v T, bound int) bool {
 	}
 	q.mu.Unlock()
 	if ok {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		q.signal()
 	}
 	return ok
+}
+
+// signal wakes the reader.
+func (q *queue[T]) signal() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
 }
 
 // len returns the number of queued items.

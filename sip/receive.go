@@ -13,7 +13,7 @@ import (
 type arrival struct {
 	peer      Peer
 	conn      *conn // nil for a datagram
-	port      Conn  // the additional UDP port that received the datagram, or 0
+	port      Conn  // the additional UDP port that received the datagram, the ID of a lost connection, or 0
 	authentic bool  // the connection's certificate was checked
 }
 
@@ -48,6 +48,13 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 		e.stats.DroppedGate.Add(1)
 		return
 	}
+	if e.cfg.Intercept == nil || !e.cfg.Intercept(Message{from.peer, from.name(), raw}) {
+		e.process(from, raw, known)
+	}
+}
+
+// process handles a message that has passed the filters.
+func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 	if bytes.HasPrefix(raw, []byte("ACK ")) && bytes.Contains(raw, []byte(";tag="+shedTag)) {
 		e.stats.RequestsIn.add(ACK)
 		return
@@ -56,8 +63,8 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 		e.cfg.Trace(false, from.peer, raw)
 	}
 	var sum uint64
-	if from.conn == nil && !bytes.HasPrefix(raw, []byte("SIP/2.0 ")) {
-		sum = e.repeats.sum(src, raw)
+	if !from.peer.Transport.Stream() && !bytes.HasPrefix(raw, []byte("SIP/2.0 ")) {
+		sum = e.repeats.sum(from.peer.Addr, raw)
 		if tx := e.repeats.find(sum); tx != nil {
 			e.stats.RequestsIn.add(tx.method)
 			e.push(tx.shard, event{again: tx}, packetBound)
@@ -67,6 +74,9 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 	m, err := parse(raw)
 	if m.req != nil {
 		m.req.sum, m.req.Size = sum, len(raw)
+		if e.cfg.Intercept != nil && from.peer.Transport.Stream() && known && m.req.Method != ACK {
+			m.req.original = &Message{from.peer, from.name(), bytes.Clone(raw)}
+		}
 	}
 	switch {
 	case err != nil && err.reason == MalformedMisrouted && e.relayBack(m.res, from.peer):

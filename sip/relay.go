@@ -303,6 +303,10 @@ func (e *Endpoint) relayBack(res *Response, from Peer) bool {
 	}
 	res.vias = res.vias[1:]
 	e.stats.Relayed.Add(1)
-	e.transmit(packet{raw: res.encode(), status: res.Status, dest: to.peer, flow: flowTo(to)})
+	out := packet{raw: res.encode(), status: res.Status, dest: to.peer, flow: flowTo(to)}
+	if next, ok := parseVia(res.vias[0]); ok && to.peer.Transport.Stream() { // in case the connection is gone
+		out.dest.Addr = netip.AddrPortFrom(to.peer.Addr.Addr(), listensAt(next.sentBy, to.peer).Port())
+	}
+	e.transmit(out)
 	return true
 }

@@ -20,6 +20,9 @@ type packet struct {
 	status int    // status code of a response; 0 for a request
 	method Method // method of a request
 	hangup bool   // see Config.Permit
+
+	client  *ClientTx // the transaction of a request; may be nil
+	request *Message  // the request of a response; see Endpoint.Unanswered
 }
 
 // flow selects the connection on which to send, by remote address and connection ID. ID 0 means any connection to that
@@ -79,32 +82,36 @@ func (e *Endpoint) dials(t Transport) bool {
 	return e.cfg.Dial != nil && (t == TCP || t == TLS && e.cfg.TLS.Client != nil)
 }
 
+func (e *Endpoint) allowed(status int, hangup bool) bool {
+	return e.cfg.Permit == nil || e.cfg.Permit(status, hangup)
+}
+
+// permitted is like allowed, and counts a message that may not be sent as dropped.
 func (e *Endpoint) permitted(status int, hangup bool) bool {
-	if e.cfg.Permit == nil || e.cfg.Permit(status, hangup) {
+	if e.allowed(status, hangup) {
 		return true
 	}
 	e.stats.DroppedPermit.Add(1)
 	return false
 }
 
-// leave reports whether a message may be sent. It also traces the message. Tracing happens before the write, so that
-// the trace cannot show a response before its request.
-func (e *Endpoint) leave(out packet) bool {
-	if !e.permitted(out.status, out.hangup) {
-		return false
-	}
+// trace traces an outgoing message. It is called before the write, so that the trace cannot show a response before its
+// request.
+func (e *Endpoint) trace(out packet) {
 	if e.cfg.Trace != nil && out.dest.Transport != H323 {
 		e.cfg.Trace(true, out.dest, out.raw)
 	}
-	return true
 }
 
 // transmit sends one message from any goroutine. Shards use [shard.send] instead, which batches datagrams. A failure is
-// only counted; retransmissions make up for it.
+// only counted.
 func (e *Endpoint) transmit(out packet) {
-	if !e.leave(out) {
+	if !e.allowed(out.status, out.hangup) {
+		withheld := out
+		e.push(e.shards[0], event{out: &withheld}, packetBound)
 		return
 	}
+	e.trace(out)
 	var err error
 	if out.dest.Transport == UDP {
 		err = writePacket(e.socket(out.flow.conn), e.datagram(out), out.dest.Addr)
@@ -151,13 +158,27 @@ type outgoing struct {
 // sending fails, the given callback, which may be nil, runs on the shard's goroutine. On a stream transport, the error
 // may be reported much later.
 func (s *shard) send(out packet, fail func(error)) {
+	if !s.e.allowed(out.status, out.hangup) {
+		s.withhold(outgoing{out, fail})
+		return
+	}
+	if s.blocked && s.e.allowed(0, false) {
+		s.blocked = false
+		s.release(time.Now()) // this message must not overtake the held messages
+	}
+	s.write(out, fail)
+}
+
+// write sends a message that [Config.Permit] has allowed.
+func (s *shard) write(out packet, fail func(error)) {
+	if out.client != nil {
+		out.client.left, out.client = true, nil
+	}
 	if out.flow.conn.Port(out.dest.Transport) != 0 { // the batch is written to the endpoint's own socket
 		s.e.transmit(out)
 		return
 	}
-	if !s.e.leave(out) {
-		return // treat it as lost in the network; the transaction continues
-	}
+	s.e.trace(out)
 	if out.dest.Transport == UDP {
 		out.raw = s.e.datagram(out)
 		s.out = append(s.out, outgoing{out, fail})

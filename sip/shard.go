@@ -51,6 +51,11 @@ type shard struct {
 	writer datagramWriter
 	out    []outgoing // datagrams that wait for the next flush
 	failed []failure
+
+	held      []heldMessage
+	heldTimer timer
+	blocked   bool      // Config.Permit has rejected a message that may still be held
+	arrived   time.Time // when the address was last seen to be absent
 }
 
 // txKey identifies a transaction (RFC 3261 sections 17.1.3 and 17.2.3). The field sentBy is empty for a client
@@ -72,7 +77,7 @@ type sourceKey struct {
 }
 
 func newShard(e *Endpoint) *shard {
-	return &shard{
+	s := &shard{
 		e: e, queue: newQueue[event](), epoch: time.Now(),
 		servers: make(map[txKey]*ServerTx),
 		clients: make(map[txKey]*ClientTx),
@@ -81,6 +86,8 @@ func newShard(e *Endpoint) *shard {
 		sources: make(map[netip.Addr]int),
 		writer:  newWriter(e.cfg.Packet),
 	}
+	s.arrived, s.heldTimer = s.epoch, timer{index: -1, fire: s.release}
+	return s
 }
 
 // shard returns the shard that owns a Call-ID. The hash is FNV-1a with a secret seed.
@@ -182,6 +189,7 @@ func (s *shard) request(req *Request, now time.Time) {
 	key := serverKey(req, req.Method)
 	if tx := s.servers[key]; tx != nil {
 		s.e.stats.RetransmitsIn.Add(1)
+		tx.follow(req)
 		tx.repeat()
 		return
 	}
@@ -250,6 +258,7 @@ func (s *shard) cancel(req *Request, now time.Time) {
 		}
 		return
 	}
+	invite.follow(req)
 	tx := s.newServerTx(serverKey(req, CANCEL), req)
 	tx.start(req, now)
 	tx.reply(req.Response(200, invite.tag), now)

@@ -26,6 +26,8 @@ type TLSConfig struct {
 	// client certificate, RootCAs and ServerName. ServerName is the name that the trunk's certificate must carry (RFC
 	// 5922). If Client is nil, no outbound TLS connections are opened.
 	Client func(dest netip.AddrPort) (*tls.Config, error)
+	// Dial, if not nil, replaces Config.Dial for TLS, so that these connections can start from another port.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Verify, if not nil, is called after the handshake of an accepted connection, for example to check that the name
 	// in the certificate matches the trunk at src. An error closes the connection.
 	Verify func(src netip.AddrPort, state tls.ConnectionState) error

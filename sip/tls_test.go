@@ -238,7 +238,7 @@ func TestStreamNeverUsesAnothersConnection(t *testing.T) {
 
 		// If the Contact cannot be dialled, only the address of the old connection is left, and it now belongs to
 		// another peer.
-		d.RemoteTarget, d.Transport = "sip:1@behind.nat.invalid", sip.TCP
+		d.RemoteTarget, d.Transport, d.Listens = "sip:1@behind.nat.invalid", sip.TCP, addr("10.0.0.9:5060")
 		out := &outcome{}
 		b.Endpoint.Request(d.Request(sip.BYE), sip.Options{}, out.on)
 		synctest.Wait()

@@ -44,6 +44,14 @@ func (t Transport) String() string {
 // H323 is not a stream, because an endpoint drops its messages like datagrams when it is overloaded or out of service.
 func (t Transport) Stream() bool { return t != UDP && t != H323 }
 
+// defaultPort returns the port of a Via that names none (RFC 3261 section 18.1.1).
+func (t Transport) defaultPort() int {
+	if t == TLS {
+		return 5061
+	}
+	return 5060
+}
+
 // ParseTransport parses a transport name from a Via or a URI's transport parameter, ignoring case.
 func ParseTransport(name string) (Transport, bool) {
 	for t := UDP; t <= lastTransport; t++ {

@@ -22,6 +22,9 @@ type Options struct {
 	// immediately. An unanswered call to an H.323 device ends with the node that placed it, so over H323 the INVITE
 	// is sent again after T1, unless it is cancelled first.
 	Restored bool
+	// Remind sends a restored INVITE once more over TCP or TLS, unless a final response or Cancel comes within T1. The callee
+	// treats the INVITE as a retransmission, and repeats a response that was lost with the former node's connection.
+	Remind bool
 	// Resend lists the pauses between retransmissions of an INVITE over UDP. After the last pause there are no more
 	// retransmissions. If it is empty, the intervals of RFC 3261 apply.
 	Resend []time.Duration
@@ -64,6 +67,8 @@ type ClientTx struct {
 	on       ResponseFunc
 	cancel   Headers // extra headers for the CANCEL
 	canceled bool    // Cancel was called
+	left     bool    // the request has been sent at least once
+	opens    bool    // the request is outside of any dialog
 	timer    timer
 	resend   time.Time // time of the next retransmission; zero if there is none
 	end      time.Time // when the current state times out
@@ -130,7 +135,7 @@ func (tx *ClientTx) Cancel(headers ...Header) error {
 func (s *shard) makeClientTx(req *Request, opts Options, on ResponseFunc) *ClientTx {
 	tx := &ClientTx{
 		shard: s, key: txKey{branch: req.Branch, callID: req.CallID, method: req.Method}, method: req.Method,
-		opts: opts, on: on,
+		opts: opts, on: on, opens: req.opens(),
 	}
 	tx.out, tx.fallback = s.e.packet(req)
 	tx.out.hangup = opts.Hangup
@@ -154,9 +159,21 @@ func (tx *ClientTx) start(now time.Time) {
 	s.e.stats.ClientTx.Add(1)
 	if tx.opts.Restored && tx.out.dest.Transport != H323 {
 		tx.state, tx.end = clientProceeding, now.Add(maxRinging)
+		if tx.opts.Remind && tx.req.Dest.Transport.Stream() {
+			tx.resend = now.Add(s.e.cfg.T1)
+		}
 		tx.schedule()
 		return
 	}
+	tx.startTimers(now)
+	if !tx.opts.Restored {
+		tx.send()
+	}
+}
+
+// startTimers starts the timeout and the retransmissions of a request that is about to be sent.
+func (tx *ClientTx) startTimers(now time.Time) {
+	s := tx.shard
 	tx.end = now.Add(tx.opts.FirstResponse)
 	switch {
 	case tx.fallback != nil && tx.fallback.dest.Transport == UDP:
@@ -169,14 +186,29 @@ func (tx *ClientTx) start(now time.Time) {
 		tx.resend = now.Add(tx.interval) // timers A and E
 	}
 	tx.schedule()
-	if !tx.opts.Restored {
-		tx.send()
-	}
 }
 
 func (tx *ClientTx) schedule() { tx.shard.set(&tx.timer, tx.resend, tx.end) }
 
-func (tx *ClientTx) send() { tx.shard.send(tx.out, tx.failed) }
+func (tx *ClientTx) send() {
+	out := tx.out
+	out.client = tx
+	tx.shard.send(out, tx.failed)
+}
+
+// remind implements [Options.Remind]. It waits while nothing may be sent, so that a Cancel can still prevent the INVITE.
+func (tx *ClientTx) remind(now time.Time) {
+	tx.resend = time.Time{}
+	switch s := tx.shard; {
+	case tx.canceled:
+	case s.e.allowed(0, false):
+		s.e.stats.RetransmitsOut.Add(1)
+		s.send(tx.out, nil)
+	default:
+		tx.resend = now.Add(s.e.cfg.T1)
+	}
+	tx.schedule()
+}
 
 // failed handles a transport error. It sends the request's fallback packet if there is one, and otherwise ends the
 // transaction. It does nothing if a response has already arrived.
@@ -186,6 +218,10 @@ func (tx *ClientTx) failed(err error) {
 	}
 	if tx.fallback != nil {
 		tx.fallBack(time.Now())
+		return
+	}
+	if !tx.opens && isTimeout(err) && tx.shard.settling(time.Now()) { // an initial request has other routes to try
+		tx.send()
 		return
 	}
 	on := tx.on
@@ -361,13 +397,17 @@ func (tx *ClientTx) fire(now time.Time) {
 		tx.expire(now)
 		return
 	}
+	if tx.method == INVITE && tx.state == clientProceeding {
+		tx.remind(now)
+		return
+	}
 	if tx.fallback != nil {
 		tx.fallBack(now)
 		return
 	}
 	tx.shard.e.stats.RetransmitsOut.Add(1)
 	tx.opts.Restored = false
-	tx.send()
+	defer tx.send() // last, because a held request stops the timers
 	if tx.method == INVITE && len(tx.opts.Resend) > 0 {
 		tx.resendNext(now)
 		return

@@ -140,7 +140,7 @@ func (s *shard) makeServerTx(key txKey, req *Request) *ServerTx {
 		cseq: req.CSeq, fresh: req.fresh(), sum: req.sum, out: packet{dest: req.replyTo, hangup: req.Method == BYE},
 	}
 	own(&tx.key.branch, &tx.key.sentBy, &tx.callID, &tx.from)
-	tx.key.callID = tx.callID
+	tx.key.callID, tx.out.request = tx.callID, req.original
 	if req.replyTo.Transport.Stream() || req.Conn != 0 {
 		// RFC 3261 section 18.2.2: respond on the request's connection while it is open, or from the request's port.
 		tx.out.flow = flow{req.Source.Addr, req.Conn}
@@ -209,6 +209,9 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 	}
 	tx.resend = time.Time{}
 	tx.send()
+	if status >= 200 || status > 100 && tx.fresh { // the next owner restores the transaction of a ringing call
+		tx.out.request = nil
+	}
 	cfg := &tx.shard.e.cfg
 	switch {
 	case status < 200:
@@ -258,6 +261,14 @@ func (tx *ServerTx) linger(now time.Time, d time.Duration) {
 		return
 	}
 	tx.end = now.Add(d)
+}
+
+// follow moves the transaction to the connection of a repeated request or of a CANCEL, if the peer has reconnected.
+func (tx *ServerTx) follow(req *Request) {
+	samePeer := req.Source.Transport == tx.out.dest.Transport && req.Source.Addr.Addr() == tx.out.dest.Addr.Addr()
+	if samePeer && req.Source.Transport.Stream() && tx.shard.e.streams.byFlow(tx.out) == nil {
+		tx.out.flow = flow{req.Source.Addr, req.Conn}
+	}
 }
 
 // repeat responds to a retransmitted request with the last response, if there is one. In state Accepted it does
@@ -352,5 +363,11 @@ func (s *shard) leave(peer netip.Addr) {
 	}
 }
 
-// send sends the last response. Transport errors are ignored; they show up as a missing ACK or a retransmission.
-func (tx *ServerTx) send() { tx.shard.send(tx.out, nil) }
+// send sends the last response. A transport error is ignored if a later response or a retransmission makes up for it.
+func (tx *ServerTx) send() {
+	if status := tx.out.status; tx.out.dest.Transport.Stream() && (status >= 300 || status >= 200 && tx.method != INVITE) {
+		tx.shard.sendFinal(tx.out)
+		return
+	}
+	tx.shard.send(tx.out, nil)
+}

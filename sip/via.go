@@ -66,7 +66,7 @@ func (r *Request) arrived(src Peer) {
 		// Without rport, or on TCP after the connection has closed, the response goes to the port in sent-by. The host
 		// in sent-by is never trusted, or a response could be aimed at anyone; the source address is used instead.
 		if port == 0 {
-			port = 5060
+			port = src.Transport.defaultPort()
 		}
 		r.replyTo.Addr = netip.AddrPortFrom(src.Addr.Addr(), uint16(port))
 	}

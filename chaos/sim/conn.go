@@ -23,6 +23,7 @@ type Conn struct {
 	closed        bool  // Close was called at this end
 	err           error // why the stream is dead
 	kept          bool  // the peer is not notified when the process dies (see repair.go)
+	dialler       *Conn // the other end of an accepted stream
 	restoring     bool  // reads and writes wait until the peer has answered
 
 	in       bytes.Buffer // data that has arrived but has not been read
@@ -91,6 +92,9 @@ func (c *Conn) send(s segment) {
 	}
 	n, now := c.net(), time.Now()
 	f := flow{flowSegment, c.local, c.remote}
+	if n.cfg.Tap != nil && !s.fin {
+		n.cfg.Tap(c.proc.host.name, c.local, c.remote, s.payload)
+	}
 	rng := n.rng(f)
 	s.sent = now
 	link := n.link(c.proc.host, n.home(flowSegment, c.proc.host, c.local, c.remote))
@@ -252,6 +256,14 @@ func (c *Conn) Write(b []byte) (int, error) {
 		}
 		c.cond.Wait()
 	}
+}
+
+// CloseWrite sends the pending data and then a FIN. The stream can still be read.
+func (c *Conn) CloseWrite() error {
+	c.cond.L.Lock()
+	defer c.cond.L.Unlock()
+	c.proc.sends(func() { c.send(segment{fin: true}) })
+	return nil
 }
 
 // Close sends the pending data and then a FIN. As in Linux, it sends a reset instead if received data was left unread.

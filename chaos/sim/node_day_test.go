@@ -75,8 +75,8 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	s = without(d.t, s)
 	ctx, cancel := context.WithCancel(context.Background())
 	var beside, customers sync.WaitGroup
-	far := d.vendor
-	far.Listen, far.Addr = d.Net.Host("carrier", carrier).Start().ListenPacket, at(carrier, 5060)
+	far, gateway := d.vendor, d.Net.Host("carrier", carrier).Start()
+	far.Listen, far.Streams, far.Addr = gateway.ListenPacket, d.streams(gateway), at(carrier, 5060)
 	far.Ring, far.OnEnd = cmp.Or(far.Ring, time.Second), d.leg
 	far.RTP = slices.ContainsFunc(loads, func(l load.CallersConfig) bool { return l.RTP })
 	vendor, err := load.NewCarrier(far)
@@ -96,7 +96,7 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	stopErrands := d.startErrands()
 	phones := d.Net.Host("customer", customer).Start()
 	for i, cfg := range loads {
-		cfg.Listen, cfg.Addr = phones.ListenPacket, at(customer, 5060+2*uint16(i))
+		cfg.Listen, cfg.Streams, cfg.Addr = phones.ListenPacket, d.streams(phones), at(customer, 5060+2*uint16(i))
 		if d.heard != nil {
 			cfg.Listen = d.heard.listen(phones.ListenPacket)
 		}
@@ -143,7 +143,7 @@ func (d *day) call(cfg load.CallersConfig) {
 			}
 		}
 	}
-	cfg.OnEnd = d.ended
+	cfg.OnEnd, cfg.Targets = d.ended, d.sipPorts(cfg.Targets)
 	cfg.Drain = cmp.Or(cfg.Drain, 70*time.Second) // more than twice the time for which a BYE is retransmitted
 	callers, err := load.NewCallers(cfg)
 	if err != nil {
@@ -161,7 +161,7 @@ func (d *day) call(cfg load.CallersConfig) {
 
 // remain keeps a customer's SIP address answering after the customer's own calls have ended.
 func (d *day) remain(ctx context.Context, cfg load.CallersConfig) {
-	phone, err := load.NewCarrier(load.CarrierConfig{Listen: cfg.Listen, Addr: cfg.Addr})
+	phone, err := load.NewCarrier(load.CarrierConfig{Listen: cfg.Listen, Streams: cfg.Streams, Addr: cfg.Addr})
 	if err == nil {
 		err = phone.Run(ctx)
 	}

@@ -2,10 +2,10 @@ package sim_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -142,25 +142,22 @@ func (c echoing) WriteTo(b []byte, to net.Addr) (int, error) {
 
 // TestMovesAtEachMoment moves an address away and back, once per second. Meanwhile callers place, cancel, change and
 // end calls, and callees answer. These events shift by half a millisecond each second relative to the moves. All calls
-// must succeed, and no request may be sent more than twice.
+// must succeed. No request may be sent more than twice over UDP, and each is sent only once over a connection.
 func TestMovesAtEachMoment(t *testing.T) {
-	// A moving address is unreachable for such a short time that a single sweep may miss that moment.
-	const sweeps = 5
-	missed := []string{"INVITE", "CANCEL", "BYE"}
-	for seed := uint64(1); seed <= sweeps && len(missed) > 0; seed++ {
-		repeated := sweepMoves(t, seed)
-		missed = slices.DeleteFunc(missed, func(method string) bool { return repeated[method] > 0 })
-	}
-	if len(missed) > 0 {
-		t.Errorf("no %v fell into a move", missed)
+	for _, transport := range []string{"", "tcp"} {
+		t.Run(cmp.Or(transport, "udp"), func(t *testing.T) { sweepMoves(t, transport) })
 	}
 }
 
-// sweepMoves returns how many requests of each method had to be repeated.
-func sweepMoves(t *testing.T, seed uint64) map[string]int {
-	repeated := map[string]int{}
-	synctest.Test(t, func(t *testing.T) {
+func sweepMoves(t *testing.T, transport string) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link, opens(time.Millisecond))
+		d.transport, d.sendOnce = transport, true
+		d.evening = func() {
+			if got := d.nodes[0].running().Failover().Stats().Backlog; got.Passed == 0 || got.Expired+got.Full > 0 {
+				t.Errorf("want messages that fell into a move, and none lost: %+v", got)
+			}
+		}
 		d.provision(100 * billing.Unit)
 		d.limits.Refusals = []int{487} // sent to callers that have cancelled
 		const moves, every, step = 100, time.Second, 500 * time.Microsecond
@@ -187,17 +184,11 @@ func sweepMoves(t *testing.T, seed uint64) map[string]int {
 			}
 		}
 		for text, times := range d.heard.said {
-			method, _, _ := strings.Cut(text, " ")
-			if times > 1 {
-				repeated[method]++
-			}
 			if times > 2 {
 				t.Errorf("said %d times:\n%s", times, text)
 			}
 		}
-		t.Log("repeated:", repeated)
 	})
-	return repeated
 }
 
 // speaking is a network that counts the SIP messages that a node sends.

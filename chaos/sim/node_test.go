@@ -141,6 +141,7 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 	if s.upgraded.Load() {
 		opts.Features.Level = fsm.Level + 1
 	}
+	acceptStreams(&opts)
 	s.tune(&opts)
 	s.witness.Store(opts.Witness)
 	s.barred.Store(opts.Cluster.Nonvoter)
@@ -157,6 +158,9 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 // exchange is a simulated cluster, usually of three nodes, with a customer and a carrier.
 type exchange struct {
 	*sim.World
+	transport string // "tcp" or "tls" for the customers and the carrier; empty means UDP
+	sendOnce  bool   // they never send a request again when its connection has closed
+
 	t         *testing.T
 	start     time.Time
 	nodes     []*softswitch
@@ -177,7 +181,7 @@ func newExchange(t *testing.T, seed uint64, tune ...func(*node.Options)) *exchan
 
 // newExchangeOf starts a simulated cluster of any size. If trace is not nil, it is called for each packet.
 func newExchangeOf(t *testing.T, seed uint64, size int, trace func(sim.Event), tune ...func(*node.Options)) *exchange {
-	x := &exchange{t: t, start: time.Now(), serial: func(callee string) string { return callee }}
+	x := &exchange{t: t, transport: *transportFlag, start: time.Now(), serial: func(callee string) string { return callee }}
 	x.World = &sim.World{Net: sim.New(sim.Config{Seed: seed, Trace: trace, Tap: x.tap, Shared: loopback, Shared6: netip.MustParsePrefix("2001:db8:9::/64")})}
 	for range size {
 		x.join = append(x.join, netip.AddrPortFrom(x.addNode(tune...).Host.Addr(), 7946).String())
@@ -273,24 +277,25 @@ func (x *exchange) provision(funds billing.Amount) {
 		ID: "in", Account: "acme", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}},
 	}})
 	x.do(&fsm.Put{Record: &directory.RoutingGateway{
-		ID: "out", Account: "telco", Prefixes: []string{"86"}, Addrs: []core.Addr{{IP: carrier.As16(), Port: 5060}},
+		ID: "out", Via: x.transport, Account: "telco", Prefixes: []string{"86"}, Addrs: []core.Addr{{IP: carrier.As16(), Port: 5060}},
 	}})
 }
 
 // traffic places calls through all live nodes while the schedule of faults runs.
 func (x *exchange) traffic(cfg load.CallersConfig, s chaos.Schedule) load.Report {
 	x.t.Helper()
-	cfg.Listen, cfg.Addr = x.Net.Host("customer", customer).Start().ListenPacket, at(customer, 5060)
+	near, far := x.Net.Host("customer", customer).Start(), x.Net.Host("carrier", carrier).Start()
+	cfg.Listen, cfg.Streams, cfg.Addr = near.ListenPacket, x.streams(near), at(customer, 5060)
 	for _, s := range x.nodes {
 		cfg.Targets = append(cfg.Targets, at(s.home, 5060))
 	}
-	cfg.OnEnd = x.ended
+	cfg.OnEnd, cfg.Targets = x.ended, x.sipPorts(cfg.Targets)
 	cfg.Skip = func(target netip.AddrPort) bool {
 		n := x.at(target.Addr()).running()
 		return n == nil || !n.Serving()
 	}
 	vendor, err := load.NewCarrier(load.CarrierConfig{
-		Listen: x.Net.Host("carrier", carrier).Start().ListenPacket, Addr: at(carrier, 5060), Ring: time.Second, RTP: cfg.RTP, OnEnd: x.leg,
+		Listen: far.ListenPacket, Streams: x.streams(far), Addr: at(carrier, 5060), Ring: time.Second, RTP: cfg.RTP, OnEnd: x.leg,
 	})
 	if err != nil {
 		x.t.Fatal(err)

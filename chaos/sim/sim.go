@@ -47,7 +47,7 @@ type Config struct {
 	Shared  netip.Prefix  // addresses that every host may bind (see address.go); zero: none
 	Shared6 netip.Prefix  // like Shared, for IPv6
 	Window  int           // bytes in flight or unread per direction of a stream; zero: 256 KiB
-	// Tap is called for each datagram that leaves a host, with the name of the true sender, whatever the source address
+	// Tap is called for each datagram or segment that leaves a host, with its true sender, whatever the source address
 	// is. It must not call the Net or keep the payload.
 	Tap   func(host string, src, dst netip.AddrPort, payload []byte)
 	Trace func(Event) // called for each packet, one at a time and in order; must not call the Net

@@ -108,6 +108,15 @@ func (r *Process) Dial(ctx context.Context, addr netip.AddrPort) (net.Conn, erro
 
 // DialFrom opens a TCP stream from one of the host's addresses. If ctx has no deadline, it times out as Linux does.
 func (r *Process) DialFrom(ctx context.Context, from netip.Addr, addr netip.AddrPort) (net.Conn, error) {
+	return r.DialFromPort(ctx, netip.AddrPortFrom(from, 0), addr.String())
+}
+
+// DialFromPort is like DialFrom with a given source port, which a listener may be using. Port 0 selects a free port.
+func (r *Process) DialFromPort(ctx context.Context, from netip.AddrPort, to string) (net.Conn, error) {
+	addr, err := netip.ParseAddrPort(to)
+	if err != nil {
+		return nil, err
+	}
 	c, err := r.connect(from, addr)
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(addr), Err: err}
@@ -137,12 +146,14 @@ func (r *Process) DialFrom(ctx context.Context, from netip.Addr, addr netip.Addr
 }
 
 // connect starts a simulated TCP connection to a remote address by sending the first SYN.
-func (r *Process) connect(from netip.Addr, remote netip.AddrPort) (*Conn, error) {
+func (r *Process) connect(from, remote netip.AddrPort) (*Conn, error) {
 	h := r.host
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	local, err := r.bind(netip.AddrPortFrom(from, 0), func(a netip.AddrPort) bool {
-		return h.conns[pair{a, remote}] != nil
+	local, err := r.bind(from, func(a netip.AddrPort) bool {
+		return slices.ContainsFunc(h.net.order, func(o *Host) bool {
+			return (o == h || h.net.shared(a.Addr())) && o.conns[pair{a, remote}] != nil
+		})
 	})
 	if err != nil {
 		return nil, err
@@ -165,9 +176,13 @@ func (c *Conn) synchronise(again time.Duration) {
 // acceptSYN handles an incoming SYN.
 func (h *Host) acceptSYN(dialler *Conn) {
 	at := pair{dialler.remote, dialler.local}
-	if c := h.conns[at]; c != nil { // a retransmitted SYN
+	switch c := h.conns[at]; {
+	case c == nil:
+	case c.dialler == dialler: // a retransmitted SYN
 		c.acknowledge(dialler)
 		return
+	default: // the dialling host has lost an earlier stream, and resets it (RFC 9293 section 3.5.1)
+		c.fail(syscall.ECONNRESET)
 	}
 	l := h.tcp[at.local]
 	switch {
@@ -175,7 +190,7 @@ func (h *Host) acceptSYN(dialler *Conn) {
 		h.refuse(at)
 	case len(l.queue) < maxBacklog:
 		c := newConn(l.proc, at.local, at.remote)
-		c.connected = true
+		c.connected, c.dialler = true, dialler
 		l.queue = append(l.queue, c)
 		l.cond.Broadcast()
 		c.acknowledge(dialler)

@@ -19,10 +19,10 @@ func (lv *liveness) probeDue(now time.Time) {
 	if !lv.presentFor(time.Duration(max(p.sent[media.A], p.sent[media.B])) * probeEvery) {
 		p.sent = [2]int{}
 	}
-	again := false
+	again, early := false, now.Sub(p.since) < probeDelay
 	for side := range lv.legs {
 		l := &lv.legs[side]
-		if p.alive[side] || l.Ended() || p.sent[side] >= maxProbes {
+		if p.alive[side] || l.Ended() || p.sent[side] >= maxProbes || early && !l.losesBye() {
 			continue
 		}
 		p.sent[side]++
@@ -31,6 +31,8 @@ func (lv *liveness) probeDue(now time.Time) {
 	}
 	lively := p.alive[media.A] || p.alive[media.B]
 	switch {
+	case early:
+		lv.probeAt.set(p.since.Add(probeDelay + spread(lv.id)/2))
 	case again:
 		lv.probeAt.set(now.Add(probeEvery))
 	case p.alive[media.A] && p.alive[media.B]:
@@ -42,6 +44,12 @@ func (lv *liveness) probeDue(now time.Time) {
 	default:
 		lv.probeAt.set(now.Add(probeEvery))
 	}
+}
+
+// losesBye reports whether the party is a trunk that does not retransmit a BYE that was lost in a node failover. Its
+// first probe need not wait for probeDelay.
+func (l *party) losesBye() bool {
+	return l.Dialog().Transport.Stream() && l.Device() == "" && l.takeover.displaced == nil
 }
 
 // probed handles the response to a request that checks whether a party is still in the call. 481 means that it is not.

@@ -421,6 +421,7 @@ func (s *shard) execute(call *Call, a action) {
 func (s *shard) dial(call *Call, a dial) {
 	id, listener, t := call.id, call.listener, a.attempt
 	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend, DeferAck: call.hunt.defersAcks()}
+	opts.Remind = !call.hunt.barred && call.takeover.displaced == nil
 	if invite := t.req; t.restored && call.takeover.displaced != nil {
 		opts.Canceled = func(res *sip.Response, _ error) {
 			if res != nil && res.Status == 200 {

@@ -104,8 +104,8 @@ func (s *shard) addOrphan(ev orphaned) *entry {
 	return s.add(call)
 }
 
-// restore recreates the state that other packages hold for a call: the H.323 calls of its legs and, if the caller may
-// still be waiting for a response, the caller's INVITE transaction. It skips the given legs, which have ended,
+// restore recreates the state that other packages hold for a call: the connections and H.323 calls of its legs and,
+// if the caller may still be waiting for a response, the caller's INVITE transaction. It skips the given legs, which have ended,
 // because their TCP ports may belong to newer calls by now.
 func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.Legs) {
 	var invite *sip.InviteState
@@ -118,6 +118,13 @@ func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.L
 	}
 	for i := range call.legs {
 		l := &call.legs[i]
+		peer := sip.Peer{Transport: l.Dialog().Transport, Addr: l.Dialog().Peer}
+		if invite != nil {
+			peer = invite.Source
+		}
+		if peer.Transport.Stream() && call.takeover.displaced == nil {
+			l.facing(peer.Addr).endpoint.Load().Reconnect(peer)
+		}
 		if ended&l.bit() == 0 && l.Dialog().Transport == sip.H323 || invite != nil && invite.Source.Transport == sip.H323 {
 			l.facing(l.Dialog().Peer).h323.Resume(h323.Leg{
 				Dialog: l.Dialog(), Invite: invite, SDP: l.Sent(), Answered: rec.State == calls.CallAnswered, Displaced: call.takeover.displaced != nil,

@@ -303,6 +303,9 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	tk.liveness.start(now)
 	tk.liveness.noticeLateTakeover(now, rec, ev.at)
 	tk.liveness.probeAt.set(now.Add(probeDelay + spread(tk.id)/2))
+	if a.losesBye() || b.losesBye() {
+		tk.liveness.probeAt.set(now.Add(sip.DefaultT1 + spread(tk.id)/5))
+	}
 	tk.setup.forget()
 	// Ask for more talk time even if it was denied before, because the account may have been funded since.
 	tk.credit.extend(now)

@@ -80,6 +80,7 @@ func New(cfg Config, listeners *listener.Set) *Agent {
 func (f *Agent) Attach(c *cluster.Cluster, calls *call.Control) {
 	f.cluster, f.calls = c, calls
 	f.handleMoves()
+	c.Handle(rpcMessages, f.receiveMessages)
 }
 
 // propose waits until the node has joined the cluster (see [Agent.Announced]) and then commits a command. Any result
@@ -100,6 +101,7 @@ type Takeover struct {
 	Leased    bool          // the node holds its lease and may send to outside peers
 	LeaseLeft time.Duration // time until the lease expires if not renewed; negative if expired
 	Draining  bool
+	Backlog   listener.BacklogStats
 	Open      int // open service addresses
 	Leaving   int // addresses being released, whose media is relayed for a grace period
 
@@ -118,7 +120,8 @@ func (f *Agent) Stats() Takeover {
 	n := &f.counters
 	return Takeover{
 		Serving: f.Serving(), Leased: f.cluster.Lease(), LeaseLeft: f.cluster.LeaseLeft(), Draining: f.draining(), Open: open, Leaving: leaving,
-		Failed: n.failed.Load(),
-		Taken:  n.taken.Load(), HandedOver: n.handedOver.Load(), Declared: n.declared.Load(), Fenced: n.fenced.Load(), Aside: n.aside.Load(),
+		Failed:  n.failed.Load(),
+		Backlog: f.listeners.BacklogStats(),
+		Taken:   n.taken.Load(), HandedOver: n.handedOver.Load(), Declared: n.declared.Load(), Fenced: n.fenced.Load(), Aside: n.aside.Load(),
 	}
 }

@@ -16,9 +16,8 @@ import (
 	"tandem/node/failover/listener"
 )
 
-// Timing of planned address moves. A move delays a new call by at most one retransmission: an INVITE that arrives while
-// its address is moving gets no response, and its retransmission 500 ms later (RFC 3261 section 17.1.1.2, Timer A)
-// reaches the new owner.
+// Timing of planned address moves. An INVITE that arrives while its address is moving waits in the backlog, and is then
+// passed to the new owner.
 const (
 	// settleTime is how long the handover of a service address waits for new calls to start ringing or be answered. The
 	// node that receives the address restarts any call that is neither ringing nor answered by then.

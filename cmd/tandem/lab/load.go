@@ -70,14 +70,15 @@ func (a commands) loadAnswerCommand() *cobra.Command {
 }
 
 type loadOptions struct {
-	targets        []string
-	from, carrier  string
-	cps            float64
-	calls, most    int
-	talk, ring     time.Duration
-	caller, callee string
-	rtp, anywhere  bool
-	limits         loadLimits
+	targets                     []string
+	from, carrier               string
+	cps                         float64
+	calls, most                 int
+	talk, ring                  time.Duration
+	caller, callee              string
+	transport, certificate, key string
+	rtp, anywhere               bool
+	limits                      loadLimits
 }
 
 type loadLimits struct {
@@ -90,6 +91,18 @@ func (o *loadOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.ring, "ring", 100*time.Millisecond, "how long the carrier rings")
 	f.BoolVar(&o.rtp, "rtp", true, "send and check audio")
 	f.BoolVar(&o.anywhere, "anywhere", false, "allow addresses outside loopback and private network namespaces")
+	f.StringVar(&o.transport, "transport", "udp", "SIP transport: udp, tcp or tls; with tls, the nodes' certificates are not verified")
+	f.StringVar(&o.certificate, "sip-certificate", "", "PEM file with the TLS certificate of the test callers and the test carrier")
+	f.StringVar(&o.key, "sip-key", "", "PEM file with the key of --sip-certificate")
+}
+
+// streams returns the settings for --transport, or nil for UDP.
+func (o *loadOptions) streams() (*load.Streams, error) {
+	s, err := load.StreamsFor(o.transport, o.certificate, o.key)
+	if err != nil {
+		return nil, cli.BadUsage("--transport %s: %v", o.transport, err)
+	}
+	return s, nil
 }
 
 // listenUDP opens a UDP socket for the test callers or the test carrier.
@@ -182,7 +195,8 @@ func (o loadOptions) callers() (load.CallersConfig, error) {
 	if o.cps <= 0 {
 		return cfg, cli.BadUsage("--cps %v: must be more than 0", o.cps)
 	}
-	return cfg, nil
+	cfg.Streams, err = o.streams()
+	return cfg, err
 }
 
 // address parses text, the value of the named flag, as a source or destination of test traffic. It rejects a
@@ -214,7 +228,11 @@ func startCarrier(ctx context.Context, o loadOptions, onEnd func(load.LegOutcome
 	if err != nil {
 		return nil, nil, err
 	}
-	carrier, err = load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: addr, Ring: o.ring, RTP: o.rtp, OnEnd: onEnd})
+	streams, err := o.streams()
+	if err != nil {
+		return nil, nil, err
+	}
+	carrier, err = load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Streams: streams, Addr: addr, Ring: o.ring, RTP: o.rtp, OnEnd: onEnd})
 	if err != nil {
 		return nil, nil, err
 	}

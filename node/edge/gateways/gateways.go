@@ -172,8 +172,8 @@ func (d *Directory) IsEgress(ip netip.Addr) bool {
 
 // Behind sets up certificate verification for a server that is not a configured gateway but was named in a SIP message,
 // such as a server behind a carrier's load balancer. The server's TLS certificate must be valid for its own address or
-// for the host name of any routing gateway.
-func (d *Directory) Behind(cfg *tls.Config) {
+// for the host name of any routing gateway. At the address of a mapping gateway, its TLS names are accepted too.
+func (d *Directory) Behind(cfg *tls.Config, ip netip.Addr) {
 	host, roots := cfg.ServerName, cfg.RootCAs
 	cfg.InsecureSkipVerify = true // verified below against several names
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
@@ -184,7 +184,7 @@ func (d *Directory) Behind(cfg *tls.Config) {
 		if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil {
 			return err
 		}
-		for _, name := range d.HostNames() {
+		for _, name := range append(d.HostNames(), d.TLSNames(ip)...) {
 			if leaf.VerifyHostname(name) == nil {
 				return nil
 			}

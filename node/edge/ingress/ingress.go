@@ -33,8 +33,6 @@ var (
 	optionsLine  = []byte("OPTIONS ")
 	registerLine = []byte("REGISTER ")
 	cancelLine   = []byte("CANCEL ")
-	byeLine      = []byte("BYE ")
-	byeCSeq      = []byte(" BYE\r\n")
 	ackLine      = []byte("ACK ")
 	responseLine = []byte("SIP/2.0 ")
 )
@@ -44,7 +42,7 @@ var h323Via = []byte("SIP/2.0/" + sip.H323.String())
 
 // Rate limits for phones: REGISTER requests per second from one IP address, and calls per second from one phone. After
 // a power cut, all phones that share an address register at the same time. A REGISTER above the limit is dropped, and
-// the phone retransmits it.
+// the phone retransmits it. On a connection, it gets 503 with Retry-After instead.
 const (
 	registersOfAddress = 100
 	callsOfPhone       = 10
@@ -72,24 +70,18 @@ func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.HasCapacity = a, a.gate, f.hasCapacity
 	cfg.Known = func(src netip.Addr) bool { return src == l.IP || f.Admission.Known(src) || !f.Phones.Unproven(src) }
+	known := cfg.Known
+	cfg.Intercept = func(m sip.Message) bool { return l.Intercept(m, known) }
 	a.phones, err = f.Phones.Listener(l.IP, l.Group[0].Public)
 	return err
 }
 
 // gate reports whether a SIP packet should be parsed. It drops packets from unknown sources, unless they come from a
-// trusted network. It also drops packets that the listener does not currently accept (see [listener.Listener.Intake]).
-//
-// While the node is out of service, only hang-ups and INVITEs pass, and the INVITEs are then rejected. Other packets
-// are dropped, so that their retransmissions can reach the node that owns the address.
+// trusted network.
 func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 	f := a.f
 	isInvite := bytes.HasPrefix(packet, inviteLine)
-	takes := a.listener.Intake()
 	switch {
-	case takes == listener.TakesNothing, takes == listener.TakesCalls && isInvite:
-		return false
-	case !f.Serving() && len(packet) > 0 && !isInvite && !isHangup(packet):
-		return false
 	case f.Admission.Known(src.Addr()) || f.Admission.Trusted(src.Addr()):
 		return true
 	case f.Calls.InDialog(packet): // a carrier's Contact may differ from the addresses that we dial
@@ -105,11 +97,6 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 		f.Admission.Refused(time.Now(), refused)
 	}
 	return false
-}
-
-// isHangup reports whether an unparsed message is a BYE or a response to a BYE.
-func isHangup(packet []byte) bool {
-	return bytes.HasPrefix(packet, byeLine) || bytes.HasPrefix(packet, responseLine) && bytes.Contains(packet, byeCSeq)
 }
 
 // hears reports whether to parse a packet that does not come from a gateway but may come from a phone. OPTIONS requests
@@ -177,7 +164,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		if a.f.mayRegister(req.Source) {
 			a.phones.Register(req, tx)
 		} else {
-			a.drop(req, tx)
+			a.phones.Postpone(req, tx)
 		}
 		return
 	}

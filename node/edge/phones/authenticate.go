@@ -51,7 +51,7 @@ func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challeng
 			l.once(req, tx, req.Response(403, ""))
 			return "", false
 		}
-		l.postpone(req, tx)
+		l.Postpone(req, tx)
 	case auth.Good:
 		if s.bans.good(req.Source.Addr, v.User, time.Now()) {
 			s.tell(Login{Source: req.Source.Addr, User: v.User})
@@ -137,10 +137,10 @@ func (l *Listener) once(req *sip.Request, tx *sip.ServerTx, res *sip.Response) {
 	}
 }
 
-// postpone makes the sender repeat a request later, when this node cannot check its credentials now. Over a stream
+// Postpone makes the sender repeat a request later, when this node cannot check its credentials now. Over a stream
 // transport such as TCP, it responds with 503 and Retry-After. Over UDP it drops the request, so that the sender
 // retransmits it.
-func (l *Listener) postpone(req *sip.Request, tx *sip.ServerTx) {
+func (l *Listener) Postpone(req *sip.Request, tx *sip.ServerTx) {
 	if req.Source.Transport.Stream() {
 		l.later(req, tx)
 		return

@@ -52,6 +52,8 @@ type Listener struct {
 	relay   *media.Relay
 	h323    *h323.Adapter
 	streams []*streams // TCP, TLS and WebSocket
+	backlog *backlog
+	reading atomic.Bool // the calls are open, so messages can be matched to them
 	ports   ports
 	mover   address.Mover
 	intake  atomic.Int32
@@ -121,6 +123,7 @@ func (l *Listener) connect(packet net.PacketConn) (err error) {
 	tcp := l.addStreams(l.cfg.Port, l.cfg.TCP)
 	public := net.JoinHostPort(cmp.Or(l.Address.Public, l.Address.IP), strconv.Itoa(int(l.cfg.Port)))
 	cfg := sip.Config{Packet: packet, Listener: tcp, Dial: tcp.Dial, H323: l.h323.Inject, Public: public, BypassesNAT: l.Group[0].BypassesNAT}
+	cfg.Absent = func() bool { return !l.CanSend() && l.Intake() != TakesNothing }
 	if l.Endpoint, err = l.cfg.Endpoint(l, cfg); err != nil {
 		l.cfg.Calls.Remove(l.Calls)
 		return err
@@ -144,8 +147,8 @@ func (l *Listener) Intake() Intake {
 func (l *Listener) SetIntake(to Intake) { l.intake.Store(int32(to)) }
 
 // CanSend reports whether messages may be sent from the address. Until the address is on this host, outgoing messages
-// are dropped and later retransmitted, because a send error from the kernel would end their transactions. Messages are
-// also dropped at the end of a hand-over, and the new owner then retransmits them.
+// are held, because a send error from the kernel would end their transactions. Nothing is sent at the end of a
+// hand-over either; the new owner sends these messages instead.
 func (l *Listener) CanSend() bool { return l.present.Load() && l.Intake() != TakesNothing }
 
 // Absence returns the reason why the address is not on this host. It returns "" if the address is present or is being
@@ -184,6 +187,7 @@ func (l *Listener) start(ctx context.Context) {
 		// Do not read SIP messages until this node has taken over the address's calls. A response or CANCEL that is
 		// read earlier would match no transaction and be rejected. Until then, the socket buffers the messages.
 		_ = l.callsOpen(ctx)
+		l.reading.Store(true)
 		if err := l.Endpoint.Run(ctx); err != nil {
 			l.cfg.Logger.Error("alarm", "kind", "address", "text", fmt.Sprintf("%s: %v", l.IP, err))
 			l.broken.Store(true)
@@ -222,7 +226,7 @@ func (l *Listener) Failed() bool { return l.broken.Load() }
 func (l *Listener) leave(handed bool, done func()) {
 	l.SetIntake(TakesNothing)
 	l.unclaim()
-	l.CloseStreams()
+	l.leaveStreams(handed)
 	l.h323.Leave()
 	sharesHost := l.Address.Move == members.MoveBind || l.IP.IsLoopback() // the new owner may run on this host
 	if handed && sharesHost {

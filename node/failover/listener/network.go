@@ -91,7 +91,21 @@ func (s SystemNetwork) Listen(addr netip.AddrPort) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open tcp %s: %w", addr, err)
 	}
+	// DialFromPort needs this option. It is set only after the bind, so that a second listener still finds the port busy.
+	if raw, err := l.(*net.TCPListener).SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = sharePort(int(fd)) }) // without it, connections use ephemeral ports
+	}
 	return l, nil
+}
+
+// DialFromPort opens a TCP connection from a port that Listen has opened, or from a free port.
+func (s SystemNetwork) DialFromPort(ctx context.Context, from netip.AddrPort, addr string) (net.Conn, error) {
+	d := net.Dialer{Control: s.control(sharePort), LocalAddr: net.TCPAddrFromAddrPort(from)}
+	return d.DialContext(ctx, "tcp", addr)
+}
+
+func sharePort(fd int) error {
+	return cmp.Or(setFreeBind(fd), setOption(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), setOption(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1))
 }
 
 // Dial connects to a peer.

@@ -46,6 +46,7 @@ type Config struct {
 	// Arrived reports whether another node owns an address and has verified that the traffic reaches it.
 	Arrived  func(context.Context, netip.Addr) bool
 	Leased   func() bool // reports whether the node holds its lease
+	Serving  func() bool // reports whether the node has joined the cluster and holds its lease
 	ResetTCP func() bool // reports whether to close connections with RST instead of FIN
 	Logger   *slog.Logger
 }
@@ -54,6 +55,7 @@ type Config struct {
 // goroutine may look listeners up.
 type Set struct {
 	Config
+	backlog *backlog
 
 	mu      sync.Mutex // guards the fields below
 	open    map[netip.Addr]*Listener
@@ -62,7 +64,8 @@ type Set struct {
 
 // NewSet returns an empty set.
 func NewSet() *Set {
-	return &Set{open: map[netip.Addr]*Listener{}, leaving: map[*Listener]struct{}{}}
+	b := &backlog{wake: make(chan struct{}, 1), waiting: map[netip.Addr][]Waiting{}}
+	return &Set{backlog: b, open: map[netip.Addr]*Listener{}, leaving: map[*Listener]struct{}{}}
 }
 
 // Opening describes a service address that is to be opened.
@@ -79,7 +82,7 @@ func (s *Set) Open(ctx context.Context, all []Opening, adopt func(*Listener)) (e
 	var opened []*Listener
 	for _, o := range all {
 		l := New(&s.Config, o.Address)
-		l.Group = o.Group
+		l.Group, l.backlog = o.Group, s.backlog
 		l.Handed, l.former = o.Handed, s.former(l.IP)
 		for _, old := range l.former {
 			old.stay()

@@ -7,6 +7,10 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"tandem/chaos/contain"
+	"tandem/fsm/members"
+	"tandem/sip"
 )
 
 // listenAgain is the delay between attempts to open a TCP port that the previous owner of the address still holds.
@@ -39,7 +43,13 @@ func newStreams(network Network, at netip.AddrPort, listens bool) *streams {
 }
 
 // Listen adds a TCP port to the listener, for TLS or WebSocket.
-func (l *Listener) Listen(port uint16) net.Listener { return l.addStreams(port, true) }
+func (l *Listener) Listen(port uint16) Port { return l.addStreams(port, true) }
+
+// Port is a TCP port of a service address, which accepts and opens connections.
+type Port interface {
+	net.Listener
+	Dial(ctx context.Context, network, addr string) (net.Conn, error)
+}
 
 func (l *Listener) addStreams(port uint16, listens bool) *streams {
 	s := newStreams(l.cfg.Network, netip.AddrPortFrom(l.IP, port), listens)
@@ -56,6 +66,25 @@ func (l *Listener) CloseStreams() {
 	for _, s := range l.streams {
 		s.Cut()
 	}
+}
+
+// leaveStreams ends the connections of an address that leaves this node. After a hand-over, no message may get lost, so
+// the connections are read until the peers close them. The ports stay open while the network still leads here.
+func (l *Listener) leaveStreams(handed bool) {
+	if !handed {
+		l.CloseStreams()
+		return
+	}
+	l.Endpoint.Unanswered(func(m sip.Message) { l.backlog.add(l.IP, Waiting{m, time.Now()}, true) })
+	if l.Address.Move != members.MoveBind && !l.IP.IsLoopback() {
+		l.Endpoint.Retire()
+		return
+	}
+	// The new owner may run on this host. It needs the ports, and time to open them before the peers reconnect.
+	for _, s := range l.streams {
+		s.closePort()
+	}
+	time.AfterFunc(listenerGrace/2, func() { _ = contain.Do(l.cfg.Logger, "SIP connection", l.Endpoint.Retire) })
 }
 
 // ResetStreams closes the listener's TCP connections but keeps its ports open, so peers can reconnect.
@@ -129,8 +158,25 @@ func (s *streams) serves(l net.Listener) bool {
 // Addr implements net.Listener.
 func (s *streams) Addr() net.Addr { return net.TCPAddrFromAddrPort(s.at) }
 
-// Dial connects from the service address.
+// portDialer is implemented by a Network that can connect from a port on which it listens.
+type portDialer interface {
+	DialFromPort(ctx context.Context, from netip.AddrPort, addr string) (net.Conn, error)
+}
+
+// ownPortWait is how long a connection attempt from the listening port may take. It allows one retransmission of the SYN.
+const ownPortWait = 1500 * time.Millisecond
+
+// Dial connects from the service address, and if possible from the listening port. Many proxies send responses only to
+// the source port of the request, and the next owner of the address has no other port. Dial falls back to an ephemeral
+// port, because this host or a firewall may still remember an earlier connection between the same ports.
 func (s *streams) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if d, ok := s.network.(portDialer); ok {
+		first, cancel := context.WithTimeout(ctx, ownPortWait)
+		defer cancel()
+		if conn, err := d.DialFromPort(first, s.at, addr); err == nil {
+			return s.keep(conn)
+		}
+	}
 	conn, err := s.network.Dial(ctx, s.at.Addr(), network, addr)
 	if err != nil {
 		return nil, err
@@ -170,6 +216,12 @@ func (s *streams) Reset() {
 
 // Cut permanently closes the port and all connections. The SIP endpoint keeps running.
 func (s *streams) Cut() {
+	s.closePort()
+	s.Reset()
+}
+
+// closePort permanently closes the port, and leaves the existing connections open.
+func (s *streams) closePort() {
 	s.mu.Lock()
 	s.cut = true
 	l := s.listener
@@ -178,7 +230,6 @@ func (s *streams) Cut() {
 	if l != nil {
 		l.Close()
 	}
-	s.Reset()
 }
 
 // Close implements net.Listener.
@@ -199,6 +250,9 @@ type stream struct {
 	net.Conn
 	of *streams
 }
+
+// NetConn returns the underlying connection, whose sending direction the SIP endpoint can close separately.
+func (c *stream) NetConn() net.Conn { return c.Conn }
 
 // Close implements net.Conn.
 func (c *stream) Close() error {

@@ -74,6 +74,9 @@ const (
 	// SIPRefusedTotal counts well-formed requests that were refused before call
 	// control saw them, by status.
 	SIPRefusedTotal = "tandem_sip_refused_total"
+	// SIPBacklogTotal counts received SIP messages that had to wait because their address was moving, by result:
+	// delivered (on this node), passed (to the new owner), expired or full.
+	SIPBacklogTotal = "tandem_sip_backlog_total"
 	// SIPDroppedTotal counts messages and connections that were dropped on purpose, by
 	// reason.
 	SIPDroppedTotal = "tandem_sip_dropped_total"
@@ -328,6 +331,7 @@ func all() []metric {
 		{SIPRetransmissionsTotal, "SIP retransmissions, by direction.", counter, []string{"dir"}},
 		{SIPParseErrorsTotal, "Received SIP messages that could not be parsed or were invalid.", counter, []string{"reason"}},
 		{SIPRefusedTotal, "Well-formed SIP requests rejected before they reached call control.", counter, []string{"status"}},
+		{SIPBacklogTotal, "Received SIP messages that had to wait during an address move or a failover, by result.", counter, []string{"result"}},
 		{SIPDroppedTotal, "SIP messages and connections that were dropped deliberately, by reason.", counter, []string{"reason"}},
 		{SIPTimeoutsTotal, "SIP transactions that timed out, by the message that was missing.", counter, []string{"missing"}},
 		{SIPTransactionsActive, "Active SIP transactions.", gauge, []string{"role"}},

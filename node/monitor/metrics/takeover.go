@@ -12,6 +12,10 @@ func (s *scrape) takeover(t failover.Takeover, n cluster.Counters) {
 	s.add(LeaseLeftSeconds, max(t.LeaseLeft, 0).Seconds())
 	s.add(Addresses, float64(t.Open), "open")
 	s.add(Addresses, float64(t.Leaving), "leaving")
+	b := t.Backlog
+	for result, count := range map[string]uint64{"delivered": b.Delivered, "passed": b.Passed, "expired": b.Expired, "full": b.Full} {
+		s.add(SIPBacklogTotal, float64(count), result)
+	}
 	for event, count := range map[string]uint64{
 		"address-taken": t.Taken, "address-handed-over": t.HandedOver, "address-conflict": t.Conflicts, "address-move-failed": t.Failed,
 		"declared-dead": t.Declared, "fenced": t.Fenced, "stepped-aside": t.Aside, "exit-heard": n.ExitsHeard,

@@ -48,7 +48,7 @@ func (s *socket) ReadFrom(b []byte) (n int, from net.Addr, err error) {
 }
 
 // newAgent creates a SIP user agent and opens its socket. The argument user is the user part of its Contact URI.
-func newAgent(listen Listen, addr netip.AddrPort, user string, handle handler) (*agent, error) {
+func newAgent(listen Listen, streams *Streams, addr netip.AddrPort, user string, handle handler) (*agent, error) {
 	a := &agent{addr: addr, closed: make(chan struct{}), acks: map[ackKey]chan struct{}{}}
 	quiet := slog.New(slog.DiscardHandler)
 	ua, err := sipgo.NewUA(
@@ -71,6 +71,9 @@ func newAgent(listen Listen, addr netip.AddrPort, user string, handle handler) (
 	}
 
 	conn, err := listen(addr)
+	if err == nil && streams != nil {
+		conn, err = streams.open(conn, addr)
+	}
 	if err != nil {
 		return nil, err
 	}

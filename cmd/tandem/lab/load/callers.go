@@ -14,6 +14,7 @@ import (
 // CallersConfig describes the load of one customer.
 type CallersConfig struct {
 	Listen  Listen
+	Streams *Streams         // nil: signalling over UDP
 	Addr    netip.AddrPort   // the customer's signalling address
 	Targets []netip.AddrPort // nodes to call, in round-robin order
 	CPS     float64          // new calls per second
@@ -80,7 +81,7 @@ func NewCallers(cfg CallersConfig) (*Callers, error) {
 	c := &Callers{cfg: cfg}
 	c.report.init()
 	var err error
-	c.phone, err = newPhone(cfg.Listen, cfg.Addr, "caller", c.handle)
+	c.phone, err = newPhone(cfg.Listen, cfg.Streams, cfg.Addr, "caller", c.handle)
 	return c, err
 }
 

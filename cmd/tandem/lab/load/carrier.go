@@ -15,12 +15,13 @@ import (
 
 // CarrierConfig configures a simulated carrier, which answers calls.
 type CarrierConfig struct {
-	Listen Listen
-	Addr   netip.AddrPort
-	Think  time.Duration // delay between the INVITE and the 18x; 0: none
-	Ring   time.Duration // delay between the 18x and the 200; 0: none
-	Early  bool          // send a 183 with SDP and start early media
-	RTP    bool          // send and receive voice
+	Listen  Listen
+	Streams *Streams // nil: signalling over UDP
+	Addr    netip.AddrPort
+	Think   time.Duration // delay between the INVITE and the 18x; 0: none
+	Ring    time.Duration // delay between the 18x and the 200; 0: none
+	Early   bool          // send a 183 with SDP and start early media
+	RTP     bool          // send and receive voice
 	// Silent reports whether a call has no voice although RTP is set. It may be nil.
 	Silent func(callee string) bool
 	// Refuse returns the status with which to reject a call, or 0 to answer it. The status 180 lets the call ring
@@ -60,7 +61,7 @@ type Carrier struct {
 func NewCarrier(cfg CarrierConfig) (*Carrier, error) {
 	c := &Carrier{cfg: cfg}
 	var err error
-	c.phone, err = newPhone(cfg.Listen, cfg.Addr, "carrier", c.handle)
+	c.phone, err = newPhone(cfg.Listen, cfg.Streams, cfg.Addr, "carrier", c.handle)
 	return c, err
 }
 

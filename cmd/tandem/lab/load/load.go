@@ -54,8 +54,8 @@ type leg struct {
 	far       LegOutcome // used by Carrier
 }
 
-func newPhone(listen Listen, addr netip.AddrPort, user string, handle handler) (*phone, error) {
-	a, err := newAgent(listen, addr, user, handle)
+func newPhone(listen Listen, streams *Streams, addr netip.AddrPort, user string, handle handler) (*phone, error) {
+	a, err := newAgent(listen, streams, addr, user, handle)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,109 @@
+package sim_test
+
+import (
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
+	"flag"
+	"math/big"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/chaos/sim"
+	"tandem/cmd/tandem/lab/load"
+	"tandem/node"
+	"tandem/node/host/certs"
+)
+
+var transportFlag = flag.String("transport", "", "transport of the customers and carriers in scenarios that do not choose one: tcp or tls")
+
+// sharedTLS has one self-signed certificate, which is valid for all nodes and peers.
+var sharedTLS = sync.OnceValue(func() *tls.Config {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), NotAfter: time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC),
+		DNSNames: []string{"switch.example"}, IPAddresses: []net.IP{customer.AsSlice(), carrier.AsSlice()},
+	}
+	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
+	if err != nil {
+		panic(err)
+	}
+	leaf, _ := x509.ParseCertificate(der)
+	roots := x509.NewCertPool()
+	roots.AddCert(leaf)
+	return &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}}, RootCAs: roots,
+		ServerName: "switch.example", CurvePreferences: []tls.CurveID{tls.X25519},
+	}
+})
+
+// acceptStreams lets a node accept SIP over TCP and TLS.
+func acceptStreams(o *node.Options) {
+	o.SIP.TCP, o.SIP.Secure = true, certs.Secure{TLSPort: 5061, Certificate: sharedTLS().Certificates[0], Peers: sharedTLS().RootCAs}
+}
+
+// streams returns the transport of a customer or carrier.
+func (x *exchange) streams(p *sim.Process) *load.Streams {
+	if x.transport == "" {
+		return nil
+	}
+	s := &load.Streams{Listen: p.Listen, Dial: p.DialFrom, Resend: !x.sendOnce}
+	if x.transport == "tls" {
+		s.TLS = sharedTLS()
+	}
+	return s
+}
+
+// sipPorts returns the addresses with the SIP port of the run's transport.
+func (x *exchange) sipPorts(targets []netip.AddrPort) (all []netip.AddrPort) {
+	for _, to := range targets {
+		if x.transport == "tls" {
+			to = at(to.Addr(), 5061)
+		}
+		all = append(all, to)
+	}
+	return all
+}
+
+// TestRingingOverConnections moves an address away and back while calls ring, talk and end over TCP or TLS on both legs.
+// No call may fail. In a planned move, that must hold although the peers send each request only once.
+func TestRingingOverConnections(t *testing.T) {
+	for _, transport := range sweep([]string{"tcp", "tls"}) {
+		for _, fault := range []string{"drain", "kill", "power"} {
+			t.Run(transport+"/"+fault, func(t *testing.T) {
+				swarm(t, 1, func(t *testing.T, seed uint64) {
+					d := newDay(t, seed, wires[0].link)
+					d.transport, d.sendOnce = transport, fault == "drain"
+					d.ringAtN1("3s " + fault + " n1 for 5s")
+				})
+			})
+		}
+	}
+}
+
+func (d *day) ringAtN1(faults string) {
+	d.provision(100 * billing.Unit)
+	d.limits.Refusals = []int{487}
+	d.vendor.Ring = 2 * time.Second
+	d.vendor.Talk = func(callee string) time.Duration {
+		if strings.HasPrefix(callee, "8611") {
+			return 5 * time.Second // the test carrier would not wait for a late ACK
+		}
+		return 0
+	}
+	d.limits.Cuts = true // the carrier ends the calls of the second load
+	each := load.CallersConfig{CPS: 3, Calls: 50, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}}
+	ended, canceled := each, each
+	ended.Talk, canceled.Ringing, canceled.Talk = time.Second, time.Second, time.Second
+	d.run(schedule(d.t, faults), ended, each, canceled)
+	for _, o := range d.outcomes {
+		if o.Status != 200 && o.Status != 487 || o.ByeLost || o.Cut && strings.HasPrefix(o.Callee, "8610") {
+			d.t.Errorf("a call at %v went wrong: %+v", d.began(o), o.Outcome)
+		}
+	}
+}

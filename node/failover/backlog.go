@@ -1,0 +1,79 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"time"
+
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
+	"tandem/node/failover/listener"
+	"tandem/sip"
+)
+
+// rpcMessages is the RPC with which the former owner of a service address passes received SIP messages to the owner.
+const rpcMessages = "address.messages"
+
+// passTime is the timeout of rpcMessages. If a batch arrives twice, its messages are treated as retransmissions.
+const passTime = time.Second
+
+var errNotOpen = errors.New("the service address is not open yet")
+
+// messages is the request of rpcMessages.
+type messages struct {
+	ip    string
+	batch []listener.Waiting
+}
+
+func (m *messages) fields(c *wire.Codec) {
+	core.WireName(c, &m.ip)
+	wire.Slice(c, &m.batch, listener.MaxBacklog, func(c *wire.Codec, w *listener.Waiting) {
+		source, age := core.Addr{IP: w.Source.Addr.Addr().As16(), Port: w.Source.Addr.Port()}, time.Since(w.Since)
+		source.Fields(c)
+		wire.Enum(c, &w.Source.Transport, sip.WSS)
+		wire.Uint(c, &w.Conn)
+		wire.Int(c, &age)
+		c.Borrow(&w.Raw, sip.MaxMessage)
+		if c.Decoding() {
+			w.Source.Addr, w.Since = netip.AddrPortFrom(netip.AddrFrom16(source.IP).Unmap(), source.Port), time.Now().Add(-age)
+		}
+	})
+}
+
+// RunBacklog delivers the SIP messages that arrive while their service address moves, until ctx is done.
+func (f *Agent) RunBacklog(ctx context.Context) error {
+	f.listeners.RunBacklog(ctx, f.passMessages)
+	return nil
+}
+
+// passMessages implements [listener.Pass].
+func (f *Agent) passMessages(ctx context.Context, ip netip.Addr, batch []listener.Waiting) error {
+	var a members.Address
+	f.cfg.State.View(func(s *fsm.State) { a, _ = s.Members.Address(ip.String()) })
+	if a.Owner == "" || a.Owner == f.id {
+		return errNotOpen
+	}
+	ctx, cancel := context.WithTimeout(ctx, passTime)
+	defer cancel()
+	c := wire.Encoder(nil)
+	(&messages{a.IP, batch}).fields(c)
+	_, err := f.cluster.Call(ctx, string(a.Owner), rpcMessages, c.Buffer())
+	return err
+}
+
+// receiveMessages handles rpcMessages.
+func (f *Agent) receiveMessages(_ context.Context, _ string, req []byte) ([]byte, error) {
+	var m messages
+	c := wire.Decoder(req)
+	m.fields(c)
+	if err := c.Finish(); err != nil {
+		return nil, err
+	}
+	if ip, _ := netip.ParseAddr(m.ip); !f.listeners.Receive(ip, m.batch) { // an invalid address has no listener
+		return nil, errNotOpen
+	}
+	return nil, nil
+}

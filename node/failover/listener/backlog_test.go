@@ -1,0 +1,62 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tandem/sip"
+)
+
+// A flood of datagrams leaves room for the messages of trunks, which wait until their new owner takes them.
+func TestBacklogLimits(t *testing.T) {
+	for size, room := range map[int]uint64{100: MaxBacklog, 32 << 10: maxBacklogBytes / (32 << 10)} {
+		synctest.Test(t, func(t *testing.T) {
+			s, began, raw := NewSet(), time.Now(), make([]byte, size)
+			for _, via := range []sip.Transport{sip.UDP, sip.TCP} {
+				for range room {
+					s.backlog.add(netip.IPv6Loopback(), Waiting{sip.Message{Source: sip.Peer{Transport: via}, Raw: raw}, began}, true)
+				}
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			s.RunBacklog(ctx, func(context.Context, netip.Addr, []Waiting) error {
+				if time.Since(began) < 5*time.Second {
+					return errors.New("not open")
+				}
+				return nil
+			})
+			if got := s.BacklogStats(); got != (BacklogStats{Passed: room / 2, Expired: room / 2, Full: room}) || s.backlog.bytes != 0 {
+				t.Errorf("messages of %d bytes: %+v", size, got)
+			}
+		})
+	}
+}
+
+func TestDialFromTheListeningPort(t *testing.T) {
+	listen := func() netip.AddrPort {
+		l, err := SystemNetwork{}.Listen(netip.MustParseAddrPort("127.0.0.1:0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { l.Close() })
+		return l.Addr().(*net.TCPAddr).AddrPort()
+	}
+	own := listen()
+	peer := listen()
+	s := newStreams(SystemNetwork{}, own, false)
+	defer s.Close()
+	for _, fromOwn := range []bool{true, false} { // the second connection cannot have the same ports
+		if nc, err := s.Dial(t.Context(), "tcp", peer.String()); err != nil || (nc.LocalAddr().String() == own.String()) != fromOwn {
+			t.Errorf("want a connection from the listening port: %v; error %v", fromOwn, err)
+		}
+	}
+	if l, err := (SystemNetwork{}).Listen(own); err == nil {
+		l.Close()
+		t.Error("two listeners share the port")
+	}
+}
