@@ -31,7 +31,7 @@ func TestLargeRequestGoesOverTCP(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if got := p.state.Source.Transport; got != sip.TCP || !strings.HasPrefix(p.state.Vias[0], "SIP/2.0/TCP 192.0.2.1:5060;branch=z9hG4bKcall;") {
+		if got := p.state.Source.Transport; got != sip.TCP || p.state.Vias[0] != "SIP/2.0/TCP 192.0.2.1:5060;branch=z9hG4bKcall" {
 			t.Fatalf("came by %s, via %q", got, p.state.Vias)
 		}
 		p.b.canceled = func(tx *sip.ServerTx, _ *sip.Request) { tx.Respond(p.state.Response(487)) }
