@@ -22,6 +22,7 @@ const (
 	Pause     Kind = "pause"     // SIGSTOP, and SIGCONT after For
 	Suspend   Kind = "suspend"   // the machine is suspended, and resumes after For
 	Partition Kind = "partition" // between groups, as in n1|n2,n3; a node in two groups reaches both
+	Unplug    Kind = "unplug"    // the machine loses its network link, but keeps running
 	Cut       Kind = "cut"       // blocks one direction, as in n1>n2
 	Loss      Kind = "loss"      // probability of losing packets from and to the nodes
 	Dup       Kind = "dup"       // probability that a datagram arrives twice
@@ -62,7 +63,7 @@ type shape struct {
 // shapes lists every kind of fault and the parameters that it takes.
 var shapes = map[Kind]shape{
 	Kill: {}, Restart: {}, Power: {}, Vanish: {}, Pause: {}, Suspend: {}, HangDisk: {},
-	FullDisk: {}, LieDisk: {}, Corrupt: {}, Remove: {}, Drain: {}, Upgrade: {},
+	FullDisk: {}, LieDisk: {}, Corrupt: {}, Remove: {}, Drain: {}, Upgrade: {}, Unplug: {},
 	Partition: {groups: true},
 	Cut:       {way: true},
 	Loss:      {chance: true}, Dup: {chance: true}, Reorder: {chance: true},
@@ -90,7 +91,7 @@ func (f Fault) Between(from, to string) bool {
 		return slices.Contains(group, node) || slices.Contains(group, All)
 	}
 	switch f.Kind {
-	case Loss, Dup, Reorder, Delay, Stall:
+	case Loss, Dup, Reorder, Delay, Stall, Unplug:
 		return in(f.Groups[0], from) || in(f.Groups[0], to)
 	case Cut:
 		return in(f.Groups[0], from) && in(f.Groups[1], to)
@@ -236,7 +237,7 @@ func target(word string, s shape) ([][]string, error) {
 	switch {
 	case s.groups && len(groups) < 2:
 		return nil, fmt.Errorf("target %s: need groups such as n1|n2,n3", word)
-	case s.way && (len(groups) != 2 || len(groups[0]) != 1 || len(groups[1]) != 1):
+	case s.way && len(groups) != 2:
 		return nil, fmt.Errorf("target %s: need a direction such as n1>n2", word)
 	case !s.groups && !s.way && len(groups) != 1:
 		return nil, fmt.Errorf("target %s: need nodes such as n1,n2", word)

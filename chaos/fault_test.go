@@ -43,7 +43,7 @@ func TestBadFaults(t *testing.T) {
 		"1s kill n1|n2":               "need nodes such as",
 		"1s kill n1,":                 `"" is no node's name`,
 		"1s partition n1,n2":          "need groups such as",
-		"1s cut n1,n2>n3":             "need a direction such as",
+		"1s cut n1>n2>n3":             "need a direction such as",
 		"1s loss all":                 "loss needs an amount",
 		"1s loss all 5":               "5 is not a probability",
 		"1s loss all NaN":             "NaN is not a probability",

@@ -30,7 +30,7 @@ var effects = map[Kind]effect{
 	LieDisk: downs, Corrupt: downs, Remove: downs, Upgrade: downs, Drain: moves, Stall: worsens,
 	Partition: parts, Cut: parts,
 	Loss: worsens, Dup: worsens, Reorder: worsens, Delay: worsens, SlowDisk: worsens, HangDisk: worsens, FullDisk: worsens,
-	FailDisk: downs, Transfer: atStartOnly,
+	FailDisk: downs, Unplug: downs, Transfer: atStartOnly,
 }
 
 // Windows returns the periods in which a cluster is allowed to miss its guarantees because of the given faults. For

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"net/netip"
 	"time"
 
 	"tandem/node/api"
@@ -8,6 +10,7 @@ import (
 	"tandem/node/call/rtpstats"
 	"tandem/node/failover"
 	"tandem/node/failover/repair"
+	"tandem/node/host/faults"
 	"tandem/node/monitor/metrics"
 )
 
@@ -37,6 +40,7 @@ func (n *Node) openAPI() error {
 		cfg.Lookups, cfg.Ping = n.lookups.Answers, n.gateways.Ping
 	}
 	if n.opts.Faults != nil {
+		n.opts.Faults.Host = n.faultHost()
 		cfg.Chaos = n.opts.Faults
 	}
 	n.handler, err = api.New(cfg)
@@ -84,4 +88,14 @@ func (n *Node) sources() metrics.Sources {
 		s.Outbox = n.outbox
 	}
 	return s
+}
+
+// faultHost describes this node to the fault injector.
+func (n *Node) faultHost() faults.Host {
+	at, err := netip.ParseAddrPort(n.opts.Cluster.Advertise)
+	return faults.Host{DataDir: n.opts.DataDir, Dedicated: err == nil && !at.Addr().IsLoopback(), Drain: func(on bool) error {
+		ctx, cancel := context.WithTimeout(context.Background(), faults.MaxFor)
+		defer cancel()
+		return n.failover.SetDrain(ctx, on)
+	}}
 }

@@ -145,6 +145,7 @@ func New(opts Options) (*Node, error) {
 	}
 	if opts.Faults != nil {
 		opts.Faults.Wrap(&opts.Cluster)
+		opts.Moving.Hears = opts.Faults.Hears
 		if opts.Outbox.Store != nil {
 			opts.Outbox.Store = opts.Faults.Outbox(opts.Outbox.Store)
 		}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -73,7 +74,7 @@ func rules(cuts map[cut]int) string {
 		if c.percent < 100 {
 			rule += fmt.Sprintf("numgen random mod 100 < %d ", c.percent)
 		}
-		lines = append(lines, rule+"drop")
+		lines = append(lines, rule+"counter drop")
 	}
 	slices.Sort(lines)
 	head := []string{
@@ -93,6 +94,17 @@ func unfilter() error { return nft(noTable) }
 func (d *Driver) filters(f chaos.Fault) bool {
 	is := f.Kind == chaos.Partition || f.Kind == chaos.Cut || f.Kind == chaos.Loss
 	return is && canFilter() && !slices.ContainsFunc(d.cfg.Nodes, func(n Node) bool { return !n.IP.IsValid() })
+}
+
+// Dropped reports whether the packet filter implements a fault and has dropped a packet of it.
+func (d *Driver) Dropped(f chaos.Fault) bool {
+	if !d.filters(f) {
+		return false
+	}
+	listed, _ := exec.Command("nft", "list", "table", "inet", table).Output() // empty if there is no rule
+	return slices.ContainsFunc(cutsOf(f, d.cfg.Nodes), func(c cut) bool {
+		return regexp.MustCompile(fmt.Sprintf(`saddr %s .*daddr %s .*packets [1-9]`, c.from, c.to)).Match(listed)
+	})
 }
 
 func canFilter() bool {

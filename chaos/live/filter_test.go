@@ -11,8 +11,8 @@ func TestRules(t *testing.T) {
 	a, b := netip.MustParseAddr("127.0.0.11"), netip.MustParseAddr("127.0.0.12")
 	text := rules(map[cut]int{{a, b, 100}: 1, {b, a, 5}: 2})
 	for _, want := range []string{
-		"out ip saddr 127.0.0.11 ip daddr 127.0.0.12 drop\n",
-		"out ip saddr 127.0.0.12 ip daddr 127.0.0.11 numgen random mod 100 < 5 drop\n",
+		"out ip saddr 127.0.0.11 ip daddr 127.0.0.12 counter drop\n",
+		"out ip saddr 127.0.0.12 ip daddr 127.0.0.11 numgen random mod 100 < 5 counter drop\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in\n%s", want, text)

@@ -11,6 +11,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,10 +33,11 @@ type Node struct {
 	Stop  func(context.Context) error // stops the node gracefully, and returns when it has exited
 	Start func() error
 
-	// The following functions may be nil. The driver refuses to inject a fault whose function is nil. The exception is
-	// the fault Pause, which uses SIGSTOP if Freeze is nil.
+	// The following functions may be nil. The driver refuses to inject a fault whose function is nil.
 
-	Freeze func(time.Duration) error // for Pause: freezes the process for the given time
+	// Strike injects Power, Drain, Upgrade or Unplug, and returns the function that ends the fault. If PID is nil, it also
+	// injects Kill, Restart and Pause, and the functions above are not used.
+	Strike func(context.Context, chaos.Fault) (undo func() error, err error)
 	// Ended waits until the node's process has exited by itself after the fault FailDisk. If Ended is nil, the driver
 	// neither waits for the exit nor restarts the process.
 	Ended  func(context.Context) error
@@ -63,6 +65,9 @@ type Config struct {
 	Inside func([]chaos.Fault) error
 	// Notify is called when each fault begins and ends. It may be nil.
 	Notify func(f chaos.Fault, over bool)
+	// Observe, if not nil, is called when a fault has been injected. Its context ends just before the fault is undone,
+	// and the fault stays until Observe returns.
+	Observe func(context.Context, chaos.Fault)
 	// Safety records the active faults in a file, so that another process can undo them if this tool dies. If it is
 	// nil, the faults stay in effect after the tool dies.
 	Safety *Safety
@@ -85,7 +90,7 @@ type Driver struct {
 }
 
 // simulated lists the kinds of fault that only the simulator supports, because they need a separate machine or clock.
-var simulated = []chaos.Kind{chaos.Power, chaos.Vanish, chaos.Suspend, chaos.Drift, chaos.Stall, chaos.Drain, chaos.Upgrade, chaos.Add}
+var simulated = []chaos.Kind{chaos.Vanish, chaos.Suspend, chaos.Drift, chaos.Stall, chaos.Add}
 
 // Possible returns an error for the first fault of a schedule that cannot be injected into real processes.
 func Possible(s chaos.Schedule) error {
@@ -97,16 +102,24 @@ func Possible(s chaos.Schedule) error {
 	return nil
 }
 
-// possible returns an error for the first fault that cannot be injected into this cluster.
-func (d *Driver) possible(s chaos.Schedule) error {
+// Check returns an error for the first fault that cannot be injected into this cluster.
+func (d *Driver) Check(s chaos.Schedule) error {
 	if err := Possible(s); err != nil {
 		return err
 	}
 	for _, f := range s {
+		for _, name := range slices.Concat(f.Groups...) {
+			role := name == chaos.All || name == chaos.Leader || name == chaos.Follower
+			if !role && !slices.ContainsFunc(d.cfg.Nodes, func(n Node) bool { return n.Name == name }) {
+				return fmt.Errorf("%v: the cluster has no node %q", f, name)
+			}
+		}
 		can := true
 		for _, n := range d.cfg.Nodes {
 			switch f.Kind {
 			case chaos.Kill, chaos.Restart, chaos.Pause:
+			case chaos.Power, chaos.Drain, chaos.Upgrade, chaos.Unplug:
+				can = n.Strike != nil
 			case chaos.Transfer:
 				can = d.cfg.Transfer != nil
 			case chaos.Corrupt:
@@ -120,7 +133,7 @@ func (d *Driver) possible(s chaos.Schedule) error {
 			}
 		}
 		if !can {
-			return fmt.Errorf("%v: this cluster cannot be struck with %s", f, f.Kind)
+			return fmt.Errorf("%v: the fault %s works only on a cluster that the chaos tool starts itself", f, f.Kind)
 		}
 	}
 	return nil
@@ -140,7 +153,7 @@ func New(cfg Config) *Driver {
 // before it returns. A schedule may select a node by a role such as "leader". The returned faults name the node that
 // actually had the role.
 func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Struck, err error) {
-	if err := d.possible(s); err != nil {
+	if err := d.Check(s); err != nil {
 		return nil, err
 	}
 	telling, enough := context.WithCancel(context.WithoutCancel(ctx))
@@ -168,6 +181,9 @@ func (d *Driver) Run(ctx context.Context, s chaos.Schedule) (struck []chaos.Stru
 	return d.struck, errors.Join(err, ctx.Err())
 }
 
+// observeOpenEnded is how long a fault without a duration is observed.
+const observeOpenEnded = 3 * time.Second
+
 // injectFault injects one fault, waits for its duration, and undoes it.
 func (d *Driver) injectFault(ctx context.Context, f chaos.Fault) error {
 	f, nodes, err := d.named(ctx, f)
@@ -181,8 +197,13 @@ func (d *Driver) injectFault(ctx context.Context, f chaos.Fault) error {
 		return errors.Join(fmt.Errorf("%v: %w", f, err), undo())
 	}
 	id := d.remember(undo)
+	lasting, cancel := context.WithTimeout(ctx, cmp.Or(f.For, observeOpenEnded))
+	defer cancel()
+	if d.cfg.Observe != nil {
+		d.cfg.Observe(lasting, f)
+	}
 	if f.For > 0 {
-		sleep(ctx, f.For)
+		<-lasting.Done()
 		err = d.end(id)
 	}
 	d.mu.Lock()
@@ -217,13 +238,24 @@ func (d *Driver) named(ctx context.Context, f chaos.Fault) (chaos.Fault, [][]Nod
 // apply injects a fault and returns a function that undoes it. That function is returned even with an error, so that
 // the caller can undo a partial injection.
 func (d *Driver) apply(ctx context.Context, f chaos.Fault, groups [][]Node) (undo func() error, err error) {
+	strike := func(n Node) (func() error, error) { return n.Strike(ctx, f) }
+	if d.cfg.Nodes[0].PID == nil && (f.Kind == chaos.Kill || f.Kind == chaos.Restart || f.Kind == chaos.Pause) {
+		return each(groups[0], strike)
+	}
 	switch f.Kind {
+	case chaos.Power, chaos.Drain, chaos.Upgrade:
+		return each(groups[0], strike)
+	case chaos.Unplug: // the nodes must learn of the fault while they are still reachable
+		if undo, err = d.inside(f); err == nil {
+			_, err = each(groups[0], strike)
+		}
+		return undo, err
 	case chaos.Kill:
 		return each(groups[0], func(n Node) (func() error, error) { return n.Start, n.Kill() })
 	case chaos.Restart:
 		return each(groups[0], func(n Node) (func() error, error) { return n.Start, n.Stop(ctx) })
 	case chaos.Pause:
-		return each(groups[0], func(n Node) (func() error, error) { return d.pause(n, f.For) })
+		return each(groups[0], func(n Node) (func() error, error) { return d.pause(n) })
 	case chaos.Corrupt:
 		return each(groups[0], func(n Node) (func() error, error) { return n.Reset, n.Damage(ctx) })
 	case chaos.Remove:
@@ -292,10 +324,7 @@ func each(nodes []Node, injectFault func(Node) (func() error, error)) (func() er
 }
 
 // pause freezes a process.
-func (d *Driver) pause(n Node, length time.Duration) (func() error, error) {
-	if n.Freeze != nil {
-		return nothing, n.Freeze(length)
-	}
+func (d *Driver) pause(n Node) (func() error, error) {
 	pid := n.PID()
 	if pid == 0 {
 		return nothing, errors.New("does not run")

@@ -178,7 +178,7 @@ func TestHealer(t *testing.T) {
 }
 
 func TestImpossible(t *testing.T) {
-	s, err := chaos.ParseSchedule("0s power all for 1s")
+	s, err := chaos.ParseSchedule("0s suspend all for 1s")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func (w *World) injectFault(f chaos.Fault) (undo func()) {
 		return each(hit, func(m *Machine) func() { return w.injectDataLoss(f, m) })
 	case chaos.Drain, chaos.Upgrade, chaos.Remove:
 		return each(hit, func(m *Machine) func() { return w.Operate(f.Kind, m) })
-	case chaos.Partition, chaos.Cut:
+	case chaos.Partition, chaos.Cut, chaos.Unplug:
 		return w.injectPartition(f)
 	case chaos.Loss, chaos.Dup, chaos.Reorder, chaos.Delay, chaos.Stall:
 		return w.injectLinkFault(f, hit)

@@ -23,13 +23,17 @@ import (
 )
 
 // TestNodeSwarm runs bursts of overlapping faults and operator actions under traffic, some of it with RTP. The seeds take
-// turns between a pair with a witness, three nodes, and three nodes to which a fourth is added.
+// turns between a pair with a witness, three nodes, and three nodes to which a fourth is added, and between the
+// kinds of move.
 func TestNodeSwarm(t *testing.T) {
 	swarm(t, 3, func(t *testing.T, seed uint64) {
 		plan := randomFaults(40 * time.Second)
 		var tune []func(*node.Options)
 		if seed%3 == 1 {
 			tune = append(tune, thirdIsWitness)
+		}
+		if kind := moveKinds[[]string{"", "ethernet", "routed", "", "cloud", "ethernet", ""}[seed%7]]; kind != nil {
+			tune = append(tune, kind)
 		}
 		if seed%5 == 0 { // a maintenance window
 			plan.Kinds = []chaos.Kind{chaos.Drain, chaos.Transfer, chaos.Kill, chaos.Vanish}

@@ -22,6 +22,7 @@ import (
 	"tandem/node/api"
 	"tandem/node/failover"
 	"tandem/node/host/config"
+	"tandem/node/host/faults"
 )
 
 func (a *app) serveCommand() *cobra.Command {
@@ -47,6 +48,9 @@ func (a *app) serve(ctx context.Context, file string, c config.Config, manual ap
 	fatal := func(err error) {
 		log.Error("the node is exiting after a fatal error", "err", err)
 		os.Exit(cli.ExitFailed)
+	}
+	if c.Chaos.Enabled {
+		faults.StayDown(ctx, c.Node.DataDir, log)
 	}
 	n, err := node.Open(c, buildVersion(), manual, log, fatal)
 	if err != nil {

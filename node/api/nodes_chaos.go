@@ -19,7 +19,7 @@ import (
 type FaultInjector interface {
 	Play(g faults.Game) error
 	Playing() faults.Game
-	Strike(by, reason string, kind chaos.Kind, d time.Duration) error
+	Strike(faults.Strike) error
 }
 
 // addChaos registers the operations for fault injection. Each operation affects only the node that receives it. The
@@ -34,7 +34,7 @@ func (s *server) addChaos(api huma.API) {
 	openapi.Register(api, op(http.MethodPut, "/chaos", "play-game",
 		"Inject or clear faults on this node; requires [chaos] enabled", client.RoleChaos), s.playGame)
 	openapi.Register(api, op(http.MethodPost, "/chaos/strike", "strike-node",
-		"Kill, restart or freeze this node's process; requires [chaos] enabled", client.RoleChaos), s.strikeNode)
+		"Kill, restart, freeze, drain or disconnect this node; requires [chaos] enabled", client.RoleChaos), s.strikeNode)
 }
 
 func (s *server) game(context.Context, *Reading) (*object[client.Game], error) {
@@ -51,6 +51,9 @@ func (s *server) currentGame() client.Game {
 		out.By, out.Reason, out.Until.Time = g.By, g.Reason, g.Until.UTC()
 		for _, f := range g.Faults {
 			out.Faults = append(out.Faults, f.String())
+		}
+		for _, f := range g.Felt {
+			out.Felt = append(out.Felt, f.String())
 		}
 	}
 	return out
@@ -81,7 +84,9 @@ func (s *server) strikeNode(ctx context.Context, in *strikeNode) (*object[client
 	if err := s.checkChaosEnabled(); err != nil {
 		return nil, err
 	}
-	err := s.cfg.Chaos.Strike(requesterFrom(ctx).token.Name, in.Body.Reason, chaos.Kind(in.Body.Fault), time.Duration(in.Body.For))
+	err := s.cfg.Chaos.Strike(faults.Strike{
+		By: requesterFrom(ctx).token.Name, Reason: in.Body.Reason, Kind: chaos.Kind(in.Body.Fault), For: time.Duration(in.Body.For), DryRun: in.Body.DryRun,
+	})
 	if err != nil {
 		return nil, problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%v", err)
 	}

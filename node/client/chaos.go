@@ -8,6 +8,7 @@ type Game struct {
 	Reason string   `json:"reason,omitempty"`
 	Until  Time     `json:"until,omitzero" doc:"When this node clears the faults automatically"`
 	Faults []string `json:"faults" nullable:"false" doc:"One fault per item, such as \"10s slowdisk n1 300ms for 5s\""`
+	Felt   []string `json:"felt,omitempty" nullable:"false" doc:"The faults that have affected at least one operation of this node"`
 }
 
 // GameRequest replaces the injected faults of one node. A request without faults removes them all.
@@ -20,8 +21,9 @@ type GameRequest struct {
 // StrikeRequest is a request to kill, restart or pause the process of one node.
 type StrikeRequest struct {
 	Reason string  `json:"reason" minLength:"1" maxLength:"200"`
-	Fault  string  `json:"fault" enum:"kill,restart,pause"`
-	For    Seconds `json:"for,omitzero" doc:"Length of a pause"`
+	Fault  string  `json:"fault" enum:"kill,restart,pause,power,unplug,drain"`
+	For    Seconds `json:"for,omitzero" doc:"Length of the fault, up to one minute"`
+	DryRun bool    `json:"dry_run,omitempty" doc:"Only test whether the node could inject the fault"`
 }
 
 // Game returns the injected faults that the queried node knows of.

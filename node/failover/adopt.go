@@ -175,7 +175,9 @@ func (f *Agent) NotifyOrphans() {
 			continue
 		}
 		f.notified[o.ID] = struct{}{}
-		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) {
+		// The former owner of a routed address may have waited for it in vain, unable to send anything.
+		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || routed(l.Address) ||
+			at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) {
 			f.calls.Orphan(o, at)
 		}
 	}

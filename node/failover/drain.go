@@ -45,7 +45,7 @@ func (s DrainStep) String() string {
 // nil, it is called on every change.
 func (f *Agent) Drain(ctx context.Context, progress func(DrainStep)) error {
 	began := time.Now()
-	if err := f.setDrain(ctx, true); err != nil {
+	if err := f.SetDrain(ctx, true); err != nil {
 		return err
 	}
 	f.Wake()
@@ -73,10 +73,11 @@ func (f *Agent) Drain(ctx context.Context, progress func(DrainStep)) error {
 // Undrain lets the node accept calls again. The service addresses that it handed over during the drain move back to it
 // automatically.
 func (f *Agent) Undrain(ctx context.Context) error {
-	return f.setDrain(ctx, false)
+	return f.SetDrain(ctx, false)
 }
 
-func (f *Agent) setDrain(ctx context.Context, on bool) error {
+// SetDrain starts or ends a drain of this node, without waiting for its addresses to move.
+func (f *Agent) SetDrain(ctx context.Context, on bool) error {
 	_, err := f.propose(ctx, &members.SetDrain{Node: f.id, On: on, By: "the node itself"})
 	return err
 }

@@ -12,9 +12,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/cmd/tandem/internal/objects"
 )
 
-// TestGameDay follows deploy/chaos/README.md on a cluster that the chaos tool has not started. The tool must not touch
+// TestGameDay follows "tandem help chaos" on a cluster that the chaos tool has not started. The tool must not touch
 // the cluster until its configuration allows faults. During the faults, the cluster must show what is broken, by whom
 // and why, and must keep its guarantees.
 func TestGameDay(t *testing.T) {
@@ -48,6 +50,39 @@ func TestGameDay(t *testing.T) {
 	}
 	if out := l.status(); strings.Contains(out, "faults injected") {
 		t.Errorf("something is still broken:\n%s", out)
+	}
+}
+
+// TestChaosOnHosts runs the faults of whole hosts on an Ethernet. Like systemd, the test restarts each node at once.
+func TestChaosOnHosts(t *testing.T) {
+	e := newEthernet(t)
+	e.edit = func(text string) string { return text + "\n[chaos]\nenabled = true\n" }
+	s := e.install("--service", "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23")
+	s.desk.has(carrierIP + "/24")
+	succeeds(t, business(s.desk.ip.String(), carrierIP).Apply(t.Context(), s.api, objects.Options{}))
+	run := []string{"lab", "chaos", "run", "--staging", "--reason", "test", "--yes", "--callee", "1", "--from", s.desk.ip.String() + ":5060", "--carrier", carrierIP + ":5060"}
+	for scenario, want := range map[string]string{"two-of-five": "needs 5 nodes", "corrupt-byte": "starts itself", "leader-kill --duration 6s": "ends after the duration"} {
+		if out, err := s.run(append(run, strings.Fields(scenario)...)...); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(out, "placing") {
+			t.Errorf("%s: %v, want %q before the first call", scenario, err, want)
+		}
+	}
+	file := filepath.Join(s.dir, "hosts.toml")
+	succeeds(t, os.WriteFile(file, fmt.Appendf(nil, "duration = '48s'\nfaults = %q\n[traffic]\ncps = 2\ntalk = '6s'\n[limits]\nlost = 0\nrecovery = '5s'\n",
+		"1s cut n1>n2,n3 for 11s\n20s power n2 for 3s\n33s unplug n3 for 3s\n44s kill n1 for 4s"), 0o600))
+	cmd := s.desk.command(s.exe, append(run, file)...)
+	cmd.Env = append(os.Environ(), s.env...)
+	game := launch(t, s.dir, "game", cmd)
+	within(t, 4*time.Minute, "the run has ended", func() (bool, string) {
+		for i, p := range s.procs {
+			if !p.running() {
+				s.start(i)
+			}
+		}
+		return !game.running(), ""
+	})
+	out, _ := os.ReadFile(game.log)
+	if t.Logf("%s", out); game.wait(time.Second) != 0 || strings.Count(string(out), "took effect") != 4 {
+		t.Error("the run has failed, or has not measured each fault")
 	}
 }
 

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ func (a commands) chaosCommand() *cobra.Command {
 func (a commands) chaosListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Args: cobra.NoArgs, Short: "List the built-in failure scenarios",
-		Long: "Lists the built-in scenarios. To write your own, copy a file from deploy/chaos, edit it, and pass its path to\ntandem lab chaos run.",
+		Long: "Lists the built-in scenarios. To write your own, see tandem help chaos-scenarios.",
 		RunE: func(*cobra.Command, []string) error {
 			var all []game.Scenario
 			for _, name := range game.Names() {
@@ -54,12 +55,13 @@ func (a commands) chaosListCommand() *cobra.Command {
 // chaosOptions holds the flags of a chaos run: the result files, the overrides of the scenario, and the cluster to
 // test.
 type chaosOptions struct {
-	html, json, junit string
-	duration          time.Duration
-	cps               float64
-	seed              uint64
-	first             uint8
-	staging           stagingOptions
+	html, json, junit    string
+	transport, upgradeTo string
+	duration             time.Duration
+	cps                  float64
+	seed                 uint64
+	first                uint8
+	staging              stagingOptions
 }
 
 func (a commands) chaosRunCommand() *cobra.Command {
@@ -85,7 +87,10 @@ func (a commands) chaosRunCommand() *cobra.Command {
 	f.Uint8Var(&o.first, "first", 11, "last number of the first node's address, as in 127.0.0.N")
 	f.Float64Var(&o.cps, "cps", 0, "calls per second (default: as in the scenario)")
 	f.Uint64Var(&o.seed, "seed", 0, "seed for the random faults, in place of the scenario's seed")
+	f.StringVar(&o.transport, "transport", "", "SIP transport of the calls: udp, tcp or tls (default: as in the scenario)")
+	f.StringVar(&o.upgradeTo, "upgrade-to", "", "program that the fault upgrade starts (default: this program)")
 	o.staging.bind(f)
+	cmd.MarkFlagsMutuallyExclusive("staging", "upgrade-to")
 	return cmd
 }
 
@@ -100,20 +105,8 @@ func (a commands) chaosRun(ctx context.Context, name string, o chaosOptions) err
 	if err != nil {
 		return cli.BadUsage("%v", err)
 	}
-	if o.duration > 0 {
-		s.Duration = max(s.Duration, game.Duration(o.duration))
-	}
-	if o.seed != 0 {
-		if s.Seed == 0 {
-			return cli.BadUsage("--seed: scenario %s has fixed faults; use a random scenario such as storm", s.Name)
-		}
-		s.Seed = o.seed
-	}
-	if o.cps > 0 {
-		s.Traffic.CPS = o.cps
-	}
-	if o.html == "" {
-		o.html = fmt.Sprintf("chaos-%s-%s.html", s.Name, time.Now().UTC().Format("20060102T150405"))
+	if err := o.apply(&s); err != nil {
+		return err
 	}
 	exe, err := os.Executable()
 	if err != nil {
@@ -133,11 +126,43 @@ func (a commands) chaosRun(ctx context.Context, name string, o chaosOptions) err
 		out = a.ErrOut
 	}
 	fmt.Fprintf(out, "%s: %s\n", s.Name, s.About)
-	result, err := game.Run(ctx, s, game.Config{Exe: exe, Out: out, Safety: safety, First: o.first, Staging: staging})
+	result, err := game.Run(ctx, s, game.Config{Exe: exe, UpgradeTo: o.upgradeTo, Out: out, Safety: safety, First: o.first, Staging: staging})
 	if err != nil {
 		return fmt.Errorf("chaos %s: %w", s.Name, err)
 	}
 	return a.chaosVerdict(result, o)
+}
+
+// apply changes a scenario as the flags say, and fills in the defaults of the flags that depend on the scenario.
+func (o *chaosOptions) apply(s *game.Scenario) error {
+	if o.duration > 0 {
+		s.Duration = game.Duration(o.duration)
+	}
+	if o.seed != 0 {
+		if s.Seed == 0 {
+			return cli.BadUsage("--seed: scenario %s has fixed faults; use a random scenario such as storm", s.Name)
+		}
+		s.Seed = o.seed
+	}
+	if o.cps > 0 {
+		s.Traffic.CPS = o.cps
+	}
+	s.Traffic.Transport = cmp.Or(o.transport, s.Traffic.Transport)
+	if err := s.Validate(); err != nil {
+		return cli.BadUsage("scenario %s with these flags: %v", s.Name, err)
+	}
+	if _, err := exec.LookPath(o.upgradeTo); o.upgradeTo != "" && err != nil {
+		return cli.BadUsage("--upgrade-to: %v", err)
+	}
+	if o.staging.port == 0 {
+		if o.staging.port = 5060; s.Traffic.Transport == "tls" {
+			o.staging.port = 5061
+		}
+	}
+	if o.html == "" {
+		o.html = fmt.Sprintf("chaos-%s-%s.html", s.Name, time.Now().UTC().Format("20060102T150405"))
+	}
+	return nil
 }
 
 // chaosVerdict prints the result of a chaos run and writes the requested report files. It returns an error with

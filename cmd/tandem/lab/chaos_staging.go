@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,11 +23,12 @@ import (
 
 // stagingOptions holds the flags for injecting faults into an existing cluster that this command did not start.
 type stagingOptions struct {
-	on            bool
-	reason        string
-	from, carrier string
-	callee        string
-	port          uint16
+	on               bool
+	reason           string
+	from, carrier    string
+	callee           string
+	certificate, key string
+	port             uint16
 }
 
 func (o *stagingOptions) bind(f *pflag.FlagSet) {
@@ -35,7 +37,9 @@ func (o *stagingOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.from, "from", "", "with --staging: place calls from this address of a mapping gateway (default: no calls)")
 	f.StringVar(&o.carrier, "carrier", "", "with --staging: answer calls at this address of a routing gateway")
 	f.StringVar(&o.callee, "callee", "8613", "with --staging: prefix of the called numbers")
-	f.Uint16Var(&o.port, "sip-port", 5060, "with --staging: SIP port of the nodes")
+	f.Uint16Var(&o.port, "sip-port", 0, "with --staging: SIP port of the nodes (default: 5060, or 5061 for TLS)")
+	f.StringVar(&o.certificate, "sip-certificate", "", "with --staging: PEM file with the TLS certificate of the test callers and the test carrier")
+	f.StringVar(&o.key, "sip-key", "", "with --staging: PEM file with the key of --sip-certificate")
 }
 
 // staging checks that the cluster at --addr allows fault injection, and returns the configuration for a run against
@@ -47,7 +51,7 @@ func (a commands) staging(ctx context.Context, o stagingOptions) (*game.Staging,
 	if o.reason == "" {
 		return nil, cli.BadUsage("--staging needs a --reason, which tells other operators why there are faults")
 	}
-	s := &game.Staging{Reason: o.reason, Callee: o.callee}
+	s := &game.Staging{Reason: o.reason, Callee: o.callee, Certificate: o.certificate, Key: o.key}
 	for _, at := range []struct {
 		flag, text string
 		to         *netip.AddrPort
@@ -107,7 +111,7 @@ func (a commands) strikable(ctx context.Context, port uint16) ([]local.Member, e
 		}
 		m := local.Member{Name: status.Node, API: addr}
 		for _, h := range homes.Items {
-			if ip, err := netip.ParseAddr(h.IP); err == nil && h.Home == m.Name {
+			if ip, err := netip.ParseAddr(cmp.Or(h.Public, h.IP)); err == nil && h.Home == m.Name {
 				m.SIP = netip.AddrPortFrom(ip, port)
 			}
 		}

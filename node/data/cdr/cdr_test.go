@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -361,4 +363,25 @@ func TestSearchByModeSourceAndDuration(t *testing.T) {
 			t.Errorf("%s: %v (-want +got):\n%s", name, err, diff)
 		}
 	}
+}
+
+// A scan rests in proportion to the calls that wait, up to a limit.
+func TestScanYieldsToCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, stop := start(t, t.TempDir())
+		defer stop()
+		fill(t, s, 1, 500)
+		for waiting, slowdown := range map[int]time.Duration{0: 1, runtime.GOMAXPROCS(0): 3, 1 << 20: 1 + maxRest} {
+			s.YieldTo(func() int { return waiting })
+			began, work := time.Now(), time.Duration(0)
+			err := s.Scan(t.Context(), Query{}, func(*calls.CDR) error {
+				time.Sleep(workSlice / 4)
+				work += workSlice / 4
+				return nil
+			})
+			if got := time.Since(began).Round(work) / work; err != nil || got != slowdown {
+				t.Errorf("with %d calls waiting, the scan takes %d times as long, want %d (%v)", waiting, got, slowdown, err)
+			}
+		}
+	})
 }

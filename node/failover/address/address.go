@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"time"
 )
@@ -94,6 +95,8 @@ type Config struct {
 	Drivers map[string]Driver
 	// Kernel gives access to the host's Ethernet interfaces. If it is nil, the operating system is used.
 	Kernel Kernel
+	// Hears, if not nil, lets a chaos test discard the ARP and neighbour discovery frames of other hosts.
+	Hears func(sender net.HardwareAddr, reply bool) bool
 	// Leased reports whether the node holds its lease, which is the cluster's permission to serve calls. A node without
 	// a lease gives up an address added through netlink as soon as another host claims it or starts to take it over. If
 	// Leased is nil, the node is assumed to hold the lease at all times.

@@ -49,6 +49,7 @@ func announceAt() []time.Duration {
 // addresses.
 type link struct {
 	kernel Kernel
+	hears  func(net.HardwareAddr, bool) bool
 	place  func(netip.Addr) (string, error) // returns the name of the interface for an address
 	leased func() bool
 	moving func(netip.Addr) bool
@@ -56,7 +57,7 @@ type link struct {
 }
 
 func newLink(cfg Config) *link {
-	return &link{kernel: cfg.Kernel, place: cfg.place, leased: cfg.Leased, moving: cfg.Moving, alarm: cfg.Alarm}
+	return &link{kernel: cfg.Kernel, hears: cfg.Hears, place: cfg.place, leased: cfg.Leased, moving: cfg.Moving, alarm: cfg.Alarm}
 }
 
 // place returns the name of the network interface to which ip should be added. This node's own service addresses use
@@ -76,13 +77,21 @@ func (c *Config) place(ip netip.Addr) (string, error) {
 	return Place(all, ip, given)
 }
 
+func (l *link) listen(name string) (*watch, error) {
+	w, err := openWatch(l.kernel, name)
+	if err == nil {
+		w.hears = l.hears
+	}
+	return w, err
+}
+
 // Check implements Driver.
 func (l *link) Check(_ context.Context, c Claim) error {
 	name, err := l.place(c.IP)
 	if err != nil {
 		return err
 	}
-	w, err := openWatch(l.kernel, name)
+	w, err := l.listen(name)
 	if err == nil {
 		w.close()
 	}
@@ -140,7 +149,7 @@ func (l *link) takeOver(ctx context.Context, ip netip.Addr, name string) error {
 // probe checks whether another host answers for ip on the named interface. If so, it returns that host's MAC address
 // and ErrConflict.
 func (l *link) probe(ctx context.Context, ip netip.Addr, name string) (net.HardwareAddr, error) {
-	w, err := openWatch(l.kernel, name)
+	w, err := l.listen(name)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +183,7 @@ func (l *link) Keep(ctx context.Context, c Claim) error {
 	if err != nil {
 		return err
 	}
-	w, err := openWatch(l.kernel, name)
+	w, err := l.listen(name)
 	if err != nil {
 		return err
 	}
@@ -194,7 +203,7 @@ func (l *link) Yield(ctx context.Context, ip netip.Addr) {
 	if err != nil {
 		return
 	}
-	w, err := openWatch(l.kernel, name)
+	w, err := l.listen(name)
 	if err != nil {
 		return
 	}

@@ -15,9 +15,10 @@ const maxFrame = 256
 // watch is a packet socket on a network interface. It sends Ethernet frames, and receives the frames with which other
 // hosts announce that they own an IP address.
 type watch struct {
-	file FrameConn
-	mac  net.HardwareAddr
-	buf  [maxFrame]byte
+	file  FrameConn
+	hears func(net.HardwareAddr, bool) bool // see Config.Hears
+	mac   net.HardwareAddr
+	buf   [maxFrame]byte
 }
 
 // openWatch opens a packet socket on the named interface. It needs CAP_NET_RAW.
@@ -54,6 +55,9 @@ func (w *watch) await(ctx context.Context, ip netip.Addr, d time.Duration, inten
 		n, err := w.file.Read(w.buf[:])
 		if err != nil {
 			return nil, intent{}
+		}
+		if w.hears != nil && n >= etherSize && !w.hears(w.buf[6:12], bytes.Equal(w.buf[:6], w.mac)) {
+			continue
 		}
 		whose, mac, ok := claim(w.buf[:n])
 		if ok && whose == ip && !bytes.Equal(mac, w.mac) {

@@ -6,7 +6,7 @@
 // to operators. A game expires unless the chaos tool keeps extending it, so a node recovers automatically if the tool
 // dies or cannot reach the node.
 //
-// The package never decides which faults occur, and does not touch calls, media or customers.
+// The package never decides which faults occur.
 //
 //	f := faults.New("n1", log)
 //	f.Wrap(&clusterConfig) // before the cluster is opened
@@ -31,6 +31,7 @@ type Game struct {
 	Reason string
 	Until  time.Time // when the faults are removed automatically
 	Faults chaos.Schedule
+	Felt   chaos.Schedule // set by Playing: the faults that have affected an operation of this node
 }
 
 // MaxFor is the longest time for which one request can inject or extend faults.
@@ -44,6 +45,8 @@ var ErrGame = errors.New("invalid fault request")
 
 // Faults is the fault injector of one node.
 type Faults struct {
+	Host Host // must be set before the first call of Strike
+
 	node string
 	log  *slog.Logger
 
@@ -52,12 +55,13 @@ type Faults struct {
 	heal    *time.Timer
 	changed chan struct{}     // closed and replaced whenever the set of faults changes
 	failed  map[string]bool   // one-time faults that have already occurred
+	felt    map[string]bool   // see Game.Felt
 	names   map[string]string // member names by cluster address
 }
 
 // New returns a fault injector for a node, with no active faults.
 func New(node string, log *slog.Logger) *Faults {
-	return &Faults{node: node, log: log, changed: make(chan struct{}), failed: map[string]bool{}, names: map[string]string{}}
+	return &Faults{node: node, log: log, changed: make(chan struct{}), felt: map[string]bool{}, failed: map[string]bool{}, names: map[string]string{}}
 }
 
 // Wrap modifies c so that faults apply to the network, disk and clock that the cluster uses.
@@ -94,9 +98,10 @@ func (f *Faults) Play(g Game) error {
 	if fresh := g.Faults.String(); fresh != f.game.Faults.String() {
 		f.log.Warn("injecting faults", "by", g.By, "reason", g.Reason, "faults", fresh)
 	}
-	for text := range f.failed {
+	for text := range f.felt {
 		if !slices.ContainsFunc(g.Faults, func(x chaos.Fault) bool { return x.String() == text }) {
 			delete(f.failed, text)
+			delete(f.felt, text)
 		}
 	}
 	f.set(g)
@@ -127,7 +132,9 @@ func (f *Faults) set(g Game) {
 func (f *Faults) Playing() Game {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.game
+	g := f.game
+	g.Felt = slices.DeleteFunc(slices.Clone(g.Faults), func(x chaos.Fault) bool { return !f.felt[x.String()] })
+	return g
 }
 
 // mine calls fn for each active fault of the given kinds that targets this node.
@@ -136,6 +143,7 @@ func (f *Faults) mine(fn func(chaos.Fault), kinds ...chaos.Kind) {
 	defer f.mu.Unlock()
 	for _, x := range f.game.Faults {
 		if slices.Contains(kinds, x.Kind) && (slices.Contains(x.Groups[0], f.node) || slices.Contains(x.Groups[0], chaos.All)) {
+			f.felt[x.String()] = true
 			fn(x)
 		}
 	}

@@ -176,10 +176,12 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	if err := f.Strike("me", "x", chaos.SlowDisk, 0); !errors.Is(err, faults.ErrGame) {
-		t.Errorf("struck with a slow disk: %v", err)
-	}
-	if err := f.Strike("me", "", chaos.Kill, 0); !errors.Is(err, faults.ErrGame) {
-		t.Errorf("killed without a reason: %v", err)
+	for _, s := range []faults.Strike{
+		{Reason: "x", Kind: chaos.SlowDisk, For: time.Second}, {Kind: chaos.Kill}, {Reason: "x", Kind: chaos.Unplug},
+		{Reason: "x", Kind: chaos.Power, For: faults.MaxFor + 1},
+	} {
+		if err := f.Strike(s); !errors.Is(err, faults.ErrGame) {
+			t.Errorf("%+v: %v", s, err)
+		}
 	}
 }

@@ -31,8 +31,9 @@ func (f *Faults) to(peer string) (w way, changed <-chan struct{}) {
 		if peer == "" || !x.Between(f.node, peer) {
 			continue
 		}
+		f.felt[x.String()] = true
 		switch x.Kind {
-		case chaos.Partition, chaos.Cut:
+		case chaos.Partition, chaos.Cut, chaos.Unplug:
 			w.cut = true
 		case chaos.Loss:
 			w.loss += x.Chance

@@ -40,6 +40,7 @@ type Config struct {
 	// Witnesses is the number of witness nodes, which only vote and store the log. The last nodes become the witnesses.
 	Witnesses int
 	Chaos     bool // the nodes accept injected faults
+	TLS       bool // the nodes accept SIP over TLS; see [Cluster.Certificate]
 	// UserRelay keeps the nodes from relaying RTP in the kernel.
 	UserRelay bool
 	// Seed fills the data directory of the first node before it starts. May be nil.
@@ -85,10 +86,8 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := 0; cfg.UserRelay && i < len(made.Nodes); i++ {
-		if err := relayInUserSpace(made.Nodes[i].File); err != nil {
-			return nil, err
-		}
+	if err := cfg.adjust(made); err != nil {
+		return nil, err
 	}
 	if cfg.Seed != nil {
 		first, err := config.Load(made.Nodes[0].File)
@@ -113,15 +112,6 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 		return nil, errors.Join(err, c.Stop())
 	}
 	return c, nil
-}
-
-// relayInUserSpace turns the kernel relay off in a node's configuration file.
-func relayInUserSpace(file string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, []byte(strings.Replace(string(text), "[media]\n", "[media]\nkernel = false\n", 1)), 0o600)
 }
 
 // Run starts a node that is not running.

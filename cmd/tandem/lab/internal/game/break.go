@@ -1,15 +1,18 @@
 package game
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"tandem/chaos"
 	"tandem/chaos/live"
 	"tandem/node/client"
+	"tandem/node/host/faults"
 )
 
 const (
@@ -22,9 +25,9 @@ const (
 	leaveWithin = 20 * time.Second
 )
 
-// driver returns the driver that injects faults into the cluster's nodes.
-func (m *match) driver() *live.Driver {
-	cfg := live.Config{Leader: m.leader, Safety: m.cfg.Safety, Notify: m.struck, Inside: m.inside}
+// newDriver returns the driver that injects faults into the cluster's nodes.
+func (m *match) newDriver() *live.Driver {
+	cfg := live.Config{Leader: m.leader, Safety: m.cfg.Safety, Notify: m.struck, Inside: m.inside, Observe: m.observe}
 	for i := range m.cluster.Nodes() {
 		if m.cfg.Staging != nil {
 			cfg.Nodes = append(cfg.Nodes, m.remote(i))
@@ -62,24 +65,75 @@ func (m *match) process(i int) live.Node {
 	n.Remove = func(ctx context.Context) error { return m.remove(ctx, i) }
 	n.Reset = func() error { return errors.Join(c.Forget(i), n.Start()) }
 	n.Lie = func() (func() error, error) { return c.Lie(i) }
+	n.Strike = func(ctx context.Context, f chaos.Fault) (func() error, error) {
+		switch f.Kind {
+		case chaos.Power:
+			if pid := c.PID(i); pid != 0 {
+				return n.Start, errors.Join(faults.KillChildren(pid), n.Kill())
+			}
+			return nil, errors.New("is not running")
+		case chaos.Upgrade:
+			c.SetExe(cmp.Or(m.cfg.UpgradeTo, m.cfg.Exe))
+			return n.Start, n.Stop(ctx)
+		}
+		return endsByItself, m.strike(ctx, i, f, false)
+	}
 	return n
 }
 
 // remote describes a node of a staging cluster. The node injects faults into itself on request, and its service manager
 // restarts it.
 func (m *match) remote(i int) live.Node {
-	strike := func(kind chaos.Kind, d time.Duration) error {
-		ctx, cancel := context.WithTimeout(context.Background(), askNode)
-		defer cancel()
-		_, _, err := m.cluster.Client(i).Strike(ctx, client.StrikeRequest{Reason: m.cfg.Staging.Reason, Fault: string(kind), For: client.Seconds(d)})
+	n := live.Node{Name: m.cluster.Name(i), Start: endsByItself}
+	n.Strike = func(ctx context.Context, f chaos.Fault) (func() error, error) {
+		err := m.strike(ctx, i, f, false)
+		if err == nil && (f.Kind == chaos.Restart || f.Kind == chaos.Upgrade) {
+			err = m.awaitSilence(ctx, i, faults.MaxFor) // the node drains first
+		}
+		return endsByItself, err
+	}
+	n.Ended = func(ctx context.Context) error {
+		m.prove("a failed fsync ended the process of "+n.Name, m.awaitSilence(ctx, i, endsWithin))
+		return nil
+	}
+	return n
+}
+
+func endsByItself() error { return nil }
+
+// strike asks a node to inject a fault into itself.
+func (m *match) strike(ctx context.Context, i int, f chaos.Fault, dryRun bool) error {
+	ctx, cancel := context.WithTimeout(ctx, askNode)
+	defer cancel()
+	if f.Kind == chaos.Upgrade {
+		f.Kind = chaos.Restart // the service manager starts the binary that is installed by then
+	}
+	_, _, err := m.cluster.Client(i).Strike(ctx, client.StrikeRequest{Reason: m.reason(), Fault: string(f.Kind), For: client.Seconds(f.For), DryRun: dryRun})
+	return err
+}
+
+// check returns an error unless the cluster can suffer every fault of the plan. It injects nothing.
+func (m *match) check(ctx context.Context, plan chaos.Schedule) error {
+	if m.cluster.Nodes() < m.scenario.Nodes {
+		return fmt.Errorf("the scenario needs %d nodes, but the cluster has %d", m.scenario.Nodes, m.cluster.Nodes())
+	}
+	if err := m.driver.Check(plan); err != nil {
 		return err
 	}
-	return live.Node{
-		Name: m.cluster.Name(i), Start: func() error { return nil },
-		Kill:   func() error { return strike(chaos.Kill, 0) },
-		Stop:   func(context.Context) error { return strike(chaos.Restart, 0) },
-		Freeze: func(d time.Duration) error { return strike(chaos.Pause, d) },
+	for _, f := range plan {
+		if f.Kind != chaos.Drain && f.Kind != chaos.Unplug && (m.cfg.Staging == nil || !slices.Contains(stopping, f.Kind)) {
+			continue
+		}
+		if f.For == 0 {
+			return fmt.Errorf("%v: add a length of at most %v, as in \"for 10s\"", f, faults.MaxFor)
+		}
+		for i := range m.cluster.Nodes() { // a role can fall to any node
+			if err := m.strike(ctx, i, f, true); err != nil {
+				return fmt.Errorf("%v: %s: %w", f, m.cluster.Name(i), err)
+			}
+		}
 	}
+	return nil
 }
 
 // prove records whether a node reacted to a fault as expected, for the final report. A nil err means that it did.

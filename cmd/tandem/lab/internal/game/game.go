@@ -35,10 +35,12 @@ import (
 // Config configures a fault-injection run: the tandem binary to use, the cluster to test, and where to write the
 // output.
 type Config struct {
-	Exe    string   // path of the tandem program
-	Env    []string // added to the environment of the nodes
-	Out    io.Writer
-	Safety *live.Safety // may be nil
+	Exe string // path of the tandem program
+	// UpgradeTo is the program that the fault "upgrade" starts. The default is Exe.
+	UpgradeTo string
+	Env       []string // added to the environment of the nodes
+	Out       io.Writer
+	Safety    *live.Safety // may be nil
 	// First is the last byte of the first node's address. The default is 11, for 127.0.0.11. The other nodes use the
 	// following addresses, and the customer and the carrier come after them.
 	First byte
@@ -52,10 +54,8 @@ const firstNode = 11
 func (c *Config) customer() netip.Addr { return loopback(c.First + maxNodes) }
 func (c *Config) carrier() netip.Addr  { return loopback(c.First + maxNodes + 2) }
 
-const (
-	sipPort = 5060
-	ring    = 150 * time.Millisecond
-)
+// The SIP ports of a cluster that Run starts, and of its peers.
+const sipPort, tlsPort = 5060, 5061
 
 const (
 	settleTime  = 45 * time.Second // timeout for calls to end and nodes to return
@@ -70,6 +70,7 @@ type match struct {
 	scenario Scenario
 	cfg      Config
 	cluster  *local.Cluster
+	driver   *live.Driver
 	begin    time.Time // when the traffic started
 	recorder chaos.Recorder
 
@@ -100,7 +101,10 @@ func Run(ctx context.Context, s Scenario, cfg Config) (result Result, err error)
 			return Result{}, err
 		}
 	}
-	plan = m.named(plan)
+	plan, m.driver = m.named(plan), m.newDriver()
+	if err := m.check(ctx, plan); err != nil {
+		return Result{}, fmt.Errorf("no faults injected: %w", err)
+	}
 	if err := m.play(ctx, plan); err != nil {
 		return Result{}, err
 	}
@@ -120,12 +124,12 @@ func (m *match) start(ctx context.Context) (stop func() error, err error) {
 		ips = append(ips, loopback(m.cfg.First+byte(i)))
 	}
 	m.say("starting %d nodes on %s and the following addresses", m.scenario.Nodes, ips[0])
-	m.cluster, err = local.Start(ctx, local.Config{Exe: m.cfg.Exe, Env: m.cfg.Env, Dir: dir, IPs: ips, Chaos: true})
+	m.cluster, err = local.Start(ctx, local.Config{Exe: m.cfg.Exe, Env: m.cfg.Env, Dir: dir, IPs: ips, Chaos: true, TLS: m.scenario.Traffic.Transport == "tls"})
 	if err != nil {
 		return stop, err
 	}
 	stop = func() error { return errors.Join(m.cluster.Stop(), os.RemoveAll(dir)) }
-	doc := business(m.cfg)
+	doc := business(m.cfg, m.scenario.Traffic.Transport)
 	return stop, doc.Apply(ctx, m.cluster.Client(), objects.Options{})
 }
 
@@ -141,14 +145,16 @@ func (m *match) say(format string, args ...any) {
 }
 
 // business returns the accounts, rate tables and gateways for a run: one customer with a balance, and one carrier.
-func business(cfg Config) objects.Document {
+func business(cfg Config, transport string) objects.Document {
 	doc := objects.Document{TopUps: []objects.TopUp{{Account: "customer", Amount: prepaid, Key: "game"}}}
 	doc.AddRates("buy", "USD", []byte("prefix,area,price\n86,China,0.03\n"))
 	doc.AddRates("sell", "USD", []byte("prefix,area,price\n86,China,0.06\n"))
 	doc.Add("customer", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
 	doc.Add("carrier", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
 	doc.Add("customer", client.MappingSettings{Account: "customer", Addrs: []string{cfg.customer().String()}})
-	doc.Add("carrier", client.RoutingSettings{Account: "carrier", Prefixes: []string{"86"}, Addrs: []string{cfg.carrier().String()}})
+	doc.Add("carrier", client.RoutingSettings{
+		Account: "carrier", Prefixes: []string{"86"}, Transport: transport, Addrs: []string{netip.AddrPortFrom(cfg.carrier(), sipPort).String()},
+	})
 	return doc
 }
 
@@ -183,7 +189,7 @@ func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 	if callers != nil {
 		m.say("placing %g calls per second, each with %v of audio, at all %d addresses", m.scenario.Traffic.CPS, m.scenario.Traffic.Talk, m.cluster.Nodes())
 	}
-	struck, err := m.driver().Run(ctx, plan)
+	struck, err := m.driver.Run(ctx, plan)
 	phones.Wait()
 	m.say("all callers have hung up; waiting for the nodes")
 	settling, cancel := context.WithTimeout(ctx, settleTime)
@@ -214,25 +220,38 @@ func (m *match) phones() (vendor *load.Carrier, callers *load.Callers, err error
 		return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 	}
 	customer, carrier := netip.AddrPortFrom(m.cfg.customer(), sipPort), netip.AddrPortFrom(m.cfg.carrier(), sipPort)
-	callee := ""
+	callee, certificate, key := "", m.cluster.Certificate(), m.cluster.Certificate()
 	if s := m.cfg.Staging; s != nil {
-		customer, carrier, callee = s.Customer, s.Carrier, s.Callee
+		customer, carrier, callee, certificate, key = s.Customer, s.Carrier, s.Callee, s.Certificate, s.Key
+	}
+	streams, err := load.StreamsFor(m.scenario.Traffic.Transport, certificate, key)
+	if err != nil {
+		return nil, nil, err
+	}
+	if streams != nil {
+		streams.Resend = true // no switch can save a request that was written to a dead node
 	}
 	if carrier.IsValid() {
-		vendor, err = load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: carrier, Ring: ring, RTP: true, OnEnd: m.leg})
+		vendor, err = load.NewCarrier(load.CarrierConfig{Listen: listen, Streams: streams, Addr: carrier, Ring: time.Duration(m.scenario.Traffic.Ring), RTP: true, OnEnd: m.leg})
 	}
 	if err != nil || !customer.IsValid() || m.scenario.Traffic.CPS == 0 {
 		return vendor, nil, err
 	}
 	cfg := load.CallersConfig{
-		Listen: listen, Addr: customer, CPS: m.scenario.Traffic.CPS,
+		Listen: listen, Streams: streams, Addr: customer, CPS: m.scenario.Traffic.CPS,
 		Talk: time.Duration(m.scenario.Traffic.Talk), Drain: settleTime, RTP: true, OnEnd: m.ended,
 	}
 	if callee != "" {
 		cfg.Callee = func(n int) string { return fmt.Sprintf("%s%07d", callee, n%10_000_000) }
 	}
 	for i := range m.cluster.Nodes() {
-		cfg.Targets = append(cfg.Targets, m.cluster.SIP(i))
+		target := m.cluster.SIP(i)
+		if m.cfg.Staging == nil && m.scenario.Traffic.Transport == "tls" {
+			target = netip.AddrPortFrom(target.Addr(), tlsPort)
+		}
+		if target.IsValid() { // a witness has no service address
+			cfg.Targets = append(cfg.Targets, target)
+		}
 	}
 	callers, err = load.NewCallers(cfg)
 	return vendor, callers, err

@@ -33,8 +33,10 @@ type Scenario struct {
 
 // Traffic describes the calls that are placed during a scenario. All calls carry RTP.
 type Traffic struct {
-	CPS  float64  `toml:"cps" json:"cps"`   // default 5
-	Talk Duration `toml:"talk" json:"talk"` // default 12s
+	CPS       float64  `toml:"cps" json:"cps"`             // default 5
+	Talk      Duration `toml:"talk" json:"talk"`           // default 12s
+	Ring      Duration `toml:"ring" json:"ring"`           // default 150ms
+	Transport string   `toml:"transport" json:"transport"` // udp (the default), tcp or tls
 }
 
 // Limits holds the thresholds of a scenario. A value without a threshold is measured and shown, but cannot fail.
@@ -46,6 +48,8 @@ type Limits struct {
 	GapMax *Duration `toml:"gap_max" json:"gap_max,omitempty"`
 	Leader *Duration `toml:"leader" json:"leader,omitempty"`
 	Setup  *Duration `toml:"setup_p99" json:"setup_p99,omitempty"`
+	// Recovery is the time after the start and the end of a fault in which calls may fail or be silent. The default is 3 s.
+	Recovery Duration `toml:"recovery" json:"recovery"`
 }
 
 // Duration is a time.Duration written as "4s".
@@ -121,17 +125,22 @@ func parse(text []byte) (s Scenario, err error) {
 	s.Nodes = cmp.Or(s.Nodes, minNodes)
 	s.Traffic.CPS = cmp.Or(s.Traffic.CPS, 5)
 	s.Traffic.Talk = cmp.Or(s.Traffic.Talk, Duration(12*time.Second))
-	return s, s.validate()
+	s.Traffic.Ring = cmp.Or(s.Traffic.Ring, Duration(150*time.Millisecond))
+	s.Traffic.Transport = cmp.Or(s.Traffic.Transport, "udp")
+	s.Limits.Recovery = cmp.Or(s.Limits.Recovery, Duration(3*time.Second))
+	return s, s.Validate()
 }
 
-// validate returns an error for the first invalid key.
-func (s *Scenario) validate() error {
+// Validate returns an error for the first invalid key.
+func (s *Scenario) Validate() error {
 	length := time.Duration(s.Duration)
 	switch {
 	case s.Nodes < minNodes || s.Nodes > maxNodes:
 		return fmt.Errorf("nodes = %d: must be between %d and %d", s.Nodes, minNodes, maxNodes)
 	case length < minDuration || length > maxDuration:
 		return fmt.Errorf("duration = %v: must be between %v and %v", length, minDuration, maxDuration)
+	case !slices.Contains([]string{"udp", "tcp", "tls"}, s.Traffic.Transport):
+		return fmt.Errorf("traffic.transport = %q: must be udp, tcp or tls", s.Traffic.Transport)
 	case s.Traffic.CPS < 0 || s.Traffic.CPS > 1000:
 		return fmt.Errorf("traffic.cps = %v: must be between 0 and 1000", s.Traffic.CPS)
 	}

@@ -19,7 +19,12 @@ type Staging struct {
 	// ignores other traffic on the cluster.
 	Customer, Carrier netip.AddrPort
 	Callee            string // prefix of the called numbers
+	// Certificate and Key are the PEM files with which the customer and the carrier identify themselves over TLS.
+	Certificate, Key string
 }
+
+// loopback reports whether the nodes share this host's loopback network.
+func (s *Staging) loopback() bool { return s.Cluster.SIP(0).Addr().IsLoopback() }
 
 // named replaces the generic node names in a scenario with the names of the cluster's nodes. For example, n2 becomes
 // the second node, unless a node is really called n2.

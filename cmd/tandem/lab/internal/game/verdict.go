@@ -25,9 +25,6 @@ type Result struct {
 	Violations []string                 `json:"violations,omitempty"` // at most 20 per checker
 }
 
-// recovery is the time after a fault within which the cluster must answer calls again.
-const recovery = 3 * time.Second
-
 // evaluate compares the observations with the scenario's limits.
 func (m *match) evaluate(ctx context.Context, struck []chaos.Struck, settled error) {
 	var names []string
@@ -40,7 +37,7 @@ func (m *match) evaluate(ctx context.Context, struck []chaos.Struck, settled err
 			voters = slices.DeleteFunc(voters, func(name string) bool { return name == n.Node && !n.Voter })
 		}
 	}
-	m.recorder.Promise(chaos.Windows(struck, voters, recovery), chaos.Limits{})
+	m.recorder.Promise(chaos.Windows(struck, voters, time.Duration(m.scenario.Limits.Recovery)), chaos.Limits{})
 	h := m.recorder.History()
 	r := &m.result
 	r.Nodes, r.Struck, r.Calls = names, struck, h.Calls
@@ -50,6 +47,7 @@ func (m *match) evaluate(ctx context.Context, struck []chaos.Struck, settled err
 	}
 	l, unlimited := m.scenario.Limits, new(math.MaxInt)
 	r.Verdict.Calls(verdict.Count(h), verdict.Allowed{Failed: *cmp.Or(l.Failed, unlimited), Dropped: *cmp.Or(l.Lost, unlimited)})
+	r.ringing(h, *cmp.Or(l.Lost, unlimited))
 	r.Gaps = h.Gaps()
 	r.percentile("audio gap p50, affected calls", r.gaps(), 50, l.GapP50)
 	r.percentile("audio gap p99, affected calls", r.gaps(), 99, l.GapP99)
@@ -65,6 +63,28 @@ func (m *match) evaluate(ctx context.Context, struck []chaos.Struck, settled err
 		scope.Since = m.begin
 	}
 	r.Cluster(ctx, m.cluster, r.Calls, scope)
+}
+
+// ringing adds the check that a call reaches its caller when the carrier answers it. Only the lack of a majority or a
+// slow cluster, which rejects the call, is an excuse.
+func (r *Result) ringing(h chaos.History, allowed int) {
+	answered := map[string]bool{}
+	for _, l := range h.Legs {
+		answered[l.Callee] = answered[l.Callee] || l.Answered != 0
+	}
+	examined, lost := 0, 0
+	for _, c := range h.Calls {
+		excused := slices.ContainsFunc(h.Windows, func(w chaos.Window) bool {
+			return (w.Lost || c.Status == 503 || c.Status == 504) && w.From <= c.Heard && c.Began <= w.To
+		})
+		if !answered[c.Callee] || excused {
+			continue
+		}
+		if examined++; c.Answered == 0 {
+			lost++
+		}
+	}
+	r.Add("ringing calls", examined, lost <= allowed, "%d of %d answers did not reach the caller", lost, examined)
 }
 
 // percentile adds a check of the pth percentile of values. The limit may be nil.

@@ -61,7 +61,7 @@ func (m *match) ended(o load.Outcome) {
 // nodeAt returns the name of the node whose SIP address a call was sent to, or the address if no node matches.
 func (m *match) nodeAt(o load.Outcome) string {
 	for i := range m.cluster.Nodes() {
-		if m.cluster.SIP(i) == o.Target {
+		if m.cluster.SIP(i).Addr() == o.Target.Addr() {
 			return m.cluster.Name(i)
 		}
 	}
