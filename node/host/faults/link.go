@@ -179,6 +179,16 @@ func (f *Faults) conn(c net.Conn) *conn {
 // Peer returns the name of the remote node, as given by its certificate.
 func (c *conn) Peer() string { return c.peer }
 
+// Read implements net.Conn. It also waits while the opposite direction is cut, because TCP neither opens a connection nor
+// keeps sending without acknowledgements.
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if w, _ := c.f.to(c.peer); w.cut && err == nil {
+		err = c.pass(time.Time{})
+	}
+	return n, err
+}
+
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
 	w, _ := c.f.to(c.peer)
