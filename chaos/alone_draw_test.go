@@ -84,7 +84,7 @@ func (a *alone) reportStep() {
 	default:
 		g, _ := a.state.Directory.RoutingGateway("redirect")
 		if from, ok := a.state.Directory.Registrant(&g); ok {
-			a.from(from.Owner, &directory.Registered{Gateway: g.ID, ServiceAddr: from.IP, Status: 200, Mark: oneOf(a, "", "mark")})
+			a.from(from.Owner, &directory.Registered{Gateway: g.ID, ServiceAddr: from.IP, Status: 200, Server: oneOf(a, append([]core.Addr{{}}, g.Addrs...)...), Mark: oneOf(a, "", "mark")})
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (n *Node) openCalls() error {
 		Within: func(number string) bool {
 			return n.admission.Within(time.Now(), admission.Sender{Name: "register " + number}, registersOfPhone)
 		},
-		Offered: n.opts.SIP.Digest, Open: n.openDigest, Probe: n.probePhone, Logger: n.log,
+		Offered: n.opts.SIP.Digest, Open: n.openDigest, Probe: n.probePhone, Reconnect: n.reconnectPhone, Logger: n.log,
 	})
 	n.gatekeeper = gatekeeper.New(gatekeeper.Config{
 		Node: n.id, State: n.replica, Cluster: n.cluster, Proposer: n.proposer, Listeners: n.listeners, CallPort: n.h323Port(),

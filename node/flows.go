@@ -83,3 +83,11 @@ func (n *Node) probePhone(to directory.Binding, done func(status int)) {
 		done(0)
 	}
 }
+
+// reconnectPhone lets a device know that its connection has ended, if this node now serves the connection's address.
+func (n *Node) reconnectPhone(f directory.Flow) {
+	if l := n.listeners.Find(f.ServiceAddr); l != nil && !l.Handed { // a living owner has closed the connection
+		via, _ := sip.ParseTransport(f.Via)
+		l.Endpoint.Reconnect(sip.Peer{Transport: via, Addr: replica.AddrPort(f.Peer)})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -35,6 +36,7 @@ type device struct {
 	ringing atomic.Pointer[sip.Response] // the latest 180 to one of its own calls
 	lines   chan *line                   // answered calls that the test has not taken yet
 
+	via    sip.Transport    // the device opens connections but accepts none, as if it were behind a NAT
 	login  auth.Credentials // answers challenges if it has a user name
 	domain string           // the host in From
 	mute   atomic.Bool      // ignore all requests
@@ -64,7 +66,12 @@ func (x *exchange) device(ctx context.Context, name string, ip netip.Addr) *devi
 	d := &device{t: x.t, x: x, process: x.Net.Host(name, ip).Start(), ip: ip, done: ctx.Done(), lines: make(chan *line, maxLines), calls: map[string]*line{}}
 	conn, err := d.process.ListenPacket(at(ip, 5060))
 	if err == nil {
-		d.Endpoint, err = sip.New(sip.Config{Packet: conn, Handler: d})
+		d.Endpoint, err = sip.New(sip.Config{
+			Packet: conn, Handler: d, TLS: sip.TLSConfig{Client: func(netip.AddrPort) (*tls.Config, error) { return sharedTLS(), nil }},
+			Dial: func(ctx context.Context, network, to string) (net.Conn, error) {
+				return edge{d.process}.Dial(ctx, ip, network, to)
+			},
+		})
 	}
 	if err != nil {
 		x.t.Fatal(err)
@@ -157,7 +164,7 @@ func (d *device) ring(req *sip.Request, tx *sip.ServerTx) {
 	state, status := req.Invite("device"), int(d.status.Load())
 	respond := func(status int, sdp []byte) error {
 		res := state.Response(status)
-		res.Headers.Add("Contact", "<"+d.Contact(outsideNumber, sip.UDP)+">")
+		res.Headers.Add("Contact", "<"+d.Contact(outsideNumber, d.via)+">")
 		if sdp != nil {
 			res.SetBody("application/sdp", sdp)
 		}
@@ -168,7 +175,7 @@ func (d *device) ring(req *sip.Request, tx *sip.ServerTx) {
 	}
 	l := d.open(req.CallID)
 	l.invite = req
-	l.dialog, _ = state.Dialog(d.Contact(outsideNumber, sip.UDP))
+	l.dialog, _ = state.Dialog(d.Contact(outsideNumber, d.via))
 	l.point(req.Body)
 	time.AfterFunc(time.Second, func() {
 		_ = respond(200, l.sdp())
@@ -235,6 +242,9 @@ func (d *device) service(index int) netip.AddrPort {
 	if d.ip.Is6() {
 		return at(ipv6Of(services[index]), 5060)
 	}
+	if d.via == sip.TLS {
+		return at(services[index], 5061)
+	}
 	return at(services[index], 5060)
 }
 
@@ -245,8 +255,8 @@ func (d *device) call(index int, number string, headers ...sip.Header) (*line, i
 	l, uri := d.open(id), "sip:"+number+"@"+to.String()
 	d.mu.Unlock()
 	req, err := sip.NewInvite(sip.InviteSpec{
-		URI: uri, Dest: sip.Peer{Addr: to}, From: "<sip:4930123456@" + cmp.Or(d.domain, "x") + ">", To: "<" + uri + ">", CallID: id, FromTag: "device",
-		Branch: sip.Branch(id), Contact: d.Contact("device", sip.UDP), MaxForwards: 70, ContentType: "application/sdp", Body: l.sdp(),
+		URI: uri, Dest: sip.Peer{Transport: d.via, Addr: to}, From: "<sip:4930123456@" + cmp.Or(d.domain, "x") + ">", To: "<" + uri + ">", CallID: id, FromTag: "device",
+		Branch: sip.Branch(id), Contact: d.Contact("device", d.via), MaxForwards: 70, ContentType: "application/sdp", Body: l.sdp(),
 		Pass: headers,
 	})
 	if err != nil {

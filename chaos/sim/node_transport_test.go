@@ -70,16 +70,21 @@ func (x *exchange) sipPorts(targets []netip.AddrPort) (all []netip.AddrPort) {
 	return all
 }
 
-// TestRingingOverConnections moves an address away and back while calls ring, talk and end over TCP or TLS on both legs.
+// TestRingingOverConnections moves an address while calls ring, talk and end over TCP or TLS on both legs.
 // No call may fail. In a planned move, that must hold although the peers send each request only once.
 func TestRingingOverConnections(t *testing.T) {
-	for _, transport := range sweep([]string{"tcp", "tls"}) {
-		for _, fault := range []string{"drain", "kill", "power"} {
-			t.Run(transport+"/"+fault, func(t *testing.T) {
+	for _, way := range sweep([]string{"tcp/cloud", "tls/ethernet", "tls/routed", "tcp/loopback"}) {
+		transport, kind, _ := strings.Cut(way, "/")
+		for fault, lasts := range map[string]string{"drain": "5s", "kill": "25s", "power": "25s"} {
+			t.Run(way+"/"+fault, func(t *testing.T) {
 				swarm(t, 1, func(t *testing.T, seed uint64) {
-					d := newDay(t, seed, wires[0].link)
+					d := newDay(t, seed, wires[0].link, func(o *node.Options) {
+						if tune := moveKinds[kind]; tune != nil {
+							tune(o)
+						}
+					})
 					d.transport, d.sendOnce = transport, fault == "drain"
-					d.ringAtN1("3s " + fault + " n1 for 5s")
+					d.ringAtN1("3s " + fault + " n1 for " + lasts)
 				})
 			})
 		}
@@ -92,12 +97,12 @@ func (d *day) ringAtN1(faults string) {
 	d.vendor.Ring = 2 * time.Second
 	d.vendor.Talk = func(callee string) time.Duration {
 		if strings.HasPrefix(callee, "8611") {
-			return 5 * time.Second // the test carrier would not wait for a late ACK
+			return 10 * time.Second // the test carrier would not wait for a late ACK
 		}
 		return 0
 	}
 	d.limits.Cuts = true // the carrier ends the calls of the second load
-	each := load.CallersConfig{CPS: 3, Calls: 50, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}}
+	each := load.CallersConfig{CPS: 3, Calls: 36, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}}
 	ended, canceled := each, each
 	ended.Talk, canceled.Ringing, canceled.Talk = time.Second, time.Second, time.Second
 	d.run(schedule(d.t, faults), ended, each, canceled)

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "59ef8e7ccb5f"
+const Fingerprint = "4286721127c2"

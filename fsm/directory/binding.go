@@ -23,6 +23,8 @@ type Flow struct {
 	Node        core.NodeID
 	Incarnation uint64
 	ID          string
+	// Epoch is the epoch of ServiceAddr when the connection was accepted, or 0 for UDP. A move ends the connection.
+	Epoch core.Epoch
 }
 
 // Fields implements [core.Encodable].
@@ -33,7 +35,9 @@ func (f *Flow) Fields(c *wire.Codec) {
 	core.WireNode(c, &f.Node)
 	c.Uint(&f.Incarnation)
 	core.WireName(c, &f.ID)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &f.Epoch, wire.Uint)
+	x.End()
 }
 
 // Contact is one contact of a REGISTER.
@@ -153,7 +157,7 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 	if r := s.outdated(b); r.Code != core.OK {
 		return r
 	}
-	s.unbindDead(tx, b.Number)
+	s.unbindDead(tx, b)
 	if r := s.admitContacts(tx, cmd.Origin.Node, b); r.Code != core.OK {
 		return r
 	}
@@ -182,6 +186,19 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 	}
 	tx.Emit(core.Event{Kind: core.EventBinding, ID: b.Number})
 	return core.Outcome{Count: uint64(len(s.ix.bound[b.Number]))}
+}
+
+// Reconnects reports whether the REGISTER comes from the device of an existing binding, over a new connection to the same
+// service address. A device without an instance ID is recognised by its Contact or by its Call-ID (RFC 3261 section 10.2.4).
+func (b *PutBinding) Reconnects(old *Binding) bool {
+	sameWay := old.Flow.ServiceAddr == b.Flow.ServiceAddr && old.Flow.Via == b.Flow.Via
+	sameDevice := b.renews(old) || old.ID == old.Contact && old.CallID == b.CallID && old.CSeq < b.CSeq
+	return old.Flow.ID != b.Flow.ID && sameWay && sameDevice
+}
+
+// renews reports whether the REGISTER lists the contact of an existing binding.
+func (b *PutBinding) renews(old *Binding) bool {
+	return slices.ContainsFunc(b.Contacts, func(c Contact) bool { return c.id() == old.ID })
 }
 
 // mayRegister checks whether an account allows its phone or gateway to register from the given address. It returns OK,
@@ -342,11 +359,12 @@ func (s *State) unbind(tx *core.Tx, k bindingKey) {
 	}
 }
 
-// unbindDead removes a phone's bindings that have expired or whose connection belonged to a process that has ended.
-func (s *State) unbindDead(tx *core.Tx, n string) {
-	for _, id := range slices.Clone(s.ix.bound[n]) {
-		k := bindingKey{n, id}
-		if b := s.bindings.Get(k); b.Expires <= s.env.Now || b.Flow.ID != "" && s.flowOwner(&b.Flow) == "" {
+// unbindDead removes a phone's bindings that have expired or whose connection has ended. Otherwise a device that
+// reconnects with a new Contact would count as a second device, and could be rejected or lose its calls.
+func (s *State) unbindDead(tx *core.Tx, put *PutBinding) {
+	for _, id := range slices.Clone(s.ix.bound[put.Number]) {
+		k := bindingKey{put.Number, id}
+		if b := s.bindings.Get(k); b.Expires <= s.env.Now || b.Flow.ID != "" && s.flowOwner(&b.Flow) == "" || put.Reconnects(b) && !put.renews(b) {
 			s.unbind(tx, k)
 		}
 	}
@@ -385,6 +403,8 @@ func (s *State) flowOwner(f *Flow) core.NodeID {
 	n, incarnation := f.Node, f.Incarnation
 	if a := s.members.FindAddress(f.ServiceAddr); a != nil && f.ID == "" {
 		n, incarnation = a.Owner, a.Incarnation
+	} else if a != nil && f.Epoch != 0 && f.Epoch != a.Epoch {
+		return ""
 	}
 	if m := s.members.FindMember(n); m != nil && m.Up && m.Incarnation == incarnation {
 		return n

@@ -118,8 +118,12 @@ func (g *RoutingGateway) routeData(p Plans) RouteData {
 
 // egress returns the subset of a routing gateway's settings that is needed to send a call to the gateway.
 func (g *RoutingGateway) egress() *Egress {
+	addrs := g.Targets()
+	if g.Registration.Active() {
+		addrs = []core.Addr{g.Registration.Server}
+	}
 	return &Egress{
-		Gateway: g.ID, Vendor: g.Account, Addrs: g.Targets(), Host: g.Host, Via: g.Transport(),
+		Gateway: g.ID, Vendor: g.Account, Addrs: addrs, Host: g.Host, Via: g.Transport(),
 		Ring: g.Ring, FirstTry: g.FirstTry, Source: g.Source, NAT: g.NAT, Limit: g.MaxDuration,
 		Media: g.Media, Profile: g.Profile.over(g.Protocol),
 		Limited: g.MaxCalls > 0 || g.MaxCPS > 0 || g.Group != "" || len(g.TimeRules) > 0 || g.Pool.MaxCalls > 0,

@@ -15,7 +15,8 @@ import (
 
 // Login holds the credentials with which we authenticate to a routing gateway, and says whether we register with it.
 type Login struct {
-	User string // our user name; if empty, no credentials are sent
+	User     string // our user name; if empty, no credentials are sent
+	AuthUser string // the user name in digest authentication; if empty, User is used
 	// Password is encrypted by the node that received it. Apply stores it but cannot read it.
 	Password string
 	// Realm is the only realm whose challenges are answered. If it is empty, the first realm that sends a challenge is
@@ -24,8 +25,8 @@ type Login struct {
 	Register bool
 	Expires  time.Duration // requested expiry; 0 means one hour
 	// ServiceAddr is the service address from which we register with the gateway. Calls from and to the gateway also
-	// use this address. If the field is empty, [State.Registrant] chooses the address that registers, and calls may be
-	// sent from any address.
+	// use this address. If the field is empty, [State.Registrant] chooses the address that registers. Without a
+	// registration, calls may then be sent from any address.
 	ServiceAddr string
 	// Ingress names the mapping gateway for incoming calls that are addressed to the Contact URI that we registered
 	// with the carrier. If it is empty, the mapping gateway is chosen by the call's source address, as usual.
@@ -51,6 +52,7 @@ type Registration struct {
 	Status      uint16      // SIP status; 200 means registered, 0 not yet attempted
 	Reason      string      // reason for a failure
 	ServiceAddr string      // service address from which the REGISTER is sent
+	Server      core.Addr   // the carrier's SIP server to which the REGISTER is sent
 	Node        core.NodeID // node that reported the result
 	Since       core.Time   // when this status began
 	// Mark is a random token in the Contact URI that we register with a carrier. An incoming call whose URI contains
@@ -72,8 +74,13 @@ func (r *Registration) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &r.Mark, core.WireName)
 	wire.Add(&x, 2, &r.Former, core.WireName)
 	wire.Add(&x, 3, &r.Marked, wire.Int)
+	wire.Add(&x, 4, &r.Server, core.WireEach)
 	x.End()
 }
+
+// Active reports whether we are registered with a SIP server. Calls then go from ServiceAddr to Server, because a
+// carrier may accept no other pair.
+func (r *Registration) Active() bool { return r.Status == 200 && r.Server != core.Addr{} }
 
 // admitLogin validates the gateway's login. If the user name has changed, it discards the previous user's password and
 // registration.
@@ -85,8 +92,11 @@ func (s *State) admitLogin(g *RoutingGateway, old *Login) core.Outcome {
 	if l.User != old.User || !l.Register {
 		g.Registration = Registration{}
 	}
+	if r := &g.Registration; g.Protocol != SIP || len(g.Addrs) > 0 && !slices.Contains(g.Addrs, r.Server) {
+		r.Server = core.Addr{}
+	}
 	switch {
-	case l.User == "" && (l.Register || l.Password != "" || l.Realm != ""):
+	case l.User == "" && (l.Register || l.Password != "" || l.Realm != "" || l.AuthUser != ""):
 		return core.Invalidf("username", "is required for registration and authentication")
 	case l.ServiceAddr != "" && l.ServiceAddr != old.ServiceAddr && s.members.FindAddress(l.ServiceAddr) == nil:
 		return core.Invalidf("service_address", "%q is not a service address of this cluster", l.ServiceAddr)
@@ -100,9 +110,10 @@ func (s *State) admitLogin(g *RoutingGateway, old *Login) core.Outcome {
 // Registered is the command that records a new status of our SIP registration with a routing gateway.
 type Registered struct {
 	Gateway     string
-	ServiceAddr string // service address from which the REGISTER is sent
-	Status      uint16 // final SIP status; 408: no response
-	Reason      string // reason for a failure
+	ServiceAddr string    // service address from which the REGISTER is sent
+	Server      core.Addr // zero for H.323
+	Status      uint16    // final SIP status; 408: no response
+	Reason      string    // reason for a failure
 	// Mark is a token to put into the Contact of the next REGISTER, so that inbound calls can be matched to this
 	// registration. A command that sets Mark only stores the token, and its status fields are ignored.
 	Mark string
@@ -119,6 +130,7 @@ func (b *Registered) Fields(c *wire.Codec) {
 	core.WireMemo(c, &b.Reason)
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Mark, core.WireName)
+	wire.Add(&x, 2, &b.Server, core.WireEach)
 	x.End()
 }
 
@@ -139,11 +151,12 @@ func (s *State) Registered(tx *core.Tx, cmd *core.Command, b *Registered) core.O
 		tx.Emit(core.Event{Kind: core.EventConfig, ID: b.Gateway})
 		return core.Outcome{}
 	}
-	r.Status = b.Status
+	r.Status, r.Server = b.Status, b.Server
 	r.Reason = b.Reason
 	r.ServiceAddr = b.ServiceAddr
 	r.Node = cmd.Origin.Node
 	r.Since = s.env.EventTime(cmd, 0)
+	s.ix.out[g.ID], s.ix.routes = g.routeData(s.ix.out[g.ID].plans), nil
 	return core.Outcome{}
 }
 
@@ -203,6 +216,9 @@ var unregisterMode = schema.Enum[UnregisterMode]("own", "never", "all").Captione
 // describeLogin describes how we authenticate and register at the carrier.
 func (g *RoutingGateway) describeLogin(d *schema.Description) {
 	d.Group("login at the carrier")
+	schema.Add(d, 99, "auth_username", &g.Login.AuthUser, core.LongText,
+		"The name with which we answer the carrier's authentication challenges, if it differs from the user name that we register").
+		Label("Authentication name").Example("line7@carrier.example").Default("the user name").NotFor(roleH323)
 	schema.Add(d, 100, "username", &g.Login.User, core.LongText,
 		"The user name with which we authenticate and register at the carrier, or with which a gateway with a dynamic address registers with us").
 		Label("User name").Example("trunk1")

@@ -110,8 +110,17 @@ func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 		h.teardown.failWith(now, o)
 		return
 	}
-	h.best, h.next = h.best.Or(o), h.after(t)
+	if h.best = h.best.Or(o); !h.triesNextServer(t, res) {
+		h.next = h.after(t)
+	}
 	h.proceed(now)
+}
+
+// triesNextServer reports whether a response concerns only one server of a gateway's host name, so that the call goes to
+// the name's next address (RFC 3263 section 4.3).
+func (h *hunt) triesNextServer(t *attempt, res *sip.Response) bool {
+	candidate := &h.plan.Candidates[t.candidate]
+	return res.Status == 503 && !t.rang && len(candidate.Addrs) == 0 && candidate.Host != "" && !h.forks()
 }
 
 // provisional handles a 1xx from the callee. A 18x is forwarded to the caller immediately. The first 18x on each route

@@ -27,6 +27,7 @@ type party struct {
 	at        sip.Peer   // the source of the caller's INVITE, or the address at which the callee is called
 	service   netip.Addr // the service address that the party has called, has registered at, or is bound to; may be zero
 	behind    netip.Addr // the party's real address, if another service address relays its messages
+	routed    string     // ID of the phone's connection that our latest request was sent to
 	lost      string     // ID of the phone's connection that was lost
 	seen      time.Time  // when the party's latest message arrived
 	heard     time.Time  // when the party's latest known media packet arrived

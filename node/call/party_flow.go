@@ -64,6 +64,7 @@ func (l *party) routeToBinding(now time.Time, req *sip.Request) {
 	if !ok {
 		return
 	}
+	l.routed = b.Flow.ID
 	from := l.facing(netAddr(b.Flow.Peer))
 	e := from.endpoint.Load()
 	if len(b.Path) > 0 || !e.OnlyFlows(l.Dialog().Routes) {

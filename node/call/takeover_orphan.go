@@ -7,6 +7,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/media"
 	"tandem/node/call/carry"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/verdict"
 )
 
@@ -25,6 +26,8 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 		}
 	}
 	if ev.record.State == calls.CallAnswered {
+		callee := &tk.plan.Candidates[ev.record.Candidate] // the BYE must find the callee's current registration
+		tk.hunt.restore([]calls.Attempt{{Gateway: callee.Gateway}})
 		tk.repeatAnswer(now)
 		tk.legs[media.B].confirm()
 		tk.teardown.byeBoth(verdict.ReasonHeader(o.Reason))
@@ -34,6 +37,17 @@ func (tk *takeover) endOrphan(now time.Time, ev orphaned) {
 	}
 	tk.asks++ // keep the call in memory, so that a repeated event does not notify the legs again
 	tk.teardown.linger(now)
+}
+
+// MayMissBye reports whether a party of an ended call is a registered device on a connection, and has not hung up itself.
+// The former owner may still have been waiting for the device to reconnect.
+func MayMissBye(o *calls.Orphan) bool {
+	c := o.Call()
+	misses := func(side calls.Legs, record []byte) bool {
+		l, err := saved.ReadLeg(record)
+		return o.Notified&side == 0 && err == nil && l.Device != "" && (l.Dialog.Transport.Stream() || l.Dialog.Routes != "")
+	}
+	return c.State == calls.CallAnswered && (misses(calls.LegA, c.DialogA) || misses(calls.LegB, c.DialogB))
 }
 
 // refuseOrphan ends an unanswered call: it cancels any callee that may be ringing and sends the caller its response.

@@ -29,6 +29,7 @@ type teardown struct {
 	endSince time.Time
 	waiting  []respond // responses that are sent once the end is committed
 	outboxed bool
+	extended bool         // the call stays for byeWait instead of lingerTime
 	canceled bool         // the caller has sent a CANCEL, perhaps too late
 	byeHeard bool         // a party has hung up, so our BYE may be sent even without a lease
 	deferred *deferredBye // the callee's BYE, deferred until the caller is verified
@@ -46,6 +47,11 @@ func (td *teardown) advance(now time.Time) {
 	case td.byeAt.passed(now):
 		td.hangUpAgain(now)
 	case td.forgetAt.passed(now):
+		if !td.extended && td.legs[media.A].lost+td.legs[media.B].lost != "" {
+			td.extended = true
+			td.forgetAt.set(now.Add(byeWait - lingerTime))
+			return
+		}
 		td.asks, td.hunt.attempts = 0, nil
 		td.legs[media.A].End()
 		td.legs[media.B].End()
@@ -400,12 +406,10 @@ func (td *teardown) pendingBye() bool {
 // byeLost schedules a retry of a BYE that could not be delivered to a phone.
 func (td *teardown) byeLost(now time.Time, ev reply) {
 	l := &td.legs[ev.leg]
-	if status := ev.status(); l.Device() == "" || ev.req.ToTag != l.Key().RemoteTag || status != 503 && status != 430 {
+	if status := ev.status(); l.Device() == "" || ev.req.ToTag != l.Key().RemoteTag || status != 503 && status != 430 && (status != 408 || l.routed == "") {
 		return
 	}
-	if b, ok := l.binding(now); ok {
-		l.lost = b.Flow.ID
-	}
+	l.lost = l.routed
 	l.ByeLost()
 	td.byeAt.set(now.Add(byeAgain))
 }
@@ -425,6 +429,9 @@ func (td *teardown) hangUpAgain(now time.Time) {
 	}
 }
 
-// byeAgain is how often we check whether a disconnected phone is back and can be sent its BYE. We give up after
-// lingerTime.
+// byeAgain is how often we check whether a disconnected phone is back and can be sent its BYE.
 const byeAgain = time.Second
+
+// byeWait is how long a BYE waits for a phone whose connection has ended. The phone registers again within a minute, and
+// may need a second attempt.
+const byeWait = 3 * time.Minute

@@ -971,6 +971,7 @@ type RoutingSettings struct {
 	CallerPool      string        `json:"caller_pool,omitzero" maxLength:"64" doc:"Replace the caller ID with a number from this number list (the caller ID pool). Number groups in the list also supply numbers"`
 	PoolRandom      bool          `json:"pool_random,omitzero" doc:"Pick numbers from the caller ID pool at random instead of in turn"`
 	PoolMaxCalls    uint32        `json:"pool_max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls that may use the same number from the caller ID pool; default: no limit"`
+	AuthUsername    string        `json:"auth_username,omitzero" maxLength:"256" doc:"The name with which we answer the carrier's authentication challenges, if it differs from the user name that we register; example: line7@carrier.example; default: the user name"`
 	Username        string        `json:"username,omitzero" maxLength:"256" doc:"The user name with which we authenticate and register at the carrier, or with which a gateway with a dynamic address registers with us; example: trunk1"`
 	Password        string        `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password that belongs to the user name. It cannot be displayed after it is saved"`
 	Realm           string        `json:"realm,omitzero" maxLength:"256" doc:"Answer authentication challenges only for this realm; example: sip.example.com; default: the realm of the first challenge"`

@@ -55,6 +55,7 @@ type Registration struct {
 	Status      uint16 `json:"status" doc:"SIP status of the last REGISTER: 200 if registered, or 0 if there is no response yet. For H.323, 403 is a rejection and 408 a timeout"`
 	Reason      string `json:"reason,omitempty"`
 	ServiceAddr string `json:"service_address,omitempty" doc:"Service address that registers"`
+	Server      string `json:"server,omitempty" doc:"The carrier's SIP server that has the registration and gets the calls"`
 	Node        string `json:"node,omitempty" doc:"Node that serves the service address"`
 	Since       Time   `json:"since,omitzero"`
 }
@@ -66,6 +67,8 @@ func (r *Registration) String() string {
 		return ""
 	case r.Status == 0:
 		return "not yet"
+	case r.Status == 200 && r.Server != "":
+		return "yes, by " + r.Node + " at " + r.Server
 	case r.Status == 200:
 		return "yes, by " + r.Node
 	}

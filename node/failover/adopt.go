@@ -9,6 +9,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/node/call"
 	"tandem/node/call/announce"
 	"tandem/node/failover/listener"
 )
@@ -177,7 +178,7 @@ func (f *Agent) NotifyOrphans() {
 		f.notified[o.ID] = struct{}{}
 		// The former owner of a routed address may have waited for it in vain, unable to send anything.
 		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || routed(l.Address) ||
-			at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) {
+			at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) || call.MayMissBye(&o) {
 			f.calls.Orphan(o, at)
 		}
 	}

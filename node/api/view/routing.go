@@ -55,6 +55,9 @@ func RoutingStatus(st *fsm.State, g *directory.RoutingGateway, out *client.Routi
 	out.Binding = GatewayBinding(g.Login.Dynamic, st.Directory.RoutingBinding(g))
 	if r := g.Registration; g.Login.Register {
 		out.Registration = &client.Registration{Status: r.Status, Reason: r.Reason, ServiceAddr: r.ServiceAddr, Node: string(r.Node), Since: Time(r.Since)}
+		if r.Active() {
+			out.Registration.Server = r.Server.String()
+		}
 	}
 }
 

@@ -89,7 +89,7 @@ func New(cfg Config) (d *Directory, err error) {
 	d = &Directory{cfg: cfg}
 	d.params.Store(new(core.DefaultParams()))
 	d.owners.Store(&owners{})
-	check := health.Config{Probe: d.probeGateway, Logger: cfg.Logger}
+	check := health.Config{Probe: d.probeGateway, Changed: func() { d.Trunks.Review() }, Logger: cfg.Logger}
 	if cfg.Names != nil {
 		if d.Names, err = health.NewResolver(health.ResolverConfig{Lookup: cfg.Names, Changed: cfg.Renamed, Logger: cfg.Logger}); err != nil {
 			return nil, err
@@ -99,7 +99,7 @@ func New(cfg Config) (d *Directory, err error) {
 	if d.Check, err = health.New(check); err != nil {
 		return nil, err
 	}
-	d.Trunks, err = trunks.New(trunks.Config{Send: d.sendRegister, Report: d.Registered, Retries: d.authRetries, Logger: cfg.Logger})
+	d.Trunks, err = trunks.New(trunks.Config{Send: d.sendRegister, Report: d.Registered, Down: d.PeerDown, Retries: d.authRetries, Logger: cfg.Logger})
 	d.backoffs = d.newBackoffs()
 	return d, err
 }
@@ -227,7 +227,7 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 			own.names[addr.Addr()] = cmp.Or(own.names[addr.Addr()], name)
 			own.ours[addr.Addr()] = cmp.Or(own.ours[addr.Addr()], r.Profile.OurName)
 			own.egress[r.ID] = append(own.egress[r.ID], netip.PrefixFrom(addr.Addr(), addr.Addr().BitLen()))
-			if r.Login.ServiceAddr != "" {
+			if r.Login.ServiceAddr != "" || r.Login.Register && r.Protocol == directory.SIP {
 				own.pinned[addr.Addr()] = r.ID
 			}
 		}
@@ -279,12 +279,16 @@ func (d *Directory) Unreachable() (ids []string, changed bool) {
 	return ids, changed
 }
 
-// Leaves returns the fixed service address from which calls to a routing gateway must be sent. It returns the zero
-// address if the gateway requires no fixed address.
+// Leaves returns the service address from which calls to a routing gateway must be sent: the configured address, or else
+// the address that has registered. It returns the zero address if any address will do.
 func (d *Directory) Leaves(gateway string) (service netip.Addr) {
 	d.cfg.State.View(func(s *fsm.State) {
 		g, _ := s.Directory.RoutingGateway(gateway)
-		if a, ok := s.Members.Address(g.Login.ServiceAddr); ok {
+		from := g.Login.ServiceAddr
+		if from == "" && g.Registration.Active() {
+			from = g.Registration.ServiceAddr
+		}
+		if a, ok := s.Members.Address(from); ok {
 			service, _ = netip.ParseAddr(a.IP)
 		}
 	})
@@ -308,7 +312,7 @@ func (d *Directory) Login(gateway string) (auth.Credentials, bool) {
 		d.cfg.Logger.Error("cannot decrypt a gateway's password", "gateway", gateway, "err", err)
 		return auth.Credentials{}, false
 	}
-	return auth.Credentials{User: l.User, Password: password, Realm: l.Realm}, true
+	return auth.Credentials{User: cmp.Or(l.AuthUser, l.User), Password: password, Realm: l.Realm}, true
 }
 
 // probeGateway sends an OPTIONS request from a service address of this node and calls done with the final status, or

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base32"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,24 +65,29 @@ func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t tr
 	t = trunks.Trunk{Gateway: g.ID, ServiceAddr: ip, Via: via, Domain: g.Host, Expires: g.Login.Expires}
 	t.Port = sip.PortConn(g.Profile.LocalPort)
 	t.Stay, t.Clear = g.Login.Unregister == directory.UnregisterNever, g.Login.Unregister == directory.UnregisterAll
-	if len(g.Addrs) > 0 {
-		t.To = replica.AddrPort(g.Addrs[0])
-	} else if found := d.Resolve(g.Host, g.Transport(), 0); len(found) > 0 {
-		t.To = found[0]
+	for _, a := range g.Addrs {
+		t.Servers = append(t.Servers, replica.AddrPort(a))
 	}
+	if len(t.Servers) == 0 {
+		t.Servers = slices.Clone(d.Resolve(g.Host, g.Transport(), 0))
+	}
+	t.Servers = slices.DeleteFunc(t.Servers, func(a netip.AddrPort) bool { return a.Addr().Is4() != ip.Is4() })
 	l := d.cfg.Listeners.Get(ip)
-	if !t.To.IsValid() || l == nil {
+	if len(t.Servers) == 0 || l == nil {
 		return t, false
 	}
+	first := t.Servers[0]
 	if t.Domain == "" {
-		t.Domain = t.To.Addr().String()
-		if t.To.Addr().Is6() {
+		t.Domain = first.Addr().String()
+		if first.Addr().Is6() {
 			t.Domain = "[" + t.Domain + "]"
 		}
 	}
-	if t.As, ok = d.Login(g.ID); !ok {
-		t.As.User = g.Login.User // without a password, the registrar may authenticate by IP
+	if g.Registration.Active() {
+		t.Current = replica.AddrPort(g.Registration.Server)
 	}
+	t.User, t.Epoch = g.Login.User, uint64(at.Epoch)
+	t.As, _ = d.Login(g.ID) // without a password, the registrar may authenticate by IP
 	r := &g.Registration
 	if r.Mark == "" || d.logTime().Sub(r.Marked) > markLifetime {
 		d.renewMark(g.ID, at.IP)
@@ -89,7 +95,7 @@ func (d *Directory) trunk(g *directory.RoutingGateway, at members.Address) (t tr
 	if r.Mark == "" {
 		return t, false // retried when the new Contact token is committed
 	}
-	t.Contact = l.Endpoint.ContactAt("", t.As.User, sip.Peer{Transport: via, Addr: t.To}, t.Port) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
+	t.Contact = l.Endpoint.ContactAt("", t.User, sip.Peer{Transport: via, Addr: first}, t.Port) + ";" + contactMark + "=" + markOf(g.ID, r.Mark)
 	return t, true
 }
 
@@ -182,20 +188,22 @@ func (d *Directory) sendRegister(service netip.Addr, req *sip.Request, wait time
 // Registered commits the outcome of a registration, unless the replicated state already records the same outcome.
 func (d *Directory) Registered(r trunks.Report) {
 	service, known := r.ServiceAddr.String(), false
+	server := core.Addr{IP: r.Server.Addr().As16(), Port: r.Server.Port()}
 	d.cfg.State.View(func(s *fsm.State) {
 		g, ok := s.Directory.RoutingGateway(r.Gateway)
 		old := g.Registration
-		known = !ok || int(old.Status) == r.Status && old.ServiceAddr == service && old.Node == d.cfg.Node
+		known = !ok || int(old.Status) == r.Status && old.ServiceAddr == service && old.Server == server && old.Node == d.cfg.Node
 	})
 	if known {
 		return
 	}
 	d.cfg.Logger.Info("registration status changed", "gateway", r.Gateway, "service_address", service, "status", r.Status, "reason", r.Reason)
-	body := &directory.Registered{Gateway: r.Gateway, ServiceAddr: service, Status: uint16(r.Status), Reason: clipped(r.Reason)}
+	body := &directory.Registered{Gateway: r.Gateway, ServiceAddr: service, Server: server, Status: uint16(r.Status), Reason: clipped(r.Reason)}
 	now := time.Now()
 	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(_ fsm.Result, err error) {
 		if err != nil {
 			d.cfg.Logger.Warn("recording the registration status failed", "gateway", r.Gateway, "err", err)
+			d.Trunks.Repeat(r.Gateway) // calls follow the recorded server, so the record must not stay outdated
 		}
 	})
 }

@@ -68,6 +68,8 @@ type Config struct {
 	// Resolve returns the cached addresses of a host name. If it is nil, gateways that have only a host name are not
 	// checked.
 	Resolve func(host, via string, seed uint64) []netip.AddrPort
+	// Changed, if not nil, is called when an address has gone down or come back up. It must not block.
+	Changed func()
 	Logger  *slog.Logger // nil disables logging
 }
 
@@ -285,7 +287,9 @@ func (c *Checker) turned(p Peer, down bool) {
 		c.stats.Rises.Add(1)
 		c.cfg.Logger.Info("gateway answers OPTIONS again", "address", p.Addr, "via", p.Via)
 	}
-	c.publish()
+	if c.publish(); c.cfg.Changed != nil {
+		c.cfg.Changed()
+	}
 }
 
 // Ping is the result of one OPTIONS request that an operator has requested.

@@ -73,6 +73,8 @@ func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	known := cfg.Known
 	cfg.Intercept = func(m sip.Message) bool { return l.Intercept(m, known) }
 	a.phones, err = f.Phones.Listener(l.IP, l.Group[0].Public)
+	a.phones.Epoch = l.Address.Epoch
+	a.phones.Replace = func(earlier sip.Conn, req *sip.Request) { l.Endpoint.Replace(earlier, req) }
 	return err
 }
 

@@ -62,9 +62,12 @@ type Config struct {
 	Offered []auth.Algorithm
 	// Open decrypts an HA1 digest from the replicated state. The argument owner names the phone or mapping gateway that
 	// the digest was encrypted for, as "phone NUMBER" or "customer GATEWAY". If Open is nil, digests are not encrypted.
-	Open   func(owner string, sealed []byte) (ha1 []byte, ok bool)
-	Probe  Probe        // if nil, phones are not probed
-	Logger *slog.Logger // nil disables logging
+	Open func(owner string, sealed []byte) (ha1 []byte, ok bool)
+	// Reconnect, if not nil, is called for a binding whose connection has ended with an earlier owner of its address. It
+	// must not block.
+	Reconnect func(directory.Flow)
+	Probe     Probe        // if nil, phones are not probed
+	Logger    *slog.Logger // nil disables logging
 }
 
 // Validate returns an error for the first of Directory, Proposer and Incarnation that is missing.
@@ -82,6 +85,11 @@ func (c *Config) Validate() error {
 
 // commitWait is how long a REGISTER waits for its commit. The phone retransmits the request for 32 s.
 const commitWait = 4 * time.Second
+
+// connectionLifetime is the longest lifetime that a device is told if it registers over a connection. Only the device can
+// reopen a connection that has ended in a move, and many devices do so only to register. The stored binding has the
+// lifetime that the device has asked for, so most refreshes need no commit.
+const connectionLifetime = time.Minute
 
 // Service authenticates and registers phones on one node.
 type Service struct {
@@ -110,6 +118,11 @@ func New(cfg Config) (*Service, error) {
 // Listener serves the phones on one service address. It does not accept nonces issued by an earlier listener or on
 // another address, so a newly opened listener challenges each phone once.
 type Listener struct {
+	// Epoch is the epoch of the service address, and Replace is [sip.Endpoint.Replace]. Set both before the first REGISTER
+	// arrives over a connection.
+	Epoch   core.Epoch
+	Replace func(earlier sip.Conn, req *sip.Request)
+
 	s      *Service
 	ip     netip.Addr
 	public netip.Addr
@@ -205,6 +218,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		l.later(req, tx)
 		return
 	}
+	l.noteReconnect(req, body)
 	now := time.Now()
 	s.cfg.Proposer.Submit(call.Command{
 		Priority: cluster.PriorityStart, Flow: req.Source.Addr.Addr().String(), Body: body, Since: now, Until: now.Add(commitWait),
@@ -231,6 +245,21 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	})
 }
 
+// noteReconnect redirects the messages for a device's earlier connection, such as the answer to its ringing call.
+func (l *Listener) noteReconnect(req *sip.Request, body core.Body) {
+	put, ok := body.(*directory.PutBinding)
+	if !ok {
+		return
+	}
+	var known []directory.Binding
+	l.s.cfg.Directory.View(func(st *fsm.State) { known = st.Directory.Bindings(put.Number) })
+	for i := range known {
+		if conn, err := strconv.ParseUint(known[i].Flow.ID, 10, 64); err == nil && put.Reconnects(&known[i]) {
+			l.Replace(sip.Conn(conn), req)
+		}
+	}
+}
+
 // command returns the command to commit for a REGISTER, or nil if the request only queries the bindings.
 func (l *Listener) command(req *sip.Request, reg *registrar.Register, number string) core.Body {
 	if reg.All {
@@ -245,7 +274,7 @@ func (l *Listener) command(req *sip.Request, reg *registrar.Register, number str
 	}
 	if req.Source.Transport.Stream() {
 		body.Flow.Node, body.Flow.Incarnation = l.s.cfg.Node, l.s.cfg.Incarnation()
-		body.Flow.ID = strconv.FormatUint(uint64(req.Conn), 10)
+		body.Flow.ID, body.Flow.Epoch = strconv.FormatUint(uint64(req.Conn), 10), l.Epoch
 	}
 	for _, c := range reg.Contacts {
 		body.Contacts = append(body.Contacts, directory.Contact{URI: c.URI, Instance: c.Instance, RegID: c.RegID, Q: c.Q, For: c.For})
@@ -295,6 +324,9 @@ func (l *Listener) answer(req *sip.Request, tx *sip.ServerTx, number string) {
 	bound := make([]registrar.Bound, 0, len(known))
 	for _, b := range known {
 		c := registrar.Contact{URI: b.Contact, Q: b.Q, For: max(b.Expires.Sub(at), 0)}
+		if b.Flow.ID != "" {
+			c.For = min(c.For, connectionLifetime)
+		}
 		c.Instance, c.RegID = instanceOf(b)
 		bound = append(bound, registrar.Bound{Contact: c, Path: b.Path})
 	}

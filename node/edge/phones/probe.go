@@ -67,16 +67,21 @@ func newWatch() watch {
 // Follow reloads a phone's contacts from the replicated state. From then on, this node probes the contacts that
 // registered through its own service addresses.
 func (s *Service) Follow(number string) {
-	var mine []directory.Binding
+	var mine, cut []directory.Binding
 	var homes []netip.AddrPort
 	s.cfg.Directory.View(func(st *fsm.State) {
 		for _, b := range st.Directory.Bindings(number) {
 			homes = append(homes, netip.AddrPortFrom(netip.AddrFrom16(b.Flow.Peer.IP).Unmap(), b.Flow.Peer.Port))
 			if owner, ok := st.Directory.FlowOwner(b.Flow); ok && owner == s.cfg.Node {
 				mine = append(mine, b)
+			} else if !ok && b.Flow.ID != "" && s.cfg.Reconnect != nil {
+				cut = append(cut, b)
 			}
 		}
 	})
+	for _, b := range cut {
+		s.cfg.Reconnect(b.Flow)
+	}
 	w := &s.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()

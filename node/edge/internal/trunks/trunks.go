@@ -51,11 +51,14 @@ const (
 // ErrNotHere means that this node cannot currently send from a service address.
 var ErrNotHere = errors.New("trunks: this node does not serve the service address")
 
-// Trunk describes a registration that this node has to maintain. Equal values describe the same registration.
+// Trunk describes a registration that this node has to maintain.
 type Trunk struct {
 	Gateway     string
-	ServiceAddr netip.Addr     // service address from which the REGISTER is sent
-	To          netip.AddrPort // the registrar
+	ServiceAddr netip.Addr       // service address from which the REGISTER is sent
+	Epoch       uint64           // the epoch of ServiceAddr; after a move, the trunk registers again
+	Servers     []netip.AddrPort // the carrier's registrars in order of preference; at least one
+	Current     netip.AddrPort   // the server that has the registration according to the replicated state, if any
+	User        string           // user part of our address of record
 	Via         sip.Transport
 	Domain      string // domain of our address of record at the registrar
 	Contact     string // contact URI at which we receive calls
@@ -81,6 +84,7 @@ func (t *Trunk) name() string {
 type Report struct {
 	Gateway     string
 	ServiceAddr netip.Addr
+	Server      netip.AddrPort
 	Status      int // status of the final response; 408 if there was no response
 	Reason      string
 }
@@ -92,6 +96,8 @@ type Config struct {
 	Send func(service netip.Addr, req *sip.Request, wait time.Duration, done func(*sip.Response, error)) error
 	// Report is called with the outcome of each registration attempt. It must not block.
 	Report func(Report)
+	// Down, if not nil, reports whether a server fails its health checks. It must not block.
+	Down func(server netip.AddrPort, transport string) bool
 	// Retries returns the limit and the timeout for [auth.Retries.Allow]. If it is nil, they are 3 and 32 s.
 	Retries func() (uint32, time.Duration)
 	Logger  *slog.Logger // nil disables logging
@@ -105,10 +111,11 @@ type Stats struct {
 
 // Registrations maintains the outbound registrations of a node. Its methods may be called from any goroutine.
 type Registrations struct {
-	cfg    Config
-	stats  Stats
-	proofs auth.Trunks
-	wake   chan struct{} // capacity 1; signals that a REGISTER may be due
+	cfg     Config
+	stats   Stats
+	proofs  auth.Trunks
+	repeats sync.Map      // the gateways that were passed to Repeat
+	wake    chan struct{} // capacity 1; signals that a REGISTER may be due
 
 	mu   sync.Mutex // guards the fields below; never held during I/O
 	kept map[string]*registration
@@ -122,7 +129,9 @@ const former = "\x00former"
 // registration tracks one of our contacts at a gateway, while we refresh its registration or unregister it.
 type registration struct {
 	Trunk
-	key      string // key in Registrations.kept
+	key      string           // key in Registrations.kept
+	server   netip.AddrPort   // where the next REGISTER goes
+	failed   []netip.AddrPort // the servers that have failed in the current attempt
 	callID   string
 	seq      uint32
 	expires  time.Duration // expiry to request after a 423 response
@@ -164,7 +173,8 @@ func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) 
 		name := t.name()
 		stay[name] = true
 		old := r.kept[name]
-		if old != nil && old.Trunk == t && !old.leaving {
+		if old != nil && !old.leaving && old.continues(t) {
+			old.Servers = t.Servers
 			continue
 		}
 		if old != nil && !old.leaving && old.Contact != t.Contact && old.removable() && mine(old.ServiceAddr) {
@@ -173,7 +183,7 @@ func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) 
 			old.leaving, old.turn, old.retries, old.next = true, 0, auth.Retries{}, now
 			r.kept[old.key] = old
 		}
-		r.kept[name] = &registration{Trunk: t, key: name, callID: random.Text(), next: now, clearing: t.Clear && !t.Publish}
+		r.kept[name] = &registration{Trunk: t, server: t.first(), key: name, callID: random.Text(), next: now, clearing: t.Clear && !t.Publish}
 	}
 	for id, old := range r.kept {
 		switch {
@@ -231,6 +241,9 @@ func (r *Registrations) takeDue(now time.Time) (due []*registration, requests []
 	defer r.mu.Unlock()
 	wait = time.Hour
 	for _, k := range r.kept {
+		if _, repeat := r.repeats.LoadAndDelete(k.key); repeat && k.next.Sub(now) > shortest {
+			k.next = now.Add(shortest)
+		}
 		switch {
 		case k.next.IsZero():
 		case k.next.After(now):
@@ -251,10 +264,10 @@ func (r *Registrations) takeDue(now time.Time) (due []*registration, requests []
 func (k *registration) request(proofs *auth.Trunks) *sip.Request {
 	k.seq++
 	k.turn++
-	us := "<sip:" + k.As.User + "@" + k.Domain + ">"
+	us := "<sip:" + k.User + "@" + k.Domain + ">"
 	tag := random.Text()
 	req := &sip.Request{
-		Method: sip.REGISTER, URI: "sip:" + k.Domain, Dest: sip.Peer{Transport: k.Via, Addr: k.To},
+		Method: sip.REGISTER, URI: "sip:" + k.Domain, Dest: sip.Peer{Transport: k.Via, Addr: k.server},
 		From: us + ";tag=" + tag, FromTag: tag, To: us, CallID: k.callID, CSeq: k.seq, MaxForwards: 70, FlowConn: k.Port,
 	}
 	switch {
@@ -280,7 +293,7 @@ func (k *registration) request(proofs *auth.Trunks) *sip.Request {
 
 // publish turns a REGISTER into a PUBLISH. Only the first PUBLISH has a body (RFC 3903 section 4).
 func (k *registration) publish(req *sip.Request) {
-	req.Method, req.URI = sip.PUBLISH, "sip:"+k.As.User+"@"+k.Domain
+	req.Method, req.URI = sip.PUBLISH, "sip:"+k.User+"@"+k.Domain
 	req.Headers.Add("Event", "presence")
 	if k.etag != "" {
 		req.Headers.Add("SIP-If-Match", k.etag)
@@ -310,8 +323,8 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.wakeUp()
-	if r.kept[k.key] != k || !k.next.IsZero() {
-		return // the registration has been replaced or removed
+	if r.kept[k.key] != k || !k.next.IsZero() || req.CSeq != k.seq {
+		return // the registration has been replaced, removed or moved to another server
 	}
 	if res != nil && r.again(k, req, res) {
 		k.next = now
@@ -322,10 +335,13 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 		delete(r.kept, k.key)
 		return
 	}
-	out := Report{Gateway: k.Gateway, ServiceAddr: k.ServiceAddr, Status: 408, Reason: "no answer"}
+	out := Report{Gateway: k.Gateway, ServiceAddr: k.ServiceAddr, Server: k.server, Status: 408, Reason: "no answer"}
 	switch {
 	case errors.Is(err, ErrNotHere):
 		k.next = now.Add(hereAgain)
+		return
+	case (res == nil || serverFailed(res.Status)) && r.failOver(k):
+		k.next = now
 		return
 	case res != nil && k.clearing: // register even if the gateway has refused to remove the contacts
 		k.clearing, k.next = false, now
@@ -333,12 +349,12 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 	case res != nil:
 		out.Status, out.Reason, k.etag = res.Status, res.Reason, res.Headers.Get("SIP-ETag")
 	}
-	if out.Status/100 == 2 {
+	if k.failed = nil; out.Status/100 == 2 {
 		out.Status, out.Reason = 200, ""
 		k.next = now.Add(max(k.granted(res)/2, shortest))
 	} else {
 		r.stats.Failed.Add(1)
-		k.next = now.Add(pause(res))
+		k.next, k.server = now.Add(pause(res)), k.Servers[0]
 		r.cfg.Logger.Warn("registration failed", "gateway", k.Gateway, "method", req.Method, "status", out.Status, "reason", out.Reason, "again", k.next)
 	}
 	if !k.Publish {
@@ -360,7 +376,7 @@ func (r *Registrations) again(k *registration, req *sip.Request, res *sip.Respon
 		}
 		refusal := auth.Refusal{Status: res.Status, Challenges: res.Headers.All(asks)}
 		limit, timeout := r.cfg.Retries()
-		if res.Source.Addr.Addr().Unmap() != k.To.Addr().Unmap() || !k.retries.Allow(time.Now(), refusal, limit, timeout) {
+		if res.Source.Addr.Addr().Unmap() != k.server.Addr().Unmap() || !k.retries.Allow(time.Now(), refusal, limit, timeout) {
 			return false
 		}
 		p, err := r.proofs.Answer(k.Gateway, k.As, refusal, string(req.Method), req.URI)

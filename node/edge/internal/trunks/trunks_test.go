@@ -89,7 +89,7 @@ func newRegistrar(t *testing.T) (*registrar, *Registrations) {
 
 func telco() Trunk {
 	return Trunk{
-		Gateway: "telco", ServiceAddr: netip.MustParseAddr("10.0.0.1"), To: netip.MustParseAddrPort("192.0.2.1:5060"),
+		Gateway: "telco", ServiceAddr: netip.MustParseAddr("10.0.0.1"), User: "4930", Servers: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:5060")},
 		Domain: "telco.example", Contact: "sip:4930@10.0.0.1:5060;reg=x", As: auth.Credentials{User: "4930", Password: "secret"},
 	}
 }
@@ -210,5 +210,23 @@ func TestContactChanges(t *testing.T) {
 		}
 		regs.Configure(nil, here)
 		r.pass(time.Second)
+	})
+}
+
+// A 503 moves the registration to the next server, where it stays. The registered user differs from the digest's user.
+func TestNextServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, regs := newRegistrar(t)
+		trunk, second := telco(), netip.MustParseAddrPort("192.0.2.2:5060")
+		trunk.User, trunk.Servers, r.answers = "line7", append(trunk.Servers, second), []sip.Response{answer(503)}
+		regs.Configure([]Trunk{trunk}, here)
+		r.pass(time.Second)
+		regs.Configure([]Trunk{trunk}, here)
+		regs.Repeat("telco")
+		r.pass(shortest)
+		want := Report{Gateway: "telco", ServiceAddr: trunk.ServiceAddr, Server: second, Status: 200}
+		if len(r.reports) != 2 || r.reports[0] != want || r.reports[1] != want || r.got[2].To != "<sip:line7@telco.example>" {
+			t.Errorf("reports %+v after the requests %+v", r.reports, r.got)
+		}
 	})
 }
