@@ -20,7 +20,7 @@ import (
 func TestEachMomentOfH323(t *testing.T) {
 	stories := [][2]style{
 		{fastStart, slowStart}, {slowStart, fastStart}, {bySIP, fastStart}, {bySIP, slowStart}, {bySIP, separateH245},
-		{fastStart, bySIP}, {slowStart, bySIP}, {separateH245, bySIP},
+		{fastStart, bySIP}, {slowStart, bySIP}, {separateH245, bySIP}, {reconnecting, bySIP},
 	}
 	for _, story := range sweep(stories) {
 		for _, kind := range sweep([]chaos.Kind{chaos.Kill, chaos.Power, chaos.Drain}) {
@@ -89,6 +89,21 @@ func hangUpDuringHandOver(t *testing.T, from, to style) {
 			t.Errorf("%s: lost %s, struck at %v\ncaller  %+v\ncallees %+v", c.name, lost, c.struck, c.caller, c.callees)
 		}
 	}
+}
+
+// TestHangUpDuringSlowMove lets an H.323 caller hang up while a cloud still sends its packets to the former owner. The
+// charge must stop at once.
+func TestHangUpDuringSlowMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newDay(t, 1, wires[0].link, moveKinds["cloud"]).openTrunks()
+		k.awaitHome(k.nodes[0])
+		time.AfterFunc(trunkTalk-500*time.Millisecond, func() { k.drain("n1", true) })
+		k.place(&trunkCall{from: fastStart, to: bySIP}, k.nodes[0].home)
+		k.close()
+		if talk := k.recorder.History().Finals[0].CDRs[0].Relayed(); (talk - trunkTalk).Abs() > 100*time.Millisecond {
+			t.Errorf("the call is charged for %v, want %v", talk, trunkTalk)
+		}
+	})
 }
 
 // unavoidableLosses lists the results of trunkCall.lost that cannot be avoided.

@@ -34,9 +34,12 @@ const (
 	fastStart          // H.323 with Fast Connect and tunnelled H.245
 	slowStart          // H.323 with tunnelled H.245
 	separateH245       // H.323 with H.245 on its own connection
+	reconnecting       // a caller like separateH245 that can replace its H.245 connection
 )
 
-func (s style) String() string { return [...]string{"SIP", "fast", "slow", "separate"}[s] }
+func (s style) String() string {
+	return [...]string{"SIP", "fast", "slow", "separate", "reconnecting"}[s]
+}
 
 // The times of a call between the trunks.
 const (
@@ -203,7 +206,7 @@ func (k *trunks) port() uint16 { return 10000 + 2*uint16(k.ports.Add(1)) }
 // device returns an H.323 device of the given style, and its RTP socket.
 func (k *trunks) device(r *sim.Process, s style) (h323test.Device, net.PacketConn) {
 	d := h323test.Device{
-		RTP: at(r.Host().Addr(), k.port()), SlowStart: s != fastStart, NoTunnelling: s == separateH245,
+		RTP: at(r.Host().Addr(), k.port()), SlowStart: s != fastStart, NoTunnelling: s >= separateH245, Reconnects: s == reconnecting,
 		Dial:   func(to netip.AddrPort) (net.Conn, error) { return r.Dial(context.Background(), to) },
 		Listen: func() (net.Listener, error) { return r.Listen(at(r.Host().Addr(), 0)) },
 	}

@@ -33,7 +33,7 @@ func (m *messages) fields(c *wire.Codec) {
 	wire.Slice(c, &m.batch, listener.MaxBacklog, func(c *wire.Codec, w *listener.Waiting) {
 		source, age := core.Addr{IP: w.Source.Addr.Addr().As16(), Port: w.Source.Addr.Port()}, time.Since(w.Since)
 		source.Fields(c)
-		wire.Enum(c, &w.Source.Transport, sip.WSS)
+		wire.Enum(c, &w.Source.Transport, sip.H323)
 		wire.Uint(c, &w.Conn)
 		wire.Int(c, &age)
 		c.Borrow(&w.Raw, sip.MaxMessage)

@@ -66,6 +66,7 @@ type call struct {
 
 	signalling, control *link  // control is nil unless H.245 has its own connection
 	admitted            func() // tells the gatekeeper that the call has ended; may be nil
+	handing             bool   // the call has been handed over, and only waits for its address to leave
 	window              time.Time
 	messages            int // number received in the current one-second window
 }
@@ -190,6 +191,10 @@ func (c *call) attach(nc net.Conn, control bool) *link {
 
 // read handles one packet from the peer, or the end of a connection.
 func (c *call) read(l *link, payload []byte, err error) {
+	if c.handing {
+		c.passHangUp(l, payload)
+		return
+	}
 	if now := time.Now(); now.Sub(c.window) >= time.Second {
 		c.window, c.messages = now, 0
 	}

@@ -1,6 +1,7 @@
 package h323
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -291,10 +292,29 @@ func (c *call) handOver() {
 		c.release(causeTemporary)
 		return
 	}
-	<-c.ctx.Done()
+	for c.handing = true; c.ctx.Err() == nil; {
+		select {
+		case event := <-c.received:
+			event()
+		case <-c.ctx.Done():
+		}
+	}
 	c.Call.On(state.CallEnd)
 	c.sipSide = sipSide{}
 	c.closeLinks(abandon)
+}
+
+// passHangUp reads a message that still reaches this host after a hand-over. The new owner will never receive the message,
+// so a Release Complete becomes a BYE, which the node passes on. Otherwise the call would be charged until the move ends.
+func (c *call) passHangUp(l *link, payload []byte) {
+	if l.control || !c.established() {
+		return
+	}
+	if m, err := pdu.Decode(payload); err == nil && m.Type == pdu.ReleaseComplete && m.Reference == c.Reference {
+		c.trace(l, false, payload)
+		cause := cmp.Or(m.Cause, causeNormal)
+		c.endDialog(sip.StatusOf(cause), cause)
+	}
 }
 
 func abandon(nc net.Conn) error {

@@ -202,7 +202,8 @@ func (a *Adapter) Run(ctx context.Context, node *sip.Endpoint) error {
 }
 
 // Leave prepares for the move of the service address to another node. Calls that the other node can continue stop
-// reading and writing. Their connections stay open until Close, so that this host does not reset them. All other calls
+// writing, and only report a hang-up.
+// Their connections stay open until Close, so that this host does not reset them. All other calls
 // are released.
 func (a *Adapter) Leave() { a.each((*call).leave) }
 

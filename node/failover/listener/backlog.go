@@ -112,9 +112,10 @@ func (l *Listener) takes(raw []byte) bool {
 	case bytes.HasPrefix(raw, []byte("INVITE ")):
 		return intake == TakesAll && l.CanSend()
 	}
-	return l.cfg.Serving() || bytes.HasPrefix(raw, []byte("BYE ")) ||
-		bytes.HasPrefix(raw, []byte("SIP/2.0 ")) && bytes.Contains(raw, []byte(" BYE\r\n"))
+	return l.cfg.Serving() || isBye(raw) || bytes.HasPrefix(raw, []byte("SIP/2.0 ")) && bytes.Contains(raw, []byte(" BYE\r\n"))
 }
+
+func isBye(raw []byte) bool { return bytes.HasPrefix(raw, []byte("BYE ")) }
 
 // Intercept implements [sip.Config.Intercept]. It puts the messages that the listener does not take into the backlog.
 // The function known reports whether a source is a gateway or an authenticated phone.
@@ -122,7 +123,7 @@ func (l *Listener) Intercept(m sip.Message, known func(netip.Addr) bool) bool {
 	switch {
 	case l.takes(m.Raw):
 		return false
-	case m.Source.Transport.Stream(), m.Source.Transport == sip.UDP && l.cfg.Serving():
+	case m.Source.Transport.Stream(), l.cfg.Serving() && (m.Source.Transport == sip.UDP || isBye(m.Raw)):
 		l.backlog.add(l.IP, Waiting{m, time.Now()}, known(m.Source.Addr.Addr()))
 	default: // the sender or the H.323 adapter retransmits the message
 		l.Endpoint.Stats().DroppedGate.Add(1)

@@ -30,6 +30,7 @@ type Device struct {
 	Parallel     bool // the caller starts H.245 before its Fast Connect proposals are answered
 	NewPorts     bool // the device chooses a new RTP port after each empty capability set
 	Restricted   bool // the caller withholds its number
+	Reconnects   bool // the caller outlasts the loss of its H.245 connection, and connects to the next address that it is given
 	Dial         func(to netip.AddrPort) (net.Conn, error)
 	Listen       func() (net.Listener, error)
 	// Observe, if not nil, is called with the name of each message, after it was sent or before it is handled.
@@ -286,7 +287,7 @@ func (c *Call) read(conn net.Conn) {
 				if err == nil {
 					err = c.handle(payload, separate)
 				}
-				if err != nil && !(separate && c.sessionEnded) {
+				if err != nil && !(separate && (c.sessionEnded || c.device.Reconnects)) {
 					c.end(0)
 				}
 			})
@@ -312,9 +313,15 @@ func (c *Call) handle(payload []byte, separate bool) error {
 	for _, control := range m.Control {
 		c.onControl(control)
 	}
+	if m.ControlAddress.IsValid() && c.control != nil && c.device.Reconnects {
+		c.control.Close()
+		c.control, c.started, c.determined, c.opening = nil, false, false, pdu.UnknownCodec
+	}
 	if m.ControlAddress.IsValid() && c.control == nil && c.device.Dial != nil {
 		if c.control, err = c.device.Dial(m.ControlAddress); err != nil {
-			c.control = nil
+			if c.control = nil; c.device.Reconnects {
+				return nil
+			}
 			return err
 		}
 		c.read(c.control)
