@@ -39,7 +39,7 @@ var unsaved = map[string]string{
 		takeover displaced moveAt`,
 	"is what one owner has seen or tried; the next owner starts again": `
 		journal pace
-		legs seen heard asked lost immovable
+		legs seen heard asked lost routed immovable
 		legs.Leg answered retries
 		liveness watched probe interruption reports checkAt probeAt
 		steering.orders refers notified`,
@@ -63,7 +63,7 @@ var unsaved = map[string]string{
 		offers answerBy pending
 		steering.orders left referring success timedOutAt
 		steering.orders.menu hashAt input keys retryAt
-		teardown byeAt byeHeard canceled deferred detail end endBy endSince forgetAt outboxed waiting`,
+		teardown byeAt byeHeard canceled deferred detail end endBy endSince extended forgetAt outboxed waiting`,
 	"is derived from the last SDP or from the record when it is needed": `
 		announcer dueAt
 		carry Private Stored

@@ -2,10 +2,12 @@ package listener
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 
 	"tandem/chaos/contain"
@@ -68,6 +70,9 @@ func (l *Listener) CloseStreams() {
 	}
 }
 
+// sharedHostDelay is how long connections stay open after a hand-over to a node that may run on the same host.
+const sharedHostDelay = 250 * time.Millisecond
+
 // leaveStreams ends the connections of an address that leaves this node. After a hand-over, no message may get lost, so
 // the connections are read until the peers close them. The ports stay open while the network still leads here.
 func (l *Listener) leaveStreams(handed bool) {
@@ -84,7 +89,7 @@ func (l *Listener) leaveStreams(handed bool) {
 	for _, s := range l.streams {
 		s.closePort()
 	}
-	time.AfterFunc(listenerGrace/2, func() { _ = contain.Do(l.cfg.Logger, "SIP connection", l.Endpoint.Retire) })
+	time.AfterFunc(sharedHostDelay, func() { _ = contain.Do(l.cfg.Logger, "SIP connection", l.Endpoint.Retire) })
 }
 
 // ResetStreams closes the listener's TCP connections but keeps its ports open, so peers can reconnect.
@@ -173,8 +178,15 @@ func (s *streams) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	if d, ok := s.network.(portDialer); ok {
 		first, cancel := context.WithTimeout(ctx, ownPortWait)
 		defer cancel()
-		if conn, err := d.DialFromPort(first, s.at, addr); err == nil {
-			return s.keep(conn)
+		for began := time.Now(); ; time.Sleep(listenAgain) {
+			conn, err := d.DialFromPort(first, s.at, addr)
+			if err == nil {
+				return s.keep(conn)
+			}
+			// A former owner on this host is about to close its connection between the same ports.
+			if !errors.Is(err, syscall.EADDRNOTAVAIL) || time.Since(began) > 3*sharedHostDelay {
+				break
+			}
 		}
 	}
 	conn, err := s.network.Dial(ctx, s.at.Addr(), network, addr)
