@@ -26,7 +26,7 @@ type Node struct {
 type ServiceAddress struct {
 	IP     string `json:"ip"`
 	Public string `json:"public,omitempty" doc:"Public address that is used in Contact headers and SDP instead"`
-	Move   string `json:"move" enum:"bind,netlink,hook,reinvite" doc:"How the address moves to another node"`
+	Move   string `json:"move" enum:"bind,netlink,bgp,aws,hetzner,hook,reinvite" doc:"How the address moves to another node"`
 	Home   string `json:"home,omitempty" doc:"Node whose configuration lists the address"`
 	Owner  string `json:"owner,omitempty" doc:"Node that serves the address; absent if no node does"`
 	Epoch  uint64 `json:"epoch" doc:"Increases each time the address moves to another node"`
