@@ -65,9 +65,9 @@ console: node/api/console/node_modules ## check the types and the formatting of 
 .PHONY: check
 check: $(STATICCHECK) $(DEADCODE) ## run gofmt, vet, staticcheck, deadcode and the style rules, and check go.mod
 	@bad=$$(git ls-files -z '*.go' | xargs -0r gofmt -l); [[ -z $$bad ]] || { echo "gofmt -w these: $$bad"; exit 1; }
-	@.ci/timed vet go vet -tags e2e ./...
-	@.ci/timed staticcheck $(STATICCHECK) -tags e2e ./...
-	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,plants,simexact ./...
+	@.ci/timed vet go vet -tags e2e,networks ./...
+	@.ci/timed staticcheck $(STATICCHECK) -tags e2e,networks ./...
+	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,plants,simexact ./...
 	@.ci/timed tidy go test -count=1 ./cmd/tidy
 	@.ci/timed go.mod go mod tidy -diff
 
@@ -129,6 +129,7 @@ e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes aga
 	@.ci/need ip iproute2
 	@.ci/need promtool prometheus
 	@.ci/need nft nftables
+	@.ci/need bird bird2
 	@.ci/need sngrep sngrep
 	@.ci/need pebble pebble
 	@.ci/need pg_ctlcluster postgresql
@@ -183,6 +184,15 @@ engines: ## check that DuckDB, and two Trino nodes that read from SeaweedFS, com
 	@.ci/need sipp sip-tester
 	@duckdb=$$(.ci/conda $(DUCKDB)); weed=$$(.ci/conda seaweedfs=4.18); trino=$$(.ci/conda trino-server=434); \
 		PATH=$$PATH:$$duckdb TANDEM_WEED=$$weed/weed TANDEM_TRINO=$$trino .ci/timed engines .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run 'TestHistory$$' ./cmd/tandem/e2e
+
+.PHONY: networks
+networks: ## measure failovers on Ethernet, BGP and a simulated AWS over UDP, TCP and TLS; CELL=bgp/drain selects cells
+	@.ci/need ip iproute2
+	@.ci/need nft nftables
+	@.ci/need bird bird2
+	@.ci/need /usr/share/doc/kamailio-tls-modules/copyright kamailio kamailio-tls-modules
+	@moto=$$(.ci/conda moto=5.1.22); TANDEM_MOTO=$$moto/moto_server .ci/timed networks \
+		.ci/alone go test -tags e2e,networks -count=1 -v -timeout 20m -run 'TestNetworks/$(CELL)' ./cmd/tandem/e2e
 
 LARGE ?= 1000
 .PHONY: large

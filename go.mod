@@ -5,7 +5,9 @@ go 1.26.0
 require (
 	codeberg.org/go-pdf/fpdf v0.12.0 // statements
 	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
-	github.com/aws/aws-sdk-go-v2 v1.49.0 // recordings to S3 storage; only its request signer
+	github.com/aws/aws-sdk-go-v2 v1.49.0 // S3 storage and Elastic IPs; only its request signer
+	github.com/aws/aws-sdk-go-v2/config v1.33.27 // AWS credential chain, for Elastic IPs
+	github.com/aws/smithy-go v1.28.11 // silences the AWS SDK's log
 	github.com/chromedp/cdproto v0.161.4 // tests: downloads in Chromium
 	github.com/chromedp/chromedp v0.24.8 // tests: the console in Chromium
 	github.com/cilium/ebpf v0.22.0 // the RTP relay in the kernel
@@ -23,6 +25,7 @@ require (
 	github.com/hashicorp/golang-lru v1.0.2 // cache of number lookups
 	github.com/hashicorp/memberlist v0.7.0 // membership
 	github.com/hashicorp/raft v1.8.0 // consensus
+	github.com/hetznercloud/hcloud-go/v2 v2.52.0 // floating IPs on Hetzner Cloud
 	github.com/icholy/digest v1.2.0 // digest authentication
 	github.com/jackc/pgx/v5 v5.13.0 // CDRs to PostgreSQL; only its pgconn
 	github.com/miekg/dns v1.1.73 // SRV and address records of gateways
@@ -59,7 +62,17 @@ require github.com/klauspost/compress v1.20.4
 
 require (
 	github.com/andybalholm/brotli v1.3.0 // indirect
-	github.com/aws/smithy-go v1.28.11 // indirect
+	github.com/aws/aws-sdk-go-v2/credentials v1.21.8 // indirect
+	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.12 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.15 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.15 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/v4a v1.5.15 // indirect
+	github.com/aws/aws-sdk-go-v2/service/internal/accept-encoding v1.13.27 // indirect
+	github.com/aws/aws-sdk-go-v2/service/internal/presigned-url v1.14.15 // indirect
+	github.com/aws/aws-sdk-go-v2/service/signin v1.14.3 // indirect
+	github.com/aws/aws-sdk-go-v2/service/sso v1.39.8 // indirect
+	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.44.8 // indirect
+	github.com/aws/aws-sdk-go-v2/service/sts v1.55.0 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/fatih/color v1.13.0 // indirect

@@ -118,7 +118,12 @@ func (o *opening) checkAddress(a *config.Address, all []address.Interface) (key 
 		} else if err != nil {
 			return "address.interface", err
 		}
-		return "address.move", mayMove()
+		return "address.move", mayMove(a.Move)
+	case members.MoveBGP, members.MoveAWS, members.MoveHetzner:
+		if at, own := address.OwnerOf(all, ip); own && at != "lo" {
+			return "address.ip", fmt.Errorf("%s is configured on %s: remove it there, because the node adds and removes it", ip, at)
+		}
+		return "address.move", mayMove(a.Move)
 	case address.Hook:
 		if _, err := exec.LookPath(a.Hook); err != nil {
 			return "address.hook", fmt.Errorf("%s cannot be run: %w", a.Hook, errors.Unwrap(err))
@@ -138,7 +143,7 @@ func (o *opening) checkAddress(a *config.Address, all []address.Interface) (key 
 
 // mayMove checks that this process has CAP_NET_ADMIN and CAP_NET_RAW. It needs these Linux capabilities to add an IP
 // address to the host and to announce the address on the network.
-func mayMove() error {
+func mayMove(kind string) error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData
 	if err := unix.Capget(&header, &data[0]); err != nil {
@@ -149,7 +154,7 @@ func mayMove() error {
 		bit  int
 	}{{"CAP_NET_ADMIN", unix.CAP_NET_ADMIN}, {"CAP_NET_RAW", unix.CAP_NET_RAW}} {
 		if data[0].Effective&(1<<c.bit) == 0 {
-			return fmt.Errorf(`"netlink" needs %s, which user %d does not have: run Tandem with its systemd unit, or as root`, c.name, os.Geteuid())
+			return fmt.Errorf(`%q needs %s, which user %d does not have: run Tandem with its systemd unit, or as root`, kind, c.name, os.Geteuid())
 		}
 	}
 	return nil

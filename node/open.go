@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -162,6 +163,10 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.Cluster, err = o.cluster(id, creds, gossip, fatal); err != nil {
 		return Options{}, err
 	}
+	// The stores are locked now, so no other process of this node is running.
+	if err := RemoveRouted(context.Background(), o.file); err != nil {
+		o.log.Warn("removing the service addresses of an earlier process failed", "err", err)
+	}
 	queue, err := store.OpenQueue(o.dir.Path(datadir.FileOutbox))
 	if err != nil {
 		return Options{}, err
@@ -214,7 +219,7 @@ func (o *opening) addresses(opts *Options) {
 // moving returns the settings with which this host takes over service IP addresses. Addresses taken over from other
 // nodes use the same network interface and hook script as this node's own addresses.
 func moving(file *config.Config) address.Config {
-	cfg := address.Config{Own: map[netip.Addr]address.Way{}}
+	cfg := address.Config{Own: map[netip.Addr]address.Way{}, Drivers: drivers(file)}
 	for _, a := range file.Address {
 		ip, err := netip.ParseAddr(a.IP)
 		if err != nil {

@@ -26,15 +26,20 @@ func (a *app) configCheckCommand() *cobra.Command {
 		Use: "check FILE", Args: cobra.ExactArgs(1), Short: "Check a node's configuration file and this host",
 		Long: "Checks the file and everything that it needs on this host: data directory, certificates, interfaces, addresses and\n" +
 			"programs. A node does not start if any of these checks fails. Also says whether RTP can be relayed in the kernel,\n" +
-			"and whether H.323 calls can survive a node failover.",
+			"and whether H.323 calls can survive a node failover.\n\n" +
+			"If addresses move by BGP, a cloud's API or a hook, it also tests the sessions or permissions, without moving anything.\n" +
+			"A node starts even if this test fails, but raises an alarm.",
 		Example: "  tandem config check /etc/tandem/tandem.toml\n  tandem config check --elsewhere sg-prod/n2/tandem.toml",
 	}
 	elsewhere := cmd.Flags().Bool("elsewhere", false, "check only the file, because it is meant for another host")
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file := args[0]
 		c, err := config.Load(file)
 		if err == nil && !*elsewhere {
 			err = config.In(file, node.Check(c))
+		}
+		if err == nil && !*elsewhere {
+			err = config.In(file, node.CheckMoves(cmd.Context(), c))
 		}
 		if err != nil {
 			return unfit(err)

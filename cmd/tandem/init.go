@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/settings"
-	"tandem/node/failover/address"
+	"tandem/fsm/members"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
 	"tandem/node/host/setup"
@@ -27,7 +28,7 @@ func (a *app) initCommand() *cobra.Command {
 			"again with the same --dir. Without flags, it creates a single node on this machine for trying things out.\n\n" +
 			"--service gives each node a floating IP address for calls. If a node fails, another node on the same Ethernet takes\n" +
 			"over its address. Without --service, calls use the hosts' own addresses and move to another node by re-INVITE.\n" +
-			"For clouds and NAT, see tandem config docs --example cloud, or --example nat.",
+			"Without a shared Ethernet, --move selects BGP, a cloud's API or your own program; see tandem help network.",
 		Example: "  tandem init --nodes n1=10.0.0.11,n2=10.0.0.12,n3=10.0.0.13 --service n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23 \\\n" +
 			"    --dir sg-prod --data-dir /var/lib/tandem\n" +
 			"  tandem init --nodes n4=10.0.0.14 --service n4=10.0.0.24 --dir sg-prod --data-dir /var/lib/tandem\n" +
@@ -37,11 +38,16 @@ func (a *app) initCommand() *cobra.Command {
 	var o initOptions
 	f := cmd.Flags()
 	f.StringSliceVar(&o.nodes, "nodes", []string{"n1=127.0.0.1"}, "NAME=IP of each node, where IP is the host's own address")
-	f.StringSliceVar(&o.service, "service", nil, "NAME=IP: a floating address for each node's calls; it must be unused and in a network of all hosts")
+	f.StringSliceVar(&o.service, "service", nil, "NAME=IP: a floating address for each node's calls; no host may have it as its own address")
 	f.StringSliceVar(&o.public, "public", nil, "NAME=IP: the public address of a node that is behind a NAT")
 	f.StringSliceVar(&o.witnesses, "witness", nil, "NAME=IP of each witness, a node that votes but handles no calls; two full nodes need one witness")
 	f.StringSliceVar(&o.zones, "zone", nil, "NAME=ZONE: the room, rack or availability zone of a node; voters are spread over the zones")
 	f.StringVar(&o.Interface, "interface", "", "network interface for the --service addresses (default: the interface whose network contains them)")
+	f.StringVar(&o.Move.Kind, "move", "", "how the --service addresses move: "+strings.Join(config.MovingKinds(), ", ")+" (default: as on the existing nodes, or netlink)")
+	f.StringVar(&o.Move.Hook, "hook", "", "program that moves an address, for --move hook")
+	f.StringVar(&o.Move.Region, "aws-region", "", "region of the Elastic IPs, for --move aws")
+	f.Uint32Var(&o.Move.AS, "bgp-as", 0, "AS number of all nodes, for --move bgp")
+	f.StringSliceVar(&o.routers, "bgp-router", nil, "IP@AS of a router of all nodes, or NAME=IP@AS of a router of one node, for --move bgp")
 	f.StringVar(&o.Replace, "replace", "", "dead node whose service address the new node takes over; see tandem help replace")
 	f.StringVar(&o.Dir, "dir", "tandem-data", "directory in which to create the nodes' directories")
 	f.StringVar(&o.DataDir, "data-dir", "", "path that each node's directory will have on its own machine (default: where it is created)")
@@ -68,7 +74,7 @@ func (a *app) initCommand() *cobra.Command {
 // initOptions are the flags of init.
 type initOptions struct {
 	setup.Config
-	nodes, service, public, witnesses, zones []string
+	nodes, service, public, witnesses, zones, routers []string
 }
 
 // read builds the list of nodes from the flags.
@@ -111,6 +117,36 @@ func (o *initOptions) read() error {
 	}
 	if o.Interface != "" && len(o.service) == 0 && o.Replace == "" {
 		return cli.BadUsage("--interface applies only to floating addresses: add --service")
+	}
+	return o.readMove()
+}
+
+// readMove validates --move, and gives the nodes their BGP routers.
+func (o *initOptions) readMove() error {
+	if (o.Move != setup.Move{} || len(o.routers) > 0) && len(o.service) == 0 && o.Replace == "" {
+		return cli.BadUsage("--move and its settings apply only to floating addresses: add --service")
+	}
+	if kinds := config.MovingKinds(); o.Move.Kind != "" && !slices.Contains(kinds, o.Move.Kind) {
+		return cli.BadUsage("--move %q must be one of %s", o.Move.Kind, strings.Join(kinds, ", "))
+	}
+	for _, text := range o.routers {
+		name, router, named := strings.Cut(text, "=")
+		if !named {
+			router = text
+		} else if !slices.ContainsFunc(o.Nodes, func(n setup.Node) bool { return n.Name == name }) {
+			return cli.BadUsage("--bgp-router %s: no node %s in --nodes", text, name)
+		}
+		host, number, _ := strings.Cut(router, "@")
+		ip, badIP := netip.ParseAddr(host)
+		as, badAS := strconv.ParseUint(number, 10, 32)
+		if badIP != nil || badAS != nil || as == 0 || ip.Zone() != "" {
+			return cli.BadUsage("--bgp-router %q must have the form IP@AS or NAME=IP@AS, such as n1=10.0.0.1@65000", text)
+		}
+		for i := range o.Nodes {
+			if n := &o.Nodes[i]; !named || n.Name == name {
+				n.Routers = append(n.Routers, setup.Router{IP: ip, AS: uint32(as)})
+			}
+		}
 	}
 	return nil
 }
@@ -190,14 +226,28 @@ func outlive(nodes []setup.MadeNode) string {
 	case len(nodes) == 2 && !nodes[0].Joined:
 		return "calls come to " + all + ". Two nodes survive NO failure, because one node is not a majority. Add a third node or a witness:\n" +
 			"  tandem init --witness w1=IP, with the same --dir\n"
-	case move == address.Netlink:
-		return "calls come to " + all + ". Give these addresses to customers and carriers. If a node fails, another node takes over its address.\n"
-	case move == address.Reinvite:
+	case slices.Contains(config.MovingKinds(), move):
+		return "calls come to " + all + ". Give these addresses to customers and carriers. If a node fails, another node takes over its address.\n" +
+			preparation(move)
+	case move == members.MoveReinvite:
 		return "calls come to " + all + ". These addresses cannot move. If a node fails, another node re-INVITEs both parties of each call.\n" +
 			"  Trunks must allow SIP and RTP from all nodes, and accept a re-INVITE from a different node.\n" +
 			"  Phones behind a NAT would lose their calls. They need floating addresses: see --service.\n"
 	}
 	return ""
+}
+
+// preparation returns what the operator has to set up on each host for a kind of move.
+func preparation(move string) string {
+	step, ok := map[string]string{
+		members.MoveBGP:     "Install BIRD 2 on each host, with the file " + setup.FileBIRD + " from the node's directory",
+		members.MoveAWS:     "Give each instance an IAM role, and one secondary private address for each Elastic IP",
+		members.MoveHetzner: "Put an API token on each server",
+	}[move]
+	if !ok {
+		return ""
+	}
+	return "  " + step + ".\n  Then run tandem config check there; see tandem help " + move + ".\n"
 }
 
 func apis(nodes []setup.MadeNode) string {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -63,7 +64,10 @@ func (a *app) watchNode(ctx context.Context, c config.Config, pid int) error {
 		return err
 	}
 	return watchdog.Watch(ctx, watchdog.Config{
-		PID: pid, Status: a.In, Voice: notifier, Release: release, Withdraw: withdraw, Close: repair.Hold(shared).Release, Logger: log,
+		PID: pid, Status: a.In, Voice: notifier, Withdraw: withdraw, Close: repair.Hold(shared).Release, Logger: log,
+		Release: func(ctx context.Context, ips []string) error {
+			return errors.Join(release(ctx, ips), node.RemoveRouted(ctx, c))
+		},
 	})
 }
 

@@ -35,6 +35,8 @@ type ethernet struct {
 	files int
 	// prepare is called for the host of each node before install starts the node; may be nil.
 	prepare func(node int, h *host)
+	// boot is called before each start of a node, and returns variables for the node's environment; may be nil.
+	boot func(s *installed, node int) []string
 }
 
 // host is a network namespace that simulates a machine.
@@ -111,15 +113,25 @@ func (e *ethernet) office(name, public string, forward ...string) *host {
 	for _, port := range forward {
 		rules += "  iifname eth0 udp dport " + port + " dnat to 192.168.1.10;\n"
 	}
-	nft := exec.Command("ip", "netns", "exec", router.name, "nft", "-f", "-")
-	nft.Stdin = strings.NewReader(rules + " }\n}\n")
-	if out, err := nft.CombinedOutput(); err != nil {
-		e.t.Fatalf("nft: %v: %s", err, out)
-	}
-	if err := router.do(func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0) }); err != nil {
-		e.t.Fatal(err)
-	}
+	router.nft(rules + " }\n}\n")
+	router.sysctl("ipv4/ip_forward", "1")
 	return h
+}
+
+// nft changes the machine's packet filter in one transaction.
+func (h *host) nft(rules string) {
+	h.t.Helper()
+	cmd := h.command("nft", "-f", "-")
+	cmd.Stdin = strings.NewReader(rules)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		h.t.Errorf("nft: %v: %s", err, out)
+	}
+}
+
+// sysctl changes a setting in the machine's /proc/sys/net.
+func (h *host) sysctl(name, value string) {
+	h.t.Helper()
+	succeeds(h.t, h.do(func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) }))
 }
 
 // port is the name of the machine's port at the switch.

@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -132,6 +133,9 @@ func (s *installed) start(i int) {
 	serve := []string{s.exe, "serve", "--config", s.file(i)}
 	if s.files > 0 {
 		serve = append([]string{"prlimit", fmt.Sprint("--nofile=", s.files)}, serve...)
+	}
+	if s.boot != nil {
+		serve = slices.Concat([]string{"env"}, s.boot(s, i), serve)
 	}
 	s.procs[i] = launch(s.t, s.dir, fmt.Sprintf("n%d", i+1), s.hosts[i].command(serve[0], serve[1:]...))
 }

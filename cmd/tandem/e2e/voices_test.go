@@ -94,37 +94,42 @@ func (s *installed) call(p voicePlan) *voices {
 	if err := business(p.seenAs, p.carrier.ip.String()).Apply(s.t.Context(), s.api, objects.Options{}); err != nil {
 		s.t.Fatal(err)
 	}
+	return s.place(
+		load.CarrierConfig{Listen: p.carrier.listen, Addr: netip.AddrPortFrom(p.carrier.ip, 5060), Ring: 100 * time.Millisecond},
+		load.CallersConfig{
+			Listen: p.customer.listen, Addr: p.from, Targets: s.sip, CPS: p.cps, Talk: p.talk,
+			Callee: func(n int) string { return fmt.Sprintf("1%07d", n) },
+		})
+}
+
+// place starts a carrier and a customer, and records their calls. Each call must have its own callee.
+func (s *installed) place(carrier load.CarrierConfig, callers load.CallersConfig) *voices {
+	s.t.Helper()
 	f := &voices{t: s.t, s: s, done: make(chan error, 1), legs: map[string]load.LegOutcome{}}
 	var err error
-	f.carrier, err = load.NewCarrier(load.CarrierConfig{
-		Listen: p.carrier.listen, Addr: netip.AddrPortFrom(p.carrier.ip, 5060), Ring: 100 * time.Millisecond, RTP: true,
-		OnEnd: func(o load.LegOutcome) {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			// If an address cannot move, a callee that was ringing is called again. Only the later leg counts.
-			other, twice := f.legs[o.Callee]
-			if twice {
-				f.redialled++
-			}
-			if o.Start.After(other.Start) {
-				f.legs[o.Callee] = o
-			}
-		},
-	})
-	if err != nil {
+	carrier.RTP, callers.RTP, callers.Drain = true, true, 40*time.Second
+	carrier.OnEnd = func(o load.LegOutcome) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		// If an address cannot move, a callee that was ringing is called again. Only the later leg counts.
+		other, twice := f.legs[o.Callee]
+		if twice {
+			f.redialled++
+		}
+		if o.Start.After(other.Start) {
+			f.legs[o.Callee] = o
+		}
+	}
+	if f.carrier, err = load.NewCarrier(carrier); err != nil {
 		s.t.Fatal(err)
 	}
-	f.callers, err = load.NewCallers(load.CallersConfig{
-		Listen: p.customer.listen, Addr: p.from, Targets: s.sip, CPS: p.cps, Talk: p.talk, Drain: 40 * time.Second, RTP: true,
-		Callee: func(n int) string { return fmt.Sprintf("1%07d", n) },
-		Skip:   func(a netip.AddrPort) bool { return f.skipped[slices.Index(s.sip, a)].Load() },
-		OnEnd: func(o load.Outcome) {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			f.outcomes = append(f.outcomes, o)
-		},
-	})
-	if err != nil {
+	callers.Skip = func(a netip.AddrPort) bool { return f.skipped[slices.Index(callers.Targets, a)].Load() }
+	callers.OnEnd = func(o load.Outcome) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.outcomes = append(f.outcomes, o)
+	}
+	if f.callers, err = load.NewCallers(callers); err != nil {
 		s.t.Fatal(err)
 	}
 	carrying, end := context.WithCancel(context.Background())

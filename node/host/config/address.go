@@ -4,23 +4,19 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
 )
 
-// These are the values of the setting address.move. It determines how calls continue after the node that serves their
-// IP address has failed.
-const (
-	moveBind     = "bind"
-	moveNetlink  = "netlink"
-	moveHook     = "hook"
-	moveReinvite = "reinvite"
-)
+// Moves reports whether this IP address moves to another host during a node failover.
+func (a *Address) Moves() bool { return slices.Contains(MovingKinds(), a.Move) }
 
-// Moves reports whether Tandem itself adds this IP address to the new host during a node failover. It does so if the
-// address is configured to move through netlink or with a hook.
-func (a *Address) Moves() bool { return a.Move == moveNetlink || a.Move == moveHook }
+// MovingKinds returns the values of the setting address.move with which an address moves between hosts.
+func MovingKinds() []string {
+	return []string{members.MoveNetlink, members.MoveBGP, members.MoveAWS, members.MoveHetzner, members.MoveHook}
+}
 
 // service returns the configured service address with the given IP address, or nil if there is none.
 func (c *Config) service(ip netip.Addr) *Address {
@@ -66,22 +62,33 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 			return "address.networks", fmt.Sprintf("%q is not a network of the same IP version as %s: write it like 172.16.5.0/24", text, ip)
 		}
 	}
-	if key, problem := oneOf("address.move", a.Move, moveBind, moveNetlink, moveHook, moveReinvite); problem != "" {
+	if key, problem := oneOf("address.move", a.Move, append(MovingKinds(), members.MoveReinvite, members.MoveBind)...); problem != "" {
 		return key, problem
 	}
 	switch {
-	case len(a.Networks) > 0 && slices.ContainsFunc(c.Address, func(b Address) bool { return (a.Move == moveReinvite) != (b.Move == moveReinvite) }):
+	case len(a.Networks) > 0 && slices.ContainsFunc(c.Address, func(b Address) bool { return (a.Move == members.MoveReinvite) != (b.Move == members.MoveReinvite) }):
 		return "address.move", `must be "reinvite" for all addresses or for none, because a call can use ` + a.IP + " together with another address"
-	case a.Move == moveHook && a.Hook == "":
+	case a.Move == members.MoveHook && a.Hook == "":
 		return "address.hook", "is missing: move = \"hook\" needs a program"
-	case a.Move != moveHook && a.Hook != "":
+	case a.Move != members.MoveHook && a.Hook != "":
 		return "address.hook", fmt.Sprintf(`has no effect, because move is %q and not "hook"`, a.Move)
-	case a.Move != moveNetlink && a.Interface != "":
+	case a.Move != members.MoveNetlink && a.Interface != "":
 		return "address.interface", fmt.Sprintf(`has no effect, because move is %q and not "netlink"`, a.Move)
-	case a.Move == moveNetlink && ip.IsLoopback():
+	case a.Moves() && a.Move != members.MoveHook && ip.IsLoopback():
 		return "address.move", a.IP + ` is a loopback address, which exists on every node: use "bind"`
+	case a.Move == members.MoveAWS && (!ip.Is4() || ip.IsPrivate()):
+		return "address.ip", a.IP + ` is not a public IPv4 address: with move = "aws", enter the Elastic IP itself`
 	case a.Moves():
 		return c.checkOwn(a)
+	}
+	return "", ""
+}
+
+// checkAWS validates the [aws] table.
+func (c *Config) checkAWS() (key, problem string) {
+	used := slices.ContainsFunc(c.Address, func(a Address) bool { return a.Move == members.MoveAWS })
+	if used && (c.AWS.Region == "" || strings.Trim(c.AWS.Region, "abcdefghijklmnopqrstuvwxyz0123456789-") != "") {
+		return "aws.region", fmt.Sprintf(`%q is not a region: move = "aws" needs a region such as "eu-central-1"`, c.AWS.Region)
 	}
 	return "", ""
 }

@@ -8,6 +8,9 @@ type Config struct {
 	Node    Node      `toml:"node" doc:"Name, role and data directory of this node"`
 	Cluster Cluster   `toml:"cluster" doc:"How the nodes find each other"`
 	Address []Address `toml:"address" doc:"A service address, which customers and carriers call and which another node takes over after a failure. Repeat the section for each address"`
+	BGP     BGP       `toml:"bgp" doc:"Settings for service addresses with move = \"bgp\""`
+	AWS     AWS       `toml:"aws" doc:"Settings for service addresses with move = \"aws\""`
+	Hetzner Hetzner   `toml:"hetzner" doc:"Settings for service addresses with move = \"hetzner\""`
 	SIP     SIP       `toml:"sip" doc:"SIP settings for all service addresses"`
 	H323    H323      `toml:"h323" doc:"H.323 settings for all service addresses"`
 	Media   Media     `toml:"media" doc:"RTP settings for all service addresses"`
@@ -42,13 +45,32 @@ type Cluster struct {
 // Address is an [[address]] table. It defines a service address, which is used in Contact headers and SDP and moves to
 // a surviving node after a failure.
 type Address struct {
-	IP          string   `toml:"ip" doc:"IP address that receives calls. With move = \"netlink\" or \"hook\" it must be a spare address, not the address of a host"`
+	IP          string   `toml:"ip" doc:"IP address that receives calls. If the address moves between hosts, it must be a spare address, not the address of a host"`
 	Public      string   `toml:"public" default:"ip" doc:"Public IP address to use in Contact headers and SDP when the node is behind NAT. A host name is used only in Contact headers"`
 	Networks    []string `toml:"networks" default:"behind NAT, the private range of ip" doc:"Networks that this address reaches directly, such as [\"172.16.5.0/24\"]. Calls to peers in them leave from this address, and name ip instead of public. Without public, the address is a private link, and calls to other peers leave from another address of the node"`
-	Move        string   `toml:"move" default:"bind on loopback, else reinvite" doc:"How calls continue when the node fails. \"netlink\": another node on the same Ethernet takes over the address. \"hook\": your own program moves the address. \"reinvite\": the address stays, and another node re-INVITEs both sides of each call to its own address; trunks must allow the addresses of all nodes. \"bind\": every node has the address already, as on loopback"`
+	Move        string   `toml:"move" default:"bind on loopback, else reinvite" doc:"How calls continue when the node fails. \"netlink\": another node on the same Ethernet takes over the address. \"bgp\": another node announces the address to its routers. \"aws\" and \"hetzner\": another node takes over the Elastic IP or floating IP through the cloud's API. \"hook\": your own program moves the address. \"reinvite\": the address stays, and another node re-INVITEs both sides of each call to its own address; trunks must allow the addresses of all nodes. \"bind\": every node has the address already, as on loopback"`
 	Interface   string   `toml:"interface" default:"the interface whose network contains ip" doc:"Network interface to which move = \"netlink\" adds the address"`
 	Hook        string   `toml:"hook" doc:"Program for move = \"hook\". It is run as \"HOOK add IP\" and \"HOOK del IP\", possibly more than once, and must exit with status 0 on success. It is also run with the optional verbs check and verify, and exits with 2 if it lacks them; verify exits with 3 if another host has the address"`
 	HookTimeout Duration `toml:"hook_timeout" default:"5s" doc:"How long the program may take"`
+}
+
+// BGP is the [bgp] table. The sessions themselves are part of BIRD's configuration.
+type BGP struct {
+	Socket string `toml:"socket" default:"/run/bird/bird.ctl" doc:"Control socket of the BIRD daemon that announces the addresses"`
+}
+
+// BGPTable is the number of the kernel routing table through which a node passes its routes to BIRD. The same number
+// marks these routes in a BGP large community (RFC 8092).
+const BGPTable = 7946
+
+// AWS is the [aws] table. The credentials come from the same places as for the AWS command line.
+type AWS struct {
+	Region string `toml:"region" doc:"Region of the instances and their Elastic IPs, such as \"eu-central-1\""`
+}
+
+// Hetzner is the [hetzner] table.
+type Hetzner struct {
+	TokenFile string `toml:"token_file" default:"/etc/tandem/hetzner-token" doc:"File with an API token that may read and write. The environment variable HCLOUD_TOKEN overrides it"`
 }
 
 // SIP is the [sip] table, which configures signalling on every service address.

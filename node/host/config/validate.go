@@ -21,7 +21,7 @@ const (
 // Validate checks the configuration and returns an *Error, without a file name, for the first invalid key.
 func (c *Config) Validate() error {
 	checks := []func() (key, problem string){
-		c.checkNode, c.checkCluster, c.checkService, c.checkSIP, c.checkMedia, c.checkHTTP, c.checkSinks, c.checkLog,
+		c.checkNode, c.checkCluster, c.checkService, c.checkAWS, c.checkSIP, c.checkMedia, c.checkHTTP, c.checkSinks, c.checkLog,
 	}
 	for _, check := range checks {
 		if key, problem := check(); problem != "" {

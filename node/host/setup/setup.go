@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"tandem/cluster/pki"
+	"tandem/fsm/members"
 	"tandem/node/client"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
@@ -41,6 +42,10 @@ type Node struct {
 	// Witness makes the node a witness, which votes and stores data but has no service address.
 	Witness bool
 	Zone    string // room, rack or availability zone; may be empty
+	// Routers are the BGP neighbours to which the node announces service addresses.
+	Routers []Router
+
+	move Move // of an existing node
 }
 
 // Config describes the nodes and directories that Run creates.
@@ -51,6 +56,7 @@ type Config struct {
 	// Interface is the network interface for movable service addresses. If it is empty, the interface whose network
 	// contains the address is used.
 	Interface string
+	Move      Move
 	// Replace is the name of a dead node to replace in the existing cluster. If it is set, the field Nodes must list
 	// exactly one new node, which inherits the dead node's service address and public address.
 	Replace string
@@ -103,14 +109,18 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	if len(cfg.Nodes) == 0 {
 		return Made{}, errors.New("no nodes")
 	}
-	nodes, old, err := members(dir)
+	nodes, old, err := existingNodes(dir)
 	if err != nil {
 		return Made{}, err
 	}
-	if nodes, err = cfg.inherit(nodes); err != nil {
+	remaining, err := cfg.inherit(slices.Clone(nodes))
+	if err != nil {
 		return Made{}, err
 	}
-	if err := cfg.check(nodes, old); err != nil {
+	if err := cfg.settleMove(nodes); err != nil {
+		return Made{}, err
+	}
+	if err := cfg.check(remaining, old); err != nil {
 		return Made{}, err
 	}
 	var begun []string
@@ -249,8 +259,8 @@ func checkService(nodes []Node) error {
 	return nil
 }
 
-// members returns the nodes that already exist in dir, and their cluster addresses.
-func members(dir string) (nodes []Node, addrs []string, err error) {
+// existingNodes returns the nodes that already exist in dir, and their cluster addresses.
+func existingNodes(dir string) (nodes []Node, addrs []string, err error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*", fileConfig))
 	if err != nil {
 		return nil, nil, err
@@ -263,6 +273,7 @@ func members(dir string) (nodes []Node, addrs []string, err error) {
 		n := Node{Name: c.Node.Name, IP: netip.MustParseAddr(c.Cluster.Bind), Witness: c.Witness()} // config.Load has validated the address
 		if len(c.Address) > 0 && c.Address[0].IP != c.Cluster.Bind {
 			n.Service = netip.MustParseAddr(c.Address[0].IP)
+			n.move = Move{Kind: c.Address[0].Move, Hook: c.Address[0].Hook, Region: c.AWS.Region}
 		}
 		if len(c.Address) > 0 {
 			n.Public, _ = netip.ParseAddr(c.Address[0].Public) // it may be empty or a host name
@@ -369,6 +380,9 @@ func (cfg *Config) issue(ca pki.CA, shared map[string][]byte, n Node, old []stri
 	m := MadeNode{Name: n.Name, File: file, API: parsed.HTTP.Listen, Joined: len(old) > 0}
 	if !n.Witness {
 		m.Calls, m.Move = parsed.Address[0].Public, parsed.Address[0].Move
+	}
+	if m.Move == members.MoveBGP {
+		files[FileBIRD] = cfg.birdText(n)
 	}
 	return m, write(dir, files)
 }

@@ -76,7 +76,10 @@ func (cfg *Config) serviceText(n Node) string {
 	lines := []string{fmt.Sprintf("ip = %q", cmp.Or(n.Service, n.IP))}
 	switch {
 	case n.Service.IsValid():
-		lines = append(lines, `move = "netlink"              # another node takes over this address if this node fails`)
+		lines = append(lines, fmt.Sprintf("move = %-22q # another node takes over this address if this node fails", cfg.Move.Kind))
+		if cfg.Move.Hook != "" {
+			lines = append(lines, fmt.Sprintf("hook = %q", cfg.Move.Hook))
+		}
 		if cfg.Interface != "" {
 			lines = append(lines, fmt.Sprintf("interface = %q", cfg.Interface))
 		}
@@ -85,6 +88,9 @@ func (cfg *Config) serviceText(n Node) string {
 	}
 	if n.Public.IsValid() {
 		lines = append(lines, fmt.Sprintf("public = %q", n.Public))
+	}
+	if cfg.Move.Region != "" {
+		lines = append(lines, "", "[aws]", fmt.Sprintf("region = %q", cfg.Move.Region))
 	}
 	return fmt.Sprintf(`
 [[address]]                   # where customers and carriers find the node
