@@ -29,14 +29,20 @@ type cloud struct {
 	home string   // the directory of the nodes' credentials
 	macs []string // pairs of a MAC address of moto 5.1, which is malformed, and the host's MAC address
 
-	mu      sync.Mutex        // guards private, and keeps the router in step with moto
-	private map[string]string // by allocation ID
+	mu      sync.Mutex            // guards the maps, and keeps the router in step with moto
+	private map[string]string     // by allocation ID
+	answers map[string]motoAnswer // by request, since the last move; moto is slow enough to distort the measurement
+}
+
+type motoAnswer struct {
+	status int
+	body   []byte
 }
 
 // installAWS installs a cluster with Elastic IPs. Each host has its own three secondary addresses, as in separate zones.
 func (s *site) installAWS() *cloud {
 	t := s.net.t
-	c := &cloud{site: s, home: t.TempDir(), private: map[string]string{}}
+	c := &cloud{site: s, home: t.TempDir(), private: map[string]string{}, answers: map[string]motoAnswer{}}
 	c.moto = &http.Client{Transport: &http.Transport{DialContext: s.router.dial}}
 	launch(t, c.home, "moto", s.router.command(os.Getenv("TANDEM_MOTO"), "-H", "127.0.0.1", "-p", "5000"))
 	within(t, time.Minute, "moto has started", func() (bool, string) {
@@ -133,8 +139,15 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	status, body := c.forward(r.Form.Encode())
-	if moves && status == http.StatusOK {
+	form := r.Form.Encode()
+	res, known := c.answers[form]
+	if !known {
+		res.status, res.body = c.forward(form)
+		c.answers[form] = res
+	}
+	body := res.body
+	if moves && res.status == http.StatusOK {
+		clear(c.answers)
 		c.private[r.FormValue("AllocationId")] = r.FormValue("PrivateIpAddress")
 		c.route()
 	}
@@ -145,7 +158,7 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			body = bytes.Replace(body, []byte(end), []byte(end+"<privateIpAddress>"+ip+"</privateIpAddress>"), 1)
 		}
 	}
-	w.WriteHeader(status)
+	w.WriteHeader(res.status)
 	strings.NewReplacer(c.macs...).WriteString(w, string(body))
 }
 

@@ -95,7 +95,8 @@ func newCell(t *testing.T, network string) *cell {
 	c.calls = c.place(
 		load.CarrierConfig{Listen: c.carrier.listen, Addr: netip.AddrPortFrom(c.carrier.ip, 5080), Ring: 1200 * time.Millisecond},
 		load.CallersConfig{
-			Listen: c.customer.listen, Addr: netip.AddrPortFrom(c.customer.ip, 5080), CPS: 7, Talk: c.silence + time.Second,
+			Listen: c.customer.listen, Addr: netip.AddrPortFrom(c.customer.ip, 5080),
+			CPS: 7, Talk: c.silence + time.Second, Ringing: 15 * time.Second,
 			Targets: []netip.AddrPort{netip.AddrPortFrom(c.customer.ip, 5060)},
 			Callee:  func(n int) string { return fmt.Sprintf("1%d%06d", n%len(proxyPorts), n) },
 		})
