@@ -35,8 +35,9 @@ type cell struct {
 	victim  int
 	calls   *voices
 	struck  time.Time
-	silence time.Duration // the longest silence allowed
-	planned bool          // every call must succeed
+	silence time.Duration        // the longest silence allowed
+	planned bool                 // the fault must cause no outage
+	unsent  [len(proxyPorts)]int // INVITEs lost with their connection outside an outage
 }
 
 // TestNetworks runs each fault on each kind of network, and prints the table of the manual page "failover-times". The
@@ -96,7 +97,7 @@ func newCell(t *testing.T, network string) *cell {
 		load.CarrierConfig{Listen: c.carrier.listen, Addr: netip.AddrPortFrom(c.carrier.ip, 5080), Ring: 1200 * time.Millisecond},
 		load.CallersConfig{
 			Listen: c.customer.listen, Addr: netip.AddrPortFrom(c.customer.ip, 5080),
-			CPS: 7, Talk: c.silence + time.Second, Ringing: 15 * time.Second,
+			CPS: 7, Talk: c.silence + time.Second, Ringing: 15 * time.Second, EndsAtBye: true,
 			Targets: []netip.AddrPort{netip.AddrPortFrom(c.customer.ip, 5060)},
 			Callee:  func(n int) string { return fmt.Sprintf("1%d%06d", n%len(proxyPorts), n) },
 		})
@@ -238,9 +239,7 @@ func (c *cell) judge() string {
 			c.t.Errorf("%s: lost while ringing, status %d", name, o.Status)
 		default:
 			failed++
-			if c.t.Logf("%s: failed with status %d", name, o.Status); c.planned || o.Start.Sub(c.struck) > c.silence {
-				c.t.Errorf("%s: no outage explains the failure", name)
-			}
+			c.checkFailure(name, o, all)
 		}
 		if gap > c.silence {
 			c.t.Errorf("%s: silent for %v, want at most %v", name, round(gap), c.silence)
@@ -252,6 +251,22 @@ func (c *cell) judge() string {
 	}
 	return fmt.Sprintf("%.2f s | %.2f s | %.2f s | %d of %d | %d | %d",
 		longest[0].Seconds(), longest[1].Seconds(), longest[2].Seconds(), lost, answered, ringing, failed)
+}
+
+// checkFailure checks a call that never reached the callee. Outside an outage, an INVITE may be lost only if the proxy
+// wrote it to a connection that was just ending, so that no node received it (RULES.md, rule 21).
+func (c *cell) checkFailure(name string, o load.Outcome, all []client.CDR) {
+	c.t.Logf("%s: failed with status %d", name, o.Status)
+	if !c.planned && o.Start.Sub(c.struck).Abs() < c.silence {
+		return
+	}
+	const moves = 2 // away and back
+	transport := o.Callee[1] - '0'
+	c.unsent[transport]++
+	received := slices.ContainsFunc(all, func(r client.CDR) bool { return r.SIPCallIDA == o.CallID })
+	if received || proxyPorts[transport].transport == "udp" || c.unsent[transport] > moves {
+		c.t.Errorf("%s: no outage explains the failure", name)
+	}
 }
 
 // gap returns the longest time for which either party received no RTP while both parties were in the call.

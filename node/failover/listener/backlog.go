@@ -111,6 +111,8 @@ func (l *Listener) takes(raw []byte) bool {
 		return false
 	case bytes.HasPrefix(raw, []byte("INVITE ")):
 		return intake == TakesAll && l.CanSend()
+	case !l.CanSend() && bytes.HasPrefix(raw, []byte("SIP/2.0 2")) && bytes.Contains(raw, []byte(" INVITE\r\n")):
+		return false // the answer would start the charge, although the caller cannot be connected yet
 	}
 	return l.cfg.Serving() || isBye(raw) || bytes.HasPrefix(raw, []byte("SIP/2.0 ")) && bytes.Contains(raw, []byte(" BYE\r\n"))
 }
