@@ -183,6 +183,9 @@ type exportReport struct {
 func (x reports) file(ctx context.Context, in *exportReport) (*huma.StreamResponse, error) {
 	var file export.File
 	err := x.make(ctx, &in.Reporting, func(r *client.Report) (err error) {
+		if r.Lost && in.Format == "csv" {
+			return &report.QueryError{Field: "format", Value: in.Format, Problem: "CSV cannot warn that some CDRs of this period are lost; choose xlsx or pdf"}
+		}
 		if r.Partial && in.Format == "csv" { // CSV cannot carry a warning that the report is incomplete
 			return report.ErrIncomplete
 		}

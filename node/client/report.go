@@ -14,7 +14,8 @@ type Report struct {
 	Number    string        `json:"number,omitempty" doc:"Statement number; present only after the statement's period has ended"`
 	From      Time          `json:"from"`
 	To        Time          `json:"to" doc:"End of the period, exclusive"`
-	Partial   bool          `json:"partial,omitempty" doc:"True if this node has not yet counted all CDRs of the period"`
+	Partial   bool          `json:"partial,omitempty" doc:"True if this node has not yet counted all CDRs of the period, or if some are lost"`
+	Lost      bool          `json:"lost,omitempty" doc:"True if the report is partial only because CDRs are lost, so that waiting does not help"`
 	Language  string        `json:"language"`
 	Issuer    Party         `json:"issuer,omitzero"`
 	Recipient Party         `json:"recipient,omitzero"`

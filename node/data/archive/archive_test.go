@@ -265,9 +265,16 @@ func TestRestoredClusterLeavesTheOldFolderAlone(t *testing.T) {
 }
 
 func TestEarlierRevisionIsNotAbandoned(t *testing.T) {
+	t.Run("in a file", func(t *testing.T) { testEarlierRevision(t, 6*time.Second) })
+	t.Run("in the tail", func(t *testing.T) { testEarlierRevision(t, 0) })
+}
+
+func testEarlierRevision(t *testing.T, sealing time.Duration) {
 	inLab(t, func(l *lab) {
 		l.calls(5)
-		l.run(6 * time.Second)
+		time.Sleep(time.Second) // the purge must end after the calls
+		l.run(sealing)
+		l.must(l.nodes[2].CDRs.SyncAll(l.t.Context()))
 		l.kill(2)
 		l.do(&history.PurgeCDRs{From: 1, To: now()})
 		l.run(10 * time.Second)
@@ -279,7 +286,10 @@ func TestEarlierRevisionIsNotAbandoned(t *testing.T) {
 			l.t.Errorf("%v can be abandoned", lost)
 		}
 		lost, err := l.nodes[2].Unrecoverable(l.t.Context())
-		l.must(errors.Join(err, lost[0].Revert(l.t.Context())))
+		if len(lost) == 0 || lost[0].Revert == nil {
+			l.t.Fatalf("nothing to revert to: %v, %v", lost, err)
+		}
+		l.must(lost[0].Revert(l.t.Context()))
 		l.run(10 * time.Second)
 		l.expect(5, 5, callee)
 	})

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -50,7 +51,11 @@ func folderName(folder core.Time) string {
 
 // Open implements [Source].
 func (b *Bucket) Open(ctx context.Context, g *history.Segment) (io.ReadCloser, error) {
-	return b.Bucket.Open(ctx, folderName(cmp.Or(g.Folder, g.Former, b.Folder))+g.Name())
+	content, err := b.Bucket.Open(ctx, folderName(cmp.Or(g.Folder, b.Folder))+g.Name())
+	if errors.Is(err, fs.ErrNotExist) && !g.InBucket() && g.Former != 0 {
+		return b.Bucket.Open(ctx, folderName(g.Former)+g.Name())
+	}
+	return content, err
 }
 
 // verify downloads a segment from the folder that the catalogue names, and checks its hash.

@@ -180,11 +180,14 @@ func (k *Maintainer) dropUnanswered(ctx context.Context, u usage) bool {
 	case overdue < 0 || q.shrinking:
 		q.shrinking = false
 		return true
-	case u.unsealed > worthSealing && overdue < alarmGrace:
-		if q.sealAsked.Before(q.since) && k.commit(ctx, new(history.SealHistory)) == nil {
+	case u.unsealed > worthSealing:
+		due := q.sealAsked.Before(q.since) || now.Sub(q.sealAsked) >= alarmGrace
+		if due && k.commit(ctx, new(history.SealHistory)) == nil {
 			q.sealAsked = now
 		}
-		return true
+		if overdue < alarmGrace {
+			return true
+		}
 	}
 	list := k.CDRs.Catalogue().Segments[history.CDRs]
 	i := slices.IndexFunc(list, func(g *history.Segment) bool { return g.Uncharged > 0 && !g.InBucket() && k.CDRs.Has(g) })

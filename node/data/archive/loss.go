@@ -65,6 +65,15 @@ func (k *Maintainer) Unrecoverable(ctx context.Context) (lost []Loss, _ error) {
 // examine returns nil if a copy of the segment exists.
 func (k *Maintainer) examine(ctx context.Context, g *history.Segment) (*Loss, error) {
 	loss := &Loss{Segment: g}
+	if k.CDRs.HasUnedited(g) {
+		loss.Revert = func(ctx context.Context) error {
+			next, err := k.CDRs.Revert(ctx, g)
+			if err != nil {
+				return err
+			}
+			return k.publish(ctx, &check{Segment: *next}, g.Sum)
+		}
+	}
 	for _, from := range append(k.externalSources(), earlierCopy{k.CDRs}) {
 		if err := k.copyOrAdopt(ctx, from, g); !lacks(err) {
 			return nil, err
@@ -83,7 +92,9 @@ func (k *Maintainer) examine(ctx context.Context, g *history.Segment) (*Loss, er
 			return nil, fmt.Errorf("node %s may have a copy, but does not answer: %w", m.Node, err)
 		case len(has) == 0:
 			return nil, nil
-		case has[0] == hasEarlier && loss.Revert == nil && !m.Witness:
+		case has[0] == hasEarlier && loss.Revert == nil && m.Witness:
+			return nil, fmt.Errorf("only the witness %s has an earlier revision of %s: save its data directory and remove it from the cluster first", m.Node, g.Name())
+		case has[0] == hasEarlier && loss.Revert == nil:
 			return nil, fmt.Errorf("node %s has an earlier revision of %s, so send this request to that node", m.Node, g.Name())
 		}
 	}
@@ -112,6 +123,9 @@ func (k *Maintainer) serveLacks(_ context.Context, _ string, req []byte) ([]byte
 	var g history.Segment
 	if err := core.Decode(req, &g); err != nil || k.hasAny(&g) {
 		return nil, err
+	}
+	if k.CDRs.HasUnedited(&g) {
+		return []byte{hasEarlier}, nil
 	}
 	if f, err := k.CDRs.OpenEarlier(&g); err == nil {
 		return []byte{hasEarlier}, f.Close()

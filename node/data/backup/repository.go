@@ -59,6 +59,7 @@ type Object struct {
 	Timeline
 	After, Last uint64    // a piece holds the entries after the index After, up to Last; a base is the state at Last
 	At          core.Time // everything that was acknowledged before this time has an index of at most Last
+	missing     uint64    // the number of rows that a base lacks
 	kind        string
 	key         string // identifies the encryption key
 }
@@ -66,7 +67,7 @@ type Object struct {
 func (r Repository) prefix(kind string) string { return r.ClusterID + "-" + kind + "-" }
 
 func (r Repository) name(o Object) string {
-	return fmt.Sprintf("%s%s-%016d-%d-%d-%s", r.prefix(o.kind), o.Timeline, o.Last, o.After, int64(o.At), o.key)
+	return fmt.Sprintf("%s%s-%016d-%d-%d-%d-%s", r.prefix(o.kind), o.Timeline, o.Last, o.After, int64(o.At), o.missing, o.key)
 }
 
 // list returns objects of one kind, sorted by timeline and last index. Unless from is zero, it returns only the objects
@@ -80,7 +81,7 @@ func (r Repository) list(ctx context.Context, kind string, from Object) (objects
 	names, err := listAll(ctx, r.Storage, prefix, after)
 	for _, name := range names {
 		o := Object{kind: kind}
-		_, err := fmt.Sscanf(strings.TrimPrefix(name, r.prefix(kind)), "%d-%d-%d-%d-%d-%16s", &o.Began, &o.Generation, &o.Last, &o.After, &o.At, &o.key)
+		_, err := fmt.Sscanf(strings.TrimPrefix(name, r.prefix(kind)), "%d-%d-%d-%d-%d-%d-%16s", &o.Began, &o.Generation, &o.Last, &o.After, &o.At, &o.missing, &o.key)
 		if err == nil && r.name(o) == name {
 			objects = append(objects, o)
 		}

@@ -148,13 +148,13 @@ func (s *Shipper) resume(ctx context.Context) error {
 }
 
 // Maintain writes a base if one is due, and then deletes what has expired. A base is also due after a gap in the log,
-// and after a key rotation, so that the newest moment needs only the newest key.
+// after an incomplete base, and after a key rotation, so that the newest moment needs only the newest key.
 func (s *Shipper) Maintain(ctx context.Context) error {
 	p := s.current()
 	if !p.reachable {
 		return nil // a snapshot is expensive, and ShipLog reports the failure
 	}
-	if !p.anchored() || p.base.key != nameOf(s.Keys()[0]) || s.Origin.LogTime().Sub(p.base.At) >= BaseEvery {
+	if !p.anchored() || p.base.missing > 0 || p.base.key != nameOf(s.Keys()[0]) || s.Origin.LogTime().Sub(p.base.At) >= BaseEvery {
 		if err := s.shipBase(ctx); err != nil {
 			return fmt.Errorf("store a snapshot: %w", err)
 		}
@@ -188,7 +188,7 @@ func (s *Shipper) shipBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	base := Object{kind: kindBase, Timeline: s.Timeline, Last: m.Index, At: core.Time(m.At.UnixMicro()), key: m.Key}
+	base := Object{kind: kindBase, Timeline: s.Timeline, Last: m.Index, At: core.Time(m.At.UnixMicro()), key: m.Key, missing: m.Missing}
 	if err := s.Storage.Put(ctx, s.name(base), f, size); err != nil {
 		return err
 	}

@@ -165,7 +165,12 @@ func (s *Store) OpenEarlier(g *history.Segment) (*os.File, error) {
 
 // InTail reports whether the tail still has all rows of a segment, and no edit has changed them since.
 func (s *Store) InTail(g *history.Segment) bool {
-	return g.Revision == 0 && s.tails[g.Stream].rows().covers(SpanOf(g))
+	return g.Revision == 0 && s.HasUnedited(g)
+}
+
+// HasUnedited reports whether the tail still has all rows of a segment, as they were before any edit.
+func (s *Store) HasUnedited(g *history.Segment) bool {
+	return s.tails[g.Stream].rows().covers(SpanOf(g))
 }
 
 // Install copies a segment's file to this node and makes it durable. Catch-up, repair and restore all end here. It

@@ -52,6 +52,7 @@ type cachedGroup[T any] struct {
 type selection struct {
 	span       Span
 	backward   bool
+	tailOnly   bool                // segments are ignored
 	background bool                // the scan slows down while calls wait; see [Store.YieldTo]
 	from, to   core.Time           // see Query
 	needles    [][]byte            // a row in the tail contains one of these, if there are any
@@ -107,6 +108,8 @@ func (sc *scanner[T]) step(ctx context.Context) error {
 	switch {
 	case seq <= c.Expired[sc.id]:
 		return sc.advance(Span{1, c.Expired[sc.id]})
+	case sc.tailOnly:
+		return sc.readTail(c, sc.span)
 	case g == nil && seq > c.Sealed(sc.id):
 		return sc.readTail(c, sc.span.within(Span{c.Sealed(sc.id) + 1, sc.span.Last}))
 	case g == nil: // the catalogue of listFiles can have gaps

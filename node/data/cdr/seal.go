@@ -31,7 +31,7 @@ var ErrEarlier = errors.New("only an earlier revision of the file was found")
 
 // sealer is the part of a [stream] that does not depend on the type of its rows.
 type sealer interface {
-	draft(ctx context.Context, g *history.Segment, e *history.Edit, from *os.File) error
+	draft(ctx context.Context, g *history.Segment, e *history.Edit, from origin) error
 	verify(ctx context.Context, g *history.Segment, f *os.File) (label []byte, _ error)
 	compare(ctx context.Context, g *history.Segment, e *history.Edit, label []byte) error
 	index(g *history.Segment, f *os.File) ([]byte, error)
@@ -44,20 +44,29 @@ type sealer interface {
 // The draft has no effect until [history.PutSegment] commits it.
 func (s *Store) Draft(ctx context.Context, stream history.Stream, last uint64) (*history.Segment, error) {
 	g := &history.Segment{Stream: stream, First: s.Catalogue().Sealed(stream) + 1, Last: last}
-	return g, s.sealers[stream].draft(ctx, g, new(history.Edit), nil)
+	return g, s.sealers[stream].draft(ctx, g, new(history.Edit), origin{})
 }
 
 // Rewrite writes a draft of the next revision of a segment.
 func (s *Store) Rewrite(ctx context.Context, old *history.Segment, e *history.Edit) (*history.Segment, error) {
 	g := *old
+	g.Former = cmp.Or(g.Folder, g.Former)
 	g.Revision, g.Folder, g.Shortened = g.Revision+1, 0, max(g.Shortened, e.Shorten)
-	return &g, s.sealers[g.Stream].draft(ctx, &g, e, nil)
+	return &g, s.sealers[g.Stream].draft(ctx, &g, e, origin{})
+}
+
+// Revert writes a draft of the next revision of a segment from the tail, which undoes all purges and erasures.
+func (s *Store) Revert(ctx context.Context, old *history.Segment) (*history.Segment, error) {
+	g := *old
+	g.Revision, g.Folder, g.Shortened = g.Revision+1, 0, 0
+	return &g, s.sealers[g.Stream].draft(ctx, &g, new(history.Edit), origin{tail: true})
 }
 
 // Adopt writes a draft from another revision of a segment than the catalogue knows. After a restore, a bucket may have
 // nothing else. The content must have been written by this cluster. Unless revert is set, it must be a later revision.
 func (s *Store) Adopt(ctx context.Context, old *history.Segment, content io.Reader, revert bool) (*history.Segment, error) {
 	g := *old
+	g.Former = cmp.Or(g.Folder, g.Former)
 	return &g, s.withPartial(func(f *os.File) error {
 		hash := sha256.New()
 		size, err := io.Copy(io.MultiWriter(f, hash), io.LimitReader(content, 2*maxSegmentBytes))
@@ -77,7 +86,7 @@ func (s *Store) Adopt(ctx context.Context, old *history.Segment, content io.Read
 			return ErrEarlier
 		}
 		g.Revision, g.Folder, g.Shortened, g.Recount = max(found.Revision, old.Revision+1), 0, found.Shortened, found.Recount
-		return s.sealers[g.Stream].draft(ctx, &g, new(history.Edit), f)
+		return s.sealers[g.Stream].draft(ctx, &g, new(history.Edit), origin{file: f})
 	})
 }
 
@@ -128,16 +137,22 @@ func (d *digest[T]) check(label []byte) error {
 	return nil
 }
 
-// read visits the rows of a segment in the given file, or in the store if the file is nil.
-func (st *stream[T]) read(ctx context.Context, g *history.Segment, f *os.File, visit func(*T) error) error {
-	if f == nil {
-		return st.scan(ctx, selection{span: SpanOf(g)}, visit)
+// origin says where the rows of a segment are read. The zero value means the current revision.
+type origin struct {
+	file *os.File
+	tail bool // the rows as they were before any edit
+}
+
+// read visits the rows of a segment.
+func (st *stream[T]) read(ctx context.Context, g *history.Segment, from origin, visit func(*T) error) error {
+	if from.file == nil {
+		return st.scan(ctx, selection{span: SpanOf(g), tailOnly: from.tail}, visit)
 	}
-	return (&scanner[T]{stream: st, selection: selection{span: SpanOf(g)}, visit: visit}).readSegment(ctx, g, f)
+	return (&scanner[T]{stream: st, selection: selection{span: SpanOf(g)}, visit: visit}).readSegment(ctx, g, from.file)
 }
 
 // draft writes the rows of g after an edit, and completes the description in g.
-func (st *stream[T]) draft(ctx context.Context, g *history.Segment, e *history.Edit, from *os.File) error {
+func (st *stream[T]) draft(ctx context.Context, g *history.Segment, e *history.Edit, from origin) error {
 	source, sum := *g, st.newDigest()
 	g.Last, g.From, g.To, g.Uncharged, g.Bytes, g.Sum = g.First-1, math.MaxInt64, 0, 0, 0, [32]byte{}
 	return st.store.create(g, func(out io.Writer) error {
@@ -182,7 +197,7 @@ func (st *stream[T]) verify(ctx context.Context, g *history.Segment, f *os.File)
 	}
 	label, err := file.Label()
 	sum := st.newDigest()
-	if err := cmp.Or(err, st.read(ctx, g, f, sum.add)); err != nil {
+	if err := cmp.Or(err, st.read(ctx, g, origin{file: f}, sum.add)); err != nil {
 		return nil, err
 	}
 	if sum.check(label) != nil {
@@ -193,7 +208,7 @@ func (st *stream[T]) verify(ctx context.Context, g *history.Segment, f *os.File)
 
 func (st *stream[T]) compare(ctx context.Context, g *history.Segment, e *history.Edit, label []byte) error {
 	sum, rows := st.newDigest(), uint64(0)
-	err := st.read(ctx, g, nil, func(r *T) error {
+	err := st.read(ctx, g, origin{}, func(r *T) error {
 		st.edit(e, r)
 		rows++
 		return sum.add(r)

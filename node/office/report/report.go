@@ -96,7 +96,7 @@ func (m Maker) Make(ctx context.Context, name string, q client.ReportQuery) (*cl
 	} else if j.out.Partial {
 		j.note("This node is still counting CDRs, so the figures are incomplete.")
 	} else if m.CDRs.HasLost(cdr.Query{From: j.start(), To: logTime(j.to)}) {
-		j.out.Partial = true
+		j.out.Partial, j.out.Lost = true, true
 		j.note("Some CDRs of this period are lost, so the result is incomplete.")
 	}
 	for i := range j.out.Tables {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/history"
 	"tandem/node/data/archive"
 	"tandem/node/data/backup"
 	"tandem/node/notify/alarm"
@@ -67,11 +69,20 @@ func (s *Service) BackupSources() (sources []archive.Source) {
 		if k.Type != exports.SinkBackup {
 			continue
 		}
-		if r, err := s.repository(&k); err == nil { // the sink's status shows the error
+		if r, err := s.repository(&k); err == nil {
 			sources = append(sources, r)
+		} else {
+			sources = append(sources, unusableBackup{fmt.Errorf("the backup sink %s cannot be used on this node: %v", k.ID, err)})
 		}
 	}
 	return sources
+}
+
+// unusableBackup is a source that may have any segment, so nothing can be declared lost until its sink is repaired.
+type unusableBackup struct{ why error }
+
+func (u unusableBackup) Open(context.Context, *history.Segment) (io.ReadCloser, error) {
+	return nil, u.why
 }
 
 // run writes the backup until ctx ends or another node has taken over.

@@ -216,7 +216,7 @@ func (s *Sender) compose(ctx context.Context, r *run, account *ledger.Account) (
 	if err != nil {
 		return m, err
 	}
-	if made.Partial && r.Claims < maxRefusals { // after maxRefusals attempts, send the partial report with its warning
+	if made.Partial && !made.Lost && r.Claims < maxRefusals { // after maxRefusals attempts, send the partial report with its warning
 		return m, report.ErrIncomplete
 	}
 	file, err := export.As(cmp.Or(r.Format, "pdf"), made)
