@@ -184,6 +184,25 @@ func TestFailedMove(t *testing.T) {
 	}
 }
 
+// TestCloudFailsAfterAcceptingAMove checks that a move is not undone only because nobody can verify it.
+func TestCloudFailsAfterAcceptingAMove(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		var armed, down atomic.Bool
+		d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
+			if down.Load() {
+				return 0, errors.New("too many requests")
+			}
+			if request == "add" && armed.Swap(false) {
+				down.Store(true)
+				time.AfterFunc(25*time.Second, func() { down.Store(false) })
+			}
+			return addTakes(cloudMove)(host, request)
+		}))
+		armed.Store(true)
+		d.talkAtN1("3s drain n1 for 20s", 22*time.Second, plannedGap)
+	})
+}
+
 // TestLateCloudOperation lets the request of a node that has died complete after the request of its successor.
 func TestLateCloudOperation(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {

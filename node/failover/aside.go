@@ -79,7 +79,7 @@ func (f *Agent) isStuck(ctx context.Context) bool {
 	if !hangs() || !f.cluster.OthersStore() || f.calls == nil {
 		return false
 	}
-	_, ok := f.target(ctx, "", f.cfg.Link().RecentFault)
+	_, ok := f.target(ctx, offer{}, f.cfg.Link().RecentFault)
 	return ok && hangs() // check the disk again, because shared storage may have just recovered
 }
 

@@ -86,11 +86,13 @@ func (f *Agent) draining() (on bool) {
 // empty hands all service addresses of this node over to other nodes. If no other node can take
 // the addresses, this node keeps its existing calls until they end and rejects new calls.
 func (f *Agent) empty(ctx context.Context) {
+	stuck := false
 	for _, a := range f.served() {
-		to, ok := f.target(ctx, a.IP, f.cfg.Link().RecentFault)
-		f.calls.Drain(!ok)
+		to, ok := f.target(ctx, offer{a.IP, leaving}, f.cfg.Link().RecentFault)
+		stuck = stuck || !ok
+		f.calls.Drain(stuck)
 		if !ok || ctx.Err() != nil {
-			return
+			continue
 		}
 		if _, err := f.handOver(ctx, a, to, leaving); err != nil {
 			f.log.Warn("handing over a service address failed", "ip", a.IP, "to", to, "err", err)
@@ -103,9 +105,9 @@ func (f *Agent) empty(ctx context.Context) {
 // fault, such as a failed router, nothing moves.
 func (f *Agent) evacuate(ctx context.Context, lost address.Fault) {
 	for _, a := range f.served() {
-		to, ok := f.target(ctx, a.IP, lost-1)
+		to, ok := f.target(ctx, offer{a.IP, cutOff}, lost-1)
 		if !ok {
-			return
+			continue
 		}
 		if _, err := f.handOver(ctx, a, to, leaving); err != nil {
 			f.log.Warn("handing over a service address failed", "ip", a.IP, "to", to, "err", err)
@@ -139,7 +141,7 @@ func (f *Agent) passOn(ctx context.Context) {
 // stranded reports whether this node has failed to take an address that could move to another node.
 func (f *Agent) stranded(a members.Address) bool {
 	l := f.listeners.Find(a.IP)
-	return a.Move != members.MoveReinvite && (l == nil || !l.Reached()) && f.obstacles.get(a.IP) != nil
+	return a.Move != members.MoveReinvite && (l != nil && l.Stranded() || l == nil && f.obstacles.get(a.IP) != nil)
 }
 
 func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) }
@@ -172,14 +174,14 @@ func (f *Agent) served() (all []members.Address) {
 
 // target selects the node that takes over when this node is drained. It returns the first ready node in the order of
 // [members.State.Targets]. A node is skipped if its network link has a more serious fault than the given one, or if
-// it cannot take the address ip, which may be empty.
-func (f *Agent) target(ctx context.Context, ip string, tolerated address.Fault) (core.NodeID, bool) {
+// it declines the offer, whose address may be empty.
+func (f *Agent) target(ctx context.Context, o offer, tolerated address.Fault) (core.NodeID, bool) {
 	var all []core.NodeID
 	f.cfg.State.View(func(s *fsm.State) {
 		all = slices.DeleteFunc(s.Members.Targets(f.id), func(id core.NodeID) bool { return s.Members.FindMember(id).Draining })
 	})
 	for _, id := range all {
-		if f.prepared(ctx, id, offer{ip, leaving}, tolerated) {
+		if f.prepared(ctx, id, o, tolerated) {
 			return id, true
 		}
 	}

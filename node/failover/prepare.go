@@ -29,14 +29,15 @@ const (
 type motive byte
 
 const (
-	leaving   motive = iota // the owner drains or has lost its link
+	leaving   motive = iota // the owner drains
+	cutOff                  // the owner has lost its link
 	returning               // the address goes back to its home node
 	failing                 // the owner cannot take the address
 	undoing                 // like failing, but the offer is only for a former owner that has not released the address yet
 )
 
 // urgent reports whether calls are waiting for the hand-over.
-func (m motive) urgent() bool { return m == failing || m == undoing }
+func (m motive) urgent() bool { return m != leaving && m != returning }
 
 // offer proposes a hand-over to another node. It is encoded as the motive's byte followed by the IP address.
 type offer struct {
@@ -74,7 +75,7 @@ func (f *Agent) handleMoves() {
 // accepts returns nil if this node accepts an offer, or else the reason why it does not.
 func (f *Agent) accepts(o offer) error {
 	err := f.Ready()
-	if errors.Is(err, errDraining) && o.why.urgent() {
+	if errors.Is(err, errDraining) && (o.why == failing || o.why == undoing) {
 		err = f.cluster.Paused()
 	}
 	if err != nil {

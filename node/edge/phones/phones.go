@@ -218,7 +218,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		l.later(req, tx)
 		return
 	}
-	l.noteReconnect(req, body)
+	earlier := l.earlierConnections(body)
 	now := time.Now()
 	s.cfg.Proposer.Submit(call.Command{
 		Priority: cluster.PriorityStart, Flow: req.Source.Addr.Addr().String(), Body: body, Since: now, Until: now.Add(commitWait),
@@ -235,6 +235,9 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 			l.later(req, tx)
 		case r.Code == core.OK:
 			s.stats.Bound.Add(1)
+			for _, conn := range earlier { // the device gets what it has missed, such as the answer to its call
+				l.Replace(conn, req)
+			}
 			l.answer(req, tx, who.Name)
 		case r.Code == core.Conflict: // out-of-order REGISTER (RFC 3261 section 10.3, step 7)
 			l.refuse(req, tx, req.Response(500, ""))
@@ -245,19 +248,20 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	})
 }
 
-// noteReconnect redirects the messages for a device's earlier connection, such as the answer to its ringing call.
-func (l *Listener) noteReconnect(req *sip.Request, body core.Body) {
+// earlierConnections returns the connections that a REGISTER replaces if it is accepted.
+func (l *Listener) earlierConnections(body core.Body) (all []sip.Conn) {
 	put, ok := body.(*directory.PutBinding)
 	if !ok {
-		return
+		return nil
 	}
 	var known []directory.Binding
 	l.s.cfg.Directory.View(func(st *fsm.State) { known = st.Directory.Bindings(put.Number) })
 	for i := range known {
 		if conn, err := strconv.ParseUint(known[i].Flow.ID, 10, 64); err == nil && put.Reconnects(&known[i]) {
-			l.Replace(sip.Conn(conn), req)
+			all = append(all, sip.Conn(conn))
 		}
 	}
+	return all
 }
 
 // command returns the command to commit for a REGISTER, or nil if the request only queries the bindings.

@@ -1,7 +1,6 @@
 package address
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -17,6 +16,9 @@ const DriverTimeout = 10 * time.Second
 const (
 	// arrivalTimeout is how long the network may take to carry out a move that it has accepted.
 	arrivalTimeout = 10 * time.Second
+	// unverifiedAfter is the time after which an accepted move counts as done if the network cannot say where the traffic goes.
+	// Undoing the move would be worse: the former owner could not get the address back either.
+	unverifiedAfter = 2 * time.Second
 	// The pause between two verifications of a move doubles from firstPoll to lastPoll.
 	firstPoll = 20 * time.Millisecond
 	lastPoll  = 320 * time.Millisecond
@@ -34,14 +36,14 @@ func Take(ctx context.Context, d Driver, c Claim) error {
 	if err := d.Add(ctx, c); err != nil {
 		return err
 	}
-	deadline := time.Now().Add(arrivalTimeout)
+	accepted := time.Now()
 	for pause := firstPoll; ; pause = min(2*pause, lastPoll) {
-		here, err := d.Verify(ctx, c)
-		if here && err == nil {
+		switch here, err := d.Verify(ctx, c); {
+		case ctx.Err() != nil:
+		case err == nil && here, err != nil && time.Since(accepted) >= unverifiedAfter:
 			return nil
-		}
-		if time.Now().After(deadline) {
-			return cmp.Or(err, ErrElsewhere)
+		case time.Since(accepted) >= arrivalTimeout:
+			return ErrElsewhere
 		}
 		select {
 		case <-ctx.Done():
@@ -70,8 +72,9 @@ func (r routed) Keep(ctx context.Context, c Claim) error {
 		case <-time.After(pause):
 		}
 		switch here, err := r.Verify(ctx, c); {
+		case ctx.Err() != nil:
 		case err != nil:
-			r.cfg.Logger.Debug("verifying a service address failed", "ip", c.IP, "err", err)
+			r.cfg.Logger.Warn("verifying a service address failed", "ip", c.IP, "err", err)
 		case !here:
 			return ErrElsewhere
 		}

@@ -76,6 +76,13 @@ func (b *backlog) add(ip netip.Addr, w Waiting, known bool) {
 	}
 }
 
+// keepsOrder reports whether messages are waiting, and there is room for another message behind them.
+func (b *backlog) keepsOrder() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.count > 0 && b.count < MaxBacklog/2 && b.bytes+sip.MaxMessage <= maxBacklogBytes/2
+}
+
 // take removes all messages. They count towards the limits until done is called.
 func (b *backlog) take() map[netip.Addr][]Waiting {
 	b.mu.Lock()
@@ -111,19 +118,22 @@ func (l *Listener) takes(raw []byte) bool {
 		return false
 	case bytes.HasPrefix(raw, []byte("INVITE ")):
 		return intake == TakesAll && l.CanSend()
+	case isCancel(raw) && (intake != TakesAll || !l.CanSend()):
+		return false // it must not overtake its INVITE
 	case !l.CanSend() && bytes.HasPrefix(raw, []byte("SIP/2.0 2")) && bytes.Contains(raw, []byte(" INVITE\r\n")):
 		return false // the answer would start the charge, although the caller cannot be connected yet
 	}
 	return l.cfg.Serving() || isBye(raw) || bytes.HasPrefix(raw, []byte("SIP/2.0 ")) && bytes.Contains(raw, []byte(" BYE\r\n"))
 }
 
-func isBye(raw []byte) bool { return bytes.HasPrefix(raw, []byte("BYE ")) }
+func isCancel(raw []byte) bool { return bytes.HasPrefix(raw, []byte("CANCEL ")) }
+func isBye(raw []byte) bool    { return bytes.HasPrefix(raw, []byte("BYE ")) }
 
 // Intercept implements [sip.Config.Intercept]. It puts the messages that the listener does not take into the backlog.
 // The function known reports whether a source is a gateway or an authenticated phone.
 func (l *Listener) Intercept(m sip.Message, known func(netip.Addr) bool) bool {
 	switch {
-	case l.takes(m.Raw):
+	case l.takes(m.Raw) && (!isCancel(m.Raw) || m.Source.Transport == sip.H323 || !l.backlog.keepsOrder()):
 		return false
 	case m.Source.Transport.Stream(), l.cfg.Serving() && (m.Source.Transport == sip.UDP || isBye(m.Raw)):
 		l.backlog.add(l.IP, Waiting{m, time.Now()}, known(m.Source.Addr.Addr()))

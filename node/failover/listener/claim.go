@@ -56,10 +56,10 @@ func (l *Listener) claim(ctx context.Context) {
 			err = l.keep(ctx, c)
 		case errors.Is(err, address.ErrNoLease), errors.Is(err, address.ErrConflict): // no other node would do better
 		case l.Address.Move == members.MoveNetlink:
-			l.cfg.Failed(l.IP, err)
+			l.fail(err)
 		default:
 			l.present.Store(l.onHost()) // the traffic may arrive all the same, for example after a restart
-			l.cfg.Failed(l.IP, err)
+			l.fail(err)
 			pause, backoff = backoff, min(2*backoff, lastBackoff)
 		}
 		if ctx.Err() == nil && l.absence.Swap(err.Error()) != err.Error() {
@@ -70,6 +70,14 @@ func (l *Listener) claim(ctx context.Context) {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// Stranded reports whether an attempt to move the address to this host has failed, and none has succeeded since.
+func (l *Listener) Stranded() bool { return l.stranded.Load() }
+
+func (l *Listener) fail(err error) {
+	l.stranded.Store(true)
+	l.cfg.Failed(l.IP, err)
 }
 
 // take moves the address to this host, unless another node may own it by now (RULES.md, rule 20).
@@ -85,6 +93,7 @@ func (l *Listener) take(ctx context.Context, c address.Claim) error {
 
 // keep maintains an address that has arrived. It returns nil when ctx ends, or the reason why the address was lost.
 func (l *Listener) keep(ctx context.Context, c address.Claim) error {
+	l.stranded.Store(false)
 	l.setReached(true)
 	err := l.mover.Keep(ctx, c)
 	l.setReached(err == nil)

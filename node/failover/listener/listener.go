@@ -48,20 +48,21 @@ type Listener struct {
 	Endpoint *sip.Endpoint
 	Calls    *call.Listener
 
-	cfg     *Config
-	relay   *media.Relay
-	h323    *h323.Adapter
-	streams []*streams // TCP, TLS and WebSocket
-	backlog *backlog
-	reading atomic.Bool // the calls are open, so messages can be matched to them
-	ports   ports
-	mover   address.Mover
-	intake  atomic.Int32
-	broken  atomic.Bool   // the SIP endpoint has failed
-	present atomic.Bool   // the address is on this host, according to the mover
-	reached atomic.Bool   // the move to this host was verified, and nothing has contradicted that since
-	absence atomic.Value  // holds a string that says why the address is not on this host
-	adopted chan struct{} // closed when the calls of the address have been adopted
+	cfg      *Config
+	relay    *media.Relay
+	h323     *h323.Adapter
+	streams  []*streams // TCP, TLS and WebSocket
+	backlog  *backlog
+	reading  atomic.Bool // the calls are open, so messages can be matched to them
+	ports    ports
+	mover    address.Mover
+	intake   atomic.Int32
+	broken   atomic.Bool // the SIP endpoint has failed
+	present  atomic.Bool // the address is on this host, according to the mover
+	reached  atomic.Bool // the move to this host was verified, and nothing has contradicted that since
+	stranded atomic.Bool
+	absence  atomic.Value  // holds a string that says why the address is not on this host
+	adopted  chan struct{} // closed when the calls of the address have been adopted
 
 	cancel  context.CancelFunc // stops the listener; set by start
 	unclaim context.CancelFunc // stops keeping the address on this host

@@ -89,6 +89,9 @@ func (s *Set) Open(ctx context.Context, all []Opening, adopt func(*Listener)) (e
 			old.end() // the address has come back within the grace period
 		}
 		if err := l.open(s.sharedRelay(o.Group)); err != nil {
+			if l.inherit(); l.Reached() && l.mover != nil { // no other listener would remove the address
+				l.release(ctx, false)
+			}
 			s.Failed(l.IP, err)
 			errs = errors.Join(errs, fmt.Errorf("%s: %w", l.IP, err))
 			continue

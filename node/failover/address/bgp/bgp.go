@@ -9,6 +9,7 @@
 package bgp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,6 +53,9 @@ func (d *Driver) Add(ctx context.Context, c address.Claim) error {
 	return d.Check(ctx, c)
 }
 
+// errRival does not prove that a move has failed, because a router may delay its advertisements by 30 s (RFC 4271 section 10).
+var errRival = errors.New("a router still advertises another node's route: check that it compares the MED")
+
 // Verify reports whether BIRD has announced the route, and no router is known to prefer another node's route. A router
 // shows its choice by advertising its best route to this host. A router that advertises nothing is trusted.
 func (d *Driver) Verify(ctx context.Context, c address.Claim) (bool, error) {
@@ -69,7 +73,7 @@ func (d *Driver) Verify(ctx context.Context, c address.Claim) (bool, error) {
 	rivals, err := d.ask(ctx, fmt.Sprintf("%s where source = RTS_BGP && bgp_large_community !~ [(tandem_as, %d, %d)]",
 		show, config.BGPTable, metric(c.Epoch)))
 	if err != nil || strings.Contains(rivals, prefix) {
-		return false, err
+		return false, cmp.Or(err, errRival)
 	}
 	for _, name := range sessions {
 		if routes, err := d.ask(ctx, show+" exported "+name); err != nil || strings.Contains(routes, prefix) {

@@ -7,6 +7,7 @@ package hetzner
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -75,7 +76,10 @@ func (d *Driver) Add(ctx context.Context, c address.Claim) error {
 		if err != nil {
 			return err
 		}
-		return api.Action.WaitFor(ctx, action)
+		if failed, ok := errors.AsType[hcloud.ActionError](api.Action.WaitFor(ctx, action)); ok {
+			return failed
+		}
+		return nil // a failed poll does not stop the assignment
 	})
 }
 
