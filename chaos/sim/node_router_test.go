@@ -184,6 +184,13 @@ func TestFailedMove(t *testing.T) {
 	}
 }
 
+// TestUndrainDuringAMove ends a drain while the address is still on its way.
+func TestUndrainDuringAMove(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		movingDay(t, seed, moveKinds["cloud"]).talkAtN1("7s drain n1 for 2s", 18*time.Second, plannedGap)
+	})
+}
+
 // TestCloudFailsAfterAcceptingAMove checks that a move is not undone only because nobody can verify it.
 func TestCloudFailsAfterAcceptingAMove(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {

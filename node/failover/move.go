@@ -87,7 +87,7 @@ func (f *Agent) draining() (on bool) {
 // the addresses, this node keeps its existing calls until they end and rejects new calls.
 func (f *Agent) empty(ctx context.Context) {
 	stuck := false
-	for _, a := range f.served() {
+	for _, a := range slices.DeleteFunc(f.served(), f.arriving) {
 		to, ok := f.target(ctx, offer{a.IP, leaving}, f.cfg.Link().RecentFault)
 		stuck = stuck || !ok
 		f.calls.Drain(stuck)
@@ -136,6 +136,15 @@ func (f *Agent) passOn(ctx context.Context) {
 			break
 		}
 	}
+}
+
+// arriving reports whether an address or its group is still on its way to this node. A planned move must wait for the
+// arrival, because a request to a cloud cannot be withdrawn.
+func (f *Agent) arriving(a members.Address) bool {
+	return slices.ContainsFunc(f.group(a.IP), func(a members.Address) bool {
+		l := f.listeners.Find(a.IP)
+		return routed(a) && (l == nil || !l.Reached())
+	})
 }
 
 // stranded reports whether this node has failed to take an address that could move to another node.
@@ -191,7 +200,7 @@ func (f *Agent) target(ctx context.Context, o offer, tolerated address.Fault) (c
 // sendHome returns addresses to their home nodes, which are the nodes that have them in their configuration.
 func (f *Agent) sendHome(ctx context.Context) {
 	f.calls.Drain(false)
-	for _, a := range f.served() {
+	for _, a := range slices.DeleteFunc(f.served(), f.arriving) {
 		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) ||
 			!f.prepared(ctx, a.Home, offer{a.IP, returning}, f.cfg.Link().RecentFault) {
 			continue
