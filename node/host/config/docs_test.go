@@ -75,7 +75,7 @@ func valueOf(t *testing.T, c *config.Config, table, name string) string {
 }
 
 // TestExamples checks that each example configuration is valid as it is, and that the examples together cover every
-// method of node failover.
+// method of node failover that has no manual page of its own.
 func TestExamples(t *testing.T) {
 	moves := map[string]bool{"bind": true} // this method is for loopback only and needs no example
 	for _, name := range config.Examples() {
