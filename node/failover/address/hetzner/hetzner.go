@@ -1,5 +1,6 @@
 // Package hetzner moves floating IPs between the servers of a Hetzner Cloud project. It never creates, deletes or
-// unassigns a floating IP.
+// unassigns a floating IP. The driver puts the address on the loopback interface and assigns it to this server, which it
+// recognises by its public address. Register the driver with package address:
 //
 //	cfg.Drivers[members.MoveHetzner] = hetzner.New(file.Hetzner)
 package hetzner
