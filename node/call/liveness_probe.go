@@ -156,6 +156,16 @@ func (lv *liveness) resumedAfter(now time.Time) time.Duration {
 	return reached.Sub(lv.credit.answeredAt)
 }
 
+// byeWindow returns how long after the adoption of a call a BYE from the outage can still arrive. If the address moves
+// slowly, the outage continues after the adoption.
+func (lv *liveness) byeWindow(now time.Time) time.Duration {
+	var moving time.Duration
+	if resumed := lv.resumedAfter(now); resumed > 0 {
+		moving = max(0, lv.credit.answeredAt.Add(resumed).Sub(lv.probe.since))
+	}
+	return moving + retransmitInterval(lv.probe.gap+moving)
+}
+
 // retransmitInterval returns the interval between the retransmissions of a BYE that has had no response for the given
 // time (Timer E, RFC 3261 section 17.1.2.2).
 func retransmitInterval(unanswered time.Duration) time.Duration {

@@ -327,7 +327,7 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 		td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
 	}
 	end := byeEnd(ev)
-	end.Idle = td.liveness.missingFor(ev.leg, since, retransmitInterval(td.liveness.probe.gap))
+	end.Idle = td.liveness.missingFor(ev.leg, since, td.liveness.byeWindow(now))
 	end.Accepted = ev.leg == media.A && td.legs[media.A].Acked() && !td.canceled
 	td.finish(now, end, since)
 }
