@@ -67,7 +67,10 @@ func (m *match) responds(ctx context.Context, i int) bool {
 func (m *match) awaitSilence(ctx context.Context, i int, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return poll(ctx, "the node is still running", func() bool { return !m.responds(ctx, i) && !m.responds(ctx, i) })
+	return poll(ctx, "the node is still running", func() bool {
+		missed := !m.responds(ctx, i) // a busy node can miss one request
+		return missed && !m.responds(ctx, i)
+	})
 }
 
 // observeSilence checks that the targets of a fault stop responding, and do not come back before the fault ends.
