@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/fsm/table"
@@ -18,6 +19,9 @@ import (
 
 // step performs one random action.
 func (a *alone) step() {
+	if a.index%32 == 0 {
+		a.archive()
+	}
 	switch n := a.rng.IntN(100); {
 	case n < 4:
 		oneOf(a, a.referStep, a.menuStep, a.forwardStep, a.voicemailStep)()
@@ -215,7 +219,7 @@ func (a *alone) memberStep() {
 	case 2:
 		a.rise(node)
 	case 3:
-		a.from(node, &members.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.rng.IntN(3)]})
+		a.from(node, &members.HandOver{IP: "10.0.9." + string(other[1:]), To: nodesAlone[a.rng.IntN(3)], Failed: a.index%2 == 0})
 	case 4:
 		voters := a.state.Members.Voters()
 		change := &members.ChangeVoters{Version: voters.Version}
@@ -225,5 +229,28 @@ func (a *alone) memberStep() {
 		a.from(other, change)
 	default:
 		a.do(&members.SetDrain{Node: node, On: a.rng.IntN(2) == 0, By: "ann"})
+	}
+}
+
+// archive commits what the maintenance of the history would: it seals, rewrites or abandons a segment, or finishes an order.
+func (a *alone) archive() {
+	h := a.state.History
+	all, orders := h.Catalogue().All(), h.Orders()
+	switch draw := a.rng.IntN(5); {
+	case draw == 0 && len(orders) > 0:
+		a.do(&history.FinishOrder{At: orders[0].At})
+	case draw == 1 && len(all) > 0:
+		a.do(&history.AbandonSegment{Segment: *all[a.rng.IntN(len(all))]})
+	case draw == 2 && len(all) > 0:
+		put := &history.PutSegment{Segment: *all[a.rng.IntN(len(all))]}
+		put.Replaces = put.Segment.Sum
+		put.Segment.Revision++
+		put.Segment.Sum[1]++
+		a.do(put)
+	default:
+		stream := history.Stream(a.rng.IntN(int(history.Streams)))
+		a.do(&history.PutSegment{Segment: history.Segment{
+			Stream: stream, First: h.Catalogue().Sealed(stream) + 1, Last: h.Newest()[stream], To: a.at, Booked: a.at, Bytes: 1, Sum: [32]byte{1},
+		}})
 	}
 }
