@@ -56,8 +56,13 @@ func TestReadCoversWhatAFollowerHasApplied(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		leader.cluster().Submit(cluster.Command{Body: []byte("second")}, func(cluster.Result, error) {})
-		time.Sleep(10 * time.Millisecond)
 		seen := n.cluster().Applied()
+		for tries := 0; tries < 100 && seen <= leader.cluster().Applied(); tries++ { // an earlier RPC can hold the entry back
+			time.Sleep(time.Millisecond)
+			for _, n := range l.nodes {
+				seen = max(seen, n.cluster().Applied())
+			}
+		}
 		if seen <= leader.cluster().Applied() {
 			t.Fatalf("the follower has applied only entry %d", seen)
 		}
