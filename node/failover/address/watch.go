@@ -48,13 +48,11 @@ func (w *watch) claimed(ctx context.Context, ip netip.Addr, d time.Duration) net
 func (w *watch) await(ctx context.Context, ip netip.Addr, d time.Duration, intents ...intent) (net.HardwareAddr, intent) {
 	stop := context.AfterFunc(ctx, func() { w.file.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
-	if err := w.file.SetReadDeadline(time.Now().Add(d)); err != nil || ctx.Err() != nil {
-		return nil, intent{}
-	}
-	for {
+	deadline := time.Now().Add(d)
+	for usable := w.file.SetReadDeadline(deadline) == nil; usable && ctx.Err() == nil; {
 		n, err := w.file.Read(w.buf[:])
 		if err != nil {
-			return nil, intent{}
+			break
 		}
 		if w.hears != nil && n >= etherSize && !w.hears(w.buf[6:12], bytes.Equal(w.buf[:6], w.mac)) {
 			continue
@@ -69,6 +67,11 @@ func (w *watch) await(ctx context.Context, ip netip.Addr, d time.Duration, inten
 			}
 		}
 	}
+	select { // a socket that fails at once must not turn the caller's loop into a busy loop
+	case <-ctx.Done():
+	case <-time.After(time.Until(deadline)):
+	}
+	return nil, intent{}
 }
 
 func (w *watch) close() { w.file.Close() }
