@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "31436f782666"
+const Fingerprint = "c0494ad97ee4"

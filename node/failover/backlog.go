@@ -25,11 +25,13 @@ var errNotOpen = errors.New("the service address is not open yet")
 // messages is the request of rpcMessages.
 type messages struct {
 	ip    string
+	sent  core.Time
 	batch []listener.Waiting
 }
 
 func (m *messages) fields(c *wire.Codec) {
 	core.WireName(c, &m.ip)
+	wire.Int(c, &m.sent)
 	wire.Slice(c, &m.batch, listener.MaxBacklog, func(c *wire.Codec, w *listener.Waiting) {
 		source, age := core.Addr{IP: w.Source.Addr.Addr().As16(), Port: w.Source.Addr.Port()}, time.Since(w.Since)
 		source.Fields(c)
@@ -59,7 +61,7 @@ func (f *Agent) passMessages(ctx context.Context, ip netip.Addr, batch []listene
 	ctx, cancel := context.WithTimeout(ctx, passTime)
 	defer cancel()
 	c := wire.Encoder(nil)
-	(&messages{a.IP, batch}).fields(c)
+	(&messages{a.IP, f.cfg.State.LogTime(), batch}).fields(c)
 	_, err := f.cluster.Call(ctx, string(a.Owner), rpcMessages, c.Buffer())
 	return err
 }
@@ -71,6 +73,11 @@ func (f *Agent) receiveMessages(_ context.Context, _ string, req []byte) ([]byte
 	m.fields(c)
 	if err := c.Finish(); err != nil {
 		return nil, err
+	}
+	// A batch can wait in the socket of a frozen process. Its sender has then delivered it elsewhere, and its calls may
+	// have been rejected long ago.
+	if f.cfg.State.LogTime().Sub(m.sent) > passTime {
+		return nil, context.DeadlineExceeded
 	}
 	if ip, _ := netip.ParseAddr(m.ip); !f.listeners.Receive(ip, m.batch) { // an invalid address has no listener
 		return nil, errNotOpen
