@@ -245,7 +245,7 @@ func checkDurations(h *History, bad report) {
 				continue
 			}
 			c := byCall[call.ID][0]
-			least, most := call.Ended-call.Answered-slack, max(call.Ended, call.Released)-h.pickedUp(call)+slack
+			least, most := h.hungUp(call, &c)-call.Answered-slack, max(call.Ended, call.Released)-h.pickedUp(call)+slack
 			if c.Peer != (core.CallID{}) { // after a transfer, the callee may talk on without the caller
 				most = max(most, h.calleeLeft(call)-h.pickedUp(call)+slack)
 			}
@@ -297,6 +297,15 @@ func (h *History) pickedUp(call Call) time.Duration {
 		return at - slackAnswer
 	}
 	return at
+}
+
+// hungUp returns when the first BYE of a call was sent. A callee's BYE can reach the caller much later, for example if
+// the node freezes after it has received the BYE.
+func (h *History) hungUp(call Call, c *calls.CDR) time.Duration {
+	if at, ok := h.HangUps[c.SIPCallIDB]; ok {
+		return min(call.Ended, at)
+	}
+	return call.Ended
 }
 
 // calleeLeft returns when the last leg of a call ended. If the history has no legs for the call, it returns the end of

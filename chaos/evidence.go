@@ -84,6 +84,16 @@ func (r *Recorder) Leg(l Leg) {
 	r.h.Legs = append(r.h.Legs, l)
 }
 
+// HangUp records when a carrier or a phone sent the BYE of the leg with the given Call-ID.
+func (r *Recorder) HangUp(leg string, at time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.h.HangUps == nil {
+		r.h.HangUps = map[string]time.Duration{}
+	}
+	r.h.HangUps[leg] = at
+}
+
 // Speech adds a sent network message to the history of the test run.
 func (r *Recorder) Speech(s Speech) {
 	r.mu.Lock()

@@ -26,6 +26,7 @@ type History struct {
 	Calls    []Call
 	Cheats   []string // Call-IDs of dishonest callers, whose calls are checked against their legs
 	Legs     []Leg
+	HangUps  map[string]time.Duration // when callees sent their own BYE, by the Call-ID of their leg
 	TopUps   []TopUp
 	Terms    []Term
 	Tariffs  []Tariff

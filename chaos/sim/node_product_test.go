@@ -121,7 +121,7 @@ func (d *day) administer(ctx context.Context, g *workload.Generator) {
 // phones answers the calls to the phones of the workload.
 func (d *day) phones(ctx context.Context) {
 	phones, err := load.NewCarrier(load.CarrierConfig{
-		Listen: d.Net.Host("phone", phoneAddr).Start().ListenPacket, Addr: at(phoneAddr, 5060), Talk: endOrdered,
+		Listen: d.Net.Host("phone", phoneAddr).Start().ListenPacket, Addr: at(phoneAddr, 5060), Talk: endOrdered, OnEnd: d.hungUp,
 	})
 	if err == nil {
 		err = phones.Run(ctx)

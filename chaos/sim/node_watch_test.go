@@ -111,4 +111,12 @@ func (x *exchange) leg(o load.LegOutcome) {
 	l := o.Leg(x.start)
 	l.Callee = x.serial(o.Callee)
 	x.recorder.Leg(l)
+	x.hungUp(o)
+}
+
+// hungUp records the end of a leg, if its callee has hung up.
+func (x *exchange) hungUp(o load.LegOutcome) {
+	if o.HungUp {
+		x.recorder.HangUp(o.CallID, o.Finished.Sub(x.start))
+	}
 }
