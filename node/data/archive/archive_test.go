@@ -7,12 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parquet-go/parquet-go"
+
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/history"
 	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/node/data/cdr"
 )
 
@@ -326,6 +329,77 @@ func TestSealsAgainBeforeItDropsCDRs(t *testing.T) {
 			}
 			l.run(30 * time.Second)
 			l.expect(round*2000, round*2000, callee)
+		}
+	})
+}
+
+// loseSealedCopies seals the CDRs while n3 is dead, and then damages both files.
+func (l *lab) loseSealedCopies() {
+	l.run(6 * time.Second)
+	l.nodes[0].damage("cdrs/*")
+	l.nodes[1].damage("cdrs/*")
+	l.restart(2)
+}
+
+// A tail that is incomplete or edited cannot replace a segment, but its rows may be the last copies.
+func TestAbandoningSavesTheRestOfATail(t *testing.T) {
+	for _, edit := range []bool{false, true} {
+		inLab(t, func(l *lab) {
+			l.calls(5)
+			store, span := l.nodes[2].CDRs, cdr.Span{First: 1, Last: 1}
+			rows, _, err := store.Range(l.t.Context(), span, cdr.Span{}, 1)
+			l.must(err)
+			l.kill(2)
+			l.loseSealedCopies()
+			store = l.nodes[2].CDRs
+			if store.Discard(history.CDRs, span, nil); edit {
+				rows[0].Fee++
+				l.must(store.Fill(rows, nil))
+			}
+			l.run(time.Minute)
+			lost, err := l.nodes[0].Unrecoverable(l.t.Context())
+			if len(lost) != 1 {
+				l.t.Fatalf("edited %v: lost %v, %v", edit, lost, err)
+			}
+			l.do(&history.AbandonSegment{Segment: *lost[0].Segment})
+			l.run(10 * time.Second)
+			files := l.nodes[2].files("salvaged/*")
+			if len(files) != 1 {
+				l.t.Fatalf("saved %v", files)
+			}
+			if saved, err := parquet.ReadFile[struct {
+				Callee string `parquet:"callee"`
+			}](files[0]); len(saved) != 9 || saved[8].Callee != callee {
+				l.t.Errorf("saved %v, %v", saved, err)
+			}
+		})
+	}
+}
+
+func TestOnlyAWitnessHasTheRows(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.calls(5)
+		l.kill(2)
+		l.loseSealedCopies()
+		l.nodes[2].Witness = true
+		l.do(&members.NodeUp{Node: "n3", Incarnation: 2, Level: fsm.Level, Witness: true})
+		l.run(time.Minute)
+		if lost, err := l.nodes[0].Unrecoverable(l.t.Context()); err == nil || !strings.Contains(err.Error(), "only the witness n3") {
+			l.t.Errorf("lost %v, %v", lost, err)
+		}
+	})
+}
+
+func TestFullNodeDoesNotSealInVain(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.nodes[0].SegmentRows, l.nodes[2].free = SegmentRows, 0
+		l.run(diskGrace + time.Minute)
+		for range 3 {
+			l.calls(200)
+			l.run(alarmGrace + Every)
+		}
+		if n := len(l.nodes[0].CDRs.Catalogue().Segments[history.CDRs]); n != 1 {
+			l.t.Errorf("%d segments, want 1", n)
 		}
 	})
 }

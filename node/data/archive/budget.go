@@ -181,7 +181,7 @@ func (k *Maintainer) dropUnanswered(ctx context.Context, u usage) bool {
 		q.shrinking = false
 		return true
 	case u.unsealed > worthSealing:
-		due := q.sealAsked.Before(q.since) || now.Sub(q.sealAsked) >= alarmGrace
+		due := q.sealAsked.Before(q.since) || now.Sub(q.sealAsked) >= alarmGrace && u.unsealed > u.excess() && len(k.orders()) == 0
 		if due && k.commit(ctx, new(history.SealHistory)) == nil {
 			q.sealAsked = now
 		}

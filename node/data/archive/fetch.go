@@ -72,12 +72,15 @@ func (k *Maintainer) fetch(ctx context.Context, g *history.Segment) error {
 			return nil
 		}
 	}
+	lacking := false
 	for _, from := range k.externalSources() {
 		if err = k.copyOrAdopt(ctx, from, g); err == nil {
 			return nil
 		}
+		_, isBucket := from.(*Bucket)
+		lacking = lacking || isBucket && lacks(err)
 	}
-	if f := k.usableBucket(); f != nil && g.InBucket() && lacks(err) {
+	if f := k.usableBucket(); f != nil && g.InBucket() && lacking {
 		return cmp.Or(k.confirm(ctx, f, g), err)
 	}
 	if k.CDRs.InTail(g) && !k.Witness { // both copies were lost before this node had fetched the file
@@ -91,9 +94,9 @@ func lacks(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, cdr.ErrWrongHash) || errors.Is(err, cdr.ErrEarlier)
 }
 
-// reseal writes a segment again from the rows in the tail.
+// reseal writes a segment again from the rows in the tail, which undoes any purges and erasures.
 func (k *Maintainer) reseal(ctx context.Context, g *history.Segment) error {
-	next, err := k.CDRs.Rewrite(ctx, g, new(history.Edit))
+	next, err := k.CDRs.Revert(ctx, g)
 	if err != nil {
 		return err
 	}

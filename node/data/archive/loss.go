@@ -66,13 +66,7 @@ func (k *Maintainer) Unrecoverable(ctx context.Context) (lost []Loss, _ error) {
 func (k *Maintainer) examine(ctx context.Context, g *history.Segment) (*Loss, error) {
 	loss := &Loss{Segment: g}
 	if k.CDRs.HasUnedited(g) {
-		loss.Revert = func(ctx context.Context) error {
-			next, err := k.CDRs.Revert(ctx, g)
-			if err != nil {
-				return err
-			}
-			return k.publish(ctx, &check{Segment: *next}, g.Sum)
-		}
+		loss.Revert = func(ctx context.Context) error { return k.reseal(ctx, g) }
 	}
 	for _, from := range append(k.externalSources(), earlierCopy{k.CDRs}) {
 		if err := k.copyOrAdopt(ctx, from, g); !lacks(err) {
@@ -83,6 +77,7 @@ func (k *Maintainer) examine(ctx context.Context, g *history.Segment) (*Loss, er
 	}
 	var nodes []members.Member
 	k.State.View(func(s *fsm.State) { nodes = s.Members.List() })
+	var onWitness error
 	for _, m := range nodes {
 		if m.Node == k.Node {
 			continue
@@ -93,7 +88,7 @@ func (k *Maintainer) examine(ctx context.Context, g *history.Segment) (*Loss, er
 		case len(has) == 0:
 			return nil, nil
 		case has[0] == hasEarlier && loss.Revert == nil && m.Witness:
-			return nil, fmt.Errorf("only the witness %s has an earlier revision of %s: save its data directory and remove it from the cluster first", m.Node, g.Name())
+			onWitness = fmt.Errorf("only the witness %s has an earlier revision of %s: save its data directory and remove it from the cluster first", m.Node, g.Name())
 		case has[0] == hasEarlier && loss.Revert == nil:
 			return nil, fmt.Errorf("node %s has an earlier revision of %s, so send this request to that node", m.Node, g.Name())
 		}
@@ -101,13 +96,13 @@ func (k *Maintainer) examine(ctx context.Context, g *history.Segment) (*Loss, er
 	if k.hasAny(g) {
 		return nil, nil
 	}
-	return loss, nil
+	return loss, onWitness
 }
 
 // hasAny reports whether this node has a segment's file, or unsealed rows that must not be given up with it.
 func (k *Maintainer) hasAny(g *history.Segment) bool {
 	if g.Bytes > 0 {
-		return k.CDRs.Scrub(g) == nil || k.CDRs.InTail(g)
+		return k.CDRs.Scrub(g) == nil || k.CDRs.InTail(g) && !k.Witness // a witness cannot seal its rows
 	}
 	return !slices.ContainsFunc(k.CDRs.Gaps(g.Stream, g.Last), func(gap cdr.Span) bool { return gap.First <= g.First && gap.Last == g.Last })
 }

@@ -190,3 +190,17 @@ func TestOnlyCompleteBasesCount(t *testing.T) {
 		}
 	})
 }
+
+func TestIncompleteFirstBaseIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, storage := newOrigin(t), new(buckettest.Server).Bucket()
+		o.lacks = 1
+		o.ship(o.shipper(storage, 1), 1)
+		o.lacks = 0
+		s := o.shipper(storage, 1)
+		o.ship(s, 20)
+		if periods, err := s.Periods(t.Context()); len(periods) != 1 || len(periods[0].Bases) != 2 {
+			t.Errorf("got %+v, %v, want two bases", periods, err)
+		}
+	})
+}

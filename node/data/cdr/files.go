@@ -25,11 +25,12 @@ import (
 // The folders of the store. The segments of the catalogue are in the folders that are named after their streams, where
 // other programs may read them.
 const (
-	dirTail    = "tail"
-	dirDrafts  = "drafts" // segments that the catalogue does not name yet
-	dirIndex   = "index"
-	dirPartial = "partial" // files that are being written
-	dirDamaged = "damaged" // damaged segments, until a good copy has arrived
+	dirTail     = "tail"
+	dirDrafts   = "drafts" // segments that the catalogue does not name yet
+	dirIndex    = "index"
+	dirPartial  = "partial"  // files that are being written
+	dirSalvaged = "salvaged" // what the tail had of abandoned segments; only an operator reads or deletes these files
+	dirDamaged  = "damaged"  // damaged segments, until a good copy has arrived
 )
 
 // ErrWrongHash means that a file is not the segment that the catalogue describes.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
 
 	"tandem/chaos/plant"
 	"tandem/fsm/history"
@@ -16,6 +18,7 @@ type inventory struct {
 	version   uint64                 // of the files
 	readable  [history.Streams]spans // sealed rows that are on this node or in the bucket
 	settled   [history.Streams]spans // the same, and the rows that are expired or abandoned
+	abandoned []*history.Segment
 	bytes     int64
 }
 
@@ -35,6 +38,9 @@ func (s *Store) inventory() *inventory {
 			readable := !g.Lost && (g.InBucket() || s.files.all[idOf(g)].usable())
 			if readable {
 				v.readable[stream].add(SpanOf(g))
+			}
+			if g.Lost {
+				v.abandoned = append(v.abandoned, g)
 			}
 			if readable || g.Lost {
 				v.settled[stream].add(SpanOf(g))
@@ -141,13 +147,41 @@ func (s *Store) Tidy(ctx context.Context) (err error) {
 			s.tidied = v
 		}
 	}
-	for stream, sealed := range s.inventory().settled {
+	v = s.inventory()
+	for _, g := range v.abandoned {
+		if err := s.sealers[g.Stream].salvage(ctx, g); err != nil {
+			return err
+		}
+	}
+	for stream, sealed := range v.settled {
 		if plant.On(plant.EagerTrim) && len(sealed) > 0 {
 			sealed = spans{{1, sealed.last() + 1}}
 		}
 		err = cmp.Or(s.tails[stream].trim(sealed), err)
 	}
 	return err
+}
+
+// salvage saves the rows of an abandoned segment that are still in the tail, because they may be the last copies.
+func (st *stream[T]) salvage(ctx context.Context, g *history.Segment) error {
+	s, id := st.store, idOf(g)
+	if slices.Equal(s.tails[st.id].rows().gaps(g.First, g.Last), []Span{id.rows}) {
+		return nil
+	}
+	if _, err := os.Stat(s.path(dirSalvaged, id)); err == nil { // the tail may have been trimmed in part since
+		return nil
+	}
+	return s.withPartial(func(f *os.File) error {
+		w, err := st.format(s.Catalogue().Serials).NewWriter(f, int(g.Rows()))
+		if err != nil {
+			return err
+		}
+		if err := cmp.Or(ignoreGaps(st.read(ctx, g, origin{tail: true}, w.Write)), w.Close(nil), f.Sync()); err != nil {
+			return err
+		}
+		s.reportDamage(g.Name(), fmt.Errorf("its remaining rows are saved in %s", s.path(dirSalvaged, id)))
+		return s.rename(f.Name(), dirSalvaged, id)
+	})
 }
 
 func (s *Store) tidyFile(c *history.Catalogue, id fileID) error {

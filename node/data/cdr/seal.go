@@ -36,6 +36,7 @@ type sealer interface {
 	compare(ctx context.Context, g *history.Segment, e *history.Edit, label []byte) error
 	index(g *history.Segment, f *os.File) ([]byte, error)
 	scrub(ctx context.Context, span Span) error
+	salvage(ctx context.Context, g *history.Segment) error
 	booked(ctx context.Context, seq uint64) (core.Time, error)
 	affects(ctx context.Context, sel selection, e *history.Edit) (bool, error)
 }
@@ -58,6 +59,7 @@ func (s *Store) Rewrite(ctx context.Context, old *history.Segment, e *history.Ed
 // Revert writes a draft of the next revision of a segment from the tail, which undoes all purges and erasures.
 func (s *Store) Revert(ctx context.Context, old *history.Segment) (*history.Segment, error) {
 	g := *old
+	g.Former = cmp.Or(g.Folder, g.Former)
 	g.Revision, g.Folder, g.Shortened = g.Revision+1, 0, 0
 	return &g, s.sealers[g.Stream].draft(ctx, &g, new(history.Edit), origin{tail: true})
 }
@@ -162,7 +164,7 @@ func (st *stream[T]) draft(ctx context.Context, g *history.Segment, e *history.E
 		}
 		check := st.newCheck(g.First)
 		err = st.read(ctx, &source, from, func(r *T) error {
-			if g.Revision == 0 && !check(r) {
+			if (g.Revision == 0 || from.tail) && !check(r) {
 				return ErrMissing
 			}
 			if st.edit(e, r) {
@@ -292,15 +294,17 @@ func (st *stream[T]) scrub(ctx context.Context, span Span) error {
 	})
 }
 
-// checkChain returns a function that verifies the unsealed CDRs from next on, in order. It discards a bad CDR.
+// checkChain returns a function that verifies the CDRs in the tail from next on, in order. It discards a bad CDR.
 func (s *Store) checkChain(next uint64) func(*cdrs.CDR) bool {
 	c := s.Catalogue()
-	link, known := c.SealedLink()
-	known, hasher := known && next == c.Sealed(history.CDRs)+1, table.NewHasher(c.Key)
+	link, known, hasher := c.ExpiredLink, next == c.Expired[history.CDRs]+1, table.NewHasher(c.Key)
+	if g := c.Find(history.CDRs, next-1); g != nil {
+		link, known = g.Link, !g.Lost && g.Last == next-1
+	}
 	return func(r *cdrs.CDR) bool {
 		stored := r.Link
 		if known && r.Seq == next && cdrs.Link(&hasher, link, r) != stored {
-			if r.Seq > s.Catalogue().Sealed(history.CDRs) { // otherwise it has been sealed and rewritten meanwhile
+			if g := s.Catalogue().Find(history.CDRs, r.Seq); g == nil || !s.Has(g) && !g.InBucket() { // otherwise it has been sealed and rewritten meanwhile
 				s.Discard(history.CDRs, Span{r.Seq, r.Seq}, fmt.Errorf("CDR %d: %w", r.Seq, core.ErrChain))
 			}
 			return false

@@ -107,23 +107,49 @@ func (r *recovery) find(ctx context.Context, from Source) (moment, error) {
 	return moment{}, fmt.Errorf("%w: the backup does not cover this time or timeline", ErrNoMoment)
 }
 
-// within returns a moment of a period. If the nearest base is damaged, it uses an earlier base and more of the log.
-func (r *recovery) within(ctx context.Context, from backup.Repository, p backup.Period, until core.Time) (m moment, err error) {
+// within returns a moment of a period. If the nearest base is damaged, or lacks history that the log has, it uses an
+// earlier base and more of the log.
+func (r *recovery) within(ctx context.Context, from backup.Repository, p backup.Period, until core.Time) (best moment, failure error) {
+	fewest := uint64(math.MaxUint64)
 	for _, base := range slices.Backward(p.Bases) {
-		if base.At > until {
+		if base.At > until || fewest == 0 {
 			continue
 		}
-		m, err = r.verified(func() (io.ReadCloser, error) { return from.OpenBase(ctx, base) })
+		m, err := r.verified(func() (io.ReadCloser, error) { return from.OpenBase(ctx, base) })
 		if err == nil && (m.manifest.Index != base.Last || m.manifest.Generation != base.Generation) {
 			err = fmt.Errorf("%w: a snapshot has been renamed", backup.ErrDamaged)
 		}
-		m.replay = func(apply func(cluster.Entry) error) error { return from.Replay(ctx, p, base, until, apply) }
-		if !errors.Is(err, backup.ErrDamaged) {
+		if failure = err; errors.Is(err, backup.ErrDamaged) {
+			r.log.Warn("a snapshot in the backup is damaged", "index", base.Last, "err", err)
+			continue
+		} else if err != nil {
 			break
 		}
-		r.log.Warn("a snapshot in the backup is damaged", "index", base.Last, "err", err)
+		m.replay = func(apply func(cluster.Entry) error) error { return from.Replay(ctx, p, base, until, apply) }
+		if rows, err := m.onlyInLog(ctx, from, p); err != nil {
+			return m, err
+		} else if rows < fewest {
+			best, fewest = m, rows
+		}
 	}
-	return m, err
+	if best.state != nil {
+		return best, nil
+	}
+	return best, failure
+}
+
+// onlyInLog counts the rows that a restore from this base would lose, and that an earlier base and the log may have. A base
+// can reach the storage before the segments that it names.
+func (m moment) onlyInLog(ctx context.Context, from backup.Repository, p backup.Period) (uint64, error) {
+	const sealedWithin = 24 * time.Hour
+	absent, err := from.Absent(ctx, m.sealed)
+	rows := uint64(m.manifest.Missing)
+	for _, g := range absent {
+		if g.Booked.Add(sealedWithin) >= p.From {
+			rows += g.Rows()
+		}
+	}
+	return rows, err
 }
 
 // verified reads a whole base and returns its moment.

@@ -22,7 +22,7 @@ const (
 
 // Index builds the index of the file.
 func (f *File[T]) Index() ([]byte, error) {
-	var hashes []uint64
+	hashes := make([]uint64, 0, f.file.NumRows()*int64(len(f.format.indexed))/2)
 	var v vector
 	names := map[string]bool{}
 	for _, c := range f.format.columns {
