@@ -58,12 +58,14 @@ require (
 	rsc.io/qr v0.2.0 // keys for authenticator apps
 )
 
-require github.com/klauspost/compress v1.20.4
+require (
+	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.12
+	github.com/klauspost/compress v1.20.4
+)
 
 require (
 	github.com/andybalholm/brotli v1.3.0 // indirect
 	github.com/aws/aws-sdk-go-v2/credentials v1.21.8 // indirect
-	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.12 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.15 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.15 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/v4a v1.5.15 // indirect

@@ -66,7 +66,9 @@ func (x *exchange) connect(o *node.Options) {
 		switch a.Move {
 		case members.MoveNetlink:
 			x.Net.Route(a.IP, sim.ByARP)
-			o.Moving.Kernel = sim.Ethernet{Process: o.Network.(edge).Process}
+			if o.Moving.Kernel == nil {
+				o.Moving.Kernel = sim.Ethernet{Process: o.Network.(edge).Process}
+			}
 		case members.MoveAWS:
 			x.Net.Route(a.IP, sim.ByCloud)
 			delay, _ := o.Moving.Drivers[a.Move].(sim.Cloud).API("", "add")
@@ -144,12 +146,13 @@ func TestFailedMove(t *testing.T) {
 		hosts, requests, fault string
 		gap                    time.Duration
 	}{
-		"broken home":            {"n1", "check add verify", "kill n1 for 5s", failover},
-		"home passes its check":  {"n1", "add", "kill n1 for 5s", failover},
-		"broken failover target": {"n2", "check add verify", "kill n1 for 5s", failover + time.Second},
-		"broken drain target":    {"n2", "add", "drain n1 for 20s", plannedGap},
-		"no move succeeds":       {"n1 n2 n3", "add", "drain n1 for 20s", plannedGap},
-		"no request succeeds":    {"n1 n2 n3", "check add verify", "drain n1 for 20s", plannedGap},
+		"broken home":             {"n1", "check add verify", "kill n1 for 5s", failover},
+		"home passes its check":   {"n1", "add", "kill n1 for 5s", failover},
+		"broken failover target":  {"n2", "check add verify", "kill n1 for 5s", failover + time.Second},
+		"broken drain target":     {"n2", "add", "drain n1 for 20s", plannedGap},
+		"no move succeeds":        {"n1 n2 n3", "add", "drain n1 for 20s", plannedGap},
+		"restart without the API": {"n1 n2 n3", "check add verify", "kill n1 for 3s", 7 * time.Second},
+		"no request succeeds":     {"n1 n2 n3", "check add verify", "drain n1 for 20s", plannedGap},
 	} {
 		t.Run(name, func(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
@@ -179,6 +182,25 @@ func TestFailedMove(t *testing.T) {
 				if !alarmed || failedAdds.Load() > 15 {
 					t.Errorf("an alarm named the cause: %v; %d moves failed", alarmed, failedAdds.Load())
 				}
+			})
+		})
+	}
+}
+
+// TestFilteredPort lets the switch discard the ARP frames with which n2 claims the address of n1.
+func TestFilteredPort(t *testing.T) {
+	for fault, gap := range map[string]time.Duration{"drain": plannedGap, "power": 3 * time.Second} {
+		t.Run(fault, func(t *testing.T) {
+			swarm(t, 1, func(t *testing.T, seed uint64) {
+				var filtered atomic.Value
+				d := movingDay(t, seed, func(o *node.Options) {
+					if setMove(o, members.MoveNetlink); o.Cluster.Name == "n2" {
+						o.Moving.Kernel = sim.Ethernet{Process: o.Network.(edge).Process, Filtered: func(ip netip.Addr) bool { return filtered.Load() == ip }}
+					}
+				})
+				filtered.Store(d.home("n1"))
+				d.limits.Gap = 3 * time.Second
+				d.talkAtN1("3s "+fault+" n1 for 8s", 12*time.Second, gap)
 			})
 		})
 	}
@@ -223,5 +245,21 @@ func TestLateCloudOperation(t *testing.T) {
 		slow.Store(true)
 		d.limits.Gap = 2500 * time.Millisecond // the late operation is a fault that the schedule does not show
 		d.talkAtN1("3s drain n1 for 25s\n5s power n2 for 20s", 25*time.Second, d.limits.Gap)
+	})
+}
+
+// TestBacklogOfAHangingDisk sends hang-ups over TCP to a node that is stepping aside. No peer repeats them, so the node
+// must pass them on, although it cannot apply the log entry that names the next owner.
+func TestBacklogOfAHangingDisk(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		d := movingDay(t, seed, moveKinds["ethernet"])
+		d.transport = "tcp"
+		var passed uint64
+		time.AfterFunc(10*time.Second, func() { passed = d.nodes[0].running().Failover().Stats().Backlog.Passed })
+		d.run(schedule(t, "4s hangdisk n1 for 10s"),
+			load.CallersConfig{CPS: 20, Calls: 50, Talk: 4 * time.Second, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}})
+		if passed == 0 {
+			t.Error("no message was passed on while the disk hung")
+		}
 	})
 }

@@ -41,14 +41,22 @@ func (n *Net) FlushARP() {
 }
 
 // Ethernet implements [address.Kernel] for a process whose host has one IPv4 interface. ARP frames between hosts suffer
-// the faults of their links, and always reach the router.
-type Ethernet struct{ *Process }
+// the faults of their links, and reach the router at once.
+type Ethernet struct {
+	*Process
+	// Filtered, if not nil, reports whether the switch discards this host's claims of a service address.
+	Filtered func(netip.Addr) bool
+}
+
+// routerAddr is the address of the default router.
+var routerAddr = netip.AddrFrom4([4]byte{10, 255, 255, 254})
 
 // arpGroup is the address at which the sockets for ARP frames are bound.
 var arpGroup = netip.AddrFrom4([4]byte{255, 255, 255, 255})
 
 // Offsets in an Ethernet frame with an ARP packet (RFC 826).
 const (
+	arpOperation = 21
 	arpSenderMAC = 22
 	arpSenderIP  = 28
 	arpTargetIP  = 38
@@ -61,6 +69,9 @@ func (e Ethernet) Interfaces() ([]address.Interface, error) {
 
 // Carrier implements [address.Kernel].
 func (Ethernet) Carrier(string) error { return nil }
+
+// Router implements [address.Kernel].
+func (e Ethernet) Router(string, bool) (router, from netip.Addr) { return routerAddr, e.host.addr }
 
 // Renew implements [address.Kernel].
 func (e Ethernet) Renew(_ string, ip netip.Addr) error {
@@ -77,14 +88,14 @@ func (e Ethernet) Remove(_ string, ip netip.Addr) error {
 // Listen implements [address.Kernel].
 func (e Ethernet) Listen(string) (address.FrameConn, net.HardwareAddr, error) {
 	socket, err := e.ListenPacket(netip.AddrPortFrom(arpGroup, 0))
-	return arpSocket{socket, e.Process}, e.host.mac(), err
+	return arpSocket{socket, e}, e.host.mac(), err
 }
 
 func (h *Host) mac() net.HardwareAddr { return append([]byte{2, 0}, h.addr.AsSlice()...) }
 
 type arpSocket struct {
 	net.PacketConn
-	proc *Process
+	port Ethernet
 }
 
 func (s arpSocket) Read(frame []byte) (int, error) {
@@ -93,11 +104,18 @@ func (s arpSocket) Read(frame []byte) (int, error) {
 }
 
 func (s arpSocket) Write(frame []byte) (int, error) {
-	from, frame := s.proc.host, slices.Clone(frame)
+	from, frame := s.port.host, slices.Clone(frame)
+	claimed := netip.AddrFrom4([4]byte(frame[arpSenderIP:]))
+	if s.port.Filtered != nil && s.port.Filtered(claimed) {
+		return len(frame), nil
+	}
 	from.net.mu.Lock()
 	defer from.net.mu.Unlock()
-	s.proc.sends(func() {
-		if claimed := netip.AddrFrom4([4]byte(frame[arpSenderIP:])); from.net.routing[claimed] == ByARP {
+	s.port.sends(func() {
+		if [4]byte(frame[arpTargetIP:]) == routerAddr.As4() {
+			from.receiveARP(arpReply(frame, net.HardwareAddr{2, 0, 0, 0, 0, 1}))
+		}
+		if from.net.routing[claimed] == ByARP {
 			from.net.routes[claimed] = from
 		}
 		for _, to := range from.net.order {
@@ -112,18 +130,28 @@ func (s arpSocket) Write(frame []byte) (int, error) {
 // sendARP delivers a frame to the sockets of another host. That host's kernel answers a probe for one of its addresses.
 func (h *Host) sendARP(to *Host, frame []byte) {
 	h.net.transmit(ARP, h, netip.AddrPortFrom(h.addr, 0), netip.AddrPortFrom(to.addr, 0), frame, func(*Host) {
-		for at := range to.udp {
-			if at.Addr() == arpGroup {
-				to.receive(datagram{payload: frame}, at)
-			}
-		}
+		to.receiveARP(frame)
 		if target := [4]byte(frame[arpTargetIP:]); [4]byte(frame[arpSenderIP:]) != target && to.holds(netip.AddrFrom4(target)) {
-			reply := slices.Clone(frame)
-			copy(reply[arpSenderMAC:], to.mac())
-			copy(reply[arpSenderIP:], target[:])
-			to.sendARP(h, reply)
+			to.sendARP(h, arpReply(frame, to.mac()))
 		}
 	})
+}
+
+func (h *Host) receiveARP(frame []byte) {
+	for at := range h.udp {
+		if at.Addr() == arpGroup {
+			h.receive(datagram{payload: frame}, at)
+		}
+	}
+}
+
+func arpReply(request []byte, mac net.HardwareAddr) []byte {
+	reply := slices.Clone(request)
+	reply[arpOperation] = 2
+	copy(reply[arpSenderMAC:], mac)
+	copy(reply[arpSenderIP:], request[arpTargetIP:][:4])
+	copy(reply[arpTargetIP:], request[arpSenderIP:][:4])
+	return reply
 }
 
 // Cloud implements [address.Driver] for a process in a cloud whose API can be slow or fail.

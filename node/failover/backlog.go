@@ -9,7 +9,6 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/core"
-	"tandem/fsm/members"
 	"tandem/node/failover/listener"
 	"tandem/sip"
 )
@@ -51,19 +50,24 @@ func (f *Agent) RunBacklog(ctx context.Context) error {
 	return nil
 }
 
-// passMessages implements [listener.Pass].
+// passMessages implements [listener.Pass]. A node whose disk hangs cannot learn who owns the address, so it tries all nodes.
 func (f *Agent) passMessages(ctx context.Context, ip netip.Addr, batch []listener.Waiting) error {
-	var a members.Address
-	f.cfg.State.View(func(s *fsm.State) { a, _ = s.Members.Address(ip.String()) })
-	if a.Owner == "" || a.Owner == f.id {
-		return errNotOpen
+	var candidates []core.NodeID
+	f.cfg.State.View(func(s *fsm.State) {
+		if a, _ := s.Members.Address(ip.String()); f.SteppedAside() {
+			candidates = s.Members.Targets(f.id)
+		} else if a.Owner != "" && a.Owner != f.id {
+			candidates = append(candidates, a.Owner)
+		}
+	})
+	for _, id := range candidates {
+		c := wire.Encoder(nil)
+		(&messages{ip.String(), f.cfg.State.LogTime(), batch}).fields(c)
+		if _, err := f.ask(ctx, passTime, id, rpcMessages, c.Buffer()); err == nil {
+			return nil
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, passTime)
-	defer cancel()
-	c := wire.Encoder(nil)
-	(&messages{a.IP, f.cfg.State.LogTime(), batch}).fields(c)
-	_, err := f.cluster.Call(ctx, string(a.Owner), rpcMessages, c.Buffer())
-	return err
+	return errNotOpen
 }
 
 // receiveMessages handles rpcMessages.

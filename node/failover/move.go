@@ -116,26 +116,35 @@ func (f *Agent) evacuate(ctx context.Context, lost address.Fault) {
 	}
 }
 
-// passOn hands over each address that this node owns but cannot take. The former owner is asked first, because the
-// traffic may still reach it. If no other node can take the address, this node keeps trying.
+// passOn hands over each address that this node owns but cannot take. If no other node can take the address, this node
+// keeps trying.
 func (f *Agent) passOn(ctx context.Context) {
 	for _, a := range f.served() {
 		if !slices.ContainsFunc(f.group(a.IP), f.stranded) {
 			continue
 		}
-		var all []core.NodeID
-		f.cfg.State.View(func(s *fsm.State) { all = s.Members.Targets(f.id) })
-		for _, why := range []motive{undoing, failing} {
-			i := slices.IndexFunc(all, func(id core.NodeID) bool { return f.prepared(ctx, id, offer{a.IP, why}, f.cfg.Link().RecentFault) })
-			if i < 0 {
-				continue
+		if to, ok := f.fallback(ctx, a); ok {
+			if _, err := f.handOver(ctx, a, to, failing); err != nil {
+				f.log.Warn("passing on a service address failed", "ip", a.IP, "to", to, "err", err)
 			}
-			if _, err := f.handOver(ctx, a, all[i], failing); err != nil {
-				f.log.Warn("passing on a service address failed", "ip", a.IP, "to", all[i], "err", err)
-			}
-			break
 		}
 	}
+}
+
+// fallback selects the next owner of an address that this node cannot take. The former owner is asked first, because the
+// traffic may still reach it. For the same reason, the last resort is the address's home node.
+func (f *Agent) fallback(ctx context.Context, a members.Address) (core.NodeID, bool) {
+	var all []core.NodeID
+	f.cfg.State.View(func(s *fsm.State) { all = s.Members.Targets(f.id) })
+	for _, why := range []motive{undoing, failing} {
+		for _, id := range all {
+			if f.prepared(ctx, id, offer{a.IP, why}, f.cfg.Link().RecentFault) {
+				return id, true
+			}
+		}
+	}
+	return a.Home, routed(a) && slices.Contains(all, a.Home) && !slices.ContainsFunc(f.together(a.IP), (*listener.Listener).Relayed) &&
+		f.prepared(ctx, a.Home, offer{a.IP, retreating}, f.cfg.Link().RecentFault)
 }
 
 // arriving reports whether an address or its group is still on its way to this node. A planned move must wait for the

@@ -29,11 +29,12 @@ const (
 type motive byte
 
 const (
-	leaving   motive = iota // the owner drains
-	cutOff                  // the owner has lost its link
-	returning               // the address goes back to its home node
-	failing                 // the owner cannot take the address
-	undoing                 // like failing, but the offer is only for a former owner that has not released the address yet
+	leaving    motive = iota // the owner drains
+	cutOff                   // the owner has lost its link
+	returning                // the address goes back to its home node
+	failing                  // the owner cannot take the address
+	undoing                  // like failing, but the offer is only for a former owner that has not released the address yet
+	retreating               // like failing, but no node can move the address, so its home node takes it despite its obstacle
 )
 
 // urgent reports whether calls are waiting for the hand-over.
@@ -83,6 +84,9 @@ func (f *Agent) accepts(o offer) error {
 	}
 	if o.why == returning && !f.relapses.over(time.Now()) {
 		return errRepeatedDiskHang
+	}
+	if o.why == retreating {
+		return nil
 	}
 	group := f.group(o.ip)
 	if o.why == undoing {

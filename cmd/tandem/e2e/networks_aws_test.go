@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,12 +27,14 @@ const cloudDelay = 3 * time.Second
 type cloud struct {
 	*site
 	moto *http.Client
-	home string   // the directory of the nodes' credentials
-	macs []string // pairs of a MAC address of moto 5.1, which is malformed, and the host's MAC address
+	down atomic.Bool // the EC2 API fails
+	home string      // the directory of the nodes' credentials
+	macs []string    // pairs of a MAC address of moto 5.1, which is malformed, and the host's MAC address
 
-	mu      sync.Mutex            // guards the maps, and keeps the router in step with moto
-	private map[string]string     // by allocation ID
-	answers map[string]motoAnswer // by request, since the last move; moto is slow enough to distort the measurement
+	mu       sync.Mutex            // guards the maps, and keeps the router in step with moto
+	private  map[string]string     // by allocation ID
+	metadata map[string]string     // by path
+	answers  map[string]motoAnswer // by request, since the last move; moto is slow enough to distort the measurement
 }
 
 type motoAnswer struct {
@@ -83,7 +86,8 @@ func (s *site) installAWS() *cloud {
 // environment makes a node use the simulated cloud, and none of the settings of the user who runs the test.
 func (c *cloud) environment(node int) []string {
 	return []string{
-		"AWS_ENDPOINT_URL_EC2=http://10.0.0.1", "AWS_EC2_METADATA_DISABLED=true", "AWS_PROFILE=default", "NO_PROXY=*",
+		"AWS_ENDPOINT_URL_EC2=http://10.0.0.1", "AWS_PROFILE=default", "NO_PROXY=*",
+		"AWS_EC2_METADATA_SERVICE_ENDPOINT=http://10.0.0.1", "AWS_EC2_METADATA_DISABLED=false",
 		"AWS_ACCESS_KEY_ID=", "AWS_CONFIG_FILE=/dev/null", "AWS_SHARED_CREDENTIALS_FILE=" + filepath.Join(c.home, fmt.Sprint(node)),
 	}
 }
@@ -124,7 +128,26 @@ func (c *cloud) create(field, action string) string {
 	return string(found[1])
 }
 
+// serveMetadata acts as the instance metadata service.
+func (c *cloud) serveMetadata(w http.ResponseWriter, r *http.Request) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if private, ok := c.metadata[r.URL.Path]; ok {
+		io.WriteString(w, private)
+	} else {
+		http.NotFound(w, r)
+	}
+}
+
 func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/latest/") {
+		c.serveMetadata(w, r)
+		return
+	}
+	if c.down.Load() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
 	if !strings.Contains(r.Header.Get("Authorization"), "Credential=valid/") {
 		http.Error(w, "<Response><Errors><Error><Code>RequestExpired</Code></Error></Errors></Response>", http.StatusBadRequest)
 		return
@@ -175,8 +198,11 @@ func (c *cloud) route() {
 		c.net.t.Errorf("moto: %s", body)
 	}
 	var in, out string
+	c.metadata = map[string]string{}
 	for _, a := range state.Items {
 		if a.Interface != "" {
+			private := c.private[a.Allocation] // its last digit but one is the node's index
+			c.metadata[fmt.Sprintf("/latest/meta-data/network/interfaces/macs/02:00:00:00:00:1%c/ipv4-associations/%s", private[len(private)-2], a.Public)] = private
 			in += fmt.Sprintf("ip daddr %s ip daddr set %s\n", a.Public, c.private[a.Allocation])
 			out += fmt.Sprintf("ip saddr %s ip saddr set %s accept\n", c.private[a.Allocation], a.Public)
 		}

@@ -48,7 +48,7 @@ func TestNetworks(t *testing.T) {
 	for _, network := range []string{"ethernet", "bgp", "aws"} {
 		faults := []string{"kill", "power-loss", "partition", "drain"}
 		if network == "aws" {
-			faults = append(faults, "expired-restart", "expired-failover")
+			faults = append(faults, "expired-restart", "expired-failover", "api-down-restart")
 		}
 		t.Run(network, func(t *testing.T) {
 			for _, fault := range faults {
@@ -167,6 +167,12 @@ func (c *cell) strike(fault string) {
 		c.expire(v)
 		c.endure()
 		c.cloud.setKey(v, "valid")
+	case "api-down-restart": // the address cannot move, so the node must serve it again
+		c.cloud.down.Store(true)
+		c.kill(v, false)
+		c.start(v)
+		c.awaitCalls(40)
+		c.cloud.down.Store(false)
 	case "expired-failover": // the node with expired credentials has no address, so it is the first choice
 		broken := (v + 1) % 3
 		c.expire(broken)

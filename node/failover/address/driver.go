@@ -16,6 +16,8 @@ const DriverTimeout = 10 * time.Second
 const (
 	// arrivalTimeout is how long the network may take to carry out a move that it has accepted.
 	arrivalTimeout = 10 * time.Second
+	// neighbourTimeout replaces arrivalTimeout on an Ethernet, where a move takes one frame.
+	neighbourTimeout = 500 * time.Millisecond
 	// unverifiedAfter is the time after which an accepted move counts as done if the network cannot say where the traffic goes.
 	// Undoing the move would be worse: the former owner could not get the address back either.
 	unverifiedAfter = 2 * time.Second
@@ -31,18 +33,23 @@ const (
 )
 
 // Take adds an address to this host, and waits until its traffic arrives here. It returns [ErrElsewhere] if the network
-// has accepted the move but has not carried it out within 10 s.
+// has accepted the move but has not carried it out within 10 s, or 0.5 s on an Ethernet.
 func Take(ctx context.Context, d Driver, c Claim) error {
 	if err := d.Add(ctx, c); err != nil {
 		return err
 	}
-	accepted := time.Now()
+	accepted, timeout := time.Now(), arrivalTimeout
+	if _, ethernet := d.(*link); ethernet {
+		timeout = neighbourTimeout
+	}
 	for pause := firstPoll; ; pause = min(2*pause, lastPoll) {
 		switch here, err := d.Verify(ctx, c); {
 		case ctx.Err() != nil:
+		case errors.Is(err, ErrNoLease):
+			return err
 		case err == nil && here, err != nil && time.Since(accepted) >= unverifiedAfter:
 			return nil
-		case time.Since(accepted) >= arrivalTimeout:
+		case time.Since(accepted) >= timeout:
 			return ErrElsewhere
 		}
 		select {

@@ -25,6 +25,7 @@ const (
 	optSize   = 8  // a link-layer address option
 
 	arpRequest = 1
+	arpReply   = 2
 
 	icmpv6         = 58
 	ndSolicit      = 135
@@ -127,6 +128,13 @@ func claim(frame []byte) (ip netip.Addr, mac net.HardwareAddr, ok bool) {
 		return claimND(frame[6:12], body)
 	}
 	return ip, nil, false
+}
+
+// answers reports whether a frame that [claim] has accepted is the response to a request from ip.
+func answers(frame []byte, ip netip.Addr) bool {
+	const destination = 24 // the offset is the same in an ARP packet and in an IPv6 header
+	body := frame[etherSize:]
+	return (ip.Is6() || binary.BigEndian.Uint16(body[6:]) == arpReply) && bytes.HasPrefix(body[destination:], ip.AsSlice())
 }
 
 // claimARP returns the IP and MAC address of the sender of an ARP request or reply. Such a packet shows that the sender

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -20,6 +21,9 @@ type Kernel interface {
 	Interfaces() ([]Interface, error)
 	// Carrier returns an error if the interface has no link.
 	Carrier(name string) error
+	// Router returns the interface's default router for IPv4 or IPv6, and the permanent address from which this host
+	// reaches the router. Each result is invalid if there is no such address.
+	Router(name string, is4 bool) (router, from netip.Addr)
 	// Renew adds an address for one second, or extends its lifetime to one second.
 	Renew(name string, ip netip.Addr) error
 	// Remove removes an address if the interface has it.
@@ -39,6 +43,25 @@ type linux struct{}
 
 func (linux) Interfaces() ([]Interface, error) { return Interfaces() }
 func (linux) Carrier(name string) error        { return carrier(name) }
+
+func (linux) Router(name string, is4 bool) (router, from netip.Addr) {
+	remote := netip.MustParseAddr("2000::1") // only a default route leads to these two addresses
+	if is4 {
+		remote = netip.MustParseAddr("192.0.0.8")
+	}
+	all, _ := Interfaces() // if this fails, the router is probed without a source address
+	options := &netlink.RouteGetOptions{Oif: name}
+	for _, i := range all {
+		if n := slices.IndexFunc(i.Addrs, func(p netip.Prefix) bool { return p.Addr().Is4() == is4 }); i.Name == name && n >= 0 {
+			from = i.Addrs[n].Addr()
+			options.SrcAddr = from.AsSlice() // hosts with several interfaces often route by source address
+		}
+	}
+	if routes, err := netlink.RouteGetWithOptions(remote.AsSlice(), options); err == nil && len(routes) > 0 {
+		router, _ = netip.AddrFromSlice(routes[0].Gw)
+	}
+	return router.Unmap(), from
+}
 
 func (linux) Renew(name string, ip netip.Addr) error {
 	dev, err := netlink.LinkByName(name)

@@ -116,14 +116,44 @@ func (l *link) Add(ctx context.Context, c Claim) error {
 	return l.kernel.Renew(name, c.IP)
 }
 
-// Verify implements Driver. On an Ethernet, the announcement is the move, so it is enough that the announcement leaves
-// on a working link. Keep repeats the announcement, and [Uplinks] checks the router.
-func (l *link) Verify(_ context.Context, c Claim) (bool, error) {
+// Verify implements Driver. It asks the router for its MAC address twice: from the service address, and from the host's
+// own address. An answer to the first request shows that the router has learned the way to this host (RFC 826, RFC 4861
+// section 7.2.3). If only the second is answered, the network rejects the claim, as a filter against spoofing does.
+// A silent router is left to [Uplinks], because it would be silent for the next owner too.
+func (l *link) Verify(ctx context.Context, c Claim) (bool, error) {
 	name, err := l.place(c.IP)
 	if err == nil {
 		err = l.kernel.Carrier(name)
 	}
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	router, own := l.kernel.Router(name, c.IP.Is4())
+	all, err := l.kernel.Interfaces()
+	if near, _ := NetworkOf(all, c.IP); near != name || !router.IsValid() { // routers may ignore senders of other subnets
+		return true, err
+	}
+	w, err := l.listen(name)
+	if err != nil {
+		return false, err
+	}
+	defer w.close()
+	if !l.leased() { // the first request is a claim
+		return false, ErrNoLease
+	}
+	if err := errors.Join(l.kernel.Renew(name, c.IP), w.send(query(router, w.mac, c.IP)), w.send(query(router, w.mac, own))); err != nil {
+		return false, err
+	}
+	silent := true
+	for frame := range w.frames(ctx, probePause) {
+		if sender, _, ok := claim(frame); ok && sender == router {
+			if answers(frame, c.IP) {
+				return true, nil
+			}
+			silent = silent && !answers(frame, own)
+		}
+	}
+	return silent, nil
 }
 
 // takeOver waits until no other host on the local network uses ip. If another host still answers probes for ip after

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -151,7 +150,7 @@ func (l *uplink) check(ctx context.Context, deadline time.Time) (Fault, string) 
 		l.closeWatch()
 		return NoCarrier, err.Error()
 	}
-	router, from := l.router()
+	router, from := linux{}.Router(l.name, l.is4)
 	if l.watch == nil && router.IsValid() {
 		l.watch, _ = openWatch(linux{}, l.name)
 	}
@@ -170,28 +169,6 @@ func (l *uplink) check(ctx context.Context, deadline time.Time) (Fault, string) 
 		return NoRouter, fmt.Sprintf("the router %s does not answer on %s", router, l.name)
 	}
 	return Working, ""
-}
-
-// router returns the interface's default router, and the source address that this host uses to reach the router. The
-// first result is invalid if there is no default router. The second is invalid if the host has no permanent address to
-// use as the source.
-func (l *uplink) router() (router, from netip.Addr) {
-	remote := netip.MustParseAddr("2000::1") // only a default route leads to these two addresses
-	if l.is4 {
-		remote = netip.MustParseAddr("192.0.0.8")
-	}
-	all, _ := Interfaces() // if this fails, the router is probed without a source address
-	options := &netlink.RouteGetOptions{Oif: l.name}
-	for _, i := range all {
-		if n := slices.IndexFunc(i.Addrs, func(p netip.Prefix) bool { return p.Addr().Is4() == l.is4 }); i.Name == l.name && n >= 0 {
-			from = i.Addrs[n].Addr()
-			options.SrcAddr = from.AsSlice() // hosts with several interfaces often route by source address
-		}
-	}
-	if routes, err := netlink.RouteGetWithOptions(remote.AsSlice(), options); err == nil && len(routes) > 0 {
-		router, _ = netip.AddrFromSlice(routes[0].Gw)
-	}
-	return router.Unmap(), from
 }
 
 func (l *uplink) closeWatch() {

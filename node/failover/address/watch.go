@@ -3,6 +3,7 @@ package address
 import (
 	"bytes"
 	"context"
+	"iter"
 	"net"
 	"net/netip"
 	"time"
@@ -46,32 +47,41 @@ func (w *watch) claimed(ctx context.Context, ip netip.Addr, d time.Duration) net
 // that signal one of the given intents (takeover or standby). It returns the other host's MAC address and the intent of
 // the probe. The intent is zero for an announcement.
 func (w *watch) await(ctx context.Context, ip netip.Addr, d time.Duration, intents ...intent) (net.HardwareAddr, intent) {
-	stop := context.AfterFunc(ctx, func() { w.file.SetReadDeadline(time.Unix(1, 0)) })
-	defer stop()
-	deadline := time.Now().Add(d)
-	for usable := w.file.SetReadDeadline(deadline) == nil; usable && ctx.Err() == nil; {
-		n, err := w.file.Read(w.buf[:])
-		if err != nil {
-			break
-		}
-		if w.hears != nil && n >= etherSize && !w.hears(w.buf[6:12], bytes.Equal(w.buf[:6], w.mac)) {
-			continue
-		}
-		whose, mac, ok := claim(w.buf[:n])
+	for frame := range w.frames(ctx, d) {
+		whose, mac, ok := claim(frame)
 		if ok && whose == ip && !bytes.Equal(mac, w.mac) {
 			return bytes.Clone(mac), intent{}
 		}
 		for _, why := range intents {
-			if mac := probedBy(w.buf[:n], ip, why); mac != nil && !bytes.Equal(mac, w.mac) {
+			if mac := probedBy(frame, ip, why); mac != nil && !bytes.Equal(mac, w.mac) {
 				return bytes.Clone(mac), why
 			}
 		}
 	}
-	select { // a socket that fails at once must not turn the caller's loop into a busy loop
-	case <-ctx.Done():
-	case <-time.After(time.Until(deadline)):
-	}
 	return nil, intent{}
+}
+
+// frames yields the frames that arrive until d has elapsed or ctx ends. Each frame overwrites the one before it.
+func (w *watch) frames(ctx context.Context, d time.Duration) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		stop := context.AfterFunc(ctx, func() { w.file.SetReadDeadline(time.Unix(1, 0)) })
+		defer stop()
+		deadline := time.Now().Add(d)
+		for usable := w.file.SetReadDeadline(deadline) == nil; usable && ctx.Err() == nil; {
+			n, err := w.file.Read(w.buf[:])
+			if err != nil {
+				break
+			}
+			unheard := w.hears != nil && n >= etherSize && !w.hears(w.buf[6:12], bytes.Equal(w.buf[:6], w.mac))
+			if !unheard && !yield(w.buf[:n]) {
+				return
+			}
+		}
+		select { // a socket that fails at once must not turn the caller's loop into a busy loop
+		case <-ctx.Done():
+		case <-time.After(time.Until(deadline)):
+		}
+	}
 }
 
 func (w *watch) close() { w.file.Close() }

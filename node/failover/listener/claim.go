@@ -55,7 +55,9 @@ func (l *Listener) claim(ctx context.Context) {
 			c.Handed, backoff = false, firstBackoff
 			err = l.keep(ctx, c)
 		case errors.Is(err, address.ErrNoLease), errors.Is(err, address.ErrConflict): // no other node would do better
+			l.present.Store(l.present.Load() && l.onHost())
 		case l.Address.Move == members.MoveNetlink:
+			l.present.Store(errors.Is(err, address.ErrElsewhere)) // peers on this Ethernet do not need the router
 			l.fail(err)
 		default:
 			l.present.Store(l.onHost()) // the traffic may arrive all the same, for example after a restart
@@ -74,6 +76,9 @@ func (l *Listener) claim(ctx context.Context) {
 
 // Stranded reports whether an attempt to move the address to this host has failed, and none has succeeded since.
 func (l *Listener) Stranded() bool { return l.stranded.Load() }
+
+// Relayed reports whether the listener has relayed media, which shows that the address's traffic has reached this host.
+func (l *Listener) Relayed() bool { return l.relay.Totals().Packets > 0 }
 
 func (l *Listener) fail(err error) {
 	l.stranded.Store(true)

@@ -64,20 +64,42 @@ func (d *Driver) Check(ctx context.Context, c address.Claim) error {
 func (d *Driver) Add(ctx context.Context, c address.Claim) error {
 	b, err := d.plan(ctx, c.IP, true)
 	if err != nil {
+		return errors.Join(err, d.resume(context.WithoutCancel(ctx), c.IP))
+	}
+	if err := d.bind(b); err != nil {
 		return err
 	}
-	if err := errors.Join(loopback.Add(c.IP), mute(b.Private)); err != nil {
+	return d.api.associate(ctx, b.association, false)
+}
+
+// resume prepares this host for an Elastic IP that is associated with it already, as it is after a restart. It needs
+// neither the EC2 API nor credentials, and does nothing if the instance metadata do not list the address.
+func (d *Driver) resume(ctx context.Context, ip netip.Addr) error {
+	device, err := d.device()
+	if err != nil {
+		return nil // plan has reported this error
+	}
+	current := association{Public: ip, Private: privateAddress(ctx, device.HardwareAddr, ip)}
+	if !current.Private.IsValid() || current.Private == d.host || !d.choose(ip, []netip.Addr{current.Private}, nil, true).IsValid() {
+		return nil
+	}
+	return d.bind(&binding{association: current, device: device.Index})
+}
+
+// bind makes this host receive the packets of an Elastic IP.
+func (d *Driver) bind(b *binding) (err error) {
+	if err := errors.Join(loopback.Add(b.Public), mute(b.Private)); err != nil {
 		return err
 	}
 	// The new translation starts before an earlier one ends, so that a repeated Add loses no packet.
-	if b.translation, err = translate(b.device, b.Private, c.IP); err != nil {
+	if b.translation, err = translate(b.device, b.Private, b.Public); err != nil {
 		return err
 	}
 	d.mu.Lock()
-	old := d.active[c.IP]
-	d.active[c.IP] = b
+	old := d.active[b.Public]
+	d.active[b.Public] = b
 	d.mu.Unlock()
-	return errors.Join(old.close(), d.api.associate(ctx, b.association, false))
+	return old.close()
 }
 
 // Verify reports whether EC2 associates the Elastic IP with the private address that this host translates.
@@ -89,7 +111,7 @@ func (d *Driver) Verify(ctx context.Context, c address.Claim) (bool, error) {
 		return false, err
 	}
 	all, err := d.api.addresses(ctx)
-	return slices.Contains(all, b.association), err
+	return slices.ContainsFunc(all, b.matches), err
 }
 
 // Remove removes the address and its translation from this host. It does not contact AWS.
@@ -101,6 +123,11 @@ func (d *Driver) Remove(_ context.Context, ip netip.Addr) error {
 	return errors.Join(b.close(), loopback.Remove(ip))
 }
 
+// matches reports whether an association leads to this binding. A resumed binding does not know the ID of its interface.
+func (b *binding) matches(a association) bool {
+	return a.Public == b.Public && a.Private == b.Private && (b.Interface == "" || a.Interface == b.Interface)
+}
+
 func (b *binding) close() error {
 	if b == nil {
 		return nil
@@ -108,8 +135,8 @@ func (b *binding) close() error {
 	return b.translation.close()
 }
 
-// plan finds the place where this host can receive an Elastic IP. If reserve is set, no other address gets that place.
-func (d *Driver) plan(ctx context.Context, ip netip.Addr, reserve bool) (*binding, error) {
+// device returns the network interface that receives the Elastic IPs.
+func (d *Driver) device() (*net.Interface, error) {
 	interfaces, err := address.Interfaces()
 	if err != nil {
 		return nil, err
@@ -118,6 +145,15 @@ func (d *Driver) plan(ctx context.Context, ip netip.Addr, reserve bool) (*bindin
 	device, err := net.InterfaceByName(name)
 	if err != nil {
 		return nil, fmt.Errorf("find the interface of %s: %w", d.host, err)
+	}
+	return device, nil
+}
+
+// plan finds the place where this host can receive an Elastic IP. If reserve is set, no other address gets that place.
+func (d *Driver) plan(ctx context.Context, ip netip.Addr, reserve bool) (*binding, error) {
+	device, err := d.device()
+	if err != nil {
+		return nil, err
 	}
 	id, secondary, err := d.api.networkInterface(ctx, d.host, device.HardwareAddr)
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	sdkconfig "github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/smithy-go/logging"
 
 	"tandem/node/host/config"
@@ -28,6 +29,8 @@ const (
 	apiVersion = "2016-11-15"
 	// maxResponse is the largest response that is read, in bytes. It is enough for several thousand Elastic IPs.
 	maxResponse = 8 << 20
+	// metadataTimeout is short because the service runs on the instance's own hardware, and a failed move waits for it.
+	metadataTimeout = 500 * time.Millisecond
 )
 
 // ec2 is a client for three actions of the EC2 Query API. It replaces the SDK's EC2 package, which is very large.
@@ -171,4 +174,23 @@ func decode(res *http.Response, out any) error {
 		return fmt.Errorf("permission denied (%s): allow this action in the node's IAM policy", failure.Code)
 	}
 	return fmt.Errorf("%.64s: %.200q", failure.Code, failure.Message)
+}
+
+// privateAddress asks the instance metadata service to which private address of a network interface an Elastic IP is
+// associated. The result is invalid if there is no such association, or if the service does not answer in time.
+func privateAddress(ctx context.Context, mac net.HardwareAddr, public netip.Addr) netip.Addr {
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+	path := fmt.Sprintf("network/interfaces/macs/%s/ipv4-associations/%s", mac, public)
+	out, err := imds.New(imds.Options{Logger: logging.Nop{}}).GetMetadata(ctx, &imds.GetMetadataInput{Path: path})
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer out.Content.Close()
+	text, _ := io.ReadAll(io.LimitReader(out.Content, maxResponse)) // the SDK has buffered the response
+	private, _ := netip.ParseAddr(strings.TrimSpace(string(text)))
+	if !private.Is4() {
+		return netip.Addr{}
+	}
+	return private
 }
