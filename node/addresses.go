@@ -75,7 +75,10 @@ func (n *Node) listenerConfig() listener.Config {
 		Media: media.Config{
 			Ports: n.opts.Media, Budget: n.opts.Transcoding, Kernel: n.opts.Kernel, Ours: n.boundAt, Denied: n.deniesMedia, Logger: n.log,
 		},
-		H323:     listener.H323Config{Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323},
+		H323: listener.H323Config{
+			Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323,
+			LeaseHeld: n.cluster.LeaseHeld,
+		},
 		Endpoint: n.newEndpoint, Failed: n.failover.MoveFailed, Arrived: n.failover.Arrived,
 		Leased: n.leased, Serving: n.Serving, ResetTCP: n.resetsTCP, Logger: n.log,
 	}

@@ -42,7 +42,7 @@ func (s *shard) withhold(out outgoing) {
 	switch stream := out.dest.Transport.Stream(); {
 	case stream && out.method == INVITE && out.client == nil: // relayed; its sender repeats it while it wants the call
 		s.e.stats.DroppedPermit.Add(1)
-	case stream && out.status != 100, out.dest.Transport == UDP && s.e.absent() && len(s.held) < maxHeld/2:
+	case stream && out.status != 100, !stream && s.e.absent() && len(s.held) < maxHeld/2:
 		s.blocked = true
 		s.hold(out, 0)
 	default:

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"tandem/chaos"
 	"tandem/fsm"
+	"tandem/node"
 )
 
 // TestEachMomentOfH323 takes the owner of a call away after each H.323 message of that call. Every call that the caller
@@ -31,8 +33,62 @@ func TestEachMomentOfH323(t *testing.T) {
 	}
 }
 
-func eachMomentOfH323(t *testing.T, from, to style, kind chaos.Kind) {
-	k := newDay(t, 1, wires[0].link).openTrunks()
+// TestH323InCloud repeats one story of TestEachMomentOfH323 with an address that needs seconds to move. The flag -move
+// does the same for all stories.
+func TestH323InCloud(t *testing.T) {
+	for _, kind := range sweep([]chaos.Kind{chaos.Power, chaos.Drain}) {
+		t.Run(fmt.Sprint(kind), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { eachMomentOfH323(t, bySIP, fastStart, kind, moveKinds["cloud"]) })
+		})
+	}
+}
+
+// TestH323OutlastsDelayedMove delays or fails the move of an address, or freezes its owner, just after an H.323 caller
+// has been connected. The call must continue.
+func TestH323OutlastsDelayedMove(t *testing.T) {
+	brokenTarget := func(host, request string) (time.Duration, error) {
+		if host == "n2" && request == "add" {
+			return time.Second, errors.New("the credentials have expired")
+		}
+		return addTakes(cloudMove)(host, request)
+	}
+	for _, c := range sweep([]struct {
+		name, faults string
+		api          cloudAPI
+	}{
+		{"broken failover target", "1s power n1 for 30s", brokenTarget},
+		{"broken drain target", "1s drain n1 for 30s", brokenTarget},
+		{"slow cloud", "1s power n1 for 30s", addTakes(9800 * time.Millisecond)},
+		{"frozen during H.245", "0s pause n1 for 12s", addTakes(cloudMove)},
+	}) {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var begun atomic.Bool
+				k := newDay(t, 1, wires[0].link, inCloud(func(host, request string) (time.Duration, error) {
+					if begun.Load() {
+						return c.api(host, request)
+					}
+					return 0, nil
+				})).openTrunks()
+				var fault sync.WaitGroup
+				call := &trunkCall{from: slowStart, to: bySIP, longer: 20 * time.Second, observe: func(_ bool, what string) {
+					if strings.HasPrefix(what, "Connect") {
+						begun.Store(true)
+						fault.Go(func() { k.injectSchedule(schedule(t, c.faults)) })
+					}
+				}}
+				k.place(call, k.home("n1"))
+				fault.Wait()
+				if k.close(); call.lost() != "nothing" {
+					t.Errorf("lost %s\ncaller  %+v\ncallees %+v", call.lost(), call.caller, call.callees)
+				}
+			})
+		})
+	}
+}
+
+func eachMomentOfH323(t *testing.T, from, to style, kind chaos.Kind, tune ...func(*node.Options)) {
+	k := newDay(t, 1, wires[0].link, tune...).openTrunks()
 	k.limits.Cuts = from == separateH245 // see trunkCall.lost
 	// The sides take turns to hang up. The last messages depend on the side, so each side must get past its last message.
 	for moment, missed := 1, 0; missed < 2; moment++ {

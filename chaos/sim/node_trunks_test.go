@@ -52,6 +52,7 @@ const (
 type trunkCall struct {
 	from, to      style
 	calleeHangsUp bool
+	longer        time.Duration                // is added to trunkTalk
 	name          string                       // describes the call in errors
 	observe       func(sent bool, what string) // sees each H.323 message of the call; may be nil
 
@@ -61,6 +62,8 @@ type trunkCall struct {
 	caller  party
 	callees []party // more than one if the number was dialled again
 }
+
+func (c *trunkCall) talk() time.Duration { return trunkTalk + c.longer }
 
 // party is what one side has seen of a call. Its times count from the start of the run, and 0 means never.
 type party struct {
@@ -142,8 +145,8 @@ func (k *trunks) answerSIP(ctx context.Context) {
 	phone, err := load.NewCarrier(load.CarrierConfig{
 		Listen: k.carrier.ListenPacket, Addr: at(carrier, 5060), Ring: trunkRing, RTP: true,
 		Talk: func(number string) time.Duration {
-			if k.find(number).calleeHangsUp {
-				return trunkTalk
+			if c := k.find(number); c.calleeHangsUp {
+				return c.talk()
 			}
 			return 0
 		},
@@ -180,7 +183,7 @@ func (k *trunks) place(c *trunkCall, target netip.Addr) {
 func (k *trunks) dialSIP(c *trunkCall) (p party) {
 	cfg := load.CallersConfig{
 		Listen: k.customer.ListenPacket, Addr: at(customer, k.port()), Targets: []netip.AddrPort{at(c.target, 5060)},
-		CPS: 100, Calls: 1, Talk: trunkTalk, Drain: trunkWait, RTP: true, Callee: func(int) string { return c.number },
+		CPS: 100, Calls: 1, Talk: c.talk(), Drain: trunkWait, RTP: true, Callee: func(int) string { return c.number },
 		OnEnd: func(o load.Outcome) {
 			if p = (party{began: k.since(o.Start), ended: k.now()}); o.Answered() {
 				p.answered = p.began + o.Setup
@@ -228,7 +231,7 @@ func (k *trunks) dialH323(c *trunkCall) party {
 	}
 	device, rtp := k.device(k.customer, c.from)
 	device.Observe = c.observe
-	k.converse(h323test.Place(conn, device, "442079460001", c.number), rtp, &p, !c.calleeHangsUp)
+	k.converse(h323test.Place(conn, device, "442079460001", c.number), rtp, &p, c.talk(), !c.calleeHangsUp)
 	return p
 }
 
@@ -261,12 +264,12 @@ func (k *trunks) answer(conn net.Conn, s style) {
 	call.Alert(false)
 	time.Sleep(trunkRing)
 	call.Answer()
-	k.converse(call, rtp, &p, c.calleeHangsUp)
+	k.converse(call, rtp, &p, c.talk(), c.calleeHangsUp)
 	k.calleeEnded(c.number, p)
 }
 
 // converse follows an H.323 call to its end, and exchanges RTP meanwhile.
-func (k *trunks) converse(call *h323test.Call, rtp net.PacketConn, p *party, hangsUp bool) {
+func (k *trunks) converse(call *h323test.Call, rtp net.PacketConn, p *party, talk time.Duration, hangsUp bool) {
 	var voice sync.WaitGroup
 	defer voice.Wait()
 	defer rtp.Close()
@@ -289,7 +292,7 @@ func (k *trunks) converse(call *h323test.Call, rtp net.PacketConn, p *party, han
 	}
 	p.proceeding = await(trunkWait, func(s h323test.Status) bool { return s.Proceeding || s.Connected })
 	p.answered = await(trunkWait, func(s h323test.Status) bool { return s.Connected })
-	if hangsUp && await(trunkTalk, h323test.Status.Ended) == 0 {
+	if hangsUp && await(talk, h323test.Status.Ended) == 0 {
 		call.Release(16)
 	}
 	p.ended = await(trunkWait, h323test.Status.Ended)
@@ -325,10 +328,10 @@ func (c *trunkCall) hangUp() time.Duration {
 	if c.calleeHangsUp {
 		p = c.talker()
 	}
-	if p.answered == 0 || p.ended < p.answered+trunkTalk {
+	if p.answered == 0 || p.ended < p.answered+c.talk() {
 		return 0
 	}
-	return p.answered + trunkTalk
+	return p.answered + c.talk()
 }
 
 // noConnection is the status that stands for an H.323 call whose connection failed before the first response. That also

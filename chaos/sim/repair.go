@@ -14,7 +14,7 @@ import (
 // the durations in that package.
 const (
 	lingerTime     = 5 * time.Second        // an abandoned stream ignores its peer for this long, and then resets it
-	restoreTimeout = 10 * time.Second       // a restoration fails after this time
+	restoreTimeout = 30 * time.Second       // a restoration fails after this time
 	settleTime     = 500 * time.Millisecond // delay between the peer's answer and the first read or write
 	probeEvery     = 50 * time.Millisecond
 )
@@ -71,7 +71,7 @@ func (c *Conn) abandon() {
 
 // Restore takes over a stream that [Conn.Save] has described, and returns at once. Reads and writes block until the
 // stream's address is on this host, no other socket holds the stream, and the peer has answered. They fail if that
-// takes over 10 s, or if the peer no longer has the stream. Data that the peer does not retransmit meanwhile is lost.
+// takes over 30 s, or if the peer no longer has the stream. Data that the peer does not retransmit meanwhile is lost.
 func (r *Process) Restore(saved []byte) (net.Conn, error) {
 	r.host.net.mu.Lock()
 	defer r.host.net.mu.Unlock()

@@ -53,6 +53,7 @@ type streamConn struct {
 	*streamEnd
 	rest      []byte
 	abandoned chan struct{}
+	once      sync.Once
 }
 
 func (e *streamEnd) open() *streamConn {
@@ -86,7 +87,7 @@ func (c *streamConn) Write(b []byte) (int, error) {
 }
 
 func (c *streamConn) Close() error                     { c.close(); return nil }
-func (c *streamConn) Abandon() error                   { close(c.abandoned); return nil }
+func (c *streamConn) Abandon() error                   { c.once.Do(func() { close(c.abandoned) }); return nil }
 func (c *streamConn) Keep() error                      { return nil }
 func (c *streamConn) Save() ([]byte, error)            { return []byte(c.local.String() + c.remote.String()), nil }
 func (c *streamConn) SetWriteDeadline(time.Time) error { return nil }
@@ -148,7 +149,7 @@ func (s *streams) dial(from netip.Addr, to netip.AddrPort) (net.Conn, error) {
 }
 
 // Dial implements h323.Network for the node, as do Listen and Restore.
-func (s *streams) Dial(_ context.Context, to netip.AddrPort) (net.Conn, error) {
+func (s *streams) Dial(_ context.Context, _ uint16, to netip.AddrPort) (net.Conn, error) {
 	return s.dial(nodePort.Addr(), to)
 }
 

@@ -110,7 +110,7 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 		Rand: func(int) int { return 0 }, // a new call prefers the ports that a former owner used, so that conflicts show
 	})
 	w.check(err)
-	adapter, err := h323.New(h323.Config{Local: nodePort, Network: w.tcp, Options: w.tcp.optionsOf})
+	adapter, err := h323.New(h323.Config{Local: nodePort, Network: w.tcp, Options: w.tcp.optionsOf, ServedFor: cfg.Host.ServedFor})
 	w.check(err)
 	listener, err := control.Listener(ListenerConfig{IP: addr.Addr(), Relay: relay, H323: adapter})
 	w.check(err)

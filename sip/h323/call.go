@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -37,8 +38,8 @@ const (
 	// mailSize is the capacity of a call's event queue. It can be small, because a dialog has few open transactions.
 	mailSize = 64
 	// writeTimeout is how long a write to the peer may block. It includes the time that a restored connection needs to
-	// learn its TCP sequence numbers.
-	writeTimeout = 12 * time.Second
+	// get its address and to learn its TCP sequence numbers.
+	writeTimeout = 32 * time.Second
 	// readBuffer is the size in bytes of the buffer of each connection. Most messages are shorter.
 	readBuffer = 512
 )
@@ -52,7 +53,8 @@ type call struct {
 
 	ctx        context.Context // ends when the call must stop using this node
 	stop       func()
-	leaving    atomic.Bool
+	staying    context.Context // ends when the call must be handed over, and with ctx
+	leave      func()
 	overflowed atomic.Bool
 	mail       chan func(*call) // events from SIP and from timers
 	received   chan func()      // events from the call's own goroutines
@@ -82,6 +84,7 @@ type link struct {
 func (a *Adapter) newCall(id string, peer netip.AddrPort, incoming bool) *call {
 	c := &call{a: a, id: id, peer: peer, mail: make(chan func(*call), mailSize), received: make(chan func())}
 	c.ctx, c.stop = context.WithCancel(context.Background())
+	c.staying, c.leave = context.WithCancel(c.ctx)
 	c.Incoming = incoming
 	return c
 }
@@ -116,7 +119,7 @@ func (c *call) serve(first func()) {
 			event(c)
 		case event := <-c.received:
 			event()
-		case <-c.ctx.Done():
+		case <-c.staying.Done():
 			c.handOver()
 		}
 		if c.overflowed.Load() {
@@ -128,26 +131,36 @@ func (c *call) serve(first func()) {
 
 // advance sends the H.323 and SIP messages that are due in the current state of the call.
 func (c *call) advance() {
-	if c.leaving.Load() {
+	if c.staying.Err() != nil {
 		c.handOver()
 	}
 	for _, step := range [...]func(){c.advanceSetup, c.advanceControl, c.flush, c.advanceDialog} {
-		if !c.ended() && c.signalling != nil {
+		if !c.ended() && c.signalling != nil && !c.reconnecting {
 			step()
 		}
 	}
 }
 
-// after calls f on the call's goroutine when d has passed, unless the call has ended by then.
-func (c *call) after(d time.Duration, f func()) *time.Timer {
+// after calls f on the call's goroutine when d has passed, unless the call has ended by then. In an answered call, the
+// wait starts again if the node was absent meanwhile, because the device may be talking to another node (RULES.md, rule 12).
+func (c *call) after(d time.Duration, f func()) {
 	a, id := c.a, c.id
-	return time.AfterFunc(d, func() {
+	time.AfterFunc(d, func() {
 		a.post(id, func(to *call) {
-			if to == c && !c.ended() {
+			switch {
+			case to != c || c.ended():
+			case c.established() && !a.presentFor(d):
+				c.after(d, f)
+			default:
 				f()
 			}
 		})
 	})
+}
+
+// presentFor reports whether the node has served the address for at least the last d.
+func (a *Adapter) presentFor(d time.Duration) bool {
+	return a.cfg.ServedFor == nil || a.cfg.ServedFor() > d
 }
 
 // expect releases the call if done still returns false after d.
@@ -191,6 +204,9 @@ func (c *call) attach(nc net.Conn, control bool) *link {
 
 // read handles one packet from the peer, or the end of a connection.
 func (c *call) read(l *link, payload []byte, err error) {
+	if l != c.signalling && l != c.control { // the connection has been replaced
+		return
+	}
 	if c.handing {
 		c.passHangUp(l, payload)
 		return
@@ -210,6 +226,23 @@ func (c *call) read(l *link, payload []byte, err error) {
 		c.release(causeMalformed)
 	case l.control: // the peer is probably about to send Release Complete, which has the real cause
 		c.controlEnded()
+	default:
+		c.disconnected(err)
+	}
+}
+
+// disconnected handles the failure of a connection. Only the device's FIN proves that it has left the call. Any other
+// error can also mean that the connection has moved to another node, which continues the call.
+func (c *call) disconnected(err error) {
+	switch {
+	case c.ended():
+	case errors.Is(err, io.EOF):
+		c.end(causeTemporary)
+	case c.staying.Err() != nil: // advance hands the call over
+	case c.restoring:
+		c.closeLinks(net.Conn.Close)
+	case c.established() && !c.a.presentFor(0):
+		c.after(stepTimeout, func() { c.end(causeTemporary) })
 	default:
 		c.end(causeTemporary)
 	}
@@ -243,7 +276,7 @@ func (c *call) decode(l *link, payload []byte) error {
 	return err
 }
 
-// write sends a message on a connection. A failure ends the call.
+// write sends a message on a connection.
 func (c *call) write(l *link, m interface{ Encode() ([]byte, error) }) {
 	payload, err := m.Encode()
 	if err != nil {
@@ -253,8 +286,8 @@ func (c *call) write(l *link, m interface{ Encode() ([]byte, error) }) {
 		c.trace(l, true, payload)
 		_, err = l.Write(pdu.Packet(payload))
 	}
-	if err != nil && !c.ended() {
-		c.end(causeTemporary)
+	if err != nil {
+		c.disconnected(err)
 	}
 }
 
@@ -281,6 +314,10 @@ func (c *call) release(cause uint8) {
 
 // end closes the connections of a call that the peer has released or can no longer use, and ends the SIP dialog.
 func (c *call) end(cause uint8) {
+	if c.reconnecting {
+		c.a.stats.Lost.Add(1)
+		c.a.cfg.Logger.Warn("an H.323 call ends because the device has not continued it on a new connection", "peer", c.peer)
+	}
 	c.Call.On(state.CallEnd)
 	c.closeLinks(net.Conn.Close)
 	c.endDialog(sip.StatusOf(cause), cause)

@@ -398,7 +398,7 @@ func (c *call) openControl() {
 		c.offered = netip.AddrPort{}
 		c.controlState.On(state.ControlConnect)
 		c.tasks.Go(contain.Func(c.a.cfg.Logger, "H.323 call", func() {
-			nc, err := c.a.connect(c.ctx, to)
+			nc, err := c.a.connect(c.ctx, 0, to)
 			if err != nil {
 				c.a.cfg.Logger.Info("cannot open an H.245 connection", "peer", to, "err", err)
 				return

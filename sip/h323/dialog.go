@@ -2,7 +2,6 @@ package h323
 
 import (
 	"cmp"
-	"context"
 	"time"
 
 	"tandem/sip"
@@ -99,8 +98,13 @@ func (h handler) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 // AckTimeout implements sip.Handler.
 func (h handler) AckTimeout(tx *sip.ServerTx) {
 	h.post(tx.CallID(), func(c *call) {
-		if c.dialogState == state.DialogAccepted {
+		switch {
+		case c.dialogState != state.DialogAccepted:
+		case h.presentFor(64 * sip.DefaultT1):
 			c.release(causeTimeout)
+		default: // the switch could not send its ACK; if it does not have the call, our UPDATE gets a 481
+			c.dialogState.On(state.DialogAck)
+			c.stored = ""
 		}
 	})
 }
@@ -118,9 +122,7 @@ func (h handler) UnmatchedResponse(res *sip.Response) {
 // connection.
 func (c *call) ping(req *sip.Request, tx *sip.ServerTx) {
 	c.Call.On(state.CallEnd)
-	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
-	defer cancel()
-	if nc, err := c.a.cfg.Network.Dial(ctx, c.peer); err == nil {
+	if nc, err := c.a.connect(c.ctx, 0, c.peer); err == nil {
 		nc.Close()
 		c.respond(tx, req.Response(200, ""))
 	}
@@ -291,7 +293,7 @@ func (c *call) advanceDialog() {
 	case c.dialogState != state.DialogConfirmed || c.offer != nil:
 	case (settled || c.peerRequest != nil) && c.local.valid() && c.describe() != c.described:
 		c.sendUpdate(sip.INVITE)
-	case !c.kept() || c.Send == state.SendOpening:
+	case !c.resumable() || c.Send == state.SendOpening:
 	case c.contact() == c.stored:
 		c.save.On(state.SaveFinish)
 	case c.save == state.SaveDue,

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/sip"
 	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
@@ -27,7 +28,8 @@ const stateVersion = 1
 type savedState struct {
 	Reference            uint16
 	CallID, ConferenceID pdu.GUID
-	Incoming             bool // the device is the caller
+	Device               address // where the device accepts a signalling connection
+	Incoming             bool    // the device is the caller
 	Tunnelled            bool
 	WaitForConnect       bool // the caller accepts no early media
 
@@ -96,14 +98,17 @@ func (c *call) keep() {
 	}
 }
 
-// kept reports whether another node can continue the call.
+// resumable reports whether another node may be able to continue the call, on its connections or on a new connection.
+func (c *call) resumable() bool { return c.kept() || c.signalling != nil && c.Tunnelled }
+
+// kept reports whether another node can restore the call's connections.
 func (c *call) kept() bool { return c.signalling != nil && c.signalling.saved != nil }
 
 // contact returns the Contact URI of the call's SIP side. If the call can move to another node, the URI includes the
 // encoded call state.
 func (c *call) contact() string {
 	uri := "sip:h323@" + c.peer.String()
-	if !c.kept() {
+	if !c.resumable() {
 		return uri
 	}
 	c.Unreported = c.describe() != c.described
@@ -146,7 +151,8 @@ type Leg struct {
 }
 
 // Resume continues a leg that another node has served. It restores the connections before it returns, so call it before
-// the service address is added to this host. If the connections cannot be restored, Resume ends the leg's SIP dialog.
+// the service address is added to this host. If that fails, the adapter connects to the device again. It ends the leg's
+// SIP dialog unless the device continues the call.
 func (a *Adapter) Resume(leg Leg) {
 	d := leg.Dialog
 	if leg.Invite != nil && d.CallID == "" {
@@ -162,8 +168,7 @@ func (a *Adapter) Resume(leg Leg) {
 	c := a.newCall(d.CallID, d.Peer, d.Role == sip.UAS)
 	conns, err := c.restore(d.RemoteTarget, leg.Displaced)
 	if err != nil && leg.Answered {
-		a.stats.Lost.Add(1)
-		a.cfg.Logger.Warn("an H.323 call ends because it cannot move to this node", "peer", d.Peer, "err", err)
+		a.cfg.Logger.Warn("the connection of an H.323 call cannot move to this node", "peer", d.Peer, "err", err)
 	}
 	if !a.start(c, func() { c.resume(leg, conns) }) {
 		for _, nc := range conns {
@@ -201,12 +206,15 @@ func (c *call) awaitRelease() bool {
 // restore reads the call's state from a Contact URI. It returns the signalling connection and, if there is one, the
 // H.245 connection.
 func (c *call) restore(contact string, displaced bool) (conns []net.Conn, err error) {
-	if displaced {
-		return nil, errors.New("its service address has not moved with it")
-	}
 	s, signalling, control, err := readContact(contact)
 	if err != nil {
 		return nil, err
+	}
+	switch c.savedState, c.restored = s, [2][]byte{signalling, control}; {
+	case displaced:
+		return nil, errors.New("its service address has not moved with it")
+	case len(signalling) == 0:
+		return nil, errNotKept
 	}
 	for _, saved := range [][]byte{signalling, control} {
 		if len(saved) == 0 {
@@ -221,7 +229,6 @@ func (c *call) restore(contact string, displaced bool) (conns []net.Conn, err er
 		}
 		conns = append(conns, nc)
 	}
-	c.savedState, c.restored = s, [2][]byte{signalling, control}
 	return conns, nil
 }
 
@@ -230,33 +237,86 @@ func (c *call) resume(leg Leg, conns []net.Conn) {
 	c.Call.On(state.CallProceed)
 	c.local, _ = parseSDP(leg.SDP) // without an SDP, the channels stay unchanged until the switch sends a new SDP
 	c.resumeDialog(leg)
-	if admit := c.a.cfg.Admit; admit != nil && len(conns) > 0 {
+	if admit := c.a.cfg.Admit; admit != nil && c.Call != state.CallNull {
 		setup := &pdu.Message{Reference: c.Reference, CallID: c.CallID, ConferenceID: c.ConferenceID}
 		_, c.admitted, _ = admit(c.ctx, Admission{Peer: c.peer, Incoming: c.Incoming, Setup: setup, Resumed: true})
 	}
-	if len(conns) == 0 {
-		c.end(causeTemporary)
-		return
+	for i, l := range []**link{&c.signalling, &c.control}[:len(conns)] {
+		*l = c.attach(conns[i], i > 0)
+		(*l).saved = c.restored[i]
 	}
-	c.signalling = c.attach(conns[0], false)
-	c.signalling.saved = c.restored[0]
-	if len(conns) > 1 {
-		c.control = c.attach(conns[1], true)
-		c.control.saved = c.restored[1]
-	}
+	// The first write blocks until the address has arrived. If the address moves on instead, the write must end.
+	defer context.AfterFunc(c.staying, contain.Func(c.a.cfg.Logger, "H.323 call", func() {
+		for _, nc := range conns {
+			_ = abandon(nc) // nothing can be done about a failure
+		}
+	}))()
 	if !c.Incoming && !leg.Answered { // the switch dials the unanswered leg again
 		c.release(causeTemporary)
 		return
 	}
-	c.a.stats.Resumed.Add(1)
 	if !c.Unreported { // otherwise advanceDialog repeats the re-INVITE that the previous node did not complete
 		c.described = c.describe()
 	}
 	c.stored, c.tentative = c.contact(), c.Format.Codec == pdu.UnknownCodec && c.Fast != state.FastProposed
-	c.resumeControl()
 	// The peer may have sent a Release Complete that the previous node never handled. In that case, the peer answers
 	// this enquiry with the null call state.
+	c.restoring = true
 	c.send(&pdu.Message{Type: pdu.StatusEnquiry})
+	switch c.restoring = false; {
+	case c.signalling != nil && c.staying.Err() != nil: // advance hands the call over
+	case c.signalling != nil:
+		c.a.stats.Resumed.Add(1)
+		c.resumeControl()
+	case leg.Answered:
+		c.reconnect()
+	default:
+		c.end(causeTemporary)
+	}
+}
+
+const (
+	// reconnectTimeout is how long a device may take to accept a new connection, and again to confirm its call. It is
+	// short because most devices have ended the call, and the other party is waiting.
+	reconnectTimeout = time.Second
+	// arrivalPoll is how often a call that must reconnect checks whether its service address has arrived.
+	arrivalPoll = 100 * time.Millisecond
+)
+
+// reconnect replaces a signalling connection that could not be restored, and asks the device whether it still has the
+// call. H.323 section 8.6 allows that, but requires a call to end when its separate H.245 connection fails.
+func (c *call) reconnect() {
+	if c.reconnecting = true; !c.Tunnelled {
+		c.end(causeTemporary)
+		return
+	}
+	for !c.a.presentFor(0) && c.staying.Err() == nil { // a BYE waits too, so that the device learns of it
+		time.Sleep(arrivalPoll)
+	}
+	ctx, cancel := context.WithTimeout(c.staying, reconnectTimeout)
+	defer cancel()
+	nc, err := c.a.connect(ctx, c.sourcePort(), c.Device.get())
+	if err != nil {
+		c.disconnected(err)
+		return
+	}
+	c.signalling = c.attach(nc, false)
+	c.send(&pdu.Message{Type: pdu.StatusEnquiry})
+	c.after(reconnectTimeout, func() {
+		if c.reconnecting {
+			c.release(causeTemporary)
+		}
+	})
+}
+
+// reconnected continues the call if a Status message confirms it on the new connection.
+func (c *call) reconnected(status *pdu.Message) {
+	if c.reconnecting && status.State != stateNull {
+		c.reconnecting = false
+		c.a.stats.Resumed.Add(1)
+		c.keep()
+		c.resumeControl()
+	}
 }
 
 // Forget tells the adapter that the switch's SIP call logic no longer serves a dialog. Nothing else would release the
@@ -277,18 +337,9 @@ func (a *Adapter) Forget(callID string) {
 	})
 }
 
-// leave makes the call's goroutine hand the call over. It may be called from any goroutine.
-func (c *call) leave() {
-	c.leaving.Store(true)
-	select {
-	case c.mail <- func(*call) {}:
-	default: // the goroutine has events to handle anyway
-	}
-}
-
 // handOver stops serving the call on this node. If no other node can continue the call, handOver releases it.
 func (c *call) handOver() {
-	if !c.kept() || c.server != nil {
+	if !c.kept() && !c.reconnecting || c.server != nil {
 		c.release(causeTemporary)
 		return
 	}

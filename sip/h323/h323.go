@@ -20,7 +20,7 @@
 // The adapter has no persistent storage. It encodes the state of a call, including a description of its TCP
 // connections, into the Contact URI of its SIP side. It sends an UPDATE when that state changes, and the switch commits
 // the Contact with the dialog. The node that takes the call over passes the dialog to [Adapter.Resume], which restores
-// the connections.
+// the connections or connects to the device again.
 //
 //	adapter, err := h323.New(h323.Config{Local: local, Network: network})
 //	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: handler, H323: adapter.Inject})
@@ -99,15 +99,16 @@ type Admission struct {
 
 // Network opens the TCP connections of a service address.
 type Network interface {
-	Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error)
+	// Dial connects to a peer, from the given port if that is possible. Port 0 selects a free port.
+	Dial(ctx context.Context, port uint16, to netip.AddrPort) (net.Conn, error)
 	// Listen opens a free port for one H.245 connection.
 	Listen() (net.Listener, error)
 	// Restore recreates a connection from the result of [Movable.Save] on another node.
 	Restore(saved []byte) (net.Conn, error)
 }
 
-// Movable is a connection that can continue on another node. A call survives a node failover only if its connections
-// implement this interface.
+// Movable is a connection that can continue on another node. Most devices keep a call in a node failover only if its
+// connections implement this interface.
 type Movable interface {
 	net.Conn
 	// Save describes the connection. The description remains valid while data flows.
@@ -125,6 +126,9 @@ type Config struct {
 	Advertised func(peer netip.Addr) netip.Addr
 	Network    Network
 	Fixed      bool // the service address cannot move, so its connections end with this process
+	// ServedFor returns how long the node has held its lease without a break. It returns 0 while the node has no lease or
+	// the service address is not on its host. If it is nil, the node always serves.
+	ServedFor func() time.Duration
 	// Options returns the settings of the gateway at an address. If it is nil, all gateways have the default settings.
 	Options func(peer netip.AddrPort, incoming bool) Options
 	// Admit, if not nil, is called before a Setup is sent, and after a Setup is received. It returns the address to
@@ -147,8 +151,8 @@ type Stats struct {
 	Malformed   atomic.Uint64 // connections closed because their input could not be decoded
 	Limited     atomic.Uint64 // connections refused or closed because of a limit
 	Timeouts    atomic.Uint64 // calls released because the peer did not complete a procedure in time
-	Resumed     atomic.Uint64 // calls whose connections were restored after a node failover
-	Lost        atomic.Uint64 // calls that ended because their connections could not be restored
+	Resumed     atomic.Uint64 // calls that have continued after a node failover
+	Lost        atomic.Uint64 // calls that ended because their connections could be neither restored nor replaced
 }
 
 // Adapter serves the H.323 calls of one service address. Create it with New, then call Run.
@@ -205,7 +209,7 @@ func (a *Adapter) Run(ctx context.Context, node *sip.Endpoint) error {
 // writing, and only report a hang-up.
 // Their connections stay open until Close, so that this host does not reset them. All other calls
 // are released.
-func (a *Adapter) Leave() { a.each((*call).leave) }
+func (a *Adapter) Leave() { a.each(func(c *call) { c.leave() }) }
 
 // Close stops serving all calls on this node, and waits until their connections are closed.
 func (a *Adapter) Close() {

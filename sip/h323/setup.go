@@ -39,8 +39,10 @@ const (
 type progress struct {
 	ringing, earlyMedia state.Progress
 
-	restored  [2][]byte // the descriptions from which the two connections were restored
-	forgotten bool      // Adapter.Forget was called for this call
+	restored     [2][]byte // the descriptions from which the two connections were restored
+	restoring    bool      // the first write to a restored connection is in progress
+	reconnecting bool      // the signalling connection was lost in a node failover, and the device has not confirmed the call yet
+	forgotten    bool      // Adapter.Forget was called for this call
 }
 
 // awaitSetup starts an incoming call.
@@ -77,6 +79,7 @@ func (c *call) onMessage(m *pdu.Message) {
 	case m.Type == pdu.Status && m.Cause == causeEnquiry && m.State == stateNull:
 		c.release(causeTemporary) // Q.931 section 5.8.11
 	case m.Type == pdu.Status:
+		c.reconnected(m)
 		c.probeAnswered()
 	case m.Forwarded: // the new destination would bypass our checks
 		c.release(causeTemporary)
@@ -110,6 +113,7 @@ func (c *call) callState() uint8 {
 func (c *call) onSetup(m *pdu.Message) {
 	c.Call.On(state.CallSetup)
 	c.source = m.Source.Addr()
+	c.Device = addressOf(netip.AddrPortFrom(c.peer.Addr(), cmp.Or(m.Source.Port(), Port)))
 	c.Reference, c.CallID, c.ConferenceID = m.Reference, m.CallID, m.ConferenceID
 	c.Tunnelled, c.WaitForConnect = m.Tunnelling && !c.options.NoTunnelling, m.MediaWaitForConnect
 	if m.Called.Digits == "" { // we do not support overlap receiving
@@ -258,7 +262,8 @@ func (c *call) dial(req *sip.Request, tx *sip.ServerTx) {
 	if setup.Destination, ok = c.admit(setup); !ok {
 		return
 	}
-	nc, err := c.a.connect(c.ctx, setup.Destination)
+	c.Device = addressOf(setup.Destination)
+	nc, err := c.a.connect(c.ctx, c.sourcePort(), setup.Destination)
 	if err != nil {
 		c.a.cfg.Logger.Info("cannot connect to an H.323 gateway", "peer", setup.Destination, "err", err)
 		c.end(causeOutOfOrder)
@@ -277,10 +282,17 @@ func (c *call) dial(req *sip.Request, tx *sip.ServerTx) {
 	c.expect(setupTimeout, func() bool { return c.Call >= state.CallProceeding })
 }
 
-func (a *Adapter) connect(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+// sourcePort returns the TCP port from which every node dials this leg. If a host loses power before the leg is committed,
+// the next owner's SYN therefore resets the dead connection (RFC 9293 section 3.5.1), and the callee never has two calls.
+func (c *call) sourcePort() uint16 {
+	hash := sha256.Sum256([]byte(c.id))
+	return 1<<15 | binary.BigEndian.Uint16(hash[:])
+}
+
+func (a *Adapter) connect(ctx context.Context, port uint16, to netip.AddrPort) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	return a.cfg.Network.Dial(ctx, to)
+	return a.cfg.Network.Dial(ctx, port, to)
 }
 
 // onResponse handles a message from the callee before the call is connected.

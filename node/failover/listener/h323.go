@@ -13,8 +13,9 @@ import (
 
 // H323Config holds the H.323 settings that all listeners share. The zero value keeps the port closed.
 type H323Config struct {
-	Port    uint16      // the TCP port for call signalling
-	Enabled func() bool // reports whether an H.323 gateway exists; if not, the port is closed
+	Port      uint16               // the TCP port for call signalling
+	Enabled   func() bool          // reports whether an H.323 gateway exists; if not, the port is closed
+	LeaseHeld func() time.Duration // returns how long the node has held its lease without a break
 	// The following fields are passed on to [h323.Config].
 	Options func(peer netip.AddrPort, incoming bool) h323.Options
 	Admit   func(ctx context.Context, c h323.Admission) (to netip.AddrPort, done func(), err error)
@@ -29,6 +30,12 @@ func (l *Listener) newAdapter(fixed bool) (*h323.Adapter, error) {
 	return h323.New(h323.Config{
 		Local: netip.AddrPortFrom(l.IP, cfg.Port), Advertised: l.Advertised, Network: movableNetwork{l.cfg.Network, l.IP}, Fixed: fixed,
 		Options: cfg.Options, Admit: cfg.Admit, Trace: cfg.Trace, Denied: media.Denied, Logger: l.cfg.Logger,
+		ServedFor: func() time.Duration {
+			if !l.CanSend() {
+				return 0
+			}
+			return cfg.LeaseHeld()
+		},
 	})
 }
 
@@ -86,7 +93,14 @@ type movableNetwork struct {
 }
 
 // Dial implements h323.Network.
-func (n movableNetwork) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+func (n movableNetwork) Dial(ctx context.Context, port uint16, to netip.AddrPort) (net.Conn, error) {
+	if d, ok := n.Network.(portDialer); ok && port != 0 {
+		first, cancel := context.WithTimeout(ctx, ownPortWait)
+		defer cancel()
+		if nc, err := d.DialFromPort(first, netip.AddrPortFrom(n.ip, port), to.String()); err == nil {
+			return n.Movable(nc), nil
+		}
+	}
 	nc, err := n.Network.Dial(ctx, n.ip, "tcp", to.String())
 	if err != nil {
 		return nil, err

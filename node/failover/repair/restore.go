@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// restoreTimeout is how long a restoration may take, including the wait for the local address.
-	restoreTimeout = 10 * time.Second
+	// restoreTimeout is how long a restoration may take, including the wait for the local address. A cloud may
+	// take 20 s to move an address.
+	restoreTimeout = 30 * time.Second
 	// settleTime is how long the new owner collects the peer's segments before it resumes. The peer's answer to a probe
 	// does not show which data is still unacknowledged, but the peer retransmits recent data within this time.
 	settleTime = 500 * time.Millisecond
@@ -39,7 +40,7 @@ var (
 // connection's local address arrives on this host. The result behaves as if [Conn.Keep] had been called.
 //
 // Read and Write block until the peer's sequence numbers are known, about half a second after the address arrives.
-// They fail with ECONNRESET if the peer no longer has the connection, and fail after 10 s if it does not answer.
+// They fail with ECONNRESET if the peer no longer has the connection, and fail after 30 s if it does not answer.
 // Reading resumes at the start of a message: at the oldest message that the peer retransmits in that half second, or
 // else at its next message. Messages are assumed to have TPKT headers (RFC 1006 section 6).
 //

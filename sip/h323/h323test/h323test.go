@@ -31,6 +31,7 @@ type Device struct {
 	NewPorts     bool // the device chooses a new RTP port after each empty capability set
 	Restricted   bool // the caller withholds its number
 	Reconnects   bool // the caller outlasts the loss of its H.245 connection, and connects to the next address that it is given
+	Outlasts     bool // the device keeps its call when the signalling connection fails; see [Call.Continue]
 	Dial         func(to netip.AddrPort) (net.Conn, error)
 	Listen       func() (net.Listener, error)
 	// Observe, if not nil, is called with the name of each message, after it was sent or before it is handled.
@@ -111,6 +112,15 @@ func Accept(conn net.Conn, d Device) *Call {
 	c := newCall(conn, d, true)
 	c.do(func() { c.read(conn) })
 	return c
+}
+
+// Continue replaces the signalling connection of a call (H.323 section 8.6).
+func (c *Call) Continue(conn net.Conn) {
+	c.do(func() {
+		c.signalling.Close()
+		c.signalling = conn
+		c.read(conn)
+	})
 }
 
 func number(text string) pdu.Number {
@@ -287,7 +297,7 @@ func (c *Call) read(conn net.Conn) {
 				if err == nil {
 					err = c.handle(payload, separate)
 				}
-				if err != nil && !(separate && (c.sessionEnded || c.device.Reconnects)) {
+				if err != nil && !(separate && (c.sessionEnded || c.device.Reconnects) || !separate && c.device.Outlasts) {
 					c.end(0)
 				}
 			})

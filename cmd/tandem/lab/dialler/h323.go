@@ -30,7 +30,7 @@ func (p *party) serveH323(ctx context.Context) error {
 type tcpNetwork struct{ ip netip.Addr }
 
 // Dial implements h323.Network.
-func (n tcpNetwork) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+func (n tcpNetwork) Dial(ctx context.Context, _ uint16, to netip.AddrPort) (net.Conn, error) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: n.ip.AsSlice()}}
 	return d.DialContext(ctx, "tcp", to.String())
 }
