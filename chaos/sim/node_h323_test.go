@@ -33,12 +33,15 @@ func TestEachMomentOfH323(t *testing.T) {
 	}
 }
 
-// TestH323InCloud repeats one story of TestEachMomentOfH323 with an address that needs seconds to move. The flag -move
-// does the same for all stories.
+// TestH323InCloud repeats three cases of TestEachMomentOfH323 with an address that needs seconds to move. The flag -move
+// does the same for all cases.
 func TestH323InCloud(t *testing.T) {
-	for _, kind := range sweep([]chaos.Kind{chaos.Power, chaos.Drain}) {
-		t.Run(fmt.Sprint(kind), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { eachMomentOfH323(t, bySIP, fastStart, kind, moveKinds["cloud"]) })
+	for _, c := range sweep([]struct {
+		from, to style
+		kind     chaos.Kind
+	}{{bySIP, fastStart, chaos.Power}, {bySIP, fastStart, chaos.Kill}, {slowStart, bySIP, chaos.Drain}}) {
+		t.Run(fmt.Sprint(c.kind), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { eachMomentOfH323(t, c.from, c.to, c.kind, moveKinds["cloud"]) })
 		})
 	}
 }
@@ -173,11 +176,11 @@ func (c *trunkCall) lost() string {
 		return "the attempt" // unlike an INVITE, a Setup is never retransmitted
 	case c.caller.answered == 0:
 		return "the answer"
-	case c.lostH245() && min(c.caller.ended, callee.ended) != 0 && max(c.caller.ended, callee.ended) < struck+2*recovery:
+	case c.lostH245() && min(c.caller.ended, callee.ended) != 0 && max(c.caller.ended, callee.ended) < struck+2*recovery+c.moving:
 		return "the H.245 connection" // see RULES.md, rule 24
 	case hangUp == 0 || min(c.caller.ended, callee.ended) < hangUp:
 		return "the call"
-	case max(c.caller.ended, callee.ended) > hangUp+2*recovery:
+	case max(c.caller.ended, callee.ended) > hangUp+2*recovery+c.moving:
 		return "the hang-up"
 	case c.from != bySIP && c.caller.heard < hangUp-time.Second, c.to != bySIP && callee.heard < hangUp-time.Second:
 		return "the voice"
@@ -187,7 +190,7 @@ func (c *trunkCall) lost() string {
 
 // lostH245 reports whether the fault came while the caller was opening its H.245 connection, so that it got no voice.
 func (c *trunkCall) lostH245() bool {
-	return c.from == separateH245 && (c.struck-c.caller.answered).Abs() < 10*time.Millisecond && c.caller.heard < c.struck+recovery
+	return c.from == separateH245 && (c.struck-c.talker().answered).Abs() < 10*time.Millisecond && c.caller.heard < c.struck+recovery
 }
 
 // injectAfter places a call and injects a fault into its owner after the nth H.323 message. There is no fault if the
@@ -195,6 +198,9 @@ func (c *trunkCall) lostH245() bool {
 func (k *trunks) injectAfter(c *trunkCall, n int, kind chaos.Kind) {
 	victim := k.nodes[len(k.calls)%len(k.nodes)]
 	k.awaitHome(victim)
+	if kind != chaos.Drain {
+		c.moving = time.Duration(k.moveTime.Load())
+	}
 	var seen atomic.Int32
 	var fault sync.WaitGroup
 	fault.Add(1)

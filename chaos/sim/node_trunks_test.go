@@ -53,6 +53,7 @@ type trunkCall struct {
 	from, to      style
 	calleeHangsUp bool
 	longer        time.Duration                // is added to trunkTalk
+	moving        time.Duration                // how much a slow address move prolongs the outage after a node failure
 	name          string                       // describes the call in errors
 	observe       func(sent bool, what string) // sees each H.323 message of the call; may be nil
 
@@ -63,7 +64,7 @@ type trunkCall struct {
 	callees []party // more than one if the number was dialled again
 }
 
-func (c *trunkCall) talk() time.Duration { return trunkTalk + c.longer }
+func (c *trunkCall) talk() time.Duration { return trunkTalk + c.longer + c.moving }
 
 // party is what one side has seen of a call. Its times count from the start of the run, and 0 means never.
 type party struct {

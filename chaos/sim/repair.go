@@ -84,6 +84,9 @@ func (r *Process) Restore(saved []byte) (net.Conn, error) {
 	if err != nil {
 		return nil, &net.OpError{Op: "restore", Net: "tcp", Err: err}
 	}
+	if old := r.host.conns[pair{local, remote}]; old != nil && old.closed {
+		old.fail(net.ErrClosed) // package repair removes the socket of an earlier, closed connection
+	}
 	c := detachedConn(r, local, remote)
 	c.connected, c.kept, c.restoring = true, true, true
 	c.probe(time.Now().Add(restoreTimeout), time.Time{})

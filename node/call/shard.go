@@ -288,7 +288,7 @@ func (s *shard) addAdopted(ev adopted) *entry {
 		s.control.reap(&ev.record, func() {})
 		return nil
 	}
-	s.restore(call, &ev.record, ev.at, ev.record.Controlled().Vacant)
+	s.restore(call, &ev.record, ev.at, ev.record.Controlled().Vacant, false)
 	e := s.add(call)
 	if ev.record.Epoch > firstEpoch || !unprepared(&ev.record) {
 		s.control.stats.add(Adoptions)

@@ -99,7 +99,7 @@ func (s *shard) addOrphan(ev orphaned) *entry {
 		c.log.Warn("cannot send BYE for an ended call", "call", idText(o.ID), "err", err)
 		return nil
 	}
-	s.restore(call, ev.record, ev.at, o.Notified|ev.record.Controlled().Vacant)
+	s.restore(call, ev.record, ev.at, o.Notified|ev.record.Controlled().Vacant, true)
 	c.stats.add(Orphaned)
 	return s.add(call)
 }
@@ -107,7 +107,7 @@ func (s *shard) addOrphan(ev orphaned) *entry {
 // restore recreates the state that other packages hold for a call: the connections and H.323 calls of its legs and,
 // if the caller may still be waiting for a response, the caller's INVITE transaction. It skips the given legs, which have ended,
 // because their TCP ports may belong to newer calls by now.
-func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.Legs) {
+func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.Legs, orphan bool) {
 	var invite *sip.InviteState
 	if ended&calls.LegA == 0 && call.takeover.mayWait(rec, at) {
 		var err error
@@ -128,6 +128,7 @@ func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.L
 		if ended&l.bit() == 0 && l.Dialog().Transport == sip.H323 || invite != nil && invite.Source.Transport == sip.H323 {
 			l.facing(l.Dialog().Peer).h323.Resume(h323.Leg{
 				Dialog: l.Dialog(), Invite: invite, SDP: l.Sent(), Answered: rec.State == calls.CallAnswered, Displaced: call.takeover.displaced != nil,
+				Ended: orphan,
 			})
 		}
 		invite = nil // only the first leg, the caller's, has an incoming INVITE

@@ -148,11 +148,11 @@ func (f *Agent) fallback(ctx context.Context, a members.Address) (core.NodeID, b
 }
 
 // arriving reports whether an address or its group is still on its way to this node. A planned move must wait for the
-// arrival, because a request to a cloud cannot be withdrawn.
+// arrival, because a request to a cloud cannot be withdrawn. It also waits for the H.323 connections.
 func (f *Agent) arriving(a members.Address) bool {
 	return slices.ContainsFunc(f.group(a.IP), func(a members.Address) bool {
 		l := f.listeners.Find(a.IP)
-		return routed(a) && (l == nil || !l.Reached())
+		return routed(a) && (l == nil || !l.Reached() || l.Resuming())
 	})
 }
 

@@ -146,6 +146,7 @@ type Leg struct {
 	Invite   *sip.InviteState // the INVITE of a calling device that may still wait for the final response, or nil
 	SDP      []byte           // the latest SDP that the switch sent in the dialog
 	Answered bool
+	Ended    bool // the call is over, and the switch only repeats its BYE
 	// Displaced means that the call continues on another service address, so its TCP connections cannot be restored.
 	Displaced bool
 }
@@ -232,8 +233,14 @@ func (c *call) restore(contact string, displaced bool) (conns []net.Conn, err er
 	return conns, nil
 }
 
+// Resuming reports whether a call is waiting for its connection, or may still be sending the messages that have waited
+// with it, such as Connect. Another move would delay these messages again.
+func (a *Adapter) Resuming() bool { return a.resuming.Load() > 0 }
+
 // resume rebuilds the parts of a call that are not in its state.
 func (c *call) resume(leg Leg, conns []net.Conn) {
+	c.a.resuming.Add(1)
+	defer time.AfterFunc(stepTimeout, func() { c.a.resuming.Add(-1) })
 	c.Call.On(state.CallProceed)
 	c.local, _ = parseSDP(leg.SDP) // without an SDP, the channels stay unchanged until the switch sends a new SDP
 	c.resumeDialog(leg)
@@ -246,7 +253,7 @@ func (c *call) resume(leg Leg, conns []net.Conn) {
 		(*l).saved = c.restored[i]
 	}
 	// The first write blocks until the address has arrived. If the address moves on instead, the write must end.
-	defer context.AfterFunc(c.staying, contain.Func(c.a.cfg.Logger, "H.323 call", func() {
+	defer context.AfterFunc(c.ctx, contain.Func(c.a.cfg.Logger, "H.323 call", func() {
 		for _, nc := range conns {
 			_ = abandon(nc) // nothing can be done about a failure
 		}
@@ -268,7 +275,7 @@ func (c *call) resume(leg Leg, conns []net.Conn) {
 	case c.signalling != nil:
 		c.a.stats.Resumed.Add(1)
 		c.resumeControl()
-	case leg.Answered:
+	case leg.Answered && (!leg.Ended || len(conns) == 0): // the former owner has closed the connection of an ended call
 		c.reconnect()
 	default:
 		c.end(causeTemporary)

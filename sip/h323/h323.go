@@ -163,6 +163,7 @@ type Adapter struct {
 	node  *sip.Endpoint // the endpoint of the switch's SIP call logic; set by Run
 
 	unknown   atomic.Int32 // connections from unknown sources
+	resuming  atomic.Int32 // see Resuming
 	running   chan struct{}
 	tasks     sync.WaitGroup
 	releasing sync.Map // the *call that releases an unanswered leg of a former owner, by the leg's Call-ID

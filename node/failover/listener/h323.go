@@ -77,6 +77,9 @@ func pause(ctx context.Context) {
 	}
 }
 
+// Resuming reports whether H.323 calls are still recovering from the move of the address to this node.
+func (l *Listener) Resuming() bool { return l.h323.Resuming() }
+
 // H323Stats returns the counters of all H.323 adapters.
 func (s *Set) H323Stats() (all []*h323.Stats) {
 	for _, l := range s.All() {
