@@ -328,19 +328,23 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	}
 	end := byeEnd(ev)
 	end.Idle = td.liveness.missingFor(ev.leg, since, td.liveness.byeWindow(now))
-	if td.legs[ev.leg].lostInTakeover(end.Q850) {
+	switch l := &td.legs[ev.leg]; {
+	case l.Dialog().Transport != sip.H323:
+	case l.lostInTakeover(end.Q850):
 		end.Idle = since.Sub(td.liveness.probe.since)
+	case td.takeover.planned: // the former owner would have passed on an earlier Release Complete
+		end.Idle = 0
 	}
 	end.Accepted = ev.leg == media.A && td.legs[media.A].Acked() && !td.canceled
 	td.finish(now, end, since)
 }
 
-// lostInTakeover reports whether a BYE with the given Q.850 cause comes from an H.323 adapter that has found the device's
+// lostInTakeover reports whether the Q.850 cause of a BYE means that the H.323 adapter has found the device's
 // connection closed after a takeover. Unlike a BYE, the device's Release Complete is not repeated for the new owner.
 func (l *party) lostInTakeover(cause uint8) bool {
 	const temporaryFailure = 41
 	p := &l.liveness.probe
-	return l.Dialog().Transport == sip.H323 && cause == temporaryFailure && !p.since.IsZero() && !p.alive[l.side] &&
+	return cause == temporaryFailure && !p.since.IsZero() && !p.alive[l.side] &&
 		(l.media.session == nil || l.media.session.Heard(l.side).IsZero())
 }
 

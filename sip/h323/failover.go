@@ -240,7 +240,7 @@ func (a *Adapter) Resuming() bool { return a.resuming.Load() > 0 }
 // resume rebuilds the parts of a call that are not in its state.
 func (c *call) resume(leg Leg, conns []net.Conn) {
 	c.a.resuming.Add(1)
-	defer time.AfterFunc(stepTimeout, func() { c.a.resuming.Add(-1) })
+	defer time.AfterFunc(stepTimeout, contain.Func(c.a.cfg.Logger, "H.323 call", func() { c.a.resuming.Add(-1) }))
 	c.Call.On(state.CallProceed)
 	c.local, _ = parseSDP(leg.SDP) // without an SDP, the channels stay unchanged until the switch sends a new SDP
 	c.resumeDialog(leg)
