@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -94,6 +95,9 @@ func (n *Node) act(e core.Event) {
 		n.phones.Follow(e.ID)
 	case n.calls == nil || !n.announced():
 		return
+	case e.Kind == core.EventAddress:
+		ip, _ := netip.ParseAddr(e.ID) // Apply has validated it
+		n.calls.AddressMoved(ip)
 	case e.Kind == core.EventGrantShortened && e.Node == n.id:
 		n.calls.Shortened(e.Call)
 	case e.Kind == core.EventCallMoved && e.Node != n.id:

@@ -50,7 +50,8 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 		}}
 	}
 	if s.WebPort != 0 {
-		cfg.WebSocket = sip.WebSocketConfig{Listener: l.Listen(s.WebPort), Origins: s.Origins}
+		port := l.Listen(s.WebPort)
+		cfg.WebSocket = sip.WebSocketConfig{Listener: port, Dial: port.Dial, Origins: s.Origins}
 		if s.Web {
 			cfg.WebSocket.Server = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 				return n.sipCertificate(hello.ServerName), nil

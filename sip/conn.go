@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,7 +47,8 @@ type conn struct {
 	accepted net.Conn // nil for an outbound connection, which has to be dialled
 	queue    *queue[frame]
 
-	used atomic.Bool // a message has arrived
+	used   atomic.Bool // a message has arrived
+	active atomic.Bool // a message has arrived since awaitPause last looked
 
 	// connTable.mu guards the fields below.
 	alias    Peer // the peer's listening address (RFC 5923)
@@ -126,7 +128,7 @@ func (t *connTable) reconnect(ctx context.Context) {
 			wait(ctx, holdPoll)
 		}
 		tried := map[Peer]bool{}
-		for _, peer := range t.lost.take(nil) {
+		for _, peer := range slices.Backward(t.lost.take(nil)) { // the latest connections are the most likely to be open
 			t.mu.Lock()
 			room := t.count < maxConns/2 && t.hosts[peer.Addr.Addr()] < maxHostConns/2
 			t.mu.Unlock()

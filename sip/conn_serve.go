@@ -77,6 +77,9 @@ func (t *connTable) open(ctx context.Context, c *conn) (net.Conn, messages, erro
 		if nc, err = t.dial(ctx, c.peer); err != nil {
 			return nil, nil, err
 		}
+		if cfg.WebSocket.resets(c.peer.Transport) {
+			return nc, nil, errConnNone
+		}
 		if c.peer.Transport == TLS {
 			nc, err = cfg.TLS.opened(ctx, nc, c.peer.Addr)
 		}
@@ -104,6 +107,8 @@ func (t *connTable) dial(ctx context.Context, peer Peer) (net.Conn, error) {
 	dial, remote := t.e.cfg.Dial, peer.Addr
 	if peer.Transport == TLS && t.e.cfg.TLS.Dial != nil {
 		dial = t.e.cfg.TLS.Dial
+	} else if web := &t.e.cfg.WebSocket; web.resets(peer.Transport) {
+		dial = web.Dial
 	}
 	nc, err := dial(ctx, "tcp", remote.String())
 	if err != nil {
@@ -127,6 +132,7 @@ func (t *connTable) read(nc net.Conn, c *conn, cut messages) error {
 		}
 		if whole {
 			begun = time.Time{}
+			c.active.Store(true)
 			if !c.used.Swap(true) {
 				c.queue.signal() // the writer of a retired endpoint waits for this
 			}
@@ -204,6 +210,7 @@ func (t *connTable) refuse(nc net.Conn, from arrival, head []byte, why error) {
 // write writes the queued messages to the connection.
 func (t *connTable) write(ctx context.Context, nc net.Conn, c *conn) error {
 	var frames []frame
+	late := t.isRetired()
 	for retired := t.retired; ; {
 		frames = c.queue.take(frames)
 		for i, f := range frames {
@@ -217,6 +224,9 @@ func (t *connTable) write(ctx context.Context, nc net.Conn, c *conn) error {
 			}
 		}
 		if retired == nil && (c.accepted == nil || c.used.Load()) {
+			if late && c.peer.Transport == TLS {
+				c.awaitPause(ctx)
+			}
 			closeWrite(nc)
 			<-ctx.Done()
 		}

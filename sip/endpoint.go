@@ -162,6 +162,7 @@ type Endpoint struct {
 	queued atomic.Int64 // number of initial INVITEs in the shards' queues
 
 	admitted, rejected recentInvites // separate, so that a flood of rejections cannot displace the admitted calls
+	canceled           recentInvites // see NoteCancel
 
 	cfg    Config
 	public [lastTransport + 1]string // host:port of Via and Contact

@@ -3,6 +3,7 @@ package sip
 import (
 	"net/netip"
 	"strings"
+	"time"
 )
 
 // Method is a request method, in capitals.
@@ -128,6 +129,8 @@ type Request struct {
 
 	// Size is the length in bytes of a received request.
 	Size int
+	// Waited is how long a received request has waited for [Endpoint.Deliver].
+	Waited time.Duration
 
 	vias   []string // received Via values; the top one has received and rport filled in
 	sentBy string   // host:port of the top Via; when sending, empty selects the endpoint's own

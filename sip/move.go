@@ -1,6 +1,7 @@
 package sip
 
 import (
+	"context"
 	"net"
 	"time"
 
@@ -18,16 +19,53 @@ type Message struct {
 	Source Peer
 	Conn   Conn // the connection or additional port on which the message arrived
 	Raw    []byte
+	Since  time.Time // when the first node received the message
 }
 
 // Deliver handles a message that [Config.Intercept] has taken, on this node or on the former owner of the address. The
 // endpoint trusts m.Source. Deliver does not block, and does not keep m.Raw.
 func (e *Endpoint) Deliver(m Message) {
-	from := arrival{peer: m.Source, port: m.Conn}
+	from := arrival{peer: m.Source, port: m.Conn, since: m.Since, waited: time.Since(m.Since)}
 	if c := e.streams.byFlow(packet{dest: m.Source, flow: flow{m.Source.Addr, m.Conn}}); c != nil && c.id == m.Conn {
 		from.conn = c
+	} else if e.known(m.Source.Addr.Addr()) {
+		e.Reconnect(m.Source) // the address may have left before the former owner could close the connection
 	}
 	_ = contain.Do(e.log, "SIP message", func() { e.process(from, m.Raw, e.known(m.Source.Addr.Addr())) })
+}
+
+// invitePatience is how long a new call may wait for [Endpoint.Deliver]. A caller that has had no response cannot send a
+// CANCEL (RFC 3261 section 9.1), so it gives up silently and tries another route.
+const invitePatience = 5 * time.Second
+
+// NoteCancel examines a CANCEL that [Config.Intercept] has taken. It returns true if the endpoint already has the call, so
+// that the CANCEL can be delivered at once. Otherwise the endpoint will reject the INVITE with 487 when it is delivered.
+func (e *Endpoint) NoteCancel(cancel Message) (known bool) {
+	_ = contain.Do(e.log, "SIP message", func() {
+		if m, err := parse(cancel.Raw); err == nil && m.req != nil {
+			if known = e.admitted.has(inviteHash(m.req)); !known {
+				e.canceled.add(inviteHash(m.req), 64*e.cfg.T1)
+			}
+		}
+	})
+	return known
+}
+
+// abandoned returns the status for a new call whose caller has given up, or may have, while the INVITE was waiting for
+// [Endpoint.Deliver]. It returns 0 for any other request.
+func (e *Endpoint) abandoned(req *Request) int {
+	if !req.opensCall() {
+		return 0
+	}
+	switch hash := inviteHash(req); {
+	case e.admitted.has(hash):
+	case e.canceled.has(hash):
+		return 487
+	case req.Waited > invitePatience:
+		e.rejected.add(hash, 64*e.cfg.T1)
+		return 503
+	}
+	return 0
 }
 
 // Unanswered calls pass for each request that arrived over a connection and whose sender still waits for the response.
@@ -52,8 +90,29 @@ func (e *Endpoint) Unanswered(pass func(Message)) {
 
 // Retire asks all peers to close their connections, so that they reconnect to the next owner of the address. It closes
 // only our direction of each connection, and the messages in transit are still received. A connection that is accepted
-// later is treated in the same way after its first message.
+// later is treated in the same way after its first messages.
 func (e *Endpoint) Retire() { e.streams.retire() }
+
+func (t *connTable) isRetired() bool {
+	select {
+	case <-t.retired:
+		return true
+	default:
+		return false
+	}
+}
+
+// retirePause is how long a new TLS connection must be idle before a retired endpoint closes it. Messages pile up in the
+// peer during the handshake, and Kamailio fails those that it has not written when it sees the close. A longer pause would
+// make it more likely that the address leaves while the connection is open.
+const retirePause = 10 * time.Millisecond
+
+// awaitPause waits until no message has arrived for retirePause, or ctx ends.
+func (c *conn) awaitPause(ctx context.Context) {
+	for ctx.Err() == nil && c.active.Swap(false) {
+		wait(ctx, retirePause)
+	}
+}
 
 // closeWrite closes the sending direction of a connection, including the TCP connection below TLS.
 func closeWrite(nc net.Conn) {
@@ -68,9 +127,9 @@ func closeWrite(nc net.Conn) {
 // Reconnect opens a connection to a peer that had a connection to the former owner of the address, unless one is open.
 // After a power loss, the peer does not know that its connection is dead, and would lose the next message that it writes.
 // A connection attempt between the same two ports resets the dead connection, even if the peer then refuses the new one
-// (RFC 9293 section 3.5.1). Reconnect does not block, and does nothing for transports other than TCP and TLS.
+// (RFC 9293 section 3.5.1). For WebSocket, that reset is the only effect. Reconnect does not block, and ignores UDP peers.
 func (e *Endpoint) Reconnect(peer Peer) {
-	if e.dials(peer.Transport) && peer.Addr.IsValid() {
+	if (e.dials(peer.Transport) || e.cfg.WebSocket.resets(peer.Transport)) && peer.Addr.IsValid() {
 		e.streams.lost.push(peer, commandBound)
 	}
 }
@@ -84,4 +143,33 @@ func (e *Endpoint) Replace(earlier Conn, req *Request) {
 	if c := t.conns[req.Source]; c != nil && c.id == req.Conn && earlier != 0 && c.replaces == 0 {
 		c.replaces, t.successors[earlier] = earlier, c
 	}
+}
+
+// Remind sends a ringing INVITE again, because the service address that relays it has moved. See [Options.Remind]. Over
+// UDP, the reminder is repeated until a response arrives. Remind returns ErrBusy if the endpoint is overloaded.
+func (tx *ClientTx) Remind() error {
+	return tx.shard.command(func(now time.Time) {
+		if tx.method == INVITE && tx.state == clientProceeding {
+			tx.out, _ = tx.shard.e.packet(tx.req)
+			tx.resend = now.Add(tx.shard.e.cfg.T1)
+			tx.schedule()
+		}
+	})
+}
+
+// remind implements [Options.Remind]. It waits while nothing may be sent, so that a Cancel can still prevent the INVITE.
+func (tx *ClientTx) remind(now time.Time) {
+	tx.resend = time.Time{}
+	switch s := tx.shard; {
+	case tx.canceled:
+	case s.e.allowed(0, false):
+		s.e.stats.RetransmitsOut.Add(1)
+		s.send(tx.out, nil)
+		if !tx.out.dest.Transport.Stream() {
+			tx.resend = now.Add(s.e.cfg.T2)
+		}
+	default:
+		tx.resend = now.Add(s.e.cfg.T1)
+	}
+	tx.schedule()
 }

@@ -2,9 +2,11 @@ package sip
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"hash/fnv"
 	"strconv"
+	"time"
 
 	"tandem/chaos/contain"
 )
@@ -12,9 +14,11 @@ import (
 // arrival describes the source of a received message.
 type arrival struct {
 	peer      Peer
-	conn      *conn // nil for a datagram
-	port      Conn  // the additional UDP port that received the datagram, the ID of a lost connection, or 0
-	authentic bool  // the connection's certificate was checked
+	conn      *conn         // nil for a datagram
+	port      Conn          // the additional UDP port that received the datagram, the ID of a lost connection, or 0
+	authentic bool          // the connection's certificate was checked
+	since     time.Time     // when the first node received the message
+	waited    time.Duration // see Request.Waited
 }
 
 // receive handles one message from a socket. It applies the rate limit and Config.Gate, detects retransmissions and
@@ -48,7 +52,8 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 		e.stats.DroppedGate.Add(1)
 		return
 	}
-	if e.cfg.Intercept == nil || !e.cfg.Intercept(Message{from.peer, from.name(), raw}) {
+	from.since = time.Now()
+	if e.cfg.Intercept == nil || !e.cfg.Intercept(Message{from.peer, from.name(), raw, from.since}) {
 		e.process(from, raw, known)
 	}
 }
@@ -73,9 +78,9 @@ func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 	}
 	m, err := parse(raw)
 	if m.req != nil {
-		m.req.sum, m.req.Size = sum, len(raw)
+		m.req.sum, m.req.Size, m.req.Waited = sum, len(raw), from.waited
 		if e.cfg.Intercept != nil && from.peer.Transport.Stream() && known && m.req.Method != ACK {
-			m.req.original = &Message{from.peer, from.name(), bytes.Clone(raw)}
+			m.req.original = &Message{from.peer, from.name(), bytes.Clone(raw), from.since}
 		}
 	}
 	switch {
@@ -106,7 +111,8 @@ func (a arrival) name() Conn {
 // request handles a well-formed request.
 func (e *Endpoint) request(req *Request, from arrival, known bool) {
 	e.stats.RequestsIn.add(req.Method)
-	if status, extra := e.refusal(req); status != 0 {
+	status, extra := e.refusal(req)
+	if status = cmp.Or(status, e.abandoned(req)); status != 0 {
 		e.stats.Refused.add(status)
 		e.answer(req, from, status, extra...)
 		return

@@ -7,6 +7,7 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -132,6 +133,23 @@ func (e *Endpoint) Through(line netip.Addr, phone Peer, conn Conn) (route string
 	}
 	at := netip.AddrPortFrom(line, e.port())
 	return "<sip:" + e.cfg.Relay.name(way{phone, conn}) + "@" + at.String() + ";lr>", Peer{UDP, at}
+}
+
+// Bypass directs a request straight to the peer of its flow, instead of through the service address that has the flow. It
+// does nothing if the request's first Route is not a flow token.
+func (e *Endpoint) Bypass(req *Request) {
+	routes := req.Headers.List("Route")
+	for len(routes) > 0 {
+		flow, ok := e.flowOf(routes[0])
+		if !ok {
+			break
+		}
+		req.Dest, routes = flow.peer, routes[1:]
+	}
+	req.Headers = slices.DeleteFunc(req.Headers, func(h Header) bool { return h.Name == "Route" })
+	for _, route := range routes {
+		req.Headers.Add("Route", route)
+	}
 }
 
 // Self returns the UDP address of the endpoint at the service address ip, for requests that we send to ourselves.

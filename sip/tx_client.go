@@ -25,6 +25,9 @@ type Options struct {
 	// Remind sends a restored INVITE once more over TCP or TLS, unless a final response or Cancel comes within T1. The callee
 	// treats the INVITE as a retransmission, and repeats a response that was lost with the former node's connection.
 	Remind bool
+	// Rerun means that another node may have sent this INVITE, with the same Via branch. If the INVITE is cancelled before
+	// this node could send it, only the CANCEL is sent.
+	Rerun bool
 	// Resend lists the pauses between retransmissions of an INVITE over UDP. After the last pause there are no more
 	// retransmissions. If it is empty, the intervals of RFC 3261 apply.
 	Resend []time.Duration
@@ -124,6 +127,9 @@ func (tx *ClientTx) Cancel(headers ...Header) error {
 			return
 		}
 		tx.canceled, tx.cancel = true, headers
+		if tx.opts.Rerun && tx.state == clientCalling && !tx.left && tx.out.dest.Transport != H323 {
+			tx.state, tx.resend, tx.fallback = clientProceeding, time.Time{}, nil
+		}
 		if tx.state == clientProceeding {
 			tx.sendCancel(now)
 		} else if tx.opts.Restored {
@@ -194,20 +200,6 @@ func (tx *ClientTx) send() {
 	out := tx.out
 	out.client = tx
 	tx.shard.send(out, tx.failed)
-}
-
-// remind implements [Options.Remind]. It waits while nothing may be sent, so that a Cancel can still prevent the INVITE.
-func (tx *ClientTx) remind(now time.Time) {
-	tx.resend = time.Time{}
-	switch s := tx.shard; {
-	case tx.canceled:
-	case s.e.allowed(0, false):
-		s.e.stats.RetransmitsOut.Add(1)
-		s.send(tx.out, nil)
-	default:
-		tx.resend = now.Add(s.e.cfg.T1)
-	}
-	tx.schedule()
 }
 
 // failed handles a transport error. It sends the request's fallback packet if there is one, and otherwise ends the
@@ -304,6 +296,9 @@ func (tx *ClientTx) provisional(res *Response, now time.Time) {
 		}
 		tx.deliver(res)
 	case clientProceeding:
+		if !tx.out.dest.Transport.Stream() {
+			tx.resend = time.Time{} // ends Remind
+		}
 		tx.deliver(res)
 	case clientAbandoned:
 		// The callee started ringing after the INVITE timed out. Cancel the INVITE, or the callee would keep ringing.

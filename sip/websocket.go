@@ -18,6 +18,8 @@ import (
 // The zero value disables WebSocket.
 type WebSocketConfig struct {
 	Listener net.Listener // accepts TCP connections for WebSocket; if nil, WebSocket is off
+	// Dial connects from the port of Listener, only so that [Endpoint.Reconnect] can reset a dead connection. It may be nil.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Server holds the certificates for wss. If it is nil, the listener uses unencrypted ws.
 	Server *tls.Config
 	// Origins lists the allowed values of the Origin header, such as "https://phone.example.com". "*" allows every
@@ -45,6 +47,9 @@ func (c *WebSocketConfig) transport() Transport {
 	}
 	return WS
 }
+
+// resets reports whether Dial applies to a transport.
+func (c *WebSocketConfig) resets(t Transport) bool { return c.Dial != nil && t == c.transport() }
 
 // allows reports whether a web page with this origin may connect.
 func (c *WebSocketConfig) allows(origin string) bool {

@@ -32,11 +32,13 @@ type device struct {
 	process *sim.Process
 	ip      netip.Addr
 	done    <-chan struct{}
-	status  atomic.Int32                 // the response to new calls instead of 200
-	ringing atomic.Pointer[sip.Response] // the latest 180 to one of its own calls
-	lines   chan *line                   // answered calls that the test has not taken yet
+	status  atomic.Int32                            // the response to new calls instead of 200
+	ringing atomic.Pointer[sip.Response]            // the latest 180 to one of its own calls
+	respond atomic.Pointer[func(int, []byte) error] // responds to the latest incoming call
+	lines   chan *line                              // answered calls that the test has not taken yet
 
-	via    sip.Transport    // the device opens connections but accepts none, as if it were behind a NAT
+	via    sip.Transport    // only the customer and the carrier accept connections; other devices are behind a NAT
+	web    bool             // the device wraps its TCP connections in secure WebSocket
 	login  auth.Credentials // answers challenges if it has a user name
 	domain string           // the host in From
 	mute   atomic.Bool      // ignore all requests
@@ -57,6 +59,7 @@ type line struct {
 	heard    atomic.Int32 // the last byte received
 	notified atomic.Int32 // the status in the last NOTIFY
 	ended    atomic.Bool
+	quiet    atomic.Bool // stops the RTP
 }
 
 // maxLines is more than the number of answered calls that any test leaves untaken.
@@ -65,10 +68,17 @@ const maxLines = 16
 func (x *exchange) device(ctx context.Context, name string, ip netip.Addr) *device {
 	d := &device{t: x.t, x: x, process: x.Net.Host(name, ip).Start(), ip: ip, done: ctx.Done(), lines: make(chan *line, maxLines), calls: map[string]*line{}}
 	conn, err := d.process.ListenPacket(at(ip, 5060))
+	var listener net.Listener
+	if err == nil && (ip == customer || ip == carrier) {
+		listener, err = d.process.Listen(at(ip, 5060))
+	}
 	if err == nil {
 		d.Endpoint, err = sip.New(sip.Config{
-			Packet: conn, Handler: d, TLS: sip.TLSConfig{Client: func(netip.AddrPort) (*tls.Config, error) { return sharedTLS(), nil }},
+			Packet: conn, Listener: listener, Handler: d, TLS: sip.TLSConfig{Client: func(netip.AddrPort) (*tls.Config, error) { return sharedTLS(), nil }},
 			Dial: func(ctx context.Context, network, to string) (net.Conn, error) {
+				if d.web {
+					return d.dialWeb(ctx, netip.MustParseAddrPort(to).Addr())
+				}
 				return edge{d.process}.Dial(ctx, ip, network, to)
 			},
 		})
@@ -116,7 +126,7 @@ func (l *line) speak() {
 			l.heard.Store(int32(b[n-1]))
 		}
 	}()
-	for i := 0; !l.ended.Load(); i++ {
+	for i := 0; !l.ended.Load() && !l.quiet.Load(); i++ {
 		packet := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16([]byte{0x80, 8}, uint16(i)), uint32(160*i))
 		packet = append(binary.BigEndian.AppendUint32(packet, uint32(l.voice)), bytes.Repeat([]byte{byte(l.voice)}, 160)...)
 		l.d.mu.Lock()
@@ -170,6 +180,7 @@ func (d *device) ring(req *sip.Request, tx *sip.ServerTx) {
 		}
 		return tx.Respond(res)
 	}
+	d.respond.Store(&respond)
 	if _ = respond(cmp.Or(status, 180), nil); status != 0 {
 		return
 	}

@@ -51,14 +51,14 @@ func (c *connected) reconnect() {
 // TestDeviceReconnects moves the address at which a device has registered over a connection.
 func TestDeviceReconnects(t *testing.T) {
 	const number = "8613900000001"
-	for kind, via := range map[string]sip.Transport{"phone": sip.TLS, "gateway": sip.TCP} {
+	for kind, via := range map[string]sip.Transport{"phone": sip.TLS, "gateway": sip.TCP, "browser": sip.TCP} {
 		for _, fault := range sweep([]string{"drain", "kill", "power"}) {
 			t.Run(kind+"/"+fault, func(t *testing.T) {
 				inOffice(t, new(workload.Coverage), func(o *office) {
 					d, stop := o.peer("10.0.3.4")
 					defer stop()
 					d.via, d.login = via, auth.Credentials{User: number, Password: phonePassword}
-					if kind == "phone" {
+					if d.web = kind == "browser"; kind != "gateway" {
 						o.do(&fsm.Put{Record: &directory.Phone{Number: number, Account: "home", Secrets: secretsOf(number, "tandem")}})
 					} else {
 						keys, _ := vault.New(datadir.Derive([]byte(clusterSecret), "passwords towards gateways"))
@@ -69,7 +69,7 @@ func TestDeviceReconnects(t *testing.T) {
 					}
 					time.Sleep(time.Second)
 					c := &connected{device: d, o: o}
-					if c.missByes(number, fault); kind == "phone" {
+					if c.missByes(number, fault); kind != "gateway" {
 						c.reconnectWhileRinging(fault)
 					}
 				})

@@ -1,6 +1,8 @@
 package sim_test
 
 import (
+	"bytes"
+	"context"
 	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/gobwas/ws"
 
 	"tandem/billing"
 	"tandem/chaos/sim"
@@ -42,9 +46,42 @@ var sharedTLS = sync.OnceValue(func() *tls.Config {
 	}
 })
 
-// acceptStreams lets a node accept SIP over TCP and TLS.
+// acceptStreams lets a node accept SIP over TCP, TLS and secure WebSocket.
 func acceptStreams(o *node.Options) {
 	o.SIP.TCP, o.SIP.Secure = true, certs.Secure{TLSPort: 5061, Certificate: sharedTLS().Certificates[0], Peers: sharedTLS().RootCAs}
+	o.SIP.Secure.WebPort, o.SIP.Secure.Web, o.SIP.Secure.Origins = webPort, true, []string{"*"}
+}
+
+const webPort = 7443
+
+// webConn carries each SIP message of a device in a WebSocket frame.
+type webConn struct {
+	net.Conn
+	unread bytes.Buffer
+}
+
+func (d *device) dialWeb(ctx context.Context, to netip.Addr) (net.Conn, error) {
+	nc, _, _, err := ws.Dialer{Protocols: []string{"sip"}, TLSConfig: sharedTLS(), NetDial: func(ctx context.Context, network, to string) (net.Conn, error) {
+		return edge{d.process}.Dial(ctx, d.ip, network, to)
+	}}.Dial(ctx, "wss://"+at(to, webPort).String())
+	return &webConn{Conn: nc}, err
+}
+
+func (c *webConn) Write(b []byte) (int, error) {
+	text := strings.NewReplacer("SIP/2.0/TCP", "SIP/2.0/WSS", "transport=tcp", "transport=ws").Replace(string(b))
+	return len(b), ws.WriteFrame(c.Conn, ws.MaskFrame(ws.NewTextFrame([]byte(text))))
+}
+
+func (c *webConn) Read(b []byte) (int, error) {
+	if c.unread.Len() == 0 {
+		frame, err := ws.ReadFrame(c.Conn)
+		if err != nil {
+			return 0, err
+		}
+		asTCP := strings.NewReplacer("SIP/2.0/WSS", "SIP/2.0/TCP", ":7443;transport=wss", ":5060;transport=tcp", ":7443;transport=ws", ":5060;transport=tcp")
+		c.unread.WriteString(asTCP.Replace(string(frame.Payload)))
+	}
+	return c.unread.Read(b)
 }
 
 // streams returns the transport of a customer or carrier.

@@ -63,6 +63,7 @@ const (
 	forExchange         // a re-INVITE or UPDATE; see leg.Purpose
 	forInfo             // a forwarded INFO
 	forProbe            // OPTIONS that checks a leg after a node failover
+	forDoubt            // OPTIONS to a party whose BYE a move may have lost
 	forPrack            // acknowledges a reliable 18x
 	forDigit            // INFO with a digit that came as an RTP event
 	forNotify           // NOTIFY with the state of a transfer

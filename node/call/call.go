@@ -142,6 +142,8 @@ func (c *Call) handle(now time.Time, ev event) {
 		c.drop()
 	case shortened:
 		c.credit.shorten()
+	case addressMoved:
+		c.detourMoved(now, ev.ip)
 	case funded:
 		c.credit.funded(now, ev.account)
 	}

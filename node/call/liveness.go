@@ -20,12 +20,14 @@ type liveness struct {
 	*Call
 	watched time.Time // when monitoring of the legs began
 	probe   probe
+	doubted time.Time // when a move may last have lost a BYE
 
 	interruption calls.Interruption // the latest interruption, if any
 	reports      uint8              // the number of heartbeats that will still list the interruption
 
 	checkAt deadline // when silent legs are probed next
 	probeAt deadline // when the legs of an adopted call are probed next
+	doubtAt deadline // when the parties whose BYE may be lost are probed next
 }
 
 func (lv *liveness) advance(now time.Time) {
@@ -34,6 +36,8 @@ func (lv *liveness) advance(now time.Time) {
 		lv.check(now)
 	case lv.probeAt.passed(now):
 		lv.probeDue(now)
+	case lv.doubtAt.passed(now):
+		lv.doubtDue(now)
 	}
 }
 
@@ -68,7 +72,7 @@ func (lv *liveness) check(now time.Time) {
 			l.asked = 0
 			next = sooner(next, due)
 		case l.asked >= maxProbes:
-			lv.vanished(now, side)
+			lv.vanished(now, side, l.lastHeard())
 			return
 		default:
 			l.asked++
@@ -86,8 +90,8 @@ func sooner(a, b time.Time) time.Time {
 	return b
 }
 
-// vanished ends a call because one side has disappeared. It reports when that side was last heard.
-func (lv *liveness) vanished(now time.Time, side media.Side) {
+// vanished ends a call because one side has disappeared. That side was last known to be in the call at since.
+func (lv *liveness) vanished(now time.Time, side media.Side, since time.Time) {
 	if lv.phase != talking { // the reply to a probe arrived after the call ended
 		return
 	}
@@ -95,7 +99,6 @@ func (lv *liveness) vanished(now time.Time, side media.Side) {
 		lv.checkAt.set(now.Add(wait))
 		return
 	}
-	since := lv.legs[side].lastHeard()
 	lv.note(slog.LevelInfo, "a party stopped responding", "leg", side, "since", now.Sub(later(since, lv.credit.answeredAt)).Round(time.Second))
 	lv.count(Vanished)
 	lv.offers.abort()

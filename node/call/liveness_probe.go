@@ -79,9 +79,9 @@ func (lv *liveness) unproven() bool {
 
 // lacksParty reports whether the caller or callee has sent nothing since this node took over the call. The silent party
 // may have hung up during the takeover, so the other party's RTP does not prove that the call is still alive.
-func (lv *liveness) lacksParty() bool {
+func (lv *liveness) lacksParty(now time.Time) bool {
 	unheard := func(l *party) bool { return !l.vacant() && l.lastHeard().IsZero() }
-	return !lv.probe.since.IsZero() && (unheard(&lv.legs[media.A]) || unheard(&lv.legs[media.B]))
+	return !lv.probe.since.IsZero() && (unheard(&lv.legs[media.A]) || unheard(&lv.legs[media.B])) || lv.absentee(now) != nil
 }
 
 // missed ends a call whose BYE was lost during a node failover, when no node served the call. The call is charged up to
@@ -130,7 +130,7 @@ func (c *Control) askReaper(now time.Time) time.Duration {
 // missingFor returns how long before its BYE or 481 a side may have hung up. The result is 0, unless the message arrived
 // soon after this node adopted the call and only the other side has sent RTP since then.
 func (lv *liveness) missingFor(side media.Side, at time.Time, within time.Duration) time.Duration {
-	if idle := at.Sub(lv.probe.since); idle <= within && lv.media.session != nil && lv.media.session.Missing(side) {
+	if idle := at.Sub(lv.probe.since); idle > 0 && idle <= within && lv.media.session != nil && lv.media.session.Missing(side) {
 		return idle
 	}
 	return 0

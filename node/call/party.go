@@ -137,11 +137,14 @@ func (l *party) noteMessage(now time.Time) {
 
 // lastHeard returns when this node last received SIP or media from the party, or the zero time if it never has. The
 // result never moves backwards, even if the stream that carried the media has been closed.
-func (l *party) lastHeard() time.Time {
+func (l *party) lastHeard() time.Time { return later(l.lastMedia(), l.seen) }
+
+// lastMedia is like lastHeard, but ignores SIP.
+func (l *party) lastMedia() time.Time {
 	for s := range l.media.openStreams {
 		l.noteMedia(s)
 	}
-	return later(l.heard, l.seen)
+	return l.heard
 }
 
 // noteMedia records when the party's latest packet arrived in an open stream.

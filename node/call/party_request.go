@@ -249,7 +249,11 @@ func (l *party) reply(now time.Time, ev reply) {
 		}
 	case forLiveness:
 		if status == 481 {
-			l.liveness.vanished(now, l.side)
+			l.liveness.vanished(now, l.side, l.lastHeard())
+		}
+	case forDoubt:
+		if status == 481 {
+			l.liveness.doubtConfirmed(now, l)
 		}
 	case forProbe:
 		l.liveness.probed(now, l.side, status)

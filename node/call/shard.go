@@ -158,7 +158,7 @@ func (s *shard) settle() {
 
 func (s *shard) deliver(it item) {
 	switch ev := it.ev.(type) {
-	case funded:
+	case funded, addressMoved:
 		for id := range s.calls {
 			s.step(id, s.calls[id], ev)
 		}
@@ -372,6 +372,7 @@ func (s *shard) execute(call *Call, a action) {
 	case rejectOnce:
 		call.listener.rejectOnce(a.req, a.tx, a.status)
 	case send:
+		call.avoidFailedDetour(a.req)
 		if err := call.endpointFor(a.req).Send(call.carry.SendRequest(a.req)); err != nil {
 			c.log.Warn("sending a request failed", "call", idText(id), "method", a.req.Method, "err", err)
 		}
@@ -383,6 +384,8 @@ func (s *shard) execute(call *Call, a action) {
 		}
 	case acknowledge:
 		_ = a.tx.Acknowledge() // on failure, the peer retransmits its response
+	case remind:
+		_ = a.tx.Remind() // on failure, the ringing timeout ends the attempt
 	case confirm:
 		_ = a.tx.Confirm() // on failure, the 200 is just retransmitted for longer
 	case ask:
@@ -421,7 +424,7 @@ func (s *shard) execute(call *Call, a action) {
 func (s *shard) dial(call *Call, a dial) {
 	id, listener, t := call.id, call.listener, a.attempt
 	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend, DeferAck: call.hunt.defersAcks()}
-	opts.Remind = !call.hunt.barred && call.takeover.displaced == nil
+	opts.Remind, opts.Rerun = !call.hunt.barred && call.takeover.displaced == nil, call.hunt.inherited
 	if invite := t.req; t.restored && call.takeover.displaced != nil {
 		opts.Canceled = func(res *sip.Response, _ error) {
 			if res != nil && res.Status == 200 {
@@ -451,6 +454,7 @@ func (s *shard) dial(call *Call, a dial) {
 func (s *shard) ask(call *Call, a ask) {
 	id, listener, now := call.id, call.listener, time.Now()
 	call.legs[a.leg].routeToBinding(now, a.req)
+	call.avoidFailedDetour(a.req)
 	brought := func(res *sip.Response, err error, first bool) item {
 		ev := reply{leg: a.leg, to: a.to, req: a.req, sent: now, first: first, peer: a.peer, res: res, err: err}
 		return item{id: id, listener: listener, call: call, sure: first, ev: ev}

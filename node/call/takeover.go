@@ -64,6 +64,7 @@ type probe struct {
 	first     time.Time // when the first probe was sent
 	signalled time.Time // when the first SIP message of a party arrived
 	displaced bool      // no RTP can arrive before a party has accepted our re-INVITE
+	planned   bool      // the former owner has handed the call over
 }
 
 // errNotHere means that this node is not listening on a call's service address, because the address is moving between
@@ -301,8 +302,9 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	}
 	tk.media.setTones()
 	p := &tk.liveness.probe
-	p.since, p.gap, p.displaced = now, ev.at.Sub(rec.Alive), tk.displaced != nil
+	p.since, p.gap, p.displaced, p.planned = now, ev.at.Sub(rec.Alive), tk.displaced != nil, rec.Takeover.Planned
 	tk.liveness.start(now)
+	tk.liveness.doubt(now, probeEvery)
 	tk.liveness.noticeLateTakeover(now, rec, ev.at)
 	tk.liveness.probeAt.set(now.Add(probeDelay + spread(tk.id)/2))
 	if a.losesBye() || b.losesBye() {

@@ -41,7 +41,7 @@ var unsaved = map[string]string{
 		journal pace
 		legs seen heard asked lost routed immovable
 		legs.Leg answered retries
-		liveness watched probe interruption reports checkAt probeAt
+		liveness watched probe interruption reports checkAt probeAt doubted doubtAt
 		steering.orders refers notified`,
 	"is used only until the answer": `
 		announcer refusal

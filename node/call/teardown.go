@@ -119,6 +119,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	if t := td.hunt.lastDialled(); t != nil {
 		end.Candidate = t.candidate
 	}
+	td.liveness.excuse(end, since)
 	if td.media.session != nil {
 		stats := td.media.session.Stats()
 		end.MediaA, end.MediaB = flow(stats.From[media.A]), flow(stats.From[media.B])
@@ -281,7 +282,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 	case answering: // defer the BYE until the answer is committed
 		td.setup.earlyBye = cmp.Or(td.setup.earlyBye, &deferredBye{ev, now})
 	case talking:
-		td.hungUp(now, ev, now)
+		td.hungUp(now, ev, later(now.Add(-ev.req.Waited), td.credit.answeredAt))
 	case ending:
 		if td.end.How == calls.EndDecision && td.setup.connected && !td.outboxed {
 			// Commit the peer's BYE instead of our own pending hang-up: a BYE stays valid after a node failover.
@@ -366,6 +367,9 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 	td.legs[side.Other()].sendBye(nil)
 	end := &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}
 	end.Idle = td.liveness.missingFor(side, now, probeSpread+probeWait)
+	if l := &td.legs[side]; td.liveness.absentee(now) == l {
+		end.Idle = now.Sub(td.liveness.leftAt(l))
+	}
 	td.finish(now, end, now)
 }
 

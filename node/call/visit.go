@@ -90,7 +90,7 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 			lv.reports--
 			beat.Interrupted = append(beat.Interrupted, lv.interruption)
 		}
-		if call.setup.mayReject() || call.phase == talking && (stopped || call.liveness.lacksParty()) {
+		if call.setup.mayReject() || call.phase == talking && (stopped || call.liveness.lacksParty(now)) {
 			beat.Silent = append(beat.Silent, call.id)
 		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {
 			beat.Revived = append(beat.Revived, call.id)

@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// cloudDelay is how long the cloud takes to move an Elastic IP.
+// cloudDelay is how long the cloud takes to move an address.
 const cloudDelay = 3 * time.Second
 
 // cloud simulates EC2. moto_server keeps the state, and the site's router acts as the Internet gateway. A proxy in front
@@ -69,18 +69,24 @@ func (s *site) installAWS() *cloud {
 		s.net.ip("-n", h.name, "link", "set", "eth0", "address", mac)
 		c.setKey(node, "valid")
 	}
+	s.serveAPI(c)
+	s.net.boot = func(_ *installed, node int) []string { return c.environment(node) }
+	s.installed = s.net.install("--service", routedServices, "--move", "aws", "--aws-region", "us-east-1")
+	s.awaitCheck(0, "is valid", c.environment(0)...)
+	return c
+}
+
+// serveAPI serves a cloud's API on the router.
+func (s *site) serveAPI(api http.Handler) {
+	t := s.net.t
 	var listener net.Listener
 	succeeds(t, s.router.do(func() (err error) {
 		listener, err = net.Listen("tcp", "10.0.0.1:80")
 		return err
 	}))
-	server := &http.Server{Handler: c}
+	server := &http.Server{Handler: api}
 	go server.Serve(listener)
 	t.Cleanup(func() { server.Close() })
-	s.net.boot = func(_ *installed, node int) []string { return c.environment(node) }
-	s.installed = s.net.install("--service", routedServices, "--move", "aws", "--aws-region", "us-east-1")
-	s.awaitCheck(0, "is valid", c.environment(0)...)
-	return c
 }
 
 // environment makes a node use the simulated cloud, and none of the settings of the user who runs the test.

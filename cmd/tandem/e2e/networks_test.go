@@ -35,9 +35,8 @@ type cell struct {
 	victim  int
 	calls   *voices
 	struck  time.Time
-	silence time.Duration        // the longest silence allowed
-	planned bool                 // the fault must cause no outage
-	unsent  [len(proxyPorts)]int // INVITEs lost with their connection outside an outage
+	silence time.Duration // the longest silence allowed
+	planned bool          // the fault must cause no outage
 }
 
 // TestNetworks runs each fault on each kind of network, and prints the table of the manual page "failover-times". The
@@ -45,9 +44,12 @@ type cell struct {
 // elapsed times, so it needs an idle machine.
 func TestNetworks(t *testing.T) {
 	table := "| Network | Fault | UDP | TCP | TLS | Answered calls lost | Ringing calls lost | New calls failed |\n|---|---|---|---|---|---|---|---|\n"
-	for _, network := range []string{"ethernet", "bgp", "aws"} {
+	for _, network := range []string{"ethernet", "bgp", "aws", "hetzner"} {
 		faults := []string{"kill", "power-loss", "partition", "drain"}
-		if network == "aws" {
+		switch network {
+		case "hetzner":
+			faults = []string{"power-loss", "drain"}
+		case "aws":
 			faults = append(faults, "expired-restart", "expired-failover", "api-down-restart")
 		}
 		t.Run(network, func(t *testing.T) {
@@ -78,6 +80,9 @@ func newCell(t *testing.T, network string) *cell {
 		c.installBGP(routedServices, "10.0.0.1")
 	case "aws":
 		c.cloud, c.silence = c.installAWS(), c.silence+cloudDelay
+	case "hetzner":
+		c.installHetzner()
+		c.silence += cloudDelay
 	}
 	var err error
 	c.victim, err = c.AwaitLeader(t.Context())
@@ -245,7 +250,9 @@ func (c *cell) judge() string {
 			c.t.Errorf("%s: lost while ringing, status %d", name, o.Status)
 		default:
 			failed++
-			c.checkFailure(name, o, all)
+			if c.t.Logf("%s: failed with status %d", name, o.Status); c.planned || o.Start.Sub(c.struck).Abs() > c.silence {
+				c.t.Errorf("%s: no outage explains the failure", name)
+			}
 		}
 		if gap > c.silence {
 			c.t.Errorf("%s: silent for %v, want at most %v", name, round(gap), c.silence)
@@ -257,22 +264,6 @@ func (c *cell) judge() string {
 	}
 	return fmt.Sprintf("%.2f s | %.2f s | %.2f s | %d of %d | %d | %d",
 		longest[0].Seconds(), longest[1].Seconds(), longest[2].Seconds(), lost, answered, ringing, failed)
-}
-
-// checkFailure checks a call that never reached the callee. Outside an outage, an INVITE may be lost only if the proxy
-// wrote it to a connection that was just ending, so that no node received it (RULES.md, rule 21).
-func (c *cell) checkFailure(name string, o load.Outcome, all []client.CDR) {
-	c.t.Logf("%s: failed with status %d", name, o.Status)
-	if !c.planned && o.Start.Sub(c.struck).Abs() < c.silence {
-		return
-	}
-	const moves = 2 // away and back
-	transport := o.Callee[1] - '0'
-	c.unsent[transport]++
-	received := slices.ContainsFunc(all, func(r client.CDR) bool { return r.SIPCallIDA == o.CallID })
-	if received || proxyPorts[transport].transport == "udp" || c.unsent[transport] > moves {
-		c.t.Errorf("%s: no outage explains the failure", name)
-	}
 }
 
 // gap returns the longest time for which either party received no RTP while both parties were in the call.

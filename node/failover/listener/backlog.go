@@ -26,7 +26,7 @@ const (
 // Waiting is a received SIP message that cannot be handled yet, or not on this node (RULES.md, rule 21).
 type Waiting struct {
 	sip.Message
-	Since time.Time // when the first node received the message
+	noted *Listener // the listener whose cancelFirst has seen the message
 }
 
 // expired reports whether the sender has retransmitted the message or, on a connection, has given up by now.
@@ -136,7 +136,7 @@ func (l *Listener) Intercept(m sip.Message, known func(netip.Addr) bool) bool {
 	case l.takes(m.Raw) && (!isCancel(m.Raw) || m.Source.Transport == sip.H323 || !l.backlog.keepsOrder()):
 		return false
 	case m.Source.Transport.Stream(), l.cfg.Serving() && (m.Source.Transport == sip.UDP || isBye(m.Raw)):
-		l.backlog.add(l.IP, Waiting{m, time.Now()}, known(m.Source.Addr.Addr()))
+		l.backlog.add(l.IP, Waiting{Message: m}, known(m.Source.Addr.Addr()))
 	default: // the sender or the H.323 adapter retransmits the message
 		l.Endpoint.Stats().DroppedGate.Add(1)
 	}
@@ -183,6 +183,9 @@ func (s *Set) RunBacklog(ctx context.Context, pass Pass) {
 // deliver makes one attempt to deliver the messages of an address, and returns those that must wait longer.
 func (s *Set) deliver(ctx context.Context, ip netip.Addr, all []Waiting, pass Pass) []Waiting {
 	b, l, now := s.backlog, s.Get(ip), time.Now()
+	if l != nil && l.reading.Load() && l.Intake() != TakesNothing && l.cfg.Serving() {
+		all = l.cancelFirst(all)
+	}
 	all = slices.DeleteFunc(all, func(w Waiting) bool {
 		switch {
 		case w.expired(now):
@@ -207,6 +210,22 @@ func (s *Set) deliver(ctx context.Context, ip netip.Addr, all []Waiting, pass Pa
 		all = all[n:]
 	}
 	return all
+}
+
+// cancelFirst lets the waiting CANCELs take effect before any INVITE is delivered or sent, so that a cancelled call is not
+// dialled. It returns the messages that still wait.
+func (l *Listener) cancelFirst(all []Waiting) []Waiting {
+	rest := all[:0]
+	for _, w := range all {
+		if w.noted != l && isCancel(w.Raw) && l.Endpoint.NoteCancel(w.Message) {
+			l.Endpoint.Deliver(w.Message)
+			l.backlog.done(&l.backlog.stats.Delivered, w)
+			continue
+		}
+		w.noted = l
+		rest = append(rest, w)
+	}
+	return rest
 }
 
 // BacklogStats returns the counters of the backlog since the process started.

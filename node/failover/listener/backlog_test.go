@@ -19,7 +19,7 @@ func TestBacklogLimits(t *testing.T) {
 			s, began, raw := NewSet(), time.Now(), make([]byte, size)
 			for _, via := range []sip.Transport{sip.UDP, sip.TCP} {
 				for range room {
-					s.backlog.add(netip.IPv6Loopback(), Waiting{sip.Message{Source: sip.Peer{Transport: via}, Raw: raw}, began}, true)
+					s.backlog.add(netip.IPv6Loopback(), Waiting{Message: sip.Message{Source: sip.Peer{Transport: via}, Raw: raw, Since: began}}, true)
 				}
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -80,7 +80,7 @@ func (l *Listener) leaveStreams(handed bool) {
 		l.CloseStreams()
 		return
 	}
-	l.Endpoint.Unanswered(func(m sip.Message) { l.backlog.add(l.IP, Waiting{m, time.Now()}, true) })
+	l.Endpoint.Unanswered(func(m sip.Message) { l.backlog.add(l.IP, Waiting{Message: m}, true) })
 	if l.Address.Move != members.MoveBind && !l.IP.IsLoopback() {
 		l.Endpoint.Retire()
 		return

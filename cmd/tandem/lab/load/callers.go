@@ -28,8 +28,8 @@ type CallersConfig struct {
 	Ringing time.Duration      // time after which an unanswered call is cancelled; 0: never
 	Caller  func(n int) string // returns the caller number of the nth call; nil: generated
 	Callee  func(n int) string
-	// EndsAtBye makes a caller stop its RTP and answer probes with 481 as soon as it sends its BYE (RFC 3261 section
-	// 15.1.1). Otherwise the caller does both only when the BYE has been answered.
+	// EndsAtBye makes a caller stop its RTP as soon as it sends its BYE (RFC 3261 section 15.1.1), instead of when the BYE
+	// has been answered. Either way, the caller accepts probes until then.
 	EndsAtBye bool
 	// OnEnd is called when each call ends. It may be called from several goroutines and must not block. It may be nil.
 	OnEnd func(Outcome)

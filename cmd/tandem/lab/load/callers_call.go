@@ -152,7 +152,7 @@ func (c *Callers) handle(req *sip.Request, tx sip.ServerTransaction) {
 		}
 	case req.IsInvite() && l != nil && c.hungUpAt(l).IsZero():
 		c.reinvited(l, req, tx)
-	case req.IsInvite(), inDialog(req) && (l == nil || c.cfg.EndsAtBye && !c.hungUpAt(l).IsZero()):
+	case req.IsInvite(), l == nil && inDialog(req):
 		// Respond with 481 if the dialog is unknown (RFC 3261 section 12.2.2) or our BYE has ended it (section 15.1.1).
 		respond(req, tx, sip.StatusCallTransactionDoesNotExists)
 	default:

@@ -1,0 +1,100 @@
+package call
+
+import (
+	"time"
+
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/media"
+	"tandem/sip"
+)
+
+// A BYE that is written to a connection during a move can be lost, and is not retransmitted. Its sender stops its media at
+// once, but may accept probes until the BYE has timed out (RFC 3261 section 15.1.1). After a move, only media or a late
+// probe therefore proves that such a party is still in the call (RULES.md, rule 12).
+
+const (
+	// doubtFor is how long after a move a party without media is probed. It covers a slow move and the timeout of the BYE.
+	doubtFor = probeEvery + 64*sip.DefaultT1
+	// excuseFor is how long after a takeover the lack of media counts as a hang-up. It limits free listening.
+	excuseFor = 90 * time.Second
+)
+
+// doubt starts to probe the parties whose BYE a move may have lost.
+func (lv *liveness) doubt(now time.Time, first time.Duration) {
+	if lv.legs[media.A].doubtful() || lv.legs[media.B].doubtful() {
+		lv.doubted = now
+		lv.doubtAt.set(now.Add(first + spread(lv.id)/5))
+	}
+}
+
+// doubtful reports whether a move can lose the party's BYE for good.
+func (l *party) doubtful() bool { return l.at.Transport.Stream() && !l.vacant() || l.detourFailed() }
+
+// doubtDue probes each doubtful party that has sent no media recently.
+func (lv *liveness) doubtDue(now time.Time) {
+	if lv.phase != talking {
+		return
+	}
+	for i := range lv.legs {
+		if l := &lv.legs[i]; l.doubtful() && !l.Ended() && l.Acked() && now.Sub(l.lastMedia()) > 2*time.Second {
+			lv.sendRequest(ask{leg: l.side, to: forDoubt, req: l.Request(sip.OPTIONS), timeout: lv.probeTimeout(l.side)})
+		}
+	}
+	if now.Sub(lv.doubted) < doubtFor || lv.legs[media.B].detourFailed() {
+		lv.doubtAt.set(now.Add(probeEvery))
+	}
+}
+
+// doubtConfirmed ends the call of a party that has rejected a probe with 481, as of the time when its media stopped.
+func (lv *liveness) doubtConfirmed(now time.Time, l *party) {
+	switch {
+	case lv.absentee(now) == l:
+		lv.teardown.gone(now, l.side)
+	case l.lastMedia().IsZero():
+		lv.missed(now, l.side)
+	default:
+		// A party that has accepted a probe cannot have hung up more than the timeout of its BYE earlier.
+		lv.vanished(now, l.side, later(l.lastMedia(), l.seen.Add(-64*sip.DefaultT1)))
+	}
+}
+
+// absentee returns the party that has probably hung up during the takeover, or nil. Such a party uses a connection, and has
+// sent no media since the takeover, although its SDP says that it sends and the other party's media arrives.
+func (lv *liveness) absentee(now time.Time) *party {
+	if lv.probe.since.IsZero() || now.Sub(lv.probe.since) > excuseFor || lv.media.session == nil {
+		return nil
+	}
+	for i := range lv.legs {
+		if l := &lv.legs[i]; l.doubtful() && lv.media.session.Missing(l.side) && l.lastMedia().IsZero() {
+			return l
+		}
+	}
+	return nil
+}
+
+// leftAt estimates when an absentee has hung up. In a planned move, the former owner passes BYEs on until the traffic
+// changes hosts.
+func (lv *liveness) leftAt(l *party) time.Time {
+	if lv.probe.planned {
+		return later(lv.probe.since, lv.firstMedia(l.other()))
+	}
+	return lv.probe.since
+}
+
+func (lv *liveness) firstMedia(l *party) time.Time {
+	return lv.media.session.Stats().From[l.side].First
+}
+
+// excuse stops the charge at the takeover if the call has an absentee, and the other party or the switch ends the call.
+func (lv *liveness) excuse(end *calls.EndCall, at time.Time) {
+	l := lv.absentee(at)
+	if l == nil || end.By == core.ByCaller+core.Party(l.side) || at.Sub(lv.firstMedia(l.other())) < time.Second {
+		return
+	}
+	end.Idle = at.Sub(lv.leftAt(l))
+	lv.teardown.explain("the %s sent no media after the service address had moved, so its BYE was probably lost", partyName(l.side))
+	if end.By != core.ByServer {
+		end.By = core.ByCaller + core.Party(l.side) // decides whether the carrier is paid for the remaining time
+	}
+}
