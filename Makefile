@@ -186,7 +186,7 @@ engines: ## check that DuckDB, and two Trino nodes that read from SeaweedFS, com
 		PATH=$$PATH:$$duckdb TANDEM_WEED=$$weed/weed TANDEM_TRINO=$$trino .ci/timed engines .ci/alone go test -tags e2e -count=1 -v -timeout 20m -run 'TestHistory$$' ./cmd/tandem/e2e
 
 .PHONY: networks
-networks: ## measure failovers on Ethernet, BGP and a simulated AWS over UDP, TCP and TLS; CELL=bgp/drain selects cells
+networks: ## measure failovers on Ethernet, BGP and simulated clouds over UDP, TCP and TLS; CELL=bgp/drain selects cells
 	@.ci/need ip iproute2
 	@.ci/need nft nftables
 	@.ci/need bird bird2

@@ -60,6 +60,7 @@ type line struct {
 	notified atomic.Int32 // the status in the last NOTIFY
 	ended    atomic.Bool
 	quiet    atomic.Bool // stops the RTP
+	closing  atomic.Bool // rejects re-INVITEs
 }
 
 // maxLines is more than the number of answered calls that any test leaves untaken.
@@ -154,7 +155,7 @@ func (d *device) Request(req *sip.Request, tx *sip.ServerTx) {
 		return
 	case l == nil:
 		res.Headers.Add("SIP-ETag", "first") // for PUBLISH
-	case l.ended.Load() || l.dialog.Receive(req) != nil:
+	case l.ended.Load() || l.closing.Load() && req.Method == sip.INVITE || l.dialog.Receive(req) != nil:
 		res = req.Response(481, "")
 	case req.Method == sip.INVITE:
 		l.point(req.Body)

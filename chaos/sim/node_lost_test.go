@@ -41,7 +41,7 @@ func (o *office) wantDuration(want time.Duration) {
 
 // TestLostBye lets a caller on a connection fall silent during a move, while it still accepts probes.
 func TestLostBye(t *testing.T) {
-	for _, name := range sweep([]string{"power/times out", "drain/times out", "power/callee leaves", "drain/callee leaves", "drain/muted"}) {
+	for _, name := range sweep([]string{"power/times out", "drain/times out", "power/callee leaves", "drain/callee leaves", "drain/muted", "drain/closing"}) {
 		t.Run(name, func(t *testing.T) {
 			inOffice(t, new(workload.Coverage), func(o *office) {
 				fault, then, _ := strings.Cut(name, "/")
@@ -50,11 +50,16 @@ func TestLostBye(t *testing.T) {
 				answered, talk := time.Now(), 5*time.Second
 				time.Sleep(talk)
 				a.loseBye()
+				a.closing.Store(then == "closing")
 				o.injectSchedule(schedule(o.t, "0s "+fault+" n1 for 8s"))
 				time.Sleep(time.Until(answered.Add(30 * time.Second))) // the address has returned
 				switch then {
 				case "times out":
 					o.until("the callee gets a BYE", b.ended.Load)
+				case "closing":
+					if !b.ended.Load() {
+						o.t.Error("the call has outlasted a rejected re-INVITE")
+					}
 				case "muted":
 					talk = time.Since(answered)
 					a.ask(sip.BYE)

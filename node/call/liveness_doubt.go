@@ -6,6 +6,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
+	"tandem/node/call/leg"
 	"tandem/sip"
 )
 
@@ -18,6 +19,8 @@ const (
 	doubtFor = probeEvery + 64*sip.DefaultT1
 	// excuseFor is how long after a takeover the lack of media counts as a hang-up. It limits free listening.
 	excuseFor = 90 * time.Second
+	// mediaWait is how long the media of a party may lag behind its response to the first probe.
+	mediaWait = 300 * time.Millisecond
 )
 
 // doubt starts to probe the parties whose BYE a move may have lost.
@@ -36,8 +39,12 @@ func (lv *liveness) doubtDue(now time.Time) {
 	if lv.phase != talking {
 		return
 	}
+	// Most devices reject a re-INVITE as soon as they have sent their BYE (RFC 5407 section 3.2.2).
+	if l, p := lv.absentee(now), &lv.probe; l != nil && p.alive[l.side] && !p.reinvited && !p.displaced && l.mayOffer() {
+		p.reinvited = l.begin(leg.Refresh, sip.INVITE, nil)
+	}
 	for i := range lv.legs {
-		if l := &lv.legs[i]; l.doubtful() && !l.Ended() && l.Acked() && now.Sub(l.lastMedia()) > 2*time.Second {
+		if l := &lv.legs[i]; l.doubtful() && !l.Busy() && !l.Ended() && l.Acked() && now.Sub(l.lastMedia()) > 2*time.Second {
 			lv.sendRequest(ask{leg: l.side, to: forDoubt, req: l.Request(sip.OPTIONS), timeout: lv.probeTimeout(l.side)})
 		}
 	}

@@ -64,6 +64,9 @@ func (lv *liveness) probed(now time.Time, side media.Side, status int) {
 	case 408, 503: // the probe timed out or could not be sent
 	default:
 		lv.probe.alive[side] = true
+		if l := &lv.legs[side]; l.doubtful() && lv.media.session != nil && l.lastMedia().IsZero() {
+			lv.doubtAt.set(now.Add(mediaWait))
+		}
 		if lv.legs[side.Other()].vacant() {
 			lv.probe.alive = [2]bool{true, true}
 		}

@@ -26,10 +26,11 @@ const cloudDelay = 3 * time.Second
 // of moto adds what moto lacks: the delay, expired credentials, and the private address of an association.
 type cloud struct {
 	*site
-	moto *http.Client
-	down atomic.Bool // the EC2 API fails
-	home string      // the directory of the nodes' credentials
-	macs []string    // pairs of a MAC address of moto 5.1, which is malformed, and the host's MAC address
+	moto     *http.Client
+	down     atomic.Bool // the EC2 API fails
+	home     string      // the directory of the nodes' credentials
+	macs     []string    // pairs of a MAC address of moto 5.1, which is malformed, and the host's MAC address
+	cutovers cutovers
 
 	mu       sync.Mutex            // guards the maps, and keeps the router in step with moto
 	private  map[string]string     // by allocation ID
@@ -179,6 +180,7 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		clear(c.answers)
 		c.private[r.FormValue("AllocationId")] = r.FormValue("PrivateIpAddress")
 		c.route()
+		c.cutovers.add()
 	}
 	if r.FormValue("Action") == "DescribeAddresses" {
 		body = regexp.MustCompile(`<privateIpAddress(/>|>[^<]*</privateIpAddress>)`).ReplaceAll(body, nil)

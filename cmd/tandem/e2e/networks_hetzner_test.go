@@ -14,7 +14,8 @@ import (
 // hetzner simulates the API of Hetzner Cloud. The ID of a server or a floating IP is the last byte of its address.
 type hetzner struct {
 	*site
-	moves sync.WaitGroup
+	cutovers cutovers
+	moves    sync.WaitGroup
 
 	mu       sync.Mutex        // guards the fields below
 	assigned map[string]int    // servers by floating IP
@@ -22,7 +23,7 @@ type hetzner struct {
 }
 
 // installHetzner installs a cluster with floating IPs.
-func (s *site) installHetzner() {
+func (s *site) installHetzner() *cutovers {
 	h := &hetzner{site: s, assigned: map[string]int{}, actions: map[string]string{}}
 	s.net.t.Cleanup(h.moves.Wait)
 	s.serveAPI(h)
@@ -30,6 +31,7 @@ func (s *site) installHetzner() {
 		return []string{"HCLOUD_ENDPOINT=http://10.0.0.1", "HCLOUD_TOKEN=test", "NO_PROXY=*"}
 	}
 	s.installed = s.net.install("--service", routedServices, "--move", "hetzner")
+	return &h.cutovers
 }
 
 func (h *hetzner) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -67,4 +69,5 @@ func (h *hetzner) assign(action, ip string, server int) {
 	defer h.mu.Unlock()
 	h.net.ip("-n", h.router.name, "route", "replace", "203.0.113."+ip, "via", fmt.Sprint("10.0.0.", server))
 	h.assigned[ip], h.actions[action] = server, "success"
+	h.cutovers.add()
 }

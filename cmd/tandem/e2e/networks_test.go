@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -31,12 +32,13 @@ const faultLasts = 8 * time.Second
 // cell is one fault on one kind of network. The fault strikes the leader, which carries all calls.
 type cell struct {
 	*site
-	cloud   *cloud // nil outside AWS
-	victim  int
-	calls   *voices
-	struck  time.Time
-	silence time.Duration // the longest silence allowed
-	planned bool          // the fault must cause no outage
+	cloud    *cloud    // nil outside AWS
+	cutovers *cutovers // nil outside a cloud
+	victim   int
+	calls    *voices
+	struck   time.Time
+	silence  time.Duration // the longest silence allowed
+	planned  bool          // the fault must cause no outage
 }
 
 // TestNetworks runs each fault on each kind of network, and prints the table of the manual page "failover-times". The
@@ -80,9 +82,9 @@ func newCell(t *testing.T, network string) *cell {
 		c.installBGP(routedServices, "10.0.0.1")
 	case "aws":
 		c.cloud, c.silence = c.installAWS(), c.silence+cloudDelay
+		c.cutovers = &c.cloud.cutovers
 	case "hetzner":
-		c.installHetzner()
-		c.silence += cloudDelay
+		c.cutovers, c.silence = c.installHetzner(), c.silence+cloudDelay
 	}
 	var err error
 	c.victim, err = c.AwaitLeader(t.Context())
@@ -250,7 +252,8 @@ func (c *cell) judge() string {
 			c.t.Errorf("%s: lost while ringing, status %d", name, o.Status)
 		default:
 			failed++
-			if c.t.Logf("%s: failed with status %d", name, o.Status); c.planned || o.Start.Sub(c.struck).Abs() > c.silence {
+			inOutage := !c.planned && o.Start.Sub(c.struck).Abs() < c.silence
+			if c.t.Logf("%s: failed with status %d", name, o.Status); !inOutage && !c.cutInTransit(o, all) {
 				c.t.Errorf("%s: no outage explains the failure", name)
 			}
 		}
@@ -264,6 +267,33 @@ func (c *cell) judge() string {
 	}
 	return fmt.Sprintf("%.2f s | %.2f s | %.2f s | %d of %d | %d | %d",
 		longest[0].Seconds(), longest[1].Seconds(), longest[2].Seconds(), lost, answered, ringing, failed)
+}
+
+// cutInTransit reports whether a cloud redirected the address just as the proxy opened the connection for an INVITE, and no
+// node has responded to the INVITE or recorded it. The new host resets such a connection (RULES.md, rule 21).
+func (c *cell) cutInTransit(o load.Outcome, all []client.CDR) bool {
+	recorded := slices.ContainsFunc(all, func(r client.CDR) bool { return r.SIPCallIDA == o.CallID })
+	byProxy := o.Status == 408 || o.Status == 477 // Kamailio's timeout and send error
+	return c.cutovers != nil && proxyPorts[o.Callee[1]-'0'].transport != "udp" && byProxy && !recorded && c.cutovers.near(o.Start)
+}
+
+// cutovers records when a cloud has redirected an address.
+type cutovers struct {
+	mu    sync.Mutex // guards times
+	times []time.Time
+}
+
+func (c *cutovers) add() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.times = append(c.times, time.Now())
+}
+
+// near allows for a TLS handshake before a cutover, and for the new owner's reset of the connection afterwards.
+func (c *cutovers) near(t time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.times, func(at time.Time) bool { return at.Sub(t).Abs() < 100*time.Millisecond })
 }
 
 // gap returns the longest time for which either party received no RTP while both parties were in the call.
