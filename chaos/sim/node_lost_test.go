@@ -41,7 +41,7 @@ func (o *office) wantDuration(want time.Duration) {
 
 // TestLostBye lets a caller on a connection fall silent during a move, while it still accepts probes.
 func TestLostBye(t *testing.T) {
-	for _, name := range sweep([]string{"power/times out", "drain/times out", "power/callee leaves", "drain/callee leaves", "drain/muted", "drain/closing"}) {
+	for _, name := range sweep([]string{"power/times out", "drain/times out", "power/callee leaves", "drain/callee leaves", "drain/muted", "drain/closing", "kill/closing"}) {
 		t.Run(name, func(t *testing.T) {
 			inOffice(t, new(workload.Coverage), func(o *office) {
 				fault, then, _ := strings.Cut(name, "/")
@@ -49,7 +49,11 @@ func TestLostBye(t *testing.T) {
 				a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
 				answered, talk := time.Now(), 5*time.Second
 				time.Sleep(talk)
-				a.loseBye()
+				if fault == "kill" { // some RTP reaches the new owner
+					time.AfterFunc(400*time.Millisecond, a.loseBye)
+				} else {
+					a.loseBye()
+				}
 				a.closing.Store(then == "closing")
 				o.injectSchedule(schedule(o.t, "0s "+fault+" n1 for 8s"))
 				time.Sleep(time.Until(answered.Add(30 * time.Second))) // the address has returned

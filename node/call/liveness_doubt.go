@@ -66,23 +66,36 @@ func (lv *liveness) doubtConfirmed(now time.Time, l *party) {
 	}
 }
 
-// absentee returns the party that has probably hung up during the takeover, or nil. Such a party uses a connection, and has
-// sent no media since the takeover, although its SDP says that it sends and the other party's media arrives.
+// absentee returns the party that has probably hung up during the takeover, or nil. Such a party uses a connection, and its
+// media has stopped at the move, while the other party's media arrives.
 func (lv *liveness) absentee(now time.Time) *party {
 	if lv.probe.since.IsZero() || now.Sub(lv.probe.since) > excuseFor || lv.media.session == nil {
 		return nil
 	}
 	for i := range lv.legs {
-		if l := &lv.legs[i]; l.doubtful() && lv.media.session.Missing(l.side) && l.lastMedia().IsZero() {
+		if l := &lv.legs[i]; l.doubtful() && lv.stoppedAtMove(l) {
 			return l
 		}
 	}
 	return nil
 }
 
-// leftAt estimates when an absentee has hung up. In a planned move, the former owner passes BYEs on until the traffic
-// changes hosts.
+// stoppedAtMove reports whether a party's media has never reached this node, or only in the first second. In that second,
+// the party may still have written a BYE to its former connection.
+func (lv *liveness) stoppedAtMove(l *party) bool {
+	last := l.lastMedia()
+	if last.IsZero() {
+		return lv.media.session.Missing(l.side)
+	}
+	return l.other().lastMedia().Sub(last) > mediaWait/2 && !lv.firstMedia(l).IsZero() && last.Sub(lv.firstMedia(l.other())) < time.Second
+}
+
+// leftAt estimates when a party without media has hung up. In a planned move, the former owner passes BYEs on until the
+// traffic changes hosts.
 func (lv *liveness) leftAt(l *party) time.Time {
+	if last := l.lastMedia(); !last.IsZero() {
+		return last
+	}
 	if lv.probe.planned {
 		return later(lv.probe.since, lv.firstMedia(l.other()))
 	}

@@ -64,7 +64,7 @@ func (lv *liveness) probed(now time.Time, side media.Side, status int) {
 	case 408, 503: // the probe timed out or could not be sent
 	default:
 		lv.probe.alive[side] = true
-		if l := &lv.legs[side]; l.doubtful() && lv.media.session != nil && l.lastMedia().IsZero() {
+		if lv.legs[side].doubtful() && lv.media.session != nil {
 			lv.doubtAt.set(now.Add(mediaWait))
 		}
 		if lv.legs[side.Other()].vacant() {
@@ -133,8 +133,8 @@ func (c *Control) askReaper(now time.Time) time.Duration {
 // missingFor returns how long before its BYE or 481 a side may have hung up. The result is 0, unless the message arrived
 // soon after this node adopted the call and only the other side has sent RTP since then.
 func (lv *liveness) missingFor(side media.Side, at time.Time, within time.Duration) time.Duration {
-	if idle := at.Sub(lv.probe.since); idle > 0 && idle <= within && lv.media.session != nil && lv.media.session.Missing(side) {
-		return idle
+	if at.Sub(lv.probe.since) <= within && lv.media.session != nil && lv.media.session.Missing(side) {
+		return max(0, at.Sub(lv.leftAt(&lv.legs[side])))
 	}
 	return 0
 }
