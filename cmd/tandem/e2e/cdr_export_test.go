@@ -3,19 +3,16 @@
 package e2e_test
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -24,33 +21,14 @@ import (
 	"tandem/node/host/config"
 )
 
-// Searches through all history and full exports, on each node in turn, cause no rejected call.
+// Searches through all history and full exports, on each node in turn, cause no rejected call. SIPp places the calls,
+// because the garbage collection of our own load generator takes a whole core for seconds at this rate.
 func TestExportDuringCalls(t *testing.T) {
 	cps, stored := length(20, 500), length(5000, 500_000)
 	l := labWithHistory(t, stored)
-	var placed atomic.Int64
-	var outcomes sync.Map // by callee
-	callee := func(n int64) string { return fmt.Sprintf("493%08d", n) }
-	cfg := load.CallersConfig{
-		Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(customerIP), customerPort), CPS: float64(cps), Talk: time.Second,
-		Callee: func(int) string { return callee(placed.Add(1) - 1) },
-		OnEnd:  func(o load.Outcome) { outcomes.Store(o.Callee, o) },
-	}
-	for _, m := range l.nodes {
-		cfg.Targets = append(cfg.Targets, netip.MustParseAddrPort(m.sip()))
-	}
-	carrier, carrierErr := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(vendorIP), vendorPort)})
-	callers, err := load.NewCallers(cfg)
-	if err := cmp.Or(carrierErr, err); err != nil {
-		t.Fatal(err)
-	}
-	var peers sync.WaitGroup
-	t.Cleanup(peers.Wait)
-	peers.Go(func() { _ = carrier.Run(t.Context()) }) // a failure shows as unanswered calls
-	peers.Go(func() { _, _ = callers.Run(t.Context()) })
-	within(t, time.Minute, "calls are running", func() (bool, string) { return placed.Load() > int64(cps), "" })
-
-	for round := 0; round < len(l.nodes) || placed.Load() < int64(5*cps); round++ {
+	l.vendor("vendor")
+	customers := l.customers(traffic{prefix: "49300", caller: "442079460001", cps: cps, calls: 3600 * cps, talk: time.Second})
+	for round := 0; round < len(l.nodes) || time.Since(customers[0].born) < 5*time.Second; round++ {
 		node, began := l.nodes[round%len(l.nodes)].http(), time.Now()
 		if out := l.must("cdr", "search", "--addr", node, "--part", "99999999999"); out != "none\n" {
 			t.Fatal(out)
@@ -58,19 +36,17 @@ func TestExportDuringCalls(t *testing.T) {
 		rows := checkExport(t, l.must("cdr", "export", "--addr", node), stored)
 		t.Logf("%s: searched and exported %d CDRs in %v", node, rows, time.Since(began))
 	}
-	statuses, slowest := map[int]int{}, time.Duration(0)
-	for n := range placed.Load() {
-		within(t, time.Minute, "the call has ended", func() (bool, string) {
-			o, ended := outcomes.Load(callee(n))
-			if ended {
-				statuses[o.(load.Outcome).Status]++
-				slowest = max(slowest, o.(load.Outcome).Setup)
-			}
-			return ended, callee(n)
-		})
+	for _, c := range customers {
+		c.signal(syscall.SIGUSR1, time.Minute) // SIPp finishes its calls
 	}
-	if t.Logf("calls by status: %v; slowest setup: %v", statuses, slowest); len(statuses) > 1 || statuses[200] == 0 {
-		t.Error("calls were rejected or not answered")
+	all, failed, slowest := l.finish(customers, time.Minute), map[string]int{}, time.Duration(0)
+	for _, p := range all {
+		if slowest = max(slowest, p.setUp()); p.answer < 0 {
+			failed[fmt.Sprint(p.at(p.invite).Format(time.TimeOnly), " status ", p.status)]++
+		}
+	}
+	if t.Logf("%d calls; slowest setup: %v", len(all), slowest); len(failed) > 0 || len(all) < cps {
+		t.Errorf("calls were rejected or not answered: %v", failed)
 	}
 }
 

@@ -364,8 +364,8 @@ func TestAbandoningSavesTheRestOfATail(t *testing.T) {
 			l.do(&history.AbandonSegment{Segment: *lost[0].Segment})
 			l.run(10 * time.Second)
 			files := l.nodes[2].files("salvaged/*")
-			if len(files) != 1 {
-				l.t.Fatalf("saved %v", files)
+			if damaged := l.nodes[0].files("salvaged/*.damaged"); len(files) != 1 || len(damaged) != 1 {
+				l.t.Fatalf("saved %v and %v", files, damaged)
 			}
 			if saved, err := parquet.ReadFile[struct {
 				Callee string `parquet:"callee"`

@@ -382,6 +382,14 @@ func TestScanYieldsToCalls(t *testing.T) {
 			if got := time.Since(began).Round(work) / work; err != nil || got != slowdown {
 				t.Errorf("with %d calls waiting, the scan takes %d times as long, want %d (%v)", waiting, got, slowdown, err)
 			}
+			began = time.Now()
+			err = s.cdrs.read(t.Context(), &history.Segment{First: 1, Last: 500}, origin{}, func(*calls.CDR) error {
+				time.Sleep(workSlice / 4)
+				return nil
+			})
+			if got, want := time.Since(began).Round(work)/work, min(slowdown, 1+maxUpkeepRest); err != nil || got != want {
+				t.Errorf("with %d calls waiting, sealing takes %d times as long, want %d (%v)", waiting, got, want, err)
+			}
 		}
 	})
 }

@@ -29,7 +29,7 @@ const (
 	dirDrafts   = "drafts" // segments that the catalogue does not name yet
 	dirIndex    = "index"
 	dirPartial  = "partial"  // files that are being written
-	dirSalvaged = "salvaged" // what the tail had of abandoned segments; only an operator reads or deletes these files
+	dirSalvaged = "salvaged" // what is left of abandoned segments; only an operator reads or deletes these files
 	dirDamaged  = "damaged"  // damaged segments, until a good copy has arrived
 )
 

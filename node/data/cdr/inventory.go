@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"tandem/chaos/plant"
@@ -148,12 +150,13 @@ func (s *Store) Tidy(ctx context.Context) (err error) {
 		}
 	}
 	v = s.inventory()
+	redundant := v.settled
 	for _, g := range v.abandoned {
-		if err := s.sealers[g.Stream].salvage(ctx, g); err != nil {
-			return err
+		if failed := s.sealers[g.Stream].salvage(ctx, g); failed != nil { // trimming the rest may free the space for it
+			redundant[g.Stream], err = v.readable[g.Stream], failed
 		}
 	}
-	for stream, sealed := range v.settled {
+	for stream, sealed := range redundant {
 		if plant.On(plant.EagerTrim) && len(sealed) > 0 {
 			sealed = spans{{1, sealed.last() + 1}}
 		}
@@ -196,6 +199,13 @@ func (s *Store) tidyFile(c *history.Catalogue, id fileID) error {
 			err = cmp.Or(s.relocate(id, id.stream.String()), err)
 		}
 		return err
+	case g != nil && g.Lost && local.dir == dirDamaged: // most of its rows may still be readable
+		to := s.path(dirSalvaged, id) + ".damaged"
+		err := cmp.Or(os.MkdirAll(filepath.Dir(to), 0o750), os.Rename(s.path(dirDamaged, id), to))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		fallthrough
 	case id.rows.Last <= c.Expired[id.stream],
 		g != nil && id.revision <= g.Revision && (g.Lost || g.InBucket() || s.Has(g)):
 		s.files.update(id, func(f *localFile) { f.indexBytes = 0 })

@@ -105,7 +105,7 @@ func (q *Query) filter(visit func(*calls.CDR) error) func(*calls.CDR) error {
 // selection returns filters that every matching CDR passes, the most selective first.
 func (q *Query) selection() selection {
 	sel := selection{span: Span{q.After + 1, cmp.Or(q.Before, math.MaxUint64) - 1}, backward: !q.OldestFirst, from: q.From, to: q.To}
-	sel.background = true
+	sel.query = true
 	add := func(used bool, c segment.Condition, columns ...string) {
 		if c.Columns = columns; used {
 			sel.conditions = append(sel.conditions, c)

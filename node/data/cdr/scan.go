@@ -35,11 +35,13 @@ const (
 	cachedGroups = 2
 	// yieldRows is the number of rows after which a scan lets the goroutines of calls run.
 	yieldRows = 64
-	// A background scan rests after it has worked for workSlice. It counts at most maxWork, because a longer time was
+	// A scan rests after it has worked for workSlice. It counts at most maxWork, because a longer time was
 	// probably spent waiting for its client. A rest is at most maxRest times as long as the work, so every scan ends.
 	workSlice = 2 * time.Millisecond
 	maxWork   = 50 * time.Millisecond
 	maxRest   = 20
+	// maxUpkeepRest replaces maxRest for sealing, checking and counting, which must keep up with the calls.
+	maxUpkeepRest = 6
 )
 
 type cachedGroup[T any] struct {
@@ -53,7 +55,7 @@ type selection struct {
 	span       Span
 	backward   bool
 	tailOnly   bool                // segments are ignored
-	background bool                // the scan slows down while calls wait; see [Store.YieldTo]
+	query      bool                // the scan serves a user, so it may rest longer than the node's upkeep
 	from, to   core.Time           // see Query
 	needles    [][]byte            // a row in the tail contains one of these, if there are any
 	conditions []segment.Condition // a sealed row meets all of these
@@ -219,7 +221,7 @@ func (sc *scanner[T]) each(part Span, load func(seq uint64) (bool, error)) error
 	return sc.advance(part)
 }
 
-// YieldTo makes searches, exports and reports slow down when the node is short of CPU time. The function waiting returns
+// YieldTo makes all scans slow down when the node is short of CPU time. The function waiting returns
 // the number of new calls that wait for a commit.
 func (s *Store) YieldTo(waiting func() int) { s.waiting.Store(&waiting) }
 
@@ -227,10 +229,14 @@ func (s *Store) YieldTo(waiting func() int) { s.waiting.Store(&waiting) }
 func (sc *scanner[T]) yield() {
 	runtime.Gosched()
 	waiting, worked := sc.store.waiting.Load(), time.Since(sc.resumed)
-	if !sc.background || waiting == nil || worked < workSlice {
+	if waiting == nil || worked < workSlice {
 		return
 	}
-	time.Sleep(min(worked, maxWork) * time.Duration(min(2*(*waiting)()/runtime.GOMAXPROCS(0), maxRest)))
+	limit := maxUpkeepRest
+	if sc.query {
+		limit = maxRest
+	}
+	time.Sleep(min(worked, maxWork) * time.Duration(min(2*(*waiting)()/runtime.GOMAXPROCS(0), limit)))
 	sc.resumed = time.Now()
 }
 

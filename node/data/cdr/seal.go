@@ -12,6 +12,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
@@ -150,7 +151,7 @@ func (st *stream[T]) read(ctx context.Context, g *history.Segment, from origin, 
 	if from.file == nil {
 		return st.scan(ctx, selection{span: SpanOf(g), tailOnly: from.tail}, visit)
 	}
-	return (&scanner[T]{stream: st, selection: selection{span: SpanOf(g)}, visit: visit}).readSegment(ctx, g, from.file)
+	return (&scanner[T]{stream: st, selection: selection{span: SpanOf(g)}, visit: visit, resumed: time.Now()}).readSegment(ctx, g, from.file)
 }
 
 // draft writes the rows of g after an edit, and completes the description in g.

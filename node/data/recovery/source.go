@@ -119,11 +119,14 @@ func (r *recovery) within(ctx context.Context, from backup.Repository, p backup.
 		if err == nil && (m.manifest.Index != base.Last || m.manifest.Generation != base.Generation) {
 			err = fmt.Errorf("%w: a snapshot has been renamed", backup.ErrDamaged)
 		}
-		if failure = err; errors.Is(err, backup.ErrDamaged) {
-			r.log.Warn("a snapshot in the backup is damaged", "index", base.Last, "err", err)
+		if err == nil && best.state != nil { // an earlier base helps only if its additional log is intact
+			err = from.Replay(ctx, p, base, core.Time(best.manifest.At.UnixMicro()), func(cluster.Entry) error { return nil })
+		}
+		if failure = err; errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) && best.state != nil {
+			r.log.Warn("a snapshot in the backup cannot be used", "index", base.Last, "err", err)
 			continue
 		} else if err != nil {
-			break
+			return moment{}, err
 		}
 		m.replay = func(apply func(cluster.Entry) error) error { return from.Replay(ctx, p, base, until, apply) }
 		if rows, err := m.onlyInLog(ctx, from, p); err != nil {

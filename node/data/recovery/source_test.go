@@ -1,0 +1,110 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/history"
+	"tandem/fsm/ledger"
+	"tandem/fsm/members"
+	"tandem/node/data/backup"
+	"tandem/node/data/bucket/buckettest"
+	"tandem/node/data/replica"
+	"tandem/node/data/replica/replicatest"
+)
+
+// origin is a node whose log has one entry for each hour.
+type origin struct {
+	backup.Origin
+	replica *replica.Replica
+	key     []byte
+	last    uint64
+}
+
+func (o *origin) LogTime() core.Time { return core.Time(0).Add(time.Duration(o.last) * time.Hour) }
+
+func (o *origin) Catalogue() *history.Catalogue { return new(history.Catalogue) }
+
+func (o *origin) Committed(_ context.Context, after uint64, visit func(cluster.Entry) bool) (uint64, error) {
+	if after < o.last {
+		visit(cluster.Entry{Index: o.last, At: int64(o.LogTime())})
+	}
+	return o.last, nil
+}
+
+func (o *origin) WriteBase(_ context.Context, w io.Writer) (backup.Manifest, error) {
+	snapshot, err := o.replica.Snapshot()
+	if err != nil {
+		return backup.Manifest{}, err
+	}
+	defer snapshot.Release()
+	out := backup.NewWriter(w, o.key, backup.Head{ClusterID: "c1"})
+	state := out.State()
+	_, headErr := state.Write(cluster.BackupHead{Index: o.last}.Bytes())
+	_, stateErr := snapshot.WriteTo(state)
+	m, err := out.Close(o.last, o.LogTime().Std())
+	return m, errors.Join(headErr, stateErr, err)
+}
+
+// failingLog is a storage that returns err, unless it is nil, for each piece of the log.
+type failingLog struct {
+	backup.Storage
+	err error
+}
+
+func (s failingLog) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	if s.err != nil && strings.Contains(name, "log") {
+		return nil, s.err
+	}
+	return s.Storage.Open(ctx, name)
+}
+
+// A restore starts from an earlier base if only the log has the history that the newest base needs.
+func TestRestorePrefersACompleteBase(t *testing.T) {
+	seal := &history.PutSegment{Segment: history.Segment{Stream: history.Transfers, First: 1, Last: 1, Bytes: 1, Sum: [32]byte{1}}}
+	for name, c := range map[string]struct {
+		change []core.Body
+		log    error  // the result of reading the log
+		base   uint64 // 0: the restore fails, so that it can be repeated
+	}{
+		"complete":             {base: 2},
+		"log is damaged":       {change: []core.Body{seal}, log: backup.ErrDamaged, base: 2},
+		"storage fails":        {change: []core.Body{seal}, log: os.ErrDeadlineExceeded},
+		"segment not uploaded": {change: []core.Body{seal}, base: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := &recovery{log: slog.New(slog.DiscardHandler), keys: [][]byte{make([]byte, 32)}}
+			r.id.ClusterID = "c1"
+			repository := r.repository(new(buckettest.Server).Bucket())
+			o := &origin{key: repository.Keys()[0]}
+			o.replica, _ = replicatest.New(t, nil)
+			s := &backup.Shipper{Repository: repository, Timeline: backup.Timeline{Began: 1}, Origin: o, Keep: 24 * time.Hour, Spool: t.TempDir()}
+			ship := func(bodies ...core.Body) {
+				o.last++
+				replicatest.Apply(t, o.replica, o.last, bodies...)
+				if _, err := s.ShipLog(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				if err := s.Maintain(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			ship(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level},
+				&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}}, &ledger.TopUp{Account: "acme", Amount: 1})
+			ship(c.change...)
+			m, err := r.find(t.Context(), Source{Storage: failingLog{repository.Storage, c.log}})
+			if (err != nil) != (c.base == 0) || len(m.periods[0].Bases) != 2 || m.manifest.Index != c.base {
+				t.Errorf("got base %d of %+v, want %d: %v", m.manifest.Index, m.periods, c.base, err)
+			}
+		})
+	}
+}
