@@ -49,7 +49,8 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		done(r, nil)
 		return
 	}
-	body, err := fsm.AppendBody(nil, "", cmd.Body)
+	const usualBytes = 1024
+	body, err := fsm.AppendBody(make([]byte, 0, usualBytes), "", cmd.Body)
 	if err == nil {
 		err = p.meter.admit(&cmd, len(body))
 	}

@@ -102,15 +102,17 @@ func (n *Node) act(e core.Event) {
 		n.calls.Shortened(e.Call)
 	case e.Kind == core.EventCallMoved && e.Node != n.id:
 		n.calls.Moved(e.Call)
+	case e.Node != n.id && e.Kind != core.EventAccountFunded:
+		return
 	case !n.leased(): // a full comparison with the state follows when the lease is regained
 		return
-	case e.Kind == core.EventCallEnded && e.Node == n.id:
+	case e.Kind == core.EventCallEnded:
 		n.calls.Ended(e.Call, e.Reason)
 	case e.Kind == core.EventCallMoved:
 		if record, ok := n.Call(e.Call); ok && record.Owner == n.id {
 			n.calls.Adopt(record, n.LogTime())
 		}
-	case e.Kind == core.EventCallControlled && e.Node == n.id:
+	case e.Kind == core.EventCallControlled:
 		n.calls.Controlled(e.Call)
 	case e.Kind == core.EventAccountFunded:
 		n.calls.Funded(e.ID)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -71,7 +70,7 @@ func (n *Node) saveTraces(ctx context.Context) error {
 // record returns a function that passes the SIP messages of a service address to the trace buffer and to the sinks.
 func (n *Node) record(local netip.AddrPort) func(bool, sip.Peer, []byte) {
 	return func(sent bool, peer sip.Peer, raw []byte) {
-		m := trace.Message{At: time.Now(), Transport: strings.ToLower(peer.Transport.String()), Local: local, Peer: peer.Addr, Raw: raw}
+		m := trace.Message{At: time.Now(), Transport: peer.Transport.Name(), Local: local, Peer: peer.Addr, Raw: raw}
 		if sent {
 			m.Direction = trace.Out
 		}

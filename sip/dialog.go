@@ -132,7 +132,7 @@ func substituteContact(called string, from Peer) string {
 	}
 	uri := "sip:" + user + from.Addr.String()
 	if from.Transport != UDP {
-		uri += ";transport=" + strings.ToLower(from.Transport.String())
+		uri += ";transport=" + from.Transport.Name()
 	}
 	return uri
 }

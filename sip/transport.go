@@ -23,6 +23,14 @@ const (
 // lastTransport is the highest valid Transport value in stored data.
 const lastTransport = H323
 
+// Name returns the name in lower case, as in the transport parameter of a URI (RFC 3261 section 19.1.1).
+func (t Transport) Name() string {
+	if t > lastTransport {
+		t = UDP
+	}
+	return [...]string{UDP: "udp", TCP: "tcp", TLS: "tls", WS: "ws", WSS: "wss", H323: "h323"}[t]
+}
+
 // String returns the name that the transport has in a Via header.
 func (t Transport) String() string {
 	switch t {
@@ -70,7 +78,7 @@ type Peer struct {
 
 // String formats the peer, for example as "udp:192.0.2.1:5060".
 func (p Peer) String() string {
-	return strings.ToLower(p.Transport.String()) + ":" + p.Addr.String()
+	return p.Transport.Name() + ":" + p.Addr.String()
 }
 
 // Conn is the ID of one connection of an endpoint, or 0 for none. Messages in a dialog select their connection by this

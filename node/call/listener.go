@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -184,7 +183,7 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 		l.answer(tx, verdict.Response(&invite, 503, 0, c.cfg.RetryAfter))
 		c.cfg.Observer.Refused(calls.Refused{
 			Source: fsmAddr(req.Source.Addr), Reason: core.EndOverload, Count: 1, Status: 503,
-			Caller: callerid.CallerOf(req), Callee: callerid.CalleeOf(req), Protocol: directory.ProtocolOf(strings.ToLower(req.Source.Transport.String())),
+			Caller: callerid.CallerOf(req), Callee: callerid.CalleeOf(req), Protocol: directory.ProtocolOf(req.Source.Transport.Name()),
 		})
 	}
 	switch {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"strconv"
-	"strings"
 	"time"
 
 	"tandem/cluster"
@@ -106,7 +105,7 @@ func (s *setup) open(now time.Time, ev invite) {
 // read builds StartCall from an INVITE. A non-zero result is the SIP status with which to reject the INVITE.
 func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 	start := &calls.StartCall{
-		Call: s.id, Source: fsmAddr(req.Source.Addr), SourceVia: strings.ToLower(req.Source.Transport.String()),
+		Call: s.id, Source: fsmAddr(req.Source.Addr), SourceVia: req.Source.Transport.Name(),
 		SIPCallID: req.CallID, Caller: callerid.CallerOf(req), Callee: callerid.CalleeOf(req), ServiceAddr: s.listener.ip.String(),
 		Phone: req.User, Ingress: req.Gateway, Over: req.Over,
 	}
@@ -332,7 +331,7 @@ func (s *setup) refuseHere(status int, reason core.EndReason, start *calls.Start
 	}
 	s.refuse(status, sip.CauseOf(status), wait)
 	r := calls.Refused{Source: fsmAddr(s.invite.Source.Addr), Reason: reason, Count: 1, Status: uint16(status), Detail: s.teardown.detail}
-	if r.Protocol = directory.ProtocolOf(strings.ToLower(s.invite.Source.Transport.String())); start != nil {
+	if r.Protocol = directory.ProtocolOf(s.invite.Source.Transport.Name()); start != nil {
 		r.Caller, r.Callee = start.Caller, start.Callee
 		s.enter(over)
 	}

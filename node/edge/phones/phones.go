@@ -274,7 +274,7 @@ func (l *Listener) command(req *sip.Request, reg *registrar.Register, number str
 	}
 	body := &directory.PutBinding{
 		Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Path: reg.Path, UserAgent: reg.UserAgent,
-		Flow: directory.Flow{ServiceAddr: l.ip.String(), Via: strings.ToLower(req.Source.Transport.String()), Peer: addrOf(req.Source.Addr)},
+		Flow: directory.Flow{ServiceAddr: l.ip.String(), Via: req.Source.Transport.Name(), Peer: addrOf(req.Source.Addr)},
 	}
 	if req.Source.Transport.Stream() {
 		body.Flow.Node, body.Flow.Incarnation = l.s.cfg.Node, l.s.cfg.Incarnation()
