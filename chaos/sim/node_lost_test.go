@@ -75,6 +75,39 @@ func TestLostBye(t *testing.T) {
 	}
 }
 
+// TestLostByeWithoutMedia loses the BYE of a call in which nobody sends RTP, as with direct media or on hold.
+func TestLostByeWithoutMedia(t *testing.T) {
+	inOffice(t, new(workload.Coverage), func(o *office) {
+		o.caller.via = sip.TCP
+		a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
+		time.Sleep(5 * time.Second)
+		a.loseBye()
+		b.quiet.Store(true)
+		o.injectSchedule(schedule(o.t, "0s power n1 for 50s"))
+		o.eventually("all addresses are home", atHome)
+		o.wantDuration(5 * time.Second)
+	})
+}
+
+// TestTakingTurnsAfterAMove checks that parties with silence suppression pay for their whole call.
+func TestTakingTurnsAfterAMove(t *testing.T) {
+	inOffice(t, new(workload.Coverage), func(o *office) {
+		o.caller.via = sip.TCP
+		a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
+		answered := time.Now()
+		time.Sleep(time.Second)
+		b.quiet.Store(true)
+		o.injectSchedule(schedule(o.t, "0s drain n1 for 8s"))
+		time.Sleep(15 * time.Second)
+		a.quiet.Store(true)
+		b.quiet.Store(false)
+		go b.speak()
+		time.Sleep(10 * time.Second)
+		b.ask(sip.BYE)
+		o.wantDuration(time.Since(answered))
+	})
+}
+
 // TestDetourMoves fails the address from which we register with a carrier, while another node has calls through it.
 func TestDetourMoves(t *testing.T) {
 	for _, move := range sweep([]string{members.MoveNetlink, members.MoveReinvite}) {

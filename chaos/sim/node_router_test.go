@@ -16,6 +16,7 @@ import (
 	"tandem/billing"
 	"tandem/chaos/sim"
 	"tandem/cmd/tandem/lab/load"
+	"tandem/fsm"
 	"tandem/fsm/members"
 	"tandem/node"
 	"tandem/node/failover/address"
@@ -194,7 +195,7 @@ func TestFilteredPort(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				var filtered atomic.Value
 				d := movingDay(t, seed, func(o *node.Options) {
-					if setMove(o, members.MoveNetlink); o.Cluster.Name == "n2" {
+					if setMove(o, members.MoveNetlink); o.Cluster.ID == "n2" {
 						o.Moving.Kernel = sim.Ethernet{Process: o.Network.(edge).Process, Filtered: func(ip netip.Addr) bool { return filtered.Load() == ip }}
 					}
 				})
@@ -204,6 +205,60 @@ func TestFilteredPort(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestWorkingAddressStays restarts a node while no move can succeed. The node cannot confirm its address, but the traffic
+// arrives, so further attempts by the other nodes would only interrupt the calls.
+func TestWorkingAddressStays(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		var broken atomic.Bool
+		d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
+			if broken.Load() && request == "add" {
+				return 500 * time.Millisecond, errors.New("internal error")
+			}
+			return addTakes(cloudMove)(host, request)
+		}))
+		broken.Store(true)
+		var epochs [2]atomic.Uint64
+		for i, after := range []time.Duration{15 * time.Second, 40 * time.Second} {
+			time.AfterFunc(after, func() {
+				d.nodes[1].running().View(func(s *fsm.State) {
+					a, _ := s.Members.Address(d.home("n1").String())
+					epochs[i].Store(uint64(a.Epoch))
+				})
+			})
+		}
+		time.AfterFunc(41*time.Second, func() { broken.Store(false) })
+		d.talkAtN1("3s kill n1 for 3s", 45*time.Second, 9*time.Second)
+		if moves := epochs[1].Load() - epochs[0].Load(); moves != 0 {
+			t.Errorf("the address has moved %d times while it carried calls", moves)
+		}
+	})
+}
+
+// TestDrainOfAnUnconfirmedAddress drains a node that carries calls although it cannot use the cloud's API.
+func TestDrainOfAnUnconfirmedAddress(t *testing.T) {
+	swarm(t, 1, func(t *testing.T, seed uint64) {
+		var broken atomic.Value
+		broken.Store("")
+		d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
+			if strings.Contains(broken.Load().(string), host) && host != "" && request != "remove" {
+				return 500 * time.Millisecond, errors.New("the credentials have expired")
+			}
+			return addTakes(cloudMove)(host, request)
+		}))
+		broken.Store("n1 n2 n3")
+		time.AfterFunc(12*time.Second, func() { broken.Store("n1") })
+		time.AfterFunc(40*time.Second, func() {
+			d.nodes[1].running().View(func(s *fsm.State) {
+				if a, _ := s.Members.Address(d.home("n1").String()); a.Owner == "n1" {
+					t.Error("the draining node still has its address")
+				}
+			})
+			broken.Store("")
+		})
+		d.talkAtN1("3s kill n1 for 3s\n30s drain n1 for 12s", 45*time.Second, 7*time.Second)
+	})
 }
 
 // TestUndrainDuringAMove ends a drain while the address is still on its way.
@@ -248,16 +303,17 @@ func TestLateCloudOperation(t *testing.T) {
 	})
 }
 
-// TestBacklogOfAHangingDisk sends hang-ups over TCP to a node that is stepping aside. No peer repeats them, so the node
+// TestBacklogOfAHangingDisk sends requests over TCP to a node without a lease. No peer repeats them, so the node
 // must pass them on, although it cannot apply the log entry that names the next owner.
 func TestBacklogOfAHangingDisk(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
-		d := movingDay(t, seed, moveKinds["ethernet"])
+		d := newDay(t, seed, wires[0].link, moveKinds["ethernet"])
 		d.transport = "tcp"
+		d.provision(100 * billing.Unit)
 		var passed uint64
 		time.AfterFunc(10*time.Second, func() { passed = d.nodes[0].running().Failover().Stats().Backlog.Passed })
-		d.run(schedule(t, "4s hangdisk n1 for 10s"),
-			load.CallersConfig{CPS: 20, Calls: 50, Talk: 4 * time.Second, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}})
+		d.run(schedule(t, "3s hangdisk n1 for 10s\n4s cut all>n1 for 2s"),
+			load.CallersConfig{CPS: 10, Calls: 70, Talk: time.Second, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}})
 		if passed == 0 {
 			t.Error("no message was passed on while the disk hung")
 		}

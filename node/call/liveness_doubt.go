@@ -58,22 +58,23 @@ func (lv *liveness) doubtConfirmed(now time.Time, l *party) {
 	switch {
 	case lv.absentee(now) == l:
 		lv.teardown.gone(now, l.side)
-	case l.lastMedia().IsZero():
+	case l.lastHeard().IsZero():
 		lv.missed(now, l.side)
 	default:
 		// A party that has accepted a probe cannot have hung up more than the timeout of its BYE earlier.
-		lv.vanished(now, l.side, later(l.lastMedia(), l.seen.Add(-64*sip.DefaultT1)))
+		earliest := later(l.seen.Add(-64*sip.DefaultT1), lv.probe.since)
+		lv.vanished(now, l.side, later(l.lastMedia(), earliest))
 	}
 }
 
 // absentee returns the party that has probably hung up during the takeover, or nil. Such a party uses a connection, and its
-// media has stopped at the move, while the other party's media arrives.
+// media has stopped at the move, while the other party's media arrives. A fax proves nothing, because it is half duplex.
 func (lv *liveness) absentee(now time.Time) *party {
 	if lv.probe.since.IsZero() || now.Sub(lv.probe.since) > excuseFor || lv.media.session == nil {
 		return nil
 	}
 	for i := range lv.legs {
-		if l := &lv.legs[i]; l.doubtful() && lv.stoppedAtMove(l) {
+		if l := &lv.legs[i]; l.doubtful() && !lv.media.remote[l.side].Opaque && lv.stoppedAtMove(l) {
 			return l
 		}
 	}
@@ -87,7 +88,8 @@ func (lv *liveness) stoppedAtMove(l *party) bool {
 	if last.IsZero() {
 		return lv.media.session.Missing(l.side)
 	}
-	return l.other().lastMedia().Sub(last) > mediaWait/2 && !lv.firstMedia(l).IsZero() && last.Sub(lv.firstMedia(l.other())) < time.Second
+	return l.other().lastMedia().Sub(last) > mediaWait/2 &&
+		last.Sub(lv.firstMedia(l)) < time.Second && last.Sub(lv.firstMedia(l.other())).Abs() < time.Second
 }
 
 // leftAt estimates when a party without media has hung up. In a planned move, the former owner passes BYEs on until the
@@ -114,7 +116,5 @@ func (lv *liveness) excuse(end *calls.EndCall, at time.Time) {
 	}
 	end.Idle = at.Sub(lv.leftAt(l))
 	lv.teardown.explain("the %s sent no media after the service address had moved, so its BYE was probably lost", partyName(l.side))
-	if end.By != core.ByServer {
-		end.By = core.ByCaller + core.Party(l.side) // decides whether the carrier is paid for the remaining time
-	}
+	end.By = core.ByCaller + core.Party(l.side) // decides whether the carrier is paid for the remaining time
 }

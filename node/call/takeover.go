@@ -45,7 +45,6 @@ type takeover struct {
 	*Call
 	displaced *displacement // nil unless no node owns the call's service address
 	moveAt    deadline      // when a displaced call sends its re-INVITEs
-	planned   bool          // the former owner has handed the call over
 }
 
 func (tk *takeover) advance(now time.Time) {
@@ -161,7 +160,6 @@ func (tk *takeover) adopt(now time.Time, ev adopted) {
 		return
 	}
 	rec := &ev.record
-	tk.planned = rec.Takeover.Planned
 	tk.setup.arrived = now.Add(-ev.at.Sub(rec.Started))
 	if unprepared(rec) {
 		tk.steering.prepare(now, rec)

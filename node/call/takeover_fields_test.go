@@ -36,7 +36,7 @@ var unsaved = map[string]string{
 		plan Epoch
 		steering markAt
 		steering.orders markedBy
-		takeover displaced planned moveAt`,
+		takeover displaced moveAt`,
 	"is what one owner has seen or tried; the next owner starts again": `
 		journal pace
 		legs seen heard asked lost routed immovable

@@ -333,7 +333,7 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	case l.Dialog().Transport != sip.H323:
 	case l.lostInTakeover(end.Q850):
 		end.Idle = since.Sub(td.liveness.probe.since)
-	case td.takeover.planned: // the former owner would have passed on an earlier Release Complete
+	case td.liveness.probe.planned: // the former owner would have passed on an earlier Release Complete
 		end.Idle = 0
 	}
 	end.Accepted = ev.leg == media.A && td.legs[media.A].Acked() && !td.canceled

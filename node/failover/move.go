@@ -120,15 +120,24 @@ func (f *Agent) evacuate(ctx context.Context, lost address.Fault) {
 // keeps trying.
 func (f *Agent) passOn(ctx context.Context) {
 	for _, a := range f.served() {
-		if !slices.ContainsFunc(f.group(a.IP), f.stranded) {
+		if !slices.ContainsFunc(f.group(a.IP), f.stranded) || f.worksUnconfirmed(a) {
 			continue
 		}
-		if to, ok := f.fallback(ctx, a); ok {
-			if _, err := f.handOver(ctx, a, to, failing); err != nil {
-				f.log.Warn("passing on a service address failed", "ip", a.IP, "to", to, "err", err)
-			}
+		if to, ok := f.fallback(ctx, a); !ok {
+			f.obstacles.edit(a.IP, func(o *obstacle) { o.declined = uint64(a.Epoch) })
+		} else if _, err := f.handOver(ctx, a, to, failing); err != nil {
+			f.log.Warn("passing on a service address failed", "ip", a.IP, "to", to, "err", err)
 		}
 	}
+}
+
+// worksUnconfirmed reports whether an address carries media although its move has failed. Another move would interrupt
+// the calls. On an Ethernet, the media may come only from local peers, so the other nodes get one chance first.
+func (f *Agent) worksUnconfirmed(a members.Address) bool {
+	var declined bool
+	f.obstacles.edit(a.IP, func(o *obstacle) { declined = o.declined == uint64(a.Epoch) })
+	stranded := slices.DeleteFunc(f.together(a.IP), func(l *listener.Listener) bool { return !l.Stranded() })
+	return (declined || routed(a)) && slices.ContainsFunc(stranded, (*listener.Listener).Relaying)
 }
 
 // fallback selects the next owner of an address that this node cannot take. The former owner is asked first, because the
@@ -143,14 +152,13 @@ func (f *Agent) fallback(ctx context.Context, a members.Address) (core.NodeID, b
 			}
 		}
 	}
-	return a.Home, routed(a) && slices.Contains(all, a.Home) && !slices.ContainsFunc(f.together(a.IP), (*listener.Listener).Relayed) &&
-		f.prepared(ctx, a.Home, offer{a.IP, retreating}, f.cfg.Link().RecentFault)
+	return a.Home, routed(a) && slices.Contains(all, a.Home) && f.prepared(ctx, a.Home, offer{a.IP, retreating}, f.cfg.Link().RecentFault)
 }
 
 // arriving reports whether an address or its group is still on its way to this node. A planned move must wait for the
 // arrival, because a request to a cloud cannot be withdrawn. It also waits for the H.323 connections.
 func (f *Agent) arriving(a members.Address) bool {
-	return slices.ContainsFunc(f.group(a.IP), func(a members.Address) bool {
+	return !f.worksUnconfirmed(a) && slices.ContainsFunc(f.group(a.IP), func(a members.Address) bool {
 		l := f.listeners.Find(a.IP)
 		return routed(a) && (l == nil || !l.Reached() || l.Resuming())
 	})
@@ -210,7 +218,7 @@ func (f *Agent) target(ctx context.Context, o offer, tolerated address.Fault) (c
 func (f *Agent) sendHome(ctx context.Context) {
 	f.calls.Drain(false)
 	for _, a := range slices.DeleteFunc(f.served(), f.arriving) {
-		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) ||
+		if a.Home == f.id || a.Home == "" || a.Move == members.MoveReinvite || !f.settledHome(a.Home) || f.worksUnconfirmed(a) ||
 			!f.prepared(ctx, a.Home, offer{a.IP, returning}, f.cfg.Link().RecentFault) {
 			continue
 		}

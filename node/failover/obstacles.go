@@ -31,6 +31,7 @@ type obstacle struct {
 	nextCheck time.Time
 	failed    time.Time // when the hold-off after the last failed move began
 	holdOff   time.Duration
+	declined  uint64 // the epoch in which this node has tried in vain to pass the address on
 }
 
 // obstacles holds an obstacle for each service address. The zero value is ready for use.

@@ -141,7 +141,8 @@ func (l *link) Verify(ctx context.Context, c Claim) (bool, error) {
 	if !l.leased() { // the first request is a claim
 		return false, ErrNoLease
 	}
-	if err := errors.Join(l.kernel.Renew(name, c.IP), w.send(query(router, w.mac, c.IP)), w.send(query(router, w.mac, own))); err != nil {
+	if err := errors.Join(l.kernel.Renew(name, c.IP), w.send(announcement(c.IP, w.mac)),
+		w.send(query(router, w.mac, c.IP)), w.send(query(router, w.mac, own))); err != nil {
 		return false, err
 	}
 	silent := true

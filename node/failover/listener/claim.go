@@ -17,6 +17,9 @@ const (
 	firstBackoff = time.Second
 	lastBackoff  = 16 * time.Second
 
+	// mediaWait is how long RTP may take to show that an address works although its move has failed.
+	mediaWait = 100 * time.Millisecond
+
 	// yieldTimeout is the longest time for which a former owner waits for the verification of a hand-over.
 	yieldTimeout = 30 * time.Second
 	// removeTimeout is the timeout for removing an address from this host.
@@ -61,6 +64,9 @@ func (l *Listener) claim(ctx context.Context) {
 			l.fail(err)
 		default:
 			l.present.Store(l.onHost()) // the traffic may arrive all the same, for example after a restart
+			if l.present.Load() && !l.stranded.Load() {
+				time.Sleep(mediaWait)
+			}
 			l.fail(err)
 			pause, backoff = backoff, min(2*backoff, lastBackoff)
 		}
@@ -77,8 +83,16 @@ func (l *Listener) claim(ctx context.Context) {
 // Stranded reports whether an attempt to move the address to this host has failed, and none has succeeded since.
 func (l *Listener) Stranded() bool { return l.stranded.Load() }
 
-// Relayed reports whether the listener has relayed media, which shows that the address's traffic has reached this host.
-func (l *Listener) Relayed() bool { return l.relay.Totals().Packets > 0 }
+// Relaying reports whether the listener has relayed media recently, which shows that the address's traffic reaches this
+// host. It samples a counter, so one goroutine must call it regularly.
+func (l *Listener) Relaying() bool {
+	const recently = 2 * time.Second
+	if packets := l.relay.Totals().Packets; packets != l.relayed {
+		l.relayed, l.relayedAt = packets, time.Now()
+	}
+	l.relaying.Store(time.Since(l.relayedAt) < recently)
+	return l.relaying.Load()
+}
 
 func (l *Listener) fail(err error) {
 	l.stranded.Store(true)
@@ -126,7 +140,7 @@ func (l *Listener) inherit() {
 // move, and leaves the address in place if ctx ends with errReturned meanwhile.
 func (l *Listener) release(ctx context.Context, handed bool) {
 	l.claims.Wait()
-	if handed && l.reached.Load() {
+	if handed && (l.reached.Load() || l.stranded.Load() && l.relaying.Load()) {
 		yielding, cancel := context.WithTimeout(ctx, yieldTimeout)
 		go func() {
 			defer cancel()

@@ -64,6 +64,10 @@ type Listener struct {
 	absence  atomic.Value  // holds a string that says why the address is not on this host
 	adopted  chan struct{} // closed when the calls of the address have been adopted
 
+	relaying  atomic.Bool // the last result of Relaying
+	relayed   uint64      // packets at the last call of Relaying
+	relayedAt time.Time   // when Relaying last saw that number change
+
 	cancel  context.CancelFunc // stops the listener; set by start
 	unclaim context.CancelFunc // stops keeping the address on this host
 	stay    context.CancelFunc // cancels the release if the address returns here; set by leave
