@@ -151,7 +151,7 @@ func (n *Node) resetsTCP() bool { return n.gateways.Params().ResetTCP }
 // suspension, even these messages are blocked, because the requests in its sockets may be stale.
 //
 // A node that cannot reach a leader and a majority must not send 100 Trying. That response stops the caller from
-// retransmitting its INVITE, so the request would be lost if this node then died. Over UDP this affects only changes to
+// retransmitting its INVITE, so the request would be lost if this node then died. This affects only changes to
 // an existing call, because a new call gets its 100 Trying after the commit.
 func (n *Node) permit(status int, hangup bool) bool {
 	if !n.leased() {

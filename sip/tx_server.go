@@ -175,8 +175,8 @@ func (r *Request) fresh() bool { return r.opens() && r.Method != OPTIONS }
 func (tx *ServerTx) start(req *Request, now time.Time) {
 	if tx.method == INVITE {
 		tx.end = now.Add(maxRinging)
-		switch repeated := tx.shard.e.cfg.NoTrying && !tx.out.dest.Transport.Stream(); {
-		case !repeated:
+		switch {
+		case !tx.shard.e.cfg.NoTrying, !tx.fresh && tx.out.dest.Transport.Stream():
 			tx.invite, tx.resend = req, now.Add(tryingAfter)
 		case !tx.fresh:
 			tx.invite, tx.resend = req, now.Add(tryingInside)

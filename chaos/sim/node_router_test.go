@@ -303,19 +303,17 @@ func TestLateCloudOperation(t *testing.T) {
 	})
 }
 
-// TestBacklogOfAHangingDisk sends requests over TCP to a node without a lease. No peer repeats them, so the node
-// must pass them on, although it cannot apply the log entry that names the next owner.
-func TestBacklogOfAHangingDisk(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
-		d := newDay(t, seed, wires[0].link, moveKinds["ethernet"])
-		d.transport = "tcp"
-		d.provision(100 * billing.Unit)
-		var passed uint64
-		time.AfterFunc(10*time.Second, func() { passed = d.nodes[0].running().Failover().Stats().Backlog.Passed })
-		d.run(schedule(t, "3s hangdisk n1 for 10s\n4s cut all>n1 for 2s"),
-			load.CallersConfig{CPS: 10, Calls: 70, Talk: time.Second, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}})
-		if passed == 0 {
-			t.Error("no message was passed on while the disk hung")
-		}
-	})
+// TestUncommittedInviteOverTCP fails a node while new calls wait for their first commit. No caller may be left waiting.
+func TestUncommittedInviteOverTCP(t *testing.T) {
+	for _, fault := range sweep([]string{"cut all>n1", "kill n1", "power n1"}) {
+		t.Run(fault, func(t *testing.T) {
+			swarm(t, 1, func(t *testing.T, seed uint64) {
+				d := newDay(t, seed, wires[0].link, moveKinds["ethernet"])
+				d.transport = "tcp"
+				d.provision(100 * billing.Unit)
+				d.run(schedule(t, "3s hangdisk n1 for 5s\n4s "+fault+" for 6s"),
+					load.CallersConfig{CPS: 10, Calls: 70, Talk: time.Second, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}})
+			})
+		})
+	}
 }

@@ -59,15 +59,13 @@ func TestMediaOff(t *testing.T) {
 	})
 }
 
-// TestTrying: over TCP the caller gets 100 Trying immediately; over UDP only after the commit.
+// TestTrying checks that the caller gets no 100 Trying before the commit.
 func TestTrying(t *testing.T) {
-	for transport, want := range map[sip.Transport]string{
-		sip.UDP: "submit StartCall", sip.TCP: "submit StartCall, A 100",
-	} {
+	for _, transport := range []sip.Transport{sip.UDP, sip.TCP} {
 		b := newBench(t)
 		b.invite.Source.Transport = transport
-		if got := b.happen("invite"); got != want {
-			t.Errorf("%s: %s, want %s", transport, got, want)
+		if got := b.happen("invite"); got != "submit StartCall" {
+			t.Errorf("%s: %s", transport, got)
 		}
 	}
 }

@@ -97,9 +97,6 @@ func (s *setup) open(now time.Time, ev invite) {
 	}
 	s.journal.commit(now, cluster.PriorityStart, start)
 	s.startBy.set(now.Add(s.kit.cfg.CommitWait))
-	if s.invite.Source.Transport.Stream() {
-		s.trying()
-	}
 }
 
 // read builds StartCall from an INVITE. A non-zero result is the SIP status with which to reject the INVITE.
@@ -195,8 +192,8 @@ func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
 	return 0
 }
 
-// trying sends 100 Trying. Over UDP it is called only after StartCall is committed, however long that takes. The caller
-// must keep retransmitting until then, so that the INVITE is not lost if this node fails.
+// trying sends 100 Trying. It is called only after StartCall is committed, however long that takes. If this node fails
+// earlier, the caller retransmits its INVITE or times out. After a 100, it would wait for a call that no node knows.
 func (s *setup) trying() {
 	if !s.replied && !s.final && s.tx != nil {
 		s.replied = true
