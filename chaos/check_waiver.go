@@ -13,6 +13,13 @@ import (
 // slackLeg allows for lost copies of a carrier's 200 and of the BYE.
 const slackLeg = 4 * time.Second
 
+// crossedRelease reports whether an H.323 carrier has answered a leg that we had already released in order to dial it
+// again (RULES.md, rule 24). The switch never sees that answer.
+func (h *History) crossedRelease(l Leg) bool {
+	const roundTrip = 250 * time.Millisecond // of the slowest simulated link
+	return l.Ended-l.Answered < roundTrip && slices.ContainsFunc(h.Legs, func(next Leg) bool { return next.ID == l.ID && next.Began > l.Began })
+}
+
 // checkConnected compares the money of each answered leg with the time for which the carrier saw it connected. The
 // carrier must be paid for that time, and the operator must have charged or explicitly waived it. Near a fault, the
 // switch may have missed messages, so only the upper bound of a charge is checked there by checkDurations.
@@ -24,6 +31,9 @@ func checkConnected(h *History, bad report) {
 				continue
 			}
 			c, known := byLeg[l.ID]
+			if !known && h.crossedRelease(l) {
+				continue
+			}
 			if !known { // an H.323 carrier never sees the Call-ID
 				c = byCallee[l.Callee]
 			}

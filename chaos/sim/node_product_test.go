@@ -57,7 +57,7 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 	d := newDay(t, seed, wires[seed%uint64(len(wires))].link)
 	d.covered, d.serial = covered, workload.Serial
 	d.limits = chaos.Limits{Cuts: true, Emergency: workload.Emergency}
-	d.limits.Refusals = slices.Concat(slices.Collect(maps.Values(rejections))...) // checkReasons examines each of them
+	d.limits.Refusals = append(slices.Concat(slices.Collect(maps.Values(rejections))...), 488) // checkReasons examines each of them
 	d.vendor = load.CarrierConfig{Refuse: refuseSome, Talk: endOrdered}
 	generator := workload.New(seed)
 	for _, body := range generator.Setup() {
@@ -221,7 +221,8 @@ func (d *day) checkReasons() {
 		} else if !slices.ContainsFunc(h.Windows, func(w chaos.Window) bool { return w.From <= o.heard && d.began(o) <= w.To }) {
 			// A fraud rule can end a dialled call while the callee's rejection is on its way.
 			crossed := c.StoppedAsFraud() && c.Egress != "" && o.Status != 0 && o.Status == refuseSome(c.Callee)
-			if rejected++; !crossed && !slices.Contains(rejections[c.Reason], o.Status) {
+			noCodec := o.Status == 488 && strings.Contains(c.Detail, "offered no codec") // the workload sets no_transcoding
+			if rejected++; !crossed && !noCodec && !slices.Contains(rejections[c.Reason], o.Status) {
 				violated(d.t, "reasons", "call %s got %d (%s) at %v without a fault; CDR %d says: %v %s", o.CallID, o.Status, o.Reason, o.heard, c.Seq, c.Reason, c.Detail)
 			}
 		}
