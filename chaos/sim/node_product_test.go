@@ -184,7 +184,7 @@ var rejections = map[core.EndReason][]int{
 	core.EndForbidden:      {403, 603},
 	core.EndWrongAddress:   {403},
 	core.EndUnknownSource:  {403},
-	0:                      {403}, // a call from an unknown source may get no CDR of its own
+	0:                      {403, 603}, // an illegal call may get no CDR, because the workload turns these CDRs off
 	core.EndLocked:         {403},
 	core.EndExpired:        {403},
 	core.EndInvalidCaller:  {403, 603},
