@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "c0494ad97ee4"
+const Fingerprint = "0dc2833a609a"
