@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"tandem/chaos/sim"
 	"tandem/cluster"
 	"tandem/cluster/wire"
@@ -62,6 +64,22 @@ func (n *labNode) repair() {
 	n.m.mu.Lock()
 	defer n.m.mu.Unlock()
 	n.buggy, n.m.buggy = false, false
+}
+
+// awaitPoison returns within a microsecond after the node has stored the failing command in its log.
+func (n *labNode) awaitPoison(t *testing.T) {
+	t.Helper()
+	var entry raft.Log
+	index, _ := n.volume.LastIndex()
+	for range 1_000_000 {
+		for ; n.volume.GetLog(index, &entry) == nil; index++ {
+			if strings.Contains(string(entry.Data), poison) {
+				return
+			}
+		}
+		time.Sleep(time.Microsecond)
+	}
+	t.Fatal("the node has not received the command")
 }
 
 func TestCommandThatFailsEverywhereIsSkipped(t *testing.T) {
@@ -150,10 +168,12 @@ func TestClusterWaitsForANodeThatMayHaveApplied(t *testing.T) {
 				n.repair()
 				want++
 			}
+			// An earlier cut could swallow the response to a running RPC, and the leader would never send the entry.
+			submit(leader, poison)
+			n.awaitPoison(t)
 			for _, other := range l.except(n) {
 				l.net.EditLink(n.host, other.host, func(k *sim.Link) { k.Cut = true })
 			}
-			submit(leader, poison)
 			time.Sleep(10 * time.Millisecond)
 			l.kill(n)
 			l.net.Heal()
