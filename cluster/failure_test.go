@@ -176,8 +176,8 @@ func TestClusterWaitsForANodeThatMayHaveApplied(t *testing.T) {
 			}
 			time.Sleep(10 * time.Millisecond)
 			l.kill(n)
-			l.net.Heal()
 			time.Sleep(time.Minute)
+			l.net.Heal() // not earlier, or the dead node's host would retransmit its report
 			if err := leader.c.Paused(); err == nil || !strings.Contains(err.Error(), n.id+" may have applied") {
 				t.Fatalf("the cluster has not waited: %v", err)
 			}
