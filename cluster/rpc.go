@@ -28,6 +28,8 @@ const (
 	maxPeers = 256
 	// callTimeout is the timeout of an RPC whose context has no deadline.
 	callTimeout = 10 * time.Second
+	// maxCallTime is the longest time for which a handler may work, whatever the caller's deadline.
+	maxCallTime = 15 * time.Minute
 	// helloTimeout is how long a new connection may take to identify itself.
 	helloTimeout = 5 * time.Second
 )

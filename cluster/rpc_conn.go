@@ -327,7 +327,7 @@ func (r *rpc) answer(ctx context.Context, from string, m message) *message {
 		err = errAccessLevel
 	default:
 		r.served.Add(1)
-		ctx, cancel := context.WithTimeout(ctx, min(max(m.timeout, 0), callTimeout))
+		ctx, cancel := context.WithTimeout(ctx, min(max(m.timeout, 0), maxCallTime))
 		defer cancel()
 		err = contain.Try(r.log, m.name, func() (err error) {
 			body, err = h.do(ctx, from, m.body)

@@ -93,6 +93,21 @@ func TestCall(t *testing.T) {
 	})
 }
 
+// A handler may work for as long as its caller waits, up to a limit. A busy node needs minutes to check a history file.
+func TestHandlerHasTheCallersDeadline(t *testing.T) {
+	pair(t, func(t *testing.T, c, _ *cluster.RPC) {
+		for timeout, want := range map[time.Duration]time.Duration{5 * time.Minute: 5 * time.Minute, time.Hour: 15 * time.Minute} {
+			start := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			_, err := c.Call(ctx, serverAddr, "slow", nil)
+			if cancel(); time.Since(start).Round(time.Second) != want {
+				t.Errorf("a call with a timeout of %v has ended after %v: %v", timeout, time.Since(start), err)
+			}
+			time.Sleep(time.Millisecond) // let the endpoint notice that the timeout has closed the connection
+		}
+	})
+}
+
 func TestCallAfterAConnectionBroke(t *testing.T) {
 	pair(t, func(t *testing.T, c, server *cluster.RPC) {
 		for range 3 {

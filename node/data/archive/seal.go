@@ -16,9 +16,11 @@ import (
 
 const (
 	rpcCheck = "history.check"
-	// A peer may take checkTime to check a draft, plus the time to copy it at slowestCopy bytes per second.
-	checkTime   = 10 * time.Second
-	slowestCopy = 100_000
+	// A peer may take checkTime to check a draft, plus the time to copy it at slowestCopy bytes per second, plus the
+	// time to read it at slowestCheck rows per second. Reading is slow on a busy node, because it yields to calls.
+	checkTime    = 10 * time.Second
+	slowestCopy  = 100_000
+	slowestCheck = 1000
 )
 
 // sealing is the state of the job that seals rows.
@@ -116,8 +118,10 @@ func (k *Maintainer) secondCopy(ctx context.Context, draft *check) error {
 		return k.CDRs.CheckDraft(ctx, &draft.Segment, nil)
 	}
 	failed, different := errors.New("no other node is up to store a copy"), 0
+	g := &draft.Segment
+	timeout := checkTime + time.Duration(g.Bytes/slowestCopy)*time.Second + time.Duration((g.Last-g.First)/slowestCheck)*time.Second
 	for _, peer := range k.peers() {
-		ctx, cancel := context.WithTimeout(ctx, checkTime+time.Duration(draft.Segment.Bytes/slowestCopy)*time.Second)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		objection, err := k.Cluster.Call(ctx, peer, rpcCheck, core.Encode(nil, draft))
 		if cancel(); err == nil && len(objection) == 0 {
 			return nil
