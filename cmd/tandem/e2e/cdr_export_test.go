@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,12 +24,19 @@ import (
 
 // Searches through all history and full exports, on each node in turn, cause no rejected call. SIPp places the calls,
 // because the garbage collection of our own load generator takes a whole core for seconds at this rate.
+//
+// At the full rate, a cluster of three needs more than two cores: it then rejects some calls even without an export. On
+// such a machine, a single node takes all calls and serves the export.
 func TestExportDuringCalls(t *testing.T) {
 	cps, stored := length(20, 500), length(5000, 500_000)
-	l := labWithHistory(t, stored)
+	nodes := 3
+	if runtime.NumCPU() <= 2 {
+		nodes = length(3, 1)
+	}
+	l := labWithHistory(t, nodes, stored)
 	l.vendor("vendor")
 	customers := l.customers(traffic{prefix: "49300", caller: "442079460001", cps: cps, calls: 3600 * cps, talk: time.Second})
-	for round := 0; round < len(l.nodes) || time.Since(customers[0].born) < 5*time.Second; round++ {
+	for round := 0; round < 3 || time.Since(customers[0].born) < 5*time.Second; round++ {
 		node, began := l.nodes[round%len(l.nodes)].http(), time.Now()
 		if out := l.must("cdr", "search", "--addr", node, "--part", "99999999999"); out != "none\n" {
 			t.Fatal(out)
@@ -65,15 +73,18 @@ func checkExport(t *testing.T, file string, atLeast int) int {
 }
 
 // labWithHistory starts a cluster that has the CDRs of the given number of calls, and accepts calls from customerIP.
-func labWithHistory(t *testing.T, calls int) *lab {
-	l := initialized(t)
+func labWithHistory(t *testing.T, nodes, calls int) *lab {
+	l := initializedWith(t, nodes)
 	first, err := config.Load(filepath.Join(l.dir, l.nodes[0].file()))
 	if err == nil {
 		err = recovery.Seed(first, func(apply func(fsm.Entry) (fsm.Applied, error)) error {
 			w := &week{t: t, apply: apply}
 			w.play(calls, "127.0.0.1:9")
 			w.put(&ledger.Account{ID: "live", Type: ledger.Client, Currency: "USD", RateTable: "acme"},
-				&directory.MappingGateway{ID: "live", Account: "live", Addrs: []core.Prefix{{IP: netip.MustParseAddr(customerIP).As16(), Bits: 128}}})
+				&directory.MappingGateway{
+					ID: "live", Account: "live", MaxCPS: 1000,
+					Addrs: []core.Prefix{{IP: netip.MustParseAddr(customerIP).As16(), Bits: 128}},
+				})
 			w.must(&ledger.TopUp{Account: "live", Amount: 1_000_000 * billing.Unit},
 				&fsm.Delete{Entity: core.SubjectReportSchedule, ID: "daily"})
 			return nil
