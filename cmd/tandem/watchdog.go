@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -63,8 +64,11 @@ func (a *app) watchNode(ctx context.Context, c config.Config, pid int) error {
 	if _, err := fmt.Fprintln(a.Out, watchdog.Watching); err != nil {
 		return err
 	}
+	// Only a hook can leave a moving address on this host. Otherwise a long wait would merely delay the restart by systemd.
+	copies := repair.Hold(shared)
+	copies.SlowMove = slices.ContainsFunc(c.Address, func(a config.Address) bool { return a.Move == address.Hook })
 	return watchdog.Watch(ctx, watchdog.Config{
-		PID: pid, Status: a.In, Voice: notifier, Withdraw: withdraw, Close: repair.Hold(shared).Release, Logger: log,
+		PID: pid, Status: a.In, Voice: notifier, Withdraw: withdraw, Close: copies.Release, Logger: log,
 		Release: func(ctx context.Context, ips []string) error {
 			return errors.Join(release(ctx, ips), node.RemoveRouted(ctx, c))
 		},

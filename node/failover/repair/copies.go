@@ -51,8 +51,8 @@ func (k *Manager) close(s socket) error {
 
 // closeLater closes a muted socket in the background, after waiting in linger.
 func (k *Manager) closeLater(s socket, local netip.Addr) {
-	go func() { // ends within maxLinger
-		linger(local)
+	go func() { // ends within restoreTimeout
+		linger(local, true)
 		_ = k.close(s) // nobody uses the socket any more
 	}()
 }
@@ -127,6 +127,10 @@ func (c change) send(to *net.UnixConn) error {
 
 // Copies holds copies of the sockets that another process keeps, so that they stay open when that process dies.
 type Copies struct {
+	// SlowMove makes Release wait for up to 30 s instead of 5 s. Set it if an address can stay on this host while its
+	// traffic moves to another host.
+	SlowMove bool
+
 	from *net.UnixConn
 	done chan struct{}  // closed when receive has returned
 	fds  map[uint64]int // only receive may use it until done is closed
@@ -178,7 +182,7 @@ func (c *Copies) Release() error {
 	var lingering sync.WaitGroup
 	for ip, fds := range muted {
 		lingering.Go(func() {
-			linger(ip)
+			linger(ip, c.SlowMove)
 			for _, fd := range fds {
 				_ = unix.Close(fd) // an error is harmless, because a muted socket has no data to lose
 			}

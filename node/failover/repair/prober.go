@@ -53,6 +53,7 @@ func (k *Manager) join(l *learner) (*prober, error) {
 		}
 		ctx, stop := context.WithCancel(context.Background())
 		p = &prober{ip: ip, raw: raw, here: make(chan struct{}), learners: map[ends]*learner{}, stop: stop}
+		p.running.Go(func() { p.mark(ctx) })
 		p.running.Go(func() { p.awaitAddress(ctx) })
 		p.running.Go(func() { p.receive(&k.probing) })
 		if k.probers == nil {
@@ -62,6 +63,16 @@ func (k *Manager) join(l *learner) (*prober, error) {
 	}
 	p.learners[l.ends()] = l
 	return p, nil
+}
+
+// mark makes restoring return true until ctx ends. It retries, because an earlier prober may still have the name.
+func (p *prober) mark(ctx context.Context) {
+	for sleep(ctx, lingerPoll) {
+		if marker, err := net.ListenPacket("unixgram", markerName(p.ip)); err == nil {
+			<-ctx.Done()
+			_ = marker.Close() // it carries no data
+		}
+	}
 }
 
 // leave undoes join, and stops the prober if l was its last learner.

@@ -146,6 +146,31 @@ func TestOneDescriptionServesManyTakeovers(t *testing.T) {
 	}
 }
 
+// TestAddressStaysInASlowMove leaves the address on the host of a dead owner, as a hook may do. The host must not reset the
+// connection, and must let a new process restore it.
+func TestAddressStaysInASlowMove(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	m := newMoving(t, "192.0.2.20", "192.0.2.1")
+	copies := Hold(must(net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "@copies"})))
+	copies.SlowMove = true
+	check(t, control(m.tcp, func(fd int) (err error) {
+		copies.fds[1], err = unix.Dup(fd)
+		return err
+	}), m.tcp.Close(), copies.from.SetReadDeadline(time.Now()))
+	released := make(chan error, 1)
+	go func() { released <- copies.Release() }()
+	time.Sleep(shortLinger + slowPoll)
+	check(t, m.peer.SetDeadline(time.Now().Add(restoreTimeout/2)))
+	must(m.peer.Write(message("during the move")))
+	m.Conn = must(new(Manager).Restore(m.saved))
+	check(t, m.SetDeadline(time.Now().Add(restoreTimeout/2)))
+	must(m.Write(message("restored")))
+	expect(t, m.peer, message("restored"))
+	check(t, <-released)
+}
+
 // TestConnectionEndsDuringRestore uses a loopback address, so each restoration must wait for the old socket to go.
 func TestConnectionEndsDuringRestore(t *testing.T) {
 	if !inside(t) {

@@ -31,7 +31,10 @@ const (
 // A muted socket stays open (lingers) after its owner has abandoned it, until its address has left the host.
 const (
 	lingerPoll = 100 * time.Millisecond
-	maxLinger  = 5 * time.Second
+	// shortLinger is the limit if the address stays on the host. It is extended to restoreTimeout for a slow move, with the
+	// poll interval slowPoll.
+	shortLinger = 5 * time.Second
+	slowPoll    = 500 * time.Millisecond
 	// loopbackLinger is the linger time for a loopback address, which never leaves the host. The new owner is on the
 	// same host, and cannot create its socket until the muted socket is closed.
 	loopbackLinger = time.Second
@@ -77,15 +80,29 @@ func dropAll(fd int) error {
 // mute makes an abandoned socket drop all segments from the peer, and close without sending FIN or RST.
 func mute(fd int) error { return errors.Join(setRepair(fd, true), dropAll(fd)) }
 
-// linger waits until the muted sockets of a local address are no longer needed.
-func linger(ip netip.Addr) {
+// linger waits until the muted sockets of a local address are no longer needed. If the move may be slow, linger
+// waits as long as the new owner does, unless the connections return to this host.
+func linger(ip netip.Addr, slow bool) {
 	if ip.IsLoopback() {
 		time.Sleep(loopbackLinger)
 		return
 	}
-	for began := time.Now(); onHost(ip) && time.Since(began) < maxLinger; {
+	began := time.Now()
+	for onHost(ip) && time.Since(began) < shortLinger {
 		time.Sleep(lingerPoll)
 	}
+	for slow && onHost(ip) && !restoring(ip) && time.Since(began) < restoreTimeout {
+		time.Sleep(slowPoll)
+	}
+}
+
+// markerName returns the name of the abstract Unix socket that exists while the connections of an address are restored.
+func markerName(ip netip.Addr) string { return "@tandem-restore-" + ip.String() }
+
+// restoring reports whether any process on this host is restoring connections of an address. A muted socket would block it.
+func restoring(ip netip.Addr) bool {
+	c, err := net.Dial("unixgram", markerName(ip))
+	return err == nil && c.Close() == nil
 }
 
 // onHost reports whether this host has an address.

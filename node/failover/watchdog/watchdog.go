@@ -7,7 +7,7 @@
 // holds copies of the node's H.323 connections, so that the node's death does not close them (see package repair).
 //
 // The watchdog makes no decisions: the peers decide how to react to a death. It outlives its node only for as long as
-// the report takes, or up to 5 s if it holds connections. It ignores every signal that asks a process to terminate.
+// the report takes, or up to 30 s if it holds connections. It ignores every signal that asks a process to terminate.
 // The death of the watchdog itself proves nothing, and the node simply starts a new watchdog.
 //
 //	err := watchdog.Watch(ctx, watchdog.Config{PID: os.Getppid(), ...})    // in the watchdog
