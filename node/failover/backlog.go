@@ -54,7 +54,7 @@ func (f *Agent) RunBacklog(ctx context.Context) error {
 func (f *Agent) passMessages(ctx context.Context, ip netip.Addr, batch []listener.Waiting) error {
 	var candidates []core.NodeID
 	f.cfg.State.View(func(s *fsm.State) {
-		if a, _ := s.Members.Address(ip.String()); f.SteppedAside() {
+		if a, _ := s.Members.Address(ip.String()); f.cluster.DiskStalled() > diskPoll {
 			candidates = s.Members.Targets(f.id)
 		} else if a.Owner != "" && a.Owner != f.id {
 			candidates = append(candidates, a.Owner)
