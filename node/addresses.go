@@ -149,19 +149,10 @@ func (n *Node) resetsTCP() bool { return n.gateways.Params().ResetTCP }
 // to take over its calls (RULES.md, rule 17). This node may then send only 503, a party's forwarded BYE, and the 200 to
 // a BYE. A hang-up is safe because it is valid whichever node owns the call. If the process has just resumed from a
 // suspension, even these messages are blocked, because the requests in its sockets may be stale.
-//
-// A node that cannot reach a leader and a majority must not send 100 Trying. That response stops the caller from
-// retransmitting its INVITE, so the request would be lost if this node then died. This affects only changes to
-// an existing call, because a new call gets its 100 Trying after the commit.
 func (n *Node) permit(status int, hangup bool) bool {
 	if !n.leased() {
 		rejection := status == 503 && !plant.On(plant.MinorityWaits)
 		return (rejection || hangup && (status == 0 || status == 200)) && n.awake.fresh()
 	}
-	return status != 100 || !n.leaderless.Load() && n.cluster.LeaseLeft() > leaseIfHeard
+	return true
 }
-
-// leaseIfHeard is the threshold for suspecting that this node is cut off from the cluster. If a majority of the voters
-// has answered its pings in the last 200 ms, at least this much of its lease remains. The 200 ms match the delay of the
-// SIP endpoint's automatic 100 Trying.
-const leaseIfHeard = 600 * time.Millisecond

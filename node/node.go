@@ -106,7 +106,6 @@ type Node struct {
 	identities *shaken.Service
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
-	leaderless atomic.Bool                               // no leader is known, so 100 Trying is withheld
 	refreshing sync.Mutex                                // serialises refreshAdmission, so that the newest state wins
 
 	confirmer *confirmer    // confirms that this node has applied all committed entries
@@ -353,8 +352,6 @@ func (n *Node) upToDate(ctx context.Context) error {
 // notice handles and logs an event from the cluster.
 func (n *Node) notice(e cluster.Event) {
 	switch e.Kind {
-	case cluster.EventLeader:
-		n.leaderless.Store(e.Node == "")
 	case cluster.EventLease:
 		n.replica.Changes.Lost() // the node may have missed events while it had no lease
 	case cluster.EventLeaseLost:

@@ -120,10 +120,9 @@ type Config struct {
 	// Trace, if not nil, is called for every received message that Gate has accepted and for every message that is
 	// about to be sent. It must not retain the slice raw.
 	Trace func(sent bool, peer Peer, raw []byte)
-	// NoTrying suppresses the automatic 100 Trying that is sent 200 ms after an initial INVITE (RFC 3261
+	// NoTrying suppresses the automatic 100 Trying that is sent 200 ms after an INVITE or re-INVITE (RFC 3261
 	// section 17.2.1). The peer then keeps retransmitting the INVITE until the handler responds. If this node fails
-	// meanwhile, a retransmission reaches the node that takes over the address. For a re-INVITE over UDP, 100 Trying is sent
-	// after 4 s.
+	// meanwhile, a retransmission reaches the node that takes over the address.
 	NoTrying bool
 	// Supported lists the option tags that a request may name in its Require header. Any other tag gets a 420.
 	Supported []string

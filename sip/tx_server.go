@@ -9,9 +9,6 @@ const (
 	// tryingAfter is the delay after which an INVITE without any response gets an automatic 100 (RFC 3261 section
 	// 17.2.1).
 	tryingAfter = 200 * time.Millisecond
-	// tryingInside is how long we wait before answering a re-INVITE with 100 Trying, if Config.NoTrying is set. Most
-	// re-INVITEs get their final response sooner, and the peer retransmits only a few times during the wait.
-	tryingInside = 4 * time.Second
 	// maxRinging is how long a sent or received INVITE may go without a final response. Call control gives up much
 	// earlier.
 	maxRinging = 15 * time.Minute
@@ -175,11 +172,8 @@ func (r *Request) fresh() bool { return r.opens() && r.Method != OPTIONS }
 func (tx *ServerTx) start(req *Request, now time.Time) {
 	if tx.method == INVITE {
 		tx.end = now.Add(maxRinging)
-		switch {
-		case !tx.shard.e.cfg.NoTrying, !tx.fresh && tx.out.dest.Transport.Stream():
+		if !tx.shard.e.cfg.NoTrying {
 			tx.invite, tx.resend = req, now.Add(tryingAfter)
-		case !tx.fresh:
-			tx.invite, tx.resend = req, now.Add(tryingInside)
 		}
 	} else {
 		tx.end = now.Add(64 * tx.shard.e.cfg.T1) // the client has given up by then (timer F)

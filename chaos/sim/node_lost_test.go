@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,8 +12,11 @@ import (
 	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/dids"
 	"tandem/fsm/directory"
+	"tandem/fsm/ivr"
 	"tandem/fsm/members"
+	"tandem/fsm/menu"
 	"tandem/node"
 	"tandem/node/data/cdr"
 	"tandem/sip"
@@ -75,18 +79,173 @@ func TestLostBye(t *testing.T) {
 	}
 }
 
-// TestLostByeWithoutMedia loses the BYE of a call in which nobody sends RTP, as with direct media or on hold.
-func TestLostByeWithoutMedia(t *testing.T) {
+// TestLostByeInAnyCall loses a BYE in each kind of call. In most cases, the address moves again before the BYE times out.
+// No CDR may end after the hang-up, even without a waiver budget.
+func TestLostByeInAnyCall(t *testing.T) {
+	for _, name := range sweep([]string{
+		"direct/drain n1 for 8s", "silent/power n1 for 50s", "silent/drain n1 for 35s", "callee/drain n1 for 8s", "info/drain n1 for 25s",
+		"late/drain n1 for 8s", "transfer/kill n1 for 8s", "menu/kill n1 for 8s", "DID/kill n1 for 8s", "forwarded/kill n1 for 8s",
+	}) {
+		t.Run(name, func(t *testing.T) {
+			inOffice(t, new(workload.Coverage), func(o *office) {
+				kind, fault, _ := strings.Cut(name, "/")
+				o.do(&core.SetParameter{Name: "BILLING_WAIVER_BUDGET", Value: "0"})
+				leaver := o.callOverTCP(kind)
+				time.Sleep(5 * time.Second)
+				var moves sync.WaitGroup
+				moves.Go(func() { o.injectSchedule(schedule(o.t, "100ms "+fault)) })
+				if kind == "late" { // some RTP reaches the new owner
+					time.Sleep(1050 * time.Millisecond)
+				}
+				left := o.nodes[1].running().LogTime()
+				leaver.loseBye()
+				time.Sleep(50 * time.Second)
+				moves.Wait()
+				o.wantEnd(left)
+			})
+		})
+	}
+}
+
+// callOverTCP sets up a call of the given kind at n1, and returns the party that uses TCP.
+func (o *office) callOverTCP(kind string) *line {
+	o.caller.via = sip.TCP
+	number := outsideNumber
+	switch kind {
+	case "menu":
+		o.do(&fsm.Put{Record: &menu.Menu{ID: "m", Account: "home", Steps: []menu.Step{
+			{Name: "number", Action: menu.Collect, Say: "enter-number", Digits: 2}, {Name: "dial", Action: menu.Dial, Value: "86{number}"},
+		}}})
+		access := &ivr.AccessNumber{Number: "8613800", Service: ivr.ServiceMenu, Menu: "m"}
+		o.do(&fsm.Put{Record: access})
+		a, status := o.caller.call(0, access.Number)
+		o.wantStatus(kind, status, 200)
+		return a
+	case "transfer":
+		a, desk := o.connect(o.caller, 0, phoneNumber, o.desk)
+		desk.ask(sip.REFER, sip.Header{Name: "Refer-To", Value: "<sip:" + outsideNumber + "@x>"})
+		o.trunk.next()
+		return a
+	case "DID", "forwarded":
+		o.deliverDIDs()
+		o.routeDID(map[string]dids.Target{"DID": {Gateway: "out"}, "forwarded": {Forward: outsideNumber}}[kind], dids.Target{})
+		number = didNumber
+	case "direct":
+		o.do(&fsm.Put{Record: &directory.MappingGateway{
+			ID: "in", Account: "acme", Media: directory.MediaOff, Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}},
+		}})
+	case "callee":
+		o.caller.via, o.trunk.via = sip.UDP, sip.TCP
+		o.do(&fsm.Put{Record: &directory.RoutingGateway{
+			ID: "out", Account: "telco", Prefixes: []string{"86"}, Addrs: []core.Addr{{IP: carrier.As16(), Port: 5060}}, Via: "tcp",
+		}})
+	}
+	a, b := o.connect(o.caller, 0, number, o.trunk)
+	switch kind {
+	case "callee":
+		a, b = b, a
+	case "info": // a forwarded request finds the hang-up before a probe does
+		time.AfterFunc(37500*time.Millisecond, func() { b.ask(sip.INFO) })
+	case "DID", "forwarded", "late":
+		return a
+	}
+	time.AfterFunc(5*time.Second, func() { b.quiet.Store(true) })
+	return a
+}
+
+// wantEnd checks that no call is left, and that the last charge has stopped within 2 s of the given time.
+func (o *office) wantEnd(want core.Time) {
+	o.t.Helper()
+	n, last := o.nodes[1].running(), uint64(0)
+	n.View(func(s *fsm.State) {
+		if last = s.Counts().CDRs; len(s.Calls.UsedAddresses()) > 0 {
+			o.t.Error("a call is still live")
+		}
+	})
+	all, _, err := n.CDRs().Range(o.t.Context(), cdr.Span{First: 1, Last: last}, cdr.Span{First: 1}, 100)
+	var got core.Time
+	for _, r := range all {
+		got = max(got, r.Answered.Add(r.Duration))
+	}
+	if err != nil || got.Sub(want).Abs() > 2*time.Second {
+		o.t.Errorf("the charge has stopped %v after the hang-up (error: %v)", got.Sub(want), err)
+	}
+}
+
+// TestFeignedLostBye lets a caller without media stay in the call after a move, and pretend later that its BYE was lost.
+func TestFeignedLostBye(t *testing.T) {
+	inOffice(t, new(workload.Coverage), func(o *office) {
+		a := o.callOverTCP("direct")
+		o.injectSchedule(schedule(o.t, "1s drain n1 for 8s"))
+		time.Sleep(60 * time.Second)
+		a.ended.Store(true)
+		left := o.nodes[1].running().LogTime()
+		o.injectSchedule(schedule(o.t, "0s drain n1 for 8s"))
+		o.wantEnd(left)
+	})
+}
+
+// TestReinviteInAMove moves a call while the callee considers the caller's re-INVITE. The caller has received 100 Trying, so
+// it neither retransmits nor times out. It must get a final response, and its next attempt must reach the callee.
+func TestReinviteInAMove(t *testing.T) {
+	for _, c := range sweep([]struct {
+		via   sip.Transport
+		fault string
+		want  int
+	}{
+		{sip.TCP, "100ms kill", 491}, {sip.TCP, "1s power", 491}, {sip.TCP, "1s drain", 200},
+		{sip.UDP, "1s kill", 200}, {sip.UDP, "5s kill", 491}, {sip.UDP, "5s drain", 491},
+	}) {
+		t.Run(fmt.Sprint(c.via, "/", c.fault), func(t *testing.T) {
+			inOffice(t, new(workload.Coverage), func(o *office) {
+				o.caller.via = c.via
+				a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
+				time.Sleep(3 * time.Second)
+				hold := func() int {
+					o.caller.mu.Lock()
+					req := a.dialog.Request(sip.INVITE)
+					o.caller.mu.Unlock()
+					req.SetBody("application/sdp", []byte(strings.Replace(string(a.sdp()), "- 1 1", "- 1 2", 1)+"a=sendonly\r\n"))
+					return o.caller.send(req).Status
+				}
+				o.trunk.mute.Store(true)
+				time.AfterFunc(50*time.Millisecond, func() { o.trunk.mute.Store(false) })
+				var moves sync.WaitGroup
+				moves.Go(func() { o.injectSchedule(schedule(o.t, c.fault+" n1 for 10s")) })
+				o.wantStatus("the re-INVITE", hold(), c.want)
+				o.wantStatus("the next re-INVITE", hold(), 200)
+				o.trunk.mu.Lock()
+				offers := slices.DeleteFunc(slices.Clone(o.trunk.got), func(r *sip.Request) bool { return !strings.Contains(string(r.Body), "sendonly") })
+				o.trunk.mu.Unlock()
+				if len(offers) != 2 {
+					o.t.Errorf("the callee got the offer %d times, want once from each owner", len(offers))
+				}
+				moves.Wait()
+				b.ask(sip.BYE)
+			})
+		})
+	}
+}
+
+// TestBacklogOfAHangingDisk sends a request over TCP to a node that has lost its lease and whose disk hangs. The node
+// must pass the request on, although it cannot apply the log entry that names the next owner.
+func TestBacklogOfAHangingDisk(t *testing.T) {
 	inOffice(t, new(workload.Coverage), func(o *office) {
 		o.caller.via = sip.TCP
 		a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
-		time.Sleep(5 * time.Second)
-		a.loseBye()
-		b.quiet.Store(true)
-		o.injectSchedule(schedule(o.t, "0s power n1 for 50s"))
-		o.eventually("all addresses are home", atHome)
-		o.wantDuration(5 * time.Second)
-	})
+		var faults sync.WaitGroup
+		faults.Go(func() { o.injectSchedule(schedule(o.t, "0s hangdisk n1 for 15s\n1s partition n1|n2,n3 for 3s")) })
+		n1 := o.nodes[0].running()
+		o.until("n1 loses its lease", func() bool { return !n1.Serving() })
+		sent := time.Now()
+		o.wantStatus("OPTIONS", a.ask(sip.OPTIONS), 200)
+		if took := time.Since(sent); took > 8*time.Second {
+			o.t.Errorf("the request has waited %v for the disk", took)
+		}
+		o.until("n1 counts the request", func() bool { return n1.Failover().Stats().Backlog.Passed > 0 })
+		faults.Wait()
+		b.ask(sip.BYE)
+	}, moveKinds["ethernet"])
 }
 
 // TestTakingTurnsAfterAMove checks that parties with silence suppression pay for their whole call.

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "0dc2833a609a"
+const Fingerprint = "62a5626a2ec2"

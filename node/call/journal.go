@@ -139,6 +139,9 @@ func (j *journal) committed(now time.Time, ev committed) {
 	case *calls.AnswerCall:
 		j.setup.answered(now, ev)
 	case *calls.ExtendCall:
+		if ev.err == nil && ev.result.Code == core.OK {
+			j.offers.trying(body)
+		}
 		j.credit.extended(now, ev)
 	case *calls.EndCall:
 		j.teardown.ended(now, body, ev)

@@ -19,6 +19,8 @@ const (
 	doubtFor = probeEvery + 64*sip.DefaultT1
 	// excuseFor is how long after a takeover the lack of media counts as a hang-up. It limits free listening.
 	excuseFor = 90 * time.Second
+	// longestDoubt is how long a series of moves can keep a party in doubt. It limits the time that a 481 can make free.
+	longestDoubt = 3 * time.Minute
 	// mediaWait is how long the media of a party may lag behind its response to the first probe.
 	mediaWait = 300 * time.Millisecond
 )
@@ -61,10 +63,45 @@ func (lv *liveness) doubtConfirmed(now time.Time, l *party) {
 	case l.lastHeard().IsZero():
 		lv.missed(now, l.side)
 	default:
-		// A party that has accepted a probe cannot have hung up more than the timeout of its BYE earlier.
-		earliest := later(l.seen.Add(-64*sip.DefaultT1), lv.probe.since)
-		lv.vanished(now, l.side, later(l.lastMedia(), earliest))
+		lv.vanished(now, l.side, lv.earliestHangUp(l))
 	}
+}
+
+// inDoubt reports whether a party has yet to prove that it has stayed in the call after the takeover. The proof is a second
+// of media, or a SIP message after a lost BYE would have timed out.
+func (lv *liveness) inDoubt(now time.Time, l *party) bool {
+	p := &lv.probe
+	if now.Sub(p.since) > excuseFor {
+		return false
+	}
+	if l.internal() { // the other call of the forwarding probes the real party
+		return lv.media.session != nil && lv.stoppedAtMove(l)
+	}
+	return l.doubtful() && l.lastMedia().Sub(lv.firstMedia(l)) < time.Second &&
+		(l.seen.Sub(p.since) < doubtFor || lv.absentee(now) == l)
+}
+
+// mayHaveEnded reports whether a party may have hung up in a move. Heartbeats do not confirm such a call, so the state machine
+// treats a further move as a part of the same takeover.
+func (lv *liveness) mayHaveEnded(now time.Time) bool {
+	return now.Sub(lv.probe.confirmed) < longestDoubt && (lv.inDoubt(now, &lv.legs[media.A]) || lv.inDoubt(now, &lv.legs[media.B]))
+}
+
+// earliestHangUp returns the earliest time at which a party can have sent a BYE that was lost. A party that has accepted a
+// probe cannot have hung up more than the timeout of its BYE earlier.
+func (lv *liveness) earliestHangUp(l *party) time.Time {
+	return later(l.lastMedia(), later(l.seen.Add(-64*sip.DefaultT1), lv.probe.confirmed))
+}
+
+// absentFor returns how long ago a party may have hung up in a move, or 0 if the party is not in doubt.
+func (lv *liveness) absentFor(now time.Time, l *party) time.Duration {
+	switch {
+	case !lv.inDoubt(now, l):
+		return 0
+	case lv.absentee(now) == l, l.internal():
+		return now.Sub(lv.leftAt(l))
+	}
+	return now.Sub(lv.earliestHangUp(l))
 }
 
 // absentee returns the party that has probably hung up during the takeover, or nil. Such a party uses a connection, and its
@@ -105,6 +142,9 @@ func (lv *liveness) leftAt(l *party) time.Time {
 }
 
 func (lv *liveness) firstMedia(l *party) time.Time {
+	if lv.media.session == nil {
+		return time.Time{}
+	}
 	return lv.media.session.Stats().From[l.side].First
 }
 

@@ -82,9 +82,9 @@ func (lv *liveness) unproven() bool {
 
 // lacksParty reports whether the caller or callee has sent nothing since this node took over the call. The silent party
 // may have hung up during the takeover, so the other party's RTP does not prove that the call is still alive.
-func (lv *liveness) lacksParty(now time.Time) bool {
+func (lv *liveness) lacksParty() bool {
 	unheard := func(l *party) bool { return !l.vacant() && l.lastHeard().IsZero() }
-	return !lv.probe.since.IsZero() && (unheard(&lv.legs[media.A]) || unheard(&lv.legs[media.B])) || lv.absentee(now) != nil
+	return !lv.probe.since.IsZero() && (unheard(&lv.legs[media.A]) || unheard(&lv.legs[media.B]))
 }
 
 // missed ends a call whose BYE was lost during a node failover, when no node served the call. The call is charged up to

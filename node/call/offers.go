@@ -18,8 +18,10 @@ import (
 // offerExchange passes a re-INVITE or UPDATE from one party to the other, in the same call or in a bridged call.
 type offerExchange struct {
 	*Call
-	pending *update // the update being forwarded, or nil
+	pending   *update // the update being forwarded, or nil
+	inherited [2]bool // by side: the saved re-INVITE was received by a former owner
 
+	saveAt   deadline // when the re-INVITEs in the call's record are updated
 	answerBy deadline // timeout for the response of a bridged call
 }
 
@@ -221,13 +223,7 @@ func (ex *offerExchange) offerOf(u *update) (offer []byte, err error) {
 
 // keepWaiting prepares the requester's leg for the time in which the other party considers an update.
 func (ex *offerExchange) keepWaiting(now time.Time, u *update) {
-	req := u.peer.req
-	if req.Method == sip.INVITE && req.Source.Transport != sip.UDP {
-		// Over UDP, the SIP endpoint sends 100 Trying later. Until then the peer keeps retransmitting the re-INVITE, so
-		// the request is not lost if this node fails.
-		ex.do(respond{u.peer.tx, req.Response(100, "")})
-	}
-	if req.Source.Transport == sip.H323 { // the device has changed its channels already, and will not repeat that
+	if u.peer.req.Source.Transport == sip.H323 { // the device has changed its channels already, and will not repeat that
 		ex.journal.save(now)
 	}
 }

@@ -41,6 +41,9 @@ type tell struct {
 }
 
 func (ex *offerExchange) advance(now time.Time) {
+	if ex.saveAt.passed(now) {
+		ex.saveReinvites(now)
+	}
 	if u := ex.pending; ex.answerBy.passed(now) && u != nil && u.stage == forwarded && ex.legs[u.from.Other()].vacant() {
 		ex.refuse(now, 500, nil)
 	}

@@ -125,6 +125,12 @@ func (l *party) encrypts() bool {
 	return l.kit.cfg.Policy.Encrypted(at) || l.vacant() || at.Addr.Addr() == l.listener.ip && at == l.listener.self()
 }
 
+// internal reports whether the party is the switch itself. Such a leg connects the two calls of a forwarding.
+func (l *party) internal() bool {
+	peer := l.Dialog().Peer
+	return peer.Addr() == l.listener.ip && peer == l.listener.self().Addr
+}
+
 // breaksSIPS reports whether the call is to a sips URI but the signalling of this leg is not encrypted.
 func (l *party) breaksSIPS() bool { return l.setup.sips() && !l.encrypts() }
 

@@ -87,7 +87,7 @@ func (l *party) dispatch(now time.Time, ev request) {
 		if l.phase == talking && !l.Acked() && !l.setup.late && l.setup.answer == nil {
 			l.acknowledged(now)
 		}
-		l.offers.receive(now, ev)
+		l.offers.receiveReinvite(now, ev)
 	case sip.UPDATE:
 		l.offers.receive(now, ev)
 	case sip.INFO:
@@ -248,7 +248,9 @@ func (l *party) reply(now time.Time, ev reply) {
 			l.teardown.gone(now, l.side)
 		}
 	case forLiveness:
-		if status == 481 {
+		if status == 481 && l.liveness.inDoubt(now, l) {
+			l.liveness.doubtConfirmed(now, l)
+		} else if status == 481 {
 			l.liveness.vanished(now, l.side, l.lastHeard())
 		}
 	case forDoubt:

@@ -369,6 +369,10 @@ func (s *shard) execute(call *Call, a action) {
 		if err := a.tx.Respond(call.carry.SendResponse(a.res)); err != nil {
 			c.log.Warn("sending a response failed", "call", idText(id), "status", a.res.Status, "err", err)
 		}
+	case rejectInherited:
+		if err := a.send(call); err != nil {
+			c.log.Warn("rejecting a former owner's re-INVITE failed", "call", idText(id), "err", err)
+		}
 	case rejectOnce:
 		call.listener.rejectOnce(a.req, a.tx, a.status)
 	case send:

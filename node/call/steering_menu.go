@@ -43,7 +43,10 @@ func (st *steering) converse(now, since time.Time) {
 	case due.After(now):
 		st.followAt.set(due)
 	case d.Wait == menu.Ending:
-		st.teardown.finish(now, &calls.EndCall{How: calls.EndDecision, Reason: core.EndNormal, By: core.ByServer, Detail: "the menu has ended"}, now)
+		st.teardown.finish(now, &calls.EndCall{
+			How: calls.EndDecision, Reason: core.EndNormal, By: core.ByServer, Detail: "the menu has ended",
+			Idle: st.liveness.absentFor(now, &st.legs[partyWithout(st.vacancy)]),
+		}, now)
 		return
 	case m.input == nil && len(m.keys) == 0:
 		st.proposeInput(now, &ivr.Continue{Seq: d.Seq})

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -60,6 +61,7 @@ type probe struct {
 	alive [2]bool
 	gap   time.Duration // from the call's last proof of life to the adoption
 
+	confirmed time.Time // the last heartbeat before the move, or before a series of moves (see [calls.Takeover])
 	first     time.Time // when the first probe was sent
 	signalled time.Time // when the first SIP message of a party arrived
 	displaced bool      // no RTP can arrive before a party has accepted our re-INVITE
@@ -300,8 +302,10 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 		tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], at)
 	}
 	tk.media.setTones()
+	tk.offers.inherit(now)
 	p := &tk.liveness.probe
 	p.since, p.gap, p.displaced, p.planned = now, ev.at.Sub(rec.Alive), tk.displaced != nil, rec.Takeover.Planned
+	p.confirmed = now.Add(-ev.at.Sub(cmp.Or(rec.Takeover.Since, ev.at)))
 	tk.liveness.start(now)
 	tk.liveness.doubt(now, probeEvery)
 	tk.liveness.noticeLateTakeover(now, rec, ev.at)

@@ -60,7 +60,7 @@ var unsaved = map[string]string{
 		journal inflight mediaDirty queue releaseBy saveAt withheld
 		legs keys offerAt
 		legs.Leg dirty exchange fault inAck
-		offers answerBy pending
+		offers answerBy inherited pending saveAt
 		steering.orders left referring success timedOutAt
 		steering.orders.menu hashAt input keys retryAt
 		teardown byeAt byeHeard canceled deferred detail end endBy endSince extended forgetAt outboxed waiting`,

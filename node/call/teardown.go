@@ -330,6 +330,8 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	end := byeEnd(ev)
 	end.Idle = td.liveness.missingFor(ev.leg, since, td.liveness.byeWindow(now))
 	switch l := &td.legs[ev.leg]; {
+	case end.Q850 == temporaryFailure && l.internal():
+		end.Idle = td.liveness.absentFor(since, l)
 	case l.Dialog().Transport != sip.H323:
 	case l.lostInTakeover(end.Q850):
 		end.Idle = since.Sub(td.liveness.probe.since)
@@ -340,10 +342,12 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.finish(now, end, since)
 }
 
+// temporaryFailure is the Q.850 cause of a BYE that the switch sends to itself for a hang-up that was lost in a move.
+const temporaryFailure = 41
+
 // lostInTakeover reports whether the Q.850 cause of a BYE means that the H.323 adapter has found the device's
 // connection closed after a takeover. Unlike a BYE, the device's Release Complete is not repeated for the new owner.
 func (l *party) lostInTakeover(cause uint8) bool {
-	const temporaryFailure = 41
 	p := &l.liveness.probe
 	return cause == temporaryFailure && !p.since.IsZero() && !p.alive[l.side] &&
 		(l.media.session == nil || l.media.session.Heard(l.side).IsZero())
@@ -364,12 +368,13 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 	}
 	td.legs[side].End()
 	td.offers.abort()
-	td.legs[side.Other()].sendBye(nil)
 	end := &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}
-	end.Idle = td.liveness.missingFor(side, now, probeSpread+probeWait)
-	if l := &td.legs[side]; td.liveness.absentee(now) == l {
-		end.Idle = now.Sub(td.liveness.leftAt(l))
+	end.Idle = cmp.Or(td.liveness.absentFor(now, &td.legs[side]), td.liveness.missingFor(side, now, probeSpread+probeWait))
+	var reason sip.Headers
+	if end.Idle > 0 && td.legs[side.Other()].internal() {
+		reason = sip.Headers{sip.ReasonHeader(temporaryFailure)}
 	}
+	td.legs[side.Other()].sendBye(reason)
 	td.finish(now, end, now)
 }
 

@@ -90,10 +90,12 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 			lv.reports--
 			beat.Interrupted = append(beat.Interrupted, lv.interruption)
 		}
-		if call.setup.mayReject() || call.phase == talking && (stopped || call.liveness.lacksParty(now)) {
+		if call.setup.mayReject() || call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			beat.Silent = append(beat.Silent, call.id)
 		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {
-			beat.Revived = append(beat.Revived, call.id)
+			if !call.liveness.mayHaveEnded(now) {
+				beat.Revived = append(beat.Revived, call.id)
+			}
 			if after := call.liveness.resumedAfter(now); after > 0 {
 				beat.Resumed = append(beat.Resumed, calls.Resumption{Call: call.id, After: after})
 			}

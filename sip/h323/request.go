@@ -77,6 +77,11 @@ func (c *call) onOffer(req *sip.Request, tx *sip.ServerTx) {
 		c.dialogState.On(state.DialogAck)
 		c.setLocal(local)
 		if !c.mediaReady() {
+			c.after(sip.DefaultT2, func() { // the switch must not time out, but retransmits at first in case this node fails
+				if c.offer == o && req.Method == sip.INVITE {
+					c.respond(tx, req.Response(100, ""))
+				}
+			})
 			c.after(mediaTimeout/2, func() {
 				if c.offer == o {
 					c.mode.On(state.ModeFinish)

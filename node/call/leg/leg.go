@@ -105,6 +105,18 @@ func (l *Leg) Receive(req *sip.Request) error {
 	return err
 }
 
+// RejectUpTo makes [Leg.Receive] reject the requests whose CSeq is not above the given number.
+func (l *Leg) RejectUpTo(cseq uint32) { l.saved.Dialog.RemoteSeq = max(l.saved.Dialog.RemoteSeq, cseq) }
+
+// Reinvite returns the party's unanswered re-INVITE as an encoded [sip.InviteState], or "" if none is saved.
+func (l *Leg) Reinvite() string { return l.saved.Reinvite }
+
+// SetReinvite saves the value that [Leg.Reinvite] returns.
+func (l *Leg) SetReinvite(encoded string) {
+	l.dirty = l.dirty || encoded != l.saved.Reinvite
+	l.saved.Reinvite = encoded
+}
+
 // SetNextHop stores the address of a next hop that is a host name, and whether the next hop is forbidden.
 func (l *Leg) SetNextHop(resolved netip.AddrPort, forbidden bool) {
 	l.saved.Dialog.Resolved, l.saved.Dialog.Unreachable = resolved, forbidden

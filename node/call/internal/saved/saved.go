@@ -42,6 +42,7 @@ type Leg struct {
 	Mark     SequenceMark
 	Warning  announce.Warning
 	Carried  string // what our 2xx carries from the callee, until the caller has acknowledged it
+	Reinvite string // the encoded [sip.InviteState] of the party's unanswered re-INVITE
 }
 
 func (r *Leg) wire(c *wire.Codec) {
@@ -67,7 +68,8 @@ func (r *Leg) wire(c *wire.Codec) {
 			c.Fail("%w", err)
 		}
 	}
-	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.MinSE != 0 || r.Security != sdp.Plain || r.Carried != "") {
+	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.MinSE != 0 || r.Security != sdp.Plain ||
+		r.Carried != "" || r.Reinvite != "") {
 		x := c.Extra()
 		wire.Add(&x, 1, &r.Dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
 			ip, port := at.Addr(), at.Port()
@@ -83,6 +85,7 @@ func (r *Leg) wire(c *wire.Codec) {
 		})
 		wire.Add(&x, 3, &r.MinSE, wire.Int)
 		wire.Add(&x, 4, &r.Security, func(c *wire.Codec, s *sdp.Security) { wire.Enum(c, s, sdp.Mandatory) })
+		wire.Add(&x, 5, &r.Reinvite, wireCarried)
 		wire.Add(&x, 41, &r.Carried, wireCarried)
 		wire.Add(&x, 70, &r.Warning.At, wire.Int)
 		wire.Add(&x, 71, &r.Warning.Left, wire.Int)
@@ -194,14 +197,14 @@ const MaxSecondary = 3
 // usualRecord is a buffer size in bytes that fits most encoded dialogs and INVITEs.
 const usualRecord = 768
 
-// Encode returns the leg's record. If it is too large, Carried is left out, and then the SDP.
+// Encode returns the leg's record. If it is too large, Carried and Reinvite are left out, and then the SDP.
 func (r Leg) Encode() []byte {
 	e := wire.Encoder(make([]byte, 0, usualRecord))
 	if r.wire(e); e.Err() == nil && e.Len() <= maxDialog {
 		return e.Buffer()
 	}
-	if r.Carried != "" {
-		r.Carried = ""
+	if r.Carried != "" || r.Reinvite != "" {
+		r.Carried, r.Reinvite = "", ""
 		return r.Encode()
 	}
 	r.Sent = nil
