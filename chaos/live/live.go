@@ -33,13 +33,15 @@ type Node struct {
 	Stop  func(context.Context) error // stops the node gracefully, and returns when it has exited
 	Start func() error
 
+	// Responds reports whether a process on another machine is running. It is required if PID is nil.
+	Responds func(context.Context) bool
+
 	// The following functions may be nil. The driver refuses to inject a fault whose function is nil.
 
 	// Strike injects Power, Drain, Upgrade or Unplug, and returns the function that ends the fault. If PID is nil, it also
 	// injects Kill, Restart and Pause, and the functions above are not used.
 	Strike func(context.Context, chaos.Fault) (undo func() error, err error)
-	// Ended waits until the node's process has exited by itself after the fault FailDisk. If Ended is nil, the driver
-	// neither waits for the exit nor restarts the process.
+	// Ended waits until the node's process has exited by itself after the fault FailDisk.
 	Ended  func(context.Context) error
 	Damage func(context.Context) error // for Corrupt: kills the node, damages its log, and checks that it fails to start
 	Remove func(context.Context) error // stops the node and removes it from the cluster
@@ -48,6 +50,13 @@ type Node struct {
 	// simulates a power cut, which discards everything that the node has written since the call to Lie. After the power
 	// cut, the driver calls Start.
 	Lie func() (cut func() error, err error)
+}
+
+func (n Node) running(ctx context.Context) bool {
+	if n.PID == nil {
+		return n.Responds(ctx)
+	}
+	return n.PID() != 0
 }
 
 // Config describes the cluster into which a Driver injects faults.
@@ -126,6 +135,8 @@ func (d *Driver) Check(s chaos.Schedule) error {
 				can = n.Damage != nil
 			case chaos.Remove:
 				can = n.Remove != nil
+			case chaos.FailDisk:
+				can = n.Ended != nil && d.cfg.Inside != nil
 			case chaos.LieDisk:
 				can = n.Lie != nil
 			default:
@@ -218,7 +229,7 @@ func (d *Driver) named(ctx context.Context, f chaos.Fault) (chaos.Fault, [][]Nod
 	lead := d.cfg.Leader(ctx)
 	f, err := f.Resolve(func(want string) (found []string, _ error) {
 		for _, n := range d.cfg.Nodes {
-			follower := want == chaos.Follower && n.Name != lead && found == nil && (n.PID == nil || n.PID() != 0)
+			follower := want == chaos.Follower && n.Name != lead && found == nil && n.running(ctx)
 			if n.Name == want || want == chaos.All || want == chaos.Leader && n.Name == lead || follower {
 				found = append(found, n.Name)
 			}
@@ -287,16 +298,14 @@ const restartAfter = 2 * time.Second
 func (d *Driver) failDisk(ctx context.Context, f chaos.Fault, nodes []Node) error {
 	undo, err := d.inside(f)
 	for _, n := range nodes {
-		if err == nil && n.Ended != nil {
+		if err == nil {
 			err = n.Ended(ctx)
 		}
 	}
+	err = errors.Join(err, undo()) // a service manager may already be starting the next process
 	sleep(ctx, restartAfter)
-	err = errors.Join(err, undo())
 	for _, n := range nodes {
-		if n.Ended != nil {
-			err = errors.Join(err, n.Start())
-		}
+		err = errors.Join(err, n.Start())
 	}
 	return err
 }

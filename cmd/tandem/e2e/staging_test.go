@@ -61,7 +61,10 @@ func TestChaosOnHosts(t *testing.T) {
 	s.desk.has(carrierIP + "/24")
 	succeeds(t, business(s.desk.ip.String(), carrierIP).Apply(t.Context(), s.api, objects.Options{}))
 	run := []string{"lab", "chaos", "run", "--staging", "--reason", "test", "--yes", "--callee", "1", "--from", s.desk.ip.String() + ":5060", "--carrier", carrierIP + ":5060"}
-	for scenario, want := range map[string]string{"two-of-five": "needs 5 nodes", "corrupt-byte": "starts itself", "leader-kill --duration 6s": "ends after the duration"} {
+	for scenario, want := range map[string]string{
+		"two-of-five": "needs 5 nodes", "corrupt-byte": "starts itself", "leader-kill --duration 6s": "ends after the duration",
+		"maintenance --callee 999": "no faults injected: the trial calls",
+	} {
 		if out, err := s.run(append(run, strings.Fields(scenario)...)...); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(out, "placing") {
 			t.Errorf("%s: %v, want %q before the first call", scenario, err, want)
 		}

@@ -23,6 +23,8 @@ type Scope struct {
 	// Since is the start of a run on a cluster that has other calls too. Older CDRs are then ignored, other calls may go
 	// on, and the checks write nothing to the cluster.
 	Since time.Time
+	// Healed is the log index at which the last fault ended. An older state hash says nothing about that fault.
+	Healed uint64
 }
 
 func (s Scope) shared() bool { return !s.Since.IsZero() }
@@ -55,10 +57,15 @@ func (v *Verdict) Cluster(ctx context.Context, c *local.Cluster, placed []chaos.
 	} else {
 		v.Add("same CDRs", len(cdrs), true, "%d CDRs on each running node", len(cdrs))
 	}
-	if stateErr == nil && checkpoint.Hash == "" {
-		v.Checks = append(v.Checks, Check{"same state", NotChecked, "not checked: the nodes have not computed a common hash yet"})
+	v.state(checkpoint, stateErr, scope)
+}
+
+// state appends the result of comparing the nodes' state hashes.
+func (v *Verdict) state(checkpoint client.Checkpoint, err error, scope Scope) {
+	if err == nil && (checkpoint.Hash == "" || checkpoint.Index < scope.Healed) {
+		v.Checks = append(v.Checks, Check{"same state", NotChecked, "not checked: the nodes have no recent common hash; raise --duration or --cps"})
 	} else {
-		v.Fact("same state", stateErr, fmt.Sprintf("all nodes have the hash %.12s… at log entry %d", checkpoint.Hash, checkpoint.Index))
+		v.Fact("same state", err, fmt.Sprintf("all nodes have the hash %.12s… at log entry %d", checkpoint.Hash, checkpoint.Index))
 	}
 }
 

@@ -101,3 +101,13 @@ func TestText(t *testing.T) {
 		t.Error(v)
 	}
 }
+
+func TestOldHashIsNotChecked(t *testing.T) {
+	var v Verdict
+	for _, index := range []uint64{1024, 2048} {
+		v.state(client.Checkpoint{Index: index, Hash: "04b1"}, nil, Scope{Healed: 1500})
+	}
+	if v.Checks[0].Result != NotChecked || v.Checks[1].Result != OK {
+		t.Errorf("hashes from before and after the last fault: %+v", v.Checks)
+	}
+}

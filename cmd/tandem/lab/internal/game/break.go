@@ -85,6 +85,7 @@ func (m *match) process(i int) live.Node {
 // restarts it.
 func (m *match) remote(i int) live.Node {
 	n := live.Node{Name: m.cluster.Name(i), Start: endsByItself}
+	n.Responds = func(ctx context.Context) bool { return m.running(ctx, i) }
 	n.Strike = func(ctx context.Context, f chaos.Fault) (func() error, error) {
 		err := m.strike(ctx, i, f, false)
 		if err == nil && (f.Kind == chaos.Restart || f.Kind == chaos.Upgrade) {
@@ -112,7 +113,8 @@ func (m *match) strike(ctx context.Context, i int, f chaos.Fault, dryRun bool) e
 	return err
 }
 
-// check returns an error unless the cluster can suffer every fault of the plan. It injects nothing.
+// check returns an error unless the cluster can suffer every fault of the plan, and connects the test calls. It
+// injects nothing.
 func (m *match) check(ctx context.Context, plan chaos.Schedule) error {
 	if m.cluster.Nodes() < m.scenario.Nodes {
 		return fmt.Errorf("the scenario needs %d nodes, but the cluster has %d", m.scenario.Nodes, m.cluster.Nodes())
@@ -132,6 +134,9 @@ func (m *match) check(ctx context.Context, plan chaos.Schedule) error {
 				return fmt.Errorf("%v: %s: %w", f, m.cluster.Name(i), err)
 			}
 		}
+	}
+	if m.cfg.Staging != nil {
+		return m.tryCalls(ctx)
 	}
 	return nil
 }

@@ -63,14 +63,17 @@ func (m *match) responds(ctx context.Context, i int) bool {
 	return err == nil
 }
 
+// running asks a node up to twice, because a busy node can miss one request.
+func (m *match) running(ctx context.Context, i int) bool {
+	first := m.responds(ctx, i)
+	return first || m.responds(ctx, i)
+}
+
 // awaitSilence waits until a node stops responding.
 func (m *match) awaitSilence(ctx context.Context, i int, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return poll(ctx, "the node is still running", func() bool {
-		missed := !m.responds(ctx, i) // a busy node can miss one request
-		return missed && !m.responds(ctx, i)
-	})
+	return poll(ctx, "the node is still running", func() bool { return !m.running(ctx, i) })
 }
 
 // observeSilence checks that the targets of a fault stop responding, and do not come back before the fault ends.

@@ -160,7 +160,9 @@ func business(cfg Config, transport string) objects.Document {
 
 // play runs a failure scenario: it places calls while injecting the planned faults, and then checks the results.
 func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
-	vendor, callers, err := m.phones()
+	vendor, callers, err := m.phones(
+		load.CarrierConfig{Ring: time.Duration(m.scenario.Traffic.Ring), OnEnd: m.leg},
+		load.CallersConfig{Talk: time.Duration(m.scenario.Traffic.Talk), Drain: settleTime, OnEnd: m.ended})
 	if err != nil {
 		return err
 	}
@@ -213,9 +215,9 @@ func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 	return nil
 }
 
-// phones opens the sockets of the customer and of the carrier. On a staging cluster
-// either may be missing.
-func (m *match) phones() (vendor *load.Carrier, callers *load.Callers, err error) {
+// phones opens the sockets of the customer and of the carrier. It adds the addresses, the transport and the call rate
+// to their configurations. On a staging cluster, either party may be missing.
+func (m *match) phones(answer load.CarrierConfig, cfg load.CallersConfig) (vendor *load.Carrier, callers *load.Callers, err error) {
 	listen := func(a netip.AddrPort) (net.PacketConn, error) {
 		return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 	}
@@ -232,15 +234,13 @@ func (m *match) phones() (vendor *load.Carrier, callers *load.Callers, err error
 		streams.Resend = true // no switch can save a request that was written to a dead node
 	}
 	if carrier.IsValid() {
-		vendor, err = load.NewCarrier(load.CarrierConfig{Listen: listen, Streams: streams, Addr: carrier, Ring: time.Duration(m.scenario.Traffic.Ring), RTP: true, OnEnd: m.leg})
+		answer.Listen, answer.Streams, answer.Addr, answer.RTP = listen, streams, carrier, true
+		vendor, err = load.NewCarrier(answer)
 	}
 	if err != nil || !customer.IsValid() || m.scenario.Traffic.CPS == 0 {
 		return vendor, nil, err
 	}
-	cfg := load.CallersConfig{
-		Listen: listen, Streams: streams, Addr: customer, CPS: m.scenario.Traffic.CPS,
-		Talk: time.Duration(m.scenario.Traffic.Talk), Drain: settleTime, RTP: true, OnEnd: m.ended,
-	}
+	cfg.Listen, cfg.Streams, cfg.Addr, cfg.RTP, cfg.CPS = listen, streams, customer, true, m.scenario.Traffic.CPS
 	if callee != "" {
 		cfg.Callee = func(n int) string { return fmt.Sprintf("%s%07d", callee, n%10_000_000) }
 	}

@@ -60,9 +60,20 @@ func (m *match) evaluate(ctx context.Context, struck []chaos.Struck, settled err
 	}
 	var scope verdict.Scope
 	if m.cfg.Staging != nil {
-		scope.Since = m.begin
+		scope.Since, scope.Healed = m.begin, r.healedIndex()
 	}
 	r.Cluster(ctx, m.cluster, r.Calls, scope)
+}
+
+// healedIndex returns the committed log index at the end of the last fault, or at the start of a run without faults.
+func (r *Result) healedIndex() (index uint64) {
+	for _, s := range r.Samples {
+		index = max(index, s.Commit)
+		if !slices.ContainsFunc(r.Struck, func(f chaos.Struck) bool { return f.To > s.At }) {
+			break
+		}
+	}
+	return index
 }
 
 // ringing adds the check that a call reaches its caller when the carrier answers it. Only the lack of a majority or a

@@ -12,7 +12,8 @@ type Sample struct {
 	At     time.Duration `json:"at"`
 	Leader string        `json:"leader,omitempty"`
 	Calls  int           `json:"calls"`
-	Up     []bool        `json:"up"` // which nodes answered
+	Up     []bool        `json:"up"`     // which nodes answered
+	Commit uint64        `json:"commit"` // the highest committed log index that a node has reported
 }
 
 const (
@@ -30,7 +31,7 @@ func (m *match) watch(ctx context.Context) {
 			asking, cancel := context.WithTimeout(ctx, askFor)
 			status, _, err := m.cluster.Replica(i).Status(asking)
 			cancel()
-			s.Up = append(s.Up, err == nil)
+			s.Up, s.Commit = append(s.Up, err == nil), max(s.Commit, status.Commit)
 			if err == nil && s.Leader == "" && status.Leader != "" {
 				s.Leader, s.Calls = status.Leader, status.Calls
 			}
