@@ -98,10 +98,16 @@ func (s SystemNetwork) Listen(addr netip.AddrPort) (net.Listener, error) {
 	return l, nil
 }
 
-// DialFromPort opens a TCP connection from a port that Listen has opened, or from a free port.
+// DialFromPort opens a TCP connection from a port that Listen has opened, or from a free port. Even a failed attempt
+// resets a dead connection that the peer still has between the same two ports.
 func (s SystemNetwork) DialFromPort(ctx context.Context, from netip.AddrPort, addr string) (net.Conn, error) {
 	d := net.Dialer{Control: s.control(sharePort), LocalAddr: net.TCPAddrFromAddrPort(from)}
-	return d.DialContext(ctx, "tcp", addr)
+	conn, err := d.DialContext(ctx, "tcp", addr)
+	if to, invalid := netip.ParseAddrPort(addr); invalid == nil && err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		// A NAT may have dropped or rejected the SYN. If this fails too, the peer finds out with its next message.
+		_ = repair.ResetDead(from, to)
+	}
+	return conn, err
 }
 
 func sharePort(fd int) error {

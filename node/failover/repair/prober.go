@@ -100,6 +100,21 @@ func (k *Manager) learners(p *prober) int {
 	return len(p.learners)
 }
 
+// ResetDead makes a peer drop a connection that this host does not have, without knowing its sequence numbers. It sends a
+// SYN-ACK, which a Linux NAT forwards although it drops a SYN or an ACK with wrong numbers. The peer responds with an ACK
+// (RFC 5961 section 4.2), and the kernel responds to that ACK with a valid RST. A connection that this host has is not
+// affected. ResetDead fails without CAP_NET_RAW.
+func ResetDead(local, remote netip.AddrPort) error {
+	raw, err := listenRaw(local.Addr())
+	if err != nil {
+		return err
+	}
+	b := make([]byte, headerSize)
+	b[12], b[13] = headerSize/4<<4, flagSYN|flagACK
+	_, err = raw.WriteToIP(addressed(b, local, remote), &net.IPAddr{IP: remote.Addr().AsSlice()})
+	return errors.Join(err, raw.Close())
+}
+
 func listenRaw(ip netip.Addr) (*net.IPConn, error) {
 	network, level, freeBind := "ip6:6", unix.IPPROTO_IPV6, unix.IPV6_FREEBIND
 	if ip.Is4() {

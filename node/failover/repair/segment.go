@@ -2,6 +2,7 @@ package repair
 
 import (
 	"encoding/binary"
+	"net/netip"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -69,8 +70,6 @@ func parseSegment(b []byte) (s segment, ok bool) {
 func (d description) probe() []byte {
 	be := binary.BigEndian
 	b := make([]byte, headerSize)
-	be.PutUint16(b, d.local.Port())
-	be.PutUint16(b[2:], d.remote.Port())
 	be.PutUint32(b[4:], d.send-2)
 	be.PutUint32(b[8:], d.receive)
 	be.PutUint16(b[14:], receiveWindow>>d.receiveScale)
@@ -79,9 +78,16 @@ func (d description) probe() []byte {
 		b = be.AppendUint32(be.AppendUint32(b, d.timestamp), 0)
 	}
 	b[12], b[13] = byte(len(b)/4)<<4, flagACK
-	b = append(b, 0)
-	// The pseudo-headers of IPv4 and IPv6 have the same sum. The last byte pads the segment to an even length.
-	summed := slices.Concat(d.local.Addr().AsSlice(), d.remote.Addr().AsSlice(), []byte{0, unix.IPPROTO_TCP, 0, byte(len(b))}, b, []byte{0})
+	return addressed(append(b, 0), d.local, d.remote)
+}
+
+// addressed fills in the ports and the checksum of the segment b, and returns b.
+func addressed(b []byte, local, remote netip.AddrPort) []byte {
+	be := binary.BigEndian
+	be.PutUint16(b, local.Port())
+	be.PutUint16(b[2:], remote.Port())
+	// The pseudo-headers of IPv4 and IPv6 have the same sum. The segment is padded to an even length.
+	summed := slices.Concat(local.Addr().AsSlice(), remote.Addr().AsSlice(), []byte{0, unix.IPPROTO_TCP, 0, byte(len(b))}, b, make([]byte, len(b)%2))
 	var sum uint32
 	for word := range slices.Chunk(summed, 2) {
 		sum += uint32(be.Uint16(word))
