@@ -11,7 +11,7 @@ const unit = billing.Unit
 
 func TestBalance(t *testing.T) {
 	type balance = billing.Balance
-	client := balance{Funds: 10 * unit, Credit: 5 * unit, Reserved: 3 * unit}
+	customer := balance{Funds: 10 * unit, Credit: 5 * unit, Reserved: 3 * unit}
 	tests := []struct {
 		name   string
 		before balance
@@ -19,42 +19,42 @@ func TestBalance(t *testing.T) {
 		after  balance // expected balance; unchanged if err is set
 		err    error
 	}{
-		{"hold all that is available", client, func(b balance) (balance, error) { return b.Reserve(12 * unit) },
+		{"hold all that is available", customer, func(b balance) (balance, error) { return b.Reserve(12 * unit) },
 			balance{Funds: 10 * unit, Credit: 5 * unit, Reserved: 15 * unit}, nil},
-		{"hold more", client, func(b balance) (balance, error) { return b.Reserve(12*unit + 1) }, client, billing.ErrFunds},
+		{"hold more", customer, func(b balance) (balance, error) { return b.Reserve(12*unit + 1) }, customer, billing.ErrFunds},
 		{"hold more with overdraft", balance{Overdraft: true}, func(b balance) (balance, error) { return b.Reserve(unit) },
 			balance{Overdraft: true, Reserved: unit}, nil},
-		{"hold less than nothing", client, func(b balance) (balance, error) { return b.Reserve(-1) }, client, billing.ErrNegative},
+		{"hold less than nothing", customer, func(b balance) (balance, error) { return b.Reserve(-1) }, customer, billing.ErrNegative},
 		{"hold beyond all bounds", balance{Reserved: 1, Overdraft: true}, func(b balance) (balance, error) { return b.Reserve(billing.MaxAmount) },
 			balance{Reserved: 1, Overdraft: true}, billing.ErrOverflow},
 
-		{"extend", client, func(b balance) (balance, error) { return b.Extend(3*unit, 15*unit) },
+		{"extend", customer, func(b balance) (balance, error) { return b.Extend(3*unit, 15*unit) },
 			balance{Funds: 10 * unit, Credit: 5 * unit, Reserved: 15 * unit}, nil},
-		{"extend by more than is available", client, func(b balance) (balance, error) { return b.Extend(3*unit, 15*unit+1) }, client, billing.ErrFunds},
-		{"extend to less", client, func(b balance) (balance, error) { return b.Extend(3*unit, 2*unit) }, client, billing.ErrReservation},
-		{"extend what is not reserved", client, func(b balance) (balance, error) { return b.Extend(4*unit, 5*unit) }, client, billing.ErrReservation},
+		{"extend by more than is available", customer, func(b balance) (balance, error) { return b.Extend(3*unit, 15*unit+1) }, customer, billing.ErrFunds},
+		{"extend to less", customer, func(b balance) (balance, error) { return b.Extend(3*unit, 2*unit) }, customer, billing.ErrReservation},
+		{"extend what is not reserved", customer, func(b balance) (balance, error) { return b.Extend(4*unit, 5*unit) }, customer, billing.ErrReservation},
 
-		{"release", client, func(b balance) (balance, error) { return b.Release(3 * unit) },
+		{"release", customer, func(b balance) (balance, error) { return b.Release(3 * unit) },
 			balance{Funds: 10 * unit, Credit: 5 * unit}, nil},
-		{"release what is not reserved", client, func(b balance) (balance, error) { return b.Release(3*unit + 1) }, client, billing.ErrReservation},
-		{"release less than nothing", client, func(b balance) (balance, error) { return b.Release(-1) }, client, billing.ErrReservation},
+		{"release what is not reserved", customer, func(b balance) (balance, error) { return b.Release(3*unit + 1) }, customer, billing.ErrReservation},
+		{"release less than nothing", customer, func(b balance) (balance, error) { return b.Release(-1) }, customer, billing.ErrReservation},
 
-		{"post", client, func(b balance) (balance, error) { return b.Post(unit) },
+		{"post", customer, func(b balance) (balance, error) { return b.Post(unit) },
 			balance{Funds: 11 * unit, Credit: 5 * unit, Reserved: 3 * unit}, nil},
-		{"take what is available", client, func(b balance) (balance, error) { return b.Post(-12 * unit) },
+		{"take what is available", customer, func(b balance) (balance, error) { return b.Post(-12 * unit) },
 			balance{Funds: -2 * unit, Credit: 5 * unit, Reserved: 3 * unit}, nil},
-		{"take what is reserved", client, func(b balance) (balance, error) { return b.Post(-12*unit - 1) }, client, billing.ErrFunds},
+		{"take what is reserved", customer, func(b balance) (balance, error) { return b.Post(-12*unit - 1) }, customer, billing.ErrFunds},
 		{"take from the house", balance{Overdraft: true}, func(b balance) (balance, error) { return b.Post(-unit) },
 			balance{Funds: -unit, Overdraft: true}, nil},
-		{"post beyond all bounds", client, func(b balance) (balance, error) { return b.Post(billing.MaxAmount) }, client, billing.ErrOverflow},
+		{"post beyond all bounds", customer, func(b balance) (balance, error) { return b.Post(billing.MaxAmount) }, customer, billing.ErrOverflow},
 
-		{"lower the credit", client, func(b balance) (balance, error) { return b.Terms(0, false) },
+		{"lower the credit", customer, func(b balance) (balance, error) { return b.Terms(0, false) },
 			balance{Funds: 10 * unit, Reserved: 3 * unit}, nil},
 		{"lower a credit that is used", balance{Funds: -unit, Credit: unit}, func(b balance) (balance, error) { return b.Terms(unit-1, false) },
 			balance{Funds: -unit, Credit: unit}, billing.ErrFunds},
 		{"forbid an overdraft that is used", balance{Funds: -unit, Overdraft: true}, func(b balance) (balance, error) { return b.Terms(0, false) },
 			balance{Funds: -unit, Overdraft: true}, billing.ErrFunds},
-		{"negative credit", client, func(b balance) (balance, error) { return b.Terms(-1, false) }, client, billing.ErrNegative},
+		{"negative credit", customer, func(b balance) (balance, error) { return b.Terms(-1, false) }, customer, billing.ErrNegative},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -18,19 +18,19 @@ func TestBookOfOneCall(t *testing.T) {
 		name string
 		do   func() error
 	}{
-		{"open client", func() error { return book.Open("client:1", 0, false) }},
-		{"open vendor", func() error { return book.Open("vendor:1", 0, true) }},
+		{"open customer", func() error { return book.Open("customer:1", 0, false) }},
+		{"open carrier", func() error { return book.Open("carrier:1", 0, true) }},
 		{"open cash", func() error { return book.Open("house:cash", 0, true) }},
 		{"open revenue", func() error { return book.Open("house:revenue", 0, true) }},
 		{"open cost", func() error { return book.Open("house:cost", 0, true) }},
 		{"top up", func() error {
-			return book.Transfer(billing.Transfer{From: "house:cash", To: "client:1", Amount: 10 * unit})
+			return book.Transfer(billing.Transfer{From: "house:cash", To: "customer:1", Amount: 10 * unit})
 		}},
-		{"hold", func() error { return book.Reserve("call", "client:1", 3*unit) }},
+		{"hold", func() error { return book.Reserve("call", "customer:1", 3*unit) }},
 		{"extend", func() error { return book.Extend("call", 6*unit) }},
 		{"settle", func() error { return book.Settle("call", "house:revenue", 4*unit) }},
-		{"pay vendor", func() error {
-			return book.Transfer(billing.Transfer{From: "house:cost", To: "vendor:1", Amount: 2 * unit})
+		{"pay carrier", func() error {
+			return book.Transfer(billing.Transfer{From: "house:cost", To: "carrier:1", Amount: 2 * unit})
 		}},
 	}
 	for _, step := range steps {
@@ -39,8 +39,8 @@ func TestBookOfOneCall(t *testing.T) {
 		}
 	}
 	want := map[string]billing.Balance{
-		"client:1":      {Funds: 6 * unit},
-		"vendor:1":      {Funds: 2 * unit, Overdraft: true},
+		"customer:1":    {Funds: 6 * unit},
+		"carrier:1":     {Funds: 2 * unit, Overdraft: true},
 		"house:cash":    {Funds: -10 * unit, Overdraft: true},
 		"house:revenue": {Funds: 4 * unit, Overdraft: true},
 		"house:cost":    {Funds: -2 * unit, Overdraft: true},
@@ -82,7 +82,7 @@ func TestBookRefusesUnknownNames(t *testing.T) {
 // TestMoneyIsConserved runs random operations. After each, it checks that all accounts sum to zero, that the
 // reservations add up, that no account is below its limit, and that a rejected operation has changed nothing.
 func TestMoneyIsConserved(t *testing.T) {
-	accounts := []string{"client:1", "client:2", "vendor:1", "house:cash", "house:revenue"}
+	accounts := []string{"customer:1", "customer:2", "carrier:1", "house:cash", "house:revenue"}
 	rapid.Check(t, func(t *rapid.T) {
 		book := billing.NewBook()
 		for i, account := range accounts {

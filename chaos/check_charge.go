@@ -17,9 +17,9 @@ type flows map[string]billing.Amount
 
 // flowsOf returns the amounts that a call should have moved according to its CDR, including taxes and commissions.
 func flowsOf(c *calls.CDR) flows {
-	f := flows{"client:" + c.Account: -c.Fee - c.Tax(), "vendor:" + c.Vendor: c.Cost + c.CostTax()}
-	for _, h := range c.Agents {
-		f["client:"+h.Account] = h.Earned - h.TaxRate.Gross(h.Fee)
+	f := flows{"customer:" + c.Account: -c.Fee - c.Tax(), "carrier:" + c.Carrier: c.Cost + c.CostTax()}
+	for _, h := range c.Resellers {
+		f["customer:"+h.Account] = h.Earned - h.TaxRate.Gross(h.Fee)
 	}
 	return f
 }
@@ -66,7 +66,7 @@ func (f *Final) movedByCDR(bad report) map[uint64]flows {
 			moved[t.CDR] = flows{}
 		}
 		for name, amount := range (flows{t.Debit: -t.Amount, t.Credit: t.Amount}) {
-			if strings.HasPrefix(name, "client:") || strings.HasPrefix(name, "vendor:") {
+			if strings.HasPrefix(name, "customer:") || strings.HasPrefix(name, "carrier:") {
 				moved[t.CDR][name] += amount
 			}
 		}
@@ -94,7 +94,7 @@ func checkPrices(node string, c *calls.CDR, emergency bool, bad report) {
 	}
 	level(c.Account, c.Fee, c.Cover().Cost(c.Relayed()), c.Reserved)
 	paid := c.Fee
-	for _, h := range c.Agents {
+	for _, h := range c.Resellers {
 		if level(h.Account, h.Fee, h.Rate.Cost(c.Relayed()), h.Reserved); h.Earned != h.Commission.Of(paid) {
 			bad("%s: CDR %d gives %s a commission of %v, which is not %v %% of %v", node, c.Seq, h.Account, h.Earned, h.Commission, paid)
 		}
@@ -103,7 +103,7 @@ func checkPrices(node string, c *calls.CDR, emergency bool, bad report) {
 		}
 	}
 	if cost := c.CostRate.Cost(c.CarrierTime()); c.Cost != cost {
-		bad("%s: CDR %d has cost %v, %v at the vendor's rate cost %v", node, c.Seq, c.Cost, c.Duration, cost)
+		bad("%s: CDR %d has cost %v, %v at the carrier's rate cost %v", node, c.Seq, c.Cost, c.Duration, cost)
 	}
 }
 

@@ -24,19 +24,19 @@ func healthy() chaos.History {
 	final := func(node string) chaos.Final {
 		return chaos.Final{
 			Reading: chaos.Reading{At: time.Hour, Node: node, Index: 9, Hash: core.Hash{9}, Accounts: []chaos.Account{
-				{Name: "client:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit - fee}},
-				{Name: "vendor:fast", Currency: "EUR", Balance: billing.Balance{Funds: paid}},
+				{Name: "customer:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit - fee}},
+				{Name: "carrier:fast", Currency: "EUR", Balance: billing.Balance{Funds: paid}},
 				{Name: "house:cash", Currency: "EUR", Balance: billing.Balance{Funds: -billing.Unit, Overdraft: true}},
 				{Name: "house:revenue", Currency: "EUR", Balance: billing.Balance{Funds: fee, Overdraft: true}},
 				{Name: "house:cost", Currency: "EUR", Balance: billing.Balance{Funds: -paid, Overdraft: true}},
 			}},
 			Transfers: []ledger.Transfer{
-				{Seq: 1, Debit: "house:cash", Credit: "client:acme", Amount: billing.Unit, Currency: "EUR", Kind: ledger.TransferPayment, Memo: "p1"},
-				{Seq: 2, Debit: "client:acme", Credit: "house:revenue", Amount: fee, Currency: "EUR", Kind: ledger.TransferCharge, CDR: 1},
-				{Seq: 3, Debit: "house:cost", Credit: "vendor:fast", Amount: paid, Currency: "EUR", Kind: ledger.TransferCost, CDR: 1},
+				{Seq: 1, Debit: "house:cash", Credit: "customer:acme", Amount: billing.Unit, Currency: "EUR", Kind: ledger.TransferPayment, Memo: "p1"},
+				{Seq: 2, Debit: "customer:acme", Credit: "house:revenue", Amount: fee, Currency: "EUR", Kind: ledger.TransferCharge, CDR: 1},
+				{Seq: 3, Debit: "house:cost", Credit: "carrier:fast", Amount: paid, Currency: "EUR", Kind: ledger.TransferCost, CDR: 1},
 			},
 			CDRs: []calls.CDR{
-				{Seq: 1, Account: "acme", Vendor: "fast", SIPCallIDA: "call-1", SIPCallIDB: "leg-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
+				{Seq: 1, Account: "acme", Carrier: "fast", SIPCallIDA: "call-1", SIPCallIDB: "leg-1", Answered: 1, Duration: time.Minute, RateTable: "sell", RateVersion: 1, Rate: rate, CostRate: cost, Fee: fee, Cost: paid, Reserved: fee},
 				{Seq: 2, SIPCallIDA: "call-2", SIPStatus: 402},
 			},
 		}
@@ -65,9 +65,9 @@ func healthy() chaos.History {
 		Windows: []chaos.Window{{From: 10 * time.Second, To: 13 * time.Second}},
 		Limits:  chaos.Limits{Gap: time.Second, Refusals: []int{402}},
 		TopUps: []chaos.TopUp{
-			{Key: "p1", Account: "client:acme", Amount: billing.Unit, Outcome: chaos.Done},
-			{Key: "p2", Account: "client:acme", Amount: billing.Unit, Outcome: chaos.Unknown},
-			{Key: "p3", Account: "client:acme", Amount: billing.Unit, Outcome: chaos.Refused},
+			{Key: "p1", Account: "customer:acme", Amount: billing.Unit, Outcome: chaos.Done},
+			{Key: "p2", Account: "customer:acme", Amount: billing.Unit, Outcome: chaos.Unknown},
+			{Key: "p3", Account: "customer:acme", Amount: billing.Unit, Outcome: chaos.Refused},
 		},
 		Tariffs: []chaos.Tariff{
 			{Table: "sell", Version: 1, Price: rate.Price, Done: time.Millisecond},
@@ -78,7 +78,7 @@ func healthy() chaos.History {
 			{BlockRequest: chaos.Registered, Number: "1001", Asked: 40 * time.Second, Set: 41 * time.Second},
 		},
 		Readings: []chaos.Reading{{At: time.Second, Node: "n1", Index: 3, Hash: core.Hash{3}, Accounts: []chaos.Account{
-			{Name: "client:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit, Reserved: fee}},
+			{Name: "customer:acme", Currency: "EUR", Balance: billing.Balance{Funds: billing.Unit, Reserved: fee}},
 			{Name: "house:cash", Currency: "EUR", Balance: billing.Balance{Funds: -billing.Unit, Overdraft: true}},
 		}}},
 		Finals: []chaos.Final{final("n1"), final("n2")},
@@ -107,7 +107,7 @@ func TestCheckersFind(t *testing.T) {
 		{func(h *chaos.History) {
 			both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Funds--; f.Accounts[2].Balance.Funds++ })
 		}, "conservation", "its transfers say"},
-		{func(h *chaos.History) { h.Readings[0].Accounts[0].Balance.Reserved = 2 * billing.Unit }, "limits", "client:acme has -1.00 available"},
+		{func(h *chaos.History) { h.Readings[0].Accounts[0].Balance.Reserved = 2 * billing.Unit }, "limits", "customer:acme has -1.00 available"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.Accounts[0].Balance.Reserved = 1 }) }, "reservations", "still reserved"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[1].Seq = 3 }) }, "sequence", "CDR 3 is at place 2"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[1].SIPCallIDA = "call-1" }) }, "one CDR per call", "has 2 CDRs"},
@@ -127,14 +127,14 @@ func TestCheckersFind(t *testing.T) {
 			both(h, func(f *chaos.Final) { f.Transfers = append(f.Transfers, f.Transfers[1]) })
 		}, "charges", "moves money for CDR 1 again"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Fee++ }) }, "charges", "has fee 0.060001"},
-		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].CostRate.Price *= 2 }) }, "charges", "at the vendor's rate cost 0.06"},
+		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].CostRate.Price *= 2 }) }, "charges", "at the carrier's rate cost 0.06"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs[0].Reserved-- }) }, "charges", "reserved were"},
-		{func(h *chaos.History) { h.Finals[0].CDRs[0].TaxRate = billing.Whole }, "charges", "client:acme:-0.12"},
+		{func(h *chaos.History) { h.Finals[0].CDRs[0].TaxRate = billing.Whole }, "charges", "customer:acme:-0.12"},
 		{func(h *chaos.History) {
-			h.Finals[0].CDRs[0].Agents = []billing.Share{{Account: "north", Rate: h.Finals[0].CDRs[0].Rate}}
+			h.Finals[0].CDRs[0].Resellers = []billing.Share{{Account: "north", Rate: h.Finals[0].CDRs[0].Rate}}
 		}, "charges", "has fee 0.00 for north"},
 		{func(h *chaos.History) {
-			h.Finals[0].CDRs[0].Agents = []billing.Share{{Account: "north", Commission: billing.Whole}}
+			h.Finals[0].CDRs[0].Resellers = []billing.Share{{Account: "north", Commission: billing.Whole}}
 		}, "charges", "a commission of 0.00"},
 		{func(h *chaos.History) {
 			h.Finals[0].CDRs = append(h.Finals[0].CDRs, calls.CDR{Seq: 3, Amends: 1, Account: "acme", Answered: 1})
@@ -144,7 +144,7 @@ func TestCheckersFind(t *testing.T) {
 			h.Finals[0].Transfers = append(h.Finals[0].Transfers, rent, rent)
 		}, "bookings", "the rent of May again"},
 		{func(h *chaos.History) { both(h, func(f *chaos.Final) { f.CDRs = f.CDRs[1:] }) }, "charges", "CDR 1, which is not there"},
-		{func(h *chaos.History) { h.TopUps[1].Outcome = chaos.Done }, "top-ups", "p2 of 1.00 to client:acme was acknowledged and is lost"},
+		{func(h *chaos.History) { h.TopUps[1].Outcome = chaos.Done }, "top-ups", "p2 of 1.00 to customer:acme was acknowledged and is lost"},
 		{func(h *chaos.History) { h.TopUps[0].Outcome = chaos.Refused }, "top-ups", "p1 was refused and is there"},
 		{func(h *chaos.History) { h.TopUps[0].Amount++ }, "top-ups", "asked were"},
 		{func(h *chaos.History) {

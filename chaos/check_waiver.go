@@ -75,7 +75,7 @@ func (f *Final) bookedLegs() (byLeg, byCallee map[string]*calls.CDR) {
 // or waived. Package time counts at the price that it replaces.
 func accounted(c *calls.CDR, talk time.Duration) (price, explained billing.Amount) {
 	price, explained = c.Rate.Cost(talk), c.Fee+c.Rate.Cost(c.Relayed())-c.Cover().Cost(c.Relayed())
-	for _, h := range c.Agents {
+	for _, h := range c.Resellers {
 		if h.Pays() {
 			price, explained = h.Rate.Cost(talk), h.Fee
 		}

@@ -65,7 +65,7 @@ type Call struct {
 // TopUp is a payment that a test client requested.
 type TopUp struct {
 	Key     string // appears as the memo of the ledger transfer
-	Account string // name in the ledger, such as client:acme
+	Account string // name in the ledger, such as customer:acme
 	Amount  billing.Amount
 	Outcome Outcome
 }
@@ -81,7 +81,7 @@ type Reading struct {
 
 // Account is the balance of one ledger account, which may be one of the operator's own accounts.
 type Account struct {
-	Name     string // client:ID, vendor:ID, house:cash, ...
+	Name     string // customer:ID, carrier:ID, house:cash, ...
 	Currency string
 	Balance  billing.Balance
 }

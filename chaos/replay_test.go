@@ -30,7 +30,7 @@ func paymentLog(t *testing.T) (entries map[uint64]fsm.Entry, replies []chaos.Ans
 		replies = append(replies, chaos.Answer{Began: at, Ended: at + time.Millisecond, Node: "n1", Result: r})
 	}
 	add(1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	add(2, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	add(2, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 	for i := uint64(3); i < 40; i++ {
 		add(i, &ledger.TopUp{Account: "acme", Amount: billing.Unit, Memo: "cash"})
 	}

@@ -134,12 +134,12 @@ func Books(s *fsm.State) (all []Account) {
 		accounts = append(accounts, page...)
 	}
 	for _, a := range accounts {
-		name := "client:" + a.ID
-		if a.Type == ledger.Vendor {
-			name = "vendor:" + a.ID
+		name := "customer:" + a.ID
+		if a.Type == ledger.Carrier {
+			name = "carrier:" + a.ID
 		}
 		all = append(all, Account{Name: name, Currency: a.Currency, Balance: a.Balance})
-		if a.Type == ledger.Client {
+		if a.Type == ledger.Customer {
 			all = append(all, Account{Name: ledger.GiftPrefix + a.ID, Currency: a.Currency, Balance: billing.Balance{Funds: a.Balance.Gift}},
 				Account{Name: ledger.ArrearsPrefix + a.ID, Currency: a.Currency, Balance: billing.Balance{Funds: -a.Arrears, Overdraft: true}})
 		}

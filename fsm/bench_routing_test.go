@@ -65,10 +65,10 @@ func perCall(batches []time.Duration) float64 {
 
 // wholesale returns a state with 500 gateways that have limits, 200 of which match the generated calls. Each carrier
 // has its own rate table with 10,000 prefixes.
-func wholesale(b *testing.B, vendors int) *traffic {
+func wholesale(b *testing.B, carriers int) *traffic {
 	s, e := large(b, customers, 100_000, 0)
 	t, rng := &traffic{state: s, entry: e}, rand.New(rand.NewPCG(1, 2))
-	for v := range vendors {
+	for v := range carriers {
 		id := fmt.Sprint("v", v)
 		t.do(b, &fsm.Put{Record: &rates.RateTable{ID: id, Currency: "USD"}})
 		for chunk := range 10 {
@@ -79,11 +79,11 @@ func wholesale(b *testing.B, vendors int) *traffic {
 			t.do(b, &rates.ImportRates{Table: id, Version: 1, Chunk: uint32(chunk), Rows: rates.PackRates(rows)})
 		}
 		t.do(b, &rates.ActivateRates{Table: id, Version: 1, Rows: 10_000})
-		t.do(b, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Vendor, Currency: "USD", RateTable: id}})
+		t.do(b, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Carrier, Currency: "USD", RateTable: id}})
 	}
 	for i := range 500 {
 		t.do(b, &fsm.Put{Record: &directory.RoutingGateway{
-			ID: fmt.Sprint("out", i), Account: fmt.Sprint("v", i%vendors), Priority: int32(i / 20), MaxCalls: 1000, Host: "h", Prefixes: []string{fmt.Sprint(4 + i/200)},
+			ID: fmt.Sprint("out", i), Account: fmt.Sprint("v", i%carriers), Priority: int32(i / 20), MaxCalls: 1000, Host: "h", Prefixes: []string{fmt.Sprint(4 + i/200)},
 		}})
 	}
 	t.do(b, &core.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"}) // no call is answered
@@ -93,9 +93,9 @@ func wholesale(b *testing.B, vendors int) *traffic {
 // BenchmarkManyGateways calls all prefixes equally often, so most prices are not in the CPU cache. The first call to
 // each prefix after a change of settings is reported separately.
 func BenchmarkManyGateways(b *testing.B) {
-	for _, vendors := range []int{1, 5, 20, 200} {
-		b.Run(fmt.Sprint("vendors=", vendors), func(b *testing.B) {
-			t := wholesale(b, vendors)
+	for _, carriers := range []int{1, 5, 20, 200} {
+		b.Run(fmt.Sprint("carriers=", carriers), func(b *testing.B) {
+			t := wholesale(b, carriers)
 			indexRates(b, t.state)
 			for _, order := range []string{"priority", "priority,cost,asr", "cost"} {
 				t.do(b, &core.SetParameter{Name: "ROUTE_ORDER", Value: order})

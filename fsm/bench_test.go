@@ -48,16 +48,16 @@ func large(b testing.TB, accounts, prefixes, gateways int) (*fsm.State, *fsm.Ent
 		apply(&rates.ActivateRates{Table: t, Version: 1, Rows: uint32(prefixes)})
 		installIndex(b, s, t, 1)
 	}
-	apply(&fsm.Put{Record: &ledger.Account{ID: "vendor", Type: ledger.Vendor, Currency: "USD", RateTable: "cost"}})
+	apply(&fsm.Put{Record: &ledger.Account{ID: "carrier", Type: ledger.Carrier, Currency: "USD", RateTable: "cost"}})
 	for i := range gateways {
 		apply(&fsm.Put{Record: &directory.RoutingGateway{
-			ID: fmt.Sprintf("out%d", i), Account: "vendor", Priority: int32(i % 5), Host: "h", Prefixes: []string{fmt.Sprintf("4%d", i%10)},
+			ID: fmt.Sprintf("out%d", i), Account: "carrier", Priority: int32(i % 5), Host: "h", Prefixes: []string{fmt.Sprintf("4%d", i%10)},
 		}})
 	}
 	for i := range accounts {
 		id := fmt.Sprintf("a%d", i)
 		apply(
-			&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "std"}},
+			&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", RateTable: "std"}},
 			&ledger.TopUp{Account: id, Amount: 1_000_000_000},
 		)
 		if i < 20_000 { // the maximum number of mapping gateways

@@ -66,13 +66,13 @@ set area costly prefixes=4490 type=premium
 set time-rule always hours=00:00-24:00
 set routing-gateway carrier-out prefixes=any`)
 		p.must("start old callee=4930 service=203.0.113.1 caller=" + x.caller.number)
-		ingress := "mapping-gateway acme-in"
+		mappingGateway := "mapping-gateway acme-in"
 		if way == "phone" {
-			ingress = "phone " + x.caller.number
-			x.do("%s account=acme", ingress)
+			mappingGateway = "phone " + x.caller.number
+			x.do("%s account=acme", mappingGateway)
 		}
-		caller, callee := x.plans(ingress, way)
-		x.rules(ingress)
+		caller, callee := x.plans(mappingGateway, way)
+		x.rules(mappingGateway)
 		p.must(strings.Join(x.lines, "\n"))
 		got := x.place(p, way, caller, callee)
 		if verdicts[x.blocked]++; strings.HasPrefix(got, "ok") == x.blocked {
@@ -85,7 +85,7 @@ set routing-gateway carrier-out prefixes=any`)
 }
 
 // plans sets dial plans that keep the meaning of the numbers, and returns spellings of the caller and callee.
-func (x *trial) plans(ingress, way string) (caller, callee string) {
+func (x *trial) plans(mappingGateway, way string) (caller, callee string) {
 	spell := func(n string) string {
 		national, home := strings.CutPrefix(n, "44")
 		if home && x.rng.IntN(3) == 0 {
@@ -105,12 +105,12 @@ func (x *trial) plans(ingress, way string) (caller, callee string) {
 		plan = fmt.Sprintf("00:%s,0:%[1]s44,88/E11:%[1]s78,89/E11:%[1]s79,:%[1]s", steering)
 	case steering != "":
 		x.do("set time-rule always callee_plan=:%s", steering)
-		x.do("set %s time_rules=always", ingress)
+		x.do("set %s time_rules=always", mappingGateway)
 	}
-	x.do("set %s caller_plan=00:,0:44,88/E11:78,89/E11:79 callee_plan=%s", ingress, plan)
+	x.do("set %s caller_plan=00:,0:44,88/E11:78,89/E11:79 callee_plan=%s", mappingGateway, plan)
 	x.do("set routing-gateway carrier-out callee_plan=%s:%s", steering, oneOf(x, "", "+", "00", "8821#", "4490#"))
 	if steering == "9" { // another gateway removes a longer prefix
-		x.do("egress other account=carrier prefixes=5")
+		x.do("routing_gateway other account=carrier prefixes=5")
 		x.do("set routing-gateway other callee_plan=99:")
 	}
 	if steering == "" && x.rng.IntN(2) == 0 {
@@ -123,7 +123,7 @@ func (x *trial) plans(ingress, way string) (caller, callee string) {
 		callee, x.blocked = trick[1]+x.callee.number, true
 	}
 	if way != "redirect" && way != "phone" && x.rng.IntN(4) == 0 {
-		x.do("set %s tech_prefix=4490", ingress)
+		x.do("set %s tech_prefix=4490", mappingGateway)
 		if way == "trunk" {
 			callee = "4490" + strings.TrimPrefix(callee, "+")
 		}
@@ -132,11 +132,11 @@ func (x *trial) plans(ingress, way string) (caller, callee string) {
 }
 
 // rules adds some rules, each about a random subscriber, and notes whether one of them blocks the call.
-func (x *trial) rules(ingress string) {
+func (x *trial) rules(mappingGateway string) {
 	x.white = oneOf(x, subscribers()...).number
 	x.do("list whitelist %s", x.white)
 	for i, kind := range x.rng.Perm(13)[:x.rng.IntN(4)] {
-		n, gateway := oneOf(x, subscribers()...).number, oneOf(x, ingress, "routing-gateway carrier-out")
+		n, gateway := oneOf(x, subscribers()...).number, oneOf(x, mappingGateway, "routing-gateway carrier-out")
 		prefix := n[:3+x.rng.IntN(3)]
 		from, to := n == x.caller.number && n != x.white, n == x.callee.number && n != x.white
 		under := strings.HasPrefix(x.callee.number, prefix)
@@ -165,11 +165,11 @@ func (x *trial) rules(ingress string) {
 
 // place starts a leg to the callee in the given way, and returns the result.
 func (x *trial) place(p *story, way, caller, callee string) string {
-	to := calls.Dial{Account: "acme", Ingress: "acme-in", Caller: caller, Callee: callee}
+	to := calls.Dial{Account: "acme", MappingGateway: "acme-in", Caller: caller, Callee: callee}
 	var body core.Body
 	switch way {
 	case "trunk":
-		body = &calls.StartCall{Call: call("new"), Ingress: "acme-in", Caller: caller, Callee: callee}
+		body = &calls.StartCall{Call: call("new"), MappingGateway: "acme-in", Caller: caller, Callee: callee}
 	case "phone":
 		body = &calls.StartCall{Call: call("new"), Phone: x.caller.number, Caller: caller, Callee: callee}
 	case "callback":

@@ -14,7 +14,7 @@ import (
 )
 
 // TestOrdersAtRandom mixes third-party call control commands with answers, call ends and restarts. The customer has an
-// agent, tax, a package and little money. The ledger is checked after each command.
+// reseller, tax, a package and little money. The ledger is checked after each command.
 func TestOrdersAtRandom(t *testing.T) {
 	transferred := 0
 	for seed := range uint64(10) {
@@ -22,8 +22,8 @@ func TestOrdersAtRandom(t *testing.T) {
 		p.setUp()
 		for _, line := range []string{
 			"node n1 at=203.0.113.1",
-			"set account north type=client currency=USD is_agent=true rate_table=cost", "topup north 10",
-			"set account acme agent=north taxes=20", "topup acme 30", "package p time=100s", "buy acme p",
+			"set account north type=customer currency=USD is_reseller=true rate_table=cost", "topup north 10",
+			"set account acme reseller=north taxes=20", "topup acme 30", "package p time=100s", "buy acme p",
 		} {
 			if out := p.run(line); !strings.HasPrefix(out, "ok") {
 				t.Fatalf("%s: %s", line, out)
@@ -71,7 +71,7 @@ func anyOrder(rng *rand.Rand, live []calls.Call, ending bool) core.Body {
 		if rng.IntN(2) == 0 {
 			return &calls.Originate{First: to, Second: to}
 		}
-		return &calls.StartCall{Call: call(fmt.Sprint(rng.Uint64())), Ingress: "acme-in", Callee: to.Callee, ServiceAddr: "203.0.113.1"}
+		return &calls.StartCall{Call: call(fmt.Sprint(rng.Uint64())), MappingGateway: "acme-in", Callee: to.Callee, ServiceAddr: "203.0.113.1"}
 	}
 	c := &live[rng.IntN(len(live))]
 	switch n := rng.IntN(5); {
@@ -131,7 +131,7 @@ func TestTestCallsArePaidAndShort(t *testing.T) {
 	p.must("phone 49301 account=acme\nphone 49302 account=acme\nset routing-gateway carrier-out allow_loss=true")
 	p.must("node n1 at=10.0.0.1")
 	p.order("ok", &calls.Originate{
-		First:    calls.Dial{Account: "acme", Ingress: "phone:49301", Caller: "49301", Callee: "49302", Gateway: "carrier-out"},
+		First:    calls.Dial{Account: "acme", MappingGateway: "phone:49301", Caller: "49301", Callee: "49302", Gateway: "carrier-out"},
 		Playback: calls.Playback{Sound: sounds.Tone, HangUp: true},
 	})
 	c := p.answerPlaced()

@@ -26,11 +26,11 @@ type market struct {
 	version uint64
 }
 
-const marketVendors = 12
+const marketCarriers = 12
 
 var marketCurrencies = [...]string{"USD", "EUR"}
 
-func newMarket(t *testing.T, vendors int) *market {
+func newMarket(t *testing.T, carriers int) *market {
 	s, e := large(t, 2, 1, 0)
 	m := &market{traffic: traffic{state: s, entry: e}, t: t, rng: rand.New(rand.NewPCG(9, 10))}
 	m.do(t, &core.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
@@ -39,25 +39,25 @@ func newMarket(t *testing.T, vendors int) *market {
 		id := fmt.Sprint("c", i)
 		m.do(t, &fsm.Put{Record: &rates.RateTable{ID: id, Currency: currency}})
 		m.do(t, &rates.SetRate{Table: id, Row: rates.RateRow{Prefix: "4", Price: 900_000}})
-		m.do(t, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: currency, RateTable: id, AllowDebt: true}})
+		m.do(t, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: currency, RateTable: id, AllowDebt: true}})
 		m.do(t, &fsm.Put{Record: &directory.MappingGateway{ID: fmt.Sprint("a", i), Account: id, Addrs: []core.Prefix{{IP: ip(i), Bits: 128}}}})
 	}
-	for v := range vendors {
+	for v := range carriers {
 		prefix := "4"
-		if v >= marketVendors {
+		if v >= marketCarriers {
 			prefix = "5" // a prefix that no test call uses
 		}
-		m.do(t, &fsm.Put{Record: &rates.RateTable{ID: vendorName(v), Currency: marketCurrencies[v%2]}})
+		m.do(t, &fsm.Put{Record: &rates.RateTable{ID: carrierName(v), Currency: marketCurrencies[v%2]}})
 		m.buy(v, v)
-		m.do(t, &fsm.Put{Record: &directory.RoutingGateway{ID: vendorName(v), Account: vendorName(v), Priority: int32(v % 3), Host: "h", Prefixes: []string{prefix}}})
+		m.do(t, &fsm.Put{Record: &directory.RoutingGateway{ID: carrierName(v), Account: carrierName(v), Priority: int32(v % 3), Host: "h", Prefixes: []string{prefix}}})
 	}
 	return m
 }
 
-func vendorName(v int) string { return fmt.Sprint("v", v) }
+func carrierName(v int) string { return fmt.Sprint("v", v) }
 
-func (m *market) buy(vendor, table int) {
-	m.do(m.t, &fsm.Put{Record: &ledger.Account{ID: vendorName(vendor), Type: ledger.Vendor, Currency: marketCurrencies[vendor%2], RateTable: vendorName(table)}})
+func (m *market) buy(carrier, table int) {
+	m.do(m.t, &fsm.Put{Record: &ledger.Account{ID: carrierName(carrier), Type: ledger.Carrier, Currency: marketCurrencies[carrier%2], RateTable: carrierName(table)}})
 }
 
 func (m *market) price() billing.Price { return billing.Price(1 + m.rng.IntN(1_000_000)) }
@@ -74,14 +74,14 @@ func (m *market) code(characters string, most int) string {
 	return code
 }
 
-func (m *market) activate(vendor int, rows []rates.RateRow, from core.Time) {
+func (m *market) activate(carrier int, rows []rates.RateRow, from core.Time) {
 	m.version++
-	m.do(m.t, &rates.ImportRates{Table: vendorName(vendor), Version: m.version, Rows: rates.PackRates(rows)})
-	m.do(m.t, &rates.ActivateRates{Table: vendorName(vendor), Version: m.version, Rows: uint32(len(rows)), From: from})
+	m.do(m.t, &rates.ImportRates{Table: carrierName(carrier), Version: m.version, Rows: rates.PackRates(rows)})
+	m.do(m.t, &rates.ActivateRates{Table: carrierName(carrier), Version: m.version, Rows: uint32(len(rows)), From: from})
 }
 
 // deck gives a carrier rates for some prefixes of random length, a few of which have effective dates.
-func (m *market) deck(vendor int, from core.Time) {
+func (m *market) deck(carrier int, from core.Time) {
 	codes := map[string]bool{}
 	for range 1 + m.rng.IntN(8) {
 		codes[m.code("010101#", 4)] = true
@@ -99,11 +99,11 @@ func (m *market) deck(vendor int, from core.Time) {
 		}
 		rows = append(rows, row)
 	}
-	m.activate(vendor, rows, from)
+	m.activate(carrier, rows, from)
 }
 
 func (m *market) change() {
-	switch v := m.rng.IntN(marketVendors); m.rng.IntN(8) {
+	switch v := m.rng.IntN(marketCarriers); m.rng.IntN(8) {
 	case 0:
 		m.deck(v, 0)
 	case 1:
@@ -111,11 +111,11 @@ func (m *market) change() {
 	case 2:
 		m.deck(v, 0)
 		m.call(0, "40")
-		m.do(m.t, &rates.RollbackRates{Table: vendorName(v)})
+		m.do(m.t, &rates.RollbackRates{Table: carrierName(v)})
 	case 3:
-		m.buy(v, (v+2*m.rng.IntN(3))%marketVendors)
+		m.buy(v, (v+2*m.rng.IntN(3))%marketCarriers)
 	case 4:
-		m.do(m.t, &rates.SetRate{Table: vendorName(v), Row: rates.RateRow{Prefix: m.code("01", 4), Price: m.price()}})
+		m.do(m.t, &rates.SetRate{Table: carrierName(v), Row: rates.RateRow{Prefix: m.code("01", 4), Price: m.price()}})
 	case 5:
 		m.do(m.t, &fsm.Put{Record: &rates.ExchangeRate{ID: "EUR", Value: 2000 * m.price(), Changes: []rates.ExchangeChange{{From: m.soon(), Value: 2000 * m.price()}}}})
 	case 6:
@@ -156,8 +156,8 @@ func (m *market) call(customer int, callee string) int {
 // Each replica caches the prices of different calls, so the cache must not affect a route plan.
 func TestMemoChangesNoPlan(t *testing.T) {
 	const calls = 8000
-	m, routed := newMarket(t, marketVendors), 0
-	for v := range marketVendors {
+	m, routed := newMarket(t, marketCarriers), 0
+	for v := range marketCarriers {
 		m.deck(v, 0)
 	}
 	for range calls {
@@ -175,10 +175,10 @@ func TestMemoChangesNoPlan(t *testing.T) {
 
 // A carrier's price may be cached, but its balance must be read again, even when a snapshot has moved the account's
 // record in memory.
-func TestMemoSeesAVendorsMoney(t *testing.T) {
+func TestMemoSeesACarriersMoney(t *testing.T) {
 	m := newMarket(t, 2)
 	m.activate(0, []rates.RateRow{{Prefix: "4", Price: 1}}, 0)
-	m.do(t, &fsm.Put{Record: &ledger.Account{ID: "v0", Type: ledger.Vendor, Currency: "USD", RateTable: "v0", Prepaid: true}})
+	m.do(t, &fsm.Put{Record: &ledger.Account{ID: "v0", Type: ledger.Carrier, Currency: "USD", RateTable: "v0", Prepaid: true}})
 	before := m.call(0, "40")
 	defer m.state.Snapshot().Release()
 	m.do(t, &ledger.TopUp{Account: "v0", Amount: -billing.Unit})
@@ -204,8 +204,8 @@ func TestMemoEndsWithTheLastInstant(t *testing.T) {
 
 // Callers choose the numbers that they dial, so they control how many destinations the price cache is asked to store.
 func TestMemoIsBounded(t *testing.T) {
-	const vendors, codes = 2000, 4000
-	m := newMarket(t, vendors)
+	const carriers, codes = 2000, 4000
+	m := newMarket(t, carriers)
 	rows := make([]rates.RateRow, codes)
 	for i := range rows {
 		rows[i] = rates.RateRow{Prefix: fmt.Sprint(40_000 + i), Price: 1}
@@ -218,7 +218,7 @@ func TestMemoIsBounded(t *testing.T) {
 		}
 		largest = max(largest, m.state.Calls.MemoSize())
 	}
-	if largest < calls.MaxMemoSize || largest > calls.MaxMemoSize+16*vendors {
+	if largest < calls.MaxMemoSize || largest > calls.MaxMemoSize+16*carriers {
 		t.Errorf("the memo grew to %d bytes, want %d and one destination", largest, calls.MaxMemoSize)
 	}
 }

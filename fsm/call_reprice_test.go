@@ -21,10 +21,10 @@ func TestPriceAtAnswer(t *testing.T) {
 		"version promoted late":  {deck("retail", "49:1.20/1/1", "from=5s") + "+8s\ntick", "2s", "1.20 0.30 0.06"},
 		"single price":           {"price retail 491:0.90/1/1", "0s", "0.90 0.30 0.06"},
 		"single price, too late": {"price retail 491:0.90/1/1\n+5s\nprice retail 491:3/1/1", "2s", "0.90 0.30 0.06"},
-		"reseller and vendor":    {deck("trade", "49:0.40/60/60", "") + deck("buy", "491:0.12/1/1", ""), "0s", "0.60 0.40 0.12"},
+		"reseller and carrier":   {deck("trade", "49:0.40/60/60", "") + deck("buy", "491:0.12/1/1", ""), "0s", "0.60 0.40 0.12"},
 		"code closed":            {deck("retail", "44:1/1/1", ""), "0s", "0.60 0.30 0.06"},
 		"money for ten seconds":  {deck("retail", "49:60/1/1", ""), "0s", "10.00 0.05 0.01"},
-		"client cannot pay":      {deck("retail", "49:11/60/60", "") + "param BILLING_WAIVER_BUDGET 11", "0s", "0.00 0.00 0.001"},
+		"customer cannot pay":    {deck("retail", "49:11/60/60", "") + "param BILLING_WAIVER_BUDGET 11", "0s", "0.00 0.00 0.001"},
 		"reseller cannot pay":    {deck("trade", "49:11/60/60", "") + "param BILLING_WAIVER_BUDGET 11", "0s", "0.00 0.00 0.001"},
 		"no waiver budget left":  {deck("retail", "49:11/60/60", ""), "0s", "0.00 0.005 0.001"},
 	} {
@@ -34,8 +34,8 @@ func TestPriceAtAnswer(t *testing.T) {
 				p.must(fmt.Sprintf("table %s\nimport %[1]s 49:%s/1/1\nactivate %[1]s", table, price))
 			}
 			p.must(`
-				set account north type=client currency=USD is_agent=true rate_table=trade
-				set account acme agent=north rate_table=retail
+				set account north type=customer currency=USD is_reseller=true rate_table=trade
+				set account acme reseller=north rate_table=retail
 				set account carrier rate_table=buy
 				topup north 10
 				topup acme 10
@@ -45,8 +45,8 @@ func TestPriceAtAnswer(t *testing.T) {
 			live, _ := p.state.Calls.Call(call("c1"))
 			p.now = live.Answered.Add(min(live.Granted, time.Minute))
 			p.must("end c1")
-			if r := p.cdrs[0]; fmt.Sprint(r.Fee, r.Agents[0].Fee, r.Cost) != c.want {
-				t.Errorf("charged %s %s %s for %s, want %s", r.Fee, r.Agents[0].Fee, r.Cost, r.Duration, c.want)
+			if r := p.cdrs[0]; fmt.Sprint(r.Fee, r.Resellers[0].Fee, r.Cost) != c.want {
+				t.Errorf("charged %s %s %s for %s, want %s", r.Fee, r.Resellers[0].Fee, r.Cost, r.Duration, c.want)
 			}
 		})
 	}

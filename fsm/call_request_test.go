@@ -38,7 +38,7 @@ func TestEmergencyAllowance(t *testing.T) {
 			p.must("start c1 phone=7001 callee=112\nstart c2 phone=7001 callee=112")
 			p.state = copyOf(t, p.state)
 			p.hears(p.run("start c3 phone=7001 callee=112"), want)
-			p.must("start c4 ingress=n.s.gw callee=7112\nend c4\nend c1\nstart c5 phone=7001 callee=112")
+			p.must("start c4 mapping_gateway=n.s.gw callee=7112\nend c4\nend c1\nstart c5 phone=7001 callee=112")
 		})
 	}
 	t.Run("many sources", func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestSignedToPassesTheRules(t *testing.T) {
 	} {
 		x := newCell(t, &callPath{setUp: c.setUp}, "tech", directory.LookupAnswer{})
 		x.invite(calls.StartCall{
-			Ingress: "acme-in", Identity: directory.Identity{To: c.to}, Signed: &stir.Evidence{Verdict: stir.Verdict{Result: stir.Unchecked}, Dest: []string{other}},
+			MappingGateway: "acme-in", Identity: directory.Identity{To: c.to}, Signed: &stir.Evidence{Verdict: stir.Verdict{Result: stir.Unchecked}, Dest: []string{other}},
 		})
 		if got, admitted := x.state.Calls.Call(call("new")); !admitted || got.Identity.Value().To != c.want {
 			t.Errorf("%s: %s To %s became %q, want %q", c.setUp, x.result, c.to, got.Identity.Value().To, c.want)
@@ -92,7 +92,7 @@ func TestSignedToPassesTheRules(t *testing.T) {
 func TestDialledSteeringPrefix(t *testing.T) {
 	path := &callPath{kinds: calls.KindTrunk, has: outgoing, place: func(x *cell) {
 		x.tech = "99"
-		x.invite(calls.StartCall{Ingress: "acme-in"})
+		x.invite(calls.StartCall{MappingGateway: "acme-in"})
 	}}
 	for _, r := range matrixRules() {
 		switch r.name {
@@ -107,26 +107,26 @@ func TestRulesFollowTheCall(t *testing.T) {
 	const (
 		dids     = "set DID 4989111 account=acme forward={callee}\nset DID 4989222 account=acme forward=4989111\n"
 		listed   = "set mapping-gateway carrier-in callee_blacklist=callees\n"
-		counting = "param SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT 2\n" + dids + "start a ingress=carrier-in callee=4989111\n"
+		counting = "param SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT 2\n" + dids + "start a mapping_gateway=carrier-in callee=4989111\n"
 	)
 	for name, c := range map[string]struct{ before, last, want string }{
 		"own DID": {dids + "set {device} deny_callee=4930\nstart a callee=4989111\nstart b after=a", "start c after=b", "callee-forbidden"},
-		"another customer's DID": {dids + "set mapping-gateway other-in deny_callee=4930\nstart a ingress=other-in callee=4989111\nstart b after=a",
+		"another customer's DID": {dids + "set mapping-gateway other-in deny_callee=4930\nstart a mapping_gateway=other-in callee=4989111\nstart b after=a",
 			"start c after=b", "ok"},
-		"two DIDs": {dids + listed + "start a ingress=carrier-in callee=4989222\nstart b after=a\nstart c after=b", "start d after=c", "callee-forbidden"},
+		"two DIDs": {dids + listed + "start a mapping_gateway=carrier-in callee=4989222\nstart b after=a\nstart c after=b", "start d after=c", "callee-forbidden"},
 		"DID and phone": {listed + "set phone 7001 account=acme forward_always={callee}\nset DID 4989111 account=acme phone=7001\n" +
-			"start a ingress=carrier-in callee=4989111", "start b after=a", "callee-forbidden"},
+			"start a mapping_gateway=carrier-in callee=4989111", "start b after=a", "callee-forbidden"},
 		"own phone": {"set {device} deny_callee=4930\nset phone 4989111 account=acme forward_always={callee}\nstart a callee=4989111",
 			"start b after=a", "callee-forbidden"},
 		"steering and an extra digit": {"price std 4930:6000/60/60", "start a callee=99" + matrixCallee + "0000000", "no-money"},
-		"supplier's lookup": {dids + lookup + " ingresses=carrier-in\nstart a ingress=carrier-in callee=4989111",
+		"supplier's lookup": {dids + lookup + " mapping_gateways=carrier-in\nstart a mapping_gateway=carrier-in callee=4989111",
 			"start b after=a lookup=l blocked callee=" + matrixCallee, "callee-blocked"},
 		"forged caller":           {counting + "start b after=a", "start c", "ok"},
-		"malicious caller of DID": {counting, "start b ingress=carrier-in callee=4989111", "caller-blocked"},
+		"malicious caller of DID": {counting, "start b mapping_gateway=carrier-in callee=4989111", "caller-blocked"},
 		"locked rate after #":     {"price std 4930!:0", "start a callee=49#" + matrixCallee, "is locked"},
 		"rewritten emergency number": {"list emergency 112\nblock {callee} both\nset routing-gateway carrier-out prefixes=112 callee_plan=112:{callee}",
 			"start a callee=112", "no-route"},
-		"steered redirect": {"set {device} callee_plan=:99\nset routing-gateway carrier-out prefixes=99\ndelete egress second-out\nstart a",
+		"steered redirect": {"set {device} callee_plan=:99\nset routing-gateway carrier-out prefixes=99\ndelete routing_gateway second-out\nstart a",
 			"divert a to=" + matrixCallee, "ok"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -146,7 +146,7 @@ func TestTransferChecksExemptCaller(t *testing.T) {
 
 func TestTransferChecksCallerOfReplacement(t *testing.T) {
 	x := newCell(t, &callPath{setUp: oldCall + "answer old\nset {device} own_callers=true"}, "plain", directory.LookupAnswer{})
-	x.invite(calls.StartCall{Ingress: "acme-in", Replaces: calls.CallLeg{Call: call("old"), Leg: calls.LegA}})
+	x.invite(calls.StartCall{MappingGateway: "acme-in", Replaces: calls.CallLeg{Call: call("old"), Leg: calls.LegA}})
 	x.must("answer new")
 	x.order("caller-forbidden", &calls.ReferCall{Call: call("new"), Epoch: 1, By: calls.LegA, CSeq: 2, Callee: matrixCallee})
 }
@@ -164,7 +164,7 @@ func TestSignedToOnEveryPath(t *testing.T) {
 func TestConfirmedCancelsStopNoCalls(t *testing.T) {
 	x := newCell(t, &callPath{setUp: `price std 4930:60/60/60
 set DID 4989111 account=acme forward={callee}
-set account shop type=client currency=USD rate_table=std agent=north credit=1000
+set account shop type=customer currency=USD rate_table=std reseller=north credit=1000
 set mapping-gateway shop-in account=shop addrs=192.0.2.30
 price wholesale 4930:60/60/60`}, "plain", directory.LookupAnswer{})
 	cancel := func(id string) {
@@ -172,12 +172,12 @@ price wholesale 4930:60/60/60`}, "plain", directory.LookupAnswer{})
 		x.must("beat closed=" + id)
 	}
 	for _, n := range []string{"1", "2"} {
-		x.do("start did" + n + " ingress=carrier-in callee=4989111\nstart out" + n + " after=did" + n)
+		x.do("start did" + n + " mapping_gateway=carrier-in callee=4989111\nstart out" + n + " after=did" + n)
 		cancel("out" + n)
-		x.do("start shop" + n + " ingress=shop-in callee={callee}")
+		x.do("start shop" + n + " mapping_gateway=shop-in callee={callee}")
 		cancel("shop" + n)
 	}
-	x.must("start again ingress=shop-in")
+	x.must("start again mapping_gateway=shop-in")
 	x.must("start own")
 }
 

@@ -32,7 +32,7 @@ func withCards(t *testing.T) *story {
 // ring sends a StartCall for a new call.
 func (p *story) ring(caller, callee string) (core.CallID, string) {
 	id := call(fmt.Sprint("a", p.index))
-	start := &calls.StartCall{Call: id, Ingress: "acme-in", Caller: caller, Callee: callee, ServiceAddr: "203.0.113.1"}
+	start := &calls.StartCall{Call: id, MappingGateway: "acme-in", Caller: caller, Callee: callee, ServiceAddr: "203.0.113.1"}
 	return id, p.apply(core.Command{Origin: core.Origin{Node: "n1", Incarnation: p.incs["n1"]}, Body: start})
 }
 
@@ -184,7 +184,7 @@ func TestCallbacksAreLimited(t *testing.T) {
 
 func TestTenantCannotFillTheCallbacks(t *testing.T) {
 	p := withCards(t)
-	p.must("set account other type=client currency=USD rate_table=std allow_debt=true")
+	p.must("set account other type=customer currency=USD rate_table=std allow_debt=true")
 	p.order("ok", &fsm.Put{Record: &ivr.AccessNumber{Number: "801", Service: ivr.ServiceCallback}})
 	request := func(caller, account string) int {
 		p.order("ok", &fsm.Put{Record: &cards.BoundNumber{Number: caller, Account: account}})

@@ -165,8 +165,8 @@ func (s *State) Permits(by access.Author, do core.Body) Result {
 
 func (s *State) permit(by access.Author, do core.Body, about core.Subject) core.Outcome {
 	put := updateOf(do)
-	return cmp.Or(s.Access.CheckAgent(by.Agent, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put),
-		s.Access.CheckRateLock(by.Agent, do), s.Access.CheckBudget(by.Tenant()))
+	return cmp.Or(s.Access.CheckReseller(by.Reseller, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put),
+		s.Access.CheckRateLock(by.Reseller, do), s.Access.CheckBudget(by.Tenant()))
 }
 
 // updateOf returns the settings that a [Put] changes, or nil for any other command.
@@ -247,11 +247,11 @@ func (s *State) recording(cmd *core.Command, by access.Author, about core.Subjec
 	if r.Code != core.OK {
 		return r
 	}
-	if put, ok := cmd.Body.(*Put); ok && by.Tenant() == by.Agent { // a portal user sets no restrictions
-		s.Access.NoteRestrictions(s.tx, by.Agent, (*core.Update)(put), before)
+	if put, ok := cmd.Body.(*Put); ok && by.Tenant() == by.Reseller { // a portal user sets no restrictions
+		s.Access.NoteRestrictions(s.tx, by.Reseller, (*core.Update)(put), before)
 	}
-	if cmd.Body.Kind() == core.KindDelete && by.Agent != "" {
-		s.Access.NoteDeletion(s.tx, by.Agent, before)
+	if cmd.Body.Kind() == core.KindDelete && by.Reseller != "" {
+		s.Access.NoteDeletion(s.tx, by.Reseller, before)
 	}
 	s.Access.AuditCommand(s.tx, by, about, cmd.Body, before)
 	if a, account := before.(*ledger.Account); account {

@@ -28,8 +28,8 @@ func newBooks(t *testing.T) *books {
 	for _, body := range []core.Body{
 		&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level},
 		&fsm.Put{Record: &rates.RateTable{ID: "sell", Currency: "USD"}},
-		&fsm.Put{Record: new(account("acme", ledger.Client))},
-		&fsm.Put{Record: new(account("telco", ledger.Vendor))},
+		&fsm.Put{Record: new(account("acme", ledger.Customer))},
+		&fsm.Put{Record: new(account("telco", ledger.Carrier))},
 		&fsm.Put{Record: new(mapping())}, &fsm.Put{Record: new(routing())},
 		&fsm.Put{Record: new(phone())}, &fsm.Put{Record: new(pack())}, &fsm.Put{Record: new(numbers())}, &fsm.Put{Record: new(token())},
 	} {
@@ -102,7 +102,7 @@ func TestChangesOfOneRecord(t *testing.T) {
 		change(&l)
 		return &fsm.Put{Record: &l}
 	}
-	a, a2, m, m2, r, r2 := account("acme", ledger.Client), account("acme", ledger.Client), mapping(), mapping(), routing(), routing()
+	a, a2, m, m2, r, r2 := account("acme", ledger.Customer), account("acme", ledger.Customer), mapping(), mapping(), routing(), routing()
 	a.Locked, a2.MaxCPS = true, 403
 	m.Profile.Trusted, m2.Rules.DenyCallee = true, []string{"900"}
 	r.Login.Password, r2.Login.Password = "", ""
@@ -116,7 +116,7 @@ func TestChangesOfOneRecord(t *testing.T) {
 	v, v2 := rates.RateTable{ID: "sell", Currency: "USD"}, rates.RateTable{ID: "sell", Currency: "USD"}
 	v.Split, v2.Rounding.ThresholdMillis = true, 900
 	for _, c := range []pair{
-		{core.Subject{Kind: core.SubjectAccount, ID: "acme"}, &fsm.Put{Record: new(account("acme", ledger.Client))}, &fsm.Put{Record: &a}, &fsm.Put{Record: &a2},
+		{core.Subject{Kind: core.SubjectAccount, ID: "acme"}, &fsm.Put{Record: new(account("acme", ledger.Customer))}, &fsm.Put{Record: &a}, &fsm.Put{Record: &a2},
 			func(s *fsm.State) bool {
 				a, _ := s.Ledger.Account("acme")
 				return a.Locked && a.MaxCPS == 403 && a.Balance.Credit == 500*billing.Unit
@@ -191,7 +191,7 @@ func TestPreconditions(t *testing.T) {
 		{"acme", fsm.IfNew, core.Exists}, {"other", fsm.IfThere, core.NotFound}, {"other", fsm.IfCurrent, core.NotFound},
 		{"other", fsm.IfNew, core.OK}, {"acme", fsm.IfThere, core.OK}, {"acme", fsm.Anyway, core.OK},
 	} {
-		c := b.change("anna", nil, &fsm.Put{Record: new(account(tt.id, ledger.Client))})
+		c := b.change("anna", nil, &fsm.Put{Record: new(account(tt.id, ledger.Customer))})
 		if c.If = tt.cond; b.apply(c).Code != tt.want {
 			t.Errorf("%s, precondition %d: want %v", tt.id, tt.cond, tt.want)
 		}
@@ -225,7 +225,7 @@ func TestTrailHasNoSecrets(t *testing.T) {
 
 func TestTrailIsBounded(t *testing.T) {
 	b := newBooks(t)
-	a := account("acme", ledger.Client)
+	a := account("acme", ledger.Customer)
 	for range 20_100 {
 		a.MaxCalls++
 		b.must(&fsm.Put{Record: &a})
@@ -252,7 +252,7 @@ func TestCompareTakesHashes(t *testing.T) {
 // record.
 func TestKeyOfAChange(t *testing.T) {
 	b := newBooks(t)
-	a := account("acme", ledger.Client)
+	a := account("acme", ledger.Customer)
 	a.Locked = true
 	ask := func(from string, base core.Body, request core.Hash) core.Code {
 		c := b.change("anna", base, &fsm.Put{Record: &a})
@@ -260,7 +260,7 @@ func TestKeyOfAChange(t *testing.T) {
 		b.index++
 		return b.state.Apply(b.index, fsm.Entry{At: core.Time(b.index), Commands: []core.Command{{Key: "t1/k", Body: c}}}).Results[0].Code
 	}
-	if code := ask("192.0.2.1", &fsm.Put{Record: new(account("acme", ledger.Client))}, core.Hash{1}); code != core.OK {
+	if code := ask("192.0.2.1", &fsm.Put{Record: new(account("acme", ledger.Customer))}, core.Hash{1}); code != core.OK {
 		t.Fatal(code)
 	}
 	if code := ask("192.0.2.2", &fsm.Put{Record: &a}, core.Hash{1}); code != core.OK {

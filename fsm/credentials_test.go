@@ -57,10 +57,10 @@ func TestReplacedRegistrationsAreCounted(t *testing.T) {
 func TestLeavingResellerDisablesLogins(t *testing.T) {
 	for to, want := range map[string]bool{"": true, "south": true, "north": false, "below": false} {
 		p := funded(t)
-		for _, id := range []string{"north", "south", "below agent=north", "shop agent=north"} {
-			p.must("set account " + id + " type=client currency=USD is_agent=true")
+		for _, id := range []string{"north", "south", "below reseller=north", "shop reseller=north"} {
+			p.must("set account " + id + " type=customer currency=USD is_reseller=true")
 		}
-		p.must("set user sam role=portal account=shop\nset account shop agent=" + to)
+		p.must("set user sam role=portal account=shop\nset account shop reseller=" + to)
 		if u, _ := p.state.Access.User("sam"); u.Disabled != want {
 			t.Errorf("after a move to %q, disabled is %t", to, u.Disabled)
 		}
@@ -70,12 +70,12 @@ func TestLeavingResellerDisablesLogins(t *testing.T) {
 func TestResellerCannotFindForeignDomains(t *testing.T) {
 	p := funded(t)
 	p.must(`
-		set account north type=client currency=USD is_agent=true agent_numbers=1
-		set account shop type=client currency=USD agent=north
+		set account north type=customer currency=USD is_reseller=true reseller_numbers=1
+		set account shop type=customer currency=USD reseller=north
 		set domain own.example account=north
 		set domain foreign.example account=acme`)
 	try := func(domain string) string {
-		r := p.state.Permits(access.Author{Agent: "north"}, &fsm.Put{Record: &directory.Phone{Number: "1001", Account: "shop", Domain: domain}})
+		r := p.state.Permits(access.Author{Reseller: "north"}, &fsm.Put{Record: &directory.Phone{Number: "1001", Account: "shop", Domain: domain}})
 		return strings.ReplaceAll(r.Detail, domain, "")
 	}
 	if own, foreign, missing := try("own.example"), try("foreign.example"), try("missing.example"); own != "" || foreign == "" || foreign != missing {

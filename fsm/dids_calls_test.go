@@ -11,8 +11,8 @@ import (
 )
 
 // deliverDIDs creates a carrier's gateway for calls to DIDs, and the customer owner with a PBX.
-const deliverDIDs = `set account telco type=vendor currency=USD
-set account owner type=client currency=USD rate_table=std credit=100
+const deliverDIDs = `set account telco type=carrier currency=USD
+set account owner type=customer currency=USD rate_table=std credit=100
 set mapping-gateway telco-in account=telco addrs=192.0.2.50 delivers_dids=true
 set routing-gateway pbx account=owner addrs=192.0.2.60:5060
 `

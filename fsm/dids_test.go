@@ -55,8 +55,8 @@ func BenchmarkFullInventory(b *testing.B) {
 		b.Logf("%s: %d entries, median %v, 99th percentile %v, longest %v", name, len(took), took[len(took)/2], took[len(took)*99/100], took[len(took)-1])
 		took = nil
 	}
-	apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", AllowDebt: true}})
-	apply(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"}})
+	apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", AllowDebt: true}})
+	apply(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD"}})
 	for n := 0; n < dids.MaxDIDs; {
 		batch := new(dids.Import)
 		for ; len(batch.Rows) < dids.MaxImportRows; n++ {

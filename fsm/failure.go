@@ -198,7 +198,7 @@ func (s *State) sourceOf(cmd *core.Command) string {
 	var from core.Addr
 	switch b := cmd.Body.(type) {
 	case *Change:
-		return "changes by " + cmp.Or(b.By.Agent, b.By.Name)
+		return "changes by " + cmp.Or(b.By.Reseller, b.By.Name)
 	case *calls.StartCall:
 		from = b.Source
 	default:
@@ -224,7 +224,7 @@ func (s *State) branchOf(body core.Body) string {
 		account = b.Account
 	case *checkout.Notice:
 		v, _ := s.Checkout.Provider(b.Provider)
-		account = v.Agent
+		account = v.Reseller
 	}
 	return s.Ledger.TenantOf(account).Branch
 }

@@ -28,10 +28,10 @@ func TestSpendingLimitBoundsTheLoss(t *testing.T) {
 			price std 49900:%s
 			price cost 49900:%s
 			set routing-gateway carrier-out allow_loss=true
-			set account north type=client currency=USD is_agent=true rate_table=std allow_debt=true
-			set account acme agent=north rate_table=retail allow_debt=true
-			set account blue type=client currency=USD agent=north rate_table=retail allow_debt=true
-			ingress blue-in account=blue addr=192.0.2.12
+			set account north type=customer currency=USD is_reseller=true rate_table=std allow_debt=true
+			set account acme reseller=north rate_table=retail allow_debt=true
+			set account blue type=customer currency=USD reseller=north rate_table=retail allow_debt=true
+			mapping_gateway blue-in account=blue addr=192.0.2.12
 			set fraud-rule premium prefixes=49900 max_spend=25 action=%s`,
 			prices[0]+steps, prices[1]+steps, prices[2]+steps, pick("block", "limit", "block-account")))
 		if random.IntN(2) == 0 {
@@ -41,7 +41,7 @@ func TestSpendingLimitBoundsTheLoss(t *testing.T) {
 		var fees, resold, cost billing.Amount
 		for _, r := range p.cdrs {
 			if r.Answered != 0 {
-				fees, resold, cost = fees+r.Fee, resold+r.Agents[0].Fee, cost+r.Cost
+				fees, resold, cost = fees+r.Fee, resold+r.Resellers[0].Fee, cost+r.Cost
 			}
 		}
 		if most := max(fees, resold, cost); most > limit || most < limit*3/4 {

@@ -73,7 +73,7 @@ func TestInvoiceLimits(t *testing.T) {
 		}
 	})
 	run("work in one entry", func(t *testing.T, p *story) {
-		p.applyAll(600, "set account c# type=client currency=USD rate_table=std allow_debt=true invoice_period=week", "talked c# for=6s")
+		p.applyAll(600, "set account c# type=customer currency=USD rate_table=std allow_debt=true invoice_period=week", "talked c# for=6s")
 		p.run("+12h")
 		for _, want := range []uint64{228, 456, 600} {
 			p.run("restore")

@@ -87,10 +87,10 @@ func TestCallsOutliveTheirGateway(t *testing.T) {
 	s, do := busy(t, 2)
 	gateway, _ := s.Directory.RoutingGateway("out0")
 	do(core.OK, &fsm.Delete{Entity: core.SubjectRouting, ID: "out0"})
-	do(core.Conflict, &fsm.Delete{Entity: core.SubjectAccount, ID: "vendor"})
-	do(core.Conflict, &fsm.Put{Record: &ledger.Account{ID: "vendor", Type: ledger.Client, Currency: "USD"}})
+	do(core.Conflict, &fsm.Delete{Entity: core.SubjectAccount, ID: "carrier"})
+	do(core.Conflict, &fsm.Put{Record: &ledger.Account{ID: "carrier", Type: ledger.Customer, Currency: "USD"}})
 	do(core.OK, &calls.EndCall{Call: callID(0), Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndCanceled})
-	do(core.OK, &fsm.Put{Record: &directory.RoutingGateway{ID: "out0", Account: "vendor", Host: gateway.Host, Prefixes: gateway.Prefixes}})
+	do(core.OK, &fsm.Put{Record: &directory.RoutingGateway{ID: "out0", Account: "carrier", Host: gateway.Host, Prefixes: gateway.Prefixes}})
 	if g, _ := s.Directory.RoutingGateway("out0"); g.Live != 1 {
 		t.Errorf("the new gateway has %d live calls, want 1", g.Live)
 	}
@@ -101,7 +101,7 @@ func TestOperatorSumsAfterOverflow(t *testing.T) {
 	s, do := busy(t, 1)
 	const huge = billing.MaxAmount / 4 * 3
 	for _, id := range []string{"rich", "poor", "richer"} {
-		do(core.OK, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", AllowDebt: true}})
+		do(core.OK, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", AllowDebt: true}})
 	}
 	do(core.OK, &ledger.TopUp{Account: "rich", Amount: huge})
 	do(core.OK, &ledger.TopUp{Account: "poor", Amount: -huge})

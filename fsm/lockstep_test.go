@@ -34,12 +34,12 @@ var lines = []string{
 	"topup {account} {amount} node={node}",
 	"account {account} table=std credit=0.{small}",
 	"account {account} table=std credit=0.5 calls={small} cps={small} spend={small}",
-	"egress carrier-out account=carrier prefixes=49,44 calls={small} standalone",
-	"egress other-out account=carrier prefixes=4,49 prio={small} cps={small}",
-	"egress third-out account=carrier prefixes={callee} terminate",
-	"ingress {account}-in account={account} addr=192.0.2.1{small} calls={small}",
+	"routing_gateway carrier-out account=carrier prefixes=49,44 calls={small} standalone",
+	"routing_gateway other-out account=carrier prefixes=4,49 prio={small} cps={small}",
+	"routing_gateway third-out account=carrier prefixes={callee} terminate",
+	"mapping_gateway {account}-in account={account} addr=192.0.2.1{small} calls={small}",
 	"health other-out out={age}",
-	"delete egress third-out",
+	"delete routing_gateway third-out",
 	"param SS_BLACK_LIST_MALICIOUS_CALL_LIMIT {limit}",
 	"param SS_BLACK_LIST_NO_ANSWER_LIMIT {limit}",
 	"param SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT {limit}",
@@ -134,7 +134,7 @@ func lockstep(t *testing.T, r *rand.Rand, steps int) {
 			t.Fatalf("%s:\n%s\nafter a restore:\n%s", line, a, b)
 		}
 	}
-	for _, line := range []string{"setup", "account blue table=std", "ingress blue-in account=blue addr=192.0.2.12", "topup acme 3", "topup blue 1"} {
+	for _, line := range []string{"setup", "account blue table=std", "mapping_gateway blue-in account=blue addr=192.0.2.12", "topup acme 3", "topup blue 1"} {
 		both(line)
 	}
 	var view *fsm.View

@@ -53,18 +53,18 @@ const (
 	outsider    = "mapping-gateway other-in"
 	calledPhone = "set phone 7001 account=acme\nregister 7001 sip:desk@192.0.2.77\n"
 	pricedDID   = calledPhone + "set DID {callee} account=acme phone=7001 rate_table=std reseller_rate_table=wholesale supplier=carrier cost_rate_table=cost\n"
-	oldCall     = "start old ingress=acme-in caller={caller} callee={tech}4989000000 service=203.0.113.1\n"
+	oldCall     = "start old mapping_gateway=acme-in caller={caller} callee={tech}4989000000 service=203.0.113.1\n"
 )
 
 func callPaths() []callPath {
 	invite := func(b calls.StartCall) func(*cell) { return func(x *cell) { x.invite(b) } }
-	trunk, phone := invite(calls.StartCall{Ingress: "acme-in"}), invite(calls.StartCall{Phone: matrixCaller})
+	trunk, phone := invite(calls.StartCall{MappingGateway: "acme-in"}), invite(calls.StartCall{Phone: matrixCaller})
 	hop := invite(calls.StartCall{Forwarded: call("old")})
 	const ownPhone, local = "phone " + matrixCaller, calls.KindOnNet
 	return append(dialledPaths(), []callPath{
 		{name: "SIP trunk", kinds: calls.KindTrunk, has: outgoing | byTrunk, place: trunk},
 		{name: "H.323 trunk", kinds: calls.KindTrunk, has: outgoing | byTrunk, setUp: "set {device} protocol=h323 allow_transfer=false",
-			place: invite(calls.StartCall{Ingress: "acme-in", SourceVia: directory.ViaH323})},
+			place: invite(calls.StartCall{MappingGateway: "acme-in", SourceVia: directory.ViaH323})},
 		{name: "phone", kinds: calls.KindPhone, has: outgoing | byPhone, device: ownPhone, place: phone, mode: "phone"},
 		{name: "emergency", kinds: calls.KindTrunk | calls.KindEmergency, has: outgoing | byTrunk, setUp: "list emergency {callee}", place: trunk},
 		{name: "alias", kinds: calls.KindTrunk | local, has: byTrunk | toPhone | newPrice | payerSource, place: trunk,
@@ -72,28 +72,28 @@ func callPaths() []callPath {
 		{name: "internal", kinds: calls.KindPhone | calls.KindFree | local, has: byPhone | toPhone | newPrice | payerSource, device: ownPhone,
 			setUp: calledPhone + "set phone 7001 aliases={callee}", place: phone, mode: "phone"},
 		{name: "DID", kinds: calls.KindDID | calls.KindInbound | local, has: anyDevice | trunkDevice | toPhone | newPrice, device: supplier, setUp: pricedDID,
-			place: invite(calls.StartCall{Ingress: "carrier-in"})},
+			place: invite(calls.StartCall{MappingGateway: "carrier-in"})},
 		{name: "DID with fallback", kinds: calls.KindDID | calls.KindInbound | local, has: anyDevice | trunkDevice | toPhone | newPrice, device: supplier,
-			setUp: pricedDID + "set DID {callee} fallback_forward=4989000000", place: invite(calls.StartCall{Ingress: "carrier-in"})},
+			setUp: pricedDID + "set DID {callee} fallback_forward=4989000000", place: invite(calls.StartCall{MappingGateway: "carrier-in"})},
 		{name: "on-net DID", kinds: calls.KindOnNetDID | local, has: toPhone | newPrice | payerSource, device: outsider, place: hop,
-			setUp: pricedDID + "start old ingress=other-in caller={caller} callee={tech}{callee}"},
+			setUp: pricedDID + "start old mapping_gateway=other-in caller={caller} callee={tech}{callee}"},
 		{name: "DID delivery", kinds: calls.KindDelivery | local, has: toPhone | newPrice | payerSource, device: supplier, place: hop,
-			setUp: pricedDID + "set DID {callee} fallback_forward=4989000000\nstart old ingress=carrier-in caller={caller} callee={tech}{callee}"},
+			setUp: pricedDID + "set DID {callee} fallback_forward=4989000000\nstart old mapping_gateway=carrier-in caller={caller} callee={tech}{callee}"},
 		{name: "forwarding phone", kinds: calls.KindForward, has: outgoing | byPhone, device: "phone 4989111", place: hop, mode: "phone", attest: "B",
-			setUp: "set {device} forward_always={callee}\nstart old ingress=other-in caller={caller} callee=4989111"},
+			setUp: "set {device} forward_always={callee}\nstart old mapping_gateway=other-in caller={caller} callee=4989111"},
 		{name: "forwarded DID", kinds: calls.KindForward, has: outgoing | anyDevice | noDevice, device: supplier, place: hop, attest: "C",
-			setUp: "set DID 4989111 account=acme forward={callee}\nstart old ingress=carrier-in caller={caller} callee={tech}4989111"},
+			setUp: "set DID 4989111 account=acme forward={callee}\nstart old mapping_gateway=carrier-in caller={caller} callee={tech}4989111"},
 		{name: "voicemail", kinds: calls.KindVoicemail | local, has: byPhone | newPrice, device: "phone " + matrixCallee, place: hop, mode: "phone",
-			setUp: "set {device} forward_always=voicemail voicemail_to=a@example.com\nstart old ingress=other-in caller={caller} callee={callee}"},
+			setUp: "set {device} forward_always=voicemail voicemail_to=a@example.com\nstart old mapping_gateway=other-in caller={caller} callee={callee}"},
 		{name: "Replaces", kinds: calls.KindReplace, has: byTrunk | newPrice | payerSource, setUp: oldCall + "answer old",
-			place: invite(calls.StartCall{Ingress: "acme-in", Replaces: calls.CallLeg{Call: call("old"), Leg: calls.LegA}})},
+			place: invite(calls.StartCall{MappingGateway: "acme-in", Replaces: calls.CallLeg{Call: call("old"), Leg: calls.LegA}})},
 		{name: "redirect", kinds: calls.KindRedirect, has: outgoing&^newPrice | byTrunk, setUp: oldCall, place: func(x *cell) {
 			x.send(&calls.DivertCall{Call: call("old"), Epoch: 1, Callee: x.callee, Answers: x.answers})
 		}},
 		{name: "external CDR", kinds: calls.KindExternal, has: toCarrier | newPrice | noDevice, mode: "external", place: func(x *cell) {
 			x.must("+1m")
 			x.send(&calls.ChargeExternal{
-				Account: "acme", Reference: "r", Caller: matrixCaller, Callee: x.callee, Vendor: "carrier", Answered: x.now.Add(-time.Minute), Duration: time.Minute,
+				Account: "acme", Reference: "r", Caller: matrixCaller, Callee: x.callee, Carrier: "carrier", Answered: x.now.Add(-time.Minute), Duration: time.Minute,
 			})
 		}},
 	}...)
@@ -101,13 +101,13 @@ func callPaths() []callPath {
 
 // dialledPaths returns the ways in which the switch itself dials.
 func dialledPaths() []callPath {
-	originate := func(ingress, gateway string) func(*cell) {
+	originate := func(mappingGateway, gateway string) func(*cell) {
 		return func(x *cell) {
-			x.send(&calls.Originate{First: calls.Dial{Account: "acme", Ingress: ingress, Caller: matrixCaller, Callee: x.callee, Gateway: gateway, Answers: x.answers}})
+			x.send(&calls.Originate{First: calls.Dial{Account: "acme", MappingGateway: mappingGateway, Caller: matrixCaller, Callee: x.callee, Gateway: gateway, Answers: x.answers}})
 		}
 	}
-	access := func(ingress, number string) string {
-		return "start old ingress=" + ingress + " caller={caller} callee={tech}" + number + " service=203.0.113.1\nanswer old\n"
+	access := func(mappingGateway, number string) string {
+		return "start old mapping_gateway=" + mappingGateway + " caller={caller} callee={tech}" + number + " service=203.0.113.1\nanswer old\n"
 	}
 	press := func(keys string) func(*cell) { return func(x *cell) { x.keys(keys) } }
 	dial := func(x *cell) { x.keys(x.callee + "#..") }
@@ -140,7 +140,7 @@ func dialledPaths() []callPath {
 		{name: "callback", kinds: calls.KindCallback, has: foreign | noDevice, device: outsider, mode: "bound",
 			setUp: "set access-number {caller} service=callback\nset bound-number {callee} account=acme",
 			prepare: func(x *cell) {
-				x.send(&calls.StartCall{Call: call("old"), Ingress: "other-in", Caller: x.callee, Callee: x.tech + matrixCaller, Answers: x.answers})
+				x.send(&calls.StartCall{Call: call("old"), MappingGateway: "other-in", Caller: x.callee, Callee: x.tech + matrixCaller, Answers: x.answers})
 				x.must("+2500ms")
 			},
 			place: func(x *cell) { x.must("+500ms\ntick") }},

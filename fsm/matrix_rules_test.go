@@ -21,7 +21,7 @@ type matrixRule struct {
 }
 
 const (
-	otherCall = "set mapping-gateway spare account={payer} addrs=192.0.2.99\nstart filler ingress=spare caller=441130000000 callee=4940000000\n"
+	otherCall = "set mapping-gateway spare account={payer} addrs=192.0.2.99\nstart filler mapping_gateway=spare caller=441130000000 callee=4940000000\n"
 	lookup    = "set lookup l url=sip:192.0.2.200"
 	clubRates = "table club\nimport club 4:0.48/1/1\nactivate club\n" +
 		"set package club currency=USD period=day rate_table=club\nset subscription s account={payer} package=club\n"

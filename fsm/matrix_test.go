@@ -28,12 +28,12 @@ activate wholesale rows=3
 table second
 import second 49:0.18/1/1
 activate second
-vendor second table=second
-egress second-out account=second prefixes=49
+carrier second table=second
+routing_gateway second-out account=second prefixes=49
 set routing-gateway second-out prefixes=49,99 callee_plan=99: priority=2
 set routing-gateway carrier-out prefixes=49,99 callee_plan=99: priority=1
-set account north type=client currency=USD rate_table=wholesale is_agent=true
-set account acme agent=north
+set account north type=customer currency=USD rate_table=wholesale is_reseller=true
+set account acme reseller=north
 account other table=std
 topup north 100
 topup acme 100
@@ -267,11 +267,11 @@ func (x *cell) call(cancel bool) (o callOutcome) {
 		return o
 	}
 	r, reseller := x.cdrs[len(x.cdrs)-1], billing.Share{}
-	if len(r.Agents) > 0 {
-		reseller = r.Agents[0]
+	if len(r.Resellers) > 0 {
+		reseller = r.Resellers[0]
 	}
 	if o.mode, o.area = r.Mode.String(), r.AreaName; x.path.has&routeChoice != 0 {
-		o.gateway = r.Egress
+		o.gateway = r.RoutingGateway
 	}
 	o.fee, o.tax, o.cost, o.costTax = r.Fee.String(), r.TaxRate.Of(r.Fee).String(), r.Cost.String(), r.CostTax().String()
 	o.resellerFee, o.resellerTax = reseller.Fee.String(), reseller.TaxRate.Of(reseller.Fee).String()

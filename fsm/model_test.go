@@ -131,14 +131,14 @@ func newModel(t *rapid.T) *model {
 		&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}},
 		&rates.ImportRates{Table: "std", Version: 1, Rows: rates.PackRates(rows)},
 		&rates.ActivateRates{Table: "std", Version: 1, Rows: uint32(len(rows))},
-		&fsm.Put{Record: &ledger.Account{ID: "a", Type: ledger.Client, Currency: "USD", RateTable: "std"}},
-		&fsm.Put{Record: &ledger.Account{ID: "b", Type: ledger.Client, Currency: "USD", RateTable: "std", MaxCalls: 3}},
+		&fsm.Put{Record: &ledger.Account{ID: "a", Type: ledger.Customer, Currency: "USD", RateTable: "std"}},
+		&fsm.Put{Record: &ledger.Account{ID: "b", Type: ledger.Customer, Currency: "USD", RateTable: "std", MaxCalls: 3}},
 		&fsm.Put{Record: &ledger.Package{ID: "any", Currency: "USD", Price: 200_000, Time: 25 * time.Second}},
 		&fsm.Put{Record: &ledger.Package{ID: "44", Currency: "USD", Time: 90 * time.Second, Prefixes: []string{"44"}, Priority: -1}},
-		&fsm.Put{Record: &ledger.Account{ID: "v", Type: ledger.Vendor, Currency: "EUR"}},
+		&fsm.Put{Record: &ledger.Account{ID: "v", Type: ledger.Carrier, Currency: "EUR"}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "a", Account: "a", Addrs: []core.Prefix{addr}, Port: 1}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "b", Account: "b", Addrs: []core.Prefix{addr}, Port: 2}},
-		&fsm.Put{Record: &directory.RoutingGateway{ID: "g", Account: "v", Prefixes: []string{""}, Host: "vendor.example"}},
+		&fsm.Put{Record: &directory.RoutingGateway{ID: "g", Account: "v", Prefixes: []string{""}, Host: "carrier.example"}},
 	} {
 		if r := m.do(t, b); r.Code != core.OK {
 			t.Fatalf("%T: %s %s", b, r.Code, r.Detail)

@@ -114,7 +114,7 @@ func TestRandomBranches(t *testing.T) {
 		pick := func(of ...string) string { return of[random.IntN(len(of))] }
 		p := shadowed(t, random)
 		for i, id := range accounts {
-			p.must(fmt.Sprintf("table %s\nimport %[1]s 49:0.%d7/%s\nactivate %[1]s\nset account %[1]s type=client currency=USD rate_table=%[1]s is_agent=true taxes=%[4]s agent=%s",
+			p.must(fmt.Sprintf("table %s\nimport %[1]s 49:0.%d7/%s\nactivate %[1]s\nset account %[1]s type=customer currency=USD rate_table=%[1]s is_reseller=true taxes=%[4]s reseller=%s",
 				id, 2+i, pick("1/1", "30/6", "60/60", "7/7"), pick("", "19", "8.875"), append([]string{""}, accounts...)[i]))
 			if id == "broker" {
 				p.must("set account broker commission=12.5")
@@ -179,17 +179,17 @@ func (p *story) recomputeCalls() (amended int) {
 	for _, r := range last {
 		talk := r.Charged()
 		fee := r.Cover().Cost(talk)
-		moved["client:"+r.Account] += r.TaxRate.Gross(fee)
-		moved["vendor:carrier"] -= r.CostTaxRate.Gross(r.CostRate.Cost(r.CarrierTime()))
-		for _, h := range r.Agents {
-			if moved["client:"+h.Account] -= h.Commission.Of(fee); h.Commission == 0 {
+		moved["customer:"+r.Account] += r.TaxRate.Gross(fee)
+		moved["carrier:carrier"] -= r.CostTaxRate.Gross(r.CostRate.Cost(r.CarrierTime()))
+		for _, h := range r.Resellers {
+			if moved["customer:"+h.Account] -= h.Commission.Of(fee); h.Commission == 0 {
 				fee = h.Rate.Cost(talk)
-				moved["client:"+h.Account] += h.TaxRate.Gross(fee)
+				moved["customer:"+h.Account] += h.TaxRate.Gross(fee)
 			}
 		}
 	}
 	for name, difference := range moved {
-		if difference != 0 && (strings.HasPrefix(name, "client:") || strings.HasPrefix(name, "vendor:")) {
+		if difference != 0 && (strings.HasPrefix(name, "customer:") || strings.HasPrefix(name, "carrier:")) {
 			p.t.Errorf("%s has %s more than its calls explain", name, difference)
 		}
 	}

@@ -22,7 +22,7 @@ func TestOutsideCallersCannotBlockThePayer(t *testing.T) {
 					t.Fatalf("the rule has not stopped the call: %s", x.result)
 				}
 				x.state = copyOf(t, x.state)
-				x.must("start own callee=4940222222\nset DID 4989333 account=acme forward=4940333333\nstart in ingress=carrier-in callee=4989333")
+				x.must("start own callee=4940222222\nset DID 4989333 account=acme forward=4940333333\nstart in mapping_gateway=carrier-in callee=4989333")
 				x.hears(x.run("start out after=in"), "fraud rule")
 				if _, live := x.state.Calls.Call(call("live")); !live {
 					t.Error("the payer's own call was ended")
@@ -34,8 +34,8 @@ func TestOutsideCallersCannotBlockThePayer(t *testing.T) {
 
 func TestForwardingStaysLimited(t *testing.T) {
 	for name, c := range map[string]struct{ rule, before, last string }{
-		"attempts":             {"max_attempts=1", "start a ingress=carrier-in callee=4989111\nstart b after=a", "tick"},
-		"concurrent calls":     {"max_parallel=1", "start a ingress=carrier-in callee=4989111\nstart b after=a", "tick"},
+		"attempts":             {"max_attempts=1", "start a mapping_gateway=carrier-in callee=4989111\nstart b after=a", "tick"},
+		"concurrent calls":     {"max_parallel=1", "start a mapping_gateway=carrier-in callee=4989111\nstart b after=a", "tick"},
 		"payer's own incident": {"max_attempts=1", "start a", "start b"},
 		"new destination":      {"learn=60", "start a\nend a\n+2m", "tick"},
 	} {
@@ -43,7 +43,7 @@ func TestForwardingStaysLimited(t *testing.T) {
 			setUp := "set DID 4989111 account=acme forward={callee}\nset fraud-rule f prefixes=49 " + c.rule + "\n" + c.before
 			x := newCell(t, &callPath{setUp: setUp}, "plain", directory.LookupAnswer{})
 			x.run(c.last)
-			x.must("start in ingress=carrier-in callee=4989111")
+			x.must("start in mapping_gateway=carrier-in callee=4989111")
 			x.hears(x.run("start out after=in"), "fraud rule")
 		})
 	}
@@ -65,13 +65,13 @@ func TestForgedCallerIsBlockedAtOneNumber(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newCell(t, &callPath{setUp: dids + c.setUp}, "plain", directory.LookupAnswer{})
-			x.run("start a ingress=carrier-in callee=" + c.callee)
+			x.run("start a mapping_gateway=carrier-in callee=" + c.callee)
 			x.state = copyOf(t, x.state)
-			x.hears(x.run("start b ingress=carrier-in callee="+c.callee), "caller-")
+			x.hears(x.run("start b mapping_gateway=carrier-in callee="+c.callee), "caller-")
 			if c.callee != "4989999" {
-				x.hears(x.run("start c ingress=carrier-in callee="+c.callee), "caller-blocked")
+				x.hears(x.run("start c mapping_gateway=carrier-in callee="+c.callee), "caller-blocked")
 			}
-			x.must("start d ingress=carrier-in callee=4989222\nstart own")
+			x.must("start d mapping_gateway=carrier-in callee=4989222\nstart own")
 		})
 	}
 }

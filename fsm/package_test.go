@@ -20,7 +20,7 @@ func flatRates(t *testing.T, accounts, each int) (p *story, last fsm.Result) {
 	for i := range accounts {
 		id := fmt.Sprint("a", i)
 		e := fsm.Entry{At: p.now, Commands: []core.Command{
-			{Body: &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "std"}}},
+			{Body: &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", RateTable: "std"}}},
 		}}
 		for range each {
 			e.Commands = append(e.Commands, core.Command{Body: &ledger.BuyPackage{Account: id, Package: "flat"}})
@@ -46,7 +46,7 @@ func TestFlatRates(t *testing.T) {
 // TestManyFlatRates checks that an account can call if it has more package seconds than a time.Duration can hold.
 func TestManyFlatRates(t *testing.T) {
 	p, _ := flatRates(t, 1, 30)
-	p.run("ingress a account=a0 addr=192.0.2.77")
+	p.run("mapping_gateway a account=a0 addr=192.0.2.77")
 	p.now = p.now.Add(time.Second)
 	if out := p.run("start c1 from=192.0.2.77:5060"); !strings.HasPrefix(out, "ok") {
 		t.Error(out)

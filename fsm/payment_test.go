@@ -16,7 +16,7 @@ func TestOldestPaymentIsForgotten(t *testing.T) {
 	apply := func(b core.Body, times int) core.Code {
 		return s.Apply(s.Index()+1, fsm.Entry{At: 1, Commands: slices.Repeat([]core.Command{{Body: b}}, times)}).Results[0].Code
 	}
-	apply(&fsm.Put{Record: &ledger.Account{ID: "a", Type: ledger.Client, Currency: "USD"}}, 1)
+	apply(&fsm.Put{Record: &ledger.Account{ID: "a", Type: ledger.Customer, Currency: "USD"}}, 1)
 	first := &ledger.TopUp{Account: "a", Amount: 1, Reference: "first"}
 	apply(first, 1)
 	apply(&fsm.Put{Record: &checkout.Provider{ID: "bank", Type: checkout.Webhook, Secret: "sealed", URL: "https://pay.example.com/{checkout}"}}, 1)
@@ -53,7 +53,7 @@ func TestAvailableTime(t *testing.T) {
 		for _, line := range lines {
 			p.run(line)
 		}
-		foretold := p.state.Calls.Simulate(calls.StartCall{Ingress: "acme-in", Callee: "4930"}, "n1", p.now).Affords
+		foretold := p.state.Calls.Simulate(calls.StartCall{MappingGateway: "acme-in", Callee: "4930"}, "n1", p.now).Affords
 		p.run("start c callee=4930")
 		p.run("answer c")
 		for range 100 {

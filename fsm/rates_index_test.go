@@ -71,7 +71,7 @@ func TestPricesWithAndWithoutIndex(t *testing.T) {
 // Routing has its own price lookup, which caches pointers to the carriers' records. After any change, it must find the
 // same prices as an ordinary lookup.
 func TestQuotesAgainstLookup(t *testing.T) {
-	const vendors = 30
+	const carriers = 30
 	random := rand.New(rand.NewPCG(7, 8))
 	s, e := large(t, 1, 1, 0)
 	log, tables, version := traffic{state: s, entry: e}, map[string]string{}, uint64(0)
@@ -89,11 +89,11 @@ func TestQuotesAgainstLookup(t *testing.T) {
 		do(&rates.ImportRates{Table: table, Version: version, Rows: rates.PackRates(rows)})
 		do(&rates.ActivateRates{Table: table, Version: version, Rows: uint32(len(rows))})
 	}
-	buyBy := func(vendor, table string) {
-		tables[vendor] = table
-		do(&fsm.Put{Record: &ledger.Account{ID: vendor, Type: ledger.Vendor, Currency: "USD", RateTable: table}})
+	buyBy := func(carrier, table string) {
+		tables[carrier] = table
+		do(&fsm.Put{Record: &ledger.Account{ID: carrier, Type: ledger.Carrier, Currency: "USD", RateTable: table}})
 	}
-	for i := range vendors {
+	for i := range carriers {
 		do(&fsm.Put{Record: &rates.RateTable{ID: name(i), Currency: "USD"}})
 		deck(name(i))
 		buyBy(name(i), name(i))
@@ -103,16 +103,16 @@ func TestQuotesAgainstLookup(t *testing.T) {
 	do(&core.SetParameter{Name: "ROUTE_STALL_TIME", Value: "3600"})
 	for i := range 600 {
 		e.At = e.At.Add(time.Second)
-		switch some := name(random.IntN(vendors)); random.IntN(6) {
+		switch some := name(random.IntN(carriers)); random.IntN(6) {
 		case 0:
 			deck(some)
 		case 1:
-			buyBy(some, name(random.IntN(vendors)))
+			buyBy(some, name(random.IntN(carriers)))
 		case 2:
 			do(&rates.SetRate{Table: some, Row: rates.RateRow{Prefix: "40000"[:1+random.IntN(5)], Price: price()}})
 		case 3: // a record moves in memory if it changes while a snapshot view exists
 			view := s.Snapshot()
-			buyBy(some, name(random.IntN(vendors)))
+			buyBy(some, name(random.IntN(carriers)))
 			view.Release()
 		}
 		var want []billing.Price

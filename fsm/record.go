@@ -110,7 +110,7 @@ func (s *State) RecordsOf(account string, e *core.Entity, after string, limit in
 	if e.Kind == core.SubjectDID {
 		return s.DIDs.Rented(account, after, limit)
 	}
-	if a := s.Ledger.FindAccount(account); a != nil && a.Type == ledger.Vendor && e.Kind == core.SubjectPhone {
+	if a := s.Ledger.FindAccount(account); a != nil && a.Type == ledger.Carrier && e.Kind == core.SubjectPhone {
 		return nil // do not search the million DIDs that may refer to a carrier
 	}
 	var ids []string

@@ -83,7 +83,7 @@ func freezeOutcomes(t *testing.T, dir string) {
 		}
 		record(filepath.Base(file), string(text), 0)
 	}
-	record("random", "setup\naccount blue table=std\ningress blue-in account=blue addr=192.0.2.12\ntopup acme 9\ntopup blue 5\n", 2000)
+	record("random", "setup\naccount blue table=std\nmapping_gateway blue-in account=blue addr=192.0.2.12\ntopup acme 9\ntopup blue 5\n", 2000)
 	var b bytes.Buffer
 	packed := gzip.NewWriter(&b)
 	if err := errors.Join(gob.NewEncoder(packed).Encode(all), packed.Close(), os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/outcomes.gz", b.Bytes(), 0o644)); err != nil {

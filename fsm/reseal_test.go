@@ -14,8 +14,8 @@ import (
 func TestResealKeepsChanges(t *testing.T) {
 	s := New(Config{})
 	for _, r := range []core.Record{
-		&ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"},
-		&ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"},
+		&ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"},
+		&ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD"},
 		&directory.Phone{Number: "1001", Account: "acme", Secrets: []directory.Secret{{Algorithm: "MD5", HA1: []byte("old")}, {Algorithm: "SHA-256", HA1: []byte("changed")}}},
 		&directory.MappingGateway{ID: "in", Account: "acme", Access: directory.Access{User: "in", Digests: directory.Digests{MD5: "old"}}},
 		&directory.RoutingGateway{ID: "out", Account: "telco", Prefixes: []string{"44"}, Host: "telco.example", Login: directory.Login{User: "us", Password: "changed"}},

@@ -13,10 +13,10 @@ import (
 )
 
 // resold has the reseller n, its sub-reseller n.s, and two customers of the sub-reseller.
-const resold = `set account n type=client currency=USD rate_table=std credit=100 is_agent=true agent_networks=198.51.100.0/24 agent_numbers=70
-set account n.s type=client currency=USD rate_table=std credit=100 is_agent=true agent=n agent_networks=198.51.100.0/24 agent_numbers=70
-set account n.s.shop type=client currency=USD rate_table=std credit=100 agent=n.s
-set account n.s.spare type=client currency=USD rate_table=std credit=100 agent=n.s
+const resold = `set account n type=customer currency=USD rate_table=std credit=100 is_reseller=true reseller_networks=198.51.100.0/24 reseller_numbers=70
+set account n.s type=customer currency=USD rate_table=std credit=100 is_reseller=true reseller=n reseller_networks=198.51.100.0/24 reseller_numbers=70
+set account n.s.shop type=customer currency=USD rate_table=std credit=100 reseller=n.s
+set account n.s.spare type=customer currency=USD rate_table=std credit=100 reseller=n.s
 set mapping-gateway n.s.gw account=n.s.shop addrs=198.51.100.8/30 tech_prefix=7
 set phone 7001 account=n.s.shop
 list bad 4915112345`
@@ -30,7 +30,7 @@ func (p *story) as(reseller, line string) string {
 	}
 	do, err := fsm.AppendBody(nil, "", body)
 	w.check(err)
-	return p.apply(core.Command{Body: &fsm.Change{By: access.Author{Name: "ann", Agent: reseller}, Do: do}})
+	return p.apply(core.Command{Body: &fsm.Change{By: access.Author{Name: "ann", Reseller: reseller}, Do: do}})
 }
 
 // TestResellerCannotLiftRestrictions crosses every restriction with every way of getting rid of it, for each pair of
@@ -39,7 +39,7 @@ func TestResellerCannotLiftRestrictions(t *testing.T) {
 	const account, gateway, phone = "set account n.s.shop ", "set mapping-gateway n.s.gw ", "set phone 7001 "
 	const twin = "set mapping-gateway n.s.new account=n.s.spare addrs=198.51.100."
 	escapes := map[string][]string{
-		gateway: {"delete ingress n.s.gw", gateway + "account=n.s.spare", gateway + "addrs=198.51.100.99", gateway + "port=1", twin + "9", twin + "0/24"},
+		gateway: {"delete mapping_gateway n.s.gw", gateway + "account=n.s.spare", gateway + "addrs=198.51.100.99", gateway + "port=1", twin + "9", twin + "0/24"},
 		phone:   {"delete phone 7001", phone + "account=n.s.spare"},
 	}
 	escapes[account] = slices.Concat(escapes[gateway][1:], escapes[phone][1:]) // see TestDeletedDeviceStaysWithItsCustomer
@@ -100,17 +100,17 @@ func TestAllLayersApply(t *testing.T) {
 	p.must("set account n.s.shop block_callee=\nstart c2 phone=7001\nend c2")
 
 	p.must("set account n.s locked=true")
-	p.hears(p.as("n", "set account n.s.shop agent=n"), "the provider has restricted")
+	p.hears(p.as("n", "set account n.s.shop reseller=n"), "the provider has restricted")
 	p.hears(p.as("n", "set account n.s commission=1"), "the provider has restricted")
 
-	p.must("account direct table=std locked\nset phone 7002 account=direct lock_out=true\nset account direct agent=n")
+	p.must("account direct table=std locked\nset phone 7002 account=direct lock_out=true\nset account direct reseller=n")
 	p.hears(p.as("n", "set account direct locked=false"), "only the provider can lift")
 	p.hears(p.as("n", "set phone 7002 lock_out=false"), "only the provider can lift")
 }
 
 func TestDeletedDeviceStaysWithItsCustomer(t *testing.T) {
 	for remove, create := range map[string]string{
-		"delete ingress n.s.gw": "set mapping-gateway n.s.gw addrs=198.51.100.9 account=", "delete phone 7001": "set phone 7001 account=",
+		"delete mapping_gateway n.s.gw": "set mapping-gateway n.s.gw addrs=198.51.100.9 account=", "delete phone 7001": "set phone 7001 account=",
 	} {
 		p := funded(t)
 		p.must(resold + "\nset account n.s.shop max_calls=5")
@@ -141,15 +141,15 @@ func TestGatewayBlackListBindsResoldCustomer(t *testing.T) {
 		p.hears(p.as("n.s", "set mapping-gateway n.s.new account=n.s.shop addrs=198.51.100.99"), "ok")
 		p.hears(p.as("n.s", "set phone 7002 account=n.s.shop"), "ok")
 		p.state = copyOf(t, p.state)
-		p.hears(p.run("start a ingress=n.s.new caller=7002"), party+"-forbidden")
+		p.hears(p.run("start a mapping_gateway=n.s.new caller=7002"), party+"-forbidden")
 		p.hears(p.run("start b phone=7002"), party+"-forbidden")
-		p.must("start c phone=7001 callee=4930123456\nend c\nset account n.s.shop agent=\nstart d phone=7002")
+		p.must("start c phone=7001 callee=4930123456\nend c\nset account n.s.shop reseller=\nstart d phone=7002")
 	}
 }
 
 func TestResellerCannotEvadeLockedRate(t *testing.T) {
 	p := funded(t)
-	p.must(resold + "\nset rate-table n.s.own currency=USD agent=n.s\ntable strict\nprice strict 4915!:0")
+	p.must(resold + "\nset rate-table n.s.own currency=USD reseller=n.s\ntable strict\nprice strict 4915!:0")
 	for _, author := range []string{"", "n"} {
 		p.hears(p.as(author, "price n.s.own 4915!:0"), "could remove the lock")
 		p.hears(p.as(author, "price n.s.own 49:1/1/1"), "ok")
@@ -188,7 +188,7 @@ func TestResellerCannotMultiplyEmergencyCalls(t *testing.T) {
 
 	p = world("set routing-gateway carrier-out max_calls=1\n" + twoCalls)
 	p.hears(p.run("start third phone=7001 callee=112"), "lines")
-	p.must("start first ingress=n.s.gw callee=7112")
+	p.must("start first mapping_gateway=n.s.gw callee=7112")
 }
 
 func TestFraudIncidentIsRestriction(t *testing.T) {
@@ -201,5 +201,5 @@ func TestFraudIncidentIsRestriction(t *testing.T) {
 func TestDeletedGatewayLeavesNoCallsToAnotherCustomer(t *testing.T) {
 	p := funded(t)
 	p.must(resold + "\nset mapping-gateway n.s.second account=n.s.spare addrs=198.51.100.9 port=5070\nset account n.s.shop max_calls=5")
-	p.hears(p.as("n.s", "delete ingress n.s.gw"), "only the provider can delete")
+	p.hears(p.as("n.s", "delete mapping_gateway n.s.gw"), "only the provider can delete")
 }

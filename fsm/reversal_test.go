@@ -62,8 +62,8 @@ func TestCreditNotesReverseEveryTransfer(t *testing.T) {
 		p.now = 1_800_000_000_000_000 // in January 2027
 		p.setUp()
 		p.must(`
-			set account broker type=client currency=USD rate_table=std is_agent=true commission=25
-			set account acme agent=broker taxes=19
+			set account broker type=customer currency=USD rate_table=std is_reseller=true commission=25
+			set account acme reseller=broker taxes=19
 			topup acme 100
 			topup broker 100
 			+2h
@@ -87,7 +87,7 @@ func TestCreditNotesReverseEveryTransfer(t *testing.T) {
 			}
 		}
 		for _, move := range p.transfers {
-			if move.Kind == ledger.TransferCreditNote && (move.Reverses.First != 3 && move.Credit == "client:acme" || move.Reverses.Last == 0) {
+			if move.Kind == ledger.TransferCreditNote && (move.Reverses.First != 3 && move.Credit == "customer:acme" || move.Reverses.Last == 0) {
 				t.Errorf("a credit note does not name the invoiced transfers: %+v", move)
 			}
 		}

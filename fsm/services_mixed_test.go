@@ -110,7 +110,7 @@ func TestPhoneDoesNotMakeAccessNumberFree(t *testing.T) {
 // The operator has sold the card, so a reseller would have to pay for calls without having received any money.
 func TestCardCannotTopUpCustomerOfReseller(t *testing.T) {
 	p := withCards(t)
-	p.must("set account north type=client currency=USD is_agent=true rate_table=cost\nset account shop type=client currency=USD agent=north")
+	p.must("set account north type=customer currency=USD is_reseller=true rate_table=cost\nset account shop type=customer currency=USD reseller=north")
 	p.order("invalid", &cards.Redeem{PIN: p.state.Cards.HashPIN(pinOne), Account: "shop"})
 	p.order("ok", &cards.Redeem{PIN: p.state.Cards.HashPIN(pinOne), Account: "north"})
 }
@@ -418,7 +418,7 @@ func TestForwardingToAccessNumber(t *testing.T) {
 
 func TestVoicemailShares(t *testing.T) {
 	p := withServices(t)
-	p.must("set account north type=client currency=USD is_agent=true rate_table=cost")
+	p.must("set account north type=customer currency=USD is_reseller=true rate_table=cost")
 	p.order("ok", &core.SetParameter{Name: "SERVER_PHONE_AS_CALLEE_MONEY_VERIFY", Value: "0"})
 	part := make([]byte, 128<<10)
 	// fill leaves messages of 1 MB for the phone of an account, and returns how many of them were stored.
@@ -439,7 +439,7 @@ func TestVoicemailShares(t *testing.T) {
 	}
 	var got []int
 	for i := range 5 {
-		p.must(fmt.Sprintf("set account shop%d type=client currency=USD agent=north", i))
+		p.must(fmt.Sprintf("set account shop%d type=customer currency=USD reseller=north", i))
 		got = append(got, fill(fmt.Sprint(10050+i), fmt.Sprint("shop", i)))
 	}
 	if got = append(got, fill("10060", "acme"), fill("10061", "acme")); !slices.Equal(got, []int{8, 8, 8, 8, 0, 8, 0}) {

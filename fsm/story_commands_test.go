@@ -83,8 +83,8 @@ var commands = map[string]func(*story, words) core.Body{
 	"unregister": func(_ *story, w words) core.Body {
 		return &directory.DropBinding{Number: w.at(1), ID: w.text("id", ""), Reason: w.text("reason", "")}
 	},
-	"account": func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Client))} },
-	"vendor":  func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Vendor))} },
+	"account": func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Customer))} },
+	"carrier": func(p *story, w words) core.Body { return &fsm.Put{Record: new(p.account(w, ledger.Carrier))} },
 	"topup": func(_ *story, w words) core.Body {
 		return &ledger.TopUp{
 			Account: w.at(1), Amount: w.amount(w.at(2)), Memo: w.text("memo", ""), Actor: "ann", Adjust: w.has("adjust"),
@@ -103,7 +103,7 @@ var commands = map[string]func(*story, words) core.Body{
 	},
 	"external": func(p *story, w words) core.Body {
 		return &calls.ChargeExternal{
-			Account: w.at(1), Reference: w.at(2), Caller: w.text("caller", ""), Callee: w.text("callee", "4915112345"), Vendor: w.text("vendor", ""),
+			Account: w.at(1), Reference: w.at(2), Caller: w.text("caller", ""), Callee: w.text("callee", "4915112345"), Carrier: w.text("carrier", ""),
 			Answered: p.start.Add(-time.Hour), Duration: w.duration("talk"),
 		}
 	},
@@ -124,8 +124,8 @@ var commands = map[string]func(*story, words) core.Body{
 			From: p.later(w, "from"), Since: w.number("since", 0),
 		}
 	},
-	"ingress": func(_ *story, w words) core.Body { return &fsm.Put{Record: new(w.ingress())} },
-	"egress":  func(_ *story, w words) core.Body { return &fsm.Put{Record: new(w.egress())} },
+	"mapping_gateway": func(_ *story, w words) core.Body { return &fsm.Put{Record: new(w.ingress())} },
+	"routing_gateway": func(_ *story, w words) core.Body { return &fsm.Put{Record: new(w.egress())} },
 	"registered": func(_ *story, w words) core.Body {
 		return &directory.Registered{Gateway: w.at(1), ServiceAddr: w.text("service", ""), Status: uint16(w.number("status", 200)), Reason: w.text("reason", "")}
 	},
@@ -158,9 +158,9 @@ var commands = map[string]func(*story, words) core.Body{
 		switch w.at(1) {
 		case "account":
 			return &fsm.Delete{Entity: core.SubjectAccount, ID: w.at(2)}
-		case "ingress":
+		case "mapping_gateway":
 			return &fsm.Delete{Entity: core.SubjectMapping, ID: w.at(2)}
-		case "egress":
+		case "routing_gateway":
 			return &fsm.Delete{Entity: core.SubjectRouting, ID: w.at(2)}
 		case "table":
 			return &fsm.Delete{Entity: core.SubjectRateTable, ID: w.at(2)}
@@ -247,7 +247,7 @@ var commands = map[string]func(*story, words) core.Body{
 		return &calls.StartCall{
 			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: w.text("via", "udp"),
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
-			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), Ingress: w.text("ingress", ""), Answers: w.answers(),
+			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), MappingGateway: w.text("mapping_gateway", ""), Answers: w.answers(),
 			Identity:  directory.Identity{Asserted: w.text("pai", ""), Private: w.has("private")},
 			Forwarded: call(w.text("after", "")), Target: uint8(w.number("target", 0)),
 		}
@@ -429,7 +429,7 @@ func (w words) egress() directory.RoutingGateway {
 	}
 	g.Login = directory.Login{
 		User: w.text("user", ""), Password: w.text("sealed", ""), Realm: w.text("realm", ""), Register: w.has("register"),
-		Expires: w.duration("expires"), ServiceAddr: w.text("service", ""), Ingress: w.text("into", ""),
+		Expires: w.duration("expires"), ServiceAddr: w.text("service", ""), MappingGateway: w.text("into", ""),
 	}
 	if w.has("terminate") {
 		g.Mode = directory.PrefixTerminate

@@ -34,7 +34,7 @@ func creditCommand(_ *story, w words) core.Body {
 // talkedCommand charges a call that has just ended on another switch.
 func talkedCommand(p *story, w words) core.Body {
 	return &calls.ChargeExternal{
-		Account: w.at(1), Reference: fmt.Sprint(p.index), Callee: w.text("callee", "4915112345"), Vendor: w.text("vendor", ""),
+		Account: w.at(1), Reference: fmt.Sprint(p.index), Callee: w.text("callee", "4915112345"), Carrier: w.text("carrier", ""),
 		Answered: p.now.Add(-w.duration("for")), Duration: w.duration("for"),
 	}
 }

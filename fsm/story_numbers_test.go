@@ -106,7 +106,7 @@ func TestDurationSpread(t *testing.T) {
 func TestLateGatewayIsFound(t *testing.T) {
 	p := funded(t)
 	for i := range 300 {
-		p.must(fmt.Sprintf("egress a%d account=carrier prefixes=49", i))
+		p.must(fmt.Sprintf("routing_gateway a%d account=carrier prefixes=49", i))
 	}
 	p.must("set mapping-gateway acme-in routes=carrier-out\nstart c1")
 }

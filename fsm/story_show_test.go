@@ -98,7 +98,7 @@ var shows = map[string]func(*story, words) string{
 	"sums": func(p *story, _ words) string {
 		var b strings.Builder
 		for _, sum := range p.state.Ledger.Sums() {
-			fmt.Fprintf(&b, "%s: clients %s + vendors %s + house %s = %s, reserved %s\n", sum.Currency, sum.Clients, sum.Vendors, sum.House, sum.Total, sum.Reserved)
+			fmt.Fprintf(&b, "%s: customers %s + carriers %s + house %s = %s, reserved %s\n", sum.Currency, sum.Customers, sum.Carriers, sum.House, sum.Total, sum.Reserved)
 		}
 		return b.String()
 	},
@@ -141,7 +141,7 @@ var shows = map[string]func(*story, words) string{
 	},
 	"notices": func(p *story, _ words) (out string) {
 		for _, n := range p.state.Notices() {
-			out += strings.Join(strings.Fields(fmt.Sprintln(n.Type, n.Account, n.Subject, n.Egress, n.Reason, n.Amount, n.Balance)), " ") + "\n"
+			out += strings.Join(strings.Fields(fmt.Sprintln(n.Type, n.Account, n.Subject, n.RoutingGateway, n.Reason, n.Amount, n.Balance)), " ") + "\n"
 		}
 		return out
 	},
@@ -267,7 +267,7 @@ var shows = map[string]func(*story, words) string{
 		x := p.state.Calls.Simulate(*commands["start"](p, w).(*calls.StartCall), core.NodeID(w.text("node", "n1")), p.now)
 		var b strings.Builder
 		fmt.Fprintf(&b, "%s %s\n  by %s for %s: %s -> %s, rate %s of %s v%d, reserved %s for %s\n", x.Code, x.Detail,
-			x.Ingress, x.Account, x.Caller, x.Callee, x.Rate.Price, x.RateTable, x.RateVer, x.Reserved, x.Talk)
+			x.MappingGateway, x.Account, x.Caller, x.Callee, x.Rate.Price, x.RateTable, x.RateVer, x.Reserved, x.Talk)
 		for _, c := range x.Candidates {
 			fmt.Fprintf(&b, "  %s: %s -> %s at %s\n", c.Gateway, c.Caller, c.Callee, strings.TrimSpace(c.Cost.Price.String()+" "+c.Cost.Class))
 		}
@@ -301,9 +301,9 @@ table cost
 import cost 49:0.12/1/1
 activate cost
 account acme table=std
-vendor carrier table=cost
-ingress acme-in account=acme addr=192.0.2.10
-egress carrier-out account=carrier prefixes=49
+carrier carrier table=cost
+mapping_gateway acme-in account=acme addr=192.0.2.10
+routing_gateway carrier-out account=carrier prefixes=49
 `
 
 type fataler interface {

@@ -21,8 +21,8 @@ func TestSums(t *testing.T) {
 	}
 	unit := billing.Amount(1_000_000)
 	want := []ledger.Sum{
-		{Currency: "EUR", Clients: 7 * unit, House: -7 * unit},
-		{Currency: "USD", Clients: 4_400_000, Vendors: 120_000, House: -4_520_000, Reserved: 2_200_000},
+		{Currency: "EUR", Customers: 7 * unit, House: -7 * unit},
+		{Currency: "USD", Customers: 4_400_000, Carriers: 120_000, House: -4_520_000, Reserved: 2_200_000},
 	}
 	if diff := cmp.Diff(want, p.state.Ledger.Sums()); diff != "" {
 		t.Error(diff)

@@ -27,7 +27,7 @@ type paperTable struct {
 type paperAccount struct {
 	id         string
 	table      *paperTable
-	agent      *paperAccount
+	reseller   *paperAccount
 	commission int64            // percent
 	taxes      map[string]int64 // tenths of a percent, by prefix of the callee
 }
@@ -167,7 +167,7 @@ func (w *paperWorld) withTax(a *paperAccount, callee string, fee *big.Rat) *big.
 // sell charges a customer and its resellers, and pays the commissions. The function tableOf gives each payer's table.
 func (w *paperWorld) sell(b paperBill, customer *paperAccount, tableOf func(*paperAccount) *paperTable, caller, callee string, millis int64) {
 	var paid *big.Rat
-	for a := customer; a != nil; a = a.agent {
+	for a := customer; a != nil; a = a.reseller {
 		if a.commission == 0 {
 			paid = w.fee(tableOf(a), caller, callee, millis)
 			b.add(a.id, -1, w.withTax(a, callee, paid))

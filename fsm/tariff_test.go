@@ -92,14 +92,14 @@ func (m *tariffs) newTable() *paperTable {
 	return t
 }
 
-func (m *tariffs) newAccount(id string, agent *paperAccount, settings string) *paperAccount {
-	a := &paperAccount{id: id, agent: agent, table: m.newTable()}
+func (m *tariffs) newAccount(id string, reseller *paperAccount, settings string) *paperAccount {
+	a := &paperAccount{id: id, reseller: reseller, table: m.newTable()}
 	a.taxes = anyOf(m, nil, map[string]int64{"": 190}, map[string]int64{"": 77, "49": 190, "1800": 0}, map[string]int64{"44": 200})
 	var taxes []string
 	for _, prefix := range slices.Sorted(maps.Keys(a.taxes)) {
 		taxes = append(taxes, strings.TrimSuffix(fmt.Sprintf("%d.%d:%s", a.taxes[prefix]/10, a.taxes[prefix]%10, prefix), ":"))
 	}
-	m.do("set account %s currency=USD rate_table=%s taxes=%s agent=%s %s", id, a.table.id, strings.Join(taxes, ","), cmp.Or(agent, &paperAccount{}).id, settings)
+	m.do("set account %s currency=USD rate_table=%s taxes=%s reseller=%s %s", id, a.table.id, strings.Join(taxes, ","), cmp.Or(reseller, &paperAccount{}).id, settings)
 	return a
 }
 
@@ -111,16 +111,16 @@ func newTariffs(t *testing.T, seed uint64) *tariffs {
 	for _, prefix := range slices.Sorted(maps.Keys(m.states)) {
 		m.do("set area a%s prefixes=%[1]s state=%s", prefix, m.states[prefix])
 	}
-	m.carriers = map[string]*paperAccount{"1": m.newAccount("us", nil, "type=vendor"), "4": m.newAccount("eu", nil, "type=vendor")}
+	m.carriers = map[string]*paperAccount{"1": m.newAccount("us", nil, "type=carrier"), "4": m.newAccount("eu", nil, "type=carrier")}
 	m.do("set routing-gateway us account=us prefixes=1 addrs=192.0.2.201:5060 allow_loss=true")
 	m.do("set routing-gateway eu account=eu prefixes=4 addrs=192.0.2.202:5060 allow_loss=true")
 	m.do("set mapping-gateway carrier account=us addrs=192.0.2.200 delivers_dids=true")
-	const customer, reseller = "type=client credit=1000000", "type=client credit=1000000 is_agent=true"
+	const customer, reseller = "type=customer credit=1000000", "type=customer credit=1000000 is_reseller=true"
 	broker := m.newAccount("broker", nil, reseller+" commission=13")
 	broker.commission = 13
 	top := m.newAccount("top", broker, reseller)
-	for i, agent := range []*paperAccount{nil, nil, broker, top, m.newAccount("middle", top, reseller), m.newAccount("plain", nil, reseller)} {
-		a := m.newAccount(fmt.Sprint("c", i), agent, customer)
+	for i, reseller := range []*paperAccount{nil, nil, broker, top, m.newAccount("middle", top, reseller), m.newAccount("plain", nil, reseller)} {
+		a := m.newAccount(fmt.Sprint("c", i), reseller, customer)
 		m.customers = append(m.customers, a)
 		m.do("set mapping-gateway %s account=%[1]s addrs=192.0.2.%d", a.id, i+1)
 		m.do("set routing-gateway %s account=%[1]s addrs=192.0.2.%d:5060", a.id, i+1)
@@ -189,7 +189,7 @@ func (m *tariffs) place(n int) (about string, booked paperBill, model func() pap
 	booked = paperBill{}
 	for _, move := range m.transfers {
 		for sign, book := range map[int64]string{-1: move.Debit, +1: move.Credit} {
-			if role, id, _ := strings.Cut(book, ":"); role == "client" || role == "vendor" {
+			if role, id, _ := strings.Cut(book, ":"); role == "customer" || role == "carrier" {
 				booked.add(id, sign, big.NewRat(int64(move.Amount), 1e6))
 			}
 		}

@@ -56,7 +56,7 @@ func (s *State) MayThrottle(body core.Body, at core.Time) bool {
 // payment provider, so the notices of that provider count as changes by the reseller.
 func (s *State) PermitsNotice(b *checkout.Notice) Result {
 	v, _ := s.Checkout.Provider(b.Provider)
-	return calls.ResultOf(cmp.Or(s.Access.CheckActive(v.Agent), s.Access.CheckBudget(v.Agent)))
+	return calls.ResultOf(cmp.Or(s.Access.CheckActive(v.Reseller), s.Access.CheckBudget(v.Reseller)))
 }
 
 // paymentNotice applies a payment notice within the budget of the provider's reseller. A repeated notice is free.
@@ -67,7 +67,7 @@ func (s *State) paymentNotice(b *checkout.Notice) Result {
 	stored, booked := s.Checkout.Newest(), s.Ledger.NewestPayment()
 	o := s.Checkout.Notice(s.tx, b)
 	if v, _ := s.Checkout.Provider(b.Provider); stored != s.Checkout.Newest() || booked != s.Ledger.NewestPayment() {
-		s.Access.CountChange(s.tx, v.Agent, 0)
+		s.Access.CountChange(s.tx, v.Reseller, 0)
 	}
 	return calls.ResultOf(o)
 }

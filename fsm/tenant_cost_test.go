@@ -47,7 +47,7 @@ func (h *hostile) do(step string, body core.Body) fsm.Result {
 	}
 	if strings.HasPrefix(step, "reseller") {
 		do, _ := fsm.AppendBody(nil, "", body)
-		cmd.Key, cmd.Body = fmt.Sprint("t/", h.index), &fsm.Change{By: access.Author{Agent: "top"}, Do: do}
+		cmd.Key, cmd.Body = fmt.Sprint("t/", h.index), &fsm.Change{By: access.Author{Reseller: "top"}, Do: do}
 	}
 	encoded, err := fsm.AppendCommand(nil, &cmd)
 	if err != nil {
@@ -86,27 +86,27 @@ func newHostile(t testing.TB, scale int) *hostile {
 	h := &hostile{newStory(t), map[string][]time.Duration{}, map[core.Kind]bool{}}
 	h.must(`setup
 		node n1 at=203.0.113.1
-		set account top type=client currency=USD is_agent=true rate_table=std allow_debt=true agent_changes=99999999
-		set account top agent_numbers=7 agent_networks=10.0.0.0/8
+		set account top type=customer currency=USD is_reseller=true rate_table=std allow_debt=true reseller_changes=99999999
+		set account top reseller_numbers=7 reseller_networks=10.0.0.0/8
 		set channel top url=smtp://mail.example.com from=a@example.com to=a@example.com
 		set letterhead top name=Top channel=top
 		set DID 442079460000 offered=true currency=USD`)
 	h.do("", &fsm.Put{Record: &ivr.AccessNumber{Number: "800", Service: ivr.ServiceCards}})
 	seller := "top"
-	for level := range ledger.MaxAgents {
+	for level := range ledger.MaxResellers {
 		id := fmt.Sprint("top.", level)
-		h.line("", "set rate-table %s currency=USD agent=top split=true", id)
+		h.line("", "set rate-table %s currency=USD reseller=top split=true", id)
 		h.importRates("", id, nestedRates())
-		h.line("", "set account %s type=client currency=USD agent=%s is_agent=%t rate_table=%[1]s allow_debt=true", id, seller, level < ledger.MaxAgents-1)
-		h.line("", "set account %s itemised=true email=a@example.com max_dids=9 agent_changes=99999999", id)
+		h.line("", "set account %s type=customer currency=USD reseller=%s is_reseller=%t rate_table=%[1]s allow_debt=true", id, seller, level < ledger.MaxResellers-1)
+		h.line("", "set account %s itemised=true email=a@example.com max_dids=9 reseller_changes=99999999", id)
 		h.line("reseller, block prefixes", "set account %s block_callee=%s", id, listOf(250, "491%04d"))
 		seller = id
 	}
-	h.do("", &fsm.Put{Record: &checkout.Provider{ID: "pay", Type: checkout.Webhook, Agent: "top.2", URL: "https://pay.example/{checkout}", Secret: "sealed"}})
-	h.line("", "set rate-table top.edited currency=USD agent=top")
-	h.line("", "set account top.movable type=client currency=USD agent=top.2")
+	h.do("", &fsm.Put{Record: &checkout.Provider{ID: "pay", Type: checkout.Webhook, Reseller: "top.2", URL: "https://pay.example/{checkout}", Secret: "sealed"}})
+	h.line("", "set rate-table top.edited currency=USD reseller=top")
+	h.line("", "set account top.movable type=customer currency=USD reseller=top.2")
 	for i := range 9990 / scale {
-		h.line("", "set account top.c%d type=client currency=USD agent=top.2 rate_table=top.3", i)
+		h.line("", "set account top.c%d type=customer currency=USD reseller=top.2 rate_table=top.3", i)
 		h.line("", "set phone 7%04d account=top.3 rate_table=top.3 max_contacts=32", i)
 		if i%10 == 9 {
 			h.line("", "set phone 7%04d account=top.movable rate_table=top.edited", i)
@@ -155,7 +155,7 @@ func (h *hostile) changeRates() {
 		rows = append(rows, rates.RateRow{Prefix: fmt.Sprintf("4%031d", i), Area: fmt.Sprintf("%064d", i), Period: period, First: 1, Next: 1})
 		weight += rows[i].Weight()
 	}
-	h.line("reseller, new rate table", "set rate-table top.new currency=USD agent=top notice_days=365")
+	h.line("reseller, new rate table", "set rate-table top.new currency=USD reseller=top notice_days=365")
 	h.importRates("reseller, periods", "top.new", rows)
 	h.importRates("reseller, periods", "top.new", rows)
 	h.line("reseller", "rollback top.new")
@@ -170,13 +170,13 @@ func (h *hostile) changeRates() {
 }
 
 func (h *hostile) changeRecords() {
-	h.line("reseller, new account", "set account top.new type=client currency=USD agent=top.2 block_callee=%s allow_callee=%[1]s", listOf(250, "491%04d"))
-	h.line("reseller, many customers, rejected", "set account top.2 is_agent=false")
-	for _, agent := range []string{"top.1", "top.2"} {
-		h.line("reseller, move an account", "set account top.movable agent=%s", agent)
+	h.line("reseller, new account", "set account top.new type=customer currency=USD reseller=top.2 block_callee=%s allow_callee=%[1]s", listOf(250, "491%04d"))
+	h.line("reseller, many customers, rejected", "set account top.2 is_reseller=false")
+	for _, reseller := range []string{"top.1", "top.2"} {
+		h.line("reseller, move an account", "set account top.movable reseller=%s", reseller)
 	}
-	for _, agent := range []string{"top.0", "top"} {
-		h.line("reseller, move a rate table", "set rate-table top.edited agent=%s", agent)
+	for _, reseller := range []string{"top.0", "top"} {
+		h.line("reseller, move a rate table", "set rate-table top.edited reseller=%s", reseller)
 	}
 	h.line("reseller, new phone", "set phone 799999 account=top.new voicemail_to=%s", listOf(32, "%040d@example.com"))
 	h.line("reseller, new gateway", "set mapping-gateway top.new account=top.new tech_prefix=2 addrs=%s", listOf(core.MaxAddrs, "10.0.0.%d"))
@@ -279,7 +279,7 @@ func (h *hostile) itemise(round, scale int) {
 	for i := range 500 / scale {
 		rows = append(rows, rates.RateRow{Prefix: fmt.Sprintf("49%03d", i), Area: fmt.Sprintf("%064d", i), Price: 1e9, First: 1, Next: 1})
 	}
-	h.line("", "set rate-table top.areas currency=USD agent=top")
+	h.line("", "set rate-table top.areas currency=USD reseller=top")
 	h.importRates("", "top.areas", rows)
 	h.line("", "set account %s allow_debt=true itemised=true rate_table=top.areas", account)
 	for _, row := range rows {

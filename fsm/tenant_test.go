@@ -17,8 +17,8 @@ import (
 
 func withReseller(t *testing.T) *story {
 	p := funded(t)
-	p.must("set account north type=client currency=USD is_agent=true rate_table=std allow_debt=true agent_changes=3")
-	p.applyAll(9, "set account n# type=client currency=USD agent=north rate_table=std allow_debt=true agent_changes=3", "phone 100# account=n#")
+	p.must("set account north type=customer currency=USD is_reseller=true rate_table=std allow_debt=true reseller_changes=3")
+	p.applyAll(9, "set account n# type=customer currency=USD reseller=north rate_table=std allow_debt=true reseller_changes=3", "phone 100# account=n#")
 	return p
 }
 
@@ -32,7 +32,7 @@ func TestDailyBudgetCoversEveryPath(t *testing.T) {
 		want int
 		do   func(p *story, n int) string
 	}{
-		"reseller": {3, func(p *story, _ int) string { return change(p, access.Author{Agent: "north"}, "topup n0 1") }},
+		"reseller": {3, func(p *story, _ int) string { return change(p, access.Author{Reseller: "north"}, "topup n0 1") }},
 		"portal": {3, func(p *story, n int) string {
 			return change(p, access.Author{Account: "n0"}, fmt.Sprint("set phone 1000 forward_busy=49", n))
 		}},
@@ -47,7 +47,7 @@ func TestDailyBudgetCoversEveryPath(t *testing.T) {
 			return p.run("reset ann link=1")
 		}},
 		"payment notices, each sent twice": {5, func(p *story, n int) string {
-			p.order("ok", &fsm.Put{Record: &checkout.Provider{ID: "pay", Type: checkout.Webhook, Agent: "north", Secret: "sealed"}})
+			p.order("ok", &fsm.Put{Record: &checkout.Provider{ID: "pay", Type: checkout.Webhook, Reseller: "north", Secret: "sealed"}})
 			return p.apply(core.Command{Body: &checkout.Notice{Provider: "pay", Event: checkout.Paid, ID: fmt.Sprint(n / 2), Account: "n0", Amount: 1, Currency: "USD"}})
 		}},
 	} {
@@ -79,7 +79,7 @@ func TestResellerCannotMoveHeavilyUsedRecords(t *testing.T) {
 	p.applyAll(1000, "phone 2000# account=n0")
 	for account, want := range map[string]core.Code{"n0": core.Forbidden, "n1": core.OK} {
 		change := commands["set"](p, p.parse("set account "+account+" currency=EUR"))
-		if r := p.state.Permits(access.Author{Agent: "north"}, change); r.Code != want {
+		if r := p.state.Permits(access.Author{Reseller: "north"}, change); r.Code != want {
 			t.Errorf("%s: %s %s", account, r.Code, r.Detail)
 		}
 	}

@@ -78,13 +78,13 @@ func snapshotBytes(t *testing.T, s *fsm.State) []byte {
 
 // All records with complete settings share one ID, except for a second account and a second list. The ID is numeric,
 // because a phone's ID must be a number.
-const filledID, filledVendor = "7700", "7701"
+const filledID, filledCarrier = "7700", "7701"
 
 // filledSettings returns the settings of the fully filled-in test records, by entity and name.
 func filledSettings(t *testing.T, s *fsm.State) []byte {
 	all := map[string]any{}
 	for _, e := range fsm.Entities() {
-		for _, id := range []string{filledID, filledVendor, "EUR"} {
+		for _, id := range []string{filledID, filledCarrier, "EUR"} {
 			if r := s.Record(core.Subject{Kind: e.Kind, ID: id}); r != nil {
 				all[e.Name()+"/"+id] = schema.Of(r).Export()
 			}
@@ -108,29 +108,29 @@ func example(e *core.Entity, f *schema.Field) string {
 		"payment provider url": "https://pay.example/{checkout}", "return_url": "https://portal.example",
 		"signs": "false", "block_categories": "spam", "routing_from": "auto",
 		"net_with": "", "reverse_charge": "false", "invoice_prefix": "R-{year}-", "credit_prefix": "C-", "tax_currency": "EUR",
-		"type": "client", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
+		"type": "customer", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",
 		"rounding": "1/4/up", "deck": `{"sheet":"Rates"}`, "access_ips": "198.51.100.0/24", "addrs": "198.51.100.7", "health_check_addr": "198.51.100.8",
 		"caller_plan": "0:44,49", "callee_plan": "00:", "lengths": "3-15", "contexts": "pbx.example=4420", "resend": "500", "causes": "503=480",
 		"tls_names": "sbc.example.com", "names": "sip.example.com", "directory": "https://127.0.0.1:1/directory",
 		"our_name": "sbc.example.com", "host": "sip.example.com", "error_codes": "404", "user": "u",
 		"time_zone": "UTC", "email": "a@example.com", "logo": "", "report schedule to": "b@example.com", "report schedule at": "06:30",
 		"networks": "203.0.113.0/24", "hours": "peak", "increment": "60s", "phone_book": "11:4420123:Office", "route_order": "cost,asr",
-		"service_address": "", "ingress": "", "agent": "", "account routes": "", "account route_groups": "", // would refer to records that do not exist yet
-		"agent_networks": "198.51.100.128/25", "quiet_hours": "sat,sun", "channel from": "b@example.com", "channel to": "c@example.com",
+		"service_address": "", "mapping_gateway": "", "reseller": "", "account routes": "", "account route_groups": "", // would refer to records that do not exist yet
+		"reseller_networks": "198.51.100.128/25", "quiet_hours": "sat,sun", "channel from": "b@example.com", "channel to": "c@example.com",
 		"channel url": "smtps://mail.example.com", "channel delay": "9", "channel format": "", "channel template": "",
 		"taxes": "19", "commission": "5", "discount": "10", "prepaid": "false", "max_owed": "0", "until": "2099-06-01",
 		"package hours": "sat,sun", "exchange rate changes": "2099-01-02=1.1", "package validity": "0", "sources": "198.51.100.64/28",
 		"sink type": "clickhouse", "sink url": "https://db.example.com", "sink table": "cdr",
 		"sink node": "", "sink subject": "", "sink format": "", "sink slow": "", "sink topics": "",
 		"area type": "mobile", "ranges": "4410-4419", "deny_pairs": "44:49", "inbound_caller_plan": "44:0", "inbound_callee_plan": "44:0",
-		"codecs": "PCMA,G729", "caller_pool": filledVendor, "gateway group max_calls": "100",
+		"codecs": "PCMA,G729", "caller_pool": filledCarrier, "gateway group max_calls": "100",
 		"duration_spread": "10", "lookup url": "https://lrn.example/{callee}", "lookup timeout": "1",
 		"cutoff_warning": "60", "ringback": "2", "sink region": "", "keep_days": "", "menu steps": "hello|play|beep", "bound number card": "", "voicemail_to": "d@example.com",
 		"protocol": "", "dtmf": "inband", // H.323 excludes many of the other settings
 		"access number service": "callback", "forward_after": "20", "forward_hours": "peak",
 		"call_contact": "false", "local_port": "", "domain": "", // these need dynamic, UDP and a domain name
 		"extension": "", "internal": "false", "advance_time": "7023s", "critical_balance": "10", "alarm_email": "e@example.com",
-		"DID last": "7709", "DID supplier": filledVendor, "DID reserved_for": "", "DID gone": "false", "DID fallback_after": "20",
+		"DID last": "7709", "DID supplier": filledCarrier, "DID reserved_for": "", "DID gone": "false", "DID fallback_after": "20",
 		"DID gateway": "", "DID access_number": "", "DID forward": "", "fallback_gateway": "", "fallback_phone": "", "fallback_access_number": "",
 		"routing gateway dynamic": "false", // a dynamic gateway can have neither addresses nor a registration with its carrier
 		"user role":               "portal", "user custom_role": "", "reset_url": "https://example.com", "user password": "", "clear_at": "19", "report schedule report": "traffic",
@@ -142,7 +142,7 @@ func example(e *core.Entity, f *schema.Field) string {
 	}
 	switch {
 	case f.Name == "account" && e.Kind == core.SubjectRouting:
-		return filledVendor
+		return filledCarrier
 	case f.Ref != "":
 		return filledID
 	case f.Values != nil:
@@ -167,15 +167,15 @@ func freezeVersion(t *testing.T, dir string) {
 			t.Errorf("%+v: %s", body, out)
 		}
 	}
-	must(&fsm.Put{Record: new(account(filledVendor, ledger.Vendor))})
+	must(&fsm.Put{Record: new(account(filledCarrier, ledger.Carrier))})
 	must(&fsm.Put{Record: new(token())})
-	must(&fsm.Put{Record: &lists.NumberList{Name: filledVendor, Numbers: []string{"4420"}}})
+	must(&fsm.Put{Record: &lists.NumberList{Name: filledCarrier, Numbers: []string{"4420"}}})
 	for _, e := range fsm.Entities() {
 		r := e.New(filledID)
 		if e.Kind == core.SubjectExchangeRate {
 			r = e.New("EUR")
 		} else if e.Kind == core.SubjectAccessNumber {
-			r = e.New(filledVendor) // the other ID is the number of a phone
+			r = e.New(filledCarrier) // the other ID is the number of a phone
 		}
 		for _, f := range schema.Of(r) {
 			if err := f.Parse(example(&e, f)); err != nil {

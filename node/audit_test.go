@@ -38,7 +38,7 @@ func TestAuditTrailCannotBePushedOut(t *testing.T) {
 	t.Cleanup(hook.Close)
 	l := newLab(t)
 	l.announced()
-	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "evidence", Type: ledger.Client, Currency: "USD"}})
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "evidence", Type: ledger.Customer, Currency: "USD"}})
 	l.do(0, &fsm.Put{Record: &exports.Sink{ID: "auditor", Type: exports.SinkAudit, URL: hook.URL, Backfill: true}})
 	var last uint64
 	for i, oldest := 0, uint64(1); oldest < 20; i++ {
@@ -46,7 +46,7 @@ func TestAuditTrailCannotBePushedOut(t *testing.T) {
 		for n := range 250 {
 			prefixes = append(prefixes, fmt.Sprintf("%d%03d%s", i%2, n, strings.Repeat("7", 58)))
 		}
-		l.do(0, &fsm.Put{Record: &ledger.Account{ID: "noise", Type: ledger.Client, Currency: "USD", Policy: lists.Policy{AllowCallee: prefixes, BlockCallee: prefixes}}})
+		l.do(0, &fsm.Put{Record: &ledger.Account{ID: "noise", Type: ledger.Customer, Currency: "USD", Policy: lists.Policy{AllowCallee: prefixes, BlockCallee: prefixes}}})
 		l.nodes[0].View(func(s *fsm.State) { oldest, last = s.Access.OldestChange(), s.Counts().Changes })
 	}
 	l.eventually("the sink has all changes", func() bool { return delivered.Load() >= last })

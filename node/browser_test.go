@@ -193,7 +193,7 @@ func TestBrowser(t *testing.T) {
 		t.Errorf("the caller's BYE: %d", status)
 	}
 	hear("BYE")
-	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCaller || !strings.HasSuffix(r.Egress, number) {
+	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCaller || !strings.HasSuffix(r.RoutingGateway, number) {
 		t.Errorf("%+v", r)
 	}
 }

@@ -26,8 +26,8 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 	for _, b := range []core.Body{
 		&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level},
 		&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}},
-		&fsm.Put{Record: &ledger.Account{ID: "north", Type: ledger.Client, Currency: "USD", RateTable: "std", IsAgent: true}},
-		&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Client, Currency: "USD", RateTable: "std", Agent: "north"}},
+		&fsm.Put{Record: &ledger.Account{ID: "north", Type: ledger.Customer, Currency: "USD", RateTable: "std", IsReseller: true}},
+		&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Customer, Currency: "USD", RateTable: "std", Reseller: "north"}},
 		&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "shop"}},
 		&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "north"}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "pbx", Account: "shop", Access: directory.Access{User: "pbx"}}},
@@ -53,7 +53,7 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 			}
 		}
 		for _, b := range []core.Body{
-			&calls.StartCall{Phone: "1001", Callee: "*72"}, &calls.StartCall{Ingress: "pbx", Callee: "4930"},
+			&calls.StartCall{Phone: "1001", Callee: "*72"}, &calls.StartCall{MappingGateway: "pbx", Callee: "4930"},
 			&calls.ReferCall{Call: id, By: calls.LegA, Callee: "4930"}, &directory.BindGateway{User: "pbx"},
 			&directory.PutBinding{Number: "1001"}, &directory.PutBinding{Number: directory.SubscriberName("pbx")},
 			&directory.DropBinding{Number: "1001", CallID: "x"},
@@ -66,7 +66,7 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 			&calls.StartCall{Phone: "1001", Callee: "112"}, &calls.ReferCall{Call: id, By: calls.LegA, Callee: "112"},
 			&calls.AnswerCall{Call: id}, &calls.ExtendCall{Call: id}, &calls.EndCall{Call: id}, &calls.UpdateLegs{Call: id},
 			&calls.ReferCall{Call: id, By: calls.LegA, Leave: true}, &ivr.Continue{Call: id}, &directory.DropBinding{Number: "1001"},
-			&calls.StartCall{Phone: "1002", Callee: "4930"}, &calls.StartCall{Ingress: "granted", Callee: "4930"},
+			&calls.StartCall{Phone: "1002", Callee: "4930"}, &calls.StartCall{MappingGateway: "granted", Callee: "4930"},
 			&calls.StartCall{Call: id, Phone: "1001", Callee: "800"}, // a retransmitted INVITE after a node failover
 		} {
 			if err := admit(b, 0); err != nil {
@@ -75,7 +75,7 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 		}
 		m.paused = func() bool { return true }
 		for callee, want := range map[string]error{"774930": cluster.ErrBusy, "77112": nil} {
-			if err := admit(&calls.StartCall{Ingress: "direct", Callee: callee}, 0); !errors.Is(err, want) {
+			if err := admit(&calls.StartCall{MappingGateway: "direct", Callee: callee}, 0); !errors.Is(err, want) {
 				t.Errorf("call to %s at a paused node: %v, want %v", callee, err, want)
 			}
 		}

@@ -38,7 +38,7 @@ func (callEnvironment) Encrypted(p sip.Peer) bool {
 }
 
 // Unacknowledged records that a caller on the given mapping gateway never sent an ACK for our 200 OK.
-func (n callEnvironment) Unacknowledged(ingress string) { n.unacked.Add(ingress) }
+func (n callEnvironment) Unacknowledged(mappingGateway string) { n.unacked.Add(mappingGateway) }
 
 // Addresses returns the group of a service address of any node.
 func (n callEnvironment) Addresses(ip netip.Addr) (g topology.Group) {

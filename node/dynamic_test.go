@@ -35,8 +35,8 @@ func TestGatewayRegistersOverTCP(t *testing.T) {
 		if status := box.Disconnect(); status != 200 {
 			t.Errorf("call %d: the BYE got %d", round+1, status)
 		}
-		if r := l.record(uint64(round + 1)); r.Egress != "gsm" {
-			t.Errorf("call %d went to %s", round+1, r.Egress)
+		if r := l.record(uint64(round + 1)); r.RoutingGateway != "gsm" {
+			t.Errorf("call %d went to %s", round+1, r.RoutingGateway)
 		}
 		if round == 0 {
 			l.stops[1]()

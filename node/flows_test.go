@@ -78,7 +78,7 @@ func TestFlows(t *testing.T) {
 	if status := phone.Disconnect(); status != 200 {
 		t.Errorf("its BYE: %d", status)
 	}
-	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || !strings.HasSuffix(r.Egress, number) {
+	if r := l.record(1); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || !strings.HasSuffix(r.RoutingGateway, number) {
 		t.Errorf("%+v", r)
 	}
 
@@ -98,7 +98,7 @@ func TestFlows(t *testing.T) {
 	at := netip.MustParseAddrPort(strings.TrimPrefix(registrar.Endpoint.Contact("", sip.UDP), "sip:@"))
 	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{
 		ID: "reg", Account: "telco", Prefixes: []string{"99"}, Addrs: []core.Addr{{IP: at.Addr().As16(), Port: at.Port()}}, NoCheck: true,
-		Login: directory.Login{User: "4930", Register: true, Ingress: "in"},
+		Login: directory.Login{User: "4930", Register: true, MappingGateway: "in"},
 	}})
 	registers := func() []*sip.Request { return registrar.Received(sip.REGISTER) }
 	l.eventually("registration", func() bool { return len(registers()) > 0 })
@@ -157,7 +157,7 @@ func calledByItsAddress(t *testing.T, victim int) {
 		if status := carrier.Disconnect(); status != 200 {
 			t.Errorf("the carrier's BYE to call %d: %d", i+1, status)
 		}
-		if r := l.record(uint64(i + 1)); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || r.Egress != "strict" {
+		if r := l.record(uint64(i + 1)); r.Reason != core.EndNormal || r.EndedBy != core.ByCallee || r.RoutingGateway != "strict" {
 			t.Errorf("%+v", r)
 		}
 	}

@@ -116,7 +116,7 @@ func (w *wire) answer(request, status, tag string, body string) string {
 	if !strings.Contains(to, ";tag=") {
 		to += ";tag=" + tag
 	}
-	text += "To: " + to + "\r\nContact: <sip:vendor@" + w.addr().String() + ">\r\n"
+	text += "To: " + to + "\r\nContact: <sip:carrier@" + w.addr().String() + ">\r\n"
 	if body != "" {
 		text += "Content-Type: application/sdp\r\n"
 	}
@@ -134,8 +134,8 @@ func within(method, ok, from, to string, via netip.AddrPort, seq int) string {
 // party and move no money, and other calls continue.
 func TestHostilePeers(t *testing.T) {
 	l := newLab(t)
-	vendor, customer, unknown := newWire(t, "127.0.0.61"), newWire(t, "127.0.0.51"), newWire(t, "127.0.0.99")
-	l.objects(vendor.addr())
+	carrier, customer, unknown := newWire(t, "127.0.0.61"), newWire(t, "127.0.0.51"), newWire(t, "127.0.0.99")
+	l.objects(carrier.addr())
 	l.announced()
 	to := l.sip(0)
 	l.eventually("customer is known", func() bool {
@@ -188,8 +188,8 @@ func TestHostilePeers(t *testing.T) {
 				t.Errorf("%s: want %q, got %.60q", name, c.status, got)
 			}
 		}
-		if text, _ := vendor.next("INVITE", 50*time.Millisecond); text != "" {
-			t.Errorf("vendor got %s", text)
+		if text, _ := carrier.next("INVITE", 50*time.Millisecond); text != "" {
+			t.Errorf("carrier got %s", text)
 		}
 	})
 
@@ -197,19 +197,19 @@ func TestHostilePeers(t *testing.T) {
 		invite := customer.invite("inject", `"Alice"`, `"A\"\\ <sip:evil@x>;tag=9, %0d%0aX-Evil: 1"`,
 			"CSeq: 1", "Subject: hi\r\n X-Evil: 1\r\nX-Evil: 1\r\np-asserted-identity : <sip:1@x>\r\nRemote-Party-ID:<sip:1@x>\r\nRoute: <sip:127.0.0.99;lr>\r\nCSeq: 1")
 		customer.send(to, invite)
-		got, from := vendor.next("INVITE", 3*time.Second)
+		got, from := carrier.next("INVITE", 3*time.Second)
 		for line := range strings.SplitSeq(got, "\r\n") {
 			name, _, _ := strings.Cut(line, ":")
 			for _, bad := range []string{"x-evil", "p-asserted-identity", "remote-party-id", "route"} {
 				if strings.EqualFold(strings.TrimSpace(name), bad) {
-					t.Errorf("vendor got %q", line)
+					t.Errorf("carrier got %q", line)
 				}
 			}
 		}
 		if got == "" || strings.Contains(got, "Alice") || strings.Contains(header(got, "From"), "evil") {
-			t.Errorf("vendor got %q", got)
+			t.Errorf("carrier got %q", got)
 		}
-		vendor.send(from, vendor.answer(got, "486 Busy Here", "v", ""))
+		carrier.send(from, carrier.answer(got, "486 Busy Here", "v", ""))
 		if res := customer.final(invite, 3*time.Second); !strings.HasPrefix(res, "SIP/2.0 486") {
 			t.Errorf("caller got %.40q", res)
 		}
@@ -220,15 +220,15 @@ func TestHostilePeers(t *testing.T) {
 		for i := range l.nodes {
 			customer.send(l.sip(i), invite)
 		}
-		got, from := vendor.next("INVITE", 3*time.Second)
+		got, from := carrier.next("INVITE", 3*time.Second)
 		if got == "" {
-			t.Fatal("vendor got nothing")
+			t.Fatal("carrier got nothing")
 		}
-		vendor.send(from, vendor.answer(got, "180 Ringing", "v", ""))
-		if again, _ := vendor.next("INVITE", 700*time.Millisecond); again != "" {
+		carrier.send(from, carrier.answer(got, "180 Ringing", "v", ""))
+		if again, _ := carrier.next("INVITE", 700*time.Millisecond); again != "" {
 			t.Errorf("a second leg: %s", again)
 		}
-		vendor.send(from, vendor.answer(got, "603 Decline", "v", ""))
+		carrier.send(from, carrier.answer(got, "603 Decline", "v", ""))
 		if res := customer.final(invite, 3*time.Second); !strings.HasPrefix(res, "SIP/2.0 603") {
 			t.Errorf("caller got %.40q", res)
 		}
@@ -247,33 +247,33 @@ func TestHostilePeers(t *testing.T) {
 	t.Run("spoofed", func(t *testing.T) {
 		invite := customer.invite("spoofed", "sip:8613800138000@", "sip:8613800138001@")
 		customer.send(to, invite)
-		leg, from := vendor.next("INVITE sip:8613800138001", 3*time.Second) // skip INVITEs of calls that were cancelled at once
+		leg, from := carrier.next("INVITE sip:8613800138001", 3*time.Second) // skip INVITEs of calls that were cancelled at once
 		if leg == "" {
-			t.Fatal("vendor got nothing")
+			t.Fatal("carrier got nothing")
 		}
-		vendor.send(from, vendor.answer(leg, "200 OK", "v", voice(vendor.addr())))
+		carrier.send(from, carrier.answer(leg, "200 OK", "v", voice(carrier.addr())))
 		ok := customer.final(invite, 3*time.Second)
 		if !strings.HasPrefix(ok, "SIP/2.0 200") {
 			t.Fatalf("caller got %.40q", ok)
 		}
 		a, b := header(ok, "From"), header(ok, "To")
-		right, wrong := within("BYE", ok, a, b, unknown.addr(), 2), within("BYE", ok, a, b[:len(b)-3]+"aaa", vendor.addr(), 3)
+		right, wrong := within("BYE", ok, a, b, unknown.addr(), 2), within("BYE", ok, a, b[:len(b)-3]+"aaa", carrier.addr(), 3)
 		unknown.send(to, right)
 		unknown.send(to, "CANCEL"+strings.TrimPrefix(strings.Replace(invite, "1 INVITE", "1 CANCEL", 1), "INVITE"))
-		vendor.send(to, wrong)
-		vendor.send(to, within("BYE", ok, a+"x", b, vendor.addr(), 4))
+		carrier.send(to, wrong)
+		carrier.send(to, within("BYE", ok, a+"x", b, carrier.addr(), 4))
 		if text, _ := unknown.next("SIP/2.0", 300*time.Millisecond); text != "" {
 			t.Errorf("an unknown source got %.40q", text)
 		}
-		if text, _ := vendor.next("BYE", 300*time.Millisecond); text != "" {
+		if text, _ := carrier.next("BYE", 300*time.Millisecond); text != "" {
 			t.Error("a spoofed BYE ended the call")
 		}
 		customer.send(to, within("BYE", ok, a, b, customer.addr(), 5))
-		bye, _ := vendor.next("BYE", 3*time.Second)
+		bye, _ := carrier.next("BYE", 3*time.Second)
 		if bye == "" {
-			t.Fatal("vendor got no BYE")
+			t.Fatal("carrier got no BYE")
 		}
-		vendor.send(from, vendor.answer(bye, "200 OK", "v", ""))
+		carrier.send(from, carrier.answer(bye, "200 OK", "v", ""))
 	})
 
 	// An unknown source gets no response, unless it is in a trusted network. Then it is told the reason.

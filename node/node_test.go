@@ -175,8 +175,8 @@ func (l *lab) objects(carrier netip.AddrPort) {
 		})})
 		l.do(2, &rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
-	l.do(1, &fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", RateTable: "sell"}})
+	l.do(1, &fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD", RateTable: "buy"}})
 	l.do(0, &ledger.TopUp{Account: "acme", Amount: amount(l.t, "100")})
 	l.do(0, &fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "acme", Addrs: []core.Prefix{host("127.0.0.51")}}})
 	l.do(0, &fsm.Put{Record: &directory.RoutingGateway{

@@ -22,7 +22,7 @@ func (n callEnvironment) Reaches(gateway string, ingress bool, to netip.Addr) bo
 	case to.IsLoopback() && !n.onLoopback():
 		return false
 	}
-	if !ingress && n.gateways.IsEgress(to) { // a carrier may point us to another carrier
+	if !ingress && n.gateways.IsRoutingGateway(to) { // a carrier may point us to another carrier
 		return true
 	}
 	return isPublic(to) || n.gateways.Belongs(gateway, ingress, to)

@@ -153,7 +153,7 @@ func (n *Node) refreshAdmission() {
 	}
 	n.roaming.Store(slices.ContainsFunc(routings, func(g directory.RoutingGateway) bool { return g.RegistersBySIP() || g.Login.Anywhere }))
 	for i := range routings {
-		proven = proven || routings[i].RegistersBySIP() || routings[i].Login.Register && routings[i].Login.Ingress != ""
+		proven = proven || routings[i].RegistersBySIP() || routings[i].Login.Register && routings[i].Login.MappingGateway != ""
 	}
 	if n.gateways != nil {
 		n.followCompaction(n.gateways.Params(), &params)

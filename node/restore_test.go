@@ -81,8 +81,8 @@ func TestRecoverAgain(t *testing.T) {
 // An operator can find a command in the log and start the cluster without it, but not without a command that was applied.
 func TestRecoverWithoutACommand(t *testing.T) {
 	l, dir := alone(t)
-	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "other", Type: ledger.Client, Currency: "USD"}})
-	applied := l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "other", Type: ledger.Customer, Currency: "USD"}})
+	applied := l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 	l.stops[0]()
 	appendToLog(t, dir, &ledger.TopUp{Account: "acme", Amount: 1}, &ledger.TopUp{Account: "other", Amount: 2})
 	commands, err := recovery.ReadLog(dir, 0, 1)
@@ -163,7 +163,7 @@ type damageable struct {
 
 func newDamageable(t *testing.T) damageable {
 	l, _ := alone(t)
-	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 	api, err := client.New(client.Config{Addrs: []string{l.files[0].HTTP.Listen}, Token: l.token})
 	if err != nil {
 		t.Fatal(err)

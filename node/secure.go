@@ -36,14 +36,14 @@ func (n *Node) listenSecure(l *listener.Listener, cfg *sip.Config) {
 		port := l.Listen(s.TLSPort)
 		cfg.TLS = sip.TLSConfig{Listener: port, Dial: port.Dial, Server: server, Verify: verify, Client: func(dest netip.AddrPort) (*tls.Config, error) {
 			trunk := n.trunkAt(dest.Addr(), false)
-			if trunk.Peers == nil && trunk.Certificate == nil && !n.gateways.IsEgress(dest.Addr()) {
+			if trunk.Peers == nil && trunk.Certificate == nil && !n.gateways.IsRoutingGateway(dest.Addr()) {
 				trunk = n.trunkAt(dest.Addr(), true) // we reconnect to a customer
 			}
 			if trunk.Certificate == nil {
 				trunk.Certificate = n.sipCertificate(n.gateways.OurName(dest.Addr()))
 			}
 			client := n.secure().Client(cmp.Or(n.gateways.NameAt(dest.Addr()), dest.Addr().String()), trunk)
-			if !n.gateways.IsEgress(dest.Addr()) {
+			if !n.gateways.IsRoutingGateway(dest.Addr()) {
 				n.gateways.Behind(client, dest.Addr())
 			}
 			return client, nil

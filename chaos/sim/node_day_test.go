@@ -33,7 +33,7 @@ type day struct {
 	covered  *workload.Coverage // the kinds of commands found in the nodes' logs
 	features fsm.Features       // features of the program that replays the logs
 	evening  func()             // runs after the last call, if there is one
-	vendor   load.CarrierConfig // how the carrier behaves
+	carrier  load.CarrierConfig // how the carrier behaves
 	heard    *echoes            // counts the customers' retransmissions; may be nil
 	leaders  []string           // the changes of leader that the audits have seen
 	operator chan struct{}      // holds a value while a node is being upgraded or removed
@@ -75,16 +75,16 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	s = without(d.t, s)
 	ctx, cancel := context.WithCancel(context.Background())
 	var beside, customers sync.WaitGroup
-	far, gateway := d.vendor, d.Net.Host("carrier", carrier).Start()
+	far, gateway := d.carrier, d.Net.Host("carrier", carrier).Start()
 	far.Listen, far.Streams, far.Addr = gateway.ListenPacket, d.streams(gateway), at(carrier, 5060)
 	far.Ring, far.OnEnd = cmp.Or(far.Ring, time.Second), d.leg
 	far.RTP = slices.ContainsFunc(loads, func(l load.CallersConfig) bool { return l.RTP })
-	vendor, err := load.NewCarrier(far)
+	carrier, err := load.NewCarrier(far)
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	beside.Go(func() {
-		if err := vendor.Run(ctx); err != nil {
+		if err := carrier.Run(ctx); err != nil {
 			d.t.Errorf("carrier: %v", err)
 		}
 	})
@@ -116,7 +116,7 @@ func (d *day) run(s chaos.Schedule, loads ...load.CallersConfig) {
 	}
 	d.settle()
 	for range 400 { // a lost BYE is retransmitted for 32 s
-		if vendor.Live() == 0 {
+		if carrier.Live() == 0 {
 			break
 		}
 		time.Sleep(100 * time.Millisecond)

@@ -35,7 +35,7 @@ func TestTollFreeRace(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(1) // the supplier charges 500 per second
-				d.client(ledger.Account{ID: "shop"}, price, price*seconds)
+				d.customer(ledger.Account{ID: "shop"}, price, price*seconds)
 				d.deliverDIDs()
 				d.do(&fsm.Put{Record: &directory.RoutingGateway{ID: "pbx", Account: "shop", Addrs: []core.Addr{{IP: carrier.As16(), Port: 5060}}}})
 				d.do(&fsm.Put{Record: &dids.DID{
@@ -50,8 +50,8 @@ func TestTollFreeRace(t *testing.T) {
 					if r.Answered == 0 || r.Amends != 0 {
 						continue
 					}
-					if r.Account != "shop" || r.Vendor != "telco" || r.Method() != "callee" || r.Cost == 0 {
-						t.Errorf("CDR %d: %s pays as the %s, and %s earns %s", r.Seq, r.Account, r.Method(), r.Vendor, r.Cost)
+					if r.Account != "shop" || r.Carrier != "telco" || r.Method() != "callee" || r.Cost == 0 {
+						t.Errorf("CDR %d: %s pays as the %s, and %s earns %s", r.Seq, r.Account, r.Method(), r.Carrier, r.Cost)
 					}
 					answered, paid, nodes[r.Owners[0].Node], moved = answered+1, paid+r.Fee, true, moved+len(r.Owners)-1
 				}

@@ -58,7 +58,7 @@ func TestSilentGateway(t *testing.T) {
 		for _, r := range rows {
 			late := r.Started.Std().Sub(begun) > 100*time.Second // three missed OPTIONS at 30 s intervals, plus jitter
 			switch {
-			case len(r.Attempts)+len(r.Skipped) != 2 || r.Egress != "out":
+			case len(r.Attempts)+len(r.Skipped) != 2 || r.RoutingGateway != "out":
 				t.Errorf("attempts: %+v, skipped: %+v", r.Attempts, r.Skipped)
 			case len(r.Skipped) == 0:
 				tried++

@@ -73,7 +73,7 @@ func (q *quarter) setUp(customers int) {
 	q.do(&rates.ImportRates{Table: "odd", Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "86", Area: "China", Price: 137_000_001, First: 1, Next: 1}})})
 	q.do(&rates.ActivateRates{Table: "odd", Version: 1, Rows: 1})
 	q.do(&fsm.Put{Record: &exports.Letterhead{ID: exports.DefaultLetterhead, Name: "Provider", Channel: "noc"}})
-	q.do(&fsm.Put{Record: &ledger.Account{ID: "north", Type: ledger.Client, Currency: "USD", RateTable: "sell", IsAgent: true, AllowDebt: true}})
+	q.do(&fsm.Put{Record: &ledger.Account{ID: "north", Type: ledger.Customer, Currency: "USD", RateTable: "sell", IsReseller: true, AllowDebt: true}})
 	var names []string
 	for _, name := range []string{"Asia/Tokyo", "Europe/Berlin", "America/Los_Angeles"} { // Berlin changes its clocks in March
 		zone, err := api.ZoneOffsets(name, time.Now())
@@ -86,7 +86,7 @@ func (q *quarter) setUp(customers int) {
 	var creations, payments []core.Body
 	for i := range customers {
 		a := ledger.Account{
-			ID: fmt.Sprintf("c%04d", i), Type: ledger.Client, Currency: "USD", RateTable: "odd", TimeZone: names[i%len(names)],
+			ID: fmt.Sprintf("c%04d", i), Type: ledger.Customer, Currency: "USD", RateTable: "odd", TimeZone: names[i%len(names)],
 			Taxes:     []billing.Tax{{Percent: []billing.Percent{19_000_000, 7_700_000, 0, 21_000_000}[i%4]}},
 			Invoicing: ledger.Invoicing{Period: ledger.InvoiceMonthly, Itemised: i%2 == 0},
 		}
@@ -96,7 +96,7 @@ func (q *quarter) setUp(customers int) {
 		case 1, 2: // prepaid
 			payments = append(payments, &ledger.TopUp{Account: a.ID, Amount: 50 * billing.Unit})
 		case 3:
-			a.Agent, a.AllowDebt = "north", true
+			a.Reseller, a.AllowDebt = "north", true
 		default:
 			a.AllowDebt = true
 		}
@@ -226,7 +226,7 @@ func (q *quarter) checkLedger(docs []invoices.Document) {
 	}
 	of := map[string]*books{}
 	for i, a := range q.accounts {
-		of["client:"+a.ID] = &books{zone: q.zones[i%len(q.zones)], rate: a.Taxes[0].Percent}
+		of["customer:"+a.ID] = &books{zone: q.zones[i%len(q.zones)], rate: a.Taxes[0].Percent}
 	}
 	for _, t := range q.recorder.History().Finals[0].Transfers {
 		for name, amount := range map[string]billing.Amount{t.Debit: -t.Amount, t.Credit: t.Amount} {
@@ -246,7 +246,7 @@ func (q *quarter) checkLedger(docs []invoices.Document) {
 		}
 	}
 	for _, d := range docs {
-		b, month := of["client:"+d.Account], core.DateOf(d.Last).Month()
+		b, month := of["customer:"+d.Account], core.DateOf(d.Last).Month()
 		if b.other -= d.Total(); d.IsCreditNote() {
 			continue
 		}

@@ -16,9 +16,9 @@ import (
 	"tandem/fsm/rates"
 )
 
-// client creates a customer account with the given price per second.
-func (x *exchange) client(a ledger.Account, perSecond, funds billing.Amount) {
-	a.Type, a.Currency, a.RateTable = ledger.Client, "USD", a.ID
+// customer creates a customer account with the given price per second.
+func (x *exchange) customer(a ledger.Account, perSecond, funds billing.Amount) {
+	a.Type, a.Currency, a.RateTable = ledger.Customer, "USD", a.ID
 	price := billing.Price(perSecond) * 60 * 1000
 	x.do(&fsm.Put{Record: &rates.RateTable{ID: a.ID, Currency: "USD"}})
 	x.do(&rates.ImportRates{Table: a.ID, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "86", Price: price, First: 1, Next: 1}})})
@@ -37,9 +37,9 @@ func TestResellerRace(t *testing.T) {
 			swarm(t, 1, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(1) // the carrier charges 500 per second
-				d.client(ledger.Account{ID: "top", IsAgent: true}, 600, 100*billing.Unit)
-				d.client(ledger.Account{ID: "middle", IsAgent: true, Agent: "top"}, 800, 800*seconds)
-				d.client(ledger.Account{ID: "shop", Agent: "middle", Taxes: []billing.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
+				d.customer(ledger.Account{ID: "top", IsReseller: true}, 600, 100*billing.Unit)
+				d.customer(ledger.Account{ID: "middle", IsReseller: true, Reseller: "top"}, 800, 800*seconds)
+				d.customer(ledger.Account{ID: "shop", Reseller: "middle", Taxes: []billing.Tax{{Percent: billing.Whole / 5}}}, 1100, 100*billing.Unit)
 				d.do(&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "shop", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}}}})
 				d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
 				d.run(schedule(t, faults), load.CallersConfig{CPS: 100, Calls: calls, Drain: 5 * time.Minute})
@@ -50,9 +50,9 @@ func TestResellerRace(t *testing.T) {
 						continue
 					}
 					answered, billed = answered+1, billed+billing.Amount(r.Billed/time.Second)
-					for _, agent := range []string{"middle", "top", ""} {
-						revenue, cost, _ := r.Margin(agent)
-						profit[agent] += revenue - cost
+					for _, reseller := range []string{"middle", "top", ""} {
+						revenue, cost, _ := r.Margin(reseller)
+						profit[reseller] += revenue - cost
 					}
 				}
 				want := map[string]billing.Amount{"middle": 300 * billed, "top": 200 * billed, "": 600 * billed}
@@ -75,7 +75,7 @@ func TestMidnightInAnElection(t *testing.T) {
 		d.do(&fsm.Put{Record: &ledger.Package{ID: "daily", Currency: "USD", Period: ledger.RentDaily, Price: 30, Gift: 20, MinSpend: 10}})
 		for i := range subscribers {
 			id := fmt.Sprint(1000 + i)
-			d.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", AllowDebt: true}})
+			d.do(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", AllowDebt: true}})
 			d.do(&fsm.Put{Record: &directory.Phone{Number: id, Account: id, MonthlyFee: 5}})
 			for _, n := range []string{"a", "b", "c"} {
 				d.do(&fsm.Put{Record: &ledger.Subscription{ID: id + n, Account: id, Package: "daily"}})
@@ -102,7 +102,7 @@ func TestPriceRisesBeyondTheFunds(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(1)
-		d.client(ledger.Account{ID: "shop"}, 1000, 10*billing.Unit)
+		d.customer(ledger.Account{ID: "shop"}, 1000, 10*billing.Unit)
 		d.do(&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "shop", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}}}})
 		rise := rates.RateRow{Prefix: "86", Price: 60_000_000, ConnectFee: 11 * billing.Unit, From: core.Instant(time.Now().Unix() + 2)}
 		d.do(&rates.SetRate{Table: "shop", Row: rise, Given: rates.GivenConnectFee})

@@ -53,7 +53,7 @@ func TestAnswerWhileAddressMoves(t *testing.T) {
 		d := newDay(t, 1, wires[0].link, opens(3*time.Millisecond))
 		d.provision(100 * billing.Unit)
 		const ring = 150 * time.Millisecond
-		d.vendor = load.CarrierConfig{Ring: ring}
+		d.carrier = load.CarrierConfig{Ring: ring}
 		d.errands = []backgroundTask{func(context.Context) {
 			time.Sleep(time.Second)
 			d.drain("n1", true)
@@ -102,7 +102,7 @@ func TestAddressBackAtOnce(t *testing.T) {
 			owned(0, "n1")
 			d.drain("n3", false)
 		}}
-		d.vendor = load.CarrierConfig{Ring: 100 * time.Millisecond}
+		d.carrier = load.CarrierConfig{Ring: 100 * time.Millisecond}
 		d.run(nil, load.CallersConfig{Targets: []netip.AddrPort{at(services[0], 5060)}, CPS: 0.5, Calls: 8, Talk: 100 * time.Millisecond})
 		if got := d.reports[0].Answered; got != 8 {
 			t.Errorf("%d of 8 calls were answered", got)
@@ -161,7 +161,7 @@ func sweepMoves(t *testing.T, transport string) {
 		d.provision(100 * billing.Unit)
 		d.limits.Refusals = []int{487} // sent to callers that have cancelled
 		const moves, every, step = 100, time.Second, 500 * time.Microsecond
-		d.vendor = load.CarrierConfig{Ring: 2*every - 10*time.Millisecond}
+		d.carrier = load.CarrierConfig{Ring: 2*every - 10*time.Millisecond}
 		d.heard = &echoes{said: map[string]int{}}
 		d.errands = []backgroundTask{func(context.Context) {
 			time.Sleep(every + 15*time.Millisecond) // calls start before the first move and end after the last move
@@ -232,7 +232,7 @@ func TestOldEndsStayAnnounced(t *testing.T) {
 				t.Errorf("%d calls were ended with %d BYEs", calls, byes)
 			}
 		}
-		d.vendor = load.CarrierConfig{Ring: 100 * time.Millisecond}
+		d.carrier = load.CarrierConfig{Ring: 100 * time.Millisecond}
 		d.run(nil, load.CallersConfig{Targets: []netip.AddrPort{at(services[0], 5060)}, CPS: 10, Calls: calls, Talk: time.Second})
 	})
 }

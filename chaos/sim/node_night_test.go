@@ -48,7 +48,7 @@ func TestCarrierDiesAtNight(t *testing.T) {
 		defer smtp.Close()
 		x.provision(100 * billing.Unit)
 		addr := netip.MustParseAddrPort("10.0.2.3:5060")
-		x.do(&fsm.Put{Record: &ledger.Account{ID: "cheap", Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
+		x.do(&fsm.Put{Record: &ledger.Account{ID: "cheap", Type: ledger.Carrier, Currency: "USD", RateTable: "buy"}})
 		for i := range 40 {
 			x.do(&fsm.Put{Record: &directory.RoutingGateway{
 				ID: fmt.Sprint("cheap-", i), Account: "cheap", Prefixes: []string{fmt.Sprint(8610 + i)}, Addrs: []core.Addr{{IP: addr.Addr().As16(), Port: 5060}},
@@ -60,9 +60,9 @@ func TestCarrierDiesAtNight(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(time.Until(until), cancel)
 			// this carrier's legs end when it fails, and are not checked
-			vendor, err := load.NewCarrier(load.CarrierConfig{Listen: host.Start().ListenPacket, Addr: addr})
+			carrier, err := load.NewCarrier(load.CarrierConfig{Listen: host.Start().ListenPacket, Addr: addr})
 			if err == nil {
-				err = vendor.Run(ctx)
+				err = carrier.Run(ctx)
 			}
 			if err != nil {
 				t.Error(err)

@@ -45,7 +45,7 @@ func TestPackageRunsOutInAnElection(t *testing.T) {
 				sum += d
 			}
 			for _, a := range f.Accounts {
-				if a.Name == "client:acme" && a.Currency == ledger.PackageUnit("talk") {
+				if a.Name == "customer:acme" && a.Currency == ledger.PackageUnit("talk") {
 					left = billing.SecondsOf(a.Balance.Funds)
 				}
 			}

@@ -17,7 +17,7 @@ import (
 // the commit. Each payment and each refund is booked once.
 func TestOnlinePaymentsSurviveKills(t *testing.T) {
 	inOffice(t, new(workload.Coverage), func(o *office) {
-		o.do(&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Client, Currency: "USD"}})
+		o.do(&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Customer, Currency: "USD"}})
 		o.do(&fsm.Put{Record: &checkout.Provider{ID: "coins", Type: checkout.Webhook, Secret: "sealed"}})
 		const payments = 12
 		for i := range payments {

@@ -58,7 +58,7 @@ func productDay(t *testing.T, seed uint64, covered *workload.Coverage) {
 	d.covered, d.serial = covered, workload.Serial
 	d.limits = chaos.Limits{Cuts: true, Emergency: workload.Emergency}
 	d.limits.Refusals = append(slices.Concat(slices.Collect(maps.Values(rejections))...), 488) // checkReasons examines each of them
-	d.vendor = load.CarrierConfig{Refuse: refuseSome, Talk: endOrdered}
+	d.carrier = load.CarrierConfig{Refuse: refuseSome, Talk: endOrdered}
 	generator := workload.New(seed)
 	for _, body := range generator.Setup() {
 		d.do(body)
@@ -107,7 +107,7 @@ func (d *day) administer(ctx context.Context, g *workload.Generator) {
 			key := fmt.Sprintf("admin/%d-%d", i, j)
 			r, answered := d.propose(i, key, body, 3)
 			if top, ok := body.(*ledger.TopUp); ok && workload.IsPayment(top) {
-				paid := chaos.TopUp{Key: top.Memo, Account: "client:" + top.Account, Amount: top.Amount}
+				paid := chaos.TopUp{Key: top.Memo, Account: "customer:" + top.Account, Amount: top.Amount}
 				if answered && r.Code == core.OK {
 					paid.Outcome = chaos.Done
 				}
@@ -220,7 +220,7 @@ func (d *day) checkReasons() {
 			answered++
 		} else if !slices.ContainsFunc(h.Windows, func(w chaos.Window) bool { return w.From <= o.heard && d.began(o) <= w.To }) {
 			// A fraud rule can end a dialled call while the callee's rejection is on its way.
-			crossed := c.StoppedAsFraud() && c.Egress != "" && o.Status != 0 && o.Status == refuseSome(c.Callee)
+			crossed := c.StoppedAsFraud() && c.RoutingGateway != "" && o.Status != 0 && o.Status == refuseSome(c.Callee)
 			noCodec := o.Status == 488 && strings.Contains(c.Detail, "offered no codec") // the workload sets no_transcoding
 			if rejected++; !crossed && !noCodec && !slices.Contains(rejections[c.Reason], o.Status) {
 				violated(d.t, "reasons", "call %s got %d (%s) at %v without a fault; CDR %d says: %v %s", o.CallID, o.Status, o.Reason, o.heard, c.Seq, c.Reason, c.Detail)

@@ -85,7 +85,7 @@ func TestMoneyRunsOutInAnElection(t *testing.T) {
 		var left billing.Amount
 		h := d.recorder.History()
 		for _, a := range h.Finals[0].Accounts {
-			if a.Name == "client:acme" {
+			if a.Name == "customer:acme" {
 				left = a.Balance.Funds
 			}
 		}

@@ -89,12 +89,12 @@ func movingDay(t *testing.T, seed uint64, kind func(*node.Options)) *day {
 // the address must return to n1.
 func (d *day) talkAtN1(faults string, talk, gap time.Duration, others ...load.CallersConfig) {
 	d.t.Helper()
-	d.vendor.Silent = func(callee string) bool { return !strings.HasPrefix(callee, "8610") }
+	d.carrier.Silent = func(callee string) bool { return !strings.HasPrefix(callee, "8610") }
 	d.evening = func() { d.eventually("all addresses are home", atHome) }
 	voice := load.CallersConfig{CPS: 4, Calls: 2, Talk: talk, RTP: true, Targets: []netip.AddrPort{at(d.home("n1"), 5060)}}
 	d.run(schedule(d.t, faults), append([]load.CallersConfig{voice}, others...)...)
 	for _, o := range d.outcomes {
-		if !d.vendor.Silent(o.Callee) && (!o.Answered() || o.Gap() > gap) {
+		if !d.carrier.Silent(o.Callee) && (!o.Answered() || o.Gap() > gap) {
 			d.t.Errorf("the voice paused for %v, want at most %v (status %d)", o.Gap(), gap, o.Status)
 		}
 	}

@@ -99,7 +99,7 @@ func TestLeastCost(t *testing.T) {
 		}
 		shares, profit := map[string]float64{}, billing.Amount(0)
 		for _, r := range rows {
-			shares[r.Egress] += 100 / float64(len(rows))
+			shares[r.RoutingGateway] += 100 / float64(len(rows))
 			profit += r.Fee - r.Cost
 			if !slices.IsSortedFunc(r.Attempts, func(a, b calls.Attempt) int { return cmp.Compare(prices[a.Gateway], prices[b.Gateway]) }) {
 				t.Errorf("not in the order of cost: %+v", r.Attempts)

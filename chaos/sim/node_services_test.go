@@ -221,7 +221,7 @@ func TestReplaces(t *testing.T) {
 		o.paid("rejected move", "acme "+phoneNumber)
 		var g directory.MappingGateway
 		o.nodes[0].running().View(func(s *fsm.State) {
-			g = *s.Directory.IngressAt(directory.SIP, core.Addr{IP: customer.As16(), Port: 5060}, "")
+			g = *s.Directory.MappingGatewayAt(directory.SIP, core.Addr{IP: customer.As16(), Port: 5060}, "")
 		})
 		g.AllowTransfer = true
 		o.do(&fsm.Put{Record: &g})

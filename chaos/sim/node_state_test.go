@@ -46,7 +46,7 @@ func TestKillInEachState(t *testing.T) {
 				if tc.cue != "" {
 					d.cue.Store(&cue{host: "n1", after: time.Now().Add(tc.kill), line: tc.cue, given: make(chan struct{})})
 				}
-				d.vendor = load.CarrierConfig{Think: 500 * time.Millisecond, Early: tc.early}
+				d.carrier = load.CarrierConfig{Think: 500 * time.Millisecond, Early: tc.early}
 				talk := 20 * time.Second
 				if tc.talk > 0 {
 					talk = tc.talk
@@ -116,7 +116,7 @@ func TestRingingStories(t *testing.T) {
 					t.Fatal(err)
 				}
 				victim := named.Groups[0][0]
-				d.vendor = load.CarrierConfig{Ring: 6 * time.Second}
+				d.carrier = load.CarrierConfig{Ring: 6 * time.Second}
 				const calls = 100
 				d.run(chaos.Schedule{{At: 4 * time.Second, Kind: chaos.Kill, Groups: [][]string{{victim}}, For: 10 * time.Second}}, load.CallersConfig{
 					Targets: []netip.AddrPort{at(d.home(victim), 5060)}, CPS: 40, Calls: calls, Talk: 5 * time.Second,

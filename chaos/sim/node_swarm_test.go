@@ -44,9 +44,9 @@ func TestNodeSwarm(t *testing.T) {
 		}
 		d := dayAt(x, seed, wires[seed%uint64(len(wires))].link)
 		d.provision(100 * billing.Unit)
-		d.evening = d.nodes[len(d.nodes)-1].Start                                                // the flag -without may have left out its addition
-		plan.Longest = 10 * time.Second                                                          // long enough to show that commits resume during a fault
-		d.vendor.Silent = func(callee string) bool { return !strings.HasPrefix(callee, "8612") } // only the third load has RTP
+		d.evening = d.nodes[len(d.nodes)-1].Start                                                 // the flag -without may have left out its addition
+		plan.Longest = 10 * time.Second                                                           // long enough to show that commits resume during a fault
+		d.carrier.Silent = func(callee string) bool { return !strings.HasPrefix(callee, "8612") } // only the third load has RTP
 		d.runRandom(plan,
 			load.CallersConfig{CPS: 2, Calls: 80, Talk: 3 * time.Second},
 			load.CallersConfig{CPS: 0.5, Calls: 12, Talk: 16 * time.Second},

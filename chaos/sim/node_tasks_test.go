@@ -96,7 +96,7 @@ func (d *day) makePayments(number int) backgroundTask {
 	return func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
 			key := fmt.Sprintf("pay-%d-%d", number, i)
-			paid := chaos.TopUp{Key: key, Account: "client:acme", Amount: billing.Amount(1 + i)}
+			paid := chaos.TopUp{Key: key, Account: "customer:acme", Amount: billing.Amount(1 + i)}
 			if _, acked := d.commit(number, key, &ledger.TopUp{Account: "acme", Amount: paid.Amount, Memo: key}, 4); acked != 0 {
 				paid.Outcome = chaos.Done
 			}
@@ -144,9 +144,9 @@ var phoneAddr = netip.MustParseAddr("10.0.2.3")
 // subscribe creates the phone and its customer.
 func (d *day) subscribe() {
 	// The phone has its own account with money, because a phone without money cannot be called.
-	d.do(&fsm.Put{Record: &ledger.Account{ID: "home", Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
+	d.do(&fsm.Put{Record: &ledger.Account{ID: "home", Type: ledger.Customer, Currency: "USD", RateTable: "sell"}})
 	d.do(&ledger.TopUp{Account: "home", Amount: billing.Unit, Memo: "home"})
-	d.recorder.TopUp(chaos.TopUp{Key: "home", Account: "client:home", Amount: billing.Unit, Outcome: chaos.Done})
+	d.recorder.TopUp(chaos.TopUp{Key: "home", Account: "customer:home", Amount: billing.Unit, Outcome: chaos.Done})
 	p := directory.Phone{Number: phoneNumber, Account: "home"}
 	for _, a := range []auth.Algorithm{auth.SHA256, auth.MD5} {
 		p.Secrets = append(p.Secrets, directory.Secret{Algorithm: string(a), Realm: core.DefaultParams().Realm, HA1: auth.HA1(phoneNumber, core.DefaultParams().Realm, phonePassword, a)})

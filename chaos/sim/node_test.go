@@ -269,10 +269,10 @@ func (x *exchange) provision(funds billing.Amount) {
 		x.do(&rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
 	x.recorder.Tariff(chaos.Tariff{Table: "sell", Version: 1, Price: 60_000_000, Done: time.Since(x.start)})
-	x.do(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", RateTable: "sell"}})
-	x.do(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD", RateTable: "buy"}})
+	x.do(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", RateTable: "sell"}})
+	x.do(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD", RateTable: "buy"}})
 	x.do(&ledger.TopUp{Account: "acme", Amount: funds, Memo: "first"})
-	x.recorder.TopUp(chaos.TopUp{Key: "first", Account: "client:acme", Amount: funds, Outcome: chaos.Done})
+	x.recorder.TopUp(chaos.TopUp{Key: "first", Account: "customer:acme", Amount: funds, Outcome: chaos.Done})
 	x.do(&fsm.Put{Record: &directory.MappingGateway{
 		ID: "in", Account: "acme", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}},
 	}})
@@ -294,7 +294,7 @@ func (x *exchange) traffic(cfg load.CallersConfig, s chaos.Schedule) load.Report
 		n := x.at(target.Addr()).running()
 		return n == nil || !n.Serving()
 	}
-	vendor, err := load.NewCarrier(load.CarrierConfig{
+	carrier, err := load.NewCarrier(load.CarrierConfig{
 		Listen: far.ListenPacket, Streams: x.streams(far), Addr: at(carrier, 5060), Ring: time.Second, RTP: cfg.RTP, OnEnd: x.leg,
 	})
 	if err != nil {
@@ -307,7 +307,7 @@ func (x *exchange) traffic(cfg load.CallersConfig, s chaos.Schedule) load.Report
 	ctx, cancel := context.WithCancel(context.Background())
 	var beside sync.WaitGroup
 	beside.Go(func() {
-		if err := vendor.Run(ctx); err != nil {
+		if err := carrier.Run(ctx); err != nil {
 			x.t.Errorf("carrier: %v", err)
 		}
 	})

@@ -66,7 +66,7 @@ func (l *till) makePayments(ctx context.Context, client int, at *softswitch) {
 		begun := time.Since(l.d.start)
 		if i%3 == 0 {
 			key := fmt.Sprintf("till-%d-%d", client, i)
-			paid := chaos.TopUp{Key: key, Account: "client:till", Amount: billing.Amount(1 + i)}
+			paid := chaos.TopUp{Key: key, Account: "customer:till", Amount: billing.Amount(1 + i)}
 			r, err := n.Propose(wait, cluster.PriorityStart, key, &ledger.TopUp{Account: "till", Amount: paid.Amount, Memo: key})
 			known := err == nil && r.Code == core.OK && at.running() == n
 			if known {
@@ -124,7 +124,7 @@ func TestHuntSwarm(t *testing.T) {
 	swarm(t, 1, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
-		d.do(&fsm.Put{Record: &ledger.Account{ID: "till", Type: ledger.Client, Currency: "USD"}})
+		d.do(&fsm.Put{Record: &ledger.Account{ID: "till", Type: ledger.Customer, Currency: "USD"}})
 		l := &till{d: d}
 		for i, s := range d.nodes {
 			d.errands = append(d.errands, func(ctx context.Context) { l.makePayments(ctx, i, s) })

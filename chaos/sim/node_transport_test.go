@@ -131,8 +131,8 @@ func TestRingingOverConnections(t *testing.T) {
 func (d *day) ringAtN1(faults string) {
 	d.provision(100 * billing.Unit)
 	d.limits.Refusals = []int{487}
-	d.vendor.Ring = 2 * time.Second
-	d.vendor.Talk = func(callee string) time.Duration {
+	d.carrier.Ring = 2 * time.Second
+	d.carrier.Talk = func(callee string) time.Duration {
 		if strings.HasPrefix(callee, "8611") {
 			return 10 * time.Second // the test carrier would not wait for a late ACK
 		}

@@ -56,7 +56,7 @@ func (m *wholesaleCluster) party(id string, kind ledger.AccountType, price billi
 
 // carrier adds a carrier that lets each call ring for a second and then answers, unless refuse rejects the call.
 func (m *wholesaleCluster) carrier(g directory.RoutingGateway, price billing.Price, refuse func(callee string) int) {
-	ip := m.party(g.ID, ledger.Vendor, price)
+	ip := m.party(g.ID, ledger.Carrier, price)
 	g.Account, g.Prefixes, g.Addrs = g.ID, []string{"8"}, []core.Addr{{IP: ip.As16(), Port: 5060}}
 	m.do(&fsm.Put{Record: &g})
 	c, err := load.NewCarrier(load.CarrierConfig{
@@ -76,9 +76,9 @@ func (m *wholesaleCluster) carrier(g directory.RoutingGateway, price billing.Pri
 // customer adds a customer that calls through all nodes in turn.
 func (m *wholesaleCluster) customer(id string, price billing.Price, cfg load.CallersConfig) {
 	const funds = 100_000 * billing.Unit
-	ip := m.party(id, ledger.Client, price)
+	ip := m.party(id, ledger.Customer, price)
 	m.do(&ledger.TopUp{Account: id, Amount: funds, Memo: id})
-	m.recorder.TopUp(chaos.TopUp{Key: id, Account: "client:" + id, Amount: funds, Outcome: chaos.Done})
+	m.recorder.TopUp(chaos.TopUp{Key: id, Account: "customer:" + id, Amount: funds, Outcome: chaos.Done})
 	m.do(&fsm.Put{Record: &directory.MappingGateway{ID: id, Account: id, Addrs: []core.Prefix{{IP: ip.As16(), Bits: 128}}}})
 	cfg.Listen, cfg.Addr = m.Net.Host(id, ip).Start().ListenPacket, at(ip, 5060)
 	for _, s := range m.nodes {

@@ -30,8 +30,8 @@ func (g *Generator) playback() calls.Playback {
 // originate returns a command that makes the switch place a call: either a callback, or a test call that plays a sound.
 func (g *Generator) originate(s *fsm.State) []core.Body {
 	b := &calls.Originate{First: pick(g,
-		calls.Dial{Account: g.customer()}, calls.Dial{Account: "acme", Ingress: "acme-in"}, calls.Dial{Account: "acme", Gateway: "main"},
-		calls.Dial{Account: "acme", Ingress: "phone:4410001"}, calls.Dial{Account: "north.shop", Ingress: "phone:4410003"})}
+		calls.Dial{Account: g.customer()}, calls.Dial{Account: "acme", MappingGateway: "acme-in"}, calls.Dial{Account: "acme", Gateway: "main"},
+		calls.Dial{Account: "acme", MappingGateway: "phone:4410001"}, calls.Dial{Account: "north.shop", MappingGateway: "phone:4410003"})}
 	b.First.Caller, b.First.Callee = Caller(g.rng.IntN(7)), g.orderedCallee()
 	if g.oneIn(3) {
 		b.Playback = g.playback()

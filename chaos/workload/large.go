@@ -54,7 +54,7 @@ func (l Large) Build(apply func(...core.Body)) {
 		l.Import(i, 1, apply)
 		if carrier := fmt.Sprint("carrier-", i); i > 0 {
 			apply(
-				&fsm.Put{Record: &ledger.Account{ID: carrier, Type: ledger.Vendor, Currency: "USD", RateTable: l.Table(i)}},
+				&fsm.Put{Record: &ledger.Account{ID: carrier, Type: ledger.Carrier, Currency: "USD", RateTable: l.Table(i)}},
 				&fsm.Put{Record: &directory.RoutingGateway{ID: carrier, Account: carrier, Addrs: []core.Addr{l.carrierAddr(i)}, Prefixes: []string{"49"}}},
 			)
 		}
@@ -64,7 +64,7 @@ func (l Large) Build(apply func(...core.Body)) {
 	for first := 0; first < l.Accounts(); first += group {
 		var entry []core.Body
 		for i := first; i < first+group; i++ {
-			a := &ledger.Account{ID: l.Account(i), Name: fmt.Sprint("Customer ", i), Type: ledger.Client, Currency: "USD", RateTable: l.Table(0)}
+			a := &ledger.Account{ID: l.Account(i), Name: fmt.Sprint("Customer ", i), Type: ledger.Customer, Currency: "USD", RateTable: l.Table(0)}
 			if i > first {
 				a.Balance.Credit = 100 * billing.Unit
 			}

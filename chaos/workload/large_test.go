@@ -217,11 +217,11 @@ func (m *measurement) administer() {
 		m.operate(phones...)
 	})
 	m.step("create and delete a customer", func() {
-		m.operate(&fsm.Put{Record: &ledger.Account{ID: "brief", Type: ledger.Client, Currency: "USD"}})
+		m.operate(&fsm.Put{Record: &ledger.Account{ID: "brief", Type: ledger.Customer, Currency: "USD"}})
 		m.operate(&fsm.Delete{Entity: core.SubjectAccount, ID: "brief"})
 	})
 	m.step("create and delete a carrier", func() {
-		m.operate(&fsm.Put{Record: &ledger.Account{ID: "brief", Type: ledger.Vendor, Currency: "USD"}})
+		m.operate(&fsm.Put{Record: &ledger.Account{ID: "brief", Type: ledger.Carrier, Currency: "USD"}})
 		m.operate(&fsm.Delete{Entity: core.SubjectAccount, ID: "brief"})
 	})
 	m.step("try to delete a rate table in use", func() {

@@ -60,7 +60,7 @@ func (g *Generator) chargeExternal(s *fsm.State) []core.Body {
 	length := g.seconds(20)
 	return []core.Body{&calls.ChargeExternal{
 		Account: g.customer(), Reference: fmt.Sprint("external-", g.unique()), Caller: Caller(1), Callee: g.orderedCallee(),
-		Answered: s.At().Add(-length - g.seconds(30)), Duration: length, Vendor: pick(g, "", "telco", "eurotel"),
+		Answered: s.At().Add(-length - g.seconds(30)), Duration: length, Carrier: pick(g, "", "telco", "eurotel"),
 	}}
 }
 

@@ -18,7 +18,7 @@ import (
 // compete with them as if a second node had sent them.
 
 func (g *Generator) signIn(s *fsm.State) []core.Body {
-	session := access.Session{ID: fmt.Sprint(g.unique()), From: pick(g, "10.0.2.8", "10.0.2.7"), Agent: "browser"}
+	session := access.Session{ID: fmt.Sprint(g.unique()), From: pick(g, "10.0.2.8", "10.0.2.7"), UserAgent: "browser"}
 	out := []core.Body{&access.SignIn{
 		User: "ann", Source: session.From, Verified: !g.oneIn(3), TOTPStep: g.unique(), Session: session,
 		Revision: s.Access.Revision(core.Subject{Kind: core.SubjectUser, ID: "ann"}),

@@ -104,7 +104,7 @@ func (g *Generator) Setup() (out []core.Body) {
 			out = append(out, g.completeImport(it.id, strings.Contains(it.usual, "calendar=work"), 0)...)
 		case it.id == "poor":
 			out = append(out, g.payment(it.id, billing.Unit/4))
-		case it.entity.Kind == core.SubjectAccount && strings.Contains(it.usual, "type=client"):
+		case it.entity.Kind == core.SubjectAccount && strings.Contains(it.usual, "type=customer"):
 			out = append(out, g.payment(it.id, pick(g, billing.Unit/2, 5*billing.Unit, 50*billing.Unit, 50*billing.Unit)))
 		}
 	}
@@ -176,7 +176,7 @@ func (g *Generator) authored(s *fsm.State, id string, body core.Body) []core.Bod
 	}
 	change := &fsm.Change{By: access.Author{Token: "robot", Name: "robot", From: "10.0.2.8"}, Do: do}
 	if (strings.HasPrefix(id, "north.") || id == "4410003") && g.oneIn(2) || g.oneIn(40) {
-		change.By.Agent = "north"
+		change.By.Reseller = "north"
 	} else if id == "ann" && g.oneIn(4) {
 		change.By.Role = "support"
 	}

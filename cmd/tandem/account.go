@@ -24,7 +24,7 @@ func (a *app) accountCommand() *cobra.Command {
 	query := cli.ListFlags(list)
 	days := list.Flags().Uint("runs-out-within", 0, "list only accounts that will run out of money within this many `days`")
 	list.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		query.Where = strings.NewReplacer("type=customer", "type=client", "type=carrier", "type=vendor", "type=reseller", "is_agent=true").Replace(query.Where)
+		query.Where = strings.NewReplacer("type=customer", "type=customer", "type=carrier", "type=carrier", "type=reseller", "is_reseller=true").Replace(query.Where)
 		if *days > 0 {
 			query.Where, query.Sort = fmt.Sprintf("days_left<%d,%s", *days, query.Where), cmp.Or(query.Sort, "days_left")
 		}
@@ -66,10 +66,10 @@ func accountColumns(format render.Format) []render.Column[client.Account] {
 	return []render.Column[A]{
 		cli.Col("ID", func(a A) any { return a.ID }),
 		cli.Col("TYPE", func(a A) any {
-			if a.IsAgent {
+			if a.IsReseller {
 				return "reseller"
 			}
-			return settings.Term(a.Type)
+			return a.Type
 		}),
 		cli.Col("CUR", func(a A) any { return a.Currency }),
 		cli.Col("BALANCE", func(a A) any { return a.Balance }),
@@ -103,15 +103,15 @@ func accountStatus() []render.Column[client.Account] {
 	}
 	return []render.Column[A]{
 		cli.Col("BALANCE", func(a A) any { return a.Balance }),
-		only("vendor", "WE OWE", func(a A) any { return max(a.Balance, 0) }),
-		only("vendor", "PREPAID LEFT", func(a A) any { return unlessZero(max(-a.Balance, 0)) }),
+		only("carrier", "WE OWE", func(a A) any { return max(a.Balance, 0) }),
+		only("carrier", "PREPAID LEFT", func(a A) any { return unlessZero(max(-a.Balance, 0)) }),
 		cli.Col("RESERVED", func(a A) any { return a.Reserved }),
-		only("client", "AVAILABLE", func(a A) any { return a.Available }),
+		only("customer", "AVAILABLE", func(a A) any { return a.Available }),
 		cli.Col("GIFT", func(a A) any { return unlessZero(a.Gift) }),
 		cli.Col("ARREARS", func(a A) any { return unlessZero(a.Arrears) }),
-		only("client", "SPENT TODAY", func(a A) any { return a.Spent }),
-		only("client", "CALLS", func(a A) any { return a.Live }),
-		only("client", "CALLS EVER", func(a A) any { return a.CallsTotal }),
+		only("customer", "SPENT TODAY", func(a A) any { return a.Spent }),
+		only("customer", "CALLS", func(a A) any { return a.Live }),
+		only("customer", "CALLS EVER", func(a A) any { return a.CallsTotal }),
 		cli.Col("CREATED", func(a A) any { return a.Created }),
 	}
 }
@@ -148,7 +148,7 @@ func (a *app) accountPay(use, short string) *cobra.Command {
 		toCarrier := false
 		if use == "debit" || use == "topup" && amount < 0 { // otherwise the result's sign shows the account type
 			account, _, _ := c.Account(ctx, id) // the payment itself reports any error
-			toCarrier = account.Type == "vendor"
+			toCarrier = account.Type == "carrier"
 		}
 		if toCarrier && amount < 0 {
 			return cli.Usage(fmt.Errorf("a payment to carrier %q cannot be negative: book a refund with tandem account adjust", id))
@@ -249,8 +249,8 @@ func (a *app) accountLedger() *cobra.Command {
 			cli.Col("SEQ", func(t T) any { return id(t.Seq) }),
 			cli.Col("AT", func(t T) any { return t.At }),
 			cli.Col("KIND", func(t T) any { return t.Kind }),
-			cli.Col("DEBIT", func(t T) any { return settings.Term(t.Debit) }),
-			cli.Col("CREDIT", func(t T) any { return settings.Term(t.Credit) }),
+			cli.Col("DEBIT", func(t T) any { return t.Debit }),
+			cli.Col("CREDIT", func(t T) any { return t.Credit }),
 			cli.Col("AMOUNT", func(t T) any { return t.Amount }),
 			cli.Col("CUR", func(t T) any { return t.Currency }),
 			cli.Col("CDR", func(t T) any { return id(t.CDR) }),

@@ -283,7 +283,7 @@ func (a *app) blacklistDryRun() *cobra.Command {
 		p := a.Printer()
 		if p.Format == render.Table {
 			err := a.Say("would have blocked %s and rejected %d of %d calls since %s; %d of the rejected calls were in fact answered\n",
-				cli.Count(run.Numbers, "number"), run.Refused, run.Records, p.Text(run.Since), run.Answered)
+				cli.Count(run.Numbers, "number"), run.Refused, run.CDRs, p.Text(run.Since), run.Answered)
 			if err != nil || run.Numbers == 0 {
 				return err
 			}

@@ -21,7 +21,7 @@ import (
 func dialFlags(cmd *cobra.Command, d *client.Dial, prefix, call string) {
 	f := cmd.Flags()
 	f.StringVar(&d.Account, prefix+"account", "", "account that pays for "+call)
-	f.StringVar(&d.Ingress, prefix+"ingress", "", "mapping gateway or phone:NUMBER whose rules and prices apply to "+call)
+	f.StringVar(&d.MappingGateway, prefix+"mapping-gateway", "", "mapping gateway or phone:NUMBER whose rules and prices apply to "+call)
 	f.StringVar(&d.Caller, prefix+"caller", "", "caller ID for "+call)
 	f.StringVar(&d.Gateway, prefix+"gateway", "", "use only this routing gateway for "+call)
 }

@@ -31,8 +31,8 @@ func cdrSummary() []render.Column[client.CDR] {
 		cli.Col("ACCOUNT", func(r R) any { return r.Account }),
 		cli.Col("CALLER", func(r R) any { return cmp.Or(r.Caller, r.RawCaller) }),
 		cli.Col("CALLEE", func(r R) any { return cmp.Or(r.Callee, r.RawCallee) }),
-		cli.Col("INGRESS", func(r R) any { return cmp.Or(r.Ingress, r.Source) }), // the address, if the source is unknown
-		cli.Col("EGRESS", func(r R) any { return r.Egress }),
+		cli.Col("MAPPING GATEWAY", func(r R) any { return cmp.Or(r.MappingGateway, r.Source) }), // the address, if the source is unknown
+		cli.Col("ROUTING GATEWAY", func(r R) any { return r.RoutingGateway }),
 		cli.Col("DURATION", func(r R) any { return r.Duration }),
 		cli.Col("BILLED", func(r R) any { return r.Billed }),
 		cli.Col("FEE", func(r R) any { return r.Fee }),
@@ -130,9 +130,9 @@ func cdrDetails() []render.Column[client.CDR] {
 		cli.Col("PDD", func(r R) any { return cli.OrNothing(r.PDD) }),
 		cli.Col("RATE", rate(func(r R) *client.CallRate { return r.Rate })),
 		cli.Col("COST RATE", rate(func(r R) *client.CallRate { return r.CostRate })),
-		cli.Col("CARRIER", func(r R) any { return r.Vendor }),
+		cli.Col("CARRIER", func(r R) any { return r.Carrier }),
 		cli.Col("SOURCE", func(r R) any { return r.Source }),
-		cli.Col("SENT TO", func(r R) any { return r.EgressAddr }),
+		cli.Col("SENT TO", func(r R) any { return r.DestinationAddr }),
 		cli.Col("PROTOCOLS", func(r R) any { return client.Protocols(r.ProtocolA, r.ProtocolB) }),
 		cli.Col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
 		cli.Col("CALL-ID B", func(r R) any { return r.SIPCallIDB }),
@@ -164,7 +164,7 @@ func cdrDetails() []render.Column[client.CDR] {
 			}
 			return r.Profit.String() + " " + r.ProfitCurrency
 		}),
-		cli.Col("RESELLERS", func(r R) any { return sharesText(r.Agents) }),
+		cli.Col("RESELLERS", func(r R) any { return sharesText(r.Resellers) }),
 		cli.Col("RESERVED", func(r R) any { return reservedText(r) }),
 		cli.Col("UNSOLD", func(r R) any { return cli.OrNothing(r.Unsold) }),
 		cli.Col("UNRELAYED", func(r R) any { return cli.OrNothing(r.Unrelayed) }),

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"tandem/cmd/tandem/internal/cli"
-	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -21,8 +20,7 @@ func (a *app) cdrCharge() *cobra.Command {
 	}
 	var call client.ExternalCall
 	cmd.Flags().StringVar(&call.Caller, "caller", "", "caller's number")
-	settings.UseTerms(cmd.Flags())
-	cmd.Flags().StringVar(&call.Vendor, "carrier", "", "carrier account to book the cost to")
+	cmd.Flags().StringVar(&call.Carrier, "carrier", "", "carrier account to book the cost to")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		answered, err := time.Parse(time.RFC3339, args[3])
 		if err != nil {

@@ -52,10 +52,10 @@ func tracebackColumns() []render.Column[client.CDR] {
 		cli.Col("CALLER", func(r R) any { return r.RawCaller }),
 		cli.Col("CALLEE", func(r R) any { return r.RawCallee }),
 		cli.Col("ACCOUNT", func(r R) any { return r.Account }),
-		cli.Col("INGRESS", func(r R) any { return r.Ingress }),
+		cli.Col("MAPPING GATEWAY", func(r R) any { return r.MappingGateway }),
 		cli.Col("SOURCE", func(r R) any { return r.Source }),
 		cli.Col("CALL-ID A", func(r R) any { return r.SIPCallIDA }),
-		cli.Col("EGRESS", func(r R) any { return cmp.Or(r.Egress, r.Reason) }),
+		cli.Col("ROUTING GATEWAY", func(r R) any { return cmp.Or(r.RoutingGateway, r.Reason) }),
 		cli.Col("IDENTITY", func(r R) any { return r.Identity.String() }),
 		cli.Col("SIGNED WITH", func(r R) any { return r.Signed.String() }),
 	}

@@ -29,9 +29,12 @@ func (a *app) completeNames(root *cobra.Command) {
 		"gateway": gateways, "rate": namesOf(core.SubjectRateTable), "node": nodeNames, "account payment": nil,
 		"param": parameterNames, "user token": nil, "user audit": nil, "calls sound": nil, "calls prompt": nil, "rate currency": nil,
 	}
-	flags := map[string]namer{"account": namesOf(core.SubjectAccount), "gateway": gateways, "ingress": gateways, "node": nodeNames}
+	flags := map[string]namer{
+		"account": namesOf(core.SubjectAccount), "gateway": gateways, "mapping-gateway": gateways,
+		"node": nodeNames,
+	}
 	for _, e := range fsm.Entities() {
-		if command, role := client.CommandOf(&e); role == "" {
+		if command, role := e.Command(); role == "" {
 			first[command] = namesOf(e.Kind)
 		}
 	}
@@ -110,8 +113,8 @@ func described[T any](l client.List[T], err error, name func(T) (id, what string
 func namesOf(kinds ...core.SubjectKind) namer {
 	return func(ctx context.Context, c *client.Client) (all []cobra.Completion, _ error) {
 		for _, k := range kinds {
-			l, err := c.Objects(fsm.EntityOf(k))(ctx, client.ObjectQuery{Page: cli.Page(mostSuggested)})
-			names, err := described(l, err, func(o client.Object) (string, string) { return o.ID, o.Settings[0].String() })
+			l, err := settings.Of(c, fsm.EntityOf(k)).List(ctx, client.ObjectQuery{Page: cli.Page(mostSuggested)})
+			names, err := described(l, err, func(o settings.Object) (string, string) { return o.ID, o.Settings[0].String() })
 			if err != nil {
 				return nil, err
 			}

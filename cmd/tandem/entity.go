@@ -52,7 +52,7 @@ func (a *app) entityCommand(kind core.SubjectKind, more ...*cobra.Command) *cobr
 
 // name returns the last word of the noun's command, such as "rule" for "tandem fraud rule".
 func (n noun) name() string {
-	path, _ := client.CommandOf(n.entities[0])
+	path, _ := n.entities[0].Command()
 	return path[strings.LastIndex(path, " ")+1:]
 }
 
@@ -73,7 +73,7 @@ func (n noun) title() string {
 type target struct {
 	*core.Entity
 	id      string
-	old     client.Object
+	old     settings.Object
 	missing error              // why the object was not found, or nil if it exists
 	on      []client.Condition // preconditions for changing the object
 }
@@ -82,7 +82,7 @@ func (t target) String() string { return fmt.Sprintf("%s %q", t.Name(), t.id) }
 
 // command returns a command line that applies the given verb and flags to the object.
 func (t target) command(verb, flags string) string {
-	name, role := client.CommandOf(t.Entity)
+	name, role := t.Entity.Command()
 	return strings.TrimSpace(fmt.Sprintf("tandem %s %s %s%s %s", name, verb, settings.Quote(t.id), role, flags))
 }
 
@@ -117,7 +117,7 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 		if !strings.HasPrefix(e.Name(), role) {
 			continue
 		}
-		old, missing := c.Object(ctx, e, id)
+		old, missing := settings.Of(c, e).Get(ctx, id)
 		switch _, err := cli.NotFound(missing, true); {
 		case t.Entity != nil && forbidden(err): // a reseller may read mapping gateways, but not routing gateways
 		case err != nil:
@@ -141,14 +141,14 @@ func forbidden(err error) bool {
 }
 
 // objectColumn is a table column for an object of any entity.
-type objectColumn = render.Column[client.Object]
+type objectColumn = render.Column[settings.Object]
 
 // settingColumns returns a column for the name of an object, and one for each setting that satisfies the given
 // predicate.
 func settingColumns(e *core.Entity, keep func(*schema.Field) bool) []objectColumn {
-	out := []objectColumn{cli.Col(strings.ToUpper(e.Key), func(o client.Object) any { return o.ID })}
+	out := []objectColumn{cli.Col(strings.ToUpper(e.Key), func(o settings.Object) any { return o.ID })}
 	for _, f := range e.Fields().Where(func(f *schema.Field) bool { return !f.Secret && keep(f) }) {
-		out = append(out, cli.Col(strings.ToUpper(strings.ReplaceAll(settings.Term(f.Name), "_", " ")), func(o client.Object) any { return cell(o.Settings.Named(f.Name)) }))
+		out = append(out, cli.Col(strings.ToUpper(strings.ReplaceAll(f.Name, "_", " ")), func(o settings.Object) any { return cell(o.Settings.Named(f.Name)) }))
 	}
 	return out
 }
@@ -166,7 +166,7 @@ func cell(f *schema.Field) any {
 	case core.Time:
 		return client.Time{Time: v.Std()}
 	}
-	return settings.Text(f)
+	return f.String()
 }
 
 func (n noun) list() *cobra.Command {
@@ -174,7 +174,7 @@ func (n noun) list() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List " + core.Plural(e.Name()), Args: cobra.NoArgs}
 	query := cli.ListFlags(cmd)
 	cmd.RunE = n.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		items, err := cli.Collect(0, client.Each(ctx, *query, c.Objects(e)))
+		items, err := cli.Collect(0, client.Each(ctx, *query, settings.Of(c, e).List))
 		if err != nil {
 			return err
 		}
@@ -207,7 +207,7 @@ func showObject[T any](a *app, t target, status []render.Column[T]) (typed T, _ 
 	columns := settingColumns(t.Entity, func(*schema.Field) bool { return true })
 	for _, c := range status {
 		if !slices.ContainsFunc(columns, func(o objectColumn) bool { return o.Head == c.Head }) {
-			columns = append(columns, cli.Col(c.Head, func(client.Object) any { return c.Value(typed) }))
+			columns = append(columns, cli.Col(c.Head, func(settings.Object) any { return c.Value(typed) }))
 		}
 	}
 	return typed, render.Object(a.Printer(), t.old, columns)
@@ -220,7 +220,7 @@ func (n noun) create() *cobra.Command {
 		}
 		return nil
 	})
-	path, _ := client.CommandOf(n.entities[0])
+	path, _ := n.entities[0].Command()
 	cmd.Example = help.CreateExamples(path, n.entities)
 	return cmd
 }
@@ -289,21 +289,21 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 
 // createObject creates an object. A missing required setting defaults to its first choice. If the setting has no list
 // of choices, createObject returns a usage error.
-func createObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ cli.Change, err error) {
+func createObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made settings.Object, _ cli.Change, err error) {
 	for _, f := range t.Fields().Where(func(f *schema.Field) bool { return f.Required && patch[f.Name] == nil }) {
 		if f.Values == nil {
 			return made, cli.Change{}, cli.BadUsage("--%s is required: %s", f.Flag(), f.Help)
 		}
 		patch[f.Name] = f.Values[0]
 	}
-	if made, err = c.CreateObject(ctx, t.Entity, t.id, patch); err != nil {
+	if made, err = settings.Of(c, t.Entity).Create(ctx, t.id, patch); err != nil {
 		err = fmt.Errorf("%s not saved: %w", t, err)
 	}
 	return made, cli.Change{What: t.String() + " created", Undo: t.command("rm", "--yes")}, err
 }
 
-func patchObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made client.Object, _ cli.Change, err error) {
-	if made, err = c.PatchObject(ctx, t.Entity, t.id, patch, t.on...); err != nil {
+func patchObject(ctx context.Context, c *client.Client, t target, patch client.Patch) (made settings.Object, _ cli.Change, err error) {
+	if made, err = settings.Of(c, t.Entity).Patch(ctx, t.id, patch, t.on...); err != nil {
 		err = fmt.Errorf("%s not saved: %w", t, err)
 	}
 	return made, cli.Change{What: t.String() + " changed", Changes: settings.Diff(t.old.Settings, made.Settings)}, err
@@ -356,7 +356,7 @@ func (n noun) remove() *cobra.Command {
 		if !n.Flags.Yes {
 			return cli.Refused("remove "+t.String(), "its settings will be deleted; live calls continue, and CDRs and ledger entries are kept")
 		}
-		done, err := c.DeleteObject(ctx, t.Entity, t.id)
+		done, err := c.DeleteObject(ctx, t.Entity.Path, t.id)
 		if err != nil {
 			return fmt.Errorf("%s not removed: %w", t, err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
@@ -25,7 +26,7 @@ func (a *app) fraudRuleCommand() *cobra.Command {
 		if a.Flags.Format == render.Table { // a built-in rule consists mostly of defaults
 			for i, f := range t.old.Settings {
 				if !f.IsSet() && (f.Default != "" || f.Name == "action") {
-					columns[i+1].Value = func(client.Object) any { return "default: " + cmp.Or(f.Default, f.String()) }
+					columns[i+1].Value = func(settings.Object) any { return "default: " + cmp.Or(f.Default, f.String()) }
 				}
 			}
 		}
@@ -84,7 +85,7 @@ func (a *app) fraudDryRun() *cobra.Command {
 		}
 		p := a.Printer()
 		if p.Format == render.Table {
-			err := a.Say("the rule applies to %d of %d calls since %s; customers that would have violated it: %d\n", run.Watched, run.Records, p.Text(run.Since), len(run.Findings))
+			err := a.Say("the rule applies to %d of %d calls since %s; customers that would have violated it: %d\n", run.Watched, run.CDRs, p.Text(run.Since), len(run.Findings))
 			if err != nil || len(run.Findings) == 0 {
 				return err
 			}

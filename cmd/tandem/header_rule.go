@@ -24,13 +24,13 @@ func (a *app) headerRuleTry() *cobra.Command {
 		Long: "Show what the header rules and pass lists do with a SIP message, without sending it. The message comes from\n" +
 			"FILE, from standard input if FILE is -, or from a past call. The result has no STIR/SHAKEN signature of ours.\n" +
 			"To try a rule before real calls use it, give it to a gateway that is --disabled, and name that gateway.",
-		Example: "  tandem gateway header-rule try invite.txt --ingress acme-in --egress telco-out\n  tandem gateway header-rule try --call 1042",
+		Example: "  tandem gateway header-rule try invite.txt --mapping-gateway acme-in --routing-gateway telco-out\n  tandem gateway header-rule try --call 1042",
 	}
 	f := cmd.Flags()
 	f.StringVar(&in.Call, "call", "", "use the INVITE of this call, given by its ID or CDR number")
-	f.StringVar(&in.Ingress, "ingress", "", "the mapping gateway of the call, or phone:NUMBER")
-	f.StringVar(&in.Egress, "egress", "", "the routing gateway of the call (default: the first route)")
-	f.BoolVar(&in.FromEgress, "from-egress", false, "the routing gateway sends the message; always assumed for a response to an INVITE")
+	f.StringVar(&in.MappingGateway, "mapping-gateway", "", "the mapping gateway of the call, or phone:NUMBER")
+	f.StringVar(&in.RoutingGateway, "routing-gateway", "", "the routing gateway of the call (default: the first route)")
+	f.BoolVar(&in.FromRoutingGateway, "from-routing-gateway", false, "the routing gateway sends the message; always assumed for a response to an INVITE")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		var text []byte
 		switch {
@@ -62,8 +62,8 @@ func (a *app) headerRuleTry() *cobra.Command {
 // trialText formats a trial for a terminal. The message comes from a peer, so its control characters are removed.
 func trialText(t client.Trial) string {
 	lines := slices.Clone(t.Notes)
-	if t.Egress != "" {
-		lines = append(lines, "routing gateway: "+t.Egress)
+	if t.RoutingGateway != "" {
+		lines = append(lines, "routing gateway: "+t.RoutingGateway)
 	}
 	if len(t.Steps) == 0 {
 		lines = append(lines, "No header rule ran. A rule runs only on a gateway that lists it in --header-rules.")

@@ -17,7 +17,6 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/fsm"
-	"tandem/node/client"
 )
 
 func commandTree() *cobra.Command {
@@ -33,7 +32,7 @@ func TestTopLevelCommands(t *testing.T) {
 		t.Errorf("%d top-level commands, want at most 25", len(visible))
 	}
 	for _, e := range fsm.Entities() {
-		path, _ := client.CommandOf(&e)
+		path, _ := e.Command()
 		if c, _, _ := root.Find(strings.Fields(path + " list")); c.CommandPath() != "tandem "+path+" list" {
 			t.Errorf("%s: tandem %s list not found", e.Name(), path)
 		}

@@ -45,7 +45,7 @@ func (a *app) paramList() *cobra.Command {
 			cli.Col("ABOUT", func(p P) any { return p.About }),
 		}
 		if *vos {
-			columns = append(columns[:3:3], append([]render.Column[P]{cli.Col("VOS", func(p P) any { return p.Vendor })}, columns[3:]...)...)
+			columns = append(columns[:3:3], append([]render.Column[P]{cli.Col("VOS", func(p P) any { return p.VOSDefault })}, columns[3:]...)...)
 		}
 		return render.List(a.Printer(), items, columns)
 	})
@@ -77,7 +77,7 @@ func (a *app) paramGet() *cobra.Command {
 			cli.Col("NAME", func(p P) any { return p.Name }),
 			cli.Col("VALUE", func(p P) any { return p.Value }),
 			cli.Col("DEFAULT", func(p P) any { return p.Default }),
-			cli.Col("VOS", func(p P) any { return p.Vendor }),
+			cli.Col("VOS", func(p P) any { return p.VOSDefault }),
 			cli.Col("UNIT", func(p P) any { return p.Unit }),
 			cli.Col("RANGE", func(p P) any { return p.Range }),
 			cli.Col("GROUP", func(p P) any { return p.Group }),

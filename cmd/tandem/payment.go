@@ -31,7 +31,7 @@ func (a *app) paymentList() *cobra.Command {
 	var q client.PaymentQuery
 	f := cmd.Flags()
 	f.StringVar(&q.Account, "account", "", "only payments of this account")
-	f.StringVar(&q.Type, "type", "", "only this type: recharge, debit, opening, adjustment, zeroing or reversal")
+	f.StringVar(&q.Type, "type", "", "only this type: topup, debit, opening, adjustment, zeroing or reversal")
 	f.StringVar(&q.Method, "method", "", "only payments with this method")
 	f.StringVar(&q.Reference, "reference", "", "only payments with this reference")
 	f.StringVar(&q.Search, "search", "", "only payments with this text in the account, reference, method, memo or amount")

@@ -44,7 +44,7 @@ func demoConfig(out io.Writer) demo.Config {
 	return demo.Config{
 		Exe: os.Args[0], Env: []string{asProgram + "=1"}, Duration: 24 * time.Second, CPS: 10, Talk: 5 * time.Second, Rates: 500, Out: out,
 		Silence: 3 * time.Second, // the voice must return, but other tests share the CPU
-		Nodes:   loopback(34, 36), Customers: loopback(37, 38), Vendor: loopback(39, 40),
+		Nodes:   loopback(34, 36), Customers: loopback(37, 38), Carrier: loopback(39, 40),
 	}
 }
 

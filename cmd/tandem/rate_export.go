@@ -12,7 +12,7 @@ import (
 
 // customerDeck holds the options for exporting a rate table as a rate deck for a customer.
 type customerDeck struct {
-	client.PriceListQuery
+	client.RateDeckQuery
 	file, previous string
 }
 
@@ -59,7 +59,7 @@ func (a *app) offer(ctx context.Context, c *client.Client, table string, d custo
 		}
 	}
 	d.Format = client.FormatOf(d.file)
-	list, err := c.PriceList(ctx, table, previous, d.PriceListQuery)
+	list, err := c.RateDeck(ctx, table, previous, d.RateDeckQuery)
 	switch {
 	case err != nil:
 	case d.file != "":

@@ -213,7 +213,7 @@ func notImported(file string, err error) error {
 		if strings.HasPrefix(e.Message, "origin group not found") {
 			f.Next = "repeat the command with --group NAME=PREFIXES, such as --group EEA=33,43,49"
 		}
-		for _, answer := range []string{"dates", "codes", "decimal"} {
+		for _, answer := range []string{"dates", "dash", "decimal"} {
 			if _, values, ok := strings.Cut(e.Message, "set "+answer+" to "); ok {
 				f.Next = "repeat the command with --" + answer + " " + values
 			}

@@ -26,7 +26,7 @@ func deckLayoutFlags(cmd *cobra.Command) func() (client.DeckLayout, error) {
 	f.StringVar(&l.Decimal, "decimal", "", "decimal separator in the file: point or comma")
 	f.StringVar(&l.Dates, "dates", "", "order of dates in the file: day-month-year or month-day-year")
 	f.StringVar(&l.Zone, "date-zone", "", "UTC `offset` of dates that name no time zone, such as -05:00")
-	f.StringVar(&l.Codes, "codes", "", "how to read a prefix such as 44-49: range (the prefixes 44 to 49) or joined (the prefix 4449)")
+	f.StringVar(&l.Dash, "dash", "", "how to read a prefix such as 44-49: range (the prefixes 44 to 49) or joined (the prefix 4449)")
 	f.StringVar(&l.CountryCode, "country-code", "", "country code to put before every prefix, for national prefixes")
 	f.StringVar(&l.Increments, "increments", "", "billing increments for rows that state no increments, such as 60/1")
 	ignored := f.StringArray("ignore-column", nil, "`title` of a column to ignore, or column numbers such as 5,6; repeat for more")
@@ -47,7 +47,6 @@ func deckLayoutFlags(cmd *cobra.Command) func() (client.DeckLayout, error) {
 			if column == "" {
 				return l, cli.BadUsage("invalid --column %s: write FIELD=COLUMN, such as price=\"Rate USD\" or price=3", c)
 			}
-			field = cmp.Or(map[string]string{"prefix": "code", "rate": "price"}[field], field)
 			l = l.With(client.DeckLayout{Columns: map[string]string{field: column}})
 		}
 		return l, nil
@@ -113,7 +112,7 @@ func deckProfileFlags(l *client.DeckLayout) string {
 	add("decimal", l.Decimal)
 	add("dates", l.Dates)
 	add("date-zone", l.Zone)
-	add("codes", l.Codes)
+	add("dash", l.Dash)
 	for _, field := range slices.Sorted(maps.Keys(l.Columns)) {
 		add("column", field+"="+l.Columns[field])
 	}

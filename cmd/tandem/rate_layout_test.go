@@ -23,7 +23,7 @@ func TestPreviewNamesTheProfile(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := importPreview(client.Import{Reading: client.DeckReading{Profile: &profile}})
-	want := "not from this file: --increments 60/60 --column code=1 --ignore-column 5 --ignore-column 6 --ignore-column 'Quality, ASR'\n"
+	want := "not from this file: --increments 60/60 --column prefix=1 --ignore-column 5 --ignore-column 6 --ignore-column 'Quality, ASR'\n"
 	if !strings.Contains(got, want) {
 		t.Errorf("the preview lacks %q:\n%s", want, got)
 	}

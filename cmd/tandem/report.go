@@ -14,7 +14,6 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
-	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
@@ -70,14 +69,13 @@ func (a *app) reportCommand(k client.ReportKind) *cobra.Command {
 		value *string
 		help  string
 	}{
-		"account": {&q.Account, "only this customer, reseller or carrier"}, "agent": {&q.Agent, "show this reseller's profit instead of ours"},
-		"ingress": {&q.Ingress, "only calls from this mapping gateway or phone"}, "gateway": {&q.Gateway, "only attempts at this routing gateway"},
+		"account": {&q.Account, "only this customer, reseller or carrier"}, "reseller": {&q.Reseller, "show this reseller's profit instead of ours"},
+		"mapping_gateway": {&q.MappingGateway, "only calls from this mapping gateway or phone"}, "gateway": {&q.Gateway, "only attempts at this routing gateway"},
 		"destination": {&q.Destination, "only calls to this destination"},
 		"batch":       {&q.Batch, "only calls with the calling cards of this batch"}, "card": {&q.Card, "only calls with this calling card"},
 	}
-	settings.UseTerms(f)
 	for _, name := range k.Selections {
-		f.StringVar(selections[name].value, name, "", selections[name].help)
+		f.StringVar(selections[name].value, strings.ReplaceAll(name, "_", "-"), "", selections[name].help)
 	}
 	file := f.String("file", "", "write the report to this .pdf, .xlsx or .csv file")
 	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
@@ -178,7 +176,7 @@ func (a *app) logoCommand() *cobra.Command {
 		if len(logo) > exports.MaxLogo {
 			return cli.BadUsage("%s has %d bytes, but the limit is %d; 700 by 200 pixels are enough", args[1], len(logo), exports.MaxLogo)
 		}
-		_, err = c.PatchObject(ctx, fsm.EntityOf(core.SubjectLetterhead), args[0], client.Patch{"logo": base64.StdEncoding.EncodeToString(logo)})
+		_, err = c.PatchObject(ctx, fsm.EntityOf(core.SubjectLetterhead).Path, args[0], client.Patch{"logo": base64.StdEncoding.EncodeToString(logo)})
 		if err != nil {
 			return err
 		}

@@ -24,12 +24,12 @@ func (a *app) simulation(cmd *cobra.Command, run func(context.Context, *client.C
 	f := cmd.Flags()
 	f.StringVar(&s.Account, "account", "", "simulate a call from this account's first mapping gateway")
 	f.StringVar(&s.Source, "from", "", "simulate a call from this IP address")
-	f.StringVar(&s.Ingress, "ingress", "", "simulate a call from this mapping gateway, or from phone:NUMBER")
+	f.StringVar(&s.MappingGateway, "mapping-gateway", "", "simulate a call from this mapping gateway, or from phone:NUMBER")
 	f.StringVar(&s.Caller, "caller", "", "caller's number")
 	f.StringVar(&s.Codec, "codec", "", "codec that the caller offers, such as G729")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		if s.Account == "" && s.Source == "" && s.Ingress == "" {
-			return cli.BadUsage("the origin of the call is missing: add --account, --from or --ingress")
+		if s.Account == "" && s.Source == "" && s.MappingGateway == "" {
+			return cli.BadUsage("the origin of the call is missing: add --account, --from or --mapping-gateway")
 		}
 		return run(ctx, c, s, args[0])
 	})
@@ -64,7 +64,7 @@ func (a *app) simulate(ctx context.Context, c *client.Client, s client.SimulateR
 	return render.List(p, tried, []render.Column[candidate]{
 		cli.Col("TRY", func(c candidate) any { return c.place }),
 		cli.Col("GATEWAY", func(c candidate) any { return c.Gateway }),
-		cli.Col("CARRIER", func(c candidate) any { return c.Vendor }),
+		cli.Col("CARRIER", func(c candidate) any { return c.Carrier }),
 		cli.Col("PREFIX", func(c candidate) any { return c.Prefix }),
 		cli.Col("PRI", func(c candidate) any { return c.unless(c.Priority) }),
 		cli.Col("BUY", func(c candidate) any { return c.unless(c.Cost) }),
@@ -137,7 +137,7 @@ func simulated(p render.Printer, s client.Simulation) string {
 		fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	if s.Account != "" {
-		line("account", "%s through %s, %s %s available", s.Account, s.Ingress, p.Text(s.Available), s.Currency)
+		line("account", "%s through %s, %s %s available", s.Account, s.MappingGateway, p.Text(s.Available), s.Currency)
 	}
 	if s.Protocol == "h323" {
 		line("protocol", "the call arrives over H.323")

@@ -26,9 +26,9 @@ func (a *app) routeMatch() *cobra.Command {
 	match := func(ctx context.Context, c *client.Client, number string) (client.NumberMatch, error) {
 		switch {
 		case *list != "":
-			return c.TestNumber(ctx, fsm.EntityOf(core.SubjectNumberList), *list, number)
+			return c.TestNumber(ctx, fsm.EntityOf(core.SubjectNumberList).Path, *list, number)
 		case *group != "":
-			return c.TestNumber(ctx, fsm.EntityOf(core.SubjectNumberGroup), *group, number)
+			return c.TestNumber(ctx, fsm.EntityOf(core.SubjectNumberGroup).Path, *group, number)
 		}
 		trial := client.DialPlanTrial{Number: number}
 		for _, rule := range *plan {

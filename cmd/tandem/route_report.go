@@ -114,7 +114,7 @@ func (a *app) routeExplain() *cobra.Command {
 		if err := a.Say("\nnow\n"); err != nil {
 			return err
 		}
-		return a.simulate(ctx, c, client.SimulateRequest{Ingress: r.Ingress, Source: r.Source, Caller: r.RawCaller}, r.RawCallee)
+		return a.simulate(ctx, c, client.SimulateRequest{MappingGateway: r.MappingGateway, Source: r.Source, Caller: r.RawCaller}, r.RawCallee)
 	})
 	return cmd
 }

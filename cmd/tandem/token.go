@@ -10,7 +10,6 @@ import (
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/internal/settings"
-	"tandem/fsm/access"
 	"tandem/node/client"
 )
 
@@ -20,9 +19,8 @@ func (a *app) tokenCommand() *cobra.Command {
 
 func (a *app) tokenCreate() *cobra.Command {
 	cmd := &cobra.Command{Use: "create NAME", Short: "Create an API token, which is shown only once", Args: cobra.ExactArgs(1)}
-	settings.UseTerms(cmd.Flags())
 	role := cmd.Flags().String("role", client.RoleViewer, "viewer, auditor, operator, billing, routing, chaos, admin or reseller")
-	agent := cmd.Flags().String("reseller", "", "with --role reseller: the reseller account to which the token is limited")
+	reseller := cmd.Flags().String("reseller", "", "with --role reseller: the reseller account to which the token is limited")
 	scopes := cmd.Flags().StringSlice("scope", nil, "limit the token to part of the API, such as calls, cdrs:read or get-account; can be repeated")
 	networks := cmd.Flags().StringSlice("from", nil, "accept the token only from this address or network; can be repeated")
 	hide := cmd.Flags().Bool("hide-numbers", false, "show only the first digits of telephone numbers, and forbid changes to the configuration")
@@ -30,7 +28,7 @@ func (a *app) tokenCreate() *cobra.Command {
 	lifetime := cmd.Flags().Duration("expires", 0, "lifetime of the token; 0 means until it is revoked")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t, r, err := c.CreateToken(ctx, client.TokenSettings{
-			Name: args[0], Role: settings.FromTerm(*role, access.RoleAgent), Agent: *agent,
+			Name: args[0], Role: *role, Reseller: *reseller,
 			Expires: client.Seconds(*lifetime), Scopes: *scopes, Networks: *networks, MayListen: *listen, HideNumbers: *hide,
 		})
 		if err != nil {
@@ -41,7 +39,7 @@ func (a *app) tokenCreate() *cobra.Command {
 			return err
 		}
 		if err := a.Changed(cli.Change{
-			What: fmt.Sprintf("token %s %q created, role %s", t.ID, t.Name, settings.Term(t.Role)), Index: r.Index,
+			What: fmt.Sprintf("token %s %q created, role %s", t.ID, t.Name, t.Role), Index: r.Index,
 			Undo: "tandem user token revoke " + t.ID + " --yes", Object: t,
 		}); err != nil {
 			return err
@@ -62,7 +60,7 @@ func (a *app) tokenList() *cobra.Command {
 		return render.List(a.Printer(), items, []render.Column[T]{
 			cli.Col("ID", func(t T) any { return t.ID }),
 			cli.Col("NAME", func(t T) any { return t.Name }),
-			cli.Col("ROLE", func(t T) any { return strings.TrimSpace(settings.Term(t.Role) + " " + t.Agent) }),
+			cli.Col("ROLE", func(t T) any { return strings.TrimSpace(t.Role + " " + t.Reseller) }),
 			cli.Col("CREATED", func(t T) any { return t.Created }),
 			cli.Col("EXPIRES", func(t T) any { return t.Expires }),
 			cli.Col("SCOPES", func(t T) any { return strings.Join(t.Scopes, ",") }),

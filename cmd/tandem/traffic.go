@@ -13,18 +13,17 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
-	"tandem/cmd/tandem/internal/settings"
 	"tandem/node/client"
 )
 
 func (a *app) trafficCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "stats", Args: cobra.NoArgs, Short: "Show recent ASR, ACD, PDD and revenue by minute, account or gateway",
-		Example: "  tandem calls stats --by egress --last 15m\n  tandem calls stats --by account --name acme --last 24h --step 1h",
+		Example: "  tandem calls stats --by routing_gateway --last 15m\n  tandem calls stats --by account --name acme --last 24h --step 1h",
 	}
 	var q client.TrafficQuery
 	f := cmd.Flags()
-	f.StringVar(&q.By, "by", "", "group the rows by account, carrier, ingress (mapping gateway) or egress (routing gateway)")
+	f.StringVar(&q.By, "by", "", "group the rows by account, carrier, mapping_gateway or routing_gateway")
 	f.StringVar(&q.Name, "name", "", "only this account or gateway; requires --by")
 	last := f.Duration("last", time.Hour, "length of the period")
 	to := f.String("to", "", "end of the period: a day (2026-11-21), an age (24h) or RFC 3339; the default is now")
@@ -33,7 +32,6 @@ func (a *app) trafficCommand() *cobra.Command {
 		if q.To, err = a.moment(*to, time.Now()); err != nil {
 			return cli.BadUsage("--to: %v", err)
 		}
-		q.By = settings.FromTerm(q.By, "vendor")
 		q.Minutes, q.Step = int(last.Minutes()), int(step.Minutes())
 		list, err := c.Traffic(ctx, q)
 		if err != nil {

@@ -72,7 +72,7 @@ func (a *app) userSessions() *cobra.Command {
 			cli.Col("FROM", func(s S) any { return s.From }),
 			cli.Col("STARTED", func(s S) any { return s.Started }),
 			cli.Col("EXPIRES", func(s S) any { return s.Expires }),
-			cli.Col("USER AGENT", func(s S) any { return s.Agent }),
+			cli.Col("USER AGENT", func(s S) any { return s.UserAgent }),
 		})
 	})
 	return cmd

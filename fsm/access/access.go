@@ -1,6 +1,6 @@
 // Package access owns API tokens, users with their sessions, the rights and limits of resellers, and the audit trail.
 //
-// It never sees a password or a token's secret, only hashes. Package fsm calls [State.CheckAgent] before it applies a
+// It never sees a password or a token's secret, only hashes. Package fsm calls [State.CheckReseller] before it applies a
 // reseller's command, and [State.AuditCommand] after it has applied any administrative command.
 package access
 

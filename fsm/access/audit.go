@@ -101,11 +101,11 @@ func (s *State) EraseChanges(_ *core.Tx, changes []uint64) {
 
 // Author identifies the origin of a change in the audit trail.
 type Author struct {
-	Token  string // ID of the API token; empty if a node made the change automatically
-	Name   string // name of the token or node
-	From   string // IP address
-	Reason string // the purpose, if one was given
-	Agent  string // the reseller to whose accounts the token is restricted; empty: unrestricted
+	Token    string // ID of the API token; empty if a node made the change automatically
+	Name     string // name of the token or node
+	From     string // IP address
+	Reason   string // the purpose, if one was given
+	Reseller string // the reseller to whose accounts the token is restricted; empty: unrestricted
 	// NoSpending is true if the user who makes the change is not allowed to change what customers pay. See
 	// [State.CheckSpending].
 	NoSpending bool
@@ -115,7 +115,7 @@ type Author struct {
 }
 
 // Tenant returns the account whose budget the change counts against, or "" for the operator.
-func (a *Author) Tenant() string { return cmp.Or(a.Account, a.Agent) }
+func (a *Author) Tenant() string { return cmp.Or(a.Account, a.Reseller) }
 
 // Fields implements [core.Encodable].
 func (a *Author) Fields(c *wire.Codec) {
@@ -124,7 +124,7 @@ func (a *Author) Fields(c *wire.Codec) {
 	core.WireName(c, &a.From)
 	core.WireMemo(c, &a.Reason)
 	x := c.Extra()
-	wire.Add(&x, 1, &a.Agent, core.WireName)
+	wire.Add(&x, 1, &a.Reseller, core.WireName)
 	wire.Add(&x, 2, &a.NoSpending, (*wire.Codec).Bool)
 	wire.Add(&x, 3, &a.Role, core.WireName)
 	wire.Add(&x, 4, &a.Account, core.WireName)

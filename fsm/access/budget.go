@@ -22,8 +22,8 @@ func (s *State) CheckBudget(account string) core.Outcome {
 		return core.Outcome{}
 	}
 	top := s.ledger.FindAccount(s.ledger.TenantOf(account).Branch)
-	own, shared := uint64(cmp.Or(a.AgentChanges, defaultDailyChanges)), ledger.BranchFactor*uint64(cmp.Or(top.AgentChanges, defaultDailyChanges))
-	const reached = "the daily limit of %d changes has been reached; ask the provider to raise agent_changes"
+	own, shared := uint64(cmp.Or(a.ResellerChanges, defaultDailyChanges)), ledger.BranchFactor*uint64(cmp.Or(top.ResellerChanges, defaultDailyChanges))
+	const reached = "the daily limit of %d changes has been reached; ask the provider to raise reseller_changes"
 	switch today := s.env.Today(); {
 	case a.ChangesDay == today && uint64(a.Changes) >= own:
 		return core.Reject(core.Full, fmt.Sprintf(reached, own))

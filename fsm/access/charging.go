@@ -67,7 +67,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 			max_in max_out voicemail_greeting voicemail_to`,
 	},
 	core.SubjectRouting: { // a routing gateway changes a call only after the customer's price has been found
-		`ingress accept_any_source transit`,
+		`mapping_gateway accept_any_source transit`,
 		dialling + screening + signalling + trunk + carrierSource + `account allow_loss auth_username call_contact caller_pool check_rate cps_period
 			duration_spread expires gatekeeper_id gatekeeper_port group health_check_addr invite_timeout max_duration max_rate min_acd
 			min_asr min_margin min_profit mode no_health_check own_blacklist pool_max_calls pool_random prefixes priority publish realm
@@ -91,7 +91,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 		url username`},
 	core.SubjectLetterhead: {harmless: `address channel credit_prefix footer invoice_prefix logo name payment_details reminder_days
 		tax_currency tax_id`},
-	core.SubjectReportSchedule: {harmless: `account agent at by calendar channel every format paused report to workdays`},
+	core.SubjectReportSchedule: {harmless: `account reseller at by calendar channel every format paused report to workdays`},
 }
 
 // EffectOf returns the declared effect of a setting of the given entity.

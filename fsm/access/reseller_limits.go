@@ -22,15 +22,15 @@ var maxBranchRecords = map[core.SubjectKind]int{
 	core.SubjectUser: 2000, core.SubjectReportSchedule: 4,
 }
 
-// agentLimit checks whether a reseller has reached a limit on creating records. It returns an error message
+// resellerLimit checks whether a reseller has reached a limit on creating records. It returns an error message
 // that names the limit, or "" if no limit has been reached.
-func (s *State) agentLimit(agent string, about core.Subject) string {
+func (s *State) resellerLimit(reseller string, about core.Subject) string {
 	most, bounded := maxBranchRecords[about.Kind]
 	if !bounded || s.env.Record(about) != nil {
 		return ""
 	}
 	n, devices := 0, 0
-	for at := range s.branch(s.ledger.TenantOf(agent).Branch) {
+	for at := range s.branch(s.ledger.TenantOf(reseller).Branch) {
 		if at.Kind == about.Kind {
 			n++
 		}
@@ -42,7 +42,7 @@ func (s *State) agentLimit(agent string, about core.Subject) string {
 		return fmt.Sprintf("the reseller has reached the limit of %d %ss, which it shares with its sub-resellers", n, about.Kind)
 	}
 	if isDevice(about) {
-		return s.deviceLimit(agent, devices)
+		return s.deviceLimit(reseller, devices)
 	}
 	return ""
 }
@@ -53,9 +53,9 @@ func isDevice(about core.Subject) bool {
 
 // deviceLimit returns why a reseller whose branch has the given number of devices may not add a device now, or "". The first
 // emergency call of a device is never rejected, so each new device is one more call that the operator may have to pay for.
-func (s *State) deviceLimit(agent string, devices int) string {
+func (s *State) deviceLimit(reseller string, devices int) string {
 	allowance := int(s.env.Params.EmergencyCalls)
-	for a := s.ledger.FindAccount(agent); a != nil; a = s.ledger.FindAccount(a.Agent) {
+	for a := s.ledger.FindAccount(reseller); a != nil; a = s.ledger.FindAccount(a.Reseller) {
 		switch money, limited := s.ledger.Spendable(a); {
 		case !a.Resells():
 		case s.calls.EmergencyAllowanceUsed(a.ID):
@@ -70,7 +70,7 @@ func (s *State) deviceLimit(agent string, devices int) string {
 // BranchRateRows implements [rates.Resellers]. It counts the rate rows of the whole reseller hierarchy that contains
 // the given account. The hierarchy consists of the topmost reseller and all accounts below it. All versions of their
 // rate tables count.
-func (s *State) BranchRateRows(agent string) int {
-	agent = s.ledger.TenantOf(agent).Branch
-	return s.rates.RowsOwnedBy(func(owner string) bool { return s.ledger.InBranch(agent, owner) })
+func (s *State) BranchRateRows(reseller string) int {
+	reseller = s.ledger.TenantOf(reseller).Branch
+	return s.rates.RowsOwnedBy(func(owner string) bool { return s.ledger.InBranch(reseller, owner) })
 }

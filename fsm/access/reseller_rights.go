@@ -17,22 +17,22 @@ import (
 	"tandem/fsm/schema"
 )
 
-// RoleAgent is the role of an API token that is restricted to one reseller and the accounts below it.
-const RoleAgent = "agent"
+// RoleReseller is the role of an API token that is restricted to one reseller and the accounts below it.
+const RoleReseller = "reseller"
 
 // maxCustomers is the maximum number of records, such as customer accounts, that may refer to one reseller. The limit
 // is checked when the reseller adds a customer with its API token.
 const maxCustomers = 10_000
 
-// agentSettings lists the settings that a reseller may change in its customers' records. Only the switch's operator may
+// resellerSettings lists the settings that a reseller may change in its customers' records. Only the switch's operator may
 // change routing.
-var agentSettings = map[core.SubjectKind][]string{
+var resellerSettings = map[core.SubjectKind][]string{
 	core.SubjectAccount: {
 		"language", "time_zone", "address", "email", "rate_email",
-		"name", "type", "currency", "agent", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
+		"name", "type", "currency", "reseller", "rate_table", "credit", "allow_debt", "advance", "max_spend", "low_balance", "taxes",
 		"locked", "expiry", "access_ips", "max_calls", "max_cps", "max_duration", "allow_callee", "block_callee",
 		"advance_time", "critical_balance", "high_balance", "alarm_email",
-		"is_agent", "commission", "phone_book",
+		"is_reseller", "commission", "phone_book",
 		"invoice_period", "payment_days", "lock_overdue", "itemised", "tax_id", "reverse_charge", "tax_note",
 	},
 	core.SubjectPhone: append([]string{
@@ -40,8 +40,8 @@ var agentSettings = map[core.SubjectKind][]string{
 		"monthly_fee", "monthly_min", "monthly_max", "no_transfer", "domain", "extension", "internal",
 	}, portalSettings...),
 	core.SubjectMapping:        {"account", "rate_table", "addrs", "port", "tech_prefix", "username", "password", "disabled", "max_calls", "nat"},
-	core.SubjectRateTable:      {"currency", "rounding", "split", "agent", "deck", "notice_days"},
-	core.SubjectReportSchedule: {"report", "format", "channel", "agent", "every", "at", "paused"},
+	core.SubjectRateTable:      {"currency", "rounding", "split", "reseller", "deck", "notice_days"},
+	core.SubjectReportSchedule: {"report", "format", "channel", "reseller", "every", "at", "paused"},
 	core.SubjectUser:           {"name", "email", "account", "password", "disabled"},
 	core.SubjectLetterhead: {
 		"name", "address", "footer", "logo",
@@ -75,11 +75,11 @@ func accountOf(record core.Record) string {
 	case *dids.DID:
 		return r.Account
 	case *rates.RateTable:
-		return r.Agent
+		return r.Reseller
 	case *ledger.Subscription:
 		return r.Account
 	case *exports.ReportSchedule:
-		return r.Agent
+		return r.Reseller
 	case *User:
 		if r.Role == RolePortal { // only the switch's operator manages the logins of resellers
 			return r.Account
@@ -94,8 +94,10 @@ func accountOf(record core.Record) string {
 
 // branch yields a reseller's account, the accounts below it, and every record that refers to any of these accounts. The
 // order is unspecified.
-func (s *State) branch(agent string) iter.Seq[core.Subject] {
-	return func(yield func(core.Subject) bool) { s.walk(core.Subject{Kind: core.SubjectAccount, ID: agent}, yield) }
+func (s *State) branch(reseller string) iter.Seq[core.Subject] {
+	return func(yield func(core.Subject) bool) {
+		s.walk(core.Subject{Kind: core.SubjectAccount, ID: reseller}, yield)
+	}
 }
 
 func (s *State) walk(at core.Subject, yield func(core.Subject) bool) bool {
@@ -110,14 +112,14 @@ func (s *State) walk(at core.Subject, yield func(core.Subject) bool) bool {
 }
 
 // BranchRecords returns one page of the records of entity e that belong to a reseller or to the accounts below it.
-func (s *State) BranchRecords(agent string, e *core.Entity, after string, limit int) (out []core.Record) {
+func (s *State) BranchRecords(reseller string, e *core.Entity, after string, limit int) (out []core.Record) {
 	var found []core.Subject
-	for at := range s.branch(agent) {
-		if at.Kind == e.Kind && at.ID > after && (at.Kind != core.SubjectUser && at.Kind != core.SubjectDID || s.ledger.InBranch(agent, s.AccountOf(at))) {
+	for at := range s.branch(reseller) {
+		if at.Kind == e.Kind && at.ID > after && (at.Kind != core.SubjectUser && at.Kind != core.SubjectDID || s.ledger.InBranch(reseller, s.AccountOf(at))) {
 			found = append(found, at)
 		}
 	}
-	if own := (core.Subject{Kind: core.SubjectLetterhead, ID: agent}); e.Kind == own.Kind && agent > after && s.AccountOf(own) != "" {
+	if own := (core.Subject{Kind: core.SubjectLetterhead, ID: reseller}); e.Kind == own.Kind && reseller > after && s.AccountOf(own) != "" {
 		found = append(found, own)
 	}
 	slices.SortFunc(found, core.Subject.Compare)
@@ -129,50 +131,50 @@ func (s *State) BranchRecords(agent string, e *core.Entity, after string, limit 
 	return out
 }
 
-// CheckAgent returns [core.Forbidden] or [core.Full] if a reseller may not send a command. The argument agent is the
+// CheckReseller returns [core.Forbidden] or [core.Full] if a reseller may not send a command. The argument reseller is the
 // reseller's ID, or "" for the switch's operator, who is not restricted. The argument update holds the settings of a
 // Put, and is nil for other commands.
-func (s *State) CheckAgent(agent string, do core.Body, about core.Subject, update *core.Update) core.Outcome {
-	if agent == "" {
+func (s *State) CheckReseller(reseller string, do core.Body, about core.Subject, update *core.Update) core.Outcome {
+	if reseller == "" {
 		return core.Outcome{}
 	}
 	if order, ok := do.(*dids.Order); ok { // a reseller may place the orders that its customers may place
 		about = core.Subject{Kind: core.SubjectAccount, ID: order.Account}
 	}
-	if why := s.beyondAgent(agent, do.Kind(), about, update); why != "" {
-		return core.Reject(core.Forbidden, fmt.Sprintf("reseller %q: %s", agent, why))
+	if why := s.beyondReseller(reseller, do.Kind(), about, update); why != "" {
+		return core.Reject(core.Forbidden, fmt.Sprintf("reseller %q: %s", reseller, why))
 	}
-	if why := s.agentLimit(agent, about); why != "" {
-		return core.Reject(core.Full, fmt.Sprintf("reseller %q: %s", agent, why))
+	if why := s.resellerLimit(reseller, about); why != "" {
+		return core.Reject(core.Full, fmt.Sprintf("reseller %q: %s", reseller, why))
 	}
 	return core.Outcome{}
 }
 
-// beyondAgent returns the reason why a reseller may not make a change, or "" if it may. The state machine decides this
+// beyondReseller returns the reason why a reseller may not make a change, or "" if it may. The state machine decides this
 // rather than the API, because an account may be moved to another reseller before the command is applied.
-func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *core.Update) string {
-	a := s.ledger.FindAccount(agent)
+func (s *State) beyondReseller(reseller string, do core.Kind, about core.Subject, b *core.Update) string {
+	a := s.ledger.FindAccount(reseller)
 	if a == nil || !a.Resells() {
 		return "only the provider can change the customers of a reseller that earns commission"
 	}
-	if o := s.CheckActive(agent); o.Code != core.OK {
+	if o := s.CheckActive(reseller); o.Code != core.OK {
 		return o.Detail
 	}
 	if about.Kind == core.SubjectLetterhead {
-		if about.ID != agent || about.ID == exports.DefaultLetterhead {
-			return fmt.Sprintf("a reseller can change only its own letterhead, whose ID is %q", agent)
+		if about.ID != reseller || about.ID == exports.DefaultLetterhead {
+			return fmt.Sprintf("a reseller can change only its own letterhead, whose ID is %q", reseller)
 		}
 		if do == core.KindPut {
-			return s.settingBeyondAgent(a, b, s.env.Record(about))
+			return s.settingBeyondReseller(a, b, s.env.Record(about))
 		}
 		return ""
 	}
 	old := s.env.Record(about)
-	managed := agentSettings[about.Kind] != nil && s.manages(a, about.Kind, accountOf(old))
-	if do == core.KindPut && !managed && agentSettings[about.Kind] != nil {
+	managed := resellerSettings[about.Kind] != nil && s.manages(a, about.Kind, accountOf(old))
+	if do == core.KindPut && !managed && resellerSettings[about.Kind] != nil {
 		// Check the reseller's rights in the same way whether or not the record exists. Otherwise the error message
 		// would let a reseller discover the names of the operator's customers and carriers.
-		if why := cmp.Or(s.creationBeyond(a, b.Record), s.settingBeyondAgent(a, b, nil)); why != "" || old == nil {
+		if why := cmp.Or(s.creationBeyond(a, b.Record), s.settingBeyondReseller(a, b, nil)); why != "" || old == nil {
 			return why
 		}
 	}
@@ -184,7 +186,7 @@ func (s *State) beyondAgent(agent string, do core.Kind, about core.Subject, b *c
 		case core.KindDelete:
 			return cmp.Or(notAllotted(a, old), s.restrictionsEvaded(a.ID, old, nil))
 		case core.KindPut:
-			return s.settingBeyondAgent(a, b, old)
+			return s.settingBeyondReseller(a, b, old)
 		}
 	}
 	return fmt.Sprintf("%s does not belong to this reseller or its sub-resellers", about)
@@ -207,7 +209,7 @@ func (s *State) creationBeyond(a *ledger.Account, r core.Record) string {
 	case about.Kind == core.SubjectUser && !s.manages(a, about.Kind, accountOf(r)):
 		return "a new user must have the role portal and belong to one of the reseller's customers"
 	case about.Kind == core.SubjectReportSchedule && !s.manages(a, about.Kind, accountOf(r)):
-		return "the reseller (setting agent) must be this reseller or one of its sub-resellers"
+		return "the reseller (setting reseller) must be this reseller or one of its sub-resellers"
 	case about.Kind != core.SubjectAccount && !s.manages(a, about.Kind, accountOf(r)):
 		return "a new phone or gateway must belong to one of the reseller's customers, and a new rate table must belong to the reseller"
 	}
@@ -225,13 +227,13 @@ func inNamespace(a *ledger.Account, name string) bool { return strings.HasPrefix
 func notAllotted(a *ledger.Account, record core.Record) string {
 	switch r := record.(type) {
 	case *directory.Phone:
-		if len(a.AgentNumbers) == 0 || !number.Permitted(a.AgentNumbers, nil, r.Number) {
-			return fmt.Sprintf("the provider has not assigned the number %s to this reseller (agent_numbers)", r.Number)
+		if len(a.ResellerNumbers) == 0 || !number.Permitted(a.ResellerNumbers, nil, r.Number) {
+			return fmt.Sprintf("the provider has not assigned the number %s to this reseller (reseller_numbers)", r.Number)
 		}
 	case *directory.MappingGateway:
 		outside := func(p core.Prefix) bool { return !allotted(a, p) }
 		if len(r.Addrs) == 0 || slices.ContainsFunc(r.Addrs, outside) {
-			return "the gateway's addrs must be inside the networks that the provider has assigned (agent_networks)"
+			return "the gateway's addrs must be inside the networks that the provider has assigned (reseller_networks)"
 		}
 	}
 	return ""
@@ -239,7 +241,7 @@ func notAllotted(a *ledger.Account, record core.Record) string {
 
 // allotted reports whether a network lies within the networks that the operator has allotted to a reseller.
 func allotted(a *ledger.Account, p core.Prefix) bool {
-	return within(a.AgentNetworks, p)
+	return within(a.ResellerNetworks, p)
 }
 
 // addressTaken reports whether a reseller's mapping gateway claims source addresses that already belong to a gateway of
@@ -261,23 +263,23 @@ func (s *State) addressTaken(a *ledger.Account, record core.Record) bool {
 	})
 }
 
-func (s *State) settingBeyondAgent(a *ledger.Account, b *core.Update, old core.Record) string {
+func (s *State) settingBeyondReseller(a *ledger.Account, b *core.Update, old core.Record) string {
 	about := b.Record.Subject()
-	if given, ok := b.Record.(*ledger.Account); ok && old == nil && given.Agent == "" {
-		return "a new customer must name its reseller in the setting agent"
+	if given, ok := b.Record.(*ledger.Account); ok && old == nil && given.Reseller == "" {
+		return "a new customer must name its reseller in the setting reseller"
 	}
 	for _, f := range schema.Of(b.Record).Where(b.Changes).Unlike(schema.Of(cmp.Or(old, s.env.Blank(about)))) {
 		switch value := f.String(); {
 		case f.Name == "role" && value == RolePortal:
-		case !slices.Contains(agentSettings[about.Kind], f.Name):
+		case !slices.Contains(resellerSettings[about.Kind], f.Name):
 			return fmt.Sprintf("only the provider can change %s", f.Name)
 		case len(f.Bytes()) > maxSettingBytes && f.Name != "logo":
 			return fmt.Sprintf("%s is longer than %d bytes, which is the limit for a reseller; shorten the list", f.Name, maxSettingBytes)
-		case f.Name == "agent" && !s.ledger.InBranch(a.ID, value):
-			return "the reseller (setting agent) must be this reseller or one of its sub-resellers"
-		case f.Name == "agent" && len(s.env.ReferrersOf(core.Subject{Kind: core.SubjectAccount, ID: value})) >= maxCustomers:
+		case f.Name == "reseller" && !s.ledger.InBranch(a.ID, value):
+			return "the reseller (setting reseller) must be this reseller or one of its sub-resellers"
+		case f.Name == "reseller" && len(s.env.ReferrersOf(core.Subject{Kind: core.SubjectAccount, ID: value})) >= maxCustomers:
 			return fmt.Sprintf("%q has reached the limit of %d customers", value, maxCustomers)
-		case (f.Name == "agent" || f.Name == "currency" || f.Name == "type") && len(s.env.ReferrersOf(about)) > maxRechecked:
+		case (f.Name == "reseller" || f.Name == "currency" || f.Name == "type") && len(s.env.ReferrersOf(about)) > maxRechecked:
 			return fmt.Sprintf("%s is used by more than %d records, so only the provider can change %s", about, maxRechecked, f.Name)
 		case f.Name == "channel" && value != a.ID && value != "":
 			return fmt.Sprintf("a reseller can send mail only through the channel %q, which the provider creates", a.ID)
@@ -310,16 +312,16 @@ func (s *State) seesDomain(a *ledger.Account, name string) bool {
 // OutsideReferrer implements [rates.Resellers]. It checks that a reseller's rate table is used only by that reseller's
 // customers. It returns the name of the first other record that uses the table, or "" if there is none.
 func (s *State) OutsideReferrer(t *rates.RateTable) string {
-	if t.Agent == "" {
+	if t.Reseller == "" {
 		return ""
 	}
 	return s.env.FirstReferrer(t.Subject(), func(by core.Subject) bool {
 		account := s.AccountOf(by)
-		return account == t.Agent || !s.ledger.InBranch(t.Agent, account)
+		return account == t.Reseller || !s.ledger.InBranch(t.Reseller, account)
 	})
 }
 
-// AgentMaySet reports whether a reseller may change the named setting in its customers' records.
-func AgentMaySet(kind core.SubjectKind, setting string) bool {
-	return slices.Contains(agentSettings[kind], setting)
+// ResellerMaySet reports whether a reseller may change the named setting in its customers' records.
+func ResellerMaySet(kind core.SubjectKind, setting string) bool {
+	return slices.Contains(resellerSettings[kind], setting)
 }

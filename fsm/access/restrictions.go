@@ -75,7 +75,7 @@ func (s *State) outranks(by, other string) bool {
 // another reseller, the author takes over all restrictions of the account and its devices.
 func (s *State) NoteRestrictions(tx *core.Tx, by string, b *core.Update, before core.Record) {
 	about := b.Record.Subject()
-	if was, ok := before.(*ledger.Account); ok && was.Agent != s.ledger.FindAccount(was.ID).Agent {
+	if was, ok := before.(*ledger.Account); ok && was.Reseller != s.ledger.FindAccount(was.ID).Reseller {
 		for device := range s.env.ReferrersOf(about) {
 			s.noteLayer(tx, by, device, nil, nil)
 		}
@@ -100,7 +100,7 @@ func (s *State) noteLayer(tx *core.Tx, by string, about core.Subject, before cor
 		return
 	}
 	now, layers := restrictionsOf(record)
-	seller := s.ledger.FindAccount(accountOf(record)).Agent
+	seller := s.ledger.FindAccount(accountOf(record)).Reseller
 	if seller == "" {
 		*layers = nil
 		return
@@ -200,17 +200,17 @@ func anyWithin(networks, parts []core.Prefix) bool {
 }
 
 // restricted reports whether a record has a restriction that a reseller cannot lift.
-func (s *State) restricted(agent string, record core.Record) bool {
+func (s *State) restricted(reseller string, record core.Record) bool {
 	_, layers := restrictionsOf(record)
-	return layers != nil && (restrictedByOperator(record) || s.lockedFromAbove(agent, record) ||
-		slices.ContainsFunc(*layers, func(l ledger.Layer) bool { return s.outranks(l.By, agent) }))
+	return layers != nil && (restrictedByOperator(record) || s.lockedFromAbove(reseller, record) ||
+		slices.ContainsFunc(*layers, func(l ledger.Layer) bool { return s.outranks(l.By, reseller) }))
 }
 
 // restrictedAbove returns a restricted account, starting at the given account and going up to the reseller, or "". An open
 // fraud incident counts as a restriction.
-func (s *State) restrictedAbove(agent, account string) string {
-	for a := s.ledger.FindAccount(account); a != nil && a.ID != agent; a = s.ledger.FindAccount(a.Agent) {
-		if s.restricted(agent, a) || s.fraud.Suspected(a.ID) {
+func (s *State) restrictedAbove(reseller, account string) string {
+	for a := s.ledger.FindAccount(account); a != nil && a.ID != reseller; a = s.ledger.FindAccount(a.Reseller) {
+		if s.restricted(reseller, a) || s.fraud.Suspected(a.ID) {
 			return a.ID
 		}
 	}
@@ -219,7 +219,7 @@ func (s *State) restrictedAbove(agent, account string) string {
 
 // restrictionsEvaded returns the reason why a reseller's update would evade a restriction from above, or "". The record
 // old is nil if the update creates it, and the update is nil if the record is being deleted.
-func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update) string {
+func (s *State) restrictionsEvaded(reseller string, old core.Record, b *core.Update) string {
 	var next core.Record
 	var changed schema.Fields
 	if b != nil {
@@ -239,12 +239,12 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 	}
 	readdressed := changes("account", "addrs", "port", "tech_prefix", "username")
 	if g, ok := next.(*directory.MappingGateway); ok && readdressed {
-		if other := s.restrictedAt(agent, g); other != "" {
+		if other := s.restrictedAt(reseller, g); other != "" {
 			return fmt.Sprintf("the provider has restricted the calls of gateway %q, so no other gateway can use its addresses", other)
 		}
 	}
 	if old == nil || readdressed {
-		if account := s.formerlyRestricted(agent, next); account != "" {
+		if account := s.formerlyRestricted(reseller, next); account != "" {
 			return fmt.Sprintf("the provider has restricted account %q, so only the provider can give its former numbers and addresses to another customer", account)
 		}
 	}
@@ -255,21 +255,21 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 	if before, ok := old.(*directory.MappingGateway); ok && !changes("account", "port", "tech_prefix", "username") { // it may gain addresses
 		readdressed = slices.ContainsFunc(before.Addrs, func(p core.Prefix) bool { return !slices.Contains(next.(*directory.MappingGateway).Addrs, p) })
 	}
-	if readdressed || changes("agent", "is_agent", "commission") {
-		remembered := func() bool { return b == nil && s.formerDevicesWith(old) != nil && !s.sharesAddress(agent, old) }
-		if account := s.restrictedAbove(agent, accountOf(old)); account != "" && !remembered() && !s.staysBelow(account, old, next) {
+	if readdressed || changes("reseller", "is_reseller", "commission") {
+		remembered := func() bool { return b == nil && s.formerDevicesWith(old) != nil && !s.sharesAddress(reseller, old) }
+		if account := s.restrictedAbove(reseller, accountOf(old)); account != "" && !remembered() && !s.staysBelow(account, old, next) {
 			return fmt.Sprintf("the provider has restricted account %q, so only the provider can delete or move %s", account, old.Subject())
 		}
-		if s.restricted(agent, old) {
+		if s.restricted(reseller, old) {
 			return fmt.Sprintf("the provider has restricted %s, so only the provider can delete or move it", old.Subject())
 		}
 	}
-	if changes("rate_table") && s.lockedFromAbove(agent, old) {
+	if changes("rate_table") && s.lockedFromAbove(reseller, old) {
 		return fmt.Sprintf("the provider has locked rates in the rate table of %s, so only the provider can lift this restriction", old.Subject())
 	}
 	now, _ := restrictionsOf(next)
 	for _, l := range *layers {
-		if setting := loosened(&l, &was, &now); setting != "" && s.outranks(l.By, agent) {
+		if setting := loosened(&l, &was, &now); setting != "" && s.outranks(l.By, reseller) {
 			return fmt.Sprintf("the provider has set %s of %s, so only the provider can lift this restriction", setting, old.Subject())
 		}
 	}
@@ -280,7 +280,7 @@ func (s *State) restrictionsEvaded(agent string, old core.Record, b *core.Update
 func (s *State) staysBelow(reseller string, old, next core.Record) bool {
 	owner := accountOf(next)
 	if a, ok := next.(*ledger.Account); ok {
-		owner = a.Agent
+		owner = a.Reseller
 	}
 	_, gateway := old.(*directory.MappingGateway) // a gateway could give up its addresses
 	return !gateway && accountOf(old) != reseller && s.ledger.InBranch(reseller, owner)
@@ -288,19 +288,19 @@ func (s *State) staysBelow(reseller string, old, next core.Record) bool {
 
 // restrictedAt returns a gateway of the reseller's customers that shares an address with g, and has a restriction that
 // calls through g would evade. It returns "" if there is none.
-func (s *State) restrictedAt(agent string, g *directory.MappingGateway) (found string) {
+func (s *State) restrictedAt(reseller string, g *directory.MappingGateway) (found string) {
 	aboveOf := map[string]string{} // many gateways can belong to one account
-	for at := range s.branch(agent) {
+	for at := range s.branch(reseller) {
 		if at.Kind != core.SubjectMapping || at.ID == g.ID {
 			continue
 		}
 		if other := s.directory.FindMappingGateway(at.ID); anyWithin(g.Addrs, other.Addrs) || anyWithin(other.Addrs, g.Addrs) {
 			above, known := aboveOf[other.Account]
 			if !known {
-				above = s.restrictedAbove(agent, other.Account)
+				above = s.restrictedAbove(reseller, other.Account)
 				aboveOf[other.Account] = above
 			}
-			if s.restricted(agent, other) || above != "" && !s.ledger.InBranch(above, g.Account) {
+			if s.restricted(reseller, other) || above != "" && !s.ledger.InBranch(above, g.Account) {
 				found = core.MinNonEmpty(found, other.ID)
 			}
 		}

@@ -38,15 +38,15 @@ func (s *State) formerDevicesWith(device core.Record) []ledger.FormerDevice {
 
 // NoteDeletion remembers a device of a restricted account that a reseller has deleted. Otherwise the reseller could evade
 // the restriction by creating the same device for another customer. Other records are ignored.
-func (s *State) NoteDeletion(tx *core.Tx, agent string, deleted core.Record) {
-	if all := s.formerDevicesWith(deleted); all != nil && s.restrictedAbove(agent, accountOf(deleted)) != "" {
+func (s *State) NoteDeletion(tx *core.Tx, reseller string, deleted core.Record) {
+	if all := s.formerDevicesWith(deleted); all != nil && s.restrictedAbove(reseller, accountOf(deleted)) != "" {
 		s.ledger.SetFormerDevices(tx, accountOf(deleted), all)
 	}
 }
 
 // formerlyRestricted returns a restricted account whose restriction a device would evade, because the device has the number
 // or an address of a deleted device. It returns "" if there is none.
-func (s *State) formerlyRestricted(agent string, device core.Record) (found string) {
+func (s *State) formerlyRestricted(reseller string, device core.Record) (found string) {
 	wanted := identitiesOf(device)
 	if wanted == nil {
 		return ""
@@ -57,8 +57,8 @@ func (s *State) formerlyRestricted(agent string, device core.Record) (found stri
 		})
 	}
 	for a := range s.ledger.WithFormerDevices {
-		if s.ledger.InBranch(agent, a.ID) && slices.ContainsFunc(a.FormerDevices, overlaps) {
-			if above := s.restrictedAbove(agent, a.ID); above != "" && !s.ledger.InBranch(above, accountOf(device)) {
+		if s.ledger.InBranch(reseller, a.ID) && slices.ContainsFunc(a.FormerDevices, overlaps) {
+			if above := s.restrictedAbove(reseller, a.ID); above != "" && !s.ledger.InBranch(above, accountOf(device)) {
 				found = core.MinNonEmpty(found, above)
 			}
 		}
@@ -68,7 +68,7 @@ func (s *State) formerlyRestricted(agent string, device core.Record) (found stri
 
 // restrictedForAnyReseller reports whether any reseller above an account is bound by a restriction that covers the account.
 func (s *State) restrictedForAnyReseller(a *ledger.Account) bool {
-	for reseller := range s.ledger.AgentsOf(a) {
+	for reseller := range s.ledger.ResellersOf(a) {
 		if s.restrictedAbove(reseller.ID, a.ID) != "" {
 			return true
 		}
@@ -77,12 +77,12 @@ func (s *State) restrictedForAnyReseller(a *ledger.Account) bool {
 }
 
 // sharesAddress reports whether a record is a gateway whose calls could fall to a gateway of another of the reseller's customers.
-func (s *State) sharesAddress(agent string, record core.Record) bool {
+func (s *State) sharesAddress(reseller string, record core.Record) bool {
 	g, ok := record.(*directory.MappingGateway)
 	if !ok {
 		return false
 	}
-	for at := range s.branch(agent) {
+	for at := range s.branch(reseller) {
 		if at.Kind != core.SubjectMapping {
 			continue
 		}

@@ -23,12 +23,12 @@ const (
 
 // Session is one sign-in of a user. It is replicated, so it survives the failure of the node that created it.
 type Session struct {
-	ID      string
-	Hash    [32]byte // SHA-256 of the secret in its cookie
-	From    string   // IP address
-	Agent   string   // the browser's User-Agent
-	Started core.Time
-	Active  core.Time // time of the user's last keystroke or click
+	ID        string
+	Hash      [32]byte // SHA-256 of the secret in its cookie
+	From      string   // IP address
+	UserAgent string   // the browser's User-Agent
+	Started   core.Time
+	Active    core.Time // time of the user's last keystroke or click
 }
 
 // Fields implements [core.Encodable].
@@ -36,7 +36,7 @@ func (s *Session) Fields(c *wire.Codec) {
 	core.WireName(c, &s.ID)
 	c.Fixed(s.Hash[:])
 	core.WireName(c, &s.From)
-	core.WireMemo(c, &s.Agent)
+	core.WireMemo(c, &s.UserAgent)
 	wire.Int(c, &s.Started)
 	wire.Int(c, &s.Active)
 	c.Extra().End()
@@ -163,7 +163,7 @@ func (b *SignIn) audit(s *State, u *User, admitted bool) {
 	}
 	s.audit(Audited{
 		At: s.env.Now, Index: s.env.Index, By: Author{Token: u.TokenID(), Name: u.ID, From: b.Session.From}, About: u.Subject(), Action: core.KindSignIn,
-		After: core.Encode(nil, &SignIn{Verified: admitted, Session: Session{Agent: b.Session.Agent}}),
+		After: core.Encode(nil, &SignIn{Verified: admitted, Session: Session{UserAgent: b.Session.UserAgent}}),
 	})
 }
 

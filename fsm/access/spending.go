@@ -56,7 +56,7 @@ func (s *State) chargingChanges(about core.Subject, put *core.Update) schema.Fie
 	given := schema.Of(put.Record).Where(put.Changes)
 	changed := slices.Concat(given.Unlike(schema.Of(old)), given.Where(func(f *schema.Field) bool { return f.Secret }))
 	return changed.Where(func(f *schema.Field) bool {
-		if carrier != nil && carrier.Login.Ingress != "" && listed(carrierSource, f) {
+		if carrier != nil && carrier.Login.MappingGateway != "" && listed(carrierSource, f) {
 			return true // the customer of that mapping gateway pays for the carrier's incoming calls
 		}
 		effect := EffectOf(about.Kind, f)
@@ -70,7 +70,7 @@ func (s *State) usedForCharging(about core.Subject) bool {
 	if !slices.Contains(entityEffects[ChargingIfUsed], about.Kind) {
 		return false
 	}
-	if t, found := s.env.Record(about).(*rates.RateTable); found && t.Agent != "" {
+	if t, found := s.env.Record(about).(*rates.RateTable); found && t.Reseller != "" {
 		return true
 	}
 	for by := range s.env.ReferrersOf(about) {
@@ -84,7 +84,7 @@ func (s *State) usedForCharging(about core.Subject) bool {
 // chargesWith reports whether the record by refers to another record in a setting that can cause a charge.
 func (s *State) chargesWith(by, used core.Subject) (charges bool) {
 	r := s.env.Record(by)
-	if a, account := r.(*ledger.Account); account && a.Type == ledger.Vendor {
+	if a, account := r.(*ledger.Account); account && a.Type == ledger.Carrier {
 		return false
 	}
 	for _, f := range schema.Of(r) {

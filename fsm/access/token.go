@@ -17,7 +17,7 @@ type Token struct {
 	Role        string   // such as viewer, operator, billing, routing or admin
 	Expires     core.Time
 	Created     core.Time
-	Agent       string        // for RoleAgent: the reseller to whose accounts the token is limited
+	Reseller    string        // for RoleReseller: the reseller to whose accounts the token is limited
 	Scopes      []string      // parts of the API that the token may use within its role; empty means all
 	Networks    []core.Prefix // allowed source networks; empty means any
 	MayListen   bool
@@ -28,7 +28,7 @@ type Token struct {
 const maxScopes = 64
 
 var (
-	tokenRole   = schema.OneOf(slices.Concat(staffRoles, []string{RoleAgent})...)
+	tokenRole   = schema.OneOf(slices.Concat(staffRoles, []string{RoleReseller})...)
 	tokenScopes = schema.List(core.ShortText, maxScopes)
 	tokenHash   = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
 )
@@ -57,7 +57,7 @@ func (t *Token) Describe(d *schema.Description) {
 	schema.Add(d, 4, "secret", &t.Hash, tokenHash,
 		"Displayed only once, when the token is created").
 		Label("Token secret")
-	schema.Add(d, 5, "agent", &t.Agent, core.AccountRef,
+	schema.Add(d, 5, "reseller", &t.Reseller, core.AccountRef,
 		"The reseller whose customers the token may see and change. Only for tokens with the reseller role").
 		Label("Reseller account").Naming("reseller")
 	schema.Add(d, 6, "scopes", &t.Scopes, tokenScopes,
@@ -86,8 +86,8 @@ func (t *Token) UsableFrom(a core.Addr) bool {
 }
 
 func (s *State) admitToken(_ *core.Tx, t, old *Token) core.Outcome {
-	if a := s.ledger.FindAccount(t.Agent); (t.Role == RoleAgent) != (a != nil) || a != nil && !a.IsAgent {
-		return core.Invalidf("agent", "a token with the role agent needs a reseller account, and tokens with other roles cannot have one")
+	if a := s.ledger.FindAccount(t.Reseller); (t.Role == RoleReseller) != (a != nil) || a != nil && !a.IsReseller {
+		return core.Invalidf("reseller", "a token with the role reseller needs a reseller account, and tokens with other roles cannot have one")
 	}
 	if old == nil {
 		t.Created = s.env.Now

@@ -32,7 +32,7 @@ type User struct {
 	Email        string
 	Role         string
 	CustomRole   string // for RoleCustom: the ID of the [Role]
-	Account      string // the portal user's only account, or the agent that the user acts for
+	Account      string // the portal user's only account, or the reseller that the user acts for
 	Password     string // argon2id hash, computed by the node that received the password
 	Disabled     bool
 	Networks     []core.Prefix // allowed source networks; empty means any
@@ -58,13 +58,13 @@ var UserEntity = core.Entity{
 	New:  func(id string) core.Record { return &User{ID: id} },
 	Roles: []schema.Role{
 		{Name: "portal", Setting: "role", Prefix: "portal"},
-		{Name: "reseller", Setting: "role", Prefix: "agent"},
+		{Name: "reseller", Setting: "role", Prefix: "reseller"},
 		{Name: "custom", Setting: "role", Prefix: RoleCustom},
 	},
 }
 
 var (
-	userRole      = schema.OneOf(slices.Concat(staffRoles, []string{RoleCustom, RolePortal, RoleAgent})...)
+	userRole      = schema.OneOf(slices.Concat(staffRoles, []string{RoleCustom, RolePortal, RoleReseller})...)
 	customRoleRef = schema.Ref("role")
 	passwordHash  = schema.Secret(core.WireMemo, func(hash *string) bool { return *hash != "" })
 )
@@ -154,9 +154,9 @@ func UserID(typed string) string {
 func isAddress(name string) bool { return strings.Contains(name, "@") }
 
 func (s *State) admitUser(_ *core.Tx, u, old *User) core.Outcome {
-	if u.Role == RoleAgent {
-		if a := s.ledger.FindAccount(u.Account); a == nil || !a.IsAgent {
-			return core.Invalidf("account", "a user with the role agent needs a reseller account")
+	if u.Role == RoleReseller {
+		if a := s.ledger.FindAccount(u.Account); a == nil || !a.IsReseller {
+			return core.Invalidf("account", "a user with the role reseller needs a reseller account")
 		}
 	} else if (u.Role == RolePortal) != (u.Account != "") {
 		return core.Invalidf("account", "a user with the role portal needs an account, and staff users cannot have one")

@@ -41,8 +41,8 @@ var alarmSeverity = schema.Enum[core.Severity](core.SeverityNames...)
 
 var (
 	alarmMetric = schema.OneOf(
-		"egress-asr", "egress-acd", "egress-pdd", "egress-failures", "egress-drop", "egress-rise",
-		"ingress-asr", "ingress-acd", "ingress-drop", "ingress-rise", "call-duration", "spend", "illegal-calls",
+		"routing-asr", "routing-acd", "routing-pdd", "routing-failures", "routing-drop", "routing-rise",
+		"mapping-asr", "mapping-acd", "mapping-drop", "mapping-rise", "call-duration", "spend", "illegal-calls",
 		"cpu", "memory", "disk-usage", "rx-packets", "tx-packets", "rx-bandwidth", "tx-bandwidth", "sign-ins",
 		"pending-cdrs", "replica-lag", "restart", "failover", "backup-age", "undelivered")
 	alarmLevel    = schema.Count("")

@@ -236,7 +236,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	if len(c.Rate.Changes) > 0 {
 		s.charger.answerAtHours(tx, c)
 	}
-	s.charger.answerAgents(tx, c)
+	s.charger.answerResellers(tx, c)
 	s.charger.markLast(tx, c, c.LastGrant && !s.charger.canReclaim(c))
 	s.charger.reprice(tx, c)
 	r = Result{Grant: c.grant(c.Granted)}
@@ -329,7 +329,7 @@ func (s *charger) reserveQuota(tx *core.Tx, c *Call) bool {
 	now := billing.Quota{Granted: c.Granted, Prepaid: c.prepaid(), Reserved: c.Reserved, Last: c.LastGrant}
 	follow := func() (billing.Quota, bool) {
 		next, ok := now.Follow(c.Rate, s.means(a, c, s.env.Now), c.MaxLength)
-		next, short := s.limitByAgents(c, next)
+		next, short := s.limitByResellers(c, next)
 		return next, ok && short == ""
 	}
 	next, ok := follow()
@@ -349,7 +349,7 @@ func (s *charger) reserveQuota(tx *core.Tx, c *Call) bool {
 	}
 	s.setGrant(c, next.Granted, next.Reserved)
 	s.reservePrepaid(tx, c, next.Prepaid, s.env.Now)
-	s.reserveAgents(tx, c)
+	s.reserveResellers(tx, c)
 	s.markLast(tx, c, next.Last && !s.canReclaim(c))
 	return true
 }

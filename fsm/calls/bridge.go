@@ -55,14 +55,14 @@ func (b *TransferCall) order(s *State, c *Call, kind Kinds) (core.Party, *dialOr
 	// Use the same service address for the new call. All calls on an address fail over to the same node, so the two
 	// bridged calls always share one media relay.
 	o := &dialOrder{
-		Dial: b.To.following(c.Account, c.ownIngress(), caller), kind: kind, entry: c.Entry, peer: c,
+		Dial: b.To.following(c.Account, c.ownMappingGateway(), caller), kind: kind, entry: c.Entry, peer: c,
 		at: members.Address{IP: c.ServiceAddr, Owner: c.Owner, Incarnation: c.Incarnation},
 	}
 	if kind&fromMenu != 0 { // the caller dials, so the rules of the device from which it has come apply
 		first := cmp.Or(s.original(c), c)
-		o.entry = cmp.Or(first.ownIngress(), first.Entry)
+		o.entry = cmp.Or(first.ownMappingGateway(), first.Entry)
 		if g, _ := s.directory.Device(o.entry); g != nil && g.Account == o.Account && first.Kinds&incoming == 0 {
-			o.Ingress = g.ID
+			o.MappingGateway = g.ID
 		}
 	}
 	return keep, o
@@ -137,7 +137,7 @@ func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	s.write(tx, &r)
 	charged := *c
 	c.Candidates, c.Candidate = []Candidate{{Egress: &directory.Egress{}}}, 0
-	c.Rate, c.Reserved, c.Prepaid, c.Agents, c.FraudRules = billing.Rate{}, 0, nil, nil, nil
+	c.Rate, c.Reserved, c.Prepaid, c.Resellers, c.FraudRules = billing.Rate{}, 0, nil, nil, nil
 	c.Granted, c.LastGrant = c.MaxLength, true
 	c.Flags |= FlagUncounted
 	s.ix.add(c)

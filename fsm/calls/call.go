@@ -50,15 +50,15 @@ const (
 // Call is the replicated record of a live call: its owner, what it may spend, and everything that another node needs to
 // take it over. The record is a value that is replaced as a whole.
 type Call struct {
-	ID          core.CallID
-	Owner       core.NodeID
-	Incarnation uint64 // identifies the run of the owner node that serves the call
-	Epoch       core.Epoch
-	State       CallState
-	Kinds       Kinds
-	Account     string
-	Ingress     string
-	Phone       string // the number of the phone that Ingress names, if any
+	ID             core.CallID
+	Owner          core.NodeID
+	Incarnation    uint64 // identifies the run of the owner node that serves the call
+	Epoch          core.Epoch
+	State          CallState
+	Kinds          Kinds
+	Account        string
+	MappingGateway string
+	Phone          string // the number of the phone that MappingGateway names, if any
 	// Entry is the mapping gateway or phone through which the caller has entered the switch, if that device does not
 	// dial this call. Its deny rules apply to every number that is dialled later in the call.
 	Entry       string
@@ -119,7 +119,7 @@ type Call struct {
 	Exposed        billing.Amount
 	Screened       billing.Amount  // the part of Exposed that the fraud rules have counted as spent
 	TaxRate        billing.Percent // the account reserves this tax in addition to Reserved
-	Agents         []billing.Share
+	Resellers      []billing.Share
 	Recording      Recording
 	Rating         Rating   // data for pricing the call again; kept only until the answer
 	Control        *Control // nil unless third-party call control has affected the call
@@ -148,7 +148,7 @@ func (l *Call) Fields(c *wire.Codec) {
 	wire.U32(c, &l.Kinds)
 	l.Origin.Fields(c)
 	core.WireName(c, &l.Account)
-	cdrs.WireSide(c, &l.Ingress)
+	cdrs.WireSide(c, &l.MappingGateway)
 	l.Source.Fields(c)
 	core.WireName(c, &l.SourceVia)
 	core.WireDigits(c, &l.Caller)
@@ -210,7 +210,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 7, &l.Exposed, wire.Int)
 	wire.Add(&x, 9, &l.Steering, core.WireDigits)
 	wire.Add(&x, 10, &l.TaxRate, core.WirePercent)
-	wire.AddSlice(&x, 11, &l.Agents, ledger.MaxAgents, core.WireShare)
+	wire.AddSlice(&x, 11, &l.Resellers, ledger.MaxResellers, core.WireShare)
 	wire.Add(&x, 12, &l.Rating, core.WireEach[Rating])
 	wire.Add(&x, 13, &l.Phone, core.WireDigits)
 	wire.Add(&x, 14, &l.Entry, cdrs.WireSide)
@@ -278,7 +278,7 @@ func (c *Call) watch() fraud.Watch {
 // Plan returns the call's route plan, together with the call's current epoch (ownership number).
 func (c *Call) Plan() *Plan {
 	return &Plan{
-		Call: c.ID, Epoch: c.Epoch, Ingress: c.Ingress, Phone: c.Phone, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
+		Call: c.ID, Epoch: c.Epoch, MappingGateway: c.MappingGateway, Phone: c.Phone, Account: c.Account, Caller: c.Caller, Callee: c.Callee,
 		Candidates: c.Candidates, Skipped: c.Skipped, MaxDuration: c.MaxLength,
 		Media: c.MediaMode, Source: c.Policy, NAT: c.NAT, Profile: c.Profile, Ported: c.Ported,
 		MayRecord: c.Recording.Possible, Emergency: c.Emergency(), Identity: c.Identity,

@@ -56,7 +56,7 @@ func (s *State) Check() error {
 	reserved := phoneReservations{}
 	devices := core.CallSets[deviceLeg]{}
 	s.live.Each(func(_ core.CallID, c *Call) {
-		ingresses[c.Ingress]++
+		ingresses[c.MappingGateway]++
 		egresses[c.gateway()]++
 		reserved.add(c, c.Reserved)
 		if c.Phone != "" {
@@ -102,7 +102,7 @@ func (s *State) checkPayers() error {
 				bad("call %x is in the wrong position in the list of surplus reservations of %s", id, payer)
 			}
 		}
-		for _, h := range c.Agents {
+		for _, h := range c.Resellers {
 			// Check the exact reserved amount only if the price is constant. Otherwise the price may have risen while
 			// the call was ringing.
 			steady := len(h.Rate.Changes) == 0 && c.Answered.Sub(c.Started) < longestSetUp/2

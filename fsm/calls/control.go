@@ -53,18 +53,18 @@ func (k *Control) Fields(c *wire.Codec) {
 
 // Dial specifies the number to call and the account that pays for the call.
 type Dial struct {
-	Account string
-	Ingress string // mapping gateway or "phone:NUMBER" whose rules and prices apply; optional
-	Caller  string
-	Callee  string
-	Gateway string                   // the only routing gateway to try; empty: normal routing
-	Answers []directory.LookupAnswer // responses of the lookup servers, as in [StartCall]
+	Account        string
+	MappingGateway string // mapping gateway or "phone:NUMBER" whose rules and prices apply; optional
+	Caller         string
+	Callee         string
+	Gateway        string                   // the only routing gateway to try; empty: normal routing
+	Answers        []directory.LookupAnswer // responses of the lookup servers, as in [StartCall]
 }
 
 // Fields implements [core.Encodable].
 func (d *Dial) Fields(c *wire.Codec) {
 	core.WireName(c, &d.Account)
-	cdrs.WireSide(c, &d.Ingress)
+	cdrs.WireSide(c, &d.MappingGateway)
 	core.WireName(c, &d.Caller)
 	core.WireName(c, &d.Callee)
 	core.WireName(c, &d.Gateway)

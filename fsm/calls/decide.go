@@ -68,7 +68,7 @@ type decision struct {
 	fraud        fraud.Screening
 	price        rates.Priced
 	tax          billing.Percent
-	agents       []billing.Share
+	resellers    []billing.Share
 	free         bool // the call is not charged, e.g. an emergency call without a rate
 	order        route.Order
 	routes       []Candidate
@@ -129,7 +129,7 @@ var (
 	}
 	priceSteps = []step{
 		{0, (*admission).findPrice},
-		{0, (*admission).priceAgents},
+		{0, (*admission).priceResellers},
 		{RuleFraud, (*admission).checkFraud},
 	}
 	routeSteps = []step{
@@ -236,7 +236,7 @@ func (s *admission) findPrice(d *decision) {
 	if d.free = !d.applies(RulePrice); d.free {
 		return
 	}
-	table, sale := cmp.Or(s.ingressTable(d), d.account.RateTable), s.saleOf(d)
+	table, sale := cmp.Or(s.gatewayTable(d), d.account.RateTable), s.saleOf(d)
 	if d.is(incoming) {
 		table = d.did.RateTable
 	}
@@ -264,7 +264,7 @@ func (s *admission) findSteering(d *decision) {
 		return
 	}
 	if prefix, removed := strings.CutSuffix(d.routed(), n); removed && prefix != "" && strings.HasPrefix(d.callee, prefix) {
-		d.steering, d.agents, d.sent, d.skipped, d.hits = prefix, nil, nil, nil, nil
+		d.steering, d.resellers, d.sent, d.skipped, d.hits = prefix, nil, nil, nil, nil
 		d.setKinds(d.kinds &^ KindSurcharged)
 		s.run(d, numberSteps, priceSteps, routeSteps)
 	}
@@ -274,8 +274,8 @@ func (s *admission) findSteering(d *decision) {
 func (s *admission) findTaxes(d *decision) {
 	toPhone := d.calledPhone != nil && !d.is(incoming)
 	d.tax = taxRate(d.account, d.destination(), toPhone)
-	for i := range d.agents {
-		if h := &d.agents[i]; h.Pays() {
+	for i := range d.resellers {
+		if h := &d.resellers[i]; h.Pays() {
 			h.TaxRate = taxRate(s.ledger.FindAccount(h.Account), d.destination(), toPhone)
 		}
 	}
@@ -366,8 +366,8 @@ func (s *admission) findMoney(d *decision) {
 		d.refuse(core.NoMoney, "account %q has less than its advance amount of %s available", a.ID, a.AdvanceAmount)
 		return
 	}
-	for i := range d.agents {
-		h := &d.agents[i]
+	for i := range d.resellers {
+		h := &d.resellers[i]
 		if r := s.ledger.FindAccount(h.Account); h.Pays() && !r.Covers(max(r.AdvanceAmount, h.TaxRate.Gross(h.Rate.Cost(r.Advance)))) {
 			d.refuse(core.NoMoney, "reseller %q has insufficient funds", r.ID)
 			return
@@ -396,7 +396,7 @@ func (s *admission) findMoney(d *decision) {
 		return
 	}
 	var short string
-	if d.quota, short = s.charger.limitByAgents(&c, next); short != "" {
+	if d.quota, short = s.charger.limitByResellers(&c, next); short != "" {
 		d.refuse(core.NoMoney, "reseller %q has insufficient funds", short)
 	}
 }
@@ -404,9 +404,9 @@ func (s *admission) findMoney(d *decision) {
 // provisionalCall returns a partial Call with the fields that are needed to compute its reservation.
 func (d *decision) provisionalCall() Call {
 	return Call{
-		ID: d.call, Kinds: d.kinds, Account: d.account.ID, Ingress: d.ingress, Phone: d.phoneNumber(),
+		ID: d.call, Kinds: d.kinds, Account: d.account.ID, MappingGateway: d.mappingGateway, Phone: d.phoneNumber(),
 		Caller: d.caller, Callee: d.callee, Ported: d.ported, Steering: d.steeringPrefix(),
-		Rate: d.price.Rate, TaxRate: d.tax, Agents: d.agents, MaxLength: d.maxLength,
+		Rate: d.price.Rate, TaxRate: d.tax, Resellers: d.resellers, MaxLength: d.maxLength,
 		Currency: d.account.Currency, Candidates: d.routes, FraudRules: d.fraud.Rules, DID: d.didID(),
 	}
 }

@@ -126,10 +126,10 @@ func (s *admission) tripsMalicious(d *decision, scope string) (fraud.Evidence, b
 // checkFraud applies the fraud rules.
 func (s *admission) checkFraud(d *decision) {
 	var resellers []string
-	if len(d.agents) > 0 {
-		resellers = payersOf("", d.agents)[1:]
+	if len(d.resellers) > 0 {
+		resellers = payersOf("", d.resellers)[1:]
 	}
-	rate := highestRate(d.price.Rate, d.agents)
+	rate := highestRate(d.price.Rate, d.resellers)
 	if d.fraud = s.fraud.Screen(s.watched(d), resellers, &rate, s.calls.ix.watched); d.fraud.RefusedBy != "" {
 		d.code, d.detail = core.FraudSuspected, fraud.Detail(d.fraud.RefusedBy, d.fraud.Evidence)
 	}

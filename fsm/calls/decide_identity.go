@@ -73,9 +73,9 @@ func (s *admission) checkIdentity(d *decision) {
 	if fault := s.directory.CallerFault(d.profile, d.caller, asserted); fault != "" {
 		d.refuse(core.InvalidCaller, "%s", fault)
 	} else if d.device.OwnCallers && (!s.directory.OwnsCaller(d.account, d.caller) || asserted != "" && !s.directory.OwnsCaller(d.account, asserted)) {
-		d.refuse(core.CallerForbidden, "gateway %q accepts only the caller numbers of account %q", d.ingress, d.account.ID)
+		d.refuse(core.CallerForbidden, "gateway %q accepts only the caller numbers of account %q", d.mappingGateway, d.account.ID)
 	} else if code := d.profile.Verify.Code(d.identity.Result); code != core.OK {
-		d.refuse(code, "gateway %q does not accept the result of STIR/SHAKEN verification: %s", d.ingress, d.identity.Verdict)
+		d.refuse(code, "gateway %q does not accept the result of STIR/SHAKEN verification: %s", d.mappingGateway, d.identity.Verdict)
 	}
 }
 
@@ -130,9 +130,9 @@ func (s *admission) mayCall(d *decision, n string) bool {
 	other := *d
 	other.setCallee(n)
 	other.port(Porting{})
-	other.flags, other.sent, other.hits, other.agents, other.steering = d.flags&^FlagWhite, nil, nil, nil, ""
+	other.flags, other.sent, other.hits, other.resellers, other.steering = d.flags&^FlagWhite, nil, nil, nil, ""
 	s.run(&other, numberSteps, priceSteps)
-	if other.code != core.OK || d.identity.Result != stir.Passed && other.costsMore(d.price.Rate, d.agents) {
+	if other.code != core.OK || d.identity.Result != stir.Passed && other.costsMore(d.price.Rate, d.resellers) {
 		return false
 	}
 	w := s.routingFor(&other)

@@ -15,9 +15,9 @@ const maxLiveCalls = 200_000 // about 0.5 GB with dialogs and SDP
 func (s *admission) checkLocks(d *decision) {
 	switch {
 	case d.device != nil && d.device.Disabled:
-		d.refuse(core.Locked, "gateway %q is disabled", d.ingress)
+		d.refuse(core.Locked, "gateway %q is disabled", d.mappingGateway)
 	case d.timed != nil && d.timed.Closed:
-		d.refuse(core.Locked, "gateway %q is closed by time rule %q", d.ingress, d.timed.ID)
+		d.refuse(core.Locked, "gateway %q is closed by time rule %q", d.mappingGateway, d.timed.ID)
 	}
 	s.eachPayer(d, func(a *ledger.Account, kind string) {
 		switch {
@@ -36,7 +36,7 @@ func (s *admission) eachPayer(d *decision, f func(a *ledger.Account, kind string
 	if d.code == core.OK {
 		f(d.account, "account")
 	}
-	for a := range s.ledger.AgentsOf(d.account) {
+	for a := range s.ledger.ResellersOf(d.account) {
 		if d.code == core.OK && a.Resells() {
 			f(a, "reseller")
 		}
@@ -117,7 +117,7 @@ func (s *admission) checkLimits(d *decision) {
 
 func (s *admission) checkDeviceLimits(d *decision) {
 	g, p, lines := d.device, d.phone, d.timed.Lines(d.device.MaxCalls)
-	waiting := s.calls.countWaiting(d.waiting, func(c *Call) bool { return c.Ingress == g.ID })
+	waiting := s.calls.countWaiting(d.waiting, func(c *Call) bool { return c.MappingGateway == g.ID })
 	switch {
 	case p != nil && p.Full() && (d.waiting == nil || p.LiveOut-waiting >= p.MaxCalls): // a busy phone may forward
 		d.refuse(core.GatewayLimit, "phone %s has reached its call limit (%d concurrent calls)", p.Number, p.LiveIn+p.LiveOut)
@@ -146,7 +146,7 @@ func (s *State) countStart(tx *core.Tx, c *Call) {
 // call needs payers that are not locked, have money and are within their limits. The first call of a device is always
 // privileged, so that one device cannot lock out another.
 func (s *admission) checkEmergencyLimit(d *decision) {
-	if !d.is(KindEmergency) || s.calls.ix.emergencyFrom[emergencySourceOf(d.account.ID, d.ingress)] == 0 {
+	if !d.is(KindEmergency) || s.calls.ix.emergencyFrom[emergencySourceOf(d.account.ID, d.mappingGateway)] == 0 {
 		return
 	}
 	s.eachPayer(d, func(a *ledger.Account, _ string) {
@@ -170,12 +170,12 @@ func (s *admission) checkEmergencyLimit(d *decision) {
 }
 
 // emergencySource is a source of emergency calls. The ingress is the ID of a mapping gateway or phone, or empty.
-type emergencySource struct{ account, ingress string }
+type emergencySource struct{ account, mappingGateway string }
 
 // emergencySourceOf identifies a device by its ID alone, so that moving it to another account gains no further call.
-func emergencySourceOf(account, ingress string) emergencySource {
-	if ingress != "" {
-		return emergencySource{ingress: ingress}
+func emergencySourceOf(account, mappingGateway string) emergencySource {
+	if mappingGateway != "" {
+		return emergencySource{mappingGateway: mappingGateway}
 	}
 	return emergencySource{account: account}
 }

@@ -27,7 +27,7 @@ func (s *admission) questionsOf(d *decision) (all []directory.Question) {
 	s.run(d, callerSteps, identitySteps, []step{{RuleBlacklist, (*admission).checkOriginator}, {RuleBlacklist, (*admission).checkBlacklist}})
 	if d.code == core.OK && d.access.CallsBack && d.is(fromDevice) { // the answers are kept for the callback
 		if to := s.calls.services.CallbackTo(d.numbers.Callee.Number, d.caller); to != nil {
-			return s.questionsOf(s.requestDial(nil, &dialOrder{Dial: *to, kind: KindCallback, entry: d.ingress}))
+			return s.questionsOf(s.requestDial(nil, &dialOrder{Dial: *to, kind: KindCallback, entry: d.mappingGateway}))
 		}
 	}
 	if d.code != core.OK || !d.applies(RuleLookups) {
@@ -54,7 +54,7 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 	}
 	device := d.entry
 	if d.device != nil {
-		device = d.ingress
+		device = d.mappingGateway
 	}
 	s.directory.LookupsFor(device, d.lookedUp(), func(l *directory.Lookup) bool {
 		f(l)
@@ -118,12 +118,12 @@ func (s *admission) plausibleRouting(d *decision) bool {
 		s.lists.PlaceOf(n.Callee.Number).Country != s.lists.PlaceOf(n.Routing.Number).Country {
 		return false
 	}
-	for a := range s.ledger.AgentsOf(d.account) {
+	for a := range s.ledger.ResellersOf(d.account) {
 		if a.Resells() && s.ledger.TooCheapPorted(a, a.RateTable, d.resale()) {
 			return false
 		}
 	}
-	return !s.ledger.TooCheapPorted(d.account, cmp.Or(s.ingressTable(d), d.account.RateTable), s.saleOf(d))
+	return !s.ledger.TooCheapPorted(d.account, cmp.Or(s.gatewayTable(d), d.account.RateTable), s.saleOf(d))
 }
 
 // lookedUp returns the called number as it is sent to lookup servers. Any prefix that a dial plan has added only to

@@ -37,7 +37,7 @@ func (s *admission) checkLoop(d *decision) {
 	if !d.is(KindTrunk|KindPhone) || len(waiting) < maxReturns || len(waiting) > maxWaiting {
 		return
 	}
-	if s.calls.ix.from[d.ingress] < maxReturns { // each round of a loop adds a call from this device
+	if s.calls.ix.from[d.mappingGateway] < maxReturns { // each round of a loop adds a call from this device
 		return
 	}
 	caller, returns, rounds := loopKey(d.numbers.Caller.Received), 0, 1
@@ -46,7 +46,7 @@ func (s *admission) checkLoop(d *decision) {
 	for id := range waiting {
 		c := s.calls.live.Get(id)
 		same := caller != "" && (caller == loopKey(c.givenCaller()) || caller == loopKey(c.candidate().Caller))
-		if c.Ingress != d.ingress {
+		if c.MappingGateway != d.mappingGateway {
 			if same && (original == 0 || c.Started < original) {
 				original = c.Started
 			}
@@ -65,7 +65,7 @@ func (s *admission) checkLoop(d *decision) {
 		rounds = emergencyRounds
 	}
 	if returns >= maxReturns*rounds || len(echoes) >= maxEchoes*rounds && original != 0 && original <= slices.Min(echoes) {
-		d.refuse(core.Looping, "routing loop: the call to %q keeps coming back through gateway %q", d.callee, d.ingress)
+		d.refuse(core.Looping, "routing loop: the call to %q keeps coming back through gateway %q", d.callee, d.mappingGateway)
 	}
 }
 

@@ -77,7 +77,7 @@ func (s *admission) applyDialPlan(d *decision) {
 	}
 	d.caller, d.callee, d.ported.Routing = n.Caller.Current, n.Callee.Current, n.Routing.Current
 	if d.callee == "" {
-		d.refuse(core.BadNumber, "the dial plan of gateway %q removes all digits of the callee", d.ingress)
+		d.refuse(core.BadNumber, "the dial plan of gateway %q removes all digits of the callee", d.mappingGateway)
 	}
 }
 
@@ -103,7 +103,7 @@ func (s *admission) rewrite(d *decision, n *number.Parties) {
 		return
 	}
 	if r := &d.device.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
-		s.directory.Receive(s.directory.IngressPlans(d.ingress), d.call, "ingress", n)
+		s.directory.Receive(s.directory.IngressPlans(d.mappingGateway), d.call, "mapping_gateway", n)
 	}
 	s.directory.Translate(&d.device.Rules, n)
 	if d.timed != nil {
@@ -166,15 +166,15 @@ func (s *admission) checkDeviceRules(d *decision) {
 	}
 	switch reason := s.checkGatewayNumbers(&d.device.Rules, d.timed, d, measured, true); {
 	case reason == route.CallerForbidden:
-		d.refuse(core.CallerForbidden, "caller %q is blocked by gateway %q", caller, d.ingress)
+		d.refuse(core.CallerForbidden, "caller %q is blocked by gateway %q", caller, d.mappingGateway)
 	case reason == route.IdentityForbidden:
-		d.refuse(core.CallerForbidden, "gateway %q does not accept this call's caller identity (see accept_identity)", d.ingress)
+		d.refuse(core.CallerForbidden, "gateway %q does not accept this call's caller identity (see accept_identity)", d.mappingGateway)
 	case reason == route.CalleeForbidden:
-		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q", callee, d.ported, d.ingress)
+		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q", callee, d.ported, d.mappingGateway)
 	case reason == route.LengthForbidden:
 		d.refuse(core.BadNumber, "callee %q has %d digits, which is not an allowed length", callee, len(callee))
 	case reason != route.Usable:
-		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q: %s", callee, d.ported, d.ingress, reason)
+		d.refuse(core.CalleeForbidden, "callee %q%s is blocked by gateway %q: %s", callee, d.ported, d.mappingGateway, reason)
 	case caller != "" && !s.env.Params.CallerLengths.Allow(caller):
 		d.refuse(core.CallerForbidden, "caller %q has %d digits, which is not an allowed length", caller, len(caller))
 	}
@@ -234,9 +234,9 @@ func (s *admission) beyond(r *lists.Rights, d *decision) string {
 	return s.lists.Beyond(r, &d.numbers)
 }
 
-// ingressTable returns the rate table with which the mapping gateway prices a call, or "" if the account's table
+// gatewayTable returns the rate table with which the mapping gateway prices a call, or "" if the account's table
 // applies.
-func (s *admission) ingressTable(d *decision) string {
+func (s *admission) gatewayTable(d *decision) string {
 	g, special := d.device, ""
 	if g == nil {
 		return ""

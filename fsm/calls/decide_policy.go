@@ -32,7 +32,7 @@ func (s *admission) checkEntry(d *decision) {
 // caller lists apply to every device.
 func (s *admission) checkGatewayBlacklists(d *decision) {
 	a, n := d.account, &d.numbers
-	if d.device != nil && a.Agent == "" || d.is(incoming) {
+	if d.device != nil && a.Reseller == "" || d.is(incoming) {
 		return
 	}
 	var caller, callee, resold bool
@@ -42,7 +42,7 @@ func (s *admission) checkGatewayBlacklists(d *decision) {
 	if !caller && !callee {
 		return
 	}
-	for above := range s.ledger.AgentsOf(a) {
+	for above := range s.ledger.ResellersOf(a) {
 		resold = resold || above.Resells()
 	}
 	switch {
@@ -74,7 +74,7 @@ func (s *admission) eachPolicy(d *decision, f func(p *lists.Policy, kind, id str
 			f(&batch.Policy, "card batch", batch.ID)
 		}
 	}
-	for a := range s.ledger.AgentsOf(d.account) {
+	for a := range s.ledger.ResellersOf(d.account) {
 		if a.Resells() && d.applies(RuleResellerPolicy) {
 			of(a, "reseller")
 		}
@@ -121,8 +121,8 @@ func (s *admission) checkLockedRates(d *decision) {
 	}
 	plain := rates.Sale{To: sale.To, Caller: sale.Caller}
 	locked := s.ledger.RateLocked(d.account, sale) || sale != plain && s.ledger.RateLocked(d.account, plain) ||
-		d.device != nil && (s.rates.Locks(d.device.RateTable, sale) || s.rates.Locks(s.ingressTable(d), sale))
-	for a := range s.ledger.AgentsOf(d.account) {
+		d.device != nil && (s.rates.Locks(d.device.RateTable, sale) || s.rates.Locks(s.gatewayTable(d), sale))
+	for a := range s.ledger.ResellersOf(d.account) {
 		locked = locked || a.Resells() && s.ledger.RateLocked(a, plain)
 	}
 	if locked {

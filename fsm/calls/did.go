@@ -37,11 +37,11 @@ func (s *admission) setTarget(d *decision, t dids.Target) {
 // findPayerOfDID makes the DID's customer the payer if a carrier has delivered the call. It rejects a call that the DID
 // or its customer cannot take.
 func (s *admission) findPayerOfDID(d *decision) {
-	n, callee, customer := d.did, d.numbers.Callee.Number, d.account.Type == ledger.Client
+	n, callee, customer := d.did, d.numbers.Callee.Number, d.account.Type == ledger.Customer
 	switch {
 	case n == nil && customer, d.is(KindDelivery | KindReplace):
 	case n == nil:
-		d.refuse(core.Unallocated, "%q is not a DID, and the carrier's gateway %q can call only DIDs", callee, d.ingress)
+		d.refuse(core.Unallocated, "%q is not a DID, and the carrier's gateway %q can call only DIDs", callee, d.mappingGateway)
 	case n.Account == "":
 		d.did = nil
 		if !customer || d.calledPhone == nil && !d.access.Found {
@@ -49,7 +49,7 @@ func (s *admission) findPayerOfDID(d *decision) {
 		}
 	case d.fromCarrier():
 		d.setKinds(d.kinds&^KindTrunk | KindDID)
-		d.callee, d.numbers.Callee.Steering, d.account, d.entry = callee, "", s.ledger.FindAccount(n.Account), d.ingress
+		d.callee, d.numbers.Callee.Steering, d.account, d.entry = callee, "", s.ledger.FindAccount(n.Account), d.mappingGateway
 		d.origin.Account, d.withheld = "", d.start.Identity.Private // we cannot vouch for an outside caller's number
 		d.port(Porting{})
 		s.run(d, []step{{RuleLocks, (*admission).checkLocks}, {0, (*admission).checkDID}})
@@ -129,7 +129,7 @@ func (s *admission) routeDID(d *decision) {
 	}
 	cost, priced := s.incomingPrice(n.Cost.RateTable, d.resale(), s.env.Now)
 	for i := range d.routes {
-		d.routes[i].Vendor = n.Supplier
+		d.routes[i].Carrier = n.Supplier
 		if priced {
 			d.routes[i].setCost(&cost)
 			d.routes[i].CostTax = taxRate(s.ledger.FindAccount(n.Supplier), d.destination(), false)
@@ -161,7 +161,7 @@ func (s *admission) routeToTrunk(d *decision, g *directory.RoutingGateway) {
 	w.chosen = append(w.chosen, choice{gateway: g, routeData: &out, quote: new(quote)})
 	k := w.candidates([]route.Candidate{{}})[0]
 	k.Egress, k.Signing = new(*k.Egress), nil
-	k.Vendor = ""
+	k.Carrier = ""
 	d.routes = append(d.routes, k)
 }
 
@@ -182,7 +182,7 @@ func (s *admission) requestDIDHop(d *decision, c *Call, k *Candidate) {
 		return
 	}
 	d.setKinds(k.Hop)
-	d.account, d.ingress, d.rawCallee = s.ledger.FindAccount(n.Account), k.Gateway, k.DID
+	d.account, d.mappingGateway, d.rawCallee = s.ledger.FindAccount(n.Account), k.Gateway, k.DID
 	if k.Hop == KindForward {
 		d.rawCallee, d.forwarder = k.Callee, k.DID
 	}
@@ -207,7 +207,7 @@ func (s *charger) repriceDID(c *Call, sale rates.Sale) (changed bool) {
 	if n == nil || n.Account != c.Account {
 		return false
 	}
-	if p, ok := s.incomingPrice(n.Cost.RateTable, sale, c.Answered); ok && c.candidate().Vendor == n.Supplier {
+	if p, ok := s.incomingPrice(n.Cost.RateTable, sale, c.Answered); ok && c.candidate().Carrier == n.Supplier {
 		c.Candidates = slices.Clone(c.Candidates)
 		p.Rate = p.Rate.Since(c.Started.Sub(c.Answered))
 		c.candidate().setCost(&p)
@@ -217,19 +217,19 @@ func (s *charger) repriceDID(c *Call, sale rates.Sale) (changed bool) {
 		c.setPrice(&p)
 	}
 	p, ok := s.incomingPrice(n.ResellerPrices().RateTable, sale, c.Answered)
-	for i, h := range c.Agents {
+	for i, h := range c.Resellers {
 		if ok && h.Pays() && !p.Rate.Equal(h.Rate) {
-			c.Agents, changed = slices.Clone(c.Agents), true
-			c.Agents[i].Rate, c.Agents[i].Prefix, c.Agents[i].Area = p.Rate, p.Prefix, p.Area
+			c.Resellers, changed = slices.Clone(c.Resellers), true
+			c.Resellers[i].Rate, c.Resellers[i].Prefix, c.Resellers[i].Area = p.Rate, p.Prefix, p.Area
 		}
 	}
 	return changed
 }
 
-// ownIngress returns the call's mapping gateway or phone if it belongs to the paying customer, and otherwise "".
-func (c *Call) ownIngress() string {
+// ownMappingGateway returns the call's mapping gateway or phone if it belongs to the paying customer, and otherwise "".
+func (c *Call) ownMappingGateway() string {
 	if c.Kinds&(incoming|hops) != 0 && c.Phone == "" {
 		return ""
 	}
-	return c.Ingress
+	return c.MappingGateway
 }

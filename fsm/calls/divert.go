@@ -97,7 +97,7 @@ func (b *DivertCall) Questions(s *State) []directory.Question {
 // requestRedirect builds the request to route a live call to a new number, charged to the same account.
 func (s *admission) requestRedirect(c *Call, b *DivertCall) *decision {
 	d := s.begin(nil, KindRedirect, &StartCall{Call: c.ID, Caller: c.RawCaller, Callee: b.Callee, Answers: b.Answers}, c.Owner)
-	if g, p := s.directory.Device(c.ownIngress()); g != nil {
+	if g, p := s.directory.Device(c.ownMappingGateway()); g != nil {
 		s.setDevice(d, g, p)
 	}
 	d.before, d.account, d.entry, d.flags = c, s.ledger.FindAccount(c.Account), c.Entry, c.Flags&FlagInbound
@@ -108,8 +108,8 @@ func (s *admission) requestRedirect(c *Call, b *DivertCall) *decision {
 		d.callee, err = callee.Whole(nil) // reject a local number, whose digits could be misread as a global number
 	}
 	switch d.setCallee(d.callee); {
-	case d.account == nil || d.device == nil && c.ownIngress() != "":
-		d.refuse(core.UnknownSource, "mapping gateway %q or its account has been deleted", c.Ingress)
+	case d.account == nil || d.device == nil && c.ownMappingGateway() != "":
+		d.refuse(core.UnknownSource, "mapping gateway %q or its account has been deleted", c.MappingGateway)
 	case c.Kinds&incoming != 0: // nobody would pay for the outgoing call
 		d.refuse(core.CalleeForbidden, "a call to a DID cannot be redirected to another number: forward the DID instead")
 	case err != nil || d.callee == "":
@@ -122,17 +122,17 @@ func (s *admission) requestRedirect(c *Call, b *DivertCall) *decision {
 // a carrier may cost. It rejects the redirect if the new number costs more.
 func (s *admission) keepDialledPrice(d *decision) {
 	if c := d.before; c != nil {
-		if d.costsMore(c.Rate, c.Agents) {
+		if d.costsMore(c.Rate, c.Resellers) {
 			d.refuse(core.CalleeForbidden, "the call cannot be forwarded to %q, because that number costs more than the dialled number %q", d.callee, c.Callee)
 		}
-		d.price.Rate, d.agents = c.Rate, slices.Clone(c.Agents)
+		d.price.Rate, d.resellers = c.Rate, slices.Clone(c.Resellers)
 	}
 }
 
 // costsMore reports whether the payer or a reseller would pay more for the call than at the given rates.
-func (d *decision) costsMore(rate billing.Rate, agents []billing.Share) bool {
+func (d *decision) costsMore(rate billing.Rate, resellers []billing.Share) bool {
 	return slices.ContainsFunc([]time.Duration{time.Second, time.Minute, time.Hour}, func(length time.Duration) bool {
 		cheaper := func(next, now billing.Share) bool { return next.Rate.Cost(length) <= now.Rate.Cost(length) }
-		return d.price.Rate.Cost(length) > rate.Cost(length) || !d.free && !slices.EqualFunc(d.agents, agents, cheaper)
+		return d.price.Rate.Cost(length) > rate.Cost(length) || !d.free && !slices.EqualFunc(d.resellers, resellers, cheaper)
 	})
 }

@@ -246,7 +246,7 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 // decrements the live call counts of the account and of the calling mapping gateway or phone.
 func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.ledger.EditAccount(tx, c.Account).Live--
-	s.directory.LeaveIngress(tx, c.Ingress, c.Phone)
+	s.directory.LeaveIngress(tx, c.MappingGateway, c.Phone)
 	t.Branch = s.ledger.TenantOf(c.Account).Branch
 	if e.last != nil {
 		e.last.keep(s.env.Hasher.Codec, s.live.Edit(c.ID))
@@ -262,8 +262,8 @@ func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
 	if covered, _ := c.Cover().Split(r.Relayed()); r.Fee < c.Reserved || covered < c.prepaid() {
 		s.ledger.DistributeFunds(tx, c.Account)
 	}
-	for i := range r.Agents {
-		if h := &r.Agents[i]; h.Fee < h.Reserved || h.Earned > 0 {
+	for i := range r.Resellers {
+		if h := &r.Resellers[i]; h.Fee < h.Reserved || h.Earned > 0 {
 			s.ledger.DistributeFunds(tx, h.Account)
 		}
 	}
@@ -273,13 +273,13 @@ func (s *State) offerUnspent(tx *core.Tx, c *Call, r *CDR) {
 func (c *Call) cdr(e ending) CDR {
 	k := c.candidate()
 	r := CDR{
-		Call: c.ID, Mode: c.billingMode(), Account: c.Account, Vendor: k.Vendor, Ingress: c.Ingress, Phone: c.Phone, Egress: k.Gateway,
+		Call: c.ID, Mode: c.billingMode(), Account: c.Account, Carrier: k.Carrier, MappingGateway: c.MappingGateway, Phone: c.Phone, RoutingGateway: k.Gateway,
 		Source: c.Source, CallerMedia: c.CallerMedia, CalleeMedia: c.CalleeMedia, SIPCallIDA: c.SIPCallID,
 		RawCaller: c.RawCaller, RawCallee: c.RawCallee, Caller: c.Caller, Callee: c.Callee, Steering: c.Steering,
 		SentCaller: k.Caller, SentCallee: k.Callee, ProtocolA: directory.ProtocolOf(c.SourceVia), ProtocolB: directory.ProtocolOf(k.Via),
 		Started: c.Started, Ringing: c.Ringing, Answered: c.Answered, Ended: e.at,
 		EndedBy: e.by, Reason: e.reason, SIPStatus: e.status, Q850: e.q850, Codec: c.Codec, CallerCodec: c.CallerCodec,
-		MediaA: e.mediaA, MediaB: e.mediaB, TaxRate: c.TaxRate, Agents: c.Agents,
+		MediaA: e.mediaA, MediaB: e.mediaB, TaxRate: c.TaxRate, Resellers: c.Resellers,
 		RateTable: c.RateTable, RateVersion: c.RateVer, RatePrefix: c.RatePrefix, Area: c.Area, Rate: c.Rate,
 		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost, CostTaxRate: k.CostTax,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, Currency: c.Currency, Reserved: c.Reserved, Estimated: e.estimated,
@@ -338,7 +338,7 @@ func (s *State) notifyEnd(tx *core.Tx, r *CDR) {
 		return
 	}
 	tx.Notify(core.Notice{
-		Type: core.NoticeCallEnded, Account: r.Account, Call: r.Call, Caller: r.Caller, Callee: r.Callee, Ingress: r.Ingress, Egress: r.Egress,
+		Type: core.NoticeCallEnded, Account: r.Account, Call: r.Call, Caller: r.Caller, Callee: r.Callee, MappingGateway: r.MappingGateway, RoutingGateway: r.RoutingGateway,
 		Reason: r.Reason.String(), CDR: s.env.Head.Serials().CDR(r.Seq), Duration: r.Duration, Amount: r.Fee, Currency: r.Currency,
 	})
 }

@@ -9,7 +9,7 @@ type deviceLeg struct {
 	leg    Legs
 }
 
-func (c *Call) callingDevice() deviceLeg { return deviceLeg{c.Ingress, c.Source, LegA} }
+func (c *Call) callingDevice() deviceLeg { return deviceLeg{c.MappingGateway, c.Source, LegA} }
 func (c *Call) calledDevice() deviceLeg  { return deviceLeg{c.gateway(), c.candidate().Flow.Peer, LegB} }
 
 // EndDeviceCalls implements [directory.Calls].

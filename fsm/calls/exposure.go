@@ -29,12 +29,12 @@ const (
 // exposure assumes the most expensive route.
 func (s *charger) exposure(c *Call, prepaid, talk time.Duration) billing.Amount {
 	most := billing.Cover{Prepaid: prepaid, Rate: c.reservingRate(c.Rate)}.Cost(talk)
-	for i := range c.Agents {
-		most = max(most, c.reservingRate(c.Agents[i].Rate).Cost(talk))
+	for i := range c.Resellers {
+		most = max(most, c.reservingRate(c.Resellers[i].Rate).Cost(talk))
 	}
 	for i := range c.Candidates {
 		k := &c.Candidates[i]
-		if v := s.ledger.FindAccount(k.Vendor); v != nil && (c.Answered == 0 || i == int(c.Candidate)) {
+		if v := s.ledger.FindAccount(k.Carrier); v != nil && (c.Answered == 0 || i == int(c.Candidate)) {
 			rate := c.reservingRate(k.Cost.Since(max(c.Answered.Sub(c.Started), 0)))
 			most = max(most, s.convert(rate.Cost(talk), v.Currency, c.Currency))
 		}
@@ -45,8 +45,8 @@ func (s *charger) exposure(c *Call, prepaid, talk time.Duration) billing.Amount 
 // Exposure returns the amount that fraud rules count for a finished call, in the customer's currency.
 func (s *State) Exposure(r *CDR) billing.Amount {
 	most := max(r.Fee, s.charger.convert(r.Cost, r.CostCurrency, r.Currency))
-	for i := range r.Agents {
-		most = max(most, r.Agents[i].Fee)
+	for i := range r.Resellers {
+		most = max(most, r.Resellers[i].Fee)
 	}
 	return min(most, maxExposure)
 }
@@ -103,22 +103,22 @@ func (c *Call) cut(q billing.Quota, talk time.Duration) billing.Quota {
 }
 
 // payerIDs returns the IDs of the call's customer and resellers.
-func (c *Call) payerIDs() []string { return payersOf(c.Account, c.Agents) }
+func (c *Call) payerIDs() []string { return payersOf(c.Account, c.Resellers) }
 
-func payersOf(customer string, agents []billing.Share) []string {
+func payersOf(customer string, resellers []billing.Share) []string {
 	ids := []string{customer}
-	for i := range agents {
-		if agents[i].Pays() {
-			ids = append(ids, agents[i].Account)
+	for i := range resellers {
+		if resellers[i].Pays() {
+			ids = append(ids, resellers[i].Account)
 		}
 	}
 	return ids
 }
 
 // highestRate returns the rate of the customer or reseller who pays the most for the first minute of a call.
-func highestRate(customer billing.Rate, agents []billing.Share) billing.Rate {
-	for i := range agents {
-		if r := agents[i].Rate; route.PerMinute(r, time.Minute) > route.PerMinute(customer, time.Minute) {
+func highestRate(customer billing.Rate, resellers []billing.Share) billing.Rate {
+	for i := range resellers {
+		if r := resellers[i].Rate; route.PerMinute(r, time.Minute) > route.PerMinute(customer, time.Minute) {
 			customer = r
 		}
 	}

@@ -23,7 +23,7 @@ type ChargeExternal struct {
 	Callee    string
 	Answered  core.Time
 	Duration  time.Duration
-	Vendor    string // the carrier that is owed the cost; empty: none
+	Carrier   string // the carrier that is owed the cost; empty: none
 }
 
 // Kind returns [core.KindChargeExternal].
@@ -37,7 +37,7 @@ func (b *ChargeExternal) Fields(c *wire.Codec) {
 	core.WireRaw(c, &b.Callee)
 	wire.Int(c, &b.Answered)
 	wire.Int(c, &b.Duration)
-	core.WireName(c, &b.Vendor)
+	core.WireName(c, &b.Carrier)
 	c.Extra().End()
 }
 
@@ -111,7 +111,7 @@ func (s *State) ChargeExternal(tx *core.Tx, cmd *core.Command, b *ChargeExternal
 // failure it returns nil and a Result that gives the reason.
 func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	a := s.ledger.FindAccount(b.Account)
-	if a == nil || a.Type != ledger.Client {
+	if a == nil || a.Type != ledger.Customer {
 		return nil, refuse(core.NotFound, fmt.Sprintf("customer account %q not found", b.Account))
 	}
 	callee, err := number.Normalise(b.Callee)
@@ -122,15 +122,15 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	d := s.admission.begin(nil, KindExternal, &StartCall{Caller: b.Caller, Callee: b.Callee}, "")
 	d.account, d.at, d.caller, d.calledPhone = a, b.Answered, caller.Digits, s.directory.CalledPhone(callee.Digits)
 	d.setCallee(callee.Digits)
-	d.routes = []Candidate{{Egress: &directory.Egress{Vendor: b.Vendor}, Caller: d.caller, Callee: d.callee}}
+	d.routes = []Candidate{{Egress: &directory.Egress{Carrier: b.Carrier}, Caller: d.caller, Callee: d.callee}}
 	if s.admission.decide(d); d.code != core.OK {
 		return nil, invalid("callee", "%s", d.detail)
 	}
-	if b.Vendor != "" {
-		v, _ := s.ledger.Account(b.Vendor)
+	if b.Carrier != "" {
+		v, _ := s.ledger.Account(b.Carrier)
 		cost, ok := s.rates.PriceAt(v.RateTable, d.query(), b.Answered)
-		if !ok || v.Type != ledger.Vendor {
-			return nil, invalid("vendor", "%q is not a carrier, or has no rate for %q", b.Vendor, d.callee)
+		if !ok || v.Type != ledger.Carrier {
+			return nil, invalid("carrier", "%q is not a carrier, or has no rate for %q", b.Carrier, d.callee)
 		}
 		d.routes[0].setCost(&cost)
 		d.routes[0].CostTax = taxRate(&v, d.destination(), false)
@@ -150,8 +150,8 @@ func (s *charger) coverExternal(c *Call) time.Duration {
 		cover.Prepaid = billing.SecondsOf(s.means(s.ledger.FindAccount(c.Account), c, c.Answered).Seconds)
 	}
 	c.Reserved = cover.Cost(c.Granted)
-	for i := range c.Agents {
-		c.Agents[i].Reserved = c.Agents[i].Rate.Cost(c.Granted)
+	for i := range c.Resellers {
+		c.Resellers[i].Reserved = c.Resellers[i].Rate.Cost(c.Granted)
 	}
 	prepaid, _ := cover.Split(c.Granted)
 	return prepaid

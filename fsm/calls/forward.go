@@ -66,7 +66,7 @@ func (s *State) forwardLater(tx *core.Tx, c *Call, b *DivertCall) Result {
 	c.Candidates = slices.Concat(c.Candidates, forwardings(p.Forwarding(c.ID, why, targets[:min(len(targets), maxCandidates-first)]), c.Caller))
 	for i := first; i < len(c.Candidates) && c.DID != ""; i++ { // the DID's supplier earns whichever route answers
 		k := &c.Candidates[i]
-		k.Vendor = last.Vendor
+		k.Carrier = last.Carrier
 		last.Egress, last.Caller, last.Callee = k.Egress, k.Caller, k.Callee
 		*k = last
 	}
@@ -141,7 +141,7 @@ func (s *admission) requestHop(tx *core.Tx, b *StartCall, node core.NodeID) *dec
 	d.addShownCallers()
 	// The rules of another customer's device must not decide where this payer may forward its calls.
 	if first := s.calls.original(c); first.Kinds&KindDID != 0 || first.Account == d.accountID() {
-		d.entry = cmp.Or(first.ownIngress(), first.Entry)
+		d.entry = cmp.Or(first.ownMappingGateway(), first.Entry)
 	}
 	if d.code == core.OK && !d.is(KindVoicemail) {
 		s.checkChain(d, c)
@@ -186,7 +186,7 @@ func (s *admission) checkForwarding(d *decision) {
 	}
 	same, all := 0, 0
 	for id := range s.calls.ix.waiting[loopKey(d.callee)] {
-		if c := s.calls.live.Get(id); len(c.Forwarders) > 0 && c.Ingress == d.ingress {
+		if c := s.calls.live.Get(id); len(c.Forwarders) > 0 && c.MappingGateway == d.mappingGateway {
 			if all++; loopKey(c.Caller) == loopKey(d.caller) {
 				same++
 			}

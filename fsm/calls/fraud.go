@@ -52,7 +52,7 @@ func (s *State) recordScreening(tx *core.Tx, d *decision) {
 	switch d.code {
 	case core.OK:
 		if len(d.fraud.Rules) > 0 {
-			w := fraud.Watch{Rules: d.fraud.Rules, Accounts: payersOf(d.account.ID, d.agents), Outside: d.outside()}
+			w := fraud.Watch{Rules: d.fraud.Rules, Accounts: payersOf(d.account.ID, d.resellers), Outside: d.outside()}
 			s.fraud.CountStarted(tx, w, d.numbers.Callee.Number)
 		}
 	case core.FraudSuspected:
@@ -95,7 +95,7 @@ func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 // Watches replays a CDR against a fraud rule. It returns the accounts (customer and resellers) whose counters the call
 // would have increased. Calls that were stopped as fraud are included, so that rules can be tuned on past attacks.
 func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
-	if c.Egress == "" && !c.StoppedAsFraud() || c.Amends != 0 {
+	if c.RoutingGateway == "" && !c.StoppedAsFraud() || c.Amends != 0 {
 		return nil
 	}
 	f, routing := number.Received(c.Destination().Callee()), number.Received(c.Destination().Routed())
@@ -107,8 +107,8 @@ func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
 	if len(a.Forms) > 0 && c.Ported.Routing != "" {
 		a.Forms = slices.AppendSeq(a.Forms, routing.All())
 	}
-	return slices.DeleteFunc(payersOf(c.Account, c.Agents), func(payer string) bool {
+	return slices.DeleteFunc(payersOf(c.Account, c.Resellers), func(payer string) bool {
 		a.Account = payer
-		return !s.fraud.RuleCounts(r, a, highestRate(c.Rate, c.Agents), c.Started)
+		return !s.fraud.RuleCounts(r, a, highestRate(c.Rate, c.Resellers), c.Started)
 	})
 }

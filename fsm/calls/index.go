@@ -20,7 +20,7 @@ func (x *indexes) add(c *Call) {
 	}
 	x.putSurplus(c)
 	x.served[process{c.Owner, c.Incarnation}]++
-	x.from[c.Ingress]++
+	x.from[c.MappingGateway]++
 	if c.Phone != "" {
 		x.devices.Add(c.callingDevice(), c.ID)
 	}
@@ -39,7 +39,7 @@ func (x *indexes) add(c *Call) {
 	}
 	x.watch(c, +1)
 	if c.Emergency() {
-		x.emergencyFrom[emergencySourceOf(c.Account, c.Ingress)]++
+		x.emergencyFrom[emergencySourceOf(c.Account, c.MappingGateway)]++
 		for payer := range c.payers {
 			x.emergencyOf[payer]++
 		}
@@ -56,7 +56,7 @@ func (x *indexes) remove(c *Call) {
 	x.owned.Remove(c.Owner, c.ID)
 	x.waiting.Remove(loopKey(c.Callee), c.ID)
 	decrement(x.served, process{c.Owner, c.Incarnation})
-	decrement(x.from, c.Ingress)
+	decrement(x.from, c.MappingGateway)
 	x.devices.Remove(c.callingDevice(), c.ID)
 	x.reserved.add(c, -c.Reserved)
 	if c.DID != "" {
@@ -71,7 +71,7 @@ func (x *indexes) remove(c *Call) {
 	}
 	x.watch(c, -1)
 	if c.Emergency() {
-		decrement(x.emergencyFrom, emergencySourceOf(c.Account, c.Ingress))
+		decrement(x.emergencyFrom, emergencySourceOf(c.Account, c.MappingGateway))
 		for payer := range c.payers {
 			decrement(x.emergencyOf, payer)
 		}

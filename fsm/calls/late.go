@@ -56,11 +56,11 @@ func (s *charger) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duratio
 	talk := min(r.Relayed(), e.Granted)
 	cover := billing.Cover{Prepaid: e.Prepaid, Rate: r.Rate}
 	fee := min(cover.Cost(r.Relayed()), r.Reserved)
-	if left, limited := s.leftOfMonth(&Call{Account: r.Account, Ingress: r.Ingress, Phone: r.Phone}); limited && fee-r.Fee > left {
+	if left, limited := s.leftOfMonth(&Call{Account: r.Account, MappingGateway: r.MappingGateway, Phone: r.Phone}); limited && fee-r.Fee > left {
 		return 0, false
 	}
 	ok = s.affords(r, r.Account, r.TaxRate.Gross(fee)-r.TaxRate.Gross(r.Fee))
-	for _, h := range r.Agents {
+	for _, h := range r.Resellers {
 		if h.Pays() {
 			fee := min(h.Rate.Cost(r.Relayed()), h.Reserved)
 			ok = ok && s.affords(r, h.Account, h.TaxRate.Gross(fee)-h.TaxRate.Gross(h.Fee))

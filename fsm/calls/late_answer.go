@@ -21,7 +21,7 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 		return s.gone(id)
 	}
 	replaced := b.Replaced || b.Candidate < c.Candidate || c.Answered != 0
-	if c.Candidate = b.Candidate; int(c.Candidate) >= len(c.Candidates) || c.candidate().Vendor == "" || c.carrierSide() != core.ByCallee {
+	if c.Candidate = b.Candidate; int(c.Candidate) >= len(c.Candidates) || c.candidate().Carrier == "" || c.carrierSide() != core.ByCallee {
 		return Result{} // the leg costs nothing
 	}
 	if live := s.live.Edit(b.Call); live != nil { // the call may outlast the tombstone of the leg

@@ -31,7 +31,7 @@ func (s *charger) leftOfMonth(c *Call) (left billing.Amount, limited bool) {
 	if alone := p.LiveOut == 0 || p.LiveOut == 1 && c.State != 0; alone && !s.calls.HasOpenLegs(c.Account) {
 		return max(left.Plus(-c.Reserved), 0), true
 	}
-	return max(left.Plus(-s.calls.ix.reserved[[2]string{c.Account, c.Ingress}]), 0), true
+	return max(left.Plus(-s.calls.ix.reserved[[2]string{c.Account, c.MappingGateway}]), 0), true
 }
 
 // phoneReservations holds the money that the live calls and open legs of each phone have reserved, by account and phone.
@@ -40,7 +40,7 @@ type phoneReservations map[[2]string]billing.Amount
 // add adds an amount, which may be negative, if the call comes from a phone.
 func (r phoneReservations) add(c *Call, amount billing.Amount) {
 	if c.Phone != "" {
-		r.change(c.Account, c.Ingress, amount)
+		r.change(c.Account, c.MappingGateway, amount)
 	}
 }
 

@@ -53,8 +53,8 @@ type openLeg struct {
 func (l *openLeg) Fields(c *wire.Codec) {
 	wire.Int(c, &l.Until)
 	c.Bool(&l.Budgeted)
-	wire.Slice(c, &l.Payers, ledger.MaxAgents+1, core.WireName)
-	wire.Slice(c, &l.Amounts, ledger.MaxAgents+1, wire.Int)
+	wire.Slice(c, &l.Payers, ledger.MaxResellers+1, core.WireName)
+	wire.Slice(c, &l.Amounts, ledger.MaxResellers+1, wire.Int)
 	wire.Slice(c, &l.Prepaid, ledger.MaxPurchasesEach, core.WireEach[ledger.Prepaid])
 	wire.Slice(c, &l.FraudRules, fraud.MaxRules, core.WireName)
 	c.Bool(&l.Outside)
@@ -152,10 +152,10 @@ func (s *State) leaveOpen(c *Call, b *EndCall) openLeg {
 		l.Outside = c.outside()
 		l.Exposed = s.charger.exposure(c, c.prepaid(), shortestConnection)
 		if c.Phone != "" {
-			l.Phone = c.Ingress
+			l.Phone = c.MappingGateway
 		}
-		for i := range c.Agents {
-			if h := &c.Agents[i]; h.Pays() {
+		for i := range c.Resellers {
+			if h := &c.Resellers[i]; h.Pays() {
 				l.Amounts = append(l.Amounts, h.TaxRate.Gross(min(c.reservingRate(h.Rate).Cost(shortestConnection), h.Reserved)))
 			}
 		}
@@ -185,11 +185,11 @@ func (s *State) lastLeg(c *Call, b *EndCall) (id LegID, open bool) {
 // if the leg has one already, or if a late answer would be free or outside the budgets.
 func (s *State) coverFor(c *Call, id LegID) (l openLeg, needed bool) {
 	k := &c.Candidates[id.Candidate]
-	if k.Vendor == "" || c.carrierSide() != core.ByCallee || c.Emergency() || c.Takeover.recent(s.env.Now) || s.openLegs.Get(id) != nil {
+	if k.Carrier == "" || c.carrierSide() != core.ByCallee || c.Emergency() || c.Takeover.recent(s.env.Now) || s.openLegs.Get(id) != nil {
 		return l, false
 	}
 	l = openLeg{Until: s.env.Now.Add(orphanLifetime), Payers: c.payerIDs()}
-	l.Amounts = s.charger.waiverValues(c, k.Vendor, k.Cost, func(r billing.Rate) billing.Amount {
+	l.Amounts = s.charger.waiverValues(c, k.Carrier, k.Cost, func(r billing.Rate) billing.Amount {
 		return c.reservingRate(r).Cost(shortestConnection)
 	})
 	l.Budgeted = s.charger.withinWaiverBudget(l.Payers, l.Amounts)

@@ -49,7 +49,7 @@ func (b *Originate) apply(tx *core.Tx, s *State, by core.NodeID) Result {
 // dials returns the two calls of a callback. Each call takes its missing fields, such as the caller, from the other.
 func (b *Originate) dials() (first, second *dialOrder) {
 	return &dialOrder{Dial: b.First.following("", "", b.Second.Callee), kind: KindOriginate},
-		&dialOrder{Dial: b.Second.following(b.First.Account, b.First.Ingress, b.First.Callee), kind: KindOriginate}
+		&dialOrder{Dial: b.Second.following(b.First.Account, b.First.MappingGateway, b.First.Callee), kind: KindOriginate}
 }
 
 // Questions returns the lookup server queries, one list for each of the two calls that Originate places.
@@ -64,9 +64,9 @@ func (s *State) dialQuestions(o *dialOrder, at core.Time) []directory.Question {
 
 // following returns a copy of d with defaults filled in. If d names no account, the given account and mapping gateway
 // (ingress) are the defaults. If d has no caller number, the given number is used.
-func (d Dial) following(account, ingress, number string) Dial {
+func (d Dial) following(account, mappingGateway, number string) Dial {
 	if d.Account == "" {
-		d.Account, d.Ingress = account, cmp.Or(d.Ingress, ingress)
+		d.Account, d.MappingGateway = account, cmp.Or(d.MappingGateway, mappingGateway)
 	}
 	d.Caller = cmp.Or(d.Caller, number)
 	return d
@@ -103,7 +103,7 @@ func (s *State) dial(tx *core.Tx, o *dialOrder, control Control) Result {
 // routing gateway does not exist.
 func (s *admission) requestDial(tx *core.Tx, o *dialOrder) *decision {
 	start := &StartCall{Call: o.call, ServiceAddr: o.at.IP, Caller: o.Caller, Callee: o.Callee, Answers: o.Answers}
-	g, phone := s.directory.Device(o.Ingress)
+	g, phone := s.directory.Device(o.MappingGateway)
 	if g != nil && g.TechPrefix != "" { // as in an INVITE from that gateway
 		start.Callee = g.TechPrefix + strings.TrimPrefix(o.Callee, "+")
 	}
@@ -112,10 +112,10 @@ func (s *admission) requestDial(tx *core.Tx, o *dialOrder) *decision {
 		d.setKinds(KindTest)
 	}
 	switch {
-	case a == nil || a.Type == ledger.Vendor:
+	case a == nil || a.Type == ledger.Carrier:
 		d.refuse(core.NotFound, "customer account %q not found", o.Account)
-	case o.Ingress != "" && (g == nil || g.Account != o.Account):
-		d.refuse(core.NotFound, "account %q has no mapping gateway %q", o.Account, o.Ingress)
+	case o.MappingGateway != "" && (g == nil || g.Account != o.Account):
+		d.refuse(core.NotFound, "account %q has no mapping gateway %q", o.Account, o.MappingGateway)
 	case o.Gateway != "" && d.gateway == nil:
 		d.refuse(core.NotFound, "routing gateway %q not found", o.Gateway)
 	case g != nil:

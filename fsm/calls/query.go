@@ -14,17 +14,17 @@ import (
 func (s *State) UsesCarrier(id string) (used bool) {
 	s.live.Each(func(_ core.CallID, c *Call) {
 		for i := 0; i < len(c.Candidates) && !used; i++ {
-			used = c.Candidates[i].Vendor == id
+			used = c.Candidates[i].Carrier == id
 		}
 	})
 	return used
 }
 
 // CountFrom implements [directory.Calls].
-func (s *State) CountFrom(ingress string) uint32 { return uint32(s.ix.from[ingress]) }
+func (s *State) CountFrom(mappingGateway string) uint32 { return uint32(s.ix.from[mappingGateway]) }
 
 // CountTo implements [directory.Calls].
-func (s *State) CountTo(egress string) uint32 { return uint32(s.ix.to[egress]) }
+func (s *State) CountTo(routingGateway string) uint32 { return uint32(s.ix.to[routingGateway]) }
 
 // CountIncoming returns the number of live calls to a DID. A range is named by its first number.
 func (s *State) CountIncoming(did string) int { return s.ix.dids[did] }
@@ -34,9 +34,9 @@ func (s *State) Count() (live, ended int) { return s.live.Len(), s.ended.Len() }
 
 // fundedBranch is called when a reseller has received money. It emits EventAccountFunded for the reseller's customers,
 // whose calls may have been limited by the reseller's balance.
-func (s *State) fundedBranch(tx *core.Tx, agent string) {
-	for _, customer := range slices.Sorted(maps.Keys(s.ix.unfunded[agent])) {
-		for id := range s.ix.unfunded[agent][customer] {
+func (s *State) fundedBranch(tx *core.Tx, reseller string) {
+	for _, customer := range slices.Sorted(maps.Keys(s.ix.unfunded[reseller])) {
+		for id := range s.ix.unfunded[reseller][customer] {
 			if c := s.live.Get(id); c.Granted < c.MaxLength {
 				tx.Emit(core.Event{Kind: core.EventAccountFunded, ID: customer})
 				break
@@ -61,11 +61,11 @@ func (s *State) Call(id core.CallID) (Call, bool) { return table.Copy(s.live, id
 
 // CallFilter selects live calls. An empty field matches every call.
 type CallFilter struct {
-	Account string
-	Ingress string
-	Egress  string
-	Owner   core.NodeID
-	Number  string // caller or callee, normalised
+	Account        string
+	MappingGateway string
+	RoutingGateway string
+	Owner          core.NodeID
+	Number         string // caller or callee, normalised
 }
 
 // List returns up to limit live calls that match f and whose IDs sort after the given ID, in ID order.
@@ -75,8 +75,8 @@ func (s *State) List(f CallFilter, after core.CallID, limit int) []Call {
 		from = &after
 	}
 	return s.live.Page(from, table.PageSize(limit), func(c *Call) bool {
-		return (f.Account == "" || c.Account == f.Account) && (f.Ingress == "" || c.Ingress == f.Ingress) &&
-			(f.Egress == "" || c.gateway() == f.Egress) && (f.Owner == "" || c.Owner == f.Owner) &&
+		return (f.Account == "" || c.Account == f.Account) && (f.MappingGateway == "" || c.MappingGateway == f.MappingGateway) &&
+			(f.RoutingGateway == "" || c.gateway() == f.RoutingGateway) && (f.Owner == "" || c.Owner == f.Owner) &&
 			(f.Number == "" || c.Caller == f.Number || c.Callee == f.Number)
 	})
 }

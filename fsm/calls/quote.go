@@ -29,7 +29,7 @@ func (o *offer) score() int64 {
 type quote struct {
 	serial     uint64          // identifies the route selection for which the offer is valid (routing.serial)
 	moves      uint64          // the value of routing.moves when the pointers below were cached
-	vendor     *ledger.Account // nil if the account does not exist
+	carrier    *ledger.Account // nil if the account does not exist
 	search     rates.Search
 	translated string // the number that is priced, if it is not the callee; see translatedQuote
 	offer
@@ -37,14 +37,14 @@ type quote struct {
 
 // quoteFor returns the price that a gateway's carrier charges for this call. [routing.Quote] must have been called for
 // the gateway first.
-func (w *routing) quoteFor(g route.Ref) *quote { return &w.quotes[w.index.VendorOf[g]] }
+func (w *routing) quoteFor(g route.Ref) *quote { return &w.quotes[w.index.CarrierOf[g]] }
 
 // quoteOne looks up the price of this call at one routing gateway's carrier. Quote need not have been called first.
 func (w *routing) quoteOne(g *directory.RoutingGateway) *quote {
 	if q := w.translatedQuote(g); q != nil {
 		return q
 	}
-	q := &quote{vendor: w.s.ledger.FindAccount(g.Account)}
+	q := &quote{carrier: w.s.ledger.FindAccount(g.Account)}
 	w.lookUp(q, w.d.query())
 	return q
 }
@@ -56,7 +56,7 @@ func (w *routing) quoteOne(g *directory.RoutingGateway) *quote {
 func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 	call := w.callerQuery(g)
 	quoteOf := func(callee string) *quote {
-		q := &quote{vendor: w.s.ledger.FindAccount(g.Account), translated: callee}
+		q := &quote{carrier: w.s.ledger.FindAccount(g.Account), translated: callee}
 		w.lookUp(q, call.To(number.Plain(callee)))
 		return q
 	}
@@ -75,12 +75,12 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 	dialled, routed := strings.TrimPrefix(w.d.callee, steering), strings.TrimPrefix(w.d.routed(), steering)
 	if w.d.claimed {
 		q := quoteOf(dialled)
-		if !g.Profile.Porting.Or(w.s.env.Params.RoutePorted) || q.cost.Vendor/ledger.MaxPortingDiscount > quoteOf(routed).cost.Vendor {
+		if !g.Profile.Porting.Or(w.s.env.Params.RoutePorted) || q.cost.Carrier/ledger.MaxPortingDiscount > quoteOf(routed).cost.Carrier {
 			return q
 		}
 	}
 	if steering != "" { // the rate table may list the number only with its steering prefix
-		if q := quoteOf(routed); q.cost.Unknown != route.NoClearingRate || q.price.Locked {
+		if q := quoteOf(routed); q.cost.Unknown != route.NoCarrierRate || q.price.Locked {
 			return q
 		}
 	}
@@ -95,9 +95,9 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 // lookUpQuotes looks up the prices of the gateways' carriers, once per carrier and call.
 func (w *routing) lookUpQuotes(gateways []route.Ref) {
 	batch := make([]*quote, 0, rates.MaxSearches)
-	quotes, vendorOf, serial := w.quotes, w.index.VendorOf, w.serial
+	quotes, carrierOf, serial := w.quotes, w.index.CarrierOf, w.serial
 	for _, g := range gateways {
-		q := &quotes[vendorOf[g]]
+		q := &quotes[carrierOf[g]]
 		if q.serial == serial {
 			continue
 		}
@@ -117,26 +117,26 @@ func (w *routing) lookUpQuotes(gateways []route.Ref) {
 // locate refreshes a quote's cached pointers to the carrier's rates, and reports whether the prefix index of those
 // rates has been built.
 func (w *routing) locate(q *quote, g route.Ref) bool {
-	w.locateVendor(q, g)
-	return q.vendor != nil && w.s.rates.PrepareSearch(&q.search, q.vendor.RateTable)
+	w.locateCarrier(q, g)
+	return q.carrier != nil && w.s.rates.PrepareSearch(&q.search, q.carrier.RateTable)
 }
 
-func (w *routing) locateVendor(q *quote, g route.Ref) {
+func (w *routing) locateCarrier(q *quote, g route.Ref) {
 	if q.moves != w.moves {
 		q.moves = w.moves
-		q.vendor = w.s.ledger.FindAccount(w.index.Vendors[w.index.VendorOf[g]])
+		q.carrier = w.s.ledger.FindAccount(w.index.Carriers[w.index.CarrierOf[g]])
 		q.search = rates.Search{}
 	}
 }
 
 // lookUp fills in a quote's price and cost for a call.
 func (w *routing) lookUp(q *quote, call rates.Query) {
-	q.cost, q.search.Until = route.Cost{Unknown: route.NoClearingRate}, 0
-	if q.vendor == nil {
+	q.cost, q.search.Until = route.Cost{Unknown: route.NoCarrierRate}, 0
+	if q.carrier == nil {
 		return
 	}
 	var known bool
-	if q.price, known = w.s.rates.Price(q.vendor.RateTable, call); known {
+	if q.price, known = w.s.rates.Price(q.carrier.RateTable, call); known {
 		w.estimateCost(q)
 	}
 }
@@ -153,16 +153,16 @@ func (w *routing) lookUpAll(quotes []*quote) {
 		if q.search.Found {
 			w.estimateCost(q)
 		} else {
-			q.cost = route.Cost{Unknown: route.NoClearingRate}
+			q.cost = route.Cost{Unknown: route.NoCarrierRate}
 		}
 	}
 }
 
 // estimateCost computes a carrier's expected cost per minute, in both the carrier's and the customer's currency.
 func (w *routing) estimateCost(q *quote) {
-	q.cost = route.Cost{Vendor: route.PerMinute(q.price.Rate, w.s.env.Params.ExpectedDuration)}
+	q.cost = route.Cost{Carrier: route.PerMinute(q.price.Rate, w.s.env.Params.ExpectedDuration)}
 	var known bool
-	if q.cost.Caller, known = w.s.rates.Convert(q.cost.Vendor, q.vendor.Currency, w.d.account.Currency); !known {
+	if q.cost.Caller, known = w.s.rates.Convert(q.cost.Carrier, q.carrier.Currency, w.d.account.Currency); !known {
 		q.cost.Unknown = route.NoExchangeRate
 	}
 }

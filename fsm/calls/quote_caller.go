@@ -40,7 +40,7 @@ func (w *routing) locked(g *directory.RoutingGateway, q *quote) bool {
 		return q.price.Locked
 	}
 	sent := w.callerQuery(g)
-	return w.s.rates.Locks(q.vendor.RateTable, rates.Sale{To: w.d.bought(q), Caller: sent.Caller, Asserted: sent.Asserted})
+	return w.s.rates.Locks(q.carrier.RateTable, rates.Sale{To: w.d.bought(q), Caller: sent.Caller, Asserted: sent.Asserted})
 }
 
 // callerQuery returns the numbers by which the carrier of a gateway prices the call, with the caller as the gateway
@@ -81,5 +81,5 @@ func (s *charger) carrierQuery(k *Candidate, routed rates.Query, shown directory
 // plainPrice reports whether a quote also holds if the carrier removes * and # from the callee.
 func (w *routing) plainPrice(g *directory.RoutingGateway, q *quote) bool {
 	n := cmp.Or(q.translated, w.d.routed())
-	return number.Bare(n) == n || w.s.rates.PlainPrice(q.vendor.RateTable, w.callerQuery(g).To(number.Plain(q.translated)), &q.price)
+	return number.Bare(n) == n || w.s.rates.PlainPrice(q.carrier.RateTable, w.callerQuery(g).To(number.Plain(q.translated)), &q.price)
 }

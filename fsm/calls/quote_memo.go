@@ -31,7 +31,7 @@ type destination struct {
 type memoScore uint64
 
 type memoOffer struct {
-	vendor uint16
+	carrier uint16
 	offer
 }
 
@@ -51,12 +51,12 @@ func (w *routing) scoreCosts(tied []route.RankEntry) {
 		w.recall()
 	}
 	w.known = append(w.known[:0], w.recalled.scores...) // one sequential copy is faster than many random reads
-	known, vendorOf, missing := w.known, w.index.VendorOf, w.missing[:0]
+	known, carrierOf, missing := w.known, w.index.CarrierOf, w.missing[:0]
 	for i := range tied {
 		r := &tied[i]
 		r.Score = unknown
 		if len(known) != 0 {
-			r.Score = int64(known[vendorOf[r.Ref()]] - 1)
+			r.Score = int64(known[carrierOf[r.Ref()]] - 1)
 		}
 		if r.Score == unknown {
 			missing = append(missing, r.Ref())
@@ -129,7 +129,7 @@ func (w *routing) keepScores(gateways []route.Ref) {
 		copy(to.scores, w.recalled.scores)
 	}
 	for _, g := range gateways {
-		to.scores[w.index.VendorOf[g]] = memoScore(w.quoteFor(g).score()) + 1
+		to.scores[w.index.CarrierOf[g]] = memoScore(w.quoteFor(g).score()) + 1
 	}
 	w.recalled, w.depth = to, depth
 }
@@ -143,10 +143,10 @@ func (w *routing) Quote(gateways []route.Ref) {
 	}
 	missing := w.missing[:0]
 	for _, g := range gateways {
-		if kept := to.offerOf(w.index.VendorOf[g]); kept == nil {
+		if kept := to.offerOf(w.index.CarrierOf[g]); kept == nil {
 			missing = append(missing, g)
 		} else if q := w.quoteFor(g); q.serial != w.serial {
-			w.locateVendor(q, g)
+			w.locateCarrier(q, g)
 			q.serial, q.offer = w.serial, *kept
 		}
 	}
@@ -161,7 +161,7 @@ func (w *routing) keepOffers(gateways []route.Ref) {
 	to := w.recalled
 	before := cap(to.offers)
 	for i, g := range gateways {
-		if v := w.index.VendorOf[g]; to.scores[v] != 0 && len(to.offers) < maxMemoOffers && to.offerOf(v) == nil {
+		if v := w.index.CarrierOf[g]; to.scores[v] != 0 && len(to.offers) < maxMemoOffers && to.offerOf(v) == nil {
 			room := min(len(gateways)-i, len(w.quotes)-len(to.offers))
 			to.offers = append(slices.Grow(to.offers, room), memoOffer{v, w.quoteFor(g).offer})
 		}
@@ -169,9 +169,9 @@ func (w *routing) keepOffers(gateways []route.Ref) {
 	w.memo.size += offerSize * (cap(to.offers) - before)
 }
 
-func (d *destination) offerOf(vendor uint16) *offer {
+func (d *destination) offerOf(carrier uint16) *offer {
 	for i := range d.offers {
-		if o := &d.offers[i]; o.vendor == vendor {
+		if o := &d.offers[i]; o.carrier == carrier {
 			return &o.offer
 		}
 	}

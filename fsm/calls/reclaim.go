@@ -71,8 +71,8 @@ func (s *charger) canReclaim(poor *Call) bool {
 // Reserved package seconds are kept.
 func (c *Call) resized(payer string, talk time.Duration) (granted time.Duration, freed billing.Amount) {
 	prepaid := c.prepaid()
-	for i := range c.Agents {
-		if h := &c.Agents[i]; h.Account == payer {
+	for i := range c.Resellers {
+		if h := &c.Resellers[i]; h.Account == payer {
 			rate := c.reservingRate(h.Rate)
 			granted = rate.Through(max(talk, prepaid, time.Second))
 			return granted, h.TaxRate.Gross(h.Reserved) - h.TaxRate.Gross(rate.Cost(granted))
@@ -128,7 +128,7 @@ func (s *charger) shorten(tx *core.Tx, c *Call, granted time.Duration) {
 	reserved := min(billing.Cover{Prepaid: c.prepaid(), Rate: c.reservingRate(c.Rate)}.Cost(granted), c.Reserved)
 	s.ledger.Release(tx, s.ledger.EditAccount(tx, c.Account), c.TaxRate.Gross(c.Reserved)-c.TaxRate.Gross(reserved))
 	s.setGrant(c, granted, reserved)
-	s.reserveAgents(tx, c)
+	s.reserveResellers(tx, c)
 	s.markLast(tx, c, false)
 	tx.Emit(core.Event{Kind: core.EventGrantShortened, Call: c.ID, Node: c.Owner})
 }

@@ -116,9 +116,9 @@ func (b *ReferCall) dial(s *State, c *Call) (Dial, bool) {
 	}
 	account, ok := s.directory.MayTransfer(side)
 	if g := s.directory.FindMappingGateway(side); g != nil { // the gateway dials with its tech prefix, which requestDial adds
-		return Dial{Account: account, Ingress: side, Caller: c.givenCaller(), Callee: strings.TrimPrefix(callee, g.TechPrefix), Answers: b.Answers}, ok
+		return Dial{Account: account, MappingGateway: side, Caller: c.givenCaller(), Callee: strings.TrimPrefix(callee, g.TechPrefix), Answers: b.Answers}, ok
 	}
-	return Dial{Account: account, Ingress: side, Callee: callee, Answers: b.Answers}, ok
+	return Dial{Account: account, MappingGateway: side, Callee: callee, Answers: b.Answers}, ok
 }
 
 // consultation detects a semi-attended transfer, in which the REFER replaces a call that the transferring party has
@@ -126,7 +126,7 @@ func (b *ReferCall) dial(s *State, c *Call) (Dial, bool) {
 // is carried out as a blind transfer to the same number (RFC 5589 section 7.6).
 func (b *ReferCall) consultation(s *State, c *Call) *Call {
 	other := s.live.Get(b.Replaces)
-	if other == nil || other.State == CallAnswered || b.Replaced != LegA || other.Ingress != c.side(b.By) || other.Control != nil {
+	if other == nil || other.State == CallAnswered || b.Replaced != LegA || other.MappingGateway != c.side(b.By) || other.Control != nil {
 		return nil
 	}
 	return other
@@ -146,7 +146,7 @@ func (b *ReferCall) Questions(s *State, at core.Time) []directory.Question {
 // routing gateway.
 func (c *Call) side(leg Legs) string {
 	if leg == LegA {
-		return c.Ingress
+		return c.MappingGateway
 	}
 	if leg == LegB && c.candidate().Contact != "" {
 		return c.gateway()
@@ -227,8 +227,8 @@ type CallLeg struct {
 func (s *admission) findReplaced(d *decision) {
 	b := d.start
 	stays, _ := s.calls.OtherParty(b.Replaces.Call, b.Replaces.Leg)
-	if _, allowed := s.directory.MayTransfer(d.ingress); !allowed || stays == nil || s.calls.live.Get(b.Replaces.Call).side(b.Replaces.Leg) != d.ingress {
-		d.refuse(core.CalleeForbidden, "the INVITE with Replaces is rejected: %q may not transfer calls, or is not a party of the call that it wants to replace", d.ingress)
+	if _, allowed := s.directory.MayTransfer(d.mappingGateway); !allowed || stays == nil || s.calls.live.Get(b.Replaces.Call).side(b.Replaces.Leg) != d.mappingGateway {
+		d.refuse(core.CalleeForbidden, "the INVITE with Replaces is rejected: %q may not transfer calls, or is not a party of the call that it wants to replace", d.mappingGateway)
 		return
 	}
 	d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Service: ServiceReplace, Replaces: b.Replaces}}

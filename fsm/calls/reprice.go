@@ -46,7 +46,7 @@ func (s *admission) ratingOf(d *decision) Rating {
 		return Rating{}
 	}
 	return Rating{
-		Number: d.routed(), Table: s.ingressTable(d), TechPrefix: s.saleOf(d).TechPrefix, Shown: d.shown,
+		Number: d.routed(), Table: s.gatewayTable(d), TechPrefix: s.saleOf(d).TechPrefix, Shown: d.shown,
 	}
 }
 
@@ -61,21 +61,21 @@ func (s *charger) reprice(tx *core.Tx, c *Call) {
 	}
 	c.Rating = Rating{}
 	sale := rates.Sale{To: number.Resolve(c.Callee, rating.Number, c.Steering), Caller: c.Caller}
-	var client, agents bool
+	var customer, resellers bool
 	if c.DID != "" {
-		client = s.repriceDID(c, sale)
+		customer = s.repriceDID(c, sale)
 	} else {
-		s.repriceVendor(c, &rating)
-		client, agents = s.repriceClient(c, &rating, sale), s.repriceAgents(c, sale)
+		s.repriceCarrier(c, &rating)
+		customer, resellers = s.repriceCustomer(c, &rating, sale), s.repriceResellers(c, sale)
 	}
-	if !client && !agents && len(c.FraudRules) == 0 {
+	if !customer && !resellers && len(c.FraudRules) == 0 {
 		return
 	}
 	s.ledger.UseSeconds(tx, ledger.CallRef{Account: c.Account}, c.Prepaid, 0)
 	s.ledger.Release(tx, s.ledger.EditAccount(tx, c.Account), c.TaxRate.Gross(c.Reserved))
 	s.setGrant(c, 0, 0)
 	c.Prepaid = nil
-	s.reserveAgents(tx, c)
+	s.reserveResellers(tx, c)
 	s.markLast(tx, c, false)
 	s.reserveQuota(tx, c)
 	for payer := range c.payers {
@@ -96,7 +96,7 @@ func (c *Call) setPrice(p *rates.Priced) {
 	}
 }
 
-func (s *charger) repriceClient(c *Call, by *Rating, sale rates.Sale) (changed bool) {
+func (s *charger) repriceCustomer(c *Call, by *Rating, sale rates.Sale) (changed bool) {
 	sale.TechPrefix = by.TechPrefix
 	a := s.ledger.FindAccount(c.Account)
 	p, ok := s.ledger.SellingPrice(a, cmp.Or(by.Table, a.RateTable), sale, c.Answered)
@@ -108,23 +108,23 @@ func (s *charger) repriceClient(c *Call, by *Rating, sale rates.Sale) (changed b
 	return changed
 }
 
-func (s *charger) repriceAgents(c *Call, sale rates.Sale) (changed bool) {
-	for i, h := range c.Agents {
+func (s *charger) repriceResellers(c *Call, sale rates.Sale) (changed bool) {
+	for i, h := range c.Resellers {
 		if !h.Pays() {
 			continue
 		}
 		a := s.ledger.FindAccount(h.Account)
 		if p, ok := s.ledger.SellingPrice(a, a.RateTable, sale, c.Answered); ok && !p.Rate.Equal(h.Rate) {
-			c.Agents, changed = slices.Clone(c.Agents), true
-			c.Agents[i].Rate, c.Agents[i].Prefix, c.Agents[i].Area = p.Rate, p.Prefix, p.Area
+			c.Resellers, changed = slices.Clone(c.Resellers), true
+			c.Resellers[i].Rate, c.Resellers[i].Prefix, c.Resellers[i].Area = p.Rate, p.Prefix, p.Area
 		}
 	}
 	return changed
 }
 
-func (s *charger) repriceVendor(c *Call, by *Rating) {
+func (s *charger) repriceCarrier(c *Call, by *Rating) {
 	k := c.candidate()
-	v := s.ledger.FindAccount(k.Vendor)
+	v := s.ledger.FindAccount(k.Carrier)
 	if v == nil || c.Candidate < by.DivertedAt {
 		return
 	}

@@ -22,16 +22,16 @@ type request struct {
 	// start is the INVITE. For a call that the switch dials, it holds only the numbers and the answers of lookup servers.
 	start *StartCall
 
-	account *ledger.Account           // the payer
-	ingress string                    // the source that the CDR names; may be empty
-	device  *directory.MappingGateway // the mapping gateway or phone that dials; nil: none
-	phone   *directory.Phone          // set if the device is a phone
-	timed   *directory.TimeRule       // the device's time rule in effect; nil: none
-	profile *directory.Profile        // of the caller's leg
-	entry   string                    // see Call.Entry
-	waiting *Call                     // the call whose caller waits in the switch for this call; nil: none
-	before  *Call                     // for a redirect: the call itself
-	gateway *directory.RoutingGateway // for a test call: the only route
+	account        *ledger.Account           // the payer
+	mappingGateway string                    // the source that the CDR names; may be empty
+	device         *directory.MappingGateway // the mapping gateway or phone that dials; nil: none
+	phone          *directory.Phone          // set if the device is a phone
+	timed          *directory.TimeRule       // the device's time rule in effect; nil: none
+	profile        *directory.Profile        // of the caller's leg
+	entry          string                    // see Call.Entry
+	waiting        *Call                     // the call whose caller waits in the switch for this call; nil: none
+	before         *Call                     // for a redirect: the call itself
+	gateway        *directory.RoutingGateway // for a test call: the only route
 
 	rawCaller, rawCallee string // as received in the headers that the device selects
 	caller, callee       string // as used for routing
@@ -97,7 +97,7 @@ func (r *request) accountID() string {
 
 // setDevice makes a mapping gateway or phone the source of the call, and its account the payer.
 func (s *admission) setDevice(d *decision, g *directory.MappingGateway, p *directory.Phone) {
-	d.device, d.phone, d.ingress, d.profile, d.timed = g, p, g.ID, &g.Profile, s.directory.TimeRule(g.TimeRules)
+	d.device, d.phone, d.mappingGateway, d.profile, d.timed = g, p, g.ID, &g.Profile, s.directory.TimeRule(g.TimeRules)
 	d.account, d.origin = s.ledger.FindAccount(g.Account), g.Origin()
 }
 
@@ -120,14 +120,14 @@ func (s *admission) requestInvite(tx *core.Tx, b *StartCall, node core.NodeID) *
 	switch {
 	case g == nil && b.Phone != "":
 		d.refuse(core.UnknownSource, "phone %q not found", b.Phone)
-	case g == nil && b.Ingress != "":
-		d.refuse(core.UnknownSource, "mapping gateway %q not found", b.Ingress)
+	case g == nil && b.MappingGateway != "":
+		d.refuse(core.UnknownSource, "mapping gateway %q not found", b.MappingGateway)
 	case g == nil:
 		d.refuse(core.UnknownSource, "no mapping gateway matches the source IP address")
 	case g.Rejects(b.SourceVia) != "":
 		d.account = nil // the sender is not this customer, so its attempt must not count against the customer
 		d.refuse(core.UnknownSource, "%q %s", g.ID, g.Rejects(b.SourceVia))
-	case b.Ingress != "" && g.Access.User != "" && len(g.Addrs) > 0 && !core.AnyContains(g.Addrs, b.Source):
+	case b.MappingGateway != "" && g.Access.User != "" && len(g.Addrs) > 0 && !core.AnyContains(g.Addrs, b.Source):
 		d.refuse(core.WrongAddress, "gateway %q does not accept calls from this IP address", g.ID)
 	case d.account == nil:
 		d.refuse(core.UnknownAccount, "account %q not found", g.Account)
@@ -137,7 +137,7 @@ func (s *admission) requestInvite(tx *core.Tx, b *StartCall, node core.NodeID) *
 			d.flags |= FlagInbound
 		}
 	}
-	if kind == KindTrunk && (d.flags&FlagInbound != 0 || d.account != nil && d.account.Type == ledger.Vendor) {
+	if kind == KindTrunk && (d.flags&FlagInbound != 0 || d.account != nil && d.account.Type == ledger.Carrier) {
 		d.setKinds(kind | KindInbound) // the sender can reach only our own numbers
 	}
 	d.forwarder = b.Identity.Diversion
@@ -154,10 +154,10 @@ func (s *domains) senderOf(b *StartCall) (*directory.MappingGateway, *directory.
 			return p.Ingress(), p
 		}
 		return nil, nil
-	case b.Ingress != "":
-		return s.directory.FindMappingGateway(b.Ingress), nil
+	case b.MappingGateway != "":
+		return s.directory.FindMappingGateway(b.MappingGateway), nil
 	}
-	return s.directory.IngressAt(directory.ProtocolOf(b.SourceVia), b.Source, number.Dialled(b.Callee)), nil
+	return s.directory.MappingGatewayAt(directory.ProtocolOf(b.SourceVia), b.Source, number.Dialled(b.Callee)), nil
 }
 
 // readNumbers normalises the raw caller and callee. An invalid caller is anonymous, and an invalid callee is rejected.

@@ -64,31 +64,31 @@ func (g *Grant) Fields(c *wire.Codec) {
 
 // Plan says how to place a call. It lists the candidates in the order in which they are tried.
 type Plan struct {
-	Call        core.CallID
-	Epoch       core.Epoch
-	Ingress     string // mapping gateway
-	Phone       string // see Call.Phone
-	Account     string
-	Caller      string // normalised caller number
-	Callee      string
-	Candidates  []Candidate
-	Skipped     []Skip
-	MaxDuration time.Duration // lowest duration limit of gateway, account and system
-	Media       directory.MediaMode
-	Source      directory.SourcePolicy // RTP source validation on the caller's side
-	NAT         bool
-	Profile     directory.Profile // SIP profile of the mapping gateway
-	Ported      Porting
-	Emergency   bool
-	MayRecord   bool // see [Recording.Possible]
-	Identity    *stir.Record
+	Call           core.CallID
+	Epoch          core.Epoch
+	MappingGateway string // mapping gateway
+	Phone          string // see Call.Phone
+	Account        string
+	Caller         string // normalised caller number
+	Callee         string
+	Candidates     []Candidate
+	Skipped        []Skip
+	MaxDuration    time.Duration // lowest duration limit of gateway, account and system
+	Media          directory.MediaMode
+	Source         directory.SourcePolicy // RTP source validation on the caller's side
+	NAT            bool
+	Profile        directory.Profile // SIP profile of the mapping gateway
+	Ported         Porting
+	Emergency      bool
+	MayRecord      bool // see [Recording.Possible]
+	Identity       *stir.Record
 }
 
 // Fields implements [core.Encodable].
 func (p *Plan) Fields(c *wire.Codec) {
 	core.WireCallID(c, &p.Call)
 	wire.Uint(c, &p.Epoch)
-	cdrs.WireSide(c, &p.Ingress)
+	cdrs.WireSide(c, &p.MappingGateway)
 	core.WireName(c, &p.Account)
 	core.WireDigits(c, &p.Caller)
 	core.WireDigits(c, &p.Callee)
@@ -140,7 +140,7 @@ func (d *Candidate) Fields(c *wire.Codec) {
 		d.Egress = new(directory.Egress)
 	}
 	cdrs.WireSide(c, &d.Gateway)
-	core.WireName(c, &d.Vendor)
+	core.WireName(c, &d.Carrier)
 	wire.Slice(c, &d.Addrs, core.MaxAddrs, core.WireEach[core.Addr])
 	core.WireRaw(c, &d.Host)
 	core.WireName(c, &d.Via)

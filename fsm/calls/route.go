@@ -37,7 +37,7 @@ type routing struct {
 	index    *directory.RouteIndex
 	moves    uint64
 	gateways []bookmark // indexed by route.Ref
-	quotes   []quote    // indexed like index.Vendors
+	quotes   []quote    // indexed like index.Carriers
 
 	memo     quoteMemo
 	recalled *destination // the callee's entry in memo; nil: no cost was requested yet
@@ -62,7 +62,7 @@ type bookmark struct {
 func (s *admission) routingFor(d *decision) *routing {
 	w := &s.routing
 	if x := s.directory.RouteIndex(); x != w.index {
-		*w = routing{index: x, gateways: make([]bookmark, len(x.VendorOf)), quotes: make([]quote, len(x.Vendors))}
+		*w = routing{index: x, gateways: make([]bookmark, len(x.CarrierOf)), quotes: make([]quote, len(x.Carriers))}
 	}
 	w.s, w.d, w.serial, w.revenue = s, d, w.serial+1, d.revenue(s.env.Params.ExpectedDuration)
 	w.chosen, w.hasBlacklist = w.chosen[:0], [route.MaxCandidates]bool{}
@@ -181,12 +181,12 @@ func (w *routing) Refuse(g route.Ref) route.Reason {
 func (w *routing) take(g *directory.RoutingGateway, out *directory.RouteData, q *quote) route.Reason {
 	s, pooled := w.s, ""
 	var sent []number.Form
-	if q.vendor == nil || q.vendor.Type != ledger.Vendor || s.env.Params.VerifyClearing && !s.ledger.Creditworthy(q.vendor) {
-		return route.NoClearingAccount
+	if q.carrier == nil || q.carrier.Type != ledger.Carrier || s.env.Params.VerifyCarrier && !s.ledger.Creditworthy(q.carrier) {
+		return route.NoCarrierAccount
 	}
 	if w.d.applies(RuleCarrierPolicy) { // an emergency call also keeps its caller ID, so it can be called back
-		if left, capped := q.vendor.Headroom(); capped && left <= 0 {
-			return route.VendorExhausted
+		if left, capped := q.carrier.Headroom(); capped && left <= 0 {
+			return route.CarrierExhausted
 		}
 		demand := route.Price{Check: g.CheckRate, AllowLoss: g.AllowLoss, MinProfit: g.MinProfit, MinMargin: g.MinMargin, Max: g.MaxRate}
 		var barred route.Reason
@@ -195,7 +195,7 @@ func (w *routing) take(g *directory.RoutingGateway, out *directory.RouteData, q 
 			return r
 		}
 		if w.locked(g, q) || q.cost.Unknown == route.Usable && !w.plainPrice(g, q) {
-			return route.NoClearingRate
+			return route.NoCarrierRate
 		}
 		if g.Pool.List != "" {
 			if pooled = s.poolNumber(g, w.d.call); pooled == "" {
@@ -231,8 +231,8 @@ func (w *routing) candidates(found []route.Candidate) []Candidate {
 		c.Priority = found[i].Priority
 		c.Pooled = w.chosen[i].pooled
 		c.setCost(cost)
-		if q := w.chosen[i].quote; q.vendor != nil && len(q.vendor.Taxes) > 0 {
-			c.CostTax = taxRate(q.vendor, w.d.bought(q), false)
+		if q := w.chosen[i].quote; q.carrier != nil && len(q.carrier.Taxes) > 0 {
+			c.CostTax = taxRate(q.carrier, w.d.bought(q), false)
 		}
 		c.Caller, c.Callee, c.Translated = cmp.Or(c.Pooled, w.d.caller), w.d.callee, w.chosen[i].quote.translated
 		if out.Ruled {

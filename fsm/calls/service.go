@@ -62,7 +62,7 @@ func (s *State) answerLocally(tx *core.Tx, c *Call) {
 		}
 	})
 	if old := c.candidate().Replaces; old != (CallLeg{}) {
-		if s.join(tx, c.ID, core.ByCaller, c.Ingress, &ReferCall{Call: c.ID, Replaces: old.Call, Replaced: old.Leg}).Code != core.OK {
+		if s.join(tx, c.ID, core.ByCaller, c.MappingGateway, &ReferCall{Call: c.ID, Replaces: old.Call, Replaced: old.Leg}).Code != core.OK {
 			s.control(tx, c.ID, func(k *Control) { k.PartnerLost = c.Answered })
 		}
 	}

@@ -43,12 +43,12 @@ func (s *charger) settle(tx *core.Tx, c *Call, r *CDR) {
 	cover := c.Cover()
 	r.OverGrant = max(r.Relayed()-c.Granted, 0)
 	r.Billed = cover.Billed(r.Charged())
-	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents).of(r.Area, r.Billed), cover.Cost(r.Relayed()), c.Reserved)
+	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Resellers).of(r.Area, r.Billed), cover.Cost(r.Relayed()), c.Reserved)
 	if plant.On(plant.DoubleCharge) && c.Epoch > 1 {
-		s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Agents), r.Fee, c.Reserved)
+		s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Resellers), r.Fee, c.Reserved)
 	}
 	s.directory.CountForPhone(tx, r.Phone, r.Account, r.Fee, s.env.Now)
-	s.settleAgents(tx, r, func(h *billing.Share, to sale) billing.Amount {
+	s.settleResellers(tx, r, func(h *billing.Share, to sale) billing.Amount {
 		fee, _ := s.charge(tx, r, to.of(h.Area, h.Rate.Billed(r.Charged())), h.Rate.Cost(r.Relayed()), h.Reserved)
 		return fee
 	})
@@ -59,26 +59,26 @@ func (s *charger) settle(tx *core.Tx, c *Call, r *CDR) {
 // shortfall becomes arrears. Otherwise a payer could avoid the charge by reserving its whole balance for another call.
 // If c has no granted time, only the resellers pay, because the customer did not cause the price rise that ended the call.
 func (s *charger) settleUnreserved(tx *core.Tx, c Call, r *CDR) {
-	c.Reserved, c.Agents = c.Cover().Cost(c.Granted), slices.Clone(c.Agents)
-	for i := range c.Agents {
-		c.Agents[i].Reserved = c.Agents[i].Rate.Cost(shortestConnection)
+	c.Reserved, c.Resellers = c.Cover().Cost(c.Granted), slices.Clone(c.Resellers)
+	for i := range c.Resellers {
+		c.Resellers[i].Reserved = c.Resellers[i].Rate.Cost(shortestConnection)
 	}
 	for payer, amount := range c.payers {
 		s.ledger.LendForCall(tx, s.ledger.EditAccount(tx, payer), amount) // on failure, the charge becomes a loss
 	}
-	r.Reserved, r.Agents = c.Reserved, c.Agents
+	r.Reserved, r.Resellers = c.Reserved, c.Resellers
 	s.settle(tx, &c, r)
 }
 
-// settleAgents charges each reseller of a call and then pays the commissions. The last argument is a function that
+// settleResellers charges each reseller of a call and then pays the commissions. The last argument is a function that
 // charges one reseller and returns that reseller's fee.
-func (s *charger) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, sale) billing.Amount) {
-	was := r.Agents
+func (s *charger) settleResellers(tx *core.Tx, r *CDR, charge func(*billing.Share, sale) billing.Amount) {
+	was := r.Resellers
 	to := func(i int) sale { return s.saleTo(tx, r, was[i].Account, was[i].TaxRate, was[i+1:]) }
-	r.Agents = billing.Resell(r.Fee, was, func(i int) billing.Amount { return charge(&was[i], to(i)) })
+	r.Resellers = billing.Resell(r.Fee, was, func(i int) billing.Amount { return charge(&was[i], to(i)) })
 	payer, tax := r.Account, r.TaxRate
-	for i := range r.Agents {
-		if h := &r.Agents[i]; h.Pays() {
+	for i := range r.Resellers {
+		if h := &r.Resellers[i]; h.Pays() {
 			payer, tax = h.Account, h.TaxRate
 		} else if !s.payCommission(tx, r, to(i), h.Earned-was[i].Earned, payer, tax) {
 			h.Earned = was[i].Earned
@@ -89,9 +89,9 @@ func (s *charger) settleAgents(tx *core.Tx, r *CDR, charge func(*billing.Share, 
 // settleCarrier books what the carrier is owed for the whole time that its leg was connected, even if no customer pays
 // for that time.
 func (s *charger) settleCarrier(tx *core.Tx, r *CDR) {
-	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil {
+	if v := s.ledger.EditAccount(tx, r.Carrier); v != nil {
 		r.CostCurrency = v.Currency
-		s.oweVendor(tx, r, v, ledger.TransferCost, r.CostRate.Cost(r.CarrierTime()))
+		s.oweCarrier(tx, r, v, ledger.TransferCost, r.CostRate.Cost(r.CarrierTime()))
 	}
 }
 
@@ -136,15 +136,15 @@ func (s *charger) bookLoss(tx *core.Tx, r *CDR, kind ledger.TransferKind, seller
 	}
 }
 
-// payCommission pays the given amount to a commission agent, and reports whether the payment could be booked. If the
-// amount is negative and the agent has already spent the money, the shortfall is recorded as arrears (a debt).
+// payCommission pays the given amount to a commission reseller, and reports whether the payment could be booked. If the
+// amount is negative and the reseller has already spent the money, the shortfall is recorded as arrears (a debt).
 func (s *charger) payCommission(tx *core.Tx, r *CDR, to sale, amount billing.Amount, payer string, tax billing.Percent) bool {
 	return to.buyer != nil && s.ledger.PayCommission(tx, to.buyer, r.Transfer(ledger.TransferCommission, amount, r.Currency), to.seller, payer, tax)
 }
 
-// oweVendor updates what we owe the carrier for a call. The new amount is the given cost plus tax. Only the difference
+// oweCarrier updates what we owe the carrier for a call. The new amount is the given cost plus tax. Only the difference
 // from the amount already booked is posted to the ledger.
-func (s *charger) oweVendor(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.TransferKind, cost billing.Amount) {
+func (s *charger) oweCarrier(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger.TransferKind, cost billing.Amount) {
 	tax := r.CostTaxRate.Of(cost) - r.CostTax()
 	var err error
 	if tax != 0 {
@@ -201,15 +201,15 @@ func (s *charger) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 	}
 	s.roundPackageTime(tx, &r)
 	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, was.Reserved), t.At}
-	r.Fee, r.ChargeSeq = s.adjust(tx, &r, s.saleTo(tx, &r, r.Account, r.TaxRate, r.Agents), before, cover.Cost(r.Relayed()))
+	r.Fee, r.ChargeSeq = s.adjust(tx, &r, s.saleTo(tx, &r, r.Account, r.TaxRate, r.Resellers), before, cover.Cost(r.Relayed()))
 	s.directory.CountForPhone(tx, r.Phone, r.Account, r.Fee-was.Fee, t.At)
-	s.settleAgents(tx, &r, func(h *billing.Share, to sale) billing.Amount {
+	s.settleResellers(tx, &r, func(h *billing.Share, to sale) billing.Amount {
 		before := charged{h.Fee, h.Rate.Cost(was.Relayed()), limit(h.Fee, h.Reserved), t.At}
 		fee, _ := s.adjust(tx, &r, to, before, h.Rate.Cost(r.Relayed()))
 		return fee
 	})
-	if v := s.ledger.EditAccount(tx, r.Vendor); v != nil && v.Currency == r.CostCurrency {
-		s.oweVendor(tx, &r, v, ledger.TransferAmendment, r.CostRate.Cost(r.CarrierTime()))
+	if v := s.ledger.EditAccount(tx, r.Carrier); v != nil && v.Currency == r.CostCurrency {
+		s.oweCarrier(tx, &r, v, ledger.TransferAmendment, r.CostRate.Cost(r.CarrierTime()))
 	}
 	s.calls.write(tx, &r)
 	t.Final, t.Fee = core.Pack(s.env.Hasher.Codec, &r), r.Fee

@@ -14,33 +14,33 @@ import (
 
 // Explanation describes how a StartCall would be decided. See [State.Simulate].
 type Explanation struct {
-	Code       core.Code
-	Refusal    core.Refusal
-	Detail     string
-	Ingress    string
-	Account    string
-	Caller     string // normalised and rewritten by the mapping gateway
-	Callee     string
-	Emergency  bool
-	DID        string // see CDR.DID
-	RateTable  string
-	RateVer    uint64
-	RatePrefix string
-	Area       string
-	RatePeriod string
-	Rate       billing.Rate
-	Candidates []Candidate
-	Skipped    []Skip // gateways left out, each with the reason
-	Reserved   billing.Amount
-	Talk       time.Duration // talk time covered by the first quota
-	Affords    time.Duration // maximum talk time if no other call reserves more money
-	Prepaid    time.Duration // the first part of Talk, paid by packages
-	MaxLength  time.Duration
-	Ported     Porting
-	Order      route.Order
-	Profile    directory.Profile   // of the mapping gateway or calling phone
-	Media      directory.MediaMode // of the mapping gateway or calling phone
-	Merits     []RankValues        // one for each candidate that is a gateway
+	Code           core.Code
+	Refusal        core.Refusal
+	Detail         string
+	MappingGateway string
+	Account        string
+	Caller         string // normalised and rewritten by the mapping gateway
+	Callee         string
+	Emergency      bool
+	DID            string // see CDR.DID
+	RateTable      string
+	RateVer        uint64
+	RatePrefix     string
+	Area           string
+	RatePeriod     string
+	Rate           billing.Rate
+	Candidates     []Candidate
+	Skipped        []Skip // gateways left out, each with the reason
+	Reserved       billing.Amount
+	Talk           time.Duration // talk time covered by the first quota
+	Affords        time.Duration // maximum talk time if no other call reserves more money
+	Prepaid        time.Duration // the first part of Talk, paid by packages
+	MaxLength      time.Duration
+	Ported         Porting
+	Order          route.Order
+	Profile        directory.Profile   // of the mapping gateway or calling phone
+	Media          directory.MediaMode // of the mapping gateway or calling phone
+	Merits         []RankValues        // one for each candidate that is a gateway
 }
 
 // CarrierTime returns a carrier's rate for a call at the given time, and the talk time that the operator can still
@@ -106,7 +106,7 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	if d.device != nil {
 		x.Profile, x.Media = *d.profile, d.device.Media
 	}
-	x.Ingress, x.Account, x.DID = d.ingress, d.accountID(), d.didID()
+	x.MappingGateway, x.Account, x.DID = d.mappingGateway, d.accountID(), d.didID()
 	return x
 }
 

@@ -29,9 +29,9 @@ type StartCall struct {
 	Identity    directory.Identity
 	ServiceAddr string // the service address that received the INVITE, as an IP string
 	Phone       string // number of the authenticated phone, if a phone is calling
-	// Ingress names the mapping gateway if the gateway was identified by something other than its source address, such
+	// MappingGateway names the mapping gateway if the gateway was identified by something other than its source address, such
 	// as a password. If it is empty, the source address identifies the gateway.
-	Ingress string
+	MappingGateway string
 	// Over names the routing gateway through whose registration with a carrier the call arrived. It is set only if the
 	// call was sent to the Contact URI of such a registration.
 	Over string
@@ -65,7 +65,7 @@ func (b *StartCall) Fields(c *wire.Codec) {
 	core.WireName(c, &b.ServiceAddr)
 	core.WireDigits(c, &b.Phone)
 	x := c.Extra()
-	wire.Add(&x, 1, &b.Ingress, core.WireName)
+	wire.Add(&x, 1, &b.MappingGateway, core.WireName)
 	wire.Add(&x, 2, &b.Over, core.WireName)
 	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
@@ -110,7 +110,7 @@ func (s *State) carryOut(tx *core.Tx, cmd *core.Command, d *decision) Result {
 	s.recordScreening(tx, d)
 	if d.code == core.CalleeBusy && d.access.CallsBack {
 		decided := d.detail // the result stays as a simulation predicts it, and the CDR gets the outcome of the request
-		d.detail = s.services.RequestCallback(tx, d.numbers.Callee.Number, d.caller, d.ingress, b.Answers)
+		d.detail = s.services.RequestCallback(tx, d.numbers.Callee.Number, d.caller, d.mappingGateway, b.Answers)
 		r := s.refuseCall(tx, cmd, b, d, at)
 		r.Detail = decided
 		return r
@@ -131,17 +131,17 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	if d.applies(RuleCountInvalid) {
 		a.InvalidCalls = 0
 	}
-	s.directory.EnterIngress(tx, d.ingress, d.phoneNumber(), b.Source)
+	s.directory.EnterIngress(tx, d.mappingGateway, d.phoneNumber(), b.Source)
 	c := s.live.Put(b.Call, Call{
 		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
-		Kinds: d.kinds, Account: a.ID, Ingress: d.ingress, Phone: d.phoneNumber(), Entry: d.entry, Origin: d.origin,
+		Kinds: d.kinds, Account: a.ID, MappingGateway: d.mappingGateway, Phone: d.phoneNumber(), Entry: d.entry, Origin: d.origin,
 		Source: b.Source, SourceVia: b.SourceVia,
 		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), SIPCallID: b.SIPCallID,
 		Candidates: d.routes, Skipped: d.skipped,
 		Rate: d.price.Rate.Since(at.Sub(s.env.Now)), RatePeriod: d.price.Period,
 		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area,
 		Currency: a.Currency, Reserved: d.quota.Reserved, QuotaSeq: 1, Granted: d.quota.Granted, LastGrant: d.quota.Last,
-		TaxRate: d.tax, Agents: d.agents, Rating: s.admission.ratingOf(d),
+		TaxRate: d.tax, Resellers: d.resellers, Rating: s.admission.ratingOf(d),
 		MaxLength: d.maxLength, MediaMode: directory.MediaMustOn,
 		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags,
@@ -158,15 +158,15 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	if given := d.numbers.Caller.Received; given != d.caller {
 		c.GivenCaller = given
 	}
-	if b.SourceVia != "udp" || b.Phone != "" || b.Ingress != "" || d.is(hops) {
+	if b.SourceVia != "udp" || b.Phone != "" || b.MappingGateway != "" || d.is(hops) {
 		c.Flags |= FlagProven
 	}
 	s.planRecording(c)
 	s.env.Head.Calls++
 	s.countStart(tx, c)
 	s.charger.reservePrepaid(tx, c, d.quota.Prepaid, s.env.Now)
-	s.charger.reserveAgents(tx, c)
-	c.Agents = billing.SharesSince(c.Agents, at.Sub(s.env.Now))
+	s.charger.reserveResellers(tx, c)
+	c.Resellers = billing.SharesSince(c.Resellers, at.Sub(s.env.Now))
 	s.enter(tx, c)
 	s.ix.add(c)
 	s.charger.expose(c, 0)
@@ -187,7 +187,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), Caller: d.caller, Callee: d.callee, Started: at, Ended: at,
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
 		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, Stored: b.Stored, ProtocolA: directory.ProtocolOf(b.SourceVia),
-		Identity: d.identity.ForCDR(), Steering: d.steeringPrefix(), Ingress: d.ingress, Account: d.accountID(), DID: d.didID(), Withheld: d.withheld,
+		Identity: d.identity.ForCDR(), Steering: d.steeringPrefix(), MappingGateway: d.mappingGateway, Account: d.accountID(), DID: d.didID(), Withheld: d.withheld,
 	}
 	if d.account != nil {
 		r.Currency = d.account.Currency
@@ -201,7 +201,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		res.CDR = s.record(tx, r)
 	}
 	t := tombstone{At: s.env.Now, Code: d.code, CDR: res.CDR, Branch: s.ledger.TenantOf(r.Account).Branch}
-	if d.ingress != "" && len(b.Invite) > 0 && d.profile.Announce.Or(s.env.Params.Announce) {
+	if d.mappingGateway != "" && len(b.Invite) > 0 && d.profile.Announce.Or(s.env.Params.Announce) {
 		// A caller that hears an announcement stops retransmitting its INVITE. If the node dies during the
 		// announcement, the caller would wait forever, so the node that takes over must send the final response.
 		t.Last = &Orphan{Ended: t.At, By: r.EndedBy, Reason: r.Reason, Status: r.SIPStatus, Q850: r.Q850, Notified: LegB}
@@ -278,8 +278,8 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 		callee, _ := number.Normalise(b.Callee)
 		r.Caller, r.Callee = caller.Digits, callee.Digits
 	}
-	if in := s.directory.IngressAt(b.Protocol, b.Source, ""); in != nil {
-		r.Ingress, r.Account = in.ID, in.Account
+	if in := s.directory.MappingGatewayAt(b.Protocol, b.Source, ""); in != nil {
+		r.MappingGateway, r.Account = in.ID, in.Account
 	}
 	return Result{CDR: s.record(tx, r), Count: uint64(b.Count)}
 }
@@ -302,7 +302,7 @@ func (s *State) leave(tx *core.Tx, c *Call) {
 }
 
 func (s *State) notifyCall(tx *core.Tx, t core.NoticeType, c *Call) {
-	tx.Notify(core.Notice{Type: t, Account: c.Account, Call: c.ID, Caller: c.Caller, Callee: c.Callee, Ingress: c.Ingress, Egress: c.gateway()})
+	tx.Notify(core.Notice{Type: t, Account: c.Account, Call: c.ID, Caller: c.Caller, Callee: c.Callee, MappingGateway: c.MappingGateway, RoutingGateway: c.gateway()})
 }
 
 // recordedCallee returns the called number as it was received, for the CDR. A tech prefix that the switch has added can

@@ -27,7 +27,7 @@ func (s *State) TalkTime(id core.CallID) time.Duration {
 // talkTime returns how long a call could last, up to the given maximum. It counts what the call has already reserved,
 // plus the money and package time that its payers still have available. The call need not be live yet.
 func (s *charger) talkTime(c *Call, longest time.Duration, at core.Time) time.Duration {
-	for _, h := range c.Agents {
+	for _, h := range c.Resellers {
 		if free, limited := s.ledger.Spendable(s.ledger.FindAccount(h.Account)); h.Pays() && limited {
 			longest = billing.Quota{Reserved: h.Reserved}.Afford(h.Rate, billing.BeforeTax(h.TaxRate, h.Reserved, free), longest)
 		}
@@ -50,7 +50,7 @@ func (s *State) Sender(b *StartCall) Plan {
 	if g == nil {
 		return Plan{}
 	}
-	return Plan{Ingress: g.ID, Phone: b.Phone, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: s.directory.PinnedProfile(g.LegProfile())}
+	return Plan{MappingGateway: g.ID, Phone: b.Phone, Account: g.Account, Source: g.Source, NAT: g.NAT, Profile: s.directory.PinnedProfile(g.LegProfile())}
 }
 
 // Emergency reports whether a call would be an emergency call if it started at the given time.

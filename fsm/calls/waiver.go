@@ -23,7 +23,7 @@ const shortestConnection = time.Second
 func (s *charger) waive(tx *core.Tx, c *Call, e *ending, why cdrs.WaiverReason, charged, full time.Duration) bool {
 	full = max(min(full, c.Granted), shortestConnection, charged)
 	k, payers := c.candidate(), c.payerIDs()
-	amounts := s.waiverValues(c, k.Vendor, k.Cost.Since(c.Answered.Sub(c.Started)), func(r billing.Rate) billing.Amount {
+	amounts := s.waiverValues(c, k.Carrier, k.Cost.Since(c.Answered.Sub(c.Started)), func(r billing.Rate) billing.Amount {
 		return r.Cost(full) - r.Cost(charged)
 	})
 	// A call has no granted time if a price rose while it rang. Without a reseller, only the operator sets prices.
@@ -51,8 +51,8 @@ func (s *charger) waiverValues(c *Call, carrier string, costRate billing.Rate, p
 		cost = min(s.convert(value(costRate), v.Currency, c.Currency), maxExposure)
 	}
 	amounts := []billing.Amount{max(value(c.Rate), cost)}
-	for i := range c.Agents {
-		if h := &c.Agents[i]; h.Pays() {
+	for i := range c.Resellers {
+		if h := &c.Resellers[i]; h.Pays() {
 			amounts = append(amounts, max(value(h.Rate), cost))
 		}
 	}
@@ -142,7 +142,7 @@ func (c *Call) carrierSide() core.Party {
 // was unusable or another forwarding target was faster. It makes that carrier the call's route.
 func (s *State) findAnswer(tx *core.Tx, c *Call, attempts []Attempt) bool {
 	for i := len(c.Candidates) - 1; i >= 0 && c.carrierSide() == core.ByCallee; i-- {
-		if a := cdrs.LastAttempt(attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Vendor != "" {
+		if a := cdrs.LastAttempt(attempts, c.Candidates[i].Gateway); a != nil && a.Status/100 == 2 && c.Candidates[i].Carrier != "" {
 			s.tryCandidate(tx, c, uint8(i), attempts)
 			return true
 		}
@@ -153,7 +153,7 @@ func (s *State) findAnswer(tx *core.Tx, c *Call, attempts []Attempt) bool {
 // waiveUnconnected handles a carrier's answer that the switch has hung up at once.
 func (s *charger) waiveUnconnected(tx *core.Tx, c *Call, e *ending, ourFault bool) {
 	c.Answered = e.at
-	c.Rate, c.Agents = c.Rate.Since(e.at.Sub(c.Started)), billing.SharesSince(c.Agents, e.at.Sub(c.Started))
+	c.Rate, c.Resellers = c.Rate.Since(e.at.Sub(c.Started)), billing.SharesSince(c.Resellers, e.at.Sub(c.Started))
 	why := cdrs.WaivedUnconnected
 	if ourFault || c.Takeover.recent(e.at) {
 		why = cdrs.WaivedOutage
@@ -178,8 +178,8 @@ func (s *charger) waiveShort(tx *core.Tx, c *Call, e *ending, accepted bool) {
 	}
 	free := func(r billing.Rate) bool { return r.Cost(talk) < r.Cost(shortestConnection) }
 	lost := free(c.Rate)
-	for i := range c.Agents {
-		lost = lost || free(c.Agents[i].Rate)
+	for i := range c.Resellers {
+		lost = lost || free(c.Resellers[i].Rate)
 	}
 	if lost && (accepted || !s.waive(tx, c, e, cdrs.WaivedShort, talk, shortestConnection)) {
 		e.least = shortestConnection

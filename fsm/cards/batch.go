@@ -102,7 +102,7 @@ func (s *State) admitBatch(_ *core.Tx, b, old *Batch) core.Outcome {
 	case b.Cards > 0 && (b.Value != old.Value || b.Currency != old.Currency):
 		return core.Reject(core.Conflict, fmt.Sprintf("batch %q has cards, so its value and currency cannot be changed: create another batch", b.ID))
 	}
-	return s.ledger.CheckPayer(&ledger.Account{ID: accountPrefix + b.ID, Type: ledger.Client, Currency: b.Currency}, b.RateTable)
+	return s.ledger.CheckPayer(&ledger.Account{ID: accountPrefix + b.ID, Type: ledger.Customer, Currency: b.Currency}, b.RateTable)
 }
 
 func (s *State) releaseBatch(_ *core.Tx, b *Batch) core.Outcome {

@@ -78,7 +78,7 @@ func (s *State) PayerOf(caller string) (account, card string) {
 	if c := s.cards.Get(b.Card); s.usable(c).Code == core.OK && c.Opened == b.Opened {
 		return c.Account(), b.Card
 	}
-	if a := s.ledger.FindAccount(b.Account); a != nil && a.Type == ledger.Client {
+	if a := s.ledger.FindAccount(b.Account); a != nil && a.Type == ledger.Customer {
 		return a.ID, ""
 	}
 	return "", ""

@@ -262,7 +262,7 @@ func (s *State) open(tx *core.Tx, c *Card) core.Outcome {
 	}
 	b := s.batches.Get(c.Batch)
 	a := &ledger.Account{
-		ID: c.Account(), Type: ledger.Client, Currency: b.Currency, RateTable: b.RateTable, MaxCalls: b.MaxCalls,
+		ID: c.Account(), Type: ledger.Customer, Currency: b.Currency, RateTable: b.RateTable, MaxCalls: b.MaxCalls,
 	}
 	if b.Validity > 0 {
 		a.Expiry = min(s.env.Now.Add(b.Validity), core.LatestTime)

@@ -193,7 +193,7 @@ func (b *Redeem) apply(tx *core.Tx, s *State) core.Outcome {
 		amount, currency = from.Balance.Funds, from.Currency
 	}
 	switch {
-	case to.Type != ledger.Client || to.Currency != currency || to.ID == c.Account():
+	case to.Type != ledger.Customer || to.Currency != currency || to.ID == c.Account():
 		return core.Invalidf("account", "card %s can top up only a customer account that is not the card's own account and has the currency %s", c.ID(), currency)
 	case s.ledger.SellerOf(to) != "": // the reseller would pay for the calls, but the operator has sold the card
 		return core.Invalidf("account", "card %s cannot top up a customer of a reseller", c.ID())

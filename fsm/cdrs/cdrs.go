@@ -109,80 +109,80 @@ const (
 // CDR is the call detail record of one call or rejected attempt. Its amounts are never changed. Times
 // are in log time. Fee is in Currency, and Cost is in CostCurrency.
 type CDR struct {
-	Seq          uint64 // sequential across the cluster, without gaps
-	Index        uint64 // index of the log entry that wrote the CDR
-	Call         core.CallID
-	Amends       uint64 // Seq of the CDR that this CDR corrects; 0: none
-	Mode         BillingMode
-	Account      string
-	Vendor       string
-	Ingress      string
-	Egress       string
-	Source       core.Addr
-	EgressAddr   core.Addr
-	CallerMedia  core.Addr
-	CalleeMedia  core.Addr
-	SIPCallIDA   string
-	SIPCallIDB   string
-	RawCaller    string
-	RawCallee    string
-	Caller       string
-	Callee       string
-	Steering     string // the steering prefix at the start of Callee, if any
-	SentCaller   string
-	SentCallee   string
-	Started      core.Time
-	Ringing      core.Time
-	Answered     core.Time
-	Ended        core.Time
-	PDD          time.Duration
-	Duration     time.Duration // talk time, from answer to end
-	Billed       time.Duration
-	EndedBy      core.Party
-	Reason       core.EndReason
-	SIPStatus    uint16
-	Q850         uint8
-	Codec        string
-	CallerCodec  string // the caller's codec if the call is transcoded
-	Recorded     bool
-	MediaA       MediaStats
-	MediaB       MediaStats
-	RateTable    string
-	RateVersion  uint64
-	RatePrefix   string
-	Area         string // destination name in the rate table
-	AreaName     string // display name of the callee's area when the CDR was written
-	Rate         billing.Rate
-	CostPrefix   string
-	CostArea     string
-	CostVersion  uint64
-	CostRate     billing.Rate
-	Currency     string
-	CostCurrency string
-	Fee          billing.Amount
-	Cost         billing.Amount
-	Reserved     billing.Amount // money that was reserved when the call ended
-	OverGrant    time.Duration  // talk time beyond the reserved time; not charged to the customer
-	Estimated    bool           // no end was reported; charged until the call was last known to be alive
-	Aggregate    uint32         // number of rejected attempts that this CDR represents; 0 means 1
-	Attempts     []Attempt
-	Owners       []Owner
-	Node         core.NodeID // the node that proposed the end of the call
-	Detail       string
-	ChargeSeq    uint64 // Seq of the ledger transfer for Fee (CostSeq is for Cost); 0: none
-	CostSeq      uint64
-	Link         core.Hash        // link in the hash chain over all CDRs; see Chain
-	At           core.Time        // log time when written; never decreases as Seq increases
-	Prepaid      []ledger.Prepaid // package time used; Fee covers the rest of the call
-	RatePeriod   string           // hours in which the rate applies; empty: all
-	CostPeriod   string
-	TaxRate      billing.Percent // tax rate on Fee
-	CostTaxRate  billing.Percent // tax rate on Cost
-	Agents       []billing.Share
-	Ported       Porting
-	Skipped      []Skip      // the first few gateways that matched but were left out of the route plan
-	Peer         core.CallID // the other call of a callback, transfer or forwarding, even if never connected
-	Outages      []Outage    // periods in which no node relayed the voice; see Unrelayed
+	Seq             uint64 // sequential across the cluster, without gaps
+	Index           uint64 // index of the log entry that wrote the CDR
+	Call            core.CallID
+	Amends          uint64 // Seq of the CDR that this CDR corrects; 0: none
+	Mode            BillingMode
+	Account         string
+	Carrier         string
+	MappingGateway  string
+	RoutingGateway  string
+	Source          core.Addr
+	DestinationAddr core.Addr
+	CallerMedia     core.Addr
+	CalleeMedia     core.Addr
+	SIPCallIDA      string
+	SIPCallIDB      string
+	RawCaller       string
+	RawCallee       string
+	Caller          string
+	Callee          string
+	Steering        string // the steering prefix at the start of Callee, if any
+	SentCaller      string
+	SentCallee      string
+	Started         core.Time
+	Ringing         core.Time
+	Answered        core.Time
+	Ended           core.Time
+	PDD             time.Duration
+	Duration        time.Duration // talk time, from answer to end
+	Billed          time.Duration
+	EndedBy         core.Party
+	Reason          core.EndReason
+	SIPStatus       uint16
+	Q850            uint8
+	Codec           string
+	CallerCodec     string // the caller's codec if the call is transcoded
+	Recorded        bool
+	MediaA          MediaStats
+	MediaB          MediaStats
+	RateTable       string
+	RateVersion     uint64
+	RatePrefix      string
+	Area            string // destination name in the rate table
+	AreaName        string // display name of the callee's area when the CDR was written
+	Rate            billing.Rate
+	CostPrefix      string
+	CostArea        string
+	CostVersion     uint64
+	CostRate        billing.Rate
+	Currency        string
+	CostCurrency    string
+	Fee             billing.Amount
+	Cost            billing.Amount
+	Reserved        billing.Amount // money that was reserved when the call ended
+	OverGrant       time.Duration  // talk time beyond the reserved time; not charged to the customer
+	Estimated       bool           // no end was reported; charged until the call was last known to be alive
+	Aggregate       uint32         // number of rejected attempts that this CDR represents; 0 means 1
+	Attempts        []Attempt
+	Owners          []Owner
+	Node            core.NodeID // the node that proposed the end of the call
+	Detail          string
+	ChargeSeq       uint64 // Seq of the ledger transfer for Fee (CostSeq is for Cost); 0: none
+	CostSeq         uint64
+	Link            core.Hash        // link in the hash chain over all CDRs; see Chain
+	At              core.Time        // log time when written; never decreases as Seq increases
+	Prepaid         []ledger.Prepaid // package time used; Fee covers the rest of the call
+	RatePeriod      string           // hours in which the rate applies; empty: all
+	CostPeriod      string
+	TaxRate         billing.Percent // tax rate on Fee
+	CostTaxRate     billing.Percent // tax rate on Cost
+	Resellers       []billing.Share
+	Ported          Porting
+	Skipped         []Skip      // the first few gateways that matched but were left out of the route plan
+	Peer            core.CallID // the other call of a callback, transfer or forwarding, even if never connected
+	Outages         []Outage    // periods in which no node relayed the voice; see Unrelayed
 	// Unsold is the time outside Duration during which the carrier's leg was connected. The switch's operator pays for
 	// this time. It occurs if the caller never received or acknowledged the answer, if the caller disappeared, or if
 	// our BYE was delayed because the cluster had no majority.
@@ -193,7 +193,7 @@ type CDR struct {
 	Stored               headers.Values // what header rules have stored
 	Identity             *stir.Record
 	// DID is set for an incoming call that the called customer pays for. It names the record in the inventory, which is
-	// the first number of a range. Vendor is then the DID's supplier, and is on the caller's side of the call.
+	// the first number of a range. Carrier is then the DID's supplier, and is on the caller's side of the call.
 	DID      string
 	Withheld bool // the paying customer is the callee, and must not see the caller's number
 
@@ -237,7 +237,7 @@ func (r *CDR) Numbers() (caller, callee string) {
 
 // Signed returns the signature that we added to the call's last INVITE, or nil if we added none.
 func (r *CDR) Signed() *stir.Signature {
-	if t := LastAttempt(r.Attempts, r.Egress); t != nil {
+	if t := LastAttempt(r.Attempts, r.RoutingGateway); t != nil {
 		return t.Signed
 	}
 	return nil
@@ -293,7 +293,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 6, &r.Skipped, MaxSkips, core.WireEach[Skip])
 	wire.Add(&x, 9, &r.Steering, core.WireDigits)
 	wire.Add(&x, 10, &r.TaxRate, core.WirePercent)
-	wire.AddSlice(&x, 11, &r.Agents, ledger.MaxAgents, core.WireShare)
+	wire.AddSlice(&x, 11, &r.Resellers, ledger.MaxResellers, core.WireShare)
 	wire.Add(&x, 12, &r.CostTaxRate, core.WirePercent)
 	wire.Add(&x, 30, &r.Peer, core.WireCallID)
 	wire.Add(&x, 31, &r.Unsold, wire.Int)
@@ -317,11 +317,11 @@ func (r *CDR) Fields(c *wire.Codec) {
 
 func (r *CDR) parties(c *wire.Codec) {
 	core.WireName(c, &r.Account)
-	core.WireName(c, &r.Vendor)
-	WireSide(c, &r.Ingress)
-	WireSide(c, &r.Egress)
+	core.WireName(c, &r.Carrier)
+	WireSide(c, &r.MappingGateway)
+	WireSide(c, &r.RoutingGateway)
 	r.Source.Fields(c)
-	r.EgressAddr.Fields(c)
+	r.DestinationAddr.Fields(c)
 	r.CallerMedia.Fields(c)
 	r.CalleeMedia.Fields(c)
 	core.WireRaw(c, &r.SIPCallIDA)

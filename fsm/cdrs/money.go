@@ -1,20 +1,21 @@
 package cdrs
 
 import (
+	"time"
+
 	"tandem/billing"
 	"tandem/fsm/ledger"
-	"time"
 )
 
-// Involves reports whether an account is a call's customer or carrier, or one of its resellers or commission agents.
+// Involves reports whether an account is a call's customer or carrier, or one of its resellers or commission resellers.
 func (r *CDR) Involves(account string) bool {
-	_, _, agent := r.Margin(account)
-	return agent || r.Account == account || r.Vendor == account
+	_, _, reseller := r.Margin(account)
+	return reseller || r.Account == account || r.Carrier == account
 }
 
-// Margin returns the revenue and cost of a call for a reseller or commission agent; see [billing.Margin].
-func (r *CDR) Margin(agent string) (revenue, cost billing.Amount, involved bool) {
-	return billing.Margin(r.Fee, r.Agents, agent)
+// Margin returns the revenue and cost of a call for a reseller or commission reseller; see [billing.Margin].
+func (r *CDR) Margin(reseller string) (revenue, cost billing.Amount, involved bool) {
+	return billing.Margin(r.Fee, r.Resellers, reseller)
 }
 
 // Revenue returns the revenue of the switch's operator for a call, before tax. This is the fee of the topmost reseller,
@@ -26,11 +27,11 @@ func (r *CDR) Revenue() billing.Amount {
 
 // Buyer returns the account that bought the call from the given reseller. If the argument is "", it returns the account
 // that bought the call directly from the switch's operator.
-func (r *CDR) Buyer(agent string) string {
+func (r *CDR) Buyer(reseller string) string {
 	buyer := r.Account
-	for i := 0; i < len(r.Agents) && r.Agents[i].Account != agent; i++ {
-		if r.Agents[i].Pays() {
-			buyer = r.Agents[i].Account
+	for i := 0; i < len(r.Resellers) && r.Resellers[i].Account != reseller; i++ {
+		if r.Resellers[i].Pays() {
+			buyer = r.Resellers[i].Account
 		}
 	}
 	return buyer

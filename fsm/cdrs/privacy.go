@@ -26,7 +26,7 @@ const countryDigits = 3
 // Anonymize removes everything that identifies the parties, except for the account and its gateway.
 func (r *CDR) Anonymize() {
 	r.Shorten(math.MaxInt)
-	r.Source, r.CallerMedia, r.CalleeMedia, r.EgressAddr = core.Addr{}, core.Addr{}, core.Addr{}, core.Addr{}
+	r.Source, r.CallerMedia, r.CalleeMedia, r.DestinationAddr = core.Addr{}, core.Addr{}, core.Addr{}, core.Addr{}
 	r.SIPCallIDB, r.Recorded = "", false
 	for i := range r.Attempts {
 		r.Attempts[i].Address, r.Attempts[i].CallID, r.Attempts[i].Signed = core.Addr{}, "", nil
@@ -37,7 +37,7 @@ func (r *CDR) Anonymize() {
 // texts that can repeat a number.
 func (r *CDR) Shorten(digits int) {
 	numbers := []*string{&r.RawCaller, &r.RawCallee, &r.Caller, &r.SentCaller, &r.SentCallee, &r.Ported.Routing, &r.DID, &r.Phone}
-	sides := []*string{&r.Ingress, &r.Egress}
+	sides := []*string{&r.MappingGateway, &r.RoutingGateway}
 	r.Attempts = slices.Clone(r.Attempts)
 	for i := range r.Attempts {
 		a := &r.Attempts[i]

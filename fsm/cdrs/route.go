@@ -91,7 +91,7 @@ func LastAttempt(attempts []Attempt, gateway string) *Attempt {
 // that was sent to the given gateway.
 func (r *CDR) Tried(gateway string) {
 	if t := LastAttempt(r.Attempts, gateway); t != nil {
-		r.EgressAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
+		r.DestinationAddr, r.SIPCallIDB, r.PDD = t.Address, t.CallID, t.PDD
 		return
 	}
 	if r.Ringing != 0 {

@@ -54,8 +54,8 @@ func (r *CDR) AllWaivers() []Waiver {
 		return all
 	}
 	cover, fee := r.Cover(), r.Fee
-	for i := range r.Agents {
-		if h := &r.Agents[i]; h.Pays() {
+	for i := range r.Resellers {
+		if h := &r.Resellers[i]; h.Pays() {
 			cover, fee = billing.Cover{Rate: h.Rate}, h.Fee
 		}
 	}

@@ -36,7 +36,7 @@ type Provider struct {
 	ID               string
 	Type             string // Stripe or Webhook
 	Name             string
-	Agent            string // the reseller that receives the money; empty: the switch's operator
+	Reseller         string // the reseller that receives the money; empty: the switch's operator
 	Currencies       []string
 	Minimum, Maximum billing.Amount // limits on a top-up; 0: no limit
 	Disabled         bool
@@ -77,7 +77,7 @@ func (v *Provider) Describe(d *schema.Description) {
 	schema.Add(d, 2, "name", &v.Name, core.ShortText,
 		"Customers see this name when they choose how to pay").
 		Label("Display name").Example("Credit card").Default("the provider's ID").Basic()
-	schema.Add(d, 3, "agent", &v.Agent, core.AccountRef,
+	schema.Add(d, 3, "reseller", &v.Reseller, core.AccountRef,
 		"This reseller receives the money, and only its customers can pay through the provider").
 		Label("Collects for reseller").Naming("reseller").Default("your own customers pay you")
 	schema.Add(d, 4, "currencies", &v.Currencies, currencyList,
@@ -134,10 +134,10 @@ func validURL(s string) error {
 var placeholders = strings.NewReplacer("{checkout}", "", "{account}", "", "{amount}", "", "{currency}", "", "{return_url}", "")
 
 func (s *State) admitProvider(_ *core.Tx, v, old *Provider) core.Outcome {
-	switch a := s.ledger.FindAccount(v.Agent); {
+	switch a := s.ledger.FindAccount(v.Reseller); {
 	case a != nil && !a.Resells():
-		return core.Invalidf("agent", "account %q is not a reseller", v.Agent)
-	case old != nil && (old.Agent != v.Agent || old.Type != v.Type) && s.ix.ofProvider[v.ID] > 0:
+		return core.Invalidf("reseller", "account %q is not a reseller", v.Reseller)
+	case old != nil && (old.Reseller != v.Reseller || old.Type != v.Type) && s.ix.ofProvider[v.ID] > 0:
 		return core.Reject(core.Conflict, fmt.Sprintf("payment provider %q has payments, so its type and reseller cannot be changed: create another provider", v.ID))
 	case v.Secret == "":
 		return core.Invalidf("webhook_secret", "enter the secret with which the provider signs its notices")
@@ -165,7 +165,7 @@ func (s *State) releaseProvider(_ *core.Tx, v *Provider) core.Outcome {
 }
 
 func (v *Provider) maxPayments() int {
-	if v.Agent != "" {
+	if v.Reseller != "" {
 		return maxResellerPayments
 	}
 	return maxPayments
@@ -187,5 +187,5 @@ func (s *State) Offers(a *ledger.Account) []Provider {
 // collects reports whether the money that a provider collects belongs to the account's seller. Without this check, a
 // reseller could top up its own balance, or the balance of another seller's customer, by signing a notice.
 func (s *State) collects(v *Provider, a *ledger.Account) bool {
-	return a != nil && a.Type == ledger.Client && s.ledger.SellerOf(a) == v.Agent
+	return a != nil && a.Type == ledger.Customer && s.ledger.SellerOf(a) == v.Reseller
 }

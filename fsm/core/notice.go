@@ -37,20 +37,20 @@ func (t NoticeType) Topic() string {
 // Notice is an output of Apply that external systems can subscribe to, whereas an [Event] is for the nodes themselves.
 // Notices are identical on all replicas and are not part of the state.
 type Notice struct {
-	Type            NoticeType
-	Account         string
-	Subject         string // phone number, step of a menu, or the subject of an alarm
-	Key             string // the DTMF key that was pressed
-	Reason          string // end reason, kind of transfer, or text of an alarm
-	Call            CallID
-	Caller, Callee  string
-	Ingress, Egress string
-	CDR             uint64 // serial number
-	Duration        time.Duration
-	Amount, Balance billing.Amount
-	Currency        string
-	Alarm           uint64
-	Severity        Severity
+	Type                           NoticeType
+	Account                        string
+	Subject                        string // phone number, step of a menu, or the subject of an alarm
+	Key                            string // the DTMF key that was pressed
+	Reason                         string // end reason, kind of transfer, or text of an alarm
+	Call                           CallID
+	Caller, Callee                 string
+	MappingGateway, RoutingGateway string
+	CDR                            uint64 // serial number
+	Duration                       time.Duration
+	Amount, Balance                billing.Amount
+	Currency                       string
+	Alarm                          uint64
+	Severity                       Severity
 }
 
 // Severity says how urgent an alarm is.

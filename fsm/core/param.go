@@ -45,20 +45,20 @@ const None = "None"
 
 // Parameter describes one system parameter.
 type Parameter struct {
-	Name     string
-	Aliases  []string // other names under which it can be read and set
-	Group    string
-	Kind     ParameterKind
-	Unit     string // such as "s", "ms", "min" or "calls"; may be empty
-	Min, Max int64  // range of a count or time parameter
-	Optional bool   // can be disabled by setting it to None
-	Choices  []string
-	Default  string
-	Vendor   string // VOS3000's default; empty if undocumented or not in VOS3000
-	Label    string // caption in forms, in two to five words
-	About    string // what changes when the parameter is set
-	Example  string // a valid value, for parameters that have a syntax
-	Level    schema.Level
+	Name       string
+	Aliases    []string // other names under which it can be read and set
+	Group      string
+	Kind       ParameterKind
+	Unit       string // such as "s", "ms", "min" or "calls"; may be empty
+	Min, Max   int64  // range of a count or time parameter
+	Optional   bool   // can be disabled by setting it to None
+	Choices    []string
+	Default    string
+	VOSDefault string // VOS3000's default; empty if undocumented or not in VOS3000
+	Label      string // caption in forms, in two to five words
+	About      string // what changes when the parameter is set
+	Example    string // a valid value, for parameters that have a syntax
+	Level      schema.Level
 
 	none  int64              // value stored in Params for None
 	check func(string) error // validates a ParameterText

@@ -9,7 +9,7 @@ import (
 )
 
 // Registry returns the descriptions of all system parameters, sorted by name. Parameters that start with SS_ or SERVER_
-// have the same names and aliases as in VOS3000, and their Vendor field also comes from VOS3000. All other parameters
+// have the same names and aliases as in VOS3000, and their VOSDefault field also comes from VOS3000. All other parameters
 // are specific to Tandem.
 func Registry() []Parameter { return slices.Clone(registry) }
 
@@ -30,8 +30,8 @@ func sortedParameters() []Parameter {
 // maxBlacklistLimit is the highest value that a limit of the dynamic blacklist can be set to, in calls.
 const maxBlacklistLimit = 1000
 
-func onOff(name, value, vendor, label, about string, field func(*Params) any) Parameter {
-	return Parameter{Name: name, Kind: ParameterFlag, Default: value, Vendor: vendor, Label: label, About: about, field: field}
+func onOff(name, value, vosDefault, label, about string, field func(*Params) any) Parameter {
+	return Parameter{Name: name, Kind: ParameterFlag, Default: value, VOSDefault: vosDefault, Label: label, About: about, field: field}
 }
 
 func billingParameters() []Parameter {
@@ -47,7 +47,7 @@ func billingParameters() []Parameter {
 			func(p *Params) any { return &p.RecordHangUp }),
 		Parameter{
 			Name: "SERVER_BILLING_FEE_PRECISION", Aliases: []string{"SERVER_BILLING_FEE_PRECISTION"},
-			Kind: ParameterCount, Unit: "decimals", Max: 6, Default: "6", Vendor: "2",
+			Kind: ParameterCount, Unit: "decimals", Max: 6, Default: "6", VOSDefault: "2",
 			Label: "Decimals of fees", Level: schema.Basic,
 			About: "Round the fee of each call to this many decimal places",
 			field: func(p *Params) any { return &p.FeePrecision },
@@ -66,7 +66,7 @@ func billingParameters() []Parameter {
 			field: func(p *Params) any { return &p.FeeRounding },
 		},
 		Parameter{
-			Name: "SERVER_BILLING_HOLD_TIME_PRECISION", Kind: ParameterTime, Unit: "ms", Max: 999, Default: "50", Vendor: "50",
+			Name: "SERVER_BILLING_HOLD_TIME_PRECISION", Kind: ParameterTime, Unit: "ms", Max: 999, Default: "50", VOSDefault: "50",
 			Label: "Round-up threshold",
 			About: "Round a partial second of talk time up to a full second if it has at least this many milliseconds",
 			field: func(p *Params) any { return &p.DurationThreshold },
@@ -79,7 +79,7 @@ func billingParameters() []Parameter {
 			field: func(p *Params) any { return &p.WaiverBudget },
 		},
 		Parameter{
-			Name: "SERVER_BILLING_FREE_TIME", Kind: ParameterTime, Unit: "s", Max: 3600, Default: "0", Vendor: "0",
+			Name: "SERVER_BILLING_FREE_TIME", Kind: ParameterTime, Unit: "s", Max: 3600, Default: "0", VOSDefault: "0",
 			Label: "Free seconds per call",
 			About: "This many seconds of each call are not charged",
 			field: func(p *Params) any { return &p.FreeTime },
@@ -98,7 +98,7 @@ func billingParameters() []Parameter {
 			func(p *Params) any { return &p.StripTechPrefix }),
 		onOff("SERVER_VERIFY_CLEARING_CUSTOMER", "0", "", "Check carrier accounts",
 			"Skip a routing gateway if its carrier account is locked, expired or out of funds",
-			func(p *Params) any { return &p.VerifyClearing }),
+			func(p *Params) any { return &p.VerifyCarrier }),
 		onOff("SERVER_PHONE_AS_CALLEE_MONEY_VERIFY", "1", "1", "Check called phone's balance",
 			"Reject calls to a phone whose account has no money",
 			func(p *Params) any { return &p.VerifyCallee }),
@@ -110,7 +110,7 @@ func billingParameters() []Parameter {
 		},
 		Parameter{
 			Name: "SERVER_ALARM_CUSTOMER_BALANCE_MAX_SIZE", Kind: ParameterCount, Unit: "accounts", Min: 1, Max: 1_000_000,
-			Default: "1000", Vendor: "1000",
+			Default: "1000", VOSDefault: "1000",
 			Label: "Low balance alarm limit",
 			About: "The highest number of accounts that can have a low balance alarm at the same time",
 			field: func(p *Params) any { return &p.LowBalances },
@@ -171,7 +171,7 @@ func callParameters() []Parameter {
 		},
 		Parameter{
 			Name: "SS_GATEWAY_SWITCH_LIMIT", Kind: ParameterCount, Unit: "failovers", Max: 100,
-			Optional: true, Default: None, Vendor: None, none: unlimited,
+			Optional: true, Default: None, VOSDefault: None, none: unlimited,
 			Label: "Route failover limit",
 			About: "How many times one call may fail over to another gateway",
 			field: func(p *Params) any { return &p.SwitchLimit },
@@ -259,19 +259,19 @@ func clusterParameters() []Parameter {
 }
 
 // blacklistTime defines a system parameter that holds one of the dynamic blacklist's durations, in seconds.
-func blacklistTime(name, value, vendor, label, about string, field func(*Params) any) Parameter {
+func blacklistTime(name, value, vosDefault, label, about string, field func(*Params) any) Parameter {
 	return Parameter{
 		Name: name, Kind: ParameterTime, Unit: "s", Min: 1, Max: 365 * SecondsPerDay,
-		Default: value, Vendor: vendor, Label: label, About: about, field: field,
+		Default: value, VOSDefault: vosDefault, Label: label, About: about, field: field,
 	}
 }
 
 // blacklistLimit returns the description of a limit parameter of the dynamic blacklist. Such limits are disabled by
 // default.
-func blacklistLimit(name, vendor, label, about string, field func(*Params) any) Parameter {
+func blacklistLimit(name, vosDefault, label, about string, field func(*Params) any) Parameter {
 	return Parameter{
 		Name: name, Kind: ParameterCount, Unit: "calls", Min: 1, Max: maxBlacklistLimit, Optional: true,
-		Default: None, Vendor: vendor, Label: label, About: about, field: field,
+		Default: None, VOSDefault: vosDefault, Label: label, About: about, field: field,
 	}
 }
 

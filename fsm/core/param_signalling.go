@@ -18,7 +18,7 @@ func sipParameters() []Parameter {
 			field: func(p *Params) any { return &p.TimerC },
 		},
 		Parameter{
-			Name: "SS_SIP_SESSION_TTL", Kind: ParameterTime, Unit: "s", Min: 90, Max: SecondsPerDay, Default: "1800", Vendor: "600",
+			Name: "SS_SIP_SESSION_TTL", Kind: ParameterTime, Unit: "s", Min: 90, Max: SecondsPerDay, Default: "1800", VOSDefault: "600",
 			Label: "Session timer interval",
 			About: "A call with session timers ends if it is not refreshed within this time (Session-Expires, RFC 4028)",
 			field: func(p *Params) any { return &p.SessionExpires },
@@ -30,7 +30,7 @@ func sipParameters() []Parameter {
 			field: func(p *Params) any { return &p.MinSE },
 		},
 		Parameter{
-			Name: "SS_SIP_SESSION_UPDATE_SEGMENT", Kind: ParameterCount, Unit: "refreshes", Min: 2, Max: 10, Default: "2", Vendor: "2",
+			Name: "SS_SIP_SESSION_UPDATE_SEGMENT", Kind: ParameterCount, Unit: "refreshes", Min: 2, Max: 10, Default: "2", VOSDefault: "2",
 			Label: "Refreshes per session interval",
 			About: "How many times the switch refreshes a call within one session interval",
 			field: func(p *Params) any { return &p.SessionSegments },
@@ -79,7 +79,7 @@ func sipParameters() []Parameter {
 			"Close TCP connections with RST instead of FIN",
 			func(p *Params) any { return &p.ResetTCP }),
 		Parameter{
-			Name: "SS_MAPPING_GATEWAY_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 1, Max: 300, Optional: true, Default: None, Vendor: "10",
+			Name: "SS_MAPPING_GATEWAY_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 1, Max: 300, Optional: true, Default: None, VOSDefault: "10",
 			Label: "Mapping gateway response timeout",
 			About: "How long to wait for a mapping gateway's response to a re-INVITE, UPDATE or OPTIONS during a call. " +
 				"The call ends if a re-INVITE or UPDATE times out. With None, the timeout is 32 s, or 5 s for OPTIONS",
@@ -98,13 +98,13 @@ func sipParameters() []Parameter {
 			field: func(p *Params) any { return &p.Realm },
 		},
 		Parameter{
-			Name: "SS_ENDPOINT_EXPIRE", Kind: ParameterTime, Unit: "s", Min: 60, Max: SecondsPerDay, Default: "3600", Vendor: "3600",
+			Name: "SS_ENDPOINT_EXPIRE", Kind: ParameterTime, Unit: "s", Min: 60, Max: SecondsPerDay, Default: "3600", VOSDefault: "3600",
 			Label: "Maximum registration lifetime",
 			About: "The longest time for which a phone's registration is valid before the phone must renew it",
 			field: func(p *Params) any { return &p.LongestBinding },
 		},
 		Parameter{
-			Name: "SS_ENDPOINTTIMETOLIVE", Kind: ParameterTime, Unit: "s", Min: 10, Max: 3600, Default: "60", Vendor: "60",
+			Name: "SS_ENDPOINTTIMETOLIVE", Kind: ParameterTime, Unit: "s", Min: 10, Max: 3600, Default: "60", VOSDefault: "60",
 			Label: "Phone keep-alive interval",
 			About: "How often the switch checks that registered phones are still reachable",
 			field: func(p *Params) any { return &p.ProbePhones },
@@ -154,14 +154,14 @@ func securityParameters() []Parameter {
 			"Enforce the allowed IP addresses that are set on accounts. We recommend 1",
 			func(p *Params) any { return &p.CheckAccessIP }),
 		Parameter{
-			Name: "SS_MAX_LOGIN_FAILED", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 100, Default: "5", Vendor: "5",
+			Name: "SS_MAX_LOGIN_FAILED", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 100, Default: "5", VOSDefault: "5",
 			Label: "Failed login limit",
 			About: "Lock a console user out after this many failed logins",
 			field: func(p *Params) any { return &p.LoginTries },
 		},
 		Parameter{
 			Name: "SS_LOGIN_LOCK_TIME", Aliases: []string{"SERVER_LOGIN_FAILED_DISABLE_TIME"},
-			Kind: ParameterTime, Unit: "min", Min: 1, Max: 7 * 24 * 60, Default: "30", Vendor: "30",
+			Kind: ParameterTime, Unit: "min", Min: 1, Max: 7 * 24 * 60, Default: "30", VOSDefault: "30",
 			Label: "Login lockout time",
 			About: "How long a user stays locked out after too many failed logins",
 			field: func(p *Params) any { return &p.LoginLock },
@@ -173,32 +173,32 @@ func securityParameters() []Parameter {
 			field: func(p *Params) any { return &p.APIRate },
 		},
 		Parameter{
-			Name: "SS_AUTHENTICATION_MAX_RETRY", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 100, Default: "6", Vendor: "6",
+			Name: "SS_AUTHENTICATION_MAX_RETRY", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 100, Default: "6", VOSDefault: "6",
 			Label: "Failed SIP authentication limit",
 			About: "Suspend a phone after this many failed SIP authentications",
 			field: func(p *Params) any { return &p.AuthTries },
 		},
 		Parameter{
-			Name: "SS_AUTHENTICATION_FAILED_SUSPEND", Kind: ParameterTime, Unit: "s", Min: 1, Max: SecondsPerDay, Default: "180", Vendor: "180",
+			Name: "SS_AUTHENTICATION_FAILED_SUSPEND", Kind: ParameterTime, Unit: "s", Min: 1, Max: SecondsPerDay, Default: "180", VOSDefault: "180",
 			Label: "Phone suspension time",
 			About: "How long a phone stays suspended after too many failed authentications",
 			field: func(p *Params) any { return &p.AuthSuspend },
 		},
 		Parameter{
-			Name: "SS_REG_FAIL_BLACKLIST_COUNT", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 1000, Default: "5", Vendor: "5",
+			Name: "SS_REG_FAIL_BLACKLIST_COUNT", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 1000, Default: "5", VOSDefault: "5",
 			Label: "Failed registration limit",
 			About: "Blacklist an IP address after this many failed registrations",
 			field: func(p *Params) any { return &p.AuthFailures },
 		},
 		Parameter{
-			Name: "SS_REG_FAIL_BLACKLIST_TIME", Kind: ParameterTime, Unit: "s", Min: 1, Max: 365 * SecondsPerDay, Default: "3600", Vendor: "3600",
+			Name: "SS_REG_FAIL_BLACKLIST_TIME", Kind: ParameterTime, Unit: "s", Min: 1, Max: 365 * SecondsPerDay, Default: "3600", VOSDefault: "3600",
 			Label: "Failed registration block time",
 			About: "How long an IP address stays blacklisted after too many failed registrations",
 			field: func(p *Params) any { return &p.AuthBan },
 		},
 		Parameter{
 			Name: "SS_CALLAUTH_INVALID_COUNT", Kind: ParameterCount, Unit: "calls", Min: 1, Max: 1000, Optional: true,
-			Default: None, Vendor: None,
+			Default: None, VOSDefault: None,
 			Label: "Invalid call limit",
 			About: "Block an account after this many consecutive calls to invalid, forbidden or unpriced numbers. The block lasts until an operator clears the fraud incident",
 			field: func(p *Params) any { return &p.InvalidLimit },

@@ -31,7 +31,7 @@ func TestRegistry(t *testing.T) {
 		if p.About == "" || p.Group == "" || p.Kind == 0 {
 			t.Errorf("%s is not described", p.Name)
 		}
-		for _, value := range []string{p.Default, p.Vendor} {
+		for _, value := range []string{p.Default, p.VOSDefault} {
 			if value == "" {
 				continue
 			}

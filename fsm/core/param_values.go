@@ -25,7 +25,7 @@ type Params struct {
 	DurationThreshold time.Duration // SERVER_BILLING_HOLD_TIME_PRECISION
 	FreeTime          time.Duration // SERVER_BILLING_FREE_TIME
 	Advance           time.Duration // SERVER_BILLING_PREVENT_OVERDRAFT_ADVANCE_TIME
-	VerifyClearing    bool          // SERVER_VERIFY_CLEARING_CUSTOMER
+	VerifyCarrier     bool          // SERVER_VERIFY_CLEARING_CUSTOMER
 	VerifyCallee      bool          // SERVER_PHONE_AS_CALLEE_MONEY_VERIFY
 	StripTechPrefix   bool          // SERVER_BILLING_GATEWAY_ROUTE_PREFIX
 	LowBalance        billing.Amount

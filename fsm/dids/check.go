@@ -39,7 +39,7 @@ func (n *DID) checkRange() error {
 
 // checkCustomer checks that the DID may be assigned to its customer, or reserved for one.
 func (s *State) checkCustomer(n, old *DID) error {
-	if a := s.ledger.FindAccount(n.ReservedFor); a != nil && a.Type != ledger.Client {
+	if a := s.ledger.FindAccount(n.ReservedFor); a != nil && a.Type != ledger.Customer {
 		return fmt.Errorf("reserved_for: %q is not a customer account", a.ID)
 	}
 	if n.Account == "" {
@@ -78,7 +78,7 @@ func (s *State) checkPrices(n *DID) error {
 		return errors.New("currency: is required for a DID that is offered in the portal")
 	case supplier == nil && n.Cost != Prices{}:
 		return errors.New("supplier: is required for a DID that has costs")
-	case supplier != nil && supplier.Type != ledger.Vendor:
+	case supplier != nil && supplier.Type != ledger.Carrier:
 		return fmt.Errorf("supplier: %q is not a carrier account", supplier.ID)
 	case supplier != nil:
 		if err := s.checkTable("cost_rate_table", n.Cost.RateTable, supplier.Currency); err != nil {
@@ -96,8 +96,8 @@ func (s *State) checkPrices(n *DID) error {
 func (s *State) checkTable(setting, id, currency string) error {
 	switch t := s.rates.FindRateTable(id); {
 	case t == nil:
-	case t.Agent != "":
-		return fmt.Errorf("%s: choose a rate table of the provider, because %q belongs to reseller %q", setting, id, t.Agent)
+	case t.Reseller != "":
+		return fmt.Errorf("%s: choose a rate table of the provider, because %q belongs to reseller %q", setting, id, t.Reseller)
 	case currency != "" && t.Currency != currency:
 		return fmt.Errorf("%s: %q is in %s, but must be in %s", setting, id, t.Currency, currency)
 	}
@@ -145,7 +145,7 @@ func (s *State) checkTarget(prefix string, n *DID, t Target) error {
 // other customers, because the customer could then call these other customers without paying.
 func (s *State) Usable(account string, t Target) bool {
 	owner, exists := s.ownerOf(t)
-	return t.Forward != "" || exists && (owner == account || t.Menu != "" || t.Gateway != "" && s.ledger.FindAccount(owner).Type == ledger.Vendor)
+	return t.Forward != "" || exists && (owner == account || t.Menu != "" || t.Gateway != "" && s.ledger.FindAccount(owner).Type == ledger.Carrier)
 }
 
 // ownerOf returns the account of a gateway, phone or access number, and reports whether the target exists.

@@ -123,7 +123,7 @@ func (s *State) eachPayer(n *DID, f func(*ledger.Account, Prices)) {
 		return
 	}
 	f(customer, n.Prices)
-	for a := range s.ledger.AgentsOf(customer) {
+	for a := range s.ledger.ResellersOf(customer) {
 		if a.Resells() {
 			f(a, n.ResellerPrices())
 		}

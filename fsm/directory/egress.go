@@ -15,7 +15,7 @@ import (
 type Egress struct {
 	Gateway  string
 	Phone    string        // the number of the phone that Gateway names, if any
-	Vendor   string        // carrier account
+	Carrier  string        // carrier account
 	Addrs    []core.Addr   // alternative addresses, tried in order
 	Host     string        // host name to resolve when Addrs is empty
 	Via      string        // transport, such as "udp", "tcp" or ViaH323
@@ -123,7 +123,7 @@ func (g *RoutingGateway) egress() *Egress {
 		addrs = []core.Addr{g.Registration.Server}
 	}
 	return &Egress{
-		Gateway: g.ID, Vendor: g.Account, Addrs: addrs, Host: g.Host, Via: g.Transport(),
+		Gateway: g.ID, Carrier: g.Account, Addrs: addrs, Host: g.Host, Via: g.Transport(),
 		Ring: g.Ring, FirstTry: g.FirstTry, Source: g.Source, NAT: g.NAT, Limit: g.MaxDuration,
 		Media: g.Media, Profile: g.Profile.over(g.Protocol),
 		Limited: g.MaxCalls > 0 || g.MaxCPS > 0 || g.Group != "" || len(g.TimeRules) > 0 || g.Pool.MaxCalls > 0,
@@ -136,11 +136,11 @@ func (s *State) RouteDataOf(id string) RouteData { return s.ix.out[id] }
 // RouteIndex finds routing gateways by prefix. After a gateway changes, the next call rebuilds the index.
 type RouteIndex struct {
 	*route.Index
-	Vendors []string // carrier account IDs
-	Removed []string // the prefixes that the gateways' dial plans remove from the callee, sorted
+	Carriers []string // carrier account IDs
+	Removed  []string // the prefixes that the gateways' dial plans remove from the callee, sorted
 	// The following slices are indexed by route.Ref. A gateway's Ref can differ between replicas, so it must not affect
 	// any decision.
-	VendorOf  []uint16 // index into Vendors
+	CarrierOf []uint16 // index into Carriers
 	RouteData []RouteData
 }
 
@@ -154,9 +154,9 @@ func (s *State) RouteIndex() *RouteIndex {
 	gateways := make([]route.Gateway, 0, s.routings.Len())
 	s.routings.Each(func(id string, g *RoutingGateway) {
 		if _, known := numbers[g.Account]; !known {
-			numbers[g.Account], x.Vendors = uint16(len(x.Vendors)), append(x.Vendors, g.Account)
+			numbers[g.Account], x.Carriers = uint16(len(x.Carriers)), append(x.Carriers, g.Account)
 		}
-		x.VendorOf, x.RouteData = append(x.VendorOf, numbers[g.Account]), append(x.RouteData, s.ix.out[id])
+		x.CarrierOf, x.RouteData = append(x.CarrierOf, numbers[g.Account]), append(x.RouteData, s.ix.out[id])
 		x.Removed = append(x.Removed, s.ix.out[id].plans.callee.Removed()...)
 		gateways = append(gateways, route.Gateway{
 			ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority,

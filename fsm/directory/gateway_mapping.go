@@ -237,7 +237,7 @@ func (s *State) releaseMappingGateway(tx *core.Tx, g *MappingGateway) core.Outco
 }
 
 func (s *State) checkGatewayPayer(g *MappingGateway, a *ledger.Account) (r core.Outcome) {
-	if g.DeliversDIDs && a.Type == ledger.Vendor && g.RateTable+g.SameAreaRates+g.UnknownAreaRates == "" {
+	if g.DeliversDIDs && a.Type == ledger.Carrier && g.RateTable+g.SameAreaRates+g.UnknownAreaRates == "" {
 		return r // the gateway reaches only DIDs, so its account never pays
 	}
 	for _, table := range [...]string{g.RateTable, g.SameAreaRates, g.UnknownAreaRates} {
@@ -282,9 +282,9 @@ func (g *MappingGateway) SourceFull(now core.Time, from core.Addr) bool {
 	return calls >= g.MaxCPSByIP || len(g.SecondSources) == maxSecondSources
 }
 
-// IngressAt returns the mapping gateway that matches a call's protocol, source address and callee number, or nil if no
+// MappingGatewayAt returns the mapping gateway that matches a call's protocol, source address and callee number, or nil if no
 // gateway matches.
-func (s *State) IngressAt(p Protocol, from core.Addr, callee string) *MappingGateway {
+func (s *State) MappingGatewayAt(p Protocol, from core.Addr, callee string) *MappingGateway {
 	return s.mappings.Get(s.ix.sources.find(p, from, callee))
 }
 

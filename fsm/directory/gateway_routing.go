@@ -289,7 +289,7 @@ func validHostAndPort(text string) error {
 // because the registration may serve only to receive calls. Nor does a customer's gateway, which receives calls to DIDs.
 func (g *RoutingGateway) workable(find core.Finder) error {
 	a, _ := find(core.Subject{Kind: core.SubjectAccount, ID: g.Account}).(*ledger.Account)
-	if len(g.Prefixes) == 0 && !g.Login.Register && (a == nil || a.Type != ledger.Client) {
+	if len(g.Prefixes) == 0 && !g.Login.Register && (a == nil || a.Type != ledger.Customer) {
 		return errors.New(`prefixes: list the destination prefixes that the gateway carries, or write "any" for all destinations`)
 	}
 	if g.Pool.List != "" {
@@ -311,7 +311,7 @@ func (g *RoutingGateway) workable(find core.Finder) error {
 func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Outcome {
 	plans, err := compilePlans(&g.Rules, true)
 	switch {
-	case s.ledger.FindAccount(g.Account).Type != ledger.Vendor && len(g.Prefixes) > 0:
+	case s.ledger.FindAccount(g.Account).Type != ledger.Carrier && len(g.Prefixes) > 0:
 		return core.Invalidf("account", "%q is not a carrier account", g.Account)
 	case len(g.Addrs) == 0 && g.Host == "" && !g.Login.Dynamic:
 		return core.Invalidf("addrs", "enter at least one IP address, or a host name")

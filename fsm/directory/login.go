@@ -28,9 +28,9 @@ type Login struct {
 	// use this address. If the field is empty, [State.Registrant] chooses the address that registers. Without a
 	// registration, calls may then be sent from any address.
 	ServiceAddr string
-	// Ingress names the mapping gateway for incoming calls that are addressed to the Contact URI that we registered
+	// MappingGateway names the mapping gateway for incoming calls that are addressed to the Contact URI that we registered
 	// with the carrier. If it is empty, the mapping gateway is chosen by the call's source address, as usual.
-	Ingress string
+	MappingGateway string
 	// Anywhere allows calls to our registered Contact URI to come from any address, not only from the gateway's
 	// addresses. Anyone who knows that URI can then place such calls.
 	Anywhere bool
@@ -238,7 +238,7 @@ func (g *RoutingGateway) describeLogin(d *schema.Description) {
 		"The service address (one of the cluster's IP addresses) from which we register with the carrier and send"+
 			" it calls").
 		Label("Local service address").Example("192.0.2.10").Default("any service address").NotFor(roleH323)
-	schema.Add(d, 106, "ingress", &g.Login.Ingress, core.MappingRef,
+	schema.Add(d, 106, "mapping_gateway", &g.Login.MappingGateway, core.MappingRef,
 		"Handle calls that arrive through our registration with this carrier as if they came from this mapping "+
 			"gateway").
 		Label("Gateway for incoming calls").Default("chosen by source address").NotFor(roleH323)

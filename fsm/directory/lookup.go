@@ -18,16 +18,16 @@ import (
 // verdict of an external blacklist. If the source is a number table, Apply reads it. If the source is a server, the
 // node that received the INVITE queries it and puts the answer into calls.StartCall.
 type Lookup struct {
-	ID        string
-	Disabled  bool
-	Ingresses []string
-	Prefixes  []string
-	Table     string
-	URL       string
-	Password  string // encrypted
-	Timeout   time.Duration
-	Cache     time.Duration
-	Required  bool
+	ID              string
+	Disabled        bool
+	MappingGateways []string
+	Prefixes        []string
+	Table           string
+	URL             string
+	Password        string // encrypted
+	Timeout         time.Duration
+	Cache           time.Duration
+	Required        bool
 
 	RoutingFrom RoutingSource // for SIP servers
 	Signs       bool          // the SIP server is a signing service
@@ -92,7 +92,7 @@ func (l *Lookup) Describe(d *schema.Description) {
 	schema.Add(d, 1, "disabled", &l.Disabled, schema.Bool,
 		"Turn this lookup off, so that calls are routed without it").
 		Label("Lookup is disabled").Basic()
-	schema.Add(d, 2, "ingresses", &l.Ingresses, mappingRefs,
+	schema.Add(d, 2, "mapping_gateways", &l.MappingGateways, mappingRefs,
 		"Look up only the calls from these mapping gateways").
 		Label("Mapping gateways").Default("all mapping gateways and phones")
 	schema.Add(d, 20, "prefixes", &l.Prefixes, core.PrefixList,
@@ -219,10 +219,10 @@ func (s *State) HasRemoteLookups() (remote bool) {
 }
 
 // LookupsFor visits the enabled lookups that apply to a call, in order of their names, until visit returns false.
-func (s *State) LookupsFor(ingress, callee string, visit func(*Lookup) bool) {
+func (s *State) LookupsFor(mappingGateway, callee string, visit func(*Lookup) bool) {
 	s.lookups.Ranked().Above(nil, func(id string) bool {
 		l := s.lookups.Get(id)
-		applies := !l.Disabled && number.Permitted(l.Prefixes, nil, callee) && (len(l.Ingresses) == 0 || slices.Contains(l.Ingresses, ingress))
+		applies := !l.Disabled && number.Permitted(l.Prefixes, nil, callee) && (len(l.MappingGateways) == 0 || slices.Contains(l.MappingGateways, mappingGateway))
 		return !applies || visit(l)
 	})
 }

@@ -137,7 +137,7 @@ func (s *State) Signing(from Origin, r *stir.Record, out Outgoing) *stir.Signing
 // signingKeyOf returns the signing key of an account or else of its nearest reseller, or "" if none of them has a key.
 func (s *State) signingKeyOf(a *ledger.Account) string {
 	key := a.SigningKey
-	for reseller := range s.ledger.AgentsOf(a) {
+	for reseller := range s.ledger.ResellersOf(a) {
 		key = cmp.Or(key, reseller.SigningKey)
 	}
 	return key

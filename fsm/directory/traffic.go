@@ -11,9 +11,9 @@ import (
 // this package may not import.
 type Calls interface {
 	// CountFrom returns the number of live calls from a mapping gateway or phone.
-	CountFrom(ingress string) uint32
+	CountFrom(mappingGateway string) uint32
 	// CountTo returns the number of live calls to a routing gateway or phone.
-	CountTo(egress string) uint32
+	CountTo(routingGateway string) uint32
 	// EndDeviceCalls ends the calls of one device of a phone, identified by its address. Emergency calls continue.
 	EndDeviceCalls(tx *core.Tx, phone string, device core.Addr, by core.NodeID)
 	// Funded is called when an account's spending limit may have been raised. The account's live calls can then request
@@ -86,5 +86,5 @@ func (s *State) Incompatible(a *ledger.Account, by core.Subject) bool {
 	case core.SubjectPhone:
 		return s.ledger.CheckPayer(a, s.phones.Get(by.ID).RateTable).Code != core.OK
 	}
-	return by.Kind == core.SubjectRouting && a.Type != ledger.Vendor && len(s.routings.Get(by.ID).Prefixes) > 0
+	return by.Kind == core.SubjectRouting && a.Type != ledger.Carrier && len(s.routings.Get(by.ID).Prefixes) > 0
 }

@@ -127,7 +127,7 @@ func (l *Letterhead) Fields(c *wire.Codec) {
 }
 
 func (s *State) admitLetterhead(_ *core.Tx, l, _ *Letterhead) core.Outcome {
-	if a := s.ledger.FindAccount(l.ID); l.ID != DefaultLetterhead && (a == nil || !a.IsAgent) {
+	if a := s.ledger.FindAccount(l.ID); l.ID != DefaultLetterhead && (a == nil || !a.IsReseller) {
 		return core.Invalidf("id", "%q must be %s or the name of a reseller account", l.ID, DefaultLetterhead)
 	}
 	if c, _ := s.alarms.Channel(l.Channel); l.Channel != "" && !c.IsMail() {

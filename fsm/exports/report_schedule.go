@@ -26,7 +26,7 @@ type ReportSchedule struct {
 	Format   string
 	Channel  string
 	To       []string
-	Agent    string // the reseller whose customers receive the mail; empty: the operator's own customers
+	Reseller string // the reseller whose customers receive the mail; empty: the operator's own customers
 
 	// The state machine maintains the following fields. Editing the report schedule (fsm.Put) does not change them.
 	Since       core.Time // mail that was due before this time is not sent
@@ -84,7 +84,7 @@ var ReportScheduleEntity = core.Entity{
 var (
 	reportName = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst",
 		"carrier-prices", "illegal", "waivers", LowBalance, RateNotice)
-	reportGrouping = schema.OneOf("customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour")
+	reportGrouping = schema.OneOf("customer", "carrier", "mapping_gateway", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour")
 	reportInterval = schema.OneOf("day", "week", "month", everyChange)
 	reportFormat   = schema.OneOf("pdf", "xlsx", "csv")
 	timeOfDay      = core.ShortText.Checked(core.ParsedBy(ParseTimeOfDay))
@@ -125,7 +125,7 @@ func (r *ReportSchedule) Describe(d *schema.Description) {
 	schema.Add(d, 6, "channel", &r.Channel, alarms.ChannelRef,
 		"The channel whose mail server sends the report").
 		Label("Mail channel").Naming("mail").Required()
-	schema.Add(d, 7, "agent", &r.Agent, core.AccountRef,
+	schema.Add(d, 7, "reseller", &r.Reseller, core.AccountRef,
 		"Statements, rate notices or low-balance reminders go to the customers of this reseller instead of your own customers").
 		Label("Customers of reseller").Naming("reseller").Default("your own customers")
 	d.Group("sending schedule")
@@ -175,10 +175,10 @@ func (s *State) admitReportSchedule(_ *core.Tx, r, old *ReportSchedule) core.Out
 	case notices && (r.Format == "pdf" || r.At != "" || r.Workdays):
 		return core.Invalidf("report", "rate notices are sent at once, as xlsx or csv, so the settings at and workdays must be empty")
 	}
-	if a := s.ledger.FindAccount(r.Agent); a != nil && !a.Resells() {
-		return core.Invalidf("agent", "account %q is not a reseller", r.Agent)
+	if a := s.ledger.FindAccount(r.Reseller); a != nil && !a.Resells() {
+		return core.Invalidf("reseller", "account %q is not a reseller", r.Reseller)
 	} else if a != nil && (!r.ForEachCustomer() || len(r.To) > 0) {
-		return core.Invalidf("agent", "a reseller's schedule can only send statements, rate notices or low-balance reminders to the email of each customer")
+		return core.Invalidf("reseller", "a reseller's schedule can only send statements, rate notices or low-balance reminders to the email of each customer")
 	}
 	if len(r.To) == 0 && r.Report != "statement" && !r.ForEachCustomer() {
 		return core.Invalidf("to", "is required, because only statements can be sent to the account's own email address")

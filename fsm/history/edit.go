@@ -35,9 +35,9 @@ func (e *Edit) CDR(r *cdrs.CDR) (recount bool) {
 		return purged
 	}
 	if account := e.Order.Erase.Account; ordered && account != "" && r.Account == account {
-		from, to := r.Ingress, r.Egress
+		from, to := r.MappingGateway, r.RoutingGateway
 		r.Anonymize()
-		return r.Ingress != from || r.Egress != to
+		return r.MappingGateway != from || r.RoutingGateway != to
 	}
 	if e.Shorten > 0 {
 		r.Shorten(int(e.Shorten))

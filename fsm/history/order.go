@@ -118,7 +118,7 @@ func (b *EraseCustomer) Fields(c *wire.Codec) {
 
 // Books returns the ledger accounts whose transfers lose their memos.
 func (b *EraseCustomer) Books() []string {
-	return []string{"client:" + b.Account, ledger.GiftPrefix + b.Account, ledger.ArrearsPrefix + b.Account}
+	return []string{"customer:" + b.Account, ledger.GiftPrefix + b.Account, ledger.ArrearsPrefix + b.Account}
 }
 
 // CheckErasure rejects the erasure of an account that still exists.

@@ -76,20 +76,20 @@ func itemOf(kind ledger.TransferKind) Item {
 
 // chargeKey identifies the charges that will share a line of an invoice.
 type chargeKey struct {
-	Account string
-	Item    Item
-	Label   string
-	Rate    billing.Percent
-	Agent   string // if set, the record holds this reseller's [Commission] on the account's calls instead of charges
+	Account  string
+	Item     Item
+	Label    string
+	Rate     billing.Percent
+	Reseller string // if set, the record holds this reseller's [Commission] on the account's calls instead of charges
 }
 
-func commissionKey(account, agent string, rate billing.Percent) chargeKey {
-	return chargeKey{Account: account, Item: ItemCommission, Rate: rate, Agent: agent}
+func commissionKey(account, reseller string, rate billing.Percent) chargeKey {
+	return chargeKey{Account: account, Item: ItemCommission, Rate: rate, Reseller: reseller}
 }
 
 func (k chargeKey) compare(o chargeKey) int {
 	return cmp.Or(strings.Compare(k.Account, o.Account), cmp.Compare(k.Item, o.Item), strings.Compare(k.Label, o.Label), cmp.Compare(k.Rate, o.Rate),
-		strings.Compare(k.Agent, o.Agent))
+		strings.Compare(k.Reseller, o.Reseller))
 }
 
 // subtotal is the exact sum of some charges. Its sums wrap around on overflow, so that the ledger's equation still holds.
@@ -169,9 +169,9 @@ func (s *State) Booked(_ *core.Tx, a *ledger.Account, b ledger.Booking) {
 }
 
 // Earned implements [ledger.Invoices].
-func (s *State) Earned(_ *core.Tx, a *ledger.Account, agent string, b ledger.Booking) {
+func (s *State) Earned(_ *core.Tx, a *ledger.Account, reseller string, b ledger.Booking) {
 	c := s.customer(a)
-	s.accrual(c, commissionKey(a.ID, agent, b.Call.Tax)).book(c, &b)
+	s.accrual(c, commissionKey(a.ID, reseller, b.Call.Tax)).book(c, &b)
 }
 
 // book adds a transfer to the customer's current period.

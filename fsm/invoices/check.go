@@ -18,7 +18,7 @@ func (s *State) Check() error {
 	bad := func(format string, args ...any) { first = core.MinNonEmpty(first, fmt.Sprintf(format, args...)) }
 	owed, open, kept := map[string]billing.Amount{}, map[string]int{}, map[seriesKey]uint64{}
 	s.charges.Each(func(k chargeKey, a *accrual) {
-		if k.Agent == "" {
+		if k.Reseller == "" {
 			owed[k.Account] += a.Earlier.Amount + a.Latest.Amount
 		}
 	})
@@ -41,7 +41,7 @@ func (s *State) Check() error {
 			a := &page[i]
 			c, _ := table.Copy(s.customers, a.ID)
 			sum := c.Unallocated - owed[a.ID] - c.Tax.Earlier.Amount - c.Tax.Latest.Amount
-			if a.Type == ledger.Client && sum != a.Balance.Funds-a.Arrears {
+			if a.Type == ledger.Customer && sum != a.Balance.Funds-a.Arrears {
 				bad("the invoices, payments and waiting charges of account %s add up to %s, but its balance less arrears is %s", a.ID, sum, a.Balance.Funds-a.Arrears)
 			}
 			if len(c.Open) != open[a.ID] || a.Overdue && len(c.Open) == 0 {

@@ -45,7 +45,7 @@ func (d *Document) Fields(c *wire.Codec) {
 
 // Fields implements [core.Encodable].
 func (m *Commission) Fields(c *wire.Codec) {
-	core.WireName(c, &m.Agent)
+	core.WireName(c, &m.Reseller)
 	core.WirePercent(c, &m.Rate)
 	wire.Int(c, &m.Amount)
 	m.Transfers.Fields(c)
@@ -116,7 +116,7 @@ func (k *chargeKey) Fields(c *wire.Codec) {
 	wire.Enum(c, &k.Item, ItemOther)
 	core.WireMemo(c, &k.Label)
 	core.WirePercent(c, &k.Rate)
-	core.WireName(c, &k.Agent)
+	core.WireName(c, &k.Reseller)
 }
 
 // Fields implements [core.Encodable].

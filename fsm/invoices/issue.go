@@ -66,7 +66,7 @@ func (s *State) draftFor(b *Issue) (draft, core.Outcome) {
 	switch {
 	case a == nil:
 		return draft{}, core.Missing(b.Subject())
-	case a.Type != ledger.Client:
+	case a.Type != ledger.Customer:
 		return draft{}, core.Invalidf("account", "%q is a carrier, and only customers get invoices", a.ID)
 	}
 	c := s.Customer(a)
@@ -120,8 +120,8 @@ func (s *State) draft(a *ledger.Account, c *Customer, all bool) (draft, core.Out
 				a.ID, maxLines, maxInvoiced.Format("")))
 		}
 		d.keys = append(d.keys, k)
-		if k.Agent != "" {
-			d.Commissions = append(d.Commissions, Commission{k.Agent, k.Rate, t.Amount, t.Transfers})
+		if k.Reseller != "" {
+			d.Commissions = append(d.Commissions, Commission{k.Reseller, k.Rate, t.Amount, t.Transfers})
 			continue
 		}
 		i := slices.IndexFunc(d.Totals, func(t Total) bool { return t.Untaxed == k.Item.Untaxed() && t.Rate == k.Rate })

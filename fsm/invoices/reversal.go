@@ -11,7 +11,7 @@ import (
 // Commission is the amount that a reseller on commission has earned on the calls of an invoice at one tax rate. The
 // customer never sees it.
 type Commission struct {
-	Agent     string
+	Reseller  string
 	Rate      billing.Percent
 	Amount    billing.Amount
 	Transfers ledger.Span
@@ -55,7 +55,7 @@ func (s *State) reverse(tx *core.Tx, a *ledger.Account, c *Customer, invoice *Do
 func (s *State) reverseCommissions(tx *core.Tx, invoice *Document, before []Total, memo string) {
 	for _, earned := range invoice.Commissions {
 		i := slices.IndexFunc(invoice.Totals, func(t Total) bool { return !t.Untaxed && t.Rate == earned.Rate })
-		if c := s.customers.Get(earned.Agent); i < 0 || c == nil || c.FirstTransfer > earned.Transfers.First {
+		if c := s.customers.Get(earned.Reseller); i < 0 || c == nil || c.FirstTransfer > earned.Transfers.First {
 			continue
 		}
 		share := func(credited []Total) billing.Amount {
@@ -69,7 +69,7 @@ func (s *State) reverseCommissions(tx *core.Tx, invoice *Document, before []Tota
 			return part
 		}
 		o := ledger.Original{Transfers: earned.Transfers, House: ledger.HouseRevenue, Amount: earned.Amount, Reversed: share(before)}
-		s.ledger.Reverse(tx, s.ledger.EditAccount(tx, earned.Agent), o, share(invoice.Credited), ledger.Transfer{Kind: ledger.TransferCommission, Memo: memo})
+		s.ledger.Reverse(tx, s.ledger.EditAccount(tx, earned.Reseller), o, share(invoice.Credited), ledger.Transfer{Kind: ledger.TransferCommission, Memo: memo})
 	}
 }
 
@@ -79,7 +79,7 @@ func (s *State) rebill(c *Customer, invoice *Document) {
 		s.rebillLine(c, invoice, l)
 	}
 	for _, earned := range invoice.Commissions {
-		s.accrual(c, commissionKey(invoice.Account, earned.Agent, earned.Rate)).Earlier.add(subtotal{invoice.First, 1, 0, earned.Amount, earned.Transfers})
+		s.accrual(c, commissionKey(invoice.Account, earned.Reseller, earned.Rate)).Earlier.add(subtotal{invoice.First, 1, 0, earned.Amount, earned.Transfers})
 	}
 	_, tax := Sum(invoice.Totals)
 	c.Tax.Earlier.Amount += tax

@@ -110,10 +110,10 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 	a := s.numbers.Get(c.Control.Dialogue.Access)
 	// Trust the caller number if the mapping gateway is marked as trusted and belongs to a direct customer. Ignore the
 	// mark on the gateway of a reseller's customer, because the reseller can set the mark itself.
-	callerTrusted := c.Profile.Trusted && s.ledger.FindAccount(c.Account).Agent == "" ||
+	callerTrusted := c.Profile.Trusted && s.ledger.FindAccount(c.Account).Reseller == "" ||
 		c.Kinds&calls.KindPhone != 0 && c.Phone == c.Control.Dialogue.Caller || c.Control.Vacant == calls.LegA // we have dialled the number
 	return &host{
-		State: s, tx: tx, call: c.ID, account: c.Account, source: c.Ingress, callerTrusted: callerTrusted,
+		State: s, tx: tx, call: c.ID, account: c.Account, source: c.MappingGateway, callerTrusted: callerTrusted,
 		relayed: c.Forwarded != core.CallID{}, inbound: c.DID != "", number: a, menu: s.menuOf(a), answers: answers,
 	}
 }
@@ -231,7 +231,7 @@ func (h *host) Release() { h.calls.ReleasePeer(h.tx, h.call) }
 // Pressed implements [menu.Host].
 func (h *host) Pressed(d *menu.Dialogue, key byte) {
 	h.tx.Notify(core.Notice{
-		Type: core.NoticeDTMF, Account: h.account, Call: h.call, Caller: d.Caller, Callee: d.Access, Ingress: h.source,
+		Type: core.NoticeDTMF, Account: h.account, Call: h.call, Caller: d.Caller, Callee: d.Access, MappingGateway: h.source,
 		Subject: d.Step, Key: string(rune(key)),
 	})
 }

@@ -77,7 +77,7 @@ func (s *State) admitMenu(_ *core.Tx, m, _ *menu.Menu) core.Outcome {
 
 // checkPayer returns an error if a setting names a paying account that is not a customer account.
 func (s *State) checkPayer(setting, account string) core.Outcome {
-	if a := s.ledger.FindAccount(account); a != nil && a.Type != ledger.Client {
+	if a := s.ledger.FindAccount(account); a != nil && a.Type != ledger.Customer {
 		return core.Invalidf(setting, "%q is not a customer account", account)
 	}
 	return core.Outcome{}

@@ -20,14 +20,14 @@ type AccountType uint8
 
 // String returns the name of the account type.
 func (t AccountType) String() string {
-	return core.EnumName([]string{0: "none", Client: "client", Vendor: "vendor", House: "house"}, int(t))
+	return core.EnumName([]string{0: "none", Customer: "customer", Carrier: "carrier", House: "house"}, int(t))
 }
 
 // The account types.
 const (
-	Client AccountType = 1 // a customer, who pays us
-	Vendor AccountType = 2 // a carrier, whom we pay for calls through its routing gateways
-	House  AccountType = 3 // our own cash, revenue, cost and loss accounts; created automatically
+	Customer AccountType = 1 // a customer, who pays us
+	Carrier  AccountType = 2 // a carrier, whom we pay for calls through its routing gateways
+	House    AccountType = 3 // our own cash, revenue, cost and loss accounts; created automatically
 )
 
 // Account is the account of a customer or carrier. Only transfers and calls change its funds and counters.
@@ -58,14 +58,14 @@ type Account struct {
 	SigningKey  string // signs the calls of the account, and of a reseller's customers
 	Attest      stir.Attestation
 	OwnNumbers  string // list of the caller numbers that earn attestation A
-	Agent       string // the reseller or agent that owns this customer; empty: a direct customer
-	IsAgent     bool
-	Commission  billing.Percent // an agent's share of its customers' fees; 0 makes the agent a reseller
+	Reseller    string // the reseller or reseller that owns this customer; empty: a direct customer
+	IsReseller  bool
+	Commission  billing.Percent // a reseller's share of its customers' fees; 0 makes the reseller a reseller
 	// These fields restrict a reseller. They hold the number prefixes that it may assign to phones, the IP networks
 	// that it may assign to mapping gateways, and the number of changes that it may make per day.
-	AgentNumbers  []string
-	AgentNetworks []core.Prefix
-	AgentChanges  uint32
+	ResellerNumbers  []string
+	ResellerNetworks []core.Prefix
+	ResellerChanges  uint32
 
 	AdvanceAmount billing.Amount // money that must be available to start a call
 
@@ -97,7 +97,7 @@ type Account struct {
 	ExpiredGift   billing.Amount
 	WaivedDay     int32
 	Waived        billing.Amount // the part of the waiver budget that was used on the day WaivedDay
-	Moved         core.Time      // when the account last moved to another reseller or agent
+	Moved         core.Time      // when the account last moved to another reseller or reseller
 	ChangesDay    int32
 	Changes       uint32 // changes that this account made on the day ChangesDay
 	BranchChanges uint32 // changes that the branch of this account made on that day; see [Tenant]
@@ -108,7 +108,7 @@ type Account struct {
 }
 
 var (
-	accountType = schema.Enum[AccountType]("", "client", "vendor").
+	accountType = schema.Enum[AccountType]("", "customer", "carrier").
 			Captioned("Customer", "Carrier")
 	// A change carries the zone's name and its UTC offsets (see [core.ParseZone]), but the account keeps only the name.
 	zoneName    = schema.Text(2000).Formatted("time-zone")
@@ -131,9 +131,9 @@ var AccountEntity = core.Entity{
 	Help: "An account holds the balance and billing terms of a customer, reseller or carrier",
 	New:  func(id string) core.Record { return &Account{ID: id} },
 	Roles: []schema.Role{
-		{Name: "customer", Setting: "type", Prefix: "client"},
-		{Name: "carrier", Setting: "type", Prefix: "vendor"},
-		{Name: "reseller", Setting: "is_agent", Prefix: "true"},
+		{Name: "customer", Setting: "type", Prefix: "customer"},
+		{Name: "carrier", Setting: "type", Prefix: "carrier"},
+		{Name: "reseller", Setting: "is_reseller", Prefix: "true"},
 	},
 }
 
@@ -266,22 +266,22 @@ func (a *Account) describeBilling(d *schema.Description) {
 // describeReseller declares the reseller settings of an account, such as the reseller that it belongs to.
 func (a *Account) describeReseller(d *schema.Description) {
 	d.Group("reseller settings")
-	schema.Add(d, 40, "agent", &a.Agent, core.AccountRef,
+	schema.Add(d, 40, "reseller", &a.Reseller, core.AccountRef,
 		"The reseller that this customer buys from. Leave empty for a direct customer").
 		Label("Belongs to reseller").For("customer").Naming("reseller").VOS("agentAccount")
-	schema.Add(d, 41, "is_agent", &a.IsAgent, schema.Bool,
+	schema.Add(d, 41, "is_reseller", &a.IsReseller, schema.Bool,
 		"Allow this account to have its own customers. The reseller pays us for their calls at the prices in its own rate table").
 		Label("Is a reseller").For("customer")
 	schema.Add(d, 42, "commission", &a.Commission, core.ExactPercent,
 		"Pay the reseller this percentage of its customers' call fees. If a commission is set, the reseller is not charged for its customers' calls").
 		Label("Commission in percent").Example("12.5").For("reseller")
-	schema.Add(d, 43, "agent_numbers", &a.AgentNumbers, core.PrefixList,
+	schema.Add(d, 43, "reseller_numbers", &a.ResellerNumbers, core.PrefixList,
 		"The reseller may create phones only with numbers that start with these prefixes").
 		Label("Assignable number prefixes").Example("4420794").Default("none").For("reseller")
-	schema.Add(d, 44, "agent_networks", &a.AgentNetworks, core.NetworkList,
+	schema.Add(d, 44, "reseller_networks", &a.ResellerNetworks, core.NetworkList,
 		"The reseller may create mapping gateways only with addresses in these networks").
 		Label("Assignable IP networks").Example("203.0.113.0/24").Default("none").For("reseller")
-	schema.Add(d, 45, "agent_changes", &a.AgentChanges, changeCount,
+	schema.Add(d, 45, "reseller_changes", &a.ResellerChanges, changeCount,
 		"The highest number of changes and payments that the reseller or the portal users of this account may make in one day").
 		Label("Daily change limit").Default("1000")
 }
@@ -326,7 +326,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 	if t := s.rates.FindRateTable(a.RateTable); t != nil && t.Currency != a.Currency {
 		return core.Invalidf("rate_table", "%q is in %s, but the account is in %s", a.RateTable, t.Currency, a.Currency)
 	}
-	if a.capped() && a.Type != Vendor {
+	if a.capped() && a.Type != Carrier {
 		return core.Invalidf("type", "prepaid and max_owed apply only to carriers: use credit for a customer")
 	}
 	if old == nil {
@@ -334,7 +334,7 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 	}
 	if old.Type != a.Type || old.Currency != a.Currency {
 		if old.holdsMoney() || old.Balance.Reserved != 0 || s.paysForCalls(old) ||
-			old.Type == Vendor && a.Type != Vendor && s.calls.UsesCarrier(a.ID) {
+			old.Type == Carrier && a.Type != Carrier && s.calls.UsesCarrier(a.ID) {
 			return core.Reject(core.Conflict, fmt.Sprintf("cannot change the type or currency of account %q while it has a balance, arrears or live calls", a.ID))
 		}
 		if user := s.incompatibleReferrer(a); user != "" {
@@ -344,12 +344,12 @@ func (s *State) admitAccount(tx *core.Tx, a, old *Account) core.Outcome {
 	if r := cmp.Or(s.admitBranch(a, old), s.admitInvoicing(a), a.checkThresholds()); r.Code != core.OK {
 		return r
 	}
-	if a.Agent != old.Agent {
+	if a.Reseller != old.Reseller {
 		a.Moved = s.env.Now
 	}
 	var err error
 	// A carrier's balance is what we owe the carrier. It may be negative, because we can pay in advance.
-	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.Type == Vendor); err != nil {
+	if a.Balance, err = old.Balance.Terms(a.Balance.Credit, a.AllowDebt || a.Type == Carrier); err != nil {
 		return core.Invalidf("credit", "%v", err)
 	}
 	if r := s.invoices.AdmitAccount(tx, a, old); r.Code != core.OK {
@@ -381,7 +381,7 @@ func (a *Account) Headroom() (billing.Amount, bool) {
 func (s *State) incompatibleReferrer(a *Account) string {
 	return s.env.FirstReferrer(a.Subject(), func(by core.Subject) bool {
 		if by.Kind == core.SubjectSubscription {
-			return a.Type != Client || a.Currency != s.packages.Get(s.subscriptions.Get(by.ID).Package).Currency
+			return a.Type != Customer || a.Currency != s.packages.Get(s.subscriptions.Get(by.ID).Package).Currency
 		}
 		if by.Kind == core.SubjectAccount && s.accounts.Get(by.ID).Invoicing.NetWith == a.ID {
 			return !s.accounts.Get(by.ID).netsWith(a)
@@ -396,7 +396,7 @@ func (s *State) incompatibleReferrer(a *Account) string {
 // CheckPayer rejects an account that cannot pay for calls priced by the rate table: the account must be a customer, use
 // the table's currency and be allowed to use the table.
 func (s *State) CheckPayer(a *Account, table string) core.Outcome {
-	if a.Type != Client {
+	if a.Type != Customer {
 		return core.Invalidf("account", "%q is not a customer account", a.ID)
 	}
 	if t := s.rates.FindRateTable(table); t != nil && t.Currency != a.Currency {
@@ -413,7 +413,7 @@ func (s *State) releaseAccount(tx *core.Tx, a *Account) core.Outcome {
 	if a.Arrears != 0 {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q has arrears of %s: settle them with a payment or an adjustment first", a.ID, a.Arrears))
 	}
-	if s.paysForCalls(a) || a.Type == Vendor && s.calls.UsesCarrier(a.ID) {
+	if s.paysForCalls(a) || a.Type == Carrier && s.calls.UsesCarrier(a.ID) {
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q is used by a live call, or by a call that was cancelled seconds ago", a.ID))
 	}
 	if r := s.invoices.ReleaseAccount(tx, a); r.Code != core.OK {

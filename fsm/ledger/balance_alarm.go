@@ -34,14 +34,14 @@ func (a *Account) Left() billing.Amount {
 // threshold. A locked account is always normal, and a carrier without a limit is never low.
 func (s *State) LevelOf(a *Account) BalanceLevel {
 	left, low := a.Left(), a.LowBalance
-	if a.Type == Client {
+	if a.Type == Customer {
 		low = cmp.Or(low, s.env.Params.LowBalance)
 	}
 	switch {
 	case a.Locked:
 	case a.HighBalance != 0 && left > a.HighBalance:
 		return BalanceHigh
-	case a.Type != Client && !a.capped():
+	case a.Type != Customer && !a.capped():
 	case a.CriticalBalance != 0 && left < a.CriticalBalance:
 		return BalanceCritical
 	case low != 0 && left < low, a.capped() && left <= 0:

@@ -47,7 +47,7 @@ type Invoices interface {
 	// [TopUp.Invoice].
 	Paid(tx *core.Tx, a *Account, p Payment, invoice string)
 	// Earned is called when a reseller has earned the commission b.Charge on a call of account a. It must not change a.
-	Earned(tx *core.Tx, a *Account, agent string, b Booking)
+	Earned(tx *core.Tx, a *Account, reseller string, b Booking)
 	// AdmitAccount is the last check before an account is created or changed. It changes nothing if it rejects the
 	// account.
 	AdmitAccount(tx *core.Tx, a, old *Account) core.Outcome

@@ -73,14 +73,14 @@ func (v *Invoicing) describe(d *schema.Description) {
 // admitInvoicing validates the invoice settings of an account.
 func (s *State) admitInvoicing(a *Account) core.Outcome {
 	switch v := &a.Invoicing; {
-	case a.Type != Client && v.Period != InvoiceManually:
+	case a.Type != Customer && v.Period != InvoiceManually:
 		return core.Invalidf("invoice_period", "applies only to customers, because a carrier sends its own invoices")
 	case v.ReverseCharge && v.TaxID == "":
 		return core.Invalidf("tax_id", "is required for reverse charge, because the invoice must show the customer's VAT number")
 	case v.ReverseCharge && len(a.Taxes) > 0:
 		return core.Invalidf("taxes", "must be empty for reverse charge, because the customer accounts for the VAT")
 	case v.NetWith == "":
-	case a.Type != Client || s.SellerOf(a) != "":
+	case a.Type != Customer || s.SellerOf(a) != "":
 		return core.Invalidf("net_with", "applies only to customers that buy directly from the provider")
 	case v.NetWith == a.ID || !a.netsWith(s.accounts.Get(v.NetWith)):
 		return core.Invalidf("net_with", "%q must be a carrier account in %s", v.NetWith, a.Currency)
@@ -90,7 +90,7 @@ func (s *State) admitInvoicing(a *Account) core.Outcome {
 
 // netsWith reports whether the invoices of customer a can be set off against the balance of the other account.
 func (a *Account) netsWith(carrier *Account) bool {
-	return carrier != nil && carrier.Type == Vendor && carrier.Currency == a.Currency
+	return carrier != nil && carrier.Type == Carrier && carrier.Currency == a.Currency
 }
 
 // CallSale holds the details of a call that an invoice shows.
@@ -117,7 +117,7 @@ type Booking struct {
 
 // reportBooking passes one side of a transfer to the invoices if that side is a customer.
 func (s *State) reportBooking(tx *core.Tx, t *Transfer, side *Book, charge billing.Amount) {
-	if a := side.account; a != nil && a.Type == Client {
+	if a := side.account; a != nil && a.Type == Customer {
 		s.invoices.Booked(tx, a, Booking{t.Seq, t.Kind, charge, t.Memo, side.sale})
 	}
 }
@@ -125,13 +125,13 @@ func (s *State) reportBooking(tx *core.Tx, t *Transfer, side *Book, charge billi
 // PayCommission pays t.Amount to a reseller on commission, from the revenue of the given seller. The commission is a
 // share of a call's fee, which the account payer was charged at the given tax rate. A credit note for that fee reverses
 // the commission. A negative amount is collected as in [State.Collect], which also describes the result.
-func (s *State) PayCommission(tx *core.Tx, agent *Account, t Transfer, seller, payer string, tax billing.Percent) bool {
+func (s *State) PayCommission(tx *core.Tx, reseller *Account, t Transfer, seller, payer string, tax billing.Percent) bool {
 	t.Amount = -t.Amount
-	if !s.Collect(tx, agent, t, s.HouseBook(tx, seller, HouseRevenue, t.Currency)) {
+	if !s.Collect(tx, reseller, t, s.HouseBook(tx, seller, HouseRevenue, t.Currency)) {
 		return false
 	}
-	if a := s.accounts.Get(payer); t.Amount != 0 && a != nil && a.Type == Client && a.Currency == t.Currency {
-		s.invoices.Earned(tx, a, agent.ID, Booking{Transfer: s.env.Head.Transfers, Charge: -t.Amount, Call: CallSale{Tax: tax}})
+	if a := s.accounts.Get(payer); t.Amount != 0 && a != nil && a.Type == Customer && a.Currency == t.Currency {
+		s.invoices.Earned(tx, a, reseller.ID, Booking{Transfer: s.env.Head.Transfers, Charge: -t.Amount, Call: CallSale{Tax: tax}})
 	}
 	return true
 }

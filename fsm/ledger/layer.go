@@ -27,7 +27,7 @@ const maxLimits = 16
 
 // AddTo adds the layers to the optional fields of a record.
 func (all *Layers) AddTo(x *wire.Extra, number uint16) {
-	wire.AddSlice(x, number, (*[]Layer)(all), MaxAgents+2, func(c *wire.Codec, l *Layer) {
+	wire.AddSlice(x, number, (*[]Layer)(all), MaxResellers+2, func(c *wire.Codec, l *Layer) {
 		core.WireName(c, &l.By)
 		wire.Slice(c, &l.AllowCallee, core.MaxPrefixes, core.WireDigits)
 		wire.Slice(c, &l.BlockCallee, core.MaxPrefixes, core.WireDigits)

@@ -120,8 +120,8 @@ func (s *State) admitPackage(_ *core.Tx, p, old *Package) core.Outcome {
 		return core.Invalidf("validity", "does not apply to a subscription package, whose talk time expires at the end of each period")
 	case t != nil && t.Currency != p.Currency:
 		return core.Invalidf("rate_table", "%q is in %s, but the package is in %s", t.ID, t.Currency, p.Currency)
-	case t != nil && t.Agent != "":
-		return core.Invalidf("rate_table", "%q belongs to reseller %q and cannot be used in a package", t.ID, t.Agent)
+	case t != nil && t.Reseller != "":
+		return core.Invalidf("rate_table", "%q belongs to reseller %q and cannot be used in a package", t.ID, t.Reseller)
 	case old == nil:
 		p.Created = s.env.Now
 	case old.Currency != p.Currency || old.Period != p.Period:
@@ -270,7 +270,7 @@ func (s *State) BuyPackage(tx *core.Tx, b *BuyPackage) core.Outcome {
 		return core.Reject(core.NotFound, fmt.Sprintf("account %q not found", b.Account))
 	case p == nil:
 		return core.Reject(core.NotFound, fmt.Sprintf("package %q not found", b.Package))
-	case a.Type != Client:
+	case a.Type != Customer:
 		return core.Reject(core.Conflict, fmt.Sprintf("account %q is a carrier, and only customers can buy packages", a.ID))
 	case a.Currency != p.Currency:
 		return core.Reject(core.Conflict, fmt.Sprintf("package %q is priced in %s, but account %q is in %s", p.ID, p.Currency, a.ID, a.Currency))
@@ -343,7 +343,7 @@ func (s *State) soldOut(p *Package) bool {
 // seconds builds a ledger transfer that deducts talk time from a purchased package. It fills in only the debit side.
 // The calling function must set the credit side to one of the operator's own ledger accounts.
 func (p *Purchase) seconds(kind TransferKind, a billing.Amount) Transfer {
-	return Transfer{Kind: kind, Debit: "client:" + p.Account, Amount: a, Currency: PackageUnit(p.Package)}
+	return Transfer{Kind: kind, Debit: "customer:" + p.Account, Amount: a, Currency: PackageUnit(p.Package)}
 }
 
 // over reports whether the purchase has expired, so that calls can no longer reserve time from it.

@@ -20,7 +20,7 @@ type PaymentType uint8
 
 // The types of payments.
 const (
-	PaymentRecharge   PaymentType = 1 + iota // money paid in
+	PaymentTopUp      PaymentType = 1 + iota // money paid in
 	PaymentDebit                             // money paid to a carrier or refunded to a customer
 	PaymentOpening                           // opening balance of an account
 	PaymentAdjustment                        // a correction
@@ -28,9 +28,9 @@ const (
 	PaymentReversal                          // reverses another payment
 )
 
-// String returns the name of the payment type, such as "recharge".
+// String returns the name of the payment type, such as "topup".
 func (t PaymentType) String() string {
-	return core.EnumName([]string{"", "recharge", "debit", "opening", "adjustment", "zeroing", "reversal"}, int(t))
+	return core.EnumName([]string{"", "topup", "debit", "opening", "adjustment", "zeroing", "reversal"}, int(t))
 }
 
 // Payment is the record of a [TopUp]. It is kept even after the ledger entries of its day are deleted.
@@ -223,7 +223,7 @@ func (s *State) recordPayment(tx *core.Tx, a *Account, p Payment, invoice string
 	p.Account = a.ID
 	p.Currency = a.Currency
 	p.Transfer = s.env.Head.Transfers
-	if a.Type == Client {
+	if a.Type == Customer {
 		s.invoices.Paid(tx, a, p, invoice)
 	}
 	if t := s.TenantOf(a.ID); t.Branch != a.ID {
@@ -241,12 +241,12 @@ func (s *State) paymentOf(b *TopUp, a *Account) (Payment, core.Outcome) {
 		p.Amount = -a.Balance.Funds
 	case b.Adjust:
 		p.Type = PaymentAdjustment
-	case a.Type == Vendor && b.Type == 0:
+	case a.Type == Carrier && b.Type == 0:
 		p.Type, p.Amount = PaymentDebit, min(b.Amount, -b.Amount)
 	case b.Amount < 0:
 		p.Type = cmp.Or(b.Type, PaymentDebit)
 	default:
-		p.Type = cmp.Or(b.Type, PaymentRecharge)
+		p.Type = cmp.Or(b.Type, PaymentTopUp)
 	}
 	if n := s.PaymentWith(a.ID, b.Reference); n != 0 {
 		return p, core.Reject(core.Conflict, fmt.Sprintf("account %q already has payment %d with the reference %q", a.ID, n, b.Reference))

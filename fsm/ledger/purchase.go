@@ -71,7 +71,7 @@ func (s *State) giveBack(tx *core.Tx, by CallRef, part Prepaid, d time.Duration)
 	to := s.house(houseIssued, back.Currency)
 	p := s.purchases.Edit(PurchaseKey{by.Account, part.Purchase})
 	if p != nil {
-		back.Credit, to = "client:"+p.Account, &p.Balance
+		back.Credit, to = "customer:"+p.Account, &p.Balance
 	}
 	_, err := s.transfer(back, s.house(houseUsed, back.Currency), to)
 	if p != nil {

@@ -97,7 +97,7 @@ func (s *State) Return(tx *core.Tx, b *TopUp) core.Outcome {
 	if !found {
 		return core.Reject(core.NotFound, fmt.Sprintf("payment %d not found", b.Undoes))
 	}
-	p := Payment{Type: PaymentRecharge, Memo: b.Memo}
+	p := Payment{Type: PaymentTopUp, Memo: b.Memo}
 	if b.Amount > next.Returned {
 		p.Type, p.Memo = PaymentDebit, "refund or chargeback of "+b.Memo
 	}

@@ -153,7 +153,7 @@ func (u *Subscription) Fields(c *wire.Codec) {
 func (s *State) admitSubscription(tx *core.Tx, u, old *Subscription) core.Outcome {
 	a, p := s.accounts.Get(u.Account), s.packages.Get(u.Package)
 	switch {
-	case a.Type != Client:
+	case a.Type != Customer:
 		return core.Invalidf("account", "%q is not a customer account", a.ID)
 	case a.Currency != p.Currency:
 		return core.Invalidf("package", "%q is priced in %s, but account %q is in %s", p.ID, p.Currency, a.ID, a.Currency)

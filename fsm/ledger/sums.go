@@ -16,12 +16,12 @@ import (
 // The field Total is always zero, because money is only moved between accounts. This holds even if another field
 // overflows and wraps around.
 type Sum struct {
-	Currency string
-	Clients  billing.Amount // balances and call credit, less arrears
-	Vendors  billing.Amount
-	House    billing.Amount
-	Total    billing.Amount // Clients + Vendors + House
-	Reserved billing.Amount // reserved for live calls
+	Currency  string
+	Customers billing.Amount // balances and call credit, less arrears
+	Carriers  billing.Amount
+	House     billing.Amount
+	Total     billing.Amount // Customers + Carriers + House
+	Reserved  billing.Amount // reserved for live calls
 }
 
 // Sums returns the total balances of all accounts by currency. The totals are updated with each transfer, so the call
@@ -43,10 +43,10 @@ func (x sums) of(currency string) *Sum {
 func (x sums) move(currency, ledger string, a billing.Amount) {
 	sum := x.of(currency)
 	switch {
-	case strings.HasPrefix(ledger, "client:"), strings.HasPrefix(ledger, GiftPrefix), strings.HasPrefix(ledger, ArrearsPrefix):
-		sum.Clients += a
-	case strings.HasPrefix(ledger, "vendor:"):
-		sum.Vendors += a
+	case strings.HasPrefix(ledger, "customer:"), strings.HasPrefix(ledger, GiftPrefix), strings.HasPrefix(ledger, ArrearsPrefix):
+		sum.Customers += a
+	case strings.HasPrefix(ledger, "carrier:"):
+		sum.Carriers += a
 	default:
 		sum.House += a
 	}
@@ -73,7 +73,7 @@ func (s *State) sumUp() sums {
 		all.of(a.Currency).Reserved += a.Balance.Reserved
 	})
 	s.purchases.Each(func(_ PurchaseKey, p *Purchase) {
-		all.move(PackageUnit(p.Package), "client:"+p.Account, p.Balance.Funds)
+		all.move(PackageUnit(p.Package), "customer:"+p.Account, p.Balance.Funds)
 		all.of(PackageUnit(p.Package)).Reserved += p.Balance.Reserved
 	})
 	return all

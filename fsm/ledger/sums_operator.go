@@ -20,7 +20,7 @@ func (s *State) OperatorSums() (all []Sum, err error) {
 			continue
 		}
 		for column, to := range [...]*billing.Amount{
-			columnClients: &sum.Clients, columnVendors: &sum.Vendors, columnHouse: &sum.House, columnReserved: &sum.Reserved,
+			columnCustomers: &sum.Customers, columnCarriers: &sum.Carriers, columnHouse: &sum.House, columnReserved: &sum.Reserved,
 		} {
 			t := s.ix.operator[columnKey{sum.Currency, column}]
 			if *to = billing.Amount(t.positive.low - t.negative.low); t.positive.overflows() || t.negative.overflows() {
@@ -42,8 +42,8 @@ type columnKey struct {
 }
 
 const (
-	columnClients = iota
-	columnVendors
+	columnCustomers = iota
+	columnCarriers
 	columnHouse
 	columnReserved
 )
@@ -81,10 +81,10 @@ func (s *State) countFunds(x operatorSums, currency string, b Book, change billi
 	k := columnKey{currency, columnHouse}
 	switch a := cmp.Or(b.account, b.owner); {
 	case a == nil && strings.HasPrefix(b.name, "house:"):
-	case a != nil && a.Type == Vendor:
-		k.column = columnVendors
+	case a != nil && a.Type == Carrier:
+		k.column = columnCarriers
 	case a != nil && s.SellerOf(a) == "":
-		k.column = columnClients
+		k.column = columnCustomers
 	default:
 		return
 	}
@@ -94,7 +94,7 @@ func (s *State) countFunds(x operatorSums, currency string, b Book, change billi
 // countReserved updates the operator's total of reserved money after an account's reservation has changed by the given
 // amount.
 func (s *State) countReserved(x operatorSums, a *Account, change billing.Amount) {
-	if a.Type != Vendor && s.SellerOf(a) == "" {
+	if a.Type != Carrier && s.SellerOf(a) == "" {
 		x.change(columnKey{a.Currency, columnReserved}, a.Balance.Reserved-change, a.Balance.Reserved)
 	}
 }

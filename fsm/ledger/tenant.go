@@ -17,7 +17,7 @@ const BranchFactor = 4
 func (s *State) TenantOf(account string) Tenant {
 	t := Tenant{account, account}
 	if a := s.accounts.Get(account); a != nil {
-		for above := range s.AgentsOf(a) {
+		for above := range s.ResellersOf(a) {
 			if above.Resells() {
 				t.Branch = above.ID
 			}

@@ -12,7 +12,7 @@ import (
 	"tandem/fsm/table"
 )
 
-// Transfer is one movement of money or package seconds between two ledger accounts, such as "client:acme" and
+// Transfer is one movement of money or package seconds between two ledger accounts, such as "customer:acme" and
 // "house:revenue".
 type Transfer struct {
 	Seq      uint64 // sequential across the cluster, without gaps
@@ -116,12 +116,12 @@ func (s *State) HouseBook(_ *core.Tx, seller, house, currency string) Book {
 }
 
 // BookName returns the name of a reseller's equivalent of one of the operator's ledger accounts. For example,
-// "house:revenue" becomes "agent:north:revenue" for the reseller "north". If seller is empty, the name is unchanged.
+// "house:revenue" becomes "reseller:north:revenue" for the reseller "north". If seller is empty, the name is unchanged.
 func BookName(seller, house string) string {
 	if seller == "" {
 		return house
 	}
-	return "agent:" + seller + strings.TrimPrefix(house, "house")
+	return "reseller:" + seller + strings.TrimPrefix(house, "house")
 }
 
 // Post records a transfer between two ledger accounts and returns its sequence number. A negative amount reverses the
@@ -151,10 +151,10 @@ func (s *State) Post(tx *core.Tx, t Transfer, debit, credit Book) (uint64, error
 
 // ledger returns an account's name in the ledger.
 func (a *Account) ledger() string {
-	if a.Type == Vendor {
-		return "vendor:" + a.ID
+	if a.Type == Carrier {
+		return "carrier:" + a.ID
 	}
-	return "client:" + a.ID
+	return "customer:" + a.ID
 }
 
 // transfer atomically moves t.Amount from the debit balance to the credit balance and records the transfer. It returns
@@ -198,7 +198,7 @@ func (s *State) TakeTransfers(_ *core.Tx) (booked []Transfer) {
 // notifyBalance emits a notice for one side of a transfer if that side is a customer or carrier account.
 func (s *State) notifyBalance(tx *core.Tx, t *Transfer, side Book, change billing.Amount) {
 	role, account, _ := strings.Cut(side.name, ":")
-	if role != "client" && role != "vendor" {
+	if role != "customer" && role != "carrier" {
 		return
 	}
 	n := core.Notice{

@@ -211,7 +211,7 @@ func (s *State) ImportRates(tx *core.Tx, b *ImportRates) core.Outcome {
 	case b.Chunk >= maxChunks || s.ix.rateRows+b.Rows.Len() > maxRateRows:
 		s.discardImport(k)
 		return core.Reject(core.Full, fmt.Sprintf("the limit of %d rows across all rate tables has been reached", s.ix.rateRows))
-	case t.Agent != "" && s.resellers.BranchRateRows(t.Agent)+b.Rows.Len() > maxBranchRateRows:
+	case t.Reseller != "" && s.resellers.BranchRateRows(t.Reseller)+b.Rows.Len() > maxBranchRateRows:
 		s.dropUnfinished(t, 0) // free the space of unfinished imports, so that a later import can fit
 		return core.Reject(core.Full, fmt.Sprintf("the rate tables of a reseller and its sub-resellers can hold at most %d rows, counting all versions", maxBranchRateRows))
 	case b.Rows.Len() == 0:
@@ -280,7 +280,7 @@ type rowCount struct {
 // add counts a row. It returns an error if t is a reseller's rate table, and the row's prefix has more than
 // MaxResellerPeriods periods or more than maxTimes rows.
 func (n *rowCount) add(t *RateTable, r *RateRow) error {
-	if t.Agent == "" {
+	if t.Reseller == "" {
 		return nil
 	}
 	if r.Prefix != n.prefix {

@@ -57,7 +57,7 @@ type Resellers interface {
 	// name of any other record that uses the table, or "" if there is none.
 	OutsideReferrer(*RateTable) string
 	// BranchRateRows counts the rows of all rate tables in the hierarchy that a reseller belongs to.
-	BranchRateRows(agent string) int
+	BranchRateRows(reseller string) int
 }
 
 // New returns an empty state and adds its tables to env.

@@ -21,7 +21,7 @@ type RateTable struct {
 	Rounding billing.Rounding
 	Calendar string // defines periods and time zone; empty means TIME_ZONE
 	Split    bool   // change the price mid-call when the call crosses into another period
-	Agent    string // reseller that may change the rates
+	Reseller string // reseller that may change the rates
 	Layout   string // import profile for the rate decks of this table; opaque to Apply
 
 	PricedCaller PricedCaller
@@ -98,7 +98,7 @@ func (t *RateTable) Describe(d *schema.Description) {
 		"If a call spans several periods, such as peak and off-peak, charge each part at the rate of its period. "+
 			"Otherwise, the rate at the start applies to the whole call").
 		Label("Split calls across periods")
-	schema.Add(d, 10, "agent", &t.Agent, core.AccountRef,
+	schema.Add(d, 10, "reseller", &t.Reseller, core.AccountRef,
 		"The reseller that may edit this table and assign it to its customers").
 		Label("Owned by reseller").Naming("reseller")
 	d.Group("rate deck import")
@@ -182,9 +182,9 @@ func (s *State) admitRateTable(_ *core.Tx, t, old *RateTable) core.Outcome {
 			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, so its currency cannot be changed", t.ID, user))
 		}
 	}
-	if old.Agent != t.Agent {
+	if old.Reseller != t.Reseller {
 		if user := s.resellers.OutsideReferrer(t); user != "" {
-			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which does not belong to reseller %q", t.ID, user, t.Agent))
+			return core.Reject(core.Conflict, fmt.Sprintf("rate table %q is used by %s, which does not belong to reseller %q", t.ID, user, t.Reseller))
 		}
 	}
 	priced := old.Active != 0 || len(old.Pending) > 0
@@ -207,9 +207,9 @@ func (s *State) releaseRateTable(_ *core.Tx, t *RateTable) core.Outcome {
 
 // RowsOwnedBy counts the rate table rows that belong to certain resellers, in all versions of their tables. The filter
 // function receives the ID of each table's owner and returns true if the table should be counted.
-func (s *State) RowsOwnedBy(match func(agent string) bool) (rows int) {
+func (s *State) RowsOwnedBy(match func(reseller string) bool) (rows int) {
 	s.versions.Each(func(k core.VersionKey, v *rateVersion) {
-		if match(s.tables.Get(k.Table).Agent) {
+		if match(s.tables.Get(k.Table).Reseller) {
 			rows += int(v.Rows)
 		}
 	})

@@ -19,9 +19,9 @@ type Price struct {
 
 // Cost is the cost of one minute at a gateway.
 type Cost struct {
-	Vendor  billing.Price // in the carrier's currency
+	Carrier billing.Price // in the carrier's currency
 	Caller  billing.Price // in the caller's currency
-	Unknown Reason        // why a cost is unknown: NoClearingRate (both costs) or NoExchangeRate (Caller)
+	Unknown Reason        // why a cost is unknown: NoCarrierRate (both costs) or NoExchangeRate (Caller)
 }
 
 // PerMinute returns the effective price per minute of a call of the expected length, including the connect fee, the
@@ -57,9 +57,9 @@ func Scale(p billing.Price, by, over int64) billing.Price {
 func (p Price) Refuse(revenue billing.Price, cost Cost) Reason {
 	demanded, profit := p.MinProfit != 0 || p.MinMargin != 0, revenue-cost.Caller
 	switch {
-	case p.Max > 0 && cost.Vendor > p.Max:
+	case p.Max > 0 && cost.Carrier > p.Max:
 		return RateTooHigh
-	case cost.Unknown != Usable && demanded, cost.Unknown == NoClearingRate && p.Check:
+	case cost.Unknown != Usable && demanded, cost.Unknown == NoCarrierRate && p.Check:
 		return cost.Unknown
 	case cost.Unknown != Usable:
 		return Usable

@@ -27,9 +27,9 @@ const (
 	IdentityForbidden
 	CallerBlocked
 	CalleeBlocked
-	NoClearingAccount
-	VendorExhausted
-	NoClearingRate
+	NoCarrierAccount
+	CarrierExhausted
+	NoCarrierRate
 	NoExchangeRate
 	RateTooHigh
 	ProfitTooLow
@@ -66,9 +66,9 @@ func (r Reason) String() string {
 		IdentityForbidden:  "caller identity not accepted",
 		CallerBlocked:      "caller blacklisted",
 		CalleeBlocked:      "callee blacklisted",
-		NoClearingAccount:  "carrier account unavailable",
-		VendorExhausted:    "carrier balance used up",
-		NoClearingRate:     "no carrier rate",
+		NoCarrierAccount:   "carrier account unavailable",
+		CarrierExhausted:   "carrier balance used up",
+		NoCarrierRate:      "no carrier rate",
 		NoExchangeRate:     "no exchange rate",
 		RateTooHigh:        "carrier rate above maximum",
 		ProfitTooLow:       "profit below minimum",

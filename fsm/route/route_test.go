@@ -135,7 +135,7 @@ func TestSelect(t *testing.T) {
 			"4420", "a/44 b/4"},
 
 		{"refused", []string{"a: 44", "b: 44", "c: 4"}, nil,
-			map[string]route.Reason{"a": route.NoClearingRate, "c": route.CalleeForbidden},
+			map[string]route.Reason{"a": route.NoCarrierRate, "c": route.CalleeForbidden},
 			"4420", "b/44 -a(no carrier rate) -c(callee forbidden)"},
 		{"nine", []string{"a: 4", "b: 4", "c: 4", "d: 4", "e: 4", "f: 4", "g: 4", "h: 4", "i: 4", "j: -"}, nil, nil,
 			"4420", "a/4 b/4 c/4 d/4 e/4 f/4 g/4 h/4 -i(enough routes ranked higher) -j(enough routes ranked higher)"},
@@ -211,7 +211,7 @@ func TestSelectAgainstModel(t *testing.T) {
 				gateways[i].Fixed, gateways[i].Priority = true, b.facts[id].Priority
 			}
 			b.scores[id] = [4]int64(rapid.SliceOfN(rapid.Int64Range(0, 1), 4, 4).Draw(t, "scores"))
-			b.refuse[id] = rapid.SampledFrom([]route.Reason{0, 0, route.NoClearingRate}).Draw(t, "refuse")
+			b.refuse[id] = rapid.SampledFrom([]route.Reason{0, 0, route.NoCarrierRate}).Draw(t, "refuse")
 		}
 		callee := digits.Draw(t, "callee")
 		x, err := route.NewIndex(gateways)
@@ -291,9 +291,9 @@ func TestPrice(t *testing.T) {
 		{"below the margin", route.Price{MinMargin: 20}, 10 * cent, 8*cent + 1, true, route.ProfitTooLow},
 		{"negative margin", route.Price{MinMargin: -10}, 10 * cent, 11 * cent, true, route.Usable},
 		{"no rate, no check", route.Price{Max: cent}, cent, 0, false, route.Usable},
-		{"no rate, a profit is wanted", route.Price{MinProfit: cent}, cent, 0, false, route.NoClearingRate},
+		{"no rate, a profit is wanted", route.Price{MinProfit: cent}, cent, 0, false, route.NoCarrierRate},
 		{"a profit without a check", route.Price{MinProfit: cent}, 2 * cent, 2 * cent, true, route.ProfitTooLow},
-		{"no rate", route.Price{Check: true}, cent, 0, false, route.NoClearingRate},
+		{"no rate", route.Price{Check: true}, cent, 0, false, route.NoCarrierRate},
 		{"loss", route.Price{}, cent, cent + 1, true, route.Loss},
 		{"no profit, none wanted", route.Price{Check: true}, cent, cent, true, route.Usable},
 		{"small loss allowed", route.Price{Check: true, MinProfit: -cent}, cent, 2 * cent, true, route.Usable},
@@ -302,9 +302,9 @@ func TestPrice(t *testing.T) {
 		{"above the cap", route.Price{Max: cent}, 0, cent + 1, true, route.RateTooHigh},
 	}
 	for _, tt := range tests {
-		cost := route.Cost{Vendor: tt.cost, Caller: tt.cost}
+		cost := route.Cost{Carrier: tt.cost, Caller: tt.cost}
 		if !tt.rated {
-			cost.Unknown = route.NoClearingRate
+			cost.Unknown = route.NoCarrierRate
 		}
 		if got := tt.price.Refuse(tt.revenue, cost); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
@@ -327,7 +327,7 @@ func TestShares(t *testing.T) {
 	x := index(t, "a: 4", "b: 4", "c: 4", "d: 4")
 	b := &fakeSwitch{
 		facts:  map[string]route.Facts{"a": {Weight: 6}, "b": {Weight: 5}, "c": {Weight: 3}},
-		refuse: map[string]route.Reason{"b": route.NoClearingRate},
+		refuse: map[string]route.Reason{"b": route.NoCarrierRate},
 	}
 	var s route.Selection
 	q := query("44", "")

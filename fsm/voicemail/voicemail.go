@@ -145,7 +145,7 @@ func (s *State) Record(_ *core.Tx, b *Record) core.Outcome {
 		if !b.Private {
 			m.Caller = c.Caller
 		}
-		for reseller := range s.ledger.AgentsOf(s.ledger.FindAccount(c.Account)) {
+		for reseller := range s.ledger.ResellersOf(s.ledger.FindAccount(c.Account)) {
 			m.Branch = reseller.ID
 		}
 	}

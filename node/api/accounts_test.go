@@ -20,7 +20,7 @@ func TestAccountLifecycle(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.admin
 	settings := client.AccountSettings{
-		Name: "Acme", Type: client.AccountClient, Currency: "USD", Credit: 5_000_000,
+		Name: "Acme", Type: client.AccountCustomer, Currency: "USD", Credit: 5_000_000,
 		Expiry:    client.Time{Time: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)},
 		AccessIPs: []string{"192.0.2.0/24", "2001:db8::1"}, AdvanceTime: "1m30s", MaxCalls: 7, MaxCPS: 3,
 		MaxSpend: 12_500_000, AllowCallee: []string{"44", "86"}, BlockCallee: []string{"449"}, LowBalance: 1_000_000,
@@ -72,16 +72,16 @@ func TestAccountLifecycle(t *testing.T) {
 func TestBadAccounts(t *testing.T) {
 	w := newWorld(t)
 	tests := []struct{ name, path, body, location, message string }{
-		{"unknown field", "acme", `{"type":"client","currency":"USD","curency":"USD"}`, "body.curency", "unknown key"},
-		{"missing field", "acme", `{"type":"client"}`, "body.currency", "is required"},
-		{"money as a number", "acme", `{"type":"client","currency":"USD","credit":5}`, "body.credit", "must be a string"},
-		{"decimal comma", "acme", `{"type":"client","currency":"USD","credit":"5,00"}`, "body.credit", `5,00`},
-		{"lower-case letters", "acme", `{"type":"client","currency":"usd"}`, "body.currency", "three capital letters"},
-		{"wrong choice", "acme", `{"type":"house","currency":"USD"}`, "body.type", "client, vendor"},
-		{"wrong network", "acme", `{"type":"client","currency":"USD","access_ips":["192.0.2.0/24","x"]}`, "body.access_ips[1]", "not a valid IP address"},
-		{"wrong name", "a%20b", `{"type":"client","currency":"USD"}`, "body.id", "letters, digits"},
-		{"unknown table", "acme", `{"type":"client","currency":"USD","rate_table":"gold"}`, "body.rate_table", "not found"},
-		{"too long", "acme", `{"type":"client","currency":"USD","allow_callee":["` + strings.Repeat("1", 70) + `"]}`, "body.allow_callee[0]", "the limit is 63"},
+		{"unknown field", "acme", `{"type":"customer","currency":"USD","curency":"USD"}`, "body.curency", "unknown key"},
+		{"missing field", "acme", `{"type":"customer"}`, "body.currency", "is required"},
+		{"money as a number", "acme", `{"type":"customer","currency":"USD","credit":5}`, "body.credit", "must be a string"},
+		{"decimal comma", "acme", `{"type":"customer","currency":"USD","credit":"5,00"}`, "body.credit", `5,00`},
+		{"lower-case letters", "acme", `{"type":"customer","currency":"usd"}`, "body.currency", "three capital letters"},
+		{"wrong choice", "acme", `{"type":"house","currency":"USD"}`, "body.type", "customer, carrier"},
+		{"wrong network", "acme", `{"type":"customer","currency":"USD","access_ips":["192.0.2.0/24","x"]}`, "body.access_ips[1]", "not a valid IP address"},
+		{"wrong name", "a%20b", `{"type":"customer","currency":"USD"}`, "body.id", "letters, digits"},
+		{"unknown table", "acme", `{"type":"customer","currency":"USD","rate_table":"gold"}`, "body.rate_table", "not found"},
+		{"too long", "acme", `{"type":"customer","currency":"USD","allow_callee":["` + strings.Repeat("1", 70) + `"]}`, "body.allow_callee[0]", "the limit is 63"},
 		{"no json", "acme", `{"type":`, "body", "unexpected end"},
 	}
 	for _, tt := range tests {
@@ -180,7 +180,7 @@ func TestLedger(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if tr.Debit != "house:cash" || tr.Credit != "client:acme" || tr.Kind != "payment" || tr.Actor != "admin" {
+		if tr.Debit != "house:cash" || tr.Credit != "customer:acme" || tr.Kind != "payment" || tr.Actor != "admin" {
 			t.Errorf("%+v", tr)
 		}
 		amounts = append(amounts, tr.Amount)
@@ -192,7 +192,7 @@ func TestLedger(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []client.LedgerSum{{Currency: "USD", Clients: 100_000_015, House: -100_000_015}}
+	want := []client.LedgerSum{{Currency: "USD", Customers: 100_000_015, House: -100_000_015}}
 	if diff := cmp.Diff(want, sums.Items); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -205,7 +205,7 @@ func TestPages(t *testing.T) {
 	ctx := t.Context()
 	var want []string
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD"}})
+		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD"}})
 		want = append(want, id)
 	}
 	var got []string

@@ -24,7 +24,7 @@ func BenchmarkGet(b *testing.B) {
 	p := plain{state: fsm.New(fsm.Config{})}
 	p.state.Apply(1, fsm.Entry{At: 1, Commands: []core.Command{
 		{Body: &fsm.Put{Record: &access.Token{ID: made.ID, Role: client.RoleViewer, Hash: made.Hash()}}},
-		{Body: &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}}},
+		{Body: &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}}},
 		{Body: &core.SetParameter{Name: "API_RATE_LIMIT", Value: "100000"}},
 	}})
 	s := &server{cfg: Config{Node: "n1", State: p}, limits: limit.NewRates(0, 0)}

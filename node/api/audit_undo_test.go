@@ -18,7 +18,7 @@ func TestUndo(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	w.business()
 	set := func(p client.Patch) (seq uint64) {
-		if _, err := w.admin.PatchObject(ctx, fsm.EntityOf(core.SubjectAccount), "acme", p); err != nil {
+		if _, err := w.admin.PatchObject(ctx, fsm.EntityOf(core.SubjectAccount).Path, "acme", p); err != nil {
 			t.Fatal(err)
 		}
 		w.View(func(st *fsm.State) { seq = st.Access.Trail(0, 1, nil)[0].Seq })
@@ -56,7 +56,7 @@ func TestUndoOfCreationsRemovalsAndParameters(t *testing.T) {
 	change("PATCH"+gateway, `{"rules": {"callee_plan": [{"from": "0", "to": "49"}]}}`)
 	for _, c := range []struct{ method, path, body string }{
 		{"DELETE", gateway, ""},
-		{"PUT", " /accounts/new", `{"type": "client", "currency": "USD"}`},
+		{"PUT", " /accounts/new", `{"type": "customer", "currency": "USD"}`},
 		{"PUT", parameter, `{"value": "9"}`},
 	} {
 		before := admin.send("GET"+c.path, "").Body.String()

@@ -72,7 +72,7 @@ func (a requester) tenant() string {
 	if p, ok := portalOf(a); ok {
 		return p.ID
 	}
-	return a.token.Agent
+	return a.token.Reseller
 }
 
 // maxReason is the length in bytes to which the reason given for a request is truncated.
@@ -245,8 +245,8 @@ func (a requester) permitted(op *huma.Operation) bool {
 	if role == access.RoleCustom {
 		return rights.Allow(a.rights, op)
 	}
-	if role == access.RoleAgent {
-		_, listed := agentOperations[op.OperationID]
+	if role == access.RoleReseller {
+		_, listed := resellerOperations[op.OperationID]
 		return listed || portalOperations[op.OperationID] == scopeNone // such as managing the user's own login
 	}
 	if role == access.RolePortal {
@@ -265,7 +265,7 @@ func (a requester) authorize(op *huma.Operation) *problem.Error {
 	if a.permitted(op) {
 		return rights.CheckScopes(&t, op)
 	}
-	if t.Role == access.RolePortal || t.Role == access.RoleAgent {
+	if t.Role == access.RolePortal || t.Role == access.RoleReseller {
 		return problem.New(http.StatusForbidden, client.CodeForbidden, "only the provider's staff can use %s %s", op.Method, client.Prefix+op.Path).WithHint("ask your provider")
 	}
 	roles, _ := op.Metadata[openapi.MetaRoles].([]string)

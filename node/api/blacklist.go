@@ -217,7 +217,7 @@ func (s *server) dryRunBlacklist(ctx context.Context, in *struct{ Body client.Bl
 		}
 	}
 	run := &out.Body
-	if run.Records, run.Since, run.Partial, err = s.eachOfLastDay(ctx, trial.Add); err != nil {
+	if run.CDRs, run.Since, run.Partial, err = s.eachOfLastDay(ctx, trial.Add); err != nil {
 		return nil, s.unavailable(err)
 	}
 	for i, l := range trial.Listings() {

@@ -52,7 +52,7 @@ func (s *server) throttled(err error) *problem.Error {
 // checkRights returns an error if the state machine would forbid a reseller's command. It runs before any expensive work
 // for the command, and keeps forbidden commands out of the log.
 func (s *server) checkRights(by access.Author, body core.Body) error {
-	if by.Agent == "" {
+	if by.Reseller == "" {
 		return nil
 	}
 	var r fsm.Result

@@ -24,7 +24,7 @@ import (
 func TestEveryOperationOfATenantIsMetered(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	for role, account := range map[string]string{access.RoleAgent: "north", access.RolePortal: "acme"} {
+	for role, account := range map[string]string{access.RoleReseller: "north", access.RolePortal: "acme"} {
 		v := w.user(role, client.Patch{"role": role, "account": account})
 		v.signIn(200, role, userPassword, "")
 		operations := regexp.MustCompile(`(GET|PUT|PATCH|POST|DELETE) /[^"]+`).FindAllString(v.gets(200, "GET /session", "").Body.String(), -1)
@@ -46,7 +46,7 @@ func TestThrottledPaymentNoticeIsRetried(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	admin := w.token(client.RoleAdmin)
-	w.script(admin, `200 PUT /payment-providers/coins {"type":"webhook","agent":"north","webhook_secret":"`+secret+`"}`)
+	w.script(admin, `200 PUT /payment-providers/coins {"type":"webhook","reseller":"north","webhook_secret":"`+secret+`"}`)
 	notify := func(settings, id, want string) {
 		t.Helper()
 		w.script(admin, "200 PATCH /accounts/north "+settings)
@@ -61,8 +61,8 @@ func TestThrottledPaymentNoticeIsRetried(t *testing.T) {
 	notify(`{"locked":false}`, "a", "503")
 	w.awaitsClock.Store(false)
 	notify(`{"locked":false}`, "a", "")
-	notify(`{"agent_changes":1}`, "b", "429")
-	notify(`{"agent_changes":9}`, "b", "")
+	notify(`{"reseller_changes":1}`, "b", "429")
+	notify(`{"reseller_changes":9}`, "b", "")
 	w.budgets.Charge(ledger.Tenant{Account: "north", Branch: "north"}, budget.Bytes, 1<<30)
 	notify(`{}`, "c", "429")
 }
@@ -71,7 +71,7 @@ func TestThrottledPaymentNoticeIsRetried(t *testing.T) {
 func TestRightsAreCheckedBeforeWork(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	north := w.agentToken("north")
+	north := w.resellerToken("north")
 	w.script(north, `422 PATCH /accounts/bakery {"time_zone":"Europe//Berlin"}
 		422 PATCH /accounts/bakery {"time_zone":"+01:07"}`)
 	w.script(w.token(client.RoleAdmin), `200 PATCH /accounts/north {"locked":true}`)

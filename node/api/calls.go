@@ -60,7 +60,7 @@ func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], 
 		}
 		for i := range records {
 			c := &records[i]
-			if (in.Gateway == "" || c.Ingress == in.Gateway || view.Egress(c) == in.Gateway) &&
+			if (in.Gateway == "" || c.MappingGateway == in.Gateway || view.RoutingGateway(c) == in.Gateway) &&
 				(in.State == "" || c.State.String() == in.State) {
 				items = append(items, view.Call(st, c))
 			}
@@ -160,6 +160,6 @@ const q850Normal = 31
 // isParty reports whether an account is the customer, the carrier or a reseller of a call.
 func isParty(c *calls.Call, account string) bool {
 	k := view.Dialled(c)
-	return c.Account == account || k != nil && k.Vendor == account ||
-		slices.ContainsFunc(c.Agents, func(h billing.Share) bool { return h.Account == account })
+	return c.Account == account || k != nil && k.Carrier == account ||
+		slices.ContainsFunc(c.Resellers, func(h billing.Share) bool { return h.Account == account })
 }

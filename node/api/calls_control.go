@@ -138,5 +138,5 @@ func (s *server) codecOf(id core.CallID) (string, error) {
 }
 
 func dialOf(d client.Dial) calls.Dial {
-	return calls.Dial{Account: d.Account, Ingress: d.Ingress, Caller: d.Caller, Callee: d.Callee, Gateway: d.Gateway}
+	return calls.Dial{Account: d.Account, MappingGateway: d.MappingGateway, Caller: d.Caller, Callee: d.Callee, Gateway: d.Gateway}
 }

@@ -92,7 +92,7 @@ func TestOriginateRefusals(t *testing.T) {
 		{client.RoleBilling, `sound "x"`, func(o *O) { o.Play.Sound = "x" }},
 		{client.RoleBilling, `gateway "x"`, func(o *O) { o.First.Gateway = "x" }},
 		{client.RoleBilling, `account "x"`, func(o *O) { o.First.Account = "x" }},
-		{client.RoleBilling, "no mapping gateway", func(o *O) { o.First.Ingress = "phone:1" }},
+		{client.RoleBilling, "no mapping gateway", func(o *O) { o.First.MappingGateway = "phone:1" }},
 		{client.RoleBilling, `customer account "telco"`, func(o *O) { o.First.Account = "telco" }},
 	} {
 		o := test

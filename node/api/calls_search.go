@@ -70,7 +70,7 @@ func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[clie
 // names, a customer could discover our carriers, and a carrier could discover our customers.
 func matcherFor(who requester) func(c *calls.Call, word string) bool {
 	switch p, confined := portalOf(who); {
-	case confined && p.Type == ledger.Vendor:
+	case confined && p.Type == ledger.Carrier:
 		return func(c *calls.Call, word string) bool {
 			if c.DID != "" { // the routing gateway belongs to the DID's customer
 				return strings.Contains(c.Callee, word)
@@ -78,7 +78,7 @@ func matcherFor(who requester) func(c *calls.Call, word string) bool {
 			k := view.Dialled(c)
 			return k != nil && strings.Contains(k.Callee, word) || callsearch.CarrierSideHas(c, word)
 		}
-	case confined || who.token.Agent != "":
+	case confined || who.token.Reseller != "":
 		return callsearch.CustomerSees
 	}
 	return func(c *calls.Call, word string) bool {

@@ -85,7 +85,7 @@ func (s *server) chargeExternal(ctx context.Context, in *struct{ Body client.Ext
 	b := &in.Body
 	r, err := s.propose(ctx, "", &calls.ChargeExternal{
 		Account: b.Account, Reference: b.Reference, Caller: b.Caller, Callee: b.Callee,
-		Answered: logTime(b.Answered), Duration: b.Duration.Duration().Truncate(time.Microsecond), Vendor: b.Vendor,
+		Answered: logTime(b.Answered), Duration: b.Duration.Duration().Truncate(time.Microsecond), Carrier: b.Carrier,
 	})
 	if err != nil {
 		return nil, err

@@ -45,7 +45,7 @@ func TestExportShowsWhatSearchShows(t *testing.T) {
 		"masked":   {"role": client.RoleBilling, "hide_numbers": true},
 		"customer": {"role": access.RolePortal, "account": "bakery"},
 		"carrier":  {"role": access.RolePortal, "account": "eurotel"},
-		"reseller": {"role": access.RoleAgent, "account": "north"},
+		"reseller": {"role": access.RoleReseller, "account": "north"},
 	} {
 		user := w.user(name, settings)
 		user.ip = fmt.Sprint("192.0.2.", name[1])

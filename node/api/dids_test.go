@@ -64,7 +64,7 @@ func TestImportDIDs(t *testing.T) {
 func TestDIDsInThePortal(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Client, Currency: "USD", MaxDIDs: 1, RouteDIDs: true}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Customer, Currency: "USD", MaxDIDs: 1, RouteDIDs: true}})
 	w.must(&fsm.Put{Record: &directory.RoutingGateway{ID: "shop-pbx", Account: "shop", Host: "pbx.example.com"}})
 	w.must(&fsm.Put{Record: &directory.MappingGateway{ID: "telco-in", Account: "telco", DeliversDIDs: true, Access: directory.Access{User: "telco"}}})
 	w.must(&dids.Import{Rows: []dids.DID{
@@ -103,7 +103,7 @@ func TestDIDsInThePortal(t *testing.T) {
 	portal["telco"](200, http.MethodGet, "/dids", "", `"items":[]`)
 
 	id := core.CallID{1}
-	w.owned(&calls.StartCall{Call: id, Ingress: "telco-in", SourceVia: "udp", Caller: "442071234567", Callee: "18005550100", Identity: directory.Identity{Private: true}})
+	w.owned(&calls.StartCall{Call: id, MappingGateway: "telco-in", SourceVia: "udp", Caller: "442071234567", Callee: "18005550100", Identity: directory.Identity{Private: true}})
 	w.owned(&calls.AnswerCall{Call: id, Epoch: 1})
 	for _, get := range portal {
 		get(200, http.MethodGet, "/calls/search", "", `"did":"18005550100"`)

@@ -73,8 +73,8 @@ func TestFindings(t *testing.T) {
 		t.Errorf("findings in sound settings: %q", got)
 	}
 	w.script(w.token(client.RoleAdmin), `
-		200 PUT /accounts/idle {"type":"vendor","currency":"USD"}
-		200 PUT /accounts/unpriced {"type":"client","currency":"USD"}
+		200 PUT /accounts/idle {"type":"carrier","currency":"USD"}
+		200 PUT /accounts/unpriced {"type":"customer","currency":"USD"}
 		200 PUT /rate-tables/empty {"currency":"USD"}
 		200 PUT /number-lists/nobody {}
 		200 PUT /phones/1001 {"account":"unpriced"}

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"net/http"
 	"os"
+	"regexp"
 	"testing"
 )
 
@@ -29,5 +30,19 @@ func TestDocument(t *testing.T) {
 	}
 	if !bytes.Equal([]byte(got), want) {
 		t.Error("openapi.json is not what the API serves: go test ./node/api -run TestDocument -update")
+	}
+}
+
+// The names of paths, fields and values are those of GLOSSARY.md.
+func TestVocabulary(t *testing.T) {
+	document, err := os.ReadFile("openapi.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	avoided := regexp.MustCompile(`"([^" ]*[-_/])?(client|vendor|agent|ingress|egress|recharge|price.list)e?s?([-_:][^" ]*)?"`)
+	for _, name := range avoided.FindAllString(string(document), -1) {
+		if name != `"user_agent"` {
+			t.Errorf("the API has the name %s", name)
+		}
 	}
 }

@@ -183,7 +183,7 @@ func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10
 // isAccountant reports whether the API user may change settings that can cause a charge. Resellers, portal users and
 // custom roles are limited by their own rules instead.
 func isAccountant(ctx context.Context) bool {
-	return slices.Contains([]string{client.RoleAdmin, client.RoleBilling, access.RoleAgent, access.RolePortal, access.RoleCustom}, requesterFrom(ctx).token.Role)
+	return slices.Contains([]string{client.RoleAdmin, client.RoleBilling, access.RoleReseller, access.RolePortal, access.RoleCustom}, requesterFrom(ctx).token.Role)
 }
 
 // passwordOf returns the password that a request gives, or "".

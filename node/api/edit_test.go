@@ -45,7 +45,7 @@ func TestChangesOfEachKind(t *testing.T) {
 	w.business()
 	admin := w.token(client.RoleAdmin)
 	for _, tt := range []struct{ path, put, patch, kept, changed string }{
-		{"/accounts/a1", `{"type":"client","currency":"USD","credit":"500.00"}`, `{"max_cps":403}`, `"credit":"500.00"`, `"max_cps":403`},
+		{"/accounts/a1", `{"type":"customer","currency":"USD","credit":"500.00"}`, `{"max_cps":403}`, `"credit":"500.00"`, `"max_cps":403`},
 		{"/gateways/mapping/g1", `{"account":"acme","addrs":["192.0.2.77"],"profile":{"trusted":true}}`, `{"profile":{"no_fax":true}}`, `"trusted":true`, `"no_fax":true`},
 		{"/gateways/routing/g1", `{"account":"telco","host":"sip.example","prefixes":["86"]}`, `{"max_calls":7}`, `"host":"sip.example"`, `"max_calls":7`},
 		{"/phones/1001", `{"account":"acme","password":"a-long-enough-one"}`, `{"max_in":2}`, `"has_password":true`, `"max_in":2`},
@@ -93,7 +93,7 @@ func TestSpendingNeedsBilling(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	ctx := t.Context()
-	if _, _, err := w.admin.PutAccount(ctx, "rich", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "retail"}); err != nil {
+	if _, _, err := w.admin.PutAccount(ctx, "rich", client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "retail"}); err != nil {
 		t.Fatal(err)
 	}
 	operator, routing, billing := w.as(client.RoleOperator), w.as(client.RoleRouting), w.as(client.RoleBilling)

@@ -93,7 +93,7 @@ const stoppedTalk = time.Minute
 func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
 	byAccount := map[string][]fraud.PastCall{}
 	var err error
-	run.Records, run.Since, run.Partial, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
+	run.CDRs, run.Since, run.Partial, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
 		for _, account := range st.Calls.Watches(rule, r) {
 			call := fraud.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: st.Calls.Exposure(r)}
 			if r.StoppedAsFraud() {

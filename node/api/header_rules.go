@@ -34,10 +34,10 @@ func (s *server) try(ctx context.Context, in *tryMessage) (out *object[client.Tr
 		if err != nil {
 			return nil, err
 		}
-		if r.Ingress == "" {
+		if r.MappingGateway == "" {
 			return nil, problem.NotFound("mapping gateway of call %s", in.Body.Call)
 		}
-		in.Body.Ingress = cmp.Or(in.Body.Ingress, r.Ingress)
+		in.Body.MappingGateway = cmp.Or(in.Body.MappingGateway, r.MappingGateway)
 		messages, _ := s.messagesOf(ctx, &r, trace.Query{}) // InviteOf notes a missing INVITE
 		in.Body.Message, notes = trial.InviteOf(&r, messages)
 	}

@@ -31,10 +31,10 @@ func TestTryMessage(t *testing.T) {
 	call := w.place(1, "8613800138000")
 	ctx, c, before := t.Context(), w.as(client.RoleRouting), w.state.Hash()
 	got, _, err := c.TryMessage(ctx, client.TrialRequest{
-		Ingress: "acme-in", Message: "INVITE sip:8613800138000@b.example SIP/2.0\n" + ends + "\nX-Ticket: 7\nContent-Length: 999\n",
+		MappingGateway: "acme-in", Message: "INVITE sip:8613800138000@b.example SIP/2.0\n" + ends + "\nX-Ticket: 7\nContent-Length: 999\n",
 	})
 	message := got.Message
-	want := client.Trial{Ingress: "acme-in", Egress: "telco-out", Stored: map[string]string{"ticket": "7"}, Message: message, Steps: []client.TrialStep{
+	want := client.Trial{MappingGateway: "acme-in", RoutingGateway: "telco-out", Stored: map[string]string{"ticket": "7"}, Message: message, Steps: []client.TrialStep{
 		{Rule: "ticket", Direction: "incoming", Outcome: "applied"}, {Rule: "tag", Direction: "outgoing", Outcome: "applied"},
 	}}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" || !strings.HasPrefix(message, "INVITE sip:8613800138000@203.0.113.9:5060;user=phone ") {
@@ -42,11 +42,11 @@ func TestTryMessage(t *testing.T) {
 	}
 	for want, in := range map[string]client.TrialRequest{
 		"X-Tag: acme-8613800138000": {Call: hex.EncodeToString(call[:])},
-		"603 Network Blocked":       {Ingress: "acme-in", Egress: "telco-out", Message: "SIP/2.0 603 Network Blocked\n" + ends},
-		"X-Ticket: 8":               {Ingress: "acme-in", Egress: "telco-out", Message: "BYE sip:b.example SIP/2.0\n" + ends + ";tag=2\nX-Ticket: 8"},
-		"has no rate":               {Ingress: "acme-in", Message: "INVITE sip:999@b.example SIP/2.0\n" + ends},
-		"whole SIP message":         {Ingress: "acme-in", Message: "hello"},
-		`"nobody" not found`:        {Ingress: "acme-in", Egress: "nobody", Message: "SIP/2.0 200 OK\n" + ends},
+		"603 Network Blocked":       {MappingGateway: "acme-in", RoutingGateway: "telco-out", Message: "SIP/2.0 603 Network Blocked\n" + ends},
+		"X-Ticket: 8":               {MappingGateway: "acme-in", RoutingGateway: "telco-out", Message: "BYE sip:b.example SIP/2.0\n" + ends + ";tag=2\nX-Ticket: 8"},
+		"has no rate":               {MappingGateway: "acme-in", Message: "INVITE sip:999@b.example SIP/2.0\n" + ends},
+		"whole SIP message":         {MappingGateway: "acme-in", Message: "hello"},
+		`"nobody" not found`:        {MappingGateway: "acme-in", RoutingGateway: "nobody", Message: "SIP/2.0 200 OK\n" + ends},
 		"either a SIP message":      {},
 	} {
 		if got, _, err := c.TryMessage(ctx, in); !strings.Contains(fmt.Sprint(got, err), want) {

@@ -30,7 +30,7 @@ func (fixedHistory) Unrecoverable(context.Context) ([]archive.Loss, error) { ret
 func TestErasureKeepsTheAuditChain(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	for _, id := range []string{"former", "next"} {
-		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", Name: "person-of-" + id}})
+		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", Name: "person-of-" + id}})
 		w.must(&fsm.Put{Record: &directory.Phone{Number: "4930123456", Account: id}})
 		w.must(&fsm.Put{Record: &directory.Phone{Number: "4930123456", Account: id, User: "desk-of-" + id}})
 		w.must(&fsm.Delete{Entity: core.SubjectPhone, ID: "4930123456"})

@@ -30,7 +30,7 @@ func TestInvoicesOfTenants(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.must(&fsm.Put{Record: &alarms.Channel{ID: "post", URL: "smtp://mail.example.com", From: "we@example.com"}})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Client, Currency: "USD", RateTable: "north", IsAgent: true}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Customer, Currency: "USD", RateTable: "north", IsReseller: true}})
 	w.talked("rival")
 	w.talked("bakery")
 	for _, account := range []string{"rival", "north", "bakery"} {
@@ -42,7 +42,7 @@ func TestInvoicesOfTenants(t *testing.T) {
 	}
 	ofNorth := all.Items[0].Number
 	ofRival := strings.TrimSuffix(ofNorth, "2") + "1"
-	ofBakery, north, admin := "north."+ofRival, w.agentToken("north"), w.token(client.RoleAdmin)
+	ofBakery, north, admin := "north."+ofRival, w.resellerToken("north"), w.token(client.RoleAdmin)
 	for _, c := range []struct {
 		token, request string
 		status         int
@@ -91,7 +91,7 @@ func TestOverdueCustomerUsesThePortal(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.must(&fsm.Put{Record: &ledger.Account{
-		ID: "late", Type: ledger.Client, Currency: "USD", RateTable: "north", AllowDebt: true, Invoicing: ledger.Invoicing{PaymentDays: 1, LockDays: 1},
+		ID: "late", Type: ledger.Customer, Currency: "USD", RateTable: "north", AllowDebt: true, Invoicing: ledger.Invoicing{PaymentDays: 1, LockDays: 1},
 	}})
 	w.talked("bakery")
 	w.talked("late")

@@ -102,7 +102,7 @@ func (s *server) ledgerSums(ctx context.Context, _ *Reading) (*page[client.Ledge
 	items := make([]client.LedgerSum, 0, len(sums))
 	for _, sum := range sums {
 		items = append(items, client.LedgerSum{
-			Currency: sum.Currency, Clients: sum.Clients, Vendors: sum.Vendors, House: sum.House, Reserved: sum.Reserved, Sum: sum.Total,
+			Currency: sum.Currency, Customers: sum.Customers, Carriers: sum.Carriers, House: sum.House, Reserved: sum.Reserved, Sum: sum.Total,
 		})
 	}
 	return listed(ctx, items, "", index), nil

@@ -148,7 +148,7 @@ func (s *server) commitAndConfirm(ctx context.Context, key string, body core.Bod
 func authorOf(ctx context.Context) access.Author {
 	who := requesterFrom(ctx)
 	by := access.Author{
-		Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Agent: who.token.Agent,
+		Token: who.token.ID, Name: who.token.Name, From: who.from, Reason: who.reason, Reseller: who.token.Reseller,
 		NoSpending: !isAccountant(ctx), Account: who.tenant(),
 	}
 	if who.signedIn != nil {

@@ -81,7 +81,7 @@ func TestPackageIsBoughtOnce(t *testing.T) {
 		t.Errorf("%+v, %v", ledger, err)
 	}
 	sums, err := w.admin.Cluster().LedgerSums(ctx)
-	if err != nil || len(sums.Items) != 2 || sums.Items[1].Currency != "sec:p10" || sums.Items[1].Sum != 0 || sums.Items[1].Clients != 600_000_000 {
+	if err != nil || len(sums.Items) != 2 || sums.Items[1].Currency != "sec:p10" || sums.Items[1].Sum != 0 || sums.Items[1].Customers != 600_000_000 {
 		t.Errorf("%+v, %v", sums, err)
 	}
 }

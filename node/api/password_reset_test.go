@@ -156,8 +156,8 @@ func TestResetLimits(t *testing.T) {
 // A reseller's mail server never gets the links of anyone but the reseller's customers.
 func TestResetChannels(t *testing.T) {
 	p := newMailWorld(t)
-	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Client, Currency: "USD", IsAgent: true}})
-	p.must(&fsm.Put{Record: &ledger.Account{ID: "east.shop", Type: ledger.Client, Currency: "USD", Agent: "east"}})
+	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Customer, Currency: "USD", IsReseller: true}})
+	p.must(&fsm.Put{Record: &ledger.Account{ID: "east.shop", Type: ledger.Customer, Currency: "USD", Reseller: "east"}})
 	p.channel.ID, p.channel.ResetURL = "east", "https://east.example.com"
 	p.must(&fsm.Put{Record: new(p.channel)})
 	p.user("olga", client.Patch{"role": "admin", "email": "olga@example.com"})
@@ -167,7 +167,7 @@ func TestResetChannels(t *testing.T) {
 
 	p.channel.ID = "a-former-reseller"
 	p.must(&fsm.Put{Record: new(p.channel)})
-	p.must(&fsm.Put{Record: &ledger.Account{ID: "default", Type: ledger.Client, Currency: "USD", IsAgent: true}})
+	p.must(&fsm.Put{Record: &ledger.Account{ID: "default", Type: ledger.Customer, Currency: "USD", IsReseller: true}})
 	p.olga()
 
 	if got := (&testBrowser{world: newWorld(t), ip: "192.0.2.1"}).gets(200, "GET /password-reset", "").Body.String(); !strings.Contains(got, "false") {
@@ -178,10 +178,10 @@ func TestResetChannels(t *testing.T) {
 // Only the operator can name a login after an email address. The reseller can then manage its customer's login.
 func TestAddressAsUserName(t *testing.T) {
 	p := newMailWorld(t)
-	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Client, Currency: "USD", IsAgent: true}})
-	p.must(&fsm.Put{Record: &ledger.Account{ID: "east.shop", Type: ledger.Client, Currency: "USD", Agent: "east"}})
+	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Customer, Currency: "USD", IsReseller: true}})
+	p.must(&fsm.Put{Record: &ledger.Account{ID: "east.shop", Type: ledger.Customer, Currency: "USD", Reseller: "east"}})
 	p.user("boss@example.com", client.Patch{"role": "admin"})
-	reseller := p.user("erin@example.com", client.Patch{"role": "agent", "account": "east"})
+	reseller := p.user("erin@example.com", client.Patch{"role": "reseller", "account": "east"})
 	reseller.signIn(200, "Erin@Example.com", userPassword, "")
 
 	name := "shop+" + strings.Repeat("x", 42) + "@example.com" // as long as a name can be
@@ -193,7 +193,7 @@ func TestAddressAsUserName(t *testing.T) {
 	reseller.gets(403, "PUT /users/boss@example.com?replace=true", login)
 	reseller.gets(403, "PUT /users/shop", login)
 	reseller.gets(403, "PUT /users/eve@example.com", `{"role": "admin"}`)
-	reseller.gets(403, "PUT /accounts/shop@example.com", `{"type": "client", "currency": "USD", "agent": "east"}`)
+	reseller.gets(403, "PUT /accounts/shop@example.com", `{"type": "customer", "currency": "USD", "reseller": "east"}`)
 
 	p.use(200, name, p.link(name, name, "switch.example.com"), newPassword)
 	v := p.newBrowser()

@@ -127,7 +127,7 @@ func (s *server) receiveNotice(ctx context.Context, in *noticeRequest) (*object[
 			WithHint("check the provider's webhook secret, and the clocks of both sides")
 	}
 	// A provider of the operator belongs to no account, so it has a budget of its own.
-	if p := s.meter(ctx, cmp.Or(v.Agent, "provider "+v.ID)); p != nil {
+	if p := s.meter(ctx, cmp.Or(v.Reseller, "provider "+v.ID)); p != nil {
 		s.cfg.RejectedNotices.Add(1)
 		return nil, p
 	}

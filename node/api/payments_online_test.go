@@ -24,15 +24,15 @@ import (
 func TestOnlinePayment(t *testing.T) {
 	const secret = "a-secret-of-the-provider"
 	w := newWorld(t)
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", Locked: true}})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", Locked: true}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Customer, Currency: "USD"}})
 	providers, settings := fsm.EntityOf(core.SubjectPaymentProvider), client.Patch{"type": "webhook", "url": "https://pay.example.com/?c={checkout}&a={amount}", "webhook_secret": "short"}
-	_, err := w.admin.CreateObject(t.Context(), providers, "coins", settings)
+	_, err := w.admin.CreateObject(t.Context(), providers.Path, "coins", settings)
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 	settings["webhook_secret"] = secret
-	_, err = w.as(client.RoleBilling).CreateObject(t.Context(), providers, "coins", settings)
+	_, err = w.as(client.RoleBilling).CreateObject(t.Context(), providers.Path, "coins", settings)
 	wants(t, err, http.StatusForbidden, client.CodeForbidden)
-	if made, err := w.admin.CreateObject(t.Context(), providers, "coins", settings); err != nil || strings.Contains(string(made.JSON), "secret") {
+	if made, err := w.admin.CreateObject(t.Context(), providers.Path, "coins", settings); err != nil || strings.Contains(string(made.JSON), "secret") {
 		t.Fatalf("%s, %v", made.JSON, err)
 	}
 	if _, _, err := w.admin.Online().Start(t.Context(), "rival", client.Checkout{Amount: billing.Unit}); err != nil {
@@ -82,8 +82,8 @@ func TestOnlinePayment(t *testing.T) {
 // disappears. A repeated request for that checkout must still not invite the customer to pay again.
 func TestRepeatedCheckoutAfterMerge(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
-	if _, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectPaymentProvider), "coins", client.Patch{
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
+	if _, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectPaymentProvider).Path, "coins", client.Patch{
 		"type": "webhook", "url": "https://pay.example.com/{checkout}", "webhook_secret": "a-secret-of-the-provider",
 	}); err != nil {
 		t.Fatal(err)
@@ -108,8 +108,8 @@ func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
 	}))
 	defer stripe.Close()
 	w := newWorld(t)
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "MGA"}})
-	if _, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectPaymentProvider), "card", client.Patch{
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "MGA"}})
+	if _, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectPaymentProvider).Path, "card", client.Patch{
 		"type": "stripe", "url": stripe.URL, "return_url": "https://portal.example.com/",
 		"api_key": "sk_test_0123456789abcdef", "webhook_secret": "whsec_0123456789abcdef",
 	}); err != nil {
@@ -131,7 +131,7 @@ func TestProviderErrorIsHiddenFromCustomers(t *testing.T) {
 // Anyone can send a notice, so the response must not say why the provider's secrets cannot be decrypted.
 func TestDecryptionErrorIsHidden(t *testing.T) {
 	w := newWorld(t)
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 	w.must(&fsm.Put{Record: &checkout.Provider{ID: "coins", Type: checkout.Webhook, URL: "https://pay.example.com/{checkout}", Secret: "damaged"}})
 	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})
 	v.signIn(200, "ann", userPassword, "")

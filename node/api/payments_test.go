@@ -14,7 +14,7 @@ import (
 func TestPaymentsAreFoundAndUndone(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.as(client.RoleBilling)
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "blue", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "blue", Type: ledger.Customer, Currency: "USD"}})
 	wired := client.Payment{Amount: 30 * billing.Unit, Method: "bank", Reference: "R-1"}
 	for _, p := range []client.Payment{{Amount: 5 * billing.Unit, Opening: true}, wired, {Amount: -billing.Unit, Method: "cash"}} {
 		if _, err := c.TopUp(ctx, "blue", p, ""); err != nil {
@@ -37,9 +37,9 @@ func TestPaymentsAreFoundAndUndone(t *testing.T) {
 		t.Errorf("zero: %+v, %v", p, err)
 	}
 	for q, want := range map[client.PaymentQuery][]string{
-		{Actor: client.RoleBilling}:         {"zeroing", "reversal", "debit", "recharge", "opening"},
-		{Method: "bank"}:                    {"reversal", "recharge"},
-		{Account: "blue", Reference: "R-1"}: {"recharge"},
+		{Actor: client.RoleBilling}:         {"zeroing", "reversal", "debit", "topup", "opening"},
+		{Method: "bank"}:                    {"reversal", "topup"},
+		{Account: "blue", Reference: "R-1"}: {"topup"},
 		{Type: "debit"}:                     {"debit"},
 		{Account: "red"}:                    nil,
 	} {
@@ -73,7 +73,7 @@ func TestPaymentToCarrierReducesDebt(t *testing.T) {
 	}
 }
 
-func TestPrepaidVendor(t *testing.T) {
+func TestPrepaidCarrier(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	for _, step := range []struct {
@@ -106,7 +106,7 @@ func TestAvailableTimeOfAnAccountWithPhonesOnly(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.script(w.token(client.RoleAdmin), `200 PUT /phones/1002 {"account":"bakery"}`)
-	if s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "bakery", Callee: "4930"}); err != nil || s.Ingress != "phone:1002" {
+	if s, _, err := w.admin.Simulate(t.Context(), client.SimulateRequest{Account: "bakery", Callee: "4930"}); err != nil || s.MappingGateway != "phone:1002" {
 		t.Errorf("%+v, %v", s, err)
 	}
 }

@@ -71,8 +71,8 @@ func (s *server) portalRights() (all access.Rights) {
 // confine restricts a portal user's request to the user's account. An object of another account gets the same response
 // as an object that does not exist.
 func (s *server) confine(ctx huma.Context, who requester) *problem.Error {
-	if who.token.Agent != "" {
-		return s.confineAgent(ctx, who)
+	if who.token.Reseller != "" {
+		return s.confineReseller(ctx, who)
 	}
 	p, confined := portalOf(who)
 	if !confined {
@@ -91,8 +91,8 @@ func narrow(p redact.Portal, scope scope, q url.Values) url.Values {
 	switch scope {
 	case scopeList:
 		q.Set("account", p.ID)
-		q.Del("gateway")             // filtering by guessed gateway names would reveal our business partners
-		if p.Type == ledger.Vendor { // a carrier could discover callers by trying numbers
+		q.Del("gateway")              // filtering by guessed gateway names would reveal our business partners
+		if p.Type == ledger.Carrier { // a carrier could discover callers by trying numbers
 			q.Del("number")
 			q.Del("part")
 			q.Del("source")
@@ -100,8 +100,8 @@ func narrow(p redact.Portal, scope scope, q url.Values) url.Values {
 	case scopeTraffic:
 		q.Set("by", "account")
 		q.Set("name", p.ID)
-		if p.Type == ledger.Vendor {
-			q.Set("by", "vendor")
+		if p.Type == ledger.Carrier {
+			q.Set("by", "carrier")
 		}
 	case scopeRateTable: // show only the active version
 		q.Del("version")
@@ -160,8 +160,8 @@ func confineEdit(ctx context.Context, e *edit) error {
 
 // redactAnswer is a huma transformer. It removes the data that a reseller or portal user must not see.
 func redactAnswer(ctx huma.Context, _ string, body any) (any, error) {
-	if agent := confinedTo(ctx.Context()); agent != "" {
-		return redact.Branch(agent).Redact(body)
+	if reseller := confinedTo(ctx.Context()); reseller != "" {
+		return redact.Branch(reseller).Redact(body)
 	}
 	p, confined := portalOf(requesterFrom(ctx.Context()))
 	if !confined {

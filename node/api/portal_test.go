@@ -23,10 +23,10 @@ import (
 func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Customer, Currency: "USD"}})
 	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme"}})
 	prefixed := client.Patch{"rules": client.Patch{"callee_plan": []client.Patch{{"from": "86", "to": "77786"}}}}
-	if _, err := w.admin.PatchObject(t.Context(), fsm.EntityOf(core.SubjectRouting), "telco-out", prefixed); err != nil {
+	if _, err := w.admin.PatchObject(t.Context(), fsm.EntityOf(core.SubjectRouting).Path, "telco-out", prefixed); err != nil {
 		t.Fatal(err)
 	}
 	ended, live := w.place(1, "8613800138000"), w.place(2, "8613800138001")
@@ -40,7 +40,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &everything); err != nil {
 		t.Fatal(err)
 	}
-	requests := map[string]bool{"GET /cdrs?account=acme": true, "GET /phones?account=acme&limit=1": true, "GET /traffic?by=egress": true, "GET /calls/search?account=acme": true}
+	requests := map[string]bool{"GET /cdrs?account=acme": true, "GET /phones?account=acme&limit=1": true, "GET /traffic?by=routing_gateway": true, "GET /calls/search?account=acme": true}
 	for _, op := range everything.Operations {
 		for _, id := range []string{"acme", "telco", "retail", "wholesale", "1001", "telco-out", view.CallID(live)} {
 			requests[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "44").Replace(op)] = true
@@ -49,7 +49,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	own := regexp.MustCompile(`^\w+ /(session\b|schemas|password-reset|payment-providers/.*/notices)`)
 
 	for account, c := range map[string]struct{ shown, hidden string }{
-		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|vendor_price|"cost":\{`},
+		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|carrier_price|"cost":\{`},
 		"telco": {`cost_rate "cost":{ 7778613800138000 7778613800138001 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
 		"rival": {`"items":[]`, `acme|telco|8613|London|attempts|"next"`},
 	} {
@@ -98,7 +98,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 func TestPortalForwarding(t *testing.T) {
 	w := newWorld(t)
 	w.business()
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Client, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Customer, Currency: "USD"}})
 	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme", LockOut: true}})
 	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "rival"}})
 	v := w.user("ann", client.Patch{"role": access.RolePortal, "account": "acme"})

@@ -23,19 +23,19 @@ func (w *world) resale() client.ExternalCall {
 	w.t.Helper()
 	w.business()
 	for _, a := range []ledger.Account{
-		{ID: "north", Type: ledger.Client, Currency: "USD", IsAgent: true, Note: "haggles"},
-		{ID: "bakery", Type: ledger.Client, Currency: "USD", Agent: "north", Taxes: []billing.Tax{{Percent: billing.Whole / 10}}},
-		{ID: "eurotel", Type: ledger.Vendor, Currency: "EUR"},
+		{ID: "north", Type: ledger.Customer, Currency: "USD", IsReseller: true, Note: "haggles"},
+		{ID: "bakery", Type: ledger.Customer, Currency: "USD", Reseller: "north", Taxes: []billing.Tax{{Percent: billing.Whole / 10}}},
+		{ID: "eurotel", Type: ledger.Carrier, Currency: "EUR"},
 	} {
 		price := map[string]billing.Price{"north": 300e6, "bakery": 600e6, "eurotel": 200e6}[a.ID]
 		a.RateTable, a.AllowDebt = a.ID, true
-		w.must(&fsm.Put{Record: &rates.RateTable{ID: a.ID, Currency: a.Currency, Agent: a.Agent}})
+		w.must(&fsm.Put{Record: &rates.RateTable{ID: a.ID, Currency: a.Currency, Reseller: a.Reseller}})
 		w.must(&rates.ImportRates{Table: a.ID, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "49", Area: "Germany", Price: price, First: 1, Next: 1}})})
 		w.must(&rates.ActivateRates{Table: a.ID, Version: 1, Rows: 1})
 		w.must(&fsm.Put{Record: &a})
 	}
 	call := client.ExternalCall{
-		Account: "bakery", Reference: "a", Callee: "4930", Vendor: "eurotel", Answered: view.Time(w.at.Add(-time.Hour)), Duration: client.Seconds(time.Minute),
+		Account: "bakery", Reference: "a", Callee: "4930", Carrier: "eurotel", Answered: view.Time(w.at.Add(-time.Hour)), Duration: client.Seconds(time.Minute),
 	}
 	if _, _, err := w.admin.ChargeExternal(w.t.Context(), call); err != nil {
 		w.t.Fatal(err)
@@ -64,11 +64,11 @@ func TestProfit(t *testing.T) {
 	}
 	expect(client.ReportQuery{}, "north 0 -0.20 EUR;north 1 0.30 USD;")
 	w.must(&fsm.Put{Record: &rates.ExchangeRate{ID: "EUR", Value: 1_100_000_000}})
-	expect(client.ReportQuery{By: "vendor"}, "eurotel 1 0.08 USD;")
+	expect(client.ReportQuery{By: "carrier"}, "eurotel 1 0.08 USD;")
 	expect(client.ReportQuery{By: "destination", Account: "north"}, "Germany 1 0.08 USD;")
 	expect(client.ReportQuery{By: "day"}, w.at.Std().Format(time.DateOnly)+" 1 0.08 USD;")
-	expect(client.ReportQuery{Agent: "north"}, "bakery 1 0.30 USD;")
-	if r, _, err := w.admin.CDR(t.Context(), 1); err != nil || r.Profit != 80_000 || r.Tax != 60_000 || r.Agents[0].Profit != 300_000 {
+	expect(client.ReportQuery{Reseller: "north"}, "bakery 1 0.30 USD;")
+	if r, _, err := w.admin.CDR(t.Context(), 1); err != nil || r.Profit != 80_000 || r.Tax != 60_000 || r.Resellers[0].Profit != 300_000 {
 		t.Errorf("%+v, %v", r, err)
 	}
 
@@ -90,9 +90,9 @@ func TestIncomeByCardAndPhone(t *testing.T) {
 	var rows []calls.CDR
 	for i, account := range []string{"card.spring-00001", "card.spring-00001", "card.spring-00002", "card.new-year-00001", "card.shop"} {
 		r := first
-		r.Seq, r.Account, r.Agents, r.Fee, r.CostCurrency = uint64(i+2), account, nil, billing.Unit, r.Currency
+		r.Seq, r.Account, r.Resellers, r.Fee, r.CostCurrency = uint64(i+2), account, nil, billing.Unit, r.Currency
 		if i == 4 {
-			r.Ingress = "phone:1001"
+			r.MappingGateway = "phone:1001"
 		} else {
 			r.Card = strings.TrimPrefix(account, "card.")
 			r.CardBatch = r.Card[:strings.LastIndex(r.Card, "-")]
@@ -130,7 +130,7 @@ func TestIncomeByCardAndPhone(t *testing.T) {
 func TestResellerCannotWriteTheOperatorsBooks(t *testing.T) {
 	w := newWorld(t)
 	call := w.resale()
-	w.script(w.agentToken("north"), `200 POST /accounts/bakery/topups {"amount":"9223372036000"}
+	w.script(w.resellerToken("north"), `200 POST /accounts/bakery/topups {"amount":"9223372036000"}
 		200 PUT /rate-tables/bakery/rates/49 {"price":"0","connect_fee":"1000000","area":"Advert"}`)
 	w.at = w.at.Add(2 * time.Minute)
 	call.Reference, call.Answered = "b", view.Time(w.at.Add(-90*time.Second))
@@ -170,10 +170,10 @@ func TestResellerCannotWriteTheOperatorsBooks(t *testing.T) {
 	}
 
 	for _, id := range []string{"rich", "richer"} {
-		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD"}})
+		w.must(&fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD"}})
 	}
 	w.must(&ledger.TopUp{Account: "rich", Amount: billing.MaxAmount / 4 * 3})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "poor", Type: ledger.Client, Currency: "USD", AllowDebt: true}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "poor", Type: ledger.Customer, Currency: "USD", AllowDebt: true}})
 	w.must(&ledger.TopUp{Account: "poor", Amount: -billing.MaxAmount / 4 * 3})
 	w.must(&ledger.TopUp{Account: "richer", Amount: billing.MaxAmount / 4 * 3})
 	if sums, err := w.admin.Cluster().LedgerSums(t.Context()); err == nil {

@@ -62,7 +62,7 @@ func (s *server) addRates(api huma.API) {
 		"and its field reading shows how the file was read. Send your answers in the parameter layout. ")
 	openapi.Register(api, openapi.Once(imports), s.importRates)
 	s.addRateChanges(api)
-	s.addPriceLists(api)
+	s.addRateDecks(api)
 }
 
 func csvResponse() *huma.Response {

@@ -17,19 +17,19 @@ import (
 	"tandem/node/office/deck"
 )
 
-func (s *server) addPriceLists(api huma.API) {
-	op := openapi.Tagged("rates", openapi.Operation(api, http.MethodPost, "/rate-tables/{id}/price-lists", "make-price-list", "Create a rate deck from a rate table, to send to a customer"))
+func (s *server) addRateDecks(api huma.API) {
+	op := openapi.Tagged("rates", openapi.Operation(api, http.MethodPost, "/rate-tables/{id}/rate-decks", "make-rate-deck", "Create a rate deck from a rate table, to send to a customer"))
 	op.Responses["200"] = &huma.Response{Description: "The rate deck", Content: map[string]*huma.MediaType{sheet.CSVType: {}, sheet.WorkbookType: {}}}
 	openapi.Register(api, s.takingFile(op, "The optional body is the deck that the customer received last time. "+
-		"If you send it, the new deck marks the changes. Nothing is stored."), s.priceList)
+		"If you send it, the new deck marks the changes. Nothing is stored."), s.rateDeck)
 }
 
-type makePriceList struct {
+type makeRateDeck struct {
 	Named
-	client.PriceListQuery
+	client.RateDeckQuery
 }
 
-func (in *makePriceList) markup() (deck.Markup, error) {
+func (in *makeRateDeck) markup() (deck.Markup, error) {
 	var f problem.Fields
 	m := deck.Markup{
 		Percent:  problem.ParsedQuery(&f, "percent", in.Percent, billing.ParsePrice),
@@ -40,7 +40,7 @@ func (in *makePriceList) markup() (deck.Markup, error) {
 	return m, f.Err()
 }
 
-func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, error) {
+func (s *server) rateDeck(ctx context.Context, in *makeRateDeck) (*csvAnswer, error) {
 	markup, err := in.markup()
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (s *server) priceList(ctx context.Context, in *makePriceList) (*csvAnswer, 
 		return nil, err
 	}
 	from = max(from, now())
-	l, err := s.rateBook().PriceListOf(in.ID, func(t rates.RateTable) uint64 { return t.InForce(from) })
+	l, err := s.rateBook().TableVersionOf(in.ID, func(t rates.RateTable) uint64 { return t.InForce(from) })
 	if err != nil {
 		return nil, err
 	}

@@ -67,7 +67,7 @@ func TestPreviewAndComparison(t *testing.T) {
 	// The rival is more expensive per minute to London, but cheaper for this call because it bills by the second.
 	w.admin.PutRateTable(t.Context(), "rival", client.RateTableSettings{Currency: "USD"})
 	w.admin.ImportRates(t.Context(), "rival", []byte("prefix,price,first,next\n44,0.012,1,1\n"), client.ImportQuery{})
-	w.admin.PutAccount(t.Context(), "rival", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "rival"})
+	w.admin.PutAccount(t.Context(), "rival", client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "rival"})
 	w.apply("", &fsm.Tick{})
 	_, text := w.request(http.MethodGet, "/api/v1/reports/carrier-prices/file?format=csv", w.token(client.RoleAdmin), "")
 	for _, row := range []string{

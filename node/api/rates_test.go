@@ -34,7 +34,7 @@ func TestRateTableLifecycle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(client.Import{Table: "gold", Rows: 3, Codes: 3, Added: 3, DryRun: true}, counts(dry)); diff != "" {
+	if diff := cmp.Diff(client.Import{Table: "gold", Rows: 3, Prefixes: 3, Added: 3, DryRun: true}, counts(dry)); diff != "" {
 		t.Errorf("dry run (-want +got):\n%s", diff)
 	}
 	if got, _ := w.state.Rates.RateTable("gold"); got.Active != 0 {
@@ -44,7 +44,7 @@ func TestRateTableLifecycle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := client.Import{Table: "gold", Version: first.Version, Rows: 3, Codes: 3, Added: 3, Index: w.index}
+	want := client.Import{Table: "gold", Version: first.Version, Rows: 3, Prefixes: 3, Added: 3, Index: w.index}
 	if diff := cmp.Diff(want, counts(first)); diff != "" || first.Version == 0 {
 		t.Errorf("import (-want +got):\n%s", diff)
 	}
@@ -54,7 +54,7 @@ func TestRateTableLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	want = client.Import{
-		Table: "gold", Version: second.Version, Rows: 3, Codes: 3, Added: 1, Removed: 1, Raised: 1, Lowered: 1, Index: w.index, Previous: first.Version,
+		Table: "gold", Version: second.Version, Rows: 3, Prefixes: 3, Added: 1, Removed: 1, Raised: 1, Lowered: 1, Index: w.index, Previous: first.Version,
 	}
 	if diff := cmp.Diff(want, counts(second)); diff != "" {
 		t.Errorf("second import (-want +got):\n%s", diff)

@@ -46,22 +46,22 @@ type reconcileCalls struct {
 }
 
 func (s *server) reconcile(ctx context.Context, in *reconcileCalls) (*object[client.Reconciliation], error) {
-	var vendor ledger.Account
+	var carrier ledger.Account
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
-		vendor, _ = st.Ledger.Account(in.ID)
+		carrier, _ = st.Ledger.Account(in.ID)
 		index = st.Index()
 	})
-	if vendor.Type != ledger.Vendor {
+	if carrier.Type != ledger.Carrier {
 		return nil, problem.NotFound("carrier %q", in.ID).WithHint("tandem account list")
 	}
-	layout, rules, err := reconcileOptions(&in.ReconcileQuery, vendor.Currency)
+	layout, rules, err := reconcileOptions(&in.ReconcileQuery, carrier.Currency)
 	if err != nil {
 		return nil, err
 	}
 	c := reconcile.New(s.cfg.DataDir, rules)
 	defer c.Close()
-	out := client.Reconciliation{Currency: vendor.Currency, Differences: []client.CallDifference{}}
+	out := client.Reconciliation{Currency: carrier.Currency, Differences: []client.CallDifference{}}
 	if out.Reading, err = s.readBill(ctx, c, layout); err == nil {
 		err = s.compareBill(ctx, c, in, &out)
 	}

@@ -29,19 +29,19 @@ func TestReconcile(t *testing.T) {
 		422 POST /accounts/eurotel/reconciliations?from=2020-01-01&to=2020-02-01&time_tolerance=1h call-id,duration,cost a,1,1`)
 }
 
-func TestPriceList(t *testing.T) {
+func TestRateDeck(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	q := client.PriceListQuery{Percent: "10", Format: "xlsx"}
-	before, err := w.admin.PriceList(t.Context(), "eurotel", nil, q)
+	q := client.RateDeckQuery{Percent: "10", Format: "xlsx"}
+	before, err := w.admin.RateDeck(t.Context(), "eurotel", nil, q)
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.script(w.token(client.RoleBilling), `
 		200 POST /rate-tables/eurotel/imports?from=2090-01-01 code,rate 49,0.4
-		422 POST /rate-tables/eurotel/price-lists?percent=-1`)
+		422 POST /rate-tables/eurotel/rate-decks?percent=-1`)
 	q.From, q.Format = "2090-01-01", "csv"
-	list, err := w.admin.PriceList(t.Context(), "eurotel", before, q)
+	list, err := w.admin.RateDeck(t.Context(), "eurotel", before, q)
 	if err != nil || !strings.HasSuffix(string(list), "\nGermany,49,0.44,0.00,1/1,0,0,,2090-01-01T00:00:00Z,,Increase\n") {
 		t.Errorf("%v\n%s", err, list)
 	}

@@ -59,7 +59,7 @@ func reportsFor(ctx context.Context) (kinds []client.ReportKind, own string) {
 	allowed, own := []string{"statement", "bill", "profit"}, confinedTo(ctx)
 	if p, confined := portalOf(requesterFrom(ctx)); confined {
 		allowed, own = []string{"statement", "bill"}, p.ID
-		if p.Type == ledger.Vendor {
+		if p.Type == ledger.Carrier {
 			allowed[1] = "settlement"
 		}
 	}
@@ -104,7 +104,7 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 		return nil, problem.NotFound("report %q", in.ID).WithHint("tandem report --help")
 	case own == "":
 		return x.staff, nil
-	case in.By != "" && !slices.Contains(kinds[i].By, report.Grouping(in.By)):
+	case in.By != "" && !slices.Contains(kinds[i].By, in.By):
 		return nil, problem.BadField("query.by", in.By, "is not available for your account. The groupings are %s", cmp.Or(strings.Join(kinds[i].By, ", "), "fixed"))
 	}
 	in.ReportQuery = client.ReportQuery{
@@ -118,7 +118,7 @@ func (x reports) narrow(ctx context.Context, in *Reporting) (chan struct{}, erro
 		return nil, problem.NotFound("account").WithHint("you can see only account %q, and its customers if it is a reseller", own)
 	}
 	if in.ID == "profit" {
-		in.Agent, in.Account = in.Account, ""
+		in.Reseller, in.Account = in.Account, ""
 	}
 	return x.confined, nil
 }
@@ -136,8 +136,8 @@ func (x reports) make(ctx context.Context, in *Reporting, use func(*client.Repor
 	case <-ctx.Done():
 		return x.server.reportProblem(ctx.Err())
 	}
-	maker, agent := x.server.reportMaker(), confinedTo(ctx)
-	maker.ForAgent = agent != "" && agent != in.Account+in.Agent
+	maker, reseller := x.server.reportMaker(), confinedTo(ctx)
+	maker.ForReseller = reseller != "" && reseller != in.Account+in.Reseller
 	r, err := maker.Make(ctx, in.ID, in.ReportQuery)
 	if err == nil {
 		err = use(r)

@@ -66,7 +66,7 @@ func TestAreaNameInReports(t *testing.T) {
 	w.must(&fsm.Put{Record: &rates.RateTable{ID: "plain", Currency: "USD"}})
 	w.must(&rates.ImportRates{Table: "plain", Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "1", Price: 100e6, First: 1, Next: 1}})})
 	w.must(&rates.ActivateRates{Table: "plain", Version: 1, Rows: 1})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "diner", Type: ledger.Client, Currency: "USD", RateTable: "plain", AllowDebt: true}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "diner", Type: ledger.Customer, Currency: "USD", RateTable: "plain", AllowDebt: true}})
 	for id, area := range map[string]client.AreaSettings{
 		"ny": {Name: "New York", Prefixes: []string{"1212"}}, "berlin": {Name: "Berlin", Prefixes: []string{"4930"}},
 	} {
@@ -75,7 +75,7 @@ func TestAreaNameInReports(t *testing.T) {
 		}
 	}
 	for _, c := range [][2]string{{"diner", "12125550100"}, {"diner", "13125550100"}, {"bakery", "4930123"}} {
-		call.Account, call.Callee, call.Reference, call.Vendor = c[0], c[1], c[1], ""
+		call.Account, call.Callee, call.Reference, call.Carrier = c[0], c[1], c[1], ""
 		if _, _, err := w.admin.ChargeExternal(t.Context(), call); err != nil {
 			t.Fatal(err)
 		}
@@ -96,16 +96,16 @@ func TestAreaNameInReports(t *testing.T) {
 	}
 }
 
-func TestAgentSeesNoEarlierBills(t *testing.T) {
+func TestResellerSeesNoEarlierBills(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "broker", Type: ledger.Client, Currency: "USD", IsAgent: true, Commission: 1}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "broker", Type: ledger.Customer, Currency: "USD", IsReseller: true, Commission: 1}})
 	w.must(&ledger.TopUp{Account: "acme", Amount: 1, Memo: "before"})
-	if _, err := w.admin.PatchObject(t.Context(), fsm.EntityOf(core.SubjectAccount), "acme", client.Patch{"agent": "broker"}); err != nil {
+	if _, err := w.admin.PatchObject(t.Context(), fsm.EntityOf(core.SubjectAccount).Path, "acme", client.Patch{"reseller": "broker"}); err != nil {
 		t.Fatal(err)
 	}
 	w.must(&ledger.TopUp{Account: "acme", Amount: 1, Memo: "since"})
-	_, body := w.request(http.MethodGet, client.Prefix+"/reports/statement?account=acme&period=today", w.agentToken("broker"), "")
+	_, body := w.request(http.MethodGet, client.Prefix+"/reports/statement?account=acme&period=today", w.resellerToken("broker"), "")
 	if strings.Contains(body, "before") || !strings.Contains(body, "since") {
 		t.Error(body)
 	}
@@ -117,7 +117,7 @@ func TestWrongReportQueries(t *testing.T) {
 	w.must(&ledger.ForgetDays{Before: core.DayOf(w.at)})
 	for query, field := range map[string]string{
 		"bill?by=colour": "by", "profit?by=reseller": "by", "bill?account=eurotel": "account", "statement": "account", "statement?account=nobody": "account",
-		"profit?account=north&gateway=x": "gateway", "traffic?agent=north": "agent", "top?sort=beauty": "sort", "top?zone=../etc": "zone",
+		"profit?account=north&gateway=x": "gateway", "traffic?reseller=north": "reseller", "top?sort=beauty": "sort", "top?zone=../etc": "zone",
 		"traffic?by=5m&period=2000h": "by", "balance?period=yesterday": "from",
 	} {
 		if _, body := w.request(http.MethodGet, client.Prefix+"/reports/"+query, w.token(client.RoleAdmin), ""); !strings.Contains(body, `"query.`+field) {
@@ -131,7 +131,7 @@ func TestReportsAreConfined(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.must(&fsm.Put{Record: &exports.Letterhead{ID: exports.DefaultLetterhead, Name: "Wholesale Ltd"}})
-	agent := w.agentToken("north")
+	reseller := w.resellerToken("north")
 	portal := func(account string) func(string) (int, string) {
 		v := w.user("of-"+account, client.Patch{"role": access.RolePortal, "account": account})
 		v.signIn(200, "of-"+account, userPassword, "")
@@ -147,14 +147,14 @@ func TestReportsAreConfined(t *testing.T) {
 		{portal("bakery"), "0.66", `eurotel|acme|Wholesale|[",]0\.[23]0`},
 		{portal("eurotel"), "0.20", `north|bakery|acme|[",]0\.[36]0`},
 		{func(path string) (int, string) {
-			res, body := w.request(http.MethodGet, client.Prefix+path, agent, "")
+			res, body := w.request(http.MethodGet, client.Prefix+path, reseller, "")
 			return res.StatusCode, body
 		}, `"0.60","0.30","0.30"`, `eurotel|acme|EUR|[",]0\.20`},
 	} {
 		seen := ""
 		for _, k := range report.Kinds() {
 			for _, query := range []string{
-				"?", "?by=carrier&", "?by=vendor&", "?by=customer&", "?agent=north&", "?destination=Germany&",
+				"?", "?by=carrier&", "?by=carrier&", "?by=customer&", "?reseller=north&", "?destination=Germany&",
 				"?account=acme&", "?account=north&", "?account=eurotel&", "/file?format=csv&", "/file?format=csv&account=eurotel&",
 			} {
 				path := "/reports/" + k.Name + query + "period=today"

@@ -41,7 +41,7 @@ type resource[R core.Record, S client.Settings, T any] struct {
 
 func (resource[R, S, T]) entity() *core.Entity {
 	var settings S
-	return settings.Entity()
+	return fsm.EntityNamed(settings.Entity())
 }
 
 type getNamed struct {
@@ -105,7 +105,7 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	who, e, index := requesterFrom(ctx), x.entity(), uint64(0)
 	read := func(after string, limit int) (rows []listing.Row) {
 		x.server.cfg.State.View(func(st *fsm.State) {
-			for _, r := range listing.Records(st, e, who.token.Agent, in.Account, after, limit) {
+			for _, r := range listing.Records(st, e, who.token.Reseller, in.Account, after, limit) {
 				rows = append(rows, listing.Row{Record: r, Object: new(shownBy(st, r.(R), x.status, extra))})
 			}
 			index = cmp.Or(index, st.Index())

@@ -251,7 +251,7 @@ func TestCallsAndRecords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if call.State != "answered" || call.Node != "n1" || call.Account != "acme" || call.Ingress != "acme-in" || call.Egress != "telco-out" ||
+	if call.State != "answered" || call.Node != "n1" || call.Account != "acme" || call.MappingGateway != "acme-in" || call.RoutingGateway != "telco-out" ||
 		call.Prefix != "8613" || call.Price != 14_500_000 || call.Duration.Duration().Round(time.Second) != 10*time.Second || call.Cost == 0 {
 		t.Errorf("call %+v", call)
 	}
@@ -289,7 +289,7 @@ func TestCallsAndRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	if cdr.Fee != ended.Fee || cdr.Reason != "operator" || cdr.EndedBy != "server" || cdr.Rate == nil || cdr.Rate.Prefix != "8613" ||
-		cdr.CostRate == nil || cdr.Rate.Unrounded == "" || cdr.Account != "acme" || cdr.Vendor != "telco" {
+		cdr.CostRate == nil || cdr.Rate.Unrounded == "" || cdr.Account != "acme" || cdr.Carrier != "telco" {
 		t.Errorf("cdr %+v", cdr)
 	}
 	w.owned(&calls.EndCall{Call: second, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee})
@@ -377,14 +377,14 @@ func TestSimulate(t *testing.T) {
 	}
 	before := w.state.Hash()
 	for name, from := range map[string]client.SimulateRequest{
-		"account": {Account: "acme"}, "ingress": {Ingress: "acme-in"}, "source": {Source: "192.0.2.10"},
+		"account": {Account: "acme"}, "mapping_gateway": {MappingGateway: "acme-in"}, "source": {Source: "192.0.2.10"},
 	} {
 		from.Caller, from.Callee = "442071234567", "8613800138000"
 		s, _, err := c.Simulate(ctx, from)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if s.Code != "ok" || s.Account != "acme" || s.Ingress != "acme-in" || s.Rate == nil || s.Rate.Prefix != "8613" ||
+		if s.Code != "ok" || s.Account != "acme" || s.MappingGateway != "acme-in" || s.Rate == nil || s.Rate.Prefix != "8613" ||
 			s.Available != 100_000_000 || s.Affords == 0 || s.Quota == 0 || s.Currency != "USD" {
 			t.Errorf("%s: %+v", name, s)
 		}

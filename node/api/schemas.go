@@ -23,7 +23,7 @@ func (s *server) addSchemas(api huma.API) {
 		for _, e := range fsm.Entities() {
 			fields := e.Fields()
 			if confinedTo(ctx) != "" {
-				fields = fields.Where(func(f *schema.Field) bool { return access.AgentMaySet(e.Kind, f.Name) })
+				fields = fields.Where(func(f *schema.Field) bool { return access.ResellerMaySet(e.Kind, f.Name) })
 			}
 			if _, confined := portalOf(requesterFrom(ctx)); confined && e.Kind == core.SubjectPhone {
 				fields = fields.Where(func(f *schema.Field) bool { return access.PortalMaySet(e.Kind, f.Name) })

@@ -36,7 +36,7 @@ const (
 	signInBurst       = 10
 
 	maxSignInBytes = 2 << 10
-	maxAgent       = 200
+	maxUserAgent   = 200
 	touchEvery     = 30 * time.Second // minimum interval between commits of a session's activity
 )
 
@@ -82,7 +82,7 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 	ip, _ := netip.ParseAddr(who.from) // all clients without an IP address count as one source
 	attempt := &access.SignIn{
 		User: access.UserID(in.Body.User), Source: sip.Network(ip).String(),
-		Session: access.Session{ID: made.ID, Hash: made.Hash(), From: who.from, Agent: agentOf(who.request)},
+		Session: access.Session{ID: made.ID, Hash: made.Hash(), From: who.from, UserAgent: userAgentOf(who.request)},
 	}
 	if !s.mayTry(attempt) {
 		return nil, s.tooManyTries(sourceSignInEvery)
@@ -131,10 +131,10 @@ func (s *server) mayTry(attempt *access.SignIn) bool {
 	return user.LastSource == attempt.Source && s.cfg.Budgets.Take(s.tenantOf(user.Account), budget.Work, int64(signInEvery)) == nil || s.signIns.Allow()
 }
 
-// agentOf returns the request's User-Agent, reduced to the part that is safe to store and print.
-func agentOf(r *http.Request) string {
-	agent := strings.Join(strings.FieldsFunc(r.UserAgent(), func(c rune) bool { return c > unicode.MaxASCII || unicode.IsControl(c) }), " ")
-	return agent[:min(len(agent), maxAgent)]
+// userAgentOf returns the request's User-Agent, reduced to the part that is safe to store and print.
+func userAgentOf(r *http.Request) string {
+	userAgent := strings.Join(strings.FieldsFunc(r.UserAgent(), func(c rune) bool { return c > unicode.MaxASCII || unicode.IsControl(c) }), " ")
+	return userAgent[:min(len(userAgent), maxUserAgent)]
 }
 
 func (s *server) verify(u *access.User, password string) bool {
@@ -151,11 +151,11 @@ func (s *server) tooManyTries(wait time.Duration) error {
 }
 
 func (s *server) identity(who requester) client.Identity {
-	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Agent, Origins: s.origins(who.request)}
+	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Reseller, Origins: s.origins(who.request)}
 	out.HideNumbers = who.token.HideNumbers
 	readOnly := false // a reseller on commission may change only its own login
 	s.cfg.State.View(func(st *fsm.State) {
-		a := st.Ledger.FindAccount(who.token.Agent)
+		a := st.Ledger.FindAccount(who.token.Reseller)
 		out.SIPServers, out.H323Servers = view.Servers(st, s.cfg.SIPPort), view.Servers(st, s.cfg.H323Port)
 		readOnly = a != nil && !a.Resells()
 		if who.token.Role == access.RoleCustom {
@@ -210,7 +210,7 @@ func (s *server) confirm(me *signedIn, password string) error {
 // administrator's reset of that password.
 func (s *server) changeOwn(ctx context.Context, me *signedIn, body core.Body) (*object[client.Done], error) {
 	by := authorOf(ctx)
-	by.Agent = "" // a user's own login is not subject to reseller restrictions
+	by.Reseller = "" // a user's own login is not subject to reseller restrictions
 	return s.commitAt(ctx, "", by, me.revision, body)
 }
 

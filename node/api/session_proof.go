@@ -85,8 +85,8 @@ func (s *server) bySession(who *requester, proof string) *problem.Error {
 		return problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the session has expired, or was started from another IP address").WithHint("sign in again")
 	}
 	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role, MayListen: user.MayListen, HideNumbers: user.HideNumbers}
-	if user.Role == access.RoleAgent {
-		who.token.Agent = user.Account
+	if user.Role == access.RoleReseller {
+		who.token.Reseller = user.Account
 	}
 	who.signedIn = &signedIn{user: user, revision: revision, account: account, session: live[i], proof: proof}
 	return nil

@@ -34,7 +34,7 @@ type testBrowser struct {
 func (w *world) user(id string, settings client.Patch) *testBrowser {
 	w.t.Helper()
 	settings["password"] = userPassword
-	if _, err := w.admin.CreateObject(w.t.Context(), fsm.EntityOf(core.SubjectUser), id, settings); err != nil {
+	if _, err := w.admin.CreateObject(w.t.Context(), fsm.EntityOf(core.SubjectUser).Path, id, settings); err != nil {
 		w.t.Fatal(err)
 	}
 	return &testBrowser{world: w, ip: "192.0.2.1"}
@@ -250,9 +250,9 @@ func TestPeopleOfAReseller(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	foreign := w.place(1, "8613800138000")
-	_, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectUser), "x", client.Patch{"role": "agent", "account": "acme"})
+	_, err := w.admin.CreateObject(t.Context(), fsm.EntityOf(core.SubjectUser).Path, "x", client.Patch{"role": "reseller", "account": "acme"})
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
-	v := w.user("nora", client.Patch{"role": "agent", "account": "north"})
+	v := w.user("nora", client.Patch{"role": "reseller", "account": "north"})
 	v.signIn(200, "nora", userPassword, "")
 	v.gets(200, "PATCH /accounts/bakery", `{"credit": "5"}`)
 	v.gets(403, "PATCH /accounts/north", `{"credit": "5"}`)

@@ -18,8 +18,8 @@ func TestRolesByConsequence(t *testing.T) {
 	w.must(&fsm.Put{Record: &rates.Calendar{ID: "week"}})
 	w.must(&fsm.Put{Record: &rates.RateTable{ID: "selling", Currency: "USD", Calendar: "week"}})
 	w.must(&fsm.Put{Record: &rates.RateTable{ID: "buying", Currency: "USD"}})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Client, Currency: "USD", RateTable: "selling"}})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "lines", Type: ledger.Vendor, Currency: "USD", RateTable: "buying"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "shop", Type: ledger.Customer, Currency: "USD", RateTable: "selling"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "lines", Type: ledger.Carrier, Currency: "USD", RateTable: "buying"}})
 	const plan = `{"rules":{"callee_plan":[{"from":"112","to":"449099999999"}]}}`
 	for _, tt := range []struct {
 		role, request, body string

@@ -80,7 +80,7 @@ func TestTraceback(t *testing.T) {
 	}
 	q := client.TracebackQuery{Callee: "020 7946 0000", Caller: "202-555-0100", At: client.Time{Time: at.Add(time.Minute)}}
 	found, err := w.as(client.RoleViewer).Traceback(t.Context(), q)
-	if err != nil || len(found.Items) != 1 || found.Items[0].Ingress != "acme-in" || found.Items[0].Identity.String() != "unchecked, attestation C, origid theirs" {
+	if err != nil || len(found.Items) != 1 || found.Items[0].MappingGateway != "acme-in" || found.Items[0].Identity.String() != "unchecked, attestation C, origid theirs" {
 		t.Fatalf("%+v, %v", found, err)
 	}
 	q.Caller, q.Within = "", time.Hour

@@ -38,7 +38,7 @@ type createToken struct{ Body client.TokenSettings }
 // retry creates another token, and the unused first token can be revoked.
 func (s *server) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
 	made := client.NewCredential()
-	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Agent: in.Body.Agent, MayListen: in.Body.MayListen}
+	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Reseller: in.Body.Reseller, MayListen: in.Body.MayListen}
 	t.HideNumbers = in.Body.HideNumbers
 	if in.Body.Expires < 0 {
 		return nil, problem.BadField("body.expires", in.Body.Expires.String(), "is in the past")

@@ -136,7 +136,7 @@ func (s *server) recordOf(ctx context.Context, field, text string) (r calls.CDR,
 		_, _ = hex.Decode(r.Call[:], []byte(text)) // the schema has already validated the ID
 		s.cfg.State.View(func(st *fsm.State) {
 			live, isLive := st.Calls.Call(r.Call)
-			r.SIPCallIDA, r.Ingress, r.RawCaller, r.RawCallee = live.SIPCallID, live.Ingress, live.RawCaller, live.RawCallee
+			r.SIPCallIDA, r.MappingGateway, r.RawCaller, r.RawCallee = live.SIPCallID, live.MappingGateway, live.RawCaller, live.RawCallee
 			r.Started = live.Started
 			if !isLive {
 				seq, _ := st.Calls.Ended(r.Call)

@@ -58,11 +58,11 @@ type TrafficFilter struct {
 	Minutes int       `query:"minutes" minimum:"1" maximum:"2635200" default:"60" doc:"Length of the period, including its last minute"`
 	To      time.Time `query:"to" doc:"End of the period; default: now"`
 	Step    int       `query:"step" minimum:"0" maximum:"1440" doc:"Minutes per item; 0 returns one item for the whole period"`
-	By      string    `query:"by" enum:"account,vendor,ingress,egress" doc:"How to group the calls; default: all calls together"`
+	By      string    `query:"by" enum:"account,carrier,mapping_gateway,routing_gateway" doc:"How to group the calls; default: all calls together"`
 	Name    string    `query:"name" maxLength:"64" doc:"Only this account or gateway; default: one item for each"`
 }
 
-var trafficDimensions = map[string]stats.Dimension{"account": stats.Customer, "vendor": stats.Carrier, "ingress": stats.Ingress, "egress": stats.Gateway}
+var trafficDimensions = map[string]stats.Dimension{"account": stats.Customer, "carrier": stats.Carrier, "mapping_gateway": stats.MappingGateway, "routing_gateway": stats.Gateway}
 
 // check returns an error if the query parameters are inconsistent.
 func (in *TrafficFilter) check() error {
@@ -98,7 +98,7 @@ func (in *TrafficFilter) sum(ctx context.Context, store *stats.Store, since core
 	for _, name := range slices.Sorted(maps.Keys(series)) {
 		for i := range series[name] {
 			item := series[name][i].Traffic(name, startOf(i), min(step, now.Sub(startOf(i))))
-			if loss, jitter, ok := series[name][i].Network(); ok && (q.By == stats.Ingress || q.By == stats.Gateway) {
+			if loss, jitter, ok := series[name][i].Network(); ok && (q.By == stats.MappingGateway || q.By == stats.Gateway) {
 				item.Loss, item.Jitter = new(math.Round(1000*loss)/1000), client.Seconds(jitter)
 				item.RoundTrip = client.Seconds(series[name][i].RoundTrip())
 			}

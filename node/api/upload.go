@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	uploadTime     = time.Minute // timeout for receiving a file
-	maxAgentUpload = 8 << 20
-	maxAgentRows   = 200_000 // maximum rows in a reseller's rate deck
+	uploadTime        = time.Minute // timeout for receiving a file
+	maxResellerUpload = 8 << 20
+	maxResellerRows   = 200_000 // maximum rows in a reseller's rate deck
 )
 
 // queueOf returns the queue that a request waits in, and the token or account whose queue limit applies. All tokens and
@@ -51,7 +51,7 @@ func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
 	isTenant, arrived := turn == s.turns.Customers, time.Now()
 	if isTenant {
 		_ = control.SetReadDeadline(time.Now().Add(uploadTime))
-		file, err := io.ReadAll(io.LimitReader(r.Body, maxAgentUpload+1))
+		file, err := io.ReadAll(io.LimitReader(r.Body, maxResellerUpload+1))
 		if err != nil {
 			s.refuse(ctx, problem.BadField("body", "", "the upload failed: %v", err))
 			return
@@ -94,10 +94,10 @@ func (s *server) takingFile(op huma.Operation, description string) huma.Operatio
 }
 
 // uploaded reads the body of a request, up to the given size limit in bytes. For customers and resellers, the limit is
-// maxAgentUpload instead.
+// maxResellerUpload instead.
 func uploaded(ctx context.Context, limit int64) ([]byte, error) {
 	if confinedTo(ctx) != "" {
-		limit = maxAgentUpload
+		limit = maxResellerUpload
 	}
 	return intake.Receive(requesterFrom(ctx).request, limit)
 }
@@ -105,7 +105,7 @@ func uploaded(ctx context.Context, limit int64) ([]byte, error) {
 // maxRowsFor returns the maximum number of prefixes in a rate deck that the API user may upload.
 func maxRowsFor(ctx context.Context) int {
 	if confinedTo(ctx) != "" {
-		return maxAgentRows
+		return maxResellerRows
 	}
 	return deck.MaxRows
 }

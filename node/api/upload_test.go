@@ -18,8 +18,8 @@ import (
 func TestQueuedFilesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, arrived := &server{turns: intake.NewTurns()}, make(chan struct{})
-		upload := func(token, agent string, want int) {
-			ctx := context.WithValue(t.Context(), requesterKey{}, requester{token: access.Token{ID: token, Role: access.RoleAgent, Agent: agent}})
+		upload := func(token, reseller string, want int) {
+			ctx := context.WithValue(t.Context(), requesterKey{}, requester{token: access.Token{ID: token, Role: access.RoleReseller, Reseller: reseller}})
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
 			go func() {
 				s.inTurn(humago.NewContext(&huma.Operation{}, r, w), func(huma.Context) { <-arrived })
@@ -46,12 +46,12 @@ func TestStalledTenantHoldsNoTurn(t *testing.T) {
 		s, served := &server{turns: intake.NewTurns()}, make(chan string, 3)
 		neverSent, sender := io.Pipe()
 		defer sender.Close()
-		upload := func(agent string, body io.Reader) {
-			ctx := context.WithValue(context.Background(), requesterKey{}, requester{token: access.Token{Role: access.RoleAgent, Agent: agent}})
+		upload := func(reseller string, body io.Reader) {
+			ctx := context.WithValue(context.Background(), requesterKey{}, requester{token: access.Token{Role: access.RoleReseller, Reseller: reseller}})
 			r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", body)
 			go s.inTurn(humago.NewContext(&huma.Operation{}, r, httptest.NewRecorder()), func(c huma.Context) {
 				_, _ = io.Copy(io.Discard, r.Body)
-				served <- agent
+				served <- reseller
 				c.SetStatus(http.StatusOK)
 				<-t.Context().Done()
 			})

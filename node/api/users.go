@@ -89,7 +89,7 @@ func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session
 	for _, u := range users {
 		for _, one := range u.LiveSessions(at) {
 			items = append(items, client.Session{
-				ID: sessionName(u.ID, one.ID), User: u.ID, From: one.From, Agent: one.Agent,
+				ID: sessionName(u.ID, one.ID), User: u.ID, From: one.From, UserAgent: one.UserAgent,
 				Started: view.Time(one.Started), Expires: view.Time(u.Expiry(one)),
 			})
 		}

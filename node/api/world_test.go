@@ -365,9 +365,9 @@ func (w *world) business() {
 		_, err = c.ImportRates(ctx, table, []byte(carrier), client.ImportQuery{})
 		ok(err)
 	}
-	_, _, err := c.PutAccount(ctx, "acme", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "retail"})
+	_, _, err := c.PutAccount(ctx, "acme", client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "retail"})
 	ok(err)
-	_, _, err = c.PutAccount(ctx, "telco", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "wholesale"})
+	_, _, err = c.PutAccount(ctx, "telco", client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "wholesale"})
 	ok(err)
 	_, err = c.TopUp(ctx, "acme", client.Payment{Amount: 100_000_000}, "")
 	ok(err)

@@ -262,7 +262,7 @@ func TestAdoptUnanswered(t *testing.T) {
 		w.caller.sendBye()
 		settle()
 		cdr := w.ledger.lastCDR(t)
-		if attempts := cdr.Attempts; len(attempts) != 2 || attempts[0].Status != 503 || attempts[1].Gateway != cdr.Egress {
+		if attempts := cdr.Attempts; len(attempts) != 2 || attempts[0].Status != 503 || attempts[1].Gateway != cdr.RoutingGateway {
 			t.Errorf("attempts of a former owner: %+v", attempts)
 		}
 		w.over()

@@ -72,7 +72,7 @@ type Observer interface {
 	// Alarm reports a problem of this node.
 	Alarm(kind alarm.Kind, text string)
 	// Unacknowledged reports a call that ended because its caller never acknowledged the answer.
-	Unacknowledged(ingress string)
+	Unacknowledged(mappingGateway string)
 	// Refused reports calls that this node rejected without asking the state machine.
 	Refused(r calls.Refused)
 }

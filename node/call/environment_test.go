@@ -125,6 +125,6 @@ func (f *fake) ReaperDryRun() bool { return f.reaperDryRun() }
 
 func (f *fake) Alarm(kind alarm.Kind, text string) { f.alarm(kind, text) }
 
-func (f *fake) Unacknowledged(ingress string) {}
+func (f *fake) Unacknowledged(mappingGateway string) {}
 
 func (f *fake) Refused(r calls.Refused) { f.refused(r) }

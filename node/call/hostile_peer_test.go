@@ -305,7 +305,7 @@ func TestLongOffers(t *testing.T) {
 	for size, want := range map[int]int{12 << 10: 200, 20 << 10: 413} {
 		bubble(t, fmt.Sprint(size), "10", func(t *testing.T, w *world) {
 			for len(w.caller.sdp) < size {
-				w.caller.sdp += "a=x-vendor:" + strings.Repeat("z", 60) + "\r\n"
+				w.caller.sdp += "a=x-carrier:" + strings.Repeat("z", 60) + "\r\n"
 			}
 			w.caller.call("4420")
 			settle()

@@ -267,8 +267,8 @@ func (h *hunt) records() []calls.Attempt {
 	return records
 }
 
-// egress returns the routing gateway that was tried last.
-func (h *hunt) egress() string {
+// routingGateway returns the routing gateway that was tried last.
+func (h *hunt) routingGateway() string {
 	if len(h.attempts) == 0 {
 		return ""
 	}

@@ -21,7 +21,7 @@ const cancelPatience = 2 * time.Second
 func (h *hunt) abandonRoute(now time.Time, t *attempt) {
 	h.next = h.after(t)
 	last := h.next.candidate >= len(h.plan.Candidates) && len(h.redirects) == 0 // EndCall covers the last leg
-	if k := &h.plan.Candidates[t.candidate]; last || k.Vendor == "" || k.Forward != "" || h.plan.Emergency {
+	if k := &h.plan.Candidates[t.candidate]; last || k.Carrier == "" || k.Forward != "" || h.plan.Emergency {
 		h.proceed(now)
 		return
 	}

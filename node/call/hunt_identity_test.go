@@ -244,7 +244,7 @@ func TestCDRNamesTheChosenNumbers(t *testing.T) {
 // TestOurName checks that a trunk that knows us by a host name gets that name in Contact and From of all our messages,
 // while the SDP has an IP address.
 func TestOurName(t *testing.T) {
-	bubble(t, "egress and ingress", "10", func(t *testing.T, w *world) {
+	bubble(t, "routing_gateway and mapping_gateway", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.OurName = "sbc.example.com" })
 		w.ledger.profile(t, "", func(p *directory.Profile) { p.OurName = "voice.example.com" })
 		w.connect()

@@ -160,7 +160,7 @@ func TestTimerC(t *testing.T) {
 
 // TestCauses checks that the cause mappings of both gateways are applied to failure responses.
 func TestCauses(t *testing.T) {
-	bubble(t, "egress, then ingress", "10", func(t *testing.T, w *world) {
+	bubble(t, "routing_gateway, then mapping_gateway", "10", func(t *testing.T, w *world) {
 		w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Causes = "404;3=604;1" })
 		w.ledger.profile(t, "", func(p *directory.Profile) { p.Causes = "604=484;28" })
 		w.caller.call("4420")

@@ -60,7 +60,7 @@ func TestHunting(t *testing.T) {
 		w.caller.sendBye()
 		settle()
 		cdr := w.ledger.lastCDR(t)
-		if len(cdr.Attempts) != 2 || cdr.Attempts[0].Status != 408 || cdr.Egress != "gw2" {
+		if len(cdr.Attempts) != 2 || cdr.Attempts[0].Status != 408 || cdr.RoutingGateway != "gw2" {
 			t.Errorf("attempts: %+v", cdr.Attempts)
 		}
 		w.over()

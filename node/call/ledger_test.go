@@ -232,8 +232,8 @@ func (l *books) setUp(t testing.TB, funds string, source string, gateways map[st
 		})})
 		l.must(t, &rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	l.must(t, &fsm.Put{Record: &ledger.Account{ID: "c1", Type: ledger.Client, Currency: "EUR", RateTable: "retail"}})
-	l.must(t, &fsm.Put{Record: &ledger.Account{ID: "v1", Type: ledger.Vendor, Currency: "EUR", RateTable: "cost"}})
+	l.must(t, &fsm.Put{Record: &ledger.Account{ID: "c1", Type: ledger.Customer, Currency: "EUR", RateTable: "retail"}})
+	l.must(t, &fsm.Put{Record: &ledger.Account{ID: "v1", Type: ledger.Carrier, Currency: "EUR", RateTable: "cost"}})
 	amount, err := billing.ParseAmount(funds)
 	if err != nil {
 		t.Fatal(err)

@@ -47,7 +47,7 @@ func (mp *mediaPath) callerPath() path {
 func (mp *mediaPath) withhold() {
 	at := mp.callerPath()
 	proven := mp.setup.invite.Source.Transport != sip.UDP || mp.listener.control.paths.has(at) ||
-		mp.kit.cfg.Gateways.Belongs(mp.plan.Ingress, true, at.voice)
+		mp.kit.cfg.Gateways.Belongs(mp.plan.MappingGateway, true, at.voice)
 	for s := range mp.openStreams {
 		// A secondary stream may name a different address than the main audio stream. That address is not verified.
 		if !proven || mp.setup.invite.Source.Transport == sip.UDP && s.remote[media.A].RTP.Addr().Unmap() != at.voice {

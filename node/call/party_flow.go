@@ -18,7 +18,7 @@ func (l *party) phone() string {
 		return l.plan.Phone
 	}
 	for i := range l.plan.Candidates {
-		if k := &l.plan.Candidates[i]; k.Gateway == l.hunt.egress() {
+		if k := &l.plan.Candidates[i]; k.Gateway == l.hunt.routingGateway() {
 			return k.Phone
 		}
 	}

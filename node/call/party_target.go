@@ -29,9 +29,9 @@ func (l *party) aim(d *sip.Dialog) { l.kit.aim(d, l.gateway(), l.side == media.A
 // gateway returns the ID of the leg's gateway or phone.
 func (l *party) gateway() string {
 	if l.side == media.B {
-		return l.hunt.egress()
+		return l.hunt.routingGateway()
 	}
-	return l.plan.Ingress
+	return l.plan.MappingGateway
 }
 
 // retarget checks the leg's next hop again if the party's Contact is no longer the given URI.

@@ -120,7 +120,7 @@ func TestResolve(t *testing.T) {
 		w.caller.want(100, 200)
 		w.caller.sendBye()
 		settle()
-		if cdr := w.ledger.lastCDR(t); cdr.Egress != "named" || len(cdr.Attempts) != 2 {
+		if cdr := w.ledger.lastCDR(t); cdr.RoutingGateway != "named" || len(cdr.Attempts) != 2 {
 			t.Errorf("cdr: %+v", cdr)
 		}
 		w.over()

@@ -312,7 +312,7 @@ func (s *setup) ackMissing(now time.Time) {
 		return
 	}
 	s.count(Unacknowledged)
-	s.kit.cfg.Observer.Unacknowledged(s.plan.Ingress)
+	s.kit.cfg.Observer.Unacknowledged(s.plan.MappingGateway)
 	end, ended := unacknowledged(), now
 	if bye := s.teardown.deferred; bye != nil {
 		end.Notified, ended = calls.LegB, bye.at

@@ -85,7 +85,7 @@ func (w *world) takeOrders() {
 		Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level,
 		Addresses: []members.ServiceAddress{{IP: netipAddr(nodeAddr).Addr().String()}},
 	})
-	w.ledger.must(w.t, &fsm.Put{Record: &ledger.Account{ID: "c2", Type: ledger.Client, Currency: "EUR", RateTable: "retail"}})
+	w.ledger.must(w.t, &fsm.Put{Record: &ledger.Account{ID: "c2", Type: ledger.Customer, Currency: "EUR", RateTable: "retail"}})
 	w.ledger.must(w.t, &ledger.TopUp{Account: "c2", Amount: 10_000_000})
 }
 
@@ -190,7 +190,7 @@ func (s *stage) books(want ...string) {
 	var got []string
 	left := map[string]billing.Amount{"c1": 10_000_000, "c2": 10_000_000}
 	for _, r := range s.ledger.cdrs {
-		got = append(got, fmt.Sprint(r.Account, " ", r.Egress, " ", r.Reason))
+		got = append(got, fmt.Sprint(r.Account, " ", r.RoutingGateway, " ", r.Reason))
 		if left[r.Account] -= r.Fee; (time.Duration(r.Fee/10_000)*time.Second - r.Duration).Abs() >= time.Second {
 			s.t.Errorf("%s cost %s", r.Duration, r.Fee)
 		}

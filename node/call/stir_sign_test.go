@@ -71,7 +71,7 @@ func TestSigning(t *testing.T) {
 		}, "P-Asserted-Identity: <tel:" + signedCaller + ";phone-context=+49>", "own B 49" + usual[1:], "<tel:+49" + signedCaller + ">"},
 		"reseller's key": {func(s *stirWorld) {
 			s.addKey("reseller", s.signer)
-			s.ledger.must(s.t, &fsm.Put{Record: &ledger.Account{ID: "r", Type: ledger.Client, Currency: "EUR", IsAgent: true, Commission: 1, SigningKey: "reseller"}})
+			s.ledger.must(s.t, &fsm.Put{Record: &ledger.Account{ID: "r", Type: ledger.Customer, Currency: "EUR", IsReseller: true, Commission: 1, SigningKey: "reseller"}})
 			s.change(core.SubjectAccount, "c1", "agent=r")
 		}, "", "reseller B" + usual, ""},
 	} {

@@ -8,8 +8,8 @@ import (
 
 // The account types.
 const (
-	AccountClient = "client" // a customer, who pays us
-	AccountVendor = "vendor" // a carrier, whom we pay
+	AccountCustomer = "customer" // a customer, who pays us
+	AccountCarrier  = "carrier"  // a carrier, whom we pay
 )
 
 // Account is the account of a customer or a carrier.
@@ -67,7 +67,7 @@ type Transfer struct {
 	At       Time           `json:"at"`
 	Index    uint64         `json:"index"`
 	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse,tax,commission,rent,minimum,gift,arrears,rounding,credit-note,netting,gift-use,cards"`
-	Debit    string         `json:"debit" doc:"Ledger account that pays" example:"client:acme"`
+	Debit    string         `json:"debit" doc:"Ledger account that pays" example:"customer:acme"`
 	Credit   string         `json:"credit" doc:"Ledger account that receives" example:"house:revenue"`
 	Amount   billing.Amount `json:"amount"`
 	Currency string         `json:"currency" doc:"Currency of the amount. For the talk time of a package it is sec:ID, and 1.00 means one second"`

@@ -119,7 +119,7 @@ type BlacklistTrial struct {
 // BlacklistDryRun reports how the blacklist would have affected past calls.
 type BlacklistDryRun struct {
 	Since    Time      `json:"since" doc:"Start of the simulated period: 24 hours ago, or later if there were more than 500,000 calls"`
-	Records  int       `json:"records" doc:"Number of CDRs read"`
+	CDRs     int       `json:"cdrs" doc:"Number of CDRs read"`
 	Partial  bool      `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, so that the figures may be too low"`
 	Numbers  int       `json:"numbers" doc:"How many numbers would have been blocked"`
 	Refused  int       `json:"refused" doc:"Number of calls that would have been rejected"`

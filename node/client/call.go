@@ -13,48 +13,48 @@ import (
 
 // Call is a live call.
 type Call struct {
-	ID          string         `json:"id"`
-	State       string         `json:"state" enum:"starting,ringing,answered"`
-	Node        string         `json:"node" doc:"Node that handles the call"`
-	Epoch       uint64         `json:"epoch" doc:"Increases each time another node takes over the call"`
-	Account     string         `json:"account"`
-	Ingress     string         `json:"ingress" doc:"Mapping gateway"`
-	Egress      string         `json:"egress,omitempty" doc:"Routing gateway that is ringing or has answered"`
-	Caller      string         `json:"caller" doc:"Caller number after normalization"`
-	Callee      string         `json:"callee" doc:"Callee number after normalization"`
-	DID         string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call. For a range, its first number"`
-	Withheld    bool           `json:"withheld,omitempty" doc:"The caller has withheld its number from the customer who pays for the call"`
-	RawCaller   string         `json:"raw_caller,omitempty" doc:"Caller number as received"`
-	RawCallee   string         `json:"raw_callee,omitempty" doc:"Callee number as received"`
-	Source      string         `json:"source" doc:"Address that the INVITE came from"`
-	ProtocolA   string         `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
-	ProtocolB   string         `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
-	Routing     string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
-	SIPCallID   string         `json:"sip_call_id,omitempty"`
-	Codec       string         `json:"codec,omitempty"`
-	CallerCodec string         `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
-	Recorded    bool           `json:"recorded,omitempty" doc:"The call is selected for recording"`
-	Started     Time           `json:"started"`
-	Ringing     Time           `json:"ringing,omitzero"`
-	Answered    Time           `json:"answered,omitzero"`
-	Duration    Seconds        `json:"duration" doc:"Talk time since the call was answered"`
-	Currency    string         `json:"currency"`
-	Price       billing.Price  `json:"price" doc:"Price per minute"`
-	Prefix      string         `json:"prefix,omitempty" doc:"Prefix of the customer's rate"`
-	Area        string         `json:"area,omitempty"`
-	Cost        billing.Amount `json:"cost" doc:"The customer's charge so far"`
-	Reserved    billing.Amount `json:"reserved"`
-	Granted     Seconds        `json:"granted" doc:"Talk time for which money or package time is reserved"`
-	Packages    []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Part of the granted time that packages pay for; it is used first"`
-	Last        bool           `json:"last,omitempty" doc:"True if the account has no money left to extend the call"`
-	Silent      bool           `json:"silent,omitempty" doc:"True if no RTP is arriving"`
-	Owners      []Owner        `json:"owners,omitempty" nullable:"false"`
+	ID             string         `json:"id"`
+	State          string         `json:"state" enum:"starting,ringing,answered"`
+	Node           string         `json:"node" doc:"Node that handles the call"`
+	Epoch          uint64         `json:"epoch" doc:"Increases each time another node takes over the call"`
+	Account        string         `json:"account"`
+	MappingGateway string         `json:"mapping_gateway" doc:"Mapping gateway"`
+	RoutingGateway string         `json:"routing_gateway,omitempty" doc:"Routing gateway that is ringing or has answered"`
+	Caller         string         `json:"caller" doc:"Caller number after normalization"`
+	Callee         string         `json:"callee" doc:"Callee number after normalization"`
+	DID            string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call. For a range, its first number"`
+	Withheld       bool           `json:"withheld,omitempty" doc:"The caller has withheld its number from the customer who pays for the call"`
+	RawCaller      string         `json:"raw_caller,omitempty" doc:"Caller number as received"`
+	RawCallee      string         `json:"raw_callee,omitempty" doc:"Callee number as received"`
+	Source         string         `json:"source" doc:"Address that the INVITE came from"`
+	ProtocolA      string         `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
+	ProtocolB      string         `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
+	Routing        string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	SIPCallID      string         `json:"sip_call_id,omitempty"`
+	Codec          string         `json:"codec,omitempty"`
+	CallerCodec    string         `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
+	Recorded       bool           `json:"recorded,omitempty" doc:"The call is selected for recording"`
+	Started        Time           `json:"started"`
+	Ringing        Time           `json:"ringing,omitzero"`
+	Answered       Time           `json:"answered,omitzero"`
+	Duration       Seconds        `json:"duration" doc:"Talk time since the call was answered"`
+	Currency       string         `json:"currency"`
+	Price          billing.Price  `json:"price" doc:"Price per minute"`
+	Prefix         string         `json:"prefix,omitempty" doc:"Prefix of the customer's rate"`
+	Area           string         `json:"area,omitempty"`
+	Cost           billing.Amount `json:"cost" doc:"The customer's charge so far"`
+	Reserved       billing.Amount `json:"reserved"`
+	Granted        Seconds        `json:"granted" doc:"Talk time for which money or package time is reserved"`
+	Packages       []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Part of the granted time that packages pay for; it is used first"`
+	Last           bool           `json:"last,omitempty" doc:"True if the account has no money left to extend the call"`
+	Silent         bool           `json:"silent,omitempty" doc:"True if no RTP is arriving"`
+	Owners         []Owner        `json:"owners,omitempty" nullable:"false"`
 
-	VendorPrice    billing.Price  `json:"vendor_price,omitzero" doc:"The carrier's price per minute on the routing gateway that is ringing or has answered"`
-	Vendor         string         `json:"vendor,omitempty" doc:"Carrier account of that routing gateway"`
-	VendorCost     billing.Amount `json:"vendor_cost,omitzero" doc:"The carrier's cost so far"`
-	VendorCurrency string         `json:"vendor_currency,omitempty"`
-	SentCallee     string         `json:"sent_callee,omitempty" doc:"Callee number as sent to that routing gateway"`
+	CarrierPrice    billing.Price  `json:"carrier_price,omitzero" doc:"The carrier's price per minute on the routing gateway that is ringing or has answered"`
+	Carrier         string         `json:"carrier,omitempty" doc:"Carrier account of that routing gateway"`
+	CarrierCost     billing.Amount `json:"carrier_cost,omitzero" doc:"The carrier's cost so far"`
+	CarrierCurrency string         `json:"carrier_currency,omitempty"`
+	SentCallee      string         `json:"sent_callee,omitempty" doc:"Callee number as sent to that routing gateway"`
 
 	MediaA Media `json:"media_a,omitzero" doc:"RTP received from the caller since the current node took the call; omitted in lists"`
 	MediaB Media `json:"media_b,omitzero" doc:"RTP received from the callee since the current node took the call; omitted in lists"`
@@ -165,82 +165,82 @@ type PriceChange struct {
 
 // CDR is the call detail record of one call or rejected call attempt.
 type CDR struct {
-	Seq          uint64            `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
-	Index        uint64            `json:"index" doc:"Log index at which the CDR was written"`
-	Call         string            `json:"call,omitempty"`
-	Amends       uint64            `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
-	Peer         string            `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
-	Mode         string            `json:"mode" enum:"none,phone,mapping,bound,card,external,illegal,purged" doc:"Billing mode"`
-	Method       string            `json:"method,omitempty" enum:"caller,callee,external" doc:"Billing method: the caller pays, the customer of a DID pays, or another switch carried the call. Absent if nobody pays."`
-	Account      string            `json:"account,omitempty"`
-	Vendor       string            `json:"vendor,omitempty"`
-	Ingress      string            `json:"ingress,omitempty"`
-	Egress       string            `json:"egress,omitempty"`
-	Source       string            `json:"source,omitempty" doc:"Address that the INVITE came from"`
-	EgressAddr   string            `json:"egress_addr,omitempty" doc:"Address that the INVITE was sent to"`
-	ProtocolA    string            `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
-	ProtocolB    string            `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
-	CallerMedia  string            `json:"caller_media,omitempty" doc:"Media address in the caller's SDP"`
-	CalleeMedia  string            `json:"callee_media,omitempty" doc:"Media address in the callee's SDP"`
-	SIPCallIDA   string            `json:"sip_call_id_a,omitempty"`
-	SIPCallIDB   string            `json:"sip_call_id_b,omitempty"`
-	RawCaller    string            `json:"raw_caller,omitempty" doc:"Caller number as received"`
-	RawCallee    string            `json:"raw_callee,omitempty" doc:"Callee number as received"`
-	Caller       string            `json:"caller,omitempty" doc:"Caller number after normalization"`
-	Callee       string            `json:"callee,omitempty" doc:"Callee number after normalization"`
-	DID          string            `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call. For a range, its first number"`
-	Withheld     bool              `json:"withheld,omitempty" doc:"The caller has withheld its number from the customer who pays for the call"`
-	Routing      string            `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
-	AreaName     string            `json:"area_name,omitempty" doc:"Current display name of the callee's area"`
-	SentCaller   string            `json:"sent_caller,omitempty"`
-	SentCallee   string            `json:"sent_callee,omitempty"`
-	Started      Time              `json:"started"`
-	Ringing      Time              `json:"ringing,omitzero"`
-	Answered     Time              `json:"answered,omitzero"`
-	Ended        Time              `json:"ended"`
-	Booked       Time              `json:"booked,omitzero" doc:"When the CDR was written and charged. Reports count the call at this time"`
-	PDD          Seconds           `json:"pdd,omitzero"`
-	Duration     Seconds           `json:"duration" doc:"Talk time, from answer to end"`
-	Billed       Seconds           `json:"billed"`
-	EndedBy      string            `json:"ended_by,omitempty" enum:"caller,callee,server"`
-	Reason       string            `json:"reason" example:"normal"`
-	SIPStatus    uint16            `json:"sip_status,omitempty"`
-	Q850         uint8             `json:"q850,omitempty"`
-	Codec        string            `json:"codec,omitempty"`
-	CallerCodec  string            `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
-	Stored       map[string]string `json:"stored,omitempty" doc:"Values that header rules have stored, by name"`
-	Recorded     bool              `json:"recorded,omitempty" doc:"The call is selected for recording"`
-	MediaA       Media             `json:"media_a" doc:"RTP received from the caller"`
-	MediaB       Media             `json:"media_b" doc:"RTP received from the callee"`
-	Rate         *CallRate         `json:"rate,omitempty"`
-	CostRate     *CallRate         `json:"cost_rate,omitempty"`
-	Currency     string            `json:"currency,omitempty"`
-	CostCurrency string            `json:"cost_currency,omitempty"`
-	Packages     []PackageUse      `json:"packages,omitempty" nullable:"false" doc:"Talk time paid by packages. The fee covers only the remaining time"`
-	Fee          billing.Amount    `json:"fee"`
-	Cost         billing.Amount    `json:"cost" doc:"Amount owed to the carrier"`
-	Reserved     billing.Amount    `json:"reserved" doc:"Amount that was reserved when the call ended"`
-	OverGrant    Seconds           `json:"over_grant,omitzero" doc:"Talk time beyond the reserved time, which is not charged"`
-	Unrelayed    Seconds           `json:"unrelayed,omitzero" doc:"Part of the duration in which no node relayed the audio; the customer is not charged for it"`
-	Unsold       Seconds           `json:"unsold,omitzero" doc:"Time for which the carrier is paid in addition to the duration, for example because the caller never acknowledged the answer or had disappeared"`
-	Estimated    bool              `json:"estimated,omitempty" doc:"True if the call ended without a BYE and was charged up to its last known activity"`
-	Aggregate    uint32            `json:"aggregate,omitempty" doc:"Number of rejected calls that this CDR summarizes"`
-	Attempts     []Attempt         `json:"attempts,omitempty" nullable:"false"`
-	Skipped      []Skipped         `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched the number but were skipped"`
-	Owners       []Owner           `json:"owners,omitempty" nullable:"false"`
-	Node         string            `json:"node,omitempty" doc:"Node that ended the call"`
-	Detail       string            `json:"detail,omitempty"`
-	ChargeSeq    uint64            `json:"charge_seq,omitempty" doc:"Number of the ledger transfer for the fee"`
-	CostSeq      uint64            `json:"cost_seq,omitempty" doc:"Number of the ledger transfer for the cost"`
+	Seq             uint64            `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
+	Index           uint64            `json:"index" doc:"Log index at which the CDR was written"`
+	Call            string            `json:"call,omitempty"`
+	Amends          uint64            `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
+	Peer            string            `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
+	Mode            string            `json:"mode" enum:"none,phone,mapping,bound,card,external,illegal,purged" doc:"Billing mode"`
+	Method          string            `json:"method,omitempty" enum:"caller,callee,external" doc:"Billing method: the caller pays, the customer of a DID pays, or another switch carried the call. Absent if nobody pays."`
+	Account         string            `json:"account,omitempty"`
+	Carrier         string            `json:"carrier,omitempty"`
+	MappingGateway  string            `json:"mapping_gateway,omitempty"`
+	RoutingGateway  string            `json:"routing_gateway,omitempty"`
+	Source          string            `json:"source,omitempty" doc:"Address that the INVITE came from"`
+	DestinationAddr string            `json:"destination_addr,omitempty" doc:"Address that the INVITE was sent to"`
+	ProtocolA       string            `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
+	ProtocolB       string            `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
+	CallerMedia     string            `json:"caller_media,omitempty" doc:"Media address in the caller's SDP"`
+	CalleeMedia     string            `json:"callee_media,omitempty" doc:"Media address in the callee's SDP"`
+	SIPCallIDA      string            `json:"sip_call_id_a,omitempty"`
+	SIPCallIDB      string            `json:"sip_call_id_b,omitempty"`
+	RawCaller       string            `json:"raw_caller,omitempty" doc:"Caller number as received"`
+	RawCallee       string            `json:"raw_callee,omitempty" doc:"Callee number as received"`
+	Caller          string            `json:"caller,omitempty" doc:"Caller number after normalization"`
+	Callee          string            `json:"callee,omitempty" doc:"Callee number after normalization"`
+	DID             string            `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call. For a range, its first number"`
+	Withheld        bool              `json:"withheld,omitempty" doc:"The caller has withheld its number from the customer who pays for the call"`
+	Routing         string            `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	AreaName        string            `json:"area_name,omitempty" doc:"Current display name of the callee's area"`
+	SentCaller      string            `json:"sent_caller,omitempty"`
+	SentCallee      string            `json:"sent_callee,omitempty"`
+	Started         Time              `json:"started"`
+	Ringing         Time              `json:"ringing,omitzero"`
+	Answered        Time              `json:"answered,omitzero"`
+	Ended           Time              `json:"ended"`
+	Booked          Time              `json:"booked,omitzero" doc:"When the CDR was written and charged. Reports count the call at this time"`
+	PDD             Seconds           `json:"pdd,omitzero"`
+	Duration        Seconds           `json:"duration" doc:"Talk time, from answer to end"`
+	Billed          Seconds           `json:"billed"`
+	EndedBy         string            `json:"ended_by,omitempty" enum:"caller,callee,server"`
+	Reason          string            `json:"reason" example:"normal"`
+	SIPStatus       uint16            `json:"sip_status,omitempty"`
+	Q850            uint8             `json:"q850,omitempty"`
+	Codec           string            `json:"codec,omitempty"`
+	CallerCodec     string            `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
+	Stored          map[string]string `json:"stored,omitempty" doc:"Values that header rules have stored, by name"`
+	Recorded        bool              `json:"recorded,omitempty" doc:"The call is selected for recording"`
+	MediaA          Media             `json:"media_a" doc:"RTP received from the caller"`
+	MediaB          Media             `json:"media_b" doc:"RTP received from the callee"`
+	Rate            *CallRate         `json:"rate,omitempty"`
+	CostRate        *CallRate         `json:"cost_rate,omitempty"`
+	Currency        string            `json:"currency,omitempty"`
+	CostCurrency    string            `json:"cost_currency,omitempty"`
+	Packages        []PackageUse      `json:"packages,omitempty" nullable:"false" doc:"Talk time paid by packages. The fee covers only the remaining time"`
+	Fee             billing.Amount    `json:"fee"`
+	Cost            billing.Amount    `json:"cost" doc:"Amount owed to the carrier"`
+	Reserved        billing.Amount    `json:"reserved" doc:"Amount that was reserved when the call ended"`
+	OverGrant       Seconds           `json:"over_grant,omitzero" doc:"Talk time beyond the reserved time, which is not charged"`
+	Unrelayed       Seconds           `json:"unrelayed,omitzero" doc:"Part of the duration in which no node relayed the audio; the customer is not charged for it"`
+	Unsold          Seconds           `json:"unsold,omitzero" doc:"Time for which the carrier is paid in addition to the duration, for example because the caller never acknowledged the answer or had disappeared"`
+	Estimated       bool              `json:"estimated,omitempty" doc:"True if the call ended without a BYE and was charged up to its last known activity"`
+	Aggregate       uint32            `json:"aggregate,omitempty" doc:"Number of rejected calls that this CDR summarizes"`
+	Attempts        []Attempt         `json:"attempts,omitempty" nullable:"false"`
+	Skipped         []Skipped         `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched the number but were skipped"`
+	Owners          []Owner           `json:"owners,omitempty" nullable:"false"`
+	Node            string            `json:"node,omitempty" doc:"Node that ended the call"`
+	Detail          string            `json:"detail,omitempty"`
+	ChargeSeq       uint64            `json:"charge_seq,omitempty" doc:"Number of the ledger transfer for the fee"`
+	CostSeq         uint64            `json:"cost_seq,omitempty" doc:"Number of the ledger transfer for the cost"`
 
 	Identity   *CallerIdentity `json:"identity,omitempty" doc:"The STIR/SHAKEN signature that the call arrived with"`
 	Signed     *Signature      `json:"signed,omitempty" doc:"The STIR/SHAKEN signature that we added in the last attempt"`
 	Categories []string        `json:"categories,omitempty" nullable:"false" doc:"The categories into which external blacklists put the call"`
 
-	Tax     billing.Amount  `json:"tax,omitzero" doc:"Tax added to the fee"`
-	TaxRate billing.Percent `json:"tax_rate,omitzero"`
-	CostTax billing.Amount  `json:"cost_tax,omitzero" doc:"Tax added to the cost"`
-	Agents  []Share         `json:"agents,omitempty" nullable:"false" doc:"Shares of the resellers above the account, nearest reseller first"`
+	Tax       billing.Amount  `json:"tax,omitzero" doc:"Tax added to the fee"`
+	TaxRate   billing.Percent `json:"tax_rate,omitzero"`
+	CostTax   billing.Amount  `json:"cost_tax,omitzero" doc:"Tax added to the cost"`
+	Resellers []Share         `json:"resellers,omitempty" nullable:"false" doc:"Shares of the resellers above the account, nearest reseller first"`
 
 	Profit         billing.Amount `json:"profit,omitzero" doc:"The provider's revenue minus commissions and cost, before tax"`
 	ProfitCurrency string         `json:"profit_currency,omitempty" doc:"Currency of the profit; absent if the call was not answered or an exchange rate is missing"`

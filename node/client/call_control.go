@@ -9,11 +9,11 @@ import (
 
 // Dial specifies the number to call and the account that pays for the call.
 type Dial struct {
-	Callee  string `json:"callee" minLength:"1" maxLength:"63"`
-	Caller  string `json:"caller,omitempty" maxLength:"63" doc:"Caller ID to show; default: the number of the other party, if there is one"`
-	Account string `json:"account,omitempty" maxLength:"64" doc:"Account that pays; default: the account of the call that this call is bridged with"`
-	Ingress string `json:"ingress,omitempty" maxLength:"69" doc:"Mapping gateway or phone:NUMBER of the account. Its rules and prices apply to the call"`
-	Gateway string `json:"gateway,omitempty" maxLength:"64" doc:"The only routing gateway to try, even if it is disabled or has no prefix for the number"`
+	Callee         string `json:"callee" minLength:"1" maxLength:"63"`
+	Caller         string `json:"caller,omitempty" maxLength:"63" doc:"Caller ID to show; default: the number of the other party, if there is one"`
+	Account        string `json:"account,omitempty" maxLength:"64" doc:"Account that pays; default: the account of the call that this call is bridged with"`
+	MappingGateway string `json:"mapping_gateway,omitempty" maxLength:"69" doc:"Mapping gateway or phone:NUMBER of the account. Its rules and prices apply to the call"`
+	Gateway        string `json:"gateway,omitempty" maxLength:"64" doc:"The only routing gateway to try, even if it is disabled or has no prefix for the number"`
 }
 
 // Playback is a request to play a sound to the parties of a call. They hear the sound instead of each other.

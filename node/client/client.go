@@ -67,8 +67,8 @@ type Config struct {
 	Stale bool
 	// Reason is sent as the reason for each change and is stored in the audit trail.
 	Reason string
-	// Agent is sent as the User-Agent header. The default is "tandem".
-	Agent string
+	// UserAgent is sent as the User-Agent header. The default is "tandem".
+	UserAgent string
 }
 
 // Client sends requests to the API. It is safe for concurrent use.
@@ -90,8 +90,8 @@ func New(cfg Config) (*Client, error) {
 	if cfg.HTTP == nil {
 		cfg.HTTP = http.DefaultClient
 	}
-	if cfg.Agent == "" {
-		cfg.Agent = "tandem"
+	if cfg.UserAgent == "" {
+		cfg.UserAgent = "tandem"
 	}
 	c := &Client{conn{cfg: cfg}}
 	for _, a := range cfg.Addrs {
@@ -257,7 +257,7 @@ func (c *conn) do(ctx context.Context, base string, r request) (*http.Response, 
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("User-Agent", c.cfg.Agent)
+	req.Header.Set("User-Agent", c.cfg.UserAgent)
 	if c.cfg.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
 	}

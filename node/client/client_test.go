@@ -3,6 +3,7 @@ package client
 import (
 	"encoding/json"
 	"errors"
+	"go/build"
 	"io"
 	"net"
 	"net/http"
@@ -181,6 +182,19 @@ func TestCredentials(t *testing.T) {
 	for _, bad := range []string{"", "tandem_", "tandem_a", "tandem_a_", "tandem__b", "other_a_b", "tandem_a_" + strings.Repeat("x", 300)} {
 		if _, err := ParseCredential(bad); !errors.Is(err, ErrCredential) {
 			t.Errorf("%q: %v", bad, err)
+		}
+	}
+}
+
+// A program that uses the client must not have to compile the state machine.
+func TestImports(t *testing.T) {
+	p, err := build.ImportDir(".", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range p.Imports {
+		if strings.HasPrefix(path, "tandem/") && path != "tandem/billing" {
+			t.Errorf("the client imports %s", path)
 		}
 	}
 }

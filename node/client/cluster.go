@@ -71,12 +71,12 @@ type Zone struct {
 
 // LedgerSum holds the totals of all ledger accounts in one currency.
 type LedgerSum struct {
-	Currency string         `json:"currency"`
-	Clients  billing.Amount `json:"clients" doc:"Total balance of the provider's own customers, excluding the customers of resellers"`
-	Vendors  billing.Amount `json:"vendors" doc:"Total amount owed to carriers"`
-	House    billing.Amount `json:"house" doc:"Total of the provider's own books: cash, revenue, cost and loss"`
-	Reserved billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
-	Sum      billing.Amount `json:"sum" doc:"Sum of all books, including those of resellers; always zero"`
+	Currency  string         `json:"currency"`
+	Customers billing.Amount `json:"customers" doc:"Total balance of the provider's own customers, excluding the customers of resellers"`
+	Carriers  billing.Amount `json:"carriers" doc:"Total amount owed to carriers"`
+	House     billing.Amount `json:"house" doc:"Total of the provider's own books: cash, revenue, cost and loss"`
+	Reserved  billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
+	Sum       billing.Amount `json:"sum" doc:"Sum of all books, including those of resellers; always zero"`
 }
 
 // Member describes a node, combining its liveness according to the gossip protocol with its record in the replicated

@@ -22,7 +22,7 @@ type DeckLayout struct {
 	Decimal       string            `json:"decimal,omitempty" enum:"point,comma"`
 	Dates         string            `json:"dates,omitempty" enum:"day-month-year,month-day-year"`
 	Zone          string            `json:"zone,omitempty" maxLength:"64" doc:"UTC offset of dates that name no time zone, such as -05:00; default: the zone of the rate table"`
-	Codes         string            `json:"codes,omitempty" enum:"range,joined" doc:"What a dash in a prefix means: 44-49 is either all prefixes from 44 to 49, or 4449"`
+	Dash          string            `json:"dash,omitempty" enum:"range,joined" doc:"What a dash in a prefix means: 44-49 is either all prefixes from 44 to 49, or 4449"`
 	CountryCode   string            `json:"country_code,omitempty" maxLength:"8" doc:"Country code to put before every prefix, for a deck of national prefixes"`
 	Increments    string            `json:"increments,omitempty" maxLength:"20" doc:"Billing increments of rows that have none, such as 60/1; default 1/1"`
 	Columns       map[string]string `json:"columns,omitempty" doc:"For each field, such as price, the title or number of its column"`
@@ -49,7 +49,7 @@ func (l DeckLayout) With(newer DeckLayout) DeckLayout {
 	return DeckLayout{
 		Sheet: cmp.Or(newer.Sheet, l.Sheet), Heading: cmp.Or(newer.Heading, l.Heading),
 		Separator: cmp.Or(newer.Separator, l.Separator), Decimal: cmp.Or(newer.Decimal, l.Decimal),
-		Dates: cmp.Or(newer.Dates, l.Dates), Zone: cmp.Or(newer.Zone, l.Zone), Codes: cmp.Or(newer.Codes, l.Codes),
+		Dates: cmp.Or(newer.Dates, l.Dates), Zone: cmp.Or(newer.Zone, l.Zone), Dash: cmp.Or(newer.Dash, l.Dash),
 		CountryCode: cmp.Or(newer.CountryCode, l.CountryCode), Increments: cmp.Or(newer.Increments, l.Increments),
 		Columns: columns, IgnoreColumns: union(l.IgnoreColumns, newer.IgnoreColumns),
 		IgnoreRows: union(l.IgnoreRows, newer.IgnoreRows), IgnoreNotes: union(l.IgnoreNotes, newer.IgnoreNotes),
@@ -158,8 +158,8 @@ type OriginGroup struct {
 	Origins string `json:"origins" doc:"The caller prefixes, separated by spaces. If the list starts with not, the group holds all other callers"`
 }
 
-// CodeCalls gives the number of calls made to a prefix.
-type CodeCalls struct {
+// PrefixCalls gives the number of calls made to a prefix.
+type PrefixCalls struct {
 	Prefix string `json:"prefix"`
 	Calls  int    `json:"calls"`
 }
@@ -169,7 +169,7 @@ type Import struct {
 	Table      string        `json:"table"`
 	Version    uint64        `json:"version,omitempty" doc:"The new version; absent in a dry run or if nothing changes"`
 	Rows       int           `json:"rows" doc:"Number of rates in the table after the import"`
-	Codes      int           `json:"codes" doc:"Number of prefixes in the file"`
+	Prefixes   int           `json:"prefixes" doc:"Number of prefixes in the file"`
 	Added      int           `json:"added" doc:"Number of new prefixes"`
 	Removed    int           `json:"removed" doc:"Number of prefixes that are removed"`
 	Raised     int           `json:"raised" doc:"Number of price increases"`
@@ -182,7 +182,7 @@ type Import struct {
 	New        []PriceMove   `json:"new,omitempty" doc:"Examples of added prefixes, whose old price is 0"`
 	Lost       []string      `json:"lost" nullable:"false" doc:"Examples of removed prefixes"`
 	Superseded []string      `json:"superseded,omitzero" nullable:"false" doc:"Examples of prefixes whose scheduled price the file cancels"`
-	Called     []CodeCalls   `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
+	Called     []PrefixCalls `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
 	Groups     []OriginGroup `json:"groups,omitempty" nullable:"false" doc:"The origin groups of the table after the import"`
 	Regrouped  []string      `json:"regrouped,omitempty" nullable:"false" doc:"The origin groups whose caller prefixes change"`
 	NoticeEnds Time          `json:"notice_ends,omitzero" doc:"Present if the table has a notice period. The import is rejected if it makes a call more expensive before this time"`

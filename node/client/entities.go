@@ -6,8 +6,6 @@ import (
 	"context"
 
 	"tandem/billing"
-	"tandem/fsm"
-	"tandem/fsm/core"
 )
 
 // NumberTableSettings is what operators decide about number tables.
@@ -16,7 +14,7 @@ type NumberTableSettings struct {
 }
 
 // Entity implements [Settings].
-func (NumberTableSettings) Entity() *core.Entity { return fsm.EntityNamed("number table") }
+func (NumberTableSettings) Entity() string { return "number table" }
 
 // NumberTables returns a page of number tables in the order of their names.
 func (c *Client) NumberTables(ctx context.Context, q ObjectQuery) (List[NumberTable], error) {
@@ -43,7 +41,7 @@ func (c *Client) PatchNumberTable(ctx context.Context, id string, p Patch, on ..
 
 // DeleteNumberTable removes the number table with the given name, unless it is in use.
 func (c *Client) DeleteNumberTable(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("number table"), id)
+	return c.DeleteObject(ctx, "/number-tables", id)
 }
 
 // AreaSettings is what operators decide about areas.
@@ -58,7 +56,7 @@ type AreaSettings struct {
 }
 
 // Entity implements [Settings].
-func (AreaSettings) Entity() *core.Entity { return fsm.EntityNamed("area") }
+func (AreaSettings) Entity() string { return "area" }
 
 // Areas returns a page of areas in the order of their names.
 func (c *Client) Areas(ctx context.Context, q ObjectQuery) (List[Area], error) {
@@ -85,7 +83,7 @@ func (c *Client) PatchArea(ctx context.Context, id string, p Patch, on ...Condit
 
 // DeleteArea removes the area with the given name, unless it is in use.
 func (c *Client) DeleteArea(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("area"), id)
+	return c.DeleteObject(ctx, "/areas", id)
 }
 
 // NumberGroupSettings is what operators decide about number groups.
@@ -98,7 +96,7 @@ type NumberGroupSettings struct {
 }
 
 // Entity implements [Settings].
-func (NumberGroupSettings) Entity() *core.Entity { return fsm.EntityNamed("number group") }
+func (NumberGroupSettings) Entity() string { return "number group" }
 
 // NumberGroups returns a page of number groups in the order of their names.
 func (c *Client) NumberGroups(ctx context.Context, q ObjectQuery) (List[NumberGroup], error) {
@@ -125,7 +123,7 @@ func (c *Client) PatchNumberGroup(ctx context.Context, id string, p Patch, on ..
 
 // DeleteNumberGroup removes the number group with the given name, unless it is in use.
 func (c *Client) DeleteNumberGroup(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("number group"), id)
+	return c.DeleteObject(ctx, "/number-groups", id)
 }
 
 // NumberListSettings is what operators decide about number lists.
@@ -136,7 +134,7 @@ type NumberListSettings struct {
 }
 
 // Entity implements [Settings].
-func (NumberListSettings) Entity() *core.Entity { return fsm.EntityNamed("number list") }
+func (NumberListSettings) Entity() string { return "number list" }
 
 // NumberLists returns a page of number lists in the order of their names.
 func (c *Client) NumberLists(ctx context.Context, q ObjectQuery) (List[NumberList], error) {
@@ -163,7 +161,7 @@ func (c *Client) PatchNumberList(ctx context.Context, id string, p Patch, on ...
 
 // DeleteNumberList removes the number list with the given name, unless it is in use.
 func (c *Client) DeleteNumberList(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("number list"), id)
+	return c.DeleteObject(ctx, "/number-lists", id)
 }
 
 // SigningKeySettings is what operators decide about signing keys.
@@ -176,7 +174,7 @@ type SigningKeySettings struct {
 }
 
 // Entity implements [Settings].
-func (SigningKeySettings) Entity() *core.Entity { return fsm.EntityNamed("signing key") }
+func (SigningKeySettings) Entity() string { return "signing key" }
 
 // SigningKeys returns a page of signing keys in the order of their names.
 func (c *Client) SigningKeys(ctx context.Context, q ObjectQuery) (List[SigningKey], error) {
@@ -203,7 +201,7 @@ func (c *Client) PatchSigningKey(ctx context.Context, id string, p Patch, on ...
 
 // DeleteSigningKey removes the signing key with the given name, unless it is in use.
 func (c *Client) DeleteSigningKey(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("signing key"), id)
+	return c.DeleteObject(ctx, "/signing-keys", id)
 }
 
 // TrustListSettings is what operators decide about trust lists.
@@ -215,7 +213,7 @@ type TrustListSettings struct {
 }
 
 // Entity implements [Settings].
-func (TrustListSettings) Entity() *core.Entity { return fsm.EntityNamed("trust list") }
+func (TrustListSettings) Entity() string { return "trust list" }
 
 // TrustLists returns a page of trust lists in the order of their names.
 func (c *Client) TrustLists(ctx context.Context, q ObjectQuery) (List[TrustList], error) {
@@ -242,7 +240,7 @@ func (c *Client) PatchTrustList(ctx context.Context, id string, p Patch, on ...C
 
 // DeleteTrustList removes the trust list with the given name, unless it is in use.
 func (c *Client) DeleteTrustList(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("trust list"), id)
+	return c.DeleteObject(ctx, "/trust-lists", id)
 }
 
 // Period is a value of "periods".
@@ -266,7 +264,7 @@ type CalendarSettings struct {
 }
 
 // Entity implements [Settings].
-func (CalendarSettings) Entity() *core.Entity { return fsm.EntityNamed("calendar") }
+func (CalendarSettings) Entity() string { return "calendar" }
 
 // Calendars returns a page of calendars in the order of their names.
 func (c *Client) Calendars(ctx context.Context, q ObjectQuery) (List[Calendar], error) {
@@ -293,7 +291,7 @@ func (c *Client) PatchCalendar(ctx context.Context, id string, p Patch, on ...Co
 
 // DeleteCalendar removes the calendar with the given name, unless it is in use.
 func (c *Client) DeleteCalendar(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("calendar"), id)
+	return c.DeleteObject(ctx, "/calendars", id)
 }
 
 // ChannelSettings is what operators decide about channels.
@@ -312,7 +310,7 @@ type ChannelSettings struct {
 }
 
 // Entity implements [Settings].
-func (ChannelSettings) Entity() *core.Entity { return fsm.EntityNamed("channel") }
+func (ChannelSettings) Entity() string { return "channel" }
 
 // Channels returns a page of channels in the order of their names.
 func (c *Client) Channels(ctx context.Context, q ObjectQuery) (List[Channel], error) {
@@ -339,13 +337,13 @@ func (c *Client) PatchChannel(ctx context.Context, id string, p Patch, on ...Con
 
 // DeleteChannel removes the channel with the given name, unless it is in use.
 func (c *Client) DeleteChannel(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("channel"), id)
+	return c.DeleteObject(ctx, "/channels", id)
 }
 
 // AlarmRuleSettings is what operators decide about alarm rules.
 type AlarmRuleSettings struct {
 	Disabled   bool     `json:"disabled,omitzero" doc:"Turn this rule off, so that it opens no alarms"`
-	Metric     string   `json:"metric,omitzero" enum:"egress-asr,egress-acd,egress-pdd,egress-failures,egress-drop,egress-rise,ingress-asr,ingress-acd,ingress-drop,ingress-rise,call-duration,spend,illegal-calls,cpu,memory,disk-usage,rx-packets,tx-packets,rx-bandwidth,tx-bandwidth,sign-ins,pending-cdrs,replica-lag,restart,failover,backup-age,undelivered" doc:"The measurement that the rule compares with its threshold. You cannot change the metric later; default: the built-in check with this rule's name"`
+	Metric     string   `json:"metric,omitzero" enum:"routing-asr,routing-acd,routing-pdd,routing-failures,routing-drop,routing-rise,mapping-asr,mapping-acd,mapping-drop,mapping-rise,call-duration,spend,illegal-calls,cpu,memory,disk-usage,rx-packets,tx-packets,rx-bandwidth,tx-bandwidth,sign-ins,pending-cdrs,replica-lag,restart,failover,backup-age,undelivered" doc:"The measurement that the rule compares with its threshold. You cannot change the metric later; default: the built-in check with this rule's name"`
 	Subjects   []string `json:"subjects,omitzero" nullable:"false" maxItems:"256" doc:"The names of the gateways, accounts or nodes that the rule watches; example: carrier-a,carrier-b; default: all"`
 	Except     []string `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"The names of the gateways, accounts or nodes that the rule ignores; example: test-trunk"`
 	Threshold  uint32   `json:"threshold,omitzero" minimum:"0" maximum:"4294967295" doc:"The value at which an alarm opens, in the metric's unit. For ASR and ACD, the alarm opens below this value. For other metrics, it opens at or above this value"`
@@ -364,7 +362,7 @@ type AlarmRuleSettings struct {
 }
 
 // Entity implements [Settings].
-func (AlarmRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("alarm rule") }
+func (AlarmRuleSettings) Entity() string { return "alarm rule" }
 
 // AlarmRules returns a page of alarm rules in the order of their names.
 func (c *Client) AlarmRules(ctx context.Context, q ObjectQuery) (List[AlarmRule], error) {
@@ -391,7 +389,7 @@ func (c *Client) PatchAlarmRule(ctx context.Context, id string, p Patch, on ...C
 
 // DeleteAlarmRule removes the alarm rule with the given name, unless it is in use.
 func (c *Client) DeleteAlarmRule(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("alarm rule"), id)
+	return c.DeleteObject(ctx, "/alarm-rules", id)
 }
 
 // Rounding is a value of "rounding".
@@ -408,7 +406,7 @@ type RateTableSettings struct {
 	Rounding     *Rounding   `json:"rounding,omitzero" doc:"How this table rounds talk time and fees. For example, 50/4/up means that a partial second of at least 50 ms is billed as a full second, that fees have 4 decimals, and that fees are rounded up; example: 50/4/up; default: the system's billing parameters"`
 	Calendar     string      `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone and named periods, such as peak and off-peak; default: the system time zone, no named periods"`
 	Split        bool        `json:"split,omitzero" doc:"If a call spans several periods, such as peak and off-peak, charge each part at the rate of its period. Otherwise, the rate at the start applies to the whole call"`
-	Agent        string      `json:"agent,omitzero" maxLength:"64" doc:"The reseller that may edit this table and assign it to its customers"`
+	Reseller     string      `json:"reseller,omitzero" maxLength:"64" doc:"The reseller that may edit this table and assign it to its customers"`
 	Deck         *DeckLayout `json:"deck,omitzero" doc:"The import profile, in JSON. It stores how to read the columns and notes of this table's rate decks, and each import updates it; example: {\"increments\":\"60/60\"}"`
 	PricedCaller string      `json:"priced_caller,omitzero" enum:"pai,from" doc:"In a carrier's rate table: the header from which the carrier reads the caller when it charges by origin or jurisdiction. The value \"pai\" uses P-Asserted-Identity if we send that header, and otherwise From; default: pai"`
 	Jurisdiction string      `json:"jurisdiction,omitzero" enum:"lrn,dialled" doc:"Which number decides the US state of a ported callee: its routing number (LRN) or the dialled number; default: lrn"`
@@ -416,7 +414,7 @@ type RateTableSettings struct {
 }
 
 // Entity implements [Settings].
-func (RateTableSettings) Entity() *core.Entity { return fsm.EntityNamed("rate table") }
+func (RateTableSettings) Entity() string { return "rate table" }
 
 // RateTables returns a page of rate tables in the order of their names.
 func (c *Client) RateTables(ctx context.Context, q ObjectQuery) (List[RateTable], error) {
@@ -443,7 +441,7 @@ func (c *Client) PatchRateTable(ctx context.Context, id string, p Patch, on ...C
 
 // DeleteRateTable removes the rate table with the given name, unless it is in use.
 func (c *Client) DeleteRateTable(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("rate table"), id)
+	return c.DeleteObject(ctx, "/rate-tables", id)
 }
 
 // Tax is a value of "taxes".
@@ -462,7 +460,7 @@ type PhoneBookEntry struct {
 // AccountSettings is what operators decide about accounts.
 type AccountSettings struct {
 	Name               string           `json:"name,omitzero" maxLength:"64" doc:"The name of the company or person, as shown in lists and on statements"`
-	Type               string           `json:"type" enum:"client,vendor" doc:"A customer pays us for calls. A carrier delivers calls through its routing gateways, and we pay it"`
+	Type               string           `json:"type" enum:"customer,carrier" doc:"A customer pays us for calls. A carrier delivers calls through its routing gateways, and we pay it"`
 	Currency           string           `json:"currency" maxLength:"64" doc:"The ISO 4217 currency of the balance. The account's rate table must use the same currency; example: USD"`
 	Language           string           `json:"language,omitzero" enum:"en,de,es,fr,ru,zh" doc:"The language in which statements are written; default: en"`
 	TimeZone           string           `json:"time_zone,omitzero" maxLength:"2000" doc:"The time zone for the dates and periods on statements; example: Europe/Berlin; default: UTC (parameter TIME_ZONE)"`
@@ -484,12 +482,12 @@ type AccountSettings struct {
 	MaxOwed            billing.Amount   `json:"max_owed,omitzero" doc:"Skip this carrier's gateways when we owe it this much; example: 5000.00; default: no limit"`
 	Advance            billing.Amount   `json:"advance,omitzero" doc:"Reject a call unless at least this much money is available, after deducting the reservations of live calls; example: 5.00"`
 	Taxes              []Tax            `json:"taxes,omitzero" nullable:"false" maxItems:"64" doc:"Taxes that are added to the prices. Write PERCENT for a general tax, or PERCENT:PREFIX for a tax on calls to that prefix; example: 19,7:49"`
-	Agent              string           `json:"agent,omitzero" maxLength:"64" doc:"The reseller that this customer buys from. Leave empty for a direct customer"`
-	IsAgent            bool             `json:"is_agent,omitzero" doc:"Allow this account to have its own customers. The reseller pays us for their calls at the prices in its own rate table"`
+	Reseller           string           `json:"reseller,omitzero" maxLength:"64" doc:"The reseller that this customer buys from. Leave empty for a direct customer"`
+	IsReseller         bool             `json:"is_reseller,omitzero" doc:"Allow this account to have its own customers. The reseller pays us for their calls at the prices in its own rate table"`
 	Commission         billing.Percent  `json:"commission,omitzero" doc:"Pay the reseller this percentage of its customers' call fees. If a commission is set, the reseller is not charged for its customers' calls; example: 12.5"`
-	AgentNumbers       []string         `json:"agent_numbers,omitzero" nullable:"false" maxItems:"4096" doc:"The reseller may create phones only with numbers that start with these prefixes; example: 4420794; default: none"`
-	AgentNetworks      []string         `json:"agent_networks,omitzero" nullable:"false" maxItems:"32" doc:"The reseller may create mapping gateways only with addresses in these networks; example: 203.0.113.0/24; default: none"`
-	AgentChanges       uint32           `json:"agent_changes,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of changes and payments that the reseller or the portal users of this account may make in one day; default: 1000"`
+	ResellerNumbers    []string         `json:"reseller_numbers,omitzero" nullable:"false" maxItems:"4096" doc:"The reseller may create phones only with numbers that start with these prefixes; example: 4420794; default: none"`
+	ResellerNetworks   []string         `json:"reseller_networks,omitzero" nullable:"false" maxItems:"32" doc:"The reseller may create mapping gateways only with addresses in these networks; example: 203.0.113.0/24; default: none"`
+	ResellerChanges    uint32           `json:"reseller_changes,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of changes and payments that the reseller or the portal users of this account may make in one day; default: 1000"`
 	Locked             bool             `json:"locked,omitzero" doc:"Reject all new calls from this account. A locked carrier still receives calls unless the parameter SERVER_VERIFY_CLEARING_CUSTOMER is 1"`
 	Expiry             Time             `json:"expiry,omitzero" doc:"Treat the account as locked after this time; example: 2030-01-01; default: never"`
 	AccessIPs          []string         `json:"access_ips,omitzero" nullable:"false" maxItems:"32" doc:"Accept calls only from these addresses or networks. This applies only if SS_ACCESS_IP_CHECK is 1; example: 203.0.113.0/24; default: any address"`
@@ -527,7 +525,7 @@ type AccountSettings struct {
 }
 
 // Entity implements [Settings].
-func (AccountSettings) Entity() *core.Entity { return fsm.EntityNamed("account") }
+func (AccountSettings) Entity() string { return "account" }
 
 // Accounts returns a page of accounts in the order of their names.
 func (c *Client) Accounts(ctx context.Context, q ObjectQuery) (List[Account], error) {
@@ -554,7 +552,7 @@ func (c *Client) PatchAccount(ctx context.Context, id string, p Patch, on ...Con
 
 // DeleteAccount removes the account with the given name, unless it is in use.
 func (c *Client) DeleteAccount(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("account"), id)
+	return c.DeleteObject(ctx, "/accounts", id)
 }
 
 // ExchangeChange is a value of "changes".
@@ -570,7 +568,7 @@ type ExchangeRateSettings struct {
 }
 
 // Entity implements [Settings].
-func (ExchangeRateSettings) Entity() *core.Entity { return fsm.EntityNamed("exchange rate") }
+func (ExchangeRateSettings) Entity() string { return "exchange rate" }
 
 // ExchangeRates returns a page of exchange rates in the order of their names.
 func (c *Client) ExchangeRates(ctx context.Context, q ObjectQuery) (List[ExchangeRate], error) {
@@ -597,7 +595,7 @@ func (c *Client) PatchExchangeRate(ctx context.Context, id string, p Patch, on .
 
 // DeleteExchangeRate removes the exchange rate with the given name, unless it is in use.
 func (c *Client) DeleteExchangeRate(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("exchange rate"), id)
+	return c.DeleteObject(ctx, "/exchange-rates", id)
 }
 
 // FraudRuleSettings is what operators decide about fraud rules.
@@ -626,7 +624,7 @@ type FraudRuleSettings struct {
 }
 
 // Entity implements [Settings].
-func (FraudRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("fraud rule") }
+func (FraudRuleSettings) Entity() string { return "fraud rule" }
 
 // FraudRules returns a page of fraud rules in the order of their names.
 func (c *Client) FraudRules(ctx context.Context, q ObjectQuery) (List[FraudRule], error) {
@@ -653,7 +651,7 @@ func (c *Client) PatchFraudRule(ctx context.Context, id string, p Patch, on ...C
 
 // DeleteFraudRule removes the fraud rule with the given name, unless it is in use.
 func (c *Client) DeleteFraudRule(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("fraud rule"), id)
+	return c.DeleteObject(ctx, "/fraud-rules", id)
 }
 
 // NetworkListSettings is what operators decide about network lists.
@@ -666,7 +664,7 @@ type NetworkListSettings struct {
 }
 
 // Entity implements [Settings].
-func (NetworkListSettings) Entity() *core.Entity { return fsm.EntityNamed("network list") }
+func (NetworkListSettings) Entity() string { return "network list" }
 
 // NetworkLists returns a page of network lists in the order of their names.
 func (c *Client) NetworkLists(ctx context.Context, q ObjectQuery) (List[NetworkList], error) {
@@ -693,7 +691,7 @@ func (c *Client) PatchNetworkList(ctx context.Context, id string, p Patch, on ..
 
 // DeleteNetworkList removes the network list with the given name, unless it is in use.
 func (c *Client) DeleteNetworkList(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("network list"), id)
+	return c.DeleteObject(ctx, "/network-lists", id)
 }
 
 // GatewayGroupSettings is what operators decide about gateway groups.
@@ -703,7 +701,7 @@ type GatewayGroupSettings struct {
 }
 
 // Entity implements [Settings].
-func (GatewayGroupSettings) Entity() *core.Entity { return fsm.EntityNamed("gateway group") }
+func (GatewayGroupSettings) Entity() string { return "gateway group" }
 
 // GatewayGroups returns a page of gateway groups in the order of their names.
 func (c *Client) GatewayGroups(ctx context.Context, q ObjectQuery) (List[GatewayGroup], error) {
@@ -730,7 +728,7 @@ func (c *Client) PatchGatewayGroup(ctx context.Context, id string, p Patch, on .
 
 // DeleteGatewayGroup removes the gateway group with the given name, unless it is in use.
 func (c *Client) DeleteGatewayGroup(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("gateway group"), id)
+	return c.DeleteObject(ctx, "/gateway-groups", id)
 }
 
 // Transform is a value of "caller_plan".
@@ -782,7 +780,7 @@ type TimeRuleSettings struct {
 }
 
 // Entity implements [Settings].
-func (TimeRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("time rule") }
+func (TimeRuleSettings) Entity() string { return "time rule" }
 
 // TimeRules returns a page of time rules in the order of their names.
 func (c *Client) TimeRules(ctx context.Context, q ObjectQuery) (List[TimeRule], error) {
@@ -809,7 +807,7 @@ func (c *Client) PatchTimeRule(ctx context.Context, id string, p Patch, on ...Co
 
 // DeleteTimeRule removes the time rule with the given name, unless it is in use.
 func (c *Client) DeleteTimeRule(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("time rule"), id)
+	return c.DeleteObject(ctx, "/time-rules", id)
 }
 
 // HeaderRuleSettings is what operators decide about header rules.
@@ -833,7 +831,7 @@ type HeaderRuleSettings struct {
 }
 
 // Entity implements [Settings].
-func (HeaderRuleSettings) Entity() *core.Entity { return fsm.EntityNamed("header rule") }
+func (HeaderRuleSettings) Entity() string { return "header rule" }
 
 // HeaderRules returns a page of header rules in the order of their names.
 func (c *Client) HeaderRules(ctx context.Context, q ObjectQuery) (List[HeaderRule], error) {
@@ -860,7 +858,7 @@ func (c *Client) PatchHeaderRule(ctx context.Context, id string, p Patch, on ...
 
 // DeleteHeaderRule removes the header rule with the given name, unless it is in use.
 func (c *Client) DeleteHeaderRule(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("header rule"), id)
+	return c.DeleteObject(ctx, "/header-rules", id)
 }
 
 // Profile is the settings under "profile".
@@ -978,7 +976,7 @@ type RoutingSettings struct {
 	Register        bool          `json:"register,omitzero" doc:"Register with the carrier's SIP registrar or H.323 gatekeeper, using the user name and password"`
 	Expires         Seconds       `json:"expires,omitzero" minimum:"20" maximum:"7200" doc:"The expiry time that we request when we register; default: 3600 s"`
 	ServiceAddress  string        `json:"service_address,omitzero" maxLength:"64" doc:"The service address (one of the cluster's IP addresses) from which we register with the carrier and send it calls; example: 192.0.2.10; default: any service address"`
-	Ingress         string        `json:"ingress,omitzero" maxLength:"64" doc:"Handle calls that arrive through our registration with this carrier as if they came from this mapping gateway; default: chosen by source address"`
+	MappingGateway  string        `json:"mapping_gateway,omitzero" maxLength:"64" doc:"Handle calls that arrive through our registration with this carrier as if they came from this mapping gateway; default: chosen by source address"`
 	AcceptAnySource bool          `json:"accept_any_source,omitzero" doc:"Accept incoming calls for this registration from any IP address, not only from the carrier. Anyone who learns our registered SIP address can then send calls"`
 	Transit         bool          `json:"transit,omitzero" doc:"Allow calls that arrive through our registration with this carrier to go out again through routing gateways. Otherwise, these calls can reach only phones"`
 	Dynamic         bool          `json:"dynamic,omitzero" doc:"The gateway has no fixed address, and registers with this switch under the user name. Calls go to the address from which it has registered"`
@@ -998,7 +996,7 @@ type RoutingSettings struct {
 }
 
 // Entity implements [Settings].
-func (RoutingSettings) Entity() *core.Entity { return fsm.EntityNamed("routing gateway") }
+func (RoutingSettings) Entity() string { return "routing gateway" }
 
 // RoutingGateways returns a page of routing gateways in the order of their names.
 func (c *Client) RoutingGateways(ctx context.Context, q ObjectQuery) (List[RoutingGateway], error) {
@@ -1025,7 +1023,7 @@ func (c *Client) PatchRoutingGateway(ctx context.Context, id string, p Patch, on
 
 // DeleteRoutingGateway removes the routing gateway with the given name, unless it is in use.
 func (c *Client) DeleteRoutingGateway(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("routing gateway"), id)
+	return c.DeleteObject(ctx, "/gateways/routing", id)
 }
 
 // MappingSettings is what operators decide about mapping gateways.
@@ -1065,7 +1063,7 @@ type MappingSettings struct {
 }
 
 // Entity implements [Settings].
-func (MappingSettings) Entity() *core.Entity { return fsm.EntityNamed("mapping gateway") }
+func (MappingSettings) Entity() string { return "mapping gateway" }
 
 // MappingGateways returns a page of mapping gateways in the order of their names.
 func (c *Client) MappingGateways(ctx context.Context, q ObjectQuery) (List[MappingGateway], error) {
@@ -1092,13 +1090,13 @@ func (c *Client) PatchMappingGateway(ctx context.Context, id string, p Patch, on
 
 // DeleteMappingGateway removes the mapping gateway with the given name, unless it is in use.
 func (c *Client) DeleteMappingGateway(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("mapping gateway"), id)
+	return c.DeleteObject(ctx, "/gateways/mapping", id)
 }
 
 // LookupSettings is what operators decide about lookups.
 type LookupSettings struct {
 	Disabled        bool     `json:"disabled,omitzero" doc:"Turn this lookup off, so that calls are routed without it"`
-	Ingresses       []string `json:"ingresses,omitzero" nullable:"false" maxItems:"256" doc:"Look up only the calls from these mapping gateways; default: all mapping gateways and phones"`
+	MappingGateways []string `json:"mapping_gateways,omitzero" nullable:"false" maxItems:"256" doc:"Look up only the calls from these mapping gateways; default: all mapping gateways and phones"`
 	Prefixes        []string `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"Look up only called numbers that start with these prefixes; example: 1,44; default: all numbers"`
 	Table           string   `json:"table,omitzero" maxLength:"64" doc:"The number table that maps ported numbers to their routing numbers"`
 	URL             string   `json:"url,omitzero" maxLength:"256" doc:"The server to query for numbers that are not in the table. Enter an HTTPS URL that contains {callee} or {caller}, enum://HOST/SUFFIX for an ENUM server, or sip:HOST:PORT for a SIP redirect server; example: https://lrn.example.com/{callee}"`
@@ -1113,7 +1111,7 @@ type LookupSettings struct {
 }
 
 // Entity implements [Settings].
-func (LookupSettings) Entity() *core.Entity { return fsm.EntityNamed("lookup") }
+func (LookupSettings) Entity() string { return "lookup" }
 
 // Lookups returns a page of lookups in the order of their names.
 func (c *Client) Lookups(ctx context.Context, q ObjectQuery) (List[Lookup], error) {
@@ -1140,7 +1138,7 @@ func (c *Client) PatchLookup(ctx context.Context, id string, p Patch, on ...Cond
 
 // DeleteLookup removes the lookup with the given name, unless it is in use.
 func (c *Client) DeleteLookup(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("lookup"), id)
+	return c.DeleteObject(ctx, "/lookups", id)
 }
 
 // DomainSettings is what operators decide about domains.
@@ -1150,7 +1148,7 @@ type DomainSettings struct {
 }
 
 // Entity implements [Settings].
-func (DomainSettings) Entity() *core.Entity { return fsm.EntityNamed("domain") }
+func (DomainSettings) Entity() string { return "domain" }
 
 // Domains returns a page of domains in the order of their names.
 func (c *Client) Domains(ctx context.Context, q ObjectQuery) (List[Domain], error) {
@@ -1177,7 +1175,7 @@ func (c *Client) PatchDomain(ctx context.Context, id string, p Patch, on ...Cond
 
 // DeleteDomain removes the domain with the given name, unless it is in use.
 func (c *Client) DeleteDomain(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("domain"), id)
+	return c.DeleteObject(ctx, "/domains", id)
 }
 
 // PhoneSettings is what operators decide about phones.
@@ -1227,7 +1225,7 @@ type PhoneSettings struct {
 }
 
 // Entity implements [Settings].
-func (PhoneSettings) Entity() *core.Entity { return fsm.EntityNamed("phone") }
+func (PhoneSettings) Entity() string { return "phone" }
 
 // Phones returns a page of phones in the order of their names.
 func (c *Client) Phones(ctx context.Context, q ObjectQuery) (List[Phone], error) {
@@ -1254,7 +1252,7 @@ func (c *Client) PatchPhone(ctx context.Context, id string, p Patch, on ...Condi
 
 // DeletePhone removes the phone with the given name, unless it is in use.
 func (c *Client) DeletePhone(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("phone"), id)
+	return c.DeleteObject(ctx, "/phones", id)
 }
 
 // PackageSettings is what operators decide about packages.
@@ -1275,7 +1273,7 @@ type PackageSettings struct {
 }
 
 // Entity implements [Settings].
-func (PackageSettings) Entity() *core.Entity { return fsm.EntityNamed("package") }
+func (PackageSettings) Entity() string { return "package" }
 
 // Packages returns a page of packages in the order of their names.
 func (c *Client) Packages(ctx context.Context, q ObjectQuery) (List[Package], error) {
@@ -1302,7 +1300,7 @@ func (c *Client) PatchPackage(ctx context.Context, id string, p Patch, on ...Con
 
 // DeletePackage removes the package with the given name, unless it is in use.
 func (c *Client) DeletePackage(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("package"), id)
+	return c.DeleteObject(ctx, "/packages", id)
 }
 
 // SubscriptionSettings is what operators decide about subscriptions.
@@ -1317,7 +1315,7 @@ type SubscriptionSettings struct {
 }
 
 // Entity implements [Settings].
-func (SubscriptionSettings) Entity() *core.Entity { return fsm.EntityNamed("subscription") }
+func (SubscriptionSettings) Entity() string { return "subscription" }
 
 // Subscriptions returns a page of subscriptions in the order of their names.
 func (c *Client) Subscriptions(ctx context.Context, q ObjectQuery) (List[Subscription], error) {
@@ -1344,7 +1342,7 @@ func (c *Client) PatchSubscription(ctx context.Context, id string, p Patch, on .
 
 // DeleteSubscription removes the subscription with the given name, unless it is in use.
 func (c *Client) DeleteSubscription(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("subscription"), id)
+	return c.DeleteObject(ctx, "/subscriptions", id)
 }
 
 // SinkSettings is what operators decide about sinks.
@@ -1369,7 +1367,7 @@ type SinkSettings struct {
 }
 
 // Entity implements [Settings].
-func (SinkSettings) Entity() *core.Entity { return fsm.EntityNamed("sink") }
+func (SinkSettings) Entity() string { return "sink" }
 
 // Sinks returns a page of sinks in the order of their names.
 func (c *Client) Sinks(ctx context.Context, q ObjectQuery) (List[Sink], error) {
@@ -1396,7 +1394,7 @@ func (c *Client) PatchSink(ctx context.Context, id string, p Patch, on ...Condit
 
 // DeleteSink removes the sink with the given name, unless it is in use.
 func (c *Client) DeleteSink(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("sink"), id)
+	return c.DeleteObject(ctx, "/sinks", id)
 }
 
 // CertificateSettings is what operators decide about certificates.
@@ -1410,7 +1408,7 @@ type CertificateSettings struct {
 }
 
 // Entity implements [Settings].
-func (CertificateSettings) Entity() *core.Entity { return fsm.EntityNamed("certificate") }
+func (CertificateSettings) Entity() string { return "certificate" }
 
 // Certificates returns a page of certificates in the order of their names.
 func (c *Client) Certificates(ctx context.Context, q ObjectQuery) (List[Certificate], error) {
@@ -1437,14 +1435,14 @@ func (c *Client) PatchCertificate(ctx context.Context, id string, p Patch, on ..
 
 // DeleteCertificate removes the certificate with the given name, unless it is in use.
 func (c *Client) DeleteCertificate(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("certificate"), id)
+	return c.DeleteObject(ctx, "/certificates", id)
 }
 
 // PaymentProviderSettings is what operators decide about payment providers.
 type PaymentProviderSettings struct {
 	Type          string         `json:"type" enum:"stripe,webhook" doc:"Stripe Checkout, or any other provider that reports payments through a signed webhook"`
 	Name          string         `json:"name,omitzero" maxLength:"64" doc:"Customers see this name when they choose how to pay; example: Credit card; default: the provider's ID"`
-	Agent         string         `json:"agent,omitzero" maxLength:"64" doc:"This reseller receives the money, and only its customers can pay through the provider; default: your own customers pay you"`
+	Reseller      string         `json:"reseller,omitzero" maxLength:"64" doc:"This reseller receives the money, and only its customers can pay through the provider; default: your own customers pay you"`
 	Currencies    []string       `json:"currencies,omitzero" nullable:"false" maxItems:"32" doc:"Offer the provider only to accounts in these currencies; example: EUR,USD; default: all currencies"`
 	Minimum       billing.Amount `json:"minimum,omitzero" doc:"Reject top-ups below this amount, in the account's currency. Invoice payments have no minimum; example: 10.00; default: no limit"`
 	Maximum       billing.Amount `json:"maximum,omitzero" doc:"Reject top-ups above this amount, in the account's currency. This limits the loss from one payment with a stolen card; example: 500.00; default: no limit"`
@@ -1456,7 +1454,7 @@ type PaymentProviderSettings struct {
 }
 
 // Entity implements [Settings].
-func (PaymentProviderSettings) Entity() *core.Entity { return fsm.EntityNamed("payment provider") }
+func (PaymentProviderSettings) Entity() string { return "payment provider" }
 
 // PaymentProviders returns a page of payment providers in the order of their names.
 func (c *Client) PaymentProviders(ctx context.Context, q ObjectQuery) (List[PaymentProvider], error) {
@@ -1483,7 +1481,7 @@ func (c *Client) PatchPaymentProvider(ctx context.Context, id string, p Patch, o
 
 // DeletePaymentProvider removes the payment provider with the given name, unless it is in use.
 func (c *Client) DeletePaymentProvider(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("payment provider"), id)
+	return c.DeleteObject(ctx, "/payment-providers", id)
 }
 
 // MenuStep is a value of "steps".
@@ -1508,7 +1506,7 @@ type MenuSettings struct {
 }
 
 // Entity implements [Settings].
-func (MenuSettings) Entity() *core.Entity { return fsm.EntityNamed("menu") }
+func (MenuSettings) Entity() string { return "menu" }
 
 // Menus returns a page of menus in the order of their names.
 func (c *Client) Menus(ctx context.Context, q ObjectQuery) (List[Menu], error) {
@@ -1535,7 +1533,7 @@ func (c *Client) PatchMenu(ctx context.Context, id string, p Patch, on ...Condit
 
 // DeleteMenu removes the menu with the given name, unless it is in use.
 func (c *Client) DeleteMenu(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("menu"), id)
+	return c.DeleteObject(ctx, "/menus", id)
 }
 
 // AccessNumberSettings is what operators decide about access numbers.
@@ -1551,7 +1549,7 @@ type AccessNumberSettings struct {
 }
 
 // Entity implements [Settings].
-func (AccessNumberSettings) Entity() *core.Entity { return fsm.EntityNamed("access number") }
+func (AccessNumberSettings) Entity() string { return "access number" }
 
 // AccessNumbers returns a page of access numbers in the order of their names.
 func (c *Client) AccessNumbers(ctx context.Context, q ObjectQuery) (List[AccessNumber], error) {
@@ -1578,7 +1576,7 @@ func (c *Client) PatchAccessNumber(ctx context.Context, id string, p Patch, on .
 
 // DeleteAccessNumber removes the access number with the given name, unless it is in use.
 func (c *Client) DeleteAccessNumber(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("access number"), id)
+	return c.DeleteObject(ctx, "/access-numbers", id)
 }
 
 // DIDSettings is what operators decide about DIDs.
@@ -1617,7 +1615,7 @@ type DIDSettings struct {
 }
 
 // Entity implements [Settings].
-func (DIDSettings) Entity() *core.Entity { return fsm.EntityNamed("DID") }
+func (DIDSettings) Entity() string { return "DID" }
 
 // DIDs returns a page of DIDs in the order of their names.
 func (c *Client) DIDs(ctx context.Context, q ObjectQuery) (List[DID], error) {
@@ -1644,7 +1642,7 @@ func (c *Client) PatchDID(ctx context.Context, id string, p Patch, on ...Conditi
 
 // DeleteDID removes the DID with the given name, unless it is in use.
 func (c *Client) DeleteDID(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("DID"), id)
+	return c.DeleteObject(ctx, "/dids", id)
 }
 
 // CardBatchSettings is what operators decide about card batches.
@@ -1671,7 +1669,7 @@ type CardBatchSettings struct {
 }
 
 // Entity implements [Settings].
-func (CardBatchSettings) Entity() *core.Entity { return fsm.EntityNamed("card batch") }
+func (CardBatchSettings) Entity() string { return "card batch" }
 
 // CardBatches returns a page of card batches in the order of their names.
 func (c *Client) CardBatches(ctx context.Context, q ObjectQuery) (List[CardBatch], error) {
@@ -1698,7 +1696,7 @@ func (c *Client) PatchCardBatch(ctx context.Context, id string, p Patch, on ...C
 
 // DeleteCardBatch removes the card batch with the given name, unless it is in use.
 func (c *Client) DeleteCardBatch(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("card batch"), id)
+	return c.DeleteObject(ctx, "/card-batches", id)
 }
 
 // BoundNumberSettings is what operators decide about bound numbers.
@@ -1709,7 +1707,7 @@ type BoundNumberSettings struct {
 }
 
 // Entity implements [Settings].
-func (BoundNumberSettings) Entity() *core.Entity { return fsm.EntityNamed("bound number") }
+func (BoundNumberSettings) Entity() string { return "bound number" }
 
 // BoundNumbers returns a page of bound numbers in the order of their names.
 func (c *Client) BoundNumbers(ctx context.Context, q ObjectQuery) (List[BoundNumber], error) {
@@ -1736,7 +1734,7 @@ func (c *Client) PatchBoundNumber(ctx context.Context, id string, p Patch, on ..
 
 // DeleteBoundNumber removes the bound number with the given name, unless it is in use.
 func (c *Client) DeleteBoundNumber(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("bound number"), id)
+	return c.DeleteObject(ctx, "/bound-numbers", id)
 }
 
 // RoleSettings is what operators decide about roles.
@@ -1759,7 +1757,7 @@ type RoleSettings struct {
 }
 
 // Entity implements [Settings].
-func (RoleSettings) Entity() *core.Entity { return fsm.EntityNamed("role") }
+func (RoleSettings) Entity() string { return "role" }
 
 // Roles returns a page of roles in the order of their names.
 func (c *Client) Roles(ctx context.Context, q ObjectQuery) (List[Role], error) {
@@ -1786,13 +1784,13 @@ func (c *Client) PatchRole(ctx context.Context, id string, p Patch, on ...Condit
 
 // DeleteRole removes the role with the given name, unless it is in use.
 func (c *Client) DeleteRole(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("role"), id)
+	return c.DeleteObject(ctx, "/roles", id)
 }
 
 // UserSettings is what operators decide about users.
 type UserSettings struct {
 	Name         string   `json:"name,omitzero" maxLength:"64" doc:"The name of the person who uses this login"`
-	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,custom,portal,agent" doc:"The role decides what the user may do. A portal user sees only one account, and a reseller user manages the customers of one reseller"`
+	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,custom,portal,reseller" doc:"The role decides what the user may do. A portal user sees only one account, and a reseller user manages the customers of one reseller"`
 	Account      string   `json:"account,omitzero" maxLength:"64" doc:"The customer, carrier or reseller that the user works for. Only for portal users and reseller users"`
 	Password     string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 12 characters. Changing the password ends the user's sessions"`
 	Disabled     bool     `json:"disabled,omitzero" doc:"The user cannot sign in"`
@@ -1806,7 +1804,7 @@ type UserSettings struct {
 }
 
 // Entity implements [Settings].
-func (UserSettings) Entity() *core.Entity { return fsm.EntityNamed("user") }
+func (UserSettings) Entity() string { return "user" }
 
 // Users returns a page of users in the order of their names.
 func (c *Client) Users(ctx context.Context, q ObjectQuery) (List[User], error) {
@@ -1833,7 +1831,7 @@ func (c *Client) PatchUser(ctx context.Context, id string, p Patch, on ...Condit
 
 // DeleteUser removes the user with the given name, unless it is in use.
 func (c *Client) DeleteUser(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("user"), id)
+	return c.DeleteObject(ctx, "/users", id)
 }
 
 // LetterheadSettings is what operators decide about letterheads.
@@ -1852,7 +1850,7 @@ type LetterheadSettings struct {
 }
 
 // Entity implements [Settings].
-func (LetterheadSettings) Entity() *core.Entity { return fsm.EntityNamed("letterhead") }
+func (LetterheadSettings) Entity() string { return "letterhead" }
 
 // Letterheads returns a page of letterheads in the order of their names.
 func (c *Client) Letterheads(ctx context.Context, q ObjectQuery) (List[Letterhead], error) {
@@ -1879,18 +1877,18 @@ func (c *Client) PatchLetterhead(ctx context.Context, id string, p Patch, on ...
 
 // DeleteLetterhead removes the letterhead with the given name, unless it is in use.
 func (c *Client) DeleteLetterhead(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("letterhead"), id)
+	return c.DeleteObject(ctx, "/letterheads", id)
 }
 
 // ReportScheduleSettings is what operators decide about report schedules.
 type ReportScheduleSettings struct {
 	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,carrier-prices,illegal,waivers,low-balance,rate-notice" doc:"The report that is attached to the mail"`
-	By       string   `json:"by,omitzero" enum:"customer,carrier,ingress,gateway,destination,caller-country,callee-country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
+	By       string   `json:"by,omitzero" enum:"customer,carrier,mapping_gateway,gateway,destination,caller-country,callee-country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
 	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Limit the report to this customer or carrier. If empty, statements go to every customer that has an email address; default: all accounts"`
 	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"The format of the attached file; default: pdf, or xlsx for rate notices"`
 	To       []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"The addresses that receive the report. If empty, a statement goes to the email address of its account; example: billing@example.com"`
 	Channel  string   `json:"channel" maxLength:"64" doc:"The channel whose mail server sends the report"`
-	Agent    string   `json:"agent,omitzero" maxLength:"64" doc:"Statements, rate notices or low-balance reminders go to the customers of this reseller instead of your own customers; default: your own customers"`
+	Reseller string   `json:"reseller,omitzero" maxLength:"64" doc:"Statements, rate notices or low-balance reminders go to the customers of this reseller instead of your own customers; default: your own customers"`
 	Every    string   `json:"every" enum:"day,week,month,change" doc:"Send the report after the end of each day, week or month. Weeks start on Monday. For rate notices, choose \"change\""`
 	At       string   `json:"at,omitzero" maxLength:"64" doc:"The report is sent at this time, in the calendar's time zone; example: 07:30; default: 07:00"`
 	Calendar string   `json:"calendar,omitzero" maxLength:"64" doc:"The calendar that supplies the time zone and holidays; default: the system time zone, no holidays"`
@@ -1899,7 +1897,7 @@ type ReportScheduleSettings struct {
 }
 
 // Entity implements [Settings].
-func (ReportScheduleSettings) Entity() *core.Entity { return fsm.EntityNamed("report schedule") }
+func (ReportScheduleSettings) Entity() string { return "report schedule" }
 
 // ReportSchedules returns a page of report schedules in the order of their names.
 func (c *Client) ReportSchedules(ctx context.Context, q ObjectQuery) (List[ReportSchedule], error) {
@@ -1926,5 +1924,5 @@ func (c *Client) PatchReportSchedule(ctx context.Context, id string, p Patch, on
 
 // DeleteReportSchedule removes the report schedule with the given name, unless it is in use.
 func (c *Client) DeleteReportSchedule(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed("report schedule"), id)
+	return c.DeleteObject(ctx, "/report-schedules", id)
 }

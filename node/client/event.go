@@ -26,25 +26,25 @@ const (
 
 // Event is something that has happened in the cluster.
 type Event struct {
-	ID       string          `json:"id" doc:"Event ID. It is the same on all nodes, and when the event is sent again"`
-	Type     string          `json:"type" doc:"Event type in the form TOPIC.WHAT. The type gap means that earlier events may be missing" example:"call.answered"`
-	At       Time            `json:"at,omitzero"`
-	Account  string          `json:"account,omitempty"`
-	Subject  string          `json:"subject,omitempty" doc:"Number of the phone, step of the menu, or subject of the alarm"`
-	Key      string          `json:"key,omitempty" doc:"DTMF key that the caller has pressed"`
-	Reason   string          `json:"reason,omitempty" doc:"Why a call ended, money moved or an alarm was raised"`
-	Call     string          `json:"call,omitempty"`
-	Caller   string          `json:"caller,omitempty"`
-	Callee   string          `json:"callee,omitempty"`
-	Ingress  string          `json:"ingress,omitempty"`
-	Egress   string          `json:"egress,omitempty"`
-	CDR      uint64          `json:"cdr,omitempty"`
-	Duration Seconds         `json:"duration,omitzero"`
-	Amount   *billing.Amount `json:"amount,omitempty" doc:"Fee of the call, or change of the balance"`
-	Balance  *billing.Amount `json:"balance,omitempty" doc:"Balance after the change"`
-	Currency string          `json:"currency,omitempty"`
-	Alarm    uint64          `json:"alarm,omitempty" doc:"Alarm number"`
-	Severity string          `json:"severity,omitempty"`
+	ID             string          `json:"id" doc:"Event ID. It is the same on all nodes, and when the event is sent again"`
+	Type           string          `json:"type" doc:"Event type in the form TOPIC.WHAT. The type gap means that earlier events may be missing" example:"call.answered"`
+	At             Time            `json:"at,omitzero"`
+	Account        string          `json:"account,omitempty"`
+	Subject        string          `json:"subject,omitempty" doc:"Number of the phone, step of the menu, or subject of the alarm"`
+	Key            string          `json:"key,omitempty" doc:"DTMF key that the caller has pressed"`
+	Reason         string          `json:"reason,omitempty" doc:"Why a call ended, money moved or an alarm was raised"`
+	Call           string          `json:"call,omitempty"`
+	Caller         string          `json:"caller,omitempty"`
+	Callee         string          `json:"callee,omitempty"`
+	MappingGateway string          `json:"mapping_gateway,omitempty"`
+	RoutingGateway string          `json:"routing_gateway,omitempty"`
+	CDR            uint64          `json:"cdr,omitempty"`
+	Duration       Seconds         `json:"duration,omitzero"`
+	Amount         *billing.Amount `json:"amount,omitempty" doc:"Fee of the call, or change of the balance"`
+	Balance        *billing.Amount `json:"balance,omitempty" doc:"Balance after the change"`
+	Currency       string          `json:"currency,omitempty"`
+	Alarm          uint64          `json:"alarm,omitempty" doc:"Alarm number"`
+	Severity       string          `json:"severity,omitempty"`
 }
 
 // EventQuery selects events. An empty list matches every event.

@@ -37,7 +37,7 @@ type Incident struct {
 // DryRun reports how a fraud rule would have affected the calls of the last day.
 type DryRun struct {
 	Since    Time      `json:"since" doc:"Start of the simulated period: 24 hours ago, or later if there were too many CDRs"`
-	Records  int       `json:"records" doc:"Number of CDRs read"`
+	CDRs     int       `json:"cdrs" doc:"Number of CDRs read"`
 	Partial  bool      `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, so that the figures may be too low"`
 	Watched  int       `json:"watched" doc:"Number of those calls that the rule applies to"`
 	Findings []Finding `json:"findings" nullable:"false"`

@@ -10,22 +10,22 @@ type HeaderRule struct {
 
 // TrialRequest asks how a SIP message would cross the switch. Exactly one of Message and Call must be set.
 type TrialRequest struct {
-	Message    string `json:"message,omitempty" maxLength:"65536" doc:"A SIP request or response. A missing Via, Call-ID or CSeq is filled in"`
-	Call       string `json:"call,omitempty" pattern:"^([0-9a-f]{32}|[0-9]{1,19})$" doc:"Use the INVITE of this call instead. Enter the call's ID or its CDR number"`
-	Ingress    string `json:"ingress,omitempty" maxLength:"80" doc:"Mapping gateway, or phone:NUMBER. By default, the one that the call came from"`
-	Egress     string `json:"egress,omitempty" maxLength:"64" doc:"Routing gateway. By default, the first route of the INVITE"`
-	FromEgress bool   `json:"from_egress,omitempty" doc:"The routing gateway sends the message. This is always assumed for a response to an INVITE"`
+	Message            string `json:"message,omitempty" maxLength:"65536" doc:"A SIP request or response. A missing Via, Call-ID or CSeq is filled in"`
+	Call               string `json:"call,omitempty" pattern:"^([0-9a-f]{32}|[0-9]{1,19})$" doc:"Use the INVITE of this call instead. Enter the call's ID or its CDR number"`
+	MappingGateway     string `json:"mapping_gateway,omitempty" maxLength:"80" doc:"Mapping gateway, or phone:NUMBER. By default, the one that the call came from"`
+	RoutingGateway     string `json:"routing_gateway,omitempty" maxLength:"64" doc:"Routing gateway. By default, the first route of the INVITE"`
+	FromRoutingGateway bool   `json:"from_routing_gateway,omitempty" doc:"The routing gateway sends the message. This is always assumed for a response to an INVITE"`
 }
 
 // Trial shows what the current settings and header rules do with a message.
 type Trial struct {
-	Ingress  string            `json:"ingress"`
-	Egress   string            `json:"egress,omitempty"`
-	Steps    []TrialStep       `json:"steps" nullable:"false" doc:"The header rules in the order in which they ran"`
-	Stored   map[string]string `json:"stored,omitempty" doc:"Values that would go into the CDR"`
-	Rejected string            `json:"rejected,omitempty" doc:"Why the message would not be sent on"`
-	Notes    []string          `json:"notes,omitempty" nullable:"false"`
-	Message  string            `json:"message,omitempty" doc:"The message that the other side would receive. Its SDP and identifiers are placeholders"`
+	MappingGateway string            `json:"mapping_gateway"`
+	RoutingGateway string            `json:"routing_gateway,omitempty"`
+	Steps          []TrialStep       `json:"steps" nullable:"false" doc:"The header rules in the order in which they ran"`
+	Stored         map[string]string `json:"stored,omitempty" doc:"Values that would go into the CDR"`
+	Rejected       string            `json:"rejected,omitempty" doc:"Why the message would not be sent on"`
+	Notes          []string          `json:"notes,omitempty" nullable:"false"`
+	Message        string            `json:"message,omitempty" doc:"The message that the other side would receive. Its SDP and identifiers are placeholders"`
 }
 
 // TrialStep is the effect of one header rule.

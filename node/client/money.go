@@ -24,7 +24,7 @@ type ExternalCall struct {
 	Callee    string  `json:"callee" minLength:"1" maxLength:"63"`
 	Answered  Time    `json:"answered" doc:"When the call was answered; must be within the last 7 days"`
 	Duration  Seconds `json:"duration"`
-	Vendor    string  `json:"vendor,omitempty" maxLength:"64" doc:"Carrier account that is credited with the cost, according to its rate table"`
+	Carrier   string  `json:"carrier,omitempty" maxLength:"64" doc:"Carrier account that is credited with the cost, according to its rate table"`
 }
 
 // Charged is the API's response to a request to charge for a call that another switch carried (ExternalCall).

@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-
-	"tandem/fsm/core"
 )
 
 // DialPlanTrial is a request to test dial plan rules on a number. The rules do not have to be saved.
@@ -12,7 +10,8 @@ type DialPlanTrial struct {
 	Number string      `json:"number" maxLength:"128"`
 }
 
-// NumberMatch is the result of testing a number against a dial plan, a number list or a number group.
+// NumberMatch is the result of testing a number against a dial plan, a number list or a number group. The collection is "/number-lists" or
+// "/number-groups".
 type NumberMatch struct {
 	Number  string `json:"number" doc:"The number after normalization"`
 	Matches bool   `json:"matches" doc:"True if a rule of the dial plan matches the number, or if the list or group contains it"`
@@ -26,7 +25,7 @@ func (c *Client) TestDialPlan(ctx context.Context, t DialPlanTrial) (out NumberM
 }
 
 // TestNumber looks a number up in a number list or a number group.
-func (c *Client) TestNumber(ctx context.Context, e *core.Entity, id, number string) (out NumberMatch, err error) {
-	_, err = c.get(ctx, e.Path+path(id, "test", number), nil, &out)
+func (c *Client) TestNumber(ctx context.Context, collection, id, number string) (out NumberMatch, err error) {
+	_, err = c.get(ctx, collection+path(id, "test", number), nil, &out)
 	return out, err
 }

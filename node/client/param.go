@@ -4,21 +4,21 @@ import "context"
 
 // Parameter is a system parameter.
 type Parameter struct {
-	Name    string   `json:"name"`
-	Value   string   `json:"value"`
-	Default string   `json:"default"`
-	Changed bool     `json:"changed" doc:"True if the value differs from the default"`
-	Vendor  string   `json:"vendor,omitempty" doc:"Default value in VOS3000"`
-	Group   string   `json:"group"`
-	Kind    string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone,name,order,text"`
-	Unit    string   `json:"unit,omitempty"`
-	Range   string   `json:"range" doc:"Allowed values"`
-	Label   string   `json:"label" doc:"Caption in forms"`
-	Example string   `json:"example,omitempty" doc:"A valid value"`
-	Level   string   `json:"level" enum:"basic,advanced"`
-	Choices []string `json:"choices,omitempty" nullable:"false" doc:"The valid values of a choice"`
-	About   string   `json:"about"`
-	Aliases []string `json:"aliases,omitempty" nullable:"false"`
+	Name       string   `json:"name"`
+	Value      string   `json:"value"`
+	Default    string   `json:"default"`
+	Changed    bool     `json:"changed" doc:"True if the value differs from the default"`
+	VOSDefault string   `json:"vos3000_default,omitempty" doc:"Default value in VOS3000"`
+	Group      string   `json:"group"`
+	Kind       string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone,name,order,text"`
+	Unit       string   `json:"unit,omitempty"`
+	Range      string   `json:"range" doc:"Allowed values"`
+	Label      string   `json:"label" doc:"Caption in forms"`
+	Example    string   `json:"example,omitempty" doc:"A valid value"`
+	Level      string   `json:"level" enum:"basic,advanced"`
+	Choices    []string `json:"choices,omitempty" nullable:"false" doc:"The valid values of a choice"`
+	About      string   `json:"about"`
+	Aliases    []string `json:"aliases,omitempty" nullable:"false"`
 }
 
 // ParameterValue is the new value of a parameter.

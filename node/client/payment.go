@@ -13,7 +13,7 @@ type PaymentRecord struct {
 	Number    uint64         `json:"number"`
 	At        Time           `json:"at"`
 	Account   string         `json:"account"`
-	Type      string         `json:"type" enum:"recharge,debit,opening,adjustment,zeroing,reversal"`
+	Type      string         `json:"type" enum:"topup,debit,opening,adjustment,zeroing,reversal"`
 	Amount    billing.Amount `json:"amount" doc:"Amount added to the balance"`
 	Currency  string         `json:"currency"`
 	Method    string         `json:"method,omitempty"`

@@ -66,14 +66,14 @@ type CallSide struct {
 }
 
 // Reconcile compares a carrier's CDR file with our CDRs. It changes nothing.
-func (c *Client) Reconcile(ctx context.Context, vendor string, file []byte, q ReconcileQuery) (out Reconciliation, err error) {
+func (c *Client) Reconcile(ctx context.Context, carrier string, file []byte, q ReconcileQuery) (out Reconciliation, err error) {
 	v := queryOf(map[string]string{
 		"from": q.From, "to": q.To, "zone": q.Zone, "prefix": q.Prefix, "sheet": q.Sheet, "decimal": q.Decimal, "dates": q.Dates,
 		"separator":      q.Separator,
 		"time_tolerance": q.TimeTolerance, "duration_tolerance": q.DurationTolerance, "cost_tolerance": q.CostTolerance, "report": q.Report,
 	})
 	v.Values["column"] = q.Columns
-	body, err := c.upload(ctx, path("accounts", vendor, "reconciliations"), v, file)
+	body, err := c.upload(ctx, path("accounts", carrier, "reconciliations"), v, file)
 	if err != nil {
 		return out, err
 	}

@@ -66,30 +66,30 @@ type ReportKind struct {
 	Period     string   `json:"period" doc:"Default period"`
 }
 
-// ReportQuery holds the parameters of a report. At most one of Account, Agent, Ingress, Gateway and Destination may be
+// ReportQuery holds the parameters of a report. At most one of Account, Reseller, MappingGateway, Gateway and Destination may be
 // used to filter the calls.
 type ReportQuery struct {
-	By          string `query:"by" maxLength:"32" doc:"How to group the rows; the list of reports gives the allowed values"`
-	Period      string `query:"period" maxLength:"40" doc:"today, yesterday, this-week, last-week, this-month, last-month, 2026-11, 2026-11-21, or an age such as 24h"`
-	From        string `query:"from" maxLength:"40" doc:"Start of the period, instead of the parameter period: 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h"`
-	To          string `query:"to" maxLength:"40" doc:"End of the period, exclusive, in the same formats as from; default: now"`
-	Zone        string `query:"zone" maxLength:"64" doc:"Time zone of dates and times; default: the account's time zone for its statement, bill or settlement, otherwise TIME_ZONE"`
-	Account     string `query:"account" maxLength:"64" doc:"Only this customer, reseller or carrier"`
-	Agent       string `query:"agent" maxLength:"64" doc:"Show this reseller's profit instead of the provider's"`
-	Ingress     string `query:"ingress" maxLength:"80" doc:"Only calls from this mapping gateway or phone"`
-	Gateway     string `query:"gateway" maxLength:"80" doc:"Only attempts at this routing gateway"`
-	Destination string `query:"destination" maxLength:"256" doc:"Only calls to this area"`
-	Batch       string `query:"batch" maxLength:"64" doc:"Only calls that the calling cards of this batch have paid for"`
-	Card        string `query:"card" maxLength:"64" doc:"Only calls that this calling card has paid for, such as spring-00017"`
-	Sort        string `query:"sort" maxLength:"32" doc:"Key of the column to sort by; prefix it with - for descending order"`
-	Limit       int    `query:"limit" minimum:"0" doc:"Maximum number of rows; 0 uses the report's default"`
+	By             string `query:"by" maxLength:"32" doc:"How to group the rows; the list of reports gives the allowed values"`
+	Period         string `query:"period" maxLength:"40" doc:"today, yesterday, this-week, last-week, this-month, last-month, 2026-11, 2026-11-21, or an age such as 24h"`
+	From           string `query:"from" maxLength:"40" doc:"Start of the period, instead of the parameter period: 2026-11-21, 2026-11-21T10:00, RFC 3339 or an age such as 24h"`
+	To             string `query:"to" maxLength:"40" doc:"End of the period, exclusive, in the same formats as from; default: now"`
+	Zone           string `query:"zone" maxLength:"64" doc:"Time zone of dates and times; default: the account's time zone for its statement, bill or settlement, otherwise TIME_ZONE"`
+	Account        string `query:"account" maxLength:"64" doc:"Only this customer, reseller or carrier"`
+	Reseller       string `query:"reseller" maxLength:"64" doc:"Show this reseller's profit instead of the provider's"`
+	MappingGateway string `query:"mapping_gateway" maxLength:"80" doc:"Only calls from this mapping gateway or phone"`
+	Gateway        string `query:"gateway" maxLength:"80" doc:"Only attempts at this routing gateway"`
+	Destination    string `query:"destination" maxLength:"256" doc:"Only calls to this area"`
+	Batch          string `query:"batch" maxLength:"64" doc:"Only calls that the calling cards of this batch have paid for"`
+	Card           string `query:"card" maxLength:"64" doc:"Only calls that this calling card has paid for, such as spring-00017"`
+	Sort           string `query:"sort" maxLength:"32" doc:"Key of the column to sort by; prefix it with - for descending order"`
+	Limit          int    `query:"limit" minimum:"0" doc:"Maximum number of rows; 0 uses the report's default"`
 }
 
 func (q *ReportQuery) values() url.Values {
 	v := query{url.Values{}}
 	for name, value := range map[string]string{
-		"by": q.By, "period": q.Period, "from": q.From, "to": q.To, "zone": q.Zone, "account": q.Account, "agent": q.Agent,
-		"ingress": q.Ingress, "gateway": q.Gateway, "destination": q.Destination, "batch": q.Batch, "card": q.Card,
+		"by": q.By, "period": q.Period, "from": q.From, "to": q.To, "zone": q.Zone, "account": q.Account, "reseller": q.Reseller,
+		"mapping_gateway": q.MappingGateway, "gateway": q.Gateway, "destination": q.Destination, "batch": q.Batch, "card": q.Card,
 		"sort": q.Sort, "limit": strconv.Itoa(q.Limit),
 	} {
 		v.set(name, value)

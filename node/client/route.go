@@ -6,46 +6,46 @@ import (
 	"tandem/billing"
 )
 
-// SimulateRequest describes a call to simulate. The first of Ingress, Source and Account that is set determines where
+// SimulateRequest describes a call to simulate. The first of MappingGateway, Source and Account that is set determines where
 // the call comes from.
 type SimulateRequest struct {
-	Callee  string `json:"callee" minLength:"1" maxLength:"256" doc:"Callee number as the caller would dial it"`
-	Caller  string `json:"caller,omitempty" maxLength:"256"`
-	Ingress string `json:"ingress,omitempty" doc:"Mapping gateway, or phone:NUMBER. The gateway's tech prefix is added if the callee does not have it"`
-	Source  string `json:"source,omitempty" doc:"Address that the INVITE would come from" example:"192.0.2.10:5060"`
-	Account string `json:"account,omitempty" doc:"Simulate a call from the first mapping gateway of this account"`
-	Codec   string `json:"codec,omitempty" maxLength:"32" doc:"Codec that the caller offers. By default, it offers the allowed codecs of its gateway" example:"G729"`
+	Callee         string `json:"callee" minLength:"1" maxLength:"256" doc:"Callee number as the caller would dial it"`
+	Caller         string `json:"caller,omitempty" maxLength:"256"`
+	MappingGateway string `json:"mapping_gateway,omitempty" doc:"Mapping gateway, or phone:NUMBER. The gateway's tech prefix is added if the callee does not have it"`
+	Source         string `json:"source,omitempty" doc:"Address that the INVITE would come from" example:"192.0.2.10:5060"`
+	Account        string `json:"account,omitempty" doc:"Simulate a call from the first mapping gateway of this account"`
+	Codec          string `json:"codec,omitempty" maxLength:"32" doc:"Codec that the caller offers. By default, it offers the allowed codecs of its gateway" example:"G729"`
 }
 
 // Simulation is what the state machine would decide about a call.
 type Simulation struct {
-	Code       string         `json:"code" doc:"ok, or the reason why the call would be rejected" example:"ok"`
-	Detail     string         `json:"detail,omitempty"`
-	SIPStatus  uint16         `json:"sip_status,omitempty" doc:"SIP status that the caller would receive"`
-	Ingress    string         `json:"ingress,omitempty"`
-	Protocol   string         `json:"protocol,omitempty" enum:"sip,h323" doc:"Signalling protocol of the mapping gateway"`
-	Account    string         `json:"account,omitempty"`
-	Caller     string         `json:"caller,omitempty" doc:"Caller number after normalization"`
-	Callee     string         `json:"callee,omitempty" doc:"Callee number after normalization"`
-	Routing    string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
-	DID        string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call"`
-	Lookups    []string       `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
-	Currency   string         `json:"currency,omitempty"`
-	Rate       *CallRate      `json:"rate,omitempty" doc:"Rate that the customer would pay"`
-	Available  billing.Amount `json:"available"`
-	Affords    Seconds        `json:"affords" doc:"Maximum talk time that the balance, packages and limits allow"`
-	Quota      Seconds        `json:"quota" doc:"Talk time that would be reserved first"`
-	Prepaid    Seconds        `json:"prepaid,omitzero" doc:"Part of that talk time that packages would pay for"`
-	Order      string         `json:"order,omitempty" doc:"Keys by which the gateways were ranked"`
-	Candidates []Candidate    `json:"candidates" nullable:"false" doc:"Routes in the order in which they would be tried"`
-	Skipped    []Skipped      `json:"skipped" nullable:"false"`
+	Code           string         `json:"code" doc:"ok, or the reason why the call would be rejected" example:"ok"`
+	Detail         string         `json:"detail,omitempty"`
+	SIPStatus      uint16         `json:"sip_status,omitempty" doc:"SIP status that the caller would receive"`
+	MappingGateway string         `json:"mapping_gateway,omitempty"`
+	Protocol       string         `json:"protocol,omitempty" enum:"sip,h323" doc:"Signalling protocol of the mapping gateway"`
+	Account        string         `json:"account,omitempty"`
+	Caller         string         `json:"caller,omitempty" doc:"Caller number after normalization"`
+	Callee         string         `json:"callee,omitempty" doc:"Callee number after normalization"`
+	Routing        string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
+	DID            string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call"`
+	Lookups        []string       `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
+	Currency       string         `json:"currency,omitempty"`
+	Rate           *CallRate      `json:"rate,omitempty" doc:"Rate that the customer would pay"`
+	Available      billing.Amount `json:"available"`
+	Affords        Seconds        `json:"affords" doc:"Maximum talk time that the balance, packages and limits allow"`
+	Quota          Seconds        `json:"quota" doc:"Talk time that would be reserved first"`
+	Prepaid        Seconds        `json:"prepaid,omitzero" doc:"Part of that talk time that packages would pay for"`
+	Order          string         `json:"order,omitempty" doc:"Keys by which the gateways were ranked"`
+	Candidates     []Candidate    `json:"candidates" nullable:"false" doc:"Routes in the order in which they would be tried"`
+	Skipped        []Skipped      `json:"skipped" nullable:"false"`
 }
 
 // Candidate is a routing gateway that a simulated call would try.
 type Candidate struct {
 	Gateway     string         `json:"gateway"`
 	Protocol    string         `json:"protocol" enum:"sip,h323"`
-	Vendor      string         `json:"vendor"`
+	Carrier     string         `json:"carrier"`
 	Prefix      string         `json:"prefix" doc:"Prefix of the gateway that matched the callee"`
 	Priority    int32          `json:"priority"`
 	Caller      string         `json:"caller" doc:"Caller number as it would be sent"`

@@ -16,13 +16,13 @@ const (
 
 // Token is an API token without its secret.
 type Token struct {
-	ID      string `json:"id"`
-	Name    string `json:"name,omitempty"`
-	Role    string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
-	Agent   string `json:"agent,omitempty" maxLength:"64" doc:"For the role agent, the reseller account that the token is limited to"`
-	Expires Time   `json:"expires,omitzero"`
-	Created Time   `json:"created,omitzero"`
-	Secret  string `json:"token,omitempty" doc:"The token to send, in the form tandem_<id>_<secret>. It is shown only once, when it is created"`
+	ID       string `json:"id"`
+	Name     string `json:"name,omitempty"`
+	Role     string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,reseller"`
+	Reseller string `json:"reseller,omitempty" maxLength:"64" doc:"For the role reseller, the reseller account that the token is limited to"`
+	Expires  Time   `json:"expires,omitzero"`
+	Created  Time   `json:"created,omitzero"`
+	Secret   string `json:"token,omitempty" doc:"The token to send, in the form tandem_<id>_<secret>. It is shown only once, when it is created"`
 
 	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Limits the token to parts of the API that its role allows, such as accounts, cdrs:read or an operation ID"`
 	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`
@@ -33,10 +33,10 @@ type Token struct {
 
 // TokenSettings holds the settings of a new API token.
 type TokenSettings struct {
-	Name    string  `json:"name" minLength:"1" maxLength:"64" doc:"Name of the token, shown in the ledger and the audit trail"`
-	Role    string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,agent"`
-	Agent   string  `json:"agent,omitempty" maxLength:"64" doc:"For the role agent, the reseller account that the token is limited to"`
-	Expires Seconds `json:"expires,omitzero" doc:"Lifetime of the token from now; omit it for a token that never expires"`
+	Name     string  `json:"name" minLength:"1" maxLength:"64" doc:"Name of the token, shown in the ledger and the audit trail"`
+	Role     string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,reseller"`
+	Reseller string  `json:"reseller,omitempty" maxLength:"64" doc:"For the role reseller, the reseller account that the token is limited to"`
+	Expires  Seconds `json:"expires,omitzero" doc:"Lifetime of the token from now; omit it for a token that never expires"`
 
 	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Limits the token to parts of the API that its role allows, such as accounts, cdrs:read or an operation ID"`
 	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`

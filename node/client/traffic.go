@@ -34,7 +34,7 @@ type TrafficQuery struct {
 	Minutes int    // length of the period
 	To      Time   // end of the period; zero: now
 	Step    int    // minutes per item; 0: one item for the whole period
-	By      string // account, vendor, ingress or egress; empty: all calls together
+	By      string // account, carrier, mapping_gateway or routing_gateway; empty: all calls together
 	Name    string // only this account or gateway; empty: each of them
 }
 

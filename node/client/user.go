@@ -49,12 +49,12 @@ type Identity struct {
 
 // Session is a user's signed-in session.
 type Session struct {
-	ID      string `json:"id"`
-	User    string `json:"user"`
-	From    string `json:"from" doc:"IP address that the user signed in from"`
-	Agent   string `json:"agent,omitempty"`
-	Started Time   `json:"started"`
-	Expires Time   `json:"expires" doc:"When the session expires if the user stays idle"`
+	ID        string `json:"id"`
+	User      string `json:"user"`
+	From      string `json:"from" doc:"IP address that the user signed in from"`
+	UserAgent string `json:"user_agent,omitempty"`
+	Started   Time   `json:"started"`
+	Expires   Time   `json:"expires" doc:"When the session expires if the user stays idle"`
 }
 
 // PasswordChange is a user's request to change their own password.

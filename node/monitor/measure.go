@@ -69,13 +69,13 @@ func (v *evaluation) talking() *liveCalls {
 	replica.EachCall(v.Node, func(batch []*calls.Call) {
 		for _, c := range batch {
 			if c.Answered != 0 {
-				in[c.Ingress]++
+				in[c.MappingGateway]++
 				out[c.Candidates[c.Candidate].Gateway]++
 				longest[c.Account] = max(longest[c.Account], v.now.Sub(c.Answered).Minutes())
 			}
 		}
 	})
-	v.live = &liveCalls{map[stats.Dimension]map[string]float64{stats.Ingress: in, stats.Gateway: out}, longest}
+	v.live = &liveCalls{map[stats.Dimension]map[string]float64{stats.MappingGateway: in, stats.Gateway: out}, longest}
 	return v.live
 }
 

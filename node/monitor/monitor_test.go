@@ -167,8 +167,8 @@ func (w *world) business(gateways int) {
 	w.do(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
 	w.do(&rates.ImportRates{Table: "std", Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "49", Price: 1000, First: 1, Next: 1}})})
 	w.do(&rates.ActivateRates{Table: "std", Version: 1, Rows: 1})
-	w.do(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", RateTable: "std"}})
-	w.do(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD", RateTable: "std"}})
+	w.do(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", RateTable: "std"}})
+	w.do(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD", RateTable: "std"}})
 	w.do(&ledger.TopUp{Account: "acme", Amount: billing.Unit})
 	at, _ := core.ParseAddr("192.0.2.1:5060")
 	w.do(&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "acme", Addrs: []core.Prefix{{IP: at.IP, Bits: 128}}}})
@@ -181,7 +181,7 @@ func (w *world) talk(callCount int) {
 	w.business(1)
 	for i := range callCount {
 		id := core.CallID{1, byte(i)}
-		w.do(&calls.StartCall{Call: id, Ingress: "in", Callee: fmt.Sprint("4930", i)})
+		w.do(&calls.StartCall{Call: id, MappingGateway: "in", Callee: fmt.Sprint("4930", i)})
 		w.do(&calls.AnswerCall{Call: id, Epoch: 1})
 	}
 }
@@ -193,28 +193,28 @@ func TestEveryMetricRaisesItsAlarm(t *testing.T) {
 		return func(w *world) { w.with(func() { w.gauges = monitor.Gauges{name: v} }) }
 	}
 	cases := map[string]func(*world){
-		"egress-asr x has an ASR of 14%":              had(stats.Gateway, calls{stats.Attempts: 100, stats.Answered: 14}),
-		"egress-acd x has an ACD of 3 s":              had(stats.Gateway, calls{stats.Answered: 20, stats.Talk: 60_000}),
-		"egress-pdd x has a post-dial delay of 9.0 s": had(stats.Gateway, calls{stats.Rung: 20, stats.Delay: 180_000}),
-		"egress-failures x fails 50%":                 had(stats.Gateway, calls{stats.Attempts: 20, stats.Answered: 5, stats.Declined: 5}),
-		"egress-drop x has 100% fewer":                had(stats.Gateway, calls{stats.Talk: 20 * 15 * 60_000}),
-		"ingress-asr x has an ASR of 5%":              had(stats.Ingress, calls{stats.Attempts: 20, stats.Answered: 1}),
-		"ingress-acd x has an ACD of 3 s":             had(stats.Ingress, calls{stats.Answered: 20, stats.Talk: 60_000}),
-		"ingress-drop x has 100% fewer":               had(stats.Ingress, calls{stats.Talk: 20 * 15 * 60_000}),
-		"egress-rise out0 has 200% more":              func(w *world) { w.talk(60) },
-		"ingress-rise in has 200% more":               func(w *world) { w.talk(60) },
-		"illegal-calls cluster has rejected 10":       func(w *world) { w.had(stats.All, "", calls{stats.Unauthorised: 1000}) },
-		"cpu n1 uses 85%":                             gauge("cpu", 85),
-		"memory n1 uses 90%":                          gauge("memory", 90),
-		"disk-usage n1 uses 85%":                      gauge("disk-usage", 85),
-		"rx-packets n1 receives 500000":               gauge("rx-packets", 5e5),
-		"tx-packets n1 sends 500000":                  gauge("tx-packets", 5e5),
-		"rx-bandwidth n1 receives 800":                gauge("rx-bandwidth", 800),
-		"tx-bandwidth n1 sends 800":                   gauge("tx-bandwidth", 800),
-		"sign-ins n1 rejects 10":                      gauge("sign-ins", 10),
-		"pending-cdrs n1 has 100":                     gauge("pending-cdrs", 100),
-		"replica-lag n2 is 10000":                     func(w *world) { w.with(func() { w.status.Peers = []cluster.Peer{{ID: "n2", Lag: 10_000}} }) },
-		"restart n1 has restarted":                    func(w *world) { w.do(&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) },
+		"routing-asr x has an ASR of 14%":              had(stats.Gateway, calls{stats.Attempts: 100, stats.Answered: 14}),
+		"routing-acd x has an ACD of 3 s":              had(stats.Gateway, calls{stats.Answered: 20, stats.Talk: 60_000}),
+		"routing-pdd x has a post-dial delay of 9.0 s": had(stats.Gateway, calls{stats.Rung: 20, stats.Delay: 180_000}),
+		"routing-failures x fails 50%":                 had(stats.Gateway, calls{stats.Attempts: 20, stats.Answered: 5, stats.Declined: 5}),
+		"routing-drop x has 100% fewer":                had(stats.Gateway, calls{stats.Talk: 20 * 15 * 60_000}),
+		"mapping-asr x has an ASR of 5%":               had(stats.MappingGateway, calls{stats.Attempts: 20, stats.Answered: 1}),
+		"mapping-acd x has an ACD of 3 s":              had(stats.MappingGateway, calls{stats.Answered: 20, stats.Talk: 60_000}),
+		"mapping-drop x has 100% fewer":                had(stats.MappingGateway, calls{stats.Talk: 20 * 15 * 60_000}),
+		"routing-rise out0 has 200% more":              func(w *world) { w.talk(60) },
+		"mapping-rise in has 200% more":                func(w *world) { w.talk(60) },
+		"illegal-calls cluster has rejected 10":        func(w *world) { w.had(stats.All, "", calls{stats.Unauthorised: 1000}) },
+		"cpu n1 uses 85%":                              gauge("cpu", 85),
+		"memory n1 uses 90%":                           gauge("memory", 90),
+		"disk-usage n1 uses 85%":                       gauge("disk-usage", 85),
+		"rx-packets n1 receives 500000":                gauge("rx-packets", 5e5),
+		"tx-packets n1 sends 500000":                   gauge("tx-packets", 5e5),
+		"rx-bandwidth n1 receives 800":                 gauge("rx-bandwidth", 800),
+		"tx-bandwidth n1 sends 800":                    gauge("tx-bandwidth", 800),
+		"sign-ins n1 rejects 10":                       gauge("sign-ins", 10),
+		"pending-cdrs n1 has 100":                      gauge("pending-cdrs", 100),
+		"replica-lag n2 is 10000":                      func(w *world) { w.with(func() { w.status.Peers = []cluster.Peer{{ID: "n2", Lag: 10_000}} }) },
+		"restart n1 has restarted":                     func(w *world) { w.do(&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level}) },
 		"call-duration acme has a call that has lasted 1": func(w *world) {
 			w.talk(1)
 			w.do(&fsm.Put{Record: &alarms.AlarmRule{ID: "call-duration", Metric: "call-duration", Threshold: 10}})
@@ -293,9 +293,9 @@ func TestHysteresisAcrossLeaders(t *testing.T) {
 			w.stop()
 			w.start()
 		}
-		w.want(time.Minute, "open egress-asr x has an ASR of 14% (threshold 15)")
+		w.want(time.Minute, "open routing-asr x has an ASR of 14% (threshold 15)")
 		answers(16)
-		const still = "open egress-asr x has an ASR of 16% (threshold 15)"
+		const still = "open routing-asr x has an ASR of 16% (threshold 15)"
 		w.want(10*time.Minute, still)
 		w.with(func() { w.traffic, w.behind = nil, true })
 		w.want(5*time.Minute, still)
@@ -320,13 +320,13 @@ func TestOneCarrierIsOneAlarm(t *testing.T) {
 			w.see(alarm.Gateway, fmt.Sprint("out", i), "is dead")
 			w.after(time.Second / 2)
 		}
-		w.had(stats.Ingress, "in", stats.Totals{stats.Attempts: 100})
+		w.had(stats.MappingGateway, "in", stats.Totals{stats.Attempts: 100})
 		w.want(time.Hour, "open gateway out0 is dead (and 52 more)") // 49 gateways, "others", the demotion and the customer
 		if sent := w.messages(); len(sent) != 1 || sent[0].Alarm.Group != "carrier telco" {
 			t.Errorf("sent %d", len(sent))
 		}
-		w.had(stats.Ingress, "late", stats.Totals{stats.Attempts: 100})
-		w.want(6*time.Minute, "open gateway out0 is dead (and 51 more); open ingress-asr late has an ASR of 0% (threshold 10)")
+		w.had(stats.MappingGateway, "late", stats.Totals{stats.Attempts: 100})
+		w.want(6*time.Minute, "open gateway out0 is dead (and 51 more); open mapping-asr late has an ASR of 0% (threshold 10)")
 	})
 }
 

@@ -42,54 +42,54 @@ type metric struct {
 }
 
 var metrics = map[string]metric{
-	"egress-asr": {
+	"routing-asr": {
 		measure: ratio(stats.Gateway, asr), scope: ofCarrier, low: true, threshold: 15, pendingFor: 5 * time.Minute, severity: core.Major,
 		text: "has an ASR of %.0f%%", meaning: "calls fail or go to more expensive gateways", next: "review the gateway's " +
 			"quality, then contact the carrier: tandem route quality NAME",
 	},
-	"egress-acd": {
+	"routing-acd": {
 		measure: ratio(stats.Gateway, acd), scope: ofCarrier, low: true, threshold: 15, pendingFor: 10 * time.Minute, severity: core.Minor,
 		text: "has an ACD of %.0f s", meaning: "callers hang up early, which suggests poor audio or false answer supervision", next: "review the " +
 			"gateway's quality and make a test call: tandem route quality NAME",
 	},
-	"egress-pdd": {
+	"routing-pdd": {
 		measure: ratio(stats.Gateway, pdd), scope: ofCarrier, threshold: 8, pendingFor: 10 * time.Minute, severity: core.Minor,
 		text: "has a post-dial delay of %.1f s", meaning: "callers may give up before they hear ringing", next: "review the gateway's quality, " +
 			"then contact the carrier: tandem route quality NAME",
 	},
-	"egress-failures": {
+	"routing-failures": {
 		measure: ratio(stats.Gateway, failures), scope: ofCarrier, threshold: 50, pendingFor: 5 * time.Minute, severity: core.Major,
 		text: "fails %.0f%% of its calls", meaning: "the failures come from the carrier's network, not from the callees", next: "review the " +
 			"gateway's quality, then contact the carrier: tandem route quality NAME",
 	},
-	"egress-drop": {
+	"routing-drop": {
 		measure: callCountChange(stats.Gateway, drop), scope: ofCarrier, threshold: 80, pendingFor: 3 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% fewer calls than before", meaning: "its calls are failing or going to other gateways", next: "check the gateway " +
 			"and recent changes to its settings: tandem gateway show NAME; tandem user audit search --since 1h",
 	},
-	"egress-rise": {
+	"routing-rise": {
 		measure: callCountChange(stats.Gateway, rise), scope: ofCarrier, followsCarrier: true, threshold: 200, pendingFor: 2 * time.Minute, severity: core.Warning,
 		text: "has %.0f%% more calls than before", meaning: "it is taking over the calls of another gateway, " +
 			"or the traffic is fraudulent", next: "review the quality " +
 			"of the other gateways, and the live calls: tandem route quality; tandem calls list",
 	},
-	"ingress-asr": {
-		measure: ratio(stats.Ingress, asr), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, pendingFor: 5 * time.Minute, severity: core.Minor,
+	"mapping-asr": {
+		measure: ratio(stats.MappingGateway, asr), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, pendingFor: 5 * time.Minute, severity: core.Minor,
 		text: "has an ASR of %.0f%%", meaning: "the customer's calls are being rejected, " +
 			"or the customer dials invalid numbers", next: "check the end reasons in the CDRs: tandem cdr search --gateway NAME",
 	},
-	"ingress-acd": {
-		measure: ratio(stats.Ingress, acd), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, pendingFor: 10 * time.Minute, severity: core.Warning,
+	"mapping-acd": {
+		measure: ratio(stats.MappingGateway, acd), scope: ofCustomer, low: true, followsCarrier: true, threshold: 10, pendingFor: 10 * time.Minute, severity: core.Warning,
 		text: "has an ACD of %.0f s", meaning: "the cause may be poor audio or an autodialler; carriers may add a surcharge " +
 			"for autodialler traffic", next: "review the gateway's CDRs: tandem cdr search --gateway NAME",
 	},
-	"ingress-drop": {
-		measure: callCountChange(stats.Ingress, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, pendingFor: 3 * time.Minute, severity: core.Minor,
+	"mapping-drop": {
+		measure: callCountChange(stats.MappingGateway, drop), scope: ofCustomer, followsCarrier: true, threshold: 80, pendingFor: 3 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% fewer calls than before", meaning: "the customer cannot get through, or has moved its traffic to another provider", next: "review the " +
 			"gateway's CDRs, then contact the customer: tandem cdr search --gateway NAME",
 	},
-	"ingress-rise": {
-		measure: callCountChange(stats.Ingress, rise), scope: ofCustomer, threshold: 200, pendingFor: 2 * time.Minute, severity: core.Minor,
+	"mapping-rise": {
+		measure: callCountChange(stats.MappingGateway, rise), scope: ofCustomer, threshold: 200, pendingFor: 2 * time.Minute, severity: core.Minor,
 		text: "has %.0f%% more calls than before", meaning: "the customer is running a calling campaign, or an attacker is " +
 			"making calls on the customer's account", next: "review the live calls, then contact the customer: tandem calls list",
 	},

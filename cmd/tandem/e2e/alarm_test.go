@@ -72,7 +72,7 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 	l.must("alarm", "rule", "set", "gateway", "--for", "0", "--clear-after", "1s", "--channels", "noc,hook", "--subjects", "reserve")
 	l.must("param", "set", "SS_SIP_OPTIONS_CHECK_PERIOD", "5")
 	l.must("param", "set", "SIP_OPTIONS_MISSES", "1")
-	l.must("gateway", "create", "reserve", "--role", "routing", "--account", "carrier", "--prefixes", "44", "--addrs", net.JoinHostPort(otherVendor, strconv.Itoa(vendorPort)))
+	l.must("gateway", "create", "reserve", "--role", "routing", "--account", "carrier", "--prefixes", "44", "--addrs", net.JoinHostPort(otherCarrier, strconv.Itoa(carrierPort)))
 
 	if got := arrival(t, smtp.Inbox); got.Subject != "[critical] gateway reserve does not answer OPTIONS" {
 		t.Errorf("mail %q", got.Subject)
@@ -98,7 +98,7 @@ func TestAlarmReachesTheOperator(t *testing.T) {
 		t.Errorf("status:\n%s", status)
 	}
 
-	d.answerAt(otherVendor)
+	d.answerAt(otherCarrier)
 	if opened, closed := arrival(t, hooked), arrival(t, hooked); opened.Attempt < 2 || closed.Change != "closed" || len(smtp.Inbox) > 0 {
 		t.Errorf("webhooks %+v, %+v; %d more mails", opened, closed, len(smtp.Inbox))
 	}

@@ -146,11 +146,11 @@ func (a *archive) provision(accounts int) {
 			&rates.ImportRates{Table: table, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "7", Price: price, First: 1, Next: 1}})},
 			&rates.ActivateRates{Table: table, Version: 1, Rows: 1})
 	}
-	a.apply(0, &fsm.Put{Record: &ledger.Account{ID: "old-carrier", Type: ledger.Vendor, Currency: "USD", RateTable: "old-buy"}},
+	a.apply(0, &fsm.Put{Record: &ledger.Account{ID: "old-carrier", Type: ledger.Carrier, Currency: "USD", RateTable: "old-buy"}},
 		&fsm.Put{Record: &directory.RoutingGateway{ID: "old-carrier", Account: "old-carrier", Prefixes: []string{"7"}, Addrs: []core.Addr{source(0)}}})
 	for i := range accounts {
-		id := fmt.Sprintf("client%06d", i)
-		a.apply(time.Millisecond, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: "old-sell"}},
+		id := fmt.Sprintf("customer%06d", i)
+		a.apply(time.Millisecond, &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", RateTable: "old-sell"}},
 			&ledger.TopUp{Account: id, Amount: 1000 * billing.Unit, Memo: "first"})
 		if i < archiveTalkers {
 			a.apply(0, &fsm.Put{Record: &directory.MappingGateway{ID: id, Account: id, Addrs: []core.Prefix{{IP: source(i).IP, Bits: 128}}}})

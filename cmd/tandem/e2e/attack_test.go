@@ -28,7 +28,7 @@ const (
 // all nodes.
 func TestAttackers(t *testing.T) {
 	l := newLab(t, "1000", "", askForMD5) // svcrack supports only MD5
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	l.must("phone", "create", "1001", "--account", "acme", "--password", "wonderwall")
 	// The tools use the address of a registered phone, because an unknown source would get almost no responses.
 	registerPhone(t, &net.UDPAddr{IP: net.ParseIP(crackerIP), Port: 5099}, l.nodes[0], "1001", "wonderwall")

@@ -39,7 +39,7 @@ func (l *lab) emptied(m *member) (old string) {
 func begun(t *testing.T) (l *lab, over uint64) {
 	t.Helper()
 	l = newLab(t, "1000", "")
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	l.customers(traffic{prefix: "33", caller: "442079460000", cps: 2, calls: 3, talk: 10 * time.Minute})
 	done := l.customers(traffic{prefix: "49", caller: "442079460000", cps: 10, calls: 20, talk: 500 * time.Millisecond})
 	l.finish(done, 30*time.Second)
@@ -70,7 +70,7 @@ func TestBackup(t *testing.T) {
 		t.Errorf("a directory without data is a survivor: %d %s", code, errs)
 	}
 	report := l.must("cluster", "backup", "restore", "b1", "--config", l.nodes[0].file(), "--survivor", old)
-	if !strings.Contains(report, "house:cash -> client:acme  77") || strings.Count(report, "  lost ") != 1 {
+	if !strings.Contains(report, "house:cash -> customer:acme  77") || strings.Count(report, "  lost ") != 1 {
 		t.Errorf("the report does not name the payment that is lost:\n%s", report)
 	}
 	l.generation(over)

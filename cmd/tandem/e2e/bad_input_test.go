@@ -20,7 +20,7 @@ const poorPort, unknownIP = 5990, "127.0.0.79"
 const poorCustomer = `
 [[account]]
 id         = "poor"
-type       = "client"
+type       = "customer"
 currency   = "USD"
 rate_table = "sell"
 
@@ -34,7 +34,7 @@ port    = 5990
 // Invalid input must get a clear error and change nothing.
 func TestBadInput(t *testing.T) {
 	l := newLab(t, "1000", poorCustomer)
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	before := l.entities()
 
 	for name, c := range map[string]struct {

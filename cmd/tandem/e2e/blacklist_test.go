@@ -42,7 +42,7 @@ numbers = ["442079460009"]
 // apply on every node, survive the death of the leader, and expire on time.
 func TestCallerBlacklisted(t *testing.T) {
 	l := newLab(t, "1000", attackParameters())
-	vendor := l.vendor("vendor")
+	carrier := l.mainCarrier("carrier")
 	const caller, white = "442079460001", "442079460009"
 
 	flagged := l.spread(caller)
@@ -67,7 +67,7 @@ func TestCallerBlacklisted(t *testing.T) {
 	if passed, _ := l.attack(caller, 1); passed != 1 {
 		t.Error("still refused after the end of the block")
 	}
-	vendor.stop()
+	carrier.stop()
 	l.balanced(l.settled(20 * time.Second))
 }
 

@@ -11,7 +11,7 @@ import (
 // and one cost, and all nodes must have the same CDRs and ledger.
 func TestCalls(t *testing.T) {
 	l := newLab(t, "1000", "")
-	vendor := l.vendor("vendor")
+	carrier := l.mainCarrier("carrier")
 	seconds := length(10, 60)
 	var customers []*sipp
 	for prefix, w := range map[string]struct {
@@ -32,7 +32,7 @@ func TestCalls(t *testing.T) {
 		t.Errorf("sipp made %d calls of %d", len(phones), want)
 	}
 	b := l.settled(10 * time.Second)
-	vendor.stop()
+	carrier.stop()
 	if got, want := len(b.cdrs), len(phones); got != want {
 		t.Errorf("%d CDRs of %d calls", got, want)
 	}

@@ -18,7 +18,7 @@ import (
 // two digits. The caller must hear its balance and be connected, and the card must pay for the call.
 func TestCallingCard(t *testing.T) {
 	l := newLab(t, "10", "")
-	l.carrier("vendor", "vendor", vendorPort, nil, "-rtp_echo")
+	l.carrier("carrier", "carrier", carrierPort, nil, "-rtp_echo")
 	const askTone, balanceTone = 700, 1100
 	for prompt, hz := range map[string]int{"enter-pin": askTone, "balance": balanceTone} { // uploads replace the built-in prompts
 		writeTone(t, filepath.Join(l.dir, "prompt.wav"), hz)

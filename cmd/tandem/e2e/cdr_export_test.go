@@ -34,7 +34,7 @@ func TestExportDuringCalls(t *testing.T) {
 		nodes = length(3, 1)
 	}
 	l := labWithHistory(t, nodes, stored)
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	customers := l.customers(traffic{prefix: "49300", caller: "442079460001", cps: cps, calls: 3600 * cps, talk: time.Second})
 	for round := 0; round < 3 || time.Since(customers[0].born) < 5*time.Second; round++ {
 		node, began := l.nodes[round%len(l.nodes)].http(), time.Now()
@@ -80,7 +80,7 @@ func labWithHistory(t *testing.T, nodes, calls int) *lab {
 		err = recovery.Seed(first, func(apply func(fsm.Entry) (fsm.Applied, error)) error {
 			w := &week{t: t, apply: apply}
 			w.play(calls, "127.0.0.1:9")
-			w.put(&ledger.Account{ID: "live", Type: ledger.Client, Currency: "USD", RateTable: "acme"},
+			w.put(&ledger.Account{ID: "live", Type: ledger.Customer, Currency: "USD", RateTable: "acme"},
 				&directory.MappingGateway{
 					ID: "live", Account: "live", MaxCPS: 1000,
 					Addrs: []core.Prefix{{IP: netip.MustParseAddr(customerIP).As16(), Bits: 128}},

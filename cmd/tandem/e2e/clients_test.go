@@ -84,8 +84,8 @@ const talkTime = 3 * enoughTone
 // listening port, so calls to it must use the connection that it has opened.
 func TestClients(t *testing.T) {
 	l := newLab(t, "1000", "\n"+peerGateways())
-	l.carrier("vendor", "vendor", vendorPort, nil, "-rtp_echo")
-	l.carrier("vendor-held", "held", heldPort, []string{`"a=sendrecv" search`, `"m=audio" search`}, "-rtp_echo")
+	l.carrier("carrier", "carrier", carrierPort, nil, "-rtp_echo")
+	l.carrier("carrier-held", "held", heldPort, []string{`"a=sendrecv" search`, `"m=audio" search`}, "-rtp_echo")
 	set := l.phone("1001", l.nodes[1], linphoneTone)
 	set.Ports = "42000"
 	bob := newLinphone(t, set)
@@ -157,7 +157,7 @@ func TestClients(t *testing.T) {
 	got := ""
 	for _, c := range b.cdrs {
 		got += fmt.Sprintf("%s calls %s, ended by the %s\n", c.Caller, c.Callee, c.EndedBy)
-		inside := strings.HasPrefix(c.Ingress, "phone:") && strings.HasPrefix(c.Egress, "phone:") // calls within one account are free
+		inside := strings.HasPrefix(c.MappingGateway, "phone:") && strings.HasPrefix(c.RoutingGateway, "phone:") // calls within one account are free
 		if c.Answered.IsZero() || (c.Fee == 0) != inside || c.MediaA.Packets == 0 || c.MediaB.Packets == 0 {
 			t.Errorf("CDR %d: %+v", c.Seq, c)
 		}

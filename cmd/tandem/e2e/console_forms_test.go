@@ -65,7 +65,7 @@ func (d *consoleUser) newTrunk() {
 		const field = find("label", "IP addresses").control;
 		return field.ariaInvalid === "true" && field === document.activeElement && !top.innerText.includes("body.")`)
 	d.inspect("form error")
-	d.fill("IP addresses", otherVendor)
+	d.fill("IP addresses", otherCarrier)
 	d.click("Create")
 	d.sees("History")
 }
@@ -100,9 +100,9 @@ func (d *consoleUser) advancedSettings() {
 
 func (d *consoleUser) settingsByRole() {
 	d.startForm("/accounts")
-	d.fill("Account type", "vendor")
+	d.fill("Account type", "carrier")
 	d.sees("We pay in advance")
-	d.fill("Account type", "client")
+	d.fill("Account type", "customer")
 	d.sees("Credit limit")
 	d.seesNo("We pay in advance")
 	d.run(`find("label", "Account currency").control.click()`)
@@ -126,7 +126,7 @@ func (d *consoleUser) deckWithUnknownTitles() {
 	d.upload("Whither,Dialstr,Outlay,Memo9\nGermany,49,0.25,a\nFrance,33,0.10,b\n")
 	d.sees("not recognised", "France", "0.10")
 	d.inspect("deck columns")
-	d.fill("Whither", "name", "Dialstr", "code", "Outlay", "price", "Memo9", "ignored")
+	d.fill("Whither", "name", "Dialstr", "prefix", "Outlay", "price", "Memo9", "ignored")
 	d.click("Read again", "Import 2 prefixes")
 	d.sees("deck.csv", "Version")
 	if out := d.lab.must("rate", "at", "odd", "4930", "2090-01-04"); !strings.Contains(out, "0.25") {

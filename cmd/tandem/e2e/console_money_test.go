@@ -9,12 +9,12 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-func (d *consoleUser) priceListAndBill() {
+func (d *consoleUser) rateDeckAndBill() {
 	d.click("For a customer")
 	d.fill("Markup in percent", "12")
 	d.click("Save the rate deck")
 	d.until("the list is saved", `return document.body.textContent.includes("Done: prices.xlsx")`)
-	d.picture("job price list")
+	d.picture("job rate deck")
 
 	d.open("Reconciliation", "Screen")
 	d.lab.file("bill.csv", "Start,Number,Seconds,Amount\n%s,4420123456,61,1.25\n", time.Now().UTC().Format(time.DateTime))

@@ -34,7 +34,7 @@ func (d *consoleUser) firstBilledCall() {
 	d.sees("0 of 4 steps done")
 	d.inspect("first day empty")
 	d.click("New carrier")
-	d.fill("ID", "telco", "Server address", vendorIP, "Price per minute", "6")
+	d.fill("ID", "telco", "Server address", carrierIP, "Price per minute", "6")
 	d.inspect("first day new carrier")
 	d.click("Create carrier")
 	d.sees("The carrier must accept calls from", d.home.sip())
@@ -96,7 +96,7 @@ func (d *consoleUser) findAndUndoPayment() {
 func (d *consoleUser) listWhoRunsOut() {
 	d.lab.must("account", "zero", "acme", "--yes")
 	d.lab.must("account", "topup", "acme", "3") // today's call has cost at least 1.00
-	d.lab.must("account", "create", "idle", "--type", "client", "--currency", "USD")
+	d.lab.must("account", "create", "idle", "--type", "customer", "--currency", "USD")
 	d.click("Customers")
 	d.sees("idle", "2 in total")
 	d.click("Runs out within 7 days")

@@ -23,7 +23,7 @@ import (
 const (
 	consolePassword = "seven lazy herons"
 	newCustomer     = "127.0.0.73"
-	otherVendor     = "127.0.0.74"
+	otherCarrier    = "127.0.0.74"
 )
 
 // consoleUser is an operator at the console of a lab's leader.
@@ -42,7 +42,7 @@ func consoleUserAt(t *testing.T, l *lab) *consoleUser {
 	l.must("user", "create", "olga", "--role", "admin", "--password", consolePassword)
 	d := &consoleUser{lab: l, home: l.leader()}
 	t.Cleanup(d.peers.Wait)
-	d.answerAt(vendorIP)
+	d.answerAt(carrierIP)
 	d.browser = newBrowser(t, "http://"+d.home.http(), "olga", consolePassword)
 	return d
 }
@@ -53,7 +53,7 @@ func listenUDP(a netip.AddrPort) (net.PacketConn, error) {
 
 func (d *consoleUser) answerAt(ip string) {
 	t := d.lab.t
-	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), vendorPort)})
+	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), carrierPort)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestConsoleJobs(t *testing.T) {
 	d.whyRefused()
 	d.firstCall()
 	d.deckForMonday()
-	d.priceListAndBill()
+	d.rateDeckAndBill()
 	d.badCarrier()
 	d.editAgainstAColleague()
 	d.dialPlan()
@@ -129,7 +129,7 @@ func (d *consoleUser) newCustomer() {
 	d.sees("Added prefix")
 	d.click("Import 2 prefixes")
 	d.sees("deck.csv", "Version")
-	d.create("Accounts", "ID", "blue", "Account type", "client", "Account currency", "USD", "Rate table", "gold")
+	d.create("Accounts", "ID", "blue", "Account type", "customer", "Account currency", "USD", "Rate table", "gold")
 	d.click("Gateways", "Add gateway")
 	d.fill("ID", "blue-sbc", "IP addresses", newCustomer)
 	d.click("Create")
@@ -206,8 +206,8 @@ func (d *consoleUser) deckForMonday() {
 }
 
 func (d *consoleUser) badCarrier() {
-	d.answerAt(otherVendor)
-	d.create("Routing gateways", "ID", "reserve", "Carrier account", "carrier", "IP addresses", otherVendor, "Destination prefixes", "any", "Route priority", "9")
+	d.answerAt(otherCarrier)
+	d.create("Routing gateways", "ID", "reserve", "Carrier account", "carrier", "IP addresses", otherCarrier, "Destination prefixes", "any", "Route priority", "9")
 	defer d.dial(customerIP, "33", load.CallersConfig{CPS: 5, Talk: time.Second})()
 	d.open("Live calls", "Screen")
 	d.sees("carrier")
@@ -353,12 +353,12 @@ func (d *consoleUser) liftFraudIncident() {
 }
 
 func (d *consoleUser) reseller() {
-	d.lab.must("account", "create", "north", "--type", "client", "--currency", "USD", "--rate-table", "sell", "--is-agent")
-	d.create("Users", "ID", "nora", "Access role", "agent", "Own account", "north", "Login password", consolePassword)
+	d.lab.must("account", "create", "north", "--type", "customer", "--currency", "USD", "--rate-table", "sell", "--is-reseller")
+	d.create("Users", "ID", "nora", "Access role", "reseller", "Own account", "north", "Login password", consolePassword)
 	d.click("✕", "Sign out")
 	d.signIn("nora", consolePassword)
 	d.click("Accounts", "New")
-	d.fill("ID", "north.bakery", "Account type", "client", "Account currency", "USD", "Rate table", "sell")
+	d.fill("ID", "north.bakery", "Account type", "customer", "Account currency", "USD", "Rate table", "sell")
 	d.picture("job reseller form")
 	d.click("Create", "Payment")
 	d.fill("Amount (USD)", "7")

@@ -21,7 +21,7 @@ import (
 // node/call covers kills at all other moments.
 func TestCallControl(t *testing.T) {
 	l := newLab(t, "10", "")
-	l.must("account", "create", "shop", "--type", "client", "--currency", "USD", "--rate-table", "sell")
+	l.must("account", "create", "shop", "--type", "customer", "--currency", "USD", "--rate-table", "sell")
 	l.must("account", "topup", "shop", "10")
 	tones, phones := []int{500, 700, 900}, []*baresip{}
 	for i, hz := range tones {
@@ -61,7 +61,7 @@ func TestCallControl(t *testing.T) {
 	phones[2].wait("CALL_CLOSED")
 
 	l.start(owner)
-	l.carrier("vendor", "vendor", vendorPort, nil, "-rtp_echo")
+	l.carrier("carrier", "carrier", carrierPort, nil, "-rtp_echo")
 	l.ready()
 	t.Log(l.must("gateway", "test", "carrier", "3399", "--account", "acme", "--seconds", "1"))
 	books := l.settled(10 * time.Second)

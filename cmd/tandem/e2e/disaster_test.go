@@ -116,7 +116,7 @@ func (d disaster) purge(revision int, flags ...string) {
 // All nodes and disks are destroyed during calls and payments. A second restore undoes the deletion of an account.
 func TestStorageSurvivesDisaster(t *testing.T) {
 	d := newDisaster(t)
-	d.vendor("vendor")
+	d.mainCarrier("carrier")
 	d.call("49", 21)
 	d.call("999", 3) // rejected
 	d.purge(0, "--source", "192.0.2.1")

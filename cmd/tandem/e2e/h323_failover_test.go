@@ -22,11 +22,11 @@ import (
 // other's RTP. In the end, either side can hang up, and the CDRs have the right durations.
 func TestH323CallsMove(t *testing.T) {
 	e := newEthernet(t)
-	customer, carrier := e.host("customer", "10.0.0.50"), e.host("carrier", carrierIP)
+	customer, carrier := e.host("customer", "10.0.0.50"), e.host("carrier", carrierHostIP)
 	s := e.install("--service", "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23")
 	doc := accountsWithRates()
 	doc.Add("acme", client.MappingSettings{Account: "acme", Protocol: "h323", Addrs: []string{customer.ip.String()}})
-	doc.Add("telco", client.RoutingSettings{Account: "telco", Protocol: "h323", Prefixes: []string{"1"}, Addrs: []string{carrierIP}, NoHealthCheck: true})
+	doc.Add("telco", client.RoutingSettings{Account: "telco", Protocol: "h323", Prefixes: []string{"1"}, Addrs: []string{carrierHostIP}, NoHealthCheck: true})
 	succeeds(t, doc.Apply(t.Context(), s.api, objects.Options{}))
 	port, err := carrier.listenTCP(1720)
 	succeeds(t, err)

@@ -130,11 +130,11 @@ func heldBusiness() *objects.Document {
 	for _, id := range []string{"sell", "buy"} {
 		doc.AddRates(id, "USD", rates)
 	}
-	doc.Add(till, client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
+	doc.Add(till, client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
 	for i := range 2 {
 		customer, carrier := fmt.Sprintf("customer-%d", i), fmt.Sprintf("carrier-%d", i)
-		doc.Add(customer, client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
-		doc.Add(carrier, client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+		doc.Add(customer, client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
+		doc.Add(carrier, client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "buy"})
 		doc.Add(customer, client.MappingSettings{Account: customer, Addrs: []string{heldIP(4 + i).String()}})
 		doc.Add(carrier, client.RoutingSettings{Account: carrier, Prefixes: []string{strconv.Itoa(i + 1)}, Addrs: []string{netip.AddrPortFrom(heldIP(6+i), 5060).String()}})
 		doc.TopUps = append(doc.TopUps, objects.TopUp{Account: customer, Amount: 100_000 * billing.Unit, Key: "held-" + customer})

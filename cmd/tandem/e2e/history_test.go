@@ -27,7 +27,7 @@ import (
 // them on the bucket. The first query must give the revenue of our own report.
 func TestHistory(t *testing.T) {
 	l := newLab(t, "1000", "")
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	l.finish(l.customers(traffic{prefix: "49", caller: "442079460000", cps: 10, calls: 30, talk: time.Second}), time.Minute)
 	acme, _, err := l.api.Account(t.Context(), "acme")
 	for i := range 30 {

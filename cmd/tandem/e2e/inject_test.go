@@ -28,8 +28,8 @@ const injectorIP = "127.0.0.94"
 func TestInjectedMedia(t *testing.T) {
 	l := newLab(t, "10", "")
 	m := l.nodes[0]
-	customer, carrier := newRaw(t, customerIP), newRawAt(t, vendorIP, vendorPort)
-	a, b := newTalker(t, customerIP), newTalker(t, vendorIP)
+	customer, carrier := newRaw(t, customerIP), newRawAt(t, carrierIP, carrierPort)
+	a, b := newTalker(t, customerIP), newTalker(t, carrierIP)
 	customer.send(m, strings.Replace(outside("INVITE", m, customer, "inject"), "audio 40000", "audio "+a.port(), 1))
 	invite, from := carrier.next("INVITE ")
 	carrier.reply(from, invite, "200 OK", b)

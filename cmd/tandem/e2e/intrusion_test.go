@@ -46,14 +46,14 @@ func TestIntrusions(t *testing.T) {
 	e.edit = strings.NewReplacer("20000-39999", "20000-20199", `ip = "10.0.0.23"`, "public = \""+publicOfN3+"\"\nip = \"10.0.0.23\"").Replace
 	x := &intrusion{
 		installed: e.install("--service", movingAddresses), attacker: e.attacker(),
-		customer: e.host("customer", "10.0.0.41"), carrier: e.host("carrier", carrierIP), bystander: e.host("bystander", "10.0.0.77"),
+		customer: e.host("customer", "10.0.0.41"), carrier: e.host("carrier", carrierHostIP), bystander: e.host("bystander", "10.0.0.77"),
 	}
 	x.bystander.has(bystanderPublic + "/24")
 	x.carrier.has("10.0.0.53/24")
 	for _, h := range x.hosts {
 		e.ip("-n", h.name, "route", "add", "default", "dev", "eth0")
 	}
-	succeeds(t, business("10.0.0.41", carrierIP).Apply(t.Context(), x.api, objects.Options{}))
+	succeeds(t, business("10.0.0.41", carrierHostIP).Apply(t.Context(), x.api, objects.Options{}))
 	x.tandem("gateway", "set", "acme", "--nat=false", "--deny-callee", "1900")
 	x.tandem("phone", "create", "2001", "--account", "acme", "--password", "long-enough-1")
 	t.Run("the mark of a registration", x.stolenMark)
@@ -71,9 +71,9 @@ func TestIntrusions(t *testing.T) {
 // The Contact that we register with a carrier must not work as a password. It is not accepted from other addresses, or
 // for calls to carriers.
 func (x *intrusion) stolenMark(t *testing.T) {
-	registrar, carrier, own := x.carrier.socket(t, "10.0.0.53:5060"), x.carrier.socket(t, carrierIP+":5060"), x.attacker.socket(t, "10.0.0.66:5060")
+	registrar, carrier, own := x.carrier.socket(t, "10.0.0.53:5060"), x.carrier.socket(t, carrierHostIP+":5060"), x.attacker.socket(t, "10.0.0.66:5060")
 	x.tandem("gateway", "create", "reg1", "--role", "routing", "--account", "telco", "--addrs", "10.0.0.53:5060", "--prefixes", "33",
-		"--username", "u", "--password", "p", "--register", "--ingress", "acme")
+		"--username", "u", "--password", "p", "--register", "--mapping-gateway", "acme")
 	uri := "sip:15550001@x;" + found(registrar.await("^REGISTER.*;reg="), `;(reg=[^>;]+)`)
 	x.tandem("gateway", "list") // a read makes the node apply all earlier changes
 	if got := own.final(x.sip[0], sipRequest("INVITE", uri, own.at, "10.0.0.66:4000")); !strings.HasPrefix(got, "SIP/2.0 407") {
@@ -96,7 +96,7 @@ func (x *intrusion) stolenMark(t *testing.T) {
 // INVITEs that are forged in a customer's name cost the customer nothing, direct no voice or connections at a third
 // party, and raise an alarm. In the last call, the callee hangs up before the ACK times out.
 func (x *intrusion) forgedCalls(t *testing.T) {
-	carrier, voice := x.carrier.socket(t, carrierIP+":5060"), x.carrier.socket(t, carrierIP+":30000")
+	carrier, voice := x.carrier.socket(t, carrierHostIP+":5060"), x.carrier.socket(t, carrierHostIP+":30000")
 	customer, victim := x.customer.socket(t, "10.0.0.41:5060"), x.bystander.socket(t, bystanderPublic+":40000")
 	var database *net.TCPListener
 	succeeds(t, x.bystander.do(func() (err error) {
@@ -240,7 +240,7 @@ func (x *intrusion) secretsAndRights(t *testing.T) {
 			t.Errorf("%s by the role routing: %v", command, err)
 		}
 	}
-	customer, carrier := x.customer.socket(t, "10.0.0.41:5062"), x.carrier.socket(t, carrierIP+":5060")
+	customer, carrier := x.customer.socket(t, "10.0.0.41:5062"), x.carrier.socket(t, carrierHostIP+":5060")
 	customer.send(x.sip[0], withHeader(sipRequest("INVITE", "sip:15550030@x", customer.at, customerVoice), `Proxy-Authorization: Digest response="5ec2e7"`))
 	invite := carrier.await("^INVITE sip:15550030")
 	carrier.send(x.sip[0], sipResponse(invite, "180 Ringing", carrier.at.Addr()))
@@ -281,7 +281,7 @@ func (x *intrusion) betweenNodes(t *testing.T) {
 
 // One customer's ringing calls must leave RTP ports for other customers, and no call may bypass the media relay.
 func (x *intrusion) ringingCalls(t *testing.T) {
-	customer, carrier := x.customer.socket(t, "10.0.0.41:5064"), x.carrier.socket(t, carrierIP+":5060")
+	customer, carrier := x.customer.socket(t, "10.0.0.41:5064"), x.carrier.socket(t, carrierHostIP+":5060")
 	for n := range 60 {
 		succeeds(t, x.attacker.forge(customer.at, x.sip[1], sipRequest("INVITE", fmt.Sprintf("sip:1555010%02d@x", n), customer.at, customerVoice)))
 	}

@@ -33,7 +33,7 @@ func TestKeysChangeUnderCalls(t *testing.T) {
 	l.ready()
 	l.must("apply", "--file", l.file("objects.toml", "%s", l.objects("1000", "")))
 	l.must("phone", "create", "1001", "--account", "acme", "--password", "a-long-password-1")
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	const calls = 120
 	customers := l.customers(traffic{prefix: "49", caller: "442079460000", cps: 6, calls: calls, talk: 4 * time.Second})
 

@@ -26,8 +26,8 @@ import (
 const (
 	customerIP   = "127.0.0.71"
 	customerPort = 5070
-	vendorIP     = "127.0.0.72"
-	vendorPort   = 5060
+	carrierIP    = "127.0.0.72"
+	carrierPort  = 5060
 	sipPort      = 5060
 	httpPort     = 8443
 )

@@ -50,7 +50,7 @@ const margin = 500 * time.Millisecond
 // allowed, and every call that either party saw is charged once.
 func TestLeaderKilled(t *testing.T) {
 	l := newLab(t, "1000", "")
-	vendor := l.vendor("vendor")
+	carrier := l.mainCarrier("carrier")
 	const cps = 20
 	seconds := length(16, 60)
 	begun := time.Now()
@@ -64,8 +64,8 @@ func TestLeaderKilled(t *testing.T) {
 		outages = append(outages, l.kill(l.leader(), 1500*time.Millisecond))
 	}
 	phones := l.finish(customers, time.Duration(seconds+45)*time.Second)
-	carried := vendor.calls()
-	vendor.stop()
+	carried := carrier.calls()
+	carrier.stop()
 	b := l.settled(100 * time.Second)
 
 	failed, away := 0, 0

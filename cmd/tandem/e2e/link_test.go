@@ -49,7 +49,7 @@ func installTwoNetworks(t *testing.T, talk time.Duration) (*installed, *voices, 
 	return s, s.call(voicePlan{
 		customer: e.connectForCalls(e.host("customer", "10.0.0.40"), callCustomer), seenAs: callCustomer,
 		from:    netip.AddrPortFrom(netip.MustParseAddr(callCustomer), 5060),
-		carrier: e.connectForCalls(e.host("carrier", carrierIP), callCarrier), cps: 3, talk: talk,
+		carrier: e.connectForCalls(e.host("carrier", carrierHostIP), callCarrier), cps: 3, talk: talk,
 	}), router
 }
 

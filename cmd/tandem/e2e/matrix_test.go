@@ -140,9 +140,9 @@ func (r *run) ip(party string) string {
 
 func (r *run) port(party string) int {
 	if party == "z" {
-		return vendorPort + 20
+		return carrierPort + 20
 	}
-	return vendorPort
+	return carrierPort
 }
 
 func (r *run) callee() string { return fmt.Sprintf("%s%04d55", r.row.numbers, r.number) }
@@ -199,7 +199,7 @@ func (r *run) prepare(t *testing.T) {
 			must(d.Decode(into))
 		}
 	}
-	account := client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"}
+	account := client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"}
 	settings("account", &account)
 	_, _, err := r.l.api.PutAccount(ctx, r.id, account)
 	must(err)
@@ -219,7 +219,7 @@ func (r *run) prepare(t *testing.T) {
 		}
 		egress := client.RoutingSettings{
 			Account: "carrier", Prefixes: []string{r.callee()}, Priority: int32(i), Transport: r.via, NoHealthCheck: true,
-			Addrs: []string{net.JoinHostPort(r.ip(party), strconv.Itoa(vendorPort))},
+			Addrs: []string{net.JoinHostPort(r.ip(party), strconv.Itoa(carrierPort))},
 		}
 		settings(party, &egress)
 		_, _, err = r.l.api.PutRoutingGateway(ctx, r.id+party, egress)

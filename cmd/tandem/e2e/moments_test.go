@@ -17,8 +17,8 @@ import (
 func TestKilledBehindTheInvite(t *testing.T) {
 	l := newLab(t, "10", "")
 	m := l.nodes[0]
-	customer, carrier := newRaw(t, customerIP), newRawAt(t, vendorIP, vendorPort)
-	a, b := newTalker(t, customerIP), newTalker(t, vendorIP)
+	customer, carrier := newRaw(t, customerIP), newRawAt(t, carrierIP, carrierPort)
+	a, b := newTalker(t, customerIP), newTalker(t, carrierIP)
 	customer.send(m, strings.Replace(outside("INVITE", m, customer, "moment"), "audio 40000", "audio "+a.port(), 1))
 	invite, from := carrier.next("INVITE ")
 	m.proc.kill()

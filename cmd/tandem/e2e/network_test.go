@@ -12,8 +12,8 @@ import (
 
 // The network of these tests: an office behind a NAT calls a carrier.
 const (
-	officePublic = "10.0.0.40"
-	carrierIP    = "10.0.0.51"
+	officePublic  = "10.0.0.40"
+	carrierHostIP = "10.0.0.51"
 )
 
 // nodeFault is a fault that takes a node out of service for a while.
@@ -65,7 +65,7 @@ func (s *installed) callDuringFaults(office *host, moves bool, all []nodeFault, 
 	s.t.Helper()
 	f := s.call(voicePlan{
 		customer: office, from: netip.MustParseAddrPort("192.168.1.10:5060"), seenAs: officePublic,
-		carrier: s.host("carrier", carrierIP), cps: length(5.0, 20.0), talk: length(6*time.Second, 10*time.Second),
+		carrier: s.host("carrier", carrierHostIP), cps: length(5.0, 20.0), talk: length(6*time.Second, 10*time.Second),
 	})
 	if full() {
 		two := s.strikes()[:2]

@@ -37,13 +37,13 @@ rates_file = "buy.csv"
 
 [[account]]
 id         = "acme"
-type       = "client"
+type       = "customer"
 currency   = "USD"
 rate_table = "sell"
 
 [[account]]
 id         = "carrier"
-type       = "vendor"
+type       = "carrier"
 currency   = "USD"
 rate_table = "buy"
 
@@ -62,5 +62,5 @@ addrs    = ["%s:%d"]
 account = "acme"
 amount  = %q
 key     = "first"
-%s`, customerIP, vendorIP, vendorPort, funds, more)
+%s`, customerIP, carrierIP, carrierPort, funds, more)
 }

@@ -70,7 +70,7 @@ func TestOffice(t *testing.T) {
 	e := newEthernet(t)
 	office := e.office("office", "10.0.0.40")
 	s := e.install()
-	s.tandem("account", "create", "acme", "--type", "client", "--currency", "USD")
+	s.tandem("account", "create", "acme", "--type", "customer", "--currency", "USD")
 	for i := range 4 {
 		s.tandem("phone", "create", fmt.Sprint(2001+i), "--account", "acme", "--password", officePassword)
 	}

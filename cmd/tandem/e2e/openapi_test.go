@@ -16,7 +16,7 @@ import (
 // must work against that node. "make e2e" installs the tools.
 func TestOpenAPI(t *testing.T) {
 	l := newLab(t, "10", "")
-	l.carrier("vendor", "vendor", vendorPort, nil)
+	l.carrier("carrier", "carrier", carrierPort, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	check := exec.CommandContext(ctx, "node", "testdata/openapi/check.js", "http://"+l.nodes[0].http()+client.Prefix, t.TempDir())

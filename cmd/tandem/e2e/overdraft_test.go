@@ -18,7 +18,7 @@ func TestAccountRunsDry(t *testing.T) {
 	const calls, perSecond = 50, "0.001" // prefix 33
 	funds := length("0.06", "0.6")
 	l := newLab(t, funds, "")
-	vendor := l.vendor("vendor")
+	carrier := l.mainCarrier("carrier")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	longest := length(time.Minute, 6*time.Minute)
@@ -29,7 +29,7 @@ func TestAccountRunsDry(t *testing.T) {
 	b := l.settled(10 * time.Second)
 	stop()
 	polls := watch()
-	vendor.stop()
+	carrier.stop()
 
 	cut, refused := 0, 0
 	for id, p := range phones {

@@ -14,12 +14,12 @@ import (
 // The ports of this test's gateways, named after the behaviour of their carriers. All gateways fail over to the carrier
 // that accepts every number. The ports are four apart, because SIPp's media ports follow the same spacing.
 const (
-	tcpPort     = vendorPort + 4*(1+iota) // answers over TCP
-	heldPort                              // is put on hold
-	ringPort                              // rings until it is cancelled
-	brokenPort                            // 503
-	busyPort                              // 486
-	silencePort                           // never responds
+	tcpPort     = carrierPort + 4*(1+iota) // answers over TCP
+	heldPort                               // is put on hold
+	ringPort                               // rings until it is cancelled
+	brokenPort                             // 503
+	busyPort                               // 486
+	silencePort                            // never responds
 )
 
 func peerGateways() string {
@@ -37,7 +37,7 @@ func peerGateways() string {
 		{"silent", "446", silencePort, ""},
 	} {
 		text += fmt.Sprintf("[[routing_gateway]]\nid = %q\naccount = \"carrier\"\nprefixes = [%q]\naddrs = [\"%s:%d\"]\n%s\n",
-			g.id, g.prefix, vendorIP, g.port, g.more)
+			g.id, g.prefix, carrierIP, g.port, g.more)
 	}
 	return text
 }
@@ -45,13 +45,13 @@ func peerGateways() string {
 // TestPeers covers calls over TCP, and carriers that are put on hold, keep ringing, reject calls or never respond.
 func TestPeers(t *testing.T) {
 	l := newLab(t, "1000", "\n"+peerGateways())
-	l.vendor("vendor")
-	l.carrier("vendor-tcp", "vendor", tcpPort, nil, "-t", "t1")
-	held := l.carrier("vendor-held", "held", heldPort, nil)
-	ringing := l.carrier("vendor-ringing", "ringing", ringPort, nil)
-	broken := l.carrier("vendor-broken", "busy", brokenPort, []string{"STATUS", "503"})
-	busy := l.carrier("vendor-busy", "busy", busyPort, []string{"STATUS", "486"})
-	silent, err := net.ListenPacket("udp", fmt.Sprintf("%s:%d", vendorIP, silencePort))
+	l.mainCarrier("carrier")
+	l.carrier("carrier-tcp", "carrier", tcpPort, nil, "-t", "t1")
+	held := l.carrier("carrier-held", "held", heldPort, nil)
+	ringing := l.carrier("carrier-ringing", "ringing", ringPort, nil)
+	broken := l.carrier("carrier-broken", "busy", brokenPort, []string{"STATUS", "503"})
+	busy := l.carrier("carrier-busy", "busy", busyPort, []string{"STATUS", "486"})
+	silent, err := net.ListenPacket("udp", fmt.Sprintf("%s:%d", carrierIP, silencePort))
 	if err != nil {
 		t.Fatal(err)
 	}

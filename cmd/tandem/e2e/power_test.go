@@ -17,7 +17,7 @@ import (
 // calls are charged for their known talk time, and their reservations are released.
 func TestPowerCut(t *testing.T) {
 	l := newLab(t, "1000", "")
-	vendor := l.vendor("vendor")
+	carrier := l.mainCarrier("carrier")
 	seconds := length(8, 30)
 	short := l.customers(traffic{prefix: "49", caller: "442079460000", cps: 15, calls: 15 * 2 * seconds, talk: 800 * time.Millisecond})
 	long := l.customers(traffic{prefix: "33", caller: "442079460000", cps: 3, calls: 3 * seconds, talk: 10 * time.Minute})
@@ -42,7 +42,7 @@ func TestPowerCut(t *testing.T) {
 			phones[id] = p
 		}
 	}
-	vendor.stop()
+	carrier.stop()
 
 	for _, m := range l.nodes {
 		l.start(m)

@@ -43,7 +43,7 @@ func (l *lab) steadyCalls(ring time.Duration) (finish func() []load.Outcome) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(vendorIP), vendorPort), Ring: ring})
+	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(carrierIP), carrierPort), Ring: ring})
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ type echoTrunk struct {
 func newEchoTrunk(t *testing.T, port int, payload byte) *echoTrunk {
 	e := &echoTrunk{}
 	serve := func(port int, handle func(b []byte) []byte) {
-		conn, err := net.ListenPacket("udp", fmt.Sprint(vendorIP, ":", port))
+		conn, err := net.ListenPacket("udp", fmt.Sprint(carrierIP, ":", port))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,13 +45,13 @@ func newEchoTrunk(t *testing.T, port int, payload byte) *echoTrunk {
 			}
 		})
 	}
-	sdp := strings.Replace(voice(vendorIP), "40000 RTP/AVP 8", fmt.Sprint(40000+port, " RTP/AVP ", payload), 1)
+	sdp := strings.Replace(voice(carrierIP), "40000 RTP/AVP 8", fmt.Sprint(40000+port, " RTP/AVP ", payload), 1)
 	serve(port, func(b []byte) []byte {
 		switch m, err := read(bufio.NewReader(bytes.NewReader(b))); {
 		case err != nil || m.method() == "ACK":
 			return nil
 		case m.method() == "INVITE":
-			return []byte(m.answer(fmt.Sprintf("Contact: <sip:%s:%d>\r\nContent-Type: application/sdp\r\n", vendorIP, port), sdp))
+			return []byte(m.answer(fmt.Sprintf("Contact: <sip:%s:%d>\r\nContent-Type: application/sdp\r\n", carrierIP, port), sdp))
 		default:
 			return []byte(m.answer("", ""))
 		}
@@ -99,9 +99,9 @@ func toneIn(wav []byte, hz int, from, to time.Duration) bool {
 func TestRecordedTranscodedCall(t *testing.T) {
 	const hz = 500
 	l := newLab(t, "10", fmt.Sprintf("\n[[routing_gateway]]\nid = \"g729\"\naccount = \"carrier\"\nprefixes = [\"33\"]\n"+
-		"addrs = [\"%s:5062\"]\n", vendorIP))
+		"addrs = [\"%s:5062\"]\n", carrierIP))
 	l.must("gateway", "set", "g729", "--codecs", "G729", "--record", "100")
-	trunks, owner := []*echoTrunk{newEchoTrunk(t, 5062, 18), newEchoTrunk(t, vendorPort, 8)}, l.nodes[0]
+	trunks, owner := []*echoTrunk{newEchoTrunk(t, 5062, 18), newEchoTrunk(t, carrierPort, 8)}, l.nodes[0]
 	var phones []*baresip
 	for i, callee := range []string{"33123456", "4930123456"} {
 		set := l.phone(fmt.Sprint(1001+i), owner, hz)

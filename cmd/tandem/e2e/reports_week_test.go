@@ -49,10 +49,10 @@ var weekCustomers = []ledger.Account{
 		Taxes: []billing.Tax{{Percent: 19 * percent}, {Percent: 7 * percent, Calls: "49"}}},
 	{ID: "huaxin", Name: "深圳市华信通讯有限公司", Address: "广东省深圳市南山区; 科技园路 18 号", Language: "zh", TimeZone: "Asia/Shanghai", Currency: "CNY",
 		Taxes: []billing.Tax{{Percent: 6 * percent}}},
-	{ID: "north", Name: "North Resale Ltd", Address: "4 Quay Road; Leeds", IsAgent: true, TimeZone: "Europe/London", Taxes: []billing.Tax{{Percent: 20 * percent}}},
-	{ID: "bakery", Name: "Boulangerie Lefèvre", Address: "12 rue de l'Église; 69002 Lyon", Agent: "north", Language: "fr", TimeZone: "Europe/Paris"},
-	{ID: "broker", Name: "Mumbai Minutes Pvt. Ltd.", IsAgent: true, Commission: 5 * percent, TimeZone: "Asia/Kolkata"},
-	{ID: "andes", Name: "Compañía Andina de Telefonía", Address: "Av. O'Higgins 1449; Santiago", Agent: "broker", Language: "es", TimeZone: "America/Santiago"},
+	{ID: "north", Name: "North Resale Ltd", Address: "4 Quay Road; Leeds", IsReseller: true, TimeZone: "Europe/London", Taxes: []billing.Tax{{Percent: 20 * percent}}},
+	{ID: "bakery", Name: "Boulangerie Lefèvre", Address: "12 rue de l'Église; 69002 Lyon", Reseller: "north", Language: "fr", TimeZone: "Europe/Paris"},
+	{ID: "broker", Name: "Mumbai Minutes Pvt. Ltd.", IsReseller: true, Commission: 5 * percent, TimeZone: "Asia/Kolkata"},
+	{ID: "andes", Name: "Compañía Andina de Telefonía", Address: "Av. O'Higgins 1449; Santiago", Reseller: "broker", Language: "es", TimeZone: "America/Santiago"},
 	{ID: "volga", Name: "ООО «Волга-Связь»", Address: "ул. Абая, 7; Алматы", Language: "ru", TimeZone: "Asia/Almaty", Taxes: []billing.Tax{{Percent: 12 * percent}}},
 	{ID: "himal", Name: "Himalayan International Telecommunication and Services Company", TimeZone: "Asia/Kathmandu"},
 	{ID: "locked", Locked: true},
@@ -99,17 +99,17 @@ func (w *week) found() {
 	rule := fraud.FraudRule{ID: "premium", Prefixes: []string{"2345"}, Action: fraud.Forbid}
 	w.put(&rule, &rates.ExchangeRate{ID: "EUR", Value: 1_080_000_000, Changes: []rates.ExchangeChange{{From: w.now.Add(100 * time.Hour), Value: 1_113_700_000}}})
 	for i, a := range weekCustomers {
-		a.Type, a.Currency, a.RateTable, a.Email = ledger.Client, cmp.Or(a.Currency, "USD"), a.ID, []string{a.ID + "@example.com"}
+		a.Type, a.Currency, a.RateTable, a.Email = ledger.Customer, cmp.Or(a.Currency, "USD"), a.ID, []string{a.ID + "@example.com"}
 		w.prices(&a, 100+7*i, []uint16{1, 6, 60}[i%3])
 		w.put(&a, &directory.MappingGateway{ID: a.ID + "-sbc", Account: a.ID, Addrs: []core.Prefix{{IP: source(i).IP, Bits: 128}}})
 		w.must(&ledger.TopUp{Account: a.ID, Amount: 5000 * billing.Unit})
 	}
 	for i, a := range []ledger.Account{{ID: "atlas", Currency: "USD"}, {ID: "eurolink", Currency: "EUR", Taxes: []billing.Tax{{Percent: 21 * percent}}}} {
-		a.Type, a.RateTable = ledger.Vendor, a.ID
+		a.Type, a.RateTable = ledger.Carrier, a.ID
 		w.prices(&a, 70+5*i, []uint16{1, 30}[i])
 		w.put(&a)
 		for n := range 2 {
-			w.put(&directory.RoutingGateway{ID: fmt.Sprint(a.ID, n+1), Account: a.ID, Prefixes: []string{""}, Addrs: []core.Addr{core.AddrFrom16(netip.MustParseAddr(vendorIP).As16(), vendorPort)}})
+			w.put(&directory.RoutingGateway{ID: fmt.Sprint(a.ID, n+1), Account: a.ID, Prefixes: []string{""}, Addrs: []core.Addr{core.AddrFrom16(netip.MustParseAddr(carrierIP).As16(), carrierPort)}})
 		}
 	}
 	w.put(&ledger.Package{ID: "hour", Currency: "USD", Price: 3 * billing.Unit, Time: time.Hour, Period: ledger.RentDaily, Gift: billing.Unit},

@@ -31,14 +31,14 @@ type routingConsoleUser struct {
 func TestRouting(t *testing.T) {
 	d := &routingConsoleUser{consoleUser: newConsoleUser(t, "10000")}
 	carrier, err := load.NewCarrier(load.CarrierConfig{
-		Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(otherVendor), vendorPort),
+		Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(otherCarrier), carrierPort),
 		Refuse: func(string) int { return int(d.refusal.Load()) },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.peers.Go(func() { _ = carrier.Run(t.Context()) }) // a failure shows as unanswered calls
-	d.tandem("gateway create mobile --role routing --account carrier --prefixes 4917 --addrs " + otherVendor)
+	d.tandem("gateway create mobile --role routing --account carrier --prefixes 4917 --addrs " + otherCarrier)
 	d.portsByTable()
 	d.portsByServer()
 	d.demotes()
@@ -61,13 +61,13 @@ func (d *routingConsoleUser) call(prefix string) load.Outcome {
 }
 
 // routes checks the CDR of a call.
-func (d *routingConsoleUser) routes(prefix, routing, egress string) {
+func (d *routingConsoleUser) routes(prefix, routing, routingGateway string) {
 	d.t.Helper()
 	d.call(prefix)
 	cdrs := d.lab.settled(stepTimeout).cdrs
-	if r := cdrs[len(cdrs)-1]; r.Routing != routing || r.Egress != egress {
-		d.t.Errorf("want routing number %q and gateway %s: %+v", routing, egress, r)
-	} else if out := d.tandem(fmt.Sprint("route explain ", r.Seq)); !strings.Contains(out, egress) || !strings.Contains(out, routing) {
+	if r := cdrs[len(cdrs)-1]; r.Routing != routing || r.RoutingGateway != routingGateway {
+		d.t.Errorf("want routing number %q and gateway %s: %+v", routing, routingGateway, r)
+	} else if out := d.tandem(fmt.Sprint("route explain ", r.Seq)); !strings.Contains(out, routingGateway) || !strings.Contains(out, routing) {
 		d.t.Error(out)
 	}
 }

@@ -15,7 +15,7 @@ import (
 func sampleRecords() []target.Record {
 	at := time.Now().Add(-time.Hour)
 	first := target.Record{
-		ID: 1, Call: "a", Account: "acme", Vendor: "telco", Egress: "out", Caller: "44", Callee: "491", Prefix: "49", Area: "Germany", Count: 1,
+		ID: 1, Call: "a", Account: "acme", Carrier: "telco", RoutingGateway: "out", Caller: "44", Callee: "491", Prefix: "49", Area: "Germany", Count: 1,
 		Started: at, Answered: at, Ended: at, Booked: at, PDD: time.Second, Duration: time.Hour, Billed: time.Hour, CostBilled: time.Hour,
 		Currency: "USD", CostCurrency: "USD", Fee: 9_000_000, Revenue: 9_000_000, Cost: 2_000_000, PacketsA: 100, PacketsB: 90, LostB: 10,
 	}

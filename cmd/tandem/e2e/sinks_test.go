@@ -71,7 +71,7 @@ func TestSinksSurvive(t *testing.T) {
 	l.must("cdr", "sink", "create", "files", "--type", "file", "--node", "n2", "--format", "jsonl")
 	follower := start(t, l.dir, "events", l.binary, "calls", "events", "--topics", "call", "--after", "1-1-0", "--token", l.token, "--addr", strings.Join(l.addrs(), ","))
 
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	cps, seconds := length(15, 50), length(18, 90)
 	customers := l.customers(traffic{
 		prefix: "49", caller: "442079460000", cps: cps, calls: seconds * cps, talk: time.Second,
@@ -131,7 +131,7 @@ func TestSinksSurvive(t *testing.T) {
 func TestSinkOfSIPMessages(t *testing.T) {
 	l := newLab(t, "100", "")
 	start(t, l.dir, "sngrep", "sngrep", "-F", "-N", "-q", "-L", "udp:"+sinkIP+":9060", "-O", "hep.pcap")
-	l.vendor("vendor")
+	l.mainCarrier("carrier")
 	captured := func() (caller, callee bool) {
 		l.finish(l.customers(traffic{prefix: "49", caller: "442079460000", cps: 30, calls: 3, talk: 100 * time.Millisecond}), time.Minute)
 		cdrs := l.settled(time.Minute).cdrs

@@ -86,17 +86,17 @@ func (l *lab) sipp(name, scenario string, edits []string, ip string, port int, a
 // mediaOffset is the distance between the signalling port and the media port of a SIPp process.
 const mediaOffset = 10_000
 
-// vendor starts the carrier that all customers can reach.
-func (l *lab) vendor(scenario string) *sipp {
+// mainCarrier starts the carrier that all customers can reach.
+func (l *lab) mainCarrier(scenario string) *sipp {
 	l.t.Helper()
-	return l.carrier("vendor", scenario, vendorPort, nil)
+	return l.carrier("carrier", scenario, carrierPort, nil)
 }
 
 // carrier starts a carrier and waits until it listens.
 func (l *lab) carrier(name, scenario string, port int, edits []string, args ...string) *sipp {
 	l.t.Helper()
-	s := l.sipp(name, scenario, edits, vendorIP, port, args...)
-	listening(l.t, vendorIP, port)
+	s := l.sipp(name, scenario, edits, carrierIP, port, args...)
+	listening(l.t, carrierIP, port)
 	return s
 }
 

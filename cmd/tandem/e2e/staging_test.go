@@ -27,7 +27,7 @@ func TestGameDay(t *testing.T) {
 	l.token = strings.TrimSpace(l.must("user", "token", "create", "game-day", "--role", "chaos", "--expires", "1h", "--quiet"))
 	run := []string{
 		"lab", "chaos", "run", "./day.toml", "--staging", "--reason", "exercise 12", "--yes", "--callee", "4930",
-		"--from", net.JoinHostPort(customerIP, strconv.Itoa(customerPort)), "--carrier", net.JoinHostPort(vendorIP, strconv.Itoa(vendorPort)),
+		"--from", net.JoinHostPort(customerIP, strconv.Itoa(customerPort)), "--carrier", net.JoinHostPort(carrierHostIP, strconv.Itoa(carrierPort)),
 	}
 	if out, errs, code := l.command(run...); code == 0 || !strings.Contains(errs, "no faults injected") {
 		t.Fatalf("a cluster that does not allow it was struck: exit code %d\n%s%s", code, out, errs)
@@ -58,9 +58,9 @@ func TestChaosOnHosts(t *testing.T) {
 	e := newEthernet(t)
 	e.edit = func(text string) string { return text + "\n[chaos]\nenabled = true\n" }
 	s := e.install("--service", "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23")
-	s.desk.has(carrierIP + "/24")
-	succeeds(t, business(s.desk.ip.String(), carrierIP).Apply(t.Context(), s.api, objects.Options{}))
-	run := []string{"lab", "chaos", "run", "--staging", "--reason", "test", "--yes", "--callee", "1", "--from", s.desk.ip.String() + ":5060", "--carrier", carrierIP + ":5060"}
+	s.desk.has(carrierHostIP + "/24")
+	succeeds(t, business(s.desk.ip.String(), carrierHostIP).Apply(t.Context(), s.api, objects.Options{}))
+	run := []string{"lab", "chaos", "run", "--staging", "--reason", "test", "--yes", "--callee", "1", "--from", s.desk.ip.String() + ":5060", "--carrier", carrierHostIP + ":5060"}
 	for scenario, want := range map[string]string{
 		"two-of-five": "needs 5 nodes", "corrupt-byte": "starts itself", "leader-kill --duration 6s": "ends after the duration",
 		"maintenance --callee 999": "no faults injected: the trial calls",

@@ -28,7 +28,7 @@ type streamCarrier struct {
 
 // newStreamCarrier serves until the test ends; secure is nil for TCP.
 func newStreamCarrier(t *testing.T, port int, secure *tls.Config) *streamCarrier {
-	c := &streamCarrier{addr: fmt.Sprintf("%s:%d", vendorIP, port), transport: "tcp", secure: secure, heard: map[string][]string{}, invites: map[string]streamed{}}
+	c := &streamCarrier{addr: fmt.Sprintf("%s:%d", carrierIP, port), transport: "tcp", secure: secure, heard: map[string][]string{}, invites: map[string]streamed{}}
 	l, err := net.Listen("tcp", c.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func (c *streamCarrier) serve(conn net.Conn, number int) {
 		c.mu.Unlock()
 		more, body := "", ""
 		if m.method() == "INVITE" {
-			more, body = fmt.Sprintf("Contact: <sip:far@%s;transport=%s>\r\nContent-Type: application/sdp\r\n", c.addr, c.transport), voice(vendorIP)
+			more, body = fmt.Sprintf("Contact: <sip:far@%s;transport=%s>\r\nContent-Type: application/sdp\r\n", c.addr, c.transport), voice(carrierIP)
 		}
 		if m.method() != "ACK" {
 			io.WriteString(conn, m.answer(more, body)) //nolint:errcheck // any error shows in the next read
@@ -105,7 +105,7 @@ func (c *streamCarrier) hangUp(number string) (string, error) {
 	m := c.invite(number)
 	to := m.uri("Contact")
 	host, _, _ := strings.Cut(to[strings.Index(to, "@")+1:], ";")
-	from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(vendorIP)}, Timeout: 5 * time.Second}
+	from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(carrierIP)}, Timeout: 5 * time.Second}
 	conn, err := from.Dial("tcp", host)
 	if err != nil {
 		return "", err
@@ -122,7 +122,7 @@ func (c *streamCarrier) hangUp(number string) (string, error) {
 }
 
 // Gateways that are reached over TCP or TLS.
-const securePort = vendorPort + 32
+const securePort = carrierPort + 32
 
 func streamGateways() string {
 	text := ""
@@ -131,7 +131,7 @@ func streamGateways() string {
 		port       int
 	}{{"tcp", "441", tcpPort}, {"tls", "442", securePort}} {
 		text += fmt.Sprintf("\n[[routing_gateway]]\nid = %[1]q\naccount = \"carrier\"\nprefixes = [%[2]q]\naddrs = [\"%[3]s:%[4]d\"]\ntransport = %[1]q\n",
-			g.id, g.prefix, vendorIP, g.port)
+			g.id, g.prefix, carrierIP, g.port)
 	}
 	return text
 }
@@ -180,7 +180,7 @@ func TestTCPTrunkIsRedialled(t *testing.T) {
 // peers reconnect to the same address, which has moved to a surviving node. Each call must end normally, whichever side
 // hangs up.
 func TestStreamsOutliveTheirNode(t *testing.T) {
-	cert, key, pair := authority(t, vendorIP, "127.0.0.61", "127.0.0.62", "127.0.0.63")
+	cert, key, pair := authority(t, carrierIP, "127.0.0.61", "127.0.0.62", "127.0.0.63")
 	l := newLab(t, "1000", streamGateways(), `transports = ["udp", "tcp", "tls"]`,
 		fmt.Sprintf("certificate = %q\nkey = %q\npeers = %q", cert, key, cert))
 	known := x509.NewCertPool()

@@ -143,7 +143,7 @@ func connectSpeakers(t *testing.T, customer, carrier *net.UDPConn, node netip.Ad
 	}
 	reply := func(request, status, sdp string) {
 		head := "SIP/2.0 " + status + "\r\n" + headerLines(request, "Via|From|Call-ID|CSeq") +
-			strings.TrimSuffix(strings.TrimSpace(headerLines(request, "To")), ";tag=b") + ";tag=b\r\nContact: <sip:" + vendorIP + ">\r\n"
+			strings.TrimSuffix(strings.TrimSpace(headerLines(request, "To")), ";tag=b") + ";tag=b\r\nContact: <sip:" + carrierIP + ">\r\n"
 		carrier.WriteToUDPAddrPort(withBody(head, sdp), node)
 	}
 	number := fmt.Sprint(4930000+n, "@")
@@ -189,12 +189,12 @@ func TestEveryPairOfCodecs(t *testing.T) {
 	pairs = append(pairs, [2]codec.ID{codec.G729, codec.PCMA})
 
 	l := newLab(t, "100", "")
-	customer, carrier := openSocket(t, customerIP, 5060), openSocket(t, vendorIP, vendorPort)
+	customer, carrier := openSocket(t, customerIP, 5060), openSocket(t, carrierIP, carrierPort)
 	var parties []*speaker
 	var hangUps []func()
 	for n, pair := range pairs {
 		caller := &speaker{format: sdp.DefaultFormat(pair[0]), packets: packets[pair[0]], conn: openSocket(t, customerIP, 0), poor: n == len(pairs)-1}
-		callee := &speaker{format: sdp.DefaultFormat(pair[1]), packets: packets[pair[1]], conn: openSocket(t, vendorIP, 0), poor: caller.poor}
+		callee := &speaker{format: sdp.DefaultFormat(pair[1]), packets: packets[pair[1]], conn: openSocket(t, carrierIP, 0), poor: caller.poor}
 		node := netip.AddrPortFrom(netip.MustParseAddr(l.nodes[n%len(l.nodes)].ip), 5060)
 		parties, hangUps = append(parties, caller, callee), append(hangUps, connectSpeakers(t, customer, carrier, node, n, caller, callee))
 	}

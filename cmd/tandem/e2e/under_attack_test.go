@@ -21,7 +21,7 @@ const movingAddresses = "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23"
 func (s *installed) busy() *voices {
 	return s.call(voicePlan{
 		customer: s.host("customer", "10.0.0.41"), from: netip.MustParseAddrPort("10.0.0.41:5060"), seenAs: "10.0.0.41",
-		carrier: s.host("carrier", carrierIP), cps: 20, talk: length(2*time.Second, 4*time.Second),
+		carrier: s.host("carrier", carrierHostIP), cps: 20, talk: length(2*time.Second, 4*time.Second),
 	})
 }
 

@@ -82,8 +82,8 @@ func accountsWithRates() *objects.Document {
 	for _, id := range []string{"sell", "buy"} {
 		doc.AddRates(id, "USD", rates)
 	}
-	doc.Add("acme", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
-	doc.Add("telco", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+	doc.Add("acme", client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
+	doc.Add("telco", client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "buy"})
 	doc.TopUps = []objects.TopUp{{Account: "acme", Amount: 100_000 * billing.Unit, Key: "first"}}
 	return doc
 }

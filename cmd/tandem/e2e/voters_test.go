@@ -83,7 +83,7 @@ func moreNodesFail(t *testing.T) {
 	}
 	f := s.call(voicePlan{
 		customer: s.host("customer", officePublic), from: netip.MustParseAddrPort(officePublic + ":5060"), seenAs: officePublic,
-		carrier: s.host("carrier", carrierIP), cps: length(5.0, 9.0), talk: length(3*time.Second, 6*time.Second),
+		carrier: s.host("carrier", carrierHostIP), cps: length(5.0, 9.0), talk: length(3*time.Second, 6*time.Second),
 	})
 	time.Sleep(time.Second)
 	s.kill(voters[1], false)
@@ -117,7 +117,7 @@ func moreNodesFail(t *testing.T) {
 func moreNodesCost(t *testing.T, size int) {
 	const cps, calls = 200, 1200
 	s := installInZones(t, size)
-	if err := business(officePublic, carrierIP).Apply(t.Context(), s.api, objects.Options{}); err != nil {
+	if err := business(officePublic, carrierHostIP).Apply(t.Context(), s.api, objects.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	voters, others := s.roles(min(size, 5), func(client.Status) bool { return true })
@@ -133,7 +133,7 @@ func moreNodesCost(t *testing.T, size int) {
 		}
 		return cpu, sent
 	}
-	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: s.host("carrier", carrierIP).listen, Addr: netip.MustParseAddrPort(carrierIP + ":5060")})
+	carrier, err := load.NewCarrier(load.CarrierConfig{Listen: s.host("carrier", carrierHostIP).listen, Addr: netip.MustParseAddrPort(carrierHostIP + ":5060")})
 	succeeds(t, err)
 	callers, err := load.NewCallers(load.CallersConfig{
 		Listen: s.host("customer", officePublic).listen, Addr: netip.MustParseAddrPort(officePublic + ":5060"), Targets: s.sip[voters[1]:][:1],

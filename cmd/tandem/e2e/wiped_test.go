@@ -30,7 +30,7 @@ func TestWipedNode(t *testing.T) {
 		}
 	}
 
-	vendor := l.vendor("vendor")
+	carrier := l.mainCarrier("carrier")
 	customers := l.customers(traffic{prefix: "49", caller: "442079460000", cps: 20, calls: 20 * 600, talk: 1500 * time.Millisecond})
 	var victim *member
 	for _, m := range l.nodes {
@@ -54,7 +54,7 @@ func TestWipedNode(t *testing.T) {
 		c.signal(syscall.SIGUSR1, 20*time.Second) // SIPp places no new calls, and exits after the last call
 	}
 	phones := l.finish(customers, time.Second)
-	vendor.stop()
+	carrier.stop()
 	for id, p := range phones {
 		if p.done < 0 {
 			t.Errorf("call %s at %s failed: %+v", id, l.nodes[p.node].ip, *p)

@@ -15,7 +15,6 @@ func settingsPage() Page {
 	var b strings.Builder
 	b.WriteString("# Settings of accounts, gateways and other objects\n\n" +
 		"The tables show the names that the API and `tandem apply` use. On the command line, `profile.no_fax` becomes `--no-fax`.\n" +
-		"The command line also says customer, carrier and reseller where the API says `client`, `vendor` and `agent`.\n" +
 		"A change affects only the settings that you give. An empty value (`null` in the API) restores the default.\n")
 	parts := map[schema.Part]bool{}
 	for _, e := range fsm.Entities() {

@@ -122,7 +122,7 @@ const defaultChannel = "default"
 func channelOf(st *fsm.State, u *access.User) *alarms.Channel {
 	ids := []string{defaultChannel}
 	if own, _ := st.Ledger.Account(u.Account); u.Role == access.RolePortal {
-		ids = []string{own.Agent, defaultChannel}
+		ids = []string{own.Reseller, defaultChannel}
 	}
 	for _, id := range ids {
 		if c, _ := st.Alarms.Channel(id); c.ResetURL != "" {

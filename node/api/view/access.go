@@ -119,7 +119,7 @@ func AuditHash(a *access.Audited) string { return fmt.Sprintf("%x", a.Hash()) }
 
 // Token converts an API token to its API representation, without the secret.
 func Token(t *access.Token) client.Token {
-	out := client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Agent: t.Agent, Expires: Time(t.Expires), Created: Time(t.Created), Scopes: t.Scopes}
+	out := client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Reseller: t.Reseller, Expires: Time(t.Expires), Created: Time(t.Created), Scopes: t.Scopes}
 	out.MayListen, out.HideNumbers = t.MayListen, t.HideNumbers
 	for _, network := range t.Networks {
 		out.Networks = append(out.Networks, network.String())
@@ -147,7 +147,7 @@ func AuditedChange(a *access.Audited) client.AuditedChange {
 	if before, after := fsm.AuditedRecords(a); before != nil && after != nil {
 		out.Changes = append(out.Changes, SettingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
 	} else if attempt, ok := fsm.AuditedCommand(a).(*access.SignIn); ok {
-		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.Agent})
+		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.UserAgent})
 		if !attempt.Verified {
 			out.Action = "locked out"
 		}

@@ -43,7 +43,7 @@ func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
 // canRunOut reports whether an account's calls stop when its money is used up.
 func canRunOut(a *ledger.Account) bool {
 	_, capped := a.Headroom()
-	return capped || a.Type == ledger.Client && !a.AllowDebt
+	return capped || a.Type == ledger.Customer && !a.AllowDebt
 }
 
 const (
@@ -62,7 +62,7 @@ type Forecast struct {
 
 type pastSpending struct {
 	until     core.Time
-	byAccount map[string]billing.Amount // keyed by ledger account, such as "client:acme"
+	byAccount map[string]billing.Amount // keyed by ledger account, such as "customer:acme"
 }
 
 // Refresh reloads the cost of each account's calls in the last seven complete UTC days. It does nothing if the costs
@@ -78,7 +78,7 @@ func (f *Forecast) Refresh(ctx context.Context, sums *stats.Store, now core.Time
 			return
 		}
 		cost := t.Amount(stats.Charge)
-		if strings.HasPrefix(k.Selected, "client:") { // calls lower a customer's balance, and raise a carrier's
+		if strings.HasPrefix(k.Selected, "customer:") { // calls lower a customer's balance, and raise a carrier's
 			cost = -cost
 		}
 		past.byAccount[k.Selected] = past.byAccount[k.Selected].Plus(cost)

@@ -23,8 +23,8 @@ func Dialled(c *calls.Call) *calls.Candidate {
 	return nil
 }
 
-// Egress returns the ID of the routing gateway that is being tried or has answered, or "" if there is none.
-func Egress(c *calls.Call) string {
+// RoutingGateway returns the ID of the routing gateway that is being tried or has answered, or "" if there is none.
+func RoutingGateway(c *calls.Call) string {
 	if k := Dialled(c); k != nil {
 		return k.Gateway
 	}
@@ -36,7 +36,7 @@ func Call(st *fsm.State, c *calls.Call) client.Call {
 	at := st.At()
 	out := client.Call{
 		ID: CallID(c.ID), State: c.State.String(), Node: string(c.Owner), Epoch: uint64(c.Epoch), Account: c.Account,
-		Ingress: c.Ingress, Egress: Egress(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
+		MappingGateway: c.MappingGateway, RoutingGateway: RoutingGateway(c), Caller: c.Caller, Callee: c.Callee, RawCaller: c.RawCaller, RawCallee: c.RawCallee, Routing: c.Ported.Routing,
 		Source: c.Source.String(), SIPCallID: c.SIPCallID, Codec: c.Codec, CallerCodec: c.CallerCodec, Recorded: c.Recording.On, Started: Time(c.Started), Ringing: Time(c.Ringing),
 		Answered: Time(c.Answered), Currency: c.Currency, Price: c.Rate.Price, Prefix: c.RatePrefix, Area: c.Area, Reserved: c.Reserved,
 		Granted: client.Seconds(c.Granted), Packages: showPrepaid(c.Prepaid), Last: c.LastGrant, Silent: c.Flags&calls.FlagSilent != 0, Owners: showOwners(c.Owners),
@@ -46,13 +46,13 @@ func Call(st *fsm.State, c *calls.Call) client.Call {
 	}
 	if k := Dialled(c); k != nil {
 		out.ProtocolB = directory.ProtocolOf(k.Via).String()
-		vendor, _ := st.Ledger.Account(k.Vendor)
-		out.Vendor = k.Vendor
-		out.VendorPrice = k.Cost.Price
-		out.VendorCurrency = vendor.Currency
+		carrier, _ := st.Ledger.Account(k.Carrier)
+		out.Carrier = k.Carrier
+		out.CarrierPrice = k.Cost.Price
+		out.CarrierCurrency = carrier.Currency
 		out.SentCallee = k.Callee
 		if c.Answered != 0 {
-			out.VendorCost = k.Cost.Since(c.Answered.Sub(c.Started)).Cost(max(at.Sub(c.Answered), 0))
+			out.CarrierCost = k.Cost.Since(c.Answered.Sub(c.Started)).Cost(max(at.Sub(c.Answered), 0))
 		}
 	}
 	if c.Answered != 0 {
@@ -91,15 +91,15 @@ func showControl(c *calls.Call, at core.Time, out *client.Call) {
 // CDR converts a CDR to its API representation. It does not fill in the profit.
 func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 	out := client.CDR{
-		Seq: serials.CDR(r.Seq), Index: r.Index, Call: CallID(r.Call), Peer: CallID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Vendor: r.Vendor,
-		Ingress: r.Ingress, Egress: r.Egress, Source: r.Source.String(), EgressAddr: r.EgressAddr.String(),
+		Seq: serials.CDR(r.Seq), Index: r.Index, Call: CallID(r.Call), Peer: CallID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Carrier: r.Carrier,
+		MappingGateway: r.MappingGateway, RoutingGateway: r.RoutingGateway, Source: r.Source.String(), DestinationAddr: r.DestinationAddr.String(),
 		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
 		RawCaller: r.RawCaller, RawCallee: r.RawCallee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
 		Started: Time(r.Started), Ringing: Time(r.Ringing), Answered: Time(r.Answered), Ended: Time(r.Ended), Booked: Time(r.At),
 		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
 		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, CallerCodec: r.CallerCodec, Recorded: r.Recorded, MediaA: Media(r.MediaA), MediaB: Media(r.MediaB),
 		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
-		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Agents: showShares(r),
+		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Resellers: showShares(r),
 		Unrelayed: client.Seconds(r.Unrelayed()), Unsold: client.Seconds(r.Unsold), Stored: r.Stored.Map(),
 		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
 		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
@@ -112,7 +112,7 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 	if !r.Source.IsZero() {
 		out.ProtocolA = r.ProtocolA.String()
 	}
-	if !r.EgressAddr.IsZero() {
+	if !r.DestinationAddr.IsZero() {
 		out.ProtocolB = r.ProtocolB.String()
 	}
 	if r.Mode == cdrs.ModePurged {
@@ -146,7 +146,7 @@ func CDR(r *calls.CDR, serials core.Serials) client.CDR {
 }
 
 func showShares(r *calls.CDR) (out []client.Share) {
-	for _, h := range r.Agents {
+	for _, h := range r.Resellers {
 		revenue, cost, _ := r.Margin(h.Account)
 		shown := client.Share{Account: h.Account, Fee: h.Fee, Tax: h.TaxRate.Of(h.Fee), Commission: h.Commission, Profit: revenue - cost}
 		if h.Commission == 0 {

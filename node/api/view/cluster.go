@@ -82,7 +82,7 @@ func Parameter(st *fsm.State, p *core.Parameter) client.Parameter {
 		value = p.Default
 	}
 	return client.Parameter{
-		Name: p.Name, Value: value, Default: p.Default, Changed: value != p.Default, Vendor: p.Vendor, Group: p.Group,
+		Name: p.Name, Value: value, Default: p.Default, Changed: value != p.Default, VOSDefault: p.VOSDefault, Group: p.Group,
 		Kind: nameOf(parameterKinds(), int(p.Kind)), Unit: p.Unit, Range: p.Range(), About: p.About, Aliases: p.Aliases,
 		Label: p.Label, Example: p.Example, Level: string(p.Level), Choices: p.Choices,
 	}

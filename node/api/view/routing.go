@@ -140,21 +140,21 @@ func Measured(q *directory.Quality) client.Measured {
 // The argument offered is the codec that the caller offers, or empty.
 func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simulation {
 	out := client.Simulation{
-		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, Ingress: x.Ingress, Account: x.Account, DID: x.DID,
+		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, MappingGateway: x.MappingGateway, Account: x.Account, DID: x.DID,
 		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
 		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(),
 	}
 	if a, ok := st.Ledger.Account(x.Account); ok {
 		out.Currency, out.Available = a.Currency, a.Balance.Available()
 		out.Affords = client.Seconds(x.Affords)
-		if a.Type == ledger.Vendor {
+		if a.Type == ledger.Carrier {
 			out.Available = 0
 			if left, capped := a.Headroom(); capped {
 				out.Available = left
 			}
 		}
 	}
-	if g, ok := st.Directory.MappingGateway(x.Ingress); ok {
+	if g, ok := st.Directory.MappingGateway(x.MappingGateway); ok {
 		out.Protocol = g.Protocol.String()
 	}
 	if x.RateTable != "" {
@@ -163,7 +163,7 @@ func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simu
 	for i := range x.Candidates {
 		c := &x.Candidates[i]
 		shown := client.Candidate{
-			Gateway: c.Gateway, Vendor: c.Vendor, Prefix: c.Prefix, Priority: c.Priority, Caller: c.Caller, Callee: c.Callee,
+			Gateway: c.Gateway, Carrier: c.Carrier, Prefix: c.Prefix, Priority: c.Priority, Caller: c.Caller, Callee: c.Callee,
 			Host: c.Host, Cost: c.Cost.Price, CostClass: c.Cost.Class, Protocol: directory.ProtocolOf(c.Via).String(),
 		}
 		shown.CallerCodec, shown.Codec = codecs.Path{From: &x.Profile, To: &c.Profile}.Predict(offered, codecs.Relays(x.Media, c.Media))
@@ -175,7 +175,7 @@ func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simu
 			shown.Live, shown.MaxCalls, shown.Quality = g.Live, g.MaxCalls, Measured(&m.Quality)
 			shown.Profit, shown.Trouble = m.Profit, m.Trouble
 		}
-		if carrier, _ := st.Ledger.Account(c.Vendor); carrier.Prepaid || carrier.MaxOwed > 0 {
+		if carrier, _ := st.Ledger.Account(c.Carrier); carrier.Prepaid || carrier.MaxOwed > 0 {
 			to := number.Resolve(x.Callee, cmp.Or(c.Translated, x.Ported.Routing), "")
 			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, to, c.Caller, st.At()).Affords))
 		}
@@ -189,7 +189,7 @@ func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simu
 func CarrierSimulation(st *fsm.State, in *client.SimulateRequest, now core.Time) (_ client.Simulation, ok bool) {
 	carrier, _ := st.Ledger.Account(in.Account)
 	callee, err := number.Normalise(in.Callee)
-	if carrier.Type != ledger.Vendor || in.Ingress != "" || in.Source != "" || err != nil {
+	if carrier.Type != ledger.Carrier || in.MappingGateway != "" || in.Source != "" || err != nil {
 		return client.Simulation{}, false
 	}
 	caller, _ := number.Normalise(in.Caller) // an invalid caller is anonymous

@@ -19,7 +19,7 @@ type EntitySchema struct {
 type RoleSchema struct {
 	Name    string `json:"name" example:"carrier"`
 	Setting string `json:"setting,omitempty" doc:"The setting that selects the role. If absent, every object has the role" example:"type"`
-	Prefix  string `json:"prefix,omitempty" doc:"The role holds if that setting is set and starts with this text" example:"vendor"`
+	Prefix  string `json:"prefix,omitempty" doc:"The role holds if that setting is set and starts with this text" example:"carrier"`
 }
 
 // Entity returns the API schema of an entity that has the given settings.

@@ -73,9 +73,9 @@ func (c *Call) Admit(req *sip.Request, start *calls.StartCall, dir Directory, mi
 			c.emergency, req.Headers = true, restoreNeeded(req.Headers, received)
 		case rejecting != nil:
 			return req, c.reject(rejecting)
-		case start.Callee != dialled && dir.Sender(start).Ingress != sender.Ingress: // the other gateway's rules have not run
+		case start.Callee != dialled && dir.Sender(start).MappingGateway != sender.MappingGateway: // the other gateway's rules have not run
 			c.Engine.count(RuleRejected)
-			return req, &Rejection{403, "the header rules of gateway " + sender.Ingress + " have changed the tech prefix"}
+			return req, &Rejection{403, "the header rules of gateway " + sender.MappingGateway + " have changed the tech prefix"}
 		}
 	}
 	req.Parts = unpack(&req.Headers, &req.Body, &sender.Profile.Carry, c.emergency)

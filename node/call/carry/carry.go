@@ -127,7 +127,7 @@ func (c *Call) withholds(to Leg) bool {
 // facts returns the values that the rules of a party can use.
 func (c *Call) facts(plan *calls.Plan, leg Leg) rewrite.Facts {
 	f := rewrite.Facts{
-		Call: hex.EncodeToString(plan.Call[:]), Account: plan.Account, Mapping: plan.Ingress,
+		Call: hex.EncodeToString(plan.Call[:]), Account: plan.Account, Mapping: plan.MappingGateway,
 		Caller: plan.Caller, Callee: plan.Callee, Emergency: plan.Emergency, Stored: c.Stored,
 	}
 	f.Source, f.OurHost = c.Owner.Addresses()

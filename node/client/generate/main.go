@@ -39,8 +39,6 @@ import (
 	"context"
 
 	"tandem/billing"
-	"tandem/fsm"
-	"tandem/fsm/core"
 )
 `
 
@@ -48,7 +46,7 @@ import (
 // entity name, the URL path, and the plurals of the object type and of the entity name.
 const methods = `
 // Entity implements [Settings].
-func (%[2]s) Entity() *core.Entity { return fsm.EntityNamed(%[3]q) }
+func (%[2]s) Entity() string { return %[3]q }
 
 // %[5]s returns a page of %[6]s in the order of their names.
 func (c *Client) %[5]s(ctx context.Context, q ObjectQuery) (List[%[1]s], error) {
@@ -75,7 +73,7 @@ func (c *Client) Patch%[1]s(ctx context.Context, id string, p Patch, on ...Condi
 
 // Delete%[1]s removes the %[3]s with the given name, unless it is in use.
 func (c *Client) Delete%[1]s(ctx context.Context, id string) (Done, error) {
-	return c.DeleteObject(ctx, fsm.EntityNamed(%[3]q), id)
+	return c.DeleteObject(ctx, %[4]q, id)
 }
 `
 

@@ -66,7 +66,7 @@ func inLab(t *testing.T, test func(*lab)) {
 		l.do(&fsm.Put{Record: &rates.RateTable{ID: "sell", Currency: "USD"}},
 			&rates.ImportRates{Table: "sell", Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "4", Price: 60_000_000, First: 1, Next: 1}})},
 			&rates.ActivateRates{Table: "sell", Version: 1, Rows: 1},
-			&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD", RateTable: "sell"}},
+			&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", RateTable: "sell"}},
 			&ledger.TopUp{Account: "acme", Amount: 1e9})
 		test(l)
 	})

@@ -57,7 +57,7 @@ var midnight = core.Time(time.Date(2026, 11, 21, 0, 0, 0, 0, time.UTC).UnixMicro
 func record(n uint64) calls.CDR {
 	at := midnight.Add(time.Duration(n) * 10 * time.Minute)
 	return calls.CDR{
-		Seq: n, Account: fmt.Sprintf("acme%d", n%3), Vendor: "telco", Ingress: "in", Egress: "out",
+		Seq: n, Account: fmt.Sprintf("acme%d", n%3), Carrier: "telco", MappingGateway: "in", RoutingGateway: "out",
 		Caller: "4420", Callee: fmt.Sprintf("86%d", n), Started: at, Ended: at, Reason: core.EndNormal,
 	}
 }
@@ -101,7 +101,7 @@ func applied(index uint64, seqs ...uint64) *fsm.Applied {
 		r := record(n)
 		a.CDRs = append(a.CDRs, r)
 		a.Transfers = append(a.Transfers, ledger.Transfer{
-			Seq: n, At: r.Ended, Debit: "client:" + r.Account, Credit: "house:revenue", Amount: 5, CDR: n,
+			Seq: n, At: r.Ended, Debit: "customer:" + r.Account, Credit: "house:revenue", Amount: 5, CDR: n,
 		})
 	}
 	return a
@@ -204,7 +204,7 @@ func TestSearchFilters(t *testing.T) {
 		{"unknown number", Query{Number: "864"}, []uint64{4}},
 		{"time", Query{From: day(1, 0), To: day(1, 1)}, []uint64{149, 148, 147, 146, 145, 144}},
 		{"account and time", Query{Account: "acme0", From: day(1, 0), To: day(1, 1)}, []uint64{147, 144}},
-		{"vendor", Query{Account: "telco", Limit: 2}, []uint64{300, 299}},
+		{"carrier", Query{Account: "telco", Limit: 2}, []uint64{300, 299}},
 		{"gateway", Query{Gateway: "out", Before: 10, Limit: 2}, []uint64{9, 8}},
 		{"reason", Query{Reason: core.EndBusy}, []uint64{}},
 		{"answered", Query{Answered: true}, []uint64{}},

@@ -103,7 +103,7 @@ func (s *Store) EachTransfer(ctx context.Context, span Span, account string, vis
 	})
 }
 
-// Ledger returns a page of an account's transfers, newest first. The account is a ledger name such as "client:acme".
+// Ledger returns a page of an account's transfers, newest first. The account is a ledger name such as "customer:acme".
 // The argument before is the cursor: only transfers with lower sequence numbers are returned, and 0 starts at the
 // newest transfer. Ledger also returns the cursor for the next page, which is 0 on the last page. The page is valid
 // also if the error is [Incomplete].
@@ -122,7 +122,7 @@ func (s *Store) Ledger(ctx context.Context, account string, before uint64, limit
 func (s *Store) scanBook(ctx context.Context, span Span, backward bool, account string, visit func(*ledger.Transfer) error) error {
 	var sel selection
 	gift := account
-	if id, ok := strings.CutPrefix(account, "client:"); ok { // a customer's transfers include the grant and expiry of its call credit
+	if id, ok := strings.CutPrefix(account, "customer:"); ok { // a customer's transfers include the grant and expiry of its call credit
 		gift = ledger.GiftPrefix + id
 	}
 	if account != "" {

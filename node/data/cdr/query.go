@@ -163,7 +163,7 @@ func (q *Query) match(r *calls.CDR) bool {
 		(q.Source == core.Prefix{} || q.Source.Contains(r.Source)) &&
 		r.Duration >= q.MinDuration && (q.MaxDuration == 0 || r.Duration <= q.MaxDuration) &&
 		(q.Part == "" || q.hasPart(r)) &&
-		(q.Gateway == "" || r.Ingress == q.Gateway || r.Egress == q.Gateway) &&
+		(q.Gateway == "" || r.MappingGateway == q.Gateway || r.RoutingGateway == q.Gateway) &&
 		(q.Reason == 0 || r.Reason == q.Reason) &&
 		(!q.Answered || r.Answered != 0) && (!q.Connected || r.Answered != 0 || r.Unsold > 0)
 }

@@ -61,7 +61,7 @@ func files(t *testing.T, s *cdr.Store, pattern string) []string {
 func TestQueriesAgreeBeforeAndAfterSealing(t *testing.T) {
 	s, _ := open(t, t.TempDir())
 	rows, transfers := cdrtest.NewTraffic(newYear, 8*time.Second).Next(12_000)
-	rows[5].Agents, rows[6].SIPCallIDA = []billing.Share{{Account: "north"}, {Account: "west"}}, "short-1"
+	rows[5].Resellers, rows[6].SIPCallIDA = []billing.Share{{Account: "north"}, {Account: "west"}}, "short-1"
 	rows[7].Mode, rows[7].Caller, rows[7].Callee, rows[7].RawCallee = cdrs.ModeIllegal, "", "", "+972-5955"
 	rows[8].Mode, rows[8].Ended = cdrs.ModeExternal, 5
 	for i := 1; i < len(rows); i++ {
@@ -76,7 +76,7 @@ func TestQueriesAgreeBeforeAndAfterSealing(t *testing.T) {
 		for _, q := range []cdr.Query{
 			{}, {Number: r.Callee}, {Number: r.Caller}, {Number: "9725955"}, {Part: r.Callee[3:8]}, {Part: "972-"}, {Part: "short-1"},
 			{Part: r.SIPCallIDA}, {Part: r.SIPCallIDB}, {Part: hex.EncodeToString(r.Call[:])}, {Account: r.Account, Answered: true},
-			{Account: "west"}, {Account: r.Vendor}, {Gateway: r.Egress}, {Mode: "illegal"}, {Reason: core.EndNormal},
+			{Account: "west"}, {Account: r.Carrier}, {Gateway: r.RoutingGateway}, {Mode: "illegal"}, {Reason: core.EndNormal},
 			{Source: r.Source.Host()}, {MinDuration: time.Minute}, {From: r.Ended, To: r.Ended + 1}, {From: rows[8].At, To: rows[8].At + 1},
 		} {
 			got, err := scanAll(t, s, q)

@@ -81,7 +81,7 @@ type event struct {
 
 func noticeFields(c *wire.Codec, n *core.Notice) {
 	wire.Text(c, &n.Type, math.MaxInt32)
-	for _, text := range [...]*string{&n.Account, &n.Subject, &n.Reason, &n.Caller, &n.Callee, &n.Ingress, &n.Egress, &n.Currency, &n.Key} {
+	for _, text := range [...]*string{&n.Account, &n.Subject, &n.Reason, &n.Caller, &n.Callee, &n.MappingGateway, &n.RoutingGateway, &n.Currency, &n.Key} {
 		c.String(text, math.MaxInt32)
 	}
 	c.Fixed(n.Call[:])
@@ -184,7 +184,7 @@ func (f *Feed) copyAfter(after Position, topics []string) (found []event, next P
 func (e *event) show(n core.Notice) client.Event {
 	out := client.Event{
 		ID: e.id.String(), Type: string(n.Type), At: client.Time{Time: e.at.Std()}, Account: n.Account, Subject: n.Subject, Reason: n.Reason, Key: n.Key,
-		Caller: n.Caller, Callee: n.Callee, Ingress: n.Ingress, Egress: n.Egress, CDR: n.CDR, Duration: client.Seconds(n.Duration), Currency: n.Currency,
+		Caller: n.Caller, Callee: n.Callee, MappingGateway: n.MappingGateway, RoutingGateway: n.RoutingGateway, CDR: n.CDR, Duration: client.Seconds(n.Duration), Currency: n.Currency,
 	}
 	if n.Call != (core.CallID{}) {
 		out.Call = hex.EncodeToString(n.Call[:])

@@ -99,7 +99,7 @@ func TestRestorePrefersACompleteBase(t *testing.T) {
 				}
 			}
 			ship(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level},
-				&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}}, &ledger.TopUp{Account: "acme", Amount: 1})
+				&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}}, &ledger.TopUp{Account: "acme", Amount: 1})
 			ship(c.change...)
 			m, err := r.find(t.Context(), Source{Storage: failingLog{repository.Storage, c.log}})
 			if (err != nil) != (c.base == 0) || len(m.periods[0].Bases) != 2 || m.manifest.Index != c.base {

@@ -17,7 +17,7 @@ import (
 func TestSnapshotIsVerified(t *testing.T) {
 	r, _ := replicatest.New(t, nil)
 	replicatest.Apply(t, r, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	replicatest.Apply(t, r, 2, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	replicatest.Apply(t, r, 2, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 	w, err := r.Snapshot()
 	if err != nil {
 		t.Fatal(err)

@@ -45,16 +45,16 @@ func partyColumns() []column[cdrs.CDR] {
 		textField("customer", Name, "Account that pays for the call", func(r *R) *string { return &r.Account }),
 		derivedText("resellers", Names, "The customer's resellers, nearest first and separated by commas", func(r *R) string {
 			var names []string
-			for i := range r.Agents {
-				names = append(names, r.Agents[i].Account)
+			for i := range r.Resellers {
+				names = append(names, r.Resellers[i].Account)
 			}
 			return strings.Join(names, ",")
 		}),
 		derivedText("direct_customer", Name, "Account that buys the call from you: the customer or its topmost reseller",
 			func(r *R) string { return r.Buyer("") }),
-		textField("carrier", Name, "Account that you pay for the call", func(r *R) *string { return &r.Vendor }),
-		textField("mapping_gateway", Name, "Inbound trunk or phone", func(r *R) *string { return &r.Ingress }),
-		textField("routing_gateway", Name, "Outbound trunk or phone", func(r *R) *string { return &r.Egress }),
+		textField("carrier", Name, "Account that you pay for the call", func(r *R) *string { return &r.Carrier }),
+		textField("mapping_gateway", Name, "Inbound trunk or phone", func(r *R) *string { return &r.MappingGateway }),
+		textField("routing_gateway", Name, "Outbound trunk or phone", func(r *R) *string { return &r.RoutingGateway }),
 		derivedText("source_ip", Name, "Address that the call came from", func(r *R) string { return core.Addr{IP: r.Source.IP}.String() }),
 		caller, callee,
 		textField("received_caller", Text, "Caller number as received", func(r *R) *string { return &r.RawCaller }),

@@ -69,7 +69,7 @@ func appendAmendment(facts []fact, is, was *calls.CDR) []fact {
 // appendCall appends the statistics entries (facts) for a call, for its route attempts and for its resellers.
 func appendCall(facts []fact, r *calls.CDR) []fact {
 	call := fact{names: [dimensions]string{
-		Customer: r.Account, Ingress: r.Ingress, Carrier: r.Vendor, Gateway: r.Egress, Buyer: r.Buyer(""),
+		Customer: r.Account, MappingGateway: r.MappingGateway, Carrier: r.Carrier, Gateway: r.RoutingGateway, Buyer: r.Buyer(""),
 		PayerDestination: cmp.Or(r.Area, r.AreaName, r.RatePrefix), CarrierDestination: cmp.Or(r.CostArea, r.CostPrefix),
 		Cause:         strconv.Itoa(int(r.SIPStatus)) + " " + r.Reason.String(),
 		CallerCountry: callingCode(r.Caller), CalleeCountry: callingCode(r.Destination().International()),
@@ -92,16 +92,16 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 		call.Totals[Attempts], call.Totals[Declined] = call.Totals[Answered], 0
 	}
 	call.names[Destination] = call.names[PayerDestination]
-	for i := range r.Agents {
-		if h := &r.Agents[i]; h.Pays() { // the last reseller buys from the operator
+	for i := range r.Resellers {
+		if h := &r.Resellers[i]; h.Pays() { // the last reseller buys from the operator
 			call.names[Destination] = cmp.Or(h.Area, r.AreaName, h.Prefix)
 			call.countResale(r, h)
 		}
 	}
 	facts = appendAttempts(append(facts, call), &call, r)
-	for i := range r.Agents {
-		share, f := &r.Agents[i], call
-		f.unit, f.names[Agent], f.names[Buyer] = Agent, share.Account, r.Buyer(share.Account)
+	for i := range r.Resellers {
+		share, f := &r.Resellers[i], call
+		f.unit, f.names[Reseller], f.names[Buyer] = Reseller, share.Account, r.Buyer(share.Account)
 		if share.Pays() {
 			f.names[PayerDestination] = cmp.Or(share.Area, r.AreaName, share.Prefix)
 		}
@@ -121,7 +121,7 @@ func appendCall(facts []fact, r *calls.CDR) []fact {
 
 // appendAttempts appends one statistics entry (fact) for each gateway that the call tried.
 func appendAttempts(facts []fact, call *fact, r *calls.CDR) []fact {
-	answered := (r.Answered != 0 || r.Unsold > 0) && r.Egress != ""
+	answered := (r.Answered != 0 || r.Unsold > 0) && r.RoutingGateway != ""
 	if answered {
 		facts = append(facts, *call)
 		facts[len(facts)-1].unit = Gateway
@@ -129,12 +129,12 @@ func appendAttempts(facts []fact, call *fact, r *calls.CDR) []fact {
 	}
 	for i := range r.Attempts {
 		a := &r.Attempts[i]
-		if a.Skipped != "" || answered && a.Gateway == r.Egress {
+		if a.Skipped != "" || answered && a.Gateway == r.RoutingGateway {
 			continue
 		}
 		f := fact{unit: Gateway, names: call.names, currency: r.Currency, costCurrency: r.Currency}
 		f.names[Gateway] = a.Gateway
-		if a.Gateway != r.Egress {
+		if a.Gateway != r.RoutingGateway {
 			f.names[Carrier] = "" // the CDR does not name this gateway's carrier
 		}
 		if a.Status != r.SIPStatus {

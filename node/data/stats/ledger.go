@@ -43,7 +43,7 @@ func appendSide(facts []fact, t *ledger.Transfer, book, other string, gain int64
 		return facts
 	}
 	f := fact{names: [dimensions]string{Book: book, Movement: movementOf(t, other)}, currency: t.Currency, Totals: Totals{Charge: gain}}
-	if t.CDR == 0 && strings.HasPrefix(other, "agent:") {
+	if t.CDR == 0 && strings.HasPrefix(other, "reseller:") {
 		f.Totals[ResoldCharge] = gain
 	}
 	facts = append(facts, f)
@@ -65,7 +65,7 @@ func PaymentOf(name string) (at core.Time, memo string) {
 // sellerBook returns the last part of the name of an operator's or reseller's own ledger account, such as "revenue". It
 // returns "" for the ledger accounts of customers and carriers.
 func sellerBook(name string) string {
-	if !strings.HasPrefix(name, "house:") && !strings.HasPrefix(name, "agent:") {
+	if !strings.HasPrefix(name, "house:") && !strings.HasPrefix(name, "reseller:") {
 		return ""
 	}
 	return name[strings.LastIndexByte(name, ':')+1:]

@@ -238,7 +238,7 @@ func (sc *scan) coarsest(t, now core.Time) int {
 // through an index. Any other query knows the number of rows in advance and checks the budget before reading.
 func (sc *scan) recount(ctx context.Context, from source, budget int) error {
 	account, rows := "", 0
-	if slices.Contains([]Dimension{Customer, Carrier, Agent, Book}, sc.Where) && !sc.EveryName {
+	if slices.Contains([]Dimension{Customer, Carrier, Reseller, Book}, sc.Where) && !sc.EveryName {
 		account = sc.Name
 	}
 	for _, e := range sc.edges {

@@ -51,13 +51,13 @@ func (w *wholesaler) call(seq uint64) calls.CDR {
 	area = 5*area + (customer+area)%5
 	carrier := (area + n(4)) % 30
 	r := calls.CDR{
-		Seq: seq, At: at, Ended: at, Account: w.customers[customer], Ingress: w.customers[2*customer+n(2)],
-		Vendor: w.carriers[carrier], Egress: w.carriers[2*carrier+n(2)], Area: w.areas[area],
+		Seq: seq, At: at, Ended: at, Account: w.customers[customer], MappingGateway: w.customers[2*customer+n(2)],
+		Carrier: w.carriers[carrier], RoutingGateway: w.carriers[2*carrier+n(2)], Area: w.areas[area],
 		Caller: w.codes[w.area.Uint64()%200], Callee: w.codes[area%200], SIPCallIDA: "4f2a6c1e9b7d4e0f@10.0.0.1",
 		Currency: "USD", Reason: core.EndNormal, PDD: time.Duration(500+n(6000)) * time.Millisecond,
 		SIPStatus: []uint16{200, 200, 200, 200, 404, 480, 486, 487, 487, 503}[n(10)],
 	}
-	r.Attempts = []calls.Attempt{{Gateway: r.Egress, Status: r.SIPStatus, PDD: r.PDD}}
+	r.Attempts = []calls.Attempt{{Gateway: r.RoutingGateway, Status: r.SIPStatus, PDD: r.PDD}}
 	if r.SIPStatus == 200 {
 		r.Duration = time.Duration(w.random.ExpFloat64()*180e3) * time.Millisecond
 		r.Answered, r.Billed, r.CostCurrency = at.Add(-r.Duration), r.Duration, "USD"
@@ -77,7 +77,7 @@ func BenchmarkIngest(b *testing.B) {
 	for seq := range uint64(n) {
 		r := w.call(seq + 1)
 		if cdrs = append(cdrs, r); r.Answered != 0 {
-			for _, book := range []string{"client:" + r.Account, "vendor:" + r.Vendor} {
+			for _, book := range []string{"customer:" + r.Account, "carrier:" + r.Carrier} {
 				transfers = append(transfers, ledger.Transfer{
 					Seq: uint64(len(transfers) + 1), At: r.At, Kind: ledger.TransferCharge, Debit: book, Credit: "house:revenue", Amount: r.Fee, Currency: "USD",
 				})
@@ -157,8 +157,8 @@ func BenchmarkYear(b *testing.B) {
 	s := year(b)
 	file, err := os.Stat(s.path)
 	must(b, err)
-	titles := [dimensions]string{"all", "customer", "ingress", "carrier", "gateway", "agent", "buyer", "destination", "cause", "caller", "callee"}
-	busiest := [dimensions]string{Customer: "customer-200", Ingress: "customer-200", Carrier: "carrier-200", Gateway: "carrier-200", Destination: "Country 200 Mobile"}
+	titles := [dimensions]string{"all", "customer", "mapping_gateway", "carrier", "gateway", "reseller", "buyer", "destination", "cause", "caller", "callee"}
+	busiest := [dimensions]string{Customer: "customer-200", MappingGateway: "customer-200", Carrier: "carrier-200", Gateway: "carrier-200", Destination: "Country 200 Mobile"}
 	measure := func(where, by Dimension) {
 		first := time.Date(2026, time.December, 1, -8, 0, 0, 0, time.UTC).In(time.FixedZone("CST", 8*3600))
 		if v := callViews[viewFor(callViews, where, by)]; v.retention == rare || by == All && v.retention == thousands {
@@ -186,7 +186,7 @@ func BenchmarkYear(b *testing.B) {
 		case where == by:
 			measure(All, by)
 			measure(where, All)
-		case where != Agent: // the generated traffic has no resellers
+		case where != Reseller: // the generated traffic has no resellers
 			measure(where, by)
 		}
 	}

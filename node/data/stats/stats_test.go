@@ -64,7 +64,7 @@ func drawCalls(n int, pause func() core.Time) (out []calls.CDR) {
 	at := midnight
 	for i := range n {
 		out = append(out, calls.CDR{
-			Seq: uint64(i + 1), At: at, Ended: at, Answered: 1, Account: fmt.Sprint("customer", i%11), Ingress: fmt.Sprint("in", i%3),
+			Seq: uint64(i + 1), At: at, Ended: at, Answered: 1, Account: fmt.Sprint("customer", i%11), MappingGateway: fmt.Sprint("in", i%3),
 			Area: fmt.Sprint("area", i%7), Currency: "USD", Fee: billing.Amount(i + 1),
 		})
 		at += pause()
@@ -76,8 +76,8 @@ func every(pause core.Time) func() core.Time { return func() core.Time { return 
 
 func TestWhatACallCounts(t *testing.T) {
 	first := calls.CDR{
-		Seq: 1, At: midnight - 1, Ended: midnight - 1, Answered: 1, Account: "acme", Egress: "good", Callee: "493012345", SIPStatus: 200,
-		Duration: time.Minute, PDD: time.Second, Currency: "USD", Fee: 30, Agents: []billing.Share{{Account: "north", Fee: 25}},
+		Seq: 1, At: midnight - 1, Ended: midnight - 1, Answered: 1, Account: "acme", RoutingGateway: "good", Callee: "493012345", SIPStatus: 200,
+		Duration: time.Minute, PDD: time.Second, Currency: "USD", Fee: 30, Resellers: []billing.Share{{Account: "north", Fee: 25}},
 		Attempts: []calls.Attempt{{Gateway: "off", Skipped: "down"}, {Gateway: "bad", Status: 503}, {Gateway: "good", Status: 200}},
 	}
 	second := first
@@ -94,7 +94,7 @@ func TestWhatACallCounts(t *testing.T) {
 	if diff := cmp.Diff(want, sum(t, s, Query{By: Gateway})); diff != "" {
 		t.Error(diff)
 	}
-	if got := sum(t, s, Query{By: Buyer, Where: Agent, Name: "north"})["acme"]; got[Income] != 26 || got[Charge] != 25 || got.Revenue() != 25 {
+	if got := sum(t, s, Query{By: Buyer, Where: Reseller, Name: "north"})["acme"]; got[Income] != 26 || got[Charge] != 25 || got.Revenue() != 25 {
 		t.Errorf("the reseller: %v", got)
 	}
 	if got := sum(t, s, Query{By: CalleeCountry, From: midnight})["49"]; got[Charge] != -4 || got[Attempts] != 7 || got[Blocked] != 7 {
@@ -124,11 +124,11 @@ func TestEqualsRecount(t *testing.T) {
 			times = append(times, floor(near, lengths[random.IntN(len(lengths))]))
 		}
 		slices.Sort(times)
-		q := []Query{{}, {Where: Customer, Name: "customer1"}, {Where: Destination, Name: "area2"}, {Where: Ingress, Name: "in1"}}[i%4]
+		q := []Query{{}, {Where: Customer, Name: "customer1"}, {Where: Destination, Name: "area2"}, {Where: MappingGateway, Name: "in1"}}[i%4]
 		q.From, q.Cuts, q.To, q.By = times[0], times[1:3], times[3], []Dimension{All, Customer, Destination}[random.IntN(3)]
 		want, got := map[group]billing.Amount{}, map[group]billing.Amount{}
 		for _, r := range rows {
-			names := map[Dimension]string{Customer: r.Account, Destination: r.Area, Ingress: r.Ingress}
+			names := map[Dimension]string{Customer: r.Account, Destination: r.Area, MappingGateway: r.MappingGateway}
 			if step := slices.IndexFunc(times, func(t core.Time) bool { return r.At < t }); step > 0 && names[q.Where] == q.Name {
 				want[group{names[q.By], step - 1}] += r.Fee
 			}
@@ -177,12 +177,12 @@ func TestLastMonthHasAllPairs(t *testing.T) {
 		must(t, november(where, by))
 	}
 	must(t, s.rows.Fill(rows, nil))
-	if err := november(Ingress, CallerCountry); !errors.Is(err, ErrTooFine) {
+	if err := november(MappingGateway, CallerCountry); !errors.Is(err, ErrTooFine) {
 		t.Errorf("a rare pair in February: %v", err)
 	}
 	must(t, s.calls.db.View(func(tx *bolt.Tx) error {
 		for g := range grains {
-			key, _ := tx.Bucket((&view{first: Ingress, second: CallerCountry}).bucket(g)).Cursor().First()
+			key, _ := tx.Bucket((&view{first: MappingGateway, second: CallerCountry}).bucket(g)).Cursor().First()
 			if key != nil && timeOfKey(key) < midnight+35*day {
 				t.Errorf("sums of grain %d from %v are still there", g, timeOfKey(key).Std())
 			}
@@ -301,10 +301,10 @@ func TestRoundTripByGateway(t *testing.T) {
 	rows := slices.Repeat(drawCalls(1, every(minute)), 3)
 	for i, delay := range []time.Duration{40 * time.Millisecond, 0, 80 * time.Millisecond} { // the second call has no RTCP
 		rows[i].Seq += uint64(i)
-		rows[i].Egress, rows[i].MediaA.RoundTrip, rows[i].MediaB.RoundTrip = "out", 5*time.Millisecond, delay
+		rows[i].RoutingGateway, rows[i].MediaA.RoundTrip, rows[i].MediaB.RoundTrip = "out", 5*time.Millisecond, delay
 	}
 	s := newStore(t, rows...)
-	in, out := sum(t, s, Query{By: Ingress})["in0"].RoundTrip(), sum(t, s, Query{By: Gateway})["out"].RoundTrip()
+	in, out := sum(t, s, Query{By: MappingGateway})["in0"].RoundTrip(), sum(t, s, Query{By: Gateway})["out"].RoundTrip()
 	if in != 5*time.Millisecond || out != 60*time.Millisecond {
 		t.Errorf("mapping gateway %v, routing gateway %v", in, out)
 	}
@@ -312,13 +312,13 @@ func TestRoundTripByGateway(t *testing.T) {
 
 func TestNetworkQualityByGateway(t *testing.T) {
 	rows := drawCalls(1, every(minute))
-	rows[0].Egress = "out"
+	rows[0].RoutingGateway = "out"
 	rows[0].MediaA, rows[0].MediaB = calls.MediaStats{Packets: 300}, calls.MediaStats{Packets: 270, Lost: 30, Jitter: 8 * time.Millisecond}
 	s := newStore(t, rows...)
 	if loss, jitter, _ := sum(t, s, Query{By: Gateway})["out"].Network(); loss != 10 || jitter != 8*time.Millisecond {
 		t.Errorf("routing gateway: loss %v %%, jitter %v", loss, jitter)
 	}
-	if loss, _, ok := sum(t, s, Query{By: Ingress})["in0"].Network(); loss != 0 || !ok {
+	if loss, _, ok := sum(t, s, Query{By: MappingGateway})["in0"].Network(); loss != 0 || !ok {
 		t.Errorf("mapping gateway: loss %v %%, measured %v", loss, ok)
 	}
 }

@@ -36,8 +36,8 @@ const (
 	ResoldCharge
 	ResoldTax
 	ResoldBilled
-	Income         // in the Agent dimension: the reseller's income; Charge is what the reseller paid
-	Commissioned   // in the Agent dimension: answered calls that the reseller was not billed for
+	Income         // in the Reseller dimension: the reseller's income; Charge is what the reseller paid
+	Commissioned   // in the Reseller dimension: answered calls that the reseller was not billed for
 	PackageRevenue // revenue of calls paid wholly or partly by the operator's packages
 	PackageCost
 	Blocked      // attempts blocked by the blacklist

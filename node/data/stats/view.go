@@ -16,15 +16,15 @@ type Dimension uint8
 const (
 	All      Dimension = iota
 	Customer           // the account that placed the call
-	Ingress
-	Carrier // the last carrier that the call was sent to
-	Gateway // counts every attempt, including those followed by route failover
-	Agent   // counts a call once for each reseller above its customer
-	Buyer   // the operator's direct customer; combined with Agent, the reseller's direct customer
+	MappingGateway
+	Carrier  // the last carrier that the call was sent to
+	Gateway  // counts every attempt, including those followed by route failover
+	Reseller // counts a call once for each reseller above its customer
+	Buyer    // the operator's direct customer; combined with Reseller, the reseller's direct customer
 	// Destination names come from rate tables. Each customer, reseller or carrier sees the names from the rate table
 	// that prices its own calls. No account can therefore make its own names appear in another account's reports.
 	Destination        // name in the rate table by which the operator sells the call
-	PayerDestination   // name in the customer's rate table; combined with Agent, in the reseller's
+	PayerDestination   // name in the customer's rate table; combined with Reseller, in the reseller's
 	CarrierDestination // name in the carrier's rate table
 	Cause              // SIP status and end reason, such as "486 busy"
 	CallerCountry      // country calling code
@@ -34,7 +34,7 @@ const (
 	CardBatch
 	Card
 
-	Book     // an account of the ledger, such as "client:acme"
+	Book     // an account of the ledger, such as "customer:acme"
 	Movement // CallCharges, CallTaxes, or the kind of the transfer
 	Payment  // one payment or adjustment; see PaymentOf
 	dimensions
@@ -104,13 +104,13 @@ type view struct {
 
 var callViews = withRarePairs([]view{
 	{All, All, few}, {Cause, All, few},
-	{Customer, All, hundreds}, {Carrier, All, hundreds}, {Gateway, All, hundreds}, {Agent, All, hundreds},
-	{Ingress, All, thousands}, {Buyer, All, thousands}, {Destination, All, thousands},
+	{Customer, All, hundreds}, {Carrier, All, hundreds}, {Gateway, All, hundreds}, {Reseller, All, hundreds},
+	{MappingGateway, All, thousands}, {Buyer, All, thousands}, {Destination, All, thousands},
 	{CallerCountry, All, thousands}, {CalleeCountry, All, thousands},
-	{Customer, Cause, charted}, {Ingress, Cause, charted}, {Carrier, Cause, charted}, {Gateway, Cause, thousands},
+	{Customer, Cause, charted}, {MappingGateway, Cause, charted}, {Carrier, Cause, charted}, {Gateway, Cause, thousands},
 	{Customer, PayerDestination, tensOfThousands}, {Carrier, CarrierDestination, tensOfThousands}, {Customer, Carrier, tensOfThousands},
-	{Agent, PayerDestination, tensOfThousands}, {Agent, Buyer, tensOfThousands}, {Agent, Carrier, tensOfThousands},
-	{Customer, Ingress, tensOfThousands}, {Carrier, Gateway, tensOfThousands}, {Agent, Ingress, tensOfThousands},
+	{Reseller, PayerDestination, tensOfThousands}, {Reseller, Buyer, tensOfThousands}, {Reseller, Carrier, tensOfThousands},
+	{Customer, MappingGateway, tensOfThousands}, {Carrier, Gateway, tensOfThousands}, {Reseller, MappingGateway, tensOfThousands},
 	{CardBatch, All, hundreds}, {CardBatch, Card, tensOfThousands}, {CardBatch, Destination, tensOfThousands},
 })
 
@@ -119,7 +119,7 @@ var callViews = withRarePairs([]view{
 // or reseller, and CarrierDestination if it filters by carrier. In all other cases, seenBy returns d.
 func (d Dimension) seenBy(where Dimension) Dimension {
 	switch {
-	case d == Destination && (where == Customer || where == Agent):
+	case d == Destination && (where == Customer || where == Reseller):
 		return PayerDestination
 	case d == Destination && where == Carrier:
 		return CarrierDestination
@@ -130,9 +130,9 @@ func (d Dimension) seenBy(where Dimension) Dimension {
 // reportPairs yields every combination of filter and grouping that a report can request, except combinations that
 // involve calling cards. A report on a combination without precomputed totals is computed from the CDRs.
 func reportPairs(yield func(where, by Dimension) bool) {
-	for _, where := range [...]Dimension{Customer, Carrier, Agent, Ingress, Gateway, Destination} {
-		for _, by := range [...]Dimension{Customer, Carrier, Ingress, Gateway, Destination, Cause, CallerCountry, CalleeCountry} {
-			if where == Agent && by == Customer {
+	for _, where := range [...]Dimension{Customer, Carrier, Reseller, MappingGateway, Gateway, Destination} {
+		for _, by := range [...]Dimension{Customer, Carrier, MappingGateway, Gateway, Destination, Cause, CallerCountry, CalleeCountry} {
+			if where == Reseller && by == Customer {
 				by = Buyer
 			}
 			if !yield(where, by.seenBy(where)) {
@@ -162,11 +162,11 @@ var ledgerViews = []view{{Book, Movement, hundreds}, {Book, Payment, few}}
 
 func (v *view) has(d Dimension) bool { return d == All || d == v.first || d == v.second }
 
-// unit returns the dimension that determines what a statistics view counts. Agent means that a call is counted once for
+// unit returns the dimension that determines what a statistics view counts. Reseller means that a call is counted once for
 // each reseller. Gateway means that route attempts are counted, and Payment that payments are counted. All means that
 // each CDR or transfer is counted once.
 func (v *view) unit() Dimension {
-	for _, d := range [...]Dimension{Agent, Gateway, Payment} {
+	for _, d := range [...]Dimension{Reseller, Gateway, Payment} {
 		if v.has(d) {
 			return d
 		}
@@ -177,7 +177,7 @@ func (v *view) unit() Dimension {
 // fact holds the amounts that one CDR or transfer adds to the sums. A CDR can produce several facts, such as one for
 // the call and one per route attempt. Each view counts only one kind of fact (see view.unit).
 type fact struct {
-	unit                   Dimension // what is counted: All (the whole row), Gateway, Agent or Payment
+	unit                   Dimension // what is counted: All (the whole row), Gateway, Reseller or Payment
 	names                  [dimensions]string
 	currency, costCurrency string
 	Totals

@@ -164,8 +164,8 @@ func (d *Directory) TLSNames(ip netip.Addr) (all []string) {
 	return all
 }
 
-// IsEgress reports whether ip is the address of a routing gateway.
-func (d *Directory) IsEgress(ip netip.Addr) bool {
+// IsRoutingGateway reports whether ip is the address of a routing gateway.
+func (d *Directory) IsRoutingGateway(ip netip.Addr) bool {
 	_, is := d.owners.Load().names[ip]
 	return is
 }

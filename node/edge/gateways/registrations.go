@@ -132,13 +132,13 @@ func (d *Directory) renewMark(gateway, service string) {
 	})
 }
 
-// IngressOf identifies an inbound call from a carrier with which we have registered. It recognizes the call by the
+// MappingGatewayOf identifies an inbound call from a carrier with which we have registered. It recognizes the call by the
 // token that we put in our Contact, which comes back in the Request-URI (see contactMark). It returns the call's
 // mapping gateway and the routing gateway that we registered with, or empty strings for any other call.
 //
 // The token is sent unencrypted and could be copied. The call must therefore also come from that routing gateway,
 // unless Login.Anywhere is set.
-func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
+func (d *Directory) MappingGatewayOf(req *sip.Request) (mappingGateway, over string) {
 	if !strings.Contains(req.URI, contactMark+"=") {
 		return "", ""
 	}
@@ -159,10 +159,10 @@ func (d *Directory) IngressOf(req *sip.Request) (ingress, over string) {
 		known = known || m != "" && hmac.Equal([]byte(strings.ToLower(mark)), []byte(markOf(g.ID, m)))
 	}
 	src := req.Source.Addr.Addr().Unmap()
-	if !known || !g.Login.Register || g.Login.Ingress == "" || !g.Login.Anywhere && !d.Belongs(g.ID, false, src) {
+	if !known || !g.Login.Register || g.Login.MappingGateway == "" || !g.Login.Anywhere && !d.Belongs(g.ID, false, src) {
 		return "", ""
 	}
-	return g.Login.Ingress, g.ID
+	return g.Login.MappingGateway, g.ID
 }
 
 // authRetries implements trunks.Config.Retries.

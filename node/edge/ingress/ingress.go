@@ -172,7 +172,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 	}
 	if req.Method == sip.INVITE && req.ToTag == "" && tx != nil && !a.forwarded(req) {
 		now, src := time.Now(), req.Source.Addr
-		req.Gateway, req.Over = a.f.Gateways.IngressOf(req)
+		req.Gateway, req.Over = a.f.Gateways.MappingGatewayOf(req)
 		proven := req.Gateway != ""
 		switch {
 		case proven:

@@ -183,10 +183,10 @@ func TestNewCallsOverARegistration(t *testing.T) {
 	f.Gateways, _ = gateways.New(gateways.Config{State: state})
 	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.0.1"}}})
 	replicatest.Apply(t, f.State, 2,
-		&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}},
-		&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"}},
+		&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}},
+		&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD"}},
 		&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []core.Prefix{{Bits: 128}}}},
-		&fsm.Put{Record: &directory.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: directory.Login{User: "u", Register: true, Ingress: "in", Anywhere: true}}},
+		&fsm.Put{Record: &directory.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: directory.Login{User: "u", Register: true, MappingGateway: "in", Anywhere: true}}},
 		&directory.Registered{Gateway: "out", ServiceAddr: "10.0.0.1", Mark: "secret"})
 	answers, took := calls(t, f, "sip:u@h;reg=n52xi.secret", 3*most) // "out" in base32
 	if refused := within(t, most, answers, took, false); f.Admission.Totals()[core.EndCPS] != refused {

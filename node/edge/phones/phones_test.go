@@ -56,7 +56,7 @@ func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 		{Algorithm: "MD5", Realm: "tandem", HA1: auth.HA1("1001", "tandem", "wonder", auth.MD5)},
 	}
 	w.apply(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
-	w.apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+	w.apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 	w.apply(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme", Secrets: secrets, MaxContacts: 2}})
 	for _, number := range []string{"1002", "1003"} {
 		w.apply(&fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{

@@ -21,7 +21,7 @@ func TestProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, state: fsm.New(fsm.Config{}), at: core.Time(1_700_000_000_000_000)}
 		w.apply(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "203.0.113.20"}}})
-		w.apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Client, Currency: "USD"}})
+		w.apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 		var mu sync.Mutex
 		asked, answers := map[string]int{}, map[string]int{"1001": 200, "1002": 408, "1003": 503}
 		s, err := New(Config{

@@ -113,7 +113,7 @@ func (e *examination) routingGateway(g *directory.RoutingGateway) {
 	}
 	if len(g.Prefixes) == 0 {
 		var a ledger.Account
-		if e.view(func(s *fsm.State) { a, _ = s.Ledger.Account(g.Account) }); a.Type != ledger.Client { // a customer's gateway is a target for DIDs
+		if e.view(func(s *fsm.State) { a, _ = s.Ledger.Account(g.Account) }); a.Type != ledger.Customer { // a customer's gateway is a target for DIDs
 			e.report(g, "It has no prefixes, so it registers but carries no outbound calls.", "Add prefixes if it should carry outbound calls.")
 		}
 		return
@@ -228,7 +228,7 @@ func (e *examination) numberRules(r core.Record, rules *directory.NumberRules) {
 
 func (e *examination) account(a *ledger.Account) {
 	e.tables[a.RateTable] = true
-	carrier := a.Type == ledger.Vendor
+	carrier := a.Type == ledger.Carrier
 	needsRates := e.inherited[a.ID] || !e.used[a.ID] && a.Commission == 0
 	switch {
 	case a.RateTable != "":

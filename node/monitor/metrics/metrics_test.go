@@ -54,10 +54,10 @@ func (b box) Len() int { return int(b) }
 func sources(t *testing.T) Sources {
 	t.Helper()
 	st := fsm.New(fsm.Config{})
-	vendor := ledger.Account{ID: "telco", Type: ledger.Vendor, Currency: "USD"}
+	carrier := ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD"}
 	gateway := directory.RoutingGateway{ID: "out", Account: "telco", Host: "sip.example", Prefixes: []string{"44"}, Disabled: true, Login: directory.Login{User: "u", Register: true}}
 	dynamic := directory.RoutingGateway{ID: "roaming", Account: "telco", Protocol: directory.H323, Prefixes: []string{"49"}, Login: directory.Login{User: "gw1", Dynamic: true}}
-	for i, body := range []core.Body{&fsm.Put{Record: &vendor}, &fsm.Put{Record: &gateway}, &fsm.Put{Record: &dynamic}, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level}} {
+	for i, body := range []core.Body{&fsm.Put{Record: &carrier}, &fsm.Put{Record: &gateway}, &fsm.Put{Record: &dynamic}, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level}} {
 		done := st.Apply(uint64(i+1), fsm.Entry{At: 1_000_000, Commands: []core.Command{{Body: body}}})
 		if r := done.Results[0]; r.Code != core.OK {
 			t.Fatal(r.Detail)

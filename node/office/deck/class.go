@@ -366,13 +366,13 @@ func (r *reader) northAmerican(prices []priced, cells []string) *failure {
 	if american && (r.head.literal() || r.head.vos()) {
 		return nil
 	}
-	for i, prefix := range r.codes {
+	for i, prefix := range r.prefixes {
 		switch n := len(prefix); {
 		case prefix[0] == '1':
 		case !american:
 			r.foreign = true
 		case prefix[0] > '1' && (n == 3 || n == 6 || n == 7):
-			r.codes[i], r.national = "1"+prefix, true
+			r.prefixes[i], r.national = "1"+prefix, true
 		default:
 			return &failure{code, r.head.at(cells, code), errors.New("has prices by US jurisdiction, so it must be an NPA or an NPA-NXX")}
 		}

@@ -13,7 +13,7 @@ import (
 var (
 	errScientific = errors.New("looks like a spreadsheet's scientific notation: format the column as text")
 	errDigits     = errors.New("may contain only digits, * and #")
-	errDash       = errors.New("could be a range, or a country code and an area code: set codes to range or joined")
+	errDash       = errors.New("could be a range, or a country code and an area code: set dash to range or joined")
 )
 
 // dash says how to read a hyphen in a rate deck's prefix column: as a range (4420-4429) or as a separator (44-20).

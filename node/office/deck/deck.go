@@ -197,20 +197,20 @@ func (r *reader) readAll(source table) error {
 
 // reader converts the cells below the header row to Rows.
 type reader struct {
-	o       Options
-	find    *finder
-	head    heading
-	deck    *Deck
-	sample  []sampled // rows buffered until the number and date formats are known
-	style   style
-	known   bool
-	area    string // area of the previous row, shared by adjacent rows
-	codes   []string
-	block   []rates.RateRow // rows that have not been packed yet
-	entries [][]entry       // one slice per block, as copying one large slice would stall goroutines
-	rows    int
-	priced  []priced // scratch space for the current row
-	current Row
+	o        Options
+	find     *finder
+	head     heading
+	deck     *Deck
+	sample   []sampled // rows buffered until the number and date formats are known
+	style    style
+	known    bool
+	area     string // area of the previous row, shared by adjacent rows
+	prefixes []string
+	block    []rates.RateRow // rows that have not been packed yet
+	entries  [][]entry       // one slice per block, as copying one large slice would stall goroutines
+	rows     int
+	priced   []priced // scratch space for the current row
+	current  Row
 	// expanded counts the prefixes produced by expanding lists and ranges. It includes the prefixes of invalid rows,
 	// because expanding them takes just as much work.
 	expanded int
@@ -268,7 +268,7 @@ func (r *reader) read(source table) error {
 		return err
 	}
 	if r.learn(); r.full() {
-		return tooMany(r.o.MaxRows, "codes")
+		return tooMany(r.o.MaxRows, "prefixes")
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 			for code := d.code(file[0]); len(file) > 0 && d.code(file[0]) == code; file = file[1:] {
 				says = append(says, d.unpack(file[0]))
 			}
-			m.out.Codes++
+			m.out.Prefixes++
 		}
 		added := len(m.rows)
 		m.code(was, says)

@@ -75,7 +75,7 @@ func (r *reader) questions() (out []client.FieldError) {
 		})
 	}
 	if !h.hasPrefixes(&r.find.DeckLayout) {
-		missing("complete prefixes", "code")
+		missing("complete prefixes", "prefix")
 	}
 	if !h.hasPrices() && !r.o.CodesOnly {
 		missing("prices per minute", "price")
@@ -149,7 +149,7 @@ func (r *reader) inherited() *client.DeckLayout {
 	p := client.DeckLayout{
 		Sheet: unless(newer.Sheet, saved.Sheet), Heading: unless(newer.Heading, saved.Heading),
 		Separator: unless(newer.Separator, saved.Separator), Decimal: unless(newer.Decimal, saved.Decimal),
-		Dates: unless(newer.Dates, saved.Dates), Zone: unless(newer.Zone, saved.Zone), Codes: unless(newer.Codes, saved.Codes),
+		Dates: unless(newer.Dates, saved.Dates), Zone: unless(newer.Zone, saved.Zone), Dash: unless(newer.Dash, saved.Dash),
 		CountryCode: unless(newer.CountryCode, saved.CountryCode), Increments: unless(newer.Increments, saved.Increments),
 		OriginPrices: unless(newer.OriginPrices, saved.OriginPrices), OriginSheet: unless(newer.OriginSheet, saved.OriginSheet),
 		GroupSheet: unless(newer.GroupSheet, saved.GroupSheet),

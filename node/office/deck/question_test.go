@@ -73,10 +73,10 @@ func TestQuestions(t *testing.T) {
 		{"Area Code,Rate\n201,0.004\n", ``, "asks about columns, column 1"},
 		{"Area Code,Rate\n201,0.004\n", `"country_code":"1"`, "1201 0.004/1/1"},
 		{"Prefix,Interstate,Local\n1201555,0.004,0.03\n", `"columns":{"price":"Interstate"}`, "asks about column 3"},
-		{"93,0.18,1\n685,1.20,60\n", `"columns":{"code":"1","price":"2"}`, "asks about column 3"},
-		{"93,0.18,1\n685,1.20,60\n", `"columns":{"code":"1","price":"2","increments":"3"}`, "685 1.20/60/60; 93 0.18/1/1"},
+		{"93,0.18,1\n685,1.20,60\n", `"columns":{"prefix":"1","price":"2"}`, "asks about column 3"},
+		{"93,0.18,1\n685,1.20,60\n", `"columns":{"prefix":"1","price":"2","increments":"3"}`, "685 1.20/60/60; 93 0.18/1/1"},
 		{"Offer\n1907,200,1\n", `"columns":{"country_code":"1","area_code":"2","price":"3"},"ignore_rows":[1]`, "1907200 1.00/1/1"},
-		{"93;0,18\n", `"columns":{"code":"1","price":"2"}`, "cannot read the file: the separator could be comma or semicolon: say which it is"},
+		{"93;0,18\n", `"columns":{"prefix":"1","price":"2"}`, "cannot read the file: the separator could be comma or semicolon: say which it is"},
 	} {
 		if got, _ := outcome(tt.file, Options{Answers: layout(t, tt.answers)}); got != tt.want {
 			t.Errorf("%q with {%s}:\n got %s\nwant %s", tt.file, tt.answers, got, tt.want)
@@ -93,7 +93,7 @@ func TestProfile(t *testing.T) {
 		{"Gold\nCode,Buy,Quality\n34,1,A\n" + legal, `"columns":{"price":"2"},"ignore_columns":["3"],"ignore_rows":[1,4]`, "34 1.00/1/1"},
 		{legal + "\nQuality,Code,Buy\nA,34,2\nGold", ``, "34 2.00/1/1"},
 		{"All calls 60/60\nCode,Buy,Setup\n34,1,2\n" + legal + "60/60", ``, "asks about column 3, row 1, row 4"},
-		{"34,x,3\n", `"columns":{"code":"1","price":"3"},"ignore_columns":["2"]`, "34 3.00/1/1"},
+		{"34,x,3\n", `"columns":{"prefix":"1","price":"3"},"ignore_columns":["2"]`, "34 3.00/1/1"},
 		{"34,x,4\n", ``, "34 4.00/1/1"},
 		{"34,x,4,60\n", ``, "asks about column 4"},
 		{"Code,Rate,Connect Fee\n34,5,1\n", ``, "34 5.00/1/1 fee 1.00 minimum 0 free 0"},

@@ -52,7 +52,7 @@ func (r *reader) row(line int, cells []string) {
 	}
 	for i := range prices {
 		var rate Row
-		for _, prefix := range r.codes {
+		for _, prefix := range r.prefixes {
 			if rate = prices[i].apply(*row); !rate.Close && rate.CheckSurcharge() != nil {
 				r.problem(line, none, "", "%v", rate.CheckSurcharge())
 				return
@@ -64,7 +64,7 @@ func (r *reader) row(line int, cells []string) {
 			r.add(&rate)
 		}
 		if len(h.reading.Rates) < shownRows {
-			h.reading.Rates = append(h.reading.Rates, sampleOf(&rate, r.codes))
+			h.reading.Rates = append(h.reading.Rates, sampleOf(&rate, r.prefixes))
 		}
 	}
 }
@@ -94,57 +94,57 @@ func Terms(r *rates.RateRow) client.RateTerms {
 	return t
 }
 
-// expand sets r.codes to the individual prefixes of a row, expanding lists and ranges.
+// expand sets r.prefixes to the individual prefixes of a row, expanding lists and ranges.
 func (r *reader) expand(cells []string) *failure {
 	h := &r.head
-	r.codes = r.codes[:0]
+	r.prefixes = r.prefixes[:0]
 	if at := h.at(cells, code); h.own {
 		if len(at) > billing.MaxPrefix || strings.Trim(at, "0123456789*#") != "" || at == "" {
 			return &failure{code, at, errDigits}
 		}
-		r.codes = append(r.codes, at)
+		r.prefixes = append(r.prefixes, at)
 		return nil
 	}
 	if h.vos() && !h.has(code) {
 		prefix, f := h.vosPrefix(cells)
 		if f == nil {
-			r.codes = append(r.codes, prefix)
+			r.prefixes = append(r.prefixes, prefix)
 		}
 		return f
 	}
 	if r.bases != nil && !h.hasPrefixes(&r.find.DeckLayout) { // a sheet of origins may name its destinations instead
-		if r.codes = append(r.codes, r.bases.byName[plain(r.area)]...); len(r.codes) == 0 || r.area == "" {
+		if r.prefixes = append(r.prefixes, r.bases.byName[plain(r.area)]...); len(r.prefixes) == 0 || r.area == "" {
 			return &failure{name, r.area, errors.New("no destination on the sheet of prices has this name")}
 		}
-		r.expanded += len(r.codes)
+		r.expanded += len(r.prefixes)
 		return nil
 	}
 	// A file can have several columns that give the prefix. The first is used, and the others must agree with it.
 	for _, f := range [...]field{code, npaNxx, npa, areaCode, country} {
-		if !h.has(f) || f == country && (h.has(areaCode) || len(r.codes) > 0 && h.at(cells, f) == "") {
+		if !h.has(f) || f == country && (h.has(areaCode) || len(r.prefixes) > 0 && h.at(cells, f) == "") {
 			continue
 		}
-		n := len(r.codes)
+		n := len(r.prefixes)
 		err := r.appendPrefixes(f, cells)
-		r.expanded += len(r.codes) - n
+		r.expanded += len(r.prefixes) - n
 		if err != nil {
 			return &failure{f, h.at(cells, f), err}
 		}
 		if n == 0 {
 			continue
 		}
-		used, other := r.codes[:n], r.codes[n:]
+		used, other := r.prefixes[:n], r.prefixes[n:]
 		foreign := func(prefix string) bool { return len(other) > 1 || !strings.HasPrefix(prefix, other[0]) }
 		if !slices.Equal(used, other) && (f == areaCode || slices.ContainsFunc(used, foreign)) {
 			return &failure{f, h.at(cells, f), fmt.Errorf(
 				"does not match the prefix %s: say which column holds the complete prefix (code) and which holds only the area code (area_code)", used[0])}
 		}
-		r.codes = used
+		r.prefixes = used
 	}
 	return nil
 }
 
-// appendPrefixes reads the prefixes from the column of field f, adds their country code, and appends them to r.codes.
+// appendPrefixes reads the prefixes from the column of field f, adds their country code, and appends them to r.prefixes.
 func (r *reader) appendPrefixes(f field, cells []string) (err error) {
 	h := &r.head
 	at, cc := h.at(cells, f), r.find.CountryCode
@@ -162,7 +162,7 @@ func (r *reader) appendPrefixes(f field, cells []string) (err error) {
 			return errors.New("must have three digits for the NPA and three for the NXX")
 		}
 	}
-	r.codes, err = codesOf(r.codes, at, cc, r.style.dash)
+	r.prefixes, err = codesOf(r.prefixes, at, cc, r.style.dash)
 	return err
 }
 

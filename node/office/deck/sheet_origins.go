@@ -129,7 +129,7 @@ func (r *reader) readGroups(source table) (problem error) {
 		return problem == nil && !r.full()
 	})
 	if r.full() {
-		return tooMany(r.o.MaxRows, "codes")
+		return tooMany(r.o.MaxRows, "prefixes")
 	}
 	for _, name := range slices.Sorted(maps.Keys(lists)) {
 		if problem = cmp.Or(err, problem); problem != nil {

@@ -82,7 +82,7 @@ const (
 // deckTerms lists the column titles that are understood without asking the user. A title belongs here only if it has
 // the same meaning in every carrier's deck. For example, "Date" is ambiguous and is left out.
 var deckTerms = []term{
-	{code, "code", "", "code codes prefix prefixes dialcode dialcodes dialingcode dialingcodes diallingcode " +
+	{code, "prefix", "", "code codes prefix prefixes dialcode dialcodes dialingcode dialingcodes diallingcode " +
 		"dialledcode dialprefix destinationcode destinationcodes destinationprefix destinationprefixes " +
 		"numberprefix numberrange phonecode telephonecode e164 e164code " +
 		"codelist dialedprefix callprefix completecode fullcode vorwahl indicatif prefijo prefisso"},

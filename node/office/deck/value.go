@@ -29,7 +29,7 @@ func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 	s := style{
 		decimal: map[string]byte{"point": '.', "comma": ','}[l.Decimal],
 		dates:   map[string]string{"day-month-year": "dmy", "month-day-year": "mdy"}[l.Dates],
-		dash:    map[string]dash{"range": dashRange, "joined": dashJoined}[l.Codes],
+		dash:    map[string]dash{"range": dashRange, "joined": dashJoined}[l.Dash],
 		sheet:   h.reading.Sheet != "", givenDecimal: l.Decimal != "", givenDates: l.Dates != "",
 	}
 	var seen [dashJoined + 1]bool

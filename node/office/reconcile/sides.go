@@ -35,12 +35,12 @@ const longestCall = 24 * time.Hour
 
 // ReadOurs adds our CDRs of the calls that a carrier answered in the period, widened at both ends by the time tolerance.
 // Call it after ReadTheirs. If a CDR was amended, its latest amendment is used. The errors are those of [cdr.Store.Scan].
-func (c *Comparison) ReadOurs(ctx context.Context, store *cdr.Store, serials core.Serials, vendor string) error {
+func (c *Comparison) ReadOurs(ctx context.Context, store *cdr.Store, serials core.Serials, carrier string) error {
 	from, to := core.Time(c.From*1000).Add(-c.Time), core.Time(c.To*1000).Add(c.Time)
 	amended := map[uint64]Call{} // by the original CDR, until the scan reaches it
-	q := cdr.Query{Account: vendor, Connected: true, From: from, To: to.Add(longestCall), Progress: cdr.Progress(ctx)}
+	q := cdr.Query{Account: carrier, Connected: true, From: from, To: to.Add(longestCall), Progress: cdr.Progress(ctx)}
 	return store.Scan(ctx, q, func(r *calls.CDR) error {
-		if r.Vendor != vendor || r.Started > to {
+		if r.Carrier != carrier || r.Started > to {
 			return nil
 		}
 		call := Call{Number: serials.CDR(r.Seq), Duration: r.CarrierTime(), Billed: r.CostRate.Billed(r.CarrierTime()), Cost: r.Cost}

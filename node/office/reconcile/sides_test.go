@@ -20,8 +20,8 @@ func TestOursCountsTheLastAmendment(t *testing.T) {
 	running.Go(func() { _ = store.Run(t.Context()) }) // any error shows up in the search
 	t.Cleanup(running.Wait)
 	const at = core.Time(18e14)
-	record := func(seq, amends uint64, vendor string, talk time.Duration) calls.CDR {
-		return calls.CDR{Seq: seq, Amends: amends, Vendor: vendor, SentCallee: "7749", Started: at, Answered: at, Ended: at.Add(talk), Duration: talk}
+	record := func(seq, amends uint64, carrier string, talk time.Duration) calls.CDR {
+		return calls.CDR{Seq: seq, Amends: amends, Carrier: carrier, SentCallee: "7749", Started: at, Answered: at, Ended: at.Add(talk), Duration: talk}
 	}
 	if err := store.Append(&fsm.Applied{Index: 1, CDRs: []calls.CDR{
 		record(1, 0, "telco", time.Hour), record(2, 1, "telco", time.Minute), record(3, 0, "other", time.Hour), record(4, 1, "telco", time.Second),

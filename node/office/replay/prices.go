@@ -74,16 +74,16 @@ func carrierQuery(st *fsm.State, prices rates.Replay, r *cdrs.CDR) rates.Query {
 	if r.CostRate.Class == rates.InvalidCaller {
 		return anonymous
 	}
-	if g := st.Directory.FindRoutingGateway(r.Egress); g != nil {
+	if g := st.Directory.FindRoutingGateway(r.RoutingGateway); g != nil {
 		profile = &g.Profile
 	}
 	q := anonymous
 	q.Caller, q.Asserted = directory.Presentation{}.Received(profile, r.Caller, cmp.Or(r.SentCaller, r.Caller))
 	explains := func(q rates.Query) bool {
-		p, ok := prices.Price(st.Ledger.FindAccount(r.Vendor).RateTable, nil, q, r.Answered)
+		p, ok := prices.Price(st.Ledger.FindAccount(r.Carrier).RateTable, nil, q, r.Answered)
 		return ok && p.Version == r.CostVersion && p.Rate.Class == r.CostRate.Class
 	}
-	if st.Rates.HasClasses() && st.Ledger.FindAccount(r.Vendor) != nil && !explains(q) && explains(anonymous) {
+	if st.Rates.HasClasses() && st.Ledger.FindAccount(r.Carrier) != nil && !explains(q) && explains(anonymous) {
 		return anonymous
 	}
 	return q
@@ -95,7 +95,7 @@ func (t Traffic) Impact(ctx context.Context, id string, draft *rates.Draft) (*cl
 	out, owner := &client.Impact{Totals: []client.Earnings{}}, ""
 	t.View(func(st *fsm.State) {
 		table, _ := st.Rates.RateTable(id)
-		owner = table.Agent
+		owner = table.Reseller
 	})
 	if t.Account = owner; owner != "" {
 		var cancel func()
@@ -159,13 +159,13 @@ func reprice(st *fsm.State, prices rates.Replay, r *cdrs.CDR, table string, pric
 		again.Rate = rate(queryOf(r, r.RatePrefix, r.Caller))
 		again.Fee = again.Cover().Cost(paid)
 	}
-	again.Agents = billing.Resell(again.Fee, r.Agents, func(i int) billing.Amount {
-		if h := &r.Agents[i]; uses(h.Account) {
+	again.Resellers = billing.Resell(again.Fee, r.Resellers, func(i int) billing.Amount {
+		if h := &r.Resellers[i]; uses(h.Account) {
 			return rate(queryOf(r, h.Prefix, r.Caller)).Cost(paid)
 		}
-		return r.Agents[i].Fee
+		return r.Resellers[i].Fee
 	})
-	if r.CostVersion != 0 && uses(r.Vendor) {
+	if r.CostVersion != 0 && uses(r.Carrier) {
 		again.Cost = rate(carrierQuery(st, prices, r)).Cost(r.CarrierTime())
 	}
 	return again, used, priced
@@ -248,7 +248,7 @@ func (t Traffic) carriers() (all []ledger.Account) {
 			page := st.Ledger.Accounts(after, table.MaxPage)
 			for _, a := range page {
 				after = a.ID
-				if a.Type == ledger.Vendor && a.RateTable != "" {
+				if a.Type == ledger.Carrier && a.RateTable != "" {
 					all = append(all, a)
 				}
 			}

@@ -27,11 +27,11 @@ type Blacklist struct {
 func (b *Blacklist) Add(s *fsm.State, r *calls.CDR) {
 	given, _ := number.Normalise(r.RawCaller) // an invalid number is not counted
 	callee := r.Destination().Callee()
-	if s.Lists.Emergency(callee) || r.Ingress == "" || r.Amends != 0 {
+	if s.Lists.Emergency(callee) || r.MappingGateway == "" || r.Amends != 0 {
 		return
 	}
 	a := fraud.PastAttempt{
-		Start: int64(r.Started), End: int64(r.Ended), Routed: r.Egress != "", Answered: r.Answered != 0, RangOut: calls.RangOut(r.Ringing, r.Reason),
+		Start: int64(r.Started), End: int64(r.Ended), Routed: r.RoutingGateway != "", Answered: r.Answered != 0, RangOut: calls.RangOut(r.Ringing, r.Reason),
 	}
 	caller := number.Received(given.Digits)
 	if caller.Rewrite(r.Caller); !s.Lists.Lifted(&caller, given.Digits) {

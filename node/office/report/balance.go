@@ -56,14 +56,14 @@ func (l turnovers) open(a *ledger.Account) {
 // count adds a movement within the period (step 0), or removes a later movement from the closing balances.
 func (l turnovers) count(k stats.Key, t *stats.Totals) {
 	side, account, _ := strings.Cut(k.Selected, ":")
-	customer, amount := book{ledger.Client.String() + ":" + account, k.Currency}, t.Amount(stats.Charge)
+	customer, amount := book{ledger.Customer.String() + ":" + account, k.Currency}, t.Amount(stats.Charge)
 	switch {
 	case !isMoney(k.Currency) || len(l) > maxRows:
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.GiftPrefix):
 		l.at(customer).gift -= amount
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.ArrearsPrefix):
 		l.at(customer).arrears += amount
-	case side != ledger.Client.String() && side != ledger.Vendor.String() && k.Selected != ledger.HouseCards:
+	case side != ledger.Customer.String() && side != ledger.Carrier.String() && k.Selected != ledger.HouseCards:
 	case k.Step == 0:
 		l.at(book{k.Selected, k.Currency}).gained[k.Name] += amount
 	default:
@@ -149,7 +149,7 @@ func (j *job) balance(ctx context.Context) error {
 		}
 		side := carriers
 		kind, account, _ := strings.Cut(b.name, ":")
-		if kind == ledger.Client.String() {
+		if kind == ledger.Customer.String() {
 			side = customers
 			if j.Account == "" && j.resold(account) {
 				side = resold

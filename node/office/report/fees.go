@@ -30,7 +30,7 @@ type feeRow struct{ account, item, currency string }
 // fees adds the table of the amounts that are not for calls, if there are any. A report about selected calls, such as
 // the calls of one gateway, gets no such table.
 func (j *job) fees(ctx context.Context, m money, byAccount bool) error {
-	if j.Ingress+j.Gateway+j.Destination+j.Batch+j.Card != "" || m == margins && j.Account != "" {
+	if j.MappingGateway+j.Gateway+j.Destination+j.Batch+j.Card != "" || m == margins && j.Account != "" {
 		return nil
 	}
 	byAccount = byAccount && m != margins
@@ -75,8 +75,8 @@ func (j *job) sumFees(ctx context.Context, m money, byAccount bool) (map[feeRow]
 	books := []string{""} // all ledger accounts
 	switch {
 	case m == margins:
-		books = []string{ledger.BookName(j.Agent, ledger.HouseRevenue), ledger.BookName(j.Agent, ledger.HouseGifts), ledger.HouseCost}
-		if j.Agent != "" { // a reseller's costs are the charges to its own account
+		books = []string{ledger.BookName(j.Reseller, ledger.HouseRevenue), ledger.BookName(j.Reseller, ledger.HouseGifts), ledger.HouseCost}
+		if j.Reseller != "" { // a reseller's costs are the charges to its own account
 			books[2] = bookOf(&j.account).name
 		}
 	case j.Account != "":
@@ -121,9 +121,9 @@ func feeSign(m money, side, movement string) billing.Amount {
 		return 0
 	}
 	switch {
-	case m == margins && movement != "tax", m == costs && side == ledger.Vendor.String():
+	case m == margins && movement != "tax", m == costs && side == ledger.Carrier.String():
 		return 1
-	case m == charges && side == ledger.Client.String() && movement != "gift-use" && movement != stats.ReversedCommissions:
+	case m == charges && side == ledger.Customer.String() && movement != "gift-use" && movement != stats.ReversedCommissions:
 		return -1
 	}
 	return 0

@@ -43,18 +43,18 @@ func kindNamed(name string) kind {
 }
 
 func kinds() []kind {
-	account, calls := []string{"account"}, []string{"account", "ingress", "gateway", "destination", "batch", "card"}
+	account, calls := []string{"account"}, []string{"account", "mapping_gateway", "gateway", "destination", "batch", "card"}
 	of := func(name, title, period, by string, selections []string, make func(*job, context.Context) error, help string) kind {
 		k := kind{client.ReportKind{Name: name, Title: title, Help: help, Period: period, Selections: selections}, make}
 		if by != "" {
-			all := []string{"customer", "carrier", "ingress", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour", "5m"}
+			all := []string{"customer", "carrier", "mapping_gateway", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour", "5m"}
 			k.By = append([]string{by}, slices.DeleteFunc(all, func(other string) bool { return other == by })...)
 		}
 		return k
 	}
 	return []kind{
 		of("morning", "Morning report", "24h", "", nil, (*job).morning, "A daily summary of alarms, quality, profit and charges"),
-		of("profit", "Profit", "24h", "customer", append(calls, "agent"), profit().addWithFees, "Revenue, cost and profit of calls, the worst first"),
+		of("profit", "Profit", "24h", "customer", append(calls, "reseller"), profit().addWithFees, "Revenue, cost and profit of calls, the worst first"),
 		of("statement", "Statement", "last-month", "", account, (*job).statement, "The statement of one account, in its language and time zone"),
 		of("bill", "Bill", "this-month", "customer", calls, bill().addWithFees, "What customers were charged for calls and fees"),
 		of("settlement", "Settlement", "this-month", "carrier", calls, settlement().addWithFees, "What carriers are owed for calls and fees"),

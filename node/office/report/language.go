@@ -58,7 +58,7 @@ func BalanceMail(a *ledger.Account, level ledger.BalanceLevel, seller string) (s
 	l := languageOf(a.Language)
 	title := l.say([...]string{ledger.BalanceHigh: "High balance", ledger.BalanceLow: "Low balance", ledger.BalanceCritical: "Critical balance"}[level])
 	text = title
-	if a.Type == ledger.Client && level >= ledger.BalanceLow {
+	if a.Type == ledger.Customer && level >= ledger.BalanceLow {
 		text = l.say(pleasePay)
 	}
 	return title + ": " + a.ID, fmt.Sprintf("%s\n\n%s: %s\n%s: %s %s\n\n%s\n", text, l.say("Account"), a.ID, l.say("Balance"), a.Left(), a.Currency, seller)

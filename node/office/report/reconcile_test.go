@@ -60,14 +60,14 @@ func newBusiness(t *testing.T) *business {
 	b := &business{t, report.Maker{State: r, Stats: stats.New(rows, nil), CDRs: rows}, r, 0, time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)}
 	b.do(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for i, account := range []string{
-		"carrier type=vendor taxes=21", "north is_agent=true taxes=20", "broker is_agent=true commission=25",
-		"acme agent=broker taxes=19", "shop agent=north taxes=7", "debtor taxes=5",
+		"carrier type=carrier taxes=21", "north is_reseller=true taxes=20", "broker is_reseller=true commission=25",
+		"acme reseller=broker taxes=19", "shop reseller=north taxes=7", "debtor taxes=5",
 	} {
 		id, settings, _ := strings.Cut(account, " ")
 		b.put(&rates.RateTable{ID: id}, "currency=USD")
 		b.do(&rates.ImportRates{Table: id, Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "49", Price: billing.Price(i+1) * 317_123_000, First: 1, Next: 1}})},
 			&rates.ActivateRates{Table: id, Version: 1, Rows: 1})
-		b.put(&ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", RateTable: id}, settings)
+		b.put(&ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", RateTable: id}, settings)
 	}
 	b.now = b.now.Add(time.Hour)
 	b.put(&checkout.Provider{ID: "bank", Secret: "sealed"}, "type=webhook url=https://pay.example.com/{checkout}")
@@ -81,7 +81,7 @@ func newBusiness(t *testing.T) *business {
 		b.put(&ledger.Subscription{ID: id, Account: id, Package: "club"}, "")
 		b.put(&dids.DID{Number: "493055500" + "0123"[i:i+1], Account: id, Supplier: "carrier", Prices: dids.Prices{Setup: 9_000_000}, Cost: dids.Prices{Setup: 7_770_000}}, "")
 		b.do(&calls.ChargeExternal{
-			Account: id, Reference: id, Callee: "4915112345678", Vendor: "carrier", Answered: core.Time(b.now.UnixMicro()).Add(-10 * time.Minute), Duration: 101 * time.Second,
+			Account: id, Reference: id, Callee: "4915112345678", Carrier: "carrier", Answered: core.Time(b.now.UnixMicro()).Add(-10 * time.Minute), Duration: 101 * time.Second,
 		}, &invoices.Issue{Account: id})
 		var invoice invoices.Document
 		r.View(func(s *fsm.State) { invoice, _ = s.Invoices.Document(uint64(2*i + 1)) })
@@ -150,7 +150,7 @@ func TestReportsReconcileWithLedger(t *testing.T) {
 	checks := map[string][]check{
 		"morning":    {{"", profit, earned}, {"", bill, billed}, {"", settlement, l["carrier"]}},
 		"profit":     {{"", profit, earned}},
-		"bill":       {{"", bill, billed}, {"shop", bill, l["agent:north:revenue"] + l["agent:north:tax"]}},
+		"bill":       {{"", bill, billed}, {"shop", bill, l["reseller:north:revenue"] + l["reseller:north:tax"]}},
 		"settlement": {{"", settlement, l["carrier"]}, {"carrier", settlement, l["carrier"]}},
 		"statement":  {{"acme", "summary.amount", l["acme"]}, {"carrier", "summary.amount", l["carrier"]}},
 		"top":        {{"", "top.cost", -l["house:cost"] - 4*7_770_000}}, // only calls

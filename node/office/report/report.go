@@ -56,9 +56,9 @@ type Maker struct {
 	State State
 	Stats *stats.Store
 	CDRs  *cdr.Store
-	// ForAgent is true if a reseller requests the report about one of its customers. The report then excludes the time
+	// ForReseller is true if a reseller requests the report about one of its customers. The report then excludes the time
 	// before the selected account became a customer of its current reseller.
-	ForAgent bool
+	ForReseller bool
 }
 
 // job holds the state of a report while it is being built.
@@ -67,7 +67,7 @@ type job struct {
 	client.ReportQuery
 	period
 	kind    kind
-	account ledger.Account // the account selected by the query's Account or Agent
+	account ledger.Account // the account selected by the query's Account or Reseller
 	now     core.Time
 	kept    core.Time // records before this time have expired
 	counts  fsm.Counts
@@ -126,7 +126,7 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 		firstDay, _ := s.Ledger.Horizon()
 		j.now, j.kept, j.counts = s.At(), startOfDay(firstDay), s.Counts()
 		j.base, system = s.Params().BaseCurrency, s.Params().Zone
-		j.account, _ = s.Ledger.Account(cmp.Or(q.Agent, q.Account))
+		j.account, _ = s.Ledger.Account(cmp.Or(q.Reseller, q.Account))
 		l := s.Exports.LetterheadFor(&j.account)
 		j.out.Issuer = client.Party{Name: l.Name, Address: lines(l.Address), Footer: l.Footer, Logo: l.Logo}
 	})
@@ -145,7 +145,7 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 	if j.period, err = parsePeriod(&j.ReportQuery, j.kind.Period, (j.now + 1).Std().In(zone)); err != nil {
 		return nil, err
 	}
-	if since := j.account.CustomerSince(); m.ForAgent && since > j.account.Created && since > logTime(j.from) {
+	if since := j.account.CustomerSince(); m.ForReseller && since > j.account.Created && since > logTime(j.from) {
 		j.from, j.to = since.Std().In(zone), max(since, logTime(j.to)).Std().In(zone)
 	}
 	if expired := j.kept.Std().Format(time.DateOnly); j.start() < j.kept && j.kind.balances() {
@@ -164,7 +164,7 @@ func (j *job) start() core.Time { return max(logTime(j.from), j.account.Created)
 // selections returns the label and value of each filter that the query sets, such as the account or the gateway.
 func (j *job) selections() []client.ReportFact {
 	return slices.DeleteFunc([]client.ReportFact{
-		{Label: "Account", Value: j.Account}, {Label: "Reseller", Value: j.Agent}, {Label: "Ingress", Value: j.Ingress},
+		{Label: "Account", Value: j.Account}, {Label: "Reseller", Value: j.Reseller}, {Label: "Mapping gateway", Value: j.MappingGateway},
 		{Label: "Gateway", Value: j.Gateway}, {Label: "Destination", Value: j.Destination},
 		{Label: "Batch", Value: j.Batch}, {Label: "Card", Value: j.Card},
 	}, func(f client.ReportFact) bool { return f.Value == "" })
@@ -172,28 +172,13 @@ func (j *job) selections() []client.ReportFact {
 
 // parameter returns the name of the query parameter that sets a filter.
 func parameter(filter client.ReportFact) string {
-	if filter.Label == "Reseller" {
-		return "agent"
-	}
-	return strings.ToLower(filter.Label)
-}
-
-// Grouping returns the name of the grouping that a user's word stands for, such as "destination" for "area".
-func Grouping(word string) string {
-	switch word {
-	case "vendor":
-		return "carrier"
-	case "area":
-		return "destination"
-	}
-	return word
+	return strings.ReplaceAll(strings.ToLower(filter.Label), " ", "_")
 }
 
 func (j *job) check() error {
-	j.By = Grouping(j.By)
 	k, selected := &j.kind, j.selections()
 	switch {
-	case (j.By == "reseller" || j.By == "agent") && (k.Name == "profit" || k.Name == "bill"):
+	case j.By == "reseller" && (k.Name == "profit" || k.Name == "bill"):
 		return &QueryError{"by", j.By, "is not a grouping. Use customer, which shows one row for each reseller. The groupings are " + strings.Join(k.By, ", ")}
 	case j.By != "" && !slices.Contains(k.By, j.By):
 		return &QueryError{"by", j.By, "is not available for this report. The groupings are " + cmp.Or(strings.Join(k.By, ", "), "fixed")}
@@ -203,11 +188,11 @@ func (j *job) check() error {
 		return &QueryError{parameter(selected[0]), selected[0].Value, "is not available for this report"}
 	case k.Name == "statement" && j.Account == "":
 		return &QueryError{"account", "", "is required for a statement"}
-	case j.Account+j.Agent != j.account.ID:
+	case j.Account+j.Reseller != j.account.ID:
 		return &QueryError{parameter(selected[0]), selected[0].Value, "not found"}
-	case k.Name == "bill" && j.account.Type == ledger.Vendor, k.Name == "settlement" && j.account.Type == ledger.Client:
+	case k.Name == "bill" && j.account.Type == ledger.Carrier, k.Name == "settlement" && j.account.Type == ledger.Customer:
 		return &QueryError{"account", j.Account, "has the wrong type: use the bill report for customers and the settlement report for carriers"}
-	case j.Agent != "" && !slices.Contains([]string{"", "customer", "destination", "day"}, j.By):
+	case j.Reseller != "" && !slices.Contains([]string{"", "customer", "destination", "day"}, j.By):
 		return &QueryError{"by", j.By, "is not available for a reseller: use customer, destination or day"}
 	}
 	if j.By == "" && len(k.By) > 0 {

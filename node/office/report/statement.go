@@ -103,7 +103,7 @@ func (j *job) payments(ctx context.Context, words language) error {
 // the difference.
 func (j *job) calls(ctx context.Context, of *turnover, words language) error {
 	b, net, tax, sign := bill(), stats.Charge, stats.Tax, billing.Amount(-1)
-	if j.account.Type == ledger.Vendor {
+	if j.account.Type == ledger.Carrier {
 		b, net, tax, sign = settlement(), stats.Cost, stats.CostTax, 1
 	}
 	b.key, b.title, b.by = "calls", "Calls by destination", "destination"

@@ -90,10 +90,10 @@ type grouping struct {
 
 var groupings = map[string]grouping{
 	"customer": {"Customer", stats.Customer, 0}, "carrier": {"Carrier", stats.Carrier, 0},
-	"ingress": {"Ingress", stats.Ingress, 0}, "gateway": {"Gateway", stats.Gateway, 0},
+	"mapping_gateway": {"Mapping gateway", stats.MappingGateway, 0}, "gateway": {"Gateway", stats.Gateway, 0},
 	"destination": {"Destination", stats.Destination, 0}, "cause": {"Cause", stats.Cause, 0},
 	"caller-country": {"Caller country", stats.CallerCountry, 0}, "callee-country": {"Callee country", stats.CalleeCountry, 0},
-	"phone": {"Phone", stats.Ingress, 0}, "batch": {"Batch", stats.CardBatch, 0}, "card": {"Card", stats.Card, 0},
+	"phone": {"Phone", stats.MappingGateway, 0}, "batch": {"Batch", stats.CardBatch, 0}, "card": {"Card", stats.Card, 0},
 	"day": {"Day", stats.All, day}, "hour": {"Hour", stats.All, time.Hour}, "5m": {"Time", stats.All, 5 * time.Minute},
 }
 
@@ -101,30 +101,30 @@ var groupings = map[string]grouping{
 // added together. The last argument holds the boundaries of the report's time intervals, including the end of the last
 // interval.
 func (j *job) queries(by stats.Dimension, m money, times []time.Time) []stats.Query {
-	q := stats.Query{By: by, Name: j.account.ID + j.Ingress + j.Gateway + j.Destination + j.Batch + j.Card}
+	q := stats.Query{By: by, Name: j.account.ID + j.MappingGateway + j.Gateway + j.Destination + j.Batch + j.Card}
 	for _, t := range times {
 		q.Cuts = append(q.Cuts, max(logTime(t), j.account.Created, j.kept))
 	}
 	q.From, q.To, q.Cuts = q.Cuts[0], q.Cuts[len(times)-1], q.Cuts[1:len(times)-1]
-	if by == stats.Customer && (m == margins && q.Name == j.Agent || m == charges && q.Name == "") {
+	if by == stats.Customer && (m == margins && q.Name == j.Reseller || m == charges && q.Name == "") {
 		q.By = stats.Buyer // count the calls of a reseller's customers under the reseller
 	}
 	switch {
-	case j.Agent != "":
-		q.Where = stats.Agent
-	case j.account.Type == ledger.Vendor:
+	case j.Reseller != "":
+		q.Where = stats.Reseller
+	case j.account.Type == ledger.Carrier:
 		q.Where = stats.Carrier
 	case j.Account != "":
 		branch := q
-		q.Where, branch.Where = stats.Customer, stats.Agent
+		q.Where, branch.Where = stats.Customer, stats.Reseller
 		if by == stats.Customer {
 			branch.By = stats.Buyer
 		}
-		if j.account.IsAgent || j.kind.forAccount() { // the account may have been a reseller in the past
+		if j.account.IsReseller || j.kind.forAccount() { // the account may have been a reseller in the past
 			return []stats.Query{q, branch}
 		}
-	case j.Ingress != "":
-		q.Where = stats.Ingress
+	case j.MappingGateway != "":
+		q.Where = stats.MappingGateway
 	case j.Gateway != "":
 		q.Where = stats.Gateway
 	case j.Destination != "":
@@ -157,7 +157,7 @@ func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time
 	}
 	full := func() bool { return len(rows) > maxRows || size > maxForeignSums }
 	visit := func(k stats.Key, t *stats.Totals) {
-		if by == stats.Ingress && j.By == "phone" {
+		if by == stats.MappingGateway && j.By == "phone" {
 			if k.Name = core.PhoneOf(k.Name); k.Name == "" {
 				return
 			}
@@ -169,7 +169,7 @@ func (j *job) sum(ctx context.Context, by stats.Dimension, m money, times []time
 			fits = rows.at(g).of.Add(t.SoldByOperator()) && fits
 		case m != margins:
 			fits = rows.at(g).of.Add(t) && fits
-		case j.Agent != "":
+		case j.Reseller != "":
 			row := rows.at(g)
 			row.of.Add(t)
 			row.revenue, row.cost = row.revenue+t[stats.Income], row.cost+t[stats.Charge]

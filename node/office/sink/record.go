@@ -15,7 +15,7 @@ import (
 func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 	out := target.Record{
 		ID: serials.CDR(r.Seq), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(),
-		Account: r.Account, Vendor: r.Vendor, Ingress: r.Ingress, Egress: r.Egress, SourceIP: ipOf(r.Source), EgressIP: ipOf(r.EgressAddr),
+		Account: r.Account, Carrier: r.Carrier, MappingGateway: r.MappingGateway, RoutingGateway: r.RoutingGateway, SourceIP: ipOf(r.Source), DestinationIP: ipOf(r.DestinationAddr),
 		RawCaller: r.RawCaller, RawCallee: r.RawCallee, SentCaller: r.SentCaller, SentCallee: r.SentCallee,
 		Prefix: r.RatePrefix, Area: r.Area, Started: r.Started.Std(), Ended: r.Ended.Std(), Booked: r.At.Std(),
 		PDD: r.PDD, Duration: r.Duration, Billed: r.Billed, Count: max(r.Aggregate, 1),
@@ -40,7 +40,7 @@ func recordOf(r *calls.CDR, serials core.Serials) target.Record {
 	if r.Answered != 0 {
 		out.Answered = r.Answered.Std()
 	}
-	if r.Vendor != "" {
+	if r.Carrier != "" {
 		out.CostBilled = r.CostRate.Billed(r.CarrierTime())
 	}
 	if r.EndedBy != 0 {

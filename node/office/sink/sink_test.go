@@ -195,7 +195,7 @@ func TestSelection(t *testing.T) {
 		want bool
 	}{
 		"another account":    {exports.Sink{Accounts: []string{"a"}}, calls.CDR{Account: "b"}, false},
-		"its vendor":         {exports.Sink{Accounts: []string{"a"}}, calls.CDR{Vendor: "a"}, true},
+		"its carrier":        {exports.Sink{Accounts: []string{"a"}}, calls.CDR{Carrier: "a"}, true},
 		"not answered":       {exports.Sink{Answered: true}, calls.CDR{}, false},
 		"no route":           {traces, calls.CDR{Reason: core.EndNoRoute}, true},
 		"rang for long":      {traces, calls.CDR{Reason: core.EndNoAnswer, Ringing: second, Ended: 60 * second}, false},

@@ -103,7 +103,7 @@ func (s *Sender) send(ctx context.Context, m *voicemail.Message) error {
 		phone, _ := st.Directory.Phone(m.Phone)
 		account, _ := st.Ledger.Account(phone.Account)
 		to = phone.VoicemailTo
-		for _, id := range []string{defaultChannel, account.Agent} {
+		for _, id := range []string{defaultChannel, account.Reseller} {
 			if c, _ := st.Alarms.Channel(id); strings.HasPrefix(c.URL, "smtp") {
 				via = c
 			}

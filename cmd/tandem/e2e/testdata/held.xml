@@ -14,7 +14,7 @@ SIP/2.0 180 Ringing
 [last_Call-ID:]
 [last_CSeq:]
 [last_Record-Route:]
-Contact: <sip:vendor@[local_ip]:[local_port];transport=[transport]>
+Contact: <sip:carrier@[local_ip]:[local_port];transport=[transport]>
 Content-Length: 0
 
     ]]>
@@ -30,13 +30,13 @@ SIP/2.0 200 OK
 [last_Call-ID:]
 [last_CSeq:]
 [last_Record-Route:]
-Contact: <sip:vendor@[local_ip]:[local_port];transport=[transport]>
+Contact: <sip:carrier@[local_ip]:[local_port];transport=[transport]>
 Allow: INVITE, ACK, BYE, CANCEL, OPTIONS
 Content-Type: application/sdp
 Content-Length: [len]
 
 v=0
-o=vendor 1 1 IN IP4 [local_ip]
+o=carrier 1 1 IN IP4 [local_ip]
 s=-
 c=IN IP4 [media_ip]
 t=0 0
@@ -60,13 +60,13 @@ SIP/2.0 200 OK
 [last_To:]
 [last_Call-ID:]
 [last_CSeq:]
-Contact: <sip:vendor@[local_ip]:[local_port];transport=[transport]>
+Contact: <sip:carrier@[local_ip]:[local_port];transport=[transport]>
 Allow: INVITE, ACK, BYE, CANCEL, OPTIONS
 Content-Type: application/sdp
 Content-Length: [len]
 
 v=0
-o=vendor 1 2 IN IP4 [local_ip]
+o=carrier 1 2 IN IP4 [local_ip]
 s=-
 c=IN IP4 [media_ip]
 t=0 0
@@ -88,13 +88,13 @@ SIP/2.0 200 OK
 [last_To:]
 [last_Call-ID:]
 [last_CSeq:]
-Contact: <sip:vendor@[local_ip]:[local_port];transport=[transport]>
+Contact: <sip:carrier@[local_ip]:[local_port];transport=[transport]>
 Allow: INVITE, ACK, BYE, CANCEL, OPTIONS
 Content-Type: application/sdp
 Content-Length: [len]
 
 v=0
-o=vendor 1 3 IN IP4 [local_ip]
+o=carrier 1 3 IN IP4 [local_ip]
 s=-
 c=IN IP4 [media_ip]
 t=0 0

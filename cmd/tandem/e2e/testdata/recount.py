@@ -84,15 +84,15 @@ def attempt(n, status, pdd):
 
 
 def views(r):
-    """Yields a call as the house, each gateway and an agent see it."""
-    share = r.get("agents", [{}])[0]
+    """Yields a call as the house, each gateway and a reseller see it."""
+    share = r.get("resellers", [{}])[0]
     resold = share and "commission" not in share
     country = lambda number: re.match("1|7|234|353|225|..|", number or "")[0]
     names = {
-        "customer": r.get("account", ""), "buyer": share["account"] if resold else r.get("account", ""), "carrier": r.get("vendor", ""),
-        "ingress": r.get("ingress", ""), "destination": r.get("rate", {}).get("area", ""), "cause": f"{r.get('sip_status', 0)} {r['reason']}",
-        "caller-country": country(r.get("caller")), "callee-country": country(r.get("callee")), "agent": share.get("account"),
-        "phone": r.get("ingress", "").partition("phone:")[2],  # the test places no calls with cards, so "batch" and "card" have no names
+        "customer": r.get("account", ""), "buyer": share["account"] if resold else r.get("account", ""), "carrier": r.get("carrier", ""),
+        "mapping_gateway": r.get("mapping_gateway", ""), "destination": r.get("rate", {}).get("area", ""), "cause": f"{r.get('sip_status', 0)} {r['reason']}",
+        "caller-country": country(r.get("caller")), "callee-country": country(r.get("callee")), "reseller": share.get("account"),
+        "phone": r.get("mapping_gateway", "").partition("phone:")[2],  # the test places no calls with cards, so "batch" and "card" have no names
     }
     values = attempt(r.get("aggregate", 1), r.get("sip_status"), r.get("pdd"))
     if r["reason"] in ("blocked", "unknown-source"):
@@ -124,7 +124,7 @@ def views(r):
         else:
             yield "gateway", {"gateway": a["gateway"], "destination": names["destination"]}, attempt(1, a["status"], a.get("pdd"))
     if share and "answered" in r:
-        yield "agent", names, values | {
+        yield "reseller", names, values | {
             "sold calls": int(resold), "sold seconds": billed(share["rate"], charged) if resold else 0,
             "sold net": micros(share["fee"]), "sold tax": micros(share.get("tax")), "income": micros(share["profit"]) + micros(share["fee"]),
         }
@@ -145,12 +145,12 @@ for record in sorted(items("/cdrs"), key=lambda r: r["seq"]):
 
 def selected(q, by, start, end):
     units = [("gateway" if by == "gateway" or "gateway" in q else "call", None, None)]
-    for key in q.keys() & {"ingress", "gateway", "destination"}:
+    for key in q.keys() & {"mapping_gateway", "gateway", "destination"}:
         units = [(units[0][0], key, q[key])]
-    if "agent" in q:
-        units = [("agent", "agent", q["agent"])]
+    if "reseller" in q:
+        units = [("reseller", "reseller", q["reseller"])]
     if name := q.get("account"):
-        units = [("call", "customer", name), ("call", "carrier", name), ("agent", "agent", name)]
+        units = [("call", "customer", name), ("call", "carrier", name), ("reseller", "reseller", name)]
     return (f for unit, key, name in units for f in facts[unit] if f[1].get(key) == name and start <= f[0] < end)
 
 
@@ -164,8 +164,8 @@ def in_base(amount, currency, date):
 def summed(kind, q, by, start, end, shift=timedelta()):
     """Returns the sums by row and currency, totals included."""
     side = {"bill": "sold", "profit": "sold", "top": "sold", "waivers": "sold", "settlement": "bought"}.get(kind)
-    converting = kind in ("profit", "top") and "agent" not in q
-    if side == "sold" and by == "customer" and not q.keys() & {"account", "agent", "destination"}:
+    converting = kind in ("profit", "top") and "reseller" not in q
+    if side == "sold" and by == "customer" and not q.keys() & {"account", "reseller", "destination"}:
         by = "buyer"
     return add_up(side, converting, frozenset((q | {"by": by}).items()), start, end, shift).copy()
 
@@ -185,10 +185,10 @@ def add_up(side, converting, query, start, end, shift):
             daily[name, "in", currency, at.date()] += values["revenue"]
             daily[name, "out", names["bought"], at.date()] += values["bought net"]
             currency = "USD" if currency in rates else currency
-        elif side == "sold" and not q.keys() & {"account", "agent"}:
+        elif side == "sold" and not q.keys() & {"account", "reseller"}:
             values = values | {"sold " + key: values["own " + key] for key in ("seconds", "net", "tax")}
         rows[name, currency].update(values)
-        if "agent" in q:
+        if "reseller" in q:
             rows[name, currency].update({"in": values["income"], "out": values["sold net"]})
     for (name, key, currency, date), amount in daily.items():
         amount, currency = in_base(amount, currency, date)
@@ -260,9 +260,9 @@ def turnover(name, start, end):
 
 def statement(name, start, end):
     q = {"account": name, "from": start.date(), "to": end.date()}
-    made, s, vendor = report("statement", q), turnover(name, start, end), accounts[name]["type"] == "vendor"
+    made, s, carrier = report("statement", q), turnover(name, start, end), accounts[name]["type"] == "carrier"
     summary, *payments, calls = made["tables"]
-    compare(calls, "settlement" if vendor else "bill", q, start, end)
+    compare(calls, "settlement" if carrier else "bill", q, start, end)
     lines = [Fraction(row[1]) for row in summary["rows"]]
     expect((name, "balances"), (lines[0], sum(lines), Fraction(summary["totals"][0][1])), (s["opening"], s["closing"], s["closing"]))
     expect((name, "payments"), sum(Fraction(row[2]) for table in payments for row in table["rows"]), s["payments"])
@@ -292,9 +292,9 @@ for start, end in (last_week("UTC"), (last - timedelta(hours=31, seconds=437), l
     q = period(start, end)
     cases = [(k["name"], {"by": by}) for k in json.loads(fetch("/reports", {}))["items"] for by in k.get("by", []) if by != "5m" or end - start < 2 * DAY]
     cases += [(kind, {"account": name}) for kind in ("profit", "bill") for name in ("mueller", "north", "broker")]
-    cases += [("profit", {"agent": name, "by": by}) for name in ("north", "broker") for by in ("customer", "destination", "day")]
+    cases += [("profit", {"reseller": name, "by": by}) for name in ("north", "broker") for by in ("customer", "destination", "day")]
     cases += [("settlement", {"account": "eurolink"}), ("profit", {"account": "atlas", "by": "customer"}), ("profit", {"destination": "USA Mobile", "by": "carrier"})]
-    cases += [("traffic", {"gateway": "atlas1", "by": "destination"}), ("bill", {"ingress": "acme-sbc", "by": "day"}), ("causes", {}), ("causes", {"account": "acme"})]
+    cases += [("traffic", {"gateway": "atlas1", "by": "destination"}), ("bill", {"mapping_gateway": "acme-sbc", "by": "day"}), ("causes", {}), ("causes", {"account": "acme"})]
     for kind, more in cases:
         compare(report(kind, q | more)["tables"][0], kind, q | more, start, end)
     *tables, other_profit, other_charges = report("morning", q)["tables"][1:]
@@ -309,6 +309,6 @@ for start, end in (last_week("UTC"), (last - timedelta(hours=31, seconds=437), l
     balances = {row[0]: [Fraction(n) for n in row[2:]] for table in report("balance", q)["tables"] for row in table["rows"]}
     for name in accounts:
         s = turnover(name, start, end)
-        expect(("balance", name), balances.get(name), [s[key] for key in ("opening", "payments", "calls", "other", "tax", "closing") + ("gift", "arrears") * (accounts[name]["type"] == "client")])
+        expect(("balance", name), balances.get(name), [s[key] for key in ("opening", "payments", "calls", "other", "tax", "closing") + ("gift", "arrears") * (accounts[name]["type"] == "customer")])
 print(", ".join(f"{seen[what]} {what}" for what in ("CDRs", "amendments", "reports", "values", "differences")))
 sys.exit(seen["differences"] > 0 or not seen["amendments"])

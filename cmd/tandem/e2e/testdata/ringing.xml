@@ -14,7 +14,7 @@ SIP/2.0 180 Ringing
 [last_Call-ID:]
 [last_CSeq:]
 [last_Record-Route:]
-Contact: <sip:vendor@[local_ip]:[local_port];transport=[transport]>
+Contact: <sip:carrier@[local_ip]:[local_port];transport=[transport]>
 Content-Length: 0
 
     ]]>

@@ -144,7 +144,7 @@ func (a *Session) ClientOf(addrs []string, token string) (*client.Client, error)
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Config{Addrs: addrs, Token: token, HTTP: via, Stale: a.Flags.stale, Agent: "tandem/" + a.Version})
+	c, err := client.New(client.Config{Addrs: addrs, Token: token, HTTP: via, Stale: a.Flags.stale, UserAgent: "tandem/" + a.Version})
 	if err != nil {
 		return nil, Usage(err)
 	}

@@ -80,10 +80,10 @@ func changeLines(changes []settings.Change) string {
 	var b strings.Builder
 	width := 0
 	for _, c := range changes {
-		width = max(width, utf8.RuneCountInString(settings.Term(c.Name)))
+		width = max(width, utf8.RuneCountInString(c.Name))
 	}
 	for _, c := range changes {
-		fmt.Fprintf(&b, "  %-*s  %s -> %s\n", width, settings.Term(c.Name), Shown(c.Old), Shown(c.New))
+		fmt.Fprintf(&b, "  %-*s  %s -> %s\n", width, c.Name, Shown(c.Old), Shown(c.New))
 	}
 	return b.String()
 }

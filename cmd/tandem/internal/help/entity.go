@@ -54,7 +54,7 @@ var entityTexts = map[core.SubjectKind]entityText{
 	core.SubjectCardBatch:       {"Manage batches of calling cards", "cards", "spring --value 10 --currency USD --rate-table sell"},
 	core.SubjectFraudRule:       {"Manage limits on calls to risky destinations", "fraud", "barred --prefixes 979 --action forbid"},
 	core.SubjectNetworkList:     {"Manage blocked and allowed IP networks (geofences)", "fraud", "home --allow --accounts acme --networks 192.0.2.0/24"},
-	core.SubjectAlarmRule:       {"Manage the rules that open and close alarms", "alarms", "gold-asr --metric ingress-asr --subjects gold-sbc --threshold 45"},
+	core.SubjectAlarmRule:       {"Manage the rules that open and close alarms", "alarms", "gold-asr --metric mapping-asr --subjects gold-sbc --threshold 45"},
 	core.SubjectChannel:         {"Manage mail, webhook and chat channels", "alarms", "noc --url smtp://mail.example.com --from tandem@example.com --to noc@example.com --alarms minor"},
 	core.SubjectLetterhead:      {"Manage the address and logo on statements", "reports", "default --name 'Example Telecom' --address '1 Wire Street; London'"},
 	core.SubjectReportSchedule:  {"Schedule reports and statements by mail", "reports", "morning --report morning --every day --channel post --to noc@example.com"},
@@ -145,7 +145,7 @@ func settingsHelp(cmd *cobra.Command, entities []*core.Entity, all bool) string 
 // usages adds a flag for each field to flags, and returns the help of all flags.
 func usages(flags *pflag.FlagSet, fields schema.Fields) string {
 	settings.BindFields(flags, fields)
-	if f := flags.Lookup("type"); f != nil && slices.Contains(fields.Named("type").Values, "vendor") {
+	if f := flags.Lookup("type"); f != nil && slices.Contains(fields.Named("type").Values, "carrier") {
 		f.Usage = AccountTypeUsage
 	}
 	return flags.FlagUsagesWrapped(helpWidth)
@@ -156,7 +156,7 @@ func usages(flags *pflag.FlagSet, fields schema.Fields) string {
 func rolesOf(flags *pflag.FlagSet, e *core.Entity) (roles []string) {
 	if e.Kind == core.SubjectAccount {
 		switch flags.Lookup("type").Value.String() {
-		case "carrier", "vendor":
+		case "carrier":
 			return []string{"carrier"}
 		case "reseller":
 			return []string{"customer", "reseller"}

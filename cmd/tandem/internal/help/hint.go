@@ -23,7 +23,7 @@ var hints = []hint{
 	{"egress outbound routing", "An outbound trunk is a routing gateway.", "tandem gateway create --role routing --help"},
 	{"customer client", "A customer is an account with --type customer.", "tandem account --help"},
 	{"carrier vendor supplier provider", "A carrier is an account with --type carrier.", "tandem account --help"},
-	{"reseller agent", "A reseller is an account with --type reseller.", "tandem help agents"},
+	{"reseller agent", "A reseller is an account with --type reseller.", "tandem help resellers"},
 	{"billing bill credit-note dunning", "Invoices and credit notes have their own command.", "tandem invoice --help"},
 	{"lcr least-cost", "Least-cost routing sorts the routing gateways by cost.", "tandem help lcr"},
 	{"deck price pricelist price-list tariff prefix code", "Prices are stored in rate tables, and imported from rate decks.", "tandem rate --help"},

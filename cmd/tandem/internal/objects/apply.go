@@ -60,9 +60,9 @@ func (a applier) document(d *Document) error {
 			return fmt.Errorf("top-up %q of account %q: %w", t.Key, t.Account, err)
 		}
 	}
-	for _, p := range d.PriceLists {
-		if err := a.priceList(d, p); err != nil {
-			return fmt.Errorf("price list %q: %w", p.Name, err)
+	for _, p := range d.RateDecks {
+		if err := a.rateDeck(d, p); err != nil {
+			return fmt.Errorf("rate deck %q: %w", p.Name, err)
 		}
 	}
 	for _, r := range d.Reconciliations {

@@ -90,7 +90,7 @@ func (o Object) split(entities []string) (now, later Object) {
 // passes over the document, and the boolean argument is true in the first pass. The second pass lists an object in the
 // output only if it changes that object.
 func (a applier) object(o Object, first bool) error {
-	old, err := a.c.Object(a.ctx, o.Entity, o.ID)
+	old, err := settings.Of(a.c, o.Entity).Get(a.ctx, o.ID)
 	missing, err := absent(err)
 	if err != nil {
 		return err
@@ -109,13 +109,13 @@ func (a applier) object(o Object, first bool) error {
 	for _, f := range named.Where(func(f *schema.Field) bool { return f.Secret }) {
 		patch[f.Name], s.Note = o.Settings[f.Name], "with its password" // a password cannot be read back
 	}
-	var made client.Object
+	var made settings.Object
 	switch {
 	case a.o.DryRun:
 	case missing:
-		made, err = a.c.CreateObject(a.ctx, o.Entity, o.ID, patch)
+		made, err = settings.Of(a.c, o.Entity).Create(a.ctx, o.ID, patch)
 	case len(patch) > 0:
-		made, err = a.c.PatchObject(a.ctx, o.Entity, o.ID, patch, on...)
+		made, err = settings.Of(a.c, o.Entity).Patch(a.ctx, o.ID, patch, on...)
 	}
 	s.Index = made.Index
 	if err == nil && o.Rates != nil {
@@ -135,7 +135,7 @@ func (a applier) withoutRates(t Object, created bool, rejected error) error {
 	if !created {
 		return fmt.Errorf("its settings were saved, but not its rates: %w", rejected)
 	}
-	if _, err := a.c.DeleteObject(a.ctx, t.Entity, t.ID); err != nil {
+	if _, err := a.c.DeleteObject(a.ctx, t.Entity.Path, t.ID); err != nil {
 		return fmt.Errorf("it was created without rates and could not be deleted (%v): %w", err, rejected)
 	}
 	return rejected
@@ -144,7 +144,7 @@ func (a applier) withoutRates(t Object, created bool, rejected error) error {
 // over returns the settings to write when o is applied to an existing object (the argument old). For a number list, the
 // new numbers are merged with the existing numbers. In that case it also returns a precondition, which makes the write
 // fail if someone else has changed the list.
-func (o Object) over(old client.Object) (named schema.Fields, on []client.Condition, err error) {
+func (o Object) over(old settings.Object) (named schema.Fields, on []client.Condition, err error) {
 	given := maps.Clone(o.Settings)
 	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == core.SubjectNumberList {
 		all := map[any]bool{}

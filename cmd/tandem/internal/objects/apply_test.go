@@ -251,7 +251,7 @@ func TestApplyLeavesWhatItDoesNotName(t *testing.T) {
 func TestApplyCircle(t *testing.T) {
 	var doc objects.Document
 	doc.Add("in", client.MappingSettings{Account: "acme", Routes: []string{"out"}})
-	doc.Add("out", client.RoutingSettings{Account: "telco", Ingress: "in"})
+	doc.Add("out", client.RoutingSettings{Account: "telco", MappingGateway: "in"})
 	s, c := start(t)
 	apply(t, c, doc, false)
 	if d := cmp.Diff([]string{"PUT /gateways/routing/out", "PUT /gateways/mapping/in", "PATCH /gateways/routing/out"}, s.writes); d != "" {

@@ -11,18 +11,18 @@ import (
 	"tandem/node/client"
 )
 
-// PriceList exports a rate table for a customer: to a file, into another rate table, or both.
-type PriceList struct {
+// RateDeck exports a rate table for a customer: to a file, into another rate table, or both.
+type RateDeck struct {
 	Name, Table, Into string
 	File, Previous    string
 	Decimals          uint8
-	Query             client.PriceListQuery
+	Query             client.RateDeckQuery
 }
 
 // Reconciliation compares a carrier's file of calls with our CDRs.
 type Reconciliation struct {
-	File, Vendor, Report string
-	Query                client.ReconcileQuery
+	File, Carrier, Report string
+	Query                 client.ReconcileQuery
 }
 
 const allDecimals = 9
@@ -33,7 +33,7 @@ var (
 )
 
 // Describe implements [schema.Record].
-func (p *PriceList) Describe(d *schema.Description) {
+func (p *RateDeck) Describe(d *schema.Description) {
 	schema.Add(d, 1, "name", &p.Name, anyText, "A unique name for this rate deck").Required()
 	schema.Add(d, 2, "table", &p.Table, anyText, "The rate table that supplies the prices").Required()
 	schema.Add(d, 3, "into", &p.Into, anyText, "The rate table into which the marked-up prices are imported")
@@ -49,7 +49,7 @@ func (p *PriceList) Describe(d *schema.Description) {
 // Describe implements [schema.Record].
 func (r *Reconciliation) Describe(d *schema.Description) {
 	schema.Add(d, 1, "file", &r.File, anyText, "The carrier's call list, CSV or XLSX").Required()
-	schema.Add(d, 2, "vendor", &r.Vendor, anyText, "The carrier's account").Required()
+	schema.Add(d, 2, "carrier", &r.Carrier, anyText, "The carrier's account").Required()
 	schema.Add(d, 3, "report", &r.Report, anyText, "The file to which the differences are written, .xlsx or .csv")
 	schema.Add(d, 4, "from", &r.Query.From, anyText, "The start of the billing period")
 	schema.Add(d, 5, "to", &r.Query.To, anyText, "The end of the billing period, exclusive")
@@ -83,7 +83,7 @@ func (a applier) write(d *Document, name string, content []byte, s *Step) error 
 	return os.WriteFile(d.path(name), content, 0o644)
 }
 
-func (a applier) priceList(d *Document, p PriceList) (err error) {
+func (a applier) rateDeck(d *Document, p RateDeck) (err error) {
 	if p.Into == p.Table {
 		return errors.New("into and table must name different rate tables, because each run would otherwise add the markup again")
 	}
@@ -93,12 +93,12 @@ func (a applier) priceList(d *Document, p PriceList) (err error) {
 			return err
 		}
 	}
-	s := Step{Kind: "price list", ID: p.Name, Action: Unchanged}
+	s := Step{Kind: "rate deck", ID: p.Name, Action: Unchanged}
 	p.Query.Decimals, p.Query.Format = strconv.Itoa(int(p.Decimals)), client.FormatOf(p.File)
-	list, err := a.c.PriceList(a.ctx, p.Table, previous, p.Query)
+	list, err := a.c.RateDeck(a.ctx, p.Table, previous, p.Query)
 	if err == nil && p.Into != "" {
 		ownLayout := client.Patch{"deck": map[string]any{}}
-		err = a.rates(Object{ID: p.Into, Settings: ownLayout, Rates: list, RatesFile: "price list " + p.Name, RatesFrom: p.Query.From}, false, &s)
+		err = a.rates(Object{ID: p.Into, Settings: ownLayout, Rates: list, RatesFile: "rate deck " + p.Name, RatesFrom: p.Query.From}, false, &s)
 	}
 	if missing, _ := absent(err); missing && a.o.DryRun { // the document may be about to create the tables
 		s.Action, err = Created, nil
@@ -121,7 +121,7 @@ func (a applier) reconciliation(d *Document, r Reconciliation) error {
 		return err
 	}
 	r.Query.Report = client.FormatOf(r.Report)
-	found, err := a.c.Reconcile(a.ctx, r.Vendor, file, r.Query)
+	found, err := a.c.Reconcile(a.ctx, r.Carrier, file, r.Query)
 	if err != nil {
 		return err
 	}

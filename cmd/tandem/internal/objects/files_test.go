@@ -13,14 +13,14 @@ import (
 	"tandem/node/client"
 )
 
-func TestPriceList(t *testing.T) {
+func TestRateDeck(t *testing.T) {
 	s, mux := &server{rates: map[string]string{}}, http.NewServeMux()
 	mux.Handle("/", s)
-	mux.HandleFunc(client.Prefix+"/rate-tables/buy/price-lists", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.RawQuery) })
+	mux.HandleFunc(client.Prefix+"/rate-tables/buy/rate-decks", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.RawQuery) })
 	node := httptest.NewServer(mux)
 	defer node.Close()
 	c, err := client.New(client.Config{Addrs: []string{node.URL}})
-	doc, wrong := objects.Parse("o.toml", []byte(`price_list = [{name = "a", table = "buy", into = "gold", percent = "12", file = "a.xlsx"}]`))
+	doc, wrong := objects.Parse("o.toml", []byte(`rate_deck = [{name = "a", table = "buy", into = "gold", percent = "12", file = "a.xlsx"}]`))
 	if err := errors.Join(err, wrong); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestPriceList(t *testing.T) {
 			t.Errorf("run %d: %v; file %q, table %q, writes %q", run, err, file, s.rates["gold"], s.writes)
 		}
 	}
-	if doc.PriceLists[0].Into = "buy"; doc.Apply(t.Context(), c, objects.Options{}) == nil {
+	if doc.RateDecks[0].Into = "buy"; doc.Apply(t.Context(), c, objects.Options{}) == nil {
 		t.Error("a table was marked up into itself")
 	}
 }

@@ -35,7 +35,7 @@ type Document struct {
 	Objects    []Object
 	TopUps     []TopUp
 
-	PriceLists      []PriceList
+	RateDecks       []RateDeck
 	Reconciliations []Reconciliation
 	Dir             string // directory against which relative file names are resolved
 }
@@ -98,7 +98,7 @@ func (t *TopUp) Describe(d *schema.Description) {
 
 // Add adds an object to the document. Settings with a zero value are omitted.
 func (d *Document) Add(id string, s client.Settings) {
-	d.Objects = append(d.Objects, Object{Entity: s.Entity(), ID: id, Settings: client.PatchOf(s)})
+	d.Objects = append(d.Objects, Object{Entity: fsm.EntityNamed(s.Entity()), ID: id, Settings: client.PatchOf(s)})
 }
 
 // AddRates adds a rate table with its rate deck.
@@ -169,8 +169,8 @@ func (d *Document) read(title string, table map[string]any) (id string, _ error)
 		own = schema.Of(grow(&d.Parameters, Parameter{}))
 	case title == "topup":
 		own = schema.Of(grow(&d.TopUps, TopUp{}))
-	case title == "price_list":
-		own = schema.Of(grow(&d.PriceLists, PriceList{Decimals: allDecimals}))
+	case title == "rate_deck":
+		own = schema.Of(grow(&d.RateDecks, RateDeck{Decimals: allDecimals}))
 	case title == "reconciliation":
 		own = schema.Of(grow(&d.Reconciliations, Reconciliation{}))
 	case e != nil && e.Path != "":

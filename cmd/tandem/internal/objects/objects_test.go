@@ -27,7 +27,7 @@ rounding = { decimals = 4, mode = "half-up" }
 
 [[account]]
 id = "acme"
-type = "client"
+type = "customer"
 currency = "USD"
 credit = 500            # a number or a text, exact either way
 max_spend = "0.000001"
@@ -76,7 +76,7 @@ func TestParse(t *testing.T) {
 	}
 	want := []string{
 		`[{SS_RING_TIMEOUT 40}] [{acme 0.10 first   }]`,
-		`account acme {"advance_time":"1m0s","credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"client"}`,
+		`account acme {"advance_time":"1m0s","credit":"500.00","currency":"USD","max_duration":7200,"max_spend":"0.000001","rate_table":"std","type":"customer"}`,
 		`mapping gateway in {"account":"acme","addrs":["127.0.0.51"],"rules":{"callee_plan":[{"from":"00"}]}}`,
 		`number list whitelist {"numbers":["13800138000"]}`,
 		`package p100 {"currency":"USD","price":"9.90","time":6000}`,

@@ -39,7 +39,6 @@ func Bind(fs *pflag.FlagSet, entities ...*core.Entity) {
 
 // BindFields adds a flag for each field, in the given order.
 func BindFields(fs *pflag.FlagSet, fields schema.Fields) {
-	UseTerms(fs)
 	fs.SortFlags = false
 	for _, f := range fields {
 		if added := fs.VarPF(&Flag{Field: f}, f.Flag(), "", usage(f)); f.Kind == schema.KindBoolean {
@@ -55,7 +54,7 @@ func usage(f *schema.Field) string {
 	case f.Secret:
 		return f.Doc() + " (- reads it from standard input; new generates and prints one)"
 	case f.Values != nil:
-		return f.Doc() + " (" + Term(strings.Join(f.Values, ", ")) + ")"
+		return f.Doc() + " (" + strings.Join(f.Values, ", ") + ")"
 	case f.Required:
 		return f.Doc() + " (required)"
 	}
@@ -106,7 +105,7 @@ func Given(fs *pflag.FlagSet, e *core.Entity) (named schema.Fields, secrets map[
 			secrets[f.Name] = given.text
 		default:
 			named = append(named, f)
-			if err = cmp.Or(f.Parse(FromTerm(given.text, f.Values...)), f.Check()); err != nil {
+			if err = cmp.Or(f.Parse(given.text), f.Check()); err != nil {
 				if at, ok := errors.AsType[*schema.Error](err); ok {
 					err = at.Err
 				}
@@ -127,7 +126,7 @@ type Change struct {
 // Diff compares two versions of a record's settings, and lists the settings whose values have changed.
 func Diff(before, after schema.Fields) (out []Change) {
 	for _, f := range after.Unlike(before) {
-		out = append(out, Change{Name: f.Name, Old: Text(before.Named(f.Name)), New: Text(f)})
+		out = append(out, Change{Name: f.Name, Old: before.Named(f.Name).String(), New: f.String()})
 	}
 	return out
 }
@@ -136,7 +135,7 @@ func Diff(before, after schema.Fields) (out []Change) {
 func Undo(changes []Change) string {
 	args := make([]string, len(changes))
 	for i, c := range changes {
-		args[i] = "--" + strings.ReplaceAll(Term(c.Name), "_", "-") + "=" + Quote(c.Old)
+		args[i] = "--" + strings.ReplaceAll(c.Name, "_", "-") + "=" + Quote(c.Old)
 	}
 	return strings.Join(args, " ")
 }

@@ -222,8 +222,8 @@ func business(cfg Config) objects.Document {
 	doc := objects.Document{TopUps: []objects.TopUp{{Account: "customer", Amount: funds, Key: "bench"}}}
 	doc.AddRates("sell", "USD", []byte("prefix,price\n86,0.02\n"))
 	doc.AddRates("buy", "USD", []byte("prefix,price\n86,0.01\n"))
-	doc.Add("customer", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
-	doc.Add("carrier", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+	doc.Add("customer", client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
+	doc.Add("carrier", client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "buy"})
 	doc.Add("in", client.MappingSettings{Account: "customer", Addrs: []string{Customer().String()}, MaxCPS: maxCPS, Media: media, Protocol: protocol})
 	route := func(id string, addr netip.Addr, priority int32) {
 		doc.Add(id, client.RoutingSettings{

@@ -30,13 +30,13 @@ func business(cfg Config) objects.Document {
 	doc.AddRates("buy", "USD", rateDeck(cfg.Rates, buyBase))
 	for i, ip := range cfg.Customers {
 		id := fmt.Sprintf("customer-%d", i+1)
-		doc.Add(id, client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
+		doc.Add(id, client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
 		doc.Add(id, client.MappingSettings{Account: id, Addrs: []string{ip.String()}})
 		doc.TopUps = append(doc.TopUps, objects.TopUp{Account: id, Amount: prepaid, Key: "demo-" + id})
 	}
-	for i, ip := range cfg.Vendor {
+	for i, ip := range cfg.Carrier {
 		id := fmt.Sprintf("carrier-%d", i+1)
-		doc.Add(id, client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+		doc.Add(id, client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "buy"})
 		doc.Add(id, client.RoutingSettings{Account: id, Prefixes: share(i), Addrs: []string{fmt.Sprintf("%s:%d", ip, sipPort)}})
 	}
 	return doc

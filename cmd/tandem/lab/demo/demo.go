@@ -42,8 +42,8 @@ type Config struct {
 	Out      io.Writer
 	Printer  render.Printer // prints in colour
 
-	Nodes             []netip.Addr // nil: 127.0.0.11 to 13
-	Customers, Vendor []netip.Addr // nil: 127.0.0.16, 17 and 127.0.0.18, 19
+	Nodes              []netip.Addr // nil: 127.0.0.11 to 13
+	Customers, Carrier []netip.Addr // nil: 127.0.0.16, 17 and 127.0.0.18, 19
 }
 
 // The timing of the demo. Calls are placed during the fraction trafficShare of its duration. The rest of the time is
@@ -63,8 +63,8 @@ func (c *Config) complete() {
 	if c.Customers == nil {
 		c.Customers = []netip.Addr{loopback(16), loopback(17)}
 	}
-	if c.Vendor == nil {
-		c.Vendor = []netip.Addr{loopback(18), loopback(19)}
+	if c.Carrier == nil {
+		c.Carrier = []netip.Addr{loopback(18), loopback(19)}
 	}
 }
 

@@ -46,9 +46,9 @@ func Showcase(ctx context.Context, cfg Config) (err error) {
 // welcome finishes setting up the demo cluster and prints suggestions for what the user can try.
 func welcome(ctx context.Context, cluster *local.Cluster, show *show) error {
 	portalUser := customers[0].id
-	for user, role := range map[string]string{portalUser: access.RolePortal, reseller: access.RoleAgent} {
+	for user, role := range map[string]string{portalUser: access.RolePortal, reseller: access.RoleReseller} {
 		settings := client.Patch{"role": role, "account": user, "password": cluster.Password()}
-		if _, err := cluster.Client().CreateObject(ctx, fsm.EntityOf(core.SubjectUser), user, settings); err != nil {
+		if _, err := cluster.Client().CreateObject(ctx, fsm.EntityOf(core.SubjectUser).Path, user, settings); err != nil {
 			return err
 		}
 	}

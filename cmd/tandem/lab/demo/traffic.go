@@ -38,9 +38,9 @@ func startTraffic(ctx context.Context, cfg Config, c *local.Cluster) (*traffic, 
 	t := &traffic{
 		begin:    time.Now(),
 		duration: time.Duration(trafficShare * float64(cfg.Duration)),
-		errs:     make(chan error, len(cfg.Customers)+len(cfg.Vendor)),
+		errs:     make(chan error, len(cfg.Customers)+len(cfg.Carrier)),
 	}
-	for _, ip := range cfg.Vendor {
+	for _, ip := range cfg.Carrier {
 		carrier, err := load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: netip.AddrPortFrom(ip, sipPort), Ring: ring, RTP: true, OnEnd: t.legEnded})
 		if err != nil {
 			return nil, err

@@ -105,15 +105,15 @@ func (c carrier) refusal(string) int {
 
 // founding returns the commands that configure the demo wholesaler.
 func founding() []core.Body {
-	bodies := slices.Concat(priceList("retail", 100), priceList("partner", 90), priceList("wholesale", 78))
+	bodies := slices.Concat(rateTable("retail", 100), rateTable("partner", 90), rateTable("wholesale", 78))
 	put := func(r core.Record) { bodies = append(bodies, &fsm.Put{Record: r}) }
-	put(&ledger.Account{ID: reseller, Name: "Regional reseller", Type: ledger.Client, Currency: "USD", RateTable: "partner", IsAgent: true})
+	put(&ledger.Account{ID: reseller, Name: "Regional reseller", Type: ledger.Customer, Currency: "USD", RateTable: "partner", IsReseller: true})
 	bodies = append(bodies, &ledger.TopUp{Account: reseller, Amount: 1000 * billing.Unit, Memo: "bank transfer", Actor: "admin"})
 	for _, c := range customers {
 		source, _ := core.ParsePrefix(c.ip.String()) // a single address always parses as a network
-		account := &ledger.Account{ID: c.id, Name: c.name, Type: ledger.Client, Currency: "USD", RateTable: "retail", LowBalance: 100 * billing.Unit}
+		account := &ledger.Account{ID: c.id, Name: c.name, Type: ledger.Customer, Currency: "USD", RateTable: "retail", LowBalance: 100 * billing.Unit}
 		if strings.HasPrefix(c.id, reseller+".") {
-			account.Agent = reseller
+			account.Reseller = reseller
 		}
 		if c.id == phoneCustomer {
 			account.PhoneBook = []ledger.PhoneBookEntry{{Short: "11", Number: phones[0], Name: "Reception"}}
@@ -125,13 +125,13 @@ func founding() []core.Body {
 		}
 	}
 	for _, c := range carriers {
-		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Vendor, Currency: "USD", RateTable: "wholesale"})
+		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Carrier, Currency: "USD", RateTable: "wholesale"})
 		put(&directory.RoutingGateway{ID: c.id, Account: c.id, Prefixes: c.prefixes, Addrs: []core.Addr{sipAddr(c.ip)}, MaxCalls: 120})
 	}
 	return append(bodies, office()...)
 }
 
-func priceList(table string, percent billing.Price) []core.Body {
+func rateTable(table string, percent billing.Price) []core.Body {
 	const thousandth = 1_000_000
 	var rows []rates.RateRow
 	for _, d := range destinations {

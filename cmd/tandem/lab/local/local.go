@@ -249,7 +249,7 @@ func (c *Cluster) client(stale bool, nodes []int) *client.Client {
 }
 
 func (c *Cluster) connect(cfg client.Config, nodes []int) *client.Client {
-	cfg.HTTP, cfg.Agent = c.http, "tandem-local"
+	cfg.HTTP, cfg.UserAgent = c.http, "tandem-local"
 	for i := range c.Nodes() {
 		if len(nodes) == 0 {
 			cfg.Addrs = append(cfg.Addrs, c.API(i))

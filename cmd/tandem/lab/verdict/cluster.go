@@ -49,7 +49,7 @@ func (v *Verdict) Cluster(ctx context.Context, c *local.Cluster, placed []chaos.
 	sums, err := c.Balanced(ctx)
 	var parts []string
 	for _, s := range sums {
-		parts = append(parts, fmt.Sprintf("%s: customers %s + carriers %s + house %s = %s", s.Currency, s.Clients, s.Vendors, s.House, s.Sum))
+		parts = append(parts, fmt.Sprintf("%s: customers %s + carriers %s + house %s = %s", s.Currency, s.Customers, s.Carriers, s.House, s.Sum))
 	}
 	v.Fact("ledger", err, strings.Join(parts, ", "))
 	if cdrErr != nil {
@@ -154,7 +154,7 @@ func (v *Verdict) charges(ctx context.Context, api *client.Client, cdrs []client
 	f := findings{examined: len(cdrs)}
 	booked, read := map[booking]billing.Amount{}, map[string]bool{"": true}
 	for _, r := range cdrs {
-		for _, account := range []string{r.Account, r.Vendor} {
+		for _, account := range []string{r.Account, r.Carrier} {
 			if read[account] {
 				continue
 			}
@@ -163,7 +163,7 @@ func (v *Verdict) charges(ctx context.Context, api *client.Client, cdrs []client
 				f.report("account %s: %v", account, err)
 			}
 		}
-		fee, cost := booked[booking{r.Account, r.Seq}], booked[booking{r.Vendor, r.Seq}]
+		fee, cost := booked[booking{r.Account, r.Seq}], booked[booking{r.Carrier, r.Seq}]
 		if err := local.Charged(r); err != nil && r.OverGrant == 0 {
 			f.report("%v", err)
 		} else if r.Amends == 0 && (fee != r.Fee || cost != r.Cost) {
@@ -184,9 +184,9 @@ func readLedger(ctx context.Context, api *client.Client, id string, scope Scope,
 		if t.Kind == "charge" || t.Kind == "cost" {
 			booked[booking{id, t.CDR}] += t.Amount
 		}
-		if t.Debit == "client:"+id || t.Debit == "vendor:"+id {
+		if t.Debit == "customer:"+id || t.Debit == "carrier:"+id {
 			sums[t.Currency] -= t.Amount
-		} else if t.Credit == "client:"+id || t.Credit == "vendor:"+id {
+		} else if t.Credit == "customer:"+id || t.Credit == "carrier:"+id {
 			sums[t.Currency] += t.Amount
 		}
 	}

@@ -24,7 +24,7 @@ const Batch = 64
 func Prefetch(calls []*calls.Call) {
 	sum := 0
 	for _, c := range calls {
-		sum += len(view.Egress(c)) + len(c.Area)
+		sum += len(view.RoutingGateway(c)) + len(c.Area)
 		if c.Caller != "" && c.Callee != "" {
 			sum += int(c.Caller[0] + c.Callee[0])
 		}
@@ -64,7 +64,7 @@ func SortWindow(m []Match, from, until int) {
 // CarrierSideHas reports whether word matches the routing gateway or the carrier of a call.
 func CarrierSideHas(c *calls.Call, word string) bool {
 	k := view.Dialled(c)
-	return k != nil && (strings.Contains(k.Gateway, word) || word == k.Vendor)
+	return k != nil && (strings.Contains(k.Gateway, word) || word == k.Carrier)
 }
 
 // CustomerSees is like [CustomerSideHas], but ignores a withheld caller and the gateway that has delivered a call to a
@@ -75,7 +75,7 @@ func CustomerSees(c *calls.Call, word string) bool {
 			c.Caller = ""
 		}
 		if c.DID != "" {
-			c.Ingress = ""
+			c.MappingGateway = ""
 		}
 	}
 	return CustomerSideHas(c, word)
@@ -84,7 +84,7 @@ func CustomerSees(c *calls.Call, word string) bool {
 // CustomerSideHas reports whether a search word matches one of the customer-side fields of a call, such as the caller,
 // the callee or the account.
 func CustomerSideHas(c *calls.Call, word string) bool {
-	for _, text := range [...]string{c.Caller, c.Callee, c.Account, c.Ingress, c.Area} {
+	for _, text := range [...]string{c.Caller, c.Callee, c.Account, c.MappingGateway, c.Area} {
 		if strings.Contains(text, word) {
 			return true
 		}

@@ -24,14 +24,14 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 		}
 		start.Source = core.Addr{IP: a.IP, Port: cmp.Or(a.Port, core.SIPPort)}
 	}
-	if in.Ingress == "" && in.Source == "" {
-		in.Ingress = firstIngress(st, in.Account)
+	if in.MappingGateway == "" && in.Source == "" {
+		in.MappingGateway = firstMappingGateway(st, in.Account)
 	}
-	if phone := core.PhoneOf(in.Ingress); phone != "" {
+	if phone := core.PhoneOf(in.MappingGateway); phone != "" {
 		start.Phone = phone
 		return nil
 	}
-	if in.Ingress == "" && in.Source != "" {
+	if in.MappingGateway == "" && in.Source != "" {
 		callee, _ := number.Normalise(start.Callee) // the simulation reports an invalid number
 		g, bySIP := st.Directory.Ingress(directory.SIP, start.Source, callee.Digits)
 		start.SourceVia = g.Via()
@@ -40,11 +40,11 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 		}
 		return nil
 	}
-	g, err := ingressOf(st, in)
+	g, err := mappingGatewayOf(st, in)
 	if err != nil {
 		return err
 	}
-	start.Ingress, start.SourceVia = g.ID, g.Via()
+	start.MappingGateway, start.SourceVia = g.ID, g.Via()
 	if in.Source == "" && len(g.Addrs) > 0 {
 		start.Source = core.AddrFrom16(g.Addrs[0].IP, cmp.Or(g.Port, g.Protocol.Port()))
 	}
@@ -54,8 +54,8 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 	return nil
 }
 
-// firstIngress returns the ID of an account's first mapping gateway, or else of its first phone, or "" if it has none.
-func firstIngress(st *fsm.State, account string) string {
+// firstMappingGateway returns the ID of an account's first mapping gateway, or else of its first phone, or "" if it has none.
+func firstMappingGateway(st *fsm.State, account string) string {
 	if gateways := st.RecordsOf(account, fsm.EntityOf(core.SubjectMapping), "", 1); len(gateways) > 0 {
 		return gateways[0].Subject().ID
 	}
@@ -65,16 +65,16 @@ func firstIngress(st *fsm.State, account string) string {
 	return ""
 }
 
-// ingressOf returns the mapping gateway that a request names, or an error that says what is missing.
-func ingressOf(st *fsm.State, in *client.SimulateRequest) (*directory.MappingGateway, error) {
-	if g, ok := st.Directory.MappingGateway(in.Ingress); ok {
+// mappingGatewayOf returns the mapping gateway that a request names, or an error that says what is missing.
+func mappingGatewayOf(st *fsm.State, in *client.SimulateRequest) (*directory.MappingGateway, error) {
+	if g, ok := st.Directory.MappingGateway(in.MappingGateway); ok {
 		return &g, nil
 	}
 	switch _, ok := st.Ledger.Account(in.Account); {
-	case in.Ingress != "":
-		return nil, problem.Missing(core.Subject{Kind: core.SubjectMapping, ID: in.Ingress})
+	case in.MappingGateway != "":
+		return nil, problem.Missing(core.Subject{Kind: core.SubjectMapping, ID: in.MappingGateway})
 	case in.Account == "":
-		return nil, problem.BadField("body.ingress", "", "enter a mapping gateway (ingress), a source address or an account")
+		return nil, problem.BadField("body.mapping_gateway", "", "enter a mapping gateway, a source address or an account")
 	case !ok:
 		return nil, problem.Missing(core.Subject{Kind: core.SubjectAccount, ID: in.Account})
 	}

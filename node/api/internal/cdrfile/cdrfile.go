@@ -66,19 +66,19 @@ func (f *File) endLine() {
 func (f *File) columns(r *client.CDR, cell func(title, value string)) {
 	var none client.CallRate
 	var share client.Share
-	for _, share = range r.Agents {
+	for _, share = range r.Resellers {
 		if share.Account == f.account {
 			break
 		}
 	}
-	sell, buy, resold := cmp.Or(r.Rate, &none), cmp.Or(r.CostRate, &none), len(r.Agents) > 0
+	sell, buy, resold := cmp.Or(r.Rate, &none), cmp.Or(r.CostRate, &none), len(r.Resellers) > 0
 	cell("seq", number(r.Seq))
 	cell("ended", r.Ended.String())
 	cell("account", r.Account)
 	cell("caller", cmp.Or(r.Caller, r.RawCaller))
 	cell("callee", cmp.Or(r.Callee, r.RawCallee))
-	cell("ingress", cmp.Or(r.Ingress, r.Source))
-	cell("egress", r.Egress)
+	cell("mapping_gateway", cmp.Or(r.MappingGateway, r.Source))
+	cell("routing_gateway", r.RoutingGateway)
 	cell("duration", seconds(r.Duration))
 	cell("billed", seconds(r.Billed))
 	cell("fee", r.Fee.String())
@@ -90,7 +90,7 @@ func (f *File) columns(r *client.CDR, cell func(title, value string)) {
 	cell("estimated", strconv.FormatBool(r.Estimated))
 	cell("started", r.Started.String())
 	cell("answered", r.Answered.String())
-	cell("carrier", r.Vendor)
+	cell("carrier", r.Carrier)
 	cell("rate", textIf(r.Rate != nil, sell.Price))
 	cell("rate_prefix", sell.Prefix)
 	cell("connect_fee", textIf(r.Rate != nil, sell.ConnectFee))
@@ -99,7 +99,7 @@ func (f *File) columns(r *client.CDR, cell func(title, value string)) {
 	cell("cost_prefix", buy.Prefix)
 	cell("cost_cur", r.CostCurrency)
 	cell("source", r.Source)
-	cell("sent_to", r.EgressAddr)
+	cell("sent_to", r.DestinationAddr)
 	cell("sent_caller", r.SentCaller)
 	cell("sent_callee", r.SentCallee)
 	cell("q.850", number(uint64(r.Q850)))

@@ -25,7 +25,7 @@ import (
 // Query holds the query parameters that every list of objects accepts. The zero value lists all objects by ID.
 type Query struct {
 	Search string `query:"q" maxLength:"100" doc:"Words that must all occur in the ID or the text settings of an object. Case is ignored"`
-	Where  string `query:"where" maxLength:"400" example:"type=client,days_left<7" doc:"Conditions that must all hold, separated by commas. Each is a field, one of = != < <= > >=, and a value"`
+	Where  string `query:"where" maxLength:"400" example:"type=customer,days_left<7" doc:"Conditions that must all hold, separated by commas. Each is a field, one of = != < <= > >=, and a value"`
 	Sort   string `query:"sort" maxLength:"64" example:"-balance" doc:"The field to sort by. A leading minus sorts in descending order. The default is the ID"`
 	Totals bool   `query:"totals" doc:"Also count all matching objects and sum up their amounts"`
 }

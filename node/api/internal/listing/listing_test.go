@@ -15,10 +15,10 @@ import (
 func accounts(n int) Source {
 	all := make([]ledger.Account, n)
 	for i := range all {
-		all[i] = ledger.Account{ID: fmt.Sprintf("a%06d", i), Name: fmt.Sprint("Shop ", i), Type: ledger.Client, Currency: "USD", Note: "private", MaxCalls: uint32(i)}
+		all[i] = ledger.Account{ID: fmt.Sprintf("a%06d", i), Name: fmt.Sprint("Shop ", i), Type: ledger.Customer, Currency: "USD", Note: "private", MaxCalls: uint32(i)}
 		all[i].Balance.Funds = billing.Amount(i*7919%1000) * billing.Unit
 		if i%10 == 0 {
-			all[i].Type, all[i].Currency = ledger.Vendor, "EUR"
+			all[i].Type, all[i].Currency = ledger.Carrier, "EUR"
 		}
 	}
 	read := func(after string, limit int) (rows []Row) {
@@ -45,8 +45,8 @@ func TestQueries(t *testing.T) {
 		{}:                                      "0 1 2 3 4 5 6 7 8 9 10 11",
 		{Search: "SHOP 11"}:                     "11",
 		{Search: "private"}:                     "",
-		{Where: "type=vendor"}:                  "0 10",
-		{Where: "type!=vendor, max_calls>=9"}:   "9 11",
+		{Where: "type=carrier"}:                 "0 10",
+		{Where: "type!=carrier, max_calls>=9"}:  "9 11",
 		{Where: "days_left<7"}:                  "1 3 5",
 		{Where: "balance>800.50,locked=false"}:  "1 2",
 		{Where: "max_calls<=4", Sort: "-id"}:    "4 3 2 1 0",
@@ -92,7 +92,7 @@ func TestTotalsCoverAllPages(t *testing.T) {
 // BenchmarkFind reads the first page of 100,000 accounts, with totals.
 func BenchmarkFind(b *testing.B) {
 	source := accounts(100_000)
-	for name, q := range map[string]Query{"sort": {Sort: "-balance"}, "filter": {Where: "type=client,days_left<7"}, "search": {Search: "shop 4711"}} {
+	for name, q := range map[string]Query{"sort": {Sort: "-balance"}, "filter": {Where: "type=customer,days_left<7"}, "search": {Search: "shop 4711"}} {
 		q.Totals = true
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

@@ -10,7 +10,7 @@ import (
 // PaymentQuery holds the query parameters that select payments. An empty field matches every payment.
 type PaymentQuery struct {
 	Account   string `query:"account" maxLength:"64"`
-	Type      string `query:"type" enum:"recharge,debit,opening,adjustment,zeroing,reversal"`
+	Type      string `query:"type" enum:"topup,debit,opening,adjustment,zeroing,reversal"`
 	Method    string `query:"method" maxLength:"64"`
 	Reference string `query:"reference" maxLength:"64"`
 	Actor     string `query:"actor" maxLength:"64" doc:"The user or token that booked the payment"`

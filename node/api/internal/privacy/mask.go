@@ -33,7 +33,7 @@ func ruleOf(owner, field string) func(string) string {
 		return Number
 	case "SIPCallID", "SIPCallIDA", "SIPCallIDB", "CallID", "OrigID", "Stored", "Hash": // a number in any encoding, or its hash
 		return remove
-	case "ID", "Name", "Call", "Peer", "Pending", "Account", "Vendor", "Agent", "Token", "Version", "TaxID", "PaymentDetails":
+	case "ID", "Name", "Call", "Peer", "Pending", "Account", "Carrier", "Reseller", "Token", "Version", "TaxID", "PaymentDetails":
 		return keep
 	case "Next":
 		if strings.HasPrefix(owner, "List[") { // a page cursor

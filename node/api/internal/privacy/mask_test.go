@@ -33,7 +33,7 @@ func TestText(t *testing.T) {
 func sampleCDR() client.CDR {
 	const n = "442071234567"
 	return client.CDR{
-		Call: "00000000000000000000000000000001", Account: "acme", Source: "203.0.113.200:5060", Egress: "phone:" + n, DID: n, Routing: n,
+		Call: "00000000000000000000000000000001", Account: "acme", Source: "203.0.113.200:5060", RoutingGateway: "phone:" + n, DID: n, Routing: n,
 		Caller: "24567", RawCaller: "24567", Callee: n, RawCallee: "+" + n, SentCallee: n, SentCaller: "24567", Detail: "24567 may not call " + n,
 		SIPCallIDA: "4567_123@x", Stored: map[string]string{"last": "4567"}, Rate: &client.CallRate{Prefix: n},
 		Attempts: []client.Attempt{{Callee: n, CallID: "4567"}}, Identity: &client.CallerIdentity{Caller: n, OrigID: "4567"},

@@ -36,7 +36,7 @@ var operations = [...]string{
 		get-invoice-numbers confirm-invoice-numbers
 		rebuild-statistics ledger-sums export-invoices list-payment-options start-checkout list-online-payments
 		assign-online-payment dismiss-online-payment receive-payment-notice
-		list-rates get-rate list-rate-versions diff-rates export-rates make-price-list list-prompts list-sounds`,
+		list-rates get-rate list-rate-versions diff-rates export-rates make-rate-deck list-prompts list-sounds`,
 }
 
 const (

@@ -57,10 +57,10 @@ func CheckRequest(t *access.Token, op *huma.Operation, u *url.URL) *problem.Erro
 func allowsParameter(op *huma.Operation, name, value string) bool {
 	switch name {
 	case "consistency", "cursor", "limit", "offset", "after", "from", "to", "since", "until", "period", "zone", "minutes", "step",
-		"account", "accounts", "agent", "reseller", "actor", "node", "state", "status", "type", "method", "kind", "by", "list",
+		"account", "accounts", "reseller", "actor", "node", "state", "status", "type", "method", "kind", "by", "list",
 		"alarm", "topics", "reason", "answered", "mode", "source", "min_duration", "max_duration", "batch", "card", "format":
 		return true
-	case "gateway", "ingress", "destination", "scope", "name", "id", "reference": // for example, a phone is a gateway
+	case "gateway", "mapping_gateway", "destination", "scope", "name", "id", "reference": // for example, a phone is a gateway
 		return Text(value) == value
 	case "part": // only the ID of a call, which leads from a live call to its CDR
 		id, err := hex.DecodeString(value)
@@ -78,7 +78,7 @@ func allowsParameter(op *huma.Operation, name, value string) bool {
 
 // Searchable reports whether a list of entities may be searched, filtered and sorted by a field while numbers are hidden.
 func Searchable(field string) bool {
-	return listed(`name type role account agent currency rate_table group priority locked disabled state balance credit
+	return listed(`name type role account reseller currency rate_table group priority locked disabled state balance credit
 		reserved available spent days_left live live_in live_out last_sign_in`, field)
 }
 
@@ -87,7 +87,7 @@ func Searchable(field string) bool {
 func Matcher(has func(*calls.Call, string) bool) func(*calls.Call, string) bool {
 	return func(c *calls.Call, word string) bool {
 		masked := *c
-		masked.Caller, masked.Callee, masked.Ingress, masked.SIPCallID = Number(c.Caller), Number(c.Callee), Text(c.Ingress), ""
+		masked.Caller, masked.Callee, masked.MappingGateway, masked.SIPCallID = Number(c.Caller), Number(c.Callee), Text(c.MappingGateway), ""
 		masked.Candidates = slices.Clone(c.Candidates)
 		for i := range masked.Candidates {
 			k := &masked.Candidates[i]

@@ -148,6 +148,6 @@ func FromResult(r fsm.Result) *Error {
 
 // Missing returns the error for an object that does not exist, with a hint that lists the existing objects.
 func Missing(about core.Subject) error {
-	command, flags := client.CommandOf(fsm.EntityOf(about.Kind))
+	command, flags := fsm.EntityOf(about.Kind).Command()
 	return NotFound("%s", about).WithHint("tandem %s list%s", command, flags)
 }

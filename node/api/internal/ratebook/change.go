@@ -120,7 +120,7 @@ func (s Book) Versions(table string) (items []client.RateVersion, index uint64, 
 }
 
 // Differences returns one page of the prefixes whose rates differ, and the cursor of the next page if there is one.
-func Differences(older, newer *PriceList, after string, limit int) ([]client.RateDifference, string) {
+func Differences(older, newer *TableVersion, after string, limit int) ([]client.RateDifference, string) {
 	items, next := []client.RateDifference{}, ""
 	for d := range deck.Differences(older.Rows.From(after), newer.Rows.From(after)) {
 		if d.Prefix == after {

@@ -147,7 +147,7 @@ func groupsOf(out *client.Import, later bool) (groups rates.Groups, _ error) {
 
 // importBase is the rate table version that an import starts from.
 type importBase struct {
-	PriceList
+	TableVersion
 	begins core.Time // start time of the resulting version; 0 means immediately
 	done   bool      // this is a retry, and an earlier attempt has already created the version
 }
@@ -169,7 +169,7 @@ func (b *importBase) needsVersion(in *Import, out *client.Import) bool {
 // that date.
 func (s Book) baseOf(in *Import, first, start core.Time, version uint64) (b importBase, err error) {
 	amends := in.Mode != string(deck.Replace) || start <= now()
-	b.PriceList, err = s.PriceListOf(in.ID, func(t rates.RateTable) uint64 {
+	b.TableVersion, err = s.TableVersionOf(in.ID, func(t rates.RateTable) uint64 {
 		b.done = version != 0 && t.Activated(version)
 		if t.Active == version {
 			t.Active = t.Previous
@@ -197,8 +197,8 @@ const (
 
 // called looks up which of the given prefixes had calls in recent days. It returns those prefixes, starting with the
 // one that had the most calls. The result is only advisory, so an error just makes it partial.
-func (s Book) called(ctx context.Context, tableID string, codes []string) (found []client.CodeCalls, partial bool) {
-	found = []client.CodeCalls{}
+func (s Book) called(ctx context.Context, tableID string, codes []string) (found []client.PrefixCalls, partial bool) {
+	found = []client.PrefixCalls{}
 	if len(codes) == 0 {
 		return found, false
 	}
@@ -206,7 +206,7 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) (found
 	pricedByTable := func(carrier string) (yes bool) {
 		s.State.View(func(st *fsm.State) {
 			a := st.Ledger.FindAccount(carrier)
-			yes = a != nil && a.Type == ledger.Vendor && a.RateTable == tableID
+			yes = a != nil && a.Type == ledger.Carrier && a.RateTable == tableID
 		})
 		return yes
 	}
@@ -215,7 +215,7 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) (found
 		switch {
 		case r.RateTable == tableID:
 			calls[r.RatePrefix]++
-		case pricedByTable(r.Vendor):
+		case pricedByTable(r.Carrier):
 			calls[r.CostPrefix]++
 		}
 		if read++; read == calledSample {
@@ -225,10 +225,10 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) (found
 	})
 	for _, code := range codes {
 		if n := calls[code]; n > 0 {
-			found = append(found, client.CodeCalls{Prefix: code, Calls: n})
+			found = append(found, client.PrefixCalls{Prefix: code, Calls: n})
 		}
 	}
-	slices.SortStableFunc(found, func(a, b client.CodeCalls) int { return b.Calls - a.Calls })
+	slices.SortStableFunc(found, func(a, b client.PrefixCalls) int { return b.Calls - a.Calls })
 	return found[:min(len(found), calledListed)], err != nil
 }
 

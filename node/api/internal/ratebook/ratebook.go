@@ -15,11 +15,11 @@ import (
 )
 
 // Version returns a rate table with the rows of the given version. Version 0 selects the active version.
-func (s Book) Version(id string, version uint64) (PriceList, error) {
+func (s Book) Version(id string, version uint64) (TableVersion, error) {
 	if version == 0 {
-		return s.PriceListOf(id, func(t rates.RateTable) uint64 { return t.InForce(now()) })
+		return s.TableVersionOf(id, func(t rates.RateTable) uint64 { return t.InForce(now()) })
 	}
-	var l PriceList
+	var l TableVersion
 	var found bool
 	s.State.View(func(st *fsm.State) {
 		l.Table, _ = st.Rates.RateTable(id)
@@ -54,15 +54,15 @@ func replacedAt(t *rates.RateTable, after core.Time) core.Time {
 	return 0
 }
 
-// PriceList is a rate table with the rows of one of its versions.
-type PriceList struct {
+// TableVersion is a rate table with the rows of one of its versions.
+type TableVersion struct {
 	Table rates.RateTable
 	Rows  rates.RateChunks
 	Index uint64
 }
 
-// PriceListOf returns a rate table and the rows of one of its versions. The callback chooses the version.
-func (s Book) PriceListOf(id string, pick func(rates.RateTable) uint64) (l PriceList, err error) {
+// TableVersionOf returns a rate table and the rows of one of its versions. The callback chooses the version.
+func (s Book) TableVersionOf(id string, pick func(rates.RateTable) uint64) (l TableVersion, err error) {
 	var found bool
 	s.State.View(func(st *fsm.State) {
 		l.Table, found = st.Rates.RateTable(id)

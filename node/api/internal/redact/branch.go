@@ -14,43 +14,43 @@ type Branch string
 
 // Redact removes from a response the carriers, the costs, the provider's notes, and everything above the reseller in
 // the account hierarchy. It returns an error for a type that it does not know.
-func (agent Branch) Redact(body any) (any, error) {
+func (reseller Branch) Redact(body any) (any, error) {
 	switch b := body.(type) {
 	case client.Account:
-		return agent.account(b), nil
+		return reseller.account(b), nil
 	case client.Call:
-		return agent.Portal().call(b), nil
+		return reseller.Portal().call(b), nil
 	case client.CallWindow:
-		replaceEach(b.Items, agent.Portal().call)
+		replaceEach(b.Items, reseller.Portal().call)
 	case client.OnlinePayment, client.List[client.OnlinePayment], client.List[client.PaymentOption]:
 	case client.Identity, client.Authenticator, client.Invoice, client.List[client.Invoice]:
 	case client.Phone:
-		return agent.phone(b), nil
+		return reseller.phone(b), nil
 	case client.MappingGateway:
-		return agent.gateway(b), nil
+		return reseller.gateway(b), nil
 	case client.List[client.MappingGateway]:
-		replaceEach(b.Items, agent.gateway)
+		replaceEach(b.Items, reseller.gateway)
 	case client.List[client.PaymentRecord]:
-		replaceEach(b.Items, agent.payment)
+		replaceEach(b.Items, reseller.payment)
 	case client.PaymentRecord, client.Import, client.List[client.RateVersion], client.List[client.RateDifference]:
 	case client.User, client.List[client.User], client.Letterhead, client.List[client.Letterhead],
 		client.ReportSchedule, client.List[client.ReportSchedule]:
 	case client.CDR:
-		return agent.cdr(b), nil
+		return reseller.cdr(b), nil
 	case client.List[client.Account]:
-		replaceEach(b.Items, agent.account)
+		replaceEach(b.Items, reseller.account)
 	case client.List[client.DID]:
 		replaceEach(b.Items, Portal{}.did)
 	case client.List[client.DIDTarget]:
 	case client.List[client.Phone]:
-		replaceEach(b.Items, agent.phone)
+		replaceEach(b.Items, reseller.phone)
 	case client.List[client.Transfer]:
 		replaceEach(b.Items, Portal{}.transfer)
 	case client.List[client.CDR]:
 		b.Items = slices.DeleteFunc(b.Items, func(r client.CDR) bool { // calls made while the customer had another seller
-			return !r.Answered.IsZero() && r.Account != string(agent) && agent.place(&r) < 0
+			return !r.Answered.IsZero() && r.Account != string(reseller) && reseller.place(&r) < 0
 		})
-		replaceEach(b.Items, agent.cdr)
+		replaceEach(b.Items, reseller.cdr)
 		return b, nil
 	case *client.Problem, client.Done, client.Posted, client.Rate, client.RateTable, client.Subscription,
 		client.List[client.Rate], client.List[client.RateTable], client.List[client.Purchase], client.List[client.Subscription],
@@ -63,7 +63,7 @@ func (agent Branch) Redact(body any) (any, error) {
 
 // Portal returns a filter that treats the reseller as an ordinary customer. The filter shows only the customer's side
 // of each call.
-func (agent Branch) Portal() Portal { return Portal{&ledger.Account{ID: string(agent)}} }
+func (reseller Branch) Portal() Portal { return Portal{&ledger.Account{ID: string(reseller)}} }
 
 func (Branch) account(a client.Account) client.Account {
 	a.Note, a.Record, a.RecordAnnouncement = "", 0, "" // the provider may be recording the reseller to investigate fraud
@@ -99,12 +99,12 @@ func (Branch) payment(p client.PaymentRecord) client.PaymentRecord {
 	return p
 }
 
-func (agent Branch) place(r *client.CDR) int {
-	return slices.IndexFunc(r.Agents, func(h client.Share) bool { return h.Account == string(agent) })
+func (reseller Branch) place(r *client.CDR) int {
+	return slices.IndexFunc(r.Resellers, func(h client.Share) bool { return h.Account == string(reseller) })
 }
 
-func (agent Branch) cdr(r client.CDR) client.CDR {
+func (reseller Branch) cdr(r client.CDR) client.CDR {
 	out := Portal{&ledger.Account{ID: r.Account}}.cdr(r)
-	out.Agents = r.Agents[:agent.place(&r)+1]
+	out.Resellers = r.Resellers[:reseller.place(&r)+1]
 	return out
 }

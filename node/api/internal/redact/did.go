@@ -27,7 +27,7 @@ func (Portal) incomingCall(c, out client.Call) client.Call {
 		out.Caller = anonymous
 	}
 	if c.DID != "" {
-		out.Ingress, out.Egress, out.Source, out.SIPCallID, out.Callee = "", "", "", "", c.Callee
+		out.MappingGateway, out.RoutingGateway, out.Source, out.SIPCallID, out.Callee = "", "", "", "", c.Callee
 	}
 	return out
 }
@@ -39,8 +39,8 @@ func (Portal) incomingCDR(r, out client.CDR) client.CDR {
 		out.Caller, out.RawCaller, out.Identity = anonymous, anonymous, nil
 	}
 	if r.DID != "" {
-		out.Ingress, out.Source, out.SIPCallIDA, out.RawCallee = "", "", "", ""
-		out.Egress, out.EgressAddr, out.SIPCallIDB, out.SentCallee, out.Callee = "", "", "", "", r.Callee
+		out.MappingGateway, out.Source, out.SIPCallIDA, out.RawCallee = "", "", "", ""
+		out.RoutingGateway, out.DestinationAddr, out.SIPCallIDB, out.SentCallee, out.Callee = "", "", "", "", r.Callee
 	}
 	return out
 }

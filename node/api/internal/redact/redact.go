@@ -65,8 +65,8 @@ func VisibleFields(role string, kind core.SubjectKind) func(field string) bool {
 		switch role {
 		case access.RolePortal:
 			return field == "account" || slices.Contains(status, field)
-		case access.RoleAgent:
-			return access.AgentMaySet(kind, field) || field == "role" || slices.Contains(status, field)
+		case access.RoleReseller:
+			return access.ResellerMaySet(kind, field) || field == "role" || slices.Contains(status, field)
 		}
 		return true
 	}
@@ -99,24 +99,24 @@ func (Portal) phone(p client.Phone) client.Phone {
 }
 
 func (p Portal) call(c client.Call) client.Call {
-	if p.Type == ledger.Vendor {
-		if c.Vendor != p.ID { // the call has just failed over to another carrier
+	if p.Type == ledger.Carrier {
+		if c.Carrier != p.ID { // the call has just failed over to another carrier
 			return client.Call{ID: c.ID, State: c.State}
 		}
 		return p.incomingCall(c, client.Call{
-			ID: c.ID, State: c.State, Account: c.Vendor, Egress: c.Egress, Callee: c.SentCallee, Started: c.Started, Answered: c.Answered,
-			Duration: c.Duration, Currency: c.VendorCurrency, Price: c.VendorPrice, Cost: c.VendorCost, MediaB: c.MediaB,
+			ID: c.ID, State: c.State, Account: c.Carrier, RoutingGateway: c.RoutingGateway, Callee: c.SentCallee, Started: c.Started, Answered: c.Answered,
+			Duration: c.Duration, Currency: c.CarrierCurrency, Price: c.CarrierPrice, Cost: c.CarrierCost, MediaB: c.MediaB,
 		})
 	}
 	return p.incomingCall(c, client.Call{
-		ID: c.ID, State: c.State, Account: c.Account, Ingress: c.Ingress, Caller: c.Caller, Callee: c.Callee, Source: c.Source,
+		ID: c.ID, State: c.State, Account: c.Account, MappingGateway: c.MappingGateway, Caller: c.Caller, Callee: c.Callee, Source: c.Source,
 		SIPCallID: c.SIPCallID, Started: c.Started, Answered: c.Answered, Duration: c.Duration,
 		Currency: c.Currency, Price: c.Price, Prefix: c.Prefix, Area: c.Area, Cost: c.Cost, Reserved: c.Reserved, MediaA: c.MediaA,
 	})
 }
 
 func (p Portal) cdr(r client.CDR) client.CDR {
-	if r.Account != p.ID && r.Vendor != p.ID {
+	if r.Account != p.ID && r.Carrier != p.ID {
 		return Branch(p.ID).cdr(r)
 	}
 	out := client.CDR{
@@ -125,7 +125,7 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 	}
 	if r.Account == p.ID {
 		out.Account = r.Account
-		out.Ingress = r.Ingress
+		out.MappingGateway = r.MappingGateway
 		out.Source = r.Source
 		out.SIPCallIDA = r.SIPCallIDA
 		out.MediaA = r.MediaA
@@ -136,9 +136,9 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 		return p.incomingCDR(r, out)
 	}
 	// Do not show the calling number to the carrier. The CDR contains that number even if it was withheld in the call.
-	out.Vendor = r.Vendor
-	out.Egress = r.Egress
-	out.EgressAddr = r.EgressAddr
+	out.Carrier = r.Carrier
+	out.RoutingGateway = r.RoutingGateway
+	out.DestinationAddr = r.DestinationAddr
 	out.SIPCallIDB = r.SIPCallIDB
 	out.MediaB = r.MediaB
 	out.Callee, out.SentCallee = r.SentCallee, r.SentCallee
@@ -148,7 +148,7 @@ func (p Portal) cdr(r client.CDR) client.CDR {
 }
 
 func (p Portal) traffic(t client.Traffic) client.Traffic {
-	if p.Type == ledger.Vendor {
+	if p.Type == ledger.Carrier {
 		t.Revenue = nil
 	} else {
 		t.Cost = nil

@@ -80,7 +80,7 @@ var exceptions = map[string]access.Rights{
 	"list-did-targets": {access.Numbers: view},
 
 	// These operations use POST, but change nothing.
-	"make-price-list": {access.Rates: view},
+	"make-rate-deck":  {access.Rates: view},
 	"test-dial-plan":  {access.Numbers: view},
 	"reconcile-calls": {access.CDRs: view, access.Accounts: view},
 	"try-message":     {access.Gateways: view, access.Accounts: view, access.Calls: view, access.CDRs: view},

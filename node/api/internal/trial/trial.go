@@ -53,25 +53,25 @@ func Run(st *fsm.State, in client.TrialRequest, at core.Time) (client.Trial, err
 	switch {
 	case err != nil:
 		return client.Trial{}, problem.BadField("body.message", "", "%v: paste a whole SIP message, starting with its first line", err)
-	case in.Ingress == "":
-		return client.Trial{}, problem.BadField("body.ingress", "", "enter the mapping gateway of the call")
+	case in.MappingGateway == "":
+		return client.Trial{}, problem.BadField("body.mapping_gateway", "", "enter the mapping gateway of the call")
 	}
-	t := &trial{st: st, at: at, reverse: in.FromEgress || res != nil && res.CSeqMethod == sip.INVITE}
+	t := &trial{st: st, at: at, reverse: in.FromRoutingGateway || res != nil && res.CSeqMethod == sip.INVITE}
 	t.call = carry.Call{Engine: &carry.Engine{Trace: t.step}, Owner: t, Plan: &t.plan}
-	if err := callsearch.SimulatedSource(st, &client.SimulateRequest{Ingress: in.Ingress}, &t.start); err != nil {
+	if err := callsearch.SimulatedSource(st, &client.SimulateRequest{MappingGateway: in.MappingGateway}, &t.start); err != nil {
 		return client.Trial{}, err
 	}
-	t.plan, t.out = t.Sender(&t.start), client.Trial{Ingress: in.Ingress, Egress: in.Egress, Steps: []client.TrialStep{}}
+	t.plan, t.out = t.Sender(&t.start), client.Trial{MappingGateway: in.MappingGateway, RoutingGateway: in.RoutingGateway, Steps: []client.TrialStep{}}
 	first := req != nil && req.Method == sip.INVITE && req.ToTag == "" && !t.reverse
-	switch egress := st.Directory.RouteDataOf(in.Egress).Egress; {
-	case t.plan.Ingress == "":
-		return client.Trial{}, problem.NotFound("%s", in.Ingress)
+	switch egress := st.Directory.RouteDataOf(in.RoutingGateway).Egress; {
+	case t.plan.MappingGateway == "":
+		return client.Trial{}, problem.NotFound("%s", in.MappingGateway)
 	case egress != nil:
 		t.candidate.Egress = st.Directory.PinnedEgress(egress)
-	case in.Egress != "":
-		return client.Trial{}, problem.Missing(core.Subject{Kind: core.SubjectRouting, ID: in.Egress})
+	case in.RoutingGateway != "":
+		return client.Trial{}, problem.Missing(core.Subject{Kind: core.SubjectRouting, ID: in.RoutingGateway})
 	case !first:
-		return client.Trial{}, problem.BadField("body.egress", "", "enter the routing gateway, because only a first INVITE can be routed")
+		return client.Trial{}, problem.BadField("body.routing_gateway", "", "enter the routing gateway, because only a first INVITE can be routed")
 	}
 	switch {
 	case first:
@@ -164,17 +164,17 @@ func (t *trial) route() bool {
 	x := t.st.Calls.Simulate(t.start, "", t.at)
 	t.plan.Caller, t.plan.Callee, t.plan.Emergency = x.Caller, x.Callee, x.Emergency
 	i := slices.IndexFunc(x.Candidates, func(k calls.Candidate) bool {
-		return k.Service == "" && k.Forward == "" && (k.Gateway == t.out.Egress || t.out.Egress == "")
+		return k.Service == "" && k.Forward == "" && (k.Gateway == t.out.RoutingGateway || t.out.RoutingGateway == "")
 	})
 	why := cmp.Or(x.Detail, "the call does not take this route")
 	switch {
 	case i >= 0:
-		t.candidate, t.out.Egress = x.Candidates[i], x.Candidates[i].Gateway
-	case t.out.Egress == "" || x.Callee == "":
+		t.candidate, t.out.RoutingGateway = x.Candidates[i], x.Candidates[i].Gateway
+	case t.out.RoutingGateway == "" || x.Callee == "":
 		t.out.Rejected = cmp.Or(x.Detail, "the switch answers or forwards this call itself")
 		return false
 	default:
-		g := t.st.Directory.FindRoutingGateway(t.out.Egress)
+		g := t.st.Directory.FindRoutingGateway(t.out.RoutingGateway)
 		t.candidate.Caller, t.candidate.Callee = t.st.Directory.SentTo(g, t.start.Call, x.Caller, x.Callee)
 	}
 	if i < 0 || x.Code != core.OK {

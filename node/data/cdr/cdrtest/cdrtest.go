@@ -64,7 +64,7 @@ func (t *Traffic) call() cdrs.CDR {
 	prefix, ip := strconv.FormatUint(20_000+area*7919%79_999, 10), [4]byte{198, 51, byte(customer >> 8), byte(customer)}
 	r := cdrs.CDR{
 		Seq: t.last.Seq + 1, Index: t.last.Index + t.random.Uint64N(4), Mode: cdrs.ModeNone, Node: core.NodeID(fmt.Sprint("n", 1+customer%3)),
-		Account: fmt.Sprint("customer", customer), Ingress: fmt.Sprint("trunk", customer), Currency: "USD", RateTable: "wholesale", RateVersion: 7,
+		Account: fmt.Sprint("customer", customer), MappingGateway: fmt.Sprint("trunk", customer), Currency: "USD", RateTable: "wholesale", RateVersion: 7,
 		Source: core.AddrFrom4(ip, 5060), CallerMedia: core.AddrFrom4(ip, uint16(10_000+2*t.random.IntN(10_000))),
 		SIPCallIDA: fmt.Sprintf("%016x%016x@%s", t.random.Uint64(), t.random.Uint64(), core.AddrFrom4(ip, 0)),
 		Caller:     fmt.Sprintf("44%010d", t.random.Int64N(1e10)), Callee: fmt.Sprintf("%s%07d", prefix, t.random.IntN(1e7)),
@@ -78,15 +78,15 @@ func (t *Traffic) call() cdrs.CDR {
 	for i := range byte(1 + t.random.IntN(3)) {
 		carrier := byte(area%20) + i
 		leg := binary.BigEndian.AppendUint64(append(r.Call[:], 'i', i, 0), t.random.Uint64())[:25]
-		r.Vendor, r.Egress = fmt.Sprint("carrier", carrier), fmt.Sprint("route", carrier)
+		r.Carrier, r.RoutingGateway = fmt.Sprint("carrier", carrier), fmt.Sprint("route", carrier)
 		r.Attempts = append(r.Attempts, cdrs.Attempt{
-			Gateway: r.Egress, Address: core.AddrFrom4([4]byte{203, 0, 113, carrier}, 5060), Caller: r.Caller, Callee: r.Callee, Status: 503, Q850: 34,
+			Gateway: r.RoutingGateway, Address: core.AddrFrom4([4]byte{203, 0, 113, carrier}, 5060), Caller: r.Caller, Callee: r.Callee, Status: 503, Q850: 34,
 			Start: time.Duration(i) * t.upTo(time.Second), CallID: strings.ToLower(base32.StdEncoding.EncodeToString(leg)),
 		})
 	}
 	last := &r.Attempts[len(r.Attempts)-1]
 	last.PDD, last.Status, last.Q850 = t.upTo(3*time.Second), r.SIPStatus, r.Q850
-	r.Tried(r.Egress)
+	r.Tried(r.RoutingGateway)
 	return r
 }
 
@@ -98,15 +98,15 @@ func (t *Traffic) answer(r *cdrs.CDR) []ledger.Transfer {
 	r.CostRate, r.CostPrefix, r.CostArea, r.CostCurrency = r.Rate, r.RatePrefix, r.Area, r.Currency
 	r.CostRate.Price -= r.Rate.Price / 5
 	r.Billed, r.Fee, r.Cost, r.Reserved = r.Rate.Billed(r.Duration), r.Rate.Cost(r.Duration), r.CostRate.Cost(r.Duration), r.Rate.Cost(5*time.Minute)
-	r.CalleeMedia = core.Addr{IP: r.EgressAddr.IP, Port: uint16(10_000 + 2*t.random.IntN(10_000))}
+	r.CalleeMedia = core.Addr{IP: r.DestinationAddr.IP, Port: uint16(10_000 + 2*t.random.IntN(10_000))}
 	for _, m := range []*cdrs.MediaStats{&r.MediaA, &r.MediaB} {
 		packets := uint64(r.Duration/(20*time.Millisecond)) + t.random.Uint64N(10)
 		*m = cdrs.MediaStats{Packets: packets, Bytes: 172 * packets, Lost: t.random.Uint64N(3), Jitter: t.upTo(5 * time.Millisecond)}
 	}
 	r.ChargeSeq, r.CostSeq, t.transfers = t.transfers+1, t.transfers+2, t.transfers+2
 	charge, cost := r.Transfer(ledger.TransferCharge, r.Fee, r.Currency), r.Transfer(ledger.TransferCost, r.Cost, r.Currency)
-	charge.Seq, charge.At, charge.Index, charge.Debit, charge.Credit = r.ChargeSeq, r.At, r.Index, "client:"+r.Account, "house:revenue"
-	cost.Seq, cost.At, cost.Index, cost.Debit, cost.Credit = r.CostSeq, r.At, r.Index, "house:cost", "vendor:"+r.Vendor
+	charge.Seq, charge.At, charge.Index, charge.Debit, charge.Credit = r.ChargeSeq, r.At, r.Index, "customer:"+r.Account, "house:revenue"
+	cost.Seq, cost.At, cost.Index, cost.Debit, cost.Credit = r.CostSeq, r.At, r.Index, "house:cost", "carrier:"+r.Carrier
 	return []ledger.Transfer{charge, cost}
 }
 

@@ -13,7 +13,7 @@ func TestEachCrossedThresholdIsMailedOnce(t *testing.T) {
 	w := newWorld(t)
 	w.put(&exports.Letterhead{ID: exports.DefaultLetterhead, Name: "We", Channel: "post"})
 	w.put(&ledger.Account{
-		ID: "a", Type: ledger.Client, Currency: "USD", HighBalance: 100, LowBalance: 20, CriticalBalance: 10, AlarmEmail: []string{"a@example.com"},
+		ID: "a", Type: ledger.Customer, Currency: "USD", HighBalance: 100, LowBalance: 20, CriticalBalance: 10, AlarmEmail: []string{"a@example.com"},
 	})
 	step := func(clock string, balance billing.Amount, want ...string) {
 		t.Helper()
@@ -41,7 +41,7 @@ func TestBusyRecipientDelaysNoOtherAlarm(t *testing.T) {
 	w := newWorld(t)
 	w.put(&exports.Letterhead{ID: exports.DefaultLetterhead, Name: "We", Channel: "post"})
 	for id, to := range map[string]string{"a": mailtest.Busy, "b": "b@example.com"} {
-		w.put(&ledger.Account{ID: id, Type: ledger.Client, Currency: "USD", LowBalance: 20, AlarmEmail: []string{to}})
+		w.put(&ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", LowBalance: 20, AlarmEmail: []string{to}})
 	}
 	w.at("2026-12-22 12:01", "Low balance: b")
 	if m := w.state.Ledger.FindAccount("a").Mailed; m.Error == "" || m.Level != ledger.BalanceNormal {

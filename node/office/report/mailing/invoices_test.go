@@ -18,7 +18,7 @@ func TestInvoicesAndReminders(t *testing.T) {
 	w.put(&ledger.Package{ID: "flat", Currency: "USD", Price: 5 * billing.Unit, Period: ledger.RentYearly})
 	for id, to := range map[string][]string{"a": {"a@example.com"}, "b": nil} {
 		w.put(&ledger.Account{
-			ID: id, Type: ledger.Client, Currency: "USD", AllowDebt: true, Email: to, Language: "de", Invoicing: ledger.Invoicing{Period: ledger.InvoiceMonthly},
+			ID: id, Type: ledger.Customer, Currency: "USD", AllowDebt: true, Email: to, Language: "de", Invoicing: ledger.Invoicing{Period: ledger.InvoiceMonthly},
 		})
 		w.put(&ledger.Subscription{ID: id, Account: id, Package: "flat"})
 	}

@@ -168,7 +168,7 @@ func (s *Sender) nextCustomer(r *run) (next ledger.Account) {
 			for i := 0; i < len(page) && next.ID == ""; i++ {
 				a := &page[i]
 				after = a.ID
-				if a.Type == ledger.Client && a.Created.Std().Before(end) && st.Ledger.SellerOf(a) == r.Agent && r.concerns(st, a) {
+				if a.Type == ledger.Customer && a.Created.Std().Before(end) && st.Ledger.SellerOf(a) == r.Reseller && r.concerns(st, a) {
 					next = *a
 				}
 			}

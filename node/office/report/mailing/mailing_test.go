@@ -124,9 +124,9 @@ func TestStatementsForEachCustomer(t *testing.T) {
 	w := newWorld(t)
 	to := []string{"you@example.com"}
 	for _, a := range []ledger.Account{
-		{ID: "a", Email: to, Language: "de", IsAgent: true}, {ID: "b"}, {ID: "c", Email: to, Agent: "a"}, {ID: "d", Email: to, TimeZone: "America/Los_Angeles"},
+		{ID: "a", Email: to, Language: "de", IsReseller: true}, {ID: "b"}, {ID: "c", Email: to, Reseller: "a"}, {ID: "d", Email: to, TimeZone: "America/Los_Angeles"},
 	} {
-		a.Type, a.Currency = ledger.Client, "USD"
+		a.Type, a.Currency = ledger.Customer, "USD"
 		w.put(&a)
 	}
 	w.schedule(exports.ReportSchedule{Report: "statement", Every: "month"})
@@ -139,19 +139,19 @@ func TestStatementsForEachCustomer(t *testing.T) {
 func TestResellersCustomersAndLowBalances(t *testing.T) {
 	w := newWorld(t)
 	for _, a := range []ledger.Account{
-		{ID: "a", IsAgent: true, LowBalance: 5}, {ID: "b"}, {ID: "c", Agent: "a", LowBalance: 5, Language: "de"}, {ID: "d", Agent: "a"},
+		{ID: "a", IsReseller: true, LowBalance: 5}, {ID: "b"}, {ID: "c", Reseller: "a", LowBalance: 5, Language: "de"}, {ID: "d", Reseller: "a"},
 	} {
-		a.Type, a.Currency, a.Email = ledger.Client, "USD", []string{"you@example.com"}
+		a.Type, a.Currency, a.Email = ledger.Customer, "USD", []string{"you@example.com"}
 		w.put(&a)
 	}
 	w.schedule(exports.ReportSchedule{Report: exports.LowBalance, Every: "day"})
 	w.at("2026-12-23 07:00", "Low balance: a")
 	w.at("2026-12-23 08:00")
-	w.schedule(exports.ReportSchedule{Report: exports.LowBalance, Every: "day", Agent: "a"})
+	w.schedule(exports.ReportSchedule{Report: exports.LowBalance, Every: "day", Reseller: "a"})
 	w.at("2026-12-24 07:00", "Niedriges Guthaben: c")
-	w.put(&ledger.Account{ID: "c", Type: ledger.Client, Currency: "USD", Agent: "a", Language: "de", Email: []string{"you@example.com"}})
+	w.put(&ledger.Account{ID: "c", Type: ledger.Customer, Currency: "USD", Reseller: "a", Language: "de", Email: []string{"you@example.com"}})
 	w.at("2026-12-25 07:00")
-	w.schedule(exports.ReportSchedule{Report: "statement", Every: "month", Agent: "a"})
+	w.schedule(exports.ReportSchedule{Report: "statement", Every: "month", Reseller: "a"})
 	w.at("2027-01-01 07:00", "Kontoauszug c, 01.12.2026 – 31.12.2026", "Statement d, 2026-12-01 – 2026-12-31")
 }
 
@@ -205,7 +205,7 @@ func TestFailures(t *testing.T) {
 	w.at("2026-12-23 11:00", "Profit, 2026-12-22")
 	alarms(0)
 
-	w.put(&ledger.Account{ID: "silent", Type: ledger.Client, Currency: "USD"})
+	w.put(&ledger.Account{ID: "silent", Type: ledger.Customer, Currency: "USD"})
 	w.schedule(exports.ReportSchedule{Report: "statement", Every: "day", Account: "silent"})
 	for _, hour := range []string{"07", "08", "09"} {
 		w.at("2026-12-24 " + hour + ":00")

@@ -55,9 +55,9 @@ func TestRateNotices(t *testing.T) {
 		load(id, 1, 0, row("33", 3), row("44", 2), row("49", 4))
 	}
 	w.at("2026-12-22 13:00")
-	w.put(&ledger.Account{ID: "a", Type: ledger.Client, Currency: "USD", RateTable: "retail", Email: []string{"bills@a.example"}, RateEmail: []string{"rates@a.example"}})
-	w.put(&ledger.Account{ID: "b", Type: ledger.Client, Currency: "USD", Email: []string{"b@b.example"}})
-	w.put(&ledger.Account{ID: "0-no-address", Type: ledger.Client, Currency: "USD", RateTable: "retail"}) // must not delay the others
+	w.put(&ledger.Account{ID: "a", Type: ledger.Customer, Currency: "USD", RateTable: "retail", Email: []string{"bills@a.example"}, RateEmail: []string{"rates@a.example"}})
+	w.put(&ledger.Account{ID: "b", Type: ledger.Customer, Currency: "USD", Email: []string{"b@b.example"}})
+	w.put(&ledger.Account{ID: "0-no-address", Type: ledger.Customer, Currency: "USD", RateTable: "retail"}) // must not delay the others
 	w.put(&directory.Phone{Number: "1001", Account: "b", RateTable: "premium"})
 	w.schedule(exports.ReportSchedule{Report: exports.RateNotice, Every: "change"})
 	receives()

@@ -45,7 +45,7 @@ var (
 func appendPipe(b []byte, r *Record) ([]byte, error) {
 	for _, v := range []any{
 		r.Caller, r.Callee, cmp.Or(r.Answered, r.Started), r.Ended, r.Duration.Milliseconds(), r.Reason, cmp.Or(pipeDirections[r.EndedBy], "2"),
-		r.Ingress, r.Egress, r.SourceIP, r.EgressIP, r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee,
+		r.MappingGateway, r.RoutingGateway, r.SourceIP, r.DestinationIP, r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee,
 		cmp.Or(pipeMethods[r.Method], "0"), cmp.Or(pipeModes[r.Mode], "-1"), r.firstID(),
 	} {
 		b = append(append(b, strings.ReplaceAll(text(v, time.DateTime), "|", "%7C")...), '|')

@@ -81,7 +81,7 @@ func spansOf(r *Record) (spans []*span) {
 	call := add("call", spanServer, r.Started, r.Ended)
 	for _, c := range columns {
 		switch c.name {
-		case "id", "account", "ingress", "egress", "caller", "callee", "area", "pdd_ms", "reason", "sip_status", "q850", "sip_call_id_a", "node":
+		case "id", "account", "mapping_gateway", "routing_gateway", "caller", "callee", "area", "pdd_ms", "reason", "sip_status", "q850", "sip_call_id_a", "node":
 			call.Attributes = append(call.Attributes, keyValue("tandem."+c.name, c.of(r)))
 		}
 	}

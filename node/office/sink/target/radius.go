@@ -102,7 +102,7 @@ func (a accounting) stop(r *Record) *radius.Packet {
 	add(rfc2865.CallingStationID_Type, r.Caller)
 	add(rfc2865.CalledStationID_Type, r.Callee)
 	cisco(h323ConfID, "h323-conf-id", r.Call)
-	cisco(h323RemoteAddress, "h323-remote-address", r.EgressIP)
+	cisco(h323RemoteAddress, "h323-remote-address", r.DestinationIP)
 	cisco(h323SetupTime, "h323-setup-time", r.Started)
 	cisco(h323ConnectTime, "h323-connect-time", optional(r.Answered))
 	cisco(h323DisconnectTime, "h323-disconnect-time", r.Ended)
@@ -110,7 +110,7 @@ func (a accounting) stop(r *Record) *radius.Packet {
 	cisco(ciscoAVPair, "call-id", r.SIPCallIDA)
 	for _, c := range columns {
 		switch c.name {
-		case "id", "vendor", "ingress", "egress", "billed_ms", "reason", "currency", "fee", "cost_currency", "cost":
+		case "id", "carrier", "mapping_gateway", "routing_gateway", "billed_ms", "reason", "currency", "fee", "cost_currency", "cost":
 			cisco(ciscoAVPair, "tandem-"+c.name, c.of(r))
 		}
 	}

@@ -15,30 +15,30 @@ import (
 // Record is a CDR in the form that is sent to other systems. Each field is described in the package variable named
 // columns.
 type Record struct {
-	ID, Amends                        uint64
-	Call, Mode, Method                string
-	Account, Vendor, Ingress, Egress  string
-	SourceIP, EgressIP                string
-	RawCaller, RawCallee              string
-	Caller, Callee                    string
-	SentCaller, SentCallee            string
-	Prefix, Area                      string
-	Started, Answered, Ended, Booked  time.Time
-	PDD, Duration, Billed, CostBilled time.Duration
-	Unrelayed, Unsold                 time.Duration
-	Count                             uint32
-	Reason, EndedBy                   string
-	SIPStatus                         uint16
-	Q850                              uint8
-	Currency, CostCurrency            string
-	Fee, Tax, Revenue, Cost, CostTax  billing.Amount
-	Estimated                         bool
-	Codec, CallerCodec                string
-	PacketsA, LostA, PacketsB, LostB  uint64
-	SIPCallIDA, SIPCallIDB, Node      string
-	Stored                            string // a JSON object, or empty
-	Identity                          stir.Record
-	Signed                            stir.Signature
+	ID, Amends                                       uint64
+	Call, Mode, Method                               string
+	Account, Carrier, MappingGateway, RoutingGateway string
+	SourceIP, DestinationIP                          string
+	RawCaller, RawCallee                             string
+	Caller, Callee                                   string
+	SentCaller, SentCallee                           string
+	Prefix, Area                                     string
+	Started, Answered, Ended, Booked                 time.Time
+	PDD, Duration, Billed, CostBilled                time.Duration
+	Unrelayed, Unsold                                time.Duration
+	Count                                            uint32
+	Reason, EndedBy                                  string
+	SIPStatus                                        uint16
+	Q850                                             uint8
+	Currency, CostCurrency                           string
+	Fee, Tax, Revenue, Cost, CostTax                 billing.Amount
+	Estimated                                        bool
+	Codec, CallerCodec                               string
+	PacketsA, LostA, PacketsB, LostB                 uint64
+	SIPCallIDA, SIPCallIDB, Node                     string
+	Stored                                           string // a JSON object, or empty
+	Identity                                         stir.Record
+	Signed                                           stir.Signature
 
 	// The remaining fields have no columns of their own.
 	Failed   bool
@@ -76,11 +76,11 @@ var columns = []column{
 	{"call_id", "the call's id in the cluster", func(r *Record) any { return r.Call }},
 	{"mode", "billing mode: mapping, phone, bound, card, external, illegal or none", func(r *Record) any { return r.Mode }},
 	{"account", "the customer", func(r *Record) any { return r.Account }},
-	{"vendor", "the carrier", func(r *Record) any { return r.Vendor }},
-	{"ingress", "mapping gateway or phone that placed the call", func(r *Record) any { return r.Ingress }},
-	{"egress", "routing gateway or phone that was tried last", func(r *Record) any { return r.Egress }},
+	{"carrier", "the carrier", func(r *Record) any { return r.Carrier }},
+	{"mapping_gateway", "mapping gateway or phone that placed the call", func(r *Record) any { return r.MappingGateway }},
+	{"routing_gateway", "routing gateway or phone that was tried last", func(r *Record) any { return r.RoutingGateway }},
 	{"source_ip", "IP address of the caller", func(r *Record) any { return r.SourceIP }},
-	{"egress_ip", "IP address of the routing gateway or called phone", func(r *Record) any { return r.EgressIP }},
+	{"destination_ip", "IP address of the routing gateway or called phone", func(r *Record) any { return r.DestinationIP }},
 	{"raw_caller", "as received", func(r *Record) any { return r.RawCaller }},
 	{"raw_callee", "as received", func(r *Record) any { return r.RawCallee }},
 	{"caller", "as billed", func(r *Record) any { return r.Caller }},

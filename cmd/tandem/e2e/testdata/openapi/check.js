@@ -41,7 +41,7 @@ const api = new (await import(`${dir}/client.mjs`)).Api({ baseUrl, customFetch: 
 const keyed = (key) => ({ headers: { "Idempotency-Key": key } });
 
 // A shop opens an account, pays in once however often it asks, and loses no change to a stale copy.
-const created = await api.accounts.putAccount("shop", { type: "client", currency: "USD", rate_table: "sell" });
+const created = await api.accounts.putAccount("shop", { type: "customer", currency: "USD", rate_table: "sell" });
 for (const _ of [1, 2]) await api.accounts.topUp("shop", { amount: "5" }, keyed("order-1"));
 const seen = { headers: { "If-Match": created.headers.get("ETag") } };
 assert.equal((await api.accounts.patchAccount("shop", { max_calls: 3 }, seen)).data.balance, "5.00");

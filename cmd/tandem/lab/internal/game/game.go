@@ -149,8 +149,8 @@ func business(cfg Config, transport string) objects.Document {
 	doc := objects.Document{TopUps: []objects.TopUp{{Account: "customer", Amount: prepaid, Key: "game"}}}
 	doc.AddRates("buy", "USD", []byte("prefix,area,price\n86,China,0.03\n"))
 	doc.AddRates("sell", "USD", []byte("prefix,area,price\n86,China,0.06\n"))
-	doc.Add("customer", client.AccountSettings{Type: client.AccountClient, Currency: "USD", RateTable: "sell"})
-	doc.Add("carrier", client.AccountSettings{Type: client.AccountVendor, Currency: "USD", RateTable: "buy"})
+	doc.Add("customer", client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
+	doc.Add("carrier", client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "buy"})
 	doc.Add("customer", client.MappingSettings{Account: "customer", Addrs: []string{cfg.customer().String()}})
 	doc.Add("carrier", client.RoutingSettings{
 		Account: "carrier", Prefixes: []string{"86"}, Transport: transport, Addrs: []string{netip.AddrPortFrom(cfg.carrier(), sipPort).String()},
@@ -160,7 +160,7 @@ func business(cfg Config, transport string) objects.Document {
 
 // play runs a failure scenario: it places calls while injecting the planned faults, and then checks the results.
 func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
-	vendor, callers, err := m.phones(
+	carrier, callers, err := m.phones(
 		load.CarrierConfig{Ring: time.Duration(m.scenario.Traffic.Ring), OnEnd: m.leg},
 		load.CallersConfig{Talk: time.Duration(m.scenario.Traffic.Talk), Drain: settleTime, OnEnd: m.ended})
 	if err != nil {
@@ -176,8 +176,8 @@ func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 
 	var all, phones sync.WaitGroup
 	errs := make(chan error, 2) // one slot for the carrier and one for the callers
-	if vendor != nil {
-		all.Go(func() { errs <- vendor.Run(serving) })
+	if carrier != nil {
+		all.Go(func() { errs <- carrier.Run(serving) })
 	}
 	all.Go(func() { m.watch(watching) })
 	phones.Go(func() {
@@ -217,14 +217,14 @@ func (m *match) play(ctx context.Context, plan chaos.Schedule) error {
 
 // phones opens the sockets of the customer and of the carrier. It adds the addresses, the transport and the call rate
 // to their configurations. On a staging cluster, either party may be missing.
-func (m *match) phones(answer load.CarrierConfig, cfg load.CallersConfig) (vendor *load.Carrier, callers *load.Callers, err error) {
+func (m *match) phones(answer load.CarrierConfig, cfg load.CallersConfig) (carrier *load.Carrier, callers *load.Callers, err error) {
 	listen := func(a netip.AddrPort) (net.PacketConn, error) {
 		return net.ListenUDP("udp", net.UDPAddrFromAddrPort(a))
 	}
-	customer, carrier := netip.AddrPortFrom(m.cfg.customer(), sipPort), netip.AddrPortFrom(m.cfg.carrier(), sipPort)
+	customer, carrierAddr := netip.AddrPortFrom(m.cfg.customer(), sipPort), netip.AddrPortFrom(m.cfg.carrier(), sipPort)
 	callee, certificate, key := "", m.cluster.Certificate(), m.cluster.Certificate()
 	if s := m.cfg.Staging; s != nil {
-		customer, carrier, callee, certificate, key = s.Customer, s.Carrier, s.Callee, s.Certificate, s.Key
+		customer, carrierAddr, callee, certificate, key = s.Customer, s.Carrier, s.Callee, s.Certificate, s.Key
 	}
 	streams, err := load.StreamsFor(m.scenario.Traffic.Transport, certificate, key)
 	if err != nil {
@@ -233,12 +233,12 @@ func (m *match) phones(answer load.CarrierConfig, cfg load.CallersConfig) (vendo
 	if streams != nil {
 		streams.Resend = true // no switch can save a request that was written to a dead node
 	}
-	if carrier.IsValid() {
-		answer.Listen, answer.Streams, answer.Addr, answer.RTP = listen, streams, carrier, true
-		vendor, err = load.NewCarrier(answer)
+	if carrierAddr.IsValid() {
+		answer.Listen, answer.Streams, answer.Addr, answer.RTP = listen, streams, carrierAddr, true
+		carrier, err = load.NewCarrier(answer)
 	}
 	if err != nil || !customer.IsValid() || m.scenario.Traffic.CPS == 0 {
-		return vendor, nil, err
+		return carrier, nil, err
 	}
 	cfg.Listen, cfg.Streams, cfg.Addr, cfg.RTP, cfg.CPS = listen, streams, customer, true, m.scenario.Traffic.CPS
 	if callee != "" {
@@ -254,7 +254,7 @@ func (m *match) phones(answer load.CarrierConfig, cfg load.CallersConfig) (vendo
 		}
 	}
 	callers, err = load.NewCallers(cfg)
-	return vendor, callers, err
+	return carrier, callers, err
 }
 
 // leader returns the name of the leader. During an election, it waits briefly for the result.

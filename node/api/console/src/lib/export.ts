@@ -10,7 +10,12 @@ const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word
 /** command formats a command line. Flags that are undefined are left out. */
 export function command(verb: string, args: string[] = [], flags: Query = {}): string {
   const given = Object.entries(flags).filter(([, value]) => value !== undefined);
-  return ["tandem", verb, ...args.map(quote), ...given.map(([name, value]) => `--${name}=${quote(String(value))}`)].join(" ");
+  return [
+    "tandem",
+    verb,
+    ...args.map(quote),
+    ...given.map(([name, value]) => `--${name.replaceAll("_", "-")}=${quote(String(value))}`),
+  ].join(" ");
 }
 
 /** curl formats a request as a curl command. The command never contains the user's credentials. */

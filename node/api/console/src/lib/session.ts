@@ -41,14 +41,14 @@ export const mayAssign = (role = "") => !identity.value?.custom_role || !!identi
 /** isStaff is false for users who belong to one customer, carrier or reseller. */
 export const isStaff = () => !identity.value?.account;
 
-/** ownAgent returns the reseller whose customers the user manages, if any. */
-export const ownAgent = () => (identity.value?.role === "agent" ? identity.value.account : undefined);
+/** ownReseller returns the reseller whose customers the user manages, if any. */
+export const ownReseller = () => (identity.value?.role === "reseller" ? identity.value.account : undefined);
 
 /** notOwnAccount is the condition that leaves a reseller's own account, which only the provider manages, out of a list. */
-export const notOwnAccount = () => ownAgent() && `id!=${ownAgent()}`;
+export const notOwnAccount = () => ownReseller() && `id!=${ownReseller()}`;
 
 /** hasCustomers is true for users who see more than one account. */
-export const hasCustomers = () => isStaff() || !!ownAgent();
+export const hasCustomers = () => isStaff() || !!ownReseller();
 
 const activityEvery = 60_000;
 let lastActivity = 0;

@@ -36,7 +36,7 @@ export function Sessions() {
           columns={[
             [t("User"), (s) => s.user],
             [t("Address"), (s) => s.from],
-            [t("Device"), (s) => <small>{s.agent}</small>, "wrap"],
+            [t("Device"), (s) => <small>{s.user_agent}</small>, "wrap"],
             [t("Since"), (s) => clock(s.started)],
             [t("Until"), (s) => clock(s.expires)],
             ["", end, "number"],
@@ -71,7 +71,7 @@ export function Tokens() {
         title={t("Role")}
         options={roles.filter((role) => role !== "portal" && role !== "custom").map((role) => [role, label(role)])}
       />
-      <Input name="agent" title={t("Reseller")} help={t("Only for tokens with the reseller role.")} suggest="/accounts" />
+      <Input name="reseller" title={t("Reseller")} help={t("Only for tokens with the reseller role.")} suggest="/accounts" />
       <Input name="days" title={t("Valid for days")} type="number" min={1} />
       <Input name="scopes" title={t("Scopes")} placeholder="calls, cdrs:read" />
       <Input name="networks" title={t("Only from")} placeholder="192.0.2.0/24" />

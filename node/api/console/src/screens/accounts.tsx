@@ -3,7 +3,7 @@ import { change } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
 import { exportList } from "../lib/export";
 import { child, to } from "../lib/route";
-import { isStaff, may, notOwnAccount, ownAgent } from "../lib/session";
+import { isStaff, may, notOwnAccount, ownReseller } from "../lib/session";
 import { aligned, cents, clock, count, duration, label, money, t } from "../lib/text";
 import type { Account, Alarm, Phone, Purchase, RateTable, Transfer } from "../lib/types";
 import { Task } from "../ui/feedback";
@@ -24,7 +24,7 @@ import { Statements } from "./reports";
 import { Quality } from "./traffic";
 
 const pathOf = (a: Account) => child("/accounts", a.id);
-const roleOf = (a: Account) => (a.type === "vendor" ? t("Carrier") : a.is_agent ? t("Reseller") : t("Customer"));
+const roleOf = (a: Account) => (a.type === "carrier" ? t("Carrier") : a.is_reseller ? t("Reseller") : t("Customer"));
 
 /** accountColumns returns the columns of a list of accounts. The given columns follow the name. */
 export const accountColumns = (...more: Column<Account>[]): Column<Account>[] => [
@@ -63,7 +63,7 @@ export const accounts = (): Extras<Account> => ({
   ],
   where: notOwnAccount(),
   pageTitle: (a) => `${roleOf(a)} ${a.id}${a.name ? ` · ${a.name}` : ""}`,
-  readOnly: (a) => a.id === ownAgent(),
+  readOnly: (a) => a.id === ownReseller(),
   summary: (a) => <Balance of={a} />,
   actions: (a) => (
     <>
@@ -106,15 +106,15 @@ function payers(where: string): Extras<Account> {
 }
 
 export const customers = (): Extras<Account> => ({
-  ...payers("type=client,is_agent=false"),
+  ...payers("type=customer,is_reseller=false"),
   title: t("Customers"),
   help: t("Customers send you calls and pay for them."),
-  columns: () => payerColumns([t("Reseller"), (a) => <Ref path="/accounts" id={a.agent} />, undefined, "agent"]),
+  columns: () => payerColumns([t("Reseller"), (a) => <Ref path="/accounts" id={a.reseller} />, undefined, "reseller"]),
   create: mayOnboard("/gateways/mapping") ? { title: t("New customer"), form: <NewCustomer /> } : undefined,
 });
 
 export const resellers = (): Extras<Account> => ({
-  ...payers("is_agent=true"),
+  ...payers("is_reseller=true"),
   title: t("Resellers"),
   help: t("Resellers buy calls from you and sell them to their own customers."),
   columns: () => payerColumns(),
@@ -125,7 +125,7 @@ export const carriers = (): Extras<Account> => ({
   ...accounts(),
   title: t("Carriers"),
   help: t("Carriers deliver your calls, and you pay them."),
-  where: "type=vendor",
+  where: "type=carrier",
   columns: () => accountColumns().filter((column) => column[3] !== "live"), // only their gateways count calls
   views: [
     runningOut(),
@@ -133,14 +133,14 @@ export const carriers = (): Extras<Account> => ({
     { name: "prepaid", title: t("Prepaid left"), where: "balance<0", sort: "balance" },
   ],
   totals({ balance }, currency) {
-    const [title, amount] = standing({ type: "vendor", balance });
+    const [title, amount] = standing({ type: "carrier", balance });
     return <Total title={t("{0}, net", title)} amount={amount} currency={currency} />;
   },
   create: mayOnboard("/gateways/routing") ? { title: t("New carrier"), form: <NewCarrier /> } : undefined,
 });
 
 function tabsOf(a: Account): (Tab | false)[] {
-  const carrier = a.type === "vendor";
+  const carrier = a.type === "carrier";
   return [
     may("GET /payments") && {
       name: "payments",
@@ -148,18 +148,18 @@ function tabsOf(a: Account): (Tab | false)[] {
       content: <PaymentList search={{ account: a.id }} empty={t("No payments yet.")} />,
     },
     !carrier && may("GET /invoices") && { name: "invoices", title: t("Invoices"), content: <InvoicesOf account={a} /> },
-    !!a.is_agent && { name: "customers", title: t("Customers"), content: <CustomersOf reseller={a.id} /> },
+    !!a.is_reseller && { name: "customers", title: t("Customers"), content: <CustomersOf reseller={a.id} /> },
     may("GET /gateways/mapping") &&
-      a.id !== ownAgent() && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
+      a.id !== ownReseller() && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
     may("GET /rate-tables") && { name: "rates", title: t("Rates"), content: <RatesOf account={a} /> },
     may("GET /traffic") && {
       name: "traffic",
       title: t("Traffic"),
-      content: <Quality by={carrier ? "vendor" : "account"} name={a.id} />,
+      content: <Quality by={carrier ? "carrier" : "account"} name={a.id} />,
     },
     may("GET /cdrs") && { name: "cdrs", title: t("Calls"), content: <Records search={{ account: a.id }} /> },
     may("GET /alarms") && { name: "alarms", title: t("Alarms"), content: <AlarmsOf account={a} /> },
-    may("GET /users") && a.id !== ownAgent() && { name: "logins", title: t("Logins"), content: <LoginsOf account={a.id} /> },
+    may("GET /users") && a.id !== ownReseller() && { name: "logins", title: t("Logins"), content: <LoginsOf account={a.id} /> },
     may("GET /payments") && { name: "ledger", title: t("Ledger"), content: <Ledger of={a} /> },
     may("GET /payments") &&
       may("GET /reports") && {
@@ -186,7 +186,7 @@ function Standing({ of: a }: { of: Account }) {
   const [title, amount] = standing(a);
   return (
     <>
-      {a.type === "vendor" && <small>{title} </small>}
+      {a.type === "carrier" && <small>{title} </small>}
       <b title={money(amount)}>{cents(amount, a.currency)}</b>
     </>
   );
@@ -198,7 +198,7 @@ export function Balance({ of: a }: { of: Account }) {
   return (
     <div class="tiles">
       <Tile title={`${title} · ${a.currency}`} value={rounded(amount)} note={<State of={a} />} />
-      {a.type === "vendor" ? (
+      {a.type === "carrier" ? (
         isStaff() &&
         !!a.max_owed && (
           <Tile title={t("Available")} value={rounded(a.available)} note={`${t("Credit limit")} ${cents(a.max_owed)}`} />
@@ -221,14 +221,14 @@ export function Balance({ of: a }: { of: Account }) {
 
 export function CustomersOf({ reseller, title = t("Customers") }: { reseller: string; title?: string }) {
   const add = may("PUT /accounts/{id}") && (
-    <a class="button" href={to("/customers", { create: true, agent: reseller })}>
+    <a class="button" href={to("/customers", { create: true, reseller })}>
       {t("New customer")}
     </a>
   );
   return (
     <Card title={title} actions={add}>
       <Table
-        list={usePages<Account>("/accounts", { where: `agent=${reseller}` })}
+        list={usePages<Account>("/accounts", { where: `reseller=${reseller}` })}
         link={(a) => to("/customers", { open: a.id })}
         columns={[["ID", (a) => a.id], ...payerColumns()]}
         empty={t("No customers yet.")}
@@ -239,7 +239,7 @@ export function CustomersOf({ reseller, title = t("Customers") }: { reseller: st
 
 function RatesOf({ account: a }: { account: Account }) {
   const table = useGet<RateTable>(!!a.rate_table && child("/rate-tables", a.rate_table)).data;
-  const choose = a.id !== ownAgent() && (
+  const choose = a.id !== ownReseller() && (
     <Action
       title={t("Change rate table")}
       subject={a.id}
@@ -275,7 +275,7 @@ function RatesOf({ account: a }: { account: Account }) {
 }
 
 function AlarmsOf({ account: a }: { account: Account }) {
-  const group = `${a.type === "vendor" ? "carrier" : "customer"} ${a.id}`;
+  const group = `${a.type === "carrier" ? "carrier" : "customer"} ${a.id}`;
   return <AlarmList alarms={useList<Alarm>("/alarms").data?.items.filter((alarm) => alarm.group === group)} />;
 }
 
@@ -325,7 +325,7 @@ export function Purchases({ of }: { of: Account }) {
 }
 
 export const phones: Extras<Phone> = {
-  readOnly: (p) => p.account === ownAgent(),
+  readOnly: (p) => p.account === ownReseller(),
   columns: () => [
     [t("Account"), (p) => <Ref path="/accounts" id={p.account} />, undefined, "account"],
     [

@@ -44,8 +44,8 @@ export function Alarms() {
 }
 
 const subjects: [RegExp, string][] = [
-  [/^(gateway|registration|quality|egress-.*)$/, "/gateways/routing"],
-  [/^(no-ack|ingress-.*)$/, "/gateways/mapping"],
+  [/^(gateway|registration|quality|routing-.*)$/, "/gateways/routing"],
+  [/^(no-ack|mapping-.*)$/, "/gateways/mapping"],
   [/^(balance|loss|spend|call-duration)$/, "/accounts"],
   [/^phone$/, "/phones"],
   [/^undelivered$/, "/channels"],

@@ -85,7 +85,7 @@ function Outcome({ parameters, run }: Trial) {
       {run.partial && <Incomplete />}
       <div class="tiles">
         <Tile title={t("Numbers blocked")} value={count(run.numbers)} note={`${t("Since")} ${clock(run.since)}`} />
-        <Tile title={t("Calls refused")} value={count(run.refused)} note={t("{0} attempts", count(run.records))} />
+        <Tile title={t("Calls refused")} value={count(run.refused)} note={t("{0} attempts", count(run.cdrs))} />
         <Tile title={t("Answered calls lost")} value={count(run.answered)} />
       </div>
       <Card title={t("Would have been blocked")} actions={actions}>

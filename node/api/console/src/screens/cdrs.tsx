@@ -36,7 +36,7 @@ const chosenColumns = preference("cdr-columns", [
   "callee",
   "result",
   "account",
-  "egress",
+  "routing_gateway",
   "duration",
   "fee",
   "cost",
@@ -104,9 +104,9 @@ const allFields = (): Record<string, Field | false> => ({
   },
   calls: text(t("Attempts"), (r) => r.aggregate ?? 1),
   account: hasCustomers() && text(t("Account"), (r) => r.account),
-  vendor: isStaff() && text(t("Carrier"), (r) => r.vendor),
-  ingress: text(t("Mapping gateway"), (r) => r.ingress),
-  egress: isStaff() && text(t("Routing gateway"), (r) => r.egress),
+  carrier: isStaff() && text(t("Carrier"), (r) => r.carrier),
+  mapping_gateway: text(t("Mapping gateway"), (r) => r.mapping_gateway),
+  routing_gateway: isStaff() && text(t("Routing gateway"), (r) => r.routing_gateway),
   source: text(t("Source"), (r) => r.source),
   mode: text(t("Billing mode"), (r) => new Map(modes()).get(r.mode)),
   method: text(t("Billing method"), (r) => r.method && label(r.method)),
@@ -119,8 +119,9 @@ const allFields = (): Record<string, Field | false> => ({
   unsold: isStaff() && seconds(t("Unsold time"), (r) => r.unsold),
   fee: amount(t("Charged"), (r) => (r.currency ? [r.fee, r.currency] : [r.cost, r.cost_currency])),
   // A reseller sees no reseller above itself, so the last share of a call is its own.
-  cost: hasCustomers() && amount(t("Cost"), (r) => (isStaff() ? [r.cost, r.cost_currency] : [r.agents?.at(-1)?.fee, r.currency])),
-  resold: isStaff() && amount(t("Paid by the reseller"), (r) => [r.agents?.at(-1)?.fee, r.agents && r.currency]),
+  cost:
+    hasCustomers() && amount(t("Cost"), (r) => (isStaff() ? [r.cost, r.cost_currency] : [r.resellers?.at(-1)?.fee, r.currency])),
+  resold: isStaff() && amount(t("Paid by the reseller"), (r) => [r.resellers?.at(-1)?.fee, r.resellers && r.currency]),
 });
 
 /** visibleFields returns the chosen fields. A list of illegal calls has its own, because they have no account or money. */
@@ -352,7 +353,7 @@ function Legs({ of: r }: { of: CDR }) {
               [t("Caller"), r.raw_caller],
               [t("Callee"), r.raw_callee],
               [t("Account"), r.account && <Ref path="/accounts" id={r.account} />],
-              [t("Mapping gateway"), r.ingress && <Ref path="/gateways/mapping" id={r.ingress} />],
+              [t("Mapping gateway"), r.mapping_gateway && <Ref path="/gateways/mapping" id={r.mapping_gateway} />],
               [t("Charged"), money(r.fee, r.currency)],
               [t("Rate"), r.rate && rateText(r.rate, r.currency)],
               [t("Protocol"), protocolName(r.protocol_a)],
@@ -367,19 +368,19 @@ function Legs({ of: r }: { of: CDR }) {
           />
         </Card>
       )}
-      {r.egress && (
+      {r.routing_gateway && (
         <Card title={t("Carrier's side")}>
           <Facts
             of={[
               [t("Caller"), r.sent_caller],
               [t("Callee"), r.sent_callee],
               [t("DID"), r.did && <Ref path="/dids" id={r.did} />],
-              [t("Account"), r.vendor && <Ref path="/accounts" id={r.vendor} />],
-              [t("Routing gateway"), <Ref path="/gateways/routing" id={r.egress} />],
+              [t("Account"), r.carrier && <Ref path="/accounts" id={r.carrier} />],
+              [t("Routing gateway"), <Ref path="/gateways/routing" id={r.routing_gateway} />],
               [t("Cost"), money(r.cost, r.cost_currency)],
               [t("Rate"), r.cost_rate && rateText(r.cost_rate, r.cost_currency)],
               [t("Protocol"), r.protocol_b && protocolName(r.protocol_b)],
-              [t("Address"), r.egress_addr],
+              [t("Address"), r.destination_addr],
               ["Call-ID", r.sip_call_id_b],
               [t("Signed with"), r.signed && signedText(r.signed)],
               ["origid", r.signed?.origid],

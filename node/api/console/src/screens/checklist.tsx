@@ -43,7 +43,7 @@ async function readProgress(): Promise<Progress> {
   const prefix = carrier.prefixes?.[0] ?? "";
   const rate = table ? await first<Rate>(`${child("/rate-tables", table)}/rates`, { prefix }) : undefined;
   const callee = ((rate?.prefix ?? prefix) || "1").padEnd(11, "2025550123");
-  const body = { callee: (customer.tech_prefix ?? "") + callee, ingress: customer.id };
+  const body = { callee: (customer.tech_prefix ?? "") + callee, mapping_gateway: customer.id };
   return { carrier, customer, latest, callee: body.callee, trial: await ask<Simulation>("POST", "/routes/simulate", { body }) };
 }
 

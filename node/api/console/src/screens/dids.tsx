@@ -5,7 +5,7 @@ import { useGet, useList, usePages } from "../lib/data";
 import { command } from "../lib/export";
 import { child, go, here, useRoute, withQuery } from "../lib/route";
 import type { Entity } from "../lib/schema";
-import { may, ownAgent } from "../lib/session";
+import { may, ownReseller } from "../lib/session";
 import { clock, count, label, money, t } from "../lib/text";
 import type { Account, DID, DIDImport, DIDTarget } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
@@ -117,11 +117,11 @@ export function InventoryFiles() {
 /** OwnDIDs shows a customer's DIDs and the DIDs that it can pick. A reseller chooses the customer first. */
 export function OwnDIDs() {
   const { customer } = useRoute().query;
-  const id = ownAgent() ? customer : identity.value?.account;
+  const id = ownReseller() ? customer : identity.value?.account;
   const account = useGet<Account>(!!id && child("/accounts", id)).data;
   return (
     <Page title={t("DIDs")}>
-      {ownAgent() && (
+      {ownReseller() && (
         <Card>
           <Form inline query submit={t("Show")} run={(values) => go(here({ customer: values.customer }))}>
             <Input name="customer" title={t("Customer account")} value={customer} suggest="/accounts" />

@@ -19,7 +19,7 @@ export type View = { name: string; title: string; where: string; sort?: string }
 export type Bulk = { title: string; patch: (values: Values) => Item; fields?: Content };
 
 export type ListOptions = {
-  /** where restricts the list to a part of the entity, such as "type=vendor". */
+  /** where restricts the list to a part of the entity, such as "type=carrier". */
   where?: string;
   views?: View[];
   bulk?: Bulk[];

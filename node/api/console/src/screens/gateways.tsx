@@ -2,7 +2,7 @@
 import { change } from "../lib/api";
 import { status, useList, usePages } from "../lib/data";
 import { child, to } from "../lib/route";
-import { isStaff, may, ownAgent } from "../lib/session";
+import { isStaff, may, ownReseller } from "../lib/session";
 import { useStore } from "../lib/store";
 import { count, dateTime, protocolName, t } from "../lib/text";
 import type { Account, MappingGateway, RoutingGateway, Traffic } from "../lib/types";
@@ -66,13 +66,13 @@ function useRecentQuality(by: string): Column<Gateway>[] {
   ]);
 }
 
-const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
-  readOnly: (g) => g.account === ownAgent(),
-  columns: () => [...basics(by === "egress"), ...useRecentQuality(by)],
+const gateways = (path: string, by: "mapping_gateway" | "routing_gateway"): Extras<Gateway> => ({
+  readOnly: (g) => g.account === ownReseller(),
+  columns: () => [...basics(by === "routing_gateway"), ...useRecentQuality(by)],
   summary: (g) => (
     <>
       <Card>
-        <Facts of={basics(by === "egress").map(([title, cell]) => [title, cell(g)])} />
+        <Facts of={basics(by === "routing_gateway").map(([title, cell]) => [title, cell(g)])} />
       </Card>
       {g.binding?.registered && (
         <Card title={t("Registration")}>
@@ -87,7 +87,7 @@ const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
           />
         </Card>
       )}
-      {by === "ingress" && <CustomerConnection of={g} />}
+      {by === "mapping_gateway" && <CustomerConnection of={g} />}
     </>
   ),
   actions: (g) => (
@@ -97,9 +97,9 @@ const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
           {t("Live calls")}
         </a>
       )}
-      {by === "egress" && <TestCall gateway={g.id} />}
-      {by === "ingress" && may("POST /routes/simulate") && (
-        <a class="button" href={to("/simulator", { ingress: g.id })}>
+      {by === "routing_gateway" && <TestCall gateway={g.id} />}
+      {by === "mapping_gateway" && may("POST /routes/simulate") && (
+        <a class="button" href={to("/simulator", { mapping_gateway: g.id })}>
           {t("Simulate")}
         </a>
       )}
@@ -120,15 +120,16 @@ const gateways = (path: string, by: "ingress" | "egress"): Extras<Gateway> => ({
       title: t("Calls"),
       content: <Records search={isStaff() ? { gateway: g.id } : { account: g.account }} />,
     },
-    by === "egress" && may(`POST ${path}/{id}/ping`) && { name: "ping", title: "Ping", content: <Pings gateway={g.id} /> },
+    by === "routing_gateway" &&
+      may(`POST ${path}/{id}/ping`) && { name: "ping", title: "Ping", content: <Pings gateway={g.id} /> },
   ],
 });
 
-export const mappingGateways = gateways("/gateways/mapping", "ingress");
-export const routingGateways = gateways("/gateways/routing", "egress");
+export const mappingGateways = gateways("/gateways/mapping", "mapping_gateway");
+export const routingGateways = gateways("/gateways/routing", "routing_gateway");
 
 export function GatewaysOf({ account }: { account: Account }) {
-  const routing = account.type === "vendor";
+  const routing = account.type === "carrier";
   const path = routing ? "/gateways/routing" : "/gateways/mapping";
   const add = may(`PUT ${path}/{id}`) && (
     <a class="button" href={to(path, { create: true, account: account.id })}>

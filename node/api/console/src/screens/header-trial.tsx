@@ -12,7 +12,7 @@ import { Card, Page } from "../ui/layout";
 export function TrialLink({ call }: { call: CDR }) {
   return (
     may("POST /routes/try") &&
-    Boolean(call.ingress) && (
+    Boolean(call.mapping_gateway) && (
       <a class="button" href={to("/header-trial", { call: String(call.seq) })}>
         {t("Try header rules")}
       </a>
@@ -34,7 +34,7 @@ export function HeaderTrial() {
     setTrial(undefined);
     const body = {
       ...Object.fromEntries(Object.entries(values).filter(([, value]) => value)),
-      from_egress: Boolean(values.from_egress),
+      from_routing_gateway: Boolean(values.from_routing_gateway),
     };
     setTrial(await ask<Trial>("POST", "/routes/try", { body }));
   };
@@ -43,9 +43,9 @@ export function HeaderTrial() {
       <Form key={call} query submit={t("Try the message")} run={run}>
         <Input name="message" type="textarea" title={t("SIP message")} />
         <Input name="call" title={t("or CDR number of a past call")} value={call} />
-        <Input name="ingress" title={t("Mapping gateway")} suggest="/gateways/mapping" />
-        <Input name="egress" title={t("Routing gateway")} suggest="/gateways/routing" />
-        <Input name="from_egress" type="checkbox" title={t("The routing gateway sends the message")} />
+        <Input name="mapping_gateway" title={t("Mapping gateway")} suggest="/gateways/mapping" />
+        <Input name="routing_gateway" title={t("Routing gateway")} suggest="/gateways/routing" />
+        <Input name="from_routing_gateway" type="checkbox" title={t("The routing gateway sends the message")} />
       </Form>
       {trial && (
         <Card title={t("What the other side receives")}>

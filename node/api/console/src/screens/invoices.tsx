@@ -3,7 +3,7 @@ import { change, download, identity } from "../lib/api";
 import { useGet, usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, here, type Query, refine, to, useRoute, withQuery } from "../lib/route";
-import { hasCustomers, may, ownAgent } from "../lib/session";
+import { hasCustomers, may, ownReseller } from "../lib/session";
 import { count, dateTime, money, t } from "../lib/text";
 import type { Account, Invoice, InvoiceLine, InvoiceNumbers, InvoiceSettlement } from "../lib/types";
 import { Failure, Task } from "../ui/feedback";
@@ -210,7 +210,7 @@ function Draft({ account }: { account: string }) {
 /** InvoicesOf lists the invoices that a customer has received, and can issue the next one. */
 export function InvoicesOf({ account: { id } }: { account: Account }) {
   const issue = (_: Values, key: string) => change("POST", `${child("/accounts", id)}/invoices`, { key, body: {} });
-  const action = id !== ownAgent() && (
+  const action = id !== ownReseller() && (
     <Action title={t("Issue an invoice now")} subject={id} needs="POST /accounts/{id}/invoices" run={issue}>
       <p>{t("The invoice covers all charges that are on no invoice yet. It cannot be changed afterwards.")}</p>
       <Draft account={id} />
@@ -252,7 +252,7 @@ export function Invoices() {
       onChange={(e) => refine({ [name]: e.currentTarget.value })}
     />
   );
-  const own = ownAgent();
+  const own = ownReseller();
   const start = may("GET /accounts") && (
     <a class="button" href={to("/customers")}>
       {t("Set a customer's billing period")}

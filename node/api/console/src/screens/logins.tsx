@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { change } from "../lib/api";
 import { usePages } from "../lib/data";
 import { child, to } from "../lib/route";
-import { may, mayAssign, notOwnAccount, ownAgent } from "../lib/session";
+import { may, mayAssign, notOwnAccount, ownReseller } from "../lib/session";
 import { clock, t } from "../lib/text";
 import type { User } from "../lib/types";
 import { Form, Input, type Values } from "../ui/form";
@@ -15,7 +15,7 @@ import { ConsoleLogin, newPassword } from "./connection";
 export function NewLogin({ account }: { account?: string }) {
   const [password] = useState(newPassword);
   const [created, setCreated] = useState<string>();
-  const prefix = ownAgent() ? `${ownAgent()}.` : "";
+  const prefix = ownReseller() ? `${ownReseller()}.` : "";
   async function create({ id: typed, ...values }: Values, key: string) {
     const id = typed.includes("@") ? typed.toLowerCase() : typed;
     await change("PUT", child("/users", id), { key, etag: null, body: { role: "portal", account, ...values, password } });
@@ -29,7 +29,7 @@ export function NewLogin({ account }: { account?: string }) {
         name="id"
         title={t("User name")}
         value={account?.startsWith(prefix) ? account : prefix + (account ?? "")}
-        help={ownAgent() ? undefined : t("The user name can also be an email address.")}
+        help={ownReseller() ? undefined : t("The user name can also be an email address.")}
         required
       />
       <Input name="name" title={t("Full name")} />

@@ -1,6 +1,6 @@
 // Which screens there are. A new screen is one line here; a new entity of the API needs none.
 import { entities, titleOf } from "../lib/schema";
-import { hasCustomers, isStaff, may, ownAgent } from "../lib/session";
+import { hasCustomers, isStaff, may, ownReseller } from "../lib/session";
 import { t } from "../lib/text";
 import type { CardBatch, PaymentProvider } from "../lib/types";
 import type { Content } from "../ui/layout";
@@ -38,7 +38,7 @@ import { NumberSearch, numberTables } from "./number-tables";
 import { numberSets } from "./numbers";
 import { Overview } from "./overview";
 import { Payments } from "./payments";
-import { AgentOverview, NewLetterhead, NewMailing, OwnLedger, OwnPrices, OwnStatements } from "./portal";
+import { ResellerOverview, NewLetterhead, NewMailing, OwnLedger, OwnPrices, OwnStatements } from "./portal";
 import { rateTables } from "./rates";
 import { letterheads, Reports, schedules } from "./reports";
 import { fraudRules, Incidents, Qualities } from "./routing";
@@ -66,7 +66,7 @@ const own = (path: string, title: string, content: Content) => (isStaff() ? [] :
 const customerLogins = (): typeof users => ({
   ...users,
   create: { title: t("New"), form: <NewLogin /> },
-  readOnly: (user) => user.account === ownAgent(),
+  readOnly: (user) => user.account === ownReseller(),
 });
 
 function dids() {
@@ -74,7 +74,7 @@ function dids() {
   return screen("/dids", t("DIDs"), isStaff() ? described && <Inventory entity={described} /> : <OwnDIDs />);
 }
 
-const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownAgent() ? <AgentOverview /> : <Overview /> });
+const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownReseller() ? <ResellerOverview /> : <Overview /> });
 
 /** menu returns the screens that the user may see, in at most eight groups. Rarely used groups start folded. */
 export function menu(): [heading: string, screens: Screen[], folded?: boolean][] {
@@ -136,8 +136,14 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
         plain("/subscriptions"),
         entity<CardBatch>("/card-batches", { summary: (batch) => <BatchCards batch={batch} /> }),
         screen("/reconciliation", t("Reconciliation"), <Reconcile />, "POST /accounts/{id}/reconciliations"),
-        entity("/report-schedules", { ...schedules, create: ownAgent() ? { title: t("New"), form: <NewMailing /> } : undefined }),
-        entity("/letterheads", { ...letterheads, create: ownAgent() ? { title: t("New"), form: <NewLetterhead /> } : undefined }),
+        entity("/report-schedules", {
+          ...schedules,
+          create: ownReseller() ? { title: t("New"), form: <NewMailing /> } : undefined,
+        }),
+        entity("/letterheads", {
+          ...letterheads,
+          create: ownReseller() ? { title: t("New"), form: <NewLetterhead /> } : undefined,
+        }),
       ],
       true,
     ],
@@ -169,7 +175,7 @@ export function menu(): [heading: string, screens: Screen[], folded?: boolean][]
     entity("/sinks", sinks),
     entity("/certificates", certificates),
     screen("/sounds", t("Sounds"), <Sounds />),
-    entity("/users", ownAgent() ? customerLogins() : users),
+    entity("/users", ownReseller() ? customerLogins() : users),
     entity("/roles", roles),
     screen("/sessions", t("Sessions"), <Sessions />),
     screen("/tokens", t("Tokens"), <Tokens />),

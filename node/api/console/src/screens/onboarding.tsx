@@ -4,7 +4,7 @@ import { change, identity, newKey, Refusal } from "../lib/api";
 import { useGet, useList } from "../lib/data";
 import { child, to, useRoute } from "../lib/route";
 import type { Item } from "../lib/schema";
-import { may, ownAgent } from "../lib/session";
+import { may, ownReseller } from "../lib/session";
 import { t } from "../lib/text";
 import type { Account } from "../lib/types";
 import { Failure } from "../ui/feedback";
@@ -67,11 +67,11 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
     const { id, name, currency, price, rate_table, amount, method, reference }: Values = values;
     if (!price === !rate_table) throw new Error(t("Enter either a price per minute or a rate table."));
     const path = child("/accounts", id);
-    await steps.send("PUT", path, { name, currency, rate_table, agent: kind.reseller, ...kind.account(values) });
+    await steps.send("PUT", path, { name, currency, rate_table, reseller: kind.reseller, ...kind.account(values) });
     setCreated({ id, currency });
     if (price) {
       const table = child("/rate-tables", `${id}-rates`);
-      await steps.send("PUT", table, { currency, agent: kind.reseller });
+      await steps.send("PUT", table, { currency, reseller: kind.reseller });
       await steps.send("POST", `${table}/imports?once=true`, flatRates(price));
       await steps.send("PATCH", path, { rate_table: `${id}-rates` });
     }
@@ -98,7 +98,7 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
   if (!model.data) return model.error ? <Failure error={model.error} /> : <Loading />;
   const currency = model.data.items[0]?.currency ?? "USD";
   const currencies = kind.reseller ? [currency] : [...new Set([currency, ...Intl.supportedValuesOf("currency")])];
-  const prefix = ownAgent() ? `${ownAgent()}.` : "";
+  const prefix = ownReseller() ? `${ownReseller()}.` : "";
   const unfinished = created && (
     <small>
       {t(
@@ -109,7 +109,7 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
   );
   return (
     <Form submit={kind.submit} run={create} footer={unfinished}>
-      {kind.reseller !== ownAgent() && (
+      {kind.reseller !== ownReseller() && (
         <p class="notice plain">{t("This customer belongs to the reseller {0}.", kind.reseller)}</p>
       )}
       <Section title={t("Account")}>
@@ -180,13 +180,13 @@ const funding = () => (
 function payer({ amount, credit }: Values): Item {
   if (!Number(amount) && !Number(credit))
     throw new Error(t("Enter a first payment or a credit limit. Without money, all calls are rejected."));
-  return { type: "client", credit };
+  return { type: "customer", credit };
 }
 
 export function NewCustomer() {
-  const reseller = ownAgent() ?? useRoute().query.agent;
-  const networks = useGet<Account>(!!ownAgent() && child("/accounts", reseller)).data?.agent_networks;
-  const trunk = !ownAgent() || !!networks;
+  const reseller = ownReseller() ?? useRoute().query.reseller;
+  const networks = useGet<Account>(!!ownReseller() && child("/accounts", reseller)).data?.reseller_networks;
+  const trunk = !ownReseller() || !!networks;
   const kind: Kind = {
     submit: t("Create customer"),
     example: "acme",
@@ -232,7 +232,7 @@ export function NewCarrier() {
     submit: t("Create carrier"),
     example: "telco",
     priceHelp: t("The price that you pay for all destinations, billed by the second. You can import a rate deck later."),
-    account: ({ amount }) => ({ type: "vendor", prepaid: Number(amount) > 0 }),
+    account: ({ amount }) => ({ type: "carrier", prepaid: Number(amount) > 0 }),
     async connect({ id, protocol, server, prefixes, username, password }, steps) {
       const address = /^[\d.:,\s]+$|^\[|:.*:/.test(server) ? { addrs: words(server) } : { host: server };
       const carried = words(prefixes)?.map((prefix) => prefix.replace(/^(\+|any$)/, "")) ?? [""];
@@ -275,20 +275,20 @@ export function NewReseller() {
     submit: t("Create reseller"),
     example: "north",
     priceHelp: t("The price that you charge for all destinations, billed by the second. You can import a rate deck later."),
-    reseller: ownAgent(),
+    reseller: ownReseller(),
     account: (values) => ({
       ...payer(values),
-      is_agent: true,
-      agent_networks: words(values.networks),
-      agent_numbers: words(values.numbers),
+      is_reseller: true,
+      reseller_networks: words(values.networks),
+      reseller_numbers: words(values.numbers),
     }),
     async connect({ id }, steps) {
       if (identity.value?.role !== "admin") return null;
       const password = newPassword();
-      await steps.send("PUT", child("/users", id), { role: "agent", account: id, password });
+      await steps.send("PUT", child("/users", id), { role: "reseller", account: id, password });
       return <ConsoleLogin user={id} password={password} />;
     },
-    connection: !ownAgent() && (
+    connection: !ownReseller() && (
       <Section title={t("What the reseller may assign")}>
         <Input
           name="networks"

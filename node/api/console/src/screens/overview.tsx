@@ -41,7 +41,7 @@ export function Overview() {
           <Figures cluster={cluster} total={total} />
           <Charts />
           <div class="columns">
-            {isStaff() && <Busiest title={t("Busiest routing gateways")} by="egress" path="/gateways/routing" />}
+            {isStaff() && <Busiest title={t("Busiest routing gateways")} by="routing_gateway" path="/gateways/routing" />}
             {isStaff() && <Busiest title={t("Busiest customers")} by="account" path="/accounts" />}
             <Causes of={total} />
           </div>

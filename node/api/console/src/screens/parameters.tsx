@@ -93,7 +93,7 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
         of={[
           [t("Range"), p.range],
           [t("Default"), p.default],
-          ["VOS3000", p.vendor],
+          ["VOS3000", p.vos3000_default],
         ]}
       />
     </Action>

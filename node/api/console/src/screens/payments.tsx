@@ -4,7 +4,7 @@ import { change } from "../lib/api";
 import { usePages } from "../lib/data";
 import { command, curl, exportTable } from "../lib/export";
 import { child, here, type Query, to, useRoute } from "../lib/route";
-import { isStaff, may, ownAgent } from "../lib/session";
+import { isStaff, may, ownReseller } from "../lib/session";
 import { cents, clock, money, plus, t } from "../lib/text";
 import type { Account, PaymentRecord } from "../lib/types";
 import { Task } from "../ui/feedback";
@@ -16,7 +16,7 @@ import { useSettled } from "./entity-list";
 
 /** standing names an account's balance. A carrier's balance is what we owe it, or if negative, what we have prepaid. */
 export function standing({ type, balance }: Pick<Account, "type" | "balance">): [title: string, amount: string] {
-  if (type !== "vendor" || !isStaff()) return [t("Balance"), balance];
+  if (type !== "carrier" || !isStaff()) return [t("Balance"), balance];
   return balance.startsWith("-") ? [t("Prepaid left"), balance.slice(1)] : [t("We owe"), balance];
 }
 
@@ -58,7 +58,7 @@ export const Method = () => <Input name="method" title={t("Payment method")} opt
 /** Payment cannot pay twice: the form keeps its key through double clicks, lost answers and failovers. */
 export function Payment({ account, kind }: { account: Account; kind: "topups" | "adjustments" }) {
   const { id, type, currency } = account;
-  const carrier = type === "vendor";
+  const carrier = type === "carrier";
   const adjusting = kind === "adjustments";
   const describe = (balance: string) => {
     const [title, amount] = standing({ type, balance });
@@ -98,7 +98,7 @@ export function Payment({ account, kind }: { account: Account; kind: "topups" | 
 }
 
 const kinds = (): Record<PaymentRecord["type"], string> => ({
-  recharge: t("Received"),
+  topup: t("Top-up"),
   debit: t("Paid out"),
   opening: t("Opening balance"),
   adjustment: t("Adjustment"),
@@ -110,7 +110,7 @@ const signed = (p: PaymentRecord) => (p.amount.startsWith("-") ? "−" : "+") + 
 
 function Undo({ of: p }: { of: PaymentRecord }) {
   if (p.reversed === p.amount) return <Badge tone="plain">{t("Undone")}</Badge>;
-  if (p.undoes || p.account === ownAgent()) return null;
+  if (p.undoes || p.account === ownReseller()) return null;
   return (
     <Action
       title={t("Undo")}
@@ -161,7 +161,7 @@ export function PaymentList({ search, empty }: { search: Query; empty: Content }
 
 export function Payments() {
   const { q, type = "" } = useRoute().query;
-  const { recharge, debit, adjustment, reversal } = kinds();
+  const { topup, debit, adjustment, reversal } = kinds();
   return (
     <Page
       title={t("Payments")}
@@ -171,7 +171,7 @@ export function Payments() {
       <div class="row">
         <Filter hint={t("Account, reference, memo or amount")} />
         <div class="segments">
-          {Object.entries({ "": t("All"), recharge, debit, adjustment, reversal }).map(([name, title]) => (
+          {Object.entries({ "": t("All"), topup, debit, adjustment, reversal }).map(([name, title]) => (
             <a href={here({ type: name })} aria-current={name === type}>
               {title}
             </a>

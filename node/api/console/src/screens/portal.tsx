@@ -1,8 +1,8 @@
-// The screens that only the people of a customer, carrier or agent have. They share all others with the staff.
+// The screens that only the people of a customer, carrier or reseller have. They share all others with the staff.
 import { change, identity } from "../lib/api";
 import { useGet } from "../lib/data";
 import { child, go, to } from "../lib/route";
-import { ownAgent } from "../lib/session";
+import { ownReseller } from "../lib/session";
 import { t } from "../lib/text";
 import type { Account, RateTable } from "../lib/types";
 import { Form, Input, type Values } from "../ui/form";
@@ -19,8 +19,8 @@ export function useOwnAccount() {
   return useGet<Account>(!!id && child("/accounts", id)).data;
 }
 
-/** AgentOverview has an agent's own money, and its customers. */
-export function AgentOverview() {
+/** ResellerOverview has a reseller's own money, and its customers. */
+export function ResellerOverview() {
   const own = useOwnAccount();
   return (
     <Page title={t("Overview")}>
@@ -40,7 +40,7 @@ export function OwnLedger() {
       {account && <Balance of={account} />}
       {account && <OnlinePaymentList search={{ account: account.id }} />}
       {account && <Ledger of={account} />}
-      {account?.type === "client" && <Purchases of={account} />}
+      {account?.type === "customer" && <Purchases of={account} />}
     </Page>
   );
 }
@@ -79,10 +79,10 @@ export function NewLetterhead() {
 
 /** NewMailing schedules statements or reminders for a reseller's customers, through the reseller's own mail channel. */
 export function NewMailing() {
-  const own = ownAgent();
+  const own = ownReseller();
   async function create({ report }: Values, key: string) {
     const id = `${own}.${report}`;
-    const body = { report, every: report === "statement" ? "month" : "day", agent: own, channel: own };
+    const body = { report, every: report === "statement" ? "month" : "day", reseller: own, channel: own };
     await change("PUT", child("/report-schedules", id), { key, etag: null, body });
     go(to("/report-schedules", { open: id }));
   }

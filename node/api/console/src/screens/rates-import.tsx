@@ -1,4 +1,4 @@
-// Importing a price list: the file, its columns, a preview, and the time. The node reads the file; the preview is its dry run.
+// Importing a rate deck: the file, its columns, a preview, and the time. The node reads the file; the preview is its dry run.
 import { useEffect, useState } from "preact/hooks";
 import { ask, change, newKey, Refusal } from "../lib/api";
 import type { Loaded } from "../lib/data";
@@ -104,7 +104,7 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
         <Changes of={preview} />
       </Card>
       <Card title={`4 · ${t("When")}`}>
-        <Form submit={t("Import {0} prefixes", count(preview.codes))} run={run}>
+        <Form submit={t("Import {0} prefixes", count(preview.prefixes))} run={run}>
           <Input
             name="from"
             title={t("In force from")}

@@ -1,4 +1,4 @@
-// The price list that a customer gets of a rate table.
+// The rate deck that a customer gets of a rate table.
 import { useState } from "preact/hooks";
 import { save, send } from "../lib/api";
 import { withQuery } from "../lib/route";
@@ -12,7 +12,7 @@ export function Offer({ path }: { path: string }) {
   const [previous, setPrevious] = useState<File>();
 
   async function run({ from, ...markup }: Values) {
-    const list = await send("POST", withQuery(`${path}/price-lists`, { ...markup, from: instant(from) }), {
+    const list = await send("POST", withQuery(`${path}/rate-decks`, { ...markup, from: instant(from) }), {
       body: previous ?? new Blob(),
     });
     const name = `prices.${markup.format}`; // not the table's name, which could reveal a carrier

@@ -12,7 +12,7 @@ export function Questions({ reading, answers, onChange }: Props) {
   const columns = reading?.columns ?? [];
   const notes = reading?.notes ?? [];
   const titles: Values = {
-    code: t("Prefix"),
+    prefix: t("Prefix"),
     price: t("Price per minute"),
     name: t("Destination name"),
     increments: t("Increments, such as 60/1"),
@@ -57,7 +57,7 @@ export function Questions({ reading, answers, onChange }: Props) {
   const assign = (column: DeckColumn, { value }: HTMLSelectElement) => setAssigned({ ...assigned, [column.number]: value });
 
   function run(values: Values) {
-    const { sheet, separator, dates, decimal, codes, increments, country_code, zone, heading } = values;
+    const { sheet, separator, dates, decimal, dash, increments, country_code, zone, heading } = values;
     const { origin_prices, origin_sheet, group_sheet } = values;
     const groups = values.groups
       ? Object.fromEntries(
@@ -82,7 +82,7 @@ export function Questions({ reading, answers, onChange }: Props) {
       separator,
       dates,
       decimal,
-      codes,
+      dash,
       increments,
       country_code,
       zone,
@@ -155,9 +155,9 @@ export function Questions({ reading, answers, onChange }: Props) {
           <Input name="zone" title={t("UTC offset of the dates")} value={answers.zone} placeholder="-05:00" />
           <Input name="heading" title={t("Header row")} type="number" min={1} value={answers.heading?.toString()} />
           <Input
-            name="codes"
+            name="dash"
             title={t("How to read a prefix such as 44-49")}
-            value={answers.codes}
+            value={answers.dash}
             options={choices("range", "joined")}
           />
           <Notation of={answers} />

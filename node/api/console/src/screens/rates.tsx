@@ -2,7 +2,7 @@
 import { change, download } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
 import { child, useRoute, withQuery } from "../lib/route";
-import { may, ownAgent } from "../lib/session";
+import { may, ownReseller } from "../lib/session";
 import { aligned, clock, count, dateTime, label, t } from "../lib/text";
 import type { Rate, RateTable, RateVersion } from "../lib/types";
 import { Task } from "../ui/feedback";
@@ -15,7 +15,8 @@ import { ImportWizard, Offer, OriginGroups, SetPrice } from "./later";
 const pathOf = (table: RateTable) => child("/rate-tables", table.id);
 
 /** isBought is true for the table that holds a reseller's buying prices. Only the reseller's provider may change it. */
-const isBought = (table: RateTable) => !!ownAgent() && table.agent !== ownAgent() && !table.id.startsWith(`${ownAgent()}.`);
+const isBought = (table: RateTable) =>
+  !!ownReseller() && table.reseller !== ownReseller() && !table.id.startsWith(`${ownReseller()}.`);
 
 export const mayImport = (table: RateTable) => !isBought(table) && may("POST /rate-tables/{id}/imports");
 
@@ -35,7 +36,7 @@ export const rateTables: Extras<RateTable> = {
       title: t("Import"),
       content: <ImportWizard path={pathOf(table)} />,
     },
-    may("POST /rate-tables/{id}/price-lists") && {
+    may("POST /rate-tables/{id}/rate-decks") && {
       name: "offer",
       title: t("For a customer"),
       content: <Offer path={pathOf(table)} />,

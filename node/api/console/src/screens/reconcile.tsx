@@ -15,13 +15,13 @@ export function Reconcile() {
   const [file, setFile] = useState<File>();
   const [result, setResult] = useState<{ found: Reconciliation; name: string }>();
 
-  async function run({ vendor, ...values }: Values) {
+  async function run({ carrier, ...values }: Values) {
     setResult(undefined);
     const query = new URLSearchParams(
       Object.entries(values).map(([name, value]) => (columns.includes(name) ? ["column", `${name}=${value}`] : [name, value])),
     );
-    const found = await ask<Reconciliation>("POST", `${child("/accounts", vendor)}/reconciliations?${query}`, { body: file });
-    setResult({ found, name: `${vendor}-differences.${values.report}` });
+    const found = await ask<Reconciliation>("POST", `${child("/accounts", carrier)}/reconciliations?${query}`, { body: file });
+    setResult({ found, name: `${carrier}-differences.${values.report}` });
   }
 
   return (
@@ -34,7 +34,7 @@ export function Reconcile() {
             onChange={setFile}
           />
           <div class="fields">
-            <Input name="vendor" title={t("Carrier")} suggest="/accounts" required />
+            <Input name="carrier" title={t("Carrier")} suggest="/accounts" required />
             <Input name="zone" title={t("Time zone of the file")} placeholder="UTC" />
             <Input name="report" title={t("File format")} options={formats} />
           </div>

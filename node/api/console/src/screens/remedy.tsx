@@ -25,18 +25,18 @@ function Links({ links }: { links: Link[] }) {
 type RemedyProps = {
   /** reason is the result code of a simulation or the end reason of a CDR. */
   reason?: string;
-  of: { account?: string; ingress?: string; callee?: string };
+  of: { account?: string; mapping_gateway?: string; callee?: string };
   /** skipped lists the routing gateways that could not take the call. */
   skipped?: { gateway: string }[];
 };
 
-export function Remedy({ reason = "", of: { account, ingress, callee }, skipped = [] }: RemedyProps) {
+export function Remedy({ reason = "", of: { account, mapping_gateway, callee }, skipped = [] }: RemedyProps) {
   const settings: Link = [t("Account settings"), "/accounts", { open: account, tab: "settings" }];
   const rates: Link = [t("Customer's rates"), "/accounts", { open: account, tab: "rates" }];
   const trunk: Link = [
     t("Gateway settings"),
     "/gateways/mapping",
-    { open: !ingress?.startsWith("phone:") && ingress, tab: "settings" },
+    { open: !mapping_gateway?.startsWith("phone:") && mapping_gateway, tab: "settings" },
   ];
   const gateways = skipped
     .slice(0, 3)
@@ -71,8 +71,8 @@ export function AlarmRemedy({ of: { kind, subject } }: { of: Symptom }) {
     [/^balance$/, [t("Book a payment"), "/accounts", { open }]],
     [/^gateway$/, [t("Test the gateway"), "/gateways/routing", { open, tab: "ping" }]],
     [/^(gateway|registration)$/, [t("Gateway settings"), "/gateways/routing", { open, tab: "settings" }]],
-    [/^(quality|egress-.*)$/, [t("Show traffic"), "/gateways/routing", { open }], [t("Route quality"), "/quality"]],
-    [/^(no-ack|ingress-.*)$/, [t("Show traffic"), "/gateways/mapping", { open }]],
+    [/^(quality|routing-.*)$/, [t("Show traffic"), "/gateways/routing", { open }], [t("Route quality"), "/quality"]],
+    [/^(no-ack|mapping-.*)$/, [t("Show traffic"), "/gateways/mapping", { open }]],
     [
       /^(loss|spend|call-duration)$/,
       [t("Show traffic"), "/accounts", { open, tab: "traffic" }],

@@ -18,8 +18,8 @@ const periods = ["24h", "today", "yesterday", "this-week", "last-week", "this-mo
 const maxShown = 1000;
 const collections: Values = {
   account: "/accounts",
-  agent: "/accounts",
-  ingress: "/gateways/mapping",
+  reseller: "/accounts",
+  mapping_gateway: "/gateways/mapping",
   gateway: "/gateways/routing",
   batch: "/card-batches",
 };
@@ -27,8 +27,7 @@ const collections: Values = {
 /** term translates a text of a report, where "Card" is a calling card and not a payment method. */
 const term = (text: string) => (text === "Card" ? t("Calling card") : t(text));
 
-const caption = (name: string) =>
-  name === "168h" ? t("Last seven days") : name === "card" ? term("Card") : name === "agent" ? t("Reseller") : label(name);
+const caption = (name: string) => (name === "168h" ? t("Last seven days") : name === "card" ? term("Card") : label(name));
 
 const choices = (names: string[]) => [...new Set(names)].map((name): [string, string] => [name, caption(name)]);
 

@@ -99,7 +99,7 @@ function RuleTrial({ id }: { id: string }) {
     <Card>
       <Form submit={t("Test on calls of the last day")} run={run} />
       {result?.partial && <Incomplete />}
-      {result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.records))}</p>}
+      {result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.cdrs))}</p>}
       {result && (
         <Table
           rows={result.findings}

@@ -17,7 +17,7 @@ import {
   toText,
   valueOf,
 } from "../lib/schema";
-import { may, ownAgent } from "../lib/session";
+import { may, ownReseller } from "../lib/session";
 import { contains, label, t } from "../lib/text";
 import type { Parameter } from "../lib/types";
 import { Copy, toast } from "../ui/feedback";
@@ -62,7 +62,7 @@ function editsOf(entity: Entity, item: Item, values: Values): Edit[] {
 export function Create({ entity }: { entity: Entity }) {
   // A link may say whose the new object is, but must not slip in settings that the user does not see.
   const { account } = useRoute().query;
-  const agent = ownAgent();
+  const reseller = ownReseller();
 
   async function create(values: Values, key: string) {
     const id = values[entity.key];
@@ -73,11 +73,11 @@ export function Create({ entity }: { entity: Entity }) {
 
   return (
     <Form submit={t("Create")} run={create}>
-      <Groups entity={entity} item={{ account, agent }}>
+      <Groups entity={entity} item={{ account, reseller }}>
         <Input
           name={entity.key}
           title={label(entity.key)}
-          value={agent && entity.key === "id" ? `${agent}.` : ""}
+          value={reseller && entity.key === "id" ? `${reseller}.` : ""}
           help={
             entity.name === "user"
               ? t("An email address in lower case, or a short name of letters, digits and . _ -")

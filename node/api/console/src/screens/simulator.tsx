@@ -20,7 +20,7 @@ export function SimulateLink({ call }: { call: Call | CDR }) {
   const link = to("/simulator", { callee: call.raw_callee ?? call.callee, caller: call.raw_caller, source: call.source });
   return (
     may("POST /routes/simulate") &&
-    !call.ingress?.startsWith("phone:") && (
+    !call.mapping_gateway?.startsWith("phone:") && (
       <a class="button" href={link}>
         {t("Simulate")}
       </a>
@@ -29,11 +29,11 @@ export function SimulateLink({ call }: { call: Call | CDR }) {
 }
 
 export function Simulator() {
-  const { callee = "", caller, account, ingress, source, codec } = useRoute().query;
-  const flags = { caller, account, ingress, source, codec };
+  const { callee = "", caller, account, mapping_gateway, source, codec } = useRoute().query;
+  const flags = { caller, account, mapping_gateway, source, codec };
   const body = { callee, ...flags };
   const key = JSON.stringify(body);
-  const complete = Boolean(callee && (account || ingress || source));
+  const complete = Boolean(callee && (account || mapping_gateway || source));
   const { data, error } = useLoad(complete && key, () => ask<Simulation>("POST", "/routes/simulate", { body }));
   return (
     <Page
@@ -45,7 +45,7 @@ export function Simulator() {
         <Input name="callee" title={t("Callee")} value={callee} required />
         <Input name="caller" title={t("Caller")} value={caller} />
         <Input name="account" title={t("Account")} value={account} suggest="/accounts" />
-        <Input name="ingress" title={t("or mapping gateway")} value={ingress} suggest="/gateways/mapping" />
+        <Input name="mapping_gateway" title={t("or mapping gateway")} value={mapping_gateway} suggest="/gateways/mapping" />
         <Input name="source" title={t("or source address")} value={source} />
         <Input name="codec" title={t("Caller's codec")} value={codec} />
       </Form>
@@ -65,9 +65,9 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
     {
       title: t("Who calls"),
       refusals: ["unknown-source", "unknown-account", "locked", "expired", "wrong-address"],
-      facts: s.ingress && (
+      facts: s.mapping_gateway && (
         <>
-          {t("Mapping gateway")} <Ref path="/gateways/mapping" id={s.ingress} /> · {t("Account")} {account}
+          {t("Mapping gateway")} <Ref path="/gateways/mapping" id={s.mapping_gateway} /> · {t("Account")} {account}
           {s.did && ` · ${t("The customer of DID {0} pays.", s.did)}`}
           {s.protocol && ` · ${protocolName(s.protocol)}`}
         </>
@@ -112,14 +112,14 @@ function stepsOf(s: Simulation, dialled: string): { title: string; refusals: str
 function Decision({ of: s, dialled }: { of: Simulation; dialled: string }) {
   const steps = stepsOf(s, dialled);
   const ok = s.code === "ok";
-  const first = ok && s.ingress ? s.candidates[0] : undefined;
+  const first = ok && s.mapping_gateway ? s.candidates[0] : undefined;
   const stop = ok ? steps.length : steps.findIndex((step) => step.refusals.includes(s.code));
   return (
     <>
       <p class={`notice ${ok ? "good" : "bad"}`}>
         <strong>
           {ok
-            ? s.ingress
+            ? s.mapping_gateway
               ? t("The call would go to {0}.", first?.gateway)
               : t("Our remaining funds with this carrier cover {0} of talk time.", duration(s.affords))
             : t("The call would be rejected: {0} {1}.", s.sip_status, label(s.code))}

@@ -42,7 +42,7 @@ export function Traceback() {
               [t("Caller"), (r) => r.raw_caller],
               [t("Callee"), (r) => r.raw_callee],
               [t("Account"), (r) => r.account],
-              [t("Mapping gateway"), (r) => r.ingress],
+              [t("Mapping gateway"), (r) => r.mapping_gateway],
               [t("Source"), (r) => r.source],
               [t("Caller identity"), (r) => r.identity && identityText(r.identity)],
               [t("Signed with"), (r) => r.signed && signedText(r.signed)],

@@ -12,7 +12,7 @@ import { type Column, Table } from "../ui/table";
 
 export { Periods, usePeriod };
 
-export type Subject = { by?: "account" | "vendor" | "ingress" | "egress"; name?: string };
+export type Subject = { by?: "account" | "carrier" | "mapping_gateway" | "routing_gateway"; name?: string };
 
 /** useTotals returns the totals of the chosen period. While there are none, it polls faster to show the first call. */
 export function useTotals(subject: Subject) {

@@ -12,7 +12,7 @@ import { type Extras, Ref } from "./entities";
 export const users: Extras<User> = {
   columns: () => [
     [t("Name"), (u) => u.name, undefined, "name"],
-    [t("Role"), (u) => u.custom_role ?? (u.role === "agent" ? t("Reseller") : label(u.role)), undefined, "role"],
+    [t("Role"), (u) => u.custom_role ?? (u.role === "reseller" ? t("Reseller") : label(u.role)), undefined, "role"],
     [t("Account"), (u) => <Ref path="/accounts" id={u.account} />, undefined, "account"],
     [t("State"), (u) => <State of={u} />],
     [t("One-time code"), (u) => (u.has_totp ? t("Yes") : t("No"))],

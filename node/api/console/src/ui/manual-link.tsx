@@ -8,7 +8,7 @@ const screensOf: Record<string, string[]> = {
   "online-payments": ["online-payments", "payment-providers"],
   invoices: ["invoices"],
   dids: ["dids", "did-files"],
-  agents: ["resellers"],
+  resellers: ["resellers"],
   trunks: ["gateways"],
   headers: ["header-rules", "header-trial"],
   phones: ["phones"],

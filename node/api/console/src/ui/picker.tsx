@@ -11,7 +11,7 @@ export type Choice = [value: string, note?: string];
 export type Choices = {
   /** suggest is the path of a collection whose names are searched on the server. */
   suggest?: string;
-  /** where limits that search, for example to "type=vendor". */
+  /** where limits that search, for example to "type=carrier". */
   where?: string;
   /** choices are offered instead of a collection. */
   choices?: Choice[];

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- A carrier that answers every call and waits for the BYE. -->
-<scenario name="vendor">
+<scenario name="carrier">
   <recv request="INVITE" rrs="true">
     <action><log message="invite [clock_tick] [call_id]"/></action>
   </recv>
@@ -14,7 +14,7 @@ SIP/2.0 180 Ringing
 [last_Call-ID:]
 [last_CSeq:]
 [last_Record-Route:]
-Contact: <sip:vendor@[local_ip]:[local_port];transport=[transport]>
+Contact: <sip:carrier@[local_ip]:[local_port];transport=[transport]>
 Content-Length: 0
 
     ]]>
@@ -31,13 +31,13 @@ SIP/2.0 200 OK
 [last_Call-ID:]
 [last_CSeq:]
 [last_Record-Route:]
-Contact: <sip:vendor@[local_ip]:[local_port];transport=[transport]>
+Contact: <sip:carrier@[local_ip]:[local_port];transport=[transport]>
 Allow: INVITE, ACK, BYE, CANCEL, OPTIONS
 Content-Type: application/sdp
 Content-Length: [len]
 
 v=0
-o=vendor 1 1 IN IP4 [local_ip]
+o=carrier 1 1 IN IP4 [local_ip]
 s=-
 c=IN IP4 [media_ip]
 t=0 0

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// PriceListQuery holds the markup and format of a customer rate deck that is generated from a rate table.
-type PriceListQuery struct {
+// RateDeckQuery holds the markup and format of a customer rate deck that is generated from a rate table.
+type RateDeckQuery struct {
 	Percent   string `query:"percent" maxLength:"20" default:"0" doc:"Percentage added to prices and connect fees"`
 	Fixed     string `query:"fixed" maxLength:"20" default:"0" doc:"Fixed amount added to each price per minute"`
 	MinMargin string `query:"min_margin" maxLength:"20" default:"0" doc:"Minimum amount added to each price per minute"`
@@ -18,10 +18,10 @@ type PriceListQuery struct {
 	Format    string `query:"format" enum:"csv,xlsx" default:"csv"`
 }
 
-// PriceList generates a rate deck for a customer from a rate table and returns the file. Changes are marked relative to
+// RateDeck generates a rate deck for a customer from a rate table and returns the file. Changes are marked relative to
 // the previous deck, which may be nil.
-func (c *Client) PriceList(ctx context.Context, table string, previous []byte, q PriceListQuery) ([]byte, error) {
-	return c.upload(ctx, path("rate-tables", table, "price-lists"), queryOf(map[string]string{
+func (c *Client) RateDeck(ctx context.Context, table string, previous []byte, q RateDeckQuery) ([]byte, error) {
+	return c.upload(ctx, path("rate-tables", table, "rate-decks"), queryOf(map[string]string{
 		"percent": q.Percent, "fixed": q.Fixed, "min_margin": q.MinMargin, "decimals": q.Decimals, "from": q.From, "format": q.Format,
 	}), previous)
 }

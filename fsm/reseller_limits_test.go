@@ -20,8 +20,8 @@ import (
 func TestResellersLimitsHoldForTheBranch(t *testing.T) {
 	p := shadowed(t, rand.New(rand.NewPCG(1, 1)))
 	p.must(`
-		set account north type=client currency=USD is_agent=true rate_table=std allow_debt=true max_cps=1 max_duration=20s
-		set account acme agent=north allow_debt=true max_duration=1h
+		set account north type=customer currency=USD is_reseller=true rate_table=std allow_debt=true max_cps=1 max_duration=20s
+		set account acme reseller=north allow_debt=true max_duration=1h
 		start c1`)
 	if c, _ := p.state.Calls.Call(call("c1")); c.MaxLength != 20*time.Second {
 		t.Errorf("the call may last %v", c.MaxLength)
@@ -40,9 +40,9 @@ func TestHostileReseller(t *testing.T) {
 	p := shadowed(t, random)
 	p.must(`
 		table own
-		set account north type=client currency=USD is_agent=true rate_table=std
-		set account sub type=client currency=USD is_agent=true agent=north commission=100
-		set account acme agent=sub rate_table=own
+		set account north type=customer currency=USD is_reseller=true rate_table=std
+		set account sub type=customer currency=USD is_reseller=true reseller=north commission=100
+		set account acme reseller=sub rate_table=own
 		topup north 1000`)
 	for n := range 1500 {
 		amount, c := pick("0", "0.000001", "1", "9223372036854", "4611686018427"), fmt.Sprint("c", n/12)
@@ -54,7 +54,7 @@ func TestHostileReseller(t *testing.T) {
 	talked := 0
 	for _, r := range p.cdrs {
 		if talk := r.Charged(); talk > 0 {
-			if talked++; r.Revenue() != r.Agents[1].Rate.Cost(talk) {
+			if talked++; r.Revenue() != r.Resellers[1].Rate.Cost(talk) {
 				t.Errorf("CDR %d has brought %s for %v", r.Seq, r.Revenue(), talk)
 			}
 		}
@@ -79,7 +79,7 @@ func applier(s *fsm.State, e *fsm.Entry) func(core.Body) fsm.Result {
 
 func TestRowsOfABranch(t *testing.T) {
 	do := applier(large(t, 1, 1, 0))
-	do(&fsm.Put{Record: &rates.RateTable{ID: "own", Currency: "USD", Agent: "a0"}})
+	do(&fsm.Put{Record: &rates.RateTable{ID: "own", Currency: "USD", Reseller: "a0"}})
 	rows := make([]rates.RateRow, 1000)
 	for chunk := range 1001 {
 		for i := range rows {
@@ -96,13 +96,13 @@ func TestRowsOfABranch(t *testing.T) {
 
 func TestResellerCannotProbeForNames(t *testing.T) {
 	p := newStory(t)
-	p.must("setup\nset account north type=client currency=USD is_agent=true rate_table=std")
+	p.must("setup\nset account north type=customer currency=USD is_reseller=true rate_table=std")
 	for _, pair := range [][2]core.Record{
 		{&ledger.Account{ID: "acme"}, &ledger.Account{ID: "nobody"}},
 		{&directory.MappingGateway{ID: "acme-in"}, &directory.MappingGateway{ID: "nobody"}},
 		{&rates.RateTable{ID: "std"}, &rates.RateTable{ID: "nobody"}},
 	} {
-		north := access.Author{Agent: "north"}
+		north := access.Author{Reseller: "north"}
 		taken, free := p.state.Permits(north, &fsm.Put{Record: pair[0]}), p.state.Permits(north, &fsm.Put{Record: pair[1]})
 		if taken.Code != core.Forbidden || taken.Detail != free.Detail {
 			t.Errorf("a name that exists gets %q, any other gets %q", taken.Detail, free.Detail)

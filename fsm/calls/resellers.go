@@ -17,7 +17,7 @@ func (s *admission) longestCall(a *ledger.Account) time.Duration {
 	if !s.env.Params.LimitAccounts {
 		return longest
 	}
-	for above := range s.ledger.AgentsOf(a) {
+	for above := range s.ledger.ResellersOf(a) {
 		if above.Resells() {
 			longest = min(longest, cmp.Or(above.MaxDuration, longest))
 		}
@@ -25,13 +25,13 @@ func (s *admission) longestCall(a *ledger.Account) time.Duration {
 	return min(longest, cmp.Or(a.MaxDuration, longest))
 }
 
-// priceAgents determines the rate of each reseller and the commission of each commission agent. A free call gets its
+// priceResellers determines the rate of each reseller and the commission of each commission reseller. A free call gets its
 // resellers too, at no price, so that it counts towards their limits.
-func (s *admission) priceAgents(d *decision) {
+func (s *admission) priceResellers(d *decision) {
 	if d.free && !d.applies(RuleLimits) && !d.is(KindEmergency) {
 		return
 	}
-	for a := range s.ledger.AgentsOf(d.account) {
+	for a := range s.ledger.ResellersOf(d.account) {
 		h := billing.Share{Account: a.ID, Commission: a.Commission}
 		if h.Pays() && !d.free {
 			table := a.RateTable
@@ -44,7 +44,7 @@ func (s *admission) priceAgents(d *decision) {
 			}
 			h.Rate, h.Prefix, h.Area = p.Rate, p.Prefix, p.Area
 		}
-		d.agents = append(d.agents, h)
+		d.resellers = append(d.resellers, h)
 	}
 }
 
@@ -54,7 +54,7 @@ func (s *admission) priceAgents(d *decision) {
 func (d *decision) revenue(expected time.Duration) billing.Price {
 	perMinute := func(r billing.Rate) billing.Amount { return billing.Amount(route.PerMinute(r, expected)) }
 	fee := perMinute(d.price.Rate)
-	revenue, _, _ := billing.Margin(fee, billing.Resell(fee, d.agents, func(i int) billing.Amount { return perMinute(d.agents[i].Rate) }), "")
+	revenue, _, _ := billing.Margin(fee, billing.Resell(fee, d.resellers, func(i int) billing.Amount { return perMinute(d.resellers[i].Rate) }), "")
 	return billing.Price(revenue)
 }
 
@@ -67,10 +67,10 @@ func (c *Call) reservingRate(r billing.Rate) billing.Rate {
 	return r
 }
 
-// limitByAgents shortens a call's next grant of talk time to what all of its resellers can pay for. If a reseller
+// limitByResellers shortens a call's next grant of talk time to what all of its resellers can pay for. If a reseller
 // cannot pay for any more time, its ID is returned too. The call may still be in setup.
-func (s *charger) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, short string) {
-	for _, h := range c.Agents {
+func (s *charger) limitByResellers(c *Call, next billing.Quota) (_ billing.Quota, short string) {
+	for _, h := range c.Resellers {
 		if !h.Pays() {
 			continue
 		}
@@ -95,16 +95,16 @@ func (s *charger) limitByAgents(c *Call, next billing.Quota) (_ billing.Quota, s
 	return next, ""
 }
 
-// reserveAgents makes each reseller reserve enough money for the talk time granted to a call. A reseller can be short
+// reserveResellers makes each reseller reserve enough money for the talk time granted to a call. A reseller can be short
 // of money only for an emergency call. In that case its whole available balance is reserved.
-func (s *charger) reserveAgents(tx *core.Tx, c *Call) {
+func (s *charger) reserveResellers(tx *core.Tx, c *Call) {
 	talk := c.Granted
 	if c.Emergency() {
 		talk = min(talk, billing.LongestQuota)
 	}
-	c.Agents = slices.Clone(c.Agents)
-	for i := range c.Agents {
-		h := &c.Agents[i]
+	c.Resellers = slices.Clone(c.Resellers)
+	for i := range c.Resellers {
+		h := &c.Resellers[i]
 		if !h.Pays() {
 			continue
 		}
@@ -119,12 +119,12 @@ func (s *charger) reserveAgents(tx *core.Tx, c *Call) {
 	}
 }
 
-// answerAgents updates the resellers' rates and reservations when a call is answered. A rate lists its time-of-day
+// answerResellers updates the resellers' rates and reservations when a call is answered. A rate lists its time-of-day
 // price changes as offsets from the start of the call. This function converts them to offsets from the answer time.
-func (s *charger) answerAgents(tx *core.Tx, c *Call) {
-	if slices.ContainsFunc(c.Agents, func(h billing.Share) bool { return len(h.Rate.Changes) > 0 }) {
-		c.Agents = billing.SharesSince(c.Agents, c.Answered.Sub(c.Started))
-		s.reserveAgents(tx, c)
+func (s *charger) answerResellers(tx *core.Tx, c *Call) {
+	if slices.ContainsFunc(c.Resellers, func(h billing.Share) bool { return len(h.Rate.Changes) > 0 }) {
+		c.Resellers = billing.SharesSince(c.Resellers, c.Answered.Sub(c.Started))
+		s.reserveResellers(tx, c)
 		s.markLast(tx, c, c.LastGrant && c.Granted >= c.MaxLength)
 	}
 }
@@ -134,8 +134,8 @@ func (c *Call) payers(yield func(account string, reserved billing.Amount) bool) 
 	if !yield(c.Account, c.TaxRate.Gross(c.Reserved)) {
 		return
 	}
-	for i := range c.Agents {
-		if h := &c.Agents[i]; h.Pays() && !yield(h.Account, h.TaxRate.Gross(h.Reserved)) {
+	for i := range c.Resellers {
+		if h := &c.Resellers[i]; h.Pays() && !yield(h.Account, h.TaxRate.Gross(h.Reserved)) {
 			return
 		}
 	}

@@ -31,24 +31,24 @@ func (w *world) script(token, lines string) (answers string) {
 func TestResellerProvisions(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	north, admin := w.agentToken("north"), w.token(client.RoleAdmin)
+	north, admin := w.resellerToken("north"), w.token(client.RoleAdmin)
 	w.script(admin, `
-		200 PATCH /accounts/north {"agent_numbers":["4930"],"agent_networks":["198.51.100.0/24"]}
+		200 PATCH /accounts/north {"reseller_numbers":["4930"],"reseller_networks":["198.51.100.0/24"]}
 		200 PUT /phones/49309 {"account":"acme"}
 		200 PUT /gateways/mapping/inside {"account":"acme","addrs":["198.51.100.192/28"]}
 		200 PUT /phones/77 {"account":"bakery"}
 		200 PUT /gateways/mapping/shared {"account":"bakery","addrs":["203.0.113.1"],"tech_prefix":"1"}`)
 	w.script(north, `
-		200 PUT /accounts/north.sub {"type":"client","currency":"USD","agent":"north","is_agent":true}
-		200 PUT /accounts/north.shop {"type":"client","currency":"USD","agent":"north.sub"}
-		403 PUT /accounts/shop {"type":"client","currency":"USD","agent":"north"}
-		403 PATCH /accounts/north.sub {"agent_numbers":["1"]}
-		409 PATCH /accounts/north.sub {"agent":"north.shop"}
-		200 PUT /rate-tables/north.a {"currency":"USD","agent":"north"}
+		200 PUT /accounts/north.sub {"type":"customer","currency":"USD","reseller":"north","is_reseller":true}
+		200 PUT /accounts/north.shop {"type":"customer","currency":"USD","reseller":"north.sub"}
+		403 PUT /accounts/shop {"type":"customer","currency":"USD","reseller":"north"}
+		403 PATCH /accounts/north.sub {"reseller_numbers":["1"]}
+		409 PATCH /accounts/north.sub {"reseller":"north.shop"}
+		200 PUT /rate-tables/north.a {"currency":"USD","reseller":"north"}
 		403 PUT /rate-tables/north.b {"currency":"USD"}
-		403 PUT /rate-tables/north?replace=true {"currency":"USD","agent":"north"}
-		403 PATCH /rate-tables/north {"agent":"north"}
-		403 PATCH /rate-tables/north.a {"agent":null}
+		403 PUT /rate-tables/north?replace=true {"currency":"USD","reseller":"north"}
+		403 PATCH /rate-tables/north {"reseller":"north"}
+		403 PATCH /rate-tables/north.a {"reseller":null}
 		200 POST /rate-tables/north.a/imports code,rate 49,1
 		200 GET /rate-tables/north.a/versions
 		200 POST /rate-tables/north.a/imports code,rate 49,2
@@ -57,9 +57,9 @@ func TestResellerProvisions(t *testing.T) {
 		403 POST /rate-tables/north/imports?dry_run=true code,rate 49,0
 		200 POST /rate-tables/bakery/imports?dry_run=true code,rate 49,1
 		404 POST /rate-tables/eurotel/imports?dry_run=true code,rate 49,0
-		200 POST /rate-tables/north/price-lists?percent=10
-		404 POST /rate-tables/north/price-lists?from=2090-01-01
-		404 POST /rate-tables/eurotel/price-lists
+		200 POST /rate-tables/north/rate-decks?percent=10
+		404 POST /rate-tables/north/rate-decks?from=2090-01-01
+		404 POST /rate-tables/eurotel/rate-decks
 		404 GET /rate-tables/north/diff
 		403 POST /accounts/eurotel/reconciliations
 		200 PUT /phones/49301 {"account":"north.shop","password":"long-enough"}
@@ -95,14 +95,14 @@ func TestResellerProvisions(t *testing.T) {
 func TestResellerLimits(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	north := w.agentToken("north")
-	w.script(north, "413 POST /rate-tables/bakery/imports "+strings.Repeat("x", maxAgentUpload+1))
-	w.script(north, "413 POST /rate-tables/bakery/imports code,rate"+strings.Repeat(" 10000-19999,1", maxAgentRows/10_000+1))
+	north := w.resellerToken("north")
+	w.script(north, "413 POST /rate-tables/bakery/imports "+strings.Repeat("x", maxResellerUpload+1))
+	w.script(north, "413 POST /rate-tables/bakery/imports code,rate"+strings.Repeat(" 10000-19999,1", maxResellerRows/10_000+1))
 	for i := range 49 {
-		w.script(north, fmt.Sprintf(`200 PUT /rate-tables/north.%d {"currency":"USD","agent":"north"}`, i))
+		w.script(north, fmt.Sprintf(`200 PUT /rate-tables/north.%d {"currency":"USD","reseller":"north"}`, i))
 	}
-	w.script(north, `507 PUT /rate-tables/north.more {"currency":"USD","agent":"north"}`)
-	w.script(w.token(client.RoleAdmin), `200 PATCH /accounts/north {"agent_changes":50}`)
+	w.script(north, `507 PUT /rate-tables/north.more {"currency":"USD","reseller":"north"}`)
+	w.script(w.token(client.RoleAdmin), `200 PATCH /accounts/north {"reseller_changes":50}`)
 	const pay = ` POST /accounts/bakery/topups {"amount":"5"}`
 	w.script(north, "200"+pay+"\n507"+pay)
 	w.at = w.at.Add(24 * time.Hour)
@@ -114,10 +114,10 @@ func TestResellerSeesNoEarlierHistory(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.owned(&calls.EndCall{Call: w.place(1, "8613800138000"), Epoch: 1, How: calls.EndDecision, Reason: core.EndCommitTimeout})
-	north, admin := w.agentToken("north"), w.token(client.RoleAdmin)
+	north, admin := w.resellerToken("north"), w.token(client.RoleAdmin)
 	w.script(admin, `200 POST /accounts/acme/zero {}`)
 	w.at = w.at.Add(time.Second)
-	w.script(admin, `200 PATCH /accounts/acme {"agent":"north"}`)
+	w.script(admin, `200 PATCH /accounts/acme {"reseller":"north"}`)
 	for _, read := range []string{"200 GET /accounts/acme/ledger", "200 GET /payments?account=acme", "200 GET /cdrs?account=acme"} {
 		if ours, its := w.script(admin, read), w.script(north, read); !strings.Contains(ours, "acme") || strings.Contains(its, "acme") {
 			t.Errorf("%s: we see %s, the reseller %s", read, ours, its)
@@ -130,7 +130,7 @@ func TestResellerSeesNoEarlierHistory(t *testing.T) {
 func TestResellerCannotFillTheLog(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	north := w.agentToken("north")
+	north := w.resellerToken("north")
 	index := func() (i uint64) {
 		w.View(func(st *fsm.State) { i = st.Index() })
 		return i
@@ -140,13 +140,13 @@ func TestResellerCannotFillTheLog(t *testing.T) {
 		long += fmt.Sprintf(`","49%05d`, i)
 	}
 	w.script(north, `403 PATCH /accounts/bakery {"block_callee":[`+long+`"]}`)
-	w.script(north, `403 PUT /accounts/foreign {"type":"client","currency":"USD"}`)
+	w.script(north, `403 PUT /accounts/foreign {"type":"customer","currency":"USD"}`)
 	if index() != before {
 		t.Errorf("%d rejected commands went through the log", index()-before)
 	}
-	junk := " POST /rate-tables/bakery/imports " + strings.Repeat("x", maxAgentUpload-1000)
+	junk := " POST /rate-tables/bakery/imports " + strings.Repeat("x", maxResellerUpload-1000)
 	_, burst := budget.Bytes.Limit()
-	for range int(burst) / maxAgentUpload {
+	for range int(burst) / maxResellerUpload {
 		w.script(north, "413"+junk)
 	}
 	w.script(north, "429"+junk)
@@ -155,8 +155,8 @@ func TestResellerCannotFillTheLog(t *testing.T) {
 func TestResellerCannotLiftTheProvidersRestrictions(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	north, admin := w.agentToken("north"), w.token(client.RoleAdmin)
-	w.script(north, `200 PUT /accounts/north.shop {"type":"client","currency":"USD","agent":"north","block_callee":["33"]}`)
+	north, admin := w.resellerToken("north"), w.token(client.RoleAdmin)
+	w.script(north, `200 PUT /accounts/north.shop {"type":"customer","currency":"USD","reseller":"north","block_callee":["33"]}`)
 	w.script(admin, `200 PUT /gateways/mapping/north.gw {"account":"north.shop","addrs":["198.51.100.7"]}
 		200 PATCH /accounts/north.shop {"locked":true,"block_callee":["33","882"]}`)
 	w.script(north, `403 PATCH /accounts/north.shop {"locked":false}

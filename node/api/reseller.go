@@ -16,9 +16,9 @@ import (
 	"tandem/node/api/internal/redact"
 )
 
-// agentOperations lists the operations that a reseller may use. Each value is the kind of object in the operation's URL
+// resellerOperations lists the operations that a reseller may use. Each value is the kind of object in the operation's URL
 // path. This file decides what a reseller may see. The state machine decides what a reseller may change.
-var agentOperations = map[string]core.SubjectKind{
+var resellerOperations = map[string]core.SubjectKind{
 	"list-schemas": 0, "list-accounts": 0, "list-phones": 0, "list-rate-tables": 0, "list-subscriptions": 0,
 	"search-cdrs": 0, "export-cdrs": 0, "get-cdr": 0, "put-account": 0,
 
@@ -40,7 +40,7 @@ var agentOperations = map[string]core.SubjectKind{
 	"get-rate-table": core.SubjectRateTable, "list-rates": core.SubjectRateTable, "get-rate": core.SubjectRateTable, "export-rates": core.SubjectRateTable,
 	"set-rate": core.SubjectRateTable, "close-rate": core.SubjectRateTable, "rollback-rates": core.SubjectRateTable,
 	"patch-rate-table": core.SubjectRateTable, "delete-rate-table": core.SubjectRateTable, "import-rates": core.SubjectRateTable, "put-rate-table": 0,
-	"list-rate-versions": core.SubjectRateTable, "diff-rates": core.SubjectRateTable, "make-price-list": core.SubjectRateTable,
+	"list-rate-versions": core.SubjectRateTable, "diff-rates": core.SubjectRateTable, "make-rate-deck": core.SubjectRateTable,
 
 	"put-phone": 0, "delete-phone": core.SubjectPhone, "list-payments": 0, "zero-account": core.SubjectAccount, "undo-payment": 0,
 
@@ -55,47 +55,47 @@ var agentOperations = map[string]core.SubjectKind{
 }
 
 // confinedTo returns the reseller to whose accounts the request is restricted, or "" if there is no such reseller.
-func confinedTo(ctx context.Context) string { return requesterFrom(ctx).token.Agent }
+func confinedTo(ctx context.Context) string { return requesterFrom(ctx).token.Reseller }
 
-// confineAgent restricts a request to the accounts of a reseller and its customers. Any other object gets the same
+// confineReseller restricts a request to the accounts of a reseller and its customers. Any other object gets the same
 // response as an object that does not exist.
-func (s *server) confineAgent(ctx huma.Context, who requester) *problem.Error {
-	agent, op, query := who.token.Agent, ctx.Operation().OperationID, who.request.URL.Query()
-	about := core.Subject{Kind: agentOperations[op], ID: ctx.Param("id")}
+func (s *server) confineReseller(ctx huma.Context, who requester) *problem.Error {
+	reseller, op, query := who.token.Reseller, ctx.Operation().OperationID, who.request.URL.Query()
+	about := core.Subject{Kind: resellerOperations[op], ID: ctx.Param("id")}
 	own, written := true, core.Time(0)
 	switch op {
 	case "list-payments", "search-cdrs", "export-cdrs":
 		query.Del("gateway") // filtering by guessed gateway names would reveal carriers
 		query.Del("actor")
-		about = core.Subject{Kind: core.SubjectAccount, ID: cmp.Or(query.Get("account"), agent)}
+		about = core.Subject{Kind: core.SubjectAccount, ID: cmp.Or(query.Get("account"), reseller)}
 		if op != "list-payments" {
 			query.Set("account", about.ID)
 		}
 	case "search-calls":
-		query.Set("account", agent)
+		query.Set("account", reseller)
 	case "get-call":
-		own = s.owns(ctx.Context(), redact.Branch(agent).Portal(), scopeCall, about.ID)
+		own = s.owns(ctx.Context(), redact.Branch(reseller).Portal(), scopeCall, about.ID)
 	case "get-cdr":
 		seq, _ := strconv.ParseUint(ctx.Param("seq"), 10, 64) // invalid input gives 0, which matches no CDR
 		r, _, err := s.numbered(ctx.Context(), seq)
-		own = err == nil && r.Involves(agent)
+		own = err == nil && r.Involves(reseller)
 		written = r.At
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		if a, _ := st.Ledger.Account(agent); about == (core.Subject{Kind: core.SubjectRateTable, ID: a.RateTable}) {
+		if a, _ := st.Ledger.Account(reseller); about == (core.Subject{Kind: core.SubjectRateTable, ID: a.RateTable}) {
 			own = op != "list-rate-versions" && op != "diff-rates" && !query.Has("from") // only the seller sees future versions
 			query = narrow(redact.Portal{}, scopeRateTable, query)
 		} else if about.Kind != 0 {
-			own = st.Ledger.InBranch(agent, st.Access.AccountOf(about))
+			own = st.Ledger.InBranch(reseller, st.Access.AccountOf(about))
 		} else if written != 0 && written < a.Created { // the CDR belongs to an earlier account with the same name
 			own = false
 		}
 	})
 	if !own {
-		return problem.NotFound("%s", who.request.URL.Path).WithHint("you can see only reseller %q and its customers", agent)
+		return problem.NotFound("%s", who.request.URL.Path).WithHint("you can see only reseller %q and its customers", reseller)
 	}
 	if op == "import-rates" { // reject the request before its file is received
-		if p, ok := errors.AsType[*problem.Error](s.checkRights(access.Author{Agent: agent}, &rates.ActivateRates{Table: about.ID})); ok {
+		if p, ok := errors.AsType[*problem.Error](s.checkRights(access.Author{Reseller: reseller}, &rates.ActivateRates{Table: about.ID})); ok {
 			return p
 		}
 	}

@@ -20,9 +20,9 @@ import (
 	"tandem/node/client"
 )
 
-func (w *world) agentToken(agent string) string {
+func (w *world) resellerToken(reseller string) string {
 	w.t.Helper()
-	made, _, err := w.admin.CreateToken(w.t.Context(), client.TokenSettings{Name: agent, Role: access.RoleAgent, Agent: agent})
+	made, _, err := w.admin.CreateToken(w.t.Context(), client.TokenSettings{Name: reseller, Role: access.RoleReseller, Reseller: reseller})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func (w *world) agentToken(agent string) string {
 }
 
 // A reseller tries every read operation on every object, and sees only its own account and its customers.
-func TestAgentSeesOnlyItsBranch(t *testing.T) {
+func TestResellerSeesOnlyItsBranch(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme"}})
@@ -42,7 +42,7 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &everything); err != nil {
 		t.Fatal(err)
 	}
-	paths := map[string]bool{"/cdrs/2": true, "/phones?account=acme": true, "/cdrs?account=acme": true, "/cdrs?account=eurotel": true, "/reports/profit?agent=": true}
+	paths := map[string]bool{"/cdrs/2": true, "/phones?account=acme": true, "/cdrs?account=acme": true, "/cdrs?account=eurotel": true, "/reports/profit?reseller=": true}
 	for _, op := range everything.Operations {
 		for _, id := range []string{"acme", "eurotel", "retail", "north", "bakery", "1001", "1002"} {
 			if path, ok := strings.CutPrefix(op, "GET "); ok && path != "/schemas" {
@@ -50,7 +50,7 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 			}
 		}
 	}
-	token, seen, hidden := w.agentToken("north"), "", regexp.MustCompile(`acme|telco|eurotel|retail|EUR|haggles|cost_rate|"0\.20"`)
+	token, seen, hidden := w.resellerToken("north"), "", regexp.MustCompile(`acme|telco|eurotel|retail|EUR|haggles|cost_rate|"0\.20"`)
 	for path := range paths {
 		res, body := w.request(http.MethodGet, client.Prefix+path, token, "")
 		if res.StatusCode >= http.StatusTooManyRequests || res.StatusCode == http.StatusOK && hidden.MatchString(body) {
@@ -73,17 +73,17 @@ func TestAgentSeesOnlyItsBranch(t *testing.T) {
 	}
 }
 
-func TestAgentChangesOnlyItsCustomers(t *testing.T) {
+func TestResellerChangesOnlyItsCustomers(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
 	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "bakery"}})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "broker", Type: ledger.Client, Currency: "USD", IsAgent: true, Commission: 1}})
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "brought", Type: ledger.Client, Currency: "USD", Agent: "broker"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "broker", Type: ledger.Customer, Currency: "USD", IsReseller: true, Commission: 1}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "brought", Type: ledger.Customer, Currency: "USD", Reseller: "broker"}})
 	for _, id := range []string{"north", "post"} {
 		w.must(&fsm.Put{Record: &alarms.Channel{ID: id, URL: "smtp://mail.example.com", From: id + "@example.com"}})
 	}
-	north, broker, admin := w.agentToken("north"), w.agentToken("broker"), w.token(client.RoleAdmin)
-	const customer = `{"type":"client","currency":"USD","agent":"north"}`
+	north, broker, admin := w.resellerToken("north"), w.resellerToken("broker"), w.token(client.RoleAdmin)
+	const customer = `{"type":"customer","currency":"USD","reseller":"north"}`
 	for _, c := range []struct {
 		token, request string
 		status         int
@@ -94,9 +94,9 @@ func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 		{north, `PATCH /phones/1002 {"monthly_max":"5"}`, 200},
 		{north, `PUT /rate-tables/bakery/rates/49 {"price":"1"}`, 200},
 		{north, `PUT /accounts/acme?replace=true ` + customer, 403},
-		{north, `PUT /accounts/north.free {"type":"client","currency":"USD","allow_debt":true}`, 403},
-		{north, `PATCH /accounts/north.new {"agent":null}`, 403},
-		{north, `PATCH /accounts/north.new {"agent":"broker"}`, 403},
+		{north, `PUT /accounts/north.free {"type":"customer","currency":"USD","allow_debt":true}`, 403},
+		{north, `PATCH /accounts/north.new {"reseller":null}`, 403},
+		{north, `PATCH /accounts/north.new {"reseller":"broker"}`, 403},
 		{north, `PATCH /accounts/north.new {"rate_table":"wholesale"}`, 403},
 		{north, `PATCH /accounts/north {"credit":"5"}`, 403},
 		{north, `PATCH /accounts/acme {}`, 404},
@@ -109,21 +109,21 @@ func TestAgentChangesOnlyItsCustomers(t *testing.T) {
 		{north, `PATCH /users/north.ann {"role":"admin","account":null}`, 403},
 		{north, `PATCH /users/north.ann {"account":"acme"}`, 403},
 		{north, `PUT /users/north.root {"role":"admin"}`, 403},
-		{north, `PUT /users/north.self {"role":"agent","account":"north"}`, 403},
+		{north, `PUT /users/north.self {"role":"reseller","account":"north"}`, 403},
 		{north, `PUT /users/ann {"role":"portal","account":"bakery"}`, 403},
 		{north, `PUT /letterheads/north {"name":"North"}`, 200},
 		{north, `PUT /letterheads/default {"name":"North"}`, 403},
 		{north, `PUT /letterheads/broker {"name":"North"}`, 403},
-		{north, `PUT /report-schedules/north.low {"report":"low-balance","every":"day","channel":"north","agent":"north"}`, 200},
-		{north, `PUT /report-schedules/north.rates {"report":"rate-notice","every":"change","channel":"north","agent":"north"}`, 200},
+		{north, `PUT /report-schedules/north.low {"report":"low-balance","every":"day","channel":"north","reseller":"north"}`, 200},
+		{north, `PUT /report-schedules/north.rates {"report":"rate-notice","every":"change","channel":"north","reseller":"north"}`, 200},
 		{north, `PATCH /report-schedules/north.low {"channel":"post"}`, 403},
-		{north, `PATCH /report-schedules/north.low {"agent":null}`, 403},
+		{north, `PATCH /report-schedules/north.low {"reseller":null}`, 403},
 		{north, `PATCH /report-schedules/north.low {"to":["me@example.com"]}`, 403},
 		{north, `PATCH /report-schedules/north.low {"report":"profit"}`, 422},
 		{north, `PUT /report-schedules/north.all {"report":"statement","every":"day","channel":"north"}`, 403},
 		{broker, `POST /accounts/brought/topups {"amount":"5"}`, 403},
 		{admin, `PATCH /accounts/north {"rate_table":"bakery"}`, 422},
-		{admin, `PATCH /rate-tables/north {"agent":"north"}`, 409},
+		{admin, `PATCH /rate-tables/north {"reseller":"north"}`, 409},
 	} {
 		part := strings.Fields(c.request)
 		if res, body := w.request(part[0], client.Prefix+part[1], c.token, part[2], client.HeaderKey, client.NewKey()); res.StatusCode != c.status {
@@ -139,12 +139,12 @@ func TestResellerCannotProbeReferences(t *testing.T) {
 		kind         core.SubjectKind
 		id, settings string
 	}{
-		{core.SubjectAccount, "north.1", `"type":"client","currency":"USD","agent":"north"`},
+		{core.SubjectAccount, "north.1", `"type":"customer","currency":"USD","reseller":"north"`},
 		{core.SubjectPhone, "49301", `"account":"bakery"`},
 		{core.SubjectMapping, "north.1", `"account":"bakery","addrs":["198.51.100.1"]`},
-		{core.SubjectRateTable, "north.1", `"currency":"USD","agent":"north"`},
+		{core.SubjectRateTable, "north.1", `"currency":"USD","reseller":"north"`},
 		{core.SubjectUser, "north.1", `"role":"portal","account":"bakery"`},
-		{core.SubjectReportSchedule, "north.1", `"report":"statement","every":"day","channel":"north","agent":"north"`},
+		{core.SubjectReportSchedule, "north.1", `"report":"statement","every":"day","channel":"north","reseller":"north"`},
 	} {
 		w := newWorld(t) // a new server, because all probes together would exceed the rate limit
 		w.resale()
@@ -152,8 +152,8 @@ func TestResellerCannotProbeReferences(t *testing.T) {
 			w.must(&fsm.Put{Record: &alarms.Channel{ID: id, URL: "smtp://mail.example.com", From: id + "@example.com"}})
 		}
 		w.must(&fsm.Put{Record: &access.Role{ID: "clerk"}})
-		w.script(w.token(client.RoleAdmin), `200 PATCH /accounts/north {"agent_numbers":["4930"],"agent_networks":["198.51.100.0/24"]}`)
-		north := w.agentToken("north")
+		w.script(w.token(client.RoleAdmin), `200 PATCH /accounts/north {"reseller_numbers":["4930"],"reseller_networks":["198.51.100.0/24"]}`)
+		north := w.resellerToken("north")
 		e := fsm.EntityOf(own.kind)
 		path := e.Path + "/" + own.id
 		w.script(north, "200 PUT "+path+" {"+own.settings+"}")
@@ -176,12 +176,12 @@ func TestResellerCannotProbeReferences(t *testing.T) {
 func TestResellerSearchesOnlyWhatItSees(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
-	w.must(&fsm.Put{Record: &ledger.Account{ID: "north.shop", Type: ledger.Client, Currency: "USD", Agent: "north", Note: "haggles"}})
-	w.must(&fsm.Put{Record: &access.User{ID: "nora", Role: access.RoleAgent, Account: "north"}})
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "north.shop", Type: ledger.Customer, Currency: "USD", Reseller: "north", Note: "haggles"}})
+	w.must(&fsm.Put{Record: &access.User{ID: "nora", Role: access.RoleReseller, Account: "north"}})
 	pay := func(account string) string {
 		return fmt.Sprintf("POST /payments/%d/undo", w.must(&ledger.TopUp{Account: account, Amount: 1, Reference: "R-77"}).Count)
 	}
-	north := w.agentToken("north")
+	north := w.resellerToken("north")
 	for _, c := range []struct{ request, want string }{
 		{"GET /accounts?totals=true&q=shop", `"count":1`},
 		{"GET /accounts?totals=true&q=haggles", `"count":0`},

@@ -40,29 +40,29 @@ func costliestRates(callee string) (rows []rates.RateRow) {
 // resellers, each with the largest records that a reseller may write.
 func costliestCall(t testing.TB) (ordinary, costliest func()) {
 	apply := applier(large(t, 1, 1, 1))
-	do := func(agent string, body core.Body) {
+	do := func(reseller string, body core.Body) {
 		t.Helper()
 		command, _ := fsm.AppendBody(nil, "", body)
-		if _, isChunk := body.(*rates.ImportRates); agent != "" && !isChunk {
-			body = &fsm.Change{By: access.Author{Agent: agent}, Do: command}
+		if _, isChunk := body.(*rates.ImportRates); reseller != "" && !isChunk {
+			body = &fsm.Change{By: access.Author{Reseller: reseller}, Do: command}
 		}
 		if r := apply(body); r.Code != core.OK {
 			t.Fatalf("%T: %s %s", body, r.Code, r.Detail)
 		}
 	}
 	callee, seller := "4"+strings.Repeat("0", billing.MaxPrefix), "top"
-	do("", &fsm.Put{Record: &ledger.Account{ID: seller, Type: ledger.Client, Currency: "USD", IsAgent: true, RateTable: "std", AllowDebt: true}})
+	do("", &fsm.Put{Record: &ledger.Account{ID: seller, Type: ledger.Customer, Currency: "USD", IsReseller: true, RateTable: "std", AllowDebt: true}})
 	var blocked []string
 	for n := range 250 {
 		blocked = append(blocked, fmt.Sprintf("40%05d", n+1))
 	}
-	for level := range ledger.MaxAgents {
+	for level := range ledger.MaxResellers {
 		id, rows := fmt.Sprint("top.", level), costliestRates(callee)
-		do("top", &fsm.Put{Record: &rates.RateTable{ID: id, Currency: "USD", Agent: seller, Split: true}})
+		do("top", &fsm.Put{Record: &rates.RateTable{ID: id, Currency: "USD", Reseller: seller, Split: true}})
 		do("top", &rates.ImportRates{Table: id, Version: 1, Rows: rates.PackRates(rows)})
 		do("top", &rates.ActivateRates{Table: id, Version: 1, Rows: uint32(len(rows))})
 		do("top", &fsm.Put{Record: &ledger.Account{
-			ID: id, Type: ledger.Client, Currency: "USD", Agent: seller, IsAgent: level < ledger.MaxAgents-1, RateTable: id,
+			ID: id, Type: ledger.Customer, Currency: "USD", Reseller: seller, IsReseller: level < ledger.MaxResellers-1, RateTable: id,
 			AllowDebt: true, Policy: lists.Policy{BlockCallee: blocked, AllowCallee: slices.Concat([]string{"4"}, blocked)},
 		}})
 		seller = id
@@ -102,7 +102,7 @@ func BenchmarkCostliestCall(b *testing.B) {
 
 func TestResellerPeriodsAreLimited(t *testing.T) {
 	do := applier(large(t, 1, 1, 0))
-	do(&fsm.Put{Record: &rates.RateTable{ID: "own", Currency: "USD", Agent: "a0"}})
+	do(&fsm.Put{Record: &rates.RateTable{ID: "own", Currency: "USD", Reseller: "a0"}})
 	var rows []rates.RateRow
 	for p := range rates.MaxResellerPeriods + 1 {
 		rows = append(rows, rates.RateRow{Prefix: "49", Period: fmt.Sprintf("%02d:00-%02d:30", p, p), First: 1, Next: 1})
