@@ -172,6 +172,22 @@ func (o *office) wantEnd(want core.Time) {
 	}
 }
 
+// TestLostByeWithDirectMedia lets the callee hang up soon after the caller, whose device still accepts OPTIONS.
+func TestLostByeWithDirectMedia(t *testing.T) {
+	inOffice(t, new(workload.Coverage), func(o *office) {
+		o.callOverTCP("direct").ask(sip.BYE)
+		a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
+		time.Sleep(5 * time.Second)
+		left := o.nodes[1].running().LogTime()
+		a.loseBye()
+		a.closing.Store(true)
+		o.injectSchedule(schedule(o.t, "100ms drain n1 for 8s"))
+		b.ask(sip.BYE)
+		time.Sleep(time.Second)
+		o.wantEnd(left)
+	})
+}
+
 // TestFeignedLostBye lets a caller without media stay in the call after a move, and pretend later that its BYE was lost.
 func TestFeignedLostBye(t *testing.T) {
 	inOffice(t, new(workload.Coverage), func(o *office) {

@@ -69,7 +69,10 @@ func TestDeviceReconnects(t *testing.T) {
 					}
 					time.Sleep(time.Second)
 					c := &connected{device: d, o: o}
-					if c.missByes(number, fault); kind != "gateway" {
+					if c.missByes(number, fault); fault == "drain" {
+						c.missByeInAnUpgrade(number)
+					}
+					if kind != "gateway" {
 						c.reconnectWhileRinging(fault)
 					}
 				})
@@ -111,6 +114,25 @@ func (c *connected) missByes(number, fault string) {
 	o.bridged("a call at n2", callers[5], lines[5])
 	a, b := o.connect(o.caller, 2, number, c.device)
 	o.talk("a new call", a, b)
+}
+
+// missByeInAnUpgrade lets callers hang up after a drain. The calls move again before the device has reconnected.
+func (c *connected) missByeInAnUpgrade(number string) {
+	o := c.o
+	var callers, lines [2]*line
+	for i := range lines {
+		callers[i], lines[i] = o.connect(o.caller, i, number, c.device)
+	}
+	time.AfterFunc(2*time.Second, func() { callers[0].ask(sip.BYE); callers[1].ask(sip.BYE) })
+	o.injectSchedule(schedule(c.t, "0s drain n1 for 40s\n65s drain n2 for 5s"))
+	o.eventually("all addresses are home", atHome)
+	c.reconnect()
+	time.Sleep(1100 * time.Millisecond)
+	for i, l := range lines {
+		if !l.ended.Load() {
+			c.t.Errorf("the device got no BYE for its call at n%d", i+1)
+		}
+	}
 }
 
 // reconnectWhileRinging checks that the answer to the phone's own call follows the phone to its new connection.

@@ -18,14 +18,12 @@ const estimateLifetime = 15 * time.Minute
 type estimate struct {
 	Granted time.Duration // talk time that the call had been granted
 	Prepaid time.Duration // the part of Granted that packages covered
-	Renewed core.Time     // when the tombstone's lifetime was last restarted; 0: never
 }
 
 // Fields implements [core.Encodable].
 func (e *estimate) Fields(c *wire.Codec) {
 	wire.Int(c, &e.Granted)
 	wire.Int(c, &e.Prepaid)
-	wire.Int(c, &e.Renewed)
 }
 
 // estimated returns the CDR of a call whose end is still an estimate, or nil.
@@ -45,7 +43,7 @@ func (t *tombstone) estimated() *CDR {
 func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 	t := s.ended.Get(id)
 	r := t.estimated()
-	return r != nil && (at <= t.At || by == r.EndedBy && at.Sub(t.At) <= orphanLifetime)
+	return r != nil && (at <= t.At || by == r.EndedBy && at.Sub(t.At) <= OrphanLifetime)
 }
 
 // prolong handles a call that was billed for an estimated duration and turns out to have lasted longer. The argument r

@@ -188,7 +188,7 @@ func (s *State) coverFor(c *Call, id LegID) (l openLeg, needed bool) {
 	if k.Carrier == "" || c.carrierSide() != core.ByCallee || c.Emergency() || c.Takeover.recent(s.env.Now) || s.openLegs.Get(id) != nil {
 		return l, false
 	}
-	l = openLeg{Until: s.env.Now.Add(orphanLifetime), Payers: c.payerIDs()}
+	l = openLeg{Until: s.env.Now.Add(OrphanLifetime), Payers: c.payerIDs()}
 	l.Amounts = s.charger.waiverValues(c, k.Carrier, k.Cost, func(r billing.Rate) billing.Amount {
 		return c.reservingRate(r).Cost(shortestConnection)
 	})

@@ -11,9 +11,13 @@ import (
 	"tandem/fsm/members"
 )
 
-// orphanLifetime is how long the parties of an ended call may still need to be told that it has ended. It equals the
+// OrphanLifetime is how long the parties of an ended call may still need to be told that it has ended. It equals the
 // time for which a BYE is retransmitted (RFC 3261 section 17.1.2.2, Timer F). Tombstones are kept for longer.
-const orphanLifetime = 32 * time.Second
+const OrphanLifetime = 32 * time.Second
+
+// ByeWait replaces [OrphanLifetime] for a registered device, which cannot get its BYE before it has reconnected. The
+// device registers again within a minute, and may need a second attempt.
+const ByeWait = 3 * time.Minute
 
 // Orphan is an ended call whose owner node died so soon after the end that the two parties may not have been notified.
 // The node that takes over sends them a BYE or a final response to the INVITE, without committing anything to the log.
@@ -31,6 +35,10 @@ type Orphan struct {
 	owner  process    // the call's owner or, after a failover, the failover target
 	epochs core.Epoch // number of owner changes since the call ended
 	call   core.Packed[Call, *Call]
+
+	// The following fields are set for an answered call.
+	mappingGateway string
+	registered     Legs // legs to a phone or to a registered routing gateway
 }
 
 // fits reports whether o describes the call with the given ID, and that call's current route index is in range.
@@ -100,6 +108,24 @@ func (o *Orphan) keep(scratch *wire.Codec, c *Call) {
 // whole call.
 func (o *Orphan) label(c *Call) {
 	o.ID, o.ServiceAddr, o.owner = c.ID, c.ServiceAddr, process{c.Owner, c.Incarnation}
+	if c.State != CallAnswered || int(c.Candidate) >= len(c.Candidates) {
+		return
+	}
+	if o.mappingGateway = c.MappingGateway; c.Phone != "" {
+		o.registered |= LegA
+	}
+	if k := c.candidate(); k.Phone != "" || k.Registered != "" {
+		o.registered |= LegB
+	}
+}
+
+// awaitsDevice reports whether a BYE of an ended call may still be waiting for a device to reconnect.
+func (s *State) awaitsDevice(o *Orphan, now core.Time) bool {
+	legs := o.registered
+	if g := s.directory.FindMappingGateway(o.mappingGateway); g != nil && g.RegistersBySIP() {
+		legs |= LegA
+	}
+	return legs&^o.Notified != 0 && now.Sub(o.Ended) < ByeWait
 }
 
 // mayEndUnnoticed reports whether the call's owner may know nothing of a call that b ends. That can happen if the call
@@ -117,12 +143,17 @@ func (s *State) forgetOrphan(due core.Due[core.CallID]) {
 	s.ix.orphans.remove(t.Branch, due)
 }
 
-// expireOrphans discards the Orphan records of calls that ended more than orphanLifetime ago. By then the parties have
-// been told that the call ended, or have timed out.
+// expireOrphans discards the Orphan records of calls that ended more than OrphanLifetime ago. By then the parties have
+// been told that the call ended, or have timed out. A record that awaits a device is renewed instead.
 func (s *State) expireOrphans() {
-	upTo := s.env.Now.Add(-orphanLifetime)
+	upTo := s.env.Now.Add(-OrphanLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.orphans.Len() > 0 && s.ix.orphans.Top().At <= upTo; n++ {
-		s.forgetOrphan(s.ix.orphans.Top())
+		due := s.ix.orphans.Top()
+		if t := s.ended.Get(due.Key); s.awaitsDevice(t.Last, s.env.Now) {
+			s.renewTombstone(due, *t)
+		} else {
+			s.forgetOrphan(due)
+		}
 	}
 }
 
@@ -144,13 +175,13 @@ func (s *State) inheritOrphans(from core.NodeID, to *members.Member, service str
 	}
 }
 
-// endedLately returns the calls that ended within orphanLifetime and whose legs may still need to be notified. The
-// order is unspecified.
+// endedLately returns the ended calls whose legs may still need to be notified. The order is unspecified.
 func (s *State) endedLately() iter.Seq2[core.CallID, *tombstone] {
-	since := s.env.Head.At.Add(-orphanLifetime)
+	since := s.env.Head.At.Add(-OrphanLifetime)
 	return func(yield func(core.CallID, *tombstone) bool) {
 		for _, due := range slices.Backward(s.ix.orphans.Waiting()) {
-			if due.At <= since || !yield(due.Key, s.ended.Get(due.Key)) {
+			t := s.ended.Get(due.Key)
+			if (due.At > since || s.awaitsDevice(t.Last, s.env.Head.At)) && !yield(due.Key, t) {
 				return
 			}
 		}

@@ -17,11 +17,12 @@ type tombstone struct {
 	Left  bool                   // the owner node has since died, and Last names the failover target
 
 	Estimate estimate
-	Branch   string // the tenant of the call
+	Branch   string    // the tenant of the call
+	Renewed  core.Time // when the tombstone's lifetime was last restarted; 0: never
 }
 
 // queued returns the start of the retention period of a tombstone, which is the record of a recently ended call.
-func (t *tombstone) queued() core.Time { return max(t.At, t.Estimate.Renewed) }
+func (t *tombstone) queued() core.Time { return max(t.At, t.Renewed) }
 
 // Fields implements [core.Encodable].
 func (t *tombstone) Fields(c *wire.Codec) {
@@ -35,6 +36,7 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &t.Estimate, core.WireEach[estimate])
 	wire.Add(&x, 2, &t.Branch, core.WireName)
+	wire.Add(&x, 3, &t.Renewed, wire.Int)
 	x.End()
 }
 
@@ -53,7 +55,7 @@ func (s *State) addTombstone(id core.CallID, t tombstone) {
 		s.dropTombstone(s.ix.ended.victim())
 	}
 	if t.Last != nil {
-		s.ix.orphans.add(t.Branch, t.At, id)
+		s.ix.orphans.add(t.Branch, t.queued(), id)
 	}
 	for s.ix.orphans.Len() > maxOrphans {
 		s.forgetOrphan(s.ix.orphans.victim())
@@ -75,10 +77,18 @@ func (s *State) expireEnded() {
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.Len() > 0 && s.ix.ended.Top().At <= upTo; n++ {
 		due := s.ix.ended.Top()
 		t := *s.ended.Get(due.Key)
-		s.dropTombstone(due)
 		if t.estimated() != nil && s.env.Now.Sub(t.At) < estimateLifetime {
-			t.Last, t.Left, t.Estimate.Renewed = nil, false, s.env.Now
-			s.addTombstone(due.Key, t)
+			t.Last, t.Left = nil, false
+			s.renewTombstone(due, t)
+		} else {
+			s.dropTombstone(due)
 		}
 	}
+}
+
+// renewTombstone replaces a tombstone with t, whose lifetime starts again.
+func (s *State) renewTombstone(due core.Due[core.CallID], t tombstone) {
+	s.dropTombstone(due)
+	t.Renewed = s.env.Now
+	s.addTombstone(due.Key, t)
 }

@@ -41,12 +41,14 @@ func (lv *liveness) doubtDue(now time.Time) {
 	if lv.phase != talking {
 		return
 	}
-	// Most devices reject a re-INVITE as soon as they have sent their BYE (RFC 5407 section 3.2.2).
-	if l, p := lv.absentee(now), &lv.probe; l != nil && p.alive[l.side] && !p.reinvited && !p.displaced && l.mayOffer() {
-		p.reinvited = l.begin(leg.Refresh, sip.INVITE, nil)
-	}
 	for i := range lv.legs {
-		if l := &lv.legs[i]; l.doubtful() && !l.Busy() && !l.Ended() && l.Acked() && now.Sub(l.lastMedia()) > 2*time.Second {
+		l, p := &lv.legs[i], &lv.probe
+		// Most devices reject a re-INVITE as soon as they have sent their BYE (RFC 5407 section 3.2.2).
+		suspect := lv.absentee(now) == l || lv.media.session == nil && lv.inDoubt(now, l)
+		if suspect && p.alive[i] && !p.reinvited[i] && !p.displaced && l.mayOffer() {
+			p.reinvited[i] = l.begin(leg.Refresh, sip.INVITE, nil)
+		}
+		if l.doubtful() && !l.Busy() && !l.Ended() && l.Acked() && now.Sub(l.lastMedia()) > 2*time.Second {
 			lv.sendRequest(ask{leg: l.side, to: forDoubt, req: l.Request(sip.OPTIONS), timeout: lv.probeTimeout(l.side)})
 		}
 	}

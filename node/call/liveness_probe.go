@@ -64,7 +64,7 @@ func (lv *liveness) probed(now time.Time, side media.Side, status int) {
 	case 408, 503: // the probe timed out or could not be sent
 	default:
 		lv.probe.alive[side] = true
-		if lv.legs[side].doubtful() && lv.media.session != nil {
+		if lv.legs[side].doubtful() {
 			lv.doubtAt.set(now.Add(mediaWait))
 		}
 		if lv.legs[side.Other()].vacant() {

@@ -66,7 +66,7 @@ type probe struct {
 	signalled time.Time // when the first SIP message of a party arrived
 	displaced bool      // no RTP can arrive before a party has accepted our re-INVITE
 	planned   bool      // the former owner has handed the call over
-	reinvited bool      // an absentee has been sent a re-INVITE
+	reinvited [2]bool   // by side: the party has been probed with a re-INVITE
 }
 
 // errNotHere means that this node is not listening on a call's service address, because the address is moving between

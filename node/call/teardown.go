@@ -29,7 +29,7 @@ type teardown struct {
 	endSince time.Time
 	waiting  []respond // responses that are sent once the end is committed
 	outboxed bool
-	extended bool         // the call stays for byeWait instead of lingerTime
+	extended bool         // the call stays for calls.ByeWait instead of lingerTime
 	canceled bool         // the caller has sent a CANCEL, perhaps too late
 	byeHeard bool         // a party has hung up, so our BYE may be sent even without a lease
 	deferred *deferredBye // the callee's BYE, deferred until the caller is verified
@@ -49,7 +49,7 @@ func (td *teardown) advance(now time.Time) {
 	case td.forgetAt.passed(now):
 		if !td.extended && td.legs[media.A].lost+td.legs[media.B].lost != "" {
 			td.extended = true
-			td.forgetAt.set(now.Add(byeWait - lingerTime))
+			td.forgetAt.set(now.Add(calls.ByeWait - lingerTime))
 			return
 		}
 		td.asks, td.hunt.attempts = 0, nil
@@ -456,7 +456,3 @@ func (td *teardown) hangUpAgain(now time.Time) {
 
 // byeAgain is how often we check whether a disconnected phone is back and can be sent its BYE.
 const byeAgain = time.Second
-
-// byeWait is how long a BYE waits for a phone whose connection has ended. The phone registers again within a minute, and
-// may need a second attempt.
-const byeWait = 3 * time.Minute

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -166,16 +167,19 @@ func (f *Agent) NotifyOrphans() {
 	f.cfg.State.View(func(s *fsm.State) {
 		left, announces = s.Calls.Orphans(f.id, f.cluster.Incarnation()), s.Params().Announce
 	})
-	if len(left) == 0 {
-		clear(f.notified)
-		return
-	}
+	maps.DeleteFunc(f.notified, func(id core.CallID, _ struct{}) bool { // an orphan that has moved on may come back
+		_, ours := slices.BinarySearchFunc(left, id, func(o calls.Orphan, id core.CallID) int { return o.ID.Compare(id) })
+		return !ours
+	})
 	at := f.cfg.State.LogTime()
 	for _, o := range left {
 		if _, done := f.notified[o.ID]; done || !f.serves(o.ServiceAddr) {
 			continue
 		}
 		f.notified[o.ID] = struct{}{}
+		if at.Sub(o.Ended) > calls.OrphanLifetime && !call.MayMissBye(&o) {
+			continue
+		}
 		// The former owner of a routed address may have waited for it in vain, unable to send anything.
 		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || routed(l.Address) ||
 			at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) || call.MayMissBye(&o) {
