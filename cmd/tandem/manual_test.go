@@ -83,7 +83,7 @@ func TestHelpTopics(t *testing.T) {
 
 func TestHelpSearch(t *testing.T) {
 	for query, topic := range map[string]string{
-		"quorum": "majority", "least cost": "lcr", "price list": "rates", "Witness": "two-sites", "statements": "reports", "reseller": "resellers",
+		"quorum": "majority", "least cost": "lcr", "price list": "rates", "Witness": "two-sites", "statements": "reports", "agent": "resellers",
 	} {
 		if out, _ := run("127.0.0.1:1", "help", query); !strings.HasPrefix(out, "tandem help "+topic+" ") {
 			t.Errorf("%s: want %s first:\n%s", query, topic, out)
@@ -113,7 +113,7 @@ func TestSettingsHelp(t *testing.T) {
 		{"gateway create --role routing --help", "--prefixes list", "--after-busy"},
 		{"gateway create --role routing --help-all", "--after-busy", "--max-cps-by-ip"},
 		{"account create --help", "--credit", "--prepaid"},
-		{"account create --type reseller --help-all", "--reseller-numbers", "--reseller"},
+		{"account create --type reseller --help-all", "--reseller-numbers", "--agent"},
 		{"account set --type carrier --help-all", "--max-owed", "--help-all shows"},
 	} {
 		out, code := run("127.0.0.1:1", words(tt.args)...)

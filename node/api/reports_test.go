@@ -81,7 +81,7 @@ func TestAreaNameInReports(t *testing.T) {
 		}
 	}
 	for _, kind := range []string{"profit", "bill", "traffic"} {
-		r, err := w.admin.Report(t.Context(), kind, client.ReportQuery{By: "area", Period: "today"})
+		r, err := w.admin.Report(t.Context(), kind, client.ReportQuery{By: "destination", Period: "today"})
 		if err != nil {
 			t.Fatal(err)
 		}

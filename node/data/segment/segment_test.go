@@ -88,7 +88,8 @@ func TestEveryFieldIsReadBack(t *testing.T) {
 
 // A new text field of the CDR must either be shortened, or be listed here as one that cannot hold a phone number.
 func TestShorteningCoversEveryText(t *testing.T) {
-	const harmless = `Account Carrier Ingress Egress Gateway Steering Codec CallerCodec RateTable RatePrefix Area AreaName CostPrefix CostArea
+	const harmless = `Account Carrier MappingGateway RoutingGateway Gateway
+		Steering Codec CallerCodec RateTable RatePrefix Area AreaName CostPrefix CostArea
 		Class Currency CostCurrency Node RatePeriod CostPeriod Prefix Package Card CardBatch SIPCallIDB CallID Key OrigID Signer Categories`
 	var r cdrs.CDR
 	setAll(reflect.ValueOf(&r).Elem(), func() string { return "4915112345" })
