@@ -341,6 +341,9 @@ var commands = map[string]func(*story, words) core.Body{
 		for _, c := range w.many("closed") {
 			b.Closed = append(b.Closed, calls.LegID{Call: call(c)})
 		}
+		for _, c := range w.many("resumed") {
+			b.Resumed = append(b.Resumed, calls.Resumption{Call: call(c), After: w.duration("after")})
+		}
 		for _, c := range w.many("revived") {
 			b.Revived = append(b.Revived, call(c))
 		}

@@ -201,6 +201,21 @@ func TestFeignedLostBye(t *testing.T) {
 	})
 }
 
+// TestForgedCauseOfALostBye lets the caller of a forwarded call listen after a move, and then hang up with the cause
+// that the switch sends to itself for a lost BYE.
+func TestForgedCauseOfALostBye(t *testing.T) {
+	inOffice(t, new(workload.Coverage), func(o *office) {
+		a := o.callOverTCP("forwarded")
+		answered := time.Now()
+		time.Sleep(5 * time.Second)
+		a.quiet.Store(true)
+		o.injectSchedule(schedule(o.t, "100ms drain n1 for 8s"))
+		time.Sleep(20 * time.Second)
+		a.ask(sip.BYE, sip.ReasonHeader(41))
+		o.wantDuration(time.Since(answered))
+	})
+}
+
 // TestReinviteInAMove moves a call while the callee considers the caller's re-INVITE. The caller has received 100 Trying, so
 // it neither retransmits nor times out. It must get a final response, and its next attempt must reach the callee.
 func TestReinviteInAMove(t *testing.T) {

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "62a5626a2ec2"
+const Fingerprint = "9fffe7481eec"

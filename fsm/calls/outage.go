@@ -36,6 +36,7 @@ type Takeover struct {
 	At       core.Time // when the call got its new owner
 	First    core.Time // At of the first move since that heartbeat
 	Planned  bool      // every former owner since that heartbeat was alive and has handed the call over
+	Resumed  bool      // the new owner has reported when the call's packets began to arrive
 }
 
 // Fields implements [core.Encodable].
@@ -45,6 +46,7 @@ func (t *Takeover) Fields(c *wire.Codec) {
 	wire.Int(c, &t.At)
 	wire.Int(c, &t.First)
 	c.Bool(&t.Planned)
+	c.Bool(&t.Resumed)
 }
 
 // takeoverGrace is how long a takeover can explain silence. A new owner normally finds a dead call within 100 s.
@@ -102,9 +104,9 @@ func (r *Resumption) Fields(c *wire.Codec) {
 
 // resume extends the outage of the call's takeover to the given time after the answer, but not beyond now.
 func (c *Call) resume(after time.Duration, now core.Time) {
-	if t := c.Takeover; after > 0 && t.Silenced != 0 {
+	if t := c.Takeover; after > 0 && t.Silenced != 0 && !t.Resumed {
 		c.addOutage(t.Silenced, min(c.Answered.Add(after), now, t.At.Add(takeoverGrace)))
-		c.Takeover.Silenced = 0 // a second report would merge this outage with later outages
+		c.Takeover.Resumed = true // a second report would merge this outage with later outages
 	}
 }
 

@@ -123,7 +123,11 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		s.estimateEnd(tx, c, b, e)
 	case b.Idle > 0 && b.Epoch == c.Epoch && c.Takeover.recent(e.at): // we may have missed the first copies of the BYE
 		at := max(e.at.Add(-b.Idle), c.Takeover.At)
-		if c.Takeover.First < c.Takeover.At && c.mayHaveLostBye(e.by) { // the former owner has not heard both parties either
+		switch {
+		case !c.mayHaveLostBye(e.by):
+		case len(c.Media) == 0: // the parties may have talked between the moves
+			at = max(e.at.Add(-b.Idle), c.Takeover.First)
+		case c.Takeover.First < c.Takeover.At: // the former owner has not heard both parties either
 			at = c.Takeover.First
 		}
 		s.charger.endAtTakeover(tx, c, e, max(at, c.Answered))

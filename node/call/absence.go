@@ -79,7 +79,7 @@ func (s *shard) noticeFreeze(now time.Time) {
 // noticeLateTakeover records an interruption if the takeover of a dead node's call was committed long after its log time.
 // That happens if the leader had no majority. The argument at is the current log time.
 func (lv *liveness) noticeLateTakeover(now time.Time, rec *calls.Call, at core.Time) {
-	if t := rec.Takeover; !t.Planned && rec.Flags&calls.FlagSilent != 0 && rec.Alive <= t.At && at.Sub(t.At) > calls.BeatEvery {
+	if t := rec.Takeover; !t.Planned && !t.Resumed && rec.Flags&calls.FlagSilent != 0 && rec.Alive <= t.At && at.Sub(t.At) > calls.BeatEvery {
 		lv.interrupted(now.Add(-at.Sub(cmp.Or(t.Silenced, t.At))), now)
 	}
 }

@@ -3,6 +3,8 @@ package call
 import (
 	"cmp"
 	"log/slog"
+	"slices"
+	"strings"
 	"time"
 
 	"tandem/chaos/plant"
@@ -324,6 +326,10 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.byeHeard = true
 	td.offers.abort()
 	cargo := td.carry.Cargo(ev.req, td.legs[ev.leg.Other()].Key().CallID)
+	if td.legs[ev.leg.Other()].internal() && !td.legs[ev.leg].internal() && sip.PeerCause(cargo.Headers) == temporaryFailure {
+		// This cause would shorten the other call of the forwarding, so only the switch may send it.
+		cargo.Headers = slices.DeleteFunc(cargo.Headers, func(h sip.Header) bool { return strings.EqualFold(h.Name, "Reason") })
+	}
 	if !plant.On(plant.LostBye) || td.epoch == 1 {
 		td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
 	}
@@ -334,7 +340,7 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 		end.Idle = td.liveness.absentFor(since, l)
 	case l.Dialog().Transport != sip.H323:
 	case l.lostInTakeover(end.Q850):
-		end.Idle = since.Sub(td.liveness.probe.since)
+		end.Idle = since.Sub(td.liveness.probe.confirmed)
 	case td.liveness.probe.planned: // the former owner would have passed on an earlier Release Complete
 		end.Idle = 0
 	}
