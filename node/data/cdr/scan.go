@@ -311,8 +311,12 @@ func (sc *scanner[T]) decompress(ctx context.Context, id fileID, file *segment.F
 		return nil, nil, err
 	}
 	entry := sc.takeCached(id, Span{group.First, group.Last})
+	if entry.rows == nil && sparse(selected) {
+		rows, err := file.Rows(group, selected)
+		return selected, rows, err
+	}
 	if entry.rows == nil {
-		if entry.rows, err = file.Rows(group); err != nil {
+		if entry.rows, err = file.Rows(group, nil); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -320,6 +324,17 @@ func (sc *scanner[T]) decompress(ctx context.Context, id fileID, file *segment.F
 	defer sc.mu.Unlock()
 	sc.recent = append(slices.Delete(sc.recent, 0, max(0, len(sc.recent)+1-cachedGroups)), entry)
 	return selected, entry.rows, nil
+}
+
+// sparse reports whether so few rows are selected that the whole group is not worth keeping.
+func sparse(selected []bool) bool {
+	n := 0
+	for _, wanted := range selected {
+		if wanted {
+			n++
+		}
+	}
+	return n < len(selected)/4
 }
 
 // takeCached removes a group from the cache. The result has no rows if the group was not there.

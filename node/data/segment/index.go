@@ -1,12 +1,13 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"io"
 	"slices"
-	"strings"
 
+	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/bloom"
 	"github.com/parquet-go/parquet-go/bloom/xxhash"
 )
@@ -23,23 +24,29 @@ const (
 // Index builds the index of the file.
 func (f *File[T]) Index() ([]byte, error) {
 	hashes := make([]uint64, 0, f.file.NumRows()*int64(len(f.format.indexed))/2)
-	var v vector
 	names := map[string]bool{}
 	for _, c := range f.format.columns {
-		for i := 0; i < len(f.Groups) && slices.Contains(f.format.indexed, c.Name); i++ {
-			if err := f.read(f.Groups[i], c.Name, &v); err != nil {
-				return nil, err
+		add := func(page parquet.Page, _ int) {
+			if dictionary := page.Dictionary(); dictionary != nil {
+				page = dictionary.Page()
 			}
-			for _, text := range v.texts {
-				if text == "" || c.Type != Text && names[text] {
+			textAt := textsOf(page)
+			for i := range int(page.NumValues()) {
+				text := textAt(i)
+				if len(text) == 0 || c.Type != Text && names[string(text)] {
 					continue
 				}
-				if hashes = append(hashes, hashOf(text)); c.Type != Text {
-					names[text] = true
-					for element := range strings.SplitSeq(text, ",") {
-						hashes = append(hashes, hashOf(element))
+				if hashes = append(hashes, xxhash.Sum64(text)); c.Type != Text {
+					names[string(text)] = true
+					for element := range bytes.SplitSeq(text, []byte(",")) {
+						hashes = append(hashes, xxhash.Sum64(element))
 					}
 				}
+			}
+		}
+		for i := 0; i < len(f.Groups) && slices.Contains(f.format.indexed, c.Name); i++ {
+			if err := f.eachPage(f.Groups[i], c.Name, add); err != nil {
+				return nil, err
 			}
 		}
 	}
@@ -62,7 +69,7 @@ func (f *Format[T]) Excludes(index io.ReaderAt, size int64, conditions []Conditi
 	for _, c := range conditions {
 		absent := len(c.Equal) > 0 && !slices.ContainsFunc(c.Columns, func(name string) bool { return !slices.Contains(f.indexed, name) })
 		for i := 0; i < len(c.Equal) && absent; i++ {
-			h := hashOf(c.Equal[i])
+			h := xxhash.Sum64([]byte(c.Equal[i]))
 			_, err := index.ReadAt(page, int64(h%pages*indexPage))
 			if err != nil || pageSum(page[:indexPageData], pages) != binary.LittleEndian.Uint32(page[indexPageData:]) {
 				return false, ErrDamaged
@@ -75,8 +82,6 @@ func (f *Format[T]) Excludes(index io.ReaderAt, size int64, conditions []Conditi
 	}
 	return false, nil
 }
-
-func hashOf(text string) uint64 { return xxhash.Sum64([]byte(text)) }
 
 // pageSum includes the number of pages, so that a truncated index is detected.
 func pageSum(page []byte, pages uint64) uint32 {

@@ -33,6 +33,7 @@ type File[T any] struct {
 	Groups []Group // the row groups in order
 	format *Format[T]
 	file   *parquet.File
+	buffer vector // reused for values that are not kept
 }
 
 // Group is a part of a file that is decompressed as a whole.
@@ -83,11 +84,10 @@ type Condition struct {
 // the columns that the conditions name.
 func (f *File[T]) Select(g Group, conditions []Condition) ([]bool, error) {
 	selected := slices.Repeat([]bool{true}, g.rows())
-	var v vector
 	for _, c := range conditions {
 		met := make([]bool, g.rows())
 		for c := &c; c != nil; c = c.Or {
-			if err := f.mark(g, c, &v, selected, met); err != nil {
+			if err := f.mark(g, c, &f.buffer, selected, met); err != nil {
 				return nil, err
 			}
 		}
@@ -138,26 +138,36 @@ type Rows[T any] struct {
 	first     uint64
 	columns   []vector
 	remainder vector
+	only      []int // positions in the group of the rows that were read; nil if all were read
 }
 
-// Rows decompresses a group.
-func (f *File[T]) Rows(g Group) (*Rows[T], error) {
+// Rows decompresses a group. If selected is a result of [File.Select] instead of nil, only those rows can be decoded,
+// and the others take no memory.
+func (f *File[T]) Rows(g Group, selected []bool) (*Rows[T], error) {
 	rows := &Rows[T]{format: f.format, first: g.First, columns: make([]vector, len(f.format.columns))}
+	for i, wanted := range selected {
+		if wanted {
+			rows.only = append(rows.only, i)
+		}
+	}
 	for i, c := range f.format.columns {
 		if c.field == nil && c.id == nil && c.add == nil {
 			continue
 		}
-		if err := f.read(g, c.Name, &rows.columns[i]); err != nil {
+		if err := f.readRows(g, c.Name, rows.only, &rows.columns[i]); err != nil {
 			return nil, err
 		}
 	}
-	return rows, f.read(g, remainderColumn, &rows.remainder)
+	return rows, f.readRows(g, remainderColumn, rows.only, &rows.remainder)
 }
 
 // Decode sets r to the row with the given sequence number. The row shares no large block of memory with the group.
 func (rows *Rows[T]) Decode(seq uint64, r *T) error {
 	*r = *new(T)
-	at := seq - rows.first
+	at := int(seq - rows.first)
+	if rows.only != nil {
+		at, _ = slices.BinarySearch(rows.only, at)
+	}
 	var kept uint64
 	d := wire.Decoder([]byte(rows.remainder.texts[at]))
 	d.Uint(&kept)
@@ -195,12 +205,55 @@ type vector struct {
 // read replaces the contents of v by a column of a group.
 func (f *File[T]) read(g Group, name string, v *vector) error {
 	v.texts, v.numbers = v.texts[:0], v.numbers[:0]
-	text := !slices.ContainsFunc(f.format.columns, func(c column[T]) bool { return c.Name == name && !c.Type.isText() })
+	text := f.format.isText(name)
 	if text {
 		v.texts = slices.Grow(v.texts, g.rows())
 	} else {
 		v.numbers = slices.Grow(v.numbers, g.rows())
 	}
+	err := f.eachPage(g, name, func(page parquet.Page, _ int) {
+		if text {
+			v.texts = appendTexts(v.texts, page)
+		} else {
+			v.numbers = appendNumbers(v.numbers, page)
+		}
+	})
+	if n := len(v.texts) + len(v.numbers); err == nil && n != g.rows() {
+		return fmt.Errorf("%w: column %s has %d values for %d rows", ErrDamaged, name, n, g.rows())
+	}
+	return err
+}
+
+// readRows fills the empty vector v with the values at the given ascending positions, or with all values if at is nil.
+func (f *File[T]) readRows(g Group, name string, at []int, v *vector) error {
+	if at == nil {
+		return f.read(g, name, v)
+	}
+	text := f.format.isText(name)
+	return f.eachPage(g, name, func(page parquet.Page, first int) {
+		n, _ := slices.BinarySearch(at, first+int(page.NumValues()))
+		if text {
+			textAt := textsOf(page)
+			for _, i := range at[:n] {
+				v.texts = append(v.texts, string(textAt(i-first)))
+			}
+		} else {
+			f.buffer.numbers = appendNumbers(f.buffer.numbers[:0], page)
+			for _, i := range at[:n] {
+				v.numbers = append(v.numbers, f.buffer.numbers[i-first])
+			}
+		}
+		at = at[n:]
+	})
+}
+
+func (f *Format[T]) isText(name string) bool {
+	return !slices.ContainsFunc(f.columns, func(c column[T]) bool { return c.Name == name && !c.Type.isText() })
+}
+
+// eachPage calls visit with each page of a column, and with the position in the group of the page's first row. The page
+// is valid only during the call.
+func (f *File[T]) eachPage(g Group, name string, visit func(page parquet.Page, first int)) error {
 	return guarded(func() error {
 		leaf, ok := f.file.Schema().Lookup(name)
 		if !ok {
@@ -208,20 +261,28 @@ func (f *File[T]) read(g Group, name string, v *vector) error {
 		}
 		pages := g.chunks[leaf.ColumnIndex].Pages()
 		defer pages.Close()
-		for len(v.texts)+len(v.numbers) != g.rows() {
+		for read := 0; read != g.rows(); {
 			page, err := pages.ReadPage()
 			if err != nil {
 				return fmt.Errorf("column %s: %w", name, err)
 			}
-			if text {
-				v.texts = appendTexts(v.texts, page)
-			} else {
-				v.numbers = appendNumbers(v.numbers, page)
-			}
+			visit(page, read)
+			read += int(page.NumValues())
 			parquet.Release(page)
 		}
 		return nil
 	})
+}
+
+// textsOf returns a function that returns a value of a text page without copying it.
+func textsOf(page parquet.Page) func(i int) []byte {
+	data := page.Data()
+	if dictionary := page.Dictionary(); dictionary != nil {
+		indexes := data.Int32()
+		return func(i int) []byte { return dictionary.Index(indexes[i]).ByteArray() }
+	}
+	b, offsets := data.ByteArray()
+	return func(i int) []byte { return b[offsets[i]:offsets[i+1]] }
 }
 
 func appendTexts(texts []string, page parquet.Page) []string {

@@ -70,7 +70,7 @@ func roundTrip[T any](t *testing.T, f *Format[T]) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	group, err := file.Rows(file.Groups[0])
+	group, err := file.Rows(file.Groups[0], nil)
 	for i := range rows {
 		var got, want T
 		err := errors.Join(err, group.Decode(uint64(i+1), &got), core.Decode(core.Encode(nil, any(&rows[i]).(core.Encodable)), any(&want).(core.Encodable)))
@@ -84,6 +84,34 @@ func TestEveryFieldIsReadBack(t *testing.T) {
 	roundTrip(t, CDRs(core.Serials{}))
 	roundTrip(t, Transfers(core.Serials{}))
 	roundTrip(t, Audit(core.Serials{}))
+}
+
+// Reading only some rows gives the same rows as reading the whole group, also across pages.
+func TestSelectedRows(t *testing.T) {
+	f, rows, selected := CDRs(core.Serials{}), make([]cdrs.CDR, groupRows), make([]bool, groupRows)
+	for i := range rows {
+		rows[i] = cdrs.CDR{SIPCallIDA: fmt.Sprintf("%0250d", i), Account: fmt.Sprint("c", i%5), Answered: core.Time(i % 3 * i)}
+		selected[i] = i%7 == 0 || i == groupRows-1
+	}
+	b := write(t, f, rows)
+	file, err := f.Open(bytes.NewReader(b), int64(len(b)), 1, groupRows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, errAll := file.Rows(file.Groups[0], nil)
+	some, err := file.Rows(file.Groups[0], selected)
+	if err := errors.Join(errAll, err); err != nil {
+		t.Fatal(err)
+	}
+	for i := range rows {
+		var got, want cdrs.CDR
+		if !selected[i] {
+			continue
+		}
+		if err := errors.Join(all.Decode(uint64(i+1), &want), some.Decode(uint64(i+1), &got)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("row %d: %v (-want +got):\n%s", i, err, cmp.Diff(want, got))
+		}
+	}
 }
 
 // A new text field of the CDR must either be shortened, or be listed here as one that cannot hold a phone number.
