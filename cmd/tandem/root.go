@@ -1,12 +1,7 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"strings"
-
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"tandem/cmd/tandem/internal/help"
 	"tandem/cmd/tandem/lab"
@@ -50,12 +45,7 @@ func (a *app) root() *cobra.Command {
 		RunE:          a.API(a.status),
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		if at := new(pflag.NotExistError); errors.As(err, &at) && strings.Trim(at.GetSpecifiedName(), "0123456789") == "" {
-			return fmt.Errorf("%w: put \"--\" before a negative number", err)
-		}
-		return err
-	})
+	root.SetFlagErrorFunc(help.FlagError)
 	a.Flags.Bind(root.PersistentFlags())
 	a.addCommands(root)
 	// These commands also exist below others: "tandem invoice" is short for "tandem account invoice", for example.

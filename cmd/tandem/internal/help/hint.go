@@ -1,11 +1,13 @@
 package help
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"tandem/cmd/tandem/internal/cli"
 )
@@ -36,6 +38,25 @@ var hints = []hint{
 	{"parameter setting", "", "tandem param list"},
 	{"start run", "", "tandem serve --help"},
 	{"login", "The command line signs in with an API token, which a context can store.", "tandem config context save --help"},
+}
+
+// FlagError adds a hint to the error about an unknown flag, if the flag is a negative number or has a synonym.
+func FlagError(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return err
+	}
+	name := strings.NewReplacer(
+		"client", "customer", "vendor", "carrier", "agent", "reseller", "code", "prefix",
+		"ingresses", "mapping-gateways", "ingress", "mapping-gateway", "egress", "routing-gateway", "_", "-",
+	).Replace(unknown.GetSpecifiedName())
+	switch {
+	case strings.Trim(name, "0123456789") == "":
+		return fmt.Errorf("%w: put \"--\" before a negative number", err)
+	case cmd.Flags().Lookup(name) != nil:
+		return fmt.Errorf("%w: use --%s", err, name)
+	}
+	return err
 }
 
 // UnknownCommand returns an error with a hint if args name a command that does not exist. Otherwise it returns nil.
