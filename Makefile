@@ -38,6 +38,7 @@ build: ## build the static binary bin/tandem and its bill of materials
 .PHONY: generate
 generate: ## regenerate the format fingerprint, the API client's types, openapi.json and the console's bundle
 	go generate ./cluster/format ./node/client ./node/api/console
+	go test ./node/api -run TestExamples -update
 	go test ./node/api -run TestDocument -update
 
 .PHONY: deb

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -112,26 +111,20 @@ type alarmQuery struct {
 }
 
 func (s *server) alarmEvents(ctx context.Context, in *alarmQuery) (*page[client.AlarmEvent], error) {
-	before, err := in.number()
-	if err != nil {
-		return nil, err
-	}
+	before := pageSequence(ctx)
 	match := func(e *alarms.AlarmEvent) bool {
 		return (in.Alarm == 0 || e.Alarm.ID == in.Alarm) && (in.Since.IsZero() || e.At >= logTime(in.Since))
 	}
 	get := func(st *fsm.State, _ string, limit int) []alarms.AlarmEvent {
 		return st.Alarms.AlarmEvents(before, limit, match)
 	}
-	return pageOf(ctx, s, &in.Paging, get, func(e *alarms.AlarmEvent) string { return strconv.FormatUint(e.Seq, 10) }, nil, monitor.ShowEvent)
+	return pageOf(ctx, s, &in.Paging, get, func(e *alarms.AlarmEvent) string { return sequenceKey(e.Seq) }, nil, monitor.ShowEvent)
 }
 
 func (s *server) deliveries(ctx context.Context, in *Paging) (*page[client.Delivery], error) {
-	after, err := in.number()
-	if err != nil {
-		return nil, err
-	}
+	after := pageSequence(ctx)
 	get := func(st *fsm.State, _ string, limit int) []alarms.Delivery { return st.Alarms.Deliveries(after, limit) }
-	return pageOf(ctx, s, in, get, func(d *alarms.Delivery) string { return strconv.FormatUint(d.ID, 10) }, nil, func(d *alarms.Delivery) client.Delivery {
+	return pageOf(ctx, s, in, get, func(d *alarms.Delivery) string { return sequenceKey(d.ID) }, nil, func(d *alarms.Delivery) client.Delivery {
 		e := monitor.ShowEvent(&d.Event)
 		return client.Delivery{ID: d.ID, Channel: d.Channel, At: e.At, Change: e.Change, Alarm: e.Alarm, Attempts: d.Attempts, Due: view.Time(d.Due), Error: d.Error}
 	})

@@ -53,7 +53,7 @@ func TestAlarmOperations(t *testing.T) {
 		{operator, "POST /alarms/1/state", `{"state":"closed"}`, 200, `"closed":"`},
 		{operator, "POST /alarms/1/state", `{"state":"open"}`, 404, ""},
 		{auditor, "GET /alarms", "", 200, `"items":[]`},
-		{auditor, "GET /alarm-events?limit=1&cursor=Mw", "", 200, `"change":"silenced"`},
+		{auditor, "GET /alarm-events?limit=2", "", 200, `"change":"silenced"`},
 		{auditor, "GET /audit", "", 200, `"set alarm"`},
 	} {
 		method, path, _ := strings.Cut(step.request, " ")

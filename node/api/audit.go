@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
-	"strconv"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/table"
 	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -43,14 +44,14 @@ func (q *auditQuery) match(a *access.Audited) bool {
 }
 
 func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
-	before, err := in.number()
-	if err != nil {
+	if err := in.checkKind(); err != nil {
 		return nil, err
 	}
+	before := pageSequence(ctx)
 	who := requesterFrom(ctx)
 	match := func(a *access.Audited) bool { return in.match(a) && s.maySeeChange(who, a) }
 	var found []access.Audited
-	err = s.eachChange(ctx, before, func(a *access.Audited) bool {
+	err := s.eachChange(ctx, before, func(a *access.Audited) bool {
 		if match(a) {
 			found = append(found, *a)
 		}
@@ -75,7 +76,7 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	})
 	next := ""
 	if len(found) == in.Limit {
-		next = strconv.FormatUint(found[len(found)-1].Seq, 10)
+		next = sequenceKey(found[len(found)-1].Seq)
 	}
 	return listed(ctx, items, next, index), nil
 }
@@ -118,4 +119,16 @@ func (s *server) maySeeChange(who requester, a *access.Audited) bool {
 	}
 	read := s.editors[kind].read
 	return who.token.Role == client.RoleAuditor || read == nil || who.permitted(read)
+}
+
+// checkKind rejects a kind of object that does not exist.
+func (q *auditQuery) checkKind() error {
+	if q.Kind == "" || core.SubjectKindNamed(q.Kind) != 0 {
+		return nil
+	}
+	var kinds []string
+	for kind := core.SubjectKind(1); kind < core.SubjectKinds; kind++ {
+		kinds = append(kinds, kind.String())
+	}
+	return problem.BadField("query.kind", q.Kind, "must be one of %s", strings.Join(kinds, ", "))
 }

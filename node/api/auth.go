@@ -33,6 +33,7 @@ type requester struct {
 	from     string // IP address
 	reason   string // the reason given for the request, if any
 	batch    string // as in [client.HeaderBatch]
+	cursor   pageCursor
 
 	rights access.Rights // the rights of the user's custom role, if any
 	portal access.Rights // with a custom role: the result of [server.portalRights]
@@ -101,6 +102,11 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 		if who.batch == client.BatchEnds {
 			s.cfg.Operator.Spread(ctx.Context())
 		}
+	}
+	var p *problem.Error
+	if who.cursor, p = s.openCursor(ctx); p != nil {
+		s.refuse(ctx, p)
+		return
 	}
 	next(huma.WithValue(ctx, requesterKey{}, who))
 }
@@ -183,8 +189,7 @@ func isStale(ctx huma.Context) bool {
 
 // refuse writes an error response for a request that huma has not processed yet.
 func (s *server) refuse(ctx huma.Context, p *problem.Error) {
-	p.Node = s.cfg.Node
-	s.cfg.Limited.Count(ctx.Operation(), p)
+	s.noteProblem(ctx.Operation(), p)
 	for name, values := range p.GetHeaders() {
 		ctx.SetHeader(name, values[0])
 	}

@@ -45,10 +45,7 @@ type listBlacklist struct {
 }
 
 func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.BlacklistEntry], error) {
-	after, err := s.afterBlock(&in.Paging)
-	if err != nil {
-		return nil, err
-	}
+	after := blacklistEntryAt(pageKey(ctx))
 	var records []fraud.BlacklistEntry
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {
@@ -56,7 +53,7 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 	})
 	next := ""
 	if len(records) == in.Limit {
-		next = s.cfg.Vault.Seal(blacklistCursor, blacklistKey(&records[len(records)-1]))
+		next = blacklistKey(&records[len(records)-1])
 	}
 	items := make([]client.BlacklistEntry, 0, len(records))
 	for i := range records {
@@ -68,25 +65,14 @@ func (s *server) blocks(ctx context.Context, in *listBlacklist) (*page[client.Bl
 	return listed(ctx, items, next, index), nil
 }
 
-// blacklistCursor is the purpose for which the blacklist's page cursors are encrypted. A cursor contains a number, which
-// a user with hide_numbers must not be able to read or choose.
-const blacklistCursor = "blacklist cursor"
-
-func (s *server) afterBlock(p *Paging) (*fraud.BlacklistEntry, error) {
-	text, err := p.after()
-	if err != nil || text == "" {
-		return nil, err
+// blacklistEntryAt is the inverse of [blacklistKey]. It returns nil for the empty key.
+func blacklistEntryAt(key string) *fraud.BlacklistEntry {
+	parts := strings.SplitN(key, " ", 4)
+	if len(parts) != 4 {
+		return nil
 	}
-	text, err = s.cfg.Vault.Open(blacklistCursor, text)
-	parts := strings.Split(text, " ")
-	if err != nil || len(parts) != 4 {
-		return nil, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
-	list, err := strconv.ParseUint(parts[0], 10, 8)
-	if err != nil {
-		return nil, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
-	return &fraud.BlacklistEntry{List: fraud.BlacklistKind(list), Scope: parts[1], Account: parts[2], Number: parts[3]}, nil
+	list, _ := strconv.Atoi(parts[0]) // blacklistKey wrote this number
+	return &fraud.BlacklistEntry{List: fraud.BlacklistKind(list), Scope: parts[1], Account: parts[2], Number: parts[3]}
 }
 
 type getBlacklistEntries struct {

@@ -41,14 +41,8 @@ type listCalls struct {
 }
 
 func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], error) {
-	text, err := in.after()
-	if err != nil {
-		return nil, err
-	}
 	var after core.CallID
-	if text != "" && copy(after[:], text) != len(text) {
-		return nil, problem.BadField("query.cursor", in.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
+	copy(after[:], pageKey(ctx))
 	var items []client.Call
 	var index uint64
 	next := ""

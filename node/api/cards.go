@@ -80,7 +80,7 @@ func (s *server) addCards(api huma.API) {
 	generate := op(http.MethodPost, "/card-batches/{id}/cards", "generate-cards", "Add inactive cards to a batch, and export their PINs", billing...)
 	generate.Description = "The PINs are stored only as hashes, so this response is their only copy. If it is lost, expire the cards. "
 	openapi.Register(api, openapi.Once(generate), s.generateCards)
-	openapi.Register(api, op(http.MethodGet, "/card-batches/{id}/cards", "list-cards", "List all cards of a batch with their income"), s.listCards)
+	openapi.Register(api, op(http.MethodGet, "/card-batches/{id}/cards", "list-cards", "List the cards of a batch with their income"), s.listCards)
 	openapi.Register(api, op(http.MethodPost, "/card-batches/{id}/status", "set-card-status", "Activate, lock or expire cards", billing...), s.setCardStatus)
 	openapi.Register(api, openapi.Once(op(http.MethodPost, "/accounts/{id}/card-payments", "redeem-card", "Top up an account from a calling card", billing...)), s.redeemCard)
 }
@@ -130,7 +130,7 @@ func (s *server) generateCards(ctx context.Context, in *generateCards) (*object[
 	return &object[client.NewCards]{Index: r.Index, Body: client.NewCards{Items: made, Index: r.Index}}, nil
 }
 
-func (s *server) listCards(ctx context.Context, in *getNamed) (*page[client.Card], error) {
+func (s *server) listCards(ctx context.Context, in *listNamed) (*page[client.Card], error) {
 	about := core.Subject{Kind: core.SubjectCardBatch, ID: in.ID}
 	var batch *cards.Batch
 	var all []cards.Usage
@@ -142,6 +142,10 @@ func (s *server) listCards(ctx context.Context, in *getNamed) (*page[client.Card
 	if batch == nil {
 		return nil, problem.Missing(about)
 	}
+	all, next := all[min(pageSequence(ctx), uint64(len(all))):], "" // serial numbers start at 1 and have no gaps
+	if len(all) > in.Limit {
+		all, next = all[:in.Limit], sequenceKey(uint64(all[in.Limit-1].Serial))
+	}
 	items := make([]client.Card, len(all))
 	for i, u := range all {
 		items[i] = client.Card{
@@ -152,7 +156,7 @@ func (s *server) listCards(ctx context.Context, in *getNamed) (*page[client.Card
 			items[i].Account = u.Account()
 		}
 	}
-	return listed(ctx, items, "", index), nil
+	return listed(ctx, items, next, index), nil
 }
 
 type setCardStatus struct {

@@ -52,3 +52,20 @@ func TestMenuNeedsItsSounds(t *testing.T) {
 		}
 	}
 }
+
+func TestCardPages(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	w.business()
+	if _, _, err := w.admin.PutCardBatch(ctx, "b", client.CardBatchSettings{Value: billing.Unit, Currency: "USD", RateTable: "retail"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.admin.GenerateCards(ctx, "b", 1001); err != nil {
+		t.Fatal(err)
+	}
+	if _, body := w.request("GET", client.Prefix+"/card-batches/b/cards?limit=2", w.token(client.RoleAdmin), ""); strings.Count(body, "serial") != 2 {
+		t.Errorf("a page of two cards: %.500s", body)
+	}
+	if all, err := w.admin.Cards(ctx, "b"); err != nil || len(all.Items) != 1001 || all.Items[1000].Serial != 1001 {
+		t.Errorf("%d cards, %v", len(all.Items), err)
+	}
+}

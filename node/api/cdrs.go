@@ -43,10 +43,7 @@ type searchCDRs struct {
 }
 
 func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], error) {
-	before, err := in.sequence()
-	if err != nil {
-		return nil, err
-	}
+	before := pageSequence(ctx)
 	q, err := s.visibleCDRs(ctx, &in.CDRFilter)
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/base64"
 	"net/http"
 	"slices"
 
@@ -72,22 +71,16 @@ func didStatus(st *fsm.State, n *dids.DID, out *client.DID) {
 
 type listDIDOffers struct {
 	Named
-	Reading
+	Paging
 	Prefix string `query:"prefix" pattern:"^[0-9]*$" maxLength:"18" doc:"Only numbers that start with these digits"`
-	Cursor string `query:"cursor" maxLength:"32" doc:"The value of next from the previous page"`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
 // offerBatches limits how many batches of records one request for offers examines.
 const offerBatches = 50
 
-func (s *server) didOffers(_ context.Context, in *listDIDOffers) (page *page[client.DID], err error) {
-	cursor, err := base64.RawURLEncoding.DecodeString(in.Cursor)
-	if err != nil {
-		return nil, problem.BadField("query.cursor", in.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
+func (s *server) didOffers(ctx context.Context, in *listDIDOffers) (page *page[client.DID], err error) {
 	page = singlePage[client.DID](nil, 0)
-	list, next := &page.Body, string(cursor)
+	list, next := &page.Body, pageKey(ctx)
 	var records []dids.DID
 	for range offerBatches {
 		s.cfg.State.View(func(st *fsm.State) {
@@ -110,7 +103,9 @@ func (s *server) didOffers(_ context.Context, in *listDIDOffers) (page *page[cli
 			break
 		}
 	}
-	list.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
+	if next != "" {
+		list.Next, page.Link = nextPage(ctx, next)
+	}
 	for i := 0; i < len(records) && err == nil; i++ {
 		err = listing.ShowSettings(&records[i], schema.Of(&records[i]), &list.Items[i])
 	}

@@ -2,6 +2,8 @@ package api
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"flag"
 	"net/http"
 	"os"
@@ -9,7 +11,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite openapi.json")
+var update = flag.Bool("update", false, "rewrite openapi.json and the responses of the examples")
 
 // The committed OpenAPI document must equal the document that a node serves, so that API changes are visible in code
 // review.
@@ -43,6 +45,55 @@ func TestVocabulary(t *testing.T) {
 	for _, name := range avoided.FindAllString(string(document), -1) {
 		if name != `"user_agent"` {
 			t.Errorf("the API has the name %s", name)
+		}
+	}
+}
+
+// document is the part of openapi.json that tests read.
+type document struct {
+	Paths      map[string]map[string]documentedOperation
+	Components struct{ Schemas map[string]documentedSchema }
+}
+
+type documentedOperation struct {
+	Parameters []struct {
+		Name, In string
+		Schema   documentedSchema
+	}
+	RequestBody *documentedBody
+	Responses   map[string]documentedBody
+}
+
+type documentedBody struct {
+	Content map[string]struct {
+		Schema  documentedSchema
+		Example any
+	}
+}
+
+type documentedSchema struct {
+	Ref         string `json:"$ref"`
+	Description string
+	Enum        []string
+	Items       *documentedSchema
+	Properties  map[string]documentedSchema
+}
+
+func readDocument(t *testing.T) (doc document) {
+	t.Helper()
+	text, err := os.ReadFile("openapi.json")
+	if err := cmp.Or(err, json.Unmarshal(text, &doc)); err != nil {
+		t.Fatal(err)
+	}
+	return doc
+}
+
+func TestPropertiesAreDescribed(t *testing.T) {
+	for name, schema := range readDocument(t).Components.Schemas {
+		for property, p := range schema.Properties {
+			if p.Description == "" {
+				t.Errorf("%s.%s has no description: add a doc tag to the field, and run make generate", name, property)
+			}
 		}
 	}
 }

@@ -91,10 +91,8 @@ func (q *invoiceSearch) matches(st *fsm.State, d *invoices.Document) bool {
 }
 
 type listInvoices struct {
-	Reading
+	Paging
 	client.InvoiceFilter
-	Cursor string `query:"cursor" maxLength:"512" doc:"The value of next from the previous page"`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
 func (s *server) listInvoices(ctx context.Context, in *listInvoices) (*page[client.Invoice], error) {
@@ -102,23 +100,20 @@ func (s *server) listInvoices(ctx context.Context, in *listInvoices) (*page[clie
 	if err != nil {
 		return nil, err
 	}
-	if in.Cursor != "" {
-		// The cursor is the number of the last document of the previous page. A document ID would tell a tenant how
-		// many documents other sellers have issued.
+	if last := pageKey(ctx); last != "" {
 		s.cfg.State.View(func(st *fsm.State) {
-			if d, found := st.Invoices.Numbered(in.Cursor); found && q.viewer.sees(st, &d) {
+			if d, found := st.Invoices.Numbered(last); found && q.viewer.sees(st, &d) {
 				q.before = d.ID
 			}
 		})
 		if q.before == 0 {
-			return nil, problem.BadField("query.cursor", in.Cursor, "is invalid: use the cursor from the previous page of this list")
+			return nil, problem.BadCursor()
 		}
 	}
 	found := s.nextInvoices(ctx, q, in.Limit+1)
 	page := singlePage(found[:min(len(found), in.Limit)], q.index)
 	if len(found) > in.Limit {
-		page.Body.Next = found[in.Limit-1].Number
-		page.Link = nextLink(ctx, page.Body.Next)
+		page.Body.Next, page.Link = nextPage(ctx, found[in.Limit-1].Number)
 	}
 	return page, ctx.Err()
 }

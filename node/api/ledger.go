@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -30,10 +29,7 @@ type listNamed struct {
 }
 
 func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transfer], error) {
-	before, err := in.sequence()
-	if err != nil {
-		return nil, err
-	}
+	before := pageSequence(ctx)
 	var name string
 	var index uint64
 	var counts fsm.Counts
@@ -64,26 +60,6 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 	_, gaps := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
 	out.Body.Partial = err != nil || len(gaps) > 0
 	return out, nil
-}
-
-// sequence parses a page cursor that holds a sequence number. The result 0 means to start at the newest row.
-func (p *Paging) sequence() (uint64, error) {
-	text, err := p.after()
-	if err != nil || text == "" {
-		return 0, err
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return 0, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
-	return n, nil
-}
-
-func sequenceKey(n uint64) string {
-	if n == 0 {
-		return ""
-	}
-	return strconv.FormatUint(n, 10)
 }
 
 // ledgerSums totals the ledger, with all totals taken at the same log index.

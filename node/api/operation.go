@@ -3,12 +3,9 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
-	"fmt"
 	"net/http"
 	"reflect"
-	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -33,7 +30,8 @@ func (s *server) addOperations(mux *http.ServeMux) {
 	config.Info.Description = "The API of a Tandem cluster. You can send any request to any node. " +
 		"Amounts of money are decimal strings, times are in RFC 3339 format, and durations are in seconds. " +
 		"Errors are problem details (RFC 9457) with a code and a hint. " +
-		"Responses with status 429 or 503 include a Retry-After header."
+		"Responses with status 429 or 503 include a Retry-After header. " +
+		"The examples show only the first two items of a list, and a text in parentheses stands for a file or a key."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", "" // huma's docs page loads its viewer from a CDN
 	config.CreateHooks = nil                                             // omit $schema from responses
 	config.Transformers = []huma.Transformer{s.finish, redactAnswer, maskAnswer}
@@ -59,56 +57,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 	} {
 		add(api)
 	}
-	mux.Handle("GET /api/v1/openapi.json", openapi.Document(api.OpenAPI()))
-}
-
-// Paging holds the parameters that all list operations accept.
-type Paging struct {
-	Reading
-	Cursor string `query:"cursor" maxLength:"512" doc:"The value of next from the previous page"`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
-}
-
-// after decodes the page cursor and returns the key after which the page begins.
-func (p *Paging) after() (string, error) {
-	b, err := base64.RawURLEncoding.DecodeString(p.Cursor)
-	if err != nil {
-		return "", problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
-	return string(b), nil
-}
-
-// number decodes the page cursor of a list that is sorted by a number. It returns 0 for the first page.
-func (p *Paging) number() (uint64, error) {
-	after, err := p.after()
-	if after == "" {
-		return 0, err
-	}
-	n, err := strconv.ParseUint(after, 10, 64)
-	if err != nil {
-		return 0, problem.BadField("query.cursor", p.Cursor, "is invalid: use the cursor from the previous page of this list")
-	}
-	return n, nil
-}
-
-// listed builds one page of a list. The argument next is the key of the page's last object, or "" if no more objects
-// follow.
-func listed[T any](ctx context.Context, items []T, next string, index uint64) *page[T] {
-	p := singlePage(items, index)
-	if next != "" {
-		p.Body.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
-		p.Link = nextLink(ctx, p.Body.Next)
-	}
-	return p
-}
-
-// nextLink returns the Link header that repeats the request with another cursor.
-func nextLink(ctx context.Context, cursor string) string {
-	u := *requesterFrom(ctx).request.URL
-	q := u.Query()
-	q.Set("cursor", cursor)
-	u.RawQuery = q.Encode()
-	return fmt.Sprintf("<%s>; rel=\"next\"", u.RequestURI())
+	mux.Handle("GET /api/v1/openapi.json", openapi.Document(api.OpenAPI(), s.operations))
 }
 
 // pageOf returns one page of objects from the state, ordered by name. The optional filter keep is applied after paging,
@@ -117,10 +66,7 @@ func pageOf[E, T any](
 	ctx context.Context, s *server, in *Paging, get func(st *fsm.State, after string, limit int) []E,
 	name func(*E) string, keep func(*E) bool, show func(*E) T,
 ) (*page[T], error) {
-	after, err := in.after()
-	if err != nil {
-		return nil, err
-	}
+	after := pageKey(ctx)
 	var records []E
 	var index uint64
 	s.cfg.State.View(func(st *fsm.State) {

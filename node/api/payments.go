@@ -35,10 +35,7 @@ type searchPayments struct {
 }
 
 func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
-	next, err := in.sequence()
-	if err != nil {
-		return nil, err
-	}
+	next := pageSequence(ctx)
 	reseller := confinedTo(ctx)
 	items, index := []client.PaymentRecord{}, uint64(0)
 	s.cfg.State.View(func(st *fsm.State) {

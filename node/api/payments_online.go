@@ -37,10 +37,7 @@ type listOnlinePayments struct {
 }
 
 func (s *server) onlinePayments(ctx context.Context, in *listOnlinePayments) (out *page[client.OnlinePayment], _ error) {
-	from, err := in.sequence()
-	if err != nil {
-		return nil, err
-	}
+	from := pageSequence(ctx)
 	s.cfg.State.View(func(st *fsm.State) {
 		items, next := in.search(st, confinedTo(ctx), from, in.Limit)
 		out = listed(ctx, items, sequenceKey(next), st.Index())

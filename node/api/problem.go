@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net/http"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/cluster/wire"
+	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
@@ -34,16 +36,26 @@ func (s *server) fail(w http.ResponseWriter, r *problem.Error) {
 func (s *server) finish(ctx huma.Context, _ string, body any) (any, error) {
 	switch b := body.(type) {
 	case *problem.Error:
-		b.Node = s.cfg.Node
-		s.cfg.Limited.Count(ctx.Operation(), b)
+		s.noteProblem(ctx.Operation(), b)
 		return &b.Problem, nil
 	case *huma.ErrorModel:
 		p := s.foreign(ctx, b)
-		p.Node = s.cfg.Node
-		s.cfg.Limited.Count(ctx.Operation(), p)
+		s.noteProblem(ctx.Operation(), p)
 		return &p.Problem, nil
 	}
 	return body, nil
+}
+
+// unlistedProblem is the log message for an error response that its operation does not list. It fails any test.
+const unlistedProblem = "error response is missing from the OpenAPI document"
+
+// noteProblem adds this node's name to a problem that is about to be sent, and counts the problem.
+func (s *server) noteProblem(op *huma.Operation, p *problem.Error) {
+	p.Node = s.cfg.Node
+	s.cfg.Limited.Count(op, p)
+	if s.log.Enabled(context.Background(), slog.LevelDebug) && !openapi.Lists(op, &p.Problem) {
+		s.log.Debug(unlistedProblem, "operation", op.OperationID, "status", p.Status, "code", p.Code)
+	}
 }
 
 // foreign converts an error from huma, the HTTP framework, to the API's error format. Most of these errors report a

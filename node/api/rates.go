@@ -80,15 +80,12 @@ type listRates struct {
 }
 
 func (s *server) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
-	after, err := in.after()
-	if err != nil {
-		return nil, err
-	}
+	after := pageKey(ctx)
 	l, err := s.rateBook().Version(in.ID, in.Version)
 	if err != nil {
 		return nil, err
 	}
-	// The cursor is "=" followed by the last prefix. All rows of a prefix stay on the same page, even if the page then
+	// The key is "=" followed by the last prefix. All rows of a prefix stay on the same page, even if the page then
 	// slightly exceeds its limit.
 	last := strings.TrimPrefix(after, "=")
 	items, next := []client.Rate{}, ""

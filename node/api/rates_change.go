@@ -93,10 +93,7 @@ type rateDiff struct {
 }
 
 func (s *server) rateDiff(ctx context.Context, in *rateDiff) (*page[client.RateDifference], error) {
-	after, err := in.after()
-	if err != nil {
-		return nil, err
-	}
+	after := pageKey(ctx)
 	newer, err := s.rateBook().Version(in.ID, in.New)
 	if err != nil {
 		return nil, err

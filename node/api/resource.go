@@ -94,10 +94,7 @@ func (x resource[R, S, T]) serve(api huma.API) {
 }
 
 func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T], error) {
-	after, err := in.after()
-	if err != nil {
-		return nil, err
-	}
+	after := pageKey(ctx)
 	var extra func(*fsm.State, R, *T)
 	if x.forList != nil {
 		extra = x.forList(ctx)

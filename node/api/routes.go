@@ -155,6 +155,7 @@ func (s *server) lookUp(ctx context.Context, questions []directory.Question) []d
 func (s *server) routingFindings(context.Context, *Reading) (*object[client.List[client.SettingFinding]], error) {
 	out := new(object[client.List[client.SettingFinding]])
 	s.cfg.State.View(func(st *fsm.State) { out.Index = st.Index() })
+	out.Body.Index = out.Index
 	out.Body.Items = doctor.Examine(s.cfg.State.View, s.cfg.Repair)
 	return out, nil
 }

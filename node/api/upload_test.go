@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -17,7 +18,7 @@ import (
 
 func TestQueuedFilesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, arrived := &server{turns: intake.NewTurns()}, make(chan struct{})
+		s, arrived := &server{log: slog.New(slog.DiscardHandler), turns: intake.NewTurns()}, make(chan struct{})
 		upload := func(token, reseller string, want int) {
 			ctx := context.WithValue(t.Context(), requesterKey{}, requester{token: access.Token{ID: token, Role: access.RoleReseller, Reseller: reseller}})
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
@@ -43,7 +44,7 @@ func TestQueuedFilesAreBounded(t *testing.T) {
 // A customer or reseller that stalls during an upload or a response does not keep others waiting.
 func TestStalledTenantHoldsNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, served := &server{turns: intake.NewTurns()}, make(chan string, 3)
+		s, served := &server{log: slog.New(slog.DiscardHandler), turns: intake.NewTurns()}, make(chan string, 3)
 		neverSent, sender := io.Pipe()
 		defer sender.Close()
 		upload := func(reseller string, body io.Reader) {

@@ -77,10 +77,7 @@ func (s *server) unlockUser(ctx context.Context, in *unlockUser) (*object[client
 // sessions lists the active sign-in sessions. The page size limits the number of users per page, not the number of
 // sessions.
 func (s *server) sessions(ctx context.Context, in *Paging) (*page[client.Session], error) {
-	after, err := in.after()
-	if err != nil {
-		return nil, err
-	}
+	after := pageKey(ctx)
 	var users []access.User
 	var at core.Time
 	var index uint64

@@ -74,6 +74,20 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
+	w := newOfflineWorld(t, func(*Config) {})
+	server := httptest.NewServer(w.handler)
+	t.Cleanup(func() {
+		server.Close()
+		http.DefaultClient.CloseIdleConnections()
+	})
+	w.url = server.URL
+	w.admin = w.as(client.RoleAdmin)
+	return w
+}
+
+// newOfflineWorld returns a world that has a handler but no server, so it can run in virtual time.
+func newOfflineWorld(t testing.TB, configure func(*Config)) *world {
+	t.Helper()
 	w := &world{
 		t: t, state: fsm.New(fsm.Config{}), at: epoch, logs: &bytes.Buffer{}, tokens: map[string]client.Credential{},
 		kept: ring{trace.New(trace.Config{})},
@@ -103,10 +117,10 @@ func newWorld(t testing.TB) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logs := slog.NewJSONHandler(w.logs, &slog.HandlerOptions{Level: slog.LevelDebug})
+	logs := slog.NewJSONHandler(checkedLog{w}, &slog.HandlerOptions{Level: slog.LevelDebug})
 	w.resets = reset.NewMailer(reset.Config{View: w.View, Propose: w.Propose, Channels: channel.Opener{Vault: v}, Logger: slog.New(logs)})
 	w.recordings = w.newRecordings()
-	handler, err := New(Config{
+	cfg := Config{
 		Resets: w.resets, Recordings: w.recordings,
 		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
 		Lookups: refuseAll, History: fixedHistory{},
@@ -117,23 +131,29 @@ func newWorld(t testing.TB) *world {
 		Vault:   v,
 		DataDir: w.dataDir,
 		Logger:  slog.New(logs),
-	})
-	if err != nil {
+	}
+	configure(&cfg)
+	if w.handler, err = New(cfg); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(handler)
-	w.url, w.handler = server.URL, handler
 	t.Cleanup(func() {
-		server.Close()
-		http.DefaultClient.CloseIdleConnections()
 		cancel()
 		if err := errors.Join(<-stopped, <-stopped); err != nil {
 			t.Error(err)
 		}
 	})
 	w.apply("", &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Version: "1.2.3"})
-	w.admin = w.as(client.RoleAdmin)
 	return w
+}
+
+// checkedLog stores the API's log, and fails the test if an operation returns an error that it does not list.
+type checkedLog struct{ *world }
+
+func (l checkedLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(unlistedProblem)) {
+		l.t.Errorf("add this error to internal/openapi/errors.go: %s", line)
+	}
+	return l.logs.Write(line)
 }
 
 // as returns a client whose token has the given role.
@@ -154,6 +174,14 @@ func (w *world) token(role string) string {
 		w.must(&fsm.Put{Record: &access.Token{ID: made.ID, Name: role, Role: role, Hash: made.Hash()}})
 	}
 	return w.tokens[role].String()
+}
+
+// allowListening gives the administrator's token the permission to listen to calls, which no role includes.
+func (w *world) allowListening() {
+	w.token(client.RoleAdmin)
+	token, _ := w.state.Access.Token(w.tokens[client.RoleAdmin].ID)
+	token.MayListen = true
+	w.must(&fsm.Put{Record: &token})
 }
 
 // apply advances log time by a millisecond and commits a command.

@@ -14,7 +14,7 @@ const (
 
 // Account is the account of a customer or a carrier.
 type Account struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the account"`
 	AccountSettings
 	State      string         `json:"state" enum:"active,low,empty,expired,locked" doc:"low: the balance is below its alarm threshold; empty: no money is left for calls"`
 	DaysLeft   *int64         `json:"days_left,omitempty" doc:"Whole days until the money runs out, at the average daily cost of the last 7 days or at today's cost if that is higher. Only lists have this field, and only for accounts that had calls and can run out"`
@@ -27,8 +27,8 @@ type Account struct {
 	Overdue    bool           `json:"overdue_lock,omitempty" doc:"True while calls are rejected because an invoice is overdue; the state is then locked"`
 	Spent      billing.Amount `json:"spent" doc:"Amount spent today"`
 	Live       uint32         `json:"live" doc:"Number of live calls"`
-	CallsTotal uint64         `json:"calls_total"`
-	Created    Time           `json:"created,omitzero"`
+	CallsTotal uint64         `json:"calls_total" doc:"Total number of calls so far"`
+	Created    Time           `json:"created,omitzero" doc:"When the account was created"`
 }
 
 // Payment is a request to add money to an account or to deduct money from it.
@@ -36,7 +36,7 @@ type Payment struct {
 	Amount    billing.Amount `json:"amount" doc:"Negative amounts deduct. A payment to a carrier reduces what we owe it, with either sign; book a refund from a carrier as an adjustment" example:"100.00"`
 	Currency  string         `json:"currency,omitempty" doc:"If given, must match the account's currency"`
 	Memo      string         `json:"memo,omitempty" maxLength:"256" doc:"Description stored with the ledger entry"`
-	Method    string         `json:"method,omitempty" maxLength:"64" example:"bank"`
+	Method    string         `json:"method,omitempty" maxLength:"64" example:"bank" doc:"How the money was paid, such as bank or cash"`
 	Reference string         `json:"reference,omitempty" maxLength:"64" doc:"Bank or invoice reference. Each reference can be used only once per account"`
 	Invoice   string         `json:"invoice,omitempty" maxLength:"128" doc:"Number of the invoice that the payment settles first, or that a refund opens again. Default: a payment settles the oldest open invoices"`
 	Opening   bool           `json:"opening,omitempty" doc:"Marks the amount as the account's opening balance"`
@@ -45,35 +45,35 @@ type Payment struct {
 // Posted is the response to a payment. A repeated request returns the same response as the first.
 type Posted struct {
 	Number   uint64         `json:"number,omitempty" doc:"Payment number"`
-	Account  string         `json:"account"`
-	Kind     string         `json:"kind" enum:"payment,adjustment"`
+	Account  string         `json:"account" doc:"Account whose balance was changed"`
+	Kind     string         `json:"kind" enum:"payment,adjustment" doc:"Whether a payment or a correction was booked"`
 	Amount   billing.Amount `json:"amount" doc:"Change of the balance; negative for a payment to a carrier"`
-	Currency string         `json:"currency"`
-	Memo     string         `json:"memo,omitempty"`
+	Currency string         `json:"currency" doc:"Currency of the amounts, such as USD"`
+	Memo     string         `json:"memo,omitempty" doc:"Description stored with the ledger entry"`
 	Index    uint64         `json:"index" doc:"Log index at which the payment was booked"`
-	At       Time           `json:"at"`
+	At       Time           `json:"at" doc:"When the payment was booked"`
 }
 
 // Done is the response to a deletion, or to another change that has no result of its own.
 type Done struct {
 	Index uint64 `json:"index" doc:"Log index at which the change took effect"`
-	At    Time   `json:"at"`
+	At    Time   `json:"at" doc:"When the change took effect"`
 	Count uint64 `json:"count,omitempty" doc:"Number of objects affected, if the request can affect several"`
 }
 
 // Transfer is one double entry of the ledger.
 type Transfer struct {
 	Seq      uint64         `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
-	At       Time           `json:"at"`
-	Index    uint64         `json:"index"`
-	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse,tax,commission,rent,minimum,gift,arrears,rounding,credit-note,netting,gift-use,cards"`
+	At       Time           `json:"at" doc:"When the transfer was booked"`
+	Index    uint64         `json:"index" doc:"Log index at which the transfer was booked"`
+	Kind     string         `json:"kind" enum:"payment,adjustment,charge,cost,loss,amendment,use,package,lapse,tax,commission,rent,minimum,gift,arrears,rounding,credit-note,netting,gift-use,cards" doc:"Why the money was moved"`
 	Debit    string         `json:"debit" doc:"Ledger account that pays" example:"customer:acme"`
 	Credit   string         `json:"credit" doc:"Ledger account that receives" example:"house:revenue"`
-	Amount   billing.Amount `json:"amount"`
+	Amount   billing.Amount `json:"amount" doc:"Amount moved from the debit account to the credit account"`
 	Currency string         `json:"currency" doc:"Currency of the amount. For the talk time of a package it is sec:ID, and 1.00 means one second"`
-	Call     string         `json:"call,omitempty"`
-	CDR      uint64         `json:"cdr,omitempty"`
-	Memo     string         `json:"memo,omitempty"`
+	Call     string         `json:"call,omitempty" doc:"ID of the call that caused the transfer"`
+	CDR      uint64         `json:"cdr,omitempty" doc:"Number of that call's CDR"`
+	Memo     string         `json:"memo,omitempty" doc:"Description of the transfer"`
 	Actor    string         `json:"actor,omitempty" doc:"Token or user that requested the transfer"`
 	Reverses []uint64       `json:"reverses,omitempty" doc:"Sequence numbers of the first and the last transfer that this transfer reverses. A credit note reverses the invoiced transfers in this range"`
 }

@@ -13,7 +13,7 @@ type Symptom struct {
 	Text     string   `json:"text" doc:"Description of the problem"`
 	Meaning  string   `json:"meaning" doc:"Effect of the problem on calls and money"`
 	Next     string   `json:"next" doc:"Recommended action or command"`
-	Since    Time     `json:"since"`
+	Since    Time     `json:"since" doc:"When the problem began"`
 	Gone     Time     `json:"gone,omitzero" doc:"When the problem ended; absent while it persists"`
 	Nodes    []string `json:"nodes" nullable:"false" doc:"Nodes that report the problem; empty if it is measured for the whole cluster"`
 }
@@ -38,11 +38,11 @@ type Alarm struct {
 	Group string `json:"group" doc:"The carrier, customer or node that all symptoms of the alarm concern" example:"carrier telco"`
 	Symptom
 	Others []Symptom `json:"others,omitempty" nullable:"false" doc:"Further symptoms of this alarm"`
-	Opened Time      `json:"opened,omitzero"`
-	Closed Time      `json:"closed,omitzero"`
+	Opened Time      `json:"opened,omitzero" doc:"When the alarm was opened"`
+	Closed Time      `json:"closed,omitzero" doc:"When the alarm was closed"`
 	Until  Time      `json:"until,omitzero" doc:"When the silence ends"`
 	By     string    `json:"by,omitempty" doc:"Who last changed the alarm's state"`
-	Note   string    `json:"note,omitempty"`
+	Note   string    `json:"note,omitempty" doc:"Comment of the person who changed the alarm's state"`
 }
 
 // Headline returns a one-line summary of the alarm: its main symptom and the number of other symptoms.
@@ -55,9 +55,9 @@ func (a Alarm) Headline() string {
 
 // AlarmEvent is one change of an alarm.
 type AlarmEvent struct {
-	Seq    uint64 `json:"seq"`
-	At     Time   `json:"at"`
-	Change string `json:"change" enum:"opened,worsened,acknowledged,silenced,reopened,closed"`
+	Seq    uint64 `json:"seq" doc:"Sequence number of the event"`
+	At     Time   `json:"at" doc:"When the alarm changed"`
+	Change string `json:"change" enum:"opened,worsened,acknowledged,silenced,reopened,closed" doc:"What happened to the alarm"`
 	Alarm  Alarm  `json:"alarm" doc:"The alarm after this event. If the alarm has worsened, it shows the new symptom"`
 }
 
@@ -75,22 +75,22 @@ type Notification struct {
 
 // AlarmUpdate is a request to change the state of an alarm.
 type AlarmUpdate struct {
-	State string  `json:"state" enum:"open,acknowledged,silenced,closed"`
+	State string  `json:"state" enum:"open,acknowledged,silenced,closed" doc:"The new state of the alarm"`
 	For   Seconds `json:"for,omitzero" doc:"How long to silence the alarm, up to 31 days"`
-	Note  string  `json:"note,omitempty" maxLength:"256"`
+	Note  string  `json:"note,omitempty" maxLength:"256" doc:"Comment to store with the alarm"`
 }
 
 // ExternalAlarm is an alarm that another system raises.
 type ExternalAlarm struct {
 	Subject  string `json:"subject" pattern:"^[A-Za-z0-9._-]+$" maxLength:"64" doc:"The affected object. Raising an alarm for the same subject again updates the existing alarm" example:"ups-1"`
-	Text     string `json:"text" minLength:"1" maxLength:"256" example:"runs on battery"`
+	Text     string `json:"text" minLength:"1" maxLength:"256" example:"runs on battery" doc:"Description of the problem"`
 	Severity string `json:"severity,omitempty" enum:"critical,major,minor,warning" doc:"Severity of the alarm; default: major"`
 	Next     string `json:"next,omitempty" maxLength:"256" doc:"Recommended action"`
 }
 
 // AlarmRule says when an alarm opens and closes.
 type AlarmRule struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the alarm rule"`
 	AlarmRuleSettings
 	Text   string `json:"text,omitempty" doc:"What an alarm of this rule says at the threshold"`
 	Impact string `json:"impact,omitempty" doc:"What the problem means for calls and money"`
@@ -98,19 +98,19 @@ type AlarmRule struct {
 
 // Channel is a destination for alarm notifications: a mail server, a webhook or a chat.
 type Channel struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the channel"`
 	ChannelSettings
-	HasPassword bool `json:"has_password"`
+	HasPassword bool `json:"has_password" doc:"True if a password is stored. The password itself is never returned"`
 }
 
 // Delivery is an alarm notification that its channel has not accepted yet.
 type Delivery struct {
-	ID       uint64 `json:"id"`
-	Channel  string `json:"channel"`
-	At       Time   `json:"at"`
-	Change   string `json:"change"`
-	Alarm    Alarm  `json:"alarm"`
-	Attempts uint32 `json:"attempts"`
+	ID       uint64 `json:"id" doc:"ID of the delivery"`
+	Channel  string `json:"channel" doc:"Channel to which the message is sent"`
+	At       Time   `json:"at" doc:"When the alarm changed"`
+	Change   string `json:"change" doc:"What happened to the alarm, such as opened or closed"`
+	Alarm    Alarm  `json:"alarm" doc:"The alarm that the message is about"`
+	Attempts uint32 `json:"attempts" doc:"Number of delivery attempts so far"`
 	Due      Time   `json:"due,omitzero" doc:"Time of the next attempt; absent if delivery was abandoned after a day"`
 	Error    string `json:"error,omitempty" doc:"Error of the last attempt"`
 }

@@ -5,13 +5,13 @@ import "context"
 // AuditedChange is one entry of the audit trail.
 type AuditedChange struct {
 	Seq      uint64        `json:"seq" doc:"Sequence number. Numbers have no gaps and are never reused"`
-	At       Time          `json:"at"`
+	At       Time          `json:"at" doc:"When the change took effect"`
 	Index    uint64        `json:"index" doc:"Log index at which the change took effect"`
 	By       string        `json:"by" doc:"Name of the token or user that requested the change, or of the node that made it automatically"`
 	Token    string        `json:"token,omitempty" doc:"ID of the token; absent if a node made the change automatically"`
 	From     string        `json:"from,omitempty" doc:"IP address that the request came from"`
 	Reason   string        `json:"reason,omitempty" doc:"Reason given in the X-Tandem-Reason header"`
-	Action   string        `json:"action" example:"change"`
+	Action   string        `json:"action" example:"change" doc:"What was done to the object, such as create"`
 	Kind     string        `json:"kind" doc:"Kind of the changed object" example:"account"`
 	ID       string        `json:"id" doc:"ID of the changed object" example:"acme"`
 	Changes  []FieldChange `json:"changes" nullable:"false" doc:"Old and new value of each changed setting"`
@@ -21,7 +21,7 @@ type AuditedChange struct {
 
 // FieldChange is one setting before and after a change.
 type FieldChange struct {
-	Field  string `json:"field"`
+	Field  string `json:"field" doc:"Name of the setting"`
 	Before string `json:"before,omitempty" doc:"Old value; absent if the setting was not set"`
 	After  string `json:"after,omitempty" doc:"New value; absent if the setting is no longer set"`
 }

@@ -23,22 +23,22 @@ const (
 // BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
 type BlacklistEntry struct {
 	Number    string  `json:"number" doc:"Blocked number or IP address"`
-	List      string  `json:"list" enum:"malicious,no-answer,concurrent,address"`
+	List      string  `json:"list" enum:"malicious,no-answer,concurrent,address" doc:"The list that the entry is on"`
 	Direction string  `json:"direction,omitempty" enum:"from,to,both" doc:"Whether calls from the number, to it or both are blocked; absent for an IP address"`
 	Scope     string  `json:"scope,omitempty" doc:"For a number, the routing gateway on which it is blocked. For an IP address, the user whose password was wrong. Absent if the entry applies everywhere"`
 	Account   string  `json:"account,omitempty" doc:"Customer account whose calls are blocked; absent for all accounts"`
 	Manual    bool    `json:"manual,omitempty" doc:"Added by an operator"`
-	Since     Time    `json:"since"`
+	Since     Time    `json:"since" doc:"When the entry was added"`
 	Until     Time    `json:"until,omitzero" doc:"When the entry expires; absent if it stays until it is deleted"`
 	Limit     uint32  `json:"limit,omitempty" doc:"The limit that count reached within window"`
-	Count     uint32  `json:"count,omitempty"`
-	Window    Seconds `json:"window,omitzero"`
+	Count     uint32  `json:"count,omitempty" doc:"Number of events that were counted within window"`
+	Window    Seconds `json:"window,omitzero" doc:"Length of the period in which events were counted, in seconds"`
 	First     Time    `json:"first,omitzero" doc:"Time of the first event that was counted"`
-	LastCall  Time    `json:"last_call,omitzero"`
+	LastCall  Time    `json:"last_call,omitzero" doc:"Time of the last event that was counted"`
 	Node      string  `json:"node,omitempty" doc:"Node that handled the last counted call"`
 	Sample    string  `json:"sample,omitempty" doc:"Example of a number that this number called, or was called by"`
 	Hits      uint64  `json:"hits" doc:"Number of calls that this entry has blocked"`
-	Memo      string  `json:"memo,omitempty"`
+	Memo      string  `json:"memo,omitempty" doc:"The operator's comment"`
 }
 
 // BlacklistEntrySettings holds the settings of a blacklist entry that an operator adds.
@@ -70,7 +70,7 @@ func (q BlacklistQuery) At(cursor string) BlacklistQuery {
 // entries for its numbers. Numbers on the list "emergency" bypass account locks, balance checks, limits and other
 // lists.
 type NumberList struct {
-	Name string `json:"name"`
+	Name string `json:"name" doc:"Name of the list, which is also its ID"`
 	NumberListSettings
 	Count int `json:"count" doc:"How many numbers the list has. The numbers themselves are omitted when lists are listed"`
 }
@@ -107,7 +107,7 @@ func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope s
 
 // NumberGroup is a named set of numbers and prefixes that several number lists can share.
 type NumberGroup struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the number group"`
 	NumberGroupSettings
 }
 
@@ -129,12 +129,12 @@ type BlacklistDryRun struct {
 
 // Listing is a number that would have been blocked, according to a dry run.
 type Listing struct {
-	Number   string `json:"number"`
-	List     string `json:"list" enum:"malicious,no-answer,concurrent"`
+	Number   string `json:"number" doc:"The number that would have been blocked"`
+	List     string `json:"list" enum:"malicious,no-answer,concurrent" doc:"The list that the number would have been put on"`
 	Account  string `json:"account,omitempty" doc:"Account for which the number would have been blocked; absent for all accounts"`
 	At       Time   `json:"at" doc:"When the number would first have been blocked"`
-	Refused  int    `json:"refused"`
-	Answered int    `json:"answered"`
+	Refused  int    `json:"refused" doc:"Number of calls that would have been rejected"`
+	Answered int    `json:"answered" doc:"How many of those calls were in fact answered"`
 }
 
 // DryRunBlacklist tests blacklist parameters against the calls of the last day. It changes nothing.

@@ -13,11 +13,11 @@ import (
 
 // Call is a live call.
 type Call struct {
-	ID             string         `json:"id"`
-	State          string         `json:"state" enum:"starting,ringing,answered"`
+	ID             string         `json:"id" doc:"ID of the call"`
+	State          string         `json:"state" enum:"starting,ringing,answered" doc:"How far the call has progressed"`
 	Node           string         `json:"node" doc:"Node that handles the call"`
 	Epoch          uint64         `json:"epoch" doc:"Increases each time another node takes over the call"`
-	Account        string         `json:"account"`
+	Account        string         `json:"account" doc:"Account that pays for the call"`
 	MappingGateway string         `json:"mapping_gateway" doc:"Mapping gateway"`
 	RoutingGateway string         `json:"routing_gateway,omitempty" doc:"Routing gateway that is ringing or has answered"`
 	Caller         string         `json:"caller" doc:"Caller number after normalization"`
@@ -30,30 +30,30 @@ type Call struct {
 	ProtocolA      string         `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
 	ProtocolB      string         `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
 	Routing        string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
-	SIPCallID      string         `json:"sip_call_id,omitempty"`
-	Codec          string         `json:"codec,omitempty"`
+	SIPCallID      string         `json:"sip_call_id,omitempty" doc:"SIP Call-ID on the caller's side"`
+	Codec          string         `json:"codec,omitempty" doc:"Audio codec of the call, such as PCMA"`
 	CallerCodec    string         `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
 	Recorded       bool           `json:"recorded,omitempty" doc:"The call is selected for recording"`
-	Started        Time           `json:"started"`
-	Ringing        Time           `json:"ringing,omitzero"`
-	Answered       Time           `json:"answered,omitzero"`
+	Started        Time           `json:"started" doc:"When the call started"`
+	Ringing        Time           `json:"ringing,omitzero" doc:"When the callee began to ring"`
+	Answered       Time           `json:"answered,omitzero" doc:"When the call was answered"`
 	Duration       Seconds        `json:"duration" doc:"Talk time since the call was answered"`
-	Currency       string         `json:"currency"`
+	Currency       string         `json:"currency" doc:"Currency of the customer's account"`
 	Price          billing.Price  `json:"price" doc:"Price per minute"`
 	Prefix         string         `json:"prefix,omitempty" doc:"Prefix of the customer's rate"`
-	Area           string         `json:"area,omitempty"`
+	Area           string         `json:"area,omitempty" doc:"Name of the destination"`
 	Cost           billing.Amount `json:"cost" doc:"The customer's charge so far"`
-	Reserved       billing.Amount `json:"reserved"`
+	Reserved       billing.Amount `json:"reserved" doc:"Amount of the customer's money that is reserved for the call"`
 	Granted        Seconds        `json:"granted" doc:"Talk time for which money or package time is reserved"`
 	Packages       []PackageUse   `json:"packages,omitempty" nullable:"false" doc:"Part of the granted time that packages pay for; it is used first"`
 	Last           bool           `json:"last,omitempty" doc:"True if the account has no money left to extend the call"`
 	Silent         bool           `json:"silent,omitempty" doc:"True if no RTP is arriving"`
-	Owners         []Owner        `json:"owners,omitempty" nullable:"false"`
+	Owners         []Owner        `json:"owners,omitempty" nullable:"false" doc:"The nodes that have handled the call, oldest first"`
 
 	CarrierPrice    billing.Price  `json:"carrier_price,omitzero" doc:"The carrier's price per minute on the routing gateway that is ringing or has answered"`
 	Carrier         string         `json:"carrier,omitempty" doc:"Carrier account of that routing gateway"`
 	CarrierCost     billing.Amount `json:"carrier_cost,omitzero" doc:"The carrier's cost so far"`
-	CarrierCurrency string         `json:"carrier_currency,omitempty"`
+	CarrierCurrency string         `json:"carrier_currency,omitempty" doc:"Currency of carrier_price and carrier_cost"`
 	SentCallee      string         `json:"sent_callee,omitempty" doc:"Callee number as sent to that routing gateway"`
 
 	MediaA Media `json:"media_a,omitzero" doc:"RTP received from the caller since the current node took the call; omitted in lists"`
@@ -82,9 +82,9 @@ func Protocols(a, b string) string {
 
 // Owner is one entry in the history of the nodes that have owned a call.
 type Owner struct {
-	Node  string `json:"node"`
-	Epoch uint64 `json:"epoch"`
-	Since Time   `json:"since"`
+	Node  string `json:"node" doc:"Name of the node"`
+	Epoch uint64 `json:"epoch" doc:"Number that increases each time another node takes over the call"`
+	Since Time   `json:"since" doc:"When the node began to handle the call"`
 }
 
 // CallQuery selects live calls.
@@ -105,17 +105,17 @@ func (q CallQuery) At(cursor string) CallQuery {
 
 // Ended is the response to a request to end a call.
 type Ended struct {
-	Call  string         `json:"call"`
+	Call  string         `json:"call" doc:"ID of the call"`
 	CDR   uint64         `json:"cdr" doc:"Number of the call's CDR; 0 if no CDR was written"`
-	Fee   billing.Amount `json:"fee"`
-	Index uint64         `json:"index"`
-	At    Time           `json:"at"`
+	Fee   billing.Amount `json:"fee" doc:"Amount charged to the customer"`
+	Index uint64         `json:"index" doc:"Log index at which the call was ended"`
+	At    Time           `json:"at" doc:"When the call was ended"`
 }
 
 // Attempt is one attempt to connect a call through one of its routes.
 type Attempt struct {
-	Gateway string  `json:"gateway"`
-	Address string  `json:"address,omitempty"`
+	Gateway string  `json:"gateway" doc:"Name of the routing gateway"`
+	Address string  `json:"address,omitempty" doc:"Address that the attempt was sent to"`
 	Caller  string  `json:"caller,omitempty" doc:"Caller number as sent"`
 	Callee  string  `json:"callee,omitempty" doc:"Callee number as sent"`
 	Start   Seconds `json:"start" doc:"Time from the start of the call to this attempt"`
@@ -130,26 +130,26 @@ type Attempt struct {
 
 // Media holds the RTP statistics for one direction of a call.
 type Media struct {
-	Packets uint64  `json:"packets"`
-	Bytes   uint64  `json:"bytes"`
-	Lost    uint64  `json:"lost"`
-	Jitter  Seconds `json:"jitter"`
+	Packets uint64  `json:"packets" doc:"Number of RTP packets received"`
+	Bytes   uint64  `json:"bytes" doc:"Number of bytes received"`
+	Lost    uint64  `json:"lost" doc:"Number of RTP packets that did not arrive"`
+	Jitter  Seconds `json:"jitter" doc:"Variation in the delay of the packets, in seconds"`
 
 	RoundTrip Seconds `json:"round_trip,omitzero" doc:"Average delay from the relay to the sender of this RTP and back. Measured only if both parties send RTCP reports"`
 }
 
 // CallRate is the rate that was used to price a call.
 type CallRate struct {
-	Table      string         `json:"table,omitempty"`
-	Version    uint64         `json:"version,omitempty"`
-	Prefix     string         `json:"prefix"`
-	Area       string         `json:"area,omitempty"`
+	Table      string         `json:"table,omitempty" doc:"Rate table that contains the rate"`
+	Version    uint64         `json:"version,omitempty" doc:"Version of the rate table"`
+	Prefix     string         `json:"prefix" doc:"Prefix of the rate that matched the number"`
+	Area       string         `json:"area,omitempty" doc:"Name of the destination"`
 	Price      billing.Price  `json:"price" doc:"Price per minute"`
-	ConnectFee billing.Amount `json:"connect_fee,omitzero"`
-	First      Seconds        `json:"first"`
-	Next       Seconds        `json:"next"`
-	Minimum    Seconds        `json:"minimum,omitzero"`
-	Free       Seconds        `json:"free,omitzero"`
+	ConnectFee billing.Amount `json:"connect_fee,omitzero" doc:"Fee for each call that lasts at least one second"`
+	First      Seconds        `json:"first" doc:"First billing increment in seconds"`
+	Next       Seconds        `json:"next" doc:"Further billing increments in seconds"`
+	Minimum    Seconds        `json:"minimum,omitzero" doc:"Minimum billed duration in seconds"`
+	Free       Seconds        `json:"free,omitzero" doc:"Seconds at the start of the call that are not billed"`
 	Unrounded  string         `json:"unrounded,omitempty" doc:"The fee before rounding"`
 	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent if it always applies"`
 	Changes    []PriceChange  `json:"changes,omitempty" doc:"Price changes during the call, if the rate table splits calls at period boundaries"`
@@ -167,23 +167,23 @@ type PriceChange struct {
 type CDR struct {
 	Seq             uint64            `json:"seq" doc:"Sequence number. Numbers are never reused, and have no gaps except after a restore"`
 	Index           uint64            `json:"index" doc:"Log index at which the CDR was written"`
-	Call            string            `json:"call,omitempty"`
+	Call            string            `json:"call,omitempty" doc:"ID of the call"`
 	Amends          uint64            `json:"amends,omitempty" doc:"Number of the CDR that this CDR corrects"`
 	Peer            string            `json:"peer,omitempty" doc:"The call that a callback or transfer bridged, or tried to bridge, with this call"`
 	Mode            string            `json:"mode" enum:"none,phone,mapping,bound,card,external,illegal,purged" doc:"Billing mode"`
 	Method          string            `json:"method,omitempty" enum:"caller,callee,external" doc:"Billing method: the caller pays, the customer of a DID pays, or another switch carried the call. Absent if nobody pays."`
-	Account         string            `json:"account,omitempty"`
-	Carrier         string            `json:"carrier,omitempty"`
-	MappingGateway  string            `json:"mapping_gateway,omitempty"`
-	RoutingGateway  string            `json:"routing_gateway,omitempty"`
+	Account         string            `json:"account,omitempty" doc:"Account that pays for the call"`
+	Carrier         string            `json:"carrier,omitempty" doc:"Carrier account that is paid for the call"`
+	MappingGateway  string            `json:"mapping_gateway,omitempty" doc:"Mapping gateway that the call came from"`
+	RoutingGateway  string            `json:"routing_gateway,omitempty" doc:"Routing gateway that the call was sent to"`
 	Source          string            `json:"source,omitempty" doc:"Address that the INVITE came from"`
 	DestinationAddr string            `json:"destination_addr,omitempty" doc:"Address that the INVITE was sent to"`
 	ProtocolA       string            `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
 	ProtocolB       string            `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
 	CallerMedia     string            `json:"caller_media,omitempty" doc:"Media address in the caller's SDP"`
 	CalleeMedia     string            `json:"callee_media,omitempty" doc:"Media address in the callee's SDP"`
-	SIPCallIDA      string            `json:"sip_call_id_a,omitempty"`
-	SIPCallIDB      string            `json:"sip_call_id_b,omitempty"`
+	SIPCallIDA      string            `json:"sip_call_id_a,omitempty" doc:"SIP Call-ID on the caller's side"`
+	SIPCallIDB      string            `json:"sip_call_id_b,omitempty" doc:"SIP Call-ID on the callee's side"`
 	RawCaller       string            `json:"raw_caller,omitempty" doc:"Caller number as received"`
 	RawCallee       string            `json:"raw_callee,omitempty" doc:"Callee number as received"`
 	Caller          string            `json:"caller,omitempty" doc:"Caller number after normalization"`
@@ -192,32 +192,32 @@ type CDR struct {
 	Withheld        bool              `json:"withheld,omitempty" doc:"The caller has withheld its number from the customer who pays for the call"`
 	Routing         string            `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
 	AreaName        string            `json:"area_name,omitempty" doc:"Current display name of the callee's area"`
-	SentCaller      string            `json:"sent_caller,omitempty"`
-	SentCallee      string            `json:"sent_callee,omitempty"`
-	Started         Time              `json:"started"`
-	Ringing         Time              `json:"ringing,omitzero"`
-	Answered        Time              `json:"answered,omitzero"`
-	Ended           Time              `json:"ended"`
+	SentCaller      string            `json:"sent_caller,omitempty" doc:"Caller number as sent to the routing gateway"`
+	SentCallee      string            `json:"sent_callee,omitempty" doc:"Callee number as sent to the routing gateway"`
+	Started         Time              `json:"started" doc:"When the call started"`
+	Ringing         Time              `json:"ringing,omitzero" doc:"When the callee began to ring"`
+	Answered        Time              `json:"answered,omitzero" doc:"When the call was answered; absent if it was not answered"`
+	Ended           Time              `json:"ended" doc:"When the call ended"`
 	Booked          Time              `json:"booked,omitzero" doc:"When the CDR was written and charged. Reports count the call at this time"`
-	PDD             Seconds           `json:"pdd,omitzero"`
+	PDD             Seconds           `json:"pdd,omitzero" doc:"Post-dial delay in seconds"`
 	Duration        Seconds           `json:"duration" doc:"Talk time, from answer to end"`
-	Billed          Seconds           `json:"billed"`
-	EndedBy         string            `json:"ended_by,omitempty" enum:"caller,callee,server"`
-	Reason          string            `json:"reason" example:"normal"`
-	SIPStatus       uint16            `json:"sip_status,omitempty"`
-	Q850            uint8             `json:"q850,omitempty"`
-	Codec           string            `json:"codec,omitempty"`
+	Billed          Seconds           `json:"billed" doc:"Seconds billed to the customer, after the billing increments are applied"`
+	EndedBy         string            `json:"ended_by,omitempty" enum:"caller,callee,server" doc:"The side that ended the call"`
+	Reason          string            `json:"reason" example:"normal" doc:"Why the call ended, such as normal, busy or no-answer"`
+	SIPStatus       uint16            `json:"sip_status,omitempty" doc:"Final SIP status of the call"`
+	Q850            uint8             `json:"q850,omitempty" doc:"Q.850 cause with which the call ended"`
+	Codec           string            `json:"codec,omitempty" doc:"Audio codec of the call, such as PCMA"`
 	CallerCodec     string            `json:"caller_codec,omitempty" doc:"Set if the call is transcoded. The field codec is then the callee's codec"`
 	Stored          map[string]string `json:"stored,omitempty" doc:"Values that header rules have stored, by name"`
 	Recorded        bool              `json:"recorded,omitempty" doc:"The call is selected for recording"`
 	MediaA          Media             `json:"media_a" doc:"RTP received from the caller"`
 	MediaB          Media             `json:"media_b" doc:"RTP received from the callee"`
-	Rate            *CallRate         `json:"rate,omitempty"`
-	CostRate        *CallRate         `json:"cost_rate,omitempty"`
-	Currency        string            `json:"currency,omitempty"`
-	CostCurrency    string            `json:"cost_currency,omitempty"`
+	Rate            *CallRate         `json:"rate,omitempty" doc:"The customer's rate"`
+	CostRate        *CallRate         `json:"cost_rate,omitempty" doc:"The carrier's rate"`
+	Currency        string            `json:"currency,omitempty" doc:"Currency of the fee"`
+	CostCurrency    string            `json:"cost_currency,omitempty" doc:"Currency of the cost"`
 	Packages        []PackageUse      `json:"packages,omitempty" nullable:"false" doc:"Talk time paid by packages. The fee covers only the remaining time"`
-	Fee             billing.Amount    `json:"fee"`
+	Fee             billing.Amount    `json:"fee" doc:"Amount charged to the customer, before tax"`
 	Cost            billing.Amount    `json:"cost" doc:"Amount owed to the carrier"`
 	Reserved        billing.Amount    `json:"reserved" doc:"Amount that was reserved when the call ended"`
 	OverGrant       Seconds           `json:"over_grant,omitzero" doc:"Talk time beyond the reserved time, which is not charged"`
@@ -225,11 +225,11 @@ type CDR struct {
 	Unsold          Seconds           `json:"unsold,omitzero" doc:"Time for which the carrier is paid in addition to the duration, for example because the caller never acknowledged the answer or had disappeared"`
 	Estimated       bool              `json:"estimated,omitempty" doc:"True if the call ended without a BYE and was charged up to its last known activity"`
 	Aggregate       uint32            `json:"aggregate,omitempty" doc:"Number of rejected calls that this CDR summarizes"`
-	Attempts        []Attempt         `json:"attempts,omitempty" nullable:"false"`
+	Attempts        []Attempt         `json:"attempts,omitempty" nullable:"false" doc:"The attempts to connect the call, in the order in which they were made"`
 	Skipped         []Skipped         `json:"skipped,omitempty" nullable:"false" doc:"The first 8 gateways that matched the number but were skipped"`
-	Owners          []Owner           `json:"owners,omitempty" nullable:"false"`
+	Owners          []Owner           `json:"owners,omitempty" nullable:"false" doc:"The nodes that have handled the call, oldest first"`
 	Node            string            `json:"node,omitempty" doc:"Node that ended the call"`
-	Detail          string            `json:"detail,omitempty"`
+	Detail          string            `json:"detail,omitempty" doc:"Further explanation of why the call ended"`
 	ChargeSeq       uint64            `json:"charge_seq,omitempty" doc:"Number of the ledger transfer for the fee"`
 	CostSeq         uint64            `json:"cost_seq,omitempty" doc:"Number of the ledger transfer for the cost"`
 
@@ -238,7 +238,7 @@ type CDR struct {
 	Categories []string        `json:"categories,omitempty" nullable:"false" doc:"The categories into which external blacklists put the call"`
 
 	Tax       billing.Amount  `json:"tax,omitzero" doc:"Tax added to the fee"`
-	TaxRate   billing.Percent `json:"tax_rate,omitzero"`
+	TaxRate   billing.Percent `json:"tax_rate,omitzero" doc:"Rate of the tax on the fee, in percent"`
 	CostTax   billing.Amount  `json:"cost_tax,omitzero" doc:"Tax added to the cost"`
 	Resellers []Share         `json:"resellers,omitempty" nullable:"false" doc:"Shares of the resellers above the account, nearest reseller first"`
 
@@ -368,7 +368,7 @@ func (c *Client) Trace(ctx context.Context, id, form string) ([]byte, error) {
 type CallWindow struct {
 	Total  int    `json:"total" doc:"Number of matching calls"`
 	Offset int    `json:"offset" doc:"Number of matching calls before the first item"`
-	Items  []Call `json:"items" nullable:"false"`
+	Items  []Call `json:"items" nullable:"false" doc:"The calls on this page"`
 }
 
 // Codecs describes the codecs of a call: "PCMA", or "G729 to PCMA" if the caller's codec is transcoded.

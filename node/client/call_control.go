@@ -9,7 +9,7 @@ import (
 
 // Dial specifies the number to call and the account that pays for the call.
 type Dial struct {
-	Callee         string `json:"callee" minLength:"1" maxLength:"63"`
+	Callee         string `json:"callee" minLength:"1" maxLength:"63" doc:"Number to call"`
 	Caller         string `json:"caller,omitempty" maxLength:"63" doc:"Caller ID to show; default: the number of the other party, if there is one"`
 	Account        string `json:"account,omitempty" maxLength:"64" doc:"Account that pays; default: the account of the call that this call is bridged with"`
 	MappingGateway string `json:"mapping_gateway,omitempty" maxLength:"69" doc:"Mapping gateway or phone:NUMBER of the account. Its rules and prices apply to the call"`
@@ -26,34 +26,34 @@ type Playback struct {
 
 // Origination is a request to place a call.
 type Origination struct {
-	First  Dial     `json:"first"`
+	First  Dial     `json:"first" doc:"The party to call first"`
 	Second Dial     `json:"second,omitzero" doc:"For a callback, the party to call and connect after the first party answers"`
 	Play   Playback `json:"play,omitzero" doc:"Sound to play to the first party when it answers"`
 }
 
 // CallTransfer is a request to connect one party of a call with another number.
 type CallTransfer struct {
-	To    Dial   `json:"to"`
+	To    Dial   `json:"to" doc:"The new party to call"`
 	Keep  string `json:"keep,omitempty" enum:"caller,callee" doc:"Party that stays on the call; default: the caller, if the call has one"`
 	Blind bool   `json:"blind,omitempty" doc:"Hang up the other party immediately, instead of when the new party answers"`
 }
 
 // Placed identifies the call that an origination or a call transfer is setting up.
 type Placed struct {
-	Call  string `json:"call"`
-	Index uint64 `json:"index"`
-	At    Time   `json:"at"`
+	Call  string `json:"call" doc:"ID of the new call"`
+	Index uint64 `json:"index" doc:"Log index at which the call was created"`
+	At    Time   `json:"at" doc:"When the call was created"`
 }
 
 // Sound is a recording that can be played into calls.
 type Sound struct {
-	ID     string  `json:"id"`
-	Length Seconds `json:"length"`
+	ID     string  `json:"id" doc:"ID of the sound"`
+	Length Seconds `json:"length" doc:"Length of the sound, in seconds"`
 }
 
 // Prompt is a sentence or word that announcements are made of.
 type Prompt struct {
-	Name   string `json:"name"`
+	Name   string `json:"name" doc:"Name by which menus and phrases refer to the prompt"`
 	Text   string `json:"text" doc:"The words in English"`
 	Sound  string `json:"sound" doc:"Name under which the prompt is uploaded in the requested language"`
 	Status string `json:"status" enum:"uploaded,built-in,missing" doc:"A missing prompt is played in English"`

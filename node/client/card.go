@@ -8,25 +8,25 @@ import (
 
 // Menu is a voice menu.
 type Menu struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the menu"`
 	MenuSettings
 }
 
 // AccessNumber is a number that the switch answers itself.
 type AccessNumber struct {
-	Number string `json:"number"`
+	Number string `json:"number" doc:"The number that callers dial"`
 	AccessNumberSettings
 }
 
 // BoundNumber is a caller number whose calls are charged to a calling card or an account without asking for a PIN.
 type BoundNumber struct {
-	Number string `json:"number"`
+	Number string `json:"number" doc:"The caller number that needs no PIN"`
 	BoundNumberSettings
 }
 
 // CardBatch is a set of calling cards with the same terms.
 type CardBatch struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the card batch"`
 	CardBatchSettings
 	Cards  uint32      `json:"cards" doc:"Number of cards that have been generated"`
 	Income *CardIncome `json:"income,omitempty" doc:"Totals of all cards; not included in lists"`
@@ -42,32 +42,32 @@ type CardIncome struct {
 
 // Card is a calling card. Its PIN cannot be read.
 type Card struct {
-	ID        string `json:"id"`
-	Serial    uint32 `json:"serial"`
-	Status    string `json:"status" enum:"inactive,active,expired,redeemed"`
+	ID        string `json:"id" doc:"ID of the card, made of its batch and serial number"`
+	Serial    uint32 `json:"serial" doc:"Serial number of the card within its batch, from 1"`
+	Status    string `json:"status" enum:"inactive,active,expired,redeemed" doc:"Status of the card. Only an active card can be used"`
 	Account   string `json:"account,omitempty" doc:"The account that the card got at its first use"`
-	FirstUsed Time   `json:"first_used,omitzero"`
+	FirstUsed Time   `json:"first_used,omitzero" doc:"When the card was first used"`
 	Caller    string `json:"caller,omitempty" doc:"The number that last signed in with the card"`
-	Currency  string `json:"currency"`
+	Currency  string `json:"currency" doc:"Currency of the amounts, such as USD"`
 	CardIncome
 }
 
 // CardOrder is a request to generate calling cards.
 type CardOrder struct {
-	Count int `json:"count" minimum:"1" maximum:"10000"`
+	Count int `json:"count" minimum:"1" maximum:"10000" doc:"Number of cards to generate"`
 }
 
 // NewCard is a card that has just been generated, with its PIN.
 type NewCard struct {
-	ID     string `json:"id"`
-	Serial uint32 `json:"serial"`
-	PIN    string `json:"pin"`
+	ID     string `json:"id" doc:"ID of the card, made of its batch and serial number"`
+	Serial uint32 `json:"serial" doc:"Serial number of the card within its batch, from 1"`
+	PIN    string `json:"pin" doc:"PIN of the card. It cannot be shown again"`
 }
 
 // NewCards is the only response that contains PINs.
 type NewCards struct {
-	Items []NewCard `json:"items" nullable:"false"`
-	Index uint64    `json:"index"`
+	Items []NewCard `json:"items" nullable:"false" doc:"The new cards"`
+	Index uint64    `json:"index" doc:"Log index at which the cards were generated"`
 }
 
 // CardStatus is a request to change the status of a range of calling cards.
@@ -79,7 +79,7 @@ type CardStatus struct {
 
 // Redemption tops up an account with all the money on a card.
 type Redemption struct {
-	PIN string `json:"pin" minLength:"1" maxLength:"64"`
+	PIN string `json:"pin" minLength:"1" maxLength:"64" doc:"PIN of the card. Spaces and dashes are ignored"`
 }
 
 // GenerateCards adds inactive cards to a batch, and returns their PINs.
@@ -88,10 +88,14 @@ func (c *Client) GenerateCards(ctx context.Context, batch string, count int) (ou
 	return out, err
 }
 
-// Cards returns all cards of a batch.
-func (c *Client) Cards(ctx context.Context, batch string) (out List[Card], err error) {
-	_, err = c.get(ctx, path("card-batches", batch, "cards"), nil, &out)
-	return out, err
+// Cards returns all cards of a batch. It reads as many pages as necessary.
+func (c *Client) Cards(ctx context.Context, batch string) (all List[Card], err error) {
+	for more := true; more && err == nil; more = all.Next != "" {
+		earlier := all.Items
+		all, err = fetch[Card](ctx, c, path("card-batches", batch, "cards"), Page{Cursor: all.Next, Limit: 1000}.values())
+		all.Items = append(earlier, all.Items...)
+	}
+	return all, err
 }
 
 // SetCardStatus activates, locks or expires calling cards. The Count field of the result says how many cards were

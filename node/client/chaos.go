@@ -5,7 +5,7 @@ import "context"
 // Game describes the faults that are currently injected into the cluster for chaos testing.
 type Game struct {
 	By     string   `json:"by,omitempty" doc:"Who requested the faults"`
-	Reason string   `json:"reason,omitempty"`
+	Reason string   `json:"reason,omitempty" doc:"Why the faults are injected"`
 	Until  Time     `json:"until,omitzero" doc:"When this node clears the faults automatically"`
 	Faults []string `json:"faults" nullable:"false" doc:"One fault per item, such as \"10s slowdisk n1 300ms for 5s\""`
 	Felt   []string `json:"felt,omitempty" nullable:"false" doc:"The faults that have affected at least one operation of this node"`
@@ -20,8 +20,8 @@ type GameRequest struct {
 
 // StrikeRequest is a request to kill, restart or pause the process of one node.
 type StrikeRequest struct {
-	Reason string  `json:"reason" minLength:"1" maxLength:"200"`
-	Fault  string  `json:"fault" enum:"kill,restart,pause,power,unplug,drain"`
+	Reason string  `json:"reason" minLength:"1" maxLength:"200" doc:"Why the fault is injected. It is written to the node's log"`
+	Fault  string  `json:"fault" enum:"kill,restart,pause,power,unplug,drain" doc:"The fault to inject"`
 	For    Seconds `json:"for,omitzero" doc:"Length of the fault, up to one minute"`
 	DryRun bool    `json:"dry_run,omitempty" doc:"Only test whether the node could inject the fault"`
 }

@@ -9,7 +9,7 @@ import (
 
 // PaymentProvider is a service through which customers pay online. Its secrets are never shown.
 type PaymentProvider struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the payment provider"`
 	PaymentProviderSettings
 	WebhookPath string `json:"webhook_path" doc:"The path, on any node, to which the provider must send its notices"`
 	Unmatched   int    `json:"unmatched" doc:"Number of received payments that an operator must assign to an account"`
@@ -17,8 +17,8 @@ type PaymentProvider struct {
 
 // PaymentOption is a payment provider as a customer sees it.
 type PaymentOption struct {
-	Provider string         `json:"provider"`
-	Name     string         `json:"name"`
+	Provider string         `json:"provider" doc:"ID of the payment provider"`
+	Name     string         `json:"name" doc:"Name that customers see"`
 	Minimum  billing.Amount `json:"minimum,omitempty" doc:"Smallest top-up"`
 	Maximum  billing.Amount `json:"maximum,omitempty" doc:"Largest top-up"`
 }
@@ -32,16 +32,16 @@ type Checkout struct {
 
 // OnlinePayment is a payment through a payment provider.
 type OnlinePayment struct {
-	Number    uint64         `json:"number"`
+	Number    uint64         `json:"number" doc:"Sequence number of the online payment"`
 	At        Time           `json:"at" doc:"When the payment was started or first reported"`
-	Provider  string         `json:"provider"`
+	Provider  string         `json:"provider" doc:"ID of the payment provider"`
 	Reference string         `json:"reference,omitempty" doc:"The provider's ID of the payment"`
-	Account   string         `json:"account,omitempty"`
-	Invoice   string         `json:"invoice,omitempty"`
-	Amount    billing.Amount `json:"amount"`
+	Account   string         `json:"account,omitempty" doc:"Account that the payment is for"`
+	Invoice   string         `json:"invoice,omitempty" doc:"Number of the invoice that the payment settles"`
+	Amount    billing.Amount `json:"amount" doc:"Amount of the payment"`
 	Returned  billing.Amount `json:"returned,omitempty" doc:"Total of the refunds and chargebacks"`
-	Currency  string         `json:"currency"`
-	Status    string         `json:"status" enum:"pending,failed,credited,unmatched,dismissed"`
+	Currency  string         `json:"currency" doc:"Currency of the amounts, such as USD"`
+	Status    string         `json:"status" enum:"pending,failed,credited,unmatched,dismissed" doc:"Status of the payment. An unmatched payment was received, and waits for an operator to assign or dismiss it"`
 	Problem   string         `json:"problem,omitempty" doc:"Why the payment could not be booked automatically"`
 	URL       string         `json:"url,omitempty" doc:"The page on which the customer pays. Present only in the response that starts the payment"`
 }

@@ -18,9 +18,9 @@ import (
 type DeckLayout struct {
 	Sheet         string            `json:"sheet,omitempty" maxLength:"64" doc:"The sheet of a workbook to read; the other sheets are ignored"`
 	Heading       int               `json:"heading,omitempty" minimum:"1" maximum:"10000" doc:"Number of the header row"`
-	Separator     string            `json:"separator,omitempty" enum:"comma,semicolon,tab,pipe"`
-	Decimal       string            `json:"decimal,omitempty" enum:"point,comma"`
-	Dates         string            `json:"dates,omitempty" enum:"day-month-year,month-day-year"`
+	Separator     string            `json:"separator,omitempty" enum:"comma,semicolon,tab,pipe" doc:"Character between the cells of a CSV file; default: detected"`
+	Decimal       string            `json:"decimal,omitempty" enum:"point,comma" doc:"Decimal separator of the prices; default: detected"`
+	Dates         string            `json:"dates,omitempty" enum:"day-month-year,month-day-year" doc:"Order of the parts of a date such as 03/04/2027; default: detected"`
 	Zone          string            `json:"zone,omitempty" maxLength:"64" doc:"UTC offset of dates that name no time zone, such as -05:00; default: the zone of the rate table"`
 	Dash          string            `json:"dash,omitempty" enum:"range,joined" doc:"What a dash in a prefix means: 44-49 is either all prefixes from 44 to 49, or 4449"`
 	CountryCode   string            `json:"country_code,omitempty" maxLength:"8" doc:"Country code to put before every prefix, for a deck of national prefixes"`
@@ -74,9 +74,9 @@ func union[T cmp.Ordered](a, b []T) []T {
 
 // DeckReading describes how a carrier's file was interpreted.
 type DeckReading struct {
-	Encoding    string       `json:"encoding,omitempty"`
-	Separator   string       `json:"separator,omitempty"`
-	Sheet       string       `json:"sheet,omitempty"`
+	Encoding    string       `json:"encoding,omitempty" doc:"Character encoding of the file"`
+	Separator   string       `json:"separator,omitempty" doc:"Character between the cells of a CSV file"`
+	Sheet       string       `json:"sheet,omitempty" doc:"The sheet of the workbook that was read"`
 	OtherSheets []string     `json:"other_sheets,omitempty" nullable:"false" doc:"The sheets that were read as origin groups or as prices by origin"`
 	Heading     int          `json:"heading" doc:"Number of the header row; 0 if the file has none"`
 	Columns     []DeckColumn `json:"columns" nullable:"false" doc:"All columns of the file"`
@@ -97,33 +97,33 @@ const (
 // DeckColumn is a column of a carrier's file.
 type DeckColumn struct {
 	Number  int      `json:"number" doc:"Position in the file, from 1"`
-	Title   string   `json:"title"`
+	Title   string   `json:"title" doc:"Title of the column in the header row"`
 	Field   string   `json:"field,omitempty" doc:"The field that the column is read as, or ignored, or empty; absent if the column is not understood"`
 	Samples []string `json:"samples,omitempty" nullable:"false" doc:"The first values in the column"`
 }
 
 // DeckNote is a row of a carrier's file that holds neither column titles nor data.
 type DeckNote struct {
-	Row     int    `json:"row"`
-	Text    string `json:"text"`
+	Row     int    `json:"row" doc:"Row number in the file"`
+	Text    string `json:"text" doc:"Text of the row"`
 	Meaning string `json:"meaning,omitempty" enum:"effective date,time zone,currency,ignored" doc:"What the note means; absent if it is not understood"`
 }
 
 // DeckRate is a row of a rate deck as it would be imported.
 type DeckRate struct {
-	Row        int            `json:"row"`
+	Row        int            `json:"row" doc:"Row number in the file"`
 	Prefixes   string         `json:"prefixes" doc:"The first prefixes of the row, separated by spaces"`
-	Area       string         `json:"area,omitempty"`
+	Area       string         `json:"area,omitempty" doc:"Name of the destination"`
 	Closed     bool           `json:"closed,omitempty" doc:"The row removes the rate of its prefixes"`
-	Price      billing.Price  `json:"price"`
-	ConnectFee billing.Amount `json:"connect_fee"`
+	Price      billing.Price  `json:"price" doc:"Price per minute"`
+	ConnectFee billing.Amount `json:"connect_fee" doc:"Fee for each call that lasts at least one second"`
 	First      int            `json:"first" doc:"First billing increment in seconds"`
 	Next       int            `json:"next" doc:"Further billing increments in seconds"`
 	Minimum    int            `json:"minimum,omitempty" doc:"Minimum duration in seconds"`
 	Free       int            `json:"free,omitempty" doc:"Free seconds"`
-	Period     string         `json:"period,omitempty"`
-	From       Time           `json:"from,omitzero"`
-	Until      Time           `json:"until,omitzero"`
+	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent for all hours"`
+	From       Time           `json:"from,omitzero" doc:"When the rate takes effect"`
+	Until      Time           `json:"until,omitzero" doc:"When the rate expires"`
 	RateTerms
 }
 
@@ -142,31 +142,31 @@ type ImportQuery struct {
 
 // PriceMove is a price change caused by an import.
 type PriceMove struct {
-	Prefix string        `json:"prefix"`
+	Prefix string        `json:"prefix" doc:"Prefix of the callee numbers"`
 	Class  string        `json:"class,omitempty" doc:"The origin group or jurisdiction whose price changes"`
-	Area   string        `json:"area,omitempty"`
-	Old    billing.Price `json:"old"`
-	New    billing.Price `json:"new"`
-	From   Time          `json:"from,omitzero"`
+	Area   string        `json:"area,omitempty" doc:"Name of the destination"`
+	Old    billing.Price `json:"old" doc:"Price per minute before the import"`
+	New    billing.Price `json:"new" doc:"Price per minute after the import"`
+	From   Time          `json:"from,omitzero" doc:"When the new price takes effect"`
 	Row    int           `json:"row" doc:"Row number in the file"`
 	Column string        `json:"column" doc:"Title of the column"`
 }
 
 // OriginGroup is a named set of callers that a rate table has prices for.
 type OriginGroup struct {
-	Name    string `json:"name"`
+	Name    string `json:"name" doc:"Name of the group, such as EEA"`
 	Origins string `json:"origins" doc:"The caller prefixes, separated by spaces. If the list starts with not, the group holds all other callers"`
 }
 
 // PrefixCalls gives the number of calls made to a prefix.
 type PrefixCalls struct {
-	Prefix string `json:"prefix"`
-	Calls  int    `json:"calls"`
+	Prefix string `json:"prefix" doc:"Prefix of the callee numbers"`
+	Calls  int    `json:"calls" doc:"Number of calls to the prefix"`
 }
 
 // Import summarizes the changes that a rate deck import made or, in a dry run, would make.
 type Import struct {
-	Table      string        `json:"table"`
+	Table      string        `json:"table" doc:"ID of the rate table"`
 	Version    uint64        `json:"version,omitempty" doc:"The new version; absent in a dry run or if nothing changes"`
 	Rows       int           `json:"rows" doc:"Number of rates in the table after the import"`
 	Prefixes   int           `json:"prefixes" doc:"Number of prefixes in the file"`
@@ -188,9 +188,9 @@ type Import struct {
 	NoticeEnds Time          `json:"notice_ends,omitzero" doc:"Present if the table has a notice period. The import is rejected if it makes a call more expensive before this time"`
 	Impact     *Impact       `json:"impact,omitempty" doc:"Only in a dry run: what the deck would have done to the calls of the last 7 days. Absent if there were none"`
 	Partial    bool          `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, or if a reseller's calls take more than 5 s to read, so that the figures in called and impact may be too low"`
-	Reading    DeckReading   `json:"reading"`
+	Reading    DeckReading   `json:"reading" doc:"How the file was interpreted"`
 	Saved      bool          `json:"profile_saved,omitempty" doc:"The answers were saved in the import profile of the rate table"`
-	DryRun     bool          `json:"dry_run,omitempty"`
+	DryRun     bool          `json:"dry_run,omitempty" doc:"True if the file was only checked and nothing was changed"`
 	Index      uint64        `json:"index,omitempty" doc:"Log index at which the import was complete"`
 	Previous   uint64        `json:"previous,omitempty" doc:"Version that was in force before"`
 	From       Time          `json:"from,omitzero" doc:"When the whole import takes effect; absent if it takes effect immediately or at the dates in its rows"`
@@ -208,13 +208,13 @@ type Impact struct {
 
 // Earnings holds the revenue, cost and margin of past calls, before tax: as charged, and under a new rate deck.
 type Earnings struct {
-	Currency   string         `json:"currency"`
-	Revenue    billing.Amount `json:"revenue"`
-	Cost       billing.Amount `json:"cost"`
-	Margin     billing.Amount `json:"margin"`
-	NewRevenue billing.Amount `json:"new_revenue"`
-	NewCost    billing.Amount `json:"new_cost"`
-	NewMargin  billing.Amount `json:"new_margin"`
+	Currency   string         `json:"currency" doc:"Currency of the amounts, such as USD"`
+	Revenue    billing.Amount `json:"revenue" doc:"Amount that customers were charged"`
+	Cost       billing.Amount `json:"cost" doc:"Amount that carriers charged"`
+	Margin     billing.Amount `json:"margin" doc:"Revenue minus cost"`
+	NewRevenue billing.Amount `json:"new_revenue" doc:"Revenue with the new rate deck"`
+	NewCost    billing.Amount `json:"new_cost" doc:"Cost with the new rate deck"`
+	NewMargin  billing.Amount `json:"new_margin" doc:"Margin with the new rate deck"`
 }
 
 // ImportRates imports a rate deck in any supported format into a rate table. The import changes nothing if a row is

@@ -12,9 +12,9 @@ import (
 
 // DID is a number or a range of numbers in the inventory.
 type DID struct {
-	Number string `json:"number"`
+	Number string `json:"number" doc:"The number, or the first number of the range"`
 	DIDSettings
-	State      string `json:"state" enum:"free,reserved,assigned,resting,gone"`
+	State      string `json:"state" enum:"free,reserved,assigned,resting,gone" doc:"Status in the inventory. A resting DID was released recently, and a DID that is gone is no longer ours"`
 	Size       uint64 `json:"size" doc:"How many numbers the DID contains"`
 	Live       int    `json:"live" doc:"Number of incoming calls in progress"`
 	Since      Time   `json:"since,omitzero" doc:"When the DID was last assigned or released"`
@@ -34,18 +34,18 @@ type DIDTarget struct {
 
 // DIDOrder is a customer's request to pick, route or release a DID.
 type DIDOrder struct {
-	Number   string    `json:"number" minLength:"1" maxLength:"32"`
-	Action   string    `json:"action" enum:"pick,route,release"`
+	Number   string    `json:"number" minLength:"1" maxLength:"32" doc:"Number of the DID"`
+	Action   string    `json:"action" enum:"pick,route,release" doc:"pick rents the DID, route sets where its calls go, and release gives it back"`
 	Target   DIDTarget `json:"target,omitzero" required:"false" doc:"For the action route"`
 	Fallback DIDTarget `json:"fallback,omitzero" required:"false" doc:"For the action route"`
 }
 
 // DIDImport is the result of importing a file of DIDs.
 type DIDImport struct {
-	Rows   int    `json:"rows"`
+	Rows   int    `json:"rows" doc:"Number of DIDs in the file"`
 	New    int    `json:"new" doc:"How many of the rows were not in the inventory"`
-	DryRun bool   `json:"dry_run,omitempty"`
-	Index  uint64 `json:"index"`
+	DryRun bool   `json:"dry_run,omitempty" doc:"True if the file was only checked and nothing was changed"`
+	Index  uint64 `json:"index" doc:"Log index at which the import or the check was complete"`
 }
 
 // Inventory holds the operations on many DIDs at once.

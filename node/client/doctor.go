@@ -4,9 +4,9 @@ import "context"
 
 // SettingFinding is a setting that is valid but probably not intended.
 type SettingFinding struct {
-	Entity  string `json:"entity" example:"account"`
+	Entity  string `json:"entity" example:"account" doc:"Kind of the object, such as routing gateway"`
 	Path    string `json:"path" doc:"API path of the object's collection" example:"/accounts"`
-	ID      string `json:"id"`
+	ID      string `json:"id" doc:"ID of the object"`
 	Problem string `json:"problem" doc:"What is suspicious, and its effect"`
 	Fix     string `json:"fix" doc:"Recommended action"`
 }

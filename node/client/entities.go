@@ -776,7 +776,7 @@ type TimeRuleSettings struct {
 	Closed   bool        `json:"closed,omitzero" doc:"The gateway takes no new calls during these hours"`
 	MaxCalls uint32      `json:"max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"Replaces the gateway's concurrent call limit during these hours; default: the gateway's own value"`
 	Priority int32       `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Replaces a routing gateway's priority during these hours. A lower number is tried first; default: the gateway's own value"`
-	Rules    NumberRules `json:"rules,omitzero"`
+	Rules    NumberRules `json:"rules,omitzero" doc:"Rules that filter and rewrite caller and callee numbers"`
 }
 
 // Entity implements [Settings].
@@ -991,8 +991,8 @@ type RoutingSettings struct {
 	Media           string        `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether the switch relays the audio (RTP). The audio bypasses the switch only if both gateways of the call are set to \"off\", or if one is set to \"off\" and the other to \"auto\"; default: auto"`
 	RTPSource       string        `json:"rtp_source,omitzero" enum:"auto,strict,any" doc:"The addresses from which the switch accepts this device's RTP. The value \"strict\" accepts only the address in the SDP. The value \"auto\" also accepts a device behind NAT. The value \"any\" accepts the first address that sends RTP; default: auto"`
 	NAT             bool          `json:"nat,omitzero" doc:"During a call, send SIP requests to the device's source address instead of the address in its Contact header"`
-	Rules           NumberRules   `json:"rules,omitzero"`
-	Profile         Profile       `json:"profile,omitzero"`
+	Rules           NumberRules   `json:"rules,omitzero" doc:"Rules that filter and rewrite caller and callee numbers"`
+	Profile         Profile       `json:"profile,omitzero" doc:"Signalling and media options for the device or network on the other side"`
 }
 
 // Entity implements [Settings].
@@ -1058,8 +1058,8 @@ type MappingSettings struct {
 	Media            string      `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether the switch relays the audio (RTP). The audio bypasses the switch only if both gateways of the call are set to \"off\", or if one is set to \"off\" and the other to \"auto\"; default: auto"`
 	RTPSource        string      `json:"rtp_source,omitzero" enum:"auto,strict,any" doc:"The addresses from which the switch accepts this device's RTP. The value \"strict\" accepts only the address in the SDP. The value \"auto\" also accepts a device behind NAT. The value \"any\" accepts the first address that sends RTP; default: auto"`
 	NAT              bool        `json:"nat,omitzero" doc:"During a call, send SIP requests to the device's source address instead of the address in its Contact header"`
-	Rules            NumberRules `json:"rules,omitzero"`
-	Profile          Profile     `json:"profile,omitzero"`
+	Rules            NumberRules `json:"rules,omitzero" doc:"Rules that filter and rewrite caller and callee numbers"`
+	Profile          Profile     `json:"profile,omitzero" doc:"Signalling and media options for the device or network on the other side"`
 }
 
 // Entity implements [Settings].
@@ -1220,8 +1220,8 @@ type PhoneSettings struct {
 	Media             string         `json:"media,omitzero" enum:"auto,on,off,must-on" doc:"Whether the switch relays the audio (RTP). The audio bypasses the switch only if both gateways of the call are set to \"off\", or if one is set to \"off\" and the other to \"auto\"; default: auto"`
 	RTPSource         string         `json:"rtp_source,omitzero" enum:"auto,strict,any" doc:"The addresses from which the switch accepts this device's RTP. The value \"strict\" accepts only the address in the SDP. The value \"auto\" also accepts a device behind NAT. The value \"any\" accepts the first address that sends RTP; default: auto"`
 	NAT               bool           `json:"nat,omitzero" doc:"During a call, send SIP requests to the device's source address instead of the address in its Contact header"`
-	Rules             NumberRules    `json:"rules,omitzero"`
-	Profile           Profile        `json:"profile,omitzero"`
+	Rules             NumberRules    `json:"rules,omitzero" doc:"Rules that filter and rewrite caller and callee numbers"`
+	Profile           Profile        `json:"profile,omitzero" doc:"Signalling and media options for the device or network on the other side"`
 }
 
 // Entity implements [Settings].

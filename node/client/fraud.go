@@ -8,28 +8,28 @@ import (
 
 // FraudRule limits each customer's calls to risky destinations.
 type FraudRule struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the fraud rule"`
 	FraudRuleSettings
 }
 
 // NetworkList is a named list of IP networks. It is used to block those networks, or to restrict the networks that
 // calls may come from (a geofence).
 type NetworkList struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the network list"`
 	NetworkListSettings
 }
 
 // Incident records that a customer has violated a fraud rule.
 type Incident struct {
-	Account  string `json:"account"`
-	Rule     string `json:"rule"`
-	Action   string `json:"action"`
+	Account  string `json:"account" doc:"Customer that triggered the rule"`
+	Rule     string `json:"rule" doc:"ID of the fraud rule"`
+	Action   string `json:"action" doc:"What the rule does, such as block or alarm"`
 	Outside  bool   `json:"outside,omitempty" doc:"The incident affects only the calls that outside callers can cause, such as forwarded calls"`
-	Since    Time   `json:"since"`
+	Since    Time   `json:"since" doc:"When the rule was triggered"`
 	Until    Time   `json:"until,omitzero" doc:"When the incident expires; absent if it lasts until it is cleared"`
-	Evidence string `json:"evidence"`
+	Evidence string `json:"evidence" doc:"The observation that triggered the rule"`
 	Caller   string `json:"caller,omitempty" doc:"Caller of the call that triggered the rule"`
-	Callee   string `json:"callee"`
+	Callee   string `json:"callee" doc:"Callee of the call that triggered the rule"`
 	Refused  uint64 `json:"refused" doc:"Number of calls rejected since the incident began"`
 	Ended    uint32 `json:"ended" doc:"Number of live calls that were hung up"`
 }
@@ -40,15 +40,15 @@ type DryRun struct {
 	CDRs     int       `json:"cdrs" doc:"Number of CDRs read"`
 	Partial  bool      `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, so that the figures may be too low"`
 	Watched  int       `json:"watched" doc:"Number of those calls that the rule applies to"`
-	Findings []Finding `json:"findings" nullable:"false"`
+	Findings []Finding `json:"findings" nullable:"false" doc:"The customers that would have triggered the rule"`
 }
 
 // Finding is a customer that would have violated a fraud rule, according to a dry run.
 type Finding struct {
-	Account  string         `json:"account"`
+	Account  string         `json:"account" doc:"Customer that would have triggered the rule"`
 	At       Time           `json:"at" doc:"When the rule would first have been triggered"`
-	Evidence string         `json:"evidence"`
-	Callee   string         `json:"callee"`
+	Evidence string         `json:"evidence" doc:"The observation that would have triggered the rule"`
+	Callee   string         `json:"callee" doc:"Callee of the call that would have triggered the rule"`
 	Refused  int            `json:"refused" doc:"Number of calls that the rule would have rejected"`
 	Fees     billing.Amount `json:"fees" doc:"Amount that the customer paid for those calls"`
 }

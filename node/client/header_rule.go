@@ -4,7 +4,7 @@ import "context"
 
 // HeaderRule changes a header or a part of a URI in the messages of the gateways that list it.
 type HeaderRule struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the header rule"`
 	HeaderRuleSettings
 }
 
@@ -19,19 +19,19 @@ type TrialRequest struct {
 
 // Trial shows what the current settings and header rules do with a message.
 type Trial struct {
-	MappingGateway string            `json:"mapping_gateway"`
-	RoutingGateway string            `json:"routing_gateway,omitempty"`
+	MappingGateway string            `json:"mapping_gateway" doc:"Mapping gateway whose settings were applied"`
+	RoutingGateway string            `json:"routing_gateway,omitempty" doc:"Routing gateway whose settings were applied"`
 	Steps          []TrialStep       `json:"steps" nullable:"false" doc:"The header rules in the order in which they ran"`
 	Stored         map[string]string `json:"stored,omitempty" doc:"Values that would go into the CDR"`
 	Rejected       string            `json:"rejected,omitempty" doc:"Why the message would not be sent on"`
-	Notes          []string          `json:"notes,omitempty" nullable:"false"`
+	Notes          []string          `json:"notes,omitempty" nullable:"false" doc:"Remarks on the assumptions and limits of this test"`
 	Message        string            `json:"message,omitempty" doc:"The message that the other side would receive. Its SDP and identifiers are placeholders"`
 }
 
 // TrialStep is the effect of one header rule.
 type TrialStep struct {
-	Rule      string `json:"rule"`
-	Direction string `json:"direction" enum:"incoming,outgoing"`
+	Rule      string `json:"rule" doc:"ID of the header rule"`
+	Direction string `json:"direction" enum:"incoming,outgoing" doc:"Whether the rule runs when the message is received or when it is sent"`
 	Outcome   string `json:"outcome" enum:"skipped,no-match,applied,failed,exempt" doc:"skipped: the rule is for other messages, or its condition is not met. no-match: no value matches, or a variable has no value. failed: the result would be invalid or too large. exempt: the rule must not touch an emergency call"`
 }
 

@@ -4,8 +4,8 @@ import "context"
 
 // History describes the cluster's history, and the copy on the node that answers.
 type History struct {
-	Node      string         `json:"node"`
-	Tables    []HistoryTable `json:"tables" nullable:"false"`
+	Node      string         `json:"node" doc:"Node that sent this response"`
+	Tables    []HistoryTable `json:"tables" nullable:"false" doc:"Figures for the CDRs, the ledger transfers and the audit trail"`
 	Orders    int            `json:"orders" doc:"Purges, erasures and requests to seal that have not finished"`
 	Bytes     int64          `json:"bytes" doc:"Disk space that the history and the SIP traces use on this node"`
 	Budget    int64          `json:"budget" doc:"Disk space in bytes that they may use on this node"`
@@ -20,12 +20,12 @@ type History struct {
 
 // HistoryTable describes one kind of rows in the history.
 type HistoryTable struct {
-	Name     string `json:"name" enum:"cdrs,transfers,audit"`
+	Name     string `json:"name" enum:"cdrs,transfers,audit" doc:"The kind of rows"`
 	Sealed   uint64 `json:"sealed" doc:"Rows in Parquet files"`
 	Unsealed uint64 `json:"unsealed" doc:"Recent rows that are not in a Parquet file yet"`
 	Missing  uint64 `json:"missing" doc:"Rows that this node still has to fetch"`
 	Lost     uint64 `json:"lost" doc:"Rows that an operator has abandoned"`
-	Files    int    `json:"files"`
+	Files    int    `json:"files" doc:"Number of Parquet files"`
 	Local    int    `json:"local" doc:"Files on this node"`
 	InBucket int    `json:"in_bucket" doc:"Files in the history bucket"`
 	Bytes    int64  `json:"bytes" doc:"Size of all files"`
@@ -50,10 +50,10 @@ type Abandonment struct {
 
 // LostRows describes a part of the history of which no intact copy exists.
 type LostRows struct {
-	File    string `json:"file"`
-	Rows    uint64 `json:"rows"`
-	From    Time   `json:"from,omitzero"`
-	To      Time   `json:"to"`
+	File    string `json:"file" doc:"Name of the damaged or missing file"`
+	Rows    uint64 `json:"rows" doc:"Number of rows in the file"`
+	From    Time   `json:"from,omitzero" doc:"Start of the period that the file covers"`
+	To      Time   `json:"to" doc:"End of the period that the file covers"`
 	Earlier bool   `json:"earlier" doc:"True if an earlier revision replaces the file. No row is lost, but purges and erasures must be repeated"`
 }
 

@@ -7,16 +7,16 @@ import (
 
 // Host holds the resource usage of the machine that a node runs on. All sizes are in bytes.
 type Host struct {
-	Node          string      `json:"node"`
+	Node          string      `json:"node" doc:"Name of the node"`
 	Error         string      `json:"error,omitempty" doc:"Why the node did not answer. The other fields are then zero."`
-	Cores         int         `json:"cores"`
+	Cores         int         `json:"cores" doc:"Number of CPU cores"`
 	Memory        uint64      `json:"memory" doc:"Memory of the machine, in bytes"`
 	ProcessMemory uint64      `json:"process_memory" doc:"Resident memory of the node's process, in bytes"`
 	Disk          uint64      `json:"disk" doc:"Size of the file system of the data directory, in bytes"`
 	DiskFree      uint64      `json:"disk_free" doc:"Free bytes on that file system"`
 	Relay         Relay       `json:"rtp_relay,omitzero" doc:"Where the node relays RTP. Absent for a witness."`
 	Now           Usage       `json:"now" doc:"The last 10 seconds"`
-	Stored        StoredBytes `json:"stored"`
+	Stored        StoredBytes `json:"stored" doc:"Sizes of the parts of the data directory"`
 	History       []Usage     `json:"history,omitempty" nullable:"false" doc:"Oldest first. Steps in which the node was down are left out."`
 }
 
@@ -42,7 +42,7 @@ func (r Relay) String() string {
 
 // Usage is the average resource usage of a host during a period.
 type Usage struct {
-	From          Time    `json:"from"`
+	From          Time    `json:"from" doc:"Start of the period"`
 	CPU           float64 `json:"cpu" doc:"Percentage of all cores that was busy"`
 	Memory        float64 `json:"memory" doc:"Percentage of the memory that was not available"`
 	Disk          float64 `json:"disk" doc:"Percentage of the disk that was not free"`
@@ -52,10 +52,10 @@ type Usage struct {
 // StoredBytes holds the sizes of the parts of a node's data directory.
 type StoredBytes struct {
 	CDRs       uint64 `json:"cdrs" doc:"CDRs and ledger transfers"`
-	Statistics uint64 `json:"statistics"`
+	Statistics uint64 `json:"statistics" doc:"Statistics for reports and charts"`
 	Audit      uint64 `json:"audit" doc:"The audit trail"`
 	State      uint64 `json:"state" doc:"Raft's log and snapshots"`
-	Other      uint64 `json:"other"`
+	Other      uint64 `json:"other" doc:"All other files"`
 }
 
 // HostQuery selects the period and resolution of the resource usage history that [Cluster.Hosts] returns.

@@ -11,43 +11,43 @@ import (
 // Invoice is an invoice or a credit note. The amounts of a credit note are negative.
 type Invoice struct {
 	Number   string `json:"number" doc:"Empty in a preview"`
-	Kind     string `json:"kind" enum:"invoice,credit-note"`
+	Kind     string `json:"kind" enum:"invoice,credit-note" doc:"Whether the document is an invoice or a credit note"`
 	State    string `json:"state" enum:"draft,open,part-paid,overdue,paid,cancelled,issued" doc:"A credit note is always issued. An invoice is cancelled if credit notes have taken back all of it"`
-	Account  string `json:"account"`
+	Account  string `json:"account" doc:"Account that receives the document"`
 	Reseller string `json:"reseller,omitempty" doc:"The reseller that issued the document; absent for the provider's own documents"`
-	Issued   Time   `json:"issued"`
+	Issued   Time   `json:"issued" doc:"When the document was issued"`
 	Date     string `json:"date" format:"date" doc:"Date of issue, in the system time zone"`
-	Due      string `json:"due,omitempty" format:"date"`
+	Due      string `json:"due,omitempty" format:"date" doc:"Date by which the invoice must be paid"`
 	FirstDay string `json:"first_day" format:"date" doc:"First day of the billed period, in the customer's time zone"`
-	LastDay  string `json:"last_day" format:"date"`
-	Language string `json:"language,omitempty"`
-	Currency string `json:"currency"`
+	LastDay  string `json:"last_day" format:"date" doc:"Last day of the billed period, inclusive"`
+	Language string `json:"language,omitempty" doc:"Language of the document, such as en"`
+	Currency string `json:"currency" doc:"Currency of the amounts, such as USD"`
 
-	Net         billing.Amount `json:"net"`
-	Tax         billing.Amount `json:"tax"`
-	Total       billing.Amount `json:"total"`
+	Net         billing.Amount `json:"net" doc:"Amount before tax"`
+	Tax         billing.Amount `json:"tax" doc:"Sum of the taxes"`
+	Total       billing.Amount `json:"total" doc:"Net amount plus tax"`
 	Open        billing.Amount `json:"open" doc:"The amount that the customer still has to pay"`
-	DaysOverdue int32          `json:"days_overdue,omitempty"`
+	DaysOverdue int32          `json:"days_overdue,omitempty" doc:"Days since the due date, if the invoice is still open"`
 	Rounding    billing.Amount `json:"rounding,omitzero" doc:"The total minus the exact charges. This difference was booked with the invoice"`
 
-	Seller         InvoiceParty   `json:"seller"`
-	Buyer          InvoiceParty   `json:"buyer"`
+	Seller         InvoiceParty   `json:"seller" doc:"The party that issued the document"`
+	Buyer          InvoiceParty   `json:"buyer" doc:"The party that receives the document"`
 	Lines          []InvoiceLine  `json:"lines,omitempty" doc:"Absent in lists"`
 	Taxes          []InvoiceTax   `json:"taxes" doc:"The net amount and the tax for each tax rate"`
-	ReverseCharge  bool           `json:"reverse_charge,omitempty"`
-	TaxNote        string         `json:"tax_note,omitempty"`
+	ReverseCharge  bool           `json:"reverse_charge,omitempty" doc:"True if the buyer accounts for the tax"`
+	TaxNote        string         `json:"tax_note,omitempty" doc:"Remark on tax that is printed on the document"`
 	TaxCurrency    string         `json:"tax_currency,omitempty" doc:"The currency in which the seller accounts for tax, if it differs"`
 	ExchangeRate   billing.Price  `json:"exchange_rate,omitzero" doc:"The value of one unit of currency in tax_currency"`
 	ConvertedTax   billing.Amount `json:"converted_tax,omitzero" doc:"The tax in tax_currency"`
-	Footer         string         `json:"footer,omitempty"`
-	PaymentDetails string         `json:"payment_details,omitempty"`
+	Footer         string         `json:"footer,omitempty" doc:"Text at the bottom of the document"`
+	PaymentDetails string         `json:"payment_details,omitempty" doc:"How to pay, such as the seller's bank account"`
 	Corrects       string         `json:"corrects,omitempty" doc:"For a credit note, the number of its invoice"`
-	Reason         string         `json:"reason,omitempty"`
+	Reason         string         `json:"reason,omitempty" doc:"For a credit note, why it was issued"`
 	Prepaid        billing.Amount `json:"prepaid,omitzero" doc:"The part of the total that earlier payments settled when the invoice was issued"`
 	Netted         billing.Amount `json:"netted,omitzero" doc:"The part of the total that was set off against what we owed the partner as a carrier"`
 	CarrierBalance billing.Amount `json:"carrier_balance,omitzero" doc:"What we still owed the partner after netting"`
 
-	Settlements []InvoiceSettlement `json:"settlements,omitempty"`
+	Settlements []InvoiceSettlement `json:"settlements,omitempty" doc:"The amounts that have reduced the open amount"`
 	Reminders   uint16              `json:"reminders,omitempty" doc:"Number of reminders that have fallen due"`
 	MailWaits   bool                `json:"mail_waits,omitempty" doc:"True while the document or a reminder waits to be mailed"`
 	Mailed      Time                `json:"mailed,omitzero" doc:"When a mail server last accepted the document or a reminder"`
@@ -62,36 +62,36 @@ const (
 
 // InvoiceParty is the seller or the buyer, as named on the day of issue.
 type InvoiceParty struct {
-	Name    string `json:"name,omitempty"`
+	Name    string `json:"name,omitempty" doc:"Name of the company or person"`
 	Address string `json:"address,omitempty" doc:"The lines are separated by semicolons"`
-	TaxID   string `json:"tax_id,omitempty"`
+	TaxID   string `json:"tax_id,omitempty" doc:"Tax or VAT number"`
 }
 
 // InvoiceLine is one line of an invoice or a credit note.
 type InvoiceLine struct {
-	Item    string          `json:"item" enum:"calls,corrections,rent,number-setup,number-rent,package,minimum,bonus,expiry,commission,credit,other"`
+	Item    string          `json:"item" enum:"calls,corrections,rent,number-setup,number-rent,package,minimum,bonus,expiry,commission,credit,other" doc:"What the line charges or credits"`
 	Label   string          `json:"label,omitempty" doc:"The destination or the fee, on an itemised invoice"`
 	Count   uint64          `json:"count" doc:"Number of charged calls or of fees"`
 	Billed  Seconds         `json:"billed,omitzero" doc:"Billed talk time"`
 	Price   billing.Price   `json:"price" doc:"Average price of a minute if the line has billed time, and otherwise of one fee"`
 	Untaxed bool            `json:"untaxed,omitempty" doc:"True if the line is outside the scope of tax"`
-	Rate    billing.Percent `json:"tax_rate"`
-	Net     billing.Amount  `json:"net"`
+	Rate    billing.Percent `json:"tax_rate" doc:"Tax rate, in percent"`
+	Net     billing.Amount  `json:"net" doc:"Amount of the line before tax"`
 }
 
 // InvoiceTax is the sum of the lines that have the same tax rate.
 type InvoiceTax struct {
 	Untaxed bool            `json:"untaxed,omitempty" doc:"True if the lines are outside the scope of tax"`
-	Rate    billing.Percent `json:"tax_rate"`
-	Net     billing.Amount  `json:"net"`
-	Tax     billing.Amount  `json:"tax"`
+	Rate    billing.Percent `json:"tax_rate" doc:"Tax rate, in percent"`
+	Net     billing.Amount  `json:"net" doc:"Sum of the lines before tax"`
+	Tax     billing.Amount  `json:"tax" doc:"Tax on that sum"`
 }
 
 // InvoiceSettlement is an amount that has reduced the open amount of an invoice.
 type InvoiceSettlement struct {
 	By         string         `json:"by" enum:"payment,balance,credit-note,netting" doc:"balance is money that the customer had paid or been credited earlier"`
-	At         Time           `json:"at"`
-	Amount     billing.Amount `json:"amount"`
+	At         Time           `json:"at" doc:"When the amount was settled"`
+	Amount     billing.Amount `json:"amount" doc:"Amount by which the open amount was reduced"`
 	Payment    uint64         `json:"payment,omitempty" doc:"Number of the payment"`
 	CreditNote string         `json:"credit_note,omitempty" doc:"Number of the credit note"`
 }
@@ -200,7 +200,7 @@ func (c Invoices) Send(ctx context.Context, number string) (out Invoice, r Recei
 // InvoiceNumbers holds the next number of each series of invoices and credit notes.
 type InvoiceNumbers struct {
 	Paused bool     `json:"paused" doc:"True if no document is issued until the numbers are confirmed, because the cluster was restored"`
-	Next   []string `json:"next" nullable:"false"`
+	Next   []string `json:"next" nullable:"false" doc:"The next document number of each series"`
 }
 
 // NumberConfirmation resumes invoicing after a restore.

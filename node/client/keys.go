@@ -5,7 +5,7 @@ import "context"
 // NodeKeys identifies the keys and certificates that a node uses, newest first. A key cannot be derived from its
 // identifier.
 type NodeKeys struct {
-	Node        string   `json:"node"`
+	Node        string   `json:"node" doc:"Name of the node"`
 	Authorities []string `json:"authorities" nullable:"false" doc:"Cluster CA certificates that the node trusts"`
 	Certificate string   `json:"certificate" doc:"The node's own certificate"`
 	Names       []string `json:"names" nullable:"false" doc:"IP addresses and host names in the node's certificate"`

@@ -4,27 +4,27 @@ import "context"
 
 // Node is a cluster member as the state machine sees it, including what it owns and whether it is being drained.
 type Node struct {
-	Node        string           `json:"node"`
+	Node        string           `json:"node" doc:"Name of the node"`
 	Up          bool             `json:"up" doc:"True if the cluster has not declared the node dead, so that it can handle calls"`
 	Since       Time             `json:"since,omitzero" doc:"When the node came up or went down"`
 	Witness     bool             `json:"witness,omitempty" doc:"True if the node votes and stores data, but takes no calls"`
 	Voter       bool             `json:"voter" doc:"True if the node votes in elections and grants leases. Non-voters carry calls too"`
 	Zone        string           `json:"zone,omitempty" doc:"Room, rack or availability zone in the node's configuration"`
 	Incarnation uint64           `json:"incarnation" doc:"Increases each time the node restarts or rejoins"`
-	Version     string           `json:"version,omitempty"`
+	Version     string           `json:"version,omitempty" doc:"Software version of the node"`
 	Level       uint16           `json:"level" doc:"Highest feature level that the node supports"`
 	Calls       int              `json:"calls" doc:"Number of calls that the node handles"`
 	Addresses   []ServiceAddress `json:"addresses" nullable:"false" doc:"Service addresses that the node serves"`
 	Draining    bool             `json:"draining" doc:"True if the node takes no new calls and is moving its calls and addresses to other nodes"`
 	DrainBy     string           `json:"drain_by,omitempty" doc:"Token or user that requested the drain"`
-	DrainReason string           `json:"drain_reason,omitempty"`
+	DrainReason string           `json:"drain_reason,omitempty" doc:"Reason that was given for the drain"`
 	Drained     bool             `json:"drained" doc:"True if the node is draining and has nothing left to move"`
 }
 
 // ServiceAddress is an IP address that is used in Contact headers and SDP. It moves to another node when its owner
 // dies.
 type ServiceAddress struct {
-	IP     string `json:"ip"`
+	IP     string `json:"ip" doc:"The IP address"`
 	Public string `json:"public,omitempty" doc:"Public address that is used in Contact headers and SDP instead"`
 	Move   string `json:"move" enum:"bind,netlink,bgp,aws,hetzner,hook,reinvite" doc:"How the address moves to another node"`
 	Home   string `json:"home,omitempty" doc:"Node whose configuration lists the address"`
@@ -100,7 +100,7 @@ func (c Cluster) RaiseLevel(ctx context.Context, level uint16) (d Done, r Receip
 
 // LevelSetting holds the active feature level.
 type LevelSetting struct {
-	Level uint16 `json:"level" minimum:"1"`
+	Level uint16 `json:"level" minimum:"1" doc:"The feature level. All nodes must support it"`
 }
 
 // CompareStates makes all nodes hash their state at the same log index. The result's Index field holds that index. Use
@@ -137,7 +137,7 @@ func (c Cluster) AdvanceClock(ctx context.Context, now Time) (d Done, r Receipt,
 
 // HomeSetting names the new home node of a service address.
 type HomeSetting struct {
-	Node string `json:"node" minLength:"1" maxLength:"64"`
+	Node string `json:"node" minLength:"1" maxLength:"64" doc:"Node that becomes the home of the address"`
 }
 
 // RehomeAddress makes a node the home node of a service address, which is the node that normally owns the address. The

@@ -9,7 +9,7 @@ import (
 
 // NumberTable is a large set of phone numbers, each with an optional value.
 type NumberTable struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the number table"`
 	NumberTableSettings
 	Active   NumberVersion `json:"active,omitzero" doc:"The version that calls use"`
 	Previous NumberVersion `json:"previous,omitzero" doc:"The version that a rollback restores"`
@@ -18,41 +18,41 @@ type NumberTable struct {
 
 // NumberVersion is one imported version of a number table.
 type NumberVersion struct {
-	Version uint64 `json:"version"`
-	At      Time   `json:"at"`
-	Rows    uint32 `json:"rows"`
+	Version uint64 `json:"version" doc:"Version number, which is the log index at which the import began"`
+	At      Time   `json:"at" doc:"When the version was imported"`
+	Rows    uint32 `json:"rows" doc:"Number of rows in the version"`
 	Bytes   uint64 `json:"bytes" doc:"Size of the version on each node, in bytes"`
 }
 
 // Area is a call destination and its type.
 type Area struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the area"`
 	AreaSettings
 }
 
 // Lookup is a table or a server that is queried for ported or blocked numbers.
 type Lookup struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the lookup"`
 	LookupSettings
-	HasPassword bool `json:"has_password"`
+	HasPassword bool `json:"has_password" doc:"True if a password is stored. The password itself is never returned"`
 }
 
 // NumberFacts holds everything that the switch knows about a number.
 type NumberFacts struct {
 	NumberOwner
-	Area    string            `json:"area,omitempty"`
-	Type    string            `json:"type"`
-	Country string            `json:"country,omitempty"`
+	Area    string            `json:"area,omitempty" doc:"Area that the number belongs to"`
+	Type    string            `json:"type" doc:"Type of that area, such as mobile"`
+	Country string            `json:"country,omitempty" doc:"Country of that area"`
 	Lists   []string          `json:"lists" nullable:"false" doc:"Number lists that contain the number, directly or through a group"`
 	Tables  map[string]string `json:"tables" doc:"Number tables that contain the number, with its value in each"`
 }
 
 // NumberOwner is a number together with the phone or DID that it belongs to.
 type NumberOwner struct {
-	Number  string `json:"number"`
-	Phone   string `json:"phone,omitempty"`
+	Number  string `json:"number" doc:"The number after normalization"`
+	Phone   string `json:"phone,omitempty" doc:"Phone that has this number or alias"`
 	DID     string `json:"did,omitempty" doc:"The DID, or the range of DIDs as FIRST-LAST, that contains the number"`
-	Account string `json:"account,omitempty"`
+	Account string `json:"account,omitempty" doc:"Account of the DID or the phone"`
 }
 
 // ImportNumbers imports a file as the new version of a number table. The file may be compressed with gzip. The mode is

@@ -6,8 +6,8 @@ import (
 
 // DialPlanTrial is a request to test dial plan rules on a number. The rules do not have to be saved.
 type DialPlanTrial struct {
-	Rules  []Transform `json:"rules" nullable:"false" maxItems:"1024"`
-	Number string      `json:"number" maxLength:"128"`
+	Rules  []Transform `json:"rules" nullable:"false" maxItems:"1024" doc:"The rules of the dial plan"`
+	Number string      `json:"number" maxLength:"128" doc:"The number to rewrite"`
 }
 
 // NumberMatch is the result of testing a number against a dial plan, a number list or a number group. The collection is "/number-lists" or

@@ -10,14 +10,14 @@ import (
 
 // Package is a product that an account can buy or subscribe to.
 type Package struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the package"`
 	PackageSettings
-	Created Time `json:"created,omitzero"`
+	Created Time `json:"created,omitzero" doc:"When the package was created"`
 }
 
 // Subscription is a package that an account rents.
 type Subscription struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the subscription"`
 	SubscriptionSettings
 	Status   string         `json:"status" enum:"pending,active,waiting,skipped,ended" doc:"Status of the subscription. waiting and skipped mean that the rent could not be paid"`
 	Began    Time           `json:"began,omitzero" doc:"Start of the current period"`
@@ -28,37 +28,37 @@ type Subscription struct {
 
 // Buy is a request to buy a package.
 type Buy struct {
-	Package string `json:"package" minLength:"1" maxLength:"64"`
+	Package string `json:"package" minLength:"1" maxLength:"64" doc:"ID of the package"`
 	Memo    string `json:"memo,omitempty" maxLength:"256" doc:"Description stored with the ledger entry"`
 }
 
 // Bought is the response to a purchase. A repeated request returns the same response as the first.
 type Bought struct {
-	Account  string `json:"account"`
-	Package  string `json:"package"`
+	Account  string `json:"account" doc:"Account that bought the package"`
+	Package  string `json:"package" doc:"ID of the package"`
 	Purchase uint64 `json:"purchase" doc:"Number of the purchase, which is also the number of the ledger transfer that issued its talk time"`
 	Index    uint64 `json:"index" doc:"Log index at which the package was bought"`
-	At       Time   `json:"at"`
+	At       Time   `json:"at" doc:"When the package was bought"`
 }
 
 // Purchase is a package that an account has bought, with its remaining talk time.
 type Purchase struct {
-	ID        uint64   `json:"id"`
-	Package   string   `json:"package"`
+	ID        uint64   `json:"id" doc:"Number of the purchase"`
+	Package   string   `json:"package" doc:"ID of the package"`
 	Left      Seconds  `json:"left" doc:"Remaining talk time"`
 	Reserved  Seconds  `json:"reserved" doc:"Part of the remaining talk time that is reserved for live calls"`
-	Prefixes  []string `json:"prefixes,omitempty" nullable:"false"`
-	Hours     string   `json:"hours,omitempty"`
-	Priority  int32    `json:"priority,omitempty"`
-	BoughtAt  Time     `json:"bought_at"`
-	ValidTill Time     `json:"valid_till,omitzero"`
+	Prefixes  []string `json:"prefixes,omitempty" nullable:"false" doc:"Prefixes of the numbers that the talk time covers; absent for all numbers"`
+	Hours     string   `json:"hours,omitempty" doc:"Hours in which the talk time can be used; absent for all hours"`
+	Priority  int32    `json:"priority,omitempty" doc:"Priority of the package, which decides the order in which purchases are used"`
+	BoughtAt  Time     `json:"bought_at" doc:"When the package was bought"`
+	ValidTill Time     `json:"valid_till,omitzero" doc:"When the remaining talk time expires"`
 }
 
 // PackageUse is the talk time that a call has reserved or used from a package.
 type PackageUse struct {
-	Package  string  `json:"package"`
-	Purchase uint64  `json:"purchase"`
-	Time     Seconds `json:"time"`
+	Package  string  `json:"package" doc:"ID of the package"`
+	Purchase uint64  `json:"purchase" doc:"Number of the purchase"`
+	Time     Seconds `json:"time" doc:"Talk time, in seconds"`
 }
 
 // BuyPackage buys a package for an account. The key is an idempotency key: repeating a request with the same key never

@@ -17,7 +17,7 @@ type Page struct {
 
 // List is one page of a list.
 type List[T any] struct {
-	Items   []T     `json:"items" nullable:"false"`
+	Items   []T     `json:"items" nullable:"false" doc:"The items on this page"`
 	Next    string  `json:"next,omitempty" doc:"Cursor of the next page; absent on the last page"`
 	Index   uint64  `json:"index" doc:"Log index at which the list was read"`
 	Partial bool    `json:"partial,omitempty" doc:"True if items may be missing, because the node is still fetching data or a part of the history is lost"`
@@ -26,7 +26,7 @@ type List[T any] struct {
 
 // Totals describes all objects that match a search, on all its pages.
 type Totals struct {
-	Count int                                  `json:"count"`
+	Count int                                  `json:"count" doc:"Number of matching objects"`
 	Sums  map[string]map[string]billing.Amount `json:"sums,omitempty" doc:"Sums of amounts such as balance, by currency and then by field"`
 }
 

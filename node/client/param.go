@@ -4,26 +4,26 @@ import "context"
 
 // Parameter is a system parameter.
 type Parameter struct {
-	Name       string   `json:"name"`
-	Value      string   `json:"value"`
-	Default    string   `json:"default"`
+	Name       string   `json:"name" doc:"Name of the parameter"`
+	Value      string   `json:"value" doc:"The value in force"`
+	Default    string   `json:"default" doc:"The value that applies until the parameter is changed"`
 	Changed    bool     `json:"changed" doc:"True if the value differs from the default"`
 	VOSDefault string   `json:"vos3000_default,omitempty" doc:"Default value in VOS3000"`
-	Group      string   `json:"group"`
-	Kind       string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone,name,order,text"`
-	Unit       string   `json:"unit,omitempty"`
+	Group      string   `json:"group" doc:"Topic under which the parameter is listed"`
+	Kind       string   `json:"kind" enum:"flag,count,time,money,choice,lengths,networks,zone,name,order,text" doc:"Type of the value"`
+	Unit       string   `json:"unit,omitempty" doc:"Unit of the value"`
 	Range      string   `json:"range" doc:"Allowed values"`
 	Label      string   `json:"label" doc:"Caption in forms"`
 	Example    string   `json:"example,omitempty" doc:"A valid value"`
-	Level      string   `json:"level" enum:"basic,advanced"`
+	Level      string   `json:"level" enum:"basic,advanced" doc:"Forms show basic parameters first"`
 	Choices    []string `json:"choices,omitempty" nullable:"false" doc:"The valid values of a choice"`
-	About      string   `json:"about"`
-	Aliases    []string `json:"aliases,omitempty" nullable:"false"`
+	About      string   `json:"about" doc:"What the parameter changes"`
+	Aliases    []string `json:"aliases,omitempty" nullable:"false" doc:"Other names that are accepted for the parameter"`
 }
 
 // ParameterValue is the new value of a parameter.
 type ParameterValue struct {
-	Value   string `json:"value" maxLength:"4096"`
+	Value   string `json:"value" maxLength:"4096" doc:"The new value, as text"`
 	Confirm bool   `json:"confirm,omitempty" doc:"Required for a value that removes stored CDRs or parts of them"`
 }
 

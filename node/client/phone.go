@@ -8,7 +8,7 @@ import (
 
 // Phone is a SIP endpoint that registers with the switch.
 type Phone struct {
-	Number string `json:"number"`
+	Number string `json:"number" doc:"Number of the phone, which is also its ID"`
 	PhoneSettings
 	HasPassword bool             `json:"has_password" doc:"True if the phone has a password for the current SIP realm"`
 	Registered  bool             `json:"registered" doc:"True if at least one device is registered"`
@@ -23,15 +23,15 @@ type Phone struct {
 
 // Contact is a contact that a phone has registered.
 type Contact struct {
-	ID          string  `json:"id"`
-	URI         string  `json:"uri"`
+	ID          string  `json:"id" doc:"ID of the contact"`
+	URI         string  `json:"uri" doc:"SIP URI from the Contact header"`
 	ServiceAddr string  `json:"service_address" doc:"Service address at which the contact registered"`
-	Via         string  `json:"via"`
+	Via         string  `json:"via" doc:"Transport over which the device registered"`
 	Source      string  `json:"source" doc:"Address that the REGISTER came from"`
-	Q           float64 `json:"q"`
-	UserAgent   string  `json:"user_agent,omitempty"`
-	Since       Time    `json:"since"`
-	Expires     Time    `json:"expires"`
+	Q           float64 `json:"q" doc:"Preference of the contact, from 0 to 1 (RFC 3261, section 20.10)"`
+	UserAgent   string  `json:"user_agent,omitempty" doc:"User-Agent header of the device"`
+	Since       Time    `json:"since" doc:"When the device registered"`
+	Expires     Time    `json:"expires" doc:"When the registration expires"`
 	Reachable   bool    `json:"reachable" doc:"True if a node can currently send requests to this contact"`
 }
 
@@ -43,6 +43,6 @@ func (c *Client) DropContacts(ctx context.Context, number string) (d Done, err e
 
 // Domain is a SIP domain, which gives the phones of one tenant their own realm, user names and extensions.
 type Domain struct {
-	Name string `json:"name"`
+	Name string `json:"name" doc:"Name of the SIP domain, such as pbx.example.com"`
 	DomainSettings
 }

@@ -16,7 +16,7 @@ var RateColumns = [...]string{
 
 // RateTable is a named, versioned table of rates by prefix.
 type RateTable struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the rate table"`
 	RateTableSettings
 	Version  uint64        `json:"version,omitempty" doc:"Version that prices new calls; absent if no rates have been imported"`
 	Rows     uint32        `json:"rows" doc:"Number of rates in that version"`
@@ -27,8 +27,8 @@ type RateTable struct {
 
 // Rate is one row of a rate table.
 type Rate struct {
-	Prefix     string         `json:"prefix"`
-	Area       string         `json:"area,omitempty"`
+	Prefix     string         `json:"prefix" doc:"Prefix of the callee numbers"`
+	Area       string         `json:"area,omitempty" doc:"Name of the destination"`
 	Price      billing.Price  `json:"price" doc:"Price per minute"`
 	ConnectFee billing.Amount `json:"connect_fee,omitzero" doc:"Fee for each call that lasts at least one second"`
 	First      uint16         `json:"first" doc:"First billing increment in seconds"`

@@ -10,12 +10,12 @@ import (
 // RateChange is a new rate for one prefix. Omitted fields keep their current values.
 type RateChange struct {
 	Price      billing.Price   `json:"price" doc:"Price per minute"`
-	Area       *string         `json:"area,omitempty" maxLength:"64"`
-	ConnectFee *billing.Amount `json:"connect_fee,omitempty"`
+	Area       *string         `json:"area,omitempty" maxLength:"64" doc:"Name of the destination"`
+	ConnectFee *billing.Amount `json:"connect_fee,omitempty" doc:"Fee for each call that lasts at least one second"`
 	First      uint16          `json:"first,omitempty" doc:"First billing increment in seconds. If next is omitted, it also sets the further increments"`
-	Next       uint16          `json:"next,omitempty"`
-	Minimum    *uint16         `json:"minimum,omitempty"`
-	Free       *uint16         `json:"free,omitempty"`
+	Next       uint16          `json:"next,omitempty" doc:"Further billing increments in seconds. If first is omitted, it gets the same value"`
+	Minimum    *uint16         `json:"minimum,omitempty" doc:"Minimum billed duration in seconds"`
+	Free       *uint16         `json:"free,omitempty" doc:"Seconds at the start of a call that are not billed"`
 	From       string          `json:"from,omitempty" maxLength:"40" doc:"When the change takes effect. A date, or a date and time such as 2027-01-04 06:00, in the time zone of the table's calendar, or an RFC 3339 time; default: now"`
 	Period     string          `json:"period,omitempty" maxLength:"64" doc:"Hours such as mon-fri 08:00-18:00, or a period of the table's calendar; absent for all remaining hours"`
 	Class      string          `json:"class,omitempty" maxLength:"64" doc:"The calls that the rate applies to: an origin group, interstate, intrastate, indeterminate, invalid or other; absent for the base price"`
@@ -26,20 +26,20 @@ type RateChange struct {
 
 // RateVersion is a version of a rate table.
 type RateVersion struct {
-	Version  uint64 `json:"version"`
-	State    string `json:"state" enum:"in-force,before,to-come,unfinished"`
+	Version  uint64 `json:"version" doc:"Version number"`
+	State    string `json:"state" enum:"in-force,before,to-come,unfinished" doc:"in-force prices new calls, before was replaced, to-come is scheduled, and unfinished is an incomplete import"`
 	Rows     uint32 `json:"rows" doc:"Number of imported rates"`
 	Changes  int    `json:"changes,omitempty" doc:"Number of prefixes edited individually since the import"`
-	Imported Time   `json:"imported,omitzero"`
+	Imported Time   `json:"imported,omitzero" doc:"When the version was imported"`
 	From     Time   `json:"from,omitzero" doc:"When the version takes effect"`
 	Memo     string `json:"memo,omitempty" doc:"Where the rates came from"`
 }
 
 // RateDifference is a prefix whose rates differ between two versions of a rate table.
 type RateDifference struct {
-	Prefix string `json:"prefix"`
-	Old    []Rate `json:"old,omitempty"`
-	New    []Rate `json:"new,omitempty"`
+	Prefix string `json:"prefix" doc:"Prefix of the callee numbers"`
+	Old    []Rate `json:"old,omitempty" doc:"Rates of the prefix in the older version"`
+	New    []Rate `json:"new,omitempty" doc:"Rates of the prefix in the newer version"`
 }
 
 // RateDiffQuery selects two versions of a rate table to compare.

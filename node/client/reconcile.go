@@ -26,10 +26,10 @@ type ReconcileQuery struct {
 
 // Reconciliation is the result of comparing a carrier's CDRs with ours.
 type Reconciliation struct {
-	Currency    string           `json:"currency"`
-	From        Time             `json:"from"`
-	To          Time             `json:"to"`
-	Reading     DeckReading      `json:"reading"`
+	Currency    string           `json:"currency" doc:"Currency of the amounts, such as USD"`
+	From        Time             `json:"from" doc:"Start of the compared period"`
+	To          Time             `json:"to" doc:"End of the compared period, exclusive"`
+	Reading     DeckReading      `json:"reading" doc:"How the file was interpreted"`
 	Sums        []FindingSum     `json:"sums" nullable:"false" doc:"Totals for each kind of finding, followed by the grand total"`
 	Differences []CallDifference `json:"differences" nullable:"false" doc:"The first 100 calls of each kind of finding"`
 	Partial     bool             `json:"partial,omitempty" doc:"True if some of our CDRs of the period are lost. Their calls are listed as only theirs"`
@@ -39,30 +39,30 @@ type Reconciliation struct {
 // FindingSum holds the totals of the calls that have the same reconciliation result, such as "matched" or "other
 // price".
 type FindingSum struct {
-	Finding  string         `json:"finding" enum:"matched,only ours,only theirs,other duration,other price,total"`
-	Calls    int            `json:"calls"`
-	Ours     billing.Amount `json:"our_cost"`
-	Theirs   billing.Amount `json:"their_cost"`
+	Finding  string         `json:"finding" enum:"matched,only ours,only theirs,other duration,other price,total" doc:"Result of the comparison, or total for the sum of all results"`
+	Calls    int            `json:"calls" doc:"Number of calls with this result"`
+	Ours     billing.Amount `json:"our_cost" doc:"Cost of these calls according to our CDRs"`
+	Theirs   billing.Amount `json:"their_cost" doc:"Cost of these calls according to the carrier's file"`
 	Disputed billing.Amount `json:"disputed" doc:"Amount that the carrier bills above our cost, summed over the calls"`
 }
 
 // CallDifference is a call for which the carrier's records and ours disagree.
 type CallDifference struct {
-	Finding  string         `json:"finding"`
-	At       Time           `json:"at,omitzero"`
+	Finding  string         `json:"finding" doc:"How the CDRs differ, such as only theirs or other price"`
+	At       Time           `json:"at,omitzero" doc:"Time of the call"`
 	Caller   string         `json:"caller,omitempty" doc:"Caller number in the carrier's file"`
-	Callee   string         `json:"callee,omitempty"`
-	CallID   string         `json:"call_id,omitempty"`
-	Ours     *CallSide      `json:"ours,omitempty"`
-	Theirs   *CallSide      `json:"theirs,omitempty"`
-	Disputed billing.Amount `json:"disputed"`
+	Callee   string         `json:"callee,omitempty" doc:"Callee number"`
+	CallID   string         `json:"call_id,omitempty" doc:"SIP Call-ID of the call"`
+	Ours     *CallSide      `json:"ours,omitempty" doc:"The call in our CDRs; absent if we have no CDR for it"`
+	Theirs   *CallSide      `json:"theirs,omitempty" doc:"The call in the carrier's file; absent if the file lacks it"`
+	Disputed billing.Amount `json:"disputed" doc:"Amount that the carrier bills above our cost"`
 }
 
 // CallSide is a call as either our records or the carrier's records show it.
 type CallSide struct {
 	Number   uint64         `json:"number" doc:"Number of our CDR, or row number in the carrier's file"`
-	Duration Seconds        `json:"duration"`
-	Cost     billing.Amount `json:"cost"`
+	Duration Seconds        `json:"duration" doc:"Duration of the call, in seconds"`
+	Cost     billing.Amount `json:"cost" doc:"Cost of the call"`
 }
 
 // Reconcile compares a carrier's CDR file with our CDRs. It changes nothing.

@@ -17,8 +17,8 @@ type Recording struct {
 
 // RecordingGap is a period in which nothing was recorded. Times are measured from the answer.
 type RecordingGap struct {
-	From Seconds `json:"from"`
-	To   Seconds `json:"to"`
+	From Seconds `json:"from" doc:"Start of the gap, in seconds after the answer"`
+	To   Seconds `json:"to" doc:"End of the gap, in seconds after the answer"`
 }
 
 // Recording describes the recording that belongs to a CDR.

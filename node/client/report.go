@@ -10,41 +10,41 @@ import (
 // Report is a report or an account statement. It consists of tables that cover a period.
 type Report struct {
 	Name      string        `json:"name" doc:"Suggested file name, without an extension"`
-	Title     string        `json:"title"`
+	Title     string        `json:"title" doc:"Title of the report"`
 	Number    string        `json:"number,omitempty" doc:"Statement number; present only after the statement's period has ended"`
-	From      Time          `json:"from"`
+	From      Time          `json:"from" doc:"Start of the period"`
 	To        Time          `json:"to" doc:"End of the period, exclusive"`
 	Partial   bool          `json:"partial,omitempty" doc:"True if this node has not yet counted all CDRs of the period, or if some are lost"`
 	Lost      bool          `json:"lost,omitempty" doc:"True if the report is partial only because CDRs are lost, so that waiting does not help"`
-	Language  string        `json:"language"`
-	Issuer    Party         `json:"issuer,omitzero"`
-	Recipient Party         `json:"recipient,omitzero"`
+	Language  string        `json:"language" doc:"Language of the report's texts, such as en"`
+	Issuer    Party         `json:"issuer,omitzero" doc:"The seller that issues the statement"`
+	Recipient Party         `json:"recipient,omitzero" doc:"The customer or carrier that receives the statement"`
 	Facts     []ReportFact  `json:"facts" doc:"Labels and values shown above the tables, starting with the period"`
-	Tables    []ReportTable `json:"tables"`
-	Notes     []string      `json:"notes,omitempty"`
+	Tables    []ReportTable `json:"tables" doc:"The tables of the report"`
+	Notes     []string      `json:"notes,omitempty" doc:"Remarks that explain the tables"`
 	Remarks   []string      `json:"-"` // paragraphs that follow the tables
 	Created   Time          `json:"-"` // the date of a PDF file; zero: the time at which the file is written
 }
 
 // Party is the sender or the recipient of a statement.
 type Party struct {
-	Name    string   `json:"name,omitempty"`
-	Address []string `json:"address,omitempty"`
-	Footer  string   `json:"footer,omitempty"`
+	Name    string   `json:"name,omitempty" doc:"Name of the company or person"`
+	Address []string `json:"address,omitempty" doc:"Lines of the postal address"`
+	Footer  string   `json:"footer,omitempty" doc:"Text at the bottom of the statement"`
 	Logo    string   `json:"-"` // base64-encoded image
 }
 
 // ReportFact is one line of a report's header.
 type ReportFact struct {
-	Label string `json:"label"`
-	Value string `json:"value"`
+	Label string `json:"label" doc:"Caption of the line"`
+	Value string `json:"value" doc:"Value, formatted as text"`
 }
 
 // ReportTable is one table of a report. All cells are text, so that money stays exact.
 type ReportTable struct {
-	Key     string         `json:"key"`
-	Title   string         `json:"title"`
-	Columns []ReportColumn `json:"columns"`
+	Key     string         `json:"key" doc:"Table identifier, which is the same in all languages"`
+	Title   string         `json:"title" doc:"Heading of the table"`
+	Columns []ReportColumn `json:"columns" doc:"The columns, from left to right"`
 	Rows    [][]string     `json:"rows" doc:"Rows with one cell per column. An empty cell has no value"`
 	Totals  [][]string     `json:"totals,omitempty" doc:"One row of totals per currency, including rows beyond the limit"`
 }
@@ -52,15 +52,15 @@ type ReportTable struct {
 // ReportColumn describes a column of a [ReportTable].
 type ReportColumn struct {
 	Key     string `json:"key" doc:"Column identifier, which is the same in all languages"`
-	Title   string `json:"title"`
+	Title   string `json:"title" doc:"Heading of the column"`
 	Numeric bool   `json:"numeric,omitempty" doc:"True if the cells are decimal numbers"`
 }
 
 // ReportKind describes an available type of report.
 type ReportKind struct {
-	Name       string   `json:"name"`
-	Title      string   `json:"title"`
-	Help       string   `json:"help"`
+	Name       string   `json:"name" doc:"ID of the report, for use in its path"`
+	Title      string   `json:"title" doc:"Title of the report"`
+	Help       string   `json:"help" doc:"What the report shows"`
 	By         []string `json:"by,omitempty" doc:"Allowed values of the parameter by, starting with the default"`
 	Selections []string `json:"selections,omitempty" doc:"Filter parameters that the report accepts; only one can be used at a time"`
 	Period     string   `json:"period" doc:"Default period"`
@@ -120,17 +120,17 @@ func (c *Client) RebuildStatistics(ctx context.Context) (d Done, r Receipt, err 
 
 // ReportSchedule is a report that is sent by email on a schedule.
 type ReportSchedule struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the report schedule"`
 	ReportScheduleSettings
 	Next        Time     `json:"next,omitzero" doc:"When the next mail is due"`
-	Sent        uint64   `json:"sent"`
-	LastSent    Time     `json:"last_sent,omitzero"`
+	Sent        uint64   `json:"sent" doc:"Number of mails sent so far"`
+	LastSent    Time     `json:"last_sent,omitzero" doc:"When the last mail was sent"`
 	Error       string   `json:"error,omitempty" doc:"Why the last attempt to send the mail failed; it will be retried"`
 	Undelivered []string `json:"undelivered,omitempty" doc:"Mails of the latest period that could not be delivered, with the reasons"`
 }
 
 // Letterhead holds the seller's details that are printed on statements.
 type Letterhead struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the letterhead"`
 	LetterheadSettings
 }

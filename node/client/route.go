@@ -10,7 +10,7 @@ import (
 // the call comes from.
 type SimulateRequest struct {
 	Callee         string `json:"callee" minLength:"1" maxLength:"256" doc:"Callee number as the caller would dial it"`
-	Caller         string `json:"caller,omitempty" maxLength:"256"`
+	Caller         string `json:"caller,omitempty" maxLength:"256" doc:"Caller number as the switch would receive it"`
 	MappingGateway string `json:"mapping_gateway,omitempty" doc:"Mapping gateway, or phone:NUMBER. The gateway's tech prefix is added if the callee does not have it"`
 	Source         string `json:"source,omitempty" doc:"Address that the INVITE would come from" example:"192.0.2.10:5060"`
 	Account        string `json:"account,omitempty" doc:"Simulate a call from the first mapping gateway of this account"`
@@ -20,45 +20,45 @@ type SimulateRequest struct {
 // Simulation is what the state machine would decide about a call.
 type Simulation struct {
 	Code           string         `json:"code" doc:"ok, or the reason why the call would be rejected" example:"ok"`
-	Detail         string         `json:"detail,omitempty"`
+	Detail         string         `json:"detail,omitempty" doc:"Explanation of why the call would be rejected"`
 	SIPStatus      uint16         `json:"sip_status,omitempty" doc:"SIP status that the caller would receive"`
-	MappingGateway string         `json:"mapping_gateway,omitempty"`
+	MappingGateway string         `json:"mapping_gateway,omitempty" doc:"Mapping gateway that the call would come from"`
 	Protocol       string         `json:"protocol,omitempty" enum:"sip,h323" doc:"Signalling protocol of the mapping gateway"`
-	Account        string         `json:"account,omitempty"`
+	Account        string         `json:"account,omitempty" doc:"Account that would pay for the call"`
 	Caller         string         `json:"caller,omitempty" doc:"Caller number after normalization"`
 	Callee         string         `json:"callee,omitempty" doc:"Callee number after normalization"`
 	Routing        string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
 	DID            string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call"`
 	Lookups        []string       `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
-	Currency       string         `json:"currency,omitempty"`
+	Currency       string         `json:"currency,omitempty" doc:"Currency of the amounts, such as USD"`
 	Rate           *CallRate      `json:"rate,omitempty" doc:"Rate that the customer would pay"`
-	Available      billing.Amount `json:"available"`
+	Available      billing.Amount `json:"available" doc:"Amount that the account can spend"`
 	Affords        Seconds        `json:"affords" doc:"Maximum talk time that the balance, packages and limits allow"`
 	Quota          Seconds        `json:"quota" doc:"Talk time that would be reserved first"`
 	Prepaid        Seconds        `json:"prepaid,omitzero" doc:"Part of that talk time that packages would pay for"`
 	Order          string         `json:"order,omitempty" doc:"Keys by which the gateways were ranked"`
 	Candidates     []Candidate    `json:"candidates" nullable:"false" doc:"Routes in the order in which they would be tried"`
-	Skipped        []Skipped      `json:"skipped" nullable:"false"`
+	Skipped        []Skipped      `json:"skipped" nullable:"false" doc:"Routing gateways that would not be tried, with the reasons"`
 }
 
 // Candidate is a routing gateway that a simulated call would try.
 type Candidate struct {
-	Gateway     string         `json:"gateway"`
-	Protocol    string         `json:"protocol" enum:"sip,h323"`
-	Carrier     string         `json:"carrier"`
+	Gateway     string         `json:"gateway" doc:"Name of the routing gateway"`
+	Protocol    string         `json:"protocol" enum:"sip,h323" doc:"Signalling protocol of the gateway"`
+	Carrier     string         `json:"carrier" doc:"Carrier account of the gateway"`
 	Prefix      string         `json:"prefix" doc:"Prefix of the gateway that matched the callee"`
-	Priority    int32          `json:"priority"`
+	Priority    int32          `json:"priority" doc:"Priority of the gateway; lower numbers rank first"`
 	Caller      string         `json:"caller" doc:"Caller number as it would be sent"`
 	Callee      string         `json:"callee" doc:"Callee number as it would be sent"`
-	Addrs       []string       `json:"addrs,omitempty" nullable:"false"`
-	Host        string         `json:"host,omitempty"`
+	Addrs       []string       `json:"addrs,omitempty" nullable:"false" doc:"Signalling addresses of the gateway"`
+	Host        string         `json:"host,omitempty" doc:"Host name or SIP domain of the gateway"`
 	CallerCodec string         `json:"caller_codec,omitempty" doc:"Codec that the caller would use; absent if that is unknown"`
 	Codec       string         `json:"codec,omitempty" doc:"Codec that the gateway would use. If it differs from caller_codec, the call is transcoded. If only caller_codec is set, the gateway cannot take the call"`
 	Cost        billing.Price  `json:"cost" doc:"Carrier's price per minute"`
 	CostClass   string         `json:"cost_class,omitempty" doc:"The origin group or jurisdiction that the carrier would charge for; absent for the base price"`
 	Affords     *Seconds       `json:"affords,omitempty" doc:"Talk time that the money left with the carrier pays for; absent: the carrier has no limit"`
-	Live        uint32         `json:"live"`
-	MaxCalls    uint32         `json:"max_calls,omitempty"`
+	Live        uint32         `json:"live" doc:"Number of live calls on the gateway"`
+	MaxCalls    uint32         `json:"max_calls,omitempty" doc:"The gateway's limit of concurrent calls, if it has one"`
 	Profit      *billing.Price `json:"profit,omitempty" doc:"Profit per minute for a call of ROUTE_EXPECTED_DURATION, in the customer's currency; absent if unknown"`
 	Quality     Measured       `json:"quality" doc:"The gateway's quality for this destination, or for all destinations if this one had too few calls"`
 	Trouble     string         `json:"trouble,omitempty" doc:"Why the gateway is demoted, on trial, or used only as a last resort"`
@@ -66,8 +66,8 @@ type Candidate struct {
 
 // Skipped is a routing gateway that was left out of a call's routing plan, with the reason.
 type Skipped struct {
-	Gateway string `json:"gateway"`
-	Reason  string `json:"reason"`
+	Gateway string `json:"gateway" doc:"Name of the routing gateway"`
+	Reason  string `json:"reason" doc:"Why the gateway was skipped"`
 }
 
 // Simulate returns how a call would be rated and routed, without placing it.
@@ -79,12 +79,12 @@ func (c *Client) Simulate(ctx context.Context, s SimulateRequest) (out Simulatio
 // Measured holds a gateway's recent call statistics. The system parameter SS_GATEWAY_ASR_RESERVE_TIME sets the period
 // that they cover.
 type Measured struct {
-	Attempts uint32  `json:"attempts"`
+	Attempts uint32  `json:"attempts" doc:"Number of call attempts"`
 	ASR      uint32  `json:"asr" doc:"Answered attempts, in percent"`
 	ACD      Seconds `json:"acd" doc:"Average call duration"`
 	PDD      Seconds `json:"pdd" doc:"Average post-dial delay"`
-	Answered uint32  `json:"answered"`
-	Busy     uint32  `json:"busy"`
+	Answered uint32  `json:"answered" doc:"Attempts that were answered"`
+	Busy     uint32  `json:"busy" doc:"Attempts that found the callee busy"`
 	NoAnswer uint32  `json:"no_answer" doc:"Attempts that rang without an answer, or that the caller cancelled"`
 	Rejected uint32  `json:"rejected" doc:"Attempts rejected with 4xx or 6xx before ringing"`
 	Failed   uint32  `json:"failed" doc:"Attempts that got 5xx or no response"`
@@ -92,7 +92,7 @@ type Measured struct {
 
 // Quality holds the statistics by which a routing gateway is ranked.
 type Quality struct {
-	Gateway     string `json:"gateway"`
+	Gateway     string `json:"gateway" doc:"Name of the routing gateway"`
 	Destination string `json:"destination,omitempty" doc:"First digits of the callee numbers; absent for all destinations"`
 	Trouble     string `json:"trouble,omitempty" doc:"Why the gateway does not have its usual rank"`
 	Measured
@@ -116,9 +116,9 @@ func (c *Client) ResumeGateway(ctx context.Context, id string) (d Done, err erro
 // Ping is the response of one address of a gateway to an OPTIONS request.
 type Ping struct {
 	Node    string  `json:"node" doc:"Node that sent the OPTIONS request"`
-	Address string  `json:"address"`
+	Address string  `json:"address" doc:"Address and port that was checked"`
 	Answer  string  `json:"answer" doc:"SIP status of the response, none if there was no response, or not sent"`
-	Took    Seconds `json:"took"`
+	Took    Seconds `json:"took" doc:"Time until the response or the timeout, in seconds"`
 }
 
 // PingGateway sends OPTIONS to each address of a routing gateway.
@@ -129,20 +129,20 @@ func (c *Client) PingGateway(ctx context.Context, id string) (out List[Ping], er
 
 // GatewayGroup is a set of routing gateways that share limits.
 type GatewayGroup struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the gateway group"`
 	GatewayGroupSettings
 	Live uint32 `json:"live" doc:"Number of live calls on all gateways of the group"`
 }
 
 // TimeRule overrides gateway settings during certain hours.
 type TimeRule struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the time rule"`
 	TimeRuleSettings
 }
 
 // ExchangeRate holds a currency's exchange rate settings and its current rate.
 type ExchangeRate struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"Code of the currency, such as EUR"`
 	ExchangeRateSettings
 	Current billing.Price `json:"current" doc:"The value in force now"`
 }

@@ -9,7 +9,7 @@ import (
 
 // SigningKey is a key with which calls are signed (STIR/SHAKEN). The private key itself is never returned.
 type SigningKey struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the signing key"`
 	SigningKeySettings
 	Signer  string `json:"signer,omitempty" doc:"Service provider code in the certificate"`
 	Expires Time   `json:"expires,omitzero" doc:"When the certificate expires"`
@@ -17,7 +17,7 @@ type SigningKey struct {
 
 // TrustList is a set of STI root certificates against which signatures are verified.
 type TrustList struct {
-	ID string `json:"id"`
+	ID string `json:"id" doc:"ID of the trust list"`
 	TrustListSettings
 	Roots int `json:"roots" doc:"Number of root certificates"`
 }
@@ -25,7 +25,7 @@ type TrustList struct {
 // CallerIdentity describes the STIR/SHAKEN signature that a call arrived with.
 type CallerIdentity struct {
 	Result      string `json:"result" enum:"unsigned,unchecked,passed,retargeted,invalid,unreachable,untrusted,expired,revoked,stale,mismatched,replayed" doc:"Result of verification. Unless it is passed, the other fields are only what the sender claims"`
-	Attestation string `json:"attestation,omitempty" enum:"A,B,C"`
+	Attestation string `json:"attestation,omitempty" enum:"A,B,C" doc:"Attestation level: A is full, B is partial, and C is gateway attestation"`
 	Caller      string `json:"caller,omitempty" doc:"The signed caller number"`
 	OrigID      string `json:"origid,omitempty" doc:"The signer's reference for tracebacks"`
 	URL         string `json:"x5u,omitempty" doc:"URL of the signer's certificate"`

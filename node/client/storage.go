@@ -4,7 +4,7 @@ import "context"
 
 // StoredDay describes the CDRs and ledger transfers of one UTC day.
 type StoredDay struct {
-	Day       string `json:"day" example:"2026-11-21"`
+	Day       string `json:"day" example:"2026-11-21" doc:"Date in UTC, such as 2026-11-21"`
 	CDRs      uint64 `json:"cdrs" doc:"CDRs written on this day, including purged CDRs"`
 	Transfers uint64 `json:"transfers" doc:"Ledger transfers written on this day"`
 	Bytes     uint64 `json:"bytes" doc:"Size of the day's sealed files"`

@@ -10,14 +10,14 @@ import (
 // Traffic holds the totals of the calls that ended in a period.
 type Traffic struct {
 	Name     string  `json:"name,omitempty" doc:"Name of the account or gateway"`
-	From     Time    `json:"from"`
-	Attempts uint64  `json:"attempts"`
-	Answered uint64  `json:"answered"`
+	From     Time    `json:"from" doc:"Start of the period"`
+	Attempts uint64  `json:"attempts" doc:"Number of call attempts"`
+	Answered uint64  `json:"answered" doc:"Number of answered calls"`
 	CPS      float64 `json:"cps" doc:"Call attempts per second"`
 	ASR      float64 `json:"asr" doc:"Answer-seizure ratio, in percent"`
 	ACD      Seconds `json:"acd" doc:"Average duration of answered calls"`
 	PDD      Seconds `json:"pdd" doc:"Average post-dial delay"`
-	Talk     Seconds `json:"talk"`
+	Talk     Seconds `json:"talk" doc:"Total talk time, in seconds"`
 
 	Loss   *float64 `json:"loss,omitempty" doc:"Percentage of the RTP packets from the gateway that were lost. Only for gateways whose voice was relayed."`
 	Jitter Seconds  `json:"jitter,omitzero" doc:"Average variation in the delay of these packets (RFC 3550)"`

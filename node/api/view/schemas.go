@@ -7,17 +7,17 @@ import (
 
 // EntitySchema describes an entity for clients that build forms.
 type EntitySchema struct {
-	Name   string        `json:"name" example:"routing gateway"`
+	Name   string        `json:"name" example:"routing gateway" doc:"Name of the entity, such as routing gateway"`
 	Path   string        `json:"path" doc:"API path of the entity's collection" example:"/gateways/routing"`
 	Key    string        `json:"key" doc:"The property that names an object" example:"id"`
-	Help   string        `json:"help"`
+	Help   string        `json:"help" doc:"What objects of this entity are for"`
 	Roles  []RoleSchema  `json:"roles,omitempty" nullable:"false" doc:"The kinds of object within the entity"`
-	Fields []FieldSchema `json:"fields" nullable:"false"`
+	Fields []FieldSchema `json:"fields" nullable:"false" doc:"The settings of the entity"`
 }
 
 // RoleSchema describes a [schema.Role].
 type RoleSchema struct {
-	Name    string `json:"name" example:"carrier"`
+	Name    string `json:"name" example:"carrier" doc:"Name of the role, such as carrier"`
 	Setting string `json:"setting,omitempty" doc:"The setting that selects the role. If absent, every object has the role" example:"type"`
 	Prefix  string `json:"prefix,omitempty" doc:"The role holds if that setting is set and starts with this text" example:"carrier"`
 }
@@ -35,18 +35,18 @@ func Entity(e *core.Entity, fields schema.Fields) EntitySchema {
 type FieldSchema struct {
 	Name     string        `json:"name" doc:"Property name; nested properties are joined with a dot" example:"profile.dtmf"`
 	Flag     string        `json:"flag" doc:"Name of the command-line flag"`
-	Type     schema.Kind   `json:"type" enum:"string,enum,boolean,integer,duration,amount,time,object"`
+	Type     schema.Kind   `json:"type" enum:"string,enum,boolean,integer,duration,amount,time,object" doc:"Type of the value"`
 	List     bool          `json:"list,omitempty" doc:"True if the value is a list of this type"`
-	Group    string        `json:"group,omitempty"`
-	Help     string        `json:"help"`
-	Unit     string        `json:"unit,omitempty"`
+	Group    string        `json:"group,omitempty" doc:"Section of the form that shows the setting"`
+	Help     string        `json:"help" doc:"What changes when the setting is set"`
+	Unit     string        `json:"unit,omitempty" doc:"Unit of the value"`
 	Default  string        `json:"default,omitempty" doc:"Description of the value that applies while the setting is not set"`
-	Min      int64         `json:"min,omitempty"`
+	Min      int64         `json:"min,omitempty" doc:"Minimum value"`
 	Max      int64         `json:"max,omitempty" doc:"Maximum value, or for a string the maximum length in bytes"`
-	Values   []string      `json:"values,omitempty" nullable:"false"`
+	Values   []string      `json:"values,omitempty" nullable:"false" doc:"The valid values of an enumeration"`
 	Ref      string        `json:"ref,omitempty" doc:"The entity that the value refers to"`
 	VOS      string        `json:"vos,omitempty" doc:"Name of the setting in VOS3000"`
-	Required bool          `json:"required,omitempty"`
+	Required bool          `json:"required,omitempty" doc:"True if the setting must have a value"`
 	Label    string        `json:"label" doc:"Caption in forms"`
 	Example  string        `json:"example,omitempty" doc:"A valid value, written as on the command line"`
 	Level    schema.Level  `json:"level" enum:"basic,advanced" doc:"Forms show basic settings first"`

@@ -77,6 +77,12 @@ func (c *Client) Delete%[1]s(ctx context.Context, id string) (Done, error) {
 }
 `
 
+// partDocs describes the objects in which related settings are nested.
+var partDocs = map[string]string{
+	"rules":   "Rules that filter and rewrite caller and callee numbers",
+	"profile": "Signalling and media options for the device or network on the other side",
+}
+
 // file accumulates the generated source.
 type file struct {
 	bytes.Buffer
@@ -106,7 +112,8 @@ func (w *file) declare(title, doc string, fields schema.Fields, part schema.Part
 	for _, f := range fields {
 		if f.Part != part {
 			w.declare(f.Part.Title, "the settings under "+strconv.Quote(f.Part.Name), fields.Where(func(o *schema.Field) bool { return o.Part == f.Part }), f.Part)
-			members = append(members, fmt.Sprintf("%s %s `json:%q`", identifier(f.Part.Name), f.Part.Title, f.Part.Name+",omitzero"))
+			members = append(members, fmt.Sprintf("%s %s `json:%q doc:%q`",
+				identifier(f.Part.Name), f.Part.Title, f.Part.Name+",omitzero", partDocs[f.Part.Name]))
 			continue
 		}
 		w.declare(f.Title, "a value of "+strconv.Quote(f.Name), f.Members, schema.Part{})

@@ -28,9 +28,10 @@ func (v value) compare(o value) int {
 
 // field is a setting or a status field of an entity.
 type field struct {
-	name  string
-	get   func() value // returns the field's value in the currently loaded row
-	parse func(string) (value, error)
+	name   string
+	get    func() value // returns the field's value in the currently loaded row
+	parse  func(string) (value, error)
+	values []string // the valid values of an enumeration; nil for other fields
 }
 
 // fields reads the field values of the rows in a listing. Finding a record's fields is slow, so it is done once, on a
@@ -47,7 +48,7 @@ type fields struct {
 
 func fieldsOf(from Source) *fields {
 	fs := &fields{scratch: from.Entity.New("")}
-	id := &field{from.Entity.Key, func() value { return value{Text: fs.scratch.Subject().ID} }, parseText}
+	id := &field{name: from.Entity.Key, get: func() value { return value{Text: fs.scratch.Subject().ID} }, parse: parseText}
 	fs.all, fs.texts = []*field{id}, []*field{id}
 	for _, f := range schema.Of(fs.scratch) {
 		if !f.Secret && !f.Bulky && from.Visible(f.Name) {
@@ -64,9 +65,13 @@ func fieldsOf(from Source) *fields {
 }
 
 func (fs *fields) addSetting(f *schema.Field) {
-	out := &field{name: f.Path(), parse: parseText}
+	out := &field{name: f.Path(), parse: parseText, values: f.Values}
 	fs.all = append(fs.all, out)
-	if _, numeric := numberOf(reflect.ValueOf(f.Value())); numeric && f.Values == nil {
+	if f.Values != nil {
+		out.get = func() value { return value{Text: f.String()} } // a setting that is not set has its default value
+		return
+	}
+	if _, numeric := numberOf(reflect.ValueOf(f.Value())); numeric {
 		out.get = func() value {
 			v, _ := numberOf(reflect.ValueOf(f.Value()))
 			return v
@@ -83,9 +88,7 @@ func (fs *fields) addSetting(f *schema.Field) {
 		}
 		return value{Text: f.String()}
 	}
-	if f.Values == nil {
-		fs.texts = append(fs.texts, out)
-	}
+	fs.texts = append(fs.texts, out)
 }
 
 // addStatus adds a field of an API object to the fields that a list query can use. It skips fields whose values cannot
@@ -98,6 +101,9 @@ func (fs *fields) addStatus(name string, f reflect.StructField) {
 	switch f.Type {
 	case reflect.TypeFor[string]():
 		out.get, out.parse = func() value { return value{Text: fs.object.FieldByIndex(f.Index).String()} }, parseText
+		if values := f.Tag.Get("enum"); values != "" {
+			out.values = strings.Split(values, ",")
+		}
 	case reflect.TypeFor[billing.Amount]():
 		out.parse = parser(billing.ParseAmount)
 		fs.amounts = append(fs.amounts, out)
@@ -207,6 +213,10 @@ func (fs *fields) parseConditions(where string) (out []condition, _ error) {
 		operand, err := f.parse(strings.TrimSpace(parts[3]))
 		if err != nil {
 			return nil, fmt.Errorf("invalid value %q for the field %s", parts[3], f.name)
+		}
+		// The empty value selects the objects in which the field has no value.
+		if f.values != nil && operand.Text != "" && !slices.Contains(f.values, operand.Text) {
+			return nil, fmt.Errorf("invalid value %q for the field %s; the values are %s", parts[3], f.name, strings.Join(f.values, ", "))
 		}
 		out = append(out, condition{f, parts[2], operand})
 	}

@@ -77,12 +77,17 @@ type Page struct {
 // Find returns up to limit rows that match the query and follow the cursor. An invalid query or cursor results in a
 // [*problem.Error].
 func Find(ctx context.Context, from Source, q Query, cursor string, limit int) (page Page, err error) {
+	var after *position
+	if cursor != "" && json.Unmarshal([]byte(cursor), &after) != nil {
+		return Page{}, problem.BadCursor()
+	}
 	if q == (Query{}) {
-		page.Rows = from.Read(cursor, limit)
+		page.Rows = from.Read(cmp.Or(after, &position{}).ID, limit)
 		if len(page.Rows) == limit {
-			page.Next = page.Rows[limit-1].Record.Subject().ID
+			id := page.Rows[limit-1].Record.Subject().ID
+			page.Next = position{value{Text: id}, id}.cursor()
 		}
-	} else if page, err = scan(ctx, from, q, cursor, limit); err != nil {
+	} else if page, err = scan(ctx, from, q, after, limit); err != nil {
 		return Page{}, err
 	}
 	for _, row := range page.Rows {
@@ -111,6 +116,11 @@ type position struct {
 	ID    string
 }
 
+func (p position) cursor() string {
+	text, _ := json.Marshal(p) // numbers and strings can always be encoded
+	return string(text)
+}
+
 type ranked struct {
 	position
 	row Row
@@ -132,8 +142,8 @@ type search struct {
 	totals client.Totals
 }
 
-func scan(ctx context.Context, from Source, q Query, cursor string, limit int) (page Page, err error) {
-	s, err := newSearch(from, q, cursor, limit)
+func scan(ctx context.Context, from Source, q Query, after *position, limit int) (page Page, err error) {
+	s, err := newSearch(from, q, after, limit)
 	if err != nil {
 		return page, err
 	}
@@ -160,16 +170,14 @@ func scan(ctx context.Context, from Source, q Query, cursor string, limit int) (
 	if q.Totals {
 		page.Totals = &s.totals
 	}
-	if !s.more {
-		return page, nil
+	if s.more {
+		page.Next = s.cutoff.cursor()
 	}
-	next, err := json.Marshal(s.cutoff)
-	page.Next = string(next)
-	return page, err
+	return page, nil
 }
 
-func newSearch(from Source, q Query, cursor string, limit int) (s *search, err error) {
-	s = &search{fields: fieldsOf(from), words: strings.Fields(strings.ToLower(q.Search)), direction: 1, limit: limit}
+func newSearch(from Source, q Query, after *position, limit int) (s *search, err error) {
+	s = &search{fields: fieldsOf(from), words: strings.Fields(strings.ToLower(q.Search)), direction: 1, after: after, limit: limit}
 	name, descending := strings.CutPrefix(q.Sort, "-")
 	if descending {
 		s.direction = -1
@@ -179,9 +187,6 @@ func newSearch(from Source, q Query, cursor string, limit int) (s *search, err e
 	}
 	if s.conditions, err = s.parseConditions(q.Where); err != nil {
 		return nil, problem.BadField("query.where", q.Where, "%v", err)
-	}
-	if cursor != "" && json.Unmarshal([]byte(cursor), &s.after) != nil {
-		return nil, problem.BadField("query.cursor", "", "is not a cursor from this search: start again at the first page")
 	}
 	return s, nil
 }

@@ -19,6 +19,7 @@ import (
 // Once appends a note to an operation's description. The note says that the operation requires an Idempotency-Key,
 // which prevents a retry from executing it twice.
 func Once(op huma.Operation) huma.Operation {
+	op.Metadata[metaOnce] = true
 	op.Description += "Requires an Idempotency-Key header. A retry with the same key returns the first response. A different request with the same key is rejected."
 	return op
 }
@@ -35,6 +36,7 @@ const (
 	MetaRoles  = "roles"
 	MetaLocal  = "local"
 	MetaCookie = "cookie" // a session cookie is sufficient authentication
+	metaOnce   = "once"   // the operation requires an idempotency key
 )
 
 // Operation describes an API operation that administrators and the given roles may use. If no roles are given, any
@@ -46,7 +48,7 @@ func Operation(api huma.API, method, path, id, summary string, roles ...string) 
 		Metadata: map[string]any{MetaRoles: roles},
 		Security: []map[string][]string{{"token": append([]string{}, roles...)}},
 		Responses: map[string]*huma.Response{"default": {
-			Description: "Refused",
+			Description: "An unexpected error",
 			Content:     map[string]*huma.MediaType{problem.MediaType: {Schema: schema}},
 		}},
 	}
@@ -54,12 +56,17 @@ func Operation(api huma.API, method, path, id, summary string, roles ...string) 
 
 // Document returns a handler that serves the OpenAPI document as JSON. Call it after all operations are registered.
 // The document is rendered at the first request, because most nodes are never asked for it.
-func Document(o *huma.OpenAPI) http.HandlerFunc {
+func Document(o *huma.OpenAPI, operations []*huma.Operation) http.HandlerFunc {
 	// The API never sends huma's own error type, because server.finish converts it into a problem.
 	schemas := o.Components.Schemas.Map()
 	delete(schemas, "ErrorModel")
 	delete(schemas, "ErrorDetail")
 	render := sync.OnceValues(func() ([]byte, error) {
+		// These additions change only documentation, which no running request reads.
+		addErrors(o, operations)
+		if err := addExamples(operations); err != nil {
+			return nil, err
+		}
 		b, err := json.MarshalIndent(o, "", "  ")
 		return append(b, '\n'), err
 	})

@@ -21,6 +21,11 @@ func BadField(location, value, format string, args ...any) *Error {
 	return f.refusal()
 }
 
+// BadCursor returns the 422 problem for a page cursor that does not belong to the requested list.
+func BadCursor() *Error {
+	return BadField("query.cursor", "", "is invalid: use the cursor from the previous page of this list, in the same sort order")
+}
+
 // Fields collects the validation errors of a request's fields.
 type Fields struct{ errs []client.FieldError }
 

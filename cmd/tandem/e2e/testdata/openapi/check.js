@@ -15,6 +15,13 @@ const verdict = await validate(structuredClone(document));
 if (!verdict.valid) assert.fail(compileErrors(verdict));
 
 const ajv = addFormats(new Ajv({ strict: false, inlineRefs: false })).addSchema(document, "api");
+for (const operation of Object.values(document.paths).flatMap(Object.values)) {
+  for (const body of [operation.requestBody, operation.responses[200]]) {
+    const { schema, example } = body?.content?.["application/json"] ?? {};
+    if (!schema?.$ref) continue;
+    assert(ajv.validate(`api${schema.$ref}`, example), `example of ${operation.operationId}: ${ajv.errorsText()}`);
+  }
+}
 const templates = Object.keys(document.paths).sort(); // "/cdrs/feed" before "/cdrs/{seq}"
 const checked = new Set();
 
@@ -24,7 +31,8 @@ async function checkedFetch(url, init = {}) {
   const template = templates.find((t) => new RegExp(`^${t.replace(/{\w+}/g, "[^/]+")}$`).test(path));
   const operation = document.paths[template][(init.method ?? "GET").toLowerCase()];
   const type = response.headers.get("Content-Type").split(";")[0];
-  const content = operation.responses[response.ok ? response.status : "default"]?.content?.[type];
+  const listed = operation.responses[response.status];
+  const content = (listed?.$ref ? document.components.responses[listed.$ref.split("/").pop()] : listed)?.content?.[type];
   assert(content, `${path}: ${response.status} ${type} is not in the document`);
   if (type.endsWith("json") && content.schema?.$ref) {
     const body = await response.clone().json();

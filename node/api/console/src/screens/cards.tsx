@@ -1,6 +1,6 @@
 // The cards of a batch, with the forms that generate, activate and redeem them.
 import { change, save } from "../lib/api";
-import { useGet, useList } from "../lib/data";
+import { useGet, usePages } from "../lib/data";
 import { child, to } from "../lib/route";
 import { may } from "../lib/session";
 import { clock, count, label, money, t } from "../lib/text";
@@ -9,9 +9,6 @@ import { Action, Input, type Values } from "../ui/form";
 import { Card, Facts } from "../ui/layout";
 import { Table } from "../ui/table";
 import { Ref } from "./entities";
-
-/** The table shows this many cards, because a batch can have 10,000. */
-const shown = 500;
 
 function Actions({ batch }: { batch: CardBatch }) {
   const path = child("/card-batches", batch.id);
@@ -63,9 +60,7 @@ function Actions({ batch }: { batch: CardBatch }) {
 export function BatchCards({ batch }: { batch: CardBatch }) {
   const path = child("/card-batches", batch.id);
   const income = useGet<CardBatch>(path).data?.income;
-  const list = useList<CallingCard>(`${path}/cards`);
-  // Cards that have been used come first.
-  const items = list.data?.items.toSorted((a, b) => Number(!a.first_used) - Number(!b.first_used)).slice(0, shown);
+  const list = usePages<CallingCard>(`${path}/cards`);
   const amount = (value?: string) => money(value, batch.currency);
   return (
     <Card>
@@ -85,7 +80,7 @@ export function BatchCards({ batch }: { batch: CardBatch }) {
         </p>
       )}
       <Table
-        list={{ ...list, data: items && { items } }}
+        list={list}
         columns={[
           [t("Calling card"), (c) => c.id],
           [t("Status"), (c) => label(c.status)],
@@ -95,7 +90,6 @@ export function BatchCards({ batch }: { batch: CardBatch }) {
           [t("Account"), (c) => <Ref path="/accounts" id={c.account} />],
         ]}
       />
-      {batch.cards > shown && <p>{t("Only the first {0} cards are shown. Used cards are listed first.", shown)}</p>}
     </Card>
   );
 }
