@@ -27,7 +27,7 @@ func TestGameDay(t *testing.T) {
 	l.token = strings.TrimSpace(l.must("user", "token", "create", "game-day", "--role", "chaos", "--expires", "1h", "--quiet"))
 	run := []string{
 		"lab", "chaos", "run", "./day.toml", "--staging", "--reason", "exercise 12", "--yes", "--callee", "4930",
-		"--from", net.JoinHostPort(customerIP, strconv.Itoa(customerPort)), "--carrier", net.JoinHostPort(carrierHostIP, strconv.Itoa(carrierPort)),
+		"--from", net.JoinHostPort(customerIP, strconv.Itoa(customerPort)), "--carrier", net.JoinHostPort(carrierIP, strconv.Itoa(carrierPort)),
 	}
 	if out, errs, code := l.command(run...); code == 0 || !strings.Contains(errs, "no faults injected") {
 		t.Fatalf("a cluster that does not allow it was struck: exit code %d\n%s%s", code, out, errs)

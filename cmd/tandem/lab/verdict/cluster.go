@@ -91,17 +91,19 @@ func released(ctx context.Context, c *local.Cluster) error {
 // readCDRs returns the CDRs of the first node that responds, in order, and that node. The error says which nodes do not
 // respond or have different CDRs.
 func readCDRs(ctx context.Context, c *local.Cluster, scope Scope) (first []client.CDR, node int, failure error) {
-	found := false
+	found, upTo := false, uint64(0)
 	for i := range c.Nodes() {
 		if !c.Running(i) {
 			continue
 		}
-		_, lagging := c.Client(i).Cluster().LedgerSums(ctx) // this read makes the node catch up with the leader
+		sums, lagging := c.Client(i).Cluster().LedgerSums(ctx) // this read makes the node catch up with the leader
 		cdrs, err := c.CDRsFrom(ctx, i, scope.Since)
 		slices.SortFunc(cdrs, func(a, b client.CDR) int { return cmp.Compare(a.Seq, b.Seq) })
-		if found && scope.shared() {
-			cdrs = cdrs[:min(len(cdrs), len(first))] // other calls have ended since the first node was read
+		if !found {
+			upTo = sums.Index
 		}
+		// Later CDRs belong to other traffic, or sum up rejected calls. The first node may not have had them yet.
+		cdrs = slices.DeleteFunc(cdrs, func(r client.CDR) bool { return r.Index > upTo })
 		switch err = cmp.Or(err, lagging); {
 		case err != nil:
 			failure = errors.Join(failure, err)
