@@ -84,7 +84,7 @@ var ReportScheduleEntity = core.Entity{
 var (
 	reportName = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst",
 		"carrier-prices", "illegal", "waivers", LowBalance, RateNotice)
-	reportGrouping = schema.OneOf("customer", "carrier", "mapping_gateway", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour")
+	reportGrouping = schema.OneOf("customer", "carrier", "mapping_gateway", "gateway", "destination", "caller_country", "callee_country", "phone", "batch", "card", "day", "hour")
 	reportInterval = schema.OneOf("day", "week", "month", everyChange)
 	reportFormat   = schema.OneOf("pdf", "xlsx", "csv")
 	timeOfDay      = core.ShortText.Checked(core.ParsedBy(ParseTimeOfDay))

@@ -1883,7 +1883,7 @@ func (c *Client) DeleteLetterhead(ctx context.Context, id string) (Done, error) 
 // ReportScheduleSettings is what operators decide about report schedules.
 type ReportScheduleSettings struct {
 	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,carrier-prices,illegal,waivers,low-balance,rate-notice" doc:"The report that is attached to the mail"`
-	By       string   `json:"by,omitzero" enum:"customer,carrier,mapping_gateway,gateway,destination,caller-country,callee-country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
+	By       string   `json:"by,omitzero" enum:"customer,carrier,mapping_gateway,gateway,destination,caller_country,callee_country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
 	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Limit the report to this customer or carrier. If empty, statements go to every customer that has an email address; default: all accounts"`
 	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"The format of the attached file; default: pdf, or xlsx for rate notices"`
 	To       []string `json:"to,omitzero" nullable:"false" maxItems:"32" doc:"The addresses that receive the report. If empty, a statement goes to the email address of its account; example: billing@example.com"`

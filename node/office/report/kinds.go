@@ -47,7 +47,7 @@ func kinds() []kind {
 	of := func(name, title, period, by string, selections []string, make func(*job, context.Context) error, help string) kind {
 		k := kind{client.ReportKind{Name: name, Title: title, Help: help, Period: period, Selections: selections}, make}
 		if by != "" {
-			all := []string{"customer", "carrier", "mapping_gateway", "gateway", "destination", "caller-country", "callee-country", "phone", "batch", "card", "day", "hour", "5m"}
+			all := []string{"customer", "carrier", "mapping_gateway", "gateway", "destination", "caller_country", "callee_country", "phone", "batch", "card", "day", "hour", "5m"}
 			k.By = append([]string{by}, slices.DeleteFunc(all, func(other string) bool { return other == by })...)
 		}
 		return k

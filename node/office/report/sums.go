@@ -92,7 +92,7 @@ var groupings = map[string]grouping{
 	"customer": {"Customer", stats.Customer, 0}, "carrier": {"Carrier", stats.Carrier, 0},
 	"mapping_gateway": {"Mapping gateway", stats.MappingGateway, 0}, "gateway": {"Gateway", stats.Gateway, 0},
 	"destination": {"Destination", stats.Destination, 0}, "cause": {"Cause", stats.Cause, 0},
-	"caller-country": {"Caller country", stats.CallerCountry, 0}, "callee-country": {"Callee country", stats.CalleeCountry, 0},
+	"caller_country": {"Caller country", stats.CallerCountry, 0}, "callee_country": {"Callee country", stats.CalleeCountry, 0},
 	"phone": {"Phone", stats.MappingGateway, 0}, "batch": {"Batch", stats.CardBatch, 0}, "card": {"Card", stats.Card, 0},
 	"day": {"Day", stats.All, day}, "hour": {"Hour", stats.All, time.Hour}, "5m": {"Time", stats.All, 5 * time.Minute},
 }

@@ -91,7 +91,7 @@ def views(r):
     names = {
         "customer": r.get("account", ""), "buyer": share["account"] if resold else r.get("account", ""), "carrier": r.get("carrier", ""),
         "mapping_gateway": r.get("mapping_gateway", ""), "destination": r.get("rate", {}).get("area", ""), "cause": f"{r.get('sip_status', 0)} {r['reason']}",
-        "caller-country": country(r.get("caller")), "callee-country": country(r.get("callee")), "reseller": share.get("account"),
+        "caller_country": country(r.get("caller")), "callee_country": country(r.get("callee")), "reseller": share.get("account"),
         "phone": r.get("mapping_gateway", "").partition("phone:")[2],  # the test places no calls with cards, so "batch" and "card" have no names
     }
     values = attempt(r.get("aggregate", 1), r.get("sip_status"), r.get("pdd"))
@@ -216,7 +216,7 @@ def columns(kind, s, total):
 
 def compare(table, kind, q, start, end, only_ten=False):
     keys = [c["key"] for c in table["columns"]]
-    by = {"time": "5m"}.get(keys[0], keys[0].replace("_", "-"))
+    by = {"time": "5m"}.get(keys[0], keys[0])
     expect((kind, q, "rows"), by, q.get("by", by))
     rows = summed(kind, q, by, start, end)
     before = summed(kind, q, by, start, end, 7 * DAY) if any("_before" in key for key in keys) else {}
