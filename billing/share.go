@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Share describes the part that one account above the customer has in a call. That account is either a reseller, which
-// pays for the call at its own rate, or a commission reseller, which earns a commission. The rate and the commission are
+// Share describes the part that one reseller above the customer has in a call. That reseller either
+// pays for the call at its own rate, or earns a commission. The rate and the commission are
 // fixed at the start of the call. In a slice of shares, the account directly above the customer comes first. Such
 // slices are replaced, never modified in place.
 type Share struct {
 	Account      string
-	Commission   Percent // 0: the reseller is a reseller and pays according to Rate
+	Commission   Percent // 0: the reseller pays according to Rate
 	Rate         Rate
 	Prefix, Area string // the row of the reseller's rate table that Rate comes from
 	TaxRate      Percent
@@ -46,7 +46,7 @@ func SharesSince(shares []Share, passed time.Duration) []Share {
 }
 
 // Resell computes the resellers' fees and the commissions for a call. It returns a copy of shares in which Fee is set
-// for each reseller and Earned is set for each commission reseller.
+// for each reseller that pays, and Earned for each reseller that earns a commission.
 //
 // The argument fee is the customer's fee. The last argument is a function that returns the fee of the reseller in
 // shares[i]. A commission is a percentage of the previous reseller's fee, or of the customer's fee if no reseller comes
@@ -67,7 +67,7 @@ func Resell(fee Amount, shares []Share, pays func(i int) Amount) []Share {
 	return shares
 }
 
-// Margin returns a reseller's or commission reseller's revenue and cost for one call, before tax. It also reports whether
+// Margin returns a reseller's revenue and cost for one call, before tax. It also reports whether
 // that account was involved in the call. An empty account ID selects the switch's operator. The other arguments are the
 // customer's fee and the result of [Resell]. Commissions that the account paid are deducted from its revenue.
 func Margin(fee Amount, shares []Share, reseller string) (revenue, cost Amount, involved bool) {

@@ -25,7 +25,7 @@ func (s *admission) longestCall(a *ledger.Account) time.Duration {
 	return min(longest, cmp.Or(a.MaxDuration, longest))
 }
 
-// priceResellers determines the rate of each reseller and the commission of each commission reseller. A free call gets its
+// priceResellers determines the rate or the commission of each reseller. A free call gets its
 // resellers too, at no price, so that it counts towards their limits.
 func (s *admission) priceResellers(d *decision) {
 	if d.free && !d.applies(RuleLimits) && !d.is(KindEmergency) {

@@ -7,13 +7,13 @@ import (
 	"tandem/fsm/ledger"
 )
 
-// Involves reports whether an account is a call's customer or carrier, or one of its resellers or commission resellers.
+// Involves reports whether an account is a call's customer or carrier, or one of its resellers.
 func (r *CDR) Involves(account string) bool {
 	_, _, reseller := r.Margin(account)
 	return reseller || r.Account == account || r.Carrier == account
 }
 
-// Margin returns the revenue and cost of a call for a reseller or commission reseller; see [billing.Margin].
+// Margin returns the revenue and cost of a call for a reseller; see [billing.Margin].
 func (r *CDR) Margin(reseller string) (revenue, cost billing.Amount, involved bool) {
 	return billing.Margin(r.Fee, r.Resellers, reseller)
 }

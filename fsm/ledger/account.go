@@ -58,9 +58,9 @@ type Account struct {
 	SigningKey  string // signs the calls of the account, and of a reseller's customers
 	Attest      stir.Attestation
 	OwnNumbers  string // list of the caller numbers that earn attestation A
-	Reseller    string // the reseller or reseller that owns this customer; empty: a direct customer
+	Reseller    string // the reseller that owns this customer; empty: a direct customer
 	IsReseller  bool
-	Commission  billing.Percent // a reseller's share of its customers' fees; 0 makes the reseller a reseller
+	Commission  billing.Percent // a reseller's share of its customers' fees; 0: the reseller pays for their calls
 	// These fields restrict a reseller. They hold the number prefixes that it may assign to phones, the IP networks
 	// that it may assign to mapping gateways, and the number of changes that it may make per day.
 	ResellerNumbers  []string
@@ -97,7 +97,7 @@ type Account struct {
 	ExpiredGift   billing.Amount
 	WaivedDay     int32
 	Waived        billing.Amount // the part of the waiver budget that was used on the day WaivedDay
-	Moved         core.Time      // when the account last moved to another reseller or reseller
+	Moved         core.Time      // when the account last moved to another reseller
 	ChangesDay    int32
 	Changes       uint32 // changes that this account made on the day ChangesDay
 	BranchChanges uint32 // changes that the branch of this account made on that day; see [Tenant]

@@ -7,7 +7,7 @@ import (
 	"tandem/fsm/core"
 )
 
-// A reseller is a customer that has customers of its own. There are two kinds of reseller. A reseller pays for its
+// A reseller is a customer that has customers of its own. There are two kinds of reseller. The usual kind pays for its
 // customers' calls at the prices of its own rate table, and charges each customer at the prices of that customer's rate
 // table. A commission reseller does not pay for its customers' calls. Instead, those customers pay the reseller's own seller
 // directly, and the reseller earns a share of the fees.
@@ -19,12 +19,12 @@ import (
 // MaxResellers is the maximum number of resellers between a customer and the house (the operator of the switch).
 const MaxResellers = 4
 
-// Resells reports whether the account is a reseller. A reseller buys calls and sells them to its customers, unlike a
+// Resells reports whether the account buys calls and sells them to its customers, unlike a
 // commission reseller, which only earns a commission on them.
 func (a *Account) Resells() bool { return a.IsReseller && a.Commission == 0 }
 
-// CustomerSince returns when the account was created or last moved to another reseller or commission reseller. Older
-// records with this account ID must be hidden from the account's current resellers and commission resellers. Those records
+// CustomerSince returns when the account was created or last moved to another reseller. Older
+// records with this account ID must be hidden from the account's current resellers. Those records
 // date from before the move, or belong to a deleted account that had the same ID.
 func (a *Account) CustomerSince() core.Time { return max(a.Created, a.Moved) }
 
@@ -39,8 +39,8 @@ func (s *State) ResellersOf(a *Account) iter.Seq[*Account] {
 	}
 }
 
-// InBranch reports whether an account is in the branch of a reseller or commission reseller. A branch consists of that
-// reseller or reseller and all its direct and indirect customers.
+// InBranch reports whether an account is in the branch of a reseller. A branch consists of that
+// reseller and all its direct and indirect customers.
 func (s *State) InBranch(reseller, account string) bool {
 	a := s.accounts.Get(account)
 	if a == nil {
@@ -64,9 +64,9 @@ func (s *State) SellerOf(a *Account) string {
 	return ""
 }
 
-// admitBranch validates the position of an account in the hierarchy of resellers and commission resellers. To rule out
+// admitBranch validates the position of an account in the hierarchy of resellers. To rule out
 // cycles and chains that are too long, it only needs to check the ancestors of the account. The reason is that an
-// account with customers can neither move to another parent nor switch between reseller and commission reseller.
+// account with customers can neither move to another parent nor switch between paying for calls and earning a commission.
 func (s *State) admitBranch(a, old *Account) core.Outcome {
 	switch {
 	case (a.IsReseller || a.Reseller != "") && a.Type != Customer:

@@ -47,7 +47,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 		return err
 	}
 	name := strings.NewReplacer(
-		"client", "customer", "vendor", "carrier", "agent", "reseller", "code", "prefix",
+		"client", "customer", "vendor", "carrier", "agent", "reseller", "codes", "dash", "code", "prefix",
 		"ingresses", "mapping-gateways", "ingress", "mapping-gateway", "egress", "routing-gateway", "_", "-",
 	).Replace(unknown.GetSpecifiedName())
 	switch {
