@@ -72,7 +72,7 @@ func TestSigning(t *testing.T) {
 		"reseller's key": {func(s *stirWorld) {
 			s.addKey("reseller", s.signer)
 			s.ledger.must(s.t, &fsm.Put{Record: &ledger.Account{ID: "r", Type: ledger.Customer, Currency: "EUR", IsReseller: true, Commission: 1, SigningKey: "reseller"}})
-			s.change(core.SubjectAccount, "c1", "agent=r")
+			s.change(core.SubjectAccount, "c1", "reseller=r")
 		}, "", "reseller B" + usual, ""},
 	} {
 		stirBubble(t, name, func(t *testing.T, s *stirWorld) {
