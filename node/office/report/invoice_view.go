@@ -82,10 +82,21 @@ func InvoiceState(st *fsm.State, d *invoices.Document) string {
 		return "paid"
 	case st.Invoices.DaysOverdue(d) > 0:
 		return "overdue"
-	case open < d.Total():
+	case paid(d) > 0:
 		return "part-paid"
 	}
 	return "open"
+}
+
+// paid returns the part of an invoice that was settled with money. A credit note lowers the open amount, but pays nothing.
+func paid(d *invoices.Document) billing.Amount {
+	sum := d.Total() - d.Open()
+	for _, s := range d.Settlements {
+		if s.By == invoices.ByCreditNote {
+			sum -= s.Amount
+		}
+	}
+	return sum
 }
 
 // DayAfter returns the day after a named period such as "last-month" or "2026-11", in days since 1970. The time zone
