@@ -75,9 +75,9 @@ func accountColumns(format render.Format) []render.Column[client.Account] {
 		cli.Col("BALANCE", func(a A) any { return a.Balance }),
 		cli.Col("CREDIT", func(a A) any { return a.Credit }),
 		cli.Col("RESERVED", func(a A) any { return a.Reserved }),
-		cli.Col("AVAILABLE", func(a A) any { return a.Available }),
+		cli.Col("AVAILABLE", available),
 		cli.Col("RATE TABLE", func(a A) any { return a.RateTable }),
-		cli.Col("CALLS", func(a A) any { return a.Live }),
+		onlyFor("customer", "CALLS", func(a A) any { return a.Live }),
 		cli.Col("LOCKED", func(a A) any { return a.Locked }),
 		cli.Col("DAYS LEFT", func(a A) any {
 			if a.DaysLeft == nil {
@@ -91,27 +91,37 @@ func accountColumns(format render.Format) []render.Column[client.Account] {
 	}
 }
 
+// available returns the amount that an account's further calls may cost, or nil for a carrier that sets no limit.
+func available(a client.Account) any {
+	if a.Type == "carrier" && !a.Prepaid && a.MaxOwed == 0 {
+		return nil
+	}
+	return a.Available
+}
+
+// onlyFor returns a column that is empty for accounts of any other type.
+func onlyFor(accountType, head string, value func(client.Account) any) render.Column[client.Account] {
+	return cli.Col(head, func(a client.Account) any {
+		if a.Type != accountType {
+			return nil
+		}
+		return value(a)
+	})
+}
+
 func accountStatus() []render.Column[client.Account] {
 	type A = client.Account
-	only := func(accountType, head string, value func(A) any) render.Column[A] {
-		return cli.Col(head, func(a A) any {
-			if a.Type != accountType {
-				return nil
-			}
-			return value(a)
-		})
-	}
 	return []render.Column[A]{
 		cli.Col("BALANCE", func(a A) any { return a.Balance }),
-		only("carrier", "WE OWE", func(a A) any { return max(a.Balance, 0) }),
-		only("carrier", "PREPAID LEFT", func(a A) any { return unlessZero(max(-a.Balance, 0)) }),
+		onlyFor("carrier", "WE OWE", func(a A) any { return max(a.Balance, 0) }),
+		onlyFor("carrier", "PREPAID LEFT", func(a A) any { return unlessZero(max(-a.Balance, 0)) }),
 		cli.Col("RESERVED", func(a A) any { return a.Reserved }),
-		only("customer", "AVAILABLE", func(a A) any { return a.Available }),
+		cli.Col("AVAILABLE", available),
 		cli.Col("GIFT", func(a A) any { return unlessZero(a.Gift) }),
 		cli.Col("ARREARS", func(a A) any { return unlessZero(a.Arrears) }),
-		only("customer", "SPENT TODAY", func(a A) any { return a.Spent }),
-		only("customer", "CALLS", func(a A) any { return a.Live }),
-		only("customer", "CALLS EVER", func(a A) any { return a.CallsTotal }),
+		onlyFor("customer", "SPENT TODAY", func(a A) any { return a.Spent }),
+		onlyFor("customer", "CALLS", func(a A) any { return a.Live }),
+		onlyFor("customer", "CALLS EVER", func(a A) any { return a.CallsTotal }),
 		cli.Col("CREATED", func(a A) any { return a.Created }),
 	}
 }

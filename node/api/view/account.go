@@ -26,6 +26,7 @@ func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
 	}
 	out.Arrears, out.Live, out.CallsTotal, out.Created = a.Arrears, a.Live, a.CallsTotal, Time(a.Created)
 	out.Gift, out.Invoiced, out.Overdue = a.Balance.Gift, st.Invoices.OpenAmount(a.ID), a.Overdue
+	out.IsCard = st.Cards.OfAccount(a.ID) != nil
 	switch {
 	case a.Locked, a.Overdue:
 		out.State = "locked"
@@ -91,13 +92,24 @@ func (f *Forecast) Refresh(ctx context.Context, sums *stats.Store, now core.Time
 
 // Show sets out.DaysLeft, an estimate of how many days the account's money will last. The assumed daily cost is the
 // average of the last seven days, or today's spending if that is higher. [AccountStatus] must have filled in out first.
-func (f *Forecast) Show(_ *fsm.State, a *ledger.Account, out *client.Account) {
-	daily := out.Spent
+func (f *Forecast) Show(st *fsm.State, a *ledger.Account, out *client.Account) {
+	var cost billing.Amount
+	var period time.Duration
 	if past := f.past.Load(); past != nil && a.Created < past.until {
-		days := min((past.until.Sub(a.Created)+day-1)/day, forecastDays)
-		daily = max(daily, past.byAccount[a.Type.String()+":"+a.ID]/billing.Amount(days))
+		cost, period = past.byAccount[a.Type.String()+":"+a.ID], min(past.until.Sub(a.Created), forecastDays*day)
 	}
+	if a.Type == ledger.Customer && period < forecastDays*day { // a new customer's short history includes today
+		zone := st.Params().Zone
+		cost, period = cost.Plus(out.Spent), period+st.At().Sub(max(a.Created, zone.Midnight(zone.Day(st.At()))))
+	}
+	daily := max(perDay(cost, period), float64(out.Spent))
 	if daily > 0 && canRunOut(a) {
-		out.DaysLeft = new(int64(max(out.Available.Plus(out.Reserved), 0) / daily))
+		out.DaysLeft = new(int64(float64(max(out.Available.Plus(out.Reserved), 0)) / daily))
 	}
+}
+
+// perDay scales the cost of a period to 24 hours. A period counts as at least an hour, because the first few calls of a
+// new account say little about its day.
+func perDay(cost billing.Amount, period time.Duration) float64 {
+	return float64(cost) * day.Hours() / max(period.Hours(), 1)
 }
