@@ -45,6 +45,7 @@ const (
 var portalOperations = map[string]scope{
 	"get-session": scopeNone, "sign-out": scopeNone, "touch-session": scopeNone, "change-password": scopeNone,
 	"offer-totp": scopeNone, "enrol-totp": scopeNone, "list-schemas": scopeNone,
+	"search":      scopeNone, // restricted like the lists that it reads
 	"list-phones": scopeList, "search-calls": scopeList, "search-cdrs": scopeList, "export-cdrs": scopeList, "list-traffic": scopeTraffic,
 	"get-account": scopeAccount, "account-ledger": scopeAccount, "list-purchases": scopeAccount,
 	"get-rate-table": scopeRateTable, "list-rates": scopeRateTable, "get-rate": scopeRateTable, "export-rates": scopeRateTable,

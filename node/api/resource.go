@@ -109,11 +109,7 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 		})
 		return rows
 	}
-	visible := redact.VisibleFields(who.token.Role, e.Kind)
-	searchable := func(field string) bool {
-		return visible(field) && (!who.token.HideNumbers || privacy.Searchable(field))
-	}
-	source := listing.Source{Entity: e, Object: new(T), Read: read, Visible: searchable}
+	source := listing.Source{Entity: e, Object: new(T), Read: read, Visible: who.searchable(e)}
 	found, err := listing.Find(ctx, source, in.Query, after, in.Limit)
 	if err != nil {
 		return nil, err
@@ -124,6 +120,12 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 	}
 	out.Body.Totals = found.Totals
 	return out, nil
+}
+
+// searchable returns a function that reports whether the requester may search, filter and sort an entity by a field.
+func (a requester) searchable(e *core.Entity) func(field string) bool {
+	visible := redact.VisibleFields(a.token.Role, e.Kind)
+	return func(field string) bool { return visible(field) && (!a.token.HideNumbers || privacy.Searchable(field)) }
 }
 
 func shownBy[R, T any](st *fsm.State, r R, shows ...func(*fsm.State, R, *T)) (out T) {

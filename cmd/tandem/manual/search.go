@@ -4,27 +4,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-)
 
-// synonyms lists groups of terms that mean the same thing. A search for one term also finds the others.
-var synonyms = [][]string{
-	{"customer", "client"},
-	{"carrier", "vendor", "clearing account", "supplier"},
-	{"reseller", "agent"},
-	{"mapping gateway", "ingress", "inbound trunk"},
-	{"routing gateway", "egress", "outbound trunk"},
-	{"prefix", "code"},
-	{"rate deck", "price list", "pricelist", "tariff"},
-	{"cdr", "record"},
-	{"failover", "hunting"},
-	{"least-cost", "least cost", "lcr"},
-	{"majority", "quorum"},
-	{"reminder", "dunning"},
-	{"payment", "top-up", "topup", "recharge"},
-	{"capacity", "scale", "scaling"},
-	{"cps", "calls per second"},
-	{"data centre", "data center", "datacenter"},
-}
+	"tandem/node/api/words"
+)
 
 // Match is a page that contains all terms of a query.
 type Match struct {
@@ -45,9 +27,9 @@ const (
 // Search returns the pages that contain every word of query or a synonym of it, the best match first. It ignores case,
 // and a word also matches longer words that start with it.
 func Search(pages []Page, query string) (found []Match) {
-	terms := termsOf(query)
+	terms := words.Parse(query)
 	for _, p := range pages {
-		if len(terms) == 0 || slices.ContainsFunc(terms, func(t *regexp.Regexp) bool { return !t.MatchString(p.Text) }) {
+		if !terms.Match(p.Text) {
 			continue
 		}
 		m := Match{Page: p, Excerpt: excerpt(p.Text, terms)}
@@ -71,31 +53,9 @@ func Search(pages []Page, query string) (found []Match) {
 
 var heading = regexp.MustCompile(`(?m)^## .*`)
 
-// termsOf returns one pattern for each word of query. A phrase that has synonyms, such as "price list", is one term.
-func termsOf(query string) (terms []*regexp.Regexp) {
-	words := strings.Fields(strings.ToLower(strings.ToValidUTF8(query, " ")))
-	for len(words) > 0 {
-		n, alternatives := 1, []string{regexp.QuoteMeta(words[0])}
-		if singular, ok := strings.CutSuffix(alternatives[0], "s"); ok && len(singular) > 3 {
-			alternatives[0] = singular
-		}
-		for length := 1; length <= min(len(words), 3); length++ {
-			phrase := strings.Join(words[:length], " ")
-			for _, group := range synonyms {
-				if slices.Contains(group, phrase) || slices.Contains(group, strings.TrimSuffix(phrase, "s")) {
-					n, alternatives = length, group
-				}
-			}
-		}
-		terms = append(terms, regexp.MustCompile(`(?i)(?:^|[^a-z0-9])(?:`+strings.Join(alternatives, "|")+`)`))
-		words = words[n:]
-	}
-	return terms
-}
-
 // excerpt returns the line of a page that contains the most search terms, ignoring the title. The first line wins a
 // tie.
-func excerpt(text string, terms []*regexp.Regexp) string {
+func excerpt(text string, terms words.Terms) string {
 	best, most := "", 0
 	for _, line := range strings.Split(text, "\n")[1:] {
 		n := 0

@@ -191,6 +191,17 @@ func newSearch(from Source, q Query, after *position, limit int) (s *search, err
 	return s, nil
 }
 
+// Matcher returns a function that reports whether a record matches text, as in [Query.Search]. Only the ID and the
+// visible settings are searched. The function is not safe for concurrent use.
+func Matcher(e *core.Entity, visible func(field string) bool, text string) func(core.Record) bool {
+	noStatus := new(struct{})
+	s := search{fields: fieldsOf(Source{Entity: e, Object: noStatus, Visible: visible}), words: strings.Fields(strings.ToLower(text))}
+	return func(r core.Record) bool {
+		s.load(Row{r, noStatus})
+		return s.matches()
+	}
+}
+
 // matches reports whether the loaded row meets all conditions and contains all words.
 func (s *search) matches() bool {
 	for _, c := range s.conditions {

@@ -69,7 +69,7 @@ func allowsParameter(op *huma.Operation, name, value string) bool {
 		return true
 	case "q", "sort":
 		isEntityList := slices.ContainsFunc(op.Parameters, func(p *huma.Param) bool { return p.Name == "where" })
-		return isEntityList || slices.Contains([]string{"search-calls", "list-invoices", "get-report", "export-report"}, op.OperationID)
+		return isEntityList || slices.Contains([]string{"search", "search-calls", "list-invoices", "get-report", "export-report"}, op.OperationID)
 	case "form":
 		return value == "ladder" || value == "json"
 	}
@@ -79,7 +79,7 @@ func allowsParameter(op *huma.Operation, name, value string) bool {
 // Searchable reports whether a list of entities may be searched, filtered and sorted by a field while numbers are hidden.
 func Searchable(field string) bool {
 	return listed(`name type role account reseller currency rate_table group priority locked disabled state balance credit
-		reserved available spent days_left live live_in live_out last_sign_in`, field)
+		reserved available spent days_left live live_in live_out last_sign_in is_reseller is_card`, field)
 }
 
 // Matcher wraps a function that matches a search word against a live call. The function then sees only a masked

@@ -23,7 +23,7 @@ func (reseller Branch) Redact(body any) (any, error) {
 	case client.CallWindow:
 		replaceEach(b.Items, reseller.Portal().call)
 	case client.OnlinePayment, client.List[client.OnlinePayment], client.List[client.PaymentOption]:
-	case client.Identity, client.Authenticator, client.Invoice, client.List[client.Invoice]:
+	case client.Identity, client.Authenticator, client.Invoice, client.List[client.Invoice], client.List[client.SearchHit]:
 	case client.Phone:
 		return reseller.phone(b), nil
 	case client.MappingGateway:

@@ -48,7 +48,7 @@ func (p Portal) Redact(body any) (any, error) {
 		replaceEach(b.Items, p.traffic)
 	case client.List[client.Transfer]:
 		replaceEach(b.Items, p.transfer)
-	case client.Invoice, client.List[client.Invoice]:
+	case client.Invoice, client.List[client.Invoice], client.List[client.SearchHit]:
 	case *client.Problem, client.Done, client.Identity, client.Authenticator, client.Rate,
 		client.List[client.Rate], client.List[client.Purchase], client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
 	default:
@@ -60,7 +60,7 @@ func (p Portal) Redact(body any) (any, error) {
 // VisibleFields returns a function that reports whether a role may search, filter and sort a list by a field. It accepts
 // only fields that Redact leaves in the response.
 func VisibleFields(role string, kind core.SubjectKind) func(field string) bool {
-	status := []string{"state", "balance", "reserved", "available", "spent", "days_left", "live", "live_in", "live_out", "version", "rows", "last_sign_in"}
+	status := []string{"state", "balance", "reserved", "available", "spent", "days_left", "live", "live_in", "live_out", "version", "rows", "last_sign_in", "is_card"}
 	return func(field string) bool {
 		switch role {
 		case access.RolePortal:
