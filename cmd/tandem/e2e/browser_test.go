@@ -111,14 +111,12 @@ func (b *browser) seesNo(text string) {
 	b.until("the page does not say "+text, `return !top.innerText.includes(args[0])`, text)
 }
 
-// click presses buttons and follows links, one after the other. It unfolds a group of the menu if necessary.
+// click presses buttons and follows links, one after the other.
 func (b *browser) click(texts ...string) {
 	b.t.Helper()
 	for _, text := range texts {
 		b.until("something to click says "+text, `
 			const target = find("a, button:enabled, .linked td, summary span, summary b", args[0]);
-			const folded = [...top.querySelectorAll("nav details:not([open]) a")].find((a) => a.textContent === args[0]);
-			if (!target && folded) folded.parentElement.open = true;
 			target?.click();
 			await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
 			return !!target`, text)
@@ -146,7 +144,7 @@ func (b *browser) open(name, kind string) {
 	b.until("the palette", `return document.activeElement.role === "combobox"`)
 	b.press(name)
 	b.until("the palette offers "+name, `
-		const hit = find("[role=option]", args[0]);
+		const hit = [...top.querySelectorAll("[role=option]")].find((e) => e.innerText.replace(/ · .*/, "") === args[0]); // without the display name
 		hit?.click();
 		await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
 		return !!hit`, name+"\n"+kind)

@@ -19,6 +19,8 @@ func TestConsoleForms(t *testing.T) {
 	d.newTrunk()
 	d.advancedSettings()
 	d.settingsByRole()
+	d.companyAndMail()
+	d.durationsAndSearch()
 	d.deckWithUnknownTitles()
 }
 
@@ -132,4 +134,40 @@ func (d *consoleUser) deckWithUnknownTitles() {
 	if out := d.lab.must("rate", "at", "odd", "4930", "2090-01-04"); !strings.Contains(out, "0.25") {
 		d.t.Errorf("want the price 0.25:\n%s", out)
 	}
+}
+
+// The company and its mail server are set up without typing an ID, and invoices then use that server.
+func (d *consoleUser) companyAndMail() {
+	d.click("Your company")
+	d.fill("Company name", "Seller")
+	d.inspect("form company")
+	d.click("Save")
+	d.until("the company is saved", `return !!find("button", "Save")?.disabled`)
+	d.click("Set up outgoing mail to send invoices")
+	d.fill("Mail server", "smtp://127.0.0.1:2525", "Sender address", "billing@example.com")
+	d.click("Save")
+	d.sees("Send a test")
+	d.seesNo("do not use this mail server")
+	d.inspect("form mail")
+}
+
+// The search leads to a parameter, which is shown and entered in the most convenient unit.
+func (d *consoleUser) durationsAndSearch() {
+	d.open("Maximum call duration", "Parameters")
+	d.sees("4 h")
+	d.run(`[...top.querySelectorAll("tr")].find((row) => row.querySelector("code")?.innerText === "CALL_MAX_DURATION").querySelector("button").click()`)
+	d.fill("Value", "1.5")
+	d.inspect("form duration")
+	d.click("Confirm")
+	d.sees("90 min")
+	if out := d.lab.must("param", "get", "CALL_MAX_DURATION"); !strings.Contains(out, "5400") {
+		d.t.Errorf("1.5 h was saved as:\n%s", out)
+	}
+	d.run(`top.querySelector(".find").click()`)
+	d.until("the palette", `return document.activeElement.role === "combobox"`)
+	d.press("ivr")
+	d.sees("Voice menus", "Manual")
+	d.inspect("form palette")
+	d.press("\r")
+	d.sees("Access numbers", "Sounds")
 }

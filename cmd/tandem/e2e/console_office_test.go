@@ -127,7 +127,7 @@ func (d *consoleUser) explainRejection() {
 }
 
 func (d *consoleUser) setUpReseller() {
-	d.click("Resellers", "New reseller")
+	d.click("Customers", "Resellers", "New reseller")
 	d.fill("ID", "north", "Networks", newCustomer, "Price per minute", "7", "Credit limit", "100")
 	d.click("Create reseller")
 	d.sees("Console login")
@@ -143,11 +143,11 @@ func (d *consoleUser) setUpReseller() {
 	d.click("Logins", "Create login")
 	d.sees("Console login")
 	d.inspect("first day login")
-	d.click("Letterheads", "New")
+	d.click("Your company")
 	d.fill("Company name", "North Telecom")
-	d.click("Create")
-	d.sees("Upload a logo")
-	d.click("✕", "Prices")
+	d.click("Save")
+	d.sees("Saved.")
+	d.click("Prices")
 	d.sees("7.00")
 	d.seesNo("Add price")
 
@@ -179,9 +179,13 @@ func (d *consoleUser) useCustomRole() {
 		d.visitMenu(func(string) {
 			d.run(`top.querySelector(".linked td:first-child a")?.click()`)
 			d.until("the object is loaded", `await new Promise((next) => setTimeout(next)); return !top.querySelector("[aria-busy]")`)
-			for _, tab := range eval[[]string](d.browser, `return [...top.querySelectorAll(".tabs a")].map((a) => a.hash)`) {
+			for _, tab := range eval[[]string](d.browser, `return [...top.querySelectorAll(".tabs:not(.entry) a")].map((a) => a.hash)`) {
 				d.run(`location.hash = args[0]`, tab)
-				d.until(tab+" is loaded", `return top.querySelector(".tabs [aria-current=true]")?.hash === args[0] && !top.querySelector("[aria-busy]")`, tab)
+				d.until(tab+" is loaded", `return top.querySelector(".tabs:not(.entry) [aria-current=true]")?.hash === args[0] && !top.querySelector("[aria-busy]")`, tab)
+				for _, sub := range eval[[]string](d.browser, `return [...top.querySelectorAll(".subtabs a")].map((a) => a.hash)`) {
+					d.run(`location.hash = args[0]`, sub)
+					d.until(sub+" is loaded", `return top.querySelector(".subtabs [aria-current=true]")?.hash === args[0] && !top.querySelector("[aria-busy]")`, sub)
+				}
 			}
 			d.run(`location.hash = "/profile"`)
 			d.sees("Your login")

@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -26,11 +27,17 @@ var consoleScreens = []struct{ name, address, text string }{
 	{"record", "/cdrs?open=500", "Customer's side"},
 	{"illegal", "/cdrs?mode=illegal", "203.0.113."},
 	{"report", "/reports?tab=profit", "Per hour"},
+	{"morning", "/reports?tab=morning", "Owed to carriers"},
 	{"simulator", "/simulator?callee=861380013800&account=bluebird", "would go to pacific"},
 	{"blacklist", "/blacklist", "By hand: wangiri"},
 	{"customers", "/customers", "Harbour Hotels"},
 	{"carriers", "/carriers", "eurolink"},
-	{"account", "/accounts?open=harbour&tab=ledger", "Call record "},
+	{"account", "/accounts?open=harbour&tab=ledger", "CDR "},
+	{"summary", "/customers?open=harbour", "Last 24 hours"},
+	{"sorted", "/cdrs?account=kestrel&answered=true&sort=-fee", "in total"},
+	{"packages", "/packages", "500 min"},
+	{"fraud-rules", "/fraud-rules", "Other settings"},
+	{"network-lists", "/network-lists", "Blocks these networks"},
 	{"gateways", "/gateways/routing", " %"},
 	{"gateway", "/gateways/routing?open=pacific", "Service Unavailable"},
 	{"settings", "/gateways/routing?open=pacific&tab=settings", "Destination prefixes"},
@@ -83,11 +90,14 @@ func TestConsoleScreens(t *testing.T) {
 	b.click("中文")
 	b.sees("当前通话", "eurolink")
 	b.picture("chinese")
+	b.run(`location.hash = "/reports?tab=morning"`)
+	b.sees("每日汇总")
+	b.picture("chinese report")
 	b.click("English", "Sign out")
 
 	b.signIn("northwind", password)
 	inspectMenu("portal")
-	for screen, text := range map[string]string{"Overview": "USD per minute", "Call records": "Normal", "Ledger": "Call record ", "Prices": "Nigeria", "Live calls": "Duration"} {
+	for screen, text := range map[string]string{"Overview": "USD per minute", "CDRs": "The newest", "Ledger": "CDR ", "Prices": "Nigeria", "Live calls": "Duration"} {
 		b.click(screen)
 		b.sees(text)
 		b.picture("portal " + screen)
@@ -113,7 +123,13 @@ func (b *browser) visitMenu(look func(screen string)) {
 	for _, screen := range eval[[]string](b, `return [...top.querySelectorAll("nav a:not(.brand)")].map((a) => a.textContent)`) {
 		b.run(`[...top.querySelectorAll("nav a")].find((a) => a.textContent === args[0]).click()`, screen)
 		b.until(screen+" is loaded", `return !!find("nav [aria-current=page]", args[0]) && !top.querySelector("[aria-busy], [role=alert]")`, screen)
+		tabs := eval[[]string](b, `return [...top.querySelectorAll(".tabs.entry [aria-current=false]")].map((a) => a.hash)`)
 		look(screen)
+		for _, tab := range tabs {
+			b.run(`location.hash = args[0]`, tab)
+			b.until(tab+" is loaded", `return top.querySelector(".tabs.entry [aria-current=true]")?.hash === args[0] && !top.querySelector("[aria-busy], [role=alert]")`, tab)
+			look(path.Base(tab))
+		}
 	}
 }
 

@@ -139,7 +139,7 @@ func (d *consoleUser) newCustomer() {
 // findRecord searches until the CDR of a call appears, and opens it.
 func (d *consoleUser) findRecord(callee string) {
 	d.t.Helper()
-	d.open(callee, "Call records")
+	d.open(callee, "CDRs")
 	d.until("the record of "+callee, `
 		if (top.innerText.includes("No CDRs match")) find("button", "Search")?.click();
 		return !!find("td", args[0])`, callee)
@@ -177,8 +177,8 @@ func (d *consoleUser) firstCall() {
 	d.click("Hang up", "Confirm", "Find its CDR", "4930200000")
 	d.sees("Operator", "Charged\n0.25 USD")
 	d.picture("job record")
-	d.click("blue", "Ledger")
-	d.sees("19.75", "Call record ")
+	d.click("blue", "Billing", "Ledger")
+	d.sees("19.75", "CDR ")
 	d.downloads("Export CSV", `"20.00"`)
 }
 
@@ -357,7 +357,7 @@ func (d *consoleUser) reseller() {
 	d.create("Users", "ID", "nora", "Access role", "reseller", "Own account", "north", "Login password", consolePassword)
 	d.click("✕", "Sign out")
 	d.signIn("nora", consolePassword)
-	d.click("Accounts", "New")
+	d.click("Customers", "Accounts", "New")
 	d.fill("ID", "north.bakery", "Account type", "customer", "Account currency", "USD", "Rate table", "sell")
 	d.picture("job reseller form")
 	d.click("Create", "Payment")
@@ -410,7 +410,7 @@ func (d *consoleUser) payWhileTheLeaderDies() {
 	d.home.proc.kill()
 	killed := time.Now()
 	d.run(`loseAnswer(new TypeError("connection reset"))`)
-	d.sees("Ledger", "+500.00 USD", "519.75")
+	d.sees("Summary", "+500.00 USD", "519.75")
 	d.t.Logf("the payment was shown %v after the kill", time.Since(killed).Round(time.Millisecond))
 	if account, _, err := d.lab.api.Account(d.t.Context(), "blue"); err != nil || account.Balance != 519_750_000 {
 		d.t.Errorf("balance %s, %v", account.Balance, err)

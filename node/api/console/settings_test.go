@@ -2,6 +2,7 @@ package console
 
 import (
 	"encoding/json"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/office/report"
 )
 
 // textsOf returns the texts of settings that forms translate. A default that is a single word or a number is a literal
@@ -26,7 +28,7 @@ func textsOf(fields schema.Fields) (texts []string) {
 	return texts
 }
 
-// Every entity, setting and parameter is translated.
+// Every entity, setting, parameter and report is translated.
 func TestChineseSettings(t *testing.T) {
 	raw, err := dist.ReadFile("dist/zh-CN.json")
 	if err != nil {
@@ -43,10 +45,30 @@ func TestChineseSettings(t *testing.T) {
 	for _, p := range core.Registry() {
 		texts = append(texts, p.Label, p.About)
 	}
+	for _, kind := range report.Kinds() {
+		texts = append(texts, kind.Title, kind.Help)
+	}
 	slices.Sort(texts)
 	for _, text := range slices.Compact(texts) {
 		if chinese[text] == "" {
 			t.Errorf("%q is missing in src/zh/settings.json", text)
 		}
+	}
+}
+
+// The filter of the CDR list offers every end reason.
+func TestResultFilter(t *testing.T) {
+	source, err := os.ReadFile("src/screens/cdrs.tsx")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, list, _ := strings.Cut(string(source), "const reasons = `")
+	list, _, _ = strings.Cut(list, "`")
+	var want []string
+	for r := core.EndNormal; r <= core.LastEndReason; r++ {
+		want = append(want, r.String())
+	}
+	if slices.Sort(want); !slices.Equal(strings.Fields(list), want) {
+		t.Errorf("the reasons in cdrs.tsx must be %v", want)
 	}
 }

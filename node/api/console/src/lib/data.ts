@@ -24,7 +24,8 @@ function setOverdue(key: string, since?: number) {
   overdue.set(next);
 }
 
-export type Loaded<T> = { data?: T; error?: Error };
+/** stale is true while the data still belongs to the previous request, for example to another period. */
+export type Loaded<T> = { data?: T; error?: Error; stale?: boolean };
 
 /**
  * useLoad calls load when key changes, after each commit, and at the interval given by every. If a request fails with a
@@ -36,7 +37,7 @@ export function useLoad<T>(
   load: (signal: AbortSignal, show: (part: T) => void) => Promise<T>,
   every = pace.normal,
 ): Loaded<T> {
-  const [loaded, setLoaded] = useState<Loaded<T>>({});
+  const [loaded, setLoaded] = useState<Loaded<T> & { key?: string }>({});
   useLayoutEffect(() => {
     if (!key) return setLoaded({});
     let timer: number;
@@ -48,7 +49,7 @@ export function useLoad<T>(
       if (document.hidden) return;
       round?.abort();
       const { signal } = (round = new AbortController());
-      const result: Loaded<T> = await load(signal, (data) => signal.aborted || setLoaded({ data })).then(
+      const result: Loaded<T> = await load(signal, (data) => signal.aborted || setLoaded({ data, key })).then(
         (data) => ({ data }),
         (error) => ({ error }),
       );
@@ -56,7 +57,7 @@ export function useLoad<T>(
       const failing = result.error instanceof Refusal && result.error.transient;
       if (!failing) {
         fresh = Date.now();
-        setLoaded(result);
+        setLoaded({ ...result, key });
       }
       setOverdue(key, failing ? fresh : undefined);
       if (failing || every !== pace.once) timer = setTimeout(refresh, failing ? retryPause : every);
@@ -71,7 +72,7 @@ export function useLoad<T>(
       document.removeEventListener("visibilitychange", refresh);
     };
   }, [key, every, useStore(commits)]);
-  return loaded;
+  return { ...loaded, stale: !!key && loaded.key !== key };
 }
 
 // Without a quorum, a node cannot confirm that its data is current. The console then accepts stale data and shows a

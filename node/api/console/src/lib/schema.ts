@@ -1,7 +1,8 @@
 // The API's descriptions of entities, and the conversion between their settings and the text in form fields.
 import { Store } from "./store";
-import { dateTime, instant, label } from "./text";
+import { dateTime, instant, label, t } from "./text";
 import type { EntitySchema, FieldSchema } from "./types";
+import { parseQuantity, quantity } from "./units";
 
 export type Entity = EntitySchema;
 export type Field = FieldSchema;
@@ -28,6 +29,31 @@ export function toText(field: Field, value: unknown): string {
   if (field.type === "object") return JSON.stringify(value);
   if (Array.isArray(value)) return value.map((element) => element || "any").join(", ");
   return field.type === "time" ? dateTime(value as string) : String(value);
+}
+
+/** captionOf returns the words for a choice, a default or an example of a setting. */
+export function captionOf({ values = [], captions, unit }: Field, value: string): string {
+  const i = values.indexOf(value);
+  if (i >= 0) return captions ? t(captions[i]) : label(value);
+  const measured = unit && parseQuantity(value, unit);
+  return measured ? quantity(...measured) : t(value);
+}
+
+const maxElements = 5;
+
+/** toDisplay formats a value for reading, with its caption or unit. It shortens a long list. */
+export function toDisplay(field: Field, value: unknown): string {
+  if (!toText(field, value)) return "";
+  if (value === true) return t("Yes");
+  if (field.type === "object") return Array.isArray(value) ? String(value.length) : t("Yes");
+  if (Array.isArray(value)) {
+    const first = value
+      .slice(0, maxElements)
+      .map((element) => toDisplay(field, element) || "any")
+      .join(", ");
+    return value.length > maxElements ? `${first} ${t("and {0} more", value.length - maxElements)}` : first;
+  }
+  return field.values ? captionOf(field, String(value)) : quantity(toText(field, value), field.unit);
 }
 
 /**

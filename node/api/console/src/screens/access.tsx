@@ -26,7 +26,9 @@ export function Sessions() {
         needs="DELETE /sessions/{id}"
         danger
         run={() => change("DELETE", child("/sessions", s.id))}
-      />
+      >
+        <p>{t("The user is signed out on this device, and can sign in again.")}</p>
+      </Action>
     );
   return (
     <Page title={t("Sessions")} command={command("user sessions")} curl={curl("/sessions")}>
@@ -108,7 +110,9 @@ export function Tokens() {
                   needs="DELETE /tokens/{id}"
                   danger
                   run={() => change("DELETE", child("/tokens", k.id))}
-                />
+                >
+                  <p>{t("Programs that use this token lose access at once. This cannot be undone.")}</p>
+                </Action>
               ),
               "number",
             ],
@@ -133,6 +137,7 @@ export function Profile() {
         needs="PUT /session/password"
         run={(body) => ask("PUT", "/session/password", { body }).then(() => identity.set(null))}
       >
+        <p>{t("You are signed out, and must sign in with the new password.")}</p>
         <CurrentPassword />
         <Input
           name="new"

@@ -2,29 +2,28 @@
 import { change } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
 import { exportList } from "../lib/export";
-import { child, to } from "../lib/route";
+import { child, here, to } from "../lib/route";
 import { isStaff, may, notOwnAccount, ownReseller } from "../lib/session";
 import { aligned, cents, clock, count, duration, label, money, t } from "../lib/text";
-import type { Account, Alarm, Phone, Purchase, RateTable, Transfer } from "../lib/types";
+import type { Account, Alarm, Phone, Purchase, RateTable, Traffic, Transfer } from "../lib/types";
 import { Task } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
-import { Badge, Card, type Tab, Tile, type Tone } from "../ui/layout";
+import { Badge, Card, Facts, type Tab, Tile, type Tone } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { AlarmList } from "./alarms";
-import { Records } from "./cdrs";
 import { PhoneConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
 import { GatewaysOf, Load } from "./gateways";
 import { LoginsOf } from "./logins";
-import { Ladder, InvoicesOf } from "./later";
+import { InvoicesOf, Ladder, Records, Statements } from "./later";
 import { mayOnboard, NewCarrier, NewCustomer, NewReseller } from "./onboarding";
 import { Payment, PaymentList, standing } from "./payments";
 import { mayImport, Prices } from "./rates";
-import { Statements } from "./reports";
-import { Quality } from "./traffic";
+import { Quality, qualityColumns } from "./traffic";
 
 const pathOf = (a: Account) => child("/accounts", a.id);
-const roleOf = (a: Account) => (a.type === "carrier" ? t("Carrier") : a.is_reseller ? t("Reseller") : t("Customer"));
+const roleOf = (a: Account) =>
+  a.type === "carrier" ? t("Carrier") : a.is_reseller ? t("Reseller") : a.is_card ? t("Calling card") : t("Customer");
 
 /** accountColumns returns the columns of a list of accounts. The given columns follow the name. */
 export const accountColumns = (...more: Column<Account>[]): Column<Account>[] => [
@@ -32,7 +31,7 @@ export const accountColumns = (...more: Column<Account>[]): Column<Account>[] =>
   ...more,
   [t("State"), (a) => <State of={a} />, undefined, "state"],
   [t("Rate table"), (a) => <Ref path="/rate-tables" id={a.rate_table} />, undefined, "rate_table"],
-  [t("Live calls"), (a) => <Load of={a} />, "number", "live"],
+  [t("Live calls"), (a) => a.type !== "carrier" && <Load of={a} />, "number", "live"],
   [
     t("Days left"),
     (a) => a.days_left !== undefined && (a.days_left > 365 ? t("Over a year") : a.days_left),
@@ -53,10 +52,11 @@ export const accounts = (): Extras<Account> => ({
   columns: () => accountColumns([t("Role"), roleOf]),
   views: [runningOut(), { name: "locked", title: t("Locked"), where: "state=locked" }],
   bulk: [
-    { title: t("Lock"), patch: () => ({ locked: true }) },
-    { title: t("Unlock"), patch: () => ({ locked: false }) },
+    { title: t("Lock"), effect: t("New calls are rejected until you unlock the account."), patch: () => ({ locked: true }) },
+    { title: t("Unlock"), effect: t("The account can be used for calls again."), patch: () => ({ locked: false }) },
     {
       title: t("Change rate table"),
+      effect: t("New calls are priced with this rate table. Earlier charges do not change."),
       patch: ({ rate_table }) => ({ rate_table }),
       fields: <Input name="rate_table" title={t("Rate table")} suggest="/rate-tables" required />,
     },
@@ -74,7 +74,11 @@ export const accounts = (): Extras<Account> => ({
         subject={a.id}
         needs="POST /accounts/{id}/lock"
         run={() => change("POST", `${pathOf(a)}/${a.locked ? "unlock" : "lock"}`)}
-      />
+      >
+        <p>
+          {a.locked ? t("The account can be used for calls again.") : t("New calls are rejected until you unlock the account.")}
+        </p>
+      </Action>
     </>
   ),
   tabs: tabsOf,
@@ -106,7 +110,7 @@ function payers(where: string): Extras<Account> {
 }
 
 export const customers = (): Extras<Account> => ({
-  ...payers("type=customer,is_reseller=false"),
+  ...payers("type=customer,is_reseller=false,is_card=false"),
   title: t("Customers"),
   help: t("Customers send you calls and pay for them."),
   columns: () => payerColumns([t("Reseller"), (a) => <Ref path="/accounts" id={a.reseller} />, undefined, "reseller"]),
@@ -142,32 +146,41 @@ export const carriers = (): Extras<Account> => ({
 function tabsOf(a: Account): (Tab | false)[] {
   const carrier = a.type === "carrier";
   return [
+    { name: "summary", title: t("Summary"), content: <Summary of={a} /> },
     may("GET /payments") && {
       name: "payments",
+      group: t("Billing"),
       title: t("Payments"),
       content: <PaymentList search={{ account: a.id }} empty={t("No payments yet.")} />,
     },
-    !carrier && may("GET /invoices") && { name: "invoices", title: t("Invoices"), content: <InvoicesOf account={a} /> },
+    !carrier &&
+      may("GET /invoices") && {
+        name: "invoices",
+        group: t("Billing"),
+        title: t("Invoices"),
+        content: <InvoicesOf account={a} />,
+      },
     !!a.is_reseller && { name: "customers", title: t("Customers"), content: <CustomersOf reseller={a.id} /> },
     may("GET /gateways/mapping") &&
       a.id !== ownReseller() && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
-    may("GET /rate-tables") && { name: "rates", title: t("Rates"), content: <RatesOf account={a} /> },
+    may("GET /rate-tables") && { name: "rates", group: t("Rates"), title: t("Rates"), content: <RatesOf account={a} /> },
     may("GET /traffic") && {
       name: "traffic",
+      group: t("Traffic"),
       title: t("Traffic"),
       content: <Quality by={carrier ? "carrier" : "account"} name={a.id} />,
     },
-    may("GET /cdrs") && { name: "cdrs", title: t("Calls"), content: <Records search={{ account: a.id }} /> },
-    may("GET /alarms") && { name: "alarms", title: t("Alarms"), content: <AlarmsOf account={a} /> },
+    may("GET /cdrs") && { name: "cdrs", group: t("Traffic"), title: t("CDRs"), content: <Records search={{ account: a.id }} /> },
     may("GET /users") && a.id !== ownReseller() && { name: "logins", title: t("Logins"), content: <LoginsOf account={a.id} /> },
-    may("GET /payments") && { name: "ledger", title: t("Ledger"), content: <Ledger of={a} /> },
+    may("GET /payments") && { name: "ledger", group: t("Billing"), title: t("Ledger"), content: <Ledger of={a} /> },
     may("GET /payments") &&
       may("GET /reports") && {
         name: "statements",
+        group: t("Billing"),
         title: t("Statements"),
         content: <Statements account={a.id} since={a.created} />,
       },
-    !carrier && { name: "packages", title: t("Packages"), content: <Purchases of={a} /> },
+    !carrier && { name: "packages", group: t("Rates"), title: t("Packages"), content: <Purchases of={a} /> },
   ];
 }
 
@@ -246,6 +259,7 @@ function RatesOf({ account: a }: { account: Account }) {
       needs="PATCH /accounts/{id}"
       run={(body, key) => change("PATCH", pathOf(a), { key, body })}
     >
+      <p>{t("New calls are priced with this rate table. Earlier charges do not change.")}</p>
       <Input name="rate_table" title={t("Rate table")} value={a.rate_table} suggest="/rate-tables" required />
     </Action>
   );
@@ -274,9 +288,43 @@ function RatesOf({ account: a }: { account: Account }) {
   );
 }
 
-function AlarmsOf({ account: a }: { account: Account }) {
-  const group = `${a.type === "carrier" ? "carrier" : "customer"} ${a.id}`;
-  return <AlarmList alarms={useList<Alarm>("/alarms").data?.items.filter((alarm) => alarm.group === group)} />;
+/** Summary shows what needs attention, the account's terms, and its recent traffic and payments. */
+function Summary({ of: a }: { of: Account }) {
+  const alarms = useList<Alarm>(may("GET /alarms") && "/alarms").data?.items.filter(({ group }) =>
+    [a.type, "balance", "fraud"].some((kind) => group.split("/")[0] === `${kind} ${a.id}`),
+  );
+  const by = a.type === "carrier" ? "carrier" : "account";
+  const traffic = useList<Traffic>(may("GET /traffic") && "/traffic", { by, name: a.id, minutes: 24 * 60 });
+  return (
+    <>
+      {!!alarms?.length && <AlarmList title={t("Needs attention")} alarms={alarms} />}
+      <div class="columns">
+        <Card title={t("Account")}>
+          <Facts
+            of={[
+              [t("Rate table"), a.rate_table ? <Ref path="/rate-tables" id={a.rate_table} /> : t("none")],
+              [t("Credit limit"), a.credit && cents(a.credit, a.currency)],
+              [
+                t("Open invoices"),
+                a.invoices_open && <a href={here({ tab: "invoices" })}>{cents(a.invoices_open, a.currency)}</a>,
+              ],
+              [t("Reseller"), a.reseller && <Ref path="/accounts" id={a.reseller} />],
+              [t("Email"), a.email?.join(", ")],
+              [t("Postal address"), a.address],
+              [t("Since"), clock(a.created)],
+              [t("Note"), a.note],
+            ]}
+          />
+        </Card>
+        {may("GET /traffic") && (
+          <Card title={t("Last 24 hours")}>
+            <Table list={traffic} columns={qualityColumns()} empty={t("No calls in this period.")} />
+          </Card>
+        )}
+      </div>
+      {may("GET /payments") && <PaymentList search={{ account: a.id }} empty={t("No payments yet.")} />}
+    </>
+  );
 }
 
 export function Ledger({ of: a }: { of: Account }) {
@@ -291,7 +339,7 @@ export function Ledger({ of: a }: { of: Account }) {
           [t("Kind"), (row) => label(row.kind)],
           [
             t("Memo"),
-            (row) => (row.cdr ? <a href={to("/cdrs", { open: row.cdr })}>{t("Call record {0}", row.cdr)}</a> : row.memo),
+            (row) => (row.cdr ? <a href={to("/cdrs", { open: row.cdr })}>{t("CDR {0}", row.cdr)}</a> : row.memo),
             "wrap",
           ],
           [t("By"), (row) => row.actor],
@@ -306,6 +354,7 @@ export function Purchases({ of }: { of: Account }) {
   const path = `${pathOf(of)}/packages`;
   const buy = (
     <Action title={t("Buy")} needs="POST /accounts/{id}/packages" run={(body, key) => change("POST", path, { body, key })}>
+      <p>{t("The price of the package is charged to the account now.")}</p>
       <Input name="package" title={t("Package")} suggest="/packages" required />
     </Action>
   );
@@ -354,7 +403,7 @@ export const phones: Extras<Phone> = {
     </>
   ),
   tabs: (p) => [
-    may("GET /cdrs") && { name: "cdrs", title: t("Calls"), content: <Records search={{ part: p.number }} /> },
+    may("GET /cdrs") && { name: "cdrs", title: t("CDRs"), content: <Records search={{ part: p.number }} /> },
     may("GET /traces/{id}") && {
       name: "registrations",
       title: t("Registrations"),

@@ -9,7 +9,7 @@ import { clock, label, t } from "../lib/text";
 import type { Alarm, AlarmEvent, AlarmRule, Channel, ChannelTest, Delivery, Symptom } from "../lib/types";
 import { Failure, Task, toast } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
-import { Badge, Card, Drawer, Facts, Page, Tabs } from "../ui/layout";
+import { Badge, Card, Drawer, Facts, Page, Tabs, type Tone } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { type Extras, Ref } from "./entities";
 import { AlarmRemedy } from "./remedy";
@@ -17,19 +17,8 @@ import { AlarmRemedy } from "./remedy";
 export function Alarms() {
   const { open } = useRoute().query;
   const { data, error } = useList<Alarm>("/alarms", {}, pace.live);
-  const links = [
-    ["/alarm-rules", t("Rules")],
-    ["/channels", t("Channels")],
-  ].map(
-    ([path, title]) =>
-      may(`GET ${path}`) && (
-        <a class="button" href={to(path)}>
-          {title}
-        </a>
-      ),
-  );
   return (
-    <Page title={t("Alarms")} actions={links} command={command("alarm list")} curl={curl("/alarms")}>
+    <Page title={t("Alarms")} command={command("alarm list")} curl={curl("/alarms")}>
       <Failure error={error} />
       <Tabs
         tabs={[
@@ -51,9 +40,9 @@ const subjects: [RegExp, string][] = [
   [/^undelivered$/, "/channels"],
 ];
 
-const severity = (y: Symptom) => (
-  <Badge tone={y.severity === "critical" ? "bad" : y.severity === "warning" ? "plain" : "warn"}>{label(y.severity)}</Badge>
-);
+const tones: Record<string, Tone> = { critical: "critical", major: "bad", minor: "warn", warning: "plain" };
+
+const severity = (y: Symptom) => <Badge tone={tones[y.severity]}>{label(y.severity)}</Badge>;
 
 const sentence = (y: Symptom) => (
   <>
@@ -114,16 +103,25 @@ export function AlarmList({ alarms, title }: { alarms?: Alarm[]; title?: string 
 
 /** Move is the button that gives an alarm another state. */
 function Move({ alarm, state, title }: { alarm: Alarm; state: Alarm["state"]; title: string }) {
+  const effects: Record<string, string> = {
+    open: t("The alarm is shown as needing attention again."),
+    acknowledged: t("Your colleagues see that you are handling this alarm."),
+    silenced: t("No messages about this alarm are sent during this time."),
+    closed: t("The alarm moves to the history."),
+  };
   return (
     <Action
       title={title}
       subject={alarm.group}
       needs="POST /alarms/{id}/state"
-      run={({ note, hours = "0" }, key) =>
-        change("POST", `/alarms/${alarm.id}/state`, { key, body: { state, note, for: Math.round(+hours * 3600) } })
+      run={({ note, minutes = "0" }, key) =>
+        change("POST", `/alarms/${alarm.id}/state`, { key, body: { state, note, for: Math.round(+minutes * 60) } })
       }
     >
-      {state === "silenced" && <Input name="hours" title={t("For how many hours")} type="number" value="1" max={744} required />}
+      <p>{effects[state]}</p>
+      {state === "silenced" && (
+        <Input name="minutes" title={t("Duration")} unit="min" value="60" pattern="[0-9]*[.]?[0-9]+" required />
+      )}
       <Input name="note" title={t("Note")} />
     </Action>
   );
@@ -198,14 +196,18 @@ function Undelivered() {
           subject={channel}
           needs="POST /channels/{id}/retry"
           run={(_, key) => change("POST", `${child("/channels", channel)}/retry`, { key })}
-        />{" "}
+        >
+          <p>{t("The undelivered messages of this channel are sent again.")}</p>
+        </Action>{" "}
         <Action
           title={t("Discard all")}
           subject={channel}
           danger
           needs="DELETE /channels/{id}/deliveries"
           run={(_, key) => change("DELETE", `${child("/channels", channel)}/deliveries`, { key })}
-        />
+        >
+          <p>{t("The undelivered messages of this channel are deleted and never sent.")}</p>
+        </Action>
       </>
     );
   return (

@@ -10,10 +10,11 @@ import { clock, label, language, setLanguage, t } from "../lib/text";
 import type { Identity, Status } from "../lib/types";
 import { Task, Toast } from "../ui/feedback";
 import { Badge, Page } from "../ui/layout";
+import { Entries } from "../ui/navigation";
 import { Loading } from "../ui/table";
 import { healthTone, isSingle } from "./cluster";
-import { menu, screens } from "./menu";
-import { Palette } from "./palette";
+import { Palette } from "./later";
+import { menu, unlisted } from "./menu";
 import { SignIn } from "./sign-in";
 
 const theme = preference("theme", "light dark");
@@ -49,7 +50,9 @@ function Frame({ user }: { user: Identity }) {
   useLoad(!!user.session && "rights", followRights);
   useKeys(() => setPalette(true));
 
-  const screen = screens().find((s) => s.path === path);
+  const groups = menu();
+  const entries = [...unlisted(), ...groups.flatMap(([, items]) => items)];
+  const screen = entries.flat().find((s) => s.path === path);
   return (
     <div class="frame">
       <nav class={menuOpen ? "open" : ""} onClick={() => setMenuOpen(false)}>
@@ -59,12 +62,12 @@ function Frame({ user }: { user: Identity }) {
         <a href={to("/")} aria-current={path === "/" && "page"}>
           {t("Overview")}
         </a>
-        {menu().map(([title, items, folded]) => (
-          <details hidden={!items.length} open={!folded || items.some((item) => item.path === path)}>
+        {groups.map(([title, items]) => (
+          <details hidden={!items.length} open>
             <summary onClick={(e) => e.stopPropagation()}>{title}</summary>
-            {items.map((item) => (
-              <a href={to(item.path)} aria-current={item.path === path && "page"}>
-                {item.title}
+            {items.map((entry) => (
+              <a href={to(entry[0].path)} aria-current={entry.some((s) => s === screen) && "page"}>
+                {entry[0].title}
               </a>
             ))}
           </details>
@@ -79,15 +82,18 @@ function Frame({ user }: { user: Identity }) {
         </button>
         <Health />
         <Preferences />
+        <a href={to("/help")}>{t("Help")}</a>
         <a href={to("/profile")}>{user.name}</a>
         <Task quiet title={t("Sign out")} run={signOut} />
       </header>
-      <main class="stack" key={path}>
-        <Banners />
-        {screen?.content ??
-          (described ? <Page title={t("This page does not exist, or your role cannot open it.")} /> : <Loading />)}
-      </main>
-      {palette && <Palette onClose={() => setPalette(false)} />}
+      <Entries.Provider value={entries}>
+        <main class="stack" key={path}>
+          <Banners />
+          {screen?.content ??
+            (described ? <Page title={t("This page does not exist, or your role cannot open it.")} /> : <Loading />)}
+        </main>
+        {palette && <Palette onClose={() => setPalette(false)} />}
+      </Entries.Provider>
     </div>
   );
 }

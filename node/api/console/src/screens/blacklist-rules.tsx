@@ -7,6 +7,7 @@ import { child, to } from "../lib/route";
 import { may } from "../lib/session";
 import { clock, count, label, t } from "../lib/text";
 import type { BlacklistDryRun, Parameter } from "../lib/types";
+import { quantity, unitsFrom } from "../lib/units";
 import { Copy, Failure, Incomplete } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Card, Drawer, Facts, Tile } from "../ui/layout";
@@ -41,8 +42,9 @@ export function BlacklistRules() {
               {ofOneList.map((p) => (
                 <Input
                   name={p.name}
-                  title={titleOf(p.name) + (p.unit ? ` (${t(p.unit)})` : "")}
+                  title={titleOf(p.name) + (p.unit && !unitsFrom(p.unit).length ? ` (${t(p.unit)})` : "")}
                   value={p.value}
+                  unit={p.unit}
                   help={t(p.about)}
                 />
               ))}
@@ -50,12 +52,12 @@ export function BlacklistRules() {
           ))}
         </Form>
       </Card>
-      {trial && <Outcome {...trial} />}
+      {trial && <Outcome {...trial} rules={rules} />}
     </Drawer>
   );
 }
 
-function Outcome({ parameters, run }: Trial) {
+function Outcome({ parameters, run, rules }: Trial & { rules: Parameter[] }) {
   const changes = Object.entries(parameters);
 
   async function save() {
@@ -75,7 +77,10 @@ function Outcome({ parameters, run }: Trial) {
       />
       {changes.length > 0 && (
         <Action title={t("Put in force")} primary needs="PUT /params/{id}" run={save}>
-          <Facts of={changes.map(([name, value]) => [titleOf(name), value])} />
+          <p>{t("These values apply to new calls on all nodes at once.")}</p>
+          <Facts
+            of={changes.map(([name, value]) => [titleOf(name), quantity(value, rules.find((p) => p.name === name)?.unit)])}
+          />
         </Action>
       )}
     </>

@@ -55,7 +55,11 @@ export function Blacklist() {
             [t("Refused"), (e) => count(e.hits), "number"],
             [
               "",
-              (e) => <Action title={t("Lift")} subject={e.number} needs="DELETE /blacklist/{number}" run={() => lift(e)} />,
+              (e) => (
+                <Action title={t("Lift")} subject={e.number} needs="DELETE /blacklist/{number}" run={() => lift(e)}>
+                  <p>{t("This entry no longer blocks calls. A blacklist rule can block the number or address again.")}</p>
+                </Action>
+              ),
               "number",
             ],
           ]}
@@ -87,11 +91,10 @@ function Add() {
       <Input
         name="seconds"
         title={t("Duration")}
-        options={[
-          ["", t("Until it is removed")],
-          ["3600", t("1 h")],
-          ["86400", t("24 h")],
-        ]}
+        unit="s"
+        usualUnit="h"
+        pattern="[0-9]*[.]?[0-9]+"
+        placeholder={t("Until it is removed")}
       />
       <Input name="account" title={t("Account")} placeholder={t("All")} suggest="/accounts" />
       <Input name="memo" title={t("Memo")} />

@@ -80,11 +80,9 @@ export function Orders({ call }: { call: Call }) {
         <Input name="hang_up" title={t("Hang up afterwards")} type="checkbox" />
       </Action>
       {call.playing && (
-        <Action
-          title={t("Stop the sound")}
-          needs="DELETE /calls/{id}/playback"
-          run={() => change("DELETE", `${path}/playback`)}
-        />
+        <Action title={t("Stop the sound")} needs="DELETE /calls/{id}/playback" run={() => change("DELETE", `${path}/playback`)}>
+          <p>{t("The sound that is playing in this call stops.")}</p>
+        </Action>
       )}
       <Action title={t("Transfer the call")} needs="POST /calls/{id}/transfer" run={transfer}>
         <Input name="callee" title={t("Number to call")} required />

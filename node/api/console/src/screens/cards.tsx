@@ -50,6 +50,7 @@ function Actions({ batch }: { batch: CardBatch }) {
         needs="POST /accounts/{id}/card-payments"
         run={({ account, pin }, key) => change("POST", `${child("/accounts", account)}/card-payments`, { body: { pin }, key })}
       >
+        <p>{t("The balance of the card moves to the account. This cannot be undone.")}</p>
         <Input name="account" title={t("Account")} suggest="/accounts" required />
         <Input name="pin" title={t("Card PIN")} required />
       </Action>
@@ -61,7 +62,7 @@ export function BatchCards({ batch }: { batch: CardBatch }) {
   const path = child("/card-batches", batch.id);
   const income = useGet<CardBatch>(path).data?.income;
   const list = usePages<CallingCard>(`${path}/cards`);
-  const amount = (value?: string) => money(value, batch.currency);
+  const amount = (value?: string) => value && money(value, batch.currency);
   return (
     <Card>
       <Actions batch={batch} />

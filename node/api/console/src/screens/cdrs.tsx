@@ -1,6 +1,8 @@
 import { useState } from "preact/hooks";
-import { pace, useGet, usePages } from "../lib/data";
+import { type List } from "../lib/api";
+import { getPages, pace, useGet, useLoad } from "../lib/data";
 import { command, curl } from "../lib/export";
+import { exportStream } from "../lib/export-stream";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff, seesNumbers } from "../lib/session";
@@ -17,6 +19,7 @@ import {
   label,
   money,
   percent,
+  plus,
   protocolName,
   storedText,
   t,
@@ -52,6 +55,11 @@ function Result({ of }: { of: CDR }) {
   );
 }
 
+const reasons = `bad-number blocked busy canceled commit-timeout cps credit do-not-originate expired failed forbidden
+  identity internal invalid-caller late-answer limit locked malformed media-timeout no-answer no-money
+  no-rate no-route normal offline operator over-limit overload reaped rejected restored timeout transferred
+  unacknowledged unknown-source voided wrong-address`.split(/\s+/);
+
 const modes = (): [string, string][] => [
   ["mapping", t("Mapping gateway")],
   ["phone", t("Phone")],
@@ -63,7 +71,14 @@ const modes = (): [string, string][] => [
 ];
 
 /** A field is a column of the table, and the titles and plain values of its cells in a CSV file. */
-type Field = { column: Column<CDR>; csv: [title: string, value: (r: CDR) => unknown][] };
+type Field = {
+  column: Column<CDR>;
+  csv: [title: string, value: (r: CDR) => unknown][];
+  /** total adds up the column, if its values can be added. */
+  total?: (rows: CDR[]) => string;
+};
+
+type NamedField = Field & { name: string };
 
 const text = (title: string, value: (r: CDR) => string | number | undefined): Field => ({
   column: [title, value],
@@ -86,6 +101,16 @@ const amount = (title: string, value: (r: CDR) => [amount?: string, currency?: s
     [title, (r) => value(r)[0]],
     [`${title} (${t("Currency")})`, (r) => value(r)[1]],
   ],
+  total: (rows) =>
+    [...Map.groupBy(rows.map(value), ([, currency]) => currency)]
+      .filter(([currency]) => currency)
+      .map(([currency, amounts]) =>
+        money(
+          amounts.reduce((sum, [next = "0"]) => plus(sum, next), "0"),
+          currency,
+        ),
+      )
+      .join(" + "),
 });
 
 const allFields = (): Record<string, Field | false> => ({
@@ -114,7 +139,10 @@ const allFields = (): Record<string, Field | false> => ({
   identity: text(t("Caller identity"), (r) => r.identity && [r.identity.result, r.identity.attestation].join(" ").trim()),
   recorded: isStaff() && text(t("Recording"), (r) => (r.recorded ? t("Recorded") : undefined)),
   pdd: seconds("PDD", (r) => r.pdd, delay),
-  duration: seconds(t("Duration"), (r) => r.duration),
+  duration: {
+    ...seconds(t("Duration"), (r) => r.duration),
+    total: (rows) => duration(rows.reduce((sum, r) => sum + (r.duration ?? 0), 0)),
+  },
   unrelayed: seconds(t("Time without voice"), (r) => r.unrelayed),
   unsold: isStaff() && seconds(t("Unsold time"), (r) => r.unsold),
   fee: amount(t("Charged"), (r) => (r.currency ? [r.fee, r.currency] : [r.cost, r.cost_currency])),
@@ -125,10 +153,10 @@ const allFields = (): Record<string, Field | false> => ({
 });
 
 /** visibleFields returns the chosen fields. A list of illegal calls has its own, because they have no account or money. */
-function visibleFields(search: Query, chosen: string[]): Field[] {
+function visibleFields(search: Query, chosen: string[]): NamedField[] {
   const names = search.mode === "illegal" ? ["ended", "source", "caller", "callee", "result", "calls"] : chosen;
   const fields = allFields();
-  return names.flatMap((name) => fields[name] || []);
+  return names.flatMap((name) => (fields[name] ? { ...fields[name], name } : []));
 }
 
 export function CDRs() {
@@ -160,7 +188,6 @@ export function CDRs() {
   async function exportAs(format: string) {
     setExportProblem(undefined);
     const cells = visibleFields(search, chosenColumns.value).flatMap((field) => field.csv);
-    const { exportStream } = await import("./deferred");
     const lost = await exportStream("/cdrs/export", search, `cdrs.${format}`, format === "csv" ? cells : undefined).catch(
       setExportProblem,
     );
@@ -175,23 +202,23 @@ export function CDRs() {
     </>
   );
   return (
-    <Page
-      title={t("Call records")}
-      actions={actions}
-      command={command("cdr search", [], flags)}
-      curl={curl(withQuery("/cdrs", search))}
-    >
+    <Page title={t("CDRs")} actions={actions} command={command("cdr search", [], flags)} curl={curl(withQuery("/cdrs", search))}>
       <Form key={link} inline submit={t("Search")} run={run}>
         {seesNumbers() && <Input name="part" title={t("Number or Call-ID")} value={part} />}
         {hasCustomers() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
         {isStaff() && <Input name="gateway" title={t("Gateway")} value={gateway} suggest="/gateways/routing" />}
-        <Input name="reason" title={t("Result")} value={reason} placeholder="no-money" />
+        <Input
+          name="reason"
+          title={t("Result")}
+          value={reason}
+          options={[["", t("All")], ...reasons.map((name): [string, string] => [name, label(name)])]}
+        />
         <Input name="from" title={t("From")} type="datetime-local" value={dateTime(from)} />
         <Input name="to" title={t("Until")} type="datetime-local" value={dateTime(until)} />
         <Input name="mode" title={t("Billing mode")} value={mode} options={[["", t("All")], ...modes()]} />
         {hasCustomers() && <Input name="source" title={t("Source address")} value={source} placeholder="203.0.113.0/24" />}
-        <Input name="min_duration" title={t("Minimum seconds")} type="number" min={0} value={min_duration} />
-        <Input name="max_duration" title={t("Maximum seconds")} type="number" min={0} value={max_duration} />
+        <Input name="min_duration" title={t("Minimum duration")} unit="s" value={min_duration} />
+        <Input name="max_duration" title={t("Maximum duration")} unit="s" value={max_duration} />
         <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
       </Form>
       <Failure error={exportProblem} />
@@ -202,6 +229,27 @@ export function CDRs() {
   );
 }
 
+const pageSize = 100;
+
+/** maxLoaded is the number of CDRs that the browser loads to sort them or to add them up. Reports have no such limit. */
+const maxLoaded = 10_000;
+
+/** current leaves out the CDRs that a correction has replaced. The newest CDR must come first. */
+const current = (rows: CDR[]) => [...Map.groupBy(rows, (r) => r.amends ?? r.seq).values()].map(([newest]) => newest);
+
+/** sorted orders CDRs by the plain values of a field. The order is written like "fee" or "-fee". */
+function sorted(rows: CDR[], fields: NamedField[], order = ""): CDR[] {
+  const field = fields.find(({ name }) => name === order.replace("-", ""));
+  if (!field) return rows;
+  const [[, value]] = field.csv;
+  const key = (r: CDR) => (field.column[2] === "number" ? Number(value(r) ?? 0) : (value(r) ?? ""));
+  const direction = order.startsWith("-") ? -1 : 1;
+  return rows
+    .map((row) => ({ row, key: key(row) }))
+    .sort((a, b) => direction * (Number(a.key > b.key) - Number(a.key < b.key)))
+    .map(({ row }) => row);
+}
+
 /** Records lists the CDRs of a search. It does not refresh by itself: rows must not move under the reader. */
 export function Records({
   search,
@@ -210,11 +258,48 @@ export function Records({
   search: Query;
   link?: (r: CDR) => string;
 }) {
+  const { sort } = useRoute().query;
+  const fields = visibleFields(search, useStore(chosenColumns));
+  const [shown, setShown] = useState(pageSize);
+  const [addingUp, setAddingUp] = useState(false);
+  const all = addingUp || fields.some(({ name }) => name === sort?.replace("-", ""));
+  const wanted = Math.max(shown, all ? maxLoaded : 0);
+  const { data, error, stale } = useLoad<List<CDR> & { finished?: boolean }>(
+    withQuery("/cdrs", { ...search, wanted }),
+    async (signal, show) => ({
+      ...(await getPages<CDR>("/cdrs", search, wanted, signal, all ? undefined : show)),
+      finished: true,
+    }),
+    pace.once,
+  );
+  const rows = data && !(all && stale) ? sorted(data.items, fields, sort) : undefined;
+  const more = rows && (data?.next || rows.length > shown) ? () => setShown(shown + pageSize) : undefined;
   return (
     <Card>
+      {!!rows?.length && data?.finished && (
+        <div class="row totals">
+          <span>{data.next ? t("The newest {0} CDRs", count(rows.length)) : t("{0} in total", count(rows.length))}</span>
+          {fields.map(
+            ({ column: [title], total }) =>
+              total && (
+                <span>
+                  {title} <b>{total(current(data.items)) || "–"}</b>
+                </span>
+              ),
+          )}
+          {data.next && !all && <button onClick={() => setAddingUp(true)}>{t("Add up more CDRs")}</button>}
+        </div>
+      )}
+      {rows && all && data?.next && (
+        <p class="notice warn">
+          {t("Older CDRs are not included in the order or the totals. Narrow the search, or use a report.")}
+        </p>
+      )}
       <Table
-        list={usePages<CDR>("/cdrs", search, 100, pace.once)}
-        columns={visibleFields(search, useStore(chosenColumns)).map((field) => field.column)}
+        list={{ data: rows && data, error, more }}
+        rows={rows?.slice(0, shown)}
+        sort={sort ?? "-ended"}
+        columns={fields.map(({ name, column: [title, cell, style] }): Column<CDR> => [title, cell, style, name])}
         link={link}
         empty={t("No CDRs match.")}
       />
@@ -300,7 +385,7 @@ function CallRecord({ seq }: { seq: string }) {
   const tried = r?.attempts?.findLast((attempt) => !attempt.skipped);
   return (
     <Drawer
-      title={t("Call record {0}", seq)}
+      title={t("CDR {0}", seq)}
       actions={
         r && (
           <>

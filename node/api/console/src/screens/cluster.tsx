@@ -80,7 +80,7 @@ function Health() {
             <Tile title={t("Non-voters up")} value={`${cluster.non_voters_up} / ${cluster.non_voters}`} />
           )}
           <Tile title={t("Log index")} value={count(cluster.commit)} />
-          <Tile title={t("Call records")} value={count(cluster.cdrs)} />
+          <Tile title={t("CDRs")} value={count(cluster.cdrs)} />
           <Tile
             title={t("Age of backup")}
             value={cluster.backup?.restorable ? duration(cluster.backup.age) : "–"}
@@ -186,7 +186,9 @@ function Drain({ node }: { node: Node }) {
         subject={node.node}
         needs="POST /nodes/{id}/undrain"
         run={() => change("POST", `${path}/undrain`)}
-      />
+      >
+        <p>{t("The node accepts new calls again.")}</p>
+      </Action>
     );
   return (
     <Action

@@ -54,8 +54,16 @@ const states = () => ({
 const inventory = (): Extras<DID> => ({
   views: Object.entries(states()).map(([name, title]) => ({ name, title, where: `state=${name}` })),
   bulk: [
-    { title: t("Offer in the portal"), patch: () => ({ offered: true }) },
-    { title: t("Release"), patch: () => ({ account: null }) },
+    {
+      title: t("Offer in the portal"),
+      effect: t("Customers can order these numbers in the portal while they are free."),
+      patch: () => ({ offered: true }),
+    },
+    {
+      title: t("Release"),
+      effect: t("These numbers are taken from their customers, who no longer receive calls to them."),
+      patch: () => ({ account: null }),
+    },
   ],
   columns: () => [
     [t("Last number of range"), (n) => n.last, undefined, "last"],

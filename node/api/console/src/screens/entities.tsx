@@ -3,15 +3,15 @@ import { change } from "../lib/api";
 import { useObject } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, go, here, to, useRoute, withQuery } from "../lib/route";
-import { type Entity, idOf, type Item, titleOf, toText, valueOf } from "../lib/schema";
+import { captionOf, type Entity, type Field, idOf, type Item, titleOf, toDisplay, valueOf } from "../lib/schema";
 import { hasCustomers, may } from "../lib/session";
 import { label, t } from "../lib/text";
 import { Failure } from "../ui/feedback";
 import { Action } from "../ui/form";
-import { type Content, Drawer, Page, type Tab, Tabs } from "../ui/layout";
+import { type Content, Drawer, ObjectPage, Page, type Tab, Tabs } from "../ui/layout";
 import { type Column, Loading } from "../ui/table";
-import { History } from "./audit";
 import { type Bulk, EntityList, type ListOptions } from "./entity-list";
+import { History } from "./later";
 import { commandOf, Create, Settings } from "./settings";
 
 /** Extras is what an entity shows beside its settings. Without any, its list has the common settings. */
@@ -27,6 +27,8 @@ export type Extras<T> = ListOptions & {
   readOnly?: (item: T) => boolean;
   /** columns is called while the list renders, so it may use hooks. */
   columns?: () => Column<T>[];
+  /** moreColumns are shown before the generated columns. */
+  moreColumns?: () => Column<T>[];
   summary?: (item: T) => Content;
   actions?: (item: T) => Content;
   tabs?: (item: T) => (Tab | false)[];
@@ -41,25 +43,45 @@ export function Ref({ path, id }: { path: string; id?: string }) {
   return id && may(`GET ${path}`) ? <a href={to(path, { open: id })}>{id}</a> : <>{id}</>;
 }
 
+const maxColumns = 5;
+const maxDefaultLength = 20;
+
+/** unsetText says what an empty setting means, if that fits into a cell. */
+function unsetText(f: Field): string {
+  if (f.type === "boolean") return t("No");
+  if (!f.default || f.roles) return "–";
+  return f.inherit || f.default.length > maxDefaultLength ? t("Default") : captionOf(f, f.default);
+}
+
+/** commonColumns shows the first basic settings or their defaults. The last column names all other settings that are set. */
 function commonColumns(entity: Entity): Column<Item>[] {
-  const listed = entity.fields.filter((f) => f.level === "basic" && !f.secret && !f.bulky && f.type !== "object");
-  return listed.map((f) => [
+  const shown = entity.fields.filter((f) => !f.secret && !f.bulky && f.format !== "pem");
+  const listed = shown.filter((f) => f.level === "basic" && f.type !== "object").slice(0, maxColumns);
+  const others = shown.filter((f) => !listed.includes(f));
+  const rest = (item: Item) =>
+    others
+      .filter((f) => valueOf(item, f))
+      .map((f) => `${t(f.label)}: ${toDisplay(f, valueOf(item, f))}`)
+      .join(" · ") || "–";
+  const columns = listed.map((f): Column<Item> => [
     t(f.label),
-    (item) =>
-      valueOf(item, f) === true
-        ? t("Yes")
-        : valueOf(item, f) !== undefined && `${toText(f, valueOf(item, f))} ${t(f.unit ?? "")}`.trim(),
+    (item) => toDisplay(f, valueOf(item, f)) || <small>{unsetText(f)}</small>,
     undefined,
     f.name,
   ]);
+  return others.length ? [...columns, [t("Other settings"), rest, "wrap"]] : columns;
 }
 
 /** switching offers to disable and enable the selected objects of any entity that has this setting. */
 const switching = (entity: Entity): Bulk[] =>
   entity.fields.some((f) => f.name === "disabled")
     ? [
-        { title: t("Disable"), patch: () => ({ disabled: true }) },
-        { title: t("Enable"), patch: () => ({ disabled: false }) },
+        {
+          title: t("Disable"),
+          effect: t("These objects keep their settings, but are not used until you enable them."),
+          patch: () => ({ disabled: true }),
+        },
+        { title: t("Enable"), effect: t("These objects are used again at once."), patch: () => ({ disabled: false }) },
       ]
     : [];
 
@@ -75,7 +97,8 @@ export function Entities<T>({ entity, extras }: Props<T>) {
 }
 
 function ListPage<T>({ entity, extras }: Props<T>) {
-  const { create } = useRoute().query;
+  const { create, setting } = useRoute().query;
+  const sought = entity.fields.find((f) => f.name === setting);
   const add = may(`PUT ${entity.path}/{id}`) && (
     <button class="primary" onClick={() => go(here({ create: true }))}>
       {extras.create?.title ?? t("New")}
@@ -91,11 +114,16 @@ function ListPage<T>({ entity, extras }: Props<T>) {
       curl={curl(withQuery(entity.path, { where }))}
     >
       <small>{help}</small>
+      {sought && <p class="notice plain">{t("Open a row to change its setting “{0}”.", t(sought.label))}</p>}
       <EntityList<T & Item>
         {...extras}
         entity={entity}
         bulk={extras.bulk ?? switching(entity)}
-        columns={[[label(entity.key), idOf, undefined, entity.key], ...(extras.columns?.() ?? commonColumns(entity))]}
+        columns={[
+          [label(entity.key), idOf, undefined, entity.key],
+          ...(extras.moreColumns?.() ?? []),
+          ...(extras.columns?.() ?? commonColumns(entity)),
+        ]}
         empty={
           <>
             {t("Nothing here yet.")}
@@ -116,7 +144,7 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
   const path = child(entity.path, id);
   const { data, error } = useObject<T & Item>(path);
   const writable = data && !extras.readOnly?.(data.object);
-  const Frame = extras.pageTitle ? Page : Drawer;
+  const Frame = extras.pageTitle ? ObjectPage : Drawer;
   const actions = writable && (
     <>
       {extras.actions?.(data.object)}
@@ -126,7 +154,9 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
         needs={`DELETE ${entity.path}/{id}`}
         danger
         run={(_, key) => change("DELETE", path, { key }).then(() => go(here({ open: "", tab: "" })))}
-      />
+      >
+        <p>{t("The settings are deleted, and live calls continue. An object that is still in use cannot be deleted.")}</p>
+      </Action>
     </>
   );
   return (

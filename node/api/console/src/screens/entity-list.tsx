@@ -16,7 +16,7 @@ import { type Column, Table } from "../ui/table";
 export type View = { name: string; title: string; where: string; sort?: string };
 
 /** Bulk is a change of settings that can be applied to all selected objects. The fields ask for its values. */
-export type Bulk = { title: string; patch: (values: Values) => Item; fields?: Content };
+export type Bulk = { title: string; effect: string; patch: (values: Values) => Item; fields?: Content };
 
 export type ListOptions = {
   /** where restricts the list to a part of the entity, such as "type=carrier". */
@@ -156,13 +156,14 @@ function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
   return (
     <div class="card bulk">
       <b>{subject}</b>
-      {bulk.map(({ title, patch, fields }) => (
+      {bulk.map(({ title, effect, patch, fields }) => (
         <Action
           title={title}
           subject={subject}
           needs={`PATCH ${entity.path}/{id}`}
           run={(values, key) => apply("PATCH", key, patch(values))}
         >
+          <p>{effect}</p>
           {names}
           {fields}
         </Action>
@@ -174,6 +175,7 @@ function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
         danger
         run={(_, key) => apply("DELETE", key)}
       >
+        <p>{t("The settings are deleted, and live calls continue. An object that is still in use cannot be deleted.")}</p>
         {names}
       </Action>
       <button class="quiet" onClick={onDone}>

@@ -11,9 +11,9 @@ import { Action } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { TestCall } from "./call-control";
-import { Records } from "./cdrs";
 import { CarrierConnection, CustomerConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
+import { Records } from "./later";
 import { Pings } from "./routing";
 import { Quality, qualityColumns } from "./traffic";
 

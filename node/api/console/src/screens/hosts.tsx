@@ -6,17 +6,13 @@ import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { count, dateTime, instant, percent, t } from "../lib/text";
 import type { Done, Erased, History, Host, StoredDay, Usage } from "../lib/types";
+import { size } from "../lib/units";
 import { Bar, Chart } from "../ui/chart";
 import { toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { Periods, usePeriod, zoom } from "../ui/period";
 import { type Column, Table } from "../ui/table";
-
-function size(bytes: number) {
-  const unit = Math.min(Math.max(Math.floor(Math.log10(bytes) / 3), 1), 4);
-  return `${(bytes / 1000 ** unit).toFixed(1)} ${" kMGT"[unit]}B`;
-}
 
 const latency = (seconds: number) => `${count(1000 * seconds)} ms`;
 

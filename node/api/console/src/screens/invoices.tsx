@@ -175,7 +175,11 @@ function Details({ number }: { number: string }) {
         {received(d) && +d.open > 0 && <PayOnline account={d.account} currency={d.currency} invoice={d.number} />}
         {!received(d) && +d.open > 0 && <BookPayment of={d} />}
         {!received(d) && d.kind === "invoice" && d.state !== "cancelled" && <Credit of={d} />}
-        {!received(d) && <Action title={t("Send by mail")} subject={number} needs="POST /invoices/{number}/mails" run={mail} />}
+        {!received(d) && (
+          <Action title={t("Send by mail")} subject={number} needs="POST /invoices/{number}/mails" run={mail}>
+            <p>{t("The PDF is sent to the email addresses of the customer's account.")}</p>
+          </Action>
+        )}
       </div>
       {d.mail_error && <p class="notice warn">{d.mail_error}</p>}
       <Card>

@@ -6,7 +6,9 @@ import { Store, useStore } from "../lib/store";
 type Deferred = typeof import("./deferred");
 
 const loaded = new Store<Deferred | undefined>(undefined);
-import("./deferred").then((screens) => loaded.set(screens));
+
+/** provide receives the second script. main.tsx loads it, so that no screen imports the screens that use it. */
+export const provide = (script: Deferred) => loaded.set(script);
 
 function later<Name extends keyof Deferred>(name: Name) {
   return ((props: object) => {
@@ -18,6 +20,11 @@ function later<Name extends keyof Deferred>(name: Name) {
 export const BatchCards = later("BatchCards");
 export const MenuEditor = later("MenuEditor");
 export const Blacklist = later("Blacklist");
+export const Company = later("Company");
+export const OutgoingMail = later("OutgoingMail");
+export const Palette = later("Palette");
+export const CDRs = later("CDRs");
+export const Records = later("Records");
 export const Calls = later("Calls");
 export const ForgotPassword = later("ForgotPassword");
 export const HeaderTrial = later("HeaderTrial");
@@ -36,6 +43,10 @@ export const Parameters = later("Parameters");
 export const Player = later("Player");
 export const Profile = later("Profile");
 export const Reconcile = later("Reconcile");
+export const Reports = later("Reports");
+export const Statements = later("Statements");
+export const Audit = later("Audit");
+export const History = later("History");
 export const ResetPassword = later("ResetPassword");
 export const Resources = later("Resources");
 export const Sessions = later("Sessions");
@@ -45,7 +56,6 @@ export const Sounds = later("Sounds");
 export const StoredData = later("StoredData");
 export const Tokens = later("Tokens");
 export const Traceback = later("Traceback");
-export const Trend = later("Trend");
 export const Upgrade = later("Upgrade");
 export const Inventory = later("Inventory");
 export const InventoryFiles = later("InventoryFiles");

@@ -1,27 +1,31 @@
 // Which screens there are. A new screen is one line here; a new entity of the API needs none.
 import { entities, titleOf } from "../lib/schema";
 import { hasCustomers, isStaff, may, ownReseller } from "../lib/session";
-import { t } from "../lib/text";
+import { count, t } from "../lib/text";
 import type { CardBatch, PaymentProvider } from "../lib/types";
 import type { Content } from "../ui/layout";
 import { accounts, carriers, customers, phones, resellers } from "./accounts";
 import { alarmRules, Alarms, channels } from "./alarms";
-import { Audit } from "./audit";
 import { certificates, signingKeys } from "./certificates";
 import {
+  Audit,
   BatchCards,
   Blacklist,
   Calls,
+  CDRs,
+  Company,
   HeaderTrial,
   Help,
-  Invoices,
-  OnlinePayments,
   Inventory,
   InventoryFiles,
+  Invoices,
+  OnlinePayments,
+  OutgoingMail,
   OwnDIDs,
   Parameters,
   Profile,
   Reconcile,
+  Reports,
   Sessions,
   Simulator,
   Sounds,
@@ -29,7 +33,6 @@ import {
   Traceback,
   WebhookAddress,
 } from "./later";
-import { CDRs } from "./cdrs";
 import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
 import { mappingGateways, routingGateways } from "./gateways";
@@ -38,10 +41,10 @@ import { NumberSearch, numberTables } from "./number-tables";
 import { numberSets } from "./numbers";
 import { Overview } from "./overview";
 import { Payments } from "./payments";
-import { ResellerOverview, NewLetterhead, NewMailing, OwnLedger, OwnPrices, OwnStatements } from "./portal";
+import { ResellerOverview, NewMailing, OwnLedger, OwnPrices, OwnStatements } from "./portal";
 import { rateTables } from "./rates";
-import { letterheads, Reports, schedules } from "./reports";
-import { fraudRules, Incidents, Qualities } from "./routing";
+import { schedules } from "./report-schedules";
+import { fraudRules, Incidents, networkLists, Qualities } from "./routing";
 import { sinks } from "./sinks";
 import { roles, users } from "./users";
 
@@ -76,120 +79,116 @@ function dids() {
 
 const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownReseller() ? <ResellerOverview /> : <Overview /> });
 
-/** menu returns the screens that the user may see, in at most eight groups. Rarely used groups start folded. */
-export function menu(): [heading: string, screens: Screen[], folded?: boolean][] {
-  const groups: [string, Screen[][], boolean?][] = [
-    [
-      hasCustomers() ? t("Customers") : t("Account"),
-      [
-        entity("/accounts", customers(), "/customers"),
-        entity("/accounts", resellers(), "/resellers"),
-        entity("/gateways/mapping", mappingGateways),
-        entity("/phones", phones),
-        entity("/domains"),
-        dids(),
-      ],
-    ],
-    [
-      t("Carriers"),
-      [
-        isStaff() ? entity("/accounts", carriers(), "/carriers") : [],
-        entity("/gateways/routing", routingGateways),
-        plain("/gateway-groups", "/time-rules", "/header-rules"),
-        screen("/header-trial", t("Try header rules"), <HeaderTrial />, "POST /routes/try"),
-        screen("/quality", t("Route quality"), <Qualities />, "GET /routes/quality"),
-      ],
-    ],
-    [
-      t("Numbers"),
-      [
-        screen("/numbers", t("Find a number"), <NumberSearch />),
-        screen("/did-files", t("Import or export DIDs"), <InventoryFiles />, "GET /dids/export"),
-        screen("/blacklist", t("Blacklist"), <Blacklist />),
-        ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
-        entity("/number-tables", numberTables),
-        plain("/areas", "/lookups"),
-        entity("/signing-keys", signingKeys),
-        plain("/trust-lists", "/access-numbers", "/menus", "/bound-numbers"),
-      ],
-      true,
-    ],
-    [
-      t("Rates"),
-      [
-        own("/prices", t("Prices"), <OwnPrices />),
-        entity("/rate-tables", rateTables),
-        plain("/packages", "/calendars", "/exchange-rates"),
-      ],
-      true,
-    ],
-    [
-      t("Billing"),
-      [
-        screen("/invoices", t("Invoices"), <Invoices />),
-        screen("/payments", t("Payments"), <Payments />),
-        screen("/online-payments", t("Online payments"), <OnlinePayments />),
-        entity("/accounts", accounts()),
-        own("/ledger", t("Ledger"), <OwnLedger />),
-        own("/statements", t("Statements"), <OwnStatements />),
-        entity<PaymentProvider>("/payment-providers", { summary: (provider) => <WebhookAddress of={provider} /> }),
-        plain("/subscriptions"),
-        entity<CardBatch>("/card-batches", { summary: (batch) => <BatchCards batch={batch} /> }),
-        screen("/reconciliation", t("Reconciliation"), <Reconcile />, "POST /accounts/{id}/reconciliations"),
-        entity("/report-schedules", {
-          ...schedules,
-          create: ownReseller() ? { title: t("New"), form: <NewMailing /> } : undefined,
-        }),
-        entity("/letterheads", {
-          ...letterheads,
-          create: ownReseller() ? { title: t("New"), form: <NewLetterhead /> } : undefined,
-        }),
-      ],
-      true,
-    ],
-    [
-      t("Traffic"),
-      [
-        screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
-        screen("/cdrs", t("Call records"), <CDRs />),
-        isStaff() ? screen("/traceback", t("Traceback"), <Traceback />, "GET /cdrs/traceback") : [],
-        screen("/reports", t("Reports"), <Reports />),
-        screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
-      ],
-    ],
-    [
-      t("Alarms"),
-      [
-        screen("/alarms", t("Alarms"), <Alarms />),
-        entity("/alarm-rules", alarmRules),
-        entity("/channels", channels),
-        screen("/fraud-incidents", t("Fraud"), <Incidents />),
-        entity("/fraud-rules", fraudRules),
-      ],
-      true,
-    ],
-  ];
-  const settings = [
-    screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"),
-    screen("/params", t("Parameters"), <Parameters />),
-    entity("/sinks", sinks),
-    entity("/certificates", certificates),
-    screen("/sounds", t("Sounds"), <Sounds />),
+/** An entry of the menu is a screen, followed by the helper objects and tools that are its tabs. */
+type Entry = Screen[];
+
+const entry = (...screens: Screen[][]): Entry => screens.flat();
+
+const trafficEntries = () => [
+  screen("/calls", t("Live calls"), <Calls />, "GET /calls/search"),
+  entry(
+    screen("/cdrs", t("CDRs"), <CDRs />),
+    isStaff() ? screen("/traceback", t("Traceback"), <Traceback />, "GET /cdrs/traceback") : [],
+    entity("/sinks", { ...sinks, title: t("CDR export") }),
+  ),
+  entry(
+    screen("/reports", t("Reports"), <Reports />),
+    entity("/report-schedules", { ...schedules, create: ownReseller() ? { title: t("New"), form: <NewMailing /> } : undefined }),
+  ),
+  entry(screen("/alarms", t("Alarms"), <Alarms />), entity("/alarm-rules", alarmRules), entity("/channels", channels)),
+  entry(screen("/blacklist", t("Blacklist"), <Blacklist />), entity("/network-lists", networkLists)),
+  entry(
+    screen("/fraud-incidents", t("Fraud"), <Incidents />),
+    entity("/fraud-rules", fraudRules),
+    entity("/signing-keys", signingKeys),
+    entity("/trust-lists"),
+  ),
+];
+
+const customerEntries = () => [
+  entry(
+    entity("/accounts", customers(), "/customers"),
+    entity("/accounts", resellers(), "/resellers"),
+    entity("/accounts", accounts()),
+  ),
+  entity("/gateways/mapping", mappingGateways),
+  entry(entity("/phones", phones), entity("/domains")),
+  entry(dids(), screen("/did-files", t("Import or export DIDs"), <InventoryFiles />, "GET /dids/export")),
+  entry(entity("/menus", { title: t("Voice menus") }), entity("/access-numbers"), screen("/sounds", t("Sounds"), <Sounds />)),
+  entry(
+    entity<CardBatch>("/card-batches", {
+      title: t("Calling cards"),
+      moreColumns: () => [[t("Number of cards"), (batch) => count(batch.cards), "number", "cards"]],
+      summary: (batch) => <BatchCards batch={batch} />,
+    }),
+    entity("/bound-numbers"),
+  ),
+];
+
+const routingEntries = () => [
+  entry(
+    isStaff() ? entity("/accounts", carriers(), "/carriers") : [],
+    screen("/reconciliation", t("Reconciliation"), <Reconcile />, "POST /accounts/{id}/reconciliations"),
+  ),
+  entry(
+    entity("/gateways/routing", routingGateways),
+    screen("/quality", t("Route quality"), <Qualities />, "GET /routes/quality"),
+    plain("/gateway-groups", "/time-rules", "/header-rules"),
+    screen("/header-trial", t("Try header rules"), <HeaderTrial />, "POST /routes/try"),
+  ),
+  screen("/simulator", t("Route simulator"), <Simulator />, "POST /routes/simulate"),
+  entry(
+    ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
+    entity("/number-tables", numberTables),
+    plain("/areas", "/lookups"),
+    screen("/numbers", t("Find a number"), <NumberSearch />),
+  ),
+];
+
+const billingEntries = () => [
+  own("/prices", t("Prices"), <OwnPrices />),
+  entry(entity("/rate-tables", rateTables), plain("/packages", "/subscriptions", "/calendars", "/exchange-rates")),
+  screen("/invoices", t("Invoices"), <Invoices />),
+  entry(
+    screen("/payments", t("Payments"), <Payments />),
+    screen("/online-payments", t("Online payments"), <OnlinePayments />),
+    entity<PaymentProvider>("/payment-providers", { summary: (provider) => <WebhookAddress of={provider} /> }),
+  ),
+  own("/ledger", t("Ledger"), <OwnLedger />),
+  own("/statements", t("Statements"), <OwnStatements />),
+];
+
+const settingsEntries = (unplaced: Screen[]) => [
+  entry(screen("/company", t("Your company"), <Company />, "GET /letterheads"), entity("/letterheads")),
+  screen("/mail", t("Outgoing mail"), <OutgoingMail />, "GET /channels"),
+  entry(
     entity("/users", ownReseller() ? customerLogins() : users),
     entity("/roles", roles),
     screen("/sessions", t("Sessions"), <Sessions />),
     screen("/tokens", t("Tokens"), <Tokens />),
-    screen("/audit", t("Audit trail"), <Audit />),
-    screen("/help", t("Help"), <Help />, "GET /session"),
+  ),
+  entry(screen("/params", t("Parameters"), <Parameters />), unplaced),
+  entry(screen("/cluster", t("Cluster"), <Cluster />, "GET /nodes"), entity("/certificates", certificates)),
+  screen("/audit", t("Audit trail"), <Audit />),
+];
+
+/** menu returns the entries that the user may see. An entity that no entry names becomes a tab of Parameters. */
+export function menu(): [heading: string, entries: Entry[]][] {
+  const groups: [string, Entry[]][] = [
+    [t("Traffic"), trafficEntries()],
+    [hasCustomers() ? t("Customers") : t("Account"), customerEntries()],
+    [t("Routing"), routingEntries()],
+    [t("Billing"), billingEntries()],
   ];
-  groups.push([t("Settings"), settings, true]);
-  const placed = new Set(groups.flatMap(([, items]) => items.flat().map((s) => s.path)));
-  settings.splice(2, 0, plain(...entities.value.map((e) => e.path).filter((path) => !placed.has(path))));
-  return groups.map(([heading, items, folded]) => [heading, items.flat(), folded && isStaff()]);
+  const placed = [...groups.flatMap(([, entries]) => entries), ...settingsEntries([])].flat().map((s) => s.path);
+  const unplaced = entities.value.map((e) => e.path).filter((path) => !placed.includes(path));
+  groups.push([t("Settings"), settingsEntries(plain(...unplaced))]);
+  return groups.map(([heading, entries]) => [heading, entries.filter((screens) => screens.length)]);
 }
 
-export const screens = () => [
-  home(),
-  ...menu().flatMap(([, items]) => items),
-  ...screen("/profile", t("Your login"), <Profile />, "GET /session"),
+/** unlisted returns the screens that are outside the groups of the menu. */
+export const unlisted = (): Entry[] => [
+  [home()],
+  screen("/help", t("Help"), <Help />, "GET /session"),
+  screen("/profile", t("Your login"), <Profile />, "GET /session"),
 ];

@@ -7,6 +7,7 @@ import { child, go, to, useRoute, withQuery } from "../lib/route";
 import { may } from "../lib/session";
 import { clock, count, label, t } from "../lib/text";
 import type { NumberFacts, NumberOwner, NumberTable } from "../lib/types";
+import { size } from "../lib/units";
 import { Failure, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Card, Facts, Page } from "../ui/layout";
@@ -15,8 +16,7 @@ import { type Extras, Ref } from "./entities";
 
 const pathOf = (table: NumberTable) => child("/number-tables", table.id);
 
-const version = (v: NumberTable["active"]) =>
-  v && `${t("{0} rows", count(v.rows))} · ${(v.bytes / 1e6).toFixed(1)} MB · ${clock(v.at)}`;
+const version = (v: NumberTable["active"]) => v && `${t("{0} rows", count(v.rows))} · ${size(v.bytes)} · ${clock(v.at)}`;
 
 function Import({ table }: { table: NumberTable }) {
   const [file, setFile] = useState<File>();
@@ -68,7 +68,9 @@ export const numberTables: Extras<NumberTable> = {
         subject={table.id}
         needs="PUT /number-tables/{id}/active"
         run={() => change("PUT", `${pathOf(table)}/active`, { body: { version: table.previous?.version } })}
-      />
+      >
+        <p>{t("New calls use the previous version of this table.")}</p>
+      </Action>
     ),
   tabs: (table) => [
     may("POST /number-tables/{id}/imports") && { name: "import", title: t("Import"), content: <Import table={table} /> },

@@ -8,7 +8,6 @@ import { may } from "../lib/session";
 import { t } from "../lib/text";
 import type { NumberMatch } from "../lib/types";
 import { Badge } from "../ui/layout";
-import type { Extras } from "./entities";
 
 type TesterProps = {
   /** subject changes whenever the same number could get another answer. */
@@ -51,8 +50,8 @@ export function DialPlanTester({ rules }: { rules: Item[] }) {
 }
 
 /** numberSets gives number lists and number groups their tester. */
-export const numberSets = (path: string): Extras<Item> => ({
-  summary: (set) => (
+export const numberSets = (path: string) => ({
+  summary: (set: Item) => (
     <Tester
       subject={path}
       test={(number) => get(child(`${child(path, idOf(set))}/test`, number))}

@@ -1,4 +1,5 @@
-import { pace, status, useList } from "../lib/data";
+import { type List } from "../lib/api";
+import { get, pace, status, useList, useLoad } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { to } from "../lib/route";
 import { serverText } from "../lib/server-text";
@@ -7,7 +8,7 @@ import { useStore } from "../lib/store";
 import { count, delay, duration, label, percent, t } from "../lib/text";
 import type { SettingFinding, Member, Status, Traffic } from "../lib/types";
 import { Badge, Card, Page, Tile } from "../ui/layout";
-import { Table } from "../ui/table";
+import { Loading, Table } from "../ui/table";
 import { Balance } from "./accounts";
 import { AlarmList } from "./alarms";
 import { Checklist } from "./checklist";
@@ -18,7 +19,7 @@ import { Causes, Charts, currenciesOf, Periods, qualityColumns, type Subject, su
 export function Overview() {
   const cluster = useStore(status);
   const { minutes } = usePeriod();
-  const total = useTotals({}).data?.items[0];
+  const totals = useTotals({});
   const own = useOwnAccount();
   return (
     <Page
@@ -38,12 +39,12 @@ export function Overview() {
       {own && <Balance of={own} />}
       {may("GET /traffic") && (
         <>
-          <Figures cluster={cluster} total={total} />
+          {totals.data ? <Figures cluster={cluster} total={totals.data.items[0]} /> : !totals.error && <Loading />}
           <Charts />
           <div class="columns">
             {isStaff() && <Busiest title={t("Busiest routing gateways")} by="routing_gateway" path="/gateways/routing" />}
             {isStaff() && <Busiest title={t("Busiest customers")} by="account" path="/accounts" />}
-            <Causes of={total} />
+            <Causes of={totals} />
           </div>
         </>
       )}
@@ -87,18 +88,47 @@ function Findings() {
   );
 }
 
+/** usePrevious returns the totals of the equally long period before the chosen period. */
+function usePrevious() {
+  const { minutes, to, every } = usePeriod();
+  const end = () => new Date((to ? Date.parse(to) : Date.now()) - minutes * 60_000).toISOString();
+  const { data, stale } = useLoad(
+    `previous ${minutes} ${to}`,
+    () => get<List<Traffic>>("/traffic", { minutes, to: end() }),
+    6 * every,
+  );
+  return stale ? undefined : data?.items[0];
+}
+
 function Figures({ cluster, total }: { cluster?: Status; total?: Traffic }) {
+  const previous = usePrevious();
   return (
     <div class="tiles">
       {cluster && <Tile title={t("Live calls")} value={<a href={to("/calls")}>{count(cluster.calls)}</a>} note={t("now")} />}
       <Tile
         title={t("Calls per second")}
         value={count(total?.cps)}
+        before={previous && count(previous.cps)}
         note={total?.attempts ? t("{0} attempts", count(total.attempts)) : t("counted when a call ends")}
       />
-      <Tile title="ASR" value={total ? percent(total.asr) : "–"} note={t("{0} answered", count(total?.answered))} />
-      <Tile title="ACD" value={total?.acd ? duration(total.acd) : "–"} note={t("average call duration")} />
-      <Tile title="PDD" value={total?.pdd ? delay(total.pdd) : "–"} note={t("post-dial delay")} />
+      <Tile
+        title="ASR"
+        before={previous && percent(previous.asr)}
+        value={total ? percent(total.asr) : "–"}
+        note={t("{0} answered", count(total?.answered))}
+      />
+      <Tile
+        title="ACD"
+        before={previous && duration(previous.acd)}
+        value={total?.acd ? duration(total.acd) : "–"}
+        note={t("average call duration")}
+      />
+      <Tile
+        title="PDD"
+        before={previous && delay(previous.pdd)}
+        value={total?.pdd ? delay(total.pdd) : "–"}
+        note={t("post-dial delay")}
+      />
       {total &&
         currenciesOf(total).map((currency, _, all) => {
           const [revenue, cost] = [sumOf(total.revenue, currency), sumOf(total.cost, currency)];
@@ -108,6 +138,7 @@ function Figures({ cluster, total }: { cluster?: Status; total?: Traffic }) {
             <Tile
               title={`${revenue ? t("Charged") : t("Cost")} · ${currency}`}
               value={count(revenue || cost)}
+              before={previous && count(sumOf(revenue ? previous.revenue : previous.cost, currency))}
               note={revenue > 0 && isStaff() && note}
             />
           );

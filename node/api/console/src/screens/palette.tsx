@@ -1,40 +1,38 @@
 // Ctrl-K: from a name, a number, an address or a Call-ID to the screen that knows about it.
-import { useState } from "preact/hooks";
-import { getPages, pace, useLoad } from "../lib/data";
+import { useEffect, useState } from "preact/hooks";
+import { pace, useList } from "../lib/data";
 import { go, type Query, to } from "../lib/route";
-import { entities, idOf, type Item } from "../lib/schema";
-import { may } from "../lib/session";
-import { useStore } from "../lib/store";
 import { contains, label, t } from "../lib/text";
+import type { SearchHit } from "../lib/types";
+import { Failure } from "../ui/feedback";
 import { Dialog } from "../ui/layout";
-import { screens } from "./menu";
+import { useScreens } from "../ui/navigation";
+import { useSettled } from "./entity-list";
 
-type Hit = { title: string; kind: string; link: string; keywords?: unknown };
+type Hit = { title: string; kind: string; link: string };
+type Screens = ReturnType<typeof useScreens>;
 
-const maxHits = 8;
-const maxObjects = 5_000; // of each kind
+const maxScreens = 8;
 
-async function loadObjects(): Promise<Hit[]> {
-  const kinds = entities.value
-    .filter((e) => may(`GET ${e.path}`))
-    .map(async (entity) => {
-      const { items } = await getPages<Item>(entity.path, {}, maxObjects);
-      return items.map((item) => ({
-        title: idOf(item),
-        kind: label(entity.name),
-        link: to(entity.path, { open: idOf(item) }),
-        keywords: [item.name, item.addrs, item.host],
-      }));
-    });
-  return (await Promise.all(kinds)).flat();
+function hitOf({ kind, entity = "", id, title = "", screen }: SearchHit): Hit {
+  switch (kind) {
+    case "screen":
+      return { title: t(title), kind: t("Screen"), link: to(screen) };
+    case "object":
+      return { title: title && title !== id ? `${id} · ${title}` : id!, kind: label(entity), link: to(screen, { open: id }) };
+    case "setting":
+      return { title: t(title), kind: `${label(entity)} · ${t("Settings")}`, link: to(screen, { tab: "settings", setting: id }) };
+    case "parameter":
+      return { title: t(title), kind: t("Parameters"), link: to(screen, { q: id }) };
+    case "manual":
+      return { title, kind: t("Manual"), link: to(screen, { topic: id }) };
+  }
 }
 
 /** searches offers the screens that can look a text up, judging by its form. */
-function searches(text: string): Hit[] {
+function searches(text: string, screens: Screens): Hit[] {
   const on = (path: string, query: Query) =>
-    screens()
-      .filter((s) => s.path === path)
-      .map((s) => ({ title: text, kind: s.title, link: to(path, query) }));
+    screens.filter((s) => s.path === path).map((s) => ({ title: text, kind: s.title, link: to(path, query) }));
   const digits = text.replace(/[+ ()-]/g, "");
   if (/^[0-9a-f]{32}$/.test(text)) return on("/calls", { open: text });
   if (/^#\d+$/.test(text)) return on("/cdrs", { open: text.slice(1) });
@@ -50,17 +48,33 @@ function searches(text: string): Hit[] {
     : [
         on("/calls", { q: text }),
         on("/cdrs", { part: text }),
-        ...["/payments", "/blacklist", "/params"].map((path) => on(path, { q: text })),
+        ...["/accounts", "/payments", "/blacklist", "/params"].map((path) => on(path, { q: text })),
       ].flat();
 }
 
 export function Palette({ onClose }: { onClose: () => void }) {
   const [{ text, chosen }, setState] = useState({ text: "", chosen: 0 });
-  const objects = useLoad(useStore(entities).length > 0 && "palette", loadObjects, pace.once).data ?? [];
-  const known: Hit[] = [...screens().map((s) => ({ title: s.title, kind: t("Screen"), link: to(s.path) })), ...objects];
-  const matching = known.filter((hit) => contains(text, hit.title, hit.keywords));
-  matching.sort((a, b) => Number(b.title === text) - Number(a.title === text)); // "acme" before all that begin with it
-  const hits = [...matching.slice(0, maxHits), ...searches(text)];
+  const [entered, setEntered] = useState(false); // Enter was pressed before the results arrived
+  const screens = useScreens();
+  const q = useSettled(text);
+  const { data, error, stale } = useList<SearchHit>(!!q && "/search", { q }, pace.once);
+  const waiting = q !== text || !!stale;
+  // Screens are also matched here, so that they are found at once and by their translated titles.
+  const named = screens
+    .filter((s) => contains(text, s.title))
+    .slice(0, maxScreens)
+    .map((s) => hitOf({ kind: "screen", title: s.title, screen: s.path }));
+  const found = (data?.items ?? [])
+    .filter((hit) => screens.some((s) => s.path === hit.screen))
+    .map(hitOf)
+    .filter((hit) => !named.some(({ link }) => link === hit.link));
+  const hits = waiting ? named : [...named, ...found, ...searches(text, screens)];
+  useEffect(() => void document.getElementById(`hit-${chosen}`)?.scrollIntoView({ block: "nearest" }), [chosen]);
+  useEffect(() => {
+    if (!entered || waiting) return;
+    setEntered(false);
+    if (hits.length) open(hits[0]);
+  }, [entered, waiting]);
 
   function open(hit: Hit) {
     onClose();
@@ -69,32 +83,39 @@ export function Palette({ onClose }: { onClose: () => void }) {
 
   function onKeyDown(event: KeyboardEvent) {
     const step = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
-    if (step === undefined || event.isComposing || !hits.length) return;
+    if (step === undefined || event.isComposing || (!hits.length && (step || !waiting))) return;
     event.preventDefault();
     if (step) setState({ text, chosen: (chosen + step + hits.length) % hits.length });
-    else open(hits[chosen]);
+    else if (chosen < named.length || !waiting) open(hits[chosen] ?? hits[0]);
+    else setEntered(true);
   }
 
-  const hint = t("Screen, name, number, address or Call-ID");
+  const hint = t("Name, number, invoice, setting or topic");
   return (
     <Dialog title={t("Find anything")} onClose={onClose}>
       <input
         role="combobox"
         aria-expanded
+        maxLength={100}
         aria-controls="hits"
-        aria-activedescendant={`hit-${chosen}`}
+        aria-activedescendant={hits[chosen] && `hit-${chosen}`}
         aria-label={hint}
         placeholder={hint}
         onKeyDown={onKeyDown}
         onInput={(e) => setState({ text: e.currentTarget.value.trim(), chosen: 0 })}
       />
-      <div id="hits" role="listbox" aria-label={t("Results")}>
+      <div id="hits" role="listbox" tabIndex={0} aria-busy={waiting || undefined} aria-label={t("Results")}>
         {hits.map((hit, i) => (
           <div id={`hit-${i}`} role="option" aria-selected={i === chosen} onClick={() => open(hit)}>
             {hit.title} <small>{hit.kind}</small>
           </div>
         ))}
       </div>
+      {waiting && <small>{t("Searching")}…</small>}
+      {!waiting && data?.partial && (
+        <small>{t("Very long lists were searched only by ID. Open a list to search all its fields.")}</small>
+      )}
+      <Failure error={error} />
     </Dialog>
   );
 }

@@ -4,10 +4,11 @@ import { command, curl } from "../lib/export";
 import { child, to, useRoute } from "../lib/route";
 import { contains, label, t } from "../lib/text";
 import type { Parameter } from "../lib/types";
+import { quantity } from "../lib/units";
 import { Failure } from "../ui/feedback";
 import { Action, Input, type InputProps } from "../ui/form";
 import { Badge, Card, Facts, Filter, Page } from "../ui/layout";
-import { Table } from "../ui/table";
+import { Loading, Table } from "../ui/table";
 import { choicesOf } from "./settings-controls";
 
 export function Parameters() {
@@ -19,6 +20,7 @@ export function Parameters() {
     <Page title={t("Parameters")} command={command("param list")} curl={curl("/params")}>
       <Filter />
       <Failure error={error} />
+      {!data && !error && <Loading />}
       {[...Map.groupBy(matching, (p) => p.group)].map(([group, rows]) => (
         <Card title={label(group)} key={group}>
           <Table
@@ -35,15 +37,7 @@ export function Parameters() {
                 ),
                 "wrap",
               ],
-              [
-                t("Value"),
-                (p) => (
-                  <>
-                    <b>{p.value}</b> <small>{t(p.unit ?? "")}</small>
-                  </>
-                ),
-                "number",
-              ],
+              [t("Value"), (p) => <b>{quantity(p.value, p.unit)}</b>, "number"],
               [t("Origin"), (p) => <Origin of={p} />, "number"],
               ["", (p) => <Edit parameter={p} />, "number"],
             ]}
@@ -70,6 +64,12 @@ function controlOf(p: Parameter): Partial<InputProps> {
   return p.kind === "zone" ? { choices: choicesOf("time-zone") } : {};
 }
 
+const rangeOf = ({ range, unit }: Parameter) =>
+  range.replace(
+    new RegExp(`a whole number from (\\d+) to (\\d+) ${unit}`),
+    (_, min, max) => `${quantity(min, unit)} – ${quantity(max, unit)}`,
+  );
+
 function Edit({ parameter: p }: { parameter: Parameter }) {
   return (
     <Action
@@ -84,6 +84,7 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
         name="value"
         title={t("Value")}
         value={p.value}
+        unit={p.unit}
         help={t(p.about)}
         detail={p.example && t("Example: {0}", p.example)}
         {...controlOf(p)}
@@ -91,9 +92,9 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
       {p.group === "history" && <Input name="confirm" title={t("Confirm that this may remove stored data")} type="checkbox" />}
       <Facts
         of={[
-          [t("Range"), p.range],
-          [t("Default"), p.default],
-          ["VOS3000", p.vos3000_default],
+          [t("Range"), rangeOf(p)],
+          [t("Default"), quantity(p.default, p.unit)],
+          ["VOS3000", quantity(p.vos3000_default ?? "", p.unit)],
         ]}
       />
     </Action>

@@ -7,11 +7,9 @@ import { t } from "../lib/text";
 import type { Account, RateTable } from "../lib/types";
 import { Form, Input, type Values } from "../ui/form";
 import { Page } from "../ui/layout";
-import { Loading } from "../ui/table";
 import { Balance, CustomersOf, Ledger, Purchases } from "./accounts";
-import { OnlinePaymentList, PayOnline } from "./later";
+import { OnlinePaymentList, PayOnline, Statements } from "./later";
 import { Prices, rateTables } from "./rates";
-import { Statements } from "./reports";
 
 /** useOwnAccount returns the account that the user is confined to, if any. */
 export function useOwnAccount() {
@@ -57,23 +55,6 @@ export function OwnPrices() {
     <Page title={t("Prices")} actions={table && rateTables.actions?.(table)}>
       {table && <Prices of={table} />}
     </Page>
-  );
-}
-
-/** NewLetterhead creates a reseller's own letterhead, which has the ID of the reseller's account. */
-export function NewLetterhead() {
-  const account = useOwnAccount();
-  if (!account) return <Loading />;
-  async function create(body: Values, key: string) {
-    await change("PUT", child("/letterheads", account!.id), { key, etag: null, body });
-    go(to("/letterheads", { open: account!.id }));
-  }
-  return (
-    <Form submit={t("Create")} run={create}>
-      <p>{t("Your letterhead appears on the statements of your customers. You can add a logo in the next step.")}</p>
-      <Input name="name" title={t("Company name")} value={account.name} required />
-      <Input name="address" title={t("Postal address")} value={account.address} help={t("Separate the lines with semicolons.")} />
-    </Form>
   );
 }
 

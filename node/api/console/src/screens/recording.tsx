@@ -1,8 +1,8 @@
 // Plays the recording of a CDR, and the audio of a live call.
 import { useEffect, useState } from "preact/hooks";
-import { save, send, transferTimeout } from "../lib/api";
+import { identity, save, send, transferTimeout } from "../lib/api";
 import { get } from "../lib/data";
-import { child } from "../lib/route";
+import { child, to } from "../lib/route";
 import { may } from "../lib/session";
 import { duration, t } from "../lib/text";
 import type { Recording } from "../lib/types";
@@ -35,6 +35,13 @@ export function Player({ seq }: { seq: string }) {
     return (
       <Card title={t("Recording")}>
         <p>{t("This call was recorded. To play it, you need the permission to listen to calls.")}</p>
+        {identity.value?.session && may("PATCH /users/{id}") ? (
+          <a href={to("/users", { open: identity.value.name, tab: "settings", setting: "may_listen" })}>
+            {t("Turn on this permission for your user")}
+          </a>
+        ) : (
+          <p>{t("Ask an administrator for this permission.")}</p>
+        )}
       </Card>
     );
   }

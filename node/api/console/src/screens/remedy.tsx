@@ -2,13 +2,13 @@
 import { type Query, to } from "../lib/route";
 import { t } from "../lib/text";
 import type { Symptom } from "../lib/types";
-import { screens } from "./menu";
+import { useScreens } from "../ui/navigation";
 
 type Link = [title: string, path: string, query?: Query];
 
 /** Links leaves out links to screens that the user may not open, and links to an unknown object. */
 function Links({ links }: { links: Link[] }) {
-  const paths = screens().map((s) => s.path);
+  const paths = useScreens().map((s) => s.path);
   const usable = links.filter(([, path, query = {}]) => paths.includes(path) && (!("open" in query) || query.open));
   if (!usable.length) return null;
   return (

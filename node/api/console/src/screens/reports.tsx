@@ -1,18 +1,18 @@
 // Reports and statements. The API says which there are and sends each as tables, so none has code of its own here.
-import { change, download, transferTimeout } from "../lib/api";
+import { download, transferTimeout } from "../lib/api";
 import { get, pace, useList, useLoad } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff } from "../lib/session";
 import { dateTime, label, t } from "../lib/text";
-import type { Letterhead, Report, ReportKind, ReportSchedule, ReportTable } from "../lib/types";
+import type { Report, ReportKind, ReportTable } from "../lib/types";
 import { Bar } from "../ui/chart";
 import { Failure, Task } from "../ui/feedback";
-import { Action, Form, Input, type Values } from "../ui/form";
+import { Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Facts, Page } from "../ui/layout";
 import { Table } from "../ui/table";
-import type { Extras } from "./entities";
-import { Trend } from "./later";
+import { Trend } from "./reports-trend";
 
 const periods = ["24h", "today", "yesterday", "this-week", "last-week", "this-month", "last-month"];
 const maxShown = 1000;
@@ -141,6 +141,10 @@ const details: Values = { customer: "account", carrier: "account", destination: 
 /** The columns that rows are compared by at a glance. */
 const withBar = ["profit", "gross", "share", "asr", "stopped"];
 
+/** alarmText translates an alarm of the morning report, which has the form "GROUP: SUBJECT TEXT". */
+const alarmText = (cell: string) =>
+  cell.replace(/^(\w+)(.*?: \S* )(.*)/, (_, kind, subject, text) => label(kind) + subject + serverText(text));
+
 function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
   const rows = of.rows as string[][];
   const totals = (of.totals ?? []) as string[][];
@@ -157,6 +161,8 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
   );
 
   function cell(text: string, i: number) {
+    if (of.key === "alarms" && i === 0) return alarmText(text);
+    if (of.key === "alarms" && i === 1) return label(text);
     if (detail && text && !i)
       return <a href={here({ [detail]: text, by: kind.by && detail === "destination" && "carrier", sort: "" })}>{text}</a>;
     const loss = of.columns[i].key === "profit" && Number(text) < 0;
@@ -237,30 +243,3 @@ export function Statements({ account, since }: { account: string; since?: string
     </Card>
   );
 }
-
-export const schedules: Extras<ReportSchedule> = {
-  columns: () => [
-    [t("Report"), (s) => label(s.report)],
-    [t("Every"), (s) => label(s.every)],
-    [t("Next mail"), (s) => (s.paused ? t("Paused") : dateTime(s.next))],
-    [t("Last sent"), (s) => dateTime(s.last_sent)],
-    ["", (s) => (s.error || s.undelivered) && <Badge tone="bad">{t("Not delivered")}</Badge>],
-  ],
-  summary: (s) => [s.error, ...(s.undelivered ?? [])].map((problem) => problem && <p class="notice warn">{problem}</p>),
-};
-
-export const letterheads: Extras<Letterhead> = {
-  actions(letterhead) {
-    async function upload(values: Values) {
-      const bytes = new Uint8Array(await new Blob([values.logo]).arrayBuffer());
-      const logo = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
-      await change("PATCH", child("/letterheads", letterhead.id), { body: { logo } });
-    }
-    return (
-      <Action title={t("Upload a logo")} subject={letterhead.id} needs="PATCH /letterheads/{id}" run={upload}>
-        <input type="file" name="logo" accept="image/png,image/jpeg" aria-label={t("Upload a logo")} required />
-        <small>{t("PNG or JPEG, at most 96 kB")}</small>
-      </Action>
-    );
-  },
-};

@@ -7,7 +7,7 @@ import { child, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { clock, count, duration, label, money, t } from "../lib/text";
-import type { DryRun, FraudRule, Incident, Ping, Quality } from "../lib/types";
+import type { DryRun, FraudRule, Incident, NetworkList, Ping, Quality } from "../lib/types";
 import { Failure, Incomplete } from "../ui/feedback";
 import { Action, Form } from "../ui/form";
 import { Badge, Card, Page } from "../ui/layout";
@@ -28,7 +28,9 @@ export function Qualities() {
           subject={q.gateway}
           needs="POST /gateways/routing/{id}/resume"
           run={() => change("POST", `${child("/gateways/routing", q.gateway)}/resume`)}
-        />
+        >
+          <p>{t("The suspension ends, and calls are routed to this gateway again.")}</p>
+        </Action>
       </>
     );
   return (
@@ -68,7 +70,9 @@ export function Incidents() {
       subject={i.account}
       needs="DELETE /fraud-incidents/{id}"
       run={() => change("DELETE", child("/fraud-incidents", i.account))}
-    />
+    >
+      <p>{t("All fraud incidents of this customer are cleared, and no longer restrict its calls.")}</p>
+    </Action>
   );
   return (
     <Page title={t("Fraud")} actions={rules} command={command("fraud list")} curl={curl("/fraud-incidents")}>
@@ -116,6 +120,10 @@ function RuleTrial({ id }: { id: string }) {
     </Card>
   );
 }
+
+export const networkLists: Extras<NetworkList> = {
+  moreColumns: () => [[t("Effect"), (list) => (list.allow ? t("Allows only these networks") : t("Blocks these networks"))]],
+};
 
 export const fraudRules: Extras<FraudRule> = {
   summary: (rule) => may("GET /fraud-rules/{id}/dry-run") && <RuleTrial id={rule.id} />,

@@ -1,9 +1,10 @@
 // The control for each kind of setting, with its example and the default that is in force.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { entities, type Field, fromText, type Item, toText } from "../lib/schema";
+import { captionOf, entities, type Field, fromText, type Item, toText } from "../lib/schema";
 import { notOwnAccount } from "../lib/session";
 import { label, language, t } from "../lib/text";
 import type { Parameter } from "../lib/types";
+import { parseQuantity, quantity } from "../lib/units";
 import { Input, type InputProps, Notes } from "../ui/form";
 import type { Content } from "../ui/layout";
 import type { Choice } from "../ui/picker";
@@ -20,11 +21,6 @@ export type SettingProps = {
   inherited?: [value: string, from: string];
 };
 
-function captionOf({ values = [], captions }: Field, value: string): string {
-  const i = values.indexOf(value);
-  return i < 0 ? t(value) : captions ? t(captions[i]) : label(value);
-}
-
 /** defaultOf returns the value that applies while a setting is empty, and where that value comes from. */
 function defaultOf({ field, parameter, inherited }: SettingProps): [value: string, source: string] | undefined {
   if (inherited) return [inherited[0], t("from {0}", inherited[1])];
@@ -37,13 +33,13 @@ function defaultOf({ field, parameter, inherited }: SettingProps): [value: strin
   if (!parameter.changed) return [builtIn, source];
   // Some parameters mean the opposite of their setting, so a changed flag inverts the built-in default.
   if (parameter.kind === "flag") return [captionOf(field, field.default === "on" ? "off" : "on"), source];
-  return [`${parameter.value.split(/[ ;]/)[0]} ${parameter.unit ?? ""}`.trim(), source];
+  return [quantity(parameter.value.split(/[ ;]/)[0], parameter.unit), source];
 }
 
 export function Setting(props: SettingProps) {
   const { field, value, disabled } = props;
   const [standard, source] = defaultOf(props) ?? [];
-  const title = t(field.label) + (["seconds", "percent"].includes(field.unit!) ? ` (${t(field.unit!)})` : "");
+  const title = t(field.label) + (field.unit === "percent" ? ` (${t(field.unit!)})` : "");
   const help = t(field.help);
   const defaultText = standard && t("Default: {0}", source ? `${standard} (${source})` : standard);
   const shared = { name: field.name, title, help, disabled, value: toText(field, value) };
@@ -54,7 +50,12 @@ export function Setting(props: SettingProps) {
   return (
     <Input
       {...shared}
-      detail={[field.example && !field.format && t("Example: {0}", field.example), defaultText].filter(Boolean).join(" · ")}
+      detail={[
+        field.example && !field.format && t("Example: {0}", field.unit ? captionOf(field, field.example) : field.example),
+        defaultText,
+      ]
+        .filter(Boolean)
+        .join(" · ")}
       placeholder={standard}
       required={field.required}
       {...controlOf(field, shared.value, standard)}
@@ -78,7 +79,9 @@ function controlOf(field: Field, value: string, standard?: string): Partial<Inpu
   if (field.values) return { options: optionsOf(field, value, standard) };
   if (field.list || field.type === "object") return { type: "textarea" };
   if (field.type === "boolean") return { type: "checkbox" };
-  if (field.type === "integer") return { type: "number", min: field.min, max: field.max };
+  const usualUnit = (parseQuantity(field.default, field.unit) ?? parseQuantity(field.example, field.unit))?.[1];
+  if (field.type === "duration") return { unit: field.unit, usualUnit };
+  if (field.type === "integer") return { type: "number", min: field.min, max: field.max, unit: field.unit, usualUnit };
   return field.type === "time" ? { type: "datetime-local" } : {};
 }
 

@@ -14,6 +14,7 @@ import {
   type Item,
   patchOf,
   rolesOf,
+  toDisplay,
   toText,
   valueOf,
 } from "../lib/schema";
@@ -92,6 +93,25 @@ export function Create({ entity }: { entity: Entity }) {
   );
 }
 
+type CreateAsProps = { entity: Entity; id: string; initial?: Item; onCreated?: () => Promise<unknown> };
+
+/** CreateAs creates the object with a fixed ID, for a settings page that is saved for the first time. */
+export function CreateAs({ entity, id, initial = {}, onCreated }: CreateAsProps) {
+  const disabled = !may(`PUT ${entity.path}/{id}`);
+
+  async function create(values: Values, key: string) {
+    await change("PUT", child(entity.path, id), { key, etag: null, body: patchOf({}, editsOf(entity, {}, values)) });
+    await onCreated?.();
+    toast(t("Saved."));
+  }
+
+  return (
+    <Form submit={t("Save")} disabled={disabled} run={create}>
+      <Groups entity={entity} item={initial} disabled={disabled} />
+    </Form>
+  );
+}
+
 type Revision = { object: Item; etag?: string };
 
 /** Settings follows an object until the user edits it, and then saves against the revision that was edited. */
@@ -163,7 +183,9 @@ type GroupsProps = { entity: Entity; item: Item; disabled?: boolean; children?: 
  */
 function Groups({ entity, item, disabled, children }: GroupsProps) {
   const [typed, setTyped] = useState<Values>();
-  const [search, setSearch] = useState("");
+  const { setting } = useRoute().query; // a link can lead to one setting
+  const sought = entity.fields.find((f) => f.name === setting && f.level !== "basic");
+  const [search, setSearch] = useState(sought ? t(sought.label) : "");
   const texts =
     typed ?? Object.fromEntries(entity.fields.map((f) => [f.name, toText(f, valueOf(item, f))]).filter(([, text]) => text));
   const roles = rolesOf(entity, texts);
@@ -186,6 +208,7 @@ function Groups({ entity, item, disabled, children }: GroupsProps) {
           <h2>{t("Advanced settings")}</h2>
           <input
             type="search"
+            defaultValue={search}
             aria-label={t("Search advanced settings")}
             placeholder={t("Search advanced settings")}
             onInput={(e) => setSearch(e.currentTarget.value.trim())}
@@ -229,7 +252,7 @@ function useDefaults(entity: Entity, texts: Values) {
     parameter: parameters?.find((p) => p.name === f.inherit),
     inherited:
       owner && f.inherit === ref?.name
-        ? ([toText(f, valueOf(owner, f)) || t("none"), `${label(ref!.ref!)} ${idOf(owner)}`] as [string, string])
+        ? ([toDisplay(f, valueOf(owner, f)) || t("none"), `${label(ref!.ref!)} ${idOf(owner)}`] as [string, string])
         : undefined,
   });
 }

@@ -49,7 +49,9 @@ export const sinks: Extras<Sink> = {
         subject={s.id}
         needs="PATCH /sinks/{id}"
         run={(_, key) => change("PATCH", child("/sinks", s.id), { key, body: { paused: !s.paused } })}
-      />
+      >
+        <p>{s.paused ? t("Delivery continues where it was paused.") : t("Nothing is delivered until you resume.")}</p>
+      </Action>
       {takesCDRs(s) && (
         <Action
           title={t("Move cursor")}

@@ -34,7 +34,9 @@ function Uploads() {
         needs="DELETE /sounds/{id}"
         danger
         run={(_, key) => change("DELETE", child("/sounds", sound.id), { key })}
-      />
+      >
+        <p>{t("The sound can no longer be played. To restore it, you must upload its file again.")}</p>
+      </Action>
     </div>
   );
   return (

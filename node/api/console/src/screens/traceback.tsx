@@ -28,7 +28,7 @@ export function Traceback() {
         <Input name="callee" title={t("Callee")} required />
         <Input name="caller" title={t("Caller")} />
         <Input name="at" title={`${t("Time of the call")} (${zone})`} type="datetime-local" required />
-        <Input name="within" title={t("Tolerance in seconds")} type="number" min={1} max={86400} placeholder="300" />
+        <Input name="within" title={t("Time tolerance")} unit="s" value="300" />
       </Form>
       {found?.partial && <p class="notice warn">{t("The list may be incomplete. Narrow the search, or try again later.")}</p>}
       {found && (

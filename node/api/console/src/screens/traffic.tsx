@@ -1,6 +1,6 @@
 // Charts and tables of traffic, for the whole cluster or for one account or gateway.
 import { useState } from "preact/hooks";
-import { pace, useList } from "../lib/data";
+import { pace, type Paged, useList } from "../lib/data";
 import { may } from "../lib/session";
 import { count, delay, duration, label, percent, t } from "../lib/text";
 import type { Traffic } from "../lib/types";
@@ -15,13 +15,13 @@ export { Periods, usePeriod };
 export type Subject = { by?: "account" | "carrier" | "mapping_gateway" | "routing_gateway"; name?: string };
 
 /** useTotals returns the totals of the chosen period. While there are none, it polls faster to show the first call. */
-export function useTotals(subject: Subject) {
+export function useTotals(subject: Subject): Paged<Traffic> {
   const { minutes, to, every } = usePeriod();
   const [waiting, setWaiting] = useState(false);
   const totals = useList<Traffic>(may("GET /traffic") && "/traffic", { ...subject, minutes, to }, waiting ? pace.live : every);
   const empty = every === pace.normal && !!totals.data && !totals.data.items.some((row) => row.attempts);
   if (empty !== waiting) setWaiting(empty);
-  return totals;
+  return totals.stale ? {} : totals;
 }
 
 export const currenciesOf = (...rows: Traffic[]) => [
@@ -77,12 +77,18 @@ export function Charts(subject: Subject) {
     hasMargin ? [series(t("Margin"), (row) => (sumOf(row.revenue, currency) - sumOf(row.cost, currency)) / step)] : [];
   return (
     <>
-      <div class="columns">
+      <div class="columns narrow">
         <Chart
           title={t("Calls per minute")}
           {...axis}
           format={count}
           series={[series(t("Attempts"), (row) => row.attempts / step), series(t("Answered"), (row) => row.answered / step)]}
+        />
+        <Chart
+          title={t("Concurrent calls")}
+          {...axis}
+          format={count}
+          series={[series(t("Average, from the talk time of ended calls"), (row) => row.talk / (60 * step))]}
         />
         {currenciesOf(...rows).map((currency) => (
           <Chart
@@ -129,14 +135,15 @@ const phrases: Record<string, string> = {
   603: "Decline",
 };
 
-export function Causes({ of }: { of?: Traffic }) {
-  const causes = Object.entries(of?.failures ?? {})
+export function Causes({ of }: { of: Paged<Traffic> }) {
+  const causes = Object.entries(of.data?.items[0]?.failures ?? {})
     .map(([cause, attempts]) => ({ code: cause.split(" ")[0], reason: cause.split(" ")[1], attempts }))
     .sort((a, b) => b.attempts - a.attempts);
   return (
     <Card title={t("Why calls failed")}>
       <Table
-        rows={causes}
+        list={{ error: of.error }}
+        rows={of.data && causes}
         empty={t("No call has failed.")}
         columns={[
           [
@@ -168,10 +175,10 @@ export function Causes({ of }: { of?: Traffic }) {
 /** Quality is the tab "Traffic" of an account or gateway. */
 export function Quality(subject: Subject) {
   const useLast = (minutes: number) =>
-    useList<Traffic>("/traffic", { ...subject, minutes }).data?.items.map((row) => ({ ...row, name: t("{0} min", minutes) })) ??
-    [];
-  const recent = [...useLast(5), ...useLast(15), ...useLast(60)];
-  const relayed = recent.some((row) => row.loss !== undefined);
+    useList<Traffic>("/traffic", { ...subject, minutes }).data?.items.map((row) => ({ ...row, name: t("{0} min", minutes) }));
+  const periods = [useLast(5), useLast(15), useLast(60)];
+  const recent = periods.every((rows) => rows !== undefined) ? periods.flat() : undefined;
+  const relayed = !!recent?.some((row) => row.loss !== undefined);
   return (
     <>
       <Card>
@@ -189,7 +196,7 @@ export function Quality(subject: Subject) {
       </Card>
       <Periods />
       <Charts {...subject} />
-      <Causes of={useTotals(subject).data?.items[0]} />
+      <Causes of={useTotals(subject)} />
     </>
   );
 }

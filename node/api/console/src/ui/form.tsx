@@ -5,10 +5,12 @@ import { identity, newKey, Refusal } from "../lib/api";
 import { may } from "../lib/session";
 import { useStore } from "../lib/store";
 import { t } from "../lib/text";
+import { unitsFrom } from "../lib/units";
 import { leaving } from "../lib/unsaved";
 import { Failure, toast } from "./feedback";
 import { type Content, Dialog } from "./layout";
 import { type Choices, Picker } from "./picker";
+import { Quantity } from "./quantity";
 
 /** Values holds the non-empty fields of a form. */
 export type Values = Record<string, string>;
@@ -140,6 +142,10 @@ export type InputProps = Choices & {
   options?: [string, string][];
   /** detail follows the help on a line of its own. */
   detail?: string;
+  /** unit is the unit of the value. The user can enter a duration or a size in any larger unit. */
+  unit?: string;
+  /** usualUnit is selected while the field is empty. */
+  usualUnit?: string;
   required?: boolean;
   disabled?: boolean;
   placeholder?: string;
@@ -151,7 +157,7 @@ export type InputProps = Choices & {
 
 /** Input is a labelled field. The browser owns its value, so a refresh of the screen never disturbs typing. */
 export function Input({ title, value = "", type = "text", help, detail, options, ...others }: InputProps) {
-  const { suggest, where, choices, multiple, ...rest } = others;
+  const { suggest, where, choices, multiple, unit, usualUnit, ...rest } = others;
   const id = useId();
   const [initial] = useState(value);
   const invalid = !!useContext(FieldErrors)[rest.name];
@@ -168,6 +174,7 @@ export function Input({ title, value = "", type = "text", help, detail, options,
           ))}
         </select>
       );
+    if (unit && unitsFrom(unit).length) return <Quantity {...common} {...{ title, initial, unit, usualUnit }} />;
     if (suggest || choices)
       return <Picker {...common} {...{ title, suggest, where, choices, multiple }} defaultValue={initial} />;
     if (type === "checkbox") return <input {...common} type="checkbox" value="true" defaultChecked={initial === "true"} />;
@@ -196,7 +203,9 @@ export function Notes({ id, name, help, detail }: { id?: string; name: string; h
   );
 }
 
-type ActionProps = Pick<FormProps, "run" | "danger" | "children"> & {
+type ActionProps = Pick<FormProps, "run" | "danger"> & {
+  /** children say what will happen, and ask for the values that the change needs. */
+  children: Content;
   title: string;
   subject?: string;
   needs: string;

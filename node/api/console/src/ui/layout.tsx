@@ -7,15 +7,20 @@ import { t } from "../lib/text";
 import { confirmLeaving, unsavedForm } from "../lib/unsaved";
 import { Copy } from "./feedback";
 import { ManualLink } from "./manual-link";
+import { EntryTabs } from "./navigation";
 
 export type Content = ComponentChildren;
 type Section = { title: string; actions?: Content; children?: Content };
 
+/** ofObject marks the page of one object, which has its own tabs instead of those of the menu entry. */
+type PageProps = Section & { command?: string; curl?: string; ofObject?: boolean };
+
 /** Page is the frame of a screen. It offers the command line and the API request that return the same data. */
-export function Page({ title, actions, command, curl, children }: Section & { command?: string; curl?: string }) {
+export function Page({ title, actions, command, curl, ofObject, children }: PageProps) {
   useEffect(() => void (document.title = `${title} · Tandem`), [title]);
   return (
     <>
+      {!ofObject && <EntryTabs />}
       <div class="heading">
         <h1>{title}</h1>
         <ManualLink />
@@ -26,6 +31,8 @@ export function Page({ title, actions, command, curl, children }: Section & { co
     </>
   );
 }
+
+export const ObjectPage = (props: Section) => <Page {...props} ofObject />;
 
 export function Card({ title, actions, children }: Partial<Section>) {
   return (
@@ -88,7 +95,8 @@ export const Drawer = ({ title, actions, children }: Section) => (
   </Dialog>
 );
 
-export type Tab = { name: string; title: string; content: Content };
+/** Tabs with the same group appear as one tab with that title, and are chosen in a second row. */
+export type Tab = { name: string; title: string; group?: string; content: Content };
 
 /** Tabs shows the tab that the URL names, or else the first tab. */
 export function Tabs({ tabs }: { tabs: (Tab | false)[] }) {
@@ -96,15 +104,26 @@ export function Tabs({ tabs }: { tabs: (Tab | false)[] }) {
   const offered = tabs.filter((tab) => tab !== false);
   const current = offered.find((tab) => tab.name === query.tab) ?? offered[0];
   if (!current) return null;
+  const groups = [...Map.groupBy(offered, (tab) => tab.group ?? tab.name).values()];
+  const siblings = groups.find((group) => group.includes(current))!;
   return (
     <>
       <div class="tabs">
-        {offered.map((tab) => (
-          <a href={here({ tab: tab.name })} aria-current={tab === current}>
-            {tab.title}
+        {groups.map((group) => (
+          <a href={here({ tab: group[0].name })} aria-current={group === siblings}>
+            {group.length > 1 ? group[0].group : group[0].title}
           </a>
         ))}
       </div>
+      {siblings.length > 1 && (
+        <div class="segments subtabs">
+          {siblings.map((tab) => (
+            <a href={here({ tab: tab.name })} aria-current={tab === current}>
+              {tab.title}
+            </a>
+          ))}
+        </div>
+      )}
       <div class="stack" key={current.name}>
         {current.content}
       </div>
@@ -128,17 +147,19 @@ export function Facts({ of }: { of: [string, Content][] }) {
   );
 }
 
-export function Tile({ title, value, note }: { title: string; value: Content; note?: Content }) {
+/** Tile shows one figure. before is the same figure for the previous period. */
+export function Tile({ title, value, note, before }: { title: string; value: Content; note?: Content; before?: string }) {
   return (
     <div class="card tile">
       <span>{title}</span>
       <strong>{value}</strong>
       <small>{note}</small>
+      {before && <small>{t("Previous period: {0}", before)}</small>}
     </div>
   );
 }
 
-export type Tone = "good" | "warn" | "bad" | "plain";
+export type Tone = "good" | "warn" | "bad" | "critical" | "plain";
 
 export const Badge = ({ tone, children }: { tone: Tone; children: Content }) => <span class={`badge ${tone}`}>{children}</span>;
 

@@ -6,7 +6,7 @@ import { t } from "../lib/text";
 const screensOf: Record<string, string[]> = {
   money: ["accounts", "customers", "carriers", "payments", "packages", "subscriptions", "exchange-rates", "reconciliation"],
   "online-payments": ["online-payments", "payment-providers"],
-  invoices: ["invoices"],
+  invoices: ["invoices", "company", "mail"],
   dids: ["dids", "did-files"],
   resellers: ["resellers"],
   trunks: ["gateways"],

@@ -3,20 +3,24 @@ import { to } from "../lib/route";
 import type { Content } from "./layout";
 
 function inline(text: string): Content[] {
-  return text.split(/(`[^`]+`|\*\*[^*]+\*\*|\[[^\]]+\]\(https:[^)]+\))/).map((part, i) => {
-    if (i % 2 === 0) return part;
-    if (part.startsWith("**")) return <strong>{part.slice(2, -2)}</strong>;
-    if (part.startsWith("`")) {
-      const topic = /^`tandem\shelp\s([a-z0-9-]+)`$/.exec(part)?.[1];
-      return topic ? <a href={to("/help", { topic })}>{topic}</a> : <code>{part.slice(1, -1)}</code>;
-    }
-    const [title, url] = part.slice(1, -1).split("](");
-    return (
-      <a href={url} rel="noreferrer">
-        {title}
-      </a>
-    );
-  });
+  return text
+    .split(/(`[^`]+`|\*\*[^*]+\*\*|(?<![\w*])\*[a-zA-Z][^*`]*\*(?!\w)|\[[^\]]+\]\((?:https:[^)]+|[a-z0-9-]+\.md)\))/)
+    .map((part, i) => {
+      if (i % 2 === 0) return part;
+      if (part.startsWith("**")) return <strong>{part.slice(2, -2)}</strong>;
+      if (part.startsWith("*")) return <em>{part.slice(1, -1)}</em>;
+      if (part.startsWith("`")) {
+        const topic = /^`tandem\shelp\s([a-z0-9-]+)`$/.exec(part)?.[1];
+        return topic ? <a href={to("/help", { topic })}>{topic}</a> : <code>{part.slice(1, -1)}</code>;
+      }
+      const [title, url] = part.slice(1, -1).split("](");
+      if (!url.startsWith("https:")) return <a href={to("/help", { topic: url.replace(".md", "") })}>{title}</a>;
+      return (
+        <a href={url} rel="noreferrer">
+          {title}
+        </a>
+      );
+    });
 }
 
 function table(text: string) {

@@ -1,0 +1,50 @@
+// Durations and sizes in the units that people use. The API counts each value in one fixed unit, such as seconds.
+import { t } from "./text";
+
+/** Each scale lists its units from the smallest to the largest, with their sizes. */
+const scales: Record<string, number>[] = [
+  { ms: 1, s: 1000, min: 60_000, h: 3_600_000, days: 86_400_000 },
+  { bytes: 1, kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12 },
+];
+
+const aliases: Record<string, string> = { seconds: "s", m: "min", minutes: "min", hours: "h" };
+const symbol = (unit: string) => aliases[unit] ?? unit;
+const scaleOf = (unit: string) => scales.find((scale) => symbol(unit) in scale) ?? {};
+
+export const isNumber = (text: string) => /^\d*\.?\d+$/.test(text);
+
+/** unitsFrom returns a unit and the larger units of its scale. It returns none for a unit such as "calls". */
+export function unitsFrom(unit = ""): string[] {
+  const units = Object.keys(scaleOf(unit));
+  return units.slice(units.indexOf(symbol(unit)));
+}
+
+/** convert expresses a value in another unit of the same scale. It rounds away the errors of binary fractions. */
+export const convert = (value: number, from: string, to: string) =>
+  Number(((value * scaleOf(from)[symbol(from)]) / scaleOf(to)[symbol(to)]).toPrecision(15));
+
+/** simplest expresses a value in the largest unit that keeps it whole: 30000 seconds are 500 min. */
+export function simplest(value: string, unit: string): [value: string, unit: string] {
+  const whole = (to: string) => Number.isInteger(convert(+value, unit, to));
+  const best = isNumber(value) && +value > 0 && unitsFrom(unit).findLast(whole);
+  return best ? [String(convert(+value, unit, best)), best] : [value, symbol(unit)];
+}
+
+/** quantity formats a setting exactly, with its unit. A word such as "None" is returned without a unit. */
+export function quantity(value: string, unit = ""): string {
+  if (!unit || !/\d$/.test(value)) return value;
+  const [amount, best] = simplest(value, unit);
+  return amount === "1" && best === "days" ? t("1 day") : `${amount} ${t(best)}`;
+}
+
+/** parseQuantity splits a default or an example such as "3600 s" or "500m". A plain number has the given unit. */
+export function parseQuantity(text = "", unit = ""): [value: string, unit: string] | undefined {
+  const [, value, own] = /^([\d.]+) ?([a-zA-Z]*)$/.exec(text) ?? [];
+  return value && unitsFrom(own || unit).length ? simplest(value, own || unit) : undefined;
+}
+
+/** size formats a measured number of bytes, rounded to one decimal. */
+export function size(bytes: number): string {
+  const unit = unitsFrom("kB").findLast((to) => convert(bytes, "bytes", to) >= 1) ?? "kB";
+  return `${convert(bytes, "bytes", unit).toFixed(1)} ${unit}`;
+}
