@@ -64,16 +64,16 @@ type Network struct {
 	tls    atomic.Pointer[tls.Config]
 	protos []string // ALPN names that this end serves
 	dialer net.Dialer
-	done   chan struct{}
+	ctx    context.Context // cancelled by Close
+	cancel context.CancelFunc
 	once   sync.Once
 	all    sync.WaitGroup
 	places places
 
-	mu          sync.Mutex // guards the fields below
-	queues      map[cluster.Proto]*queue
-	handshaking map[net.Conn]bool // connections whose handshake is in progress
-	open        map[*Conn]bool    // connections that have completed the handshake
-	creds       pki.Credentials   // the current credentials
+	mu     sync.Mutex // guards the fields below
+	queues map[cluster.Proto]*queue
+	open   map[*Conn]bool  // connections that have completed the handshake
+	creds  pki.Credentials // the current credentials
 }
 
 var _ cluster.Network = (*Network)(nil)
@@ -123,8 +123,9 @@ func (n *Network) Renew(c pki.Credentials) error {
 // NewDialer returns a Network that can only dial, for a process that talks to members but is not a member itself. It
 // needs no listening sockets.
 func NewDialer(cfg Config) (*Network, error) {
-	n := &Network{cfg: cfg, log: cfg.Logger, done: make(chan struct{}),
-		dialer: net.Dialer{LocalAddr: cfg.From}, queues: map[cluster.Proto]*queue{}, handshaking: map[net.Conn]bool{}, open: map[*Conn]bool{}}
+	n := &Network{cfg: cfg, log: cfg.Logger,
+		dialer: net.Dialer{LocalAddr: cfg.From}, queues: map[cluster.Proto]*queue{}, open: map[*Conn]bool{}}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
@@ -212,15 +213,10 @@ func (n *Network) Packets() (net.PacketConn, error) { return n.cfg.Datagram, nil
 func (n *Network) Close() error {
 	var err error
 	n.once.Do(func() {
-		close(n.done)
+		n.cancel()
 		if n.cfg.Stream != nil {
 			err = errors.Join(n.cfg.Stream.Close(), ignoreClosed(n.cfg.Datagram.Close()))
 		}
-		n.mu.Lock()
-		for c := range n.handshaking {
-			c.Close()
-		}
-		n.mu.Unlock()
 		n.all.Wait()
 	})
 	return err
@@ -239,7 +235,7 @@ func (n *Network) accept() {
 		raw, err := n.cfg.Stream.Accept()
 		if err != nil {
 			select {
-			case <-n.done:
+			case <-n.ctx.Done():
 				return
 			case <-time.After(acceptPause):
 				n.log.Warn("accepting a connection failed", "err", err)
@@ -293,13 +289,7 @@ func sourceOf(c net.Conn) netip.Addr {
 // acceptTLS performs the TLS handshake on an incoming connection and passes the connection to the listener for the
 // negotiated protocol. After the handshake it calls the function free, so that another handshake can start.
 func (n *Network) acceptTLS(raw net.Conn, free func()) {
-	n.mu.Lock()
-	n.handshaking[raw] = true
-	n.mu.Unlock()
 	conn, err := n.handshake(raw)
-	n.mu.Lock()
-	delete(n.handshaking, raw)
-	n.mu.Unlock()
 	free()
 	if err != nil {
 		raw.Close()
@@ -315,7 +305,7 @@ func (n *Network) acceptTLS(raw net.Conn, free func()) {
 	case q.conns <- conn:
 	case <-q.done:
 		conn.Close()
-	case <-n.done:
+	case <-n.ctx.Done():
 		conn.Close()
 	case <-time.After(handshakeTimeout): // the listener did not accept the connection in time
 		conn.Close()
@@ -323,7 +313,7 @@ func (n *Network) acceptTLS(raw net.Conn, free func()) {
 }
 
 func (n *Network) handshake(raw net.Conn) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, handshakeTimeout)
 	defer cancel()
 	if err := raw.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return nil, err
@@ -407,7 +397,7 @@ func (q *queue) Accept() (net.Conn, error) {
 	case c := <-q.conns:
 		return c, nil
 	case <-q.done:
-	case <-q.network.done:
+	case <-q.network.ctx.Done():
 	}
 	return nil, net.ErrClosed
 }

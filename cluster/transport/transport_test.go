@@ -173,19 +173,16 @@ func TestProtocolsShareThePort(t *testing.T) {
 	}
 }
 
+// The connection was accepted just before Close, and its handshake starts afterwards.
 func TestSilentPeerDoesNotHoldUpClose(t *testing.T) {
-	server, addr := open(t, issue(t, newCA(t, "c1"), "n1"), 1)
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	start := time.Now()
+	server, _ := open(t, issue(t, newCA(t, "c1"), "n1"), 1)
 	if err := server.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if d := time.Since(start); d > time.Second {
-		t.Errorf("close took %v", d)
+	accepted, silent := net.Pipe()
+	defer silent.Close()
+	if _, err := server.handshake(accepted); !errors.Is(err, context.Canceled) {
+		t.Errorf("the handshake ended with %v, want it to be cancelled", err)
 	}
 }
 
