@@ -51,6 +51,7 @@ type memberNetwork struct {
 type memberConn struct {
 	net.Conn
 	peer          string
+	removed       bool // the peer had already been removed when it connected
 	memberNetwork *memberNetwork
 }
 
@@ -138,11 +139,12 @@ func (l *memberListener) Accept() (net.Conn, error) {
 		if !ok {
 			return conn, nil
 		}
-		if l.memberNetwork.accessLevel(peer) == Removed && (l.proto != ProtoRPC || l.memberNetwork.connsOf(peer) >= maxRemovedConns) {
+		removed := l.memberNetwork.accessLevel(peer) == Removed
+		if removed && (l.proto != ProtoRPC || l.memberNetwork.connsOf(peer) >= maxRemovedConns) {
 			conn.Close()
 			continue
 		}
-		g := &memberConn{Conn: conn, peer: peer, memberNetwork: l.memberNetwork}
+		g := &memberConn{Conn: conn, peer: peer, removed: removed, memberNetwork: l.memberNetwork}
 		l.memberNetwork.mu.Lock()
 		l.memberNetwork.accepted[g] = true
 		l.memberNetwork.mu.Unlock()
@@ -150,12 +152,13 @@ func (l *memberListener) Accept() (net.Conn, error) {
 	}
 }
 
-// DisconnectRemoved closes the accepted connections of nodes that have since been removed.
+// DisconnectRemoved closes the accepted connections of nodes that have since been removed. A connection that was opened
+// after the removal stays open, so that the node learns why it is rejected. Each request on it is checked.
 func (c *Cluster) DisconnectRemoved() {
 	var out []*memberConn
 	c.memberNetwork.mu.Lock()
 	for g := range c.memberNetwork.accepted {
-		if c.memberNetwork.accessLevel(g.peer) == Removed {
+		if !g.removed && c.memberNetwork.accessLevel(g.peer) == Removed {
 			out = append(out, g)
 		}
 	}
