@@ -149,6 +149,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindActivateNumbers:      empty[lists.ActivateNumbers],
 	core.KindCompare:              empty[Compare],
 	core.KindSignIn:               empty[access.SignIn],
+	core.KindSingleSignOn:         empty[access.SingleSignOn],
 	core.KindTouchSession:         empty[access.TouchSession],
 	core.KindEndSession:           empty[access.EndSession],
 	core.KindEnrolTOTP:            empty[access.EnrolTOTP],

@@ -327,6 +327,8 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 		return s.Alarms.Apply(s.tx, b)
 	case access.UserCommand:
 		return s.Access.ApplyUserCommand(s.tx, b)
+	case *access.SingleSignOn:
+		return s.Access.SingleSignOn(s.tx, b)
 	case *fraud.ClearIncidents:
 		return s.Fraud.ClearIncidents(s.tx, b)
 	case *fraud.PutBlacklistEntry:

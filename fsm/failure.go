@@ -160,6 +160,8 @@ func partyOf(body core.Body) string {
 	switch b := body.(type) {
 	case access.UserCommand:
 		return b.About().ID
+	case *access.SingleSignOn:
+		return b.User
 	case *directory.PutBinding:
 		return b.Number
 	case *directory.DropBinding:

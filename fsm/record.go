@@ -62,6 +62,7 @@ var entities = []core.Entity{
 	cards.BatchEntity,
 	cards.BoundNumberEntity,
 	access.RoleEntity,
+	access.IdentityProviderEntity,
 	access.UserEntity,
 	exports.LetterheadEntity,
 	exports.ReportScheduleEntity,

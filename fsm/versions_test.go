@@ -106,6 +106,7 @@ func example(e *core.Entity, f *schema.Field) string {
 		"trust list certificates": "-----BEGIN CERTIFICATE-----", "crls": "https://cr.example/crl",
 		"rate_email": "r@example.com", "report schedule every": "month", "notice_days": "0", "payment provider type": "webhook", "currencies": "USD",
 		"payment provider url": "https://pay.example/{checkout}", "return_url": "https://portal.example",
+		"issuer": "https://login.example", "console_urls": "https://switch.example/", "identity provider groups": "noc:admin", "identity_provider": "",
 		"signs": "false", "block_categories": "spam", "routing_from": "auto",
 		"net_with": "", "reverse_charge": "false", "invoice_prefix": "R-{year}-", "credit_prefix": "C-", "tax_currency": "EUR",
 		"type": "customer", "currency": "USD", "zone": "UTC", "periods": "peak=mon-fri 08:00-18:00", "special": "2026-12-25=sat=Christmas",

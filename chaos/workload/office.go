@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/access"
@@ -28,6 +29,16 @@ func (g *Generator) signIn(s *fsm.State) []core.Body {
 		out = append(out, &access.TouchSession{User: "ann", Session: old}, &access.EndSession{User: "ann", Session: old})
 	}
 	return out
+}
+
+// singleSignOn signs in a person through the identity provider, and then repeats the login, which must fail.
+func (g *Generator) singleSignOn(s *fsm.State) []core.Body {
+	b := &access.SingleSignOn{
+		Provider: "staff", Revision: s.Access.Revision(core.Subject{Kind: core.SubjectIdentityProvider, ID: "staff"}),
+		Began: s.Index(), Expires: s.At().Add(time.Minute), Subject: pick(g, "1", "1", "2"), User: pick(g, "eve", "eve", "ivy", "ann"),
+		Groups: []string{"noc", pick(g, "help", "sales")}, Session: access.Session{ID: fmt.Sprint(g.unique()), From: "10.0.2.8"},
+	}
+	return []core.Body{b, b}
 }
 
 // resetPassword gives a user a password, requests a reset link, and uses the link.

@@ -135,7 +135,7 @@ func (g *Generator) shuffle() {
 	add(24, g.changeSetting)
 	add(8, g.clearIncidents)
 	add(4, g.pay, g.setRate, g.invoice)
-	add(2, g.deleteRecord, g.recreate, g.importRates, g.failImport, g.buyPackage, g.register, g.signIn, g.resetPassword)
+	add(2, g.deleteRecord, g.recreate, g.importRates, g.failImport, g.buyPackage, g.register, g.signIn, g.singleSignOn, g.resetPassword)
 	add(2, g.originate, g.transfer, g.reportSymptoms, g.deliver, g.importNumbers, g.correctPayment)
 	add(1, g.rollBackRates, g.rollBackNumbers, g.chargeExternal, g.block, g.unblock, g.unregister, g.suspendGateway)
 	add(1, g.play, g.hangUp, g.manageUser, g.reseal, g.handleAlarm, g.advanceSink, g.advanceMailing, g.maintain)

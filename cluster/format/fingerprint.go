@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "d48b934d13fb"
+const Fingerprint = "b7466fe26481"

@@ -101,6 +101,6 @@ func (a *app) addCommands(root *cobra.Command) {
 		with(a.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), a.channelCommand()),
 		with(a.configCommand(), a.doctorCommand(), a.searchCommand(), a.contextCommand()),
 		a.paramCommand(),
-		with(a.userCommand(), a.entityCommand(core.SubjectRole), a.tokenCommand(), a.auditCommand()))
+		with(a.userCommand(), a.entityCommand(core.SubjectRole), a.entityCommand(core.SubjectIdentityProvider), a.tokenCommand(), a.auditCommand()))
 	section("tools", "Tools:", append(lab.Commands(a.Session), a.versionCommand())...)
 }

@@ -29,6 +29,7 @@ type State struct {
 
 	tokens    table.Table[string, Token]
 	roles     table.Table[string, Role]
+	providers table.Table[string, IdentityProvider]
 	users     table.Table[string, User]
 	trail     table.Table[uint64, Audited]
 	revisions table.Table[core.Subject, revision]
@@ -50,9 +51,12 @@ func New(env *core.Env, rates *rates.State, ledger *ledger.State, directory *dir
 		Limit: maxTokens, ValidID: core.ValidName, Admit: s.admitToken,
 	})
 	s.users = core.AddStore(env, core.RecordUser, UserEntity, core.StoreRules[User]{
-		Limit: maxUsers, ValidID: validUserName, Admit: s.admitUser,
+		Limit: maxUsers, ValidID: validUserName, Admit: s.admitUser, Release: s.keepLocalAdmin,
 	})
 	s.roles = core.AddStore(env, core.RecordRole, RoleEntity, core.StoreRules[Role]{Limit: maxRoles, ValidID: validRoleName})
+	s.providers = core.AddStore(env, core.RecordIdentityProvider, IdentityProviderEntity, core.StoreRules[IdentityProvider]{
+		Limit: maxIdentityProviders, ValidID: core.ValidName, Admit: s.admitIdentityProvider,
+	})
 	s.trail = table.Add(&env.Tables, table.Shape[uint64, Audited]{
 		Kind: core.RecordAudited, Value: (*Audited).Fields, Order: cmp.Compare[uint64],
 		Key: core.WireSerial,

@@ -28,6 +28,7 @@ var entityEffects = map[Effect][]core.SubjectKind{
 		core.SubjectAccount, core.SubjectPackage, core.SubjectSubscription, core.SubjectExchangeRate, core.SubjectDID,
 		core.SubjectCardBatch, core.SubjectBoundNumber, core.SubjectAccessNumber, core.SubjectMenu, core.SubjectLookup,
 		core.SubjectPaymentProvider, core.SubjectUser, core.SubjectRole, core.SubjectToken, core.SubjectParameter,
+		core.SubjectIdentityProvider,
 		core.SubjectChannel, // receives the links that reset passwords
 	},
 	ChargingIfUsed: {core.SubjectRateTable, core.SubjectCalendar, core.SubjectTimeRule, core.SubjectHeaderRule, core.SubjectNumberTable},

@@ -103,7 +103,7 @@ func (r *Role) Describe(d *schema.Description) {
 	add(Numbers, "numbers", editRight, "Numbers and areas", "Number lists, number groups, number tables and areas, including emergency numbers")
 	add(Fraud, "fraud", editRight, "Fraud and blacklist", "The blacklist, fraud rules, fraud incidents and network lists")
 	add(Calls, "calls", editRight, "Live calls", "Live calls, SIP traces and sounds. Placing or transferring a call also needs the right to edit payments")
-	add(CDRs, "cdrs", viewRight, "CDRs", "Searching and exporting CDRs, which include charges and costs")
+	add(CDRs, "cdrs", viewRight, "CDRs and exports", "Searching and exporting CDRs, which include charges and costs")
 	add(Reports, "reports", editRight, "Reports and charts", "Charts and reports, which include revenue and costs. Editing covers report schedules and letterheads")
 	add(Alarms, "alarms", editRight, "Alarms and rules", "Alarms and alarm rules. Editing includes acknowledging alarms and testing channels")
 	add(Parameters, "parameters", editRight, "System parameters", "The parameters that apply to the whole cluster, including how long CDRs are kept")

@@ -140,30 +140,34 @@ func (b *SignIn) apply(s *State, u *User) core.Outcome {
 		u.Failures = append(others, SignInFailures{b.Source, failed + 1, s.env.Now.Add(s.env.Params.LoginLock)})
 		isLockedOut := func(f SignInFailures) bool { return f.Count >= s.env.Params.LoginTries }
 		if failed+1 == s.env.Params.LoginTries && !slices.ContainsFunc(others, isLockedOut) || failed == 0 && len(u.Failures) == maxFailingSources {
-			b.audit(s, u, false)
+			s.auditSignIn(u, b.Session, false)
 		}
 		return core.Reject(core.Invalid, "wrong password or code")
 	}
 
-	session := b.Session
-	session.Started, session.Active = s.env.Now, s.env.Now
-	sessions := append(u.LiveSessions(s.env.Now), session)
-	u.Sessions = sessions[max(len(sessions)-maxSessions, 0):]
-	u.Failures, u.TOTPStep, u.LastSignIn, u.LastSource = others, b.TOTPStep, s.env.Now, b.Source
-	b.audit(s, u, true)
+	u.Failures, u.TOTPStep, u.LastSource = others, b.TOTPStep, b.Source
+	s.startSession(u, b.Session)
 	return core.Outcome{}
 }
 
-// audit records a staff member's sign-in or lockout in the audit trail. To keep outsiders from flooding the trail, it
-// does not record customers' sign-ins or single failed attempts. It records a lockout only if the user is not already
+// startSession signs in a user whose identity has been proven.
+func (s *State) startSession(u *User, session Session) {
+	session.Started, session.Active = s.env.Now, s.env.Now
+	sessions := append(u.LiveSessions(s.env.Now), session)
+	u.Sessions, u.LastSignIn = sessions[max(len(sessions)-maxSessions, 0):], s.env.Now
+	s.auditSignIn(u, session, true)
+}
+
+// auditSignIn records a staff member's sign-in or lockout in the audit trail. To keep outsiders from flooding the trail,
+// it does not record customers' sign-ins or single failed attempts. It records a lockout only if the user is not already
 // locked out.
-func (b *SignIn) audit(s *State, u *User, admitted bool) {
+func (s *State) auditSignIn(u *User, session Session, admitted bool) {
 	if u.Account != "" {
 		return
 	}
 	s.audit(Audited{
-		At: s.env.Now, Index: s.env.Index, By: Author{Token: u.TokenID(), Name: u.ID, From: b.Session.From}, About: u.Subject(), Action: core.KindSignIn,
-		After: core.Encode(nil, &SignIn{Verified: admitted, Session: Session{UserAgent: b.Session.UserAgent}}),
+		At: s.env.Now, Index: s.env.Index, By: Author{Token: u.TokenID(), Name: u.ID, From: session.From}, About: u.Subject(), Action: core.KindSignIn,
+		After: core.Encode(nil, &SignIn{Verified: admitted, Session: Session{UserAgent: session.UserAgent}}),
 	})
 }
 

@@ -41,6 +41,8 @@ type User struct {
 	MayListen    bool
 	HideNumbers  bool
 
+	IdentityProvider string // empty if the user signs in with a password
+
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	TOTP       string // encrypted authenticator key; empty means no second factor
 	TOTPStep   uint64 // time step of the last accepted code
@@ -49,6 +51,9 @@ type User struct {
 	Sessions   []Session // oldest first
 	Failures   []SignInFailures
 	Reset      ResetLink
+
+	ProviderSubject string // the claim "sub" of the first single sign-on
+	SignOnIndex     uint64 // log index of the last single sign-on; logins that began earlier are no longer valid
 }
 
 // UserEntity describes the user as an entity.
@@ -97,6 +102,9 @@ func (u *User) Describe(d *schema.Description) {
 	schema.Add(d, 7, "email", &u.Email, core.MailAddress,
 		"If the user forgets the password, a reset link is sent to this address").
 		Label("Email address").Example("olga@example.com").Default("the user name, if it is an email address").Basic()
+	schema.Add(d, 8, "identity_provider", &u.IdentityProvider, identityProviderRef,
+		"The user signs in through this provider, which also decides the role. Setting it removes the user's password").
+		Label("Identity provider").Default("the user signs in with a password")
 	d.Group("session security")
 	schema.Add(d, 20, "networks", &u.Networks, core.NetworkList,
 		"The user can sign in only from these addresses or networks").
@@ -125,6 +133,8 @@ func (u *User) Fields(c *wire.Codec) {
 	wire.Slice(c, &u.Failures, maxFailingSources+1, core.WireEach[SignInFailures])
 	x := c.Extra()
 	wire.Add(&x, 1, &u.Reset, core.WireEach[ResetLink])
+	wire.Add(&x, 2, &u.ProviderSubject, core.WireMemo)
+	wire.Add(&x, 3, &u.SignOnIndex, (*wire.Codec).Uint)
 	x.End()
 }
 
@@ -153,7 +163,7 @@ func UserID(typed string) string {
 // isAddress reports whether a user's name is an email address.
 func isAddress(name string) bool { return strings.Contains(name, "@") }
 
-func (s *State) admitUser(_ *core.Tx, u, old *User) core.Outcome {
+func (s *State) admitUser(tx *core.Tx, u, old *User) core.Outcome {
 	if u.Role == RoleReseller {
 		if a := s.ledger.FindAccount(u.Account); a == nil || !a.IsReseller {
 			return core.Invalidf("account", "a user with the role reseller needs a reseller account")
@@ -164,8 +174,14 @@ func (s *State) admitUser(_ *core.Tx, u, old *User) core.Outcome {
 	if (u.Role == RoleCustom) != (u.CustomRole != "") {
 		return core.Invalidf("custom_role", "is required for the role custom, and must be empty for other roles")
 	}
-	if old != nil && (u.Disabled || u.Password != old.Password) {
+	if o := admitSignInMethod(u, old); o.Code != core.OK || old == nil {
+		return o
+	}
+	if u.Disabled || u.Password != old.Password {
 		u.Sessions, u.Failures = nil, nil
+	}
+	if !u.isLocalAdmin() {
+		return s.keepLocalAdmin(tx, old)
 	}
 	return core.Outcome{}
 }

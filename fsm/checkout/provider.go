@@ -60,7 +60,6 @@ var ProviderEntity = core.Entity{
 var (
 	providerType = schema.OneOf(Stripe, Webhook).Captioned("Stripe Checkout", "Other provider with a signed webhook")
 	currencyList = schema.List(core.CurrencyCode, 32)
-	secureURL    = core.LongText.Checked(validURL)
 )
 
 // Subject implements [core.Record].
@@ -99,10 +98,10 @@ func (v *Provider) Describe(d *schema.Description) {
 	schema.Add(d, 11, "api_key", &v.APIKey, core.SealedText,
 		"A secret or restricted Stripe key that may create Checkout Sessions. It cannot be displayed after it is saved").
 		Label("Stripe API key").For(Stripe).Basic()
-	schema.Add(d, 12, "return_url", &v.ReturnURL, secureURL,
+	schema.Add(d, 12, "return_url", &v.ReturnURL, core.SecureURL,
 		"The public address of the portal. Customers are sent back to it after they have paid").
 		Label("Address of the portal").Example("https://portal.example.com/").Basic()
-	schema.Add(d, 13, "url", &v.URL, secureURL,
+	schema.Add(d, 13, "url", &v.URL, core.SecureURL,
 		"For a webhook provider, its payment page. Tandem fills in {checkout}, {account}, {amount}, {currency} and {return_url}. "+
 			"For Stripe, leave this empty unless you use a proxy or a test server").
 		Label("Address of the provider").Example("https://pay.example.com/?order={checkout}&amount={amount}&currency={currency}").Basic()
@@ -122,13 +121,6 @@ func (v *Provider) Sealed() (owner string, secret *string) {
 
 // SecondSecret returns the field that holds the encrypted API key; see [core.SecretsOf].
 func (v *Provider) SecondSecret() *string { return &v.APIKey }
-
-func validURL(s string) error {
-	if scheme, host := core.SchemeAndHost(s); host == "" || scheme != "https" && !strings.HasPrefix(s, "http://127.0.0.1:") {
-		return fmt.Errorf("%q must be a URL that starts with https://", s)
-	}
-	return nil
-}
 
 // placeholders removes the placeholders that the address of a payment page may contain.
 var placeholders = strings.NewReplacer("{checkout}", "", "{account}", "", "{amount}", "", "{currency}", "", "{return_url}", "")

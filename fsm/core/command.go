@@ -120,6 +120,7 @@ const (
 	KindEraseCustomer
 	KindAbandonSegment
 	KindSetInvoiceNumbers
+	KindSingleSignOn
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -188,6 +189,7 @@ var commands = [...]struct {
 	KindActivateNumbers:      {"ActivateNumbers", true, 1},
 	KindCompare:              {"Compare", true, 1},
 	KindSignIn:               {"SignIn", true, 1},
+	KindSingleSignOn:         {"SingleSignOn", true, 1},
 	KindTouchSession:         {"TouchSession", true, 1},
 	KindEndSession:           {"EndSession", true, 1},
 	KindEnrolTOTP:            {"EnrolTOTP", true, 1},

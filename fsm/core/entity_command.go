@@ -45,6 +45,8 @@ func (e *Entity) Command() (command, flags string) {
 		return "report letterhead", ""
 	case SubjectPaymentProvider:
 		return "account payment-provider", ""
+	case SubjectIdentityProvider:
+		return "user identity-provider", ""
 	case SubjectCertificate:
 		return "cluster certificate", ""
 	case SubjectSink:

@@ -98,6 +98,7 @@ const (
 	RecordHangUp
 	RecordSegment
 	RecordHistoryOrder
+	RecordIdentityProvider
 )
 
 // VersionKey identifies a version of a rate table or number table.

@@ -29,6 +29,7 @@ var (
 	DigitText         = schema.Text(MaxNumber).Checked(number.Valid)
 	CurrencyCode      = ShortText.Checked(ValidCurrency).Formatted("currency")
 	MailAddress       = LongText.Checked(validMailAddress)
+	SecureURL         = LongText.Checked(CheckSecureURL)
 	MailRecipients    = schema.List(MailAddress, maxRecipients)
 	StatementLanguage = schema.OneOf("en", "de", "es", "fr", "ru", "zh").
 				Captioned("English", "German", "Spanish", "French", "Russian", "Chinese")
@@ -176,4 +177,13 @@ func ServerOf(url string) string {
 func SchemeAndHost(url string) (scheme, host string) {
 	scheme, rest, _ := strings.Cut(url, "://")
 	return scheme, rest[:strings.IndexAny(rest+"/", "/?#")]
+}
+
+// CheckSecureURL returns an error unless a URL is safe for secrets: it must use HTTPS, or HTTP to a port of 127.0.0.1.
+func CheckSecureURL(s string) error {
+	local := strings.HasPrefix(s, "http://127.0.0.1:") && !strings.Contains(s, "@")
+	if scheme, host := SchemeAndHost(s); host == "" || scheme != "https" && !local {
+		return fmt.Errorf("%q must be a URL that starts with https://", s)
+	}
+	return nil
 }

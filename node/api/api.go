@@ -101,23 +101,25 @@ type Traces interface {
 
 // Config holds the API's settings and dependencies.
 type Config struct {
-	Node       string // name of this node
-	Version    string // version of the build
-	Witness    bool   // if true, write requests are directed to another node
-	Proposer   Proposer
-	State      State
-	Cluster    Cluster
-	Operator   Operator
-	Keyring    Keyring // if nil, the nodes' keys cannot be changed
-	Manual     Manual  // if nil, the manual is empty
-	Resets     *reset.Mailer
-	CDRs       *cdr.Store
-	History    History
-	Stats      *stats.Store
-	Recordings *recording.Store
-	Traces     Traces        // if nil, SIP traces are not available
-	Chaos      FaultInjector // if nil, fault injection is disabled on this node
-	Vault      *vault.Vault  // encrypts the passwords that we use to authenticate to gateways
+	Node     string // name of this node
+	Version  string // version of the build
+	Witness  bool   // if true, write requests are directed to another node
+	Proposer Proposer
+	State    State
+	Cluster  Cluster
+	Operator Operator
+	Keyring  Keyring // if nil, the nodes' keys cannot be changed
+	Manual   Manual  // if nil, the manual is empty
+	Resets   *reset.Mailer
+	// IdentityTransport sends the requests to identity providers. If it is nil, http.DefaultTransport is used.
+	IdentityTransport http.RoundTripper
+	CDRs              *cdr.Store
+	History           History
+	Stats             *stats.Store
+	Recordings        *recording.Store
+	Traces            Traces        // if nil, SIP traces are not available
+	Chaos             FaultInjector // if nil, fault injection is disabled on this node
+	Vault             *vault.Vault  // encrypts the passwords that we use to authenticate to gateways
 	// Lookups queries external number lookup servers. If it is nil, no server is queried.
 	Lookups func(context.Context, []directory.Question) []directory.LookupAnswer
 	// Ping sends OPTIONS to a gateway. It is nil if this node sends no SIP.

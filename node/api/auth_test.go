@@ -41,7 +41,7 @@ func TestRoleMatrix(t *testing.T) {
 	asked := 0
 	for path, operations := range doc.Paths {
 		for method, op := range operations {
-			if method == "post" && path == "/session" || path == "/password-reset" || path == "/payment-providers/{id}/notices" {
+			if method == "post" && path == "/session" || path == "/password-reset" || path == "/single-sign-on" || path == "/payment-providers/{id}/notices" {
 				continue // only these operations need no token
 			}
 			allowed := op.Security[0]["token"]

@@ -47,9 +47,10 @@ const (
 type story struct {
 	*world
 	stats    *stats.Store
-	fixed    map[string]string // the values that the examples replace with placeholders, by placeholder
-	identity client.Identity   // the result of the last sign-in
-	call     core.CallID       // the last call
+	fixed    map[string]string     // the values that the examples replace with placeholders, by placeholder
+	identity client.Identity       // the result of the last sign-in
+	signOn   client.SignOnResponse // the result of the last visit to the identity provider
+	call     core.CallID           // the last call
 }
 
 // newStory must be called in a synctest bubble.
@@ -118,6 +119,7 @@ func (s *story) SetKeys(ctx context.Context, node string, _ client.KeyFiles) (cl
 func (s *story) placeholders() map[string]string {
 	all := maps.Clone(s.fixed)
 	all["(WAV file)\n"] = string(media.Sound(strings.Repeat("\xff", 16000)).WAV())
+	all["(login)"], all["(state)"] = s.signOn.Login, s.signOn.State
 	all[`"code": "123456"`] = fmt.Sprintf(`"code": %q`, login.Code(exampleTOTPKey, time.Now()))
 	return all
 }

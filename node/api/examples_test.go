@@ -139,6 +139,9 @@ func (s *story) send(t *testing.T, e openapi.Example) *httptest.ResponseRecorder
 	if e.Method+e.Target == "POST/session" {
 		_ = json.Unmarshal(res.Body.Bytes(), &s.identity) // format reports invalid JSON
 	}
+	if e.Method+e.Target == "POST/single-sign-on" {
+		s.signOn = s.issuer.visit(t, res)
+	}
 	return res
 }
 

@@ -46,7 +46,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 			requests[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "44").Replace(op)] = true
 		}
 	}
-	own := regexp.MustCompile(`^\w+ /(session\b|schemas|password-reset|payment-providers/.*/notices)`)
+	own := regexp.MustCompile(`^\w+ /(session\b|schemas|password-reset|single-sign-on|payment-providers/.*/notices)`)
 
 	for account, c := range map[string]struct{ shown, hidden string }{
 		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|carrier_price|"cost":\{`},

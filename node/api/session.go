@@ -78,12 +78,10 @@ type withCookie[T any] struct {
 // signIn signs a user in. Every failure takes the same work and gets the same response, so that an attacker learns
 // neither which users exist nor whether a password tried during a lockout was correct.
 func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (*withCookie[client.Identity], error) {
-	who, made := requesterFrom(ctx), client.NewCredential()
+	who := requesterFrom(ctx)
+	session, credential := newSession(ctx)
 	ip, _ := netip.ParseAddr(who.from) // all clients without an IP address count as one source
-	attempt := &access.SignIn{
-		User: access.UserID(in.Body.User), Source: sip.Network(ip).String(),
-		Session: access.Session{ID: made.ID, Hash: made.Hash(), From: who.from, UserAgent: userAgentOf(who.request)},
-	}
+	attempt := &access.SignIn{User: access.UserID(in.Body.User), Source: sip.Network(ip).String(), Session: session}
 	if !s.mayTry(attempt) {
 		return nil, s.tooManyTries(sourceSignInEvery)
 	}
@@ -109,9 +107,21 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 		return nil, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "wrong user name, password or code, or the user is locked out from this address").
 			WithHint("after several failures, wait or ask an administrator to unlock the user: tandem user unlock NAME")
 	}
-	s.log.Info("signed in", "user", user.ID, "from", who.from)
+	return s.enterSession(ctx, user.ID, credential)
+}
+
+// newSession returns a session for the requester's browser, and the credential that proves its ownership.
+func newSession(ctx context.Context) (access.Session, client.Credential) {
+	who, c := requesterFrom(ctx), client.NewCredential()
+	return access.Session{ID: c.ID, Hash: c.Hash(), From: who.from, UserAgent: userAgentOf(who.request)}, c
+}
+
+// enterSession returns the cookie and the ticket of a session that has just been committed.
+func (s *server) enterSession(ctx context.Context, user string, credential client.Credential) (*withCookie[client.Identity], error) {
+	who := requesterFrom(ctx)
+	s.log.Info("signed in", "user", user, "from", who.from)
 	s.cfg.Operator.Spread(ctx) // the next request may go to another node
-	proof := proofOf(user.ID, made)
+	proof := proofOf(user, credential)
 	if p := s.bySession(&who, proof); p != nil {
 		return nil, p
 	}
@@ -170,7 +180,7 @@ func (s *server) identity(who requester) client.Identity {
 		}
 	}
 	if me := who.signedIn; me != nil {
-		out.Account, out.HasTOTP = me.user.Account, me.user.TOTP != ""
+		out.Account, out.HasTOTP, out.Provider = me.user.Account, me.user.TOTP != "", me.user.IdentityProvider
 		out.Session, out.Ticket = sessionName(me.user.ID, me.session.ID), s.ticket(me.proof, who.from)
 	}
 	return out

@@ -42,21 +42,29 @@ func proofOf(user string, c client.Credential) string {
 }
 
 func (s *server) ticket(proof, from string) string {
-	return ticketPrefix + base64.RawURLEncoding.EncodeToString([]byte(s.cfg.Vault.Seal("ticket "+from, proof)))
+	return ticketPrefix + s.sealText("ticket "+from, proof)
 }
 
 // openTicket decrypts a session ticket and returns the secret inside, which proves ownership of a login session. It
 // returns "" if the ticket is invalid or was issued to a different IP address.
-func (s *server) openTicket(text, from string) string {
+func (s *server) openTicket(text, from string) string { return s.openText("ticket "+from, text) }
+
+// sealText encrypts a secret that a browser keeps for the cluster. The owner names its purpose.
+func (s *server) sealText(owner, secret string) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(s.cfg.Vault.Seal(owner, secret)))
+}
+
+// openText reverses sealText. It returns "" if the text is invalid or has another owner.
+func (s *server) openText(owner, text string) string {
 	sealed, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
 		return ""
 	}
-	proof, err := s.cfg.Vault.Open("ticket "+from, string(sealed))
+	secret, err := s.cfg.Vault.Open(owner, string(sealed))
 	if err != nil {
 		return ""
 	}
-	return proof
+	return secret
 }
 
 // bySession verifies a session proof (see proofOf) and stores the session's user in *who. The user's role and allowed

@@ -46,6 +46,7 @@ func (s *server) addUsers(api huma.API) {
 			return s.propose(ctx, "", body)
 		},
 	}.Register(api)
+	s.addSingleSignOn(api)
 }
 
 // minUserPassword is the minimum length of a user's password, in characters.

@@ -59,6 +59,7 @@ type world struct {
 	awaitsClock atomic.Bool
 	recordings  *recording.Store
 	resets      *reset.Mailer // a test that needs mail must run it
+	issuer      fakeIssuer
 
 	mu     sync.Mutex // guards the fields below
 	state  *fsm.State
@@ -121,7 +122,8 @@ func newOfflineWorld(t testing.TB, configure func(*Config)) *world {
 	w.resets = reset.NewMailer(reset.Config{View: w.View, Propose: w.Propose, Channels: channel.Opener{Vault: v}, Logger: slog.New(logs)})
 	w.recordings = w.newRecordings()
 	cfg := Config{
-		Resets: w.resets, Recordings: w.recordings,
+		IdentityTransport: &w.issuer,
+		Resets:            w.resets, Recordings: w.recordings,
 		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
 		Lookups: refuseAll, History: fixedHistory{},
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),

@@ -1787,20 +1787,73 @@ func (c *Client) DeleteRole(ctx context.Context, id string) (Done, error) {
 	return c.DeleteObject(ctx, "/roles", id)
 }
 
+// GroupRole is a value of "groups".
+type GroupRole struct {
+	Group      string `json:"group" maxLength:"256" doc:"The group's name or ID, as the provider sends it; example: noc"`
+	Role       string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,custom" doc:"The role of the group's members"`
+	CustomRole string `json:"custom_role,omitzero" maxLength:"64" doc:"Required if the access role is set to \"custom\""`
+}
+
+// IdentityProviderSettings is what operators decide about identity providers.
+type IdentityProviderSettings struct {
+	Name         string      `json:"name,omitzero" maxLength:"64" doc:"The sign-in screen shows this name on the provider's button; example: Company login; default: the provider's ID"`
+	Issuer       string      `json:"issuer" maxLength:"256" doc:"The provider's issuer URL, without /.well-known/openid-configuration; example: https://login.example.com/realms/staff"`
+	ClientID     string      `json:"client_id" maxLength:"256" doc:"The ID under which Tandem is registered at the provider; example: tandem"`
+	ClientSecret string      `json:"client_secret,omitzero" writeOnly:"true" maxLength:"128" doc:"The secret that the provider has issued for Tandem, if any. It cannot be displayed after it is saved"`
+	ConsoleUrls  []string    `json:"console_urls" nullable:"false" maxItems:"16" doc:"The addresses at which your staff open the console. Register exactly these addresses as redirect URIs at the provider; example: https://switch.example.com:8443/"`
+	Groups       []GroupRole `json:"groups" nullable:"false" maxItems:"64" doc:"At each sign-in, the user gets the role of the first listed group to which the user belongs. Other people cannot sign in; example: voice-admins:admin,noc:operator"`
+	Disabled     bool        `json:"disabled,omitzero" doc:"Sign out the provider's users, and stop offering the provider on the sign-in screen"`
+	UserClaim    string      `json:"user_claim,omitzero" maxLength:"256" doc:"The claim that gives a new user's name; example: preferred_username; default: the claim \"email\""`
+	GroupsClaim  string      `json:"groups_claim,omitzero" maxLength:"256" doc:"The claim that lists the user's groups. A dot selects a nested claim; example: realm_access.roles; default: the claim \"groups\""`
+	Scopes       []string    `json:"scopes,omitzero" nullable:"false" maxItems:"16" doc:"Request these scopes in addition to openid, email and profile. The scope groups is requested if the provider offers it; example: roles; default: none"`
+}
+
+// Entity implements [Settings].
+func (IdentityProviderSettings) Entity() string { return "identity provider" }
+
+// IdentityProviders returns a page of identity providers in the order of their names.
+func (c *Client) IdentityProviders(ctx context.Context, q ObjectQuery) (List[IdentityProvider], error) {
+	return fetch[IdentityProvider](ctx, c, "/identity-providers", q.values())
+}
+
+// IdentityProvider returns the identity provider with the given name.
+func (c *Client) IdentityProvider(ctx context.Context, id string) (out IdentityProvider, r Receipt, err error) {
+	r, err = c.get(ctx, "/identity-providers"+path(id), nil, &out)
+	return out, r, err
+}
+
+// PutIdentityProvider creates the identity provider with the given name, or replaces all its settings.
+func (c *Client) PutIdentityProvider(ctx context.Context, id string, s IdentityProviderSettings, on ...Condition) (out IdentityProvider, r Receipt, err error) {
+	r, err = c.replace(ctx, "/identity-providers"+path(id), s, &out, on...)
+	return out, r, err
+}
+
+// PatchIdentityProvider changes some settings of the identity provider with the given name.
+func (c *Client) PatchIdentityProvider(ctx context.Context, id string, p Patch, on ...Condition) (out IdentityProvider, r Receipt, err error) {
+	r, err = c.patch(ctx, "/identity-providers"+path(id), p, &out, on...)
+	return out, r, err
+}
+
+// DeleteIdentityProvider removes the identity provider with the given name, unless it is in use.
+func (c *Client) DeleteIdentityProvider(ctx context.Context, id string) (Done, error) {
+	return c.DeleteObject(ctx, "/identity-providers", id)
+}
+
 // UserSettings is what operators decide about users.
 type UserSettings struct {
-	Name         string   `json:"name,omitzero" maxLength:"64" doc:"The name of the person who uses this login"`
-	Role         string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,custom,portal,reseller" doc:"The role decides what the user may do. A portal user sees only one account, and a reseller user manages the customers of one reseller"`
-	Account      string   `json:"account,omitzero" maxLength:"64" doc:"The customer, carrier or reseller that the user works for. Only for portal users and reseller users"`
-	Password     string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 12 characters. Changing the password ends the user's sessions"`
-	Disabled     bool     `json:"disabled,omitzero" doc:"The user cannot sign in"`
-	CustomRole   string   `json:"custom_role,omitzero" maxLength:"64" doc:"The custom role that defines what the user can view and edit. Required if the access role is set to \"custom\""`
-	Email        string   `json:"email,omitzero" maxLength:"256" doc:"If the user forgets the password, a reset link is sent to this address; example: olga@example.com; default: the user name, if it is an email address"`
-	Networks     []string `json:"networks,omitzero" nullable:"false" maxItems:"32" doc:"The user can sign in only from these addresses or networks; example: 203.0.113.0/24; default: any address"`
-	IdleLimit    Seconds  `json:"idle_limit,omitzero" minimum:"300" maximum:"2592000" doc:"Sign the user out after this long without a key press or click; default: 30m"`
-	SessionLimit Seconds  `json:"session_limit,omitzero" minimum:"300" maximum:"2592000" doc:"Sign the user out after this long, even if the user is active; default: 12h"`
-	MayListen    bool     `json:"may_listen,omitzero" doc:"Allow playing and downloading recordings, and listening to live calls. No role includes this permission. It has no effect for portal users and resellers"`
-	HideNumbers  bool     `json:"hide_numbers,omitzero" doc:"Show only the first digits of telephone numbers. This also forbids searching by number, recordings, backups and changes to the configuration, whatever the role"`
+	Name             string   `json:"name,omitzero" maxLength:"64" doc:"The name of the person who uses this login"`
+	Role             string   `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,custom,portal,reseller" doc:"The role decides what the user may do. A portal user sees only one account, and a reseller user manages the customers of one reseller"`
+	Account          string   `json:"account,omitzero" maxLength:"64" doc:"The customer, carrier or reseller that the user works for. Only for portal users and reseller users"`
+	Password         string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"At least 12 characters. Changing the password ends the user's sessions"`
+	Disabled         bool     `json:"disabled,omitzero" doc:"The user cannot sign in"`
+	CustomRole       string   `json:"custom_role,omitzero" maxLength:"64" doc:"The custom role that defines what the user can view and edit. Required if the access role is set to \"custom\""`
+	Email            string   `json:"email,omitzero" maxLength:"256" doc:"If the user forgets the password, a reset link is sent to this address; example: olga@example.com; default: the user name, if it is an email address"`
+	IdentityProvider string   `json:"identity_provider,omitzero" maxLength:"64" doc:"The user signs in through this provider, which also decides the role. Setting it removes the user's password; default: the user signs in with a password"`
+	Networks         []string `json:"networks,omitzero" nullable:"false" maxItems:"32" doc:"The user can sign in only from these addresses or networks; example: 203.0.113.0/24; default: any address"`
+	IdleLimit        Seconds  `json:"idle_limit,omitzero" minimum:"300" maximum:"2592000" doc:"Sign the user out after this long without a key press or click; default: 30m"`
+	SessionLimit     Seconds  `json:"session_limit,omitzero" minimum:"300" maximum:"2592000" doc:"Sign the user out after this long, even if the user is active; default: 12h"`
+	MayListen        bool     `json:"may_listen,omitzero" doc:"Allow playing and downloading recordings, and listening to live calls. No role includes this permission. It has no effect for portal users and resellers"`
+	HideNumbers      bool     `json:"hide_numbers,omitzero" doc:"Show only the first digits of telephone numbers. This also forbids searching by number, recordings, backups and changes to the configuration, whatever the role"`
 }
 
 // Entity implements [Settings].

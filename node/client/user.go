@@ -38,6 +38,7 @@ type Identity struct {
 	Assignable  []string `json:"assignable_roles,omitempty" nullable:"false" doc:"For a custom role, the roles that have no additional rights. Only users with these roles can be managed"`
 	Account     string   `json:"account,omitempty" doc:"The only account that a portal user can see, or the reseller account of a reseller's user"`
 	Session     string   `json:"session,omitempty" doc:"The current session; absent if the request used an API token"`
+	Provider    string   `json:"identity_provider,omitempty" doc:"The identity provider of a user who has no password"`
 	HasTOTP     bool     `json:"has_totp,omitempty" doc:"True if the user signs in with two-factor authentication"`
 	HideNumbers bool     `json:"hide_numbers,omitempty" doc:"True if telephone numbers are masked in all responses"`
 	Ticket      string   `json:"ticket,omitempty" doc:"Bearer token that all nodes accept from this IP address until the session ends"`

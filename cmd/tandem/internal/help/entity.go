@@ -60,7 +60,10 @@ var entityTexts = map[core.SubjectKind]entityText{
 	core.SubjectReportSchedule:  {"Schedule reports and statements by mail", "reports", "morning --report morning --every day --channel post --to noc@example.com"},
 	core.SubjectCertificate:     {"Obtain and renew TLS certificates by ACME", "certificates", "main --names sip.example.com --email noc@example.com --accept-terms"},
 	core.SubjectPaymentProvider: {"Let customers pay online, through Stripe or another provider", "online-payments", "card --type stripe --return-url https://portal.example.com/ --api-key - --webhook-secret -"},
-	core.SubjectSink:            {"Export CDRs and events to other systems", "sinks", "hourly --type file --format csv --node n1"},
+
+	core.SubjectIdentityProvider: {"Set up single sign-on with OpenID Connect", "single-sign-on",
+		"staff --issuer https://login.example.com --client-id tandem --console-urls https://switch.example.com/ --groups noc:operator"},
+	core.SubjectSink: {"Export CDRs and events to other systems", "sinks", "hourly --type file --format csv --node n1"},
 }
 
 // AccountTypeUsage is the help of the flag --type of accounts.

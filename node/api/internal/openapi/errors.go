@@ -46,7 +46,7 @@ var problemCodes = []problemCode{
 	{http.StatusTooManyRequests, client.CodeRateLimited, "A rate limit was reached. Retry after the time in Retry-After."},
 	{http.StatusInternalServerError, client.CodeInternal, "An unexpected error occurred. The node's log has the details."},
 	{http.StatusNotImplemented, client.CodeUnsupported, "This node has no key files."},
-	{http.StatusBadGateway, client.CodeInternal, "The payment provider did not create a payment page. Nothing was charged."},
+	{http.StatusBadGateway, client.CodeInternal, "The payment provider or identity provider failed. Nothing was charged or changed."},
 	{http.StatusServiceUnavailable, client.CodeNoLeader, "The cluster has no leader, or this node is not ready. Retry, or use another node."},
 	{http.StatusServiceUnavailable, client.CodeTimeout, "The request timed out, and a change may still be applied. Retry with the same Idempotency-Key."},
 	{http.StatusServiceUnavailable, client.CodeBusy, "The cluster is overloaded or still starting. Retry after the time in Retry-After."},
@@ -60,7 +60,7 @@ const withoutCommit = `test-dial-plan simulate-route try-message dry-run-blackli
 
 // extraErrors lists, for each status, the operations that can return it for a reason that [canFail] cannot derive.
 var extraErrors = map[int]string{
-	http.StatusUnauthorized: `sign-in receive-payment-notice`,
+	http.StatusUnauthorized: `sign-in receive-payment-notice finish-single-sign-on`,
 	http.StatusForbidden:    `reset-password`,
 	http.StatusNotFound:     `search-cdrs export-cdrs list-payments list-quality follow-events simulate-route try-message`,
 	http.StatusConflict: `verify-changes ledger-sums diff-rates preview-invoice listen-to-call get-node-keys put-node-keys
@@ -73,7 +73,7 @@ var extraErrors = map[int]string{
 	http.StatusMisdirectedRequest: `search-cdrs follow-cdrs get-cdr trace-back trace-call get-recording download-recording
 		list-changes verify-changes get-report export-report list-traffic`,
 	http.StatusNotImplemented:      `get-node-keys put-node-keys`,
-	http.StatusBadGateway:          `start-checkout`,
+	http.StatusBadGateway:          `start-checkout begin-single-sign-on finish-single-sign-on`,
 	http.StatusInsufficientStorage: `reconcile-calls`,
 }
 

@@ -31,6 +31,7 @@ var operations = [...]string{
 	SelfMasked: `follow-events export-cdrs export-report trace-call`,
 	Plain: `sign-in sign-out get-session touch-session change-password offer-totp enrol-totp list-sessions end-session list-tokens
 		get-password-reset request-password-reset reset-password list-schemas search-manual get-manual-page
+		get-single-sign-on begin-single-sign-on finish-single-sign-on
 		list-nodes get-node drain-node undrain-node list-members list-hosts list-addresses list-peers list-elections
 		list-hashes compare-states get-clock get-game list-parameters get-parameter list-cdr-days get-history list-reports
 		get-invoice-numbers confirm-invoice-numbers
@@ -62,7 +63,7 @@ var entities = [...]string{
 	Masked: `/accounts /gateways/mapping /gateways/routing /gateway-groups /time-rules /header-rules /fraud-rules /alarm-rules
 		/card-batches /packages /domains /areas`,
 	Plain: `/rate-tables /calendars /exchange-rates /subscriptions /network-lists /letterheads /report-schedules
-		/certificates /signing-keys /trust-lists /users /roles`,
+		/certificates /signing-keys /trust-lists /users /roles /identity-providers`,
 }
 
 // ClassOf returns the class of an operation.

@@ -42,7 +42,7 @@ var collections = map[access.Resource][]string{
 	access.Alarms:     {"alarms", "alarm-rules", "alarm-events", "channels", "deliveries"},
 	access.Parameters: {"params"},
 	access.Cluster:    {"nodes", "members", "raft", "hosts", "addresses", "clock", "chaos", "certificates"},
-	access.Users:      {"users", "sessions", "roles"},
+	access.Users:      {"users", "sessions", "roles", "identity-providers"},
 	access.Audit:      {"audit"},
 }
 
@@ -105,6 +105,7 @@ var exceptions = map[string]access.Rights{
 var reserved = []string{
 	"tokens", "backup", "sinks", "level",
 	"put-role", "patch-role", "delete-role",
+	"put-identity-provider", "patch-identity-provider", "delete-identity-provider",
 	"put-channel", "patch-channel", "delete-channel",
 	"put-certificate", "patch-certificate", "delete-certificate",
 	"put-payment-provider", "patch-payment-provider", "delete-payment-provider", "receive-payment-notice",

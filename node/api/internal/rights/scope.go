@@ -29,7 +29,8 @@ func Covers(scope string, op *huma.Operation) bool {
 // CheckScopes rejects an operation that is outside a token's scopes. A token that is limited by scopes or networks may
 // not manage tokens, users or roles, because it could then grant itself more access.
 func CheckScopes(t *access.Token, op *huma.Operation) *problem.Error {
-	if len(t.Scopes)+len(t.Networks) > 0 && op.Method != http.MethodGet && (Covers("tokens", op) || Covers("users", op) || Covers("roles", op)) {
+	grantsAccess := Covers("tokens", op) || Covers("users", op) || Covers("roles", op) || Covers("identity-providers", op)
+	if len(t.Scopes)+len(t.Networks) > 0 && op.Method != http.MethodGet && grantsAccess {
 		return problem.New(http.StatusForbidden, client.CodeForbidden, "token %q is limited by scopes or networks, so it cannot manage tokens or users", t.ID).
 			WithHint("use an administrator's token that has no scopes and no network restriction")
 	}

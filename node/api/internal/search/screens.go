@@ -54,6 +54,7 @@ var screens = []struct {
 	{"/mail", "Outgoing mail", "smtp email e-mail server", "GET /channels"},
 	{"/users", "Users", "login password permission", ""},
 	{"/roles", "Roles", "permission rights", ""},
+	{"/identity-providers", "Identity providers", "sso single sign-on oidc openid oauth saml ldap keycloak entra okta", ""},
 	{"/tokens", "Tokens", "api key", ""},
 	{"/audit", "Audit trail", "changes undo", ""},
 	{"/params", "Parameters", "system softswitch settings", ""},

@@ -115,21 +115,30 @@ export async function ask<T>(method: string, path: string, options?: Options): P
   return response.json().catch(() => Promise.reject(unreachable(asked)));
 }
 
+/** retrying repeats a request for as long as a failover can take, and then throws the last error. */
+export async function retrying<T>(request: () => Promise<T>, mayRetry = (error: Refusal) => error.transient): Promise<T> {
+  for (const deadline = Date.now() + retryFor; ;) {
+    try {
+      return await request();
+    } catch (error) {
+      if ((error instanceof Refusal && !mayRetry(error)) || Date.now() >= deadline) throw error;
+      await new Promise((resume) => setTimeout(resume, retryPause));
+    }
+  }
+}
+
 /**
  * change sends a change and waits until it is committed. During a failover, it retries with the same idempotency key.
  */
 export async function change<T>(method: string, path: string, options: Options = {}): Promise<T> {
   const keyed = { key: newKey(), ...options };
-  for (const deadline = Date.now() + retryFor; Date.now() < deadline;) {
-    try {
-      const answer = await ask<T>(method, path, keyed);
-      if (!options.quiet) refresh();
-      return answer;
-    } catch (error) {
-      if (error instanceof Refusal && error.problem.code === "outdated") refresh();
-      if (error instanceof Refusal && !error.transient) throw error;
-      await new Promise((resume) => setTimeout(resume, retryPause));
-    }
+  try {
+    const answer = await retrying(() => ask<T>(method, path, keyed));
+    if (!options.quiet) refresh();
+    return answer;
+  } catch (error) {
+    if (error instanceof Refusal && error.problem.code === "outdated") refresh();
+    if (error instanceof Refusal && !error.transient) throw error;
   }
   throw new Refusal({
     status: 0,

@@ -152,14 +152,16 @@ export function Profile() {
     </>
   );
   return (
-    <Page title={t("Your login")} actions={actions}>
+    <Page title={t("Your login")} actions={!me.identity_provider && actions}>
       <Card>
         <Facts
           of={[
             [t("User"), me.name],
             [t("Role"), me.custom_role ?? label(me.role)],
             [t("Account"), me.account],
-            [t("One-time code"), me.has_totp ? t("Yes") : t("No")],
+            me.identity_provider
+              ? [t("Single sign-on"), me.identity_provider]
+              : [t("One-time code"), me.has_totp ? t("Yes") : t("No")],
           ]}
         />
       </Card>

@@ -17,6 +17,7 @@ export { Ladder } from "./ladder";
 export { Palette } from "./palette";
 export { Parameters } from "./parameters";
 export { ForgotPassword, ResetPassword } from "./password-reset";
+export { SingleSignOn } from "./single-sign-on";
 export { ImportWizard } from "./rates-import";
 export { Offer } from "./rates-offer";
 export { OriginGroups, SetPrice } from "./rates-price";

@@ -48,6 +48,7 @@ export const Statements = later("Statements");
 export const Audit = later("Audit");
 export const History = later("History");
 export const ResetPassword = later("ResetPassword");
+export const SingleSignOn = later("SingleSignOn");
 export const Resources = later("Resources");
 export const Sessions = later("Sessions");
 export const SimulateLink = later("SimulateLink");

@@ -164,6 +164,7 @@ const settingsEntries = (unplaced: Screen[]) => [
   entry(
     entity("/users", ownReseller() ? customerLogins() : users),
     entity("/roles", roles),
+    entity("/identity-providers"),
     screen("/sessions", t("Sessions"), <Sessions />),
     screen("/tokens", t("Tokens"), <Tokens />),
   ),

@@ -3,7 +3,7 @@ import { signIn, signInWithToken } from "../lib/session";
 import { t } from "../lib/text";
 import { Form, Input } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
-import { ForgotPassword, ResetPassword } from "./later";
+import { ForgotPassword, ResetPassword, SingleSignOn } from "./later";
 
 export function SignIn({ resetting, children }: { resetting: boolean; children: Content }) {
   const [step, setStep] = useState<"password" | "token" | "forgot">("password");
@@ -44,6 +44,7 @@ export function SignIn({ resetting, children }: { resetting: boolean; children: 
           </Form>
         )}
       </Card>
+      {!resetting && <SingleSignOn />}
       {children}
     </main>
   );

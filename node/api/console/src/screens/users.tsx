@@ -15,7 +15,7 @@ export const users: Extras<User> = {
     [t("Role"), (u) => u.custom_role ?? (u.role === "reseller" ? t("Reseller") : label(u.role)), undefined, "role"],
     [t("Account"), (u) => <Ref path="/accounts" id={u.account} />, undefined, "account"],
     [t("State"), (u) => <State of={u} />],
-    [t("One-time code"), (u) => (u.has_totp ? t("Yes") : t("No"))],
+    [t("One-time code"), (u) => (u.identity_provider ? t("Single sign-on") : u.has_totp ? t("Yes") : t("No"))],
     [t("Last sign-in"), (u) => clock(u.last_sign_in), undefined, "last_sign_in"],
   ],
   readOnly: (u) => !mayAssign(u.custom_role ?? u.role),
@@ -33,7 +33,7 @@ export const users: Extras<User> = {
 };
 
 function State({ of }: { of: User }) {
-  if (of.disabled || !of.has_password) return <Badge tone="plain">{t("Disabled")}</Badge>;
+  if (of.disabled || !(of.has_password || of.identity_provider)) return <Badge tone="plain">{t("Disabled")}</Badge>;
   return of.locked_out ? (
     <Badge tone="bad">
       {t("Locked")}: {of.locked_out.join(", ")}

@@ -33,6 +33,7 @@ const screensOf: Record<string, string[]> = {
   parameters: ["params"],
   console: ["users", "sessions", "audit"],
   roles: ["roles"],
+  "single-sign-on": ["identity-providers"],
   api: ["tokens"],
 };
 

@@ -1,0 +1,60 @@
+package openid
+
+import (
+	"fmt"
+	"strings"
+
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+)
+
+// Person is what an identity provider says about someone who has signed in.
+type Person struct {
+	Subject string // the provider's permanent ID for the person
+	User    string // the value of the claim that gives the user name
+	Name    string // the full name; empty if it is unknown or cannot be stored
+	Groups  []string
+}
+
+type claims map[string]any
+
+// find returns the value of a claim, or nil. If no claim has the whole name, a dot in it selects a nested claim.
+func (c claims) find(name string) any {
+	outer, inner, _ := strings.Cut(name, ".")
+	if nested, ok := c[outer].(map[string]any); ok && c[name] == nil {
+		return claims(nested).find(inner)
+	}
+	return c[name]
+}
+
+func (c claims) text(name string) string {
+	text, _ := c.find(name).(string)
+	return text
+}
+
+func (c claims) person(userClaim, groupsClaim string) (Person, error) {
+	for _, name := range []string{"sub", userClaim} {
+		if text := c.text(name); text == "" || len(text) > core.MaxMemo {
+			return Person{}, fmt.Errorf("the claim %q is missing or too long", name)
+		}
+	}
+	// Some providers send this claim as a string, and providers that manage all addresses themselves omit it.
+	if fmt.Sprint(c["email_verified"]) == "false" && (userClaim == "email" || groupsClaim == "email") {
+		return Person{}, fmt.Errorf("the identity provider has not verified the email address %q", c.text("email"))
+	}
+	p := Person{Subject: c.text("sub"), User: c.text(userClaim)}
+	if name := c.text("name"); len(name) <= core.MaxName && schema.CheckText(name) == nil {
+		p.Name = name
+	}
+	switch groups := c.find(groupsClaim).(type) {
+	case string:
+		p.Groups = []string{groups}
+	case []any:
+		for _, group := range groups {
+			p.Groups = append(p.Groups, fmt.Sprint(group))
+		}
+	default:
+		return Person{}, fmt.Errorf("the identity provider sent no groups in the claim %q", groupsClaim)
+	}
+	return p, nil
+}
