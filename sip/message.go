@@ -2,6 +2,7 @@ package sip
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -87,6 +88,13 @@ func (h Headers) Size() (n int) {
 
 // Add appends a header field.
 func (h *Headers) Add(name, value string) { *h = append(*h, Header{name, value}) }
+
+// Remove deletes all headers with the given name, and returns the value of the first, or "".
+func (h *Headers) Remove(name string) string {
+	value := h.Get(name)
+	*h = slices.DeleteFunc(*h, func(header Header) bool { return strings.EqualFold(header.Name, name) })
+	return value
+}
 
 // Request is a request that was received or is to be sent. The fields that every message needs are parsed once. From
 // and To are the unmodified header values, because they have to be repeated exactly.

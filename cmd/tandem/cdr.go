@@ -247,6 +247,7 @@ func (a *app) attempts(list []client.Attempt) error {
 		cli.Col("SIP", func(t A) any { return cli.OrNone(uint64(t.Status)) }),
 		cli.Col("Q.850", func(t A) any { return cli.OrNone(uint64(t.Q850)) }),
 		cli.Col("SKIPPED", func(t A) any { return t.Skipped }),
+		cli.Col("ERROR", func(t A) any { return t.Error }),
 	})
 }
 

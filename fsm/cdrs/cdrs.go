@@ -26,6 +26,7 @@ type Attempt struct {
 	Status  uint16        // final SIP status; 0: none
 	Q850    uint8
 	Skipped string          // why it was skipped, e.g. "down"; empty: it was tried
+	Error   string          // what the switch saw if the gateway gave no final response, e.g. "connection refused"
 	CallID  string          // SIP Call-ID of the leg
 	Signed  *stir.Signature // the signature that we added; nil: none
 }
@@ -44,6 +45,7 @@ func (a *Attempt) Fields(c *wire.Codec) {
 	core.WireRaw(c, &a.CallID)
 	x := c.Extra()
 	wire.Add(&x, 45, &a.Signed, stir.WireSignature)
+	wire.Add(&x, 46, &a.Error, core.WireMemo)
 	x.End()
 }
 

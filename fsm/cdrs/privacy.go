@@ -29,7 +29,7 @@ func (r *CDR) Anonymize() {
 	r.Source, r.CallerMedia, r.CalleeMedia, r.DestinationAddr = core.Addr{}, core.Addr{}, core.Addr{}, core.Addr{}
 	r.SIPCallIDB, r.Recorded = "", false
 	for i := range r.Attempts {
-		r.Attempts[i].Address, r.Attempts[i].CallID, r.Attempts[i].Signed = core.Addr{}, "", nil
+		r.Attempts[i].Address, r.Attempts[i].CallID, r.Attempts[i].Signed, r.Attempts[i].Error = core.Addr{}, "", nil, ""
 	}
 }
 

@@ -43,7 +43,7 @@ func TestVocabulary(t *testing.T) {
 	}
 	avoided := regexp.MustCompile(`"([^" ]*[-_/])?(client|vendor|agent|ingress|egress|recharge|price.list)e?s?([-_:][^" ]*)?"`)
 	for _, name := range avoided.FindAllString(string(document), -1) {
-		if name != `"user_agent"` {
+		if name != `"user_agent"` && name != `"client_id"` && name != `"client_secret"` { // terms of HTTP and OAuth
 			t.Errorf("the API has the name %s", name)
 		}
 	}

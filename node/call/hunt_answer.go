@@ -14,6 +14,7 @@ import (
 	"tandem/node/call/sipbody"
 	"tandem/node/call/verdict"
 	"tandem/sip"
+	"tandem/sip/h323"
 )
 
 // response handles a response or error of an attempt. Late responses can arrive in any phase.
@@ -50,6 +51,9 @@ func (h *hunt) unreached(now time.Time, t *attempt, err error) {
 	if silent {
 		t.cdr.Status = 408
 	}
+	if !t.canceled {
+		t.cdr.Error = sip.Explain(err)
+	}
 	mine := h.waits(t)
 	t.done, t.closed = true, !silent && !t.answered
 	if !mine {
@@ -77,6 +81,9 @@ func (h *hunt) failed(now time.Time, t *attempt, res *sip.Response) {
 	t.done, t.closed = true, t.canceled
 	if !t.canceled || t.cdr.Status == 0 { // otherwise the CDR already says why we cancelled
 		t.cdr.Status = uint16(res.Status)
+		if t.req != nil && t.req.Dest.Transport == sip.H323 {
+			t.cdr.Error = clipped(res.Headers.Remove(h323.ErrorHeader))
+		}
 		h.refusedMedia(t, res.Status)
 		t.cdr.Q850 = cmp.Or(sip.PeerCause(res.Headers), sip.CauseOf(res.Status))
 	}
@@ -193,7 +200,7 @@ func (h *hunt) ringTimeout(now time.Time) {
 	rang := false
 	for _, t := range h.attempts {
 		if h.waits(t) {
-			t.cdr.Status, rang = 408, rang || t.rang
+			t.cdr.Status, t.cdr.Error, rang = 408, "not answered in time", rang || t.rang
 		}
 	}
 	h.cancelPending(sip.ReasonHeader(102))

@@ -30,7 +30,7 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 	t.done = true
 	s.hunt.cancelPending(elsewhere())
 	s.hunt.selectCallee(t)
-	t.cdr.Status = uint16(res.Status)
+	t.cdr.Status, t.cdr.Error = uint16(res.Status), ""
 	s.hunt.stopTimers()
 	dialog, err := sip.NewClientDialog(t.req, res)
 	if err != nil {

@@ -123,6 +123,7 @@ type Attempt struct {
 	Status  uint16  `json:"status,omitempty" doc:"Final SIP status"`
 	Q850    uint8   `json:"q850,omitempty" doc:"Q.850 cause"`
 	Skipped string  `json:"skipped,omitempty" doc:"Why the gateway was skipped"`
+	Error   string  `json:"error,omitempty" doc:"What went wrong if the gateway gave no final response. The status and cause are then set by the switch"`
 	CallID  string  `json:"call_id,omitempty" doc:"SIP Call-ID"`
 
 	Signed *Signature `json:"signed,omitempty" doc:"The STIR/SHAKEN signature that we added"`

@@ -34,6 +34,17 @@ const (
 	causeProtocol     = 111
 )
 
+// causeTexts explains the causes with which the adapter can give up an outgoing call.
+var causeTexts = map[uint8]string{
+	causeBadNumber:    "the number is incomplete or cannot be sent over H.323",
+	causeTemporary:    "the H.323 connection was lost",
+	causeCongestion:   "too many H.323 events were waiting",
+	causeIncompatible: "no common codec was found",
+	causeMalformed:    "the gateway sent a malformed H.323 message",
+	causeTimeout:      "no response arrived",
+	causeProtocol:     "the gateway broke the H.323 protocol",
+}
+
 const (
 	// mailSize is the capacity of a call's event queue. It can be small, because a dialog has few open transactions.
 	mailSize = 64
@@ -69,6 +80,8 @@ type call struct {
 	signalling, control *link  // control is nil unless H.245 has its own connection
 	admitted            func() // tells the gatekeeper that the call has ended; may be nil
 	handing             bool   // the call has been handed over, and only waits for its address to leave
+	releasedByPeer      bool   // the device has sent Release Complete
+	failure             string // the value for ErrorHeader, if the Q.850 cause does not explain enough
 	window              time.Time
 	messages            int // number received in the current one-second window
 }

@@ -366,6 +366,9 @@ func (c *call) endDialog(status int, cause uint8) {
 	case c.server != nil:
 		res := c.inviteState.Response(status)
 		res.Headers = append(res.Headers, reason)
+		if text := cmp.Or(c.failure, causeTexts[cause]); text != "" && !c.releasedByPeer && status != 487 {
+			res.Headers.Add(ErrorHeader, text)
+		}
 		c.respond(c.server, res)
 	case c.established():
 		bye := c.dialog.Request(sip.BYE)

@@ -51,6 +51,10 @@ const Port = 1720
 // it is too late for another INVITE.
 const FallbackHeader = "Fallback-Codecs"
 
+// ErrorHeader is a header of a failure response that the adapter has caused, as opposed to the called device. It says what
+// went wrong, such as "could not connect: connection refused".
+const ErrorHeader = "Local-Error"
+
 // Limits for the connections that peers open.
 const (
 	maxCalls    = 50_000                // connections of one service address, in both directions

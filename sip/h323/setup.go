@@ -73,6 +73,7 @@ func (c *call) onMessage(m *pdu.Message) {
 	case m.Reference != c.Reference, m.Type == pdu.Setup: // we never offer to carry several calls on one connection
 		return
 	case m.Type == pdu.ReleaseComplete:
+		c.releasedByPeer = true
 		c.end(cmp.Or(m.Cause, causeNormal))
 	case m.Type == pdu.StatusEnquiry:
 		c.send(&pdu.Message{Type: pdu.Status, Cause: causeEnquiry, State: c.callState()})
@@ -82,6 +83,7 @@ func (c *call) onMessage(m *pdu.Message) {
 		c.reconnected(m)
 		c.probeAnswered()
 	case m.Forwarded: // the new destination would bypass our checks
+		c.failure = "the gateway forwarded the call to another address"
 		c.release(causeTemporary)
 	case m.Type == pdu.Information:
 		c.onDigits(m.Keypad, 0)
@@ -148,6 +150,7 @@ func (c *call) admit(setup *pdu.Message) (to netip.AddrPort, ok bool) {
 	to, done, err := c.a.cfg.Admit(ctx, Admission{Peer: c.peer, Incoming: c.Incoming, Setup: setup})
 	if err != nil {
 		c.a.cfg.Logger.Info("an H.323 call was not admitted", "peer", c.peer, "err", err)
+		c.failure = "not admitted by the gatekeeper: " + sip.Explain(err)
 		cause := uint8(causeRejected)
 		if !c.Incoming {
 			cause = causeTemporary // route failover tries the next gateway
@@ -266,6 +269,7 @@ func (c *call) dial(req *sip.Request, tx *sip.ServerTx) {
 	nc, err := c.a.connect(c.ctx, c.sourcePort(), setup.Destination)
 	if err != nil {
 		c.a.cfg.Logger.Info("cannot connect to an H.323 gateway", "peer", setup.Destination, "err", err)
+		c.failure = sip.Explain(err)
 		c.end(causeOutOfOrder)
 		return
 	}

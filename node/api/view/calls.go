@@ -180,7 +180,8 @@ func showAttempts(list []calls.Attempt) []client.Attempt {
 	for _, a := range list {
 		out = append(out, client.Attempt{
 			Gateway: a.Gateway, Address: a.Address.String(), Caller: a.Caller, Callee: a.Callee, Start: client.Seconds(a.Start),
-			PDD: client.Seconds(a.PDD), Status: a.Status, Q850: a.Q850, Skipped: a.Skipped, CallID: a.CallID, Signed: showSignature(a.Signed),
+			PDD: client.Seconds(a.PDD), Status: a.Status, Q850: a.Q850, Skipped: a.Skipped, Error: a.Error,
+			CallID: a.CallID, Signed: showSignature(a.Signed),
 		})
 	}
 	return out

@@ -375,10 +375,12 @@ export const signedText = ({ key, attestation }: NonNullable<CDR["signed"]>) =>
   [key ?? t("Signing service"), attestation ? t("attestation {0}", attestation) : "div"].join(", ");
 
 /** failureText explains the last attempt of a call that no carrier completed. */
-const failureText = ({ gateway, status }: Attempt) =>
-  !status || status === 408
-    ? t("The call timed out at the routing gateway {0}.", gateway)
-    : t("The call failed at the routing gateway {0} with the SIP status {1}.", gateway, status);
+const failureText = ({ gateway, address, status, error }: Attempt) =>
+  error
+    ? t("The call to the routing gateway {0} at {1} failed: {2}.", gateway, address ?? "", serverText(error))
+    : !status
+      ? t("The call timed out at the routing gateway {0}.", gateway)
+      : t("The call failed at the routing gateway {0} with the SIP status {1}.", gateway, status);
 
 function CallRecord({ seq }: { seq: string }) {
   const { data: r, error } = useGet<CDR>(child("/cdrs", seq), {}, pace.once);
@@ -398,7 +400,7 @@ function CallRecord({ seq }: { seq: string }) {
       <Failure error={error} />
       {r?.detail && <p class={`notice ${r.answered ? "warn" : "bad"}`}>{serverText(r.detail)}</p>}
       {r?.reason === "failed" && !r.detail && tried && <p class="notice bad">{failureText(tried)}</p>}
-      {r && !r.answered && <Remedy reason={r.reason} of={r} />}
+      {r && !r.answered && <Remedy reason={r.reason} of={r} skipped={r.skipped} />}
       {r && (
         <Card>
           <Facts
@@ -486,7 +488,7 @@ function Attempts({ of }: { of: Attempt[] }) {
         columns={[
           [t("Routing gateway"), (a) => a.gateway],
           [t("Address"), (a) => a.address],
-          [t("Result"), (a) => (a.skipped ? serverText(a.skipped) : (a.status ?? t("No answer")))],
+          [t("Result"), (a) => serverText(a.skipped ?? a.error) || (a.status ?? t("No answer"))],
           [t("Started"), (a) => `+${delay(a.start)}`, "number"],
           ["PDD", (a) => a.pdd && delay(a.pdd), "number"],
         ]}

@@ -1,7 +1,8 @@
 // Buttons that lead from an alarm or a rejected call to the screen where the cause can be fixed.
-import { type Query, to } from "../lib/route";
+import { useGet } from "../lib/data";
+import { child, type Query, to } from "../lib/route";
 import { t } from "../lib/text";
-import type { Symptom } from "../lib/types";
+import type { Attempt, RoutingGateway, Skipped, Symptom } from "../lib/types";
 import { useScreens } from "../ui/navigation";
 
 type Link = [title: string, path: string, query?: Query];
@@ -25,12 +26,12 @@ function Links({ links }: { links: Link[] }) {
 type RemedyProps = {
   /** reason is the result code of a simulation or the end reason of a CDR. */
   reason?: string;
-  of: { account?: string; mapping_gateway?: string; callee?: string };
+  of: { account?: string; mapping_gateway?: string; callee?: string; attempts?: Attempt[] };
   /** skipped lists the routing gateways that could not take the call. */
-  skipped?: { gateway: string }[];
+  skipped?: Skipped[];
 };
 
-export function Remedy({ reason = "", of: { account, mapping_gateway, callee }, skipped = [] }: RemedyProps) {
+export function Remedy({ reason = "", of: { account, mapping_gateway, callee, attempts = [] }, skipped = [] }: RemedyProps) {
   const settings: Link = [t("Account settings"), "/accounts", { open: account, tab: "settings" }];
   const rates: Link = [t("Customer's rates"), "/accounts", { open: account, tab: "rates" }];
   const trunk: Link = [
@@ -38,13 +39,17 @@ export function Remedy({ reason = "", of: { account, mapping_gateway, callee }, 
     "/gateways/mapping",
     { open: !mapping_gateway?.startsWith("phone:") && mapping_gateway, tab: "settings" },
   ];
-  const gateways = skipped
-    .slice(0, 3)
-    .map(({ gateway }): Link => [t("Open {0}", gateway), "/gateways/routing", { open: gateway, tab: "settings" }]);
+  const last = attempts.findLast(({ gateway }) => !gateway.includes(":"))?.gateway;
+  const seesGateways = useScreens().some((s) => s.path === "/gateways/routing");
   const remedies: [RegExp, ...Link[]][] = [
     [/^no-money$/, [t("Book a payment"), "/accounts", { open: account }], settings],
     [/^no-rate$/, rates, trunk],
-    [/^no-route$/, ...gateways, [t("Routing gateways"), "/gateways/routing"], rates],
+    [/^no-route$/, [t("Routing gateways"), "/gateways/routing"]],
+    [
+      /^failed$/,
+      [t("Test the gateway"), "/gateways/routing", { open: last, tab: "ping" }],
+      [t("Gateway settings"), "/gateways/routing", { open: last, tab: "settings" }],
+    ],
     [/^unknown-source$/, [t("Mapping gateways"), "/gateways/mapping"]],
     [/blocked$/, [t("Blacklist"), "/blacklist"]],
     [/^(fraud.*|blocked)$/, [t("Fraud"), "/fraud-incidents"]],
@@ -60,9 +65,27 @@ export function Remedy({ reason = "", of: { account, mapping_gateway, callee }, 
           )}
         </p>
       )}
+      {seesGateways &&
+        /^(no-route|failed)$/.test(reason) &&
+        skipped.slice(0, 3).map((k) => <SkipRemedy of={k} customerRates={rates} />)}
       <Links links={remedies.flatMap(([reasons, ...links]) => (reasons.test(reason) ? links : []))} />
     </>
   );
+}
+
+/** SkipRemedy links to the cause for which a routing gateway was left out. The reasons are those of package route. */
+function SkipRemedy({ of: { gateway, reason }, customerRates }: { of: Skipped; customerRates: Link }) {
+  const open = useGet<RoutingGateway>(child("/gateways/routing", gateway)).data?.account;
+  const remedies: [RegExp, Link][] = [
+    [/carrier rate|profit|lose money/, [t("Rates of the carrier {0}", open ?? ""), "/accounts", { open, tab: "rates" }]],
+    [/profit|lose money/, customerRates],
+    [/carrier (account|balance)/, [t("Account of the carrier {0}", open ?? ""), "/accounts", { open }]],
+    [/exchange rate/, [t("Exchange rates"), "/exchange-rates"]],
+    [/blacklisted/, [t("Blacklist"), "/blacklist"]],
+    [/OPTIONS|all failed/, [t("Test the gateway"), "/gateways/routing", { open: gateway, tab: "ping" }]],
+    [/./, [t("Open {0}", gateway), "/gateways/routing", { open: gateway, tab: "settings" }]],
+  ];
+  return <Links links={remedies.filter(([reasons]) => reasons.test(reason)).map(([, link]) => link)} />;
 }
 
 export function AlarmRemedy({ of: { kind, subject } }: { of: Symptom }) {
