@@ -85,6 +85,7 @@ func TestLostByeInAnyCall(t *testing.T) {
 	for _, name := range sweep([]string{
 		"direct/drain n1 for 8s", "silent/power n1 for 50s", "silent/drain n1 for 35s", "callee/drain n1 for 8s", "info/drain n1 for 25s",
 		"late/drain n1 for 8s", "transfer/kill n1 for 8s", "menu/kill n1 for 8s", "DID/kill n1 for 8s", "forwarded/kill n1 for 8s",
+		"silent forwarded/kill n1 for 8s", "silent forwarded/power n1 for 50s", "silent forwarded/drain n1 for 35s",
 	}) {
 		t.Run(name, func(t *testing.T) {
 			inOffice(t, new(workload.Coverage), func(o *office) {
@@ -126,9 +127,13 @@ func (o *office) callOverTCP(kind string) *line {
 		desk.ask(sip.REFER, sip.Header{Name: "Refer-To", Value: "<sip:" + outsideNumber + "@x>"})
 		o.trunk.next()
 		return a
-	case "DID", "forwarded":
+	case "DID", "forwarded", "silent forwarded":
+		target := dids.Target{Forward: outsideNumber}
+		if kind == "DID" {
+			target = dids.Target{Gateway: "out"}
+		}
 		o.deliverDIDs()
-		o.routeDID(map[string]dids.Target{"DID": {Gateway: "out"}, "forwarded": {Forward: outsideNumber}}[kind], dids.Target{})
+		o.routeDID(target, dids.Target{})
 		number = didNumber
 	case "direct":
 		o.do(&fsm.Put{Record: &directory.MappingGateway{
@@ -172,20 +177,37 @@ func (o *office) wantEnd(want core.Time) {
 	}
 }
 
-// TestLostByeWithDirectMedia lets the callee hang up soon after the caller, whose device still accepts OPTIONS.
-func TestLostByeWithDirectMedia(t *testing.T) {
-	inOffice(t, new(workload.Coverage), func(o *office) {
-		o.callOverTCP("direct").ask(sip.BYE)
-		a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
-		time.Sleep(5 * time.Second)
-		left := o.nodes[1].running().LogTime()
-		a.loseBye()
-		a.closing.Store(true)
-		o.injectSchedule(schedule(o.t, "100ms drain n1 for 8s"))
-		b.ask(sip.BYE)
-		time.Sleep(time.Second)
-		o.wantEnd(left)
-	})
+// TestLostByeWithoutMedia lets the callee hang up soon after the caller, whose device still accepts OPTIONS.
+func TestLostByeWithoutMedia(t *testing.T) {
+	for _, kind := range []string{"direct", "held"} {
+		t.Run(kind, func(t *testing.T) {
+			inOffice(t, new(workload.Coverage), func(o *office) {
+				o.callOverTCP(kind).ask(sip.BYE)
+				a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
+				if kind == "held" {
+					o.wantStatus("the re-INVITE", o.hold(a), 200)
+					b.quiet.Store(true)
+				}
+				time.Sleep(5 * time.Second)
+				left := o.nodes[1].running().LogTime()
+				a.loseBye()
+				a.closing.Store(true)
+				o.injectSchedule(schedule(o.t, "100ms drain n1 for 8s"))
+				b.ask(sip.BYE)
+				time.Sleep(time.Second)
+				o.wantEnd(left)
+			})
+		})
+	}
+}
+
+// hold lets the caller put a call on hold, and returns the status of the response.
+func (o *office) hold(a *line) int {
+	o.caller.mu.Lock()
+	req := a.dialog.Request(sip.INVITE)
+	o.caller.mu.Unlock()
+	req.SetBody("application/sdp", []byte(strings.Replace(string(a.sdp()), "- 1 1", "- 1 2", 1)+"a=sendonly\r\n"))
+	return o.caller.send(req).Status
 }
 
 // TestFeignedLostBye lets a caller without media stay in the call after a move, and pretend later that its BYE was lost.
@@ -201,7 +223,7 @@ func TestFeignedLostBye(t *testing.T) {
 	})
 }
 
-// TestForgedCauseOfALostBye lets the caller of a forwarded call listen after a move, and then hang up with the cause
+// TestForgedCauseOfALostBye lets the caller of a forwarded call listen after a move, and then hang up with the header
 // that the switch sends to itself for a lost BYE.
 func TestForgedCauseOfALostBye(t *testing.T) {
 	inOffice(t, new(workload.Coverage), func(o *office) {
@@ -211,7 +233,7 @@ func TestForgedCauseOfALostBye(t *testing.T) {
 		a.quiet.Store(true)
 		o.injectSchedule(schedule(o.t, "100ms drain n1 for 8s"))
 		time.Sleep(20 * time.Second)
-		a.ask(sip.BYE, sip.ReasonHeader(41))
+		a.ask(sip.BYE, sip.ReasonHeader(41), sip.Header{Name: "Hung-Up-Ago", Value: "20s"})
 		o.wantDuration(time.Since(answered))
 	})
 }
@@ -232,19 +254,12 @@ func TestReinviteInAMove(t *testing.T) {
 				o.caller.via = c.via
 				a, b := o.connect(o.caller, 0, outsideNumber, o.trunk)
 				time.Sleep(3 * time.Second)
-				hold := func() int {
-					o.caller.mu.Lock()
-					req := a.dialog.Request(sip.INVITE)
-					o.caller.mu.Unlock()
-					req.SetBody("application/sdp", []byte(strings.Replace(string(a.sdp()), "- 1 1", "- 1 2", 1)+"a=sendonly\r\n"))
-					return o.caller.send(req).Status
-				}
 				o.trunk.mute.Store(true)
 				time.AfterFunc(50*time.Millisecond, func() { o.trunk.mute.Store(false) })
 				var moves sync.WaitGroup
 				moves.Go(func() { o.injectSchedule(schedule(o.t, c.fault+" n1 for 10s")) })
-				o.wantStatus("the re-INVITE", hold(), c.want)
-				o.wantStatus("the next re-INVITE", hold(), 200)
+				o.wantStatus("the re-INVITE", o.hold(a), c.want)
+				o.wantStatus("the next re-INVITE", o.hold(a), 200)
 				o.trunk.mu.Lock()
 				offers := slices.DeleteFunc(slices.Clone(o.trunk.got), func(r *sip.Request) bool { return !strings.Contains(string(r.Body), "sendonly") })
 				o.trunk.mu.Unlock()

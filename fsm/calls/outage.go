@@ -58,13 +58,13 @@ func (t Takeover) recent(at core.Time) bool {
 
 // mayHaveLostBye reports whether the call's latest move may have hidden the BYE of a party that has since been silent. The
 // party is ByServer if both are silent. If the other party has confirmed a planned move without an outage, a BYE over UDP
-// would have been retransmitted to the new owner.
+// would have been retransmitted to the new owner. In a forwarding, only the other call knows the transport of its party.
 func (c *Call) mayHaveLostBye(silent core.Party) bool {
-	via := c.SourceVia
+	via, forwarding := c.SourceVia, c.Forwarded != core.CallID{}
 	if silent == core.ByCallee {
-		via = cmp.Or(c.candidate().Via, "udp")
+		via, forwarding = cmp.Or(c.candidate().Via, "udp"), c.candidate().Forward != ""
 	}
-	return !c.Takeover.Planned || silent == core.ByServer || via != "udp" || len(c.Outages) > 0
+	return !c.Takeover.Planned || silent == core.ByServer || via != "udp" || forwarding || len(c.Outages) > 0
 }
 
 // takeOver records that the cluster takes the call away from its owner. A dead owner has died between its last

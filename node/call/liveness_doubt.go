@@ -44,7 +44,8 @@ func (lv *liveness) doubtDue(now time.Time) {
 	for i := range lv.legs {
 		l, p := &lv.legs[i], &lv.probe
 		// Most devices reject a re-INVITE as soon as they have sent their BYE (RFC 5407 section 3.2.2).
-		suspect := lv.absentee(now) == l || lv.media.session == nil && lv.inDoubt(now, l)
+		unheard := lv.media.session == nil || l.held() || l.other().held()
+		suspect := lv.absentee(now) == l || unheard && l.doubtful() && lv.inDoubt(now, l)
 		if suspect && p.alive[i] && !p.reinvited[i] && !p.displaced && l.mayOffer() {
 			p.reinvited[i] = l.begin(leg.Refresh, sip.INVITE, nil)
 		}
@@ -86,7 +87,31 @@ func (lv *liveness) inDoubt(now time.Time, l *party) bool {
 // mayHaveEnded reports whether a party may have hung up in a move. Heartbeats do not confirm such a call, so the state machine
 // treats a further move as a part of the same takeover.
 func (lv *liveness) mayHaveEnded(now time.Time) bool {
-	return now.Sub(lv.probe.confirmed) < longestDoubt && (lv.inDoubt(now, &lv.legs[media.A]) || lv.inDoubt(now, &lv.legs[media.B]))
+	unproven := func(l *party) bool {
+		return lv.inDoubt(now, l) || now.Sub(lv.probe.since) < doubtFor && l.internal() && l.lastMedia().IsZero()
+	}
+	return now.Sub(lv.probe.confirmed) < longestDoubt && (unproven(&lv.legs[media.A]) || unproven(&lv.legs[media.B]))
+}
+
+// absenceHeader is a header of a BYE between the two calls of a forwarding. It says how long ago a party hung up whose own
+// BYE was lost, as in "31.5s", so that both calls end at the same time.
+const absenceHeader = "Hung-Up-Ago"
+
+// absenceReport returns the headers for the BYE to the other party, after this party has been found to be gone.
+func (l *party) absenceReport(absent time.Duration) sip.Headers {
+	if absent <= 0 || !l.other().internal() {
+		return nil
+	}
+	return sip.Headers{{Name: absenceHeader, Value: absent.Round(time.Millisecond).String()}}
+}
+
+// reportedAbsence returns the value of absenceHeader in a party's BYE. It returns 0 unless the party is the switch itself.
+func (l *party) reportedAbsence(bye *sip.Request) time.Duration {
+	if !l.internal() {
+		return 0
+	}
+	absent, _ := time.ParseDuration(bye.Headers.Get(absenceHeader)) // an ordinary BYE has no such header
+	return min(max(absent, 0), longestDoubt)
 }
 
 // earliestHangUp returns the earliest time at which a party can have sent a BYE that was lost. A party that has accepted a

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/chaos/plant"
@@ -221,11 +220,17 @@ func (td *teardown) settled(now time.Time) {
 	if td.setup.connected {
 		td.count(Ended)
 	}
-	td.media.close()
 	if decision {
 		td.offers.abort() // RFC 3261 section 15.1.2
-		td.byeBoth(verdict.ReasonHeader(td.end.Reason))
+		for i := range td.legs {
+			l, headers := &td.legs[i], verdict.ReasonHeader(td.end.Reason)
+			if other := l.other(); td.end.By == core.ByCaller+core.Party(other.side) {
+				headers = slices.Concat(headers, other.absenceReport(td.liveness.absentFor(now, other)))
+			}
+			l.sendBye(headers)
+		}
 	}
+	td.media.close()
 	if end := td.end; end.MediaB.Packets == 0 { // otherwise the carrier has played its own announcement
 		td.announcer.explain(now, core.Refusal{Status: end.SIPStatus, Q850: end.Q850, Reason: end.Reason})
 	}
@@ -326,18 +331,18 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.byeHeard = true
 	td.offers.abort()
 	cargo := td.carry.Cargo(ev.req, td.legs[ev.leg.Other()].Key().CallID)
-	if td.legs[ev.leg.Other()].internal() && !td.legs[ev.leg].internal() && sip.PeerCause(cargo.Headers) == temporaryFailure {
-		// This cause would shorten the other call of the forwarding, so only the switch may send it.
-		cargo.Headers = slices.DeleteFunc(cargo.Headers, func(h sip.Header) bool { return strings.EqualFold(h.Name, "Reason") })
-	}
+	l := &td.legs[ev.leg]
+	absent := l.reportedAbsence(ev.req)
+	cargo.Headers.Remove(absenceHeader) // only the switch may shorten the other call of a forwarding
+	cargo.Headers = append(cargo.Headers, l.absenceReport(absent)...)
 	if !plant.On(plant.LostBye) || td.epoch == 1 {
 		td.legs[ev.leg.Other()].sendBye(cargo.Headers, cargo.Parts...)
 	}
 	end := byeEnd(ev)
 	end.Idle = td.liveness.missingFor(ev.leg, since, td.liveness.byeWindow(now))
-	switch l := &td.legs[ev.leg]; {
-	case end.Q850 == temporaryFailure && l.internal():
-		end.Idle = td.liveness.absentFor(since, l)
+	switch {
+	case absent > 0:
+		end.Idle = absent
 	case l.Dialog().Transport != sip.H323:
 	case l.lostInTakeover(end.Q850):
 		end.Idle = since.Sub(td.liveness.probe.confirmed)
@@ -348,7 +353,7 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 	td.finish(now, end, since)
 }
 
-// temporaryFailure is the Q.850 cause of a BYE that the switch sends to itself for a hang-up that was lost in a move.
+// temporaryFailure is the Q.850 cause of a BYE with which the H.323 adapter reports a lost connection.
 const temporaryFailure = 41
 
 // lostInTakeover reports whether the Q.850 cause of a BYE means that the H.323 adapter has found the device's
@@ -376,11 +381,7 @@ func (td *teardown) gone(now time.Time, side media.Side) {
 	td.offers.abort()
 	end := &calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(side)}
 	end.Idle = cmp.Or(td.liveness.absentFor(now, &td.legs[side]), td.liveness.missingFor(side, now, probeSpread+probeWait))
-	var reason sip.Headers
-	if end.Idle > 0 && td.legs[side.Other()].internal() {
-		reason = sip.Headers{sip.ReasonHeader(temporaryFailure)}
-	}
-	td.legs[side.Other()].sendBye(reason)
+	td.legs[side.Other()].sendBye(td.legs[side].absenceReport(end.Idle))
 	td.finish(now, end, now)
 }
 
