@@ -113,9 +113,9 @@ func (p *IdentityProvider) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// Sealed implements [core.SecretRecord].
+// Sealed implements [core.SecretRecord]. The secret is bound to the issuer, so nobody can obtain it by entering another issuer.
 func (p *IdentityProvider) Sealed() (owner string, secret *string) {
-	return "identity provider " + p.ID, &p.ClientSecret
+	return "identity provider " + p.ID + " " + p.Issuer, &p.ClientSecret
 }
 
 func checkGroupRoles(groups []GroupRole) error {
@@ -145,17 +145,16 @@ func (s *State) admitIdentityProvider(_ *core.Tx, p, old *IdentityProvider) core
 	if old == nil {
 		return core.Outcome{}
 	}
+	if p.Issuer != old.Issuer && p.ClientSecret != "" && p.ClientSecret == old.ClientSecret {
+		return core.Invalidf("client_secret", "enter the secret again, because you changed the issuer")
+	}
 	sameSource := p.Issuer == old.Issuer && p.ClientID == old.ClientID && p.GroupsClaim == old.GroupsClaim
 	onlyAppended := len(p.Groups) >= len(old.Groups) && slices.Equal(p.Groups[:len(old.Groups)], old.Groups)
 	if sameSource && onlyAppended && !p.Disabled {
 		return core.Outcome{}
 	}
 	for user := range s.env.ReferrersOf(p.Subject()) {
-		u := s.users.Edit(user.ID)
-		u.Sessions = nil
-		if p.Issuer != old.Issuer || p.ClientID != old.ClientID { // the same person may now have another subject
-			u.ProviderSubject = ""
-		}
+		s.users.Edit(user.ID).Sessions = nil
 	}
 	return core.Outcome{}
 }

@@ -162,6 +162,9 @@ func (s *State) CheckGrant(by Author, do core.Body, about core.Subject, put *cor
 			schema.Of(&next).Numbered(f.Number).Take(f)
 		}
 	}
+	if next.IdentityProvider != old.IdentityProvider { // a password would outlast the person's removal at the provider
+		return core.Reject(core.Forbidden, "only an administrator can change a user's identity provider")
+	}
 	for _, u := range []*User{&old, &next} {
 		if u.MayListen {
 			return core.Reject(core.Forbidden, fmt.Sprintf("your role %q cannot manage users who may listen to calls", by.Role))

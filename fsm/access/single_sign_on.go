@@ -101,6 +101,9 @@ func admitSignInMethod(u, old *User) core.Outcome {
 			u.Password = ""
 		}
 	}
+	if old != nil && u.IdentityProvider != "" && (u.Role != old.Role || u.CustomRole != old.CustomRole) {
+		u.Sessions = nil // no session may have a role that the provider has not given
+	}
 	switch {
 	case u.IdentityProvider != "" && u.Account != "":
 		return core.Invalidf("identity_provider", "only staff users can use single sign-on")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -51,6 +52,9 @@ type pendingLogin struct {
 }
 
 const pendingLoginOwner = "single sign-on"
+
+// notInUserName matches the characters that providers allow in names, as in o'brien@example.com, but Tandem does not.
+var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._+@-]`)
 
 func (s *server) addSingleSignOn(api huma.API) {
 	resource[*access.IdentityProvider, client.IdentityProviderSettings, client.IdentityProvider]{
@@ -144,9 +148,12 @@ func (s signOn) finish(ctx context.Context, in *struct{ Body client.SignOnRespon
 		s.cfg.RefusedSignIns.Add(1) // not logged, because the rate limit has not been applied yet
 		return nil, problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "this sign-in did not begin in this browser tab").WithHint("sign in again")
 	}
-	c, _, err := s.prepare(ctx, pending.Provider)
+	c, fresh, err := s.prepare(ctx, pending.Provider)
 	if err != nil {
 		return nil, err
+	}
+	if pending.Revision != fresh.Revision || fresh.Expires.Sub(pending.Expires) >= signOnLifetime { // spares the provider a request
+		return nil, s.failed(ctx, errors.New("this sign-in has expired"))
 	}
 	if in.Body.Issuer != "" && in.Body.Issuer != c.Provider.Issuer { // RFC 9207: never show one provider's code to another
 		return nil, s.failed(ctx, errors.New("the response comes from another identity provider"))
@@ -158,7 +165,7 @@ func (s signOn) finish(ctx context.Context, in *struct{ Body client.SignOnRespon
 	session, credential := newSession(ctx)
 	attempt := &access.SingleSignOn{
 		Provider: pending.Provider, Revision: pending.Revision, Began: pending.Began, Expires: pending.Expires,
-		Subject: person.Subject, User: access.UserID(person.User), Name: person.Name, Session: session,
+		Subject: person.Subject, User: access.UserID(notInUserName.ReplaceAllString(person.User, "-")), Name: person.Name, Session: session,
 	}
 	for _, g := range c.Provider.Groups {
 		if slices.Contains(person.Groups, g.Group) {
@@ -166,8 +173,8 @@ func (s signOn) finish(ctx context.Context, in *struct{ Body client.SignOnRespon
 		}
 	}
 	r, err := s.cfg.Proposer.Propose(ctx, cluster.PriorityStart, "", attempt)
-	if err != nil {
-		return nil, s.unavailable(err)
+	if err != nil { // the code is spent, so a retry would be useless
+		return nil, s.failed(ctx, errors.New("a failover has interrupted the sign-in"), "cause", err)
 	}
 	if r.Code != core.OK {
 		return nil, s.failed(ctx, errors.New(r.Detail), "groups", person.Groups)

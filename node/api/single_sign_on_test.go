@@ -125,7 +125,7 @@ func TestSingleSignOnRejectsTokens(t *testing.T) {
 		"missing or too long":       {claims: idClaims{"sub": ""}},
 		"no group that has a role":  {claims: idClaims{"groups": "sales"}},
 		"is not set up":             {claims: idClaims{"email": "root"}},
-		"not an email address":      {claims: idClaims{"email": "a:b@example.com"}},
+		"not an email address":      {claims: idClaims{"email": "a@b@example.com"}},
 		"no valid user information": {claims: idClaims{"groups": nil}, userInfo: idClaims{"sub": "2", "groups": "admins"}},
 		"sent no groups":            {claims: idClaims{"groups": nil}, userInfo: idClaims{"sub": "1"}},
 		"starts with https":         {metadata: idClaims{"token_endpoint": "http://127.0.0.1:1@example.com/token"}},
@@ -180,7 +180,9 @@ func TestSingleSignOnFollowsThePerson(t *testing.T) {
 	signOn(idClaims{"groups": []string{"noc", "admins"}}, 200, `"role":"admin"`)
 	earlier := *v
 	signOn(idClaims{"email": "eve.lund@example.com"}, 200, `"name":"eve@example.com"`)
-	earlier.gets(403, "GET /users", "")
+	earlier.gets(401, "GET /users", "")
+	signOn(idClaims{"sub": "4", "email": "O'Brien@example.com"}, 200, `"name":"o-brien@example.com"`)
+	v.administer(`422 PATCH /identity-providers/staff {"issuer":"https://other.example.com"}`)
 	signOn(idClaims{"sub": "2"}, 401, "another person")
 
 	v.administer(`200 PATCH /identity-providers/staff {"groups_claim":"realm.roles"}`)
@@ -209,4 +211,14 @@ func TestSingleSignOnKeepsALocalAdministrator(t *testing.T) {
 		409 PATCH /users/root {"identity_provider":"staff"}`)
 	v.user("second", client.Patch{"role": "admin"})
 	v.administer("200 DELETE /users/root")
+}
+
+func TestCustomRoleCannotLeaveSingleSignOn(t *testing.T) {
+	v := newSignOnBrowser(t)
+	v.administer(`200 PUT /roles/helpdesk {"users":"edit"}
+		200 PATCH /identity-providers/staff {"groups":[{"group":"noc","role":"custom","custom_role":"helpdesk"}]}`)
+	v.finishSignOn(v.beginSignOn(), 200, "helpdesk")
+	v.script(v.ticket, `200 PATCH /users/eve@example.com {"name":"Eve"}
+		403 PATCH /users/eve@example.com {"identity_provider":null,"password":"eleven quiet rivers"}
+		403 PATCH /identity-providers/staff {"groups":[{"group":"noc","role":"admin"}]}`)
 }

@@ -63,7 +63,7 @@ func (c *Client) Finish(ctx context.Context, l Login, code string) (Person, erro
 	}
 	tokens, err := config.Exchange(ctx, code, oauth2.VerifierOption(l.Verifier))
 	if rejected := new(oauth2.RetrieveError); errors.As(err, &rejected) { // its text could repeat the request
-		return Person{}, fmt.Errorf("the identity provider rejected the code or the client secret: %.64s", cmp.Or(rejected.ErrorCode, rejected.Response.Status))
+		return Person{}, fmt.Errorf("the identity provider rejected the sign-in with %.64q", cmp.Or(rejected.ErrorCode, rejected.Response.Status))
 	} else if err != nil {
 		return Person{}, err
 	}
