@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "b7466fe26481"
+const Fingerprint = "445eefab1212"

@@ -218,7 +218,7 @@ func TestCustomRoleCannotLeaveSingleSignOn(t *testing.T) {
 	v.administer(`200 PUT /roles/helpdesk {"users":"edit"}
 		200 PATCH /identity-providers/staff {"groups":[{"group":"noc","role":"custom","custom_role":"helpdesk"}]}`)
 	v.finishSignOn(v.beginSignOn(), 200, "helpdesk")
-	v.script(v.ticket, `200 PATCH /users/eve@example.com {"name":"Eve"}
-		403 PATCH /users/eve@example.com {"identity_provider":null,"password":"eleven quiet rivers"}
-		403 PATCH /identity-providers/staff {"groups":[{"group":"noc","role":"admin"}]}`)
+	v.gets(200, "PATCH /users/eve@example.com", `{"name":"Eve"}`)
+	v.gets(403, "PATCH /users/eve@example.com", `{"identity_provider":null,"password":"eleven quiet rivers"}`)
+	v.gets(403, "PATCH /identity-providers/staff", `{"groups":[{"group":"noc","role":"admin"}]}`)
 }
