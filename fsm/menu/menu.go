@@ -118,7 +118,7 @@ func (s *Step) describe(d *schema.Description) {
 			"1=sales 2=support. For \"ask\", enter the URL to request. For \"dial\", enter the number to call").
 		Label("Cases, URL or number").Example("1=sales 2=support").Basic()
 	schema.Add(d, 5, "next", &s.Next, core.NameText,
-		"The step that follows if this step succeeds").
+		"The step that follows if this step succeeds. If a \"dial\" step has no next step, the call ends").
 		Label("Next step").Example("choice").Default("the following step").Basic()
 	schema.Add(d, 6, "else", &s.Else, core.NameText,
 		"The step that follows if this step fails or times out. A \"branch\" step also continues there if the "+
@@ -258,7 +258,7 @@ func (m *Menu) after(i int, succeeded bool) int {
 	case s.Action == HangUp:
 	case succeeded && s.Next != "":
 		return m.index(s.Next)
-	case succeeded && i+1 < len(m.Steps):
+	case succeeded && s.Action != Dial && i+1 < len(m.Steps): // after a call, the next step could dial and charge again
 		return i + 1
 	case !succeeded && s.Else != "":
 		return m.index(s.Else)

@@ -1490,7 +1490,7 @@ type MenuStep struct {
 	Action  string  `json:"action" enum:"play,collect,branch,ask,dial,hangup,card,balance,topup,echo" doc:"What the step does"`
 	Say     string  `json:"say,omitzero" maxLength:"160" doc:"The prompts or uploaded sounds that the step plays first, separated by spaces; example: welcome enter-number"`
 	Value   string  `json:"value,omitzero" maxLength:"256" doc:"The meaning depends on the step's action. For \"branch\", enter which keys lead to which step, such as 1=sales 2=support. For \"ask\", enter the URL to request. For \"dial\", enter the number to call; example: 1=sales 2=support"`
-	Next    string  `json:"next,omitzero" maxLength:"64" doc:"The step that follows if this step succeeds; example: choice; default: the following step"`
+	Next    string  `json:"next,omitzero" maxLength:"64" doc:"The step that follows if this step succeeds. If a \"dial\" step has no next step, the call ends; example: choice; default: the following step"`
 	Else    string  `json:"else,omitzero" maxLength:"64" doc:"The step that follows if this step fails or times out. A \"branch\" step also continues there if the caller's input matches none of its choices; example: choice; default: ask again or hang up"`
 	Digits  uint8   `json:"digits,omitzero" minimum:"0" maximum:"63" doc:"In a step that collects digits, stop reading keys after this many digits. The caller can finish earlier by pressing #; default: until the # key"`
 	Timeout Seconds `json:"timeout,omitzero" minimum:"0" maximum:"600" doc:"How long the step waits for each key press (default 6 s) or for an HTTP response (default 2 s). If the step's action is \"echo\", this is the length of the echo test (default 300 s)"`
