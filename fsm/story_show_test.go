@@ -207,7 +207,7 @@ var shows = map[string]func(*story, words) string{
 			}
 			fmt.Fprintf(&b, " until %s", p.since(k.Until))
 			if k.Manual {
-				fmt.Fprintf(&b, ", manual %q\n", k.Memo)
+				fmt.Fprintf(&b, ", manual %q; %d refused since\n", k.Memo, k.Hits)
 				continue
 			}
 			fmt.Fprintf(&b, ": %d of %d within %s from %s, such as a call with %s; %d refused since\n",

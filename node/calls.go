@@ -11,6 +11,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 	"tandem/fsm/sounds"
 	"tandem/node/call"
 	"tandem/node/call/lookup"
@@ -65,7 +66,7 @@ func (n *Node) openCalls() error {
 	}
 	n.phones, err = phones.New(phones.Config{
 		Node: n.id, Incarnation: n.cluster.Incarnation, Key: datadir.Derive(n.opts.Secret, "nonces"),
-		Directory: n, Proposer: n.proposer, Tell: n.spreadLogin, Unknown: n.noteUnproven,
+		Directory: n, Proposer: n.proposer, Tell: n.spreadLogin, Unknown: n.noteUnproven, Banned: n.noteBanned,
 		Known: func(a netip.Addr) bool { return n.admission.Known(a) || n.admission.Trusted(a) },
 		Within: func(number string) bool {
 			return n.admission.Within(time.Now(), admission.Sender{Name: "register " + number}, registersOfPhone)
@@ -93,6 +94,11 @@ func (n *Node) noteUnproven(k phones.UnprovenCalls) {
 			Source: k.Source, Reason: core.EndUnknownSource, Caller: k.Caller, Callee: k.Callee, Status: 407,
 		})
 	}
+}
+
+// noteBanned counts a rejected login against the blacklist entry that bans the user or the address.
+func (n *Node) noteBanned(entry fraud.Key) {
+	n.admission.Refused(time.Now(), admission.Refusal{Reason: core.EndBlocked, Entry: entry, NotCall: true})
 }
 
 // settled logs the result when a call settlement that was waiting in this node's on-disk queue (the outbox) is

@@ -1,16 +1,21 @@
 package sim_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"tandem/chaos/workload"
 	"tandem/fsm"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
+	"tandem/node/data/cdr"
 	"tandem/sip/auth"
+	"tandem/sip/h323/h323test"
+	"tandem/sip/h323/pdu"
 )
 
 // TestWhoIsChallenged registers from one address while lists and bans change. The status 408 means no response.
@@ -47,4 +52,70 @@ func TestWhoIsChallenged(t *testing.T) {
 			o.wantStatus(step.what, phone.register(0, "3600"), step.want)
 		}
 	})
+}
+
+// Each attempt from a blocked network counts once, whatever its protocol, and whether or not the source is known.
+func TestBlockedSourcesAreCounted(t *testing.T) {
+	network, _ := core.ParsePrefix("10.0.3.0/24")
+	for name, setup := range map[string]core.Body{
+		"unknown": &core.SetParameter{Name: "SS_REPLY_UNAUTHORIZED", Value: "0"},
+		"trusted": &core.SetParameter{Name: "SS_REPLY_UNAUTHORIZED", Value: "1"},
+		"phone":   &fsm.Put{Record: &directory.Phone{Number: "8671", Account: "acme", Secrets: secretsOf("8671", "tandem")}},
+		"gateway": &fsm.Put{Record: &directory.MappingGateway{ID: "pbx", Account: "acme", Addrs: []core.Prefix{network}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inZone(t, new(workload.Coverage), func(z *rasZone) {
+				z.do(setup)
+				z.attackFrom(network)
+			})
+		})
+	}
+}
+
+func (z *rasZone) attackFrom(network core.Prefix) {
+	elsewhere, _ := core.ParsePrefix("10.0.9.0/24")
+	z.do(&fsm.Put{Record: &directory.MappingGateway{ // opens the ports for H.323 and RAS
+		ID: "gw1", Account: "acme", Protocol: directory.H323, Addrs: []core.Prefix{elsewhere}, Access: directory.Access{User: "gw1"},
+	}})
+	z.do(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: network.String(), List: fraud.Addresses}, Forever: true})
+	time.Sleep(3 * time.Second)
+	p, n, before := z.peer("10.0.3.4"), z.nodes[0].running(), uint64(0)
+	counted := func(what string) {
+		time.Sleep(5 * time.Second)
+		n.View(func(s *fsm.State) {
+			hits := s.Fraud.BlacklistEntriesOf(network.String())[0].Hits
+			if hits != before+1 {
+				z.t.Errorf("%s was counted %d times", what, hits-before)
+			}
+			before = hits
+		})
+	}
+	request := func(method, transport string) []byte {
+		return fmt.Appendf(nil, "%[1]s sip:86@h SIP/2.0\r\nVia: SIP/2.0/%[2]s h;rport;branch=z9hG4bK%[1]s%[2]s\r\nFrom: <sip:100@h>;tag=a\r\n"+
+			"To: <sip:86@h>\r\nCall-ID: %[1]s%[2]s\r\nCSeq: 1 %[1]s\r\nContact: <sip:100@h>\r\nContent-Length: 0\r\n\r\n", method, transport)
+	}
+	for _, method := range []string{"INVITE", "REGISTER", "OPTIONS"} {
+		for range 3 {
+			p.Send(at(services[0], 5060), request(method, "UDP"))
+			time.Sleep(time.Second)
+		}
+		counted(method)
+	}
+	if conn, err := p.process.DialFrom(z.ctx, p.ip, at(services[0], 5060)); err == nil {
+		defer conn.Close()
+		_, _ = conn.Write(request("INVITE", "TCP")) // the node may already have closed the connection
+	}
+	counted("a call over TCP")
+	if conn, err := p.process.DialFrom(z.ctx, p.ip, at(services[0], 1720)); err == nil {
+		defer h323test.Place(conn, h323test.Device{RTP: at(p.ip, 40002)}, "100", "86").Close()
+	}
+	counted("an H.323 call")
+	p.expect("a blocked gateway", 0, p.request(pdu.RRQ, "", 0), "nothing")
+	counted("an H.323 registration")
+	err := n.CDRs().Scan(z.ctx, cdr.Query{Reason: core.EndUnknownSource}, func(r *cdrs.CDR) error {
+		return fmt.Errorf("CDR %d has an unknown source", r.Seq)
+	})
+	if err != nil {
+		z.t.Error(err)
+	}
 }

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "445eefab1212"
+const Fingerprint = "c9ab7d101618"

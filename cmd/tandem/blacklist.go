@@ -74,7 +74,7 @@ func until(b client.BlacklistEntry) any {
 }
 
 func (a *app) blacklistAdd() *cobra.Command {
-	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block calls from and to a number, or block an IP address", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "add NUMBER", Short: "Block calls from and to a number, or block an IP address or a network", Args: cobra.ExactArgs(1)}
 	var s client.BlacklistEntrySettings
 	f := cmd.Flags()
 	f.StringVar(&s.Direction, "direction", "", "which calls to block: from, to or both (default both, unless --list is given)")
@@ -256,7 +256,8 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 	case b.Scope == "":
 		why = fmt.Sprintf("wrong passwords for %s, the last on %s at %s", cli.Count(int(b.Count), "user"), b.Node, p.Time(b.LastCall))
 	}
-	return fmt.Sprintf("%s  blocked %s %s, since %s\n %s\n undo: %s\n", b.Number, who, end, p.Time(b.Since), why, undo)
+	return fmt.Sprintf("%s  blocked %s %s, since %s\n %s\n %s blocked by this entry\n undo: %s\n",
+		b.Number, who, end, p.Time(b.Since), why, cli.Count(b.Hits, "attempt"), undo)
 }
 
 func (a *app) blacklistDryRun() *cobra.Command {

@@ -117,7 +117,10 @@ func (s *admission) requestInvite(tx *core.Tx, b *StartCall, node core.NodeID) *
 	if g != nil {
 		s.setDevice(d, g, phone)
 	}
-	switch {
+	switch entry, blocked := s.fraud.SourceBlock(b.Source); {
+	case blocked:
+		d.hits = append(d.hits, entry)
+		d.code, d.detail = core.CallerBlocked, sourceBlocked(entry)
 	case g == nil && b.Phone != "":
 		d.refuse(core.UnknownSource, "phone %q not found", b.Phone)
 	case g == nil && b.MappingGateway != "":

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"fmt"
 	"time"
 
 	"tandem/billing"
@@ -9,6 +10,7 @@ import (
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
 	"tandem/fsm/headers"
 	"tandem/fsm/number"
 	"tandem/fsm/stir"
@@ -105,7 +107,7 @@ func (s *State) StartCall(tx *core.Tx, cmd *core.Command, b *StartCall) Result {
 func (s *State) carryOut(tx *core.Tx, cmd *core.Command, d *decision) Result {
 	b, at := d.start, s.env.EventTime(cmd, 0)
 	for _, k := range d.hits {
-		s.fraud.CountHit(tx, k, at, cmd.Origin.Node)
+		s.fraud.CountHits(tx, k, 1, at)
 	}
 	s.recordScreening(tx, d)
 	if d.code == core.CalleeBusy && d.access.CallsBack {
@@ -235,6 +237,8 @@ type Refused struct {
 	Detail string // explanation of the first rejection, for the customer
 
 	Protocol directory.Protocol
+	Entry    fraud.Key // the blacklist entry that has blocked the source, if any
+	NotCalls bool      // the attempts were registrations, connections or other requests, which get no CDR
 }
 
 // Kind returns [core.KindRefused].
@@ -253,23 +257,35 @@ func (b *Refused) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Detail, core.WireMemo)
 	wire.Add(&x, 2, &b.Protocol, directory.WireProtocol)
+	wire.Add(&x, 3, &b.Entry, core.WireEach)
+	wire.Add(&x, 4, &b.NotCalls, (*wire.Codec).Bool)
 	x.End()
 }
 
 // RefusedCalls writes one summary CDR for a batch of calls rejected by a node's admission control (RULES.md, rule 9).
+// Attempts from a blocked source count against its blacklist entry, even if no CDR is written.
 func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result {
 	if b.Count == 0 {
 		return invalid("count", "0")
 	}
-	illegal := b.Reason == core.EndUnknownSource || b.Reason == core.EndBlocked
-	if illegal && !s.env.Params.RecordIllegal || !illegal && !s.env.Params.RecordZero {
+	first, last := max(b.First, b.Last, 0), max(min(b.First, b.Last), 0)
+	ended, reason, detail := s.env.Now.Add(-min(last, core.LongestAge)), b.Reason, b.Detail
+	entry, blocked := b.Entry, b.Entry != fraud.Key{}
+	if !blocked { // the node may have rejected the calls before it has checked the blacklist
+		entry, blocked = s.fraud.SourceBlock(b.Source)
+	}
+	if blocked {
+		s.fraud.CountHits(tx, entry, b.Count, ended)
+		reason, detail = core.EndBlocked, sourceBlocked(entry)
+	}
+	illegal := reason == core.EndUnknownSource || reason == core.EndBlocked
+	if b.NotCalls || illegal && !s.env.Params.RecordIllegal || !illegal && !s.env.Params.RecordZero {
 		return Result{}
 	}
-	first, last := max(b.First, b.Last, 0), max(min(b.First, b.Last), 0)
 	r := CDR{
 		Mode: cdrs.ModeNone, Source: b.Source, ProtocolA: b.Protocol, RawCaller: b.Caller, RawCallee: b.Callee,
-		Started: s.env.Now.Add(-min(first, core.LongestAge)), Ended: s.env.Now.Add(-min(last, core.LongestAge)),
-		EndedBy: core.ByServer, Reason: b.Reason, SIPStatus: b.Status, Aggregate: b.Count, Node: cmd.Origin.Node, Detail: b.Detail,
+		Started: s.env.Now.Add(-min(first, core.LongestAge)), Ended: ended,
+		EndedBy: core.ByServer, Reason: reason, SIPStatus: b.Status, Aggregate: b.Count, Node: cmd.Origin.Node, Detail: detail,
 	}
 	if illegal {
 		r.Mode = cdrs.ModeIllegal
@@ -282,6 +298,11 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 		r.MappingGateway, r.Account = in.ID, in.Account
 	}
 	return Result{CDR: s.record(tx, r), Count: uint64(b.Count)}
+}
+
+// sourceBlocked explains in a CDR which blacklist entry has blocked the source.
+func sourceBlocked(entry fraud.Key) string {
+	return fmt.Sprintf("the source %s is on the blacklist", entry.Number)
 }
 
 // enter increments the live call counts of the call's routing gateway or phone, and of its pooled caller ID, if any.

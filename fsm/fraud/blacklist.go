@@ -88,11 +88,12 @@ func (s *State) CountAnswer(tx *core.Tx, a Attempt, gateway string, answered boo
 	}
 }
 
-// CountHit records that a blacklist entry has rejected a call or excluded a gateway from the call's routes.
-func (s *State) CountHit(_ *core.Tx, k Key, at core.Time, by core.NodeID) {
+// CountHits records that a blacklist entry has rejected n attempts, or has excluded a gateway from their routes. The
+// evidence for the entry does not change.
+func (s *State) CountHits(_ *core.Tx, k Key, n uint32, at core.Time) {
 	if entry := s.blacklist.Edit(k); entry != nil {
-		entry.Hits++
-		entry.LastCall, entry.Node = at, by
+		entry.Hits += uint64(n)
+		entry.LastHit = max(entry.LastHit, at)
 	}
 }
 
@@ -188,8 +189,8 @@ func (s *State) blockNumber(k Key, e Evidence, lifetime time.Duration, by Attemp
 
 // enlist adds or replaces a blacklist entry and schedules its expiry.
 func (s *State) enlist(k Key, b BlacklistEntry) {
-	if b.List == Addresses && s.blacklist.Get(k) == nil {
-		s.ix.addresses++
+	if s.blacklist.Get(k) == nil {
+		s.indexAddress(k, 1)
 	}
 	if old := s.blacklist.Get(k); old != nil {
 		s.ix.shares.Add(old.Branch, -1)
@@ -206,8 +207,8 @@ func (s *State) unlist(k Key) {
 	if old := s.blacklist.Get(k); old != nil {
 		s.ix.shares.Add(old.Branch, -1)
 	}
-	if s.blacklist.Remove(k) && BlacklistKind(k.List) == Addresses {
-		s.ix.addresses--
+	if s.blacklist.Remove(k) {
+		s.indexAddress(k, -1)
 	}
 }
 

@@ -17,7 +17,7 @@ const (
 	Malicious  BlacklistKind = 1 // callers with too many attempts in a time window
 	NoAnswer   BlacklistKind = 2 // callees with too many consecutive unanswered calls
 	Concurrent BlacklistKind = 3 // callers with too many concurrent calls
-	// Addresses is the list of banned IP addresses. An address is banned automatically after wrong passwords, or
+	// Addresses is the list of banned IP addresses and networks. An address is banned after wrong passwords, or
 	// manually by an operator. An entry's Scope is the banned username, or empty to ban the whole address.
 	Addresses BlacklistKind = 4
 )
@@ -54,7 +54,8 @@ type BlacklistEntry struct {
 	Window   time.Duration // period in which they were counted
 	First    core.Time     // time of the first event in the window
 	Sample   string        // the other party's number in a sample call
-	Hits     uint64        // number of calls that this entry rejected
+	Hits     uint64        // number of attempts that this entry rejected
+	LastHit  core.Time     // time of the last of those attempts
 	Memo     string
 	Branch   string // the tenant whose calls caused the entry; see [core.Shares]
 }
@@ -80,13 +81,17 @@ func (b *BlacklistEntry) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Both, (*wire.Codec).Bool)
 	wire.Add(&x, 2, &b.Branch, core.WireName)
+	wire.Add(&x, 3, &b.LastHit, wire.Int)
 	x.End()
 }
 
-// key returns the key of an entry.
-func (b *BlacklistEntry) key() Key {
+// Key returns the key of an entry.
+func (b *BlacklistEntry) Key() Key {
 	return Key{List: uint8(b.List), Scope: b.Scope, Account: b.Account, Number: b.Number}
 }
+
+// inForce is false for an entry that has expired but is not removed yet.
+func (b *BlacklistEntry) inForce(now core.Time) bool { return b.Until == 0 || now < b.Until }
 
 // CallerBlock returns the key of the blacklist entry that blocks a caller. The scope is a routing gateway or the whole
 // cluster.
@@ -126,7 +131,7 @@ func (s *State) block(where Key, f *number.Forms, applies func(*BlacklistEntry) 
 	for n := range f.All() {
 		for _, account := range [...]string{where.Account, ""} {
 			k := Key{where.List, where.Scope, account, n.Digits}
-			if b := s.blacklist.Get(k); b != nil && (b.Until == 0 || s.env.Now < b.Until) && applies(b) && !s.lists.Lifted(f, n.Digits) {
+			if b := s.blacklist.Get(k); b != nil && b.inForce(s.env.Now) && applies(b) && !s.lists.Lifted(f, n.Digits) {
 				return k, true
 			}
 		}
@@ -146,6 +151,6 @@ func (s *State) BlacklistEntries(l BlacklistKind, after *BlacklistEntry, limit i
 	if after == nil {
 		return s.blacklist.Page(nil, table.PageSize(limit), keep)
 	}
-	k := after.key()
+	k := after.Key()
 	return s.blacklist.Page(&k, table.PageSize(limit), keep)
 }

@@ -35,6 +35,7 @@ type State struct {
 type indexes struct {
 	blacklist core.Schedule[Key]
 	addresses int         // blacklist entries that block an address rather than a number
+	lengths   [129]int32  // the number of those entries for each prefix length
 	shares    core.Shares // of the blacklist
 	watch     watch
 	sketch    core.Schedule[uint32]
@@ -44,10 +45,10 @@ type indexes struct {
 func New(env *core.Env, lists *lists.State, rates *rates.State, ledger *ledger.State, directory *directory.State) *State {
 	s := &State{env: env, lists: lists, rates: rates, ledger: ledger, directory: directory}
 	s.blacklist = table.Add(&env.Tables, table.Shape[Key, BlacklistEntry]{
-		Kind: core.RecordBlacklistEntry, Key: wireKey, Value: (*BlacklistEntry).Fields, Order: Key.Compare, Paged: true,
+		Kind: core.RecordBlacklistEntry, Key: (*Key).Fields, Value: (*BlacklistEntry).Fields, Order: Key.Compare, Paged: true,
 	})
 	s.windows = table.Add(&env.Tables, table.Shape[Key, Window]{
-		Kind: core.RecordWindow, Key: wireKey, Value: (*Window).Fields, Order: Key.Compare,
+		Kind: core.RecordWindow, Key: (*Key).Fields, Value: (*Window).Fields, Order: Key.Compare,
 	})
 	s.sketch = table.Add(&env.Tables, table.Shape[uint32, SketchPage]{
 		Kind: core.RecordSketchPage, Value: (*SketchPage).Fields, Order: cmp.Compare[uint32],
@@ -70,9 +71,7 @@ func (s *State) Reindex(_ *core.Tx) {
 	s.ix = indexes{blacklist: core.NewSchedule(Key.Compare), sketch: core.NewSchedule(cmp.Compare[uint32])}
 	s.blacklist.Each(func(k Key, b *BlacklistEntry) {
 		s.ix.shares.Add(b.Branch, 1)
-		if b.List == Addresses {
-			s.ix.addresses++
-		}
+		s.indexAddress(k, 1)
 		if b.Until != 0 {
 			s.ix.blacklist.Add(b.Until, k)
 		}
@@ -121,7 +120,8 @@ func (s *State) Reader(env *core.Env, lists *lists.State, rates *rates.State, le
 	return &r
 }
 
-func wireKey(k *Key, c *wire.Codec) {
+// Fields implements [core.Encodable].
+func (k *Key) Fields(c *wire.Codec) {
 	c.U8(&k.List)
 	core.WireName(c, &k.Scope)
 	core.WireName(c, &k.Account)

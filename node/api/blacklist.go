@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/office/replay"
-	"tandem/sip"
 )
 
 func (s *server) addBlacklist(api huma.API) {
@@ -32,7 +30,7 @@ func (s *server) addBlacklist(api huma.API) {
 	openapi.Register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
 		"Simulate blacklist parameters on the calls of the last day", client.RoleOperator, client.RoleRouting), s.dryRunBlacklist)
 	openapi.Register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
-		"Add a number to the blacklist, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
+		"Add a number, an IP address or a network to the blacklist, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
 	openapi.Register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
 		"Remove a number from the blacklist", client.RoleOperator, client.RoleRouting), s.deleteBlacklistEntry)
 }
@@ -81,7 +79,7 @@ type getBlacklistEntries struct {
 }
 
 // why handles the API request that asks why a number or IP address is blocked. It returns the matching blacklist
-// entries.
+// entries, including the entry of a network that blocks the address.
 func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
 	n, err := normaliseNumber(in.Number)
 	if err != nil {
@@ -89,7 +87,13 @@ func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client
 	}
 	var records []fraud.BlacklistEntry
 	var index uint64
-	s.cfg.State.View(func(st *fsm.State) { records, index = st.Fraud.BlacklistEntriesOf(n), st.Index() })
+	s.cfg.State.View(func(st *fsm.State) {
+		records, index = st.Fraud.BlacklistEntriesOf(n), st.Index()
+		address, _ := core.ParseAddr(n) // zero for a number or a network
+		if k, blocked := st.Fraud.SourceBlock(address); blocked && k.Number != n {
+			records = append(records, st.Fraud.BlacklistEntriesOf(k.Number)...)
+		}
+	})
 	if len(records) == 0 {
 		return nil, problem.NotFound("blacklist entry for %q", n).WithHint("tandem blacklist list")
 	}
@@ -222,11 +226,15 @@ func blacklistKey(b *fraud.BlacklistEntry) string {
 	return strings.Join([]string{strconv.Itoa(int(b.List)), b.Scope, b.Account, b.Number}, " ")
 }
 
-// normaliseNumber returns the normalised form of a number or IP address from a URL path. An IPv6 address stands for its
-// whole network, as it does everywhere else that traffic sources are identified.
+// normaliseNumber returns the name under which the blacklist stores a number, an IP address or a network.
 func normaliseNumber(text string) (string, error) {
-	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
-		return sip.Network(ip).String(), nil
+	source, err := fraud.ParseSource(text)
+	if err == nil {
+		return fraud.SourceName(source), nil
+	}
+	host, _, _ := strings.Cut(text, "/")
+	if _, isNetwork := core.ParseIP(host); isNetwork {
+		return "", problem.BadField("path.number", text, "%v", err)
 	}
 	n, err := number.Normalise(text)
 	if err != nil || n.Digits == "" || strings.Count(text, ".") == 3 {
@@ -239,7 +247,7 @@ func normaliseNumber(text string) (string, error) {
 // number on the list of IP addresses, or an IP address on a list of numbers.
 func blacklistOf(entry, asked string) (fraud.BlacklistKind, error) {
 	list := fraud.BlacklistKind(max(slices.Index(view.BlacklistKinds(), asked), 0))
-	_, err := netip.ParseAddr(entry)
+	_, err := fraud.ParseSource(entry)
 	switch address := err == nil; {
 	case address && (list == 0 || list == fraud.Addresses):
 		return fraud.Addresses, nil

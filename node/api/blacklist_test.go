@@ -66,3 +66,32 @@ func TestBlacklistDryRunPredictsApply(t *testing.T) {
 	_, err := open.admin.DryRunBlacklist(t.Context(), client.BlacklistTrial{Parameters: map[string]string{"NO_SUCH": "1"}})
 	wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 }
+
+// A source can be blocked in every form in which Tandem prints it.
+func TestBlockedSources(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	for _, c := range []struct{ given, stored, from string }{
+		{"203.0.113.9:5060", "203.0.113.9", "203.0.113.9:5071"},
+		{"203.0.113.9/32", "203.0.113.9", "203.0.113.9:5071"},
+		{"203.0.113.0/24", "203.0.113.0/24", "203.0.113.200:5060"},
+		{"[2001:db8::7]:5060", "2001:db8::", "[2001:db8::8]:5060"},
+		{"2001:db8::/48", "2001:db8::/48", "[2001:db8:0:5::1]:5060"},
+	} {
+		if _, _, err := w.admin.PutBlacklistEntry(ctx, c.given, client.BlacklistEntrySettings{}); err != nil {
+			t.Fatal(err)
+		}
+		from, _ := core.ParseAddr(c.from)
+		w.must(&calls.Refused{Source: from, Reason: core.EndUnknownSource, Count: 3})
+		why, err := w.admin.WhyBlocked(ctx, c.from)
+		if err != nil || why.Items[0].Number != c.stored || why.Items[0].Hits != 3 || why.Items[0].LastHit.IsZero() {
+			t.Errorf("%s: %+v, %v", c.given, why, err)
+		}
+		if _, err := w.admin.DeleteBlacklistEntry(ctx, c.given, "", ""); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, invalid := range []string{"0.0.0.0/0", "203.0.113.9/24", "203.0.113.9:99999", "203.0.113/24"} {
+		_, _, err := w.admin.PutBlacklistEntry(ctx, invalid, client.BlacklistEntrySettings{})
+		wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+	}
+}

@@ -37,7 +37,7 @@ func TestIllegalCallsBySource(t *testing.T) {
 	}
 	got := ""
 	for _, row := range r.Tables[0].Rows {
-		got += row[0] + " " + strings.Join(row[3:], " ") + ";"
+		got += row[0] + " " + strings.Join(row[6:], " ") + ";"
 	}
 	if want := "203.0.113.8 900442 10 0;203.0.113.7 900442 5 0;"; got != want {
 		t.Errorf("got %s, want %s", got, want)

@@ -22,7 +22,7 @@ const (
 
 // BlacklistEntry is one entry of the dynamic blacklist, with its evidence.
 type BlacklistEntry struct {
-	Number    string  `json:"number" doc:"Blocked number or IP address"`
+	Number    string  `json:"number" doc:"Blocked number, IP address or network"`
 	List      string  `json:"list" enum:"malicious,no-answer,concurrent,address" doc:"The list that the entry is on"`
 	Direction string  `json:"direction,omitempty" enum:"from,to,both" doc:"Whether calls from the number, to it or both are blocked; absent for an IP address"`
 	Scope     string  `json:"scope,omitempty" doc:"For a number, the routing gateway on which it is blocked. For an IP address, the user whose password was wrong. Absent if the entry applies everywhere"`
@@ -37,7 +37,8 @@ type BlacklistEntry struct {
 	LastCall  Time    `json:"last_call,omitzero" doc:"Time of the last event that was counted"`
 	Node      string  `json:"node,omitempty" doc:"Node that handled the last counted call"`
 	Sample    string  `json:"sample,omitempty" doc:"Example of a number that this number called, or was called by"`
-	Hits      uint64  `json:"hits" doc:"Number of calls that this entry has blocked"`
+	Hits      uint64  `json:"hits" doc:"Number of attempts that this entry has blocked. For an address, registrations and other requests count too"`
+	LastHit   Time    `json:"last_hit,omitzero" doc:"Time of the last blocked attempt"`
 	Memo      string  `json:"memo,omitempty" doc:"The operator's comment"`
 }
 

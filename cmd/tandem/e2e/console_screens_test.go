@@ -62,7 +62,7 @@ func TestConsoleScreens(t *testing.T) {
 	b, password := showcase(t)
 	b.loadAxe()
 	b.click("Blacklist", "Block")
-	b.fill("Number or address", "22455501", "Memo", "wangiri")
+	b.fill("Number, address or network", "22455501", "Memo", "wangiri")
 	b.click("Confirm")
 	b.sees("By hand")
 	for _, s := range consoleScreens {

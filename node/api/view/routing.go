@@ -43,7 +43,8 @@ func BlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 	return client.BlacklistEntry{
 		Number: b.Number, List: b.List.String(), Direction: BlockedDirection(b), Scope: b.Scope, Account: b.Account, Manual: b.Manual,
 		Since: Time(b.Since), Until: Time(b.Until), Limit: b.Limit, Count: b.Count, Window: client.Seconds(b.Window),
-		First: Time(b.First), LastCall: Time(b.LastCall), Node: string(b.Node), Sample: b.Sample, Hits: b.Hits, Memo: b.Memo,
+		First: Time(b.First), LastCall: Time(b.LastCall), Node: string(b.Node), Sample: b.Sample,
+		Hits: b.Hits, LastHit: Time(b.LastHit), Memo: b.Memo,
 	}
 }
 

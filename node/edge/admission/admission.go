@@ -8,6 +8,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"hash/maphash"
 	"net/netip"
@@ -19,9 +20,12 @@ import (
 	"github.com/gaissmai/bart"
 
 	"tandem/cluster/pace"
+	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
+	"tandem/node/data/replica"
 )
 
 // Limits for the reports of rejections, which are sent in rounds of one second.
@@ -89,8 +93,10 @@ type table struct {
 }
 
 type key struct {
-	source netip.Addr
-	reason core.EndReason
+	source  netip.Addr
+	reason  core.EndReason
+	entry   fraud.Key
+	notCall bool
 }
 
 type count struct {
@@ -173,9 +179,24 @@ type Refusal struct {
 	Caller, Callee string // as received; may be empty
 	Status         uint16 // SIP status of the response; 0 if none was sent
 	Detail         string // human-readable reason; may be empty
-	// Packet holds the raw request if it was dropped without a response. It is used to recognise retransmissions, so
-	// that they are not counted as further rejections. If Packet is nil, the rejection is always counted.
-	Packet []byte
+	// Packet holds the raw request, or its identifiers, if it was dropped without a response. It is used to recognise
+	// retransmissions, so that they are not counted as further rejections. If Packet is nil, the rejection is always counted.
+	Packet  []byte
+	Entry   fraud.Key // the blacklist entry that has blocked the source, if any
+	NotCall bool      // the attempt counts only against Entry, because it is a registration, a connection or another request
+}
+
+// Blocked reports whether an operator has blocked an address. If so, it counts the attempt against the blacklist entry,
+// and the caller must drop the attempt without a response. Only then does it call describe, which may be expensive.
+func (g *Control) Blocked(state *replica.Replica, from netip.Addr, describe func() Refusal) (blocked bool) {
+	var entry fraud.Key
+	state.View(func(s *fsm.State) { entry, blocked = s.Fraud.SourceBlock(core.Addr{IP: from.As16()}) })
+	if blocked {
+		attempt := describe()
+		attempt.Reason, attempt.Entry = core.EndBlocked, entry
+		g.Refused(time.Now(), attempt)
+	}
+	return blocked
 }
 
 // Refused counts a request that admission control has rejected. The counts are reported to the cluster periodically.
@@ -189,8 +210,11 @@ func (g *Control) Refused(now time.Time, r Refusal) {
 	if r.Packet != nil && g.again(now, print) {
 		return
 	}
-	g.totals[r.Reason]++
-	k := key{r.Source.Addr().Unmap(), r.Reason}
+	k := key{reason: r.Reason, entry: r.Entry, notCall: r.NotCall}
+	if !r.NotCall {
+		g.totals[r.Reason]++
+		k.source = r.Source.Addr().Unmap()
+	}
 	c := g.counts[k]
 	if c == nil {
 		if len(g.counts) >= maxSources {
@@ -199,7 +223,7 @@ func (g *Control) Refused(now time.Time, r Refusal) {
 		}
 		if c = g.counts[k]; c == nil {
 			c = &count{first: now, port: r.Source.Port(), protocol: r.Protocol, caller: r.Caller, callee: r.Callee, status: r.Status, detail: r.Detail}
-			if r.Packet != nil && r.Callee == "" {
+			if r.Packet != nil && !r.NotCall && r.Caller+r.Callee == "" {
 				c.caller, c.callee = numbersIn(r.Packet)
 			}
 			g.counts[k] = c
@@ -249,7 +273,8 @@ func (g *Control) Run(ctx context.Context) error {
 }
 
 // round resets the counters and returns them as reports. The sources with the most rejections are reported
-// individually, and the other sources are combined into one report for each reason.
+// individually, and the other sources are combined into one report for each reason and blacklist entry. If there are
+// too many such reports, the counts of the remaining blacklist entries wait for the next round.
 func (g *Control) round(now time.Time) []calls.Refused {
 	g.mu.Lock()
 	counts := g.counts
@@ -267,31 +292,45 @@ func (g *Control) round(now time.Time) []calls.Refused {
 		if d := a.source.Compare(b.source); d != 0 {
 			return d
 		}
-		return int(a.reason) - int(b.reason)
+		return cmp.Or(cmp.Compare(a.reason, b.reason), a.entry.Compare(b.entry), counts[a].first.Compare(counts[b].first))
 	})
 	var out []calls.Refused
-	rest := map[core.EndReason]int{} // index into out
+	rest := map[key]int{} // index into out
 	for i, k := range keys {
 		r := counts[k].report(k, now)
 		if i >= maxReports || !k.source.IsValid() {
-			r.Source = core.Addr{}
-			if at, ok := rest[k.reason]; ok {
+			r.Source, k.source = core.Addr{}, netip.Addr{}
+			if at, ok := rest[k]; ok {
 				out[at].Count += r.Count
 				out[at].First = max(out[at].First, r.First)
 				out[at].Last = min(out[at].Last, r.Last)
 				continue
 			}
-			rest[k.reason] = len(out)
+			if len(rest) >= maxReports && k.entry != (fraud.Key{}) {
+				g.postpone(k, counts[keys[i]])
+				continue
+			}
+			rest[k] = len(out)
 		}
 		out = append(out, r)
 	}
 	return out
 }
 
+// postpone adds a count to the next round.
+func (g *Control) postpone(k key, c *count) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if other := g.counts[k]; other != nil {
+		c.n, c.last = c.n+other.n, other.last
+	}
+	g.counts[k] = c
+}
+
 func (c *count) report(k key, now time.Time) calls.Refused {
 	return calls.Refused{
 		Source: core.Addr{IP: k.source.As16(), Port: c.port}, Protocol: c.protocol, Reason: k.reason, Count: c.n,
 		First: now.Sub(c.first), Last: now.Sub(c.last),
-		Caller: c.caller, Callee: c.callee, Status: c.status, Detail: c.detail,
+		Caller: c.caller, Callee: c.callee, Status: c.status, Detail: c.detail, Entry: k.entry, NotCalls: k.notCall,
 	}
 }

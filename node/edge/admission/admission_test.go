@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 )
 
 func view() View {
@@ -178,5 +179,35 @@ func TestWithin(t *testing.T) {
 	}
 	if n := len(g.senders.now) + len(g.senders.old); n > maxSenders {
 		t.Errorf("%d senders are remembered", n)
+	}
+}
+
+// A flood from many blocked networks needs few commands, and each attempt counts against its own entry.
+func TestFloodFromBlockedNetworks(t *testing.T) {
+	const networks, hosts = 100, 200
+	g, now := New(nil), time.Now()
+	for network := range byte(networks) {
+		entry := fraud.Key{Number: netip.AddrFrom4([4]byte{10, 0, network, 0}).String() + "/24"}
+		for host := range byte(hosts) {
+			from := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, network, host}), 5060)
+			g.Refused(now, Refusal{Source: from, Reason: core.EndBlocked, Entry: entry, NotCall: host%4 == 0})
+		}
+	}
+	hits := map[fraud.Key]uint32{}
+	for reports := g.round(now); len(reports) > 0; reports = g.round(now) {
+		if len(reports) > 2*maxReports {
+			t.Fatalf("one round has %d reports", len(reports))
+		}
+		for _, r := range reports {
+			hits[r.Entry] += r.Count
+		}
+	}
+	for entry, n := range hits {
+		if n != hosts {
+			t.Errorf("%q has %d hits, want %d", entry.Number, n, hosts)
+		}
+	}
+	if len(hits) != networks {
+		t.Errorf("%d entries have hits, want %d", len(hits), networks)
 	}
 }

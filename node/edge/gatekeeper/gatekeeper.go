@@ -271,20 +271,17 @@ func (g gated) WriteTo(datagram []byte, to net.Addr) (int, error) {
 }
 
 // hears reports whether a datagram from an address should be decoded.
-func (s *Service) hears(from netip.Addr) (heard bool) {
+func (s *Service) hears(from netip.Addr) bool {
 	settings := s.settings.Load()
 	switch {
+	case s.cfg.Admission.Blocked(s.cfg.State, from, func() admission.Refusal { return admission.Refusal{NotCall: true} }):
+		return false
 	case s.cfg.Admission.Known(from) || s.cfg.Admission.Trusted(from):
+		return true
 	case !settings.anywhere && !settings.networks.Contains(from):
 		return false
-	case !s.cfg.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(from), Name: "ras"}, datagramsOfAddress):
-		return false
 	}
-	s.cfg.State.View(func(st *fsm.State) {
-		ban, banned := st.Fraud.AddressBan(core.Addr{IP: sip.Network(from).As16()}, "")
-		heard = !banned || !ban.Manual
-	})
-	return heard
+	return s.cfg.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(from), Name: "ras"}, datagramsOfAddress)
 }
 
 // handle dispatches a RAS request. A request from a carrier's gatekeeper goes to our registration with that carrier.

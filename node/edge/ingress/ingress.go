@@ -8,6 +8,7 @@ package ingress
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"strconv"
@@ -88,17 +89,22 @@ func (a *admitter) gate(src netip.AddrPort, packet []byte) bool {
 		return true
 	case f.Calls.InDialog(packet): // a carrier's Contact may differ from the addresses that we dial
 		return true
-	case f.Open.Load(): // phones may send from any address
-		return f.hears(src, packet)
+	case f.Open.Load() && f.hears(src, packet): // phones may send from any address
+		return true
 	}
-	if isInvite { // count it as an unauthorized call attempt
-		refused := admission.Refusal{Source: src, Reason: core.EndUnknownSource, Packet: packet}
-		if bytes.Contains(packet, h323Via) {
-			refused.Protocol = directory.H323
-		}
-		f.Admission.Refused(time.Now(), refused)
+	attempt := admission.Refusal{Source: src, Reason: core.EndUnknownSource, Packet: packet, NotCall: !isInvite}
+	if isInvite && bytes.Contains(packet, h323Via) {
+		attempt.Protocol = directory.H323
+	}
+	if startsAttempt(packet) && !f.Admission.Blocked(f.State, src.Addr(), func() admission.Refusal { return attempt }) && isInvite {
+		f.Admission.Refused(time.Now(), attempt)
 	}
 	return false
+}
+
+// startsAttempt is false for a message that only continues an earlier attempt. An empty packet is a new connection.
+func startsAttempt(packet []byte) bool {
+	return !bytes.HasPrefix(packet, responseLine) && !bytes.HasPrefix(packet, cancelLine) && !bytes.HasPrefix(packet, ackLine)
 }
 
 // hears reports whether to parse a packet that does not come from a gateway but may come from a phone. OPTIONS requests
@@ -110,7 +116,7 @@ func (f *Filter) hears(src netip.AddrPort, packet []byte) bool {
 		return true
 	case bytes.HasPrefix(packet, optionsLine): // a PBX disables a trunk that does not answer OPTIONS
 		return f.Phones.RegisteredFrom(src)
-	case bytes.HasPrefix(packet, responseLine), bytes.HasPrefix(packet, cancelLine), bytes.HasPrefix(packet, ackLine):
+	case !startsAttempt(packet):
 		return true
 	case bytes.HasPrefix(packet, registerLine), bytes.HasPrefix(packet, inviteLine), hasToTag(packet):
 		return true
@@ -154,12 +160,8 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		a.later(req, tx)
 		return
 	}
-	if req.ToTag == "" && tx != nil && a.f.shutOut(req.Source.Addr.Addr()) {
-		a.shut(req, tx, core.EndBlocked)
-		return
-	}
-	if req.ToTag == "" && tx != nil && a.f.excluded(req) && !a.forwarded(req) {
-		a.shut(req, tx, core.EndUnknownSource)
+	if req.ToTag == "" && tx != nil && !a.forwarded(req) && a.f.shutOut(req) {
+		a.drop(req, tx)
 		return
 	}
 	if req.Method == sip.REGISTER && tx != nil && a.f.Open.Load() {
@@ -300,13 +302,23 @@ func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why
 	}
 }
 
-// shutOut reports whether an operator has manually banned an address.
-func (f *Filter) shutOut(source netip.Addr) (out bool) {
-	f.State.View(func(s *fsm.State) {
-		b, ok := s.Fraud.AddressBan(core.Addr{IP: sip.Network(source).As16()}, "")
-		out = ok && b.Manual
-	})
-	return out
+// shutOut reports whether a request comes from an address that an operator has blocked or excluded, and counts it if so.
+func (f *Filter) shutOut(req *sip.Request) bool {
+	attempt := func() admission.Refusal {
+		return admission.Refusal{
+			Source: req.Source.Addr, Protocol: protocolOf(req), Reason: core.EndUnknownSource, NotCall: req.Method != sip.INVITE,
+			Caller: admission.UserOf(req.From), Callee: admission.UserOf(req.URI),
+			Packet: fmt.Append(nil, req.Source.Addr, req.Method, req.CallID, req.CSeq),
+		}
+	}
+	if f.Admission.Blocked(f.State, req.Source.Addr.Addr(), attempt) {
+		return true
+	}
+	excluded := f.excluded(req)
+	if excluded && req.Method == sip.INVITE {
+		f.Admission.Refused(time.Now(), attempt())
+	}
+	return excluded
 }
 
 // excluded reports whether a request comes from an unknown address from which the network lists let no customer log in.
@@ -316,17 +328,6 @@ func (f *Filter) excluded(req *sip.Request) (out bool) {
 		f.State.View(func(s *fsm.State) { out = s.Lists.BlockingNetworkList("", core.Addr{IP: src.As16()}) != "" })
 	}
 	return out && !f.Roaming.Load() && !f.urgent(req)
-}
-
-// shut drops a request from an address that an operator has banned or excluded, without a response.
-func (a *admitter) shut(req *sip.Request, tx *sip.ServerTx, why core.EndReason) {
-	if req.Method == sip.INVITE {
-		a.f.Admission.Refused(time.Now(), admission.Refusal{
-			Source: req.Source.Addr, Protocol: protocolOf(req), Reason: why,
-			Caller: admission.UserOf(req.From), Callee: admission.UserOf(req.URI),
-		})
-	}
-	a.drop(req, tx)
 }
 
 // drop discards a request without a response.

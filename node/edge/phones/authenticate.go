@@ -170,25 +170,35 @@ const (
 // address are occasionally let through, because a legitimate phone may share the address with the attacker.
 func (s *Service) barred(from netip.AddrPort, user string) bar {
 	now := time.Now()
-	var ban fraud.BlacklistEntry
+	var ban, banOfAll fraud.BlacklistEntry
 	ofUser, all, at := false, false, false
 	s.cfg.Directory.View(func(st *fsm.State) {
 		peer := addrOf(netip.AddrPortFrom(sip.Network(from.Addr()), from.Port()))
 		ban, ofUser = st.Fraud.AddressBan(peer, user)
-		_, all = st.Fraud.AddressBan(peer, "")
+		banOfAll, all = st.Fraud.AddressBan(peer, "")
 		subscriber, _ := st.Directory.SubscriberOf(user)
 		at = slices.ContainsFunc(st.Directory.Bindings(subscriber.Name), func(b directory.Binding) bool { return b.Flow.Peer == addrOf(from) })
 	})
 	switch {
 	case at || s.bans.shown(from, user):
 	case ofUser && s.cfg.Directory.LogTime().Sub(ban.LastCall) < lookEvery: // this node may have missed the failures
+		fallthrough
+	case ofUser && !s.bans.look(from.Addr(), user, now):
+		s.countHit(&ban)
 		return barredUser
-	case ofUser && !s.bans.look(from.Addr(), user, now), s.bans.underAttack(user, now):
+	case s.bans.underAttack(user, now):
 		return barredUser
 	case all && !s.bans.lookAt(from.Addr(), now):
+		s.countHit(&banOfAll)
 		return barredAddress
 	}
 	return notBarred
+}
+
+func (s *Service) countHit(ban *fraud.BlacklistEntry) {
+	if s.cfg.Banned != nil {
+		s.cfg.Banned(ban.Key())
+	}
 }
 
 // Login is the result of a password check. The nodes send these results to each other, so that wrong passwords count

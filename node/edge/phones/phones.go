@@ -21,6 +21,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
 	"tandem/node/call"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -50,6 +51,8 @@ type Config struct {
 	// Unknown, if not nil, is called with a summary of the calls from a source that was challenged and did not
 	// authenticate in time. It must not block.
 	Unknown func(UnprovenCalls)
+	// Banned, if not nil, is called for each login that a blacklist entry rejects.
+	Banned func(fraud.Key)
 	// Known reports whether a source is a gateway or in a trusted network. Such a source is exempt from the limits on
 	// sources that have not authenticated. If Known is nil, no source is exempt.
 	Known func(source netip.Addr) bool

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"tandem/fsm"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
@@ -15,20 +16,23 @@ import (
 
 // illegalSource sums up the illegal calls from one IP address.
 type illegalSource struct {
-	address, callee string
-	first, last     core.Time
-	calls, blocked  int
+	address        core.Addr
+	account        string // the account whose gateway or phone has used the address, if any
+	caller, callee string
+	first, last    core.Time
+	calls, blocked int
 }
 
 func (s *illegalSource) add(r *cdrs.CDR) {
 	n := int(max(r.Aggregate, 1))
 	s.calls += n
+	s.account = cmp.Or(s.account, r.Account)
 	if r.Reason == core.EndBlocked {
 		s.blocked += n
 	}
 	s.first = min(cmp.Or(s.first, r.Started), r.Started)
 	if r.Ended > s.last {
-		_, s.callee = r.Numbers()
+		s.caller, s.callee = r.Numbers()
 		s.last = r.Ended
 	}
 }
@@ -43,15 +47,24 @@ func (j *job) illegalCalls(ctx context.Context) error {
 		return err
 	}
 	slices.SortFunc(sources, func(a, b *illegalSource) int {
-		return cmp.Or(cmp.Compare(b.calls, a.calls), cmp.Compare(a.address, b.address))
+		return cmp.Or(cmp.Compare(b.calls, a.calls), slices.Compare(a.address.IP[:], b.address.IP[:]))
 	})
 	when := func(t core.Time) string { return t.Std().In(j.from.Location()).Format(time.DateTime) }
-	t := newTable("sources", "Illegal calls", 4, "Source", "First call", "Last call", "Last callee", "Calls", "Blacklist")
+	t := newTable("sources", "Illegal calls", 7,
+		"Source", "Account", "Blocked by", "First call", "Last call", "Last caller", "Last callee", "Calls", "Blacklist")
 	for _, s := range sources[:min(len(sources), cmp.Or(j.Limit, maxRows))] {
-		t.Rows = append(t.Rows, []string{s.address, when(s.first), when(s.last), s.callee, strconv.Itoa(s.calls), strconv.Itoa(s.blocked)})
+		blockedBy := ""
+		j.State.View(func(st *fsm.State) {
+			entry, _ := st.Fraud.SourceBlock(s.address)
+			blockedBy = entry.Number
+		})
+		t.Rows = append(t.Rows, []string{
+			s.address.String(), s.account, blockedBy, when(s.first), when(s.last), s.caller, s.callee,
+			strconv.Itoa(s.calls), strconv.Itoa(s.blocked),
+		})
 	}
 	if len(sources) > 0 {
-		t.Totals = [][]string{{"Total", "", "", "", strconv.Itoa(total.calls), strconv.Itoa(total.blocked)}}
+		t.Totals = [][]string{{"Total", "", "", "", "", "", "", strconv.Itoa(total.calls), strconv.Itoa(total.blocked)}}
 	}
 	j.out.Tables = append(j.out.Tables, t)
 	return nil
@@ -69,7 +82,7 @@ func (j *job) illegalSources(ctx context.Context) (_ []*illegalSource, total ill
 				j.note("The period has too many CDRs, so only the newest are counted. Choose a shorter period.")
 				return cdr.ErrStop
 			}
-			sources[ip] = &illegalSource{address: ip.String()}
+			sources[ip] = &illegalSource{address: ip}
 		}
 		sources[ip].add(r)
 		total.add(r)

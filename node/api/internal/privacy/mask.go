@@ -48,7 +48,8 @@ func keep(text string) string { return text }
 func remove(string) string { return "" }
 
 func numberOrAddress(text string) string {
-	if _, err := netip.ParseAddr(text); err == nil {
+	address, _, _ := strings.Cut(text, "/")
+	if _, err := netip.ParseAddr(address); err == nil {
 		return text
 	}
 	return Number(text)

@@ -5,7 +5,7 @@ import { command, curl } from "../lib/export";
 import { exportStream } from "../lib/export-stream";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
-import { hasCustomers, isStaff, seesNumbers } from "../lib/session";
+import { hasCustomers, isStaff, may, seesNumbers } from "../lib/session";
 import { preference, useStore } from "../lib/store";
 import {
   aligned,
@@ -29,6 +29,7 @@ import { Failure, Task } from "../ui/feedback";
 import { Action, Form, Input, type Values, valuesOf } from "../ui/form";
 import { Badge, Card, Dialog, Drawer, Facts, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
+import { BlockParties } from "./blacklist-actions";
 import { Ref } from "./entities";
 import { Ladder, Player, SimulateLink, TrialLink } from "./later";
 import { Remedy } from "./remedy";
@@ -197,6 +198,11 @@ export function CDRs() {
   const actions = (
     <>
       {mode !== "illegal" && <ColumnChooser />}
+      {mode === "illegal" && may("GET /blacklist") && (
+        <a class="button" href={to("/blacklist")}>
+          {t("Rank and block sources")}
+        </a>
+      )}
       <Task title={t("Export CSV")} run={() => exportAs("csv")} />
       <Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />
     </>
@@ -424,6 +430,7 @@ function CallRecord({ seq }: { seq: string }) {
       )}
       {r?.recorded && <Player seq={seq} />}
       {r && <Legs of={r} />}
+      {r && <BlockParties of={r} />}
       {r?.attempts && <Attempts of={r.attempts} />}
       <Ladder id={seq} />
     </Drawer>
