@@ -84,7 +84,8 @@ func (a *app) addCommands(root *cobra.Command) {
 		with(a.numberCommand(), a.didCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
 			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),
 			a.signingKeyCommand(), a.entityCommand(core.SubjectTrustList),
-			a.entityCommand(core.SubjectAccessNumber), a.entityCommand(core.SubjectMenu), a.entityCommand(core.SubjectBoundNumber)),
+			a.entityCommand(core.SubjectAccessNumber), with(a.entityCommand(core.SubjectMenu), a.menuTry()),
+			a.entityCommand(core.SubjectBoundNumber)),
 		a.applyCommand())
 	section("traffic", "Traffic:",
 		with(a.callsCommand(), a.trafficCommand(), a.eventsCommand(), a.soundCommand(), a.promptCommand(), a.listenCommand()),

@@ -127,3 +127,38 @@ func TestEveryDialogueEnds(t *testing.T) {
 		}
 	}
 }
+
+// A menu dials a second number only if the dial step names another step.
+func TestTry(t *testing.T) {
+	const choice = "key|collect|welcome||||1,pick|branch||1=sales 2=support||key,"
+	const plain, chained = choice + "sales|dial||41,support|dial||42", choice + "sales|dial||41|support|key,support|dial||42"
+	for _, c := range []struct{ steps, inputs, want string }{
+		{plain, "1 answered", "41 end"},
+		{plain, "1 busy", "41 end"},
+		{plain, "9 timeout 2", "42"},
+		{plain, "timeout timeout timeout", "end"},
+		{chained, "1 answered", "41 42"},
+		{chained, "1 no-answer 1", "41 41"},
+		{"pin|card,desk|ask||http://h/,out|dial||{desk}", "1# 43", "43"},
+		{plain, "busy", "error"},
+		{plain, "1 2", "error"},
+		{plain, "1 busy 1", "error"},
+	} {
+		var got []string
+		passed, err := parse(t, "acme", c.steps).Try("49", strings.Fields(c.inputs))
+		if err != nil {
+			got = append(got, "error")
+		}
+		for _, d := range passed {
+			switch d.Wait {
+			case Talking:
+				got = append(got, d.Target)
+			case Ending:
+				got = append(got, "end")
+			}
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s with %s: got %q and %v, want %q", c.steps, c.inputs, got, err, c.want)
+		}
+	}
+}

@@ -57,8 +57,11 @@ type Input struct {
 	Answer   string // see [ValidAnswer]
 }
 
+// keys lists the DTMF keys.
+const keys = "0123456789*#ABCD"
+
 // IsKey reports whether a byte is one of the 16 DTMF keys.
-func IsKey(key byte) bool { return strings.IndexByte("0123456789*#ABCD", key) >= 0 }
+func IsKey(key byte) bool { return strings.IndexByte(keys, key) >= 0 }
 
 // ValidAnswer reports whether a text that an HTTP service returned to a voice menu is safe to insert into spoken
 // phrases, URLs and phone numbers.

@@ -31,6 +31,9 @@ func (s *server) addMenus(api huma.API) {
 	resource[*menu.Menu, client.MenuSettings, client.Menu]{
 		server: s, tag: "menus", roles: []string{client.RoleAdmin}, prepare: s.checkSounds,
 	}.serve(api)
+	try := openapi.Operation(api, http.MethodGet, "/menus/{id}/trial", "try-menu", "Try a voice menu without a call")
+	try.Description = "Nothing is dialled, requested or charged. Every PIN is accepted, and balances are examples."
+	openapi.Register(api, openapi.Tagged("menus", try), s.tryMenu)
 	// Editing needs the billing role, because an access number decides which account pays for calls made through it.
 	resource[*ivr.AccessNumber, client.AccessNumberSettings, client.AccessNumber]{
 		server: s, tag: "menus", roles: []string{client.RoleBilling},

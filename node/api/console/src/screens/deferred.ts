@@ -28,3 +28,4 @@ export { SimulateLink, Simulator } from "./simulator";
 export { Sounds } from "./sounds";
 export { Traceback } from "./traceback";
 export { Upgrade } from "./upgrade";
+export { VoiceMenus } from "./voice-menus";

@@ -19,6 +19,7 @@ function later<Name extends keyof Deferred>(name: Name) {
 
 export const BatchCards = later("BatchCards");
 export const MenuEditor = later("MenuEditor");
+export const VoiceMenus = later("VoiceMenus");
 export const Blacklist = later("Blacklist");
 export const Company = later("Company");
 export const OutgoingMail = later("OutgoingMail");

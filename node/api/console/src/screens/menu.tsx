@@ -31,6 +31,7 @@ import {
   Sounds,
   Tokens,
   Traceback,
+  VoiceMenus,
   WebhookAddress,
 } from "./later";
 import { Cluster } from "./cluster";
@@ -114,7 +115,11 @@ const customerEntries = () => [
   entity("/gateways/mapping", mappingGateways),
   entry(entity("/phones", phones), entity("/domains")),
   entry(dids(), screen("/did-files", t("Import or export DIDs"), <InventoryFiles />, "GET /dids/export")),
-  entry(entity("/menus", { title: t("Voice menus") }), entity("/access-numbers"), screen("/sounds", t("Sounds"), <Sounds />)),
+  entry(
+    screen("/menus", t("Voice menus"), <VoiceMenus />),
+    entity("/access-numbers"),
+    screen("/sounds", t("Sounds"), <Sounds />),
+  ),
   entry(
     entity<CardBatch>("/card-batches", {
       title: t("Calling cards"),

@@ -15,7 +15,7 @@ import { CarrierConnection, ConsoleLogin, CustomerConnection, newPassword } from
 import { Amount, Method } from "./payments";
 
 /** Steps sends the changes of one form. After a failure the form can be sent again, and nothing is created twice. */
-class Steps {
+export class Steps {
   private state = new Map<string, { key: string; done?: boolean }>();
 
   /** send keeps a step's idempotency key until the cluster has accepted or rejected the step. */

@@ -1,6 +1,7 @@
 // The sounds that are played into calls, and the prompts of each language.
 import { useId, useRef } from "preact/hooks";
-import { change, download, refresh, send, transferTimeout } from "../lib/api";
+import { change, download, refresh } from "../lib/api";
+import { baseName, listen, toWAV } from "../lib/audio";
 import { useList, usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, refine, useRoute, withQuery } from "../lib/route";
@@ -10,18 +11,6 @@ import { Task } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Card, Page, Tabs } from "../ui/layout";
 import { Table } from "../ui/table";
-
-let speaker: AudioContext | undefined;
-
-/** listen plays a WAV file of the API, and stops the file that was playing. */
-async function listen(path: string) {
-  speaker?.close();
-  const context = (speaker = new AudioContext());
-  const file = await (await send("GET", path, { timeout: transferTimeout })).arrayBuffer();
-  const source = new AudioBufferSourceNode(context, { buffer: await context.decodeAudioData(file) });
-  source.connect(context.destination);
-  source.start();
-}
 
 function Uploads() {
   const buttons = (sound: Sound) => (
@@ -87,8 +76,8 @@ function UploadLanguage() {
   const files = useRef<HTMLInputElement>(null);
   async function upload({ language }: Values) {
     for (const file of Array.from(files.current!.files!)) {
-      const path = child("/sounds", `${language}.${file.name.replace(/\.wav$/i, "")}`);
-      await change("PUT", path, { body: file, quiet: true }).catch((error) => {
+      const path = child("/sounds", `${language}.${baseName(file)}`);
+      await change("PUT", path, { body: await toWAV(file), quiet: true }).catch((error) => {
         throw new Error(t("The upload stopped at {0}: {1}", file.name, error.message));
       });
     }
@@ -99,8 +88,8 @@ function UploadLanguage() {
     <Action title={t("Upload a language")} needs="PUT /sounds/{id}" run={upload}>
       <Input name="language" title={t("Language code")} placeholder="de" pattern="[A-Za-z0-9_\-]{1,32}" required />
       <div class="field">
-        <label for={id}>{t("WAV files named after their prompts, such as no-balance.wav")}</label>
-        <input id={id} ref={files} type="file" accept=".wav" multiple required />
+        <label for={id}>{t("Audio files named after their prompts, such as no-balance.mp3")}</label>
+        <input id={id} ref={files} type="file" accept="audio/*" multiple required />
       </div>
     </Action>
   );
@@ -108,15 +97,17 @@ function UploadLanguage() {
 
 export function Sounds() {
   const id = useId();
-  const upload = ({ name, file }: Values, key: string) => change("PUT", child("/sounds", name), { key, body: file });
+  const file = useRef<HTMLInputElement>(null);
+  const upload = async ({ name }: Values, key: string) =>
+    change("PUT", child("/sounds", name), { key, body: await toWAV(file.current!.files![0]) });
   const actions = (
     <>
       <UploadLanguage />
       <Action title={t("New")} primary needs="PUT /sounds/{id}" run={upload}>
         <Input name="name" title={t("Name")} required />
         <div class="field">
-          <label for={id}>{t("WAV file of at most five minutes")}</label>
-          <input id={id} name="file" type="file" accept=".wav" required />
+          <label for={id}>{t("Audio file of at most five minutes, such as MP3 or WAV")}</label>
+          <input id={id} ref={file} name="file" type="file" accept="audio/*" required />
         </div>
       </Action>
     </>
