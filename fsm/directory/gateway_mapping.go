@@ -322,6 +322,11 @@ func (s *State) MappingGateways(after string, limit int) []MappingGateway {
 	return table.Page(s.mappings, after, limit)
 }
 
+// EnabledMappingGateways returns up to limit enabled mapping gateways of an account, in ID order.
+func (s *State) EnabledMappingGateways(account string, limit int) []MappingGateway {
+	return s.mappings.Page(nil, limit, func(g *MappingGateway) bool { return g.Account == account && !g.Disabled })
+}
+
 // Ingress returns a copy of the mapping gateway that matches a call's protocol, source address and callee number, and
 // reports whether there is a match. The result may be out of date, so it may be used to reject a call early but never
 // to authorise a call.

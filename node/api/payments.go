@@ -21,6 +21,8 @@ func (s *server) addPayments(api huma.API) {
 		return openapi.Once(openapi.Tagged("payments", openapi.Operation(api, http.MethodPost, path, id, summary, client.RoleBilling)))
 	}
 	openapi.Register(api, openapi.Tagged("payments", openapi.Operation(api, http.MethodGet, "/payments", "list-payments", "Search payments, newest first")), s.payments)
+	openapi.Register(api, openapi.Tagged("accounts", openapi.Operation(api, http.MethodGet, "/accounts/{id}/instructions", "get-instructions",
+		"Show how an account pays and connects, as in the portal")), s.instructions)
 	openapi.Register(api, post("/payments/{number}/undo", "undo-payment", "Undo a payment by booking a reversal"), s.undoPayment)
 	openapi.Register(api, post("/accounts/{id}/zero", "zero-account", "Set an account's balance to zero"), s.zeroAccount)
 }
@@ -36,12 +38,16 @@ type searchPayments struct {
 
 func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
 	next := pageSequence(ctx)
-	reseller := confinedTo(ctx)
+	matches := func(st *fsm.State, p *ledger.Payment) bool {
+		// A deleted account may have had the same ID as the portal user's account.
+		own, confined := portalOf(requesterFrom(ctx))
+		return in.Matches(st, confinedTo(ctx), p) && (!confined || p.At >= own.Created)
+	}
 	items, index := []client.PaymentRecord{}, uint64(0)
 	s.cfg.State.View(func(st *fsm.State) {
 		index = st.Index()
 		if in.Account != "" && in.Reference != "" {
-			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && in.Matches(st, reseller, &p) {
+			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && matches(st, &p) {
 				items = append(items, view.Payment(&p))
 			}
 			next = 0
@@ -55,7 +61,7 @@ func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client
 				next = 0
 				return
 			}
-			if next--; in.Matches(st, reseller, &p) {
+			if next--; matches(st, &p) {
 				items = append(items, view.Payment(&p))
 			}
 		}

@@ -52,6 +52,7 @@ var portalOperations = map[string]scope{
 	"list-reports": scopeNone, "get-report": scopeNone, "export-report": scopeNone, // restricted by reports.narrow
 	"list-invoices": scopeNone, "get-invoice": scopeNone, "get-invoice-pdf": scopeNone, "export-invoices": scopeNone, // restricted by invoiceViewer
 	"list-payment-options": scopeAccount, "start-checkout": scopeAccount, "list-online-payments": scopeList,
+	"list-payments": scopeList, "get-instructions": scopeAccount,
 	"list-dids": scopeList, "list-did-offers": scopeAccount, "list-did-targets": scopeAccount, "order-did": scopeAccount,
 	"get-phone": scopePhone, "patch-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
 }
@@ -92,6 +93,7 @@ func narrow(p redact.Portal, scope scope, q url.Values) url.Values {
 	switch scope {
 	case scopeList:
 		q.Set("account", p.ID)
+		q.Del("actor")                // filtering by guessed user names would reveal our staff's logins
 		q.Del("gateway")              // filtering by guessed gateway names would reveal our business partners
 		if p.Type == ledger.Carrier { // a carrier could discover callers by trying numbers
 			q.Del("number")

@@ -40,7 +40,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &everything); err != nil {
 		t.Fatal(err)
 	}
-	requests := map[string]bool{"GET /cdrs?account=acme": true, "GET /phones?account=acme&limit=1": true, "GET /traffic?by=routing_gateway": true, "GET /calls/search?account=acme": true}
+	requests := map[string]bool{"GET /payments?account=acme": true, "GET /cdrs?account=acme": true, "GET /phones?account=acme&limit=1": true, "GET /traffic?by=routing_gateway": true, "GET /calls/search?account=acme": true}
 	for _, op := range everything.Operations {
 		for _, id := range []string{"acme", "telco", "retail", "wholesale", "1001", "telco-out", view.CallID(live)} {
 			requests[strings.NewReplacer("{id}", id, "{seq}", "1", "{number}", "44").Replace(op)] = true
@@ -49,7 +49,7 @@ func TestPortalSeesOnlyItsOwn(t *testing.T) {
 	own := regexp.MustCompile(`^\w+ /(session\b|schemas|password-reset|single-sign-on|payment-providers/.*/notices)`)
 
 	for account, c := range map[string]struct{ shown, hidden string }{
-		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London`, `telco|wholesale|rival|203\.0\.113|cost_rate|carrier_price|"cost":\{`},
+		"acme":  {`"fee":"0.01 "revenue":{ 8613800138001 "number":"1001" London "type":"topup" "addrs":["192.0.2.`, `telco|wholesale|rival|203\.0\.113|cost_rate|carrier_price|"actor"|"cost":\{`},
 		"telco": {`cost_rate "cost":{ 7778613800138000 7778613800138001 London`, `acme|retail|rival|192\.0\.2|442071234567|"revenue"|"fee":"0\.01`},
 		"rival": {`"items":[]`, `acme|telco|8613|London|attempts|"next"`},
 	} {

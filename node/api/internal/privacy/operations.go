@@ -27,7 +27,7 @@ var operations = [...]string{
 		list-alarms get-alarm raise-alarm set-alarm-state list-alarm-events list-deliveries get-status transfer-leadership
 		account-ledger adjust top-up zero-account lock-account unlock-account redeem-card buy-package list-purchases
 		list-payments undo-payment list-cards set-card-status list-findings ping-routing-gateway resume-routing-gateway
-		list-invoices get-invoice preview-invoice issue-invoice credit-invoice send-invoice search`,
+		list-invoices get-invoice preview-invoice issue-invoice credit-invoice send-invoice search get-instructions`,
 	SelfMasked: `follow-events export-cdrs export-report trace-call`,
 	Plain: `sign-in sign-out get-session touch-session change-password offer-totp enrol-totp list-sessions end-session list-tokens
 		get-password-reset request-password-reset reset-password list-schemas search-manual get-manual-page

@@ -35,6 +35,9 @@ func (p Portal) Redact(body any) (any, error) {
 	case client.CDR:
 		return p.cdr(b), nil
 	case client.OnlinePayment, client.List[client.OnlinePayment], client.List[client.PaymentOption]:
+	case client.Instructions:
+	case client.List[client.PaymentRecord]:
+		replaceEach(b.Items, Branch(p.ID).payment)
 	case client.CallWindow:
 		replaceEach(b.Items, p.call)
 	case client.List[client.DID]:
@@ -91,11 +94,11 @@ func (Portal) account(a client.Account) client.Account {
 
 func (Portal) phone(p client.Phone) client.Phone {
 	settings := client.PhoneSettings{
-		Account: p.Account, DoNotDisturb: p.DoNotDisturb, VoicemailTo: p.VoicemailTo,
+		Account: p.Account, User: p.User, Domain: p.Domain, Extension: p.Extension, DoNotDisturb: p.DoNotDisturb, VoicemailTo: p.VoicemailTo,
 		ForwardAlways: p.ForwardAlways, ForwardBusy: p.ForwardBusy, ForwardNoAnswer: p.ForwardNoAnswer, ForwardOffline: p.ForwardOffline,
 		ForwardAfter: p.ForwardAfter, ForwardScheduled: p.ForwardScheduled, ForwardHours: p.ForwardHours, ForwardOrder: p.ForwardOrder,
 	}
-	return client.Phone{Number: p.Number, PhoneSettings: settings, Contacts: p.Contacts, LiveIn: p.LiveIn, LiveOut: p.LiveOut}
+	return client.Phone{Number: p.Number, PhoneSettings: settings, Registered: p.Registered, Contacts: p.Contacts, LiveIn: p.LiveIn, LiveOut: p.LiveOut}
 }
 
 func (p Portal) call(c client.Call) client.Call {

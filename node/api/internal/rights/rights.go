@@ -86,6 +86,7 @@ var exceptions = map[string]access.Rights{
 	"try-message":     {access.Gateways: view, access.Accounts: view, access.Calls: view, access.CDRs: view},
 	"simulate-route":  {access.Gateways: view, access.Accounts: view, access.Rates: view},
 
+	"get-instructions":   {access.Accounts: view, access.Gateways: view, access.Payments: view},
 	"get-history":        {access.Cluster: view},
 	"list-cdr-days":      {access.Cluster: view},
 	"dry-run-fraud-rule": {access.Fraud: edit},

@@ -184,7 +184,7 @@ function tabsOf(a: Account): (Tab | false)[] {
   ];
 }
 
-function State({ of: a }: { of: Account }) {
+export function State({ of: a }: { of: Account }) {
   const states: Record<Account["state"], [Tone, string]> = {
     active: ["good", t("Active")],
     low: ["warn", t("Low balance")],

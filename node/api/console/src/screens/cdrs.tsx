@@ -179,6 +179,8 @@ export function CDRs() {
   const flags = Object.fromEntries(Object.entries(search).map(([name, value]) => [name.replace("_", "-"), value]));
   const [searches, setSearches] = useState(0); // the same search again finds newer records
   const link = to("/cdrs", search);
+  const [allFilters, setAllFilters] = useState(false);
+  const unfolded = allFilters || Object.entries(search).some(([name, value]) => value && name !== "part");
 
   function run(values: Values) {
     go(to("/cdrs", { ...values, from: instant(values.from), to: instant(values.to) }));
@@ -204,13 +206,14 @@ export function CDRs() {
         </a>
       )}
       <Task title={t("Export CSV")} run={() => exportAs("csv")} />
-      <Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />
+{hasCustomers() && <Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />}
     </>
   );
   return (
     <Page title={t("CDRs")} actions={actions} command={command("cdr search", [], flags)} curl={curl(withQuery("/cdrs", search))}>
-      <Form key={link} inline submit={t("Search")} run={run}>
+      <Form key={link} inline submit={t("Search")} run={run} footer={!unfolded && <button type="button" class="unfold" onClick={() => setAllFilters(true)}>{t("More filters")}</button>}>
         {seesNumbers() && <Input name="part" title={t("Number or Call-ID")} value={part} />}
+<div class={`more-filters ${unfolded ? "" : "folded"}`}>
         {hasCustomers() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
         {isStaff() && <Input name="gateway" title={t("Gateway")} value={gateway} suggest="/gateways/routing" />}
         <Input
@@ -221,11 +224,12 @@ export function CDRs() {
         />
         <Input name="from" title={t("From")} type="datetime-local" value={dateTime(from)} />
         <Input name="to" title={t("Until")} type="datetime-local" value={dateTime(until)} />
-        <Input name="mode" title={t("Billing mode")} value={mode} options={[["", t("All")], ...modes()]} />
+        {hasCustomers() && <Input name="mode" title={t("Billing mode")} value={mode} options={[["", t("All")], ...modes()]} />}
         {hasCustomers() && <Input name="source" title={t("Source address")} value={source} placeholder="203.0.113.0/24" />}
         <Input name="min_duration" title={t("Minimum duration")} unit="s" value={min_duration} />
         <Input name="max_duration" title={t("Maximum duration")} unit="s" value={max_duration} />
         <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
+</div>
       </Form>
       <Failure error={exportProblem} />
       <Views current={link} />

@@ -18,6 +18,7 @@ export { Palette } from "./palette";
 export { Parameters } from "./parameters";
 export { ForgotPassword, ResetPassword } from "./password-reset";
 export { SingleSignOn } from "./single-sign-on";
+export { OwnConnections, PortalHome } from "./portal-home";
 export { ImportWizard } from "./rates-import";
 export { Offer } from "./rates-offer";
 export { OriginGroups, SetPrice } from "./rates-price";

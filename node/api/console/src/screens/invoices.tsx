@@ -18,7 +18,7 @@ import { Amount, Method } from "./payments";
 const pathOf = (number: string) => child("/invoices", number);
 const received = (d: Invoice) => d.account === identity.value?.account;
 
-function State({ of: d }: { of: Invoice }) {
+export function State({ of: d }: { of: Invoice }) {
   const states: Record<Invoice["state"], [Tone, string]> = {
     draft: ["plain", t("Draft")],
     open: ["warn", t("Not paid")],

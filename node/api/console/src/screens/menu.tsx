@@ -7,33 +7,7 @@ import type { Content } from "../ui/layout";
 import { accounts, carriers, customers, phones, resellers } from "./accounts";
 import { alarmRules, Alarms, channels } from "./alarms";
 import { certificates, signingKeys } from "./certificates";
-import {
-  Audit,
-  BatchCards,
-  Blacklist,
-  Calls,
-  CDRs,
-  Company,
-  HeaderTrial,
-  Help,
-  Inventory,
-  InventoryFiles,
-  Invoices,
-  OnlinePayments,
-  OutgoingMail,
-  OwnDIDs,
-  Parameters,
-  Profile,
-  Reconcile,
-  Reports,
-  Sessions,
-  Simulator,
-  Sounds,
-  Tokens,
-  Traceback,
-  VoiceMenus,
-  WebhookAddress,
-} from "./later";
+import { Audit, BatchCards, Blacklist, Calls, CDRs, Company, HeaderTrial, Help, Inventory, InventoryFiles, Invoices, OnlinePayments, OutgoingMail, OwnConnections, OwnDIDs, Parameters, PortalHome, Profile, Reconcile, Reports, Sessions, Simulator, Sounds, Tokens, Traceback, VoiceMenus, WebhookAddress } from "./later";
 import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
 import { mappingGateways, routingGateways } from "./gateways";
@@ -42,7 +16,7 @@ import { NumberSearch, numberTables } from "./number-tables";
 import { numberSets } from "./numbers";
 import { Overview } from "./overview";
 import { Payments } from "./payments";
-import { ResellerOverview, NewMailing, OwnLedger, OwnPrices, OwnStatements } from "./portal";
+import { NewMailing, OwnLedger, OwnPayments, OwnPrices, OwnStatements, ResellerOverview } from "./portal";
 import { rateTables } from "./rates";
 import { schedules } from "./report-schedules";
 import { fraudRules, Incidents, networkLists, Qualities } from "./routing";
@@ -67,6 +41,9 @@ const plain = (...paths: string[]) => paths.flatMap((path) => entity(path));
 /** own returns a screen that only the users of a customer, carrier or reseller have. */
 const own = (path: string, title: string, content: Content) => (isStaff() ? [] : [{ path, title, content }]);
 
+/** portal returns a screen that only the users of a customer or carrier have. */
+const portal = (path: string, title: string, content: Content) => (hasCustomers() ? [] : [{ path, title, content }]);
+
 const customerLogins = (): typeof users => ({
   ...users,
   create: { title: t("New"), form: <NewLogin /> },
@@ -78,7 +55,7 @@ function dids() {
   return screen("/dids", t("DIDs"), isStaff() ? described && <Inventory entity={described} /> : <OwnDIDs />);
 }
 
-const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownReseller() ? <ResellerOverview /> : <Overview /> });
+const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownReseller() ? <ResellerOverview /> : isStaff() ? <Overview /> : <PortalHome /> });
 
 /** An entry of the menu is a screen, followed by the helper objects and tools that are its tabs. */
 type Entry = Screen[];
@@ -94,6 +71,7 @@ const trafficEntries = () => [
   ),
   entry(
     screen("/reports", t("Reports"), <Reports />),
+portal("/charts", t("Charts"), <Overview title={t("Charts")} />),
     entity("/report-schedules", { ...schedules, create: ownReseller() ? { title: t("New"), form: <NewMailing /> } : undefined }),
   ),
   entry(screen("/alarms", t("Alarms"), <Alarms />), entity("/alarm-rules", alarmRules), entity("/channels", channels)),
@@ -113,6 +91,7 @@ const customerEntries = () => [
     entity("/accounts", accounts()),
   ),
   entity("/gateways/mapping", mappingGateways),
+  portal("/connection", t("Connection details"), <OwnConnections />),
   entry(entity("/phones", phones), entity("/domains")),
   entry(dids(), screen("/did-files", t("Import or export DIDs"), <InventoryFiles />, "GET /dids/export")),
   entry(
@@ -155,8 +134,8 @@ const billingEntries = () => [
   entry(entity("/rate-tables", rateTables), plain("/packages", "/subscriptions", "/calendars", "/exchange-rates")),
   screen("/invoices", t("Invoices"), <Invoices />),
   entry(
-    screen("/payments", t("Payments"), <Payments />),
-    screen("/online-payments", t("Online payments"), <OnlinePayments />),
+    screen("/payments", t("Payments"), hasCustomers() ? <Payments /> : <OwnPayments />),
+    hasCustomers() ? screen("/online-payments", t("Online payments"), <OnlinePayments />) : [],
     entity<PaymentProvider>("/payment-providers", { summary: (provider) => <WebhookAddress of={provider} /> }),
   ),
   own("/ledger", t("Ledger"), <OwnLedger />),

@@ -9,21 +9,18 @@ import { count, delay, duration, label, percent, t } from "../lib/text";
 import type { SettingFinding, Member, Status, Traffic } from "../lib/types";
 import { Badge, Card, Page, Tile } from "../ui/layout";
 import { Loading, Table } from "../ui/table";
-import { Balance } from "./accounts";
 import { AlarmList } from "./alarms";
 import { Checklist } from "./checklist";
 import { Tolerance } from "./cluster";
-import { useOwnAccount } from "./portal";
 import { Causes, Charts, currenciesOf, Periods, qualityColumns, type Subject, sumOf, usePeriod, useTotals } from "./traffic";
 
-export function Overview() {
+export function Overview({ title = t("Overview") }) {
   const cluster = useStore(status);
   const { minutes } = usePeriod();
   const totals = useTotals({});
-  const own = useOwnAccount();
   return (
     <Page
-      title={t("Overview")}
+      title={title}
       actions={may("GET /traffic") && <Periods />}
       command={command("calls stats", [], { last: `${minutes}m` })}
       curl={curl(`/traffic?minutes=${minutes}`)}
@@ -36,7 +33,6 @@ export function Overview() {
       )}
       {cluster && cluster.alarms.length > 0 && <AlarmList title={t("Needs attention")} alarms={cluster.alarms} />}
       <Findings />
-      {own && <Balance of={own} />}
       {may("GET /traffic") && (
         <>
           {totals.data ? <Figures cluster={cluster} total={totals.data.items[0]} /> : !totals.error && <Loading />}

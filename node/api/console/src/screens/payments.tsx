@@ -135,7 +135,7 @@ export function PaymentList({ search, empty }: { search: Query; empty: Content }
     [t("Payment method"), (p) => new Map(methods()).get(p.method!) ?? p.method],
     [t("Reference"), (p) => p.reference],
     [t("Memo"), (p) => p.memo],
-    [t("By"), (p) => p.actor],
+    isStaff() && [t("By"), (p) => p.actor],
     [
       t("Amount"),
       (p) => (

@@ -9,6 +9,7 @@ import { Form, Input, type Values } from "../ui/form";
 import { Page } from "../ui/layout";
 import { Balance, CustomersOf, Ledger, Purchases } from "./accounts";
 import { OnlinePaymentList, PayOnline, Statements } from "./later";
+import { PaymentList } from "./payments";
 import { Prices, rateTables } from "./rates";
 
 /** useOwnAccount returns the account that the user is confined to, if any. */
@@ -39,6 +40,16 @@ export function OwnLedger() {
       {account && <OnlinePaymentList search={{ account: account.id }} />}
       {account && <Ledger of={account} />}
       {account?.type === "customer" && <Purchases of={account} />}
+    </Page>
+  );
+}
+
+export function OwnPayments() {
+  const account = useOwnAccount();
+  return (
+    <Page title={t("Payments")} actions={account && <PayOnline account={account.id} currency={account.currency} />}>
+      {account && <PaymentList search={{ account: account.id }} empty={t("No payments yet.")} />}
+      {account && <OnlinePaymentList search={{ account: account.id }} />}
     </Page>
   );
 }
