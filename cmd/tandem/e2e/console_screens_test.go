@@ -76,15 +76,18 @@ func TestConsoleScreens(t *testing.T) {
 
 	b.click("✕")
 	b.zoomChart()
-	b.purgeIllegalCalls()
 	inspectMenu := func(name string) {
 		b.visitMenu(func(screen string) {
+			if name == "menu" && eval[bool](b, `return !!top.querySelector("div.empty") && !top.querySelector("tbody tr")`) {
+				t.Errorf("the demo leaves %s empty", screen)
+			}
 			if full() {
 				b.inspect(name + " " + screen)
 			}
 		})
 	}
 	inspectMenu("menu")
+	b.purgeIllegalCalls()
 
 	b.open("Overview", "Screen")
 	b.click("中文")
@@ -96,11 +99,17 @@ func TestConsoleScreens(t *testing.T) {
 	b.click("English", "Sign out")
 
 	b.signIn("northwind", password)
+	b.click("Overview")
+	b.sees("Top up", "IBAN", "Open amount", "Charged", "127.0.0.21")
+	b.inspect("portal home")
 	inspectMenu("portal")
-	for screen, text := range map[string]string{"Overview": "USD per minute", "CDRs": "The newest", "Ledger": "CDR ", "Prices": "Nigeria", "Live calls": "Duration"} {
+	for screen, text := range map[string]string{
+		"Overview": "How to pay", "Payments": "Top-up", "Connection details": "127.0.0.21",
+		"CDRs": "The newest", "Ledger": "CDR ", "Prices": "Nigeria", "Live calls": "Duration",
+	} {
 		b.click(screen)
 		b.sees(text)
-		b.picture("portal " + screen)
+		b.inspect("portal " + screen)
 		if leak := regexp.MustCompile(`eurolink|bluebird|Cost|margin|has the role`).FindString(b.text()); leak != "" {
 			t.Errorf("%s shows a customer %q", screen, leak)
 		}

@@ -31,6 +31,9 @@ import (
 // phoneCustomer is the account that has phones.
 const phoneCustomer = "harbour"
 
+// menuNumber is the access number of the voice menu.
+const menuNumber = "441632960100"
+
 // phones holds the numbers of the demo's SIP phones. The last phone stays unregistered.
 var phones = []string{"441632960001", "441632960002", "441632960003", "441632960004"}
 
@@ -54,19 +57,27 @@ func office() (bodies []core.Body) {
 		&lists.NumberTable{ID: "ported", Note: "Ported numbers and their routing numbers"},
 		&directory.Lookup{ID: "portability", Table: "ported", Prefixes: []string{"447700900"}},
 		&fraud.FraudRule{ID: "nigeria-volume", Accounts: []string{"kestrel"}, Prefixes: []string{"234"}, Limits: fraud.Limits{Calls: 15}, Action: fraud.Alarm},
-		&exports.Letterhead{ID: exports.DefaultLetterhead, Name: "Example Telecom", Address: "1 Example Street; London", Footer: "Payable within 14 days"},
+		&exports.Letterhead{
+			ID: exports.DefaultLetterhead, Name: "Example Telecom", Address: "1 Example Street; London", Footer: "Payable within 14 days",
+			PaymentDetails: "IBAN GB33 BUKB 2020 1555 5555 55",
+		},
 		&access.Role{ID: "support", Rights: access.Rights{access.Accounts: access.View, access.Calls: access.Edit, access.CDRs: access.View}},
 		&menu.Menu{ID: "reception", Account: phoneCustomer, Steps: []menu.Step{
-			{Name: "greeting", Action: menu.Play, Say: "please-wait"}, {Name: "desk", Action: menu.Dial, Value: phones[0]},
+			{Name: "greeting", Action: menu.Collect, Say: "enter-number", Digits: 1},
+			{Name: "keys", Action: menu.Branch, Value: "1=key-1 2=key-2", Else: "greeting"},
+			{Name: "key-1", Action: menu.Dial, Value: phones[0]},
+			{Name: "key-2", Action: menu.Dial, Value: phones[1]},
 		}},
-		&ivr.AccessNumber{Number: "441632960100", Service: ivr.ServiceMenu, Menu: "reception"},
-		&cards.Batch{ID: "spring", Value: 10 * billing.Unit, Currency: "USD", RateTable: "retail"},
+		&ivr.AccessNumber{Number: menuNumber, Service: ivr.ServiceMenu, Menu: "reception"},
+		&cards.Batch{ID: cardBatch, Value: 10 * billing.Unit, Currency: "USD", RateTable: "retail"},
 		&cards.BoundNumber{Number: "447700900456", Account: phoneCustomer},
 		&alarms.Channel{ID: "mail", URL: "smtp://mail.example.com", From: "switch@example.com"},
 		&exports.ReportSchedule{ID: "morning", Report: "morning", Every: "day", Channel: "mail", To: []string{"office@example.com"}, Paused: true},
 	} {
 		bodies = append(bodies, &fsm.Put{Record: r})
 	}
+	scanner := fraud.BlacklistEntry{Number: "203.0.113.7", List: fraud.Addresses, Memo: "SIP scanner"}
+	bodies = append(bodies, &fraud.PutBlacklistEntry{BlacklistEntry: scanner, Forever: true})
 	return append(bodies, &ledger.BuyPackage{Account: phoneCustomer, Package: "uk-500", Actor: "admin"})
 }
 
@@ -83,8 +94,33 @@ func createLiveObjects(ctx context.Context, cluster *local.Cluster) error {
 	note(c.PutBlacklistEntry(ctx, "447700900666", client.BlacklistEntrySettings{Forever: true, Memo: "nuisance calls"}))
 	note(c.PutSound(ctx, "beep", beep()))
 	note(c.PutSink(ctx, "archive", client.SinkSettings{Type: exports.SinkFile, Node: cluster.Name(0)}))
+	note(c.PutDomain(ctx, "pbx.example.com", client.DomainSettings{Account: phoneCustomer}))
+	note(c.PutHeaderRule(ctx, "account", client.HeaderRuleSettings{Direction: "outgoing", Action: "add", Header: "X-Account", Value: "{account}"}))
+	_, err := c.PatchObject(ctx, fsm.EntityOf(core.SubjectRouting).Path, carriers[0].id, client.Patch{"profile": client.Patch{"header_rules": []string{"account"}}})
+	errs = append(errs, err, createDIDs(ctx, c), startBilling(ctx, c), createCertificates(ctx, c))
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("create the demo's objects: %w", err)
+	}
+	return nil
+}
+
+// createDIDs rents DIDs from the first carrier, and adds the gateway through which that carrier delivers their calls.
+func createDIDs(ctx context.Context, c *client.Client) error {
+	supplier := carriers[0]
+	inbound := client.Patch{"account": supplier.id, "addrs": []string{supplier.ip.String()}, "delivers_dids": true}
+	if _, err := c.CreateObject(ctx, fsm.EntityOf(core.SubjectMapping).Path, supplier.id+"-in", inbound); err != nil {
+		return err
+	}
+	for i, did := range []client.DIDSettings{
+		{Account: phoneCustomer, AccessNumber: menuNumber},
+		{Account: phoneCustomer, Phone: phones[1]},
+		{Account: postpaidCustomer, Forward: "447700900200"},
+		{Offered: true},
+	} {
+		did.Supplier, did.Currency, did.MonthlyFee, did.MonthlyCost = supplier.id, "USD", 3*billing.Unit, billing.Unit
+		if _, _, err := c.PutDID(ctx, fmt.Sprint("44163296020", i), did); err != nil {
+			return err
+		}
 	}
 	return nil
 }

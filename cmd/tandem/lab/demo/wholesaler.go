@@ -23,15 +23,18 @@ import (
 type customer struct {
 	id, name string
 	ip       netip.Addr
-	cps      float64 // calls per second in the busy hour
-	funds    billing.Amount
+	cps      float64        // calls per second in the busy hour
+	funds    billing.Amount // paid at the start of the simulated day
 }
 
 // reseller is the account of the reseller. The IDs of its customers begin with this ID and a dot.
 const reseller = "partner"
 
+// postpaidCustomer spends more than it has paid, so its invoice stays open.
+const postpaidCustomer = "northwind"
+
 var customers = []customer{
-	{"northwind", "Northwind Contact Centres", loopback(21), 0.45, 5000 * billing.Unit},
+	{postpaidCustomer, "Northwind Contact Centres", loopback(21), 0.45, 400 * billing.Unit},
 	{"bluebird", "Bluebird Mobile", loopback(22), 0.30, 3000 * billing.Unit},
 	{"harbour", "Harbour Hotels", loopback(23), 0.15, 1500 * billing.Unit},
 	{"kestrel", "Kestrel Logistics", loopback(24), 0.08, 600 * billing.Unit},
@@ -44,13 +47,14 @@ type carrier struct {
 	ip        netip.Addr
 	prefixes  []string
 	pdd       time.Duration
-	congested int // percentage of calls that the carrier rejects with 503
+	congested int             // percentage of calls that the carrier rejects with 503
+	prices    []billing.Price // see rateTable
 }
 
 var carriers = []carrier{
-	{"eurolink", "Eurolink Carrier Services", loopback(31), []string{"3", "4"}, 1100 * time.Millisecond, 3},
-	{"pacific", "Pacific Voice", loopback(32), []string{"6", "8", "9"}, 2400 * time.Millisecond, 25},
-	{"atlas", "Atlas Global", loopback(33), []string{""}, 1700 * time.Millisecond, 1},
+	{"eurolink", "Eurolink Carrier Services", loopback(31), []string{"3", "4"}, 1100 * time.Millisecond, 3, []billing.Price{72, 82}},
+	{"pacific", "Pacific Voice", loopback(32), []string{"6", "8", "9"}, 2400 * time.Millisecond, 25, []billing.Price{84, 68, 76}},
+	{"atlas", "Atlas Global", loopback(33), []string{""}, 1700 * time.Millisecond, 1, []billing.Price{78}},
 }
 
 var destinations = []struct {
@@ -105,15 +109,19 @@ func (c carrier) refusal(string) int {
 
 // founding returns the commands that configure the demo wholesaler.
 func founding() []core.Body {
-	bodies := slices.Concat(rateTable("retail", 100), rateTable("partner", 90), rateTable("wholesale", 78))
+	bodies := slices.Concat(rateTable("retail", 100), rateTable("partner", 90))
 	put := func(r core.Record) { bodies = append(bodies, &fsm.Put{Record: r}) }
 	put(&ledger.Account{ID: reseller, Name: "Regional reseller", Type: ledger.Customer, Currency: "USD", RateTable: "partner", IsReseller: true})
 	bodies = append(bodies, &ledger.TopUp{Account: reseller, Amount: 1000 * billing.Unit, Memo: "bank transfer", Actor: "admin"})
 	for _, c := range customers {
 		source, _ := core.ParsePrefix(c.ip.String()) // a single address always parses as a network
 		account := &ledger.Account{ID: c.id, Name: c.name, Type: ledger.Customer, Currency: "USD", RateTable: "retail", LowBalance: 100 * billing.Unit}
+		account.Address = "2 Example Road; London"
 		if strings.HasPrefix(c.id, reseller+".") {
 			account.Reseller = reseller
+		}
+		if c.id == postpaidCustomer {
+			account.Balance.Credit, account.LowBalance = 5000*billing.Unit, 0
 		}
 		if c.id == phoneCustomer {
 			account.PhoneBook = []ledger.PhoneBookEntry{{Short: "11", Number: phones[0], Name: "Reception"}}
@@ -125,16 +133,20 @@ func founding() []core.Body {
 		}
 	}
 	for _, c := range carriers {
-		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Carrier, Currency: "USD", RateTable: "wholesale"})
+		bodies = append(bodies, rateTable(c.id+"-rates", c.prices...)...)
+		put(&ledger.Account{ID: c.id, Name: c.name, Type: ledger.Carrier, Currency: "USD", RateTable: c.id + "-rates"})
 		put(&directory.RoutingGateway{ID: c.id, Account: c.id, Prefixes: c.prefixes, Addrs: []core.Addr{sipAddr(c.ip)}, MaxCalls: 120})
 	}
-	return append(bodies, office()...)
+	return slices.Concat(bodies, office(), onlinePayments())
 }
 
-func rateTable(table string, percent billing.Price) []core.Body {
+// rateTable creates a table whose prices are percentages of the retail prices. The destinations use the percentages in
+// turn, so that no carrier is the cheapest everywhere.
+func rateTable(table string, percentages ...billing.Price) []core.Body {
 	const thousandth = 1_000_000
 	var rows []rates.RateRow
-	for _, d := range destinations {
+	for i, d := range destinations {
+		percent := percentages[i%len(percentages)]
 		rows = append(rows, rates.RateRow{Prefix: d.prefix, Area: d.area, Price: d.price * thousandth * percent / 100, First: 6, Next: 6})
 	}
 	return []core.Body{
