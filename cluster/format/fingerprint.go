@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "c9ab7d101618"
+const Fingerprint = "461b8df57c5c"

@@ -41,7 +41,7 @@ func TestConsoleBlacklist(t *testing.T) {
 	})
 	d.click("Blacklist")
 	d.click("Block address")
-	d.sees("By hand: 1 illegal calls")
+	d.sees("By hand: Illegal calls: 1")
 	scanIsCounted()
 	d.click("Unblock")
 	d.sees("No entries.")

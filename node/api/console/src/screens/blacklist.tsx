@@ -20,7 +20,6 @@ type Ranking = { report: Report; sources: Source[]; total?: Source };
 
 const maxSources = 500;
 const firstSources = 10;
-const rankEvery = 3 * pace.normal; // the report reads all illegal calls of the period
 
 async function rank(period: string, signal: AbortSignal): Promise<Ranking> {
   const report = await get<Report>("/reports/illegal", { period, limit: maxSources }, transferTimeout, signal);
@@ -32,7 +31,11 @@ async function rank(period: string, signal: AbortSignal): Promise<Ranking> {
 export function Blacklist() {
   const { open, list, period = "24h" } = useRoute().query;
   const mayRank = may("GET /reports") && may("GET /cdrs");
-  const ranking = useLoad(mayRank && `illegal ${period}`, (signal) => rank(period, signal), rankEvery);
+  const ranking = useLoad(
+    mayRank && `illegal ${period}`,
+    (signal) => rank(period, signal),
+    period === "168h" ? 6 * pace.normal : pace.normal,
+  );
   const entries = usePages<BlacklistEntry>("/blacklist", { list }, 200, pace.live);
   const actions = (
     <>
@@ -97,7 +100,7 @@ function SourceState({ of: s }: { of: Source }) {
 }
 
 function SourceActions({ of: s }: { of: Source }) {
-  const memo = t("{0} illegal calls since {1}", s.calls, s.first_call);
+  const memo = t("Illegal calls: {0}, since {1}", s.calls, s.first_call);
   return (
     <div class="row buttons">
       {s.blocked_by ? (

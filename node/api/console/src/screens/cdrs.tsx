@@ -206,30 +206,42 @@ export function CDRs() {
         </a>
       )}
       <Task title={t("Export CSV")} run={() => exportAs("csv")} />
-{hasCustomers() && <Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />}
+      {hasCustomers() && <Task title={t("Export JSON lines")} run={() => exportAs("ndjson")} />}
     </>
   );
   return (
     <Page title={t("CDRs")} actions={actions} command={command("cdr search", [], flags)} curl={curl(withQuery("/cdrs", search))}>
-      <Form key={link} inline submit={t("Search")} run={run} footer={!unfolded && <button type="button" class="unfold" onClick={() => setAllFilters(true)}>{t("More filters")}</button>}>
+      <Form
+        key={link}
+        inline
+        submit={t("Search")}
+        run={run}
+        footer={
+          !unfolded && (
+            <button type="button" class="unfold" onClick={() => setAllFilters(true)}>
+              {t("More filters")}
+            </button>
+          )
+        }
+      >
         {seesNumbers() && <Input name="part" title={t("Number or Call-ID")} value={part} />}
-<div class={`more-filters ${unfolded ? "" : "folded"}`}>
-        {hasCustomers() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
-        {isStaff() && <Input name="gateway" title={t("Gateway")} value={gateway} suggest="/gateways/routing" />}
-        <Input
-          name="reason"
-          title={t("Result")}
-          value={reason}
-          options={[["", t("All")], ...reasons.map((name): [string, string] => [name, label(name)])]}
-        />
-        <Input name="from" title={t("From")} type="datetime-local" value={dateTime(from)} />
-        <Input name="to" title={t("Until")} type="datetime-local" value={dateTime(until)} />
-        {hasCustomers() && <Input name="mode" title={t("Billing mode")} value={mode} options={[["", t("All")], ...modes()]} />}
-        {hasCustomers() && <Input name="source" title={t("Source address")} value={source} placeholder="203.0.113.0/24" />}
-        <Input name="min_duration" title={t("Minimum duration")} unit="s" value={min_duration} />
-        <Input name="max_duration" title={t("Maximum duration")} unit="s" value={max_duration} />
-        <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
-</div>
+        <div class={`more-filters ${unfolded ? "" : "folded"}`}>
+          {hasCustomers() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
+          {isStaff() && <Input name="gateway" title={t("Gateway")} value={gateway} suggest="/gateways/routing" />}
+          <Input
+            name="reason"
+            title={t("Result")}
+            value={reason}
+            options={[["", t("All")], ...reasons.map((name): [string, string] => [name, label(name)])]}
+          />
+          <Input name="from" title={t("From")} type="datetime-local" value={dateTime(from)} />
+          <Input name="to" title={t("Until")} type="datetime-local" value={dateTime(until)} />
+          {hasCustomers() && <Input name="mode" title={t("Billing mode")} value={mode} options={[["", t("All")], ...modes()]} />}
+          {hasCustomers() && <Input name="source" title={t("Source address")} value={source} placeholder="203.0.113.0/24" />}
+          <Input name="min_duration" title={t("Minimum duration")} unit="s" value={min_duration} />
+          <Input name="max_duration" title={t("Maximum duration")} unit="s" value={max_duration} />
+          <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
+        </div>
       </Form>
       <Failure error={exportProblem} />
       <Views current={link} />

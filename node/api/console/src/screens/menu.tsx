@@ -7,7 +7,35 @@ import type { Content } from "../ui/layout";
 import { accounts, carriers, customers, phones, resellers } from "./accounts";
 import { alarmRules, Alarms, channels } from "./alarms";
 import { certificates, signingKeys } from "./certificates";
-import { Audit, BatchCards, Blacklist, Calls, CDRs, Company, HeaderTrial, Help, Inventory, InventoryFiles, Invoices, OnlinePayments, OutgoingMail, OwnConnections, OwnDIDs, Parameters, PortalHome, Profile, Reconcile, Reports, Sessions, Simulator, Sounds, Tokens, Traceback, VoiceMenus, WebhookAddress } from "./later";
+import {
+  Audit,
+  BatchCards,
+  Blacklist,
+  Calls,
+  CDRs,
+  Company,
+  HeaderTrial,
+  Help,
+  Inventory,
+  InventoryFiles,
+  Invoices,
+  OnlinePayments,
+  OutgoingMail,
+  OwnConnections,
+  OwnDIDs,
+  Parameters,
+  PortalHome,
+  Profile,
+  Reconcile,
+  Reports,
+  Sessions,
+  Simulator,
+  Sounds,
+  Tokens,
+  Traceback,
+  VoiceMenus,
+  WebhookAddress,
+} from "./later";
 import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
 import { mappingGateways, routingGateways } from "./gateways";
@@ -55,7 +83,11 @@ function dids() {
   return screen("/dids", t("DIDs"), isStaff() ? described && <Inventory entity={described} /> : <OwnDIDs />);
 }
 
-const home = (): Screen => ({ path: "/", title: t("Overview"), content: ownReseller() ? <ResellerOverview /> : isStaff() ? <Overview /> : <PortalHome /> });
+const home = (): Screen => ({
+  path: "/",
+  title: t("Overview"),
+  content: ownReseller() ? <ResellerOverview /> : isStaff() ? <Overview /> : <PortalHome />,
+});
 
 /** An entry of the menu is a screen, followed by the helper objects and tools that are its tabs. */
 type Entry = Screen[];
@@ -71,7 +103,7 @@ const trafficEntries = () => [
   ),
   entry(
     screen("/reports", t("Reports"), <Reports />),
-portal("/charts", t("Charts"), <Overview title={t("Charts")} />),
+    portal("/charts", t("Charts"), <Overview title={t("Charts")} />),
     entity("/report-schedules", { ...schedules, create: ownReseller() ? { title: t("New"), form: <NewMailing /> } : undefined }),
   ),
   entry(screen("/alarms", t("Alarms"), <Alarms />), entity("/alarm-rules", alarmRules), entity("/channels", channels)),

@@ -70,7 +70,9 @@ function HowToPay({ of: a }: { of: Account }) {
           ]}
         />
       )}
-      {data && !data.payment_details && online?.length === 0 && <p>{t("Ask your provider how to pay, and mention your account {0}.", a.id)}</p>}
+      {data && !data.payment_details && online?.length === 0 && (
+        <p>{t("Ask your provider how to pay, and mention your account {0}.", a.id)}</p>
+      )}
     </Card>
   );
 }
@@ -124,8 +126,12 @@ function Connections({ of: a, limit }: { of: Account; limit: number }) {
   return (
     <>
       {cards.slice(0, limit)}
-      {!cards.length && <p class="notice warn">{t("Your account has no trunk or phone for making calls. Ask your provider to add one.")}</p>}
-      {cards.length > limit && <a href={to(data.connections.length > limit ? "/connection" : "/phones")}>{t("More connections")}</a>}
+      {!cards.length && (
+        <p class="notice warn">{t("Your account has no trunk or phone for making calls. Ask your provider to add one.")}</p>
+      )}
+      {cards.length > limit && (
+        <a href={to(data.connections.length > limit ? "/connection" : "/phones")}>{t("More connections")}</a>
+      )}
     </>
   );
 }
