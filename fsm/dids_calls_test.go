@@ -40,6 +40,7 @@ func TestOverdueLockStopsDIDs(t *testing.T) {
 	p.must(deliverDIDs + `set account owner payment_days=1 lock_overdue=1 max_dids=5
 set DID 4930800 account=owner gateway=pbx setup_fee=5
 set DID 4930801 offered=true currency=USD
+set letterhead default name=Provider
 invoice owner
 +120h
 tick`)
@@ -68,7 +69,7 @@ answer c2`)
 
 func TestDIDFeesOnInvoices(t *testing.T) {
 	p := funded(t)
-	p.must(deliverDIDs + "set DID 4930800 account=owner setup_fee=5 monthly_fee=3\n+744h\ntick\ninvoice owner")
+	p.must(deliverDIDs + "set DID 4930800 account=owner gateway=pbx setup_fee=5 monthly_fee=3\nset letterhead default name=Provider\n+744h\ntick\ninvoice owner")
 	lines := p.run("invoices owner lines=1")
 	p.hears(lines, `number-setup "": 1,`)
 	p.hears(lines, `number-rent "": 2,`)

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
+	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
 )
 
@@ -19,9 +20,10 @@ import (
 func TestDIDChangedInBacklog(t *testing.T) {
 	p := newStory(t)
 	p.setUp()
+	p.must("set mapping-gateway dids-in account=acme addrs=192.0.2.50 delivers_dids=true")
 	const count = 3 * core.ExpiriesPerEntry
 	for n := range count {
-		p.apply(core.Command{Body: &fsm.Put{Record: &dids.DID{Number: fmt.Sprint(1000 + n), Account: "acme", Prices: dids.Prices{Monthly: 30}}}})
+		p.apply(core.Command{Body: &fsm.Put{Record: &dids.DID{Number: fmt.Sprint(1000 + n), Account: "acme", Target: dids.Target{Forward: "999"}, Prices: dids.Prices{Monthly: 30}}}})
 	}
 	p.run("+720h")
 	p.transfers = nil
@@ -57,11 +59,13 @@ func BenchmarkFullInventory(b *testing.B) {
 	}
 	apply(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", AllowDebt: true}})
 	apply(&fsm.Put{Record: &ledger.Account{ID: "telco", Type: ledger.Carrier, Currency: "USD"}})
+	apply(&fsm.Put{Record: &directory.MappingGateway{ID: "telco", Account: "telco", Access: directory.Access{User: "telco"}, DeliversDIDs: true}})
 	for n := 0; n < dids.MaxDIDs; {
 		batch := new(dids.Import)
 		for ; len(batch.Rows) < dids.MaxImportRows; n++ {
 			batch.Rows = append(batch.Rows, dids.DID{
 				Number: fmt.Sprint(12010000000 + n*7919%dids.MaxDIDs), Account: "acme", Prices: dids.Prices{Monthly: 30}, Supplier: "telco", Cost: dids.Prices{Monthly: 30},
+				Target: dids.Target{Forward: "999"},
 			})
 		}
 		apply(batch)

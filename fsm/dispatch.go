@@ -314,7 +314,7 @@ func (s *State) administer(cmd *core.Command) Result {
 func (s *State) configuring(cmd *core.Command) core.Outcome {
 	switch b := cmd.Body.(type) {
 	case *Put:
-		return s.env.Store(b.Record.Subject().Kind).Put(s.tx, (*core.Update)(b))
+		return s.put(b)
 	case *Delete:
 		return s.env.Store(b.Entity).Remove(s.tx, b.ID)
 	case *core.SetParameter:

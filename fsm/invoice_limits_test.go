@@ -38,6 +38,7 @@ func TestInvoiceLimits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newStory(t)
 			p.setUp()
+			p.must("set letterhead default name=Provider")
 			p.run("set account acme allow_debt=true itemised=true")
 			test(t, p)
 		})

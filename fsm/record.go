@@ -13,6 +13,7 @@ import (
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
+	"tandem/fsm/fonts"
 	"tandem/fsm/fraud"
 	"tandem/fsm/headers"
 	"tandem/fsm/ivr"
@@ -56,6 +57,7 @@ var entities = []core.Entity{
 	checkout.ProviderEntity,
 	access.TokenEntity,
 	sounds.Entity,
+	fonts.Entity,
 	menu.Entity,
 	ivr.AccessNumberEntity,
 	dids.Entity,
@@ -104,6 +106,10 @@ func (s *State) Record(about core.Subject) core.Record { return s.env.Record(abo
 func (s *State) Records(e *core.Entity, after string, limit int) []core.Record {
 	return s.env.Store(e.Kind).Page(after, limit)
 }
+
+// Referrers returns the set of records whose settings refer to a record. The caller must not change the set, or use it
+// after the current log entry.
+func (s *State) Referrers(to core.Subject) map[core.Subject]struct{} { return s.env.ReferrersOf(to) }
 
 // RecordsOf returns one page of the records of entity e that belong to an account. A record belongs to the account if
 // it refers to the account or is the account itself. A DID belongs only to its customer.
@@ -168,6 +174,15 @@ func (b *Put) Fields(c *wire.Codec) {
 	schema.Wire(c, b.Record)
 	wire.Slice(c, &b.Only, core.MaxSettings, (*wire.Codec).U16)
 	c.Extra().End()
+}
+
+func (s *State) put(b *Put) core.Outcome {
+	kind := b.Record.Subject().Kind
+	o := s.env.Store(kind).Put(s.tx, (*core.Update)(b))
+	if o.Code == core.OK {
+		s.DIDs.Changed(s.tx, kind)
+	}
+	return o
 }
 
 // Patch returns a command that changes only the given settings of a record. The other settings keep the values that

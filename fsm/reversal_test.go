@@ -62,6 +62,7 @@ func TestCreditNotesReverseEveryTransfer(t *testing.T) {
 		p.now = 1_800_000_000_000_000 // in January 2027
 		p.setUp()
 		p.must(`
+			set letterhead default name=Provider
 			set account broker type=customer currency=USD rate_table=std is_reseller=true commission=25
 			set account acme reseller=broker taxes=19
 			topup acme 100

@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
+	"tandem/fsm/fonts"
 	"tandem/fsm/fraud"
 	"tandem/fsm/history"
 	"tandem/fsm/invoices"
@@ -62,6 +63,7 @@ type State struct {
 	IVR          *ivr.State
 	Alarms       *alarms.State
 	Exports      *exports.State
+	Fonts        *fonts.State
 	Invoices     *invoices.State
 	Access       *access.State
 	History      *history.State
@@ -122,7 +124,8 @@ func blank(cfg Config) *State {
 	s.IVR = ivr.New(env, s.Ledger, s.Directory, s.Cards, s.Calls)
 	s.Alarms = alarms.New(env, s.Rates)
 	s.Exports = exports.New(env, s.Members, s.Ledger, s.Alarms)
-	s.Invoices = invoices.New(env, s.Rates, s.Ledger, s.Exports)
+	s.Fonts = fonts.New(env)
+	s.Invoices = invoices.New(env, s.Rates, s.Ledger, s.Exports, s.Fonts)
 	s.Checkout = checkout.New(env, s.Ledger, s.Invoices)
 	s.Certificates = certificates.New(env)
 	s.Access = access.New(env, s.Rates, s.Ledger, s.Directory, s.Fraud, s.Calls)

@@ -71,11 +71,15 @@ func TestDIDFeesInAnElection(t *testing.T) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.do(&core.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000
+		d.do(&fsm.Put{Record: &directory.MappingGateway{
+			ID: "supplier", Account: "telco", DeliversDIDs: true, Addrs: []core.Prefix{{IP: carrier.As16(), Bits: 128}},
+		}})
 		for i := 0; i < count; {
 			var b dids.Import
 			for ; len(b.Rows) < dids.MaxImportRows; i++ {
 				b.Rows = append(b.Rows, dids.DID{
 					Number: fmt.Sprint(18005550000 + i), Account: "acme", Prices: dids.Prices{Monthly: 31}, Supplier: "telco", Cost: dids.Prices{Monthly: 31},
+					Target: dids.Target{Forward: outsideNumber},
 				})
 			}
 			d.do(&b)

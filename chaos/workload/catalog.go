@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/fonts"
 	"tandem/fsm/schema"
 	"tandem/fsm/sounds"
 	"tandem/fsm/stir"
@@ -49,6 +50,9 @@ func (it *item) subject() core.Subject { return core.Subject{Kind: it.entity.Kin
 // were set. It panics if a name is unknown or a value is invalid.
 func (it *item) record(settings string, now core.Time) (r core.Record, named schema.Fields) {
 	r = it.entity.New(it.id)
+	if font, ok := r.(*fonts.Font); ok {
+		font.Size, font.Part = 4, "OTTO" // a file cannot be written in the catalog
+	}
 	if sound, ok := r.(*sounds.Sound); ok {
 		sound.Audio = strings.Repeat("\xd5", 4000) // audio samples cannot be written in the catalog
 	}

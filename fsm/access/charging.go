@@ -80,6 +80,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 	core.SubjectNumberList:   {harmless: `groups memo numbers`},
 	core.SubjectNumberGroup:  {harmless: `note numbers prefixes ranges table`},
 	core.SubjectNetworkList:  {harmless: `accounts allow expires networks table`},
+	core.SubjectFont:         {harmless: `characters checksum offset part size`},
 	core.SubjectSound:        {harmless: `audio follows remaining`},
 	core.SubjectSigningKey:   {harmless: `certificate disabled note private_key url`},
 	core.SubjectTrustList:    {harmless: `certificates crls disabled note`},

@@ -51,6 +51,8 @@ func (e *Entity) Command() (command, flags string) {
 		return "cluster certificate", ""
 	case SubjectSink:
 		return "cdr sink", ""
+	case SubjectFont:
+		return "invoice font", ""
 	case SubjectSound:
 		return "calls sound", ""
 	case SubjectToken, SubjectRole:

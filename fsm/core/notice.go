@@ -23,10 +23,20 @@ const (
 	NoticeCharge       NoticeType = "charge.booked"   // a call has changed a balance
 	NoticePhoneOnline  NoticeType = "phone.online"
 	NoticePhoneOffline NoticeType = "phone.offline"
+
+	NoticeInvoiceIssued   NoticeType = "invoice.issued"
+	NoticeInvoiceCredited NoticeType = "invoice.credited" // a credit note was issued
+	NoticeInvoiceSettled  NoticeType = "invoice.settled"  // nothing remains to be paid
+	NoticeInvoiceReopened NoticeType = "invoice.reopened" // a payment of a settled invoice was returned
+	NoticeDIDAssigned     NoticeType = "did.assigned"
+	NoticeDIDRouted       NoticeType = "did.routed" // the target or the fallback has changed
+	NoticeDIDReleased     NoticeType = "did.released"
 )
 
 // Topics returns the topics that subscribers can choose from.
-func Topics() []string { return []string{"call", "balance", "charge", "phone", "alarm"} }
+func Topics() []string {
+	return []string{"call", "balance", "charge", "phone", "alarm", "invoice", "did"}
+}
 
 // Topic returns the topic of the notice type, which is one of [Topics].
 func (t NoticeType) Topic() string {
@@ -39,7 +49,7 @@ func (t NoticeType) Topic() string {
 type Notice struct {
 	Type                           NoticeType
 	Account                        string
-	Subject                        string // phone number, step of a menu, or the subject of an alarm
+	Subject                        string // phone number, DID, invoice number, step of a menu, or the subject of an alarm
 	Key                            string // the DTMF key that was pressed
 	Reason                         string // end reason, kind of transfer, or text of an alarm
 	Call                           CallID

@@ -99,6 +99,8 @@ const (
 	RecordSegment
 	RecordHistoryOrder
 	RecordIdentityProvider
+	RecordFont
+	RecordFontPart
 )
 
 // VersionKey identifies a version of a rate table or number table.

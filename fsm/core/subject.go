@@ -59,6 +59,7 @@ const (
 	SubjectPaymentProvider
 	SubjectDID
 	SubjectIdentityProvider
+	SubjectFont
 	SubjectKinds // one more than the last kind
 )
 
@@ -109,6 +110,7 @@ var subjectNames = [SubjectKinds]string{
 	SubjectSigningKey:       "signing key",
 	SubjectTrustList:        "trust list",
 	SubjectDID:              "DID",
+	SubjectFont:             "font",
 }
 
 // String returns the name of the kind, such as "rate table".

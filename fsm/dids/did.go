@@ -35,6 +35,8 @@ type DID struct {
 	Since    core.Time // when the number was last assigned or released; 0: never
 	Previous string    // the customer that last released the number
 	Due      core.Time // when the next monthly fees are due; 0: there are none
+	Deferral Deferral
+	Recheck  core.Time // when a DID with deferred fees is next checked; 0: it has none
 }
 
 // Prices holds what one party pays for a DID.
@@ -244,5 +246,7 @@ func (n *DID) Fields(c *wire.Codec) {
 	wire.Int(c, &n.Since)
 	core.WireName(c, &n.Previous)
 	wire.Int(c, &n.Due)
+	wire.Enum(c, &n.Deferral, DeferAll)
+	wire.Int(c, &n.Recheck)
 	c.Extra().End()
 }

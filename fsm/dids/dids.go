@@ -45,6 +45,9 @@ type State struct {
 	counts  map[string]int                  // the number of records in rented, by customer
 	offered table.Ranks[string]             // the unassigned records that are offered in the portal
 	due     core.Schedule[string]           // when the next monthly fees of each record are due
+
+	deferred table.Ranks[string]   // the records whose fees are deferred
+	rechecks core.Schedule[string] // when each of them is next checked
 }
 
 // New returns an empty state and adds its table to env.
@@ -77,10 +80,14 @@ func (s *State) Verify() error {
 func (s *State) Reindex(_ *core.Tx) {
 	s.spans, s.offered = table.Ranks[span]{Order: span.compare}, table.Ranks[string]{Order: strings.Compare}
 	s.rented, s.counts, s.due = map[string]*table.Ranks[string]{}, map[string]int{}, core.NewSchedule(strings.Compare)
+	s.deferred, s.rechecks = table.Ranks[string]{Order: strings.Compare}, core.NewSchedule(strings.Compare)
 	s.dids.Ranked().Above(nil, func(id string) bool { // in order, because sorted keys are the cheapest to insert
 		d := s.dids.Get(id)
 		if s.index(d); d.Due != 0 {
 			s.due.Add(d.Due, id)
+		}
+		if d.Recheck != 0 {
+			s.rechecks.Add(d.Recheck, id)
 		}
 		return true
 	})
@@ -88,6 +95,9 @@ func (s *State) Reindex(_ *core.Tx) {
 
 func (s *State) index(d *DID) {
 	s.spans.Add(d.span())
+	if d.Deferral != DeferNothing {
+		s.deferred.Add(d.Number)
+	}
 	switch {
 	case d.Account != "":
 		if s.counts[d.Account]++; s.rented[d.Account] == nil {
@@ -101,6 +111,7 @@ func (s *State) index(d *DID) {
 
 func (s *State) unindex(d *DID) {
 	s.spans.Remove(d.span())
+	s.deferred.Remove(d.Number)
 	if d.Account == "" {
 		s.offered.Remove(d.Number)
 		return

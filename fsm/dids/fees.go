@@ -20,53 +20,75 @@ const (
 // admit books the fees that a change causes, and updates the indexes. The change has passed [State.check].
 func (s *State) admit(tx *core.Tx, n, old *DID) core.Outcome {
 	if old != nil {
-		s.release(tx, old)
+		s.unindex(old)
+		old = new(*old)
+		s.bookDue(tx, old) // at the old prices, and for the old payers
 	}
 	old = cmp.Or(old, &DID{})
+	scheduled := n.Due
+	n.Due, n.Deferral = old.Due, old.Deferral
 	if n.Account != old.Account {
-		n.Since, n.Previous = s.env.Now, ""
+		n.Since, n.Previous, n.Deferral = s.env.Now, "", DeferNothing
 		if n.released(old) {
 			n.Previous, n.Target, n.Fallback = old.Account, Target{}, Target{}
 		} else {
 			n.ReservedFor = ""
 		}
+		if p := n.ResellerPrices(); n.Account != "" && s.env.Now >= n.FeesFrom && (p.Setup > 0 || p.Monthly > 0) {
+			n.Deferral = DeferAll
+		}
 	}
-	for n.Due != 0 && n.Due <= s.env.Now { // release has booked these months
-		n.Due = s.nextMonth(s.ledger.DueDay(n.Due))
-	}
-	today := s.env.Today()
 	if n.Due == 0 && n.hasMonthlyFees() {
-		n.Due = s.nextMonth(today)
+		n.Due = s.nextMonth(s.env.Today())
 	}
-	if n.Due != old.Due {
+	if n.Due != scheduled {
 		s.due.Add(n.Due, n.Number)
 	}
-	if about := ledger.DIDMemo + n.Number; s.env.Now >= n.FeesFrom {
-		first := about + MemoFirstMonth + core.FormatDate(today)
-		if n.Account != old.Account {
-			s.charge(tx, n, about+MemoSetup, func(p Prices) billing.Amount { return p.Setup })
-			s.charge(tx, n, first, func(p Prices) billing.Amount { return s.firstMonth(p, n.WholeMonth) })
-		}
-		if n.Supplier != old.Supplier || old.Gone {
-			s.owe(tx, n, about+MemoSetup, n.Cost.Setup)
-			s.owe(tx, n, first, s.firstMonth(n.Cost, n.CostWholeMonth))
-		}
+	announce(tx, n, old)
+	s.resume(tx, n)
+	if s.env.Now >= n.FeesFrom && (n.Supplier != old.Supplier || old.Gone) {
+		s.owe(tx, n, ledger.DIDMemo+n.Number+MemoSetup, n.Cost.Setup)
+		s.owe(tx, n, s.firstMemo(n), s.firstMonth(n.Cost, n.CostWholeMonth))
 	}
 	s.index(n)
 	return core.Outcome{}
 }
 
-// release removes a record from the indexes before it is changed or deleted. It first books the monthly fees that are
-// due but that Expire has not booked yet, so that the old prices and payers apply to them.
-func (s *State) release(tx *core.Tx, n *DID) core.Outcome {
-	for due := n.Due; due != 0 && due <= s.env.Now; {
-		due = s.bookMonth(tx, n, due)
+func (s *State) firstMemo(n *DID) string {
+	return ledger.DIDMemo + n.Number + MemoFirstMonth + core.FormatDate(s.env.Today())
+}
+
+// announce tells subscribers that the customer or the target of a DID has changed.
+func announce(tx *core.Tx, n, old *DID) {
+	notify := func(what core.NoticeType, d *DID) {
+		if d.Account != "" {
+			tx.Notify(core.Notice{Type: what, Account: d.Account, Subject: d.Number})
+		}
 	}
+	if n.Account != old.Account {
+		notify(core.NoticeDIDReleased, old)
+		notify(core.NoticeDIDAssigned, n)
+	} else if n.Target != old.Target || n.Fallback != old.Fallback {
+		notify(core.NoticeDIDRouted, n)
+	}
+}
+
+// release books the remaining fees of a record that is being deleted, and removes it from the indexes.
+func (s *State) release(tx *core.Tx, n *DID) core.Outcome {
+	s.bookDue(tx, n)
 	s.unindex(n)
+	announce(tx, &DID{}, n)
 	return core.Outcome{}
 }
 
-// Expire books the monthly fees that are due. Each invocation does a bounded amount of work.
+// bookDue books the monthly fees that are due but that Expire has not booked yet.
+func (s *State) bookDue(tx *core.Tx, n *DID) {
+	for n.Due != 0 && n.Due <= s.env.Now {
+		n.Due = s.bookMonth(tx, n, n.Due)
+	}
+}
+
+// Expire books the fees that are due. Each invocation does a bounded amount of work.
 func (s *State) Expire(tx *core.Tx) {
 	s.due.Expire(s.env, s.env.Now, func(due core.Due[string]) bool {
 		if n := s.dids.Get(due.Key); n == nil || n.Due != due.At {
@@ -79,23 +101,39 @@ func (s *State) Expire(tx *core.Tx) {
 		} else {
 			n.Due = 0
 		}
+		s.review(tx, n)
+		return true
+	})
+	s.rechecks.Expire(s.env, s.env.Now, func(due core.Due[string]) bool {
+		if n := s.dids.Get(due.Key); n == nil || n.Recheck != due.At {
+			return false
+		}
+		n := s.dids.Edit(due.Key)
+		n.Recheck = 0
+		s.review(tx, n)
 		return true
 	})
 }
 
 // WantsTick reports whether monthly fees are scheduled, so that log time must keep advancing.
-func (s *State) WantsTick() bool { return s.due.Len() > 0 }
+func (s *State) WantsTick() bool { return s.due.Len()+s.rechecks.Len() > 0 }
 
 func (n *DID) hasMonthlyFees() bool {
 	return !n.Gone && (n.Cost.Monthly > 0 || n.Account != "" && n.ResellerPrices().Monthly > 0)
 }
 
 // bookMonth books the monthly fees of the month that begins at the given time, and returns when the next month begins.
+// If the DID cannot receive calls, it defers the customer's fee. The supplier is paid in any case.
 func (s *State) bookMonth(tx *core.Tx, n *DID, at core.Time) core.Time {
 	day := s.ledger.DueDay(at)
 	if day >= s.ledger.DueDay(n.FeesFrom) { // compare days, because a date in fees_from means midnight in UTC
 		memo := ledger.PeriodMemo(n.Subject(), day)
-		s.charge(tx, n, memo, func(p Prices) billing.Amount { return p.Monthly })
+		if n.Deferral == DeferNothing && n.ResellerPrices().Monthly > 0 && !s.Reachable(n) {
+			n.Deferral = DeferMonth
+		}
+		if n.Deferral == DeferNothing {
+			s.charge(tx, n, memo, func(p Prices) billing.Amount { return p.Monthly })
+		}
 		s.owe(tx, n, memo, n.Cost.Monthly)
 	}
 	return s.nextMonth(day)

@@ -26,6 +26,56 @@ func (s *State) OwnsCaller(a *ledger.Account, caller string) bool {
 	return p != nil && p.Account == a.ID || s.lists.Listed(a.OwnNumbers, caller)
 }
 
+// Delivers reports whether an enabled gateway can deliver the calls of a supplier to DIDs. The gateway must belong to
+// the supplier, or to a customer account, which may be the same company. If the supplier is empty, any gateway counts.
+func (s *State) Delivers(supplier string) bool {
+	if s.ix.delivering[supplier] > 0 {
+		return true
+	}
+	for account := range s.ix.delivering {
+		if supplier == "" || s.ledger.FindAccount(account).Type == ledger.Customer {
+			return true
+		}
+	}
+	return false
+}
+
+// deliverer returns the gateway's account if the gateway delivers calls to DIDs, or else "".
+func (g *MappingGateway) deliverer() string {
+	if g.Disabled || !g.DeliversDIDs {
+		return ""
+	}
+	return g.Account
+}
+
+// deliverer returns the gateway's account if calls to DIDs can arrive over our registration with it, or else "".
+func (g *RoutingGateway) deliverer() string {
+	if g.Disabled || !g.Login.Register || g.Login.MappingGateway == "" {
+		return ""
+	}
+	return g.Account
+}
+
+func (s *State) countDelivering(account string, n int) {
+	if s.ix.delivering[account] += n; account == "" || s.ix.delivering[account] == 0 {
+		delete(s.ix.delivering, account)
+	}
+}
+
+// HasPhoneWithin reports whether an account has a phone in a range of numbers. It examines only the first 16 phones.
+func (s *State) HasPhoneWithin(account, first, last string) bool {
+	own := func(number string) bool {
+		p := s.phones.Get(number)
+		return p != nil && p.Account == account && len(number) == len(first) && number <= last
+	}
+	found, left := own(first), 16
+	s.phones.Ranked().Above(&first, func(number string) bool {
+		found, left = found || own(number), left-1
+		return !found && left > 0 && number < last
+	})
+	return found
+}
+
 // Hop returns a route on which the switch sends an INVITE to itself on behalf of a DID. The argument is the route's ID.
 func Hop(id string) *Egress {
 	return &Egress{

@@ -49,6 +49,7 @@ type State struct {
 // the records were written.
 type indexes struct {
 	blacklists map[string]map[Blacklists]int // number of mapping gateways, by account and black lists
+	delivering map[string]int                // number of enabled gateways that deliver calls to DIDs, by account
 
 	meterShares  core.Shares
 	sources      sourceIndex
@@ -118,15 +119,18 @@ func (s *State) Reindex(tx *core.Tx) {
 		logins: map[string]string{}, users: map[string]string{}, aliases: lists.Claims{}, bound: map[string][]string{},
 		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare), blacklists: map[string]map[Blacklists]int{},
 		extensions: map[extension]string{}, dynamic: map[string]string{}, lapsing: core.NewSchedule(compareSubjects),
+		delivering: map[string]int{},
 	}
 	s.mappings.Each(func(id string, g *MappingGateway) {
 		s.ix.known(g)
+		s.countDelivering(g.deliverer(), +1)
 		s.ix.plansIn[id] = mustCompile(&g.Rules, false)
 	})
 	s.routings.Each(func(id string, g *RoutingGateway) {
 		s.ix.noteListing(g.Subject(), &g.Profile)
 		s.ix.out[id] = g.routeData(mustCompile(&g.Rules, true))
 		s.ix.replaceDynamic(g, g)
+		s.countDelivering(g.deliverer(), +1)
 	})
 	for _, gateway := range s.registeredGateways() {
 		s.ix.lapsing.Add(s.bindingOf(gateway).Expires, gateway)

@@ -80,7 +80,7 @@ func (g *MappingGateway) Describe(d *schema.Description) {
 	d.Group("connection and billing")
 	schema.Add(d, 1, "account", &g.Account, core.AccountRef,
 		"The customer that pays for these calls. A gateway that only delivers calls to DIDs may belong to a carrier").
-		Label("Customer account").Naming("customer").Required()
+		Label("Customer or carrier").Required()
 	schema.Add(d, 2, "rate_table", &g.RateTable, core.RateTableRef,
 		"Price these calls with this rate table instead of the account's rate table").
 		Label("Own rate table").Default("the account's rate table").Inherit("account")
@@ -190,10 +190,12 @@ func (s *State) admitMappingGateway(tx *core.Tx, g, old *MappingGateway) core.Ou
 		g.Live = s.calls.CountFrom(g.ID)
 	} else {
 		s.ix.unknown(old)
+		s.countDelivering(old.deliverer(), -1)
 		s.revokeMapping(tx, old.credentials(), g.credentials())
 	}
 	s.ix.plansIn[g.ID] = plans
 	s.ix.known(g)
+	s.countDelivering(g.deliverer(), +1)
 	return core.Outcome{}
 }
 
@@ -232,6 +234,7 @@ func (g *MappingGateway) discardStale(old *MappingGateway) {
 func (s *State) releaseMappingGateway(tx *core.Tx, g *MappingGateway) core.Outcome {
 	s.revokeMapping(tx, g.credentials(), credentials{})
 	s.ix.unknown(g)
+	s.countDelivering(g.deliverer(), -1)
 	delete(s.ix.plansIn, g.ID)
 	return core.Outcome{}
 }
@@ -239,6 +242,9 @@ func (s *State) releaseMappingGateway(tx *core.Tx, g *MappingGateway) core.Outco
 func (s *State) checkGatewayPayer(g *MappingGateway, a *ledger.Account) (r core.Outcome) {
 	if g.DeliversDIDs && a.Type == ledger.Carrier && g.RateTable+g.SameAreaRates+g.UnknownAreaRates == "" {
 		return r // the gateway reaches only DIDs, so its account never pays
+	}
+	if a.Type == ledger.Carrier && !g.DeliversDIDs {
+		return core.Invalidf("delivers_dids", "must be set, because %q is not a customer account, and a carrier can call only DIDs", a.ID)
 	}
 	for _, table := range [...]string{g.RateTable, g.SameAreaRates, g.UnknownAreaRates} {
 		if r = s.ledger.CheckPayer(a, table); r.Code != core.OK {

@@ -123,7 +123,7 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 1, "account", &g.Account, core.AccountRef,
 		"The carrier that we pay for these calls. Its rate table gives our cost. A gateway without prefixes may belong to a "+
 			"customer, and then receives the calls to that customer's DIDs").
-		Label("Carrier account").Naming("carrier").Required().VOS("clearingAccount")
+		Label("Carrier or customer").Required().VOS("clearingAccount")
 	schema.Add(d, 2, "addrs", &g.Addrs, sipAddresses,
 		"The carrier's signalling addresses, tried in this order. The default port is 5060 for SIP and 1720 for H.323").
 		Label("IP addresses").Example("203.0.113.20,203.0.113.21:5080").Basic().VOS("remoteIp")
@@ -342,6 +342,8 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	}
 	s.regroup(old, g)
 	s.ix.replaceDynamic(old, g)
+	s.countDelivering(old.deliverer(), -1)
+	s.countDelivering(g.deliverer(), +1)
 	s.revokeRouting(tx, old.credentials(), g.credentials())
 	s.ix.out[g.ID] = g.routeData(plans)
 	s.ix.noteListing(g.Subject(), &g.Profile)
@@ -353,6 +355,7 @@ func (s *State) releaseRoutingGateway(tx *core.Tx, g *RoutingGateway) core.Outco
 	s.revokeRouting(tx, g.credentials(), credentials{})
 	s.regroup(g, &RoutingGateway{})
 	s.ix.replaceDynamic(g, &RoutingGateway{})
+	s.countDelivering(g.deliverer(), -1)
 	delete(s.ix.out, g.ID)
 	s.ix.noteListing(g.Subject(), nil)
 	s.ix.routes = nil

@@ -69,7 +69,7 @@ func (b *Credit) apply(tx *core.Tx, s *State) core.Outcome {
 		return o
 	}
 	a, invoice = s.ledger.EditAccount(tx, a.ID), s.documents.Edit(invoice.ID)
-	c, d := s.customer(a), s.store(a, k, note)
+	c, d := s.customer(a), s.store(tx, a, k, note)
 	before := make([]Total, len(credited))
 	copy(before, invoice.Credited)
 	invoice.Credited = credited
@@ -81,8 +81,8 @@ func (b *Credit) apply(tx *core.Tx, s *State) core.Outcome {
 		s.reverseCommissions(tx, invoice, before, d.Number)
 	}
 	c.Unallocated -= net + tax
-	s.pay(c, invoice.ID, -net-tax, ByCreditNote, d.ID)
-	s.allocate(c)
+	s.pay(tx, c, invoice.ID, -net-tax, ByCreditNote, d.ID)
+	s.allocate(tx, c)
 	s.review(a, c, c.nextVisit())
 	s.ledger.DistributeFunds(tx, a.ID)
 	return core.Outcome{Count: d.ID}

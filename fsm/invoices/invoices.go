@@ -19,6 +19,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/fonts"
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/fsm/table"
@@ -48,6 +49,7 @@ type State struct {
 	rates   *rates.State
 	ledger  *ledger.State
 	exports *exports.State
+	fonts   *fonts.State
 
 	customers table.Table[string, Customer]
 	charges   table.Table[chargeKey, accrual]
@@ -75,8 +77,8 @@ type indexes struct {
 }
 
 // New returns an empty state and adds its tables to env.
-func New(env *core.Env, rates *rates.State, ledger *ledger.State, exports *exports.State) *State {
-	s := &State{env: env, rates: rates, ledger: ledger, exports: exports}
+func New(env *core.Env, rates *rates.State, ledger *ledger.State, exports *exports.State, fonts *fonts.State) *State {
+	s := &State{env: env, rates: rates, ledger: ledger, exports: exports, fonts: fonts}
 	s.customers = table.Add(&env.Tables, table.Shape[string, Customer]{
 		Kind: core.RecordInvoiceCustomer, Value: (*Customer).Fields, Order: strings.Compare,
 		Key: func(k *string, c *wire.Codec) { core.WireName(c, k) },

@@ -208,7 +208,7 @@ func (s *State) issue(tx *core.Tx, a *ledger.Account, c *Customer, draft *draft)
 	if draft.all {
 		c.FirstDay = draft.Last
 	}
-	d := s.store(a, k, draft.Document)
+	d := s.store(tx, a, k, draft.Document)
 	net, tax := Sum(d.Totals)
 	s.bookRounding(tx, a, c, d, net-draft.exactNet, tax-draft.exactTax)
 	if total := d.Total(); total > 0 {
@@ -216,7 +216,7 @@ func (s *State) issue(tx *core.Tx, a *ledger.Account, c *Customer, draft *draft)
 	} else {
 		c.Unallocated -= total
 	}
-	s.allocate(c)
+	s.allocate(tx, c)
 	d.Prepaid = max(d.Total(), 0) - d.Open()
 	s.net(tx, a, c, d)
 	s.ledger.DistributeFunds(tx, a.ID)
@@ -253,6 +253,6 @@ func (s *State) net(tx *core.Tx, a *ledger.Account, c *Customer, d *Document) {
 	t := ledger.Transfer{Kind: ledger.TransferNetting, Amount: min(owed, d.Open()), Currency: d.Currency, Memo: d.Number}
 	if _, err := s.ledger.Post(tx, t, carrier.Book(), a.Book()); err == nil {
 		d.Netted, d.CarrierBalance = t.Amount, owed-t.Amount
-		s.settle(c, d.ID, Settlement{By: ByNetting, Amount: t.Amount})
+		s.settle(tx, c, d.ID, Settlement{By: ByNetting, Amount: t.Amount})
 	}
 }

@@ -1,7 +1,6 @@
 package invoices
 
 import (
-	"fmt"
 	"time"
 
 	"tandem/cluster/wire"
@@ -32,21 +31,10 @@ func (m *Mail) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// unmailable returns the reason why an account's documents cannot be mailed, or "" if they can.
-func (s *State) unmailable(a *ledger.Account) string {
-	switch {
-	case len(a.Email) == 0:
-		return fmt.Sprintf("account %q has no email address", a.ID)
-	case s.exports.LetterheadFor(a).Channel == "":
-		return "the seller's letterhead has no mail channel"
-	}
-	return ""
-}
-
 // queueMail queues a document or a reminder for mailing, if the account gets mail. A reminder is dropped while the
 // invoice itself has not been sent.
 func (s *State) queueMail(a *ledger.Account, d *Document, reminder uint16) {
-	if waiting := s.mails.Get(d.ID); s.unmailable(a) != "" || reminder > 0 && waiting != nil && waiting.Reminder == 0 {
+	if waiting := s.mails.Get(d.ID); len(s.MailGaps(a)) > 0 || reminder > 0 && waiting != nil && waiting.Reminder == 0 {
 		return
 	}
 	d.Mails++
@@ -89,8 +77,8 @@ func (b *Send) apply(_ *core.Tx, s *State) core.Outcome {
 		return o
 	}
 	a := s.ledger.FindAccount(b.Account)
-	if why := s.unmailable(a); why != "" {
-		return core.Reject(core.Conflict, fmt.Sprintf("cannot mail %s: %s", d.Number, why))
+	if o := core.RejectBlocked(s.MailGaps(a)); o.Code != core.OK {
+		return o
 	}
 	s.queueMail(a, s.documents.Edit(d.ID), 0)
 	return core.Outcome{Count: d.ID}

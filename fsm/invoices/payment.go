@@ -18,7 +18,7 @@ const maxSettlements = 32
 // Money that comes in settles the named invoice, then the oldest open invoices. The rest is kept for later invoices.
 // Money that goes out is taken from the unallocated money. It reopens an invoice only if it names that invoice, or if
 // it returns a payment that has already settled an invoice.
-func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice string) {
+func (s *State) Paid(tx *core.Tx, a *ledger.Account, p ledger.Payment, invoice string) {
 	c := s.customer(a)
 	c.Unallocated += p.Amount
 	named, _ := s.find(a.ID, invoice)
@@ -26,38 +26,38 @@ func (s *State) Paid(_ *core.Tx, a *ledger.Account, p ledger.Payment, invoice st
 		// The payment settles invoices even if the customer also owes money outside of invoices.
 		left, original := p.Amount, cmp.Or(p.Undoes, p.Number)
 		if named != nil {
-			left -= s.pay(c, named.ID, left, ByPayment, original)
+			left -= s.pay(tx, c, named.ID, left, ByPayment, original)
 		}
 		for _, id := range c.Open {
-			left -= s.pay(c, id, left, ByPayment, original)
+			left -= s.pay(tx, c, id, left, ByPayment, original)
 		}
 	} else {
-		s.withdraw(c, &p, named, p.Undoes)
+		s.withdraw(tx, c, &p, named, p.Undoes)
 	}
-	s.allocate(c)
+	s.allocate(tx, c)
 	s.review(a, c, c.nextVisit())
 }
 
 // withdraw reopens the invoices that lose their payment when money goes back to the customer.
-func (s *State) withdraw(c *Customer, p *ledger.Payment, named *Document, returns uint64) {
+func (s *State) withdraw(tx *core.Tx, c *Customer, p *ledger.Payment, named *Document, returns uint64) {
 	paid := func(by Settlement) bool { return by.By == ByPayment || by.By == ByBalance }
 	left := -p.Amount
 	c.Open = slices.Clone(c.Open) // reopen changes the list in place, and snapshots share the old list
 	if returns == 0 {
 		if named != nil {
-			s.reopen(c, named.ID, left, paid)
+			s.reopen(tx, c, named.ID, left, paid)
 		}
 		return
 	}
 	ids := s.ix.byAccount[p.Account]
 	first, _ := slices.BinarySearch(ids, c.Since)
 	for _, id := range ids[first:] {
-		left -= s.reopen(c, id, left, func(by Settlement) bool { return by.By == ByPayment && by.Reference == returns })
+		left -= s.reopen(tx, c, id, left, func(by Settlement) bool { return by.By == ByPayment && by.Reference == returns })
 	}
 	// The rest of the payment was unallocated at first, and may have settled later invoices.
 	for _, id := range slices.Backward(ids[first:]) {
 		missing := min(left, -c.Unallocated).Plus(billing.MinorUnit(p.Currency) - 1) // reopen rounds down
-		left -= s.reopen(c, id, missing, func(by Settlement) bool { return paid(by) && by.Reference == 0 })
+		left -= s.reopen(tx, c, id, missing, func(by Settlement) bool { return paid(by) && by.Reference == 0 })
 	}
 }
 
@@ -68,23 +68,23 @@ func payable(amount billing.Amount, currency string) billing.Amount {
 }
 
 // allocate settles the oldest open invoices with the customer's unallocated money.
-func (s *State) allocate(c *Customer) {
+func (s *State) allocate(tx *core.Tx, c *Customer) {
 	for _, id := range c.Open {
-		s.pay(c, id, c.Unallocated, ByBalance, 0)
+		s.pay(tx, c, id, c.Unallocated, ByBalance, 0)
 	}
 }
 
 // pay moves up to the given amount from the unallocated money to an invoice. It returns the amount that it has moved.
-func (s *State) pay(c *Customer, id uint64, most billing.Amount, by Means, reference uint64) billing.Amount {
+func (s *State) pay(tx *core.Tx, c *Customer, id uint64, most billing.Amount, by Means, reference uint64) billing.Amount {
 	d := s.documents.Get(id)
 	amount := min(payable(most, d.Currency), d.Open())
 	c.Unallocated -= amount
-	s.settle(c, id, Settlement{By: by, Reference: reference, Amount: amount})
+	s.settle(tx, c, id, Settlement{By: by, Reference: reference, Amount: amount})
 	return amount
 }
 
 // settle adds a settlement to an invoice, and closes the invoice if nothing remains open.
-func (s *State) settle(c *Customer, id uint64, by Settlement) {
+func (s *State) settle(tx *core.Tx, c *Customer, id uint64, by Settlement) {
 	if by.Amount == 0 {
 		return
 	}
@@ -105,6 +105,7 @@ func (s *State) settle(c *Customer, id uint64, by Settlement) {
 			c.Open = slices.DeleteFunc(slices.Clone(c.Open), func(open uint64) bool { return open == id })
 		}
 		s.ix.settled.Add(d.At, id)
+		tx.Notify(d.notice(core.NoticeInvoiceSettled, by.By.String()))
 		if m := s.mails.Get(id); m != nil && m.Reminder > 0 {
 			s.mails.Remove(id)
 		}
@@ -113,7 +114,7 @@ func (s *State) settle(c *Customer, id uint64, by Settlement) {
 
 // reopen moves up to the given amount from the matching settlements of an invoice back to the unallocated money, newest
 // first. It returns the amount that it has moved. The part of an invoice that has been credited is never reopened.
-func (s *State) reopen(c *Customer, id uint64, most billing.Amount, match func(Settlement) bool) (moved billing.Amount) {
+func (s *State) reopen(tx *core.Tx, c *Customer, id uint64, most billing.Amount, match func(Settlement) bool) (moved billing.Amount) {
 	d := s.documents.Get(id)
 	if most = payable(min(most, d.Total()-gross(d.Credited)-d.Open()), d.Currency); most == 0 || !slices.ContainsFunc(d.Settlements, match) {
 		return 0
@@ -131,6 +132,7 @@ func (s *State) reopen(c *Customer, id uint64, most billing.Amount, match func(S
 	c.Unallocated += moved
 	if i, open := slices.BinarySearch(c.Open, id); !open {
 		c.Open = slices.Insert(c.Open, i, id)
+		tx.Notify(d.notice(core.NoticeInvoiceReopened, ""))
 	}
 	return moved
 }

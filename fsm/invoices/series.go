@@ -35,7 +35,8 @@ func seriesOf(d *Document) seriesKey {
 // a restore.
 type series struct{ Last, Deleted uint64 }
 
-// seriesFor returns the series of a new document. It rejects the document if there is no room for it.
+// seriesFor returns the series of a new document. It rejects the document if there is no room for it, or if
+// it lacks something that cannot be added later. Every document passes this check.
 func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outcome) {
 	from := s.exports.LetterheadFor(a)
 	prefix := cmp.Or(from.InvoicePrefix, exports.DefaultInvoicePrefix)
@@ -66,11 +67,11 @@ func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outco
 	case len(s.ix.byAccount[a.ID]) >= maxDocumentsEach:
 		return k, core.Reject(core.Full, fmt.Sprintf("account %q has %d invoices and credit notes, which is the limit: %s", a.ID, maxDocumentsEach, shorten))
 	}
-	return k, core.Outcome{}
+	return k, core.RejectBlocked(s.blockers(d))
 }
 
 // store gives a document the next number of a series, stores it, and queues its mail.
-func (s *State) store(a *ledger.Account, k seriesKey, d Document) *Document {
+func (s *State) store(tx *core.Tx, a *ledger.Account, k seriesKey, d Document) *Document {
 	n := s.series.Edit(k)
 	if n == nil {
 		n = s.series.Put(k, series{})
@@ -81,5 +82,17 @@ func (s *State) store(a *ledger.Account, k seriesKey, d Document) *Document {
 	stored := s.documents.Put(d.ID, d)
 	s.ix.add(stored)
 	s.queueMail(a, stored, 0)
+	for _, t := range d.texts() {
+		s.fonts.Retain(tx, t.text)
+	}
+	if d.IsCreditNote() {
+		tx.Notify(d.notice(core.NoticeInvoiceCredited, d.Corrects))
+	} else {
+		tx.Notify(d.notice(core.NoticeInvoiceIssued, ""))
+	}
 	return stored
+}
+
+func (d *Document) notice(what core.NoticeType, reason string) core.Notice {
+	return core.Notice{Type: what, Account: d.Account, Subject: d.Number, Reason: reason, Amount: d.Total(), Currency: d.Currency}
 }
