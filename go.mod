@@ -19,6 +19,8 @@ require (
 	github.com/emiago/sipgo v1.7.2 // SIP URIs; the user agent of the test callers and carriers
 	github.com/evanw/esbuild v0.28.2 // bundles the console; not in the program
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
+	github.com/go-fonts/dejavu v0.3.4 // font of invoices for Vietnamese, Arabic and Hebrew
+	github.com/go-text/typesetting v0.3.4 // shapes the texts of invoices
 	github.com/gobwas/ws v1.3.2 // WebSocket handshake and frames
 	github.com/google/go-cmp v0.7.0 // tests
 	github.com/hashicorp/go-hclog v1.6.3 // raft's log, as slog
@@ -52,6 +54,7 @@ require (
 	golang.org/x/image v0.44.0 // fonts of statements
 	golang.org/x/net v0.62.0 // limits the connections of the ACME port
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
+	golang.org/x/text v0.43.0 // writing direction of texts on invoices
 	golang.org/x/time v0.16.0 // request rates of the API
 	layeh.com/radius v0.0.0-20231213012653-1006025d24f8 // CDRs as RADIUS accounting
 	pgregory.net/rapid v1.3.0 // tests: properties
@@ -118,6 +121,5 @@ require (
 	github.com/xuri/efp v0.0.3-0.20260924042702-217b81952dec // indirect
 	github.com/xuri/nfp v0.0.2-0.20250530014748-2ddeb826f9a9 // indirect
 	golang.org/x/sync v0.24.0 // indirect
-	golang.org/x/text v0.43.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,9 +14,9 @@ import (
 
 func (a *app) doctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "doctor", Short: "List settings that are valid but suspicious", Args: cobra.NoArgs,
-		Long: "Lists settings that are valid but probably not intended, such as a carrier without a rate table.\n" +
-			"It changes nothing. To apply a fix, use the set command of the object, as in the examples.\n" +
+		Use: "doctor", Short: "List what is missing in the configuration", Args: cobra.NoArgs,
+		Long: "Lists what each object lacks, such as a carrier without a rate table or a DID without a target.\n" +
+			"It changes nothing. To apply a fix, run its command. Words in capitals stand for your input.\n" +
 			"For the health of the nodes, use tandem status.",
 		Example: "  tandem config doctor\n  tandem account set acme --rate-table std\n  tandem gateway set telco-out --disabled=false",
 	}
@@ -30,9 +32,35 @@ func (a *app) doctorCommand() *cobra.Command {
 		return render.List(a.Printer(), found.Items, []render.Column[F]{
 			cli.Col("KIND", func(f F) any { return f.Entity }),
 			cli.Col("ID", func(f F) any { return f.ID }),
+			cli.Col("BLOCKS", func(f F) any { return f.Blocks }),
 			cli.Col("PROBLEM", func(f F) any { return f.Problem }),
 			cli.Col("FIX", func(f F) any { return f.Fix }),
+			cli.Col("COMMAND", func(f F) any { return f.Command }),
 		})
 	})
 	return cmd
+}
+
+// readinessOf returns the readiness of an object if the output is for a person. It ignores errors, because the command
+// that asks has already succeeded.
+func (a *app) readinessOf(ctx context.Context, c *client.Client, t target) (r client.Readiness) {
+	if !a.Flags.Quiet && a.Flags.Format == render.Table {
+		r, _ = c.Readiness(ctx, t.Name(), t.id)
+	}
+	return r
+}
+
+// usersLine names the objects that use an object, or returns "" if there are none.
+func usersLine(r client.Readiness) string {
+	var names []string
+	for _, user := range r.UsedBy {
+		names = append(names, user.Entity+" "+user.ID)
+	}
+	if r.MoreUsers {
+		names = append(names, "and more")
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("used by: %s\n", strings.Join(names, ", "))
 }

@@ -186,15 +186,20 @@ func (n noun) list() *cobra.Command {
 // show returns the "show" command. The command prints an object with the given function. If that function is nil, it
 // prints the object's settings.
 func (n noun) show(print func(target) error) *cobra.Command {
-	return n.verb("show", "Show %s", func(_ context.Context, _ *client.Client, _ *pflag.FlagSet, t target) (err error) {
+	return n.verb("show", "Show %s", func(ctx context.Context, c *client.Client, _ *pflag.FlagSet, t target) (err error) {
 		switch {
 		case t.missing != nil:
 			return t.missing
 		case print != nil:
-			return print(t)
+			err = print(t)
+		default:
+			_, err = showObject[struct{}](n.app, t, nil)
 		}
-		_, err = showObject[struct{}](n.app, t, nil)
-		return err
+		if err != nil {
+			return err
+		}
+		r := n.readinessOf(ctx, c, t)
+		return n.Say("%s%s", usersLine(r), cli.GapLines(r.Gaps))
 	})
 }
 
@@ -284,7 +289,10 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 		}
 	}
 	done.Index, done.Object = made.Index, made
-	return a.Changed(done)
+	if err := a.Changed(done); err != nil {
+		return err
+	}
+	return a.Say("%s", cli.GapLines(a.readinessOf(ctx, c, t).Gaps))
 }
 
 // createObject creates an object. A missing required setting defaults to its first choice. If the setting has no list

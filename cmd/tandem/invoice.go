@@ -21,7 +21,8 @@ import (
 // invoiceCommand returns the command "invoice" with its subcommands.
 func (a *app) invoiceCommand() *cobra.Command {
 	cmd := cli.Group("invoice", "List, issue and export invoices and credit notes",
-		a.invoiceList(), a.invoiceShow(), a.invoiceCreate(), a.invoiceCredit(), a.invoiceSend(), a.invoiceExport(), a.invoiceNumbers(), a.invoiceResume())
+		a.invoiceList(), a.invoiceShow(), a.invoiceCreate(), a.invoiceCredit(), a.invoiceSend(), a.invoiceExport(), a.invoiceNumbers(), a.invoiceResume(),
+		a.fontCommand())
 	cmd.Long = "Lists, issues and exports invoices and credit notes. To invoice a customer every month, run\n" +
 		"\"tandem account set ID --invoice-period month\". \"tandem help invoices\" explains the steps."
 	return cmd
@@ -89,7 +90,10 @@ func (a *app) printInvoice(d *client.Invoice) error {
 		return render.Object(a.Printer(), d, nil)
 	}
 	d.Language = ""
-	text := export.Text(report.Invoice(d, ""))
+	text := export.Text(report.Invoice(d, report.Artwork{}))
+	if d.Number == "" {
+		text += fmt.Sprintf("\nSeller: %q\nCustomer: %q\n%s", d.Seller.Name, d.Buyer.Name, cli.GapLines(d.Gaps))
+	}
 	if d.Number != "" {
 		text += fmt.Sprintf("\nState: %s\nOpen: %s %s\n", d.State, d.Open.Format(d.Currency), d.Currency)
 	}
@@ -168,9 +172,6 @@ func (a *app) printIssued(d *client.Invoice, r client.Receipt, undo string) erro
 		d.Net.Format(d.Currency), d.Tax.Format(d.Currency), d.Total.Format(d.Currency), d.Currency)
 	if d.Open > 0 {
 		what += fmt.Sprintf(", %s to pay by %s", d.Open.Format(d.Currency), d.Due)
-	}
-	if d.Seller.Name == "" {
-		what += "; it names no seller, because there is no letterhead"
 	}
 	return a.Changed(cli.Change{What: what, Index: r.Index, Undo: undo, Object: d})
 }

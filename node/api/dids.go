@@ -58,6 +58,7 @@ func didStatus(st *fsm.State, n *dids.DID, out *client.DID) {
 	out.Size = n.Size()
 	out.Since = view.Time(n.Since)
 	out.Live = st.Calls.CountIncoming(n.Number)
+	out.Unreachable = !st.DIDs.Reachable(n)
 	out.Suspended = st.DIDs.Debtor(n) != ""
 	if status == dids.Resting {
 		out.RestsUntil = view.Time(st.DIDs.RestsUntil(n))

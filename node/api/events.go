@@ -39,7 +39,7 @@ func (s *server) addEvents(api huma.API) {
 
 type followEvents struct {
 	Reading
-	Topics   []string `query:"topics" enum:"call,balance,charge,phone,alarm" maxItems:"5" doc:"Only events of these topics; default: all"`
+	Topics   []string `query:"topics" enum:"call,balance,charge,phone,alarm,invoice,did" maxItems:"7" doc:"Only events of these topics; default: all"`
 	Accounts []string `query:"accounts" maxItems:"256" doc:"Only events of these accounts; default: all"`
 	After    string   `query:"after" maxLength:"64" doc:"ID of the last event that you have; default: start with new events"`
 	Last     string   `header:"Last-Event-ID" maxLength:"64" doc:"Same as after; browsers send this header when they reconnect"`

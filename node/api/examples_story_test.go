@@ -16,6 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/image/font/gofont/goregular"
+
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
@@ -118,6 +120,7 @@ func (s *story) SetKeys(ctx context.Context, node string, _ client.KeyFiles) (cl
 // placeholders returns the texts that are replaced in a request.
 func (s *story) placeholders() map[string]string {
 	all := maps.Clone(s.fixed)
+	all["(font file)\n"] = string(goregular.TTF)
 	all["(WAV file)\n"] = string(media.Sound(strings.Repeat("\xff", 16000)).WAV())
 	all["(login)"], all["(state)"] = s.signOn.Login, s.signOn.State
 	all[`"code": "123456"`] = fmt.Sprintf(`"code": %q`, login.Code(exampleTOTPKey, time.Now()))

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tandem/node/client"
-	"tandem/node/monitor/doctor"
+	"tandem/node/monitor/readiness"
 )
 
 func TestH323Gateways(t *testing.T) {
@@ -28,12 +28,12 @@ func TestH323Gateways(t *testing.T) {
 		}
 	}
 	var warned []string
-	for _, f := range doctor.Examine(w.View, errors.New("no capability")) {
-		if strings.Contains(f.Problem, "no capability") {
-			warned = append(warned, f.ID)
+	for _, f := range readiness.New(w.View, errors.New("no capability")).All() {
+		if strings.Contains(f.Gaps[0].Problem, "no capability") {
+			warned = append(warned, f.About.ID)
 		}
 	}
-	if !slices.Equal(warned, []string{"old-out", "old-in"}) {
+	if !slices.Equal(warned, []string{"old-in", "old-out"}) {
 		t.Errorf("the warning about node failover names %q", warned)
 	}
 }

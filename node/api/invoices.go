@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"errors"
 	"mime"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -120,20 +122,20 @@ type getInvoice struct {
 
 type invoiceResponse = object[client.Invoice]
 
-// findInvoice returns the document with a number and the seller's logo, if the user may see the document.
-func (s *server) findInvoice(ctx context.Context, number string) (out *invoiceResponse, logo string, err error) {
+// findInvoice returns the document with a number and its artwork, if the user may see the document.
+func (s *server) findInvoice(ctx context.Context, number string) (out *invoiceResponse, art report.Artwork, err error) {
 	viewer := invoiceViewerOf(ctx)
 	s.cfg.State.View(func(st *fsm.State) {
 		if d, found := st.Invoices.Numbered(number); found && viewer.sees(st, &d) {
 			out = &invoiceResponse{Index: st.Index()}
-			out.Body, logo = report.WholeInvoiceOf(st, &d)
+			out.Body, art = report.WholeInvoiceOf(st, &d)
 			out.Body = viewer.redact(out.Body)
 		}
 	})
 	if out == nil {
-		return nil, "", problem.NotFound("invoice %q", number).WithHint("tandem invoice list")
+		return nil, art, problem.NotFound("invoice %q", number).WithHint("tandem invoice list")
 	}
-	return out, logo, nil
+	return out, art, nil
 }
 
 func (s *server) getInvoice(ctx context.Context, in *getInvoice) (*invoiceResponse, error) {
@@ -142,7 +144,7 @@ func (s *server) getInvoice(ctx context.Context, in *getInvoice) (*invoiceRespon
 }
 
 func (s *server) invoicePDF(ctx context.Context, in *getInvoice) (*huma.StreamResponse, error) {
-	d, logo, err := s.findInvoice(ctx, in.Number)
+	d, art, err := s.findInvoice(ctx, in.Number)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +154,7 @@ func (s *server) invoicePDF(ctx context.Context, in *getInvoice) (*huma.StreamRe
 	case <-ctx.Done():
 		return nil, s.unavailable(ctx.Err())
 	}
-	file, err := export.As("pdf", report.Invoice(&d.Body, logo))
+	file, err := export.As("pdf", report.Invoice(&d.Body, art))
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		attachFile(ctx, file.Type, file.Name)
 		_, _ = ctx.BodyWriter().Write(file.Data) // fails only if the client has disconnected
@@ -185,11 +187,12 @@ type previewInvoice struct {
 	client.InvoiceRequest
 }
 
-func (s *server) previewInvoice(_ context.Context, in *previewInvoice) (out *invoiceResponse, err error) {
+func (s *server) previewInvoice(ctx context.Context, in *previewInvoice) (out *invoiceResponse, err error) {
 	b, err := s.invoiceCommand(in.ID, in.InvoiceRequest, "query.period")
 	if err != nil {
 		return nil, err
 	}
+	v := s.sightOf(ctx)
 	s.cfg.State.View(func(st *fsm.State) {
 		d, o := st.Invoices.Preview(b)
 		if o.Code != core.OK {
@@ -198,6 +201,7 @@ func (s *server) previewInvoice(_ context.Context, in *previewInvoice) (out *inv
 		}
 		out = &invoiceResponse{Index: st.Index()}
 		out.Body, _ = report.WholeInvoiceOf(st, &d)
+		out.Body.Gaps = v.gaps(st, st.Invoices.Gaps(st.Ledger.FindAccount(in.ID)))
 	})
 	return out, err
 }
@@ -261,6 +265,9 @@ func (s *server) sendInvoice(ctx context.Context, in *sendInvoice) (*invoiceResp
 // commitInvoice commits a command, and returns the document that it has issued or queued.
 func (s *server) commitInvoice(ctx context.Context, key string, b invoices.Command) (*invoiceResponse, error) {
 	r, err := s.commit(ctx, key, b)
+	if p, ok := errors.AsType[*problem.Error](err); ok && r.Code == core.Conflict {
+		p.Gaps = s.invoiceBlockers(ctx, b)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -271,4 +278,19 @@ func (s *server) commitInvoice(ctx context.Context, key string, b invoices.Comma
 		out.Index = r.Index
 	}
 	return out, err
+}
+
+// invoiceBlockers returns all gaps that keep a command from succeeding. Its rejection names only the first gap.
+func (s *server) invoiceBlockers(ctx context.Context, b invoices.Command) (gaps []client.Gap) {
+	v := s.sightOf(ctx)
+	s.cfg.State.View(func(st *fsm.State) {
+		find := st.Invoices.Gaps
+		if b.Kind() == core.KindSendInvoice {
+			find = st.Invoices.MailGaps
+		}
+		if a := st.Ledger.FindAccount(b.Subject().ID); a != nil {
+			gaps = v.gaps(st, find(a))
+		}
+	})
+	return slices.DeleteFunc(gaps, func(g client.Gap) bool { return !g.Blocks })
 }

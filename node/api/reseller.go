@@ -33,6 +33,8 @@ var resellerOperations = map[string]core.SubjectKind{
 	"list-payment-options": core.SubjectAccount, "start-checkout": core.SubjectAccount, "list-online-payments": 0,
 	"list-dids": 0, "list-did-offers": core.SubjectAccount, "list-did-targets": core.SubjectAccount, "order-did": core.SubjectAccount,
 
+	"get-readiness": 0, // restricted by sight
+
 	"search-calls": 0, "get-call": 0,
 
 	"get-phone": core.SubjectPhone, "patch-phone": core.SubjectPhone, "get-subscription": core.SubjectSubscription,

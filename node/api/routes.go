@@ -19,7 +19,6 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
-	"tandem/node/monitor/doctor"
 )
 
 func (s *server) addRoutes(api huma.API) {
@@ -32,7 +31,6 @@ func (s *server) addRoutes(api huma.API) {
 		"Return a gateway to service after a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
 	openapi.Register(api, op(http.MethodPost, "/gateways/routing/{id}/ping", "ping-routing-gateway",
 		"Check each address of a gateway, by OPTIONS for SIP and by a TCP connection for H.323", client.RoleOperator, client.RoleRouting), s.ping)
-	openapi.Register(api, op(http.MethodGet, "/findings", "list-findings", "List settings that are valid but suspicious"), s.routingFindings)
 	routing := []string{client.RoleRouting}
 	resource[*directory.GatewayGroup, client.GatewayGroupSettings, client.GatewayGroup]{
 		server: s, tag: "routes", roles: routing,
@@ -150,12 +148,4 @@ func (s *server) lookUp(ctx context.Context, questions []directory.Question) []d
 	}
 	// A client that disconnects must not cancel a blacklist lookup that is in progress.
 	return s.cfg.Lookups(context.WithoutCancel(ctx), questions)
-}
-
-func (s *server) routingFindings(context.Context, *Reading) (*object[client.List[client.SettingFinding]], error) {
-	out := new(object[client.List[client.SettingFinding]])
-	s.cfg.State.View(func(st *fsm.State) { out.Index = st.Index() })
-	out.Body.Index = out.Index
-	out.Body.Items = doctor.Examine(s.cfg.State.View, s.cfg.Repair)
-	return out, nil
 }

@@ -35,11 +35,7 @@ func (s *server) searchAll(ctx context.Context, in *searchAll) (*page[client.Sea
 	if text == "" {
 		return singlePage[client.SearchHit](nil, 0), nil
 	}
-	may := func(method, path string) bool {
-		return slices.ContainsFunc(s.operations, func(op *huma.Operation) bool {
-			return op.Method == method && op.Path == path && who.authorize(op) == nil && privacy.CheckOperation(&who.token, op) == nil
-		})
-	}
+	may := func(method, path string) bool { return s.allows(who, method, path) }
 	found := search.New(text)
 	found.Screens(may)
 	for _, e := range fsm.Entities() {
@@ -64,6 +60,13 @@ func (s *server) searchAll(ctx context.Context, in *searchAll) (*page[client.Sea
 	out := singlePage(found.Hits(), index)
 	out.Body.Partial = found.Partial
 	return out, ctx.Err()
+}
+
+// allows reports whether a requester may use the operation with the given method and path.
+func (s *server) allows(who requester, method, path string) bool {
+	return slices.ContainsFunc(s.operations, func(op *huma.Operation) bool {
+		return op.Method == method && op.Path == path && who.authorize(op) == nil && privacy.CheckOperation(&who.token, op) == nil
+	})
 }
 
 // readerFor returns a reader of the records that the requester sees in the entity's list.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -84,15 +83,9 @@ func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sou
 		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the sound is %s long, but the limit is %s", n.Length(), sounds.Longest).
 			WithHint("upload a shorter sound; for a longer playback, set the number of repetitions when you play the sound")
 	}
-	var r fsm.Result
-	for i, part := range n.Parts() {
-		key := in.Key
-		if key != "" && i > 0 {
-			key += "#" + strconv.Itoa(i)
-		}
-		if r, err = s.commit(ctx, key, &fsm.Put{Record: part}); err != nil {
-			return nil, err
-		}
+	r, err := commitParts(ctx, s, in.Key, n.Parts())
+	if err != nil {
+		return nil, err
 	}
 	return &object[client.Sound]{Index: r.Index, Body: view.Sound(n)}, nil
 }

@@ -22,6 +22,8 @@ type DID struct {
 	Suspended  bool   `json:"suspended,omitempty" doc:"Calls are rejected, because the customer or its reseller cannot pay its arrears"`
 	// Price is a pointer, because a price of zero differs from a missing price.
 	Price *billing.Price `json:"price,omitempty" doc:"What the customer pays now for a minute of an incoming call. The price may depend on the caller"`
+
+	Unreachable bool `json:"unreachable" doc:"True if the DID is assigned but cannot receive calls, so that its customer pays no fees"`
 }
 
 // DIDTarget says where the calls to a DID go. At most one field is set.

@@ -1363,7 +1363,7 @@ type SinkSettings struct {
 	Accounts []string `json:"accounts,omitzero" nullable:"false" maxItems:"256" doc:"Send only data about these accounts; default: all accounts"`
 	Answered bool     `json:"answered,omitzero" doc:"Do not send the CDRs of unanswered calls"`
 	Slow     Seconds  `json:"slow,omitzero" minimum:"0" maximum:"3162240000" doc:"Also trace calls whose post-dial delay is at least this long. Failed calls are always traced; default: 5s"`
-	Topics   []string `json:"topics,omitzero" nullable:"false" maxItems:"5" enum:"call,balance,charge,phone,alarm" doc:"Send only events with these topics; default: all topics"`
+	Topics   []string `json:"topics,omitzero" nullable:"false" maxItems:"7" enum:"call,balance,charge,phone,alarm,invoice,did" doc:"Send only events with these topics; default: all topics"`
 }
 
 // Entity implements [Settings].

@@ -30,7 +30,7 @@ type Event struct {
 	Type           string          `json:"type" doc:"Event type in the form TOPIC.WHAT. The type gap means that earlier events may be missing" example:"call.answered"`
 	At             Time            `json:"at,omitzero" doc:"When the event happened"`
 	Account        string          `json:"account,omitempty" doc:"Account that the event concerns"`
-	Subject        string          `json:"subject,omitempty" doc:"Number of the phone, step of the menu, or subject of the alarm"`
+	Subject        string          `json:"subject,omitempty" doc:"Number of the phone, DID or invoice, step of the menu, or subject of the alarm"`
 	Key            string          `json:"key,omitempty" doc:"DTMF key that the caller has pressed"`
 	Reason         string          `json:"reason,omitempty" doc:"Why a call ended, money moved or an alarm was raised"`
 	Call           string          `json:"call,omitempty" doc:"ID of the call"`
@@ -40,7 +40,7 @@ type Event struct {
 	RoutingGateway string          `json:"routing_gateway,omitempty" doc:"Routing gateway that the call was sent to"`
 	CDR            uint64          `json:"cdr,omitempty" doc:"Number of the call's CDR"`
 	Duration       Seconds         `json:"duration,omitzero" doc:"Talk time of the call, in seconds"`
-	Amount         *billing.Amount `json:"amount,omitempty" doc:"Fee of the call, or change of the balance"`
+	Amount         *billing.Amount `json:"amount,omitempty" doc:"Fee of the call, total of the invoice, or change of the balance"`
 	Balance        *billing.Amount `json:"balance,omitempty" doc:"Balance after the change"`
 	Currency       string          `json:"currency,omitempty" doc:"Currency of the amounts, such as USD"`
 	Alarm          uint64          `json:"alarm,omitempty" doc:"Alarm number"`

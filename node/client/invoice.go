@@ -52,6 +52,8 @@ type Invoice struct {
 	MailWaits   bool                `json:"mail_waits,omitempty" doc:"True while the document or a reminder waits to be mailed"`
 	Mailed      Time                `json:"mailed,omitzero" doc:"When a mail server last accepted the document or a reminder"`
 	MailError   string              `json:"mail_error,omitempty" doc:"Why the latest attempt to mail the document failed"`
+
+	Gaps []Gap `json:"gaps,omitempty" nullable:"false" doc:"Only in a preview: what the invoice lacks. It cannot be issued while a gap blocks"`
 }
 
 // The kinds of an [Invoice].

@@ -26,6 +26,8 @@ type Problem struct {
 
 	// RetryAfter is the value of the Retry-After header, or 0 if the header is absent.
 	RetryAfter time.Duration `json:"-"`
+
+	Gaps []Gap `json:"gaps,omitempty" nullable:"false" doc:"The prerequisites of the request that are missing"`
 }
 
 // FieldError describes one invalid part of a request.

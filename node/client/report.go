@@ -24,6 +24,7 @@ type Report struct {
 	Notes     []string      `json:"notes,omitempty" doc:"Remarks that explain the tables"`
 	Remarks   []string      `json:"-"` // paragraphs that follow the tables
 	Created   Time          `json:"-"` // the date of a PDF file; zero: the time at which the file is written
+	Fonts     [][]string    `json:"-"` // the parts of each uploaded font file
 }
 
 // Party is the sender or the recipient of a statement.

@@ -121,6 +121,7 @@ func TestStorageSurvivesDisaster(t *testing.T) {
 	d.call("999", 3) // rejected
 	d.purge(0, "--source", "192.0.2.1")
 	d.must("cluster", "rotate", "--dir", "cluster") // causes a base, which lacks the sealed rows
+	d.must("report", "letterhead", "create", "default", "--name", "Example Telecom")
 	d.must("account", "create", "payer", "--currency", "USD")
 	d.must("account", "create", "victim", "--currency", "USD")
 	d.backedUp()

@@ -28,15 +28,15 @@ type invoicePage struct {
 
 // Invoice returns an invoice or a credit note as a report in the document's language. It shows what Article 226 of
 // Directive 2006/112/EC requires. It uses only fields that never change, so a document always looks the same, except for
-// the logo, which is the seller's current logo in base64.
-func Invoice(d *client.Invoice, logo string) *client.Report {
+// its artwork.
+func Invoice(d *client.Invoice, art Artwork) *client.Report {
 	p := invoicePage{d, languageOf(d.Language)}
 	r := &client.Report{
 		Name: cmp.Or(d.Number, "draft-"+d.Account), Title: p.title(), Number: d.Number, Language: p.code, Created: d.Issued,
 		Issuer: p.party(d.Seller), Recipient: p.party(d.Buyer), Facts: p.facts(),
 		Tables: []client.ReportTable{p.lines(), p.taxes(), p.summary()}, Remarks: p.remarks(),
 	}
-	r.Issuer.Footer, r.Issuer.Logo = d.Footer, logo
+	r.Issuer.Footer, r.Issuer.Logo, r.Fonts = d.Footer, art.Logo, art.Fonts
 	return r
 }
 

@@ -38,7 +38,7 @@ func TestInvoiceContents(t *testing.T) {
 		Lines: []client.InvoiceLine{{Item: "calls", Label: "Japan", Count: 3, Billed: client.Seconds(time.Hour), Price: 20 * billing.Par, Net: 1200 * billing.Unit}},
 		Taxes: []client.InvoiceTax{{Net: 1200 * billing.Unit}},
 	}
-	r := Invoice(&d, "")
+	r := Invoice(&d, Artwork{})
 	text := strings.Join(strings.Fields(fmt.Sprint(r.Issuer, r.Recipient, export.Text(r))), " ")
 	for _, want := range []string{
 		"Nummer: INV-2027-000007", "Datum: 01.01.2027", "01.12.2026 – 31.12.2026", "Road 1 Town USt-IdNr.: DE1", "Улица 2 USt-IdNr.: FR2",
@@ -51,7 +51,7 @@ func TestInvoiceContents(t *testing.T) {
 	}
 	first, err := export.As("pdf", r)
 	d.Open, d.State = billing.Unit, "overdue"
-	second, _ := export.As("pdf", Invoice(&d, ""))
+	second, _ := export.As("pdf", Invoice(&d, Artwork{}))
 	if err != nil || !bytes.Equal(first.Data, second.Data) {
 		t.Errorf("the PDF file changes: %v", err)
 	}

@@ -47,8 +47,14 @@ func InvoiceOf(st *fsm.State, d *invoices.Document) client.Invoice {
 	return out
 }
 
-// WholeInvoiceOf is like [InvoiceOf], but includes the lines. It also returns the seller's current logo.
-func WholeInvoiceOf(st *fsm.State, d *invoices.Document) (_ client.Invoice, logo string) {
+// Artwork holds the files that are needed to print a document.
+type Artwork struct {
+	Logo  string     // the seller's current logo in base64
+	Fonts [][]string // the parts of each uploaded font
+}
+
+// WholeInvoiceOf is like [InvoiceOf], but includes the lines. It also returns the document's artwork.
+func WholeInvoiceOf(st *fsm.State, d *invoices.Document) (_ client.Invoice, art Artwork) {
 	out := InvoiceOf(st, d)
 	for _, l := range d.Lines {
 		out.Lines = append(out.Lines, client.InvoiceLine{
@@ -57,9 +63,10 @@ func WholeInvoiceOf(st *fsm.State, d *invoices.Document) (_ client.Invoice, logo
 		})
 	}
 	if l, ok := st.Record(core.Subject{Kind: core.SubjectLetterhead, ID: cmp.Or(d.Reseller, exports.DefaultLetterhead)}).(*exports.Letterhead); ok {
-		logo = l.Logo
+		art.Logo = l.Logo
 	}
-	return out, logo
+	art.Fonts = st.Fonts.Files()
+	return out, art
 }
 
 func clientTime(t core.Time) client.Time {

@@ -13,6 +13,8 @@ import (
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
+	"tandem/fsm/directory"
+	"tandem/fsm/exports"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
@@ -60,7 +62,7 @@ func newBusiness(t *testing.T) *business {
 	b := &business{t, report.Maker{State: r, Stats: stats.New(rows, nil), CDRs: rows}, r, 0, time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)}
 	b.do(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	for i, account := range []string{
-		"carrier type=carrier taxes=21", "north is_reseller=true taxes=20", "broker is_reseller=true commission=25",
+		"carrier type=carrier taxes=21", "north name=North is_reseller=true taxes=20", "broker is_reseller=true commission=25",
 		"acme reseller=broker taxes=19", "shop reseller=north taxes=7", "debtor taxes=5",
 	} {
 		id, settings, _ := strings.Cut(account, " ")
@@ -70,6 +72,8 @@ func newBusiness(t *testing.T) *business {
 		b.put(&ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", RateTable: id}, settings)
 	}
 	b.now = b.now.Add(time.Hour)
+	b.put(&exports.Letterhead{ID: exports.DefaultLetterhead}, "name=Provider")
+	b.put(&directory.MappingGateway{ID: "dids", Account: "carrier", DeliversDIDs: true}, "addrs=192.0.2.50")
 	b.put(&checkout.Provider{ID: "bank", Secret: "sealed"}, "type=webhook url=https://pay.example.com/{checkout}")
 	b.put(&ledger.Package{ID: "club"}, "currency=USD period=day price=10 gift=3 min_spend=5")
 	for i, id := range []string{"north", "acme", "shop", "debtor"} {
@@ -79,7 +83,7 @@ func newBusiness(t *testing.T) *business {
 			b.do(&ledger.TopUp{Account: id, Amount: 100 * billing.Unit})
 		}
 		b.put(&ledger.Subscription{ID: id, Account: id, Package: "club"}, "")
-		b.put(&dids.DID{Number: "493055500" + "0123"[i:i+1], Account: id, Supplier: "carrier", Prices: dids.Prices{Setup: 9_000_000}, Cost: dids.Prices{Setup: 7_770_000}}, "")
+		b.put(&dids.DID{Number: "493055500" + "0123"[i:i+1], Account: id, Supplier: "carrier", Prices: dids.Prices{Setup: 9_000_000}, Cost: dids.Prices{Setup: 7_770_000}}, "forward=999")
 		b.do(&calls.ChargeExternal{
 			Account: id, Reference: id, Callee: "4915112345678", Carrier: "carrier", Answered: core.Time(b.now.UnixMicro()).Add(-10 * time.Minute), Duration: 101 * time.Second,
 		}, &invoices.Issue{Account: id})

@@ -129,6 +129,7 @@ func (m Maker) begin(name string, q client.ReportQuery) (_ *job, err error) {
 		j.account, _ = s.Ledger.Account(cmp.Or(q.Reseller, q.Account))
 		l := s.Exports.LetterheadFor(&j.account)
 		j.out.Issuer = client.Party{Name: l.Name, Address: lines(l.Address), Footer: l.Footer, Logo: l.Logo}
+		j.out.Fonts = s.Fonts.Files()
 	})
 	if err := j.check(); err != nil {
 		return nil, err

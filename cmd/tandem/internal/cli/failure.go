@@ -170,10 +170,29 @@ func ExplainProblem(err error, p *client.Problem) *Failure {
 	if len(lines) > 1 || len(p.Errors) == 1 && p.Errors[0].Row > 0 {
 		f.Why = strings.Join(lines, "\n")
 	}
+	if len(p.Gaps) > 0 {
+		f.Why, f.Next = strings.TrimSpace(GapLines(p.Gaps[1:])), cmp.Or(p.Gaps[0].Command, p.Gaps[0].Fix)
+	}
 	if p.Code == client.CodeNoLeader {
 		f.Why, f.Next = p.Hint, "tandem cluster members --stale"
 	}
 	return f
+}
+
+// GapLines formats what an object lacks, with the command for each fix.
+func GapLines(gaps []client.Gap) string {
+	var b strings.Builder
+	for _, g := range gaps {
+		level := "warning"
+		if g.Blocks {
+			level = "missing"
+		}
+		fmt.Fprintf(&b, "%s: %s %s\n", level, g.Problem, g.Fix)
+		if g.Command != "" {
+			fmt.Fprintf(&b, "  fix: %s\n", g.Command)
+		}
+	}
+	return b.String()
 }
 
 // field returns the field name in location without the prefix that names the part of the request. For example,

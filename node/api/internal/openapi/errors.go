@@ -62,7 +62,7 @@ const withoutCommit = `test-dial-plan simulate-route try-message dry-run-blackli
 var extraErrors = map[int]string{
 	http.StatusUnauthorized: `sign-in receive-payment-notice finish-single-sign-on`,
 	http.StatusForbidden:    `reset-password`,
-	http.StatusNotFound:     `search-cdrs export-cdrs list-payments list-quality follow-events simulate-route try-message`,
+	http.StatusNotFound:     `search-cdrs export-cdrs list-payments list-quality follow-events simulate-route try-message get-readiness`,
 	http.StatusConflict: `verify-changes ledger-sums diff-rates preview-invoice listen-to-call get-node-keys put-node-keys
 		simulate-route try-message ping-routing-gateway offer-totp transfer-leadership`,
 	http.StatusGone: `get-cdr get-recording download-recording trace-call try-message

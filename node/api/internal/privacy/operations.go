@@ -27,14 +27,14 @@ var operations = [...]string{
 		list-alarms get-alarm raise-alarm set-alarm-state list-alarm-events list-deliveries get-status transfer-leadership
 		account-ledger adjust top-up zero-account lock-account unlock-account redeem-card buy-package list-purchases
 		list-payments undo-payment list-cards set-card-status list-findings ping-routing-gateway resume-routing-gateway
-		list-invoices get-invoice preview-invoice issue-invoice credit-invoice send-invoice search get-instructions`,
+		list-invoices get-invoice preview-invoice issue-invoice credit-invoice send-invoice search get-instructions get-readiness`,
 	SelfMasked: `follow-events export-cdrs export-report trace-call`,
 	Plain: `sign-in sign-out get-session touch-session change-password offer-totp enrol-totp list-sessions end-session list-tokens
 		get-password-reset request-password-reset reset-password list-schemas search-manual get-manual-page
 		get-single-sign-on begin-single-sign-on finish-single-sign-on
 		list-nodes get-node drain-node undrain-node list-members list-hosts list-addresses list-peers list-elections
 		list-hashes compare-states get-clock get-game list-parameters get-parameter list-cdr-days get-history list-reports
-		get-invoice-numbers confirm-invoice-numbers
+		get-invoice-numbers confirm-invoice-numbers list-fonts
 		rebuild-statistics ledger-sums export-invoices list-payment-options start-checkout list-online-payments
 		assign-online-payment dismiss-online-payment receive-payment-notice
 		list-rates get-rate list-rate-versions diff-rates export-rates make-rate-deck list-prompts list-sounds`,
@@ -52,7 +52,7 @@ const (
 		remove-node retire-address rehome-address raise-level advance-clock play-game strike-node purge-cdrs seek-sink
 		test-channel retry-deliveries discard-deliveries originate-call transfer-call play-sound stop-playback put-sound
 		delete-sound import-numbers roll-back-numbers import-rates set-rate close-rate rollback-rates
-		seal-history abandon-history erase-customer `
+		seal-history abandon-history erase-customer put-font delete-font `
 )
 
 // entities lists the paths of entities by the class of reading them. Changing an entity is always closed: a user could

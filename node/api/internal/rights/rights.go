@@ -38,7 +38,7 @@ var collections = map[access.Resource][]string{
 	access.Fraud:      {"blacklist", "fraud-rules", "fraud-incidents", "network-lists"},
 	access.Calls:      {"calls", "sounds", "prompts", "traces"},
 	access.CDRs:       {"cdrs"},
-	access.Reports:    {"reports", "traffic", "report-schedules", "letterheads", "statistics"},
+	access.Reports:    {"reports", "traffic", "report-schedules", "letterheads", "fonts", "statistics"},
 	access.Alarms:     {"alarms", "alarm-rules", "alarm-events", "channels", "deliveries"},
 	access.Parameters: {"params"},
 	access.Cluster:    {"nodes", "members", "raft", "hosts", "addresses", "clock", "chaos", "certificates"},
@@ -47,7 +47,7 @@ var collections = map[access.Resource][]string{
 }
 
 // open lists the API collections that require no particular right. Every signed-in user may use them.
-var open = []string{"session", "schemas", "manual", "search", "status"}
+var open = []string{"session", "schemas", "manual", "search", "readiness", "status"}
 
 // exceptions lists the required rights of the operations to which the general rule in [collections] does not apply.
 var exceptions = map[string]access.Rights{
@@ -194,7 +194,7 @@ func SeesReport(have access.Rights, name string) bool {
 // subjectPaths gives the API path for the kinds of audited objects whose path cannot be derived from an entity.
 var subjectPaths = map[core.SubjectKind]string{
 	core.SubjectParameter: "/params", core.SubjectBlacklistEntry: "/blacklist", core.SubjectNode: "/nodes", core.SubjectCluster: "/nodes",
-	core.SubjectCall: "/calls", core.SubjectSound: "/sounds", core.SubjectAlarm: "/alarms",
+	core.SubjectCall: "/calls", core.SubjectSound: "/sounds", core.SubjectFont: "/fonts", core.SubjectAlarm: "/alarms",
 }
 
 // SeesChange reports whether a role can view the subject of an entry in the audit trail.

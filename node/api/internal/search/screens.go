@@ -50,7 +50,7 @@ var screens = []struct {
 	{"/trust-lists", "Trust lists", "stir/shaken verification", ""},
 	{"/alarms", "Alarms", "alert monitoring", ""},
 	{"/channels", "Channels", "notification webhook slack telegram", ""},
-	{"/company", "Your company", "seller letterhead logo bank details vat", "GET /letterheads"},
+	{"/company", "Your company", "seller letterhead logo bank details vat font", "GET /letterheads"},
 	{"/mail", "Outgoing mail", "smtp email e-mail server", "GET /channels"},
 	{"/users", "Users", "login password permission", ""},
 	{"/roles", "Roles", "permission rights", ""},

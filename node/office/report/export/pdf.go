@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"codeberg.org/go-pdf/fpdf"
-	"golang.org/x/image/font/sfnt"
+	"github.com/go-text/typesetting/font"
 
 	"tandem/node/client"
 )
@@ -40,9 +40,10 @@ type document struct {
 	width, bottom float64 // width and bottom edge of the area that holds the content
 	y             float64
 
-	fonts  map[string]*sfnt.Font
-	font   fontChoice
-	buffer sfnt.Buffer
+	setter   typesetter
+	embedded [builtInFonts]bool
+	font     fontChoice
+	outlines int // glyphs that were drawn as outlines
 }
 
 func writePDF(out io.Writer, r *client.Report) error {
@@ -55,7 +56,8 @@ func writePDF(out io.Writer, r *client.Report) error {
 			orientation = "L"
 		}
 	}
-	d := &document{Fpdf: fpdf.New(orientation, "mm", "A4", ""), report: r, fonts: map[string]*sfnt.Font{}}
+	d := &document{Fpdf: fpdf.New(orientation, "mm", "A4", ""), report: r}
+	d.setter = typesetter{uploaded: r.Fonts, faces: map[int]*font.Face{}}
 	width, height := d.GetPageSize()
 	d.width, d.bottom = width-2*margin, height-footHeight
 	d.SetTitle(r.Title+" "+cmp.Or(r.Number, r.Facts[0].Value), true)

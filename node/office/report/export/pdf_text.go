@@ -1,12 +1,16 @@
 package export
 
 import (
+	"bytes"
 	_ "embed" // embeds the font for Chinese text
+	"strconv"
 	"strings"
+	"unicode"
 
+	"github.com/go-fonts/dejavu/dejavusans"
+	"github.com/go-text/typesetting/shaping"
 	"golang.org/x/image/font/gofont/gobold"
 	"golang.org/x/image/font/gofont/goregular"
-	"golang.org/x/image/font/sfnt"
 )
 
 //go:embed third_party/microhei.ttf
@@ -19,45 +23,66 @@ type style struct {
 	grey        int // grey level from 0 (black) to 255
 }
 
-// lacks returns a function that reports whether a font has no glyph for a character. The font is added to the document
-// on first use.
-func (d *document) lacks(font string) func(rune) bool {
-	if d.fonts[font] == nil {
-		file := map[string]string{"regular": string(goregular.TTF), "bold": string(gobold.TTF), "chinese": microHei}[font]
-		d.AddUTF8FontFromBytes(font, "", []byte(file)) // pass a copy, because the library modifies it
-		parsed, err := sfnt.Parse([]byte(file))
-		if err != nil {
-			panic("export: built-in font: " + err.Error())
-		}
-		d.fonts[font] = parsed
+// The built-in fonts, in order of preference.
+const (
+	regularFont = iota // Latin, Greek and Cyrillic
+	boldFont
+	worldFont // adds Vietnamese, Arabic, Hebrew, Armenian and Georgian
+	chineseFont
+	builtInFonts
+)
+
+// builtInFont returns a copy of a font file, because the PDF library modifies it.
+func builtInFont(i int) []byte {
+	if i == chineseFont {
+		return []byte(microHei)
 	}
-	return func(r rune) bool {
-		glyph, _ := d.fonts[font].GlyphIndex(&d.buffer, r) // the glyph is 0 on error
-		return glyph == 0
-	}
+	return bytes.Clone([][]byte{regularFont: goregular.TTF, boldFont: gobold.TTF, worldFont: dejavusans.TTF}[i])
 }
 
-// use selects a font in which to draw the text. It returns the text with each character that the font lacks replaced by
-// '?'. The default fonts cover Latin, Greek and Cyrillic, and a separate font covers Chinese.
-func (d *document) use(text string, s style) string {
-	font := "regular"
+// printable replaces each character that no font has by '?'.
+func (d *document) printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case d.setter.ResolveFace(r) != nil:
+			return r
+		case unicode.IsSpace(r):
+			return ' '
+		}
+		return '?'
+	}, text)
+}
+
+// usePlain selects a built-in font in which the PDF library can draw a text. It reports false if the text needs shaping.
+func (d *document) usePlain(text string, s style) bool {
+	fonts := [...]int{regularFont, worldFont, chineseFont}
 	if s.bold {
-		font = "bold"
+		fonts[0] = boldFont
 	}
-	if lacks := d.lacks(font); strings.ContainsFunc(text, func(r rune) bool { return lacks(r) && !d.lacks("chinese")(r) }) {
-		font = "chinese"
+	for _, font := range fonts {
+		if !strings.ContainsFunc(text, func(r rune) bool { return needsShaping(r) || !d.setter.has(font, r) }) {
+			d.setFont(font, s)
+			return true
+		}
 	}
-	if chosen := (fontChoice{font, s.size, d.PageNo()}); chosen != d.font {
-		d.SetFont(font, "", s.size)
+	return false
+}
+
+func needsShaping(r rune) bool {
+	return r > 0xFFFF || r > unicode.MaxLatin1 && !unicode.In(r, unicode.Latin, unicode.Greek, unicode.Cyrillic, unicode.Han, unicode.Common)
+}
+
+// setFont selects a built-in font, and adds it to the document on first use.
+func (d *document) setFont(font int, s style) {
+	name := strconv.Itoa(font)
+	if !d.embedded[font] {
+		d.AddUTF8FontFromBytes(name, "", builtInFont(font))
+		d.embedded[font] = true
+	}
+	if chosen := (fontChoice{name, s.size, d.PageNo()}); chosen != d.font {
+		d.SetFont(name, "", s.size)
 		d.font = chosen
 	}
-	lacks := d.lacks(font)
-	return strings.Map(func(r rune) rune {
-		if lacks(r) {
-			return '?'
-		}
-		return r
-	}, text)
 }
 
 // fontChoice is the font setting that was most recently written to a page.
@@ -67,11 +92,27 @@ type fontChoice struct {
 	page int
 }
 
-func (d *document) widthOf(text string, s style) float64 { return d.GetStringWidth(d.use(text, s)) }
+// line is one line of a paragraph.
+type line struct {
+	text  string
+	width float64
+	runs  shaping.Line // from left to right; nil if the PDF library draws the text
+}
+
+func (d *document) widthOf(text string, s style) (width float64) {
+	const widerThanAnyPage = 10_000
+	for _, l := range d.wrap(text, widerThanAnyPage, s) {
+		width += l.width
+	}
+	return width
+}
 
 // wrap breaks a text into lines that are no wider than width, at spaces where possible.
-func (d *document) wrap(text string, width float64, s style) (lines []string) {
-	text = d.use(text, s)
+func (d *document) wrap(text string, width float64, s style) (lines []line) {
+	if text = d.printable(text); !d.usePlain(text, s) {
+		return d.setter.wrap([]rune(text), width, s)
+	}
+	plain := func(text string) line { return line{text: text, width: d.GetStringWidth(text)} }
 	for d.GetStringWidth(text) > width {
 		end := 0
 		for i := range text {
@@ -86,9 +127,9 @@ func (d *document) wrap(text string, width float64, s style) (lines []string) {
 		if space := strings.LastIndexByte(text[:end], ' '); space > 0 {
 			end = space
 		}
-		lines, text = append(lines, text[:end]), strings.TrimLeft(text[end:], " ")
+		lines, text = append(lines, plain(text[:end])), strings.TrimLeft(text[end:], " ")
 	}
-	return append(lines, text)
+	return append(lines, plain(text))
 }
 
 // leading returns the line spacing, in millimetres.
@@ -98,12 +139,16 @@ func (s style) leading() float64 { return s.size * 0.47 }
 // ends.
 func (d *document) paragraph(text string, x, y, width float64, s style) float64 {
 	d.SetTextColor(s.grey, s.grey, s.grey)
-	for _, line := range d.wrap(text, width, s) {
+	for _, l := range d.wrap(text, width, s) {
 		indent := 0.0
 		if s.right {
-			indent = width - d.GetStringWidth(line)
+			indent = width - l.width
 		}
-		d.Text(x+indent, y+0.75*s.leading(), line)
+		if baseline := y + 0.75*s.leading(); l.runs != nil {
+			d.drawShaped(l, x+indent, baseline, s)
+		} else {
+			d.Text(x+indent, baseline, l.text)
+		}
 		y += s.leading()
 	}
 	return y

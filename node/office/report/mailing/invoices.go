@@ -126,16 +126,16 @@ func (s *Sender) sendInvoice(ctx context.Context, m *waitingMail) error {
 
 func (s *Sender) composeInvoice(m *waitingMail) (mail.Message, error) {
 	var d client.Invoice
-	var logo string
+	var art report.Artwork
 	s.Reports.State.View(func(st *fsm.State) {
 		if stored, found := st.Invoices.Document(m.document); found {
-			d, logo = report.WholeInvoiceOf(st, &stored)
+			d, art = report.WholeInvoiceOf(st, &stored)
 		}
 	})
 	if d.Number == "" || len(m.to) == 0 || m.channel == "" {
 		return mail.Message{}, errUnmailable
 	}
-	file, err := export.As("pdf", report.Invoice(&d, logo))
+	file, err := export.As("pdf", report.Invoice(&d, art))
 	message := mail.Message{
 		To: m.to, ID: fmt.Sprintf("%s.%d.%d", d.Number, d.Issued.UnixMicro(), m.Serial), Attachments: []mail.Attachment{mail.Attachment(file)},
 	}

@@ -81,12 +81,51 @@ func TestFindings(t *testing.T) {
 		200 PATCH /gateways/routing/telco-out {"profile":{"codecs":"G729"}}
 		200 PUT /gateways/mapping/open {"account":"acme","rate_table":"empty","addrs":["0.0.0.0/0"],"profile":{"codecs":"PCMA"},"rules":{"caller_whitelist":"nobody"}}`)
 	want := []string{
-		`open: Its list of allowed callers, "nobody", is empty`, "open: It accepts calls from every address",
+		"idle: This carrier has no routing gateway", "idle: This carrier has no rate table", "unpriced: This customer has no rate table",
+		`open: Its list of allowed callers, "nobody", is empty`, "open: Its calls have no price", "open: It accepts calls from every address",
 		"open: It can call only phones, because it has no codec in common",
-		"1001: It has no password", "idle: This carrier has no rate table", "idle: This carrier has no routing gateway",
-		"unpriced: This customer has no rate table", "empty: It is in use but has no rates",
+		"1001: It has no password", "1001: Its calls have no price", "empty: It has no rates",
 	}
 	if got := findings(); !slices.EqualFunc(got, want, strings.HasPrefix) {
 		t.Errorf("got %q\nwant %q", got, want)
 	}
+}
+
+func TestReadiness(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.script(w.token(client.RoleAdmin), `
+		200 PUT /accounts/new {"type":"customer","currency":"USD","invoice_period":"month"}
+		200 PUT /phones/1001 {"account":"new"}
+		200 PUT /header-rules/strip {"direction":"out","action":"remove","header":"X-Secret"}
+		200 PUT /access-numbers/800 {"service":"echo"}
+		200 PUT /dids/4930800 {"account":"acme","supplier":"telco"}
+		200 PUT /channels/post {"url":"smtp://mail.example.com","from":"we@example.com"}
+		200 PUT /report-schedules/monthly {"report":"statement","every":"month","account":"new","channel":"post"}
+		200 PUT /rate-tables/empty {"currency":"USD"}
+		422 PUT /fonts/junk {}
+		422 GET /readiness?entity=node&id=n1
+		404 GET /readiness?entity=account&id=nobody`)
+	for _, c := range []struct {
+		entity, id    string
+		ready         bool
+		link, command string
+	}{
+		{"phone", "1001", false, "/accounts?open=new&tab=settings&setting=rate_table", "account set new --rate-table RATE_TABLE"},
+		{"account", "new", false, "/company", "report letterhead create default --name NAME"},
+		{"header rule", "strip", true, "/gateways/routing?setting=header_rules", "gateway set ID --role routing --header-rules HEADER_RULES"},
+		{"access number", "800", true, "/dids?setting=access_number", "did set NUMBER --access-number ACCESS_NUMBER"},
+		{"DID", "4930800", false, "/accounts?tab=gateways&open=telco", "gateway create ID --role mapping --delivers-dids=true --account telco --addrs ADDRESS"},
+		{"report schedule", "monthly", false, "/accounts?open=new&tab=settings&setting=email", "account set new --email EMAIL"},
+		{"rate table", "empty", false, "/rate-tables?open=empty&tab=import", "rate import empty FILE"},
+	} {
+		r, err := w.admin.Readiness(t.Context(), c.entity, c.id)
+		if r.Ready != c.ready || !slices.ContainsFunc(r.Gaps, func(g client.Gap) bool { return g.Link == c.link && g.Command == "tandem "+c.command }) {
+			t.Errorf("want %+v, got %+v, %v", c, r, err)
+		}
+	}
+	if r, err := w.admin.Readiness(t.Context(), "channel", "post"); !r.Ready || len(r.UsedBy) != 1 || r.UsedBy[0].ID != "monthly" {
+		t.Errorf("want a channel that the schedule uses: %+v, %v", r, err)
+	}
+	w.script(w.token(client.RoleViewer), `404 GET /readiness?entity=channel&id=post`)
 }

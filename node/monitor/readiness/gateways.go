@@ -1,0 +1,150 @@
+package readiness
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
+	"tandem/fsm/members"
+)
+
+const setPassword = "Set a password."
+
+type route struct {
+	id, group string
+	codecs    []string
+}
+
+func codecsOf(p *directory.Profile) []string {
+	codecs, _ := directory.ParseCodecs(strings.ToLower(p.Codecs)) // validated when the setting was saved
+	return codecs
+}
+
+func (c *check) routingGateway(g *directory.RoutingGateway) {
+	if g.Disabled {
+		return
+	}
+	c.numberRules(&g.Rules)
+	c.failover(g.Protocol)
+	switch {
+	case g.RegistersBySIP() && g.Login.Password == "":
+		c.block("password", "It has no password, so it cannot register.", setPassword)
+	case g.Login.Dynamic:
+		c.dynamicGateway(g.AsDynamic())
+	case g.Login.User != "" && g.Login.Password == "" && g.Protocol == directory.SIP:
+		c.block("password", "It has a username but no password, so it cannot answer the carrier's challenge.", setPassword)
+	}
+	switch a := c.Ledger.FindAccount(g.Account); {
+	case a.Type == ledger.Customer:
+		c.needsUser(core.SubjectDID, "gateway", "Send the calls of a DID to it.")
+	case len(g.Prefixes) == 0:
+		c.warn("prefixes", "It has no prefixes, so it registers but carries no outbound calls.", "Add prefixes if it should carry outbound calls.")
+	case g.CheckRate:
+		c.prices(a, "")
+	}
+}
+
+func (c *check) mappingGateway(g *directory.MappingGateway) {
+	if g.Disabled {
+		return
+	}
+	c.numberRules(&g.Rules)
+	c.failover(g.Protocol)
+	if g.Dynamic() {
+		c.dynamicGateway(g.AsDynamic())
+	} else if g.Access.User != "" && g.Access.Realm == "" {
+		c.block("password", "It has a username but no password, so it cannot authenticate.", setPassword)
+	}
+	everywhere := func(p core.Prefix) bool { return strings.HasSuffix(p.String(), "/0") }
+	if g.Access.User == "" && slices.ContainsFunc(g.Addrs, everywhere) {
+		c.warn("addrs", "It accepts calls from every address without a password.", "List the customer's addresses.")
+	}
+	if a := c.Ledger.FindAccount(g.Account); a.Type == ledger.Customer { // a carrier's gateway calls only DIDs
+		c.prices(a, g.RateTable)
+		c.outbound(&g.RouteFilter, &g.Profile)
+	}
+}
+
+func (c *check) phone(p *directory.Phone) {
+	c.numberRules(&p.Rules)
+	if len(p.Secrets) == 0 {
+		c.block("password", "It has no password, so it cannot register.", setPassword)
+	}
+	if !p.LockOut {
+		c.prices(c.Ledger.FindAccount(p.Account), p.RateTable)
+		c.outbound(&p.RouteFilter, &p.Profile)
+	}
+}
+
+// outbound checks that a mapping gateway or phone can use a routing gateway.
+func (c *check) outbound(filter *lists.RouteFilter, p *directory.Profile) {
+	own := codecsOf(p)
+	allowed := func(r route) bool { return filter.MayUse(r.id, r.group) }
+	usable := func(r route) bool {
+		shared := func(codec string) bool { return slices.Contains(own, codec) }
+		return allowed(r) && (len(own) == 0 || len(r.codecs) == 0 || slices.ContainsFunc(r.codecs, shared))
+	}
+	warn := func(problem, fix string) {
+		c.add(core.Caution(core.Subject{Kind: core.SubjectRouting}, "", problem, fix))
+	}
+	switch {
+	case len(c.routes) == 0:
+		warn("It can call only phones, because there is no enabled routing gateway with prefixes.", "Add or enable a routing gateway.")
+	case !slices.ContainsFunc(c.routes, allowed):
+		warn("It can call only phones, because it is not allowed to use any enabled routing gateway.",
+			"Enable a routing gateway that it may use, or change its routes.")
+	case !slices.ContainsFunc(c.routes, usable):
+		c.warn("codecs", "It can call only phones, because it has no codec in common with its routing gateways.", "Allow a common codec on both gateways.")
+	}
+}
+
+// failover checks that the calls of a gateway survive a node failover.
+func (c *check) failover(p directory.Protocol) {
+	if p != directory.H323 {
+		return
+	}
+	cluster := core.Subject{Kind: core.SubjectCluster}
+	for _, a := range c.Members.Addresses() {
+		if a.Move == members.MoveReinvite {
+			c.add(core.Caution(cluster, "",
+				fmt.Sprintf("Its H.323 calls on the service address %s end when their node fails, because that address cannot move.", a.IP),
+				"Use service addresses that move by netlink or by a hook."))
+			return
+		}
+	}
+	if c.repair != nil {
+		c.add(core.Caution(cluster, "",
+			fmt.Sprintf("Its H.323 calls end when their node fails, because this node cannot move TCP connections: %v.", c.repair),
+			"Run the nodes with the capabilities CAP_NET_ADMIN and CAP_NET_RAW, as the systemd unit does."))
+	}
+}
+
+// dynamicGateway examines a gateway that registers with this switch.
+func (c *check) dynamicGateway(g directory.DynamicGateway) {
+	switch {
+	case g.Secured && g.Password == "":
+		c.block("password", "Its password was saved for SIP, so it cannot register with H.323.", "Set the password again.")
+	case !g.Secured && len(g.Networks) == 0:
+		c.block("password", "It has neither a password nor a list of addresses, so it cannot register.", setPassword)
+	}
+}
+
+func (c *check) numberRules(rules *directory.NumberRules) {
+	for _, l := range [...]struct{ side, allow, deny string }{
+		{"caller", rules.CallerWhite, rules.CallerBlack}, {"callee", rules.CalleeWhite, rules.CalleeBlack},
+	} {
+		switch list := (core.Subject{Kind: core.SubjectNumberList, ID: l.allow}); {
+		case l.allow == "":
+		case l.allow == l.deny:
+			c.block(l.side+"_whitelist", fmt.Sprintf("Its list of allowed %ss, %q, is also its deny list, so no call passes.", l.side, l.allow),
+				"Use different lists to allow and to deny numbers.")
+		case c.emptyList(list):
+			c.add(core.Blocker(list, "numbers", fmt.Sprintf("Its list of allowed %ss, %q, is empty, so no call passes.", l.side, l.allow),
+				"Add numbers to the list, or choose another list."))
+		}
+	}
+}

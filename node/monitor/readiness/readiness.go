@@ -1,0 +1,126 @@
+// Package readiness says whether an object can work, what it lacks and what uses it. The console's pages, the command
+// line and "tandem config doctor" all show its results.
+//
+// It never changes anything and raises no alarm. A setting that can never work does not belong here: the state machine
+// rejects it when it is saved. The gaps that hold back an invoice or a fee come from packages invoices and dids, because
+// Apply decides by them.
+//
+//	report, found := readiness.New(replica.View, repair.Available()).Of(subject)
+package readiness
+
+import (
+	"cmp"
+	"slices"
+
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/table"
+)
+
+const (
+	// maxFindings limits the findings for each type of record, so that thousands of similar phones do not hide other
+	// findings.
+	maxFindings = 200
+	// maxUsers limits how many users of one record are read. A million DIDs can refer to one carrier.
+	maxUsers = 10_000
+	// recordsPerView limits how many records are examined while Apply waits.
+	recordsPerView = 100
+)
+
+// Report is the readiness of one object.
+type Report struct {
+	About  core.Subject
+	Gaps   []core.Gap
+	UsedBy []core.Subject // sorted; at most maxUsers
+}
+
+// Examiner examines objects for one request. It is not safe for concurrent use.
+type Examiner struct {
+	view   func(func(*fsm.State))
+	repair error
+	routes []route // the routing gateways that can carry outbound calls
+}
+
+// New returns an examiner that reads the replicated state through view. The argument repair is the reason why this node
+// cannot move TCP connections, or nil if it can.
+func New(view func(func(*fsm.State)), repair error) *Examiner {
+	return &Examiner{view: view, repair: repair}
+}
+
+// Of returns the readiness of an object, and reports whether the object exists.
+func (e *Examiner) Of(about core.Subject) (out Report, found bool) {
+	if about.Kind == core.SubjectMapping || about.Kind == core.SubjectPhone {
+		e.readRoutes()
+	}
+	e.view(func(s *fsm.State) {
+		r := s.Record(about)
+		if found = r != nil; !found {
+			return
+		}
+		out = e.examine(s, r)
+		for user := range s.Referrers(about) {
+			if out.UsedBy = append(out.UsedBy, user); len(out.UsedBy) == maxUsers {
+				break
+			}
+		}
+	})
+	slices.SortFunc(out.UsedBy, core.Subject.Compare)
+	return out, found
+}
+
+// All returns the reports of all objects that have gaps, without their users. A gap of the whole cluster has a report
+// with an empty ID.
+func (e *Examiner) All() (all []Report) {
+	e.readRoutes()
+	for kind := range core.SubjectKinds {
+		if checks[kind] == nil || kind == core.SubjectAlarmRule { // each built-in rule would repeat the same gap
+			continue
+		}
+		found := 0
+		e.each(kind, recordsPerView, func(s *fsm.State, r core.Record) bool {
+			if report := e.examine(s, r); len(report.Gaps) > 0 {
+				all, found = append(all, report), found+len(report.Gaps)
+			}
+			return found < maxFindings
+		})
+	}
+	e.view(func(s *fsm.State) {
+		c := check{State: s, about: core.Subject{Kind: core.SubjectSink}}
+		if c.backup(); len(c.gaps) > 0 {
+			all = append(all, Report{About: c.about, Gaps: c.gaps})
+		}
+	})
+	return all
+}
+
+func (e *Examiner) examine(s *fsm.State, r core.Record) Report {
+	c := check{State: s, routes: e.routes, repair: e.repair, about: r.Subject()}
+	checks[c.about.Kind](&c, r)
+	rank := map[bool]int{false: 1}
+	slices.SortStableFunc(c.gaps, func(a, b core.Gap) int { return cmp.Compare(rank[a.Blocks], rank[b.Blocks]) })
+	return Report{About: c.about, Gaps: c.gaps}
+}
+
+func (e *Examiner) readRoutes() {
+	e.routes = nil
+	e.each(core.SubjectRouting, table.MaxPage, func(_ *fsm.State, r core.Record) bool {
+		if g := r.(*directory.RoutingGateway); !g.Disabled && len(g.Prefixes) > 0 {
+			e.routes = append(e.routes, route{g.ID, g.Group, codecsOf(&g.Profile)})
+		}
+		return true
+	})
+}
+
+// each passes the records of one kind to visit until it returns false. It releases the state after each page.
+func (e *Examiner) each(kind core.SubjectKind, pageSize int, visit func(*fsm.State, core.Record) bool) {
+	for after, more := "", true; more; {
+		e.view(func(s *fsm.State) {
+			page := s.Records(fsm.EntityOf(kind), after, pageSize)
+			for _, r := range page {
+				after, more = r.Subject().ID, more && visit(s, r)
+			}
+			more = more && len(page) == pageSize
+		})
+	}
+}
