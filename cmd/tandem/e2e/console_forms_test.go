@@ -51,7 +51,7 @@ func (d *consoleUser) choose(field, typed, value string) {
 func (d *consoleUser) newTrunk() {
 	d.startForm("/gateways/mapping")
 	d.hasAtMostTenFields()
-	d.choose("Customer account", "ac", "acme")
+	d.choose("Customer or carrier", "ac", "acme")
 	d.click("Connection and billing")
 	d.sees("Default: sell (from Account acme)")
 	d.press(escapeKey)
@@ -61,7 +61,7 @@ func (d *consoleUser) newTrunk() {
 	d.startForm("/gateways/routing")
 	d.hasAtMostTenFields()
 	d.fill("ID", "second", "IP addresses", "nowhere", "Destination prefixes", "44")
-	d.choose("Carrier account", "car", "carrier")
+	d.choose("Carrier or customer", "car", "carrier")
 	d.click("Create")
 	d.until("the error is at its field", `
 		const field = find("label", "IP addresses").control;

@@ -130,7 +130,7 @@ func (d *consoleUser) newCustomer() {
 	d.click("Import 2 prefixes")
 	d.sees("deck.csv", "Version")
 	d.create("Accounts", "ID", "blue", "Account type", "customer", "Account currency", "USD", "Rate table", "gold")
-	d.click("Gateways", "Add gateway")
+	d.click("Trunks", "Add trunk")
 	d.fill("ID", "blue-sbc", "IP addresses", newCustomer)
 	d.click("Create")
 	d.sees("In service")
@@ -207,7 +207,7 @@ func (d *consoleUser) deckForMonday() {
 
 func (d *consoleUser) badCarrier() {
 	d.answerAt(otherCarrier)
-	d.create("Routing gateways", "ID", "reserve", "Carrier account", "carrier", "IP addresses", otherCarrier, "Destination prefixes", "any", "Route priority", "9")
+	d.create("Routing gateways", "ID", "reserve", "Carrier or customer", "carrier", "IP addresses", otherCarrier, "Destination prefixes", "any", "Route priority", "9")
 	defer d.dial(customerIP, "33", load.CallersConfig{CPS: 5, Talk: time.Second})()
 	d.open("Live calls", "Screen")
 	d.sees("carrier")

@@ -61,3 +61,7 @@ function reportActivity() {
 }
 addEventListener("pointerdown", reportActivity);
 addEventListener("keydown", reportActivity);
+
+/** mayOnboard reports whether the user may make all the changes of a form that ends with a gateway under this path. */
+export const mayOnboard = (gateways: string) =>
+  ["PUT /accounts/{id}", "PUT /rate-tables/{id}", "POST /accounts/{id}/topups", `PUT ${gateways}/{id}`].every(may);

@@ -3,7 +3,7 @@ import { change } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
 import { exportList } from "../lib/export";
 import { child, here, to } from "../lib/route";
-import { isStaff, may, notOwnAccount, ownReseller } from "../lib/session";
+import { isStaff, may, mayOnboard, notOwnAccount, ownReseller } from "../lib/session";
 import { aligned, cents, clock, count, duration, label, money, t } from "../lib/text";
 import type { Account, Alarm, Phone, Purchase, RateTable, Traffic, Transfer } from "../lib/types";
 import { Task } from "../ui/feedback";
@@ -15,8 +15,7 @@ import { PhoneConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
 import { GatewaysOf, Load } from "./gateways";
 import { LoginsOf } from "./logins";
-import { InvoicesOf, Ladder, Records, Statements } from "./later";
-import { mayOnboard, NewCarrier, NewCustomer, NewReseller } from "./onboarding";
+import { DIDsOf, InvoicesOf, Ladder, NewCarrier, NewCustomer, NewReseller, Records, Statements } from "./later";
 import { Payment, PaymentList, standing } from "./payments";
 import { mayImport, Prices } from "./rates";
 import { Quality, qualityColumns } from "./traffic";
@@ -162,7 +161,8 @@ function tabsOf(a: Account): (Tab | false)[] {
       },
     !!a.is_reseller && { name: "customers", title: t("Customers"), content: <CustomersOf reseller={a.id} /> },
     may("GET /gateways/mapping") &&
-      a.id !== ownReseller() && { name: "gateways", title: t("Gateways"), content: <GatewaysOf account={a} /> },
+      a.id !== ownReseller() && { name: "gateways", title: t("Trunks"), content: <GatewaysOf account={a} /> },
+    !carrier && may("GET /dids") && { name: "dids", title: t("DIDs"), content: <DIDsOf account={a} /> },
     may("GET /rate-tables") && { name: "rates", group: t("Rates"), title: t("Rates"), content: <RatesOf account={a} /> },
     may("GET /traffic") && {
       name: "traffic",

@@ -3,14 +3,13 @@ import { useEffect } from "preact/hooks";
 import { ask } from "../lib/api";
 import { get, pace, useLoad } from "../lib/data";
 import { child, to } from "../lib/route";
-import { may } from "../lib/session";
+import { may, mayOnboard } from "../lib/session";
 import { preference, useStore } from "../lib/store";
 import { serverText } from "../lib/server-text";
 import { money, t } from "../lib/text";
 import type { Account, CDR, MappingGateway, Rate, RoutingGateway, Simulation, Status } from "../lib/types";
 import { Card, type Content } from "../ui/layout";
 import { CustomerConnection } from "./connection";
-import { mayOnboard } from "./onboarding";
 import { Remedy } from "./remedy";
 
 /** following is true from the time this browser shows an unfinished checklist until the user closes the finished one. */

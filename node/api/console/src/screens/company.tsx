@@ -11,6 +11,8 @@ import { Failure, Task } from "../ui/feedback";
 import { Page } from "../ui/layout";
 import { Loading } from "../ui/table";
 import { channels } from "./alarms";
+import { Fonts } from "./fonts";
+import { ReadinessOf } from "./readiness";
 import { CreateAs, Settings } from "./settings";
 
 const ownID = () => ownReseller() ?? "default";
@@ -45,12 +47,14 @@ export function Company() {
           <a href={to("/mail")}>{t("Set up outgoing mail to send invoices")}</a>
         </p>
       )}
+      {company.object && <ReadinessOf entity="letterhead" id={company.id} />}
       {pending ||
         (company.object ? (
           <Existing entity={company.entity!} id={company.id} />
         ) : (
           <CreateAs entity={company.entity!} id={company.id} initial={{ channel: mail.object?.id }} />
         ))}
+      {may("GET /fonts") && <Fonts />}
     </Page>
   );
 }

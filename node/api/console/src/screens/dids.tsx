@@ -3,17 +3,19 @@ import { useState } from "preact/hooks";
 import { change, download, identity } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
 import { command } from "../lib/export";
-import { child, go, here, useRoute, withQuery } from "../lib/route";
+import { child, go, here, to, useRoute, withQuery } from "../lib/route";
 import type { Entity } from "../lib/schema";
 import { may, ownReseller } from "../lib/session";
 import { clock, count, label, money, t } from "../lib/text";
-import type { Account, DID, DIDImport, DIDTarget } from "../lib/types";
+import type { Account, DID, DIDImport, DIDTarget, MappingGateway } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
-import { Badge, Card, Facts, Filter, Page } from "../ui/layout";
+import { Badge, Card, type Content, Facts, Filter, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
+import { SellDID } from "./dids-sale";
 import { Entities, type Extras, Ref } from "./entities";
 import { useSettled } from "./entity-list";
+import { useReadiness } from "./readiness";
 
 const numbers = (n: DID) => (n.last ? `${n.number} – ${n.last}` : n.number);
 
@@ -39,6 +41,7 @@ function describe({ gateway, phone, access_number, forward }: DIDTarget) {
 }
 
 function State({ of }: { of: DID }) {
+  if (of.unreachable) return <Badge tone="bad">{t("Cannot receive calls")}</Badge>;
   if (of.suspended) return <Badge tone="bad">{t("Suspended for arrears")}</Badge>;
   return <Badge tone={of.state === "assigned" ? "good" : "plain"}>{states()[of.state]}</Badge>;
 }
@@ -51,7 +54,63 @@ const states = () => ({
   gone: t("No longer ours"),
 });
 
+/** Path shows the way of a call from the supplier to the target, and marks the parts that the server reports as missing. */
+function Path({ of: n }: { of: DID }) {
+  const gaps = useReadiness("DID", n.number)?.gaps;
+  const inbound = useList<MappingGateway>(may("GET /gateways/mapping") && "/gateways/mapping", {
+    account: n.supplier,
+    where: "delivers_dids=true",
+    limit: 5,
+  }).data?.items;
+  if (!gaps) return null;
+  const step = (title: string, content: Content, ...parts: string[]) => {
+    const gap = gaps.find((g) => parts.includes(g.part!));
+    return (
+      <li class={`notice ${gap ? "bad" : "good"}`}>
+        <strong>{title}</strong>
+        {content}
+        {gap && <a href={`#${gap.link}`}>{t("Missing")}</a>}
+      </li>
+    );
+  };
+  const fallback = describe(fallbackOf(n));
+  return (
+    <Card title={t("Path of a call")}>
+      <ol class="call-path">
+        {step(t("Supplier account"), n.supplier ? <Ref path="/accounts" id={n.supplier} /> : t("none"))}
+        {step(
+          t("Inbound trunk"),
+          inbound?.map((g) => <Ref path="/gateways/mapping" id={g.id} />),
+          "mapping gateway",
+        )}
+        {step(t("Customer account"), <Ref path="/accounts" id={n.account} />, "rate table", "account")}
+        {step(t("Calls go to"), describe(targetOf(n)) || t("Phone {0}", numbers(n)), "DID", "routing gateway", "phone")}
+        {fallback && step(t("If nobody answers there"), fallback)}
+      </ol>
+    </Card>
+  );
+}
+
+const sellButton = (query: Values) =>
+  may("PUT /dids/{id}") && (
+    <a class="button" href={to("/dids", { create: true, ...query })}>
+      {t("Sell a number")}
+    </a>
+  );
+
+/** DIDsOf lists the DIDs that a customer rents. */
+export function DIDsOf({ account }: { account: Account }) {
+  return (
+    <>
+      <Rented account={account} />
+      {ownReseller() && !!account.max_dids && <Offers account={account} />}
+    </>
+  );
+}
+
 const inventory = (): Extras<DID> => ({
+  create: { title: t("Sell or add a number"), form: <SellDID /> },
+  actions: (n) => !n.account && !n.gone && sellButton({ number: n.number }),
   views: Object.entries(states()).map(([name, title]) => ({ name, title, where: `state=${name}` })),
   bulk: [
     {
@@ -75,16 +134,19 @@ const inventory = (): Extras<DID> => ({
     [t("Live calls"), (n) => count(n.live), "number", "live"],
   ],
   summary: (n) => (
-    <Card>
-      <Facts
-        of={[
-          [label("state"), <State of={n} />],
-          [t("Assigned or released"), n.since && clock(n.since)],
-          [t("Rests until"), n.rests_until && clock(n.rests_until)],
-          [t("Price per minute"), n.price && money(n.price, n.currency)],
-        ]}
-      />
-    </Card>
+    <>
+      {n.account && <Path of={n} />}
+      <Card>
+        <Facts
+          of={[
+            [label("state"), <State of={n} />],
+            [t("Assigned or released"), n.since && clock(n.since)],
+            [t("Rests until"), n.rests_until && clock(n.rests_until)],
+            [t("Price per minute"), n.price && money(n.price, n.currency)],
+          ]}
+        />
+      </Card>
+    </>
   ),
 });
 
@@ -186,11 +248,11 @@ function Rented({ account }: { account?: Account }) {
   }
 
   return (
-    <Card title={t("Rented numbers")}>
+    <Card title={t("Rented numbers")} actions={account && sellButton({ account: account.id })}>
       <Table
         list={usePages<DID>("/dids", { account: account?.id })}
         columns={[
-          [t("Number"), numbers],
+          [t("Number"), (n) => (may("GET /dids/{id}") ? <a href={to("/dids", { open: n.number })}>{numbers(n)}</a> : numbers(n))],
           [label("state"), (n) => <State of={n} />],
           [t("Calls go to"), (n) => describe(targetOf(n))],
           [t("If nobody answers there"), (n) => describe(fallbackOf(n))],
@@ -211,7 +273,12 @@ function Offers({ account }: { account: Account }) {
       needs={ordering}
       run={(_, key) => order(account, { number: n.number, action: "pick" }, key)}
     >
-      <p>{t("The set-up fee and the first month are charged now. You may rent up to {0} numbers.", account.max_dids)}</p>
+      <p>
+        {t(
+          "The set-up fee and the first month are charged when the number can receive calls. You may rent up to {0} numbers.",
+          account.max_dids,
+        )}
+      </p>
     </Action>
   );
   return (

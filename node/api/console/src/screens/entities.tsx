@@ -11,7 +11,7 @@ import { Action } from "../ui/form";
 import { type Content, Drawer, ObjectPage, Page, type Tab, Tabs } from "../ui/layout";
 import { type Column, Loading } from "../ui/table";
 import { type Bulk, EntityList, type ListOptions } from "./entity-list";
-import { History } from "./later";
+import { History, ReadinessOf } from "./later";
 import { commandOf, Create, Settings } from "./settings";
 
 /** Extras is what an entity shows beside its settings. Without any, its list has the common settings. */
@@ -163,6 +163,7 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
     <Frame title={(data && extras.pageTitle?.(data.object)) ?? `${label(entity.name)} ${id}`} actions={actions}>
       <Failure error={error} />
       {!data && !error && <Loading />}
+      {data && <ReadinessOf entity={entity.name} id={id} />}
       {data && extras.summary?.(data.object)}
       {data && (
         <Tabs

@@ -1,7 +1,7 @@
 // What gateways have beside their settings.
 import { change } from "../lib/api";
 import { status, useList, usePages } from "../lib/data";
-import { child, to } from "../lib/route";
+import { child, here, to, useRoute } from "../lib/route";
 import { isStaff, may, ownReseller } from "../lib/session";
 import { useStore } from "../lib/store";
 import { count, dateTime, protocolName, t } from "../lib/text";
@@ -13,7 +13,7 @@ import { type Column, Table } from "../ui/table";
 import { TestCall } from "./call-control";
 import { CarrierConnection, CustomerConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
-import { Records } from "./later";
+import { NewTrunk, Records } from "./later";
 import { Pings } from "./routing";
 import { Quality, qualityColumns } from "./traffic";
 
@@ -129,18 +129,34 @@ export const mappingGateways = gateways("/gateways/mapping", "mapping_gateway");
 export const routingGateways = gateways("/gateways/routing", "routing_gateway");
 
 export function GatewaysOf({ account }: { account: Account }) {
-  const routing = account.type === "carrier";
-  const path = routing ? "/gateways/routing" : "/gateways/mapping";
-  const add = may(`PUT ${path}/{id}`) && (
-    <a class="button" href={to(path, { create: true, account: account.id })}>
-      {t("Add gateway")}
-    </a>
+  const carrier = account.type === "carrier";
+  const adding = useRoute().query.trunk;
+  const add = (
+    <div class="row">
+      <a class="button" href={here({ trunk: "new" })}>
+        {t("Add trunk")}
+      </a>
+    </div>
   );
-  const list = usePages<Gateway>(path, { account: account.id });
-  const gateways = list.data?.items ?? [];
   return (
     <>
-      <Card title={t("Gateways")} actions={add}>
+      {may("PUT /gateways/mapping/{id}") && (adding ? <NewTrunk account={account} /> : add)}
+      {[carrier, !carrier].map(
+        (routing) =>
+          (!routing || may("GET /gateways/routing")) && <Direction key={routing} account={account} routing={routing} />,
+      )}
+    </>
+  );
+}
+
+/** Direction lists the gateways for one direction of an account's trunks. */
+function Direction({ account, routing }: { account: Account; routing: boolean }) {
+  const path = routing ? "/gateways/routing" : "/gateways/mapping";
+  const list = usePages<Gateway>(path, { account: account.id });
+  const only = list.data?.items.length === 1 ? list.data.items[0] : undefined;
+  return (
+    <>
+      <Card title={routing ? t("Outbound trunk (routing gateway)") : t("Inbound trunk (mapping gateway)")}>
         <Table
           list={list}
           link={(g) => to(path, { open: g.id })}
@@ -148,11 +164,9 @@ export function GatewaysOf({ account }: { account: Account }) {
           empty={t("No gateways yet.")}
         />
       </Card>
-      {routing ? (
-        <CarrierConnection protocol={gateways.length === 1 ? gateways[0].protocol : undefined} />
-      ) : (
-        gateways.length === 1 && <CustomerConnection of={gateways[0]} />
-      )}
+      {account.type === "carrier"
+        ? routing && <CarrierConnection protocol={only?.protocol} />
+        : !routing && only && <CustomerConnection of={only} />}
     </>
   );
 }

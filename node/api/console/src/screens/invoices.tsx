@@ -6,7 +6,7 @@ import { child, here, type Query, refine, to, useRoute, withQuery } from "../lib
 import { hasCustomers, may, ownReseller } from "../lib/session";
 import { count, dateTime, money, t } from "../lib/text";
 import type { Account, Invoice, InvoiceLine, InvoiceNumbers, InvoiceSettlement } from "../lib/types";
-import { Failure, Task } from "../ui/feedback";
+import { Failure, Gaps, Task } from "../ui/feedback";
 import { Action, Input, type Values } from "../ui/form";
 import { Badge, Card, type Content, Drawer, Facts, Filter, Page, type Tone } from "../ui/layout";
 import { Loading, Table } from "../ui/table";
@@ -208,7 +208,22 @@ function Details({ number }: { number: string }) {
 
 function Draft({ account }: { account: string }) {
   const { data, error } = useGet<Invoice>(`${child("/accounts", account)}/next-invoice`);
-  return error ? <Failure error={error} /> : data ? <Lines of={data} /> : <Loading />;
+  if (error) return <Failure error={error} />;
+  if (!data) return <Loading />;
+  const party = ({ name, address, tax_id }: Invoice["seller"]) =>
+    [name, address, tax_id].filter(Boolean).join(" · ") || <Badge tone="bad">{t("Missing")}</Badge>;
+  return (
+    <>
+      <Facts
+        of={[
+          [t("Seller"), party(data.seller)],
+          [t("Customer"), party(data.buyer)],
+        ]}
+      />
+      <Gaps of={data.gaps} />
+      <Lines of={data} />
+    </>
+  );
 }
 
 /** InvoicesOf lists the invoices that a customer has received, and can issue the next one. */

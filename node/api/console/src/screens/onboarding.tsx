@@ -1,41 +1,20 @@
 // "New customer", "New carrier" and "New reseller": one form creates the account, its prices, its trunk and its first payment.
 import { useRef, useState } from "preact/hooks";
-import { change, identity, newKey, Refusal } from "../lib/api";
+import { identity } from "../lib/api";
 import { useGet, useList } from "../lib/data";
 import { child, to, useRoute } from "../lib/route";
 import type { Item } from "../lib/schema";
-import { may, ownReseller } from "../lib/session";
+import { ownReseller } from "../lib/session";
+import { Steps } from "../lib/steps";
 import { t } from "../lib/text";
 import type { Account } from "../lib/types";
 import { Failure } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { Loading } from "../ui/table";
-import { CarrierConnection, ConsoleLogin, CustomerConnection, newPassword } from "./connection";
+import { ConsoleLogin, newPassword } from "./connection";
 import { Amount, Method } from "./payments";
-
-/** Steps sends the changes of one form. After a failure the form can be sent again, and nothing is created twice. */
-export class Steps {
-  private state = new Map<string, { key: string; done?: boolean }>();
-
-  /** send keeps a step's idempotency key until the cluster has accepted or rejected the step. */
-  async send(method: string, path: string, body: unknown) {
-    const name = `${method} ${path}`;
-    const step = this.state.get(name) ?? { key: newKey() };
-    this.state.set(name, step);
-    const creating = method === "PUT" && !step.done;
-    try {
-      const target = method === "PUT" && step.done ? `${path}?replace=true` : path;
-      await change(method, target, { key: step.key, body, etag: creating ? null : undefined });
-      this.state.set(name, { key: newKey(), done: true });
-    } catch (error) {
-      if (error instanceof Refusal && error.decided) step.key = newKey();
-      throw error;
-    }
-  }
-}
-
-const words = (text?: string) => text?.split(/[\s,]+/).filter(Boolean);
+import { createTrunk, TrunkFields, words } from "./trunks";
 
 /** Kind is what differs between the three forms. */
 type Kind = {
@@ -149,21 +128,10 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
   );
 }
 
-const Section = ({ title, children }: { title: string; children: Content }) => (
+export const Section = ({ title, children }: { title: string; children: Content }) => (
   <Card title={title}>
     <div class="fields">{children}</div>
   </Card>
-);
-
-const ProtocolChoice = () => (
-  <Input
-    name="protocol"
-    title={t("Signalling protocol")}
-    options={[
-      ["", "SIP"],
-      ["h323", "H.323"],
-    ]}
-  />
 );
 
 const funding = () => (
@@ -195,32 +163,11 @@ export function NewCustomer() {
     ),
     reseller,
     account: payer,
-    async connect({ id, addrs, protocol }, steps) {
-      if (!trunk) return null;
-      if (protocol && !addrs) throw new Error(t("Enter the IP addresses of the customer's H.323 gateway."));
-      const login = addrs ? undefined : { username: id, password: newPassword() };
-      const gateway = { account: id, protocol, addrs: words(addrs), ...login };
-      await steps.send("PUT", child("/gateways/mapping", id), gateway);
-      return <CustomerConnection of={gateway} />;
-    },
+    connect: async (values, steps) => trunk && createTrunk(steps, values.id, false, values),
     connection: !trunk ? (
       <p class="notice warn">{t("To create trunks, ask your provider to assign you IP networks.")}</p>
     ) : (
-      <Section title={t("Inbound trunk (mapping gateway)")}>
-        <ProtocolChoice />
-        <Input
-          name="addrs"
-          title={t("IP addresses")}
-          required={!!networks}
-          help={
-            networks
-              ? t("The IP addresses that the customer's calls come from. They must be in {0}.", networks.join(", "))
-              : t(
-                  "The IP addresses that the customer's calls come from, such as 203.0.113.7. Leave empty to use a SIP user name and password instead.",
-                )
-          }
-        />
-      </Section>
+      <TrunkFields carrier={false} networks={networks} />
     ),
     money: funding(),
   };
@@ -233,32 +180,8 @@ export function NewCarrier() {
     example: "telco",
     priceHelp: t("The price that you pay for all destinations, billed by the second. You can import a rate deck later."),
     account: ({ amount }) => ({ type: "carrier", prepaid: Number(amount) > 0 }),
-    async connect({ id, protocol, server, prefixes, username, password }, steps) {
-      const address = /^[\d.:,\s]+$|^\[|:.*:/.test(server) ? { addrs: words(server) } : { host: server };
-      const carried = words(prefixes)?.map((prefix) => prefix.replace(/^(\+|any$)/, "")) ?? [""];
-      // Without check_rate, a call to a destination that the carrier's deck omits would be booked with no cost.
-      const gateway = { account: id, protocol, ...address, prefixes: carried, username, password, check_rate: true };
-      await steps.send("PUT", child("/gateways/routing", id), gateway);
-      return <CarrierConnection protocol={protocol} />;
-    },
-    connection: (
-      <Section title={t("Outbound trunk (routing gateway)")}>
-        <ProtocolChoice />
-        <Input
-          name="server"
-          title={t("Server address")}
-          help={t("The carrier's IP address or host name, such as 198.51.100.5. Add a port only if it is not the usual port.")}
-          required
-        />
-        <Input
-          name="prefixes"
-          title={t("Prefixes")}
-          help={t("The prefixes that this carrier delivers calls to, such as 44, 49. Leave empty for all destinations.")}
-        />
-        <Input name="username" title={t("User name")} help={t("Only if the carrier requires a login.")} />
-        <Input name="password" title={t("Password")} type="password" autocomplete="new-password" />
-      </Section>
-    ),
+    connect: (values, steps) => createTrunk(steps, values.id, true, values),
+    connection: <TrunkFields carrier />,
     money: (
       <Amount
         name="amount"
@@ -306,7 +229,3 @@ export function NewReseller() {
   };
   return <Onboarding kind={kind} list="/resellers" />;
 }
-
-/** mayOnboard reports whether the user may make all the changes of a form that ends with a gateway under this path. */
-export const mayOnboard = (gateways: string) =>
-  ["PUT /accounts/{id}", "PUT /rate-tables/{id}", "POST /accounts/{id}/topups", `PUT ${gateways}/{id}`].every(may);

@@ -65,7 +65,7 @@ function Nodes({ down }: { down: string[] }) {
   );
 }
 
-/** Findings lists the settings that are valid but suspicious. The node reads all settings for this, so it is asked once. */
+/** Findings lists what all objects lack. The node reads all settings for this, so it is asked once. */
 function Findings() {
   const findings = useList<SettingFinding>(may("GET /findings") && "/findings", {}, pace.once).data?.items;
   if (!findings?.length) return null;
@@ -73,7 +73,7 @@ function Findings() {
     <Card title={t("Settings to check")}>
       <Table
         rows={findings}
-        link={(f) => to(f.path, { open: f.id })}
+        link={(f) => (f.link ? `#${f.link}` : to(f.path, { open: f.id }))}
         columns={[
           [t("Name"), (f) => f.id],
           [t("Kind"), (f) => label(f.entity)],

@@ -14,7 +14,7 @@ import { Entities, Ref } from "./entities";
 import { MenuDiagram } from "./menu-diagram";
 import { MenuEditor } from "./menu-editor";
 import { keypad } from "./menu-simple";
-import { Steps } from "./onboarding";
+import { Steps } from "../lib/steps";
 
 export function VoiceMenus() {
   const entity = entities.value.find((e) => e.path === "/menus");

@@ -2,8 +2,10 @@
 import { useEffect, useRef } from "preact/hooks";
 import { Refusal } from "../lib/api";
 import { working } from "../lib/frames";
+import { serverText } from "../lib/server-text";
 import { Store, useStore } from "../lib/store";
 import { t } from "../lib/text";
+import type { Gap } from "../lib/types";
 
 const message = new Store<{ text: string } | undefined>(undefined);
 const toastTime = 5_000;
@@ -42,6 +44,12 @@ export function Toast() {
 export function Failure({ error }: { error?: Error }) {
   if (!error) return null;
   const problem = error instanceof Refusal ? error.problem : undefined;
+  if (problem?.gaps?.some((gap) => gap.problem === problem.detail))
+    return (
+      <div class="stack" role="alert">
+        <Gaps of={problem.gaps} />
+      </div>
+    );
   const details = problem?.errors?.filter((e) => !error.message.includes(e.message));
   return (
     <div class="notice bad" role="alert">
@@ -55,6 +63,21 @@ export function Failure({ error }: { error?: Error }) {
     </div>
   );
 }
+
+/** Gaps lists what an object lacks, with a link to each fix. */
+export const Gaps = ({ of = [] }: { of?: Gap[] }) => (
+  <>
+    {[...Map.groupBy(of, (gap) => gap.blocks)].map(([blocks, gaps]) => (
+      <div class={`notice gaps ${blocks ? "bad" : "warn"}`}>
+        {gaps.map((gap) => (
+          <p>
+            {serverText(gap.problem)} {gap.link ? <a href={`#${gap.link}`}>{serverText(gap.fix)}</a> : serverText(gap.fix)}
+          </p>
+        ))}
+      </div>
+    ))}
+  </>
+);
 
 /** Incomplete warns that a result is not based on the whole history. */
 export const Incomplete = () => (

@@ -1,0 +1,23 @@
+// Forms that make several changes.
+import { change, newKey, Refusal } from "./api";
+
+/** Steps sends the changes of one form. After a failure the form can be sent again, and nothing is created twice. */
+export class Steps {
+  private state = new Map<string, { key: string; done?: boolean }>();
+
+  /** send keeps a step's idempotency key until the cluster has accepted or rejected the step. */
+  async send(method: string, path: string, body: unknown) {
+    const name = `${method} ${path}`;
+    const step = this.state.get(name) ?? { key: newKey() };
+    this.state.set(name, step);
+    const creating = method === "PUT" && !step.done;
+    try {
+      const target = method === "PUT" && step.done ? `${path}?replace=true` : path;
+      await change(method, target, { key: step.key, body, etag: creating ? null : undefined });
+      this.state.set(name, { key: newKey(), done: true });
+    } catch (error) {
+      if (error instanceof Refusal && error.decided) step.key = newKey();
+      throw error;
+    }
+  }
+}
