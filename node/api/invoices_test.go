@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
@@ -26,6 +27,12 @@ func (w *world) talked(account string) {
 	w.must(&calls.ChargeExternal{Account: account, Reference: client.NewKey(), Callee: "4930123", Answered: now.Add(-time.Minute), Duration: time.Minute})
 }
 
+func (w *world) nameSellers() {
+	w.script(w.token(client.RoleAdmin), `
+		200 PUT /letterheads/default {"name":"Provider"}
+		200 PATCH /accounts/north {"name":"North"}`)
+}
+
 func TestInvoicesOfTenants(t *testing.T) {
 	w := newWorld(t)
 	w.resale()
@@ -33,6 +40,11 @@ func TestInvoicesOfTenants(t *testing.T) {
 	w.must(&fsm.Put{Record: &ledger.Account{ID: "rival", Type: ledger.Customer, Currency: "USD", RateTable: "north", IsReseller: true}})
 	w.talked("rival")
 	w.talked("bakery")
+	_, _, err := w.admin.Invoices().Issue(t.Context(), "rival", client.InvoiceRequest{}, "")
+	if p, ok := errors.AsType[*client.Problem](err); !ok || len(p.Gaps) != 1 || p.Gaps[0].Link != "/company" {
+		t.Errorf("an invoice without a seller: %+v", err)
+	}
+	w.nameSellers()
 	for _, account := range []string{"rival", "north", "bakery"} {
 		w.must(&invoices.Issue{Account: account})
 	}
@@ -61,6 +73,10 @@ func TestInvoicesOfTenants(t *testing.T) {
 		{admin, `PATCH /accounts/rival {"time_zone":"Europe/Berlin"}`, 200, `"time_zone":"Europe/Berlin"`},
 		{north, `PATCH /accounts/bakery {"time_zone":"Africa/Casablanca","invoice_period":"month"}`, 200, `"time_zone":"Africa/Casablanca"`},
 		{north, `PATCH /accounts/bakery {"time_zone":"Europe/Berlin\u0020+09:00"}`, 422, "not a time zone"},
+		{admin, `POST /invoices/` + ofRival + `/mails`, 409, `"link":"/mail"`},
+		{north, "GET /readiness?entity=account&id=bakery", 200, `"link":"/company"`},
+		{north, "GET /readiness?entity=account&id=rival", 404, ""},
+		{north, "GET /readiness?entity=letterhead&id=default", 404, ""},
 		{north, "GET /invoices", 200, ofBakery},
 		{north, "GET /invoices?account=north", 200, ofNorth},
 		{north, "GET /invoices?account=rival", 200, `"items":[]`},
@@ -95,6 +111,7 @@ func TestOverdueCustomerUsesThePortal(t *testing.T) {
 	}})
 	w.talked("bakery")
 	w.talked("late")
+	w.nameSellers()
 	w.must(&ledger.TopUp{Account: "late", Amount: -billing.Unit})
 	other, _, err := w.admin.Invoices().Issue(t.Context(), "north", client.InvoiceRequest{}, "")
 	own, _, ownErr := w.admin.Invoices().Issue(t.Context(), "late", client.InvoiceRequest{Period: "today"}, "")

@@ -97,7 +97,7 @@ func TestReadiness(t *testing.T) {
 	w.script(w.token(client.RoleAdmin), `
 		200 PUT /accounts/new {"type":"customer","currency":"USD","invoice_period":"month"}
 		200 PUT /phones/1001 {"account":"new"}
-		200 PUT /header-rules/strip {"direction":"out","action":"remove","header":"X-Secret"}
+		200 PUT /header-rules/strip {"direction":"outgoing","action":"remove","header":"X-Secret"}
 		200 PUT /access-numbers/800 {"service":"echo"}
 		200 PUT /dids/4930800 {"account":"acme","supplier":"telco"}
 		200 PUT /channels/post {"url":"smtp://mail.example.com","from":"we@example.com"}

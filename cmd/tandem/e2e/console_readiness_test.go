@@ -60,7 +60,7 @@ func TestConsoleSellsAndInvoicesADID(t *testing.T) {
 	d.click("Upload a font")
 	d.sees("TrueType")
 	l.file("italic.ttf", "%s", goitalic.TTF)
-	d.do(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{filepath.Join(l.dir, "italic.ttf")}))
+	d.do(chromedp.SetUploadFiles(chromedp.CSS("dialog input[type=file]"), []string{filepath.Join(l.dir, "italic.ttf")}))
 	d.click("Confirm")
 	d.seesNo("TrueType")
 	d.sees("italic")
