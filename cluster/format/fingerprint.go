@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "36ba617629c9"
+const Fingerprint = "a93df911ad99"
