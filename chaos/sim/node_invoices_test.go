@@ -73,7 +73,7 @@ func (q *quarter) setUp(customers int) {
 	q.do(&rates.ImportRates{Table: "odd", Version: 1, Rows: rates.PackRates([]rates.RateRow{{Prefix: "86", Area: "China", Price: 137_000_001, First: 1, Next: 1}})})
 	q.do(&rates.ActivateRates{Table: "odd", Version: 1, Rows: 1})
 	q.do(&fsm.Put{Record: &exports.Letterhead{ID: exports.DefaultLetterhead, Name: "Provider", Channel: "noc"}})
-	q.do(&fsm.Put{Record: &ledger.Account{ID: "north", Type: ledger.Customer, Currency: "USD", RateTable: "sell", IsReseller: true, AllowDebt: true}})
+	q.do(&fsm.Put{Record: &ledger.Account{ID: "north", Name: "North", Type: ledger.Customer, Currency: "USD", RateTable: "sell", IsReseller: true, AllowDebt: true}})
 	var names []string
 	for _, name := range []string{"Asia/Tokyo", "Europe/Berlin", "America/Los_Angeles"} { // Berlin changes its clocks in March
 		zone, err := api.ZoneOffsets(name, time.Now())

@@ -163,6 +163,9 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	if b.SourceVia != "udp" || b.Phone != "" || b.MappingGateway != "" || d.is(hops) {
 		c.Flags |= FlagProven
 	}
+	if d.did != nil {
+		s.dids.Called(tx, d.did)
+	}
 	s.planRecording(c)
 	s.env.Head.Calls++
 	s.countStart(tx, c)

@@ -16,10 +16,36 @@ const (
 	DeferAll              // also the set-up fee
 )
 
+// Awaited says what must happen before deferred fees start. Only a new assignment by the provider waits for a target,
+// because a customer could otherwise keep a number for free by leaving it without one.
+type Awaited uint8
+
+// The events for which fees can wait.
+const (
+	AwaitsPath    Awaited = iota // no gap blocks the DID
+	AwaitsSupply                 // no gap that only the provider can close blocks the DID
+	AwaitsNothing                // the DID has received a call
+)
+
+// feesWait reports whether the deferred fees of a DID must still wait.
+func (s *State) feesWait(n *DID) bool {
+	return n.Awaits == AwaitsPath && !s.Reachable(n) || n.Awaits == AwaitsSupply && len(s.supplyGaps(n)) > 0
+}
+
+// Called records that a call to a DID was admitted. That proves that the DID works, whatever its settings suggest, so its
+// deferred fees start with the next log entry.
+func (s *State) Called(_ *core.Tx, n *DID) {
+	if n.Deferral != DeferNothing && n.Awaits != AwaitsNothing {
+		n = s.dids.Edit(n.Number)
+		n.Awaits, n.Recheck = AwaitsNothing, s.env.Now
+		s.rechecks.Add(n.Recheck, n.Number)
+	}
+}
+
 // resume books the fees that are deferred if the DID can receive calls. Otherwise it schedules the next check for
 // midnight. The months that are due must have been booked.
 func (s *State) resume(tx *core.Tx, n *DID) {
-	if n.Deferral != DeferNothing && !s.Reachable(n) {
+	if n.Deferral != DeferNothing && s.feesWait(n) {
 		if n.Recheck <= s.env.Now {
 			n.Recheck = max(s.env.Params.Zone.Midnight(s.env.Today()+1), s.env.Now+1)
 			s.rechecks.Add(n.Recheck, n.Number)
@@ -48,7 +74,7 @@ func (s *State) Changed(tx *core.Tx, kind core.SubjectKind) {
 		return len(deferred) < core.ExpiriesPerEntry
 	})
 	for _, id := range deferred {
-		if s.Reachable(s.dids.Get(id)) {
+		if !s.feesWait(s.dids.Get(id)) {
 			s.review(tx, s.dids.Edit(id))
 		}
 	}

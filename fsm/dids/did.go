@@ -36,6 +36,7 @@ type DID struct {
 	Previous string    // the customer that last released the number
 	Due      core.Time // when the next monthly fees are due; 0: there are none
 	Deferral Deferral
+	Awaits   Awaited   // applies only while fees are deferred
 	Recheck  core.Time // when a DID with deferred fees is next checked; 0: it has none
 }
 
@@ -247,6 +248,7 @@ func (n *DID) Fields(c *wire.Codec) {
 	core.WireName(c, &n.Previous)
 	wire.Int(c, &n.Due)
 	wire.Enum(c, &n.Deferral, DeferAll)
+	wire.Enum(c, &n.Awaits, AwaitsNothing)
 	wire.Int(c, &n.Recheck)
 	c.Extra().End()
 }

@@ -26,7 +26,7 @@ func (s *State) admit(tx *core.Tx, n, old *DID) core.Outcome {
 	}
 	old = cmp.Or(old, &DID{})
 	scheduled := n.Due
-	n.Due, n.Deferral = old.Due, old.Deferral
+	n.Due, n.Deferral, n.Awaits = old.Due, old.Deferral, old.Awaits
 	if n.Account != old.Account {
 		n.Since, n.Previous, n.Deferral = s.env.Now, "", DeferNothing
 		if n.released(old) {
@@ -35,7 +35,7 @@ func (s *State) admit(tx *core.Tx, n, old *DID) core.Outcome {
 			n.ReservedFor = ""
 		}
 		if p := n.ResellerPrices(); n.Account != "" && s.env.Now >= n.FeesFrom && (p.Setup > 0 || p.Monthly > 0) {
-			n.Deferral = DeferAll
+			n.Deferral, n.Awaits = DeferAll, AwaitsPath
 		}
 	}
 	if n.Due == 0 && n.hasMonthlyFees() {
@@ -123,13 +123,13 @@ func (n *DID) hasMonthlyFees() bool {
 }
 
 // bookMonth books the monthly fees of the month that begins at the given time, and returns when the next month begins.
-// If the DID cannot receive calls, it defers the customer's fee. The supplier is paid in any case.
+// If the provider cannot deliver calls, it defers the customer's fee. The supplier is paid in any case.
 func (s *State) bookMonth(tx *core.Tx, n *DID, at core.Time) core.Time {
 	day := s.ledger.DueDay(at)
 	if day >= s.ledger.DueDay(n.FeesFrom) { // compare days, because a date in fees_from means midnight in UTC
 		memo := ledger.PeriodMemo(n.Subject(), day)
-		if n.Deferral == DeferNothing && n.ResellerPrices().Monthly > 0 && !s.Reachable(n) {
-			n.Deferral = DeferMonth
+		if n.Deferral == DeferNothing && n.ResellerPrices().Monthly > 0 && len(s.supplyGaps(n)) > 0 {
+			n.Deferral, n.Awaits = DeferMonth, AwaitsSupply
 		}
 		if n.Deferral == DeferNothing {
 			s.charge(tx, n, memo, func(p Prices) billing.Amount { return p.Monthly })

@@ -4,11 +4,12 @@ import (
 	"cmp"
 
 	"tandem/fsm/core"
+	"tandem/fsm/number"
+	"tandem/fsm/rates"
 )
 
-// Gaps returns what is missing on the path from the supplier of an assigned DID to its target. The customer pays no
-// fees while a gap blocks. Only settings count: a phone that is offline, for example, is not a gap.
-func (s *State) Gaps(n *DID) (gaps []core.Gap) {
+// supplyGaps returns the gaps of an assigned DID that only the provider can close.
+func (s *State) supplyGaps(n *DID) (gaps []core.Gap) {
 	if n.Account == "" {
 		return nil
 	}
@@ -20,7 +21,21 @@ func (s *State) Gaps(n *DID) (gaps []core.Gap) {
 	}
 	if t := s.rates.FindRateTable(n.RateTable); t != nil && t.Active == 0 {
 		gaps = append(gaps, core.Blocker(t.Subject(), "", "Calls to this DID are rejected, because its rate table has no rates.", "Import a rate deck."))
+	} else if t != nil {
+		if _, _, priced := s.rates.LookupRate(t.ID, rates.QueryFor(number.Plain(n.Number), ""), s.env.Now); !priced {
+			gaps = append(gaps, core.Blocker(t.Subject(), "", "Calls to this DID are rejected, because its rate table has no price for it.", "Import a rate deck."))
+		}
 	}
+	return gaps
+}
+
+// Gaps returns what is missing on the path from the supplier of an assigned DID to its target. Only settings count: a
+// phone that is offline, for example, is not a gap.
+func (s *State) Gaps(n *DID) []core.Gap {
+	if n.Account == "" {
+		return nil
+	}
+	gaps := s.supplyGaps(n)
 	// Without a target, each number of a range rings its own phone.
 	if n.Target == (Target{}) && n.Last != "" && s.directory.HasPhoneWithin(n.Account, n.Number, n.Last) {
 		return gaps

@@ -95,7 +95,12 @@ func (b *Order) apply(tx *core.Tx, s *State) core.Outcome {
 	if o.Code != core.OK {
 		return o
 	}
-	return s.env.Store(core.SubjectDID).Put(tx, &core.Update{Record: &n})
+	if o = s.env.Store(core.SubjectDID).Put(tx, &core.Update{Record: &n}); o.Code == core.OK && b.Action == Pick {
+		picked := s.dids.Edit(n.Number)
+		picked.Awaits = AwaitsSupply
+		s.review(tx, picked)
+	}
+	return o
 }
 
 // offeredTo reports whether a DID is offered to the given customer.

@@ -11,8 +11,6 @@ import (
 	"tandem/fsm/fraud"
 	"tandem/fsm/ivr"
 	"tandem/fsm/lists"
-	"tandem/fsm/number"
-	"tandem/fsm/rates"
 	"tandem/fsm/stir"
 )
 
@@ -23,11 +21,6 @@ func (c *check) did(n *dids.DID) {
 	c.add(c.DIDs.Gaps(n)...)
 	if n.Target.Forward != "" {
 		c.prices(c.Ledger.FindAccount(n.Account), "")
-	}
-	if t := c.Rates.FindRateTable(n.RateTable); t != nil && t.Active != 0 {
-		if _, _, priced := c.Rates.LookupRate(t.ID, rates.QueryFor(number.Plain(n.Number), ""), c.At()); !priced {
-			c.add(core.Blocker(t.Subject(), "", "Calls to this DID are rejected, because its rate table has no price for it.", importDeck))
-		}
 	}
 }
 
