@@ -21,7 +21,7 @@ func (s *server) addFonts(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("invoices", openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	put := s.takingFile(op(http.MethodPut, "/fonts/{id}", "put-font", "Upload a font for invoices and statements", client.RoleBilling),
+	put := s.takingFile(op(http.MethodPut, "/fonts/{id}", "put-font", "Upload a font for invoices and statements", client.RoleAdmin),
 		"The body is a TrueType or OpenType file. Of a collection, the first font is used. All fonts together can have 48 MB. ")
 	put.RequestBody.Content = map[string]*huma.MediaType{client.FontType: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}}
 	openapi.Register(api, put, s.putFont)

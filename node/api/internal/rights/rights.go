@@ -114,6 +114,7 @@ var reserved = []string{
 	"put-signing-key", "patch-signing-key", "delete-signing-key",
 	"put-trust-list", "patch-trust-list", "delete-trust-list",
 	"put-lookup", "patch-lookup", "delete-lookup",
+	"put-font", // a font contains programs, which every node runs
 	"get-node-keys", "put-node-keys", "admit-node", "remove-node", "retire-address", "rehome-address", "advance-clock",
 	"purge-cdrs", "seal-history", "abandon-history", "erase-customer", "play-game", "strike-node",
 }

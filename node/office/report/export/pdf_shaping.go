@@ -36,6 +36,13 @@ func Characters(file []byte) (func(rune) bool, error) {
 	if err != nil {
 		return nil, err
 	}
+	loaders, _ := opentype.NewLoaders(bytes.NewReader(file)) // parseFace has checked the file
+	if err := checkGlyphs(loaders[0]); err != nil {
+		return nil, err
+	}
+	if _, ok := face.GlyphDataOutline(0); !ok {
+		return nil, errNoOutlines
+	}
 	return func(r rune) bool { return hasGlyph(face, r) }, nil
 }
 
@@ -49,11 +56,7 @@ func parseFace(file []byte) (*font.Face, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoOutlines, err)
 	}
-	face := font.NewFace(f)
-	if _, ok := face.GlyphDataOutline(0); !ok {
-		return nil, errNoOutlines
-	}
-	return face, nil
+	return font.NewFace(f), nil
 }
 
 func hasGlyph(face *font.Face, r rune) bool {
