@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,6 +102,9 @@ func (z *rasZone) attackFrom(network core.Prefix) {
 		}
 		counted(method)
 	}
+	tagged := strings.NewReplacer("To: <sip:86@h>", "To: <sip:86@h>;tag=b", "REGISTERUDP", "tagged").Replace(string(request("REGISTER", "UDP")))
+	p.Send(at(services[0], 5060), []byte(tagged))
+	counted("a REGISTER with a To tag")
 	if conn, err := p.process.DialFrom(z.ctx, p.ip, at(services[0], 5060)); err == nil {
 		defer conn.Close()
 		_, _ = conn.Write(request("INVITE", "TCP")) // the node may already have closed the connection

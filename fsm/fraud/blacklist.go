@@ -282,6 +282,9 @@ type DeleteBlacklistEntry struct {
 	Number string
 	List   BlacklistKind
 	Scope  string // routing gateway id, or empty for the whole cluster
+	// If Exact is set, only the entry for Account is removed. An empty Account means the entry that applies to all accounts.
+	Exact   bool
+	Account string
 }
 
 // Kind returns [core.KindDeleteBlacklistEntry].
@@ -292,15 +295,16 @@ func (b *DeleteBlacklistEntry) Fields(c *wire.Codec) {
 	core.WireDigits(c, &b.Number)
 	wire.Enum(c, &b.List, Addresses)
 	core.WireName(c, &b.Scope)
+	c.Bool(&b.Exact)
+	core.WireName(c, &b.Account)
 	c.Extra().End()
 }
 
-// DeleteBlacklistEntry removes a number's entries in one list and scope, for all accounts. Result.Count is the number
-// removed.
+// DeleteBlacklistEntry removes a number's entries in one list and scope. Result.Count is the number removed.
 func (s *State) DeleteBlacklistEntry(_ *core.Tx, b *DeleteBlacklistEntry) core.Outcome {
 	var found []Key
 	s.blacklist.Each(func(k Key, _ *BlacklistEntry) {
-		if k.Number == b.Number && k.List == uint8(b.List) && k.Scope == b.Scope {
+		if k.Number == b.Number && k.List == uint8(b.List) && k.Scope == b.Scope && (!b.Exact || k.Account == b.Account) {
 			found = append(found, k)
 		}
 	})

@@ -147,9 +147,10 @@ func (s *server) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (
 }
 
 type deleteBlacklistEntry struct {
-	Number string `path:"number" minLength:"1" maxLength:"64"`
-	List   string `query:"list" enum:"malicious,no-answer,concurrent,address" doc:"List to remove the number from; default: all lists and scopes"`
-	Scope  string `query:"scope" maxLength:"64" doc:"Remove only the entry for this routing gateway. Without scope, the entry for all gateways is removed. Without scope and list, all entries are removed"`
+	Number  string `path:"number" minLength:"1" maxLength:"64"`
+	List    string `query:"list" enum:"malicious,no-answer,concurrent,address" doc:"List to remove the number from; default: all lists and scopes"`
+	Scope   string `query:"scope" maxLength:"64" doc:"Remove only the entry for this routing gateway. Without scope, the entry for all gateways is removed. Without scope and list, all entries are removed"`
+	Account string `query:"account" maxLength:"64" doc:"Remove only the entry for this account; * selects the entry that applies to all accounts"`
 }
 
 // deleteBlacklistEntry removes a number's blacklist entries: either those with the given list and scope, or all.
@@ -158,21 +159,24 @@ func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEn
 	if err != nil {
 		return nil, err
 	}
+	exact, account := in.Account != "", strings.TrimPrefix(in.Account, "*")
 	if in.List != "" {
 		return s.commitAndConfirm(ctx, "", &fraud.DeleteBlacklistEntry{
-			Number: n, List: fraud.BlacklistKind(choose(in.List, view.BlacklistKinds())), Scope: in.Scope,
+			Number: n, List: fraud.BlacklistKind(choose(in.List, view.BlacklistKinds())), Scope: in.Scope, Exact: exact, Account: account,
 		})
 	}
 	var records []fraud.BlacklistEntry
 	s.cfg.State.View(func(st *fsm.State) { records = st.Fraud.BlacklistEntriesOf(n) })
-	records = slices.DeleteFunc(records, func(b fraud.BlacklistEntry) bool { return in.Scope != "" && in.Scope != b.Scope })
+	records = slices.DeleteFunc(records, func(b fraud.BlacklistEntry) bool {
+		return in.Scope != "" && in.Scope != b.Scope || exact && account != b.Account
+	})
 	if len(records) == 0 {
 		return nil, problem.NotFound("blacklist entry for %q", n).WithHint("tandem blacklist list")
 	}
 	seen := map[fraud.DeleteBlacklistEntry]bool{}
 	out := &object[client.Done]{}
 	for _, b := range records {
-		body := fraud.DeleteBlacklistEntry{Number: n, List: b.List, Scope: b.Scope}
+		body := fraud.DeleteBlacklistEntry{Number: n, List: b.List, Scope: b.Scope, Exact: exact, Account: account}
 		if seen[body] {
 			continue
 		}

@@ -95,3 +95,13 @@ func TestBlockedSources(t *testing.T) {
 		wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 	}
 }
+
+func TestUnblockingForOneAccount(t *testing.T) {
+	w := newWorld(t)
+	w.script(w.token(client.RoleAdmin), `200 PUT /accounts/acme {"type":"customer","currency":"USD"}
+		200 PUT /blacklist/4420 {}
+		200 PUT /blacklist/4420 {"account":"acme"}
+		200 DELETE /blacklist/4420?list=malicious&account=acme
+		404 DELETE /blacklist/4420?account=acme
+		200 DELETE /blacklist/4420?account=*`)
+}

@@ -160,7 +160,8 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		a.later(req, tx)
 		return
 	}
-	if req.ToTag == "" && tx != nil && !a.forwarded(req) && a.f.shutOut(req) {
+	inDialog := req.ToTag != "" && req.Method != sip.REGISTER // the registrar ignores the tag
+	if !inDialog && tx != nil && !a.forwarded(req) && a.f.shutOut(req) {
 		a.drop(req, tx)
 		return
 	}

@@ -50,6 +50,8 @@ func (j *job) illegalCalls(ctx context.Context) error {
 		return cmp.Or(cmp.Compare(b.calls, a.calls), slices.Compare(a.address.IP[:], b.address.IP[:]))
 	})
 	when := func(t core.Time) string { return t.Std().In(j.from.Location()).Format(time.DateTime) }
+	var peers map[core.Addr]string
+	j.State.View(func(st *fsm.State) { peers = st.Directory.PeerAccounts() })
 	t := newTable("sources", "Illegal calls", 7,
 		"Source", "Account", "Blocked by", "First call", "Last call", "Last caller", "Last callee", "Calls", "Blacklist")
 	for _, s := range sources[:min(len(sources), cmp.Or(j.Limit, maxRows))] {
@@ -59,7 +61,7 @@ func (j *job) illegalCalls(ctx context.Context) error {
 			blockedBy = entry.Number
 		})
 		t.Rows = append(t.Rows, []string{
-			s.address.String(), s.account, blockedBy, when(s.first), when(s.last), s.caller, s.callee,
+			s.address.String(), cmp.Or(s.account, peers[s.address]), blockedBy, when(s.first), when(s.last), s.caller, s.callee,
 			strconv.Itoa(s.calls), strconv.Itoa(s.blocked),
 		})
 	}

@@ -88,9 +88,9 @@ export function BlockAddress({ source, memo, account }: { source: string; memo: 
   return account ? <BlockDialog {...{ title, source, memo, account }} /> : <BlockNow title={title} number={source} memo={memo} />;
 }
 
-export function Release({ number, list, scope }: Pick<BlacklistEntry, "number" | "list" | "scope">) {
+export function Release({ number, list, scope, account = "*" }: Pick<BlacklistEntry, "number" | "list" | "scope" | "account">) {
   async function run() {
-    await change("DELETE", withQuery(child("/blacklist", number), { list, scope }));
+    await change("DELETE", withQuery(child("/blacklist", number), { list, scope, account }));
     toast(t("The entry for {0} is removed.", number));
   }
   const title = number.includes("/") ? t("Unblock network") : t("Unblock");
