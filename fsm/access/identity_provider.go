@@ -148,7 +148,11 @@ func (s *State) admitIdentityProvider(_ *core.Tx, p, old *IdentityProvider) core
 	if p.Issuer != old.Issuer && p.ClientSecret != "" && p.ClientSecret == old.ClientSecret {
 		return core.Invalidf("client_secret", "enter the secret again, because you changed the issuer")
 	}
-	sameSource := p.Issuer == old.Issuer && p.ClientID == old.ClientID && p.GroupsClaim == old.GroupsClaim
+	signedIn := func(user core.Subject) bool { return s.users.Get(user.ID).ProviderSubject != "" }
+	if p.Issuer != old.Issuer && s.env.FirstReferrer(p.Subject(), signedIn) != "" { // a subject is unique only within its issuer
+		return core.Invalidf("issuer", "cannot be changed after a user has signed in: add another provider, and convert the users")
+	}
+	sameSource := p.ClientID == old.ClientID && p.GroupsClaim == old.GroupsClaim
 	onlyAppended := len(p.Groups) >= len(old.Groups) && slices.Equal(p.Groups[:len(old.Groups)], old.Groups)
 	if sameSource && onlyAppended && !p.Disabled {
 		return core.Outcome{}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"regexp"
@@ -55,6 +56,11 @@ const pendingLoginOwner = "single sign-on"
 
 // notInUserName matches the characters that providers allow in names, as in o'brien@example.com, but Tandem does not.
 var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._+@-]`)
+
+// userIDOf returns the ID for a new user. It writes other characters in hexadecimal, so that similar names stay distinct.
+func userIDOf(name string) string {
+	return notInUserName.ReplaceAllStringFunc(access.UserID(name), func(c string) string { return fmt.Sprintf("_%x", c) })
+}
 
 func (s *server) addSingleSignOn(api huma.API) {
 	resource[*access.IdentityProvider, client.IdentityProviderSettings, client.IdentityProvider]{
@@ -165,7 +171,7 @@ func (s signOn) finish(ctx context.Context, in *struct{ Body client.SignOnRespon
 	session, credential := newSession(ctx)
 	attempt := &access.SingleSignOn{
 		Provider: pending.Provider, Revision: pending.Revision, Began: pending.Began, Expires: pending.Expires,
-		Subject: person.Subject, User: access.UserID(notInUserName.ReplaceAllString(person.User, "-")), Name: person.Name, Session: session,
+		Subject: person.Subject, User: userIDOf(person.User), Name: person.Name, Session: session,
 	}
 	for _, g := range c.Provider.Groups {
 		if slices.Contains(person.Groups, g.Group) {

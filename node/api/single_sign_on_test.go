@@ -181,8 +181,8 @@ func TestSingleSignOnFollowsThePerson(t *testing.T) {
 	earlier := *v
 	signOn(idClaims{"email": "eve.lund@example.com"}, 200, `"name":"eve@example.com"`)
 	earlier.gets(401, "GET /users", "")
-	signOn(idClaims{"sub": "4", "email": "O'Brien@example.com"}, 200, `"name":"o-brien@example.com"`)
-	v.administer(`422 PATCH /identity-providers/staff {"issuer":"https://other.example.com"}`)
+	signOn(idClaims{"sub": "4", "email": "O'Brien@example.com"}, 200, `"name":"o_27brien@example.com"`)
+	v.administer(`422 PATCH /identity-providers/staff {"issuer":"https://other.example.com","client_secret":"new"}`)
 	signOn(idClaims{"sub": "2"}, 401, "another person")
 
 	v.administer(`200 PATCH /identity-providers/staff {"groups_claim":"realm.roles"}`)

@@ -49,7 +49,7 @@ var checks = [core.SubjectKinds]func(*check, core.Record){
 	core.SubjectArea:             selfContained,
 	core.SubjectExchangeRate:     selfContained,
 	core.SubjectTrustList:        selfContained,
-	core.SubjectIdentityProvider: selfContained,
+	core.SubjectIdentityProvider: (*check).identityProvider,
 	core.SubjectSound:            selfContained,
 }
 

@@ -70,3 +70,10 @@ func (c *check) user(u *access.User) {
 }
 
 func (c *check) token(t *access.Token) { c.expired("", t.Expires) }
+
+func (c *check) identityProvider(core.Record) {
+	if c.Access.LocalAdmins() == 0 {
+		c.add(core.Caution(core.Subject{Kind: core.SubjectUser}, "password",
+			"No administrator can sign in while this provider is down.", "Create an administrator with a password."))
+	}
+}
