@@ -2,12 +2,19 @@ package directory
 
 import "tandem/fsm/core"
 
-// PeerAccounts returns, for each IP address of a routing gateway or a registered device, one account that uses it. The
-// keys have no port. It reads all registrations, so it is too slow for the handling of calls.
-func (s *State) PeerAccounts() map[core.Addr]string {
-	accounts := map[core.Addr]string{}
+// maxSearchedBindings is the number of registrations above which FindPeerAccounts ignores phones. Reading more would
+// hold up calls.
+const maxSearchedBindings = 100_000
+
+// FindPeerAccounts fills in a map whose keys are IP addresses without ports. If a routing gateway or a registered device
+// uses an address, its value becomes the ID of that account.
+func (s *State) FindPeerAccounts(accounts map[core.Addr]string) {
+	wanted := func(a core.Addr) bool {
+		_, ok := accounts[core.Addr{IP: a.IP}]
+		return ok && !a.IsZero()
+	}
 	add := func(a core.Addr, account string) {
-		if a.Port = 0; account != "" {
+		if a.Port = 0; wanted(a) {
 			accounts[a] = core.MinNonEmpty(accounts[a], account)
 		}
 	}
@@ -18,11 +25,15 @@ func (s *State) PeerAccounts() map[core.Addr]string {
 		add(s.RoutingBinding(g).Source, g.Account)
 	})
 	s.mappings.Each(func(_ string, g *MappingGateway) { add(s.MappingBinding(g).Source, g.Account) })
+	if s.bindings.Len() > maxSearchedBindings {
+		return
+	}
 	s.bindings.Each(func(_ bindingKey, b *Binding) {
+		if !wanted(b.Flow.Peer) {
+			return
+		}
 		if p := s.phones.Get(b.Number); p != nil {
 			add(b.Flow.Peer, p.Account)
 		}
 	})
-	delete(accounts, core.Addr{})
-	return accounts
 }

@@ -64,7 +64,7 @@ func (c *check) certificate(cert *certificates.Certificate) {
 }
 
 func (c *check) user(u *access.User) {
-	if !u.Disabled && u.Password == "" && u.LastSignIn == 0 {
+	if !u.Disabled && u.Password == "" && u.IdentityProvider == "" {
 		c.warn("password", "This user has no password and has never signed in.", setPassword)
 	}
 }

@@ -50,8 +50,11 @@ func (j *job) illegalCalls(ctx context.Context) error {
 		return cmp.Or(cmp.Compare(b.calls, a.calls), slices.Compare(a.address.IP[:], b.address.IP[:]))
 	})
 	when := func(t core.Time) string { return t.Std().In(j.from.Location()).Format(time.DateTime) }
-	var peers map[core.Addr]string
-	j.State.View(func(st *fsm.State) { peers = st.Directory.PeerAccounts() })
+	peers := map[core.Addr]string{}
+	for _, s := range sources {
+		peers[s.address] = ""
+	}
+	j.State.View(func(st *fsm.State) { st.Directory.FindPeerAccounts(peers) })
 	t := newTable("sources", "Illegal calls", 7,
 		"Source", "Account", "Blocked by", "First call", "Last call", "Last caller", "Last callee", "Calls", "Blacklist")
 	for _, s := range sources[:min(len(sources), cmp.Or(j.Limit, maxRows))] {

@@ -54,8 +54,8 @@ export function SellDID() {
     const id = digits(number);
     const old = await stocked(id);
     if (old?.account && old.account !== settings.account) throw new Error(t("{0} already rents this number.", old.account));
-// Stock the number first, so that an invalid number leaves no new gateway behind.
-if (!old && (addrs || server)) await steps.send("PUT", child("/dids", id), { last: settings.last });
+    // Stock the number first, so that an invalid number leaves no new gateway behind.
+    if (!old && (addrs || server)) await steps.send("PUT", child("/dids", id), { last: settings.last });
     if (addrs) {
       const { id = from!.account, protocol } = from!.outbound.at(0) ?? {};
       await createTrunk(steps, from!.account, true, { id, direction: "in", addrs, ...(protocol && { protocol }) });
