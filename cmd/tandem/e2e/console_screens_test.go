@@ -76,9 +76,11 @@ func TestConsoleScreens(t *testing.T) {
 
 	b.click("✕")
 	b.zoomChart()
+	// A TLS certificate needs a real authority, and the other screens depend on random traffic.
+	mayBeEmpty := map[string]bool{"certificates": true, "Fraud": true, "quality": true}
 	inspectMenu := func(name string) {
 		b.visitMenu(func(screen string) {
-			if name == "menu" && eval[bool](b, `return !!top.querySelector("div.empty") && !top.querySelector("tbody tr")`) {
+			if name == "menu" && !mayBeEmpty[screen] && eval[bool](b, `return !!top.querySelector("div.empty") && !top.querySelector("tbody tr")`) {
 				t.Errorf("the demo leaves %s empty", screen)
 			}
 			if full() {

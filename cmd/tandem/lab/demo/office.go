@@ -94,10 +94,14 @@ func createLiveObjects(ctx context.Context, cluster *local.Cluster) error {
 	note(c.PutBlacklistEntry(ctx, "447700900666", client.BlacklistEntrySettings{Forever: true, Memo: "nuisance calls"}))
 	note(c.PutSound(ctx, "beep", beep()))
 	note(c.PutSink(ctx, "archive", client.SinkSettings{Type: exports.SinkFile, Node: cluster.Name(0)}))
+	note(c.PutIdentityProvider(ctx, "staff", client.IdentityProviderSettings{
+		Issuer: "https://login.example.com", ClientID: "tandem", ConsoleUrls: []string{"https://switch.example.com/"},
+		Groups: []client.GroupRole{{Group: "noc", Role: client.RoleOperator}}, Disabled: true,
+	}))
 	note(c.PutDomain(ctx, "pbx.example.com", client.DomainSettings{Account: phoneCustomer}))
 	note(c.PutHeaderRule(ctx, "account", client.HeaderRuleSettings{Direction: "outgoing", Action: "add", Header: "X-Account", Value: "{account}"}))
 	_, err := c.PatchObject(ctx, fsm.EntityOf(core.SubjectRouting).Path, carriers[0].id, client.Patch{"profile": client.Patch{"header_rules": []string{"account"}}})
-	errs = append(errs, err, createDIDs(ctx, c), startBilling(ctx, c), createCertificates(ctx, c))
+	errs = append(errs, err, createDIDs(ctx, c), startBilling(ctx, c), createSigningKey(ctx, c))
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("create the demo's objects: %w", err)
 	}

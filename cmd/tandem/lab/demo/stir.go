@@ -15,9 +15,8 @@ import (
 	"tandem/node/client"
 )
 
-// createCertificates creates a STIR/SHAKEN key, a trust list for that key, and an order for a TLS certificate. The order
-// shows how a failure looks, because the demo must not contact a real certificate authority.
-func createCertificates(ctx context.Context, c *client.Client) error {
+// createSigningKey creates a STIR/SHAKEN key, and a trust list for that key.
+func createSigningKey(ctx context.Context, c *client.Client) error {
 	const note = "Self-signed example"
 	certificate, key, err := selfSigned()
 	if err != nil {
@@ -27,10 +26,7 @@ func createCertificates(ctx context.Context, c *client.Client) error {
 		PrivateKey: key, Certificate: certificate, URL: "https://cr.example.com/1234.pem", Note: note,
 	})
 	_, _, trusting := c.PutTrustList(ctx, "example", client.TrustListSettings{Certificates: certificate, Note: note})
-	_, _, ordering := c.PutCertificate(ctx, "example", client.CertificateSettings{
-		Names: []string{"sip.example.com"}, AcceptTerms: true, Directory: "https://127.0.0.1:1/no-authority-in-the-demo",
-	})
-	return errors.Join(signing, trusting, ordering)
+	return errors.Join(signing, trusting)
 }
 
 // selfSigned returns an STI certificate for the service provider code 1234 (RFC 8226) and its key, in PEM format.
