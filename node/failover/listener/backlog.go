@@ -117,13 +117,22 @@ func (l *Listener) takes(raw []byte) bool {
 	case intake == TakesNothing:
 		return false
 	case bytes.HasPrefix(raw, []byte("INVITE ")):
-		return intake == TakesAll && l.CanSend()
+		return intake == TakesAll && l.CanSend() && l.mayReject()
 	case isCancel(raw) && (intake != TakesAll || !l.CanSend()):
 		return false // it must not overtake its INVITE
 	case !l.CanSend() && bytes.HasPrefix(raw, []byte("SIP/2.0 2")) && bytes.Contains(raw, []byte(" INVITE\r\n")):
 		return false // the answer would start the charge, although the caller cannot be connected yet
 	}
 	return l.cfg.Serving() || isBye(raw) || bytes.HasPrefix(raw, []byte("SIP/2.0 ")) && bytes.Contains(raw, []byte(" BYE\r\n"))
+}
+
+// mayReject is false from the arrival of the address at a node without a lease until the lease returns. The address's
+// former host may have passed other copies of an INVITE to a newer owner, which would dial the call despite our 503.
+func (l *Listener) mayReject() bool {
+	if l.late.Load() && l.cfg.Leased() {
+		l.late.Store(false)
+	}
+	return !l.late.Load()
 }
 
 func isCancel(raw []byte) bool { return bytes.HasPrefix(raw, []byte("CANCEL ")) }

@@ -113,6 +113,7 @@ func (l *Listener) take(ctx context.Context, c address.Claim) error {
 // keep maintains an address that has arrived. It returns nil when ctx ends, or the reason why the address was lost.
 func (l *Listener) keep(ctx context.Context, c address.Claim) error {
 	l.stranded.Store(false)
+	l.late.Store(!l.present.Load() && !l.cfg.Leased())
 	l.setReached(true)
 	err := l.mover.Keep(ctx, c)
 	l.setReached(err == nil)

@@ -61,6 +61,7 @@ type Listener struct {
 	present  atomic.Bool // the address is on this host, according to the mover
 	reached  atomic.Bool // the move to this host was verified, and nothing has contradicted that since
 	stranded atomic.Bool
+	late     atomic.Bool   // the address arrived after this node had lost its lease; see mayReject
 	absence  atomic.Value  // holds a string that says why the address is not on this host
 	adopted  chan struct{} // closed when the calls of the address have been adopted
 
