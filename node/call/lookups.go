@@ -1,7 +1,10 @@
 package call
 
 import (
+	"net/netip"
+
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/node/call/lookup"
 )
@@ -11,17 +14,28 @@ import (
 // rejects. The waits count towards the command's timeout.
 func (c *Control) submit(cmd Command, done func(fsm.Result, error)) {
 	if verification := c.cfg.Identities.InquiryFor(cmd.Body); verification != nil {
-		inform(cmd, verification, c.submit, done)
+		c.inform(cmd, verification, c.submit, done)
 	} else if lookups := c.cfg.Lookups.InquiryFor(cmd.Body); lookups != nil {
-		inform(cmd, lookups, c.cfg.Proposer.Submit, done)
+		c.inform(cmd, lookups, c.cfg.Proposer.Submit, done)
 	} else {
 		c.cfg.Proposer.Submit(cmd, done)
 	}
 }
 
 // inform is a separate function so that only the commands with an inquiry are copied to the heap.
-func inform(cmd Command, inquiry lookup.Inquiry, next func(Command, func(fsm.Result, error)), done func(fsm.Result, error)) {
+func (c *Control) inform(cmd Command, inquiry lookup.Inquiry, next func(Command, func(fsm.Result, error)), done func(fsm.Result, error)) {
+	var address netip.Addr
+	if start, ok := cmd.Body.(*calls.StartCall); ok {
+		address, _ = netip.ParseAddr(start.ServiceAddr) // our own address is valid
+	}
+	listener := c.listener(address)
 	inquiry(func(informed core.Body) {
+		// The call was dropped if its address has left. If the address has also returned, the state machine would admit a
+		// call that nobody serves, instead of leaving it to the caller's retransmission.
+		if c.listener(address) != listener {
+			done(fsm.Result{Code: core.StaleCommand}, nil)
+			return
+		}
 		cmd.Body = informed
 		next(cmd, done)
 	})
