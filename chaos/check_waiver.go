@@ -43,7 +43,7 @@ func checkConnected(h *History, bad report) {
 			}
 			seen := l.Ended - l.Answered
 			least := max(seen-slackLeg, time.Second)
-			if c.Cost < c.CostRate.Cost(least) || c.CarrierTime() > seen+slackLeg {
+			if c.Cost < c.CostRate.Cost(least) || c.CarrierTime() > seen+slackLeg && !f.outlivesCallee(c) {
 				bad("%s: the carrier saw leg %s for %v, but CDR %d books %v for %v", f.Node, l.ID, seen, c.Seq, c.Cost, c.CarrierTime())
 			}
 			if price, explained := accounted(c, least); explained < price {
@@ -51,6 +51,14 @@ func checkConnected(h *History, bad report) {
 			}
 		}
 	}
+}
+
+// outlivesCallee reports whether a call to a DID was transferred to a new callee. The supplier is the caller and stays
+// connected, so the call rightly lasts as long as the call to the new callee.
+func (f *Final) outlivesCallee(c *calls.CDR) bool {
+	return c.DID != "" && slices.ContainsFunc(f.CDRs, func(next calls.CDR) bool {
+		return next.Peer == c.Call && next.Answered > c.Answered && next.Ended == c.Ended
+	})
 }
 
 // bookedLegs returns the latest CDRs that book an answer, by the Call-ID of the carrier's leg and by the callee. The
