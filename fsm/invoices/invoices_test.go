@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/fonts"
 	"tandem/fsm/ledger"
 )
 
@@ -41,10 +42,10 @@ func TestPeriods(t *testing.T) {
 func TestClusterLimits(t *testing.T) {
 	env := new(core.Env)
 	accounts := ledger.New(env, nil)
-	s := New(env, nil, accounts, exports.New(env, nil, accounts, nil))
+	s := New(env, nil, accounts, exports.New(env, nil, accounts, nil), fonts.New(env))
 	want := func(reseller, detail string) {
 		t.Helper()
-		_, o := s.seriesFor(&ledger.Account{ID: "acme"}, &Document{Reseller: reseller, Branch: reseller})
+		_, o := s.seriesFor(&ledger.Account{ID: "acme"}, &Document{Reseller: reseller, Branch: reseller, Seller: Party{Name: "Seller"}})
 		if (o.Code == core.OK) != (detail == "") || !strings.Contains(o.Detail, detail) {
 			t.Errorf("seller %q: got %q, want %q", reseller, o.Detail, detail)
 		}

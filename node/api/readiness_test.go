@@ -113,8 +113,8 @@ func TestReadiness(t *testing.T) {
 	}{
 		{"phone", "1001", false, "/accounts?open=new&tab=settings&setting=rate_table", "account set new --rate-table RATE_TABLE"},
 		{"account", "new", false, "/company", "report letterhead create default --name NAME"},
-		{"header rule", "strip", true, "/gateways/routing?setting=header_rules", "gateway set ID --role routing --header-rules HEADER_RULES"},
-		{"access number", "800", true, "/dids?setting=access_number", "did set NUMBER --access-number ACCESS_NUMBER"},
+		{"header rule", "strip", true, "/gateways/routing?tab=settings&setting=profile.header_rules", "gateway set ID --role routing --header-rules HEADER_RULES"},
+		{"access number", "800", true, "/dids?tab=settings&setting=access_number", "did set NUMBER --access-number ACCESS_NUMBER"},
 		{"DID", "4930800", false, "/accounts?tab=gateways&open=telco", "gateway create ID --role mapping --delivers-dids=true --account telco --addrs ADDRESS"},
 		{"report schedule", "monthly", false, "/accounts?open=new&tab=settings&setting=email", "account set new --email EMAIL"},
 		{"rate table", "empty", false, "/rate-tables?open=empty&tab=import", "rate import empty FILE"},

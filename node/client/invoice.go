@@ -42,6 +42,7 @@ type Invoice struct {
 	Footer         string         `json:"footer,omitempty" doc:"Text at the bottom of the document"`
 	PaymentDetails string         `json:"payment_details,omitempty" doc:"How to pay, such as the seller's bank account"`
 	Corrects       string         `json:"corrects,omitempty" doc:"For a credit note, the number of its invoice"`
+	Credited       billing.Amount `json:"credited,omitzero" doc:"For an invoice, the amount that its credit notes have taken back, including tax"`
 	Reason         string         `json:"reason,omitempty" doc:"For a credit note, why it was issued"`
 	Prepaid        billing.Amount `json:"prepaid,omitzero" doc:"The part of the total that earlier payments settled when the invoice was issued"`
 	Netted         billing.Amount `json:"netted,omitzero" doc:"The part of the total that was set off against what we owed the partner as a carrier"`

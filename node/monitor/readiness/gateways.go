@@ -10,6 +10,8 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/lists"
 	"tandem/fsm/members"
+	"tandem/fsm/number"
+	"tandem/fsm/rates"
 )
 
 const setPassword = "Set a password."
@@ -77,6 +79,20 @@ func (c *check) phone(p *directory.Phone) {
 	if !p.LockOut {
 		c.prices(c.Ledger.FindAccount(p.Account), p.RateTable)
 		c.outbound(&p.RouteFilter, &p.Profile)
+	}
+	c.priceOfPhone(p)
+}
+
+// priceOfPhone checks that the trunks of a phone's own account can call it. Only calls between phones need no rate.
+func (c *check) priceOfPhone(p *directory.Phone) {
+	a := c.Ledger.FindAccount(p.Account)
+	account, t := check{State: c.State, about: a.Subject()}, c.Rates.FindRateTable(a.RateTable)
+	if t == nil || t.Active == 0 || p.LockIn || p.Internal || !account.usedBy(core.SubjectMapping) {
+		return
+	}
+	if _, _, priced := c.Rates.LookupRate(t.ID, rates.QueryFor(number.Plain(p.Number), ""), c.At()); !priced {
+		c.add(core.Caution(t.Subject(), "", "The account's trunks cannot call it, because their rate table has no price for its number.",
+			"Add a price for the number, which may be 0."))
 	}
 }
 

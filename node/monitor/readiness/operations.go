@@ -30,7 +30,11 @@ func (c *check) mailLogin(channel *alarms.Channel) {
 }
 
 func (c *check) channel(channel *alarms.Channel) {
-	if c.mailLogin(channel); channel.Alarms == 0 && channel.ResetURL == "" && len(c.Referrers(c.about)) == 0 {
+	switch c.mailLogin(channel); {
+	case channel.Alarms != 0:
+	case len(channel.To) > 0 && !c.usedBy(core.SubjectAlarmRule):
+		c.warn("alarms", "Its recipients get no alarms.", "Choose the lowest severity to send.")
+	case channel.ResetURL == "" && len(c.Referrers(c.about)) == 0:
 		c.warn("alarms", "Nothing uses it, so it has no effect.", "Choose the alarms that it receives, or use it for invoices or reports.")
 	}
 }

@@ -32,6 +32,10 @@ func imported(g core.Gap) bool {
 
 func link(e *core.Entity, g core.Gap, found bool) string {
 	own, open := g.At == core.Subject{Kind: core.SubjectLetterhead, ID: exports.DefaultLetterhead}, e.Path+"?open="+url.QueryEscape(g.At.ID)
+	setting := "tab=settings&setting=" + g.Setting
+	if f := e.Fields().Named(g.Setting); f != nil {
+		setting = "tab=settings&setting=" + f.Path()
+	}
 	switch {
 	case own && g.Setting == "channel":
 		return "/mail"
@@ -40,13 +44,13 @@ func link(e *core.Entity, g core.Gap, found bool) string {
 	case g.Owner != "":
 		return "/accounts?tab=gateways&open=" + url.QueryEscape(g.Owner)
 	case !found && g.Setting != "":
-		return e.Path + "?setting=" + g.Setting
+		return e.Path + "?" + setting
 	case !found || e.Path == "":
 		return PathOf(e)
 	case imported(g):
 		return open + "&tab=import"
 	case g.Setting != "":
-		return open + "&tab=settings&setting=" + g.Setting
+		return open + "&" + setting
 	}
 	return open
 }

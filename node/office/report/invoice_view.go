@@ -31,6 +31,8 @@ func InvoiceOf(st *fsm.State, d *invoices.Document) client.Invoice {
 	if d.IsCreditNote() {
 		out.Kind = client.KindCreditNote
 	}
+	creditedNet, creditedTax := invoices.Sum(d.Credited)
+	out.Credited = creditedNet + creditedTax
 	converted, _ := billing.Scale(tax, d.ExchangeRate, billing.Par)
 	out.ConvertedTax = converted.Round(billing.MinorUnit(d.TaxCurrency))
 	for _, t := range d.Totals {

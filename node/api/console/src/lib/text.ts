@@ -24,7 +24,8 @@ export function t(text: string, ...values: unknown[]): string {
   );
 }
 
-const acronyms = /\b(cps|ip|nat|pai|ppi|rpid|s?rtp|sdp|sip|dtmf|did|id|asr|acd|pdd|totp|tls|udp|tcp|uri|url|csv|pdf)(?=s?\b)/g;
+const acronyms =
+  /\b(cps|ip|nats|nat|otlp|hep|pai|ppi|rpid|s?rtp|sdp|sip|dtmf|did|id|asr|acd|pdd|totp|tls|udp|tcp|uri|url|csv|pdf)(?=s?\b)/g;
 
 /** label turns an API field name into a translated heading. For example, max_cps becomes "Max CPS". */
 export function label(name: string): string {

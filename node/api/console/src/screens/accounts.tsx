@@ -4,12 +4,13 @@ import { useGet, useList, usePages } from "../lib/data";
 import { exportList } from "../lib/export";
 import { child, here, to } from "../lib/route";
 import { isStaff, may, mayOnboard, notOwnAccount, ownReseller } from "../lib/session";
-import { aligned, cents, clock, count, duration, label, money, t } from "../lib/text";
-import type { Account, Alarm, Phone, Purchase, RateTable, Traffic, Transfer } from "../lib/types";
+import { aligned, cents, clock, count, label, money, t } from "../lib/text";
+import type { Account, Alarm, Phone, RateTable, Traffic, Transfer } from "../lib/types";
 import { Task } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
 import { Badge, Card, Facts, type Tab, Tile, type Tone } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
+import { Purchases } from "./account-packages";
 import { AlarmList } from "./alarms";
 import { PhoneConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
@@ -344,29 +345,6 @@ export function Ledger({ of: a }: { of: Account }) {
           ],
           [t("By"), (row) => row.actor],
           [t("Amount"), (row) => sign(row) + aligned(row.amount, row.currency), "number"],
-        ]}
-      />
-    </Card>
-  );
-}
-
-export function Purchases({ of }: { of: Account }) {
-  const path = `${pathOf(of)}/packages`;
-  const buy = (
-    <Action title={t("Buy")} needs="POST /accounts/{id}/packages" run={(body, key) => change("POST", path, { body, key })}>
-      <p>{t("The price of the package is charged to the account now.")}</p>
-      <Input name="package" title={t("Package")} suggest="/packages" required />
-    </Action>
-  );
-  return (
-    <Card title={t("Packages")} actions={buy}>
-      <Table
-        list={useList<Purchase>(path)}
-        columns={[
-          [t("Package"), (p) => p.package],
-          [t("Since"), (p) => clock(p.bought_at)],
-          [t("Until"), (p) => clock(p.valid_till)],
-          [t("Time left"), (p) => duration(p.left), "number"],
         ]}
       />
     </Card>

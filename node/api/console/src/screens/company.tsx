@@ -64,13 +64,14 @@ function mailServer(channel: Entity): Entity {
   const wording: Record<string, object> = {
     url: {
       label: t("Mail server"),
-      help: t("Enter smtp://HOST:PORT for STARTTLS, or smtps://HOST:PORT for TLS."),
+      help: t("Enter smtp://HOST:PORT for STARTTLS, smtps://HOST:PORT for TLS, or smtp+plain://HOST:PORT for a local relay."),
       example: "smtp://mail.example.com:587",
     },
     from: { required: true },
     username: {},
     password: { label: t("Password"), help: t("The password for signing in to the mail server.") },
-    to: { help: t("These addresses receive test messages and alarms.") },
+    to: { help: t("These addresses receive test messages, and the alarms of the severity that you choose here.") },
+    alarms: {},
     reset_url: {},
   };
   const fields = Object.entries(wording).map(([name, own]) => ({
@@ -94,6 +95,7 @@ export function OutgoingMail() {
           {t("Your invoices do not use this mail server yet.")} <Task title={t("Use it for invoices")} run={link} />
         </p>
       )}
+      {mail.object && <ReadinessOf entity="channel" id={mail.id} />}
       {pending ||
         (mail.object ? (
           <Existing entity={mailServer(mail.entity!)} id={mail.id} />

@@ -159,7 +159,7 @@ export function SellDID() {
           name="monthly_fee"
           title={t("Monthly fee")}
           placeholder={known?.monthly_fee}
-          help={t("The fees start when the number can receive calls.")}
+          help={t("The fees start when the number can receive calls. The first month is charged for its remaining days.")}
         />
         <Input
           name="rate_table"

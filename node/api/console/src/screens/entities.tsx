@@ -19,6 +19,8 @@ export type Extras<T> = ListOptions & {
   /** title and help replace those of the entity, for a list that shows only a part of it. */
   title?: string;
   help?: string;
+  /** intro is shown above the list. */
+  intro?: Content;
   /** create replaces the form that is generated from the settings. */
   create?: { title: string; form: Content };
   /** pageTitle makes an object open as a page of its own instead of a drawer. */
@@ -114,6 +116,7 @@ function ListPage<T>({ entity, extras }: Props<T>) {
       curl={curl(withQuery(entity.path, { where }))}
     >
       <small>{help}</small>
+      {extras.intro}
       {sought && <p class="notice plain">{t("Open a row to change its setting “{0}”.", t(sought.label))}</p>}
       <EntityList<T & Item>
         {...extras}

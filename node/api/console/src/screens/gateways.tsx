@@ -13,6 +13,7 @@ import { type Column, Table } from "../ui/table";
 import { TestCall } from "./call-control";
 import { CarrierConnection, CustomerConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
+import { RouteOrder } from "./route-order";
 import { NewTrunk, Records } from "./later";
 import { Pings } from "./routing";
 import { Quality, qualityColumns } from "./traffic";
@@ -126,7 +127,7 @@ const gateways = (path: string, by: "mapping_gateway" | "routing_gateway"): Extr
 });
 
 export const mappingGateways = gateways("/gateways/mapping", "mapping_gateway");
-export const routingGateways = gateways("/gateways/routing", "routing_gateway");
+export const routingGateways = { ...gateways("/gateways/routing", "routing_gateway"), intro: <RouteOrder /> };
 
 export function GatewaysOf({ account }: { account: Account }) {
   const carrier = account.type === "carrier";

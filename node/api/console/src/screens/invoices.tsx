@@ -119,7 +119,10 @@ function BookPayment({ of: d }: { of: Invoice }) {
 }
 
 function Credit({ of: d }: { of: Invoice }) {
-  const rates = (d.taxes ?? []).filter((x) => !x.untaxed).map((x): [string, string] => [x.tax_rate, `${+x.tax_rate} %`]);
+  const rates = (d.taxes ?? [])
+    .filter((x) => !x.untaxed)
+    .sort((a, b) => +b.net - +a.net)
+    .map((x): [string, string] => [x.tax_rate, `${+x.tax_rate} % · ${money(x.net, d.currency)}`]);
   async function issue({ reason, amount, tax_rate, rebill }: Values, key: string) {
     const body = { reason, ...(amount ? { amount, tax_rate } : {}), rebill: !!rebill };
     await change("POST", `${pathOf(d.number)}/credit-notes`, { key, body });
@@ -191,6 +194,12 @@ function Details({ number }: { number: string }) {
             [t("Due date"), d.due],
             [t("Open amount"), +d.open > 0 && money(d.open, d.currency)],
             [t("For invoice"), d.corrects && <a href={here({ open: d.corrects })}>{d.corrects}</a>],
+            [
+              t("Already credited"),
+              d.credited && (
+                <a href={to("/invoices", { account: d.account, state: "credit-note" })}>{money(d.credited, d.currency)}</a>
+              ),
+            ],
             [t("Reason"), d.reason],
             [t("How to pay"), +d.open > 0 && d.payment_details],
             [t("Last sent"), d.mail_waits ? t("Waiting to be sent") : d.mailed && dateTime(d.mailed)],

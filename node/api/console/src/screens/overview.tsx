@@ -75,7 +75,7 @@ function Findings() {
         rows={findings}
         link={(f) => (f.link ? `#${f.link}` : to(f.path, { open: f.id }))}
         columns={[
-          [t("Name"), (f) => f.id],
+          [t("Name"), (f) => f.id || t("Cluster")],
           [t("Kind"), (f) => label(f.entity)],
           [t("Problem"), (f) => `${serverText(f.problem)} ${serverText(f.fix)}`, "wrap"],
         ]}

@@ -106,7 +106,11 @@ function RecentCalls() {
         empty={t("No calls yet.")}
         columns={[
           [t("Callee"), (r) => [r.callee ?? r.raw_callee, <small>{clock(r.started)}</small>]],
-          [t("Charged"), (r) => (r.answered ? [charge(r), <small>{duration(r.duration)}</small>] : label(r.reason)), "number"],
+          [
+            t("Charged"),
+            (r) => (r.answered ? [charge(r), <small>{duration(r.billed || r.duration)}</small>] : label(r.reason)),
+            "number",
+          ],
         ]}
       />
     </Card>

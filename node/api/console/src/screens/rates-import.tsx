@@ -181,7 +181,7 @@ function Changes({ of }: { of: Import }) {
       {of.impact && <DeckImpact of={of.impact} />}
       {of.called.length > 0 && (
         <p class="notice warn">
-          {t("This file removes the rates of prefixes that were called in the last seven days: {0}", prefixes(of.called))}
+          {t("This file removes rates that were used in the last seven days. Their prefixes are: {0}", prefixes(of.called))}
         </p>
       )}
       {of.moves.length > 0 && (

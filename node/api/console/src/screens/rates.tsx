@@ -24,7 +24,7 @@ export const rateTables: Extras<RateTable> = {
   columns: () => [
     [t("Currency"), (table) => table.currency, undefined, "currency"],
     [t("Calendar"), (table) => table.calendar],
-    [t("Prices"), (table) => count(table.rows), "number", "rows"],
+    [t("Imported prices"), (table) => count(table.rows), "number", "rows"],
   ],
   readOnly: isBought,
   actions: (table) => <Task title={t("Export CSV")} run={() => download(`${pathOf(table)}/export`, `${table.id}.csv`)} />,

@@ -9,6 +9,7 @@ import type { Account } from "../lib/types";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { CarrierConnection, CustomerConnection, newPassword } from "./connection";
+import { RouteOrder } from "./route-order";
 
 export const words = (text?: string) => text?.split(/[\s,]+/).filter(Boolean);
 
@@ -46,7 +47,14 @@ export async function createTrunk(steps: Steps, account: string, carrier: boolea
     const route = carrier && { prefixes, username, password, check_rate: true };
     await steps.send("PUT", child("/gateways/routing", id), { account, protocol, ...address, ...route });
   }
-  return carrier ? <CarrierConnection protocol={protocol} /> : direction !== "out" && <CustomerConnection of={inbound} />;
+  return carrier ? (
+    <>
+      <CarrierConnection protocol={protocol} />
+      <RouteOrder />
+    </>
+  ) : (
+    direction !== "out" && <CustomerConnection of={inbound} />
+  );
 }
 
 type FieldsProps = {

@@ -1,0 +1,33 @@
+// Whether prices decide between carriers, shown wherever an operator adds or compares them.
+import { change } from "../lib/api";
+import { useGet } from "../lib/data";
+import { to } from "../lib/route";
+import { may } from "../lib/session";
+import { t } from "../lib/text";
+import type { Parameter } from "../lib/types";
+import { Action } from "../ui/form";
+
+const name = "ROUTE_ORDER";
+
+export function RouteOrder() {
+  const order = useGet<Parameter>(may("GET /params/{id}") && `/params/${name}`).data?.value;
+  if (!order) return null;
+  const ignoresPrices = !order.includes("cost");
+  return (
+    <div class="row">
+      <span>
+        {t("Route order")}: <a href={to("/params", { q: name })}>{order.replaceAll(",", ", ")}</a>.{" "}
+        {ignoresPrices && t("Prices do not decide which carrier gets a call.")}
+      </span>
+      {ignoresPrices && (
+        <Action
+          title={t("Use least-cost routing")}
+          needs="PUT /params/{id}"
+          run={(_, key) => change("PUT", `/params/${name}`, { key, body: { value: `cost,${order}` } })}
+        >
+          <p>{t("New calls try the cheapest carrier first, unless their mapping gateway or phone has its own route order.")}</p>
+        </Action>
+      )}
+    </div>
+  );
+}
