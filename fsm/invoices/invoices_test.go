@@ -65,7 +65,7 @@ func TestClusterLimits(t *testing.T) {
 }
 
 func TestTenantCannotFillTheItemisedLines(t *testing.T) {
-	s := New(new(core.Env), nil, nil, nil)
+	s := New(new(core.Env), nil, nil, nil, nil)
 	s.ix.countLines("north", maxItemised/2-1)
 	for branch, want := range []uint32{1, 2} {
 		c := &Customer{Branch: []string{"north", "south"}[branch]}
