@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/client"
@@ -130,6 +131,9 @@ func FromResult(r fsm.Result) *Error {
 	}
 	p := New(status, r.Code.String(), "%s", detail)
 	p.Index = r.Index
+	if strings.HasSuffix(detail, billing.ErrFunds.Error()) {
+		p.WithHint("a balance cannot go below its credit limit; book a payment or allow more credit, or lock the account to stop its calls")
+	}
 	switch r.Code {
 	case core.Outdated:
 		p.WithHint("reload the object to see its current settings, and repeat your change if it is still needed")

@@ -96,7 +96,7 @@ function Undo({ of }: { of: AuditedChange }) {
       run={(_, key) => change("POST", `/audit/${of.seq}/undo`, { key })}
     >
       <p>{effects[of.action] ?? t("Undoing this change restores the previous values of these settings:")}</p>
-      <Difference of={of} />
+      <Difference of={{ ...of, changes: of.changes.map((c) => ({ ...c, before: c.after, after: c.before })) }} />
     </Action>
   );
 }

@@ -117,7 +117,7 @@ function ListPage<T>({ entity, extras }: Props<T>) {
     >
       <small>{help}</small>
       {extras.intro}
-      {sought && <p class="notice plain">{t("Open a row to change its setting “{0}”.", t(sought.label))}</p>}
+      {sought && <p class="notice plain">{t("Open or create a row to change its setting “{0}”.", t(sought.label))}</p>}
       <EntityList<T & Item>
         {...extras}
         entity={entity}

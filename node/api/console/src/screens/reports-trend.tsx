@@ -48,9 +48,9 @@ export function Trend({ kind, report, query }: { kind: string; report: Report; q
   const load = () => get<Report>(child("/reports", source), asked, transferTimeout);
   const table = useLoad(!!offered && `trend ${report.from}`, load, pace.once).data?.tables[0];
 
-  // Steps that the period covers only in part are left out, because they would look like a slump.
+  // A partial first step would look like a slump. The last step is shown, because users look for their latest calls.
   const times: number[] = [];
-  for (let time = floor(from); time + step <= to; time = floor(time + 1.5 * step)) if (time >= from) times.push(time);
+  for (let time = floor(from); time < to; time = floor(time + 1.5 * step)) if (time >= from) times.push(time);
   if (!table || times.length < 2) return null;
 
   const rows = table.rows as string[][];

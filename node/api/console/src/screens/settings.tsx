@@ -236,7 +236,21 @@ function Groups({ entity, item, disabled, children }: GroupsProps) {
           </div>
         </details>
       ))}
-      {search && !advanced.some(matches) && <p class="empty">{t("No advanced setting matches your search.")}</p>}
+      {search && !advanced.some(matches) && (
+        <div class="empty">
+          {t("No advanced setting matches your search.")}
+          {entities.value
+            .filter((other) => other.name !== entity.name && may(`GET ${other.path}`))
+            .flatMap((other) =>
+              other.fields
+                .filter((f) => t(f.label).toLowerCase().includes(search.toLowerCase()))
+                .map((f) => (
+                  <a href={to(other.path, { tab: "settings", setting: f.name })}>{`${label(other.name)}: ${t(f.label)}`}</a>
+                )),
+            )
+            .slice(0, 5)}
+        </div>
+      )}
     </div>
   );
 }
