@@ -163,7 +163,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	if b.SourceVia != "udp" || b.Phone != "" || b.MappingGateway != "" || d.is(hops) {
 		c.Flags |= FlagProven
 	}
-	if d.did != nil {
+	if d.did != nil && d.is(incoming) {
 		s.dids.Called(tx, d.did)
 	}
 	s.planRecording(c)

@@ -21,10 +21,6 @@ func (s *State) supplyGaps(n *DID) (gaps []core.Gap) {
 	}
 	if t := s.rates.FindRateTable(n.RateTable); t != nil && t.Active == 0 {
 		gaps = append(gaps, core.Blocker(t.Subject(), "", "Calls to this DID are rejected, because its rate table has no rates.", "Import a rate deck."))
-	} else if t != nil {
-		if _, _, priced := s.rates.LookupRate(t.ID, rates.QueryFor(number.Plain(n.Number), ""), s.env.Now); !priced {
-			gaps = append(gaps, core.Blocker(t.Subject(), "", "Calls to this DID are rejected, because its rate table has no price for it.", "Import a rate deck."))
-		}
 	}
 	return gaps
 }
@@ -36,6 +32,12 @@ func (s *State) Gaps(n *DID) []core.Gap {
 		return nil
 	}
 	gaps := s.supplyGaps(n)
+	// A price can depend on the caller and the hour, so this gap is too uncertain to stop the fees of a later month.
+	if t := s.rates.FindRateTable(n.RateTable); t != nil && t.Active != 0 {
+		if _, _, priced := s.rates.LookupRate(t.ID, rates.QueryFor(number.Plain(n.Number), ""), s.env.Now); !priced {
+			gaps = append(gaps, core.Blocker(t.Subject(), "", "Calls to this DID are rejected, because its rate table has no price for it.", "Import a rate deck."))
+		}
+	}
 	// Without a target, each number of a range rings its own phone.
 	if n.Target == (Target{}) && n.Last != "" && s.directory.HasPhoneWithin(n.Account, n.Number, n.Last) {
 		return gaps
