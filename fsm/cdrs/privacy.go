@@ -29,7 +29,7 @@ func (r *CDR) Anonymize() {
 	r.Source, r.CallerMedia, r.CalleeMedia, r.DestinationAddr = core.Addr{}, core.Addr{}, core.Addr{}, core.Addr{}
 	r.SIPCallIDB, r.Recorded = "", false
 	for i := range r.Attempts {
-		r.Attempts[i].Address, r.Attempts[i].CallID, r.Attempts[i].Signed, r.Attempts[i].Error = core.Addr{}, "", nil, ""
+		r.Attempts[i].Address, r.Attempts[i].CallID, r.Attempts[i].Signed = core.Addr{}, "", nil
 	}
 }
 
@@ -42,7 +42,7 @@ func (r *CDR) Shorten(digits int) {
 	for i := range r.Attempts {
 		a := &r.Attempts[i]
 		numbers, sides = append(numbers, &a.Caller, &a.Callee), append(sides, &a.Gateway)
-		if a.Skipped != "" {
+		if a.Error = ""; a.Skipped != "" {
 			a.Skipped = "skipped"
 		}
 	}
