@@ -35,7 +35,9 @@ export function Purchases({ of }: { of: Account }) {
   async function buy(body: Values, key: string) {
     const subscribes = may("PUT /subscriptions/{id}") && needsSubscription(await get<Package>(child("/packages", body.package)));
     if (!subscribes) return change("POST", path, { body, key });
-    const subscription = child("/subscriptions", `${of.id}-${body.package}`);
+    if (subscriptions?.some((s) => s.package === body.package && s.status !== "ended"))
+      throw new Error(t("The customer already has this subscription. To add a second one, open Subscriptions."));
+    const subscription = child("/subscriptions", `${`${of.id}-${body.package}`.slice(0, 56)}-${key.slice(-6)}`);
     return change("PUT", subscription, { body: { ...body, account: of.id }, key, etag: null });
   }
 

@@ -28,6 +28,7 @@ function Actions({ batch }: { batch: CardBatch }) {
     <div class="row">
       <Action title={t("Generate cards")} subject={batch.id} needs="POST /card-batches/{id}/cards" run={generate} primary>
         <p>{t("The PINs are downloaded as a CSV file. Keep the file safe: they cannot be shown again.")}</p>
+        <p>{t("New cards are inactive. Activate them when you sell them.")}</p>
         <Input name="count" title={t("Number of cards")} type="number" min={1} max={10000 - batch.cards} required />
       </Action>
       {statuses.map(([status, title, effect]) => (

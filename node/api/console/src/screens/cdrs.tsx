@@ -456,7 +456,7 @@ function CallRecord({ seq }: { seq: string }) {
 function Legs({ of: r }: { of: CDR }) {
   return (
     <div class="columns">
-      {r.source && (
+      {(r.source || r.account) && (
         <Card title={t("Customer's side")}>
           <Facts
             of={[

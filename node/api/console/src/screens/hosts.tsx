@@ -167,7 +167,7 @@ function Erase() {
     <Card title={t("Erase a former customer's personal data")}>
       <p>
         {t(
-          "Permanently removes the numbers, addresses, recordings and settings of a deleted account, and all SIP traces up to its last call. Amounts and invoices stay.",
+          "Permanently removes the numbers, addresses, recordings and settings of a deleted account, and the SIP traces of all customers up to its last call. Amounts and invoices stay.",
         )}
       </p>
       <Form

@@ -106,7 +106,7 @@ export function Form({ submit, run, onInput, inline, query, danger, disabled, fo
         <FieldErrors.Provider value={state.fields ?? {}}>{children}</FieldErrors.Provider>
         <div class="submit">
           <Failure error={state.error} />
-          <button class={danger ? "danger" : "primary"} disabled={disabled || state.busy}>
+          <button class={danger ? "danger" : "primary"} onClick={ignoreSecondClick} disabled={disabled || state.busy}>
             {state.busy ? t("Waiting for the cluster…") : submit}
           </button>
           {footer}
@@ -241,4 +241,9 @@ export function Action({ title, subject, needs, primary, danger, run, children }
       )}
     </>
   );
+}
+
+/** ignoreSecondClick keeps a double click on a preview's button from also confirming what the preview shows. */
+function ignoreSecondClick(event: MouseEvent) {
+  if (event.detail > 1) event.preventDefault();
 }
