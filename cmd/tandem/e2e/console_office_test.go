@@ -146,7 +146,7 @@ func (d *consoleUser) setUpReseller() {
 	d.click("Your company")
 	d.fill("Company name", "North Telecom")
 	d.click("Save")
-	d.sees("Saved.")
+	d.sees("Invoices lack the seller's address")
 	d.click("Prices")
 	d.sees("7.00")
 	d.seesNo("Add price")

@@ -73,3 +73,37 @@ func TestConsoleSellsAndInvoicesADID(t *testing.T) {
 	d.click("Confirm")
 	d.sees("-000001")
 }
+
+// The customer's page sells a monthly package, and a CDR names the error of a carrier that cannot be reached.
+func TestConsoleSubscribesAndExplains(t *testing.T) {
+	l := initializedWith(t, 1)
+	l.start(l.nodes[0])
+	l.ready()
+	d := consoleUserAt(t, l)
+	d.loadAxe()
+	d.click("New carrier")
+	d.fill("ID", "telco", "Server address", otherCarrier, "Price per minute", "6")
+	d.click("Create carrier", "Back to the overview", "New customer")
+	d.fill("ID", "acme", "IP addresses", newCustomer, "Price per minute", "60", "Credit limit", "100")
+	d.click("Create customer", "Open acme")
+
+	_, _, err := l.api.Raw(t.Context(), "PUT", "/packages/monthly", "", []byte(`{"currency": "USD", "price": "5", "time": 600, "period": "month"}`))
+	succeeds(t, err)
+	d.run(`location.hash = "/customers?open=acme&tab=packages"`)
+	d.click("Buy")
+	d.fill("Package", "monthly")
+	d.sees("pays 5.00 USD for each period")
+	d.click("Confirm")
+	d.sees("Next charge")
+	d.inspect("subscription")
+
+	l.must("gateway", "set", "telco", "--role", "routing", "--protocol", "h323", "--addrs", otherCarrier+":1720", "--no-health-check")
+	defer d.dial(newCustomer, "442079", load.CallersConfig{CPS: 10, Calls: 1, Talk: time.Second})()
+	within(t, stepTimeout, "the call has a CDR", func() (bool, string) {
+		_, why, code := l.command("cdr", "show", "1")
+		return code == 0, why
+	})
+	d.run(`location.hash = "/cdrs?open=1"`)
+	d.sees("could not connect: connection refused", "Test the gateway")
+	d.inspect("refused connection")
+}

@@ -48,6 +48,8 @@ var consoleScreens = []struct{ name, address, text string }{
 	{"parameters", "/params?q=login", "SS_MAX_LOGIN_FAILED"},
 	{"audit", "/audit", "wangiri"},
 	{"users", "/users", "Portal"},
+	{"company", "/company", "Company name"},
+	{"identity-provider", "/identity-providers?open=staff&tab=settings", "Issuer URL"},
 	{"sessions", "/sessions", "This session"},
 	{"tokens", "/tokens", "Revoke"},
 	{"help", "/help", "Tutorial: your first billed call"},
@@ -76,8 +78,8 @@ func TestConsoleScreens(t *testing.T) {
 
 	b.click("✕")
 	b.zoomChart()
-	// A TLS certificate needs a real authority, and the other screens depend on random traffic.
-	mayBeEmpty := map[string]bool{"certificates": true, "Fraud": true, "quality": true}
+	// A TLS certificate needs a real authority, the company needs no uploaded font, and the other screens depend on random traffic.
+	mayBeEmpty := map[string]bool{"certificates": true, "Your company": true, "Fraud": true, "quality": true}
 	inspectMenu := func(name string) {
 		b.visitMenu(func(screen string) {
 			if name == "menu" && !mayBeEmpty[screen] && eval[bool](b, `return !!top.querySelector("div.empty") && !top.querySelector("tbody tr")`) {

@@ -167,7 +167,7 @@ function reach(e: BlacklistEntry) {
 }
 
 const timeLeft = (e: BlacklistEntry) =>
-  e.until ? duration(Math.max(Date.parse(e.until) - Date.now(), 0) / 1000) : t("Until it is removed");
+  e.until ? duration(Math.max(Date.parse(e.until) - Date.now(), 0) / 1000) : t("No expiry");
 
 /** callsOfEntry links to the CDRs of an entry. An IPv6 address stands for its /64. */
 const callsOfEntry = ({ list, number }: BlacklistEntry) =>

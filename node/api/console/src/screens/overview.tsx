@@ -69,18 +69,29 @@ function Nodes({ down }: { down: string[] }) {
 function Findings() {
   const findings = useList<SettingFinding>(may("GET /findings") && "/findings", {}, pace.once).data?.items;
   if (!findings?.length) return null;
+  const table = (rows: SettingFinding[]) => (
+    <Table
+      rows={rows}
+      link={(f) => (f.link ? `#${f.link}` : to(f.path, { open: f.id }))}
+      columns={[
+        [t("Name"), (f) => f.id || t("Cluster")],
+        [t("Kind"), (f) => label(f.entity)],
+        [t("Problem"), (f) => `${serverText(f.problem)} ${serverText(f.fix)}`, "wrap"],
+      ]}
+    />
+  );
+  const blocking = findings.filter((f) => f.blocks);
+  const warnings = findings.filter((f) => !f.blocks);
   return (
-    <Card title={t("Settings to check")}>
-      <Table
-        rows={findings}
-        link={(f) => (f.link ? `#${f.link}` : to(f.path, { open: f.id }))}
-        columns={[
-          [t("Name"), (f) => f.id || t("Cluster")],
-          [t("Kind"), (f) => label(f.entity)],
-          [t("Problem"), (f) => `${serverText(f.problem)} ${serverText(f.fix)}`, "wrap"],
-        ]}
-      />
-    </Card>
+    <>
+      {blocking.length > 0 && <Card title={t("Settings to check")}>{table(blocking)}</Card>}
+      {warnings.length > 0 && (
+        <details>
+          <summary>{t("Settings that may not work as intended ({0})", warnings.length)}</summary>
+          <Card>{table(warnings)}</Card>
+        </details>
+      )}
+    </>
   );
 }
 

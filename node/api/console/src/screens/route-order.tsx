@@ -15,10 +15,10 @@ export function RouteOrder() {
   const ignoresPrices = !order.includes("cost");
   return (
     <div class="row">
-      <span>
+      <p>
         {t("Route order")}: <a href={to("/params", { q: name })}>{order.replaceAll(",", ", ")}</a>.{" "}
         {ignoresPrices && t("Prices do not decide which carrier gets a call.")}
-      </span>
+      </p>
       {ignoresPrices && (
         <Action
           title={t("Use least-cost routing")}

@@ -25,7 +25,7 @@ export function Toast() {
     box.current!.togglePopover(false);
     if (!shown && !busy) return;
     box.current!.showPopover();
-    const timer = setTimeout(() => message.set(undefined), toastTime);
+    const timer = setTimeout(() => message.value === shown && message.set(undefined), toastTime);
     return () => clearTimeout(timer);
   }, [shown, busy]);
   return (
