@@ -31,9 +31,9 @@ type Options struct {
 	// Resend lists the pauses between retransmissions of an INVITE over UDP. After the last pause there are no more
 	// retransmissions. If it is empty, the intervals of RFC 3261 apply.
 	Resend []time.Duration
-	// DeferAck delays the ACK for a failure response over UDP until Acknowledge is called or the response is
-	// retransmitted. If this node fails before then, the peer retransmits the response to the node that takes over the
-	// call.
+	// DeferAck delays the ACK for a failure response until Acknowledge or Cancel is called, but for at most T2. If this
+	// node fails before then, the peer repeats the response to the node that takes over the call. DeferAck has no effect
+	// over H323, or on an INVITE that was cancelled or has timed out.
 	DeferAck bool
 	// Hangup marks a BYE that is sent because the other party of the call has hung up. This package only hands the flag
 	// to [Config.Permit].
@@ -70,6 +70,7 @@ type ClientTx struct {
 	on       ResponseFunc
 	cancel   Headers // extra headers for the CANCEL
 	canceled bool    // Cancel was called
+	owesAck  bool    // see Options.DeferAck
 	left     bool    // the request has been sent at least once
 	opens    bool    // the request is outside of any dialog
 	timer    timer
@@ -123,6 +124,7 @@ func (e *Endpoint) Send(req *Request) error {
 // Reason, are added to the CANCEL. Cancel returns ErrBusy if the endpoint is overloaded.
 func (tx *ClientTx) Cancel(headers ...Header) error {
 	return tx.shard.command(func(now time.Time) {
+		tx.sendOwedAck()
 		if tx.method != INVITE || tx.canceled || tx.state > clientAbandoned {
 			return
 		}
@@ -266,22 +268,18 @@ func (tx *ClientTx) receiveInvite(res *Response, now time.Time) {
 		if tx.state != clientAccepted {
 			tx.state, tx.resend = clientAccepted, time.Time{}
 			tx.end = now.Add(64 * tx.shard.e.cfg.T1) // timer M
-			tx.req, tx.out.raw = nil, nil
+			tx.req, tx.out.raw, tx.opts = nil, nil, Options{}
 			tx.shard.e.exemptSource(res.Source.Addr.Addr())
 		}
 		tx.deliver(res)
 	case tx.state == clientAccepted:
 	case tx.state == clientCompleted:
 		tx.shard.e.stats.RetransmitsIn.Add(1)
-		tx.shard.send(tx.out, nil) // resend the ACK
-	default:
-		late := tx.state == clientAbandoned
-		tx.ack(res)
-		tx.state = clientCompleted
-		if !late {
-			tx.deliver(res)
+		if !tx.owesAck {
+			tx.shard.send(tx.out, nil) // resend the ACK
 		}
-		tx.linger(now, 64*tx.shard.e.cfg.T1) // timer D: at least 32 s
+	default:
+		tx.rejected(res, now)
 	}
 }
 
@@ -335,22 +333,40 @@ func (tx *ClientTx) sendCancel(now time.Time) {
 	c.start(now)
 }
 
-// ack acknowledges a failure response (RFC 3261 section 17.1.1.3) and keeps the ACK for retransmission.
-func (tx *ClientTx) ack(res *Response) {
+// rejected handles the failure response to an INVITE (RFC 3261 section 17.1.1.3). From now on, the transaction keeps
+// only its ACK.
+func (tx *ClientTx) rejected(res *Response, now time.Time) {
+	cfg, on, late := &tx.shard.e.cfg, tx.on, tx.state == clientAbandoned
+	deferred := tx.opts.DeferAck && !late && !tx.canceled && tx.out.dest.Transport != H323
 	tx.out, _ = tx.shard.e.packet(tx.relatedRequest(ACK, res.To))
-	tx.req, tx.cancel = nil, nil
-	if !tx.opts.DeferAck || tx.out.dest.Transport.Stream() {
-		tx.shard.send(tx.out, nil)
+	tx.req, tx.cancel, tx.on, tx.opts = nil, nil, nil, Options{}
+	tx.state, tx.owesAck = clientCompleted, true
+	tx.resend, tx.end = now.Add(cfg.T2), now.Add(64*cfg.T1) // timer D: at least 32 s
+	if !deferred {
+		tx.sendOwedAck()
+	}
+	if !late && on != nil {
+		on(res, nil)
 	}
 }
 
 // Acknowledge sends the ACK that Options.DeferAck delayed. It returns ErrBusy if the endpoint is overloaded.
 func (tx *ClientTx) Acknowledge() error {
-	return tx.shard.command(func(time.Time) {
-		if tx.state == clientCompleted && !tx.out.dest.Transport.Stream() {
-			tx.shard.send(tx.out, nil)
-		}
-	})
+	return tx.shard.command(func(time.Time) { tx.sendOwedAck() })
+}
+
+// sendOwedAck sends the ACK for a failure response, unless it has been sent already.
+func (tx *ClientTx) sendOwedAck() {
+	if !tx.owesAck || tx.state == clientEnded {
+		return
+	}
+	tx.owesAck, tx.resend = false, time.Time{}
+	tx.shard.send(tx.out, nil)
+	if tx.out.dest.Transport.Stream() {
+		tx.finish()
+	} else {
+		tx.schedule()
+	}
 }
 
 // relatedRequest builds a CANCEL or ACK that belongs to the INVITE's transaction.
@@ -377,10 +393,7 @@ func (tx *ClientTx) deliver(res *Response) {
 // linger keeps the transaction for a while to absorb late retransmissions. This is needed only over UDP.
 func (tx *ClientTx) linger(now time.Time, d time.Duration) {
 	tx.resend, tx.end = time.Time{}, now.Add(d)
-	tx.on = nil
-	if tx.method != INVITE {
-		tx.out.raw = nil
-	}
+	tx.on, tx.out.raw = nil, nil
 	if tx.out.dest.Transport.Stream() {
 		tx.finish()
 	}
@@ -390,6 +403,10 @@ func (tx *ClientTx) linger(now time.Time, d time.Duration) {
 func (tx *ClientTx) fire(now time.Time) {
 	if !tx.end.After(now) {
 		tx.expire(now)
+		return
+	}
+	if tx.owesAck {
+		tx.sendOwedAck()
 		return
 	}
 	if tx.method == INVITE && tx.state == clientProceeding {

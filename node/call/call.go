@@ -72,6 +72,9 @@ func (c *Call) step(now time.Time, ev event) []action {
 	c.actions = nil
 	c.handle(now, ev)
 	c.hunt.followOpenLegs(now)
+	if c.journal.drained() && c.phase != ending {
+		c.hunt.acknowledgeFailures()
+	}
 	for i := range c.legs {
 		if err := c.legs[i].Fault(); err != nil {
 			c.do(bug{err})
@@ -175,7 +178,7 @@ func (c *Call) drop() {
 	c.announcer.refuse(false)
 	c.media.retire()
 	c.stopDeadlines()
-	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.asks = nil, nil, nil, 0
+	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.hunt.unacked, c.asks = nil, nil, nil, nil, 0
 	c.legs[media.A].End()
 	c.legs[media.B].End()
 	c.enter(over)

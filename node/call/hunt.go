@@ -29,6 +29,7 @@ type hunt struct {
 	followed    int             // number of redirects followed
 	contacts    []string        // Contacts of a 3xx that is passed to the caller
 	dead        []sip.DialogKey // early dialogs that were ended before the call was answered
+	unacked     []*sip.ClientTx // INVITEs whose failure response awaits its ACK; see acknowledgeFailures
 	winner      *attempt        // the attempt whose 200 answered the call
 	calledPhone string          // the number of the phone that has answered; set when the candidates are freed
 	abandoning  *attempt        // the attempt for which route failover is waiting; see abandonRoute
@@ -221,6 +222,7 @@ func (h *hunt) sendInvite(now time.Time, t *attempt) {
 		resend, _ = directory.ParseResend(candidate.Profile.Resend) // validated when the profile was saved
 	}
 	first := cmp.Or(candidate.FirstTry, lasts(resend), h.kit.cfg.FirstTry, h.params().FirstResponse)
+	h.acknowledgeFailures()
 	h.do(dial{attempt: t, first: min(first, wait), resend: resend})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
-	"slices"
 	"time"
 
 	"tandem/fsm/core"
@@ -28,22 +27,23 @@ func (h *hunt) response(now time.Time, ev response) {
 		h.provisional(now, t, ev.res)
 	case ev.res.Status < 300:
 		h.accepted(now, t, ev.res)
-	case h.defersAcks() && t.tx != nil:
-		ack, ended := acknowledge{t.tx}, h.phase >= ending
-		if h.failed(now, t, ev.res); h.phase == ending && !ended {
-			h.journal.withheld = append(h.journal.withheld, ack)
-		} else {
-			h.actions = slices.Insert(h.actions, 0, action(ack)) // send the ACK before the next INVITE
-		}
 	default:
+		if t.tx != nil {
+			h.unacked = append(h.unacked, t.tx)
+		}
 		h.failed(now, t, ev.res)
 	}
 }
 
-// defersAcks reports whether the ACK for a callee's failure response must wait until the call's end is committed. If
-// this node dies first, the callee's retransmissions tell the new node of the failure. This keeps a party that is
-// waiting to be connected to the callee from being charged further.
-func (h *hunt) defersAcks() bool { return h.legs[media.A].vacant() }
+// acknowledgeFailures sends the ACKs for the callees' failure responses. After its ACK, a callee never repeats the
+// response, and a new owner would wait for that callee until the ring timeout. So the ACKs wait until the consequence
+// of the failure is committed, or until the next INVITE is sent, whose responses show a new owner how far the call has come.
+func (h *hunt) acknowledgeFailures() {
+	for _, tx := range h.unacked {
+		h.do(acknowledge{tx})
+	}
+	h.unacked = nil
+}
 
 // unreached handles an INVITE that timed out or could not be sent. The gateway's next address is tried, if it has one.
 func (h *hunt) unreached(now time.Time, t *attempt, err error) {

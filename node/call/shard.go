@@ -387,7 +387,7 @@ func (s *shard) execute(call *Call, a action) {
 			a.attempt.tx.Cancel(call.carry.Cancel(a.attempt.req, call.setup.invite.CallID, a.headers)...)
 		}
 	case acknowledge:
-		_ = a.tx.Acknowledge() // on failure, the peer retransmits its response
+		_ = a.tx.Acknowledge() // on failure, a timer sends the ACK
 	case remind:
 		_ = a.tx.Remind() // on failure, the ringing timeout ends the attempt
 	case confirm:
@@ -427,7 +427,7 @@ func (s *shard) execute(call *Call, a action) {
 
 func (s *shard) dial(call *Call, a dial) {
 	id, listener, t := call.id, call.listener, a.attempt
-	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend, DeferAck: call.hunt.defersAcks()}
+	opts := sip.Options{FirstResponse: a.first, Restored: t.restored, Resend: a.resend, DeferAck: true}
 	opts.Remind, opts.Rerun = !call.hunt.barred && call.takeover.displaced == nil, call.hunt.inherited
 	if invite := t.req; t.restored && call.takeover.displaced != nil {
 		opts.Canceled = func(res *sip.Response, _ error) {

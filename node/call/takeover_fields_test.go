@@ -46,7 +46,7 @@ var unsaved = map[string]string{
 	"is used only until the answer": `
 		announcer refusal
 		carry Answer bare emergency invite
-		hunt abandoning barred best contacts dead followed forwarded inherited next redirects ringBy seized timerC winner
+		hunt abandoning barred best contacts dead followed forwarded inherited next redirects ringBy seized timerC unacked winner
 		hunt.attempts abandoned answered cancelSeen canceled candidate closed forks heard interval number offerless rang
 		hunt.attempts from req restored retries sdp started turn tx uncovered
 		media claimed rings rtp codec callerCodec

@@ -309,3 +309,32 @@ func TestWithheldPrackUsesWaiverBudget(t *testing.T) {
 		}
 	})
 }
+
+// A callee rejects a ringing call, and the node dies before it can commit that. The next owner must learn of the
+// rejection, or the caller would hear ringing until the ring timeout.
+func TestRejectionSurvivesTakeover(t *testing.T) {
+	for name, callees := range map[string]func(*world) []*phone{
+		"gateway":  func(w *world) []*phone { return []*phone{w.one} },
+		"contacts": (*world).registers,
+	} {
+		for _, lives := range []time.Duration{0, 2 * time.Second} {
+			bubble(t, name, "10", func(t *testing.T, w *world) {
+				all := callees(w)
+				w.caller.call("4420")
+				for _, status := range []int{180, 486} {
+					settle()
+					w.ledger.setDeaf(status == 486)
+					for _, p := range all {
+						p.says(status, false)
+					}
+				}
+				pause(lives)
+				w.ledger.forget()
+				w.restart(0)
+				pause(sip.DefaultT2)
+				w.caller.want(100, 180, 486)
+				w.over()
+			})
+		}
+	}
+}

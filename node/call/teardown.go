@@ -240,6 +240,7 @@ func (td *teardown) settled(now time.Time) {
 
 // sendWaiting sends the responses that waited for the commit: the 200 to a BYE, or the failure response to an INVITE.
 func (td *teardown) sendWaiting() {
+	td.hunt.acknowledgeFailures()
 	td.journal.release()
 	for _, w := range td.waiting {
 		td.do(w)
