@@ -7,9 +7,10 @@ import (
 
 	"tandem/chaos/sim"
 	"tandem/cluster"
+	"tandem/cluster/pace"
 )
 
-// TestBusyClusterSharesEntries offers the commands of 200 calls per second. Half of them are deferrable.
+// TestBusyClusterSharesEntries offers the commands of 200 calls per second.
 func TestBusyClusterSharesEntries(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {
 		leader := l.leader()
@@ -21,11 +22,8 @@ func TestBusyClusterSharesEntries(t *testing.T) {
 			if i == warm {
 				before = leader.cluster().Applied()
 			}
-			cmd, began := cluster.Command{Body: []byte("x"), Deferrable: i%2 == 0}, time.Now()
-			limit := 7 * time.Millisecond
-			if cmd.Deferrable {
-				limit += 10 * time.Millisecond
-			}
+			cmd, began := cluster.Command{Body: []byte("x")}, time.Now()
+			const limit = pace.Period + 4*time.Millisecond
 			all.Add(1)
 			l.nodes[i%3].cluster().Submit(cmd, func(_ cluster.Result, err error) {
 				defer all.Done()
@@ -35,12 +33,43 @@ func TestBusyClusterSharesEntries(t *testing.T) {
 			})
 			time.Sleep(time.Second / perSecond)
 		}
-		if n := leader.cluster().Applied() - before; n > 201 {
+		if n := leader.cluster().Applied() - before; n > 51 {
 			t.Errorf("%d entries in one second", n)
 		}
 		all.Wait()
 		l.equal(warm + perSecond)
 	})
+}
+
+// TestDistantNodesDoNotQueue checks the mean commit delay between sites. A commit needs one round trip on the leader and
+// two on a follower. Raft sends one request at a time, which adds half a round trip on average.
+func TestDistantNodesDoNotQueue(t *testing.T) {
+	const roundTrip = 80 * time.Millisecond
+	for _, perSecond := range []int{80, 800} {
+		bubble(t, 3, func(t *testing.T, l *lab) {
+			leader := l.leader()
+			for _, a := range l.nodes {
+				for _, b := range l.nodes {
+					l.net.EditLink(a.host, b.host, func(k *sim.Link) { k.Delay = roundTrip / 2 })
+				}
+			}
+			for i := range 4 * perSecond {
+				l.nodes[i%3].cluster().Submit(cluster.Command{Body: []byte("x")}, func(cluster.Result, error) {})
+				time.Sleep(time.Second / time.Duration(perSecond))
+			}
+			for _, n := range l.nodes {
+				limit := 3*roundTrip/2 + 3*pace.Period/2
+				if n != leader {
+					limit += roundTrip
+				}
+				mean, ok := n.cluster().CommitDelay()
+				if t.Logf("%d commands per second, leader %v: %v", perSecond, n == leader, mean); !ok || mean > limit {
+					t.Errorf("want at most %v", limit)
+				}
+			}
+			l.equal(4 * perSecond)
+		})
+	}
 }
 
 // TestReadCoversWhatAFollowerHasApplied checks reads while a follower knows of a commit that the leader does not know

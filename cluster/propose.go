@@ -32,8 +32,6 @@ type Command struct {
 	Since time.Time
 	// Until is the time at which the node stops retrying the command. Zero means DefaultCommitWait from now.
 	Until time.Time
-	// If Deferrable is set, a busy node may delay the command by up to 10 ms to batch it with other commands.
-	Deferrable bool
 }
 
 // Result is the result of applying a command on the leader.

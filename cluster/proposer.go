@@ -26,8 +26,6 @@ const (
 	// maxUrgent is the maximum number of queued commands in each priority class except PriorityStart. Even a fully
 	// loaded node stays below this limit, so reaching it indicates a bug in the code that submits commands.
 	maxUrgent = 1 << 16
-	// maxBatches is the maximum number of batches that a node has in flight.
-	maxBatches = 2
 	// retryPause is the longest wait before a batch is retried because there was no leader. The wait starts at
 	// firstPause, since a new leader is ready almost at once, and doubles with each retry.
 	retryPause = 20 * time.Millisecond
@@ -68,7 +66,7 @@ type proposer struct {
 	incarnationID uint64         // the incarnation to which low and next belong
 	low           uint64         // lowest sequence number that may still be in the map open
 	next          uint64         // next sequence number
-	inFlight      int            // batches in flight
+	inFlight      int            // weight of the batches in flight
 	pause         time.Time      // no batch is sent to the paused leader before this time
 	paused        leaderInfo     // the leader to which pause applies
 	rest          time.Duration  // length of the last pause
@@ -134,16 +132,12 @@ func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 	}
 	p.proposed.Add(1)
 	p.pace.Arrived(1, now)
-	due := now
-	if o.cmd.Deferrable {
-		due = now.Add(p.pace.DeferDelay(now))
-	}
-	sooner := p.queue.Len() == 0 || due.Before(p.due)
-	if sooner {
-		p.due = due
+	first := p.queue.Len() == 0
+	if first {
+		p.due = p.pace.BatchDue(now)
 	}
 	p.queue.Push(queue.Item[*op]{Value: o, Class: o.cmd.Priority, Flow: o.cmd.Flow, Size: len(o.cmd.Body), Since: now})
-	if sooner || p.queue.Full() {
+	if first || p.queue.Full() {
 		p.wakeUp()
 	}
 	return victim, nil
@@ -277,7 +271,7 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []queue.It
 		return nil, time.Hour
 	}
 	room := min(maxEntryCommands, maxOpen-int(p.next-p.low))
-	if leader.id == "" || p.queue.Len() == 0 || p.inFlight >= maxBatches || room <= 0 {
+	if leader.id == "" || p.queue.Len() == 0 || p.inFlight >= queue.Window || room <= 0 {
 		return nil, sweepEvery
 	}
 	var linger time.Duration
@@ -286,9 +280,6 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []queue.It
 	}
 	if !p.queue.Full() {
 		linger = max(linger, p.due.Sub(now))
-		if p.inFlight > 0 && leader.id != p.node {
-			linger = max(linger, p.pace.NextBatch(now))
-		}
 	}
 	if linger > 0 {
 		return nil, linger
@@ -297,17 +288,13 @@ func (p *proposer) nextBatch(leader leaderInfo, now time.Time) (batch []queue.It
 	if !live { // deadlines need log time, which is unknown until a peer has answered a ping
 		return nil, sweepEvery
 	}
-	p.pace.Left(now)
-	p.inFlight++
 	batch = p.queue.Take(room)
+	p.inFlight += queue.Weight(batch)
 	for _, it := range batch {
 		if o := it.Value; o.seq == 0 {
 			o.seq, o.incarnationID, o.low, o.deadline = p.next, p.incarnationID, p.low, logNow+deadline.Microseconds()
 			p.open[o.seq] = o
 			p.next++
-			if o.cmd.Deferrable { // a voluntary wait must not count as a sign of overload
-				o.queued = now
-			}
 		}
 	}
 	return batch, 0
@@ -390,7 +377,7 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 	var again []queue.Item[*op]
 	now := time.Now()
 	p.mu.Lock()
-	p.inFlight--
+	p.inFlight -= queue.Weight(batch)
 	for i, it := range batch {
 		o := it.Value
 		switch {

@@ -10,11 +10,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"tandem/chaos/plant"
+	"tandem/cluster/internal/queue"
 )
 
 // maxDeferred is the number of entries whose results a paused replica delivers after it has resumed. A paused leader
 // accepts no commands, so only the entries that were in flight need them.
-const maxDeferred = 4 * maxEntries
+const maxDeferred = 2 * queue.Window
 
 // errPaused is the result of an entry that a paused replica has not applied.
 var errPaused = errors.New("the replica is paused")

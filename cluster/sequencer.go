@@ -15,13 +15,9 @@ import (
 )
 
 const (
-	// maxEntries is the maximum number of log entries that the leader replicates at once. Commands that arrive in the
-	// meantime are batched into the next entry. With a higher limit, the batches would be smaller and each command
-	// would cost more. With a lower limit, the disks would sometimes be idle.
-	maxEntries = 2
-	// maxQueued is the maximum number of commands that wait at the leader. Each node sends at most two batches, so this
-	// is enough for 64 nodes.
-	maxQueued = 64 * maxBatches * maxEntryCommands
+	// maxQueued is the maximum number of commands that wait at the leader. Each node has fewer than three full batches
+	// in flight, so this is enough for 64 nodes.
+	maxQueued = 64 * 3 * maxEntryCommands
 	// tickEvery is the maximum interval between log entries while the state has a pending deadline. Empty entries
 	// (ticks) fill the gaps, so that log time advances.
 	tickEvery = 500 * time.Millisecond
@@ -51,9 +47,10 @@ type sequencer struct {
 	ready    bool   // the first entry of the term has been applied
 	term     uint64 // the term in which this node leads
 	held     bool   // no entries are proposed, because the leadership is being transferred
-	inFlight int
+	inFlight int    // weight of the entries in flight
 	pace     pace.Meter
 	last     time.Time // when the newest entry was proposed
+	due      time.Time // when the queued commands must be proposed
 
 	entries, commands atomic.Uint64
 }
@@ -102,6 +99,9 @@ func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 		s.queue.Push(queue.Item[pending]{Value: pending{r, b, i}, Class: r.class, Flow: r.flow, Size: len(r.envelope), Since: now})
 	}
 	s.pace.Arrived(len(reqs), now)
+	if first {
+		s.due = s.pace.EntryDue(now, s.last)
+	}
 	if first || s.queue.Full() { // otherwise the loop already knows when to propose the next entry
 		s.wakeUp()
 	}
@@ -211,7 +211,7 @@ func (s *sequencer) leads() (term uint64, ok bool) {
 func (s *sequencer) nextEntry(now time.Time) (entry []queue.Item[pending], wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready || s.held || s.inFlight >= maxEntries {
+	if !s.ready || s.held || s.inFlight >= queue.Window {
 		return nil, time.Hour
 	}
 	if s.paused() != nil {
@@ -227,16 +227,16 @@ func (s *sequencer) nextEntry(now time.Time) (entry []queue.Item[pending], wait 
 			return nil, pace.Until(tickEvery)
 		}
 		s.last = now
-		s.inFlight++
+		s.inFlight += queue.Weight(entry)
 		return []queue.Item[pending]{}, 0
 	}
-	if linger := s.pace.NextEntry(now); linger > 0 && !s.queue.Full() {
+	if linger := s.due.Sub(now); linger > 0 && !s.queue.Full() {
 		return nil, linger
 	}
-	s.pace.Left(now)
-	s.inFlight++
+	entry = s.queue.Take(maxEntryCommands)
+	s.inFlight += queue.Weight(entry)
 	s.last = now
-	return s.queue.Take(maxEntryCommands), 0
+	return entry, 0
 }
 
 // propose appends a batch of commands to the Raft log as one entry. When the entry has been applied, it returns each
@@ -253,11 +253,11 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []queue.Item[pending]
 	flights.Go(func() {
 		out, err := s.answerOf(f, len(entry))
 		s.mu.Lock()
-		if s.inFlight == maxEntries {
+		if s.inFlight >= queue.Window {
 			s.wakeUp()
 		}
-		s.inFlight--
-		next := s.pace.NextEntry(time.Now())
+		s.inFlight -= queue.Weight(entry)
+		next := time.Until(s.pace.EntryDue(time.Now(), s.last))
 		s.mu.Unlock()
 		if err == nil {
 			s.hint(origins(entry), committed{term, f.Index()}, next)

@@ -59,7 +59,7 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		return
 	}
 	p.cluster.Submit(cluster.Command{
-		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until, Deferrable: deferrable(cmd.Body.Kind()),
+		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until,
 	}, func(r cluster.Result, err error) {
 		if err != nil {
 			done(fsm.Result{}, err)
@@ -67,12 +67,6 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		}
 		done(fsm.DecodeResult(r.Data))
 	})
-}
-
-// deferrable reports whether commands of this kind may be delayed by a few milliseconds to be batched. This applies to
-// commands that do not hold up the setup of a call.
-func deferrable(kind core.Kind) bool {
-	return kind == core.KindProgress || kind == core.KindExtendCall || kind == core.KindEndCall
 }
 
 // Propose commits an administrative command and waits for its result. The key is an optional idempotency key.

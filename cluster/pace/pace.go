@@ -11,27 +11,22 @@ type Meter struct {
 	from  time.Time // start of the current measurement
 	count int       // commands that arrived during the current measurement
 	rate  float64   // commands per second in the last measurement
-	last  time.Time // when the last batch was sent
 }
 
 // measureFor is the interval over which the command rate is measured. It is long enough to distinguish steady load from
 // a burst.
 const measureFor = 100 * time.Millisecond
 
-// The rates below are in commands per second. For comparison, each answered call commits four commands, and call setup
-// has to wait for two of them.
+// Period is the interval between the batches of a busy node. The set-up of a call waits for two commits, and so on
+// average for one Period.
+const Period = 20 * time.Millisecond
+
 const (
-	// When the cluster handles at least busyRate commands per second, log entries are written at least busyGap apart.
-	// This delays call setup by about busyGap. At heavyRate commands per second or more, the minimum gap is heavyGap.
-	busyRate, busyGap   = 300, 5 * time.Millisecond
-	heavyRate, heavyGap = 2000, 10 * time.Millisecond
-	// deferRate is a rate in commands per second, and deferDelay is a duration. At or above this rate, a node delays a
-	// non-urgent command for up to this duration, so that it can be sent in one batch with later commands.
-	deferRate, deferDelay = 100, 10 * time.Millisecond
-	// denseRate is the number of commands per second at which a node starts to send only one batch at a time, and so
-	// one batch per log entry. The node then waits for the results of each batch before it sends the next. denseGap
-	// limits that wait, in case the disks or the network are slow.
-	denseRate, denseGap = 600, heavyGap + 10*time.Millisecond
+	// busyNode and busyCluster are the commands per second from which a node and the leader collect commands. An
+	// answered call commits four commands.
+	busyNode, busyCluster = 100, 300
+	// gather is how long the leader waits after one node's batch for the batches of the other nodes.
+	gather = 2 * time.Millisecond
 )
 
 // Arrived records the arrival of n commands.
@@ -46,43 +41,25 @@ func (m *Meter) Arrived(n int, now time.Time) {
 	m.count += n
 }
 
-// Left records the time of the most recent send: either a batch of commands or a log entry.
-func (m *Meter) Left(now time.Time) { m.last = now }
-
-// NextEntry returns how long the leader should wait before it proposes the next log entry.
-func (m *Meter) NextEntry(now time.Time) time.Duration {
-	switch {
-	case m.reaches(heavyRate, now):
-		return m.rest(heavyGap, now)
-	case m.reaches(busyRate, now):
-		return m.rest(busyGap, now)
+// BatchDue returns when a node should send a command that arrives now. A busy node sends at the next multiple of
+// [Period] on the wall clock, so that the batches of all nodes reach the leader together.
+func (m *Meter) BatchDue(now time.Time) time.Time {
+	if !m.reaches(busyNode, now) {
+		return now
 	}
-	return 0
+	return now.Add(Period - time.Duration(now.UnixNano())%Period)
 }
 
-// NextBatch returns how long a follower should wait for the results of its last batch before it sends another batch.
-func (m *Meter) NextBatch(now time.Time) time.Duration {
-	if !m.reaches(denseRate, now) {
-		return 0
+// EntryDue returns when the leader should write a batch that arrives now, given the time of its last log entry. Batches
+// that arrive out of step, from distant nodes or because the clocks differ, cause at most two entries per [Period].
+func (m *Meter) EntryDue(now, last time.Time) time.Time {
+	if !m.reaches(busyCluster, now) {
+		return now
 	}
-	return m.rest(denseGap, now)
-}
-
-// DeferDelay returns how long to delay a non-urgent command so that it can share a log entry with a later command. It
-// returns 0 when commands arrive too rarely for waiting to help.
-func (m *Meter) DeferDelay(now time.Time) time.Duration {
-	if !m.reaches(deferRate, now) {
-		return 0
-	}
-	return deferDelay
+	return now.Add(max(gather, Period/2-now.Sub(last)))
 }
 
 // reaches reports whether commands currently arrive at the given rate or faster.
 func (m *Meter) reaches(rate float64, now time.Time) bool {
 	return m.rate >= rate && now.Sub(m.from) < 2*measureFor
-}
-
-// rest returns how much longer to wait until the given gap has passed since the last batch.
-func (m *Meter) rest(gap time.Duration, now time.Time) time.Duration {
-	return max(0, gap-now.Sub(m.last))
 }

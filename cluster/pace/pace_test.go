@@ -7,35 +7,30 @@ import (
 )
 
 func TestMeterHoldsOnlyAStream(t *testing.T) {
+	const phase = 5 * time.Millisecond
 	for _, c := range []struct {
-		rate                     int
-		entry, batch, deferDelay time.Duration
+		rate                    int
+		batch, entry, nextEntry time.Duration
 	}{
 		{1, 0, 0, 0},
 		{50, 0, 0, 0},
-		{200, 0, 0, deferDelay},
-		{500, busyGap, 0, deferDelay},
-		{1000, busyGap, denseGap, deferDelay},
-		{4000, heavyGap, denseGap, deferDelay},
+		{200, Period - phase, 0, 0},
+		{4000, Period - phase, gather, Period / 2},
 	} {
 		var m Meter
-		now := time.Unix(1000, 0)
+		now := time.Unix(1000, 0).Add(phase)
 		for range c.rate {
 			now = now.Add(time.Second / time.Duration(c.rate))
 			m.Arrived(1, now)
 		}
-		m.Left(now)
-		if e, b, p := m.NextEntry(now), m.NextBatch(now), m.DeferDelay(now); e != c.entry || b != c.batch || p != c.deferDelay {
-			t.Errorf("%d commands per second: entry after %v, batch after %v, deferDelay %v", c.rate, e, b, p)
-		}
-		if d := m.NextEntry(now.Add(c.entry)); d != 0 {
-			t.Errorf("%d commands per second: %v left after the gap", c.rate, d)
+		batch, entry, next := m.BatchDue(now).Sub(now), m.EntryDue(now, now.Add(-Period)).Sub(now), m.EntryDue(now, now).Sub(now)
+		if batch != c.batch || entry != c.entry || next != c.nextEntry {
+			t.Errorf("%d commands per second: batch after %v, entry after %v, next entry after %v", c.rate, batch, entry, next)
 		}
 		now = now.Add(time.Second)
 		m.Arrived(1, now)
-		m.Left(now)
-		if d := m.NextEntry(now) + m.NextBatch(now) + m.DeferDelay(now); d != 0 {
-			t.Errorf("idle after %d commands per second: held %v", c.rate, d)
+		if m.BatchDue(now).After(now) || m.EntryDue(now, now).After(now) {
+			t.Errorf("idle after %d commands per second, but a command waits", c.rate)
 		}
 	}
 }

@@ -21,10 +21,10 @@ const (
 
 const (
 	// MaxItems and MaxBytes are the limits of a batch, which becomes one log entry. Raft's cost is per entry, not per
-	// command, so large entries are efficient. But Raft has no byte limit, and with entries above 32 KiB an
-	// AppendEntries request of 64 entries would exceed 2 MiB.
+	// command, so large entries are efficient. But Raft has no byte limit, and with entries above 64 KiB an
+	// AppendEntries request of 64 entries would exceed 4 MiB before compression.
 	MaxItems = 128
-	MaxBytes = 32 << 10
+	MaxBytes = 64 << 10
 
 	// Each batch reserves room for commands that start calls: startPlaces commands and startBytes bytes. A flood of
 	// more urgent commands can therefore slow new calls down, but cannot stop them.
@@ -200,4 +200,21 @@ func (q *Queue[T]) RemoveIf(gone func(T) bool) []Item[T] {
 		return true
 	})
 	return out
+}
+
+// Window limits the total [Weight] of the batches in flight to that of two full batches. Further commands wait in the
+// queue, where urgent commands can overtake others. Small batches weigh less, so that a distant node need not wait for
+// a round trip before it sends its next batch.
+const (
+	Window     = 2 * fullWeight
+	fullWeight = 8
+)
+
+// Weight returns the share of the [Window] that a batch occupies. It is at least 1.
+func Weight[T any](batch []Item[T]) int {
+	size := 0
+	for _, it := range batch {
+		size += it.Size
+	}
+	return min(1+max(fullWeight*len(batch)/MaxItems, fullWeight*size/MaxBytes), fullWeight)
 }

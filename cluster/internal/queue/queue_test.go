@@ -55,7 +55,7 @@ func TestFlowsTakeTurns(t *testing.T) {
 
 func TestBatchBytes(t *testing.T) {
 	var q Queue[string]
-	fillQueue(&q, Urgent, "", 10, 10<<10)
+	fillQueue(&q, Urgent, "", 10, MaxBytes/3)
 	fillQueue(&q, Start, "a", 1, 100)
 	if got := values(q.Take(MaxItems)); len(got) != 3 { // two urgent commands and one Start command
 		t.Errorf("batch %v", got)
