@@ -24,7 +24,7 @@ const (
 	// diskFullRetry is how often a write is retried while the disk is full.
 	diskFullRetry = 250 * time.Millisecond
 	// logCache is the number of newest entries kept in memory for followers.
-	logCache = 512
+	logCache = 128
 )
 
 // diskMonitor watches the writes to Raft's log. A failed write ends the process, because the contents of the disk are

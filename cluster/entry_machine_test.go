@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/klauspost/compress/s2"
+
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm"
@@ -21,7 +23,7 @@ func TestEntriesAreReadByTheStateMachine(t *testing.T) {
 	}
 	want := cluster.Envelope{Node: "n1", Incarnation: 1<<32 | 7, Seq: 300, Low: 299, Age: 5 * time.Millisecond, Deadline: -5, Body: body}
 	raw := wire.AppendEntry(nil, 1234567, [][]byte{cluster.EncodeEnvelope(want)})
-	at, got, err := cluster.DecodeEntry(raw)
+	at, got, err := cluster.DecodeEntry(s2.Encode(nil, raw))
 	if err != nil || at != 1234567 {
 		t.Fatalf("at %d, %v", at, err)
 	}

@@ -3,11 +3,13 @@ package cluster
 import (
 	"testing"
 
+	"github.com/klauspost/compress/s2"
+
 	"tandem/cluster/wire"
 )
 
 func FuzzDecodeEntry(f *testing.F) {
-	f.Add(wire.AppendEntry(nil, 1, [][]byte{encodeEnvelope(Envelope{Node: "n1", Seq: 1, Body: []byte("x")})}))
+	f.Add(new(entryEncoder).encode(1, [][]byte{encodeEnvelope(Envelope{Node: "n1", Seq: 1, Body: []byte("x")})}))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		at, envelopes, err := decodeEntry(b)
@@ -18,6 +20,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		for i, e := range envelopes {
 			raw[i] = encodeEnvelope(e)
 		}
+		b, _ = s2.Decode(nil, b)
 		if again := wire.AppendEntry(nil, at, raw); string(again) != string(b) {
 			t.Errorf("%x is encoded as %x", b, again)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
 
 	"tandem/chaos/sim"
 	"tandem/cluster"
@@ -73,7 +74,7 @@ func (n *labNode) awaitPoison(t *testing.T) {
 	index, _ := n.volume.LastIndex()
 	for range 1_000_000 {
 		for ; n.volume.GetLog(index, &entry) == nil; index++ {
-			if strings.Contains(string(entry.Data), poison) {
+			if plain, _ := s2.Decode(nil, entry.Data); strings.Contains(string(plain), poison) {
 				return
 			}
 		}

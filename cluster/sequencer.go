@@ -9,7 +9,6 @@ import (
 
 	"tandem/cluster/internal/queue"
 	"tandem/cluster/pace"
-	"tandem/cluster/wire"
 
 	"github.com/hashicorp/raft"
 )
@@ -40,6 +39,7 @@ type sequencer struct {
 	paused     func() *Failure
 	hint       func(origins []string, entry committed, next time.Duration)
 	wake       chan struct{}
+	encoder    entryEncoder // used only by run
 
 	mu       sync.Mutex // guards the fields below; never held while waiting for Raft
 	queue    queue.Queue[pending]
@@ -52,7 +52,7 @@ type sequencer struct {
 	last     time.Time // when the newest entry was proposed
 	due      time.Time // when the queued commands must be proposed
 
-	entries, commands atomic.Uint64
+	entries, commands, bytes atomic.Uint64
 }
 
 // pending is a command that is waiting to be put into a log entry.
@@ -184,7 +184,7 @@ func (s *sequencer) begin(ctx context.Context) {
 	}
 	s.leading, s.term, s.last = true, term, time.Now()
 	s.mu.Unlock()
-	f := s.raft.Apply(wire.AppendEntry(nil, at, nil), 0)
+	f := s.raft.Apply(new(entryEncoder).encode(at, nil), 0)
 	if err := s.raftEnd.await(f); err != nil || s.raft.CurrentTerm() != term {
 		return // run resigns when Raft signals the loss of the leadership
 	}
@@ -247,7 +247,9 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []queue.Item[pending]
 		envelopes[i] = it.Value.envelope
 	}
 	term, _ := s.leads()
-	f := s.raft.Apply(wire.AppendEntry(nil, s.clock.stamp(s.median()), envelopes), 0)
+	data := s.encoder.encode(s.clock.stamp(s.median()), envelopes)
+	f := s.raft.Apply(data, 0)
+	s.bytes.Add(uint64(len(data)))
 	s.entries.Add(1)
 	s.commands.Add(uint64(len(entry)))
 	flights.Go(func() {

@@ -136,7 +136,8 @@ type Event struct {
 type Counters struct {
 	Proposed, Committed, Busy, TimedOut, Retries uint64
 	// Entries counts the log entries that this node proposed as the leader, and EntryCommands counts their commands.
-	Entries, EntryCommands                    uint64
+	// EntryBytes is their size after compression.
+	Entries, EntryCommands, EntryBytes        uint64
 	Unauthorized                              uint64 // unauthorized traffic rejected at the cluster port
 	Elections, HashAlarms, ClockAlarms, Mutes uint64
 	RPCServed, RPCFailed                      uint64
@@ -153,7 +154,7 @@ func (c *Cluster) Counters() Counters {
 	return Counters{
 		Proposed: p.proposed.Load(), Committed: p.committed.Load(), Busy: p.busy.Load(),
 		TimedOut: p.timedOut.Load(), Retries: p.retries.Load(),
-		Entries: c.sequencer.entries.Load(), EntryCommands: c.sequencer.commands.Load(),
+		Entries: c.sequencer.entries.Load(), EntryCommands: c.sequencer.commands.Load(), EntryBytes: c.sequencer.bytes.Load(),
 		Unauthorized: c.cfg.Refusals.Total(), BadSnapshots: c.snapshots.failures.Load(),
 		Elections: c.electing.Load(), HashAlarms: c.hashAlarms.Load(), ClockAlarms: c.clockAlarms.Load(),
 		Mutes: c.link.mutes.Load(), RPCServed: c.rpc.served.Load(), RPCFailed: c.rpc.failed.Load(),

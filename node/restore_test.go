@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
 
 	"tandem/cluster/store"
 	encoding "tandem/cluster/wire"
@@ -131,7 +132,7 @@ func appendToLog(t *testing.T, dir string, bodies ...core.Body) {
 		commands = append(commands, encoded)
 	}
 	last, _ := log.LastIndex()
-	entry := &raft.Log{Index: last + 1, Term: 100, Data: encoding.AppendEntry(nil, 0, commands)}
+	entry := &raft.Log{Index: last + 1, Term: 100, Data: s2.Encode(nil, encoding.AppendEntry(nil, 0, commands))}
 	if err := errors.Join(log.StoreLog(entry), log.SetUint64([]byte("CurrentTerm"), entry.Term), log.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
 
 	"tandem/chaos"
 	"tandem/chaos/sim"
@@ -143,7 +144,11 @@ func entries(v *sim.Volume) func(uint64) (fsm.Entry, bool, error) {
 		if err := v.GetLog(index, &l); err != nil || l.Type != raft.LogCommand || len(l.Data) == 0 {
 			return fsm.Entry{}, false, err
 		}
-		e, err := fsm.DecodeEntry(l.Data)
+		plain, err := s2.Decode(nil, l.Data)
+		if err != nil {
+			return fsm.Entry{}, false, err
+		}
+		e, err := fsm.DecodeEntry(plain)
 		return e, true, err
 	}
 }

@@ -48,7 +48,7 @@ func TestFingerprintIsCurrent(t *testing.T) {
 var (
 	storing     = regexp.MustCompile(`^(billing|cluster|fsm|node/data|node/call/internal/saved)/`)
 	usesCodec   = regexp.MustCompile(`\bwire \. (Codec|Encoder|Decoder|AppendFrame|NewWriter)\b|\bschema \. Description\b|^func \(.*\) (Append|Marshal|Unmarshal)Binary `)
-	usesBytes   = regexp.MustCompile(`\bbinary \. |^const .*(\biota\b|[vV]ersion = )`)
+	usesBytes   = regexp.MustCompile(`\b(binary|s2) \. |^const .*(\biota\b|[vV]ersion = )`)
 	settingType = regexp.MustCompile(`^var .*\bschema \. `)
 	levelConst  = regexp.MustCompile(`^const .*\bLevel (?:uint16 )?= (\d+)`)
 )

@@ -66,6 +66,7 @@ var homes = map[string][]string{
 	"github.com/hashicorp/go-hclog":   {"cluster"},              // Raft requires an hclog logger
 	"github.com/hashicorp/memberlist": {"cluster"},
 	"go.etcd.io/bbolt":                {"cluster", "node"},
+	"github.com/klauspost/compress":   {"cluster", "node", "chaos/sim"},
 	"golang.org/x/sys":                {"cluster", "media", "sip", "node", "cmd", "cmd/tandem/lab/dialler"}, // system calls
 	"golang.org/x/net":                {"media", "sip", "node"},                                             // batched datagrams
 }

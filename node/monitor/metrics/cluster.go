@@ -124,6 +124,7 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	s.add(RaftLeaderChangesTotal, float64(n.Elections))
 	s.add(RaftEntriesTotal, float64(n.Entries))
 	s.add(RaftEntryCommandsTotal, float64(n.EntryCommands))
+	s.add(RaftEntryBytesTotal, float64(n.EntryBytes))
 	s.add(RaftMutesTotal, float64(n.Mutes))
 	s.add(ClockAlarmsTotal, float64(n.ClockAlarms))
 	s.add(ClusterRefusedTotal, float64(n.Unauthorized))

@@ -214,6 +214,8 @@ const (
 	RaftEntriesTotal = "tandem_raft_entries_total"
 	// RaftEntryCommandsTotal counts the commands in the log entries that this node proposed as leader.
 	RaftEntryCommandsTotal = "tandem_raft_entry_commands_total"
+	// RaftEntryBytesTotal counts the bytes of the log entries that this node proposed as leader.
+	RaftEntryBytesTotal = "tandem_raft_entry_bytes_total"
 	// RaftMutesTotal counts how often this node, as leader, stopped sending because its disk hung.
 	RaftMutesTotal = "tandem_raft_mutes_total"
 	// CommandsTotal counts commands that this node proposed, by result.
@@ -396,6 +398,7 @@ func all() []metric {
 		{RaftLeaderChangesTotal, "Leader changes that this node observed.", counter, nil},
 		{RaftEntriesTotal, "Log entries that this node proposed as leader.", counter, nil},
 		{RaftEntryCommandsTotal, "Commands in the log entries that this node proposed as leader.", counter, nil},
+		{RaftEntryBytesTotal, "Compressed size of the log entries that this node proposed as leader.", counter, nil},
 		{RaftMutesTotal, "Times that this node, as leader, stopped sending because its disk hung.", counter, nil},
 		{CommandsTotal, "Commands that this node proposed.", counter, []string{"result"}},
 		{ClockAlarmsTotal, "Times that this node's clock differed too much from the median of all nodes.", counter, nil},
