@@ -18,6 +18,7 @@ import (
 
 const (
 	kamailioAddr = "127.0.0.31" // as in kamailio.cfg
+	pairAddr     = "127.0.0.33" // Kamailio with rtpengine
 	talkTime     = time.Second
 	callWait     = 15 * time.Second // how long SIPp waits for a message
 	// These constants are the calls per second and the duration of the warm-up before memory is measured. A node's
@@ -27,18 +28,11 @@ const (
 	memoryWarmUp = 35 * time.Second
 )
 
-// turn holds the measurements for one of the compared programs at one call rate, summed over all rounds of the
-// benchmark.
+// turn holds the measurements for one of the compared programs at one call rate.
 type turn struct {
-	placed, completed int
-	cpu               time.Duration
-	setups            []float64 // milliseconds from the INVITE to the 200
-}
-
-func (t *turn) millisPerCall() float64 { return t.cpu.Seconds() * 1000 / float64(max(t.completed, 1)) }
-
-func (t *turn) failedPercent() float64 {
-	return 100 * float64(t.placed-t.completed) / float64(max(t.placed, 1))
+	cpu         sample // milliseconds per completed call
+	failed      sample // percent
+	median, p99 sample // milliseconds that the program adds between the INVITE and the 200
 }
 
 // target is a switch that SIPp can call.
@@ -51,7 +45,7 @@ type target struct {
 // tandemTarget returns the benchmark target for a Tandem cluster. Before the target measures CPU time, it queries each
 // node's CDRs. The query makes the node write its pending CDRs, so that this work is measured too.
 func tandemTarget(ctx context.Context, nodes *local.Cluster) target {
-	t := target{name: "Tandem", cpu: func() time.Duration {
+	t := target{name: switchNames[tandem], cpu: func() time.Duration {
 		for i := range nodes.Nodes() {
 			_, _ = nodes.Replica(i).CDRs(ctx, client.CDRQuery{Page: client.Page{Limit: 1}}) // a broken node shows as failed calls
 		}
@@ -63,7 +57,7 @@ func tandemTarget(ctx context.Context, nodes *local.Cluster) target {
 	return t
 }
 
-// measureCalls measures the idle cluster, and then measures Tandem and Kamailio alternately at each call rate.
+// measureCalls measures the idle cluster, and then measures the switches alternately at each call rate.
 func (c *comparison) measureCalls(ctx context.Context) (err error) {
 	if len(c.rates) == 0 {
 		return nil
@@ -73,38 +67,65 @@ func (c *comparison) measureCalls(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	// Debian's default memory allocator is meant for debugging and would triple Kamailio's CPU time.
-	proxy, err := c.serve(ctx, "kamailio", strings.Fields("-DD -E -m 2048 -M 32 -b 4194304 -x tlsf -X tlsf -Y . -w . -f kamailio.cfg")...)
+	proxy, err := c.kamailioProcess(ctx)
 	if err != nil {
 		return err
 	}
 	defer proxy.stop()
-	began, cpu := time.Now(), nodes.CPU()
-	sleep(ctx, c.each)
-	c.idle = (nodes.CPU() - cpu).Seconds() / time.Since(began).Seconds()
+	relay, err := c.rtpengineProcess(ctx)
+	if err != nil {
+		return err
+	}
+	defer relay.stop()
+	relaying, err := c.kamailioProcess(ctx, "-A", "RELAY")
+	if err != nil {
+		return err
+	}
+	defer relaying.stop()
+	for range c.rounds {
+		began, cpu := time.Now(), nodes.CPU()
+		sleep(ctx, c.each/3)
+		c.idle.add((nodes.CPU() - cpu).Seconds() / time.Since(began).Seconds())
+	}
+	return c.takeTurns(ctx, [switches]target{
+		tandem:   tandemTarget(ctx, nodes),
+		pair:     {switchNames[pair], []string{pairAddr}, func() time.Duration { return relaying.cpu() + relay.cpu() }},
+		kamailio: {switchNames[kamailio], []string{kamailioAddr}, proxy.cpu},
+	})
+}
 
-	tandem, kamailio := tandemTarget(ctx, nodes), target{"Kamailio", []string{kamailioAddr}, proxy.cpu}
+func (c *comparison) kamailioProcess(ctx context.Context, args ...string) (*process, error) {
+	// Debian's default memory allocator is meant for debugging and would triple Kamailio's CPU time.
+	return c.serve(ctx, "kamailio", append(args, strings.Fields("-DD -E -m 2048 -M 32 -b 4194304 -x tlsf -X tlsf -Y . -w . -f kamailio.cfg")...)...)
+}
+
+// takeTurns warms the switches up, and then measures them one after another at each rate and in each round.
+func (c *comparison) takeTurns(ctx context.Context, targets [switches]target) error {
 	nobody := target{"no switch", []string{bench.Carrier().String()}, func() time.Duration { return 0 }}
-	err = errors.Join(c.call(ctx, nobody, c.rates[0], c.each/3, &c.direct),
-		c.call(ctx, tandem, memoryRate, c.each/2, &turn{}), c.call(ctx, kamailio, memoryRate, c.each/2, &turn{})) // warm-up
-	c.tandem, c.kamailio = make([]turn, len(c.rates)), make([]turn, len(c.rates))
+	err := c.call(ctx, nobody, c.rates[0], c.each/3, &c.direct)
+	for _, to := range targets {
+		err = errors.Join(err, c.call(ctx, to, memoryRate, c.each/2, &turn{}))
+	}
+	c.turns = make([][switches]turn, len(c.rates))
 	for n := 0; err == nil && n < c.rounds*len(c.rates); n++ {
 		i := n % len(c.rates)
-		err = errors.Join(c.call(ctx, tandem, c.rates[i], c.each, &c.tandem[i]), c.call(ctx, kamailio, c.rates[i], c.each, &c.kamailio[i]))
+		for j, to := range targets {
+			err = errors.Join(err, c.call(ctx, to, c.rates[i], c.each, &c.turns[i][j]))
+		}
 	}
 	return err
 }
 
 // call places short test calls, at the given number of calls per second, and adds their results to *sum.
 func (c *comparison) call(ctx context.Context, to target, rate int, length time.Duration, sum *turn) error {
-	t := turn{placed: int(float64(rate) * length.Seconds())}
+	placed := int(float64(rate) * length.Seconds())
 	callee, err := c.callee(ctx)
 	if err != nil {
 		return err
 	}
 	defer callee.stop()
 	before := to.cpu()
-	caller, err := c.caller(to, rate, t.placed, talkTime)
+	caller, err := c.caller(to, rate, placed, talkTime)
 	if err != nil {
 		return err
 	}
@@ -114,16 +135,20 @@ func (c *comparison) call(ctx context.Context, to target, rate int, length time.
 		return ctx.Err()
 	case <-caller.done:
 	}
-	t.cpu = to.cpu() - before
+	cpu := to.cpu() - before
 	completed, err := column(caller, "stats.csv", "SuccessfulCall(C)")
 	if err != nil || len(completed) == 0 || slices.Max(completed) == 0 {
 		return errors.Join(fmt.Errorf("no call through %s succeeded: %.500s", to.name, caller.errors.Bytes()), err)
 	}
-	t.completed = int(slices.Max(completed))
-	t.setups, err = column(caller, fmt.Sprintf("caller_%d_rtt.csv", caller.cmd.Process.Pid), "response_time_ms")
-	progress("%-9s %5d calls/s: %.3f ms of CPU per call, %.2f %% failed, set-up %.0f ms (p99 %.0f ms)",
-		to.name, rate, t.millisPerCall(), t.failedPercent(), percentile(t.setups, 50), percentile(t.setups, 99))
-	*sum = turn{sum.placed + t.placed, sum.completed + t.completed, sum.cpu + t.cpu, append(sum.setups, t.setups...)}
+	millis, failed := cpu.Seconds()*1000/slices.Max(completed), 100*(1-slices.Max(completed)/float64(placed))
+	setups, err := column(caller, fmt.Sprintf("caller_%d_rtt.csv", caller.cmd.Process.Pid), "response_time_ms")
+	progress("%-23s %5d calls/s: %.3f ms of CPU per call, %.2f %% failed, set-up %.0f ms (p99 %.0f ms)",
+		to.name, rate, millis, failed, percentile(setups, 50), percentile(setups, 99))
+	direct := c.direct.median.median()
+	sum.cpu.add(millis)
+	sum.failed.add(failed)
+	sum.median.add(max(percentile(setups, 50)-direct, 0))
+	sum.p99.add(max(percentile(setups, 99)-direct, 0))
 	return err
 }
 
@@ -175,8 +200,8 @@ func (c *comparison) measureMemory(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	tandem := tandemTarget(ctx, nodes)
-	if err := c.call(ctx, tandem, memoryRate, memoryWarmUp, &turn{}); err != nil {
+	to := tandemTarget(ctx, nodes)
+	if err := c.call(ctx, to, memoryRate, memoryWarmUp, &turn{}); err != nil {
 		return err
 	}
 	before := resident(nodes)
@@ -185,7 +210,7 @@ func (c *comparison) measureMemory(ctx context.Context) (err error) {
 		return err
 	}
 	defer callee.stop()
-	caller, err := c.caller(tandem, memoryRate, c.held, time.Hour)
+	caller, err := c.caller(to, memoryRate, c.held, time.Hour)
 	if err != nil {
 		return err
 	}

@@ -31,13 +31,25 @@ type comparison struct {
 	each         time.Duration
 	rounds       int
 	held, voices int
+	counts       bool
 
-	idle                    float64 // cores that the idle cluster uses
-	direct                  turn    // calls without a switch, as the baseline of the latency
-	tandem, kamailio        []turn  // one for each rate
-	kernel, user, rtpengine []relayed
+	idle                    sample           // cores that the idle cluster uses
+	direct                  turn             // calls without a switch, as the baseline of the latency
+	turns                   [][switches]turn // one for each rate
+	kernel, user, rtpengine relayed
+	work                    []work
 	memory                  float64 // bytes per held call
 }
+
+// The compared switches.
+const (
+	tandem = iota
+	pair
+	kamailio
+	switches
+)
+
+var switchNames = [switches]string{tandem: "Tandem, three nodes", pair: "Kamailio with rtpengine", kamailio: "Kamailio alone"}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -55,6 +67,7 @@ func run(ctx context.Context) (err error) {
 	flag.IntVar(&c.rounds, "rounds", 3, "number of turns of each program at each load")
 	flag.IntVar(&c.held, "held", 10000, "number of held calls for measuring memory; 0 skips this measurement")
 	flag.IntVar(&c.voices, "voices", 250, "number of calls with RTP; 0 skips this measurement")
+	flag.BoolVar(&c.counts, "counts", true, "count the allocations, log bytes and system calls per call")
 	rates := flag.String("rates", "200,500,1000,2000", "calls per second; an empty list skips this measurement")
 	chart := flag.String("svg", "bin/compare.svg", "file for the chart")
 	flag.Parse()
@@ -76,11 +89,11 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	// The results of the finished measurements are printed even if a later measurement fails.
-	for _, measure := range []func(context.Context) error{c.measureCalls, c.measureRelays, c.measureMemory} {
+	for _, measure := range []func(context.Context) error{c.measureCalls, c.countWork, c.measureRelays, c.measureMemory} {
 		err = errors.Join(err, measure(ctx))
 	}
 	fmt.Print(c.table())
-	if len(c.tandem) > 0 {
+	if len(c.turns) > 0 {
 		err = errors.Join(err, os.WriteFile(*chart, c.chart(), 0o644))
 	}
 	return err
@@ -93,12 +106,4 @@ func sleep(ctx context.Context, d time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	<-ctx.Done()
-}
-
-// percentile returns the value below which p percent of the values lie, or 0 if there are none.
-func percentile(values []float64, p int) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	return slices.Sorted(slices.Values(values))[len(values)*p/100]
 }

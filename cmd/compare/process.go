@@ -81,19 +81,6 @@ func (p *process) cpu() (sum time.Duration) {
 	return sum
 }
 
-// machineCPU returns a value that grows with the CPU time of the whole machine, including interrupts. It is derived
-// from the idle time, which the kernel measures exactly. The other times in /proc/stat are only sampled.
-func machineCPU(since time.Time) (busy time.Duration, err error) {
-	text, err := os.ReadFile("/proc/stat")
-	for line := range strings.Lines(string(text)) {
-		// Fields 4, 5 and 8 are the times spent idle, waiting for I/O, and waiting for the hypervisor.
-		if f := strings.Fields(line); len(f) > 8 && f[0] != "cpu" && strings.HasPrefix(f[0], "cpu") {
-			busy += time.Since(since) - ticks(f[4]) - ticks(f[5]) - ticks(f[8])
-		}
-	}
-	return busy, err
-}
-
 func ticks(field string) time.Duration {
 	n, _ := strconv.ParseInt(field, 10, 64) // the kernel writes only numbers here
 	return time.Duration(n) * clockTick

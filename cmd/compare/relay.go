@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/cilium/ebpf"
+	"golang.org/x/sys/unix"
 
 	"tandem/cmd/tandem/lab/bench"
 	"tandem/cmd/tandem/lab/dialler"
@@ -22,11 +24,19 @@ const (
 	latchTime = 2 * time.Second
 )
 
-// relayed is the result of one measurement of a media relay.
+// relayed holds the measurements of one media relay.
 type relayed struct {
-	micros float64 // CPU time of the whole machine that the relay adds to each packet
-	lost   float64 // percentage of the packets
+	micros   sample // CPU time per packet
+	lossFree sample // highest rate without loss, in thousands of packets per second
 }
+
+// The search for the highest loss-free rate starts with the configured number of calls, and adds that number in each of
+// at most rampSteps steps. A step is loss-free if all but maxLoss of its packets arrive in time.
+const (
+	rampSteps      = 10
+	maxLoss        = 0.005
+	packetsPerCall = 100 // per second
+)
 
 // measureRelays benchmarks Tandem's two RTP relay implementations and rtpengine, one after the other.
 func (c *comparison) measureRelays(ctx context.Context) (err error) {
@@ -56,16 +66,41 @@ func (c *comparison) relayTandem(ctx context.Context, voice *dialler.Voice, user
 		return err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	_, paths := bench.Hold(ctx, d, c.voices)
+	_, paths := bench.Hold(ctx, d, rampSteps*c.voices)
 	if userSpace {
-		return c.relay(ctx, "Tandem in user space", voice, paths, &c.user)
+		return c.relay(ctx, "Tandem in user space", voice, paths, nodes.CPU, &c.user)
 	}
-	return c.relay(ctx, "Tandem in the kernel", voice, paths, &c.kernel)
+	timing, err := ebpf.EnableStats(unix.BPF_STATS_RUN_TIME)
+	if err != nil {
+		return fmt.Errorf("enable the kernel's BPF statistics: %w", err)
+	}
+	defer timing.Close()
+	return c.relay(ctx, "Tandem in the kernel", voice, paths, programTime, &c.kernel)
+}
+
+// programTime returns how long the kernel has run Tandem's eBPF programs. They run in interrupts, which belong to no process.
+func programTime() (sum time.Duration) {
+	for id, err := ebpf.ProgramGetNextID(0); err == nil; id, err = ebpf.ProgramGetNextID(id) {
+		p, err := ebpf.NewProgramFromID(id)
+		if err != nil {
+			continue // the program has just been unloaded
+		}
+		info, err := p.Info()
+		if stats, failed := p.Stats(); err == nil && failed == nil && info.Name == "tandem_rtp" {
+			sum += stats.Runtime
+		}
+		p.Close()
+	}
+	return sum
+}
+
+func (c *comparison) rtpengineProcess(ctx context.Context) (*process, error) {
+	return c.serve(ctx, "rtpengine", strings.Fields("--config-file=none --foreground --log-stderr --log-level=3 --table=-1 --num-threads=2 "+
+		"--delete-delay=0 --port-min=20000 --port-max=39999 --interface="+rtpengineAddr+" --listen-ng="+rtpengineAddr+rtpenginePort)...)
 }
 
 func (c *comparison) relayPeer(ctx context.Context, voice *dialler.Voice) error {
-	p, err := c.serve(ctx, "rtpengine", strings.Fields("--config-file=none --foreground --log-stderr --log-level=3 --table=-1 --num-threads=2 "+
-		"--port-min=20000 --port-max=39999 --interface="+rtpengineAddr+" --listen-ng="+rtpengineAddr+rtpenginePort)...)
+	p, err := c.rtpengineProcess(ctx)
 	if err != nil {
 		return err
 	}
@@ -75,7 +110,7 @@ func (c *comparison) relayPeer(ctx context.Context, voice *dialler.Voice) error 
 		return err
 	}
 	defer control.Close()
-	paths := make([]dialler.Path, c.voices)
+	paths := make([]dialler.Path, rampSteps*c.voices)
 	for i := range paths {
 		if paths[i].Callee, err = negotiate(control, i, "offer", bench.Customer()); err != nil {
 			return err
@@ -84,7 +119,7 @@ func (c *comparison) relayPeer(ctx context.Context, voice *dialler.Voice) error 
 			return err
 		}
 	}
-	return c.relay(ctx, "rtpengine", voice, paths, &c.rtpengine)
+	return c.relay(ctx, "rtpengine", voice, paths, p.cpu, &c.rtpengine)
 }
 
 // negotiate passes one party's SDP to rtpengine, and returns the address to which the other party must send. A request
@@ -110,35 +145,33 @@ func negotiate(control net.Conn, call int, command string, party netip.Addr) (ne
 	return netip.AddrPort{}, errors.Join(fmt.Errorf("rtpengine responded to an %s with %q", command, response[:n]), err)
 }
 
-// relay measures the extra CPU time of sending RTP through a media relay rather than directly. It measures the whole
-// machine, because a relay in the kernel runs in interrupts, which belong to no process. Direct and relayed RTP
-// alternate every second, so that a drift in the machine's speed affects both measurements equally.
-func (c *comparison) relay(ctx context.Context, name string, voice *dialler.Voice, paths []dialler.Path, results *[]relayed) error {
-	direct := slices.Repeat([]dialler.Path{dialler.Direct(bench.Customer(), bench.Carrier())}, len(paths))
-	play := func(paths []dialler.Path, length time.Duration) (micros float64, _ dialler.VoiceReport, _ error) {
+// relay measures a relay's CPU time per packet, less the time that it uses without packets. It then searches for the
+// highest rate at which the machine, which also sends and receives the packets, loses none.
+func (c *comparison) relay(ctx context.Context, name string, voice *dialler.Voice, paths []dialler.Path, cpu func() time.Duration, to *relayed) error {
+	play := func(calls int, length time.Duration) (spent time.Duration, received int) {
 		ctx, cancel := context.WithTimeout(ctx, length)
 		defer cancel()
-		began := time.Now()
-		before, err := machineCPU(began)
-		r := voice.Play(ctx, paths)
-		after, failed := machineCPU(began)
-		return (after - before).Seconds() * 1e6 / float64(max(r.Sent, 1)), r, errors.Join(err, failed)
+		before := cpu()
+		received = voice.Play(ctx, paths[:min(calls, len(paths))]).Received
+		return cpu() - before, received
 	}
-	_, _, err := play(paths, latchTime)
-	var added float64
-	var sent, received int
-	seconds := int(c.each / time.Second)
-	for range seconds {
-		without, a, failed := play(direct, time.Second)
-		with, b, failedToo := play(paths, time.Second)
-		added, err = added+with-without, errors.Join(err, failed, failedToo)
-		sent, received = sent+b.Sent, received+b.Received+a.Received-a.Sent
+	play(c.voices, latchTime)
+	busy, received := play(c.voices, c.each/2)
+	idle, _ := play(0, c.each/2)
+	if received == 0 || busy <= idle {
+		return errors.Join(fmt.Errorf("%s relayed %d packets in no measurable time", name, received), ctx.Err())
 	}
-	if err = errors.Join(err, ctx.Err()); err != nil || received < sent/2 || sent == 0 {
-		return errors.Join(fmt.Errorf("%s relayed %d of %d packets", name, received, sent), err)
+	micros, best := (busy-idle).Seconds()*1e6/float64(received), 0
+	for calls, misses := c.voices, 0; calls <= len(paths) && misses < 2; calls += c.voices {
+		play(calls, latchTime/2)
+		if _, received := play(calls, latchTime); float64(received) >= (1-maxLoss)*packetsPerCall*float64(calls)*latchTime.Seconds() {
+			best, misses = packetsPerCall*calls, 0
+		} else {
+			misses++
+		}
 	}
-	r := relayed{micros: added / float64(seconds), lost: 100 * max(1-float64(received)/float64(sent), 0)}
-	progress("%-20s %d calls: %.2f µs of CPU per packet, %.2f %% lost", name, len(paths), r.micros, r.lost)
-	*results = append(*results, r)
-	return nil
+	progress("%-23s %.2f µs of CPU per packet, loss-free up to %d packets/s", name, micros, best)
+	to.micros.add(micros)
+	to.lossFree.add(float64(best) / 1000)
+	return ctx.Err()
 }

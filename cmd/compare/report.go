@@ -8,57 +8,75 @@ import (
 	"strings"
 )
 
-// table returns the results as a Markdown table. It leaves out the measurements that were skipped.
+// markdown builds Markdown tables.
+type markdown struct{ strings.Builder }
+
+func (m *markdown) row(cells ...string) { fmt.Fprintf(m, "| %s |\n", strings.Join(cells, " | ")) }
+
+func (m *markdown) head(cells ...string) {
+	m.WriteString("\n")
+	m.row(cells...)
+	m.row(slices.Repeat([]string{"---"}, len(cells))...)
+}
+
+// table returns the results as Markdown tables. It leaves out the measurements that were skipped.
 func (c *comparison) table() string {
-	var b strings.Builder
-	row := func(format string, args ...any) { fmt.Fprintf(&b, "| "+format+" |\n", args...) }
-	row("Measurement | Tandem, three nodes | Peer | Ratio | Target")
-	row("--- | --- | --- | --- | ---")
-	for i := range c.tandem {
-		ours, theirs := c.tandem[i].millisPerCall(), c.kamailio[i].millisPerCall()
-		row("CPU per call at %d/s | %.2f ms | Kamailio %.2f ms | %.1f | at most 3", c.rates[i], ours, theirs, ours/theirs)
+	var m markdown
+	fmt.Fprintf(&m, "Each figure is the median of %d rounds, followed by the lowest and the highest value.\n", c.rounds)
+	if len(c.turns) > 0 {
+		c.callTable(&m)
 	}
-	for i := range c.tandem {
-		row("Failed calls at %d/s | %.2f %% | Kamailio %.2f %% | | 0", c.rates[i], c.tandem[i].failedPercent(), c.kamailio[i].failedPercent())
+	if len(c.work) > 0 {
+		c.workTable(&m)
 	}
-	if len(c.tandem) > 0 {
-		ours, theirs := &c.tandem[0], &c.kamailio[0]
-		row("Added set-up time at %d/s, median and p99 | %.0f and %.0f ms | Kamailio %.0f and %.0f ms | | 10 and 30 ms",
-			c.rates[0], c.added(ours, 50), c.added(ours, 99), c.added(theirs, 50), c.added(theirs, 99))
-		row("Idle cluster | %.3f cores | | | 0.03 cores", c.idle)
+	if len(c.rtpengine.micros) > 0 {
+		m.head("Relay", "CPU per packet, µs", "Ratio to rtpengine", "Loss-free packets per second, thousands")
+		m.row("Tandem in the kernel, eBPF program only", c.kernel.micros.format(2), "", c.kernel.lossFree.format(0))
+		m.row("Tandem in user space", c.user.micros.format(1), ratio(c.user.micros, c.rtpengine.micros), c.user.lossFree.format(0))
+		m.row("rtpengine in user space", c.rtpengine.micros.format(1), "", c.rtpengine.lossFree.format(0))
 	}
-	relay := func(where string, turns []relayed, target string) {
-		if len(turns) > 0 && len(c.rtpengine) > 0 {
-			ours, theirs := medianMicros(turns), medianMicros(c.rtpengine)
-			row("CPU per RTP packet, %s | %.1f µs | rtpengine in user space %.1f µs | %.2f | at most %s", where, ours, theirs, ours/theirs, target)
-		}
-	}
-	relay("in the kernel", c.kernel, "0.1")
-	relay("in user space", c.user, "0.7")
 	if c.memory != 0 {
-		row("Memory per held call | %.1f kB | | | 12 kB", c.memory/1000)
+		fmt.Fprintf(&m, "\nA held call needs %.1f kB of memory on the three nodes together (one measurement).\n", c.memory/1000)
 	}
-	return b.String()
+	return m.String()
 }
 
-// added returns the call set-up delay that a switch adds, in milliseconds. It is the pth percentile of the set-up times
-// through the switch, minus the median set-up time of direct calls.
-func (c *comparison) added(t *turn, p int) float64 {
-	return max(percentile(t.setups, p)-percentile(c.direct.setups, 50), 0)
+func (c *comparison) callTable(m *markdown) {
+	m.head("Measurement", switchNames[tandem], switchNames[pair], switchNames[kamailio], "Ratio to the pair", "Ratio to Kamailio")
+	for i, t := range c.turns {
+		m.row(fmt.Sprintf("CPU per call at %d/s, ms", c.rates[i]), t[tandem].cpu.format(2), t[pair].cpu.format(2), t[kamailio].cpu.format(2),
+			ratio(t[tandem].cpu, t[pair].cpu), ratio(t[tandem].cpu, t[kamailio].cpu))
+	}
+	row := func(label string, i, decimals int, of func(turn) sample) {
+		t := c.turns[i]
+		m.row(fmt.Sprintf(label, c.rates[i]), of(t[tandem]).format(decimals), of(t[pair]).format(decimals), of(t[kamailio]).format(decimals), "", "")
+	}
+	for i := range c.turns {
+		row("Failed calls at %d/s, %%", i, 1, func(t turn) sample { return t.failed })
+	}
+	row("Added set-up time at %d/s, median, ms", 0, 0, func(t turn) sample { return t.median })
+	row("Added set-up time at %d/s, p99, ms", 0, 0, func(t turn) sample { return t.p99 })
+	m.row("Cores while idle", c.idle.format(3), "", "", "", "")
 }
 
-func medianMicros(turns []relayed) float64 {
-	var values []float64
-	for _, t := range turns {
-		values = append(values, t.micros)
+func (c *comparison) workTable(m *markdown) {
+	cells := func(label string, of func(work) string) []string {
+		row := []string{label}
+		for _, w := range c.work {
+			row = append(row, of(w))
+		}
+		return row
 	}
-	return percentile(values, 50)
+	m.head(cells("Per call, on all nodes together", func(w work) string { return w.label })...)
+	for _, k := range counters {
+		m.row(cells(k.label, func(w work) string { return w.counts[k.name].format(k.decimals) })...)
+	}
+	m.row(cells("Total memory of each node, MB", func(w work) string { return w.memory.format(0) })...)
 }
 
 // curve is one line of the chart, with a value for each rate.
 type curve struct {
 	label, colour string
-	dashed        bool
 	values        []float64
 }
 
@@ -72,26 +90,23 @@ const (
 // chart returns an SVG image of the CPU time and the latency against the load.
 func (c *comparison) chart() []byte {
 	var cpu, latency []curve
-	for i, turns := range [][]turn{c.tandem, c.kamailio} {
-		name, colour := []string{"Tandem, three nodes", "Kamailio"}[i], []string{"#1f6feb", "#c2570c"}[i]
-		line := func(label string, dashed bool, value func(*turn) float64) curve {
-			k := curve{label: label, colour: colour, dashed: dashed}
-			for j := range turns {
-				k.values = append(k.values, value(&turns[j]))
+	for i, name := range switchNames {
+		line := func(of func(turn) sample) curve {
+			k := curve{label: name, colour: [switches]string{"#1f6feb", "#c2570c", "#57606a"}[i]}
+			for _, t := range c.turns {
+				k.values = append(k.values, of(t[i]).median())
 			}
 			return k
 		}
-		cpu = append(cpu, line(name, false, (*turn).millisPerCall))
-		latency = append(latency,
-			line(name+", median", false, func(t *turn) float64 { return c.added(t, 50) }),
-			line(name+", p99", true, func(t *turn) float64 { return c.added(t, 99) }))
+		cpu = append(cpu, line(func(t turn) sample { return t.cpu }))
+		latency = append(latency, line(func(t turn) sample { return t.median }))
 	}
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n",
 		2*(panelWidth+2*margin), panelHeight+3*margin)
 	b.WriteString(`<rect width="100%" height="100%" fill="white"/>` + "\n")
 	c.panel(&b, margin, "CPU time per call (ms)", cpu)
-	c.panel(&b, panelWidth+3*margin, "Added set-up time (ms)", latency)
+	c.panel(&b, panelWidth+3*margin, "Added set-up time, median (ms)", latency)
 	b.WriteString("</svg>\n")
 	return b.Bytes()
 }
@@ -118,9 +133,6 @@ func (c *comparison) panel(b *bytes.Buffer, left int, title string, curves []cur
 	draw(`<text x="%d" y="%d" text-anchor="middle">calls per second</text>`, panelWidth/2, panelHeight+34)
 	for n, k := range curves {
 		style := fmt.Sprintf(`fill="none" stroke="%s" stroke-width="2"`, k.colour)
-		if k.dashed {
-			style += ` stroke-dasharray="5 4"`
-		}
 		var points []string
 		for i, value := range k.values {
 			points = append(points, fmt.Sprintf("%d,%.1f", x(i), y(value)))

@@ -55,7 +55,7 @@ var orders = map[string][]string{
 // homes lists the packages that may import each library. The longest matching path applies.
 var homes = map[string][]string{
 	"":                                {"node", "cmd"},
-	"github.com/cilium/ebpf":          {"media", "node"},
+	"github.com/cilium/ebpf":          {"media", "node", "cmd"},
 	"github.com/vishvananda/netlink":  {"media", "node", "cmd"},
 	"github.com/pion":                 {"media", "sip/siptest"},
 	"github.com/thesyncim/gopus":      {"media"},
