@@ -62,7 +62,9 @@ func (s SystemNetwork) ListenPacket(addr netip.AddrPort) (net.PacketConn, error)
 	return conn, nil
 }
 
-// Open opens a UDP socket for media like ListenPacket, but returns a raw file descriptor.
+// Open opens a UDP socket for media like ListenPacket, but returns a raw file descriptor. Every call opens four such
+// sockets, so Open sets as few options as possible. The default receive buffer holds seconds of audio, and about 90
+// packets of video.
 func (s SystemNetwork) Open(addr netip.AddrPort) (int, error) {
 	family := unix.AF_INET6
 	if addr.Addr().Unmap().Is4() {
@@ -72,11 +74,14 @@ func (s SystemNetwork) Open(addr netip.AddrPort) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("open udp %s: %w", addr, err)
 	}
-	if err = setUDP(fd); err == nil {
+	if err = setOption(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err == nil {
 		err = mark(fd, family == unix.AF_INET6, s.Voice)
 	}
 	if err == nil {
 		err = bind(fd, addr)
+	}
+	if errors.Is(err, unix.EADDRNOTAVAIL) {
+		err = cmp.Or(setFreeBind(fd), bind(fd, addr))
 	}
 	if err != nil {
 		return 0, errors.Join(fmt.Errorf("open udp %s: %w", addr, err), unix.Close(fd))
