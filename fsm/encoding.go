@@ -16,7 +16,6 @@ import (
 // version must remain readable.
 const (
 	commandVersion  = 1
-	resultVersion   = 1
 	cdrVersion      = 1
 	transferVersion = 1
 )
@@ -25,8 +24,7 @@ const (
 type frameKind uint8
 
 const (
-	frameResult frameKind = 2 + iota // package wire uses kind 1 for log entries
-	frameCDR
+	frameCDR frameKind = 3 + iota // package wire uses kind 1 for log entries
 	frameTransfer
 )
 
@@ -139,14 +137,13 @@ func DecodeEntry(b []byte) (Entry, error) {
 	return e, nil
 }
 
-// AppendResult appends the encoding of a result to dst, in the form sent to the node that proposed the command.
-func AppendResult(dst []byte, r *Result) []byte {
-	return appendFrame(dst, frameResult, resultVersion, r)
-}
+// AppendResult appends the encoding of a result to dst, in the form sent to the node that proposed the command. It needs
+// no frame, because it is never stored and the connection between the nodes detects damage.
+func AppendResult(dst []byte, r *Result) []byte { return core.Encode(dst, r) }
 
 // DecodeResult decodes the output of [AppendResult].
 func DecodeResult(b []byte) (r Result, err error) {
-	err = decodeFrame(b, frameResult, resultVersion, &r)
+	err = core.Decode(b, &r)
 	return r, err
 }
 

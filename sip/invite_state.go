@@ -42,8 +42,8 @@ func (r *Request) Invite(tag string) InviteState {
 }
 
 // request rebuilds as much of the INVITE as its transaction needs.
-func (s *InviteState) request() *Request {
-	req := &Request{
+func (s *InviteState) request() Request {
+	req := Request{
 		Method: INVITE, URI: s.URI, From: s.From, FromTag: s.FromTag, To: s.To,
 		CallID: s.CallID, CSeq: s.CSeq, Branch: s.Branch, MaxForwards: s.MaxForwards,
 		Source: s.Source, Conn: s.Conn, vias: s.Vias, sentBy: s.SentBy, replyTo: s.ReplyTo,
@@ -63,7 +63,8 @@ func (s *InviteState) Response(status int) *Response {
 	if status == 100 {
 		tag = "" // RFC 3261 section 8.2.6.2: a 100 needs no tag; it creates no dialog
 	}
-	return s.request().Response(status, tag)
+	req := s.request()
+	return req.Response(status, tag)
 }
 
 // Dialog returns the dialog that our 101-299 response to the INVITE creates (RFC 3261 section 12.1.1). The argument

@@ -107,7 +107,7 @@ func (tx *ServerTx) Confirm() error {
 // caller's retransmissions and CANCEL match the transaction, and Respond works as usual. Use Respond also to resend a
 // 200 that the failed node may have sent.
 func (e *Endpoint) Restore(s InviteState) (*ServerTx, error) {
-	req, trying := s.request(), s.Response(100)
+	req, trying := new(s.request()), s.Response(100)
 	if err := trying.check(); err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ import (
 // compute them. They deliberately do not depend on the node that starts a call, because a new owner must be able to
 // derive them from the call ID alone (RULES.md, rule 5).
 type Names struct {
-	macs     *sync.Pool // keyed hash.Hash values; setting the key costs more than hashing
+	macs     *sync.Pool // of *mac; setting the key costs more than hashing
 	Encoding *base32.Encoding
 }
 
@@ -39,7 +39,7 @@ func New(key []byte) (Names, error) {
 	}
 	key = append([]byte(nil), key...)
 	return Names{
-		macs:     &sync.Pool{New: func() any { return hmac.New(sha256.New, key) }},
+		macs:     &sync.Pool{New: func() any { return &mac{Hash: hmac.New(sha256.New, key)} }},
 		Encoding: base32.NewEncoding(alphabet).WithPadding(base32.NoPadding),
 	}, nil
 }
@@ -87,17 +87,23 @@ func (n Name) Leg() media.Side {
 // alphabet is all lower case, because some peers change the case of the values that they echo.
 const alphabet = "abcdefghijklmnopqrstuvwxyz234567"
 
+// mac is a keyed hash with a buffer. Bytes that are passed to a hash.Hash directly would escape to the heap.
+type mac struct {
+	hash.Hash
+	buf []byte
+}
+
 func (n Names) sum(parts ...[]byte) [sha256.Size]byte {
-	mac := n.macs.Get().(hash.Hash)
-	defer n.macs.Put(mac)
-	mac.Reset()
-	var length [4]byte
+	m := n.macs.Get().(*mac)
+	defer n.macs.Put(m)
+	m.buf = m.buf[:0]
 	for _, p := range parts {
-		binary.BigEndian.PutUint32(length[:], uint32(len(p)))
-		mac.Write(length[:])
-		mac.Write(p)
+		m.buf = append(binary.BigEndian.AppendUint32(m.buf, uint32(len(p))), p...)
 	}
-	return [sha256.Size]byte(mac.Sum(nil))
+	m.Reset()
+	m.Write(m.buf)
+	m.buf = m.Sum(m.buf[:0])
+	return [sha256.Size]byte(m.buf)
 }
 
 // Call returns the ID of the call that an INVITE starts. A retransmission yields the same ID on every node, and any
@@ -115,7 +121,8 @@ func (n Names) make(nm Name) string {
 	b := append(make([]byte, 0, NameBytes+MacBytes), nm.Call[:]...)
 	b = append(b, byte(nm.Label), nm.Candidate, nm.Attempt)
 	sum := n.sum([]byte("name"), b)
-	return n.Encoding.EncodeToString(append(b, sum[:MacBytes]...))
+	var text [2 * (NameBytes + MacBytes)]byte
+	return string(n.Encoding.AppendEncode(text[:0], append(b, sum[:MacBytes]...)))
 }
 
 // Parse decodes an identifier that any node of the cluster has generated.
@@ -136,16 +143,13 @@ func (n Names) Parse(s string) (Name, bool) {
 }
 
 // LegB holds the SIP identifiers of one attempt to reach a candidate.
-type LegB struct{ CallID, FromTag, branch, Contact string }
+type LegB struct{ CallID, FromTag, Contact string }
 
 // LegB returns the identifiers of one attempt to reach a candidate.
 func (n Names) LegB(call core.CallID, candidate, attempt uint8) LegB {
 	nm := Name{Call: call, Candidate: candidate, Attempt: attempt}
 	of := func(l label) string { nm.Label = l; return n.make(nm) }
-	return LegB{
-		CallID: of(LabelCallID), FromTag: of(labelFrom),
-		branch: sip.Branch(of(labelBranch)), Contact: of(labelCallee),
-	}
+	return LegB{CallID: of(LabelCallID), FromTag: of(labelFrom), Contact: of(labelCallee)}
 }
 
 // Branch returns the Via branch for an outbound INVITE. The turn argument is 0 for the first INVITE of an attempt, and

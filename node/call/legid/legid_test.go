@@ -32,8 +32,9 @@ func TestNames(t *testing.T) {
 			t.Errorf("%s names leg %s", text, side)
 		}
 	}
-	if got, ok := n.Parse(strings.TrimPrefix(b.branch, "z9hG4bK")); !ok || got.Label != labelBranch {
-		t.Errorf("branch %s is %+v, %v", b.branch, got, ok)
+	branch := n.Branch(id, 3, 1, 0)
+	if got, ok := n.Parse(strings.TrimPrefix(branch, "z9hG4bK")); !ok || got.Label != labelBranch {
+		t.Errorf("branch %s is %+v, %v", branch, got, ok)
 	}
 	if b == n.LegB(id, 3, 2) || b == n.LegB(id, 2, 1) {
 		t.Error("two tries have one name")

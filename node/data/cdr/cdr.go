@@ -44,7 +44,7 @@ const maxPending = 32_768
 // needs the rows, or when maxLinger rows are waiting.
 const (
 	writeBehind = 5 * time.Second
-	maxLinger   = maxPending / 16
+	maxLinger   = maxPending / 32
 )
 
 // diskFullRetry is the interval between retries of a write that failed because the disk was full.
@@ -84,6 +84,7 @@ type Store struct {
 	mu      sync.Mutex
 	pending batch
 	writing batch      // the batch that is being written
+	unused  batch      // an empty batch whose memory is reused
 	free    *sync.Cond // signalled when the queue shrinks, rows reach the disk or the store closes
 	queued  uint64     // last log index passed to Append
 	synced  uint64     // all rows up to this log index are on disk
@@ -248,7 +249,8 @@ func (s *Store) writeWithRetry(ctx context.Context) error {
 func (s *Store) writePending() error {
 	s.mu.Lock()
 	b := s.pending
-	s.pending, s.writing = b.successor(), b
+	s.pending, s.writing, s.unused = s.unused, b, batch{}
+	s.pending.index = b.index
 	s.mu.Unlock()
 	if err := errors.Join(s.Fill(b.cdrs, b.transfers), s.FillChanges(b.changes)); err != nil {
 		s.mu.Lock()
@@ -260,7 +262,7 @@ func (s *Store) writePending() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.writing = batch{}
+	s.writing, s.unused = batch{}, b.emptied()
 	s.synced = max(s.synced, b.index)
 	if s.pending.rows() == 0 {
 		s.synced = max(s.synced, s.pending.index)
@@ -269,11 +271,14 @@ func (s *Store) writePending() error {
 	return nil
 }
 
-// successor returns the empty batch that follows b. Its capacity is based on the size of b, plus a margin, because rows
-// are large and growing a slice would copy them.
-func (b *batch) successor() batch {
-	room := func(n int) int { return min(n, maxLinger) * 5 / 4 }
-	return batch{index: b.index, cdrs: make([]calls.CDR, 0, room(len(b.cdrs))), transfers: make([]ledger.Transfer, 0, room(len(b.transfers)))}
+// emptied returns an empty batch with the memory of b, unless a stalled disk has made b unusually large.
+func (b *batch) emptied() batch {
+	if b.rows() > 2*maxLinger {
+		return batch{}
+	}
+	clear(b.cdrs)
+	clear(b.transfers)
+	return batch{cdrs: b.cdrs[:0], transfers: b.transfers[:0]}
 }
 
 // finish closes the store and records err as the reason why the writer stopped.

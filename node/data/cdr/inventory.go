@@ -104,10 +104,10 @@ func (s *Store) Settled(stream history.Stream) []Span {
 // Gaps returns the rows of a stream up to last that this node has to fetch. Rows that wait to be written are no gap.
 func (s *Store) Gaps(stream history.Stream, last uint64) []Span {
 	s.mu.Lock()
-	writing, pending := s.writing, s.pending
+	writing, pending := s.writing.held(stream), s.pending.held(stream)
 	s.mu.Unlock()
 	held := spans(s.Settled(stream))
-	return held.union(writing.held(stream)).union(pending.held(stream)).gaps(1, last)
+	return held.union(writing).union(pending).gaps(1, last)
 }
 
 // Missing returns the [Store.Gaps] in the CDRs and in the transfers.

@@ -26,7 +26,8 @@ func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, res
 		applied = r.state.Apply(index, entry)
 		results = make([][]byte, 0, len(applied.Results))
 		for i := range applied.Results {
-			results = append(results, fsm.AppendResult(nil, &applied.Results[i]))
+			r.scratch = fsm.AppendResult(r.scratch[:0], &applied.Results[i])
+			results = append(results, slices.Clone(r.scratch))
 		}
 	})
 	if p == nil {

@@ -40,9 +40,10 @@ type Replica struct {
 	indexes *indexes
 	cfg     fsm.Config
 
-	mu    sync.RWMutex // guards the fields below
-	undo  *undo        // nil unless the state must not be read
-	state *fsm.State
+	mu      sync.RWMutex // guards the fields below
+	undo    *undo        // nil unless the state must not be read
+	state   *fsm.State
+	scratch []byte // for encoding results
 }
 
 // New returns a replica with the empty state of a new cluster. The replica writes its CDRs to the given store.
