@@ -173,12 +173,24 @@ func (l sdpLine) attribute() (name, value string) {
 // splitSDP splits a body into lines, which may end in CRLF or LF (RFC 8866 section 5: parsers should accept both). It
 // ignores empty lines and trailing spaces, which are invalid but which some devices send.
 func splitSDP(body []byte) ([]sdpLine, error) {
+	const usualLines = 24 // the compiler inlines splitSDP, so these lines stay on the caller's stack
+	return appendLines(make([]sdpLine, 0, usualLines), body)
+}
+
+// appendFields is like strings.Fields, but needs no allocation if dst has room.
+func appendFields(dst []string, s string) []string {
+	for field := range strings.FieldsSeq(s) {
+		dst = append(dst, field)
+	}
+	return dst
+}
+
+func appendLines(lines []sdpLine, body []byte) ([]sdpLine, error) {
 	if len(body) > maxBody {
 		return nil, fmt.Errorf("%d bytes, at most %d: %w", len(body), maxBody, ErrMalformed)
 	}
 	body = bytes.TrimRight(body, "\x00") // some devices include the NUL that ends their C string
-	lines := make([]sdpLine, 0, 1+bytes.Count(body, []byte{'\n'}))
-	number, rest := 0, string(body) // the values of all lines share one allocation
+	number, rest := 0, string(body)      // the values of all lines share one allocation
 	for raw := range bytes.Lines(body) {
 		number++
 		l, line := sdpLine{number: number, raw: raw}, rest
@@ -192,7 +204,7 @@ func splitSDP(body []byte) ([]sdpLine, error) {
 			return nil, l.errorf("%d bytes, at most %d", len(text), maxLine)
 		case len(text) < 2 || text[1] != '=' || text[0] < 'a' || text[0] > 'z':
 			return nil, l.errorf("%.20q is not of the form x=value", text)
-		case bytes.ContainsAny(text, "\r\x00"):
+		case bytes.IndexByte(text, '\r') >= 0 || bytes.IndexByte(text, 0) >= 0:
 			return nil, l.errorf("control character")
 		}
 		l.kind, l.value = text[0], line[2:len(text)]
@@ -254,7 +266,7 @@ func (p *parser) line(l sdpLine) (err error) {
 
 // readOrigin reads o=: username, session id, version, network, family, address.
 func (p *parser) readOrigin(l sdpLine) error {
-	fields := strings.Fields(l.value)
+	fields := appendFields(make([]string, 0, 6), l.value)
 	switch {
 	case p.origin || p.current != nil:
 		return l.errorf("misplaced o=")
@@ -424,7 +436,7 @@ func staticCodec(format string) (name string, clock uint32) {
 
 // parseConnection parses a line such as "c=IN IP4 192.0.2.1", with or without a multicast suffix.
 func parseConnection(l sdpLine) (netip.Addr, error) {
-	fields := strings.Fields(l.value)
+	fields := appendFields(make([]string, 0, 3), l.value)
 	if len(fields) != 3 || fields[0] != "IN" {
 		return netip.Addr{}, l.errorf("c= is not of the form IN IP4 address")
 	}
