@@ -7,22 +7,28 @@ import (
 	"tandem/fsm/directory"
 )
 
-// BenchmarkCall runs one answered call through call control. It builds identifiers and SIP messages, but does not
-// relay, send or commit anything.
-func BenchmarkCall(b *testing.B) {
-	bench := newBench(b)
+// answeredCall returns a function that runs one answered call through call control. It builds identifiers and SIP
+// messages, but does not relay, send or commit anything.
+func answeredCall(tb testing.TB) func() {
+	bench := newBench(tb)
 	bench.media = directory.MediaOff // freed ports cannot be reused immediately
 	fresh := *bench.call
-	b.ReportAllocs()
-	for b.Loop() {
-		call := newCall(fresh.id, fresh.kit, fresh.listener)
-		bench.call = call
+	return func() {
+		bench.call = newCall(fresh.id, fresh.kit, fresh.listener)
 		for _, event := range []string{"invite", "commit", "180", "commit", "200", "commit", "ack", "bye A", "commit"} {
 			bench.happen(event)
 		}
-		if call.phase != over {
-			b.Fatalf("the call is in phase %d", call.phase)
+		if bench.call.phase != over {
+			tb.Fatalf("the call is in phase %d", bench.call.phase)
 		}
+	}
+}
+
+func BenchmarkCall(b *testing.B) {
+	call := answeredCall(b)
+	b.ReportAllocs()
+	for b.Loop() {
+		call()
 	}
 }
 
