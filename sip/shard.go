@@ -261,11 +261,16 @@ func (s *shard) cancel(req *Request, now time.Time) {
 	invite.follow(req)
 	tx := s.newServerTx(serverKey(req, CANCEL), req)
 	tx.start(req, now)
-	tx.reply(req.Response(200, invite.tag), now)
+	res := req.Response(200, invite.tag)
 	if invite.state < serverCompleted && !invite.canceled {
 		invite.canceled = true
 		s.e.cfg.Handler.Canceled(invite, req)
+		if invite.defersCancel && req.Source.Transport == UDP {
+			invite.cancel, invite.cancelOK = tx, res
+			return
+		}
 	}
+	tx.reply(res, now)
 }
 
 // response passes a response to its client transaction, or to the handler if it matches none. An INVITE transaction

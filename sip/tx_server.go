@@ -50,6 +50,10 @@ type ServerTx struct {
 	resend   time.Time // time of the next retransmission; zero if there is none
 	end      time.Time // when the current state times out
 	interval time.Duration
+
+	defersCancel bool      // see DeferCancel
+	cancel       *ServerTx // the CANCEL whose response is deferred; may be nil
+	cancelOK     *Response // that response
 }
 
 // Method returns the method of the request.
@@ -102,6 +106,10 @@ func (tx *ServerTx) Confirm() error {
 		}
 	})
 }
+
+// DeferCancel delays the 200 to a CANCEL over UDP until the final response to the INVITE. If this node fails before
+// then, the peer retransmits the CANCEL to the node that takes over the call. Only [Handler.Canceled] may call it.
+func (tx *ServerTx) DeferCancel() { tx.defersCancel = true }
 
 // Restore recreates the INVITE server transaction of a call taken over from a failed node, in state Proceeding. The
 // caller's retransmissions and CANCEL match the transaction, and Respond works as usual. Use Respond also to resend a
@@ -195,6 +203,10 @@ func (tx *ServerTx) reply(res *Response, now time.Time) {
 func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 	if tx.state >= serverCompleted {
 		return
+	}
+	if status >= 200 && tx.cancel != nil {
+		tx.cancel.reply(tx.cancelOK, now)
+		tx.cancel, tx.cancelOK = nil, nil
 	}
 	tx.out.status, tx.out.raw = status, raw
 	tx.invite = nil
@@ -329,6 +341,9 @@ func (tx *ServerTx) fire(now time.Time) {
 func (tx *ServerTx) finish() {
 	if tx.state == serverEnded {
 		return
+	}
+	if tx.cancel != nil {
+		tx.cancel.finish() // a retransmission must reach the transaction that replaces tx
 	}
 	s := tx.shard
 	s.leave(tx.out.dest.Addr.Addr())

@@ -82,7 +82,7 @@ func (h *hunt) dialNext(now time.Time) bool {
 		if h.next.address == 0 && candidate.Phone == "" && candidate.Forward == "" && !h.mayTurn() {
 			break
 		}
-		if h.next.address == 0 && candidate.Limited && h.next.candidate != h.seized {
+		if h.next.address == 0 && h.mustSeize(candidate) && h.next.candidate != h.seized {
 			h.seize(now)
 			return true
 		}

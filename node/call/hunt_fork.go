@@ -38,9 +38,9 @@ func (h *hunt) current() *attempt {
 }
 
 // someRing reports whether any outgoing attempt is ringing and may still be answered.
-func (h *hunt) someRing() bool {
-	return slices.ContainsFunc(h.attempts, func(t *attempt) bool { return t.rang && h.waits(t) })
-}
+func (h *hunt) someRing() bool { return slices.ContainsFunc(h.attempts, h.rings) }
+
+func (h *hunt) rings(t *attempt) bool { return t.rang && h.waits(t) }
 
 // after returns the route to try when attempt t has failed. With parallel ringing, no route is left to try.
 func (h *hunt) after(t *attempt) place {
@@ -80,8 +80,7 @@ func (h *hunt) selectCallee(t *attempt) {
 // contactRefused handles a failure response from one of a phone's contacts, and reports whether other contacts are
 // still ringing. Only a 6xx response can also cancel the other contacts (RFC 3261 section 16.7, step 5).
 func (h *hunt) contactRefused(now time.Time, o verdict.Outcome) bool {
-	left := h.current()
-	if left == nil {
+	if h.current() == nil {
 		return false
 	}
 	if o.Status/100 == 6 && o.Status != 606 && !h.lastRoute().Together {
@@ -91,11 +90,12 @@ func (h *hunt) contactRefused(now time.Time, o verdict.Outcome) bool {
 	if o.Better(h.best) {
 		h.best = o
 	}
-	for _, t := range h.attempts { // a new owner must not wait for a contact that has rejected the call
-		if h.waits(t) && t.rang {
-			h.commitProgress(now, t, 180)
-			break
-		}
+	rung := slices.IndexFunc(h.attempts, h.rings)
+	if rung < 0 {
+		rung = slices.IndexFunc(h.attempts, func(t *attempt) bool { return t.rang && !h.plan.Candidates[t.candidate].Superseded(h.lastRoute()) })
+	}
+	if rung >= 0 { // a new owner must not wait for a contact that has rejected the call
+		h.commitProgress(now, h.attempts[rung], 180)
 	}
 	return true
 }

@@ -1,12 +1,19 @@
 package call
 
 import (
+	"slices"
 	"time"
 
 	"tandem/cluster"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 )
+
+// mustSeize reports whether a candidate is dialled only after a commit. Besides reserving a line, the commit tells a new
+// owner that an earlier route has stopped ringing.
+func (h *hunt) mustSeize(candidate *calls.Candidate) bool {
+	return candidate.Limited || !h.forks() && !h.plan.Emergency && slices.ContainsFunc(h.attempts, func(t *attempt) bool { return t.rang })
+}
 
 // seize asks the cluster to reserve a line at the next candidate. When a large carrier goes down, all its calls fail
 // over at once. Without a reservation, they would all see the same free lines and overload the next gateway.
@@ -21,7 +28,8 @@ func (h *hunt) seizeDecided(now time.Time, body *calls.SeizeGateway, ev committe
 	case h.phase != hunting:
 	case ev.err == nil && ev.result.Code == core.StaleEpoch:
 		h.drop()
-	case ev.err == nil && ev.result.Code == core.OK:
+	case ev.err == nil && ev.result.Code == core.OK,
+		(ev.err != nil || ev.result.Code == core.Internal) && !h.plan.Candidates[body.Candidate].Limited:
 		h.seized = int(body.Candidate)
 		if plan := ev.result.Plan; plan != nil {
 			h.plan.Candidates = plan.Candidates

@@ -200,6 +200,7 @@ func (l *Listener) invite(req *sip.Request, tx *sip.ServerTx) {
 func (l *Listener) Canceled(tx *sip.ServerTx, cancel *sip.Request) {
 	c := l.control
 	if cancel.ToTag == "" {
+		tx.DeferCancel()
 		id := c.names.Call(cancel)
 		c.shard(id).post(item{id: id, listener: l, ev: canceled{cancel: cancel}, sure: true})
 		return

@@ -400,6 +400,7 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 		case t.cdr.CallID != ev.res.CallID:
 		case tk.hunt.waits(t) && t.req.CSeq == ev.res.CSeq:
 			return t // the transaction is just being restored
+		case tk.hunt.waits(t) && t.req.CSeq < ev.res.CSeq: // the former owner had answered a challenge
 		default:
 			return nil // the former owner had already given up this attempt
 		}
@@ -446,7 +447,7 @@ func (tk *takeover) adoptForks(now time.Time, ev adopted) {
 		if ok = ok && rec.Awaits(nm.Candidate); ok {
 			tk.hunt.next = place{candidate: max(tk.hunt.next.candidate, int(nm.Candidate)+1)}
 		}
-		if !ok || cdr.Status != 0 {
+		if !ok || cdr.Status != 0 || cdr.Error != "" {
 			tk.hunt.attempts = append(tk.hunt.attempts, &attempt{done: true, cdr: cdr})
 			continue
 		}

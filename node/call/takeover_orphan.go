@@ -92,7 +92,7 @@ func (tk *takeover) mayBeRejected(rec *calls.Call) bool {
 		return false
 	}
 	// Heartbeats have priority over StartCall, so they do not prove that the result of a slow StartCall arrived in time.
-	if rec.State == calls.CallStarting && rec.Owners[0].Since.Sub(rec.Started) >= tk.kit.cfg.CommitWait*3/4 {
+	if rec.Ringing == 0 && rec.Owners[0].Since.Sub(rec.Started) >= tk.kit.cfg.CommitWait*3/4 {
 		return true
 	}
 	// Only the silence of the last owner is known. An earlier owner had time to reject the call if it kept it long enough.

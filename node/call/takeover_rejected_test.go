@@ -338,3 +338,48 @@ func TestRejectionSurvivesTakeover(t *testing.T) {
 		}
 	}
 }
+
+// In each story, the callee whose ringing was committed has stopped ringing before the node dies.
+func TestNewOwnerWaitsForNoFinishedCallee(t *testing.T) {
+	rings := func(w *world) {
+		w.caller.call("4420")
+		settle()
+		w.one.says(180, false)
+		settle()
+	}
+	bubble(t, "the other contacts have not rung", "10", func(t *testing.T, w *world) {
+		others := w.registers()[1:]
+		rings(w)
+		w.one.says(486, false)
+		settle()
+		w.restart(0)
+		for _, p := range others {
+			p.says(486, false)
+		}
+		settle()
+		w.caller.want(100, 180, 486)
+		w.over()
+	})
+	bubble(t, "the next route is silent", "10", func(t *testing.T, w *world) {
+		rings(w)
+		w.mute(w.two.addr.String())
+		w.one.says(503, false)
+		settle()
+		w.restart(0)
+		if pause(2 * sip.DefaultT2); len(w.ledger.live()) > 0 {
+			t.Error("the caller still hears ringing")
+		}
+		w.over()
+	})
+	bubble(t, "the caller has cancelled", "10", func(t *testing.T, w *world) {
+		rings(w)
+		w.ledger.setDeaf(true)
+		w.caller.tx.Cancel()
+		settle()
+		w.ledger.forget()
+		w.restart(0)
+		pause(time.Second)
+		w.caller.want(100, 180, 487)
+		w.over()
+	})
+}
