@@ -41,7 +41,7 @@ func (a commands) benchCommand() *cobra.Command {
 	split := f.Bool("split-cores", false, "give half of the cores to the nodes and the rest to the callers and the carrier")
 	dialler := f.Bool("dialler", false, "place a dialler's calls, and do not measure memory")
 	h323 := f.Bool("h323", false, "place a dialler's calls over H.323 instead of SIP")
-	kill := f.Bool("kill", false, "kill the leader while a dialler calls at the first rate, and print a verdict")
+	kill := f.Bool("kill", false, "kill the leader while a dialler calls at the first rate, and print a verdict; with --rounds, kill and restart a node in each round")
 	voices := f.Int("voices", 0, "with --kill, the number of held calls that send RTP")
 	cmd.MarkFlagsMutuallyExclusive("rtp", "dialler")
 	cmd.MarkFlagsMutuallyExclusive("rtp", "kill", "events")

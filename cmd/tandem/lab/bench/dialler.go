@@ -77,6 +77,8 @@ func Hold(ctx context.Context, d *dialler.Dialler, calls int) (batch dialler.Bat
 // Failover tests the loss of the leader under load. First it sets up long-running calls (cfg.Held), some of them with
 // RTP (cfg.Voices). Then it places new calls at a steady rate (cfg.Steps[0]), and kills the leader after a third of the
 // test. The verdict says whether all attempts were served, all answered calls survived and all charges are exact.
+//
+// With several cfg.Rounds, the calls continue without a pause, and one node is killed and restarted in each round.
 func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	cfg.Dialler = true
 	c, stop, err := Start(ctx, cfg)
@@ -97,20 +99,16 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 
 	batch, paths := Hold(ctx, d, cfg.Held)
 	v.Add("established", cfg.Held, len(paths) == cfg.Held, "%d of %d long calls", len(paths), cfg.Held)
-	leader, err := c.AwaitLeader(ctx)
-	if err != nil {
-		return v, err
-	}
+	var megabytes []int64
 	var heard dialler.VoiceReport
 	var background sync.WaitGroup
 	talking, hush := context.WithCancel(ctx)
 	paths = paths[:min(cfg.Voices, len(paths))]
 	background.Go(func() { heard = voice.Play(talking, paths) })
-	background.Go(func() {
-		sleep(ctx, settle+cfg.Each/3)
-		err = c.Kill(leader)
-	})
 	sleep(ctx, settle)
+	rounds, each := max(cfg.Rounds, 1), cfg.Each
+	background.Go(func() { megabytes, err = killEachRound(ctx, c, rounds, each) })
+	cfg.Each *= time.Duration(rounds)
 	began, cpu := time.Now(), c.CPU()
 	calls := attempts(ctx, cfg, d, cfg.Steps[0])
 	cores := (c.CPU() - cpu).Seconds() / time.Since(began).Seconds()
@@ -120,6 +118,7 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	}
 	judgeAttempts(&v, cfg, calls, cores)
 	v.Note("voice packets", "%d of %d arrived", heard.Received, heard.Sent)
+	v.Note("memory", "%v MB on the largest node before each kill", megabytes)
 
 	d.HangUp(ctx, batch, 2*rampRate)
 	ending, cancel := context.WithTimeout(ctx, callWait)
@@ -128,6 +127,29 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	v.Calls(verdict.Count(h), verdict.Allowed{Failed: int(maxUnserved * float64(len(calls)))})
 	v.Cluster(ctx, c, h.Calls, verdict.Scope{})
 	return v, nil
+}
+
+// killEachRound kills a node after the first third of each round, and restarts it unless there is only one round. The
+// first victim is the leader, and it alternates with one other node, so that the third node can reveal a memory leak.
+// The result is the resident memory of the largest node before each kill.
+func killEachRound(ctx context.Context, c *local.Cluster, rounds int, each time.Duration) (megabytes []int64, err error) {
+	const downtime = 3 * time.Second
+	began := time.Now()
+	leader, err := c.AwaitLeader(ctx)
+	for round := 0; round < rounds && err == nil; round++ {
+		sleep(ctx, time.Until(began.Add(time.Duration(round)*each+each/3)))
+		var largest int64
+		for i := range c.Nodes() {
+			largest = max(largest, c.Memory(i))
+		}
+		megabytes = append(megabytes, largest/1e6)
+		victim := (leader + round%2) % c.Nodes()
+		if err = c.Kill(victim); err == nil && rounds > 1 {
+			sleep(ctx, downtime)
+			err = errors.Join(c.Run(victim), c.Ready(ctx))
+		}
+	}
+	return megabytes, err
 }
 
 func judgeAttempts(v *verdict.Verdict, cfg Config, calls []dialler.Call, cores float64) {
