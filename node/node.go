@@ -257,6 +257,7 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.run("wrong state", n.replaceState)
 	edge.goCritical("reconciliation", n.reconcile)
 	edge.run("admission control", n.admission.Run)
+	edge.every(replica.IndexBlocksEvery, n.replica.IndexBlocks)
 	edge.run("rate indexes", n.replica.RunIndexes)
 	for _, job := range n.archive.Jobs() {
 		edge.every(archive.Every, job)

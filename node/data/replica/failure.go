@@ -31,6 +31,7 @@ func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, res
 		}
 	})
 	if p == nil {
+		r.dropStaleBlocks(entry.Commands, applied.Events)
 		if r.Feed != nil {
 			_ = contain.Do(r.log, "event feed", func() { r.Feed.Publish(index, applied.At, r.state.Notices()) })
 		}
@@ -49,11 +50,16 @@ func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, res
 	return applied, nil, &cluster.Failure{Step: step.String(), Text: p.Error()}
 }
 
-func changesMembers(cmd core.Command) bool {
-	body := cmd.Body
+// unwrap returns the command inside a [fsm.Change], or nil if it is invalid. It returns any other command as it is.
+func unwrap(body core.Body) core.Body {
 	if c, ok := body.(*fsm.Change); ok {
 		_, body, _ = fsm.DecodeBody(c.Do)
 	}
+	return body
+}
+
+func changesMembers(cmd core.Command) bool {
+	body := unwrap(cmd.Body)
 	return body != nil && slices.Contains([]core.Kind{
 		core.KindNodeUp, core.KindNodeDown, core.KindChangeVoters, core.KindRemoveMember, core.KindAdmitMember,
 	}, body.Kind())

@@ -34,7 +34,8 @@ type Replica struct {
 	// DeniedWaivers counts the applied CDRs whose waiver did not fit into a waiver budget.
 	DeniedWaivers atomic.Uint64
 
-	flaw    atomic.Pointer[error] // invariants broken by the latest verified snapshot
+	flaw    atomic.Pointer[error]      // invariants broken by the latest verified snapshot
+	blocks  atomic.Pointer[blockIndex] // nil while the index is out of date
 	log     *slog.Logger
 	cdrs    *cdr.Store
 	indexes *indexes
@@ -142,6 +143,7 @@ func (r *Replica) Restore(from io.Reader) error {
 	}
 	r.mu.Lock()
 	r.state = state
+	r.blocks.Store(nil)
 	if r.Feed != nil {
 		r.Feed.Reset(state.Index())
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/gaissmai/bart"
 
 	"tandem/cluster/pace"
-	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -188,9 +187,8 @@ type Refusal struct {
 
 // Blocked reports whether an operator has blocked an address. If so, it counts the attempt against the blacklist entry,
 // and the caller must drop the attempt without a response. Only then does it call describe, which may be expensive.
-func (g *Control) Blocked(state *replica.Replica, from netip.Addr, describe func() Refusal) (blocked bool) {
-	var entry fraud.Key
-	state.View(func(s *fsm.State) { entry, blocked = s.Fraud.SourceBlock(core.Addr{IP: from.As16()}) })
+func (g *Control) Blocked(state *replica.Replica, from netip.Addr, describe func() Refusal) bool {
+	entry, blocked := state.SourceBlock(from)
 	if blocked {
 		attempt := describe()
 		attempt.Reason, attempt.Entry = core.EndBlocked, entry
