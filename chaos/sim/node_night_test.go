@@ -80,7 +80,7 @@ func TestCarrierDiesAtNight(t *testing.T) {
 		}
 		got := <-smtp.Inbox
 		t.Logf("%s\n%s", got.Header.Get("Date"), got.Text)
-		if !strings.HasSuffix(got.Subject, "does not answer OPTIONS (and 39 more)") || !strings.Contains(got.Text, "contact the carrier: tandem gateway show cheap-") {
+		if !strings.HasSuffix(got.Subject, "does not answer OPTIONS (and 39 more)") || !strings.Contains(got.Text, "contact its owner: tandem gateway show cheap-") {
 			t.Errorf("mail %q", got.Subject)
 		}
 		for _, s := range x.nodes {

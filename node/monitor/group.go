@@ -18,8 +18,8 @@ type scope uint8
 
 const (
 	alone      scope = iota // one alarm per rule and subject
-	ofCarrier               // one alarm per carrier; the subject is a routing gateway
-	ofCustomer              // one alarm per customer; the subject is a mapping gateway
+	ofCarrier               // one alarm per account; the subject is a routing gateway
+	ofCustomer              // one alarm per account; the subject is a mapping gateway
 	ofNode
 	ofRule // one alarm for all subjects of the rule
 )
@@ -86,16 +86,25 @@ func ownGroup(s *fsm.State, y *alarms.Symptom) string {
 	switch cmp.Or(metrics[rule.Metric].scope, checkScopes[alarm.Kind(y.Kind)]) {
 	case ofCarrier:
 		g, _ := s.Directory.RoutingGateway(y.Subject)
-		group = "carrier " + cmp.Or(g.Account, y.Subject)
+		group = ownerGroup(s, g.Account, "carrier "+y.Subject)
 	case ofCustomer:
 		g, _ := s.Directory.MappingGateway(y.Subject)
-		group = "customer " + cmp.Or(g.Account, y.Subject)
+		group = ownerGroup(s, g.Account, "customer "+y.Subject)
 	case ofNode:
 		group = "node " + y.Subject
 	case ofRule:
 		group = y.Kind
 	}
 	return alarms.SymptomText(group)
+}
+
+// ownerGroup returns the alarm group of a gateway's account, or fallback if the gateway has no account. Both customers
+// and carriers can have gateways in either direction.
+func ownerGroup(s *fsm.State, account, fallback string) string {
+	if a := s.Ledger.FindAccount(account); a != nil {
+		return a.Type.String() + " " + a.ID
+	}
+	return fallback
 }
 
 // branchOf returns the top-level account to which the subject of a symptom belongs, or "" for the operator.

@@ -45,7 +45,7 @@ var metrics = map[string]metric{
 	"routing-asr": {
 		measure: ratio(stats.Gateway, asr), scope: ofCarrier, low: true, threshold: 15, pendingFor: 5 * time.Minute, severity: core.Major,
 		text: "has an ASR of %.0f%%", meaning: "calls fail or go to more expensive gateways", next: "review the gateway's " +
-			"quality, then contact the carrier: tandem route quality NAME",
+			"quality, then contact its owner: tandem route quality NAME",
 	},
 	"routing-acd": {
 		measure: ratio(stats.Gateway, acd), scope: ofCarrier, low: true, threshold: 15, pendingFor: 10 * time.Minute, severity: core.Minor,
@@ -55,12 +55,12 @@ var metrics = map[string]metric{
 	"routing-pdd": {
 		measure: ratio(stats.Gateway, pdd), scope: ofCarrier, threshold: 8, pendingFor: 10 * time.Minute, severity: core.Minor,
 		text: "has a post-dial delay of %.1f s", meaning: "callers may give up before they hear ringing", next: "review the gateway's quality, " +
-			"then contact the carrier: tandem route quality NAME",
+			"then contact its owner: tandem route quality NAME",
 	},
 	"routing-failures": {
 		measure: ratio(stats.Gateway, failures), scope: ofCarrier, threshold: 50, pendingFor: 5 * time.Minute, severity: core.Major,
-		text: "fails %.0f%% of its calls", meaning: "the failures come from the carrier's network, not from the callees", next: "review the " +
-			"gateway's quality, then contact the carrier: tandem route quality NAME",
+		text: "fails %.0f%% of its calls", meaning: "the failures come from the gateway's network, not from the callees", next: "review the " +
+			"gateway's quality, then contact its owner: tandem route quality NAME",
 	},
 	"routing-drop": {
 		measure: callCountChange(stats.Gateway, drop), scope: ofCarrier, threshold: 80, pendingFor: 3 * time.Minute, severity: core.Minor,

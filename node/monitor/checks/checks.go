@@ -306,7 +306,7 @@ func (c *Checker) gatewayAlarms(s *fsm.State) (out []alarm.Alarm) {
 	for _, id := range c.Gateways.Check.AllDown() {
 		if g, ok := s.Directory.RoutingGateway(id); ok && !g.Disabled {
 			out = append(out, alarm.Alarm{Subject: id, Text: g.Protocol.Unreachable(), Next: "check the gateway's address, " +
-				"then contact the carrier: tandem gateway show " + id, After: gatewayGrace})
+				"then contact its owner: tandem gateway show " + id, After: gatewayGrace})
 		}
 	}
 	return out

@@ -76,7 +76,7 @@ func Kinds() []About {
 		{Link, Critical, "its addresses and calls move to a node with a working link; if there is none, " +
 			"its calls have no audio", "check the node's cable, switch port and router: ip link show"},
 		{Gateway, Critical, "calls fail over to the next route, or are rejected if there is none", "check the gateway's address, " +
-			"then contact the carrier: tandem gateway show NAME"},
+			"then contact its owner: tandem gateway show NAME"},
 		{Registration, Critical, "the carrier sends us no calls, and may reject our calls", "check the user name, password and realm: tandem gateway show NAME"},
 		{Phone, Warning, "the phone is blocked at that IP address and cannot make or receive calls until it stops sending a " +
 			"wrong password", "check the password in the phone: tandem phone show NUMBER"},
