@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -13,13 +12,12 @@ import (
 )
 
 func (a *app) fontCommand() *cobra.Command {
+	upload := a.uploadCommand("font", "Upload a TrueType or OpenType font", putFont)
+	upload.Example = "  tandem invoice font import cjk NotoSansCJK-Regular.ttc"
 	return cli.Group("font", "Manage fonts for characters that invoices cannot print otherwise",
 		&cobra.Command{Use: "list", Short: "List the uploaded fonts", Args: cobra.NoArgs, RunE: a.API(a.fontList)},
-		&cobra.Command{
-			Use: "import ID FILE", Short: "Upload a TrueType or OpenType font", Args: cobra.ExactArgs(2),
-			Example: "  tandem invoice font import cjk NotoSansCJK-Regular.ttc", PreRun: a.AllowTimeForFiles, RunE: a.API(a.fontImport),
-		},
-		&cobra.Command{Use: "rm ID", Short: "Remove a font that no invoice needs", Args: cobra.ExactArgs(1), RunE: a.API(a.fontRemove)},
+		upload,
+		a.removeUploadCommand("font", "/fonts", "Remove a font that no invoice needs"),
 	)
 }
 
@@ -36,25 +34,7 @@ func (a *app) fontList(ctx context.Context, c *client.Client, _ []string) error 
 	})
 }
 
-func (a *app) fontImport(ctx context.Context, c *client.Client, args []string) error {
-	file, err := os.ReadFile(args[1])
-	if err != nil {
-		return err
-	}
-	done, err := c.PutFont(ctx, args[0], file)
-	if err != nil {
-		return fmt.Errorf("font %q not stored: %w", args[0], err)
-	}
-	return a.Changed(cli.Change{What: fmt.Sprintf("font %q stored", args[0]), Index: done.Index, Object: done})
-}
-
-func (a *app) fontRemove(ctx context.Context, c *client.Client, args []string) error {
-	if !a.Flags.Yes {
-		return cli.Refused("remove font "+args[0], "it cannot be undone")
-	}
-	done, err := c.DeleteObject(ctx, "/fonts", args[0])
-	if err != nil {
-		return fmt.Errorf("font %q not removed: %w", args[0], err)
-	}
-	return a.Changed(cli.Change{What: fmt.Sprintf("font %q removed", args[0]), Index: done.Index, Object: done})
+func putFont(ctx context.Context, c *client.Client, id string, font []byte) (cli.Change, error) {
+	done, err := c.PutFont(ctx, id, font)
+	return cli.Change{What: fmt.Sprintf("font %q stored", id), Index: done.Index, Object: done}, err
 }

@@ -131,9 +131,3 @@ func (c *Client) SoundFile(ctx context.Context, id string) ([]byte, error) {
 	wav, _, err := c.send(ctx, request{method: http.MethodGet, path: path("sounds", id), accept: SoundType})
 	return wav, err
 }
-
-// DeleteSound removes a sound.
-func (c *Client) DeleteSound(ctx context.Context, id string) (d Done, err error) {
-	_, err = c.remove(ctx, path("sounds", id), nil, &d)
-	return d, err
-}
