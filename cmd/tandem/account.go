@@ -77,7 +77,7 @@ func accountColumns(format render.Format) []render.Column[client.Account] {
 		cli.Col("RESERVED", func(a A) any { return a.Reserved }),
 		cli.Col("AVAILABLE", available),
 		cli.Col("RATE TABLE", func(a A) any { return a.RateTable }),
-		onlyFor("customer", "CALLS", func(a A) any { return a.Live }),
+		cli.Col("CALLS", func(a A) any { return a.Live }),
 		cli.Col("LOCKED", func(a A) any { return a.Locked }),
 		cli.Col("DAYS LEFT", func(a A) any {
 			if a.DaysLeft == nil {
@@ -120,7 +120,7 @@ func accountStatus() []render.Column[client.Account] {
 		cli.Col("GIFT", func(a A) any { return unlessZero(a.Gift) }),
 		cli.Col("ARREARS", func(a A) any { return unlessZero(a.Arrears) }),
 		onlyFor("customer", "SPENT TODAY", func(a A) any { return a.Spent }),
-		onlyFor("customer", "CALLS", func(a A) any { return a.Live }),
+		cli.Col("CALLS", func(a A) any { return a.Live }),
 		onlyFor("customer", "CALLS EVER", func(a A) any { return a.CallsTotal }),
 		cli.Col("CREATED", func(a A) any { return a.Created }),
 	}

@@ -104,7 +104,14 @@ func (s *server) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], erro
 	if err != nil {
 		return nil, err
 	}
-	return &object[client.CDR]{Index: index, Body: s.cdrWithProfit(&r, serials)}, nil
+	out := s.cdrWithProfit(&r, serials)
+	if r.Account == "" {
+		source := core.Addr{IP: r.Source.IP}
+		accounts := map[core.Addr]string{source: ""}
+		s.cfg.State.View(func(st *fsm.State) { st.Directory.FindPeerAccounts(accounts) })
+		out.SourceAccount = accounts[source]
+	}
+	return &object[client.CDR]{Index: index, Body: out}, nil
 }
 
 // numbered finds a CDR by its public number, as shown in the API.

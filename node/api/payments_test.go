@@ -3,10 +3,13 @@ package api
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
@@ -124,4 +127,17 @@ func TestControlCharactersAreRejected(t *testing.T) {
 		422 POST /rate-tables/wholesale/imports?mode=update code,rate,area 49,1,`+"\x1b[2K"+`
 		200 POST /rate-tables/wholesale/imports?mode=update code,rate,area 49,1,Köln
 		200 POST /accounts/acme/topups {"amount":"1","memo":"Überweisung"}`)
+}
+
+func TestLiveCallsOfCarrier(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	source, _ := core.ParseAddr("192.0.2.10:5060")
+	w.owned(&calls.StartCall{Call: core.CallID{1}, Source: source, Caller: "44200", Callee: "8613800"})
+	admin := w.token(client.RoleAdmin)
+	for _, path := range []string{"/accounts/telco", "/accounts?where=type=carrier&sort=-live"} {
+		if got := w.script(admin, "200 GET "+path); !strings.Contains(got, `"live":1`) {
+			t.Errorf("%s: %s", path, got)
+		}
+	}
 }

@@ -26,7 +26,7 @@ type Account struct {
 	Invoiced   billing.Amount `json:"invoices_open,omitzero" doc:"Sum of the open amounts of the customer's invoices"`
 	Overdue    bool           `json:"overdue_lock,omitempty" doc:"True while calls are rejected because an invoice is overdue; the state is then locked"`
 	Spent      billing.Amount `json:"spent" doc:"Amount spent today"`
-	Live       uint32         `json:"live" doc:"Number of live calls that the account pays for. The calls to a carrier are counted by its routing gateways"`
+	Live       uint32         `json:"live" doc:"Number of live calls that a customer pays for, or that a carrier's routing gateways carry"`
 	IsCard     bool           `json:"is_card,omitempty" doc:"True if the account holds the balance of a calling card"`
 	CallsTotal uint64         `json:"calls_total" doc:"Total number of calls so far"`
 	Created    Time           `json:"created,omitzero" doc:"When the account was created"`

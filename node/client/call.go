@@ -178,6 +178,7 @@ type CDR struct {
 	MappingGateway  string            `json:"mapping_gateway,omitempty" doc:"Mapping gateway that the call came from"`
 	RoutingGateway  string            `json:"routing_gateway,omitempty" doc:"Routing gateway that the call was sent to"`
 	Source          string            `json:"source,omitempty" doc:"Address that the INVITE came from"`
+	SourceAccount   string            `json:"source_account,omitempty" doc:"Account whose gateway or registered phone uses the source address now. Only staff see it, when they read a single CDR that has no account"`
 	DestinationAddr string            `json:"destination_addr,omitempty" doc:"Address that the INVITE was sent to"`
 	ProtocolA       string            `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
 	ProtocolB       string            `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`

@@ -31,7 +31,7 @@ export const accountColumns = (...more: Column<Account>[]): Column<Account>[] =>
   ...more,
   [t("State"), (a) => <State of={a} />, undefined, "state"],
   [t("Rate table"), (a) => <Ref path="/rate-tables" id={a.rate_table} />, undefined, "rate_table"],
-  [t("Live calls"), (a) => a.type !== "carrier" && <Load of={a} />, "number", "live"],
+  [t("Live calls"), (a) => <Load of={a} />, "number", "live"],
   [
     t("Days left"),
     (a) => a.days_left !== undefined && (a.days_left > 365 ? t("Over a year") : a.days_left),
@@ -130,7 +130,7 @@ export const carriers = (): Extras<Account> => ({
   title: t("Carriers"),
   help: t("Carriers deliver your calls, and you pay them."),
   where: "type=carrier",
-  columns: () => accountColumns().filter((column) => column[3] !== "live"), // only their gateways count calls
+  columns: () => accountColumns(),
   views: [
     runningOut(),
     { name: "owed", title: t("We owe"), where: "balance>0", sort: "-balance" },
@@ -223,12 +223,12 @@ export function Balance({ of: a }: { of: Account }) {
           {!!Number(a.gift) && <Tile title={t("Call credit")} value={rounded(a.gift!)} />}
           {!!Number(a.arrears) && <Tile title={t("Arrears")} value={rounded(a.arrears!)} />}
           <Tile title={t("Spent today")} value={rounded(a.spent)} />
-          <Tile
-            title={t("Live calls")}
-            value={<a href={may("GET /calls/search") ? to("/calls", { q: a.id }) : undefined}>{count(a.live)}</a>}
-          />
         </>
       )}
+      <Tile
+        title={t("Live calls")}
+        value={<a href={may("GET /calls/search") ? to("/calls", { q: a.id }) : undefined}>{count(a.live)}</a>}
+      />
     </div>
   );
 }
@@ -242,7 +242,7 @@ export function CustomersOf({ reseller, title = t("Customers") }: { reseller: st
   return (
     <Card title={title} actions={add}>
       <Table
-        list={usePages<Account>("/accounts", { where: `reseller=${reseller}` })}
+        list={usePages<Account>("/accounts", { where: `reseller=${reseller},is_card=false` })}
         link={(a) => to("/customers", { open: a.id })}
         columns={[["ID", (a) => a.id], ...payerColumns()]}
         empty={t("No customers yet.")}

@@ -120,7 +120,7 @@ function Party({ of: r, value, direction }: { of: CDR; value: string; direction?
       memo={memo}
     />
   ) : (
-    <BlockAddress source={value} memo={memo} account={r.account} />
+    <BlockAddress source={value} memo={memo} account={r.account ?? r.source_account} />
   );
   return (
     <div class="heading">
