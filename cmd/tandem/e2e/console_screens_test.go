@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -28,6 +29,7 @@ var consoleScreens = []struct{ name, address, text string }{
 	{"illegal", "/cdrs?mode=illegal", "203.0.113."},
 	{"report", "/reports?tab=profit", "Per hour"},
 	{"morning", "/reports?tab=morning", "Owed to carriers"},
+	{"carrier-prices", "/reports?tab=carrier-prices", "Cheapest per minute"},
 	{"simulator", "/simulator?callee=861380013800&account=bluebird", "would go to pacific"},
 	{"blacklist", "/blacklist", "By hand: wangiri"},
 	{"customers", "/customers", "Harbour Hotels"},
@@ -45,6 +47,7 @@ var consoleScreens = []struct{ name, address, text string }{
 	{"cluster", "/cluster", "Follower"},
 	{"resources", "/cluster?tab=resources", " ms"},
 	{"storage", "/cluster?tab=storage", " MB"},
+	{"certificates", "/certificates", "Cluster CA"},
 	{"parameters", "/params?q=login", "SS_MAX_LOGIN_FAILED"},
 	{"audit", "/audit", "wangiri"},
 	{"users", "/users", "Portal"},
@@ -78,8 +81,8 @@ func TestConsoleScreens(t *testing.T) {
 
 	b.click("✕")
 	b.zoomChart()
-	// A TLS certificate needs a real authority, the company needs no uploaded font, and the other screens depend on random traffic.
-	mayBeEmpty := map[string]bool{"certificates": true, "Your company": true, "Fraud": true, "quality": true}
+	// The company needs no uploaded font, and the other screens depend on random traffic.
+	mayBeEmpty := map[string]bool{"Your company": true, "Fraud": true, "quality": true}
 	inspectMenu := func(name string) {
 		b.visitMenu(func(screen string) {
 			if name == "menu" && !mayBeEmpty[screen] && eval[bool](b, `return !!top.querySelector("div.empty") && !top.querySelector("tbody tr")`) {
@@ -91,6 +94,7 @@ func TestConsoleScreens(t *testing.T) {
 		})
 	}
 	inspectMenu("menu")
+	b.readManual()
 	b.purgeIllegalCalls()
 
 	b.open("Overview", "Screen")
@@ -117,6 +121,21 @@ func TestConsoleScreens(t *testing.T) {
 		if leak := regexp.MustCompile(`eurolink|bluebird|Cost|margin|has the role`).FindString(b.text()); leak != "" {
 			t.Errorf("%s shows a customer %q", screen, leak)
 		}
+	}
+}
+
+// readManual opens every page of the manual. No Markdown syntax may be visible outside of code.
+func (b *browser) readManual() {
+	pages, _ := filepath.Glob("../manual/[a-z]*.md") // the pattern is valid
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		succeeds(b.t, err)
+		title, _, _ := strings.Cut(strings.TrimPrefix(string(text), "# "), "\n")
+		b.run(`location.hash = "/help?topic=" + args[0]`, strings.TrimSuffix(filepath.Base(page), ".md"))
+		b.until(page+" is shown without Markdown syntax", `
+			const prose = top.querySelector(".manual")?.cloneNode(true);
+			prose?.querySelectorAll("pre, code").forEach((e) => e.remove());
+			return !!find("h1", args[0]) && !!prose && !/[*\x60]|\]\(/.test(prose.textContent)`, title)
 	}
 }
 

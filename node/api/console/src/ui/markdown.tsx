@@ -4,17 +4,17 @@ import type { Content } from "./layout";
 
 function inline(text: string): Content[] {
   return text
-    .split(/(`[^`]+`|\*\*[^*]+\*\*|(?<![\w*])\*[a-zA-Z][^*`]*\*(?!\w)|\[[^\]]+\]\((?:https:[^)]+|[a-z0-9-]+\.md)\))/)
+    .split(/(`[^`]+`|\*\*[^*]+\*\*|(?<![\w*])\*[a-zA-Z][^*`]*\*(?!\w)|\[[^\]]+\]\((?:https:[^)]+|[a-z0-9-]+\.md(?:#[\w-]+)?)\))/)
     .map((part, i) => {
       if (i % 2 === 0) return part;
-      if (part.startsWith("**")) return <strong>{part.slice(2, -2)}</strong>;
+      if (part.startsWith("**")) return <strong>{inline(part.slice(2, -2))}</strong>;
       if (part.startsWith("*")) return <em>{part.slice(1, -1)}</em>;
       if (part.startsWith("`")) {
         const topic = /^`tandem\shelp\s([a-z0-9-]+)`$/.exec(part)?.[1];
         return topic ? <a href={to("/help", { topic })}>{topic}</a> : <code>{part.slice(1, -1)}</code>;
       }
       const [title, url] = part.slice(1, -1).split("](");
-      if (!url.startsWith("https:")) return <a href={to("/help", { topic: url.replace(".md", "") })}>{title}</a>;
+      if (!url.startsWith("https:")) return <a href={to("/help", { topic: url.split(".md")[0] })}>{title}</a>;
       return (
         <a href={url} rel="noreferrer">
           {title}
@@ -24,7 +24,12 @@ function inline(text: string): Content[] {
 }
 
 function table(text: string) {
-  const [head, , ...rows] = text.split("\n").map((row) => row.slice(1, -1).split("|"));
+  const [head, , ...rows] = text.split("\n").map((row) =>
+    row
+      .slice(1, -1)
+      .split(/(?<!\\)\|/)
+      .map((cell) => cell.replaceAll("\\|", "|")),
+  );
   return (
     <div class="scroll" tabIndex={0}>
       <table>
@@ -45,11 +50,21 @@ function table(text: string) {
   );
 }
 
+function listItem(text: string): Content {
+  const [own, ...nested] = text.split(/^ +\* /m);
+  return (
+    <li>
+      {inline(own)}
+      {nested.length > 0 && <ul>{nested.map(listItem)}</ul>}
+    </li>
+  );
+}
+
 function block(text: string): Content {
   if (text.startsWith("#")) return text.startsWith("##") && <h2>{inline(text.replace(/^#+ /, ""))}</h2>;
   if (text.startsWith("|")) return table(text);
   if (!/^(\*|\d+\.) /.test(text)) return <p>{inline(text)}</p>;
-  const items = text.split(/^(?:\*|\d+\.) /m).flatMap((item) => (item ? [<li>{inline(item)}</li>] : []));
+  const items = text.split(/^(?:\*|\d+\.) /m).flatMap((item) => (item ? [listItem(item)] : []));
   return text.startsWith("*") ? <ul>{items}</ul> : <ol start={parseInt(text)}>{items}</ol>;
 }
 
