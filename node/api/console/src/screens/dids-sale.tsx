@@ -135,7 +135,7 @@ export function SellDID() {
           title={t("Customer account")}
           value={account}
           suggest="/accounts"
-          where="type=customer"
+          where="type=customer,is_card=false"
           help={t("Leave empty to keep the number in your inventory.")}
         />
         {typed.account && (

@@ -75,7 +75,7 @@ function NewMenu({ field }: { field: Field }) {
             title={t("Paying account")}
             help={t("This customer pays for the calls that the menu dials.")}
             suggest="/accounts"
-            where="type=customer"
+            where="type=customer,is_card=false"
           />
         </div>
       </Card>
