@@ -15,11 +15,7 @@ import (
 
 // A new operator's first day, on an empty cluster and with nothing but the console.
 func TestConsoleFirstDay(t *testing.T) {
-	l := initializedWith(t, 1)
-	l.start(l.nodes[0])
-	l.ready()
-	d := consoleUserAt(t, l)
-	d.loadAxe()
+	d := newOperator(t)
 	d.firstBilledCall()
 	d.payCarrier()
 	d.findAndUndoPayment()

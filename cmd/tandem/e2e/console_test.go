@@ -38,6 +38,16 @@ func newConsoleUser(t *testing.T, funds string) *consoleUser {
 	return consoleUserAt(t, newLab(t, funds, ""))
 }
 
+// newOperator signs in to an empty cluster of one node.
+func newOperator(t *testing.T) *consoleUser {
+	l := initializedWith(t, 1)
+	l.start(l.nodes[0])
+	l.ready()
+	d := consoleUserAt(t, l)
+	d.loadAxe()
+	return d
+}
+
 func consoleUserAt(t *testing.T, l *lab) *consoleUser {
 	l.must("user", "create", "olga", "--role", "admin", "--password", consolePassword)
 	d := &consoleUser{lab: l, home: l.leader()}

@@ -20,4 +20,13 @@ export class Steps {
       throw error;
     }
   }
+
+  /** undo deletes the object at path if these steps have created it. */
+  async undo(path: string) {
+    const name = `PUT ${path}`;
+    const step = this.state.get(name);
+    if (!step?.done) return;
+    await change("DELETE", path);
+    this.state.delete(name);
+  }
 }

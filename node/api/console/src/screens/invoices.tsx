@@ -7,7 +7,7 @@ import { hasCustomers, may, ownReseller } from "../lib/session";
 import { count, dateTime, money, t } from "../lib/text";
 import type { Account, Invoice, InvoiceLine, InvoiceNumbers, InvoiceSettlement } from "../lib/types";
 import { Failure, Gaps, Task } from "../ui/feedback";
-import { Action, Input, type Values } from "../ui/form";
+import { Action, Input, usePrerequisite, type Values } from "../ui/form";
 import { Badge, Card, type Content, Drawer, Facts, Filter, Page, type Tone } from "../ui/layout";
 import { Loading, Table } from "../ui/table";
 import { Ref } from "./entities";
@@ -217,6 +217,7 @@ function Details({ number }: { number: string }) {
 
 function Draft({ account }: { account: string }) {
   const { data, error } = useGet<Invoice>(`${child("/accounts", account)}/next-invoice`);
+  usePrerequisite(!error && !!data && !data.gaps?.some((gap) => gap.blocks));
   if (error) return <Failure error={error} />;
   if (!data) return <Loading />;
   const party = ({ name, address, tax_id }: Invoice["seller"]) =>

@@ -1,6 +1,7 @@
 // A trunk carries calls in one or both directions. Its inbound direction is a mapping gateway, and its outbound direction
 // is a routing gateway with the same ID.
 import { useRef, useState } from "preact/hooks";
+import { Refusal } from "../lib/api";
 import { child, here } from "../lib/route";
 import { may, ownReseller } from "../lib/session";
 import { Steps } from "../lib/steps";
@@ -45,7 +46,13 @@ export async function createTrunk(steps: Steps, account: string, carrier: boolea
     const prefixes = words(values.prefixes)?.map((prefix) => prefix.replace(/^(\+|any$)/, "")) ?? [""];
     // Without check_rate, a call to a destination that the carrier's deck omits would be booked with no cost.
     const route = carrier && { prefixes, username, password, check_rate: true };
-    await steps.send("PUT", child("/gateways/routing", id), { account, protocol, ...address, ...route });
+    try {
+      await steps.send("PUT", child("/gateways/routing", id), { account, protocol, ...address, ...route });
+    } catch (error) {
+      // Half a trunk would accept calls, and would occupy the addresses when the user tries another ID.
+      if (direction === "both" && error instanceof Refusal && !error.transient) await steps.undo(child("/gateways/mapping", id));
+      throw error;
+    }
   }
   return carrier ? (
     <>

@@ -37,6 +37,14 @@ type FormProps = {
 /** FieldErrors holds the error messages of the last rejected request, by field name. */
 const FieldErrors = createContext<Values>({});
 
+const SetReady = createContext((_: boolean) => {});
+
+/** usePrerequisite disables the submit button of the surrounding form until met is true. A form can have one prerequisite. */
+export function usePrerequisite(met: boolean) {
+  const setReady = useContext(SetReady);
+  useLayoutEffect(() => setReady(met), [met]);
+}
+
 /**
  * placeErrors assigns the errors of a rejected request to the fields of a form. Errors that match no field are
  * returned, to be shown below the form.
@@ -60,6 +68,7 @@ function placeErrors(form: HTMLFormElement, error: Error): { error: Error; field
 
 export function Form({ submit, run, onInput, inline, query, danger, disabled, footer, children }: FormProps) {
   const [state, setState] = useState<{ busy?: boolean; error?: Error; fields?: Values }>({});
+  const [ready, setReady] = useState(true);
   const key = useRef(newKey());
   const form = useRef<HTMLFormElement>(null);
   const saved = useRef("");
@@ -103,10 +112,12 @@ export function Form({ submit, run, onInput, inline, query, danger, disabled, fo
   return (
     <>
       <form ref={form} class={inline ? "inline" : "stack"} onSubmit={onSubmit} onInput={onEdit}>
-        <FieldErrors.Provider value={state.fields ?? {}}>{children}</FieldErrors.Provider>
+        <FieldErrors.Provider value={state.fields ?? {}}>
+          <SetReady.Provider value={setReady}>{children}</SetReady.Provider>
+        </FieldErrors.Provider>
         <div class="submit">
           <Failure error={state.error} />
-          <button class={danger ? "danger" : "primary"} onClick={ignoreSecondClick} disabled={disabled || state.busy}>
+          <button class={danger ? "danger" : "primary"} onClick={ignoreSecondClick} disabled={disabled || !ready || state.busy}>
             {state.busy ? t("Waiting for the cluster…") : submit}
           </button>
           {footer}
