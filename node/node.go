@@ -256,8 +256,7 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.goCritical("incarnation", n.failover.Run)
 	edge.run("wrong state", n.replaceState)
 	edge.goCritical("reconciliation", n.reconcile)
-	edge.run("admission control", n.admission.Run)
-	edge.every(replica.IndexBlocksEvery, n.replica.IndexBlocks)
+	n.runAdmission(edge)
 	edge.run("rate indexes", n.replica.RunIndexes)
 	for _, job := range n.archive.Jobs() {
 		edge.every(archive.Every, job)

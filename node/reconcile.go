@@ -119,6 +119,12 @@ func (n *Node) act(e core.Event) {
 	}
 }
 
+// runAdmission starts the tasks that report rejected traffic and index the blocked addresses.
+func (n *Node) runAdmission(g *group) {
+	g.run("admission control", n.admission.Run)
+	g.every(replica.IndexBlocksEvery, n.replica.IndexBlocks)
+}
+
 // refreshAdmission rebuilds the table of known addresses that admission control uses to reject unknown sources.
 func (n *Node) refreshAdmission() {
 	n.refreshing.Lock()
