@@ -94,7 +94,6 @@ func TestConsoleScreens(t *testing.T) {
 		})
 	}
 	inspectMenu("menu")
-	b.readManual()
 	b.purgeIllegalCalls()
 
 	b.open("Overview", "Screen")
@@ -124,12 +123,13 @@ func TestConsoleScreens(t *testing.T) {
 	}
 }
 
-// readManual opens every page of the manual. No Markdown syntax may be visible outside of code.
-func (b *browser) readManual() {
+// No page of the manual shows Markdown syntax outside of code.
+func TestConsoleManual(t *testing.T) {
+	b := newOperator(t)
 	pages, _ := filepath.Glob("../manual/[a-z]*.md") // the pattern is valid
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
-		succeeds(b.t, err)
+		succeeds(t, err)
 		title, _, _ := strings.Cut(strings.TrimPrefix(string(text), "# "), "\n")
 		b.run(`location.hash = "/help?topic=" + args[0]`, strings.TrimSuffix(filepath.Base(page), ".md"))
 		b.until(page+" is shown without Markdown syntax", `

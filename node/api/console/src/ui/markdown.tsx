@@ -63,7 +63,9 @@ function listItem(text: string): Content {
 function block(text: string): Content {
   if (text.startsWith("#")) return text.startsWith("##") && <h2>{inline(text.replace(/^#+ /, ""))}</h2>;
   if (text.startsWith("|")) return table(text);
-  if (!/^(\*|\d+\.) /.test(text)) return <p>{inline(text)}</p>;
+  const list = text.search(/^(\*|\d\d?\.) /m);
+  if (list < 0) return <p>{inline(text)}</p>;
+  if (list > 0) return [block(text.slice(0, list)), block(text.slice(list))];
   const items = text.split(/^(?:\*|\d+\.) /m).flatMap((item) => (item ? [listItem(item)] : []));
   return text.startsWith("*") ? <ul>{items}</ul> : <ol start={parseInt(text)}>{items}</ol>;
 }
