@@ -404,6 +404,10 @@ const failureText = ({ gateway, address, status, error }: Attempt) =>
       ? t("The call timed out at the routing gateway {0}.", gateway)
       : t("The call failed at the routing gateway {0} with the SIP status {1}.", gateway, status);
 
+/** skippedOf returns the gateways that were left out. A rejected call has them only in its detail: "…: telco (no carrier rate)". */
+const skippedOf = ({ skipped, detail = "" }: CDR) =>
+  skipped ?? [...detail.matchAll(/[:,] ([\w.-]+) \(([^)]+)\)/g)].map(([, gateway, reason]) => ({ gateway, reason }));
+
 function CallRecord({ seq }: { seq: string }) {
   const { data: r, error } = useGet<CDR>(child("/cdrs", seq), {}, pace.once);
   const tried = r?.attempts?.findLast((attempt) => !attempt.skipped);
@@ -422,7 +426,7 @@ function CallRecord({ seq }: { seq: string }) {
       <Failure error={error} />
       {r?.detail && <p class={`notice ${r.answered ? "warn" : "bad"}`}>{serverText(r.detail)}</p>}
       {r?.reason === "failed" && !r.detail && tried && <p class="notice bad">{failureText(tried)}</p>}
-      {r && !r.answered && <Remedy reason={r.reason} of={r} skipped={r.skipped} />}
+      {r && !r.answered && <Remedy reason={r.reason} of={r} skipped={skippedOf(r)} />}
       {r && (
         <Card>
           <Facts
