@@ -36,10 +36,14 @@ func (x *Extra) field(number uint16, set bool) bool {
 	if x.c.decoding {
 		return x.next == number && x.c.err == nil
 	}
-	if set {
-		x.c.U16(&number)
-	}
 	return set
+}
+
+// begin writes the number of the field that is about to be encoded. It is separate so that field can be inlined.
+func (x *Extra) begin() {
+	if !x.c.decoding {
+		x.c.U16(&x.last)
+	}
 }
 
 // read finishes decoding an optional field and reads the number of the next field. Its argument says whether the
@@ -58,6 +62,7 @@ func (x *Extra) read(set bool) {
 func Add[T comparable](x *Extra, number uint16, v *T, each func(*Codec, *T)) {
 	var zero T
 	if x.field(number, *v != zero) {
+		x.begin()
 		each(x.c, v)
 		x.read(*v != zero)
 	}
@@ -67,6 +72,7 @@ func Add[T comparable](x *Extra, number uint16, v *T, each func(*Codec, *T)) {
 // than the given limit. An empty list is omitted.
 func AddSlice[T any](x *Extra, number uint16, v *[]T, limit int, each func(*Codec, *T)) {
 	if x.field(number, len(*v) > 0) {
+		x.begin()
 		Slice(x.c, v, limit, each)
 		x.read(len(*v) > 0)
 	}
@@ -75,7 +81,8 @@ func AddSlice[T any](x *Extra, number uint16, v *[]T, limit int, each func(*Code
 // AddIf encodes or decodes a field that was added to a record later. The field is omitted if the given predicate
 // reports that it has no value. Use AddIf for types that cannot be compared with their zero value.
 func AddIf[T any](x *Extra, number uint16, v *T, set func(*T) bool, each func(*Codec, *T)) {
-	if x.field(number, set(v)) {
+	if x.field(number, !x.c.decoding && set(v)) {
+		x.begin()
 		each(x.c, v)
 		x.read(set(v))
 	}

@@ -61,6 +61,7 @@ type Codec struct {
 	onText   func(text string, limit int) string // see ReplaceTexts
 	clips    bool                                // see ClippingEncoder
 	clipped  error
+	sharing  *sharing // see SharingDecoder
 }
 
 // Encoder returns a Codec that appends to buf, which may be nil.
@@ -193,20 +194,11 @@ func (c *Codec) Bool(v *bool) {
 // Uint encodes an unsigned integer as a varint: 1 to 10 bytes with 7 bits each, lowest bits first. A decoder accepts
 // only the shortest form.
 func (c *Codec) Uint(v *uint64) {
-	if c.err != nil {
+	if small(c, v) || c.err != nil {
 		return
 	}
 	if !c.decoding {
-		if *v < oneByte { // the common case
-			c.buf = append(c.buf, byte(*v))
-		} else {
-			c.buf = binary.AppendUvarint(c.buf, *v)
-		}
-		return
-	}
-	if c.pos < len(c.buf) && c.buf[c.pos] < oneByte {
-		*v = uint64(c.buf[c.pos])
-		c.pos++
+		c.buf = binary.AppendUvarint(c.buf, *v)
 	} else if u, n, err := uvarint(c.buf[c.pos:]); err != nil {
 		c.Fail("integer: %w", err)
 	} else {
@@ -236,7 +228,9 @@ func uvarint(b []byte) (u uint64, n int, err error) {
 // (zig-zag), so that small negative numbers stay short.
 func (c *Codec) Int(v *int64) {
 	u := uint64(*v)<<1 ^ uint64(*v>>63)
-	c.Uint(&u)
+	if !small(c, &u) {
+		c.Uint(&u)
+	}
 	if c.decoding && c.err == nil {
 		*v = int64(u>>1) ^ -int64(u&1)
 	}
@@ -244,6 +238,9 @@ func (c *Codec) Int(v *int64) {
 
 // U16 encodes a 16-bit integer like Uint. A decoder rejects larger values.
 func (c *Codec) U16(v *uint16) {
+	if small(c, v) {
+		return
+	}
 	u := uint64(*v)
 	c.ranged(&u, math.MaxUint16)
 	if c.decoding {
@@ -254,11 +251,31 @@ func (c *Codec) U16(v *uint16) {
 // U32 encodes or decodes a uint32, in the same format as [Codec.Uint]. Decoding fails if the value does not fit in 32
 // bits.
 func (c *Codec) U32(v *uint32) {
+	if small(c, v) {
+		return
+	}
 	u := uint64(*v)
 	c.ranged(&u, math.MaxUint32)
 	if c.decoding {
 		*v = uint32(u)
 	}
+}
+
+// small encodes or decodes an integer if it takes only one byte, and reports whether it has done so. Most integers are
+// that small, and the compiler inlines this function.
+func small[T uint16 | uint32 | uint64](c *Codec, v *T) bool {
+	switch {
+	case c.err != nil:
+		return false
+	case !c.decoding && *v < oneByte:
+		c.buf = append(c.buf, byte(*v))
+	case c.decoding && c.pos < len(c.buf) && c.buf[c.pos] < oneByte:
+		*v = T(c.buf[c.pos])
+		c.pos++
+	default:
+		return false
+	}
+	return true
 }
 
 // ranged encodes or decodes an unsigned integer, and fails with ErrMalformed if it exceeds the limit.
@@ -282,7 +299,7 @@ func (c *Codec) String(v *string, limit int) {
 		return
 	}
 	if text := c.take(n); *v != string(text) { // do not allocate if *v already holds this string
-		*v = string(text)
+		*v = c.sharing.text(text)
 	}
 }
 
