@@ -151,7 +151,7 @@ func (s *State) AuditCommand(tx *core.Tx, by Author, about core.Subject, do core
 // compare finds the settings that differ between two copies of a record, stores them in the audit entry, and reports
 // whether there are any. One of the copies may be nil. All unchanged settings are reset to zero in both copies.
 func (a *Audited) compare(before, after, blank core.Record) (differs bool) {
-	was, is := schema.Of(cmp.Or(before, blank)), schema.Of(cmp.Or(after, blank))
+	was, is := schema.InUse(cmp.Or(before, blank), cmp.Or(after, blank))
 	for i := range is {
 		old, next := was[i].Bytes(), is[i].Bytes()
 		if !bytes.Equal(old, next) {

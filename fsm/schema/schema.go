@@ -16,6 +16,7 @@
 package schema
 
 import (
+	"slices"
 	"strings"
 
 	"tandem/cluster/wire"
@@ -32,6 +33,7 @@ type Description struct {
 	coding bool
 	extra  wire.Extra
 	refs   func(entity, id string)
+	keep   func(number uint16, set bool) bool // selects the settings to list; nil: all
 	fields Fields
 
 	group string
@@ -64,7 +66,7 @@ func Add[T any](d *Description, number uint16, name string, v *T, t *Type[T], he
 		if t.refs != nil {
 			t.refs(v, d.refs)
 		}
-	default:
+	case d.keep == nil || d.keep(number, t.isSet(v)):
 		f := &Field{Number: number, Name: name, Part: d.part, Group: d.group, Help: help, Level: Advanced, Shape: t.Shape, value: bound[T]{v, t}}
 		d.fields = append(d.fields, f)
 		return Setting{f}
@@ -100,6 +102,37 @@ func Of(r Record) Fields {
 	var d Description
 	r.Describe(&d)
 	return d.fields
+}
+
+// Required returns the numbers of a record's required settings.
+func Required(r Record) (numbers []uint16) {
+	for _, f := range Of(r) {
+		if f.Required {
+			numbers = append(numbers, f.Number)
+		}
+	}
+	return numbers
+}
+
+// InUse is like [Of] for two records of the same kind, but leaves out the settings that are zero in both records, unless
+// their numbers are listed in always. Both results hold the same settings. Most settings of a record are zero, so InUse
+// allocates far less memory than Of.
+func InUse(a, b Record, always ...uint16) (ofA, ofB Fields) {
+	numbers := slices.Clone(always)
+	keep := func(number uint16, set bool) bool {
+		if set {
+			numbers = append(numbers, number)
+		}
+		return slices.Contains(numbers, number)
+	}
+	list := func(r Record) Fields {
+		d := Description{keep: keep}
+		r.Describe(&d)
+		return d.fields
+	}
+	list(a) // collects the numbers of a's settings
+	ofB = list(b)
+	return list(a), ofB
 }
 
 // Setting is a builder for the optional attributes of a setting, such as its label (see [Field]). Its methods can be
