@@ -83,6 +83,11 @@ func (r *RateRow) Alike(o *RateRow) bool { return r.Class == o.Class && r.Period
 // Fields implements [core.Encodable].
 func (r *RateRow) Fields(c *wire.Codec) {
 	core.WireDigits(c, &r.Prefix)
+	r.termFields(c)
+}
+
+// termFields encodes or decodes the fields after the prefix.
+func (r *RateRow) termFields(c *wire.Codec) {
 	core.WireName(c, &r.Area)
 	wire.Int(c, &r.Price)
 	wire.Int(c, &r.ConnectFee)

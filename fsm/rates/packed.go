@@ -46,7 +46,7 @@ func PackRates(rows []RateRow) PackedRates {
 	k.texts.Grow(len(rows) * usualTexts)
 	packed := make([]packedRate, len(rows))
 	for i := range rows {
-		packed[i] = k.pack(&rows[i])
+		packed[i] = k.pack(rows[i].Prefix, &rows[i])
 	}
 	return PackedRates{k.texts.String(), packed}
 }
@@ -59,10 +59,10 @@ type ratePacker struct {
 	rare    []textRef // the most recently stored rare terms, which later rows usually repeat
 }
 
-func (k *ratePacker) pack(r *RateRow) packedRate {
+func (k *ratePacker) pack(prefix string, r *RateRow) packedRate {
 	k.last = packedRate{
 		r.Price, r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until,
-		k.add(r.Prefix, k.last.prefix), k.add(r.Area, k.last.area), k.addPeriod(r.Period), k.addRare(r),
+		k.add(prefix, k.last.prefix), k.add(r.Area, k.last.area), k.addPeriod(r.Period), k.addRare(r),
 	}
 	return k.last
 }
@@ -229,10 +229,12 @@ func (p *PackedRates) Fields(c *wire.Codec) {
 				k.texts.Grow(room - k.texts.Len())
 			}
 			row = RateRow{Area: row.Area}
-			if row.Fields(c); row.Origins != "" {
+			var prefix []byte // decoding it into row.Prefix would allocate a string for each row
+			c.Borrow(&prefix, core.MaxNumber)
+			if row.termFields(c); row.Origins != "" {
 				c.Fail("a stored rate has its own origins: %w", wire.ErrMalformed)
 			}
-			*r = k.pack(&row)
+			*r = k.pack(string(prefix), &row)
 		})
 		p.texts = k.texts.String()
 		return
