@@ -36,19 +36,16 @@ func (s *State) Check() error {
 			bad("the series of %s has %d documents and %d deleted ones", k.number(n.Last), kept[k], n.Deleted)
 		}
 	})
-	for page := s.ledger.Accounts("", table.MaxPage); len(page) > 0; page = s.ledger.Accounts(page[len(page)-1].ID, table.MaxPage) {
-		for i := range page {
-			a := &page[i]
-			c, _ := table.Copy(s.customers, a.ID)
-			sum := c.Unallocated - owed[a.ID] - c.Tax.Earlier.Amount - c.Tax.Latest.Amount
-			if a.Type == ledger.Customer && sum != a.Balance.Funds-a.Arrears {
-				bad("the invoices, payments and waiting charges of account %s add up to %s, but its balance less arrears is %s", a.ID, sum, a.Balance.Funds-a.Arrears)
-			}
-			if len(c.Open) != open[a.ID] || a.Overdue && len(c.Open) == 0 {
-				bad("account %s lists %d open invoices, but has %d (locked as overdue: %t)", a.ID, len(c.Open), open[a.ID], a.Overdue)
-			}
+	s.ledger.EachAccount(func(a *ledger.Account) {
+		c, _ := table.Copy(s.customers, a.ID)
+		sum := c.Unallocated - owed[a.ID] - c.Tax.Earlier.Amount - c.Tax.Latest.Amount
+		if a.Type == ledger.Customer && sum != a.Balance.Funds-a.Arrears {
+			bad("the invoices, payments and waiting charges of account %s add up to %s, but its balance less arrears is %s", a.ID, sum, a.Balance.Funds-a.Arrears)
 		}
-	}
+		if len(c.Open) != open[a.ID] || a.Overdue && len(c.Open) == 0 {
+			bad("account %s lists %d open invoices, but has %d (locked as overdue: %t)", a.ID, len(c.Open), open[a.ID], a.Overdue)
+		}
+	})
 	return core.InvariantError(first)
 }
 

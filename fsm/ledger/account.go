@@ -443,6 +443,9 @@ func (s *State) Accounts(after string, limit int) []Account {
 	return table.Page(s.accounts, after, limit)
 }
 
+// EachAccount calls f for every stored account, in no particular order. f must not change or keep the account.
+func (s *State) EachAccount(f func(*Account)) { s.accounts.Each(func(_ string, a *Account) { f(a) }) }
+
 // FindAccount returns the stored account, or nil. The caller must not change the account or keep the pointer after the
 // current log entry has been applied.
 func (s *State) FindAccount(id string) *Account { return s.accounts.Get(id) }
