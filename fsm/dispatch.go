@@ -318,7 +318,7 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 	case *Delete:
 		return s.env.Store(b.Entity).Remove(s.tx, b.ID)
 	case *core.SetParameter:
-		return s.changeParameter(b)
+		return s.env.SetParameter(s.tx, b)
 	case *RaiseFeatureLevel:
 		return s.raiseLevel(b)
 	case *AdvanceTime:
@@ -373,19 +373,6 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 		return s.Members.AdmitMember(s.tx, b.Node)
 	}
 	return core.Reject(core.Unsupported, "unknown command")
-}
-
-func (s *State) changeParameter(b *core.SetParameter) core.Outcome {
-	p := &s.env.Params
-	shared, counted := p.CrossAccount, p.ConcurrentLimit > 0
-	o := s.env.SetParameter(s.tx, b)
-	// Recounting the concurrent calls of each caller reads all live calls. Do it only if the changed parameter affects
-	// how the dynamic blacklist counts calls.
-	if p.CrossAccount != shared || (p.ConcurrentLimit > 0) != counted {
-		s.Fraud.ResetCounters(s.tx)
-		s.Calls.RecountCallers(s.tx)
-	}
-	return o
 }
 
 // addKey indexes the idempotency key of an administrative command.

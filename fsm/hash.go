@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"math"
 	"slices"
 
 	"tandem/fsm/core"
@@ -17,6 +18,10 @@ const (
 	hashAhead = checkpointEvery / 4
 	// keptCheckpoints is the number of checkpoints that a replica keeps for comparison with lagging replicas.
 	keptCheckpoints = 64
+	// hashesPerEntry limits the records that one log entry hashes, so that a node failover just before a checkpoint does
+	// not pause Apply. The limit rises if hashing all changed records would take more than slowestHash entries.
+	hashesPerEntry = 1024
+	slowestHash    = 128
 )
 
 // Checkpoint is the hash of the state at a log index.
@@ -37,13 +42,58 @@ func hashHeader(h *table.Hasher, head core.Header) table.Sum128 {
 	return h.Sum()
 }
 
-// checkpoint records the state hash at the current log index.
+// unfinishedCheckpoint is a checkpoint with so many changed records that the following log entries have to hash them.
+type unfinishedCheckpoint struct {
+	index    uint64
+	head     table.Sum128
+	records  table.GradualSum
+	perEntry int
+}
+
+// advanceHash does one log entry's share of the hashing for the checkpoints.
+func (s *State) advanceHash() {
+	left, tables := int(checkpointEvery-s.env.Index%checkpointEvery), &s.env.Tables
+	switch {
+	case left == checkpointEvery || s.comparing:
+		s.checkpoint()
+	case s.unfinished != nil:
+		s.continueCheckpoint(s.unfinished.perEntry)
+	case left < hashAhead:
+		tables.Rehash(&s.env.Hasher, max(left+1, min(tables.Unhashed()/hashesPerEntry, slowestHash)))
+	}
+}
+
+// checkpoint records the state hash at the current log index. If many records have changed and no command waits for the
+// hash, the following log entries compute it.
 func (s *State) checkpoint() {
+	if s.unfinished != nil {
+		s.continueCheckpoint(math.MaxInt)
+	}
+	if n := s.env.Tables.Unhashed(); n > 2*hashesPerEntry && !s.comparing {
+		s.unfinished = &unfinishedCheckpoint{
+			index: s.env.Index, head: hashHeader(&s.env.Hasher, s.env.Head),
+			records: s.env.Tables.GradualSum(), perEntry: max(hashesPerEntry, n/slowestHash),
+		}
+		return
+	}
+	s.env.Tables.Rehash(&s.env.Hasher, 1)
+	s.addCheckpoint(s.env.Index, s.Hash())
+}
+
+// continueCheckpoint hashes up to n records of the unfinished checkpoint.
+func (s *State) continueCheckpoint(n int) {
+	u := s.unfinished
+	if sum, done := u.records.Step(&s.env.Hasher, n); done {
+		s.addCheckpoint(u.index, u.head.Add(sum).Hash())
+		s.unfinished = nil
+	}
+}
+
+func (s *State) addCheckpoint(index uint64, hash core.Hash) {
 	if len(s.checkpoints) == keptCheckpoints {
 		s.checkpoints = slices.Delete(s.checkpoints, 0, 1)
 	}
-	s.env.Tables.Rehash(&s.env.Hasher, 1)
-	s.checkpoints = append(s.checkpoints, Checkpoint{Index: s.env.Index, Hash: s.Hash()})
+	s.checkpoints = append(s.checkpoints, Checkpoint{Index: index, Hash: hash})
 }
 
 // Checkpoints returns the most recent checkpoints, oldest first. Replicas whose hashes differ at the same index have

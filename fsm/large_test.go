@@ -1,9 +1,12 @@
 package fsm_test
 
 import (
+	"bytes"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
+	"time"
 
 	"tandem/billing"
 	"tandem/fsm"
@@ -46,38 +49,95 @@ func allocated(run func()) (objects, bytes uint64) {
 	return after.Mallocs - before.Mallocs, after.TotalAlloc - before.TotalAlloc
 }
 
-// A failover allocates one object for each call, its new history of owners, and does not rebuild other indexes.
-func TestFailoverWorkPerCall(t *testing.T) {
-	const callCount = 2000
-	s, _ := busy(t, callCount)
-	s.Apply(s.Index()+1, fsm.Entry{At: s.At(), Commands: []core.Command{{Body: &members.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level}}}})
-	down := fsm.Entry{At: s.At(), Commands: []core.Command{{Body: &members.NodeDown{Node: "n1", Incarnation: 2, Exited: true}}}}
-	objects, _ := allocated(func() { s.Apply(s.Index()+1, down) })
-	if moved := len(s.Calls.OwnedCalls("n2", 1)); moved != callCount || objects > callCount*3/2 {
-		t.Errorf("%d of %d calls moved, with %d allocations", moved, callCount, objects)
-	}
-	if err := s.Check(); err != nil {
-		t.Error(err)
+// Commands that change all calls allocate nothing for a single call, and do not copy the calls during a snapshot.
+func TestWorkPerCall(t *testing.T) {
+	const callCount, bytesPerCall = 2000, 400
+	for _, snapshot := range []bool{false, true} {
+		s, _ := busy(t, callCount)
+		apply := func(b core.Body) { s.Apply(s.Index()+1, fsm.Entry{At: s.At(), Commands: []core.Command{{Body: b}}}) }
+		apply(&members.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level})
+		for s.Index()%1024 != 0 { // reach the next checkpoint, so that no call is left to be hashed
+			apply(&fsm.Tick{})
+		}
+		if snapshot {
+			t.Cleanup(s.Snapshot().Release)
+		}
+		for range 4 {
+			apply(&fsm.Tick{})
+		}
+		later := s.At().Add(time.Minute)
+		for _, b := range []core.Body{&members.NodeDown{Node: "n1", Incarnation: 2, Exited: true}, &fsm.AdvanceTime{To: later}} {
+			if objects, bytes := allocated(func() { apply(b) }); objects > callCount/4 || bytes > callCount*bytesPerCall {
+				t.Errorf("%s allocated %d objects and %d bytes; snapshot: %t", b.Kind(), objects, bytes, snapshot)
+			}
+		}
+		if moved, err := len(s.Calls.OwnedCalls("n2", 1)), s.Check(); moved != callCount || s.At() != later || err != nil {
+			t.Errorf("%d of %d calls moved, and the time is %v, want %v; check: %v", moved, callCount, s.At(), later, err)
+		}
 	}
 }
 
-// The live calls are counted again only for a parameter that changes how the dynamic blacklist counts them.
+// If all calls change at a checkpoint, the following entries hash them. The result is still the hash at the checkpoint.
+func TestCheckpointAfterManyChanges(t *testing.T) {
+	s, do := busy(t, 3000)
+	for s.Index()%1024 != 1023 {
+		do(core.OK, &fsm.Tick{})
+	}
+	do(core.OK, &fsm.AdvanceTime{To: s.At().Add(time.Second)})
+	want := fsm.Checkpoint{Index: s.Index(), Hash: s.Hash()}
+	for i := range 3 {
+		if slices.Contains(s.Checkpoints(), want) {
+			t.Fatalf("all calls were hashed within %d entries", i)
+		}
+		do(core.OK, &calls.EndCall{Call: callID(i), Epoch: 1, How: calls.EndFact, By: core.ByCaller, Reason: core.EndCanceled})
+	}
+	if got := s.Checkpoints(); got[len(got)-1] != want {
+		t.Errorf("the checkpoints are %x, want %x at the end", got, want)
+	}
+}
+
+// A state that is restored beside a view shares only the records that are equal, and never changes them.
+func TestRestoreBeside(t *testing.T) {
+	s, do := busy(t, 1)
+	for s.Index()%1024 != 0 { // only hashed records are shared
+		do(core.OK, &fsm.Tick{})
+	}
+	s.Ledger.FindAccount("carrier").Email = []string{} // the encoding does not tell this from nil
+	view := s.Snapshot()
+	defer view.Release()
+	var file bytes.Buffer
+	if _, err := view.WriteTo(&file); err != nil {
+		t.Fatal(err)
+	}
+	twin, err := fsm.Features{}.RestoreBeside(view, &file)
+	if err != nil || twin.Hash() != s.Hash() {
+		t.Fatalf("the snapshot does not restore to the same hash: %v", err)
+	}
+	for id, want := range map[string]bool{"a0": true, "carrier": false} {
+		if shared := twin.Ledger.FindAccount(id) == s.Ledger.FindAccount(id); shared != want {
+			t.Errorf("account %s is shared: %t, want %t", id, shared, want)
+		}
+	}
+	twin.Apply(s.Index()+1, fsm.Entry{At: s.At(), Commands: []core.Command{{Body: &ledger.TopUp{Account: "a0", Amount: 1}}}})
+	if twin.Ledger.FindAccount("a0").Balance == s.Ledger.FindAccount("a0").Balance {
+		t.Error("a payment in the restored state has changed the original state")
+	}
+}
+
+// No parameter makes the dynamic blacklist count the live calls again, yet a new limit covers the calls that are live.
 func TestParameterChangeKeepsCounters(t *testing.T) {
 	const callCount, keySize = 4000, 56
 	_, do := busy(t, callCount)
-	for _, c := range []struct {
-		name, value string
-		recounts    bool
-	}{
-		{"SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT", "5", true},
-		{"SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT", "6", false},
-		{"CALL_MAX_DURATION", "7200", false},
-		{"CENTRAL_CROSS_ACCOUNT", "1", true},
+	for i, b := range []*core.SetParameter{
+		{Name: "SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT", Value: "2"},
+		{Name: "CENTRAL_CROSS_ACCOUNT", Value: "1"},
 	} {
-		_, bytes := allocated(func() { do(core.OK, &core.SetParameter{Name: c.name, Value: c.value}) })
-		if (bytes > callCount*keySize) != c.recounts {
-			t.Errorf("setting %s to %s allocated %d bytes; want a recount: %t", c.name, c.value, bytes, c.recounts)
+		if _, bytes := allocated(func() { do(core.OK, b) }); bytes > callCount*keySize {
+			t.Errorf("setting %s to %s allocated %d bytes", b.Name, b.Value, bytes)
 		}
+		do(core.CallerLimit, &calls.StartCall{
+			Call: callID(callCount + i), Source: core.Addr{IP: ip(0)}, Caller: fmt.Sprint(442079400000 + i), Callee: "400000099999",
+		})
 	}
 }
 

@@ -77,12 +77,19 @@ func Restore(r io.Reader) (*State, error) { return Features{}.Restore(r) }
 
 // Restore reads a snapshot and returns its state. It accepts only the features in f, so it can behave like an older
 // version of Tandem. If the snapshot needs a higher feature level, the error wraps [table.ErrSnapshot].
-func (f Features) Restore(r io.Reader) (*State, error) {
+func (f Features) Restore(r io.Reader) (*State, error) { return f.restore(r, nil) }
+
+// RestoreBeside is like [Features.Restore], but saves memory while a snapshot of the view v is verified. Each decoded record
+// that equals the view's record in every field is replaced by that record. The state must not be used after v is released.
+func (f Features) RestoreBeside(v *View, r io.Reader) (*State, error) { return f.restore(r, v.tables) }
+
+func (f Features) restore(r io.Reader, twin *table.View) (*State, error) {
 	s := blank(Config{Features: f})
 	frames := wire.NewReader(r, table.FrameVersion)
 	if err := s.restoreHeader(frames); err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
+	records := wire.SharingDecoder()
 	for {
 		f, err := frames.Next()
 		if errors.Is(err, io.EOF) {
@@ -94,18 +101,21 @@ func (f Features) Restore(r io.Reader) (*State, error) {
 		if f.Kind == uint8(core.RecordEnd) {
 			break
 		}
-		if err := s.env.Tables.Load(table.Kind(f.Kind), f.Payload); err != nil {
+		records.Reset(f.Payload)
+		if err := s.env.Tables.Load(table.Kind(f.Kind), records, &s.env.Hasher, twin); err != nil {
 			return nil, fmt.Errorf("restore: record of kind %d: %w", f.Kind, err)
 		}
 	}
 	if _, err := frames.Next(); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("restore: unexpected data after the end of the snapshot: %w", table.ErrSnapshot)
 	}
+	if twin != nil {
+		s.env.Tables.Freeze() // never released, so that no change can reach a shared record
+	}
 	if err := s.verify(); err != nil {
 		return nil, fmt.Errorf("restore: %w: %w", err, table.ErrSnapshot)
 	}
 	s.reindex()
-	s.env.Tables.Rehash(&s.env.Hasher, 1)
 	if plant.On(plant.TwiceCDR) && s.env.Head.CDRs > 0 {
 		s.env.Head.CDRs--
 	}

@@ -74,6 +74,7 @@ type State struct {
 	results     table.Table[resultKey, Result]
 	keys        table.Table[string, adminResult]
 	checkpoints []Checkpoint
+	unfinished  *unfinishedCheckpoint
 	comparing   bool   // a checkpoint was requested for this entry
 	supported   uint16 // newest feature level of this program; not replicated
 
@@ -186,12 +187,8 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	for i := range e.Commands {
 		results[i] = s.step(&e, i+1)
 	}
-	switch left := int(checkpointEvery - index%checkpointEvery); {
-	case !s.startJob(hashJob):
-	case left == checkpointEvery || s.comparing:
-		s.checkpoint()
-	case left < hashAhead:
-		s.env.Tables.Rehash(&s.env.Hasher, left+1)
+	if s.startJob(hashJob) {
+		s.advanceHash()
 	}
 	s.comparing, s.env.Step = false, core.Step{}
 	return Applied{
@@ -288,7 +285,7 @@ func (s *State) verify() error {
 // members. The error wraps [core.ErrInvariant]. Check reads the whole state, so it is meant for tests and for restored
 // copies.
 func (s *State) Check() error {
-	if err := s.verify(); err != nil {
+	if err := errors.Join(s.verify(), s.env.Check()); err != nil {
 		return fmt.Errorf("%w: %w", err, core.ErrInvariant)
 	}
 	return errors.Join(s.Members.Check(), s.Rates.Check(), s.Ledger.Check(), s.Calls.Check(), s.Invoices.Check(), s.Cards.Check())

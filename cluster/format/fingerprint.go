@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "7b91e960189c"
+const Fingerprint = "ef76cbe339ad"

@@ -154,7 +154,7 @@ func (s *State) UpdateLegs(_ *core.Tx, cmd *core.Command, b *UpdateLegs) Result 
 		c.Invite, c.Offer = b.Invite, b.Offer
 	}
 	if b.ServiceAddr != "" {
-		c.ServiceAddr = b.ServiceAddr
+		s.ix.setAddress(c, b.ServiceAddr)
 	}
 	if c.Flags&FlagSilent == 0 {
 		c.Alive = max(c.Alive, s.env.EventTime(cmd, max(c.Started, c.Ringing, c.Answered)))

@@ -136,7 +136,8 @@ func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	r := s.closeBooks(tx, c, e)
 	s.write(tx, &r)
 	charged := *c
-	c.Candidates, c.Candidate = []Candidate{{Egress: &directory.Egress{}}}, 0
+	s.ix.setCandidates(c, []Candidate{{Egress: &directory.Egress{}}})
+	c.Candidate = 0
 	c.Rate, c.Reserved, c.Prepaid, c.Resellers, c.FraudRules = billing.Rate{}, 0, nil, nil, nil
 	c.Granted, c.LastGrant = c.MaxLength, true
 	c.Flags |= FlagUncounted

@@ -50,11 +50,24 @@ const (
 // Call is the replicated record of a live call: its owner, what it may spend, and everything that another node needs to
 // take it over. The record is a value that is replaced as a whole.
 type Call struct {
-	ID             core.CallID
-	Owner          core.NodeID
-	Incarnation    uint64 // identifies the run of the owner node that serves the call
-	Epoch          core.Epoch
-	State          CallState
+	// A node failover or a leap in time uses the first group of fields in many calls. They are adjacent to save cache misses.
+	ID          core.CallID
+	Owner       core.NodeID
+	Incarnation uint64 // identifies the run of the owner node that serves the call
+	Epoch       core.Epoch
+	State       CallState
+	Flags       CallFlags
+	Owners      []Owner
+	Started     core.Time
+	Ringing     core.Time
+	Answered    core.Time
+	Alive       core.Time // when the call was last known to be alive (RULES.md, rule 12)
+	Takeover    Takeover
+	Outages     []Outage   // periods in which no node relayed the voice, in order
+	Control     *Control   // nil unless third-party call control has affected the call
+	Unsettled   *Unsettled // nil unless the call has ended but could not be settled
+	Media       []byte
+
 	Kinds          Kinds
 	Account        string
 	MappingGateway string
@@ -88,22 +101,15 @@ type Call struct {
 	MediaMode   directory.MediaMode    // the media mode that was chosen when the call was routed
 	Policy      directory.SourcePolicy // the mapping gateway's RTP source validation and NAT settings
 	NAT         bool
-	Started     core.Time
-	Ringing     core.Time
-	Answered    core.Time
-	Alive       core.Time // when the call was last known to be alive (RULES.md, rule 12)
 	Invite      []byte
 	Offer       []byte
 	DialogA     []byte
 	DialogB     []byte
-	Media       []byte
 	Codec       string
 	CallerCodec string // the caller's codec if the call is transcoded
 	CallerMedia core.Addr
 	CalleeMedia core.Addr
 	Attempts    []Attempt
-	Owners      []Owner
-	Flags       CallFlags
 	Profile     directory.Profile // SIP profile of the mapping gateway
 	ServiceAddr string            // service address in the call's Contact headers and SDP; empty: unknown
 	Prepaid     []ledger.Prepaid  // reserved package time; pays for the first part of Granted
@@ -121,10 +127,7 @@ type Call struct {
 	TaxRate        billing.Percent // the account reserves this tax in addition to Reserved
 	Resellers      []billing.Share
 	Recording      Recording
-	Rating         Rating   // data for pricing the call again; kept only until the answer
-	Control        *Control // nil unless third-party call control has affected the call
-	Outages        []Outage // periods in which no node relayed the voice, in order
-	Takeover       Takeover
+	Rating         Rating         // data for pricing the call again; kept only until the answer
 	LateLegs       []core.CallID  // the late answers that were booked while the call was live; see endLeg
 	Forwarders     []string       // the phones that have forwarded the call, in order; the last one pays
 	Forwarded      core.CallID    // the call that was forwarded to start this call
@@ -133,9 +136,8 @@ type Call struct {
 	Stored         headers.Values // what header rules have stored until the answer
 	ForwardedCalls uint8          // the number of calls that were started by forwarding this call, directly or not
 	Identity       *stir.Record
-	DID            string     // see CDR.DID
-	Withheld       bool       // see CDR.Withheld
-	Unsettled      *Unsettled // nil unless the call has ended but could not be settled
+	DID            string // see CDR.DID
+	Withheld       bool   // see CDR.Withheld
 }
 
 // Fields implements [core.Encodable].

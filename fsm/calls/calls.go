@@ -62,8 +62,7 @@ type State struct {
 type indexes struct {
 	live table.Table[core.CallID, Call] // the indexed table
 
-	owned      core.CallSets[core.NodeID]
-	served     map[process]int          // live call count by process
+	owned      core.CallSets[place]
 	from, to   map[string]int           // live call count by source and by current destination, which may have been deleted
 	paidBy     core.CallSets[string]    // live calls by paying customer or reseller
 	devices    core.CallSets[deviceLeg] // live calls from and to the devices of phones
@@ -71,9 +70,10 @@ type indexes struct {
 	surplus    map[string]*surplusIndex
 	unfunded   map[string]core.CallSets[string] // calls that lack the money for another quota, by reseller and customer
 	silent     core.CallSets[core.NodeID]
-	waiting    core.CallSets[string]         // unanswered calls by the last digits of their callee
-	lastGrants map[string]int                // number of live calls that cannot be extended, by account
-	pooled     map[string]int                // live call count by caller pool number
+	waiting    core.CallSets[string] // unanswered calls by the last digits of their callee
+	lastGrants map[string]int        // number of live calls that cannot be extended, by account
+	pooled     map[string]int        // live call count by caller pool number
+	carriers   carrierCounts
 	dids       map[string]int                // number of incoming calls by DID
 	watched    map[fraud.WatchKey]fraud.Load // live calls by fraud rule and account
 	openLegs   core.Schedule[LegID]
@@ -105,6 +105,7 @@ func New(env *core.Env, m *members.State, l *lists.State, r *rates.State, books 
 	s.link(&domains{env, m, l, r, books, d, f, id, n})
 	s.live = table.Add(&s.env.Tables, table.Shape[core.CallID, Call]{
 		Kind: core.RecordCall, Key: (*core.CallID).Fields, Value: (*Call).Fields, Order: core.CallID.Compare,
+		CopyAhead: true, // a node failover changes all calls of the node
 	})
 	s.ended = table.Add(&s.env.Tables, table.Shape[core.CallID, tombstone]{
 		Kind: core.RecordEnded, Key: (*core.CallID).Fields, Value: (*tombstone).Fields, Order: core.CallID.Compare,
@@ -134,10 +135,10 @@ func (s *State) link(d *domains) {
 // be reindexed first, because the live calls are added to its counters.
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
-		owned: core.CallSets[core.NodeID]{}, silent: core.CallSets[core.NodeID]{}, served: map[process]int{},
+		owned: core.CallSets[place]{}, silent: core.CallSets[core.NodeID]{},
 		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, unfunded: map[string]core.CallSets[string]{},
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
-		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{},
+		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{}, carriers: carrierCounts{},
 		ended: newSharedQueue(maxEnded), orphans: newSharedQueue(maxOrphans), devices: core.CallSets[deviceLeg]{}, live: s.live,
 		waiting: core.CallSets[string]{}, reserved: phoneReservations{}, externals: core.NewSchedule(core.CallID.Compare),
 		openLegs: core.NewSchedule(LegID.compare), openLegsOf: map[string]openLegTotal{},
@@ -146,6 +147,7 @@ func (s *State) Reindex(tx *core.Tx) {
 	s.live.Each(func(_ core.CallID, c *Call) {
 		s.ix.add(c)
 		s.ix.enter(c)
+		s.ix.carriers.add(c.Candidates)
 		s.watchStart(tx, c)
 	})
 	var ended []core.Due[core.CallID]

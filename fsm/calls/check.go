@@ -53,12 +53,13 @@ func (s *State) Verify() error {
 // the talk time granted to its customers. The error wraps [core.ErrInvariant].
 func (s *State) Check() error {
 	ingresses, egresses := map[string]uint32{}, map[string]uint32{}
-	reserved := phoneReservations{}
+	reserved, carriers := phoneReservations{}, carrierCounts{}
 	devices := core.CallSets[deviceLeg]{}
 	s.live.Each(func(_ core.CallID, c *Call) {
 		ingresses[c.MappingGateway]++
 		egresses[c.gateway()]++
 		reserved.add(c, c.Reserved)
+		carriers.add(c.Candidates)
 		if c.Phone != "" {
 			devices.Add(c.callingDevice(), c.ID)
 		}
@@ -66,6 +67,9 @@ func (s *State) Check() error {
 			devices.Add(to, c.ID)
 		}
 	})
+	if !maps.Equal(carriers, s.ix.carriers) {
+		return core.InvariantError("the index of routes by carrier does not match the live calls")
+	}
 	if !maps.EqualFunc(devices, s.ix.devices, maps.Equal) {
 		return core.InvariantError("the index of calls by device does not match the live calls")
 	}
@@ -84,8 +88,13 @@ func (s *State) Check() error {
 func (s *State) checkOwners() error {
 	first := ""
 	owned := 0
-	for _, ids := range s.ix.owned {
+	for p, ids := range s.ix.owned {
 		owned += len(ids)
+		for id := range ids {
+			if c := s.live.Get(id); c == nil || c.place() != p {
+				first = core.MinNonEmpty(first, fmt.Sprintf("call %x is indexed under the wrong node or service address", id))
+			}
+		}
 	}
 	if owned != s.live.Len() {
 		first = fmt.Sprintf("the nodes own %d calls, but %d calls exist", owned, s.live.Len())

@@ -66,7 +66,7 @@ func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 		return refuse(core.NoRoute, "the call has been forwarded too many times")
 	}
 	c = s.live.Edit(b.Call)
-	c.Candidates = append(slices.Clone(kept), d.routes[:room]...)
+	s.ix.setCandidates(c, append(slices.Clone(kept), d.routes[:room]...))
 	if c.Rating.Number != "" {
 		c.Rating.Diverted, c.Rating.DivertedDialled, c.Rating.DivertedAt = d.routed(), d.callee, uint8(len(kept))
 	}

@@ -251,6 +251,7 @@ func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	if e.last != nil {
 		e.last.keep(s.env.Hasher.Codec, s.live.Edit(c.ID))
 	}
+	s.ix.carriers.remove(c.Candidates)
 	s.live.Remove(c.ID)
 	t.At, t.Last = s.env.Now, e.last
 	s.addTombstone(c.ID, t)

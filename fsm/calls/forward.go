@@ -70,6 +70,7 @@ func (s *State) forwardLater(tx *core.Tx, c *Call, b *DivertCall) Result {
 		last.Egress, last.Caller, last.Callee = k.Egress, k.Caller, k.Callee
 		*k = last
 	}
+	s.ix.carriers.add(c.Candidates[first:])
 	s.tryCandidate(tx, c, uint8(first), nil)
 	c.State, c.DialogB = CallStarting, nil // a new owner resumes at the first target
 	return Result{Plan: c.Plan()}

@@ -8,14 +8,9 @@ import (
 	"tandem/fsm/number"
 )
 
-// RecountCallers counts all live calls for the dynamic blacklist, after its counters have been reset.
-func (s *State) RecountCallers(tx *core.Tx) {
-	s.live.Each(func(_ core.CallID, c *Call) { s.watchStart(tx, c) })
-}
-
 // watchStart counts a live call towards its caller's limit of concurrent calls.
 func (s *State) watchStart(tx *core.Tx, c *Call) {
-	if c.Flags&FlagUncounted == 0 && s.env.Params.ConcurrentLimit > 0 {
+	if c.Flags&FlagUncounted == 0 {
 		s.fraud.CountLive(tx, c.callerAttempt())
 	}
 }
@@ -24,7 +19,7 @@ func (s *State) watchStart(tx *core.Tx, c *Call) {
 // whether the callee answered or let the call ring out. The signature of a call that never reached the callee may be
 // used again.
 func (s *State) watchEnd(tx *core.Tx, c *Call, e ending) {
-	if c.Flags&FlagUncounted == 0 && s.env.Params.ConcurrentLimit > 0 {
+	if c.Flags&FlagUncounted == 0 {
 		s.fraud.UncountLive(tx, c.callerAttempt())
 	}
 	if c.Ringing == 0 && c.Answered == 0 && e.reason != core.EndBusy && e.reason != core.EndRejected {

@@ -14,12 +14,11 @@ type process struct {
 
 // add adds a live call to the indexes. The call's indexed fields must not change until remove is called for it.
 func (x *indexes) add(c *Call) {
-	x.owned.Add(c.Owner, c.ID)
+	x.owned.Add(c.place(), c.ID)
 	if c.State != CallAnswered {
 		x.waiting.Add(loopKey(c.Callee), c.ID)
 	}
 	x.putSurplus(c)
-	x.served[process{c.Owner, c.Incarnation}]++
 	x.from[c.MappingGateway]++
 	if c.Phone != "" {
 		x.devices.Add(c.callingDevice(), c.ID)
@@ -53,9 +52,8 @@ func (x *indexes) add(c *Call) {
 }
 
 func (x *indexes) remove(c *Call) {
-	x.owned.Remove(c.Owner, c.ID)
+	x.owned.Remove(c.place(), c.ID)
 	x.waiting.Remove(loopKey(c.Callee), c.ID)
-	decrement(x.served, process{c.Owner, c.Incarnation})
 	decrement(x.from, c.MappingGateway)
 	x.devices.Remove(c.callingDevice(), c.ID)
 	x.reserved.add(c, -c.Reserved)
@@ -141,4 +139,26 @@ func (x *indexes) enter(c *Call) {
 	if n := c.candidate().Pooled; n != "" {
 		x.pooled[n]++
 	}
+}
+
+// carrierCounts holds the number of the live calls' candidates by carrier.
+type carrierCounts map[string]int
+
+func (x carrierCounts) add(candidates []Candidate) {
+	for i := range candidates {
+		x[candidates[i].Carrier]++
+	}
+}
+
+func (x carrierCounts) remove(candidates []Candidate) {
+	for i := range candidates {
+		decrement(x, candidates[i].Carrier)
+	}
+}
+
+// setCandidates replaces the candidates of a live call. It keeps the counts by carrier up to date.
+func (x *indexes) setCandidates(c *Call, candidates []Candidate) {
+	x.carriers.remove(c.Candidates)
+	x.carriers.add(candidates)
+	c.Candidates = candidates
 }

@@ -35,6 +35,7 @@ type Orphan struct {
 	owner  process    // the call's owner or, after a failover, the failover target
 	epochs core.Epoch // number of owner changes since the call ended
 	call   core.Packed[Call, *Call]
+	routed bool // the call's current route index is in range
 
 	// The following fields are set for an answered call.
 	mappingGateway string
@@ -42,10 +43,7 @@ type Orphan struct {
 }
 
 // fits reports whether o describes the call with the given ID, and that call's current route index is in range.
-func (o *Orphan) fits(id core.CallID) bool {
-	c := o.Call()
-	return c.ID == id && int(c.Candidate) < len(c.Candidates)
-}
+func (o *Orphan) fits(id core.CallID) bool { return o.ID == id && o.routed }
 
 // Fields implements [core.Encodable].
 func (o *Orphan) Fields(c *wire.Codec) {
@@ -108,7 +106,8 @@ func (o *Orphan) keep(scratch *wire.Codec, c *Call) {
 // whole call.
 func (o *Orphan) label(c *Call) {
 	o.ID, o.ServiceAddr, o.owner = c.ID, c.ServiceAddr, process{c.Owner, c.Incarnation}
-	if c.State != CallAnswered || int(c.Candidate) >= len(c.Candidates) {
+	o.routed = int(c.Candidate) < len(c.Candidates)
+	if c.State != CallAnswered || !o.routed {
 		return
 	}
 	if o.mappingGateway = c.MappingGateway; c.Phone != "" {

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/members"
+	"tandem/fsm/table"
 )
 
 // TakeoverJob names the steps of a takeover that interpret the record of one call. If such a step panics, the call moves
@@ -23,75 +24,89 @@ type callStep core.CallID
 
 func (id *callStep) String() string { return core.CallID(*id).Subject().String() }
 
+// otherEvents is the room that Move leaves for the later events of its log entry, so that its own are not copied again.
+const otherEvents = 1024
+
 // Move implements [members.Calls]: it transfers calls to another node and increments each call's epoch (ownership
 // number). Recently ended calls move too, because their parties may not yet know that the call has ended.
 func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address string) int {
-	ids := s.ix.owned.Sorted(from)
-	moving := make([]*Call, 0, len(ids))
-	for _, id := range ids {
-		if address == "" || s.live.Get(id).ServiceAddr == address {
-			moving = append(moving, s.live.Edit(id))
-		}
-	}
-	owner := s.members.FindMember(from)
-	for _, c := range moving {
+	moves := func(p place) bool { return p.node == from && (address == "" || p.address == address) }
+	ids, owner, target := s.ix.callsAt(moves), s.members.FindMember(from), process{to.Node, to.Incarnation}
+	tx.Events = slices.Grow(tx.Events, len(ids)+otherEvents)
+	s.editEach(ids, 1, func(c *Call) {
 		s.env.Optional(TakeoverJob, (*callStep)(&c.ID), func() {
 			if owner != nil {
 				c.takeOver(owner, address == "", s.env.Now)
 			}
-			c.Alive = s.alive(c)
+			c.Alive = c.aliveAt(owner)
 		})
-	}
-	s.handTo(tx, from, process{to.Node, to.Incarnation}, moving...)
+		c.handTo(tx, target, s.env.Now)
+	})
+	s.ix.handOver(moves, target)
 	s.inheritOrphans(from, to, address)
 	if plant.On(plant.LostBlacklist) {
 		for _, e := range s.fraud.BlacklistEntries(fraud.Malicious, nil, 1) {
 			s.fraud.DeleteBlacklistEntry(tx, &fraud.DeleteBlacklistEntry{Number: e.Number, List: e.List})
 		}
 	}
-	return len(moving)
+	return len(ids)
 }
 
-// handTo moves the given calls from their owner node to a new owner. A node failover moves tens of thousands of calls
-// in one log entry, so handTo updates only the indexes that depend on the owner.
-func (s *State) handTo(tx *core.Tx, from core.NodeID, to process, moving ...*Call) {
-	ids := make([]core.CallID, len(moving))
-	tx.Events = slices.Grow(tx.Events, len(moving))
-	for i, c := range moving {
-		ids[i] = c.ID
-		decrement(s.ix.served, process{from, c.Incarnation})
-		s.ix.served[to]++
-		c.Flags |= FlagSilent // until the new owner confirms that the call is alive
-		c.Owner, c.Incarnation = to.node, to.incarnation
-		c.Epoch++
-		if plant.On(plant.LostTalkTime) && c.Answered != 0 {
-			c.Answered = s.env.Now
+// editEach calls edit for each of the given live calls, in order. Each call first gets its own copy of Owners, with room
+// for the given number of further owners. With tens of thousands of calls, most of the time is spent waiting for memory.
+// editEach therefore works in batches, with short loops in which the processor can load several records at once.
+func (s *State) editEach(ids []core.CallID, room int, edit func(*Call)) {
+	var buffer [table.Batch]*Call
+	for ids := range slices.Chunk(ids, table.Batch) {
+		batch, n := buffer[:len(ids)], 0
+		s.live.EditBatch(ids, batch)
+		for _, c := range batch {
+			n += len(c.Owners) + room
 		}
-		// If the owner history is full, keep the earliest owners and the newest owner.
-		keep := c.Owners[:min(len(c.Owners), cdrs.MaxOwners-1)]
-		c.Owners = append(slices.Clip(keep), Owner{Node: to.node, Epoch: c.Epoch, Since: s.env.Now})
-		tx.Emit(core.Event{Kind: core.EventCallMoved, Call: c.ID, Node: to.node})
+		owners := make([]Owner, n)
+		for _, c := range batch {
+			n := copy(owners, c.Owners)
+			c.Owners, owners = owners[:n:n+room], owners[n+room:]
+		}
+		for _, c := range batch {
+			edit(c)
+		}
 	}
-	s.ix.owned.Remove(from, ids...)
-	s.ix.silent.Remove(from, ids...)
-	s.ix.owned.Add(to.node, ids...)
-	s.ix.silent.Add(to.node, ids...)
+}
+
+// handTo gives the call a new owner. It changes c.Owners in place, and leaves the indexes to the caller.
+func (c *Call) handTo(tx *core.Tx, to process, now core.Time) {
+	c.Flags |= FlagSilent // until the new owner confirms that the call is alive
+	c.Owner, c.Incarnation = to.node, to.incarnation
+	c.Epoch++
+	if plant.On(plant.LostTalkTime) && c.Answered != 0 {
+		c.Answered = now
+	}
+	// If the owner history is full, keep the earliest owners and the newest owner.
+	c.Owners = append(c.Owners[:min(len(c.Owners), cdrs.MaxOwners-1)], Owner{Node: to.node, Epoch: c.Epoch, Since: now})
+	tx.Emit(core.Event{Kind: core.EventCallMoved, Call: c.ID, Node: to.node})
 }
 
 // CountOwned implements [members.Calls].
-func (s *State) CountOwned(n core.NodeID) int { return len(s.ix.owned[n]) }
+func (s *State) CountOwned(n core.NodeID) int {
+	return s.ix.countAt(func(p place) bool { return p.node == n })
+}
 
 // UsedAddresses implements [members.Calls].
 func (s *State) UsedAddresses() map[string]bool {
 	used := map[string]bool{}
-	s.live.Each(func(_ core.CallID, c *Call) { used[c.ServiceAddr] = true })
+	for p := range s.ix.owned {
+		used[p.address] = true
+	}
 	return used
 }
 
 // alive returns when a call was last known to be alive (RULES.md, rule 12). The evidence is either a committed command
 // about the call, or a heartbeat ([Beat]) from its owner node that did not list the call as silent.
-func (s *domains) alive(c *Call) core.Time {
-	m := s.members.FindMember(c.Owner)
+func (s *domains) alive(c *Call) core.Time { return c.aliveAt(s.members.FindMember(c.Owner)) }
+
+// aliveAt is like [domains.alive], given the call's owner m, which may be nil.
+func (c *Call) aliveAt(m *members.Member) core.Time {
 	if c.Flags&FlagSilent != 0 || m == nil || m.Incarnation != c.Incarnation {
 		return c.Alive
 	}
@@ -196,16 +211,12 @@ func (s *State) SilentCalls(n core.NodeID) map[core.CallID]struct{} {
 	return maps.Clone(s.ix.silent[n])
 }
 
-// CountOwnedCalls returns the number of calls in [State.OwnedCalls], in constant time.
+// CountOwnedCalls returns the number of calls in [State.OwnedCalls], without reading the calls.
 func (s *State) CountOwnedCalls(n core.NodeID, incarnation uint64) int {
-	return s.ix.served[process{n, incarnation}]
+	return s.ix.countAt(func(p place) bool { return p.process == process{n, incarnation} })
 }
 
 // OwnedCalls returns the sorted IDs of the live calls owned by one run (incarnation) of node n's process.
 func (s *State) OwnedCalls(n core.NodeID, incarnation uint64) []core.CallID {
-	ids := s.ix.owned.Sorted(n)
-	if len(ids) == s.CountOwnedCalls(n, incarnation) {
-		return ids
-	}
-	return slices.DeleteFunc(ids, func(id core.CallID) bool { return s.live.Get(id).Incarnation != incarnation })
+	return s.ix.callsAt(func(p place) bool { return p.process == process{n, incarnation} })
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/fsm/members"
 )
 
 // Postpone moves all timestamps of the live calls forward by d. It is called when log time jumps forward by d, so that
@@ -20,12 +21,17 @@ func (s *State) Postpone(_ *core.Tx, d time.Duration) {
 	for _, key := range s.hangUps.Keys() {
 		move(&s.hangUps.Edit(key).At)
 	}
-	for _, id := range s.live.Keys() {
-		c := s.live.Edit(id)
-		s.ix.remove(c)
-		c.Alive = s.alive(c)
+	for _, x := range s.ix.surplus {
+		x.postpone(d)
+	}
+	var owner *members.Member
+	s.editEach(s.IDs(), 0, func(c *Call) {
+		if owner == nil || owner.Node != c.Owner { // the IDs are grouped by owner
+			owner = s.members.FindMember(c.Owner)
+		}
+		c.Alive = c.aliveAt(owner)
 		move(&c.Started, &c.Ringing, &c.Answered, &c.Alive, &c.Takeover.Since, &c.Takeover.Silenced, &c.Takeover.At, &c.Takeover.First)
-		c.Owners, c.Outages = slices.Clone(c.Owners), slices.Clone(c.Outages)
+		c.Outages = slices.Clone(c.Outages)
 		for i := range c.Owners {
 			move(&c.Owners[i].Since)
 		}
@@ -40,6 +46,5 @@ func (s *State) Postpone(_ *core.Tx, d time.Duration) {
 			c.Unsettled = new(*c.Unsettled)
 			move(&c.Unsettled.At)
 		}
-		s.ix.add(c)
-	}
+	})
 }

@@ -10,15 +10,8 @@ import (
 	"tandem/fsm/table"
 )
 
-// UsesCarrier implements [ledger.Calls]. It reads all live calls.
-func (s *State) UsesCarrier(id string) (used bool) {
-	s.live.Each(func(_ core.CallID, c *Call) {
-		for i := 0; i < len(c.Candidates) && !used; i++ {
-			used = c.Candidates[i].Carrier == id
-		}
-	})
-	return used
-}
+// UsesCarrier implements [ledger.Calls].
+func (s *State) UsesCarrier(id string) bool { return s.ix.carriers[id] > 0 }
 
 // CountFrom implements [directory.Calls].
 func (s *State) CountFrom(mappingGateway string) uint32 { return uint32(s.ix.from[mappingGateway]) }

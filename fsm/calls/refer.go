@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"slices"
 	"strings"
 
 	"tandem/chaos/plant"
@@ -192,9 +193,11 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 	if first.ServiceAddr != second.ServiceAddr {
 		address, to := first.ServiceAddr, process{first.Owner, first.Incarnation}
 		second = s.live.Edit(other)
+		s.ix.remove(second)
 		second.ServiceAddr, second.Takeover = address, Takeover{} // a party has asked for this move, so it excuses nothing
-		second.Alive = s.alive(second)
-		s.handTo(tx, second.Owner, to, second)
+		second.Alive, second.Owners = s.alive(second), slices.Clone(second.Owners)
+		second.handTo(tx, to, s.env.Now)
+		s.ix.add(second)
 	}
 	connect := func(id, peer core.CallID, keep core.Party) {
 		s.losePartner(tx, s.live.Get(id).Controlled().Peer, id, s.env.Now)

@@ -174,6 +174,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	c.Resellers = billing.SharesSince(c.Resellers, at.Sub(s.env.Now))
 	s.enter(tx, c)
 	s.ix.add(c)
+	s.ix.carriers.add(c.Candidates)
 	s.charger.expose(c, 0)
 	s.watchStart(tx, c)
 	s.notifyCall(tx, core.NoticeCallStarted, c)

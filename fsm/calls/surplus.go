@@ -87,3 +87,17 @@ func (x *surplusIndex) remove(id core.CallID) {
 		x.ranksOf(k).Remove(k)
 	}
 }
+
+// postpone updates the index after the answer times of all calls have moved forward by d.
+func (x *surplusIndex) postpone(d time.Duration) {
+	move := func(k surplusKey) surplusKey {
+		if k.answered && k.until != 0 { // 0 marks an emergency call
+			k.until = k.until.Add(d)
+		}
+		return k
+	}
+	x.answered.Map(move)
+	for id, k := range x.keys {
+		x.keys[id] = move(k)
+	}
+}

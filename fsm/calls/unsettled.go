@@ -51,10 +51,7 @@ func (s *State) DeferSettlement(tx *core.Tx, cmd *core.Command, b *EndCall) Resu
 
 // UnsettledCalls returns the sorted IDs of the calls that have ended but could not be settled.
 func (s *State) UnsettledCalls() []core.CallID {
-	if len(s.ix.owned[noOwner]) == 0 {
-		return nil
-	}
-	return s.ix.owned.Sorted(noOwner)
+	return s.OwnedCalls(noOwner, 0)
 }
 
 // SettlementJob is the name of the scheduled job [State.SettleDeferred].

@@ -8,22 +8,36 @@ import (
 // CallSets holds sets of calls, keyed for example by owner node or by account. It contains no empty sets.
 type CallSets[K comparable] map[K]map[CallID]struct{}
 
-// Add adds calls to the set under key k.
-func (s CallSets[K]) Add(k K, ids ...CallID) {
+// Add adds a call to the set under key k.
+func (s CallSets[K]) Add(k K, id CallID) {
 	set := s[k]
-	if set == nil && len(ids) > 0 {
-		set = make(map[CallID]struct{}, len(ids))
+	if set == nil {
+		set = map[CallID]struct{}{}
 		s[k] = set
 	}
-	for _, id := range ids {
-		set[id] = struct{}{}
+	set[id] = struct{}{}
+}
+
+// Remove removes a call from the set under key k, if it is there.
+func (s CallSets[K]) Remove(k K, id CallID) {
+	set := s[k]
+	if delete(set, id); len(set) == 0 {
+		delete(s, k)
 	}
 }
 
-// Remove removes calls from the set under key k. It ignores calls that are not in the set.
-func (s CallSets[K]) Remove(k K, ids ...CallID) {
+// Merge adds a non-empty set of calls to the set under key k, and takes ownership of it. Its cost depends on the smaller set.
+func (s CallSets[K]) Merge(k K, ids map[CallID]struct{}) {
+	if len(ids) > len(s[k]) {
+		s[k], ids = ids, s[k]
+	}
+	maps.Copy(s[k], ids)
+}
+
+// Subtract removes a set of calls from the set under key k.
+func (s CallSets[K]) Subtract(k K, ids map[CallID]struct{}) {
 	set := s[k]
-	for _, id := range ids {
+	for id := range ids {
 		delete(set, id)
 	}
 	if len(set) == 0 {

@@ -32,11 +32,14 @@ type Env struct {
 	params         table.Table[string, parameter]
 	stores         [SubjectKinds]Store
 	referrers      referrers
+	// loadedRefs lists the referrers of each record while a snapshot is loaded. Reindex turns the lists into sets of the
+	// right size, which is much faster than letting the sets grow.
+	loadedRefs map[Subject][]Subject
 }
 
 // NewEnv returns the environment of an empty state. The key is used for all hashes of the state.
 func NewEnv(hashKey [16]byte) *Env {
-	s := &Env{Head: Header{HashKey: hashKey, Level: 1}, Hasher: table.NewHasher(hashKey)}
+	s := &Env{loadedRefs: map[Subject][]Subject{}, Head: Header{HashKey: hashKey, Level: 1}, Hasher: table.NewHasher(hashKey)}
 	s.params = table.Add(&s.Tables, ByName(recordParameter, (*parameter).Fields))
 	s.failures = addFailures(&s.Tables)
 	return s
@@ -53,14 +56,20 @@ func (s *Env) At(t Time) *Env {
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
 func (s *Env) Reindex(_ *Tx) {
-	s.referrers = referrers{}
-	s.eachRecord(func(_ string, r Record) { s.referrers.add(r) })
+	s.referrers = make(referrers, len(s.loadedRefs))
+	for to, list := range s.loadedRefs {
+		set := make(map[Subject]struct{}, len(list))
+		for _, by := range list {
+			set[by] = struct{}{}
+		}
+		s.referrers[to] = set
+	}
+	s.loadedRefs = nil
 	s.failures.Each(func(_ string, f *Failure) { s.suspendedUntil = max(s.suspendedUntil, f.Until) })
 	s.resolve()
 }
 
-// Verify checks that the loaded system parameters are valid, and that every record of an entity is stored under its own
-// ID and refers only to existing records.
+// Verify checks that the loaded system parameters are valid, and that the loaded records refer only to existing records.
 func (s *Env) Verify() error {
 	var errs []error
 	for _, k := range s.params.Keys() {
@@ -68,9 +77,21 @@ func (s *Env) Verify() error {
 			errs = append(errs, fmt.Errorf("parameter %s is invalid", k))
 		}
 	}
+	for to, by := range s.loadedRefs {
+		if s.Record(to) == nil {
+			errs = append(errs, fmt.Errorf("%s: %s not found", by[0], to))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Check verifies that every record of an entity is stored under its own ID and refers only to existing records. Unlike
+// [Env.Verify], it also covers the records that have changed since the state was loaded.
+func (s *Env) Check() error {
+	var errs []error
 	s.eachRecord(func(id string, r Record) {
-		if r.Subject().ID != id {
-			errs = append(errs, fmt.Errorf("the stored data is inconsistent: %s is stored under the ID %q, which is not its own", r.Subject(), id))
+		if err := checkID(id, r); err != nil {
+			errs = append(errs, err)
 		}
 		schema.Refs(r, func(entity, id string) {
 			if s.Record(Subject{SubjectKindNamed(entity), id}) == nil {
@@ -79,6 +100,13 @@ func (s *Env) Verify() error {
 		})
 	})
 	return errors.Join(errs...)
+}
+
+func checkID(id string, r Record) error {
+	if r.Subject().ID != id {
+		return fmt.Errorf("the stored data is inconsistent: %s is stored under the ID %q, which is not its own", r.Subject(), id)
+	}
+	return nil
 }
 
 // ParameterValue returns the value of a system parameter by its canonical name, or false if it was never set.

@@ -92,16 +92,25 @@ type stored[V any] interface {
 
 // AddStore adds the table and the [Store] of an entity to the state, and returns the table.
 func AddStore[V any, P stored[V]](s *Env, kind table.Kind, e Entity, rules StoreRules[V]) table.Table[string, V] {
-	records := table.Add(&s.Tables, ByName(kind, func(v *V, c *wire.Codec) { P(v).Fields(c) }))
-	s.stores[e.Kind] = &tableStore[V, P]{s, e, records, rules}
+	shape := ByName(kind, func(v *V, c *wire.Codec) { P(v).Fields(c) })
+	shape.Loaded = func(id string, v *V) error {
+		schema.Refs(P(v), func(entity, other string) {
+			to := Subject{SubjectKindNamed(entity), other}
+			s.loadedRefs[to] = append(s.loadedRefs[to], Subject{e.Kind, id})
+		})
+		return checkID(id, P(v))
+	}
+	records := table.Add(&s.Tables, shape)
+	s.stores[e.Kind] = &tableStore[V, P]{s, e, records, rules, schema.Required(e.New(""))}
 	return records
 }
 
 type tableStore[V any, P stored[V]] struct {
-	env     *Env
-	entity  Entity
-	records table.Table[string, V]
-	rules   StoreRules[V]
+	env      *Env
+	entity   Entity
+	records  table.Table[string, V]
+	rules    StoreRules[V]
+	required []uint16 // the numbers of the required settings
 }
 
 func (t *tableStore[V, P]) blank(id string) Record { return t.entity.New(id) }
@@ -153,7 +162,7 @@ func (t *tableStore[V, P]) Try(u *Update) (Record, Outcome) {
 	case t.records.Len() >= t.rules.Limit:
 		return nil, Reject(Full, fmt.Sprintf("%d %s", t.rules.Limit, Plural(about.Kind.String())))
 	}
-	if err := t.env.takeSettings(next, u); err != nil {
+	if err := t.env.takeSettings(next, u, t.required); err != nil {
 		return nil, Reject(Invalid, err.Error())
 	}
 	find := func(other Subject) Record {
@@ -250,10 +259,11 @@ func (t *tableStore[V, P]) Remove(tx *Tx, id string) Outcome {
 	return Outcome{}
 }
 
-// takeSettings copies the settings that an update changes into a record, and validates each of them.
-func (s *Env) takeSettings(r Record, u *Update) error {
-	given := schema.Of(u.Record)
-	for i, f := range schema.Of(r) {
+// takeSettings copies the settings that an update changes into a record, and validates each of them. The last argument
+// holds the numbers of the required settings, which are invalid if they are zero.
+func (s *Env) takeSettings(r Record, u *Update, required []uint16) error {
+	settings, given := schema.InUse(r, u.Record, required...)
+	for i, f := range settings {
 		if !u.Changes(given[i]) {
 			continue
 		}

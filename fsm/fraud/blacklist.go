@@ -23,10 +23,6 @@ type watch struct {
 	live      Live
 }
 
-// ResetCounters rebuilds the counters of the dynamic blacklist from the stored sliding windows of recent calls.
-// Afterwards, all live calls must be counted again with [State.CountLive].
-func (s *State) ResetCounters(_ *core.Tx) { s.reindexWatch() }
-
 func (s *State) reindexWatch() {
 	s.ix.watch = watch{malicious: NewTracker(s.windowsOf(Malicious)), noAnswer: NewTracker(s.windowsOf(NoAnswer))}
 }
@@ -61,12 +57,22 @@ func (s *State) CountConcurrent(tx *core.Tx, a Attempt) (Evidence, bool) {
 
 // CountLive counts a live call towards its caller's limit of concurrent calls.
 func (s *State) CountLive(_ *core.Tx, a Attempt) {
-	s.ix.watch.live.Start(s.counter(Concurrent, a.Scope, a.Account, a.Caller))
+	a.eachLiveKey(s.ix.watch.live.Start)
 }
 
 // UncountLive undoes [State.CountLive] when the call ends.
 func (s *State) UncountLive(_ *core.Tx, a Attempt) {
-	s.ix.watch.live.End(s.counter(Concurrent, a.Scope, a.Account, a.Caller))
+	a.eachLiveKey(s.ix.watch.live.End)
+}
+
+// eachLiveKey calls f with the keys under which a live call is counted: one for its account, and one for all accounts.
+// Both counts are kept even if the system parameters use neither, so that changing a parameter does not read every call.
+func (a *Attempt) eachLiveKey(f func(Key)) {
+	k := accountCounter(Concurrent, a.Scope, a.Account, a.Caller)
+	if f(k); k.Account != "" {
+		k.Account = ""
+		f(k)
+	}
 }
 
 // CountAnswer records whether a call that rang was answered. It blocks the callee after too many unanswered calls in a
@@ -139,14 +145,18 @@ func (w windowStore) DropWindow(k Key) { w.s.windows.Remove(k) }
 // counter returns the key under which the dynamic blacklist counts the calls of number n for an account. If the
 // CrossAccount parameter is set, all accounts share one key.
 func (s *State) counter(list BlacklistKind, scope, account, n string) Key {
+	if s.env.Params.CrossAccount {
+		account = ""
+	}
+	return accountCounter(list, scope, account, n)
+}
+
+// accountCounter is like [State.counter], but ignores the CrossAccount parameter.
+func accountCounter(list BlacklistKind, scope, account, n string) Key {
 	if bare := number.Bare(n); Countable(bare) {
 		n = bare // otherwise a caller could evade the count by inserting * or #
 	}
-	k := Key{List: uint8(list), Scope: scope, Account: account, Number: n}
-	if s.env.Params.CrossAccount {
-		k.Account = ""
-	}
-	return k
+	return Key{List: uint8(list), Scope: scope, Account: account, Number: n}
 }
 
 // CountMalicious counts a call attempt towards the caller's limit of attempts. The scope is the ID of a routing

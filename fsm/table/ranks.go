@@ -39,6 +39,15 @@ func (r *Ranks[K]) Add(k K) {
 	}
 }
 
+// push adds key k, which must be greater than all other keys.
+func (r *Ranks[K]) push(k K) {
+	if last := len(r.runs) - 1; last >= 0 && len(r.runs[last]) < maxRun {
+		r.runs[last] = append(r.runs[last], k)
+	} else {
+		r.runs = append(r.runs, []K{k})
+	}
+}
+
 // Remove deletes key k if it is present.
 func (r *Ranks[K]) Remove(k K) {
 	i := r.run(k)
@@ -54,6 +63,15 @@ func (r *Ranks[K]) Remove(k K) {
 		return
 	}
 	r.runs[i] = slices.Delete(r.runs[i], at, at+1)
+}
+
+// Map replaces each key k with f(k). The function must preserve the order of the keys.
+func (r *Ranks[K]) Map(f func(K) K) {
+	for _, run := range r.runs {
+		for i, k := range run {
+			run[i] = f(k)
+		}
+	}
 }
 
 // Above calls f for each key greater than *after, in order, until f returns false. If after is nil, it starts at the

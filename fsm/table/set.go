@@ -28,6 +28,7 @@ type anyTable interface {
 	freeze() frozenTable
 	thaw()
 	recycle()
+	copyAhead()
 	merge(steps int) int
 	books
 }
@@ -36,7 +37,8 @@ type anyTable interface {
 type books interface {
 	Rehash(h *Hasher, parts int)
 	total(*Hasher) Sum128
-	load(payload []byte) error
+	unhashed() int
+	load(*wire.Codec, *Hasher, frozenTable) error
 	number() Kind
 }
 
@@ -70,6 +72,9 @@ func (s *Set) Tidy() {
 	}
 	if len(s.views) > 0 {
 		if s.views = slices.DeleteFunc(s.views, (*View).isReleased); len(s.views) > 0 {
+			for _, t := range s.tables {
+				t.copyAhead()
+			}
 			return
 		}
 		for _, t := range s.tables {
@@ -98,14 +103,20 @@ func (s *Set) Sum(h *Hasher) (sum Sum128) {
 	return sum
 }
 
-// Load adds an encoded record from a snapshot. The keys of each kind must arrive in ascending order. An unknown kind or
-// a key that is out of order gives an error that wraps [ErrSnapshot].
-func (s *Set) Load(kind Kind, payload []byte) error {
+// Load decodes a record of a snapshot from c, and adds it. The keys of each kind must arrive in ascending order. An
+// unknown kind or a key that is out of order gives an error that wraps [ErrSnapshot].
+//
+// The optional twin is a view of a set with the same tables. If it has an equal record, the two sets share that record.
+// The caller must then freeze s before changing it, and must not use s after twin is released.
+func (s *Set) Load(kind Kind, c *wire.Codec, h *Hasher, twin *View) error {
 	at, known := s.position(kind)
 	if !known {
 		return ErrSnapshot
 	}
-	return s.tables[at].load(payload)
+	if twin == nil {
+		return s.tables[at].load(c, h, nil)
+	}
+	return s.tables[at].load(c, h, twin.tables[at])
 }
 
 // View is an immutable view of all tables. Other goroutines may read it while the tables change.
@@ -137,6 +148,7 @@ func (v *View) Release() {
 func (v *View) isReleased() bool {
 	select {
 	case <-v.released: // all reads of the view happened before this receive
+		v.tables = nil // the owner of the view may keep it, but that must not keep old records in memory
 		return true
 	default:
 		return false

@@ -1,6 +1,9 @@
 package table
 
-import "hash/maphash"
+import (
+	"hash/maphash"
+	"slices"
+)
 
 // slots is a hash table of records that uses open addressing with linear probing. Most records that Apply looks up are
 // no longer in the CPU cache. A lookup here loads one cache line for the slot and one for the record, which is less
@@ -43,6 +46,17 @@ func (s *slots[K, V]) get(hash uint64, k K) *record[K, V] {
 	}
 	if i, ok := probe(s.old, hash, k); ok {
 		return s.old[i].record
+	}
+	return nil
+}
+
+// guess returns a record whose key has the given hash, without reading the record. It may return nil even if one exists.
+func (s *slots[K, V]) guess(hash uint64) *record[K, V] {
+	mask := len(s.table) - 1
+	for i := int(hash) & mask; mask >= 0 && s.table[i].hash != 0; i = (i + 1) & mask {
+		if s.table[i].hash == hash {
+			return s.table[i].record
+		}
 	}
 	return nil
 }
@@ -130,11 +144,19 @@ func (s *slots[K, V]) move(n int) {
 	}
 }
 
-// each calls f for every record, in no particular order.
+// each calls f for every record that is not a deletion marker, in no particular order. It finds a batch of such records
+// first, so that the processor overlaps their cache misses.
 func (s *slots[K, V]) each(f func(hash uint64, r *record[K, V])) {
+	var buffer [Batch]slot[K, V]
 	for _, table := range [...][]slot[K, V]{s.old, s.table} {
-		for i := range table {
-			if t := &table[i]; t.record != nil {
+		for part := range slices.Chunk(table, Batch) {
+			batch := buffer[:0]
+			for _, t := range part {
+				if t.record != nil && !t.record.gone {
+					batch = append(batch, t)
+				}
+			}
+			for _, t := range batch {
 				f(t.hash, t.record)
 			}
 		}

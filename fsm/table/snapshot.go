@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"reflect"
 
 	"tandem/cluster/wire"
 )
@@ -18,6 +19,7 @@ var ErrSnapshot = errors.New("not a complete snapshot")
 type frozenTable interface {
 	write(*wire.Writer) error
 	sums(*Hasher) (full, kept Sum128)
+	advanceSum(h *Hasher, n int) (Sum128, int)
 }
 
 // tableView is a table at the time of a snapshot. Its layers are immutable.
@@ -28,6 +30,7 @@ type tableView[K comparable, V any] struct {
 	count  int
 	sum    Sum128
 	dirty  []K
+	hashed map[K]bool // the keys that a GradualSum has hashed; dirty may list a key twice
 }
 
 func (t *tableView[K, V]) write(w *wire.Writer) error {
@@ -52,20 +55,48 @@ func (s *Shape[K, V]) encode(c *wire.Codec, k K, v *V) {
 	s.Value(v, c)
 }
 
-// load adds a record from a snapshot. Keys must be strictly ascending, which rules out duplicates.
-func (t *layered[K, V]) load(payload []byte) error {
-	var k K
-	var v V
-	c := wire.Decoder(payload)
-	t.Key(&k, c)
-	t.Value(&v, c)
+// load adds the record that c decodes, and hashes it while it is still in the CPU cache. The hash comes from encoding the
+// record again, so it reveals a decoder that loses data. Keys must be strictly ascending, which rules out duplicates.
+func (t *layered[K, V]) load(c *wire.Codec, h *Hasher, twin frozenTable) error {
+	r := t.blank()
+	*r = record[K, V]{}
+	t.Key(&r.key, c)
+	t.Value(&r.value, c)
 	if err := c.Finish(); err != nil {
 		return err
 	}
-	if n := len(t.dirty); n > 0 && t.Order(t.dirty[n-1], k) >= 0 {
-		return fmt.Errorf("the snapshot's records are not sorted at key %v: %w", k, ErrSnapshot)
+	if t.count > 0 && t.Order(t.loaded, r.key) >= 0 {
+		return fmt.Errorf("the snapshot's records are not sorted at key %v: %w", r.key, ErrSnapshot)
 	}
-	t.Put(k, v)
+	if t.Loaded != nil {
+		if err := t.Loaded(r.key, &r.value); err != nil {
+			return fmt.Errorf("%w: %w", err, ErrSnapshot)
+		}
+	}
+	r.sum = hashRecord(h, &t.Shape, r.key, &r.value)
+	t.sum, t.loaded = t.sum.Add(r.sum), r.key
+	if same := equalRecord(twin, r); same != nil {
+		t.free, r = append(t.free, r), same
+	}
+	t.insert(hashKey(t.seed, r.key), r, 0)
+	t.count++
+	if t.ranks != nil {
+		t.ranks.push(r.key)
+	}
+	return nil
+}
+
+// equalRecord returns the record of a view that equals r in every field, or nil. The view may be nil. Equal hashes are not
+// enough, because they would hide a field that is missing from the encoding.
+func equalRecord[K comparable, V any](in frozenTable, r *record[K, V]) *record[K, V] {
+	t, ok := in.(*tableView[K, V])
+	if !ok {
+		return nil
+	}
+	view := layered[K, V]{layers: t.layers}
+	if same, _ := view.find(hashKey(t.seed, r.key), r.key); reflect.DeepEqual(same, r) {
+		return same
+	}
 	return nil
 }
 

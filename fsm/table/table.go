@@ -23,6 +23,9 @@ type Table[K comparable, V any] interface {
 	// Edit returns the value for key k for modification in place, or nil. Slices in the value are shared with views, so
 	// the caller must replace them instead of writing to their elements.
 	Edit(K) *V
+	// EditBatch is like Edit for up to [Batch] distinct keys, which must exist. It stores the result for keys[i] in values[i].
+	// It is faster than Edit if the records are not in the CPU cache.
+	EditBatch(keys []K, values []*V)
 	// Put adds or replaces a record. It returns the stored value, which may be modified in place until the end of the
 	// command.
 	Put(K, V) *V
@@ -58,17 +61,19 @@ type Table[K comparable, V any] interface {
 // released, the layers are merged again in steps of limited size.
 type layered[K comparable, V any] struct {
 	Shape[K, V]
-	set     *Set
-	seed    maphash.Seed
-	layers  []layer[K, V] // never empty; the highest layer that has a key wins
-	frozen  int           // layers[:frozen] belong to views; less than len(layers)
-	count   int
-	moved   uint64          // see Table.Moves
-	sum     Sum128          // sum of all record hashes as of the last rehash
-	dirty   []K             // keys to rehash, including duplicates and deleted keys; shared with views
-	ranks   *Ranks[K]       // the keys in sorted order; nil unless Shape.Paged is set
-	removed []*record[K, V] // records removed by the current log entry; reused after it ends
-	free    []*record[K, V] // records available for reuse, at most maxFree
+	set      *Set
+	seed     maphash.Seed
+	layers   []layer[K, V] // never empty; the highest layer that has a key wins
+	frozen   int           // layers[:frozen] belong to views; less than len(layers)
+	count    int
+	moved    uint64          // see Table.Moves
+	sum      Sum128          // sum of all record hashes as of the last rehash
+	dirty    []K             // keys to rehash, including duplicates and deleted keys; shared with views
+	ranks    *Ranks[K]       // the keys in sorted order; nil unless Shape.Paged is set
+	removed  []*record[K, V] // records removed by the current log entry; reused after it ends
+	free     []*record[K, V] // records available for reuse, at most maxFree
+	loaded   K               // the last key that was read from a snapshot
+	uncopied [][]slot[K, V]  // the frozen slots that copyAhead has not visited yet
 }
 
 // maxFree limits the number of records that a table keeps for reuse. Calls start and end constantly, and without reuse
@@ -82,6 +87,11 @@ type Shape[K comparable, V any] struct {
 	Key   func(*K, *wire.Codec) // encodes or decodes a key
 	Value func(*V, *wire.Codec) // encodes or decodes a record
 	Paged bool                  // keep the keys sorted, because users list this table
+	// CopyAhead is for a table in which one command may change most records. While a view exists, the records are copied
+	// gradually instead of at their first change, so that this command does not have to copy them all.
+	CopyAhead bool
+	// Loaded, if not nil, is called for each record that is read from a snapshot. An error rejects the snapshot.
+	Loaded func(K, *V) error
 }
 
 // Kind identifies the type of a record in snapshots and in the state hash. Numbers are never reused.
@@ -142,6 +152,37 @@ func (t *layered[K, V]) Edit(k K) *V {
 		return nil
 	}
 	return &t.writable(hash, r, i).value
+}
+
+// Batch is the number of records that are fetched from memory together.
+const Batch = 64
+
+// EditBatch implements [Table]. Each loop is so short that the processor overlaps the cache misses of its iterations.
+func (t *layered[K, V]) EditBatch(keys []K, values []*V) {
+	t.set.Trap()
+	var hashes [Batch]uint64
+	var likely [Batch]*record[K, V]
+	var found [Batch]bool
+	if cap(t.dirty)-len(t.dirty) < len(keys) {
+		t.dirty = slices.Grow(t.dirty, len(t.dirty)+len(keys)) // append would grow a long list in many small steps
+	}
+	for i, k := range keys {
+		hashes[i] = hashKey(t.seed, k)
+	}
+	top := len(t.layers) - 1
+	for i := range keys {
+		likely[i] = t.layers[top].guess(hashes[i])
+	}
+	for i, r := range likely[:len(keys)] {
+		found[i] = r != nil && !r.gone
+	}
+	for i, k := range keys {
+		r, layer := likely[i], top
+		if !found[i] || r.key != k {
+			r, layer = t.find(hashes[i], k)
+		}
+		values[i] = &t.writable(hashes[i], r, layer).value
+	}
 }
 
 // writable returns a version of the record r that may be modified, and marks its hash as outdated. If r is in a frozen
@@ -277,6 +318,13 @@ func (t *layered[K, V]) freeze() frozenTable {
 	}
 	// The top layer is now empty, so the layers below it hold the whole table.
 	t.frozen = len(t.layers) - 1
+	if t.uncopied = nil; t.CopyAhead {
+		// The copies arrive in the order of their hashes, so they would collide in a smaller hash table.
+		t.layers[t.frozen].slots = slots[K, V]{table: make([]slot[K, V], len(t.layers[0].table))}
+		for _, l := range t.layers[:t.frozen] {
+			t.uncopied = append(t.uncopied, l.old, l.table)
+		}
+	}
 	return &tableView[K, V]{
 		Shape:  t.Shape,
 		seed:   t.seed,
@@ -287,8 +335,29 @@ func (t *layered[K, V]) freeze() frozenTable {
 	}
 }
 
+// slotsPerEntry is the number of slots that copyAhead visits for each log entry. About half of them or more are empty.
+const slotsPerEntry = 2048
+
+// copyAhead copies some frozen records to the writable layer; see [Shape.CopyAhead].
+func (t *layered[K, V]) copyAhead() {
+	t.uncopied = slices.DeleteFunc(t.uncopied, func(s []slot[K, V]) bool { return len(s) == 0 })
+	if len(t.uncopied) == 0 {
+		return
+	}
+	n := min(len(t.uncopied[0]), slotsPerEntry)
+	for _, s := range t.uncopied[0][:n] {
+		if s.record == nil {
+			continue
+		}
+		if r, i := t.find(s.hash, s.record.key); i < t.frozen && !r.gone {
+			t.insert(s.hash, new(*r), t.frozen)
+		}
+	}
+	t.uncopied[0] = t.uncopied[0][n:]
+}
+
 // thaw makes the frozen layers writable again. It is called after the last view is released.
-func (t *layered[K, V]) thaw() { t.frozen = 0 }
+func (t *layered[K, V]) thaw() { t.frozen, t.uncopied = 0, nil }
 
 // merge moves up to the given number of records from the table's second layer into its bottom layer. It returns that
 // number minus the number of records that it processed. It does nothing while a read-only view of the table exists.
@@ -321,7 +390,7 @@ func (t *layered[K, V]) Each(f func(K, *V)) { eachOf(t.layers, f) }
 func eachOf[K comparable, V any](layers []layer[K, V], f func(K, *V)) {
 	for i := range layers {
 		layers[i].each(func(hash uint64, r *record[K, V]) {
-			if !r.gone && !hidden(layers[i+1:], hash, r.key) {
+			if !hidden(layers[i+1:], hash, r.key) {
 				f(r.key, &r.value)
 			}
 		})

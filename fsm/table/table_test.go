@@ -19,7 +19,7 @@ func newNumbers() *layered[int, int] {
 			*v = int(i)
 		}
 	}
-	return newTable(Shape[int, int]{Kind: 1, Order: cmp.Compare[int], Key: number, Value: number})
+	return newTable(Shape[int, int]{Kind: 1, Order: cmp.Compare[int], Key: number, Value: number, CopyAhead: true})
 }
 
 const highestKey = 40
@@ -50,6 +50,15 @@ func TestTable(t *testing.T) {
 					want[k]++
 				}
 			},
+			"edit all": func(*rapid.T) {
+				keys, values := slices.Sorted(maps.Keys(want)), make([]*int, len(want))
+				tab.EditBatch(keys, values)
+				for i, k := range keys {
+					*values[i]++
+					want[k]++
+				}
+			},
+			"copy ahead": func(*rapid.T) { tab.copyAhead() },
 			"remove": func(t *rapid.T) {
 				k := key.Draw(t, "key")
 				_, there := want[k]
