@@ -16,6 +16,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/cluster"
+	"tandem/cluster/memory"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
@@ -25,6 +26,10 @@ import (
 // Replica feeds the committed log to the state machine and passes on the resulting records, events and results. It is
 // the [cluster.Machine] of a node.
 type Replica struct {
+	// written holds the view of the snapshot that was written last, until Verify uses it or the snapshot is released.
+	// The goroutine that removes the view must release it.
+	written atomic.Pointer[fsm.View]
+
 	Changes *Changes
 	Feed    *events.Feed                                         // receives the state machine's notices; may be nil
 	Applied func(index uint64, cmd *core.Command, r *fsm.Result) // called for each applied command; may be nil
@@ -132,7 +137,7 @@ func (r *Replica) shareCatalogue() {
 func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &snapshot{view: r.state.Snapshot(), of: r}, nil
+	return &snapshot{view: r.state.Snapshot(), of: r, lift: func() {}}, nil
 }
 
 // Restore implements cluster.Machine.
@@ -154,7 +159,7 @@ func (r *Replica) Restore(from io.Reader) error {
 }
 
 // Verify implements cluster.Machine. It restores a snapshot into a separate state, checks it and returns its hash. It
-// takes no lock, and needs as much memory as a second copy of the state.
+// takes no lock. Another node's snapshot needs as much memory as a second copy of the state, and this node's own far less.
 //
 // A state that can be restored but breaks an invariant is not an error, because a node can restart from it.
 // [Replica.Inconsistency] reports the broken invariants.
@@ -166,8 +171,14 @@ func (r *Replica) Verify(from io.Reader) (hash [16]byte, err error) {
 	return hash, err
 }
 
-func (r *Replica) verify(from io.Reader) ([16]byte, error) {
-	state, err := r.cfg.Features.Restore(from)
+func (r *Replica) verify(from io.Reader) (_ [16]byte, err error) {
+	var state *fsm.State
+	if view := r.written.Swap(nil); view != nil {
+		defer view.Release()
+		state, err = r.cfg.Features.RestoreBeside(view, from)
+	} else {
+		state, err = r.cfg.Features.Restore(from)
+	}
 	if err != nil {
 		return [16]byte{}, err
 	}
@@ -221,12 +232,15 @@ const snapshotSync = 30 * time.Second
 // snapshot writes a Raft snapshot of the state. It first waits until all CDRs up to the snapshot's log index are on
 // disk, because Raft then discards that part of the log (RULES.md, rule 8).
 type snapshot struct {
-	view *fsm.View
-	of   *Replica
-	hash core.Hash // hash of the snapshot's records; set by WriteTo
+	view    *fsm.View
+	of      *Replica
+	hash    core.Hash // hash of the snapshot's records; set by WriteTo
+	lift    func()    // lifts the memory limit that WriteTo has set
+	offered bool      // WriteTo has put the view into Replica.written
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (n int64, err error) {
+	s.lift = memory.Limit()
 	ctx, cancel := context.WithTimeout(context.Background(), snapshotSync)
 	defer cancel()
 	if err := s.of.cdrs.Sync(ctx, s.view.Index()); err != nil {
@@ -237,6 +251,7 @@ func (s *snapshot) WriteTo(w io.Writer) (n int64, err error) {
 		n, err = s.view.WriteTo(w)
 		return err
 	})
+	s.offered = s.of.written.CompareAndSwap(nil, s.view)
 	return n, err
 }
 
@@ -255,7 +270,12 @@ func (s *snapshot) verify() {
 
 func (s *snapshot) Hash() [16]byte { return s.hash }
 
-func (s *snapshot) Release() { s.view.Release() }
+func (s *snapshot) Release() {
+	if !s.offered || s.of.written.CompareAndSwap(s.view, nil) {
+		s.view.Release()
+	}
+	s.lift()
+}
 
 // maxChanges is the maximum number of queued events. On overflow the events are dropped, and the reader reconciles with
 // the whole state instead.
