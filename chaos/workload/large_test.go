@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"tandem/billing"
 	"tandem/chaos/workload"
+	"tandem/cluster/memory"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -33,11 +35,8 @@ var size = flag.Int("size", 1, "size of the state in TestLarge, in thousandths o
 func TestLarge(t *testing.T) {
 	runtime.LockOSThread() // for the CPU time of the thread
 	defer runtime.UnlockOSThread()
-	midnight := core.Time(time.Date(2027, time.March, 1, 0, 0, 0, 0, time.UTC).UnixMicro())
-	m := &measurement{
-		Large: workload.Large(*size), t: t, state: fsm.New(fsm.Config{}), now: midnight.Add(-time.Hour),
-		random: rand.New(rand.NewPCG(1, 2)),
-	}
+	m := newMeasurement(t, *size)
+	midnight := m.now.Add(time.Hour)
 	m.step("create rates and accounts", func() { m.Build(m.operate) })
 	for i := range 10 {
 		m.index(i, 1)
@@ -59,7 +58,10 @@ func TestLarge(t *testing.T) {
 	m.administer()
 	m.query()
 	m.failOver()
-	m.snapshot()
+	file := filepath.Join(t.TempDir(), "snapshot")
+	m.snapshot(file)
+	m.worstMoments()
+	m.restart(file)
 }
 
 var largeNodes = []core.NodeID{"n1", "n2", "n3"}
@@ -74,6 +76,14 @@ type measurement struct {
 	live    []core.CallID // oldest first
 	started int
 	current step
+}
+
+// newMeasurement returns an empty state, one hour before midnight.
+func newMeasurement(t *testing.T, size int) *measurement {
+	return &measurement{
+		Large: workload.Large(size), t: t, state: fsm.New(fsm.Config{}), random: rand.New(rand.NewPCG(1, 2)),
+		now: core.Time(time.Date(2027, time.February, 28, 23, 0, 0, 0, time.UTC).UnixMicro()),
+	}
 }
 
 // step holds the longest times for which one kind of work blocked the state.
@@ -155,7 +165,10 @@ func (m *measurement) heap(when string) {
 	var stats runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&stats)
-	m.t.Logf("heap %s: %d MB in use, %d MB obtained from the kernel", when, stats.HeapAlloc>>20, stats.Sys>>20)
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // fails only for an invalid argument
+	m.t.Logf("heap %s: %d MB in use, %d MB obtained from the kernel, at most %d MB resident",
+		when, stats.HeapAlloc>>20, stats.Sys>>20, usage.Maxrss>>10)
 }
 
 // newCalls returns the commands that start and answer 20 calls, with SIP and media data of the usual sizes.
@@ -209,6 +222,17 @@ func (m *measurement) administer() {
 	})
 	m.index(1, 3)
 	m.step("change a parameter", func() { m.operate(&core.SetParameter{Name: "CALL_MAX_DURATION", Value: "7200"}) })
+	m.step("switch the counting of callers", func() {
+		m.operate(&core.SetParameter{Name: "SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT", Value: "5"})
+		m.operate(&core.SetParameter{Name: "CENTRAL_CROSS_ACCOUNT", Value: "1"})
+		m.operate(&core.SetParameter{Name: "CENTRAL_CROSS_ACCOUNT", Value: "0"})
+		m.operate(&core.SetParameter{Name: "SS_BLACK_LIST_CALLER_CONCURRENT_LIMIT", Value: "None"})
+	})
+	m.step("move the time forward", func() {
+		m.operate(&fsm.AdvanceTime{To: m.now.Add(time.Second)})
+		m.now = m.state.At()
+	})
+	m.step("calls after the time has moved", func() { m.traffic(1100) })
 	m.step("create 20 phones", func() {
 		var phones []core.Body
 		for i := range 20 {
@@ -239,6 +263,7 @@ func (m *measurement) query() {
 		{"ledger sums", func() { _, _ = m.state.Ledger.OperatorSums() }},
 		{"a page of accounts", func() { m.state.Ledger.Accounts("", 0) }},
 		{"a page of calls", func() { m.state.Calls.List(calls.CallFilter{}, core.CallID{}, 0) }},
+		{"the calls of a gateway", func() { m.state.Calls.List(calls.CallFilter{RoutingGateway: "idle"}, core.CallID{}, 0) }},
 		{"the IDs of all calls", func() { m.state.Calls.IDs() }},
 		{"the calls of a node", func() { m.state.Calls.OwnedCalls("n1", 1) }},
 	} {
@@ -259,16 +284,21 @@ func (m *measurement) failOver() {
 }
 
 // snapshot writes and verifies a snapshot as a node does, while calls continue and a node dies.
-func (m *measurement) snapshot() {
+func (m *measurement) snapshot(file string) {
 	var view *fsm.View
 	m.step("take a snapshot", func() { m.blocking(func() { view = m.state.Snapshot() }) })
-	done := make(chan error, 1)
+	done, died := make(chan error, 1), make(chan struct{})
 	go func() {
-		defer view.Release()
-		done <- m.persist(view)
+		lift := memory.Limit()
+		err := m.persist(view, file)
+		<-died
+		view.Release()
+		lift()
+		done <- err
 	}()
 	m.step("calls during the snapshot", func() { m.traffic(1100) })
 	m.step("a node dies during the snapshot", func() { m.operate(&members.NodeDown{Node: "n2", Incarnation: 1, Exited: true}) })
+	close(died)
 	m.step("calls until the snapshot is verified", func() {
 		for pace := time.Tick(50 * time.Millisecond); len(done) == 0; <-pace {
 			m.traffic(1)
@@ -285,10 +315,10 @@ func (m *measurement) snapshot() {
 }
 
 // persist writes a snapshot to a file, restores it and compares the hashes.
-func (m *measurement) persist(view *fsm.View) error {
+func (m *measurement) persist(view *fsm.View, path string) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	file, err := os.Create(filepath.Join(m.t.TempDir(), "snapshot"))
+	file, err := os.Create(path)
 	if err != nil {
 		return err
 	}
@@ -307,13 +337,46 @@ func (m *measurement) persist(view *fsm.View) error {
 		return err
 	}
 	var restored *fsm.State
-	cpu, wall = timed(func() { restored, err = fsm.Restore(bufio.NewReader(file)) })
+	cpu, wall = timed(func() { restored, err = fsm.Features{}.RestoreBeside(view, bufio.NewReader(file)) })
 	if err != nil {
 		return err
 	}
-	m.t.Logf("snapshot restored in %.1f s of CPU and %.1f s in all", cpu.Seconds(), wall.Seconds())
+	m.t.Logf("snapshot restored for verification in %.1f s of CPU and %.1f s in all", cpu.Seconds(), wall.Seconds())
 	if restored.Hash() != hash {
 		return fmt.Errorf("the snapshot restores to hash %x, but the state had hash %x", restored.Hash(), hash)
 	}
 	return restored.Check()
+}
+
+// worstMoments restarts a node with a third of the calls at the two moments at which moving calls costs most.
+func (m *measurement) worstMoments() {
+	const checkpointEvery = 1024 // log entries
+	member, _ := m.state.Members.Member("n1")
+	if m.state.Calls.CountOwned("n3") < m.state.Calls.CountOwned("n1") {
+		member, _ = m.state.Members.Member("n3")
+	}
+	for (m.state.Index()+1)%checkpointEvery != 0 {
+		m.apply()
+	}
+	m.step("a node restarts at a checkpoint", func() { m.up(member.Node, member.Incarnation+1) })
+	m.step("calls after the checkpoint", func() { m.traffic(500) })
+	defer m.state.Snapshot().Release()
+	m.step("a node restarts as a snapshot begins", func() { m.up(member.Node, member.Incarnation+2) })
+}
+
+// restart restores the snapshot into an empty heap, as a node does when it starts.
+func (m *measurement) restart(path string) {
+	m.state = nil
+	debug.FreeOSMemory()
+	file, err := os.Open(path)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer file.Close()
+	cpu, wall := timed(func() { m.state, err = fsm.Restore(file) })
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Logf("snapshot restored after a restart in %.1f s of CPU and %.1f s in all", cpu.Seconds(), wall.Seconds())
+	m.heap("after the restart")
 }
