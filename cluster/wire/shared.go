@@ -2,21 +2,19 @@ package wire
 
 import (
 	"encoding/binary"
-	"hash/maphash"
 	"slices"
 )
 
 // sharing holds the values that a [SharingDecoder] has decoded.
 type sharing struct {
 	values map[string]any // the pointers that Shared has decoded, by their encoding
-	seed   maphash.Seed
-	texts  [1024]string // recent strings, by their hash
+	texts  [1024]string   // recent strings, by their checksum; a collision only costs an allocation
 }
 
 // SharingDecoder returns a decoder for a long series of records, such as a snapshot. Pass each record to [Codec.Reset].
 // Strings that recur and equal [Shared] values share their memory, even if they belong to different records.
 func SharingDecoder() *Codec {
-	return &Codec{decoding: true, sharing: &sharing{values: map[string]any{}, seed: maphash.MakeSeed()}}
+	return &Codec{decoding: true, sharing: &sharing{values: map[string]any{}}}
 }
 
 // text converts b to a string. The receiver may be nil.
@@ -24,7 +22,7 @@ func (s *sharing) text(b []byte) string {
 	if s == nil {
 		return string(b)
 	}
-	recent := &s.texts[maphash.Bytes(s.seed, b)%uint64(len(s.texts))]
+	recent := &s.texts[checksum(b)%uint32(len(s.texts))]
 	if *recent != string(b) {
 		*recent = string(b)
 	}
