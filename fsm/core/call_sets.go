@@ -1,9 +1,6 @@
 package core
 
-import (
-	"maps"
-	"slices"
-)
+import "maps"
 
 // CallSets holds sets of calls, keyed for example by owner node or by account. It contains no empty sets.
 type CallSets[K comparable] map[K]map[CallID]struct{}
@@ -43,11 +40,4 @@ func (s CallSets[K]) Subtract(k K, ids map[CallID]struct{}) {
 	if len(set) == 0 {
 		delete(s, k)
 	}
-}
-
-// Sorted returns the sorted IDs of the calls under key k.
-func (s CallSets[K]) Sorted(k K) []CallID {
-	ids := slices.AppendSeq(slices.Grow([]CallID(nil), len(s[k])), maps.Keys(s[k]))
-	slices.SortFunc(ids, CallID.Compare)
-	return ids
 }
