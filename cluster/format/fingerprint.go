@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "ef76cbe339ad"
+const Fingerprint = "39cd0db6269e"
