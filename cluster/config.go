@@ -115,8 +115,8 @@ type Timing struct {
 	Heartbeat, Election, Lease time.Duration
 	// Stable is how long a new node must have been healthy before it may vote. The default is 10 s.
 	Stable time.Duration
-	// SnapshotEntries is the number of entries between snapshots (default 50,000). TrailingLogs is the number of
-	// entries that stay in the log after a snapshot (default 100,000).
+	// SnapshotEntries is the number of entries between snapshots (default 15,000). TrailingLogs is the number of
+	// entries that stay in the log after a snapshot (default 50,000).
 	SnapshotEntries, TrailingLogs uint64
 }
 
@@ -221,10 +221,10 @@ func (c Config) withDefaults() Config {
 		}
 	}
 	if t.SnapshotEntries == 0 {
-		t.SnapshotEntries = 50_000
+		t.SnapshotEntries = 15_000
 	}
 	if t.TrailingLogs == 0 {
-		t.TrailingLogs = 100_000
+		t.TrailingLogs = 50_000
 	}
 	return c
 }

@@ -244,13 +244,13 @@ func clusterParameters() []Parameter {
 			field: func(p *Params) any { return &p.VoterTimeout },
 		},
 		Parameter{
-			Name: "SNAPSHOT_ENTRIES", Kind: ParameterCount, Unit: "entries", Min: 1000, Max: 10_000_000, Default: "50000",
+			Name: "SNAPSHOT_ENTRIES", Kind: ParameterCount, Unit: "entries", Min: 1000, Max: 10_000_000, Default: "15000",
 			Label: "Snapshot interval",
 			About: "Take a snapshot of the cluster's state after this many log entries",
 			field: func(p *Params) any { return &p.SnapshotEntries },
 		},
 		Parameter{
-			Name: "TRAILING_LOGS", Kind: ParameterCount, Unit: "entries", Min: 1000, Max: 100_000_000, Default: "100000",
+			Name: "TRAILING_LOGS", Kind: ParameterCount, Unit: "entries", Min: 1000, Max: 100_000_000, Default: "50000",
 			Label: "Log entries to keep",
 			About: "Keep this many log entries after taking a snapshot, so that a node that was offline can catch up without a snapshot",
 			field: func(p *Params) any { return &p.TrailingLogs },
