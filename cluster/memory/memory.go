@@ -7,6 +7,7 @@ package memory
 
 import (
 	"math"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -40,6 +41,14 @@ func limitAbove(smallest int64) (lift func()) {
 				break
 			}
 		}
+		debug.SetMemoryLimit(noLimit)
+	}
+}
+
+// Lift ends the limit that [Limit] has set, at once. Call it before building a second copy of the state, for which the
+// limit has no room.
+func Lift() {
+	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(noLimit)
 	}
 }

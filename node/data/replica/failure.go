@@ -8,6 +8,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/cluster"
+	"tandem/cluster/memory"
 	"tandem/fsm"
 	"tandem/fsm/core"
 )
@@ -67,6 +68,7 @@ func changesMembers(cmd core.Command) bool {
 
 // Rebuild implements cluster.Machine. It needs as much memory as a second copy of the state.
 func (r *Replica) Rebuild(snapshot io.Reader, entries iter.Seq2[cluster.Entry, error]) error {
+	memory.Lift()
 	state := fsm.New(r.cfg)
 	err := contain.Try(r.log, "rollback", func() (err error) {
 		if snapshot != nil {

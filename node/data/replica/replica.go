@@ -142,6 +142,7 @@ func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
 
 // Restore implements cluster.Machine.
 func (r *Replica) Restore(from io.Reader) error {
+	memory.Lift()
 	state, err := r.cfg.Features.Restore(from)
 	if err != nil {
 		return err
