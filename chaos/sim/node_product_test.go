@@ -219,8 +219,10 @@ func (d *day) checkReasons() {
 		if o.Answered() {
 			answered++
 		} else if !slices.ContainsFunc(h.Windows, func(w chaos.Window) bool { return w.From <= o.heard && d.began(o) <= w.To }) {
-			// A fraud rule can end a dialled call while the callee's rejection is on its way.
-			crossed := c.StoppedAsFraud() && c.RoutingGateway != "" && o.Status != 0 && o.Status == refuseSome(c.Callee)
+			// A fraud rule can end a dialled call while the callee's rejection or the faulty carrier's failure is on its way.
+			refused := c.RoutingGateway != "" && o.Status != 0 && o.Status == refuseSome(c.Callee)
+			unreachable := c.RoutingGateway == "broken" && o.Status == 502
+			crossed := c.StoppedAsFraud() && (refused || unreachable)
 			noCodec := o.Status == 488 && strings.Contains(c.Detail, "offered no codec") // the workload sets no_transcoding
 			if rejected++; !crossed && !noCodec && !slices.Contains(rejections[c.Reason], o.Status) {
 				violated(d.t, "reasons", "call %s got %d (%s) at %v without a fault; CDR %d says: %v %s", o.CallID, o.Status, o.Reason, o.heard, c.Seq, c.Reason, c.Detail)
