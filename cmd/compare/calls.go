@@ -99,7 +99,8 @@ func (c *comparison) kamailioProcess(ctx context.Context, args ...string) (*proc
 	return c.serve(ctx, "kamailio", append(args, strings.Fields("-DD -E -m 2048 -M 32 -b 4194304 -x tlsf -X tlsf -Y . -w . -f kamailio.cfg")...)...)
 }
 
-// takeTurns warms the switches up, and then measures them one after another at each rate and in each round.
+// takeTurns warms the switches up, and then measures them one after another in each round. It finishes all rounds of
+// a rate before it raises the rate, because an overload leaves sessions behind that would slow down later turns.
 func (c *comparison) takeTurns(ctx context.Context, targets [switches]target) error {
 	nobody := target{"no switch", []string{bench.Carrier().String()}, func() time.Duration { return 0 }}
 	err := c.call(ctx, nobody, c.rates[0], c.each/3, &c.direct)
@@ -108,7 +109,7 @@ func (c *comparison) takeTurns(ctx context.Context, targets [switches]target) er
 	}
 	c.turns = make([][switches]turn, len(c.rates))
 	for n := 0; err == nil && n < c.rounds*len(c.rates); n++ {
-		i := n % len(c.rates)
+		i := n / c.rounds
 		for j, to := range targets {
 			err = errors.Join(err, c.call(ctx, to, c.rates[i], c.each, &c.turns[i][j]))
 		}
