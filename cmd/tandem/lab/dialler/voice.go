@@ -17,11 +17,6 @@ import (
 // Path holds the IPv4 addresses to which the caller and the callee of one call send their RTP.
 type Path struct{ Caller, Callee netip.AddrPort }
 
-// Direct returns the path of a call whose parties send their RTP to each other without a relay.
-func Direct(caller, callee netip.Addr) Path {
-	return Path{Caller: netip.AddrPortFrom(callee, voicePort), Callee: netip.AddrPortFrom(caller, voicePort)}
-}
-
 // Voice sends and receives the RTP of many calls through one socket for all callers and one socket for all callees.
 // Only one goroutine may use it.
 type Voice struct {
