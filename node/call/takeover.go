@@ -395,6 +395,10 @@ func (tk *takeover) triedBefore(now time.Time, ev unmatched) *attempt {
 		len(tk.hunt.attempts) >= maxAttempts {
 		return nil
 	}
+	passed := tk.plan.Candidates[at.Candidate].Superseded(tk.hunt.lastRoute()) || !tk.hunt.forks() && at.Candidate < current.candidate
+	if passed && ev.res.Status >= 300 {
+		return nil // the former owner has committed the consequence of this failure, but died before it sent the ACK
+	}
 	for _, t := range tk.hunt.attempts {
 		switch {
 		case t.cdr.CallID != ev.res.CallID:
