@@ -13,8 +13,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"tandem/node/api/internal/openapi"
-	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/privacy"
 	"tandem/node/client"
 	"tandem/node/data/events"
 )

@@ -12,7 +12,7 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/node/api/internal/privacy"
+	"tandem/node/api/privacy"
 	"tandem/node/api/view"
 	"tandem/node/client"
 )
@@ -66,7 +66,7 @@ func TestHiddenNumbersInAllOperations(t *testing.T) {
 	for _, op := range s.operations {
 		class := privacy.ClassOf(op)
 		if class == privacy.Unclassified {
-			t.Errorf("%s: add the operation to a class in node/api/internal/privacy/operations.go", op.OperationID)
+			t.Errorf("%s: add the operation to a class in node/api/privacy/operations.go", op.OperationID)
 		}
 		if ok := op.Responses["200"]; class == privacy.Masked && ok != nil && (len(ok.Content) != 1 || ok.Content["application/json"] == nil) {
 			t.Errorf("%s does not only return JSON, so its handler must mask the response", op.OperationID)

@@ -15,9 +15,9 @@ import (
 	"tandem/fsm/schema"
 	"tandem/node/api/internal/listing"
 	"tandem/node/api/internal/openapi"
-	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/redact"
+	"tandem/node/api/privacy"
 	"tandem/node/client"
 )
 

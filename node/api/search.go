@@ -13,8 +13,8 @@ import (
 	"tandem/fsm/invoices"
 	"tandem/node/api/internal/listing"
 	"tandem/node/api/internal/openapi"
-	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/search"
+	"tandem/node/api/privacy"
 	"tandem/node/client"
 )
 

@@ -15,8 +15,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/node/api/internal/openapi"
-	"tandem/node/api/internal/privacy"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/privacy"
 	"tandem/node/client"
 	"tandem/node/data/trace"
 )
