@@ -175,6 +175,9 @@ type Receipt struct {
 // NewKey returns a fresh idempotency key.
 func NewKey() string { return rand.Text() }
 
+// pathMetrics is the only path that is not relative to Prefix, because Prometheus expects it at the root.
+const pathMetrics = "/metrics"
+
 // request is one API request.
 type request struct {
 	method string
@@ -250,6 +253,9 @@ func (c *conn) do(ctx context.Context, base string, r request) (*http.Response, 
 		r.query.Set("consistency", "stale")
 	}
 	target := base + Prefix + r.path
+	if r.path == pathMetrics {
+		target = base + pathMetrics
+	}
 	if len(r.query) > 0 {
 		target += "?" + r.query.Encode()
 	}

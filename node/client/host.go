@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http"
 	"strconv"
 )
 
@@ -72,4 +73,10 @@ func (c Cluster) Hosts(ctx context.Context, q HostQuery) (List[Host], error) {
 	v.set("step", strconv.Itoa(max(q.Step, 1)))
 	v.set("to", q.To)
 	return fetch[Host](ctx, c, "/hosts", v)
+}
+
+// Metrics returns the metrics of the queried node in the Prometheus text format.
+func (c Cluster) Metrics(ctx context.Context) ([]byte, error) {
+	text, _, err := c.send(ctx, request{method: http.MethodGet, path: pathMetrics, accept: "text/plain"})
+	return text, err
 }

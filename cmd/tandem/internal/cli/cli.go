@@ -67,7 +67,7 @@ type Flags struct {
 	Quiet   bool
 	Yes     bool
 	noColor bool
-	stale   bool
+	Stale   bool
 	UTC     bool
 
 	Format render.Format
@@ -91,7 +91,7 @@ func (g *Flags) Bind(fs *pflag.FlagSet) {
 	fs.BoolVarP(&g.Quiet, "quiet", "q", false, "print only errors")
 	fs.BoolVarP(&g.Yes, "yes", "y", false, "confirm a risky action; without this flag, such an action fails with exit code 6")
 	fs.BoolVar(&g.noColor, "no-color", false, "disable colours (NO_COLOR)")
-	fs.BoolVar(&g.stale, "stale", false, "read from the contacted node without checking with the leader; works without a majority")
+	fs.BoolVar(&g.Stale, "stale", false, "read from the contacted node without checking with the leader; works without a majority")
 	fs.BoolVar(&g.UTC, "utc", false, "print times in UTC")
 }
 
@@ -144,7 +144,7 @@ func (a *Session) ClientOf(addrs []string, token string) (*client.Client, error)
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Config{Addrs: addrs, Token: token, HTTP: via, Stale: a.Flags.stale, UserAgent: "tandem/" + a.Version})
+	c, err := client.New(client.Config{Addrs: addrs, Token: token, HTTP: via, Stale: a.Flags.Stale, UserAgent: "tandem/" + a.Version})
 	if err != nil {
 		return nil, Usage(err)
 	}

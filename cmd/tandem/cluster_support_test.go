@@ -1,0 +1,72 @@
+package main
+
+import (
+	"archive/zip"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The same sensitive text arrives on every path into a bundle. One node is down, and the other node has no leader.
+func TestSupportBundle(t *testing.T) {
+	const text = `call to +442071234567: Post "https://bot:SECRET@chat.example/hooks/SECRET?key=SECRET": ` +
+		`password=SECRET response="SECRET" Bearer SECRET tandem_0a1b_SECRET`
+	document := fmt.Sprintf(`{"node":"n1","commit":98765432101,"at":"2026-01-02T03:04:05.111111111Z","items":[{%q:%[1]q}]}`, text)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/metrics":
+			fmt.Fprintf(w, "tandem_calls_total{gateway=%q} 98765432101\n", text)
+		case r.FormValue("consistency") != "stale", strings.HasSuffix(r.URL.Path, "/clock"):
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			fmt.Fprintf(w, `{"status":503,"code":"no_quorum","detail":%q}`, text)
+		default:
+			fmt.Fprint(w, document)
+		}
+	}))
+	defer node.Close()
+	file, log := filepath.Join(t.TempDir(), "support.zip"), filepath.Join(t.TempDir(), "n1.log")
+	if err := os.WriteFile(log, []byte(document+"\n442071234567\n"+text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const down = "127.0.0.1:1"
+	if out, code := run(down, "cluster", "support-bundle", file); code == 0 {
+		t.Fatalf("an empty bundle was accepted: %s", out)
+	}
+	if out, code := run(node.URL+","+down, "cluster", "support-bundle", file, "--log", log); code != 0 || strings.Count(out, "missing:") != 2 {
+		t.Fatalf("exit %d, want 0 and two missing parts: %s", code, out)
+	}
+	if out, code := run(node.URL, "cluster", "support-bundle", log); code == 0 {
+		t.Errorf("a file was overwritten: %s", out)
+	}
+	bundle, err := zip.OpenReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer bundle.Close()
+	read := func(name string) string {
+		content, err := fs.ReadFile(bundle, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(content)
+	}
+	for _, f := range bundle.File {
+		if got := read(f.Name); strings.Contains(got, "SECRET") || strings.Contains(got, "234567") || !strings.Contains(got, "442071xxxxxx") {
+			t.Errorf("%s is not redacted correctly:\n%s", f.Name, got)
+		}
+	}
+	for name, kept := range map[string]string{
+		"n1/status.json": "98765432101", "n1/alarms.json": "https://chat.example", "n1/metrics.txt": "98765432101",
+		"logs/1-n1.log": "05.111111111Z", "missing.txt": down,
+	} {
+		if got := read(name); !strings.Contains(got, kept) {
+			t.Errorf("%s lacks %q:\n%s", name, kept, got)
+		}
+	}
+}
