@@ -99,3 +99,14 @@ func TestRaiseLevel(t *testing.T) {
 		t.Errorf("%+v, %v", s, err)
 	}
 }
+
+// A member serves the addresses that it owns now, which need not be the addresses in its configuration.
+func TestMembersShowCurrentAddresses(t *testing.T) {
+	w := newWorld(t)
+	w.second()
+	w.must(&members.NodeDown{Node: "n2", Incarnation: 5, Exited: true})
+	list, err := w.admin.Cluster().Members(t.Context())
+	if err != nil || len(list.Items[0].Services) != 1 || len(list.Items[1].Services) != 0 {
+		t.Errorf("n1 must serve the address of n2: %+v, %v", list, err)
+	}
+}
