@@ -4,6 +4,7 @@ SHELL       := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 
 VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+GO_BUILD    := go build -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 STATICCHECK := bin/tools/staticcheck-v0.8.2
 DEADCODE    := bin/tools/deadcode-v0.50.0
 BENCH       ?= .
@@ -32,7 +33,7 @@ help: ## list the targets
 
 .PHONY: build
 build: ## build the static binary bin/tandem and its bill of materials
-	go build -ldflags '-s -w -X main.version=$(VERSION)' -o bin/tandem ./cmd/tandem
+	$(GO_BUILD) -o bin/tandem ./cmd/tandem
 	@bin/tandem version --sbom >bin/tandem.cdx.json
 
 .PHONY: generate
@@ -41,9 +42,7 @@ generate: ## regenerate the format fingerprint, the API client's types, openapi.
 	go test ./node/api -run TestExamples -update
 	go test ./node/api -run TestDocument -update
 
-.PHONY: deb
-deb: build ## build the Debian package bin/tandem.deb
-	@deploy/debian/build bin/tandem $(VERSION) bin/tandem.deb
+include deploy/package/package.mk
 
 .PHONY: demo
 demo: $(if $(PLANT),planted,build) ## run three local nodes with calls, kill the leader and check the result; KEEP=1 keeps a cluster running for the console
@@ -117,9 +116,10 @@ race-sim: gcc ## run simulator scenarios under the race detector; RACE_SIM=. run
 	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -short -timeout 1h ./chaos/sim -run '$(RACE_SIM)'
 
 .PHONY: e2e
-e2e: console cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes against sipp, baresip, linphone and sipvicious; E2E=regexp selects tests
+e2e: console $(NFPM) cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes against sipp, baresip, linphone and sipvicious; E2E=regexp selects tests
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
+	@.ci/need rpm rpm
 	@.ci/need sipp sip-tester
 	@.ci/need secsipidx secsipidx
 	@.ci/need baresip baresip-core
@@ -194,6 +194,11 @@ networks: ## measure failovers on Ethernet, BGP and simulated clouds over UDP, T
 	@.ci/need /usr/share/doc/kamailio-tls-modules/copyright kamailio kamailio-tls-modules
 	@moto=$$(.ci/conda moto=5.1.22); TANDEM_MOTO=$$moto/moto_server .ci/timed networks \
 		.ci/alone go test -tags e2e,networks -count=1 -v -timeout 20m -run 'TestNetworks/$(CELL)' ./cmd/tandem/e2e
+
+.PHONY: arm64
+arm64: ## check under qemu-user that an arm64 build replays the recorded logs to the same state hashes
+	@.ci/need qemu-aarch64 qemu-user
+	@GOARCH=arm64 .ci/timed arm64 go test -exec qemu-aarch64 -count=1 -run Earlier ./fsm
 
 LARGE ?= 1000
 .PHONY: large

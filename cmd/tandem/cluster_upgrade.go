@@ -76,16 +76,16 @@ func (a *app) upgradeRun(file *string) *cobra.Command {
 		Long: "Upgrades one node at a time, the leader last. It drains the node, installs the new binary and restarts the node. Then\n" +
 			"the node stays drained until it has caught up and has the same state as the others. If a check\n" +
 			"fails, the upgrade stops and says why. At the end it activates the newest feature level that all nodes support.\n\n" +
-			"--replace-cmd and --restart-cmd run in a shell with TANDEM_NODE and TANDEM_IP (a service address of the node).\n" +
+			"--replace-cmd and --restart-cmd run in a shell on this machine, with the node's name in TANDEM_NODE.\n" +
 			"For nodes on this machine, leave out --replace-cmd: the --binary file is then copied to the --install path.",
-		Example: "  tandem cluster upgrade run --to v1.5.0 \\\n" +
-			"    --replace-cmd 'scp tandem root@$TANDEM_NODE:/usr/local/bin/tandem.new && ssh root@$TANDEM_NODE mv /usr/local/bin/tandem.new /usr/local/bin/tandem' \\\n" +
+		Example: "  tandem cluster upgrade run --binary /usr/bin/tandem \\\n" +
+			"    --replace-cmd 'scp tandem.deb root@$TANDEM_NODE:/tmp/ && ssh root@$TANDEM_NODE apt-get install -y /tmp/tandem.deb' \\\n" +
 			"    --restart-cmd 'ssh root@$TANDEM_NODE systemctl restart tandem'",
 	}
 	var o upgradeOptions
 	f := cmd.Flags()
 	f.StringVar(&o.binary, "binary", "", "path of the new binary")
-	f.StringVar(&o.install, "install", "/usr/local/bin/tandem", "path from which the nodes on this machine are started")
+	f.StringVar(&o.install, "install", "/usr/bin/tandem", "path from which the nodes on this machine are started")
 	f.StringVar(&o.replace, "replace-cmd", "", "shell command that installs the new binary on a node's machine")
 	f.StringVar(&o.restart, "restart-cmd", "systemctl restart tandem", "command that restarts a node")
 	f.StringVar(&o.want, "to", "", "version that the nodes must report afterwards (default: the version of --binary)")

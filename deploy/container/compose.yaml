@@ -7,8 +7,7 @@
 #
 # For calls between machines, run one of the services on each machine. The containers use the host's network on
 # purpose, because a bridge would have to forward thousands of RTP ports.
-# The image has no root certificates. For mail, webhooks and sinks over TLS, mount /etc/ssl/certs.
-# H.323 calls survive a node failover only if the nodes have the capabilities NET_ADMIN and NET_RAW. Docker grants
+# Floating addresses and the failover of H.323 calls need the capabilities NET_ADMIN and NET_RAW. Docker grants
 # capabilities only to root, so add these lines to x-node and give the directories to root:
 #   user: "0"
 #   cap_drop: [ALL]

@@ -98,7 +98,7 @@ func Explain(err error) *Failure {
 	case errors.As(err, &away):
 		return &Failure{
 			Code: ExitUnreachable, What: strings.TrimSuffix(err.Error(), away.Error()) + "no node answers at " + strings.Join(away.Addrs, ", "),
-			Why: away.Err.Error(), Next: "start tandem serve on that machine, or choose another node with --addr HOST:PORT (TANDEM_ADDR)",
+			Why: away.Err.Error(), Next: "set --addr or TANDEM_ADDR to a node's address, as tandem init printed it; if it is correct, start that node",
 		}
 	case errors.Is(err, datadir.ErrNotInitialized):
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: "tandem init --nodes NAME=IP,... --dir DIR"}

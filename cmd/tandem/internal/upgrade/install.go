@@ -55,14 +55,11 @@ func VersionOf(ctx context.Context, program string) (version, fingerprint string
 const maxOutput = 1000
 
 // Command returns a function that runs an operator's shell command for a node. The environment has the node's name in
-// TANDEM_NODE, and its first service address in TANDEM_IP.
+// TANDEM_NODE.
 func Command(line string) func(ctx context.Context, node client.Node) error {
 	return func(ctx context.Context, node client.Node) error {
 		cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
 		cmd.Env = append(os.Environ(), "TANDEM_NODE="+node.Node)
-		if len(node.Addresses) > 0 {
-			cmd.Env = append(cmd.Env, "TANDEM_IP="+node.Addresses[0].IP)
-		}
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			out = bytes.TrimSpace(out)

@@ -1,8 +1,13 @@
 #!/usr/bin/env bash
-# debian.sh DIR: installs, upgrades, removes and purges the packages 1.0.0.deb and
-# 1.1.0.deb of DIR in a copy of this system. Runs in a mount namespace of its own.
+# package.sh DIR deb|rpm: installs version 1.0.0~rc1 from DIR in a copy of this system, upgrades it to 1.0.0 and removes
+# it. Run the script in a mount namespace of its own.
 set -euo pipefail
 dir=$1
+export FORMAT=$2
+case $FORMAT in
+deb) export INSTALL='dpkg -i --refuse-downgrade' REMOVE='dpkg -r' QUERY='dpkg-query -W -f ${Version}' ;;
+rpm) export INSTALL='rpm -U --nodeps' REMOVE='rpm -e' QUERY='rpm -q --qf %{VERSION}' ;; # rpm does not know Debian's packages
+esac
 mount -t tmpfs none /mnt
 mkdir /mnt/{new,work,root}
 mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/new,workdir=/mnt/work /mnt/root
@@ -15,14 +20,16 @@ exec chroot /mnt/root bash -euxo pipefail -c '
 	rm -f /usr/local/bin/tandem
 	rm -f /var/lib/man-db/auto-update # otherwise each dpkg command spends a long time indexing manual pages
 
-	dpkg -i /packages/1.0.0.deb
+	$INSTALL /packages/tandem_v1.0.0-rc1_*.$FORMAT
 	[[ $(command -v tandem) == /usr/bin/tandem ]]
 	tandem help network | grep -q "^# "
 	[[ $(stat -c "%U %a" /var/lib/tandem) == "tandem 700" ]]
-	grep -q "^ExecStart=/usr/bin/tandem serve --config /etc/tandem/tandem.toml" /lib/systemd/system/tandem.service
+	grep -q "^ExecStart=/usr/bin/tandem serve --config /etc/tandem/tandem.toml" /usr/lib/systemd/system/tandem.service
 	bash -n /usr/share/bash-completion/completions/tandem
 	zcat /usr/share/man/man7/tandem-network.7.gz | grep -q "^.SH DESCRIPTION"
 	grep -q CycloneDX /usr/share/doc/tandem/sbom.cdx.json
+	grep -q hashicorp/raft /usr/share/doc/tandem/THIRD_PARTY_LICENSES
+	[[ -s /usr/share/tandem/firewall/tandem.nft ]]
 
 	# The service user can run a node from where the package expects it.
 	(umask 077 && tandem init --quiet --dir /tmp/cluster --data-dir /var/lib/tandem --nodes n1=127.0.0.1 >/dev/null)
@@ -30,12 +37,15 @@ exec chroot /mnt/root bash -euxo pipefail -c '
 	chown -R tandem: /var/lib/tandem
 	su tandem -s /bin/bash -c "tandem config check /etc/tandem/tandem.toml"
 
-	dpkg -i /packages/1.1.0.deb
-	[[ $(dpkg-query -W -f "\${Version}" tandem) == 1.1.0 ]]
+	$INSTALL /packages/tandem_v1.0.0_*.$FORMAT
+	[[ $($QUERY tandem) == 1.0.0 ]]
 	[[ -s /var/lib/tandem/cluster.json && -s /etc/tandem/tandem.toml ]]
 
-	dpkg -r tandem
+	$REMOVE tandem
 	[[ ! -e /usr/bin/tandem && -s /etc/tandem/tandem.toml ]]
-	dpkg -P tandem
-	[[ ! -e /etc/tandem && -s /var/lib/tandem/cluster.json ]] # money is never deleted by a package
+	if [[ $FORMAT == deb ]]; then
+		dpkg -P tandem
+		[[ ! -e /etc/tandem ]]
+	fi
+	[[ -s /var/lib/tandem/cluster.json ]] # money is never deleted by a package
 '
