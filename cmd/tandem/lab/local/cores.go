@@ -25,6 +25,9 @@ func (c *Cluster) SplitCores() error {
 			nodes.Set(core)
 		}
 	}
+	c.mu.Lock()
+	c.cores = &nodes
+	c.mu.Unlock()
 	err := confine(os.Getpid(), &own)
 	for _, pid := range c.pids() {
 		err = errors.Join(err, confine(pid, &nodes))

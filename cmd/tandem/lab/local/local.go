@@ -25,6 +25,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"tandem/node/client"
 	"tandem/node/host/config"
 	"tandem/node/host/setup"
@@ -56,8 +58,9 @@ type Cluster struct {
 
 	sip []netip.AddrPort // SIP addresses of attached nodes; nil if we started the nodes
 
-	mu    sync.Mutex // guards procs and spent
-	procs []*process // nil: not running
+	mu    sync.Mutex   // guards procs and spent
+	procs []*process   // nil: not running
+	cores *unix.CPUSet // the cores of the nodes; nil until SplitCores
 	spent time.Duration
 }
 
@@ -141,6 +144,9 @@ func (c *Cluster) Run(i int) error {
 		_ = cmd.Wait() // the log and ProcessState show how the process ended
 		_ = log.Close()
 	}()
+	if c.cores != nil {
+		return confine(cmd.Process.Pid, c.cores)
+	}
 	return nil
 }
 
