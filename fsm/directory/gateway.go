@@ -15,8 +15,8 @@ import (
 
 const maxRules = 1024 // rules per dial plan
 
-// SourcePolicy selects the RTP source validation, which decides from which senders RTP is accepted (RULES.md, Media
-// sources).
+// SourcePolicy selects the RTP source validation, which decides from which senders RTP is accepted (see
+// "tandem help rtp-relay").
 type SourcePolicy uint8
 
 // The source policies.

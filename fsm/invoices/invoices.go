@@ -2,7 +2,7 @@
 // allocation of payments, reminders, and the locking of overdue accounts.
 //
 // The ledger reports every transfer and payment of a customer through [ledger.Invoices]. For each customer, this
-// equation therefore holds after every command (RULES.md, rule 3):
+// equation therefore holds after every command:
 //
 //	balance - arrears = unallocated payments - charges without an invoice - open amounts of invoices
 //

@@ -7,7 +7,7 @@ import (
 	"tandem/media/sdp"
 )
 
-// Status returns the SIP status for an unusable SDP (RULES.md, Refusals).
+// Status returns the SIP status for an unusable SDP (see "tandem help signalling").
 func Status(err error) int {
 	if errors.Is(err, sdp.ErrMalformed) {
 		return 400

@@ -280,7 +280,7 @@ func (a *admitter) AckTimeout(tx *sip.ServerTx) { a.next.AckTimeout(tx) }
 // UnmatchedResponse implements sip.Handler.
 func (a *admitter) UnmatchedResponse(res *sip.Response) { a.next.UnmatchedResponse(res) }
 
-// refusal is a SIP rejection that this node sends without committing anything to the Raft log (RULES.md, Refusals).
+// refusal is a SIP rejection that this node sends without committing anything to the Raft log.
 type refusal struct {
 	status, cause int
 	wait          int // Retry-After in seconds; 0 omits the header

@@ -2,7 +2,8 @@
 //
 // The API and the signalling share one [Meter]. Its counters are local to the node, because a limit must act before a
 // command is in the log. The package does not know what a request or a command does, so its callers decide what is
-// exempt. The state machine limits what a tenant stores permanently (RULES.md, rule 9).
+// exempt, and check rights before they do expensive work. The state machine limits what a tenant stores permanently
+// (RULES.md, rule 9).
 package budget
 
 import (
