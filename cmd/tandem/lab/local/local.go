@@ -58,7 +58,7 @@ type Cluster struct {
 
 	sip []netip.AddrPort // SIP addresses of attached nodes; nil if we started the nodes
 
-	mu    sync.Mutex   // guards procs and spent
+	mu    sync.Mutex   // guards the fields below
 	procs []*process   // nil: not running
 	cores *unix.CPUSet // the cores of the nodes; nil until SplitCores
 	spent time.Duration
