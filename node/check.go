@@ -33,9 +33,11 @@ func Check(file config.Config) error {
 	if err := here("cluster.bind", file.Cluster.Bind, all); err != nil {
 		return err
 	}
-	if at, err := netip.ParseAddrPort(file.HTTP.Listen); err == nil && !at.Addr().IsUnspecified() {
-		if err := here("http.listen", at.Addr().String(), all); err != nil {
-			return err
+	for _, l := range []struct{ key, at string }{{"http.listen", file.HTTP.Listen}, {"panel.listen", file.Panel.Listen}} {
+		if at, err := netip.ParseAddrPort(l.at); err == nil && !at.Addr().IsUnspecified() {
+			if err := here(l.key, at.Addr().String(), all); err != nil {
+				return err
+			}
 		}
 	}
 	for i := range file.Address {

@@ -43,8 +43,11 @@ func (n *Node) openAPI() error {
 		n.opts.Faults.Host = n.faultHost()
 		cfg.Chaos = n.opts.Faults
 	}
-	n.handler, err = api.New(cfg)
-	return err
+	if n.handler, err = api.New(cfg); err != nil {
+		return err
+	}
+	n.openPanel()
+	return nil
 }
 
 // sources returns the sources of the metrics.
@@ -63,6 +66,7 @@ func (n *Node) sources() metrics.Sources {
 	s.APILimited, s.Throttled = n.limited.Totals, n.budgets.Rejected
 	s.RefusedSignIns, s.RejectedNotices = n.refusedSignIns.Load, n.rejectedNotices.Load
 	s.HTTPRejected = n.web.TurnedAway
+	s.PanelRequests = func() map[[2]string]uint64 { return n.panel.Totals() } // the handler is created later
 	s.Sinks = n.sinks.Statuses
 	s.Unacknowledged = n.unacked.Totals
 	s.Takeover = func() failover.Takeover {

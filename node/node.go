@@ -32,6 +32,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/node/api/limit"
+	"tandem/node/api/panel"
 	"tandem/node/api/reset"
 	"tandem/node/api/web"
 	"tandem/node/call"
@@ -118,7 +119,8 @@ type Node struct {
 	monitor   *monitor.Monitor
 	unacked   *checks.Unacknowledged
 	checker   *checks.Checker
-	handler   http.Handler // the API's handler
+	handler   http.Handler   // the API's handler
+	panel     *panel.Handler // nil if the node serves no panels
 	resets    *reset.Mailer
 	web       web.Server     // serves the API's port
 	opened    []func() error // close the resources that Open opened, when Run ends
@@ -268,6 +270,9 @@ func (n *Node) Run(ctx context.Context) error {
 		edge.run("password resets", n.resets.Run)
 		edge.run("spreading", n.spreader.run)
 		edge.goCritical("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
+	}
+	if n.panel != nil {
+		edge.goCritical("panels", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.PanelPort, n.panel, n.log) })
 	}
 	if n.files != nil {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })

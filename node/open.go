@@ -184,6 +184,9 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if opts.HTTP, err = o.http(creds); err != nil {
 		return Options{}, err
 	}
+	if err := o.panelPort(&opts); err != nil {
+		return Options{}, err
+	}
 	opts.Challenges, err = o.challenges()
 	return opts, err
 }

@@ -16,6 +16,7 @@ import (
 	"tandem/media"
 	"tandem/media/kernel"
 	"tandem/node/api"
+	"tandem/node/api/panel"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/data/trace"
@@ -100,6 +101,10 @@ type Options struct {
 
 	// HTTP is the API's listener. If it is nil, the node serves no API.
 	HTTP net.Listener
+	// PanelPort is the listener for VOS3000 panels. If it or HTTP is nil, the node serves no panels.
+	PanelPort net.Listener
+	// Panel holds the settings of that listener. The node adds the dependencies.
+	Panel panel.Config
 	// Challenges is the listener for ACME challenges. If it is nil, the node answers none.
 	Challenges net.Listener
 	// FirstToken is the administrator's token, which is stored if the state has no tokens. It is ignored if its ID is

@@ -124,6 +124,9 @@ func greeting(c config.Config) string {
 		fmt.Fprintf(&b, "  sip      %s:%d %s, media %s\n", s.IP, c.SIP.Port, strings.Join(c.SIP.Transports, "+"), c.Media.Ports)
 	}
 	fmt.Fprintf(&b, "  api      %s://%s, and the console\n", scheme, c.HTTP.Listen)
+	if c.Panel.Listen != "" {
+		fmt.Fprintf(&b, "  panels   http://%s, for %s\n", c.Panel.Listen, strings.Join(c.Panel.Allow, ", "))
+	}
 	fmt.Fprintf(&b, "next: tandem status --addr %s\n", c.HTTP.Listen)
 	return b.String()
 }

@@ -113,6 +113,8 @@ func (c *Config) complete() error {
 	c.Media.TranscodingCPU = cmp.Or(c.Media.TranscodingCPU, new(uint8(40)))
 	c.Media.Kernel = cmp.Or(c.Media.Kernel, new(true))
 	orText(&c.HTTP.Listen, "127.0.0.1:8443")
+	orText(&c.Panel.TokenFile, "/etc/tandem/panel-token")
+	orText(&c.Panel.TimeZone, "UTC")
 	orText(&c.BGP.Socket, "/run/bird/bird.ctl")
 	orText(&c.Hetzner.TokenFile, "/etc/tandem/hetzner-token")
 	orText(&c.Log.Level, "info")

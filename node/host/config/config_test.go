@@ -22,6 +22,8 @@ expect = 3
 ip = "127.0.0.11"
 `
 
+const withPanel = good + "[panel]\nlisten = \"127.0.0.1:9090\"\n"
+
 func TestDefaults(t *testing.T) {
 	c, err := config.Parse("t.toml", []byte(good))
 	if err != nil {
@@ -84,6 +86,12 @@ func TestBadFiles(t *testing.T) {
 		{"second address", good + "[[address]]\nip = \"127.0.0.11\"\n", "t.toml:11: address.ip: 127.0.0.11 is listed twice"},
 		{"own address that moves", onEthernet("10.0.0.11", "10.0.0.11"), "t.toml:7: address.ip: 10.0.0.11 is this host's own address"},
 		{"address of another host", onEthernet("10.0.0.12", "10.0.0.11"), "t.toml:7: address.ip: 10.0.0.12 belongs to another host"},
+		{"panel without a port", good + "[panel]\nlisten = \"127.0.0.1\"\n", `panel.listen: "127.0.0.1" is not an IP:port`},
+		{"panel without sources", withPanel, "panel.allow: must list"},
+		{"panel for everybody", withPanel + `allow = ["0.0.0.0/0"]`, "would let anybody use the token"},
+		{"panel with a host name", withPanel + `allow = ["example.com"]`, "is not an IP address"},
+		{"panel's time zone", withPanel + "allow = [\"::1\"]\ntime_zone = \"Mars\"", "panel.time_zone"},
+		{"panel's currency", withPanel + "allow = [\"::1\"]\ncurrency = \"usd\"", "panel.currency"},
 		{"api at an address that moves", onEthernet("10.0.0.21", "10.0.0.21"), "t.toml:10: http.listen: 10.0.0.21 is a service address"},
 	}
 	for _, tt := range tests {

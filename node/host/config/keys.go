@@ -15,6 +15,7 @@ type Config struct {
 	H323    H323      `toml:"h323" doc:"H.323 settings for all service addresses"`
 	Media   Media     `toml:"media" doc:"RTP settings for all service addresses"`
 	HTTP    HTTP      `toml:"http" doc:"The API and the metrics"`
+	Panel   Panel     `toml:"panel" doc:"The VOS3000 web interface for existing panels; see \"tandem help panels\""`
 	Sinks   Sinks     `toml:"sinks" doc:"Limits on where this node may send CDRs, events and SIP messages. The API cannot override them"`
 	Log     Log       `toml:"log" doc:"The node's log, which is written to standard error"`
 	Chaos   Chaos     `toml:"chaos" doc:"Fault injection. Never enable it in production"`
@@ -109,6 +110,15 @@ type Media struct {
 type HTTP struct {
 	Listen     string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port of the API. TLS is used unless the address is a loopback address"`
 	ACMEListen string `toml:"acme_listen" doc:"IP:port on which the node answers the challenges of an ACME certificate authority, normally \"0.0.0.0:80\". If it is empty, the port stays closed"`
+}
+
+// Panel is the [panel] table, which configures the listener for the VOS3000 web interface.
+type Panel struct {
+	Listen    string   `toml:"listen" doc:"IP:port on which the node serves /external/server over plain HTTP. If it is empty, the port stays closed"`
+	Allow     []string `toml:"allow" doc:"IP addresses or networks of the panels, such as [\"192.0.2.7\"]. Every program at these addresses gets the rights of the token"`
+	TokenFile string   `toml:"token_file" default:"/etc/tandem/panel-token" doc:"File with the API token whose rights the panels get. It can be replaced without a restart"`
+	TimeZone  string   `toml:"time_zone" default:"UTC" doc:"Time zone of the dates that panels send, such as \"Asia/Shanghai\""`
+	Currency  string   `toml:"currency" doc:"Currency of an account that a panel creates without a rate table, such as \"USD\". If it is empty, such accounts are rejected"`
 }
 
 // Log is the [log] table, which configures the process's log output on standard error.

@@ -21,7 +21,8 @@ const (
 // Validate checks the configuration and returns an *Error, without a file name, for the first invalid key.
 func (c *Config) Validate() error {
 	checks := []func() (key, problem string){
-		c.checkNode, c.checkCluster, c.checkService, c.checkAWS, c.checkSIP, c.checkMedia, c.checkHTTP, c.checkSinks, c.checkLog,
+		c.checkNode, c.checkCluster, c.checkService, c.checkAWS, c.checkSIP, c.checkMedia, c.checkHTTP, c.checkPanel,
+		c.checkSinks, c.checkLog,
 	}
 	for _, check := range checks {
 		if key, problem := check(); problem != "" {
@@ -155,18 +156,27 @@ func (m Media) Range() (first, last uint16, ok bool) {
 	return uint16(x), uint16(y), found && err1 == nil && err2 == nil
 }
 
-func (c *Config) checkHTTP() (key, problem string) {
-	at, err := netip.ParseAddrPort(c.HTTP.Listen)
+// checkListen returns the problem with the IP:port of an HTTP listener, or "".
+func (c *Config) checkListen(listen string) string {
+	at, err := netip.ParseAddrPort(listen)
 	if err != nil {
-		return "http.listen", fmt.Sprintf("%q is not an IP:port", c.HTTP.Listen)
+		return fmt.Sprintf("%q is not an IP:port", listen)
 	}
 	if a := c.service(at.Addr()); a != nil && a.Moves() && a.IP != c.Cluster.Bind {
-		return "http.listen", fmt.Sprintf("%s is a service address, which can move to another node: use the host's own address %s", at.Addr(), c.Cluster.Bind)
+		return fmt.Sprintf("%s is a service address, which can move to another node: use the host's own address %s", at.Addr(), c.Cluster.Bind)
+	}
+	return ""
+}
+
+func (c *Config) checkHTTP() (key, problem string) {
+	if problem := c.checkListen(c.HTTP.Listen); problem != "" {
+		return "http.listen", problem
 	}
 	if c.HTTP.ACMEListen == "" {
 		return "", ""
 	}
-	if at, err = netip.ParseAddrPort(c.HTTP.ACMEListen); err != nil {
+	at, err := netip.ParseAddrPort(c.HTTP.ACMEListen)
+	if err != nil {
 		return "http.acme_listen", fmt.Sprintf(`%q is not an IP:port, such as "0.0.0.0:80"`, c.HTTP.ACMEListen)
 	}
 	if a := c.service(at.Addr()); a != nil && a.Moves() && a.IP != c.Cluster.Bind {

@@ -68,6 +68,7 @@ type Sources struct {
 	Alarms         func() []alarm.Alarm
 	Throttled      func() map[string]uint64
 	APILimited     func() map[[2]string]uint64
+	PanelRequests  func() map[[2]string]uint64
 	RefusedSignIns func() uint64
 	// RejectedNotices returns the number of payment providers' notices that this node has rejected.
 	RejectedNotices func() uint64
@@ -335,6 +336,11 @@ func (s *scrape) api(from *Sources) {
 	if from.Throttled != nil {
 		for resource, n := range from.Throttled() {
 			s.add(TenantThrottledTotal, float64(n), resource)
+		}
+	}
+	if from.PanelRequests != nil {
+		for labels, n := range from.PanelRequests() {
+			s.add(PanelRequestsTotal, float64(n), labels[:]...)
 		}
 	}
 	if from.APILimited != nil {

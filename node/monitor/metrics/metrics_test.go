@@ -79,6 +79,7 @@ func sources(t *testing.T) Sources {
 	return Sources{
 		Throttled:       new(budget.Meter).Rejected,
 		APILimited:      func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
+		PanelRequests:   func() map[[2]string]uint64 { return map[[2]string]uint64{{"Pay", "ok"}: 1} },
 		RefusedSignIns:  func() uint64 { return 1 },
 		Recordings:      func() recording.Stats { return recording.Stats{} },
 		Sinks:           func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": backedUp} },

@@ -1,0 +1,165 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/node/client"
+)
+
+// useToken gives the listener a new token, and returns the token's ID.
+func (p *panelWorld) useToken(s client.TokenSettings) string {
+	s.Name = client.NewKey()
+	token, _, err := p.admin.CreateToken(p.t.Context(), s)
+	p.ok(err)
+	p.secret = token.Secret
+	return token.ID
+}
+
+func TestPanelHasTheRightsOfItsToken(t *testing.T) {
+	p := newPanelWorld(t)
+	for _, limited := range []client.TokenSettings{
+		{Role: client.RoleViewer},
+		{Role: client.RoleAdmin, Scopes: []string{"accounts:read"}},
+		{Role: client.RoleAdmin, Networks: []string{"127.0.0.1"}},
+	} {
+		p.useToken(limited)
+		p.expect("Pay", payAcme, -90002)
+		p.expect("ModifyGatewayMapping", `{"name":"acme-in","lockType":3}`, -90002)
+	}
+	p.ok(p.admin.PutAccount(t.Context(), "shop", client.AccountSettings{Type: "customer", Currency: "USD", RateTable: "retail", IsReseller: true}))
+	p.useToken(client.TokenSettings{Role: "reseller", Reseller: "shop"})
+	p.expect("GetCustomer", askAcme, 0, `[]`)
+	p.expect("Pay", payAcme, -10007)
+
+	id := p.useToken(client.TokenSettings{Role: client.RoleBilling, Networks: []string{"192.0.2.1"}})
+	p.expect("Pay", payAcme, 0, `"money":105.00`)
+	p.ok(p.admin.RevokeToken(t.Context(), id))
+	p.expect("GetCustomer", askAcme, -90002)
+}
+
+type panelRequest struct {
+	operation, body string
+	code            int
+}
+
+func hostilePanelRequests() []panelRequest {
+	const pay, gateway, cdrs = `{"ownerName":"acme","ownerType":2,"money":`, `{"name":"acme-in","lockType":3,`, `{"accounts":["acme"],`
+	requests := []panelRequest{
+		{"DeleteCustomer", `{"account":"acme"}`, -90001},
+		{"../../api/v1/tokens", `{}`, -90001},
+		{"Pay", `[]`, -12103},
+		{"Pay", pay + `null}`, -12103},
+		{"Pay", payAcme + payAcme, -10124},
+		{"Pay", payAcme + strings.Repeat(" ", 1<<20), -10124},
+		{"Pay", strings.Repeat(`{"a":`, 100_000), -10124},
+		{"Pay", `{"ownerName":"acme","ownerType":6,"money":1}`, -10124},
+		{"Pay", `{"ownerName":"telco","ownerType":2,"money":1}`, -10124},
+		{"Pay", `{"ownerName":"x/../acme","ownerType":2,"money":1}`, -10007},
+		{"Pay", `{"ownerName":"..","ownerType":2,"money":1}`, -10007},
+		{"GetCustomer", `{"accounts":[""]}`, -10124},
+		{"GetCustomer", `{"accounts":[` + strings.Repeat(`1,`, 10_000) + `1]}`, -10124},
+		{"GetCdr", cdrs + `"beginTime":"20260101","endTime":"20260404"}`, -10033},
+		{"GetCdr", cdrs + `"beginTime":"20260102","endTime":"20260101"}`, -10124},
+		{"GetCdr", cdrs + `"beginTime":"20260230","endTime":"20260301"}`, -10124},
+		{"CreateCustomer", `{"account":"new","money":"much"}`, -10124},
+		{"CreateCustomer", `{"account":"new","ctdBillingType":1}`, -10124},
+		{"ModifyCustomer", `{"account":"acme","money":1000}`, -10124},
+		{"ModifyCustomer", `{"account":"acme","limitMoney":"-1"}`, -10124},
+		{"ModifyGatewayMapping", gateway + `"capacity":0}`, -10124},
+		{"ModifyGatewayMapping", gateway + `"capacity":4294967296}`, -10124},
+		{"ModifyGatewayMapping", gateway + `"calloutCalleePrefixes":"449"}`, -10124},
+		{"ModifyGatewayMapping", gateway + `"rewriteRulesOutCaller":"1:none"}`, -10124},
+	}
+	for _, rest := range []string{
+		`"NaN"`, `1e999`, `1e18`, `1e-9`, `"0x1p4"`, `"1,5"`, `true`, `[1]`, `1,"money":2`, `1,"currency":"EUR"`, `1,"memo":"\u0000"`, "1,\"memo\":\"\xff\"",
+	} {
+		requests = append(requests, panelRequest{"Pay", pay + rest + "}", -10124})
+	}
+	return requests
+}
+
+func TestPanelRejectsHostileInput(t *testing.T) {
+	p := newPanelWorld(t)
+	everything := func() string {
+		return p.expect("GetAllCustomers", `{"type":1}`, 0) + p.expect("GetGatewayMapping", ``, 0)
+	}
+	before := everything()
+	for _, r := range hostilePanelRequests() {
+		p.expect(r.operation, r.body, r.code, `"exception"`)
+	}
+	if after := everything(); after != before {
+		t.Errorf("rejected requests changed %s to %s", before, after)
+	}
+}
+
+func FuzzPanel(f *testing.F) {
+	operations := []string{"Pay", "CreateCustomer", "ModifyCustomer", "ModifyGatewayMapping", "GetCdr", "GetCustomer"}
+	for _, r := range hostilePanelRequests() {
+		f.Add(r.body[:min(len(r.body), 200)])
+	}
+	f.Fuzz(func(t *testing.T, body string) {
+		p := newPanelWorld(t)
+		for _, operation := range operations {
+			p.post(operation, body)
+		}
+	})
+}
+
+// lostReplies commits commands, but can replace their results with an error, as when the leader dies before it replies.
+type lostReplies struct {
+	*world
+	lose func() error
+}
+
+func (l *lostReplies) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
+	r, err := l.world.Propose(ctx, class, key, body)
+	if lost := l.lose(); lost != nil {
+		return fsm.Result{}, lost
+	}
+	return r, err
+}
+
+func TestPanelPaysOnceWhenRepliesAreLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := &lostReplies{}
+		leader.world = newOfflineWorld(t, func(c *Config) { c.Proposer = leader })
+		p, replies := withPanel(leader.world), 0
+		leader.lose = func() error {
+			replies++
+			return []error{nil, cluster.ErrTimeout, cluster.ErrNoLeader}[replies%3]
+		}
+		p.expect("CreateCustomer", `{"account":"acme","money":100}`, 0)
+		p.expect("ModifyCustomer", p.edited("GetCustomer", askAcme, `{"limitMoney":1}`), 0)
+		p.expect("Pay", payAcme, 0, `"money":105.00`)
+
+		t.Log("no reply ever arrives")
+		leader.lose = func() error { return cluster.ErrTimeout }
+		p.expect("Pay", payAcme, -90005, "reference panel-")
+		p.expect("GetCustomer", askAcme, 0, `"money":110.00`)
+
+		t.Log("the retry is rejected before it reaches the state machine")
+		leader.lose = func() error {
+			p.before = func(r *http.Request) { r.Header.Del("Authorization") }
+			return cluster.ErrTimeout
+		}
+		p.expect("Pay", payAcme, -90005)
+		p.before = func(*http.Request) {}
+
+		t.Log("the leader dies after its reply")
+		leader.lose = func() error {
+			p.breakWith(cluster.ErrNoLeader)
+			return nil
+		}
+		p.expect("Pay", payAcme, 0, `"payMoney":5.00`)
+		p.expect("Pay", payAcme, -90004, "no leader")
+		p.breakWith(nil)
+		p.expect("GetCustomer", askAcme, 0, `"money":120.00`)
+	})
+}
