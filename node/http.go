@@ -50,6 +50,19 @@ func (n *Node) openAPI() error {
 	return nil
 }
 
+// runAPI starts the HTTP servers and the jobs that only they need.
+func (n *Node) runAPI(edge *group) {
+	if n.opts.HTTP != nil {
+		edge.run("statistics", n.stats.Run)
+		edge.run("password resets", n.resets.Run)
+		edge.run("spreading", n.spreader.run)
+		edge.goCritical("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
+	}
+	if n.panel != nil {
+		edge.goCritical("panels", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.PanelPort, n.panel, n.log) })
+	}
+}
+
 // sources returns the sources of the metrics.
 func (n *Node) sources() metrics.Sources {
 	s := metrics.Sources{

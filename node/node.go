@@ -265,15 +265,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	edge.run("resource usage", n.usage.Run)
 	edge.run("cdr retention", n.archive.Retain)
-	if n.opts.HTTP != nil {
-		edge.run("statistics", n.stats.Run)
-		edge.run("password resets", n.resets.Run)
-		edge.run("spreading", n.spreader.run)
-		edge.goCritical("api", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.HTTP, n.handler, n.log) })
-	}
-	if n.panel != nil {
-		edge.goCritical("panels", func(ctx context.Context) error { return n.web.Serve(ctx, n.opts.PanelPort, n.panel, n.log) })
-	}
+	n.runAPI(edge)
 	if n.files != nil {
 		edge.every(filesEvery, func(context.Context) { n.lookAtFiles(time.Now()) })
 	}

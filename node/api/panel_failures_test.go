@@ -11,6 +11,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/client"
+	"tandem/node/client/vos"
 )
 
 // useToken gives the listener a new token, and returns the token's ID.
@@ -42,6 +43,23 @@ func TestPanelHasTheRightsOfItsToken(t *testing.T) {
 	p.expect("Pay", payAcme, 0, `"money":105.00`)
 	p.ok(p.admin.RevokeToken(t.Context(), id))
 	p.expect("GetCustomer", askAcme, -90002)
+}
+
+func TestPanelCannotReleaseWhatTheImportHolds(t *testing.T) {
+	p := newPanelWorld(t)
+	p.expect("ModifyCustomer", `{"account":"acme","memo":"`+vos.NoteWaiting+`"}`, -10124, "reserved")
+	for _, note := range []string{vos.NoteWaiting, vos.NoteMoving + " after payment 7"} {
+		p.ok(p.admin.PatchAccount(t.Context(), "acme", client.Patch{"locked": true, "note": note}))
+		p.expect("Pay", payAcme, -90003, note)
+		for _, change := range []string{`"lockType":0`, `"lockType":1`, `"memo":""`, `"limitMoney":9`} {
+			p.expect("ModifyCustomer", `{"account":"acme",`+change+`}`, -90003, note)
+		}
+	}
+	held := client.Patch{"disabled": true, "note": vos.NoteDisabled}
+	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", held))
+	p.ok(p.admin.PatchRoutingGateway(t.Context(), "telco-out", held))
+	p.expect("ModifyGatewayMapping", `{"name":"acme-in","lockType":0}`, -90003)
+	p.expect("ModifyGatewayRouting", `{"name":"telco-out","lockType":0,"memo":""}`, -90003)
 }
 
 type panelRequest struct {

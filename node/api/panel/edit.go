@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 
 	"tandem/node/client"
 	"tandem/node/client/vos"
@@ -116,6 +117,9 @@ func (n entity[T]) tryModify(ctx context.Context, id, version string, sent objec
 	if err != nil {
 		return err
 	}
+	if err := checkReleased(fmt.Sprint(shown["memo"])); err != nil {
+		return err
+	}
 	e := newEdit(shown, sent)
 	switch {
 	case len(e.given) == 0:
@@ -162,5 +166,19 @@ func (e edit) memo(id, note string) {
 	if vos.Name(id, note) != vos.Name(id, "") {
 		e.forbid("memo", "cannot be changed, because it stores the object's long name")
 	}
-	set(e, "memo", "note", verbatim)
+	set(e, "memo", "note", func(text string) (string, error) {
+		if vos.Held(strings.TrimSpace(text)) { // the account's balance could then be transferred again
+			return "", errors.New("this text is reserved for the import: choose another text")
+		}
+		return text, nil
+	})
+}
+
+// checkReleased rejects changes to an object whose note says that the import holds it back. Otherwise, a panel could
+// make a balance spendable on both switches, or enable a gateway that lacks some of its restrictions.
+func checkReleased(note string) error {
+	if vos.Held(note) {
+		return conflict.errorf("the object is marked %q: ask the operator to finish its migration", note)
+	}
+	return nil
 }

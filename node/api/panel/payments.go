@@ -1,6 +1,7 @@
 package panel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -25,10 +26,10 @@ func (x *exchange) pay(ctx context.Context) error {
 		return err
 	}
 	a, _, err := x.api.Account(ctx, id)
-	switch {
-	case err != nil:
+	if err := cmp.Or(err, checkReleased(a.Note)); err != nil {
 		return err
-	case a.Type == client.AccountCarrier:
+	}
+	if a.Type == client.AccountCarrier {
 		return invalid.errorf("%v", errCarrierPayment)
 	}
 	if err := x.book(ctx, id, payment); err != nil {

@@ -94,3 +94,6 @@ func (w *recorder) Header() http.Header { return w.header }
 
 // WriteHeader implements [http.ResponseWriter].
 func (w *recorder) WriteHeader(status int) { w.status = status }
+
+// Flush implements [http.Flusher], which the API requires for searches of the history.
+func (*recorder) Flush() {}
