@@ -207,7 +207,8 @@ func TestPanelCalls(t *testing.T) {
 	p.owned(&calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee})
 
 	const day = `{"accounts":["acme","acme","telco"],"beginTime":"20261121","endTime":20261121`
-	got := p.expect("GetCdr", day+`}`, 0, `"fee":0.01`, `"feeTime":60`, `"agentAccount":"telco"`, `"callerip":"192.0.2.10"`, `"endDirection":1`)
+	got := p.expect("GetCdr", day+`}`, 0, `"fee":0.01`, `"feeTime":60`, `"holdTime":30`,
+		`"agentAccount":"telco"`, `"callerip":"192.0.2.10"`, `"endDirection":1`)
 	if strings.Count(got, "flowNo") != 1 {
 		t.Errorf("want one CDR: %s", got)
 	}

@@ -125,8 +125,8 @@ func (x *exchange) sendCDR(ctx context.Context, c client.CDR) error {
 // flowNo identifies a call's CDR. A correction keeps the number of the original CDR, so that panels do not bill both.
 func flowNo(c client.CDR) uint64 { return cmp.Or(c.Amends, c.Seq) }
 
-// seconds rounds a duration up to whole seconds.
-func seconds(d client.Seconds) int64 { return int64((d.Duration() + time.Second - 1) / time.Second) }
+// seconds rounds a duration to the nearest second.
+func seconds(d client.Seconds) int64 { return int64(d.Duration().Round(time.Second) / time.Second) }
 
 func matches(filter, value string) bool { return filter == "" || filter == value }
 
