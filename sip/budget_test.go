@@ -199,8 +199,9 @@ func TestNoRoom(t *testing.T) {
 
 // A retransmitted INVITE is not rejected if its first copy was admitted, and not admitted if its first copy was rejected.
 func TestRetransmissionGetsTheSameDecision(t *testing.T) {
-	out, room := &recorder{}, true
+	out, room, traced := &recorder{}, true, false
 	e := still(t, func(c *Config) {
+		c.Trace = func(bool, Peer, []byte) { traced = true }
 		c.Packet, c.HasCapacity = out, func(netip.AddrPort, *Request, int) bool { return room }
 	})
 	invite := func(call string) []byte {
@@ -222,9 +223,12 @@ func TestRetransmissionGetsTheSameDecision(t *testing.T) {
 	}{
 		{"first", true, false}, {"second", false, true}, {"first", false, false}, {"second", true, true}, {"adopted", false, false},
 	} {
-		room, out.sent = step.room, nil
+		room, out.sent, traced = step.room, nil, false
 		if e.receive(from, invite(step.call)); (len(out.sent) > 0) != step.rejected {
 			t.Errorf("INVITE %d, of the call %q: %d rejections", i+1, step.call, len(out.sent))
+		}
+		if traced == step.rejected {
+			t.Errorf("INVITE %d: traced is %v, but exactly the admitted calls must be traced", i+1, traced)
 		}
 	}
 }

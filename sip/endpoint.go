@@ -118,7 +118,8 @@ type Config struct {
 	// that time are held too.
 	Absent func() bool
 	// Trace, if not nil, is called for every received message that Gate has accepted and for every message that is
-	// about to be sent. It must not retain the slice raw.
+	// about to be sent, except for the requests that an overload rejects and their responses.
+	// It must not retain the slice raw.
 	Trace func(sent bool, peer Peer, raw []byte)
 	// NoTrying suppresses the automatic 100 Trying that is sent 200 ms after an INVITE or re-INVITE (RFC 3261
 	// section 17.2.1). The peer then keeps retransmitting the INVITE until the handler responds. If this node fails

@@ -64,13 +64,11 @@ func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 		e.stats.RequestsIn.add(ACK)
 		return
 	}
-	if e.cfg.Trace != nil && from.peer.Transport != H323 {
-		e.cfg.Trace(false, from.peer, raw)
-	}
 	var sum uint64
 	if !from.peer.Transport.Stream() && !bytes.HasPrefix(raw, []byte("SIP/2.0 ")) {
 		sum = e.repeats.sum(from.peer.Addr, raw)
 		if tx := e.repeats.find(sum); tx != nil {
+			e.traceReceived(from, raw)
 			e.stats.RequestsIn.add(tx.method)
 			e.push(tx.shard, event{again: tx}, packetBound)
 			return
@@ -82,7 +80,12 @@ func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 		if e.cfg.Intercept != nil && from.peer.Transport.Stream() && known && m.req.Method != ACK {
 			m.req.original = &Message{from.peer, from.name(), bytes.Clone(raw), from.since}
 		}
+		if err == nil {
+			e.request(m.req, from, raw, known)
+			return
+		}
 	}
+	e.traceReceived(from, raw)
 	switch {
 	case err != nil && err.reason == MalformedMisrouted && e.relayBack(m.res, from.peer):
 	case err != nil:
@@ -90,13 +93,17 @@ func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 		if m.req != nil {
 			e.answer(m.req, from, err.status)
 		}
-	case m.res != nil:
+	default:
 		e.stats.ResponsesIn[m.res.Status/100].Add(1)
 		m.res.Source, m.res.Conn = from.peer, from.name()
 		e.push(e.shard(m.res.CallID), event{res: m.res}, packetBound)
-	case e.relay(m.req, from):
-	default:
-		e.request(m.req, from, known)
+	}
+}
+
+// traceReceived traces an incoming message. It must be called before anything can respond to the message.
+func (e *Endpoint) traceReceived(from arrival, raw []byte) {
+	if e.cfg.Trace != nil && from.peer.Transport != H323 {
+		e.cfg.Trace(false, from.peer, raw)
 	}
 }
 
@@ -109,16 +116,23 @@ func (a arrival) name() Conn {
 }
 
 // request handles a well-formed request.
-func (e *Endpoint) request(req *Request, from arrival, known bool) {
-	e.stats.RequestsIn.add(req.Method)
-	status, extra := e.refusal(req)
-	if status = cmp.Or(status, e.abandoned(req)); status != 0 {
-		e.stats.Refused.add(status)
-		e.answer(req, from, status, extra...)
+func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
+	if flow, ok := e.routedFlow(req); ok {
+		e.traceReceived(from, raw)
+		e.relay(req, from, flow)
 		return
 	}
+	e.stats.RequestsIn.add(req.Method)
+	status, extra := e.refusal(req)
+	status = cmp.Or(status, e.abandoned(req))
 	s := e.shard(req.CallID)
-	if req.opens() && !e.admit(req, from, known, s.queue.len() >= newCallBound(known)) {
+	if status == 0 && req.opens() && !e.admit(req, from, known, s.queue.len() >= newCallBound(known)) {
+		return
+	}
+	e.traceReceived(from, raw)
+	if status != 0 {
+		e.stats.Refused.add(status)
+		e.answer(req, from, status, extra...)
 		return
 	}
 	e.arrived(req, from)
@@ -163,12 +177,13 @@ func (e *Endpoint) admit(req *Request, from arrival, known, full bool) bool {
 const shedTag = "no.room."
 
 // shed rejects a request statelessly in the socket reader, so that rejections do not add to an overloaded shard's
-// queue.
+// queue. Neither message is traced, because that would take CPU time and trace storage from the admitted calls.
 func (e *Endpoint) shed(req *Request, from arrival) {
 	e.stats.Refused.add(503)
 	req.ToTag = shedTag + stableTag(req)
 	req.To += ";tag=" + req.ToTag
 	if out, ok := e.refuse(req, from, 503, Header{"Retry-After", overloadRetry}); ok {
+		out.shed = true
 		e.transmit(out)
 	}
 }

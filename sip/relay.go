@@ -183,18 +183,20 @@ func (e *Endpoint) flowOf(route string) (w way, ok bool) {
 	return e.cfg.Relay.parse(a.URI.User)
 }
 
-// relay proxies a request whose first Route header identifies a flow, which is a phone's connection to this node.
-// Requests from our own endpoints go to the phone, and requests from the phone go to one of our endpoints. relay
-// returns false for any other request.
-func (e *Endpoint) relay(req *Request, from arrival) bool {
+// routedFlow returns the flow that a request's first Route header identifies, if there is one. A flow is a phone's
+// connection to this node.
+func (e *Endpoint) routedFlow(req *Request) (flow way, ok bool) {
 	routes := req.Headers.List("Route")
 	if len(routes) == 0 || len(e.cfg.Relay.Key) == 0 {
-		return false
+		return flow, false
 	}
-	flow, ok := e.flowOf(routes[0])
-	if !ok {
-		return false
-	}
+	return e.flowOf(routes[0])
+}
+
+// relay proxies a request that is routed to a flow. Requests from our own endpoints go to the phone, and requests from
+// the phone go to one of our endpoints.
+func (e *Endpoint) relay(req *Request, from arrival, flow way) {
+	routes := req.Headers.List("Route")
 	for len(routes) > 0 { // recordRoutes adds the flow twice, once for each side
 		if again, ok := e.flowOf(routes[0]); !ok || again != flow {
 			break
@@ -203,22 +205,23 @@ func (e *Endpoint) relay(req *Request, from arrival) bool {
 	}
 	to := flow
 	if !e.inside(from.peer) {
+		var ok bool
 		if to, ok = e.inwards(req.URI, routes); !ok {
 			e.stats.Refused.add(403)
 			e.answer(req, from, 403)
-			return true
+			return
 		}
 	}
 	if req.MaxForwards == 0 {
 		e.stats.Refused.add(483)
 		e.answer(req, from, 483)
-		return true
+		return
 	}
 	out := packet{method: req.Method, dest: to.peer, flow: flowTo(to)}
 	if to.conn != 0 && to.peer.Transport != UDP && e.streams.byFlow(out) == nil {
 		e.stats.Refused.add(430)
 		e.answer(req, from, 430) // RFC 5626 section 5.3.1: the phone's connection is gone
-		return true
+		return
 	}
 	e.arrived(req, from)
 	back := way{from.peer, from.name()}
@@ -228,7 +231,6 @@ func (e *Endpoint) relay(req *Request, from arrival) bool {
 	out.raw = e.passRequest(req, routes, flow, to, back)
 	e.stats.Relayed.Add(1)
 	e.transmit(out)
-	return true
 }
 
 // flowTo returns the connection of a forwarding destination, or the zero value if it has none.

@@ -20,6 +20,7 @@ type packet struct {
 	status int    // status code of a response; 0 for a request
 	method Method // method of a request
 	hangup bool   // see Config.Permit
+	shed   bool   // a rejection because of overload
 
 	client  *ClientTx // the transaction of a request; may be nil
 	request *Message  // the request of a response; see Endpoint.Unanswered
@@ -98,7 +99,7 @@ func (e *Endpoint) permitted(status int, hangup bool) bool {
 // trace traces an outgoing message. It is called before the write, so that the trace cannot show a response before its
 // request.
 func (e *Endpoint) trace(out packet) {
-	if e.cfg.Trace != nil && out.dest.Transport != H323 {
+	if e.cfg.Trace != nil && out.dest.Transport != H323 && !out.shed {
 		e.cfg.Trace(true, out.dest, out.raw)
 	}
 }
