@@ -15,8 +15,8 @@ import (
 // The same sensitive text arrives on every path into a bundle. One node is down, and the other node has no leader.
 func TestSupportBundle(t *testing.T) {
 	const text = `call to +442071234567: Post "https://bot:SECRET@chat.example/hooks/SECRET?key=SECRET": ` +
-		`password=SECRET response="SECRET" Bearer SECRET tandem_0a1b_SECRET`
-	document := fmt.Sprintf(`{"node":"n1","commit":98765432101,"at":"2026-01-02T03:04:05.111111111Z","items":[{%q:%[1]q}]}`, text)
+		`password=SECRET response="SECRET" Bearer SECRET tandem_0a1b_SECRET tandem_rescue_SECRET vos--020_207123_204567`
+	document := fmt.Sprintf(`{"node":"n1","commit":98765432101,"at":"2026-01-02T03:04:05.111111111Z","items":[{%q:1,"change":%[1]q}]}`, text)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/metrics":
@@ -57,7 +57,7 @@ func TestSupportBundle(t *testing.T) {
 		return string(content)
 	}
 	for _, f := range bundle.File {
-		if got := read(f.Name); strings.Contains(got, "SECRET") || strings.Contains(got, "234567") || !strings.Contains(got, "442071xxxxxx") {
+		if got := read(f.Name); strings.Contains(got, "SECRET") || strings.Contains(got, "4567") || !strings.Contains(got, "442071xxxxxx") {
 			t.Errorf("%s is not redacted correctly:\n%s", f.Name, got)
 		}
 	}

@@ -7,21 +7,25 @@ import (
 	"time"
 
 	"tandem/node/api/privacy"
+	"tandem/node/client/vos"
 )
 
 var (
 	// urls captures the scheme and the host of a URL. The other parts can be secrets, as in the webhooks of chats.
 	urls = regexp.MustCompile(`(?i)([a-z][a-z0-9+.-]*://)(?:[^\s"/]*@)?([^\s"\\/?#]*)[^\s"\\]*`)
 	// tokens matches an API token.
-	tokens = regexp.MustCompile(`tandem_[0-9a-f]+_[\w-]+`)
+	tokens = regexp.MustCompile(`tandem_(?:[0-9a-f]+|rescue)_[\w-]+`)
 	// credentials captures the label before a secret, as in "password=..." or "Bearer ...".
 	credentials = regexp.MustCompile(`(?i)((?:password|secret|token|response)=|Bearer )(?:\\?"[^"]*"|[^\s"]+)`)
+	// importedIDs matches an ID that encodes a name from VOS3000. The name can be a telephone number with spaces.
+	importedIDs = regexp.MustCompile(`vos--[\w-]+`)
 	// labels matches the labels of a sample in the Prometheus text format.
 	labels = regexp.MustCompile(`\{.*\}`)
 )
 
 // redact removes secrets and whole telephone numbers from free text.
 func redact(text string) string {
+	text = importedIDs.ReplaceAllStringFunc(text, func(id string) string { return vos.Name(id, "") })
 	text = urls.ReplaceAllString(text, "$1$2")
 	text = tokens.ReplaceAllString(text, "REDACTED")
 	text = credentials.ReplaceAllString(text, "${1}REDACTED")

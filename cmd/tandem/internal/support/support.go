@@ -8,6 +8,7 @@ package support
 import (
 	"archive/zip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/node/client"
 )
 
@@ -23,7 +25,7 @@ import (
 // replicated data is read from all of them.
 var diagnostics = []string{
 	"status", "members", "nodes", "addresses", "clock", "raft/peers", "raft/elections", "raft/hashes",
-	"alarms", "alarm-events", "findings", "params", "cdrs/history", "hosts",
+	"alarms", "findings", "params", "cdrs/history", "hosts",
 }
 
 // Bundle is a support bundle that is being written. It is complete only after [Bundle.Close].
@@ -71,11 +73,25 @@ func (b *Bundle) AddNode(ctx context.Context, c *client.Client, timeout time.Dur
 			return redactJSON(body, "  ")
 		})
 	}
+	add("alarm-events.json", func(ctx context.Context) ([]byte, error) { return alarmHistory(ctx, c) })
 	add("metrics.txt", func(ctx context.Context) ([]byte, error) {
 		text, err := c.Cluster().Metrics(ctx)
 		return redactMetrics(text), err
 	})
 	return nil
+}
+
+// alarmHistory returns all pages of the alarm history, because a storm of alarms pushes its cause off the first page.
+func alarmHistory(ctx context.Context, c *client.Client) ([]byte, error) {
+	events, err := cli.Collect(0, client.Each(ctx, client.AlarmQuery{Page: cli.Page(0)}, c.AlarmEvents))
+	if err != nil {
+		return nil, err
+	}
+	document, err := json.Marshal(events)
+	if err != nil {
+		return nil, err
+	}
+	return redactJSON(document, "  ")
 }
 
 // AddLog adds a node's log, whose lines are JSON objects or plain text.
