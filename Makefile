@@ -133,6 +133,7 @@ e2e: console $(NFPM) cmd/tandem/e2e/testdata/openapi/node_modules ## test real n
 	@.ci/need bird bird2
 	@.ci/need sngrep sngrep
 	@.ci/need pebble pebble
+	@.ci/need mariadbd mariadb-server
 	@.ci/need pg_ctlcluster postgresql
 	@.ci/need clickhouse-server clickhouse-server
 	@.ci/need ffmpeg ffmpeg

@@ -20,6 +20,7 @@ require (
 	github.com/evanw/esbuild v0.28.2 // bundles the console; not in the program
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
 	github.com/go-fonts/dejavu v0.3.4 // font of invoices for Vietnamese, Arabic and Hebrew
+	github.com/go-sql-driver/mysql v1.11.0 // reads VOS3000 databases
 	github.com/go-text/typesetting v0.3.4 // shapes the texts of invoices
 	github.com/gobwas/ws v1.3.2 // WebSocket handshake and frames
 	github.com/google/go-cmp v0.7.0 // tests
@@ -70,6 +71,7 @@ require (
 )
 
 require (
+	filippo.io/edwards25519 v1.2.0 // indirect
 	github.com/andybalholm/brotli v1.3.0 // indirect
 	github.com/aws/aws-sdk-go-v2/credentials v1.21.8 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.15 // indirect

@@ -43,8 +43,16 @@ func (a *app) applyCommand() *cobra.Command {
 func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Document, dryRun bool) error {
 	var steps []objects.Step
 	var err error
+	total := 0
+	for _, d := range docs {
+		total += len(d.Parameters) + len(d.Objects) + len(d.TopUps) + len(d.RateDecks) + len(d.Reconciliations)
+	}
+	report := func(s objects.Step) {
+		steps = append(steps, s)
+		a.ProgressBar("applying", uint64(len(steps)), uint64(total))
+	}
 	for i := range docs {
-		err = docs[i].Apply(ctx, c, objects.Options{DryRun: dryRun, Accept: a.Flags.Yes, Report: func(s objects.Step) { steps = append(steps, s) }})
+		err = docs[i].Apply(ctx, c, objects.Options{DryRun: dryRun, Accept: a.Flags.Yes, Report: report})
 		if err != nil {
 			break
 		}

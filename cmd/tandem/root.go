@@ -49,7 +49,7 @@ func (a *app) root() *cobra.Command {
 	a.Flags.Bind(root.PersistentFlags())
 	a.addCommands(root)
 	// These commands also exist below others: "tandem invoice" is short for "tandem account invoice", for example.
-	for _, short := range []*cobra.Command{a.doctorCommand(), a.invoiceCommand(), a.didCommand(), a.searchCommand()} {
+	for _, short := range []*cobra.Command{a.doctorCommand(), a.invoiceCommand(), a.didCommand(), a.searchCommand(), a.migrateCommand()} {
 		short.Hidden = true
 		root.AddCommand(short)
 	}
@@ -100,7 +100,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		with(a.clusterCommand(), a.upgradeCommand(), a.membersCommand(), a.raftCommand(),
 			a.backupCommand(), a.recoverCommand(), a.logCommand(), a.certificateCommand()),
 		with(a.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), a.channelCommand()),
-		with(a.configCommand(), a.doctorCommand(), a.searchCommand(), a.contextCommand()),
+		with(a.configCommand(), a.doctorCommand(), a.searchCommand(), a.contextCommand(), a.migrateCommand()),
 		a.paramCommand(),
 		with(a.userCommand(), a.entityCommand(core.SubjectRole), a.entityCommand(core.SubjectIdentityProvider), a.tokenCommand(), a.auditCommand()))
 	section("tools", "Tools:", append(lab.Commands(a.Session), a.versionCommand())...)

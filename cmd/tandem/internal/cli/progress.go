@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,15 +31,26 @@ func (a *Session) LongAPI(do func(context.Context, *client.Client, []string) err
 
 // Progress shows how far a command of [Session.LongAPI] is, if standard error is a terminal. A total of 0 is unknown.
 func (a *Session) Progress(done, total uint64) {
-	if a.Screen == nil || a.Flags.Quiet {
-		return
-	}
 	share := ""
 	if total > 0 {
 		share = fmt.Sprintf(": %d%%", 100*done/total)
 	}
+	a.showProgress("searching" + share)
+}
+
+// ProgressBar is like [Session.Progress], but draws a bar for a named task. The total may be an estimate.
+func (a *Session) ProgressBar(task string, done, total uint64) {
+	const width = 30
+	total = max(total, done, 1)
+	a.showProgress(fmt.Sprintf("%s [%-*s] %d%%", task, width, strings.Repeat("=", int(width*done/total)), 100*done/total))
+}
+
+func (a *Session) showProgress(text string) {
+	if a.Screen == nil || a.Flags.Quiet {
+		return
+	}
 	a.eraseProgress()
-	fmt.Fprintf(a.Screen, "searching%s (%v)", share, time.Since(a.began).Round(time.Second))
+	fmt.Fprintf(a.Screen, "%s (%v)", text, time.Since(a.began).Round(time.Second))
 	a.progressShown = true
 }
 

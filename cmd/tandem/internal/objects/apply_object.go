@@ -75,7 +75,7 @@ func ordered(all []Object, e *core.Entity) (out []Object) {
 // lists the object types that have already been applied. A setting must wait if it refers to an object of a type that
 // is not in this list.
 func (o Object) split(entities []string) (now, later Object) {
-	now, later = o, Object{Entity: o.Entity, ID: o.ID, Settings: client.Patch{}}
+	now, later = o, Object{Entity: o.Entity, ID: o.ID, Settings: client.Patch{}, UntilMoved: o.UntilMoved}
 	now.Settings = maps.Clone(o.Settings)
 	for _, f := range o.Entity.Fields() {
 		if v, given := o.Settings[f.Name]; given && f.Ref != "" && !slices.Contains(entities, f.Ref) {
@@ -93,6 +93,12 @@ func (a applier) object(o Object, first bool) error {
 	old, err := settings.Of(a.c, o.Entity).Get(a.ctx, o.ID)
 	missing, err := absent(err)
 	if err != nil {
+		return err
+	}
+	if moved, err := a.moved(o.UntilMoved); err != nil || moved {
+		if moved && first {
+			a.report(Step{Kind: o.Entity.Name(), ID: o.ID, Action: Unchanged, Note: "skipped, because the account is not waiting to move"})
+		}
 		return err
 	}
 	named, on, err := o.over(old)
@@ -129,6 +135,18 @@ func (a applier) object(o Object, first bool) error {
 	return err
 }
 
+// moved reports whether an account exists and is not waiting to move. It reports false for an empty ID.
+func (a applier) moved(id string) (bool, error) {
+	if id == "" {
+		return false, nil
+	}
+	account, _, err := a.c.Account(a.ctx, id)
+	if missing, err := absent(err); missing || err != nil {
+		return false, err
+	}
+	return !strings.HasPrefix(account.Note, Waiting), nil
+}
+
 // withoutRates cleans up after a rate table was saved but the import of its rates failed. A newly created table is
 // deleted. For an existing table, the returned error also says that its settings have changed.
 func (a applier) withoutRates(t Object, created bool, rejected error) error {
@@ -153,6 +171,9 @@ func (o Object) over(old settings.Object) (named schema.Fields, on []client.Cond
 			all[n] = true
 		}
 		given["numbers"], on = slices.Collect(maps.Keys(all)), []client.Condition{client.IfMatch(old.ETag)}
+	}
+	if o.UntilMoved != "" { // the account may move between the check and the write
+		on = []client.Condition{client.IfMatch(old.ETag)}
 	}
 	named, err = o.Entity.Fields().Import(given)
 	if err == nil && o.Entity.Kind == core.SubjectRouting {

@@ -50,7 +50,13 @@ type Object struct {
 	RatesFile string
 	RatesFrom string // when the rates take effect; empty: now, or at the dates in the rows
 	Rates     []byte // content of RatesFile
+	// UntilMoved names an account. If it is set, the object is applied only while that account does not exist or its note
+	// starts with [Waiting]. An imported file therefore cannot lock or change a customer that has moved to this cluster.
+	UntilMoved string
 }
+
+// Waiting starts the note of an imported account whose balance has not been transferred yet.
+const Waiting = "Waiting to move from VOS3000"
 
 // Parameter is a system parameter's value.
 type Parameter struct{ Name, Value string }
@@ -78,6 +84,7 @@ func (o *Object) Describe(d *schema.Description) {
 		schema.Add(d, 2, "rates_file", &o.RatesFile, anyText, "The file with the complete rate deck")
 		schema.Add(d, 3, "rates_from", &o.RatesFrom, anyText, "The date or time at which the rate deck takes effect")
 	}
+	schema.Add(d, 4, "until_moved", &o.UntilMoved, anyText, "Skip the object after this account has moved from VOS3000")
 }
 
 // Describe implements [schema.Record].
