@@ -225,7 +225,7 @@ func (m migration) recurringFees() {
 
 func (m migration) wayBack() {
 	m.must("account", "lock", "c8")
-	m.must("account", "zero", "c8", "--yes")
+	m.must("account", "zero", "c8")
 	m.must("account", "set", "c8", "--note", objects.Waiting)
 	m.move("already transferred the same balance", "c8")
 	m.db.exec("UPDATE e_customer SET money = 6 WHERE id = 8")

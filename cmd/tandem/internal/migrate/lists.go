@@ -125,8 +125,8 @@ func (p *Plan) addAreas() map[string]string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(prefixes)) {
 		slices.Sort(prefixes[name])
-		for i, part := range slices.Collect(slices.Chunk(prefixes[name], core.PrefixList.Items)) {
-			o := p.add("area", fmt.Sprintf("%s-%d", name, i+1))
+		for part := range slices.Chunk(prefixes[name], core.PrefixList.Items) {
+			o := p.add("area", "area-"+part[0]) // the ID stays the same if the area is renamed
 			o.settings["name"] = name
 			o.set(value{column: "e_areacode.areacode"}, "prefixes", part)
 		}
