@@ -19,7 +19,7 @@ const (
 	noteWaiting  = objects.Waiting
 	noteLocked   = objects.Waiting + staysLocked
 	noteDisabled = objects.Waiting + ", but disabled by the import"
-	noteMoving   = "Moving from VOS3000 after payment %d"
+	noteMoving   = vos.NoteMoving + " after payment %d"
 	staysLocked  = ", and stays locked afterwards"
 )
 

@@ -46,7 +46,7 @@ func (o *object) groups(v value) (groups []*gatewayGroup) {
 
 func (p *Plan) addGateway(entity string, r *row) *object {
 	o := p.add(entity, r.get("name").text)
-	o.whenDisabled = map[string]any{"disabled": true}
+	o.whenDisabled = map[string]any{"disabled": true, "note": vos.NoteDisabled} // the note keeps panels from enabling it
 	o.settings["disabled"] = code(o.subject, r.get("locktype"), vos.DeviceLocks()) != vos.Lock{}
 	o.describe(r.get("name"), "note", vos.Note(o.name))
 	o.setCode(r.get("rtpforwardtype"), "media", vos.MediaModes())

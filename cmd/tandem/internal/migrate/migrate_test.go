@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/node/client"
+	"tandem/node/client/vos"
 )
 
 // business is a database without findings. Each line has a table, the ID of a row, and values.
@@ -107,7 +108,8 @@ func TestWhatIsNotUnderstoodIsDisabled(t *testing.T) {
 		p := translated(t, tt.changes, tt.accept)
 		var names []string
 		for _, o := range p.objects {
-			if !o.written() || o.settings["disabled"] == true || o.settings["lock_out"] == true || o.settings["note"] == noteDisabled {
+			if !o.written() || o.settings["disabled"] == true && o.settings["note"] == vos.NoteDisabled ||
+				o.settings["lock_out"] == true || o.settings["note"] == noteDisabled {
 				names = append(names, o.name)
 			}
 		}

@@ -26,6 +26,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
+	"tandem/node/client/vos"
 	"tandem/node/host/config"
 )
 
@@ -56,7 +57,7 @@ type Object struct {
 }
 
 // Waiting starts the note of an imported account whose balance has not been transferred yet.
-const Waiting = "Waiting to move from VOS3000"
+const Waiting = vos.NoteWaiting
 
 // Parameter is a system parameter's value.
 type Parameter struct{ Name, Value string }
