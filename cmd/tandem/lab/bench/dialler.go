@@ -99,7 +99,7 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 
 	batch, paths := Hold(ctx, d, cfg.Held)
 	v.Add("established", cfg.Held, len(paths) == cfg.Held, "%d of %d long calls", len(paths), cfg.Held)
-	var megabytes []int64
+	var kills killReport
 	var heard dialler.VoiceReport
 	var background sync.WaitGroup
 	talking, hush := context.WithCancel(ctx)
@@ -107,10 +107,14 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	background.Go(func() { heard = voice.Play(talking, paths) })
 	sleep(ctx, settle)
 	rounds, each := max(cfg.Rounds, 1), cfg.Each
-	background.Go(func() { megabytes, err = killEachRound(ctx, c, rounds, each) })
+	background.Go(func() {
+		if kills, err = killEachRound(ctx, c, rounds, each); err != nil {
+			hush()
+		}
+	})
 	cfg.Each *= time.Duration(rounds)
 	began, cpu := time.Now(), c.CPU()
-	calls := attempts(ctx, cfg, d, cfg.Steps[0])
+	calls := attempts(talking, cfg, d, cfg.Steps[0])
 	cores := (c.CPU() - cpu).Seconds() / time.Since(began).Seconds()
 	hush()
 	if background.Wait(); err != nil {
@@ -118,7 +122,10 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	}
 	judgeAttempts(&v, cfg, calls, cores)
 	v.Note("voice packets", "%d of %d arrived", heard.Received, heard.Sent)
-	v.Note("memory", "%v MB on the largest node before each kill", megabytes)
+	v.Note("memory", "%v MB on the largest node before each kill", kills.megabytes)
+	if len(kills.restarts) > 0 {
+		v.Note("restarts", "the killed node was ready again after %v", kills.restarts)
+	}
 
 	d.HangUp(ctx, batch, 2*rampRate)
 	ending, cancel := context.WithTimeout(ctx, callWait)
@@ -129,10 +136,15 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	return v, nil
 }
 
+// killReport holds one measurement of each kind for each round.
+type killReport struct {
+	megabytes []int64         // resident memory of the largest node before the kill
+	restarts  []time.Duration // time from the restart until the node was ready
+}
+
 // killEachRound kills a node after the first third of each round, and restarts it unless there is only one round. The
 // first victim is the leader, and it alternates with one other node, so that the third node can reveal a memory leak.
-// The result is the resident memory of the largest node before each kill.
-func killEachRound(ctx context.Context, c *local.Cluster, rounds int, each time.Duration) (megabytes []int64, err error) {
+func killEachRound(ctx context.Context, c *local.Cluster, rounds int, each time.Duration) (r killReport, err error) {
 	const downtime = 3 * time.Second
 	began := time.Now()
 	leader, err := c.AwaitLeader(ctx)
@@ -142,14 +154,16 @@ func killEachRound(ctx context.Context, c *local.Cluster, rounds int, each time.
 		for i := range c.Nodes() {
 			largest = max(largest, c.Memory(i))
 		}
-		megabytes = append(megabytes, largest/1e6)
+		r.megabytes = append(r.megabytes, largest/1e6)
 		victim := (leader + round%2) % c.Nodes()
 		if err = c.Kill(victim); err == nil && rounds > 1 {
 			sleep(ctx, downtime)
+			restarted := time.Now()
 			err = errors.Join(c.Run(victim), c.Ready(ctx))
+			r.restarts = append(r.restarts, time.Since(restarted).Round(time.Second))
 		}
 	}
-	return megabytes, err
+	return r, err
 }
 
 func judgeAttempts(v *verdict.Verdict, cfg Config, calls []dialler.Call, cores float64) {

@@ -72,7 +72,7 @@ type process struct {
 }
 
 const (
-	readyTimeout = 30 * time.Second // timeout from starting the nodes until the cluster accepts calls
+	readyTimeout = 2 * time.Minute  // timeout until a node accepts calls; after a restart, it first replays its log
 	stopTimeout  = 10 * time.Second // timeout for a graceful stop, after which the node is killed
 	pollEvery    = 50 * time.Millisecond
 	keptConns    = 256  // idle connections per node, so that concurrent requests can reuse them
