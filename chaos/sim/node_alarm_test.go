@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"context"
+	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -59,4 +60,27 @@ func TestAlarms(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A restarted node has an old state until it has replayed its log. It must not report the problems of that time.
+func TestNoAlarmsFromAnOldState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, 12)
+		x.provision(100 * billing.Unit)
+		ran := make(chan error, 1)
+		faults := schedule(t, "0s kill n3 for 10s\n30s partition n2|n1,n3 for 30s\n31s kill n2 for 1s")
+		go func() { ran <- x.Run(t.Context(), faults) }()
+		time.Sleep(8 * time.Second)
+		if _, err := x.nodes[1].running().Cluster().Backup(t.Context(), io.Discard); err != nil { // takes a snapshot
+			t.Error(err)
+		}
+		time.Sleep(40 * time.Second)
+		if shows(x.nodes[1].running(), alarm.Node, "n3") {
+			t.Error("n2 reports that n3 is down, although n3 returned before n2 restarted")
+		}
+		if err := <-ran; err != nil {
+			t.Error(err)
+		}
+		x.finish()
+	})
 }

@@ -92,7 +92,6 @@ type Checker struct {
 // Check runs the checks on this node, the other nodes, gateways, phones and accounts, and reports any problems to
 // c.Alarms. Calls that lose money are checked separately, by [Checker.CheckLosses].
 func (c *Checker) Check(context.Context) {
-	c.lookAtBusiness(&c.balances)
 	st := c.Cluster.Status()
 	self := string(c.Node.ID())
 	c.Alarms.Report(alarm.Disk, c.diskAlarm(&st)...)
@@ -128,6 +127,15 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Clock, clock...)
 	c.Alarms.Report(alarm.Time, c.timeAlarm()...)
 	c.Alarms.Report(alarm.Records, records...)
+	// A node that is still replaying its log would report problems that have long been solved.
+	if c.Failover.Announced() {
+		c.checkState()
+	}
+}
+
+// checkState reports the problems that the replicated state shows.
+func (c *Checker) checkState() {
+	c.lookAtBusiness(&c.balances)
 	var away, zones, logins, silent, unheard []alarm.Alarm
 	c.Node.View(func(s *fsm.State) {
 		away, logins, silent, unheard = awayAlarms(s), loginAlarms(s), c.gatewayAlarms(s), phoneAlarms(s)
