@@ -27,7 +27,7 @@ func TestPanelHasTheRightsOfItsToken(t *testing.T) {
 	p := newPanelWorld(t)
 	for _, limited := range []client.TokenSettings{
 		{Role: client.RoleViewer},
-		{Role: client.RoleAdmin, Scopes: []string{"accounts:read"}},
+		{Role: client.RoleAdmin, Scopes: []string{"get-session", "accounts:read"}},
 		{Role: client.RoleAdmin, Networks: []string{"127.0.0.1"}},
 	} {
 		p.useToken(limited)
@@ -36,8 +36,12 @@ func TestPanelHasTheRightsOfItsToken(t *testing.T) {
 	}
 	p.ok(p.admin.PutAccount(t.Context(), "shop", client.AccountSettings{Type: "customer", Currency: "USD", RateTable: "retail", IsReseller: true}))
 	p.useToken(client.TokenSettings{Role: "reseller", Reseller: "shop"})
-	p.expect("GetCustomer", askAcme, 0, `[]`)
-	p.expect("Pay", payAcme, -10007)
+	p.expect("GetCustomer", askAcme, -90002, "reseller")
+	p.expect("Pay", payAcme, -90002, "reseller")
+
+	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", client.Patch{"note": "call 442079460000"}))
+	p.useToken(client.TokenSettings{Role: client.RoleOperator, HideNumbers: true})
+	p.expect("ModifyGatewayMapping", p.edited("GetGatewayMapping", `{}`, `{"capacity":5}`), -90002, "number")
 
 	id := p.useToken(client.TokenSettings{Role: client.RoleBilling, Networks: []string{"192.0.2.1"}})
 	p.expect("Pay", payAcme, 0, `"money":105.00`)
@@ -60,6 +64,33 @@ func TestPanelCannotReleaseWhatTheImportHolds(t *testing.T) {
 	p.ok(p.admin.PatchRoutingGateway(t.Context(), "telco-out", held))
 	p.expect("ModifyGatewayMapping", `{"name":"acme-in","lockType":0}`, -90003)
 	p.expect("ModifyGatewayRouting", `{"name":"telco-out","lockType":0,"memo":""}`, -90003)
+}
+
+func TestPanelKeepsImportedSettings(t *testing.T) {
+	p, ctx := newPanelWorld(t), t.Context()
+	for _, table := range []string{"acme-rates", "private-7"} {
+		p.ok(p.admin.PutRateTable(ctx, table, client.RateTableSettings{Currency: "USD"}))
+		p.ok(p.admin.PatchAccount(ctx, "acme", client.Patch{"rate_table": table, "note": "[VOS3000 id 7]"}))
+		p.expect("ModifyCustomer", `{"account":"acme","feeRateGroup":"retail"}`, -10124, "private rates")
+	}
+	p.expect("ModifyCustomer", `{"account":"telco","memo":"[VOS3000 id 8]"}`, -10124, "reserved")
+	p.expect("ModifyCustomer", p.edited("GetCustomer", askAcme, `{"memo":"new"}`), 0)
+	if a, _, err := p.admin.Account(ctx, "acme"); a.Note != "new [VOS3000 id 7]" {
+		t.Errorf("note %q: %v", a.Note, err)
+	}
+}
+
+func TestPanelOpensNoGatewayByAccident(t *testing.T) {
+	p := newPanelWorld(t)
+	for kind, list := range map[string]string{"GatewayMapping": "callout", "GatewayRouting": "callin"} {
+		for _, field := range []string{list + "CallerPrefixes", list + "CalleePrefixes"} {
+			p.expect("Modify"+kind, p.edited("Get"+kind, `{}`, `{"`+field+`":"900"}`), -10124, "allowed or blocked")
+		}
+	}
+	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", client.Patch{"username": "pbx", "password": "a long secret for it"}))
+	for _, none := range []string{"", " , "} {
+		p.expect("ModifyGatewayMapping", `{"name":"acme-in","remoteIps":"`+none+`"}`, -10124, "any address")
+	}
 }
 
 type panelRequest struct {
@@ -161,6 +192,7 @@ func TestPanelPaysOnceWhenRepliesAreLost(t *testing.T) {
 		leader.lose = func() error { return cluster.ErrTimeout }
 		p.expect("Pay", payAcme, -90005, "reference panel-")
 		p.expect("GetCustomer", askAcme, 0, `"money":110.00`)
+		p.expect("CreateCustomer", `{"account":"new","money":7}`, -90005, "opening balance of 7.00 was not booked")
 
 		t.Log("the retry is rejected before it reaches the state machine")
 		leader.lose = func() error {

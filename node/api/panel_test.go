@@ -137,7 +137,7 @@ func TestPanelGateways(t *testing.T) {
 	want, _, err := p.admin.PatchRoutingGateway(ctx, "telco-out", client.Patch{"rules": hidden, "max_cps": 7})
 	p.ok(err)
 	p.expect("ModifyGatewayRouting", p.edited("GetGatewayRouting", `{}`,
-		`{"hash":"x","lockType":"3","priority":4,"callinCallerPrefixes":"49, 44","rewriteRulesInCaller":"510016:8491;8492"}`), 0)
+		`{"hash":"x","lockType":"3","priority":4,"callinCallerPrefixes":"49, 44","callinCallerPrefixesAllow":true,"rewriteRulesInCaller":"510016:8491;8492"}`), 0)
 	p.expect("ModifyGatewayRouting", `{"name":"telco-out","callinCalleePrefixes":""}`, -10124, "no VOS3000 syntax")
 	p.expect("ModifyGatewayRouting", `{"name":"telco-out","rewriteRulesInCallee":""}`, -10124, "no VOS3000 syntax")
 	want.Disabled, want.Priority = true, 4
@@ -148,8 +148,9 @@ func TestPanelGateways(t *testing.T) {
 
 	p.expect("ModifyGatewayMapping", `{"name":"acme-in","calloutCalleePrefixes":"449","calloutCalleePrefixesAllow":"false"}`, 0)
 	p.expect("ModifyGatewayMapping", `{"name":"acme-in","calloutCalleePrefixes":"448,449","remoteIps":"192.0.2.11"}`, 0)
-	p.expect("ModifyGatewayMapping", `{"name":"acme-in","calloutCalleePrefixes":""}`, -10124, "must be true")
 	p.expect("GetGatewayMapping", `{"names":["acme-in"]}`, 0, `"448,449","calloutCalleePrefixesAllow":false`, `"remoteIps":"192.0.2.11"`)
+	p.expect("ModifyGatewayMapping", p.edited("GetGatewayMapping", `{}`, `{"calloutCalleePrefixes":""}`), 0)
+	p.expect("ModifyGatewayMapping", `{"name":"acme-in","calloutCalleePrefixesAllow":false}`, -10124, "empty list")
 }
 
 // A change of any field that a panel can read is either applied or rejected.
@@ -213,6 +214,7 @@ func TestPanelCalls(t *testing.T) {
 		t.Errorf("want one CDR: %s", got)
 	}
 	p.expect("GetCdr", day+`,"callerE164":"442079460000"}`, 0, `[]`)
+	p.expect("GetCdr", `{"accounts":["telco"],"beginTime":"20261121","endTime":20261121}`, -10124, "carrier or reseller")
 	p.useToken(client.TokenSettings{Role: client.RoleViewer, HideNumbers: true})
 	if got := p.expect("GetCdr", day+`}`, 0, "flowNo"); strings.Contains(got, "442079460000") {
 		t.Errorf("the number is not hidden: %s", got)

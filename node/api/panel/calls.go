@@ -61,17 +61,23 @@ func (x *exchange) getCDR(ctx context.Context) error {
 		return tooLong.errorf("the period is longer than %d days: split it", maxCDRDays)
 	}
 	x.out.list("infoCdrs")
-	for _, name := range accounts {
-		q.Account = vos.ID(name)
-		corrected := map[uint64]bool{} // the newest CDR of a call comes first, and replaces its earlier CDRs
+	for i := range accounts {
+		accounts[i] = vos.ID(accounts[i])
+	}
+	for _, q.Account = range accounts {
+		later := corrections{x.api, q, map[uint64]uint64{}}
 		err := each(ctx, q, x.api.CDRs, func(c client.CDR) error {
-			// The API also finds CDRs by their carrier. A panel that asks for each account would count those twice.
-			if c.Account != q.Account || corrected[flowNo(c)] || !matches(caller, c.Caller) || !matches(callee, c.Callee) ||
+			// The API also finds CDRs by their carrier and resellers. A panel that asks for each account would count those twice.
+			if c.Account != "" && !slices.Contains(accounts, c.Account) {
+				return invalid.errorf("%q is the carrier or reseller of calls that other accounts pay for: name those accounts too, or use Tandem's console",
+					vos.Name(q.Account, ""))
+			}
+			if c.Account != q.Account || !matches(caller, c.Caller) || !matches(callee, c.Callee) ||
 				!matches(mapping, c.MappingGateway) || !matches(routing, c.RoutingGateway) {
 				return nil
 			}
-			if c.Amends != 0 {
-				corrected[c.Amends] = true
+			if replaced, err := later.replaced(ctx, c); replaced || err != nil {
+				return err
 			}
 			return x.sendCDR(ctx, c)
 		})
@@ -93,7 +99,7 @@ func (x *exchange) sendCDR(ctx context.Context, c client.CDR) error {
 		return err
 	}
 	const bySwitch = 2
-	return x.out.add(object{
+	shown := object{
 		"flowNo":              flowNo(c),
 		"account":             customer.account,
 		"accountName":         customer.name,
@@ -113,13 +119,18 @@ func (x *exchange) sendCDR(ctx context.Context, c client.CDR) error {
 		"stop":                millis(c.Ended),
 		"holdTime":            seconds(c.Duration),
 		"feeTime":             seconds(c.Billed),
-		"fee":                 money(c.Fee),
+		"fee":                 money(c.Fee.Plus(c.Tax)),
 		"feePrefix":           cmp.Or(c.Rate, &client.CallRate{}).Prefix,
-		"agentFee":            money(c.Cost),
 		"agentFeePrefix":      cmp.Or(c.CostRate, &client.CallRate{}).Prefix,
 		"endDirection":        vos.Codes[string]{0: "caller", 1: "callee"}.Code(c.EndedBy, bySwitch),
 		"endReason":           c.SIPStatus,
-	})
+	}
+	if cost := c.Cost.Plus(c.CostTax); cost == 0 || c.CostCurrency == c.Currency {
+		shown["agentFee"] = money(cost)
+	} else { // VOS3000 has one currency, so a panel would subtract agentFee from fee
+		shown["tandemAgentFee"] = cost.String() + " " + c.CostCurrency
+	}
+	return x.out.add(shown)
 }
 
 // flowNo identifies a call's CDR. A correction keeps the number of the original CDR, so that panels do not bill both.

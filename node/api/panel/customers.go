@@ -86,7 +86,11 @@ func (x *exchange) createCustomer(ctx context.Context) error {
 	if e.patch["currency"], err = x.currencyFor(ctx, table); err != nil {
 		return err
 	}
-	if _, err := x.api.CreateObject(ctx, "/accounts", blank.ID, e.patch); err != nil || opening == 0 {
+	_, err = x.api.CreateObject(ctx, "/accounts", blank.ID, e.patch)
+	if opening != 0 && resultOf(err) == unconfirmed {
+		return unconfirmed.errorf("the opening balance of %s was not booked, so use Pay if the account %q exists; %s", opening, name, explain(err))
+	}
+	if err != nil || opening == 0 {
 		return err
 	}
 	return x.open(context.WithoutCancel(ctx), blank.ID, opening)
@@ -125,6 +129,7 @@ func (x *exchange) showCustomer(ctx context.Context, a client.Account) (object, 
 	if a.IsCard {
 		kind = cardType
 	}
+	memo, _ := vos.CutRow(a.Note)
 	return versioned(object{
 		"account":      vos.Name(a.ID, a.Note),
 		"name":         a.Name,
@@ -134,7 +139,7 @@ func (x *exchange) showCustomer(ctx context.Context, a client.Account) (object, 
 		"lockType":     vos.Locks().Code(a.Locked, 0),
 		"agentAccount": reseller.account,
 		"validTime":    validTime(a),
-		"memo":         a.Note,
+		"memo":         memo,
 	}, object{
 		"money":            money(a.Balance),
 		"todayConsumption": money(a.Spent),
@@ -149,6 +154,9 @@ func translateCustomer(e edit, old client.Account) {
 	e.forbid("money", "differs from the current balance: leave it out, and use Pay to change the balance")
 	if old.AllowDebt {
 		e.forbid("limitMoney", "would have no effect, because the account may run into unlimited debt: use Tandem's console")
+	}
+	if vos.HasPrivateRates(vos.Name(old.ID, old.Note), old.RateTable) {
+		e.forbid("feeRateGroup", "the account would lose its private rates, which are part of its rate table: use Tandem's console")
 	}
 	set(e, "name", "name", verbatim)
 	set(e, "type", "type", coded(vos.AccountTypes()))

@@ -167,10 +167,12 @@ func (e edit) memo(id, note string) {
 		e.forbid("memo", "cannot be changed, because it stores the object's long name")
 	}
 	set(e, "memo", "note", func(text string) (string, error) {
-		if vos.Held(strings.TrimSpace(text)) { // the account's balance could then be transferred again
+		// With a wrong or missing mark of the import, the account's balance could be transferred again.
+		if _, row := vos.CutRow(text); row != "" || vos.Held(strings.TrimSpace(text)) {
 			return "", errors.New("this text is reserved for the import: choose another text")
 		}
-		return text, nil
+		_, row := vos.CutRow(note)
+		return vos.WithRow(text, row), nil
 	})
 }
 

@@ -121,7 +121,15 @@ func (x *exchange) showRouting(ctx context.Context, g client.RoutingGateway) (ob
 
 func translateMapping(e edit, old client.MappingGateway) {
 	translateGateway(e, old.ID, old.Note, parties("Out", old.Rules))
-	set(e, "remoteIps", "addrs", func(text string) ([]string, error) { return vos.List(text), nil })
+	set(e, "remoteIps", "addrs", parseSources)
+}
+
+func parseSources(text string) ([]string, error) {
+	addrs := vos.List(text)
+	if len(addrs) == 0 {
+		return nil, errors.New("must not be empty, because a user name would then be accepted from any address; lock the gateway to stop all calls")
+	}
+	return addrs, nil
 }
 
 func translateRouting(e edit, old client.RoutingGateway) {
@@ -172,10 +180,14 @@ func parties(direction string, r client.NumberRules) []party {
 // hiddenRules explains why a panel may not overwrite rules that it could not read.
 const hiddenRules = "the gateway's current rules have no VOS3000 syntax: change them in Tandem's console"
 
-// show adds the rules to a gateway's fields. It leaves out rules that have no VOS3000 syntax.
+// show adds the rules to a gateway's fields. It leaves out rules that have no VOS3000 syntax. It also leaves out the
+// flag of an empty list, which is not stored: a panel would send a guessed flag back with its first prefixes.
 func (p party) show(o object) {
 	if text, allowed, err := vos.FormatFilter(p.allow, p.deny); err == nil {
-		o[p.listField], o[p.listField+"Allow"] = text, allowed
+		o[p.listField] = text
+		if text != "" {
+			o[p.listField+"Allow"] = allowed
+		}
 	}
 	if text, err := vos.FormatPlan(p.plan); err == nil {
 		o[p.planField] = text
@@ -211,8 +223,8 @@ func (p party) translateFilter(e edit) {
 	}
 	allow, deny, err := vos.Filter(text, allowed)
 	e.check(p.listField, err)
-	if !allowed && len(deny) == 0 {
-		e.check(flag, errors.New("must be true if the list is empty; an empty list restricts nothing"))
+	if len(p.allow)+len(p.deny)+len(allow)+len(deny) == 0 {
+		e.check(flag, errors.New("cannot be stored for an empty list, which restricts nothing: send it with the first prefixes"))
 	}
 	e.patch["allow_"+p.name], e.patch["deny_"+p.name] = allow, deny
 }

@@ -11,6 +11,7 @@ package panel
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -156,7 +157,27 @@ func (h *Handler) run(name string, out *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := checkToken(ctx, api); err != nil {
+		return err
+	}
 	return cmp.Or(operation(&exchange{cfg: &h.cfg, api: api, in: in, out: out, accounts: map[string]label{}}, ctx), out.err)
+}
+
+// checkToken rejects the token of a reseller. The API hides notes and rules from resellers, so the listener could
+// recognise neither a changed field nor an object that the import holds back.
+func checkToken(ctx context.Context, api *client.Client) error {
+	session, err := api.Object(ctx, "", "session")
+	if resultOf(err) == forbidden {
+		return forbidden.errorf("the API token must be valid, and its scopes must include get-session: %s", explain(err))
+	}
+	var who client.Identity
+	if err := cmp.Or(err, json.Unmarshal(session.JSON, &who)); err != nil {
+		return err
+	}
+	if who.Account != "" {
+		return forbidden.errorf("the API token belongs to a reseller, which cannot see all settings: put a staff token in panel.token_file")
+	}
+	return nil
 }
 
 func (h *Handler) count(operation string, r result) {

@@ -2,16 +2,20 @@ package panel
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tandem/node/client"
 )
 
 // The tests with the real API and state machine are in the parent package.
@@ -88,5 +92,48 @@ func TestCorrectedAndMissingCDRs(t *testing.T) {
 		if strings.Count(out.Body.String(), want) != 1 {
 			t.Errorf("want %s once in %s", want, out.Body)
 		}
+	}
+}
+
+// answerWith returns the response to [cdrRequest] from an API that has the given CDRs.
+func answerWith(t *testing.T, cdrs ...client.CDR) string {
+	out := httptest.NewRecorder()
+	newHandler(func(w http.ResponseWriter, r *http.Request) {
+		from, _ := time.Parse(time.RFC3339, r.FormValue("from"))
+		to, _ := time.Parse(time.RFC3339, r.FormValue("to"))
+		found := slices.DeleteFunc(slices.Clone(cdrs), func(c client.CDR) bool { return c.Ended.Before(from) || !c.Ended.Before(to) })
+		if err := json.NewEncoder(w).Encode(client.List[client.CDR]{Items: found}); err != nil {
+			t.Error(err)
+		}
+	}).ServeHTTP(out, cdrRequest())
+	return out.Body.String()
+}
+
+func TestCorrectionAcrossMidnight(t *testing.T) {
+	for day, inside := range map[int]int{1: 5, 94: -5} { // the first and the last midnight of the period
+		at := func(second int) client.Time {
+			return client.Time{Time: time.Date(2026, 1, day, 0, 0, second, 0, time.UTC)}
+		}
+		first := client.CDR{Seq: 7, Account: "acme", Answered: at(-30), Ended: at(inside), Booked: at(10)}
+		second := first
+		second.Seq, second.Amends, second.Ended = 9, 7, at(-inside)
+		if got := answerWith(t, first); !strings.Contains(got, "flowNo") {
+			t.Errorf("day %d lacks the call: %s", day, got)
+		}
+		if got := answerWith(t, second, first); !strings.Contains(got, `[],"retCode":0`) {
+			t.Errorf("day %d shows the replaced CDR: %s", day, got)
+		}
+	}
+}
+
+func TestAmountsOfCDRs(t *testing.T) {
+	c := client.CDR{Seq: 1, Account: "acme", Fee: 5e6, Tax: 1e6, Cost: 2e6, CostTax: 1e6, Currency: "USD", CostCurrency: "USD"}
+	c.Ended.Time = time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC)
+	if got := answerWith(t, c); !strings.Contains(got, `"fee":6.00`) || !strings.Contains(got, `"agentFee":3.00`) {
+		t.Errorf("the taxes are missing: %s", got)
+	}
+	c.CostCurrency = "EUR"
+	if got := answerWith(t, c); strings.Contains(got, `"agentFee"`) || !strings.Contains(got, `"3.00 EUR"`) {
+		t.Errorf("the other currency is not marked: %s", got)
 	}
 }

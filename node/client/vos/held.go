@@ -7,6 +7,8 @@ const (
 	NoteWaiting  = "Waiting to move from VOS3000"   // an account whose balance is still in VOS3000
 	NoteMoving   = "Moving from VOS3000"            // an account whose balance is being transferred
 	NoteDisabled = "Disabled by the VOS3000 import" // a gateway whose settings were not understood
+
+	NoteDisabledAccount = NoteWaiting + ", but disabled by the import" // an account whose settings were not understood
 )
 
 // Held reports whether a note marks its object as not ready for use.

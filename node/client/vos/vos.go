@@ -51,6 +51,7 @@ func Note(name string) string {
 // Name returns the VOS3000 name of the object with the given ID and note. The note may be empty. If the name cannot be
 // restored, Name returns the ID, which [ID] leaves unchanged.
 func Name(id, note string) string {
+	note, _ = CutRow(note)
 	for _, name := range []string{decode(id), strings.TrimPrefix(note, notePrefix)} {
 		if ID(name) == id {
 			return name
