@@ -74,8 +74,11 @@ func (a *app) migrateImport() *cobra.Command {
 				"Use a replica or a restored dump, and mark it with SET GLOBAL read_only = 1.")
 		}
 		d.Progress = a.ProgressBar
-		snapshot, err := d.Read(ctx)
+		snapshot, err := d.Read(ctx, o)
 		if err != nil {
+			return err
+		}
+		if o.Cluster, err = migrate.ReadCluster(ctx, c); err != nil {
 			return err
 		}
 		plan := migrate.Translate(snapshot, o)
@@ -136,16 +139,19 @@ func (a *app) printMigration(dir string, plan *migrate.Plan, sums []migrate.Sum)
 		cli.Col("VOS3000", func(s migrate.Sum) any { return s.VOS3000 }),
 		cli.Col("TANDEM", func(s migrate.Sum) any { return s.Tandem }),
 	}), a.Say("\nWrote %s, with %s in findings.csv.\n", filepath.Join(dir, "objects.toml"), cli.Count(len(plan.Findings), "finding")))
+	for _, name := range plan.Unchecked() {
+		err = errors.Join(err, a.Say("No CDR has checked the rate table %q: compare its prices yourself.\n", name))
+	}
 	var why []string
 	if i := slices.IndexFunc(plan.Findings, migrate.Finding.Disables); i >= 0 {
 		f := plan.Findings[i]
 		why = append(why, "some objects or rates are disabled: see findings.csv", fmt.Sprintf("the first is %s %q, %s: %s", f.Kind, f.Name, f.Column, f.Why))
 	}
-	if slices.ContainsFunc(sums, func(s migrate.Sum) bool { return s.Cause != migrate.Agrees }) {
+	if slices.ContainsFunc(sums, migrate.Sum.Differs) {
 		why = append(why, "some fees or costs differ: see differences.csv")
 	}
-	if len(sums) == 0 {
-		why = append(why, "the database has no CDRs, so the rates were not checked")
+	if !slices.ContainsFunc(sums, func(s migrate.Sum) bool { return s.Tandem != 0 }) {
+		why = append(why, "no CDR of a charged call could be priced, so the rates were not checked")
 	}
 	if err != nil || len(why) == 0 {
 		return err

@@ -77,7 +77,8 @@ func (m migration) firstImport(cdrs int) {
 		m.t.Errorf("want a progress bar and no warning: %q", screen)
 	}
 	var sums []migrate.Sum
-	if err := json.Unmarshal([]byte(m.text("sums.json")), &sums); err != nil || len(sums) != 2 || sums[0].CDRs != cdrs || sums[1].CDRs != cdrs {
+	if err := json.Unmarshal([]byte(m.text("sums.json")), &sums); err != nil || len(sums) != 4 ||
+		sums[0].CDRs+sums[1].CDRs != cdrs || sums[2].CDRs+sums[3].CDRs != cdrs { // each side agrees or is unanswered
 		m.t.Fatalf("%+v: %v", sums, err)
 	}
 	m.t.Logf("%+v", sums)

@@ -18,7 +18,7 @@ import (
 const (
 	noteWaiting  = objects.Waiting
 	noteLocked   = objects.Waiting + staysLocked
-	noteDisabled = objects.Waiting + ", but disabled by the import"
+	noteDisabled = vos.NoteDisabledAccount
 	noteMoving   = vos.NoteMoving + " after payment %d"
 	staysLocked  = ", and stays locked afterwards"
 )
@@ -81,7 +81,8 @@ func (p *Plan) addAccount(r *row) *account {
 		"locked": locked || !a.carrier, // a carrier serves both switches during the migration
 	}
 	a.whenDisabled = map[string]any{"locked": true, "note": noteDisabled}
-	if locked {
+	a.keepLock = a.carrier
+	if locked && !a.carrier {
 		a.settings["note"] = noteLocked
 	}
 	if credit := r.get("limitmoney"); !a.carrier {
@@ -125,11 +126,12 @@ func (p *Plan) findReseller(a *account) {
 // restrict calls. checkSystem also returns the ID of the number list that all customers need as their blacklist, if any.
 func (p *Plan) checkSystem() (system *subject, blacklist string) {
 	system = p.about("system", "")
+	if p.options.deniesSystemList() { // even if it is empty, because it can grow after customers have moved
+		blacklist = p.numberList(system, value{systemList, systemList})
+	}
 	for _, table := range slices.Sorted(maps.Keys(p.source)) {
 		switch v := (value{column: table}); {
-		case table == systemList && slices.Contains(p.options.Deny, table):
-			blacklist = p.numberList(system, value{table, table})
-		case table == systemList:
+		case table == systemList && !p.options.deniesSystemList():
 			system.doubt(v, "the list may block or exempt its numbers; name it with --deny-list, or accept that it is ignored")
 		case required[table] != "":
 		case listed(harmlessTables, table):

@@ -33,6 +33,9 @@ var required = map[string]string{
 	"e_currentsuite":          "customer_id suiteoderid expiretime",
 }
 
+// companions maps a table to the table without which its lists would look empty, or its orders unpaid.
+var companions = map[string]string{"e_limit_e164_group": "e_limit_e164", "e_suiteorder": "e_currentsuite"}
+
 // These lists hold names and patterns, in the syntax of [path.Match].
 const (
 	// essentialTables exist in every VOS3000 database. A dump without one of them has lost prices or restrictions.

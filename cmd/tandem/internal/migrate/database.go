@@ -62,12 +62,22 @@ func (d *Database) findTables(ctx context.Context) error {
 		d.sizes[r.get("table_name").text] = uint64(r.get("size").float())
 		return nil
 	})
-	for table := range strings.FieldsSeq(essentialTables) {
-		if _, ok := d.sizes[table]; !ok && err == nil {
-			err = fmt.Errorf("table %s not found: check that the dump is complete, and that the user may read all tables", table)
+	needed := strings.Fields(essentialTables)
+	for table, companion := range companions {
+		if d.sizes[table] > 0 {
+			needed = append(needed, companion)
 		}
 	}
-	return err
+	return cmp.Or(err, d.require(needed...))
+}
+
+func (d *Database) require(tables ...string) error {
+	for _, table := range tables {
+		if _, ok := d.sizes[table]; !ok {
+			return fmt.Errorf("table %s not found: check that the dump is complete, and that the user may read all tables", table)
+		}
+	}
+	return nil
 }
 
 // IsCopy reports whether the server is read-only. A running VOS3000 needs a server that it can write to.
@@ -77,8 +87,11 @@ func (d *Database) IsCopy(ctx context.Context) (bool, error) {
 	return state != "0" && state != "OFF", err
 }
 
-// Read reads all configuration tables.
-func (d *Database) Read(ctx context.Context) (Snapshot, error) {
+// Read reads all configuration tables. It fails if the options name a table that does not exist.
+func (d *Database) Read(ctx context.Context, o Options) (Snapshot, error) {
+	if err := d.require(systemList); err != nil && o.deniesSystemList() {
+		return nil, err
+	}
 	s, err := d.read(ctx, slices.Sorted(maps.Keys(required))...)
 	for table := range d.sizes {
 		if err == nil && required[table] == "" && !listed(logTables, table) {

@@ -61,6 +61,9 @@ func (p *Plan) Write(dir string) error {
 		if o.owner != "" {
 			fmt.Fprintf(&doc, "until_moved = '%s'\n", o.owner)
 		}
+		if o.keepLock && !o.disabled {
+			doc.WriteString("keep_lock = true\n")
+		}
 		if o.deck != nil {
 			name := "rates-" + o.id + ".csv"
 			files[name] = o.deck

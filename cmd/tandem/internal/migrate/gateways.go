@@ -49,6 +49,7 @@ func (p *Plan) addGateway(entity string, r *row) *object {
 	o.whenDisabled = map[string]any{"disabled": true, "note": vos.NoteDisabled} // the note keeps panels from enabling it
 	o.settings["disabled"] = code(o.subject, r.get("locktype"), vos.DeviceLocks()) != vos.Lock{}
 	o.describe(r.get("name"), "note", vos.Note(o.name))
+	o.settings["username"] = "" // this also discards the password of an earlier import
 	o.setCode(r.get("rtpforwardtype"), "media", vos.MediaModes())
 	return o
 }
@@ -111,6 +112,7 @@ func (p *Plan) addRoutingGateways() {
 	settings := p.source.by("e_gatewayroutingsetting", "gatewayrouting_id")
 	for _, r := range p.source["e_gatewayrouting"] {
 		o := p.addGateway("routing gateway", r)
+		o.keepLock = true
 		s := o.device(r, settings)
 		o.carrier(r.get("clearingcustomer_id"))
 		o.prefixes(r.get("prefix"))
@@ -138,9 +140,10 @@ func (o *object) carrier(v value) {
 		return
 	}
 	if p := o.plan; p.byID[core.Subject{Kind: core.SubjectAccount, ID: noCarrier}] == nil {
-		p.add("account", noCarrier).settings = map[string]any{"type": client.AccountCarrier, "currency": p.options.Currency}
+		a := p.add("account", noCarrier)
+		a.owner, a.settings = noCarrier, map[string]any{"type": client.AccountCarrier, "currency": p.options.Currency, "note": noteWaiting}
 	}
-	o.settings["account"] = noCarrier
+	o.owner, o.settings["account"] = noCarrier, noCarrier
 }
 
 func (o *object) prefixes(v value) {
@@ -155,10 +158,12 @@ func (o *object) prefixes(v value) {
 func (o *object) target(r *row) {
 	kind, v := r.get("iptype"), r.get("remoteips")
 	port := o.integer(r.get("signalport"))
+	o.settings["addrs"], o.settings["host"], o.settings["dynamic"] = []any{}, "", false
 	switch o.integer(kind) {
 	case vos.Static:
+		o.settings["register"] = false
 	case vos.Dynamic:
-		o.settings["dynamic"] = true
+		o.settings["register"], o.settings["dynamic"] = false, true
 		if o.registers(r); o.settings["password"] == nil {
 			o.omit(kind, "a dynamic routing gateway needs a password")
 		}
@@ -181,7 +186,6 @@ func (o *object) target(r *row) {
 			addrs[i] = fmt.Sprintf("%s:%d", host, port)
 		}
 	}
-	o.settings["addrs"], o.settings["host"] = []any{}, ""
 	if len(addrs) == 0 || o.try("addrs", addrs) != nil && (len(addrs) > 1 || o.try("host", addrs[0]) != nil) {
 		o.omit(v, "the gateway needs IP addresses or one host name, and a valid port")
 	}
@@ -211,13 +215,19 @@ func (o *object) routeLimits(s *row) {
 // join puts a routing gateway into its groups.
 func (o *object) join(v value) {
 	o.settings["group"] = ""
-	for i, g := range o.groups(v) {
+	groups := o.groups(v)
+	for i, g := range groups {
 		if i == 0 {
 			o.settings["group"] = g.id
 			continue
 		}
 		if g.lines > 0 {
 			o.doubt(v, fmt.Sprintf("a gateway can share the call limit of only one group; if accepted, %q does not limit it", g.name))
+		}
+		for _, d := range o.plan.options.Cluster.denials {
+			if d.misses(o.id, groups[0].id, g.id) {
+				o.fail(v, fmt.Sprintf("%s denies the group %q but could use this gateway: add %s to its routes in Tandem", d.device, g.name, o.id))
+			}
 		}
 		if !o.omitted {
 			g.others = append(g.others, o.id)

@@ -15,6 +15,12 @@ import (
 // systemList is the table of numbers that applies to all calls. It is treated as a number group with the same name.
 const systemList = "e_system_limit_e164"
 
+// listMemo precedes the names of the groups in the memo of a number list, so that later imports can update the list.
+const listMemo = "VOS3000 groups: "
+
+// listName returns the name of the list of some groups. The prefix avoids the special lists, such as "emergency".
+func listName(groups string) string { return "list-" + groups }
+
 // numberGroup is a translated group of complete numbers. A large group is divided into several Tandem groups.
 type numberGroup struct{ parts []*object }
 
@@ -25,8 +31,11 @@ func (p *Plan) addNumberGroups() {
 		s.rest(r)
 		p.addNumberGroup(s, members[r.get("id").text])
 	}
-	if slices.Contains(p.options.Deny, systemList) {
+	if p.options.deniesSystemList() {
 		p.addNumberGroup(p.about("number group", systemList), p.source[systemList])
+	}
+	for _, groups := range p.options.Cluster.lists {
+		p.numberList(p.about("number list", listName(groups)), value{"e_limit_e164_group.name", groups})
 	}
 }
 
@@ -76,11 +85,12 @@ func (p *Plan) numberList(user *subject, v value) string {
 			ids = append(ids, part.id)
 		}
 	}
-	name := "list-" + v.text // the prefix avoids the special lists, such as "emergency"
+	name := listName(v.text)
 	list := p.byID[core.Subject{Kind: core.SubjectNumberList, ID: vos.ID(name)}]
 	if list == nil {
 		list = p.add("number list", name)
 		list.set(v, "groups", ids)
+		list.set(v, "memo", listMemo+v.text)
 	}
 	if list.disabled {
 		user.fail(v, "the number groups do not fit into one list")

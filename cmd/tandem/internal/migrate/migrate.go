@@ -23,13 +23,16 @@ import (
 	"tandem/node/client/vos"
 )
 
-// Options holds the facts that only the operator knows.
+// Options holds the facts that the database does not show.
 type Options struct {
 	Currency string   // ISO 4217 code of all amounts
 	Accept   []string // TABLE, TABLE.COLUMN or TABLE.COLUMN=VALUE of findings that shall not disable their objects
 	// Allow and Deny name the number groups and gateway groups that serve as allow lists and as deny lists.
 	Allow, Deny []string
+	Cluster     Cluster
 }
+
+func (o *Options) deniesSystemList() bool { return slices.Contains(o.Deny, systemList) }
 
 // Check returns an error that names an invalid option.
 func (o *Options) Check() error {
@@ -104,6 +107,7 @@ type object struct {
 	settings     map[string]any // by path, such as "rules.deny_callee"
 	whenDisabled map[string]any // the settings that disable the object; nil if it must be left out instead
 	omitted      bool           // the cluster would reject the object even if it were disabled
+	keepLock     bool           // the object carries calls before its move, so the lock that the move needs must not reach it
 	deck         []byte         // the rates of a rate table, as CSV
 }
 

@@ -164,7 +164,7 @@ func TestRatesNeverFallBack(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	d := Database{sizes: map[string]uint64{"e_feerate": maxRows + 1}}
-	if _, err := d.Read(t.Context()); !errors.Is(err, errTooLarge) {
+	if _, err := d.Read(t.Context(), Options{}); !errors.Is(err, errTooLarge) {
 		t.Error(err)
 	}
 	p := translated(t, private)
@@ -193,5 +193,17 @@ func TestExpiredPayments(t *testing.T) {
 	x.account.Note = fmt.Sprintf(noteMoving, 1)
 	if err := x.pay(t.Context(), c, 1+ledger.MaxPayments/4); err == nil || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("an old move was resumed: %v", err)
+	}
+}
+
+func TestRecheck(t *testing.T) {
+	paid := client.PaymentRecord{Number: 1, Amount: 90_000_000}
+	x := transfer{departure: departure{balance: -100_000}}
+	if err := x.compare(paid); !strings.Contains(fmt.Sprint(err), "book -0.10") {
+		t.Errorf("a late fee after the balance was set to zero: %v", err)
+	}
+	paid.UndoneBy, x.balance = 2, paid.Amount
+	if err := x.compare(paid); !strings.Contains(fmt.Sprint(err), "reversed") {
+		t.Errorf("a reversed transfer: %v", err)
 	}
 }

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,10 +55,14 @@ func Move(ctx context.Context, d *Database, c *client.Client, names []string, o 
 	if err != nil {
 		return nil, err
 	}
+	moved, err := departed(ctx, c)
+	if err != nil {
+		return nil, err
+	}
 	var transfers []*transfer
 	for _, from := range departures {
 		t := &transfer{departure: from}
-		if err := t.prepare(ctx, c, s, transfers, o); err != nil {
+		if err := cmp.Or(t.checkIdentity(moved), t.prepare(ctx, c, s, transfers, o)); err != nil {
 			return nil, fmt.Errorf("nothing was moved: account %q: %w", t.name, err)
 		}
 		transfers = append(transfers, t)
@@ -74,7 +79,7 @@ func Move(ctx context.Context, d *Database, c *client.Client, names []string, o 
 				return out, fmt.Errorf("the move of account %q is unfinished, and can safely be repeated: %w", t.name, err)
 			}
 			if t.account.Locked {
-				result = "moved, but still locked because it was locked at the import"
+				result = "moved, but still locked because it was locked at the import or in Tandem"
 			}
 		}
 		out = append(out, Moved{t.name, t.account.ID, t.balance, result})
@@ -140,13 +145,17 @@ func hasMoved(note string) bool {
 // compare checks that VOS3000 has booked nothing since the account moved, except for setting the balance to zero.
 func (t *transfer) compare(paid client.PaymentRecord) error {
 	switch {
+	case paid.UndoneBy != 0:
+		return fmt.Errorf("its transfer of %s, payment %d, has been reversed, and VOS3000 shows %s: check its ledger", paid.Amount, paid.Number, t.balance)
 	case t.balance == 0 || t.balance == paid.Amount:
 		return nil
 	case paid.Number == 0:
 		return fmt.Errorf("its note in Tandem does not say that it waits to move, and no recent payment has transferred its balance of %s: check its ledger", t.balance)
 	}
-	return fmt.Errorf("it has moved with %s, but VOS3000 now shows %s: book the difference of %s in Tandem once, and set the balance in VOS3000 to zero",
-		paid.Amount, t.balance, t.balance-paid.Amount)
+	// The balance alone does not show whether it was set to zero in between.
+	return fmt.Errorf("payment %d has transferred %s, but VOS3000 now shows %s: if you have already set the balance there to zero, "+
+		"book %[3]s in Tandem; otherwise book the difference of %s; then set the balance in VOS3000 to zero",
+		paid.Number, paid.Amount, t.balance, t.balance-paid.Amount)
 }
 
 // run moves the account. The first change of the note fixes the reference of the payment, so that every run uses the
@@ -157,7 +166,7 @@ func (t *transfer) run(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if rest, waits := strings.CutPrefix(t.account.Note, noteWaiting); waits {
-		if err := t.patch(ctx, c, client.Patch{"note": fmt.Sprintf(noteMoving, newest.Number) + rest}); err != nil {
+		if err := t.patch(ctx, c, client.Patch{"note": vos.WithRow(fmt.Sprintf(noteMoving, newest.Number), t.row) + rest}); err != nil {
 			return err
 		}
 	}
@@ -167,11 +176,15 @@ func (t *transfer) run(ctx context.Context, c *client.Client) error {
 	if err := t.fees.Apply(ctx, c, objects.Options{}); err != nil {
 		return err
 	}
-	note := vos.Note(t.name)
+	note := vos.WithRow(vos.Note(t.name), t.row)
 	if len(note) > int(core.LongText.Max) || schema.CheckText(note) != nil {
-		note = ""
+		note = vos.WithRow("", t.row)
 	}
-	return t.patch(ctx, c, client.Patch{"note": note, "locked": strings.HasSuffix(t.account.Note, staysLocked)})
+	locked := strings.HasSuffix(t.account.Note, staysLocked)
+	if t.carrier { // a carrier is not locked for the move, so its lock has another reason
+		locked = t.account.Locked
+	}
+	return t.patch(ctx, c, client.Patch{"note": note, "locked": locked})
 }
 
 // pay books the balance, unless an earlier run has booked it. The last argument is the cluster's newest payment.

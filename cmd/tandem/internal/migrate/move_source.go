@@ -110,6 +110,7 @@ func agentsOf(r *row, accounts map[string]*row) (above []*row) {
 }
 
 // prepareFees translates the account's recurring fees. A subscription starts when its paid period in VOS3000 ends.
+// A package that is bought once is ordered only if VOS3000 cannot have charged it yet.
 func (t *transfer) prepareFees(ctx context.Context, c *client.Client, s Snapshot, dropPeriods bool) error {
 	p, now := newPlan(s, Options{}), time.Now().UTC().Format(time.RFC3339)
 	account, paidUntil := p.about("account", t.name), map[string]string{}
@@ -122,12 +123,17 @@ func (t *transfer) prepareFees(ctx context.Context, c *client.Client, s Snapshot
 	}
 	for _, r := range s.by("e_suiteorder", "customer_id")[t.row] {
 		o := p.subscription(t.account.ID, r)
-		start := max(account.date(r.get("availabletime")), paidUntil[r.get("id").text])
+		end, paid := paidUntil[r.get("id").text]
+		start := max(account.date(r.get("availabletime")), end)
 		if until := account.date(r.get("expiretime")); until != "" && until <= max(start, now) {
 			continue
 		}
-		if _, _, err := c.Package(ctx, vos.ID(packageID(r.get("suite_id")))); err != nil {
+		bought, _, err := c.Package(ctx, vos.ID(packageID(r.get("suite_id"))))
+		if err != nil {
 			return fmt.Errorf("read the imported package: %w", err)
+		}
+		if cmp.Or(bought.Period, "once") == "once" && (paid || start <= now) {
+			continue
 		}
 		o.settings["start"] = start
 		t.fees.Objects = append(t.fees.Objects, objects.Object{Entity: o.entity, ID: o.id, Settings: o.settings})

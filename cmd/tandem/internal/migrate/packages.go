@@ -18,6 +18,7 @@ func (p *Plan) addPackages() {
 		id := r.get("id")
 		o := p.add("package", packageID(id))
 		p.packages[id.text] = o
+		o.settings = map[string]any{"validity": int64(0), "time": int64(0), "increment": int64(0), "prefixes": []any{}, "hours": ""}
 		o.settings["name"], o.settings["currency"] = o.shortName(r.get("name")), p.options.Currency
 		o.set(r.get("rentfee"), "price", o.amount(r.get("rentfee")).String())
 		o.set(r.get("giftmoney"), "gift", o.amount(r.get("giftmoney")).String())
@@ -53,8 +54,7 @@ func (o *object) talkTime(r *row) {
 	o.check(r.get("prefix"), err)
 	o.set(r.get("prefix"), "prefixes", prefixes)
 	switch from, to := o.integer(r.get("starttime")), o.integer(r.get("endtime")); {
-	case from == 0 && to == core.SecondsPerDay:
-		o.settings["hours"] = ""
+	case from == 0 && to == core.SecondsPerDay: // all day
 	case from < 0 || from >= to || to > core.SecondsPerDay || from%60 != 0 || to%60 != 0:
 		o.fail(r.get("endtime"), "the hours must be whole minutes within one day")
 	default:

@@ -23,8 +23,11 @@ import (
 // side of a rounding tie than the exact fee.
 const tolerance billing.Amount = 1
 
-// Agrees is the cause in a [Sum] of the CDRs whose amounts are equal.
-const Agrees = "agrees"
+// The causes in a [Sum] that are not differences.
+const (
+	Agrees     = "agrees"     // the amounts are equal
+	Unanswered = "unanswered" // the call has no talk time and no charge, so it checks no rate
+)
 
 // Sum adds up the fees or the costs of the CDRs that differ for the same cause.
 type Sum struct {
@@ -33,6 +36,20 @@ type Sum struct {
 	CDRs    int            `json:"cdrs"`
 	VOS3000 billing.Amount `json:"vos3000"`
 	Tandem  billing.Amount `json:"tandem"`
+}
+
+// Differs reports whether the sum counts differences.
+func (s Sum) Differs() bool { return s.Cause != Agrees && s.Cause != Unanswered }
+
+// Unchecked returns the names of the accounts' rate tables with which [Plan.Prove] has priced no CDR.
+func (p *Plan) Unchecked() (names []string) {
+	for _, a := range p.accounts {
+		if a.rates != nil && !a.rates.checked && !a.omitted {
+			names = append(names, a.rates.name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Prove prices the CDRs of the newest days with the plan's rate decks and the cluster's billing parameters. It writes
@@ -58,7 +75,7 @@ func (p *Plan) Prove(ctx context.Context, d *Database, days int, params core.Par
 			key := [2]string{c.side, cause}
 			sum := sums[key]
 			sums[key] = Sum{c.side, cause, sum.CDRs + 1, sum.VOS3000.Plus(c.theirs), sum.Tandem.Plus(c.ours)}
-			if cause != Agrees {
+			if sums[key].Differs() {
 				err = cmp.Or(err, write(table, r.get("flowno").text, c.side, cause, c.account, r.get("calleee164").text,
 					r.get("holdtime").text, c.prefix, c.theirs.String(), c.ours.String()))
 			}
@@ -113,7 +130,7 @@ func (x *prover) price(r *row, c *charge) (cause string) {
 	get := func(column string) value { return r.get(c.columns + column) }
 	packaged := !get("suitefee").zero() || !get("suitefeetime").zero()
 	if r.get("holdtime").zero() && get("fee").zero() && get("tax").zero() && !packaged {
-		return Agrees
+		return Unanswered
 	}
 	seconds, timeErr := strconv.ParseUint(r.get("holdtime").text, 10, 31)
 	start, startErr := strconv.ParseInt(r.get("starttime").text, 10, 64)
@@ -140,6 +157,7 @@ func (x *prover) price(r *row, c *charge) (cause string) {
 	exact := rate.Cost(talk)
 	rate.Rounding = x.params.Rounding()
 	c.ours = rate.Cost(talk)
+	a.rates.checked = a.rates.checked || !packaged && c.ours != 0
 	switch {
 	case packaged:
 		return "package"

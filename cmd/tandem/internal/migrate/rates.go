@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tandem/billing"
+	"tandem/fsm/core"
 	"tandem/fsm/number"
 	"tandem/node/client"
 	"tandem/node/client/vos"
@@ -20,8 +21,9 @@ import (
 // rateTable is a translated rate group.
 type rateTable struct {
 	*object
-	rates  map[string][]rate // by prefix, in the order of their dates
-	prices priceList         // the deck as the cluster will read it
+	rates   map[string][]rate // by prefix, in the order of their dates
+	prices  priceList         // the deck as the cluster will read it
+	checked bool              // a CDR has been priced with the table
 }
 
 // rate is a row of a rate deck. A rate that is not understood is locked. If it were left out, its calls would get the
@@ -40,11 +42,11 @@ func (p *Plan) addRateTables(areas map[string]string) {
 	for _, g := range p.source["e_feerategroup"] {
 		id, name := g.get("id").text, g.get("name").text
 		if !g.get("isprivate").zero() {
-			if len(current[id])+len(updates[id]) == 0 {
+			name = vos.PrivateTable(id)
+			if len(current[id])+len(updates[id]) == 0 && !p.options.Cluster.tables[name] {
 				p.tables[id] = nil
 				continue
 			}
-			name = "private-" + id
 		}
 		t := &rateTable{object: p.add("rate table", name), rates: map[string][]rate{}}
 		t.rest(g)
@@ -130,11 +132,15 @@ func (s *subject) sections(rows []*row) string {
 // writeDeck encodes the rates in the format of "tandem rate export", and reads them back with the cluster's own reader.
 func (t *rateTable) writeDeck() {
 	t.settings["currency"] = t.plan.options.Currency
-	if len(t.rates) == 0 || t.disabled {
+	if t.disabled {
 		return
 	}
 	t.deck = tabular.AppendCSV(nil, client.RateColumns[:])
 	all := maps.Clone(t.rates)
+	if len(all) == 0 { // without a deck, the table would keep the prices of an earlier import
+		all[""] = []rate{{period: 1, locked: true}}
+		t.report(value{column: "e_feerate"}, notImported, "the group has no rates, so all prefixes are locked")
+	}
 	for _, digit := range strings.Split("0123456789", "") { // a deck cannot have the empty prefix
 		all[digit] = override(all[""], all[digit])
 	}
@@ -163,7 +169,8 @@ func (t *rateTable) writeDeck() {
 	}
 }
 
-// ratesOf returns the rate table of an account, or nil. Private rates are merged with the account's rate group.
+// ratesOf returns the rate table of an account, or nil. Private rates are merged with the account's rate group. An
+// account that has moved keeps its merged table, so that table is updated even if only one of its sources is left.
 func (p *Plan) ratesOf(a *account) *rateTable {
 	find := func(v value) *rateTable {
 		t, ok := p.tables[v.text]
@@ -175,14 +182,18 @@ func (p *Plan) ratesOf(a *account) *rateTable {
 	}
 	v := a.row.get("feerategroupprivate_id")
 	shared, private := find(a.row.get("feerategroup_id")), find(v)
-	if shared == nil || private == nil {
+	name := vos.MergedTable(a.name)
+	inUse := p.options.Cluster.tables[vos.ID(name)] && p.byID[core.Subject{Kind: core.SubjectRateTable, ID: vos.ID(name)}] == nil
+	if (shared == nil || private == nil) && (!inUse || a.disabled) {
 		return cmp.Or(shared, private)
 	}
+	empty := &rateTable{rates: map[string][]rate{}}
+	shared, private = cmp.Or(shared, empty), cmp.Or(private, empty)
 	if p.merged += len(shared.rates); p.merged > maxRows {
 		a.fail(v, fmt.Sprintf("the accounts with private rates need more than %d rates in total", maxRows))
 		return nil
 	}
-	t := &rateTable{object: p.add("rate table", a.name+"-rates"), rates: maps.Clone(shared.rates)}
+	t := &rateTable{object: p.add("rate table", name), rates: maps.Clone(shared.rates)}
 	for prefix, rates := range private.rates {
 		t.rates[prefix] = override(t.rates[prefix], rates)
 	}

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/schema"
 	"tandem/node/client"
+	"tandem/node/client/vos"
 )
 
 // objects creates or updates the objects, one kind at a time. A setting may refer to a kind of object that has not been
@@ -95,7 +96,7 @@ func (a applier) object(o Object, first bool) error {
 	if err != nil {
 		return err
 	}
-	if moved, err := a.moved(o.UntilMoved); err != nil || moved {
+	if moved, err := a.skips(o, old); err != nil || moved {
 		if moved && first {
 			a.report(Step{Kind: o.Entity.Name(), ID: o.ID, Action: Unchanged, Note: "skipped, because the account is not waiting to move"})
 		}
@@ -135,6 +136,25 @@ func (a applier) object(o Object, first bool) error {
 	return err
 }
 
+// skips reports whether an imported object belongs to an account that has moved, in the document or in the cluster.
+func (a applier) skips(o Object, old settings.Object) (bool, error) {
+	moved, err := a.moved(o.UntilMoved)
+	owner := old.Settings.Named("account")
+	if err != nil || moved || o.UntilMoved == "" || owner == nil || owner.String() == o.UntilMoved {
+		return moved, err
+	}
+	return a.moved(owner.String())
+}
+
+// keepsLock reports whether the existing object stays locked or unlocked, whatever the document says.
+func (o Object) keepsLock(old settings.Object) bool {
+	if !o.KeepLock || old.ETag == "" {
+		return false
+	}
+	note := old.Settings.Export()["note"]
+	return note != vos.NoteDisabled && note != vos.NoteDisabledAccount
+}
+
 // moved reports whether an account exists and is not waiting to move. It reports false for an empty ID.
 func (a applier) moved(id string) (bool, error) {
 	if id == "" {
@@ -171,6 +191,10 @@ func (o Object) over(old settings.Object) (named schema.Fields, on []client.Cond
 			all[n] = true
 		}
 		given["numbers"], on = slices.Collect(maps.Keys(all)), []client.Condition{client.IfMatch(old.ETag)}
+	}
+	if o.keepsLock(old) {
+		delete(given, "locked")
+		delete(given, "disabled")
 	}
 	if o.UntilMoved != "" { // the account may move between the check and the write
 		on = []client.Condition{client.IfMatch(old.ETag)}

@@ -53,7 +53,10 @@ type Object struct {
 	Rates     []byte // content of RatesFile
 	// UntilMoved names an account. If it is set, the object is applied only while that account does not exist or its note
 	// starts with [Waiting]. An imported file therefore cannot lock or change a customer that has moved to this cluster.
+	// The same applies to the account that owns the object in the cluster.
 	UntilMoved string
+	// KeepLock leaves the settings "locked" and "disabled" of an existing object unchanged, unless an import has disabled it.
+	KeepLock bool
 }
 
 // Waiting starts the note of an imported account whose balance has not been transferred yet.
@@ -86,6 +89,7 @@ func (o *Object) Describe(d *schema.Description) {
 		schema.Add(d, 3, "rates_from", &o.RatesFrom, anyText, "The date or time at which the rate deck takes effect")
 	}
 	schema.Add(d, 4, "until_moved", &o.UntilMoved, anyText, "Skip the object after this account has moved from VOS3000")
+	schema.Add(d, 5, "keep_lock", &o.KeepLock, schema.Bool, "Neither lock nor unlock the object if it exists")
 }
 
 // Describe implements [schema.Record].
