@@ -40,7 +40,7 @@ func TestPanelHasTheRightsOfItsToken(t *testing.T) {
 	p.expect("Pay", payAcme, -90002, "reseller")
 
 	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", client.Patch{"note": "call 442079460000"}))
-	p.useToken(client.TokenSettings{Role: client.RoleOperator, HideNumbers: true})
+	p.useToken(client.TokenSettings{Role: client.RoleBilling, HideNumbers: true})
 	p.expect("ModifyGatewayMapping", p.edited("GetGatewayMapping", `{}`, `{"capacity":5}`), -90002, "number")
 
 	id := p.useToken(client.TokenSettings{Role: client.RoleBilling, Networks: []string{"192.0.2.1"}})
