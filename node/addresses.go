@@ -47,7 +47,7 @@ func (n *Node) newFailover() *failover.Agent {
 		},
 		Announced: func(ctx context.Context) {
 			n.replica.Changes.Lost()
-			n.firstToken(ctx)
+			n.bootstrap(ctx)
 		},
 	}, n.listeners)
 }

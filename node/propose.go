@@ -9,7 +9,6 @@ import (
 	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm"
-	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/call"
@@ -112,32 +111,4 @@ func (b box) Put(body core.Body, since time.Time) error {
 		return err
 	}
 	return b.put(encoded, since)
-}
-
-// firstToken sets up a new cluster, which it recognises by the absence of API tokens. It activates the newest feature
-// level, and stores the administrator's user and token.
-func (n *Node) firstToken(ctx context.Context) {
-	if n.opts.FirstToken.ID == "" || n.opts.Witness {
-		return
-	}
-	var tokens []access.Token
-	n.replica.View(func(s *fsm.State) { tokens = s.Access.Tokens("", 1) })
-	if len(tokens) > 0 {
-		return
-	}
-	// Enable the newest features at once, because a new cluster does not need to stay compatible with older versions.
-	r, err := n.proposer.Propose(ctx, cluster.PriorityStart, "", &fsm.RaiseFeatureLevel{Level: n.opts.Features.Newest()})
-	if err != nil || r.Code != core.OK {
-		n.log.Warn("raising the feature level failed", "code", r.Code, "detail", r.Detail, "err", err)
-	}
-	if n.opts.FirstPassword != "" {
-		admin := &access.User{ID: "admin", Role: "admin", Password: n.opts.FirstPassword}
-		if r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/user", &fsm.Put{Record: admin}); err != nil || r.Code != core.OK {
-			n.log.Warn("storing the first user failed", "code", r.Code, "detail", r.Detail, "err", err)
-		}
-	}
-	r, err = n.proposer.Propose(ctx, cluster.PriorityStart, "bootstrap/"+n.opts.FirstToken.ID, &fsm.Put{Record: &n.opts.FirstToken})
-	if err != nil || r.Code != core.OK {
-		n.log.Warn("storing the first token failed", "code", r.Code, "detail", r.Detail, "err", err)
-	}
 }
