@@ -38,6 +38,7 @@ func TestMigrationWithChanges(t *testing.T) {
 		{"grown list", migration.grownList},
 		{"denied group", migration.deniedGroup},
 		{"emptied rates", migration.emptiedRates},
+		{"reassigned gateway", migration.reassignedGateway},
 		{"renamed account", migration.renamedAccount},
 		{"unanswered calls", migration.unansweredCalls},
 		{"locked routes", migration.lockedRoutes},
@@ -121,13 +122,21 @@ func (m migration) deniedGroup() {
 }
 
 func (m migration) emptiedRates() {
-	m.db.exec("DELETE FROM e_feerate WHERE feerategroup_id IN (9, 20)")
+	m.db.exec("DELETE FROM e_feerate WHERE feerategroup_id IN (2, 9, 20)")
 	m.update()
+	m.has("/accounts", "carrier", `"rate_table":"vos`, false)
 	for table, prefix := range map[string]string{"费率 9": "49", "c6-rates": "33"} {
 		if rates := m.must("rate", "export", vos.ID(table)); strings.Contains(rates, "\n"+prefix+",") {
 			m.t.Errorf("%s still has a price for %s", table, prefix)
 		}
 	}
+}
+
+func (m migration) reassignedGateway() {
+	m.db.exec("UPDATE e_gatewaymapping SET customer_id = 9 WHERE id = 7")
+	m.update()
+	m.lock("c9")
+	m.move(`g7 belongs to account "c7"`, "c9")
 }
 
 func (m migration) renamedAccount() {

@@ -60,7 +60,7 @@ func (p *Plan) addAccounts() {
 	for _, a := range all {
 		if a.rates != nil && a.rates.disabled {
 			a.fail(a.row.get("feerategroup_id"), "the rate table is disabled")
-		} else if a.rates != nil {
+		} else if a.rates != nil && (!a.carrier || len(a.rates.rates) > 0) { // an empty table would lock a carrier's routes
 			a.settings["rate_table"] = a.rates.id
 		}
 		p.findReseller(a)

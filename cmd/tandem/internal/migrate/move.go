@@ -128,6 +128,9 @@ func (t *transfer) prepare(ctx context.Context, c *client.Client, s Snapshot, be
 			return fmt.Errorf("its reseller %q pays for its calls and has not moved: name the reseller too", t.reseller)
 		}
 	}
+	if err := t.checkDevices(ctx, c, s); err != nil {
+		return err
+	}
 	return t.prepareFees(ctx, c, s, o.DropPeriods)
 }
 

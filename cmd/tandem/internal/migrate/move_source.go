@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/objects"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
 	"tandem/node/client"
 	"tandem/node/client/vos"
@@ -49,7 +51,7 @@ func (d *Database) settled(ctx context.Context, names []string, wait time.Durati
 }
 
 func (d *Database) departures(ctx context.Context, names []string) (s Snapshot, out []departure, err error) {
-	if s, err = d.read(ctx, "e_customer", "e_gatewayrouting", "e_phone", "e_suiteorder", "e_currentsuite"); err != nil {
+	if s, err = d.read(ctx, "e_customer", "e_gatewaymapping", "e_gatewayrouting", "e_phone", "e_suiteorder", "e_currentsuite"); err != nil {
 		return nil, nil, err
 	}
 	byRow, byID := map[string]*row{}, map[string][]*row{}
@@ -109,6 +111,25 @@ func agentsOf(r *row, accounts map[string]*row) (above []*row) {
 	}
 }
 
+// checkDevices fails if one of the account's gateways or phones would charge its calls to another account in Tandem.
+func (t *transfer) checkDevices(ctx context.Context, c *client.Client, s Snapshot) error {
+	for _, kind := range []struct{ entity, table, column string }{{"mapping gateway", "e_gatewaymapping", "name"}, {"phone", "e_phone", "e164"}} {
+		for _, r := range s.by(kind.table, "customer_id")[t.row] {
+			id := vos.ID(r.get(kind.column).text)
+			device, err := settings.Of(c, fsm.EntityNamed(kind.entity)).Get(ctx, id)
+			if id == "" || cli.IsNotFound(err) { // the import has left it out
+				continue
+			} else if err != nil {
+				return fmt.Errorf("read the imported %s: %w", kind.entity, err)
+			}
+			if owner := device.Settings.Named("account").String(); owner != t.account.ID {
+				return fmt.Errorf("its %s %s belongs to account %q in Tandem: change its account there, then import and apply again", kind.entity, id, owner)
+			}
+		}
+	}
+	return nil
+}
+
 // prepareFees translates the account's recurring fees. A subscription starts when its paid period in VOS3000 ends.
 // A package that is bought once is ordered only if VOS3000 cannot have charged it yet.
 func (t *transfer) prepareFees(ctx context.Context, c *client.Client, s Snapshot, dropPeriods bool) error {
@@ -143,10 +164,8 @@ func (t *transfer) prepareFees(ctx context.Context, c *client.Client, s Snapshot
 		if len(fees) == 0 {
 			continue
 		}
-		if phone, _, err := c.Phone(ctx, id); err != nil {
+		if _, _, err := c.Phone(ctx, id); err != nil {
 			return fmt.Errorf("read the imported phone: %w", err)
-		} else if phone.Account != t.account.ID {
-			return fmt.Errorf("its phone %s belongs to account %q in Tandem: import and apply again", id, phone.Account)
 		}
 		t.fees.Objects = append(t.fees.Objects, objects.Object{Entity: fsm.EntityNamed("phone"), ID: id, Settings: fees})
 	}
