@@ -151,6 +151,7 @@ func TestPanelGateways(t *testing.T) {
 	p.expect("GetGatewayMapping", `{"names":["acme-in"]}`, 0, `"448,449","calloutCalleePrefixesAllow":false`, `"remoteIps":"192.0.2.11"`)
 	p.expect("ModifyGatewayMapping", p.edited("GetGatewayMapping", `{}`, `{"calloutCalleePrefixes":""}`), 0)
 	p.expect("ModifyGatewayMapping", `{"name":"acme-in","calloutCalleePrefixesAllow":false}`, -10124, "empty list")
+	p.expect("ModifyGatewayMapping", `{"name":"acme-in","calloutCalleePrefixes":"","calloutCalleePrefixesAllow":true}`, 0)
 }
 
 // A change of any field that a panel can read is either applied or rejected.

@@ -223,7 +223,7 @@ func (p party) translateFilter(e edit) {
 	}
 	allow, deny, err := vos.Filter(text, allowed)
 	e.check(p.listField, err)
-	if len(p.allow)+len(p.deny)+len(allow)+len(deny) == 0 {
+	if !allowed && len(p.allow)+len(p.deny)+len(allow)+len(deny) == 0 {
 		e.check(flag, errors.New("cannot be stored for an empty list, which restricts nothing: send it with the first prefixes"))
 	}
 	e.patch["allow_"+p.name], e.patch["deny_"+p.name] = allow, deny
