@@ -24,7 +24,7 @@ type balanceScan struct {
 func (c *Checker) lookAtBusiness(scan *balanceScan) {
 	var incidents, poor, unmatched, emergencies []alarm.Alarm
 	now := c.Node.LogTime()
-	c.Node.View(func(s *fsm.State) {
+	current := c.viewCurrent(func(s *fsm.State) {
 		incidents, poor, unmatched = fraudAlarms(s.Fraud.Incidents(now)), qualityAlarms(s), paymentAlarms(s)
 		incidents = shortened(s, alarm.Fraud, incidents, alarm.MaxOfKind)
 		emergencies = shortened(s, alarm.Emergency, emergencyAlarms(s), alarm.MaxOfKind)
@@ -35,6 +35,9 @@ func (c *Checker) lookAtBusiness(scan *balanceScan) {
 		})
 		scan.found = shortened(s, alarm.Balance, scan.found, min(int(s.Params().LowBalances), alarm.MaxOfKind))
 	})
+	if !current {
+		*scan = balanceScan{}
+	}
 	c.Alarms.Report(alarm.Fraud, incidents...)
 	c.Alarms.Report(alarm.Emergency, emergencies...)
 	c.Alarms.Report(alarm.Quality, poor...)

@@ -92,6 +92,7 @@ type Checker struct {
 // Check runs the checks on this node, the other nodes, gateways, phones and accounts, and reports any problems to
 // c.Alarms. Calls that lose money are checked separately, by [Checker.CheckLosses].
 func (c *Checker) Check(context.Context) {
+	c.lookAtBusiness(&c.balances)
 	st := c.Cluster.Status()
 	self := string(c.Node.ID())
 	c.Alarms.Report(alarm.Disk, c.diskAlarm(&st)...)
@@ -127,17 +128,8 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Clock, clock...)
 	c.Alarms.Report(alarm.Time, c.timeAlarm()...)
 	c.Alarms.Report(alarm.Records, records...)
-	// A node that is still replaying its log would report problems that have long been solved.
-	if c.Failover.Announced() {
-		c.checkState()
-	}
-}
-
-// checkState reports the problems that the replicated state shows.
-func (c *Checker) checkState() {
-	c.lookAtBusiness(&c.balances)
 	var away, zones, logins, silent, unheard []alarm.Alarm
-	c.Node.View(func(s *fsm.State) {
+	c.viewCurrent(func(s *fsm.State) {
 		away, logins, silent, unheard = awayAlarms(s), loginAlarms(s), c.gatewayAlarms(s), phoneAlarms(s)
 		zones = zoneAlarms(s.Members.Zones())
 	})
@@ -148,12 +140,22 @@ func (c *Checker) checkState() {
 	c.Alarms.Report(alarm.Gateway, silent...)
 }
 
+// viewCurrent reads the replicated state, unless this node has yet to catch up. An old state would show problems that
+// have long been solved. It reports whether it has called read.
+func (c *Checker) viewCurrent(read func(*fsm.State)) bool {
+	current := c.Failover.Announced()
+	if current {
+		c.Node.View(read)
+	}
+	return current
+}
+
 // commandAlarms returns an alarm if this node's replica has paused, and one for each piece of work that was skipped.
 func (c *Checker) commandAlarms(st *cluster.Status) (out []alarm.Alarm) {
 	if st.Paused != nil {
 		out = append(out, alarm.Alarm{Subject: st.ID, Text: "has paused: " + st.Paused.Error(), Meaning: "the node takes no new calls and makes no changes"})
 	}
-	c.Node.View(func(s *fsm.State) {
+	c.viewCurrent(func(s *fsm.State) {
 		for _, f := range s.Failures() {
 			text := fmt.Sprintf("was skipped in log entry %d (failures: %d)", f.Index, f.Count)
 			if s.At() < f.Until {

@@ -50,7 +50,7 @@ func (c *Checker) CheckLosses(ctx context.Context) {
 // sumInBase adds up amounts in different currencies after converting them to the base currency. The sum is 0 if a
 // missing exchange rate leaves the amounts in more than one currency.
 func (c *Checker) sumInBase(amounts map[string]billing.Amount, at core.Time) (sum billing.Amount, currency string) {
-	c.Node.View(func(s *fsm.State) {
+	c.viewCurrent(func(s *fsm.State) {
 		for from, amount := range amounts {
 			amount, to := s.Rates.InBase(amount, from, at)
 			if currency != "" && currency != to {
