@@ -45,10 +45,7 @@ func (n *Node) newFailover() *failover.Agent {
 		Commit: func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 			return n.proposer.commit(ctx, class, key, body) // n.proposer is not set yet when this closure is created
 		},
-		Announced: func(ctx context.Context) {
-			n.replica.Changes.Lost()
-			n.bootstrap(ctx)
-		},
+		Announced: func() { n.replica.Changes.Lost() },
 	}, n.listeners)
 }
 

@@ -17,7 +17,7 @@ const bootstrapRetry = time.Second
 // bootstrap sets up a new cluster, which it recognises by the absence of API tokens. It activates the newest feature
 // level, and stores the administrator's user and token.
 func (n *Node) bootstrap(ctx context.Context) {
-	if n.opts.FirstToken.ID == "" || n.opts.Witness {
+	if n.opts.FirstToken.ID == "" || n.opts.Witness || n.failover.AwaitAnnounced(ctx) != nil {
 		return
 	}
 	// Enable the newest features at once, because a new cluster does not need to stay compatible with older versions.
@@ -30,10 +30,10 @@ func (n *Node) bootstrap(ctx context.Context) {
 	commitInOrder(ctx, n.log, steps, func(step core.Command) (fsm.Result, error) {
 		var tokens []access.Token
 		n.replica.View(func(s *fsm.State) { tokens = s.Access.Tokens("", 1) })
-		if len(tokens) > 0 || !n.failover.Announced() { // the node's next announcement starts again
+		if len(tokens) > 0 {
 			return fsm.Result{}, nil
 		}
-		return n.proposer.commit(ctx, cluster.PriorityStart, step.Key, step.Body)
+		return n.proposer.Propose(ctx, cluster.PriorityStart, step.Key, step.Body)
 	})
 }
 

@@ -51,6 +51,11 @@ func (g *group) goCritical(name string, part func(context.Context) error) {
 	})
 }
 
+// once starts a goroutine that calls work. The group keeps running when work returns.
+func (g *group) once(name string, work func(context.Context)) {
+	g.wg.Go(func() { _ = contain.Do(g.log, name, func() { work(g.ctx) }) })
+}
+
 // every starts a goroutine that calls work repeatedly, with a pause of about one period before each call.
 func (g *group) every(period time.Duration, work func(context.Context)) {
 	g.wg.Go(func() {

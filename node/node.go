@@ -256,6 +256,7 @@ func (n *Node) Run(ctx context.Context) error {
 	core.goCritical("cluster", n.cluster.Run)
 	edge.run("awake", n.awake.run)
 	edge.goCritical("incarnation", n.failover.Run)
+	edge.once("bootstrap", n.bootstrap)
 	edge.run("wrong state", n.replaceState)
 	edge.goCritical("reconciliation", n.reconcile)
 	n.runAdmission(edge)

@@ -38,7 +38,7 @@ type Config struct {
 	State      State
 	Commit     func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 	CommitWait time.Duration               // how long an INVITE waits for its commit
-	Announced  func(context.Context)       // called when the node's NodeUp has been committed and applied locally
+	Announced  func()                      // called when the node's NodeUp has been committed and applied locally
 	Opened     func()                      // called when a service address is open
 	LeaveAll   func(context.Context) error // asks the goroutine that runs SyncAddresses to release all addresses
 	Link       func() address.LinkState    // returns the state of the links that carry the node's calls

@@ -68,7 +68,7 @@ func (f *Agent) announce(ctx context.Context) error {
 			f.incarnation.Store(up.Incarnation)
 			f.cluster.Announced()
 			f.log.Info("node announced to the cluster", "incarnation", up.Incarnation, "index", index)
-			f.cfg.Announced(ctx)
+			f.cfg.Announced()
 			return nil
 		}
 		if ctx.Err() != nil {
