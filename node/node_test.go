@@ -220,6 +220,10 @@ func (l *lab) announced() {
 	for i := range l.nodes {
 		l.eventually("node serves", l.nodes[i].Serving)
 	}
+	l.eventually("the first token", func() (stored bool) {
+		l.nodes[0].View(func(s *fsm.State) { stored = len(s.Access.Tokens("", 1)) > 0 })
+		return stored
+	})
 	l.catchUp(l.nodes[0].Cluster().Applied())
 }
 

@@ -42,7 +42,6 @@ func TestPanelPaysThroughLeaderChange(t *testing.T) {
 	if err := os.WriteFile(tokenFile, []byte(l.token+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l.eventually("the first token", func() bool { return strings.Contains(postText(url+"GetAllCustomers", `{}`), ok) })
 	expect("CreateCustomer", `{"account":"acme"}`, ok)
 
 	var panels sync.WaitGroup
