@@ -187,8 +187,10 @@ var (
 	errStarting = errors.New("the node is starting and has not joined the cluster yet")
 	errNoLease  = errors.New("the node has no lease: it cannot reach a majority of the voters")
 	errStalled  = errors.New("the cluster commits nothing: a majority of the voters cannot store new entries")
-	errDraining = errors.New("the node is draining")
 )
+
+// ErrDraining means that a healthy node accepts no calls because it is being drained or has been drained.
+var ErrDraining = errors.New("the node is draining")
 
 // Ready returns nil if the node accepts calls, or else an error that explains why it does not.
 func (f *Agent) Ready() error {
@@ -202,7 +204,7 @@ func (f *Agent) Ready() error {
 	case f.cluster.CommitStalled() > 0:
 		return errStalled
 	case f.draining():
-		return errDraining
+		return ErrDraining
 	}
 	return f.cluster.Paused()
 }

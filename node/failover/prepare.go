@@ -76,7 +76,7 @@ func (f *Agent) handleMoves() {
 // accepts returns nil if this node accepts an offer, or else the reason why it does not.
 func (f *Agent) accepts(o offer) error {
 	err := f.Ready()
-	if errors.Is(err, errDraining) && (o.why == failing || o.why == undoing) {
+	if errors.Is(err, ErrDraining) && (o.why == failing || o.why == undoing) {
 		err = f.cluster.Paused()
 	}
 	if err != nil {

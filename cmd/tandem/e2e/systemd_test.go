@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"tandem/node/client"
 )
 
 // manager stands in for systemd. It is a socket that receives a node's notifications.
@@ -69,12 +71,7 @@ func (m *manager) await(t *testing.T, text string) {
 func TestSystemd(t *testing.T) {
 	l := newLab(t, "10", "")
 	n := l.nodes[2]
-	n.proc.signal(syscall.SIGTERM, 30*time.Second)
-	m := newManager(t)
-	cmd := exec.Command(l.binary, "serve", "--config", n.file())
-	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+m.path, "WATCHDOG_USEC=1000000")
-	n.proc = launch(t, l.dir, n.name, cmd)
-	m.await(t, "READY=1")
+	m := restartManaged(t, l, 2)
 	if s, _, err := n.api.Status(t.Context()); err != nil || !s.Ready {
 		t.Errorf("it says that it is ready: %+v %v", s, err)
 	}
@@ -88,4 +85,25 @@ func TestSystemd(t *testing.T) {
 	}
 	m.await(t, "STOPPING=1")
 	m.await(t, "EXTEND_TIMEOUT_USEC=")
+}
+
+// An upgrade keeps a node drained while it waits for "systemctl restart", so a drained node must count as started.
+func TestSystemdStartsDrainedNode(t *testing.T) {
+	l := newLab(t, "10", "")
+	if _, _, err := l.api.Cluster().Drain(t.Context(), l.nodes[2].name, client.DrainRequest{Persistent: true}); err != nil {
+		t.Fatal(err)
+	}
+	restartManaged(t, l, 2).await(t, "STATUS=the node is draining")
+}
+
+// restartManaged restarts a node as systemd would, and waits until the node reports that it is ready.
+func restartManaged(t *testing.T, l *lab, i int) *manager {
+	n := l.nodes[i]
+	n.proc.signal(syscall.SIGTERM, 30*time.Second)
+	m := newManager(t)
+	cmd := exec.Command(l.binary, "serve", "--config", n.file())
+	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+m.path, "WATCHDOG_USEC=1000000")
+	n.proc = launch(t, l.dir, n.name, cmd)
+	m.await(t, "READY=1")
+	return m
 }

@@ -11,11 +11,14 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"tandem/node/failover"
 )
 
 // Process is the process whose health a Manager reports.
@@ -80,8 +83,8 @@ func (m *Manager) Run(ctx context.Context, p Process) error {
 		case <-feed:
 			m.feed(ctx, p, interval/4)
 		case <-ready.C:
-			status := "serving"
-			if err := p.Ready(); err != nil {
+			status, err := "serving", p.Ready()
+			if err != nil {
 				status = err.Error()
 			}
 			if status == reported {
@@ -89,7 +92,8 @@ func (m *Manager) Run(ctx context.Context, p Process) error {
 			}
 			reported = status
 			message := "STATUS=" + status
-			if status == "serving" {
+			// An upgrade undrains a node only after "systemctl restart" has returned.
+			if err == nil || errors.Is(err, failover.ErrDraining) {
 				message = daemon.SdNotifyReady + "\n" + message
 			}
 			m.send(message)

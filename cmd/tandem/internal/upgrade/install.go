@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"tandem/node/client"
 )
@@ -54,16 +55,22 @@ func VersionOf(ctx context.Context, program string) (version, fingerprint string
 // maxOutput is how many bytes from the end of a command's output an error includes.
 const maxOutput = 1000
 
+// commandTimeout limits a shell command. "systemctl restart" would wait forever for a node that cannot join its cluster.
+const commandTimeout = 15 * time.Minute
+
 // Command returns a function that runs an operator's shell command for a node. The environment has the node's name in
 // TANDEM_NODE.
 func Command(line string) func(ctx context.Context, node client.Node) error {
 	return func(ctx context.Context, node client.Node) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, commandTimeout, fmt.Errorf("not finished after %v", commandTimeout))
+		defer cancel()
 		cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
+		cmd.WaitDelay = time.Second // a child of the shell may keep the output open
 		cmd.Env = append(os.Environ(), "TANDEM_NODE="+node.Node)
 		out, err := cmd.CombinedOutput()
-		if err != nil {
+		if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 			out = bytes.TrimSpace(out)
-			return fmt.Errorf("%s: %w: %s", line, err, out[max(0, len(out)-maxOutput):])
+			return fmt.Errorf("%s: %w: %s", line, cmp.Or(context.Cause(ctx), err), out[max(0, len(out)-maxOutput):])
 		}
 		return nil
 	}
