@@ -217,6 +217,9 @@ func (c *Control) Pending() int {
 	return max(c.pending.All()-c.cfg.Lookups.Waiting()-c.cfg.Identities.Waiting(), 0) + int(c.mailed.Load())
 }
 
+// Overflowed returns the total number of new calls that were rejected because one of the node's queues was full.
+func (c *Control) Overflowed() uint64 { return c.stats.Get(RefusedPending) + c.stats.Get(RefusedBusy) }
+
 // InDialog reports whether an unparsed message carries a tag that we generated. Only the peers of a call can know such
 // a tag.
 func (c *Control) InDialog(packet []byte) bool {

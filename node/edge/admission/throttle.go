@@ -64,21 +64,22 @@ type Throttle struct {
 
 	// The following fields describe the current measurement interval (see sampleEvery).
 	sampled           time.Time
-	waiting           int // calls waiting at the start of the sample
+	waiting           int    // calls waiting at the start of the sample
+	overflowed        uint64 // total at the start of the sample
 	offered, admitted int
 }
 
 // Admit reports whether there is room for a new call, given the number of calls that are waiting for their first
-// commit. The argument delay is a function that returns the current commit delay, or false if the delay is unknown. It
-// is called at most every 50 ms.
-func (t *Throttle) Admit(now time.Time, waiting int, delay func() (d time.Duration, ok bool)) bool {
+// commit, and the running total of admitted calls that overflowed a later queue. The argument delay is a function that
+// returns the current commit delay, or false if the delay is unknown. It is called at most every 50 ms.
+func (t *Throttle) Admit(now time.Time, waiting int, overflowed uint64, delay func() (d time.Duration, ok bool)) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.free.rate == 0 {
 		t.free.rate = MinThrottled
 	}
 	if now.Sub(t.sampled) >= sampleEvery {
-		t.sample(now, waiting, delay)
+		t.sample(now, waiting, overflowed, delay)
 	}
 	t.offered++
 	switch free := t.free.take(now); {
@@ -110,10 +111,12 @@ func (t *Throttle) full(waiting int) bool {
 }
 
 // sample updates the measurements. The caller must hold mu.
-func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duration, bool)) {
+func (t *Throttle) sample(now time.Time, waiting int, overflowed uint64, delay func() (time.Duration, bool)) {
 	elapsed := now.Sub(t.sampled)
 	weight := min(float64(elapsed)/float64(smoothOver), 1)
-	served := max(float64(t.admitted+t.waiting-waiting), 0) / elapsed.Seconds()
+	// If overflowing calls counted as served, they would widen the window, and ever more calls would overflow.
+	lost := int(overflowed - t.overflowed)
+	served := max(float64(t.admitted+t.waiting-waiting-lost), 0) / elapsed.Seconds()
 	// A temporary stall in processing must not lower the estimated call rate that the node can sustain.
 	if served > t.rate || !t.full(waiting) || t.overloaded(now) {
 		t.rate += weight * (served - t.rate)
@@ -123,7 +126,7 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 	if d, committing := delay(); committing {
 		// The queue of waiting calls fills between commits and shrinks at each commit. To see whether it grows over
 		// time, compare its length only at the samples that follow a commit.
-		if waiting > t.left {
+		if waiting+lost > t.left {
 			t.growing += min(elapsed, 2*sampleEvery)
 		} else {
 			t.growing = max(t.growing-elapsed, 0)
@@ -139,5 +142,5 @@ func (t *Throttle) sample(now time.Time, waiting int, delay func() (time.Duratio
 			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
 	}
-	t.sampled, t.waiting, t.offered, t.admitted = now, waiting, 0, 0
+	t.sampled, t.waiting, t.overflowed, t.offered, t.admitted = now, waiting, overflowed, 0, 0
 }

@@ -8,13 +8,15 @@ import (
 
 // queue serves a fixed number of calls per second, one at a time. Each call then also waits for a commit.
 type queue struct {
-	throttle Throttle
-	now      time.Time
-	capacity float64
-	commit   time.Duration
-	busy     time.Time   // the queue is busy until this time
-	stalled  time.Time   // nothing is committed until this time
-	done     []time.Time // when each waiting call will be finished
+	throttle   Throttle
+	now        time.Time
+	capacity   float64
+	commit     time.Duration
+	busy       time.Time   // the queue is busy until this time
+	stalled    time.Time   // nothing is committed until this time
+	done       []time.Time // when each waiting call will be finished
+	limit      int         // calls that fit into the queue; 0 means any number
+	overflowed uint64
 }
 
 // serve offers calls at the given rate for the given time. It returns the fraction that was rejected. For the second
@@ -27,8 +29,12 @@ func (q *queue) serve(rate float64, length time.Duration) (refused, served float
 			q.done = q.done[1:]
 		}
 		// The queue is in front of the log, so the commit delay does not include the time spent in it.
-		if !q.throttle.Admit(q.now, len(q.done), func() (time.Duration, bool) { return q.commit, q.now.After(q.stalled) }) {
+		if !q.throttle.Admit(q.now, len(q.done), q.overflowed, func() (time.Duration, bool) { return q.commit, q.now.After(q.stalled) }) {
 			refused += 1 / calls
+			continue
+		}
+		if q.limit > 0 && len(q.done) >= q.limit {
+			q.overflowed++
 			continue
 		}
 		wait := max(q.busy.Sub(q.now), q.stalled.Sub(q.now), 0) + time.Duration(float64(time.Second)/q.capacity)
@@ -132,7 +138,7 @@ func (b *batches) serve(rate float64, group int, length time.Duration) (refused,
 		if b.queued+b.writing == 0 {
 			b.done = b.now
 		}
-		if b.throttle.Admit(b.now, b.queued+b.writing, b.takeDelay) {
+		if b.throttle.Admit(b.now, b.queued+b.writing, 0, b.takeDelay) {
 			b.queued++
 		} else {
 			refused += 1 / calls
@@ -182,5 +188,17 @@ func TestThrottleRecoversFromOverload(t *testing.T) {
 	b.serve(0.8*capacity, 1, time.Second)
 	if refused, _ := b.serve(0.8*capacity, 1, 30*time.Second); refused > 0 {
 		t.Errorf("%.3f are rejected after the overload", refused)
+	}
+}
+
+// A call that overflows a later queue costs much more than a call that the throttle rejects.
+func TestThrottleKeepsLaterQueuesFromOverflowing(t *testing.T) {
+	for _, load := range []float64{2, 4, 10} {
+		q := &queue{capacity: 400, limit: 250, now: time.Unix(1000, 0)}
+		q.serve(load*q.capacity, 2*time.Second)
+		before := q.overflowed
+		if _, served, _ := q.serve(load*q.capacity, 10*time.Second); q.overflowed > before || served < 0.95*q.capacity {
+			t.Errorf("load %g: %d calls overflowed, and %.0f per second were served", load, q.overflowed-before, served)
+		}
 	}
 }

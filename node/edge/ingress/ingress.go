@@ -230,7 +230,7 @@ func (f *Filter) withinCallRate(now time.Time) bool {
 // calls are always admitted.
 func (f *Filter) hasCapacity(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
-	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.CommitDelay) || f.urgent(req) {
+	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.Calls.Overflowed(), f.CommitDelay) || f.urgent(req) {
 		return true
 	}
 	f.Admission.Refused(now, admission.Refusal{Source: src, Protocol: protocolOf(req), Reason: core.EndOverload, Status: 503})
