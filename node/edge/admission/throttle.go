@@ -23,8 +23,9 @@ const (
 	// burst would take seconds to serve at the start of an overload.
 	minWindow, maxBurst = 8, 500
 	// growingAfter is how long the queue of waiting calls must be over its limit (see [Throttle]) and still growing
-	// before the node counts as overloaded. Time during which the queue shrinks is subtracted.
-	growingAfter = 300 * time.Millisecond
+	// before the node counts as overloaded. Time during which the queue shrinks is subtracted. It exceeds the time
+	// that a busy node needs to take over the calls of a failed node.
+	growingAfter = time.Second
 	// overAfter is how long a node still counts as overloaded after it last rejected a call. Once this time has passed,
 	// the node accepts bursts of calls again.
 	overAfter = time.Second

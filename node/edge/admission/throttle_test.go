@@ -202,3 +202,17 @@ func TestThrottleKeepsLaterQueuesFromOverflowing(t *testing.T) {
 		}
 	}
 }
+
+// A node that takes over thousands of calls sets up few new calls for a moment, although commits succeed. It then
+// receives the INVITEs that the failed node missed, and from then on the calls of both nodes.
+func TestThrottleBearsATakeover(t *testing.T) {
+	q := &queue{capacity: 1200, commit: 20 * time.Millisecond, now: time.Unix(1000, 0)}
+	q.serve(400, 5*time.Second)
+	q.busy = q.now.Add(600 * time.Millisecond)
+	adopting, _, _ := q.serve(400, 900*time.Millisecond)
+	missed, _, _ := q.serve(7000, 50*time.Millisecond)
+	afterwards, _, _ := q.serve(800, 5*time.Second)
+	if adopting+missed+afterwards > 0 {
+		t.Errorf("rejected: %.3f during the takeover, %.3f of the missed calls, %.3f afterwards", adopting, missed, afterwards)
+	}
+}
