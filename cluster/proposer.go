@@ -21,8 +21,10 @@ const (
 	maxStart = 1000
 	// maxStartAge limits how long PriorityStart commands can queue while the cluster has a leader. Each source of
 	// commands ([Command.Flow]) has its own queue. Once the oldest command in a queue has waited this long, new
-	// commands from that source are rejected.
-	maxStartAge = 250 * time.Millisecond
+	// commands from that source are rejected. A busy node needs most of this time for the backlog after a takeover.
+	maxStartAge = time.Second
+	// commitPause is the time without a commit after which commits count as paused.
+	commitPause = 250 * time.Millisecond
 	// maxUrgent is the maximum number of queued commands in each priority class except PriorityStart. Even a fully
 	// loaded node stays below this limit, so reaching it indicates a bug in the code that submits commands.
 	maxUrgent = 1 << 16
@@ -170,7 +172,7 @@ func (p *proposer) room(o *op, now time.Time) (victim *op, ok bool) {
 // caller must hold mu.
 func (p *proposer) stale(flow string, now time.Time) bool {
 	oldest := p.queue.HeadOf(flow)
-	if oldest.IsZero() || now.Sub(p.through) > maxStartAge {
+	if oldest.IsZero() || now.Sub(p.through) > commitPause {
 		return false
 	}
 	if oldest.Before(p.flowing) {
@@ -182,7 +184,7 @@ func (p *proposer) stale(flow string, now time.Time) bool {
 // gotThrough records that a batch was committed. The caller must hold mu.
 func (p *proposer) gotThrough(now time.Time) {
 	p.paused = leaderInfo{}
-	if now.Sub(p.through) > maxStartAge {
+	if now.Sub(p.through) > commitPause {
 		p.flowing = now
 	}
 	p.through = now

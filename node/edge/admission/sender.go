@@ -17,6 +17,14 @@ type Sender struct {
 	Name string
 }
 
+// SenderAt identifies the sender of a packet before it is authenticated. All addresses of a mapping gateway are one sender.
+func (g *Control) SenderAt(src netip.Addr) Sender {
+	if b, _ := g.table.Load().known.Lookup(src.Unmap()); b != nil {
+		return Sender{Name: b.id}
+	}
+	return Sender{Addr: src.Unmap()}
+}
+
 // senders holds the token buckets of the senders that have no mapping gateway of their own.
 type senders struct {
 	mu       sync.Mutex // guards the maps

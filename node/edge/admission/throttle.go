@@ -50,7 +50,8 @@ const (
 // the target delay. It applies immediately when the load jumps.
 //
 // The node counts as overloaded only if the queue keeps growing although Raft commits succeed. A burst, a slow disk or
-// an election therefore causes no rejections. The zero value is ready to use.
+// an election therefore causes no rejections. In an overload, light senders may exceed the window (see [fairShare]).
+// The zero value is ready to use.
 type Throttle struct {
 	mu      sync.Mutex    // guards the fields below
 	rate    float64       // calls served per second
@@ -62,18 +63,20 @@ type Throttle struct {
 	refused time.Time     // when a call was last rejected
 	share   float64       // fraction of new calls that are rejected, 0 to 1
 	free    bucket        // admits calls above the limit on waiting calls while demand is low
+	fair    fairShare
 
 	// The following fields describe the current measurement interval (see sampleEvery).
 	sampled           time.Time
 	waiting           int    // calls waiting at the start of the sample
 	overflowed        uint64 // total at the start of the sample
 	offered, admitted int
+	withdrawn         int
 }
 
 // Admit reports whether there is room for a new call, given the number of calls that are waiting for their first
 // commit, and the running total of admitted calls that overflowed a later queue. The argument delay is a function that
 // returns the current commit delay, or false if the delay is unknown. It is called at most every 50 ms.
-func (t *Throttle) Admit(now time.Time, waiting int, overflowed uint64, delay func() (d time.Duration, ok bool)) bool {
+func (t *Throttle) Admit(now time.Time, from Sender, waiting int, overflowed uint64, delay func() (d time.Duration, ok bool)) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.free.rate == 0 {
@@ -87,12 +90,32 @@ func (t *Throttle) Admit(now time.Time, waiting int, overflowed uint64, delay fu
 	case !t.full(waiting):
 		t.growing = 0
 	case !t.overloaded(now) && t.growing < growingAfter && !t.full(waiting-maxBurst):
+	case t.fair.take(from):
 	case !free || t.demand > 1.5*MinThrottled:
 		t.refused = now
 		return false
 	}
-	t.admitted++
+	t.count(from)
 	return true
+}
+
+// Exempt records that a call proceeds although [Throttle.Admit] has found no room for it.
+func (t *Throttle) Exempt(from Sender) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.count(from)
+}
+
+// Withdraw records that a rate limit has rejected an admitted call. Such a call says nothing about the capacity.
+func (t *Throttle) Withdraw() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.withdrawn++
+}
+
+func (t *Throttle) count(from Sender) {
+	t.admitted++
+	t.fair.count(from)
 }
 
 // Share returns the fraction of new calls that are currently rejected, from 0 to 1.
@@ -117,7 +140,7 @@ func (t *Throttle) sample(now time.Time, waiting int, overflowed uint64, delay f
 	weight := min(float64(elapsed)/float64(smoothOver), 1)
 	// If overflowing calls counted as served, they would widen the window, and ever more calls would overflow.
 	lost := int(overflowed - t.overflowed)
-	served := max(float64(t.admitted+t.waiting-waiting-lost), 0) / elapsed.Seconds()
+	served := max(float64(t.admitted-t.withdrawn+t.waiting-waiting-lost), 0) / elapsed.Seconds()
 	// A temporary stall in processing must not lower the estimated call rate that the node can sustain.
 	if served > t.rate || !t.full(waiting) || t.overloaded(now) {
 		t.rate += weight * (served - t.rate)
@@ -143,5 +166,7 @@ func (t *Throttle) sample(now time.Time, waiting int, overflowed uint64, delay f
 			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
 	}
-	t.sampled, t.waiting, t.overflowed, t.offered, t.admitted = now, waiting, overflowed, 0, 0
+	t.fair.advance(elapsed, t.rate)
+	t.sampled, t.waiting, t.overflowed = now, waiting, overflowed
+	t.offered, t.admitted, t.withdrawn = 0, 0, 0
 }

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"math/rand/v2"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -19,28 +20,37 @@ type queue struct {
 	overflowed uint64
 }
 
+func (q *queue) admit(from Sender) bool {
+	for len(q.done) > 0 && q.done[0].Before(q.now) {
+		q.done = q.done[1:]
+	}
+	// The queue is in front of the log, so the commit delay does not include the time spent in it.
+	return q.throttle.Admit(q.now, from, len(q.done), q.overflowed, func() (time.Duration, bool) { return q.commit, q.now.After(q.stalled) })
+}
+
+// enter adds a call and returns how long it will wait. It returns false if the queue overflows.
+func (q *queue) enter() (wait time.Duration, ok bool) {
+	if q.limit > 0 && len(q.done) >= q.limit {
+		q.overflowed++
+		return 0, false
+	}
+	wait = max(q.busy.Sub(q.now), q.stalled.Sub(q.now), 0) + time.Duration(float64(time.Second)/q.capacity)
+	q.busy = q.now.Add(wait)
+	q.done = append(q.done, q.busy.Add(q.commit))
+	return wait, true
+}
+
 // serve offers calls at the given rate for the given time. It returns the fraction that was rejected. For the second
 // half of the time, it also returns the calls served per second and the longest delay.
 func (q *queue) serve(rate float64, length time.Duration) (refused, served float64, delay time.Duration) {
 	calls := rate * length.Seconds()
 	for i := range int(calls) {
 		q.now = q.now.Add(time.Duration(float64(time.Second) / rate))
-		for len(q.done) > 0 && q.done[0].Before(q.now) {
-			q.done = q.done[1:]
-		}
-		// The queue is in front of the log, so the commit delay does not include the time spent in it.
-		if !q.throttle.Admit(q.now, len(q.done), q.overflowed, func() (time.Duration, bool) { return q.commit, q.now.After(q.stalled) }) {
+		if !q.admit(Sender{}) {
 			refused += 1 / calls
 			continue
 		}
-		if q.limit > 0 && len(q.done) >= q.limit {
-			q.overflowed++
-			continue
-		}
-		wait := max(q.busy.Sub(q.now), q.stalled.Sub(q.now), 0) + time.Duration(float64(time.Second)/q.capacity)
-		q.busy = q.now.Add(wait)
-		q.done = append(q.done, q.busy.Add(q.commit))
-		if i > int(calls)/2 {
+		if wait, ok := q.enter(); ok && i > int(calls)/2 {
 			served, delay = served+2/length.Seconds(), max(delay, wait)
 		}
 	}
@@ -138,7 +148,7 @@ func (b *batches) serve(rate float64, group int, length time.Duration) (refused,
 		if b.queued+b.writing == 0 {
 			b.done = b.now
 		}
-		if b.throttle.Admit(b.now, b.queued+b.writing, 0, b.takeDelay) {
+		if b.throttle.Admit(b.now, Sender{}, b.queued+b.writing, 0, b.takeDelay) {
 			b.queued++
 		} else {
 			refused += 1 / calls
@@ -214,5 +224,64 @@ func TestThrottleBearsATakeover(t *testing.T) {
 	afterwards, _, _ := q.serve(800, 5*time.Second)
 	if adopting+missed+afterwards > 0 {
 		t.Errorf("rejected: %.3f during the takeover, %.3f of the missed calls, %.3f afterwards", adopting, missed, afterwards)
+	}
+}
+
+// Each flood offers ten times the capacity, while a small customer places 40 calls per second. It may lose 1 % of them,
+// because it is briefly as busy as the others while their first burst is served.
+func TestThrottleSparesLightSenders(t *testing.T) {
+	dial := func(q *queue, name string) {
+		if q.admit(Sender{Name: name}) {
+			q.enter()
+		}
+	}
+	for name, flood := range map[string]func(q *queue, i int){
+		"one dialler":    func(q *queue, _ int) { dial(q, "a") },
+		"three diallers": func(q *queue, i int) { dial(q, strconv.Itoa(i%3)) },
+		"emergency calls": func(q *queue, _ int) {
+			q.limit = 120
+			if !q.admit(Sender{}) {
+				q.throttle.Exempt(Sender{})
+			}
+			q.enter()
+		},
+		"mostly above a rate limit": func(q *queue, i int) {
+			if i%4 == 0 {
+				dial(q, "a")
+			} else if q.admit(Sender{Name: "a"}) {
+				q.throttle.Withdraw()
+			}
+		},
+	} {
+		q := &queue{capacity: 400, now: time.Unix(1000, 0)}
+		rejected := 0
+		for i := range 80_000 {
+			q.now = q.now.Add(time.Second / 4000)
+			switch {
+			case i%100 != 0:
+				flood(q, i)
+			case q.admit(Sender{Name: "small"}):
+				q.enter()
+			default:
+				rejected++
+			}
+		}
+		if wait := q.busy.Sub(q.now); rejected > 8 || wait > 2*queueTarget {
+			t.Errorf("%s: %d of the small customer's 800 calls were rejected, and calls wait %v", name, rejected, wait)
+		}
+	}
+}
+
+// An overload that consists only of light senders fills neither the queue nor the memory.
+func TestThrottleBoundsLightSenders(t *testing.T) {
+	q := &queue{capacity: 400, now: time.Unix(1000, 0)}
+	for i := range 80_000 {
+		q.now = q.now.Add(time.Second / 4000)
+		if q.admit(Sender{Name: strconv.Itoa(i)}) {
+			q.enter()
+		}
+	}
+	if wait, senders := q.busy.Sub(q.now), len(q.throttle.fair.admitted); wait > 2*queueTarget || senders > 500 {
+		t.Errorf("calls wait %v, and %d senders are counted", wait, senders)
 	}
 }

@@ -230,7 +230,12 @@ func (f *Filter) withinCallRate(now time.Time) bool {
 // calls are always admitted.
 func (f *Filter) hasCapacity(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
-	if f.Throttle.Admit(now, queued+f.Calls.Pending(), f.Calls.Overflowed(), f.CommitDelay) || f.urgent(req) {
+	from := f.Admission.SenderAt(src.Addr())
+	if f.Throttle.Admit(now, from, queued+f.Calls.Pending(), f.Calls.Overflowed(), f.CommitDelay) {
+		return true
+	}
+	if f.urgent(req) {
+		f.Throttle.Exempt(from)
 		return true
 	}
 	f.Admission.Refused(now, admission.Refusal{Source: src, Protocol: protocolOf(req), Reason: core.EndOverload, Status: 503})
@@ -291,6 +296,8 @@ func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why
 	refused := admission.Refusal{Source: req.Source.Addr, Protocol: protocolOf(req), Reason: why, Status: uint16(with.status)}
 	if why == core.EndUnknownSource { // security reviews need the numbers; skip them for overload rejections
 		refused.Caller, refused.Callee = admission.UserOf(req.From), admission.UserOf(req.URI)
+	} else {
+		a.f.Throttle.Withdraw()
 	}
 	a.f.Admission.Refused(now, refused)
 	res := req.Response(with.status, a.listener.Endpoint.NewIdentifier())

@@ -155,7 +155,7 @@ func within(t *testing.T, most int, answers []string, took time.Duration, retry 
 func TestNewCallsOfANode(t *testing.T) {
 	const most = 3
 	state, _ := replicatest.New(t, nil)
-	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool), MaxCPS: most}
+	f := &Filter{Admission: admission.New(nil), Throttle: new(admission.Throttle), State: state, Open: new(atomic.Bool), MaxCPS: most}
 	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	if f.urgent(&sip.Request{URI: "urn:service:sos"}) {
 		t.Error("a service URN avoids the limits, although the switch has no emergency number")
@@ -179,7 +179,7 @@ func TestNewCallsOfANode(t *testing.T) {
 func TestNewCallsOverARegistration(t *testing.T) {
 	const most = 3
 	state, _ := replicatest.New(t, nil)
-	f := &Filter{Admission: admission.New(nil), State: state, Open: new(atomic.Bool)}
+	f := &Filter{Admission: admission.New(nil), Throttle: new(admission.Throttle), State: state, Open: new(atomic.Bool)}
 	f.Gateways, _ = gateways.New(gateways.Config{State: state})
 	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.0.1"}}})
 	replicatest.Apply(t, f.State, 2,
