@@ -46,8 +46,8 @@ func (r raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 }
 
 // routine reports whether a Raft warning is routine: Raft repeats it several times per second while a node is down, or
-// logs it whenever a node returns. These warnings can be hidden safely, because "failed to contact" already reports a
-// lost node, and EventLeader reports a lost leader.
+// logs it whenever a node returns. These warnings can be hidden safely, because the cluster's events already report a
+// lost node and a lost leader.
 func routine(msg string) bool {
 	for _, prefix := range []string{
 		"heartbeat timeout reached, starting election",
@@ -65,7 +65,7 @@ func routine(msg string) bool {
 			return true
 		}
 	}
-	return false
+	return msg == "failed to contact"
 }
 
 // plain converts a value from Raft's log so that it is readable in JSON. Package hclog defers formatting, and slog's

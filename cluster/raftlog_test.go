@@ -28,7 +28,7 @@ func TestRaftLog(t *testing.T) {
 	log.Error("failed to commit logs", "error", errors.New("disk full"))
 	const want = `{"level":"DEBUG","msg":"raft: initial configuration","index":1,"servers":"[{Suffrage:Voter ID:n1 Address:10.0.0.11:7946}]"}
 {"level":"DEBUG","msg":"raft: failed to appendEntries to","peer":"n1","error":"refused"}
-{"level":"WARN","msg":"raft: failed to contact","server-id":"n1","took":"2s"}
+{"level":"DEBUG","msg":"raft: failed to contact","server-id":"n1","took":"2s"}
 {"level":"WARN","msg":"raft: failed to commit logs","error":"disk full"}
 `
 	if got := out.String(); got != want {
