@@ -16,7 +16,7 @@ var (
 	// tokens matches an API token.
 	tokens = regexp.MustCompile(`tandem_(?:[0-9a-f]+|rescue)_[\w-]+`)
 	// credentials captures the label before a secret, as in "password=..." or "Bearer ...".
-	credentials = regexp.MustCompile(`(?i)((?:password|secret|token|response)=|Bearer )(?:\\?"[^"]*"|[^\s"]+)`)
+	credentials = regexp.MustCompile(`(?i)((?:password|secret|token|response)=|(?:password|secret)\\?"?: *|Bearer )(?:\\?"[^"]*"|[^\s"]+)`)
 	// importedIDs matches an ID that encodes a name from VOS3000. The name can be a telephone number with spaces.
 	importedIDs = regexp.MustCompile(`vos--[\w-]+`)
 	// labels matches the labels of a sample in the Prometheus text format.
