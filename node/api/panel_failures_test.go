@@ -58,7 +58,13 @@ func TestPanelCannotReleaseWhatTheImportHolds(t *testing.T) {
 		for _, change := range []string{`"lockType":0`, `"lockType":1`, `"memo":""`, `"limitMoney":9`} {
 			p.expect("ModifyCustomer", `{"account":"acme",`+change+`}`, -90003, note)
 		}
+		p.ok(p.admin.PatchAccount(t.Context(), "telco", client.Patch{"note": note}))
+		p.expect("ModifyGatewayMapping", `{"name":"acme-in","lockType":3}`, -90003, note)
+		p.expect("ModifyGatewayRouting", `{"name":"telco-out","lockType":3,"capacity":7}`, -90003, note)
+		p.expect("ModifyGatewayRouting", `{"name":"telco-out","lockType":3}`, 0)
 	}
+	p.ok(p.admin.PatchAccount(t.Context(), "acme", client.Patch{"note": ""}))
+	p.ok(p.admin.PatchAccount(t.Context(), "telco", client.Patch{"note": ""}))
 	held := client.Patch{"disabled": true, "note": vos.NoteDisabled}
 	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", held))
 	p.ok(p.admin.PatchRoutingGateway(t.Context(), "telco-out", held))

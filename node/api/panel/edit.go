@@ -31,6 +31,8 @@ type entity[T any] struct {
 	show  func(context.Context, T) (object, error)
 	// translate converts the fields that differ from the given object into settings.
 	translate func(edit, T)
+	// permit can reject the changed fields before they are translated. It may be nil.
+	permit func(ctx context.Context, old T, changed object) error
 }
 
 // edit converts the changed fields of an object into a patch.
@@ -126,6 +128,11 @@ func (n entity[T]) tryModify(ctx context.Context, id, version string, sent objec
 		return nil
 	case version != "" && version != shown[versionField]:
 		return conflict.errorf("%q has changed since the panel read it: reload it and repeat your change", shown[n.key])
+	}
+	if n.permit != nil {
+		if err := n.permit(ctx, old, e.given); err != nil {
+			return err
+		}
 	}
 	n.translate(e, old)
 	if err := e.rejectRest("the field %.64q cannot be changed here: leave it out, or use Tandem's console"); err != nil {

@@ -30,6 +30,9 @@ func (x *exchange) mappings() entity[client.MappingGateway] {
 	return entity[client.MappingGateway]{
 		key: "name", get: x.api.MappingGateway, list: x.api.MappingGateways, patch: x.api.PatchMappingGateway,
 		show: x.showMapping, translate: translateMapping,
+		permit: func(ctx context.Context, g client.MappingGateway, _ object) error {
+			return x.checkMoved(ctx, g.Account)
+		},
 	}
 }
 
@@ -37,7 +40,22 @@ func (x *exchange) routings() entity[client.RoutingGateway] {
 	return entity[client.RoutingGateway]{
 		key: "name", get: x.api.RoutingGateway, list: x.api.RoutingGateways, patch: x.api.PatchRoutingGateway,
 		show: x.showRouting, translate: translateRouting,
+		permit: func(ctx context.Context, g client.RoutingGateway, changed object) error {
+			if len(changed) == 1 && changed["lockType"] != nil { // an import leaves this lock unchanged
+				return nil
+			}
+			return x.checkMoved(ctx, g.Account)
+		},
 	}
+}
+
+// checkMoved rejects a change to a gateway whose account is still in VOS3000, because the next import would undo it.
+func (x *exchange) checkMoved(ctx context.Context, account string) error {
+	owner, err := x.labelOf(ctx, account)
+	if vos.Held(owner.note) {
+		return conflict.errorf("the gateway's account is marked %q: change the gateway in VOS3000 until the account has moved", owner.note)
+	}
+	return err
 }
 
 func (x *exchange) getGatewayMapping(ctx context.Context) error {

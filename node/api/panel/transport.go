@@ -29,7 +29,7 @@ type transport struct {
 // because the web interface has no idempotency keys. All attempts here share one key, so the change is applied once.
 //
 // After an attempt whose outcome is unknown, only a result of the state machine settles the outcome. Any other rejection,
-// such as that of a token that has just been revoked, says nothing about the earlier attempt.
+// for example because the token has just been revoked, says nothing about the earlier attempt.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer r.Body.Close()
 	ctx := r.Context()
