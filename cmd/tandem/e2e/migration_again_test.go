@@ -38,6 +38,7 @@ func TestMigrationWithChanges(t *testing.T) {
 		{"grown list", migration.grownList},
 		{"denied group", migration.deniedGroup},
 		{"emptied rates", migration.emptiedRates},
+		{"outdated import", migration.outdatedImport},
 		{"reassigned gateway", migration.reassignedGateway},
 		{"renamed account", migration.renamedAccount},
 		{"unanswered calls", migration.unansweredCalls},
@@ -98,8 +99,11 @@ func (m migration) systemList() {
 	const flag = "--deny-list=e_system_limit_e164"
 	m.importSays("e_system_limit_e164 not found", flag)
 	m.db.exec("CREATE TABLE e_system_limit_e164 (e164 text)")
-	m.update(flag)
+	dir := m.update(flag)
 	m.has("/accounts", "c8", "list-e_system_limit_e164", true)
+	if findings := m.text(dir + "/findings.csv"); strings.Count(findings, "has moved without") != 2 {
+		m.t.Errorf("want findings for c6 and c7:\n%s", findings)
+	}
 }
 
 func (m migration) grownList() {
@@ -129,6 +133,21 @@ func (m migration) emptiedRates() {
 		if rates := m.must("rate", "export", vos.ID(table)); strings.Contains(rates, "\n"+prefix+",") {
 			m.t.Errorf("%s still has a price for %s", table, prefix)
 		}
+	}
+}
+
+func (m migration) outdatedImport() {
+	m.db.exec("UPDATE e_customer SET limitmoney = 50 WHERE id = 10")
+	m.update()
+	m.lock("c10")
+	for _, change := range [][2]string{
+		{"e_customer SET limitmoney = 5", "lower credit limit"},
+		{"e_customer SET limitmoney = 50, validtime = 1000", "expires earlier"},
+		{"e_gatewaymapping SET customer_id = 11", "g10 belongs to another account"},
+	} {
+		m.db.exec("UPDATE " + change[0] + " WHERE id = 10")
+		m.move(change[1], "c10", "--dry-run")
+		m.db.exec("UPDATE e_customer SET validtime = 0 WHERE id = 10")
 	}
 }
 
@@ -164,6 +183,20 @@ func (m migration) lockedRoutes() {
 	m.db.exec("UPDATE e_customer SET locktype = 0 WHERE id = 2")
 	m.update()
 	m.has("/accounts", "carrier", `"locked":true`, true)
+
+	// An import that disables the carrier for a while leaves each lock as it was.
+	if _, _, err := m.api.PatchRoutingGateway(m.t.Context(), "named", client.Patch{"disabled": true}); err != nil {
+		m.t.Fatal(err)
+	}
+	m.db.exec("UPDATE e_gatewayrouting SET locktype = 0")
+	for _, credit := range []string{"5", "5", "0"} {
+		m.db.exec("UPDATE e_customer SET limitmoney = " + credit + " WHERE id = 2")
+		m.update()
+	}
+	m.has("/accounts", "carrier", `"locked":true`, true)
+	m.has("/gateways/routing", "named", `"disabled":true`, true)
+	m.has("/gateways/routing", "落地", `"disabled":true`, false)
+	m.db.exec("UPDATE e_gatewayrouting SET locktype = 3")
 }
 
 func (m migration) changedTypes() {

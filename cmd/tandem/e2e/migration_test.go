@@ -17,7 +17,6 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/migrate"
-	"tandem/cmd/tandem/internal/objects"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/node/client"
 	"tandem/node/client/vos"
@@ -227,11 +226,15 @@ func (m migration) recurringFees() {
 func (m migration) wayBack() {
 	m.must("account", "lock", "c8")
 	m.must("account", "zero", "c8")
-	m.must("account", "set", "c8", "--note", objects.Waiting)
-	m.move("already transferred the same balance", "c8")
-	m.db.exec("UPDATE e_customer SET money = 6 WHERE id = 8")
-	m.move("", "c8")
+	m.must("account", "set", "c8", "--note", vos.NoteWaiting)
+	for _, balance := range []string{"8", "0", "6"} {
+		m.db.exec("UPDATE e_customer SET money = " + balance + " WHERE id = 8")
+		m.move("already transferred its balance", "c8")
+	}
+	m.move("", "c8", "--yes")
 	m.expect("c8", "6.00", false)
+	m.db.exec("UPDATE e_customer SET money = 0 WHERE id = 8")
+	m.move("book -6.00", "c8")
 }
 
 func (m migration) lock(name string) {

@@ -11,6 +11,9 @@ const (
 	NoteDisabledAccount = NoteWaiting + ", but disabled by the import" // an account whose settings were not understood
 )
 
+// StaysLocked ends the note of an object that also has a lock of its own, which the migration must not remove.
+const StaysLocked = ", and stays locked afterwards"
+
 // Held reports whether a note marks its object as not ready for use.
 func Held(note string) bool {
 	return strings.HasPrefix(note, NoteWaiting) || strings.HasPrefix(note, NoteMoving) || strings.HasPrefix(note, NoteDisabled)

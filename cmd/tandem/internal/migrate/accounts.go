@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/internal/objects"
 	"tandem/fsm/ledger"
 	"tandem/node/client"
 	"tandem/node/client/vos"
@@ -16,11 +15,10 @@ import (
 // The note of an account says how far its move has come. Unlike idempotency keys and payments, the note never expires.
 // An account with any other note counts as moved, so an edited note can prevent a transfer but cannot repeat it.
 const (
-	noteWaiting  = objects.Waiting
-	noteLocked   = objects.Waiting + staysLocked
+	noteWaiting  = vos.NoteWaiting
+	noteLocked   = vos.NoteWaiting + vos.StaysLocked
 	noteDisabled = vos.NoteDisabledAccount
 	noteMoving   = vos.NoteMoving + " after payment %d"
-	staysLocked  = ", and stays locked afterwards"
 )
 
 // account is a translated account.
@@ -128,6 +126,12 @@ func (p *Plan) checkSystem() (system *subject, blacklist string) {
 	system = p.about("system", "")
 	if p.options.deniesSystemList() { // even if it is empty, because it can grow after customers have moved
 		blacklist = p.numberList(system, value{systemList, systemList})
+		for _, a := range p.options.Cluster.customers {
+			if blacklist != "" && (a.CallerBlacklist != blacklist || a.CalleeBlacklist != blacklist) {
+				p.about("account", vos.Name(a.ID, a.Note)).doubt(value{systemList, a.ID},
+					"the account has moved without this list and is not protected by it: set both of its blacklists in Tandem to "+blacklist)
+			}
+		}
 	}
 	for _, table := range slices.Sorted(maps.Keys(p.source)) {
 		switch v := (value{column: table}); {

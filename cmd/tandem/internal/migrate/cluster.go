@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,9 +15,10 @@ import (
 // Cluster describes what the accounts that have moved still use of earlier imports. An import no longer updates these
 // accounts and their devices, so the database alone does not show what they need. The zero value is an empty cluster.
 type Cluster struct {
-	lists   []string        // for each imported number list, the names of its groups in VOS3000
-	tables  map[string]bool // IDs of the accounts' rate tables
-	denials []denial
+	lists     []string        // for each imported number list, the names of its groups in VOS3000
+	tables    map[string]bool // IDs of the accounts' rate tables
+	denials   []denial
+	customers []*client.Account // the customers and resellers that have moved, in the order of their IDs
 }
 
 // denial is a device's deny list of routing gateways and gateway groups.
@@ -32,8 +34,12 @@ func ReadCluster(ctx context.Context, c *client.Client) (Cluster, error) {
 		return Cluster{}, err
 	}
 	out := Cluster{tables: map[string]bool{}}
-	for _, a := range accounts {
+	for _, id := range slices.Sorted(maps.Keys(accounts)) {
+		a := accounts[id]
 		out.tables[a.RateTable] = true
+		if _, row := vos.CutRow(a.Note); row != "" && a.Type != client.AccountCarrier {
+			out.customers = append(out.customers, a)
+		}
 	}
 	listErr := visit(ctx, c.NumberLists, func(l client.NumberList) {
 		if groups, imported := strings.CutPrefix(l.Memo, listMemo); imported {

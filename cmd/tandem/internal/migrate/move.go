@@ -26,7 +26,7 @@ type MoveOptions struct {
 	Settle      time.Duration  // how long the balances must stay unchanged
 	CarrierSign billing.Amount // 1 if a carrier's positive balance is owed to it, -1 if it is prepaid; 0: unknown
 	DropPeriods bool           // move accounts although they lose the rest of a package period
-	Again       bool           // transfer a balance although an earlier move has transferred the same amount
+	Again       bool           // transfer a balance although an earlier move of the account has transferred one
 	DryRun      bool
 }
 
@@ -44,6 +44,7 @@ type transfer struct {
 	account client.Account
 	etag    string
 	done    bool             // an earlier run has finished the move
+	zeroed  billing.Amount   // the amount that an earlier run has transferred, if VOS3000 now shows zero
 	fees    objects.Document // subscriptions and the monthly fees of phones
 }
 
@@ -59,10 +60,14 @@ func Move(ctx context.Context, d *Database, c *client.Client, names []string, o 
 	if err != nil {
 		return nil, err
 	}
+	devices, err := reassigned(ctx, c, s)
+	if err != nil {
+		return nil, err
+	}
 	var transfers []*transfer
 	for _, from := range departures {
 		t := &transfer{departure: from}
-		if err := cmp.Or(t.checkIdentity(moved), t.prepare(ctx, c, s, transfers, o)); err != nil {
+		if err := cmp.Or(t.checkIdentity(moved), t.prepare(ctx, c, s, transfers, o), t.checkDevices(devices)); err != nil {
 			return nil, fmt.Errorf("nothing was moved: account %q: %w", t.name, err)
 		}
 		transfers = append(transfers, t)
@@ -70,6 +75,8 @@ func Move(ctx context.Context, d *Database, c *client.Client, names []string, o 
 	for _, t := range transfers {
 		result := "moved"
 		switch {
+		case t.zeroed != 0:
+			result = fmt.Sprintf("already moved; unless you have set the balance in VOS3000 to zero, book %s in Tandem", -t.zeroed)
 		case t.done:
 			result = "already moved"
 		case o.DryRun:
@@ -108,8 +115,8 @@ func (t *transfer) prepare(ctx context.Context, c *client.Client, s Snapshot, be
 	case hasMoved(a.Note):
 		t.done = true
 		return t.compare(last)
-	case !started && last.Number != 0 && last.UndoneBy == 0 && last.Amount == t.balance && !o.Again:
-		return fmt.Errorf("payment %d has already transferred the same balance: add --yes if the account has returned to VOS3000 with this balance", last.Number)
+	case !started && last.Number != 0 && last.UndoneBy == 0 && !o.Again:
+		return fmt.Errorf("payment %d has already transferred its balance: add --yes if the account has since returned to VOS3000 and has %s there", last.Number, t.balance)
 	case !started && a.Note != noteWaiting && a.Note != noteLocked:
 		return errors.New("the import has disabled it: resolve its entries in findings.csv, then import and apply again")
 	case t.carrier != (a.Type == client.AccountCarrier) || vos.ID(t.reseller) != a.Reseller:
@@ -128,10 +135,7 @@ func (t *transfer) prepare(ctx context.Context, c *client.Client, s Snapshot, be
 			return fmt.Errorf("its reseller %q pays for its calls and has not moved: name the reseller too", t.reseller)
 		}
 	}
-	if err := t.checkDevices(ctx, c, s); err != nil {
-		return err
-	}
-	return t.prepareFees(ctx, c, s, o.DropPeriods)
+	return cmp.Or(t.checkLimits(s), t.prepareFees(ctx, c, s, o.DropPeriods))
 }
 
 // startedAfter reports whether a note marks a move in progress, and returns the newest payment when the move started.
@@ -150,7 +154,10 @@ func (t *transfer) compare(paid client.PaymentRecord) error {
 	switch {
 	case paid.UndoneBy != 0:
 		return fmt.Errorf("its transfer of %s, payment %d, has been reversed, and VOS3000 shows %s: check its ledger", paid.Amount, paid.Number, t.balance)
-	case t.balance == 0 || t.balance == paid.Amount:
+	case t.balance == 0:
+		t.zeroed = paid.Amount
+		return nil
+	case t.balance == paid.Amount:
 		return nil
 	case paid.Number == 0:
 		return fmt.Errorf("its note in Tandem does not say that it waits to move, and no recent payment has transferred its balance of %s: check its ledger", t.balance)
@@ -183,7 +190,7 @@ func (t *transfer) run(ctx context.Context, c *client.Client) error {
 	if len(note) > int(core.LongText.Max) || schema.CheckText(note) != nil {
 		note = vos.WithRow("", t.row)
 	}
-	locked := strings.HasSuffix(t.account.Note, staysLocked)
+	locked := strings.HasSuffix(t.account.Note, vos.StaysLocked)
 	if t.carrier { // a carrier is not locked for the move, so its lock has another reason
 		locked = t.account.Locked
 	}

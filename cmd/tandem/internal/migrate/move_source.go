@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"tandem/billing"
-	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/objects"
-	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
 	"tandem/node/client"
 	"tandem/node/client/vos"
@@ -111,21 +109,60 @@ func agentsOf(r *row, accounts map[string]*row) (above []*row) {
 	}
 }
 
-// checkDevices fails if one of the account's gateways or phones would charge its calls to another account in Tandem.
-func (t *transfer) checkDevices(ctx context.Context, c *client.Client, s Snapshot) error {
+// reassignment is a gateway or phone that belongs to different accounts on the two switches.
+type reassignment struct {
+	device          string
+	inTandem, inVOS string // account IDs
+}
+
+// reassigned compares the owners of the mapping gateways and phones that exist on both switches.
+func reassigned(ctx context.Context, c *client.Client, s Snapshot) (out []reassignment, _ error) {
+	owners := map[string]string{}
+	err := cmp.Or(
+		visit(ctx, c.MappingGateways, func(g client.MappingGateway) { owners["mapping gateway "+g.ID] = g.Account }),
+		visit(ctx, c.Phones, func(p client.Phone) { owners["phone "+p.Number] = p.Account }))
+	accounts := map[string]string{}
+	for _, r := range s["e_customer"] {
+		accounts[r.get("id").text] = vos.ID(r.get("account").text)
+	}
 	for _, kind := range []struct{ entity, table, column string }{{"mapping gateway", "e_gatewaymapping", "name"}, {"phone", "e_phone", "e164"}} {
-		for _, r := range s.by(kind.table, "customer_id")[t.row] {
-			id := vos.ID(r.get(kind.column).text)
-			device, err := settings.Of(c, fsm.EntityNamed(kind.entity)).Get(ctx, id)
-			if id == "" || cli.IsNotFound(err) { // the import has left it out
-				continue
-			} else if err != nil {
-				return fmt.Errorf("read the imported %s: %w", kind.entity, err)
-			}
-			if owner := device.Settings.Named("account").String(); owner != t.account.ID {
-				return fmt.Errorf("its %s %s belongs to account %q in Tandem: change its account there, then import and apply again", kind.entity, id, owner)
+		for _, r := range s[kind.table] {
+			device, inVOS := kind.entity+" "+vos.ID(r.get(kind.column).text), accounts[r.get("customer_id").text]
+			if inTandem, imported := owners[device]; imported && inTandem != inVOS {
+				out = append(out, reassignment{device, inTandem, inVOS})
 			}
 		}
+	}
+	return out, err
+}
+
+// checkDevices fails if a gateway or phone would charge its calls to the wrong account after the move.
+func (t *transfer) checkDevices(devices []reassignment) error {
+	if t.done {
+		return nil
+	}
+	const remedy = "change its account in Tandem, then import and apply again"
+	for _, d := range devices {
+		switch t.account.ID {
+		case d.inVOS:
+			return fmt.Errorf("its %s belongs to account %q in Tandem: %s", d.device, d.inTandem, remedy)
+		case d.inTandem:
+			return fmt.Errorf("its %s belongs to another account in VOS3000: %s", d.device, remedy)
+		}
+	}
+	return nil
+}
+
+// checkLimits fails if the account could spend more in Tandem than in VOS3000. A higher credit limit that only covers
+// the account's debt is allowed.
+func (t *transfer) checkLimits(s Snapshot) error {
+	r, source := s.by("e_customer", "id")[t.row][0], newPlan(s, Options{}).about("account", t.name)
+	if credit := source.amount(r.get("limitmoney")); t.account.Credit > max(credit, -t.balance) {
+		return fmt.Errorf("it has a lower credit limit in VOS3000: set its limit in Tandem to %s", max(credit, -t.balance))
+	}
+	expiry := source.date(r.get("validtime"))
+	if own := t.account.Expiry; expiry != "" && (own.IsZero() || own.UTC().Format(time.RFC3339) > expiry) {
+		return fmt.Errorf("it expires earlier in VOS3000: set its expiry in Tandem to %s", expiry)
 	}
 	return nil
 }

@@ -148,11 +148,19 @@ func (a applier) skips(o Object, old settings.Object) (bool, error) {
 
 // keepsLock reports whether the existing object stays locked or unlocked, whatever the document says.
 func (o Object) keepsLock(old settings.Object) bool {
-	if !o.KeepLock || old.ETag == "" {
-		return false
-	}
-	note := old.Settings.Export()["note"]
-	return note != vos.NoteDisabled && note != vos.NoteDisabledAccount
+	return o.KeepLock && old.ETag != "" && !lockedByImport(old.Settings.Export())
+}
+
+// lockedByImport reports whether the note in an object's settings names an import as the only reason for its lock.
+func lockedByImport(values map[string]any) bool {
+	return values["note"] == vos.NoteDisabled || values["note"] == vos.NoteDisabledAccount
+}
+
+// lockedAnyway reports whether a carrier or routing gateway has a lock that must outlast the lock of an import.
+func (o Object) lockedAnyway(old settings.Object) bool {
+	values := old.Settings.Export()
+	shared := o.Entity.Kind == core.SubjectRouting || values["type"] == client.AccountCarrier
+	return shared && (values["locked"] == true || values["disabled"] == true) && !lockedByImport(values)
 }
 
 // moved reports whether an account exists and is not waiting to move. It reports false for an empty ID.
@@ -164,7 +172,7 @@ func (a applier) moved(id string) (bool, error) {
 	if missing, err := absent(err); missing || err != nil {
 		return false, err
 	}
-	return !strings.HasPrefix(account.Note, Waiting), nil
+	return !strings.HasPrefix(account.Note, vos.NoteWaiting), nil
 }
 
 // withoutRates cleans up after a rate table was saved but the import of its rates failed. A newly created table is
@@ -195,6 +203,9 @@ func (o Object) over(old settings.Object) (named schema.Fields, on []client.Cond
 	if o.keepsLock(old) {
 		delete(given, "locked")
 		delete(given, "disabled")
+	}
+	if lockedByImport(given) && o.lockedAnyway(old) {
+		given["note"] = fmt.Sprint(given["note"], vos.StaysLocked)
 	}
 	if o.UntilMoved != "" { // the account may move between the check and the write
 		on = []client.Condition{client.IfMatch(old.ETag)}

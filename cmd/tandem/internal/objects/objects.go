@@ -26,7 +26,6 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
-	"tandem/node/client/vos"
 	"tandem/node/host/config"
 )
 
@@ -52,15 +51,12 @@ type Object struct {
 	RatesFrom string // when the rates take effect; empty: now, or at the dates in the rows
 	Rates     []byte // content of RatesFile
 	// UntilMoved names an account. If it is set, the object is applied only while that account does not exist or its note
-	// starts with [Waiting]. An imported file therefore cannot lock or change a customer that has moved to this cluster.
+	// starts with vos.NoteWaiting. An imported file therefore cannot lock or change a customer that has moved.
 	// The same applies to the account that owns the object in the cluster.
 	UntilMoved string
 	// KeepLock leaves the settings "locked" and "disabled" of an existing object unchanged, unless an import has disabled it.
 	KeepLock bool
 }
-
-// Waiting starts the note of an imported account whose balance has not been transferred yet.
-const Waiting = vos.NoteWaiting
 
 // Parameter is a system parameter's value.
 type Parameter struct{ Name, Value string }
