@@ -8,6 +8,7 @@ import "time"
 type fairShare struct {
 	admitted map[Sender]int // halved every second, so the map holds only the senders of the last few seconds
 	busiest  int            // the highest value in admitted
+	served   int            // calls per second; caps busiest, which a flood of withdrawn calls inflates
 	age      time.Duration  // time since the counts were halved
 	reserve  float64        // calls that light senders may still place
 }
@@ -23,7 +24,7 @@ func (f *fairShare) count(from Sender) {
 
 // take reports whether the sender may place a call from the reserve, and deducts the call.
 func (f *fairShare) take(from Sender) bool {
-	if f.reserve < 1 || 2*f.admitted[from] >= f.busiest {
+	if f.reserve < 1 || 2*f.admitted[from] >= min(f.busiest, f.served) {
 		return false
 	}
 	f.reserve--
@@ -33,6 +34,7 @@ func (f *fairShare) take(from Sender) bool {
 // advance lets time pass, during which the node has served the given number of calls per second.
 func (f *fairShare) advance(elapsed time.Duration, rate float64) {
 	f.reserve = min(f.reserve+rate/2*elapsed.Seconds(), max(minWindow, rate/2*queueTarget.Seconds()))
+	f.served = int(rate)
 	f.age += elapsed
 	seconds := int(f.age / time.Second)
 	if seconds == 0 {

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"tandem/sip"
 )
 
 // maxSenders is the maximum number of SIP senders whose request rates are tracked. Above this number, the senders that
@@ -17,12 +19,13 @@ type Sender struct {
 	Name string
 }
 
-// SenderAt identifies the sender of a packet before it is authenticated. All addresses of a mapping gateway are one sender.
+// SenderAt identifies the sender of a packet before it is authenticated. All addresses of a mapping gateway are one
+// sender, and so are the addresses of an IPv6 network.
 func (g *Control) SenderAt(src netip.Addr) Sender {
 	if b, _ := g.table.Load().known.Lookup(src.Unmap()); b != nil {
 		return Sender{Name: b.id}
 	}
-	return Sender{Addr: src.Unmap()}
+	return Sender{Addr: sip.Network(src)}
 }
 
 // senders holds the token buckets of the senders that have no mapping gateway of their own.

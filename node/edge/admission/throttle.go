@@ -26,6 +26,8 @@ const (
 	// before the node counts as overloaded. Time during which the queue shrinks is subtracted. It exceeds the time
 	// that a busy node needs to take over the calls of a failed node.
 	growingAfter = time.Second
+	// overflowWeight is how many times faster growingAfter runs out while a later queue overflows. A full queue cannot grow.
+	overflowWeight = 4
 	// overAfter is how long a node still counts as overloaded after it last rejected a call. Once this time has passed,
 	// the node accepts bursts of calls again.
 	overAfter = time.Second
@@ -106,7 +108,8 @@ func (t *Throttle) Exempt(from Sender) {
 	t.count(from)
 }
 
-// Withdraw records that a rate limit has rejected an admitted call. Such a call says nothing about the capacity.
+// Withdraw records that an admitted call ended before its set-up began, for example at a rate limit or with a challenge.
+// Such a call says nothing about the capacity.
 func (t *Throttle) Withdraw() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -150,9 +153,12 @@ func (t *Throttle) sample(now time.Time, waiting int, overflowed uint64, delay f
 	if d, committing := delay(); committing {
 		// The queue of waiting calls fills between commits and shrinks at each commit. To see whether it grows over
 		// time, compare its length only at the samples that follow a commit.
-		if waiting+lost > t.left {
-			t.growing += min(elapsed, 2*sampleEvery)
-		} else {
+		switch step := min(elapsed, 2*sampleEvery); {
+		case lost > 0:
+			t.growing += overflowWeight * step
+		case waiting > t.left:
+			t.growing += step
+		default:
 			t.growing = max(t.growing-elapsed, 0)
 		}
 		t.left = waiting

@@ -207,6 +207,9 @@ func TestThrottleKeepsLaterQueuesFromOverflowing(t *testing.T) {
 		q := &queue{capacity: 400, limit: 250, now: time.Unix(1000, 0)}
 		q.serve(load*q.capacity, 2*time.Second)
 		before := q.overflowed
+		if excess := (load - 1) * q.capacity; float64(before) > excess/2 {
+			t.Errorf("load %g: %d calls overflowed before the throttle reacted", load, before)
+		}
 		if _, served, _ := q.serve(load*q.capacity, 10*time.Second); q.overflowed > before || served < 0.95*q.capacity {
 			t.Errorf("load %g: %d calls overflowed, and %.0f per second were served", load, q.overflowed-before, served)
 		}
@@ -229,7 +232,7 @@ func TestThrottleBearsATakeover(t *testing.T) {
 
 // Each flood offers ten times the capacity, while a small customer places 40 calls per second. It may lose 1 % of them,
 // because it is briefly as busy as the others while their first burst is served.
-func TestThrottleSparesLightSenders(t *testing.T) {
+func TestThrottleProtectsLightSenders(t *testing.T) {
 	dial := func(q *queue, name string) {
 		if q.admit(Sender{Name: name}) {
 			q.enter()
@@ -244,6 +247,16 @@ func TestThrottleSparesLightSenders(t *testing.T) {
 				q.throttle.Exempt(Sender{})
 			}
 			q.enter()
+		},
+		"a dialler behind a rejected flood": func(q *queue, i int) {
+			if i%4 == 1 {
+				dial(q, "b")
+			}
+			for range 2 {
+				if q.admit(Sender{Name: "a"}) {
+					q.throttle.Withdraw()
+				}
+			}
 		},
 		"mostly above a rate limit": func(q *queue, i int) {
 			if i%4 == 0 {

@@ -70,7 +70,7 @@ type Filter struct {
 func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.HasCapacity = a, a.gate, f.hasCapacity
-	cfg.Known = func(src netip.Addr) bool { return src == l.IP || f.Admission.Known(src) || !f.Phones.Unproven(src) }
+	cfg.Known = a.known
 	known := cfg.Known
 	cfg.Intercept = func(m sip.Message) bool { return l.Intercept(m, known) }
 	a.phones, err = f.Phones.Listener(l.IP, l.Group[0].Public)
@@ -156,14 +156,29 @@ var (
 
 // Request implements sip.Handler.
 func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
+	if a.passes(req, tx) {
+		a.next.Request(req, tx)
+	} else if req.Method == sip.INVITE && req.ToTag == "" && a.known(req.Source.Addr.Addr()) {
+		a.f.Throttle.Withdraw()
+	}
+}
+
+// known reports whether a source is this listener, a gateway, or has authenticated. The throttle counts only
+// the calls of such sources.
+func (a *admitter) known(src netip.Addr) bool {
+	return src == a.listener.IP || a.f.Admission.Known(src) || !a.f.Phones.Unproven(src)
+}
+
+// passes reports whether a request goes on to call control. Otherwise it has answered or dropped the request.
+func (a *admitter) passes(req *sip.Request, tx *sip.ServerTx) bool {
 	if req.Method == sip.INVITE && req.ToTag != "" && tx != nil && !a.f.Serving() {
 		a.later(req, tx)
-		return
+		return false
 	}
 	inDialog := req.ToTag != "" && req.Method != sip.REGISTER // the registrar ignores the tag
 	if !inDialog && tx != nil && !a.forwarded(req) && a.f.shutOut(req) {
 		a.drop(req, tx)
-		return
+		return false
 	}
 	if req.Method == sip.REGISTER && tx != nil && a.f.Open.Load() {
 		if a.f.mayRegister(req.Source) {
@@ -171,7 +186,7 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		} else {
 			a.phones.Postpone(req, tx)
 		}
-		return
+		return false
 	}
 	if req.Method == sip.INVITE && req.ToTag == "" && tx != nil && !a.forwarded(req) {
 		now, src := time.Now(), req.Source.Addr
@@ -181,26 +196,26 @@ func (a *admitter) Request(req *sip.Request, tx *sip.ServerTx) {
 		case proven:
 		case !a.f.Admission.Known(src.Addr()) && a.f.Open.Load() && protocolOf(req) == directory.SIP:
 			if req.User, req.Gateway, proven = a.phones.Caller(req, tx); !proven {
-				return
+				return false
 			}
 		case !a.f.Admission.Known(src.Addr()):
 			a.refuse(now, req, tx, core.EndUnknownSource, sipForbidden)
-			return
+			return false
 		case !a.f.Admission.Admit(now, src.Addr()) && !a.f.urgent(req):
 			a.refuse(now, req, tx, core.EndCPS, sipCPS)
-			return
+			return false
 		}
 		if proven && !a.f.mayCall(now, req) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, core.EndCPS, sipCPS)
-			return
+			return false
 		}
 		// Check the node's own limit last, so that calls rejected for other reasons do not count against that limit.
 		if !a.f.withinCallRate(now) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, core.EndOverload, sipFull)
-			return
+			return false
 		}
 	}
-	a.next.Request(req, tx)
+	return true
 }
 
 // protocolOf returns H323 if the request was translated from an H.323 call, and SIP otherwise.
@@ -296,8 +311,6 @@ func (a *admitter) refuse(now time.Time, req *sip.Request, tx *sip.ServerTx, why
 	refused := admission.Refusal{Source: req.Source.Addr, Protocol: protocolOf(req), Reason: why, Status: uint16(with.status)}
 	if why == core.EndUnknownSource { // security reviews need the numbers; skip them for overload rejections
 		refused.Caller, refused.Callee = admission.UserOf(req.From), admission.UserOf(req.URI)
-	} else {
-		a.f.Throttle.Withdraw()
 	}
 	a.f.Admission.Refused(now, refused)
 	res := req.Response(with.status, a.listener.Endpoint.NewIdentifier())

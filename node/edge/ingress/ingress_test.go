@@ -181,6 +181,7 @@ func TestNewCallsOverARegistration(t *testing.T) {
 	state, _ := replicatest.New(t, nil)
 	f := &Filter{Admission: admission.New(nil), Throttle: new(admission.Throttle), State: state, Open: new(atomic.Bool)}
 	f.Gateways, _ = gateways.New(gateways.Config{State: state})
+	f.Phones, _ = phones.New(phones.Config{Directory: nothing{}, Proposer: nothing{}, Incarnation: func() uint64 { return 1 }})
 	replicatest.Apply(t, f.State, 1, &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.0.1"}}})
 	replicatest.Apply(t, f.State, 2,
 		&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}},
