@@ -15,8 +15,9 @@ import (
 // The same sensitive text arrives on every path into a bundle. One node is down, and the other node has no leader.
 func TestSupportBundle(t *testing.T) {
 	const text = `call to +442071234567: Post "https://bot:SECRET@chat.example/hooks/SECRET?key=SECRET": ` +
-		`password=SECRET password: SECRET "secret":"SECRET" response="SECRET" Bearer SECRET tandem_0a1b_SECRET tandem_rescue_SECRET vos--020_207123_204567`
-	document := fmt.Sprintf(`{"node":"n1","commit":98765432101,"at":"2026-01-02T03:04:05.111111111Z","items":[{%q:1,"change":%[1]q}]}`, text)
+		`password=SECRET password: SECRET "token":"SECRET" secret: Bearer SECRET ` +
+		`response="SECRET" Bearer SECRET tandem_0a1b_SECRET tandem_rescue_SECRET vos--020_207123_204567`
+	document := fmt.Sprintf(`{"node":"n1","secret":"SECRET","commit":98765432101,"at":"2026-01-02T03:04:05.111111111Z","items":[{%q:1,"change":%[1]q}]}`, text)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/metrics":

@@ -143,9 +143,9 @@ func (a *app) printMigration(dir string, plan *migrate.Plan, sums []migrate.Sum)
 		err = errors.Join(err, a.Say("No CDR has checked the rate table %q: compare its prices yourself.\n", name))
 	}
 	var why []string
-	if i := slices.IndexFunc(plan.Findings, migrate.Finding.Disables); i >= 0 {
+	if i := slices.IndexFunc(plan.Findings, migrate.Finding.NeedsReview); i >= 0 {
 		f := plan.Findings[i]
-		why = append(why, "some objects or rates are disabled: see findings.csv", fmt.Sprintf("the first is %s %q, %s: %s", f.Kind, f.Name, f.Column, f.Why))
+		why = append(why, "some objects or rates are disabled or unprotected: see findings.csv", fmt.Sprintf("the first is %s %q, %s: %s", f.Kind, f.Name, f.Column, f.Why))
 	}
 	if slices.ContainsFunc(sums, migrate.Sum.Differs) {
 		why = append(why, "some fees or costs differ: see differences.csv")
@@ -163,7 +163,8 @@ func (a *app) migrateMove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "move ACCOUNT...", Args: cobra.MinimumNArgs(1), Short: "Transfer the balances of imported accounts, and unlock them",
 		Long: "Reads the final balances from the running VOS3000. Lock the accounts there first, and wait until their calls have ended.\n" +
-			"Repeating the command never transfers a balance twice. See tandem help migration.",
+			"Repeating the command never transfers a balance twice.\n" +
+			"--yes confirms that the accounts which have moved before have since returned to VOS3000. See tandem help migration.",
 		Example: "  tandem migrate move acme --from 'reader@tcp(192.0.2.5:3306)/vos3000'",
 	}
 	var o migrate.MoveOptions

@@ -128,7 +128,7 @@ func (p *Plan) checkSystem() (system *subject, blacklist string) {
 		blacklist = p.numberList(system, value{systemList, systemList})
 		for _, a := range p.options.Cluster.customers {
 			if blacklist != "" && (a.CallerBlacklist != blacklist || a.CalleeBlacklist != blacklist) {
-				p.about("account", vos.Name(a.ID, a.Note)).doubt(value{systemList, a.ID},
+				p.about("account", vos.Name(a.ID, a.Note)).warn(value{"blacklist", a.ID},
 					"the account has moved without this list and is not protected by it: set both of its blacklists in Tandem to "+blacklist)
 			}
 		}

@@ -97,9 +97,9 @@ func (o *object) writeSettings(doc *bytes.Buffer) error {
 
 func (p *Plan) findingsFile() []byte {
 	b := tabular.AppendCSV(nil, []string{"effect", "kind", "name", "column", "value", "why"})
-	for _, disables := range []bool{true, false} {
+	for _, review := range []bool{true, false} {
 		for _, f := range p.Findings {
-			if f.Disables() == disables {
+			if f.NeedsReview() == review {
 				b = tabular.AppendCSV(b, []string{f.Effect, f.Kind, f.Name, f.Column, f.Value, f.Why})
 			}
 		}

@@ -26,12 +26,13 @@ const (
 	notImported   = "not imported" // the value affects neither prices nor restrictions
 	accepted      = "accepted"
 	untilAccepted = "disabled until accepted"
+	unprotected   = "unprotected until corrected"
 	untilFixed    = "disabled"
 	leftOut       = "left out"
 )
 
-// Disables reports whether the finding keeps its object from carrying calls.
-func (f Finding) Disables() bool { return f.Effect != notImported && f.Effect != accepted }
+// NeedsReview reports whether the finding keeps its object from carrying calls, or leaves it unprotected.
+func (f Finding) NeedsReview() bool { return f.Effect != notImported && f.Effect != accepted }
 
 // subject is an object or a rate that findings can disable. Its methods parse values. They report an invalid value and
 // then return zero.
@@ -64,12 +65,26 @@ func (s *subject) check(v value, err error) {
 
 // doubt disables the subject, unless the operator has accepted the value.
 func (s *subject) doubt(v value, why string) {
-	if accept := s.plan.options.Accept; slices.Contains(accept, v.column) || slices.Contains(accept, v.column+"="+v.text) {
+	if s.accepts(v) {
 		s.report(v, accepted, why)
 		return
 	}
 	s.disabled = true
 	s.report(v, untilAccepted, why)
+}
+
+// warn reports a missing restriction of a subject that has moved, and that an import therefore cannot disable.
+func (s *subject) warn(v value, why string) {
+	if s.accepts(v) {
+		s.report(v, accepted, why)
+	} else {
+		s.report(v, unprotected, why)
+	}
+}
+
+func (s *subject) accepts(v value) bool {
+	accept := s.plan.options.Accept
+	return slices.Contains(accept, v.column) || slices.Contains(accept, v.column+"="+v.text)
 }
 
 // rest reports the values of a row that the translation has not read.

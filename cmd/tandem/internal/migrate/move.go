@@ -76,7 +76,7 @@ func Move(ctx context.Context, d *Database, c *client.Client, names []string, o 
 		result := "moved"
 		switch {
 		case t.zeroed != 0:
-			result = fmt.Sprintf("already moved; unless you have set the balance in VOS3000 to zero, book %s in Tandem", -t.zeroed)
+			result = fmt.Sprintf("already moved; if late calls have used up the same %s in VOS3000, book %s in Tandem", t.zeroed, -t.zeroed)
 		case t.done:
 			result = "already moved"
 		case o.DryRun:

@@ -158,7 +158,7 @@ func (t *transfer) checkDevices(devices []reassignment) error {
 func (t *transfer) checkLimits(s Snapshot) error {
 	r, source := s.by("e_customer", "id")[t.row][0], newPlan(s, Options{}).about("account", t.name)
 	if credit := source.amount(r.get("limitmoney")); t.account.Credit > max(credit, -t.balance) {
-		return fmt.Errorf("it has a lower credit limit in VOS3000: set its limit in Tandem to %s", max(credit, -t.balance))
+		return fmt.Errorf("it has a lower credit limit in VOS3000: set its credit limit in Tandem to %s", max(credit, -t.balance))
 	}
 	expiry := source.date(r.get("validtime"))
 	if own := t.account.Expiry; expiry != "" && (own.IsZero() || own.UTC().Format(time.RFC3339) > expiry) {

@@ -16,7 +16,7 @@ var (
 	// tokens matches an API token.
 	tokens = regexp.MustCompile(`tandem_(?:[0-9a-f]+|rescue)_[\w-]+`)
 	// credentials captures the label before a secret, as in "password=..." or "Bearer ...".
-	credentials = regexp.MustCompile(`(?i)((?:password|secret|token|response)=|(?:password|secret)\\?"?: *|Bearer )(?:\\?"[^"]*"|[^\s"]+)`)
+	credentials = regexp.MustCompile(`(?i)((?:(?:password|secret|token|response)(?:=|\\?"?: *)|Bearer )+)(?:\\?"[^"]*"|[^\s"]+)`)
 	// importedIDs matches an ID that encodes a name from VOS3000. The name can be a telephone number with spaces.
 	importedIDs = regexp.MustCompile(`vos--[\w-]+`)
 	// labels matches the labels of a sample in the Prometheus text format.
@@ -51,6 +51,9 @@ func redactJSON(document []byte, indent string) ([]byte, error) {
 func redactValue(key string, value any) any {
 	switch v := value.(type) {
 	case string:
+		if key == "password" || key == "secret" {
+			return "REDACTED"
+		}
 		// The digits of times, versions and hashes would be mistaken for telephone numbers.
 		if _, err := time.Parse(time.RFC3339Nano, v); err != nil && key != "version" && key != "format" && key != "hash" {
 			return redact(v)
