@@ -171,7 +171,8 @@ matrix: ## test SIP signalling over UDP and TCP (part of e2e); ROW=hold selects 
 .PHONY: full
 full: export TANDEM_E2E_FULL := 1
 full: ## run the end-to-end tests and the large simulations at full length, which takes hours; E2E=regexp selects tests
-	@if [[ TestSinks =~ $$E2E || $$E2E == *Sink* ]]; then for p in nats-server freeradius; do .ci/need $$p $$p; done; fi
+	@.ci/need nats-server nats-server
+	@.ci/need freeradius freeradius
 	@.ci/timed simulated go test -count=1 -v -timeout 2h -run "$$E2E" -skip 'Swarm$$' ./chaos/sim
 	@TANDEM_E2E_FROM=$(ROLL_FROM) SOAK=$(SOAK) $(MAKE) --no-print-directory e2e
 

@@ -32,7 +32,7 @@ func threeVote(o *node.Options) { o.Cluster.Nonvoter = place(o) > 3 }
 // threeZones puts the nodes into the zones a, b and c in turn.
 func threeZones(o *node.Options) { o.Zone = string(rune('a' + (place(o)-1)%3)) }
 
-// large reports whether the tests of this file run with 25 nodes, as they do in "make nodes".
+// large reports whether the tests of this file run with 25 nodes, as they do in "make full".
 func large() bool { return os.Getenv("TANDEM_E2E_FULL") != "" }
 
 // TestNonVoterStories checks that the calls of non-voters get the same guarantees as the calls of voters. The checks
@@ -135,7 +135,10 @@ func measureTraffic(t *testing.T, size int) float64 {
 	hosts := netip.PrefixFrom(addrA, 24)
 	tune := threeVote
 	if large() {
-		tune = func(o *node.Options) { o.Cluster.Nonvoter = place(o) > 5 }
+		tune = func(o *node.Options) {
+			o.Cluster.Nonvoter = place(o) > 5
+			o.Media.Last = 29999
+		}
 	}
 	x := newExchangeOf(t, 1, size, func(e sim.Event) {
 		if e.Len > 0 && hosts.Contains(e.Src.Addr()) && hosts.Contains(e.Dst.Addr()) {
@@ -159,7 +162,9 @@ func measureTraffic(t *testing.T, size int) float64 {
 	if large() {
 		const calls = 1000
 		before := bytes[leader].Load()
-		x.traffic(load.CallersConfig{CPS: 200, Calls: calls, Talk: time.Second}, nil)
+		if r := x.traffic(load.CallersConfig{CPS: 200, Calls: calls, Talk: time.Second}, nil); r.Answered != calls {
+			t.Errorf("%d of %d calls were answered", r.Answered, calls)
+		}
 		t.Logf("%d nodes: %d bytes per call at the leader", len(x.nodes), (bytes[leader].Load()-before)/calls)
 		for _, victim := range []*softswitch{x.nodes[size-1], x.nodes[leader-1]} {
 			t.Logf("%d nodes: failover of %s (the leader is n%d) after %v", len(x.nodes), victim.Host.Name(), leader, x.failover(victim))
