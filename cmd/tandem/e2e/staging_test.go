@@ -23,10 +23,11 @@ func TestGameDay(t *testing.T) {
 	l := newLab(t, "100", "")
 	l.file("day.toml", "about = %q\nnodes = 3\nduration = %q\nfaults = %q\n[traffic]\ncps = 2\ntalk = %q\n[limits]\nlost = 0\n",
 		"a node is cut off, another one dies", "14s", "2s partition n1|n2,n3 for 3s\n9s kill n3 for 1s\n", "2s")
+	l.must("gateway", "set", "acme", "--callee-plan", "0049:49") // the carrier sees other numbers than the callers dial
 	admin := l.token
 	l.token = strings.TrimSpace(l.must("user", "token", "create", "game-day", "--role", "chaos", "--expires", "1h", "--quiet"))
 	run := []string{
-		"lab", "chaos", "run", "./day.toml", "--staging", "--reason", "exercise 12", "--yes", "--callee", "4930",
+		"lab", "chaos", "run", "./day.toml", "--staging", "--reason", "exercise 12", "--yes", "--callee", "004930",
 		"--from", net.JoinHostPort(customerIP, strconv.Itoa(customerPort)), "--carrier", net.JoinHostPort(carrierIP, strconv.Itoa(carrierPort)),
 	}
 	if out, errs, code := l.command(run...); code == 0 || !strings.Contains(errs, "no faults injected") {

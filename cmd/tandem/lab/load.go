@@ -180,7 +180,7 @@ func (o loadOptions) callers() (load.CallersConfig, error) {
 	}
 	cfg := load.CallersConfig{
 		Listen: listenUDP, Addr: from, CPS: o.cps, Calls: o.calls, MaxLive: o.most, Talk: o.talk, RTP: o.rtp,
-		Callee: func(n int) string { return fmt.Sprintf("%s%07d", o.callee, n%10_000_000) },
+		Callee: load.Numbers(o.callee).Nth,
 	}
 	if o.caller != "" {
 		cfg.Caller = func(int) string { return o.caller }

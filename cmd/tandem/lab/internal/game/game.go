@@ -242,7 +242,7 @@ func (m *match) phones(answer load.CarrierConfig, cfg load.CallersConfig) (carri
 	}
 	cfg.Listen, cfg.Streams, cfg.Addr, cfg.RTP, cfg.CPS = listen, streams, customer, true, m.scenario.Traffic.CPS
 	if callee != "" {
-		cfg.Callee = func(n int) string { return fmt.Sprintf("%s%07d", callee, n%10_000_000) }
+		cfg.Callee = load.Numbers(callee).Nth
 	}
 	for i := range m.cluster.Nodes() {
 		target := m.cluster.SIP(i)

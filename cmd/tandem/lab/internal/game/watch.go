@@ -70,4 +70,9 @@ func (m *match) nodeAt(o load.Outcome) string {
 }
 
 // leg records a call as the carrier saw it.
-func (m *match) leg(o load.LegOutcome) { m.recorder.Leg(o.Leg(m.begin)) }
+func (m *match) leg(o load.LegOutcome) {
+	if s := m.cfg.Staging; s != nil && s.Callee != "" {
+		o.Callee = load.Numbers(s.Callee).Dialled(o.Callee)
+	}
+	m.recorder.Leg(o.Leg(m.begin))
+}
