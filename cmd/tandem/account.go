@@ -17,6 +17,7 @@ import (
 	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/node/client"
+	"tandem/node/client/vos"
 )
 
 func (a *app) accountCommand() *cobra.Command {
@@ -32,7 +33,12 @@ func (a *app) accountCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return render.List(a.Printer(), items, accountColumns(a.Flags.Format))
+		columns := accountColumns(a.Flags.Format)
+		encoded := func(a client.Account) bool { return vos.Name(a.ID, a.Note) != a.ID }
+		if a.Flags.Format == render.Table && slices.ContainsFunc(items, encoded) {
+			columns = append(columns, cli.Col("NAME IN VOS3000", func(a client.Account) any { return vos.Name(a.ID, a.Note) }))
+		}
+		return render.List(a.Printer(), items, columns)
 	})
 	n := a.noun(core.SubjectAccount)
 	n.shorthands = accountTypes

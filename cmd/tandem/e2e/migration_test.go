@@ -151,6 +151,9 @@ func (m migration) moveCustomer() {
 	m.must("apply", "-f", "second/objects.toml")
 	m.expect(beijing, "90.10", false)
 	m.expect("office", "0.00", true)
+	if list := m.must("account", "list"); !strings.Contains(list, beijing) {
+		m.t.Errorf("the list of accounts lacks the name %s", beijing)
+	}
 
 	for _, blocked := range []string{"090123456", "070123456", "004940000000001", "004940000030000"} {
 		m.dial(blocked, false)
