@@ -169,7 +169,7 @@ func (a *admitter) known(src netip.Addr) bool {
 	return src == a.listener.IP || a.f.Admission.Known(src) || !a.f.Phones.Unproven(src)
 }
 
-// passes reports whether a request goes on to call control. Otherwise it has answered or dropped the request.
+// passes reports whether a request continues to call control. Otherwise it has answered or dropped the request.
 func (a *admitter) passes(req *sip.Request, tx *sip.ServerTx) bool {
 	if req.Method == sip.INVITE && req.ToTag != "" && tx != nil && !a.f.Serving() {
 		a.later(req, tx)
