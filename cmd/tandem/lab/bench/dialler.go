@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 	maxUnserved = 0.01
 	// maxSilence is the longest silence that the death of a node may cause on a fully loaded machine.
 	maxSilence = 3 * time.Second
+	// maxGrowth is the fraction by which the median memory may rise between two series of at least minMemorySamples rounds.
+	maxGrowth, minMemorySamples = 0.1, 7
 )
 
 // Dial starts a dialler that calls the given cluster. The cluster must have been created by [Start] with Config.Dialler
@@ -122,9 +125,10 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 	}
 	judgeAttempts(&v, cfg, calls, cores)
 	v.Note("voice packets", "%d of %d arrived", heard.Received, heard.Sent)
-	v.Note("memory", "%v MB on the largest node before each kill", kills.megabytes)
-	if len(kills.restarts) > 0 {
+	judgeMemory(&v, kills.megabytes)
+	if rounds > 1 {
 		v.Note("restarts", "the killed node was ready again after %v", kills.restarts)
+		v.Note("failed attempts", "%v in each round", failedByRound(calls, rounds))
 	}
 
 	d.HangUp(ctx, batch, 2*rampRate)
@@ -138,7 +142,7 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 
 // killReport holds one measurement of each kind for each round.
 type killReport struct {
-	megabytes []int64         // resident memory of the largest node before the kill
+	megabytes []int64         // resident memory of the node that is never killed, before the kill
 	restarts  []time.Duration // time from the restart until the node was ready
 }
 
@@ -150,11 +154,7 @@ func killEachRound(ctx context.Context, c *local.Cluster, rounds int, each time.
 	leader, err := c.AwaitLeader(ctx)
 	for round := 0; round < rounds && err == nil; round++ {
 		sleep(ctx, time.Until(began.Add(time.Duration(round)*each+each/3)))
-		var largest int64
-		for i := range c.Nodes() {
-			largest = max(largest, c.Memory(i))
-		}
-		r.megabytes = append(r.megabytes, largest/1e6)
+		r.megabytes = append(r.megabytes, c.Memory((leader+2)%c.Nodes())/1e6)
 		victim := (leader + round%2) % c.Nodes()
 		if err = c.Kill(victim); err == nil && rounds > 1 {
 			sleep(ctx, downtime)
@@ -164,6 +164,31 @@ func killEachRound(ctx context.Context, c *local.Cluster, rounds int, each time.
 		}
 	}
 	return r, err
+}
+
+// judgeMemory compares the last third of a long run with the second third. The first third fills the caches. Medians
+// are compared, because a snapshot or a takeover needs extra memory for a short time.
+func judgeMemory(v *verdict.Verdict, megabytes []int64) {
+	const text = "%v MB before each kill, on the node that is never killed"
+	third := len(megabytes) / 3
+	if third < minMemorySamples {
+		v.Note("memory", text, megabytes)
+		return
+	}
+	median := func(from int) int64 { return slices.Sorted(slices.Values(megabytes[from : from+third]))[third/2] }
+	before, after := median(third), median(len(megabytes)-third)
+	v.Add("memory", len(megabytes), float64(after) <= (1+maxGrowth)*float64(before), text, megabytes)
+}
+
+// failedByRound counts the attempts that were not served in each round.
+func failedByRound(calls []dialler.Call, rounds int) []int {
+	failed := make([]int, rounds)
+	for i := range calls {
+		if !calls[i].Served() {
+			failed[i*rounds/len(calls)]++
+		}
+	}
+	return failed
 }
 
 func judgeAttempts(v *verdict.Verdict, cfg Config, calls []dialler.Call, cores float64) {

@@ -59,31 +59,40 @@ type Call struct {
 	HungUp   time.Time     // when the caller sent its BYE
 	Finished time.Time     // zero while the call is in progress
 	Dropped  bool          // the switch ended the answered call, or did not accept the caller's BYE
-	Path     Path          // where the two parties send their voice
+	Path     Path          // where the two parties send their voice; zero once the call has ended
+}
 
-	answers bool // the callee will answer
-	talk    time.Duration
-	dialog  sip.Dialog
+// call is the stored form of a [Call]. It holds no pointers, because the garbage collector would need seconds to follow
+// the pointers of a million calls, and would starve the nodes on the same machine.
+type call struct {
+	index, target, status   int
+	start, hungUp, finished time.Duration // since the dialler started; 0 means not yet
+	setup, talk             time.Duration
+	answers                 bool // the callee will answer
+	dropped                 bool
 }
 
 // Served reports whether the caller got the callee's response, as opposed to a rejection by the switch.
 func (c *Call) Served() bool { return c.Status == 200 || c.Status == NoAnswer }
 
 // Batch identifies the calls that were started together by [Dialler.Place].
-type Batch struct{ calls []*Call }
+type Batch struct{ calls []call }
 
 // Dialler places test calls and also simulates the two carriers that receive them. It is safe for concurrent use.
 type Dialler struct {
 	cfg     Config
 	caller  *sip.Endpoint
 	prefix  string // makes the Call-IDs unique
+	began   time.Time
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	mu     sync.Mutex       // guards the fields below and all calls
-	calls  []*Call          // indexed by the last digits of the called number
-	legs   map[string]*Call // answered calls, by the Call-ID of either leg
-	failed error
+	mu      sync.Mutex            // guards the fields below and all calls
+	calls   []*call               // indexed by the last digits of the called number
+	legs    map[string]*call      // answered calls, by the Call-ID of either leg
+	dialogs map[*call]*sip.Dialog // the caller's side of the calls in progress
+	paths   map[*call]Path
+	failed  error
 }
 
 const (
@@ -98,7 +107,7 @@ const (
 // Start opens the sockets of the three parties and serves them until Close is called.
 func Start(cfg Config) (*Dialler, error) {
 	ctx, stop := context.WithCancel(context.Background())
-	d := &Dialler{cfg: cfg, stop: stop, legs: map[string]*Call{}}
+	d := &Dialler{cfg: cfg, began: time.Now(), stop: stop, legs: map[string]*call{}, dialogs: map[*call]*sip.Dialog{}, paths: map[*call]Path{}}
 	for _, ip := range []netip.Addr{cfg.Congested, cfg.Carrier, cfg.Customer} {
 		p := &party{Dialler: d, ip: ip}
 		if err := p.open(); err != nil {
@@ -154,10 +163,10 @@ func (d *Dialler) fail(err error) {
 
 // Place starts calls at a constant rate. It returns when it has started the last call or when ctx ends.
 func (d *Dialler) Place(ctx context.Context, l Load) (b Batch) {
+	b.calls = make([]call, 0, l.Calls) // never reallocated, so pointers to its elements stay valid
 	pace(ctx, l.CPS, l.Calls, func(i int) {
-		c := &Call{Target: d.cfg.Targets[i%len(d.cfg.Targets)], answers: i%l.AnswerEvery == 0, talk: l.Talk}
-		b.calls = append(b.calls, c)
-		if err := d.invite(c); err != nil {
+		b.calls = append(b.calls, call{target: i % len(d.cfg.Targets), answers: i%l.AnswerEvery == 0, talk: l.Talk})
+		if err := d.invite(&b.calls[i]); err != nil {
 			d.fail(fmt.Errorf("send INVITE: %w", err))
 		}
 	})
@@ -173,16 +182,29 @@ func pace(ctx context.Context, perSecond float64, times int, do func(i int)) {
 	}
 }
 
-func (d *Dialler) invite(c *Call) error {
+func (d *Dialler) now() time.Duration { return time.Since(d.began) }
+
+func (c *call) digits() string { return fmt.Sprintf("%08d", c.index) }
+
+func (d *Dialler) callID(c *call) string { return d.prefix + c.digits() }
+
+// finish records the end of a call. The caller must hold mu.
+func (d *Dialler) finish(c *call, dropped bool) {
+	c.dropped, c.finished = c.dropped || dropped, d.now()
+	delete(d.dialogs, c)
+	delete(d.paths, c)
+}
+
+func (d *Dialler) invite(c *call) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	digits := fmt.Sprintf("%08d", len(d.calls))
+	c.index, c.start = len(d.calls), d.now()
 	d.calls = append(d.calls, c)
-	c.ID, c.Start = d.prefix+digits, time.Now()
-	uri := "sip:" + calleePrefix + digits + "@" + c.Target.String()
+	digits, id, target := c.digits(), d.callID(c), d.cfg.Targets[c.target]
+	uri := "sip:" + calleePrefix + digits + "@" + target.String()
 	req, err := sip.NewInvite(sip.InviteSpec{
 		URI: uri, To: "<" + uri + ">", From: "<sip:4420" + digits + "@" + d.cfg.Customer.String() + ">",
-		Dest: sip.Peer{Transport: d.cfg.transport(), Addr: c.Target}, CallID: c.ID, FromTag: digits, Branch: sip.Branch(c.ID),
+		Dest: sip.Peer{Transport: d.cfg.transport(), Addr: target}, CallID: id, FromTag: digits, Branch: sip.Branch(id),
 		Contact: d.caller.Contact("dialler", d.cfg.transport()), MaxForwards: 70, ContentType: sdpType, Body: SDP(d.cfg.Customer),
 	})
 	if err == nil {
@@ -192,88 +214,102 @@ func (d *Dialler) invite(c *Call) error {
 }
 
 // responded handles a response to the caller's INVITE. The response is nil if the INVITE has timed out.
-func (d *Dialler) responded(c *Call, invite *sip.Request, res *sip.Response) {
+func (d *Dialler) responded(c *call, invite *sip.Request, res *sip.Response) {
 	if res != nil && res.Status < 200 {
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if res != nil && c.Status == 0 {
-		c.Status, c.Setup = res.Status, time.Since(c.Start)
+	if res != nil && c.status == 0 {
+		c.status, c.setup = res.Status, d.now()-c.start
 	}
 	if res == nil || res.Status >= 300 {
-		c.Finished = time.Now()
+		d.finish(c, false)
 		return
 	}
-	if c.dialog.CallID == "" {
-		var err error
-		if c.dialog, err = sip.NewClientDialog(invite, res); err != nil {
-			c.Dropped, c.Finished = true, time.Now()
-			return
-		}
-		c.Path.Caller, d.legs[c.ID] = MediaAddr(res.Body), c
+	dialog, err := sip.NewClientDialog(invite, res)
+	if err != nil {
+		d.finish(c, true)
+		return
+	}
+	if d.dialogs[c] == nil && c.finished == 0 {
+		d.dialogs[c], d.legs[dialog.CallID] = &dialog, c
+		d.paths[c] = Path{Caller: MediaAddr(res.Body), Callee: d.paths[c].Callee}
 		if c.talk > 0 {
 			time.AfterFunc(c.talk, func() { d.bye(c) })
 		}
 	}
-	_ = d.caller.Send(c.dialog.AckTo(res)) // on failure, the switch retransmits its 200
+	_ = d.caller.Send(dialog.AckTo(res)) // on failure, the switch retransmits its 200
 }
 
 // bye hangs up a call if it is established.
-func (d *Dialler) bye(c *Call) {
+func (d *Dialler) bye(c *call) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if c.Status != 200 || !c.Finished.IsZero() {
+	dialog := d.dialogs[c]
+	if dialog == nil {
 		return
 	}
-	c.HungUp = time.Now()
-	_, err := d.caller.Request(c.dialog.Request(sip.BYE), sip.Options{}, func(res *sip.Response, _ error) {
+	c.hungUp = d.now()
+	_, err := d.caller.Request(dialog.Request(sip.BYE), sip.Options{}, func(res *sip.Response, _ error) {
 		if res != nil && res.Status < 200 {
 			return
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		c.Dropped, c.Finished = c.Dropped || res == nil || res.Status != 200, time.Now()
-		delete(d.legs, c.ID)
+		d.finish(c, res == nil || res.Status != 200)
+		delete(d.legs, dialog.CallID)
 	})
 	if err != nil {
-		c.Dropped, c.Finished = true, time.Now()
+		d.finish(c, true)
 	}
 }
 
 // HangUp hangs up the established calls of a batch at the given rate. It does not wait for the responses.
 func (d *Dialler) HangUp(ctx context.Context, b Batch, perSecond float64) {
-	pace(ctx, perSecond, len(b.calls), func(i int) { d.bye(b.calls[i]) })
+	pace(ctx, perSecond, len(b.calls), func(i int) { d.bye(&b.calls[i]) })
 }
 
 // Wait returns the calls of a batch when all of them have ended, or when ctx ends.
 func (d *Dialler) Wait(ctx context.Context, b Batch) []Call {
-	return d.await(ctx, b, func(c *Call) bool { return !c.Finished.IsZero() })
+	return d.await(ctx, b, func(c *call) bool { return c.finished != 0 })
 }
 
 // WaitAnswered returns the calls of a batch when all of them are answered or have ended, or when ctx ends.
 func (d *Dialler) WaitAnswered(ctx context.Context, b Batch) []Call {
-	return d.await(ctx, b, func(c *Call) bool { return c.Status != 0 || !c.Finished.IsZero() })
+	return d.await(ctx, b, func(c *call) bool { return c.status != 0 || c.finished != 0 })
 }
 
-func (d *Dialler) await(ctx context.Context, b Batch, done func(*Call) bool) []Call {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (d *Dialler) await(ctx context.Context, b Batch, done func(*call) bool) []Call {
 	calls := make([]Call, len(b.calls))
-	for i, c := range b.calls {
+	for i := range b.calls {
+		c := &b.calls[i]
+		d.mu.Lock()
 		for !done(c) && ctx.Err() == nil {
 			d.mu.Unlock()
 			time.Sleep(pollEvery)
 			d.mu.Lock()
 		}
-		calls[i] = *c
+		calls[i] = Call{
+			ID: d.callID(c), Target: d.cfg.Targets[c.target], Status: c.status, Start: d.at(c.start), Setup: c.setup,
+			HungUp: d.at(c.hungUp), Finished: d.at(c.finished), Dropped: c.dropped, Path: d.paths[c],
+		}
+		d.mu.Unlock() // the calls in progress must not wait for a whole batch
 	}
 	return calls
 }
 
+// at converts a result of now, or 0, to a time.
+func (d *Dialler) at(t time.Duration) time.Time {
+	if t == 0 {
+		return time.Time{}
+	}
+	return d.began.Add(t)
+}
+
 // called returns the call to which a carrier's INVITE belongs, or nil. It finds the call by the INVITE's Request-URI.
 // The caller must hold mu.
-func (d *Dialler) called(requestURI string) *Call {
+func (d *Dialler) called(requestURI string) *call {
 	uri, err := sip.ParseURI(requestURI)
 	if err != nil || len(uri.User) < len(calleePrefix) {
 		return nil

@@ -44,7 +44,7 @@ func (p *party) answer(req *sip.Request, tx *sip.ServerTx) {
 		_ = tx.Respond(req.Response(NoAnswer, ""))
 		return
 	}
-	c.Path.Callee, p.legs[req.CallID] = MediaAddr(req.Body), c
+	p.paths[c], p.legs[req.CallID] = Path{Caller: p.paths[c].Caller, Callee: MediaAddr(req.Body)}, c
 	_ = tx.Respond(p.response(req, 200))
 }
 
@@ -60,8 +60,8 @@ func (p *party) inDialog(req *sip.Request, tx *sip.ServerTx) {
 	}
 	if req.Method == sip.BYE {
 		delete(p.legs, req.CallID)
-		if c.Status == 200 && c.HungUp.IsZero() {
-			c.Dropped, c.Finished = true, time.Now()
+		if c.status == 200 && c.hungUp == 0 {
+			p.finish(c, true)
 		}
 	}
 	_ = tx.Respond(p.response(req, 200))
