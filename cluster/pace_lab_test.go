@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -118,5 +119,33 @@ func TestTwoOfFiveVotersCommitNothing(t *testing.T) {
 		l.equal(1)
 		hang(false)
 		l.equal(2)
+	})
+}
+
+// An import sends its chunks one after another, so it would pay for each wait. Calls must not wait because of it either.
+func TestBulkCommandsAreNotPaced(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, l *lab) {
+		for _, n := range []*labNode{l.leader(), l.follower()} {
+			for _, callsPerChunk := range []int{0, 5} {
+				l.propose(n, "first")
+				time.Sleep(time.Second)
+				send := func(body string) {
+					began := time.Now()
+					if l.propose(n, body); time.Since(began) >= pace.Period/4 {
+						t.Fatalf("with %d commands per chunk, %d bytes took %v", callsPerChunk, len(body), time.Since(began))
+					}
+				}
+				for range 100 {
+					for range callsPerChunk {
+						n.cluster().Submit(cluster.Command{Body: []byte("x")}, func(cluster.Result, error) {})
+					}
+					send(strings.Repeat("x", 8<<10))
+					time.Sleep(2 * time.Millisecond)
+				}
+				for i := 0; callsPerChunk == 0 && i < 2; i++ {
+					send("x")
+				}
+			}
+		}
 	})
 }

@@ -133,12 +133,15 @@ func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 		return nil, ErrBusy
 	}
 	p.proposed.Add(1)
-	p.pace.Arrived(1, now)
+	it := queue.Item[*op]{Value: o, Class: o.cmd.Priority, Flow: o.cmd.Flow, Size: len(o.cmd.Body), Since: now}
+	if !it.Bulk() {
+		p.pace.Arrived(now)
+	}
 	first := p.queue.Len() == 0
 	if first {
 		p.due = p.pace.BatchDue(now)
 	}
-	p.queue.Push(queue.Item[*op]{Value: o, Class: o.cmd.Priority, Flow: o.cmd.Flow, Size: len(o.cmd.Body), Since: now})
+	p.queue.Push(it)
 	if first || p.queue.Full() {
 		p.wakeUp()
 	}

@@ -96,9 +96,12 @@ func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 	}
 	first := s.queue.Len() == 0
 	for i, r := range reqs {
-		s.queue.Push(queue.Item[pending]{Value: pending{r, b, i}, Class: r.class, Flow: r.flow, Size: len(r.envelope), Since: now})
+		it := queue.Item[pending]{Value: pending{r, b, i}, Class: r.class, Flow: r.flow, Size: len(r.envelope), Since: now}
+		s.queue.Push(it)
+		if !it.Bulk() {
+			s.pace.Arrived(now)
+		}
 	}
-	s.pace.Arrived(len(reqs), now)
 	if first {
 		s.due = s.pace.EntryDue(now, s.last)
 	}

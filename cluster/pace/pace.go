@@ -29,8 +29,8 @@ const (
 	gather = 2 * time.Millisecond
 )
 
-// Arrived records the arrival of n commands.
-func (m *Meter) Arrived(n int, now time.Time) {
+// Arrived records the arrival of a command.
+func (m *Meter) Arrived(now time.Time) {
 	if d := now.Sub(m.from); d >= measureFor {
 		m.rate = float64(m.count) / d.Seconds()
 		if d >= 2*measureFor { // the stream has paused
@@ -38,7 +38,7 @@ func (m *Meter) Arrived(n int, now time.Time) {
 		}
 		m.from, m.count = now, 0
 	}
-	m.count += n
+	m.count++
 }
 
 // BatchDue returns when a node should send a command that arrives now. A busy node sends at the next multiple of

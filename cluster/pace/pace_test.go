@@ -21,14 +21,14 @@ func TestMeterHoldsOnlyAStream(t *testing.T) {
 		now := time.Unix(1000, 0).Add(phase)
 		for range c.rate {
 			now = now.Add(time.Second / time.Duration(c.rate))
-			m.Arrived(1, now)
+			m.Arrived(now)
 		}
 		batch, entry, next := m.BatchDue(now).Sub(now), m.EntryDue(now, now.Add(-Period)).Sub(now), m.EntryDue(now, now).Sub(now)
 		if batch != c.batch || entry != c.entry || next != c.nextEntry {
 			t.Errorf("%d commands per second: batch after %v, entry after %v, next entry after %v", c.rate, batch, entry, next)
 		}
 		now = now.Add(time.Second)
-		m.Arrived(1, now)
+		m.Arrived(now)
 		if m.BatchDue(now).After(now) || m.EntryDue(now, now).After(now) {
 			t.Errorf("idle after %d commands per second, but a command waits", c.rate)
 		}

@@ -25,6 +25,8 @@ const (
 	// AppendEntries request of 64 entries would exceed 4 MiB before compression.
 	MaxItems = 128
 	MaxBytes = 64 << 10
+	// bulkBytes exceeds the size of an ordinary call's commands.
+	bulkBytes = 8 << 10
 
 	// Each batch reserves room for commands that start calls: startPlaces commands and startBytes bytes. A flood of
 	// more urgent commands can therefore slow new calls down, but cannot stop them.
@@ -41,6 +43,9 @@ type Item[T any] struct {
 	Since time.Time
 }
 
+// Bulk reports whether the item is large enough to justify a batch of its own, as a chunk of an import is.
+func (it Item[T]) Bulk() bool { return it.Size >= bulkBytes }
+
 // Queue orders items by priority class. In the class [Start], which holds new calls, the items' sources (flows) take
 // turns. A Queue is not safe for concurrent use, and does not limit its own size.
 type Queue[T any] struct {
@@ -49,6 +54,7 @@ type Queue[T any] struct {
 	turn  []string // flows that have items, in the order in which they will be served
 	count [Classes]int
 	bytes int
+	bulk  int // number of bulk items
 }
 
 // Push adds an item at the end of its priority class.
@@ -91,13 +97,16 @@ func (q *Queue[T]) Len() int { return q.count[0] + q.count[1] + q.count[2] }
 // Count is the number of items in a priority class.
 func (q *Queue[T]) Count(class Priority) int { return q.count[class] }
 
-// Full reports whether the items fill a batch, so that waiting for more items is pointless.
-func (q *Queue[T]) Full() bool { return q.Len() >= MaxItems || q.bytes >= MaxBytes }
+// Full reports whether the items fill a batch or include a bulk item, so that waiting for more is pointless.
+func (q *Queue[T]) Full() bool { return q.Len() >= MaxItems || q.bytes >= MaxBytes || q.bulk > 0 }
 
 // addToTotals adds an item to the totals (n = 1) or subtracts it (n = -1).
 func (q *Queue[T]) addToTotals(it Item[T], n int) {
 	q.count[it.Class] += n
 	q.bytes += n * it.Size
+	if it.Bulk() {
+		q.bulk += n
+	}
 }
 
 // Take removes the next batch: at most limit items and about MaxBytes. A

@@ -98,11 +98,11 @@ func TestShortFlowCrowdsOutTheLongest(t *testing.T) {
 
 func TestFull(t *testing.T) {
 	var q Queue[string]
-	fillQueue(&q, Start, "a", 3, MaxBytes/4)
+	fillQueue(&q, Start, "a", 12, MaxBytes/16)
 	if q.Full() {
 		t.Error("full at three quarters")
 	}
-	if fillQueue(&q, Urgent, "", 1, MaxBytes/4); !q.Full() {
+	if fillQueue(&q, Urgent, "", 4, MaxBytes/16); !q.Full() {
 		t.Error("not full at MaxBytes")
 	}
 	q.Unshift(q.Take(2))
