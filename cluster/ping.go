@@ -131,7 +131,7 @@ func (c *Cluster) pong() pong {
 		Synchronised: synchronised, Waited: c.clock.age() >= clockWait,
 		ID: c.cfg.ID, Wall: wall.UnixMicro(), LogTime: at, Live: live,
 		Term: c.raft.CurrentTerm(), Applied: c.replica.index(), Commit: c.raft.CommitIndex(),
-		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshots.index(),
+		Last: c.raft.LastIndex(), Stalled: c.disk.stalled(), Snapshot: c.snapshots.newest().index,
 		Witness: c.cfg.Witness, Build: c.cfg.Build, Voters: c.lease.version(), Impairment: c.impairment(),
 	}
 	if f := c.replica.paused(); f != nil {

@@ -34,6 +34,8 @@ type replica struct {
 	adopted  atomic.Pointer[adoption] // nil unless a state from another node is newer than all snapshots
 	received atomic.Uint64            // index of the newest entry that Raft has delivered
 
+	sinceSnapshot atomic.Uint64 // commands applied since a snapshot was last started or loaded
+
 	// turn has capacity 1, and is filled by the goroutine that uses the state machine. It guards the two fields below.
 	turn     chan struct{}
 	deferred map[uint64]chan applied // see applied.later
@@ -134,6 +136,7 @@ func (r *replica) applyEntry(l *raft.Log) applied {
 		e.At = max(e.At, reached)
 	}
 	r.clock.applied(e.At)
+	r.sinceSnapshot.Add(uint64(len(e.Commands)))
 	r.advance(l.Index)
 	return applied{results: results}
 }
@@ -207,6 +210,7 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	if f := r.paused(); f != nil { // Raft would take the snapshot to include all entries that it has delivered
 		return nil, f
 	}
+	r.sinceSnapshot.Store(0)
 	return r.view()
 }
 
@@ -251,6 +255,7 @@ func (r *replica) load(head BackupHead, in io.Reader) error {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	r.restored = head.Index
+	r.sinceSnapshot.Store(0)
 	r.clock.applied(head.At)
 	r.advance(head.Index)
 	return nil

@@ -155,7 +155,7 @@ type adoption struct {
 
 // recentAdoption returns the adopted state. It frees that state and returns nil once a snapshot is as new.
 func (r *replica) recentAdoption() *adoption {
-	if a := r.adopted.Load(); a != nil && r.snapshots.index() >= a.index {
+	if a := r.adopted.Load(); a != nil && r.snapshots.newest().index >= a.index {
 		r.adopted.CompareAndSwap(a, nil)
 	}
 	return r.adopted.Load()

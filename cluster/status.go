@@ -71,7 +71,7 @@ func (c *Cluster) Status() Status {
 		ID: c.cfg.ID, ClusterID: c.cfg.ClusterID, Generation: c.cfg.Generation, Incarnation: c.Incarnation(),
 		State: c.raft.State().String(), Leader: info.id, Term: c.raft.CurrentTerm(),
 		Commit: c.raft.CommitIndex(), Applied: c.replica.index(), LastLog: c.raft.LastIndex(),
-		Snapshot: c.snapshots.index(), DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
+		Snapshot: c.snapshots.newest().index, DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
 		BadSnapshot: c.snapshots.err(), CommitStalled: c.CommitStalled(), Paused: c.Paused(),
 	}
 	for _, m := range c.gossip.all() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -46,25 +47,25 @@ type verifier struct {
 	listed   atomic.Pointer[listing]
 }
 
-// listing caches the log index of the newest snapshot, together with the value of verifier.changes at the time of
-// caching. The cache is stale once that counter has changed.
-type listing struct{ changes, index uint64 }
+// listing caches the log index and the size of the newest snapshot, together with the value of verifier.changes at the
+// time of caching. The cache is stale once that counter has changed.
+type listing struct{ changes, index, bytes uint64 }
 
-// index returns the index of the newest snapshot, or 0. It reads the disk only after a change.
-func (v *verifier) index() uint64 {
+// newest describes the newest snapshot. The index is 0 if there is none. It reads the disk only after a change.
+func (v *verifier) newest() listing {
 	now := listing{changes: v.changes.Load()}
 	if l := v.listed.Load(); l != nil && l.changes == now.changes {
-		return l.index
+		return *l
 	}
 	list, err := v.List()
 	if err != nil {
-		return 0
+		return now
 	}
 	if len(list) > 0 {
-		now.index = list[0].Index
+		now.index, now.bytes = list[0].Index, uint64(list[0].Size)
 	}
 	v.listed.Store(&now)
-	return now.index
+	return now
 }
 
 // Create implements raft.SnapshotStore.
@@ -115,6 +116,10 @@ func (c *Cluster) renewSnapshots(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.snapshots.wanted:
+		case <-time.After(replayCheck + rand.N(replayCheck)): // at random, so that the nodes do not all write at once
+			if !c.replayIsLong() {
+				continue
+			}
 		}
 		for pause := time.Second; c.wait(ctx, c.raft.Snapshot()) != nil; pause = min(2*pause, snapshotCheck) {
 			select {

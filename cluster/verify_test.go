@@ -137,3 +137,28 @@ func TestCommandsApplyDuringVerification(t *testing.T) {
 		}
 	})
 }
+
+// Busy nodes put many commands into each entry, so the number of entries does not limit the replay after a restart.
+func TestManyCommandsCauseASnapshot(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, l *lab) {
+		leader := l.leader()
+		for _, step := range []struct {
+			thousands int
+			snapshot  bool
+		}{{98, false}, {2, true}, {2, false}} {
+			before := leader.cluster().Applied()
+			for range step.thousands {
+				for range 1000 {
+					leader.cluster().Submit(cluster.Command{Body: []byte("x")}, func(cluster.Result, error) {})
+				}
+				l.propose(leader, "last")
+			}
+			time.Sleep(21 * time.Second)
+			for _, n := range l.nodes {
+				if at := n.cluster().Status().Snapshot; at > before != step.snapshot {
+					t.Errorf("%+v from entry %d: the newest snapshot is at %d", step, before, at)
+				}
+			}
+		}
+	})
+}
