@@ -216,6 +216,11 @@ func (s *State) CountOwnedCalls(n core.NodeID, incarnation uint64) int {
 	return s.ix.countAt(func(p place) bool { return p.process == process{n, incarnation} })
 }
 
+// OwnsCallsAt reports whether one run (incarnation) of node n's process owns a live call on a service address.
+func (s *State) OwnsCallsAt(n core.NodeID, incarnation uint64, address string) bool {
+	return len(s.ix.owned[place{process{n, incarnation}, address}]) > 0
+}
+
 // OwnedCalls returns the sorted IDs of the live calls owned by one run (incarnation) of node n's process.
 func (s *State) OwnedCalls(n core.NodeID, incarnation uint64) []core.CallID {
 	return s.ix.callsAt(func(p place) bool { return p.process == process{n, incarnation} })

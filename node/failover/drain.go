@@ -86,7 +86,7 @@ func (f *Agent) SetDrain(ctx context.Context, on bool) error {
 // it is still the leader. Addresses that cannot move to another node are not counted.
 func (f *Agent) drainStep(ctx context.Context) (s DrainStep) {
 	f.cfg.State.View(func(st *fsm.State) {
-		s.Calls = len(st.Calls.OwnedCalls(f.id, f.cluster.Incarnation()))
+		s.Calls = st.Calls.CountOwnedCalls(f.id, f.cluster.Incarnation())
 		for _, a := range st.Members.OwnedAddresses(f.id, f.cluster.Incarnation()) {
 			if a.Move != members.MoveReinvite {
 				s.Addresses++

@@ -176,17 +176,12 @@ func (f *Agent) leads() bool { return f.cluster.Status().Leader == string(f.id) 
 // address that still has calls on this node. Of the addresses that move together, it returns only the first.
 func (f *Agent) served() (all []members.Address) {
 	f.cfg.State.View(func(s *fsm.State) {
-		calls, listed := map[string]bool{}, map[string]bool{}
-		for _, id := range s.Calls.OwnedCalls(f.id, f.cluster.Incarnation()) {
-			if c, ok := s.Calls.Call(id); ok {
-				calls[c.ServiceAddr] = true
-			}
-		}
+		listed := map[string]bool{}
 		for _, a := range s.Members.Addresses() {
 			if listed[a.IP] {
 				continue
 			}
-			if a.Move == members.MoveReinvite && calls[a.IP] ||
+			if a.Move == members.MoveReinvite && s.Calls.OwnsCallsAt(f.id, f.cluster.Incarnation(), a.IP) ||
 				a.Move != members.MoveReinvite && a.Owner == f.id && a.Incarnation == f.cluster.Incarnation() {
 				all = append(all, a)
 				for _, ip := range s.Members.Together(a.IP) {
