@@ -86,6 +86,11 @@ func (s *State) IDs() []core.CallID {
 // Find returns the stored record of a live call, or nil. The caller must not modify or retain the record.
 func (s *State) Find(id core.CallID) *Call { return s.live.Get(id) }
 
+// AppendFound appends the records that [State.Find] returns for ids, and skips the calls that have ended.
+func (s *State) AppendFound(found []*Call, ids []core.CallID) []*Call {
+	return s.live.AppendFound(found, ids)
+}
+
 // Grant returns the talk time that the current reservation of a live call pays for. It returns false if the call is not
 // live.
 func (s *State) Grant(id core.CallID) (Grant, bool) {

@@ -20,6 +20,9 @@ import (
 type Table[K comparable, V any] interface {
 	// Get returns the value for key k, or nil. The caller must not modify the value.
 	Get(K) *V
+	// AppendFound appends the result of Get for each key that exists. It is faster than Get if the records are not in the
+	// CPU cache.
+	AppendFound(values []*V, keys []K) []*V
 	// Edit returns the value for key k for modification in place, or nil. Slices in the value are shared with views, so
 	// the caller must replace them instead of writing to their elements.
 	Edit(K) *V
@@ -157,15 +160,33 @@ func (t *layered[K, V]) Edit(k K) *V {
 // Batch is the number of records that are fetched from memory together.
 const Batch = 64
 
-// EditBatch implements [Table]. Each loop is so short that the processor overlaps the cache misses of its iterations.
+// EditBatch implements [Table].
 func (t *layered[K, V]) EditBatch(keys []K, values []*V) {
 	t.set.Trap()
-	var hashes [Batch]uint64
-	var likely [Batch]*record[K, V]
-	var found [Batch]bool
 	if cap(t.dirty)-len(t.dirty) < len(keys) {
 		t.dirty = slices.Grow(t.dirty, len(t.dirty)+len(keys)) // append would grow a long list in many small steps
 	}
+	t.findBatch(keys, func(i int, hash uint64, r *record[K, V], layer int) { values[i] = &t.writable(hash, r, layer).value })
+}
+
+// AppendFound implements [Table].
+func (t *layered[K, V]) AppendFound(values []*V, keys []K) []*V {
+	for batch := range slices.Chunk(keys, Batch) {
+		t.findBatch(batch, func(_ int, _ uint64, r *record[K, V], _ int) {
+			if r != nil && !r.gone {
+				values = append(values, &r.value)
+			}
+		})
+	}
+	return values
+}
+
+// findBatch calls f with the result of find for each of up to [Batch] keys. Each loop is so short that the processor
+// overlaps the cache misses of its iterations.
+func (t *layered[K, V]) findBatch(keys []K, f func(i int, hash uint64, r *record[K, V], layer int)) {
+	var hashes [Batch]uint64
+	var likely [Batch]*record[K, V]
+	var found [Batch]bool
 	for i, k := range keys {
 		hashes[i] = hashKey(t.seed, k)
 	}
@@ -181,7 +202,7 @@ func (t *layered[K, V]) EditBatch(keys []K, values []*V) {
 		if !found[i] || r.key != k {
 			r, layer = t.find(hashes[i], k)
 		}
-		values[i] = &t.writable(hashes[i], r, layer).value
+		f(i, hashes[i], r, layer)
 	}
 }
 

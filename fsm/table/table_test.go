@@ -100,6 +100,16 @@ func TestTable(t *testing.T) {
 					}
 					pointers[k] = tab.Get(k)
 				}
+				keys := rapid.SliceOfN(key, 0, 2*Batch).Draw(t, "keys")
+				var found []*int
+				for _, k := range keys {
+					if pointers[k] != nil {
+						found = append(found, pointers[k])
+					}
+				}
+				if !slices.Equal(tab.AppendFound(nil, keys), found) {
+					t.Fatalf("AppendFound and Get differ for %v", keys)
+				}
 				moves = tab.Moves()
 			},
 		})

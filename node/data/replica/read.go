@@ -65,12 +65,7 @@ func EachCall(v Viewer, visit func(batch []*calls.Call)) {
 	var batch []*calls.Call
 	for part := range slices.Chunk(ids, table.MaxPage) {
 		v.View(func(s *fsm.State) {
-			batch = batch[:0]
-			for _, id := range part {
-				if c := s.Calls.Find(id); c != nil {
-					batch = append(batch, c)
-				}
-			}
+			batch = s.Calls.AppendFound(batch[:0], part)
 			visit(batch)
 		})
 	}
