@@ -77,7 +77,7 @@ func (n *Node) listenerConfig() listener.Config {
 			LeaseHeld: n.cluster.LeaseHeld,
 		},
 		Endpoint: n.newEndpoint, Failed: n.failover.MoveFailed, Arrived: n.failover.Arrived,
-		Leased: n.leased, Serving: n.Serving, ResetTCP: n.resetsTCP, Logger: n.log,
+		Leased: n.leased, Serving: n.Serving, MayReject: n.awake.mayReject, ResetTCP: n.resetsTCP, Logger: n.log,
 	}
 }
 
@@ -149,7 +149,7 @@ func (n *Node) resetsTCP() bool { return n.gateways.Params().ResetTCP }
 func (n *Node) permit(status int, hangup bool) bool {
 	if !n.leased() {
 		rejection := status == 503 && !plant.On(plant.MinorityWaits)
-		return (rejection || hangup && (status == 0 || status == 200)) && n.awake.fresh()
+		return rejection && n.awake.mayReject() || hangup && (status == 0 || status == 200) && n.awake.fresh()
 	}
 	return true
 }

@@ -16,6 +16,8 @@ const (
 	// staleAfterResume is how long received packets are treated as stale after the process resumes from a suspension.
 	// It is long enough to read all packets that queued up in the sockets during the suspension.
 	staleAfterResume = 250 * time.Millisecond
+	// inviteLifetime is how long a caller retransmits an INVITE (RFC 3261 section 17.1.1.2, Timer B).
+	inviteLifetime = 32 * time.Second
 )
 
 // awake detects whether the process was recently suspended, for example by SIGSTOP. Another node may have taken over in
@@ -23,6 +25,9 @@ const (
 // whose lease has expired must therefore not respond to these requests, not even with a rejection.
 type awake struct {
 	boot       func() time.Duration
+	leased     func() bool
+	wasLeased  bool         // the result of leased at the previous look
+	doubtUntil atomic.Int64 // boot clock time until which another node may hold copies of our INVITEs
 	seen       atomic.Int64 // boot clock time at which the process last ran, in nanoseconds
 	staleUntil atomic.Int64 // boot clock time until which sockets may return stale data
 }
@@ -42,9 +47,16 @@ func (a *awake) run(ctx context.Context) error {
 // look records that the process is running now. A long gap since the previous call means that the process was suspended
 // and has just resumed.
 func (a *awake) look() {
+	leased := a.leased() // read first, so that a suspension between the two reads cannot hide the lost lease
 	now := a.boot()
 	if time.Duration(a.seen.Load())+wakeGap < now {
 		a.staleUntil.Store(int64(now + staleAfterResume))
+		if a.wasLeased {
+			a.doubtUntil.Store(int64(now + inviteLifetime))
+		}
+	}
+	if a.wasLeased = leased; a.leased() {
+		a.doubtUntil.Store(0)
 	}
 	a.seen.Store(int64(now))
 }
@@ -55,3 +67,7 @@ func (a *awake) fresh() bool {
 	now := a.boot()
 	return now <= time.Duration(a.seen.Load())+wakeGap && now >= time.Duration(a.staleUntil.Load())
 }
+
+// mayReject reports whether a node without a lease may reject an INVITE. It may not if it has lost the lease during a
+// suspension: the node that has replaced it may have dialled the call, and a busy process can read its copy very late.
+func (a *awake) mayReject() bool { return a.fresh() && a.boot() >= time.Duration(a.doubtUntil.Load()) }

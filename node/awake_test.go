@@ -8,7 +8,7 @@ import (
 // A process that was suspended briefly treats socket data as stale, whichever goroutine notices the suspension first.
 func TestAwake(t *testing.T) {
 	now := time.Hour
-	a := &awake{boot: func() time.Duration { return now }}
+	a := &awake{boot: func() time.Duration { return now }, leased: func() bool { return true }}
 	if a.fresh() {
 		t.Error("fresh before it has ever run")
 	}
@@ -33,5 +33,33 @@ func TestAwake(t *testing.T) {
 	}
 	if !a.fresh() {
 		t.Error("not fresh a second after a sleep")
+	}
+}
+
+func TestRejectionsAfterASuspension(t *testing.T) {
+	now, leased := time.Hour, false
+	a := &awake{boot: func() time.Duration { return now }, leased: func() bool { return leased }}
+	for _, step := range []struct {
+		name               string
+		suspended, running time.Duration
+		leased, mayReject  bool
+	}{
+		{"start", 0, time.Second, true, true},
+		{"lease lost while running", 0, time.Second, false, true},
+		{"suspended without a lease", time.Minute, time.Second, false, true},
+		{"lease regained", 0, time.Second, true, true},
+		{"lease lost while suspended", 2 * time.Second, 31 * time.Second, false, false},
+		{"the callers have given up", 0, 2 * time.Second, false, true},
+		{"lease regained", 0, time.Second, true, true},
+		{"lease lost while suspended again", 2 * time.Second, time.Second, false, false},
+		{"lease regained early", 0, time.Second, true, true},
+	} {
+		now, leased = now+step.suspended, step.leased
+		for end := now + step.running; now < end; now += wakeEvery {
+			a.look()
+		}
+		if a.mayReject() != step.mayReject {
+			t.Errorf("want %+v", step)
+		}
 	}
 }

@@ -158,6 +158,7 @@ func New(opts Options) (*Node, error) {
 		releaseRequests: make(chan chan struct{}), turns: make(chan chan struct{}),
 		contradicted: make(chan struct{}, 1),
 	}
+	n.awake.leased = n.leased
 	if n.awake.boot = opts.Cluster.Boot; n.awake.boot == nil {
 		n.awake.boot = sinceBoot
 	}

@@ -112,12 +112,13 @@ func (b *backlog) done(counter *uint64, all ...Waiting) {
 // takes reports whether the listener handles a message now. An INVITE also waits until the address has arrived, because
 // it could be neither answered nor forwarded. A node that is out of service takes only hang-ups and INVITEs, and rejects
 // the INVITEs.
-func (l *Listener) takes(raw []byte) bool {
+func (l *Listener) takes(m sip.Message) bool {
+	raw := m.Raw
 	switch intake := l.Intake(); {
 	case intake == TakesNothing:
 		return false
 	case bytes.HasPrefix(raw, []byte("INVITE ")):
-		return intake == TakesAll && l.CanSend() && l.mayReject()
+		return intake == TakesAll && l.CanSend() && l.mayReject(m.Source.Transport)
 	case isCancel(raw) && (intake != TakesAll || !l.CanSend()):
 		return false // it must not overtake its INVITE
 	case !l.CanSend() && bytes.HasPrefix(raw, []byte("SIP/2.0 2")) && bytes.Contains(raw, []byte(" INVITE\r\n")):
@@ -128,11 +129,15 @@ func (l *Listener) takes(raw []byte) bool {
 
 // mayReject is false from the arrival of the address at a node without a lease until the lease returns. The address's
 // former host may have passed other copies of an INVITE to a newer owner, which would dial the call despite our 503.
-func (l *Listener) mayReject() bool {
+//
+// The same holds for the INVITEs that have queued up during a suspension. Blocking their 503 would not be enough,
+// because its transaction would repeat it later. An INVITE on a connection has no copies, and its age is unknown, so it
+// is rejected rather than passed on.
+func (l *Listener) mayReject(via sip.Transport) bool {
 	if l.late.Load() && l.cfg.Leased() {
 		l.late.Store(false)
 	}
-	return !l.late.Load()
+	return !l.late.Load() && (via.Stream() || l.cfg.Serving() || l.cfg.MayReject())
 }
 
 func isCancel(raw []byte) bool { return bytes.HasPrefix(raw, []byte("CANCEL ")) }
@@ -142,7 +147,7 @@ func isBye(raw []byte) bool    { return bytes.HasPrefix(raw, []byte("BYE ")) }
 // The function known reports whether a source is a gateway or an authenticated phone.
 func (l *Listener) Intercept(m sip.Message, known func(netip.Addr) bool) bool {
 	switch {
-	case l.takes(m.Raw) && (!isCancel(m.Raw) || m.Source.Transport == sip.H323 || !l.backlog.keepsOrder()):
+	case l.takes(m) && (!isCancel(m.Raw) || m.Source.Transport == sip.H323 || !l.backlog.keepsOrder()):
 		return false
 	case m.Source.Transport.Stream(), l.cfg.Serving() && (m.Source.Transport == sip.UDP || isBye(m.Raw)):
 		l.backlog.add(l.IP, Waiting{Message: m}, known(m.Source.Addr.Addr()))
@@ -199,7 +204,7 @@ func (s *Set) deliver(ctx context.Context, ip netip.Addr, all []Waiting, pass Pa
 		switch {
 		case w.expired(now):
 			b.done(&b.stats.Expired, w)
-		case l != nil && l.reading.Load() && l.takes(w.Raw):
+		case l != nil && l.reading.Load() && l.takes(w.Message):
 			l.Endpoint.Deliver(w.Message)
 			b.done(&b.stats.Delivered, w)
 		default:

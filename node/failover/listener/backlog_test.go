@@ -60,3 +60,17 @@ func TestDialFromTheListeningPort(t *testing.T) {
 		t.Error("two listeners share the port")
 	}
 }
+
+// A node that resumes without a lease must not start a transaction for an INVITE, which another node may have dialled.
+func TestInvitesAfterASuspension(t *testing.T) {
+	for _, c := range []struct{ serving, mayReject, taken bool }{{true, true, true}, {true, false, true}, {false, true, true}, {false, false, false}} {
+		l := &Listener{cfg: &Config{Serving: func() bool { return c.serving }, MayReject: func() bool { return c.mayReject }}}
+		l.present.Store(true)
+		l.SetIntake(TakesAll)
+		for via, want := range map[sip.Transport]bool{sip.UDP: c.taken, sip.H323: c.taken, sip.TCP: true} {
+			if l.takes(sip.Message{Source: sip.Peer{Transport: via}, Raw: []byte("INVITE sip:1@x SIP/2.0")}) != want {
+				t.Errorf("%v, %+v: want %v", via, c, want)
+			}
+		}
+	}
+}

@@ -44,11 +44,12 @@ type Config struct {
 	// Failed is called when an address cannot be opened or moved to this host. It must not block.
 	Failed func(netip.Addr, error)
 	// Arrived reports whether another node owns an address and has verified that the traffic reaches it.
-	Arrived  func(context.Context, netip.Addr) bool
-	Leased   func() bool // reports whether the node holds its lease
-	Serving  func() bool // reports whether the node has joined the cluster and holds its lease
-	ResetTCP func() bool // reports whether to close connections with RST instead of FIN
-	Logger   *slog.Logger
+	Arrived   func(context.Context, netip.Addr) bool
+	Leased    func() bool // reports whether the node holds its lease
+	Serving   func() bool // reports whether the node has joined the cluster and holds its lease
+	MayReject func() bool // reports false after a suspension in which the process has lost its lease
+	ResetTCP  func() bool // reports whether to close connections with RST instead of FIN
+	Logger    *slog.Logger
 }
 
 // Set holds the listeners that are open or closing. A single goroutine sets Config and then calls Open and Leave. Any
