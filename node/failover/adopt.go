@@ -172,6 +172,11 @@ func (f *Agent) NotifyOrphans() {
 		return !ours
 	})
 	at := f.cfg.State.LogTime()
+	lastEnd := map[string]core.Time{} // by service address; its owner was still working at that time
+	for _, o := range left {
+		lastEnd[o.ServiceAddr] = max(lastEnd[o.ServiceAddr], o.Ended)
+	}
+	var probablyTold []calls.Orphan
 	for _, o := range left {
 		if _, done := f.notified[o.ID]; done || !f.serves(o.ServiceAddr) {
 			continue
@@ -180,12 +185,22 @@ func (f *Agent) NotifyOrphans() {
 		if at.Sub(o.Ended) > calls.OrphanLifetime && !call.MayMissBye(&o) {
 			continue
 		}
-		// The former owner of a routed address may have waited for it in vain, unable to send anything.
-		if l := f.listeners.Find(o.ServiceAddr); l == nil || !l.Handed || routed(l.Address) ||
-			at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) || call.MayMissBye(&o) {
+		switch l := f.listeners.Find(o.ServiceAddr); {
+		case at.Sub(o.Ended) < tellsWithin || awaitedCommit(&o) || mayBeAnnounced(&o, at, announces) || call.MayMissBye(&o):
 			f.calls.Orphan(o, at)
+		case l != nil && l.Handed && !routed(l.Address):
+			// The former owner has told the parties. With a routed address, it may have been unable to send anything.
+		case lastEnd[o.ServiceAddr].Sub(o.Ended) < tellsWithin:
+			f.calls.Orphan(o, at)
+		default:
+			probablyTold = append(probablyTold, o)
 		}
 	}
+	f.orphans.spread(f.log, probablyTold, func(o calls.Orphan) {
+		if f.serves(o.ServiceAddr) {
+			f.calls.Orphan(o, f.cfg.State.LogTime())
+		}
+	})
 }
 
 // awaitedCommit reports whether the BYEs of a call had to wait for the commit of its end, because the switch has ended an

@@ -63,6 +63,8 @@ type Agent struct {
 	moving      sync.Mutex    // serializes hand-overs
 	counters    struct{ taken, handedOver, failed, declared, fenced, aside atomic.Uint64 }
 
+	orphans orphanPacer
+
 	// The fields below are used only by the goroutine that calls SyncAddresses and NotifyOrphans.
 	former   map[netip.Addr]core.NodeID // previous owner of each address
 	notified map[core.CallID]struct{}   // ended calls that NotifyOrphans has already handled

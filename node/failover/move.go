@@ -244,6 +244,7 @@ func (f *Agent) handOver(ctx context.Context, a members.Address, to core.NodeID,
 	f.moving.Lock()
 	defer f.moving.Unlock()
 	began := time.Now()
+	f.orphans.flush() // the next owner would skip them
 	moving := f.together(a.IP)
 	setIntake := func(to listener.Intake) {
 		for _, l := range moving {
