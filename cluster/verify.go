@@ -117,9 +117,10 @@ func (c *Cluster) renewSnapshots(ctx context.Context) {
 			return
 		case <-c.snapshots.wanted:
 		case <-time.After(replayCheck + rand.N(replayCheck)): // at random, so that the nodes do not all write at once
-			if !c.replayIsLong() {
-				continue
+			if c.replayIsLong() {
+				_ = c.wait(ctx, c.raft.Snapshot()) // Raft logs a failure, and its own schedule tries again
 			}
+			continue
 		}
 		for pause := time.Second; c.wait(ctx, c.raft.Snapshot()) != nil; pause = min(2*pause, snapshotCheck) {
 			select {
