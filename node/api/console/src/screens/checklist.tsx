@@ -49,7 +49,8 @@ async function readProgress(): Promise<Progress> {
 export function Checklist({ cluster }: { cluster: Status }) {
   const followed = useStore(following);
   const wanted = cluster.cdrs < inService && may("POST /routes/simulate") && may("GET /cdrs");
-  const p = useLoad(wanted && `checklist ${cluster.cdrs}`, readProgress, pace.normal / 2).data;
+  const every = cluster.calls ? pace.once : pace.normal / 2; // once calls connect, only a new CDR completes a step
+  const p = useLoad(wanted && `checklist ${cluster.cdrs}`, readProgress, every).data;
   useEffect(() => void (p && !p.billed && following.set(true)), [p]);
   if (!p || (p.billed && !followed)) return null;
 
