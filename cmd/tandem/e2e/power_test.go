@@ -17,6 +17,14 @@ import (
 // calls are charged for their known talk time, and their reservations are released.
 func TestPowerCut(t *testing.T) {
 	l := newLab(t, "1000", "")
+	media := func(mode string) {
+		l.must("gateway", "set", "acme", "--role", "mapping", "--media", mode)
+		l.must("gateway", "set", "carrier", "--role", "routing", "--media", mode)
+	}
+	// SIPp sends no RTP here, so beats confirm a relayed call only for its first 5 s (RULES.md, rule 12). The calls that
+	// begin earlier have direct media.
+	const relayFor = 5 * time.Second
+	media("off")
 	carrier := l.mainCarrier("carrier")
 	seconds := length(8, 30)
 	short := l.customers(traffic{prefix: "49", caller: "442079460000", cps: 15, calls: 15 * 2 * seconds, talk: 800 * time.Millisecond})
@@ -24,7 +32,9 @@ func TestPowerCut(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	paid := l.payAlong(ctx)
-	time.Sleep(time.Duration(seconds) * time.Second)
+	time.Sleep(time.Duration(seconds)*time.Second - relayFor)
+	media("on")
+	time.Sleep(relayFor)
 
 	cut := time.Now()
 	for _, m := range l.nodes {
@@ -91,14 +101,14 @@ func (l *lab) estimated(c *client.CDR, cut time.Time) {
 		}
 	case talked.After(cut.Add(slack)):
 		l.t.Errorf("CDR %d is charged up to %v, %v after the cut", c.Seq, talked, talked.Sub(cut))
-	case talked.Before(cut.Add(-proofEvery)) && c.Duration > 0:
+	case talked.Before(cut.Add(-proofEvery)):
 		l.t.Errorf("CDR %d is charged up to %v only, %v before the cut", c.Seq, talked, cut.Sub(talked))
 	}
 }
 
 // proofEvery is the maximum age of a call's last sign of activity. It adds up the interval at which a node confirms its
-// calls (RULES.md, rule 12), the time to detect silence, and a margin for a busy machine.
-const proofEvery = 11 * time.Second
+// calls (RULES.md, rule 12) and a margin for a busy machine.
+const proofEvery = 6 * time.Second
 
 // payment is a payment that the test requests.
 type payment struct {
