@@ -177,7 +177,7 @@ func judgeMemory(v *verdict.Verdict, megabytes []int64) {
 	}
 	median := func(from int) int64 { return slices.Sorted(slices.Values(megabytes[from : from+third]))[third/2] }
 	before, after := median(third), median(len(megabytes)-third)
-	v.Add("memory", len(megabytes), float64(after) <= (1+maxGrowth)*float64(before), text, megabytes)
+	v.Add("memory", len(megabytes), after > 0 && float64(after) <= (1+maxGrowth)*float64(before), text, megabytes)
 }
 
 // failedByRound counts the attempts that were not served in each round.
