@@ -176,7 +176,7 @@ func (f *Agent) NotifyOrphans() {
 	for _, o := range left {
 		lastEnd[o.ServiceAddr] = max(lastEnd[o.ServiceAddr], o.Ended)
 	}
-	var probablyTold []calls.Orphan
+	var older []calls.Orphan
 	for _, o := range left {
 		if _, done := f.notified[o.ID]; done || !f.serves(o.ServiceAddr) {
 			continue
@@ -193,10 +193,10 @@ func (f *Agent) NotifyOrphans() {
 		case lastEnd[o.ServiceAddr].Sub(o.Ended) < tellsWithin:
 			f.calls.Orphan(o, at)
 		default:
-			probablyTold = append(probablyTold, o)
+			older = append(older, o)
 		}
 	}
-	f.orphans.spread(f.log, probablyTold, func(o calls.Orphan) {
+	f.orphans.spread(f.log, older, func(o calls.Orphan) {
 		if f.serves(o.ServiceAddr) {
 			f.calls.Orphan(o, f.cfg.State.LogTime())
 		}
