@@ -20,7 +20,7 @@ import { Listen } from "./recording";
 import { SimulateLink } from "./simulator";
 
 const rowHeight = 34; // as in table.css
-const margin = 15; // rows above and below the view, so that scrolling finds them there
+const margin = 10; // rows above and below the view, so that scrolling finds them there
 
 /** paceFor keeps the node's work for one list constant: each reading looks at all live calls. */
 const paceFor = (calls = 0) => pace.live * Math.max(Math.ceil(calls / 8_000), 1);
