@@ -148,10 +148,15 @@ func TestManyCommandsCauseASnapshot(t *testing.T) {
 		}{{98, false}, {2, true}, {2, false}} {
 			before := leader.cluster().Applied()
 			for range step.thousands {
-				for range 1000 {
-					leader.cluster().Submit(cluster.Command{Body: []byte("x")}, func(cluster.Result, error) {})
+				results := make(chan error, 1000)
+				for range cap(results) {
+					leader.cluster().Submit(cluster.Command{Body: []byte("x")}, func(_ cluster.Result, err error) { results <- err })
 				}
-				l.propose(leader, "last")
+				for range cap(results) {
+					if err := <-results; err != nil {
+						t.Fatal(err)
+					}
+				}
 			}
 			time.Sleep(21 * time.Second)
 			for _, n := range l.nodes {
