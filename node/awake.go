@@ -26,7 +26,6 @@ const (
 type awake struct {
 	boot       func() time.Duration
 	leased     func() bool
-	wasLeased  bool         // the result of leased at the previous look
 	doubtUntil atomic.Int64 // boot clock time until which another node may hold copies of our INVITEs
 	seen       atomic.Int64 // boot clock time at which the process last ran, in nanoseconds
 	staleUntil atomic.Int64 // boot clock time until which sockets may return stale data
@@ -47,15 +46,12 @@ func (a *awake) run(ctx context.Context) error {
 // look records that the process is running now. A long gap since the previous call means that the process was suspended
 // and has just resumed.
 func (a *awake) look() {
-	leased := a.leased() // read first, so that a suspension between the two reads cannot hide the lost lease
 	now := a.boot()
 	if time.Duration(a.seen.Load())+wakeGap < now {
 		a.staleUntil.Store(int64(now + staleAfterResume))
-		if a.wasLeased {
-			a.doubtUntil.Store(int64(now + inviteLifetime))
-		}
+		a.doubtUntil.Store(int64(now + inviteLifetime))
 	}
-	if a.wasLeased = leased; a.leased() {
+	if a.leased() {
 		a.doubtUntil.Store(0)
 	}
 	a.seen.Store(int64(now))
@@ -68,6 +64,6 @@ func (a *awake) fresh() bool {
 	return now <= time.Duration(a.seen.Load())+wakeGap && now >= time.Duration(a.staleUntil.Load())
 }
 
-// mayReject reports whether a node without a lease may reject an INVITE. It may not if it has lost the lease during a
-// suspension: the node that has replaced it may have dialled the call, and a busy process can read its copy very late.
+// mayReject reports whether a node without a lease may reject an INVITE. It may not if it has had no lease since a recent
+// suspension: another node may have replaced it and dialled the call, and a busy process can read its copy very late.
 func (a *awake) mayReject() bool { return a.fresh() && a.boot() >= time.Duration(a.doubtUntil.Load()) }

@@ -46,7 +46,9 @@ func TestRejectionsAfterASuspension(t *testing.T) {
 	}{
 		{"start", 0, time.Second, true, true},
 		{"lease lost while running", 0, time.Second, false, true},
-		{"suspended without a lease", time.Minute, time.Second, false, true},
+		{"suspended just after that", 2 * time.Second, time.Second, false, false},
+		{"long without a lease", 0, time.Hour, false, true},
+		{"suspended while the others may have formed a majority", time.Minute, time.Second, false, false},
 		{"lease regained", 0, time.Second, true, true},
 		{"lease lost while suspended", 2 * time.Second, 31 * time.Second, false, false},
 		{"the callers have given up", 0, 2 * time.Second, false, true},

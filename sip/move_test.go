@@ -54,6 +54,28 @@ func TestRequestsWaitForTheAddress(t *testing.T) {
 	}
 }
 
+// A 503 that had to wait is sent only with a lease, because another node may have dialled the call meanwhile.
+func TestHeldRejectionNeedsALease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var leased, mayReject atomic.Bool
+		n := newNetwork()
+		a, b := n.start(t, "192.0.2.1:5060"), n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
+			c.Permit = func(status int, _ bool) bool { return leased.Load() || status == 503 && mayReject.Load() }
+		})
+		b.request = func(req *sip.Request, tx *sip.ServerTx) { tx.Respond(req.Response(503, "t")) }
+		req, out := invite(t, a, b, "held"), &outcome{}
+		req.Dest.Transport = sip.TCP
+		a.Endpoint.Request(req, sip.Options{}, out.on)
+		pause(time.Second)
+		mayReject.Store(true)
+		pause(time.Second)
+		out.want(t)
+		leased.Store(true)
+		pause(time.Second)
+		out.want(t, 503)
+	})
+}
+
 func TestHeldMessagesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newNetwork().start(t, "192.0.2.1:5060", untilPresent(new(atomic.Bool)))

@@ -47,7 +47,7 @@ type Config struct {
 	Arrived   func(context.Context, netip.Addr) bool
 	Leased    func() bool // reports whether the node holds its lease
 	Serving   func() bool // reports whether the node has joined the cluster and holds its lease
-	MayReject func() bool // reports false after a suspension in which the process has lost its lease
+	MayReject func() bool // reports false if the process has had no lease since a recent suspension
 	ResetTCP  func() bool // reports whether to close connections with RST instead of FIN
 	Logger    *slog.Logger
 }
