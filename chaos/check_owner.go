@@ -154,6 +154,7 @@ func checkMinority(h *History, bad report) {
 		case !ok || c.Began < w.From+minorityAnswers || c.Began+minorityAnswers > w.To:
 		case c.Answered != 0 && c.Answered < w.To:
 			bad("call %s was answered by %s at %v, without a majority from %v to %v", c.ID, c.Node, c.Answered, w.From, w.To)
+		case c.Began < w.SilentUntil+minorityAnswers && (c.Status == 0 || c.Heard-c.Began > minorityAnswers):
 		case c.Status != 503 || c.Heard-c.Began > minorityAnswers:
 			bad("call %s at %s without a majority: %d after %v, want 503 within %v", c.ID, c.Node, c.Status, c.Heard-c.Began, minorityAnswers)
 		}

@@ -46,6 +46,8 @@ type Window struct {
 	// Alive is true if all nodes are running during this period. In that case every call must get a response, even if
 	// it is a rejection.
 	Alive bool
+	// SilentUntil is the time until which a node that has resumed from a freeze need not reject calls.
+	SilentUntil time.Duration
 }
 
 // Limits are the goals that a scenario sets. The zero value is valid.

@@ -68,10 +68,27 @@ func Windows(struck []Struck, nodes []string, recovery time.Duration, witnesses 
 			found[last].To = to
 			continue
 		}
-		found = append(found, Window{From: from, To: to, Lost: true, Alive: view.alive()})
+		found = append(found, Window{From: from, To: to, Lost: true, Alive: view.alive(), SilentUntil: silentUntil(struck, nodes, from, recovery)})
 	}
 	slices.SortStableFunc(found, func(a, b Window) int { return cmp.Compare(a.From, b.From) })
 	return found
+}
+
+// silentAfterFreeze is how long a node that resumes without a lease sends no 503 (RULES.md, "Without a majority").
+const silentAfterFreeze = 32 * time.Second
+
+// silentUntil returns Window.SilentUntil for a period without a majority that begins at from. A freeze does not count
+// if the node has had the time and the majority to regain its lease.
+func silentUntil(struck []Struck, nodes []string, from, recovery time.Duration) (until time.Duration) {
+	for _, s := range struck {
+		if s.Kind != Pause && s.Kind != Suspend || s.To > from {
+			continue
+		}
+		if later := look(struck, nodes, s.To+recovery); from < s.To+recovery || !later.majority() {
+			until = max(until, s.To+silentAfterFreeze)
+		}
+	}
+	return until
 }
 
 // view is a snapshot of which nodes are running and which pairs of nodes can reach each other.

@@ -82,3 +82,20 @@ func TestCommitsResume(t *testing.T) {
 		}
 	}
 }
+
+// A node without a majority must reject calls at once, unless it has just resumed from a freeze.
+func TestSilenceWithoutAMajority(t *testing.T) {
+	const s = time.Second
+	for _, c := range []struct {
+		resumed, dialled time.Duration
+		allowed          bool
+	}{{15 * s, 20 * s, true}, {15 * s, 50 * s, false}, {9 * s, 20 * s, true}, {5 * s, 20 * s, false}, {30 * s, 20 * s, false}} {
+		h := chaos.History{Calls: []chaos.Call{{ID: "a", Began: c.dialled}}, Windows: chaos.Windows([]chaos.Struck{
+			{Fault: chaos.Fault{Kind: chaos.Partition, Groups: [][]string{{"n1"}, {"n2"}, {"n3"}}}, From: 10 * s, To: 60 * s},
+			{Fault: chaos.Fault{Kind: chaos.Pause, Groups: [][]string{{"n1"}}}, From: c.resumed - 2*s, To: c.resumed},
+		}, []string{"n1", "n2", "n3"}, 3*s)}
+		if found := fmt.Sprint(chaos.Check(h)); strings.Contains(found, "want 503") == c.allowed {
+			t.Errorf("%+v: %s", c, found)
+		}
+	}
+}
