@@ -171,6 +171,9 @@ func (f *Agent) NotifyOrphans() {
 		_, ours := slices.BinarySearchFunc(left, id, func(o calls.Orphan, id core.CallID) int { return o.ID.Compare(id) })
 		return !ours
 	})
+	for _, id := range f.orphans.takeMissed() { // their listener may have been reopened
+		delete(f.notified, id)
+	}
 	at := f.cfg.State.LogTime()
 	lastEnd := map[string]core.Time{} // by service address; its owner was still working at that time
 	for _, o := range left {
@@ -196,10 +199,12 @@ func (f *Agent) NotifyOrphans() {
 			older = append(older, o)
 		}
 	}
-	f.orphans.spread(f.log, older, func(o calls.Orphan) {
-		if f.serves(o.ServiceAddr) {
-			f.calls.Orphan(o, f.cfg.State.LogTime())
+	f.orphans.spread(f.log, older, func(o calls.Orphan) bool {
+		if !f.serves(o.ServiceAddr) {
+			return false
 		}
+		f.calls.Orphan(o, f.cfg.State.LogTime())
+		return true
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 // Orphans are notified in at most orphanBatches batches, one every orphanEvery.
@@ -22,12 +23,14 @@ const (
 // orphanPacer spreads the notifications of orphans over time. A busy node leaves thousands of orphans. In one burst, they
 // would hold up the calls of the new owner, and could make a carrier suspend the trunk with 503 and Retry-After.
 type orphanPacer struct {
-	mu      sync.Mutex // guards waiting, and is held while a batch is sent
-	waiting []func()   // each sends one batch
+	mu      sync.Mutex    // guards the fields below, and is held while a batch is sent
+	waiting []func()      // each sends one batch
+	missed  []core.CallID // orphans that could not be notified when their turn came
 }
 
 // spread calls notify for each orphan, starting with the calls that ended last. It returns after the first batch.
-func (p *orphanPacer) spread(log *slog.Logger, orphans []calls.Orphan, notify func(calls.Orphan)) {
+// The function notify reports whether it could send.
+func (p *orphanPacer) spread(log *slog.Logger, orphans []calls.Orphan, notify func(calls.Orphan) bool) {
 	slices.SortFunc(orphans, func(a, b calls.Orphan) int { return cmp.Compare(b.Ended, a.Ended) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -35,7 +38,9 @@ func (p *orphanPacer) spread(log *slog.Logger, orphans []calls.Orphan, notify fu
 	for batch := range slices.Chunk(orphans, max(minOrphanBatch, len(orphans)/orphanBatches+1)) {
 		send := contain.Func(log, "reconciliation", func() {
 			for _, o := range batch {
-				notify(o)
+				if !notify(o) {
+					p.missed = append(p.missed, o.ID)
+				}
 			}
 		})
 		if delay == 0 {
@@ -46,6 +51,14 @@ func (p *orphanPacer) spread(log *slog.Logger, orphans []calls.Orphan, notify fu
 		}
 		delay += orphanEvery
 	}
+}
+
+// takeMissed returns the orphans that could not be notified since the previous call.
+func (p *orphanPacer) takeMissed() (missed []core.CallID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	missed, p.missed = p.missed, nil
+	return missed
 }
 
 // flush sends all waiting batches.

@@ -17,20 +17,27 @@ func TestOrphanPacer(t *testing.T) {
 			for i := range orphans {
 				orphans[i].Ended = core.Time(i)
 			}
+			notify := func(o calls.Orphan) bool {
+				notified <- o.Ended
+				return o.Ended%2 == 0
+			}
 			var p orphanPacer
-			p.spread(slog.Default(), orphans, func(o calls.Orphan) { notified <- o.Ended })
+			p.spread(slog.Default(), orphans, notify)
 			if synctest.Wait(); len(notified) != atOnce {
 				t.Errorf("%d of %d at once", len(notified), count)
 			}
 			if time.Sleep(homeStable); len(notified) != count {
 				t.Fatalf("%d of %d in the end", len(notified), count)
 			}
+			if missed, again := len(p.takeMissed()), len(p.takeMissed()); missed != count/2 || again != 0 {
+				t.Errorf("%d of %d missed, and then %d", missed, count, again)
+			}
 			for want := core.Time(count - 1); want >= 0; want-- {
 				if got := <-notified; got != want {
 					t.Fatalf("got the orphan of time %d, want %d", got, want)
 				}
 			}
-			p.spread(slog.Default(), orphans, func(o calls.Orphan) { notified <- o.Ended })
+			p.spread(slog.Default(), orphans, notify)
 			p.flush()
 			flushed := len(notified)
 			if time.Sleep(homeStable); flushed != count || len(notified) != count {
