@@ -82,7 +82,7 @@ func (s *shard) release(now time.Time) {
 				s.failed = append(s.failed, failure{tx.failed, errHeld})
 			}
 		case now.Before(m.from) || !s.e.allowed(m.status, m.hangup),
-			m.status == 503 && !s.e.permitted(0, false): // without a lease, another node may have dialled the call by now
+			m.status == 503 && !s.e.allowed(0, false): // without a lease, another node may have dialled the call by now
 			waiting = append(waiting, m)
 		default:
 			if tx != nil {
