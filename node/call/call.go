@@ -176,6 +176,7 @@ func (c *Call) idle() bool {
 // exception is a failed call that is playing an announcement: no node takes it over, so drop sends its final response.
 func (c *Call) drop() {
 	c.announcer.refuse(false)
+	c.teardown.keepBye()
 	c.media.retire()
 	c.stopDeadlines()
 	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.hunt.unacked, c.asks = nil, nil, nil, nil, 0

@@ -83,6 +83,52 @@ func TestByeDuringTakeover(t *testing.T) {
 	})
 }
 
+// A node that loses a call still reports the BYE that it has forwarded. Otherwise the call would be charged until the
+// BYE's retransmission reaches the new owner.
+func TestByeBeforeLosingTheCall(t *testing.T) {
+	failDisk := func(w *world, err error) {
+		w.ledger.mu.Lock()
+		defer w.ledger.mu.Unlock()
+		w.ledger.boxErr = err
+	}
+	for _, c := range []struct {
+		name          string
+		before        func(*world)
+		moveAfter     time.Duration
+		leaderReturns bool
+		stored        int
+	}{
+		{name: "the command times out", stored: 1},
+		{name: "the command commits", leaderReturns: true},
+		{name: "the command is queued", before: func(w *world) {
+			w.caller.asks(sip.INVITE, w.caller.sdp+"a=sendonly\r\n")
+			settle()
+			w.one.says(200, true)
+		}, leaderReturns: true, stored: 1},
+		{name: "the command is already stored", moveAfter: 5 * time.Second, stored: 1},
+		{name: "the disk has failed", before: func(w *world) { failDisk(w, errDisk) }, moveAfter: 4500 * time.Millisecond, stored: 1},
+	} {
+		bubble(t, c.name, "10", func(t *testing.T, w *world) {
+			w.connect()
+			if w.ledger.setDeaf(true); c.before != nil {
+				c.before(w)
+				settle()
+			}
+			w.caller.sendBye()
+			settle()
+			pause(c.moveAfter)
+			failDisk(w, nil)
+			w.node.control.Moved(w.ledger.live()[0].ID)
+			settle()
+			w.ledger.setDeaf(!c.leaderReturns)
+			pause(time.Minute)
+			if len(w.ledger.box) != c.stored {
+				t.Errorf("%d commands in the outbox, want %d", len(w.ledger.box), c.stored)
+			}
+		})
+	}
+}
+
 func TestACKWhileFrozen(t *testing.T) {
 	bubble(t, "the call continues", "10", func(t *testing.T, w *world) {
 		w.answerUnheard()

@@ -77,3 +77,17 @@ func (s *shard) reportLateAnswer(a lateAnswer) {
 		}
 	})
 }
+
+// reportDroppedBye handles an event for a call that has been dropped; see [teardown.keepBye].
+func (s *shard) reportDroppedBye(call *Call, ev event) {
+	switch ev := ev.(type) {
+	case committed:
+		if ev.err != nil && call.teardown.unconfirmed != nil {
+			s.execute(call, *call.teardown.unconfirmed)
+		}
+	case stored:
+		if ev.err != nil {
+			s.control.log.Warn("a BYE could not be stored, so the call is charged until its retransmission", "call", idText(call.id), "err", ev.err)
+		}
+	}
+}

@@ -63,7 +63,7 @@ var unsaved = map[string]string{
 		offers answerBy inherited pending saveAt
 		steering.orders left referring success timedOutAt
 		steering.orders.menu hashAt input keys retryAt
-		teardown byeAt byeHeard canceled deferred detail end endBy endSince extended forgetAt outboxed waiting`,
+		teardown byeAt byeHeard canceled deferred detail end endBy endSince extended forgetAt outboxed unconfirmed waiting`,
 	"is derived from the last SDP or from the record when it is needed": `
 		announcer dueAt
 		carry Private Stored
