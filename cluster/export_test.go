@@ -33,6 +33,9 @@ func (c *Cluster) TransferTo(id string) error {
 	return c.transferTo(context.Background(), raft.ServerID(id))
 }
 
+// Transport returns Raft's transport, and the header for requests from this node.
+func (c *Cluster) Transport() (raft.Transport, raft.RPCHeader) { return c.link, c.link.header() }
+
 // SendHint sends a node a commit hint for the leader's newest entry.
 func (c *Cluster) SendHint(id string) {
 	c.link.sendHint(id, committed{c.raft.CurrentTerm(), c.raft.CommitIndex()})
@@ -87,6 +90,9 @@ func (r *RPC) Call(ctx context.Context, addr, name string, req []byte) ([]byte, 
 func (r *RPC) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return r.rpc.network.Dial(ctx, addr, ProtoRPC)
 }
+
+// Intercept replaces the network on which later connections are dialled.
+func (r *RPC) Intercept(wrap func(Network) Network) { r.rpc.network = wrap(r.rpc.network) }
 
 // Impersonate changes the cluster and generation that later connections claim.
 func (r *RPC) Impersonate(cluster string, generation uint32) {

@@ -24,6 +24,9 @@ type raftStream struct {
 	network Network
 }
 
+// errDial marks the failure of a new connection, as opposed to that of a pooled one.
+var errDial = errors.New("cannot connect")
+
 // Dial implements raft.StreamLayer. The target has the form that [peerAddresses] returns. Raft does not check who
 // responds, so after two nodes have exchanged addresses it could otherwise count one node's vote twice.
 func (s raftStream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -32,11 +35,11 @@ func (s raftStream) Dial(target raft.ServerAddress, timeout time.Duration) (net.
 	addr, id, _ := strings.Cut(string(target), " ")
 	conn, err := s.network.Dial(ctx, addr, ProtoRaft)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errDial, err)
 	}
 	if peer, certified := peerOf(conn); certified && peer != id {
 		conn.Close()
-		return nil, fmt.Errorf("expected %s at %s, but found %s", id, addr, peer)
+		return nil, fmt.Errorf("%w: expected %s at %s, but found %s", errDial, id, addr, peer)
 	}
 	return conn, nil
 }
@@ -199,7 +202,7 @@ func (l *raftLink) send(id raft.ServerID, target raft.ServerAddress, args *raft.
 		return l.replicate(id, target, args, resp)
 	}
 	number := l.beats.Number()
-	err = l.NetworkTransport.AppendEntries(id, target, args, resp)
+	err = l.replicate(id, target, args, resp)
 	if err == nil && resp.Success {
 		l.beats.Accepted(string(id), args.Term, number)
 	}
@@ -209,24 +212,34 @@ func (l *raftLink) send(id raft.ServerID, target raft.ServerAddress, args *raft.
 // connPool is how many idle connections are kept to each peer.
 const connPool = 4
 
-// replicate sends entries. After a peer restarts, the pool holds dead connections, and Raft would wait for
-// CommitTimeout after each of them fails. So replicate tries the next connection at once.
-func (l *raftLink) replicate(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
+// skipDeadConns repeats a request that fails at once. After a peer restarts, the pool holds dead connections, and each of
+// them would cost Raft a timeout or a whole election. Snapshots are not repeated, because their data can be read only
+// once. They wait for a successful heartbeat instead (see [gatedSnapshots]).
+func skipDeadConns(request func() error) (err error) {
 	const atOnce = 50 * time.Millisecond
 	begun := time.Now()
 	for range connPool + 1 {
-		if err = l.NetworkTransport.AppendEntries(id, target, args, resp); err == nil || time.Since(begun) > atOnce {
+		if err = request(); err == nil || errors.Is(err, errDial) || time.Since(begun) > atOnce {
 			break
 		}
 	}
 	return err
 }
 
+// replicate sends entries, a commit hint or a heartbeat.
+func (l *raftLink) replicate(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return skipDeadConns(func() error { return l.NetworkTransport.AppendEntries(id, target, args, resp) })
+}
+
+func (l *raftLink) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	return skipDeadConns(func() error { return l.NetworkTransport.TimeoutNow(id, target, args, resp) })
+}
+
 func (l *raftLink) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if l.muted() {
 		return errMuted
 	}
-	return l.NetworkTransport.RequestVote(id, target, args, resp)
+	return skipDeadConns(func() error { return l.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
 func (l *raftLink) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
@@ -238,7 +251,8 @@ func (l *raftLink) RequestPreVote(id raft.ServerID, target raft.ServerAddress, a
 	}
 	for range 2 { // the first attempt may include the TCP and TLS handshakes
 		sent := time.Now()
-		if err := l.NetworkTransport.RequestPreVote(id, target, args, resp); err != nil || time.Since(sent) <= l.lease {
+		err := skipDeadConns(func() error { return l.NetworkTransport.RequestPreVote(id, target, args, resp) })
+		if err != nil || time.Since(sent) <= l.lease {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -268,6 +269,48 @@ func TestAllNodesMove(t *testing.T) {
 					if p.Addr != join[i] || !p.Voter {
 						t.Errorf("%s is listed at %s, voter: %v", p.ID, p.Addr, p.Voter)
 					}
+				}
+			})
+		})
+	}
+}
+
+// Followers send each other nothing between elections, so their pooled connections may have died long ago.
+func TestRequestsReachARestartedPeer(t *testing.T) {
+	requests := map[string]func(raft.Transport, raft.RPCHeader, raft.ServerID) error{
+		"heartbeat": func(link raft.Transport, h raft.RPCHeader, to raft.ServerID) error {
+			return link.AppendEntries(to, "", &raft.AppendEntriesRequest{RPCHeader: h, Term: 1}, new(raft.AppendEntriesResponse))
+		},
+		"pre-vote": func(link raft.Transport, h raft.RPCHeader, to raft.ServerID) error {
+			return link.(raft.WithPreVote).RequestPreVote(to, "", &raft.RequestPreVoteRequest{RPCHeader: h}, new(raft.RequestPreVoteResponse))
+		},
+		"vote": func(link raft.Transport, h raft.RPCHeader, to raft.ServerID) error {
+			return link.RequestVote(to, "", &raft.RequestVoteRequest{RPCHeader: h}, new(raft.RequestVoteResponse))
+		},
+		"transfer": func(link raft.Transport, h raft.RPCHeader, to raft.ServerID) error {
+			return link.TimeoutNow(to, "", &raft.TimeoutNowRequest{RPCHeader: h}, new(raft.TimeoutNowResponse))
+		},
+	}
+	for name, request := range requests {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 3, func(t *testing.T, l *lab) {
+				followers := l.except(l.leader())
+				link, header := followers[0].c.Transport()
+				peer := followers[1]
+				var fill sync.WaitGroup
+				for range 10 {
+					fill.Go(func() {
+						if err := requests["pre-vote"](link, header, raft.ServerID(peer.id)); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				fill.Wait()
+				l.kill(peer)
+				l.restart(peer)
+				l.propose(peer, "first")
+				if err := request(link, header, raft.ServerID(peer.id)); err != nil {
+					t.Error(err)
 				}
 			})
 		})

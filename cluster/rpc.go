@@ -32,6 +32,8 @@ const (
 	maxCallTime = 15 * time.Minute
 	// helloTimeout is how long a new connection may take to identify itself.
 	helloTimeout = 5 * time.Second
+	// dialHeadStart is how long callers wait for another caller's dial to the same peer.
+	dialHeadStart = 200 * time.Millisecond
 )
 
 // RemoteError is the text of an error that a peer's handler returned.
@@ -70,6 +72,7 @@ type rpc struct {
 
 	mu      sync.Mutex // guards the fields below
 	clients map[string]*client
+	dials   map[string]<-chan struct{} // by address; closed when the first dial or its head start has ended
 	serving map[net.Conn]bool
 	closed  bool
 
@@ -77,7 +80,7 @@ type rpc struct {
 }
 
 func newRPC(self hello, network Network, log *slog.Logger) *rpc {
-	return &rpc{self: self, network: network, log: log, maxSilence: silentFor,
+	return &rpc{self: self, network: network, log: log, maxSilence: silentFor, dials: map[string]<-chan struct{}{},
 		handlers: map[string]handling{}, accessLevel: func(string) AccessLevel { return Full }, clients: map[string]*client{}, serving: map[net.Conn]bool{}}
 }
 
@@ -141,9 +144,38 @@ func (r *rpc) tryCall(ctx context.Context, addr, name string, req []byte) ([]byt
 	return cl.call(ctx, name, req)
 }
 
-// client returns the connection to addr, and dials if there is none. If two callers dial at the same time, the later
-// connection is closed.
+// client returns the connection to addr, and dials if there is none. The first caller gets a head start, because one TLS
+// handshake per waiting request would overload both nodes. The others do not wait longer, because its packets may be lost.
 func (r *rpc) client(ctx context.Context, addr string) (*client, error) {
+	r.mu.Lock()
+	cl, first := r.clients[addr], r.dials[addr]
+	if cl == nil && first == nil {
+		headStart, cancel := context.WithTimeout(ctx, dialHeadStart)
+		r.dials[addr] = headStart.Done()
+		defer func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			delete(r.dials, addr)
+			cancel()
+		}()
+	}
+	r.mu.Unlock()
+	if cl != nil {
+		return cl, nil
+	}
+	if deadline, _ := ctx.Deadline(); first != nil && time.Until(deadline) > 2*dialHeadStart { // probes cannot afford to wait
+		select {
+		case <-first:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return r.connect(ctx, addr)
+}
+
+// connect dials addr, unless another caller has connected meanwhile. If two callers dial at the same time, the later
+// connection is closed.
+func (r *rpc) connect(ctx context.Context, addr string) (*client, error) {
 	r.mu.Lock()
 	cl := r.clients[addr]
 	r.mu.Unlock()

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -183,6 +185,41 @@ func TestAccessLevelDecides(t *testing.T) {
 			var said cluster.RemoteError
 			if errors.As(err, &said); string(said) != want || want == "" && err != nil {
 				t.Errorf("access level %d: %v, want %q", accessLevel, err, want)
+			}
+		})
+	}
+}
+
+// slowFirstDial counts dials, and delays the first one.
+type slowFirstDial struct {
+	cluster.Network
+	delay time.Duration
+	dials *atomic.Int64
+}
+
+func (n slowFirstDial) Dial(ctx context.Context, addr string, p cluster.Proto) (net.Conn, error) {
+	if n.dials.Add(1) == 1 {
+		time.Sleep(n.delay)
+	}
+	return n.Network.Dial(ctx, addr, p)
+}
+
+func TestCallersShareADialUnlessItHangs(t *testing.T) {
+	for delay, shared := range map[time.Duration]bool{20 * time.Millisecond: true, 5 * time.Second: false} {
+		pair(t, func(t *testing.T, c, _ *cluster.RPC) {
+			var dials, late atomic.Int64
+			c.Intercept(func(n cluster.Network) cluster.Network { return slowFirstDial{n, delay, &dials} })
+			var all sync.WaitGroup
+			start := time.Now()
+			for range 50 {
+				all.Go(func() {
+					if _, err := c.Call(t.Context(), serverAddr, "echo", nil); err != nil || time.Since(start) > 250*time.Millisecond {
+						late.Add(1)
+					}
+				})
+			}
+			if all.Wait(); shared != (dials.Load() == 1) || late.Load() > 1 {
+				t.Errorf("first dial of %v: %d dials, %d calls were late or failed", delay, dials.Load(), late.Load())
 			}
 		})
 	}
