@@ -70,3 +70,18 @@ func TestH323AbsenceEndsNoCall(t *testing.T) {
 		w.over()
 	})
 }
+
+// Another node may have continued and answered a ringing call while this node was absent.
+func TestH323AbsenceReleasesNoRingingCall(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		c := w.place(h323test.Device{}, "4420")
+		w.one.says(180, false)
+		settle()
+		w.node.control.Moved(w.ledger.live()[0].ID)
+		if w.absent(12 * time.Second); c.Status().Released {
+			t.Error("a node without a lease has released the call")
+		}
+		pause(5 * time.Second)
+		released(t, c, 41) // the address has stayed here, so no other node has the call
+	})
+}

@@ -154,21 +154,27 @@ func (c *call) advance() {
 	}
 }
 
-// after calls f on the call's goroutine when d has passed, unless the call has ended by then. In an answered call, the
-// wait starts again if the node was absent meanwhile, because the device may be talking to another node (RULES.md, rule 12).
+// after calls f on the call's goroutine when d has passed, unless the call has ended by then. The wait starts again
+// if the call may have moved meanwhile.
 func (c *call) after(d time.Duration, f func()) {
 	a, id := c.a, c.id
 	time.AfterFunc(d, func() {
 		a.post(id, func(to *call) {
 			switch {
 			case to != c || c.ended():
-			case c.established() && !a.presentFor(d):
+			case c.mayHaveMoved(d):
 				c.after(d, f)
 			default:
 				f()
 			}
 		})
 	})
+}
+
+// mayHaveMoved reports whether the device may be talking to another node, because that node could continue the call and
+// this node was absent during the last d (RULES.md, rule 12).
+func (c *call) mayHaveMoved(d time.Duration) bool {
+	return (c.established() || c.Incoming && c.kept()) && !c.a.presentFor(d)
 }
 
 // presentFor reports whether the node has served the address for at least the last d.
@@ -254,7 +260,7 @@ func (c *call) disconnected(err error) {
 	case c.staying.Err() != nil: // advance hands the call over
 	case c.restoring:
 		c.closeLinks(net.Conn.Close)
-	case c.established() && !c.a.presentFor(0):
+	case c.mayHaveMoved(0):
 		c.after(stepTimeout, func() { c.end(causeTemporary) })
 	default:
 		c.end(causeTemporary)

@@ -378,7 +378,7 @@ func (c *call) onCapabilities(m pdu.Control) {
 // peer's Release Complete, which has a more accurate cause.
 func (c *call) controlEnded() {
 	c.controlState.On(state.ControlEnd)
-	if c.Determination != state.MasterIdle {
+	if c.Determination != state.MasterIdle || c.mayHaveMoved(0) {
 		c.after(stepTimeout/4, func() { c.release(causeNormal) })
 		return
 	}

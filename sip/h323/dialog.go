@@ -198,6 +198,9 @@ func (c *call) onInviteResponse(req *sip.Request, res *sip.Response, err error) 
 	case err != nil && c.unknown:
 		c.release(causeRejected)
 		return
+	case err != nil && c.mayHaveMoved(routeTimeout):
+		c.after(stepTimeout, func() { c.release(causeTemporary) })
+		return
 	case err != nil:
 		c.release(causeTemporary)
 		return
