@@ -24,7 +24,7 @@ type raftStream struct {
 	network Network
 }
 
-// errDial marks the failure of a new connection, as opposed to that of a pooled one.
+// errDial marks the failure of a new connection. Unlike the failure of a pooled connection, it is not retried.
 var errDial = errors.New("cannot connect")
 
 // Dial implements raft.StreamLayer. The target has the form that [peerAddresses] returns. Raft does not check who
