@@ -2,6 +2,8 @@ package sip
 
 import (
 	"fmt"
+	"hash/fnv"
+	"math"
 	"runtime"
 	"strings"
 	"testing"
@@ -13,9 +15,10 @@ import (
 const (
 	// maxCost is the maximum number of bytes that any one datagram may allocate.
 	maxCost = 256 << 10
-	// maxTime is ten times the intended CPU time of one datagram, to allow for the race detector. A quadratic
-	// algorithm would take a hundred times as long on 64 kB.
-	maxTime = 20 * time.Millisecond
+	// maxPasses limits the CPU time of one datagram. The unit is the time to hash the largest message byte by byte,
+	// which slows down with the machine and with the race detector as the parser does. A quadratic algorithm
+	// would take hundreds of passes, and the worst datagram takes about a dozen.
+	maxPasses = 60
 )
 
 // reader is a handler that looks into a request as call control does.
@@ -92,8 +95,9 @@ func TestCostOfADatagram(t *testing.T) {
 		return time.Duration(ts.Nano())
 	}
 	var events []event
-	cost := func(raw []byte) (bytes uint64, took time.Duration) {
-		took = time.Hour
+	hash, largest := fnv.New64(), make([]byte, maxMessage)
+	cost := func(raw []byte) (bytes uint64, passes float64) {
+		passes = math.Inf(1)
 		for range 3 {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
@@ -104,7 +108,9 @@ func TestCostOfADatagram(t *testing.T) {
 				s.handle(ev, start)
 			}
 			s.flush()
-			took = min(took, cpuTime()-used)
+			handled := cpuTime()
+			hash.Write(largest)
+			passes = min(passes, float64(handled-used)/float64(cpuTime()-handled))
 			runtime.ReadMemStats(&after)
 			bytes = after.TotalAlloc - before.TotalAlloc
 			for _, tx := range s.servers {
@@ -113,17 +119,17 @@ func TestCostOfADatagram(t *testing.T) {
 			clear(events)
 			s.queue.take(nil)
 		}
-		return bytes, took
+		return bytes, passes
 	}
-	worst, slowest := uint64(0), time.Duration(0)
+	worst, slowest := uint64(0), 0.0
 	for _, size := range []int{7 << 10, 60 << 10} {
 		for name, raw := range hostiles(size) {
-			bytes, took := cost(raw)
-			if bytes > maxCost || took > maxTime {
-				t.Errorf("%s of %d bytes: %d bytes, %s", name, len(raw), bytes, took)
+			bytes, passes := cost(raw)
+			if bytes > maxCost || passes > maxPasses {
+				t.Errorf("%s of %d bytes: %d bytes, %.0f passes", name, len(raw), bytes, passes)
 			}
-			worst, slowest = max(worst, bytes), max(slowest, took)
+			worst, slowest = max(worst, bytes), max(slowest, passes)
 		}
 	}
-	t.Logf("worst: %d bytes, %s", worst, slowest)
+	t.Logf("worst: %d bytes, %.0f passes", worst, slowest)
 }
