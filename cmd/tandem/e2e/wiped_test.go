@@ -22,13 +22,13 @@ func TestWipedNode(t *testing.T) {
 	for _, m := range l.nodes {
 		l.start(m)
 	}
-	l.ready()
-	l.must("apply", "--file", l.file("objects.toml", "%s", l.objects("1000", "")))
-	if full() { // new nodes become voters after ten seconds
+	if full() { // two nodes first load the whole state, and become voters ten seconds later
 		for _, m := range l.nodes {
 			l.complete(m, goal)
 		}
 	}
+	l.ready()
+	l.must("apply", "--file", l.file("objects.toml", "%s", l.objects("1000", "")))
 
 	carrier := l.mainCarrier("carrier")
 	customers := l.customers(traffic{prefix: "49", caller: "442079460000", cps: 20, calls: 20 * 600, talk: 1500 * time.Millisecond})
