@@ -25,6 +25,11 @@ const (
 // callPort returns the name of the switch port of a host's interface for calls.
 func (h *host) callPort() string { return "c" + h.port() }
 
+// setCallPort changes that port with the arguments of "ip link set".
+func (e *ethernet) setCallPort(h *host, args ...string) {
+	e.ip(append([]string{"-n", netSwitch, "link", "set", h.callPort()}, args...)...)
+}
+
 // connectForCalls gives a host a second interface in the network for calls.
 func (e *ethernet) connectForCalls(h *host, ip string) *host {
 	e.t.Helper()
@@ -81,23 +86,20 @@ func (s *installed) awaitLinkAlarms(n int, text string) {
 // in which the address has to move, and every call is charged correctly.
 func TestLinkLoss(t *testing.T) {
 	s, f, router := installTwoNetworks(t, 5*time.Second)
-	port := func(h *host, args ...string) {
-		s.ip(append([]string{"-n", netSwitch, "link", "set", h.callPort()}, args...)...)
-	}
 	within(t, 10*time.Second, "every node has a call", func() (bool, string) { return f.carrier.Live() >= 6, "" })
 
-	port(s.hosts[1], "down")
+	s.setCallPort(s.hosts[1], "down")
 	s.awaitMove(1)
 	s.awaitLinkAlarms(1, "the link of eth1 is down")
-	port(s.hosts[1], "up")
+	s.setCallPort(s.hosts[1], "up")
 
-	port(s.hosts[2], "nomaster") // the link stays up, but no packets get through
+	s.setCallPort(s.hosts[2], "nomaster") // the link stays up, but no packets get through
 	s.awaitMove(2)
 	s.awaitLinkAlarms(1, "the router "+callRouter+" does not answer")
-	port(s.hosts[2], "master", callSwitch)
+	s.setCallPort(s.hosts[2], "master", callSwitch)
 	s.serving()
 
-	port(router, "down")
+	s.setCallPort(router, "down")
 	s.awaitLinkAlarms(3, "the router")
 	for node := range s.hosts {
 		if !s.holds(node, node) {
@@ -105,7 +107,7 @@ func TestLinkLoss(t *testing.T) {
 		}
 	}
 	f.skip(0, true) // the node is about to lose its lease, and must then reject new calls (RULES.md, rule 17)
-	port(router, "up")
+	s.setCallPort(router, "up")
 	s.awaitLinkAlarms(0, "")
 
 	s.hosts[0].plug(false) // the node loses its lease, and keeps its address until the new owner asks for it
@@ -125,6 +127,9 @@ func TestLastNodeKeepsItsAddress(t *testing.T) {
 	f.skip(1, true)
 	f.skip(2, true)
 	back := time.Now().Add(length(0, time.Minute))
+	// A host without power relays nothing, so the voice must not outlast the heartbeats.
+	s.setCallPort(s.hosts[1], "nomaster")
+	s.setCallPort(s.hosts[2], "nomaster")
 	s.hosts[1].plug(false)
 	s.hosts[2].plug(false)
 	s.kill(1, true)
@@ -136,6 +141,8 @@ func TestLastNodeKeepsItsAddress(t *testing.T) {
 	})
 	f.stop()
 	time.Sleep(time.Until(back)) // the length of the outage
+	s.setCallPort(s.hosts[1], "master", callSwitch)
+	s.setCallPort(s.hosts[2], "master", callSwitch)
 	s.hosts[1].plug(true)
 	s.hosts[2].plug(true)
 	s.start(1)
