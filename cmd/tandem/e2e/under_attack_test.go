@@ -89,7 +89,9 @@ func (s *installed) flood(a *attacker, filled int) (stop func()) {
 		})
 	}
 	began := time.Now()
-	occupy(netip.AddrPortFrom(s.hosts[filled].ip, 8443), 4500, 1200)
+	for range 4 { // on a busy machine, one thread does not get enough CPU time to fill the API
+		occupy(netip.AddrPortFrom(s.hosts[filled].ip, 8443), 1500, 300)
+	}
 	for i, h := range s.hosts {
 		occupy(netip.AddrPortFrom(h.ip, 8443), 300, 100)
 		occupy(netip.AddrPortFrom(h.ip, 7946), 400, 400)
