@@ -13,6 +13,7 @@ package deck
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -98,10 +99,19 @@ type Deck struct {
 // entry indexes one row of a rate deck. It holds the row's position in Deck.blocks, plus the few fields that are not
 // packed into those blocks.
 type entry struct {
+	key         uint64 // see sortKey
 	place, line int32
 	until       core.Instant
 	close       bool
 	end         ending
+}
+
+// sortKey returns the first eight bytes of a prefix as a number. Prefixes with different keys have the order of
+// their keys, so most comparisons need not fetch the rows from memory.
+func sortKey(prefix string) uint64 {
+	var first [8]byte
+	copy(first[:], prefix)
+	return binary.BigEndian.Uint64(first[:])
 }
 
 // Len returns the number of rows.
@@ -286,7 +296,7 @@ func (r *reader) add(row *Row) {
 		r.entries = append(r.entries, make([]entry, 0, blockRows))
 	}
 	last := &r.entries[len(r.entries)-1]
-	*last = append(*last, entry{int32(len(d.blocks)*blockRows + len(r.block)), row.Line, row.Until, row.Close, row.end})
+	*last = append(*last, entry{sortKey(row.Prefix), int32(len(d.blocks)*blockRows + len(r.block)), row.Line, row.Until, row.Close, row.end})
 	begins := row.From
 	if row.end == atEndDate { // a deletion takes effect at the row's end date
 		begins = max(row.From, row.Until)
@@ -360,6 +370,9 @@ func (r *reader) finish() {
 		r.problem(r.head.line+1, none, "", "the file contains no rates")
 	}
 	slices.SortFunc(d.order, func(x, y entry) int {
+		if x.key != y.key {
+			return cmp.Compare(x.key, y.key)
+		}
 		if order := strings.Compare(d.code(x), d.code(y)); order != 0 {
 			return order
 		}

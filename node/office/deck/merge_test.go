@@ -1,6 +1,7 @@
 package deck
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
+	"tandem/node/office/tabular"
 )
 
 const before = `prefix,area,price,connect_fee,first,next,minimum,free,from,until,period
@@ -37,6 +39,17 @@ func rowsOf(d *Deck) (rows []*rates.RateRow) {
 		rows = append(rows, new(d.Row(i).RateRow))
 	}
 	return rows
+}
+
+// Prefixes are sorted as text, whether they differ within their sort keys or after them.
+func TestOrderOfPrefixes(t *testing.T) {
+	var got []string
+	for _, row := range rowsOf(read(t, "prefix,price\n5,0.1\n493012342,0.1\n493012341,0.1\n49301234,0.1\n490,0.1\n49,0.1\n")) {
+		got = append(got, row.Prefix)
+	}
+	if len(got) != 6 || !slices.IsSorted(got) {
+		t.Errorf("the order is %v", got)
+	}
 }
 
 // A prefix keeps its old rates until its first date in the deck, and has the deck's rates from then on.
@@ -185,3 +198,22 @@ func BenchmarkMillion(b *testing.B) {
 
 // testNow is the time at which the test decks are imported.
 func testNow() core.Time { return core.Time(time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC).UnixMicro()) }
+
+// BenchmarkWorkbook reads 100,000 rates that are sorted by destination name, as carriers send them.
+func BenchmarkWorkbook(b *testing.B) {
+	const count = 100_000
+	rows := [][]any{{"Dial Code", "Destination", "Rate", "Interval"}}
+	for i := range count {
+		area := i / 200 * 7919 % (count / 200)
+		rows = append(rows, []any{fmt.Sprint(49_000_000 + 1000*area + i%200), fmt.Sprint("Area ", area), tabular.Number(fmt.Sprintf("0.%d", 1000+i%8999)), "60/1"})
+	}
+	var file bytes.Buffer
+	if err := tabular.WriteXLSX(&file, slices.Values(rows)); err != nil {
+		b.Fatal(err)
+	}
+	for b.Loop() {
+		if d, err := Read(file.Bytes(), Options{}); err != nil || d.Len() != count {
+			b.Fatal("the workbook was not read completely:", err)
+		}
+	}
+}

@@ -4,15 +4,18 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"html"
 	"io"
+	"slices"
 )
 
 // scanner iterates over the tags of an XML document without allocating. It ignores namespaces. The slices that it
 // returns are valid only until the next tag.
 type scanner struct {
-	tokens *bufio.Scanner
+	in     *bufio.Reader
+	rest   []byte // the part of the buffer that follows the current tag
 	budget *int64
 	depth  int
 	err    error
@@ -24,23 +27,45 @@ type scanner struct {
 }
 
 func newScanner(r io.Reader, budget *int64) *scanner {
-	s := &scanner{tokens: bufio.NewScanner(r), budget: budget}
-	s.tokens.Buffer(make([]byte, 64<<10), maxText)
-	s.tokens.Split(s.split)
-	return s
+	return &scanner{in: bufio.NewReaderSize(r, maxText), budget: budget}
 }
 
-// split is a bufio.SplitFunc whose tokens extend to the end of the next tag.
-func (s *scanner) split(data []byte, _ bool) (int, []byte, error) {
-	begin := bytes.IndexByte(data, '<') + 1
-	length := tagLength(data[begin:])
+// cut sets s.text and s.tag, and reports whether the buffer had another complete tag.
+func (s *scanner) cut() bool {
+	begin := 1
+	if len(s.rest) == 0 || s.rest[0] != '<' { // most tags follow another tag directly
+		begin = bytes.IndexByte(s.rest, '<') + 1
+	}
+	length := tagLength(s.rest[begin:])
 	if begin == 0 || length < 0 {
-		return 0, nil, nil
+		return false
 	}
 	end := begin + length
-	s.text, s.tag = data[:begin-1], data[begin:end]
-	return end + 1, data[:end+1], nil
+	s.text, s.tag, s.rest = s.rest[:begin-1], s.rest[begin:end], s.rest[end+1:]
+	s.spend(end + 1)
+	return true
 }
+
+// fill extends s.rest, and reports whether it could. It tries to double the length, because cut searches from the start
+// again, and a hostile file can deliver one byte per read.
+func (s *scanner) fill() bool {
+	_, _ = s.in.Discard(s.in.Buffered() - len(s.rest)) // cannot fail for buffered bytes
+	switch _, err := s.in.Peek(min(2*len(s.rest)+1, maxText)); {
+	case err != nil && !errors.Is(err, io.EOF):
+		s.err = err
+	case s.in.Buffered() > len(s.rest):
+		s.rest, s.err = s.in.Peek(s.in.Buffered())
+		return true
+	case len(s.rest) == maxText:
+		s.fail("%w: a text or a tag has more than %d bytes", ErrTooLarge, maxText)
+	case s.depth != 0:
+		s.err = io.ErrUnexpectedEOF
+	}
+	s.rest = nil
+	return false
+}
+
+func isQuote(c byte) bool { return c == '"' || c == '\'' }
 
 const cdata = "![CDATA["
 
@@ -59,10 +84,11 @@ func tagLength(tag []byte) int {
 	var quote byte
 	for i, c := range tag {
 		switch {
+		case c > '>': // a letter, which is the most common case
 		case c == quote:
 			quote = 0
 		case quote != 0:
-		case c == '"' || c == '\'':
+		case isQuote(c):
 			quote = c
 		case c == '>':
 			return i
@@ -76,14 +102,11 @@ func (s *scanner) next() bool {
 	if s.err != nil {
 		return false
 	}
-	if !s.tokens.Scan() {
-		s.err = s.tokens.Err()
-		if s.depth != 0 {
-			s.fail("%w", io.ErrUnexpectedEOF)
+	for !s.cut() {
+		if !s.fill() {
+			return false
 		}
-		return false
 	}
-	s.spend(len(s.tokens.Bytes()))
 	s.name, s.start, s.end = nil, false, false
 	switch tag := s.tag; {
 	case len(tag) == 0 || tag[0] == '!' || tag[0] == '?':
@@ -124,18 +147,23 @@ func (s *scanner) spend(size int) {
 
 // attribute returns the value of an attribute whose name is one letter.
 func (s *scanner) attribute(letter byte) []byte {
-	for rest := s.tag; ; {
-		equals := bytes.IndexByte(rest, '=')
-		name, quoted := bytes.TrimSpace(rest[:max(equals, 0)]), bytes.TrimSpace(rest[equals+1:])
-		if len(name) == 0 || len(quoted) == 0 {
-			return nil
+	tag, wanted := s.tag, false
+	for i := 1; i < len(tag); i++ {
+		switch c := tag[i]; {
+		case isQuote(c):
+			length := slices.Index(tag[i+1:], c) // faster than bytes.IndexByte for a few bytes
+			if length < 0 {
+				return nil
+			}
+			if wanted {
+				return tag[i+1:][:length]
+			}
+			i += length + 1
+		case c > ' ' && c != '=':
+			wanted = c == letter && (tag[i-1] <= ' ' || isQuote(tag[i-1]))
 		}
-		value, after, _ := bytes.Cut(quoted[1:], quoted[:1])
-		if n := len(name); name[n-1] == letter && (n == 1 || name[n-2] <= ' ') {
-			return value
-		}
-		rest = after
 	}
+	return nil
 }
 
 // appendValue reads to the end of the current element, which is a cell or a shared string, and appends its value. It

@@ -19,6 +19,8 @@ import (
 	"io"
 	"path"
 	"strings"
+
+	"github.com/klauspost/compress/flate"
 )
 
 // Size limits for a workbook.
@@ -61,6 +63,7 @@ func Open(file []byte, limit int64) (*Book, error) {
 	if err != nil {
 		return nil, err
 	}
+	z.RegisterDecompressor(zip.Deflate, flate.NewReader) // faster than the standard library's
 	b, size := &Book{parts: map[string]*zip.File{}, budget: maxPasses * limit}, int64(0)
 	for _, f := range z.File {
 		size += int64(min(f.UncompressedSize64, uint64(limit)+1)) // package zip enforces the declared size

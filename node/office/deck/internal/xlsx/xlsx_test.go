@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/xuri/excelize/v2"
 )
@@ -87,7 +88,10 @@ func TestOddAndHostileWorkbooks(t *testing.T) {
 	wholeRow, cell := "<si><t>_x0041_"+strings.Repeat("x", maxRowText-1)+"</t></si>", `<c t="s"><v>0</v></c>`
 	for want, file := range map[string][]byte{
 		`[[] ["Tokyo" "" "2" "" "A<&amp;>"]] <nil>`: workbook(t, "", oddTexts, oddRows),
+		`[["" "Tokyo"]] <nil>`:                      workbook(t, "", oddTexts, `<row><c at="x"r='B1't="s"><v>1</v></c></row>`),
 
+		"a tag has more":  workbook(t, "", "", "<"+strings.Repeat("x", maxText)+"/>"),
+		"checksum error":  bytes.Replace(workbook(t, "", "", `<row><c><v>1</v></c></row>`), []byte("<v>1"), []byte("<v>2"), 1),
 		"does not exist":  workbook(t, "", "", `<row><c t="s"><v>0</v></c></row>`),
 		"unexpected EOF":  workbook(t, "", "", `<row><c><v>1`),
 		"200 columns":     workbook(t, "", "", `<row><c r="ZZZZZZZZZZZZZZZZ1"><v>1</v></c></row>`),
@@ -104,6 +108,18 @@ func TestOddAndHostileWorkbooks(t *testing.T) {
 		if got := fmt.Sprintf("%q %v", rows, err); !strings.Contains(got, want) {
 			t.Errorf("%.200s, want %s", got, want)
 		}
+	}
+}
+
+// A compressed stream can deliver one byte at a time. A long tag must not be searched again after each byte.
+func TestLongTagInSmallReads(t *testing.T) {
+	tag := strings.Repeat("x", 10_000)
+	s, searched := newScanner(iotest.OneByteReader(strings.NewReader("<"+tag+">")), new(int64(maxText))), 0
+	for !s.cut() && s.fill() {
+		searched += len(s.rest)
+	}
+	if s.err != nil || string(s.tag) != tag || searched > 3*len(tag) {
+		t.Errorf("read %d of %d bytes, and searched %d: %v", len(s.tag), len(tag), searched, s.err)
 	}
 }
 
