@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -125,4 +126,20 @@ func restored(t *testing.T, s *fsm.State) *fsm.State {
 		t.Fatalf("the restored state differs: %v", err)
 	}
 	return back
+}
+
+func TestCheckFindsAnUnknownPeriod(t *testing.T) {
+	s, do := busy(t, 0)
+	do(core.OK, &fsm.Put{Record: &rates.Calendar{ID: "work", Periods: []rates.Period{{Name: "peak", Hours: "mon-fri 08:00-18:00"}}}})
+	do(core.OK, &fsm.Put{Record: &rates.RateTable{ID: "new", Currency: "USD", Calendar: "work"}})
+	rows := []rates.RateRow{{Prefix: "44", First: 1, Next: 1}, {Prefix: "49", First: 1, Next: 1, Period: "peak"}}
+	do(core.OK, &rates.ImportRates{Table: "new", Version: 1, Rows: rates.PackRates(rows)})
+	if err := s.Check(); err != nil {
+		t.Fatal(err)
+	}
+	calendar, _ := s.Rates.Calendar("work")
+	calendar.Periods[0].Name = "day" // the copy shares its periods with the state
+	if err := s.Check(); !errors.Is(err, core.ErrInvariant) {
+		t.Errorf("Check returned %v, want a violated invariant", err)
+	}
 }

@@ -138,6 +138,9 @@ func (v *rateVersion) Fields(c *wire.Codec) {
 // rateChunk is one chunk of imported rates. It is immutable, so an index built from it stays valid.
 type rateChunk struct{ Rows PackedRates }
 
+// equal must compare every field; see [table.Shape].
+func (k *rateChunk) equal(o *rateChunk) bool { return k.Rows.Equal(o.Rows) }
+
 // Fields implements [core.Encodable].
 func (k *rateChunk) Fields(c *wire.Codec) {
 	k.Rows.Fields(c)

@@ -71,6 +71,7 @@ func New(env *core.Env, lists *lists.State) *State {
 	})
 	s.chunks = table.Add(&env.Tables, table.Shape[core.ChunkKey, rateChunk]{
 		Kind: core.RecordRateChunk, Key: (*core.ChunkKey).Fields, Value: (*rateChunk).Fields, Order: core.ChunkKey.Compare,
+		Equal: (*rateChunk).equal,
 	})
 	s.changes = table.Add(&env.Tables, table.Shape[changeKey, rateChange]{
 		Kind: core.RecordRateChange, Key: (*changeKey).Fields, Value: (*rateChange).Fields, Order: changeKey.compare,
@@ -112,9 +113,7 @@ func (s *State) Reindex(_ *core.Tx) {
 // Verify checks the loaded records for faults that would make Reindex or a command panic.
 func (s *State) Verify() error {
 	for _, k := range s.versions.Keys() {
-		// The time periods that the rates refer to are not checked here. An unknown period is harmless: its rate never
-		// applies, and Apply does not panic.
-		if err := s.verifyVersion(k, func(string) error { return nil }); err != nil {
+		if err := s.verifyVersion(k); err != nil {
 			return err
 		}
 	}
@@ -139,8 +138,10 @@ func (s *State) Verify() error {
 	return nil
 }
 
-// verifyVersion checks the rows of one version of a rate table.
-func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error) error {
+// verifyVersion checks the rows of one version of a rate table, except for their periods. An unknown period is
+// harmless: its rate never applies, and Apply does not panic.
+func (s *State) verifyVersion(k core.VersionKey) error {
+	anyPeriod := func(string) error { return nil }
 	v, t := s.versions.Get(k), s.tables.Get(k.Table)
 	if t == nil {
 		return fmt.Errorf("rate table %s not found, although its version %d is still stored", k.Table, k.Version)
@@ -156,7 +157,7 @@ func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error)
 		}
 		stored := &chunk.Rows
 		for j := range stored.Len() {
-			if err := checkRow(checkPeriod, stored, j, new(stored.Row(j)), &seen); err != nil {
+			if err := checkRow(anyPeriod, stored, j, new(stored.Row(j)), &seen); err != nil {
 				return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
 			}
 		}
@@ -170,11 +171,17 @@ func (s *State) verifyVersion(k core.VersionKey, checkPeriod func(string) error)
 }
 
 // Check verifies that every period to which a rate refers exists in the calendar of the rate's table. The error wraps
-// [core.ErrInvariant].
+// [core.ErrInvariant]. The state must have passed [State.Verify].
 func (s *State) Check() error {
 	for _, k := range s.versions.Keys() {
-		if err := s.verifyVersion(k, s.clock(s.tables.Get(k.Table).Calendar).checkPeriod); err != nil {
-			return fmt.Errorf("%w: %w", err, core.ErrInvariant)
+		c := s.clock(s.tables.Get(k.Table).Calendar)
+		for i := range min(s.versions.Get(k).Chunks, maxChunks) {
+			stored := &s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: i}).Rows
+			for j := range stored.rows {
+				if err := c.checkPeriod(stored.rows[j].period.in(stored.texts)); err != nil {
+					return fmt.Errorf("rate table %s, version %d: %w: %w", k.Table, k.Version, err, core.ErrInvariant)
+				}
+			}
 		}
 	}
 	return nil

@@ -138,11 +138,13 @@ func Text(limit int) *Type[string] {
 // CheckText returns an error if a text is not valid UTF-8 or has an [Unprintable] character. It is the one check for
 // all texts that users enter or import.
 func CheckText(s string) error {
-	switch {
-	case !utf8.ValidString(s):
+	if !utf8.ValidString(s) {
 		return fmt.Errorf("%q is not valid UTF-8", s)
-	case strings.ContainsFunc(s, Unprintable):
-		return fmt.Errorf("%q contains a control character", s)
+	}
+	for _, c := range s { // faster than strings.ContainsFunc, which matters for a million rates
+		if Unprintable(c) {
+			return fmt.Errorf("%q contains a control character", s)
+		}
 	}
 	return nil
 }

@@ -94,7 +94,11 @@ func equalRecord[K comparable, V any](in frozenTable, r *record[K, V]) *record[K
 		return nil
 	}
 	view := layered[K, V]{layers: t.layers}
-	if same, _ := view.find(hashKey(t.seed, r.key), r.key); reflect.DeepEqual(same, r) {
+	same, _ := view.find(hashKey(t.seed, r.key), r.key)
+	if same == nil || same.dirty || same.gone || same.sum != r.sum {
+		return nil
+	}
+	if t.Equal != nil && t.Equal(&same.value, &r.value) || t.Equal == nil && reflect.DeepEqual(same, r) {
 		return same
 	}
 	return nil

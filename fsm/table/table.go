@@ -95,6 +95,8 @@ type Shape[K comparable, V any] struct {
 	CopyAhead bool
 	// Loaded, if not nil, is called for each record that is read from a snapshot. An error rejects the snapshot.
 	Loaded func(K, *V) error
+	// Equal, if not nil, replaces [reflect.DeepEqual], which is slow for large records. It must compare every field.
+	Equal func(a, b *V) bool
 }
 
 // Kind identifies the type of a record in snapshots and in the state hash. Numbers are never reused.

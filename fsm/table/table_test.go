@@ -168,3 +168,16 @@ func TestSchedule(t *testing.T) {
 		}
 	})
 }
+
+// A loaded record is shared with a view only if the table's Equal function agrees, even if their hashes are equal.
+func TestEqualRecord(t *testing.T) {
+	tab := newNumbers()
+	tab.Equal = func(a, b *int) bool { return *a == *b }
+	tab.insert(hashKey(tab.seed, 1), &record[int, int]{key: 1, value: 7}, 0)
+	view := tab.freeze()
+	for r, want := range map[record[int, int]]bool{{key: 1, value: 7}: true, {key: 1, value: 8}: false, {key: 2, value: 7}: false} {
+		if shared := equalRecord(view, &r) != nil; shared != want {
+			t.Errorf("%+v is shared: %t, want %t", r, shared, want)
+		}
+	}
+}
