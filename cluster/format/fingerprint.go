@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "39cd0db6269e"
+const Fingerprint = "813814becafa"
