@@ -83,13 +83,13 @@ func (r *RateRow) Alike(o *RateRow) bool { return r.Class == o.Class && r.Period
 // Fields implements [core.Encodable].
 func (r *RateRow) Fields(c *wire.Codec) {
 	core.WireDigits(c, &r.Prefix)
+	core.WireName(c, &r.Area)
+	wire.Int(c, &r.Price)
 	r.termFields(c)
 }
 
-// termFields encodes or decodes the fields after the prefix.
+// termFields encodes or decodes the fields after the price, which most rows of a table have in common.
 func (r *RateRow) termFields(c *wire.Codec) {
-	core.WireName(c, &r.Area)
-	wire.Int(c, &r.Price)
 	wire.Int(c, &r.ConnectFee)
 	c.U16(&r.First)
 	c.U16(&r.Next)
@@ -310,8 +310,13 @@ func (n *rowCount) add(t *RateTable, r *RateRow) error {
 // checkRow validates r, which is row i of a chunk. Prefixes must ascend across all chunks of a version. The rows of one
 // prefix must be in the same chunk, ordered by class, period and start time.
 func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, r *RateRow, v *rateVersion) error {
-	if err := cmp.Or(r.check(checkPeriod), v.Groups.checkClass(r.Class)); err != nil {
+	if err := r.checkPrefixAndPrice(); err != nil {
 		return err
+	}
+	if !rows.repeats(i) {
+		if err := cmp.Or(r.checkTerms(checkPeriod), v.Groups.checkClass(r.Class)); err != nil {
+			return err
+		}
 	}
 	last, first := v.Last, v.Rows == 0
 	if i > 0 {
@@ -339,6 +344,10 @@ func (r *RateRow) ended(at core.Instant) bool { return r.Until != 0 && r.Until <
 
 // check validates a single row, without regard to other rows.
 func (r *RateRow) check(checkPeriod func(string) error) error {
+	return cmp.Or(r.checkPrefixAndPrice(), r.checkTerms(checkPeriod))
+}
+
+func (r *RateRow) checkPrefixAndPrice() error {
 	if err := number.Valid(r.Prefix); err != nil {
 		return err
 	}
@@ -347,6 +356,15 @@ func (r *RateRow) check(checkPeriod func(string) error) error {
 		return fmt.Errorf("prefix %q has more than %d digits", r.Prefix, billing.MaxPrefix)
 	case r.Price > maxPrice:
 		return fmt.Errorf("price %s exceeds the limit of %s", r.Price, maxPrice)
+	case r.Price < 0:
+		return r.Rate().Validate()
+	}
+	return nil
+}
+
+// checkTerms validates the area and the terms, which a row usually has in common with the previous row.
+func (r *RateRow) checkTerms(checkPeriod func(string) error) error {
+	switch {
 	case r.ConnectFee > maxConnectFee:
 		return fmt.Errorf("connect fee %s exceeds the limit of %s", r.ConnectFee, maxConnectFee)
 	case r.Until != 0 && r.Until <= r.From:

@@ -1,6 +1,7 @@
 package rates
 
 import (
+	"bytes"
 	"slices"
 	"sort"
 	"strings"
@@ -20,11 +21,17 @@ type PackedRates struct {
 }
 
 type packedRate struct {
-	price                      billing.Price
+	price        billing.Price
+	prefix, area textRef
+	packedTerms
+}
+
+// packedTerms holds the fields that [RateRow.termFields] encodes.
+type packedTerms struct {
 	connectFee                 billing.Amount
 	first, next, minimum, free uint16
 	from, until                core.Instant
-	prefix, area, period       textRef
+	period                     textRef
 	// rare holds the terms that most rows lack: one byte each for the Kind and the length of the class, then the class,
 	// and then the sections. It is empty if the row has none of these terms.
 	rare textRef
@@ -46,7 +53,9 @@ func PackRates(rows []RateRow) PackedRates {
 	k.texts.Grow(len(rows) * usualTexts)
 	packed := make([]packedRate, len(rows))
 	for i := range rows {
-		packed[i] = k.pack(rows[i].Prefix, &rows[i])
+		r := &rows[i]
+		k.setTerms(r)
+		packed[i] = k.pack(r.Prefix, r.Area, r.Price)
 	}
 	return PackedRates{k.texts.String(), packed}
 }
@@ -59,11 +68,13 @@ type ratePacker struct {
 	rare    []textRef // the most recently stored rare terms, which later rows usually repeat
 }
 
-func (k *ratePacker) pack(prefix string, r *RateRow) packedRate {
-	k.last = packedRate{
-		r.Price, r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until,
-		k.add(prefix, k.last.prefix), k.add(r.Area, k.last.area), k.addPeriod(r.Period), k.addRare(r),
-	}
+// setTerms sets the terms of the rows that are packed next.
+func (k *ratePacker) setTerms(r *RateRow) {
+	k.last.packedTerms = packedTerms{r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until, k.addPeriod(r.Period), k.addRare(r)}
+}
+
+func (k *ratePacker) pack(prefix, area string, price billing.Price) packedRate {
+	k.last.price, k.last.prefix, k.last.area = price, k.add(prefix, k.last.prefix), k.add(area, k.last.area)
 	return k.last
 }
 
@@ -100,7 +111,7 @@ func (k *ratePacker) addRare(r *RateRow) textRef {
 	}
 	texts := k.texts.String()
 	for _, ref := range k.rare {
-		if p := (packedRate{rare: ref}); p.class(texts) == r.Class && p.kind(texts) == r.Kind && p.sections(texts) == r.Sections {
+		if p := (packedTerms{rare: ref}); p.class(texts) == r.Class && p.kind(texts) == r.Kind && p.sections(texts) == r.Sections {
 			return ref
 		}
 	}
@@ -109,14 +120,14 @@ func (k *ratePacker) addRare(r *RateRow) textRef {
 	return ref
 }
 
-func (r *packedRate) kind(texts string) Kind {
+func (r *packedTerms) kind(texts string) Kind {
 	if r.rare == 0 {
 		return KindPrice
 	}
 	return Kind(texts[r.rare>>8])
 }
 
-func (r *packedRate) class(texts string) string {
+func (r *packedTerms) class(texts string) string {
 	if r.rare == 0 {
 		return ""
 	}
@@ -124,7 +135,7 @@ func (r *packedRate) class(texts string) string {
 	return rare[2:][:rare[1]]
 }
 
-func (r *packedRate) sections(texts string) billing.Sections {
+func (r *packedTerms) sections(texts string) billing.Sections {
 	if r.rare == 0 {
 		return ""
 	}
@@ -154,6 +165,11 @@ func (p *PackedRates) Prefix(i int) string { return p.rows[i].prefix.in(p.texts)
 func (p *PackedRates) Row(i int) (r RateRow) {
 	p.rows[i].unpack(&r, p.texts)
 	return r
+}
+
+// repeats reports whether row i differs from the previous row only in its prefix and its price.
+func (p *PackedRates) repeats(i int) bool {
+	return i > 0 && p.rows[i].area == p.rows[i-1].area && p.rows[i].packedTerms == p.rows[i-1].packedTerms
 }
 
 // Equal reports whether p and o have the same rows.
@@ -219,29 +235,59 @@ func seek(chunks []PackedRates, prefix string) (chunk, row int) {
 	return chunk, row
 }
 
-// Fields implements [core.Encodable].
+// Fields implements [core.Encodable]. The format is that of a slice of [RateRow]. Every snapshot passes all rates through
+// here four times, so terms that repeat those of the previous row are not encoded or decoded again.
 func (p *PackedRates) Fields(c *wire.Codec) {
-	var row RateRow
 	if c.Decoding() {
-		var k ratePacker
-		wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
-			if room := cap(p.rows) * usualTexts; k.texts.Cap() < room {
-				k.texts.Grow(room - k.texts.Len())
-			}
-			row = RateRow{Area: row.Area}
-			var prefix []byte // decoding it into row.Prefix would allocate a string for each row
-			c.Borrow(&prefix, core.MaxNumber)
+		p.decode(c)
+	} else {
+		p.encode(c)
+	}
+}
+
+func (p *PackedRates) encode(c *wire.Codec) {
+	var row RateRow
+	var terms packedTerms
+	var encodedTerms []byte
+	c.Grow(p.Len() * usualRow)
+	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
+		core.WireDigits(c, new(r.prefix.in(p.texts)))
+		core.WireName(c, new(r.area.in(p.texts)))
+		wire.Int(c, &r.price)
+		if encodedTerms != nil && r.packedTerms == terms {
+			c.Fixed(encodedTerms)
+			return
+		}
+		start := c.Len()
+		r.unpack(&row, p.texts)
+		row.termFields(c)
+		terms, encodedTerms = r.packedTerms, append(encodedTerms[:0], c.Buffer()[start:]...)
+	})
+}
+
+func (p *PackedRates) decode(c *wire.Codec) {
+	var k ratePacker
+	var row RateRow
+	var encodedTerms []byte
+	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
+		if room := cap(p.rows) * usualTexts; k.texts.Cap() < room {
+			k.texts.Grow(room - k.texts.Len())
+		}
+		var prefix []byte // decoding it into row.Prefix would allocate a string for each row
+		c.Borrow(&prefix, core.MaxNumber)
+		core.WireName(c, &row.Area)
+		wire.Int(c, &row.Price)
+		if rest := c.Rest(); encodedTerms != nil && bytes.HasPrefix(rest, encodedTerms) {
+			c.Skip(len(encodedTerms))
+		} else {
+			row = RateRow{Area: row.Area, Price: row.Price}
 			if row.termFields(c); row.Origins != "" {
 				c.Fail("a stored rate has its own origins: %w", wire.ErrMalformed)
 			}
-			*r = k.pack(string(prefix), &row)
-		})
-		p.texts = k.texts.String()
-		return
-	}
-	c.Grow(p.Len() * usualRow)
-	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
-		r.unpack(&row, p.texts)
-		row.Fields(c)
+			k.setTerms(&row)
+			encodedTerms = rest[:len(rest)-c.Len()]
+		}
+		*r = k.pack(string(prefix), row.Area, row.Price)
 	})
+	p.texts = k.texts.String()
 }

@@ -1,0 +1,96 @@
+package rates
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"tandem/billing"
+	"tandem/cluster/wire"
+	"tandem/fsm/core"
+)
+
+// Packed rows reuse the encoding of the previous row's terms. The bytes must be those of unpacked rows, whichever field
+// differs from the previous row.
+func TestPackedRowsEncodeLikeSingleRows(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	rows := make([]RateRow, maxRows)
+	for i := 1; i < len(rows); i++ {
+		rows[i] = rows[i-1]
+		row := reflect.ValueOf(&rows[i]).Elem()
+		switch field, n := row.Field(random.IntN(row.NumField())), random.IntN(3); {
+		case field.CanInt():
+			field.SetInt(int64(n))
+		case field.CanUint():
+			field.SetUint(uint64(n))
+		default:
+			field.SetString("12"[:n])
+		}
+		rows[i].Origins, rows[i].Sections = "", ""
+	}
+	want := wire.Encoder(nil)
+	wire.Slice(want, &rows, maxRows, core.WireEach)
+	packed := PackRates(rows)
+	if !bytes.Equal(core.Encode(nil, &packed), want.Buffer()) {
+		t.Error("the encodings differ")
+	}
+	var decoded PackedRates
+	if err := core.Decode(want.Buffer(), &decoded); err != nil || !decoded.Equal(packed) || !slices.Equal(decoded.all(), rows) {
+		t.Errorf("the decoded rows differ: %v", err)
+	}
+}
+
+func TestInvalidRowAfterSimilarRow(t *testing.T) {
+	for name, spoil := range map[string]func(*RateRow){
+		"prefix":         func(r *RateRow) { r.Prefix = "4 2" },
+		"area":           func(r *RateRow) { r.Area = "\n" },
+		"negative price": func(r *RateRow) { r.Price = -1 },
+		"high price":     func(r *RateRow) { r.Price = maxPrice + 1 },
+		"connect fee":    func(r *RateRow) { r.ConnectFee = -1 },
+		"dates":          func(r *RateRow) { r.From, r.Until = 2, 1 },
+		"period":         func(r *RateRow) { r.Period = "never" },
+		"class":          func(r *RateRow) { r.Class = "unknown" },
+		"kind":           func(r *RateRow) { r.Kind = KindSurcharge },
+		"sections":       func(r *RateRow) { r.Sections = "x" },
+	} {
+		rows := []RateRow{{Prefix: "4"}, {Prefix: "42"}}
+		spoil(&rows[1])
+		if checkRow(clock{}.checkPeriod, new(PackRates(rows)), 1, &rows[1], new(rateVersion)) == nil {
+			t.Errorf("%s: the row is accepted", name)
+		}
+	}
+}
+
+// BenchmarkChunk measures the steps that each import and each snapshot repeats for every 1,000 rates.
+func BenchmarkChunk(b *testing.B) {
+	rows := make([]RateRow, 1000)
+	for i := range rows {
+		rows[i] = RateRow{Prefix: fmt.Sprint(49_000_000 + i), Area: fmt.Sprint("Area ", i/200), Price: billing.Price(1e8 + i), First: 60, Next: 1}
+	}
+	packed := PackRates(rows)
+	encoded := core.Encode(nil, &packed)
+	b.Run("encode", func(b *testing.B) {
+		for b.Loop() {
+			encoded = core.Encode(encoded[:0], &packed)
+		}
+	})
+	b.Run("decode", func(b *testing.B) {
+		for b.Loop() {
+			if err := core.Decode(encoded, &packed); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+	b.Run("check", func(b *testing.B) {
+		for v := new(rateVersion); b.Loop(); {
+			for i := range rows {
+				if err := checkRow(func(string) error { return nil }, &packed, i, &rows[i], v); err != nil {
+					b.Fatal(err)
+				}
+			}
+		}
+	})
+}
