@@ -15,6 +15,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// syncBytes is how much of a snapshot is written between two syncs. One sync at the end would occupy the disk for
+// tenths of a second, and every commit would wait behind it.
+const syncBytes = 2 << 20
+
 // sink writes a snapshot. When Close returns, the snapshot is complete and synced.
 type sink struct {
 	of    *snapshots
@@ -53,7 +57,10 @@ func (k *sink) ID() string { return k.meta.ID }
 // Write appends data to the snapshot.
 func (k *sink) Write(b []byte) (int, error) {
 	n, err := k.out.Write(b)
-	k.meta.Size += int64(n)
+	before := k.meta.Size
+	if k.meta.Size += int64(n); err == nil && k.meta.Size/syncBytes > before/syncBytes {
+		err = k.state.Sync()
+	}
 	return n, err
 }
 
