@@ -107,7 +107,11 @@ func New(cfg Config) *Maintainer {
 // Jobs returns the background work. Each job needs its own goroutine, so that an unreachable bucket or a long rewrite
 // delays nothing else.
 func (k *Maintainer) Jobs() []func(context.Context) {
-	jobs := []func(context.Context){k.Fill, k.tidy}
+	var jobs []func(context.Context)
+	for stream := range history.Streams {
+		jobs = append(jobs, func(ctx context.Context) { k.fill(ctx, stream) })
+	}
+	jobs = append(jobs, k.tidy)
 	for _, job := range []func(context.Context){
 		k.leading("sealing", k.seal), k.leading("rewriting", k.edit), k.leading("uploading", k.upload),
 		k.fetchSegments, k.scrub, k.keepBudget,

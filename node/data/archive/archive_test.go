@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -401,5 +402,33 @@ func TestFullNodeDoesNotSealInVain(t *testing.T) {
 		if n := len(l.nodes[0].CDRs.Catalogue().Segments[history.CDRs]); n != 1 {
 			l.t.Errorf("%d segments, want 1", n)
 		}
+	})
+}
+
+// The sealing of a backlog can overtake a node that copies the same rows.
+func TestNoRowIsFetchedTwice(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.kill(2)
+		l.calls(14)
+		l.restart(2)
+		sent := map[uint64]bool{}
+		for _, n := range l.nodes[:2] {
+			n.handlers[rpcRows] = func(ctx context.Context, from string, req []byte) ([]byte, error) {
+				l.must(l.leader().seal(ctx))
+				var got rows
+				b, err := n.serveRows(ctx, from, req)
+				l.must(errors.Join(err, core.Decode(b, &got)))
+				for _, r := range got.cdrs {
+					if sent[r.Seq] {
+						l.t.Errorf("CDR %d is sent again", r.Seq)
+					}
+					sent[r.Seq] = true
+				}
+				return b, nil
+			}
+		}
+		l.nodes[2].Fill(l.t.Context())
+		l.run(2 * Every)
+		l.expect(14, 14, callee)
 	})
 }

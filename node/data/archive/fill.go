@@ -17,9 +17,10 @@ import (
 
 const (
 	rpcRows = "history.rows"
-	// fillRows and fillBytes limit the size of one response to well below cluster.MaxMessage.
-	fillRows  = 1000
-	fillBytes = 2 << 20
+	// These limit the size of one response to well below cluster.MaxMessage. A transfer is far smaller than a CDR.
+	fillRows      = 1000
+	fillTransfers = 4000
+	fillBytes     = 2 << 20
 )
 
 // wanted is a request for unsealed CDRs or transfers.
@@ -42,7 +43,7 @@ type rows struct {
 // Fields implements [core.Encodable].
 func (r *rows) Fields(c *wire.Codec) {
 	wire.Slice(c, &r.cdrs, fillRows, core.WireEach[calls.CDR])
-	wire.Slice(c, &r.transfers, fillRows, core.WireEach[ledger.Transfer])
+	wire.Slice(c, &r.transfers, fillTransfers, core.WireEach[ledger.Transfer])
 }
 
 func (k *Maintainer) serveRows(ctx context.Context, _ string, req []byte) (b []byte, err error) {
@@ -54,11 +55,23 @@ func (k *Maintainer) serveRows(ctx context.Context, _ string, req []byte) (b []b
 	for stream := range history.Audit { // sealed rows may have been edited, and are copied as files
 		w[stream].First = max(w[stream].First, k.CDRs.Catalogue().Sealed(stream)+1)
 	}
-	out.cdrs, out.transfers, err = k.CDRs.Range(ctx, w[history.CDRs], w[history.Transfers], fillRows)
-	for b = core.Encode(nil, &out); len(b) > fillBytes && len(out.cdrs) > 1; b = core.Encode(b[:0], &out) {
-		out.cdrs = out.cdrs[:len(out.cdrs)/2]
+	limit := fillRows
+	if w[history.CDRs].Last == 0 {
+		limit = fillTransfers
+	}
+	out.cdrs, out.transfers, err = k.CDRs.Range(ctx, w[history.CDRs], w[history.Transfers], limit)
+	k.noteCopied(&out)
+	for b = core.Encode(nil, &out); len(b) > fillBytes && len(out.cdrs)+len(out.transfers) > 1; b = core.Encode(b[:0], &out) {
+		out.cdrs, out.transfers = out.cdrs[:len(out.cdrs)/2], out.transfers[:len(out.transfers)/2]
 	}
 	return b, err
+}
+
+// noteCopied gives a repair priority over other background work if it needs more than one response.
+func (k *Maintainer) noteCopied(r *rows) {
+	if len(r.cdrs) == fillRows || len(r.transfers) == fillTransfers {
+		k.CDRs.NoteRepair()
+	}
 }
 
 // tailGaps returns the unsealed rows of a stream that this node lacks, oldest first.
@@ -73,27 +86,38 @@ func (k *Maintainer) tailGaps(stream history.Stream) []cdr.Span {
 
 // Fill fetches the unsealed rows that this node lacks, because it has installed a snapshot or has found damage.
 func (k *Maintainer) Fill(ctx context.Context) {
-	if err := k.fillChanges(ctx); err != nil {
-		k.Logger.Warn("storing a missing part of the audit trail failed", "err", err)
+	for stream := range history.Streams {
+		k.fill(ctx, stream)
 	}
-	if k.CDRs.Catalogue().Key == [16]byte{} { // the state has not been loaded yet
+}
+
+func (k *Maintainer) fill(ctx context.Context, stream history.Stream) {
+	if stream == history.Audit {
+		if err := k.fillChanges(ctx); err != nil {
+			k.Logger.Warn("storing a missing part of the audit trail failed", "err", err)
+		}
 		return
 	}
-	for stream := range history.Audit {
+	if k.CDRs.Catalogue().Key == [16]byte{} || len(k.tailGaps(stream)) == 0 { // without a key, the state has not been loaded yet
+		return
+	}
+	peers := k.peers()
+	if stream == history.Transfers { // so that two nodes share the work
+		slices.Reverse(peers)
+	}
+	for _, peer := range peers {
 		for _, gap := range k.tailGaps(stream) {
-			for _, peer := range k.peers() {
-				if err := k.fillFrom(ctx, peer, stream, &gap); err != nil && ctx.Err() == nil {
-					k.Logger.Warn("fetching missing rows failed", "table", stream, "first", gap.First, "last", gap.Last, "node", peer, "err", err)
-				}
+			if err := k.fillFrom(ctx, peer, stream, gap); err != nil && ctx.Err() == nil {
+				k.Logger.Warn("fetching missing rows failed", "table", stream, "first", gap.First, "last", gap.Last, "node", peer, "err", err)
 			}
 		}
 	}
 }
 
-// fillFrom stores the rows that a peer has of a gap. It removes them from the gap if they are at its start.
-func (k *Maintainer) fillFrom(ctx context.Context, peer string, stream history.Stream, gap *cdr.Span) error {
+// fillFrom stores the rows that a peer has of a gap.
+func (k *Maintainer) fillFrom(ctx context.Context, peer string, stream history.Stream, gap cdr.Span) error {
 	var w wanted
-	for w[stream] = *gap; w[stream].First <= gap.Last; {
+	for w[stream] = gap; w[stream].First <= gap.Last; {
 		var got rows
 		b, err := k.Cluster.Call(ctx, peer, rpcRows, core.Encode(nil, &w))
 		if err := cmp.Or(err, core.Decode(b, &got)); err != nil {
@@ -113,9 +137,8 @@ func (k *Maintainer) fillFrom(ctx context.Context, peer string, stream history.S
 		if err := k.CDRs.Fill(got.cdrs, got.transfers); err != nil {
 			return err
 		}
-		if w[stream].First = span.Last + 1; span.First == gap.First {
-			gap.First = span.Last + 1
-		}
+		k.noteCopied(&got)
+		w[stream].First = span.Last + 1
 	}
 	return nil
 }

@@ -59,11 +59,12 @@ type Store struct {
 	// Fetch, if not nil, installs a segment that a reader needs and this node lacks. Set it before the store is used.
 	Fetch func(context.Context, *history.Segment) error
 
-	dir     string
-	log     *slog.Logger
-	lock    *os.File
-	cores   chan struct{}              // a semaphore for the scans that are decompressing
-	waiting atomic.Pointer[func() int] // see YieldTo
+	dir      string
+	log      *slog.Logger
+	lock     *os.File
+	cores    chan struct{}              // a semaphore for the scans that are decompressing
+	waiting  atomic.Pointer[func() int] // see YieldTo
+	repaired atomic.Pointer[time.Time]  // see NoteRepair
 
 	cdrs      *stream[calls.CDR]
 	transfers *stream[ledger.Transfer]

@@ -393,3 +393,30 @@ func TestScanYieldsToCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyDeferrableScansYieldToRepairs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, stop := start(t, t.TempDir())
+		defer stop()
+		fill(t, s, 1, 500)
+		s.YieldTo(func() int { return 0 })
+		for _, c := range []struct {
+			selection
+			slowdown time.Duration
+		}{{selection{deferrable: true}, 1 + maxUpkeepRest}, {selection{query: true}, 1}, {selection{}, 1}} {
+			began, work := time.Now(), 500*workSlice/4
+			c.span = Span{1, 500}
+			err := s.cdrs.scan(t.Context(), c.selection, func(*calls.CDR) error {
+				s.NoteRepair()
+				time.Sleep(workSlice / 4)
+				return nil
+			})
+			if got := time.Since(began).Round(work) / work; err != nil || got != c.slowdown {
+				t.Errorf("%+v takes %d times as long (%v)", c, got, err)
+			}
+		}
+		if time.Sleep(repairPriority); s.Repairing() {
+			t.Error("a repair that has stopped keeps its priority")
+		}
+	})
+}

@@ -43,6 +43,9 @@ func (s *Store) Range(ctx context.Context, cdrs, transfers Span, limit int) ([]c
 
 func (st *stream[T]) collect(ctx context.Context, span Span, limit int) (rows []T, err error) {
 	err = st.scan(ctx, selection{span: span}, func(r *T) error {
+		if rows == nil {
+			rows = make([]T, 0, min(uint64(limit), span.Len(), tailReadRows))
+		}
 		if rows = append(rows, *r); len(rows) >= limit {
 			return ErrStop
 		}

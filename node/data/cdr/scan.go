@@ -42,6 +42,9 @@ const (
 	maxRest   = 20
 	// maxUpkeepRest replaces maxRest for sealing, checking and counting, which must keep up with the calls.
 	maxUpkeepRest = 6
+	// repairPriority covers the time between two batches of a repair. It is short, so that the retries of a repair that
+	// keeps failing do not hold up the upkeep.
+	repairPriority = 500 * time.Millisecond
 )
 
 type cachedGroup[T any] struct {
@@ -56,6 +59,7 @@ type selection struct {
 	backward   bool
 	tailOnly   bool                // segments are ignored
 	query      bool                // the scan serves a user, so it may rest longer than the node's upkeep
+	deferrable bool                // the scan seals or checks rows, so it slows down during a repair
 	from, to   core.Time           // see Query
 	needles    [][]byte            // a row in the tail contains one of these, if there are any
 	conditions []segment.Condition // a sealed row meets all of these
@@ -225,6 +229,16 @@ func (sc *scanner[T]) each(part Span, load func(seq uint64) (bool, error)) error
 // the number of new calls that wait for a commit.
 func (s *Store) YieldTo(waiting func() int) { s.waiting.Store(&waiting) }
 
+// NoteRepair records that this node has just sent or received a batch of missing rows, and that more will follow. Until
+// they are copied, the rows have fewer replicas than they should, so sealing and checking slow down in their favour.
+func (s *Store) NoteRepair() { s.repaired.Store(new(time.Now())) }
+
+// Repairing reports whether [Store.NoteRepair] was called within the last half second.
+func (s *Store) Repairing() bool {
+	at := s.repaired.Load()
+	return at != nil && time.Since(*at) < repairPriority
+}
+
 // yield lets calls run. Gosched alone would not do: it leaves the scan a whole core, even if calls need that core.
 func (sc *scanner[T]) yield() {
 	runtime.Gosched()
@@ -232,11 +246,14 @@ func (sc *scanner[T]) yield() {
 	if waiting == nil || worked < workSlice {
 		return
 	}
-	limit := maxUpkeepRest
-	if sc.query {
-		limit = maxRest
+	rest := 2 * (*waiting)() / runtime.GOMAXPROCS(0)
+	switch {
+	case sc.query:
+		rest = min(rest, maxRest)
+	case rest > maxUpkeepRest || sc.deferrable && sc.store.Repairing():
+		rest = maxUpkeepRest
 	}
-	time.Sleep(min(worked, maxWork) * time.Duration(min(2*(*waiting)()/runtime.GOMAXPROCS(0), limit)))
+	time.Sleep(min(worked, maxWork) * time.Duration(rest))
 	sc.resumed = time.Now()
 }
 

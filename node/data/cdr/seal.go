@@ -149,9 +149,9 @@ type origin struct {
 // read visits the rows of a segment.
 func (st *stream[T]) read(ctx context.Context, g *history.Segment, from origin, visit func(*T) error) error {
 	if from.file == nil {
-		return st.scan(ctx, selection{span: SpanOf(g), tailOnly: from.tail}, visit)
+		return st.scan(ctx, selection{deferrable: true, span: SpanOf(g), tailOnly: from.tail}, visit)
 	}
-	return (&scanner[T]{stream: st, selection: selection{span: SpanOf(g)}, visit: visit, resumed: time.Now()}).readSegment(ctx, g, from.file)
+	return (&scanner[T]{stream: st, selection: selection{deferrable: true, span: SpanOf(g)}, visit: visit, resumed: time.Now()}).readSegment(ctx, g, from.file)
 }
 
 // draft writes the rows of g after an edit, and completes the description in g.
@@ -287,7 +287,7 @@ func (s *Store) ScrubTail(ctx context.Context, stream history.Stream, last uint6
 
 func (st *stream[T]) scrub(ctx context.Context, span Span) error {
 	check := st.newCheck(span.First)
-	return st.scan(ctx, selection{span: span}, func(r *T) error {
+	return st.scan(ctx, selection{deferrable: true, span: span}, func(r *T) error {
 		if !check(r) {
 			return ErrMissing
 		}

@@ -30,6 +30,11 @@ const (
 	// syncSteps limits how long a report waits for the statistics to catch up with new rows. At most this many batches
 	// of stepRows rows are processed first, which takes about one second.
 	syncSteps = 100
+	// backlogSteps is the number of batches between two pauses while there is a backlog.
+	backlogSteps = 5
+	// repairRest lengthens those pauses while missing rows are copied between nodes. Counting never stops, because
+	// alarms depend on it.
+	repairRest = 6
 )
 
 // Store holds the statistics of one node.
@@ -56,13 +61,19 @@ func New(rows *cdr.Store, log *slog.Logger) *Store {
 // continue even without statistics.
 func (s *Store) Run(ctx context.Context) error {
 	for failing := false; ctx.Err() == nil; {
-		begun, pause := time.Now(), followEvery
-		more, err := s.follow(ctx, syncSteps)
+		begun, pause, steps := time.Now(), followEvery, syncSteps
+		if s.Behind() {
+			steps = backlogSteps
+		}
+		more, err := s.follow(ctx, steps)
 		if err != nil && !cdr.Incomplete(err) && !failing && ctx.Err() == nil {
 			s.log.Error("statistics are not updated: if the disk works, run tandem report rebuild", "err", err)
 		}
 		if failing = err != nil; more && !failing {
 			pause = time.Since(begun) // limit work on a backlog to half of one core
+			if s.rows.Repairing() {
+				pause = max(pause, min(repairRest*pause, 2*followEvery))
+			}
 		}
 		select {
 		case <-ctx.Done():
