@@ -27,6 +27,10 @@ export function App() {
     document.documentElement.lang = lang;
     document.documentElement.style.colorScheme = scheme;
   }, [lang, scheme]);
+  useLayoutEffect(() => {
+    // Without this part of index.html, the page would be blank until the scripts and the session have arrived.
+    if (user !== undefined || resetting) document.getElementById("starting")?.remove();
+  }, [user, resetting]);
   return (
     <div key={lang}>
       {user && !resetting && <Frame user={user} />}
