@@ -166,6 +166,8 @@ type Config struct {
 	// Metrics serves /metrics. If it is nil, that path returns 404.
 	Metrics http.Handler
 	Logger  *slog.Logger // nil disables logging
+	// Yield, if not nil, is called every few milliseconds while a rate deck is read. It may sleep to let calls run.
+	Yield func()
 }
 
 // Validate returns an error for the first required field that is missing.

@@ -54,7 +54,7 @@ func (s *server) rateDeck(ctx context.Context, in *makeRateDeck) (*csvAnswer, er
 	if err != nil {
 		return nil, err
 	}
-	before, err := previousList(ctx)
+	before, err := s.previousList(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -67,12 +67,12 @@ func (s *server) rateDeck(ctx context.Context, in *makeRateDeck) (*csvAnswer, er
 	return out, err
 }
 
-func previousList(ctx context.Context) (*deck.Deck, error) {
+func (s *server) previousList(ctx context.Context) (*deck.Deck, error) {
 	file, err := uploaded(ctx, maxImport)
 	if len(file) == 0 {
 		return new(deck.Deck), err
 	}
-	d, err := deck.Read(file, deck.Options{MaxRows: maxRowsFor(ctx)})
+	d, err := deck.Read(file, deck.Options{MaxRows: maxRowsFor(ctx), Yield: s.cfg.Yield})
 	switch {
 	case err != nil:
 		return nil, sheet.Unreadable(err, "send the previous rate deck exactly as the customer received it")

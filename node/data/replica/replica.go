@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,8 @@ type Replica struct {
 	// written holds the view of the snapshot that was written last, until Verify uses it or the snapshot is released.
 	// The goroutine that removes the view must release it.
 	written atomic.Pointer[fsm.View]
+	// snapshots counts the snapshots that have not been released.
+	snapshots atomic.Int32
 
 	Changes *Changes
 	Feed    *events.Feed                                         // receives the state machine's notices; may be nil
@@ -137,7 +140,20 @@ func (r *Replica) shareCatalogue() {
 func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.snapshots.Add(1)
 	return &snapshot{view: r.state.Snapshot(), of: r, lift: func() {}}, nil
+}
+
+// snapshotPause is how long [Replica.YieldToSnapshot] sleeps.
+const snapshotPause = 30 * time.Millisecond
+
+// YieldToSnapshot sleeps briefly if the caller and the snapshots in progress would occupy all cores. The Go runtime
+// would then poll the network only every 10 ms, and a call's setup would take ten times as long. A computation that
+// lasts for seconds should call it every few milliseconds.
+func (r *Replica) YieldToSnapshot() {
+	if n := int(r.snapshots.Load()); n > 0 && n+1 >= runtime.GOMAXPROCS(0) {
+		time.Sleep(snapshotPause)
+	}
 }
 
 // Restore implements cluster.Machine.
@@ -233,11 +249,12 @@ const snapshotSync = 30 * time.Second
 // snapshot writes a Raft snapshot of the state. It first waits until all CDRs up to the snapshot's log index are on
 // disk, because Raft then discards that part of the log (RULES.md, rule 8).
 type snapshot struct {
-	view    *fsm.View
-	of      *Replica
-	hash    core.Hash // hash of the snapshot's records; set by WriteTo
-	lift    func()    // lifts the memory limit that WriteTo has set
-	offered bool      // WriteTo has put the view into Replica.written
+	view     *fsm.View
+	of       *Replica
+	hash     core.Hash // hash of the snapshot's records; set by WriteTo
+	lift     func()    // lifts the memory limit that WriteTo has set
+	offered  bool      // WriteTo has put the view into Replica.written
+	released sync.Once
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (n int64, err error) {
@@ -276,6 +293,7 @@ func (s *snapshot) Release() {
 		s.view.Release()
 	}
 	s.lift()
+	s.released.Do(func() { s.of.snapshots.Add(-1) })
 }
 
 // maxChanges is the maximum number of queued events. On overflow the events are dropped, and the reader reconciles with

@@ -2,7 +2,10 @@ package replica_test
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"tandem/cluster"
 	"tandem/fsm"
@@ -61,4 +64,34 @@ func TestUndecodableEntry(t *testing.T) {
 	if replica.CheckBody([]byte{1, 250, 0}) == nil {
 		t.Error("the body would have reached the log")
 	}
+}
+
+func TestYieldToSnapshot(t *testing.T) {
+	r, _ := replicatest.New(t, nil)
+	synctest.Test(t, func(t *testing.T) {
+		yields := func() bool {
+			began := time.Now()
+			r.YieldToSnapshot()
+			return time.Since(began) > 0
+		}
+		var releases []func()
+		for range max(1, runtime.GOMAXPROCS(0)-1) {
+			if yields() {
+				t.Error("the caller sleeps although a core is free")
+			}
+			w, err := r.Snapshot()
+			if err != nil {
+				t.Fatal(err)
+			}
+			releases = append(releases, w.Release)
+		}
+		if !yields() {
+			t.Error("the caller takes the last core")
+		}
+		for _, release := range releases {
+			if release(); yields() {
+				t.Error("the caller sleeps after a snapshot has ended")
+			}
+		}
+	})
 }

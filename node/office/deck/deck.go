@@ -53,6 +53,8 @@ type Options struct {
 	CodesOnly bool
 	Groups    rates.Groups // the origin groups of the rate table, which the file may refer to
 	MaxRows   int          // 0 means the constant [MaxRows]
+	// Yield, if not nil, is called after about every thousand rows that are read, and later by [Merge]. It may sleep.
+	Yield func()
 }
 
 // Row is a rate for a prefix, or the removal of that rate.
@@ -94,6 +96,7 @@ type Deck struct {
 	priceColumn string              // title of the price column, shown in Merge's list of price changes
 	blocks      []rates.PackedRates // the rows in the order of the file
 	order       []entry
+	yield       func()
 }
 
 // entry indexes one row of a rate deck. It holds the row's position in Deck.blocks, plus the few fields that are not
@@ -171,7 +174,7 @@ func Read(file []byte, o Options) (*Deck, error) {
 		return nil, err
 	}
 	o.MaxRows = cmp.Or(o.MaxRows, MaxRows)
-	d := &Deck{Amends: plain(head.name(change)) == "modeoftimingreplace"}
+	d := &Deck{Amends: plain(head.name(change)) == "modeoftimingreplace", yield: o.Yield}
 	if len(head.prices) > 0 {
 		d.priceColumn = head.name(head.prices[0])
 	}
@@ -313,6 +316,13 @@ func (r *reader) add(row *Row) {
 func (r *reader) flush() {
 	if len(r.block) > 0 {
 		r.deck.blocks, r.block = append(r.deck.blocks, rates.PackRates(r.block)), r.block[:0]
+		r.deck.pause()
+	}
+}
+
+func (d *Deck) pause() {
+	if d.yield != nil {
+		d.yield()
 	}
 }
 
@@ -383,7 +393,11 @@ func (r *reader) finish() {
 		return cmp.Or(a.Compare(&b.RateRow), cmp.Compare(x.place, y.place))
 	})
 	kept, before := d.order[:0], Row{}
-	for _, e := range d.order {
+	for i, e := range d.order {
+		if n := len(kept); (n == 0 || kept[n-1].key != e.key) && (i+1 == len(d.order) || d.order[i+1].key != e.key) {
+			kept = append(kept, e) // the only row of its prefix cannot conflict with another
+			continue
+		}
 		row := d.unpack(e)
 		if n := len(kept); n > 0 && before.Prefix == row.Prefix && before.Alike(&row.RateRow) {
 			switch {

@@ -177,7 +177,7 @@ func ownHeader(cells []string) bool {
 
 // numeric reports whether a cell has digits and no words.
 func numeric(cell string) bool {
-	return strings.ContainsAny(cell, "0123456789") && (!strings.ContainsFunc(cell, unicode.IsLetter) || scientific(cell))
+	return plainDigits(cell) || strings.ContainsAny(cell, "0123456789") && (!strings.ContainsFunc(cell, unicode.IsLetter) || scientific(cell))
 }
 
 const (

@@ -73,6 +73,7 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 		}
 		if m.weight >= rates.ChunkWeight || m.prefixes >= blockRows {
 			m.pack()
+			d.pause()
 		}
 		if order <= 0 {
 			have, more = next()

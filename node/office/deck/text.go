@@ -180,6 +180,9 @@ func western(c byte) rune {
 // tidy strips the decoration that people and programs put around a value: all kinds of spaces, and the spreadsheet text
 // markers ="..." and '.
 func tidy(cell string) string {
+	if plainNumber(cell) {
+		return cell
+	}
 	cell = strings.TrimSpace(cell)
 	if strings.IndexByte(cell, '\xc2') >= 0 || strings.IndexByte(cell, '\xe2') >= 0 { // no-break and thin spaces
 		cell = strings.TrimSpace(typography.Replace(cell))

@@ -235,7 +235,7 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) (found
 // readDeck reads the uploaded file using the table's import profile and the layout choices in the request. If those
 // choices add something to the profile, it also returns the command that saves the profile.
 func (s Book) readDeck(in *Import) (*deck.Deck, *fsm.Put, error) {
-	o := deck.Options{Dated: in.From != "", MaxRows: in.MaxRows, CodesOnly: in.Mode == string(deck.Close)}
+	o := deck.Options{Dated: in.From != "", MaxRows: in.MaxRows, CodesOnly: in.Mode == string(deck.Close), Yield: s.Yield}
 	var t rates.RateTable
 	var found bool
 	s.State.View(func(st *fsm.State) {

@@ -37,6 +37,7 @@ func (s Book) Version(id string, version uint64) (TableVersion, error) {
 type Book struct {
 	State interface{ View(func(*fsm.State)) }
 	CDRs  *cdr.Store
+	Yield func() // see deck.Options.Yield
 	// Propose submits a command without further checks. Commit submits a command as an API user's change, which is
 	// authorised and audited.
 	Propose, Commit func(ctx context.Context, key string, body core.Body) (fsm.Result, error)
