@@ -432,3 +432,17 @@ func TestNoRowIsFetchedTwice(t *testing.T) {
 		l.expect(14, 14, callee)
 	})
 }
+
+func TestWitnessIsAskedForRowsLast(t *testing.T) {
+	for witness := range 2 {
+		inLab(t, func(l *lab) {
+			n := l.nodes[witness]
+			l.nodes[2].State.Update(func(s *fsm.State) { s.Members.FindMember(n.Node).Witness = true })
+			for stream := range history.Audit {
+				if got := l.nodes[2].rowSources(stream); len(got) != 2 || got[1] != n.name {
+					l.t.Errorf("%s are fetched from %v, and %s is a witness", stream, got, n.name)
+				}
+			}
+		})
+	}
+}

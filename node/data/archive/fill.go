@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"tandem/cluster/wire"
+	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
@@ -101,17 +102,33 @@ func (k *Maintainer) fill(ctx context.Context, stream history.Stream) {
 	if k.CDRs.Catalogue().Key == [16]byte{} || len(k.tailGaps(stream)) == 0 { // without a key, the state has not been loaded yet
 		return
 	}
-	peers := k.peers()
-	if stream == history.Transfers { // so that two nodes share the work
-		slices.Reverse(peers)
-	}
-	for _, peer := range peers {
+	for _, peer := range k.rowSources(stream) {
 		for _, gap := range k.tailGaps(stream) {
 			if err := k.fillFrom(ctx, peer, stream, gap); err != nil && ctx.Err() == nil {
 				k.Logger.Warn("fetching missing rows failed", "table", stream, "first", gap.First, "last", gap.Last, "node", peer, "err", err)
 			}
 		}
 	}
+}
+
+// rowSources returns the peers in the order in which they are asked for rows. Witnesses come last, because they are
+// trusted less, and transfers have no hash chain that would reveal a forgery.
+func (k *Maintainer) rowSources(stream history.Stream) []string {
+	var full, witnesses []string
+	peers := k.peers()
+	k.State.View(func(s *fsm.State) {
+		for _, peer := range peers {
+			if m := s.Members.FindMember(core.NodeID(peer)); m != nil && !m.Witness {
+				full = append(full, peer)
+			} else {
+				witnesses = append(witnesses, peer)
+			}
+		}
+	})
+	if stream == history.Transfers { // so that two nodes share the work
+		slices.Reverse(full)
+	}
+	return append(full, witnesses...)
 }
 
 // fillFrom stores the rows that a peer has of a gap.

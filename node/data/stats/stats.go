@@ -62,7 +62,7 @@ func New(rows *cdr.Store, log *slog.Logger) *Store {
 func (s *Store) Run(ctx context.Context) error {
 	for failing := false; ctx.Err() == nil; {
 		begun, pause, steps := time.Now(), followEvery, syncSteps
-		if s.Behind() {
+		if s.Behind() && !failing { // after an error the pause is long, and the other series must still keep up
 			steps = backlogSteps
 		}
 		more, err := s.follow(ctx, steps)
