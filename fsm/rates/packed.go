@@ -235,8 +235,8 @@ func seek(chunks []PackedRates, prefix string) (chunk, row int) {
 	return chunk, row
 }
 
-// Fields implements [core.Encodable]. The format is that of a slice of [RateRow]. Every snapshot passes all rates through
-// here four times, so terms that repeat those of the previous row are not encoded or decoded again.
+// Fields implements [core.Encodable]. The rows are encoded like a slice of [RateRow]. Every snapshot passes all rates
+// through here four times, so a row that repeats the previous row's terms reuses their encoding.
 func (p *PackedRates) Fields(c *wire.Codec) {
 	if c.Decoding() {
 		p.decode(c)
