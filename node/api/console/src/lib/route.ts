@@ -20,6 +20,12 @@ addEventListener("hashchange", () => {
 
 export const useRoute = () => useStore(route);
 
+const currentPath = new Store(route.value.path);
+route.subscribe(({ path }) => currentPath.set(path));
+
+/** usePath returns the route's path. Unlike useRoute, it does not render again for each keystroke in a filter. */
+export const usePath = () => useStore(currentPath);
+
 /** withQuery appends the non-empty values to a path as query parameters. */
 export function withQuery(path: string, query: Query = {}): string {
   const pairs = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));

@@ -1,15 +1,16 @@
 // The frame around all screens: navigation, banners and keys.
+import { cloneElement, isValidElement } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { identity } from "../lib/api";
 import { overdue, pace, status, useGet, useList, useLoad } from "../lib/data";
-import { go, to, useRoute } from "../lib/route";
+import { go, to, usePath, useRoute } from "../lib/route";
 import { type Entity, entities } from "../lib/schema";
 import { followRights, may, signOut } from "../lib/session";
 import { preference, useStore } from "../lib/store";
 import { clock, label, language, setLanguage, t } from "../lib/text";
 import type { Identity, Status } from "../lib/types";
 import { Task, Toast } from "../ui/feedback";
-import { Badge, Page } from "../ui/layout";
+import { Badge, type Content, Page } from "../ui/layout";
 import { Entries } from "../ui/navigation";
 import { Loading } from "../ui/table";
 import { healthTone, isSingle } from "./cluster";
@@ -21,7 +22,7 @@ const theme = preference("theme", "light dark");
 
 export function App() {
   const user = useStore(identity);
-  const resetting = useRoute().path === "/reset-password";
+  const resetting = usePath() === "/reset-password";
   const [lang, scheme] = [useStore(language), useStore(theme)];
   useLayoutEffect(() => {
     document.documentElement.lang = lang;
@@ -45,7 +46,7 @@ export function App() {
 }
 
 function Frame({ user }: { user: Identity }) {
-  const { path } = useRoute();
+  const path = usePath();
   const [palette, setPalette] = useState(false);
   const [menuOpen, setMenuOpen] = useState(false);
   const described = useList<Entity>("/schemas", {}, pace.once).data;
@@ -57,6 +58,7 @@ function Frame({ user }: { user: Identity }) {
   const groups = menu();
   const entries = [...unlisted(), ...groups.flatMap(([, items]) => items)];
   const screen = entries.flat().find((s) => s.path === path);
+  const missing = described ? <Page title={t("This page does not exist, or your role cannot open it.")} /> : <Loading />;
   return (
     <div class="frame">
       <nav class={menuOpen ? "open" : ""} onClick={() => setMenuOpen(false)}>
@@ -93,13 +95,18 @@ function Frame({ user }: { user: Identity }) {
       <Entries.Provider value={entries}>
         <main class="stack" key={path}>
           <Banners />
-          {screen?.content ??
-            (described ? <Page title={t("This page does not exist, or your role cannot open it.")} /> : <Loading />)}
+          <Routed content={screen?.content ?? missing} />
         </main>
         {palette && <Palette onClose={() => setPalette(false)} />}
       </Entries.Provider>
     </div>
   );
+}
+
+/** Routed renders a screen again when the query changes, because the screen's links contain the query. */
+function Routed({ content }: { content: Content }) {
+  useRoute();
+  return isValidElement(content) ? cloneElement(content) : content; // Preact would skip an identical element
 }
 
 /** Health shows the cluster's status, and keeps it fresh for all screens. */

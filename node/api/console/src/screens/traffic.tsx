@@ -1,6 +1,6 @@
 // Charts and tables of traffic, for the whole cluster or for one account or gateway.
-import { useState } from "preact/hooks";
-import { pace, type Paged, useList } from "../lib/data";
+import { useEffect, useState } from "preact/hooks";
+import { pace, type Paged, status, useList } from "../lib/data";
 import { may } from "../lib/session";
 import { count, delay, duration, label, percent, t } from "../lib/text";
 import type { Traffic } from "../lib/types";
@@ -14,13 +14,20 @@ export { Periods, usePeriod };
 
 export type Subject = { by?: "account" | "carrier" | "mapping_gateway" | "routing_gateway"; name?: string };
 
-/** useTotals returns the totals of the chosen period. While there are none, it polls faster to show the first call. */
+/**
+ * useTotals returns the totals of the chosen period. While there are none, it polls faster to show the first call,
+ * unless the cluster's status says that no call has ended.
+ */
 export function useTotals(subject: Subject): Paged<Traffic> {
   const { minutes, to, every } = usePeriod();
   const [waiting, setWaiting] = useState(false);
   const totals = useList<Traffic>(may("GET /traffic") && "/traffic", { ...subject, minutes, to }, waiting ? pace.live : every);
   const empty = every === pace.normal && !!totals.data && !totals.data.items.some((row) => row.attempts);
-  if (empty !== waiting) setWaiting(empty);
+  useEffect(() => {
+    const cdrs = status.value?.cdrs;
+    setWaiting(empty && !may("GET /status"));
+    if (empty) return status.subscribe((cluster) => setWaiting(cluster?.cdrs !== cdrs));
+  }, [empty]);
   return totals.stale ? {} : totals;
 }
 
