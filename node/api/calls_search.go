@@ -28,7 +28,7 @@ type searchCalls struct {
 const maxSearchWords = 4
 
 // searchCalls returns only the live calls that fit on one screen, so that watching 20,000 calls takes no more bandwidth
-// than watching 50. It sorts after releasing the state, so that it does not delay commits.
+// than watching 50.
 func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[client.CallWindow], error) {
 	words := strings.Fields(in.Text)
 	if len(words) > maxSearchWords {
@@ -38,7 +38,7 @@ func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[clie
 	if requesterFrom(ctx).token.HideNumbers {
 		has = privacy.Matcher(has)
 	}
-	var matches []callsearch.Match
+	window := callsearch.Window{Offset: in.Offset, Limit: in.Limit}
 	replica.EachCall(s.cfg.State, func(callList []*calls.Call) {
 		for batch := range slices.Chunk(callList, callsearch.Batch) {
 			if len(words) > 0 || in.Account != "" {
@@ -47,17 +47,16 @@ func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[clie
 			for _, c := range batch {
 				lacks := func(word string) bool { return !has(c, word) }
 				if (in.Account == "" || isParty(c, in.Account)) && !slices.ContainsFunc(words, lacks) {
-					matches = append(matches, callsearch.Match{Started: c.Started, ID: c.ID})
+					window.Add(callsearch.Match{Started: c.Started, ID: c.ID})
 				}
 			}
 		}
 	})
-	offset := max(min(in.Offset, len(matches)-in.Limit), 0)
-	callsearch.SortWindow(matches, offset, offset+in.Limit)
-	out := &object[client.CallWindow]{Body: client.CallWindow{Total: len(matches), Offset: offset, Items: []client.Call{}}}
+	rows, offset := window.Rows()
+	out := &object[client.CallWindow]{Body: client.CallWindow{Total: window.Total, Offset: offset, Items: []client.Call{}}}
 	s.cfg.State.View(func(st *fsm.State) {
 		out.Index = st.Index()
-		for _, m := range matches[offset:min(offset+in.Limit, len(matches))] {
+		for _, m := range rows {
 			if c, live := st.Calls.Call(m.ID); live {
 				out.Body.Items = append(out.Body.Items, view.Call(st, &c))
 			}

@@ -1,27 +1,31 @@
 package api
 
 import (
+	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"tandem/fsm/core"
 	"tandem/node/api/internal/callsearch"
 )
 
-func TestSortWindow(t *testing.T) {
-	const size, window = 100, 7
-	at := func(place int) callsearch.Match {
-		return callsearch.Match{Started: core.Time(place / 3), ID: core.CallID{byte(place)}}
+func TestSearchWindow(t *testing.T) {
+	const size = 100
+	var sorted []callsearch.Match
+	for place := range size {
+		sorted = append(sorted, callsearch.Match{Started: core.Time(place / 3), ID: core.CallID{byte(place)}})
 	}
-	for from := range size {
-		var matches []callsearch.Match
-		for _, place := range rand.Perm(size) {
-			matches = append(matches, at(place))
-		}
-		callsearch.SortWindow(matches, from, from+window)
-		for place := from; place < min(from+window, size); place++ {
-			if matches[place] != at(place) {
-				t.Fatalf("window from %d: place %d has %v", from, place, matches[place])
+	for _, limit := range []int{1, 7, size, size + 1} {
+		for _, from := range append(rand.Perm(size), math.MaxInt) {
+			w := callsearch.Window{Offset: from, Limit: limit}
+			for _, place := range rand.Perm(size) {
+				w.Add(sorted[place])
+			}
+			want := sorted[max(min(from, size-limit), 0):]
+			rows, offset := w.Rows()
+			if w.Total != size || offset != size-len(want) || !slices.Equal(rows, want[:min(limit, size)]) {
+				t.Fatalf("%d rows from %d: got %v at %d of %d", limit, from, rows, offset, w.Total)
 			}
 		}
 	}

@@ -1,12 +1,13 @@
 // Package callsearch selects calls for the API. It matches live calls against search words and sorts the matches,
 // converts a [CDRFilter] to a query of the CDR store, and selects the source of a simulated call.
 //
-// It does not decide which side of a call the API user may search. Collect a [Match] for each matching call, then order
-// the visible rows with [SortWindow].
+// It does not decide which side of a call the API user may search. Add a [Match] for each matching call to a [Window],
+// which selects the visible rows.
 package callsearch
 
 import (
 	"bytes"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"strings"
@@ -42,9 +43,39 @@ func (a *Match) before(b *Match) bool {
 	return a.Started < b.Started || a.Started == b.Started && bytes.Compare(a.ID[:], b.ID[:]) < 0
 }
 
-// SortWindow partially sorts m, so that m[from:until] holds the same matches as after a full sort. It is a quicksort
+// Window selects one screen of matches. It keeps only the matches that can still be on that screen or before it, so the
+// first screen of 20,000 calls needs a few kilobytes.
+type Window struct {
+	Offset, Limit int // the position and the size of the screen; Limit must be positive
+	Total         int // the number of matches that have been added
+
+	kept []Match
+}
+
+// Add adds a match, in any order.
+func (w *Window) Add(m Match) {
+	end := min(w.Offset, math.MaxInt-w.Limit) + w.Limit
+	trimmed := w.Total > len(w.kept)
+	if w.Total++; trimmed && w.kept[end-1].before(&m) {
+		return
+	}
+	if w.kept = append(w.kept, m); len(w.kept)/2 >= end {
+		sortWindow(w.kept, end-1, end)
+		w.kept = w.kept[:end]
+	}
+}
+
+// Rows returns the sorted matches of the screen and its offset. If the screen would extend beyond the last match, it is
+// moved back.
+func (w *Window) Rows() (rows []Match, offset int) {
+	offset = max(min(w.Offset, w.Total-w.Limit), 0)
+	sortWindow(w.kept, offset, offset+w.Limit)
+	return w.kept[offset:min(offset+w.Limit, w.Total)], offset
+}
+
+// sortWindow partially sorts m, so that m[from:until] holds the same matches as after a full sort. It is a quicksort
 // that skips the partitions outside that range, and so takes linear time for one screen of rows.
-func SortWindow(m []Match, from, until int) {
+func sortWindow(m []Match, from, until int) {
 	if len(m) < 2 || until <= 0 || from >= len(m) {
 		return
 	}
@@ -57,8 +88,8 @@ func SortWindow(m []Match, from, until int) {
 		}
 	}
 	m[split], m[last] = m[last], m[split]
-	SortWindow(m[:split], from, until)
-	SortWindow(m[split+1:], from-split-1, until-split-1)
+	sortWindow(m[:split], from, until)
+	sortWindow(m[split+1:], from-split-1, until-split-1)
 }
 
 // CarrierSideHas reports whether word matches the routing gateway or the carrier of a call.
