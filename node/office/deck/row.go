@@ -179,10 +179,11 @@ type priced struct {
 func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 	h := &r.head
 	if text := cmp.Or(h.at(cells, name), h.at(cells, countryName)); text != r.area || text == "" {
-		r.area = strings.Clone(shorten(strings.Join(strings.Fields(text), " ")))
-	}
-	if err := schema.CheckText(r.area); err != nil {
-		return nil, &failure{name, r.area, err}
+		area := strings.Clone(shorten(strings.Join(strings.Fields(text), " ")))
+		if err := schema.CheckText(area); err != nil {
+			return nil, &failure{name, area, err}
+		}
+		r.area = area
 	}
 	row.Area, row.Close = r.area, r.o.CodesOnly
 	for _, read := range [...]func(*Row, []string) *failure{r.closing, r.increments, r.fees, r.dates, r.hours, r.classify, r.vosTerms} {

@@ -169,6 +169,9 @@ func (s *scanner) attribute(letter byte) []byte {
 // appendValue reads to the end of the current element, which is a cell or a shared string, and appends its value. It
 // concatenates rich text runs and skips formulas and phonetic guides.
 func (s *scanner) appendValue(to []byte, element string) []byte {
+	if text, ok := s.plainCell(element); ok {
+		return append(to, text...)
+	}
 	inValue, phonetic, most := false, false, len(to)+maxText
 	for !s.closes(element) && s.next() {
 		if inValue && !phonetic {
@@ -185,6 +188,40 @@ func (s *scanner) appendValue(to []byte, element string) []byte {
 		}
 	}
 	return to
+}
+
+// plainCell reads to the end of a cell that has nothing but a value without entities, and returns the value. Nearly
+// all cells have this form, and reading them tag by tag takes twice as long. For any other element it reads nothing.
+func (s *scanner) plainCell(element string) (text []byte, ok bool) {
+	if element != "c" || s.end || s.err != nil {
+		return nil, false
+	}
+	closing := "</v></c>"
+	rest, ok := cutPrefix(s.rest, "<v>")
+	if !ok {
+		closing = "</t></is></c>"
+		if rest, ok = cutPrefix(s.rest, "<is><t>"); !ok {
+			return nil, false
+		}
+	}
+	n := 0
+	for n < len(rest) && rest[n] != '<' && rest[n] != '&' {
+		n++
+	}
+	after, ok := cutPrefix(rest[n:], closing)
+	if ok {
+		s.spend(len(s.rest) - len(after))
+		s.rest, s.start, s.end, s.depth = after, false, true, s.depth-1
+	}
+	return rest[:n], ok
+}
+
+// cutPrefix is like [bytes.CutPrefix], but does not convert the prefix.
+func cutPrefix(b []byte, prefix string) (after []byte, found bool) {
+	if len(b) < len(prefix) || string(b[:len(prefix)]) != prefix {
+		return b, false
+	}
+	return b[len(prefix):], true
 }
 
 func (s *scanner) appendText(to []byte) []byte {

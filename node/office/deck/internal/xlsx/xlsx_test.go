@@ -123,6 +123,25 @@ func TestLongTagInSmallReads(t *testing.T) {
 	}
 }
 
+// A space in the end tag changes nothing, except that the cell is read tag by tag.
+func TestPlainCellsReadLikeOthers(t *testing.T) {
+	parts := []string{"", "<c>", "<c/>", `<c t="s">`, "<v>1</v></c>", "<v></v></c>", "<v>&lt;</v></c>", "<is><t> a></t></is></c>", "<v>1</t></is></c>", "<v>"}
+	random := rand.New(rand.NewPCG(1, 1))
+	for range 300 {
+		sheet := "<row>"
+		for range 2 {
+			sheet += parts[random.IntN(4)] + parts[random.IntN(len(parts))]
+		}
+		read := func(endTag string) string {
+			rows, err := firstSheet(workbook(t, "", oddTexts, strings.ReplaceAll(sheet, "</c>", endTag)+"</row>"))
+			return fmt.Sprintf("%q %v", rows, err)
+		}
+		if got, want := read("</c>"), read("</c >"); got != want {
+			t.Errorf("%s: got %s, want %s", sheet, got, want)
+		}
+	}
+}
+
 func FuzzRows(f *testing.F) {
 	f.Add(oddTexts, oddRows)
 	f.Fuzz(func(t *testing.T, texts, sheet string) {
