@@ -99,13 +99,3 @@ func (s *State) addCheckpoint(index uint64, hash core.Hash) {
 // Checkpoints returns the most recent checkpoints, oldest first. Replicas whose hashes differ at the same index have
 // diverged.
 func (s *State) Checkpoints() []Checkpoint { return slices.Clone(s.checkpoints) }
-
-// HashFull computes the hash of the view in two ways. The first result comes from hashing every record again, and the
-// second result comes from the stored per-record hashes. The two differ if a record was modified without updating its
-// hash, or if a bit flipped in memory. HashFull may run concurrently with Apply.
-func (v *View) HashFull() (full, kept core.Hash) {
-	h := table.NewHasher(v.head.HashKey)
-	head := hashHeader(&h, v.head)
-	f, k := v.tables.Sums(&h)
-	return head.Add(f).Hash(), head.Add(k).Hash()
-}

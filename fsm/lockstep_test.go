@@ -173,12 +173,9 @@ func lockstep(t *testing.T, r *rand.Rand, steps int) {
 // state has changed since.
 func checkView(t *testing.T, v *fsm.View, want core.Hash) {
 	t.Helper()
-	if full, kept := v.HashFull(); full != want || kept != want {
-		t.Fatalf("view at %d: hash %x, kept %x, want %x", v.Index(), full, kept, want)
-	}
 	var b bytes.Buffer
-	if _, err := v.WriteTo(&b); err != nil {
-		t.Fatal(err)
+	if saved, err := v.Save(&b); err != nil || saved.Full != want || saved.Kept != want {
+		t.Fatalf("view at %d: hash %x, kept %x, want %x: %v", v.Index(), saved.Full, saved.Kept, want, err)
 	}
 	s, err := fsm.Restore(&b)
 	if err != nil {

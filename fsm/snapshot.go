@@ -34,29 +34,48 @@ func (v *View) At() core.Time { return v.head.At }
 // Release releases the view, which must not be read afterwards. It may be called from any goroutine and more than once.
 func (v *View) Release() { v.tables.Release() }
 
-// WriteTo writes the view as a sequence of checksummed frames: the header, the records of each table in key order, and
-// an end marker. Equal states produce identical bytes. It implements [io.WriterTo].
-func (v *View) WriteTo(w io.Writer) (int64, error) {
+// Saved describes a snapshot that [View.Save] has written. Its two hashes differ if a record was modified without
+// updating its hash, or if a bit flipped in memory.
+type Saved struct {
+	Bytes int64
+	Full  core.Hash // the hash of the state, computed from the written records
+	Kept  core.Hash // the hash of the state, computed from the record hashes that Apply has stored
+}
+
+// Save writes the view as a sequence of checksummed frames: the header, the records of each table in key order, and
+// an end marker. Equal states produce identical bytes. After an error, only the result's Bytes is set.
+func (v *View) Save(w io.Writer) (Saved, error) {
 	counted := &countingWriter{w: w}
-	frames := wire.NewWriter(counted)
+	h := table.NewHasher(v.head.HashKey)
+	full, kept, err := v.writeFrames(wire.NewWriter(counted), &h)
+	if err != nil {
+		return Saved{Bytes: counted.n}, fmt.Errorf("write snapshot: %w", err)
+	}
+	head := hashHeader(&h, v.head)
+	return Saved{Bytes: counted.n, Full: head.Add(full).Hash(), Kept: head.Add(kept).Hash()}, nil
+}
+
+// WriteTo is like [View.Save], but returns only the size. It implements [io.WriterTo].
+func (v *View) WriteTo(w io.Writer) (int64, error) {
+	saved, err := v.Save(w)
+	return saved.Bytes, err
+}
+
+func (v *View) writeFrames(frames *wire.Writer, h *table.Hasher) (full, kept table.Sum128, err error) {
 	c := wire.ClippingEncoder(nil)
 	c.Uint(&v.index)
 	head := v.head
 	head.Fields(c)
 	if err := frames.WriteFrame(table.FrameVersion, uint8(core.RecordHeader), c.Buffer()); err != nil {
-		return counted.n, fmt.Errorf("write snapshot: %w", err)
+		return full, kept, err
 	}
-	if err := v.tables.Write(frames); err != nil {
-		return counted.n, fmt.Errorf("write snapshot: %w", err)
+	if full, kept, err = v.tables.Write(frames, h); err != nil {
+		return full, kept, err
 	}
-	err := frames.WriteFrame(table.FrameVersion, uint8(core.RecordEnd), nil)
-	if err == nil {
-		err = frames.Flush()
+	if err := frames.WriteFrame(table.FrameVersion, uint8(core.RecordEnd), nil); err != nil {
+		return full, kept, err
 	}
-	if err != nil {
-		return counted.n, fmt.Errorf("write snapshot: %w", err)
-	}
-	return counted.n, nil
+	return full, kept, frames.Flush()
 }
 
 type countingWriter struct {

@@ -25,16 +25,15 @@ func TestSnapshotBesideApply(t *testing.T) {
 		want := p.state.Hash()
 		view := p.state.Snapshot()
 		type outcome struct {
-			restored   *fsm.State
-			full, kept core.Hash
-			err        error
+			restored *fsm.State
+			saved    fsm.Saved
+			err      error
 		}
 		done := make(chan outcome)
 		go func() {
 			var o outcome
-			o.full, o.kept = view.HashFull()
 			var b bytes.Buffer
-			if _, o.err = view.WriteTo(&b); o.err == nil {
+			if o.saved, o.err = view.Save(&b); o.err == nil {
 				o.restored, o.err = fsm.Restore(&b)
 			}
 			view.Release()
@@ -45,8 +44,8 @@ func TestSnapshotBesideApply(t *testing.T) {
 			p.state.Hash()
 		}
 		o := <-done
-		if o.err != nil || o.full != want || o.kept != want || o.restored.Hash() != want {
-			t.Fatalf("view at %d: %v, hash %x, kept %x, want %x", view.Index(), o.err, o.full, o.kept, want)
+		if o.err != nil || o.saved.Full != want || o.saved.Kept != want || o.restored.Hash() != want {
+			t.Fatalf("view at %d: %v, hash %x, kept %x, want %x", view.Index(), o.err, o.saved.Full, o.saved.Kept, want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (n *Node) openAPI() error {
 	cfg := api.Config{
 		Node: string(n.id), Version: n.opts.Version, Witness: n.opts.Witness,
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Stats: n.stats, Traces: n, Vault: n.vault,
-		Yield:         n.replica.YieldToSnapshot,
+		Background:    &n.replica.Background,
 		Authenticated: n.web.Authenticated, Limited: &n.limited, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
 		RejectedNotices: &n.rejectedNotices, Budgets: &n.budgets,
 		History: n.archive, Events: n.replica.Feed, SinkStatus: n.sinks.Status,

@@ -308,6 +308,7 @@ func (n *Node) Run(ctx context.Context) error {
 	case <-store.failed():
 	case <-ctx.Done():
 	}
+	defer n.replica.Background.Hurry()() // stopping waits for a snapshot or an index in progress
 	n.replica.Feed.Close()
 	return errors.Join(edge.stop(), core.stop(), store.stop(), closeAll(n.opened))
 }

@@ -323,16 +323,12 @@ func (m *measurement) persist(view *fsm.View, path string) error {
 		return err
 	}
 	defer file.Close()
-	var hash core.Hash
-	var written int64
-	cpu, wall := timed(func() {
-		hash, _ = view.HashFull()
-		written, err = view.WriteTo(file)
-	})
+	var saved fsm.Saved
+	cpu, wall := timed(func() { saved, err = view.Save(file) })
 	if err != nil {
 		return err
 	}
-	m.t.Logf("snapshot of %d MB hashed and written in %.1f s of CPU and %.1f s in all", written>>20, cpu.Seconds(), wall.Seconds())
+	m.t.Logf("snapshot of %d MB hashed and written in %.1f s of CPU and %.1f s in all", saved.Bytes>>20, cpu.Seconds(), wall.Seconds())
 	if _, err := file.Seek(0, 0); err != nil {
 		return err
 	}
@@ -342,8 +338,8 @@ func (m *measurement) persist(view *fsm.View, path string) error {
 		return err
 	}
 	m.t.Logf("snapshot restored for verification in %.1f s of CPU and %.1f s in all", cpu.Seconds(), wall.Seconds())
-	if restored.Hash() != hash {
-		return fmt.Errorf("the snapshot restores to hash %x, but the state had hash %x", restored.Hash(), hash)
+	if restored.Hash() != saved.Full {
+		return fmt.Errorf("the snapshot restores to hash %x, but the state had hash %x", restored.Hash(), saved.Full)
 	}
 	return restored.Check()
 }

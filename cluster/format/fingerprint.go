@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "7faa222c3952"
+const Fingerprint = "9c40903fa305"

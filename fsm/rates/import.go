@@ -261,7 +261,7 @@ func (s *State) checkChunk(t *RateTable, b *ImportRates, v *rateVersion) error {
 	var r RateRow
 	for i := range b.Rows.Len() {
 		b.Rows.rows[i].unpack(&r, b.Rows.texts)
-		if err := cmp.Or(checkRow(c.checkPeriod, &b.Rows, i, &r, v), count.add(t, &r)); err != nil {
+		if err := cmp.Or(checkRow(c.checkPeriod, &b.Rows, i, &r, v), v.Groups.checkClass(r.Class), count.add(t, &r)); err != nil {
 			return fmt.Errorf("row %d of chunk %d: %w", i, b.Chunk, err)
 		}
 		v.note(&r)
@@ -308,13 +308,13 @@ func (n *rowCount) add(t *RateTable, r *RateRow) error {
 }
 
 // checkRow validates r, which is row i of a chunk. Prefixes must ascend across all chunks of a version. The rows of one
-// prefix must be in the same chunk, ordered by class, period and start time.
+// prefix must be in the same chunk, ordered by class, period and start time. It does not check that the class exists.
 func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, r *RateRow, v *rateVersion) error {
 	if err := r.checkPrefixAndPrice(); err != nil {
 		return err
 	}
 	if !rows.repeats(i) {
-		if err := cmp.Or(r.checkTerms(checkPeriod), v.Groups.checkClass(r.Class)); err != nil {
+		if err := r.checkTerms(checkPeriod); err != nil {
 			return err
 		}
 	}

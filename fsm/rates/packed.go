@@ -236,7 +236,7 @@ func seek(chunks []PackedRates, prefix string) (chunk, row int) {
 }
 
 // Fields implements [core.Encodable]. The rows are encoded like a slice of [RateRow]. Every snapshot passes all rates
-// through here four times, so a row that repeats the previous row's terms reuses their encoding.
+// through here three times, so a row that repeats the previous row's terms reuses their encoding.
 func (p *PackedRates) Fields(c *wire.Codec) {
 	if c.Decoding() {
 		p.decode(c)

@@ -2,6 +2,7 @@ package rates
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -58,10 +59,41 @@ func TestInvalidRowAfterSimilarRow(t *testing.T) {
 	} {
 		rows := []RateRow{{Prefix: "4"}, {Prefix: "42"}}
 		spoil(&rows[1])
-		if checkRow(clock{}.checkPeriod, new(PackRates(rows)), 1, &rows[1], new(rateVersion)) == nil {
-			t.Errorf("%s: the row is accepted", name)
+		if emptyState().checkChunk(&RateTable{}, &ImportRates{Rows: PackRates(rows)}, new(rateVersion)) == nil {
+			t.Errorf("%s: an import accepts the row", name)
+		}
+		if restore(rows) == nil {
+			t.Errorf("%s: a snapshot with the row is accepted", name)
 		}
 	}
+}
+
+func TestOrderOfRestoredChunks(t *testing.T) {
+	for prefix, valid := range map[string]bool{"3": false, "4": false, "42": true} {
+		if err := restore([]RateRow{{Prefix: "1"}, {Prefix: "4"}}, []RateRow{{Prefix: prefix}}); (err == nil) != valid {
+			t.Errorf("prefix %s in the chunk after prefix 4: %v", prefix, err)
+		}
+	}
+}
+
+func emptyState() *State { return New(core.NewEnv([16]byte{}), nil) }
+
+// restore loads the chunks of one version as from a snapshot, and checks the resulting state.
+func restore(chunks ...[]RateRow) error {
+	s, key := emptyState(), core.VersionKey{Table: "sell", Version: 1}
+	var v rateVersion
+	for _, rows := range chunks {
+		record := wire.Encoder(nil)
+		(&core.ChunkKey{VersionKey: key, Chunk: v.Chunks}).Fields(record)
+		(&rateChunk{Rows: PackRates(rows)}).Fields(record)
+		if err := s.env.Tables.Load(core.RecordRateChunk, wire.Decoder(record.Buffer()), &s.env.Hasher, nil); err != nil {
+			return err
+		}
+		v.Chunks, v.Rows = v.Chunks+1, v.Rows+uint32(len(rows))
+	}
+	s.tables.Put(key.Table, RateTable{ID: key.Table})
+	s.versions.Put(key, v)
+	return errors.Join(s.Verify(), s.Check())
 }
 
 // BenchmarkChunk measures the steps that each import and each snapshot repeats for every 1,000 rates.

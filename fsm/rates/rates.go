@@ -71,7 +71,7 @@ func New(env *core.Env, lists *lists.State) *State {
 	})
 	s.chunks = table.Add(&env.Tables, table.Shape[core.ChunkKey, rateChunk]{
 		Kind: core.RecordRateChunk, Key: (*core.ChunkKey).Fields, Value: (*rateChunk).Fields, Order: core.ChunkKey.Compare,
-		Equal: (*rateChunk).equal,
+		Equal: (*rateChunk).equal, Loaded: verifyChunk,
 	})
 	s.changes = table.Add(&env.Tables, table.Shape[changeKey, rateChange]{
 		Kind: core.RecordRateChange, Key: (*changeKey).Fields, Value: (*rateChange).Fields, Order: changeKey.compare,
@@ -138,10 +138,24 @@ func (s *State) Verify() error {
 	return nil
 }
 
-// verifyVersion checks the rows of one version of a rate table, except for their periods. An unknown period is
-// harmless: its rate never applies, and Apply does not panic.
-func (s *State) verifyVersion(k core.VersionKey) error {
+// verifyChunk checks the rows of a chunk while it is read from a snapshot, except for their classes and periods. An
+// unknown period is harmless: its rate never applies, and Apply does not panic.
+func verifyChunk(k core.ChunkKey, chunk *rateChunk) error {
 	anyPeriod := func(string) error { return nil }
+	var r RateRow
+	var noEarlierRows rateVersion
+	for i := range chunk.Rows.rows {
+		chunk.Rows.rows[i].unpack(&r, chunk.Rows.texts)
+		if err := checkRow(anyPeriod, &chunk.Rows, i, &r, &noEarlierRows); err != nil {
+			return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
+		}
+	}
+	return nil
+}
+
+// verifyVersion checks that the chunks of one version of a rate table are complete and in order, and that the classes
+// of their rows exist.
+func (s *State) verifyVersion(k core.VersionKey) error {
 	v, t := s.versions.Get(k), s.tables.Get(k.Table)
 	if t == nil {
 		return fmt.Errorf("rate table %s not found, although its version %d is still stored", k.Table, k.Version)
@@ -149,15 +163,21 @@ func (s *State) verifyVersion(k core.VersionKey) error {
 	if err := v.Groups.Check(); err != nil {
 		return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
 	}
-	seen := rateVersion{Groups: v.Groups}
+	var seen rateVersion
 	for i := range min(v.Chunks, maxChunks) {
 		chunk := s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: i})
 		if chunk == nil || chunk.Rows.Len() == 0 {
 			return fmt.Errorf("rate table %s, version %d: part %d of the stored rates is missing", k.Table, k.Version, i)
 		}
 		stored := &chunk.Rows
-		for j := range stored.Len() {
-			if err := checkRow(anyPeriod, stored, j, new(stored.Row(j)), &seen); err != nil {
+		if i > 0 && stored.Prefix(0) <= seen.Last {
+			return fmt.Errorf("rate table %s, version %d: prefix %q comes after %q", k.Table, k.Version, stored.Prefix(0), seen.Last)
+		}
+		for j := range stored.rows {
+			if stored.rows[j].rare == 0 {
+				continue
+			}
+			if err := v.Groups.checkClass(stored.Class(j)); err != nil {
 				return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
 			}
 		}

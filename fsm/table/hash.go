@@ -42,11 +42,3 @@ func (t *layered[K, V]) total(h *Hasher) Sum128 {
 	}
 	return sum
 }
-
-// sums computes the table's checksum, the sum of all record hashes, in two ways. For the first result, it hashes every
-// record again. For the second, it starts from the stored checksum and hashes only the changed records.
-func (t *tableView[K, V]) sums(h *Hasher) (full, kept Sum128) {
-	eachOf(t.layers, func(k K, v *V) { full = full.Add(hashRecord(h, &t.Shape, k, v)) })
-	as := layered[K, V]{Shape: t.Shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}
-	return full, as.total(h)
-}

@@ -155,22 +155,16 @@ func (v *View) isReleased() bool {
 	}
 }
 
-// Write writes one frame for each record, ordered by kind and key.
-func (v *View) Write(w *wire.Writer) error {
+// Write writes one frame for each record, ordered by kind and key. It returns the sum of all record hashes, computed in
+// two ways. The first result comes from hashing the written records. The second result comes from the running sums
+// that the tables maintain.
+func (v *View) Write(w *wire.Writer, h *Hasher) (full, kept Sum128, _ error) {
 	for _, t := range v.tables {
-		if err := t.write(w); err != nil {
-			return err
+		f, k, err := t.write(w, h)
+		if err != nil {
+			return full, kept, err
 		}
-	}
-	return nil
-}
-
-// Sums returns the sum of all record hashes, computed in two ways. The first result comes from hashing every record
-// again. The second result comes from the running sums that the tables maintain.
-func (v *View) Sums(h *Hasher) (full, kept Sum128) {
-	for _, t := range v.tables {
-		f, k := t.sums(h)
 		full, kept = full.Add(f), kept.Add(k)
 	}
-	return full, kept
+	return full, kept, nil
 }

@@ -17,8 +17,7 @@ var ErrSnapshot = errors.New("not a complete snapshot")
 
 // frozenTable is the read-only form of a table that a [View] holds.
 type frozenTable interface {
-	write(*wire.Writer) error
-	sums(*Hasher) (full, kept Sum128)
+	write(*wire.Writer, *Hasher) (full, kept Sum128, _ error)
 	advanceSum(h *Hasher, n int) (Sum128, int)
 }
 
@@ -33,19 +32,19 @@ type tableView[K comparable, V any] struct {
 	hashed map[K]bool // the keys that a GradualSum has hashed; dirty may list a key twice
 }
 
-func (t *tableView[K, V]) write(w *wire.Writer) error {
-	c := wire.ClippingEncoder(nil)
-	view := layered[K, V]{seed: t.seed, layers: t.layers}
+func (t *tableView[K, V]) write(w *wire.Writer, h *Hasher) (full, kept Sum128, _ error) {
+	view := layered[K, V]{Shape: t.Shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}
 	for _, k := range keysOf(t.layers, t.count, t.Order) {
-		c.Reset(c.Buffer()[:0])
-		if t.encode(c, k, view.Get(k)); c.Err() != nil {
-			return fmt.Errorf("encode record %v of kind %d: %w", k, t.Kind, c.Err())
+		full = full.Add(hashRecord(h, &t.Shape, k, view.Get(k)))
+		if err := h.Codec.Err(); err != nil {
+			return full, kept, fmt.Errorf("encode record %v of kind %d: %w", k, t.Kind, err)
 		}
-		if err := w.WriteFrame(FrameVersion, uint8(t.Kind), c.Buffer()); err != nil {
-			return err
+		hashed := h.Codec.Buffer() // the kind, followed by the record
+		if err := w.WriteFrame(FrameVersion, hashed[0], hashed[1:]); err != nil {
+			return full, kept, err
 		}
 	}
-	return nil
+	return full, view.total(h), nil
 }
 
 // encode appends the canonical encoding of a record. Replicas hash a record at different times, so an invalid record

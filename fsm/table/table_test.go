@@ -2,6 +2,7 @@ package table
 
 import (
 	"cmp"
+	"io"
 	"maps"
 	"slices"
 	"testing"
@@ -77,8 +78,8 @@ func TestTable(t *testing.T) {
 					if !maps.Equal(got, p.want) || p.view.count != len(p.want) {
 						t.Fatalf("view has %v, want %v", got, p.want)
 					}
-					if full, kept := p.view.sums(&h); full != kept {
-						t.Fatalf("view of %v: full sum %x, kept %x", got, full, kept)
+					if full, kept, err := p.view.write(wire.NewWriter(io.Discard), &h); err != nil || full != kept {
+						t.Fatalf("view of %v: full sum %x, kept %x: %v", got, full, kept, err)
 					}
 				}
 				views = nil

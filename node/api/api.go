@@ -28,6 +28,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"tandem/cluster"
+	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -166,8 +167,8 @@ type Config struct {
 	// Metrics serves /metrics. If it is nil, that path returns 404.
 	Metrics http.Handler
 	Logger  *slog.Logger // nil disables logging
-	// Yield, if not nil, is called every few milliseconds while a rate deck is read. It may sleep to let calls run.
-	Yield func()
+	// Background, if not nil, paces the reading of rate decks.
+	Background *pace.Background
 }
 
 // Validate returns an error for the first required field that is missing.

@@ -24,7 +24,7 @@ type importRates struct {
 }
 
 func (s *server) rateBook() ratebook.Book {
-	return ratebook.Book{State: s.cfg.State, CDRs: s.cfg.CDRs, Yield: s.cfg.Yield, Propose: s.propose, Commit: s.commit, CommitWithRetry: s.commitWithRetry}
+	return ratebook.Book{State: s.cfg.State, CDRs: s.cfg.CDRs, Background: s.cfg.Background, Propose: s.propose, Commit: s.commit, CommitWithRetry: s.commitWithRetry}
 }
 
 func (s *server) importRates(ctx context.Context, in *importRates) (*object[client.Import], error) {

@@ -72,7 +72,7 @@ func (s *server) previousList(ctx context.Context) (*deck.Deck, error) {
 	if len(file) == 0 {
 		return new(deck.Deck), err
 	}
-	d, err := deck.Read(file, deck.Options{MaxRows: maxRowsFor(ctx), Yield: s.cfg.Yield})
+	d, err := deck.Read(file, deck.Options{MaxRows: maxRowsFor(ctx), Yield: s.cfg.Background.Task()})
 	switch {
 	case err != nil:
 		return nil, sheet.Unreadable(err, "send the previous rate deck exactly as the customer received it")

@@ -256,6 +256,7 @@ func (r *recovery) recover(state io.Reader) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
+	defer r.machine.Background.Hurry()()
 	r.out.Index, err = cluster.Recover(cluster.Recovery{
 		ID: r.file.Node.Name, ClusterID: r.id.ClusterID, Advertise: r.file.Advertise(), Generation: r.out.Generation,
 		Log: log, Stable: log, Snapshots: snapshots, Machine: r.machine, Backup: state, Again: r.again, Skip: r.skip, Logger: r.log,

@@ -53,10 +53,6 @@ func (x *indexes) take() []rateVersion {
 	})
 }
 
-// indexPause is how long index building sleeps between steps, to leave CPU time for calls. Until the index is ready, a
-// rate lookup takes only a few microseconds longer.
-const indexPause = time.Millisecond
-
 // RunIndexes builds the requested rate table indexes until ctx ends.
 func (r *Replica) RunIndexes(ctx context.Context) error {
 	for {
@@ -108,7 +104,10 @@ func (r *Replica) buildRates(v rateVersion) {
 		return
 	}
 	start := time.Now()
-	built, err := rates.BuildIndex(chunks, func() { time.Sleep(indexPause) })
+	var built *rates.Index
+	var err error
+	// This is not urgent: until the index is ready, a rate lookup takes only a few microseconds longer.
+	r.Background.Upkeep(func(yield func()) { built, err = rates.BuildIndex(chunks, yield) })
 	if err != nil {
 		r.log.Error("building the index of a rate table failed", "table", v.table, "version", v.version, "err", err)
 		return

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/memory"
+	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
@@ -30,8 +30,9 @@ type Replica struct {
 	// written holds the view of the snapshot that was written last, until Verify uses it or the snapshot is released.
 	// The goroutine that removes the view must release it.
 	written atomic.Pointer[fsm.View]
-	// snapshots counts the snapshots that have not been released.
-	snapshots atomic.Int32
+
+	// Background paces snapshots and index building. Other long computations of the node must use it too.
+	Background pace.Background
 
 	Changes *Changes
 	Feed    *events.Feed                                         // receives the state machine's notices; may be nil
@@ -140,20 +141,7 @@ func (r *Replica) shareCatalogue() {
 func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.snapshots.Add(1)
 	return &snapshot{view: r.state.Snapshot(), of: r, lift: func() {}}, nil
-}
-
-// snapshotPause is how long [Replica.YieldToSnapshot] sleeps.
-const snapshotPause = 30 * time.Millisecond
-
-// YieldToSnapshot sleeps briefly if the caller and the snapshots in progress would occupy all cores. The Go runtime
-// would then poll the network only every 10 ms, and a call's setup would take ten times as long. A computation that
-// lasts for seconds should call it every few milliseconds.
-func (r *Replica) YieldToSnapshot() {
-	if n := int(r.snapshots.Load()); n > 0 && n+1 >= runtime.GOMAXPROCS(0) {
-		time.Sleep(snapshotPause)
-	}
 }
 
 // Restore implements cluster.Machine.
@@ -182,19 +170,19 @@ func (r *Replica) Restore(from io.Reader) error {
 // [Replica.Inconsistency] reports the broken invariants.
 func (r *Replica) Verify(from io.Reader) (hash [16]byte, err error) {
 	err = contain.Try(r.log, "snapshot", func() (err error) {
-		hash, err = r.verify(from)
+		r.Background.Upkeep(func(yield func()) { hash, err = r.verify(from, yield) })
 		return err
 	})
 	return hash, err
 }
 
-func (r *Replica) verify(from io.Reader) (_ [16]byte, err error) {
+func (r *Replica) verify(from io.Reader, yield yielder) (_ [16]byte, err error) {
 	var state *fsm.State
 	if view := r.written.Swap(nil); view != nil {
 		defer view.Release()
-		state, err = r.cfg.Features.RestoreBeside(view, from)
+		state, err = r.cfg.Features.RestoreBeside(view, io.TeeReader(from, yield))
 	} else {
-		state, err = r.cfg.Features.Restore(from)
+		state, err = r.cfg.Features.Restore(from) // at full speed, because the node waits for this snapshot
 	}
 	if err != nil {
 		return [16]byte{}, err
@@ -249,12 +237,11 @@ const snapshotSync = 30 * time.Second
 // snapshot writes a Raft snapshot of the state. It first waits until all CDRs up to the snapshot's log index are on
 // disk, because Raft then discards that part of the log (RULES.md, rule 8).
 type snapshot struct {
-	view     *fsm.View
-	of       *Replica
-	hash     core.Hash // hash of the snapshot's records; set by WriteTo
-	lift     func()    // lifts the memory limit that WriteTo has set
-	offered  bool      // WriteTo has put the view into Replica.written
-	released sync.Once
+	view    *fsm.View
+	of      *Replica
+	hash    core.Hash // hash of the snapshot's records; set by WriteTo
+	lift    func()    // lifts the memory limit that WriteTo has set
+	offered bool      // WriteTo has put the view into Replica.written
 }
 
 func (s *snapshot) WriteTo(w io.Writer) (n int64, err error) {
@@ -265,20 +252,29 @@ func (s *snapshot) WriteTo(w io.Writer) (n int64, err error) {
 		return 0, fmt.Errorf("snapshot %d waits for its cdrs: %w", s.view.Index(), err)
 	}
 	err = contain.Try(s.of.log, "snapshot", func() (err error) {
-		s.verify()
-		n, err = s.view.WriteTo(w)
+		var saved fsm.Saved
+		s.of.Background.Upkeep(func(yield func()) { saved, err = s.view.Save(io.MultiWriter(w, yielder(yield))) })
+		if n, s.hash = saved.Bytes, saved.Full; err == nil {
+			s.compareHashes(saved.Full, saved.Kept)
+		}
 		return err
 	})
 	s.offered = s.of.written.CompareAndSwap(nil, s.view)
 	return n, err
 }
 
-// verify recomputes the hash of all records and raises an alarm if it differs from the hash that Apply maintains
+// yielder is a writer that discards its data, and lets a computation pause after each block of a stream.
+type yielder func()
+
+func (yield yielder) Write(p []byte) (int, error) {
+	yield()
+	return len(p), nil
+}
+
+// compareHashes raises an alarm if the hash of the written records differs from the hash that Apply maintains
 // incrementally. The incremental hash is updated by the same code that changes the records, so a missed update or a
 // flipped bit would otherwise go unnoticed (RULES.md, rule 11).
-func (s *snapshot) verify() {
-	full, kept := s.view.HashFull()
-	s.hash = full
+func (s *snapshot) compareHashes(full, kept core.Hash) {
 	if full != kept {
 		s.of.Broken.Add(1)
 		s.of.log.Error("alarm", "kind", "hash", "index", s.view.Index(),
@@ -293,7 +289,6 @@ func (s *snapshot) Release() {
 		s.view.Release()
 	}
 	s.lift()
-	s.released.Do(func() { s.of.snapshots.Add(-1) })
 }
 
 // maxChanges is the maximum number of queued events. On overflow the events are dropped, and the reader reconciles with

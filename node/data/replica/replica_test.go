@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"bytes"
+	"io"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -66,31 +67,41 @@ func TestUndecodableEntry(t *testing.T) {
 	}
 }
 
-func TestYieldToSnapshot(t *testing.T) {
-	r, _ := replicatest.New(t, nil)
+// slowStream takes a millisecond for each block, and counts that time.
+type slowStream struct{ busy time.Duration }
+
+func (s *slowStream) Write(p []byte) (int, error) {
+	time.Sleep(time.Millisecond)
+	s.busy += time.Millisecond
+	return len(p), nil
+}
+
+func TestOnlyOwnSnapshotsPause(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	synctest.Test(t, func(t *testing.T) {
-		yields := func() bool {
-			began := time.Now()
-			r.YieldToSnapshot()
-			return time.Since(began) > 0
+		r, _ := replicatest.New(t, nil)
+		w, err := r.Snapshot()
+		if err != nil {
+			t.Fatal(err)
 		}
-		var releases []func()
-		for range max(1, runtime.GOMAXPROCS(0)-1) {
-			if yields() {
-				t.Error("the caller sleeps although a core is free")
-			}
-			w, err := r.Snapshot()
-			if err != nil {
-				t.Fatal(err)
-			}
-			releases = append(releases, w.Release)
+		defer w.Release()
+		var file bytes.Buffer
+		write := func(s io.Writer) error {
+			_, err := w.WriteTo(io.MultiWriter(&file, s))
+			return err
 		}
-		if !yields() {
-			t.Error("the caller takes the last core")
+		verify := func(s io.Writer) error {
+			_, err := r.Verify(io.TeeReader(bytes.NewReader(file.Bytes()), s))
+			return err
 		}
-		for _, release := range releases {
-			if release(); yields() {
-				t.Error("the caller sleeps after a snapshot has ended")
+		for _, step := range []struct {
+			name     string
+			run      func(io.Writer) error
+			slowdown time.Duration
+		}{{"writing", write, 4}, {"verifying", verify, 4}, {"verifying a received snapshot", verify, 1}} {
+			began, s := time.Now(), new(slowStream)
+			if err := step.run(s); err != nil || time.Since(began) != step.slowdown*s.busy {
+				t.Errorf("%s: %v of work took %v: %v", step.name, s.busy, time.Since(began), err)
 			}
 		}
 	})

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// chunkEvery is the pause between the chunks of an import. It spreads a million rows over ten seconds, so that the
-	// import leaves Raft log and CPU capacity for calls.
-	chunkEvery = 10 * time.Millisecond
+	// chunkEvery is the shortest interval between the chunks of an import. It spreads a million rows over at least
+	// eight seconds. Only one chunk is in flight, so a busy cluster slows the import further.
+	chunkEvery = 8 * time.Millisecond
 	// An import may remove at most 20% of a rate table's prefixes. Tables with fewer than fewCodes prefixes are exempt,
 	// because removing a single prefix would already exceed that limit.
 	fewCodes = 5
@@ -235,7 +235,7 @@ func (s Book) called(ctx context.Context, tableID string, codes []string) (found
 // readDeck reads the uploaded file using the table's import profile and the layout choices in the request. If those
 // choices add something to the profile, it also returns the command that saves the profile.
 func (s Book) readDeck(in *Import) (*deck.Deck, *fsm.Put, error) {
-	o := deck.Options{Dated: in.From != "", MaxRows: in.MaxRows, CodesOnly: in.Mode == string(deck.Close), Yield: s.Yield}
+	o := deck.Options{Dated: in.From != "", MaxRows: in.MaxRows, CodesOnly: in.Mode == string(deck.Close), Yield: s.Background.Task()}
 	var t rates.RateTable
 	var found bool
 	s.State.View(func(st *fsm.State) {

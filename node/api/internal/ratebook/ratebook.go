@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
@@ -35,9 +36,9 @@ func (s Book) Version(id string, version uint64) (TableVersion, error) {
 // Book gives access to the rate tables of a node. Its functions send commands on behalf of the API user that their ctx
 // argument identifies.
 type Book struct {
-	State interface{ View(func(*fsm.State)) }
-	CDRs  *cdr.Store
-	Yield func() // see deck.Options.Yield
+	State      interface{ View(func(*fsm.State)) }
+	CDRs       *cdr.Store
+	Background *pace.Background // paces the reading of rate decks; may be nil
 	// Propose submits a command without further checks. Commit submits a command as an API user's change, which is
 	// authorised and audited.
 	Propose, Commit func(ctx context.Context, key string, body core.Body) (fsm.Result, error)

@@ -1,0 +1,70 @@
+package pace
+
+import (
+	"runtime"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestBackgroundShares(t *testing.T) {
+	type job func(*Background)
+	work := func(total time.Duration) func(yield func()) {
+		return func(yield func()) {
+			for range total / minStep {
+				time.Sleep(minStep)
+				yield()
+			}
+		}
+	}
+	task := func(b *Background) { work(time.Second)(b.Task()) }
+	upkeep := func(b *Background) { b.Upkeep(work(time.Second)) }
+	longUpkeep := func(b *Background) { b.Upkeep(work(20 * time.Second)) }
+	unyielding := func(b *Background) { b.Upkeep(func(func()) { time.Sleep(2 * time.Second) }) }
+	slowClient := func(b *Background) {
+		yield := b.Task()
+		time.Sleep(time.Second / 2)
+		yield()
+	}
+	backup := func(b *Background) {
+		defer b.Hurry()()
+		time.Sleep(time.Second / 2)
+	}
+	for name, c := range map[string]struct {
+		cores    int
+		measured job
+		others   []job
+		seconds  float64
+	}{
+		"task on one core":             {1, task, nil, 1},
+		"task":                         {2, task, nil, 1},
+		"two tasks":                    {2, task, []job{task}, 2},
+		"three tasks on three cores":   {3, task, []job{task, task}, 1.5},
+		"three tasks on eight cores":   {8, task, []job{task, task}, 1},
+		"task and upkeep":              {2, task, []job{upkeep}, 1},
+		"task and unyielding upkeep":   {2, task, []job{unyielding}, 2.5},
+		"task and a task that waits":   {2, task, []job{slowClient}, 1},
+		"upkeep":                       {2, upkeep, nil, 4},
+		"upkeep on eight cores":        {8, upkeep, nil, 1},
+		"long upkeep":                  {2, longUpkeep, nil, 27.5},
+		"upkeep that is first hurried": {2, upkeep, []job{backup}, 2.5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(c.cores))
+			synctest.Test(t, func(t *testing.T) {
+				var b Background
+				var others sync.WaitGroup
+				for _, run := range c.others {
+					others.Go(func() { run(&b) })
+				}
+				began := time.Now()
+				c.measured(&b)
+				if took := time.Since(began).Seconds(); took < c.seconds-0.05 || took > c.seconds+0.05 {
+					t.Errorf("took %.2f s, want %.2f s", took, c.seconds)
+				}
+				others.Wait()
+			})
+		})
+	}
+}
