@@ -107,9 +107,7 @@ func (o backupOrigin) write(ctx context.Context, w io.Writer, keys [][]byte, sea
 	out := backup.NewWriter(w, datadir.BackupKeys(keys)[0], backup.Head{
 		ClusterID: st.ClusterID, Generation: st.Generation, Node: string(o.id), Version: o.opts.Version, Taken: time.Now(),
 	})
-	done := o.replica.Background.Hurry()
 	head, err := o.cluster.Backup(ctx, out.State())
-	done()
 	if err == nil {
 		err = o.writeRows(ctx, out, before)
 	}

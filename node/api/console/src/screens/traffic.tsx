@@ -24,9 +24,9 @@ export function useTotals(subject: Subject): Paged<Traffic> {
   const totals = useList<Traffic>(may("GET /traffic") && "/traffic", { ...subject, minutes, to }, waiting ? pace.live : every);
   const empty = every === pace.normal && !!totals.data && !totals.data.items.some((row) => row.attempts);
   useEffect(() => {
-    const cdrs = status.value?.cdrs;
+    let cdrs = status.value?.cdrs;
     setWaiting(empty && !may("GET /status"));
-    if (empty) return status.subscribe((cluster) => setWaiting(cluster?.cdrs !== cdrs));
+    if (empty) return status.subscribe((cluster) => setWaiting(cluster?.cdrs !== (cdrs ??= cluster?.cdrs)));
   }, [empty]);
   return totals.stale ? {} : totals;
 }
