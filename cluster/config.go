@@ -50,6 +50,9 @@ type Config struct {
 	// before a command enters the log, because an undecodable entry would stop all replicas. If Check is nil, every
 	// body is accepted.
 	Check func(body []byte) error
+	// Hurry, if not nil, is called when somebody waits for a snapshot. Until done is called, Machine should write and
+	// verify snapshots at full speed.
+	Hurry func() (done func())
 	// Checkpoints returns the newest state hashes, newest first. If it is nil, hashes are not compared.
 	Checkpoints func() []Checkpoint
 
@@ -199,6 +202,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Check == nil {
 		c.Check = func([]byte) error { return nil }
+	}
+	if c.Hurry == nil {
+		c.Hurry = func() func() { return func() {} }
 	}
 	if c.AccessLevel == nil {
 		c.AccessLevel = func(string) AccessLevel { return Full }

@@ -181,7 +181,9 @@ func (fs *failures) serve(_ context.Context, from string, req []byte) ([]byte, e
 	var state bytes.Buffer
 	var err error
 	if !begun && offset == 0 {
+		done := fs.c.cfg.Hurry()
 		err = fs.c.replica.export(&state)
+		done()
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

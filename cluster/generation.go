@@ -46,8 +46,7 @@ func ReadBackup(r io.Reader) (BackupHead, error) {
 // every entry that this node applied before the call. Call ReadIndex first to include everything that any node has
 // acknowledged.
 func (c *Cluster) Backup(ctx context.Context, w io.Writer) (BackupHead, error) {
-	f := c.raft.Snapshot()
-	err := c.wait(ctx, f)
+	f, err := c.urgentSnapshot(ctx)
 	var in io.ReadCloser
 	switch {
 	case err == nil:

@@ -181,3 +181,18 @@ func TestRestoreIntoFiles(t *testing.T) {
 		t.Errorf("after clearing: %+v: %v", list, err)
 	}
 }
+
+func TestBackupHurriesItsSnapshot(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, l *lab) {
+		n, hurried := l.nodes[0], 0
+		l.leader()
+		l.kill(n)
+		n.cfg.Hurry = func() func() { return func() { hurried++ } }
+		l.start(n)
+		l.leader()
+		l.propose(n, "a")
+		if _, err := n.c.Backup(t.Context(), new(bytes.Buffer)); err != nil || hurried != 1 {
+			t.Errorf("hurried %d times: %v", hurried, err)
+		}
+	})
+}

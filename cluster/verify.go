@@ -122,7 +122,10 @@ func (c *Cluster) renewSnapshots(ctx context.Context) {
 			}
 			continue
 		}
-		for pause := time.Second; c.wait(ctx, c.raft.Snapshot()) != nil; pause = min(2*pause, snapshotCheck) {
+		for pause := time.Second; ; pause = min(2*pause, snapshotCheck) {
+			if _, err := c.urgentSnapshot(ctx); err == nil {
+				break
+			}
 			select {
 			case <-ctx.Done():
 				return
@@ -130,6 +133,13 @@ func (c *Cluster) renewSnapshots(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// urgentSnapshot takes a snapshot at full speed and waits for it. It also speeds up a snapshot that is in progress.
+func (c *Cluster) urgentSnapshot(ctx context.Context) (raft.SnapshotFuture, error) {
+	defer c.cfg.Hurry()()
+	f := c.raft.Snapshot()
+	return f, c.wait(ctx, f)
 }
 
 // err returns why the latest snapshot is unusable, or nil if it is good.

@@ -223,6 +223,7 @@ func (n *Node) clusterConfig() cluster.Config {
 	c.Checkpoints = n.replica.Checkpoints
 	c.Notify = n.notice
 	c.Check, c.AccessLevel = replica.CheckBody, n.accessLevel
+	c.Hurry = n.replica.Background.Hurry
 	c.Build, c.ChangeVoters = n.opts.Version, n.failover.ChangeVoters
 	c.Peers = func() voting.Roster { return failover.Peers(n.replica) }
 	c.Logger = contain.Logger(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), n.panics.report)

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "9c40903fa305"
+const Fingerprint = "86f3f4fc1888"

@@ -12,6 +12,8 @@ const (
 	minStep = time.Millisecond
 	// maxStep is the longest time that counts as one step. A longer step may have waited for a disk or a client.
 	maxStep = 20 * time.Millisecond
+	// maxBooked limits how far ahead the cores are reserved, and so how long a computation sleeps at a time.
+	maxBooked = 200 * time.Millisecond
 	// crowdedShare gives the computations a quarter of a core when there is no free core.
 	crowdedShare = 4
 	// upkeepShare limits an upkeep computation to one eighth of the cores.
@@ -81,7 +83,11 @@ func (c *computation) yield() {
 		// These pauses free the core often enough, so the step need not delay a task that a user waits for.
 		time.Sleep(step*upkeepShare/time.Duration(cores) - step)
 	} else {
-		time.Sleep(c.of.book(now.Add(-step), step, cores).Sub(now))
+		pause := c.of.book(now.Add(-step), step, cores).Sub(now)
+		if c.watch != nil {
+			pause = min(pause, step) // otherwise, uploads with long steps could starve a snapshot
+		}
+		time.Sleep(pause)
 	}
 	c.resumed = time.Now()
 }
@@ -110,6 +116,9 @@ func (b *Background) book(start time.Time, step time.Duration, cores int) time.T
 		b.booked = b.booked.Add(step / time.Duration(free))
 	} else {
 		b.booked = b.booked.Add(step * crowdedShare)
+	}
+	if limit := start.Add(maxBooked); b.booked.After(limit) {
+		b.booked = limit
 	}
 	return b.booked
 }

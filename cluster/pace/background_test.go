@@ -27,6 +27,17 @@ func TestBackgroundShares(t *testing.T) {
 		time.Sleep(time.Second / 2)
 		yield()
 	}
+	greedy := func(b *Background) {
+		yield := b.Task()
+		for range 1000 {
+			time.Sleep(maxStep)
+			yield()
+		}
+	}
+	urgent := func(b *Background) {
+		defer b.Hurry()()
+		upkeep(b)
+	}
 	backup := func(b *Background) {
 		defer b.Hurry()()
 		time.Sleep(time.Second / 2)
@@ -47,6 +58,7 @@ func TestBackgroundShares(t *testing.T) {
 		"task and a task that waits":   {2, task, []job{slowClient}, 1},
 		"upkeep":                       {2, upkeep, nil, 4},
 		"upkeep on eight cores":        {8, upkeep, nil, 1},
+		"upkeep and long steps":        {2, urgent, []job{greedy, greedy}, 2},
 		"long upkeep":                  {2, longUpkeep, nil, 27.5},
 		"upkeep that is first hurried": {2, upkeep, []job{backup}, 2.5},
 	} {

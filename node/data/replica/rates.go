@@ -61,11 +61,15 @@ func (r *Replica) RunIndexes(ctx context.Context) error {
 			return nil
 		case <-r.indexes.wake:
 		}
-		for _, v := range r.indexes.take() {
-			if ctx.Err() == nil {
-				r.buildRates(v)
+		// This is not urgent: until an index is ready, a rate lookup takes only a few microseconds longer.
+		r.Background.Upkeep(func(yield func()) {
+			for _, v := range r.indexes.take() {
+				if ctx.Err() == nil {
+					r.buildRates(v, yield)
+					yield()
+				}
 			}
-		}
+		})
 	}
 }
 
@@ -92,7 +96,7 @@ func (r *Replica) WantActiveRates() {
 
 // buildRates builds the prefix index of an activated rate table version, unless the index exists already. This slow
 // work is done outside the state machine's Apply (RULES.md, rule 10).
-func (r *Replica) buildRates(v rateVersion) {
+func (r *Replica) buildRates(v rateVersion, yield func()) {
 	var chunks rates.RateChunks
 	var ok bool
 	r.View(func(s *fsm.State) {
@@ -104,10 +108,7 @@ func (r *Replica) buildRates(v rateVersion) {
 		return
 	}
 	start := time.Now()
-	var built *rates.Index
-	var err error
-	// This is not urgent: until the index is ready, a rate lookup takes only a few microseconds longer.
-	r.Background.Upkeep(func(yield func()) { built, err = rates.BuildIndex(chunks, yield) })
+	built, err := rates.BuildIndex(chunks, yield)
 	if err != nil {
 		r.log.Error("building the index of a rate table failed", "table", v.table, "version", v.version, "err", err)
 		return
