@@ -47,6 +47,7 @@ type track struct {
 	timestamp uint32                   // an RTP timestamp, and
 	anchor    int                      // the position that belongs to it
 	next      int                      // position after the newest frame
+	arrived   int                      // position at which the newest frame arrived, which a sender cannot forge
 	total     int                      // number of decoded samples
 }
 
@@ -77,9 +78,12 @@ func (m *Mixer) decode(t *track, arrival int, f Frame) {
 	if f.Codec != t.codec {
 		t.codec, t.next = f.Codec, at
 	}
-	if t.decoders[f.Codec] == nil {
+	// After a long gap, such as a node failover, the decoder's state no longer matches the sender's encoder. G.729 can
+	// then amplify the old signal to full-scale noise that lasts for seconds.
+	if t.decoders[f.Codec] == nil || min(at-t.next, arrival-t.arrived) > samples(longestLoss) {
 		t.decoders[f.Codec] = f.Codec.NewDecoder(codec.NarrowRate)
 	}
+	t.arrived = max(t.arrived, arrival)
 	decoder := t.decoders[f.Codec]
 	if lost := at - t.next; lost > 0 && lost <= samples(longestLoss) {
 		for m.decoded = m.decoded[:0]; len(m.decoded) < lost; {

@@ -151,3 +151,26 @@ func TestChangingCodecsCreateNoDecoders(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+// The audio after a node failover must not depend on the audio before it.
+func TestDecoderRestartsAfterLongGap(t *testing.T) {
+	const packets, resumed = 10, 2 * time.Second
+	pcm := make([]int16, samples(ptime))
+	for i := range pcm {
+		pcm[i] = int16(i%16*1000 - 8000)
+	}
+	afterGap := func(starts ...time.Duration) []int16 {
+		m := NewMixer(io.Discard, 0, time.Minute)
+		for _, start := range starts {
+			encoder := codec.G729.NewEncoder(codec.NarrowRate, ptime)
+			for i := range packets {
+				at := samples(start) + i*len(pcm)
+				m.decode(&m.tracks[0], at, Frame{Codec: codec.G729, Timestamp: uint32(at), Payload: encoder.Encode(nil, pcm)})
+			}
+		}
+		return m.tracks[0].pcm[samples(resumed):]
+	}
+	if !slices.Equal(afterGap(0, resumed), afterGap(resumed)) {
+		t.Error("the decoder has kept its state")
+	}
+}
