@@ -3,7 +3,7 @@ package g729
 import "math"
 
 // Encoder encodes one stream of speech. It sends every frame as speech and never sends a SID frame. The decoded audio
-// is 5 ms late, because the encoder looks ahead.
+// is 5 ms late, because the encoder looks ahead. The first 40 ms fade in.
 type Encoder struct {
 	highPass highPass
 	speech   [windowSamples]float32 // after the high-pass filter; the current frame begins at frameStart
@@ -12,6 +12,7 @@ type Encoder struct {
 	weighted       weightedSpeech
 	weightedMemory memory  // of the weighting filter, before the low-pass filter
 	errorMemory    memory  // the weighted difference between the speech and the decoder's output (clause A.3.10)
+	age            int     // encoded samples, counted until they exceed fadeSamples
 	drift          float32 // see gainCeiling
 
 	// These fields mirror the state of the decoder.
@@ -25,6 +26,11 @@ type Encoder struct {
 // weighting is the factor γ of the perceptual weighting filter A(z)/A(z/γ), which shifts the coding noise to the
 // frequencies where the speech hides it (clause A.3.3).
 const weighting = 0.75
+
+// fadeSamples is how long a new encoder fades in and nearly ignores the adaptive codebook. After a node failover or
+// at the start of a prompt, the receiver's decoder still has the state of the previous encoder, and its predictors
+// remember four frames. A normal onset would amplify that state, at worst to full-scale noise for more than a second.
+const fadeSamples = 4 * FrameSamples
 
 // NewEncoder returns an encoder in the initial state of clause 4.3.
 func NewEncoder() *Encoder {
@@ -43,12 +49,19 @@ func (e *Encoder) Encode(dst []byte, pcm []int16) []byte {
 	for ; len(pcm) >= FrameSamples; pcm = pcm[FrameSamples:] {
 		kept := copy(e.speech[:], e.speech[FrameSamples:])
 		for n, x := range pcm[:FrameSamples] {
-			e.speech[kept+n] = e.highPass.next(float32(x))
+			e.speech[kept+n] = e.highPass.next(e.fadeIn(float32(x)))
 		}
 		f := e.encodeFrame()
 		dst = f.pack(dst)
 	}
 	return dst
+}
+
+func (e *Encoder) fadeIn(x float32) float32 {
+	if e.age = min(e.age, fadeSamples) + 1; e.age > fadeSamples {
+		return x
+	}
+	return x * float32(e.age*e.age) / (fadeSamples * fadeSamples)
 }
 
 // encodeFrame encodes the current frame of e.speech (clause A.3).
@@ -132,6 +145,9 @@ func (e *Encoder) encodeSubframe(a *filter, residual *vector, p periods, coarse 
 // estimates how much the difference has grown. Once it is large, a gain below 1 makes it shrink again.
 func (e *Encoder) gainCeiling() float32 {
 	const tolerated = 200 // more than the onset of a vowel reaches
+	if e.age <= fadeSamples {
+		return 0.2
+	}
 	if e.drift > tolerated {
 		return 0.95
 	}

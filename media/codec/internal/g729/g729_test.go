@@ -154,6 +154,26 @@ func TestToneRecoversFromLoss(t *testing.T) {
 	}
 }
 
+// After a node failover, and when a prompt starts, a new encoder continues a stream. The receiver keeps its decoder.
+func TestNewEncoderContinuesStream(t *testing.T) {
+	for hertz := 200.0; hertz < 3300; hertz += 100 {
+		pcm := tone(hertz, 6000, 47)
+		payload := NewEncoder().Encode(nil, pcm)
+		for _, concealed := range []int{0, 2, 50} {
+			d := NewDecoder()
+			d.Decode(nil, payload)
+			conceal(d, concealed)
+			var rise float64
+			for packet := range slices.Chunk(d.Decode(nil, payload), 2*FrameSamples) {
+				rise = max(rise, level(packet)-level(pcm))
+			}
+			if rise > 4 {
+				t.Errorf("%g Hz after %d concealed frames: a packet is %.1f dB too loud", hertz, concealed, rise)
+			}
+		}
+	}
+}
+
 func TestExtremeAudio(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for name, sample := range map[string]func(n int) int16{
