@@ -53,7 +53,8 @@ type Options struct {
 	CodesOnly bool
 	Groups    rates.Groups // the origin groups of the rate table, which the file may refer to
 	MaxRows   int          // 0 means the constant [MaxRows]
-	// Yield, if not nil, is called after about every thousand rows that are read, and later by [Merge]. It may sleep.
+	// Yield, if not nil, is called every few dozen rows while the deck is read and sorted, and later by [Merge].
+	// It may sleep.
 	Yield func()
 }
 
@@ -97,6 +98,7 @@ type Deck struct {
 	blocks      []rates.PackedRates // the rows in the order of the file
 	order       []entry
 	yield       func()
+	cost        int // of the work since the last call of yield
 }
 
 // entry indexes one row of a rate deck. It holds the row's position in Deck.blocks, plus the few fields that are not
@@ -267,6 +269,7 @@ type sampled struct {
 
 func (r *reader) read(source table) error {
 	err := source(func(line int, cells []string) bool {
+		r.deck.worked(rowCost)
 		switch {
 		case line <= r.head.line || blank(cells):
 		case !r.known && len(r.sample) < sampleRows:
@@ -295,6 +298,7 @@ const blockRows = 1024
 
 func (r *reader) add(row *Row) {
 	d := r.deck
+	d.worked(rowCost)
 	if len(r.block) == 0 {
 		r.entries = append(r.entries, make([]entry, 0, blockRows))
 	}
@@ -316,12 +320,20 @@ func (r *reader) add(row *Row) {
 func (r *reader) flush() {
 	if len(r.block) > 0 {
 		r.deck.blocks, r.block = append(r.deck.blocks, rates.PackRates(r.block)), r.block[:0]
-		r.deck.pause()
 	}
 }
 
-func (d *Deck) pause() {
-	if d.yield != nil {
+// Relative costs of the steps of an import, and the total cost after which it yields (about 0.1 ms).
+const (
+	comparisonCost = 1
+	rowCost        = 100
+	yieldCost      = 50 * rowCost
+)
+
+// worked counts a step of the import, and calls [Options.Yield] when it is due.
+func (d *Deck) worked(cost int) {
+	if d.cost += cost; d.cost >= yieldCost && d.yield != nil {
+		d.cost = 0
 		d.yield()
 	}
 }
@@ -380,6 +392,7 @@ func (r *reader) finish() {
 		r.problem(r.head.line+1, none, "", "the file contains no rates")
 	}
 	slices.SortFunc(d.order, func(x, y entry) int {
+		d.worked(comparisonCost)
 		if x.key != y.key {
 			return cmp.Compare(x.key, y.key)
 		}
@@ -398,6 +411,7 @@ func (r *reader) finish() {
 			kept = append(kept, e) // the only row of its prefix cannot conflict with another
 			continue
 		}
+		d.worked(rowCost)
 		row := d.unpack(e)
 		if n := len(kept); n > 0 && before.Prefix == row.Prefix && before.Alike(&row.RateRow) {
 			switch {

@@ -73,8 +73,8 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 		}
 		if m.weight >= rates.ChunkWeight || m.prefixes >= blockRows {
 			m.pack()
-			d.pause()
 		}
+		d.worked((len(was) + len(says)) * rowCost)
 		if order <= 0 {
 			have, more = next()
 		}
@@ -273,12 +273,15 @@ func (m *merger) count(was, now []rates.RateRow, says []Row) {
 			after := last(rates.OfClass(now, now[0].Class))
 			m.out.New = append(m.out.New, client.PriceMove{Prefix: after.Prefix, Class: after.Class, Area: after.Area, New: after.Price, Row: line, Column: m.column})
 		}
+	case onePrice(was) && onePrice(now): // the usual case, which needs no search among classes and periods
+		m.countMove(&was[0], &now[0], line)
 	case m.loses(was, now):
 		m.out.Removed++
 		m.lost = append(m.lost, was[0].Prefix)
 		m.out.Lost = m.lost[:min(len(m.lost), maxNamed)]
 	default:
-		m.countMove(was, now, line)
+		before, after := m.largestMove(was, now)
+		m.countMove(&before, &after, line)
 	}
 	for rest := now; len(rest) > 0; {
 		rows := rates.OfClass(rest, rest[0].Class)
@@ -290,15 +293,20 @@ func (m *merger) count(was, now []rates.RateRow, says []Row) {
 	}
 }
 
+// onePrice reports whether the rows of a prefix are a single price for all callers and hours, without an end date.
+func onePrice(rows []rates.RateRow) bool {
+	return len(rows) == 1 && rows[0].Kind == rates.KindPrice && rows[0].Class == "" && rows[0].Period == "" && rows[0].Until == 0
+}
+
 // countMove counts a prefix that keeps a price as raised, lowered or altered.
-func (m *merger) countMove(was, now []rates.RateRow, line int) {
-	switch before, after := m.largestMove(was, now); {
-	case after.IsIncrease(&before):
+func (m *merger) countMove(before, after *rates.RateRow, line int) {
+	switch {
+	case after.IsIncrease(before):
 		m.out.Raised++
-		m.move(&before, &after, line)
-	case before.IsIncrease(&after):
+		m.move(before, after, line)
+	case before.IsIncrease(after):
 		m.out.Lowered++
-		m.move(&before, &after, line)
+		m.move(before, after, line)
 	default:
 		m.out.Altered++
 	}

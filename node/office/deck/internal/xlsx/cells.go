@@ -32,18 +32,29 @@ type row struct {
 func (r *row) read(s *scanner) {
 	given, _ := strconv.ParseUint(string(s.attribute('r')), 10, 30) // the row number is optional
 	r.number, r.cells = max(r.number+1, int(given)), r.cells[:0]
-	for column, size := 0, 0; !s.closes("row") && s.next(); {
-		if !s.opens("c") {
+	for column, size := 0, 0; !s.closes("row"); {
+		reference, value, shared, plain := s.plainCell()
+		switch {
+		case plain:
+			column = columnOf(reference, column+1)
+		case !s.next():
+			return
+		case !s.opens("c"):
 			continue
+		default:
+			column, shared = columnOf(s.attribute('r'), column+1), string(s.attribute('t')) == "s"
+			r.value = s.appendValue(r.value[:0], "c")
+			value = r.value
 		}
-		column = columnOf(s.attribute('r'), column+1)
-		text := r.cell(s)
+		text := r.text(s, value, shared)
 		switch size += len(text); {
 		case text == "":
 		case column > maxColumns:
 			s.fail("%w: row %d has more than %d columns", ErrTooLarge, r.number, maxColumns)
 		case size > maxRowText:
 			s.fail("%w: row %d has more than %d kB of text", ErrTooLarge, r.number, maxRowText>>10)
+		case column == len(r.cells)+1:
+			r.cells = append(r.cells, text)
 		default:
 			r.cells = append(r.cells, make([]string, max(column-len(r.cells), 0))...)
 			r.cells[column-1] = text
@@ -51,14 +62,14 @@ func (r *row) read(s *scanner) {
 	}
 }
 
-func (r *row) cell(s *scanner) string {
-	shared := string(s.attribute('t')) == "s"
-	if r.value = s.appendValue(r.value[:0], "c"); !shared || len(r.value) == 0 {
-		return unescape(string(r.value))
+// text returns the text of a cell. The value of a shared cell is an index into the shared strings.
+func (r *row) text(s *scanner, value []byte, shared bool) string {
+	if !shared || len(value) == 0 {
+		return unescape(string(value))
 	}
-	i, err := strconv.Atoi(string(r.value))
+	i, err := strconv.Atoi(string(value))
 	if err != nil || i < 0 || i >= len(r.shared.ends) {
-		s.fail("row %d refers to the shared string %.20q, which does not exist", r.number, r.value)
+		s.fail("row %d refers to the shared string %.20q, which does not exist", r.number, value)
 		return ""
 	}
 	text := r.shared.at(i)
@@ -84,7 +95,7 @@ func columnOf(reference []byte, otherwise int) (column int) {
 var escaped = regexp.MustCompile(`_x[[:xdigit:]]{4}_`)
 
 func unescape(text string) string {
-	if !strings.Contains(text, "_x") {
+	if strings.IndexByte(text, '_') < 0 {
 		return text
 	}
 	return escaped.ReplaceAllStringFunc(text, func(code string) string {

@@ -169,9 +169,6 @@ func (s *scanner) attribute(letter byte) []byte {
 // appendValue reads to the end of the current element, which is a cell or a shared string, and appends its value. It
 // concatenates rich text runs and skips formulas and phonetic guides.
 func (s *scanner) appendValue(to []byte, element string) []byte {
-	if text, ok := s.plainCell(element); ok {
-		return append(to, text...)
-	}
 	inValue, phonetic, most := false, false, len(to)+maxText
 	for !s.closes(element) && s.next() {
 		if inValue && !phonetic {
@@ -190,30 +187,52 @@ func (s *scanner) appendValue(to []byte, element string) []byte {
 	return to
 }
 
-// plainCell reads to the end of a cell that has nothing but a value without entities, and returns the value. Nearly
-// all cells have this form, and reading them tag by tag takes twice as long. For any other element it reads nothing.
-func (s *scanner) plainCell(element string) (text []byte, ok bool) {
-	if element != "c" || s.end || s.err != nil {
-		return nil, false
+// plainCell reads the next element if it is a cell in the form <c r="A1" s="1" t="s"><v>1</v></c>, or with inline text
+// instead of the value. Each attribute is optional, and the value has no entities. Nearly all cells have this form, and
+// reading them tag by tag takes much longer. For anything else, plainCell reads nothing and returns false.
+func (s *scanner) plainCell() (reference, value []byte, shared, ok bool) {
+	rest, ok := cutPrefix(s.rest, "<c")
+	if !ok || s.err != nil {
+		return nil, nil, false, false
 	}
-	closing := "</v></c>"
-	rest, ok := cutPrefix(s.rest, "<v>")
-	if !ok {
-		closing = "</t></is></c>"
-		if rest, ok = cutPrefix(s.rest, "<is><t>"); !ok {
-			return nil, false
+	reference, rest = cutAttribute(rest, 'r')
+	_, rest = cutAttribute(rest, 's')
+	kind, rest := cutAttribute(rest, 't')
+	if rest, ok = cutPrefix(rest, "><v>"); ok {
+		value = plainText(rest)
+		rest, ok = cutPrefix(rest[len(value):], "</v></c>")
+	} else if rest, ok = cutPrefix(rest, "><is><t>"); ok {
+		value = plainText(rest)
+		rest, ok = cutPrefix(rest[len(value):], "</t></is></c>")
+	}
+	if ok {
+		s.spend(len(s.rest) - len(rest))
+		s.rest = rest
+	}
+	return reference, value, string(kind) == "s", ok
+}
+
+// cutAttribute splits off the value if b begins with a space and an attribute of the given name in double quotes.
+func cutAttribute(b []byte, name byte) (value, rest []byte) {
+	const begin = len(` r="`)
+	if len(b) > begin && b[0] == ' ' && b[1] == name && b[2] == '=' && b[3] == '"' {
+		for end := begin; end < len(b); end++ {
+			if b[end] == '"' {
+				return b[begin:end], b[end+1:]
+			}
 		}
 	}
-	n := 0
-	for n < len(rest) && rest[n] != '<' && rest[n] != '&' {
-		n++
+	return nil, b
+}
+
+// plainText returns the bytes before the first tag or entity.
+func plainText(b []byte) []byte {
+	for n, c := range b {
+		if c == '<' || c == '&' {
+			return b[:n]
+		}
 	}
-	after, ok := cutPrefix(rest[n:], closing)
-	if ok {
-		s.spend(len(s.rest) - len(after))
-		s.rest, s.start, s.end, s.depth = after, false, true, s.depth-1
-	}
-	return rest[:n], ok
+	return b
 }
 
 // cutPrefix is like [bytes.CutPrefix], but does not convert the prefix.

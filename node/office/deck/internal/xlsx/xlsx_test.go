@@ -125,12 +125,13 @@ func TestLongTagInSmallReads(t *testing.T) {
 
 // A space in the end tag changes nothing, except that the cell is read tag by tag.
 func TestPlainCellsReadLikeOthers(t *testing.T) {
-	parts := []string{"", "<c>", "<c/>", `<c t="s">`, "<v>1</v></c>", "<v></v></c>", "<v>&lt;</v></c>", "<is><t> a></t></is></c>", "<v>1</t></is></c>", "<v>"}
+	parts := []string{"", "<c>", "<c/>", `<c t="s">`, `<c r="C1" s="2" t="s">`, `<c t="s" r="B1">`, `<c r="B1"/>`, `<c s=">">`,
+		"<v>1</v></c>", "<v></v></c>", "<v>&lt;</v></c>", "<is><t> a></t></is></c>", "<v>1</t></is></c>", "<v>"}
 	random := rand.New(rand.NewPCG(1, 1))
-	for range 300 {
+	for range 600 {
 		sheet := "<row>"
 		for range 2 {
-			sheet += parts[random.IntN(4)] + parts[random.IntN(len(parts))]
+			sheet += parts[random.IntN(8)] + parts[random.IntN(len(parts))]
 		}
 		read := func(endTag string) string {
 			rows, err := firstSheet(workbook(t, "", oddTexts, strings.ReplaceAll(sheet, "</c>", endTag)+"</row>"))
