@@ -363,7 +363,7 @@ func TestBounds(t *testing.T) {
 	}
 	rows := make([]rates.RateRow, 4096)
 	for i := range rows {
-		rows[i].Area, rows[i].Prefix = strings.Repeat("a", core.MaxName), strings.Repeat("4", core.MaxNumber)
+		rows[i].Area, rows[i].Prefix = strings.Repeat("ab"[i%2:][:1], core.MaxName), strings.Repeat("4", core.MaxNumber)
 	}
 	if _, err := AppendCommand(nil, &core.Command{Body: &rates.ImportRates{Rows: rates.PackRates(rows)}}); !errors.Is(err, wire.ErrTooLong) {
 		t.Errorf("a chunk of %d long rows: %v", len(rows), err)

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "86f3f4fc1888"
+const Fingerprint = "17ec92e2fe66"

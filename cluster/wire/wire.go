@@ -126,9 +126,6 @@ func (c *Codec) Len() int { return len(c.buf) - c.pos }
 // Rest returns the input that a decoder has not consumed yet. The result shares memory with the input.
 func (c *Codec) Rest() []byte { return c.buf[c.pos:] }
 
-// Skip consumes n bytes of a decoder's input. It fails with [ErrTruncated] if fewer are left.
-func (c *Codec) Skip(n int) { c.take(n) }
-
 // Err returns the first error, or nil.
 func (c *Codec) Err() error { return c.err }
 

@@ -74,8 +74,10 @@ func (r *RateRow) Compare(o *RateRow) int {
 // ChunkWeight is the total [RateRow.Weight] at which an import must begin a new chunk, so that no chunk delays calls.
 const ChunkWeight = 3 * 1024
 
-// Weight estimates the work of decoding and validating the row, relative to a row with only a price.
-func (r *RateRow) Weight() int { return 1 + (len(r.Period)+len(r.Sections))/8 + len(r.Area)/32 }
+// Weight estimates the row's size and the work of validating it, relative to a row with only a price.
+func (r *RateRow) Weight() int {
+	return 1 + (len(r.Period)+len(r.Sections))/8 + len(r.Class)/16 + len(r.Area)/32
+}
 
 // Alike reports whether two rows of one prefix apply to the same class of calls in the same hours.
 func (r *RateRow) Alike(o *RateRow) bool { return r.Class == o.Class && r.Period == o.Period }

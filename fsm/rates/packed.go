@@ -1,7 +1,6 @@
 package rates
 
 import (
-	"bytes"
 	"slices"
 	"sort"
 	"strings"
@@ -44,7 +43,7 @@ func (t textRef) in(texts string) string { return texts[t>>8:][:uint8(t)] }
 
 // usualTexts is the typical size in bytes of a row's packed strings, and usualRow is the typical size of an encoded
 // row.
-const usualTexts, usualRow = 10, 36
+const usualTexts, usualRow = 10, 18
 
 // PackRates packs up to a few thousand rows. Each string in a row must be at most 255 bytes long, and its
 // class at most 64 bytes. The rows' Origins are not packed.
@@ -55,27 +54,28 @@ func PackRates(rows []RateRow) PackedRates {
 	for i := range rows {
 		r := &rows[i]
 		k.setTerms(r)
-		packed[i] = k.pack(r.Prefix, r.Area, r.Price)
+		k.pack(&packed[i], r.Prefix, r.Area, r.Price)
 	}
 	return PackedRates{k.texts.String(), packed}
 }
 
 // ratePacker collects the strings of rows while they are packed.
 type ratePacker struct {
-	texts   strings.Builder
-	last    packedRate
-	periods map[string]textRef
-	rare    []textRef // the most recently stored rare terms, which later rows usually repeat
+	texts        strings.Builder
+	prefix, area textRef // of the previous row
+	terms        packedTerms
+	periods      map[string]textRef
+	rare         []textRef // the most recently stored rare terms, which later rows usually repeat
 }
 
 // setTerms sets the terms of the rows that are packed next.
 func (k *ratePacker) setTerms(r *RateRow) {
-	k.last.packedTerms = packedTerms{r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until, k.addPeriod(r.Period), k.addRare(r)}
+	k.terms = packedTerms{r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until, k.addPeriod(r.Period), k.addRare(r)}
 }
 
-func (k *ratePacker) pack(prefix, area string, price billing.Price) packedRate {
-	k.last.price, k.last.prefix, k.last.area = price, k.add(prefix, k.last.prefix), k.add(area, k.last.area)
-	return k.last
+func (k *ratePacker) pack(to *packedRate, prefix, area string, price billing.Price) {
+	k.prefix, k.area = k.add(prefix, k.prefix), k.add(area, k.area)
+	to.price, to.prefix, to.area, to.packedTerms = price, k.prefix, k.area, k.terms
 }
 
 // addPeriod stores the text of a period, followed by the length of its parsed hours and by those hours.
@@ -169,7 +169,7 @@ func (p *PackedRates) Row(i int) (r RateRow) {
 
 // repeats reports whether row i differs from the previous row only in its prefix and its price.
 func (p *PackedRates) repeats(i int) bool {
-	return i > 0 && p.rows[i].area == p.rows[i-1].area && p.rows[i].packedTerms == p.rows[i-1].packedTerms
+	return i > 0 && p.rows[i].changesFrom(&p.rows[i-1]) == 0
 }
 
 // Equal reports whether p and o have the same rows.
@@ -235,8 +235,26 @@ func seek(chunks []PackedRates, prefix string) (chunk, row int) {
 	return chunk, row
 }
 
-// Fields implements [core.Encodable]. The rows are encoded like a slice of [RateRow]. Every snapshot passes all rates
-// through here three times, so a row that repeats the previous row's terms reuses their encoding.
+// rowChanges is a bit set of the parts in which a row differs from the previous row, besides its prefix and price.
+type rowChanges uint8
+
+const (
+	changedArea rowChanges = 1 << iota
+	changedTerms
+)
+
+func (r *packedRate) changesFrom(previous *packedRate) (changes rowChanges) {
+	if r.area != previous.area {
+		changes |= changedArea
+	}
+	if r.packedTerms != previous.packedTerms {
+		changes |= changedTerms
+	}
+	return changes
+}
+
+// Fields implements [core.Encodable]. Each row is encoded as its rowChanges, its prefix and its price, followed by the
+// parts that have changed. The first row is compared with the zero row.
 func (p *PackedRates) Fields(c *wire.Codec) {
 	if c.Decoding() {
 		p.decode(c)
@@ -247,47 +265,52 @@ func (p *PackedRates) Fields(c *wire.Codec) {
 
 func (p *PackedRates) encode(c *wire.Codec) {
 	var row RateRow
-	var terms packedTerms
-	var encodedTerms []byte
+	previous := new(packedRate)
 	c.Grow(p.Len() * usualRow)
 	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
+		changes := r.changesFrom(previous)
+		c.U8((*uint8)(&changes))
 		core.WireDigits(c, new(r.prefix.in(p.texts)))
-		core.WireName(c, new(r.area.in(p.texts)))
 		wire.Int(c, &r.price)
-		if encodedTerms != nil && r.packedTerms == terms {
-			c.Fixed(encodedTerms)
-			return
+		if changes&changedArea != 0 {
+			core.WireName(c, new(r.area.in(p.texts)))
 		}
-		start := c.Len()
-		r.unpack(&row, p.texts)
-		row.termFields(c)
-		terms, encodedTerms = r.packedTerms, append(encodedTerms[:0], c.Buffer()[start:]...)
+		if changes&changedTerms != 0 {
+			r.unpack(&row, p.texts)
+			row.termFields(c)
+		}
+		previous = r
 	})
 }
 
 func (p *PackedRates) decode(c *wire.Codec) {
 	var k ratePacker
-	var row RateRow
-	var encodedTerms []byte
+	var area string
+	var terms RateRow
+	previous := new(packedRate)
 	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
 		if room := cap(p.rows) * usualTexts; k.texts.Cap() < room {
 			k.texts.Grow(room - k.texts.Len())
 		}
-		var prefix []byte // decoding it into row.Prefix would allocate a string for each row
+		var changes rowChanges
+		var prefix []byte // decoding a string would allocate for each row
+		c.U8((*uint8)(&changes))
 		c.Borrow(&prefix, core.MaxNumber)
-		core.WireName(c, &row.Area)
-		wire.Int(c, &row.Price)
-		if rest := c.Rest(); encodedTerms != nil && bytes.HasPrefix(rest, encodedTerms) {
-			c.Skip(len(encodedTerms))
-		} else {
-			row = RateRow{Area: row.Area, Price: row.Price}
-			if row.termFields(c); row.Origins != "" {
+		wire.Int(c, &r.price)
+		if changes&changedArea != 0 {
+			core.WireName(c, &area)
+		}
+		if changes&changedTerms != 0 {
+			terms = RateRow{}
+			if terms.termFields(c); terms.Origins != "" {
 				c.Fail("a stored rate has its own origins: %w", wire.ErrMalformed)
 			}
-			k.setTerms(&row)
-			encodedTerms = rest[:len(rest)-c.Len()]
+			k.setTerms(&terms)
 		}
-		*r = k.pack(string(prefix), row.Area, row.Price)
+		if k.pack(r, string(prefix), area, r.price); changes != 0 && changes != r.changesFrom(previous) {
+			c.Fail("invalid change flags in a rate: %w", wire.ErrMalformed)
+		}
+		previous = r
 	})
 	p.texts = k.texts.String()
 }

@@ -1,7 +1,6 @@
 package rates
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -14,9 +13,8 @@ import (
 	"tandem/fsm/core"
 )
 
-// Packed rows reuse the encoding of the previous row's terms. The bytes must be those of unpacked rows, whichever field
-// differs from the previous row.
-func TestPackedRowsEncodeLikeSingleRows(t *testing.T) {
+// A row omits the parts that it shares with the previous row. It must be restored whichever field differs.
+func TestPackedRowsRoundTrip(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	rows := make([]RateRow, maxRows)
 	for i := 1; i < len(rows); i++ {
@@ -32,15 +30,38 @@ func TestPackedRowsEncodeLikeSingleRows(t *testing.T) {
 		}
 		rows[i].Origins, rows[i].Sections = "", ""
 	}
-	want := wire.Encoder(nil)
-	wire.Slice(want, &rows, maxRows, core.WireEach)
 	packed := PackRates(rows)
-	if !bytes.Equal(core.Encode(nil, &packed), want.Buffer()) {
-		t.Error("the encodings differ")
-	}
 	var decoded PackedRates
-	if err := core.Decode(want.Buffer(), &decoded); err != nil || !decoded.Equal(packed) || !slices.Equal(decoded.all(), rows) {
+	if err := core.Decode(core.Encode(nil, &packed), &decoded); err != nil || !decoded.Equal(packed) || !slices.Equal(decoded.all(), rows) {
 		t.Errorf("the decoded rows differ: %v", err)
+	}
+}
+
+func TestPackedRowsHaveOneEncoding(t *testing.T) {
+	zeroTerms := wire.Encoder(nil)
+	new(RateRow).termFields(zeroTerms)
+	for changes, parts := range map[rowChanges][]byte{0: nil, changedArea: {0}, changedTerms: zeroTerms.Buffer(), changedTerms << 1: nil} {
+		zeroRow := append([]byte{1, byte(changes), 0, 0}, parts...)
+		if err := core.Decode(zeroRow, new(PackedRates)); errors.Is(err, wire.ErrMalformed) != (changes != 0) {
+			t.Errorf("changes %b: %v", changes, err)
+		}
+	}
+}
+
+func TestFullChunkFitsIntoCommand(t *testing.T) {
+	const otherFields = 80 << 10 // mostly origin groups
+	for length := 1; length <= core.MaxName; length++ {
+		var rows []RateRow
+		for i, weight := 0, 0; weight < ChunkWeight; i++ {
+			rows = append(rows, RateRow{
+				Prefix: fmt.Sprintf("%032d", i/3), Area: fmt.Sprintf("%031d", i), Class: fmt.Sprintf("%0*d", length, i%3),
+				Price: maxPrice, ConnectFee: maxConnectFee, First: 60, Next: 60, From: 1 << 31, Until: 1<<31 + 1,
+			})
+			weight += rows[i].Weight()
+		}
+		if size := len(core.Encode(nil, new(PackRates(rows)))); size+otherFields > wire.MaxCommand {
+			t.Fatalf("rows with classes of %d bytes take %d bytes", length, size)
+		}
 	}
 }
 
