@@ -10,6 +10,8 @@ import (
 const (
 	// minStep is the shortest time that a computation runs between two pauses. The runtime rounds shorter sleeps up.
 	minStep = time.Millisecond
+	// offerEvery is the shortest time that a computation runs before it offers its core to other work again.
+	offerEvery = 150 * time.Microsecond
 	// maxStep is the longest time that counts as one step. A longer step may have waited for a disk or a client.
 	maxStep = 20 * time.Millisecond
 	// maxBooked limits how far ahead the cores are reserved, and so how long a computation sleeps at a time.
@@ -65,11 +67,12 @@ func (b *Background) Hurry() (done func()) {
 type computation struct {
 	of                 *Background
 	resumed, limitEnds time.Time
+	nextOffer          time.Time
 	watch              *time.Timer // marks an upkeep computation as overdue; nil for a task
 }
 
 func (c *computation) yield() {
-	now := time.Now()
+	now := c.offerCore(yieldCore)
 	step := min(now.Sub(c.resumed), maxStep)
 	if step < minStep {
 		return
@@ -90,6 +93,24 @@ func (c *computation) yield() {
 		time.Sleep(pause)
 	}
 	c.resumed = time.Now()
+}
+
+// offerCore calls offer if that is due, and returns the current time. The set-up of a call wakes dozens of goroutines and
+// threads in turn, and each could otherwise wait for the end of the computation's time slice.
+//
+// The computation then keeps the core for as long as it has waited, so offers take at most half of its time, even on
+// an overloaded machine. Hurried upkeep makes no offers.
+func (c *computation) offerCore(offer func()) time.Time {
+	began := time.Now()
+	if began.Before(c.nextOffer) || c.watch != nil && c.of.hurried.Load() > 0 {
+		return began
+	}
+	offer()
+	now := time.Now()
+	waited := now.Sub(began)
+	c.nextOffer = now.Add(max(offerEvery, waited))
+	c.resumed = c.resumed.Add(waited) // waiting is not work
+	return now
 }
 
 func (c *computation) endStep() {

@@ -80,3 +80,22 @@ func TestBackgroundShares(t *testing.T) {
 		})
 	}
 }
+
+func TestOffersTakeAtMostHalfOfTheTime(t *testing.T) {
+	const work, step = 3 * time.Second / 10, offerEvery / 3
+	for wait, want := range map[time.Duration]int{0: 2000, offerEvery: 2000, 3 * time.Millisecond: 100} {
+		synctest.Test(t, func(t *testing.T) {
+			c, offers := computation{resumed: time.Now()}, 0
+			for range work / step {
+				c.offerCore(func() {
+					offers++
+					time.Sleep(wait)
+				})
+				time.Sleep(step)
+			}
+			if counted := time.Since(c.resumed); offers != want || counted != work {
+				t.Errorf("waits of %v: %d offers in %v of work, want %d in %v", wait, offers, counted, want, work)
+			}
+		})
+	}
+}
