@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "17ec92e2fe66"
+const Fingerprint = "dd624a409cf8"

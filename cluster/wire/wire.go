@@ -87,7 +87,7 @@ func Clip(text string, limit int) string {
 }
 
 // Decoder returns a Codec that decodes b. It never writes to b. Decoded values share no memory with b, except those
-// from [Codec.Borrow].
+// from [Codec.Borrow] and [Codec.Block].
 func Decoder(b []byte) *Codec { return &Codec{buf: b, decoding: true} }
 
 // EachText calls visit for every string in a record. The argument "fields" is the record's encoding function.
@@ -104,9 +104,6 @@ func ReplaceTexts(fields func(*Codec), replace func(text string, limit int) stri
 	fields(c)
 	return c.buf
 }
-
-// Grow makes room in an encoder for n more bytes.
-func (c *Codec) Grow(n int) { c.buf = slices.Grow(c.buf, n) }
 
 // Reset reuses the Codec with a new buffer. An encoder will append to b, and a decoder will consume b.
 func (c *Codec) Reset(b []byte) { c.buf, c.pos, c.err = b, 0, nil }
@@ -342,6 +339,20 @@ func (c *Codec) Borrow(v *[]byte, limit int) {
 	} else if n := c.length(0, limit); c.err == nil {
 		*v = slices.Clip(c.take(n))
 	}
+}
+
+// Block returns the next n bytes of a decoder's input, or adds n zero bytes to an encoder's output and returns them. The
+// caller must fill those bytes before it encodes anything else, but may read them later. Block does not copy the input.
+// It returns nil after an error.
+func (c *Codec) Block(n int) []byte {
+	switch {
+	case c.err != nil:
+		return nil
+	case c.decoding:
+		return slices.Clip(c.take(n))
+	}
+	c.buf = append(c.buf, make([]byte, n)...)
+	return slices.Clip(c.buf[len(c.buf)-n:])
 }
 
 // Fixed encodes the bytes of b without a length; decoding overwrites them. It

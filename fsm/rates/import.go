@@ -262,8 +262,14 @@ func (s *State) checkChunk(t *RateTable, b *ImportRates, v *rateVersion) error {
 	c, count := s.clock(t.Calendar), rowCount{}
 	var r RateRow
 	for i := range b.Rows.Len() {
-		b.Rows.rows[i].unpack(&r, b.Rows.texts)
-		if err := cmp.Or(checkRow(c.checkPeriod, &b.Rows, i, &r, v), v.Groups.checkClass(r.Class), count.add(t, &r)); err != nil {
+		err := checkRow(c.checkPeriod, &b.Rows, i, &r, v)
+		if err == nil && r.Class != "" {
+			err = v.Groups.checkClass(r.Class)
+		}
+		if err == nil {
+			err = count.add(t, &r)
+		}
+		if err != nil {
 			return fmt.Errorf("row %d of chunk %d: %w", i, b.Chunk, err)
 		}
 		v.note(&r)
@@ -309,16 +315,19 @@ func (n *rowCount) add(t *RateTable, r *RateRow) error {
 	return nil
 }
 
-// checkRow validates r, which is row i of a chunk. Prefixes must ascend across all chunks of a version. The rows of one
-// prefix must be in the same chunk, ordered by class, period and start time. It does not check that the class exists.
-func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, r *RateRow, v *rateVersion) error {
-	if err := r.checkPrefixAndPrice(); err != nil {
-		return err
+// checkRow unpacks row i of a chunk into r, which must hold the previous row, and validates it. Prefixes must ascend
+// across all chunks of a version. The rows of one prefix must be in the same chunk, ordered by class, period and start
+// time. It does not check that the class exists.
+func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, r *RateRow, v *rateVersion) (err error) {
+	if rows.repeats(i) {
+		r.Prefix, r.Price = rows.Prefix(i), rows.rows[i].price
+		err = r.checkPrefixAndPrice()
+	} else {
+		rows.rows[i].unpack(r, rows.texts)
+		err = r.check(checkPeriod)
 	}
-	if !rows.repeats(i) {
-		if err := r.checkTerms(checkPeriod); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	last, first := v.Last, v.Rows == 0
 	if i > 0 {

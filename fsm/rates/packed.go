@@ -1,6 +1,7 @@
 package rates
 
 import (
+	"encoding/binary"
 	"slices"
 	"sort"
 	"strings"
@@ -15,7 +16,7 @@ const maxRows = 4096 // rows per chunk of rates
 // PackedRates holds immutable rate table rows without any per-row pointers. With pointers, the garbage collector would
 // take a tenth of a second to scan a million rows, which delays calls.
 type PackedRates struct {
-	texts string
+	texts string // the prefixes of all rows, followed by their other strings
 	rows  []packedRate
 }
 
@@ -41,9 +42,8 @@ type textRef uint32
 
 func (t textRef) in(texts string) string { return texts[t>>8:][:uint8(t)] }
 
-// usualTexts is the typical size in bytes of a row's packed strings, and usualRow is the typical size of an encoded
-// row.
-const usualTexts, usualRow = 10, 18
+// usualTexts is the typical size in bytes of a row's packed strings.
+const usualTexts = 10
 
 // PackRates packs up to a few thousand rows. Each string in a row must be at most 255 bytes long, and its
 // class at most 64 bytes. The rows' Origins are not packed.
@@ -52,9 +52,13 @@ func PackRates(rows []RateRow) PackedRates {
 	k.texts.Grow(len(rows) * usualTexts)
 	packed := make([]packedRate, len(rows))
 	for i := range rows {
+		k.texts.WriteString(rows[i].Prefix)
+	}
+	for i := range rows {
 		r := &rows[i]
+		k.area = k.add(r.Area, k.area)
 		k.setTerms(r)
-		k.pack(&packed[i], r.Prefix, r.Area, r.Price)
+		k.pack(&packed[i], len(r.Prefix), r.Price)
 	}
 	return PackedRates{k.texts.String(), packed}
 }
@@ -62,10 +66,12 @@ func PackRates(rows []RateRow) PackedRates {
 // ratePacker collects the strings of rows while they are packed.
 type ratePacker struct {
 	texts        strings.Builder
+	nextPrefix   int     // offset in texts
 	prefix, area textRef // of the previous row
 	terms        packedTerms
 	periods      map[string]textRef
 	rare         []textRef // the most recently stored rare terms, which later rows usually repeat
+	decoded      RateRow   // reused by decodeChanges
 }
 
 // setTerms sets the terms of the rows that are packed next.
@@ -73,8 +79,12 @@ func (k *ratePacker) setTerms(r *RateRow) {
 	k.terms = packedTerms{r.ConnectFee, r.First, r.Next, r.Minimum, r.Free, r.From, r.Until, k.addPeriod(r.Period), k.addRare(r)}
 }
 
-func (k *ratePacker) pack(to *packedRate, prefix, area string, price billing.Price) {
-	k.prefix, k.area = k.add(prefix, k.prefix), k.add(area, k.area)
+// pack packs the next row, whose prefix must already be in k.texts. Rows with the same prefix get the same reference.
+func (k *ratePacker) pack(to *packedRate, prefixLen int, price billing.Price) {
+	if prefix, texts := textRef(k.nextPrefix<<8|prefixLen), k.texts.String(); prefix.in(texts) != k.prefix.in(texts) {
+		k.prefix = prefix
+	}
+	k.nextPrefix += prefixLen
 	to.price, to.prefix, to.area, to.packedTerms = price, k.prefix, k.area, k.terms
 }
 
@@ -253,64 +263,114 @@ func (r *packedRate) changesFrom(previous *packedRate) (changes rowChanges) {
 	return changes
 }
 
-// Fields implements [core.Encodable]. Each row is encoded as its rowChanges, its prefix and its price, followed by the
-// parts that have changed. The first row is compared with the zero row.
+// rateColumns holds the encoded fields that have the same size in every row.
+type rateColumns struct {
+	changes    []byte // one rowChanges per row; the first row is compared with the zero row
+	prefixLens []byte
+	prices     []byte // little-endian
+}
+
+const priceSize = 8 // bytes
+
+// Fields implements [core.Encodable]. The encoding consists of the number of rows, the rateColumns, all prefixes, and
+// the areas and terms that have changed. Calls wait while a chunk is applied, and whole columns are read several
+// times faster than single fields.
 func (p *PackedRates) Fields(c *wire.Codec) {
+	n := uint32(p.Len())
+	if c.U32(&n); n > maxRows {
+		c.Fail("%d rates, at most %d: %w", n, maxRows, wire.ErrTooLong)
+	}
+	block := c.Block(int(n) * (2 + priceSize))
+	if c.Err() != nil {
+		return
+	}
+	columns := rateColumns{changes: block[:n], prefixLens: block[n : 2*n], prices: block[2*n:]}
 	if c.Decoding() {
-		p.decode(c)
+		p.decode(c, columns)
 	} else {
-		p.encode(c)
+		p.encode(c, columns)
 	}
 }
 
-func (p *PackedRates) encode(c *wire.Codec) {
-	var row RateRow
-	previous := new(packedRate)
-	c.Grow(p.Len() * usualRow)
-	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
-		changes := r.changesFrom(previous)
-		c.U8((*uint8)(&changes))
-		core.WireDigits(c, new(r.prefix.in(p.texts)))
-		wire.Int(c, &r.price)
-		if changes&changedArea != 0 {
-			core.WireName(c, new(r.area.in(p.texts)))
+// prefixes returns the next block of c, which holds the prefixes of all rows.
+func (columns rateColumns) prefixes(c *wire.Codec) []byte {
+	size := 0
+	for _, n := range columns.prefixLens {
+		if n > core.MaxNumber {
+			c.Fail("prefix of %d bytes, at most %d: %w", n, core.MaxNumber, wire.ErrTooLong)
 		}
-		if changes&changedTerms != 0 {
-			r.unpack(&row, p.texts)
-			row.termFields(c)
-		}
-		previous = r
-	})
+		size += int(n)
+	}
+	return c.Block(size)
 }
 
-func (p *PackedRates) decode(c *wire.Codec) {
-	var k ratePacker
-	var area string
-	var terms RateRow
+func (p *PackedRates) encode(c *wire.Codec, columns rateColumns) {
 	previous := new(packedRate)
-	wire.Slice(c, &p.rows, maxRows, func(c *wire.Codec, r *packedRate) {
-		if room := cap(p.rows) * usualTexts; k.texts.Cap() < room {
-			k.texts.Grow(room - k.texts.Len())
+	for i := range p.rows {
+		r := &p.rows[i]
+		columns.changes[i], columns.prefixLens[i] = byte(r.changesFrom(previous)), uint8(r.prefix)
+		binary.LittleEndian.PutUint64(columns.prices[i*priceSize:], uint64(r.price))
+		previous = r
+	}
+	prefixes := columns.prefixes(c)
+	for i := range p.rows {
+		prefixes = prefixes[copy(prefixes, p.Prefix(i)):]
+	}
+	var row RateRow
+	for i, changes := range columns.changes {
+		if changes != 0 {
+			p.rows[i].unpack(&row, p.texts)
+			row.changedFields(c, rowChanges(changes))
 		}
-		var changes rowChanges
-		var prefix []byte // decoding a string would allocate for each row
-		c.U8((*uint8)(&changes))
-		c.Borrow(&prefix, core.MaxNumber)
-		wire.Int(c, &r.price)
-		if changes&changedArea != 0 {
-			core.WireName(c, &area)
+	}
+}
+
+func (p *PackedRates) decode(c *wire.Codec, columns rateColumns) {
+	*p = PackedRates{}
+	prefixes := columns.prefixes(c)
+	if c.Err() != nil || len(columns.changes) == 0 {
+		return
+	}
+	rows := make([]packedRate, len(columns.changes))
+	var k ratePacker
+	k.texts.Grow(len(prefixes) + len(rows)) // a byte per row usually suffices for the areas
+	k.texts.Write(prefixes)
+	previous := new(packedRate)
+	for i := range rows {
+		r, changes := &rows[i], rowChanges(columns.changes[i])
+		if changes != 0 {
+			k.decodeChanges(c, changes)
 		}
-		if changes&changedTerms != 0 {
-			terms = RateRow{}
-			if terms.termFields(c); terms.Origins != "" {
-				c.Fail("a stored rate has its own origins: %w", wire.ErrMalformed)
-			}
-			k.setTerms(&terms)
-		}
-		if k.pack(r, string(prefix), area, r.price); changes != 0 && changes != r.changesFrom(previous) {
+		k.pack(r, int(columns.prefixLens[i]), billing.Price(binary.LittleEndian.Uint64(columns.prices[i*priceSize:])))
+		if changes != 0 && changes != r.changesFrom(previous) {
 			c.Fail("invalid change flags in a rate: %w", wire.ErrMalformed)
+			return
 		}
 		previous = r
-	})
-	p.texts = k.texts.String()
+	}
+	*p = PackedRates{k.texts.String(), rows}
+}
+
+// decodeChanges reads the area or the terms of the rows that are packed next.
+func (k *ratePacker) decodeChanges(c *wire.Codec, changes rowChanges) {
+	r := &k.decoded
+	*r = RateRow{}
+	if r.changedFields(c, changes); r.Origins != "" {
+		c.Fail("a stored rate has its own origins: %w", wire.ErrMalformed)
+	}
+	if changes&changedArea != 0 {
+		k.area = k.add(r.Area, k.area)
+	}
+	if changes&changedTerms != 0 {
+		k.setTerms(r)
+	}
+}
+
+func (r *RateRow) changedFields(c *wire.Codec, changes rowChanges) {
+	if changes&changedArea != 0 {
+		core.WireName(c, &r.Area)
+	}
+	if changes&changedTerms != 0 {
+		r.termFields(c)
+	}
 }

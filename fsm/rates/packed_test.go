@@ -1,6 +1,7 @@
 package rates
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -41,7 +42,7 @@ func TestPackedRowsHaveOneEncoding(t *testing.T) {
 	zeroTerms := wire.Encoder(nil)
 	new(RateRow).termFields(zeroTerms)
 	for changes, parts := range map[rowChanges][]byte{0: nil, changedArea: {0}, changedTerms: zeroTerms.Buffer(), changedTerms << 1: nil} {
-		zeroRow := append([]byte{1, byte(changes), 0, 0}, parts...)
+		zeroRow := slices.Concat([]byte{1, byte(changes), 0}, make([]byte, priceSize), parts)
 		if err := core.Decode(zeroRow, new(PackedRates)); errors.Is(err, wire.ErrMalformed) != (changes != 0) {
 			t.Errorf("changes %b: %v", changes, err)
 		}
@@ -93,6 +94,34 @@ func TestOrderOfRestoredChunks(t *testing.T) {
 	for prefix, valid := range map[string]bool{"3": false, "4": false, "42": true} {
 		if err := restore([]RateRow{{Prefix: "1"}, {Prefix: "4"}}, []RateRow{{Prefix: prefix}}); (err == nil) != valid {
 			t.Errorf("prefix %s in the chunk after prefix 4: %v", prefix, err)
+		}
+	}
+}
+
+// A damaged chunk is either rejected, or is the only encoding of its rows.
+func TestDamagedChunk(t *testing.T) {
+	good := core.Encode(nil, new(PackRates([]RateRow{
+		{}, {Prefix: "4", Area: "a", Price: 1}, {Prefix: "4", Area: "a", Class: Interstate}, {Prefix: "49", First: 60},
+	})))
+	for at := range good {
+		if core.Decode(good[:at], new(PackedRates)) == nil {
+			t.Errorf("the first %d bytes are accepted", at)
+		}
+		for value := range 256 {
+			damaged := slices.Clone(good)
+			damaged[at] = byte(value)
+			var p PackedRates
+			if core.Decode(damaged, &p) == nil && (!p.Equal(PackRates(p.all())) || !slices.Equal(core.Encode(nil, &p), damaged)) {
+				t.Errorf("%x is not the encoding of %+v", damaged, p.all())
+			}
+		}
+	}
+	for name, encoded := range map[string][]byte{
+		"long prefix": slices.Concat([]byte{1, 0, core.MaxNumber + 1}, make([]byte, priceSize+core.MaxNumber+1)),
+		"many rows":   slices.Concat(binary.AppendUvarint(nil, maxRows+1), make([]byte, (maxRows+1)*(2+priceSize))),
+	} {
+		if err := core.Decode(encoded, new(PackedRates)); !errors.Is(err, wire.ErrTooLong) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

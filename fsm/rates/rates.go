@@ -145,7 +145,6 @@ func verifyChunk(k core.ChunkKey, chunk *rateChunk) error {
 	var r RateRow
 	var noEarlierRows rateVersion
 	for i := range chunk.Rows.rows {
-		chunk.Rows.rows[i].unpack(&r, chunk.Rows.texts)
 		if err := checkRow(anyPeriod, &chunk.Rows, i, &r, &noEarlierRows); err != nil {
 			return fmt.Errorf("rate table %s, version %d: %w", k.Table, k.Version, err)
 		}
