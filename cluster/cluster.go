@@ -230,7 +230,7 @@ func (c *Cluster) openRaft(empty bool) error {
 	rc.BatchApplyCh = true
 	rc.NoLegacyTelemetry = true
 	rc.SnapshotThreshold, rc.TrailingLogs = c.cfg.Timing.SnapshotEntries, c.cfg.Timing.TrailingLogs
-	rc.SnapshotInterval = snapshotCheck
+	rc.SnapshotInterval = never // see scheduleSnapshots
 	rc.Logger = logger
 	c.raft, err = raft.NewRaft(rc, c.replica, cached, stable, gatedSnapshots{c.snapshots, c.link}, c.link)
 	if err != nil {
@@ -251,8 +251,8 @@ const (
 	// replication and sends its commit index to the followers. Followers depend on this only for Raft's internal
 	// entries. For entries with commands, the leader notifies them sooner (see commitHint).
 	commitTimeout = 100 * time.Millisecond
-	// snapshotCheck is how often Raft checks whether there are enough new entries for a snapshot.
-	snapshotCheck = 30 * time.Second
+	// never is an interval that does not end, and that Raft can double without an overflow.
+	never = 100 * 365 * 24 * time.Hour
 )
 
 // Run keeps the node in the cluster until ctx ends. It then transfers the leadership, leaves gossip and waits for all
@@ -264,7 +264,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	for _, loop := range []func(context.Context){
 		c.proposer.run, c.sequencer.run, c.watchLeader, c.runPings, c.runMembership, c.lease.run, c.renewSnapshots, c.failures.run,
-		c.leadership.watchLease,
+		c.leadership.watchLease, c.scheduleSnapshots,
 	} {
 		all.Go(func() { loop(work) })
 	}

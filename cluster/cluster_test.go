@@ -264,7 +264,7 @@ func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 		for i := 1; i < 200; i++ {
 			l.propose(l.leader(), fmt.Sprint(i))
 		}
-		time.Sleep(2 * time.Minute) // Raft checks for a due snapshot about every 30 s
+		time.Sleep(2 * time.Minute) // a node checks for a due snapshot about every 30 s
 		if l.leader().c.Status().Snapshot == 0 {
 			t.Fatal("no snapshot")
 		}

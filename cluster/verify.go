@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math/rand/v2"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -108,7 +107,7 @@ func (v *verifier) want() {
 	}
 }
 
-// renewSnapshots takes the snapshots that cannot wait for Raft's schedule, until ctx ends. Without a readable snapshot,
+// renewSnapshots takes the snapshots that cannot wait for the schedule, until ctx ends. Without a readable snapshot,
 // a leader cannot bring a new follower up to date, and no node can restart by itself.
 func (c *Cluster) renewSnapshots(ctx context.Context) {
 	for {
@@ -116,11 +115,6 @@ func (c *Cluster) renewSnapshots(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.snapshots.wanted:
-		case <-time.After(replayCheck + rand.N(replayCheck)): // at random, so that the nodes do not all write at once
-			if c.replayIsLong() {
-				_ = c.wait(ctx, c.raft.Snapshot()) // Raft logs a failure, and its own schedule tries again
-			}
-			continue
 		}
 		for pause := time.Second; ; pause = min(2*pause, snapshotCheck) {
 			if _, err := c.urgentSnapshot(ctx); err == nil {

@@ -246,7 +246,8 @@ func clusterParameters() []Parameter {
 		Parameter{
 			Name: "SNAPSHOT_ENTRIES", Kind: ParameterCount, Unit: "entries", Min: 1000, Max: 10_000_000, Default: "15000",
 			Label: "Snapshot interval",
-			About: "Take a snapshot of the cluster's state after this many log entries. A busy node takes one sooner, to keep its restart short",
+			About: "Take a snapshot of the cluster's state after this many log entries. A busy node takes one sooner, to keep its restart short. " +
+				"After a large snapshot, a node may wait up to five minutes",
 			field: func(p *Params) any { return &p.SnapshotEntries },
 		},
 		Parameter{
