@@ -42,6 +42,9 @@ const (
 	maxRest   = 20
 	// maxUpkeepRest replaces maxRest for sealing, checking and counting, which must keep up with the calls.
 	maxUpkeepRest = 6
+	// scrubRest is the shortest rest of a search for damage. Nobody waits for it, and together with an import it
+	// would occupy both cores of a small node.
+	scrubRest = 3
 	// repairPriority covers the time between two batches of a repair. It is short, so that the retries of a repair that
 	// keeps failing do not hold up the upkeep.
 	repairPriority = 500 * time.Millisecond
@@ -60,6 +63,7 @@ type selection struct {
 	tailOnly   bool                // segments are ignored
 	query      bool                // the scan serves a user, so it may rest longer than the node's upkeep
 	deferrable bool                // the scan seals or checks rows, so it slows down during a repair
+	minRest    int                 // the scan rests at least this many times as long as it works
 	from, to   core.Time           // see Query
 	needles    [][]byte            // a row in the tail contains one of these, if there are any
 	conditions []segment.Condition // a sealed row meets all of these
@@ -246,7 +250,7 @@ func (sc *scanner[T]) yield() {
 	if waiting == nil || worked < workSlice {
 		return
 	}
-	rest := 2 * (*waiting)() / runtime.GOMAXPROCS(0)
+	rest := max(sc.minRest, 2*(*waiting)()/runtime.GOMAXPROCS(0))
 	switch {
 	case sc.query:
 		rest = min(rest, maxRest)

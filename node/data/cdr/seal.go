@@ -287,7 +287,7 @@ func (s *Store) ScrubTail(ctx context.Context, stream history.Stream, last uint6
 
 func (st *stream[T]) scrub(ctx context.Context, span Span) error {
 	check := st.newCheck(span.First)
-	return st.scan(ctx, selection{deferrable: true, span: span}, func(r *T) error {
+	return st.scan(ctx, selection{deferrable: true, minRest: scrubRest, span: span}, func(r *T) error {
 		if !check(r) {
 			return ErrMissing
 		}
