@@ -195,14 +195,14 @@ func TestRejectedImportCanBeRepeated(t *testing.T) {
 	w.must(&fsm.Put{Record: &rates.Calendar{ID: "work", Periods: []rates.Period{{Name: "peak", Hours: "mon-fri 08:00-18:00"}}}})
 	w.must(&fsm.Put{Record: &rates.RateTable{ID: "new", Currency: "USD", Calendar: "work"}})
 	file := []byte("prefix,price,period\n")
-	for prefix := 441000; prefix < 443000; prefix++ {
+	for prefix := 441000; prefix < 446000; prefix++ { // the invalid row must not be in the first chunk
 		file = fmt.Appendf(file, "%d,0.01,peak\n", prefix)
 	}
 	query := client.ImportQuery{Key: "same"}
 	if _, err := w.admin.ImportRates(t.Context(), "new", fmt.Appendf(file, "449,0.01,weekend\n"), query); err == nil {
 		t.Fatal("a rate with an unknown period was imported")
 	}
-	if in, err := w.admin.ImportRates(t.Context(), "new", file, query); err != nil || in.Rows != 2000 {
+	if in, err := w.admin.ImportRates(t.Context(), "new", file, query); err != nil || in.Rows != 5000 {
 		t.Errorf("second attempt: %+v, %v", in, err)
 	}
 }

@@ -291,9 +291,7 @@ func (r *reader) read(source table) error {
 
 func (r *reader) full() bool { return max(r.rows, r.expanded) > r.o.MaxRows }
 
-// blockRows is the number of rows in one packed block of a Deck, and the number of prefixes in one command for the Raft
-// log. A command ends earlier at rates.ChunkWeight. The commands are small so that an import does not hold up the
-// commands that start and end calls.
+// blockRows is the number of rows in one packed block of a Deck.
 const blockRows = 1024
 
 func (r *reader) add(row *Row) {
@@ -387,7 +385,12 @@ func clip(s string) string {
 func (r *reader) finish() {
 	d := r.deck
 	r.flush()
-	d.order, r.entries = slices.Concat(r.entries...), nil
+	d.order = make([]entry, 0, r.rows) // slices.Concat would hold up the garbage collector while it clears the memory
+	for _, block := range r.entries {
+		d.order = append(d.order, block...)
+		d.worked(len(block) * comparisonCost)
+	}
+	r.entries = nil
 	if d.Total == 0 && d.Wrong == 0 {
 		r.problem(r.head.line+1, none, "", "the file contains no rates")
 	}

@@ -30,6 +30,10 @@ const (
 	maxNamed = 50
 )
 
+// chunkPrefixes is the number of prefixes in one command for the Raft log. A command ends earlier at rates.ChunkWeight.
+// The commands are small so that an import does not hold up the commands that start and end calls.
+const chunkPrefixes = 2048
+
 // Merge applies the rate deck d to the sorted rows of a rate table. It returns the rows of a new table version, a
 // summary of the changes, and the prefixes that lose their rate. The argument "now" is the start time of the new
 // version. The argument "from" is the earliest time at which a row of the deck may take effect.
@@ -71,7 +75,7 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 		for i := added; i < len(m.rows); i++ {
 			m.weight += m.rows[i].Weight()
 		}
-		if m.weight >= rates.ChunkWeight || m.prefixes >= blockRows {
+		if m.weight >= rates.ChunkWeight || m.prefixes >= chunkPrefixes {
 			m.pack()
 		}
 		d.worked((len(was) + len(says)) * rowCost)

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// chunkEvery is the shortest interval between the chunks of an import. It spreads a million rows over at least
-	// eight seconds. Only one chunk is in flight, so a busy cluster slows the import further.
-	chunkEvery = 8 * time.Millisecond
+	// chunkPause is the time between the commit of a chunk and the next chunk. With a fixed rate of chunks instead, a busy
+	// cluster would always have one in flight, and every call would wait for it.
+	chunkPause = 9 * time.Millisecond
 	// An import may remove at most 20% of a rate table's prefixes. Tables with fewer than fewCodes prefixes are exempt,
 	// because removing a single prefix would already exceed that limit.
 	fewCodes = 5
@@ -302,8 +302,6 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 	if done && !s.same(last, rows) {
 		return fsm.Result{}, problem.FromResult(fsm.Result{Code: core.KeyReused, Detail: "this idempotency key was already used for a different rate deck"})
 	}
-	pace := time.NewTicker(chunkEvery)
-	defer pace.Stop()
 	for i := 0; i < len(rows) && !done; i++ {
 		chunk := &rates.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i]}
 		key := "" // one idempotency key per chunk would evict the keys of the token's payments
@@ -319,7 +317,7 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 		if err != nil {
 			return fsm.Result{}, err
 		}
-		<-pace.C
+		time.Sleep(chunkPause)
 	}
 	if len(rows) == 0 {
 		return fsm.Result{}, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q would have no rates (nothing was changed)", in.ID).
