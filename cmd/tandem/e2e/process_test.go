@@ -150,12 +150,14 @@ func (l *lab) must(args ...string) string {
 	return out
 }
 
-// file writes a file of the lab and returns its path.
+// file writes a file of the lab and returns its path. It syncs the file, because the nodes share its disk: if the kernel
+// wrote a large file during a measurement, their commits would wait for it.
 func (l *lab) file(name, format string, args ...any) string {
 	l.t.Helper()
 	path := filepath.Join(l.dir, name)
-	if err := os.WriteFile(path, fmt.Appendf(nil, format, args...), 0o600); err != nil {
-		l.t.Fatal(err)
-	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	succeeds(l.t, err)
+	_, err = fmt.Fprintf(f, format, args...)
+	succeeds(l.t, errors.Join(err, f.Sync(), f.Close()))
 	return path
 }
