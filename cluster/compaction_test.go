@@ -1,7 +1,9 @@
 package cluster_test
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,4 +49,36 @@ func TestSnapshotSchedule(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An urgent snapshot speeds up a routine snapshot that is in progress, and does not wait for the rest that follows it.
+func TestUrgentSnapshotIgnoresTheSchedule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := emptyLab(t)
+		defer l.close()
+		n := l.add(1)
+		hurried, hurry := context.WithCancel(t.Context())
+		defer hurry()
+		n.cfg.Timing = cluster.Timing{SnapshotEntries: 1}
+		n.cfg.Hurry = func() func() {
+			hurry()
+			return func() {}
+		}
+		l.start(n)
+		var begun atomic.Int32
+		n.onVerify(func(*[16]byte) error {
+			begun.Add(1)
+			<-hurried.Done()
+			return nil
+		})
+		l.propose(l.leader(), "before")
+		if time.Sleep(time.Minute); begun.Load() != 1 || hurried.Err() != nil {
+			t.Fatal("no routine snapshot is in progress")
+		}
+		l.propose(n, "during")
+		n.c.WantSnapshot()
+		if time.Sleep(time.Second); begun.Load() != 2 {
+			t.Errorf("%d snapshots have begun, want the routine one and the urgent one", begun.Load())
+		}
+	})
 }

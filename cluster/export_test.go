@@ -124,3 +124,6 @@ var (
 
 // CheckFuture runs the check that Open makes on Raft's futures.
 func CheckFuture(f raft.Future) error { return make(raftEnd).attach(f) }
+
+// WantSnapshot asks for a snapshot as soon as possible, as a node does when it finds that its snapshot is damaged.
+func (c *Cluster) WantSnapshot() { c.snapshots.want() }

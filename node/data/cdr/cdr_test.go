@@ -394,6 +394,23 @@ func TestScanYieldsToCalls(t *testing.T) {
 	})
 }
 
+func TestScanRestsWithoutWaitingCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, stop := start(t, t.TempDir())
+		defer stop()
+		fill(t, s, 1, 500)
+		s.YieldTo(func() int { return 0 })
+		began, work := time.Now(), 500*workSlice/4
+		err := s.cdrs.scan(t.Context(), selection{span: Span{1, 500}, minRest: scrubRest}, func(*calls.CDR) error {
+			time.Sleep(workSlice / 4)
+			return nil
+		})
+		if got := time.Since(began).Round(work) / work; err != nil || got != 1+scrubRest {
+			t.Errorf("the scan takes %d times as long, want %d (%v)", got, 1+scrubRest, err)
+		}
+	})
+}
+
 func TestOnlyDeferrableScansYieldToRepairs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, stop := start(t, t.TempDir())
