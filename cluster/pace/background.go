@@ -12,6 +12,14 @@ const (
 	minStep = time.Millisecond
 	// offerEvery is the shortest time that a computation runs before it offers its core to other work again.
 	offerEvery = 150 * time.Microsecond
+	// A task that has waited at least longWait for a core backs off: it sleeps to leave the core to calls. The cause of
+	// such a wait is usually a garbage collection or another process, which needs the core for tens of milliseconds.
+	longWait = time.Millisecond
+	// A task backs off for backoffFactor times its wait, but at most for maxBackoff.
+	backoffFactor, maxBackoff = 4, 20 * time.Millisecond
+	// A task must also finish on an overloaded machine, so each backoff and the preceding wait use up an allowance. The
+	// allowance starts at its maximum, backoffBurst, and refills by a quarter of the elapsed time.
+	backoffShare, backoffBurst = 4, 200 * time.Millisecond
 	// maxStep is the longest time that counts as one step. A longer step may have waited for a disk or a client.
 	maxStep = 20 * time.Millisecond
 	// maxBooked limits how far ahead the cores are reserved, and so how long a computation sleeps at a time.
@@ -68,6 +76,7 @@ type computation struct {
 	of                 *Background
 	resumed, limitEnds time.Time
 	nextOffer          time.Time
+	nextBackoff        time.Time   // earliest time of the next backoff; a time in the past is unused allowance
 	watch              *time.Timer // marks an upkeep computation as overdue; nil for a task
 }
 
@@ -98,8 +107,8 @@ func (c *computation) yield() {
 // offerCore calls offer if that is due, and returns the current time. The set-up of a call wakes dozens of goroutines and
 // threads in turn, and each could otherwise wait for the end of the computation's time slice.
 //
-// The computation then keeps the core for as long as it has waited, so offers take at most half of its time, even on
-// an overloaded machine. Hurried upkeep makes no offers.
+// After a long wait, a task may sleep here (see longWait). Otherwise, the computation keeps the core for as long as it
+// has waited, so these offers take at most half of its time. Hurried upkeep makes no offers.
 func (c *computation) offerCore(offer func()) time.Time {
 	began := time.Now()
 	if began.Before(c.nextOffer) || c.watch != nil && c.of.hurried.Load() > 0 {
@@ -108,9 +117,26 @@ func (c *computation) offerCore(offer func()) time.Time {
 	offer()
 	now := time.Now()
 	waited := now.Sub(began)
-	c.nextOffer = now.Add(max(offerEvery, waited))
-	c.resumed = c.resumed.Add(waited) // waiting is not work
+	keep := max(offerEvery, waited)
+	if pause := c.backoff(now, waited); pause > 0 {
+		time.Sleep(pause)
+		now, keep = time.Now(), offerEvery
+		c.nextBackoff = c.nextBackoff.Add(backoffShare * min(now.Sub(began), backoffBurst)) // longer only after a freeze
+	}
+	c.nextOffer = now.Add(keep)
+	c.resumed = c.resumed.Add(now.Sub(began)) // waiting is not work
 	return now
+}
+
+// backoff returns how long to sleep after a wait for the core. It is 0 for upkeep, which has its own pauses.
+func (c *computation) backoff(now time.Time, waited time.Duration) time.Duration {
+	if c.watch != nil || waited < longWait || now.Before(c.nextBackoff) {
+		return 0
+	}
+	if earliest := now.Add(-backoffShare * backoffBurst); c.nextBackoff.Before(earliest) {
+		c.nextBackoff = earliest
+	}
+	return min(backoffFactor*waited, maxBackoff)
 }
 
 func (c *computation) endStep() {

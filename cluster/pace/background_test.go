@@ -81,11 +81,11 @@ func TestBackgroundShares(t *testing.T) {
 	}
 }
 
-func TestOffersTakeAtMostHalfOfTheTime(t *testing.T) {
+func TestOffersTakeAtMostHalfOfUpkeep(t *testing.T) {
 	const work, step = 3 * time.Second / 10, offerEvery / 3
 	for wait, want := range map[time.Duration]int{0: 2000, offerEvery: 2000, 3 * time.Millisecond: 100} {
 		synctest.Test(t, func(t *testing.T) {
-			c, offers := computation{resumed: time.Now()}, 0
+			c, offers := computation{of: new(Background), resumed: time.Now(), watch: time.NewTimer(maxStep)}, 0
 			for range work / step {
 				c.offerCore(func() {
 					offers++
@@ -97,5 +97,48 @@ func TestOffersTakeAtMostHalfOfTheTime(t *testing.T) {
 				t.Errorf("waits of %v: %d offers in %v of work, want %d in %v", wait, offers, counted, want, work)
 			}
 		})
+	}
+}
+
+func TestTaskBacksOffFromBusyCores(t *testing.T) {
+	const step = offerEvery / 3
+	synctest.Test(t, func(t *testing.T) {
+		c := computation{resumed: time.Now()}
+		for _, phase := range []struct {
+			name           string
+			wait, duration time.Duration
+			percent        int // of the time that the task works
+		}{
+			{"garbage collection", 3 * time.Millisecond, time.Second / 5, 0},
+			{"calls", time.Millisecond / 2, time.Second, 50},
+			{"idle", 0, 5 * time.Second, 100},
+			{"overload", 3 * time.Millisecond, 10 * time.Second, 36}, // about half of the remaining three quarters
+			{"idle again", 0, time.Second, 100},
+			{"freeze", 10 * time.Second, time.Second, 0},
+			{"after the freeze", 0, time.Second, 100},
+			{"next garbage collection", 3 * time.Millisecond, time.Second / 5, 0},
+			{"severe overload", 50 * time.Millisecond, 10 * time.Second, 37},
+		} {
+			began, before, worked := time.Now(), time.Since(c.resumed), time.Duration(0)
+			for ; time.Since(began) < phase.duration; worked += step {
+				c.offerCore(func() { time.Sleep(phase.wait) })
+				time.Sleep(step)
+			}
+			if got := int(100 * worked / time.Since(began)); got < phase.percent-1 || got > phase.percent+1 {
+				t.Errorf("%s: worked for %d%% of the time, want %d%%", phase.name, got, phase.percent)
+			}
+			if counted := time.Since(c.resumed) - before; counted != worked {
+				t.Errorf("%s: counted %v of work, want %v", phase.name, counted, worked)
+			}
+		}
+	})
+}
+
+func TestLengthOfBackoff(t *testing.T) {
+	const ms = time.Millisecond
+	for wait, want := range map[time.Duration]time.Duration{ms - 1: 0, ms: 4 * ms, 10 * time.Second: 20 * ms} {
+		if got := new(computation).backoff(time.Now(), wait); got != want {
+			t.Errorf("backoff after a wait of %v = %v, want %v", wait, got, want)
+		}
 	}
 }
