@@ -41,6 +41,8 @@ func (r *reader) dates(row *Row, cells []string) (f *failure) {
 	h := &r.head
 	begins, hour, ends := h.at(cells, from), h.at(cells, clock), h.at(cells, until)
 	switch {
+	case begins == "" && ends == "" && r.calendar.announced == "": // fast path for rows without dates
+		return nil
 	case timeOfDay(begins) && timeOfDay(ends):
 		begins, ends = "", ""
 	case timeOfDay(begins) && r.o.Dated:

@@ -46,28 +46,11 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
 	file, says := d.order, []Row(nil)
-	next, stop := iter.Pull(groups(old))
-	defer stop()
-	have, more := next()
-	m.filled = more
-	for more || len(file) > 0 {
-		order := 1
-		switch {
-		case !more:
-		case len(file) == 0:
-			order = -1
-		default:
-			order = cmp.Compare(have[0].Prefix, d.code(file[0]))
+	merge := func(prefix string, was []rates.RateRow) {
+		for says = says[:0]; len(file) > 0 && d.code(file[0]) == prefix; file = file[1:] {
+			says = append(says, d.unpack(file[0]))
 		}
-		var was []rates.RateRow
-		says = says[:0]
-		if order <= 0 {
-			was = have
-		}
-		if order >= 0 {
-			for code := d.code(file[0]); len(file) > 0 && d.code(file[0]) == code; file = file[1:] {
-				says = append(says, d.unpack(file[0]))
-			}
+		if len(says) > 0 {
 			m.out.Prefixes++
 		}
 		added := len(m.rows)
@@ -79,9 +62,16 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 			m.pack()
 		}
 		d.worked((len(was) + len(says)) * rowCost)
-		if order <= 0 {
-			have, more = next()
+	}
+	for was := range groups(old) {
+		m.filled = true
+		for len(file) > 0 && d.code(file[0]) < was[0].Prefix {
+			merge(d.code(file[0]), nil)
 		}
+		merge(was[0].Prefix, was)
+	}
+	for len(file) > 0 {
+		merge(d.code(file[0]), nil)
 	}
 	m.pack()
 	m.out.Groups = GroupsOf(m.groups)

@@ -307,9 +307,6 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 	case row.Next == 0:
 		row.Next = row.First
 	}
-	if err := (billing.Rate{First: billing.Seconds(row.First), Next: billing.Seconds(row.Next)}).Validate(); err != nil {
-		return &failure{increments, "", err}
-	}
 	return nil
 }
 

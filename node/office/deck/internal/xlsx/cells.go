@@ -27,6 +27,7 @@ type row struct {
 	number int
 	cells  []string
 	value  []byte
+	above  [maxColumns + 1]string // the last short value in each column
 }
 
 func (r *row) read(s *scanner) {
@@ -46,7 +47,7 @@ func (r *row) read(s *scanner) {
 			r.value = s.appendValue(r.value[:0], "c")
 			value = r.value
 		}
-		text := r.text(s, value, shared)
+		text := r.text(s, column, value, shared)
 		switch size += len(text); {
 		case text == "":
 		case column > maxColumns:
@@ -63,9 +64,9 @@ func (r *row) read(s *scanner) {
 }
 
 // text returns the text of a cell. The value of a shared cell is an index into the shared strings.
-func (r *row) text(s *scanner, value []byte, shared bool) string {
+func (r *row) text(s *scanner, column int, value []byte, shared bool) string {
 	if !shared || len(value) == 0 {
-		return unescape(string(value))
+		return unescape(r.intern(column, value))
 	}
 	i, err := strconv.Atoi(string(value))
 	if err != nil || i < 0 || i >= len(r.shared.ends) {
@@ -75,6 +76,18 @@ func (r *row) text(s *scanner, value []byte, shared bool) string {
 	text := r.shared.at(i)
 	s.spend(len(text))
 	return text
+}
+
+// intern converts a value to a string. A short value that repeats the cell above it needs no allocation.
+func (r *row) intern(column int, value []byte) string {
+	const maxInterned = 256 // bytes; limits the memory that a hostile sheet can keep in use
+	if column > maxColumns || len(value) > maxInterned {
+		return string(value)
+	}
+	if r.above[column] != string(value) {
+		r.above[column] = string(value)
+	}
+	return r.above[column]
 }
 
 // columnOf returns the column number, starting at 1, of a cell reference such as AB12. If the reference has no column

@@ -143,6 +143,15 @@ func TestPlainCellsReadLikeOthers(t *testing.T) {
 	}
 }
 
+func TestOnlyShortValuesAreInterned(t *testing.T) {
+	for size, want := range map[int]float64{256: 0, 257: 1} {
+		r, value, text := new(row), bytes.Repeat([]byte("x"), size), ""
+		if got := testing.AllocsPerRun(10, func() { text = r.text(nil, 1, value, false) }); got != want || text != string(value) {
+			t.Errorf("a repeated value of %d bytes is read as %q with %v allocations, want %v", size, text, got, want)
+		}
+	}
+}
+
 func FuzzRows(f *testing.F) {
 	f.Add(oddTexts, oddRows)
 	f.Fuzz(func(t *testing.T, texts, sheet string) {
