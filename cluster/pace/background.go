@@ -118,10 +118,12 @@ func (c *computation) offerCore(offer func()) time.Time {
 	now := time.Now()
 	waited := now.Sub(began)
 	keep := max(offerEvery, waited)
-	if pause := c.backoff(now, waited); pause > 0 {
+	if pause := c.backoff(began, waited); pause > 0 {
 		time.Sleep(pause)
 		now, keep = time.Now(), offerEvery
-		c.nextBackoff = c.nextBackoff.Add(backoffShare * min(now.Sub(began), backoffBurst)) // longer only after a freeze
+		// Limit the debt, so that backoffs resume soon after the process was suspended.
+		debt := c.nextBackoff.Sub(now) + backoffShare*now.Sub(began)
+		c.nextBackoff = now.Add(min(debt, backoffShare*backoffBurst))
 	}
 	c.nextOffer = now.Add(keep)
 	c.resumed = c.resumed.Add(now.Sub(began)) // waiting is not work
@@ -129,11 +131,11 @@ func (c *computation) offerCore(offer func()) time.Time {
 }
 
 // backoff returns how long to sleep after a wait for the core. It is 0 for upkeep, which has its own pauses.
-func (c *computation) backoff(now time.Time, waited time.Duration) time.Duration {
-	if c.watch != nil || waited < longWait || now.Before(c.nextBackoff) {
+func (c *computation) backoff(waitStart time.Time, waited time.Duration) time.Duration {
+	if c.watch != nil || waited < longWait || waitStart.Before(c.nextBackoff) {
 		return 0
 	}
-	if earliest := now.Add(-backoffShare * backoffBurst); c.nextBackoff.Before(earliest) {
+	if earliest := waitStart.Add(-backoffShare * backoffBurst); c.nextBackoff.Before(earliest) {
 		c.nextBackoff = earliest
 	}
 	return min(backoffFactor*waited, maxBackoff)

@@ -115,9 +115,10 @@ func TestTaskBacksOffFromBusyCores(t *testing.T) {
 			{"overload", 3 * time.Millisecond, 10 * time.Second, 36}, // about half of the remaining three quarters
 			{"idle again", 0, time.Second, 100},
 			{"freeze", 10 * time.Second, time.Second, 0},
-			{"after the freeze", 0, time.Second, 100},
+			{"after the freeze", 0, 2 * time.Second, 100},
 			{"next garbage collection", 3 * time.Millisecond, time.Second / 5, 0},
 			{"severe overload", 50 * time.Millisecond, 10 * time.Second, 37},
+			{"repeated freezes", time.Second, 30 * time.Second, 33},
 		} {
 			began, before, worked := time.Now(), time.Since(c.resumed), time.Duration(0)
 			for ; time.Since(began) < phase.duration; worked += step {
