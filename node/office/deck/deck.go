@@ -13,7 +13,6 @@ package deck
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -109,14 +108,6 @@ type entry struct {
 	until       core.Instant
 	close       bool
 	end         ending
-}
-
-// sortKey returns the first eight bytes of a prefix as a number. Prefixes with different keys have the order of
-// their keys, so most comparisons need not fetch the rows from memory.
-func sortKey(prefix string) uint64 {
-	var first [8]byte
-	copy(first[:], prefix)
-	return binary.BigEndian.Uint64(first[:])
 }
 
 // Len returns the number of rows.
@@ -385,29 +376,10 @@ func clip(s string) string {
 func (r *reader) finish() {
 	d := r.deck
 	r.flush()
-	d.order = make([]entry, 0, r.rows) // slices.Concat would hold up the garbage collector while it clears the memory
-	for _, block := range r.entries {
-		d.order = append(d.order, block...)
-		d.worked(len(block) * comparisonCost)
-	}
-	r.entries = nil
+	d.order, r.entries = d.sorted(r.entries), nil
 	if d.Total == 0 && d.Wrong == 0 {
 		r.problem(r.head.line+1, none, "", "the file contains no rates")
 	}
-	slices.SortFunc(d.order, func(x, y entry) int {
-		d.worked(comparisonCost)
-		if x.key != y.key {
-			return cmp.Compare(x.key, y.key)
-		}
-		if order := strings.Compare(d.code(x), d.code(y)); order != 0 {
-			return order
-		}
-		if order := strings.Compare(d.class(x), d.class(y)); order != 0 {
-			return order
-		}
-		a, b := d.unpack(x), d.unpack(y)
-		return cmp.Or(a.Compare(&b.RateRow), cmp.Compare(x.place, y.place))
-	})
 	kept, before := d.order[:0], Row{}
 	for i, e := range d.order {
 		if n := len(kept); (n == 0 || kept[n-1].key != e.key) && (i+1 == len(d.order) || d.order[i+1].key != e.key) {

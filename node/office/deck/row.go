@@ -98,7 +98,8 @@ func Terms(r *rates.RateRow) client.RateTerms {
 func (r *reader) expand(cells []string) *failure {
 	h := &r.head
 	r.prefixes = r.prefixes[:0]
-	if at := h.at(cells, code); h.own {
+	if h.own {
+		at := h.at(cells, code)
 		if len(at) > billing.MaxPrefix || strings.Trim(at, "0123456789*#") != "" || at == "" {
 			return &failure{code, at, errDigits}
 		}
