@@ -1,6 +1,7 @@
 // Package pace decides when work is done, so that a process wakes up less often. Waking up costs more CPU time than
 // most of the work that follows. A [Meter] tells how long to collect commands for a batch. [After] and [Until] make
 // the periodic tasks of a node run at the same instants. [Background] pauses long computations in favour of calls.
+// [Upload] spaces the chunks of a large change.
 // The package never starts any work. It only tells its callers when to continue.
 package pace
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/cluster/pace"
 	"tandem/fsm"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
@@ -23,14 +24,9 @@ import (
 	"tandem/node/office/deck"
 )
 
-const (
-	// chunkPause is the time between the commit of a chunk and the next chunk. With a fixed rate of chunks instead, a busy
-	// cluster would always have one in flight, and every call would wait for it.
-	chunkPause = 9 * time.Millisecond
-	// An import may remove at most 20% of a rate table's prefixes. Tables with fewer than fewCodes prefixes are exempt,
-	// because removing a single prefix would already exceed that limit.
-	fewCodes = 5
-)
+// An import may remove at most 20% of a rate table's prefixes. Tables with fewer than fewCodes prefixes are exempt,
+// because removing a single prefix would already exceed that limit.
+const fewCodes = 5
 
 // ImportQuery holds the query parameters of an import.
 type ImportQuery struct {
@@ -302,7 +298,9 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 	if done && !s.same(last, rows) {
 		return fsm.Result{}, problem.FromResult(fsm.Result{Code: core.KeyReused, Detail: "this idempotency key was already used for a different rate deck"})
 	}
+	var upload pace.Upload
 	for i := 0; i < len(rows) && !done; i++ {
+		began := time.Now()
 		chunk := &rates.ImportRates{Table: in.ID, Version: last.Version, Chunk: uint32(i), Rows: rows[i]}
 		key := "" // one idempotency key per chunk would evict the keys of the token's payments
 		if i == 0 {
@@ -317,7 +315,7 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 		if err != nil {
 			return fsm.Result{}, err
 		}
-		time.Sleep(chunkPause)
+		time.Sleep(upload.Pause(time.Since(began)))
 	}
 	if len(rows) == 0 {
 		return fsm.Result{}, problem.New(http.StatusConflict, client.CodeConflict, "rate table %q would have no rates (nothing was changed)", in.ID).
