@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"reflect"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -37,8 +36,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 	config.Transformers = []huma.Transformer{s.finish, redactAnswer, maskAnswer}
 	config.OnAddOperation = append(config.OnAddOperation, func(_ *huma.OpenAPI, op *huma.Operation) { s.operations = append(s.operations, op) })
 	config.RejectUnknownQueryParameters = true
-	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[client.Time](), reflect.TypeFor[time.Time]())
-	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[client.Seconds](), reflect.TypeFor[float64]())
+	config.Components.Schemas = openapi.NewRegistry()
 	config.Components.SecuritySchemes = map[string]*huma.SecurityScheme{
 		"token": {Type: "http", Scheme: "bearer", Description: "tandem_<id>_<secret>"},
 	}

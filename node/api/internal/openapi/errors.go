@@ -135,7 +135,7 @@ func addErrors(o *huma.OpenAPI, operations []*huma.Operation) {
 func errorResponse(status int) *huma.Response {
 	r := &huma.Response{
 		Description: http.StatusText(status) + ". The problem's code gives the reason:\n",
-		Content:     map[string]*huma.MediaType{problem.MediaType: {Schema: &huma.Schema{Ref: "#/components/schemas/Problem"}}},
+		Content:     map[string]*huma.MediaType{problem.MediaType: {Schema: &huma.Schema{Ref: schemaPrefix + "Problem"}}},
 	}
 	if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
 		r.Headers = map[string]*huma.Header{

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"reflect"
 	"sync"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -37,6 +38,7 @@ const (
 	MetaLocal  = "local"
 	MetaCookie = "cookie" // a session cookie is sufficient authentication
 	metaOnce   = "once"   // the operation requires an idempotency key
+	metaOutput = "output" // a func(huma.Registry) that adds the schemas of the output
 )
 
 // Operation describes an API operation that administrators and the given roles may use. If no roles are given, any
@@ -56,13 +58,10 @@ func Operation(api huma.API, method, path, id, summary string, roles ...string) 
 
 // Document returns a handler that serves the OpenAPI document as JSON. Call it after all operations are registered.
 // The document is rendered at the first request, because most nodes are never asked for it.
-func Document(o *huma.OpenAPI, operations []*huma.Operation) http.HandlerFunc {
-	// The API never sends huma's own error type, because server.finish converts it into a problem.
-	schemas := o.Components.Schemas.Map()
-	delete(schemas, "ErrorModel")
-	delete(schemas, "ErrorDetail")
+func Document(served *huma.OpenAPI, operations []*huma.Operation) http.HandlerFunc {
 	render := sync.OnceValues(func() ([]byte, error) {
 		// These additions change only documentation, which no running request reads.
+		o := withOutputs(*served, operations)
 		addErrors(o, operations)
 		if err := addExamples(operations); err != nil {
 			return nil, err
@@ -79,6 +78,37 @@ func Document(o *huma.OpenAPI, operations []*huma.Operation) http.HandlerFunc {
 		w.Header().Set("Content-Type", "application/openapi+json")
 		_, _ = w.Write(document) // fails only if the client has disconnected
 	}
+}
+
+const schemaPrefix = "#/components/schemas/"
+
+// NewRegistry returns an empty registry of schemas that knows the API's formats for times and durations.
+func NewRegistry() huma.Registry {
+	schemas := huma.NewMapRegistry(schemaPrefix, huma.DefaultSchemaNamer)
+	schemas.RegisterTypeAlias(reflect.TypeFor[client.Time](), reflect.TypeFor[time.Time]())
+	schemas.RegisterTypeAlias(reflect.TypeFor[client.Seconds](), reflect.TypeFor[float64]())
+	return schemas
+}
+
+// withOutputs adds the schemas of their outputs to the operations, and returns the complete document. It derives a new
+// registry from the Go types, because running requests read the API's registry without a lock. Like huma, it panics if
+// two types have the same name.
+func withOutputs(o huma.OpenAPI, operations []*huma.Operation) *huma.OpenAPI {
+	schemas := NewRegistry()
+	for name := range o.Components.Schemas.Map() {
+		schemas.Schema(o.Components.Schemas.TypeFromRef(schemaPrefix+name), true, name)
+	}
+	for _, op := range operations {
+		if addSchemas, ok := op.Metadata[metaOutput].(func(huma.Registry)); ok {
+			addSchemas(schemas)
+		}
+	}
+	// The API never sends huma's own error type, because server.finish converts it into a problem.
+	delete(schemas.Map(), "ErrorModel")
+	delete(schemas.Map(), "ErrorDetail")
+	o.Components = new(*o.Components)
+	o.Components.Schemas = schemas
+	return &o
 }
 
 // BodyOf returns the description of a required request body with the given content type and schema.

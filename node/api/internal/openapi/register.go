@@ -30,7 +30,8 @@ type response struct {
 // Go compiles the large function huma.Register once for each pair of input and output types. Giving it a single
 // output type saves much of this package's code and compile time.
 func Register[I, O any](api huma.API, op huma.Operation, handler func(context.Context, *I) (*O, error)) {
-	convert := describe(api.OpenAPI().Components.Schemas, &op, reflect.TypeFor[O]())
+	op.Metadata[metaOutput] = describe(&op, reflect.TypeFor[O]())
+	convert := converter(reflect.TypeFor[O]())
 	huma.Register(api, op, func(ctx context.Context, in *I) (*response, error) {
 		out, err := handler(ctx, in)
 		if out == nil || err != nil {
@@ -40,35 +41,46 @@ func Register[I, O any](api huma.API, op huma.Operation, handler func(context.Co
 	})
 }
 
-// describe adds the body and the headers of a handler's output type to the documentation in op. It returns a function
-// that converts a pointer to such an output into a [response]. It panics if the output has no Body, or has a header
-// that is not a field of [response].
-func describe(schemas huma.Registry, op *huma.Operation, output reflect.Type) func(any) *response {
-	if _, ok := output.FieldByName("Body"); !ok {
-		panic("api: the output of " + op.OperationID + " has no Body")
-	}
+// describe adds the media type of a handler's output to the documentation in op. It returns a function that adds the
+// schemas of the output's body and headers. Only [Document] needs these schemas, and building them at startup would
+// lengthen every garbage collection.
+func describe(op *huma.Operation, output reflect.Type) func(huma.Registry) {
 	status := strconv.Itoa(cmp.Or(op.DefaultStatus, http.StatusOK))
 	doc := cmp.Or(op.Responses[status], &huma.Response{})
-	op.Responses[status], doc.Headers = doc, map[string]*huma.Header{}
+	op.Responses[status] = doc
+	if len(doc.Content) == 0 {
+		doc.Content = map[string]*huma.MediaType{"application/json": {}}
+	}
+	body, name := doc.Content["application/json"], op.OperationID+"Response"
+	needsSchema := body != nil && body.Schema == nil // decided now, because huma.Register fills in an empty schema
+	return func(schemas huma.Registry) {
+		doc.Headers = map[string]*huma.Header{}
+		for f := range output.Fields() {
+			switch header := f.Tag.Get("header"); {
+			case f.Name == "Body":
+				if schema := huma.SchemaFromField(schemas, f, name); needsSchema {
+					body.Schema = schema
+				}
+			case f.Type == reflect.TypeFor[http.Cookie]():
+				doc.Headers[header] = &huma.Header{Schema: &huma.Schema{Type: huma.TypeString}}
+			default:
+				doc.Headers[header] = &huma.Header{Schema: huma.SchemaFromField(schemas, f, "")}
+			}
+		}
+	}
+}
+
+// converter returns a function that converts a pointer to a handler's output into a [response]. It panics if the output
+// has no Body, or has a header that is not a field of [response].
+func converter(output reflect.Type) func(any) *response {
+	if _, ok := output.FieldByName("Body"); !ok {
+		panic("api: the output " + output.String() + " has no Body")
+	}
 	var places []int // for each field of output, the index of that field in response
 	for f := range output.Fields() {
 		to, ok := reflect.TypeFor[response]().FieldByName(f.Name)
-		header := f.Tag.Get("header")
-		switch {
-		case f.Name == "Body":
-			schema := huma.SchemaFromField(schemas, f, op.OperationID+"Response")
-			if len(doc.Content) == 0 {
-				doc.Content = map[string]*huma.MediaType{"application/json": {}}
-			}
-			if body := doc.Content["application/json"]; body != nil && body.Schema == nil {
-				body.Schema = schema
-			}
-		case !ok || to.Tag.Get("header") != header || to.Type.Elem() != f.Type:
+		if f.Name != "Body" && (!ok || to.Tag.Get("header") != f.Tag.Get("header") || to.Type.Elem() != f.Type) {
 			panic("api: type response lacks the field " + f.Name + " of " + output.String())
-		case f.Type == reflect.TypeFor[http.Cookie]():
-			doc.Headers[header] = &huma.Header{Schema: &huma.Schema{Type: huma.TypeString}}
-		default:
-			doc.Headers[header] = &huma.Header{Schema: huma.SchemaFromField(schemas, f, "")}
 		}
 		places = append(places, to.Index[0])
 	}
