@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -52,6 +53,9 @@ type app struct{ *cli.Session }
 func (a *app) run(ctx context.Context, args []string) int {
 	a.EscapeOutput()
 	root := a.root()
+	if slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
+		a.completeNames(root) // only on demand, because it doubles the memory that the commands use
+	}
 	root.SetArgs(append([]string{}, args...)) // with nil, cobra would use os.Args
 	root.SetIn(a.In)
 	root.SetOut(a.Out)

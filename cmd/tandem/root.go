@@ -56,7 +56,6 @@ func (a *app) root() *cobra.Command {
 	root.AddCommand(a.watchdogCommand(), help.ManCommand())
 	root.SetHelpCommand(help.Command())
 	root.SetHelpCommandGroupID("tools")
-	a.completeNames(root)
 	a.watch(root)
 	return root
 }

@@ -36,7 +36,9 @@ func (a *app) serveCommand() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("node not started: %w", err)
 		}
-		return a.serve(cmd.Context(), *file, c, help.Manual(cmd.Root()))
+		manual := help.Manual(cmd.Root())
+		cmd.Root().ResetCommands() // every garbage collection of the node would otherwise scan all commands and flags
+		return a.serve(cmd.Context(), *file, c, manual)
 	}
 	return cmd
 }

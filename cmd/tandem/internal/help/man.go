@@ -70,8 +70,9 @@ func manOf(c *cobra.Command) string {
 	var each func(*cobra.Command)
 	each = func(c *cobra.Command) {
 		if c.Runnable() {
+			flags := c.LocalNonPersistentFlags() // also merges the inherited flags, which UseLine needs
 			fmt.Fprintf(&b, "# %s\n%s\n\n    %s\n\n", strings.ToUpper(c.CommandPath()), strings.TrimSpace(c.Short+".\n\n"+c.Long), c.UseLine())
-			manFlags(&b, c.LocalNonPersistentFlags())
+			manFlags(&b, flags)
 			if c.Example != "" {
 				fmt.Fprintf(&b, "Examples:\n\n%s\n\n", indented(c.Example))
 			}
