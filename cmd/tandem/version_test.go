@@ -49,6 +49,7 @@ func TestManPages(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"tandem.1": "tandem-account", "tandem-account.1": "--currency", "tandem-phones.7": ".SH DESCRIPTION",
+		"tandem-rate.1": "tandem rate table show ID [flags]",
 	} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !strings.Contains(string(text), want) {
 			t.Errorf("%s lacks %q: %v", name, want, err)
