@@ -171,7 +171,7 @@ func (a *alone) inspect() {
 // repeated checks that a repeated command gets its first result or none, and that a payment is booked only once.
 func (a *alone) repeated(cmd core.Command, r fsm.Result) {
 	first, again := a.replies[cmd.Origin]
-	if again && r.Code != core.StaleCommand && !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &first)) {
+	if again && r.Code != core.StaleCommand && r.Code != core.Fenced && !bytes.Equal(fsm.AppendResult(nil, &r), fsm.AppendResult(nil, &first)) {
 		switch cmd.Body.(type) {
 		case *calls.EndCall, *members.NodeUp: // also accepted from a node that is down
 		default:

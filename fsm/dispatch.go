@@ -41,6 +41,9 @@ const keyLifetime = 24 * time.Hour
 
 // command passes a new command to apply. If the command was already applied, it returns the original result.
 func (s *State) command(cmd *core.Command, apply func(*core.Command) Result) Result {
+	if from := cmd.Origin.Node; from != "" && s.Members.Removed(from) {
+		return s.stamp(calls.ResultOf(core.Reject(core.Fenced, fmt.Sprintf("node %s was removed from the cluster", from))))
+	}
 	if why := s.forbidden(cmd); why != "" {
 		return s.stamp(calls.ResultOf(core.Reject(core.Conflict, why)))
 	}
@@ -79,7 +82,7 @@ const (
 
 // admit decides from a command's sequence number whether the command is new, repeated or stale. Each node reports the
 // sequence number of its oldest unanswered command. The results of that command and of later commands are kept, and any
-// earlier command is stale. A command is also stale if it comes from a process that the cluster has declared dead.
+// earlier command is stale. A command from a process that the cluster has declared dead gets [core.Fenced].
 //
 // An EndCall of type EndFact, which reports a peer's BYE, is never stale. The BYE happened no matter who reports it,
 // and a call can end only once (RULES.md, rules 1 and 4).
@@ -95,7 +98,7 @@ func (s *State) admit(cmd *core.Command) (Result, verdict) {
 		if fact {
 			return Result{}, unnumbered
 		}
-		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("node %s, incarnation %d is not up", o.Node, o.Incarnation))), refused
+		return calls.ResultOf(core.Reject(core.Fenced, fmt.Sprintf("node %s, incarnation %d is not up", o.Node, o.Incarnation))), refused
 	}
 	if low := min(o.Low, o.Seq); low > m.Low {
 		s.forget(m, low)
@@ -143,7 +146,7 @@ func (s *State) keyed(cmd *core.Command, apply func(*core.Command) Result) Resul
 	}
 	r := s.stamp(apply(cmd))
 	// The node prepares a stale command again, and sends it with the same key. A skipped command may be repeated too.
-	if r.Code != core.StaleCommand && r.Code != core.Internal {
+	if r.Code.Final() {
 		s.remember(cmd.Key, adminResult{At: s.env.Now, Body: hash, Result: r})
 	}
 	return r
@@ -385,16 +388,13 @@ func (x *indexes) addKey(key string, at core.Time) {
 	x.keys.Add(at, key)
 }
 
-// forbidden returns the reason why the originating node may not issue cmd, or "" if it may. A removed node may issue no
-// commands, and a node may not send NodeUp for another node. A witness node only stores the log and votes, so it may
-// issue only NodeUp, NodeDown, ChangeVoters and Tick.
+// forbidden returns the reason why the originating node may not issue cmd, or "" if it may. A node may not send NodeUp
+// for another node. A witness node only stores the log and votes, so it may issue only NodeUp, NodeDown, ChangeVoters
+// and Tick.
 func (s *State) forbidden(cmd *core.Command) string {
 	from := cmd.Origin.Node
 	if from == "" {
 		return ""
-	}
-	if s.Members.Removed(from) {
-		return fmt.Sprintf("node %s was removed from the cluster", from)
 	}
 	if up, ok := cmd.Body.(*members.NodeUp); ok {
 		if up.Node != from {

@@ -287,7 +287,7 @@ func (p *story) predict(cmd *core.Command) func(*fsm.Result) {
 		p.t.Error("simulation changed the state")
 	}
 	return func(r *fsm.Result) {
-		if ended || r.Index != p.index || slices.Contains([]core.Code{core.CallExists, core.StaleCommand, core.Conflict, core.Full}, r.Code) {
+		if ended || r.Index != p.index || slices.Contains([]core.Code{core.CallExists, core.StaleCommand, core.Fenced, core.Conflict, core.Full}, r.Code) {
 			return // the command was a duplicate, or was rejected before the call was evaluated
 		}
 		if x.Code != r.Code || x.Detail != r.Detail || r.Plan != nil && (!reflect.DeepEqual(x.Candidates, r.Plan.Candidates) || x.Talk != r.Grant.For) {

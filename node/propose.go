@@ -64,7 +64,7 @@ func (p proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 			done(fsm.Result{}, err)
 			return
 		}
-		done(fsm.DecodeResult(r.Data))
+		done(decodeResult(r))
 	})
 }
 
@@ -95,7 +95,18 @@ func (p proposer) commit(ctx context.Context, class cluster.Priority, key string
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
-	return fsm.DecodeResult(r.Data)
+	return decodeResult(r)
+}
+
+// decodeResult returns the state machine's result, or [cluster.ErrTimeout] if the outcome of the command is unknown.
+// The cluster repeats a command whose response was lost. If this node was fenced in between, the state machine refuses
+// the second copy although it has applied the first (RULES.md, rule 4).
+func decodeResult(committed cluster.Result) (fsm.Result, error) {
+	r, err := fsm.DecodeResult(committed.Data)
+	if err == nil && r.Code == core.Fenced {
+		return fsm.Result{}, fmt.Errorf("%w: %s", cluster.ErrTimeout, r.Detail)
+	}
+	return r, err
 }
 
 // box adapts the node's outbox to the call.Outbox interface. The outbox keeps the commands that end and bill calls on

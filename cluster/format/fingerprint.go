@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "dd624a409cf8"
+const Fingerprint = "2fdacfab27d7"

@@ -20,7 +20,7 @@ func (c Code) String() string {
 		Looping: "looping", DoNotOriginate: "do-not-originate", InvalidCaller: "invalid-caller",
 		IdentityMissing: "identity-missing", IdentityUnreachable: "identity-unreachable",
 		IdentityUntrusted: "identity-untrusted", IdentityInvalid: "identity-invalid", IdentityStale: "identity-stale",
-		Unallocated: "unallocated", Internal: "internal",
+		Unallocated: "unallocated", Internal: "internal", Fenced: "fenced",
 	}
 	return EnumName(names[:], int(c))
 }
@@ -51,7 +51,7 @@ const (
 	UnknownCall    // the call ended long ago or never existed
 	CallEnded      // the call has ended; Result.CDR identifies its CDR
 	StaleEpoch     // another node has taken over the call
-	StaleCommand   // the command is outdated or past its deadline, or its node was fenced
+	StaleCommand   // the command is outdated or past its deadline
 	LostRace       // another candidate answered first, or the call was cancelled
 	NoFunds        // ExtendCall found no funds; the talk time already granted stays valid
 	NotFound       // for administrative commands: the object does not exist
@@ -78,7 +78,12 @@ const (
 
 	Unallocated // the callee is a DID that no customer rents
 	Internal    // the command has panicked, or is suspended after a panic (RULES.md, rule 25)
+	Fenced      // the sending node was declared dead or removed; an earlier copy of the command may have been applied
 )
 
 // LastCode is the most recently added result code.
-const LastCode = Internal
+const LastCode = Fenced
+
+// Final reports whether a result with this code settles a request. Otherwise, an earlier attempt with the same
+// idempotency key may have succeeded, and so may a later attempt (RULES.md, rule 4).
+func (c Code) Final() bool { return c != StaleCommand && c != Internal && c != Fenced }
