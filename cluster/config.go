@@ -133,7 +133,7 @@ var (
 	// ErrUnsent is a kind of ErrTimeout. It means that the command never left this node, because there was no leader.
 	// The command will not be committed.
 	ErrUnsent = fmt.Errorf("%w: no leader to send it to", ErrTimeout)
-	// ErrClosed means that the node is stopping.
+	// ErrClosed means that the node is stopping. The error for a command that was already sent also wraps ErrTimeout.
 	ErrClosed = errors.New("cluster is closed")
 	// ErrNoLeader means that no leader is known at the moment.
 	ErrNoLeader = errors.New("no leader")

@@ -46,6 +46,29 @@ func TestPriorityStartIsBounded(t *testing.T) {
 	})
 }
 
+// TestCloseLeavesSentCommandsInDoubt checks that a stopping node does not report a command as failed that the leader
+// may have committed.
+func TestCloseLeavesSentCommandsInDoubt(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, l *lab) {
+		l.leader()
+		n := l.follower()
+		l.propose(n, "first")
+		l.isolate(n)
+		errs := make(chan error, 2)
+		submit := func() {
+			n.c.Submit(cluster.Command{Priority: cluster.PriorityStart, Body: []byte("x")}, func(_ cluster.Result, err error) { errs <- err })
+		}
+		submit()
+		time.Sleep(2 * time.Second) // the node no longer knows a leader
+		submit()
+		l.kill(n)
+		a, b := <-errs, <-errs
+		if !errors.Is(a, cluster.ErrClosed) || !errors.Is(b, cluster.ErrClosed) || errors.Is(a, cluster.ErrTimeout) == errors.Is(b, cluster.ErrTimeout) {
+			t.Errorf("got %q and %q, want ErrClosed twice, and ErrTimeout for the command that was sent", a, b)
+		}
+	})
+}
+
 // TestEntriesAreBounded checks that a burst is packed into entries of at most 128 commands.
 func TestEntriesAreBounded(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, l *lab) {

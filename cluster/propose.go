@@ -89,6 +89,15 @@ func (o *op) late() error {
 	return ErrTimeout
 }
 
+// interrupted returns the error for a command that has no result when the node stops. If the command was already sent,
+// it may still be committed.
+func (o *op) interrupted() error {
+	if o.seq == 0 {
+		return ErrClosed
+	}
+	return fmt.Errorf("%w: %w", ErrTimeout, ErrClosed)
+}
+
 // crowded returns the error for a command that was dropped from a full queue. If the command was already sent, it may
 // still be committed.
 func (o *op) crowded() error {

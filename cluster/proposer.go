@@ -459,6 +459,6 @@ func (p *proposer) finish() {
 	left := p.drain(func(*op) bool { return true })
 	p.mu.Unlock()
 	for _, o := range left {
-		o.done(Result{}, ErrClosed)
+		o.done(Result{}, o.interrupted())
 	}
 }
