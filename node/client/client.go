@@ -143,7 +143,7 @@ func InDoubt(err error) bool {
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &p):
-		return p.Code == CodeTimeout || p.Code == CodeInternal
+		return p.Code == CodeTimeout || p.Code == CodeInternal || p.afterDoubt && p.Index == 0
 	case errors.As(err, &op) && op.Op == "dial", errors.As(err, &untrusted):
 		return false
 	}
@@ -201,12 +201,15 @@ func (c *conn) send(ctx context.Context, r request) ([]byte, Receipt, error) {
 	var last error
 	for i, base := range c.bases {
 		body, receipt, err := c.try(ctx, base, r)
-		var problem *Problem
-		elsewhere := errors.As(err, &problem) && problem.Code == CodeElsewhere && i+1 < len(c.bases)
-		if !elsewhere && (err == nil || problem != nil || ctx.Err() != nil) {
+		problem, rejected := errors.AsType[*Problem](err)
+		if rejected {
+			problem.afterDoubt = InDoubt(last)
+		}
+		elsewhere := rejected && problem.Code == CodeElsewhere && i+1 < len(c.bases)
+		if !elsewhere && (err == nil || rejected || ctx.Err() != nil) {
 			return body, receipt, err
 		}
-		if !elsewhere && (last == nil || !InDoubt(last)) { // keep an error after which the change may have taken effect
+		if !elsewhere && !InDoubt(last) { // keep an error after which the change may have taken effect
 			last = err
 		}
 		if !elsewhere && !repeatable && InDoubt(err) {

@@ -83,6 +83,35 @@ func TestNextAddress(t *testing.T) {
 	}
 }
 
+// If a node may have booked a payment, only a final result from the next node removes the doubt.
+func TestDoubtOutlastsLaterErrors(t *testing.T) {
+	for _, tt := range []struct {
+		first   error
+		status  int
+		body    string
+		inDoubt bool
+	}{
+		{errReset, http.StatusServiceUnavailable, `{"code":"no-leader"}`, true},
+		{errReset, http.StatusServiceUnavailable, `{"code":"busy"}`, true},
+		{errReset, http.StatusUnauthorized, `{"code":"unauthorized"}`, true},
+		{errReset, http.StatusMisdirectedRequest, `{"code":"ask-another-node"}`, true},
+		{errReset, http.StatusConflict, `{"code":"stale-command"}`, true},
+		{errReset, http.StatusConflict, `{"code":"conflict","index":7}`, false},
+		{errDial, http.StatusServiceUnavailable, `{"code":"no-leader"}`, false},
+	} {
+		c := newClient(t, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Scheme == "https" {
+				return nil, tt.first
+			}
+			return answer(tt.status, tt.body), nil
+		})
+		_, err := c.TopUp(t.Context(), "a", Payment{Amount: 1}, "")
+		if _, ok := errors.AsType[*Problem](err); !ok || InDoubt(err) != tt.inDoubt {
+			t.Errorf("%v, then %s: error %T, in doubt: %t", tt.first, tt.body, err, InDoubt(err))
+		}
+	}
+}
+
 // A request that gets status 429 is retried after the delay that the node specifies.
 func TestSlowDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

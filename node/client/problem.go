@@ -18,7 +18,7 @@ type Problem struct {
 	Detail string       `json:"detail" doc:"What failed, and why"`
 	Hint   string       `json:"hint,omitempty" doc:"What to do next"`
 	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"All invalid fields of the request"`
-	Index  uint64       `json:"index,omitempty" doc:"Log index at which the request was rejected"`
+	Index  uint64       `json:"index,omitempty" doc:"Log index at which the request was rejected. If it is absent, an earlier attempt with the same idempotency key may have succeeded"`
 	Node   string       `json:"node,omitempty" doc:"Node that sent this response"`
 	// Reading describes how a rejected rate deck was interpreted. It lets the user check the file and answer the
 	// importer's questions about its format.
@@ -28,6 +28,8 @@ type Problem struct {
 	RetryAfter time.Duration `json:"-"`
 
 	Gaps []Gap `json:"gaps,omitempty" nullable:"false" doc:"The prerequisites of the request that are missing"`
+
+	afterDoubt bool // another node has received the same request before, and has not responded
 }
 
 // FieldError describes one invalid part of a request.

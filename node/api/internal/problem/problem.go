@@ -130,7 +130,9 @@ func FromResult(r fsm.Result) *Error {
 		detail = strings.ReplaceAll(r.Code.String(), "-", " ")
 	}
 	p := New(status, r.Code.String(), "%s", detail)
-	p.Index = r.Index
+	if r.Code.Final() { // clients take an index as proof that no attempt has succeeded
+		p.Index = r.Index
+	}
 	if strings.HasSuffix(detail, billing.ErrFunds.Error()) {
 		p.WithHint("a balance cannot go below its credit limit; book a payment or allow more credit, or lock the account to stop its calls")
 	}
