@@ -10,6 +10,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/client/vos"
 )
@@ -42,6 +43,14 @@ func TestPanelHasTheRightsOfItsToken(t *testing.T) {
 	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", client.Patch{"note": "call 442079460000"}))
 	p.useToken(client.TokenSettings{Role: client.RoleBilling, HideNumbers: true})
 	p.expect("ModifyGatewayMapping", p.edited("GetGatewayMapping", `{}`, `{"capacity":5}`), -90002, "number")
+	p.expect("GetCurrentCall", `{"callerE164s":["442079460000"]}`, -90002, "number")
+	p.expect("GetCurrentCall", `{"calleeE164s":["442079460000"]}`, -90002, "number")
+	p.expect("GetCurrentCall", `{}`, 0)
+
+	p.useToken(client.TokenSettings{Role: client.RoleAdmin, Scopes: []string{"get-session", "gateways"}})
+	p.expect("GetGatewayMapping", `{}`, 0)
+	p.expect("ModifyGatewayMapping", `{"name":"acme-in","capacity":5}`, -90002, "accounts:read")
+	p.expect("ModifyGatewayRouting", `{"name":"telco-out","capacity":5}`, -90002, "accounts:read")
 
 	id := p.useToken(client.TokenSettings{Role: client.RoleBilling, Networks: []string{"192.0.2.1"}})
 	p.expect("Pay", payAcme, 0, `"money":105.00`)
@@ -93,6 +102,8 @@ func TestPanelOpensNoGatewayByAccident(t *testing.T) {
 			p.expect("Modify"+kind, p.edited("Get"+kind, `{}`, `{"`+field+`":"900"}`), -10124, "allowed or blocked")
 		}
 	}
+	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", client.Patch{"rules": client.Patch{"deny_callee": []string{""}}}))
+	p.expect("ModifyGatewayMapping", `{"name":"acme-in","calloutCalleePrefixes":"449","calloutCalleePrefixesAllow":false}`, -10124, "no VOS3000 syntax")
 	p.ok(p.admin.PatchMappingGateway(t.Context(), "acme-in", client.Patch{"username": "pbx", "password": "a long secret for it"}))
 	for _, none := range []string{"", " , "} {
 		p.expect("ModifyGatewayMapping", `{"name":"acme-in","remoteIps":"`+none+`"}`, -10124, "any address")
@@ -179,6 +190,43 @@ func (l *lostReplies) Propose(ctx context.Context, class cluster.Priority, key s
 		return fsm.Result{}, lost
 	}
 	return r, err
+}
+
+// skippedRetries commits the first command but loses its result. It rejects the others without a look at their keys.
+type skippedRetries struct {
+	*world
+	code      core.Code
+	committed bool
+}
+
+func (s *skippedRetries) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
+	if s.code == core.OK {
+		return s.world.Propose(ctx, class, key, body)
+	}
+	if s.committed {
+		return fsm.Result{Code: s.code, Index: 99}, nil
+	}
+	s.committed = true
+	_, _ = s.world.Propose(ctx, class, key, body) // the test checks the balance
+	return fsm.Result{}, cluster.ErrTimeout
+}
+
+// Clients take an error with a log index as final, and the console then uses a new idempotency key.
+func TestSkippedRetryIsNotFinal(t *testing.T) {
+	for _, code := range []core.Code{core.StaleCommand, core.Internal} {
+		synctest.Test(t, func(t *testing.T) {
+			leader := &skippedRetries{}
+			leader.world = newOfflineWorld(t, func(c *Config) { c.Proposer = leader })
+			p := withPanel(leader.world)
+			p.expect("CreateCustomer", `{"account":"acme"}`, 0)
+			leader.code = code
+			p.expect("Pay", payAcme, -90005, "reference panel-")
+			p.expect("GetCustomer", askAcme, 0, `"money":5.00`)
+			if index := problem.FromResult(fsm.Result{Code: code, Index: 99}).Index; index != 0 {
+				t.Errorf("%s: the error has the index %d", code, index)
+			}
+		})
+	}
 }
 
 func TestPanelPaysOnceWhenRepliesAreLost(t *testing.T) {

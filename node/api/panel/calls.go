@@ -24,6 +24,9 @@ func (x *exchange) getCurrentCall(ctx context.Context) error {
 	if err := x.in.done(); err != nil {
 		return err
 	}
+	if x.hidesNumbers && len(callers)+len(callees) > 0 {
+		return forbidden.errorf("the API token has hidden numbers, so it cannot search by number: leave out callerE164s and calleeE164s")
+	}
 	x.out.list("infoCurrentCalls")
 	q := client.CallQuery{Page: firstPage(), Gateway: cmp.Or(mapping, routing)}
 	return each(ctx, q, x.api.Calls, func(c client.Call) error {

@@ -182,8 +182,8 @@ func parseValidTime(text string) (*client.Time, error) {
 	}
 }
 
-// label holds the VOS3000 fields "account" and "name" of an account, and its note.
-type label struct{ account, name, note string }
+// label holds the VOS3000 fields "account" and "name" of an account.
+type label struct{ account, name string }
 
 // labelOf returns the label of an account that another object refers to. It reads each account once per request. The
 // name is empty if the account is deleted or the token may not read it.
@@ -195,6 +195,6 @@ func (x *exchange) labelOf(ctx context.Context, id string) (label, error) {
 	if r := resultOf(err); r != succeeded && r != notFound && r != forbidden {
 		return label{}, err
 	}
-	x.accounts[id] = label{vos.Name(id, a.Note), a.Name, a.Note}
+	x.accounts[id] = label{vos.Name(id, a.Note), a.Name}
 	return x.accounts[id], nil
 }

@@ -51,9 +51,12 @@ func (x *exchange) routings() entity[client.RoutingGateway] {
 
 // checkMoved rejects a change to a gateway whose account is still in VOS3000, because the next import would undo it.
 func (x *exchange) checkMoved(ctx context.Context, account string) error {
-	owner, err := x.labelOf(ctx, account)
-	if vos.Held(owner.note) {
-		return conflict.errorf("the gateway's account is marked %q: change the gateway in VOS3000 until the account has moved", owner.note)
+	owner, _, err := x.api.Account(ctx, account)
+	switch {
+	case resultOf(err) == forbidden:
+		return forbidden.errorf("the API token cannot check whether the gateway's account has moved: add accounts:read to its scopes")
+	case vos.Held(owner.Note):
+		return conflict.errorf("the gateway's account is marked %q: change the gateway in VOS3000 until the account has moved", owner.Note)
 	}
 	return err
 }

@@ -70,7 +70,8 @@ type exchange struct {
 	in  *params
 	out *response
 
-	accounts map[string]label // see [exchange.labelOf]
+	hidesNumbers bool             // the token sees only the first digits of numbers
+	accounts     map[string]label // see [exchange.labelOf]
 }
 
 // operations holds the supported calls of the web interface.
@@ -157,16 +158,17 @@ func (h *Handler) run(name string, out *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := checkToken(ctx, api); err != nil {
+	x := &exchange{cfg: &h.cfg, api: api, in: in, out: out, accounts: map[string]label{}}
+	if err := x.checkToken(ctx); err != nil {
 		return err
 	}
-	return cmp.Or(operation(&exchange{cfg: &h.cfg, api: api, in: in, out: out, accounts: map[string]label{}}, ctx), out.err)
+	return cmp.Or(operation(x, ctx), out.err)
 }
 
-// checkToken rejects the token of a reseller. The API hides notes and rules from resellers, so the listener could
-// recognise neither a changed field nor an object that the import holds back.
-func checkToken(ctx context.Context, api *client.Client) error {
-	session, err := api.Object(ctx, "", "session")
+// checkToken reads the token's rights, and rejects a reseller's token. The API hides notes and rules from resellers, so
+// the listener could recognise neither a changed field nor an object that the import holds back.
+func (x *exchange) checkToken(ctx context.Context) error {
+	session, err := x.api.Object(ctx, "", "session")
 	if resultOf(err) == forbidden {
 		return forbidden.errorf("the API token must be valid, and its scopes must include get-session: %s", explain(err))
 	}
@@ -177,6 +179,7 @@ func checkToken(ctx context.Context, api *client.Client) error {
 	if who.Account != "" {
 		return forbidden.errorf("the API token belongs to a reseller, which cannot see all settings: put a staff token in panel.token_file")
 	}
+	x.hidesNumbers = who.HideNumbers
 	return nil
 }
 

@@ -3,6 +3,7 @@ package vos
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"tandem/fsm/number"
@@ -38,9 +39,12 @@ func Filter(text string, allowed bool) (allow, deny []string, err error) {
 	return nil, prefixes, err
 }
 
-// FormatFilter is the inverse of [Filter]. It returns an error if both lists have prefixes.
+// FormatFilter is the inverse of [Filter]. It returns an error if both lists have prefixes, or if a list has the empty
+// prefix, which matches all numbers.
 func FormatFilter(allow, deny []string) (text string, allowed bool, err error) {
 	switch {
+	case slices.Contains(allow, "") || slices.Contains(deny, ""):
+		return "", false, errors.New("a VOS3000 list cannot hold the empty prefix")
 	case len(deny) == 0:
 		return strings.Join(allow, ","), true, nil
 	case len(allow) == 0:

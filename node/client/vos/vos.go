@@ -40,9 +40,10 @@ func ID(name string) string {
 	return fmt.Sprintf("%s%x", hashed, sum[:12])
 }
 
-// Note returns the text for the setting "note" that shows an object's name in VOS3000. It is empty if the name is the ID.
+// Note returns the text for the setting "note" that shows an object's name in VOS3000. It is empty if the name is the ID,
+// or if the name imitates the mark of [WithRow].
 func Note(name string) string {
-	if ID(name) == name {
+	if ID(name) == name || rowMark.MatchString(name) {
 		return ""
 	}
 	return notePrefix + name

@@ -9,14 +9,17 @@ import (
 )
 
 func FuzzNames(f *testing.F) {
-	for _, name := range []string{"acme", "Gold rates", "北京 客户_1", "..", "xn--a b", "\xff", strings.Repeat("长名", 40)} {
+	for _, name := range []string{"acme", "Gold rates", "北京 客户_1", "..", "xn--a b", "\xff", "x [VOS3000 id 17]", strings.Repeat("长名", 40)} {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
 		if name == "" || strings.HasPrefix(name, encoded) {
 			return
 		}
-		if id := ID(name); !core.IsName(id) || Name(id, Note(name)) != name || ID(Name(id, "")) != id {
+		if _, row := CutRow(Note(name)); row != "" {
+			t.Errorf("the note of %q has the mark of row %s", name, row)
+		}
+		if id := ID(name); !rowMark.MatchString(name) && (!core.IsName(id) || Name(id, Note(name)) != name || ID(Name(id, "")) != id) {
 			t.Errorf("%q has the ID %q, whose name is %q", name, id, Name(id, Note(name)))
 		}
 	})
