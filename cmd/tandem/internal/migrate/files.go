@@ -64,6 +64,9 @@ func (p *Plan) Write(dir string) error {
 		if o.keepLock && !o.disabled {
 			doc.WriteString("keep_lock = true\n")
 		}
+		if o.disabled {
+			fmt.Fprintf(&doc, "update_only = ['%s']\n", strings.Join(o.disablingSettings(), "', '"))
+		}
 		if o.deck != nil {
 			name := "rates-" + o.id + ".csv"
 			files[name] = o.deck
@@ -80,6 +83,16 @@ func (p *Plan) Write(dir string) error {
 		}
 	}
 	return nil
+}
+
+// disablingSettings returns the names of the only settings that a disabled object may change in the cluster. Its other
+// settings lack the values that were not understood, so they could remove a price or a restriction that is in use.
+func (o *object) disablingSettings() []string {
+	names := slices.Sorted(maps.Keys(o.whenDisabled))
+	if o.settings["is_reseller"] == true { // without it, the cluster would reject the account's customers
+		names = append(names, "is_reseller")
+	}
+	return names
 }
 
 // writeSettings writes one line for each setting. It also writes empty settings, so that a later import removes the

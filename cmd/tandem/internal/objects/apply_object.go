@@ -192,6 +192,9 @@ func (a applier) withoutRates(t Object, created bool, rejected error) error {
 // fail if someone else has changed the list.
 func (o Object) over(old settings.Object) (named schema.Fields, on []client.Condition, err error) {
 	given := maps.Clone(o.Settings)
+	if len(o.UpdateOnly) > 0 && old.ETag != "" {
+		maps.DeleteFunc(given, func(name string, _ any) bool { return !slices.Contains(o.UpdateOnly, name) })
+	}
 	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == core.SubjectNumberList {
 		all := map[any]bool{}
 		kept, _ := old.Settings.Export()["numbers"].([]any)

@@ -56,6 +56,8 @@ type Object struct {
 	UntilMoved string
 	// KeepLock leaves the settings "locked" and "disabled" of an existing object unchanged, unless an import has disabled it.
 	KeepLock bool
+	// UpdateOnly names the settings that are written if the object exists. If it is empty, all settings are written.
+	UpdateOnly []string
 }
 
 // Parameter is a system parameter's value.
@@ -86,6 +88,7 @@ func (o *Object) Describe(d *schema.Description) {
 	}
 	schema.Add(d, 4, "until_moved", &o.UntilMoved, anyText, "Skip the object after this account has moved from VOS3000")
 	schema.Add(d, 5, "keep_lock", &o.KeepLock, schema.Bool, "Neither lock nor unlock the object if it exists")
+	schema.Add(d, 6, "update_only", &o.UpdateOnly, anyTexts, "If the object exists, write only these settings")
 }
 
 // Describe implements [schema.Record].
