@@ -48,6 +48,7 @@ func (p *Plan) addGateway(entity string, r *row) *object {
 	o := p.add(entity, r.get("name").text)
 	o.whenDisabled = map[string]any{"disabled": true, "note": vos.NoteDisabled} // the note keeps panels from enabling it
 	o.settings["disabled"] = code(o.subject, r.get("locktype"), vos.DeviceLocks()) != vos.Lock{}
+	o.settings["note"] = "" // an earlier import's note must not remain if the name does not fit
 	o.describe(r.get("name"), "note", vos.Note(o.name))
 	o.settings["username"] = "" // this also discards the password of an earlier import
 	o.setCode(r.get("rtpforwardtype"), "media", vos.MediaModes())

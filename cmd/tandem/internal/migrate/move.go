@@ -60,7 +60,7 @@ func Move(ctx context.Context, d *Database, c *client.Client, names []string, o 
 	if err != nil {
 		return nil, err
 	}
-	devices, err := reassigned(ctx, c, s)
+	devices, err := readObstacles(ctx, c, s)
 	if err != nil {
 		return nil, err
 	}

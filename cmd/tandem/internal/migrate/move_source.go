@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/billing"
@@ -109,18 +110,45 @@ func agentsOf(r *row, accounts map[string]*row) (above []*row) {
 	}
 }
 
-// reassignment is a gateway or phone that belongs to different accounts on the two switches.
-type reassignment struct {
-	device          string
-	inTandem, inVOS string // account IDs
+// obstacles maps the ID of an account to a problem with one of its gateways or phones. No import updates a device after
+// its account has moved, so the problem must be solved before the move.
+type obstacles map[string]error
+
+// readObstacles finds the devices that an import has disabled, and the devices that belong to different accounts on the
+// two switches.
+func readObstacles(ctx context.Context, c *client.Client, s Snapshot) (obstacles, error) {
+	out, owners, phones := obstacles{}, map[string]string{}, s.by("e_phone", "e164")
+	gateway := func(device, account, note string) {
+		if strings.HasPrefix(note, vos.NoteDisabled) {
+			out[account] = fmt.Errorf("the import has disabled its %s: %s", device, repairDevice)
+		}
+	}
+	routeErr := visit(ctx, c.RoutingGateways, func(g client.RoutingGateway) {
+		gateway("routing gateway "+g.ID, g.Account, g.Note)
+	})
+	gatewayErr := visit(ctx, c.MappingGateways, func(g client.MappingGateway) {
+		owners["mapping gateway "+g.ID] = g.Account
+		gateway("mapping gateway "+g.ID, g.Account, g.Note)
+	})
+	phoneErr := visit(ctx, c.Phones, func(p client.Phone) {
+		owners["phone "+p.Number] = p.Account
+		// A phone has no note, so only its locks show that an import has disabled it.
+		lockedInVOS := slices.ContainsFunc(phones[p.Number], func(r *row) bool { return r.get("locktype").text == "3" })
+		if p.LockIn && p.LockOut && !lockedInVOS {
+			out[p.Account] = fmt.Errorf("the import may have disabled its phone %s, which is fully locked only in Tandem: %s",
+				p.Number, repairDevice)
+		}
+	})
+	out.addReassigned(s, owners)
+	return out, cmp.Or(routeErr, gatewayErr, phoneErr)
 }
 
-// reassigned compares the owners of the mapping gateways and phones that exist on both switches.
-func reassigned(ctx context.Context, c *client.Client, s Snapshot) (out []reassignment, _ error) {
-	owners := map[string]string{}
-	err := cmp.Or(
-		visit(ctx, c.MappingGateways, func(g client.MappingGateway) { owners["mapping gateway "+g.ID] = g.Account }),
-		visit(ctx, c.Phones, func(p client.Phone) { owners["phone "+p.Number] = p.Account }))
+const repairDevice = "resolve the device's entries in findings.csv, then import and apply again; or remove the device from Tandem"
+
+// addReassigned adds the mapping gateways and phones that would charge their calls to the wrong account. The map owners
+// holds the account of each device in Tandem.
+func (o obstacles) addReassigned(s Snapshot, owners map[string]string) {
+	const remedy = "change its account in Tandem, then import and apply again"
 	accounts := map[string]string{}
 	for _, r := range s["e_customer"] {
 		accounts[r.get("id").text] = vos.ID(r.get("account").text)
@@ -129,28 +157,19 @@ func reassigned(ctx context.Context, c *client.Client, s Snapshot) (out []reassi
 		for _, r := range s[kind.table] {
 			device, inVOS := kind.entity+" "+vos.ID(r.get(kind.column).text), accounts[r.get("customer_id").text]
 			if inTandem, imported := owners[device]; imported && inTandem != inVOS {
-				out = append(out, reassignment{device, inTandem, inVOS})
+				o[inVOS] = fmt.Errorf("its %s belongs to account %q in Tandem: %s", device, inTandem, remedy)
+				o[inTandem] = fmt.Errorf("its %s belongs to another account in VOS3000: %s", device, remedy)
 			}
 		}
 	}
-	return out, err
 }
 
-// checkDevices fails if a gateway or phone would charge its calls to the wrong account after the move.
-func (t *transfer) checkDevices(devices []reassignment) error {
+// checkDevices fails if the account has not moved yet, and one of its gateways or phones is not ready to move.
+func (t *transfer) checkDevices(devices obstacles) error {
 	if t.done {
 		return nil
 	}
-	const remedy = "change its account in Tandem, then import and apply again"
-	for _, d := range devices {
-		switch t.account.ID {
-		case d.inVOS:
-			return fmt.Errorf("its %s belongs to account %q in Tandem: %s", d.device, d.inTandem, remedy)
-		case d.inTandem:
-			return fmt.Errorf("its %s belongs to another account in VOS3000: %s", d.device, remedy)
-		}
-	}
-	return nil
+	return devices[t.account.ID]
 }
 
 // checkLimits fails if the account could spend more in Tandem than in VOS3000. A higher credit limit that only covers
