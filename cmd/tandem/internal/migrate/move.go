@@ -21,6 +21,9 @@ import (
 // paymentMethod marks the payments that transfer a balance.
 const paymentMethod = "vos3000"
 
+// movedWithZero ends the note of an account whose last move booked no payment, although an earlier move has booked one.
+const movedWithZero = ", moved again with a balance of zero"
+
 // MoveOptions controls a [Move].
 type MoveOptions struct {
 	Settle      time.Duration  // how long the balances must stay unchanged
@@ -44,6 +47,7 @@ type transfer struct {
 	account client.Account
 	etag    string
 	done    bool             // an earlier run has finished the move
+	again   bool             // an earlier move of the account has booked a payment
 	zeroed  billing.Amount   // the amount that an earlier run has transferred, if VOS3000 now shows zero
 	fees    objects.Document // subscriptions and the monthly fees of phones
 }
@@ -109,11 +113,15 @@ func (t *transfer) prepare(ctx context.Context, c *client.Client, s Snapshot, be
 	}
 	last, err := newestPayment(ctx, c, client.PaymentQuery{Account: a.ID, Method: paymentMethod, Type: ledger.PaymentOpening.String()})
 	_, started := startedAfter(a.Note)
+	t.again = last.Number != 0
 	switch {
 	case err != nil:
 		return err
 	case hasMoved(a.Note):
 		t.done = true
+		if last, err = t.ofLastMove(ctx, c, last); err != nil {
+			return err
+		}
 		return t.compare(last)
 	case !started && last.Number != 0 && last.UndoneBy == 0 && !o.Again:
 		return fmt.Errorf("payment %d has already transferred its balance: add --yes if the account has since returned to VOS3000 and has %s there", last.Number, t.balance)
@@ -147,6 +155,17 @@ func startedAfter(note string) (payment uint64, ok bool) {
 func hasMoved(note string) bool {
 	_, started := startedAfter(note)
 	return !started && !strings.HasPrefix(note, noteWaiting)
+}
+
+// ofLastMove returns the given transfer if the account's last move has booked it. Otherwise it returns the zero record.
+// The note of the account says so, unless it has been edited. A transfer that was followed by a zeroing of the balance
+// therefore does not count either, because the account may have returned to VOS3000 in between.
+func (t *transfer) ofLastMove(ctx context.Context, c *client.Client, paid client.PaymentRecord) (client.PaymentRecord, error) {
+	zeroing, err := newestPayment(ctx, c, client.PaymentQuery{Account: t.account.ID, Type: ledger.PaymentZeroing.String()})
+	if err != nil || strings.Contains(t.account.Note, movedWithZero) || zeroing.Number > paid.Number && zeroing.UndoneBy == 0 {
+		return client.PaymentRecord{}, err
+	}
+	return paid, nil
 }
 
 // compare checks that VOS3000 has booked nothing since the account moved, except for setting the balance to zero.
@@ -186,9 +205,13 @@ func (t *transfer) run(ctx context.Context, c *client.Client) error {
 	if err := t.fees.Apply(ctx, c, objects.Options{}); err != nil {
 		return err
 	}
-	note := vos.WithRow(vos.Note(t.name), t.row)
+	suffix := ""
+	if t.again && t.balance == 0 {
+		suffix = movedWithZero
+	}
+	note := vos.WithRow(vos.Note(t.name), t.row) + suffix
 	if len(note) > int(core.LongText.Max) || schema.CheckText(note) != nil {
-		note = vos.WithRow("", t.row)
+		note = vos.WithRow("", t.row) + suffix
 	}
 	locked := strings.HasSuffix(t.account.Note, vos.StaysLocked)
 	if t.carrier { // a carrier is not locked for the move, so its lock has another reason
