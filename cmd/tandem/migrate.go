@@ -74,11 +74,11 @@ func (a *app) migrateImport() *cobra.Command {
 				"Use a replica or a restored dump, and mark it with SET GLOBAL read_only = 1.")
 		}
 		d.Progress = a.ProgressBar
-		snapshot, err := d.Read(ctx, o)
-		if err != nil {
+		if o.Cluster, err = migrate.ReadCluster(ctx, c); err != nil {
 			return err
 		}
-		if o.Cluster, err = migrate.ReadCluster(ctx, c); err != nil {
+		snapshot, err := d.Read(ctx, o)
+		if err != nil {
 			return err
 		}
 		plan := migrate.Translate(snapshot, o)
@@ -145,7 +145,7 @@ func (a *app) printMigration(dir string, plan *migrate.Plan, sums []migrate.Sum)
 	var why []string
 	if i := slices.IndexFunc(plan.Findings, migrate.Finding.NeedsReview); i >= 0 {
 		f := plan.Findings[i]
-		why = append(why, "some objects or rates are disabled or unprotected: see findings.csv", fmt.Sprintf("the first is %s %q, %s: %s", f.Kind, f.Name, f.Column, f.Why))
+		why = append(why, "some objects or rates are disabled: see findings.csv", fmt.Sprintf("the first is %s %q, %s: %s", f.Kind, f.Name, f.Column, f.Why))
 	}
 	if slices.ContainsFunc(sums, migrate.Sum.Differs) {
 		why = append(why, "some fees or costs differ: see differences.csv")

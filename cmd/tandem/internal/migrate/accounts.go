@@ -31,7 +31,8 @@ type account struct {
 }
 
 func (p *Plan) addAccounts() {
-	system, blacklist := p.checkSystem()
+	system := p.checkSystem()
+	blacklist := p.addSystemList(system)
 	details, orders := p.source.by("e_customerdetail", "customer_id"), p.source.by("e_suiteorder", "customer_id")
 	var all []*account
 	for _, r := range p.source["e_customer"] {
@@ -49,7 +50,7 @@ func (p *Plan) addAccounts() {
 			a.checkSubscription(order)
 		}
 		if !a.carrier {
-			a.settings["caller_blacklist"], a.settings["callee_blacklist"] = blacklist, blacklist
+			a.settings["callee_blacklist"] = blacklist
 			if system.disabled {
 				a.fail(value{}, "a table that may restrict all calls is not understood")
 			}
@@ -121,18 +122,9 @@ func (p *Plan) findReseller(a *account) {
 }
 
 // checkSystem reports the tables that are in use but not translated. The returned subject is disabled if they may
-// restrict calls. checkSystem also returns the ID of the number list that all customers need as their blacklist, if any.
-func (p *Plan) checkSystem() (system *subject, blacklist string) {
-	system = p.about("system", "")
-	if p.options.deniesSystemList() { // even if it is empty, because it can grow after customers have moved
-		blacklist = p.numberList(system, value{systemList, systemList})
-		for _, a := range p.options.Cluster.customers {
-			if blacklist != "" && (a.CallerBlacklist != blacklist || a.CalleeBlacklist != blacklist) {
-				p.about("account", vos.Name(a.ID, a.Note)).warn(value{"blacklist", a.ID},
-					"the account has moved without this list and is not protected by it: set both of its blacklists in Tandem to "+blacklist)
-			}
-		}
-	}
+// restrict calls.
+func (p *Plan) checkSystem() *subject {
+	system := p.about("system", "")
 	for _, table := range slices.Sorted(maps.Keys(p.source)) {
 		switch v := (value{column: table}); {
 		case table == systemList && !p.options.deniesSystemList():
@@ -144,7 +136,7 @@ func (p *Plan) checkSystem() (system *subject, blacklist string) {
 			system.doubt(v, "the table is not translated, and may change prices or restrict calls")
 		}
 	}
-	return system, blacklist
+	return system
 }
 
 // belongsTo assigns a gateway or phone to the account that v refers to. If that is impossible, it leaves the object out.

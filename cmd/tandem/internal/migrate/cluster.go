@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,10 +14,11 @@ import (
 // Cluster describes what the accounts that have moved still use of earlier imports. An import no longer updates these
 // accounts and their devices, so the database alone does not show what they need. The zero value is an empty cluster.
 type Cluster struct {
-	lists     []string        // for each imported number list, the names of its groups in VOS3000
-	tables    map[string]bool // IDs of the accounts' rate tables
-	denials   []denial
-	customers []*client.Account // the customers and resellers that have moved, in the order of their IDs
+	lists   []string        // for each imported number list, the names of its groups in VOS3000
+	tables  map[string]bool // IDs of the accounts' rate tables
+	denials []denial
+
+	deniesSystemList bool // an earlier import has blocked the numbers of the system list
 }
 
 // denial is a device's deny list of routing gateways and gateway groups.
@@ -34,13 +34,12 @@ func ReadCluster(ctx context.Context, c *client.Client) (Cluster, error) {
 		return Cluster{}, err
 	}
 	out := Cluster{tables: map[string]bool{}}
-	for _, id := range slices.Sorted(maps.Keys(accounts)) {
-		a := accounts[id]
+	for _, a := range accounts {
 		out.tables[a.RateTable] = true
-		if _, row := vos.CutRow(a.Note); row != "" && a.Type != client.AccountCarrier {
-			out.customers = append(out.customers, a)
-		}
 	}
+	ruleErr := visit(ctx, c.FraudRules, func(r client.FraudRule) {
+		out.deniesSystemList = out.deniesSystemList || r.ID == systemList
+	})
 	listErr := visit(ctx, c.NumberLists, func(l client.NumberList) {
 		if groups, imported := strings.CutPrefix(l.Memo, listMemo); imported {
 			out.lists = append(out.lists, groups)
@@ -56,7 +55,7 @@ func ReadCluster(ctx context.Context, c *client.Client) (Cluster, error) {
 			out.denials = append(out.denials, denial{"phone " + p.Number, p.Routes, p.RouteGroups})
 		}
 	})
-	return out, cmp.Or(listErr, gatewayErr, phoneErr)
+	return out, cmp.Or(ruleErr, listErr, gatewayErr, phoneErr)
 }
 
 // departed returns the accounts that do not wait to move, by ID.

@@ -67,6 +67,9 @@ func (p *Plan) Write(dir string) error {
 		if o.disabled {
 			fmt.Fprintf(&doc, "update_only = ['%s']\n", strings.Join(o.disablingSettings(), "', '"))
 		}
+		if o.ownGroups != "" {
+			fmt.Fprintf(&doc, "replace_groups = '%s'\n", o.ownGroups)
+		}
 		if o.deck != nil {
 			name := "rates-" + o.id + ".csv"
 			files[name] = o.deck

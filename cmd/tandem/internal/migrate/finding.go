@@ -26,12 +26,11 @@ const (
 	notImported   = "not imported" // the value affects neither prices nor restrictions
 	accepted      = "accepted"
 	untilAccepted = "disabled until accepted"
-	unprotected   = "unprotected until corrected"
 	untilFixed    = "disabled"
 	leftOut       = "left out"
 )
 
-// NeedsReview reports whether the finding keeps its object from carrying calls, or leaves it unprotected.
+// NeedsReview reports whether the finding keeps its object from carrying calls.
 func (f Finding) NeedsReview() bool { return f.Effect != notImported && f.Effect != accepted }
 
 // subject is an object or a rate that findings can disable. Its methods parse values. They report an invalid value and
@@ -71,15 +70,6 @@ func (s *subject) doubt(v value, why string) {
 	}
 	s.disabled = true
 	s.report(v, untilAccepted, why)
-}
-
-// warn reports a missing restriction of a subject that has moved, and that an import therefore cannot disable.
-func (s *subject) warn(v value, why string) {
-	if s.accepts(v) {
-		s.report(v, accepted, why)
-	} else {
-		s.report(v, unprotected, why)
-	}
 }
 
 func (s *subject) accepts(v value) bool {

@@ -12,9 +12,6 @@ import (
 	"tandem/node/client/vos"
 )
 
-// systemList is the table of numbers that applies to all calls. It is treated as a number group with the same name.
-const systemList = "e_system_limit_e164"
-
 // listMemo precedes the names of the groups in the memo of a number list, so that later imports can update the list.
 const listMemo = "VOS3000 groups: "
 
@@ -22,7 +19,10 @@ const listMemo = "VOS3000 groups: "
 func listName(groups string) string { return "list-" + groups }
 
 // numberGroup is a translated group of complete numbers. A large group is divided into several Tandem groups.
-type numberGroup struct{ parts []*object }
+type numberGroup struct {
+	numbers []string // sorted
+	parts   []*object
+}
 
 func (p *Plan) addNumberGroups() {
 	members := p.source.by("e_limit_e164", "limit_e164_group_id")
@@ -52,7 +52,7 @@ func (p *Plan) addNumberGroup(s *subject, rows []*row) {
 	}
 	slices.Sort(numbers)
 	numbers = slices.Compact(numbers)
-	g := &numberGroup{}
+	g := &numberGroup{numbers: numbers}
 	p.numberGroups[s.name] = g
 	divided := len(numbers) > core.NumberSet.Items
 	for len(numbers) > 0 || len(g.parts) == 0 {

@@ -32,8 +32,6 @@ type Options struct {
 	Cluster     Cluster
 }
 
-func (o *Options) deniesSystemList() bool { return slices.Contains(o.Deny, systemList) }
-
 // Check returns an error that names an invalid option.
 func (o *Options) Check() error {
 	if err := core.ValidCurrency(o.Currency); err != nil {
@@ -108,6 +106,7 @@ type object struct {
 	whenDisabled map[string]any // the settings that disable the object; nil if it must be left out instead
 	omitted      bool           // the cluster would reject the object even if it were disabled
 	keepLock     bool           // the object carries calls before its move, so the lock that the move needs must not reach it
+	ownGroups    string         // the start of the IDs of the import's groups, in a list that the operator maintains too
 	deck         []byte         // the rates of a rate table, as CSV
 }
 

@@ -188,8 +188,8 @@ func (a applier) withoutRates(t Object, created bool, rejected error) error {
 }
 
 // over returns the settings to write when o is applied to an existing object (the argument old). For a number list, the
-// new numbers are merged with the existing numbers. In that case it also returns a precondition, which makes the write
-// fail if someone else has changed the list.
+// new numbers are merged with the existing numbers, and the groups as [Object.ReplaceGroups] says. In that case it also
+// returns a precondition, which makes the write fail if someone else has changed the list.
 func (o Object) over(old settings.Object) (named schema.Fields, on []client.Condition, err error) {
 	given := maps.Clone(o.Settings)
 	if len(o.UpdateOnly) > 0 && old.ETag != "" {
@@ -202,6 +202,13 @@ func (o Object) over(old settings.Object) (named schema.Fields, on []client.Cond
 			all[n] = true
 		}
 		given["numbers"], on = slices.Collect(maps.Keys(all)), []client.Condition{client.IfMatch(old.ETag)}
+	}
+	if groups, ok := given["groups"].([]any); ok && o.ReplaceGroups != "" {
+		kept, _ := old.Settings.Export()["groups"].([]any)
+		kept = slices.DeleteFunc(kept, func(id any) bool {
+			return strings.HasPrefix(fmt.Sprint(id), o.ReplaceGroups) || slices.Contains(groups, id)
+		})
+		given["groups"], on = append(kept, groups...), []client.Condition{client.IfMatch(old.ETag)}
 	}
 	if o.keepsLock(old) {
 		delete(given, "locked")

@@ -58,6 +58,9 @@ type Object struct {
 	KeepLock bool
 	// UpdateOnly names the settings that are written if the object exists. If it is empty, all settings are written.
 	UpdateOnly []string
+	// ReplaceGroups limits the groups of a number list that the document replaces to those whose IDs start with this
+	// text. The list keeps its other groups. If it is empty, the document replaces all groups.
+	ReplaceGroups string
 }
 
 // Parameter is a system parameter's value.
@@ -89,6 +92,9 @@ func (o *Object) Describe(d *schema.Description) {
 	schema.Add(d, 4, "until_moved", &o.UntilMoved, anyText, "Skip the object after this account has moved from VOS3000")
 	schema.Add(d, 5, "keep_lock", &o.KeepLock, schema.Bool, "Neither lock nor unlock the object if it exists")
 	schema.Add(d, 6, "update_only", &o.UpdateOnly, anyTexts, "If the object exists, write only these settings")
+	if o.Entity.Kind == core.SubjectNumberList {
+		schema.Add(d, 7, "replace_groups", &o.ReplaceGroups, anyText, "Replace only the groups whose IDs start with this text")
+	}
 }
 
 // Describe implements [schema.Record].

@@ -1,0 +1,50 @@
+package migrate
+
+import (
+	"slices"
+
+	"tandem/fsm/lists"
+)
+
+// systemList is the table of numbers that applies to all calls. It is treated as a number group with the same name,
+// and it is also the ID of the fraud rule that blocks calls to its numbers.
+const systemList = "e_system_limit_e164"
+
+// deniesSystemList reports whether the system list blocks its numbers. The operator needs to say so only once, so that
+// a forgotten flag neither lifts the block nor leaves it outdated.
+func (o *Options) deniesSystemList() bool {
+	return slices.Contains(o.Deny, systemList) || o.Cluster.deniesSystemList
+}
+
+// addSystemList blocks the numbers of the system list as callers and as callees, whoever pays for the call. It does so
+// even if the list is empty, because the list can grow later. If the list is not understood, it disables the subject
+// system and adds nothing, so that the cluster keeps the numbers of the previous import.
+//
+// Fraud rules do not apply to calls to our own numbers. For these calls, addSystemList returns the ID of the number
+// list that customers need as their callee blacklist, and [Plan.blocks] says which phones must be locked.
+func (p *Plan) addSystemList(system *subject) (blacklist string) {
+	if !p.options.deniesSystemList() {
+		return ""
+	}
+	if blacklist = p.numberList(system, value{systemList, systemList}); blacklist == "" {
+		return ""
+	}
+	p.add("fraud rule", systemList).settings = map[string]any{"list": blacklist, "action": "forbid"}
+	var parts []string
+	for _, part := range p.numberGroups[systemList].parts {
+		parts = append(parts, part.id)
+	}
+	callers := p.add("number list", lists.DoNotOriginate)
+	callers.set(value{column: systemList}, "groups", parts)
+	callers.ownGroups = systemList
+	return blacklist
+}
+
+// blocks reports whether the system list blocks a number.
+func (p *Plan) blocks(number string) bool {
+	if !p.options.deniesSystemList() {
+		return false
+	}
+	_, listed := slices.BinarySearch(p.numberGroups[systemList].numbers, number)
+	return listed
+}
