@@ -160,9 +160,13 @@ func hasMoved(note string) bool {
 // ofLastMove returns the given transfer if the account's last move has booked it. Otherwise it returns the zero record.
 // The note of the account says so, unless it has been edited. A transfer that was followed by a zeroing of the balance
 // therefore does not count either, because the account may have returned to VOS3000 in between.
-func (t *transfer) ofLastMove(ctx context.Context, c *client.Client, paid client.PaymentRecord) (client.PaymentRecord, error) {
-	zeroing, err := newestPayment(ctx, c, client.PaymentQuery{Account: t.account.ID, Type: ledger.PaymentZeroing.String()})
-	if err != nil || strings.Contains(t.account.Note, movedWithZero) || zeroing.Number > paid.Number && zeroing.UndoneBy == 0 {
+func (t *transfer) ofLastMove(
+	ctx context.Context, c *client.Client, paid client.PaymentRecord,
+) (client.PaymentRecord, error) {
+	query := client.PaymentQuery{Account: t.account.ID, Type: ledger.PaymentZeroing.String()}
+	zeroing, err := newestPayment(ctx, c, query)
+	zeroedSince := zeroing.Number > paid.Number && zeroing.UndoneBy == 0
+	if err != nil || strings.Contains(t.account.Note, movedWithZero) || zeroedSince {
 		return client.PaymentRecord{}, err
 	}
 	return paid, nil

@@ -135,15 +135,16 @@ func readObstacles(ctx context.Context, c *client.Client, s Snapshot) (obstacles
 		// A phone has no note, so only its locks show that an import has disabled it.
 		lockedInVOS := slices.ContainsFunc(phones[p.Number], func(r *row) bool { return r.get("locktype").text == "3" })
 		if p.LockIn && p.LockOut && !lockedInVOS {
-			out[p.Account] = fmt.Errorf("the import may have disabled its phone %s, which is fully locked only in Tandem: %s",
-				p.Number, repairDevice)
+			out[p.Account] = fmt.Errorf(
+				"the import may have disabled its phone %s, which is fully locked only in Tandem: %s", p.Number, repairDevice)
 		}
 	})
 	out.addReassigned(s, owners)
 	return out, cmp.Or(routeErr, gatewayErr, phoneErr)
 }
 
-const repairDevice = "resolve the device's entries in findings.csv, then import and apply again; or remove the device from Tandem"
+const repairDevice = "resolve the device's entries in findings.csv, then import and apply again; " +
+	"or remove the device from Tandem"
 
 // addReassigned adds the mapping gateways and phones that would charge their calls to the wrong account. The map owners
 // holds the account of each device in Tandem.

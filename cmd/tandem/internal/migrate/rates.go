@@ -50,7 +50,8 @@ func (p *Plan) addRateTables(areas map[string]string) {
 		}
 		t := &rateTable{object: p.add("rate table", name), rates: map[string][]rate{}}
 		if v := g.get("fakeminute"); !v.zero() && v.float() != 60 {
-			t.doubt(v, "the value may be the number of seconds that are billed as one minute; if accepted, a minute has 60 seconds")
+			t.doubt(v, "the value may be the number of seconds that are billed as one minute; "+
+				"if accepted, a minute has 60 seconds")
 		}
 		t.rest(g)
 		for _, r := range current[id] {

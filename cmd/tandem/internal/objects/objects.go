@@ -93,7 +93,8 @@ func (o *Object) Describe(d *schema.Description) {
 	schema.Add(d, 5, "keep_lock", &o.KeepLock, schema.Bool, "Neither lock nor unlock the object if it exists")
 	schema.Add(d, 6, "update_only", &o.UpdateOnly, anyTexts, "If the object exists, write only these settings")
 	if o.Entity.Kind == core.SubjectNumberList {
-		schema.Add(d, 7, "replace_groups", &o.ReplaceGroups, anyText, "Replace only the groups whose IDs start with this text")
+		schema.Add(d, 7, "replace_groups", &o.ReplaceGroups, anyText,
+			"Replace only the groups whose IDs start with this text")
 	}
 }
 
