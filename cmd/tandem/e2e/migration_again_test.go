@@ -29,10 +29,7 @@ func TestMigrationWithChanges(t *testing.T) {
 	m.update()
 	m.lock("c6")
 	m.move("6.00  moved", "c6")
-	for _, step := range []struct {
-		name string
-		run  func(migration)
-	}{
+	m.steps([]migrationStep{
 		{"one-off packages", migration.oneOffPackages},
 		{"system list", migration.systemList},
 		{"grown list", migration.grownList},
@@ -46,8 +43,18 @@ func TestMigrationWithChanges(t *testing.T) {
 		{"changed types", migration.changedTypes},
 		{"locked carrier", migration.lockedCarrier},
 		{"missing tables", migration.missingTables},
-	} {
-		t.Run(step.name, func(t *testing.T) {
+	})
+}
+
+type migrationStep struct {
+	name string
+	run  func(migration)
+}
+
+// steps runs each step as a subtest, with the same cluster and database.
+func (m migration) steps(steps []migrationStep) {
+	for _, step := range steps {
+		m.t.Run(step.name, func(t *testing.T) {
 			own := *m.lab
 			own.t = t
 			step.run(migration{lab: &own, db: &vosDatabase{t, m.db.socket}})
@@ -99,11 +106,12 @@ func (m migration) systemList() {
 	const flag = "--deny-list=e_system_limit_e164"
 	m.importSays("e_system_limit_e164 not found", flag)
 	m.db.exec("CREATE TABLE e_system_limit_e164 (e164 text)")
-	dir := m.update(flag)
+	m.update(flag)
 	m.has("/accounts", "c8", "list-e_system_limit_e164", true)
-	if findings := m.text(dir + "/findings.csv"); strings.Count(findings, "has moved without") != 2 {
-		m.t.Errorf("want findings for c6 and c7:\n%s", findings)
-	}
+	m.has("/fraud-rules", "e_system_limit_e164", `"action":"forbid"`, true)
+	m.db.exec("RENAME TABLE e_system_limit_e164 TO e_report")
+	m.importSays("e_system_limit_e164 not found")
+	m.db.exec("RENAME TABLE e_report TO e_system_limit_e164")
 }
 
 func (m migration) grownList() {
