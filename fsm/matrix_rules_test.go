@@ -89,6 +89,7 @@ func admissionRules() []matrixRule {
 		{name: "calls per second", rule: calls.RuleLimits, setUp: otherCall + "set account {payer} max_cps=1"},
 		{name: "reseller's calls per second", rule: calls.RuleLimits, setUp: otherCall + "set account north max_cps=1"},
 		{name: "fraud prefix", rule: calls.RuleFraud | calls.RuleDestinationFraud, setUp: "set fraud-rule f action=forbid prefixes=4930"},
+		{name: "forbidden number", rule: calls.RuleFraud, setUp: "list barred {callee}\nset fraud-rule f action=forbid list=barred"},
 		{name: "fraud price", rule: calls.RuleFraud | calls.RulePrice, setUp: "set fraud-rule f action=forbid min_price=0.5"},
 		{name: "malicious caller", rule: calls.RuleCountCaller, setUp: "param SS_BLACK_LIST_CALLER_MALICIOUS_CALL_LIMIT 1"},
 		{name: "no answer", rule: calls.RuleCountNoAnswer, setUp: "param SS_BLACK_LIST_NO_ANSWER_LIMIT 1", cancel: true,
