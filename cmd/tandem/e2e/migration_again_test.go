@@ -107,7 +107,6 @@ func (m migration) systemList() {
 	m.importSays("e_system_limit_e164 not found", flag)
 	m.db.exec("CREATE TABLE e_system_limit_e164 (e164 text)")
 	m.update(flag)
-	m.has("/accounts", "c8", "list-e_system_limit_e164", true)
 	m.has("/fraud-rules", "e_system_limit_e164", `"action":"forbid"`, true)
 	m.db.exec("RENAME TABLE e_system_limit_e164 TO e_report")
 	m.importSays("e_system_limit_e164 not found")

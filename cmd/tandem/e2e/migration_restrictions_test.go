@@ -158,7 +158,10 @@ func (m migration) laterCustomer() {
 		}
 	}
 	check("first import", listed)
-	m.has("/phones", "8001", `"lock_in":true`, true)
+	toPhone := client.SimulateRequest{MappingGateway: "later", Caller: free, Callee: "8001"}
+	if s, _, err := m.api.Simulate(ctx, toPhone); err != nil || s.Code != "fraud-suspected" {
+		m.t.Errorf("call to a listed phone: got %s %s: %v", s.Code, s.Detail, err)
+	}
 
 	m.db.exec("INSERT INTO e_system_limit_e164 VALUES ('49*')")
 	m.update(flag)

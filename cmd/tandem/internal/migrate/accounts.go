@@ -32,7 +32,7 @@ type account struct {
 
 func (p *Plan) addAccounts() {
 	system := p.checkSystem()
-	blacklist := p.addSystemList(system)
+	p.addSystemList(system)
 	details, orders := p.source.by("e_customerdetail", "customer_id"), p.source.by("e_suiteorder", "customer_id")
 	var all []*account
 	for _, r := range p.source["e_customer"] {
@@ -49,11 +49,8 @@ func (p *Plan) addAccounts() {
 		for _, order := range orders[id] {
 			a.checkSubscription(order)
 		}
-		if !a.carrier {
-			a.settings["callee_blacklist"] = blacklist
-			if system.disabled {
-				a.fail(value{}, "a table that may restrict all calls is not understood")
-			}
+		if !a.carrier && system.disabled {
+			a.fail(value{}, "a table that may restrict all calls is not understood")
 		}
 	}
 	for _, a := range all {

@@ -19,10 +19,7 @@ const listMemo = "VOS3000 groups: "
 func listName(groups string) string { return "list-" + groups }
 
 // numberGroup is a translated group of complete numbers. A large group is divided into several Tandem groups.
-type numberGroup struct {
-	numbers []string // sorted
-	parts   []*object
-}
+type numberGroup struct{ parts []*object }
 
 func (p *Plan) addNumberGroups() {
 	members := p.source.by("e_limit_e164", "limit_e164_group_id")
@@ -52,7 +49,7 @@ func (p *Plan) addNumberGroup(s *subject, rows []*row) {
 	}
 	slices.Sort(numbers)
 	numbers = slices.Compact(numbers)
-	g := &numberGroup{numbers: numbers}
+	g := &numberGroup{}
 	p.numberGroups[s.name] = g
 	divided := len(numbers) > core.NumberSet.Items
 	for len(numbers) > 0 || len(g.parts) == 0 {

@@ -16,7 +16,7 @@ func (p *Plan) addPhones() {
 		}
 		o.whenDisabled = map[string]any{"lock_in": true, "lock_out": true}
 		lock := code(o.subject, r.get("locktype"), vos.DeviceLocks())
-		o.settings["lock_in"], o.settings["lock_out"] = lock.In || p.blocks(o.id), lock.Out
+		o.settings["lock_in"], o.settings["lock_out"] = lock.In, lock.Out
 		o.identifiedBy(v, "user name "+o.name)
 		o.password(r.get("password"))
 		s := o.device(r, settings)

@@ -19,17 +19,15 @@ func (o *Options) deniesSystemList() bool {
 // addSystemList blocks the numbers of the system list as callers and as callees, whoever pays for the call. It does so
 // even if the list is empty, because the list can grow later. If the list is not understood, it disables the subject
 // system and adds nothing, so that the cluster keeps the numbers of the previous import.
-//
-// Fraud rules do not apply to calls to our own numbers. For these calls, addSystemList returns the ID of the number
-// list that customers need as their callee blacklist, and [Plan.blocks] says which phones must be locked.
-func (p *Plan) addSystemList(system *subject) (blacklist string) {
+func (p *Plan) addSystemList(system *subject) {
 	if !p.options.deniesSystemList() {
-		return ""
+		return
 	}
-	if blacklist = p.numberList(system, value{systemList, systemList}); blacklist == "" {
-		return ""
+	list := p.numberList(system, value{systemList, systemList})
+	if list == "" {
+		return
 	}
-	p.add("fraud rule", systemList).settings = map[string]any{"list": blacklist, "action": "forbid"}
+	p.add("fraud rule", systemList).settings = map[string]any{"list": list, "action": "forbid"}
 	var parts []string
 	for _, part := range p.numberGroups[systemList].parts {
 		parts = append(parts, part.id)
@@ -37,14 +35,4 @@ func (p *Plan) addSystemList(system *subject) (blacklist string) {
 	callers := p.add("number list", lists.DoNotOriginate)
 	callers.set(value{column: systemList}, "groups", parts)
 	callers.ownGroups = systemList
-	return blacklist
-}
-
-// blocks reports whether the system list blocks a number.
-func (p *Plan) blocks(number string) bool {
-	if !p.options.deniesSystemList() {
-		return false
-	}
-	_, listed := slices.BinarySearch(p.numberGroups[systemList].numbers, number)
-	return listed
 }
