@@ -133,7 +133,7 @@ var Differences = []Difference{
 	},
 	{
 		KindOnNet, RuleDestinationFraud | RuleCountNoAnswer,
-		"Callers must not be able to take one of your own numbers out of service. A forbidden number list still applies.",
+		"Callers must not be able to take one of your own numbers out of service. You can still forbid a complete number.",
 	},
 	{
 		KindSurcharged, RulePackages,

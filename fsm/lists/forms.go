@@ -14,6 +14,13 @@ func (s *State) Has(list string, n number.Form) bool {
 	return l != nil && (number.Listed(l.Numbers, n.Digits) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
 }
 
+// HasComplete is like [State.Has], but ignores the prefixes, ranges and tables of the list's groups.
+func (s *State) HasComplete(list, n string) bool {
+	l := s.lists.Get(list)
+	inGroup := func(id string) bool { return number.Listed(s.groups.Get(id).Numbers, n) }
+	return l != nil && (number.Listed(l.Numbers, n) || slices.ContainsFunc(l.Groups, inGroup))
+}
+
 // Admits reports whether a number is on a gateway's white list. If the gateway has no white list, it returns true.
 func (s *State) Admits(list string, f *number.Forms) bool {
 	return list == "" || number.Any(f.Admitting(true), func(n number.Form) bool { return s.Has(list, n) })
