@@ -27,6 +27,9 @@ func (a applier) objects(all []Object) error {
 	for _, e := range fsm.Entities() {
 		behind = append(behind, e.Name())
 		for _, o := range ordered(all, &e) {
+			if err := a.limitUpdate(&o); err != nil {
+				return fmt.Errorf("%s %q: %w", e.Name(), o.ID, err)
+			}
 			now, later := o.split(behind)
 			if len(later.Settings) > 0 {
 				again = append(again, later)
@@ -41,6 +44,20 @@ func (a applier) objects(all []Object) error {
 			return fmt.Errorf("%s %q: %w", o.Entity.Name(), o.ID, err)
 		}
 	}
+	return nil
+}
+
+// limitUpdate drops the settings that [Object.UpdateOnly] does not name, if the object exists.
+func (a applier) limitUpdate(o *Object) error {
+	if len(o.UpdateOnly) == 0 {
+		return nil
+	}
+	_, err := settings.Of(a.c, o.Entity).Get(a.ctx, o.ID)
+	if missing, err := absent(err); missing || err != nil {
+		return err
+	}
+	o.Settings = maps.Clone(o.Settings)
+	maps.DeleteFunc(o.Settings, func(name string, _ any) bool { return !slices.Contains(o.UpdateOnly, name) })
 	return nil
 }
 
@@ -192,9 +209,6 @@ func (a applier) withoutRates(t Object, created bool, rejected error) error {
 // returns a precondition, which makes the write fail if someone else has changed the list.
 func (o Object) over(old settings.Object) (named schema.Fields, on []client.Condition, err error) {
 	given := maps.Clone(o.Settings)
-	if len(o.UpdateOnly) > 0 && old.ETag != "" {
-		maps.DeleteFunc(given, func(name string, _ any) bool { return !slices.Contains(o.UpdateOnly, name) })
-	}
 	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == core.SubjectNumberList {
 		all := map[any]bool{}
 		kept, _ := old.Settings.Export()["numbers"].([]any)

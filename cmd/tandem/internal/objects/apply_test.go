@@ -259,6 +259,20 @@ func TestApplyCircle(t *testing.T) {
 	}
 }
 
+// A reference that is written in the second pass must respect update_only too.
+func TestUpdateOnly(t *testing.T) {
+	var doc objects.Document
+	doc.Add("out", client.RoutingSettings{Account: "telco", MappingGateway: "in"})
+	doc.Objects[0].UpdateOnly = []string{"disabled"}
+	s, c := start(t)
+	apply(t, c, doc, false)
+	doc.Objects[0].Settings = client.Patch{"account": "other", "mapping_gateway": "other", "disabled": true}
+	apply(t, c, doc, false)
+	if got := s.objects["/gateways/routing/out"]; got["account"] != "telco" || got["mapping_gateway"] != "in" || got["disabled"] != true {
+		t.Errorf("the gateway is %v", got)
+	}
+}
+
 func TestRejectedRatesLeaveNoEmptyTable(t *testing.T) {
 	doc, err := objects.Parse("t.toml", []byte(good))
 	if err != nil {
