@@ -117,8 +117,11 @@ func (m migration) secondMove() {
 		m.db.exec("UPDATE e_customer SET money = -0.1 WHERE account = '" + name + "'")
 		m.move("no recent payment has transferred its balance of -0.10", name)
 	}
-	m.must("account", "set", "c8", "--note", vos.WithRow("Edited by a panel", "8"))
-	m.move("no recent payment has transferred its balance of -0.10", "c8")
+	m.lock("c10")
+	m.move("10.00  moved", "c10")
+	m.must("account", "zero", "c10") // the account does not return to VOS3000
+	m.db.exec("UPDATE e_customer SET money = 9 WHERE account = 'c10'")
+	m.move("book the difference of -1.00", "c10")
 }
 
 // laterCustomer checks that the system list restricts a customer that no import knows.
@@ -172,9 +175,10 @@ func (m migration) laterCustomer() {
 	m.update("--accept=e_system_limit_e164")
 	check("divided list without the flag", listed, added)
 
+	m.must("fraud", "rule", "set", "e_system_limit_e164", "--disabled", "--accounts=c8", "--except=later", "--identity=failed")
 	m.db.exec("DELETE FROM e_system_limit_e164 WHERE e164 <> '" + added + "'")
 	m.update(flag)
-	check("shortened list", added)
+	check("shortened list and edited rule", added)
 	if l, _, err := m.api.NumberList(ctx, "do-not-originate"); err != nil || strings.Join(l.Groups, " ") != "own e_system_limit_e164" {
 		m.t.Errorf("the do-not-originate list has the groups %v: %v", l.Groups, err)
 	}

@@ -5,8 +5,12 @@ import (
 	"strings"
 )
 
+// NoTransfer follows the ID in the mark of [WithRow] if the account's last move has booked no payment, although an
+// earlier move has booked one.
+const NoTransfer = ", no transfer"
+
 var (
-	rowMark      = regexp.MustCompile(` ?\[VOS3000 id (-?\d+)\]`)
+	rowMark      = regexp.MustCompile(` ?\[VOS3000 id (-?\d+(?:` + NoTransfer + `)?)\]`)
 	privateTable = regexp.MustCompile(`^private-\d+$`)
 )
 

@@ -41,7 +41,7 @@ func ID(name string) string {
 }
 
 // Note returns the text for the setting "note" that shows an object's name in VOS3000. It is empty if the name is the ID,
-// or if the name imitates the mark of [WithRow].
+// or if the name contains a text such as "[VOS3000 id 17]", with which [WithRow] marks an account that has moved.
 func Note(name string) string {
 	if ID(name) == name || rowMark.MatchString(name) {
 		return ""

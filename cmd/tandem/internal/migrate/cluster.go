@@ -87,7 +87,8 @@ func (d denial) misses(gateway, group, also string) bool {
 func (d departure) checkIdentity(moved map[string]*client.Account) error {
 	own := vos.ID(d.name)
 	for id, a := range moved {
-		switch _, row := vos.CutRow(a.Note); {
+		_, row := vos.CutRow(a.Note)
+		switch row = strings.TrimSuffix(row, vos.NoTransfer); {
 		case row == "":
 		case row == d.row && id != own:
 			return fmt.Errorf("it has already moved as %q: restore that name in VOS3000", vos.Name(id, a.Note))

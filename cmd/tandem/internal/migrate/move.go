@@ -21,9 +21,6 @@ import (
 // paymentMethod marks the payments that transfer a balance.
 const paymentMethod = "vos3000"
 
-// movedWithZero ends the note of an account whose last move booked no payment, although an earlier move has booked one.
-const movedWithZero = ", moved again with a balance of zero"
-
 // MoveOptions controls a [Move].
 type MoveOptions struct {
 	Settle      time.Duration  // how long the balances must stay unchanged
@@ -119,8 +116,8 @@ func (t *transfer) prepare(ctx context.Context, c *client.Client, s Snapshot, be
 		return err
 	case hasMoved(a.Note):
 		t.done = true
-		if last, err = t.ofLastMove(ctx, c, last); err != nil {
-			return err
+		if _, row := vos.CutRow(a.Note); strings.HasSuffix(row, vos.NoTransfer) {
+			last = client.PaymentRecord{} // the payment belongs to an earlier move
 		}
 		return t.compare(last)
 	case !started && last.Number != 0 && last.UndoneBy == 0 && !o.Again:
@@ -155,21 +152,6 @@ func startedAfter(note string) (payment uint64, ok bool) {
 func hasMoved(note string) bool {
 	_, started := startedAfter(note)
 	return !started && !strings.HasPrefix(note, noteWaiting)
-}
-
-// ofLastMove returns the given transfer if the account's last move has booked it. Otherwise it returns the zero record.
-// The note of the account says so, unless it has been edited. A transfer that was followed by a zeroing of the balance
-// therefore does not count either, because the account may have returned to VOS3000 in between.
-func (t *transfer) ofLastMove(
-	ctx context.Context, c *client.Client, paid client.PaymentRecord,
-) (client.PaymentRecord, error) {
-	query := client.PaymentQuery{Account: t.account.ID, Type: ledger.PaymentZeroing.String()}
-	zeroing, err := newestPayment(ctx, c, query)
-	zeroedSince := zeroing.Number > paid.Number && zeroing.UndoneBy == 0
-	if err != nil || strings.Contains(t.account.Note, movedWithZero) || zeroedSince {
-		return client.PaymentRecord{}, err
-	}
-	return paid, nil
 }
 
 // compare checks that VOS3000 has booked nothing since the account moved, except for setting the balance to zero.
@@ -209,13 +191,13 @@ func (t *transfer) run(ctx context.Context, c *client.Client) error {
 	if err := t.fees.Apply(ctx, c, objects.Options{}); err != nil {
 		return err
 	}
-	suffix := ""
+	row := t.row
 	if t.again && t.balance == 0 {
-		suffix = movedWithZero
+		row += vos.NoTransfer
 	}
-	note := vos.WithRow(vos.Note(t.name), t.row) + suffix
+	note := vos.WithRow(vos.Note(t.name), row)
 	if len(note) > int(core.LongText.Max) || schema.CheckText(note) != nil {
-		note = vos.WithRow("", t.row) + suffix
+		note = vos.WithRow("", row)
 	}
 	locked := strings.HasSuffix(t.account.Note, vos.StaysLocked)
 	if t.carrier { // a carrier is not locked for the move, so its lock has another reason

@@ -27,7 +27,11 @@ func (p *Plan) addSystemList(system *subject) {
 	if list == "" {
 		return
 	}
-	p.add("fraud rule", systemList).settings = map[string]any{"list": list, "action": "forbid"}
+	p.add("fraud rule", systemList).settings = map[string]any{
+		"list": list, "action": "forbid",
+		// These settings undo any edit that exempts calls from the rule.
+		"disabled": false, "accounts": []any{}, "except": []any{}, "hours": "", "identity": []any{},
+	}
 	var parts []string
 	for _, part := range p.numberGroups[systemList].parts {
 		parts = append(parts, part.id)
