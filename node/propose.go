@@ -100,7 +100,7 @@ func (p proposer) commit(ctx context.Context, class cluster.Priority, key string
 
 // decodeResult returns the state machine's result, or [cluster.ErrTimeout] if the outcome of the command is unknown.
 // The cluster repeats a command whose response was lost. If this node was fenced in between, the state machine refuses
-// the second copy although it has applied the first (RULES.md, rule 4).
+// the second copy although it may have applied the first (RULES.md, rule 4).
 func decodeResult(committed cluster.Result) (fsm.Result, error) {
 	r, err := fsm.DecodeResult(committed.Data)
 	if err == nil && r.Code == core.Fenced {

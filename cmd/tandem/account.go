@@ -173,7 +173,7 @@ func (a *app) accountPay(use, short string) *cobra.Command {
 		posted, err := pay(ctx, id, p, *key)
 		if err != nil {
 			again := fmt.Sprintf("tandem account %s %s%s -- %s", use, settings.Quote(id), cli.Once(*key, p.Memo)+paymentFlags(p), amount)
-			return cli.Unpaid(fmt.Sprintf("account %q not %s %s", id, done, amount), err, again)
+			return cli.Unpaid(cmd, fmt.Sprintf("account %q not %s %s", id, done, amount), err, again)
 		}
 		what := fmt.Sprintf("account %q %s %s %s", id, done, amount, posted.Currency)
 		if toCarrier || p.Amount > 0 && posted.Amount < 0 {

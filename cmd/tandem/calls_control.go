@@ -31,16 +31,22 @@ func playbackFlags(cmd *cobra.Command, p *client.Playback) {
 	cmd.Flags().BoolVar(&p.HangUp, "hang-up", false, "hang up after the sound")
 }
 
+// notPlaced returns the error for a failed request for a call. It suggests the step next if the outcome is unknown.
+func notPlaced(cmd *cobra.Command, callee string, err error, next string) error {
+	if !client.InDoubt(err) {
+		return cli.NotDone(cmd, callee+" not called", err)
+	}
+	f := cli.Explain(err)
+	return &cli.Failure{Code: f.Code, What: "no answer: the call may have been placed", Why: f.What, Next: next}
+}
+
 // place requests a new call. If the outcome is unknown, the error explains how to retry without placing a second call.
-func (a *app) place(key, callee string, order func(key string) (client.Placed, error)) error {
+func (a *app) place(cmd *cobra.Command, key, callee string, order func(key string) (client.Placed, error)) error {
 	key = cmp.Or(key, client.NewKey())
 	p, err := order(key)
 	switch {
-	case client.InDoubt(err):
-		f := cli.Explain(err)
-		return &cli.Failure{Code: f.Code, What: "no answer: the call may have been placed", Why: f.What, Next: "repeat the command with --key " + settings.Quote(key)}
 	case err != nil:
-		return fmt.Errorf("%s not called: %w", callee, err)
+		return notPlaced(cmd, callee, err, "repeat the command with --key "+settings.Quote(key))
 	case a.Flags.Quiet:
 		_, err = fmt.Fprintln(a.Out, p.Call)
 		return err
@@ -66,7 +72,7 @@ func (a *app) callsOriginate() *cobra.Command {
 		if len(args) == 2 {
 			o.Second.Callee = args[1]
 		}
-		return a.place(*key, args[0], func(key string) (client.Placed, error) { return c.Originate(ctx, key, o) })
+		return a.place(cmd, *key, args[0], func(key string) (client.Placed, error) { return c.Originate(ctx, key, o) })
 	})
 	return cmd
 }
@@ -80,7 +86,7 @@ func (a *app) callsTransfer() *cobra.Command {
 	key := cmd.Flags().String("key", "", callKeyHelp)
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t.To.Callee = args[1]
-		return a.place(*key, args[1], func(key string) (client.Placed, error) { return c.TransferCall(ctx, args[0], key, t) })
+		return a.place(cmd, *key, args[1], func(key string) (client.Placed, error) { return c.TransferCall(ctx, args[0], key, t) })
 	})
 	return cmd
 }
@@ -123,7 +129,7 @@ func (a *app) gatewayTest() *cobra.Command {
 		o.First.Gateway, o.First.Callee = args[0], args[1]
 		placed, err := c.Originate(ctx, client.NewKey(), o)
 		if err != nil {
-			return fmt.Errorf("%s not called: %w", args[1], err)
+			return notPlaced(cmd, args[1], err, "look for the call before you repeat the test: tandem calls list")
 		}
 		r, err := a.awaitCDR(cmd.Context(), c, placed) // the call may ring for longer than --timeout
 		if err != nil {

@@ -24,7 +24,7 @@ func (a *app) cardCommand() *cobra.Command {
 		a.cardStatusCommand("activate", "Activate the cards of a batch", "active"),
 		a.cardStatusCommand("lock", "Lock cards until they are activated again", "inactive"),
 		a.cardStatusCommand("expire", "Expire cards and book their balance as revenue", "expired"),
-		&cobra.Command{Use: "redeem ACCOUNT PIN", Short: "Top up an account with all the money on a card", Args: cobra.ExactArgs(2), RunE: a.API(a.cardRedeem)},
+		a.cardRedeem(),
 	)
 	cmd.Long = "A calling card is a PIN with prepaid money, which callers enter at an access number.\nSee tandem help cards."
 	return cmd
@@ -92,10 +92,14 @@ func (a *app) cardStatusCommand(verb, summary, status string) *cobra.Command {
 	return cmd
 }
 
-func (a *app) cardRedeem(ctx context.Context, c *client.Client, args []string) error {
-	done, err := c.RedeemCard(ctx, args[0], args[1])
-	if err != nil {
-		return fmt.Errorf("account %q not topped up: %w", args[0], err)
-	}
-	return a.Changed(cli.Change{What: fmt.Sprintf("account %q topped up by payment %d", args[0], done.Count), Index: done.Index, Object: done})
+func (a *app) cardRedeem() *cobra.Command {
+	cmd := &cobra.Command{Use: "redeem ACCOUNT PIN", Short: "Top up an account with all the money on a card", Args: cobra.ExactArgs(2)}
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		done, err := c.RedeemCard(ctx, args[0], args[1])
+		if err != nil {
+			return cli.Unpaid(cmd, fmt.Sprintf("account %q not topped up", args[0]), err, cli.CheckPayments)
+		}
+		return a.Changed(cli.Change{What: fmt.Sprintf("account %q topped up by payment %d", args[0], done.Count), Index: done.Index, Object: done})
+	})
+	return cmd
 }

@@ -150,7 +150,7 @@ func (a *app) invoiceCreate() *cobra.Command {
 		*key = cmp.Or(*key, client.NewKey())
 		d, r, err := c.Invoices().Issue(ctx, *account, in, *key)
 		if err != nil {
-			return cli.Unpaid("no invoice was issued", err, "tandem invoice create --account "+settings.Quote(*account)+repeatedFlags(cmd, *key, "period"))
+			return cli.Unpaid(cmd, "no invoice was issued", err, "tandem invoice create --account "+settings.Quote(*account)+repeatedFlags(cmd, *key, "period"))
 		}
 		return a.printIssued(&d, r, "tandem invoice credit "+d.Number+" --rebill --reason cancelled")
 	})
@@ -205,7 +205,7 @@ func (a *app) invoiceCredit() *cobra.Command {
 		d, r, err := c.Invoices().Credit(ctx, args[0], in, *key)
 		if err != nil {
 			again := "tandem invoice credit " + settings.Quote(args[0]) + repeatedFlags(cmd, *key, "reason", "amount", "tax-rate", "rebill")
-			return cli.Unpaid("no credit note was issued", err, again)
+			return cli.Unpaid(cmd, "no credit note was issued", err, again)
 		}
 		return a.printIssued(&d, r, "")
 	})

@@ -45,7 +45,7 @@ func (a *app) packageBuy() *cobra.Command {
 		bought, err := c.BuyPackage(ctx, account, client.Buy{Package: id, Memo: *memo}, *key)
 		if err != nil {
 			again := fmt.Sprintf("tandem account package buy %s %s%s", settings.Quote(account), settings.Quote(id), cli.Once(*key, *memo))
-			return cli.Unpaid(fmt.Sprintf("package %q not bought for account %q", id, account), err, again)
+			return cli.Unpaid(cmd, fmt.Sprintf("package %q not bought for account %q", id, account), err, again)
 		}
 		return a.Changed(cli.Change{
 			What:  fmt.Sprintf("package %q bought for account %q as purchase %d", id, account, bought.Purchase),

@@ -73,7 +73,7 @@ func (a *app) counterEntry(
 		*key = cmp.Or(*key, client.NewKey())
 		p, r, err := post(c, ctx, args[0], *memo, *key)
 		if err != nil {
-			return cli.Unpaid("nothing was booked", err, cmd.CommandPath()+" "+settings.Quote(args[0])+cli.Once(*key, *memo))
+			return cli.Unpaid(cmd, "nothing was booked", err, cmd.CommandPath()+" "+settings.Quote(args[0])+cli.Once(*key, *memo))
 		}
 		return a.Changed(cli.Change{
 			What:  fmt.Sprintf("account %q: %s of %s %s", p.Account, p.Type, p.Amount, p.Currency),

@@ -99,8 +99,10 @@ func (a *app) onlinePaymentDecide(use, short string, arguments int) *cobra.Comma
 		default:
 			p, r, err = c.Online().Dismiss(ctx, number)
 		}
-		if err != nil {
-			return fmt.Errorf("nothing was booked: %w", err)
+		if err != nil && len(args) == 2 {
+			return cli.Unpaid(cmd, "nothing was booked", err, cli.CheckPayments)
+		} else if err != nil {
+			return fmt.Errorf("dismiss online payment %d: %w", number, err)
 		}
 		return a.Changed(cli.Change{What: fmt.Sprintf("online payment %d of %s %s %s", p.Number, p.Amount, p.Currency, p.Status), Index: r.Index, Object: p})
 	})

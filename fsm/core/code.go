@@ -84,6 +84,8 @@ const (
 // LastCode is the most recently added result code.
 const LastCode = Fenced
 
-// Final reports whether a result with this code settles a request. Otherwise, an earlier attempt with the same
-// idempotency key may have succeeded, and so may a later attempt (RULES.md, rule 4).
-func (c Code) Final() bool { return c != StaleCommand && c != Internal && c != Fenced }
+// Final reports whether a result with this code settles a request. If Final returns false, an earlier attempt
+// with the same idempotency key may have succeeded (RULES.md, rule 4).
+func (c Code) Final() bool {
+	return c != StaleCommand && c != Internal && c != Fenced && c != KeyReused
+}

@@ -213,7 +213,7 @@ func (s *skippedRetries) Propose(ctx context.Context, class cluster.Priority, ke
 
 // Clients take an error with a log index as final, and the console then uses a new idempotency key.
 func TestSkippedRetryIsNotFinal(t *testing.T) {
-	for _, code := range []core.Code{core.StaleCommand, core.Internal} {
+	for _, code := range []core.Code{core.StaleCommand, core.Internal, core.KeyReused} {
 		synctest.Test(t, func(t *testing.T) {
 			leader := &skippedRetries{}
 			leader.world = newOfflineWorld(t, func(c *Config) { c.Proposer = leader })

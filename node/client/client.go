@@ -136,18 +136,25 @@ func baseURL(addr string) (string, error) {
 }
 
 // InDoubt reports whether a change that failed with err may nevertheless have taken effect. In that case, only
-// repeating the request with the same idempotency key ensures that the change happens exactly once.
+// repeating the request with the same idempotency key ensures that the change happens exactly once. InDoubt knows only
+// the attempts of one method call. After an earlier call with the same key, use [Settled].
 func InDoubt(err error) bool {
 	var p *Problem
 	var op *net.OpError
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &p):
-		return p.Code == CodeTimeout || p.Code == CodeInternal || p.afterDoubt && p.Index == 0
+		return p.Code == CodeTimeout || p.Code == CodeInternal || p.afterDoubt && !Settled(p)
 	case errors.As(err, &op) && op.Op == "dial", errors.As(err, &untrusted):
 		return false
 	}
 	return err != nil
+}
+
+// Settled reports whether err proves that no request with the same idempotency key has taken effect.
+func Settled(err error) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && p.Index != 0
 }
 
 // UnreachableError is returned when no node responded.

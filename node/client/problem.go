@@ -29,7 +29,7 @@ type Problem struct {
 
 	Gaps []Gap `json:"gaps,omitempty" nullable:"false" doc:"The prerequisites of the request that are missing"`
 
-	afterDoubt bool // another node has received the same request before, and has not responded
+	afterDoubt bool // another node may have received the same request before, and has not responded
 }
 
 // FieldError describes one invalid part of a request.

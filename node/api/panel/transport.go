@@ -45,7 +45,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	inDoubt := false
 	for end := time.Now().Add(retryFor); ; {
 		res, p := t.attempt(r)
-		if res.StatusCode < http.StatusBadRequest || p.Index != 0 {
+		if res.StatusCode < http.StatusBadRequest || client.Settled(&p) {
 			return res, nil
 		}
 		down := res.StatusCode == http.StatusServiceUnavailable

@@ -10,6 +10,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"tandem/cluster/format"
 	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/internal/settings"
@@ -216,19 +218,34 @@ func fieldText(e client.FieldError) string {
 	return text + " " + e.Message
 }
 
-// Unpaid returns the error to show for a failed payment request. If the payment was certainly not made, it returns err
-// with the first argument as a prefix. If the outcome is unknown, the error warns that the payment may have been
-// booked, and suggests a command for retrying. The last argument is that command, which must reuse the idempotency key
-// of the failed request.
-func Unpaid(what string, err error, again string) error {
+// Unpaid returns the error to show for a failed payment request. If this attempt has certainly booked nothing, it
+// returns the error of [NotDone]. If the outcome is unknown, the error warns that the payment may have been booked,
+// and suggests a command for retrying. The last argument is that command, which must reuse the idempotency key of the
+// failed request.
+func Unpaid(cmd *cobra.Command, what string, err error, again string) error {
 	if !client.InDoubt(err) {
-		return fmt.Errorf("%s: %w", what, err)
+		return NotDone(cmd, what, err)
 	}
 	f := Explain(err)
 	return &Failure{
 		Code: f.Code, What: "no answer: the payment may or may not have been booked",
 		Why: strings.TrimSpace(f.What + "\n" + f.Why), Next: again + "   (safe to repeat: the payment is booked only once)",
 	}
+}
+
+// CheckPayments is the last argument of [Unpaid] for a payment that can be booked only once even without a key.
+const CheckPayments = "check the account's payments, and repeat the command if this payment is missing"
+
+// NotDone returns err with the prefix what, for an attempt that has changed nothing. If the user has given --key, the
+// attempt may be a retry, so the error warns about earlier attempts unless the cluster has ruled them out.
+func NotDone(cmd *cobra.Command, what string, err error) error {
+	err = fmt.Errorf("%s: %w", what, err)
+	if !cmd.Flags().Changed("key") || client.Settled(err) {
+		return err
+	}
+	f := Explain(err)
+	f.Why = strings.TrimSpace(f.Why + "\nif you have used this --key before, that attempt may have succeeded: keep the key for a retry")
+	return f
 }
 
 // Once returns the --key and --memo flags that a retry needs in order to be recognised as the same payment.

@@ -140,7 +140,7 @@ func FromResult(r fsm.Result) *Error {
 	case core.Outdated:
 		p.WithHint("reload the object to see its current settings, and repeat your change if it is still needed")
 	case core.KeyReused:
-		p.WithHint("use a new %s for each new request", client.HeaderKey)
+		p.WithHint("an earlier request with this %s may have succeeded: check its result before you send a new request", client.HeaderKey)
 	case core.Internal:
 		p.WithHint("an alarm tells the operator about this error; repeating the request will probably fail again")
 	case core.Unsupported:

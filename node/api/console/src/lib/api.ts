@@ -26,7 +26,7 @@ export class Refusal extends Error {
 
   /** decided is true if the rejection is final. After any other error, an earlier attempt may have succeeded. */
   get decided() {
-    return !!this.problem.index && this.problem.code !== "key-reused";
+    return !!this.problem.index;
   }
 
   /** transient is true if a retry may succeed, either at another node or a moment later. */
@@ -132,13 +132,18 @@ export async function retrying<T>(request: () => Promise<T>, mayRetry = (error: 
  */
 export async function change<T>(method: string, path: string, options: Options = {}): Promise<T> {
   const keyed = { key: newKey(), ...options };
+  let inDoubt = false;
+  const mayRetry = (error: Refusal) => {
+    inDoubt ||= error.transient;
+    return error.transient;
+  };
   try {
-    const answer = await retrying(() => ask<T>(method, path, keyed));
+    const answer = await retrying(() => ask<T>(method, path, keyed), mayRetry);
     if (!options.quiet) refresh();
     return answer;
   } catch (error) {
     if (error instanceof Refusal && error.problem.code === "outdated") refresh();
-    if (error instanceof Refusal && !error.transient) throw error;
+    if (error instanceof Refusal && (error.decided || !inDoubt)) throw error;
   }
   throw new Refusal({
     status: 0,
