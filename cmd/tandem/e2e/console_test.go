@@ -425,17 +425,18 @@ func (d *consoleUser) payWhileTheLeaderDies() {
 	if account, _, err := d.lab.api.Account(d.t.Context(), "blue"); err != nil || account.Balance != 519_750_000 {
 		d.t.Errorf("balance %s, %v", account.Balance, err)
 	}
+	d.payDespiteARejectedRetry()
 	d.open("Overview", "Screen")
 	d.sees("cannot survive another node failure", d.home.name+" · Down")
 	d.picture("job failover")
 
 	d.lab.leader().proc.kill()
 	d.open("Accounts", "Screen")
-	d.sees("no quorum, so you cannot make changes", "519.75")
+	d.sees("no quorum, so you cannot make changes", "520.75")
 	for _, m := range d.lab.nodes {
 		if m.proc.running() {
 			m.proc.kill()
 		}
 	}
-	d.sees("This page was last updated at", "519.75")
+	d.sees("This page was last updated at", "520.75")
 }
