@@ -91,7 +91,9 @@ func (o *Object) Describe(d *schema.Description) {
 	}
 	schema.Add(d, 4, "until_moved", &o.UntilMoved, anyText, "Skip the object after this account has moved from VOS3000")
 	schema.Add(d, 5, "keep_lock", &o.KeepLock, schema.Bool, "Neither lock nor unlock the object if it exists")
-	schema.Add(d, 6, "update_only", &o.UpdateOnly, anyTexts, "If the object exists, write only these settings")
+	if o.Entity.Kind != core.SubjectRateTable { // the import of its rates needs all settings
+		schema.Add(d, 6, "update_only", &o.UpdateOnly, anyTexts, "If the object exists, write only these settings")
+	}
 	if o.Entity.Kind == core.SubjectNumberList {
 		schema.Add(d, 7, "replace_groups", &o.ReplaceGroups, anyText,
 			"Replace only the groups whose IDs start with this text")
