@@ -32,5 +32,6 @@ func TestUnknownOutcomes(t *testing.T) {
 	for _, command := range keyed {
 		check(command+" --key earlier", noLeader, true)
 		check(command+" --key earlier", rejected, false)
+		check(command+" --key earlier", `{"code":"key-reused"}`, false)
 	}
 }

@@ -37,7 +37,7 @@ type Attempt struct {
 	Forms    []number.Form
 	Node     core.NodeID // the node that handles the call
 	Identity stir.Grade  // the outcome of STIR/SHAKEN verification
-	OnNet    bool        // the callee is one of our own numbers, so a rule about destinations must name and forbid it
+	OnNet    bool        // the callee is one of our own numbers, so prefixes, ranges and types do not match it
 	Outside  bool        // see [WatchKey]
 	// Scope confines the counters and blacklist entries of the caller to one called number. It is empty unless a carrier
 	// has delivered the call.

@@ -240,7 +240,9 @@ const CheckPayments = "check the account's payments, and repeat the command if t
 // attempt may be a retry, so the error warns about earlier attempts unless the cluster has ruled them out.
 func NotDone(cmd *cobra.Command, what string, err error) error {
 	err = fmt.Errorf("%s: %w", what, err)
-	if !cmd.Flags().Changed("key") || client.Settled(err) {
+	p, rejected := errors.AsType[*client.Problem](err)
+	reused := rejected && p.Code == client.CodeKeyReused // its hint has the warning, and a retry would fail again
+	if !cmd.Flags().Changed("key") || client.Settled(err) || reused {
 		return err
 	}
 	f := Explain(err)
