@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -107,11 +108,14 @@ func (l *lab) balanced(b *books) {
 		}
 	}
 	open := l.transfers()
+	latest := map[uint64]client.CDR{} // by the number of the original CDR
 	for i := range b.cdrs {
 		c := &b.cdrs[i]
 		charged(l.t, c)
-		claim(l.t, open, c, c.ChargeSeq, c.Fee)
-		claim(l.t, open, c, c.CostSeq, c.Cost)
+		was := latest[c.Amends] // an amendment books only the difference, in either direction
+		claim(l.t, open, c, c.ChargeSeq, max(c.Fee-was.Fee, was.Fee-c.Fee))
+		claim(l.t, open, c, c.CostSeq, max(c.Cost-was.Cost, was.Cost-c.Cost))
+		latest[cmp.Or(c.Amends, c.Seq)] = *c
 	}
 	for seq, x := range open {
 		if x.Kind != "payment" && x.Kind != "adjustment" {

@@ -155,7 +155,8 @@ type booking struct {
 func (v *Verdict) charges(ctx context.Context, api *client.Client, cdrs []client.CDR, scope Scope) {
 	f := findings{examined: len(cdrs)}
 	booked, read := map[booking]billing.Amount{}, map[string]bool{"": true}
-	for _, r := range cdrs {
+	latest := map[uint64]*client.CDR{} // by the number of the original CDR
+	for i, r := range cdrs {
 		for _, account := range []string{r.Account, r.Carrier} {
 			if read[account] {
 				continue
@@ -165,10 +166,15 @@ func (v *Verdict) charges(ctx context.Context, api *client.Client, cdrs []client
 				f.report("account %s: %v", account, err)
 			}
 		}
+		was, known := latest[r.Amends] // an amendment books only the difference; its original may be older than the run
+		latest[cmp.Or(r.Amends, r.Seq)] = &cdrs[i]
 		fee, cost := booked[booking{r.Account, r.Seq}], booked[booking{r.Carrier, r.Seq}]
+		if known {
+			fee, cost = fee+was.Fee, cost+was.Cost
+		}
 		if err := local.Charged(r); err != nil && r.OverGrant == 0 {
 			f.report("%v", err)
-		} else if r.Amends == 0 && (fee != r.Fee || cost != r.Cost) {
+		} else if (r.Amends == 0 || known) && (fee != r.Fee || cost != r.Cost) {
 			f.report("CDR %d has the fee %s and the cost %s, but the ledger has booked %s and %s", r.Seq, r.Fee, r.Cost, fee, cost)
 		}
 	}
@@ -183,8 +189,11 @@ func readLedger(ctx context.Context, api *client.Client, id string, scope Scope,
 		if err != nil || t.At.Before(scope.Since) {
 			return err
 		}
-		if t.Kind == "charge" || t.Kind == "cost" {
+		switch amends := t.Kind == "amendment"; {
+		case t.Kind == "charge", t.Kind == "cost", amends && (t.Debit == "customer:"+id || t.Credit == "carrier:"+id):
 			booked[booking{id, t.CDR}] += t.Amount
+		case amends && (t.Credit == "customer:"+id || t.Debit == "carrier:"+id):
+			booked[booking{id, t.CDR}] -= t.Amount
 		}
 		if t.Debit == "customer:"+id || t.Debit == "carrier:"+id {
 			sums[t.Currency] -= t.Amount

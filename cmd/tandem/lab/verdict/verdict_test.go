@@ -1,11 +1,16 @@
 package verdict
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"tandem/billing"
 	"tandem/chaos"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/node/client"
@@ -87,6 +92,63 @@ func TestRecords(t *testing.T) {
 		var v Verdict
 		if v.records(placed, tc.cdrs); v.Kept() != tc.kept {
 			t.Errorf("%s: %v", name, v)
+		}
+	}
+}
+
+// An amendment must book exactly the difference to the CDR that it replaces.
+func TestChargesOfAmendments(t *testing.T) {
+	cent := billing.Amount(10_000)
+	rate := &client.CallRate{First: client.Seconds(time.Second), Next: client.Seconds(time.Second)}
+	var err error
+	if rate.Price, err = billing.ParsePrice("0.60"); err != nil {
+		t.Fatal(err)
+	}
+	cdr := func(seq, amends uint64, seconds int) client.CDR {
+		return client.CDR{
+			Seq: seq, Amends: amends, Account: "acme", Carrier: "telco", Rate: rate, CostRate: rate,
+			Duration: client.Seconds(time.Duration(seconds) * time.Second), Fee: billing.Amount(seconds) * cent, Cost: billing.Amount(seconds) * cent,
+		}
+	}
+	cdrs := []client.CDR{cdr(1, 0, 9), cdr(2, 1, 5), cdr(3, 1, 6)}
+	good := []client.Transfer{
+		{CDR: 1, Kind: "charge", Debit: "customer:acme", Credit: "house:revenue", Amount: 9 * cent},
+		{CDR: 1, Kind: "cost", Debit: "house:cost", Credit: "carrier:telco", Amount: 9 * cent},
+		{CDR: 2, Kind: "amendment", Debit: "house:revenue", Credit: "customer:acme", Amount: 4 * cent},
+		{CDR: 2, Kind: "amendment", Debit: "carrier:telco", Credit: "house:cost", Amount: 4 * cent},
+		{CDR: 3, Kind: "amendment", Debit: "customer:acme", Credit: "house:revenue", Amount: cent},
+		{CDR: 3, Kind: "amendment", Debit: "house:cost", Credit: "carrier:telco", Amount: cent},
+	}
+	kept := func(cdrs []client.CDR, transfers []client.Transfer) bool {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			account, page := ":"+path.Base(path.Dir(r.URL.Path)), client.List[client.Transfer]{}
+			for _, x := range transfers {
+				if x.At.Time = time.Unix(2, 0); strings.HasSuffix(x.Debit, account) || strings.HasSuffix(x.Credit, account) {
+					page.Items = append(page.Items, x)
+				}
+			}
+			if err := json.NewEncoder(w).Encode(page); err != nil {
+				t.Error(err)
+			}
+		}))
+		defer server.Close()
+		api, err := client.New(client.Config{Addrs: []string{server.URL}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var v Verdict
+		v.charges(t.Context(), api, cdrs, Scope{Since: time.Unix(1, 0)})
+		return v.Kept()
+	}
+	if !kept(cdrs, good) {
+		t.Error("correct transfers are rejected")
+	}
+	if !kept(cdrs[1:], good[2:]) {
+		t.Error("the amendments of a CDR from before the run are rejected")
+	}
+	for i, x := range good {
+		if kept(cdrs, slices.Delete(slices.Clone(good), i, i+1)) || kept(cdrs, append(slices.Clone(good), x)) {
+			t.Errorf("%+v may be missing or booked twice", x)
 		}
 	}
 }
