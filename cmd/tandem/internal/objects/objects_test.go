@@ -100,6 +100,7 @@ func TestBadDocuments(t *testing.T) {
 		{"inner table", `from = "00"`, `form = "00"`, "t.toml:30: mapping_gateway.rules.callee_plan[0].form: unknown key"},
 		{"inexact money", "credit = 500", "credit = 123456789012.123456", "t.toml:19: account.credit: must be a string"},
 		{"digits as a number", `["86"]`, "[86]", "routing_gateway.prefixes[0]: must be a string"},
+		{"update_only for a rate table", "[[rate_table]]", "[[rate_table]]\nupdate_only = ['note']", "rate_table.update_only: unknown key"},
 		{"syntax", `id = "in"`, `id = in`, "t.toml:26"},
 	}
 	for _, tt := range tests {
