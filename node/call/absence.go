@@ -19,6 +19,9 @@ import (
 // absentRetry is how often a call that waits for the node's lease checks it again.
 const absentRetry = time.Second
 
+// leasePoll is how often a call with an unsent 200 checks the node's lease. It is short because the caller is waiting.
+const leasePoll = 50 * time.Millisecond
+
 // errAbsent replaces the timeout of a request during which the node was absent.
 var errAbsent = errors.New("the node lost its lease while it waited for the response")
 

@@ -2,9 +2,13 @@ package call
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/media"
 	"tandem/sip"
@@ -87,6 +91,162 @@ func TestAbsenceDoesNotChargeForgedCall(t *testing.T) {
 			t.Errorf("the call ended with %s and costs %s", cdr.Reason, cdr.Fee)
 		}
 	})
+}
+
+// The node loses its lease, or freezes, just after the answer is committed, so it cannot send the 200. The caller must
+// not pay for the time in which it still hears ringing.
+func TestAbsenceBeforeTheAnswerIsSent(t *testing.T) {
+	const brief = time.Second
+	faults := map[string]func(w *world, away time.Duration){
+		"no lease": (*world).absent,
+		"frozen": func(w *world, away time.Duration) {
+			_, err := w.node.control.gather(w.t.Context(), func(*Call) { time.Sleep(away) })
+			w.check(err)
+		},
+	}
+	for name, fault := range faults {
+		for _, away := range []time.Duration{brief, 10 * time.Second, time.Minute} {
+			for _, calleeLeaves := range []bool{false, true} {
+				bubble(t, fmt.Sprint(name, " ", away, " ", calleeLeaves), "10", func(t *testing.T, w *world) {
+					w.caller.call("4420")
+					settle()
+					w.one.says(180, false)
+					settle()
+					w.one.says(200, true)
+					synctest.Wait() // AnswerCall has been proposed
+					if fault(w, away); calleeLeaves {
+						w.one.hangUp()
+					}
+					pause(10 * time.Second)
+					if connected := w.caller.final().Status == 200; connected != (away == brief) {
+						t.Errorf("the caller got %v", w.caller.statuses())
+					}
+					if away == brief && !calleeLeaves {
+						w.caller.sendBye()
+					}
+					w.over()
+					if cdr := w.ledger.lastCDR(t); (cdr.Fee != 0) != (away == brief) || cdr.Cost == 0 {
+						t.Errorf("the call ended with %s, the fee %s and the cost %s", cdr.Reason, cdr.Fee, cdr.Cost)
+					}
+				})
+			}
+		}
+	}
+}
+
+// loseLease takes the node's lease away until the returned function is called. The node still receives messages.
+func (w *world) loseLease() (restore func()) {
+	host := fakeOf(&w.node.control.cfg)
+	host.noLease.Store(true)
+	w.mute(nodeAddr)
+	return func() {
+		w.lose(nil)
+		host.returned.Store(time.Now().UnixNano())
+		host.noLease.Store(false)
+	}
+}
+
+// holdAnswer has the callee answer a call whose 200 waits for the caller's PRACK.
+func (w *world) holdAnswer() {
+	w.caller.call("4420", inviteHeader("Require", "100rel"))
+	settle()
+	w.one.says(183, true)
+	settle()
+	w.one.says(200, true)
+	settle()
+}
+
+// A 200 that has waited for a PRACK needs the lease too, whichever event releases it.
+func TestAbsenceWhileTheAnswerIsHeld(t *testing.T) {
+	for name, c := range map[string]struct {
+		release func(*world)
+		waiver  cdrs.WaiverReason
+	}{
+		"PRACK":        {func(w *world) { w.caller.prack("1") }, cdrs.WaivedOutage},
+		"CANCEL":       {func(w *world) { w.caller.tx.Cancel() }, cdrs.WaivedOutage},
+		"callee's BYE": {func(w *world) { w.one.hangUp() }, cdrs.WaivedUnconnected},
+		"nothing":      {func(*world) {}, cdrs.WaivedUnconnected},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.holdAnswer()
+			restore := w.loseLease()
+			pause(8 * time.Second)
+			c.release(w)
+			pause(time.Minute)
+			restore()
+			w.over()
+			if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Cost == 0 || cdr.Waivers[0].Reason != c.waiver {
+				t.Errorf("the call has the fee %s, the cost %s and the waivers %v", cdr.Fee, cdr.Cost, cdr.Waivers)
+			}
+		})
+	}
+	bubble(t, "the lease returns in time", "10", func(t *testing.T, w *world) {
+		w.holdAnswer()
+		restore := w.loseLease()
+		w.caller.prack("1")
+		pause(time.Second)
+		restore()
+		pause(time.Minute)
+		w.caller.want(100, 183, 200)
+		w.caller.sendBye()
+		w.over()
+	})
+}
+
+// The carrier's cost of an unsent answer stops at the carrier's BYE, even if the end is committed much later.
+func TestCostOfAnUnsentAnswer(t *testing.T) {
+	for _, talk := range []time.Duration{2 * time.Second, ackTime} {
+		bubble(t, talk.String(), "10", func(t *testing.T, w *world) {
+			w.caller.call("4420")
+			settle()
+			w.one.says(200, true)
+			synctest.Wait()
+			restore := w.loseLease()
+			settle()
+			w.ledger.setDeaf(true)
+			pause(talk)
+			w.one.hangUp()
+			pause(5 * time.Minute)
+			w.ledger.setDeaf(false)
+			restore()
+			w.over()
+			if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Unsold.Round(time.Second) != talk {
+				t.Errorf("the fee is %s, and the carrier is paid for %v", cdr.Fee, cdr.Unsold)
+			}
+		})
+	}
+}
+
+// A node that takes a call over after a minute repeats the 200 only if the former owner may never have sent it.
+func TestLateTakeoverOfAnAnswer(t *testing.T) {
+	for name, sent := range map[string]bool{"unsent": false, "sent": true} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			if sent {
+				w.connect()
+				pause(2 * time.Second)
+				w.ledger.must(t, &calls.Beat{})
+			} else {
+				w.answerUnheard()
+			}
+			w.node.stop()
+			var repeated atomic.Bool
+			w.lose(func(_, to netAddrPort, raw []byte) bool {
+				if to.String() == callerAddr && hasPrefix(raw, "SIP/2.0 200") {
+					repeated.Store(true)
+				}
+				return false
+			})
+			if w.restart(time.Minute); repeated.Load() == sent || w.caller.final().Status != 200 {
+				t.Fatalf("the caller got %v; a 200 came from the new owner: %v", w.caller.statuses(), repeated.Load())
+			}
+			pause(10 * time.Second)
+			w.caller.sendBye()
+			w.over()
+			if cdr := w.ledger.lastCDR(t); cdr.Relayed() > 13*time.Second {
+				t.Errorf("the caller pays for %v", cdr.Relayed())
+			}
+		})
+	}
 }
 
 func TestFreezeBeyondTheGrant(t *testing.T) {

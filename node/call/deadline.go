@@ -39,9 +39,9 @@ func (c *Call) advance(now time.Time) {
 }
 
 // deadlines returns all timers of the call, such as those for setup, credit and teardown.
-func (c *Call) deadlines() [26]*deadline {
+func (c *Call) deadlines() [27]*deadline {
 	return [...]*deadline{
-		&c.setup.startBy, &c.setup.answerBy, &c.setup.ackBy, &c.setup.resendAt, &c.hunt.ringBy, &c.hunt.timerC,
+		&c.setup.startBy, &c.setup.answerBy, &c.setup.leaseAt, &c.setup.ackBy, &c.setup.resendAt, &c.hunt.ringBy, &c.hunt.timerC,
 		&c.credit.extendAt, &c.credit.cutAt, &c.credit.muteAt, &c.credit.limitAt, &c.journal.saveAt, &c.journal.releaseBy,
 		&c.teardown.endBy, &c.teardown.byeAt, &c.teardown.forgetAt, &c.liveness.checkAt, &c.liveness.probeAt, &c.takeover.moveAt,
 		&c.legs[media.A].offerAt, &c.legs[media.B].offerAt, &c.steering.followAt, &c.steering.markAt,

@@ -51,13 +51,15 @@ type setup struct {
 	warning    string         // why the INVITE cannot be used (RFC 3261 section 20.43)
 	rejection  core.EndReason // why the state machine has rejected the call
 	answer     *sip.Response  // our 200
+	grant      *calls.Grant   // the result of AnswerCall, until the call is connected
 	unwanted   core.EndReason // set if a header rule rejects the INVITE
 	retryAfter time.Duration  // for a rejection that waits for the commit of EndCall
 	earlyBye   *deferredBye   // a BYE that arrived while AnswerCall was being committed
 	earlyEnd   core.EndReason // why we decided to end the call while AnswerCall was being committed
 
 	startBy  deadline // timeout for committing StartCall
-	answerBy deadline // timeout for committing AnswerCall
+	answerBy deadline // timeout for committing AnswerCall and sending the 200
+	leaseAt  deadline // when a committed answer next checks the node's lease
 	ackBy    deadline // timeout for the caller's ACK
 	resendAt deadline // when to retransmit a reliable 18x
 }
@@ -68,6 +70,12 @@ func (s *setup) advance(now time.Time) {
 		s.commitTimedOut(now)
 	case s.answerBy.passed(now):
 		s.answerTimedOut(now)
+	case s.leaseAt.passed(now):
+		if s.phase == answering {
+			s.startTalking(now)
+		} else {
+			s.releaseAnswerWithLease(now)
+		}
 	case s.resendAt.passed(now):
 		s.retransmit(now)
 	case s.ackBy.passed(now):

@@ -141,6 +141,22 @@ func (s *setup) answered(now time.Time, ev committed) {
 		s.lostAnswer(now, ev.result.Code)
 		return
 	}
+	s.grant = new(ev.result.Grant)
+	s.startTalking(now)
+}
+
+// startTalking connects a call whose answer is committed. A node without a lease cannot send the 200, so it waits for
+// the lease until answerBy. Otherwise the caller would pay for the time in which it still heard ringing.
+func (s *setup) startTalking(now time.Time) {
+	switch {
+	case s.legs[media.A].vacant(): // no caller waits for a 200
+	case now.After(s.answerBy.Time):
+		s.answerTimedOut(now)
+		return
+	case !s.presentFor(0):
+		s.leaseAt.set(now.Add(leasePoll))
+		return
+	}
 	s.answerBy.stop()
 	s.enter(talking)
 	s.count(Answered)
@@ -148,7 +164,8 @@ func (s *setup) answered(now time.Time, ev committed) {
 	s.credit.limit(&s.plan.Candidates[s.hunt.winner.candidate])
 	s.liveness.start(now)
 	s.teardown.detail = "" // the old explanation described the failures of earlier gateways
-	s.credit.setGrant(ev.result.Grant)
+	s.credit.setGrant(*s.grant)
+	s.grant = nil
 	s.connect(now)
 	switch {
 	case s.earlyBye != nil:
@@ -216,8 +233,8 @@ func (s *setup) lostAnswer(now time.Time, code core.Code) {
 	s.teardown.linger(now)
 }
 
-// answerTimedOut runs when AnswerCall did not commit in time. It hangs up on the callee and rejects the caller's
-// INVITE. Nothing is charged (RULES.md, Telling the outside).
+// answerTimedOut runs when AnswerCall did not commit in time, or the node had no lease to send the 200. It hangs up on
+// the callee and rejects the caller's INVITE. Nothing is charged (RULES.md, Telling the outside).
 func (s *setup) answerTimedOut(now time.Time) {
 	if s.phase != answering {
 		return
@@ -226,7 +243,19 @@ func (s *setup) answerTimedOut(now time.Time) {
 	s.count(Unanswerable)
 	s.legs[media.B].sendBye(nil)
 	s.refuse(504, 102, 0)
+	if early := s.earlyBye; early != nil && early.bye.leg == media.B {
+		s.calleeGaveUp(now, early.at)
+		return
+	}
 	s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
+}
+
+// calleeGaveUp ends a call whose answer has timed out, as of the callee's BYE. The carrier's cost then stops at that
+// BYE, and not at the commit of the end, which is late if the cluster has no majority.
+func (s *setup) calleeGaveUp(now, at time.Time) {
+	end := s.teardown.failure(core.ByServer, core.EndCommitTimeout, 504, 102)
+	end.Notified = calls.LegB
+	s.teardown.finish(now, end, at)
 }
 
 // mayReject reports whether the caller can get a failure response, or has got one, that the cluster does not know of.
@@ -251,7 +280,7 @@ func (s *setup) callerCanceled(now time.Time, ev canceled) {
 			SIPStatus: 487, Q850: sip.PeerCause(ev.cancel.Headers),
 		}, now)
 	case talking:
-		s.releaseAnswer(now)
+		s.releaseAnswerWithLease(now)
 	case over:
 		s.announcer.refuse(true)
 	}

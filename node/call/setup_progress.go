@@ -62,7 +62,7 @@ type progress struct {
 	pause   time.Duration
 	until   time.Time
 	held    bool // the 200 waits for the PRACK
-	expired bool // the PRACK never came, so the caller got 504 instead of the 200
+	expired bool // the held 200 was never sent, so the caller got 504 instead
 }
 
 // wantsReliable reports whether the caller gets reliable provisional responses: either it requires them, or it supports
@@ -121,10 +121,8 @@ func (s *setup) retransmit(now time.Time) {
 		}
 		s.resendAt.set(now.Add(p.pause))
 		s.do(respond{s.tx, p.out})
-	case p.held: // the caller never received the 200, so the call is waived if its budget allows
-		p.held, p.expired, s.final = false, true, false
-		s.refuse(504, 102, 0)
-		s.legs[media.A].End()
+	case p.held:
+		s.withdrawAnswer()
 		s.teardown.fail(now, core.EndTimeout, 504, 102)
 	default:
 		s.hunt.cancelPending()
@@ -152,7 +150,7 @@ func (s *setup) prack(now time.Time, ev request) {
 	s.answerPrack(now, ev)
 	switch {
 	case p.held:
-		s.releaseAnswer(now)
+		s.releaseAnswerWithLease(now)
 	case len(p.queue) > 0 && !s.final:
 		next := p.queue[0]
 		p.queue = p.queue[1:]
@@ -181,16 +179,41 @@ func (s *setup) answerPrack(now time.Time, ev request) {
 }
 
 // releaseAnswer sends the 200 that was waiting for a PRACK. It is also called when the call ends or the caller gives
-// up, because neither side can send a BYE before the 200.
-func (s *setup) releaseAnswer(now time.Time) {
+// up, because neither side can send a BYE before the 200. A node without a lease cannot send the 200. It withdraws the
+// answer and returns false, and the call must then be ended.
+func (s *setup) releaseAnswer(now time.Time) bool {
 	p := &s.progress
 	if !p.held {
-		return
+		return true
+	}
+	if !s.presentFor(0) {
+		s.withdrawAnswer()
+		return false
 	}
 	p.held, p.out = false, nil
 	s.resendAt.stop()
 	s.sendAnswer(now)
 	s.forget()
+	return true
+}
+
+// releaseAnswerWithLease is like releaseAnswer for a call that continues. It waits for the node's lease for up to
+// CommitWait, and then ends the call as our own fault.
+func (s *setup) releaseAnswerWithLease(now time.Time) {
+	p := &s.progress
+	if p.held && !s.presentFor(0) && now.Before(p.until) {
+		p.until = sooner(p.until, now.Add(s.kit.cfg.CommitWait))
+		s.leaseAt.set(now.Add(leasePoll))
+	} else if !s.releaseAnswer(now) {
+		s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
+	}
+}
+
+// withdrawAnswer sends the caller 504 instead of a held 200. The call is then waived if its budget allows.
+func (s *setup) withdrawAnswer() {
+	s.progress.held, s.progress.expired, s.final = false, true, false
+	s.refuse(504, 102, 0)
+	s.legs[media.A].End()
 }
 
 // answerWaits reports whether the 200 has to wait for the PRACK of a 18x with SDP (RFC 3262 section 3).

@@ -2,6 +2,7 @@ package call
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,12 +39,12 @@ func (p *phone) prack(rseq string, answer ...string) *sip.Response {
 	for _, body := range answer {
 		req.SetBody(sipbody.SDP, []byte(body))
 	}
-	var got *sip.Response
-	if _, err := p.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, _ error) { got = res }); err != nil {
+	var got atomic.Pointer[sip.Response]
+	if _, err := p.Endpoint.Request(req, sip.Options{}, func(res *sip.Response, _ error) { got.Store(res) }); err != nil {
 		p.t.Fatal(err)
 	}
 	settle()
-	return got
+	return got.Load()
 }
 
 func TestPrackToCallee(t *testing.T) {

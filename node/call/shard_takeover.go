@@ -109,7 +109,7 @@ func (s *shard) addOrphan(ev orphaned) *entry {
 // because their TCP ports may belong to newer calls by now.
 func (s *shard) restore(call *Call, rec *calls.Call, at core.Time, ended calls.Legs, orphan bool) {
 	var invite *sip.InviteState
-	if ended&calls.LegA == 0 && call.takeover.mayWait(rec, at) {
+	if ended&calls.LegA == 0 && call.takeover.mayWait(rec, at, orphan) {
 		var err error
 		invite = &call.setup.invite
 		if call.setup.tx, err = call.legs[media.A].facing(invite.Source.Addr).endpoint.Load().Restore(*invite); err != nil {

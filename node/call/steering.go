@@ -77,7 +77,7 @@ func (st *steering) follow(now time.Time) {
 		st.orders = &ordersDone{} // the relay numbers the packets itself, so the numbers must be committed
 	}
 	if st.orders == nil || st.phase != hunting && st.phase != talking {
-		return // setup.answered calls follow again once the answer is committed
+		return // setup.startTalking calls follow again once the answer is committed
 	}
 	rec, ok := st.kit.cfg.Records.Call(st.id)
 	if !ok || rec.Owner != st.kit.cfg.Node || len(st.orders.referring) > 0 { // a REFER gets its response first

@@ -227,12 +227,21 @@ func announcedStreams(rec *calls.Call) ([]media.StreamState, error) {
 	return append([]media.StreamState{{State: media.State{Port: r.Ports}}}, r.Secondary...), nil
 }
 
-// mayWait reports whether the caller may still be waiting for a final response.
-func (tk *takeover) mayWait(rec *calls.Call, at core.Time) bool {
+// longestWait is how long a caller is assumed to wait for a final response (Timer C, RFC 3261 section 16.6).
+const longestWait = 3 * time.Minute
+
+// mayWait reports whether the caller may still be waiting for a final response. A caller that has received the 200
+// expects no copy after ackTime. A later 200 is therefore sent only if the former owner may never have sent one, because
+// no heartbeat has confirmed the call since its answer. The record of an orphan does not show that.
+func (tk *takeover) mayWait(rec *calls.Call, at core.Time, orphan bool) bool {
 	if rec.Controlled().Vacant == calls.LegA {
 		return false
 	}
-	return rec.State != calls.CallAnswered || !tk.legs[media.A].Acked() && at.Sub(rec.Answered) < ackTime
+	wait := ackTime
+	if !orphan && rec.Takeover.At != 0 && rec.Alive.Sub(rec.Answered) < calls.BeatEvery {
+		wait = longestWait
+	}
+	return rec.State != calls.CallAnswered || !tk.legs[media.A].Acked() && at.Sub(rec.Answered) < wait
 }
 
 // ackAgain is how long a new owner waits for the ACK after resending the 200. In this time the 200 is sent four times

@@ -86,12 +86,17 @@ func (td *teardown) failWith(now time.Time, o verdict.Outcome) {
 }
 
 func (td *teardown) failBy(now time.Time, by core.Party, reason core.EndReason, status int, cause uint8) {
+	td.finish(now, td.failure(by, reason, status, cause), now)
+}
+
+// failure builds the EndCall command for a call that was not answered.
+func (td *teardown) failure(by core.Party, reason core.EndReason, status int, cause uint8) *calls.EndCall {
 	status, cause = verdict.Mapped(&td.plan.Profile, status, cause)
 	cause = cmp.Or(cause, sip.CauseOf(status))
-	td.finish(now, &calls.EndCall{
+	return &calls.EndCall{
 		How: calls.EndDecision, Reason: reason, By: by,
 		SIPStatus: uint16(status), Q850: cause, Relayed: td.carry.Failure(td.hunt.best.Response, status, cause), // what the caller receives
-	}, now)
+	}
 }
 
 // abandon ends an unanswered call with the given SIP status, and counts it in the statistics as failed.
@@ -307,9 +312,12 @@ func (td *teardown) bye(now time.Time, ev request) {
 	case talking:
 		td.hungUp(now, ev, later(now.Add(-ev.req.Waited), td.credit.answeredAt))
 	case ending:
-		if td.end.How == calls.EndDecision && td.setup.connected && !td.outboxed {
+		switch {
+		case td.end.How == calls.EndDecision && td.setup.connected && !td.outboxed:
 			// Commit the peer's BYE instead of our own pending hang-up: a BYE stays valid after a node failover.
 			td.hungUp(now, ev, now)
+		case td.end.Reason == core.EndCommitTimeout && td.end.Notified == 0 && ev.leg == media.B:
+			td.setup.calleeGaveUp(now, now)
 		}
 	}
 }
@@ -321,8 +329,10 @@ func (td *teardown) hungUp(now time.Time, ev request, since time.Time) {
 	switch {
 	case ev.leg == media.B && td.end != nil && td.end.Reason == core.EndUnacknowledged:
 	case ev.leg == media.B && td.phase == talking && td.setup.mayBeForged():
-		td.setup.releaseAnswer(now)
 		td.deferred = &deferredBye{ev, since}
+		if !td.setup.releaseAnswer(now) {
+			td.resumeBye(now) // no ACK can come
+		}
 	default:
 		td.journal.dropQueued(core.KindEndCall)
 		td.endByBye(now, ev, since)
@@ -407,7 +417,7 @@ func (td *teardown) endedElsewhere(now time.Time) {
 	switch td.phase {
 	case answering:
 		// Wait for the result of AnswerCall. If the answer was committed first, the call is charged and the caller gets
-		// a 200 followed by a BYE. Otherwise the caller gets a rejection.
+		// a 200 followed by a BYE, unless the node has no lease. Otherwise the caller gets a rejection.
 		td.setup.earlyEnd = core.EndOperator
 		return
 	case hunting:
