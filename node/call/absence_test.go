@@ -10,6 +10,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/media"
 	"tandem/sip"
 )
@@ -158,6 +159,8 @@ func (w *world) holdAnswer() {
 
 // A 200 that has waited for a PRACK needs the lease too, whichever event releases it.
 func TestAbsenceWhileTheAnswerIsHeld(t *testing.T) {
+	// On a real clock, no check of the lease falls exactly on the end of the wait.
+	betweenPolls := func(cfg *Config) { cfg.CommitWait = defaultCommitWait + leasePoll/2 }
 	for name, c := range map[string]struct {
 		release func(*world)
 		waiver  cdrs.WaiverReason
@@ -167,18 +170,29 @@ func TestAbsenceWhileTheAnswerIsHeld(t *testing.T) {
 		"callee's BYE": {func(w *world) { w.one.hangUp() }, cdrs.WaivedUnconnected},
 		"nothing":      {func(*world) {}, cdrs.WaivedUnconnected},
 	} {
-		bubble(t, name, "10", func(t *testing.T, w *world) {
-			w.holdAnswer()
-			restore := w.loseLease()
-			pause(8 * time.Second)
-			c.release(w)
-			pause(time.Minute)
-			restore()
-			w.over()
-			if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Cost == 0 || cdr.Waivers[0].Reason != c.waiver {
-				t.Errorf("the call has the fee %s, the cost %s and the waivers %v", cdr.Fee, cdr.Cost, cdr.Waivers)
+		// The 183 is retransmitted after 1.5 s, 3.5 s and 7.5 s, so only the shorter delay lets that timer run in the wait.
+		for _, delay := range []time.Duration{time.Second, 8 * time.Second} {
+			for _, calleeLeaves := range []bool{false, true} {
+				bubble(t, fmt.Sprint(name, " ", delay, " ", calleeLeaves), "10", func(t *testing.T, w *world) {
+					w.holdAnswer()
+					restore := w.loseLease()
+					w.ledger.setDeaf(true)
+					pause(delay)
+					c.release(w)
+					if pause(40 * time.Second); calleeLeaves {
+						w.one.hangUp()
+					}
+					pause(20 * time.Second)
+					w.ledger.setDeaf(false)
+					restore()
+					w.drainBox()
+					w.over()
+					if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Cost == 0 || cdr.Waivers[0].Reason != c.waiver {
+						t.Errorf("the call has the fee %s, the cost %s and the waivers %v", cdr.Fee, cdr.Cost, cdr.Waivers)
+					}
+				}, betweenPolls)
 			}
-		})
+		}
 	}
 	bubble(t, "the lease returns in time", "10", func(t *testing.T, w *world) {
 		w.holdAnswer()
@@ -196,25 +210,54 @@ func TestAbsenceWhileTheAnswerIsHeld(t *testing.T) {
 // The carrier's cost of an unsent answer stops at the carrier's BYE, even if the end is committed much later.
 func TestCostOfAnUnsentAnswer(t *testing.T) {
 	for _, talk := range []time.Duration{2 * time.Second, ackTime} {
-		bubble(t, talk.String(), "10", func(t *testing.T, w *world) {
-			w.caller.call("4420")
-			settle()
-			w.one.says(200, true)
-			synctest.Wait()
-			restore := w.loseLease()
-			settle()
-			w.ledger.setDeaf(true)
-			pause(talk)
-			w.one.hangUp()
-			pause(5 * time.Minute)
-			w.ledger.setDeaf(false)
-			restore()
-			w.over()
-			if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Unsold.Round(time.Second) != talk {
-				t.Errorf("the fee is %s, and the carrier is paid for %v", cdr.Fee, cdr.Unsold)
-			}
-		})
+		for _, callerLeaves := range []bool{false, true} {
+			bubble(t, fmt.Sprint(talk, " ", callerLeaves), "10", func(t *testing.T, w *world) {
+				w.caller.call("4420")
+				settle()
+				w.one.says(180, false)
+				settle()
+				w.one.says(200, true)
+				synctest.Wait()
+				restore := w.loseLease()
+				settle()
+				if w.ledger.setDeaf(true); callerLeaves {
+					early, err := sip.NewClientDialog(w.caller.out, w.caller.final())
+					w.check(err)
+					_, err = w.caller.Endpoint.Request(early.Request(sip.BYE), sip.Options{}, func(*sip.Response, error) {})
+					w.check(err)
+				}
+				pause(talk)
+				w.one.hangUp()
+				pause(5 * time.Minute)
+				w.ledger.setDeaf(false)
+				restore()
+				w.over()
+				if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Unsold.Round(time.Second) != talk {
+					t.Errorf("the fee is %s, and the carrier is paid for %v", cdr.Fee, cdr.Unsold)
+				}
+			})
+		}
 	}
+}
+
+// The grant of an answer is already old when the lease returns, so money that has arrived meanwhile must extend it.
+func TestTopUpWhileTheAnswerWaits(t *testing.T) {
+	bubble(t, "", "0.10", func(t *testing.T, w *world) {
+		w.caller.call("4420")
+		settle()
+		w.one.says(200, true)
+		synctest.Wait()
+		restore := w.loseLease()
+		settle()
+		w.ledger.must(t, &ledger.TopUp{Account: "c1", Amount: 1_000_000})
+		settle()
+		restore()
+		if pause(time.Minute); w.one.count(sip.BYE) != 0 {
+			t.Fatal("the call was cut although the account has money")
+		}
+		w.caller.sendBye()
+		w.over()
+	})
 }
 
 // A node that takes a call over after a minute repeats the 200 only if the former owner may never have sent it.

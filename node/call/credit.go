@@ -205,7 +205,13 @@ func (cr *credit) grantOver() {
 // All calls of the account are notified at once, so each delays its retry by up to fundedSpread to avoid a burst of
 // commits. The delay is shorter if the call's talk time is about to run out.
 func (cr *credit) funded(now time.Time, account string) {
-	if cr.phase != talking || !cr.last || cr.plan.Account != account {
+	if cr.plan.Account != account {
+		return
+	}
+	if cr.phase == answering { // the first grant may be older than the money; see [setup.startTalking]
+		cr.toppedUp = true
+	}
+	if cr.phase != talking || !cr.last {
 		return
 	}
 	cr.last, cr.toppedUp = false, true

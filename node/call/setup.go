@@ -55,6 +55,7 @@ type setup struct {
 	unwanted   core.EndReason // set if a header rule rejects the INVITE
 	retryAfter time.Duration  // for a rejection that waits for the commit of EndCall
 	earlyBye   *deferredBye   // a BYE that arrived while AnswerCall was being committed
+	calleeLeft time.Time      // when the callee sent such a BYE, which may have followed the caller's
 	earlyEnd   core.EndReason // why we decided to end the call while AnswerCall was being committed
 
 	startBy  deadline // timeout for committing StartCall

@@ -167,6 +167,9 @@ func (s *setup) startTalking(now time.Time) {
 	s.credit.setGrant(*s.grant)
 	s.grant = nil
 	s.connect(now)
+	if s.credit.toppedUp {
+		s.credit.funded(now, s.plan.Account)
+	}
 	switch {
 	case s.earlyBye != nil:
 		s.teardown.hungUp(now, s.earlyBye.bye, s.earlyBye.at)
@@ -243,8 +246,8 @@ func (s *setup) answerTimedOut(now time.Time) {
 	s.count(Unanswerable)
 	s.legs[media.B].sendBye(nil)
 	s.refuse(504, 102, 0)
-	if early := s.earlyBye; early != nil && early.bye.leg == media.B {
-		s.calleeGaveUp(now, early.at)
+	if !s.calleeLeft.IsZero() {
+		s.calleeGaveUp(now, s.calleeLeft)
 		return
 	}
 	s.teardown.fail(now, core.EndCommitTimeout, 504, 102)

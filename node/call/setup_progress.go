@@ -203,6 +203,7 @@ func (s *setup) releaseAnswerWithLease(now time.Time) {
 	p := &s.progress
 	if p.held && !s.presentFor(0) && now.Before(p.until) {
 		p.until = sooner(p.until, now.Add(s.kit.cfg.CommitWait))
+		s.resendAt.stop() // otherwise it would end the wait, and blame the caller for a missing PRACK
 		s.leaseAt.set(now.Add(leasePoll))
 	} else if !s.releaseAnswer(now) {
 		s.teardown.fail(now, core.EndCommitTimeout, 504, 102)

@@ -163,13 +163,13 @@ func (s *story) happen(at time.Duration) {
 }
 
 // drainBox commits the contents of the outbox, as the real outbox does when there is a leader.
-func (s *story) drainBox() {
-	s.ledger.mu.Lock()
-	box := s.ledger.box
-	s.ledger.box = nil
-	s.ledger.mu.Unlock()
+func (w *world) drainBox() {
+	w.ledger.mu.Lock()
+	box := w.ledger.box
+	w.ledger.box = nil
+	w.ledger.mu.Unlock()
 	for _, body := range box {
-		s.ledger.apply(body, time.Now())
+		w.ledger.apply(body, time.Now())
 	}
 }
 

@@ -52,8 +52,8 @@ var unsaved = map[string]string{
 		media claimed rings rtp codec callerCodec
 		media.stream ports
 		media.secondary ports
-		setup ackBy ackProbed answer answerBy earlyBye earlyEnd grant invite late leaseAt offer pass progress rejection resendAt
-		setup retryAfter settled18x startBy tx unwanted warning`,
+		setup ackBy ackProbed answer answerBy calleeLeft earlyBye earlyEnd grant invite late leaseAt offer pass progress
+		setup rejection resendAt retryAfter settled18x startBy tx unwanted warning`,
 	"is work in progress, which a peer's retransmission or the record starts again": `
 		. actions asks
 		credit cutDue muted shortened toppedUp
