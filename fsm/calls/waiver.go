@@ -111,7 +111,7 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		e.partnerLost = e.at
 	case c.Answered == 0:
 		e.open = s.leaveOpen(c, b)
-	case decided && e.reason == core.EndCommitTimeout: // we had already sent the caller a 504
+	case e.reason == core.EndCommitTimeout: // we had already sent the caller a 504
 		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
 	case decided && e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0:
 		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedUnacknowledged)

@@ -240,24 +240,111 @@ func TestCostOfAnUnsentAnswer(t *testing.T) {
 	}
 }
 
-// The grant of an answer is already old when the lease returns, so money that has arrived meanwhile must extend it.
-func TestTopUpWhileTheAnswerWaits(t *testing.T) {
-	bubble(t, "", "0.10", func(t *testing.T, w *world) {
-		w.caller.call("4420")
+// A BYE that follows the timeout of a held 200 is stored and answered, and releases the callee, even without a majority.
+func TestByeAfterAWithdrawnAnswer(t *testing.T) {
+	for _, side := range []media.Side{media.A, media.B} {
+		bubble(t, partyName(side), "10", func(t *testing.T, w *world) {
+			w.holdAnswer()
+			fakeOf(&w.node.control.cfg).noLease.Store(true)
+			w.ledger.setDeaf(true)
+			w.lose(func(_, _ netAddrPort, raw []byte) bool { return hasPrefix(raw, "SIP/2.0 504") })
+			w.caller.prack("1")
+			pause(10 * time.Second)
+			leaving := [...]*phone{media.A: w.caller, media.B: w.one}[side]
+			leaving.sendBye()
+			left := time.Now()
+			if pause(10 * time.Second); leaving.byeStatus() != 200 || side == media.A && w.one.count(sip.BYE) == 0 {
+				t.Errorf("the BYE got %d, and the callee got %d BYEs", leaving.byeStatus(), w.one.count(sip.BYE))
+			}
+			w.ledger.mu.Lock()
+			stored := w.ledger.box
+			w.ledger.mu.Unlock()
+			if len(stored) != 1 {
+				t.Fatalf("%d commands in the outbox, want the BYE", len(stored))
+			}
+			w.ledger.apply(stored[0], left)
+			w.ledger.setDeaf(false)
+			fakeOf(&w.node.control.cfg).noLease.Store(false)
+			w.over()
+			if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.Unsold.Round(time.Second) != 10*time.Second || cdr.Waivers[0].Reason != cdrs.WaivedOutage {
+				t.Errorf("the fee is %s, the waivers are %v, and the carrier is paid for %v", cdr.Fee, cdr.Waivers, cdr.Unsold)
+			}
+		})
+	}
+}
+
+// The wait for a PRACK can end, and a CANCEL can arrive, after the callee's 200 but before the call is connected.
+func TestPrackIsMissingWhileTheAnswerWaits(t *testing.T) {
+	answerAfter := func(w *world, ringing time.Duration) (restore func()) {
+		w.caller.call("4420", inviteHeader("Require", "100rel"))
 		settle()
+		w.one.says(183, true)
+		pause(ringing)
 		w.one.says(200, true)
 		synctest.Wait()
-		restore := w.loseLease()
-		settle()
-		w.ledger.must(t, &ledger.TopUp{Account: "c1", Amount: 1_000_000})
+		return w.loseLease()
+	}
+	for _, away := range []time.Duration{3500 * time.Millisecond, 10 * time.Second} {
+		bubble(t, away.String(), "10", func(t *testing.T, w *world) {
+			restore := answerAfter(w, 29*time.Second)
+			pause(away)
+			restore()
+			w.over()
+			if cdr := w.ledger.lastCDR(t); w.caller.final().Status != 504 || cdr.Fee != 0 || cdr.Cost == 0 {
+				t.Errorf("the caller got %v; the fee is %s and the cost %s", w.caller.statuses(), cdr.Fee, cdr.Cost)
+			}
+		})
+	}
+	bubble(t, "CANCEL", "10", func(t *testing.T, w *world) {
+		restore := answerAfter(w, time.Second)
+		w.caller.tx.Cancel()
 		settle()
 		restore()
-		if pause(time.Minute); w.one.count(sip.BYE) != 0 {
-			t.Fatal("the call was cut although the account has money")
+		if pause(time.Second); w.caller.final().Status != 200 {
+			t.Errorf("the caller got %v", w.caller.statuses())
 		}
-		w.caller.sendBye()
+		w.caller.hangUp()
 		w.over()
 	})
+}
+
+// The first grant of a call is made at its start, so money that arrives before the call is connected must extend it.
+func TestTopUpBeforeTheCallIsConnected(t *testing.T) {
+	topUp := func(w *world) {
+		settle()
+		w.ledger.must(w.t, &ledger.TopUp{Account: "c1", Amount: 1_000_000})
+		settle()
+	}
+	for name, answer := range map[string]func(*world){
+		"ringing": func(w *world) {
+			topUp(w)
+			w.one.says(200, true)
+		},
+		"ringing on the former owner": func(w *world) {
+			topUp(w)
+			w.restart(time.Second)
+			w.one.says(200, true)
+		},
+		"waiting for the lease": func(w *world) {
+			w.one.says(200, true)
+			synctest.Wait()
+			defer w.loseLease()()
+			topUp(w)
+		},
+	} {
+		bubble(t, name, "0.10", func(t *testing.T, w *world) {
+			w.caller.call("4420")
+			settle()
+			w.one.says(180, false)
+			pause(time.Second)
+			answer(w)
+			if pause(time.Minute); w.caller.final().Status != 200 || w.one.count(sip.BYE) != 0 {
+				t.Fatalf("the caller got %v, and the callee %d BYEs", w.caller.statuses(), w.one.count(sip.BYE))
+			}
+			w.caller.sendBye()
+			w.over()
+		})
+	}
 }
 
 // A node that takes a call over after a minute repeats the 200 only if the former owner may never have sent it.

@@ -208,7 +208,7 @@ func (cr *credit) funded(now time.Time, account string) {
 	if cr.plan.Account != account {
 		return
 	}
-	if cr.phase == answering { // the first grant may be older than the money; see [setup.startTalking]
+	if cr.phase < talking { // the first grant may be older than the money; see [setup.startTalking]
 		cr.toppedUp = true
 	}
 	if cr.phase != talking || !cr.last {

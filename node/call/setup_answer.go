@@ -167,7 +167,8 @@ func (s *setup) startTalking(now time.Time) {
 	s.credit.setGrant(*s.grant)
 	s.grant = nil
 	s.connect(now)
-	if s.credit.toppedUp {
+	// After a takeover, only the former owner may know of a top-up. A call that was granted no talk time ends at once.
+	if (s.credit.toppedUp || s.epoch != firstEpoch) && s.credit.grant.For > 0 {
 		s.credit.funded(now, s.plan.Account)
 	}
 	switch {
@@ -175,6 +176,8 @@ func (s *setup) startTalking(now time.Time) {
 		s.teardown.hungUp(now, s.earlyBye.bye, s.earlyBye.at)
 	case s.earlyEnd != 0:
 		s.teardown.decide(now, s.earlyEnd)
+	case s.teardown.canceled:
+		s.releaseAnswerWithLease(now)
 	}
 	s.earlyBye = nil
 	if s.takeover.displaced != nil && s.legs[media.A].vacant() {
@@ -251,6 +254,23 @@ func (s *setup) answerTimedOut(now time.Time) {
 		return
 	}
 	s.teardown.fail(now, core.EndCommitTimeout, 504, 102)
+}
+
+// byeAfterTimeout handles a BYE that arrives while the end of a call whose answer has timed out is being committed.
+// The end keeps its reason, because that reason waives the call as our own fault.
+func (s *setup) byeAfterTimeout(now time.Time, ev request) {
+	switch td := &s.teardown; {
+	case td.end.How != calls.EndDecision || td.end.Notified != 0:
+	case s.connected: // the 200 was held, so the callee has its ACK and no BYE yet
+		td.byeHeard = true
+		s.legs[media.B].sendBye(nil)
+		end := td.failure(core.ByCaller+core.Party(ev.leg), core.EndCommitTimeout, 504, 102)
+		end.How = calls.EndFact
+		td.journal.dropQueued(core.KindEndCall)
+		td.finish(now, end, now)
+	case ev.leg == media.B:
+		s.calleeGaveUp(now, now)
+	}
 }
 
 // calleeGaveUp ends a call whose answer has timed out, as of the callee's BYE. The carrier's cost then stops at that

@@ -121,6 +121,8 @@ func (s *setup) retransmit(now time.Time) {
 		}
 		s.resendAt.set(now.Add(p.pause))
 		s.do(respond{s.tx, p.out})
+	case s.phase == answering: // the answer may be committed already, so the call must end in a way that waives it
+		s.resendAt.set(now.Add(leasePoll))
 	case p.held:
 		s.withdrawAnswer()
 		s.teardown.fail(now, core.EndTimeout, 504, 102)

@@ -316,10 +316,8 @@ func (td *teardown) bye(now time.Time, ev request) {
 		td.hungUp(now, ev, later(now.Add(-ev.req.Waited), td.credit.answeredAt))
 	case ending:
 		switch {
-		case td.end.Reason == core.EndCommitTimeout: // the reason must stay, because it waives the call as our own fault
-			if ev.leg == media.B && td.end.Notified == 0 {
-				td.setup.calleeGaveUp(now, now)
-			}
+		case td.end.Reason == core.EndCommitTimeout:
+			td.setup.byeAfterTimeout(now, ev)
 		case td.end.How == calls.EndDecision && td.setup.connected && !td.outboxed:
 			// Commit the peer's BYE instead of our own pending hang-up: a BYE stays valid after a node failover.
 			td.hungUp(now, ev, now)
