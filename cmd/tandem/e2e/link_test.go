@@ -177,6 +177,7 @@ func (f *voices) checkTalkTimes() {
 			final[r.SIPCallIDA] = r
 		}
 	}
+	const shortestOutage = 3 * time.Second          // shorter pauses are charged (RULES.md, rule 3)
 	tolerance := length(2*time.Second, time.Second) // the short run shares the machine with other tests
 	var worst time.Duration
 	for _, o := range f.outcomes {
@@ -185,10 +186,17 @@ func (f *voices) checkTalkTimes() {
 		}
 		r, talk := final[o.CallID], o.Talk
 		// The caller sends and listens until its BYE is answered, so the pause can extend beyond the end of the talk time.
-		if pause := max(o.RTP.LongestGap, o.Gap()); r.Unrelayed > 0 || pause >= 3*time.Second { // shorter pauses are charged (RULES.md, rule 3)
+		if pause := max(o.RTP.LongestGap, o.Gap()); r.Unrelayed > 0 || pause >= shortestOutage {
 			talk = min(talk, max(talk, o.RTP.Last.Sub(o.RTP.First))-pause)
 		}
-		off := ((r.Duration - r.Unrelayed).Duration() - talk).Abs()
+		// A call is charged from the callee's answer (RULES.md, rule 3), but the caller's 200 waits for a commit, which
+		// may wait for an election. Like any other pause, that wait may be charged only if it is short.
+		wait := o.Start.Add(o.Setup).Sub(f.legs[o.Callee].Answered)
+		if wait >= shortestOutage {
+			wait = 0
+		}
+		charged := (r.Duration - r.Unrelayed).Duration()
+		off := max(talk-charged, charged-talk-wait)
 		if worst = max(worst, off); off > tolerance {
 			f.t.Errorf("%v with voice, but the CDR has %v of which %v are not charged: %+v", talk, r.Duration, r.Unrelayed, o)
 		}
