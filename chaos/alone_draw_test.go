@@ -149,7 +149,7 @@ func (a *alone) callStep() {
 			by = core.ByServer
 		}
 		a.from(node, &calls.EndCall{
-			Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts,
+			Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts, Unheard: n%2 == 0,
 			Reason: oneOf(a, core.EndNormal, core.EndReaped, core.EndUnacknowledged), Idle: oneOf(a, 0, time.Second, time.Hour), Resumed: oneOf(a, 0, time.Minute),
 		})
 		if oneOf(a, true, false, false) {

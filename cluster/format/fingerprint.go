@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "2fdacfab27d7"
+const Fingerprint = "48adf429a1c5"

@@ -50,6 +50,7 @@ type EndCall struct {
 	Interrupted Interruption  // the latest interruption, if any
 	Accepted    bool          // the caller acknowledged the answer and hung up, and had not tried to cancel the call
 	NoMedia     bool          // the call was answered, but never had usable media
+	Unheard     bool          // the caller has sent nothing since this owner adopted the answered call
 	Candidate   uint8         // the route of the last attempt, if the call is unanswered or How is EndLeg
 	Replaced    bool          // for EndLeg: the switch has dialled another leg since
 }
@@ -79,6 +80,7 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 6, &b.Replaced, (*wire.Codec).Bool)
 	wire.Add(&x, 7, &b.Interrupted, core.WireEach[Interruption])
 	wire.Add(&x, 8, &b.NoMedia, (*wire.Codec).Bool)
+	wire.Add(&x, 9, &b.Unheard, (*wire.Codec).Bool)
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	wire.Add(&x, 42, &b.Relayed, wireRelayed)
 	x.End()

@@ -124,7 +124,7 @@ const BeatEvery = time.Second
 
 // Beat is a node's heartbeat. It confirms that the node's calls are still alive.
 type Beat struct {
-	Silent []core.CallID // calls of this node whose RTP has stopped in both directions
+	Silent []core.CallID // calls of this node whose RTP has stopped in both directions, or whose 200 has no ACK yet
 	// Revived lists calls that count as silent (see [State.SilentCalls]) and that the node has heard from. It is not
 	// enough to leave such a call out of Silent: the node also leaves out calls that it is ending or has not yet adopted.
 	Revived []core.CallID

@@ -132,6 +132,19 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		}
 		s.charger.endAtTakeover(tx, c, e, max(at, c.Answered))
 	}
+	if b.Unheard && b.Epoch == c.Epoch && s.mayHaveLostAnswer(c, e.at) {
+		s.charger.waive(tx, c, e, cdrs.WaivedOutage, 0, c.relayed(e.at))
+		e.at, e.unsold, e.estimated = c.Answered, e.unsold+e.at.Sub(c.Answered), true
+	}
+}
+
+// mayHaveLostAnswer reports whether a takeover may have kept the 200 from the caller of a call that ends at the given
+// time. That is the case if the call has moved once since its answer, and was not confirmed before. A confirmation
+// right after the answer proves nothing: a heartbeat may have been under way, or the callee's RTP may have caused it.
+func (s *State) mayHaveLostAnswer(c *Call, at core.Time) bool {
+	n := len(c.Owners)
+	movedOnce := n > 1 && c.Owners[n-2].Since <= c.Answered && c.Answered <= c.Takeover.At
+	return c.Answered != 0 && at > c.Answered && movedOnce && c.Takeover.recent(at) && s.alive(c).Sub(c.Answered) < BeatEvery
 }
 
 // carrierSide returns the party whose leg we pay for. The supplier of a DID is the caller.

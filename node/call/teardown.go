@@ -133,6 +133,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		td.explainSilence(&stats)
 	}
 	end.NoMedia = td.setup.progress.expired || td.lacksMedia(end, since.Sub(td.credit.answeredAt))
+	end.Unheard = td.liveness.lacksCaller()
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since
