@@ -324,7 +324,6 @@ var commands = map[string]func(*story, words) core.Body{
 			How:    map[string]calls.EndKind{"fact": calls.EndFact, "decision": calls.EndDecision, "void": calls.EndVoid, "leg": calls.EndLeg}[w.text("how", "fact")],
 			Reason: reason(w.text("reason", "normal")), Attempts: w.attempts(), Candidate: uint8(w.number("candidate", 0)),
 			Idle: w.duration("idle"), Resumed: w.duration("resumed"), Accepted: w.number("accepted", 0) == 1,
-			Unheard:  w.number("unheard", 0) == 1,
 			Notified: map[string]calls.Legs{"a": calls.LegA, "b": calls.LegB, "both": calls.LegA | calls.LegB}[w.text("notified", "")],
 		}
 	},
