@@ -84,7 +84,7 @@ func (a *alone) reportStep() {
 		})
 	case 0:
 		newest := func() []core.CallID { return a.calls[max(0, len(a.calls)-a.rng.IntN(4)):] }
-		a.do(&calls.Beat{Silent: newest(), Revived: newest(), Unreachable: oneOf(a, nil, []string{"main"})})
+		a.do(&calls.Beat{Silent: newest(), Revived: newest(), Acknowledged: newest(), Unreachable: oneOf(a, nil, []string{"main"})})
 	default:
 		g, _ := a.state.Directory.RoutingGateway("redirect")
 		if from, ok := a.state.Directory.Registrant(&g); ok {
@@ -140,7 +140,7 @@ func (a *alone) callStep() {
 			&calls.DivertCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Callee: workload.Callee(0, a.rng.IntN(100))},
 			&calls.UpdateLegs{Call: c.ID, Epoch: epoch, Media: []byte("hold")}))
 	case n < 16 && c.State != calls.CallAnswered, n < 9:
-		a.from(node, &calls.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Codec: "PCMA", Attempts: attempts})
+		a.from(node, &calls.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Codec: "PCMA", Attempts: attempts, AwaitsACK: n%2 == 0})
 	case n < 14:
 		a.from(node, &calls.ExtendCall{Call: c.ID, Epoch: epoch, QuotaSeq: c.QuotaSeq + 1})
 	default:
@@ -149,7 +149,7 @@ func (a *alone) callStep() {
 			by = core.ByServer
 		}
 		a.from(node, &calls.EndCall{
-			Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts, Unheard: n%2 == 0,
+			Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts, Acknowledged: n%2 == 0,
 			Reason: oneOf(a, core.EndNormal, core.EndReaped, core.EndUnacknowledged), Idle: oneOf(a, 0, time.Second, time.Hour), Resumed: oneOf(a, 0, time.Minute),
 		})
 		if oneOf(a, true, false, false) {

@@ -122,6 +122,7 @@ func (a *alone) commit(cmd core.Command) fsm.Result {
 	r := a.apply(cmd)
 	a.repeated(cmd, r)
 	a.fenced(cmd, before, r)
+	a.missedAnswer(cmd, before, r)
 	if down, ok := cmd.Body.(*members.NodeDown); ok && declaresDeathUnproven {
 		if m, _ := a.state.Members.Member(down.Node); !m.Up {
 			a.bad("%s was declared dead without proof: %+v", down.Node, down)
@@ -240,6 +241,14 @@ func (a *alone) fenced(cmd core.Command, c calls.Call, r fsm.Result) {
 	}
 	if c.ID != (core.CallID{}) && epoch != c.Epoch && r.Code == core.OK && r.Index == a.index {
 		a.bad("%T of epoch %d was accepted, call %x is %s's in epoch %d", cmd.Body, epoch, c.ID[:4], c.Owner, c.Epoch)
+	}
+}
+
+// missedAnswer checks that a call is free if it has moved, and its caller is not known to have received the 200.
+func (a *alone) missedAnswer(cmd core.Command, c calls.Call, r fsm.Result) {
+	b, ok := cmd.Body.(*calls.EndCall)
+	if ok && b.How != calls.EndLeg && !b.Acknowledged && c.Flags&calls.FlagUnacknowledged != 0 && c.Takeover.At != 0 && r.Fee != 0 {
+		a.bad("call %x is charged %s, although its caller may have missed the 200", c.ID[:4], r.Fee)
 	}
 }
 

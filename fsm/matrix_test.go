@@ -98,7 +98,7 @@ func TestMatrix(t *testing.T) {
 // restored returns a copy of the cell whose state has been restored from a snapshot.
 func (x cell) restored(t *testing.T) *cell {
 	x.story = new(*x.story)
-	x.t, x.state, x.seq = t, copyOf(t, x.state), maps.Clone(x.seq)
+	x.t, x.state, x.seq, x.incs = t, copyOf(t, x.state), maps.Clone(x.seq), maps.Clone(x.incs)
 	return &x
 }
 

@@ -145,8 +145,8 @@ func (n *Node) LogTime() core.Time { return core.Time(n.cluster.LogTime()) }
 const (
 	// silentAfter is how long a call must be without RTP before the node's heartbeat reports the call as silent.
 	silentAfter = 5 * time.Second
-	// maxListed limits how many calls one heartbeat may list as silent, and how many as revived. Further calls are
-	// listed by the next heartbeats.
+	// maxListed limits how many calls one heartbeat may have in each of its lists. Further calls are listed by the next
+	// heartbeats.
 	maxListed = 8192
 )
 
@@ -158,9 +158,11 @@ func (n *Node) beat(ctx context.Context) {
 	if !n.Serving() || n.calls.Live() == 0 && !changed && len(closed) == 0 {
 		return
 	}
-	var wasSilent map[core.CallID]struct{}
-	n.replica.View(func(s *fsm.State) { wasSilent = s.Calls.SilentCalls(n.id) })
-	body, err := n.calls.Heartbeat(ctx, silentAfter, wasSilent)
+	var wasSilent, unacknowledged map[core.CallID]struct{}
+	n.replica.View(func(s *fsm.State) {
+		wasSilent, unacknowledged = s.Calls.SilentCalls(n.id), s.Calls.UnacknowledgedCalls()
+	})
+	body, err := n.calls.Heartbeat(ctx, silentAfter, wasSilent, unacknowledged)
 	if err != nil {
 		return // the node is stopping
 	}
@@ -170,6 +172,7 @@ func (n *Node) beat(ctx context.Context) {
 	}
 	body.Silent, body.Revived = body.Silent[:min(len(body.Silent), maxListed)], body.Revived[:min(len(body.Revived), maxListed)]
 	body.Resumed = body.Resumed[:min(len(body.Resumed), maxListed)]
+	body.Acknowledged = body.Acknowledged[:min(len(body.Acknowledged), maxListed)]
 	n.proposer.Submit(call.Command{Priority: cluster.PriorityExtend, Body: body}, func(fsm.Result, error) {})
 }
 

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "48adf429a1c5"
+const Fingerprint = "c03094fbcad4"

@@ -176,6 +176,7 @@ type AnswerCall struct {
 	PeerMedia   core.Addr // signalled media address of the callee, for the CDR
 	Attempts    []Attempt
 	Stored      headers.Values
+	AwaitsACK   bool // a caller outside the switch has yet to receive the 200; sets [FlagUnacknowledged]
 }
 
 // Kind returns [core.KindAnswerCall].
@@ -194,6 +195,7 @@ func (b *AnswerCall) Fields(c *wire.Codec) {
 	wire.Slice(c, &b.Attempts, cdrs.MaxAttempts, core.WireEach[Attempt])
 	x := c.Extra()
 	wire.Add(&x, 1, &b.CallerCodec, core.WireName)
+	wire.Add(&x, 2, &b.AwaitsACK, (*wire.Codec).Bool)
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	x.End()
 }
@@ -227,6 +229,10 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	s.notifyCall(tx, core.NoticeCallAnswered, c)
 	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
+	if b.AwaitsACK {
+		c.Flags |= FlagUnacknowledged
+		s.ix.unacknowledged[c.ID] = struct{}{}
+	}
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
 	c.Codec = b.Codec
 	c.CallerCodec = b.CallerCodec

@@ -82,6 +82,8 @@ type indexes struct {
 	orphans    sharedQueue // ended calls whose legs may still need to be notified
 	externals  core.Schedule[core.CallID]
 
+	unacknowledged map[core.CallID]struct{} // calls with FlagUnacknowledged
+
 	emergencyFrom map[emergencySource]int // number of live emergency calls
 	emergencyOf   map[string]int          // the same, by paying customer or reseller
 }
@@ -135,7 +137,7 @@ func (s *State) link(d *domains) {
 // be reindexed first, because the live calls are added to its counters.
 func (s *State) Reindex(tx *core.Tx) {
 	s.ix = indexes{
-		owned: core.CallSets[place]{}, silent: core.CallSets[core.NodeID]{},
+		owned: core.CallSets[place]{}, silent: core.CallSets[core.NodeID]{}, unacknowledged: map[core.CallID]struct{}{},
 		paidBy: core.CallSets[string]{}, surplus: map[string]*surplusIndex{}, unfunded: map[string]core.CallSets[string]{},
 		lastGrants: map[string]int{}, pooled: map[string]int{}, watched: map[fraud.WatchKey]fraud.Load{},
 		from: map[string]int{}, to: map[string]int{}, dids: map[string]int{}, carriers: carrierCounts{},

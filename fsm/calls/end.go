@@ -45,14 +45,14 @@ type EndCall struct {
 	Relayed   string // opaque; what the caller receives of the callee's failure response
 	// Idle is how long the party By had been silent when the call ended, if the party may have left at the start of
 	// that silence. The state machine decides whether this time is charged.
-	Idle        time.Duration
-	Resumed     time.Duration // see [Resumption]; 0: nothing to report
-	Interrupted Interruption  // the latest interruption, if any
-	Accepted    bool          // the caller acknowledged the answer and hung up, and had not tried to cancel the call
-	NoMedia     bool          // the call was answered, but never had usable media
-	Unheard     bool          // the caller has sent nothing since this owner adopted the answered call
-	Candidate   uint8         // the route of the last attempt, if the call is unanswered or How is EndLeg
-	Replaced    bool          // for EndLeg: the switch has dialled another leg since
+	Idle         time.Duration
+	Resumed      time.Duration // see [Resumption]; 0: nothing to report
+	Interrupted  Interruption  // the latest interruption, if any
+	Accepted     bool          // the caller acknowledged the answer and hung up, and had not tried to cancel the call
+	NoMedia      bool          // the call was answered, but never had usable media
+	Acknowledged bool          // the caller has shown that it received the 200; see [Beat.Acknowledged]
+	Candidate    uint8         // the route of the last attempt, if the call is unanswered or How is EndLeg
+	Replaced     bool          // for EndLeg: the switch has dialled another leg since
 }
 
 // Kind returns [core.KindEndCall].
@@ -80,7 +80,7 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	wire.Add(&x, 6, &b.Replaced, (*wire.Codec).Bool)
 	wire.Add(&x, 7, &b.Interrupted, core.WireEach[Interruption])
 	wire.Add(&x, 8, &b.NoMedia, (*wire.Codec).Bool)
-	wire.Add(&x, 9, &b.Unheard, (*wire.Codec).Bool)
+	wire.Add(&x, 9, &b.Acknowledged, (*wire.Codec).Bool)
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	wire.Add(&x, 42, &b.Relayed, wireRelayed)
 	x.End()
@@ -169,6 +169,7 @@ type ending struct {
 	detail      string
 	stored      headers.Values
 	estimated   bool
+	missed      bool          // the caller may have missed the 200, so nothing is charged
 	unsold      time.Duration // see CDR.Unsold
 	last        *Orphan       // data for notifying the legs, stored in the tombstone
 }
@@ -199,8 +200,8 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 	}
 	if c.Answered != 0 || e.unsold > 0 {
 		t.Final = core.Pack(s.env.Hasher.Codec, &r)
-		if e.estimated && e.reason == core.EndReaped {
-			t.Estimate = estimate{Granted: c.Granted, Prepaid: c.prepaid()}
+		if e.estimated && e.reason == core.EndReaped || e.missed {
+			t.Estimate = estimate{Granted: c.Granted, Prepaid: c.prepaid(), Missed: e.missed}
 		}
 	}
 	s.removeCall(tx, c, e, t)

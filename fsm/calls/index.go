@@ -49,6 +49,9 @@ func (x *indexes) add(c *Call) {
 	if c.Flags&FlagSilent != 0 {
 		x.silent.Add(c.Owner, c.ID)
 	}
+	if c.Flags&FlagUnacknowledged != 0 {
+		x.unacknowledged[c.ID] = struct{}{}
+	}
 }
 
 func (x *indexes) remove(c *Call) {
@@ -80,6 +83,7 @@ func (x *indexes) remove(c *Call) {
 	if c.Flags&FlagSilent != 0 {
 		x.silent.Remove(c.Owner, c.ID)
 	}
+	delete(x.unacknowledged, c.ID)
 }
 
 // watch updates the totals of a live call's fraud rules. Pass +1 to add the call to the totals, or -1 to remove it.

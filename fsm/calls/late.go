@@ -18,12 +18,14 @@ const estimateLifetime = 15 * time.Minute
 type estimate struct {
 	Granted time.Duration // talk time that the call had been granted
 	Prepaid time.Duration // the part of Granted that packages covered
+	Missed  bool          // the caller may have missed the 200, so only a report that proves otherwise is charged
 }
 
 // Fields implements [core.Encodable].
 func (e *estimate) Fields(c *wire.Codec) {
 	wire.Int(c, &e.Granted)
 	wire.Int(c, &e.Prepaid)
+	c.Bool(&e.Missed)
 }
 
 // estimated returns the CDR of a call whose end is still an estimate, or nil.

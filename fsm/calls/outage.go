@@ -74,8 +74,8 @@ func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
 	silent := c.Flags&FlagSilent != 0
 	if dead {
 		t.Silenced = t.Since.Add(BeatEvery / 2)
-		if silent && c.Alive <= c.Answered && c.Takeover.At < c.Answered { // the caller may never have received the 200
-			t.Since, t.Silenced = c.Answered, c.Answered
+		if c.Flags&FlagUnacknowledged != 0 { // the caller may never have received the 200
+			t.Silenced = c.Answered
 		}
 		c.addOutage(t.Silenced, now)
 	}

@@ -124,10 +124,13 @@ const BeatEvery = time.Second
 
 // Beat is a node's heartbeat. It confirms that the node's calls are still alive.
 type Beat struct {
-	Silent []core.CallID // calls of this node whose RTP has stopped in both directions, or whose 200 has no ACK yet
+	Silent []core.CallID // calls of this node whose RTP has stopped in both directions
 	// Revived lists calls that count as silent (see [State.SilentCalls]) and that the node has heard from. It is not
 	// enough to leave such a call out of Silent: the node also leaves out calls that it is ending or has not yet adopted.
 	Revived []core.CallID
+	// Acknowledged lists calls among [State.UnacknowledgedCalls] whose caller has shown that it received the 200. The proof
+	// is its ACK. A new owner accepts any message or media from the caller, because the ACK may have gone to the former owner.
+	Acknowledged []core.CallID
 	// Unreachable lists up to [members.MaxUnreachable] routing gateways that do not answer this node's OPTIONS
 	// requests. The node's calls are routed without them.
 	Unreachable []string
@@ -155,6 +158,7 @@ func (b *Beat) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 4, &b.Resumed, maxCallIDs, core.WireEach[Resumption])
 	wire.AddSlice(&x, 5, &b.Closed, maxCallIDs, core.WireEach[LegID])
 	wire.AddSlice(&x, 6, &b.Interrupted, maxCallIDs, core.WireEach[Interruption])
+	wire.AddSlice(&x, 7, &b.Acknowledged, maxCallIDs, core.WireCallID)
 	x.End()
 }
 
@@ -176,6 +180,11 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	for _, r := range b.Resumed {
 		if owns(s.live.Get(r.Call)) {
 			s.live.Edit(r.Call).resume(r.After, s.env.Now)
+		}
+	}
+	for _, id := range b.Acknowledged {
+		if owns(s.live.Get(id)) {
+			s.acknowledge(s.live.Edit(id))
 		}
 	}
 	for _, id := range b.Revived {
@@ -205,10 +214,22 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	return Result{Count: uint64(len(s.ix.silent[m.Node]))}
 }
 
+// acknowledge records that the caller has received the 200.
+func (s *State) acknowledge(c *Call) {
+	c.Flags &^= FlagUnacknowledged
+	delete(s.ix.unacknowledged, c.ID)
+}
+
 // SilentCalls returns a copy of the set of node n's calls that its heartbeats do not confirm as alive. A call joins the
 // set when a [Beat] lists it as silent or when its owner changes. It leaves the set when a Beat lists it as revived.
 func (s *State) SilentCalls(n core.NodeID) map[core.CallID]struct{} {
 	return maps.Clone(s.ix.silent[n])
+}
+
+// UnacknowledgedCalls returns a copy of the set of all nodes' calls that have [FlagUnacknowledged]. A call normally leaves
+// the set with the first [Beat] after its answer.
+func (s *State) UnacknowledgedCalls() map[core.CallID]struct{} {
+	return maps.Clone(s.ix.unacknowledged)
 }
 
 // CountOwnedCalls returns the number of calls in [State.OwnedCalls], without reading the calls.

@@ -98,6 +98,9 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		c.interrupt(b.Interrupted, e.at)
 		c.resume(b.Resumed, e.at)
 	}
+	if b.Acknowledged {
+		s.acknowledge(c)
+	}
 	decided := b.How == EndDecision
 	// The BYEs of a decision wait for its commit, which takes long if the cluster has no majority.
 	if late := s.env.Now.Sub(e.at); decided && c.Answered != 0 && b.Notified&legOf(c.carrierSide()) == 0 && late > shortestConnection {
@@ -106,6 +109,8 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	switch {
 	case c.Answered == 0 && s.findAnswer(tx, c, b.Attempts):
 		s.charger.waiveUnconnected(tx, c, e, e.reason == core.EndCommitTimeout)
+	case c.mayHaveMissedAnswer() && e.reason != core.EndCommitTimeout:
+		s.charger.waiveMissedAnswer(tx, c, e, s.carrierEnd(c, b, e))
 	case decided && (e.reason == core.EndRestored || e.reason == core.EndReaped && c.Answered == 0):
 		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
 		e.partnerLost = e.at
@@ -132,19 +137,33 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		}
 		s.charger.endAtTakeover(tx, c, e, max(at, c.Answered))
 	}
-	if b.Unheard && b.Epoch == c.Epoch && s.mayHaveLostAnswer(c, e.at) {
-		s.charger.waive(tx, c, e, cdrs.WaivedOutage, 0, c.relayed(e.at))
-		e.at, e.unsold, e.estimated = c.Answered, e.unsold+e.at.Sub(c.Answered), true
-	}
 }
 
-// mayHaveLostAnswer reports whether a takeover may have kept the 200 from the caller of a call that ends at the given
-// time. That is the case if the call has moved once since its answer, and was not confirmed before. A confirmation
-// right after the answer proves nothing: a heartbeat may have been under way, or the callee's RTP may have caused it.
-func (s *State) mayHaveLostAnswer(c *Call, at core.Time) bool {
-	n := len(c.Owners)
-	movedOnce := n > 1 && c.Owners[n-2].Since <= c.Answered && c.Answered <= c.Takeover.At
-	return c.Answered != 0 && at > c.Answered && movedOnce && c.Takeover.recent(at) && s.alive(c).Sub(c.Answered) < BeatEvery
+// mayHaveMissedAnswer reports whether a move may have kept the 200 from the caller (RULES.md, rule 12).
+func (c *Call) mayHaveMissedAnswer() bool {
+	return c.Flags&FlagUnacknowledged != 0 && c.Takeover.At != 0
+}
+
+// waiveMissedAnswer charges a call as if it had ended at its answer. The carrier is paid up to the given time. The end is an
+// estimate, because a former owner that was cut off may still report that the parties have talked.
+func (s *charger) waiveMissedAnswer(tx *core.Tx, c *Call, e *ending, until core.Time) {
+	s.waive(tx, c, e, cdrs.WaivedOutage, 0, c.relayed(until))
+	if until < e.at {
+		e.unsold = 0
+	}
+	e.at, e.unsold, e.estimated, e.missed = c.Answered, e.unsold+until.Sub(c.Answered), true, true
+}
+
+// carrierEnd returns until when the carrier is known to have stayed in a call that has moved.
+func (s *State) carrierEnd(c *Call, b *EndCall, e *ending) core.Time {
+	vanished := e.reason == core.EndRestored || e.reason == core.EndReaped && (e.by == c.carrierSide() || e.by == core.ByServer)
+	switch {
+	case b.Idle > 0 && e.by == c.carrierSide():
+		return max(e.at.Add(-b.Idle), c.Answered)
+	case vanished:
+		return min(max(s.alive(c), c.Takeover.Since, c.Answered), e.at)
+	}
+	return e.at
 }
 
 // carrierSide returns the party whose leg we pay for. The supplier of a DID is the caller.

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -354,7 +353,7 @@ func TestLateTakeoverOfAnAnswer(t *testing.T) {
 			if sent {
 				w.connect()
 				pause(2 * time.Second)
-				w.ledger.must(t, &calls.Beat{})
+				w.beat()
 			} else {
 				w.answerUnheard()
 			}

@@ -81,7 +81,7 @@ func TestAdoptAnswered(t *testing.T) {
 	bubble(t, "cut after the adoption", "0.30", func(t *testing.T, w *world) {
 		w.connect()
 		pause(10 * time.Second)
-		w.ledger.must(t, &calls.Beat{}) // as the node does every second
+		w.beat() // as the node does every second
 		w.restart(2 * time.Second)
 		pause(19 * time.Second)
 		cdr := w.ledger.lastCDR(t)

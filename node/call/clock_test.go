@@ -29,7 +29,7 @@ func TestOutageEndsWithTheFirstPacket(t *testing.T) {
 			w.connect()
 			stop := w.talk()
 			pause(10 * time.Second)
-			w.ledger.must(t, &calls.Beat{})
+			w.beat()
 			back := time.Now().Add(5 * time.Second)
 			w.lose(func(_, _ netAddrPort, raw []byte) bool { return isRTP(raw) && !tc.resumes || time.Now().Before(back) })
 			if tc.failover {
@@ -188,9 +188,7 @@ func TestFreezeIsAnOutage(t *testing.T) {
 				}
 			})
 			if w.check(err); tc.failover {
-				beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil)
-				w.check(err)
-				w.ledger.must(t, beat)
+				w.beat()
 				w.restart(0)
 			}
 			w.caller.sendBye()
@@ -208,7 +206,7 @@ func TestLateTakeoverIsAnOutage(t *testing.T) {
 	bubble(t, "", "10", func(t *testing.T, w *world) {
 		w.connect()
 		pause(10 * time.Second)
-		w.ledger.must(t, &calls.Beat{})
+		w.beat()
 		w.node.stop()
 		w.start()
 		t.Cleanup(w.node.stop)

@@ -75,7 +75,7 @@ func TestMailbox(t *testing.T) {
 
 // silentCalls returns the calls that the node's next heartbeat would list as silent.
 func (w *world) silentCalls() ([]core.CallID, error) {
-	beat, err := w.node.control.Heartbeat(w.t.Context(), 5*time.Second, nil)
+	beat, err := w.node.control.Heartbeat(w.t.Context(), 5*time.Second, nil, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func TestRevivedCalls(t *testing.T) {
 		wasSilent := map[core.CallID]struct{}{w.ledger.live()[0].ID: {}, {1}: {}} // the node has not adopted the second call
 		expect := func(when string, want int) {
 			t.Helper()
-			if beat, err := w.node.control.Heartbeat(t.Context(), 5*time.Second, wasSilent); err != nil || len(beat.Revived) != want {
+			if beat, err := w.node.control.Heartbeat(t.Context(), 5*time.Second, wasSilent, nil); err != nil || len(beat.Revived) != want {
 				t.Errorf("%s: heartbeat %+v, error %v; want %d revived calls", when, beat, err, want)
 			}
 		}

@@ -53,7 +53,7 @@ func TestByeDuringTakeover(t *testing.T) {
 		})
 		stop := w.talk()
 		pause(10 * time.Second)
-		w.ledger.must(t, &calls.Beat{})
+		w.beat()
 		w.restart(10 * time.Millisecond)
 		pause(2 * time.Second)
 		w.caller.sendBye()

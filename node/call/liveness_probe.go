@@ -83,15 +83,8 @@ func (lv *liveness) unproven() bool {
 // lacksParty reports whether the caller or callee has sent nothing since this node took over the call. The silent party
 // may have hung up during the takeover, so the other party's RTP does not prove that the call is still alive.
 func (lv *liveness) lacksParty() bool {
-	return lv.lacks(media.A) || lv.lacks(media.B)
-}
-
-// lacksCaller is like lacksParty, but only for a caller outside the switch.
-func (lv *liveness) lacksCaller() bool { return lv.lacks(media.A) && !lv.legs[media.A].internal() }
-
-func (lv *liveness) lacks(side media.Side) bool {
-	l := &lv.legs[side]
-	return !lv.probe.since.IsZero() && !l.vacant() && l.lastHeard().IsZero()
+	unheard := func(l *party) bool { return !l.vacant() && l.lastHeard().IsZero() }
+	return !lv.probe.since.IsZero() && (unheard(&lv.legs[media.A]) || unheard(&lv.legs[media.B]))
 }
 
 // missed ends a call whose BYE was lost during a node failover, when no node served the call. The call is charged up to

@@ -115,6 +115,7 @@ func (s *setup) proposeAnswer(now time.Time, t *attempt) {
 	body := &calls.AnswerCall{
 		Call: s.id, Epoch: s.epoch, Candidate: t.candidate, Codec: s.media.codec, CallerCodec: s.media.callerCodec,
 		PeerMedia: fsmAddr(s.media.rtp[media.B]), Attempts: s.hunt.records(), Stored: s.carry.Stored,
+		AwaitsACK: !s.legs[media.A].vacant() && !s.legs[media.A].internal(),
 	}
 	body.DialogA, body.DialogB, body.Media = s.journal.record(t)
 	s.journal.dropQueued(core.KindProgress)
@@ -376,6 +377,13 @@ func (s *setup) ackMissing(now time.Time) {
 // address known to be the caller's, because a forged INVITE can name any address in its SDP.
 func (s *setup) callerHeard() bool {
 	return !s.legs[media.A].seen.IsZero() || s.media.claimed == (path{}) && s.media.session != nil && !s.media.session.Heard(media.A).IsZero()
+}
+
+// answerReceived reports whether the caller has shown this node that it has received the 200; see [calls.Beat].Acknowledged.
+// The leg's state alone proves nothing, because it also advances when we stop waiting for the ACK.
+func (s *setup) answerReceived() bool {
+	a := &s.legs[media.A]
+	return a.vacant() || a.State() > leg.Accepted && !a.lastHeard().IsZero()
 }
 
 // mayBeForged reports whether the caller has sent nothing but one UDP INVITE, whose source could be forged. It is false

@@ -104,6 +104,7 @@ func (s *stage) established() core.CallID {
 	s.mu.Unlock()
 	s.connect()
 	s.converse(s.caller, s.one)
+	s.beat()
 	s.mu.Lock()
 	s.at, s.n = at, 0
 	s.mu.Unlock()

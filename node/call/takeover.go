@@ -231,14 +231,14 @@ func announcedStreams(rec *calls.Call) ([]media.StreamState, error) {
 const longestWait = 3 * time.Minute
 
 // mayWait reports whether the caller may still be waiting for a final response. A caller that has received the 200
-// expects no copy after ackTime. A later 200 is therefore sent only if the former owner may never have sent one, because
-// no heartbeat has confirmed the call since its answer. The record of an orphan does not show that.
+// expects no copy after ackTime. A later 200 is therefore sent only if no owner has reported the caller's ACK. The record
+// of an orphan does not show that.
 func (tk *takeover) mayWait(rec *calls.Call, at core.Time, orphan bool) bool {
 	if rec.Controlled().Vacant == calls.LegA {
 		return false
 	}
 	wait := ackTime
-	if !orphan && rec.Takeover.At != 0 && rec.Alive.Sub(rec.Answered) < calls.BeatEvery {
+	if !orphan && rec.Flags&calls.FlagUnacknowledged != 0 {
 		wait = longestWait
 	}
 	return rec.State != calls.CallAnswered || !tk.legs[media.A].Acked() && at.Sub(rec.Answered) < wait

@@ -28,14 +28,19 @@ func (w *world) calleeTalks(d time.Duration) {
 		packet := append([]byte{0x80, 8, byte(n >> 8), byte(n), 0, 0, 0, 0, 0, 0, 0, 7}, make([]byte, 160)...)
 		_, _ = conn.WriteTo(packet, net.UDPAddrFromAddrPort(audio.RTP)) // the call may have ended
 		if time.Sleep(packetTime); sent%calls.BeatEvery == 0 {
-			w.ledger.mu.Lock()
-			wasSilent := w.ledger.state.Calls.SilentCalls("n1")
-			w.ledger.mu.Unlock()
-			beat, err := w.node.control.Heartbeat(w.t.Context(), 5*time.Second, wasSilent)
-			w.check(err)
-			w.ledger.must(w.t, beat)
+			w.beat()
 		}
 	}
+}
+
+// beat commits the node's heartbeat.
+func (w *world) beat() {
+	w.ledger.mu.Lock()
+	wasSilent, unacknowledged := w.ledger.state.Calls.SilentCalls("n1"), w.ledger.state.Calls.UnacknowledgedCalls()
+	w.ledger.mu.Unlock()
+	beat, err := w.node.control.Heartbeat(w.t.Context(), 5*time.Second, wasSilent, unacknowledged)
+	w.check(err)
+	w.ledger.must(w.t, beat)
 }
 
 // Neither heartbeats nor the callee's media prove that the caller has received the 200. If no owner has heard from the
@@ -50,6 +55,12 @@ func TestTakeoverOfAnAnswerThatTheCallerMissed(t *testing.T) {
 		"lost 200 and overtaken heartbeat": func(w *world) {
 			w.answerUnheard()
 			w.ledger.must(w.t, &calls.Beat{})
+			w.calleeTalks(3 * time.Second)
+			w.node.stop()
+		},
+		"lost 200 and two moves": func(w *world) {
+			w.answerUnheard()
+			w.restart(0)
 			w.calleeTalks(3 * time.Second)
 			w.node.stop()
 		},
@@ -78,6 +89,7 @@ func TestTakeoverOfAnAnswerThatTheCallerMissed(t *testing.T) {
 			w.lose(func(_, to netAddrPort, _ []byte) bool { return to.String() == callerAddr })
 		},
 		"callee's BYE": func(w *world) { w.one.sendBye() },
+		"operator":     (*world).endByOperator,
 	}
 	for cause, miss := range missed {
 		for name, end := range ends {
@@ -107,11 +119,12 @@ func TestTakeoverOfAnAnswerThatTheCallerMissed(t *testing.T) {
 			w.node.stop()
 			w.lose(nil)
 			w.restart(0)
+			w.beat()
 			w.mute(callerAddr)
 		},
 		"ACK for the former owner": func(w *world) {
 			w.connect()
-			w.calleeTalks(calls.BeatEvery)
+			w.beat()
 			w.mute(callerAddr)
 		},
 	}

@@ -197,7 +197,7 @@ func TestFailedSubmitNeverDialsRejectedCall(t *testing.T) {
 				}
 				for range seconds {
 					pause(time.Second)
-					beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil)
+					beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil, nil)
 					w.check(err)
 					w.ledger.must(t, beat)
 				}
@@ -278,7 +278,7 @@ func TestRejectedAnswerIsNeverCharged(t *testing.T) {
 				w.one.says(200, true)
 				for range seconds + later {
 					pause(time.Second)
-					beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil)
+					beat, err := w.node.control.Heartbeat(t.Context(), time.Minute, nil, nil)
 					w.check(err)
 					w.ledger.must(t, beat)
 				}

@@ -133,7 +133,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		td.explainSilence(&stats)
 	}
 	end.NoMedia = td.setup.progress.expired || td.lacksMedia(end, since.Sub(td.credit.answeredAt))
-	end.Unheard = td.liveness.lacksCaller()
+	end.Acknowledged = td.setup.answerReceived()
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since
@@ -397,6 +397,7 @@ func (l *party) lostInTakeover(cause uint8) bool {
 func byeEnd(ev request) *calls.EndCall {
 	return &calls.EndCall{
 		How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller + core.Party(ev.leg), Q850: sip.PeerCause(ev.req.Headers),
+		Acknowledged: ev.leg == media.A,
 	}
 }
 

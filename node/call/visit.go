@@ -7,7 +7,6 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
-	"tandem/node/call/leg"
 )
 
 // visit is an event that makes a shard run a function on its calls.
@@ -79,8 +78,10 @@ func (c *Control) Served(ctx context.Context) ([]core.CallID, error) {
 // heard from both parties. A call in the set wasSilent is revived if this node serves it and it is no longer silent.
 //
 // A call that this node may reject without a commit is silent too, so that a new owner neither dials it nor charges
-// for it (rule 4). So is an answered call until the caller has acknowledged the 200.
-func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent map[core.CallID]struct{}) (*calls.Beat, error) {
+// for it (rule 4).
+//
+// A call in the set unacknowledged is listed as acknowledged once its caller has received the 200.
+func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent, unacknowledged map[core.CallID]struct{}) (*calls.Beat, error) {
 	now := time.Now()
 	since := now.Add(-quiet)
 	var beat calls.Beat
@@ -91,8 +92,10 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent 
 			lv.reports--
 			beat.Interrupted = append(beat.Interrupted, lv.interruption)
 		}
-		unacknowledged := call.legs[media.A].State() == leg.Accepted
-		if call.setup.mayReject() || call.phase == talking && (stopped || call.liveness.lacksParty() || unacknowledged) {
+		if _, waits := unacknowledged[call.id]; waits && call.phase == talking && call.setup.answerReceived() {
+			beat.Acknowledged = append(beat.Acknowledged, call.id)
+		}
+		if call.setup.mayReject() || call.phase == talking && (stopped || call.liveness.lacksParty()) {
 			beat.Silent = append(beat.Silent, call.id)
 		} else if _, was := wasSilent[call.id]; was && call.phase >= starting && call.phase < ending {
 			if !call.liveness.mayHaveEnded(now) {
