@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -72,16 +73,63 @@ func TestMatrixOfMissedAnswers(t *testing.T) {
 	}
 }
 
-// A transfer settles the original call, which is free if its caller has missed the 200.
-func TestTransferAfterAMissedAnswer(t *testing.T) {
-	x := newCell(t, &callPath{setUp: "node n2 at=203.0.113.2\n" + oldCall}, "plain", directory.LookupAnswer{})
-	x.unchecked = false
-	x.order("ok", &calls.AnswerCall{Call: call("old"), Epoch: 1, AwaitsACK: true})
-	x.must("down n1 exited node=n2\n+10s")
-	x.order("ok", &calls.TransferCall{Call: call("old"), To: calls.Dial{Callee: x.callee}})
-	old, _ := x.state.Calls.Call(call("old"))
-	x.order("ok", &calls.AnswerCall{Call: old.Control.Pending, Epoch: 1})
-	if r := x.cdrs[len(x.cdrs)-1]; r.Reason != core.EndTransferred || r.Fee != 0 || r.CarrierTime() != 10*time.Second {
-		t.Errorf("the call ended with %s and the fee %s; the carrier is paid for %v", r.Reason, r.Fee, r.CarrierTime())
+// TestLimitsOfAMissedAnswer checks the last CDR of a call whose caller is not known to have received the 200.
+func TestLimitsOfAMissedAnswer(t *testing.T) {
+	const failover = "down n1 exited node=n2\n"
+	id := call("old")
+	epoch := func(x *cell) core.Epoch {
+		c, _ := x.state.Calls.Call(id)
+		return c.Epoch
+	}
+	bye := func(x *cell, b calls.EndCall) {
+		b.Call, b.Epoch, b.How, b.Reason, b.By = id, epoch(x), calls.EndFact, core.EndNormal, core.ByCallee
+		x.apply(core.Command{Body: &b})
+	}
+	transfer := func(x *cell) {
+		x.order("ok", &calls.TransferCall{Call: id, To: calls.Dial{Callee: x.callee}})
+		c, _ := x.state.Calls.Call(id)
+		x.order("ok", &calls.AnswerCall{Call: c.Control.Pending, Epoch: 1})
+	}
+	hangUp := func(x *cell) { bye(x, calls.EndCall{}) }
+	for name, tc := range map[string]struct {
+		ringing, answered string // commands before and after the answer
+		end               func(*cell)
+		want              string // fee, the carrier's time and the number of CDRs
+	}{
+		"no move":                    {"", "+10s", hangUp, "0.10 10s 1"},
+		"long after the move":        {"", failover + "+200s", hangUp, "2.00 3m20s 1"},
+		"move before the answer":     {failover + "+1s", "+10s", hangUp, "0.00 10s 1"},
+		"the same, without a budget": {"param BILLING_WAIVER_BUDGET 0\n" + failover + "+1s", "+10s", hangUp, "0.10 10s 1"},
+		"transfer after the move":    {"", failover + "+10s", transfer, "0.00 10s 1"},
+		"transfer before the move": {"", "+10s", func(x *cell) {
+			transfer(x)
+			x.must(failover + "+5s")
+			hangUp(x)
+		}, "0.10 10s 1"},
+		"restore": {"", "+7s\nbeat node=n1\n+1m", func(x *cell) {
+			x.order("ok", &calls.EndCall{Call: id, Epoch: 1, How: calls.EndDecision, Reason: core.EndRestored, By: core.ByServer})
+		}, "0.00 7s 1"},
+		"repeated BYE": {"", failover + "+25s", func(x *cell) {
+			bye(x, calls.EndCall{Idle: 20 * time.Second})
+			hangUp(x)
+		}, "0.00 5s 1"},
+		"proof after a late BYE": {"", failover + "+10s", func(x *cell) {
+			x.order("ok", &calls.EndCall{Call: id, Epoch: 2, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByServer})
+			hangUp(x)
+			hangUp(x)
+			bye(x, calls.EndCall{Acknowledged: true})
+		}, "0.10 10s 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCell(t, &callPath{setUp: "node n2 at=203.0.113.2\n" + oldCall + tc.ringing}, "plain", directory.LookupAnswer{})
+			x.unchecked = false
+			x.order("ok", &calls.AnswerCall{Call: id, Epoch: epoch(x), AwaitsACK: true})
+			x.must(tc.answered)
+			tc.end(x)
+			r := x.cdrs[len(x.cdrs)-1]
+			if got := fmt.Sprint(r.Fee, " ", r.CarrierTime(), " ", len(x.cdrs)); got != tc.want {
+				t.Errorf("got %s, want %s", got, tc.want)
+			}
+		})
 	}
 }

@@ -293,7 +293,7 @@ type CallFlags uint8
 // The flags of a call.
 const (
 	FlagWhite           CallFlags = 1 << iota // the callee is white-listed, so the blacklist does not count it
-	FlagSilent                                // the owner's last heartbeat reported that no RTP is arriving
+	FlagSilent                                // the owner's last heartbeat did not confirm the call; see [Beat.Silent]
 	FlagUncounted                             // the blacklist ignores the caller (anonymous, short or white-listed)
 	FlagInbound                               // arrived over a registration with a carrier; may reach only phones
 	FlagProven                                // the INVITE's source is verified, because it came over a connection or with credentials

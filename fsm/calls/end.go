@@ -330,7 +330,8 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	if t != nil && b.How == EndFact && t.Final != nil {
 		final := t.Final.Unpack()
 		at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-		if final.Answered != 0 && (at < final.Ended || s.AwaitsBye(b.Call, b.By, at)) {
+		known := t.lacksProof(final, b) && final.Reason != core.EndReaped // the carrier's time is no estimate
+		if final.Answered != 0 && !known && (at < final.Ended || s.AwaitsBye(b.Call, b.By, at)) {
 			s.charger.amend(tx, b, final, min(at, t.At)) // the switch released the legs at t.At
 		}
 	}

@@ -39,6 +39,12 @@ func (t *tombstone) estimated() *CDR {
 	return nil
 }
 
+// lacksProof reports whether a call was waived because its caller may have missed the 200, and a late report b does not prove
+// otherwise. The argument r is the call's latest CDR.
+func (t *tombstone) lacksProof(r *CDR, b *EndCall) bool {
+	return t.Estimate.Missed && r.Estimated && !b.Acknowledged
+}
+
 // AwaitsBye reports whether a BYE from the given party at the given time would correct a call's estimated end time. A
 // BYE that arrives after the switch ended the call counts only under two conditions: it comes from the party that had
 // seemed unreachable, and it is early enough to be a retransmission.

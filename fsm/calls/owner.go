@@ -124,12 +124,12 @@ const BeatEvery = time.Second
 
 // Beat is a node's heartbeat. It confirms that the node's calls are still alive.
 type Beat struct {
-	Silent []core.CallID // calls of this node whose RTP has stopped in both directions
+	Silent []core.CallID // calls that this node does not confirm, mostly because their RTP has stopped
 	// Revived lists calls that count as silent (see [State.SilentCalls]) and that the node has heard from. It is not
 	// enough to leave such a call out of Silent: the node also leaves out calls that it is ending or has not yet adopted.
 	Revived []core.CallID
 	// Acknowledged lists calls among [State.UnacknowledgedCalls] whose caller has shown that it received the 200. The proof
-	// is its ACK. A new owner accepts any message or media from the caller, because the ACK may have gone to the former owner.
+	// is its ACK. A new owner also accepts media or a response to a probe, because the former owner may have got the ACK.
 	Acknowledged []core.CallID
 	// Unreachable lists up to [members.MaxUnreachable] routing gateways that do not answer this node's OPTIONS
 	// requests. The node's calls are routed without them.

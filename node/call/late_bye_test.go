@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/sip"
 )

@@ -180,6 +180,7 @@ func (l *party) answerInAck(now time.Time, ack *sip.Request, first bool) {
 // acknowledged handles the peer's ACK for our 2xx, and sends any re-INVITE or BYE that was waiting for it.
 func (l *party) acknowledged(now time.Time) {
 	l.confirm()
+	l.setup.received = l.setup.received || l.side == media.A && l.Acked()
 	l.offers.resume(now)
 	if l.takeover.displaced != nil && l.phase == talking && l.other().moved && l.takeover.moveAt.IsZero() {
 		l.takeover.moveDue(now) // the caller still uses the SDP of a 18x, which may name the lost address

@@ -380,10 +380,11 @@ func (s *setup) callerHeard() bool {
 }
 
 // answerReceived reports whether the caller has shown this node that it has received the 200; see [calls.Beat].Acknowledged.
-// The leg's state alone proves nothing, because it also advances when we stop waiting for the ACK.
+// Media proves nothing to the node that has answered, because it may be early media.
 func (s *setup) answerReceived() bool {
-	a := &s.legs[media.A]
-	return a.vacant() || a.State() > leg.Accepted && !a.lastHeard().IsZero()
+	a, p := &s.legs[media.A], &s.liveness.probe
+	adopted := !p.since.IsZero()
+	return s.received || a.moved || adopted && (a.vacant() || p.alive[media.A] || !a.lastMedia().IsZero())
 }
 
 // mayBeForged reports whether the caller has sent nothing but one UDP INVITE, whose source could be forged. It is false

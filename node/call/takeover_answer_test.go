@@ -108,6 +108,25 @@ func TestTakeoverOfAnAnswerThatTheCallerMissed(t *testing.T) {
 			})
 		}
 	}
+	bubble(t, "early media and a move before the answer", "10", func(t *testing.T, w *world) {
+		w.caller.call("4420")
+		settle()
+		w.one.says(183, true)
+		settle()
+		w.restart(0)
+		stop := w.talk()
+		pause(2 * time.Second)
+		stop()
+		w.lose(func(_, to netAddrPort, _ []byte) bool { return to.String() == callerAddr })
+		w.one.says(200, true)
+		settle()
+		w.calleeTalks(20 * time.Second)
+		w.one.sendBye()
+		pause(time.Minute)
+		if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || cdr.CarrierTime() < 20*time.Second {
+			t.Errorf("the fee is %s, and the carrier is paid for %v", cdr.Fee, cdr.CarrierTime())
+		}
+	})
 	charged := map[string]func(*world){
 		"ACK for the new owner": func(w *world) {
 			w.answerUnheard()

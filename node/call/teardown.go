@@ -133,7 +133,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		td.explainSilence(&stats)
 	}
 	end.NoMedia = td.setup.progress.expired || td.lacksMedia(end, since.Sub(td.credit.answeredAt))
-	end.Acknowledged = td.setup.answerReceived()
+	end.Acknowledged = end.Acknowledged || td.setup.answerReceived()
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since
@@ -375,7 +375,7 @@ func (td *teardown) endByBye(now time.Time, ev request, since time.Time) {
 		end.Idle = absent
 	case l.Dialog().Transport != sip.H323:
 	case l.lostInTakeover(end.Q850):
-		end.Idle = since.Sub(td.liveness.probe.confirmed)
+		end.Idle, end.Acknowledged = since.Sub(td.liveness.probe.confirmed), false
 	case td.liveness.probe.planned: // the former owner would have passed on an earlier Release Complete
 		end.Idle = 0
 	}
