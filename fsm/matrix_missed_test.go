@@ -81,16 +81,16 @@ func TestLimitsOfAMissedAnswer(t *testing.T) {
 		c, _ := x.state.Calls.Call(id)
 		return c.Epoch
 	}
-	bye := func(x *cell, b calls.EndCall) {
+	byeAgo := func(x *cell, age time.Duration, b calls.EndCall) {
 		b.Call, b.Epoch, b.How, b.Reason, b.By = id, epoch(x), calls.EndFact, core.EndNormal, core.ByCallee
-		x.apply(core.Command{Body: &b})
+		x.apply(core.Command{Body: &b, Age: age})
 	}
 	transfer := func(x *cell) {
 		x.order("ok", &calls.TransferCall{Call: id, To: calls.Dial{Callee: x.callee}})
 		c, _ := x.state.Calls.Call(id)
 		x.order("ok", &calls.AnswerCall{Call: c.Control.Pending, Epoch: 1})
 	}
-	hangUp := func(x *cell) { bye(x, calls.EndCall{}) }
+	hangUp := func(x *cell) { byeAgo(x, 0, calls.EndCall{}) }
 	for name, tc := range map[string]struct {
 		ringing, answered string // commands before and after the answer
 		end               func(*cell)
@@ -110,14 +110,27 @@ func TestLimitsOfAMissedAnswer(t *testing.T) {
 			x.order("ok", &calls.EndCall{Call: id, Epoch: 1, How: calls.EndDecision, Reason: core.EndRestored, By: core.ByServer})
 		}, "0.00 7s 1"},
 		"repeated BYE": {"", failover + "+25s", func(x *cell) {
-			bye(x, calls.EndCall{Idle: 20 * time.Second})
+			byeAgo(x, 0, calls.EndCall{Idle: 20 * time.Second})
 			hangUp(x)
 		}, "0.00 5s 1"},
+		"old call": {"", "handover 203.0.113.1 to=n2 node=n1\n+200s\nbeat node=n2\ndown n2 exited node=n1\n+10s", hangUp, "2.10 3m30s 1"},
+		"vanished callee, without a budget": {"param BILLING_WAIVER_BUDGET 0\n" + failover + "+1s", "+30s", func(x *cell) {
+			x.order("ok", &calls.EndCall{Call: id, Epoch: 2, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCallee, Idle: 25 * time.Second})
+		}, "0.30 30s 1"},
+		"proof with a later BYE": {"", failover + "+40s", func(x *cell) {
+			byeAgo(x, 30*time.Second, calls.EndCall{})
+			byeAgo(x, time.Second, calls.EndCall{Acknowledged: true})
+		}, "0.10 10s 2"},
+		"earlier BYE without proof": {"", failover + "+40s", func(x *cell) {
+			hangUp(x)
+			byeAgo(x, 37*time.Second, calls.EndCall{})
+			byeAgo(x, 37*time.Second, calls.EndCall{})
+		}, "0.00 3s 2"},
 		"proof after a late BYE": {"", failover + "+10s", func(x *cell) {
 			x.order("ok", &calls.EndCall{Call: id, Epoch: 2, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByServer})
 			hangUp(x)
 			hangUp(x)
-			bye(x, calls.EndCall{Acknowledged: true})
+			byeAgo(x, 0, calls.EndCall{Acknowledged: true})
 		}, "0.10 10s 3"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -132,7 +132,7 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 // is kept for the caller's leg, but its rate and gateway are cleared.
 func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
 	e := ending{at: max(at, c.Answered), reason: core.EndTransferred, by: core.ByServer, node: c.Owner}
-	if c.mayHaveMissedAnswer(&e) {
+	if s.mayHaveMissedAnswer(c, &e) {
 		s.charger.waiveMissedAnswer(tx, c, &e, e.at)
 		e.estimated = false // the call continues, so no BYE can correct this CDR
 	} else {

@@ -201,7 +201,7 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 	if c.Answered != 0 || e.unsold > 0 {
 		t.Final = core.Pack(s.env.Hasher.Codec, &r)
 		if e.estimated && e.reason == core.EndReaped || e.missed {
-			t.Estimate = estimate{Granted: c.Granted, Prepaid: c.prepaid(), Missed: e.missed}
+			t.Estimate, t.Missed = estimate{Granted: c.Granted, Prepaid: c.prepaid()}, e.missed
 		}
 	}
 	s.removeCall(tx, c, e, t)
@@ -330,9 +330,8 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	if t != nil && b.How == EndFact && t.Final != nil {
 		final := t.Final.Unpack()
 		at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-		known := t.lacksProof(final, b) && final.Reason != core.EndReaped // the carrier's time is no estimate
-		if final.Answered != 0 && !known && (at < final.Ended || s.AwaitsBye(b.Call, b.By, at)) {
-			s.charger.amend(tx, b, final, min(at, t.At)) // the switch released the legs at t.At
+		if end, changes := s.correctedEnd(t, final, b, at); changes && final.Answered != 0 {
+			s.charger.amend(tx, b, final, end)
 		}
 	}
 	return s.gone(b.Call)

@@ -18,14 +18,12 @@ const estimateLifetime = 15 * time.Minute
 type estimate struct {
 	Granted time.Duration // talk time that the call had been granted
 	Prepaid time.Duration // the part of Granted that packages covered
-	Missed  bool          // the caller may have missed the 200, so only a report that proves otherwise is charged
 }
 
 // Fields implements [core.Encodable].
 func (e *estimate) Fields(c *wire.Codec) {
 	wire.Int(c, &e.Granted)
 	wire.Int(c, &e.Prepaid)
-	c.Bool(&e.Missed)
 }
 
 // estimated returns the CDR of a call whose end is still an estimate, or nil.
@@ -39,12 +37,6 @@ func (t *tombstone) estimated() *CDR {
 	return nil
 }
 
-// lacksProof reports whether a call was waived because its caller may have missed the 200, and a late report b does not prove
-// otherwise. The argument r is the call's latest CDR.
-func (t *tombstone) lacksProof(r *CDR, b *EndCall) bool {
-	return t.Estimate.Missed && r.Estimated && !b.Acknowledged
-}
-
 // AwaitsBye reports whether a BYE from the given party at the given time would correct a call's estimated end time. A
 // BYE that arrives after the switch ended the call counts only under two conditions: it comes from the party that had
 // seemed unreachable, and it is early enough to be a retransmission.
@@ -52,6 +44,18 @@ func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 	t := s.ended.Get(id)
 	r := t.estimated()
 	return r != nil && (at <= t.At || by == r.EndedBy && at.Sub(t.At) <= OrphanLifetime)
+}
+
+// correctedEnd returns the end time that a late BYE at the given time establishes, and reports whether the CDR r changes.
+func (s *State) correctedEnd(t *tombstone, r *CDR, b *EndCall, at core.Time) (end core.Time, changes bool) {
+	awaited := s.AwaitsBye(b.Call, b.By, at)
+	end = min(at, t.At) // the switch released the legs at t.At
+	if !t.Missed || !r.Estimated || r.Reason == core.EndReaped {
+		return end, at < r.Ended || awaited
+	}
+	// The call's end is known, although the whole call has been waived. Only a proof or an earlier end changes the CDR.
+	known := r.Answered.Add(r.CarrierTime())
+	return min(end, known), b.Acknowledged && awaited || end < known && r.CarrierTime() > shortestConnection
 }
 
 // prolong handles a call that was billed for an estimated duration and turns out to have lasted longer. The argument r

@@ -74,7 +74,7 @@ func (c *Call) takeOver(owner *members.Member, dead bool, now core.Time) {
 	silent := c.Flags&FlagSilent != 0
 	if dead {
 		t.Silenced = t.Since.Add(BeatEvery / 2)
-		if c.Flags&FlagUnacknowledged != 0 && t.Since.Sub(c.Answered) <= takeoverGrace { // the caller may never have received the 200
+		if c.awaitedAnswer(t.Since) {
 			t.Silenced = c.Answered
 		}
 		c.addOutage(t.Silenced, now)

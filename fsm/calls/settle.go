@@ -171,8 +171,8 @@ func (s *charger) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 	}
 	r.Ended, r.EndedBy, r.Reason, r.Estimated = at, b.By, b.Reason, false
 	r.Duration, r.Unsold, r.Waivers = at.Sub(r.Answered), 0, nil
-	if t.lacksProof(was, b) { // only the carrier's cost changes
-		r.Ended, r.Duration, r.Unsold, r.Estimated = r.Answered, 0, r.Duration, true
+	if t.Missed && was.Estimated && !b.Acknowledged { // only the carrier's cost changes
+		r.Ended, r.Duration, r.Unsold, r.Estimated, r.Waivers = r.Answered, 0, r.Duration, true, was.Waivers
 	}
 	if r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) { // an amendment never waives the first increment
 		r.Duration, r.Waivers = min(was.Duration, shortestConnection), was.Waivers

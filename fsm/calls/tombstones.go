@@ -17,6 +17,7 @@ type tombstone struct {
 	Left  bool                   // the owner node has since died, and Last names the failover target
 
 	Estimate estimate
+	Missed   bool      // the call was waived because its caller may have missed the 200
 	Branch   string    // the tenant of the call
 	Renewed  core.Time // when the tombstone's lifetime was last restarted; 0: never
 }
@@ -37,6 +38,7 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &t.Estimate, core.WireEach[estimate])
 	wire.Add(&x, 2, &t.Branch, core.WireName)
 	wire.Add(&x, 3, &t.Renewed, wire.Int)
+	wire.Add(&x, 4, &t.Missed, (*wire.Codec).Bool)
 	x.End()
 }
 

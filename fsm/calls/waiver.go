@@ -109,7 +109,7 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	switch {
 	case c.Answered == 0 && s.findAnswer(tx, c, b.Attempts):
 		s.charger.waiveUnconnected(tx, c, e, e.reason == core.EndCommitTimeout)
-	case c.mayHaveMissedAnswer(e) && e.reason != core.EndCommitTimeout:
+	case s.mayHaveMissedAnswer(c, e) && e.reason != core.EndCommitTimeout:
 		s.charger.waiveMissedAnswer(tx, c, e, s.carrierEnd(c, b, e))
 	case decided && (e.reason == core.EndRestored || e.reason == core.EndReaped && c.Answered == 0):
 		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
@@ -141,9 +141,16 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 
 // mayHaveMissedAnswer reports whether a recent move, or the loss of the cluster, may have kept the 200 from the caller of an
 // ending call (RULES.md, rule 12).
-func (c *Call) mayHaveMissedAnswer(e *ending) bool {
-	moved := c.Takeover.recent(max(e.at, c.Takeover.At))
-	return c.Flags&FlagUnacknowledged != 0 && (moved || e.reason == core.EndRestored)
+func (s *State) mayHaveMissedAnswer(c *Call, e *ending) bool {
+	if e.reason == core.EndRestored {
+		return c.awaitedAnswer(s.alive(c))
+	}
+	return c.Takeover.recent(max(e.at, c.Takeover.At)) && c.awaitedAnswer(c.Takeover.Since)
+}
+
+// awaitedAnswer reports whether the caller may still have been waiting for the 200 at the given time.
+func (c *Call) awaitedAnswer(at core.Time) bool {
+	return c.Flags&FlagUnacknowledged != 0 && at.Sub(c.Answered) <= takeoverGrace
 }
 
 // waiveMissedAnswer tries to charge a call as if it had ended at its answer. The carrier is paid up to the given time. The
@@ -153,14 +160,17 @@ func (s *charger) waiveMissedAnswer(tx *core.Tx, c *Call, e *ending, until core.
 	if c.Takeover.At < c.Answered && e.reason != core.EndRestored { // a caller that has noticed the move could withhold its ACK
 		why = cdrs.WaivedUnacknowledged
 	}
-	if until < e.at {
-		e.at, e.partnerLost, e.unsold = until, until, 0
-	}
-	if s.waive(tx, c, e, why, 0, c.relayed(until)) {
-		e.at, e.unsold, e.estimated, e.missed = c.Answered, e.unsold+until.Sub(c.Answered), true, true
-	} else {
+	if !s.waive(tx, c, e, why, 0, c.relayed(until)) {
 		e.least = shortestConnection
+		return
 	}
+	if until < e.at {
+		e.unsold = 0 // the carrier did not wait for our BYE
+	}
+	if !why.Budgeted() {
+		e.partnerLost = until
+	}
+	e.at, e.unsold, e.estimated, e.missed = c.Answered, e.unsold+until.Sub(c.Answered), true, true
 }
 
 // carrierEnd returns until when the carrier is known to have stayed in a call that has moved.

@@ -454,6 +454,7 @@ func TestH323Takeover(t *testing.T) {
 	bubble(t, "a call that cannot move is ended and charged", "10", func(t *testing.T, w *world) {
 		c := w.fromH323(h323test.Device{})
 		w.tcp.set(func() { w.tcp.stuck = true })
+		w.beat()
 		w.failOver()
 		released(t, c, 0)
 		if w.over(); w.one.count(sip.BYE) != 1 || w.ledger.lastCDR(t).Fee != 20_000 || w.node.h323.Stats().Lost.Load() != 1 {

@@ -40,7 +40,7 @@ type setup struct {
 	tx         *sip.ServerTx // nil if this node does not have the transaction
 	replied    bool          // a response has been sent
 	connected  bool          // the answer has been committed
-	received   bool          // a request of the caller has shown that it has the 200
+	received   bool          // the caller's ACK, or a replacement for it, has arrived
 	final      bool          // a final response has been sent
 	pass       sip.Headers   // headers of the INVITE that a new owner needs too
 	progress   progress      // state of reliable 18x responses
