@@ -380,8 +380,9 @@ func TestUnknownUsersLookAlike(t *testing.T) {
 			p.count = 0
 			_, port, _ := net.SplitHostPort(p.conn.LocalAddr().String())
 			for _, a := range []answer{asked, p.send(method, challenge)} {
-				text := strings.NewReplacer(user, "USER", port, "PORT").Replace(a.text)
-				texts = append(texts, random.ReplaceAllStringFunc(text, func(s string) string { return strings.Repeat("x", len(s)) }))
+				// Random values are masked first, because they can contain the digits of the port.
+				text := random.ReplaceAllStringFunc(a.text, func(s string) string { return strings.Repeat("x", len(s)) })
+				texts = append(texts, strings.NewReplacer(user, "USER", port, "PORT").Replace(text))
 			}
 		}
 		return texts
