@@ -129,7 +129,7 @@ type Beat struct {
 	// enough to leave such a call out of Silent: the node also leaves out calls that it is ending or has not yet adopted.
 	Revived []core.CallID
 	// Acknowledged lists calls among [State.UnacknowledgedCalls] whose caller has shown that it received the 200. The proof
-	// is its ACK. A new owner also accepts media or a response to a probe, because the former owner may have got the ACK.
+	// is its ACK. A new owner also accepts other messages and media, because the former owner may have got the ACK.
 	Acknowledged []core.CallID
 	// Unreachable lists up to [members.MaxUnreachable] routing gateways that do not answer this node's OPTIONS
 	// requests. The node's calls are routed without them.

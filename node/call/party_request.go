@@ -41,6 +41,9 @@ func (l *party) request(now time.Time, ev request) {
 	l.noteMessage(now)
 	if l.side == media.A {
 		l.media.proven()
+		if m := ev.req.Method; m != sip.ACK && m != sip.PRACK && m != sip.BYE { // these can belong to a failed setup
+			l.setup.noteCallerActive()
+		}
 		l.teardown.resumeBye(now)
 	}
 	if ev.req.Method == sip.ACK {
@@ -236,6 +239,9 @@ func (l *party) reply(now time.Time, ev reply) {
 	status := ev.status()
 	if ev.res != nil && status != 481 {
 		l.noteMessage(now)
+	}
+	if l.side == media.A && status/100 == 2 {
+		l.setup.noteCallerActive()
 	}
 	if l.vacant() && ev.to != forInfo && ev.to != forBye && ev.to != forNotify {
 		return // ignore replies from a party that a transfer has released

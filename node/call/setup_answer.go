@@ -379,6 +379,9 @@ func (s *setup) callerHeard() bool {
 	return !s.legs[media.A].seen.IsZero() || s.media.claimed == (path{}) && s.media.session != nil && !s.media.session.Heard(media.A).IsZero()
 }
 
+// noteCallerActive records that the caller takes part in the dialog. That replaces its ACK if we have adopted the answered call.
+func (s *setup) noteCallerActive() { s.received = s.received || !s.liveness.probe.since.IsZero() }
+
 // answerReceived reports whether the caller has shown this node that it has received the 200; see [calls.Beat].Acknowledged.
 // Media proves nothing to the node that has answered, because it may be early media.
 func (s *setup) answerReceived() bool {

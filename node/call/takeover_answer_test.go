@@ -141,6 +141,11 @@ func TestTakeoverOfAnAnswerThatTheCallerMissed(t *testing.T) {
 			w.beat()
 			w.mute(callerAddr)
 		},
+		"request to the new owner": func(w *world) {
+			w.connect()
+			w.lose(func(_, to netAddrPort, _ []byte) bool { return to.String() == callerAddr })
+			time.AfterFunc(time.Second, func() { w.caller.asks(sip.OPTIONS, "") })
+		},
 		"ACK for the former owner": func(w *world) {
 			w.connect()
 			w.beat()
