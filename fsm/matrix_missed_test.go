@@ -29,8 +29,13 @@ func TestMatrixOfMissedAnswers(t *testing.T) {
 		"481 of the caller": {reaped(core.ByCaller)}, "481 of the callee": {reaped(core.ByCallee)},
 		"silence": {reaped(core.ByServer)}, "silence and late BYE": {reaped(core.ByServer), bye},
 	}
-	for _, path := range callPaths() {
-		if path.kinds&(calls.KindTrunk|calls.KindPhone|calls.KindDID) == 0 || !path.kinds.Applies(calls.RulePrice) {
+	const waiting = calls.KindTrunk | calls.KindPhone | calls.KindDID | calls.KindRedirect
+	accessNumber := callPath{
+		name: "access number", kinds: calls.KindTrunk | calls.KindOnNet, setUp: "set access-number {callee} service=cards",
+		place: func(x *cell) { x.invite(calls.StartCall{MappingGateway: "acme-in"}) },
+	}
+	for _, path := range append(callPaths(), accessNumber) {
+		if path.kinds&waiting == 0 || !path.kinds.Applies(calls.RulePrice) {
 			continue
 		}
 		prepared := newCell(t, &path, "plain", directory.LookupAnswer{})
