@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,18 +21,40 @@ type Counts struct {
 // findings counts the things that one check has examined, and the violations among them.
 type findings struct {
 	examined, violations int
-	first                string
+	kinds                []violationKind // in order of first occurrence
+}
+
+// violationKind counts the violations that were reported with the same format.
+type violationKind struct {
+	format string
+	first  string // the text of the first violation
+	count  int
 }
 
 func (f *findings) report(format string, args ...any) {
-	if f.violations++; f.violations == 1 {
-		f.first = "; the first: " + fmt.Sprintf(format, args...)
+	f.violations++
+	if i := slices.IndexFunc(f.kinds, func(k violationKind) bool { return k.format == format }); i >= 0 {
+		f.kinds[i].count++
+		return
 	}
+	f.kinds = append(f.kinds, violationKind{format, fmt.Sprintf(format, args...), 1})
+}
+
+// examples describes the first violation of each kind, so that a harmless kind cannot hide a serious one.
+func (f *findings) examples() string {
+	var b strings.Builder
+	for i, k := range f.kinds {
+		if i > 0 {
+			fmt.Fprintf(&b, "; %d of another kind", k.count)
+		}
+		fmt.Fprintf(&b, "; the first: %s", k.first)
+	}
+	return b.String()
 }
 
 // add appends the findings as one check. The format takes the number of examined things and the number of violations.
 func (v *Verdict) add(name string, f findings, allowed int, format string) {
-	v.Add(name, f.examined, f.violations <= allowed, format+"%s", f.examined, f.violations, f.first)
+	v.Add(name, f.examined, f.violations <= allowed, format+"%s", f.examined, f.violations, f.examples())
 }
 
 // Count returns the counts of a whole run.
@@ -98,11 +121,11 @@ func (v *Verdict) Calls(t *Counts, allowed Allowed) {
 	}
 	v.add("answered calls", t.dropped, allowed.Dropped, "%d answered, %d dropped")
 	v.Add("voice", t.silent.examined, t.silent.violations == 0, "longest silence %v, %d too long%s",
-		t.longest.Round(time.Millisecond), t.silent.violations, t.silent.first)
+		t.longest.Round(time.Millisecond), t.silent.violations, t.silent.examples())
 	if t.orphans.examined > 0 {
 		v.add("carrier legs", t.orphans, 0, "%d legs, %d left behind or duplicated")
 	}
-	if t.unblocked != (findings{}) {
+	if t.unblocked.examined+t.unblocked.violations > 0 {
 		v.add("blacklist", t.unblocked, 0, "%d calls from a blocked number, %d wrong decisions")
 	}
 }

@@ -96,6 +96,19 @@ func TestRecords(t *testing.T) {
 	}
 }
 
+func TestEachKindOfViolationIsShown(t *testing.T) {
+	var v Verdict
+	v.records(
+		[]chaos.Call{{ID: "a", Answered: time.Second}, {ID: "b"}, {ID: "c", Answered: time.Second}, {ID: "d"}},
+		[]client.CDR{{Seq: 1, SIPCallIDA: "b", Fee: 1}, {Seq: 2, SIPCallIDA: "d", Fee: 1}})
+	text := v.Checks[0].Text
+	for _, want := range []string{"4 with a missing", "call a was answered", "2 of another kind", "for call b, which was not answered"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q does not contain %q", text, want)
+		}
+	}
+}
+
 // An amendment must book exactly the difference to the CDR that it replaces.
 func TestChargesOfAmendments(t *testing.T) {
 	cent := billing.Amount(10_000)
