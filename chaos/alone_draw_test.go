@@ -150,7 +150,8 @@ func (a *alone) callStep() {
 		}
 		a.from(node, &calls.EndCall{
 			Call: c.ID, Epoch: epoch, How: how, By: by, SIPStatus: 487, Attempts: attempts, Acknowledged: n%2 == 0,
-			Reason: oneOf(a, core.EndNormal, core.EndReaped, core.EndUnacknowledged), Idle: oneOf(a, 0, time.Second, time.Hour), Resumed: oneOf(a, 0, time.Minute),
+			Reason: oneOf(a, core.EndNormal, core.EndReaped, core.EndUnacknowledged, core.EndCommitTimeout),
+			Idle:   oneOf(a, 0, time.Second, time.Hour), Resumed: oneOf(a, 0, time.Minute),
 		})
 		if oneOf(a, true, false, false) {
 			a.from(node, &calls.EndCall{Call: c.ID, How: calls.EndLeg, Candidate: candidate, Attempts: []calls.Attempt{{CallID: "late", Status: 200}}})

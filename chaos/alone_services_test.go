@@ -73,7 +73,10 @@ func (a *alone) forwardStep() {
 	a.do(&fsm.Put{Record: phone})
 	first := a.ring(node, &calls.StartCall{Callee: phone.Number})
 	for _, id := range []core.CallID{a.ring(node, &calls.StartCall{Forwarded: first}), a.ring(node, &calls.StartCall{Forwarded: first, Target: 1})} {
-		a.from(node, &calls.AnswerCall{Call: id, Epoch: 1})
+		a.from(node, &calls.AnswerCall{Call: id, Epoch: 1, AwaitsACK: true})
+	}
+	if a.rng.IntN(2) == 0 {
+		a.from(node, &calls.AnswerCall{Call: first, Epoch: 1, AwaitsACK: true})
 	}
 }
 

@@ -248,7 +248,8 @@ func (a *alone) fenced(cmd core.Command, c calls.Call, r fsm.Result) {
 func (a *alone) missedAnswer(cmd core.Command, c calls.Call, r fsm.Result) {
 	b, ok := cmd.Body.(*calls.EndCall)
 	moved := c.Takeover.At >= c.Answered && a.state.At().Sub(c.Answered) < 3*time.Minute
-	if ok && b.How != calls.EndLeg && !b.Acknowledged && c.Flags&calls.FlagUnacknowledged != 0 && moved && r.Fee != 0 {
+	proven := ok && b.Acknowledged && c.Forwarded == core.CallID{} // the switch itself acknowledges a forwarded call
+	if ok && b.How != calls.EndLeg && !proven && c.Flags&calls.FlagUnacknowledged != 0 && moved && r.Fee != 0 {
 		a.bad("call %x is charged %s, although its caller may have missed the 200", c.ID[:4], r.Fee)
 	}
 }

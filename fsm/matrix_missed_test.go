@@ -2,9 +2,12 @@ package fsm_test
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"tandem/billing"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -106,6 +109,29 @@ func TestLimitsOfAMissedAnswer(t *testing.T) {
 		"move before the answer":     {failover + "+1s", "+10s", hangUp, "0.00 10s 1"},
 		"the same, without a budget": {"param BILLING_WAIVER_BUDGET 0\n" + failover + "+1s", "+10s", hangUp, "0.10 10s 1"},
 		"transfer after the move":    {"", failover + "+10s", transfer, "0.00 10s 1"},
+		"proof after a transfer": {"", failover + "+10s", func(x *cell) {
+			transfer(x)
+			for range 2 {
+				x.must("+1s")
+				x.apply(core.Command{Origin: core.Origin{Node: "n2", Incarnation: x.incs["n2"]}, Body: &calls.Beat{Acknowledged: []core.CallID{id}}})
+			}
+			byeAgo(x, 0, calls.EndCall{Acknowledged: true})
+		}, "0.10 10s 2"},
+		"proof at the end of a transferred call": {"", failover + "+10s", func(x *cell) {
+			transfer(x)
+			x.must("+5s")
+			byeAgo(x, 0, calls.EndCall{Acknowledged: true})
+		}, "0.10 10s 2"},
+		"no proof after a transfer": {"", failover + "+10s", func(x *cell) {
+			transfer(x)
+			x.must("+5s")
+			hangUp(x)
+		}, "0.00 10s 1"},
+		"transfer of the callee": {"", failover + "+10s", func(x *cell) {
+			x.order("ok", &calls.TransferCall{Call: id, Keep: core.ByCallee, Blind: true, To: calls.Dial{Callee: x.callee}})
+			x.must("+10s")
+			hangUp(x)
+		}, "0.20 20s 1"},
 		"transfer before the move": {"", "+10s", func(x *cell) {
 			transfer(x)
 			x.must(failover + "+5s")
@@ -149,5 +175,167 @@ func TestLimitsOfAMissedAnswer(t *testing.T) {
 				t.Errorf("got %s, want %s", got, tc.want)
 			}
 		})
+	}
+}
+
+// forwardedPaths returns the paths on which a call is placed for the call "old", and the path of a second forwarding.
+func forwardedPaths() []callPath {
+	const hops = calls.KindForward | calls.KindOnNetDID | calls.KindDelivery | calls.KindVoicemail
+	paths := slices.DeleteFunc(callPaths(), func(p callPath) bool { return p.kinds&hops == 0 })
+	for _, order := range []string{"in-order", "all"} {
+		paths = append(paths, callPath{
+			name: "second forwarding, " + order, kinds: calls.KindForward, device: "phone 4989111",
+			setUp: "set {device} forward_always={callee},4989000000 forward_order=" + order + "\n" +
+				"set phone 4989222 account=acme forward_always=4989111,4989000000 forward_order=" + order + "\n" +
+				"start old mapping_gateway=other-in caller={caller} callee=4989222",
+			place: func(x *cell) {
+				x.send(&calls.StartCall{Call: call("middle"), Forwarded: call("old"), ServiceAddr: "203.0.113.1"})
+				x.invite(calls.StartCall{Forwarded: call("middle")})
+			},
+		})
+	}
+	return paths
+}
+
+// answerForwarded places a cell's call, and answers it and each forwarded call before it. Only "old" is still ringing.
+func answerForwarded(t *testing.T, path *callPath) *cell {
+	x := newCell(t, path, "plain", directory.LookupAnswer{})
+	x.must("node n2 at=203.0.113.2")
+	x.place()
+	x.unchecked = false
+	for id := call("new"); id != call("old"); {
+		x.order("ok", &calls.AnswerCall{Call: id, Epoch: 1, AwaitsACK: true})
+		c, _ := x.state.Calls.Call(id)
+		id = c.Forwarded
+	}
+	return x
+}
+
+// report sends an EndCall with the call's current epoch. It is a former owner's late report if the call has ended.
+func (x *cell) report(name string, b calls.EndCall) {
+	c, _ := x.state.Calls.Call(call(name))
+	b.Call, b.Epoch = call(name), c.Epoch
+	x.send(&b)
+}
+
+// latestCDR returns the CDR of a call, with all amendments.
+func (x *cell) latestCDR(name string) (latest calls.CDR) {
+	for _, r := range x.cdrs {
+		if r.Call == call(name) {
+			latest = r
+		}
+	}
+	return latest
+}
+
+// TestMatrixOfForwardedAnswers checks that a forwarded call shares the fate of the original caller's 200. The switch
+// itself always acknowledges the forwarded call's 200, which proves nothing.
+func TestMatrixOfForwardedAnswers(t *testing.T) {
+	bye := calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee}
+	ends := map[string]calls.EndCall{
+		"callee's BYE":      bye,
+		"internal BYE":      {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller},
+		"operator":          {How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer},
+		"481 of the callee": {How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCallee},
+	}
+	proof := bye
+	proof.Acknowledged = true
+	steps := map[rune]func(*cell){
+		'a': func(x *cell) { x.order("ok", &calls.AnswerCall{Call: call("old"), Epoch: 1, AwaitsACK: true}) },
+		'o': func(x *cell) { x.report("old", bye) },
+		'P': func(x *cell) { x.report("old", proof) },
+		'B': func(x *cell) {
+			c, _ := x.state.Calls.Call(call("old"))
+			x.apply(core.Command{Origin: core.Origin{Node: c.Owner, Incarnation: c.Incarnation}, Body: &calls.Beat{Acknowledged: []core.CallID{c.ID}}})
+		},
+	}
+	// The steps are: a, the original call's answer; m, the move; f, the end of the forwarded calls; o, the end of the original
+	// call; P, that end with the proof; B, a heartbeat with the proof.
+	for _, path := range forwardedPaths() {
+		prepared := answerForwarded(t, &path)
+		for _, story := range []string{"mfo", "mof", "amfo", "amof", "aBmfo", "amBfo", "amfBo", "amPf", "amfP", "amfoP", "amofP", "amoPf", "amfPP"} {
+			for _, move := range []string{"down n1 exited node=n2", "handover 203.0.113.1 to=n2 node=n1"} {
+				for ended, end := range ends {
+					t.Run(path.name+"/"+story+"/"+move+"/"+ended, func(t *testing.T) {
+						x := prepared.restored(t)
+						for _, step := range story {
+							switch step {
+							case 'm':
+								x.must("+5s")
+								x.send(&calls.Beat{Acknowledged: []core.CallID{call("new"), call("middle")}})
+								x.must(move + "\n+10s")
+							case 'f':
+								end.Acknowledged = true
+								x.report("new", end)
+								x.report("new", end)
+								x.report("middle", proof)
+							default:
+								steps[step](x)
+							}
+						}
+						r, want := x.latestCDR("new"), strings.ContainsAny(story, "PB")
+						if r.Duration > 0 != want || r.Fee > 0 != (want && r.Rate.Cost(time.Minute) > 0) {
+							t.Errorf("the payer is charged %s for %v", r.Fee, r.Duration)
+						}
+						if want && end.Reason == core.EndReaped && r.Duration > 6*time.Second {
+							t.Errorf("the payer is charged for %v, although the callee was last alive after 5s", r.Duration)
+						}
+						if r.CarrierTime() < 5*time.Second || r.Reason != end.Reason {
+							t.Errorf("the call has ended with %s, and the carrier is paid for %v", r.Reason, r.CarrierTime())
+						}
+						if !want && x.state.Ledger.FindAccount(x.payer).Waived != 0 {
+							t.Error("our own fault has used the payer's waiver budget")
+						}
+					})
+				}
+			}
+		}
+	}
+}
+
+// TestMatrixOfForwardedTimeouts checks that a forwarded call is free if the original caller got 504 for lack of a commit.
+func TestMatrixOfForwardedTimeouts(t *testing.T) {
+	timeout := calls.EndCall{How: calls.EndDecision, Reason: core.EndCommitTimeout, By: core.ByServer, SIPStatus: 504}
+	bye := calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller, Acknowledged: true}
+	for _, path := range forwardedPaths() {
+		prepared := answerForwarded(t, &path)
+		for _, order := range []string{"old middle new", "new middle old", "middle old new", "answer new old middle", "answer old middle new"} {
+			t.Run(path.name+"/"+order, func(t *testing.T) {
+				x := prepared.restored(t)
+				x.must("+4s")
+				for name := range strings.FieldsSeq(order) {
+					switch name {
+					case "answer":
+						x.order("ok", &calls.AnswerCall{Call: call("old"), Epoch: 1, AwaitsACK: true})
+					case "old":
+						x.report(name, timeout)
+					default:
+						x.report(name, bye)
+					}
+				}
+				r := x.latestCDR("new")
+				paid := r.Fee != 0 || slices.ContainsFunc(r.Resellers, func(h billing.Share) bool { return h.Fee != 0 })
+				if paid || r.Duration != 0 || x.latestCDR("middle").Duration != 0 || r.CarrierTime() != 4*time.Second {
+					t.Errorf("the payer is charged %s for %v, and the carrier is paid for %v", r.Fee, r.Duration, r.CarrierTime())
+				}
+			})
+		}
+	}
+}
+
+// TestMissedAnswerInAnAttendedTransfer lets a phone join two callers. The second caller's call has just failed over, and must
+// move again, to the service address of the first call.
+func TestMissedAnswerInAnAttendedTransfer(t *testing.T) {
+	const dial = " mapping_gateway=acme-in caller={caller} callee={tech}{callee} "
+	x := newCell(t, &callPath{setUp: calledPhone + "set phone 7001 aliases={callee}\nnode n2 at=203.0.113.2\n" +
+		"start first" + dial + "service=203.0.113.2 node=n2\nanswer first node=n2\nstart second" + dial + "service=203.0.113.1"}, "plain", directory.LookupAnswer{})
+	x.unchecked = false
+	x.order("ok", &calls.AnswerCall{Call: call("second"), Epoch: 1, AwaitsACK: true})
+	x.must("down n1 exited node=n2\n+2s")
+	x.order("ok", &calls.ReferCall{Call: call("first"), Epoch: 1, By: calls.LegB, CSeq: 2, Replaces: call("second"), Replaced: calls.LegB})
+	x.must("+5s")
+	x.report("second", calls.EndCall{How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
+	if r := x.latestCDR("second"); len(r.Owners) != 3 || r.Duration != 0 {
+		t.Errorf("the call has had %d owners, and is charged for %v", len(r.Owners), r.Duration)
 	}
 }

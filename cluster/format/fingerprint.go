@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "2dbb4d8db1c6"
+const Fingerprint = "a2e2f91ba9ad"

@@ -176,7 +176,7 @@ type AnswerCall struct {
 	PeerMedia   core.Addr // signalled media address of the callee, for the CDR
 	Attempts    []Attempt
 	Stored      headers.Values
-	AwaitsACK   bool // a caller outside the switch has yet to receive the 200; sets [FlagUnacknowledged]
+	AwaitsACK   bool // the call has a caller, which has yet to receive the 200; sets [FlagUnacknowledged]
 }
 
 // Kind returns [core.KindAnswerCall].
@@ -230,8 +230,9 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
 	if b.AwaitsACK {
-		c.Flags |= FlagUnacknowledged
-		s.ix.unacknowledged[c.ID] = struct{}{}
+		s.awaitAcknowledgement(c)
+	} else {
+		s.acknowledge(tx, c.ID, s.env.Now)
 	}
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
 	c.Codec = b.Codec

@@ -116,39 +116,49 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 	if k.Peer == k.Pending {
 		return
 	}
-	s.losePartner(tx, k.Peer, id, at)
-	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant, k.Dialogue = k.Pending, bothLegs&^legOf(k.Keep), nil })
+	s.connectParty(tx, id, k.Keep, k.Pending, at)
+	c.Control.Dialogue = nil
 	// Bill the original call now, unless its caller goes on paying for it after the transfer. That is the case if the
 	// caller dialled a service such as a voice menu, or if the callee made the transfer. An incoming call to a DID also
 	// continues, because its supplier is paid until the caller hangs up.
 	next := s.live.Get(k.Pending)
 	if k.Keep == core.ByCaller && k.Settled == 0 && k.Service == "" && c.DID == "" && (next == nil || next.Controlled().Referrer == core.CallID{}) {
-		r := s.releaseCallee(tx, c, at)
-		c.Control.Settled, c.Control.Final = r.Seq, r
+		s.releaseCallee(tx, c, at)
 	}
 }
 
-// releaseCallee bills a call whose caller is being transferred away from the callee, and returns the CDR. The live call
-// is kept for the caller's leg, but its rate and gateway are cleared.
-func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) *CDR {
+// connectParty connects one party of a call to the call peer. It releases the call's other party, or its former partner.
+func (s *State) connectParty(tx *core.Tx, id core.CallID, keep core.Party, peer core.CallID, at core.Time) {
+	s.losePartner(tx, s.live.Get(id).Controlled().Peer, id, at)
+	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant = peer, bothLegs&^legOf(keep) })
+	if keep == core.ByCallee { // the answer is put to use, whether or not it has reached the released caller
+		s.acknowledge(tx, id, at)
+	}
+}
+
+// releaseCallee bills a call whose caller is being transferred away from the callee, and keeps the CDR in its Control. The
+// live call is kept for the caller's leg, but its rate and gateway are cleared.
+func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) {
 	e := ending{at: max(at, c.Answered), reason: core.EndTransferred, by: core.ByServer, node: c.Owner}
 	if s.mayHaveMissedAnswer(c, &e) {
 		s.charger.waiveMissedAnswer(tx, c, &e, e.at)
-		e.estimated = false // the call continues, so no BYE can correct this CDR
 	} else {
 		s.charger.waiveShort(tx, c, &e, false)
 	}
 	r := s.closeBooks(tx, c, e)
 	s.write(tx, &r)
+	c.Control.Settled, c.Control.Final, c.Control.Estimate = r.Seq, &r, c.estimate(&e)
 	charged := *c
 	s.ix.setCandidates(c, []Candidate{{Egress: &directory.Egress{}}})
 	c.Candidate = 0
 	c.Rate, c.Reserved, c.Prepaid, c.Resellers, c.FraudRules = billing.Rate{}, 0, nil, nil, nil
 	c.Granted, c.LastGrant = c.MaxLength, true
-	c.Flags = c.Flags&^FlagUnacknowledged | FlagUncounted
+	c.Flags |= FlagUncounted
 	s.ix.add(c)
 	s.offerUnspent(tx, &charged, &r)
-	return &r
+	if e.missed == 0 { // a later move cannot waive the CDR
+		s.acknowledge(tx, c.ID, at)
+	}
 }
 
 // losePartner updates a call whose partner call has ended or has been bridged to a third call. The arguments are the

@@ -132,7 +132,7 @@ type Call struct {
 	Forwarders     []string       // the phones that have forwarded the call, in order; the last one pays
 	Forwarded      core.CallID    // the call that was forwarded to start this call
 	Target         uint8          // the index of this call among the candidates of Forwarded
-	Winner         core.CallID    // the forwarded call that has answered first among the targets that ring together
+	Winner         core.CallID    // the forwarded call whose answer is passed to the caller; see claimCaller
 	Stored         headers.Values // what header rules have stored until the answer
 	ForwardedCalls uint8          // the number of calls that were started by forwarding this call, directly or not
 	Identity       *stir.Record
@@ -299,6 +299,7 @@ const (
 	FlagProven                                // the INVITE's source is verified, because it came over a connection or with credentials
 	FlagBeyondAllowance                       // an emergency call that must keep to the limits of routing gateways; see checkEmergencyLimit
 	FlagUnacknowledged                        // the call is answered, but no owner has reported that the caller has received the 200
+	FlagWithdrawn                             // the call is forwarded and answered, but the original caller got 504 instead of the 200
 )
 
 // Legs is a set of the legs of a call.

@@ -24,6 +24,7 @@ type Control struct {
 	PartnerLost core.Time   // when the other call of the bridge ended or was bridged elsewhere; this call must then end
 	Settled     uint64      // Seq of the CDR written when the callee was released; talk time after that is not charged
 	Final       *CDR        // the CDR named by Settled, kept so a late BYE can amend it; read-only
+	Estimate    estimate    // set while Final is waived because the caller may have missed the 200
 	Next        Dial        // callbacks only: the party to dial when this call is answered
 	Playback    Playback
 	Service     string // the service that has answered the call; see [Candidate]
@@ -48,6 +49,7 @@ func (k *Control) Fields(c *wire.Codec) {
 	wire.Add(&x, 181, &k.Dialogue, func(c *wire.Codec, d **menu.Dialogue) { wire.Optional(c, d, core.WireEach[menu.Dialogue]) })
 	wire.Add(&x, 190, &k.Referral, core.WireEach[Referral])
 	wire.Add(&x, 191, &k.Referrer, core.WireCallID)
+	wire.Add(&x, 192, &k.Estimate, core.WireEach[estimate])
 	x.End()
 }
 

@@ -135,6 +135,10 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 		e.reason, e.by = core.EndVoided, core.ByServer
 	}
 	c = s.live.Edit(c.ID)
+	proven := b.Acknowledged && s.hasOutsideCaller(c.ID)
+	if proven {
+		c.Flags &^= FlagUnacknowledged
+	}
 	s.stopClock(tx, c, b, &e)
 	s.blameFraud(c, &e)
 	e.last = c.legacy(b, &e, s.env.Now)
@@ -142,7 +146,12 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 	unnoticed := c.mayEndUnnoticed(b)
 	cdr, fee := s.finish(tx, c, e)
 	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE arrived before the transfer
-		s.charger.amend(tx, b, settled, e.at)
+		s.correctEnd(tx, b, e.at, proven)
+	}
+	if e.reason == core.EndCommitTimeout {
+		s.withdrawAnswer(tx, b.Call)
+	} else if proven {
+		s.acknowledge(tx, b.Call, e.partnerLost)
 	}
 	if unnoticed && e.last != nil {
 		s.ended.Edit(b.Call).Left = true
@@ -169,7 +178,7 @@ type ending struct {
 	detail      string
 	stored      headers.Values
 	estimated   bool
-	missed      bool          // the caller may have missed the 200, so nothing is charged
+	missed      core.Time     // see estimate.Missed
 	unsold      time.Duration // see CDR.Unsold
 	last        *Orphan       // data for notifying the legs, stored in the tombstone
 }
@@ -184,7 +193,7 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 		s.reportReferral(tx, c.ID, k, max(cmp.Or(e.status, 503), 400))
 		if k.Settled != 0 {
 			s.ix.remove(c)
-			s.removeCall(tx, c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: core.Pack(s.env.Hasher.Codec, k.Final)})
+			s.removeCall(tx, c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: core.Pack(s.env.Hasher.Codec, k.Final), Estimate: k.Estimate})
 			return k.Settled, 0
 		}
 	}
@@ -199,10 +208,7 @@ func (s *State) finish(tx *core.Tx, c *Call, e ending) (cdr uint64, fee billing.
 		t.CDR = r.Seq
 	}
 	if c.Answered != 0 || e.unsold > 0 {
-		t.Final = core.Pack(s.env.Hasher.Codec, &r)
-		if e.estimated && e.reason == core.EndReaped || e.missed {
-			t.Estimate, t.Missed = estimate{Granted: c.Granted, Prepaid: c.prepaid()}, e.missed
-		}
+		t.Final, t.Estimate = core.Pack(s.env.Hasher.Codec, &r), c.estimate(&e)
 	}
 	s.removeCall(tx, c, e, t)
 	s.offerUnspent(tx, c, &r)
@@ -250,7 +256,7 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.ledger.EditAccount(tx, c.Account).Live--
 	s.directory.LeaveIngress(tx, c.MappingGateway, c.Phone)
-	t.Branch = s.ledger.TenantOf(c.Account).Branch
+	t.Branch, t.Forwarded, t.Winner = s.ledger.TenantOf(c.Account).Branch, c.Forwarded != core.CallID{}, c.Winner
 	if e.last != nil {
 		e.last.keep(s.env.Hasher.Codec, s.live.Edit(c.ID))
 	}
@@ -323,16 +329,22 @@ func (c *Call) billingMode() cdrs.BillingMode {
 }
 
 // endedAlready handles an EndCall for a call that has already ended. It corrects the charge if the command shows that
-// the call ended earlier than charged, or if the command gives the true end time of a call whose end was estimated
-// (RULES.md, rule 1).
+// the call ended earlier than charged, gives the true end time of a call whose end was estimated, or proves that the caller had
+// received the 200 (RULES.md, rule 1).
 func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	t := s.ended.Get(b.Call)
-	if t != nil && b.How == EndFact && t.Final != nil {
-		final := t.Final.Unpack()
-		at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-		if end, changes := s.correctedEnd(t, final, b, at); changes && final.Answered != 0 {
-			s.charger.amend(tx, b, final, end)
-		}
+	if t == nil || t.Final == nil {
+		return s.gone(b.Call)
+	}
+	final := t.Final.Unpack()
+	at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
+	// A caller may also have received a copy of the 200 after the call had ended.
+	proven := b.Acknowledged && s.hasOutsideCaller(b.Call) && (at <= t.At || s.AwaitsBye(b.Call, b.By, at))
+	if end, changes := s.correctedEnd(t, final, b, at); changes && b.How == EndFact && final.Answered != 0 {
+		s.correctEnd(tx, b, end, proven)
+	}
+	if proven {
+		s.acknowledge(tx, b.Call, at)
 	}
 	return s.gone(b.Call)
 }

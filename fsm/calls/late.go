@@ -18,12 +18,24 @@ const estimateLifetime = 15 * time.Minute
 type estimate struct {
 	Granted time.Duration // talk time that the call had been granted
 	Prepaid time.Duration // the part of Granted that packages covered
+	// Missed is set while the call is waived because its caller may have missed the 200. It is the end up to which the call
+	// is charged if a proof arrives.
+	Missed core.Time
 }
 
 // Fields implements [core.Encodable].
 func (e *estimate) Fields(c *wire.Codec) {
 	wire.Int(c, &e.Granted)
 	wire.Int(c, &e.Prepaid)
+	wire.Int(c, &e.Missed)
+}
+
+// estimate returns the data for correcting the CDR of a call that is being settled.
+func (c *Call) estimate(e *ending) estimate {
+	if e.missed == 0 && (!e.estimated || e.reason != core.EndReaped) {
+		return estimate{}
+	}
+	return estimate{Granted: c.Granted, Prepaid: c.prepaid(), Missed: e.missed}
 }
 
 // estimated returns the CDR of a call whose end is still an estimate, or nil.
@@ -48,14 +60,35 @@ func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 
 // correctedEnd returns the end time that a late BYE at the given time establishes, and reports whether the CDR r changes.
 func (s *State) correctedEnd(t *tombstone, r *CDR, b *EndCall, at core.Time) (end core.Time, changes bool) {
-	awaited := s.AwaitsBye(b.Call, b.By, at)
 	end = min(at, t.At) // the switch released the legs at t.At
-	if !t.Missed || !r.Estimated || r.Reason == core.EndReaped {
-		return end, at < r.Ended || awaited
+	if t.Estimate.Missed == 0 || r.Reason == core.EndReaped {
+		return end, at < r.Ended || s.AwaitsBye(b.Call, b.By, at)
 	}
-	// The call's end is known, although the whole call has been waived. Only a proof or an earlier end changes the CDR.
-	known := r.Answered.Add(r.CarrierTime())
-	return min(end, known), b.Acknowledged && awaited || end < known && r.CarrierTime() > shortestConnection
+	// The call's end is known, although the whole call has been waived. Only an earlier end changes the CDR.
+	return end, end < r.Answered.Add(r.CarrierTime()) && r.CarrierTime() > shortestConnection
+}
+
+// correctEnd amends the CDR of an ended call with the end that a late BYE has established. The argument proven says whether the
+// report also shows that the caller has received the 200.
+func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time, proven bool) {
+	t := s.ended.Get(b.Call)
+	was, e := t.Final.Unpack(), t.Estimate
+	r := *was
+	r.Ended, r.EndedBy, r.Reason, r.Estimated = at, b.By, b.Reason, false
+	r.Duration, r.Unsold, r.Waivers = at.Sub(r.Answered), 0, nil
+	if was.Estimated {
+		r.Detail = b.Detail
+	}
+	if e.Missed != 0 && !proven { // only the carrier's cost changes
+		r.Ended, r.Duration, r.Unsold, r.Estimated, r.Waivers = r.Answered, 0, r.Duration, true, was.Waivers
+		e.Missed = at
+	} else {
+		e.Missed = 0
+	}
+	if r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) { // an earlier end never waives the first increment
+		r.Duration, r.Waivers = min(was.Duration, shortestConnection), was.Waivers
+	}
+	s.replaceFinal(b.Call, s.charger.amend(tx, was, r, e, t.At)).Estimate = e
 }
 
 // prolong handles a call that was billed for an estimated duration and turns out to have lasted longer. The argument r

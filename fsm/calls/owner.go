@@ -183,8 +183,8 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 		}
 	}
 	for _, id := range b.Acknowledged {
-		if owns(s.live.Get(id)) {
-			s.acknowledge(s.live.Edit(id))
+		if owns(s.live.Get(id)) && s.hasOutsideCaller(id) {
+			s.acknowledge(tx, id, s.env.Now)
 		}
 	}
 	for _, id := range b.Revived {
@@ -212,12 +212,6 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 	}
 	s.members.RecordBeat(tx, cmd, b.Unreachable)
 	return Result{Count: uint64(len(s.ix.silent[m.Node]))}
-}
-
-// acknowledge records that the caller has received the 200.
-func (s *State) acknowledge(c *Call) {
-	c.Flags &^= FlagUnacknowledged
-	delete(s.ix.unacknowledged, c.ID)
 }
 
 // SilentCalls returns a copy of the set of node n's calls that its heartbeats do not confirm as alive. A call joins the

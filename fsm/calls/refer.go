@@ -194,14 +194,17 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 		address, to := first.ServiceAddr, process{first.Owner, first.Incarnation}
 		second = s.live.Edit(other)
 		s.ix.remove(second)
-		second.ServiceAddr, second.Takeover = address, Takeover{} // a party has asked for this move, so it excuses nothing
+		second.ServiceAddr = address
+		if kept == core.ByCallee || !s.mayHaveMissedAnswer(second, &ending{at: s.env.Now}) {
+			second.Takeover = Takeover{} // a party has asked for this move, so it excuses nothing
+		}
 		second.Alive, second.Owners = s.alive(second), slices.Clone(second.Owners)
 		second.handTo(tx, to, s.env.Now)
 		s.ix.add(second)
 	}
 	connect := func(id, peer core.CallID, keep core.Party) {
-		s.losePartner(tx, s.live.Get(id).Controlled().Peer, id, s.env.Now)
-		s.control(tx, id, func(k *Control) { k.Peer, k.Vacant, k.Playback = peer, bothLegs&^legOf(keep), Playback{} })
+		s.connectParty(tx, id, keep, peer, s.env.Now)
+		s.control(tx, id, func(k *Control) { k.Playback = Playback{} })
 	}
 	connect(id, other, keep)
 	connect(other, id, kept)

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -162,28 +163,14 @@ func (s *charger) oweCarrier(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger
 	s.bookTax(tx, r, sale{buyer: v}, -tax)
 }
 
-// amend writes an amending CDR with the corrected end time, and books the differences.
-func (s *charger) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
-	r, t := *was, s.calls.ended.Edit(b.Call)
-	r.Seq, r.Index, r.At, r.Amends = s.env.Head.CDRs+1, s.env.Index, s.env.Now, was.Seq
-	if was.Amends != 0 {
-		r.Amends = was.Amends
-	}
-	r.Ended, r.EndedBy, r.Reason, r.Estimated = at, b.By, b.Reason, false
-	r.Duration, r.Unsold, r.Waivers = at.Sub(r.Answered), 0, nil
-	if t.Missed && was.Estimated && !b.Acknowledged { // only the carrier's cost changes
-		r.Ended, r.Duration, r.Unsold, r.Estimated, r.Waivers = r.Answered, 0, r.Duration, true, was.Waivers
-	}
-	if r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) { // an amendment never waives the first increment
-		r.Duration, r.Waivers = min(was.Duration, shortestConnection), was.Waivers
-	}
+// amend writes r as an amendment of the CDR was, books the differences, and returns the amending CDR. The argument r is a copy of was
+// with corrected times. The call was settled at the given time.
+func (s *charger) amend(tx *core.Tx, was *CDR, r CDR, e estimate, settled core.Time) *CDR {
+	r.Seq, r.Index, r.At, r.Amends = s.env.Head.CDRs+1, s.env.Index, s.env.Now, cmp.Or(was.Amends, was.Seq)
 	payFirstIncrement(&r)
-	if was.Estimated {
-		r.Detail = b.Detail
-	}
 	granted, prolonged := was.Charged(), false
 	if r.Relayed() > was.Relayed() {
-		if original, ok := s.prolong(tx, &r, t.Estimate); ok {
+		if original, ok := s.prolong(tx, &r, e); ok {
 			granted, prolonged = original, true
 		}
 	}
@@ -203,11 +190,11 @@ func (s *charger) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 		r.Note("packages: " + err.Error())
 	}
 	s.roundPackageTime(tx, &r)
-	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, was.Reserved), t.At}
+	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, was.Reserved), settled}
 	r.Fee, r.ChargeSeq = s.adjust(tx, &r, s.saleTo(tx, &r, r.Account, r.TaxRate, r.Resellers), before, cover.Cost(r.Relayed()))
-	s.directory.CountForPhone(tx, r.Phone, r.Account, r.Fee-was.Fee, t.At)
+	s.directory.CountForPhone(tx, r.Phone, r.Account, r.Fee-was.Fee, settled)
 	s.settleResellers(tx, &r, func(h *billing.Share, to sale) billing.Amount {
-		before := charged{h.Fee, h.Rate.Cost(was.Relayed()), limit(h.Fee, h.Reserved), t.At}
+		before := charged{h.Fee, h.Rate.Cost(was.Relayed()), limit(h.Fee, h.Reserved), settled}
 		fee, _ := s.adjust(tx, &r, to, before, h.Rate.Cost(r.Relayed()))
 		return fee
 	})
@@ -215,7 +202,7 @@ func (s *charger) amend(tx *core.Tx, b *EndCall, was *CDR, at core.Time) {
 		s.oweCarrier(tx, &r, v, ledger.TransferAmendment, r.CostRate.Cost(r.CarrierTime()))
 	}
 	s.calls.write(tx, &r)
-	t.Final, t.Fee = core.Pack(s.env.Hasher.Codec, &r), r.Fee
+	return &r
 }
 
 // usePackages releases the package time that a call has reserved, and charges the part that the call has used.

@@ -17,9 +17,11 @@ type tombstone struct {
 	Left  bool                   // the owner node has since died, and Last names the failover target
 
 	Estimate estimate
-	Missed   bool      // the call was waived because its caller may have missed the 200
 	Branch   string    // the tenant of the call
 	Renewed  core.Time // when the tombstone's lifetime was last restarted; 0: never
+
+	Forwarded bool        // a forwarding has started the call
+	Winner    core.CallID // see Call.Winner
 }
 
 // queued returns the start of the retention period of a tombstone, which is the record of a recently ended call.
@@ -38,8 +40,16 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &t.Estimate, core.WireEach[estimate])
 	wire.Add(&x, 2, &t.Branch, core.WireName)
 	wire.Add(&x, 3, &t.Renewed, wire.Int)
-	wire.Add(&x, 4, &t.Missed, (*wire.Codec).Bool)
+	wire.Add(&x, 5, &t.Forwarded, (*wire.Codec).Bool)
+	wire.Add(&x, 6, &t.Winner, core.WireCallID)
 	x.End()
+}
+
+// replaceFinal stores an amending CDR in the tombstone of a call, and returns the tombstone for further changes.
+func (s *State) replaceFinal(id core.CallID, r *CDR) *tombstone {
+	t := s.ended.Edit(id)
+	t.Final, t.Fee = core.Pack(s.env.Hasher.Codec, r), r.Fee
+	return t
 }
 
 // Limits on what is remembered about ended calls. Beyond a limit, the oldest entries are dropped early.

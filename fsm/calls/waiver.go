@@ -98,9 +98,6 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		c.interrupt(b.Interrupted, e.at)
 		c.resume(b.Resumed, e.at)
 	}
-	if b.Acknowledged {
-		s.acknowledge(c)
-	}
 	decided := b.How == EndDecision
 	// The BYEs of a decision wait for its commit, which takes long if the cluster has no majority.
 	if late := s.env.Now.Sub(e.at); decided && c.Answered != 0 && b.Notified&legOf(c.carrierSide()) == 0 && late > shortestConnection {
@@ -109,15 +106,15 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	switch {
 	case c.Answered == 0 && s.findAnswer(tx, c, b.Attempts):
 		s.charger.waiveUnconnected(tx, c, e, e.reason == core.EndCommitTimeout)
-	case s.mayHaveMissedAnswer(c, e) && e.reason != core.EndCommitTimeout:
-		s.charger.waiveMissedAnswer(tx, c, e, s.carrierEnd(c, b, e))
+	case c.Answered != 0 && (e.reason == core.EndCommitTimeout || c.Flags&FlagWithdrawn != 0): // the caller has got 504
+		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
+	case s.mayHaveMissedAnswer(c, e):
+		s.charger.waiveMissedAnswer(tx, c, e, s.lastConnected(c, b, e))
 	case decided && (e.reason == core.EndRestored || e.reason == core.EndReaped && c.Answered == 0):
 		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
 		e.partnerLost = e.at
 	case c.Answered == 0:
 		e.open = s.leaveOpen(c, b)
-	case e.reason == core.EndCommitTimeout: // we had already sent the caller a 504
-		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
 	case decided && e.reason == core.EndUnacknowledged && c.Flags&FlagProven == 0:
 		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedUnacknowledged)
 	case b.NoMedia:
@@ -153,9 +150,13 @@ func (c *Call) awaitedAnswer(at core.Time) bool {
 	return c.Flags&FlagUnacknowledged != 0 && at.Sub(c.Answered) <= takeoverGrace
 }
 
-// waiveMissedAnswer tries to charge a call as if it had ended at its answer. The carrier is paid up to the given time. The
-// end is an estimate, because a former owner that was cut off may still report that the parties have talked.
-func (s *charger) waiveMissedAnswer(tx *core.Tx, c *Call, e *ending, until core.Time) {
+// waiveMissedAnswer tries to charge a call as if it had ended at its answer. The party that has ended the call has stayed in
+// it until the given time. The end is an estimate, because an owner may still report that the caller has received the 200.
+func (s *charger) waiveMissedAnswer(tx *core.Tx, c *Call, e *ending, connected core.Time) {
+	until := e.at // the end of the carrier's time
+	if e.by == c.carrierSide() || e.by == core.ByServer {
+		until = connected
+	}
 	why := cdrs.WaivedOutage
 	if c.Takeover.At < c.Answered && e.reason != core.EndRestored { // a caller that has noticed the move could withhold its ACK
 		why = cdrs.WaivedUnacknowledged
@@ -170,16 +171,15 @@ func (s *charger) waiveMissedAnswer(tx *core.Tx, c *Call, e *ending, until core.
 	if !why.Budgeted() {
 		e.partnerLost = until
 	}
-	e.at, e.unsold, e.estimated, e.missed = c.Answered, e.unsold+until.Sub(c.Answered), true, true
+	e.at, e.unsold, e.estimated, e.missed = c.Answered, e.unsold+until.Sub(c.Answered), true, connected
 }
 
-// carrierEnd returns until when the carrier is known to have stayed in a call that has moved.
-func (s *State) carrierEnd(c *Call, b *EndCall, e *ending) core.Time {
-	vanished := e.reason == core.EndRestored || e.reason == core.EndReaped && (e.by == c.carrierSide() || e.by == core.ByServer)
+// lastConnected returns until when the party that ends a call is known to have stayed in it, after the call has moved.
+func (s *State) lastConnected(c *Call, b *EndCall, e *ending) core.Time {
 	switch {
-	case b.Idle > 0 && e.by == c.carrierSide():
+	case b.Idle > 0:
 		return max(e.at.Add(-b.Idle), c.Answered)
-	case vanished:
+	case e.reason == core.EndRestored || e.reason == core.EndReaped:
 		return min(max(s.alive(c), c.Takeover.Since, c.Answered), e.at)
 	}
 	return e.at

@@ -92,6 +92,9 @@ type store struct {
 	since time.Time
 }
 
+// correct writes a report about a call that has already ended to the durable outbox. No event follows.
+type correct struct{ end *calls.EndCall }
+
 // retire keeps a relay session running for a while after the call has moved to another node, then closes it.
 type retire struct{ session *media.Session }
 

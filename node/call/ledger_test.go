@@ -210,6 +210,18 @@ func (l *books) lastCDR(t testing.TB) calls.CDR {
 	return l.cdrs[len(l.cdrs)-1]
 }
 
+// lastCDRWhere returns the newest CDR that matches, or the zero CDR.
+func (l *books) lastCDRWhere(matches func(calls.CDR) bool) (last calls.CDR) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range l.cdrs {
+		if matches(r) {
+			last = r
+		}
+	}
+	return last
+}
+
 func (l *books) account(t testing.TB, id string) ledger.Account {
 	t.Helper()
 	l.mu.Lock()

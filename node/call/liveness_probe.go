@@ -186,9 +186,14 @@ func (c *Control) reportLateBye(id core.CallID, ev request) {
 	}
 	end := byeEnd(ev)
 	end.Call = id
+	c.storeCorrection(end)
+}
+
+// storeCorrection puts a report about a call that has already ended into the outbox.
+func (c *Control) storeCorrection(end *calls.EndCall) {
 	c.writer.put(store{body: end, since: time.Now()}, func(err error) {
 		if err != nil {
-			c.log.Warn("a late BYE could not be stored, so the call's end time remains an estimate", "call", idText(id), "err", err)
+			c.log.Warn("a late report could not be stored, so the call's end time remains an estimate", "call", idText(end.Call), "err", err)
 		}
 	})
 }

@@ -115,7 +115,7 @@ func (s *setup) proposeAnswer(now time.Time, t *attempt) {
 	body := &calls.AnswerCall{
 		Call: s.id, Epoch: s.epoch, Candidate: t.candidate, Codec: s.media.codec, CallerCodec: s.media.callerCodec,
 		PeerMedia: fsmAddr(s.media.rtp[media.B]), Attempts: s.hunt.records(), Stored: s.carry.Stored,
-		AwaitsACK: !s.legs[media.A].vacant() && !s.legs[media.A].internal(),
+		AwaitsACK: !s.legs[media.A].vacant(),
 	}
 	body.DialogA, body.DialogB, body.Media = s.journal.record(t)
 	s.journal.dropQueued(core.KindProgress)
@@ -377,17 +377,6 @@ func (s *setup) ackMissing(now time.Time) {
 // address known to be the caller's, because a forged INVITE can name any address in its SDP.
 func (s *setup) callerHeard() bool {
 	return !s.legs[media.A].seen.IsZero() || s.media.claimed == (path{}) && s.media.session != nil && !s.media.session.Heard(media.A).IsZero()
-}
-
-// noteCallerActive records that the caller takes part in the dialog. That replaces its ACK if we have adopted the answered call.
-func (s *setup) noteCallerActive() { s.received = s.received || !s.liveness.probe.since.IsZero() }
-
-// answerReceived reports whether the caller has shown this node that it has received the 200; see [calls.Beat].Acknowledged.
-// Media proves nothing to the node that has answered, because it may be early media.
-func (s *setup) answerReceived() bool {
-	a, p := &s.legs[media.A], &s.liveness.probe
-	adopted := !p.since.IsZero()
-	return s.received || a.moved || adopted && (a.vacant() || p.alive[media.A] || !a.lastMedia().IsZero())
 }
 
 // mayBeForged reports whether the caller has sent nothing but one UDP INVITE, whose source could be forged. It is false

@@ -3,11 +3,18 @@ package call
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"tandem/cluster"
+	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+	"tandem/fsm/ivr"
+	"tandem/fsm/menu"
 	"tandem/media/sdp"
 	"tandem/sip"
 )
@@ -161,6 +168,147 @@ func TestTakeoverOfAnAnswerThatTheCallerMissed(t *testing.T) {
 			pause(time.Minute)
 			if cdr := w.ledger.lastCDR(t); cdr.Relayed() < 6*time.Second {
 				t.Errorf("the caller pays for %v", cdr.Relayed())
+			}
+		})
+	}
+}
+
+// unanswerable commits every command except the AnswerCall of a call that comes from outside the switch.
+type unanswerable struct{ *books }
+
+func (u unanswerable) Submit(cmd Command, done func(fsm.Result, error)) {
+	if b, ok := cmd.Body.(*calls.AnswerCall); ok {
+		if rec, _ := u.Call(b.Call); rec.Forwarded == (core.CallID{}) {
+			time.AfterFunc(time.Until(cmd.Until), func() { done(fsm.Result{}, cluster.ErrTimeout) })
+			return
+		}
+	}
+	u.books.Submit(cmd, done)
+}
+
+// answerForwarded lets the first gateway answer a call that a phone of the account c2 has forwarded.
+func (w *world) answerForwarded() {
+	w.takeOrders()
+	w.ledger.must(w.t, &fsm.Put{Record: &directory.Phone{
+		Number: "4477", Account: "c2", PhoneServices: directory.PhoneServices{ForwardAlways: []string{"4420"}},
+	}})
+	w.caller.call("4477")
+	settle()
+	w.one.says(180, false)
+	settle()
+	w.one.says(200, true)
+	settle()
+}
+
+// The second call of a forwarding is charged if and only if the original caller has received the 200.
+func TestTakeoverOfAForwardedAnswer(t *testing.T) {
+	cutOffCaller := func(w *world) {
+		w.lose(func(_, to netAddrPort, raw []byte) bool {
+			return to.String() == callerAddr && hasPrefix(raw, "SIP/2.0 200")
+		})
+	}
+	holdAnswer := func(w *world) { w.restart(0, func(cfg *Config) { cfg.Proposer = unanswerable{w.ledger} }) }
+	ends := map[string]func(*world){
+		"callee's BYE": func(w *world) { w.one.sendBye() },
+		"operator ends the first call": func(w *world) {
+			w.endWhere(func(c calls.Call) bool { return c.Forwarded == core.CallID{} })
+		},
+		"operator ends the second call": func(w *world) {
+			w.endWhere(func(c calls.Call) bool { return c.Forwarded != core.CallID{} })
+		},
+	}
+	for name, tc := range map[string]struct {
+		before, after []func(*world) // before the answer, and between the node's death and the takeover
+		moves, pays   bool
+	}{
+		"lost 200":                          {before: []func(*world){cutOffCaller}, moves: true},
+		"death between the answers":         {before: []func(*world){holdAnswer, cutOffCaller}, moves: true},
+		"200 from the new owner":            {before: []func(*world){cutOffCaller}, after: []func(*world){func(w *world) { w.lose(nil) }}, moves: true, pays: true},
+		"first answer by the new owner":     {before: []func(*world){holdAnswer}, moves: true, pays: true},
+		"ACK that no heartbeat has carried": {moves: true, pays: true},
+		"timeout of the first answer":       {before: []func(*world){holdAnswer}},
+	} {
+		for ended, end := range ends {
+			bubble(t, name+", "+ended, "10", func(t *testing.T, w *world) {
+				for _, step := range tc.before {
+					step(w)
+				}
+				w.answerForwarded()
+				if tc.moves {
+					w.node.stop()
+					for _, step := range tc.after {
+						step(w)
+					}
+					w.restart(0)
+					pause(3 * time.Second)
+					end(w)
+				} else if pause(2 * time.Second); ended == "callee's BYE" {
+					end(w)
+				}
+				pause(time.Second)
+				w.drainBox()
+				pause(time.Minute)
+				w.over()
+				for _, account := range []string{"c1", "c2"} {
+					if cdr := w.ledger.lastCDRWhere(func(r calls.CDR) bool { return r.Account == account }); cdr.Fee > 0 != tc.pays || account == "c2" && cdr.CarrierTime() < 2*time.Second {
+						t.Errorf("%s pays %s for %v; the carrier is paid for %v", account, cdr.Fee, cdr.Duration, cdr.CarrierTime())
+					}
+				}
+			})
+		}
+	}
+}
+
+// endWhere ends the first live call that matches, as an operator would.
+func (w *world) endWhere(matches func(calls.Call) bool) {
+	live := w.ledger.live()
+	rec := live[slices.IndexFunc(live, matches)]
+	w.ledger.must(w.t, &calls.EndCall{Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer})
+}
+
+// An operator's order must not make a connected call free, although no heartbeat has carried the proof yet.
+func TestOrderBeforeTheNewOwnersHeartbeat(t *testing.T) {
+	for name, order := range map[string]func(*world){
+		"hang-up":  (*world).endByOperator,
+		"transfer": func(w *world) { w.transfer(); w.beat() },
+		"transfer and hang-up": func(w *world) {
+			w.transfer()
+			w.endWhere(func(c calls.Call) bool { return c.Control.Settled != 0 })
+		},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.takeOrders()
+			w.connect()
+			id := w.ledger.live()[0].ID
+			w.restart(0)
+			pause(3 * time.Second)
+			order(w)
+			pause(time.Second)
+			w.drainBox()
+			if cdr := w.ledger.lastCDRWhere(func(r calls.CDR) bool { return r.Call == id }); cdr.Duration < 3*time.Second || cdr.Reason == core.EndNormal {
+				t.Errorf("the call has ended with %s, and the caller pays for %v", cdr.Reason, cdr.Duration)
+			}
+		})
+	}
+}
+
+// A menu must not dial for a caller that may have missed the 200.
+func TestMenuWaitsForAMovedCaller(t *testing.T) {
+	for name, reached := range map[string]bool{"lost 200": false, "200 from the new owner": true} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.takeOrders()
+			w.ledger.must(t, &fsm.Put{Record: &menu.Menu{ID: "m", Account: "c2", Steps: []menu.Step{
+				{Name: "greeting", Action: menu.Play, Say: "enter-number"}, {Name: "dial", Action: menu.Dial, Value: "4420"},
+			}}})
+			w.ledger.must(t, &fsm.Put{Record: &ivr.AccessNumber{Number: "800", Service: ivr.ServiceMenu, Menu: "m", Free: true}})
+			w.lose(func(_, to netAddrPort, _ []byte) bool { return to.String() == callerAddr })
+			w.caller.call("800")
+			settle()
+			if w.restart(0); reached {
+				w.lose(nil)
+			}
+			if pause(20 * time.Second); w.one.count(sip.INVITE) > 0 != reached {
+				t.Errorf("the menu has sent %d INVITEs", w.one.count(sip.INVITE))
 			}
 		})
 	}

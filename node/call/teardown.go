@@ -435,6 +435,7 @@ func (td *teardown) endedElsewhere(now time.Time) {
 		td.count(Ended)
 		td.offers.abort()
 		td.byeBoth(nil)
+		td.setup.reportProof()
 	default:
 		return // the result of our own EndCall will also report that the call has ended
 	}
