@@ -127,6 +127,13 @@ func (n *Node) AwaitsBye(id core.CallID, by core.Party) (awaited bool) {
 	return awaited
 }
 
+// AwaitsProof implements call.Records.
+func (n *Node) AwaitsProof(id core.CallID) (awaited bool) {
+	now := n.LogTime()
+	n.replica.View(func(s *fsm.State) { awaited = s.Calls.AwaitsProof(id, core.ByServer, now) })
+	return awaited
+}
+
 // TalkTime implements call.Records.
 func (n *Node) TalkTime(id core.CallID) (talk time.Duration) {
 	n.replica.View(func(s *fsm.State) { talk = s.Calls.TalkTime(id) })

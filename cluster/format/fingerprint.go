@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "a2e2f91ba9ad"
+const Fingerprint = "8fce8318f9d6"

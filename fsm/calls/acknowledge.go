@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"iter"
 	"slices"
 
 	"tandem/fsm/cdrs"
@@ -12,23 +11,53 @@ import (
 // can show that the answer has arrived, so the fate of its 200 decides for all these calls (RULES.md, rule 12).
 // The calls end in any order, and a proof can be committed after their CDRs. Those CDRs are then amended.
 
-// answerChain yields the given call, and then the forwarded calls through which it was answered. They may have ended.
-func (s *State) answerChain(id core.CallID) iter.Seq[core.CallID] {
-	return func(yield func(core.CallID) bool) {
-		for i := 0; id != (core.CallID{}) && i <= maxChain && yield(id); i++ {
-			if c := s.live.Get(id); c != nil {
-				id = c.Winner
-			} else if t := s.ended.Get(id); t != nil {
-				id = t.Winner
-			} else {
-				return
-			}
-		}
+// addForward records a forwarded call in the call that waits for it. A new owner may dial a target again, and then waits only
+// for its own call, even if a former owner's call is committed later.
+func (s *State) addForward(c *Call) {
+	from := s.live.Edit(c.Forwarded)
+	forwards := make([]core.CallID, len(from.Candidates))
+	copy(forwards, from.Forwards)
+	if forwards[c.Target] == (core.CallID{}) || c.Owner == from.Owner {
+		forwards[c.Target] = c.ID
 	}
+	from.Forwards = forwards
 }
 
-// awaitAcknowledgement marks a call that has just been answered as unacknowledged.
-func (s *State) awaitAcknowledgement(c *Call) {
+// forwardedCalls returns the IDs of the calls that the given call has started by forwarding, directly or not. Any of these calls
+// may have ended. See Call.Forwards for the calls that are left out.
+func (s *State) forwardedCalls(id core.CallID) []core.CallID {
+	var all []core.CallID
+	for i := 0; i < maxChain*maxCandidates; i++ {
+		var forwards []core.CallID
+		if c := s.live.Get(id); c != nil {
+			forwards = c.Forwards
+		} else if t := s.ended.Get(id); t != nil {
+			forwards = t.Forwards
+		}
+		for _, f := range forwards {
+			if f != (core.CallID{}) {
+				all = append(all, f)
+			}
+		}
+		if i == len(all) {
+			break
+		}
+		id = all[i]
+	}
+	return all
+}
+
+// passOnAnswer records that a call has just been answered, and whether it has a caller that must acknowledge the 200.
+func (s *State) passOnAnswer(tx *core.Tx, c *Call, awaitsACK bool) {
+	if i := int(c.Candidate); i < len(c.Forwards) {
+		c.Forwards = []core.CallID{c.Forwards[i]}
+	} else {
+		c.Forwards = nil
+	}
+	if !awaitsACK {
+		s.acknowledge(tx, c.ID, s.env.Now)
+		return
+	}
 	c.Flags |= FlagUnacknowledged
 	s.ix.unacknowledged[c.ID] = struct{}{}
 	if c.Takeover.At == 0 { // a move before the forwarding may have cut off the original caller
@@ -36,28 +65,35 @@ func (s *State) awaitAcknowledgement(c *Call) {
 	}
 }
 
-// hasOutsideCaller reports whether a node's proof for a call concerns a real caller. The caller of a forwarded call is the
-// switch itself, which acknowledges every answer.
-func (s *State) hasOutsideCaller(id core.CallID) bool {
-	if c := s.live.Get(id); c != nil {
-		return c.Forwarded == core.CallID{}
-	}
+// AwaitsProof reports whether a call has ended without a proof that its caller has received the 200, and whether a proof that the
+// given party's node reports at the given time still counts. A later proof does not count, because the caller may have received a
+// copy of the 200 after the call had ended.
+func (s *State) AwaitsProof(id core.CallID, by core.Party, at core.Time) bool {
 	t := s.ended.Get(id)
-	return t != nil && !t.Forwarded
+	return t != nil && t.Unacknowledged && !t.Forwarded && t.Final != nil && t.timely(t.Final.Unpack(), by, at)
 }
 
-// acknowledge records that the caller of a call has received the 200. The calls in its answer chain that were waived for
-// lack of this proof are charged after all, but not beyond the given time.
+// acknowledge records that the caller of a call has received the 200. If the call or its forwarded calls were waived for lack of
+// this proof, they are charged after all, but not beyond the given time.
 func (s *State) acknowledge(tx *core.Tx, id core.CallID, until core.Time) {
-	for id := range s.answerChain(id) {
-		if c := s.live.Get(id); c != nil && c.Flags&FlagUnacknowledged != 0 {
-			s.live.Edit(id).Flags &^= FlagUnacknowledged
-			delete(s.ix.unacknowledged, id)
-			if k := c.Controlled(); k.Estimate.Missed != 0 {
-				r := s.charger.revokeWaiver(tx, k.Final, k.Estimate, until, k.Final.At)
-				s.control(tx, id, func(k *Control) { k.Final, k.Estimate = r, estimate{} })
-			}
-		} else if t := s.ended.Get(id); t != nil && t.Estimate.Missed != 0 {
+	s.acknowledgeOne(tx, id, until)
+	for _, id := range s.forwardedCalls(id) {
+		s.acknowledgeOne(tx, id, until)
+	}
+}
+
+// acknowledgeOne does the work of [State.acknowledge] for one call.
+func (s *State) acknowledgeOne(tx *core.Tx, id core.CallID, until core.Time) {
+	if c := s.live.Get(id); c != nil && c.Flags&FlagUnacknowledged != 0 {
+		s.live.Edit(id).Flags &^= FlagUnacknowledged | FlagWithdrawn
+		delete(s.ix.unacknowledged, id)
+		if k := c.Controlled(); k.Estimate.Missed != 0 {
+			r := s.charger.revokeWaiver(tx, k.Final, k.Estimate, until, k.Final.At)
+			s.control(tx, id, func(k *Control) { k.Final, k.Estimate = r, estimate{} })
+		}
+	} else if t := s.ended.Get(id); t != nil && t.Unacknowledged {
+		s.ended.Edit(id).Unacknowledged = false
+		if t.Estimate.Missed != 0 {
 			r := s.charger.revokeWaiver(tx, t.Final.Unpack(), t.Estimate, until, t.At)
 			s.replaceFinal(id, r).Estimate.Missed = 0
 		}
@@ -76,20 +112,49 @@ func (s *charger) revokeWaiver(tx *core.Tx, was *CDR, e estimate, until, settled
 	return s.amend(tx, was, r, e, settled)
 }
 
-// withdrawAnswer waives the calls in an answer chain, because a commit has timed out and the caller got 504 instead of the 200.
+// withdrawAnswer waives the forwarded calls of a call whose caller got 504 instead of the 200, because a commit has timed out.
+// It spares a call whose answer a transfer has put to use.
 func (s *State) withdrawAnswer(tx *core.Tx, id core.CallID) {
-	for id := range s.answerChain(id) {
-		if s.live.Get(id) != nil {
+	for _, id := range s.forwardedCalls(id) {
+		if c := s.live.Get(id); c == nil {
+			s.waiveEnded(tx, id, false)
+		} else if c.Answered == 0 || c.Flags&FlagUnacknowledged != 0 {
 			s.live.Edit(id).Flags |= FlagWithdrawn
-		} else if t := s.ended.Get(id); t != nil && t.Final != nil {
-			if was := t.Final.Unpack(); was.Duration > 0 {
-				r := *was
-				r.Ended, r.Duration, r.Unsold, r.Estimated = r.Answered, 0, was.CarrierTime(), false
-				if was.Fee > 0 {
-					r.Waivers = append(slices.Clip(r.Waivers), cdrs.Waiver{Reason: cdrs.WaivedOutage, Amount: was.Fee})
-				}
-				s.replaceFinal(id, s.charger.amend(tx, was, r, estimate{}, t.At))
-			}
 		}
 	}
+}
+
+// mayLoseForwardedAnswer reports whether a move or a restore at the given time may keep a forwarded call's 200 from the caller of c.
+func (c *Call) mayLoseForwardedAnswer(at core.Time) bool {
+	return len(c.Forwards) > 0 && (c.Answered == 0 || c.awaitedAnswer(at))
+}
+
+// doubtAnswer waives the forwarded calls that had already ended when the given call was moved or restored, until a proof arrives.
+// A forwarded call that is still live moves too, and is waived when it ends.
+func (s *State) doubtAnswer(tx *core.Tx, id core.CallID) {
+	for _, id := range s.forwardedCalls(id) {
+		s.waiveEnded(tx, id, true)
+	}
+}
+
+// waiveEnded amends the CDR of a call that has ended unacknowledged, so that its payers pay nothing. If revocable is set, a later
+// proof restores the charge.
+func (s *State) waiveEnded(tx *core.Tx, id core.CallID, revocable bool) {
+	t := s.ended.Get(id)
+	if t == nil || !t.Unacknowledged || t.Final == nil {
+		return
+	}
+	was := t.Final.Unpack()
+	if was.Duration == 0 {
+		return
+	}
+	r, e := *was, estimate{}
+	r.Ended, r.Duration, r.Unsold, r.Estimated = r.Answered, 0, was.CarrierTime(), revocable
+	if was.Fee > 0 {
+		r.Waivers = append(slices.Clip(r.Waivers), cdrs.Waiver{Reason: cdrs.WaivedOutage, Amount: was.Fee})
+	}
+	if revocable {
+		e = estimate{Granted: was.Charged(), Prepaid: cdrs.Total(was.Prepaid), Missed: was.Ended}
+	}
+	s.replaceFinal(id, s.charger.amend(tx, was, r, estimate{}, t.At)).Estimate = e
 }

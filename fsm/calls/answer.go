@@ -229,11 +229,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	s.notifyCall(tx, core.NoticeCallAnswered, c)
 	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
-	if b.AwaitsACK {
-		s.awaitAcknowledgement(c)
-	} else {
-		s.acknowledge(tx, c.ID, s.env.Now)
-	}
+	s.passOnAnswer(tx, c, b.AwaitsACK)
 	c.dialogs(b.DialogA, b.DialogB, b.Media)
 	c.Codec = b.Codec
 	c.CallerCodec = b.CallerCodec

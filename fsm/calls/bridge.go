@@ -140,7 +140,8 @@ func (s *State) connectParty(tx *core.Tx, id core.CallID, keep core.Party, peer 
 // live call is kept for the caller's leg, but its rate and gateway are cleared.
 func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) {
 	e := ending{at: max(at, c.Answered), reason: core.EndTransferred, by: core.ByServer, node: c.Owner}
-	if s.mayHaveMissedAnswer(c, &e) {
+	missed := s.mayHaveMissedAnswer(c, &e)
+	if missed {
 		s.charger.waiveMissedAnswer(tx, c, &e, e.at)
 	} else {
 		s.charger.waiveShort(tx, c, &e, false)
@@ -156,7 +157,7 @@ func (s *State) releaseCallee(tx *core.Tx, c *Call, at core.Time) {
 	c.Flags |= FlagUncounted
 	s.ix.add(c)
 	s.offerUnspent(tx, &charged, &r)
-	if e.missed == 0 { // a later move cannot waive the CDR
+	if !missed { // the transfer counts as proof (RULES.md, rule 12)
 		s.acknowledge(tx, c.ID, at)
 	}
 }

@@ -132,7 +132,8 @@ type Call struct {
 	Forwarders     []string       // the phones that have forwarded the call, in order; the last one pays
 	Forwarded      core.CallID    // the call that was forwarded to start this call
 	Target         uint8          // the index of this call among the candidates of Forwarded
-	Winner         core.CallID    // the forwarded call whose answer is passed to the caller; see claimCaller
+	Winner         core.CallID    // the forwarded call that has answered first among the targets that ring together
+	Forwards       []core.CallID  // the latest forwarded call of each candidate, or zero; after the answer, only the one that has answered
 	Stored         headers.Values // what header rules have stored until the answer
 	ForwardedCalls uint8          // the number of calls that were started by forwarding this call, directly or not
 	Identity       *stir.Record
@@ -232,6 +233,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 220, &l.Target, (*wire.Codec).U8)
 	wire.Add(&x, 221, &l.Winner, core.WireCallID)
 	wire.Add(&x, 222, &l.ForwardedCalls, (*wire.Codec).U8)
+	wire.AddSlice(&x, 223, &l.Forwards, maxCandidates, core.WireCallID)
 	wire.Add(&x, 230, &l.Unsettled, wireUnsettled)
 	x.End()
 }
@@ -299,7 +301,7 @@ const (
 	FlagProven                                // the INVITE's source is verified, because it came over a connection or with credentials
 	FlagBeyondAllowance                       // an emergency call that must keep to the limits of routing gateways; see checkEmergencyLimit
 	FlagUnacknowledged                        // the call is answered, but no owner has reported that the caller has received the 200
-	FlagWithdrawn                             // the call is forwarded and answered, but the original caller got 504 instead of the 200
+	FlagWithdrawn                             // the call is forwarded, and the original caller got 504 instead of its 200
 )
 
 // Legs is a set of the legs of a call.

@@ -135,23 +135,27 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 		e.reason, e.by = core.EndVoided, core.ByServer
 	}
 	c = s.live.Edit(c.ID)
-	proven := b.Acknowledged && s.hasOutsideCaller(c.ID)
-	if proven {
+	proven := b.Acknowledged && c.Forwarded == core.CallID{}
+	if proven && c.Controlled().Settled == 0 { // a CDR that a transfer has already written is amended below
 		c.Flags &^= FlagUnacknowledged
 	}
+	lost := e.reason == core.EndRestored && c.mayLoseForwardedAnswer(s.alive(c))
 	s.stopClock(tx, c, b, &e)
 	s.blameFraud(c, &e)
 	e.last = c.legacy(b, &e, s.env.Now)
 	settled := c.Controlled().Final
 	unnoticed := c.mayEndUnnoticed(b)
 	cdr, fee := s.finish(tx, c, e)
-	if settled != nil && b.How == EndFact && e.at < settled.Ended { // the BYE arrived before the transfer
-		s.correctEnd(tx, b, e.at, proven)
+	if settled != nil && b.How == EndFact { // the BYE may have arrived before the transfer
+		s.correctEnd(tx, b, e.at)
 	}
-	if e.reason == core.EndCommitTimeout {
+	switch {
+	case e.reason == core.EndCommitTimeout:
 		s.withdrawAnswer(tx, b.Call)
-	} else if proven {
+	case proven:
 		s.acknowledge(tx, b.Call, e.partnerLost)
+	case lost:
+		s.doubtAnswer(tx, b.Call)
 	}
 	if unnoticed && e.last != nil {
 		s.ended.Edit(b.Call).Left = true
@@ -256,7 +260,8 @@ func (s *State) closeBooks(tx *core.Tx, c *Call, e ending) CDR {
 func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.ledger.EditAccount(tx, c.Account).Live--
 	s.directory.LeaveIngress(tx, c.MappingGateway, c.Phone)
-	t.Branch, t.Forwarded, t.Winner = s.ledger.TenantOf(c.Account).Branch, c.Forwarded != core.CallID{}, c.Winner
+	t.Branch = s.ledger.TenantOf(c.Account).Branch
+	t.Unacknowledged, t.Forwarded, t.Forwards = c.Flags&FlagUnacknowledged != 0, c.Forwarded != core.CallID{}, c.Forwards
 	if e.last != nil {
 		e.last.keep(s.env.Hasher.Codec, s.live.Edit(c.ID))
 	}
@@ -338,10 +343,9 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	}
 	final := t.Final.Unpack()
 	at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-	// A caller may also have received a copy of the 200 after the call had ended.
-	proven := b.Acknowledged && s.hasOutsideCaller(b.Call) && (at <= t.At || s.AwaitsBye(b.Call, b.By, at))
-	if end, changes := s.correctedEnd(t, final, b, at); changes && b.How == EndFact && final.Answered != 0 {
-		s.correctEnd(tx, b, end, proven)
+	proven := b.Acknowledged && s.AwaitsProof(b.Call, b.By, at)
+	if b.How == EndFact && final.Answered != 0 {
+		s.correctEnd(tx, b, at)
 	}
 	if proven {
 		s.acknowledge(tx, b.Call, at)

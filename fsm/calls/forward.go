@@ -93,9 +93,9 @@ func (s *State) original(c *Call) *Call {
 }
 
 // claimCaller reports whether a call may be answered. A forwarded call may be answered only while the original caller
-// is still waiting. It is recorded in Call.Winner of the call that it was started for. If several forwarding targets ring at
-// once, only the first to answer is accepted and charged. If it hangs up, another target may answer. If that target has
-// itself forwarded the call, Call.Winner is updated at each step as the answer travels back to the caller.
+// is still waiting. If several forwarding targets ring at once, only the first to answer is accepted and charged. It is
+// recorded in Call.Winner. If it hangs up, another target may answer. If that target has itself forwarded the call,
+// Call.Winner is updated at each step as the answer travels back to the caller.
 func (s *State) claimCaller(c *Call) bool {
 	answered := c.ID
 	var won []core.CallID
@@ -104,14 +104,10 @@ func (s *State) claimCaller(c *Call) bool {
 		if from == nil || !from.Awaits(c.Target) {
 			return false
 		}
-		switch winner := s.live.Get(from.Winner); {
-		case from.State == CallAnswered:
-		case from.Candidates[c.Target].Together:
-			if winner != nil && winner.Forwarded != answered {
+		if from.State != CallAnswered && from.Candidates[c.Target].Together {
+			if winner := s.live.Get(from.Winner); winner != nil && winner.Forwarded != answered {
 				return false
 			}
-			won = append(won, from.ID)
-		case i == 0 && (winner == nil || winner.Target <= c.Target): // an earlier target has been cancelled
 			won = append(won, from.ID)
 		}
 		c = from

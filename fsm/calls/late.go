@@ -55,7 +55,12 @@ func (t *tombstone) estimated() *CDR {
 func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 	t := s.ended.Get(id)
 	r := t.estimated()
-	return r != nil && (at <= t.At || by == r.EndedBy && at.Sub(t.At) <= OrphanLifetime)
+	return r != nil && t.timely(r, by, at)
+}
+
+// timely reports whether a party's message at the given time may still change the CDR r; see [State.AwaitsBye].
+func (t *tombstone) timely(r *CDR, by core.Party, at core.Time) bool {
+	return at <= t.At || by == r.EndedBy && at.Sub(t.At) <= OrphanLifetime
 }
 
 // correctedEnd returns the end time that a late BYE at the given time establishes, and reports whether the CDR r changes.
@@ -68,22 +73,23 @@ func (s *State) correctedEnd(t *tombstone, r *CDR, b *EndCall, at core.Time) (en
 	return end, end < r.Answered.Add(r.CarrierTime()) && r.CarrierTime() > shortestConnection
 }
 
-// correctEnd amends the CDR of an ended call with the end that a late BYE has established. The argument proven says whether the
-// report also shows that the caller has received the 200.
-func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time, proven bool) {
+// correctEnd amends the CDR of an ended call if a late BYE at the given time establishes another end.
+func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time) {
 	t := s.ended.Get(b.Call)
 	was, e := t.Final.Unpack(), t.Estimate
+	at, changes := s.correctedEnd(t, was, b, at)
+	if !changes {
+		return
+	}
 	r := *was
 	r.Ended, r.EndedBy, r.Reason, r.Estimated = at, b.By, b.Reason, false
 	r.Duration, r.Unsold, r.Waivers = at.Sub(r.Answered), 0, nil
 	if was.Estimated {
 		r.Detail = b.Detail
 	}
-	if e.Missed != 0 && !proven { // only the carrier's cost changes
+	if e.Missed != 0 { // only the carrier's cost changes
 		r.Ended, r.Duration, r.Unsold, r.Estimated, r.Waivers = r.Answered, 0, r.Duration, true, was.Waivers
 		e.Missed = at
-	} else {
-		e.Missed = 0
 	}
 	if r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) { // an earlier end never waives the first increment
 		r.Duration, r.Waivers = min(was.Duration, shortestConnection), was.Waivers

@@ -33,6 +33,7 @@ func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address 
 	moves := func(p place) bool { return p.node == from && (address == "" || p.address == address) }
 	ids, owner, target := s.ix.callsAt(moves), s.members.FindMember(from), process{to.Node, to.Incarnation}
 	tx.Events = slices.Grow(tx.Events, len(ids)+otherEvents)
+	var doubted []core.CallID
 	s.editEach(ids, 1, func(c *Call) {
 		s.env.Optional(TakeoverJob, (*callStep)(&c.ID), func() {
 			if owner != nil {
@@ -41,8 +42,14 @@ func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address 
 			c.Alive = c.aliveAt(owner)
 		})
 		c.handTo(tx, target, s.env.Now)
+		if c.mayLoseForwardedAnswer(s.env.Now) {
+			doubted = append(doubted, c.ID)
+		}
 	})
 	s.ix.handOver(moves, target)
+	for _, id := range doubted {
+		s.env.Optional(SettlementJob, (*callStep)(&id), func() { s.doubtAnswer(tx, id) })
+	}
 	s.inheritOrphans(from, to, address)
 	if plant.On(plant.LostBlacklist) {
 		for _, e := range s.fraud.BlacklistEntries(fraud.Malicious, nil, 1) {
@@ -130,6 +137,7 @@ type Beat struct {
 	Revived []core.CallID
 	// Acknowledged lists calls among [State.UnacknowledgedCalls] whose caller has shown that it received the 200. The proof
 	// is its ACK. A new owner also accepts other messages and media, because the former owner may have got the ACK.
+	// Forwarded calls are ignored, because their caller is the switch itself.
 	Acknowledged []core.CallID
 	// Unreachable lists up to [members.MaxUnreachable] routing gateways that do not answer this node's OPTIONS
 	// requests. The node's calls are routed without them.
@@ -182,9 +190,9 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 			s.live.Edit(r.Call).resume(r.After, s.env.Now)
 		}
 	}
-	for _, id := range b.Acknowledged {
-		if owns(s.live.Get(id)) && s.hasOutsideCaller(id) {
-			s.acknowledge(tx, id, s.env.Now)
+	for i, id := range b.Acknowledged {
+		if c := s.live.Get(id); owns(c) && c.Forwarded == (core.CallID{}) {
+			s.env.Optional(SettlementJob, (*callStep)(&b.Acknowledged[i]), func() { s.acknowledge(tx, id, s.env.Now) })
 		}
 	}
 	for _, id := range b.Revived {

@@ -178,6 +178,9 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 	s.charger.expose(c, 0)
 	s.watchStart(tx, c)
 	s.notifyCall(tx, core.NoticeCallStarted, c)
+	if d.is(hops) {
+		s.addForward(c)
+	}
 	if d.is(hops &^ KindVoicemail) {
 		s.live.Edit(s.original(c).ID).ForwardedCalls++
 	}

@@ -20,8 +20,9 @@ type tombstone struct {
 	Branch   string    // the tenant of the call
 	Renewed  core.Time // when the tombstone's lifetime was last restarted; 0: never
 
-	Forwarded bool        // a forwarding has started the call
-	Winner    core.CallID // see Call.Winner
+	Unacknowledged bool          // see [FlagUnacknowledged]
+	Forwarded      bool          // a forwarding has started the call
+	Forwards       []core.CallID // see Call.Forwards
 }
 
 // queued returns the start of the retention period of a tombstone, which is the record of a recently ended call.
@@ -40,8 +41,9 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	wire.Add(&x, 1, &t.Estimate, core.WireEach[estimate])
 	wire.Add(&x, 2, &t.Branch, core.WireName)
 	wire.Add(&x, 3, &t.Renewed, wire.Int)
+	wire.Add(&x, 4, &t.Unacknowledged, (*wire.Codec).Bool)
 	wire.Add(&x, 5, &t.Forwarded, (*wire.Codec).Bool)
-	wire.Add(&x, 6, &t.Winner, core.WireCallID)
+	wire.AddSlice(&x, 6, &t.Forwards, maxCandidates, core.WireCallID)
 	x.End()
 }
 
@@ -84,12 +86,13 @@ func (s *State) dropTombstone(due core.Due[core.CallID]) {
 }
 
 // expireEnded deletes old records of ended calls. A record with an estimated end time is kept for estimateLifetime.
+// So is a record whose missing proof may have waived a forwarded call.
 func (s *State) expireEnded() {
 	upTo := s.env.Now.Add(-core.TombstoneLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.Len() > 0 && s.ix.ended.Top().At <= upTo; n++ {
 		due := s.ix.ended.Top()
 		t := *s.ended.Get(due.Key)
-		if t.estimated() != nil && s.env.Now.Sub(t.At) < estimateLifetime {
+		if (t.estimated() != nil || t.Unacknowledged && len(t.Forwards) > 0) && s.env.Now.Sub(t.At) < estimateLifetime {
 			t.Last, t.Left = nil, false
 			s.renewTombstone(due, t)
 		} else {

@@ -108,7 +108,7 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		s.charger.waiveUnconnected(tx, c, e, e.reason == core.EndCommitTimeout)
 	case c.Answered != 0 && (e.reason == core.EndCommitTimeout || c.Flags&FlagWithdrawn != 0): // the caller has got 504
 		s.charger.waiveAnswer(tx, c, e, cdrs.WaivedOutage)
-	case s.mayHaveMissedAnswer(c, e):
+	case c.Controlled().Settled == 0 && s.mayHaveMissedAnswer(c, e):
 		s.charger.waiveMissedAnswer(tx, c, e, s.lastConnected(c, b, e))
 	case decided && (e.reason == core.EndRestored || e.reason == core.EndReaped && c.Answered == 0):
 		e.at, e.estimated, e.unsold = max(s.alive(c), c.Started, c.Ringing, c.Answered), true, 0
@@ -150,8 +150,8 @@ func (c *Call) awaitedAnswer(at core.Time) bool {
 	return c.Flags&FlagUnacknowledged != 0 && at.Sub(c.Answered) <= takeoverGrace
 }
 
-// waiveMissedAnswer tries to charge a call as if it had ended at its answer. The party that has ended the call has stayed in
-// it until the given time. The end is an estimate, because an owner may still report that the caller has received the 200.
+// waiveMissedAnswer tries to charge a call as if it had ended at its answer. The argument connected is the result of
+// [State.lastConnected]. The end is an estimate, because an owner may still report that the caller has received the 200.
 func (s *charger) waiveMissedAnswer(tx *core.Tx, c *Call, e *ending, connected core.Time) {
 	until := e.at // the end of the carrier's time
 	if e.by == c.carrierSide() || e.by == core.ByServer {
@@ -210,7 +210,7 @@ func (s *charger) waiveUnconnected(tx *core.Tx, c *Call, e *ending, ourFault boo
 	c.Answered = e.at
 	c.Rate, c.Resellers = c.Rate.Since(e.at.Sub(c.Started)), billing.SharesSince(c.Resellers, e.at.Sub(c.Started))
 	why := cdrs.WaivedUnconnected
-	if ourFault || c.Takeover.recent(e.at) {
+	if ourFault || c.Flags&FlagWithdrawn != 0 || c.Takeover.recent(e.at) {
 		why = cdrs.WaivedOutage
 	}
 	s.waiveAnswer(tx, c, e, why)

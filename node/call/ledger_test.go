@@ -183,6 +183,12 @@ func (l *books) AwaitsBye(id core.CallID, by core.Party) bool {
 	return l.state.Calls.AwaitsBye(id, by, logTime())
 }
 
+func (l *books) AwaitsProof(id core.CallID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Calls.AwaitsProof(id, core.ByServer, logTime())
+}
+
 func (l *books) LogTime() core.Time { return logTime() }
 
 // params returns the current system parameters.

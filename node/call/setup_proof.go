@@ -24,15 +24,17 @@ func (s *setup) answerReceived() bool {
 // proofPoll is how often a call checks whether its caller has received the 200, while [setup.answerInDoubt] holds.
 const proofPoll = 100 * time.Millisecond
 
-// answerInDoubt reports whether a move may have kept the 200 from the caller. For a forwarded call, only the record can tell.
+// answerInDoubt reports whether a move may have kept the 200 from the caller. The internal leg of a forwarded call always
+// acknowledges, so such a call waits until the proof of the original caller is committed.
 func (s *setup) answerInDoubt(rec *calls.Call) bool {
 	return rec.Flags&calls.FlagUnacknowledged != 0 && rec.Takeover.At != 0 && (s.legs[media.A].internal() || !s.answerReceived())
 }
 
-// reportProof corrects a call that was ended elsewhere, and waived because no heartbeat had carried its caller's ACK yet.
+// reportProof reports the caller's ACK for a call that was ended elsewhere before a heartbeat had carried it. The report is no fact,
+// because a fact would also replace an estimated end.
 func (s *setup) reportProof() {
-	if s.answerReceived() && s.kit.cfg.Records.AwaitsBye(s.id, core.ByServer) {
-		end := &calls.EndCall{Call: s.id, Epoch: s.epoch, How: calls.EndFact, Reason: core.EndOperator, By: core.ByServer, Acknowledged: true}
+	if s.answerReceived() && s.kit.cfg.Records.AwaitsProof(s.id) {
+		end := &calls.EndCall{Call: s.id, Epoch: s.epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer, Acknowledged: true}
 		s.do(correct{end})
 	}
 }

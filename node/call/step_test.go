@@ -311,6 +311,7 @@ func (nobody) Submit(Command, func(fsm.Result, error)) {}
 func (nobody) Put(core.Body, time.Time) error          { return nil }
 func (nobody) Call(core.CallID) (calls.Call, bool)     { return calls.Call{}, false }
 func (nobody) AwaitsBye(core.CallID, core.Party) bool  { return false }
+func (nobody) AwaitsProof(core.CallID) bool            { return false }
 func (nobody) Ended(core.CallID) bool                  { return false }
 func (nobody) TalkTime(core.CallID) time.Duration      { return 0 }
 func (nobody) Sound(string) (sounds.Sound, bool)       { return sounds.Sound{}, false }

@@ -313,3 +313,26 @@ func TestMenuWaitsForAMovedCaller(t *testing.T) {
 		})
 	}
 }
+
+// A node that learns of a call's end from the state machine must not replace an estimated end with its own time.
+func TestProofKeepsAnEstimatedEnd(t *testing.T) {
+	for name, beat := range map[string]bool{"acknowledged": true, "unacknowledged": false} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.takeOrders()
+			if w.connect(); beat {
+				w.beat()
+			}
+			rec := w.ledger.live()[0]
+			pause(40 * time.Second)
+			w.ledger.must(t, &calls.EndCall{
+				Call: rec.ID, Epoch: rec.Epoch, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByServer, Idle: 35 * time.Second,
+			})
+			was := w.ledger.lastCDR(t)
+			pause(time.Second)
+			w.drainBox()
+			if cdr := w.ledger.lastCDR(t); cdr.Seq != was.Seq {
+				t.Errorf("the CDR was amended from %v to %v", was.Duration, cdr.Duration)
+			}
+		})
+	}
+}

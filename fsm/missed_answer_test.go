@@ -1,0 +1,175 @@
+package fsm_test
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/directory"
+)
+
+// answerReports are the ends that the steps of [cell.playAnswers] can report.
+var answerReports = map[string]calls.EndCall{
+	"bye":      {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee},
+	"hangup":   {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller, Acknowledged: true},
+	"cancel":   {How: calls.EndFact, Reason: core.EndCanceled, By: core.ByCaller, SIPStatus: 487},
+	"crossed":  {How: calls.EndDecision, Reason: core.EndCanceled, By: core.ByCaller, Attempts: []calls.Attempt{{Gateway: "carrier-out", Status: 200}}},
+	"timeout":  {How: calls.EndDecision, Reason: core.EndCommitTimeout, By: core.ByServer, SIPStatus: 504},
+	"operator": {How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer},
+	"proof":    {How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer, Acknowledged: true},
+	"reap":     {How: calls.EndDecision, Reason: core.EndReaped, By: core.ByServer},
+	"restore":  {How: calls.EndDecision, Reason: core.EndRestored, By: core.ByServer},
+}
+
+// playAnswers runs steps that are separated by commas. A step is a command of the story language, "fail" for a failover, or a verb
+// and the name of a call. Some verbs take more arguments: "dial new old 1" forwards the call "old" to its second target,
+// "answer old 1" takes that target's answer, and "bye old 3s" reports a BYE that is 3 s old.
+func (x *cell) playAnswers(steps string) {
+	for step := range strings.SplitSeq(steps, ", ") {
+		f := append(strings.Fields(step), "", "", "")
+		id := call(f[1])
+		c, _ := x.state.Calls.Call(id)
+		cmd := core.Command{Origin: core.Origin{Node: c.Owner, Incarnation: c.Incarnation}}
+		switch f[0] {
+		case "dial", "stale-dial":
+			target, _ := strconv.Atoi(f[3])
+			if from, _ := x.state.Calls.Call(call(f[2])); f[0] == "dial" {
+				cmd.Origin = core.Origin{Node: from.Owner, Incarnation: from.Incarnation}
+			}
+			cmd.Body = &calls.StartCall{Call: id, Forwarded: call(f[2]), Target: uint8(target), ServiceAddr: "203.0.113.1"}
+		case "answer":
+			target, _ := strconv.Atoi(f[2])
+			cmd.Body = &calls.AnswerCall{Call: id, Epoch: c.Epoch, Candidate: uint8(target), AwaitsACK: true}
+		case "ack":
+			cmd.Body = &calls.Beat{Acknowledged: []core.CallID{id}}
+		case "move-caller", "move-callee":
+			keep := map[string]core.Party{"move-caller": core.ByCaller, "move-callee": core.ByCallee}[f[0]]
+			cmd.Body = &calls.TransferCall{Call: id, Keep: keep, Blind: true, To: calls.Dial{Account: "other", Callee: x.callee}}
+		case "fail":
+			x.must("down n1 exited node=n2")
+			continue
+		default:
+			end, ok := answerReports[f[0]]
+			if !ok {
+				x.must(step)
+				continue
+			}
+			end.Call, end.Epoch, cmd.Body = id, c.Epoch, &end
+			cmd.Age, _ = time.ParseDuration(f[2])
+		}
+		x.apply(cmd)
+	}
+}
+
+// forwardingCell returns a cell in which the call "old" rings at a phone that forwards to two targets in the given order. The
+// first target is a second phone if nested is set.
+func forwardingCell(t *testing.T, order string, nested bool) *cell {
+	first := map[bool]string{false: "{callee}", true: "4989111"}[nested]
+	x := newCell(t, &callPath{device: "phone 4989111", setUp: "node n2 at=203.0.113.2\nset {device} forward_always={callee}\n" +
+		"set phone 4989222 account=acme forward_always=" + first + ",4989000000 forward_order=" + order + "\n" +
+		"start old mapping_gateway=other-in caller={caller} callee=4989222 service=203.0.113.1"}, "plain", directory.LookupAnswer{})
+	x.unchecked = false
+	return x
+}
+
+// TestRacesOfForwardedAnswers checks the fee and the carrier's time of the forwarded call "new" for unusual orders of commits.
+func TestRacesOfForwardedAnswers(t *testing.T) {
+	const (
+		answered = "dial new old, answer new, "
+		noBudget = "param BILLING_WAIVER_BUDGET 0, "
+		talk     = "answer old, ack old, +100s, hangup old, hangup new"
+		planned  = "handover 203.0.113.1 to=n2 node=n1"
+	)
+	for name, tc := range map[string]struct {
+		steps, want  string
+		nested, only bool // only: not if the targets ring together
+	}{
+		"end before the move":              {steps: answered + "answer old, +4s, hangup new, fail, +100s, reap old", want: "0.00 4s"},
+		"end before a planned move":        {steps: answered + "answer old, +4s, bye new, " + planned + ", bye old", want: "0.00 4s"},
+		"end before the move, with proof":  {steps: answered + "answer old, +4s, bye new, fail, +100s, hangup old", want: "0.04 4s"},
+		"proof before the move":            {steps: answered + "answer old, +4s, bye new, ack old, fail, reap old", want: "0.04 4s"},
+		"end before a restore":             {steps: answered + "+4s, bye new, restore old", want: "0.00 4s"},
+		"end before a second dial":         {steps: answered + "+4s, bye new, fail, dial again old, answer again, answer old, ack old", want: "0.00 4s"},
+		"abandoned call":                   {steps: answered + "fail, dial again old, answer again, answer old, ack old, +9s, bye new", want: "0.00 9s", only: true},
+		"abandoned call answers last":      {steps: "dial first old, fail, " + answered + "answer first, hangup first, " + talk, want: "1.00 1m40s"},
+		"former owner's call commits last": {steps: planned + ", " + answered + "stale-dial first old, " + talk, want: "1.00 1m40s"},
+		"other target answers last":        {steps: answered + "dial second old 1, fail, answer second, " + talk, want: "1.00 1m40s"},
+		"other target answers first":       {steps: answered + "dial second old 1, fail, answer second, answer old 1, ack old, +9s, bye new", want: "0.00 9s", only: true},
+		"timeout after two answers":        {steps: answered + "dial second old 1, +3s, bye new, answer second, timeout old", want: "0.00 3s"},
+		"timeout before the answer":        {steps: noBudget + "dial new old, timeout old, answer new, crossed new", want: "0.00 1s"},
+		"timeout before the inner answer":  {steps: "dial middle old, dial new middle, answer new, +4s, timeout old, cancel middle, hangup new", want: "0.00 4s", nested: true},
+		"transfer before a timeout":        {steps: answered + "move-callee new, timeout old, +20s, bye new", want: "0.20 20s"},
+		"transfer after a timeout":         {steps: answered + "timeout old, move-callee new, +20s, bye new", want: "0.20 20s"},
+		"transfer without a budget":        {steps: noBudget + answered + "fail, +1s, answer old, +5s, move-caller old, hangup new", want: "0.00 6s"},
+		"late proof without a budget":      {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +99s, tick node=n2, hangup old 99s", want: "0.10 10s"},
+		"proof after an operator's order":  {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +1s, proof old", want: "0.10 10s"},
+		"BYE before a waived transfer":     {steps: answered + "answer old, fail, +40s, move-caller new, +1s, bye new 31s", want: "0.00 10s"},
+		"BYE just after the answer":        {steps: answered + "answer old, fail, +10s, operator new, operator old, hangup old 9980ms", want: "0.01 10s"},
+	} {
+		for _, order := range []string{"in-order", "all"} {
+			if tc.only && order == "all" {
+				continue
+			}
+			t.Run(name+"/"+order, func(t *testing.T) {
+				x := forwardingCell(t, order, tc.nested)
+				x.playAnswers(tc.steps)
+				if r := x.latestCDR("new"); r.Fee.String()+" "+r.CarrierTime().String() != tc.want {
+					t.Errorf("got %s %v, want %s", r.Fee, r.CarrierTime(), tc.want)
+				}
+			})
+		}
+	}
+}
+
+// TestRandomFatesOfAnAnswer mixes failovers, proofs, transfers and late reports in a chain of three calls. A repeated report must
+// have no effect, and the customer's balance must agree with the last CDR of each call.
+func TestRandomFatesOfAnAnswer(t *testing.T) {
+	ends := []string{"bye", "hangup", "timeout", "operator", "proof", "reap", "restore"}
+	for _, setUp := range []string{"+0s", "package p time=20s prefixes=49, buy acme p"} {
+		prepared := forwardingCell(t, "in-order", true)
+		prepared.playAnswers(setUp + ", dial middle old, dial new middle, answer new, answer middle")
+		before := prepared.state.Ledger.FindAccount("acme").Balance.Funds
+		for seed := range uint64(400) {
+			x, r := prepared.restored(t), rand.New(rand.NewPCG(seed, 0))
+			x.cdrs = nil
+			pick := func(among ...string) string { return among[r.IntN(len(among))] }
+			x.playAnswers(pick("answer old", "answer old", "+1s"))
+			for i, failsAt := 0, r.IntN(8); i < 12; i++ {
+				name := " " + pick("old", "middle", "new")
+				switch {
+				case i == failsAt:
+					x.playAnswers("fail")
+				case r.IntN(2) == 0:
+					x.playAnswers(pick("+500ms", "+7s", "+40s, tick node=n2", "ack"+name, "move-caller"+name, "move-callee"+name))
+				default:
+					report := pick(ends...) + name + pick("", " 2s", " 9s")
+					x.playAnswers(report)
+					written := len(x.cdrs)
+					if x.playAnswers(report); len(x.cdrs) != written {
+						t.Errorf("seed %d: the repeated report %q has written a CDR", seed, report)
+					}
+				}
+			}
+			latest := map[core.CallID]calls.CDR{}
+			for _, c := range x.cdrs {
+				if _, seen := latest[c.Call]; seen != (c.Amends != 0) || c.Duration < 0 || c.Unsold < 0 {
+					t.Errorf("seed %d: invalid CDR %+v", seed, c)
+				}
+				latest[c.Call] = c
+			}
+			funds := x.state.Ledger.FindAccount("acme").Balance.Funds
+			for _, c := range latest {
+				if c.Account == "acme" {
+					funds += c.Fee
+				}
+			}
+			if funds != before {
+				t.Errorf("seed %d: the balance differs from the CDRs by %s", seed, funds-before)
+			}
+		}
+	}
+}
