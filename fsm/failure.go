@@ -44,7 +44,8 @@ func HasStep(name string, commands int) bool {
 		return n != 0 && max(n, -n) <= commands && strconv.Itoa(n) == name
 	}
 	name, _, _ = strings.Cut(name, "/")
-	return name == hashJob || name == calls.TakeoverJob || slices.ContainsFunc(blank(Config{}).jobs, func(j job) bool { return j.name == name })
+	return name == hashJob || name == calls.TakeoverJob || name == calls.AmendmentJob ||
+		slices.ContainsFunc(blank(Config{}).jobs, func(j job) bool { return j.name == name })
 }
 
 // suspendJobs suspends the scheduled work among the skipped steps of an entry.

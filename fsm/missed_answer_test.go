@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -16,6 +17,7 @@ import (
 var answerReports = map[string]calls.EndCall{
 	"bye":      {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee},
 	"hangup":   {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller, Acknowledged: true},
+	"idle-bye": {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller, Idle: 90 * time.Second},
 	"cancel":   {How: calls.EndFact, Reason: core.EndCanceled, By: core.ByCaller, SIPStatus: 487},
 	"crossed":  {How: calls.EndDecision, Reason: core.EndCanceled, By: core.ByCaller, Attempts: []calls.Attempt{{Gateway: "carrier-out", Status: 200}}},
 	"timeout":  {How: calls.EndDecision, Reason: core.EndCommitTimeout, By: core.ByServer, SIPStatus: 504},
@@ -49,6 +51,9 @@ func (x *cell) playAnswers(steps string) {
 		case "move-caller", "move-callee":
 			keep := map[string]core.Party{"move-caller": core.ByCaller, "move-callee": core.ByCallee}[f[0]]
 			cmd.Body = &calls.TransferCall{Call: id, Keep: keep, Blind: true, To: calls.Dial{Account: "other", Callee: x.callee}}
+		case "owner-bye":
+			owners := x.latestCDR(f[1]).Owners
+			cmd.Body = &calls.EndCall{Call: id, Epoch: owners[len(owners)-1].Epoch, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee, Acknowledged: true}
 		case "fail":
 			x.must("down n1 exited node=n2")
 			continue
@@ -88,27 +93,30 @@ func TestRacesOfForwardedAnswers(t *testing.T) {
 		steps, want  string
 		nested, only bool // only: not if the targets ring together
 	}{
-		"end before the move":              {steps: answered + "answer old, +4s, hangup new, fail, +100s, reap old", want: "0.00 4s"},
-		"end before a planned move":        {steps: answered + "answer old, +4s, bye new, " + planned + ", bye old", want: "0.00 4s"},
-		"end before the move, with proof":  {steps: answered + "answer old, +4s, bye new, fail, +100s, hangup old", want: "0.04 4s"},
-		"proof before the move":            {steps: answered + "answer old, +4s, bye new, ack old, fail, reap old", want: "0.04 4s"},
-		"end before a restore":             {steps: answered + "+4s, bye new, restore old", want: "0.00 4s"},
-		"end before a second dial":         {steps: answered + "+4s, bye new, fail, dial again old, answer again, answer old, ack old", want: "0.00 4s"},
-		"abandoned call":                   {steps: answered + "fail, dial again old, answer again, answer old, ack old, +9s, bye new", want: "0.00 9s", only: true},
-		"abandoned call answers last":      {steps: "dial first old, fail, " + answered + "answer first, hangup first, " + talk, want: "1.00 1m40s"},
-		"former owner's call commits last": {steps: planned + ", " + answered + "stale-dial first old, " + talk, want: "1.00 1m40s"},
-		"other target answers last":        {steps: answered + "dial second old 1, fail, answer second, " + talk, want: "1.00 1m40s"},
-		"other target answers first":       {steps: answered + "dial second old 1, fail, answer second, answer old 1, ack old, +9s, bye new", want: "0.00 9s", only: true},
-		"timeout after two answers":        {steps: answered + "dial second old 1, +3s, bye new, answer second, timeout old", want: "0.00 3s"},
-		"timeout before the answer":        {steps: noBudget + "dial new old, timeout old, answer new, crossed new", want: "0.00 1s"},
-		"timeout before the inner answer":  {steps: "dial middle old, dial new middle, answer new, +4s, timeout old, cancel middle, hangup new", want: "0.00 4s", nested: true},
-		"transfer before a timeout":        {steps: answered + "move-callee new, timeout old, +20s, bye new", want: "0.20 20s"},
-		"transfer after a timeout":         {steps: answered + "timeout old, move-callee new, +20s, bye new", want: "0.20 20s"},
-		"transfer without a budget":        {steps: noBudget + answered + "fail, +1s, answer old, +5s, move-caller old, hangup new", want: "0.00 6s"},
-		"late proof without a budget":      {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +99s, tick node=n2, hangup old 99s", want: "0.10 10s"},
-		"proof after an operator's order":  {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +1s, proof old", want: "0.10 10s"},
-		"BYE before a waived transfer":     {steps: answered + "answer old, fail, +40s, move-caller new, +1s, bye new 31s", want: "0.00 10s"},
-		"BYE just after the answer":        {steps: answered + "answer old, fail, +10s, operator new, operator old, hangup old 9980ms", want: "0.01 10s"},
+		"end before the move":                {steps: answered + "answer old, +4s, hangup new, fail, +100s, reap old", want: "0.00 4s"},
+		"end before a planned move":          {steps: answered + "answer old, +4s, bye new, " + planned + ", bye old", want: "0.00 4s"},
+		"end before the move, with proof":    {steps: answered + "answer old, +4s, bye new, fail, +100s, hangup old", want: "0.04 4s"},
+		"proof before the move":              {steps: answered + "answer old, +4s, bye new, ack old, fail, reap old", want: "0.04 4s"},
+		"end before a restore":               {steps: answered + "+4s, bye new, restore old", want: "0.00 4s"},
+		"end before a second dial":           {steps: answered + "+4s, bye new, fail, dial again old, answer again, answer old, ack old", want: "0.00 4s"},
+		"abandoned call":                     {steps: answered + "fail, dial again old, answer again, answer old, ack old, +9s, bye new", want: "0.00 9s", only: true},
+		"abandoned call answers last":        {steps: "dial first old, fail, " + answered + "answer first, hangup first, " + talk, want: "1.00 1m40s"},
+		"former owner's call commits last":   {steps: planned + ", " + answered + "stale-dial first old, " + talk, want: "1.00 1m40s"},
+		"other target answers last":          {steps: answered + "dial second old 1, fail, answer second, " + talk, want: "1.00 1m40s"},
+		"other target answers first":         {steps: answered + "dial second old 1, fail, answer second, answer old 1, ack old, +9s, bye new", want: "0.00 9s", only: true},
+		"timeout after two answers":          {steps: answered + "dial second old 1, +3s, bye new, answer second, timeout old", want: "0.00 3s"},
+		"timeout before the answer":          {steps: noBudget + "dial new old, timeout old, answer new, crossed new", want: "0.00 1s"},
+		"timeout before the inner answer":    {steps: "dial middle old, dial new middle, answer new, +4s, timeout old, cancel middle, hangup new", want: "0.00 4s", nested: true},
+		"transfer before a timeout":          {steps: answered + "move-callee new, timeout old, +20s, bye new", want: "0.20 20s"},
+		"transfer after a timeout":           {steps: answered + "timeout old, move-callee new, +20s, bye new", want: "0.20 20s"},
+		"transfer without a budget":          {steps: noBudget + answered + "fail, +1s, answer old, +5s, move-caller old, hangup new", want: "0.00 6s"},
+		"late proof without a budget":        {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +99s, tick node=n2, hangup old 99s", want: "0.10 10s"},
+		"proof after an operator's order":    {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +1s, proof old", want: "0.10 10s"},
+		"last owner's proof with a BYE":      {steps: answered + "answer old, fail, +9s, operator old, operator new, +5ms, owner-bye old", want: "0.09 9s"},
+		"former owner's proof after the end": {steps: answered + "answer old, fail, +9s, operator old, operator new, +5ms, hangup old", want: "0.00 9s"},
+		"forwarding after the move":          {steps: "fail, +2s, " + answered + "answer old, ack old, +150s, idle-bye new", want: "1.50 2m30s"},
+		"BYE before a waived transfer":       {steps: answered + "answer old, fail, +40s, move-caller new, +1s, bye new 31s", want: "0.00 10s"},
+		"BYE just after the answer":          {steps: answered + "answer old, fail, +10s, operator new, operator old, hangup old 9980ms", want: "0.01 10s"},
 	} {
 		for _, order := range []string{"in-order", "all"} {
 			if tc.only && order == "all" {
@@ -122,6 +130,27 @@ func TestRacesOfForwardedAnswers(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A panic in an amendment must not keep a heartbeat from recording the proof, or a failover from moving the call.
+func TestSkippedAmendment(t *testing.T) {
+	for name, tc := range map[string]struct{ before, after, want string }{
+		"waiver":     {"bye new", "fail, ack old", "0.04"},
+		"revocation": {"bye new, fail", "ack old", "0.00"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := forwardingCell(t, "in-order", false)
+			x.playAnswers("dial new old, answer new, answer old, +4s, " + tc.before)
+			x.index++
+			x.state.Apply(x.index, fsm.Entry{At: x.now, Skip: []string{calls.AmendmentJob + "/" + call("new").Subject().String()}})
+			written := len(x.cdrs)
+			x.playAnswers(tc.after)
+			c, _ := x.state.Calls.Call(call("old"))
+			if fee := x.latestCDR("new").Fee; len(x.cdrs) != written || fee.String() != tc.want || c.Owner != "n2" || c.Flags&calls.FlagUnacknowledged != 0 {
+				t.Errorf("the forwarded call costs %s; the original call is on %s with the flags %b", fee, c.Owner, c.Flags)
+			}
+		})
 	}
 }
 

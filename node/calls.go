@@ -129,8 +129,7 @@ func (n *Node) AwaitsBye(id core.CallID, by core.Party) (awaited bool) {
 
 // AwaitsProof implements call.Records.
 func (n *Node) AwaitsProof(id core.CallID) (awaited bool) {
-	now := n.LogTime()
-	n.replica.View(func(s *fsm.State) { awaited = s.Calls.AwaitsProof(id, core.ByServer, now) })
+	n.replica.View(func(s *fsm.State) { awaited = s.Calls.AwaitsProof(id) })
 	return awaited
 }
 

@@ -11,6 +11,10 @@ import (
 // can show that the answer has arrived, so the fate of its 200 decides for all these calls (RULES.md, rule 12).
 // The calls end in any order, and a proof can be committed after their CDRs. Those CDRs are then amended.
 
+// AmendmentJob names the steps that waive a CDR or revoke its waiver. If such a step panics, the CDR stays as it is, and the
+// heartbeat, move or end that has caused the step succeeds (RULES.md, rule 25).
+const AmendmentJob = "amendment"
+
 // addForward records a forwarded call in the call that waits for it. A new owner may dial a target again, and then waits only
 // for its own call, even if a former owner's call is committed later.
 func (s *State) addForward(c *Call) {
@@ -47,7 +51,8 @@ func (s *State) forwardedCalls(id core.CallID) []core.CallID {
 	return all
 }
 
-// passOnAnswer records that a call has just been answered, and whether it has a caller that must acknowledge the 200.
+// passOnAnswer ties a call that has just been answered to the forwarded call that the answer came from, if any. The call is
+// unacknowledged from now on if it has a caller. Otherwise nobody can miss the 200, so its forwarded calls are acknowledged.
 func (s *State) passOnAnswer(tx *core.Tx, c *Call, awaitsACK bool) {
 	if i := int(c.Candidate); i < len(c.Forwards) {
 		c.Forwards = []core.CallID{c.Forwards[i]}
@@ -65,12 +70,17 @@ func (s *State) passOnAnswer(tx *core.Tx, c *Call, awaitsACK bool) {
 	}
 }
 
-// AwaitsProof reports whether a call has ended without a proof that its caller has received the 200, and whether a proof that the
-// given party's node reports at the given time still counts. A later proof does not count, because the caller may have received a
-// copy of the 200 after the call had ended.
-func (s *State) AwaitsProof(id core.CallID, by core.Party, at core.Time) bool {
+// AwaitsProof reports whether a call has recently ended without a proof that its caller has received the 200.
+func (s *State) AwaitsProof(id core.CallID) bool {
 	t := s.ended.Get(id)
-	return t != nil && t.Unacknowledged && !t.Forwarded && t.Final != nil && t.timely(t.Final.Unpack(), by, at)
+	return t != nil && t.Unacknowledged && !t.Forwarded
+}
+
+// trustsProof reports whether a proof that b reports at the given time counts for an ended call with the CDR r. A former owner
+// may have sent the caller a copy of the 200 after the call had ended. The last owner learns of the end at once.
+func (t *tombstone) trustsProof(r *CDR, b *EndCall, at core.Time) bool {
+	lastOwner := len(r.Owners) > 0 && b.Epoch == r.Owners[len(r.Owners)-1].Epoch
+	return t.timely(r, b.By, at) || lastOwner && at.Sub(t.At) <= OrphanLifetime
 }
 
 // acknowledge records that the caller of a call has received the 200. If the call or its forwarded calls were waived for lack of
@@ -88,14 +98,18 @@ func (s *State) acknowledgeOne(tx *core.Tx, id core.CallID, until core.Time) {
 		s.live.Edit(id).Flags &^= FlagUnacknowledged | FlagWithdrawn
 		delete(s.ix.unacknowledged, id)
 		if k := c.Controlled(); k.Estimate.Missed != 0 {
-			r := s.charger.revokeWaiver(tx, k.Final, k.Estimate, until, k.Final.At)
-			s.control(tx, id, func(k *Control) { k.Final, k.Estimate = r, estimate{} })
+			s.env.Optional(AmendmentJob, id.Subject(), func() {
+				r := s.charger.revokeWaiver(tx, k.Final, k.Estimate, until, k.Final.At)
+				s.control(tx, id, func(k *Control) { k.Final, k.Estimate = r, estimate{} })
+			})
 		}
 	} else if t := s.ended.Get(id); t != nil && t.Unacknowledged {
 		s.ended.Edit(id).Unacknowledged = false
 		if t.Estimate.Missed != 0 {
-			r := s.charger.revokeWaiver(tx, t.Final.Unpack(), t.Estimate, until, t.At)
-			s.replaceFinal(id, r).Estimate.Missed = 0
+			s.env.Optional(AmendmentJob, id.Subject(), func() {
+				r := s.charger.revokeWaiver(tx, t.Final.Unpack(), t.Estimate, until, t.At)
+				s.replaceFinal(id, r).Estimate.Missed = 0
+			})
 		}
 	}
 }
@@ -156,5 +170,5 @@ func (s *State) waiveEnded(tx *core.Tx, id core.CallID, revocable bool) {
 	if revocable {
 		e = estimate{Granted: was.Charged(), Prepaid: cdrs.Total(was.Prepaid), Missed: was.Ended}
 	}
-	s.replaceFinal(id, s.charger.amend(tx, was, r, estimate{}, t.At)).Estimate = e
+	s.env.Optional(AmendmentJob, id.Subject(), func() { s.replaceFinal(id, s.charger.amend(tx, was, r, estimate{}, t.At)).Estimate = e })
 }

@@ -343,7 +343,7 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	}
 	final := t.Final.Unpack()
 	at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-	proven := b.Acknowledged && s.AwaitsProof(b.Call, b.By, at)
+	proven := b.Acknowledged && s.AwaitsProof(b.Call) && t.trustsProof(final, b, at)
 	if b.How == EndFact && final.Answered != 0 {
 		s.correctEnd(tx, b, at)
 	}

@@ -48,7 +48,7 @@ func (s *State) Move(tx *core.Tx, from core.NodeID, to *members.Member, address 
 	})
 	s.ix.handOver(moves, target)
 	for _, id := range doubted {
-		s.env.Optional(SettlementJob, (*callStep)(&id), func() { s.doubtAnswer(tx, id) })
+		s.doubtAnswer(tx, id)
 	}
 	s.inheritOrphans(from, to, address)
 	if plant.On(plant.LostBlacklist) {
@@ -190,9 +190,9 @@ func (s *State) Beat(tx *core.Tx, cmd *core.Command, b *Beat) Result {
 			s.live.Edit(r.Call).resume(r.After, s.env.Now)
 		}
 	}
-	for i, id := range b.Acknowledged {
+	for _, id := range b.Acknowledged {
 		if c := s.live.Get(id); owns(c) && c.Forwarded == (core.CallID{}) {
-			s.env.Optional(SettlementJob, (*callStep)(&b.Acknowledged[i]), func() { s.acknowledge(tx, id, s.env.Now) })
+			s.acknowledge(tx, id, s.env.Now)
 		}
 	}
 	for _, id := range b.Revived {

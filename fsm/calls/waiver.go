@@ -123,7 +123,8 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 		s.charger.waiveShort(tx, c, e, b.Accepted)
 	case decided && e.reason == core.EndReaped:
 		s.estimateEnd(tx, c, b, e)
-	case b.Idle > 0 && b.Epoch == c.Epoch && c.Takeover.recent(e.at): // we may have missed the first copies of the BYE
+	case b.Idle > 0 && b.Epoch == c.Epoch && c.Takeover.recent(e.at) && c.Takeover.At >= c.Answered:
+		// We may have missed the first copies of the BYE.
 		at := max(e.at.Add(-b.Idle), c.Takeover.At)
 		switch {
 		case !c.mayHaveLostBye(e.by):

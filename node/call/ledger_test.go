@@ -186,7 +186,7 @@ func (l *books) AwaitsBye(id core.CallID, by core.Party) bool {
 func (l *books) AwaitsProof(id core.CallID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state.Calls.AwaitsProof(id, core.ByServer, logTime())
+	return l.state.Calls.AwaitsProof(id)
 }
 
 func (l *books) LogTime() core.Time { return logTime() }
