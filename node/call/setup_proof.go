@@ -30,8 +30,8 @@ func (s *setup) answerInDoubt(rec *calls.Call) bool {
 	return rec.Flags&calls.FlagUnacknowledged != 0 && rec.Takeover.At != 0 && (s.legs[media.A].internal() || !s.answerReceived())
 }
 
-// reportProof reports the caller's ACK for a call that was ended elsewhere before a heartbeat had carried it. The report is no fact,
-// because a fact would also replace an estimated end.
+// reportProof reports the caller's ACK for a call that was ended elsewhere before a heartbeat had carried it. The report does not
+// use [calls.EndFact], because that kind would also replace an estimated end.
 func (s *setup) reportProof() {
 	if s.answerReceived() && s.kit.cfg.Records.AwaitsProof(s.id) {
 		end := &calls.EndCall{Call: s.id, Epoch: s.epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer, Acknowledged: true}

@@ -123,7 +123,7 @@ func (st *steering) follow(now time.Time) {
 	case k.Playback.HangUp:
 		st.teardown.finish(now, end, now)
 	case k.Dialogue != nil && k.Dialogue.Wait != menu.Talking && st.setup.answerInDoubt(&rec):
-		st.followAt.set(now.Add(proofPoll)) // otherwise the menu could dial for a caller that is not there
+		st.followAt.set(now.Add(proofPoll)) // otherwise the menu could dial for a caller that has missed the 200
 	case k.Dialogue != nil && k.Dialogue.Wait != menu.Talking:
 		st.converse(now, local(k.Dialogue.Since))
 	case k.Pending != core.CallID{} && k.Vacant != 0 && (k.Peer == k.Pending || k.Peer == core.CallID{}):
