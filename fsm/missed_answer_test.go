@@ -35,6 +35,9 @@ func (x *cell) playAnswers(steps string) {
 		f := append(strings.Fields(step), "", "", "")
 		id := call(f[1])
 		c, _ := x.state.Calls.Call(id)
+		if c.Unsettled != nil { // as for any other call that has ended, a report comes from a former owner
+			c = calls.Call{}
+		}
 		cmd := core.Command{Origin: core.Origin{Node: c.Owner, Incarnation: c.Incarnation}}
 		switch f[0] {
 		case "dial", "stale-dial":

@@ -96,6 +96,7 @@ type story struct {
 	transfers []ledger.Transfer
 	events    []core.Event
 	tap       func(entry []byte) // sees every entry; may be nil
+	skip      []string           // the steps that each entry skips
 }
 
 func newStory(t testing.TB) *story {
@@ -259,6 +260,7 @@ func (p *story) apply(cmd core.Command) string {
 		p.t.Fatal(err)
 	}
 	p.index++
+	e.Skip = p.skip
 	verify := p.predict(&cmd)
 	out := p.state.Apply(p.index, e)
 	verify(&out.Results[0])

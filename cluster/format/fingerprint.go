@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "8fce8318f9d6"
+const Fingerprint = "7a0375e228f0"

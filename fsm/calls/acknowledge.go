@@ -72,15 +72,55 @@ func (s *State) passOnAnswer(tx *core.Tx, c *Call, awaitsACK bool) {
 
 // AwaitsProof reports whether a call has recently ended without a proof that its caller has received the 200.
 func (s *State) AwaitsProof(id core.CallID) bool {
+	if c := s.live.Get(id); c != nil {
+		return c.Unsettled != nil && c.Flags&FlagUnacknowledged != 0 && c.Forwarded == core.CallID{}
+	}
 	t := s.ended.Get(id)
 	return t != nil && t.Unacknowledged && !t.Forwarded
 }
 
-// trustsProof reports whether a proof that b reports at the given time counts for an ended call with the CDR r. A former owner
+// trustsProof reports whether a proof that b reports at the given time counts for an ended call. A former owner
 // may have sent the caller a copy of the 200 after the call had ended. The last owner learns of the end at once.
-func (t *tombstone) trustsProof(r *CDR, b *EndCall, at core.Time) bool {
-	lastOwner := len(r.Owners) > 0 && b.Epoch == r.Owners[len(r.Owners)-1].Epoch
-	return t.timely(r, b.By, at) || lastOwner && at.Sub(t.At) <= OrphanLifetime
+func (r release) trustsProof(b *EndCall, at core.Time) bool {
+	return r.timely(b.By, at) || b.Epoch == r.epoch && at.Sub(r.at) <= OrphanLifetime
+}
+
+// answerFate is what the end of a call shows about its 200.
+type answerFate uint8
+
+const (
+	answerUnknown   answerFate = iota
+	answerReceived             // the original caller has received the 200
+	answerWithdrawn            // the caller got 504, because a commit has timed out
+	answerDoubted              // a restore may have kept a forwarded call's 200 from the caller
+)
+
+// fateOfAnswer returns what the end b shows about the 200 of a call that has not been settled yet.
+func (s *State) fateOfAnswer(c *Call, b *EndCall) answerFate {
+	switch {
+	case b.How == EndVoid:
+	case b.Reason == core.EndCommitTimeout:
+		return answerWithdrawn
+	case b.Acknowledged && c.Forwarded == core.CallID{}:
+		return answerReceived
+	case b.Reason == core.EndRestored && c.mayLoseForwardedAnswer(s.alive(c)):
+		return answerDoubted
+	}
+	return answerUnknown
+}
+
+// decideAnswer applies the fate of a call's 200 to the call and its forwarded calls. The call has ended at the given time. A
+// repetition has no effect.
+func (s *State) decideAnswer(tx *core.Tx, fate answerFate, id core.CallID, ended core.Time) {
+	switch fate {
+	case answerUnknown:
+	case answerReceived:
+		s.acknowledge(tx, id, ended)
+	case answerWithdrawn:
+		s.withdrawAnswer(tx, id)
+	case answerDoubted:
+		s.doubtAnswer(tx, id)
+	}
 }
 
 // acknowledge records that the caller of a call has received the 200. If the call or its forwarded calls were waived for lack of
@@ -144,10 +184,14 @@ func (c *Call) mayLoseForwardedAnswer(at core.Time) bool {
 }
 
 // doubtAnswer waives the forwarded calls that had already ended when the given call was moved or restored, until a proof arrives.
-// A forwarded call that is still live moves too, and is waived when it ends.
+// A forwarded call that is still live moves too, and is waived when it ends. An unsettled call is waived after its settlement.
 func (s *State) doubtAnswer(tx *core.Tx, id core.CallID) {
 	for _, id := range s.forwardedCalls(id) {
-		s.waiveEnded(tx, id, true)
+		if c := s.live.Get(id); c == nil {
+			s.waiveEnded(tx, id, true)
+		} else if c.Unsettled != nil {
+			s.editUnsettled(id).Doubted = true
+		}
 	}
 }
 

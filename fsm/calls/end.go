@@ -97,8 +97,9 @@ func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	if c == nil {
 		return s.endedAlready(tx, cmd, b)
 	}
-	if u := c.Unsettled; u != nil {
-		return s.end(tx, c, &u.End, u.Node, u.At)
+	if c.Unsettled != nil {
+		s.addLateReport(tx, cmd, b)
+		return s.settleNow(tx, b.Call)
 	}
 	if r := b.check(c); r.Code != core.OK {
 		return r
@@ -135,11 +136,10 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 		e.reason, e.by = core.EndVoided, core.ByServer
 	}
 	c = s.live.Edit(c.ID)
-	proven := b.Acknowledged && c.Forwarded == core.CallID{}
-	if proven && c.Controlled().Settled == 0 { // a CDR that a transfer has already written is amended below
+	fate := s.fateOfAnswer(c, b)
+	if fate == answerReceived && c.Controlled().Settled == 0 { // a CDR that a transfer has already written is amended below
 		c.Flags &^= FlagUnacknowledged
 	}
-	lost := e.reason == core.EndRestored && c.mayLoseForwardedAnswer(s.alive(c))
 	s.stopClock(tx, c, b, &e)
 	s.blameFraud(c, &e)
 	e.last = c.legacy(b, &e, s.env.Now)
@@ -149,14 +149,7 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 	if settled != nil && b.How == EndFact { // the BYE may have arrived before the transfer
 		s.correctEnd(tx, b, e.at)
 	}
-	switch {
-	case e.reason == core.EndCommitTimeout:
-		s.withdrawAnswer(tx, b.Call)
-	case proven:
-		s.acknowledge(tx, b.Call, e.partnerLost)
-	case lost:
-		s.doubtAnswer(tx, b.Call)
-	}
+	s.decideAnswer(tx, fate, b.Call, e.partnerLost)
 	if unnoticed && e.last != nil {
 		s.ended.Edit(b.Call).Left = true
 	}
@@ -268,6 +261,9 @@ func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.ix.carriers.remove(c.Candidates)
 	s.live.Remove(c.ID)
 	t.At, t.Last = s.env.Now, e.last
+	if c.Unsettled != nil {
+		t.At, t.Renewed = c.Unsettled.Released, s.env.Now
+	}
 	s.addTombstone(c.ID, t)
 	tx.Emit(core.Event{Kind: core.EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
 }
@@ -343,8 +339,8 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	}
 	final := t.Final.Unpack()
 	at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-	proven := b.Acknowledged && s.AwaitsProof(b.Call) && t.trustsProof(final, b, at)
-	if b.How == EndFact && final.Answered != 0 {
+	proven := b.Acknowledged && s.AwaitsProof(b.Call) && t.release(final).trustsProof(b, at)
+	if b.How == EndFact {
 		s.correctEnd(tx, b, at)
 	}
 	if proven {

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"slices"
 	"time"
 
 	"tandem/billing"
@@ -55,12 +56,28 @@ func (t *tombstone) estimated() *CDR {
 func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 	t := s.ended.Get(id)
 	r := t.estimated()
-	return r != nil && t.timely(r, by, at)
+	return r != nil && t.release(r).timely(by, at)
 }
 
-// timely reports whether a party's message at the given time may still change the CDR r; see [State.AwaitsBye].
-func (t *tombstone) timely(r *CDR, by core.Party, at core.Time) bool {
-	return at <= t.At || by == r.EndedBy && at.Sub(t.At) <= OrphanLifetime
+// release describes how the switch has released the legs of a call. It decides which late reports count.
+type release struct {
+	at    core.Time
+	by    core.Party // the party that has ended the call
+	epoch core.Epoch // the epoch of the last owner
+}
+
+// release describes the end of a call whose latest CDR is r.
+func (t *tombstone) release(r *CDR) release {
+	end := release{at: t.At, by: r.EndedBy}
+	if len(r.Owners) > 0 {
+		end.epoch = r.Owners[len(r.Owners)-1].Epoch
+	}
+	return end
+}
+
+// timely reports whether a party's message at the given time may still change the call's CDR; see [State.AwaitsBye].
+func (r release) timely(by core.Party, at core.Time) bool {
+	return at <= r.at || by == r.by && at.Sub(r.at) <= OrphanLifetime
 }
 
 // correctedEnd returns the end time that a late BYE at the given time establishes, and reports whether the CDR r changes.
@@ -78,7 +95,7 @@ func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time) {
 	t := s.ended.Get(b.Call)
 	was, e := t.Final.Unpack(), t.Estimate
 	at, changes := s.correctedEnd(t, was, b, at)
-	if !changes {
+	if !changes || was.Answered == 0 {
 		return
 	}
 	r := *was
@@ -97,36 +114,31 @@ func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time) {
 	s.replaceFinal(b.Call, s.charger.amend(tx, was, r, e, t.At)).Estimate = e
 }
 
-// prolong handles a call that was billed for an estimated duration and turns out to have lasted longer. The argument r
-// is the corrected CDR. The call's reserved money has already been released, so the extra time is charged only if every
-// payer can still afford it. If so, prolong deducts the extra time from the packages and returns the talk time that the
-// call had been granted. If not, it returns false, and the resellers or the switch's operator bear the loss.
-func (s *charger) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duration, ok bool) {
+// prolong prepares the charge for a call that has lasted longer than it was charged for. The argument r is the corrected CDR. It
+// deducts the additional time from the packages, and returns the longest talk time that may be charged.
+//
+// The call's reservation has been released, so other calls may have taken it. Package time that they have taken is charged
+// in money instead, as for any call that finds a package in use. Package time that has expired is not charged again.
+func (s *charger) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duration) {
 	talk := min(r.Relayed(), e.Granted)
-	cover := billing.Cover{Prepaid: e.Prepaid, Rate: r.Rate}
-	fee := min(cover.Cost(r.Relayed()), r.Reserved)
-	if left, limited := s.leftOfMonth(&Call{Account: r.Account, MappingGateway: r.MappingGateway, Phone: r.Phone}); limited && fee-r.Fee > left {
-		return 0, false
+	missing := func() time.Duration { return min(talk, e.Prepaid) - cdrs.Total(r.Prepaid) }
+	if missing() <= 0 {
+		return e.Granted
 	}
-	ok = s.affords(r, r.Account, r.TaxRate.Gross(fee)-r.TaxRate.Gross(r.Fee))
-	for _, h := range r.Resellers {
-		if h.Pays() {
-			fee := min(h.Rate.Cost(r.Relayed()), h.Reserved)
-			ok = ok && s.affords(r, h.Account, h.TaxRate.Gross(fee)-h.TaxRate.Gross(h.Fee))
-		}
+	var usable bool
+	if r.Prepaid, usable = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Destination(), r.Answered, r.Prepaid, missing()); !usable {
+		return talk - missing()
 	}
-	if covered, _ := cover.Split(talk); ok && covered > cdrs.Total(r.Prepaid) {
-		r.Prepaid, ok = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Destination(), r.Prepaid, covered-cdrs.Total(r.Prepaid))
-	}
-	return e.Granted, ok
+	reserved := billing.Cover{Prepaid: e.Prepaid, Rate: r.Rate}
+	r.Reserved = r.Reserved.Plus(max(r.Cover().Cost(talk)-reserved.Cost(talk), 0))
+	return e.Granted
 }
 
-// affords reports whether one of a call's payers still exists and may spend the given amount.
-func (s *charger) affords(r *CDR, account string, amount billing.Amount) bool {
-	a := s.ledger.FindAccount(account)
-	if a == nil || a.Currency != r.Currency {
-		return false
+// payersRemain reports whether the accounts that pay for a call are still those that existed when it was settled.
+func (s *charger) payersRemain(r *CDR, settled core.Time) bool {
+	gone := func(account string) bool {
+		a := s.ledger.FindAccount(account)
+		return a == nil || a.Currency != r.Currency || a.Created > settled
 	}
-	free, limited := s.ledger.Spendable(a)
-	return !limited || amount <= free
+	return !gone(r.Account) && !slices.ContainsFunc(r.Resellers, func(h billing.Share) bool { return h.Pays() && gone(h.Account) })
 }

@@ -168,15 +168,13 @@ func (s *charger) oweCarrier(tx *core.Tx, r *CDR, v *ledger.Account, kind ledger
 func (s *charger) amend(tx *core.Tx, was *CDR, r CDR, e estimate, settled core.Time) *CDR {
 	r.Seq, r.Index, r.At, r.Amends = s.env.Head.CDRs+1, s.env.Index, s.env.Now, cmp.Or(was.Amends, was.Seq)
 	payFirstIncrement(&r)
-	granted, prolonged := was.Charged(), false
-	if r.Relayed() > was.Relayed() {
-		if original, ok := s.prolong(tx, &r, e); ok {
-			granted, prolonged = original, true
-		}
+	granted := was.Charged()
+	if r.Relayed() > was.Relayed() && s.payersRemain(&r, settled) {
+		granted = max(granted, s.prolong(tx, &r, e))
 	}
-	limit := func(fee, reserved billing.Amount) billing.Amount {
-		if prolonged {
-			return reserved
+	limit := func(fee, price, reserved billing.Amount) billing.Amount {
+		if granted > was.Charged() {
+			return min(price, reserved)
 		}
 		return fee
 	}
@@ -190,11 +188,11 @@ func (s *charger) amend(tx *core.Tx, was *CDR, r CDR, e estimate, settled core.T
 		r.Note("packages: " + err.Error())
 	}
 	s.roundPackageTime(tx, &r)
-	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, was.Reserved), settled}
+	before := charged{was.Fee, was.Cover().Cost(was.Relayed()), limit(was.Fee, cover.Cost(granted), r.Reserved), settled}
 	r.Fee, r.ChargeSeq = s.adjust(tx, &r, s.saleTo(tx, &r, r.Account, r.TaxRate, r.Resellers), before, cover.Cost(r.Relayed()))
 	s.directory.CountForPhone(tx, r.Phone, r.Account, r.Fee-was.Fee, settled)
 	s.settleResellers(tx, &r, func(h *billing.Share, to sale) billing.Amount {
-		before := charged{h.Fee, h.Rate.Cost(was.Relayed()), limit(h.Fee, h.Reserved), settled}
+		before := charged{h.Fee, h.Rate.Cost(was.Relayed()), limit(h.Fee, h.Rate.Cost(granted), h.Reserved), settled}
 		fee, _ := s.adjust(tx, &r, to, before, h.Rate.Cost(r.Relayed()))
 		return fee
 	})
@@ -229,11 +227,12 @@ type charged struct {
 }
 
 // adjust refunds or charges the difference for a call that turned out to be shorter or longer. Its results are the new
-// fee and the sequence number of the transfer.
+// fee and the sequence number of the transfer. A shortfall becomes arrears, because the call's reservation has been released.
 func (s *charger) adjust(tx *core.Tx, r *CDR, to sale, was charged, cost billing.Amount) (fee billing.Amount, seq uint64) {
 	fee = was.fee
 	if to.buyer != nil {
 		back := r.Transfer(ledger.TransferAmendment, was.fee-min(cost, was.most), r.Currency)
+		s.ledger.LendForCall(tx, to.buyer, to.tax.Gross(was.fee-back.Amount)-to.tax.Gross(was.fee))
 		var err error
 		if seq, err = s.ledger.Post(tx, back, s.ledger.HouseBook(tx, to.seller, ledger.HouseRevenue, r.Currency), to.book()); err != nil {
 			r.Note("amendment: " + err.Error())

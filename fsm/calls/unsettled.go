@@ -2,6 +2,7 @@ package calls
 
 import (
 	"cmp"
+	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
@@ -13,16 +14,26 @@ const noOwner core.NodeID = ""
 // Unsettled is the end of a call whose settlement has panicked (RULES.md, rule 25). The call keeps its reservation and
 // its lines, and the settlement is retried until it succeeds, for example after an upgrade.
 type Unsettled struct {
-	End  EndCall
-	At   core.Time   // when the call ended
-	Node core.NodeID // the node that reported the end
+	End      EndCall
+	At       core.Time   // when the call ended
+	Released core.Time   // when the end was committed, and the legs were released
+	Node     core.NodeID // the node that reported the end
+
+	// These fields hold what would have amended the call's CDR. They take effect right after the settlement.
+	Bye     *EndCall      // the earliest fact that was reported after End, or nil
+	ByeAge  time.Duration // how long before Released that fact happened
+	Doubted bool          // see [State.doubtAnswer]
 }
 
 // Fields implements [core.Encodable].
 func (u *Unsettled) Fields(c *wire.Codec) {
 	u.End.Fields(c)
 	wire.Int(c, &u.At)
+	wire.Int(c, &u.Released)
 	core.WireNode(c, &u.Node)
+	wire.Optional(c, &u.Bye, core.WireEach)
+	wire.Int(c, &u.ByeAge)
+	c.Bool(&u.Doubted)
 }
 
 func wireUnsettled(c *wire.Codec, u **Unsettled) { wire.Optional(c, u, core.WireEach) }
@@ -30,13 +41,16 @@ func wireUnsettled(c *wire.Codec, u **Unsettled) { wire.Optional(c, u, core.Wire
 // DeferSettlement ends a call for its parties, and leaves the charge and the CDR to [State.SettleDeferred].
 func (s *State) DeferSettlement(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	c := s.live.Get(b.Call)
+	if c != nil && c.Unsettled != nil {
+		s.addLateReport(tx, cmd, b)
+	}
 	if c == nil || c.Unsettled != nil {
 		return Result{Code: core.CallEnded}
 	}
 	if r := b.check(c); r.Code != core.OK {
 		return r
 	}
-	u := &Unsettled{End: *b, At: s.endTime(cmd, c), Node: cmd.Origin.Node}
+	u := &Unsettled{End: *b, At: s.endTime(cmd, c), Released: s.env.Now, Node: cmd.Origin.Node}
 	u.End.Notified = bothLegs // the carrier does not stay connected until the settlement
 	tx.Emit(core.Event{Kind: core.EventCallEnded, Call: c.ID, Node: c.Owner, Reason: b.Reason, Party: b.By})
 	c = s.live.Edit(c.ID)
@@ -46,7 +60,46 @@ func (s *State) DeferSettlement(tx *core.Tx, cmd *core.Command, b *EndCall) Resu
 	s.ix.add(c)
 	s.losePartner(tx, c.Controlled().Peer, c.ID, u.At)
 	s.losePartner(tx, c.Controlled().Pending, c.ID, u.At)
+	s.decideAnswer(tx, s.fateOfAnswer(c, b), c.ID, u.At)
 	return Result{}
+}
+
+// editUnsettled returns the end of an unsettled call for modification.
+func (s *State) editUnsettled(id core.CallID) *Unsettled {
+	c := s.live.Edit(id)
+	c.Unsettled = new(*c.Unsettled)
+	return c.Unsettled
+}
+
+// addLateReport is the counterpart of [State.endedAlready] for an unsettled call.
+func (s *State) addLateReport(tx *core.Tx, cmd *core.Command, b *EndCall) {
+	c := s.live.Get(b.Call)
+	at, end := s.endTime(cmd, c), c.release()
+	age := max(end.at.Sub(at), 0)
+	if u := c.Unsettled; b.How == EndFact && c.Answered != 0 && end.timely(b.By, at) && (u.Bye == nil || age > u.ByeAge) {
+		u = s.editUnsettled(b.Call)
+		u.Bye, u.ByeAge = &EndCall{Call: b.Call, How: EndFact, Reason: b.Reason, By: b.By, Detail: b.Detail}, age
+	}
+	if b.Acknowledged && s.AwaitsProof(b.Call) && end.trustsProof(b, at) {
+		s.acknowledge(tx, b.Call, at)
+	}
+}
+
+// release describes the end of an unsettled call.
+func (c *Call) release() release { return release{c.Unsettled.Released, c.Unsettled.End.By, c.Epoch} }
+
+// settleNow settles an unsettled call, and applies the amendments that have waited for its CDR.
+func (s *State) settleNow(tx *core.Tx, id core.CallID) Result {
+	c := s.live.Get(id)
+	u := c.Unsettled
+	r := s.end(tx, c, &u.End, u.Node, u.At)
+	if u.Bye != nil {
+		s.env.Optional(AmendmentJob, id.Subject(), func() { s.correctEnd(tx, u.Bye, u.Released.Add(-u.ByeAge)) })
+	}
+	if u.Doubted {
+		s.waiveEnded(tx, id, true)
+	}
+	return r
 }
 
 // UnsettledCalls returns the sorted IDs of the calls that have ended but could not be settled.
@@ -60,7 +113,7 @@ const SettlementJob = "settlement"
 // SettleDeferred tries again to settle the unsettled calls.
 func (s *State) SettleDeferred(tx *core.Tx) {
 	for _, id := range s.UnsettledCalls() {
-		s.env.Attempt(id.Subject(), func() { s.EndCall(tx, &core.Command{}, &EndCall{Call: id}) })
+		s.env.Attempt(id.Subject(), func() { s.settleNow(tx, id) })
 	}
 }
 

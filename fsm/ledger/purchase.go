@@ -152,19 +152,19 @@ func (s *State) RoundUpSeconds(tx *core.Tx, by CallRef, charged []Prepaid) []Pre
 	return addPrepaid(slices.Clone(charged), last)
 }
 
-// UseMoreSeconds charges additional seconds of an already settled call to the account's prepaid minute packages. It
-// returns the call's total time on each package. If the packages have too little time left, it returns false and
-// changes nothing.
-func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee number.Destination, charged []Prepaid, more time.Duration) ([]Prepaid, bool) {
-	purchases := slices.Clone(charged)
-	for p := range s.usable(by.Account, callee, s.env.Now) {
-		purchases = addPrepaid(purchases, Prepaid{Purchase: p.ID})
+// UseMoreSeconds charges additional seconds of a settled call to the account's packages, as far as they have time left. The
+// call had reserved these seconds at the given time. It returns the call's total time on each purchase. It returns false, and
+// changes nothing, if no purchase can pay for the call any more, for example because all of them have expired.
+func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee number.Destination, at core.Time, charged []Prepaid, more time.Duration) ([]Prepaid, bool) {
+	purchases, usable := slices.Clone(charged), false
+	for p := range s.usable(by.Account, callee, at) {
+		purchases, usable = addPrepaid(purchases, Prepaid{Purchase: p.ID}), true
 	}
-	if len(purchases) > MaxPurchasesEach || billing.SecondsOf(s.AvailableSeconds(by.Account, callee, s.env.Now)) < more {
+	if !usable || len(purchases) > MaxPurchasesEach {
 		return charged, false
 	}
-	charged = slices.Clone(charged)
-	for _, part := range s.UseSeconds(tx, by, s.ReserveSeconds(tx, by.Account, callee, s.env.Now, nil, more), more) {
+	charged, more = slices.Clone(charged), min(more, billing.SecondsOf(s.AvailableSeconds(by.Account, callee, at)))
+	for _, part := range s.UseSeconds(tx, by, s.ReserveSeconds(tx, by.Account, callee, at, nil, more), more) {
 		charged = addPrepaid(charged, part)
 	}
 	return charged, true

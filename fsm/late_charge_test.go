@@ -1,0 +1,118 @@
+package fsm_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/billing"
+	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
+)
+
+// TestMatrixOfLateCharges releases a call's reservation, lets something else take the payer's means, and then reports that the
+// call has lasted 10 s. The call must be charged on every path on which an amendment raises a charge.
+func TestMatrixOfLateCharges(t *testing.T) {
+	const answered, move = "dial new old, answer new, answer old, ", "handover 203.0.113.1 to=n2 node=n1"
+	amendments := map[string]struct{ release, report string }{
+		"proof for an ended call":        {answered + move + ", +10s, bye new", "hangup old"},
+		"proof in a heartbeat":           {answered + move + ", +10s, bye new", "ack old"},
+		"proof after two ends":           {answered + move + ", +10s, bye new, operator old", "proof old 2s"},
+		"proof for a call before a move": {answered + "+10s, bye new, " + move, "ack old"},
+		"proof for a transferred call":   {answered + move + ", +10s, move-caller new", "ack old"},
+		"late BYE":                       {answered + "ack old, +10s, reap new", "bye new 2s"},
+	}
+	const rival = "start rival mapping_gateway=acme-in callee=4930123"
+	// The outcome begins with the fee, the package time, the reseller's fee, and the arrears of the customer and of the reseller.
+	shortages := map[string]struct{ setUp, meanwhile, want string }{
+		"none":                 {"+0s", "+0s", "0.10 0s 0.05 0.00 0.00"},
+		"customer's balance":   {"+0s", "topup acme -100", "0.10 0s 0.05 0.10 0.00"},
+		"part of the balance":  {"+0s", "topup acme -99.96", "0.10 0s 0.05 0.06 0.00"},
+		"reseller's balance":   {"+0s", "topup north -100", "0.10 0s 0.05 0.00 0.05"},
+		"another call":         {"topup acme -99.85", rival, "0.10 0s 0.05 "},
+		"daily limit":          {"set account acme max_spend=0.15", rival, "0.10 0s 0.05 0.00 0.00"},
+		"monthly limit":        {"+0s", "set phone 4989222 monthly_max=0.01", "0.10 0s 0.05 0.00 0.00"},
+		"package":              {"package p time=15s prefixes=49, buy acme p", "+0s", "0.00 10s 0.05 0.00 0.00"},
+		"package used up":      {"package p time=15s prefixes=49, buy acme p, topup acme -100", "external acme x talk=15s", "0.10 0s 0.05 0.10 0.00"},
+		"part of the package":  {"package p time=15s prefixes=49, buy acme p", "external acme x talk=9s", "0.04 6s 0.05 0.00 0.00"},
+		"package that expires": {"package p time=1h prefixes=49 valid=11s, buy acme p", "+0s", "0.00 0s 0.00 0.00 0.00"},
+	}
+	for amended, a := range amendments {
+		for short, s := range shortages {
+			t.Run(amended+"/"+short, func(t *testing.T) {
+				x := forwardingCell(t, "in-order", false)
+				x.playAnswers(s.setUp + ", " + a.release)
+				if r := x.latestCDR("new"); r.Duration != 0 {
+					t.Fatalf("the call is charged for %v before the report", r.Duration)
+				}
+				x.playAnswers(s.meanwhile + ", +2s, " + a.report)
+				r := x.latestCDR("new")
+				arrears := func(id string) billing.Amount { return x.state.Ledger.FindAccount(id).Arrears }
+				if got := fmt.Sprint(r.Fee, cdrs.Total(r.Prepaid), r.Resellers[0].Fee, arrears("acme"), arrears("north")); !strings.HasPrefix(got, s.want) {
+					t.Errorf("got %s, want %s", got, s.want)
+				}
+				if r.Duration != 10*time.Second || r.Fee != r.Cover().Cost(r.Charged()) || r.Fee > r.Reserved {
+					t.Errorf("the CDR does not explain its fee: %+v", r)
+				}
+			})
+		}
+	}
+}
+
+// A late charge must not put a new customer into debt because it has the ID of a deleted one.
+func TestLateChargeSkipsANewAccount(t *testing.T) {
+	const account = "set account bob type=customer currency=USD rate_table=std\n"
+	p := newStory(t)
+	p.must("setup\n" + account + "topup bob 1\nset mapping-gateway acme-in account=bob\nstart c1\nanswer c1\n+10s\n" +
+		"end c1 by=caller how=decision reason=reaped\nset mapping-gateway acme-in account=acme\ntopup bob -1\ndelete account bob\n+1s\n" + account)
+	p.run("end c1 by=caller")
+	if r, bob := p.cdrs[len(p.cdrs)-1], p.state.Ledger.FindAccount("bob"); r.Amends == 0 || r.Fee != 0 || bob.Arrears != 0 {
+		t.Errorf("CDR %d has the fee %s, and the new account owes %s", r.Seq, r.Fee, bob.Arrears)
+	}
+}
+
+// TestDeferredSettlementChangesNoCharge plays each random story twice. In the second run, the end of one call of a forwarding
+// panics, and the call is settled hours later. All three calls must be charged as in the first run.
+func TestDeferredSettlementChangesNoCharge(t *testing.T) {
+	names := []string{"old", "middle", "new"}
+	prepared := forwardingCell(t, "in-order", true)
+	prepared.playAnswers("dial middle old, dial new middle, answer new, answer middle")
+	for seed := range uint64(600) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		pick := func(among ...string) string { return among[r.IntN(len(among))] }
+		steps := []string{pick("answer old", "answer old", "+1s"), "+4s"}
+		fate := pick("ack old,hangup old,hangup old 3s,proof old", "timeout old") // a caller that got 504 gives no proof
+		for i, failsAt := 0, r.IntN(4); i < 5; i++ {
+			if i == failsAt {
+				steps = append(steps, "fail", "+3s")
+			}
+			end := pick("bye", "operator") + " " + pick(names...) + pick("", " 3s")
+			steps = append(steps, pick(end, end, pick(strings.Split(fate, ",")...)), "+2s")
+		}
+		steps = append(steps, "bye old", "bye middle", "bye new")
+		charges := func(panics string) (fees []string) {
+			x := prepared.restored(t)
+			for _, step := range steps {
+				x.skip = []string{calls.SettlementJob}
+				if f := strings.Fields(step); len(f) > 1 && f[1] == panics && answerReports[f[0]].How != 0 {
+					x.skip = append(x.skip, "1")
+				}
+				x.playAnswers(step)
+			}
+			x.skip = []string{calls.SettlementJob}
+			x.playAnswers("+20m, tick node=n2")
+			x.skip = nil
+			x.playAnswers("+2h, tick node=n2")
+			for _, name := range names {
+				fees = append(fees, x.latestCDR(name).Duration.String())
+			}
+			return append(fees, x.state.Ledger.FindAccount("acme").Balance.Available().String())
+		}
+		panics := pick(names...)
+		if got, want := fmt.Sprint(charges(panics)), fmt.Sprint(charges("")); got != want {
+			t.Errorf("%s\nIf %q is settled later, the durations and the balance are %s instead of %s", strings.Join(steps, ", "), panics, got, want)
+		}
+	}
+}
