@@ -10,6 +10,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
 )
 
 // TestMatrixOfLateCharges releases a call's reservation, lets something else take the payer's means, and then reports that the
@@ -37,7 +38,8 @@ func TestMatrixOfLateCharges(t *testing.T) {
 		"package":              {"package p time=15s prefixes=49, buy acme p", "+0s", "0.00 10s 0.05 0.00 0.00"},
 		"package used up":      {"package p time=15s prefixes=49, buy acme p, topup acme -100", "external acme x talk=15s", "0.10 0s 0.05 0.10 0.00"},
 		"part of the package":  {"package p time=15s prefixes=49, buy acme p", "external acme x talk=9s", "0.04 6s 0.05 0.00 0.00"},
-		"package that expires": {"package p time=1h prefixes=49 valid=11s, buy acme p", "+0s", "0.00 0s 0.00 0.00 0.00"},
+		"package that expires": {"package p time=1h prefixes=49 valid=11s, buy acme p", "+0s", "0.00 10s 0.05 0.00 0.00"},
+		"another package":      {"package p time=15s prefixes=49, buy acme p", "external acme x talk=9s, buy acme p", "0.00 10s 0.05 0.00 0.00"},
 	}
 	for amended, a := range amendments {
 		for short, s := range shortages {
@@ -58,6 +60,56 @@ func TestMatrixOfLateCharges(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestLateReportsAndPackages checks that packages pay for a call in the same way whether its end is reported in time or late.
+func TestLateReportsAndPackages(t *testing.T) {
+	const hour, short = "package p time=1h prefixes=49, buy acme p", "package q time=4s prefixes=49, buy acme q"
+	const expiring = "package p time=1h prefixes=49 valid=11s, buy acme p"
+	for name, setUp := range map[string]string{
+		"one package":            hour,
+		"two packages":           short + ", " + hour,
+		"package and money":      short + ", price std 49:0.60/60/60",
+		"increment":              "package p time=1h prefixes=49 increment=60s, buy acme p",
+		"expiry":                 expiring,
+		"expiry of one of two":   short + ", " + expiring,
+		"expiry, then money":     "package p time=4s prefixes=49 valid=11s, buy acme p",
+		"end of a package's day": "package p time=1h prefixes=49, set package p hours=00:00-12:01, buy acme p, +49s",
+	} {
+		t.Run(name, func(t *testing.T) {
+			charge := func(steps string) string {
+				x := forwardingCell(t, "in-order", false)
+				x.playAnswers(setUp + ", dial new old, answer new, answer old, " + steps)
+				r := x.latestCDR("new")
+				return fmt.Sprint(r.Fee, r.Prepaid, r.Resellers[0].Fee, r.Charged())
+			}
+			want := charge("ack old, +10400ms, bye new")
+			for _, late := range []string{"fail, +10400ms, bye new, +2s, ack old", "ack old, +10400ms, reap new, +2s, bye new 2s"} {
+				if got := charge(late); got != want {
+					t.Errorf("%s: got %s, want %s", late, got, want)
+				}
+			}
+		})
+	}
+}
+
+// The refund for a call that was settled on a later day must return the call credit of that day, and not pay it out as money.
+func TestRefundAfterADeferredSettlement(t *testing.T) {
+	x := forwardingCell(t, "in-order", false)
+	x.playAnswers("set package g currency=USD period=day gift=5, set subscription s account=acme package=g, dial new old, answer new, +100s, beat")
+	x.skip = []string{"1", calls.SettlementJob}
+	x.playAnswers("reap new")
+	if !x.state.Calls.AwaitsBye(call("new"), core.ByCallee, x.now) {
+		t.Error("a node would not report the BYE that corrects the estimated end")
+	}
+	x.playAnswers("bye new 90s")
+	x.skip = []string{calls.SettlementJob}
+	x.playAnswers("+25h, tick")
+	x.skip = nil
+	x.playAnswers("+1h, tick")
+	if b := x.state.Ledger.FindAccount("acme").Balance; fmt.Sprint(b.Funds, b.Gift) != "100.00 4.90" {
+		t.Errorf("the balance is %s, and the call credit is %s", b.Funds, b.Gift)
 	}
 }
 
@@ -83,12 +135,12 @@ func TestDeferredSettlementChangesNoCharge(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		pick := func(among ...string) string { return among[r.IntN(len(among))] }
 		steps := []string{pick("answer old", "answer old", "+1s"), "+4s"}
-		fate := pick("ack old,hangup old,hangup old 3s,proof old", "timeout old") // a caller that got 504 gives no proof
+		fate := pick("ack old,hangup old,hangup old 3s,hangup old 9s,proof old", "timeout old") // a caller that got 504 gives no proof
 		for i, failsAt := 0, r.IntN(4); i < 5; i++ {
 			if i == failsAt {
 				steps = append(steps, "fail", "+3s")
 			}
-			end := pick("bye", "operator") + " " + pick(names...) + pick("", " 3s")
+			end := pick("bye", "bye", "operator", "reap", "restore") + " " + pick(names...) + pick("", " 3s", " 9s")
 			steps = append(steps, pick(end, end, pick(strings.Split(fate, ",")...)), "+2s")
 		}
 		steps = append(steps, "bye old", "bye middle", "bye new")

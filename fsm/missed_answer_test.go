@@ -119,6 +119,9 @@ func TestRacesOfForwardedAnswers(t *testing.T) {
 		"former owner's proof after the end": {steps: answered + "answer old, fail, +9s, operator old, operator new, +5ms, hangup old", want: "0.00 9s"},
 		"forwarding after the move":          {steps: "fail, +2s, " + answered + "answer old, ack old, +150s, idle-bye new", want: "1.50 2m30s"},
 		"BYE before a waived transfer":       {steps: answered + "answer old, fail, +40s, move-caller new, +1s, bye new 31s", want: "0.00 10s"},
+		"late BYE after a revoked waiver":    {steps: answered + "answer old, +20s, beat, +8s, reap new, fail, ack old, +1s, bye new 1s", want: "0.28 28s"},
+		"late BYE without a proof":           {steps: answered + "answer old, +10s, reap new, fail, +1s, bye new 1s, operator old", want: "0.00 10s"},
+		"late BYE after a timeout":           {steps: answered + "+10s, reap new, timeout old, +1s, bye new 1s", want: "0.00 10s"},
 		"BYE just after the answer":          {steps: answered + "answer old, fail, +10s, operator new, operator old, hangup old 9980ms", want: "0.01 10s"},
 	} {
 		for _, order := range []string{"in-order", "all"} {

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "7a0375e228f0"
+const Fingerprint = "ccf0ac26c77f"

@@ -70,10 +70,15 @@ func (s *State) passOnAnswer(tx *core.Tx, c *Call, awaitsACK bool) {
 	}
 }
 
+// lacksProof reports whether an answered call still waits for the proof that its caller has received the 200.
+func (c *Call) lacksProof() bool {
+	return c.Flags&FlagUnacknowledged != 0 && (c.Unsettled == nil || c.Unsettled.Proof == 0)
+}
+
 // AwaitsProof reports whether a call has recently ended without a proof that its caller has received the 200.
 func (s *State) AwaitsProof(id core.CallID) bool {
 	if c := s.live.Get(id); c != nil {
-		return c.Unsettled != nil && c.Flags&FlagUnacknowledged != 0 && c.Forwarded == core.CallID{}
+		return c.Unsettled != nil && c.lacksProof() && c.Forwarded == core.CallID{}
 	}
 	t := s.ended.Get(id)
 	return t != nil && t.Unacknowledged && !t.Forwarded
@@ -81,22 +86,22 @@ func (s *State) AwaitsProof(id core.CallID) bool {
 
 // trustsProof reports whether a proof that b reports at the given time counts for an ended call. A former owner
 // may have sent the caller a copy of the 200 after the call had ended. The last owner learns of the end at once.
-func (r release) trustsProof(b *EndCall, at core.Time) bool {
+func (r teardown) trustsProof(b *EndCall, at core.Time) bool {
 	return r.timely(b.By, at) || b.Epoch == r.epoch && at.Sub(r.at) <= OrphanLifetime
 }
 
-// answerFate is what the end of a call shows about its 200.
-type answerFate uint8
+// answerOutcome is what the end of a call shows about its 200.
+type answerOutcome uint8
 
 const (
-	answerUnknown   answerFate = iota
-	answerReceived             // the original caller has received the 200
-	answerWithdrawn            // the caller got 504, because a commit has timed out
-	answerDoubted              // a restore may have kept a forwarded call's 200 from the caller
+	answerUnknown   answerOutcome = iota
+	answerReceived                // the original caller has received the 200
+	answerWithdrawn               // the caller got 504, because a commit has timed out
+	answerDoubted                 // a restore may have kept a forwarded call's 200 from the caller
 )
 
-// fateOfAnswer returns what the end b shows about the 200 of a call that has not been settled yet.
-func (s *State) fateOfAnswer(c *Call, b *EndCall) answerFate {
+// outcomeOfAnswer returns what the end b shows about the 200 of a call that has not been settled yet.
+func (s *State) outcomeOfAnswer(c *Call, b *EndCall) answerOutcome {
 	switch {
 	case b.How == EndVoid:
 	case b.Reason == core.EndCommitTimeout:
@@ -109,10 +114,10 @@ func (s *State) fateOfAnswer(c *Call, b *EndCall) answerFate {
 	return answerUnknown
 }
 
-// decideAnswer applies the fate of a call's 200 to the call and its forwarded calls. The call has ended at the given time. A
+// applyAnswerOutcome applies the outcome of a call's 200 to the call and its forwarded calls. The call has ended at the given time. A
 // repetition has no effect.
-func (s *State) decideAnswer(tx *core.Tx, fate answerFate, id core.CallID, ended core.Time) {
-	switch fate {
+func (s *State) applyAnswerOutcome(tx *core.Tx, outcome answerOutcome, id core.CallID, ended core.Time) {
+	switch outcome {
 	case answerUnknown:
 	case answerReceived:
 		s.acknowledge(tx, id, ended)
@@ -134,7 +139,11 @@ func (s *State) acknowledge(tx *core.Tx, id core.CallID, until core.Time) {
 
 // acknowledgeOne does the work of [State.acknowledge] for one call.
 func (s *State) acknowledgeOne(tx *core.Tx, id core.CallID, until core.Time) {
-	if c := s.live.Get(id); c != nil && c.Flags&FlagUnacknowledged != 0 {
+	if c := s.live.Get(id); c != nil && c.lacksProof() {
+		if c.Unsettled != nil && c.Controlled().Settled == 0 {
+			s.editUnsettled(id).Proof = until
+			return
+		}
 		s.live.Edit(id).Flags &^= FlagUnacknowledged | FlagWithdrawn
 		delete(s.ix.unacknowledged, id)
 		if k := c.Controlled(); k.Estimate.Missed != 0 {
@@ -147,7 +156,7 @@ func (s *State) acknowledgeOne(tx *core.Tx, id core.CallID, until core.Time) {
 		s.ended.Edit(id).Unacknowledged = false
 		if t.Estimate.Missed != 0 {
 			s.env.Optional(AmendmentJob, id.Subject(), func() {
-				r := s.charger.revokeWaiver(tx, t.Final.Unpack(), t.Estimate, until, t.At)
+				r := s.charger.revokeWaiver(tx, t.Final.Unpack(), t.Estimate, until, t.settled())
 				s.replaceFinal(id, r).Estimate.Missed = 0
 			})
 		}
@@ -172,7 +181,7 @@ func (s *State) withdrawAnswer(tx *core.Tx, id core.CallID) {
 	for _, id := range s.forwardedCalls(id) {
 		if c := s.live.Get(id); c == nil {
 			s.waiveEnded(tx, id, false)
-		} else if c.Answered == 0 || c.Flags&FlagUnacknowledged != 0 {
+		} else if c.Answered == 0 || c.lacksProof() {
 			s.live.Edit(id).Flags |= FlagWithdrawn
 		}
 	}
@@ -189,7 +198,7 @@ func (s *State) doubtAnswer(tx *core.Tx, id core.CallID) {
 	for _, id := range s.forwardedCalls(id) {
 		if c := s.live.Get(id); c == nil {
 			s.waiveEnded(tx, id, true)
-		} else if c.Unsettled != nil {
+		} else if c.Unsettled != nil && c.lacksProof() {
 			s.editUnsettled(id).Doubted = true
 		}
 	}
@@ -203,16 +212,23 @@ func (s *State) waiveEnded(tx *core.Tx, id core.CallID, revocable bool) {
 		return
 	}
 	was := t.Final.Unpack()
-	if was.Duration == 0 {
+	var e estimate
+	if revocable {
+		if e = t.Estimate; e.Granted == 0 {
+			e.Granted, e.Prepaid = was.Charged(), was.Prepaid
+		}
+		if e.Granted != 0 && e.Missed == 0 {
+			e.Missed = was.Ended
+		}
+	}
+	if was.Duration == 0 { // nothing is charged yet, and a late BYE alone must not change that
+		s.ended.Edit(id).Estimate = e
 		return
 	}
-	r, e := *was, estimate{}
+	r := *was
 	r.Ended, r.Duration, r.Unsold, r.Estimated = r.Answered, 0, was.CarrierTime(), revocable
 	if was.Fee > 0 {
 		r.Waivers = append(slices.Clip(r.Waivers), cdrs.Waiver{Reason: cdrs.WaivedOutage, Amount: was.Fee})
 	}
-	if revocable {
-		e = estimate{Granted: was.Charged(), Prepaid: cdrs.Total(was.Prepaid), Missed: was.Ended}
-	}
-	s.env.Optional(AmendmentJob, id.Subject(), func() { s.replaceFinal(id, s.charger.amend(tx, was, r, estimate{}, t.At)).Estimate = e })
+	s.env.Optional(AmendmentJob, id.Subject(), func() { s.replaceFinal(id, s.charger.amend(tx, was, r, estimate{}, t.settled())).Estimate = e })
 }

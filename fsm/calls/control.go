@@ -49,7 +49,7 @@ func (k *Control) Fields(c *wire.Codec) {
 	wire.Add(&x, 181, &k.Dialogue, func(c *wire.Codec, d **menu.Dialogue) { wire.Optional(c, d, core.WireEach[menu.Dialogue]) })
 	wire.Add(&x, 190, &k.Referral, core.WireEach[Referral])
 	wire.Add(&x, 191, &k.Referrer, core.WireCallID)
-	wire.Add(&x, 192, &k.Estimate, core.WireEach[estimate])
+	wire.AddIf(&x, 192, &k.Estimate, (*estimate).isSet, core.WireEach[estimate])
 	x.End()
 }
 

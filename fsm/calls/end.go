@@ -136,8 +136,8 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 		e.reason, e.by = core.EndVoided, core.ByServer
 	}
 	c = s.live.Edit(c.ID)
-	fate := s.fateOfAnswer(c, b)
-	if fate == answerReceived && c.Controlled().Settled == 0 { // a CDR that a transfer has already written is amended below
+	outcome := s.outcomeOfAnswer(c, b)
+	if outcome == answerReceived && c.Controlled().Settled == 0 { // a CDR that a transfer has already written is amended below
 		c.Flags &^= FlagUnacknowledged
 	}
 	s.stopClock(tx, c, b, &e)
@@ -149,7 +149,7 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 	if settled != nil && b.How == EndFact { // the BYE may have arrived before the transfer
 		s.correctEnd(tx, b, e.at)
 	}
-	s.decideAnswer(tx, fate, b.Call, e.partnerLost)
+	s.applyAnswerOutcome(tx, outcome, b.Call, e.partnerLost)
 	if unnoticed && e.last != nil {
 		s.ended.Edit(b.Call).Left = true
 	}
@@ -262,7 +262,7 @@ func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	s.live.Remove(c.ID)
 	t.At, t.Last = s.env.Now, e.last
 	if c.Unsettled != nil {
-		t.At, t.Renewed = c.Unsettled.Released, s.env.Now
+		t.At, t.Deferred = c.Unsettled.Released, s.env.Now
 	}
 	s.addTombstone(c.ID, t)
 	tx.Emit(core.Event{Kind: core.EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})
@@ -339,7 +339,7 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	}
 	final := t.Final.Unpack()
 	at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-	proven := b.Acknowledged && s.AwaitsProof(b.Call) && t.release(final).trustsProof(b, at)
+	proven := b.Acknowledged && s.AwaitsProof(b.Call) && t.teardown(final).trustsProof(b, at)
 	if b.How == EndFact {
 		s.correctEnd(tx, b, at)
 	}

@@ -8,6 +8,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 )
 
 // estimateLifetime is how long a call's estimated end time may still be replaced by the real one. A partitioned or
@@ -17,8 +18,8 @@ const estimateLifetime = 15 * time.Minute
 // estimate holds the data for correcting a call whose end time was estimated, in case its BYE is reported later
 // (RULES.md, rule 1). The zero value means that the end time is not an estimate.
 type estimate struct {
-	Granted time.Duration // talk time that the call had been granted
-	Prepaid time.Duration // the part of Granted that packages covered
+	Granted time.Duration    // talk time that the call had been granted
+	Prepaid []ledger.Prepaid // the part of Granted that packages covered
 	// Missed is set while the call is waived because its caller may have missed the 200. It is the end up to which the call
 	// is charged if a proof arrives.
 	Missed core.Time
@@ -27,16 +28,18 @@ type estimate struct {
 // Fields implements [core.Encodable].
 func (e *estimate) Fields(c *wire.Codec) {
 	wire.Int(c, &e.Granted)
-	wire.Int(c, &e.Prepaid)
+	wire.Slice(c, &e.Prepaid, ledger.MaxPurchasesEach, core.WireEach[ledger.Prepaid])
 	wire.Int(c, &e.Missed)
 }
+
+func (e *estimate) isSet() bool { return e.Granted != 0 || len(e.Prepaid) > 0 || e.Missed != 0 }
 
 // estimate returns the data for correcting the CDR of a call that is being settled.
 func (c *Call) estimate(e *ending) estimate {
 	if e.missed == 0 && (!e.estimated || e.reason != core.EndReaped) {
 		return estimate{}
 	}
-	return estimate{Granted: c.Granted, Prepaid: c.prepaid(), Missed: e.missed}
+	return estimate{Granted: c.Granted, Prepaid: c.Prepaid, Missed: e.missed}
 }
 
 // estimated returns the CDR of a call whose end is still an estimate, or nil.
@@ -54,21 +57,25 @@ func (t *tombstone) estimated() *CDR {
 // BYE that arrives after the switch ended the call counts only under two conditions: it comes from the party that had
 // seemed unreachable, and it is early enough to be a retransmission.
 func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
+	if c := s.live.Get(id); c != nil {
+		u := c.Unsettled
+		return u != nil && u.End.Reason == core.EndReaped && u.Bye == nil && c.Answered != 0 && c.teardown().timely(by, at)
+	}
 	t := s.ended.Get(id)
 	r := t.estimated()
-	return r != nil && t.release(r).timely(by, at)
+	return r != nil && t.teardown(r).timely(by, at)
 }
 
-// release describes how the switch has released the legs of a call. It decides which late reports count.
-type release struct {
+// teardown describes how the switch has released the legs of a call. It decides which late reports count.
+type teardown struct {
 	at    core.Time
 	by    core.Party // the party that has ended the call
 	epoch core.Epoch // the epoch of the last owner
 }
 
-// release describes the end of a call whose latest CDR is r.
-func (t *tombstone) release(r *CDR) release {
-	end := release{at: t.At, by: r.EndedBy}
+// teardown describes the end of a call whose latest CDR is r.
+func (t *tombstone) teardown(r *CDR) teardown {
+	end := teardown{at: t.At, by: r.EndedBy}
 	if len(r.Owners) > 0 {
 		end.epoch = r.Owners[len(r.Owners)-1].Epoch
 	}
@@ -76,7 +83,7 @@ func (t *tombstone) release(r *CDR) release {
 }
 
 // timely reports whether a party's message at the given time may still change the call's CDR; see [State.AwaitsBye].
-func (r release) timely(by core.Party, at core.Time) bool {
+func (r teardown) timely(by core.Party, at core.Time) bool {
 	return at <= r.at || by == r.by && at.Sub(r.at) <= OrphanLifetime
 }
 
@@ -111,27 +118,19 @@ func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time) {
 	if r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) { // an earlier end never waives the first increment
 		r.Duration, r.Waivers = min(was.Duration, shortestConnection), was.Waivers
 	}
-	s.replaceFinal(b.Call, s.charger.amend(tx, was, r, e, t.At)).Estimate = e
+	s.replaceFinal(b.Call, s.charger.amend(tx, was, r, e, t.settled())).Estimate = e
 }
 
-// prolong prepares the charge for a call that has lasted longer than it was charged for. The argument r is the corrected CDR. It
-// deducts the additional time from the packages, and returns the longest talk time that may be charged.
-//
-// The call's reservation has been released, so other calls may have taken it. Package time that they have taken is charged
-// in money instead, as for any call that finds a package in use. Package time that has expired is not charged again.
-func (s *charger) prolong(tx *core.Tx, r *CDR, e estimate) (granted time.Duration) {
-	talk := min(r.Relayed(), e.Granted)
-	missing := func() time.Duration { return min(talk, e.Prepaid) - cdrs.Total(r.Prepaid) }
-	if missing() <= 0 {
-		return e.Granted
+// prolongPackages deducts additional time from the packages, for a call that has lasted longer than it was charged for. The
+// argument r is the corrected CDR. Package time that other calls have taken since the settlement is charged in money instead, as
+// for any call that finds a package in use. Its price is added to r.Reserved, which limits the fee.
+func (s *charger) prolongPackages(tx *core.Tx, r *CDR, e estimate) {
+	talk, granted := min(r.Relayed(), e.Granted), billing.Cover{Prepaid: cdrs.Total(e.Prepaid), Rate: r.Rate}
+	covered, _ := granted.Split(talk)
+	if more := covered - cdrs.Total(r.Prepaid); more > 0 {
+		r.Prepaid = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Destination(), e.Prepaid, r.Prepaid, more)
+		r.Reserved = r.Reserved.Plus(max(r.Cover().Cost(talk)-granted.Cost(talk), 0))
 	}
-	var usable bool
-	if r.Prepaid, usable = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Destination(), r.Answered, r.Prepaid, missing()); !usable {
-		return talk - missing()
-	}
-	reserved := billing.Cover{Prepaid: e.Prepaid, Rate: r.Rate}
-	r.Reserved = r.Reserved.Plus(max(r.Cover().Cost(talk)-reserved.Cost(talk), 0))
-	return e.Granted
 }
 
 // payersRemain reports whether the accounts that pay for a call are still those that existed when it was settled.

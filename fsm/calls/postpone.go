@@ -44,7 +44,7 @@ func (s *State) Postpone(_ *core.Tx, d time.Duration) {
 		}
 		if c.Unsettled != nil {
 			c.Unsettled = new(*c.Unsettled)
-			move(&c.Unsettled.At, &c.Unsettled.Released)
+			move(&c.Unsettled.At, &c.Unsettled.Released, &c.Unsettled.ByeAt, &c.Unsettled.Proof)
 		}
 	})
 }

@@ -170,8 +170,10 @@ func (s *charger) amend(tx *core.Tx, was *CDR, r CDR, e estimate, settled core.T
 	payFirstIncrement(&r)
 	granted := was.Charged()
 	if r.Relayed() > was.Relayed() && s.payersRemain(&r, settled) {
-		granted = max(granted, s.prolong(tx, &r, e))
+		s.prolongPackages(tx, &r, e)
+		granted = max(granted, e.Granted)
 	}
+	// A fee may rise only if more time is granted than was charged, and only to the price of that time.
 	limit := func(fee, price, reserved billing.Amount) billing.Amount {
 		if granted > was.Charged() {
 			return min(price, reserved)

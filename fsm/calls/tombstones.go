@@ -19,6 +19,7 @@ type tombstone struct {
 	Estimate estimate
 	Branch   string    // the tenant of the call
 	Renewed  core.Time // when the tombstone's lifetime was last restarted; 0: never
+	Deferred core.Time // when the call was settled, if it was unsettled at first; otherwise 0
 
 	Unacknowledged bool          // see [FlagUnacknowledged]
 	Forwarded      bool          // a forwarding has started the call
@@ -26,7 +27,10 @@ type tombstone struct {
 }
 
 // queued returns the start of the retention period of a tombstone, which is the record of a recently ended call.
-func (t *tombstone) queued() core.Time { return max(t.At, t.Renewed) }
+func (t *tombstone) queued() core.Time { return max(t.settled(), t.Renewed) }
+
+// settled returns when the call's charges were booked.
+func (t *tombstone) settled() core.Time { return max(t.At, t.Deferred) }
 
 // Fields implements [core.Encodable].
 func (t *tombstone) Fields(c *wire.Codec) {
@@ -38,12 +42,13 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	wire.Optional(c, &t.Last, core.WireEach)
 	c.Bool(&t.Left)
 	x := c.Extra()
-	wire.Add(&x, 1, &t.Estimate, core.WireEach[estimate])
+	wire.AddIf(&x, 1, &t.Estimate, (*estimate).isSet, core.WireEach[estimate])
 	wire.Add(&x, 2, &t.Branch, core.WireName)
 	wire.Add(&x, 3, &t.Renewed, wire.Int)
 	wire.Add(&x, 4, &t.Unacknowledged, (*wire.Codec).Bool)
 	wire.Add(&x, 5, &t.Forwarded, (*wire.Codec).Bool)
 	wire.AddSlice(&x, 6, &t.Forwards, maxCandidates, core.WireCallID)
+	wire.Add(&x, 7, &t.Deferred, wire.Int)
 	x.End()
 }
 

@@ -2,7 +2,7 @@ package calls
 
 import (
 	"cmp"
-	"time"
+	"slices"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
@@ -20,9 +20,10 @@ type Unsettled struct {
 	Node     core.NodeID // the node that reported the end
 
 	// These fields hold what would have amended the call's CDR. They take effect right after the settlement.
-	Bye     *EndCall      // the earliest fact that was reported after End, or nil
-	ByeAge  time.Duration // how long before Released that fact happened
-	Doubted bool          // see [State.doubtAnswer]
+	Bye     *EndCall  // the earliest fact that was reported after End, or nil
+	ByeAt   core.Time // when that fact happened, but not after Released
+	Doubted bool      // a move or a restore may have kept the 200 from the original caller
+	Proof   core.Time // if not 0, the caller has received the 200, and a revoked waiver is charged up to this time
 }
 
 // Fields implements [core.Encodable].
@@ -32,8 +33,9 @@ func (u *Unsettled) Fields(c *wire.Codec) {
 	wire.Int(c, &u.Released)
 	core.WireNode(c, &u.Node)
 	wire.Optional(c, &u.Bye, core.WireEach)
-	wire.Int(c, &u.ByeAge)
+	wire.Int(c, &u.ByeAt)
 	c.Bool(&u.Doubted)
+	wire.Int(c, &u.Proof)
 }
 
 func wireUnsettled(c *wire.Codec, u **Unsettled) { wire.Optional(c, u, core.WireEach) }
@@ -60,7 +62,7 @@ func (s *State) DeferSettlement(tx *core.Tx, cmd *core.Command, b *EndCall) Resu
 	s.ix.add(c)
 	s.losePartner(tx, c.Controlled().Peer, c.ID, u.At)
 	s.losePartner(tx, c.Controlled().Pending, c.ID, u.At)
-	s.decideAnswer(tx, s.fateOfAnswer(c, b), c.ID, u.At)
+	s.applyAnswerOutcome(tx, s.outcomeOfAnswer(c, b), c.ID, u.At)
 	return Result{}
 }
 
@@ -74,19 +76,20 @@ func (s *State) editUnsettled(id core.CallID) *Unsettled {
 // addLateReport is the counterpart of [State.endedAlready] for an unsettled call.
 func (s *State) addLateReport(tx *core.Tx, cmd *core.Command, b *EndCall) {
 	c := s.live.Get(b.Call)
-	at, end := s.endTime(cmd, c), c.release()
-	age := max(end.at.Sub(at), 0)
-	if u := c.Unsettled; b.How == EndFact && c.Answered != 0 && end.timely(b.By, at) && (u.Bye == nil || age > u.ByeAge) {
+	at, end := s.endTime(cmd, c), c.teardown()
+	if u := c.Unsettled; b.How == EndFact && c.Answered != 0 && end.timely(b.By, at) && (u.Bye == nil || at < u.ByeAt) {
 		u = s.editUnsettled(b.Call)
-		u.Bye, u.ByeAge = &EndCall{Call: b.Call, How: EndFact, Reason: b.Reason, By: b.By, Detail: b.Detail}, age
+		u.Bye, u.ByeAt = &EndCall{Call: b.Call, How: EndFact, Reason: b.Reason, By: b.By, Detail: b.Detail}, min(at, u.Released)
 	}
 	if b.Acknowledged && s.AwaitsProof(b.Call) && end.trustsProof(b, at) {
 		s.acknowledge(tx, b.Call, at)
 	}
 }
 
-// release describes the end of an unsettled call.
-func (c *Call) release() release { return release{c.Unsettled.Released, c.Unsettled.End.By, c.Epoch} }
+// teardown describes the end of an unsettled call.
+func (c *Call) teardown() teardown {
+	return teardown{c.Unsettled.Released, c.Unsettled.End.By, c.Epoch}
+}
 
 // settleNow settles an unsettled call, and applies the amendments that have waited for its CDR.
 func (s *State) settleNow(tx *core.Tx, id core.CallID) Result {
@@ -94,17 +97,20 @@ func (s *State) settleNow(tx *core.Tx, id core.CallID) Result {
 	u := c.Unsettled
 	r := s.end(tx, c, &u.End, u.Node, u.At)
 	if u.Bye != nil {
-		s.env.Optional(AmendmentJob, id.Subject(), func() { s.correctEnd(tx, u.Bye, u.Released.Add(-u.ByeAge)) })
+		s.env.Optional(AmendmentJob, id.Subject(), func() { s.correctEnd(tx, u.Bye, u.ByeAt) })
 	}
 	if u.Doubted {
 		s.waiveEnded(tx, id, true)
+	}
+	if u.Proof != 0 {
+		s.acknowledgeOne(tx, id, u.Proof)
 	}
 	return r
 }
 
 // UnsettledCalls returns the sorted IDs of the calls that have ended but could not be settled.
 func (s *State) UnsettledCalls() []core.CallID {
-	return s.OwnedCalls(noOwner, 0)
+	return slices.DeleteFunc(s.OwnedCalls(noOwner, 0), func(id core.CallID) bool { return s.live.Get(id).Unsettled == nil })
 }
 
 // SettlementJob is the name of the scheduled job [State.SettleDeferred].

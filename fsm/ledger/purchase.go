@@ -152,22 +152,49 @@ func (s *State) RoundUpSeconds(tx *core.Tx, by CallRef, charged []Prepaid) []Pre
 	return addPrepaid(slices.Clone(charged), last)
 }
 
-// UseMoreSeconds charges additional seconds of a settled call to the account's packages, as far as they have time left. The
-// call had reserved these seconds at the given time. It returns the call's total time on each purchase. It returns false, and
-// changes nothing, if no purchase can pay for the call any more, for example because all of them have expired.
-func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee number.Destination, at core.Time, charged []Prepaid, more time.Duration) ([]Prepaid, bool) {
-	purchases, usable := slices.Clone(charged), false
-	for p := range s.usable(by.Account, callee, at) {
-		purchases, usable = addPrepaid(purchases, Prepaid{Purchase: p.ID}), true
+// UseMoreSeconds charges additional seconds of a settled call, first to the purchases that the call had reserved, and then to any
+// other usable purchase. It returns the call's total time on each purchase, which falls short if other calls have taken the seconds.
+func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee number.Destination, reserved, charged []Prepaid, more time.Duration) []Prepaid {
+	charged = slices.Clone(charged)
+	use := func(part Prepaid) {
+		i := slices.IndexFunc(charged, func(c Prepaid) bool { return c.Purchase == part.Purchase })
+		if i >= 0 {
+			part.Time -= charged[i].Time
+		}
+		if part.Time = min(part.Time, more); part.Time <= 0 || i < 0 && len(charged) == MaxPurchasesEach {
+			return
+		}
+		if part.Time = s.takeReleased(tx, by, part); part.Time > 0 {
+			charged, more = addPrepaid(charged, part), more-part.Time
+		}
 	}
-	if !usable || len(purchases) > MaxPurchasesEach {
-		return charged, false
+	for _, part := range reserved {
+		use(part)
 	}
-	charged, more = slices.Clone(charged), min(more, billing.SecondsOf(s.AvailableSeconds(by.Account, callee, at)))
-	for _, part := range s.UseSeconds(tx, by, s.ReserveSeconds(tx, by.Account, callee, at, nil, more), more) {
-		charged = addPrepaid(charged, part)
+	for p := range s.usable(by.Account, callee, s.env.Now) {
+		use(Prepaid{Package: p.Package, Purchase: p.ID, Time: maxPackageTime})
 	}
-	return charged, true
+	return charged
+}
+
+// takeReleased charges seconds that are not reserved to a purchase, and returns how many it has charged. If the purchase has expired,
+// its seconds have gone to the operator's own ledger account, and are taken from there.
+func (s *State) takeReleased(tx *core.Tx, by CallRef, part Prepaid) time.Duration {
+	key := PurchaseKey{by.Account, part.Purchase}
+	if p := s.purchases.Get(key); p != nil && !p.over(s.env.Now) {
+		part.Time = min(part.Time, billing.SecondsOf(p.Balance.Available()))
+		s.reservePurchase(s.purchases.Edit(key), part.Time)
+		s.UseSeconds(tx, by, []Prepaid{part}, part.Time)
+		return part.Time
+	}
+	used := Transfer{
+		Kind: TransferAmendment, Debit: houseIssued, Credit: houseUsed, Amount: billing.AmountOf(part.Time),
+		Currency: PackageUnit(part.Package), Call: by.Call, CDR: by.CDR,
+	}
+	if _, err := s.transfer(used, s.house(houseIssued, used.Currency), s.house(houseUsed, used.Currency)); err != nil {
+		return 0
+	}
+	return part.Time
 }
 
 // RefundSeconds refunds package time if a call was charged for more than its actual talk time. It returns the time that
