@@ -9,6 +9,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 )
@@ -113,6 +114,38 @@ func TestRefundAfterADeferredSettlement(t *testing.T) {
 	}
 }
 
+// Each second of a package pays only once, even if the customer has bought another package before the late BYE.
+func TestLateChargeAfterAPackageIsUsedUp(t *testing.T) {
+	x := forwardingCell(t, "in-order", false)
+	x.playAnswers("package p time=15s prefixes=49, buy acme p, package q time=1m prefixes=44, dial new old, answer new, +10s, reap new, " +
+		"external acme x talk=15s, +70s, buy acme q, bye new 70s")
+	if r := x.latestCDR("new"); r.Fee.String() != "0.10" {
+		t.Errorf("the call costs %s and %v of package time", r.Fee, cdrs.Total(r.Prepaid))
+	}
+}
+
+// A late charge must not leave a debt on a calling card that nobody can top up.
+func TestLateChargeSkipsAClosedCard(t *testing.T) {
+	for _, redeem := range []bool{false, true} {
+		p := withCards(t)
+		menu, _ := p.enter("4411", pinOne)
+		p.press(menu, "4930123#..")
+		c := p.state.Calls.List(calls.CallFilter{Account: "card.b-00001"}, core.CallID{}, 0)[0]
+		p.order("ok", &calls.AnswerCall{Call: c.ID, Epoch: 1})
+		p.must("+20s")
+		p.order("ok", &calls.EndCall{Call: c.ID, Epoch: 1, How: calls.EndDecision, Reason: core.EndReaped, By: core.ByCallee})
+		if redeem {
+			p.order("ok", &cards.Redeem{PIN: p.state.Cards.HashPIN(pinOne), Account: "acme"})
+		} else {
+			p.order("ok", &cards.SetStatus{Batch: "b", Status: cards.Expired})
+		}
+		p.apply(core.Command{Body: &calls.EndCall{Call: c.ID, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee}})
+		if r, card := p.cdrs[len(p.cdrs)-1], p.state.Ledger.FindAccount(c.Account); r.Amends == 0 || card.Arrears != 0 {
+			t.Errorf("redeemed: %t; CDR %d leaves the card with arrears of %s", redeem, r.Seq, card.Arrears)
+		}
+	}
+}
+
 // A late charge must not put a new customer into debt because it has the ID of a deleted one.
 func TestLateChargeSkipsANewAccount(t *testing.T) {
 	const account = "set account bob type=customer currency=USD rate_table=std\n"
@@ -158,7 +191,8 @@ func TestDeferredSettlementChangesNoCharge(t *testing.T) {
 			x.skip = nil
 			x.playAnswers("+2h, tick node=n2")
 			for _, name := range names {
-				fees = append(fees, x.latestCDR(name).Duration.String())
+				r := x.latestCDR(name)
+				fees = append(fees, fmt.Sprint(r.Duration, "/", r.CarrierTime()))
 			}
 			return append(fees, x.state.Ledger.FindAccount("acme").Balance.Available().String())
 		}

@@ -122,6 +122,8 @@ func TestRacesOfForwardedAnswers(t *testing.T) {
 		"late BYE after a revoked waiver":    {steps: answered + "answer old, +20s, beat, +8s, reap new, fail, ack old, +1s, bye new 1s", want: "0.28 28s"},
 		"late BYE without a proof":           {steps: answered + "answer old, +10s, reap new, fail, +1s, bye new 1s, operator old", want: "0.00 10s"},
 		"late BYE after a timeout":           {steps: answered + "+10s, reap new, timeout old, +1s, bye new 1s", want: "0.00 10s"},
+		"earlier BYE after a timeout":        {steps: answered + "+4s, bye new, timeout old, bye new 2s, bye new 2s", want: "0.00 2s"},
+		"move after a vanished callee":       {steps: answered + "answer old, +10s, reap new, fail, ack old", want: "0.00 10s"},
 		"BYE just after the answer":          {steps: answered + "answer old, fail, +10s, operator new, operator old, hangup old 9980ms", want: "0.01 10s"},
 	} {
 		for _, order := range []string{"in-order", "all"} {

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "ccf0ac26c77f"
+const Fingerprint = "857f3555e789"

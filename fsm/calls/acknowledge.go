@@ -96,8 +96,8 @@ type answerOutcome uint8
 const (
 	answerUnknown   answerOutcome = iota
 	answerReceived                // the original caller has received the 200
-	answerWithdrawn               // the caller got 504, because a commit has timed out
 	answerDoubted                 // a restore may have kept a forwarded call's 200 from the caller
+	answerWithdrawn               // the caller got 504, because a commit has timed out
 )
 
 // outcomeOfAnswer returns what the end b shows about the 200 of a call that has not been settled yet.
@@ -167,7 +167,11 @@ func (s *State) acknowledgeOne(tx *core.Tx, id core.CallID, until core.Time) {
 // settled at the given time.
 func (s *charger) revokeWaiver(tx *core.Tx, was *CDR, e estimate, until, settled core.Time) *CDR {
 	r := *was
-	r.Ended, r.Estimated, r.Waivers = max(min(until, e.Missed), r.Answered), r.Reason == core.EndReaped, nil
+	r.Ended, r.Estimated = max(min(until, e.Missed), r.Answered), r.Reason == core.EndReaped
+	r.Waivers = slices.DeleteFunc(slices.Clone(r.Waivers), func(w cdrs.Waiver) bool { return w.Reason != cdrs.WaivedVanished || !r.Estimated })
+	if e.Missed == r.Answered && len(r.Waivers) > 0 { // the whole call stays waived, because a party has vanished
+		return was
+	}
 	if r.Duration = r.Ended.Sub(r.Answered); r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) {
 		r.Duration = shortestConnection // a caller that has accepted the answer pays for the first increment
 	}
@@ -179,9 +183,9 @@ func (s *charger) revokeWaiver(tx *core.Tx, was *CDR, e estimate, until, settled
 // It spares a call whose answer a transfer has put to use.
 func (s *State) withdrawAnswer(tx *core.Tx, id core.CallID) {
 	for _, id := range s.forwardedCalls(id) {
-		if c := s.live.Get(id); c == nil {
-			s.waiveEnded(tx, id, false)
-		} else if c.Answered == 0 || c.lacksProof() {
+		if c := s.live.Get(id); c == nil || c.Unsettled != nil {
+			s.waiveEnded(tx, id, answerWithdrawn)
+		} else if c.Answered == 0 || c.Flags&FlagUnacknowledged != 0 {
 			s.live.Edit(id).Flags |= FlagWithdrawn
 		}
 	}
@@ -193,21 +197,20 @@ func (c *Call) mayLoseForwardedAnswer(at core.Time) bool {
 }
 
 // doubtAnswer waives the forwarded calls that had already ended when the given call was moved or restored, until a proof arrives.
-// A forwarded call that is still live moves too, and is waived when it ends. An unsettled call is waived after its settlement.
+// A forwarded call that is still live moves too, and is waived when it ends.
 func (s *State) doubtAnswer(tx *core.Tx, id core.CallID) {
 	for _, id := range s.forwardedCalls(id) {
-		if c := s.live.Get(id); c == nil {
-			s.waiveEnded(tx, id, true)
-		} else if c.Unsettled != nil && c.lacksProof() {
-			s.editUnsettled(id).Doubted = true
-		}
+		s.waiveEnded(tx, id, answerDoubted)
 	}
 }
 
-// waiveEnded amends the CDR of a call that has ended unacknowledged, so that its payers pay nothing. If revocable is set, a later
-// proof restores the charge.
-func (s *State) waiveEnded(tx *core.Tx, id core.CallID, revocable bool) {
-	t := s.ended.Get(id)
+// waiveEnded amends the CDR of a call that has ended unacknowledged, so that its payers pay nothing. If the answer is
+// only doubted, a later proof restores the charge. An unsettled call is waived after its settlement.
+func (s *State) waiveEnded(tx *core.Tx, id core.CallID, outcome answerOutcome) {
+	if c := s.live.Get(id); c != nil && c.Unsettled != nil && c.lacksProof() && c.Unsettled.Outcome != answerWithdrawn {
+		s.editUnsettled(id).Outcome = outcome
+	}
+	t, revocable := s.ended.Get(id), outcome == answerDoubted
 	if t == nil || !t.Unacknowledged || t.Final == nil {
 		return
 	}
@@ -221,7 +224,7 @@ func (s *State) waiveEnded(tx *core.Tx, id core.CallID, revocable bool) {
 			e.Missed = was.Ended
 		}
 	}
-	if was.Duration == 0 { // nothing is charged yet, and a late BYE alone must not change that
+	if was.Duration == 0 { // no amendment is needed, but a late BYE must not charge the call without a proof
 		s.ended.Edit(id).Estimate = e
 		return
 	}

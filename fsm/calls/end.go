@@ -142,7 +142,9 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, at core.
 	}
 	s.stopClock(tx, c, b, &e)
 	s.blameFraud(c, &e)
-	e.last = c.legacy(b, &e, s.env.Now)
+	if c.Unsettled == nil { // the legs of an unsettled call were released long ago
+		e.last = c.legacy(b, &e, s.env.Now)
+	}
 	settled := c.Controlled().Final
 	unnoticed := c.mayEndUnnoticed(b)
 	cdr, fee := s.finish(tx, c, e)
@@ -260,9 +262,9 @@ func (s *State) removeCall(tx *core.Tx, c *Call, e ending, t tombstone) {
 	}
 	s.ix.carriers.remove(c.Candidates)
 	s.live.Remove(c.ID)
-	t.At, t.Last = s.env.Now, e.last
+	t.At, t.Last = s.releaseTime(c), e.last
 	if c.Unsettled != nil {
-		t.At, t.Deferred = c.Unsettled.Released, s.env.Now
+		t.Deferred = s.env.Now
 	}
 	s.addTombstone(c.ID, t)
 	tx.Emit(core.Event{Kind: core.EventCallEnded, Call: c.ID, Node: c.Owner, Reason: e.reason, Party: e.by})

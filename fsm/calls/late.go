@@ -6,14 +6,11 @@ import (
 
 	"tandem/billing"
 	"tandem/cluster/wire"
+	"tandem/fsm/cards"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
-
-// estimateLifetime is how long a call's estimated end time may still be replaced by the real one. A partitioned or
-// restarting node may have received the call's BYE without having reported it yet.
-const estimateLifetime = 15 * time.Minute
 
 // estimate holds the data for correcting a call whose end time was estimated, in case its BYE is reported later
 // (RULES.md, rule 1). The zero value means that the end time is not an estimate.
@@ -87,10 +84,13 @@ func (r teardown) timely(by core.Party, at core.Time) bool {
 	return at <= r.at || by == r.by && at.Sub(r.at) <= OrphanLifetime
 }
 
+// waivedForGood reports whether the payers of a call with the CDR r pay nothing, whatever is reported later.
+func (t *tombstone) waivedForGood(r *CDR) bool { return r.Duration == 0 && !t.Estimate.isSet() }
+
 // correctedEnd returns the end time that a late BYE at the given time establishes, and reports whether the CDR r changes.
 func (s *State) correctedEnd(t *tombstone, r *CDR, b *EndCall, at core.Time) (end core.Time, changes bool) {
 	end = min(at, t.At) // the switch released the legs at t.At
-	if t.Estimate.Missed == 0 || r.Reason == core.EndReaped {
+	if !t.waivedForGood(r) && (t.Estimate.Missed == 0 || r.Reason == core.EndReaped) {
 		return end, at < r.Ended || s.AwaitsBye(b.Call, b.By, at)
 	}
 	// The call's end is known, although the whole call has been waived. Only an earlier end changes the CDR.
@@ -111,9 +111,11 @@ func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time) {
 	if was.Estimated {
 		r.Detail = b.Detail
 	}
-	if e.Missed != 0 { // only the carrier's cost changes
-		r.Ended, r.Duration, r.Unsold, r.Estimated, r.Waivers = r.Answered, 0, r.Duration, true, was.Waivers
-		e.Missed = at
+	if e.Missed != 0 {
+		e.Missed, r.Estimated = at, true
+	}
+	if e.Missed != 0 || t.waivedForGood(was) { // only the carrier's cost changes
+		r.Ended, r.Duration, r.Unsold, r.Waivers = r.Answered, 0, r.Duration, was.Waivers
 	}
 	if r.Rate.Cost(r.Duration) < r.Rate.Cost(shortestConnection) { // an earlier end never waives the first increment
 		r.Duration, r.Waivers = min(was.Duration, shortestConnection), was.Waivers
@@ -129,13 +131,18 @@ func (s *charger) prolongPackages(tx *core.Tx, r *CDR, e estimate) {
 	covered, _ := granted.Split(talk)
 	if more := covered - cdrs.Total(r.Prepaid); more > 0 {
 		r.Prepaid = s.ledger.UseMoreSeconds(tx, r.Ref(), r.Destination(), e.Prepaid, r.Prepaid, more)
-		r.Reserved = r.Reserved.Plus(max(r.Cover().Cost(talk)-granted.Cost(talk), 0))
+		price := r.Cover().Cost(talk)
+		r.Reserved = max(r.Reserved, min(r.Reserved.Plus(price-granted.Cost(talk)), price))
 	}
 }
 
 // payersRemain reports whether the accounts that pay for a call are still those that existed when it was settled.
+// A calling card that has been expired or redeemed can never pay again.
 func (s *charger) payersRemain(r *CDR, settled core.Time) bool {
 	gone := func(account string) bool {
+		if card := s.calls.services.CardOf(account); card != nil && (card.Status == cards.Expired || card.Status == cards.Redeemed) {
+			return true
+		}
 		a := s.ledger.FindAccount(account)
 		return a == nil || a.Currency != r.Currency || a.Created > settled
 	}

@@ -90,14 +90,14 @@ func (s *State) dropTombstone(due core.Due[core.CallID]) {
 	s.ended.Remove(due.Key)
 }
 
-// expireEnded deletes old records of ended calls. A record with an estimated end time is kept for estimateLifetime.
+// expireEnded deletes old records of ended calls. A record with an estimated end time is kept for [core.EstimateLifetime].
 // So is a record whose missing proof may have waived a forwarded call.
 func (s *State) expireEnded() {
 	upTo := s.env.Now.Add(-core.TombstoneLifetime)
 	for n := 0; n < core.ExpiriesPerEntry && s.ix.ended.Len() > 0 && s.ix.ended.Top().At <= upTo; n++ {
 		due := s.ix.ended.Top()
 		t := *s.ended.Get(due.Key)
-		if (t.estimated() != nil || t.Unacknowledged && len(t.Forwards) > 0) && s.env.Now.Sub(t.At) < estimateLifetime {
+		if (t.estimated() != nil || t.Unacknowledged && len(t.Forwards) > 0) && s.env.Now.Sub(t.At) < core.EstimateLifetime {
 			t.Last, t.Left = nil, false
 			s.renewTombstone(due, t)
 		} else {

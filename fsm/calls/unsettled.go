@@ -20,10 +20,10 @@ type Unsettled struct {
 	Node     core.NodeID // the node that reported the end
 
 	// These fields hold what would have amended the call's CDR. They take effect right after the settlement.
-	Bye     *EndCall  // the earliest fact that was reported after End, or nil
-	ByeAt   core.Time // when that fact happened, but not after Released
-	Doubted bool      // a move or a restore may have kept the 200 from the original caller
-	Proof   core.Time // if not 0, the caller has received the 200, and a revoked waiver is charged up to this time
+	Bye     *EndCall      // the earliest fact that was reported after End, or nil
+	ByeAt   core.Time     // when that fact happened, but not after Released
+	Outcome answerOutcome // answerDoubted or answerWithdrawn if the original call has caused a waiver
+	Proof   core.Time     // if not 0, the caller has received the 200, and a revoked waiver is charged up to this time
 }
 
 // Fields implements [core.Encodable].
@@ -34,7 +34,7 @@ func (u *Unsettled) Fields(c *wire.Codec) {
 	core.WireNode(c, &u.Node)
 	wire.Optional(c, &u.Bye, core.WireEach)
 	wire.Int(c, &u.ByeAt)
-	c.Bool(&u.Doubted)
+	wire.Enum(c, &u.Outcome, answerWithdrawn)
 	wire.Int(c, &u.Proof)
 }
 
@@ -53,7 +53,6 @@ func (s *State) DeferSettlement(tx *core.Tx, cmd *core.Command, b *EndCall) Resu
 		return r
 	}
 	u := &Unsettled{End: *b, At: s.endTime(cmd, c), Released: s.env.Now, Node: cmd.Origin.Node}
-	u.End.Notified = bothLegs // the carrier does not stay connected until the settlement
 	tx.Emit(core.Event{Kind: core.EventCallEnded, Call: c.ID, Node: c.Owner, Reason: b.Reason, Party: b.By})
 	c = s.live.Edit(c.ID)
 	s.ix.remove(c)
@@ -86,6 +85,14 @@ func (s *State) addLateReport(tx *core.Tx, cmd *core.Command, b *EndCall) {
 	}
 }
 
+// releaseTime returns when the end of a call that is being settled was committed.
+func (s *State) releaseTime(c *Call) core.Time {
+	if c.Unsettled != nil {
+		return c.Unsettled.Released
+	}
+	return s.env.Now
+}
+
 // teardown describes the end of an unsettled call.
 func (c *Call) teardown() teardown {
 	return teardown{c.Unsettled.Released, c.Unsettled.End.By, c.Epoch}
@@ -99,8 +106,8 @@ func (s *State) settleNow(tx *core.Tx, id core.CallID) Result {
 	if u.Bye != nil {
 		s.env.Optional(AmendmentJob, id.Subject(), func() { s.correctEnd(tx, u.Bye, u.ByeAt) })
 	}
-	if u.Doubted {
-		s.waiveEnded(tx, id, true)
+	if u.Outcome != answerUnknown {
+		s.waiveEnded(tx, id, u.Outcome)
 	}
 	if u.Proof != 0 {
 		s.acknowledgeOne(tx, id, u.Proof)

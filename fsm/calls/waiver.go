@@ -100,7 +100,7 @@ func (s *State) stopClock(tx *core.Tx, c *Call, b *EndCall, e *ending) {
 	}
 	decided := b.How == EndDecision
 	// The BYEs of a decision wait for its commit, which takes long if the cluster has no majority.
-	if late := s.env.Now.Sub(e.at); decided && c.Answered != 0 && b.Notified&legOf(c.carrierSide()) == 0 && late > shortestConnection {
+	if late := s.releaseTime(c).Sub(e.at); decided && c.Answered != 0 && b.Notified&legOf(c.carrierSide()) == 0 && late > shortestConnection {
 		e.unsold = late
 	}
 	switch {

@@ -88,6 +88,10 @@ func (q *Schedule[K]) Work(env *Env, upTo Time, budget int, handle func(Due[K]) 
 // TombstoneLifetime is how long an ended call is remembered (RULES.md, rule 4).
 const TombstoneLifetime = 60 * time.Second
 
+// EstimateLifetime is how long a call's estimated end time may still be replaced by the real one (RULES.md, rule 1). A
+// partitioned or restarting node may have received the call's BYE without having reported it yet.
+const EstimateLifetime = 15 * time.Minute
+
 // ImportTimeout is how long an import of rates or numbers may take, from its first chunk to its activation. After
 // that time the import counts as abandoned, and its chunks are deleted.
 const ImportTimeout = time.Hour

@@ -376,12 +376,12 @@ func (s *State) lapsePurchase(due core.Due[PurchaseKey]) bool {
 	return p != nil && s.lapse(p)
 }
 
-// dropUsed deletes the used-up purchases of an account. It keeps a purchase for [core.TombstoneLifetime] after its last
-// use, because a late report of an earlier hang-up may still refund seconds to the purchase.
+// dropUsed deletes the used-up purchases of an account. It keeps a purchase for [core.EstimateLifetime] after its last
+// use, because an amendment may still refund seconds to the purchase, or must see that other calls have taken them.
 func (s *State) dropUsed(account string) {
 	for _, id := range slices.Clone(s.ix.purchases[account]) {
 		k := PurchaseKey{account, id}
-		if p := s.purchases.Get(k); p.empty() && s.env.Now.Sub(p.Used) > core.TombstoneLifetime {
+		if p := s.purchases.Get(k); p.empty() && s.env.Now.Sub(p.Used) > core.EstimateLifetime {
 			s.dropPurchase(k)
 		}
 	}

@@ -177,8 +177,8 @@ func (s *State) UseMoreSeconds(tx *core.Tx, by CallRef, callee number.Destinatio
 	return charged
 }
 
-// takeReleased charges seconds that are not reserved to a purchase, and returns how many it has charged. If the purchase has expired,
-// its seconds have gone to the operator's own ledger account, and are taken from there.
+// takeReleased charges seconds that are not reserved to a purchase, and returns how many it has charged. The seconds of an
+// expired or deleted purchase have gone to the operator's own ledger account, and are taken from there.
 func (s *State) takeReleased(tx *core.Tx, by CallRef, part Prepaid) time.Duration {
 	key := PurchaseKey{by.Account, part.Purchase}
 	if p := s.purchases.Get(key); p != nil && !p.over(s.env.Now) {

@@ -62,7 +62,7 @@ const (
 	TransferCharge // a call's fee, from the customer to the revenue account
 	TransferCost   // a call's cost, from the cost account to the carrier
 	TransferLoss
-	TransferAmendment // correction when a settled call turns out to have ended earlier
+	TransferAmendment // correction when a settled call turns out to have been shorter or longer
 	TransferUse       // package seconds used by a call
 	TransferPackage   // a package's price, or the crediting of its seconds
 	TransferLapse     // package seconds, gift money or calling cards that expired unused
