@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -113,7 +114,8 @@ func (o *office) talk(what string, a, b *line) {
 	o.until(what+": BYE", b.ended.Load)
 }
 
-// paid checks the answered calls since the last check. Each is written as "account callee".
+// paid checks the answered calls since the last check. Each is written as "account callee". An amendment replaces the CDR
+// that it amends.
 func (o *office) paid(what string, want ...string) {
 	o.t.Helper()
 	o.settle()
@@ -121,8 +123,9 @@ func (o *office) paid(what string, want ...string) {
 	n.View(func(s *fsm.State) { last = s.Counts().CDRs })
 	cdrs, _, err := n.CDRs().Range(o.t.Context(), cdr.Span{First: o.read + 1, Last: last}, cdr.Span{First: 1}, 1000)
 	var got []string
-	for _, r := range cdrs {
-		if r.Fee > 0 && r.Amends == 0 {
+	for i, r := range cdrs {
+		amended := slices.ContainsFunc(cdrs[i+1:], func(later calls.CDR) bool { return later.Amends == cmp.Or(r.Amends, r.Seq) })
+		if r.Fee > 0 && !amended {
 			got = append(got, r.Account+" "+r.Callee)
 		}
 	}
