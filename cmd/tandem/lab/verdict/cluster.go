@@ -15,6 +15,7 @@ import (
 	"tandem/cmd/tandem/lab/local"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -190,6 +191,7 @@ func readLedger(ctx context.Context, api *client.Client, id string, scope Scope,
 			return err
 		}
 		switch amends := t.Kind == "amendment"; {
+		case strings.HasPrefix(t.Currency, ledger.PackageUnit("")): // talk time, not money
 		case t.Kind == "charge", t.Kind == "cost", amends && (t.Debit == "customer:"+id || t.Credit == "carrier:"+id):
 			booked[booking{id, t.CDR}] += t.Amount
 		case amends && (t.Credit == "customer:"+id || t.Debit == "carrier:"+id):

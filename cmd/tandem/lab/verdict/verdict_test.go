@@ -159,6 +159,10 @@ func TestChargesOfAmendments(t *testing.T) {
 	if !kept(cdrs[1:], good[2:]) {
 		t.Error("the amendments of a CDR from before the run are rejected")
 	}
+	refund := client.Transfer{CDR: 2, Kind: "amendment", Debit: "house:used", Credit: "customer:acme", Amount: 4 * cent, Currency: "sec:p"}
+	if !kept(cdrs, append(slices.Clone(good), refund)) {
+		t.Error("refunded package time counts as money")
+	}
 	for i, x := range good {
 		if kept(cdrs, slices.Delete(slices.Clone(good), i, i+1)) || kept(cdrs, append(slices.Clone(good), x)) {
 			t.Errorf("%+v may be missing or booked twice", x)
