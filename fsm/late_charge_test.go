@@ -2,7 +2,9 @@ package fsm_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"tandem/fsm/cards"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 )
 
 // TestMatrixOfLateCharges releases a call's reservation, lets something else take the payer's means, and then reports that the
@@ -61,6 +64,52 @@ func TestMatrixOfLateCharges(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestLateChargeOnEveryPath reaps a call on every priced path, and empties the accounts of its payers before the BYE is
+// reported. They must owe what they would have paid for a timely BYE, and their balances must stay within their limits.
+func TestLateChargeOnEveryPath(t *testing.T) {
+	for _, path := range callPaths() {
+		if !path.kinds.Applies(calls.RulePrice) || path.kinds == calls.KindExternal {
+			continue
+		}
+		t.Run(path.name, func(t *testing.T) {
+			x := newCell(t, &path, "plain", directory.LookupAnswer{})
+			id := x.place()[0].ID
+			x.unchecked = false
+			x.order("ok", &calls.AnswerCall{Call: id, Epoch: 1})
+			x.must("+10s")
+			end := func(x *cell, how calls.EndKind, reason core.EndReason) calls.CDR {
+				x.cdrs = nil
+				x.send(&calls.EndCall{Call: id, Epoch: 1, How: how, Reason: reason, By: core.ByCallee})
+				i := slices.IndexFunc(x.cdrs, func(r calls.CDR) bool { return r.Call == id })
+				if i < 0 {
+					t.Fatalf("the end %q has written no CDR: %s", reason, x.result)
+				}
+				return x.cdrs[i]
+			}
+			fees := func(r calls.CDR) map[string]billing.Amount {
+				fees := map[string]billing.Amount{r.Account: r.Fee}
+				for _, h := range r.Resellers {
+					fees[h.Account] = h.Fee
+				}
+				return fees
+			}
+			want := fees(end(x.restored(t), calls.EndFact, core.EndNormal))
+			paid := fees(end(x, calls.EndDecision, core.EndReaped))
+			for payer := range paid {
+				x.must(fmt.Sprint("topup ", payer, " ", -x.state.Ledger.FindAccount(payer).Balance.Available()))
+			}
+			if got := fees(end(x, calls.EndFact, core.EndNormal)); !maps.Equal(got, want) || got[x.payer] <= paid[x.payer] {
+				t.Errorf("the late BYE changes the fees from %v to %v, want %v", paid, got, want)
+			}
+			for payer := range paid {
+				if a := x.state.Ledger.FindAccount(payer); a.Balance.Available() != 0 || a.Arrears != want[payer]-paid[payer] {
+					t.Errorf("%s has %s available and owes %s", payer, a.Balance.Available(), a.Arrears)
+				}
+			}
+		})
 	}
 }
 
