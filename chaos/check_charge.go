@@ -54,7 +54,7 @@ func isNothing(_ string, a billing.Amount) bool { return a == 0 }
 func (f *Final) movedByCDR(bad report) map[uint64]flows {
 	moved, seen := map[uint64]flows{}, map[ledger.Transfer]bool{}
 	for _, t := range f.Transfers {
-		if t.CDR == 0 || strings.HasPrefix(t.Currency, ledger.PackageUnit("")) {
+		if t.CDR == 0 || !ledger.IsMoney(t.Currency) {
 			continue
 		}
 		what := ledger.Transfer{Kind: t.Kind, CDR: t.CDR, Debit: t.Debit, Credit: t.Credit}

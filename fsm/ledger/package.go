@@ -201,6 +201,9 @@ func (p *Prepaid) Fields(c *wire.Codec) {
 // An amount of 1.00 is one second.
 func PackageUnit(id string) string { return packageUnit + id }
 
+// IsMoney reports whether a ledger unit is a currency, and not the seconds of a package; see [PackageUnit].
+func IsMoney(unit string) bool { return !strings.HasPrefix(unit, packageUnit) }
+
 const packageUnit = "sec:"
 
 // Limits on packages and purchases.

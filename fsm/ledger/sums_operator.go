@@ -16,7 +16,7 @@ func (s *State) OperatorSums() (all []Sum, err error) {
 	all = s.Sums()
 	for i := range all {
 		sum := &all[i]
-		if strings.HasPrefix(sum.Currency, PackageUnit("")) {
+		if !IsMoney(sum.Currency) {
 			continue
 		}
 		for column, to := range [...]*billing.Amount{
@@ -106,7 +106,7 @@ func (s *State) countReserved(x operatorSums, a *Account, change billing.Amount)
 func (s *State) operatorSumUp() operatorSums {
 	x := operatorSums{}
 	s.houses.Each(func(k houseKey, b *billing.Balance) {
-		if !strings.HasPrefix(k.Currency, PackageUnit("")) {
+		if IsMoney(k.Currency) {
 			s.countFunds(x, k.Currency, Book{name: k.Name, balance: b}, b.Funds)
 		}
 	})

@@ -58,7 +58,7 @@ func (l turnovers) count(k stats.Key, t *stats.Totals) {
 	side, account, _ := strings.Cut(k.Selected, ":")
 	customer, amount := book{ledger.Customer.String() + ":" + account, k.Currency}, t.Amount(stats.Charge)
 	switch {
-	case !isMoney(k.Currency) || len(l) > maxRows:
+	case !ledger.IsMoney(k.Currency) || len(l) > maxRows:
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.GiftPrefix):
 		l.at(customer).gift -= amount
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.ArrearsPrefix):

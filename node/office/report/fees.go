@@ -94,7 +94,7 @@ func (j *job) sumFees(ctx context.Context, m money, byAccount bool) (map[feeRow]
 			if byAccount {
 				row.account = account
 			}
-			if amount != 0 && isMoney(k.Currency) && fits && len(rows) <= maxRows {
+			if amount != 0 && ledger.IsMoney(k.Currency) && fits && len(rows) <= maxRows {
 				rows[row], fits = rows[row].Add(amount)
 			}
 		})
@@ -128,9 +128,6 @@ func feeSign(m money, side, movement string) billing.Amount {
 	}
 	return 0
 }
-
-// isMoney reports whether a unit of the ledger is a currency, and not the seconds of a package.
-func isMoney(unit string) bool { return !strings.HasPrefix(unit, ledger.PackageUnit("")) }
 
 func movementTitle(name string) string {
 	for _, m := range movements {
