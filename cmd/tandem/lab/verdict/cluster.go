@@ -40,7 +40,12 @@ func (v *Verdict) Cluster(ctx context.Context, c *local.Cluster, placed []chaos.
 	if !scope.shared() {
 		settling, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
-		v.Fact("released", released(settling, c), "no call is live and no money is reserved")
+		err := released(settling, c)
+		if err != nil {
+			live, _ := c.Client().Calls(ctx, client.CallQuery{Page: client.Page{Limit: maxDescribed}}) // err stands without details
+			err = withLiveCalls(err, live.Items, time.Now())
+		}
+		v.Fact("released", err, "no call is live and no money is reserved")
 		sameState = c.SameState
 	}
 	checkpoint, stateErr := sameState(ctx)
@@ -87,6 +92,22 @@ func released(ctx context.Context, c *local.Cluster) error {
 		}
 		time.Sleep(time.Second)
 	}
+}
+
+// maxDescribed is the number of live calls that a failed check describes.
+const maxDescribed = 5
+
+// withLiveCalls adds the state of the remaining calls to an error, because the cluster may be gone when someone reads it.
+func withLiveCalls(err error, live []client.Call, now time.Time) error {
+	for _, c := range live {
+		silence := ""
+		if c.Silent {
+			silence = ", and is silent"
+		}
+		err = fmt.Errorf("%w; call %s started %v ago, is %s on %s in epoch %d%s",
+			err, c.SIPCallID, now.Sub(c.Started.Time).Round(time.Second), c.State, c.Node, c.Epoch, silence)
+	}
+	return err
 }
 
 // readCDRs returns the CDRs of the first node that responds, in order, and that node. The error says which nodes do not
@@ -191,7 +212,7 @@ func readLedger(ctx context.Context, api *client.Client, id string, scope Scope,
 			return err
 		}
 		switch amends := t.Kind == "amendment"; {
-		case strings.HasPrefix(t.Currency, ledger.PackageUnit("")): // talk time, not money
+		case !ledger.IsMoney(t.Currency):
 		case t.Kind == "charge", t.Kind == "cost", amends && (t.Debit == "customer:"+id || t.Credit == "carrier:"+id):
 			booked[booking{id, t.CDR}] += t.Amount
 		case amends && (t.Credit == "customer:"+id || t.Debit == "carrier:"+id):

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"path"
@@ -188,5 +189,13 @@ func TestOldHashIsNotChecked(t *testing.T) {
 	}
 	if v.Checks[0].Result != NotChecked || v.Checks[1].Result != OK {
 		t.Errorf("hashes from before and after the last fault: %+v", v.Checks)
+	}
+}
+
+func TestLiveCallsAreDescribed(t *testing.T) {
+	live := []client.Call{{SIPCallID: "a", Started: client.Time{Time: time.Unix(10, 0)}, State: "answered", Node: "n2", Epoch: 3, Silent: true}}
+	const want = "1 live call; call a started 1m10s ago, is answered on n2 in epoch 3, and is silent"
+	if got := withLiveCalls(errors.New("1 live call"), live, time.Unix(80, 0)); got.Error() != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
