@@ -141,6 +141,8 @@ func (a *alone) callStep() {
 			&calls.UpdateLegs{Call: c.ID, Epoch: epoch, Media: []byte("hold")}))
 	case n < 16 && c.State != calls.CallAnswered, n < 9:
 		a.from(node, &calls.AnswerCall{Call: c.ID, Epoch: epoch, Candidate: candidate, Codec: "PCMA", Attempts: attempts, AwaitsACK: n%2 == 0})
+	case n < 10:
+		a.from(node, &calls.AcknowledgeAnswer{Call: c.ID, Epoch: epoch})
 	case n < 14:
 		a.from(node, &calls.ExtendCall{Call: c.ID, Epoch: epoch, QuotaSeq: c.QuotaSeq + 1})
 	default:

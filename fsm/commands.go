@@ -143,6 +143,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindReseal:               empty[Reseal],
 	core.KindChange:               empty[Change],
 	core.KindAbandonRoute:         empty[calls.AbandonRoute],
+	core.KindAcknowledgeAnswer:    empty[calls.AcknowledgeAnswer],
 	core.KindSeizeGateway:         empty[calls.SeizeGateway],
 	core.KindClearIncidents:       empty[fraud.ClearIncidents],
 	core.KindImportNumbers:        empty[lists.ImportNumbers],

@@ -84,15 +84,13 @@ const (
 // sequence number of its oldest unanswered command. The results of that command and of later commands are kept, and any
 // earlier command is stale. A command from a process that the cluster has declared dead gets [core.Fenced].
 //
-// An EndCall of type EndFact, which reports a peer's BYE, is never stale. The BYE happened no matter who reports it,
-// and a call can end only once (RULES.md, rules 1 and 4).
+// A command that reports a fact is never stale; see [calls.ReportsFact].
 func (s *State) admit(cmd *core.Command) (Result, verdict) {
 	o := &cmd.Origin
 	if _, up := cmd.Body.(*members.NodeUp); up || o.Node == "" || o.Seq == 0 {
 		return Result{}, unnumbered
 	}
-	end, ok := cmd.Body.(*calls.EndCall)
-	fact := ok && (end.How == calls.EndFact || end.How == calls.EndLeg)
+	fact := calls.ReportsFact(cmd.Body)
 	m := s.Members.FindMember(o.Node)
 	if m == nil || !m.Up || m.Incarnation != o.Incarnation {
 		if fact {
@@ -185,8 +183,8 @@ func tokenOf(key string) string {
 	return token
 }
 
-// body applies a command according to the type of its body. It handles the commands that nodes send automatically, such
-// as StartCall, and passes all others to [State.setting].
+// body applies a command according to the type of its body. It handles the commands that nodes send about their calls,
+// such as StartCall, and passes all others to [State.housekeeping].
 func (s *State) body(cmd *core.Command) Result {
 	switch b := cmd.Body.(type) {
 	case *calls.StartCall:
@@ -195,6 +193,8 @@ func (s *State) body(cmd *core.Command) Result {
 		return s.Calls.Progress(s.tx, cmd, b)
 	case *calls.AnswerCall:
 		return s.Calls.AnswerCall(s.tx, cmd, b)
+	case *calls.AcknowledgeAnswer:
+		return s.Calls.AcknowledgeAnswer(s.tx, cmd, b)
 	case *calls.ExtendCall:
 		return s.Calls.ExtendCall(s.tx, cmd, b)
 	case *calls.EndCall:
@@ -215,6 +215,16 @@ func (s *State) body(cmd *core.Command) Result {
 		return s.Calls.Beat(s.tx, cmd, b)
 	case *calls.Refused:
 		return s.Calls.RefusedCalls(s.tx, cmd, b)
+	case *voicemail.Record:
+		return calls.ResultOf(s.Voicemail.Record(s.tx, b))
+	}
+	return s.housekeeping(cmd)
+}
+
+// housekeeping applies the commands that nodes send about membership, registrations, deliveries and other background work.
+// It passes an operator's commands to [State.setting].
+func (s *State) housekeeping(cmd *core.Command) Result {
+	switch b := cmd.Body.(type) {
 	case *directory.BindGateway:
 		return calls.ResultOf(s.Directory.BindGateway(s.tx, cmd, b))
 	case *directory.Registered:
@@ -229,8 +239,6 @@ func (s *State) body(cmd *core.Command) Result {
 		return calls.ResultOf(s.Members.HandOver(s.tx, cmd, b))
 	case *Reseal:
 		return s.reseal(b)
-	case *voicemail.Record:
-		return calls.ResultOf(s.Voicemail.Record(s.tx, b))
 	case *voicemail.Mail:
 		return calls.ResultOf(s.Voicemail.Mail(s.tx, b))
 	case *checkout.Start:

@@ -241,6 +241,8 @@ func callOf(body core.Body) core.CallID {
 		return b.Call
 	case *calls.AnswerCall:
 		return b.Call
+	case *calls.AcknowledgeAnswer:
+		return b.Call
 	case *calls.ExtendCall:
 		return b.Call
 	case *calls.EndCall:

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
 )
 
 // TestMatrixOfMissedAnswers moves an answered call on every path on which a caller waits for the 200. However the call
@@ -51,7 +52,7 @@ func TestMatrixOfMissedAnswers(t *testing.T) {
 		prepared.must("+3s")
 		for moved, move := range moves {
 			for ended, reports := range ends {
-				for _, proof := range []string{"no proof", "proof in a heartbeat", "proof at the end"} {
+				for _, proof := range []string{"no proof", "proof in a heartbeat", "proof at the end", "proof after the move", "proof after the end"} {
 					t.Run(path.name+"/"+moved+"/"+ended+"/"+proof, func(t *testing.T) {
 						x, beat := prepared.restored(t), &calls.Beat{}
 						if proof == "proof in a heartbeat" {
@@ -60,9 +61,22 @@ func TestMatrixOfMissedAnswers(t *testing.T) {
 						x.send(beat)
 						x.must(move + "\n+10s")
 						c, _ := x.state.Calls.Call(id)
+						formerOwner := core.Command{Body: &calls.AcknowledgeAnswer{Call: id, Epoch: 1}, Age: 12 * time.Second}
+						if proof == "proof after the move" {
+							x.apply(formerOwner)
+						}
 						for i, end := range reports {
 							end.Call, end.Epoch, end.Acknowledged = id, c.Epoch, proof == "proof at the end" && i == len(reports)-1
 							x.send(&end)
+						}
+						if proof == "proof after the end" {
+							for _, payer := range []string{x.payer, x.cdrs[len(x.cdrs)-1].Resellers[0].Account} {
+								x.send(&ledger.TopUp{Account: payer, Amount: -x.state.Ledger.FindAccount(payer).Balance.Available()})
+								if left := x.state.Ledger.FindAccount(payer).Balance.Available(); left != 0 {
+									t.Fatalf("%s still has %s: %s", payer, left, x.result)
+								}
+							}
+							x.apply(formerOwner)
 						}
 						r := x.cdrs[len(x.cdrs)-1]
 						if want := proof != "no proof"; r.Fee > 0 != want || r.Resellers[0].Fee > 0 != want {

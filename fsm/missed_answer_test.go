@@ -22,7 +22,7 @@ var answerReports = map[string]calls.EndCall{
 	"crossed":  {How: calls.EndDecision, Reason: core.EndCanceled, By: core.ByCaller, Attempts: []calls.Attempt{{Gateway: "carrier-out", Status: 200}}},
 	"timeout":  {How: calls.EndDecision, Reason: core.EndCommitTimeout, By: core.ByServer, SIPStatus: 504},
 	"operator": {How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer},
-	"proof":    {How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer, Acknowledged: true},
+	"cut":      {How: calls.EndDecision, Reason: core.EndCredit, By: core.ByServer, Acknowledged: true},
 	"reap":     {How: calls.EndDecision, Reason: core.EndReaped, By: core.ByServer},
 	"restore":  {How: calls.EndDecision, Reason: core.EndRestored, By: core.ByServer},
 }
@@ -51,12 +51,18 @@ func (x *cell) playAnswers(steps string) {
 			cmd.Body = &calls.AnswerCall{Call: id, Epoch: c.Epoch, Candidate: uint8(target), AwaitsACK: true}
 		case "ack":
 			cmd.Body = &calls.Beat{Acknowledged: []core.CallID{id}}
+		case "proof", "former-proof":
+			b := &calls.AcknowledgeAnswer{Call: id, Epoch: 1}
+			if f[0] == "proof" {
+				b.Epoch = x.lastEpoch(f[1])
+			}
+			cmd.Origin, cmd.Body = core.Origin{Node: "n1", Incarnation: 1, Seq: 1}, b // a process that may have been fenced
+			cmd.Age, _ = time.ParseDuration(f[2])
 		case "move-caller", "move-callee":
 			keep := map[string]core.Party{"move-caller": core.ByCaller, "move-callee": core.ByCallee}[f[0]]
 			cmd.Body = &calls.TransferCall{Call: id, Keep: keep, Blind: true, To: calls.Dial{Account: "other", Callee: x.callee}}
 		case "owner-bye":
-			owners := x.latestCDR(f[1]).Owners
-			cmd.Body = &calls.EndCall{Call: id, Epoch: owners[len(owners)-1].Epoch, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee, Acknowledged: true}
+			cmd.Body = &calls.EndCall{Call: id, Epoch: x.lastEpoch(f[1]), How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee, Acknowledged: true}
 		case "fail":
 			x.must("down n1 exited node=n2")
 			continue
@@ -71,6 +77,15 @@ func (x *cell) playAnswers(steps string) {
 		}
 		x.apply(cmd)
 	}
+}
+
+// lastEpoch returns the epoch of the current or last owner of a call.
+func (x *cell) lastEpoch(name string) core.Epoch {
+	if c, live := x.state.Calls.Call(call(name)); live {
+		return c.Epoch
+	}
+	owners := x.latestCDR(name).Owners
+	return owners[len(owners)-1].Epoch
 }
 
 // forwardingCell returns a cell in which the call "old" rings at a phone that forwards to two targets in the given order. The
@@ -96,35 +111,41 @@ func TestRacesOfForwardedAnswers(t *testing.T) {
 		steps, want  string
 		nested, only bool // only: not if the targets ring together
 	}{
-		"end before the move":                {steps: answered + "answer old, +4s, hangup new, fail, +100s, reap old", want: "0.00 4s"},
-		"end before a planned move":          {steps: answered + "answer old, +4s, bye new, " + planned + ", bye old", want: "0.00 4s"},
-		"end before the move, with proof":    {steps: answered + "answer old, +4s, bye new, fail, +100s, hangup old", want: "0.04 4s"},
-		"proof before the move":              {steps: answered + "answer old, +4s, bye new, ack old, fail, reap old", want: "0.04 4s"},
-		"end before a restore":               {steps: answered + "+4s, bye new, restore old", want: "0.00 4s"},
-		"end before a second dial":           {steps: answered + "+4s, bye new, fail, dial again old, answer again, answer old, ack old", want: "0.00 4s"},
-		"abandoned call":                     {steps: answered + "fail, dial again old, answer again, answer old, ack old, +9s, bye new", want: "0.00 9s", only: true},
-		"abandoned call answers last":        {steps: "dial first old, fail, " + answered + "answer first, hangup first, " + talk, want: "1.00 1m40s"},
-		"former owner's call commits last":   {steps: planned + ", " + answered + "stale-dial first old, " + talk, want: "1.00 1m40s"},
-		"other target answers last":          {steps: answered + "dial second old 1, fail, answer second, " + talk, want: "1.00 1m40s"},
-		"other target answers first":         {steps: answered + "dial second old 1, fail, answer second, answer old 1, ack old, +9s, bye new", want: "0.00 9s", only: true},
-		"timeout after two answers":          {steps: answered + "dial second old 1, +3s, bye new, answer second, timeout old", want: "0.00 3s"},
-		"timeout before the answer":          {steps: noBudget + "dial new old, timeout old, answer new, crossed new", want: "0.00 1s"},
-		"timeout before the inner answer":    {steps: "dial middle old, dial new middle, answer new, +4s, timeout old, cancel middle, hangup new", want: "0.00 4s", nested: true},
-		"transfer before a timeout":          {steps: answered + "move-callee new, timeout old, +20s, bye new", want: "0.20 20s"},
-		"transfer after a timeout":           {steps: answered + "timeout old, move-callee new, +20s, bye new", want: "0.20 20s"},
-		"transfer without a budget":          {steps: noBudget + answered + "fail, +1s, answer old, +5s, move-caller old, hangup new", want: "0.00 6s"},
-		"late proof without a budget":        {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +99s, tick node=n2, hangup old 99s", want: "0.10 10s"},
-		"proof after an operator's order":    {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +1s, proof old", want: "0.10 10s"},
-		"last owner's proof with a BYE":      {steps: answered + "answer old, fail, +9s, operator old, operator new, +5ms, owner-bye old", want: "0.09 9s"},
-		"former owner's proof after the end": {steps: answered + "answer old, fail, +9s, operator old, operator new, +5ms, hangup old", want: "0.00 9s"},
-		"forwarding after the move":          {steps: "fail, +2s, " + answered + "answer old, ack old, +150s, idle-bye new", want: "1.50 2m30s"},
-		"BYE before a waived transfer":       {steps: answered + "answer old, fail, +40s, move-caller new, +1s, bye new 31s", want: "0.00 10s"},
-		"late BYE after a revoked waiver":    {steps: answered + "answer old, +20s, beat, +8s, reap new, fail, ack old, +1s, bye new 1s", want: "0.28 28s"},
-		"late BYE without a proof":           {steps: answered + "answer old, +10s, reap new, fail, +1s, bye new 1s, operator old", want: "0.00 10s"},
-		"late BYE after a timeout":           {steps: answered + "+10s, reap new, timeout old, +1s, bye new 1s", want: "0.00 10s"},
-		"earlier BYE after a timeout":        {steps: answered + "+4s, bye new, timeout old, bye new 2s, bye new 2s", want: "0.00 2s"},
-		"move after a vanished callee":       {steps: answered + "answer old, +10s, reap new, fail, ack old", want: "0.00 10s"},
-		"BYE just after the answer":          {steps: answered + "answer old, fail, +10s, operator new, operator old, hangup old 9980ms", want: "0.01 10s"},
+		"end before the move":                  {steps: answered + "answer old, +4s, hangup new, fail, +100s, reap old", want: "0.00 4s"},
+		"end before a planned move":            {steps: answered + "answer old, +4s, bye new, " + planned + ", bye old", want: "0.00 4s"},
+		"end before the move, with proof":      {steps: answered + "answer old, +4s, bye new, fail, +100s, hangup old", want: "0.04 4s"},
+		"proof before the move":                {steps: answered + "answer old, +4s, bye new, ack old, fail, reap old", want: "0.04 4s"},
+		"end before a restore":                 {steps: answered + "+4s, bye new, restore old", want: "0.00 4s"},
+		"end before a second dial":             {steps: answered + "+4s, bye new, fail, dial again old, answer again, answer old, ack old", want: "0.00 4s"},
+		"abandoned call":                       {steps: answered + "fail, dial again old, answer again, answer old, ack old, +9s, bye new", want: "0.00 9s", only: true},
+		"abandoned call answers last":          {steps: "dial first old, fail, " + answered + "answer first, hangup first, " + talk, want: "1.00 1m40s"},
+		"former owner's call commits last":     {steps: planned + ", " + answered + "stale-dial first old, " + talk, want: "1.00 1m40s"},
+		"other target answers last":            {steps: answered + "dial second old 1, fail, answer second, " + talk, want: "1.00 1m40s"},
+		"other target answers first":           {steps: answered + "dial second old 1, fail, answer second, answer old 1, ack old, +9s, bye new", want: "0.00 9s", only: true},
+		"timeout after two answers":            {steps: answered + "dial second old 1, +3s, bye new, answer second, timeout old", want: "0.00 3s"},
+		"timeout before the answer":            {steps: noBudget + "dial new old, timeout old, answer new, crossed new", want: "0.00 1s"},
+		"timeout before the inner answer":      {steps: "dial middle old, dial new middle, answer new, +4s, timeout old, cancel middle, hangup new", want: "0.00 4s", nested: true},
+		"transfer before a timeout":            {steps: answered + "move-callee new, timeout old, +20s, bye new", want: "0.20 20s"},
+		"transfer after a timeout":             {steps: answered + "timeout old, move-callee new, +20s, bye new", want: "0.20 20s"},
+		"transfer without a budget":            {steps: noBudget + answered + "fail, +1s, answer old, +5s, move-caller old, hangup new", want: "0.00 6s"},
+		"late proof without a budget":          {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +99s, tick node=n2, hangup old 99s", want: "0.10 10s"},
+		"proof after an operator's order":      {steps: noBudget + answered + "fail, +1s, answer old, +9s, operator old, hangup new, +1s, proof old", want: "0.10 10s"},
+		"last owner's proof with a BYE":        {steps: answered + "answer old, fail, +9s, operator old, operator new, +5ms, owner-bye old", want: "0.09 9s"},
+		"former owner's proof after the end":   {steps: answered + "answer old, fail, +9s, operator old, operator new, +5ms, hangup old", want: "0.00 9s"},
+		"former owner's proof for a live call": {steps: answered + "answer old, fail, +9s, former-proof old, operator old, operator new", want: "0.09 9s"},
+		"former owner's early proof":           {steps: answered + "answer old, fail, +9s, operator old, operator new, +99s, former-proof old 107s", want: "0.09 9s"},
+		"former owner's late proof":            {steps: answered + "answer old, fail, +9s, operator old, operator new, +1s, former-proof old", want: "0.00 9s"},
+		"last owner's late proof":              {steps: answered + "answer old, fail, +9s, operator old, operator new, +33s, proof old", want: "0.00 9s"},
+		"proof before the answer":              {steps: answered + "proof old, answer old, fail, +9s, operator old, operator new", want: "0.00 9s"},
+		"proof of the internal leg":            {steps: answered + "answer old, proof new, fail, +9s, operator old, operator new", want: "0.00 9s"},
+		"forwarding after the move":            {steps: "fail, +2s, " + answered + "answer old, ack old, +150s, idle-bye new", want: "1.50 2m30s"},
+		"BYE before a waived transfer":         {steps: answered + "answer old, fail, +40s, move-caller new, +1s, bye new 31s", want: "0.00 10s"},
+		"late BYE after a revoked waiver":      {steps: answered + "answer old, +20s, beat, +8s, reap new, fail, ack old, +1s, bye new 1s", want: "0.28 28s"},
+		"late BYE without a proof":             {steps: answered + "answer old, +10s, reap new, fail, +1s, bye new 1s, operator old", want: "0.00 10s"},
+		"late BYE after a timeout":             {steps: answered + "+10s, reap new, timeout old, +1s, bye new 1s", want: "0.00 10s"},
+		"earlier BYE after a timeout":          {steps: answered + "+4s, bye new, timeout old, bye new 2s, bye new 2s", want: "0.00 2s"},
+		"move after a vanished callee":         {steps: answered + "answer old, +10s, reap new, fail, ack old", want: "0.00 10s"},
+		"BYE just after the answer":            {steps: answered + "answer old, fail, +10s, operator new, operator old, hangup old 9980ms", want: "0.01 10s"},
 	} {
 		for _, order := range []string{"in-order", "all"} {
 			if tc.only && order == "all" {
@@ -165,7 +186,7 @@ func TestSkippedAmendment(t *testing.T) {
 // TestRandomFatesOfAnAnswer mixes failovers, proofs, transfers and late reports in a chain of three calls. A repeated report must
 // have no effect, and the customer's balance must agree with the last CDR of each call.
 func TestRandomFatesOfAnAnswer(t *testing.T) {
-	ends := []string{"bye", "hangup", "timeout", "operator", "proof", "reap", "restore"}
+	ends := []string{"bye", "hangup", "timeout", "operator", "cut", "proof", "former-proof", "reap", "restore"}
 	for _, setUp := range []string{"+0s", "package p time=20s prefixes=49, buy acme p"} {
 		prepared := forwardingCell(t, "in-order", true)
 		prepared.playAnswers(setUp + ", dial middle old, dial new middle, answer new, answer middle")

@@ -230,6 +230,7 @@ func (h *hostile) signal() {
 	h.do("phone", &calls.SeizeGateway{Call: id, Epoch: 1})
 	h.do("phone", &calls.Progress{Call: id, Epoch: 1, DialogA: dialog, DialogB: dialog})
 	h.do("nested rates", &calls.AnswerCall{Call: id, Epoch: 1, DialogA: dialog, DialogB: dialog})
+	h.do("phone", &calls.AcknowledgeAnswer{Call: id, Epoch: 1})
 	h.now = h.now.Add(20 * time.Second)
 	h.do("phone", &calls.ExtendCall{Call: id, Epoch: 1, QuotaSeq: h.liveCall(id).QuotaSeq + 1})
 	h.do("phone", &calls.UpdateLegs{Call: id, Epoch: 1, DialogA: dialog, DialogB: dialog})

@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "857f3555e789"
+const Fingerprint = "d43f650cd9a7"

@@ -2,7 +2,7 @@
 // each stored command to the cluster until the command commits, even across restarts of the process or the machine.
 //
 // A settlement reaches the log twice if the process dies after the commit but before the record is removed. That is
-// harmless, because the state machine acts only on the first EndCall of a call.
+// harmless, because the state machine acts only on the first report of an event.
 package outbox
 
 import (

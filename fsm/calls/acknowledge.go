@@ -3,6 +3,7 @@ package calls
 import (
 	"slices"
 
+	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 )
@@ -75,19 +76,61 @@ func (c *Call) lacksProof() bool {
 	return c.Flags&FlagUnacknowledged != 0 && (c.Unsettled == nil || c.Unsettled.Proof == 0)
 }
 
-// AwaitsProof reports whether a call has recently ended without a proof that its caller has received the 200.
+// AwaitsProof reports whether a call is answered, or has recently ended, without a proof that its caller has received the 200.
+// The result is false for a forwarded call, because its caller is the switch itself.
 func (s *State) AwaitsProof(id core.CallID) bool {
 	if c := s.live.Get(id); c != nil {
-		return c.Unsettled != nil && c.lacksProof() && c.Forwarded == core.CallID{}
+		return c.lacksProof() && c.Forwarded == core.CallID{}
 	}
 	t := s.ended.Get(id)
 	return t != nil && t.Unacknowledged && !t.Forwarded
 }
 
-// trustsProof reports whether a proof that b reports at the given time counts for an ended call. A former owner
-// may have sent the caller a copy of the 200 after the call had ended. The last owner learns of the end at once.
-func (r teardown) trustsProof(b *EndCall, at core.Time) bool {
-	return r.timely(b.By, at) || b.Epoch == r.epoch && at.Sub(r.at) <= OrphanLifetime
+// trustsProof reports whether a proof counts for an ended call, if the owner with the given epoch got it at the given time. A
+// former owner may have sent the caller a copy of the 200 after the call had ended. The last owner learns of the end at once.
+func (r teardown) trustsProof(epoch core.Epoch, at core.Time) bool {
+	return at <= r.at || epoch == r.epoch && at.Sub(r.at) <= OrphanLifetime
+}
+
+// trustsProofIn is like [teardown.trustsProof] for a proof that comes with a late end, such as a retransmitted BYE.
+func (r teardown) trustsProofIn(b *EndCall, at core.Time) bool {
+	return r.timely(b.By, at) || r.trustsProof(b.Epoch, at)
+}
+
+// AcknowledgeAnswer reports that the caller of a call had received the 200 Command.Age ago (RULES.md, rule 12). A [Beat]
+// normally carries this proof. A node sends AcknowledgeAnswer if the proof cannot wait for a Beat, because the call
+// has moved, is about to move or has ended.
+type AcknowledgeAnswer struct {
+	Call  core.CallID
+	Epoch core.Epoch // the epoch in which the node got the proof
+}
+
+// Kind returns [core.KindAcknowledgeAnswer].
+func (*AcknowledgeAnswer) Kind() core.Kind { return core.KindAcknowledgeAnswer }
+
+// Fields implements [core.Encodable].
+func (b *AcknowledgeAnswer) Fields(c *wire.Codec) {
+	core.WireCallID(c, &b.Call)
+	wire.Uint(c, &b.Epoch)
+	c.Extra().End()
+}
+
+// AcknowledgeAnswer accepts a proof from the current owner of a call or from a former owner. If the call has been waived
+// for lack of a proof, its CDR is amended. The result is always OK, even if the proof is not needed or came too late.
+func (s *State) AcknowledgeAnswer(tx *core.Tx, cmd *core.Command, b *AcknowledgeAnswer) Result {
+	if s.AwaitsProof(b.Call) && s.proofCounts(b.Call, b.Epoch, s.env.EventTime(cmd, 0)) {
+		s.acknowledge(tx, b.Call, s.env.Now)
+	}
+	return Result{}
+}
+
+// proofCounts applies [teardown.trustsProof] to a call in any state. Every proof counts while the call has not ended.
+func (s *State) proofCounts(id core.CallID, epoch core.Epoch, at core.Time) bool {
+	if c := s.live.Get(id); c != nil {
+		return c.Unsettled == nil || c.teardown().trustsProof(epoch, at)
+	}
+	t := s.ended.Get(id)
+	return t != nil && t.Final != nil && t.teardown(t.Final.Unpack()).trustsProof(epoch, at)
 }
 
 // answerOutcome is what the end of a call shows about its 200.

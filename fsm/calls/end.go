@@ -86,6 +86,18 @@ func (b *EndCall) Fields(c *wire.Codec) {
 	x.End()
 }
 
+// ReportsFact reports whether a command tells what a peer has done, such as sending a BYE. That is true no matter which
+// node reports it, and a second report changes nothing (RULES.md, rules 1 and 4).
+func ReportsFact(body core.Body) bool {
+	switch b := body.(type) {
+	case *EndCall:
+		return b.How == EndFact || b.How == EndLeg
+	case *AcknowledgeAnswer:
+		return true
+	}
+	return false
+}
+
 // EndCall ends a call. If several EndCall commands arrive, the first one takes effect. Any node that owns or has owned
 // the call may report an event such as a BYE from a peer. A decision by the switch to hang up is accepted only with the
 // current ownership epoch of the call (RULES.md, rule 1).
@@ -341,7 +353,7 @@ func (s *State) endedAlready(tx *core.Tx, cmd *core.Command, b *EndCall) Result 
 	}
 	final := t.Final.Unpack()
 	at := s.env.EventTime(cmd, max(final.Ringing, final.Answered))
-	proven := b.Acknowledged && s.AwaitsProof(b.Call) && t.teardown(final).trustsProof(b, at)
+	proven := b.Acknowledged && s.AwaitsProof(b.Call) && t.teardown(final).trustsProofIn(b, at)
 	if b.How == EndFact {
 		s.correctEnd(tx, b, at)
 	}

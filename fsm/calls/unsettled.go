@@ -80,7 +80,7 @@ func (s *State) addLateReport(tx *core.Tx, cmd *core.Command, b *EndCall) {
 		u = s.editUnsettled(b.Call)
 		u.Bye, u.ByeAt = &EndCall{Call: b.Call, How: EndFact, Reason: b.Reason, By: b.By, Detail: b.Detail}, min(at, u.Released)
 	}
-	if b.Acknowledged && s.AwaitsProof(b.Call) && end.trustsProof(b, at) {
+	if b.Acknowledged && s.AwaitsProof(b.Call) && end.trustsProofIn(b, at) {
 		s.acknowledge(tx, b.Call, at)
 	}
 }

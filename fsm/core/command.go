@@ -121,6 +121,7 @@ const (
 	KindAbandonSegment
 	KindSetInvoiceNumbers
 	KindSingleSignOn
+	KindAcknowledgeAnswer
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -222,6 +223,7 @@ var commands = [...]struct {
 	KindImportDIDs:           {"ImportDIDs", true, 1},
 	KindMailBalance:          {"MailBalance", false, 1},
 	KindAbandonRoute:         {"AbandonRoute", false, 1},
+	KindAcknowledgeAnswer:    {"AcknowledgeAnswer", false, 1},
 }
 
 // LastKind is the newest kind of command that this binary knows.

@@ -86,14 +86,17 @@ type ask struct {
 // submit is the action that proposes a command. The call later receives the result in an event of type committed.
 type submit struct{ cmd Command }
 
-// store writes the end of a call to the durable outbox. The outcome arrives as a stored event.
+// store writes the end of a call, or a report about it, to the durable outbox. The outcome arrives as a stored event.
 type store struct {
 	body  core.Body
 	since time.Time
 }
 
-// correct writes a report about a call that has already ended to the durable outbox. No event follows.
-type correct struct{ end *calls.EndCall }
+// prove reports that the caller has received the 200. No event follows.
+type prove struct {
+	body  *calls.AcknowledgeAnswer
+	since time.Time
+}
 
 // retire keeps a relay session running for a while after the call has moved to another node, then closes it.
 type retire struct{ session *media.Session }

@@ -70,7 +70,9 @@ func newCall(id core.CallID, k *kit, l *Listener) *Call {
 // step applies one event to the call and returns the actions that the shard must execute.
 func (c *Call) step(now time.Time, ev event) []action {
 	c.actions = nil
+	c.setup.noteProof(now) // the caller's media is a proof that causes no event
 	c.handle(now, ev)
+	c.setup.noteProof(now)
 	c.hunt.followOpenLegs(now)
 	if c.journal.drained() && c.phase != ending {
 		c.hunt.acknowledgeFailures()
@@ -139,6 +141,7 @@ func (c *Call) handle(now time.Time, ev event) {
 	case flush:
 		c.steering.markForMove()
 		c.journal.flush(now)
+		c.setup.reportProof()
 	case orphaned:
 		c.takeover.endOrphan(now, ev)
 	case moved:
@@ -177,6 +180,7 @@ func (c *Call) idle() bool {
 func (c *Call) drop() {
 	c.announcer.refuse(false)
 	c.teardown.keepBye()
+	c.setup.reportProof()
 	c.media.retire()
 	c.stopDeadlines()
 	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.hunt.unacked, c.asks = nil, nil, nil, nil, 0

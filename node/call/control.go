@@ -70,7 +70,7 @@ type Records interface {
 	Ended(id core.CallID) bool
 	// AwaitsBye reports whether a call's end time is only an estimate that a BYE from the given party would correct.
 	AwaitsBye(id core.CallID, by core.Party) bool
-	// AwaitsProof reports whether a call has recently ended without a proof that its caller has received the 200.
+	// AwaitsProof reports whether a live or recently ended call lacks the proof that its caller has received the 200.
 	AwaitsProof(id core.CallID) bool
 	// LogTime estimates the current log time: the cluster's clock, which stamps the entries of the Raft log.
 	LogTime() core.Time

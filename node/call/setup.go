@@ -41,6 +41,8 @@ type setup struct {
 	replied    bool          // a response has been sent
 	connected  bool          // the answer has been committed
 	received   bool          // the caller's ACK, or a replacement for it, has arrived
+	proven     time.Time     // when the talking call first had the proof that the caller has received the 200
+	reported   bool          // the proof needs no further report
 	final      bool          // a final response has been sent
 	pass       sip.Headers   // headers of the INVITE that a new owner needs too
 	progress   progress      // state of reliable 18x responses

@@ -3,6 +3,8 @@ package call
 import (
 	"time"
 
+	"tandem/cluster"
+	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/media"
@@ -30,11 +32,34 @@ func (s *setup) answerInDoubt(rec *calls.Call) bool {
 	return rec.Flags&calls.FlagUnacknowledged != 0 && rec.Takeover.At != 0 && (s.legs[media.A].internal() || !s.answerReceived())
 }
 
-// reportProof reports the caller's ACK for a call that was ended elsewhere before a heartbeat had carried it. The report does not
-// use [calls.EndFact], because that kind would also replace an estimated end.
-func (s *setup) reportProof() {
-	if s.answerReceived() && s.kit.cfg.Records.AwaitsProof(s.id) {
-		end := &calls.EndCall{Call: s.id, Epoch: s.epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer, Acknowledged: true}
-		s.do(correct{end})
+// noteProof records when this node first had the proof. An ACK for a call that is ending does not count, because the caller
+// never had a connection. A call that has moved reports its proof at once, because any end would now waive the call.
+func (s *setup) noteProof(now time.Time) {
+	if s.phase != talking || !s.proven.IsZero() || !s.answerReceived() {
+		return
 	}
+	if s.proven = now; s.epoch > firstEpoch {
+		s.reportProof()
+	}
+}
+
+// reportProof commits the proof, unless a heartbeat has already carried it. It must run before this node gives up a call,
+// because heartbeats cover only the calls that the node serves.
+func (s *setup) reportProof() {
+	if s.proven.IsZero() || s.reported {
+		return
+	}
+	if s.reported = true; s.kit.cfg.Records.AwaitsProof(s.id) {
+		s.do(prove{&calls.AcknowledgeAnswer{Call: s.id, Epoch: s.epoch}, s.proven})
+	}
+}
+
+// submitProof commits a proof, or else stores it in the outbox. The call may be gone before the result arrives.
+func (c *Control) submitProof(p prove) {
+	cmd := Command{Priority: cluster.PriorityUrgent, Body: p.body, Since: p.since, Until: time.Now().Add(c.cfg.CommitWait)}
+	c.cfg.Proposer.Submit(cmd, func(r fsm.Result, err error) {
+		if err != nil || r.Code != core.OK {
+			c.storeCorrection(p.body.Call, p.body, p.since)
+		}
+	})
 }

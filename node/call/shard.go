@@ -405,8 +405,8 @@ func (s *shard) execute(call *Call, a action) {
 		})
 	case store:
 		c.writer.put(a, func(err error) { s.post(item{id: id, call: call, ev: stored{err: err}, sure: true}) })
-	case correct:
-		c.storeCorrection(a.end)
+	case prove:
+		c.submitProof(a)
 	case legClosed:
 		s.control.noteClosed(calls.LegID(a))
 	case lateAnswer:

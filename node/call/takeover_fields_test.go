@@ -42,7 +42,7 @@ var unsaved = map[string]string{
 		legs seen heard asked lost routed immovable
 		legs.Leg answered retries
 		liveness watched probe interruption reports checkAt probeAt doubted doubtAt
-		setup received
+		setup proven received reported
 		steering.orders refers notified`,
 	"is used only until the answer": `
 		announcer refusal

@@ -134,6 +134,7 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	}
 	end.NoMedia = td.setup.progress.expired || td.lacksMedia(end, since.Sub(td.credit.answeredAt))
 	end.Acknowledged = end.Acknowledged || td.setup.answerReceived()
+	td.setup.reported = td.setup.reported || end.How == calls.EndFact // a fact carries the proof, and is never discarded
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since

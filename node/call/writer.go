@@ -9,8 +9,8 @@ import (
 )
 
 // writer is the goroutine that writes to the outbox, so that no shard blocks on the disk. Its queue is bounded, because
-// each call on the node adds at most one EndCall for itself and one for each leg that answers late. Corrections of ended
-// calls are limited to the calls whose end is an estimate or lacks a proof.
+// each call on the node adds at most one EndCall for itself and one for each leg that answers late. Corrections are
+// limited to the calls whose end is an estimate, and to one proof for each unacknowledged call.
 type writer struct {
 	box  Outbox
 	log  *slog.Logger
