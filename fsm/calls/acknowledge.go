@@ -2,6 +2,7 @@ package calls
 
 import (
 	"slices"
+	"time"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/cdrs"
@@ -86,15 +87,20 @@ func (s *State) AwaitsProof(id core.CallID) bool {
 	return t != nil && t.Unacknowledged && !t.Forwarded
 }
 
+// proofSlack is how long after the end of a call its last owner may still notice a proof. The owner notices the caller's media
+// only with the next event, which may be the end itself.
+const proofSlack = time.Second
+
 // trustsProof reports whether a proof counts for an ended call, if the owner with the given epoch got it at the given time. A
-// former owner may have sent the caller a copy of the 200 after the call had ended. The last owner learns of the end at once.
+// later proof may stem from a copy of the 200 that an owner has sent before it learned of the end.
 func (r teardown) trustsProof(epoch core.Epoch, at core.Time) bool {
-	return at <= r.at || epoch == r.epoch && at.Sub(r.at) <= OrphanLifetime
+	return at <= r.at || epoch == r.epoch && at.Sub(r.at) <= proofSlack
 }
 
-// trustsProofIn is like [teardown.trustsProof] for a proof that comes with a late end, such as a retransmitted BYE.
+// trustsProofIn is like [teardown.trustsProof] for a proof that comes with a late end. The caller's BYE also counts if it may be
+// a retransmission.
 func (r teardown) trustsProofIn(b *EndCall, at core.Time) bool {
-	return r.timely(b.By, at) || r.trustsProof(b.Epoch, at)
+	return r.trustsProof(b.Epoch, at) || b.How == EndFact && b.By == core.ByCaller && r.timely(b.By, at)
 }
 
 // AcknowledgeAnswer reports that the caller of a call had received the 200 Command.Age ago (RULES.md, rule 12). A [Beat]
@@ -102,7 +108,7 @@ func (r teardown) trustsProofIn(b *EndCall, at core.Time) bool {
 // has moved, is about to move or has ended.
 type AcknowledgeAnswer struct {
 	Call  core.CallID
-	Epoch core.Epoch // the epoch in which the node got the proof
+	Epoch core.Epoch // the node's last epoch of the call
 }
 
 // Kind returns [core.KindAcknowledgeAnswer].
@@ -124,13 +130,18 @@ func (s *State) AcknowledgeAnswer(tx *core.Tx, cmd *core.Command, b *Acknowledge
 	return Result{}
 }
 
-// proofCounts applies [teardown.trustsProof] to a call in any state. Every proof counts while the call has not ended.
+// proofCounts applies [teardown.trustsProof] to a call in any state. A proof from before the call's start belongs to an earlier call
+// with the same ID (RULES.md, rule 4).
 func (s *State) proofCounts(id core.CallID, epoch core.Epoch, at core.Time) bool {
 	if c := s.live.Get(id); c != nil {
-		return c.Unsettled == nil || c.teardown().trustsProof(epoch, at)
+		return at >= c.Started && (c.Unsettled == nil || c.teardown().trustsProof(epoch, at))
 	}
 	t := s.ended.Get(id)
-	return t != nil && t.Final != nil && t.teardown(t.Final.Unpack()).trustsProof(epoch, at)
+	if t == nil || t.Final == nil {
+		return false
+	}
+	final := t.Final.Unpack()
+	return at >= final.Started && t.teardown(final).trustsProof(epoch, at)
 }
 
 // answerOutcome is what the end of a call shows about its 200.

@@ -94,7 +94,7 @@ type store struct {
 
 // prove reports that the caller has received the 200. No event follows.
 type prove struct {
-	body  *calls.AcknowledgeAnswer
+	body  calls.AcknowledgeAnswer
 	since time.Time
 }
 

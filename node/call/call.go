@@ -72,7 +72,7 @@ func (c *Call) step(now time.Time, ev event) []action {
 	c.actions = nil
 	c.setup.noteProof(now) // the caller's media is a proof that causes no event
 	c.handle(now, ev)
-	c.setup.noteProof(now)
+	c.setup.followProof(now)
 	c.hunt.followOpenLegs(now)
 	if c.journal.drained() && c.phase != ending {
 		c.hunt.acknowledgeFailures()
@@ -180,7 +180,6 @@ func (c *Call) idle() bool {
 func (c *Call) drop() {
 	c.announcer.refuse(false)
 	c.teardown.keepBye()
-	c.setup.reportProof()
 	c.media.retire()
 	c.stopDeadlines()
 	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.hunt.unacked, c.asks = nil, nil, nil, nil, 0

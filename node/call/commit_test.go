@@ -300,6 +300,7 @@ func TestByeWithoutLeader(t *testing.T) {
 func TestProposerClosed(t *testing.T) {
 	bubble(t, "no command ever commits", "10", func(t *testing.T, w *world) {
 		w.connect()
+		w.beat()
 		w.ledger.mu.Lock()
 		w.ledger.refuse = errors.New("closed")
 		w.ledger.mu.Unlock()

@@ -85,11 +85,6 @@ func TestByeDuringTakeover(t *testing.T) {
 // A node that loses a call still reports the BYE that it has forwarded. Otherwise the call would be charged until the
 // BYE's retransmission reaches the new owner.
 func TestByeBeforeLosingTheCall(t *testing.T) {
-	failDisk := func(w *world, err error) {
-		w.ledger.mu.Lock()
-		defer w.ledger.mu.Unlock()
-		w.ledger.boxErr = err
-	}
 	for _, c := range []struct {
 		name          string
 		before        func(*world)
@@ -105,10 +100,11 @@ func TestByeBeforeLosingTheCall(t *testing.T) {
 			w.one.says(200, true)
 		}, leaderReturns: true, stored: 1},
 		{name: "the command is already stored", moveAfter: 5 * time.Second, stored: 1},
-		{name: "the disk has failed", before: func(w *world) { failDisk(w, errDisk) }, moveAfter: 4500 * time.Millisecond, stored: 1},
+		{name: "the disk has failed", before: func(w *world) { w.ledger.failDisk(errDisk) }, moveAfter: 4500 * time.Millisecond, stored: 1},
 	} {
 		bubble(t, c.name, "10", func(t *testing.T, w *world) {
 			w.connect()
+			w.beat()
 			if w.ledger.setDeaf(true); c.before != nil {
 				c.before(w)
 				settle()
@@ -116,7 +112,7 @@ func TestByeBeforeLosingTheCall(t *testing.T) {
 			w.caller.sendBye()
 			settle()
 			pause(c.moveAfter)
-			failDisk(w, nil)
+			w.ledger.failDisk(nil)
 			w.node.control.Moved(w.ledger.live()[0].ID)
 			settle()
 			w.ledger.setDeaf(!c.leaderReturns)

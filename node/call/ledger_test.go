@@ -29,6 +29,7 @@ type books struct {
 	transfers []ledger.Transfer
 	bodies    []core.Kind
 	box       []core.Body
+	boxSince  map[core.Body]time.Time // when the reported events happened
 	boxErr    error
 	applied   func(fsm.Applied)
 	forgotten int // commands before this index were lost when their node died
@@ -153,6 +154,14 @@ func (l *books) setDeaf(on bool) {
 	l.deaf = on
 }
 
+// failDisk sets the error of all writes to the outbox, and returns the previous error.
+func (l *books) failDisk(err error) (was error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	was, l.boxErr = l.boxErr, err
+	return was
+}
+
 // Put stores a settlement in memory.
 func (l *books) Put(body core.Body, since time.Time) error {
 	l.mu.Lock()
@@ -160,7 +169,10 @@ func (l *books) Put(body core.Body, since time.Time) error {
 	if l.boxErr != nil {
 		return l.boxErr
 	}
-	l.box = append(l.box, body)
+	if l.boxSince == nil {
+		l.boxSince = map[core.Body]time.Time{}
+	}
+	l.box, l.boxSince[body] = append(l.box, body), since
 	return nil
 }
 

@@ -33,33 +33,54 @@ func (s *setup) answerInDoubt(rec *calls.Call) bool {
 }
 
 // noteProof records when this node first had the proof. An ACK for a call that is ending does not count, because the caller
-// never had a connection. A call that has moved reports its proof at once, because any end would now waive the call.
+// never had a connection.
 func (s *setup) noteProof(now time.Time) {
-	if s.phase != talking || !s.proven.IsZero() || !s.answerReceived() {
-		return
+	if s.phase == talking && s.proven.IsZero() && s.answerReceived() {
+		s.proven = now
 	}
-	if s.proven = now; s.epoch > firstEpoch {
+}
+
+// followProof runs after each event, and reports a proof that cannot wait for a heartbeat. Heartbeats do not cover a call
+// that this node has given up, for whatever reason. A call that has moved would be waived if another node ended it now.
+func (s *setup) followProof(now time.Time) {
+	if s.noteProof(now); s.phase == over || s.epoch > firstEpoch {
 		s.reportProof()
 	}
 }
 
-// reportProof commits the proof, unless a heartbeat has already carried it. It must run before this node gives up a call,
-// because heartbeats cover only the calls that the node serves.
+// reportProof commits the proof, if this node has one that the state machine lacks.
 func (s *setup) reportProof() {
+	if p, ok := s.takeProof(); ok {
+		s.do(p)
+	}
+}
+
+// takeProof returns the proof if this node has one that the state machine lacks. It returns each proof only once.
+func (s *setup) takeProof() (prove, bool) {
 	if s.proven.IsZero() || s.reported {
-		return
+		return prove{}, false
 	}
-	if s.reported = true; s.kit.cfg.Records.AwaitsProof(s.id) {
-		s.do(prove{&calls.AcknowledgeAnswer{Call: s.id, Epoch: s.epoch}, s.proven})
-	}
+	s.reported = true
+	return prove{calls.AcknowledgeAnswer{Call: s.id, Epoch: s.epoch}, s.proven}, s.kit.cfg.Records.AwaitsProof(s.id)
 }
 
 // submitProof commits a proof, or else stores it in the outbox. The call may be gone before the result arrives.
 func (c *Control) submitProof(p prove) {
-	cmd := Command{Priority: cluster.PriorityUrgent, Body: p.body, Since: p.since, Until: time.Now().Add(c.cfg.CommitWait)}
+	c.proofs.Store(p, nil)
+	cmd := Command{Priority: cluster.PriorityUrgent, Body: &p.body, Since: p.since, Until: time.Now().Add(c.cfg.CommitWait)}
 	c.cfg.Proposer.Submit(cmd, func(r fsm.Result, err error) {
 		if err != nil || r.Code != core.OK {
-			c.storeCorrection(p.body.Call, p.body, p.since)
+			c.storeCorrection(p.body.Call, &p.body, p.since)
 		}
+		c.proofs.Delete(p)
 	})
+}
+
+// storeProofs writes the uncommitted proofs to the outbox. It runs after the shards and the writer have stopped.
+func (c *Control) storeProofs() {
+	for key := range c.proofs.Range {
+		p := key.(prove)
+		c.storeCorrection(p.body.Call, &p.body, p.since)
+	}
+	c.writer.flush()
 }

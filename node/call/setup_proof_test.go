@@ -1,7 +1,8 @@
 package call
 
 import (
-	"errors"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,48 +17,86 @@ func (w *world) moveUnnoticed() {
 	w.ledger.must(w.t, &members.NodeUp{Node: "n1", Incarnation: w.ledger.incarnation() + 1, Level: fsm.Level})
 }
 
+// lagBehind keeps all further events of the state machine from the node.
+func (w *world) lagBehind() {
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	w.ledger.applied = nil
+}
+
 // A node must not discard a proof that no heartbeat has carried. The next owner may get none before the call ends.
 func TestFormerOwnerReportsItsProof(t *testing.T) {
 	address := func(w *world) *Listener { return w.node.control.listener(netipAddr(nodeAddr).Addr()) }
 	for way, leave := range map[string]func(*world, core.CallID){
-		"hand-over":        func(w *world, _ core.CallID) { w.node.control.Flush(address(w)) },
-		"call moves":       func(w *world, id core.CallID) { w.node.control.Moved(id) },
-		"address moves":    func(w *world, _ core.CallID) { w.node.control.Remove(address(w)) },
-		"rejected command": func(*world, core.CallID) { pause(5 * time.Minute) }, // the call asks for its next quota
+		"hand-over":     func(w *world, _ core.CallID) { w.node.control.Flush(address(w)) },
+		"call moves":    func(w *world, id core.CallID) { w.node.control.Moved(id) },
+		"address moves": func(w *world, _ core.CallID) { w.node.control.Remove(address(w)) },
+		"end elsewhere": func(w *world, id core.CallID) { w.node.control.Ended(id, core.EndOperator) },
+		"caller's BYE":  func(w *world, _ core.CallID) { w.caller.sendBye() },
+		"callee's BYE":  func(w *world, _ core.CallID) { w.one.sendBye() },
+		"shutdown":      func(w *world, _ core.CallID) { w.node.shutDown() },
+		"shutdown during the report": func(w *world, _ core.CallID) {
+			w.node.control.Flush(address(w))
+			pause(time.Second)
+			w.node.shutDown()
+		},
 	} {
-		for _, when := range []string{"live call", "ended call", "no leader"} {
-			if way == "rejected command" && when != "live call" {
-				continue // the state machine rejects the command only for a live call
+		for _, ended := range []bool{false, true} {
+			for _, leaderless := range []bool{false, true} {
+				bubble(t, fmt.Sprintf("%s, ended %t, leaderless %t", way, ended, leaderless), "10", func(t *testing.T, w *world) {
+					w.connect()
+					id := w.ledger.live()[0].ID
+					w.lagBehind()
+					w.moveUnnoticed()
+					if pause(5 * time.Second); ended {
+						w.endByOperator()
+						pause(time.Minute)
+					}
+					w.ledger.setDeaf(leaderless)
+					leave(w, id)
+					pause(10 * time.Second)
+					if w.drainBox(); len(w.ledger.live()) > 0 {
+						w.endByOperator()
+					}
+					if cdr := w.ledger.lastCDR(t); cdr.Fee == 0 || cdr.Duration < 5*time.Second || cdr.Estimated {
+						t.Errorf("the caller pays %s for %v; estimated: %t", cdr.Fee, cdr.Duration, cdr.Estimated)
+					}
+				})
 			}
-			bubble(t, way+", "+when, "10", func(t *testing.T, w *world) {
-				w.connect()
-				id := w.ledger.live()[0].ID
-				w.moveUnnoticed()
-				pause(5 * time.Second)
-				if when == "ended call" {
-					w.endByOperator()
-					pause(time.Minute)
-				}
-				w.ledger.setDeaf(when == "no leader")
-				leave(w, id)
-				pause(5 * time.Second)
-				if w.drainBox(); when != "ended call" {
-					w.awaitsNoProof(id)
-					w.endByOperator()
-				}
-				if cdr := w.ledger.lastCDR(t); cdr.Fee == 0 || cdr.Duration < 5*time.Second || cdr.Estimated {
-					t.Errorf("the caller pays %s for %v; estimated: %t", cdr.Fee, cdr.Duration, cdr.Estimated)
-				}
-			})
 		}
 	}
-	bubble(t, "rejected hang-up", "0.10", func(t *testing.T, w *world) {
+	for name, tc := range map[string]struct {
+		funds string
+		then  func(*world)
+	}{
+		"rejected extension": {"10", func(*world) { pause(5 * time.Minute) }},
+		"rejected hang-up":   {"0.10", func(*world) { pause(15 * time.Second) }},
+		"call comes back": {"10", func(w *world) {
+			w.node.control.AdoptAll(w.t.Context(), slices.Values(w.ledger.live()), logTime())
+			settle()
+		}},
+	} {
+		bubble(t, name, tc.funds, func(t *testing.T, w *world) {
+			w.connect()
+			id := w.ledger.live()[0].ID
+			w.moveUnnoticed()
+			tc.then(w)
+			w.awaitsNoProof(id)
+		})
+	}
+	bubble(t, "hang-up of an ended call", "0.10", func(t *testing.T, w *world) {
 		w.connect()
-		id := w.ledger.live()[0].ID
-		pause(9 * time.Second)
+		w.lagBehind()
+		w.ledger.setDeaf(true)
 		w.moveUnnoticed()
+		pause(6 * time.Second)
+		w.ledger.must(t, &calls.EndCall{Call: w.ledger.live()[0].ID, Epoch: 2, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee})
+		pause(10 * time.Second)
+		w.ledger.setDeaf(false)
 		pause(5 * time.Second)
-		w.awaitsNoProof(id)
+		if cdr := w.ledger.lastCDR(t); cdr.Fee == 0 {
+			t.Errorf("the caller pays nothing for %v", cdr.CarrierTime())
+		}
 	})
 }
 
@@ -94,9 +133,7 @@ func TestNewOwnerDiesAfterTheEnd(t *testing.T) {
 			begin(w)
 			pause(900 * time.Millisecond) // less than the interval between heartbeats
 			w.ledger.setDeaf(true)
-			w.ledger.mu.Lock()
-			w.ledger.boxErr = errors.New("the node has died")
-			w.ledger.mu.Unlock()
+			w.ledger.failDisk(errDisk)
 			w.endByOperator()
 			settle()
 			w.node.stop()
@@ -113,21 +150,20 @@ func TestNewOwnerDiesAfterTheEnd(t *testing.T) {
 // A caller that receives the 200 only after the end of its call pays nothing, whichever node gets its ACK.
 func TestACKAfterTheEndIsNoProof(t *testing.T) {
 	for name, move := range map[string]func(*world){
-		"former owner": (*world).moveUnnoticed,
-		"last owner":   func(w *world) { w.restart(0) },
+		"former owner":         (*world).moveUnnoticed,
+		"lagging former owner": func(w *world) { w.lagBehind(); w.moveUnnoticed() },
+		"last owner":           func(w *world) { w.restart(0) },
+		"lagging last owner":   func(w *world) { w.restart(0); w.lagBehind() },
 	} {
-		bubble(t, name, "10", func(t *testing.T, w *world) {
+		bubble(t, name, "0.10", func(t *testing.T, w *world) {
 			w.takeOrders()
 			w.answerUnheard()
-			id := w.ledger.live()[0].ID
 			move(w)
-			pause(time.Second)
 			w.endByOperator()
-			settle()
+			pause(2 * time.Second)
 			w.lose(nil)
-			pause(5 * time.Second)
-			w.node.control.Moved(id)
-			settle()
+			pause(20 * time.Second) // a lagging node ends the call for lack of credit
+			w.node.shutDown()
 			w.drainBox()
 			if cdr := w.ledger.lastCDR(t); cdr.Fee != 0 || w.caller.final().Status != 200 {
 				t.Errorf("the caller got %v, and pays %s", w.caller.statuses(), cdr.Fee)

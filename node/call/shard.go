@@ -133,6 +133,10 @@ func (s *shard) run(ctx context.Context) {
 // close closes the media and forgets all calls without ending them. Their records stay in the cluster.
 func (s *shard) close() {
 	for id, e := range s.calls {
+		e.call.setup.noteProof(time.Now())
+		if p, ok := e.call.setup.takeProof(); ok {
+			s.control.proofs.Store(p, nil)
+		}
 		e.call.media.close()
 		s.forget(id, e)
 	}

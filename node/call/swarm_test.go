@@ -165,11 +165,11 @@ func (s *story) happen(at time.Duration) {
 // drainBox commits the contents of the outbox, as the real outbox does when there is a leader.
 func (w *world) drainBox() {
 	w.ledger.mu.Lock()
-	box := w.ledger.box
-	w.ledger.box = nil
+	box, since := w.ledger.box, w.ledger.boxSince
+	w.ledger.box, w.ledger.boxSince = nil, nil
 	w.ledger.mu.Unlock()
 	for _, body := range box {
-		w.ledger.apply(body, time.Now())
+		w.ledger.apply(body, since[body])
 	}
 }
 

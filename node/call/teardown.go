@@ -134,7 +134,6 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	}
 	end.NoMedia = td.setup.progress.expired || td.lacksMedia(end, since.Sub(td.credit.answeredAt))
 	end.Acknowledged = end.Acknowledged || td.setup.answerReceived()
-	td.setup.reported = td.setup.reported || end.How == calls.EndFact // a fact carries the proof, and is never discarded
 	end.Detail, end.Stored = cmp.Or(end.Detail, td.detail), td.carry.Stored
 	end.Resumed, end.Interrupted = td.liveness.resumedAfter(now), td.liveness.interruption
 	td.end, td.endSince = end, since
@@ -436,7 +435,6 @@ func (td *teardown) endedElsewhere(now time.Time) {
 		td.count(Ended)
 		td.offers.abort()
 		td.byeBoth(nil)
-		td.setup.reportProof()
 	default:
 		return // the result of our own EndCall will also report that the call has ended
 	}

@@ -47,10 +47,11 @@ type world struct {
 
 // node is call control with its endpoint and relay, until it is killed.
 type node struct {
-	control *Control
-	relay   *media.Relay
-	h323    *h323.Adapter
-	stop    func()
+	control  *Control
+	relay    *media.Relay
+	h323     *h323.Adapter
+	stop     func() // kills the node
+	shutDown func() // lets the node write to its outbox before it stops
 }
 
 // newWorld creates a world. It must be called inside a synctest bubble.
@@ -129,12 +130,16 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 	port := w.tcp.listen(nodePort)
 	wg.Go(func() { w.noError(adapter.Run(ctx, endpoint)) })
 	wg.Go(func() { adapter.Serve(port) })
-	w.node = &node{control: control, relay: relay, h323: adapter, stop: sync.OnceFunc(func() {
+	shutDown := sync.OnceFunc(func() {
 		port.Close()
 		cancel()
 		wg.Wait()
 		w.noError(relay.Close())
-	})}
+	})
+	w.node = &node{control: control, relay: relay, h323: adapter, shutDown: shutDown, stop: func() {
+		defer w.ledger.failDisk(w.ledger.failDisk(errDisk))
+		shutDown()
+	}}
 }
 
 // dispatch passes the events of the state machine to call control, as a node does.
