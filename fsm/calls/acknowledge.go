@@ -87,8 +87,8 @@ func (s *State) AwaitsProof(id core.CallID) bool {
 	return t != nil && t.Unacknowledged && !t.Forwarded
 }
 
-// proofSlack is how long after the end of a call its last owner may still notice a proof. The owner notices the caller's media
-// only with the next event, which may be the end itself.
+// proofSlack is how long after the end of a call its last owner may still get a proof. It covers an ACK that crosses the end,
+// and the delay with which a report's time is measured.
 const proofSlack = time.Second
 
 // trustsProof reports whether a proof counts for an ended call, if the owner with the given epoch got it at the given time. A

@@ -92,11 +92,11 @@ type store struct {
 	since time.Time
 }
 
-// prove reports that the caller has received the 200. No event follows.
-type prove struct {
-	body  calls.AcknowledgeAnswer
-	since time.Time
-}
+// correct writes a report about a call that this node no longer serves to the durable outbox. No event follows.
+type correct store
+
+// submitOnce proposes a report that is safe to lose. No event follows.
+type submitOnce store
 
 // retire keeps a relay session running for a while after the call has moved to another node, then closes it.
 type retire struct{ session *media.Session }

@@ -70,7 +70,7 @@ func newCall(id core.CallID, k *kit, l *Listener) *Call {
 // step applies one event to the call and returns the actions that the shard must execute.
 func (c *Call) step(now time.Time, ev event) []action {
 	c.actions = nil
-	c.setup.noteProof(now) // the caller's media is a proof that causes no event
+	c.setup.noteProof(now) // the event may close the media session, which holds a proof
 	c.handle(now, ev)
 	c.setup.followProof(now)
 	c.hunt.followOpenLegs(now)
@@ -141,7 +141,7 @@ func (c *Call) handle(now time.Time, ev event) {
 	case flush:
 		c.steering.markForMove()
 		c.journal.flush(now)
-		c.setup.reportProof()
+		c.setup.proposeProof()
 	case orphaned:
 		c.takeover.endOrphan(now, ev)
 	case moved:
@@ -186,6 +186,14 @@ func (c *Call) drop() {
 	c.legs[media.A].End()
 	c.legs[media.B].End()
 	c.enter(over)
+}
+
+// suspend returns the actions that the shard must execute before the node shuts down. The call continues on another node.
+func (c *Call) suspend(now time.Time) []action {
+	c.actions = nil
+	c.setup.noteProof(now)
+	c.setup.storeProof()
+	return c.actions
 }
 
 // params returns the current system parameters.

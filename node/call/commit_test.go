@@ -226,6 +226,7 @@ func TestAnswerWithoutLeader(t *testing.T) {
 func TestByeWithoutLeader(t *testing.T) {
 	bubble(t, "outbox", "10", func(t *testing.T, w *world) {
 		w.connect()
+		w.beat()
 		w.ledger.setDeaf(true)
 		w.caller.sendBye()
 		settle()
@@ -262,6 +263,7 @@ func TestByeWithoutLeader(t *testing.T) {
 	})
 	bubble(t, "disk is gone", "10", func(t *testing.T, w *world) {
 		w.connect()
+		w.beat()
 		w.ledger.setDeaf(true)
 		w.ledger.boxErr = errDisk
 		w.caller.sendBye()

@@ -164,7 +164,6 @@ type Control struct {
 	announcements announce.Slots
 	closedLegs    chan calls.LegID // legs that wait for the next heartbeat
 	rejections    sync.Map         // the delayed responses (type respond) to calls that have panicked, by call ID
-	proofs        sync.Map         // the set of proofs (type prove) that are neither committed nor queued for the outbox
 
 	mu        sync.Mutex // guards listeners
 	listeners map[netip.Addr]*Listener
@@ -206,7 +205,7 @@ func (c *Control) Run(ctx context.Context) error {
 	}
 	wg.Go(func() { c.writer.run(ctx) })
 	wg.Wait()
-	c.storeProofs()
+	c.writer.flush() // a shard may have closed after the writer stopped
 	return nil
 }
 

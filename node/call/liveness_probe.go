@@ -186,12 +186,12 @@ func (c *Control) reportLateBye(id core.CallID, ev request) {
 	}
 	end := byeEnd(ev)
 	end.Call = id
-	c.storeCorrection(id, end, time.Now())
+	c.storeCorrection(id, store{body: end, since: time.Now()})
 }
 
-// storeCorrection puts a report about a call that this node may no longer serve into the outbox.
-func (c *Control) storeCorrection(id core.CallID, report core.Body, since time.Time) {
-	c.writer.put(store{body: report, since: since}, func(err error) {
+// storeCorrection puts a report about a call that this node no longer serves into the outbox.
+func (c *Control) storeCorrection(id core.CallID, report store) {
+	c.writer.put(report, func(err error) {
 		if err != nil {
 			c.log.Warn("a late report could not be stored, so the call's CDR may remain an estimate", "call", idText(id), "err", err)
 		}

@@ -41,8 +41,6 @@ type setup struct {
 	replied    bool          // a response has been sent
 	connected  bool          // the answer has been committed
 	received   bool          // the caller's ACK, or a replacement for it, has arrived
-	proven     time.Time     // when the talking call first had the proof that the caller has received the 200
-	reported   bool          // the proof needs no further report
 	final      bool          // a final response has been sent
 	pass       sip.Headers   // headers of the INVITE that a new owner needs too
 	progress   progress      // state of reliable 18x responses
@@ -60,6 +58,10 @@ type setup struct {
 	earlyBye   *deferredBye   // a BYE that arrived while AnswerCall was being committed
 	calleeLeft time.Time      // when the callee sent such a BYE, which may have followed the caller's
 	earlyEnd   core.EndReason // why we decided to end the call while AnswerCall was being committed
+
+	proven        time.Time // when this node first had the proof that the caller has received the 200
+	proofProposed bool      // see proposeProof
+	proofStored   bool      // see storeProof
 
 	startBy  deadline // timeout for committing StartCall
 	answerBy deadline // timeout for committing AnswerCall and sending the 200

@@ -3,10 +3,7 @@ package call
 import (
 	"time"
 
-	"tandem/cluster"
-	"tandem/fsm"
 	"tandem/fsm/calls"
-	"tandem/fsm/core"
 	"tandem/media"
 )
 
@@ -32,55 +29,50 @@ func (s *setup) answerInDoubt(rec *calls.Call) bool {
 	return rec.Flags&calls.FlagUnacknowledged != 0 && rec.Takeover.At != 0 && (s.legs[media.A].internal() || !s.answerReceived())
 }
 
-// noteProof records when this node first had the proof. An ACK for a call that is ending does not count, because the caller
-// never had a connection.
+// noteProof records when this node first had the proof. An ACK does not count once this node has begun to end the call.
 func (s *setup) noteProof(now time.Time) {
-	if s.phase == talking && s.proven.IsZero() && s.answerReceived() {
-		s.proven = now
+	if s.phase != talking || !s.proven.IsZero() || !s.answerReceived() {
+		return
 	}
-}
-
-// followProof runs after each event, and reports a proof that cannot wait for a heartbeat. Heartbeats do not cover a call
-// that this node has given up, for whatever reason. A call that has moved would be waived if another node ended it now.
-func (s *setup) followProof(now time.Time) {
-	if s.noteProof(now); s.phase == over || s.epoch > firstEpoch {
-		s.reportProof()
-	}
-}
-
-// reportProof commits the proof, if this node has one that the state machine lacks.
-func (s *setup) reportProof() {
-	if p, ok := s.takeProof(); ok {
-		s.do(p)
-	}
-}
-
-// takeProof returns the proof if this node has one that the state machine lacks. It returns each proof only once.
-func (s *setup) takeProof() (prove, bool) {
-	if s.proven.IsZero() || s.reported {
-		return prove{}, false
-	}
-	s.reported = true
-	return prove{calls.AcknowledgeAnswer{Call: s.id, Epoch: s.epoch}, s.proven}, s.kit.cfg.Records.AwaitsProof(s.id)
-}
-
-// submitProof commits a proof, or else stores it in the outbox. The call may be gone before the result arrives.
-func (c *Control) submitProof(p prove) {
-	c.proofs.Store(p, nil)
-	cmd := Command{Priority: cluster.PriorityUrgent, Body: &p.body, Since: p.since, Until: time.Now().Add(c.cfg.CommitWait)}
-	c.cfg.Proposer.Submit(cmd, func(r fsm.Result, err error) {
-		if err != nil || r.Code != core.OK {
-			c.storeCorrection(p.body.Call, &p.body, p.since)
+	s.proven = now
+	if adopted := s.liveness.probe.since; !adopted.IsZero() && s.media.session != nil {
+		if first := s.media.session.Stats().From[media.A].First; !first.IsZero() { // media causes no event, so it is noticed late
+			s.proven = later(first, adopted)
 		}
-		c.proofs.Delete(p)
-	})
+	}
 }
 
-// storeProofs writes the uncommitted proofs to the outbox. It runs after the shards and the writer have stopped.
-func (c *Control) storeProofs() {
-	for key := range c.proofs.Range {
-		p := key.(prove)
-		c.storeCorrection(p.body.Call, &p.body, p.since)
+// followProof runs after each event, and reports a proof that cannot wait for a heartbeat.
+func (s *setup) followProof(now time.Time) {
+	switch s.noteProof(now); {
+	case s.phase == over:
+		s.storeProof()
+	case s.epoch > firstEpoch: // the call would be waived if another node ended it now
+		s.proposeProof()
 	}
-	c.writer.flush()
+}
+
+// proposeProof tries once to commit the proof. If that fails, a heartbeat or [setup.storeProof] reports the proof.
+func (s *setup) proposeProof() {
+	if s.proven.IsZero() || s.proofProposed {
+		return
+	}
+	if s.proofProposed = true; s.kit.cfg.Records.AwaitsProof(s.id) {
+		s.do(submitOnce(s.proof()))
+	}
+}
+
+// storeProof puts the proof into the outbox, unless it is committed. It must run whenever this node gives up a call, because
+// heartbeats cover only the calls that the node serves.
+func (s *setup) storeProof() {
+	if s.proven.IsZero() || s.proofStored {
+		return
+	}
+	if s.proofStored = true; s.kit.cfg.Records.AwaitsProof(s.id) {
+		s.do(correct(s.proof()))
+	}
+}
+
+func (s *setup) proof() store {
+	return store{body: &calls.AcknowledgeAnswer{Call: s.id, Epoch: s.epoch}, since: s.proven}
 }

@@ -2,10 +2,12 @@ package call
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -28,12 +30,12 @@ func (w *world) lagBehind() {
 func TestFormerOwnerReportsItsProof(t *testing.T) {
 	address := func(w *world) *Listener { return w.node.control.listener(netipAddr(nodeAddr).Addr()) }
 	for way, leave := range map[string]func(*world, core.CallID){
-		"hand-over":     func(w *world, _ core.CallID) { w.node.control.Flush(address(w)) },
 		"call moves":    func(w *world, id core.CallID) { w.node.control.Moved(id) },
 		"address moves": func(w *world, _ core.CallID) { w.node.control.Remove(address(w)) },
 		"end elsewhere": func(w *world, id core.CallID) { w.node.control.Ended(id, core.EndOperator) },
 		"caller's BYE":  func(w *world, _ core.CallID) { w.caller.sendBye() },
 		"callee's BYE":  func(w *world, _ core.CallID) { w.one.sendBye() },
+		"panic":         func(w *world, id core.CallID) { w.node.control.shard(id).post(item{id: id, ev: request{}, sure: true}) },
 		"shutdown":      func(w *world, _ core.CallID) { w.node.shutDown() },
 		"shutdown during the report": func(w *world, _ core.CallID) {
 			w.node.control.Flush(address(w))
@@ -58,8 +60,13 @@ func TestFormerOwnerReportsItsProof(t *testing.T) {
 					if w.drainBox(); len(w.ledger.live()) > 0 {
 						w.endByOperator()
 					}
-					if cdr := w.ledger.lastCDR(t); cdr.Fee == 0 || cdr.Duration < 5*time.Second || cdr.Estimated {
+					reaped := way == "panic" && !ended // the call is charged up to its last proof of life
+					if cdr := w.ledger.lastCDR(t); cdr.Fee == 0 || !reaped && (cdr.Duration < 5*time.Second || cdr.Estimated) {
 						t.Errorf("the caller pays %s for %v; estimated: %t", cdr.Fee, cdr.Duration, cdr.Estimated)
+					}
+				}, func(c *Config) {
+					if way == "panic" {
+						c.Logger = contain.Logger(slog.New(slog.DiscardHandler), func(*contain.Panic) {})
 					}
 				})
 			}
@@ -69,6 +76,7 @@ func TestFormerOwnerReportsItsProof(t *testing.T) {
 		funds string
 		then  func(*world)
 	}{
+		"hand-over":          {"10", func(w *world) { w.node.control.Flush(address(w)); settle() }},
 		"rejected extension": {"10", func(*world) { pause(5 * time.Minute) }},
 		"rejected hang-up":   {"0.10", func(*world) { pause(15 * time.Second) }},
 		"call comes back": {"10", func(w *world) {
@@ -81,6 +89,7 @@ func TestFormerOwnerReportsItsProof(t *testing.T) {
 			id := w.ledger.live()[0].ID
 			w.moveUnnoticed()
 			tc.then(w)
+			w.drainBox()
 			w.awaitsNoProof(id)
 		})
 	}
@@ -94,6 +103,7 @@ func TestFormerOwnerReportsItsProof(t *testing.T) {
 		pause(10 * time.Second)
 		w.ledger.setDeaf(false)
 		pause(5 * time.Second)
+		w.drainBox()
 		if cdr := w.ledger.lastCDR(t); cdr.Fee == 0 {
 			t.Errorf("the caller pays nothing for %v", cdr.CarrierTime())
 		}
@@ -142,6 +152,48 @@ func TestNewOwnerDiesAfterTheEnd(t *testing.T) {
 			pause(time.Minute)
 			if cdr := w.ledger.lastCDR(t); cdr.Fee == 0 || cdr.Estimated {
 				t.Errorf("the caller pays %s for %v; estimated: %t", cdr.Fee, cdr.Duration, cdr.Estimated)
+			}
+		})
+	}
+}
+
+// A proof counts from the time at which the new owner got it, and is on disk as soon as the owner learns of the call's end.
+func TestProofOfANewOwnerThatCannotCommit(t *testing.T) {
+	for name, begin := range map[string]func(*world){
+		"ACK": func(w *world) {
+			w.answerUnheard()
+			w.restart(0)
+			w.ledger.setDeaf(true)
+			w.lose(nil)
+		},
+		"media from a known source": func(w *world) {
+			w.caller.call("4420")
+			settle()
+			w.one.says(183, true)
+			settle()
+			w.t.Cleanup(w.talk())
+			pause(5 * time.Second)
+			w.one.says(200, true)
+			pause(300 * time.Millisecond)
+			w.lose(func(from, _ netAddrPort, _ []byte) bool { return from.String() == callerAddr })
+			w.restart(0)
+			w.ledger.setDeaf(true)
+		},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.takeOrders()
+			begin(w)
+			id := w.ledger.live()[0].ID
+			pause(900 * time.Millisecond)
+			w.lagBehind()
+			w.endByOperator()
+			pause(2 * time.Second)
+			w.node.control.Ended(id, core.EndOperator)
+			settle()
+			w.node.stop()
+			w.ledger.forget()
+			if w.drainBox(); w.ledger.lastCDR(t).Fee == 0 {
+				t.Error("the call is free")
 			}
 		})
 	}

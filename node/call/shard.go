@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/chaos/contain"
+	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -133,9 +134,8 @@ func (s *shard) run(ctx context.Context) {
 // close closes the media and forgets all calls without ending them. Their records stay in the cluster.
 func (s *shard) close() {
 	for id, e := range s.calls {
-		e.call.setup.noteProof(time.Now())
-		if p, ok := e.call.setup.takeProof(); ok {
-			s.control.proofs.Store(p, nil)
+		for _, a := range e.call.suspend(time.Now()) {
+			s.execute(e.call, a)
 		}
 		e.call.media.close()
 		s.forget(id, e)
@@ -409,8 +409,11 @@ func (s *shard) execute(call *Call, a action) {
 		})
 	case store:
 		c.writer.put(a, func(err error) { s.post(item{id: id, call: call, ev: stored{err: err}, sure: true}) })
-	case prove:
-		c.submitProof(a)
+	case submitOnce:
+		until := time.Now().Add(c.cfg.CommitWait)
+		c.submit(Command{Priority: cluster.PriorityUrgent, Body: a.body, Since: a.since, Until: until}, func(fsm.Result, error) {})
+	case correct:
+		c.storeCorrection(id, store(a))
 	case legClosed:
 		s.control.noteClosed(calls.LegID(a))
 	case lateAnswer:

@@ -42,7 +42,7 @@ var unsaved = map[string]string{
 		legs seen heard asked lost routed immovable
 		legs.Leg answered retries
 		liveness watched probe interruption reports checkAt probeAt doubted doubtAt
-		setup proven received reported
+		setup proofProposed proofStored proven received
 		steering.orders refers notified`,
 	"is used only until the answer": `
 		announcer refusal
