@@ -111,7 +111,7 @@ func (c *Call) handle(now time.Time, ev event) {
 	case committed:
 		c.journal.committed(now, ev)
 	case stored:
-		c.teardown.endStored(now, ev)
+		c.teardown.endStored(now)
 	case timeUp:
 		c.advance(now)
 	case mediaEvent:

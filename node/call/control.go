@@ -186,7 +186,7 @@ func New(cfg Config) (*Control, error) {
 	}
 	c := &Control{cfg: cfg, names: made, log: cfg.Logger, listeners: map[netip.Addr]*Listener{}}
 	c.closedLegs = make(chan calls.LegID, maxClosed)
-	c.writer = newWriter(cfg.Outbox, c.log)
+	c.writer = newWriter(c)
 	c.reaper = pace.NewReaper(c.Live, func(text string) { cfg.Observer.Alarm(alarm.Reaper, text) })
 	c.invites.Every = time.Second / movesPerSecond
 	c.noPorts.pace.Every, c.noCPU.pace.Every = alarmEvery, alarmEvery
@@ -205,7 +205,7 @@ func (c *Control) Run(ctx context.Context) error {
 	}
 	wg.Go(func() { c.writer.run(ctx) })
 	wg.Wait()
-	c.writer.flush() // a shard may have closed after the writer stopped
+	c.writer.close() // a shard may have closed after the writer stopped
 	return nil
 }
 

@@ -78,8 +78,8 @@ type committed struct {
 	err    error
 }
 
-// stored is the event that reports whether the call's EndCall command was saved in the on-disk outbox.
-type stored struct{ err error }
+// stored is the event that reports that the call's EndCall command is in the on-disk outbox, or has been committed instead.
+type stored struct{}
 
 // timeUp says that a deadline of the call has passed.
 type timeUp struct{}

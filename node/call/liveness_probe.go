@@ -186,14 +186,5 @@ func (c *Control) reportLateBye(id core.CallID, ev request) {
 	}
 	end := byeEnd(ev)
 	end.Call = id
-	c.storeCorrection(id, store{body: end, since: time.Now()})
-}
-
-// storeCorrection puts a report about a call that this node no longer serves into the outbox.
-func (c *Control) storeCorrection(id core.CallID, report store) {
-	c.writer.put(report, func(err error) {
-		if err != nil {
-			c.log.Warn("a late report could not be stored, so the call's CDR may remain an estimate", "call", idText(id), "err", err)
-		}
-	})
+	c.writer.put(store{body: end, since: time.Now()}, nil)
 }

@@ -408,12 +408,12 @@ func (s *shard) execute(call *Call, a action) {
 			s.post(item{id: id, call: call, ev: committed{result: r, err: err}, sure: true})
 		})
 	case store:
-		c.writer.put(a, func(err error) { s.post(item{id: id, call: call, ev: stored{err: err}, sure: true}) })
+		c.writer.put(a, func() { s.post(item{id: id, call: call, ev: stored{}, sure: true}) })
 	case submitOnce:
 		until := time.Now().Add(c.cfg.CommitWait)
 		c.submit(Command{Priority: cluster.PriorityUrgent, Body: a.body, Since: a.since, Until: until}, func(fsm.Result, error) {})
 	case correct:
-		c.storeCorrection(id, store(a))
+		c.writer.put(store(a), nil)
 	case legClosed:
 		s.control.noteClosed(calls.LegID(a))
 	case lateAnswer:

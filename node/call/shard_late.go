@@ -71,23 +71,12 @@ func (s *shard) reportLateAnswer(a lateAnswer) {
 		Call: name.Call, How: calls.EndLeg, Candidate: name.Candidate, Replaced: a.replaced,
 		Attempts: []calls.Attempt{{CallID: a.callID, Address: fsmAddr(a.from), Status: 200}},
 	}
-	s.control.writer.put(store{body: end, since: time.Now()}, func(err error) {
-		if err != nil {
-			s.control.log.Warn("a late answer could not be stored, so its cost is not booked", "call", idText(end.Call), "err", err)
-		}
-	})
+	s.control.writer.put(store{body: end, since: time.Now()}, nil)
 }
 
 // reportDroppedBye handles an event for a call that has been dropped; see [teardown.keepBye].
 func (s *shard) reportDroppedBye(call *Call, ev event) {
-	switch ev := ev.(type) {
-	case committed:
-		if ev.err != nil && call.teardown.unconfirmed != nil {
-			s.execute(call, *call.teardown.unconfirmed)
-		}
-	case stored:
-		if ev.err != nil {
-			s.control.log.Warn("a BYE could not be stored, so the call is charged until its retransmission", "call", idText(call.id), "err", ev.err)
-		}
+	if ev, ok := ev.(committed); ok && ev.err != nil && call.teardown.unconfirmed != nil {
+		s.execute(call, *call.teardown.unconfirmed)
 	}
 }

@@ -140,8 +140,6 @@ func TestStep(t *testing.T) {
 			"ack:",
 			"bye B: A BYE, submit EndCall fact normal",
 			"timer end: store",
-			"unstored:",
-			"timer end: store",
 			"stored: B 200 BYE",
 			"commit:",
 		},
@@ -341,8 +339,6 @@ func (b *bench) happen(words string) string {
 		ev = committed{err: cluster.ErrTimeout}
 	case "stored":
 		ev = stored{}
-	case "unstored":
-		ev = stored{err: errDisk}
 	case "timer":
 		b.now, ev = b.deadline(rest), timeUp{}
 	case "timeout":

@@ -2,7 +2,6 @@ package call
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 // lingerTime is how long an ended call waits for late messages. It exceeds 64*T1, the longest transaction lifetime.
 const lingerTime = 34 * time.Second
 
-// endRetry is the pause before retrying an EndCall that could not be committed or stored. It is short enough to react
+// endRetry is the pause before retrying an EndCall that could not be committed. It is short enough to react
 // to a new leader, and long enough not to overload a node that has many calls and no leader.
 const endRetry = time.Second
 
@@ -223,16 +222,12 @@ func (td *teardown) rejectionWaits(now time.Time) bool {
 	return !td.setup.final && now.Sub(td.endSince) < td.kit.cfg.CommitWait
 }
 
-// endStored handles the result of saving the call's end in the on-disk outbox. A failed write is retried.
-func (td *teardown) endStored(now time.Time, ev stored) {
-	if ev.err != nil {
-		td.note(slog.LevelError, "storing the end of the call in the outbox failed", "err", ev.err)
-		td.outboxed = false
-		td.endBy.set(now.Add(endRetry)) // not durable yet; the peer retransmits its BYE meanwhile
-		return
+// endStored releases a call whose end has become durable. Until then, the peer retransmits its BYE.
+func (td *teardown) endStored(now time.Time) {
+	if td.phase == ending {
+		td.journal.queue = nil
+		td.settled(now)
 	}
-	td.journal.queue = nil
-	td.settled(now)
 }
 
 // settled closes the call's media and releases its legs, after the end of the call has been committed.

@@ -76,6 +76,8 @@ func event(c call.Counter) string {
 		return "unresolved-host"
 	case call.Outboxed:
 		return "outboxed"
+	case call.ReportsLost:
+		return "report-lost"
 	case call.Adoptions:
 		return "adopted"
 	case call.Reaped:

@@ -1,0 +1,139 @@
+package call
+
+import (
+	"testing"
+	"time"
+
+	"tandem/cluster"
+	"tandem/fsm/calls"
+)
+
+// outboxReport is one way in which a node comes to know something that changes a call's charge.
+type outboxReport struct {
+	prepare func(*world)         // runs while the disk and the log work
+	cause   func(*world)         // runs while both fail
+	applied func(calls.CDR) bool // reports whether the last CDR shows the report
+}
+
+// outboxReports returns each kind of report that passes through the outbox.
+func outboxReports() map[string]outboxReport {
+	talk := func(w *world) { w.connect(); w.beat(); pause(10 * time.Second) }
+	endsAtTheBye := func(r calls.CDR) bool { return r.Duration.Round(time.Second) == 10*time.Second }
+	return map[string]outboxReport{
+		"BYE": {talk, func(w *world) { w.caller.sendBye() }, endsAtTheBye},
+		"BYE of a call that moves": {talk, func(w *world) {
+			w.caller.sendBye()
+			settle()
+			w.node.control.Moved(w.ledger.live()[0].ID)
+		}, endsAtTheBye},
+		"BYE after an estimated end": {func(w *world) {
+			w.connect()
+			pause(20 * time.Second)
+			w.caller.mu.Lock()
+			w.caller.forgets = true
+			w.caller.mu.Unlock()
+			w.restart(time.Second)
+			pause(probeSpread)
+		}, func(w *world) { w.caller.sendBye() }, func(r calls.CDR) bool { return r.Amends != 0 && !r.Estimated }},
+		"late answer": {func(w *world) {
+			w.caller.call("4420")
+			settle()
+			w.one.says(180, false)
+			settle()
+			w.lose(func(_, to netAddrPort, raw []byte) bool { return to.String() == gwOneAddr && hasPrefix(raw, "CANCEL") })
+			w.caller.tx.Cancel()
+			settle()
+		}, func(w *world) { w.one.says(200, true) }, func(r calls.CDR) bool { return r.Cost > 0 }},
+		"proof": {func(w *world) {
+			w.connect()
+			w.lagBehind()
+			w.moveUnnoticed()
+			pause(5 * time.Second)
+		}, func(w *world) {
+			id := w.ledger.live()[0].ID
+			w.endByOperator()
+			w.node.control.Moved(id)
+		}, func(r calls.CDR) bool { return r.Fee > 0 }},
+	}
+}
+
+// A running node must not discard a report because it can write neither to its outbox nor to the log.
+func TestReportsSurviveAFailedDisk(t *testing.T) {
+	for kind, r := range outboxReports() {
+		for name, repair := range map[string]func(*world){
+			"disk returns":             func(w *world) { w.ledger.failDisk(nil); pause(10 * time.Second) },
+			"leader returns":           func(w *world) { w.ledger.setDeaf(false); pause(10 * time.Second) },
+			"disk returns at shutdown": func(w *world) { w.ledger.failDisk(nil); w.node.shutDown() },
+		} {
+			bubble(t, kind+", "+name, "10", func(t *testing.T, w *world) {
+				r.prepare(w)
+				w.ledger.setDeaf(true)
+				w.ledger.failDisk(errDisk)
+				r.cause(w)
+				pause(10 * time.Second)
+				repair(w)
+				if n := len(w.ledger.box); n > 1 {
+					t.Errorf("%d commands in the outbox, want at most 1", n)
+				}
+				w.drainBox()
+				if cdr := w.ledger.lastCDR(t); !r.applied(cdr) {
+					t.Errorf("the report is lost; last CDR: %+v", cdr)
+				}
+			})
+		}
+	}
+}
+
+// The peer's BYE is confirmed only when its report is durable.
+func TestByeWaitsForADiskOrALeader(t *testing.T) {
+	for name, repair := range map[string]func(*books){
+		"disk returns":   func(l *books) { l.failDisk(nil) },
+		"leader returns": func(l *books) { l.setDeaf(false) },
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.connect()
+			w.ledger.setDeaf(true)
+			w.ledger.failDisk(errDisk)
+			w.caller.sendBye()
+			if pause(10 * time.Second); w.caller.byeStatus() != 0 {
+				t.Fatalf("the BYE got %d before it was durable", w.caller.byeStatus())
+			}
+			repair(w.ledger)
+			if pause(5 * time.Second); w.caller.byeStatus() != 200 {
+				t.Errorf("the BYE got %d, want 200", w.caller.byeStatus())
+			}
+		})
+	}
+}
+
+func TestUnstoredReportsAreLimited(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.ledger.failDisk(errDisk)
+		writer, awaited := newWriter(w.node.control), false
+		for range maxUnstored + 3 {
+			writer.put(store{body: &calls.AcknowledgeAnswer{}}, nil)
+		}
+		writer.put(store{body: &calls.EndCall{}}, func() { awaited = true })
+		writer.close()
+		w.ledger.failDisk(nil)
+		writer.close()
+		if lost := w.node.control.Stats().Get(ReportsLost); lost != 3 || len(w.ledger.box) != maxUnstored+1 || !awaited {
+			t.Errorf("%d reports are lost and %d stored; the awaited one is stored: %t", lost, len(w.ledger.box), awaited)
+		}
+	})
+}
+
+// Each attempt can commit a duplicate, so the attempts must become rare while a disk stays full.
+func TestUnstoredReportsBackOff(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.ledger.failDisk(errDisk)
+		w.ledger.refuse = cluster.ErrTimeout
+		w.node.control.writer.put(store{body: &calls.AcknowledgeAnswer{}, since: time.Now()}, nil)
+		pause(time.Hour)
+		w.ledger.mu.Lock()
+		defer w.ledger.mu.Unlock()
+		if n := w.ledger.submitted; n < 60 || n > 90 {
+			t.Errorf("%d attempts in an hour, want 60 to 90", n)
+		}
+	})
+}
