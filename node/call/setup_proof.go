@@ -29,9 +29,10 @@ func (s *setup) answerInDoubt(rec *calls.Call) bool {
 	return rec.Flags&calls.FlagUnacknowledged != 0 && rec.Takeover.At != 0 && (s.legs[media.A].internal() || !s.answerReceived())
 }
 
-// noteProof records when this node first had the proof. An ACK does not count once this node has begun to end the call.
+// noteProof records when this node first had the proof. An ACK does not count after a party's BYE. It does count while this node's
+// decision to hang up is pending, because the call continues on another node if that decision is rejected.
 func (s *setup) noteProof(now time.Time) {
-	if s.phase != talking || !s.proven.IsZero() || !s.answerReceived() {
+	if s.phase != talking && !s.teardown.deciding() || !s.proven.IsZero() || !s.answerReceived() {
 		return
 	}
 	s.proven = now
@@ -54,7 +55,7 @@ func (s *setup) followProof(now time.Time) {
 
 // proposeProof tries once to commit the proof. If that fails, a heartbeat or [setup.storeProof] reports the proof.
 func (s *setup) proposeProof() {
-	if s.proven.IsZero() || s.proofProposed {
+	if s.phase != talking || s.proven.IsZero() || s.proofProposed {
 		return
 	}
 	if s.proofProposed = true; s.kit.cfg.Records.AwaitsProof(s.id) {

@@ -223,3 +223,48 @@ func TestACKAfterTheEndIsNoProof(t *testing.T) {
 		})
 	}
 }
+
+// A node that has decided to hang up keeps an ACK until it knows whether its decision has ended the call.
+func TestACKDuringAHangUp(t *testing.T) {
+	for name, tc := range map[string]struct {
+		then    func(*world, core.CallID)
+		charged bool
+	}{
+		"decision is rejected": {func(w *world, _ core.CallID) { w.moveUnnoticed() }, true},
+		"call moves":           {func(w *world, id core.CallID) { w.moveUnnoticed(); w.node.control.Moved(id) }, true},
+		"shutdown":             {func(w *world, _ core.CallID) { w.moveUnnoticed(); w.node.shutDown() }, true},
+		"new owner ends first": {func(w *world, _ core.CallID) { w.moveUnnoticed(); pause(time.Second); w.endByOperator() }, true},
+		"decision is accepted": {func(*world, core.CallID) {}, false},
+	} {
+		for _, moved := range []bool{false, true} {
+			if !moved && !tc.charged {
+				continue // only a move can waive the call
+			}
+			bubble(t, fmt.Sprintf("%s, moved %t", name, moved), "0.10", func(t *testing.T, w *world) {
+				w.answerUnheard()
+				w.lose(func(_, to netAddrPort, _ []byte) bool { return to.String() == callerAddr })
+				if moved {
+					w.restart(0)
+				}
+				id := w.ledger.live()[0].ID
+				w.ledger.setDeaf(true)
+				pause(11 * time.Second)
+				if stats := w.node.control.Stats(); stats.Get(CutCredit)+stats.Get(Unacknowledged) != 1 {
+					t.Fatal("the node has not decided to hang up")
+				}
+				w.lose(nil)
+				pause(5 * time.Second)
+				tc.then(w, id)
+				w.ledger.setDeaf(false)
+				pause(5 * time.Second)
+				if len(w.ledger.live()) > 0 {
+					w.endByOperator()
+				}
+				w.drainBox()
+				if cdr := w.ledger.lastCDR(t); cdr.Fee > 0 != tc.charged {
+					t.Errorf("the caller got %v, and pays %s for a call that ended as %s", w.caller.statuses(), cdr.Fee, cdr.Reason)
+				}
+			})
+		}
+	}
+}

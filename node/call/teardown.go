@@ -171,9 +171,16 @@ func (td *teardown) ended(now time.Time, body *calls.EndCall, ev committed) {
 		// Another node owns the call now. We have sent no BYE or final response yet, so we can just forget the call.
 		td.drop()
 		return
+	case ev.result.Code == core.OK && td.deciding():
+		td.setup.proven = time.Time{} // the decision carries any proof that came before it
 	}
 	td.endBy.stop()
 	td.settled(now)
+}
+
+// deciding reports whether this node has decided to hang up an answered call, and waits for the commit.
+func (td *teardown) deciding() bool {
+	return td.phase == ending && td.end.How == calls.EndDecision && td.setup.connected
 }
 
 // endLate handles a timeout of the EndCall command. If an outside event such as a BYE ended the call, the command is
@@ -314,7 +321,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 		switch {
 		case td.end.Reason == core.EndCommitTimeout:
 			td.setup.byeAfterTimeout(now, ev)
-		case td.end.How == calls.EndDecision && td.setup.connected && !td.outboxed:
+		case td.deciding() && !td.outboxed:
 			// Commit the peer's BYE instead of our own pending hang-up: a BYE stays valid after a node failover.
 			td.hungUp(now, ev, now)
 		}
