@@ -18,6 +18,7 @@ var answerReports = map[string]calls.EndCall{
 	"bye":      {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCallee},
 	"hangup":   {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller, Acknowledged: true},
 	"idle-bye": {How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller, Idle: 90 * time.Second},
+	"late-200": {How: calls.EndLeg, Attempts: []calls.Attempt{{CallID: "b", Status: 200}}},
 	"cancel":   {How: calls.EndFact, Reason: core.EndCanceled, By: core.ByCaller, SIPStatus: 487},
 	"crossed":  {How: calls.EndDecision, Reason: core.EndCanceled, By: core.ByCaller, Attempts: []calls.Attempt{{Gateway: "carrier-out", Status: 200}}},
 	"timeout":  {How: calls.EndDecision, Reason: core.EndCommitTimeout, By: core.ByServer, SIPStatus: 504},

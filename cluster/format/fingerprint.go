@@ -3,4 +3,4 @@
 package format
 
 // Fingerprint identifies the formats of this build. See [Compatible].
-const Fingerprint = "d43f650cd9a7"
+const Fingerprint = "cf3f5af17268"

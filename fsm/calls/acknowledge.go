@@ -109,6 +109,9 @@ func (r teardown) trustsProofIn(b *EndCall, at core.Time) bool {
 type AcknowledgeAnswer struct {
 	Call  core.CallID
 	Epoch core.Epoch // the node's last epoch of the call
+	// AfterDecision is set if the node had already decided to hang up. The proof does not count if the call has then ended in
+	// the same epoch.
+	AfterDecision bool
 }
 
 // Kind returns [core.KindAcknowledgeAnswer].
@@ -118,30 +121,34 @@ func (*AcknowledgeAnswer) Kind() core.Kind { return core.KindAcknowledgeAnswer }
 func (b *AcknowledgeAnswer) Fields(c *wire.Codec) {
 	core.WireCallID(c, &b.Call)
 	wire.Uint(c, &b.Epoch)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.AfterDecision, (*wire.Codec).Bool)
+	x.End()
 }
 
 // AcknowledgeAnswer accepts a proof from the current owner of a call or from a former owner. If the call has been waived
 // for lack of a proof, its CDR is amended. The result is always OK, even if the proof is not needed or came too late.
 func (s *State) AcknowledgeAnswer(tx *core.Tx, cmd *core.Command, b *AcknowledgeAnswer) Result {
-	if s.AwaitsProof(b.Call) && s.proofCounts(b.Call, b.Epoch, s.env.EventTime(cmd, 0)) {
+	if s.AwaitsProof(b.Call) && !s.predatesCall(cmd, b.Call) && s.proofCounts(b, s.env.EventTime(cmd, 0)) {
 		s.acknowledge(tx, b.Call, s.env.Now)
 	}
 	return Result{}
 }
 
-// proofCounts applies [teardown.trustsProof] to a call in any state. A proof from before the call's start belongs to an earlier call
-// with the same ID (RULES.md, rule 4).
-func (s *State) proofCounts(id core.CallID, epoch core.Epoch, at core.Time) bool {
-	if c := s.live.Get(id); c != nil {
-		return at >= c.Started && (c.Unsettled == nil || c.teardown().trustsProof(epoch, at))
-	}
-	t := s.ended.Get(id)
-	if t == nil || t.Final == nil {
+// proofCounts applies [teardown.trustsProof] to a call that awaits a proof, in any state.
+func (s *State) proofCounts(b *AcknowledgeAnswer, at core.Time) bool {
+	var end teardown
+	switch c, t := s.live.Get(b.Call), s.ended.Get(b.Call); {
+	case c != nil && c.Unsettled == nil:
+		return true
+	case c != nil:
+		end = c.teardown()
+	case t.Final == nil:
 		return false
+	default:
+		end = t.teardown(t.Final.Unpack())
 	}
-	final := t.Final.Unpack()
-	return at >= final.Started && t.teardown(final).trustsProof(epoch, at)
+	return end.trustsProof(b.Epoch, at) && (!b.AfterDecision || b.Epoch != end.epoch)
 }
 
 // answerOutcome is what the end of a call shows about its 200.

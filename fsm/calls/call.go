@@ -128,7 +128,7 @@ type Call struct {
 	Resellers      []billing.Share
 	Recording      Recording
 	Rating         Rating         // data for pricing the call again; kept only until the answer
-	LateLegs       []core.CallID  // the late answers that were booked while the call was live; see endLeg
+	LateLegs       []core.CallID  // the late answers that have been booked; see endLeg
 	Forwarders     []string       // the phones that have forwarded the call, in order; the last one pays
 	Forwarded      core.CallID    // the call that was forwarded to start this call
 	Target         uint8          // the index of this call among the candidates of Forwarded

@@ -63,6 +63,24 @@ func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 	return r != nil && t.teardown(r).timely(by, at)
 }
 
+// startSlack is how long before its call's start a fact may be dated. The transit of StartCall makes the start too late, by a
+// few seconds at most. An ID is used again only after its tombstone has expired, so the facts of an earlier call are older.
+const startSlack = core.TombstoneLifetime / 4
+
+// predatesCall reports whether the fact in a command belongs to an earlier call with the same ID (RULES.md, rule 4).
+func (s *State) predatesCall(cmd *core.Command, id core.CallID) bool {
+	var started core.Time
+	switch c, t := s.live.Get(id), s.ended.Get(id); {
+	case c != nil:
+		started = c.Started
+	case t != nil && t.Final != nil:
+		started = t.Final.Unpack().Started
+	case t != nil && t.Last != nil:
+		started = t.Last.Call().Started
+	}
+	return s.env.EventTime(cmd, 0).Add(startSlack) < started
+}
+
 // teardown describes how the switch has released the legs of a call. It decides which late reports count.
 type teardown struct {
 	at    core.Time
@@ -87,14 +105,21 @@ func (r teardown) timely(by core.Party, at core.Time) bool {
 // waivedForGood reports whether the payers of a call with the CDR r pay nothing, whatever is reported later.
 func (t *tombstone) waivedForGood(r *CDR) bool { return r.Duration == 0 && !t.Estimate.isSet() }
 
+// repeatSlack is by how much two copies of one report may differ in their time, because a command's age omits its transit.
+const repeatSlack = 100 * time.Millisecond
+
 // correctedEnd returns the end time that a late BYE at the given time establishes, and reports whether the CDR r changes.
 func (s *State) correctedEnd(t *tombstone, r *CDR, b *EndCall, at core.Time) (end core.Time, changes bool) {
 	end = min(at, t.At) // the switch released the legs at t.At
+	var slack time.Duration
+	if b.By == r.EndedBy && b.Reason == r.Reason {
+		slack = repeatSlack
+	}
 	if !t.waivedForGood(r) && (t.Estimate.Missed == 0 || r.Reason == core.EndReaped) {
-		return end, at < r.Ended || s.AwaitsBye(b.Call, b.By, at)
+		return end, at.Add(slack) < r.Ended || s.AwaitsBye(b.Call, b.By, at)
 	}
 	// The call's end is known, although the whole call has been waived. Only an earlier end changes the CDR.
-	return end, end < r.Answered.Add(r.CarrierTime()) && r.CarrierTime() > shortestConnection
+	return end, end.Add(slack) < r.Answered.Add(r.CarrierTime()) && r.CarrierTime() > shortestConnection
 }
 
 // correctEnd amends the CDR of an ended call if a late BYE at the given time establishes another end.
@@ -112,7 +137,9 @@ func (s *State) correctEnd(tx *core.Tx, b *EndCall, at core.Time) {
 		r.Detail = b.Detail
 	}
 	if e.Missed != 0 {
-		e.Missed, r.Estimated = at, true
+		if r.Estimated = true; at < e.Missed || was.Reason == core.EndReaped { // only an estimated end can move to a later time
+			e.Missed = at
+		}
 	}
 	if e.Missed != 0 || t.waivedForGood(was) { // only the carrier's cost changes
 		r.Ended, r.Duration, r.Unsold, r.Waivers = r.Answered, 0, r.Duration, was.Waivers

@@ -24,9 +24,7 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	if c.Candidate = b.Candidate; int(c.Candidate) >= len(c.Candidates) || c.candidate().Carrier == "" || c.carrierSide() != core.ByCallee {
 		return Result{} // the leg costs nothing
 	}
-	if live := s.live.Edit(b.Call); live != nil { // the call may outlast the tombstone of the leg
-		live.LateLegs = append(slices.Clip(live.LateLegs), id)
-	}
+	s.addLateLeg(b.Call, id)
 	k := c.candidate()
 	a.Gateway, a.Caller, a.Callee = k.Gateway, k.Caller, k.Callee
 	e := ending{
@@ -55,6 +53,19 @@ func (s *State) endLeg(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	s.write(tx, &r)
 	s.addTombstone(id, tombstone{At: s.env.Now, CDR: r.Seq, Fee: r.Fee, Branch: s.ledger.TenantOf(c.Account).Branch})
 	return Result{CDR: r.Seq, Fee: r.Fee}
+}
+
+// addLateLeg records a booked late answer in its live or ended call, because the call may outlast the tombstone of the leg.
+func (s *State) addLateLeg(call, leg core.CallID) {
+	if c := s.live.Edit(call); c != nil {
+		c.LateLegs = append(slices.Clip(c.LateLegs), leg)
+		return
+	}
+	t := s.ended.Edit(call)
+	o, c := *t.Last, t.Last.call.Unpack()
+	c.LateLegs = append(c.LateLegs, leg)
+	o.call = core.Pack(s.env.Hasher.Codec, c)
+	t.Last = &o
 }
 
 // lateAnswerID returns the call ID in the CDR of a late answer to the leg with the given SIP Call-ID.

@@ -192,8 +192,15 @@ func (c *Call) drop() {
 func (c *Call) suspend(now time.Time) []action {
 	c.actions = nil
 	c.setup.noteProof(now)
-	c.setup.storeProof()
+	c.storeReports()
 	return c.actions
+}
+
+// storeReports puts the uncommitted facts about a call into the outbox. It must run whenever this node gives up a call that
+// has not ended.
+func (c *Call) storeReports() {
+	c.teardown.keepBye()
+	c.setup.storeProof()
 }
 
 // params returns the current system parameters.

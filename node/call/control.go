@@ -199,13 +199,16 @@ func New(cfg Config) (*Control, error) {
 // Run serves calls until ctx is done and its goroutines have stopped. It does not end the calls: their records stay in
 // the cluster.
 func (c *Control) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
+	var shards sync.WaitGroup
 	for _, s := range c.shards {
-		wg.Go(func() { s.run(ctx) })
+		shards.Go(func() { s.run(ctx) })
 	}
-	wg.Go(func() { c.writer.run(ctx) })
-	wg.Wait()
-	c.writer.close() // a shard may have closed after the writer stopped
+	writing, stop := context.WithCancel(context.WithoutCancel(ctx)) // a shard makes its last reports when it closes
+	go func() {
+		shards.Wait()
+		stop()
+	}()
+	c.writer.run(writing)
 	return nil
 }
 

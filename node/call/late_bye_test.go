@@ -90,17 +90,16 @@ func TestByeBeforeLosingTheCall(t *testing.T) {
 		before        func(*world)
 		moveAfter     time.Duration
 		leaderReturns bool
-		stored        int
 	}{
-		{name: "the command times out", stored: 1},
+		{name: "the command times out"},
 		{name: "the command commits", leaderReturns: true},
 		{name: "the command is queued", before: func(w *world) {
 			w.caller.asks(sip.INVITE, w.caller.sdp+"a=sendonly\r\n")
 			settle()
 			w.one.says(200, true)
-		}, leaderReturns: true, stored: 1},
-		{name: "the command is already stored", moveAfter: 5 * time.Second, stored: 1},
-		{name: "the disk has failed", before: func(w *world) { w.ledger.failDisk(errDisk) }, moveAfter: 4500 * time.Millisecond, stored: 1},
+		}, leaderReturns: true},
+		{name: "the command is already stored", moveAfter: 5 * time.Second},
+		{name: "the disk has failed", before: func(w *world) { w.ledger.failDisk(errDisk) }, moveAfter: 4500 * time.Millisecond},
 	} {
 		bubble(t, c.name, "10", func(t *testing.T, w *world) {
 			w.connect()
@@ -117,8 +116,8 @@ func TestByeBeforeLosingTheCall(t *testing.T) {
 			settle()
 			w.ledger.setDeaf(!c.leaderReturns)
 			pause(time.Minute)
-			if len(w.ledger.box) != c.stored {
-				t.Errorf("%d commands in the outbox, want %d", len(w.ledger.box), c.stored)
+			if len(w.ledger.box) != 1 {
+				t.Errorf("%d commands in the outbox, want 1", len(w.ledger.box))
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package call
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,6 +35,8 @@ type books struct {
 	applied   func(fsm.Applied)
 	forgotten int // commands before this index were lost when their node died
 	submitted int
+	killed    atomic.Bool     // set while a node is being killed, so that it proposes nothing more
+	blind     atomic.Bool     // commands are committed but time out, as on a node that applies no entries
 	dead      func() bool     // reports whether the proposing node has died; may be nil
 	committed func(core.Kind) // called with each proposed command; may be nil
 }
@@ -98,6 +101,10 @@ func (l *books) must(t testing.TB, body core.Body) fsm.Result {
 // Submit commits a command after a millisecond. Without a leader, the command waits until there is a leader or until it
 // times out.
 func (l *books) Submit(cmd Command, done func(fsm.Result, error)) {
+	if l.killed.Load() {
+		done(fsm.Result{}, cluster.ErrTimeout)
+		return
+	}
 	incarnation := l.incarnation()
 	l.mu.Lock()
 	l.submitted++
@@ -137,6 +144,10 @@ func (l *books) commit(incarnation uint64, number int, cmd Command, done func(fs
 	r := l.applyOf(incarnation, cmd.Body, cmd.Since)
 	if l.committed != nil {
 		l.committed(cmd.Body.Kind())
+	}
+	if l.blind.Load() {
+		time.AfterFunc(time.Until(cmd.Until), func() { done(fsm.Result{}, cluster.ErrTimeout) })
+		return
 	}
 	done(r, nil)
 }

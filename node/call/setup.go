@@ -59,9 +59,10 @@ type setup struct {
 	calleeLeft time.Time      // when the callee sent such a BYE, which may have followed the caller's
 	earlyEnd   core.EndReason // why we decided to end the call while AnswerCall was being committed
 
-	proven        time.Time // when this node first had the proof that the caller has received the 200
-	proofProposed bool      // see proposeProof
-	proofStored   bool      // see storeProof
+	proven             time.Time // when this node first had the proof that the caller has received the 200
+	proofAfterDecision bool      // see [calls.AcknowledgeAnswer].AfterDecision
+	proofProposed      bool      // see proposeProof
+	proofStored        bool      // see storeProof
 
 	startBy  deadline // timeout for committing StartCall
 	answerBy deadline // timeout for committing AnswerCall and sending the 200

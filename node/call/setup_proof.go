@@ -35,7 +35,7 @@ func (s *setup) noteProof(now time.Time) {
 	if s.phase != talking && !s.teardown.deciding() || !s.proven.IsZero() || !s.answerReceived() {
 		return
 	}
-	s.proven = now
+	s.proven, s.proofAfterDecision = now, s.teardown.deciding()
 	if adopted := s.liveness.probe.since; !adopted.IsZero() && s.media.session != nil {
 		if first := s.media.session.Stats().From[media.A].First; !first.IsZero() { // media causes no event, so it is noticed late
 			s.proven = later(first, adopted)
@@ -75,5 +75,5 @@ func (s *setup) storeProof() {
 }
 
 func (s *setup) proof() store {
-	return store{body: &calls.AcknowledgeAnswer{Call: s.id, Epoch: s.epoch}, since: s.proven}
+	return store{body: &calls.AcknowledgeAnswer{Call: s.id, Epoch: s.epoch, AfterDecision: s.proofAfterDecision}, since: s.proven}
 }

@@ -235,6 +235,10 @@ func TestACKDuringAHangUp(t *testing.T) {
 		"shutdown":             {func(w *world, _ core.CallID) { w.moveUnnoticed(); w.node.shutDown() }, true},
 		"new owner ends first": {func(w *world, _ core.CallID) { w.moveUnnoticed(); pause(time.Second); w.endByOperator() }, true},
 		"decision is accepted": {func(*world, core.CallID) {}, false},
+		"decision's result is lost": {func(w *world, _ core.CallID) {
+			w.ledger.blind.Store(true)
+			time.AfterFunc(time.Second, func() { w.ledger.blind.Store(false) })
+		}, false},
 	} {
 		for _, moved := range []bool{false, true} {
 			if !moved && !tc.charged {
@@ -256,7 +260,7 @@ func TestACKDuringAHangUp(t *testing.T) {
 				pause(5 * time.Second)
 				tc.then(w, id)
 				w.ledger.setDeaf(false)
-				pause(5 * time.Second)
+				pause(8 * time.Second)
 				if len(w.ledger.live()) > 0 {
 					w.endByOperator()
 				}

@@ -185,7 +185,6 @@ func (s *shard) deliver(it item) {
 	}
 	e := s.calls[it.id]
 	if it.call != nil && (e == nil || e.call != it.call) {
-		s.reportDroppedBye(it.call, it.ev)
 		return
 	}
 	if ev, ok := it.ev.(request); ok && !ev.confirmed && (e == nil || e.call.phase == over) {

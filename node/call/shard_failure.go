@@ -47,7 +47,7 @@ func (c *Call) abort(execute func(*Call, action)) {
 			execute(c, a)
 		}
 	}()
-	c.setup.storeProof()
+	c.storeReports()
 	if c.setup.tx != nil && !c.setup.final {
 		c.listener.control.rejectLater(c.id, respond{c.setup.tx, verdict.Response(&c.setup.invite, 500, 41, 0)})
 	}

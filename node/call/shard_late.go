@@ -73,10 +73,3 @@ func (s *shard) reportLateAnswer(a lateAnswer) {
 	}
 	s.control.writer.put(store{body: end, since: time.Now()}, nil)
 }
-
-// reportDroppedBye handles an event for a call that has been dropped; see [teardown.keepBye].
-func (s *shard) reportDroppedBye(call *Call, ev event) {
-	if ev, ok := ev.(committed); ok && ev.err != nil && call.teardown.unconfirmed != nil {
-		s.execute(call, *call.teardown.unconfirmed)
-	}
-}

@@ -42,7 +42,7 @@ var unsaved = map[string]string{
 		legs seen heard asked lost routed immovable
 		legs.Leg answered retries
 		liveness watched probe interruption reports checkAt probeAt doubted doubtAt
-		setup proofProposed proofStored proven received
+		setup proofAfterDecision proofProposed proofStored proven received
 		steering.orders refers notified`,
 	"is used only until the answer": `
 		announcer refusal
@@ -64,7 +64,7 @@ var unsaved = map[string]string{
 		offers answerBy inherited pending saveAt
 		steering.orders left referring success timedOutAt
 		steering.orders.menu hashAt input keys retryAt
-		teardown byeAt byeHeard canceled deferred detail end endBy endSince extended forgetAt outboxed unconfirmed waiting`,
+		teardown byeAt byeHeard canceled deferred detail end endBy endSince extended forgetAt outboxed waiting`,
 	"is derived from the last SDP or from the record when it is needed": `
 		announcer dueAt
 		carry Private Stored

@@ -25,16 +25,15 @@ const endRetry = time.Second
 // teardown ends a call: it commits EndCall, then releases the legs and waits for late messages.
 type teardown struct {
 	*Call
-	end         *calls.EndCall
-	endSince    time.Time
-	waiting     []respond // responses that are sent once the end is committed
-	outboxed    bool
-	unconfirmed *store       // the EndCall that was in progress when the call was dropped; stored if it fails
-	extended    bool         // the call stays for calls.ByeWait instead of lingerTime
-	canceled    bool         // the caller has sent a CANCEL, perhaps too late
-	byeHeard    bool         // a party has hung up, so our BYE may be sent even without a lease
-	deferred    *deferredBye // the callee's BYE, deferred until the caller is verified
-	detail      string       // why the call ends, for the CDR
+	end      *calls.EndCall
+	endSince time.Time
+	waiting  []respond // responses that are sent once the end is committed
+	outboxed bool
+	extended bool         // the call stays for calls.ByeWait instead of lingerTime
+	canceled bool         // the caller has sent a CANCEL, perhaps too late
+	byeHeard bool         // a party has hung up, so our BYE may be sent even without a lease
+	deferred *deferredBye // the callee's BYE, deferred until the caller is verified
+	detail   string       // why the call ends, for the CDR
 
 	endBy    deadline // timeout for committing EndCall
 	byeAt    deadline // when an undelivered BYE to a phone is retried
@@ -171,8 +170,6 @@ func (td *teardown) ended(now time.Time, body *calls.EndCall, ev committed) {
 		// Another node owns the call now. We have sent no BYE or final response yet, so we can just forget the call.
 		td.drop()
 		return
-	case ev.result.Code == core.OK && td.deciding():
-		td.setup.proven = time.Time{} // the decision carries any proof that came before it
 	}
 	td.endBy.stop()
 	td.settled(now)
@@ -209,17 +206,11 @@ func (td *teardown) endLate(now time.Time) {
 	}
 }
 
-// keepBye ensures that a party's hang-up is still reported after the call has been dropped. The new owner sees only a
-// later retransmission, and would charge the call until then (RULES.md, rule 1).
+// keepBye ensures that a party's hang-up is still reported after this node has given up the call. The new owner sees
+// only a later retransmission, and would charge the call until then (RULES.md, rule 1).
 func (td *teardown) keepBye() {
-	if td.phase != ending || td.end.How != calls.EndFact || !td.setup.connected || td.outboxed {
-		return
-	}
-	report := store{body: td.end, since: td.endSince}
-	if cmd := td.journal.inflight; cmd != nil && cmd.Body == td.end {
-		td.unconfirmed = &report
-	} else {
-		td.do(report)
+	if td.phase == ending && td.end.How == calls.EndFact && td.setup.connected && !td.outboxed {
+		td.do(store{body: td.end, since: td.endSince})
 	}
 }
 

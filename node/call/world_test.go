@@ -138,6 +138,8 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 	})
 	w.node = &node{control: control, relay: relay, h323: adapter, shutDown: shutDown, stop: func() {
 		defer w.ledger.failDisk(w.ledger.failDisk(errDisk))
+		defer w.ledger.killed.Store(false)
+		w.ledger.killed.Store(true)
 		shutDown()
 	}}
 }

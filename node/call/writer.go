@@ -2,6 +2,7 @@ package call
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,95 +13,103 @@ import (
 )
 
 const (
-	// maxUnstored is the number of reports that can wait in memory while the outbox rejects them. A report that a call waits
-	// for is always kept, because each call has only one.
+	// maxUnstored is the number of reports that can wait in memory. A report that a call waits for is always kept, because each
+	// call has only one.
 	maxUnstored = 100_000
-	// The pause between two attempts to store a report is a quarter of the report's age, within these limits. A node with a full
-	// disk learns no results, so it may commit the report again with each attempt.
+	// The pause between two proposals of a report is a quarter of the report's age, within these limits. A node with a full
+	// disk learns no results, so it may commit the report again with each proposal.
 	minStorePause = time.Second
 	maxStorePause = time.Minute
+	// maxRetried is the number of reports that are proposed per minStorePause. It leaves room in the proposer's queue for the
+	// commands of live calls.
+	maxRetried = 1024
+	// maxFailedWrites is the number of failures after which a pass over the reports stops, because the disk rejects them all.
+	maxFailedWrites = 8
 )
 
-// writer is the goroutine that writes to the outbox, so that no shard blocks on the disk. If a write fails, the writer keeps
-// the report, and tries both the log and the outbox until one of them has accepted it (RULES.md, rule 7).
-//
-// Its queue is bounded, because each call on the node adds at most one EndCall for itself and one for each leg that answers
-// late. Corrections are limited to the calls whose end is an estimate, and to one proof for each unacknowledged call.
+// writer makes reports about calls durable, so that no shard blocks on the disk. It writes each report to the outbox. If the write
+// fails or hangs, the writer also proposes the report, until the outbox or the log has accepted it (RULES.md, rule 7).
 type writer struct {
 	control *Control
-	wake    chan struct{} // capacity 1; signals a new or a committed report
+	wake    chan struct{} // capacity 1; signals a new report
 
-	mu    sync.Mutex // guards queue
-	queue []*write
-
-	unstored []*write // only the writer's goroutine uses this field
+	mu      sync.Mutex // guards waiting
+	waiting []*write
 }
 
 type write struct {
 	store
 	done      func()
-	retryAt   time.Time
-	committed atomic.Bool
+	proposeAt time.Time
+	durable   atomic.Bool
 }
 
 func newWriter(c *Control) *writer { return &writer{control: c, wake: make(chan struct{}, 1)} }
 
-// put queues a report for the outbox. It calls done, which may be nil, once the report is on the disk or committed.
+// put queues a report. It calls done, which may be nil, once the report is on the disk or committed.
 func (w *writer) put(s store, done func()) {
 	w.mu.Lock()
-	w.queue = append(w.queue, &write{store: s, done: done})
-	w.mu.Unlock()
-	w.signal()
-}
-
-func (w *writer) signal() {
+	defer w.mu.Unlock()
+	if done == nil && len(w.waiting) >= maxUnstored {
+		w.control.stats.add(ReportsLost)
+		return
+	}
+	w.waiting = append(w.waiting, &write{store: s, done: done, proposeAt: time.Now().Add(minStorePause)})
 	select {
 	case w.wake <- struct{}{}:
 	default:
 	}
 }
 
-// run writes reports to the outbox until ctx is done. The caller must then call [writer.close].
+// run stores reports until ctx is done, and then tries the outbox and the log a last time. No report may be put after ctx is done.
 func (w *writer) run(ctx context.Context) {
-	var retry <-chan time.Time
-	for {
-		select {
-		case <-w.wake:
-		case <-retry:
-		case <-ctx.Done():
-			return
-		}
-		now := time.Now()
-		for _, q := range w.flush(func(q *write) bool { return !q.retryAt.After(now) }) {
-			if ctx.Err() == nil {
-				w.propose(q, now)
-			}
-		}
-		if retry = nil; len(w.unstored) > 0 {
-			retry = time.After(minStorePause)
-		}
+	written := make(chan struct{})
+	go func() { // the disk may hang, and must not hold up the proposals
+		defer close(written)
+		write := contain.Func(w.control.log, "outbox", w.write)
+		w.repeat(ctx, w.wake, write)
+		write()
+	}()
+	w.repeat(ctx, nil, func() { w.propose(w.due(), func() {}) })
+	select {
+	case <-written:
+	case <-time.After(minStorePause):
+	}
+	w.proposeRemaining()
+	<-written
+	if lost := len(w.remaining()); lost > 0 {
+		w.control.log.Error("reports about calls may be lost, because neither the outbox nor the log has accepted them", "count", lost)
 	}
 }
 
-// close makes a last attempt to store the remaining reports.
-func (w *writer) close() { w.flush(func(*write) bool { return true }) }
-
-// flush writes the reports that are due, and returns those that the outbox has rejected and the writer keeps.
-func (w *writer) flush(due func(*write) bool) (rejected []*write) {
-	c := w.control
-	w.mu.Lock()
-	all := append(w.unstored, w.queue...)
-	w.queue = nil
-	w.mu.Unlock()
-	w.unstored = nil
-	var failure error
-	for _, q := range all {
-		if q.committed.Load() {
-			q.finish()
-			continue
+// repeat calls attempt after each minStorePause and after each signal on wake, until ctx is done.
+func (w *writer) repeat(ctx context.Context, wake <-chan struct{}, attempt func()) {
+	tick := time.NewTicker(minStorePause)
+	defer tick.Stop()
+	for {
+		select {
+		case <-wake:
+		case <-tick.C:
+		case <-ctx.Done():
+			return
 		}
-		if !due(q) {
-			w.unstored = append(w.unstored, q)
+		attempt()
+	}
+}
+
+// remaining forgets the reports that have become durable, and returns the others.
+func (w *writer) remaining() []*write {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.waiting = slices.DeleteFunc(w.waiting, func(q *write) bool { return q.durable.Load() })
+	return slices.Clone(w.waiting)
+}
+
+// write writes the remaining reports to the outbox, oldest first.
+func (w *writer) write() {
+	c, failures := w.control, 0
+	for _, q := range w.remaining() {
+		if q.durable.Load() { // committed during a slow write
 			continue
 		}
 		err := contain.Try(c.log, "outbox", func() error { return c.cfg.Outbox.Put(q.body, q.since) })
@@ -108,33 +117,55 @@ func (w *writer) flush(due func(*write) bool) (rejected []*write) {
 			q.finish()
 			continue
 		}
-		if failure = err; q.done == nil && len(w.unstored) >= maxUnstored {
-			c.stats.add(ReportsLost)
-			continue
+		if failures++; failures == 1 {
+			c.log.Error("the outbox cannot be written, so reports about calls wait in memory", "err", err)
+		} else if failures == maxFailedWrites {
+			return
 		}
-		w.unstored, rejected = append(w.unstored, q), append(rejected, q)
 	}
-	if failure != nil {
-		c.log.Error("the outbox cannot be written, so reports about calls wait in memory", "count", len(w.unstored), "err", failure)
-	}
-	return rejected
 }
 
-// propose offers a report to the log, and sets the time of the next attempt.
-func (w *writer) propose(q *write, now time.Time) {
-	pause := min(max(now.Sub(q.since)/4, minStorePause), maxStorePause)
-	q.retryAt = now.Add(pause)
-	cmd := Command{Priority: cluster.PriorityUrgent, Body: q.body, Since: q.since, Until: now.Add(min(pause, w.control.cfg.CommitWait))}
-	w.control.submit(cmd, func(_ fsm.Result, err error) {
-		if err == nil {
-			q.committed.Store(true)
-			w.signal()
+// due returns the reports to propose now, and sets the time of their next proposal.
+func (w *writer) due() (due []*write) {
+	now := time.Now()
+	for _, q := range w.remaining() {
+		if len(due) < maxRetried && !q.proposeAt.After(now) {
+			q.proposeAt = now.Add(min(max(now.Sub(q.since)/4, minStorePause), maxStorePause))
+			due = append(due, q)
 		}
-	})
+	}
+	return due
+}
+
+// propose offers reports to the log, and calls answered after each result or failure.
+func (w *writer) propose(reports []*write, answered func()) {
+	until := time.Now().Add(w.control.cfg.CommitWait)
+	for _, q := range reports {
+		w.control.submit(Command{Priority: cluster.PriorityUrgent, Body: q.body, Since: q.since, Until: until}, func(_ fsm.Result, err error) {
+			if err == nil {
+				q.finish()
+			}
+			answered()
+		})
+	}
+}
+
+// proposeRemaining offers the remaining reports to the log, and waits for the results for at most minStorePause.
+func (w *writer) proposeRemaining() {
+	reports, timeout := w.remaining(), time.After(minStorePause)
+	answers := make(chan struct{}, len(reports))
+	w.propose(reports, func() { answers <- struct{}{} })
+	for range reports {
+		select {
+		case <-answers:
+		case <-timeout:
+			return
+		}
+	}
 }
 
 func (q *write) finish() {
-	if q.done != nil {
+	if !q.durable.Swap(true) && q.done != nil {
 		q.done()
 	}
 }

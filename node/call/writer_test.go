@@ -1,11 +1,15 @@
 package call
 
 import (
+	"log/slog"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 )
 
 // outboxReport is one way in which a node comes to know something that changes a call's charge.
@@ -22,9 +26,10 @@ func outboxReports() map[string]outboxReport {
 	return map[string]outboxReport{
 		"BYE": {talk, func(w *world) { w.caller.sendBye() }, endsAtTheBye},
 		"BYE of a call that moves": {talk, func(w *world) {
+			id := w.ledger.live()[0].ID
 			w.caller.sendBye()
 			settle()
-			w.node.control.Moved(w.ledger.live()[0].ID)
+			w.node.control.Moved(id)
 		}, endsAtTheBye},
 		"BYE after an estimated end": {func(w *world) {
 			w.connect()
@@ -64,6 +69,10 @@ func TestReportsSurviveAFailedDisk(t *testing.T) {
 			"disk returns":             func(w *world) { w.ledger.failDisk(nil); pause(10 * time.Second) },
 			"leader returns":           func(w *world) { w.ledger.setDeaf(false); pause(10 * time.Second) },
 			"disk returns at shutdown": func(w *world) { w.ledger.failDisk(nil); w.node.shutDown() },
+			"leader returns at shutdown": func(w *world) {
+				w.ledger.forget()
+				w.node.shutDown()
+			},
 		} {
 			bubble(t, kind+", "+name, "10", func(t *testing.T, w *world) {
 				r.prepare(w)
@@ -82,6 +91,106 @@ func TestReportsSurviveAFailedDisk(t *testing.T) {
 			})
 		}
 	}
+}
+
+// hangingOutbox blocks each write while it has a channel, until that channel is closed.
+type hangingOutbox struct {
+	Outbox
+	release atomic.Pointer[chan struct{}]
+}
+
+func (h *hangingOutbox) install(c *Config) { h.Outbox, c.Outbox = c.Outbox, h }
+
+func (h *hangingOutbox) Put(body core.Body, since time.Time) error {
+	if release := h.release.Load(); release != nil {
+		<-*release
+	}
+	return h.Outbox.Put(body, since)
+}
+
+// A write that hangs must keep neither its own report nor a later one from the log.
+func TestReportsSurviveAHungDisk(t *testing.T) {
+	for kind, r := range outboxReports() {
+		box := &hangingOutbox{}
+		bubble(t, kind, "10", func(t *testing.T, w *world) {
+			r.prepare(w)
+			box.install(&w.node.control.cfg) // the node may have restarted
+			release := make(chan struct{})
+			defer close(release)
+			box.release.Store(&release)
+			w.node.control.writer.put(store{body: &calls.AcknowledgeAnswer{}, since: time.Now()}, nil)
+			w.ledger.setDeaf(true)
+			r.cause(w)
+			pause(10 * time.Second)
+			w.ledger.setDeaf(false)
+			pause(10 * time.Second)
+			if cdr := w.ledger.lastCDR(t); !r.applied(cdr) {
+				t.Errorf("the report is lost; last CDR: %+v", cdr)
+			}
+		})
+	}
+}
+
+// A BYE whose commit is pending reaches the outbox, however the node gives up the call.
+func TestPendingByeIsStored(t *testing.T) {
+	for name, giveUp := range map[string]func(*world){
+		"move":                func(w *world) { w.node.control.Moved(w.ledger.live()[0].ID) },
+		"shutdown":            func(w *world) { w.node.shutDown() },
+		"move, then shutdown": func(w *world) { w.node.control.Moved(w.ledger.live()[0].ID); settle(); w.node.shutDown() },
+		"panic":               func(w *world) { _, _ = w.node.control.gather(w.t.Context(), func(*Call) { panic("planted") }) },
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.connect()
+			w.beat()
+			pause(10 * time.Second)
+			w.ledger.setDeaf(true)
+			w.caller.sendBye()
+			pause(time.Second)
+			giveUp(w)
+			settle()
+			w.ledger.forget()
+			w.drainBox()
+			if cdr := w.ledger.lastCDR(t); cdr.Duration.Round(time.Second) != 10*time.Second {
+				t.Errorf("the call is charged for %v, want 10s", cdr.Duration)
+			}
+		}, func(c *Config) { c.Logger = contain.Logger(slog.New(slog.DiscardHandler), func(*contain.Panic) {}) })
+	}
+}
+
+// A node with a full disk learns no results, so it commits its reports again and again.
+func TestRepeatedReportsWriteNoCDRs(t *testing.T) {
+	for kind, r := range outboxReports() {
+		bubble(t, kind, "10", func(t *testing.T, w *world) {
+			r.prepare(w)
+			w.ledger.blind.Store(true)
+			w.ledger.failDisk(errDisk)
+			r.cause(w)
+			pause(10 * time.Second)
+			first := w.ledger.lastCDR(t)
+			pause(20 * time.Minute)
+			if last := w.ledger.lastCDR(t); !r.applied(first) || last.Seq != first.Seq {
+				t.Errorf("the CDRs after the first and the last commit differ, or lack the report:\n%+v\n%+v", first, last)
+			}
+		})
+	}
+}
+
+func TestRetriesLeaveRoomForLiveCalls(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		w.ledger.failDisk(errDisk)
+		for range 3 * maxRetried {
+			w.node.control.writer.put(store{body: &calls.AcknowledgeAnswer{}, since: time.Now()}, nil)
+		}
+		for before, i := 0, 0; i < 5; i++ {
+			pause(minStorePause)
+			settle()
+			committed := 3*maxRetried - len(w.node.control.writer.remaining())
+			if committed-before > maxRetried || i == 4 && committed != 3*maxRetried {
+				t.Fatalf("%d reports are committed after %d s, and %d a second earlier", committed, i+1, before)
+			}
+			before = committed
+		}
+	})
 }
 
 // The peer's BYE is confirmed only when its report is durable.
@@ -114,9 +223,9 @@ func TestUnstoredReportsAreLimited(t *testing.T) {
 			writer.put(store{body: &calls.AcknowledgeAnswer{}}, nil)
 		}
 		writer.put(store{body: &calls.EndCall{}}, func() { awaited = true })
-		writer.close()
+		writer.write()
 		w.ledger.failDisk(nil)
-		writer.close()
+		writer.write()
 		if lost := w.node.control.Stats().Get(ReportsLost); lost != 3 || len(w.ledger.box) != maxUnstored+1 || !awaited {
 			t.Errorf("%d reports are lost and %d stored; the awaited one is stored: %t", lost, len(w.ledger.box), awaited)
 		}
