@@ -30,9 +30,11 @@ var answerReports = map[string]calls.EndCall{
 
 // playAnswers runs steps that are separated by commas. A step is a command of the story language, "fail" for a failover, or a verb
 // and the name of a call. Some verbs take more arguments: "dial new old 1" forwards the call "old" to its second target,
-// "answer old 1" takes that target's answer, and "bye old 3s" reports a BYE that is 3 s old.
+// "answer old 1" takes that target's answer, and "bye old 3s" reports a BYE that is 3 s old. The prefix "skipped" makes
+// the state machine skip the command, as after a panic.
 func (x *cell) playAnswers(steps string) {
 	for step := range strings.SplitSeq(steps, ", ") {
+		step, skipped := strings.CutPrefix(step, "skipped ")
 		f := append(strings.Fields(step), "", "", "")
 		id := call(f[1])
 		c, _ := x.state.Calls.Call(id)
@@ -75,6 +77,11 @@ func (x *cell) playAnswers(steps string) {
 			}
 			end.Call, end.Epoch, cmd.Body = id, c.Epoch, &end
 			cmd.Age, _ = time.ParseDuration(f[2])
+		}
+		if skipped {
+			x.index++
+			x.state.Apply(x.index, fsm.Entry{At: x.now, Commands: []core.Command{cmd}, Skip: []string{"1"}})
+			continue
 		}
 		x.apply(cmd)
 	}

@@ -17,6 +17,7 @@ func TestRepeatedReports(t *testing.T) {
 	)
 	for name, tc := range map[string]struct{ before, copies string }{
 		"BYE":                               {talk + ", hangup a", "+1s, hangup a 1001ms, hangup a 1099ms"},
+		"skipped BYE during a later call":   {talk, "skipped hangup a 70s"},
 		"BYE of a waived call":              {waived + ", bye a", "+1s, bye a 1001ms"},
 		"late answer while a phone is away": {talk + ", bye a, late-200 a", minute + ", late-200 a 70s, " + minute + ", late-200 a 140s"},
 		"BYE during a later call":           {talk, "hangup a 70s"},
@@ -35,7 +36,7 @@ func TestRepeatedReports(t *testing.T) {
 				t.Fatal("no call has started")
 			}
 			x.playAnswers(tc.copies)
-			if len(x.cdrs) != written || x.state.Ledger.FindAccount(x.payer).Live != live {
+			if len(x.cdrs) != written || x.state.Ledger.FindAccount(x.payer).Live != live || len(x.state.Calls.UnsettledCalls()) > 0 {
 				t.Errorf("the copies have ended the call, or have written CDRs: %+v", x.cdrs[written:])
 			}
 		})

@@ -102,7 +102,7 @@ func ReportsFact(body core.Body) bool {
 // the call may report an event such as a BYE from a peer. A decision by the switch to hang up is accepted only with the
 // current ownership epoch of the call (RULES.md, rule 1).
 func (s *State) EndCall(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
-	if ReportsFact(b) && s.predatesCall(cmd, b.Call) {
+	if s.predatesCall(cmd, b.Call) {
 		return Result{Code: core.UnknownCall}
 	}
 	if b.How == EndLeg {

@@ -67,8 +67,11 @@ func (s *State) AwaitsBye(id core.CallID, by core.Party, at core.Time) bool {
 // few seconds at most. An ID is used again only after its tombstone has expired, so the facts of an earlier call are older.
 const startSlack = core.TombstoneLifetime / 4
 
-// predatesCall reports whether the fact in a command belongs to an earlier call with the same ID (RULES.md, rule 4).
+// predatesCall reports whether a command reports a fact about an earlier call with the same ID (RULES.md, rule 4).
 func (s *State) predatesCall(cmd *core.Command, id core.CallID) bool {
+	if !ReportsFact(cmd.Body) {
+		return false
+	}
 	var started core.Time
 	switch c, t := s.live.Get(id), s.ended.Get(id); {
 	case c != nil:

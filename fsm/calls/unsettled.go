@@ -43,6 +43,9 @@ func wireUnsettled(c *wire.Codec, u **Unsettled) { wire.Optional(c, u, core.Wire
 // DeferSettlement ends a call for its parties, and leaves the charge and the CDR to [State.SettleDeferred].
 func (s *State) DeferSettlement(tx *core.Tx, cmd *core.Command, b *EndCall) Result {
 	c := s.live.Get(b.Call)
+	if c != nil && s.predatesCall(cmd, b.Call) {
+		return Result{Code: core.UnknownCall}
+	}
 	if c != nil && c.Unsettled != nil {
 		s.addLateReport(tx, cmd, b)
 	}

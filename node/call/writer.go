@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -41,6 +42,7 @@ type write struct {
 	store
 	done      func()
 	proposeAt time.Time
+	proposals int
 	durable   atomic.Bool
 }
 
@@ -125,14 +127,16 @@ func (w *writer) write() {
 	}
 }
 
-// due returns the reports to propose now, and sets the time of their next proposal.
-func (w *writer) due() (due []*write) {
+// due returns the reports to propose now, and sets the time of their next proposal. The reports with the fewest proposals go
+// first, because the others may be committed already.
+func (w *writer) due() []*write {
 	now := time.Now()
-	for _, q := range w.remaining() {
-		if len(due) < maxRetried && !q.proposeAt.After(now) {
-			q.proposeAt = now.Add(min(max(now.Sub(q.since)/4, minStorePause), maxStorePause))
-			due = append(due, q)
-		}
+	due := slices.DeleteFunc(w.remaining(), func(q *write) bool { return q.proposeAt.After(now) })
+	slices.SortStableFunc(due, func(a, b *write) int { return cmp.Compare(a.proposals, b.proposals) })
+	due = due[:min(len(due), maxRetried)]
+	for _, q := range due {
+		q.proposals++
+		q.proposeAt = now.Add(min(max(now.Sub(q.since)/4, minStorePause), maxStorePause))
 	}
 	return due
 }

@@ -193,6 +193,24 @@ func TestRetriesLeaveRoomForLiveCalls(t *testing.T) {
 	})
 }
 
+// A late answer must be committed within 32 s, so it cannot wait behind the copies of other reports.
+func TestNewReportsGoBeforeRetries(t *testing.T) {
+	bubble(t, "", "10", func(t *testing.T, w *world) {
+		r := outboxReports()["late answer"]
+		r.prepare(w)
+		w.ledger.blind.Store(true)
+		w.ledger.failDisk(errDisk)
+		for range 8 * maxRetried {
+			w.node.control.writer.put(store{body: &calls.AcknowledgeAnswer{}, since: time.Now()}, nil)
+		}
+		r.cause(w)
+		pause(12 * time.Second)
+		if cdr := w.ledger.lastCDR(t); !r.applied(cdr) {
+			t.Errorf("the late answer is not booked; last CDR: %+v", cdr)
+		}
+	})
+}
+
 // The peer's BYE is confirmed only when its report is durable.
 func TestByeWaitsForADiskOrALeader(t *testing.T) {
 	for name, repair := range map[string]func(*books){
