@@ -375,8 +375,11 @@ func (p *Purchase) empty() bool { return p.Balance.Funds == 0 && p.Balance.Reser
 
 // lapsePurchase handles the scheduled expiry of a purchase and reports whether anything changed.
 func (s *State) lapsePurchase(due core.Due[PurchaseKey]) bool {
-	p := s.purchases.Edit(due.Key)
-	return p != nil && s.lapse(p)
+	p := s.purchases.Get(due.Key)
+	if p == nil || p.Balance.Available() == 0 && !p.empty() { // a restore schedules a purchase again, even if it has lapsed
+		return false
+	}
+	return s.lapse(s.purchases.Edit(due.Key))
 }
 
 // dropUsed deletes the used-up purchases of an account. It keeps a purchase for [core.EstimateLifetime] after its last
