@@ -36,11 +36,7 @@ func (h *hunt) abandonRoute(now time.Time, t *attempt) {
 // abandonDecided handles the result of AbandonRoute. If the commit has failed, a late answer is our own loss.
 func (h *hunt) abandonDecided(now time.Time, ev committed) {
 	switch {
-	case h.phase != hunting:
-	case ev.err == nil && ev.result.Code == core.StaleEpoch:
-		h.drop()
-	case ev.err == nil && ev.result.Code == core.CallEnded:
-		h.teardown.endedElsewhere(now)
+	case !h.continues(now, ev):
 	case ev.err == nil && ev.result.Code == core.NoFunds:
 		h.awaitUncovered(now)
 	default:

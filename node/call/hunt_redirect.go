@@ -78,17 +78,13 @@ func (h *hunt) divert(now time.Time, t *attempt, res *sip.Response) bool {
 // diverted continues a call once the cluster has decided whether to follow a SIP redirect (DivertCall). If so, it dials
 // the gateways for the new number. If not, it tries the next gateway of the original route.
 func (h *hunt) diverted(now time.Time, body *calls.DivertCall, ev committed) {
-	if h.phase != hunting {
+	if !h.continues(now, ev) {
 		return
 	}
 	h.next = place{candidate: int(body.Candidate) + 1}
-	switch {
-	case ev.err == nil && ev.result.Code == core.StaleEpoch:
-		h.drop()
-		return
-	case ev.err != nil || ev.result.Code != core.OK || ev.result.Plan == nil:
+	if ev.err != nil || ev.result.Code != core.OK || ev.result.Plan == nil {
 		h.note(slog.LevelInfo, "redirect not followed", "callee", body.Callee, "code", ev.result.Code, "why", ev.result.Detail, "err", ev.err)
-	default:
+	} else {
 		h.plan.Candidates, h.plan.Ported, h.plan.Identity = ev.result.Plan.Candidates, ev.result.Plan.Ported, ev.result.Plan.Identity
 		h.plan.Media, h.plan.MayRecord = ev.result.Plan.Media, ev.result.Plan.MayRecord
 		if body.Why != "" {

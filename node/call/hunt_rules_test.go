@@ -180,6 +180,34 @@ func TestCauses(t *testing.T) {
 	})
 }
 
+// A node can learn from the result of a command that a call was ended, for example by a fraud rule. It must then dial no
+// further route, and must not send the 503 that makes a caller try again.
+func TestEndDuringRouteFailover(t *testing.T) {
+	for name, leaveRoute := range map[string]func(*world){
+		"rejection": func(w *world) { w.one.says(503, false) },
+		"redirect": func(w *world) {
+			w.one.says(302, false, func(res *sip.Response) { res.Headers = nil; res.Headers.Add("Contact", "<sip:4421@10.9.0.1>") })
+		},
+	} {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.ledger.profile(t, "gw1", func(p *directory.Profile) { p.Redirect = directory.RedirectRecurse })
+			w.caller.call("4420")
+			settle()
+			if name == "rejection" { // the next route is dialled after a commit only if this one has rung
+				w.one.says(180, false)
+				settle()
+			}
+			w.lagBehind()
+			w.endByOperator()
+			leaveRoute(w)
+			settle()
+			if res := w.caller.final(); res == nil || res.Status != 487 || w.two.count(sip.INVITE) > 0 {
+				t.Errorf("the caller got %v, and the next gateway got %d INVITEs", w.caller.statuses(), w.two.count(sip.INVITE))
+			}
+		})
+	}
+}
+
 func TestRedirect(t *testing.T) {
 	contacts := func(values ...string) func(*sip.Response) {
 		return func(res *sip.Response) {

@@ -22,12 +22,25 @@ func (h *hunt) seize(now time.Time) {
 	h.journal.commit(now, cluster.PriorityExtend, body)
 }
 
-// seizeDecided handles the result of reserving a line on a gateway: it dials the gateway, or skips it if it is full.
-func (h *hunt) seizeDecided(now time.Time, body *calls.SeizeGateway, ev committed) {
+// continues reports whether route failover goes on after the result of one of its commands. If the result shows that the call has
+// moved or has ended, continues gives the call up.
+func (h *hunt) continues(now time.Time, ev committed) bool {
 	switch {
 	case h.phase != hunting:
 	case ev.err == nil && ev.result.Code == core.StaleEpoch:
 		h.drop()
+	case ev.err == nil && ev.result.Code == core.CallEnded:
+		h.teardown.endedElsewhere(now)
+	default:
+		return true
+	}
+	return false
+}
+
+// seizeDecided handles the result of reserving a line on a gateway: it dials the gateway, or skips it if it is full.
+func (h *hunt) seizeDecided(now time.Time, body *calls.SeizeGateway, ev committed) {
+	switch {
+	case !h.continues(now, ev):
 	case ev.err == nil && ev.result.Code == core.OK,
 		(ev.err != nil || ev.result.Code == core.Internal) && !h.plan.Candidates[body.Candidate].Limited:
 		h.seized = int(body.Candidate)
