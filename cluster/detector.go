@@ -36,6 +36,7 @@ const (
 	// announceExitTimeout is how long a stopping node tries to report its own exit.
 	announceExitTimeout = 200 * time.Millisecond
 
+	// voteName is the RPC that asks for a fencing vote. It keeps this name for as long as nodes of level 1 can join.
 	voteName = "cluster.pledge"
 )
 

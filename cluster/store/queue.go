@@ -25,7 +25,7 @@ func bucketQueue() []byte { return []byte("queue") }
 
 // OpenQueue opens or creates the file and checks every value in it.
 func OpenQueue(path string) (*Queue, error) {
-	db, err := open(path, bucketQueue())
+	db, err := open(path)
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func (q *Queue) Load() (all []outbox.Record, err error) {
 // initialMap is the initial size of bbolt's memory map. It is generous, because growing the map blocks all readers.
 const initialMap = 16 << 20
 
-// open opens a bbolt file with its buckets.
-func open(path string, buckets ...[]byte) (*bbolt.DB, error) {
+// open opens a bbolt file with the queue's bucket.
+func open(path string) (*bbolt.DB, error) {
 	db, err := bbolt.Open(path, fileMode, &bbolt.Options{
 		Timeout: openTimeout, InitialMmapSize: initialMap,
 		// Do not write bbolt's list of free pages on every commit. bbolt rebuilds the list when it opens the file.
@@ -97,12 +97,8 @@ func open(path string, buckets ...[]byte) (*bbolt.DB, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, b := range buckets {
-			if _, err := tx.CreateBucketIfNotExists(b); err != nil {
-				return err
-			}
-		}
-		return nil
+		_, err := tx.CreateBucketIfNotExists(bucketQueue())
+		return err
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("prepare %s: %w", path, err), db.Close())

@@ -39,9 +39,6 @@ const dirRaft = "raft"
 // Open opens Raft's log and snapshots in a node's data directory.
 func Open(data string) (*Log, raft.SnapshotStore, error) {
 	dir := filepath.Join(data, dirRaft)
-	if err := takeOver(data, dir); err != nil {
-		return nil, nil, err
-	}
 	log, err := OpenLog(dir)
 	if err != nil {
 		return nil, nil, err
@@ -53,9 +50,10 @@ func Open(data string) (*Log, raft.SnapshotStore, error) {
 	return log, snapshots, nil
 }
 
-// Used returns the path of any existing Raft data in a data directory, or "" if there is none.
+// Used returns the path of any existing Raft data in a data directory, or "" if there is none. The log of a build
+// before 0.1.0, raft.db, counts too. It cannot be opened, and a node must not start with an empty state beside it.
 func Used(data string) (string, error) {
-	for _, name := range []string{dirRaft, oldLog} {
+	for _, name := range []string{dirRaft, "raft.db"} {
 		path := filepath.Join(data, name)
 		if _, err := os.Lstat(path); err == nil {
 			return path, nil
