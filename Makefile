@@ -3,8 +3,10 @@
 SHELL       := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 
-VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-GO_BUILD    := go build -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
+# The version comes from cmd/tandem/version.go and the commit. `make VERSION=1.2.3` replaces it.
+VERSION     :=
+COMMIT      := $(shell git describe --always --exclude='*' --abbrev=12 --dirty=.dirty 2>/dev/null)
+GO_BUILD    := go build -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)'
 STATICCHECK := bin/tools/staticcheck-v0.8.2
 DEADCODE    := bin/tools/deadcode-v0.50.0
 BENCH       ?= .

@@ -14,7 +14,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the version comes from the tags
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
@@ -22,6 +21,8 @@ jobs:
           check-latest: true
           cache: false
       - run: make dist
+      - name: Check that the tag matches the version in the source
+        run: test "$(bin/tandem version)" = "tandem ${GITHUB_REF_NAME#v}"
       # A maintainer publishes the draft after CI has passed for the tag.
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." bin/dist/*
         env:

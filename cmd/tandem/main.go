@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,9 +25,6 @@ import (
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/help"
 )
-
-// version is stamped by the linker: -X main.version=v1.2.3.
-var version = ""
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -85,18 +81,6 @@ func (a *app) run(ctx context.Context, args []string) int {
 	}
 	fmt.Fprint(a.ErrOut, f.Text(a.Printer()))
 	return f.Code
-}
-
-// buildVersion returns the version set by the linker, or else the version in Go's build information.
-func buildVersion() string {
-	if version != "" {
-		return version
-	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" || info.Main.Version == "(devel)" {
-		return "devel"
-	}
-	return info.Main.Version
 }
 
 func isTerminal(f *os.File) bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +14,48 @@ import (
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
 )
+
+// release is the version of this source code. It ends in "-dev", except in the one commit that is released.
+const release = "0.2.0-dev"
+
+// The linker can set these variables, as in -X main.version=1.2.3.
+var (
+	version = "" // replaces the whole version
+	commit  = "" // replaces the commit in Go's build information, which a git worktree or a container build lacks
+)
+
+// buildVersion returns the version of this program, such as "0.2.0" or "0.2.0-dev+1a2b3c4d5e6f".
+func buildVersion() string {
+	var settings []debug.BuildSetting
+	if info, ok := debug.ReadBuildInfo(); ok {
+		settings = info.Settings
+	}
+	return cmp.Or(version, versionAt(release, cmp.Or(commit, commitOf(settings))))
+}
+
+// versionAt appends a commit, if it is known, to a release. Nodes with equal versions assume that they run the same
+// code, so only the unchanged commit of a release goes without it.
+func versionAt(release, commit string) string {
+	if commit == "" || !strings.HasSuffix(release, "-dev") && !strings.HasSuffix(commit, ".dirty") {
+		return release
+	}
+	return release + "+" + commit
+}
+
+// commitOf returns the first 12 digits of the commit that Go has recorded in a build, followed by ".dirty" if the
+// checkout had changes. It returns "" for a build from a source archive.
+func commitOf(settings []debug.BuildSetting) string {
+	var hash, dirty string
+	for _, s := range settings {
+		switch {
+		case s.Key == "vcs.revision":
+			hash = s.Value
+		case s.Key == "vcs.modified" && s.Value == "true":
+			dirty = ".dirty"
+		}
+	}
+	return fmt.Sprintf("%.12s%s", hash, dirty)
+}
 
 func (a *app) versionCommand() *cobra.Command {
 	cmd := &cobra.Command{

@@ -5,9 +5,36 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"runtime/debug"
 	"strings"
 	"testing"
 )
+
+// A test binary has neither a commit nor a version from the linker, like a plain build of a source archive.
+func TestVersionOfPlainBuild(t *testing.T) {
+	out, code := run("127.0.0.1:1", "version")
+	if !regexp.MustCompile(`^tandem \d+\.\d+\.\d+(-[a-z0-9]+)?\n$`).MatchString(out) || code != 0 {
+		t.Errorf("exit %d: %q", code, out)
+	}
+}
+
+func TestVersionNamesTheCommit(t *testing.T) {
+	const hash = "1a2b3c4d5e6f708192a3b4c5d6e7f8091a2b3c4d"
+	for _, tt := range []struct{ release, revision, modified, want string }{
+		{"0.2.0-dev", "", "", "0.2.0-dev"},
+		{"0.2.0-dev", hash, "false", "0.2.0-dev+1a2b3c4d5e6f"},
+		{"0.2.0-dev", hash, "true", "0.2.0-dev+1a2b3c4d5e6f.dirty"},
+		{"0.2.0", "", "", "0.2.0"},
+		{"0.2.0", hash, "false", "0.2.0"},
+		{"0.2.0", hash, "true", "0.2.0+1a2b3c4d5e6f.dirty"},
+	} {
+		commit := commitOf([]debug.BuildSetting{{Key: "vcs.revision", Value: tt.revision}, {Key: "vcs.modified", Value: tt.modified}})
+		if got := versionAt(tt.release, commit); got != tt.want {
+			t.Errorf("%+v: got %s", tt, got)
+		}
+	}
+}
 
 // The bill of materials has every module that the compiler reports.
 func TestBillOfMaterials(t *testing.T) {

@@ -1,12 +1,13 @@
 # A node in a container. In the root of the repository, run:
-#   docker build -f deploy/container/Dockerfile --build-arg VERSION=$(git describe --tags --always) -t tandem .
+#   docker build -f deploy/container/Dockerfile --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t tandem .
 FROM golang:1.26-bookworm AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=unknown
-RUN make build VERSION="$VERSION" && \
+ARG COMMIT
+ARG VERSION
+RUN make build COMMIT="$COMMIT" VERSION="$VERSION" && \
     install -D -t /image bin/tandem && \
     install -D -m 0644 -t /image/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt && \
     install -D -m 0644 -t /image/usr/share/doc/tandem LICENSE bin/tandem.cdx.json && \

@@ -7,14 +7,15 @@ ARCH   ?= $(shell go env GOARCH)
 # PROGRAM is the binary to pack. NATIVE runs on this machine, and generates the manual pages and shell completions.
 PROGRAM ?= bin/tandem
 NATIVE  ?= bin/tandem
-NAME     = tandem_$(VERSION)_$(ARCH)
+BUILT    = $(or $(VERSION),$(lastword $(shell $(NATIVE) version)))
+NAME     = tandem_$(BUILT)_$(ARCH)
 TREE     = $(DIST)/$(NAME)
 DOC      = $(TREE)/share/doc/tandem
 
-# Package managers must sort the versions. The tag v1.2.0-rc1 becomes 1.2.0~rc1, and the fourth commit after v1.2.0
-# becomes 1.2.0+4.gHASH. Before the first tag, the version contains the time of the commit.
-SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct)
-PACKAGE_VERSION    = $(shell sed -E '/^v/!s/^/0.0.0~$(SOURCE_DATE_EPOCH)./; s/^v//; s/-([0-9]+)-g/+\1.g/; s/-/~/g' <<<'$(VERSION)')
+# Package managers must sort the versions. 1.2.0-rc1 becomes 1.2.0~rc1, and 1.2.0-dev+HASH becomes 1.2.0~dev.TIME+HASH,
+# with the time of the commit. A source archive has that time in its files.
+SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || stat -c %Y go.mod)
+PACKAGE_VERSION    = $(shell sed 's/^v//; s/-dev/&.$(SOURCE_DATE_EPOCH)/; s/-/~/g' <<<'$(BUILT)')
 
 .PHONY: dist
 dist: build ## build archives, deb and rpm packages and their checksums for ARCHES='amd64 arm64' in bin/dist
@@ -23,7 +24,7 @@ dist: build ## build archives, deb and rpm packages and their checksums for ARCH
 		GOOS=linux GOARCH=$$arch $(GO_BUILD) -o bin/$$arch/tandem ./cmd/tandem; \
 		$(MAKE) --no-print-directory package ARCH=$$arch PROGRAM=bin/$$arch/tandem; \
 	done
-	@cp bin/tandem.cdx.json $(DIST)/tandem_$(VERSION).cdx.json
+	@cp bin/tandem.cdx.json $(DIST)/tandem_$(BUILT).cdx.json
 	@cd $(DIST) && LC_ALL=C && sha256sum tandem_* | tee SHA256SUMS
 
 .PHONY: package
