@@ -47,6 +47,8 @@ func TestHints(t *testing.T) {
 		"LCR":                        "Least-cost routing",
 		"alarm-rule list":            "next: tandem alarm rule",
 		"token":                      "next: tandem user token",
+		"doctor --output json":       "next: tandem config doctor",
+		"bench --cps 100":            "next: tandem lab bench",
 		"acount":                     "next: tandem account",
 		"account delete x":           "next: tandem account rm",
 		"import":                     "tandem rate import",
@@ -62,8 +64,10 @@ func TestHints(t *testing.T) {
 var quoted = regexp.MustCompile("(?m)(?:^[ \t]*|[`\"(]|[:;,$|] +|\\b(?:bin/|(?:run|see|See|with|and|or|then|by|of|sudo) ))tandem((?: [a-z][a-z0-9-]*)+)")
 
 // Every command line that is quoted in a Go string, a document or a deployment file must name an existing command.
+// Only an upgrade step may name the command that it removes.
 func TestQuotedCommands(t *testing.T) {
 	root, checked := commandTree(), 0
+	removed := slices.Concat(stepsSince(readText(t, changelogFile), "")...)
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -79,6 +83,9 @@ func TestQuotedCommands(t *testing.T) {
 			text = stringsOf(text)
 		}
 		for _, m := range quoted.FindAllSubmatch(text, -1) {
+			if (d.Name() == "CHANGELOG.md" || d.Name() == "upgrading.md") && slices.Contains(removed, "tandem"+string(m[1])) {
+				continue
+			}
 			checked++
 			args := strings.Fields(string(m[1]))
 			// A command group that runs without a subcommand may be followed by the rest of a sentence.

@@ -49,7 +49,7 @@ func (a *app) root() *cobra.Command {
 	a.Flags.Bind(root.PersistentFlags())
 	a.addCommands(root)
 	// These commands also exist below others: "tandem invoice" is short for "tandem account invoice", for example.
-	for _, short := range []*cobra.Command{a.doctorCommand(), a.invoiceCommand(), a.didCommand(), a.searchCommand(), a.migrateCommand()} {
+	for _, short := range []*cobra.Command{a.invoiceCommand(), a.didCommand(), a.searchCommand(), a.migrateCommand()} {
 		short.Hidden = true
 		root.AddCommand(short)
 	}

@@ -16,10 +16,8 @@ type commands struct{ *cli.Session }
 // Commands returns the commands demo and lab.
 func Commands(s *cli.Session) []*cobra.Command {
 	a := commands{s}
-	shortcut := a.benchCommand() // "tandem bench" is short for "tandem lab bench"
-	shortcut.Hidden = true
 	return []*cobra.Command{
-		a.demoCommand(), shortcut,
+		a.demoCommand(),
 		cli.Group("lab", "Generate test calls, inject faults and run benchmarks", a.loadCommand(), a.chaosCommand(), a.benchCommand()),
 	}
 }
