@@ -9,6 +9,7 @@ COMMIT      := $(shell git describe --always --exclude='*' --abbrev=12 --dirty=.
 GO_BUILD    := go build -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)'
 STATICCHECK := bin/tools/staticcheck-v0.8.2
 DEADCODE    := bin/tools/deadcode-v0.50.0
+GOVULNCHECK := bin/tools/govulncheck-v1.10.0
 BENCH       ?= .
 BENCHTIME   ?= 1s
 FUZZTIME    ?= 10s
@@ -55,23 +56,34 @@ demo: $(if $(PLANT),planted,build) ## run three local nodes with calls, kill the
 planted:
 	@go build -tags plants -ldflags '-s -w' -o bin/planted/tandem ./cmd/tandem
 
-%/node_modules: %/package.json
+# To change a version, edit package.json and run `npm install` in its folder. The folder's .npmrc keeps the registry's
+# address out of the lock file.
+%/node_modules: %/package.json %/package-lock.json
 	@.ci/need npm npm
-	@cd $* && npm install --silent --no-package-lock --ignore-scripts && touch node_modules
+	@cd $* && npm ci --loglevel error --no-audit --no-fund --ignore-scripts >/dev/null && touch node_modules
 
 .PHONY: console
 console: node/api/console/node_modules ## check the types and the formatting of the console's sources
 	@.ci/timed console npm --prefix node/api/console --silent run check
 
+.PHONY: shellcheck
+shellcheck: ## check all shell scripts
+	@.ci/need shellcheck shellcheck
+	@.ci/scripts | .ci/timed shellcheck xargs -d '\n' shellcheck
+
 # The three test tiers are check, test and acceptance. CONTRIBUTING.md describes them, and .ci/run runs them all.
 .PHONY: check
-check: $(STATICCHECK) $(DEADCODE) ## run gofmt, vet, staticcheck, deadcode and the style rules, and check go.mod
+check: shellcheck console $(STATICCHECK) $(DEADCODE) ## check the shell scripts, the console, the Go files of all build tags, the style rules and go.mod
 	@bad=$$(git ls-files -z '*.go' | xargs -0r gofmt -l); [[ -z $$bad ]] || { echo "gofmt -w these: $$bad"; exit 1; }
-	@.ci/timed vet go vet -tags e2e,networks ./...
-	@.ci/timed staticcheck $(STATICCHECK) -tags e2e,networks ./...
+	@.ci/timed lint .ci/lint $(STATICCHECK)
 	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,plants,simexact ./...
 	@.ci/timed tidy go test -count=1 ./cmd/tidy
 	@.ci/timed go.mod go mod tidy -diff
+
+# The result depends on the day's vulnerability database, which the tool downloads, so .ci/run leaves this target out.
+.PHONY: vulncheck
+vulncheck: $(GOVULNCHECK) ## look for known vulnerabilities in the Go code that Tandem calls; needs the Internet
+	@.ci/timed vulncheck $(GOVULNCHECK) ./...
 
 .PHONY: test
 test: ## run the tests of all packages, with long tests shortened; needs only Go
@@ -118,7 +130,7 @@ race-sim: gcc ## run simulator scenarios under the race detector; RACE_SIM=. run
 	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -short -timeout 1h ./chaos/sim -run '$(RACE_SIM)'
 
 .PHONY: e2e
-e2e: console $(NFPM) cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes against sipp, baresip, linphone and sipvicious; E2E=regexp selects tests
+e2e: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes against sipp, baresip, linphone and sipvicious; E2E=regexp selects tests
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
 	@.ci/need rpm rpm
@@ -285,6 +297,11 @@ $(DEADCODE):
 	@mkdir -p $(@D)
 	GOBIN=$(CURDIR)/$(@D) go install golang.org/x/tools/cmd/deadcode@v0.50.0
 	@mv $(@D)/deadcode $@
+
+$(GOVULNCHECK):
+	@mkdir -p $(@D)
+	GOBIN=$(CURDIR)/$(@D) go install golang.org/x/vuln/cmd/govulncheck@v1.10.0
+	@mv $(@D)/govulncheck $@
 
 .PHONY: clean
 clean: ## remove the build output in bin

@@ -36,7 +36,8 @@ func reseed(t *testing.T, seed uint64) {
 		return -1, syscall.EACCES
 	}
 	cryptotest.SetGlobalRandom(t, seed)
-	rand.Seed(int64(seed)) // raft and memberlist use the global generator
+	//lint:ignore SA1019 raft and memberlist use the global generator, and only this function seeds it
+	rand.Seed(int64(seed))
 	runtimeReseed(seed)
 }
 

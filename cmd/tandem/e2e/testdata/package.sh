@@ -4,6 +4,7 @@
 set -euo pipefail
 dir=$1
 export FORMAT=$2
+# shellcheck disable=SC2016 # ${Version} is a field of dpkg-query
 case $FORMAT in
 deb) export INSTALL='dpkg -i --refuse-downgrade' REMOVE='dpkg -r' QUERY='dpkg-query -W -f ${Version}' ;;
 rpm) export INSTALL='rpm -U --nodeps' REMOVE='rpm -e' QUERY='rpm -q --qf %{VERSION}' ;; # rpm does not know Debian's packages
@@ -14,6 +15,7 @@ mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/new,workdir=/mnt/work /mnt/
 mount -t proc proc /mnt/root/proc
 mkdir -p /mnt/root/packages
 mount --bind "$dir" /mnt/root/packages
+# shellcheck disable=SC2016 # the shell inside the copy expands this script
 exec chroot /mnt/root bash -euxo pipefail -c '
 	export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
 	getent passwd tandem && exit 1 # it would prove nothing

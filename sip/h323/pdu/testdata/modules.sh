@@ -4,8 +4,11 @@
 # machine, needs no root, and leaves the machine's package lists unchanged.
 set -euo pipefail
 mkdir -p apt/lists/partial apt/none
+# shellcheck source=/dev/null # the file belongs to the machine that runs the script
+release=$(. /etc/os-release && echo "$VERSION_CODENAME")
+# shellcheck disable=SC2016 # $(REPO_URI) and $(RELEASE) are fields of apt-get
 apt-get indextargets --no-release-info --format 'deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(REPO_URI) $(RELEASE) main' \
-	'Created-By: Packages' 'Component: main' "Release: $(. /etc/os-release && echo "$VERSION_CODENAME")" | sort -u >apt/sources.list
+	'Created-By: Packages' 'Component: main' "Release: $release" | sort -u >apt/sources.list
 apt=(apt-get -qq -o "Dir::Etc::SourceList=$PWD/apt/sources.list" -o "Dir::Etc::SourceParts=$PWD/apt/none"
 	-o "Dir::State::Lists=$PWD/apt/lists" -o "Dir::Cache=$PWD/apt" -o Acquire::Retries=3)
 "${apt[@]}" update || echo "some package sources are not available"
