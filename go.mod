@@ -7,10 +7,12 @@ require (
 	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
 	github.com/aws/aws-sdk-go-v2 v1.49.0 // S3 storage and Elastic IPs; only its request signer
 	github.com/aws/aws-sdk-go-v2/config v1.33.27 // AWS credential chain, for Elastic IPs
+	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.12 // the EC2 instance's metadata, for Elastic IPs
 	github.com/aws/smithy-go v1.28.11 // silences the AWS SDK's log
 	github.com/chromedp/cdproto v0.161.4 // tests: downloads in Chromium
 	github.com/chromedp/chromedp v0.24.8 // tests: the console in Chromium
 	github.com/cilium/ebpf v0.22.0 // the RTP relay in the kernel
+	github.com/coreos/go-oidc/v3 v3.22.0 // single sign-on: discovery and ID tokens
 	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog
 	github.com/cpuguy83/go-md2man/v2 v2.0.6 // man pages
 	github.com/danielgtaylor/huma/v2 v2.37.2 // HTTP API, OpenAPI 3.1
@@ -20,6 +22,7 @@ require (
 	github.com/evanw/esbuild v0.28.2 // bundles the console; not in the program
 	github.com/gaissmai/bart v0.30.0 // CIDR look-up of sources
 	github.com/go-fonts/dejavu v0.3.4 // font of invoices for Vietnamese, Arabic and Hebrew
+	github.com/go-jose/go-jose/v4 v4.1.9 // tests: signs the ID tokens of an identity provider
 	github.com/go-sql-driver/mysql v1.11.0 // reads VOS3000 databases
 	github.com/go-text/typesetting v0.3.4 // shapes the texts of invoices
 	github.com/gobwas/ws v1.3.2 // WebSocket handshake and frames
@@ -31,6 +34,7 @@ require (
 	github.com/hetznercloud/hcloud-go/v2 v2.52.0 // floating IPs on Hetzner Cloud
 	github.com/icholy/digest v1.2.0 // digest authentication
 	github.com/jackc/pgx/v5 v5.13.0 // CDRs to PostgreSQL; only its pgconn
+	github.com/klauspost/compress v1.20.4 // compresses log entries, backups, history, statistics and traces; reads workbooks
 	github.com/miekg/dns v1.1.73 // SRV and address records of gateways
 	github.com/nats-io/nats.go v1.55.0 // CDRs to NATS JetStream
 	github.com/nyaruka/phonenumbers v1.8.1 // generates the table of number lengths and dialling prefixes; not in the program
@@ -49,25 +53,18 @@ require (
 	github.com/vishvananda/netlink v1.3.1 // service addresses on interfaces; routes of the RTP relay in the kernel
 	github.com/wneessen/go-mail v0.8.1 // sends mail
 	github.com/xuri/excelize/v2 v2.11.1 // price lists in workbooks
-	go.etcd.io/bbolt v1.5.0 // log, outbox, statistics
+	go.etcd.io/bbolt v1.5.0 // outbox, statistics
 	go.uber.org/goleak v1.3.0 // tests
 	golang.org/x/crypto v0.58.0 // argon2id; the ACME client
 	golang.org/x/image v0.44.0 // fonts of statements
 	golang.org/x/net v0.62.0 // limits the connections of the ACME port
+	golang.org/x/oauth2 v0.38.0 // single sign-on: the authorisation code flow
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
 	golang.org/x/text v0.43.0 // writing direction of texts on invoices
 	golang.org/x/time v0.16.0 // request rates of the API
 	layeh.com/radius v0.0.0-20231213012653-1006025d24f8 // CDRs as RADIUS accounting
 	pgregory.net/rapid v1.3.0 // tests: properties
 	rsc.io/qr v0.2.0 // keys for authenticator apps
-)
-
-require (
-	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.12
-	github.com/coreos/go-oidc/v3 v3.22.0
-	github.com/go-jose/go-jose/v4 v4.1.9
-	github.com/klauspost/compress v1.20.4
-	golang.org/x/oauth2 v0.38.0
 )
 
 require (
