@@ -1,10 +1,10 @@
 // Package fsm implements the replicated state machine. Every decision that costs money or blocks a call is made here
 // and nowhere else.
 //
-// The records and rules are in the domain packages below this directory: members, lists, rates, ledger, directory,
-// fraud, calls, alarms, exports and access. A domain imports only domains that come before it in this list, and all of
-// them build on packages core and table. This package combines the domains into a [State]. It encodes commands, applies
-// each command only once, passes it to its domain, and writes snapshots.
+// The records and rules are in the domain packages below this directory, such as members, ledger and calls.
+// ARCHITECTURE.md lists all domains in the order in which they may import each other, and all of them build on packages
+// core and table. This package combines the domains into a [State]. It encodes commands, applies each command only
+// once, passes it to its domain, and writes snapshots.
 //
 // [State.Apply] takes one committed log [Entry] and returns the outcome. Apply handles every input and is
 // deterministic: it uses no clock, no randomness and no I/O, and does not depend on map iteration order. The time comes

@@ -19,6 +19,26 @@
 // With [Config.Kernel], the Linux kernel forwards the packets that need no processing (see offload.go).
 //
 // After a node failover, [Relay.Reopen] recreates the session on the same ports on another node.
+//
+// # Media across a takeover
+//
+// The ports for both sides are chosen before StartCall and committed with it, so an answered call never lacks a port.
+// The new owner knows the validated RTP sources, and the SRTP counters of the 8 most recent SSRCs in each direction.
+// Packet statistics start again at zero.
+//
+// The relay remembers which SRTP indexes it has encrypted, and drops a packet that would repeat one. If an audio source
+// restarts its sequence numbers, or if the relay adds packets, the leg changes to an SSRC of the relay's own. Each
+// owner picks a new one, so a phone that accepts only a few SSRCs for each key survives only that many takeovers in one
+// call. One case is not detected: a source that restarts during a takeover, just above its last committed sequence
+// number.
+//
+// Where the relay numbers the packets, a new owner skips the numbers that the old owner may have used. After a crash it
+// skips about 100 more than the outage and any recent silence would have used. After a planned move it skips only a
+// few.
+//
+// A DTMF key that is converted to another form is delivered once if any one of its packets arrives, even if packets are
+// duplicated or reordered. A key is lost if it is pressed and released while the voice pauses for a takeover, or if it
+// is still queued on the old owner.
 package media
 
 import "errors"

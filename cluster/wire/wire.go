@@ -2,14 +2,14 @@
 //
 // Each record has a single function that both encodes and decodes it:
 //
-//	func (t *TopUp) wire(c *wire.Codec) {
+//	func (t *TopUp) Fields(c *wire.Codec) {
 //		wire.Text(c, &t.Account, maxAccount)
 //		wire.Int(c, &t.Amount)
 //		c.String(&t.Memo, maxMemo)
 //	}
 //
-//	c := wire.Encoder(nil); t.wire(c)        // c.Buffer() is the record
-//	c := wire.Decoder(record); t.wire(c)     // c.Finish() reports any decoding error
+//	c := wire.Encoder(nil); t.Fields(c)        // c.Buffer() is the record
+//	c := wire.Decoder(record); t.Fields(c)     // c.Finish() reports any decoding error
 //
 // The encoder and the decoder therefore cannot drift apart. The encoding is canonical: equal values give equal bytes on
 // every replica. A decoder accepts only the bytes that an encoder writes (shortest integers, sorted maps, 0 or 1 for a

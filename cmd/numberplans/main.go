@@ -1,6 +1,6 @@
 // Command numberplans writes the number lengths and dialling prefixes of package fsm/number. The data comes from
 // github.com/nyaruka/phonenumbers, which the switch never imports because of its size. Run "go generate ./fsm/number"
-// after upgrading that module. The table decides calls, so after the first release a change needs a feature level.
+// after upgrading that module. The table decides calls, so a change needs a feature level.
 package main
 
 import (

@@ -3,6 +3,12 @@
 //
 // Nodes report what they observe with [ReportSymptoms], and this package decides by log time when an alarm opens or
 // closes. It measures nothing and sends nothing itself. Every command goes through [State.Apply].
+//
+// The leader reports symptoms when they appear or disappear, and reports nothing in between. Apply queues an alarm's
+// messages in the log entry that opens or closes it. An attempt to send a message is committed before it is made, and
+// is repeated if it has no outcome after 90 s. Each message therefore arrives at least once, always with the same ID,
+// and says so if it may be a duplicate. Only one message is sent without a commit: a node that has had no leader for 30
+// s reports that directly.
 package alarms
 
 import (

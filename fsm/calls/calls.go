@@ -5,6 +5,39 @@
 // these commands and keeps the records. Its admission component decides whether to accept a new call, and its charger
 // component handles the money. The package never parses SIP or SDP. It stores dialogs and media sessions as opaque
 // bytes, which another node needs in order to take over a call.
+//
+// # Call control
+//
+//   - Each number that is dialled on an order (Originate, TransferCall) is a separate call without a caller's leg. It
+//     is admitted, reserved for and settled like any other call.
+//   - Two calls with one party each are bridged inside the relay of their common service address, so they move
+//     together.
+//   - The consequences of an answer are applied in the same log entry as the answer. For a callback, the second call is
+//     opened. For a call transfer, the replaced party is released, and its call is settled if that party was the
+//     callee.
+//   - When one of two bridged calls ends, the other call is marked, and its owner ends it as of the same moment.
+//
+// # Phone services
+//
+//   - A forwarded call consists of two calls on one service address. The first call sends an INVITE to that address,
+//     and the INVITE starts the second call. The state machine takes the second call's payer and numbers from the
+//     record of the first call. Each call has its own checks, reservation and CDR, and fails over like any other call.
+//   - Targets that ring at once are parallel candidates, like the contacts of a phone. Each is a second call with its
+//     own reservation. [AnswerCall] accepts only the first of them, also across nested forwarding, and only while the
+//     caller still waits. The owner hangs up on any other target that answers, and only its carrier's cost is booked.
+//   - A random order of targets is derived from the call's ID, and is stored in the call's plan.
+//   - A BYE from the transferring party during a transfer releases only that party.
+//   - An attended transfer moves the second call to the service address of the first call, in the same log entry that
+//     bridges the two calls. The moved party gets a re-INVITE (RULES.md, rule 16).
+//   - A semi-attended transfer ends the ringing second call and starts a blind transfer to its number, in one log
+//     entry.
+//   - An INVITE with Replaces starts a call of its own. Its [AnswerCall] bridges it to the remaining party.
+//
+// # DIDs
+//
+// For a call that a carrier delivers to a DID, [StartCall] makes the DID's customer the payer, and records the DID's
+// supplier as the carrier of every route. Reservations, limits and takeovers then work as for any call. If a second
+// price applies, the switch starts a second call, as it does when a phone forwards a call.
 package calls
 
 import (

@@ -10,7 +10,7 @@ import (
 	"tandem/fsm/menu"
 )
 
-// This file implements third-party call control (RULES.md, Call control). Each number that is dialled through the API
+// This file implements third-party call control (see the package comment). Each number that is dialled through the API
 // is a separate call with its own routing decision, reservation and CDR, but without a caller's leg. Two calls that
 // have one party each can be bridged.
 

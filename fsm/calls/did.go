@@ -13,7 +13,7 @@ import (
 	"tandem/fsm/route"
 )
 
-// Every call has one customer that pays. For an incoming call to a DID, that is the DID's customer (RULES.md, DIDs).
+// Every call has one customer that pays. For an incoming call to a DID, that is the DID's customer.
 // If more than one price applies, the switch sends an INVITE to itself, as it does when a phone forwards a call. Such a
 // route is called a hop, and it starts a second call. There are three kinds of hop:
 //

@@ -11,7 +11,7 @@ import (
 	"tandem/fsm/directory"
 )
 
-// A forwarded call consists of two calls (RULES.md, Phone services). For each forwarding target, the original call
+// A forwarded call consists of two calls (see the package comment). For each forwarding target, the original call
 // sends an INVITE back to the switch itself. That INVITE starts a second call, which goes through all the usual checks
 // and is charged to the account of the forwarding phone.
 

@@ -12,7 +12,7 @@ import (
 )
 
 // A call is charged from its answer until the switch learns of its end or hangs up. This file holds all exceptions
-// (RULES.md, rule 3). Nodes report what they have seen, and never shorten a call themselves.
+// (RULES.md, rule 3). The call's owner concludes which party has left and since when, and Apply decides the charge.
 
 // shortestConnection is the talk time that we assume a carrier bills if we hang up immediately after it answers.
 const shortestConnection = time.Second

@@ -3,6 +3,9 @@
 //
 // It does not handle calls. Package calls looks up a dialled number with [State.Find], and then prices and routes the
 // call. Operators change the inventory like any other entity or with [Import], and customers change it with [Order].
+//
+// Apply books a DID's monthly fees and advances their due time in one step. A command that changes a DID first books
+// the months that are already due, so a backlog never changes who pays.
 package dids
 
 import (

@@ -4,6 +4,14 @@
 // It connects the engine of package menu to the calls, the cards and the ledger. The node that owns a call reports each
 // key and each timeout with [Continue], and plays the prompts that the menu selects in response. The package makes no
 // decision about a dialled number: the "calls" package admits and charges such a call like any other.
+//
+// The menu runs inside Apply, so it survives a node failover:
+//
+//   - Each input names the number of the dialogue's current state, so a repeated input counts once. An INFO gets its
+//     200 only after that commit (TestEachMomentOfAMenu).
+//   - The owner asks HTTP services and lookup servers before it proposes the input, which carries their answers.
+//   - When a call that a menu has dialled ends, the caller returns to the menu in the same log entry.
+//   - A card's money is in an ordinary prepaid account, so rule 3 of RULES.md covers it.
 package ivr
 
 import (

@@ -10,7 +10,7 @@ import (
 )
 
 // The two legs of a call may use different service addresses of one node, such as an IPv4 and an IPv6 address. Those
-// addresses form a group, which must always have one owner (RULES.md, The addresses of a leg).
+// addresses form a group, which must always have one owner (see package node/host/topology).
 
 // grouped reports whether a node has another address that reaches other peers than a does. An address that can move
 // between hosts is never grouped with an address that cannot.

@@ -1,6 +1,9 @@
 // Package voicemail owns the voice messages that have not been mailed yet. The node that serves a call stores the audio
 // in parts with [Record] while the caller speaks, so a message survives the death of that node. After the call has
 // ended, the leader mails the message and removes it with [Mail]. The package does not decode audio and sends nothing.
+//
+// A part is 2 s long, and the last part is committed before the call ends. A message is removed only after a mail
+// server has accepted it, or after three days.
 package voicemail
 
 import (

@@ -18,7 +18,7 @@ import (
 	"tandem/sip"
 )
 
-// announcer plays the sounds that the settings of the gateways ask for (RULES.md, Announcements).
+// announcer plays the sounds that the settings of the gateways ask for (see package announce).
 type announcer struct {
 	*Call
 	refusal *core.Refusal // the final response that waits for the end of its announcement

@@ -12,7 +12,7 @@ import (
 	"tandem/sip"
 )
 
-// A forwarded call consists of two calls on the same service address (RULES.md, Phone services). The first call sends
+// A forwarded call consists of two calls on the same service address (see package calls). The first call sends
 // an ordinary INVITE to that address, which starts the second call. Ringing, early media, hold and fax therefore pass
 // through both calls like through any other call.
 

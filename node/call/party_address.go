@@ -8,7 +8,7 @@ import (
 	"tandem/sip"
 )
 
-// local returns the service address of the leg's signalling and media (RULES.md, The addresses of a leg).
+// local returns the service address of the leg's signalling and media (see package topology).
 func (l *party) local() *topology.Address {
 	switch group := l.listener.group; {
 	case len(group) == 1 || l.service == l.listener.ip:

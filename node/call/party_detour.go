@@ -10,7 +10,7 @@ import (
 )
 
 // A leg that goes through another service address loses messages when that address moves, although the call itself stays
-// on its node (RULES.md, Flows).
+// on its node (see "Flows" in the package comment).
 
 // addressMoved is the event that a service address has a new owner, or none.
 type addressMoved struct{ ip netip.Addr }

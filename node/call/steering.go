@@ -19,7 +19,7 @@ import (
 	"tandem/sip"
 )
 
-// steering implements third-party call control (RULES.md, Call control). API requests change the Control field of the
+// steering implements third-party call control (see the package comment). API requests change the Control field of the
 // call's replicated record, and steering applies that field to the call. This also works after a node failover.
 type steering struct {
 	*Call

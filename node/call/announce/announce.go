@@ -1,6 +1,18 @@
 // Package announce decides what the parties of a call hear from the switch itself: the reason for a rejection, the
 // remaining talk time, local ringback and music on hold. Its results are phrases (see package prompt) and SDP. It plays
 // nothing and sends nothing.
+//
+// # Announcements in a failover
+//
+//   - The reason for a failure is announced only after the call's rejection or end is committed. The call then has no
+//     record and no reservation, so it cannot be connected or charged. If the node dies, its failover target sends the
+//     final response (RULES.md, rule 1).
+//   - Before a routed call hears the talk time or local ringback, its SDP and its RTP sequence number are committed. A
+//     new owner does not repeat the talk time, and dials at once.
+//   - The warning before the cut-off is committed with the caller's leg, 300 ms before it starts. A new owner plays the
+//     rest of the warning. The announced time is an estimate from the local replica. Only the grant decides when the
+//     call ends (RULES.md, rule 3).
+//   - Music on hold follows from the committed SDP of the party that holds the call, so it needs no state of its own.
 package announce
 
 import (

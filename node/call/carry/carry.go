@@ -4,6 +4,10 @@
 // Each call has one [Call]. Pass the caller's INVITE to [Call.Admit] and each outgoing INVITE to [Call.Invite]. Every
 // later message takes up to three steps: [Call.ReceiveRequest] when it arrives, [Call.Request] when it is forwarded,
 // and [Call.SendRequest] just before it is sent. Responses have the same three methods.
+//
+// A new owner sends the same messages after a node failover. An outgoing INVITE depends only on what StartCall has
+// committed: the caller's INVITE after the incoming rules, and the call's own copy of the header rules. AnswerCall
+// commits the headers and body parts that are passed on from the 200, and EndCall does the same for a failure response.
 package carry
 
 import (

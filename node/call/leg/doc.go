@@ -5,6 +5,10 @@
 // call decides what follows. It works directly on the [saved.Leg] that is committed, and [Restore] is the only way to
 // rebuild it on another node.
 //
+// Session timers are stored in the leg's record. After a takeover, the new owner refreshes the session within a quarter
+// of the interval. If only one party has completed a change of the session at a takeover, the new owner offers that
+// party the previous session.
+//
 // # States
 //
 // A dot means that the state stays the same. An empty cell is a bug in the caller, which [Leg.Fault] reports.

@@ -3,6 +3,14 @@
 //
 // The package makes no decisions. The state machine says how a call is signed ([stir.Signing]). The result of a
 // verification becomes part of the StartCall command, and the state machine decides what follows from it.
+//
+// The node that receives an INVITE reports the outcome of its check and the signature's age. Apply decides whether the
+// signature is fresh, matches the call and is unused. Apply also chooses the key, the attestation and the numbers for
+// each route, and the call's owner signs each attempt when it sends it.
+//
+// Signing is deterministic, the origid is derived from the attempt's Call-ID, and the signed time advances in steps of
+// 10 s from the call's start. Within one step, a new owner repeats an INVITE byte for byte. In a later step, the INVITE
+// has a fresh signature and is still a retransmission for the carrier, because its branch is the same.
 package shaken
 
 import (

@@ -5,6 +5,10 @@
 // from the storage. The package never delays a call: audio that cannot be written in time becomes a gap. It does not
 // decide which calls are recorded or who may hear them.
 //
+// Apply decides from the call's ID whether a call is recorded, so every owner of the call comes to the same result.
+// Each owner measures time from the answer in log time. The audio is not replicated: the parts that a dead node has not
+// uploaded are missing until that node is back. Recording never fills the disk of the Raft log.
+//
 //	store := recording.New(cfg)
 //	go store.Run(ctx)
 //	session.Tap(store.Start(call.ID, call.Answered, answeredAt))

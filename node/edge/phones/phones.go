@@ -5,6 +5,9 @@
 // number, and the state machine decides. Responses never reveal whether the user or the password was wrong. Repeated
 // failures ban the user at that address on all nodes, and the ban is visible in the blacklist. A phone that has
 // authenticated is still served, regardless of what other devices at its address or spoofed packets do.
+//
+// Nonces are stateless, and a digest response is valid on only one node, so a failover target sends a new challenge. A
+// REGISTER that changes nothing needs no commit until half of the registration's lifetime has passed.
 package phones
 
 import (

@@ -7,6 +7,20 @@
 //	group := topology.GroupOf(state.Members, arrivedAt)
 //	local := group.Facing(carrier) // send from local.IP
 //	inSDP := local.Advertised(carrier)
+//
+// # The addresses of a leg
+//
+// A call belongs to the service address at which it arrived, but each leg can use another address of the same group.
+// For example, a customer calls 2001:db8::21, and the carrier is called from 192.0.2.21. When the node is drained, both
+// addresses move to another node in the same step. Neither party gets a re-INVITE.
+//
+//   - A group always has one owner. NodeDown gives it to one target, and HandOver and SetHome move it in one log entry.
+//     The new owner opens all of its addresses before it adopts their calls.
+//   - A call has the same media port numbers on all addresses of its group.
+//   - An address that cannot move (RULES.md, rule 16) is grouped only with other addresses that cannot move. After a
+//     node failover, its calls continue on the new owner's own group. Every node therefore needs an address in each
+//     network.
+//   - An address cannot be retired while its group carries calls.
 package topology
 
 import (

@@ -4,7 +4,15 @@
 // and commits the new cursor once the target has acknowledged the data. If anything fails in between, the batch is sent
 // again, and the target recognises the duplicates by their IDs.
 //
-// It never delays a call, and never skips a CDR that a target rejects.
+// The commit succeeds only if the cursor has not moved meanwhile, so delivery is in order and at least once. For
+// example, n1 delivers CDRs 100 to 199 and dies before it commits the cursor. n2 delivers them again, and the target
+// ignores the numbers that it already has. Retention waits up to 30 days for a sink. CDRs that it then deletes
+// undelivered are counted as lost.
+//
+// Events are derived from the log, so they have the same IDs on all nodes. They are kept only in memory, and a
+// subscriber is notified of each gap.
+//
+// The package never delays a call, and never skips a CDR that a target rejects.
 //
 //	sinks := sink.New(config)
 //	err := sinks.Run(ctx)

@@ -6,6 +6,9 @@
 // when it is no longer wanted. A registration that moves to another node is not unregistered, because that node uses
 // the same contact.
 //
+// For each gateway, the replicated state names one service address. The owner of that address registers, and commits
+// the outcome only when it changes.
+//
 // The package makes no decisions of its own, and only reports the status of each registration.
 //
 //	r, err := trunks.New(trunks.Config{Send: send, Report: report})

@@ -7,6 +7,8 @@
 // A mail is sent twice only if the node dies or is cut off after the mail server has accepted the mail but before the
 // second commit. This cannot be avoided, because SMTP offers no way to ask whether a message has arrived. The second
 // copy has the same Message-ID.
+//
+// A claim on a report or an invoice lasts for two minutes, and the node sends the mail within one minute.
 package mailing
 
 import (
