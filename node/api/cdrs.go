@@ -104,7 +104,8 @@ func (s *server) cdr(ctx context.Context, in *getCDR) (*object[client.CDR], erro
 	if err != nil {
 		return nil, err
 	}
-	out := s.cdrWithProfit(&r, serials)
+	var out client.CDR
+	s.showCDR(&out, &r, serials)
 	if r.Account == "" {
 		source := core.Addr{IP: r.Source.IP}
 		accounts := map[core.Addr]string{source: ""}
@@ -144,19 +145,19 @@ func (s *server) showCDRs(items []client.CDR, rows []calls.CDR) []client.CDR {
 	var serials core.Serials
 	s.cfg.State.View(func(st *fsm.State) { serials = st.Serials() })
 	for i := range rows {
-		items = append(items, s.cdrWithProfit(&rows[i], serials))
+		items = append(items, client.CDR{})
+		s.showCDR(&items[len(items)-1], &rows[i], serials)
 	}
 	return items
 }
 
-// cdrWithProfit converts a CDR for the API and adds the profit, which needs the exchange rates in the state.
-func (s *server) cdrWithProfit(r *calls.CDR, serials core.Serials) client.CDR {
-	out := view.CDR(r, serials)
+// showCDR converts a CDR for the API and adds the profit, which needs the exchange rates in the state.
+func (s *server) showCDR(out *client.CDR, r *calls.CDR, serials core.Serials) {
+	view.SetCDR(out, r, serials)
 	s.cfg.State.View(func(st *fsm.State) {
 		out.AreaName = st.Lists.AreaName(r.Destination())
 		if r.Answered != 0 || r.Unsold > 0 {
 			out.Profit, out.ProfitCurrency = view.Profit(st, r)
 		}
 	})
-	return out
 }

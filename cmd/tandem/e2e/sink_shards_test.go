@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
 	"tandem/node/office/sink/target"
 )
 
@@ -34,8 +36,8 @@ func TestSinkShards(t *testing.T) {
 	defer sink.Close()
 	var batch target.Batch
 	for i, amends := range []uint64{0, 1, 1, 0} {
-		now := time.Now()
-		batch.Records = append(batch.Records, target.Record{ID: uint64(i + 1), Amends: amends, Started: now, Ended: now, Booked: now})
+		now := core.Time(time.Now().UnixMicro())
+		batch.Records = append(batch.Records, target.Record{CDR: &cdrs.CDR{Seq: uint64(i + 1), Amends: amends, Started: now, Ended: now, At: now}})
 	}
 	for range 2 { // a repeated batch changes nothing
 		if err := sink.Write(t.Context(), batch); err != nil {

@@ -8,26 +8,29 @@ import (
 	"testing"
 	"time"
 
+	"tandem/billing"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
 	"tandem/node/office/sink/target"
 )
 
 // sampleRecords holds the CDRs of a call that is amended twice, a call at a loss, and a flood from a hostile caller.
 func sampleRecords() []target.Record {
-	at := time.Now().Add(-time.Hour)
-	first := target.Record{
-		ID: 1, Call: "a", Account: "acme", Carrier: "telco", RoutingGateway: "out", Caller: "44", Callee: "491", Prefix: "49", Area: "Germany", Count: 1,
-		Started: at, Answered: at, Ended: at, Booked: at, PDD: time.Second, Duration: time.Hour, Billed: time.Hour, CostBilled: time.Hour,
-		Currency: "USD", CostCurrency: "USD", Fee: 9_000_000, Revenue: 9_000_000, Cost: 2_000_000, PacketsA: 100, PacketsB: 90, LostB: 10,
+	at := core.Time(time.Now().Add(-time.Hour).UnixMicro())
+	first := cdrs.CDR{
+		Seq: 1, Call: core.CallID{'a'}, Account: "acme", Carrier: "telco", RoutingGateway: "out", Caller: "44", Callee: "491", RatePrefix: "49", Area: "Germany",
+		Started: at, Answered: at, Ended: at, At: at, PDD: time.Second, Duration: time.Hour, Billed: time.Hour, CostRate: billing.Rate{First: 1, Next: 1},
+		Currency: "USD", CostCurrency: "USD", Fee: 9_000_000, Cost: 2_000_000, MediaA: cdrs.MediaStats{Packets: 100}, MediaB: cdrs.MediaStats{Packets: 90, Lost: 10},
 	}
 	second, third, loss := first, first, first
-	second.ID, second.Amends = 2, 1
-	third.ID, third.Amends, third.Fee, third.Revenue = 3, 1, 5_000_001, 5_000_001
-	loss.ID, loss.Call, loss.Fee, loss.Revenue, loss.PacketsB, loss.LostB = 4, "b", 1_000_000, 1_000_000, 0, 0
-	flood := target.Record{
-		ID: 5, Count: 7, Started: at, Ended: at, Booked: at, Reason: "blocked", SIPStatus: 403, Q850: 21,
+	second.Seq, second.Amends = 2, 1
+	third.Seq, third.Amends, third.Fee = 3, 1, 5_000_001
+	loss.Seq, loss.Call, loss.Fee, loss.MediaB = 4, core.CallID{'b'}, 1_000_000, cdrs.MediaStats{}
+	flood := cdrs.CDR{
+		Seq: 5, Aggregate: 7, Started: at, Ended: at, At: at, Reason: core.EndBlocked, SIPStatus: 403, Q850: 21,
 		RawCaller: "\x00\xff\t\n\\.\n');--", RawCallee: `\N`, SIPCallIDA: strings.Repeat("é", 300) + `\`,
 	}
-	return []target.Record{first, second, third, loss, flood}
+	return []target.Record{{CDR: &first}, {CDR: &second}, {CDR: &third}, {CDR: &loss}, {CDR: &flood}}
 }
 
 // sampleReports holds, for each query that we ship, the end of the single row that it returns for sampleRecords.
@@ -97,7 +100,7 @@ func TestSinkTargets(t *testing.T) {
 	check(postgres.send("w", "own", records))
 	ids, _ := postgres.column("SELECT id FROM own")()
 	eachOnce(t, "the operator's own table", ids, len(records))
-	records[0].Call = "of another cluster"
+	records[0].Call = core.CallID{'c'} // a call of another cluster
 	if err := postgres.send("w", "own", records); err == nil || !strings.Contains(err.Error(), "a different call") {
 		t.Errorf("two clusters share a table: %v", err)
 	}

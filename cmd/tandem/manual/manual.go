@@ -61,6 +61,9 @@ func read(topic string) string {
 	if topic == "call-rules" {
 		return callRuleTables(string(text))
 	}
+	if topic == "cdr-fields" {
+		return cdrFieldTable(string(text))
+	}
 	if topic == "crossing" {
 		return crossingTables(string(text))
 	}

@@ -1,14 +1,9 @@
 package view
 
 import (
-	"fmt"
-	"strings"
-	"time"
-
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/calls"
-	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/sounds"
@@ -86,63 +81,6 @@ func showControl(c *calls.Call, at core.Time, out *client.Call) {
 	if c.Answered != 0 && at < k.Playback.Ends(c.Answered) {
 		out.Playing = k.Playback.Sound
 	}
-}
-
-// CDR converts a CDR to its API representation. It does not fill in the profit.
-func CDR(r *calls.CDR, serials core.Serials) client.CDR {
-	out := client.CDR{
-		Seq: serials.CDR(r.Seq), Index: r.Index, Call: CallID(r.Call), Peer: CallID(r.Peer), Amends: serials.CDR(r.Amends), Mode: r.Mode.String(), Account: r.Account, Carrier: r.Carrier,
-		MappingGateway: r.MappingGateway, RoutingGateway: r.RoutingGateway, Source: r.Source.String(), DestinationAddr: r.DestinationAddr.String(),
-		CallerMedia: r.CallerMedia.String(), CalleeMedia: r.CalleeMedia.String(), SIPCallIDA: r.SIPCallIDA, SIPCallIDB: r.SIPCallIDB,
-		RawCaller: r.RawCaller, RawCallee: r.RawCallee, SentCaller: r.SentCaller, SentCallee: r.SentCallee, Routing: r.Ported.Routing,
-		Started: Time(r.Started), Ringing: Time(r.Ringing), Answered: Time(r.Answered), Ended: Time(r.Ended), Booked: Time(r.At),
-		PDD: client.Seconds(r.PDD), Duration: client.Seconds(r.Duration), Billed: client.Seconds(r.Billed),
-		Reason: r.Reason.String(), SIPStatus: r.SIPStatus, Q850: r.Q850, Codec: r.Codec, CallerCodec: r.CallerCodec, Recorded: r.Recorded, MediaA: Media(r.MediaA), MediaB: Media(r.MediaB),
-		Currency: r.Currency, CostCurrency: r.CostCurrency, Fee: r.Fee, Cost: r.Cost, Reserved: r.Reserved, OverGrant: client.Seconds(r.OverGrant),
-		Tax: r.Tax(), TaxRate: r.TaxRate, CostTax: r.CostTax(), Resellers: showShares(r),
-		Unrelayed: client.Seconds(r.Unrelayed()), Unsold: client.Seconds(r.Unsold), Stored: r.Stored.Map(),
-		Estimated: r.Estimated, Aggregate: r.Aggregate, Attempts: showAttempts(r.Attempts), Skipped: showSkipped(r.Skipped), Owners: showOwners(r.Owners), Node: string(r.Node),
-		Packages: showPrepaid(r.Prepaid), Detail: r.Detail, ChargeSeq: serials.Transfer(r.ChargeSeq), CostSeq: serials.Transfer(r.CostSeq),
-	}
-	out.Caller, out.Callee = r.Numbers()
-	out.Method, out.DID, out.Withheld = r.Method(), r.DID, r.Withheld
-	out.Identity = showIdentity(r.Identity)
-	out.Signed = showSignature(r.Signed())
-	out.Categories = r.Identity.Value().Categories
-	if !r.Source.IsZero() {
-		out.ProtocolA = r.ProtocolA.String()
-	}
-	if !r.DestinationAddr.IsZero() {
-		out.ProtocolB = r.ProtocolB.String()
-	}
-	if r.Mode == cdrs.ModePurged {
-		out.Call = "" // in this case the field holds a checksum, not a call ID
-	}
-	if r.EndedBy != 0 {
-		out.EndedBy = r.EndedBy.String()
-	}
-	if r.RateTable != "" {
-		out.Rate = showCallRate(r.RateTable, r.RateVersion, r.RatePrefix, r.Area, r.RatePeriod, r.Rate)
-	}
-	if r.CostVersion != 0 {
-		out.CostRate = showCallRate("", r.CostVersion, r.CostPrefix, r.CostArea, r.CostPeriod, r.CostRate)
-	}
-	if d := r.Unrelayed(); d > 0 {
-		note := fmt.Sprintf("no node relayed the audio for %v; this time is not charged", d.Round(100*time.Millisecond))
-		out.Detail = strings.TrimPrefix(out.Detail+"; "+note, "; ")
-	}
-	for _, w := range r.Waivers {
-		note := fmt.Sprintf("%s %s waived (%s)", w.Amount, r.Currency, w.Reason)
-		if w.Denied {
-			note = fmt.Sprintf("not waived (%s), because the daily waiver budget does not cover it", w.Reason)
-		}
-		out.Detail = strings.TrimPrefix(out.Detail+"; "+note, "; ")
-	}
-	if r.Answered != 0 && out.Rate != nil {
-		covered, rest := r.Cover().Split(r.Charged())
-		out.Rate.Unrounded = r.Rate.Since(covered).Unrounded(rest)
-	}
-	return out
 }
 
 func showShares(r *calls.CDR) (out []client.Share) {

@@ -5,11 +5,11 @@
 package view
 
 import (
-	"encoding/hex"
 	"strconv"
 
 	"tandem/fsm/core"
 	"tandem/node/client"
+	"tandem/node/client/cdrfield"
 )
 
 // nameOf returns names[i], or i in decimal if it is out of range.
@@ -29,9 +29,4 @@ func Time(t core.Time) client.Time {
 }
 
 // CallID formats a call ID in hexadecimal. It returns "" for the zero ID.
-func CallID(id core.CallID) string {
-	if id == (core.CallID{}) {
-		return ""
-	}
-	return hex.EncodeToString(id[:])
-}
+func CallID(id core.CallID) string { return cdrfield.CallID(id) }

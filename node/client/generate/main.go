@@ -1,8 +1,8 @@
 // Command generate writes the Go types and methods of package client for each entity, based on the entity descriptions
-// in package fsm. The API's OpenAPI document is built from these types.
+// in package fsm, and the type CDR, based on package cdrfield. The API's OpenAPI document is built from these types.
 //
-// It defines nothing about a setting itself. Run it with "make generate". A test fails while the committed file is out
-// of date.
+// It defines nothing about a setting or a field itself. Run it with "make generate". A test fails while a committed file
+// is out of date.
 package main
 
 import (
@@ -20,14 +20,19 @@ import (
 	"tandem/fsm/schema"
 )
 
+// sources has the function that returns the text of each generated file.
+var sources = map[string]func() ([]byte, error){"entities.go": entitiesSource, "cdr.go": cdrSource}
+
 func main() {
-	text, err := source()
-	if err == nil {
-		err = os.WriteFile("entities.go", text, 0o644)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "generate:", err)
-		os.Exit(1)
+	for name, source := range sources {
+		text, err := source()
+		if err == nil {
+			err = os.WriteFile(name, text, 0o644)
+		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "generate:", err)
+			os.Exit(1)
+		}
 	}
 }
 
@@ -89,7 +94,7 @@ type file struct {
 	declared map[string]bool
 }
 
-func source() ([]byte, error) {
+func entitiesSource() ([]byte, error) {
 	w := file{declared: map[string]bool{}}
 	w.WriteString(head)
 	for _, e := range fsm.Entities() {
@@ -135,28 +140,34 @@ func typeOf(f *schema.Field) string {
 
 // tags returns the struct tags that describe f to package json and to OpenAPI.
 func tags(f *schema.Field) string {
-	var out []string
-	add := func(when bool, key string, value any) {
-		if when {
-			out = append(out, fmt.Sprintf("%s:%q", key, fmt.Sprint(value)))
-		}
-	}
+	var out structTags
 	one := f.Items == 0
 	numeric := one && (f.Kind == schema.KindInteger || f.Kind == schema.KindDuration)
-	add(f.Required, "json", f.Name)
-	add(!f.Required, "json", f.Name+",omitzero")
-	add(f.Secret, "writeOnly", true)
-	add(!one, "nullable", false)
-	add(!one, "maxItems", f.Items)
-	add(one && f.Kind == schema.KindString && f.Max > 0, "maxLength", f.Max)
-	add(numeric, "minimum", f.Min)
-	add(numeric, "maximum", f.Max)
-	add(f.Values != nil, "enum", strings.Join(f.Values, ","))
-	add(true, "doc", f.Doc())
-	return strings.Join(out, " ")
+	out.add(f.Required, "json", f.Name)
+	out.add(!f.Required, "json", f.Name+",omitzero")
+	out.add(f.Secret, "writeOnly", true)
+	out.add(!one, "nullable", false)
+	out.add(!one, "maxItems", f.Items)
+	out.add(one && f.Kind == schema.KindString && f.Max > 0, "maxLength", f.Max)
+	out.add(numeric, "minimum", f.Min)
+	out.add(numeric, "maximum", f.Max)
+	out.add(f.Values != nil, "enum", strings.Join(f.Values, ","))
+	out.add(true, "doc", f.Doc())
+	return out.String()
 }
 
-var initialisms = strings.Fields("ACD ASR CPS DIDs DTMF ID IPs NAT PAI PDD PPI RPID RTP SDP SRTP TOTP URL")
+// structTags accumulates the tags of a struct's field.
+type structTags []string
+
+func (t *structTags) add(when bool, key string, value any) {
+	if when {
+		*t = append(*t, fmt.Sprintf("%s:%q", key, fmt.Sprint(value)))
+	}
+}
+
+func (t *structTags) String() string { return strings.Join(*t, " ") }
+
+var initialisms = strings.Fields("ACD ASR CPS DID DIDs DTMF ID IPs NAT PAI PDD PPI RPID RTP SDP SIP SRTP TOTP URL")
 
 // identifier converts a name such as "max_cps" or "rate table" to an exported Go name (MaxCPS, RateTable).
 func identifier(name string) string {

@@ -7,11 +7,13 @@ import (
 )
 
 func TestFresh(t *testing.T) {
-	want, err := source()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := os.ReadFile("../entities.go"); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("entities.go is not what the descriptions say (%v): make generate", err)
+	for name, source := range sources {
+		want, err := source()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile("../" + name); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s is not what the descriptions say (%v): make generate", name, err)
+		}
 	}
 }

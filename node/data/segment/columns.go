@@ -2,7 +2,6 @@ package segment
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/billing"
@@ -11,22 +10,19 @@ import (
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/node/client/cdrfield"
 )
 
 // CDRs returns the format of CDR files. The serials give the public numbers of the rows, and matter only for writing.
 func CDRs(serials core.Serials) *Format[cdrs.CDR] {
 	type R = cdrs.CDR
-	ids := []column[R]{
-		derivedNumber("id", Serial, "Number of the CDR, as in the API", func(r *R) uint64 { return serials.CDR(r.Seq) }),
-		derivedNumber("amends", Serial, "For a correction, the id of the call's first CDR. The call's highest id is valid",
-			func(r *R) uint64 { return serials.CDR(r.Amends) }),
-		numberField("log_index", Serial, "Entry of the Raft log that wrote the row", func(r *R) *uint64 { return &r.Index }),
-		callField("Tandem's ID of the call", func(r *R) *core.CallID { return &r.Call }),
-		textField("inbound_call_id", Text, "SIP Call-ID of the caller's leg", func(r *R) *string { return &r.SIPCallIDA }),
-		textField("outbound_call_id", Text, "SIP Call-ID of the callee's leg", func(r *R) *string { return &r.SIPCallIDB }),
+	described := cdrfield.Columns(cdrfield.Parquet)
+	columns := make([]column[R], len(described))
+	for i, d := range described {
+		columns[i] = cdrColumn(d, serials)
 	}
 	return &Format[R]{
-		columns: slices.Concat(ids, partyColumns(), outcomeColumns(), moneyColumns()),
+		columns: columns,
 		indexed: []string{
 			"call_id", "inbound_call_id", "outbound_call_id", "caller", "callee", "customer", "resellers", "carrier",
 			"mapping_gateway", "routing_gateway",
@@ -35,69 +31,24 @@ func CDRs(serials core.Serials) *Format[cdrs.CDR] {
 	}
 }
 
-func partyColumns() []column[cdrs.CDR] {
-	type R = cdrs.CDR
-	caller := textField("caller", Text, "Caller number after normalization", func(r *R) *string { return &r.Caller })
-	callee := textField("callee", Text, "Called number after normalization", func(r *R) *string { return &r.Callee })
-	caller.text = func(r *R) string { n, _ := r.Numbers(); return n }
-	callee.text = func(r *R) string { _, n := r.Numbers(); return n }
-	return []column[R]{
-		textField("customer", Name, "Account that pays for the call", func(r *R) *string { return &r.Account }),
-		derivedText("resellers", Names, "The customer's resellers, nearest first and separated by commas", func(r *R) string {
-			var names []string
-			for i := range r.Resellers {
-				names = append(names, r.Resellers[i].Account)
-			}
-			return strings.Join(names, ",")
-		}),
-		derivedText("direct_customer", Name, "Account that buys the call from you: the customer or its topmost reseller",
-			func(r *R) string { return r.Buyer("") }),
-		textField("carrier", Name, "Account that you pay for the call", func(r *R) *string { return &r.Carrier }),
-		textField("mapping_gateway", Name, "Inbound trunk or phone", func(r *R) *string { return &r.MappingGateway }),
-		textField("routing_gateway", Name, "Outbound trunk or phone", func(r *R) *string { return &r.RoutingGateway }),
-		derivedText("source_ip", Name, "Address that the call came from", func(r *R) string { return core.Addr{IP: r.Source.IP}.String() }),
-		caller, callee,
-		textField("received_caller", Text, "Caller number as received", func(r *R) *string { return &r.RawCaller }),
-		textField("received_callee", Text, "Called number as received", func(r *R) *string { return &r.RawCallee }),
-		textField("sent_caller", Text, "Caller number as sent to the carrier", func(r *R) *string { return &r.SentCaller }),
-		textField("sent_callee", Text, "Called number as sent to the carrier", func(r *R) *string { return &r.SentCallee }),
-	}
+// cdrTypes has the type of the column for each kind of field that the files can hold.
+var cdrTypes = map[cdrfield.Kind]Type{
+	cdrfield.Text: Text, cdrfield.Name: Name, cdrfield.Names: Names, cdrfield.Flag: Integer, cdrfield.Code: Integer, cdrfield.Count: Integer,
+	cdrfield.Serial: Serial, cdrfield.Amount: Decimal, cdrfield.Duration: Decimal, cdrfield.Time: Timestamp,
 }
 
-func outcomeColumns() []column[cdrs.CDR] {
-	type R = cdrs.CDR
-	return []column[R]{
-		numberField("started_at", Timestamp, "When the call arrived", func(r *R) *core.Time { return &r.Started }),
-		numberField("answered_at", Timestamp, "When the call was answered; null if it was not", func(r *R) *core.Time { return &r.Answered }),
-		numberField("ended_at", Timestamp, "When the call ended", func(r *R) *core.Time { return &r.Ended }),
-		numberField("booked_at", Timestamp, "When the CDR was written. Reports use this time", func(r *R) *core.Time { return &r.At }),
-		secondsField("post_dial_delay", "Seconds until the callee rang", func(r *R) *time.Duration { return &r.PDD }),
-		secondsField("duration", "Talk time in seconds", func(r *R) *time.Duration { return &r.Duration }),
-		derivedNumber("calls", Integer, "Calls that the row stands for; more than 1 for a flood of rejected calls",
-			func(r *R) int64 { return int64(max(r.Aggregate, 1)) }),
-		derivedText("end_reason", Name, "Why the call ended", func(r *R) string { return r.Reason.String() }),
-		numberField("sip_status", Integer, "Final SIP status", func(r *R) *uint16 { return &r.SIPStatus }),
-		numberField("q850_cause", Integer, "Q.850 cause", func(r *R) *uint8 { return &r.Q850 }),
-		textField("codec", Name, "Audio codec", func(r *R) *string { return &r.Codec }),
+func cdrColumn(d *cdrfield.Column, serials core.Serials) column[cdrs.CDR] {
+	c := column[cdrs.CDR]{Column: Column{d.Name, cdrTypes[d.Kind], d.Meaning("seconds")}, text: d.Text, field: d.TextAt, id: d.CallAt, add: d.Add}
+	switch {
+	case d.Kind == cdrfield.Duration: // the six decimals of the seconds are microseconds
+		c.number = func(r *cdrs.CDR) int64 { return time.Duration(d.Number(r, serials)).Microseconds() }
+		if d.Add != nil {
+			c.add = func(r *cdrs.CDR, n int64) { d.Add(r, n*int64(time.Microsecond)) }
+		}
+	case d.Number != nil:
+		c.number = func(r *cdrs.CDR) int64 { return d.Number(r, serials) }
 	}
-}
-
-func moneyColumns() []column[cdrs.CDR] {
-	type R = cdrs.CDR
-	return []column[R]{
-		derivedText("billing_mode", Name, "How the call was billed; \"purged\" for the placeholder of a removed CDR",
-			func(r *R) string { return r.Mode.String() }),
-		textField("rate_table", Name, "The customer's rate table", func(r *R) *string { return &r.RateTable }),
-		textField("prefix", Name, "Prefix of the customer's rate", func(r *R) *string { return &r.RatePrefix }),
-		textField("destination", Name, "Destination name of the customer's rate", func(r *R) *string { return &r.Area }),
-		secondsField("billed_duration", "Seconds that the customer pays for", func(r *R) *time.Duration { return &r.Billed }),
-		textField("currency", Name, "Currency of charge, tax and revenue", func(r *R) *string { return &r.Currency }),
-		numberField("charge", Decimal, "What the customer pays, before tax", func(r *R) *billing.Amount { return &r.Fee }),
-		derivedNumber("tax", Decimal, "Tax on the charge", (*R).Tax),
-		derivedNumber("revenue", Decimal, "What you earn from the direct customer, after commissions and before tax", (*R).Revenue),
-		textField("cost_currency", Name, "Currency of cost", func(r *R) *string { return &r.CostCurrency }),
-		numberField("cost", Decimal, "What you pay the carrier, before tax", func(r *R) *billing.Amount { return &r.Cost }),
-	}
+	return c
 }
 
 // cdrRemainder stores values that nearly repeat a column as differences, because compression does not work across

@@ -6,9 +6,7 @@
 package segment
 
 import (
-	"encoding/hex"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/parquet-go/parquet-go"
@@ -111,23 +109,6 @@ func numberField[T any, N ~int64 | ~uint64 | ~uint16 | ~uint8](name string, t Ty
 
 func derivedNumber[T any, N ~int64 | ~uint64](name string, t Type, doc string, number func(*T) N) column[T] {
 	return column[T]{Column: Column{name, t, doc}, number: func(r *T) int64 { return int64(number(r)) }}
-}
-
-func secondsField[T any](name, doc string, field func(*T) *time.Duration) column[T] {
-	return column[T]{
-		Column: Column{name, Decimal, doc},
-		number: func(r *T) int64 { return field(r).Microseconds() },
-		add:    func(r *T, n int64) { *field(r) += time.Duration(n) * time.Microsecond },
-	}
-}
-
-func callField[T any](doc string, id func(*T) *core.CallID) column[T] {
-	return column[T]{Column: Column{"call_id", Text, doc}, id: id, text: func(r *T) string {
-		if *id(r) == (core.CallID{}) {
-			return ""
-		}
-		return hex.EncodeToString(id(r)[:])
-	}}
 }
 
 // validText returns s without invalid UTF-8, for which other programs would reject the whole file.

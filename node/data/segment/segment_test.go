@@ -134,7 +134,7 @@ func TestShorteningCoversEveryText(t *testing.T) {
 func TestManualListsAllColumns(t *testing.T) {
 	page, err := os.ReadFile("../../../cmd/tandem/manual/history-columns.md")
 	var want strings.Builder
-	for _, table := range Tables() {
+	for _, table := range Tables()[1:] { // the page on CDR fields has the columns of the first table
 		fmt.Fprintf(&want, "\n## Table %s\n\n| Column | Type | Meaning |\n|---|---|---|\n", table.Name)
 		for _, c := range table.Columns {
 			fmt.Fprintf(&want, "| `%s` | %s | %s |\n", c.Name, c.Type.SQL(), c.Doc)

@@ -56,7 +56,7 @@ func (s *cdrStream) deliver(ctx context.Context, k *exports.Sink, attempt int) (
 	batch := target.Batch{Attempt: attempt}
 	for i := range next.CDRs {
 		if r := &next.CDRs[i]; selects(k, r) {
-			batch.Records = append(batch.Records, recordOf(r, serials))
+			batch.Records = append(batch.Records, target.Record{CDR: r, Serials: serials, Failed: failed(r)})
 		}
 	}
 	if next.Last == last {

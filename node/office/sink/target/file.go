@@ -77,7 +77,7 @@ func (f *files) resume(epoch int64) error {
 
 func (f *files) Write(_ context.Context, b Batch) error {
 	rest := b.Records
-	for len(rest) > 0 && rest[0].ID <= f.at.Last {
+	for len(rest) > 0 && rest[0].id() <= f.at.Last {
 		rest = rest[1:]
 	}
 	for len(rest) > 0 {
@@ -96,7 +96,7 @@ func (f *files) Write(_ context.Context, b Batch) error {
 	return nil
 }
 
-func hourOf(r *Record) time.Time { return r.Booked.UTC().Truncate(time.Hour) }
+func hourOf(r *Record) time.Time { return r.At.Std().Truncate(time.Hour) }
 
 // append writes records that were all booked in the same hour, and saves the checkpoint.
 func (f *files) append(records []Record) (err error) {
@@ -115,7 +115,7 @@ func (f *files) append(records []Record) (err error) {
 	if err := f.writeAt(f.at.Name+partSuffix, f.at.Size, lines); err != nil {
 		return err
 	}
-	f.at.Size, f.at.Last = f.at.Size+int64(len(lines)), records[len(records)-1].ID
+	f.at.Size, f.at.Last = f.at.Size+int64(len(lines)), records[len(records)-1].id()
 	return f.save()
 }
 
@@ -130,7 +130,7 @@ func (f *files) begin(first *Record) error {
 	name := f.at.Hour.Format(hourLayout)
 	if f.at.Hour.After(f.at.Newest) && !f.exists(name) {
 		f.at.Newest = f.at.Hour
-	} else if name = fmt.Sprintf("%s-%d", name, first.ID); f.exists(name) {
+	} else if name = fmt.Sprintf("%s-%d", name, first.id()); f.exists(name) {
 		name = fmt.Sprintf("%s-%d", name, f.at.Epoch) // the cursor was moved back to this record more than once
 	}
 	f.at.Name = name + f.format.suffix

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/node/client/cdrfield"
 	"tandem/node/office/tabular"
 )
 
@@ -28,7 +29,7 @@ func appendJSON(b []byte, r *Record) ([]byte, error) {
 func appendCSV(b []byte, r *Record) ([]byte, error) {
 	cells := make([]string, len(columns))
 	for i, c := range columns {
-		cells[i] = text(c.of(r), timeLayout)
+		cells[i] = text(r.value(c), timeLayout)
 	}
 	return tabular.AppendCSV(b, cells), nil
 }
@@ -43,10 +44,11 @@ var (
 // appendPipe appends a line of 18 fields separated by "|". Fields 1 to 9, 16 and 17 are in the same positions as in
 // VOS3000. The last field is the ID of the call's first CDR, so an amendment appears as a later line with the same ID.
 func appendPipe(b []byte, r *Record) ([]byte, error) {
+	caller, callee := r.Numbers()
 	for _, v := range []any{
-		r.Caller, r.Callee, cmp.Or(r.Answered, r.Started), r.Ended, r.Duration.Milliseconds(), r.Reason, cmp.Or(pipeDirections[r.EndedBy], "2"),
-		r.MappingGateway, r.RoutingGateway, r.SourceIP, r.DestinationIP, r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee,
-		cmp.Or(pipeMethods[r.Method], "0"), cmp.Or(pipeModes[r.Mode], "-1"), r.firstID(),
+		caller, callee, cmp.Or(r.Answered, r.Started), r.Ended, r.Duration.Milliseconds(), r.Reason.String(), cmp.Or(pipeDirections[r.EndedBy.String()], "2"),
+		r.MappingGateway, r.RoutingGateway, cdrfield.IP(r.Source), cdrfield.IP(r.DestinationAddr), r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee,
+		cmp.Or(pipeMethods[r.Method()], "0"), cmp.Or(pipeModes[r.Mode.String()], "-1"), r.firstID(),
 	} {
 		b = append(append(b, strings.ReplaceAll(text(v, time.DateTime), "|", "%7C")...), '|')
 	}

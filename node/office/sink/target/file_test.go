@@ -10,9 +10,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
 )
 
-var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
+var noon = core.Time(time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC).UnixMicro())
 
 // deliver reopens the files, as after a crash, and writes the records. IDs from 10 on belong to the next hour.
 func deliver(dir string, epoch int64, until time.Duration, ids ...uint64) error {
@@ -21,9 +24,9 @@ func deliver(dir string, epoch int64, until time.Duration, ids ...uint64) error 
 		return err
 	}
 	defer f.Close()
-	b := Batch{Until: noon.Add(until)}
+	b := Batch{Until: noon.Add(until).Std()}
 	for _, id := range ids {
-		b.Records = append(b.Records, Record{ID: id, Booked: noon.Add(time.Duration(id/10) * time.Hour)})
+		b.Records = append(b.Records, Record{CDR: &cdrs.CDR{Seq: id, At: noon.Add(time.Duration(id/10) * time.Hour)}})
 	}
 	return f.Write(context.Background(), b)
 }
@@ -90,7 +93,10 @@ func TestFinishedFilesNeverChange(t *testing.T) {
 }
 
 func TestCallersCannotBreakALine(t *testing.T) {
-	r := &Record{ID: 8, Amends: 7, RawCaller: "=cmd|\"x\",\n\xff", RawCallee: "+4930", Started: noon, Ended: noon, Fee: 1_500_000, EndedBy: "callee", Mode: "mapping"}
+	r := &Record{CDR: &cdrs.CDR{
+		Seq: 8, Amends: 7, RawCaller: "=cmd|\"x\",\n\xff", RawCallee: "+4930", Started: noon, Ended: noon, Fee: 1_500_000,
+		EndedBy: core.ByCallee, Mode: cdrs.ModeMapping, Reason: core.EndNormal,
+	}}
 	const clean = "=cmd|\"x\",\ufffd\ufffd"
 	line, _ := appendCSV([]byte(formats["csv"].header), r)
 	if rows, err := csv.NewReader(strings.NewReader(string(line))).ReadAll(); err != nil || rows[1][10] != "'"+clean || rows[1][11] != "+4930" {
@@ -101,15 +107,21 @@ func TestCallersCannotBreakALine(t *testing.T) {
 	if must(t, json.Unmarshal(line, &got)); got["raw_caller"] != clean || got["fee"] != "1.50" || got["answered"] != nil || got["id"] != 8.0 {
 		t.Errorf("%s", line)
 	}
-	if line, _ = appendPipe(nil, r); string(line) != "||2026-12-01 12:00:00|2026-12-01 12:00:00|0||1|||||=cmd%7C\"x\",\ufffd\ufffd|+4930|||0|1|7\n" {
+	if line, _ = appendPipe(nil, r); string(line) != "||2026-12-01 12:00:00|2026-12-01 12:00:00|0|normal|1|||||=cmd%7C\"x\",\ufffd\ufffd|+4930|||0|1|7\n" {
 		t.Errorf("%s", line)
 	}
 }
 
 func TestPipeBillingMethod(t *testing.T) {
-	for method, want := range map[string]string{"": "0", "caller": "0", "callee": "1", "external": "2"} {
-		if line, _ := appendPipe(nil, &Record{Method: method}); strings.Split(string(line), "|")[15] != want {
-			t.Errorf("method %q: field 16 of %s is not %s", method, line, want)
+	for _, c := range []struct {
+		cdr  cdrs.CDR
+		want string
+	}{
+		{cdrs.CDR{Mode: cdrs.ModeNone}, "0"}, {cdrs.CDR{Mode: cdrs.ModeMapping}, "0"},
+		{cdrs.CDR{Mode: cdrs.ModeMapping, DID: "4930"}, "1"}, {cdrs.CDR{Mode: cdrs.ModeExternal}, "2"},
+	} {
+		if line, _ := appendPipe(nil, &Record{CDR: &c.cdr}); strings.Split(string(line), "|")[15] != c.want {
+			t.Errorf("method %q: field 16 of %s is not %s", c.cdr.Method(), line, c.want)
 		}
 	}
 }

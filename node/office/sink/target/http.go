@@ -76,7 +76,7 @@ func (h hook) Write(ctx context.Context, b Batch) error {
 	if err != nil {
 		return err
 	}
-	id := fmt.Sprintf("cdrs-%d-%d", b.Records[0].ID, b.Records[len(b.Records)-1].ID)
+	id := fmt.Sprintf("cdrs-%d-%d", b.Records[0].id(), b.Records[len(b.Records)-1].id())
 	return h.endpoint.Post(ctx, webhook.Message{ID: id, Attempt: b.Attempt, Body: body})
 }
 

@@ -59,7 +59,7 @@ func (t *jetStream) Write(ctx context.Context, b Batch) error {
 		r := &b.Records[i]
 		body, err := r.MarshalJSON()
 		if err == nil {
-			acks[i], err = t.stream.PublishAsync(t.subject, body, nats.MsgId(fmt.Sprintf("%s:%d", t.subject, r.ID)))
+			acks[i], err = t.stream.PublishAsync(t.subject, body, nats.MsgId(fmt.Sprintf("%s:%d", t.subject, r.id())))
 		}
 		if err != nil {
 			return err

@@ -5,9 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"tandem/fsm/cdrs"
+	"tandem/node/client/cdrfield"
 	"tandem/node/office/tabular"
 )
 
@@ -69,7 +72,7 @@ func (c collector) Write(ctx context.Context, b Batch) error {
 func spansOf(r *Record) (spans []*span) {
 	add := func(name string, kind int, from, to time.Time) *span {
 		s := &span{
-			Trace: r.traceID(), ID: fmt.Sprintf("%013x%03x", r.ID, len(spans)), Name: name, Kind: kind,
+			Trace: r.traceID(), ID: fmt.Sprintf("%013x%03x", r.id(), len(spans)), Name: name, Kind: kind,
 			Start: from.UnixNano(), End: max(from.UnixNano(), to.UnixNano()),
 		}
 		if len(spans) > 0 {
@@ -78,29 +81,31 @@ func spansOf(r *Record) (spans []*span) {
 		spans = append(spans, s)
 		return s
 	}
-	call := add("call", spanServer, r.Started, r.Ended)
+	started, ended := r.Started.Std(), r.Ended.Std()
+	call := add("call", spanServer, started, ended)
 	for _, c := range columns {
-		switch c.name {
+		switch c.Name {
 		case "id", "account", "mapping_gateway", "routing_gateway", "caller", "callee", "area", "pdd_ms", "reason", "sip_status", "q850", "sip_call_id_a", "node":
-			call.Attributes = append(call.Attributes, keyValue("tandem."+c.name, c.of(r)))
+			call.Attributes = append(call.Attributes, keyValue("tandem."+c.Name, r.value(c)))
 		}
 	}
 	if r.Failed {
-		call.Status = object{"code": statusError, "message": tabular.Clean(cmp.Or(r.Detail, r.Reason))}
+		call.Status = object{"code": statusError, "message": tabular.Clean(cmp.Or(r.Detail, r.Reason.String()))}
 	}
-	for i, a := range r.Attempts {
-		end, last := cmp.Or(r.Answered, r.Ended), i == len(r.Attempts)-1
+	sent := slices.DeleteFunc(slices.Clone(r.Attempts), func(a cdrs.Attempt) bool { return a.Skipped != "" })
+	for i, a := range sent {
+		end, last := cmp.Or(r.Answered, r.Ended).Std(), i == len(sent)-1
 		if !last {
-			end = r.Started.Add(r.Attempts[i+1].Start)
+			end = started.Add(sent[i+1].Start)
 		}
-		s := add("INVITE "+a.Gateway, spanClient, r.Started.Add(a.Start), end)
-		s.Attributes = []object{keyValue("server.address", a.Address), keyValue("tandem.sip_status", a.Status), keyValue("tandem.pdd_ms", a.PDD.Milliseconds())}
+		s := add("INVITE "+a.Gateway, spanClient, started.Add(a.Start), end)
+		s.Attributes = []object{keyValue("server.address", cdrfield.IP(a.Address)), keyValue("tandem.sip_status", a.Status), keyValue("tandem.pdd_ms", a.PDD.Milliseconds())}
 		if a.Status/100 != 2 && (!last || r.Failed) {
 			s.Status = object{"code": statusError}
 		}
 	}
-	if !r.Answered.IsZero() {
-		add("talk", spanInternal, r.Answered, r.Ended)
+	if r.Answered != 0 {
+		add("talk", spanInternal, r.Answered.Std(), ended)
 	}
 	return spans
 }

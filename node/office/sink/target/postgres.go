@@ -89,7 +89,7 @@ func (p *postgres) Write(ctx context.Context, b Batch) error {
 	// would silently drop one cluster's records as duplicates.
 	foreign, err := p.value(ctx, sql(fmt.Sprintf(
 		"SELECT min(id) FROM $batch b JOIN $table t USING (id) WHERE t.id BETWEEN %d AND %d AND t.call_id <> b.call_id",
-		b.Records[0].ID, b.Records[len(b.Records)-1].ID)))
+		b.Records[0].id(), b.Records[len(b.Records)-1].id())))
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"layeh.com/radius/rfc2869"
 
 	"tandem/chaos/contain"
+	"tandem/node/client/cdrfield"
 	"tandem/node/office/tabular"
 )
 
@@ -92,26 +93,27 @@ func (a accounting) stop(r *Record) *radius.Packet {
 	}
 	p.Add(rfc2866.AcctStatusType_Type, radius.NewInteger(uint32(rfc2866.AcctStatusType_Value_Stop)))
 	p.Add(rfc2866.AcctSessionTime_Type, radius.NewInteger(uint32(r.Duration.Round(time.Second)/time.Second)))
-	p.Add(rfc2869.EventTimestamp_Type, radius.NewInteger(uint32(r.Ended.Unix())))
+	p.Add(rfc2869.EventTimestamp_Type, radius.NewInteger(uint32(r.Ended.Std().Unix())))
 	add(rfc2866.AcctSessionID_Type, strconv.FormatUint(r.firstID(), 10))
 	// With a Class attribute of this form, FreeRADIUS leaves the sender's address out of Acct-Unique-Session-Id. It can
 	// then recognise a duplicate record that another node sends.
 	add(rfc2865.Class_Type, "ai:"+r.traceID())
 	add(rfc2865.NASIdentifier_Type, "tandem")
 	add(rfc2865.UserName_Type, r.Account)
-	add(rfc2865.CallingStationID_Type, r.Caller)
-	add(rfc2865.CalledStationID_Type, r.Callee)
-	cisco(h323ConfID, "h323-conf-id", r.Call)
-	cisco(h323RemoteAddress, "h323-remote-address", r.DestinationIP)
+	caller, callee := r.Numbers()
+	add(rfc2865.CallingStationID_Type, caller)
+	add(rfc2865.CalledStationID_Type, callee)
+	cisco(h323ConfID, "h323-conf-id", cdrfield.CallID(r.Call))
+	cisco(h323RemoteAddress, "h323-remote-address", cdrfield.IP(r.DestinationAddr))
 	cisco(h323SetupTime, "h323-setup-time", r.Started)
 	cisco(h323ConnectTime, "h323-connect-time", optional(r.Answered))
 	cisco(h323DisconnectTime, "h323-disconnect-time", r.Ended)
 	cisco(h323DisconnectCause, "h323-disconnect-cause", fmt.Sprintf("%X", disconnectCause(r)))
 	cisco(ciscoAVPair, "call-id", r.SIPCallIDA)
 	for _, c := range columns {
-		switch c.name {
+		switch c.Name {
 		case "id", "carrier", "mapping_gateway", "routing_gateway", "billed_ms", "reason", "currency", "fee", "cost_currency", "cost":
-			cisco(ciscoAVPair, "tandem-"+c.name, c.of(r))
+			cisco(ciscoAVPair, "tandem-"+c.Name, r.value(c))
 		}
 	}
 	return p

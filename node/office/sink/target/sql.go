@@ -4,9 +4,11 @@ import (
 	"embed"
 	"fmt"
 	"strings"
-	"time"
 
 	"tandem/billing"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
+	"tandem/node/client"
 )
 
 //go:embed queries/*.sql
@@ -27,11 +29,14 @@ func Schema(database, table string) []string {
 	}
 	var list strings.Builder
 	for i, c := range columns {
-		kind := typeOf(c.of(&Record{}))
+		kind, unit := typeOf((&Record{CDR: new(cdrs.CDR)}).value(c)), "seconds"
+		if inMilliseconds(c) {
+			unit = "milliseconds"
+		}
 		if i < len(columns)-1 {
 			kind += ","
 		}
-		fmt.Fprintf(&list, "  %-15s %-26s -- %s\n", c.name, kind, c.doc)
+		fmt.Fprintf(&list, "  %-15s %-26s -- %s\n", c.Name, kind, c.Meaning(unit))
 	}
 	return strings.Split(fmt.Sprintf(template, table, &list), ";\n")
 }
@@ -53,9 +58,9 @@ func postgresType(v any) string {
 		return "boolean NOT NULL"
 	case uint16:
 		return "integer NOT NULL"
-	case billing.Amount:
+	case billing.Amount, client.Seconds:
 		return "numeric(19,6) NOT NULL"
-	case time.Time:
+	case core.Time:
 		return "timestamptz NOT NULL"
 	case optional:
 		return "timestamptz"
@@ -82,9 +87,9 @@ func clickHouseType(v any) string {
 		return "UInt16"
 	case int64:
 		return "Int64"
-	case billing.Amount:
+	case billing.Amount, client.Seconds:
 		return "Decimal(38,6)"
-	case time.Time:
+	case core.Time:
 		return "DateTime('UTC')"
 	case optional:
 		return "Nullable(DateTime('UTC'))"
@@ -96,7 +101,7 @@ func clickHouseType(v any) string {
 func tabSeparated(records []Record, layout string) (b []byte) {
 	for i := range records {
 		for _, c := range columns {
-			if v := c.of(&records[i]); isNull(v) {
+			if v := records[i].value(c); isNull(v) {
 				b = append(b, `\N`...)
 			} else {
 				b = append(b, strings.ReplaceAll(text(v, layout), `\`, `\\`)...)

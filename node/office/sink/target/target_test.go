@@ -1,6 +1,7 @@
 package target
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/fsm/cdrs"
+	"tandem/node/client/cdrfield"
 )
 
 func TestRefusedURLs(t *testing.T) {
@@ -39,7 +43,7 @@ func TestEveryTargetObeysTheDialer(t *testing.T) {
 		u, _ := ParseURL(scheme + "://127.0.0.1:9")
 		to, err := Open(t.Context(), Config{Type: kind, URL: u, Password: "p", Dialer: Dialer([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")})})
 		if err == nil {
-			err = to.Write(t.Context(), Batch{Records: []Record{{ID: 1}}})
+			err = to.Write(t.Context(), Batch{Records: []Record{{CDR: &cdrs.CDR{Seq: 1}}}})
 		}
 		if err == nil || !strings.Contains(err.Error(), "sinks.allow") {
 			t.Errorf("%s: %v", kind, err)
@@ -58,10 +62,10 @@ func TestWebServerIsNoClickHouse(t *testing.T) {
 
 func TestSpansOfASlowCall(t *testing.T) {
 	var got []string
-	for _, s := range spansOf(&Record{
-		ID: 7, Started: noon, Answered: noon.Add(9 * time.Second), Ended: noon.Add(time.Minute),
-		Attempts: []Attempt{{Gateway: "a"}, {Gateway: "b", Start: 4 * time.Second, Status: 200}},
-	}) {
+	for _, s := range spansOf(&Record{CDR: &cdrs.CDR{
+		Seq: 7, Started: noon, Answered: noon.Add(9 * time.Second), Ended: noon.Add(time.Minute),
+		Attempts: []cdrs.Attempt{{Gateway: "a"}, {Gateway: "down", Skipped: "down"}, {Gateway: "b", Start: 4 * time.Second, Status: 200}},
+	}}) {
 		got = append(got, fmt.Sprint(s.Parent, "/", s.ID, " ", s.Name, " ", time.Duration(s.End-s.Start), s.Status))
 	}
 	if want := []string{
@@ -71,5 +75,17 @@ func TestSpansOfASlowCall(t *testing.T) {
 		"0000000000007000/0000000000007003 talk 51s map[]",
 	}; !slices.Equal(got, want) {
 		t.Errorf("spans %q", got)
+	}
+}
+
+// A duration that has the same name as in the API also has the same unit.
+func TestDurationWithoutUnitInItsName(t *testing.T) {
+	api := cdrfield.Columns(cdrfield.API)
+	c := api[slices.IndexFunc(api, func(c *cdrfield.Column) bool { return c.Name == "over_grant" })]
+	v := (&Record{CDR: &cdrs.CDR{OverGrant: 1500250 * time.Microsecond}}).value(c)
+	number, _ := json.Marshal(v)
+	got := []string{text(v, timeLayout), string(number), postgresType(v), clickHouseType(v)}
+	if want := []string{"1.50025", "1.50025", "numeric(19,6) NOT NULL", "Decimal(38,6)"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
