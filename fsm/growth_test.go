@@ -106,7 +106,7 @@ func TestDescriptions(t *testing.T) {
 }
 
 // The records and commands of every earlier version must still decode, and must encode to the same bytes again. See
-// TestEarlierVersions for how to add a version.
+// freeze_test.go for how to add a version.
 func TestEarlierRecords(t *testing.T) {
 	all := growing(t)
 	if dir := flag.Lookup("freeze").Value.String(); dir != "" {
@@ -115,7 +115,7 @@ func TestEarlierRecords(t *testing.T) {
 			samples[name] = core.Encode(nil, r)
 		}
 		text, err := json.MarshalIndent(samples, "", " ")
-		if err = errors.Join(err, os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/records.json", text, 0o644)); err != nil {
+		if err = errors.Join(err, os.WriteFile(dir+"/records.json", text, 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -3,8 +3,6 @@ package fsm_test
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -22,22 +20,13 @@ import (
 	"tandem/fsm/stir"
 )
 
-var freeze = flag.String("freeze", "", "add this version's bytes as a new directory below testdata/versions")
-
-// Each directory of testdata/versions holds a log that an earlier version wrote, the resulting snapshot, and the
-// snapshot's settings as the API shows them. The files of a released version are never rewritten. Until the first
-// release, level-1 is recorded again whenever an outcome changes:
-//
-//	go test ./fsm -run Earlier -freeze testdata/versions/NAME
+// Each directory of testdata/versions holds a log that the release of a feature level wrote, the resulting snapshot, and
+// the snapshot's settings as the API shows them.
 func TestEarlierVersions(t *testing.T) {
 	if *freeze != "" {
 		freezeVersion(t, *freeze)
 	}
-	dirs, _ := filepath.Glob("testdata/versions/*")
-	if len(dirs) == 0 {
-		t.Fatal("no earlier version")
-	}
-	for _, dir := range dirs {
+	for level, dir := range recordedLevels(t) {
 		t.Run(filepath.Base(dir), func(t *testing.T) {
 			read := func(name string) []byte {
 				b, err := os.ReadFile(filepath.Join(dir, name))
@@ -53,7 +42,7 @@ func TestEarlierVersions(t *testing.T) {
 			if !bytes.Equal(snapshotBytes(t, restored), read("snapshot")) {
 				t.Error("the snapshot is not written back as it was")
 			}
-			replayed := replay(t, read("log"), func(*fsm.State, fsm.Entry) {})
+			replayed := replay(t, level, read("log"), func(*fsm.State, fsm.Entry) {})
 			if err := replayed.Check(); err != nil {
 				t.Error(err)
 			}
@@ -197,7 +186,7 @@ func freezeVersion(t *testing.T, dir string) {
 		p.run(draw(r))
 	}
 	for name, b := range map[string][]byte{"log": log.Bytes(), "snapshot": snapshotBytes(t, p.state), "settings.json": filledSettings(t, p.state)} {
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), b, 0o644)); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), b, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

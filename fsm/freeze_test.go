@@ -1,0 +1,172 @@
+package fsm_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/gob"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/members"
+)
+
+// A feature level is recorded once, when it is released. Afterwards, add its files to TestEarlierFilesAreUnchanged.
+//
+//	go test ./fsm -run Earlier -freeze testdata/versions/level-N
+var freeze = flag.String("freeze", "", "record this version's bytes and outcomes in a new directory below testdata/versions")
+
+func TestMain(m *testing.M) {
+	if flag.Parse(); *freeze != "" {
+		if err := os.Mkdir(*freeze, 0o755); err != nil {
+			fmt.Fprintln(os.Stderr, "-freeze needs a new directory, because a recorded level never changes:", err)
+			os.Exit(1)
+		}
+	}
+	m.Run()
+}
+
+// recordedLevels returns the directories in testdata/versions by their feature level.
+func recordedLevels(t *testing.T) map[uint16]string {
+	dirs, _ := filepath.Glob("testdata/versions/*")
+	levels := map[uint16]string{}
+	for _, dir := range dirs {
+		var level uint16
+		if _, err := fmt.Sscanf(filepath.Base(dir), "level-%d", &level); err != nil {
+			t.Fatalf("%s: %v", dir, err)
+		}
+		levels[level] = dir
+	}
+	if len(levels) == 0 {
+		t.Fatal("no level is recorded")
+	}
+	return levels
+}
+
+// The recorded files are evidence of what a release has done. If a test of them fails, repair the program.
+func TestEarlierFilesAreUnchanged(t *testing.T) {
+	sums := map[string]string{
+		"level-1/log":           "a2da317ea709e5b3c9f6ef75c020b48f35bff12129717671a5e2bf80ff85f2b0",
+		"level-1/outcomes.gz":   "4457e43b4647bc46c40db29fd5cbf015a8317804a825d581665f465acf87cd48",
+		"level-1/records.json":  "409dc6f9938002cd56b31b44df3d9fb70b35b2e653227e2380cc67effe1d7eab",
+		"level-1/replays.gz":    "09332944b6039eaa7046f3bc8204b947bd774e379fcd176fef01541e52738de1",
+		"level-1/settings.json": "98f96a642099978e4ecc74383659da2f598bba0e3941808b32d5a886a11c7276",
+		"level-1/snapshot":      "14264ec2760c381f1ec5b87548e2c8cce9dfcbe8f0f06778df1fa343307aebe9",
+	}
+	files, _ := filepath.Glob("testdata/versions/*/*")
+	for _, file := range files {
+		name := strings.TrimPrefix(file, "testdata/versions/")
+		b, err := os.ReadFile(file)
+		if got := fmt.Sprintf("%x", sha256.Sum256(b)); err != nil || got != sums[name] {
+			t.Errorf("%s has the checksum %s instead of %q (%v)", name, got, sums[name], err)
+		}
+		delete(sums, name)
+	}
+	for name := range sums {
+		t.Errorf("%s is missing", name)
+	}
+}
+
+// freezeReplays records the outputs of this version for the logs of the previous level, for all transcripts and for a
+// random transcript. TestEarlierReplays then names each new command or job that needs a transcript.
+//
+// The logs of level 1 are a selection from those that the tests of fsm, chaos, node/api and node/call have applied in that
+// release. They were chosen for the statements that they execute, and for their kinds of result, CDR and transfer.
+func freezeReplays(t *testing.T, dir string) {
+	var previous replays
+	readPacked(t, filepath.Join(recordedLevels(t)[max(fsm.Level-1, 1)], fileReplays), &previous)
+	logs := previous.Logs
+	files, _ := filepath.Glob("testdata/*.txt")
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		logs = append(logs, transcriptLog(t, filepath.Base(file), string(text)))
+	}
+	random := "setup\naccount blue table=std\nmapping_gateway blue-in account=blue addr=192.0.2.12\ntopup acme 9\ntopup blue 5\n"
+	for rng, i := rand.New(rand.NewPCG(2026, uint64(fsm.Level))), 0; i < 2000; i++ {
+		random += draw(rng) + "\n"
+	}
+	logs = append(logs, transcriptLog(t, "random", random))
+	for i := range logs {
+		if err := raiseLog(&logs[i]); err != nil {
+			t.Fatalf("log %s: %v", logs[i].Name, err)
+		}
+	}
+	writeReplays(t, dir, logs)
+}
+
+// transcriptLog returns the log entries of a transcript.
+func transcriptLog(t *testing.T, name, text string) recordedLog {
+	log, p := recordedLog{Name: fmt.Sprintf("%s of level %d", name, fsm.Level), HashKey: [16]byte{1}}, newStory(t)
+	p.tap = func(entry []byte) {
+		log.Entries = append(log.Entries, recordedEntry{Index: p.index + 1, Entry: entry, Skip: p.skip})
+	}
+	for line := range strings.SplitSeq(text, "\n") {
+		if line != "" && line[0] != '#' && !strings.HasPrefix(line, answerIndent) {
+			p.run(line)
+		}
+	}
+	return log
+}
+
+// raiseLog changes a log so that its nodes support the newest feature level, and its first entry activates that level.
+func raiseLog(log *recordedLog) error {
+	for i := range log.Entries {
+		r := &log.Entries[i]
+		if r.Generation != 0 {
+			continue
+		}
+		e, err := fsm.DecodeEntry(r.Entry)
+		if err != nil {
+			return err
+		}
+		if i == 0 {
+			e.Commands = append(e.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: fsm.Level}})
+		}
+		encoded := make([][]byte, len(e.Commands))
+		for j := range e.Commands {
+			if up, ok := e.Commands[j].Body.(*members.NodeUp); ok && up.Level == fsm.Level-1 {
+				up.Level = fsm.Level
+			}
+			if encoded[j], err = fsm.AppendCommand(nil, &e.Commands[j]); err != nil {
+				return err
+			}
+		}
+		r.Entry = wire.AppendEntry(nil, int64(e.At), encoded)
+	}
+	return nil
+}
+
+// writeReplays applies the logs, and stores them with their outputs.
+func writeReplays(t *testing.T, dir string, logs []recordedLog) {
+	p := newPlayer(fsm.Level)
+	for _, log := range logs {
+		s := fsm.New(fsm.Config{HashKey: log.HashKey})
+		for i := range log.Entries {
+			var err error
+			if log.Entries[i].Outputs, err = p.apply(s, &log.Entries[i]); err != nil {
+				t.Fatalf("log %s, entry %d: %v", log.Name, log.Entries[i].Index, err)
+			}
+		}
+	}
+	var b bytes.Buffer
+	packed, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // the level is valid
+	err := gob.NewEncoder(packed).Encode(replays{Jobs: fsm.JobNames(), Logs: logs})
+	if err = errors.Join(err, packed.Close()); err == nil {
+		err = os.WriteFile(filepath.Join(dir, fileReplays), b.Bytes(), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
