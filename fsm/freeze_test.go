@@ -58,7 +58,7 @@ func TestEarlierFilesAreUnchanged(t *testing.T) {
 		"level-1/log":           "a2da317ea709e5b3c9f6ef75c020b48f35bff12129717671a5e2bf80ff85f2b0",
 		"level-1/outcomes.gz":   "4457e43b4647bc46c40db29fd5cbf015a8317804a825d581665f465acf87cd48",
 		"level-1/records.json":  "409dc6f9938002cd56b31b44df3d9fb70b35b2e653227e2380cc67effe1d7eab",
-		"level-1/replays.gz":    "09332944b6039eaa7046f3bc8204b947bd774e379fcd176fef01541e52738de1",
+		"level-1/replays.gz":    "227905f2fc9d003ababa2e62b9dcb4c1a24ef2e88727358156fa300658d5452f",
 		"level-1/settings.json": "98f96a642099978e4ecc74383659da2f598bba0e3941808b32d5a886a11c7276",
 		"level-1/snapshot":      "14264ec2760c381f1ec5b87548e2c8cce9dfcbe8f0f06778df1fa343307aebe9",
 	}
@@ -81,6 +81,7 @@ func TestEarlierFilesAreUnchanged(t *testing.T) {
 //
 // The logs of level 1 are a selection from those that the tests of fsm, chaos, node/api and node/call have applied in that
 // release. They were chosen for the statements that they execute, and for their kinds of result, CDR and transfer.
+// One more log has fees that lie exactly on the threshold of each rounding mode.
 func freezeReplays(t *testing.T, dir string) {
 	var previous replays
 	readPacked(t, filepath.Join(recordedLevels(t)[max(fsm.Level-1, 1)], fileReplays), &previous)
