@@ -22,7 +22,7 @@ SOAK        ?= 2h
 FROM        ?= 1
 E2E         ?= .
 ROW         ?=
-ROLL_FROM   ?=
+PREVIOUS    ?= 1fece94b
 
 # All targets use the same build flags, so that each package is compiled only once. The flags leave out file paths,
 # debug information and cgo, which only the race detector needs. They also turn off vet, which `make check` runs.
@@ -40,8 +40,8 @@ build: ## build the static binary bin/tandem and its bill of materials
 	@bin/tandem version --sbom >bin/tandem.cdx.json
 
 .PHONY: generate
-generate: ## regenerate the format fingerprint, the API client's types, openapi.json and the console's bundle
-	go generate ./cluster/format ./node/client ./node/api/console
+generate: ## regenerate the API client's types, openapi.json and the console's bundle
+	go generate ./node/client ./node/api/console
 	go test ./node/api -run TestExamples -update
 	go test ./node/api -run TestDocument -update
 
@@ -76,7 +76,7 @@ shellcheck: ## check all shell scripts
 check: shellcheck console $(STATICCHECK) $(DEADCODE) ## check the shell scripts, the console, the Go files of all build tags, the style rules and go.mod
 	@bad=$$(git ls-files -z '*.go' | xargs -0r gofmt -l); [[ -z $$bad ]] || { echo "gofmt -w these: $$bad"; exit 1; }
 	@.ci/timed lint .ci/lint $(STATICCHECK)
-	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,plants,simexact ./...
+	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,upgrade,plants,simexact ./...
 	@.ci/timed tidy go test -count=1 ./cmd/tidy
 	@.ci/timed go.mod go mod tidy -diff
 
@@ -181,14 +181,25 @@ matrix: ## test SIP signalling over UDP and TCP (part of e2e); ROW=hold selects 
 	go test -tags e2e -count=1 -run 'TestMatrix/row/^$(ROW)' ./cmd/tandem/e2e
 
 # CI runs the same tests shortened, and asserts only their outcomes. At full length they also assert elapsed times, so
-# they need an idle machine. TestSoak runs for SOAK, and TestRoll upgrades from the tag ROLL_FROM.
+# they need an idle machine. TestSoak runs for SOAK.
 .PHONY: full
 full: export TANDEM_E2E_FULL := 1
 full: ## run the end-to-end tests and the large simulations at full length, which takes hours; E2E=regexp selects tests
 	@.ci/need nats-server nats-server
 	@.ci/need freeradius freeradius
 	@.ci/timed simulated go test -count=1 -v -timeout 2h -run "$$E2E" -skip 'Swarm$$' ./chaos/sim
-	@TANDEM_E2E_FROM=$(ROLL_FROM) SOAK=$(SOAK) $(MAKE) --no-print-directory e2e
+	@SOAK=$(SOAK) $(MAKE) --no-print-directory e2e
+
+# PREVIOUS is the commit of the previous minor release, so this target needs the git history.
+.PHONY: upgrade
+upgrade: build planted bin/$(PREVIOUS)/tandem ## upgrade three nodes of the previous release under calls, go back once, and raise the feature level
+	@.ci/need ip iproute2
+	@TANDEM_OLD=$(CURDIR)/bin/$(PREVIOUS)/tandem TANDEM_E2E_BIN=$(CURDIR)/bin/tandem TANDEM_PLANTED=$(CURDIR)/bin/planted/tandem \
+		.ci/timed upgrade .ci/alone go test -tags e2e,upgrade -count=1 -v -timeout 30m -run '^TestUpgrade$$' ./cmd/tandem/e2e
+
+bin/$(PREVIOUS)/tandem:
+	source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; git archive $(PREVIOUS) | tar -x -C "$$source"; \
+		go build -C "$$source" -ldflags '-s -w -X main.version=$(PREVIOUS)' -o $(CURDIR)/$@ ./cmd/tandem
 
 DUCKDB := duckdb-cli=1.5.1
 DAYS   ?= 400

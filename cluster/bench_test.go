@@ -17,6 +17,7 @@ import (
 
 	"tandem/chaos/sim"
 	"tandem/cluster"
+	"tandem/cluster/format"
 	"tandem/cluster/pki"
 	"tandem/cluster/store"
 	"tandem/cluster/transport"
@@ -90,7 +91,7 @@ func startReal(tb testing.TB, size int, edit func(*cluster.Config)) ([]*cluster.
 		if err != nil {
 			tb.Fatal(err)
 		}
-		network, err := transport.New(transport.Config{Credentials: cred, Generation: 1, Stream: stream, Datagram: datagram})
+		network, err := transport.New(transport.Config{Credentials: cred, Generation: 1, Levels: func() format.Levels { return format.Levels{Oldest: 1, Newest: 1} }, Stream: stream, Datagram: datagram})
 		if err != nil {
 			tb.Fatal(err)
 		}

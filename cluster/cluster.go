@@ -237,6 +237,7 @@ func (c *Cluster) openRaft(empty bool) error {
 		c.link.gate.Close()
 		return errors.Join(fmt.Errorf("start raft: %w", err), c.link.Close())
 	}
+	c.resumeOwnLog()
 	c.link.tasks.Go(func() { c.link.receive(func(rpc raft.RPC) bool { return c.screen(rpc, empty) }) })
 	if err := c.raftEnd.attach(c.raft.GetConfiguration()); err != nil { // this future has no side effects
 		return errors.Join(err, c.closeRaft())
@@ -272,7 +273,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	transfers.Go(func() { c.leadership.run(work) })
 	all.Go(func() { c.gossip.run(work, c.cfg.Join, c.peerAddrs) })
 
-	polite := true
+	polite, ran := true, ctx.Err() == nil
 	select {
 	case <-ctx.Done():
 		c.handOver()
@@ -286,6 +287,9 @@ func (c *Cluster) Run(ctx context.Context) error {
 	c.gossip.stop(polite)
 	stop()
 	transfers.Wait() // a transfer uses the link
+	if polite && ran {
+		c.lastSnapshot()
+	}
 	err := c.closeRaft()
 	c.detector.close()
 	c.lease.rpc.close(nil)

@@ -24,9 +24,9 @@ func (c *Cluster) Committed(ctx context.Context, after uint64, visit func(Entry)
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	last, restored := c.replica.index(), c.replica.restored
+	last, own := c.replica.index(), c.replica.ownLog
 	<-c.replica.turn
-	if after < restored { // the log before a snapshot from another node may hold entries that were never committed
+	if after < own { // the log before a snapshot from another node may hold entries that were never committed
 		return last, ErrCompacted
 	}
 	for e, err := range c.replica.skips.entries(after+1, last) {
@@ -40,6 +40,41 @@ func (c *Cluster) Committed(ctx context.Context, after uint64, visit func(Entry)
 		}
 	}
 	return last, nil
+}
+
+// keyOwnLog is the key under which the stable store keeps an [ownLog].
+const keyOwnLog = "tandem.ownlog"
+
+// ownLog says that this node has written a snapshot itself, and had applied all entries between after and that snapshot.
+// Those entries stay readable after a restart, so that a planned stop leaves no gap in the continuous backup.
+type ownLog struct{ snapshot, after uint64 }
+
+func (o *ownLog) code(c *wire.Codec) {
+	c.Uint(&o.snapshot)
+	c.Uint(&o.after)
+}
+
+// noteOwnLog stores the [ownLog] of the newest snapshot.
+func (c *Cluster) noteOwnLog() {
+	release := c.replica.take()
+	o := ownLog{c.snapshots.newest().index, c.replica.ownLog}
+	release()
+	if err := c.cfg.Stable.Set([]byte(keyOwnLog), encoded(o.code)); err != nil {
+		c.log.Warn("the continuous backup may need a new snapshot after the restart", "err", err)
+	}
+}
+
+// resumeOwnLog makes the log before the newest snapshot readable again, if noteOwnLog has described that snapshot.
+func (c *Cluster) resumeOwnLog() {
+	var o ownLog
+	b, err := stableGet(c.cfg.Stable, keyOwnLog)
+	if err != nil || decoded(b, o.code) != nil {
+		return
+	}
+	defer c.replica.take()()
+	if o.snapshot == c.snapshots.newest().index && c.replica.restored <= o.snapshot {
+		c.replica.ownLog = o.after
+	}
 }
 
 // Fields encodes or decodes an entry for a backup.

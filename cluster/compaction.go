@@ -48,6 +48,33 @@ func (c *Cluster) scheduleSnapshots(ctx context.Context) {
 	}
 }
 
+// SnapshotSince takes a snapshot and waits for it, unless the newest snapshot includes the entry at index.
+func (c *Cluster) SnapshotSince(ctx context.Context, index uint64) error {
+	if c.snapshots.newest().index >= index {
+		return nil
+	}
+	return c.wait(ctx, c.raft.Snapshot())
+}
+
+// lastSnapshotWait limits the wait for the snapshot at a planned stop, so that a disk that hangs does not block the stop.
+const lastSnapshotWait = 10 * time.Second
+
+// lastSnapshot takes a snapshot at a planned stop, so that the next process, which may be another release, has no entry to
+// replay. A state that may be wrong is not stored, because a replay can repair it.
+func (c *Cluster) lastSnapshot() {
+	suspect := c.diverged.Load() || c.replica.differed.Load() || len(c.Differing()) > 0
+	if suspect || c.replica.paused() != nil || c.disk.stalled() > 0 {
+		return
+	}
+	c.link.silence() // a leader that no longer commits must not keep the other nodes from electing a new leader
+	defer c.cfg.Hurry()()
+	ctx, cancel := context.WithTimeout(context.Background(), lastSnapshotWait)
+	defer cancel()
+	if c.SnapshotSince(ctx, c.replica.index()) == nil { // Raft logs a failure
+		c.noteOwnLog()
+	}
+}
+
 // logIsLong reports whether the log has grown by [Timing.SnapshotEntries] since the newest snapshot.
 func (c *Cluster) logIsLong() bool {
 	return c.raft.LastIndex() >= c.snapshots.newest().index+c.raft.ReloadableConfig().SnapshotThreshold

@@ -28,11 +28,14 @@ const (
 	exportLifetime = 10 * time.Minute
 )
 
-// Failure is the error of [Machine.Apply] for an entry that has panicked. The replica then pauses: it applies no further
-// entry, but keeps storing the log and voting (RULES.md, rule 25).
+// Failure is the error of [Machine.Apply] for an entry that has panicked, or whose replay has another result than its
+// first run. The replica then pauses: it applies no further entry, but keeps storing the log and voting (RULES.md, rules
+// 10 and 25).
 type Failure struct {
 	Step string // the part of the entry that has failed, as the state machine names it; at most 1,024 bytes
 	Text string // what has failed, for operators
+	// Differs says that this node has applied the entry before, with another result. Such an entry is never skipped.
+	Differs bool
 
 	// The cluster sets the fields below.
 	Index     uint64
@@ -42,6 +45,9 @@ type Failure struct {
 
 // Error implements error.
 func (f *Failure) Error() string {
+	if f.Differs {
+		return fmt.Sprintf("the replay of log entry %d differs from its first run: %s", f.Index, f.Text)
+	}
 	return fmt.Sprintf("log entry %d:%s cannot be applied: %s", f.Index, f.Step, f.Text)
 }
 
@@ -60,7 +66,7 @@ func (c *Cluster) Paused() error {
 	if f == nil {
 		return nil
 	}
-	if nodes := c.unconfirmed(f); len(nodes) > 0 {
+	if nodes := c.unconfirmed(f); len(nodes) > 0 && !f.Differs {
 		return fmt.Errorf("%w; it is not skipped, because %s may have applied it", f, strings.Join(nodes, " or "))
 	}
 	return f
@@ -119,7 +125,8 @@ func (fs *failures) run(ctx context.Context) {
 }
 
 // resolve takes the state of a node that has applied a failed entry. If no node can have applied the entry, the leader
-// decides to skip the failed step. In all other cases the replica keeps waiting.
+// decides to skip the failed step. A node without peers stops if its replay differs. In all other cases the replica keeps
+// waiting.
 func (fs *failures) resolve(ctx context.Context, f *Failure) error {
 	c := fs.c
 	for _, s := range c.servers() {
@@ -132,7 +139,10 @@ func (fs *failures) resolve(ctx context.Context, f *Failure) error {
 			return fs.fetch(ctx, string(s.ID))
 		}
 	}
-	if _, leads := c.sequencer.leads(); !leads {
+	if f.Differs && len(c.servers()) == 1 {
+		c.fatal(fmt.Errorf("%w; no other node has the state, so start the version of Tandem that ran before", f))
+	}
+	if _, leads := c.sequencer.leads(); !leads || f.Differs {
 		return nil
 	}
 	c.pingAll(ctx)

@@ -31,15 +31,17 @@ type replica struct {
 	inherited   raft.Log // the last log entry when the process started
 
 	failure  atomic.Pointer[Failure]  // see paused
+	differed atomic.Bool              // a replayed entry has differed from its first run
 	adopted  atomic.Pointer[adoption] // nil unless a state from another node is newer than all snapshots
 	received atomic.Uint64            // index of the newest entry that Raft has delivered
 
 	sinceSnapshot atomic.Uint64 // commands applied since a snapshot was last started or loaded
 
-	// turn has capacity 1, and is filled by the goroutine that uses the state machine. It guards the two fields below.
+	// turn has capacity 1, and is filled by the goroutine that uses the state machine. It guards the three fields below.
 	turn     chan struct{}
 	deferred map[uint64]chan applied // see applied.later
 	restored uint64                  // index of the state that was last loaded
+	ownLog   uint64                  // this node has applied all entries after this index
 
 	mu      sync.Mutex // guards the fields below; never held while the state machine runs
 	applied uint64     // index of the newest applied command or configuration
@@ -254,7 +256,7 @@ func (r *replica) load(head BackupHead, in io.Reader) error {
 	if err := r.machine.Restore(in); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	r.restored = head.Index
+	r.restored, r.ownLog = head.Index, head.Index
 	r.sinceSnapshot.Store(0)
 	r.clock.applied(head.At)
 	r.advance(head.Index)

@@ -63,12 +63,13 @@ func (r *replica) learn(l *raft.Log) {
 func (r *replica) pause(l *raft.Log, f Failure, skipped int) error {
 	f.Index, f.skipped, f.Text = l.Index, uint64(skipped), f.Text[:min(len(f.Text), maxStep)]
 	// An earlier process may have applied and acknowledged any entry that was in the log at the start.
-	if f.Unapplied = l.Index > r.inherited.Index || l.Term > r.inherited.Term; f.Unapplied {
+	if f.Unapplied = !f.Differs && (l.Index > r.inherited.Index || l.Term > r.inherited.Term); f.Unapplied {
 		if err := r.skips.promise(f); err != nil {
 			return err
 		}
 	}
 	r.failure.Store(&f)
+	r.differed.CompareAndSwap(false, f.Differs)
 	if plant.On(plant.NoRollback) {
 		return nil
 	}

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	"tandem/cluster/wire"
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
@@ -24,37 +22,6 @@ import (
 	"tandem/fsm/rates"
 	"tandem/fsm/voicemail"
 )
-
-// RaiseFeatureLevel raises the cluster's feature level. It succeeds only if every member supports the new level.
-type RaiseFeatureLevel struct{ Level uint16 }
-
-// Kind returns [core.KindRaiseFeatureLevel].
-func (*RaiseFeatureLevel) Kind() core.Kind { return core.KindRaiseFeatureLevel }
-
-// Fields implements [core.Encodable].
-func (b *RaiseFeatureLevel) Fields(c *wire.Codec) {
-	c.U16(&b.Level)
-	c.Extra().End()
-}
-
-// raiseLevel activates a feature level, provided that all members support it.
-func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
-	if b.Level < s.env.Head.Level {
-		return core.Reject(core.Conflict, fmt.Sprintf("feature level %d is in force and cannot be lowered", s.env.Head.Level))
-	}
-	for _, m := range s.Members.List() {
-		if m.Level < b.Level {
-			return core.Reject(core.Conflict, fmt.Sprintf("node %s supports only feature level %d: upgrade it first", m.Node, m.Level))
-		}
-	}
-	// This check must come last, because its result depends on the software version and can differ between replicas.
-	// The earlier check uses only the replicated state, so all replicas agree on its result.
-	if b.Level > s.supported {
-		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d is not supported: this version supports up to level %d", b.Level, s.supported))
-	}
-	s.env.Head.Level = b.Level
-	return core.Outcome{}
-}
 
 // Compare makes all replicas hash their state at this log entry, without waiting for the next regular comparison.
 // Result.Index is the index of the entry.

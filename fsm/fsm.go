@@ -18,35 +18,11 @@
 package fsm
 
 import (
-	"cmp"
-
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 )
-
-// Level is the newest feature level that this program supports. A cluster starts at level 1. After the first release,
-// every change to the behaviour of Apply, even a bug fix, must take effect only at a new, higher level.
-const Level uint16 = 1
-
-// Features describes the feature levels and commands that one version of the program supports. The zero value describes
-// this program. Tests use other values to simulate a later version in the same cluster.
-type Features struct {
-	// Level is the newest feature level that this node supports. Zero selects the default, the constant [Level].
-	Level uint16
-	// Since overrides [core.Kind.Level]. It holds the feature level that each kind of command requires.
-	Since map[core.Kind]uint16
-	// Bug, if not nil, is called at the start of each command and before each change of a record, and may panic. The
-	// command is nil unless one is being carried out.
-	Bug func(index uint64, step core.Step, cmd *core.Command)
-}
-
-// Newest returns the newest supported feature level.
-func (f Features) Newest() uint16 { return cmp.Or(f.Level, Level) }
-
-// Requires returns the feature level that the cluster must have reached before a kind of command may be proposed.
-func (f Features) Requires(k core.Kind) uint16 { return cmp.Or(f.Since[k], k.Level()) }
 
 // Entry is one log entry: a batch of commands and the log time at which they are applied.
 type Entry struct {

@@ -127,7 +127,7 @@ func newModel(t *rapid.T) *model {
 	}
 	addr := core.Prefix{IP: [16]byte{15: 1}, Bits: 128}
 	for _, b := range []core.Body{
-		&members.NodeUp{Node: "n1", Incarnation: 1, Level: 1},
+		&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level},
 		&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}},
 		&rates.ImportRates{Table: "std", Version: 1, Rows: rates.PackRates(rows)},
 		&rates.ActivateRates{Table: "std", Version: 1, Rows: uint32(len(rows))},

@@ -8,6 +8,7 @@ import (
 	"tandem/chaos/plant"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/internal/upgrade"
 	"tandem/fsm/table"
 )
 
@@ -25,11 +26,20 @@ func (s *State) Snapshot() *View {
 	return &View{index: s.env.Index, head: s.env.Head, tables: s.env.Tables.Freeze()}
 }
 
+// Viewed reports whether a view was open during the last Apply, or has been taken since.
+func (s *State) Viewed() bool { return s.env.Tables.Viewed() }
+
 // Index returns the index of the last log entry included in the view.
 func (v *View) Index() uint64 { return v.index }
 
 // At returns the log time of the view.
 func (v *View) At() core.Time { return v.head.At }
+
+// Hash returns the hash that [State.Hash] would have returned when the view was taken.
+func (v *View) Hash() core.Hash {
+	h := table.NewHasher(v.head.HashKey)
+	return hashHeader(&h, v.head).Add(v.tables.Sum(&h)).Hash()
+}
 
 // Release releases the view, which must not be read afterwards. It may be called from any goroutine and more than once.
 func (v *View) Release() { v.tables.Release() }
@@ -108,22 +118,8 @@ func (f Features) restore(r io.Reader, twin *table.View) (*State, error) {
 	if err := s.restoreHeader(frames); err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
-	records := wire.SharingDecoder()
-	for {
-		f, err := frames.Next()
-		if errors.Is(err, io.EOF) {
-			err = table.ErrSnapshot
-		}
-		if err != nil {
-			return nil, fmt.Errorf("restore: %w", err)
-		}
-		if f.Kind == uint8(core.RecordEnd) {
-			break
-		}
-		records.Reset(f.Payload)
-		if err := s.env.Tables.Load(table.Kind(f.Kind), records, &s.env.Hasher, twin); err != nil {
-			return nil, fmt.Errorf("restore: record of kind %d: %w", f.Kind, err)
-		}
+	if err := s.restoreRecords(frames, append(upgrade.Converters(), f.Converters...), twin); err != nil {
+		return nil, fmt.Errorf("restore: %w", err)
 	}
 	if _, err := frames.Next(); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("restore: unexpected data after the end of the snapshot: %w", table.ErrSnapshot)
@@ -139,6 +135,41 @@ func (f Features) restore(r io.Reader, twin *table.View) (*State, error) {
 		s.env.Head.CDRs--
 	}
 	return s, nil
+}
+
+// restoreRecords reads the records up to the end marker. It adds the records of retired kinds last, because their keys
+// may lie between those of the table that they move to.
+func (s *State) restoreRecords(frames *wire.Reader, converters []upgrade.Converter, twin *table.View) error {
+	var converted []upgrade.Record
+	records := wire.SharingDecoder()
+	for {
+		f, err := frames.Next()
+		if errors.Is(err, io.EOF) {
+			err = table.ErrSnapshot
+		}
+		if err != nil {
+			return err
+		}
+		if f.Kind == uint8(core.RecordEnd) {
+			break
+		}
+		r, err := upgrade.Convert(converters, upgrade.Record{Kind: table.Kind(f.Kind), Data: f.Payload})
+		if r.Kind != table.Kind(f.Kind) {
+			converted = append(converted, r)
+		} else if err == nil {
+			records.Reset(r.Data)
+			err = s.env.Tables.Load(r.Kind, records, &s.env.Hasher, twin)
+		}
+		if err != nil {
+			return fmt.Errorf("record of kind %d: %w", f.Kind, err)
+		}
+	}
+	for _, r := range converted {
+		if err := s.env.Tables.Insert(r.Kind, wire.Decoder(r.Data)); err != nil {
+			return fmt.Errorf("converted record of kind %d: %w", r.Kind, err)
+		}
+	}
+	return nil
 }
 
 // restoreHeader reads the first frame. It rejects a snapshot with a higher feature level, because this binary would

@@ -95,6 +95,9 @@ type indexes struct {
 type Config struct {
 	// Features says which feature levels this program supports. The cluster's state cannot be raised to a higher level.
 	Features Features
+	// Level is the feature level of the empty state. Zero selects the newest level. A replica of a cluster must start at
+	// the oldest level instead, because the log says when the level rises.
+	Level uint16
 	// HashKey is the secret key with which records are hashed. It must be the same on all replicas and unknown outside
 	// the cluster. A restored state uses the key from its snapshot.
 	HashKey [16]byte
@@ -103,6 +106,7 @@ type Config struct {
 // New returns the state of a new cluster, which holds only the default fraud rules.
 func New(cfg Config) *State {
 	s := blank(cfg)
+	s.env.Head.Level = cmp.Or(cfg.Level, s.supported)
 	s.Fraud.AddDefaultRules(s.tx)
 	s.reindex()
 	return s
@@ -162,9 +166,6 @@ func (s *State) At() core.Time { return s.env.Head.At }
 
 // Index returns the Raft log index of the last entry that was applied.
 func (s *State) Index() uint64 { return s.env.Index }
-
-// Level returns the active feature level.
-func (s *State) Level() uint16 { return s.env.Head.Level }
 
 // Apply applies one committed log entry and returns its outputs. It is a pure function of the state, the index and the
 // entry. The state takes ownership of the entry and of all memory that the entry refers to.

@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"strings"
 
+	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 )
@@ -12,7 +13,7 @@ import (
 func nodeUpCommand(p *story, w words) core.Body {
 	n := core.NodeID(w.at(1))
 	b := &members.NodeUp{
-		Node: n, Incarnation: w.number("inc", p.incs[n]+1), Level: uint16(w.number("level", 1)),
+		Node: n, Incarnation: w.number("inc", p.incs[n]+1), Level: uint16(w.number("level", uint64(fsm.Level))),
 		Version: "0.1", Witness: w.has("witness"), Zone: w.text("zone", ""),
 	}
 	for _, voter := range w.many("voters") {

@@ -11,6 +11,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/cluster"
+	"tandem/cluster/format"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
@@ -18,6 +19,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
+	"tandem/node/data/original"
 	"tandem/node/data/recovery"
 	"tandem/node/host/datadir"
 	"tandem/node/notify/alarm"
@@ -38,6 +40,12 @@ type backupOrigin struct{ *Node }
 func (o backupOrigin) Committed(ctx context.Context, after uint64, visit func(cluster.Entry) bool) (uint64, error) {
 	return o.cluster.Committed(ctx, after, visit)
 }
+
+func (o backupOrigin) Digest(after, last uint64) original.Digest {
+	return o.replica.Digest(after, last)
+}
+
+func (o backupOrigin) RaisedAt() uint64 { return o.raisedAt() }
 
 func (o backupOrigin) WriteBase(ctx context.Context, w io.Writer) (backup.Manifest, error) {
 	return o.writeVerified(ctx, w, false)
@@ -106,6 +114,7 @@ func (o backupOrigin) write(ctx context.Context, w io.Writer, keys [][]byte, sea
 	st, before := o.cluster.Status(), o.Catalogue() // rows that are sealed from now on are written as rows
 	out := backup.NewWriter(w, datadir.BackupKeys(keys)[0], backup.Head{
 		ClusterID: st.ClusterID, Generation: st.Generation, Node: string(o.id), Version: o.opts.Version, Taken: time.Now(),
+		Format: format.Name(o.replica.Level()),
 	})
 	head, err := o.cluster.Backup(ctx, out.State())
 	if err == nil {

@@ -20,8 +20,13 @@ func (n *Node) bootstrap(ctx context.Context) {
 	if n.opts.FirstToken.ID == "" || n.opts.Witness || n.failover.AwaitAnnounced(ctx) != nil {
 		return
 	}
-	// Enable the newest features at once, because a new cluster does not need to stay compatible with older versions.
-	steps := []core.Command{{Body: &fsm.RaiseFeatureLevel{Level: n.opts.Features.Newest()}}}
+	var steps []core.Command
+	n.replica.View(func(s *fsm.State) {
+		// A new cluster need not stay compatible with older versions. A cluster that has only lost its tokens must.
+		if c := s.Counts(); c.Accounts == 0 && c.CDRs == 0 && len(s.Access.Users("", 1)) == 0 {
+			steps = append(steps, core.Command{Body: &fsm.RaiseFeatureLevel{Level: n.opts.Features.Newest()}})
+		}
+	})
 	if n.opts.FirstPassword != "" {
 		admin := &access.User{ID: "admin", Role: "admin", Password: n.opts.FirstPassword}
 		steps = append(steps, core.Command{Key: "bootstrap/user", Body: &fsm.Put{Record: admin}})

@@ -24,7 +24,7 @@ func (o *opening) followGeneration(id *datadir.Identity, creds pki.Credentials) 
 		return err
 	}
 	dialer, err := transport.NewDialer(transport.Config{
-		Credentials: creds, Generation: id.Generation, From: &net.TCPAddr{IP: net.ParseIP(o.file.Cluster.Bind)},
+		Credentials: creds, Generation: id.Generation, Levels: o.levels, From: &net.TCPAddr{IP: net.ParseIP(o.file.Cluster.Bind)},
 	})
 	if err != nil {
 		return err

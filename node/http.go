@@ -71,7 +71,7 @@ func (n *Node) sources() metrics.Sources {
 		SIP: n.listeners.SIPStats, Media: n.listeners.MediaTotals, Transcoding: n.opts.Transcoding, Kernel: n.opts.Kernel,
 	}
 	s.H323 = n.listeners.H323Stats
-	s.Broken = n.replica.Broken.Load
+	s.Broken, s.Differences = n.replica.Broken.Load, n.replica.Differences.Load
 	s.Panics = n.panics.total.Load
 	s.DeniedWaivers = n.replica.DeniedWaivers.Load
 	s.BadBackups, s.Inconsistent = n.badBackups.Load, n.replica.Inconsistent.Load

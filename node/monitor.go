@@ -32,3 +32,6 @@ func (n *Node) Alarms(ctx context.Context) []alarm.Alarm { return n.findings.Ala
 // Inconsistency returns an error if the latest snapshot of this node violates an invariant of the state, and nil
 // otherwise.
 func (n *Node) Inconsistency() error { return n.replica.Inconsistency() }
+
+// ReplayDifference returns an error if this process has replayed a log entry with another result than its first run.
+func (n *Node) ReplayDifference() error { return n.replica.Difference() }

@@ -130,6 +130,8 @@ type Node struct {
 	refusedSignIns, rejectedNotices atomic.Uint64
 	badBackups                      atomic.Uint64 // backups that failed verification
 
+	storedLevel uint16 // the feature level that followLevel has stored
+
 	awake           awake              // detects stale socket data after a suspension
 	releaseRequests chan chan struct{} // asks the reconciliation loop to release all addresses
 	turns           chan chan struct{} // asks the reconciliation loop to process pending changes
@@ -169,13 +171,14 @@ func New(opts Options) (*Node, error) {
 	}
 	n.keyring.Store(&opts.Keys)
 	n.replica = replica.New(fsm.Config{HashKey: datadir.HashKey(opts.Secret), Features: opts.Features}, opts.CDRs, n.log)
+	n.replica.CheckReplay()
 	n.failover = n.newFailover()
 	n.replica.Applied, n.replica.Feed = n.noteChange, events.New(opts.Cluster.Generation)
 	var err error
 	if n.cluster, err = cluster.Open(n.clusterConfig()); err != nil {
 		return nil, err
 	}
-	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.level, n.opts.Features, commandMeter{n.View, n.LogTime, &n.budgets, n.pausesCalls}}
+	n.proposer = proposer{n.cluster, n.failover.AwaitAnnounced, n.replica.Level, n.opts.Features, commandMeter{n.View, n.LogTime, &n.budgets, n.pausesCalls}}
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
@@ -260,6 +263,7 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.goCritical("incarnation", n.failover.Run)
 	edge.once("bootstrap", n.bootstrap)
 	edge.run("wrong state", n.replaceState)
+	edge.every(levelEvery, n.followLevel)
 	edge.goCritical("reconciliation", n.reconcile)
 	n.runAdmission(edge)
 	edge.run("rate indexes", n.replica.RunIndexes)
@@ -398,12 +402,6 @@ func (n *Node) Propose(ctx context.Context, class cluster.Priority, key string, 
 
 // View calls fn with the local replica's state. The function must not modify or retain the state.
 func (n *Node) View(fn func(*fsm.State)) { n.replica.View(fn) }
-
-// level returns the cluster's active feature level, which determines the commands that nodes may use.
-func (n *Node) level() (level uint16) {
-	n.replica.View(func(s *fsm.State) { level = s.Level() })
-	return level
-}
 
 // CDRs returns the node's CDR store.
 func (n *Node) CDRs() *cdr.Store { return n.opts.CDRs }

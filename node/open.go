@@ -79,6 +79,7 @@ type opening struct {
 	node   atomic.Pointer[Node] // nil until the node is created
 
 	creds   pki.Credentials // as loaded at startup
+	level   uint16          // the feature level of the data directory at startup
 	network *transport.Network
 	web     atomic.Pointer[tls.Config] // the API's TLS configuration
 }
@@ -119,7 +120,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 		return Options{}, err
 	}
 	o.creds = creds
-	if err := o.dir.ClaimFormat(); err != nil {
+	if o.level, err = o.dir.ClaimFormat(); err != nil {
 		return Options{}, err
 	}
 	if err := o.followGeneration(&id, creds); err != nil {
@@ -258,7 +259,7 @@ func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][
 		Credentials: creds, Generation: id.Generation, Stream: stream, Datagram: datagram, Logger: o.log,
 		// Firewalls and chaos tests identify a node by this source address.
 		From:    &net.TCPAddr{IP: net.ParseIP(o.file.Cluster.Bind)},
-		Members: o.members, Refusals: refusals,
+		Members: o.members, Levels: o.levels, Refusals: refusals,
 	})
 	if err != nil {
 		return cluster.Config{}, errors.Join(err, datagram.Close())

@@ -9,7 +9,9 @@ import (
 	"slices"
 
 	"tandem/cluster"
+	"tandem/cluster/format"
 	"tandem/cluster/transport"
+	"tandem/fsm"
 	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
 	"tandem/node/failover/watchdog"
@@ -26,6 +28,7 @@ func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifi
 		return nil, err
 	}
 	network, err := transport.NewDialer(transport.Config{
+		Levels:      func() format.Levels { return format.Levels{Oldest: fsm.MinLevel, Newest: fsm.Level} }, // it reads no state
 		Credentials: creds, Generation: id.Generation, Logger: log,
 		// The watchdog connects from the node's own address, as the peers' firewalls expect.
 		From: &net.TCPAddr{IP: net.ParseIP(file.Cluster.Bind)},

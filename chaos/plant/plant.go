@@ -28,6 +28,7 @@ const (
 	Overdraft     Bug = "overdraft"      // calls reserve more money than their account has
 	DoubleRent    Bug = "double-rent"    // the rent of a subscription is charged twice
 	OldPrices     Bug = "old-prices"     // the activation of new rates is acknowledged but has no effect
+	HigherFee     Bug = "higher-fee"     // calls cost a tenth more, as after a change of billing without a feature level
 	MapOrder      Bug = "map-order"      // a CDR depends on the order of a map, so replicas differ
 
 	EagerTrim Bug = "eager-trim" // the tail loses the row that follows a sealed segment

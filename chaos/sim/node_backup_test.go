@@ -102,6 +102,24 @@ func (b backedUp) outage(during func()) {
 	}
 }
 
+// The snapshot at a planned stop must not cut off the entries that the stopped node has yet to upload.
+func TestPlannedStopLeavesNoGapInTheBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBackedUp(t)
+		defer b.end()
+		b.do(&fsm.Put{Record: &exports.Sink{ID: "offsite", Type: exports.SinkBackup, Node: "n3"}})
+		b.pay("before the stop")
+		b.do(&ledger.TopUp{Account: "acme", Amount: 1})
+		b.nodes[2].Stop()
+		b.nodes[2].Start()
+		b.eventually("all nodes serve", (*node.Node).Serving)
+		b.pay("after the stop")()
+		if periods, err := restoring.Periods(t.Context(), b.standby, backup.Directory(b.dir)); err != nil || len(periods) != 1 {
+			t.Errorf("%d restorable periods: %v", len(periods), err)
+		}
+	})
+}
+
 func TestContinuousBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBackedUp(t)

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"testing"
@@ -98,7 +99,7 @@ func (d *day) replay() {
 		var index uint64
 		var want core.Hash
 		n.View(func(state *fsm.State) { index, want = state.Index(), state.Hash() })
-		state, err := begin(s.Incarnation().Volume, d.features)
+		state, err := begin(s.Incarnation().Volume, d.features, !s.buggy.Load())
 		if err != nil {
 			d.t.Errorf("%s: %v", s.Host.Name(), err)
 			continue
@@ -115,16 +116,18 @@ func (d *day) replay() {
 // snapshotHead is the size of the header that package cluster writes before the state machine's data.
 const snapshotHead = 20
 
-// begin returns the state of the newest snapshot, or an empty one.
-func begin(v *sim.Volume, features fsm.Features) (*fsm.State, error) {
+// begin returns the state of the newest snapshot. It returns an empty state if there is no snapshot, or if whole is set and
+// the log is complete.
+func begin(v *sim.Volume, features fsm.Features, whole bool) (*fsm.State, error) {
 	list, err := v.Snapshots().List()
-	if err != nil {
+	first, errFirst := v.FirstIndex()
+	if err := errors.Join(err, errFirst); err != nil {
 		return nil, err
 	}
-	if len(list) == 0 {
+	if len(list) == 0 || whole && first == 1 {
 		mac := hmac.New(sha256.New, []byte("a secret of thirty-two bytes or so"))
 		mac.Write([]byte("tandem state hash"))
-		return fsm.New(fsm.Config{HashKey: [16]byte(mac.Sum(nil)[:16]), Features: features}), nil
+		return fsm.New(fsm.Config{HashKey: [16]byte(mac.Sum(nil)[:16]), Features: features, Level: features.Oldest()}), nil
 	}
 	_, r, err := v.Snapshots().Open(list[0].ID)
 	if err != nil {

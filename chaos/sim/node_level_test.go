@@ -2,8 +2,11 @@ package sim_test
 
 import (
 	"context"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,18 +15,20 @@ import (
 	"tandem/chaos"
 	"tandem/cluster"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/node"
+	"tandem/node/notify/alarm"
 )
 
-// TestRollingUpgradeRaisesTheLevel upgrades a cluster under traffic, node by node, to a program that exists only
-// here. That program supports feature level 2, which introduces the command Compare.
+// TestRollingUpgradeRaisesTheLevel upgrades a cluster under traffic, node by node, from a program that supports
+// only feature level 1. In this test, level 2 introduces the command Compare.
 func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		later := fsm.Features{Level: 2, Since: map[core.Kind]uint16{core.KindCompare: 2}}
+		earlier, later := fsm.Features{Level: 1}, fsm.Features{Level: 2, Since: map[core.Kind]uint16{core.KindCompare: 2}}
 		var installed sync.Map // node name to fsm.Features
 		d := newDay(t, 1, wires[0].link, func(o *node.Options) {
-			features, _ := installed.LoadOrStore(o.Cluster.ID, fsm.Features{})
+			features, _ := installed.LoadOrStore(o.Cluster.ID, earlier)
 			o.Features = features.(fsm.Features)
 		})
 		d.features, d.crash = later, "feature level 2"
@@ -41,20 +46,86 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 				d.awaitServing(s)
 				d.expect(first, &fsm.Compare{}, core.Unsupported, "needs feature level 2")
 			}
+			time.Sleep(20 * time.Second)
+			if !first.alarmed(alarm.Level, "all nodes support level 2") {
+				t.Error("no alarm names the unfinished upgrade")
+			}
+			last := d.nodes[2] // goes back to the old program while the level rises
+			var downgrade sync.WaitGroup
+			downgrade.Go(func() { install(last, earlier) })
+			for last.running() != nil {
+				time.Sleep(10 * time.Millisecond)
+			}
 			d.expect(first, raise, core.OK, "")
 			d.expect(first, &fsm.Compare{}, core.OK, "")
 			d.expect(first, &fsm.RaiseFeatureLevel{Level: 1}, core.Conflict, "cannot be lowered")
 
-			last := d.nodes[2]
-			install(last, fsm.Features{})
+			downgrade.Wait()
 			time.Sleep(10 * time.Second) // ample time to read the log
 			if last.running() != nil {
 				t.Error("the old program runs at level 2")
 			}
 			install(last, later)
 			d.awaitServing(last)
+			time.Sleep(3 * time.Second)
+			for _, s := range d.nodes {
+				var raisedAt uint64
+				s.running().View(func(st *fsm.State) { raisedAt = st.RaisedAt() })
+				if snapshot := s.running().Cluster().Status().Snapshot; raisedAt == 0 || snapshot < raisedAt || s.alarmed(alarm.Level, "") {
+					t.Errorf("%s has a snapshot at %d for the level of entry %d, or still has the alarm", s.Host.Name(), snapshot, raisedAt)
+				}
+			}
 		}}
-		d.run(nil, usual(40*time.Second)...)
+		d.run(nil, usual(60*time.Second)...)
+	})
+}
+
+// A cluster without API tokens gets the first token again, but it is not new, so its level rises only on request.
+func TestRestartDoesNotRaiseTheLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var upgraded atomic.Bool
+		x := newExchangeOf(t, 1, 1, nil, func(o *node.Options) {
+			if o.Features.Level = 1; upgraded.Load() {
+				o.Features.Level, o.FirstToken = fsm.Level, access.Token{ID: "first", Role: "admin"}
+			}
+		})
+		defer x.end()
+		x.provision(billing.Unit)
+		x.nodes[0].Stop()
+		upgraded.Store(true)
+		x.nodes[0].Start()
+		time.Sleep(10 * time.Second)
+		x.nodes[0].running().View(func(s *fsm.State) {
+			if tokens := s.Access.Tokens("", 1); s.Level() != 1 || len(tokens) != 1 {
+				t.Errorf("level %d with the tokens %v", s.Level(), tokens)
+			}
+		})
+	})
+}
+
+// startsOld reports whether a cluster starts at the oldest feature level, as in every fourth seed of a swarm. All other
+// clusters start at the newest level.
+func startsOld(t *testing.T, seed uint64) bool {
+	return seed%4 == 0 && strings.Contains(t.Name(), "Swarm")
+}
+
+// raiseLevelAmong returns a task that raises the feature level within a second of the start of a random fault.
+func (d *day) raiseLevelAmong(faults chaos.Schedule) backgroundTask {
+	random := rand.New(rand.NewPCG(d.seed, 0))
+	at := time.Duration(random.Int64N(int64(time.Second)))
+	if len(faults) > 0 {
+		at += faults[random.IntN(len(faults))].At
+	}
+	return func(context.Context) {
+		time.Sleep(at)
+		d.retry("the feature level has not risen", func(n *node.Node) error { return order(n, &fsm.RaiseFeatureLevel{Level: fsm.Level}) })
+	}
+}
+
+// alarmed reports whether any node has found a problem of a kind, with the given words in its text.
+func (s *softswitch) alarmed(kind alarm.Kind, words string) bool {
+	return slices.ContainsFunc(s.running().Alarms(context.Background()), func(a alarm.Alarm) bool {
+		return a.Kind == kind && strings.Contains(a.Text, words)
 	})
 }
 

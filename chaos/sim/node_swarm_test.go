@@ -63,7 +63,11 @@ func randomFaults(length time.Duration) chaos.PlanConfig {
 func (d *day) runRandom(plan chaos.PlanConfig, loads ...load.CallersConfig) {
 	d.t.Helper()
 	d.random, d.errands = true, append(d.errands, d.probe)
-	d.run(chaos.Plan(d.seed, plan), loads...)
+	faults := chaos.Plan(d.seed, plan)
+	if startsOld(d.t, d.seed) {
+		d.errands = append(d.errands, d.raiseLevelAmong(faults))
+	}
+	d.run(faults, loads...)
 }
 
 // probe proposes an empty command at every node twice a second, so that the checkers can tell when commits stop.

@@ -73,6 +73,7 @@ type softswitch struct {
 
 	upgraded atomic.Bool // the node runs a newer program
 	witness  atomic.Bool
+	buggy    atomic.Bool // the node's state machine has a planted panic
 	removed  atomic.Bool // the node has been removed from the cluster at least once
 	barred   atomic.Bool // the node's configuration says that it never votes
 
@@ -144,6 +145,7 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 	acceptStreams(&opts)
 	s.tune(&opts)
 	s.witness.Store(opts.Witness)
+	s.buggy.Store(opts.Features.Bug != nil)
 	s.barred.Store(opts.Cluster.Nonvoter)
 	n, err := node.New(opts)
 	if err != nil {
@@ -208,6 +210,11 @@ func newExchangeOf(t *testing.T, seed uint64, size int, trace func(sim.Event), t
 		}
 	}
 	x.eventually("all nodes serve", func(n *node.Node) bool { return n.Serving() })
+	if !startsOld(t, seed) {
+		var level uint16
+		x.nodes[0].running().View(func(s *fsm.State) { level = s.PossibleLevel() })
+		x.do(&fsm.RaiseFeatureLevel{Level: level})
+	}
 	time.Sleep(time.Duration(x.moveTime.Load()))
 	return x
 }

@@ -50,6 +50,12 @@ func Open(data string) (*Log, raft.SnapshotStore, error) {
 	return log, snapshots, nil
 }
 
+// Copy copies Raft's log and snapshots from one data directory to another. If a node is using the files, the copy may be
+// incomplete or damaged.
+func Copy(from, to string) error {
+	return os.CopyFS(filepath.Join(to, dirRaft), os.DirFS(filepath.Join(from, dirRaft)))
+}
+
 // Used returns the path of any existing Raft data in a data directory, or "" if there is none. The log of a build
 // before 0.1.0, raft.db, counts too. It cannot be opened, and a node must not start with an empty state beside it.
 func Used(data string) (string, error) {

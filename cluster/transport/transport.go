@@ -40,6 +40,9 @@ const (
 type Config struct {
 	Credentials pki.Credentials
 	Generation  uint32
+	// Levels returns the feature levels at which this node can work, starting with the level in force. Peers that can work
+	// at none of them are rejected. It is required.
+	Levels func() format.Levels
 	// Stream and Datagram are bound to the same address and port. The Network
 	// closes them.
 	Stream   net.Listener
@@ -182,7 +185,7 @@ func (n *Network) dial(ctx context.Context, addr string, protos ...string) (*Con
 		return nil, err
 	}
 	cfg := n.tls.Load().Clone()
-	cfg.NextProtos = append(protos, formatPrefix+format.Fingerprint)
+	cfg.NextProtos = n.offerFormats(protos)
 	conn := tls.Client(newSocket(raw), cfg)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -320,8 +323,9 @@ func (n *Network) handshake(raw net.Conn) (*Conn, error) {
 	}
 	cfg := n.tls.Load().Clone()
 	var theirs string
+	var usable bool
 	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if theirs = offeredFormat(hello.SupportedProtos); !format.Compatible(theirs, format.Fingerprint) {
+		if theirs, usable = n.offeredFormat(hello.SupportedProtos); !usable {
 			cfg.NextProtos = append([]string{formatPrefix + theirs}, hello.SupportedProtos...) // lets the handshake identify the peer
 		}
 		return nil, raw.SetReadDeadline(time.Now().Add(handshakeTimeout))
@@ -334,7 +338,7 @@ func (n *Network) handshake(raw net.Conn) (*Conn, error) {
 		return nil, err
 	}
 	c, err := n.identified(conn)
-	if err == nil && !format.Compatible(theirs, format.Fingerprint) {
+	if err == nil && !usable {
 		return nil, c.rejectFormat(theirs)
 	}
 	return c, err

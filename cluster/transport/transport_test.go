@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tandem/cluster"
+	"tandem/cluster/format"
 	"tandem/cluster/pki"
 )
 
@@ -38,6 +39,11 @@ func newCA(t *testing.T, id string) pki.CA {
 
 func open(t *testing.T, cred pki.Credentials, generation uint32) (*Network, string) {
 	t.Helper()
+	return openAt(t, cred, generation, levels(1, 1))
+}
+
+func openAt(t *testing.T, cred pki.Credentials, generation uint32, levels func() format.Levels) (*Network, string) {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +52,7 @@ func open(t *testing.T, cred pki.Credentials, generation uint32) (*Network, stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := New(Config{Credentials: cred, Generation: generation, Stream: l, Datagram: pc})
+	n, err := New(Config{Credentials: cred, Generation: generation, Levels: levels, Stream: l, Datagram: pc})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +214,7 @@ func TestCallersWhoHaveGoneGetNoHandshake(t *testing.T) {
 	}
 	ca := newCA(t, "c")
 	var log strings.Builder
-	n, err := New(Config{Credentials: issue(t, ca, "n1"), Stream: l, Datagram: pc, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	n, err := New(Config{Credentials: issue(t, ca, "n1"), Levels: levels(1, 1), Stream: l, Datagram: pc, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +244,7 @@ func TestSilentUnknownSourcesDoNotKeepMembersOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log strings.Builder
-	server, err := New(Config{Credentials: issue(t, ca, "n1"), Stream: l, Datagram: pc, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	server, err := New(Config{Credentials: issue(t, ca, "n1"), Levels: levels(1, 1), Stream: l, Datagram: pc, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Members: func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.2")} }})
 	if err != nil {
 		t.Fatal(err)
@@ -254,7 +260,7 @@ func TestSilentUnknownSourcesDoNotKeepMembersOut(t *testing.T) {
 		defer c.Close()
 		held = append(held, c)
 	}
-	member, err := NewDialer(Config{Credentials: issue(t, ca, "n2"), From: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}})
+	member, err := NewDialer(Config{Credentials: issue(t, ca, "n2"), Levels: levels(1, 1), From: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}})
 	if err != nil {
 		t.Fatal(err)
 	}

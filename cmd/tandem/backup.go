@@ -172,8 +172,10 @@ func (a *app) recoverCommand() *cobra.Command {
 			"have the data directory of a lost node, pass it as --survivor to list the lost payments, so that you can book them again.",
 	}
 	survivors := survivorFlag(cmd)
+	var unchecked bool
+	uncheckedFlag(cmd, &unchecked)
 	skip := cmd.Flags().StringArray("skip", nil, "leave out the command at this `position` of the log, such as 5120:2; see tandem help internal-errors")
-	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "the node's configuration file")
+	file := cmd.Flags().String("config", defaultConfig, "the node's configuration file")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		c, err := config.Load(*file)
 		if err != nil {
@@ -183,7 +185,7 @@ func (a *app) recoverCommand() *cobra.Command {
 			return cli.Refused("recover from "+c.Node.Name, "recovery loses every change that this node has not stored.\n"+
 				"If you can start a majority of the voters again, do that instead and nothing is lost.")
 		}
-		r, err := recovery.Recover(c, *survivors, *skip, a.logger(c.Log))
+		r, err := recovery.Recover(c, *survivors, *skip, unchecked, a.logger(c.Log))
 		if err != nil {
 			return unrecovered("nothing recovered", c, err)
 		}
@@ -269,7 +271,7 @@ func (a *app) logCommand() *cobra.Command {
 		Use: "log", Short: "List the commands in the log of a stopped node", Args: cobra.NoArgs,
 		Example: "  tandem cluster log --from 5120 --entries 1",
 	}
-	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "the node's configuration file")
+	file := cmd.Flags().String("config", defaultConfig, "the node's configuration file")
 	from := cmd.Flags().Uint64("from", 0, "`index` of the first log entry to list (default: list the newest entries)")
 	count := cmd.Flags().Uint64("entries", 100, "`number` of log entries to list")
 	cmd.RunE = func(*cobra.Command, []string) error {

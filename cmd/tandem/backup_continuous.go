@@ -22,23 +22,31 @@ import (
 const bucketHelp = "For a bucket, set the environment variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_REGION."
 
 // sourceFlags holds the flags of the commands that read a backup without a cluster.
-type sourceFlags struct{ config, at, timeline string }
+type sourceFlags struct {
+	config, at, timeline string
+	unchecked            bool
+}
 
 func newSourceFlags(cmd *cobra.Command) *sourceFlags {
 	f := new(sourceFlags)
-	cmd.Flags().StringVar(&f.config, "config", "/etc/tandem/tandem.toml", "the node's configuration file")
+	cmd.Flags().StringVar(&f.config, "config", defaultConfig, "the node's configuration file")
 	return f
 }
 
 func (f *sourceFlags) withMoment(cmd *cobra.Command) *sourceFlags {
 	cmd.Flags().StringVar(&f.at, "at", "", "the `time` to return to, such as 2027-01-15T09:30:00Z (default: the newest moment)")
 	cmd.Flags().StringVar(&f.timeline, "timeline", "", "the timeline to use if the periods in tandem cluster backup list overlap")
+	uncheckedFlag(cmd, &f.unchecked)
 	return f
+}
+
+func uncheckedFlag(cmd *cobra.Command, to *bool) {
+	cmd.Flags().BoolVar(to, "accept-differences", false, "go on although this binary replays the log to other amounts or times than the cluster had")
 }
 
 // open returns the node's configuration, and the backup in a file, directory or bucket.
 func (f *sourceFlags) open(a *app, place string) (c config.Config, from recovery.Source, err error) {
-	if from.Timeline = f.timeline; f.at != "" {
+	if from.Timeline, from.Unchecked = f.timeline, f.unchecked; f.at != "" {
 		if from.At, err = time.Parse(time.RFC3339, f.at); err != nil || from.At.IsZero() {
 			return c, from, fmt.Errorf("--at %q is not a time with a zone, such as 2027-01-15T09:30:00Z", f.at)
 		}
@@ -67,7 +75,12 @@ func (f *sourceFlags) open(a *app, place string) (c config.Config, from recovery
 
 // backupAdvice returns the next step after a backup could not be read.
 func backupAdvice(err error) string {
-	switch {
+	switch d, differs := errors.AsType[*recovery.Difference](err); {
+	case differs && d.Before.IsZero():
+		return "use the version of Tandem that the cluster ran, or add --accept-differences"
+	case differs:
+		return "use the version of Tandem that the cluster ran, or stop before the difference with --at " +
+			d.Before.Format(time.RFC3339Nano) + ", or add --accept-differences"
 	case errors.Is(err, recovery.ErrNoMoment):
 		return "find a restorable time with tandem cluster backup list"
 	case errors.Is(err, backup.ErrForeign):
@@ -128,13 +141,17 @@ func (a *app) backupRehearse() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		state, m, err := recovery.Rehearse(cmd.Context(), c, from, a.logger(c.Log))
+		state, r, err := recovery.Rehearse(cmd.Context(), c, from, a.logger(c.Log))
 		if err == nil {
 			err = state.Check()
 		}
 		if err != nil {
 			return &cli.Failure{Code: cli.ExitFailed, What: "the rehearsal has failed", Why: err.Error(), Next: backupAdvice(err)}
 		}
+		for _, warning := range r.Warnings {
+			fmt.Fprintln(a.ErrOut, "warning:", warning)
+		}
+		m := r.Manifest
 		m.Index, m.At, m.CDRs, m.Transfers = state.Index(), state.At().Std(), state.Counts().CDRs, state.Counts().Transfers
 		return a.showManifest(m)
 	}

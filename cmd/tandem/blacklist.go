@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -95,6 +96,7 @@ func (a *app) blacklistAdd() *cobra.Command {
 		if *allow {
 			return a.allow(ctx, c, number)
 		}
+		before, _ := c.WhyBlocked(ctx, number) // fails if there is no entry; any other cause fails the next request too
 		block, r, err := c.PutBlacklistEntry(ctx, number, s)
 		if err != nil {
 			return fmt.Errorf("%s not blocked: %w", number, err)
@@ -103,10 +105,12 @@ func (a *app) blacklistAdd() *cobra.Command {
 		if !block.Until.IsZero() {
 			what = fmt.Sprintf("%s blocked until %s (%s)", block.Number, a.Printer().Time(block.Until), blocked(block))
 		}
-		return a.Changed(cli.Change{
-			What: what, Index: r.Index, Object: block,
-			Undo: fmt.Sprintf("tandem blacklist rm %s --list %s", settings.Quote(block.Number), block.List),
-		})
+		change := cli.Change{What: what, Index: r.Index, Object: block}
+		earlier := func(b client.BlacklistEntry) bool { return b.Number == block.Number && b.List == block.List }
+		if !slices.ContainsFunc(before.Items, earlier) { // otherwise the removal would lift the earlier block too
+			change.Undo = fmt.Sprintf("tandem blacklist rm %s --list %s", settings.Quote(block.Number), block.List)
+		}
+		return a.Changed(change)
 	})
 	return cmd
 }

@@ -18,7 +18,7 @@ import (
 func (a *app) upgradeCommand() *cobra.Command {
 	var file string
 	c := cli.Group("upgrade", "Upgrade the nodes one at a time without dropping calls",
-		a.upgradePlan(&file), a.upgradeRun(&file), a.upgradeStatus(&file), a.upgradePause(&file))
+		a.upgradeCheck(), a.upgradePlan(&file), a.upgradeRun(&file), a.upgradeFinish(), a.upgradeStatus(&file), a.upgradePause(&file))
 	c.PersistentFlags().StringVar(&file, "state", "tandem-upgrade.json", "file that stores the progress of the upgrade")
 	return c
 }
@@ -67,6 +67,7 @@ func (a *app) upgradePlan(file *string) *cobra.Command {
 
 type upgradeOptions struct {
 	binary, install, replace, restart, want, reason string
+	config, checkBackup, checkCmd                   string
 	keepLevel                                       bool
 }
 
@@ -75,11 +76,15 @@ func (a *app) upgradeRun(file *string) *cobra.Command {
 		Use: "run", Short: "Upgrade all nodes, or continue an upgrade that has stopped", Args: cobra.NoArgs,
 		Long: "Upgrades one node at a time, the leader last. It drains the node, installs the new binary and restarts the node. Then\n" +
 			"the node stays drained until it has caught up and has the same state as the others. If a check\n" +
-			"fails, the upgrade stops and says why. At the end it activates the newest feature level that all nodes support.\n\n" +
-			"--replace-cmd and --restart-cmd run in a shell on this machine, with the node's name in TANDEM_NODE.\n" +
+			"fails, the upgrade stops and says why. At the end it activates the newest feature level that all nodes support.\n" +
+			"If objects will behave differently at that level, the command lists them and needs --yes.\n\n" +
+			"First, the new binary replays the cluster's recent log; see tandem cluster upgrade check. It reads --check-backup,\n" +
+			"or else the log of the node on this machine. --check-cmd runs that check on the first drained node.\n\n" +
+			"--replace-cmd, --check-cmd and --restart-cmd run in a shell on this machine, with the node's name in TANDEM_NODE.\n" +
 			"For nodes on this machine, leave out --replace-cmd: the --binary file is then copied to the --install path.",
 		Example: "  tandem cluster upgrade run --binary /usr/bin/tandem \\\n" +
 			"    --replace-cmd 'scp tandem.deb root@$TANDEM_NODE:/tmp/ && ssh root@$TANDEM_NODE apt-get install -y /tmp/tandem.deb' \\\n" +
+			"    --check-cmd 'ssh root@$TANDEM_NODE tandem cluster upgrade check' \\\n" +
 			"    --restart-cmd 'ssh root@$TANDEM_NODE systemctl restart tandem'",
 	}
 	var o upgradeOptions
@@ -88,6 +93,9 @@ func (a *app) upgradeRun(file *string) *cobra.Command {
 	f.StringVar(&o.install, "install", "/usr/bin/tandem", "path from which the nodes on this machine are started")
 	f.StringVar(&o.replace, "replace-cmd", "", "shell command that installs the new binary on a node's machine")
 	f.StringVar(&o.restart, "restart-cmd", "systemctl restart tandem", "command that restarts a node")
+	f.StringVar(&o.checkCmd, "check-cmd", "", "shell command that runs tandem cluster upgrade check with the new binary on a node's machine")
+	f.StringVar(&o.checkBackup, "check-backup", "", "directory or URL of the continuous backup whose log the new binary replays first")
+	f.StringVar(&o.config, "config", defaultConfig, "configuration file of a node on this machine; the check reads its keys and its log")
 	f.StringVar(&o.want, "to", "", "version that the nodes must report afterwards (default: the version of --binary)")
 	f.StringVar(&o.reason, "reason", "upgrade", "reason to show while a node drains")
 	f.BoolVar(&o.keepLevel, "keep-level", false, "keep the current feature level, so that you can still downgrade; features of the new level stay off")
@@ -98,7 +106,8 @@ func (a *app) upgradeRun(file *string) *cobra.Command {
 func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) error {
 	cfg := upgrade.Config{
 		Store: upgrade.NewStore(file), Want: o.want, Reason: o.reason, Restart: upgrade.Command(o.restart), KeepLevel: o.keepLevel,
-		Report: func(node, text string) { fmt.Fprintf(a.ErrOut, "%s  %s\n", node, text) },
+		Confirm: a.confirmLevel,
+		Report:  func(node, text string) { fmt.Fprintf(a.ErrOut, "%s  %s\n", node, text) },
 	}
 	switch {
 	case o.replace != "":
@@ -106,12 +115,16 @@ func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) err
 	case o.binary != "":
 		cfg.Replace = func(context.Context, client.Node) error { return upgrade.Install(o.binary, o.install) }
 	}
+	var program upgrade.Program
 	var err error
 	if o.binary != "" {
-		if cfg.Want, cfg.Format, err = upgrade.VersionOf(ctx, o.binary); err != nil {
+		if program, err = upgrade.Inspect(ctx, o.binary); err != nil {
 			return err
 		}
-		cfg.Want = cmp.Or(o.want, cfg.Want)
+	}
+	cfg.Want, cfg.Levels = cmp.Or(o.want, program.Version), program.Levels
+	if cfg.Proof, err = o.proof(program, cfg.Report); err != nil {
+		return err
 	}
 	if cfg.Fleet, err = a.fleet(ctx); err != nil {
 		return fmt.Errorf("upgrade not started: %w", err)
@@ -121,6 +134,8 @@ func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) err
 	switch {
 	case errors.As(err, &doubt):
 		return &cli.Failure{Code: cli.ExitFailed, What: doubt.Error(), Why: "the other nodes are still serving calls", Next: doubt.Next + "; then continue with tandem cluster upgrade run"}
+	case errors.Is(err, upgrade.ErrUnconfirmed):
+		return unconfirmedLevel()
 	case errors.Is(err, upgrade.ErrPaused):
 		return a.Say("paused; to continue: tandem cluster upgrade run\n")
 	case err != nil:

@@ -25,9 +25,12 @@ import (
 	"tandem/node/host/faults"
 )
 
+// defaultConfig is where the packages expect a node's configuration file.
+const defaultConfig = "/etc/tandem/tandem.toml"
+
 func (a *app) serveCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "serve", Short: "Run a node", Args: cobra.NoArgs}
-	file := cmd.Flags().String("config", "/etc/tandem/tandem.toml", "configuration file (TANDEM_CONFIG)")
+	file := cmd.Flags().String("config", defaultConfig, "configuration file (TANDEM_CONFIG)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if v := a.Env("TANDEM_CONFIG"); v != "" && !cmd.Flags().Changed("config") {
 			*file = v

@@ -100,6 +100,9 @@ func summary(p render.Printer, s client.Status) string {
 	line("calls", "%s   %s   %s", calls, cli.Count(s.CDRs, "CDR"), cli.Count(s.Transfers, "transfer"))
 	line("objects", "%s   %s   %s   %s", cli.Count(s.Accounts, "account"), cli.Count(s.Gateways, "gateway"),
 		cli.Count(s.Tables, "rate table"), cli.Count(s.Blocked, "blocked number"))
+	if s.PossibleLevel > s.Level {
+		line("upgrade", "%s", p.Warn(fmt.Sprintf("feature level %d is active, but all nodes support level %d: tandem cluster upgrade finish", s.Level, s.PossibleLevel)))
+	}
 	line("backup", "%s", backupSummary(s.Backup))
 	asked := s.Node + " answered this request and accepts calls"
 	if !s.Ready {

@@ -92,7 +92,7 @@ func (a *app) userSignOut() *cobra.Command {
 
 func (a *app) userRescue() *cobra.Command {
 	cmd := &cobra.Command{Use: "rescue", Short: "Regain access when all passwords and tokens are lost (run as root on a node)", Args: cobra.NoArgs}
-	file := cmd.Flags().String("config", cmp.Or(a.Env("TANDEM_CONFIG"), "/etc/tandem/tandem.toml"), "the node's configuration file (TANDEM_CONFIG)")
+	file := cmd.Flags().String("config", cmp.Or(a.Env("TANDEM_CONFIG"), defaultConfig), "the node's configuration file (TANDEM_CONFIG)")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		c, err := config.Load(*file)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"tandem/cluster/format"
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
+	"tandem/fsm"
 )
 
 // release is the version of this source code. It ends in "-dev", except in the one commit that is released.
@@ -81,9 +82,10 @@ func (a *app) versionCommand() *cobra.Command {
 		case p.Format != render.Table:
 			type V struct {
 				Version string `json:"version"`
-				Format  string `json:"format"`
+				Format  string `json:"format"` // of the oldest feature level, so that the previous release accepts this binary
+				Level   uint16 `json:"level"`
 			}
-			return render.Object(p, V{buildVersion(), format.Fingerprint}, []render.Column[V]{cli.Col("VERSION", func(v V) any { return v.Version })})
+			return render.Object(p, V{buildVersion(), format.Name(fsm.MinLevel), fsm.Level}, []render.Column[V]{cli.Col("VERSION", func(v V) any { return v.Version })})
 		}
 		_, err := fmt.Fprintf(a.Out, "tandem %s\n", buildVersion())
 		return err

@@ -47,7 +47,7 @@ var imports = map[string][]string{
 var orders = map[string][]string{
 	"fsm": {
 		"history", "access", "checkout", "certificates", "invoices", "fonts", "exports", "alarms", "voicemail", "ivr", "calls", "cdrs", "sounds", "cards", "menu", "fraud", "dids",
-		"directory", "headers", "ledger", "rates", "stir", "lists", "members", "core",
+		"directory", "headers", "ledger", "rates", "stir", "lists", "members", "internal", "core",
 		"table", "route", "number", "numtable", "schema",
 	},
 	"node": {"api", "monitor", "office", "edge", "failover", "call", "data", "notify", "host", "client"},

@@ -109,6 +109,7 @@ func inspect(t *testing.T, root string, limits sizes) []finding {
 	h.checkReasons()
 	h.checkDocuments()
 	h.checkSizes(limits)
+	h.checkGates()
 	pure := h.reach("billing", "fsm")
 	for path, p := range h.packages {
 		h.checkComment(p)

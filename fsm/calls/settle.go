@@ -44,7 +44,11 @@ func (s *charger) settle(tx *core.Tx, c *Call, r *CDR) {
 	cover := c.Cover()
 	r.OverGrant = max(r.Relayed()-c.Granted, 0)
 	r.Billed = cover.Billed(r.Charged())
-	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Resellers).of(r.Area, r.Billed), cover.Cost(r.Relayed()), c.Reserved)
+	fee := cover.Cost(r.Relayed())
+	if plant.On(plant.HigherFee) {
+		fee += fee / 10
+	}
+	r.Fee, r.ChargeSeq = s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Resellers).of(r.Area, r.Billed), fee, c.Reserved)
 	if plant.On(plant.DoubleCharge) && c.Epoch > 1 {
 		s.charge(tx, r, s.saleTo(tx, r, r.Account, r.TaxRate, r.Resellers), r.Fee, c.Reserved)
 	}

@@ -39,7 +39,7 @@ type Env struct {
 
 // NewEnv returns the environment of an empty state. The key is used for all hashes of the state.
 func NewEnv(hashKey [16]byte) *Env {
-	s := &Env{loadedRefs: map[Subject][]Subject{}, Head: Header{HashKey: hashKey, Level: 1}, Hasher: table.NewHasher(hashKey)}
+	s := &Env{loadedRefs: map[Subject][]Subject{}, Head: Header{HashKey: hashKey, Level: Level}, Hasher: table.NewHasher(hashKey)}
 	s.params = table.Add(&s.Tables, ByName(recordParameter, (*parameter).Fields))
 	s.failures = addFailures(&s.Tables)
 	return s

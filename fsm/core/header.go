@@ -31,6 +31,7 @@ type Header struct {
 
 	ReplacedBindings uint64 // number of SIP registrations that were replaced
 	InvoicesPaused   bool   // the cluster was restored, and no operator has confirmed the next invoice numbers yet
+	RaisedAt         uint64 // index of the log entry that has activated Level
 }
 
 // Voters lists the nodes that grant leases and cast fencing votes (RULES.md, rule 23).
@@ -63,6 +64,7 @@ func (h *Header) Fields(c *wire.Codec) {
 	wire.AddSlice(&x, 230, &h.Voters.Names, MaxMembers, WireNode)
 	wire.Add(&x, 231, &h.Voters.Version, (*wire.Codec).Uint)
 	wire.Add(&x, 232, &h.Voters.Changing, (*wire.Codec).Bool)
+	wire.Add(&x, 233, &h.RaisedAt, (*wire.Codec).Uint)
 	x.End()
 }
 

@@ -197,19 +197,47 @@ func (s *State) blockNumber(k Key, e Evidence, lifetime time.Duration, by Attemp
 	s.enlist(k, b)
 }
 
-// enlist adds or replaces a blacklist entry and schedules its expiry.
+// enlist adds or replaces a blacklist entry and schedules its expiry. It never weakens a block that is in force: only
+// [DeleteBlacklistEntry] and the entry's expiry lift a block.
 func (s *State) enlist(k Key, b BlacklistEntry) {
-	if s.blacklist.Get(k) == nil {
+	if old := s.blacklist.Get(k); old == nil {
 		s.indexAddress(k, 1)
-	}
-	if old := s.blacklist.Get(k); old != nil {
+	} else {
 		s.ix.shares.Add(old.Branch, -1)
+		if old.inForce(s.env.Now) && s.env.Since(core.LevelKeepBlocks) {
+			b.include(old)
+		}
 	}
 	s.ix.shares.Add(b.Branch, 1)
 	s.blacklist.Put(k, b)
 	if b.Until != 0 {
 		s.ix.blacklist.Add(b.Until, k)
 	}
+}
+
+// include extends the entry so that it blocks every call that the entry old blocks.
+func (b *BlacklistEntry) include(old *BlacklistEntry) {
+	if old.Until == 0 || b.Until != 0 && old.Until > b.Until {
+		b.Until = old.Until
+	}
+	if old.Manual && !b.Manual { // a manual entry also matches the rewritten forms of a number
+		b.Manual, b.Memo = true, old.Memo
+	}
+	b.Both = b.Both || old.Both
+}
+
+// LevelChanges lists what a higher feature level changes for the existing blacklist.
+func (s *State) LevelChanges() []core.LevelChange {
+	manual := false
+	s.blacklist.Each(func(_ Key, b *BlacklistEntry) { manual = manual || b.Manual && b.inForce(s.env.Now) })
+	if !manual {
+		return nil
+	}
+	return []core.LevelChange{{
+		Gate: core.LevelKeepBlocks, Object: "blacklist",
+		Change: "adding a blocked number or address again no longer shortens its block or narrows its direction",
+		Keep:   "to shorten a block, run tandem blacklist rm NUMBER before tandem blacklist add NUMBER",
+	}}
 }
 
 // unlist removes a blacklist entry, if it exists.
@@ -246,7 +274,7 @@ func (b *PutBlacklistEntry) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// PutBlacklistEntry adds or replaces a manual blacklist entry.
+// PutBlacklistEntry adds or extends a manual blacklist entry.
 func (s *State) PutBlacklistEntry(_ *core.Tx, put *PutBlacklistEntry) core.Outcome {
 	b := &put.BlacklistEntry
 	if b.List == Addresses {

@@ -39,6 +39,7 @@ type books interface {
 	total(*Hasher) Sum128
 	unhashed() int
 	load(*wire.Codec, *Hasher, frozenTable) error
+	add(*wire.Codec) error
 	number() Kind
 }
 
@@ -87,6 +88,9 @@ func (s *Set) Tidy() {
 	}
 }
 
+// Viewed reports whether there is a view that [Set.Tidy] has not found released yet.
+func (s *Set) Viewed() bool { return len(s.views) > 0 }
+
 // Rehash updates the tables' hash sums for records that have changed, oldest change first. To spread out the work, it
 // processes only 1/parts of the changed records: all of them if parts is 1, half if it is 2, and so on.
 func (s *Set) Rehash(h *Hasher, parts int) {
@@ -117,6 +121,15 @@ func (s *Set) Load(kind Kind, c *wire.Codec, h *Hasher, twin *View) error {
 		return s.tables[at].load(c, h, nil)
 	}
 	return s.tables[at].load(c, h, twin.tables[at])
+}
+
+// Insert is like [Set.Load], but accepts keys in any order. Load must not be called afterwards.
+func (s *Set) Insert(kind Kind, c *wire.Codec) error {
+	at, known := s.position(kind)
+	if !known {
+		return ErrSnapshot
+	}
+	return s.tables[at].add(c)
 }
 
 // View is an immutable view of all tables. Other goroutines may read it while the tables change.
@@ -153,6 +166,14 @@ func (v *View) isReleased() bool {
 	default:
 		return false
 	}
+}
+
+// Sum returns the sum of the hashes of all records in the view.
+func (v *View) Sum(h *Hasher) (sum Sum128) {
+	for _, t := range v.tables {
+		sum = sum.Add(t.total(h))
+	}
+	return sum
 }
 
 // Write writes one frame for each record, ordered by kind and key. It returns the sum of all record hashes, computed in

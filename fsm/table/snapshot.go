@@ -18,6 +18,7 @@ var ErrSnapshot = errors.New("not a complete snapshot")
 // frozenTable is the read-only form of a table that a [View] holds.
 type frozenTable interface {
 	write(*wire.Writer, *Hasher) (full, kept Sum128, _ error)
+	total(*Hasher) Sum128
 	advanceSum(h *Hasher, n int) (Sum128, int)
 }
 
@@ -32,8 +33,15 @@ type tableView[K comparable, V any] struct {
 	hashed map[K]bool // the keys that a GradualSum has hashed; dirty may list a key twice
 }
 
+// table returns a table with the view's records, which may only be read.
+func (t *tableView[K, V]) table() *layered[K, V] {
+	return &layered[K, V]{Shape: t.Shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}
+}
+
+func (t *tableView[K, V]) total(h *Hasher) Sum128 { return t.table().total(h) }
+
 func (t *tableView[K, V]) write(w *wire.Writer, h *Hasher) (full, kept Sum128, _ error) {
-	view := layered[K, V]{Shape: t.Shape, seed: t.seed, layers: t.layers, sum: t.sum, dirty: t.dirty}
+	view := t.table()
 	for _, k := range keysOf(t.layers, t.count, t.Order) {
 		full = full.Add(hashRecord(h, &t.Shape, k, view.Get(k)))
 		if err := h.Codec.Err(); err != nil {
@@ -59,18 +67,11 @@ func (s *Shape[K, V]) encode(c *wire.Codec, k K, v *V) {
 func (t *layered[K, V]) load(c *wire.Codec, h *Hasher, twin frozenTable) error {
 	r := t.blank()
 	*r = record[K, V]{}
-	t.Key(&r.key, c)
-	t.Value(&r.value, c)
-	if err := c.Finish(); err != nil {
+	if err := t.decode(c, r); err != nil {
 		return err
 	}
 	if t.count > 0 && t.Order(t.loaded, r.key) >= 0 {
 		return fmt.Errorf("the snapshot's records are not sorted at key %v: %w", r.key, ErrSnapshot)
-	}
-	if t.Loaded != nil {
-		if err := t.Loaded(r.key, &r.value); err != nil {
-			return fmt.Errorf("%w: %w", err, ErrSnapshot)
-		}
 	}
 	r.sum = hashRecord(h, &t.Shape, r.key, &r.value)
 	t.sum, t.loaded = t.sum.Add(r.sum), r.key
@@ -81,6 +82,32 @@ func (t *layered[K, V]) load(c *wire.Codec, h *Hasher, twin frozenTable) error {
 	t.count++
 	if t.ranks != nil {
 		t.ranks.push(r.key)
+	}
+	return nil
+}
+
+// add adds the record that c decodes, whose key must be new.
+func (t *layered[K, V]) add(c *wire.Codec) error {
+	var r record[K, V]
+	if err := t.decode(c, &r); err != nil {
+		return err
+	}
+	if t.Get(r.key) != nil {
+		return fmt.Errorf("the snapshot has two records with the key %v: %w", r.key, ErrSnapshot)
+	}
+	t.Put(r.key, r.value)
+	return nil
+}
+
+// decode reads the key and the value of a record from a snapshot.
+func (s *Shape[K, V]) decode(c *wire.Codec, r *record[K, V]) error {
+	s.Key(&r.key, c)
+	s.Value(&r.value, c)
+	if err := c.Finish(); err != nil || s.Loaded == nil {
+		return err
+	}
+	if err := s.Loaded(r.key, &r.value); err != nil {
+		return fmt.Errorf("%w: %w", err, ErrSnapshot)
 	}
 	return nil
 }

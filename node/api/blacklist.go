@@ -30,7 +30,7 @@ func (s *server) addBlacklist(api huma.API) {
 	openapi.Register(api, op(http.MethodPost, "/blacklist/dry-run", "dry-run-blacklist",
 		"Simulate blacklist parameters on the calls of the last day", client.RoleOperator, client.RoleRouting), s.dryRunBlacklist)
 	openapi.Register(api, op(http.MethodPut, "/blacklist/{number}", "put-block",
-		"Add a number, an IP address or a network to the blacklist, or change its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
+		"Add a number, an IP address or a network to the blacklist, or extend its entry", client.RoleOperator, client.RoleRouting), s.putBlacklistEntry)
 	openapi.Register(api, op(http.MethodDelete, "/blacklist/{number}", "delete-block",
 		"Remove a number from the blacklist", client.RoleOperator, client.RoleRouting), s.deleteBlacklistEntry)
 }

@@ -36,7 +36,7 @@ func (s *server) addCluster(api huma.API) {
 func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status], error) {
 	st := s.cfg.Cluster.Status()
 	out := client.Status{
-		Cluster: st.ClusterID, Node: s.cfg.Node, Version: s.cfg.Version, Format: format.Fingerprint, Leader: st.Leader,
+		Cluster: st.ClusterID, Node: s.cfg.Node, Version: s.cfg.Version, Leader: st.Leader,
 		Term: st.Term, Commit: st.Commit, Applied: st.Applied, Ready: true,
 	}
 	stalled := 0
@@ -86,7 +86,7 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 		n := st.Counts()
 		answer.Index = st.Index()
 		out.At = view.Time(st.At())
-		out.Level = st.Level()
+		out.Level, out.PossibleLevel, out.Format = st.Level(), st.PossibleLevel(), format.Name(st.Level())
 		out.Accounts = n.Accounts
 		out.Tables = n.RateTables
 		out.Blocked = n.BlacklistEntries

@@ -42,6 +42,7 @@ func (s *server) addNodes(api huma.API) {
 	openapi.Register(api, op(http.MethodPost, "/raft/transfer", "transfer-leadership", "Transfer Raft leadership to another voter", client.RoleOperator, client.RoleChaos), s.transferLeadership)
 	openapi.Register(api, op(http.MethodPost, "/raft/compare", "compare-states",
 		"Compare the state hashes of all nodes at the same log index", client.RoleOperator, client.RoleChaos), s.compareStates)
+	openapi.Register(api, op(http.MethodGet, "/level", "get-level", "Show the feature level, and what raising it would change", client.RoleAdmin), s.level)
 	openapi.Register(api, op(http.MethodPut, "/level", "raise-level", "Raise the cluster's feature level", client.RoleAdmin), s.raiseLevel)
 }
 
@@ -244,15 +245,6 @@ func (s *server) transferLeadership(ctx context.Context, _ *struct{}) (*object[c
 		return nil, s.operated(err)
 	}
 	return s.status(ctx, &Reading{})
-}
-
-type putLevel struct {
-	Keyed
-	Body client.LevelSetting
-}
-
-func (s *server) raiseLevel(ctx context.Context, in *putLevel) (*object[client.Done], error) {
-	return s.commitAndConfirm(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
 }
 
 // compareStates makes all nodes hash their state, and returns the log index at which the hashes can be compared.

@@ -1,13 +1,16 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/fraud"
 	"tandem/fsm/members"
 	"tandem/node/client"
+	"tandem/node/notify/alarm"
 )
 
 // second brings up another node with a service address.
@@ -84,6 +87,43 @@ func TestRemoveNode(t *testing.T) {
 	}
 	_, _, err = w.admin.Cluster().Node(t.Context(), "n2")
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
+}
+
+func TestLevelNeedsTheCurrentConfirmation(t *testing.T) {
+	w := newWorldAt(t, 1, func(*Config) {})
+	cluster := w.admin.Cluster()
+	before, _, err := cluster.Level(t.Context())
+	if err != nil || before.Level != 1 || before.Possible != fsm.Level || len(before.Changes) != 0 {
+		t.Fatalf("%+v, %v", before, err)
+	}
+	w.must(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: "4490", List: fraud.Malicious}, Forever: true})
+	index := w.state.Index()
+	for _, confirmation := range []string{before.Confirmation, "0123456789abcdef"} {
+		_, _, err = cluster.ConfirmLevel(t.Context(), client.Level{Possible: fsm.Level, Confirmation: confirmation})
+		wants(t, err, http.StatusConflict, client.CodeConflict)
+	}
+	if w.state.Index() != index {
+		t.Error("an unconfirmed raise has reached the log, where version 0.1.0 would stop at it")
+	}
+	now, _, err := cluster.Level(t.Context())
+	if err != nil || len(now.Changes) != 1 || now.Changes[0].Keep == "" {
+		t.Fatalf("%+v, %v", now, err)
+	}
+	if _, _, err := cluster.ConfirmLevel(t.Context(), now); err != nil || w.state.Level() != fsm.Level {
+		t.Errorf("level %d: %v", w.state.Level(), err)
+	}
+}
+
+func TestLevelStaysWhileAStateIsWrong(t *testing.T) {
+	w := newWorldAt(t, 1, func(c *Config) {
+		c.Alarms = func(context.Context) []alarm.Alarm {
+			return []alarm.Alarm{{Kind: alarm.State, Subject: "n2", Text: "differs"}}
+		}
+	})
+	_, _, err := w.admin.Cluster().RaiseLevel(t.Context(), fsm.Level)
+	if p := wants(t, err, http.StatusConflict, client.CodeConflict); !strings.Contains(p.Detail, "n2 differs") || w.state.Level() != 1 {
+		t.Errorf("level %d: %+v", w.state.Level(), p)
+	}
 }
 
 func TestRaiseLevel(t *testing.T) {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -135,10 +136,10 @@ func TestParameters(t *testing.T) {
 func TestBlacklistDirections(t *testing.T) {
 	w := newWorld(t)
 	ctx, c := t.Context(), w.as(client.RoleOperator)
-	for _, tc := range []struct{ list, direction, want string }{
+	for i, tc := range []struct{ list, direction, want string }{
 		{"", "", "both"}, {"", "from", "from"}, {"", "to", "to"}, {"", "both", "both"}, {"malicious", "", "from"}, {"no-answer", "", "to"},
 	} {
-		b, _, err := c.PutBlacklistEntry(ctx, "44207", client.BlacklistEntrySettings{List: tc.list, Direction: tc.direction})
+		b, _, err := c.PutBlacklistEntry(ctx, fmt.Sprint("44207", i), client.BlacklistEntrySettings{List: tc.list, Direction: tc.direction})
 		if err != nil || b.Direction != tc.want {
 			t.Errorf("%+v: %+v, %v", tc, b, err)
 		}
@@ -330,8 +331,8 @@ func TestClusterViews(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := client.Status{
-		Cluster: "c1", Node: "n1", Version: "1.2.3", Format: format.Fingerprint, Health: client.Degraded, Survives: 0, Leader: "n1", Term: 3, Commit: w.index,
-		Applied: w.index, Level: 1, Voters: 3, VotersUp: 2, InStep: 2, Calls: 1, Alarms: []client.Alarm{}, Accounts: 2, Gateways: 2, Tables: 2, Transfers: 1, Ready: true, At: s.At,
+		Cluster: "c1", Node: "n1", Version: "1.2.3", Format: format.Name(fsm.Level), PossibleLevel: fsm.Level, Health: client.Degraded, Survives: 0, Leader: "n1", Term: 3, Commit: w.index,
+		Applied: w.index, Level: fsm.Level, Voters: 3, VotersUp: 2, InStep: 2, Calls: 1, Alarms: []client.Alarm{}, Accounts: 2, Gateways: 2, Tables: 2, Transfers: 1, Ready: true, At: s.At,
 	}
 	if diff := cmp.Diff(want, s); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -75,7 +75,13 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	w := newOfflineWorld(t, func(*Config) {})
+	return newWorldAt(t, fsm.Level, func(*Config) {})
+}
+
+// newWorldAt returns a world whose cluster is at a feature level.
+func newWorldAt(t testing.TB, level uint16, configure func(*Config)) *world {
+	t.Helper()
+	w := offlineWorldAt(t, level, configure)
 	server := httptest.NewServer(w.handler)
 	t.Cleanup(func() {
 		server.Close()
@@ -89,8 +95,13 @@ func newWorld(t testing.TB) *world {
 // newOfflineWorld returns a world that has a handler but no server, so it can run in virtual time.
 func newOfflineWorld(t testing.TB, configure func(*Config)) *world {
 	t.Helper()
+	return offlineWorldAt(t, fsm.Level, configure)
+}
+
+func offlineWorldAt(t testing.TB, level uint16, configure func(*Config)) *world {
+	t.Helper()
 	w := &world{
-		t: t, state: fsm.New(fsm.Config{}), at: epoch, logs: &bytes.Buffer{}, tokens: map[string]client.Credential{},
+		t: t, state: fsm.New(fsm.Config{Level: level}), at: epoch, logs: &bytes.Buffer{}, tokens: map[string]client.Credential{},
 		kept: ring{trace.New(trace.Config{})},
 		status: cluster.Status{
 			ID: "n1", ClusterID: "c1", State: "Leader", Leader: "n1", Term: 3,

@@ -25,7 +25,7 @@ type Status struct {
 	Cluster     string       `json:"cluster" doc:"Identifier of the cluster"`
 	Node        string       `json:"node" doc:"Node that sent this response"`
 	Version     string       `json:"version" doc:"Software version of the responding node"`
-	Format      string       `json:"format,omitempty" doc:"Fingerprint of the data formats of the responding node"`
+	Format      string       `json:"format,omitempty" doc:"Name of the data format of the feature level in force"`
 	Health      string       `json:"health" enum:"healthy,degraded,no-quorum" doc:"degraded means that a voter is down or behind, or that there is a critical problem. no-quorum means that no changes are possible"`
 	Survives    int          `json:"survives" doc:"How many more voters may fail"`
 	Leader      string       `json:"leader,omitempty" doc:"Name of the Raft leader, if there is one"`
@@ -51,6 +51,8 @@ type Status struct {
 	NotReady    string       `json:"not_ready,omitempty" doc:"Why the responding node does not take calls"`
 	Relay       Relay        `json:"rtp_relay,omitzero" doc:"Where the responding node relays RTP. Absent for a witness."`
 	Backup      BackupStatus `json:"backup,omitzero" doc:"The continuous backup. Absent if there is none."`
+
+	PossibleLevel uint16 `json:"possible_level,omitempty" doc:"Highest feature level that all nodes support. If it is above level, an upgrade is unfinished"`
 
 	Alarms       []Alarm             `json:"alarms" nullable:"false" doc:"Current problems, most severe first"`
 	Certificates []CertificateExpiry `json:"certificates,omitempty" nullable:"false" doc:"Certificates that the responding node presents or trusts"`

@@ -91,18 +91,6 @@ func (c Cluster) TransferLeadership(ctx context.Context) (s Status, r Receipt, e
 	return s, r, err
 }
 
-// RaiseLevel activates a feature level, which enables the features of a newer version on all nodes. The level cannot be
-// lowered again.
-func (c Cluster) RaiseLevel(ctx context.Context, level uint16) (d Done, r Receipt, err error) {
-	r, err = c.put(ctx, "/level", LevelSetting{Level: level}, &d)
-	return d, r, err
-}
-
-// LevelSetting holds the active feature level.
-type LevelSetting struct {
-	Level uint16 `json:"level" minimum:"1" doc:"The feature level. All nodes must support it"`
-}
-
 // CompareStates makes all nodes hash their state at the same log index. The result's Index field holds that index. Use
 // [Client.Checkpoints] to read the hashes.
 func (c Cluster) CompareStates(ctx context.Context) (d Done, err error) {

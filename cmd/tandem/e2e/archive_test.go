@@ -87,7 +87,7 @@ func (l *lab) aged(accounts, calls int) {
 			l.t.Fatal(err)
 		}
 		home := filepath.Join(l.dir, "cluster", m.name, "cdr")
-		if err := errors.Join(os.RemoveAll(home), datadir.Dir{Root: filepath.Dir(home)}.ClaimFormat()); err != nil {
+		if err := errors.Join(os.RemoveAll(home), datadir.Dir{Root: filepath.Dir(home)}.SetLevel(fsm.Level)); err != nil {
 			l.t.Fatal(err)
 		}
 		if err := os.CopyFS(home, os.DirFS(dir)); err != nil {

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/cluster/format"
+	"tandem/fsm"
 	"tandem/node/host/datadir"
 )
 
@@ -135,7 +136,7 @@ func (a *attacker) impersonate(t *testing.T, as stolen, at *host) impostor {
 	t.Cleanup(func() { conn.Close() })
 	c := impostor{tls.Client(conn, &tls.Config{
 		Certificates: []tls.Certificate{as.cert}, InsecureSkipVerify: true,
-		NextProtos: []string{fmt.Sprintf("tandem-rpc/2/%s/%d", as.ClusterID, as.Generation), "tandem-format/" + format.Fingerprint},
+		NextProtos: []string{fmt.Sprintf("tandem-rpc/2/%s/%d", as.ClusterID, as.Generation), "tandem-format/" + format.Name(fsm.Level)},
 	})}
 	_ = c.frame(counted(as.name), counted(as.ClusterID), []byte{byte(as.Generation)}) // a later call reports any rejection
 	return c

@@ -17,6 +17,7 @@
 package backup
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -71,7 +72,7 @@ type Head struct {
 	Generation uint32    `json:"generation"`
 	Node       string    `json:"node"` // the node that wrote the backup
 	Version    string    `json:"version"`
-	Format     string    `json:"format"` // format fingerprint of the build
+	Format     string    `json:"format"` // the format of the feature level; see package format
 	Taken      time.Time `json:"taken"`
 	Key        string    `json:"key"` // identifier of the encryption key
 	Salt       string    `json:"salt"`
@@ -114,10 +115,10 @@ func (s sums) add(kind uint8, payload []byte) {
 	}
 }
 
-// NewWriter starts a backup that is encrypted with key, and writes its head to w. Any error is returned by later writes
-// and by Close.
+// NewWriter starts a backup that is encrypted with key, and writes its head to w. An empty head.Format stands for the
+// newest feature level. Any error is returned by later writes and by Close.
 func NewWriter(w io.Writer, key []byte, head Head) *Writer {
-	head.Key, head.Salt, head.Format = nameOf(key), newSalt(), format.Fingerprint
+	head.Key, head.Salt, head.Format = nameOf(key), newSalt(), cmp.Or(head.Format, format.Name(fsm.Level))
 	head.Taken = head.Taken.UTC()
 	b := &Writer{frames: wire.NewWriter(w), sums: newSums(key), m: Manifest{Head: head}}
 	payload, err := json.Marshal(head)

@@ -88,8 +88,9 @@ func (r *reader) begin(head []byte) error {
 	if err := json.Unmarshal(head, &h); err != nil {
 		return fmt.Errorf("%w: head: %w", ErrDamaged, err)
 	}
-	if !format.Compatible(h.Format, format.Fingerprint) {
-		return format.Mismatch("the backup of version "+h.Version, h.Format)
+	// A backup holds records and no commands, so every earlier level can be read.
+	if err := (format.Levels{Oldest: 1, Newest: fsm.Level}).Check("the backup of version "+h.Version, h.Format); err != nil {
+		return err
 	}
 	if r.m.Head = h; len(r.keys) == 0 {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/node/data/original"
 	"tandem/node/host/datadir"
 )
 
@@ -133,50 +135,79 @@ func (r Repository) OpenBase(ctx context.Context, base Object) (io.ReadCloser, e
 }
 
 // Replay passes the log entries that follow a base of a period to apply, up to and including the time until.
-func (r Repository) Replay(ctx context.Context, p Period, base Object, until core.Time, apply func(cluster.Entry) error) error {
+// Before the entries of each piece, it passes the piece's digest to expect, which may be nil. It returns their errors as
+// they are.
+func (r Repository) Replay(ctx context.Context, p Period, base Object, until core.Time, expect func(*original.Digest) error, apply func(cluster.Entry) error) error {
 	index, reached := base.Last, base.At
 	for _, o := range p.Log {
 		if o.Last <= index || reached >= until {
 			continue
 		}
-		entries, err := r.readPiece(ctx, o)
+		entries, digest, err := r.readPiece(ctx, o)
+		if err != nil {
+			return fmt.Errorf("the log can be restored only up to %s: %s: %w", reached.Std().Format(time.RFC3339Nano), r.name(o), err)
+		}
+		if expect != nil {
+			if err := expect(&digest); err != nil {
+				return err
+			}
+		}
 		for _, e := range entries {
 			if core.Time(e.At) > until {
 				return nil
 			}
-			if e.Index > index && err == nil {
-				err = apply(e)
+			if e.Index <= index {
+				continue
 			}
-		}
-		if err != nil {
-			return fmt.Errorf("the log can be restored only up to %s: %s: %w", reached.Std().Format(time.RFC3339Nano), r.name(o), err)
+			if err := apply(e); err != nil {
+				return err
+			}
 		}
 		index, reached = o.Last, o.At
 	}
 	return nil
 }
 
-func (r Repository) readPiece(ctx context.Context, o Object) (entries []cluster.Entry, err error) {
+// packPiece compresses the frames of a piece of the log. The digest goes into the extra field of the gzip header (RFC 1952
+// section 2.3.1.1), which version 0.1.0 ignores.
+func packPiece(frames []byte, digest *original.Digest) ([]byte, error) {
+	var packed bytes.Buffer
+	packer, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid
+	data := core.Encode(nil, digest)
+	packer.Extra = append(binary.LittleEndian.AppendUint16([]byte(digestField), uint16(len(data))), data...)
+	_, err := packer.Write(frames)
+	err = errors.Join(err, packer.Close())
+	return packed.Bytes(), err
+}
+
+// digestField identifies the digest in a gzip header. Two bytes with the digest's length follow it.
+const digestField = "Td"
+
+// readPiece returns the entries of a piece, and its digest. A piece that version 0.1.0 wrote has the zero digest.
+func (r Repository) readPiece(ctx context.Context, o Object) (entries []cluster.Entry, digest original.Digest, err error) {
 	key, err := keyNamed(r.Keys(), o.key)
 	if err != nil {
-		return nil, err
+		return nil, digest, err
 	}
 	packed, err := r.get(ctx, r.name(o), key)
 	if err != nil {
-		return nil, err
+		return nil, digest, err
 	}
 	plain, err := gzip.NewReader(bytes.NewReader(packed))
+	if err == nil && len(plain.Extra) > len(digestField)+2 {
+		err = core.Decode(plain.Extra[len(digestField)+2:], &digest)
+	}
 	if err != nil {
-		return nil, err
+		return nil, digest, err
 	}
 	for frames := wire.NewReader(plain, version); ; {
 		f, err := frames.Next()
 		if errors.Is(err, io.EOF) {
-			return entries, nil
+			return entries, digest, nil
 		}
 		var e cluster.Entry
 		if err := cmp.Or(err, core.Decode(bytes.Clone(f.Payload), &e)); err != nil {
-			return nil, err
+			return nil, digest, err
 		}
 		entries = append(entries, e)
 	}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klauspost/compress/gzip"
-
 	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/history"
+	"tandem/node/data/original"
 )
 
 const (
@@ -33,6 +31,10 @@ const (
 type Origin interface {
 	// Committed reads the log; see [cluster.Cluster.Committed].
 	Committed(ctx context.Context, after uint64, visit func(cluster.Entry) bool) (uint64, error)
+	// Digest returns the results of the applied entries after one index, up to last.
+	Digest(after, last uint64) original.Digest
+	// RaisedAt returns the index of the entry that has activated the feature level, or 0.
+	RaisedAt() uint64
 	// WriteBase writes and verifies a base.
 	WriteBase(ctx context.Context, w io.Writer) (Manifest, error)
 	LogTime() core.Time
@@ -114,13 +116,13 @@ func (s *Shipper) ShipLog(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	var packed bytes.Buffer
-	packer, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid
-	_, _ = packer.Write(frames)                               // a buffer never fails
-	_ = packer.Close()
+	packed, err := packPiece(frames, new(s.Origin.Digest(piece.After, piece.Last)))
+	if err != nil {
+		return false, err
+	}
 	key := s.Keys()[0]
 	piece.key = nameOf(key)
-	if err := s.put(ctx, s.name(piece), key, packed.Bytes()); err != nil {
+	if err := s.put(ctx, s.name(piece), key, packed); err != nil {
 		return false, err
 	}
 	s.update(func(p *position) { p.log.Last, p.log.At = piece.Last, piece.At })
@@ -148,13 +150,15 @@ func (s *Shipper) resume(ctx context.Context) error {
 }
 
 // Maintain writes a base if one is due, and then deletes what has expired. A base is also due after a gap in the log,
-// after an incomplete base, and after a key rotation, so that the newest moment needs only the newest key.
+// after an incomplete base, and after a key rotation, so that the newest moment needs only the newest key. A rise of the
+// feature level needs a base too, so that the next release can restore the newest moment.
 func (s *Shipper) Maintain(ctx context.Context) error {
 	p := s.current()
 	if !p.reachable {
 		return nil // a snapshot is expensive, and ShipLog reports the failure
 	}
-	if !p.anchored() || p.base.missing > 0 || p.base.key != nameOf(s.Keys()[0]) || s.Origin.LogTime().Sub(p.base.At) >= BaseEvery {
+	outdated := p.base.key != nameOf(s.Keys()[0]) || p.base.Last < s.Origin.RaisedAt()
+	if !p.anchored() || p.base.missing > 0 || outdated || s.Origin.LogTime().Sub(p.base.At) >= BaseEvery {
 		if err := s.shipBase(ctx); err != nil {
 			return fmt.Errorf("store a snapshot: %w", err)
 		}

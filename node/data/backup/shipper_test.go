@@ -17,12 +17,14 @@ import (
 	"tandem/fsm/history"
 	"tandem/node/data/backup"
 	"tandem/node/data/bucket/buckettest"
+	"tandem/node/data/original"
 )
 
 // origin is a node whose log has one entry for each minute.
 type origin struct {
 	t               *testing.T
 	last, compacted uint64
+	raisedAt        uint64
 	keys            [][]byte
 	body            []byte
 	catalogue       *history.Catalogue
@@ -34,6 +36,13 @@ type origin struct {
 func minute(n uint64) core.Time { return core.Time(0).Add(time.Duration(n) * time.Minute) }
 
 func (o *origin) LogTime() core.Time { return minute(o.last) }
+
+func (o *origin) RaisedAt() uint64 { return o.raisedAt }
+
+func (o *origin) Digest(_, last uint64) (d original.Digest) {
+	d.State.Index = last
+	return d
+}
 
 func (o *origin) Committed(_ context.Context, after uint64, visit func(cluster.Entry) bool) (uint64, error) {
 	if after < o.compacted {
@@ -88,7 +97,7 @@ func (o *origin) covers(s *backup.Shipper, want ...uint64) []backup.Period {
 	var got []uint64
 	for _, p := range periods {
 		index := p.Bases[0].Last
-		err = errors.Join(err, s.Replay(o.t.Context(), p, p.Bases[0], p.To, func(e cluster.Entry) error {
+		err = errors.Join(err, s.Replay(o.t.Context(), p, p.Bases[0], p.To, nil, func(e cluster.Entry) error {
 			if index++; e.Index != index {
 				o.t.Fatalf("entry %d in place of %d", e.Index, index)
 			}
@@ -100,6 +109,17 @@ func (o *origin) covers(s *backup.Shipper, want ...uint64) []backup.Period {
 		o.t.Fatalf("the periods are %v, want %v: %v", got, want, err)
 	}
 	return periods
+}
+
+func TestRiseOfTheLevelStartsABase(t *testing.T) {
+	o := newOrigin(t)
+	s := o.shipper(new(buckettest.Server).Bucket(), 1)
+	o.ship(s, 20)
+	o.raisedAt = 25
+	o.ship(s, 50)
+	if bases := o.covers(s, 10, 50)[0].Bases; len(bases) != 2 || bases[1].Last != 30 {
+		t.Errorf("%+v", bases)
+	}
 }
 
 func TestShipperContinues(t *testing.T) {
@@ -129,7 +149,7 @@ func TestShipperContinues(t *testing.T) {
 	p := o.covers(second, 10, 70, 80, 110)[1]
 	o.keys = o.keys[:1]
 	for i, want := range []error{backup.ErrForeign, nil} {
-		if err := second.Replay(t.Context(), p, p.Bases[i], p.To, func(cluster.Entry) error { return nil }); !errors.Is(err, want) {
+		if err := second.Replay(t.Context(), p, p.Bases[i], p.To, nil, func(cluster.Entry) error { return nil }); !errors.Is(err, want) {
 			t.Errorf("base %d without the old key: %v", i, err)
 		}
 	}
@@ -164,7 +184,7 @@ func TestDamagedLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		for until, want := range map[core.Time]error{minute(20): nil, math.MaxInt64: backup.ErrDamaged} {
-			if err := s.Replay(t.Context(), p, p.Bases[0], until, func(cluster.Entry) error { return nil }); !errors.Is(err, want) {
+			if err := s.Replay(t.Context(), p, p.Bases[0], until, nil, func(cluster.Entry) error { return nil }); !errors.Is(err, want) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

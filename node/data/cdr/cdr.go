@@ -146,13 +146,17 @@ func (s *Store) load() error {
 	if err := syscall.Flock(int(s.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return fmt.Errorf("%s is in use by another process: %w", s.dir, err)
 	}
-	c, err := s.listFiles()
-	s.listed = c
-	s.catalogue.Store(c)
+	return errors.Join(s.index(s.reportDamage), os.RemoveAll(filepath.Join(s.dir, dirPartial)))
+}
+
+// index finds the segments and the unsealed rows on the disk.
+func (s *Store) index(damaged func(path string, err error)) (err error) {
+	s.listed, err = s.listFiles()
+	s.catalogue.Store(s.listed)
 	for stream := history.CDRs; stream < history.Streams && err == nil; stream++ {
-		s.tails[stream], err = openTail(filepath.Join(s.dir, dirTail), stream.String(), s.reportDamage)
+		s.tails[stream], err = openTail(filepath.Join(s.dir, dirTail), stream.String(), damaged)
 	}
-	return errors.Join(err, os.RemoveAll(filepath.Join(s.dir, dirPartial)))
+	return err
 }
 
 // Dir returns the directory of the store. Keep data that is derived from the rows in this directory, so that it is

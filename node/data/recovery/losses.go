@@ -77,7 +77,7 @@ func (r *recovery) lookAhead(ctx context.Context, from backup.Repository, period
 		seen[p.Timeline] = true
 		m, err := r.within(ctx, from, p, newest)
 		if err == nil {
-			err = r.advance(m, func(*fsm.Applied) error { return nil })
+			err = r.advance(ctx, m, func(*fsm.Applied) error { return nil })
 			r.later.learn(m.state)
 		}
 		if err != nil {

@@ -89,15 +89,10 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 	if err != nil {
 		return Recovered{}, err
 	}
-	m, err := r.find(ctx, from)
-	if err != nil {
-		return Recovered{}, err
+	m, head, err := r.checkedMoment(ctx, from)
+	if err == nil {
+		err = r.checkAll(survivors, from.Unchecked)
 	}
-	head := cluster.BackupHead{Index: m.manifest.Index, At: int64(m.state.At())}
-	err = m.replay(func(e cluster.Entry) error {
-		head = cluster.BackupHead{Index: e.Index, At: max(head.At, e.At)}
-		return nil
-	})
 	if err == nil {
 		err = r.lost(survivors, m.state.Counts().Transfers)
 	}
@@ -120,7 +115,7 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 		if err := r.storeHistory(m); err != nil {
 			return err
 		}
-		if err := r.advance(m, r.cdrs.Append); err != nil {
+		if err := r.advance(ctx, m, r.cdrs.Append); err != nil {
 			return err
 		}
 		if from.Storage != nil {
@@ -138,7 +133,8 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 // Recover starts a new generation of a cluster that has permanently lost its majority. It uses the data directory of a
 // surviving node. The argument survivors lists the data directories of other nodes. Recover searches them for payments
 // that this node had not received. The argument skip lists the positions of commands to leave out; see [ReadLog].
-func Recover(file config.Config, survivors, skip []string, log *slog.Logger) (Recovered, error) {
+// Unless unchecked is set, a replay that differs from the first run stops the recovery with a [*Difference].
+func Recover(file config.Config, survivors, skip []string, unchecked bool, log *slog.Logger) (Recovered, error) {
 	r, err := openRecovery(file, log)
 	if err != nil {
 		return Recovered{}, err
@@ -146,6 +142,16 @@ func Recover(file config.Config, survivors, skip []string, log *slog.Logger) (Re
 	r.out.Generation = r.id.Generation + 1
 	r.keep = true
 	if err := r.addSkips(skip); err != nil {
+		return Recovered{}, err
+	}
+	var own *Difference
+	if !r.begun() { // an interrupted attempt has passed the check, and may have stored further rows
+		own = r.checkStopped(file.Node.DataDir)
+	}
+	if own != nil && r.accept(own, unchecked) != nil {
+		return Recovered{}, own
+	}
+	if err := r.checkAll(survivors, unchecked); err != nil {
 		return Recovered{}, err
 	}
 	if len(survivors) > 0 { // read the directories before any change, as one may be unusable
@@ -157,26 +163,34 @@ func Recover(file config.Config, survivors, skip []string, log *slog.Logger) (Re
 			return Recovered{}, err
 		}
 	}
-	return r.run(func() error { return r.recover(nil) })
+	return r.run(func() error {
+		if own != nil { // the rows must match the balances, and their numbers must be free
+			if err := r.cdrs.SetAside(own.same); err != nil {
+				return err
+			}
+		}
+		return r.recover(nil)
+	})
 }
 
 // recovery holds the state of a disaster recovery, which starts a new generation of the cluster from saved data.
 type recovery struct {
-	file    config.Config
-	dir     datadir.Dir
-	log     *slog.Logger
-	id      datadir.Identity
-	secret  []byte
-	keys    [][]byte
-	keep    bool   // keep the existing data instead of requiring an empty directory
-	marker  string // the content of fileBegun
-	skip    []cluster.Skip
-	cdrs    *cdr.Store
-	machine *successor
-	later   hindsight
-	fetched uint64 // the node will fetch the CDRs up to this one from a continuous backup
-	again   bool   // an earlier attempt was interrupted
-	out     Recovered
+	features fsm.Features // zero, except in tests
+	file     config.Config
+	dir      datadir.Dir
+	log      *slog.Logger
+	id       datadir.Identity
+	secret   []byte
+	keys     [][]byte
+	keep     bool   // keep the existing data instead of requiring an empty directory
+	marker   string // the content of fileBegun
+	skip     []cluster.Skip
+	cdrs     *cdr.Store
+	machine  *successor
+	later    hindsight
+	fetched  uint64 // the node will fetch the CDRs up to this one from a continuous backup
+	again    bool   // an earlier attempt was interrupted
+	out      Recovered
 }
 
 func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
@@ -184,7 +198,8 @@ func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r, r.dir.ClaimFormat()
+	_, err = r.dir.ClaimFormat()
+	return r, err
 }
 
 // readRecovery reads a node's identity and keys.
@@ -302,6 +317,11 @@ func (r *recovery) storeHistory(m moment) error {
 
 // commit records the new generation in the node's identity, so that the node starts in that generation from now on.
 func (r *recovery) commit() error {
+	var level uint16
+	r.machine.View(func(s *fsm.State) { level = s.Level() })
+	if err := r.dir.SetLevel(level); err != nil {
+		return err
+	}
 	r.id.Generation = r.out.Generation
 	if err := r.dir.WriteIdentity(r.id); err != nil {
 		return err

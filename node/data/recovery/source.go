@@ -29,6 +29,8 @@ type Source struct {
 	Storage  backup.Storage // nil selects File
 	At       time.Time      // zero selects the newest moment
 	Timeline string         // needed only if two clusters have written to the storage at the same time
+	// Unchecked accepts a replay whose results differ from the first run. Without it, a [*Difference] stops the restore.
+	Unchecked bool
 }
 
 // ErrNoMoment means that a continuous backup does not cover the requested moment.
@@ -42,11 +44,47 @@ type moment struct {
 	manifest backup.Manifest
 	state    *fsm.State // the state of the base
 	open     func() (io.ReadCloser, error)
-	replay   func(apply func(cluster.Entry) error) error
 	periods  []backup.Period        // all periods of a continuous backup
 	latest   bool                   // the backup holds nothing newer
 	sealed   *history.Catalogue     // the catalogue of the base
 	before   map[[32]byte]core.Time // for each segment that the log adds, the last moment without it
+
+	// These fields are zero for a backup file.
+	repository backup.Repository
+	period     backup.Period
+	base       backup.Object
+	until      core.Time
+}
+
+// replay passes the log entries between the base and the moment to apply.
+func (m moment) replay(ctx context.Context, apply func(cluster.Entry) error) error {
+	return m.repository.Replay(ctx, m.period, m.base, m.until, nil, apply)
+}
+
+// checkedMoment returns the moment that a source selects, and the position of its last entry. It returns a [*Difference]
+// if this program would not restore the state that the cluster had.
+func (r *recovery) checkedMoment(ctx context.Context, from Source) (m moment, head cluster.BackupHead, err error) {
+	if m, err = r.find(ctx, from); err != nil {
+		return m, head, err
+	}
+	head = cluster.BackupHead{Index: m.manifest.Index, At: int64(m.state.At())}
+	err = m.replay(ctx, func(e cluster.Entry) error {
+		head = cluster.BackupHead{Index: e.Index, At: max(head.At, e.At)}
+		return nil
+	})
+	if err == nil {
+		err = r.accept(r.check(ctx, m, head.Index), from.Unchecked)
+	}
+	return m, head, err
+}
+
+// accept turns a [*Difference] into a warning, if the operator has asked for that. It returns any other error as it is.
+func (r *recovery) accept(err error, asked bool) error {
+	if !asked || !errors.As(err, new(*Difference)) {
+		return err
+	}
+	r.out.Warnings = append(r.out.Warnings, fmt.Sprintf("Balances and CDRs may not be those that the cluster had, because %v.", err))
+	return nil
 }
 
 // Periods returns the restorable periods in the continuous backup of a node's cluster.
@@ -58,21 +96,21 @@ func Periods(ctx context.Context, file config.Config, from backup.Storage) ([]ba
 	return backup.Repository{Storage: from, ClusterID: id.ClusterID}.Periods(ctx)
 }
 
-// Rehearse restores a moment in memory with the keys of a node, and returns the state and the manifest of its base. It
-// writes nothing, so the node may be running.
-func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Logger) (*fsm.State, backup.Manifest, error) {
+// Rehearse restores a moment in memory with the keys of a node, and returns the state. The second result has the
+// manifest of its base, and warnings. Rehearse writes nothing, so the node may be running.
+func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Logger) (*fsm.State, Recovered, error) {
 	r, err := readRecovery(file, log)
 	if err != nil {
-		return nil, backup.Manifest{}, err
+		return nil, Recovered{}, err
 	}
-	m, err := r.find(ctx, from)
+	m, _, err := r.checkedMoment(ctx, from)
 	if err == nil {
-		err = r.advance(m, func(*fsm.Applied) error { return nil })
+		err = r.advance(ctx, m, func(*fsm.Applied) error { return nil })
 	}
 	if err == nil && from.Storage != nil {
 		err = cmp.Or(r.checkSegments(ctx, from.Storage, m), r.readSegments(ctx, from.Storage, m))
 	}
-	return m.state, m.manifest, err
+	return m.state, Recovered{Manifest: m.manifest, Warnings: r.out.Warnings}, err
 }
 
 func (r *recovery) repository(s backup.Storage) backup.Repository {
@@ -120,7 +158,7 @@ func (r *recovery) within(ctx context.Context, from backup.Repository, p backup.
 			err = fmt.Errorf("%w: a snapshot has been renamed", backup.ErrDamaged)
 		}
 		if err == nil && best.state != nil { // an earlier base helps only if its additional log is intact
-			err = from.Replay(ctx, p, base, core.Time(best.manifest.At.UnixMicro()), func(cluster.Entry) error { return nil })
+			err = from.Replay(ctx, p, base, core.Time(best.manifest.At.UnixMicro()), nil, func(cluster.Entry) error { return nil })
 		}
 		if failure = err; errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) && best.state != nil {
 			r.log.Warn("a snapshot in the backup cannot be used", "index", base.Last, "err", err)
@@ -128,7 +166,7 @@ func (r *recovery) within(ctx context.Context, from backup.Repository, p backup.
 		} else if err != nil {
 			return moment{}, err
 		}
-		m.replay = func(apply func(cluster.Entry) error) error { return from.Replay(ctx, p, base, until, apply) }
+		m.repository, m.period, m.base, m.until = from, p, base, until
 		if rows, err := m.onlyInLog(ctx, from, p); err != nil {
 			return m, err
 		} else if rows < fewest {
@@ -157,7 +195,7 @@ func (m moment) onlyInLog(ctx context.Context, from backup.Repository, p backup.
 
 // verified reads a whole base and returns its moment.
 func (r *recovery) verified(open func() (io.ReadCloser, error)) (moment, error) {
-	m := moment{open: open, replay: func(func(cluster.Entry) error) error { return nil }}
+	m := moment{open: open}
 	in, err := open()
 	if err != nil {
 		return m, err
@@ -173,22 +211,34 @@ func (r *recovery) verified(open func() (io.ReadCloser, error)) (moment, error) 
 }
 
 // advance applies the log of a moment to its state, and passes the output of each entry to store.
-func (r *recovery) advance(m moment, store func(*fsm.Applied) error) error {
-	return m.replay(func(e cluster.Entry) error {
-		return contain.Try(r.log, "recovery", func() error {
-			entry, err := replica.Decode(e)
-			if err != nil {
-				return err
+func (r *recovery) advance(ctx context.Context, m moment, store func(*fsm.Applied) error) error {
+	return m.replay(ctx, func(e cluster.Entry) error {
+		entry, err := replica.Decode(e)
+		if err != nil {
+			return err
+		}
+		for _, c := range entry.Commands {
+			if put, ok := c.Body.(*history.PutSegment); ok && put.Replaces != put.Segment.Sum {
+				m.before[put.Segment.Sum] = cmp.Or(m.before[put.Segment.Sum], m.state.At())
 			}
-			for _, c := range entry.Commands {
-				if put, ok := c.Body.(*history.PutSegment); ok && put.Replaces != put.Segment.Sum {
-					m.before[put.Segment.Sum] = cmp.Or(m.before[put.Segment.Sum], m.state.At())
-				}
-			}
-			applied := m.state.Apply(e.Index, entry)
-			return errors.Join(replica.LeftBehind(entry.Commands, applied.Results), store(&applied))
-		})
+		}
+		applied, err := r.apply(m.state, e.Index, entry)
+		if err != nil {
+			return err
+		}
+		return store(&applied)
 	})
+}
+
+// apply applies a log entry to a state, outside a running node.
+func (r *recovery) apply(state *fsm.State, index uint64, entry fsm.Entry) (applied fsm.Applied, _ error) {
+	if err := replica.Replayable(r.features, state.Level()); err != nil {
+		return applied, err
+	}
+	if err := contain.Do(r.log, "recovery", func() { applied = state.Apply(index, entry) }); err != nil {
+		return applied, fmt.Errorf("log entry %d: %w", index, err)
+	}
+	return applied, replica.LeftBehind(entry.Commands, applied.Results)
 }
 
 // checkSegments returns an error if a continuous backup lacks sealed history of a moment whose log has been applied.

@@ -21,7 +21,8 @@ import (
 // successor is the state machine of a cluster's new generation, which a restore or recovery creates. Before its first
 // snapshot, it ends everything that belonged to the old generation. Live calls are charged up to the last time they
 // were known to be alive. All members are removed, so that the first node alone is a majority, and nodes that return
-// join as new members. With no members left, the feature level can safely be raised to the newest level.
+// join as new members. The feature level stays, so that the way back to the previous release stays open, unless this
+// release no longer supports that level.
 type successor struct {
 	*replica.Replica
 	cdrs  *cdr.Store
@@ -102,7 +103,7 @@ func (s *successor) begin(st *fsm.State, skip []string) error {
 	for _, m := range memberList {
 		entry.Commands = append(entry.Commands, core.Command{Body: &members.RemoveMember{Node: m.Node, MayRejoin: true}})
 	}
-	entry.Commands = append(entry.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: fsm.Level}})
+	entry.Commands = append(entry.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: max(st.Level(), fsm.MinLevel)}})
 	entry.Commands = append(entry.Commands, s.later.skipNumbers()...)
 	applied := st.Apply(st.Index(), entry)
 	for i, r := range applied.Results {

@@ -19,7 +19,8 @@ type undo struct {
 	members bool // the entry may have changed the members or voters
 }
 
-// apply applies an entry and encodes its results. A panic makes readers wait for [Replica.Rebuild].
+// apply applies an entry and encodes its results. A panic, or a difference from the stored rows, makes readers wait
+// for [Replica.Rebuild].
 func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, results [][]byte, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -31,13 +32,26 @@ func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, res
 			results = append(results, slices.Clone(r.scratch))
 		}
 	})
-	if p == nil {
+	var failure *cluster.Failure
+	if p != nil {
+		failure = r.panicked(p, entry, results)
+	} else if r.originals != nil {
+		failure = r.compare(&applied)
+	}
+	if failure == nil {
+		r.journal.Add(&applied)
 		r.dropStaleBlocks(entry.Commands, applied.Events)
 		if r.Feed != nil {
 			_ = contain.Do(r.log, "event feed", func() { r.Feed.Publish(index, applied.At, r.state.Notices()) })
 		}
 		return applied, results, nil
 	}
+	r.undo = &undo{done: make(chan struct{}), members: slices.ContainsFunc(entry.Commands, changesMembers)}
+	return applied, nil, failure
+}
+
+// panicked reports a panic in an entry, and returns the failure. The argument results is nil unless Apply has returned.
+func (r *Replica) panicked(p *contain.Panic, entry fsm.Entry, results [][]byte) *cluster.Failure {
 	step := r.state.Step()
 	if results != nil {
 		step = core.Step{Command: len(results) + 1}
@@ -47,8 +61,7 @@ func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, res
 		work = "command " + entry.Commands[n-1].Body.Kind().String()
 	}
 	p.Report(r.log, work)
-	r.undo = &undo{done: make(chan struct{}), members: slices.ContainsFunc(entry.Commands, changesMembers)}
-	return applied, nil, &cluster.Failure{Step: step.String(), Text: p.Error()}
+	return &cluster.Failure{Step: step.String(), Text: p.Error()}
 }
 
 // unwrap returns the command inside a [fsm.Change], or nil if it is invalid. It returns any other command as it is.

@@ -22,6 +22,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
+	"tandem/node/data/original"
 )
 
 // Replica feeds the committed log to the state machine and passes on the resulting records, events and results. It is
@@ -40,6 +41,8 @@ type Replica struct {
 	Broken  atomic.Uint64                                        // snapshots whose recomputed hash differed from the incremental hash
 	// Inconsistent counts the snapshots that could be restored but break an invariant.
 	Inconsistent atomic.Uint64
+	// Differences counts the replayed entries that did not book the stored rows.
+	Differences atomic.Uint64
 	// DeniedWaivers counts the applied CDRs whose waiver did not fit into a waiver budget.
 	DeniedWaivers atomic.Uint64
 
@@ -50,14 +53,20 @@ type Replica struct {
 	indexes *indexes
 	cfg     fsm.Config
 
+	level      atomic.Uint32         // see Level
+	difference atomic.Pointer[error] // see Difference
+	originals  *original.Rows        // used only by Apply; nil once there is nothing left to compare
+
 	mu      sync.RWMutex // guards the fields below
 	undo    *undo        // nil unless the state must not be read
 	state   *fsm.State
+	journal original.Journal
 	scratch []byte // for encoding results
 }
 
 // New returns a replica with the empty state of a new cluster. The replica writes its CDRs to the given store.
 func New(cfg fsm.Config, cdrs *cdr.Store, log *slog.Logger) *Replica {
+	cfg.Level = cfg.Features.Oldest() // the log says when the level rises
 	return &Replica{
 		log: log, cdrs: cdrs, Changes: newChanges(), indexes: newIndexes(),
 		state: fsm.New(cfg), cfg: cfg,
@@ -105,6 +114,9 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.prepare(e.Index); err != nil {
+		return nil, err
+	}
 	applied, results, err := r.apply(e.Index, entry)
 	if err != nil {
 		return nil, err
@@ -122,7 +134,7 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	if err := r.cdrs.Append(&applied); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", e.Index, err)
 	}
-	r.shareCatalogue()
+	r.publish()
 	r.Changes.add(applied.Events)
 	for i := 0; i < len(results) && r.Applied != nil; i++ {
 		_ = contain.Do(r.log, "change log", func() { r.Applied(e.Index, &entry.Commands[i], &applied.Results[i]) })
@@ -130,12 +142,16 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	return results, nil
 }
 
-// shareCatalogue tells the CDR store which rows and segments exist.
-func (r *Replica) shareCatalogue() {
+// publish tells the CDR store which rows and segments exist, and updates the result of [Replica.Level].
+func (r *Replica) publish() {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	r.cdrs.Follow(r.state.History.Catalogue(), r.state.History.Newest())
+	r.level.Store(uint32(r.state.Level()))
 }
+
+// Level returns the feature level of the state. It never waits, not even while an entry is undone.
+func (r *Replica) Level() uint16 { return max(uint16(r.level.Load()), r.cfg.Level) }
 
 // Snapshot implements cluster.Machine.
 func (r *Replica) Snapshot() (cluster.SnapshotWriter, error) {
@@ -153,12 +169,13 @@ func (r *Replica) Restore(from io.Reader) error {
 	}
 	r.mu.Lock()
 	r.state = state
+	r.journal.Reset(state.Index())
 	r.blocks.Store(nil)
 	if r.Feed != nil {
 		r.Feed.Reset(state.Index())
 	}
 	r.mu.Unlock()
-	r.shareCatalogue()
+	r.publish()
 	r.Changes.Lost()
 	return nil
 }
@@ -347,19 +364,4 @@ func (c *Changes) Take() (events []core.Event, all bool) {
 	events, all = c.events, c.all
 	c.events, c.all = nil, false
 	return events, all
-}
-
-// LeftBehind returns an error if the cluster has enabled features (raised its feature level) that this version of the
-// program does not support. This happens when an older version replays the log. The replica must then stop, because its
-// state would differ from the state of the other members.
-func LeftBehind(commands []core.Command, results []fsm.Result) error {
-	for i := range commands {
-		if results[i].Code != core.Unsupported {
-			continue
-		}
-		if body, _, _ := fsm.Asked(&commands[i]); body.Kind() == core.KindRaiseFeatureLevel {
-			return fmt.Errorf("%s: start a newer version of Tandem", results[i].Detail)
-		}
-	}
-	return nil
 }

@@ -47,6 +47,7 @@ const (
 	loginGrace   = 10 * time.Second
 
 	overloadGrace = 2 * time.Second
+	levelGrace    = 15 * time.Second // a rolling upgrade verifies the last node before it raises the level
 )
 
 // The disk space warning is raised when free space is below 10% of the disk and also below freeDiskBytes. That amount
@@ -69,6 +70,7 @@ type Node interface {
 	LogTime() core.Time
 	Certificates() []certs.Certificate
 	Inconsistency() error
+	ReplayDifference() error
 }
 
 // Checker runs the checks of one node. All exported fields are required unless their comment says otherwise.
@@ -96,7 +98,7 @@ func (c *Checker) Check(context.Context) {
 	st := c.Cluster.Status()
 	self := string(c.Node.ID())
 	c.Alarms.Report(alarm.Disk, c.diskAlarm(&st)...)
-	c.Alarms.Report(alarm.State, stateAlarms(&st, c.Cluster.Differing())...)
+	c.Alarms.Report(alarm.State, stateAlarms(&st, c.Cluster.Differing(), c.Node.ReplayDifference())...)
 	c.Alarms.Report(alarm.Snapshot, errorAlarm(self, st.BadSnapshot)...)
 	c.Alarms.Report(alarm.Invariant, errorAlarm(self, c.Node.Inconsistency())...)
 	c.Alarms.Report(alarm.Command, c.commandAlarms(&st)...)
@@ -128,12 +130,13 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Clock, clock...)
 	c.Alarms.Report(alarm.Time, c.timeAlarm()...)
 	c.Alarms.Report(alarm.Records, records...)
-	var away, zones, logins, silent, unheard []alarm.Alarm
+	var away, zones, level, logins, silent, unheard []alarm.Alarm
 	c.viewCurrent(func(s *fsm.State) {
 		away, logins, silent, unheard = awayAlarms(s), loginAlarms(s), c.gatewayAlarms(s), phoneAlarms(s)
-		zones = zoneAlarms(s.Members.Zones())
+		zones, level = zoneAlarms(s.Members.Zones()), levelAlarm(s)
 	})
 	c.Alarms.Report(alarm.Zone, zones...)
+	c.Alarms.Report(alarm.Level, level...)
 	c.Alarms.Report(alarm.Node, away...)
 	c.Alarms.Report(alarm.Registration, logins...)
 	c.Alarms.Report(alarm.Phone, unheard...)
@@ -173,6 +176,15 @@ func (c *Checker) commandAlarms(st *cluster.Status) (out []alarm.Alarm) {
 		}
 	})
 	return out
+}
+
+// levelAlarm returns an alarm if all nodes have been upgraded, but nobody has raised the feature level.
+func levelAlarm(s *fsm.State) []alarm.Alarm {
+	if s.PossibleLevel() == s.Level() {
+		return nil
+	}
+	text := fmt.Sprintf("runs at feature level %d, although all nodes support level %d", s.Level(), s.PossibleLevel())
+	return []alarm.Alarm{{Subject: "cluster", Text: text, After: levelGrace}}
 }
 
 // timeAlarm returns an alarm if the hosts' clocks agree with each other but differ from the cluster's clock, which
@@ -229,7 +241,13 @@ func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 	return []alarm.Alarm{a}
 }
 
-func stateAlarms(st *cluster.Status, differing []string) (out []alarm.Alarm) {
+func stateAlarms(st *cluster.Status, differing []string, replay error) (out []alarm.Alarm) {
+	if replay != nil {
+		out = append(out, alarm.Alarm{
+			Subject: st.ID, Text: "runs a program that bills differently from the one before: " + replay.Error(),
+			Meaning: "the node may compute wrong charges and balances", Next: "drain the node, and start the version that the other nodes run: tandem help cluster",
+		})
+	}
 	for _, id := range differing {
 		out = append(out, alarm.Alarm{Subject: id, Text: "has a state that differs from the state of " + st.ID, After: hashGrace})
 	}

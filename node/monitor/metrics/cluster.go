@@ -87,8 +87,8 @@ func (s *scrape) state(from interface{ View(func(*fsm.State)) }) {
 	}
 }
 
-// members adds the metrics about cluster members: whether each member is up, labelled with its role and zone, and the
-// number of voter changes.
+// members adds the metrics about cluster members: whether each member is up, labelled with its role and zone, the
+// number of voter changes, and the feature level.
 func (s *scrape) members(st *fsm.State) {
 	for _, m := range st.Members.List() {
 		role := "non-voter"
@@ -98,6 +98,8 @@ func (s *scrape) members(st *fsm.State) {
 		s.flag(MemberUp, m.Up, string(m.Node), role, m.Zone)
 	}
 	s.add(VoterChangesTotal, float64(st.Members.Voters().Version))
+	s.add(FeatureLevel, float64(st.Level()), "active")
+	s.add(FeatureLevel, float64(st.PossibleLevel()), "possible")
 }
 
 func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
@@ -142,6 +144,9 @@ func (s *scrape) cluster(st cluster.Status, n cluster.Counters) {
 	}
 	if s.from.Inconsistent != nil {
 		s.add(VerificationFailuresTotal, float64(s.from.Inconsistent()), "invariant")
+	}
+	if s.from.Differences != nil {
+		s.add(VerificationFailuresTotal, float64(s.from.Differences()), "replay")
 	}
 	if s.from.Panics != nil {
 		s.add(PanicsTotal, float64(s.from.Panics()))

@@ -78,6 +78,7 @@ type Sources struct {
 	Traces         func() trace.Stats
 	HTTPRejected   func() uint64            // number of rejected HTTP connections
 	Unacknowledged func() map[string]uint64 // answered calls without an ACK, by mapping gateway
+	Differences    func() uint64            // replayed log entries that differed from their first run
 	Broken         func() uint64            // snapshots whose records do not match the stored hash
 	BadBackups     func() uint64            // backups that failed verification
 	Panics         func() uint64            // panics that were contained

@@ -173,8 +173,8 @@ const (
 	// HashMismatchTotal counts checkpoints at which this node's state differed from another node's, and snapshots whose
 	// records did not match the stored hash. Any value other than 0 warrants an alarm.
 	HashMismatchTotal = "tandem_fsm_state_hash_mismatch_total"
-	// VerificationFailuresTotal counts new snapshots and backups that could not be restored, and snapshots that break
-	// an invariant, by kind.
+	// VerificationFailuresTotal counts new snapshots and backups that could not be restored, snapshots that break an
+	// invariant, and replayed log entries that differ from their first run, by kind.
 	VerificationFailuresTotal = "tandem_verification_failures_total"
 	// PanicsTotal counts the panics that this node has contained. Each is a bug in Tandem.
 	PanicsTotal = "tandem_panics_total"
@@ -200,6 +200,8 @@ const (
 	RaftIsLeader = "tandem_raft_is_leader"
 	// RaftHasLeader is 1 while this node knows a leader.
 	RaftHasLeader = "tandem_raft_has_leader"
+	// FeatureLevel is the feature level in force (kind "active"), and the highest that all nodes support ("possible").
+	FeatureLevel = "tandem_feature_level"
 	// RaftTerm is the current Raft term.
 	RaftTerm = "tandem_raft_term"
 	// RaftCommitIndex is the newest committed index that this node knows.
@@ -380,7 +382,7 @@ func all() []metric {
 		{BlacklistEvictedTotal, "Counters of the dynamic blacklist that were evicted to limit memory use.", counter, nil},
 		{ClusterCallsActive, "Live calls of the whole cluster.", gauge, nil},
 		{HashMismatchTotal, "State hash comparisons in which this node differed from another node or from its own records.", counter, nil},
-		{VerificationFailuresTotal, "New snapshots and backups that could not be restored, and snapshots that failed a consistency check.", counter, []string{"kind"}},
+		{VerificationFailuresTotal, "New snapshots and backups that could not be restored, snapshots that failed a consistency check, and replays that differed from their first run.", counter, []string{"kind"}},
 		{PanicsTotal, "Internal errors that ended one command, call, connection or background job.", counter, nil},
 
 		{Serving, "1 while this node takes calls: it has joined the cluster and holds its lease.", gauge, nil},
@@ -393,6 +395,7 @@ func all() []metric {
 
 		{RaftIsLeader, "1 if this node is the Raft leader.", gauge, nil},
 		{RaftHasLeader, "1 while this node knows a leader.", gauge, nil},
+		{FeatureLevel, "Feature level that is active, and the highest level that all nodes support.", gauge, []string{"kind"}},
 		{RaftTerm, "Current Raft term.", gauge, nil},
 		{RaftCommitIndex, "Highest committed log index that this node knows.", gauge, nil},
 		{RaftAppliedIndex, "Highest log index that this node has applied.", gauge, nil},

@@ -111,7 +111,7 @@ func Explain(err error) *Failure {
 		}
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: next}
 	case errors.Is(err, format.ErrMismatch):
-		return &Failure{Code: ExitFailed, What: err.Error(), Next: "keep using the binary that wrote the data; tandem version -o json shows the format of a binary"}
+		return &Failure{Code: ExitFailed, What: err.Error(), Next: "the data is unchanged; keep using the binary that wrote it, and upgrade one release at a time: tandem help cluster"}
 	case errors.Is(err, node.ErrInUse):
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: "only one process can use a data directory; find the other process with fuser FILE"}
 	case errors.Is(err, node.ErrCorrupt):

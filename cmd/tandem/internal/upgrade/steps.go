@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -171,10 +172,25 @@ func (r *run) same(ctx context.Context, n client.Node) error {
 			return waited
 		}
 	}
-	if err != nil {
+	if err == nil { // a node whose replay differed has copied the state of the others
+		s, _, err = r.Fleet.of[n.Node].Status(ctx)
+	}
+	if err = cmp.Or(err, wrongState(&s, n.Node)); err != nil {
 		return err
 	}
 	r.Report(n.Node, "has the same state as the other nodes")
+	return nil
+}
+
+// wrongState returns an error if an alarm says that the state of a node may be wrong.
+func wrongState(s *client.Status, node string) error {
+	for _, a := range s.Alarms {
+		for _, y := range append(a.Others, a.Symptom) {
+			if y.Kind == "state" && y.Gone.IsZero() && y.Subject == node {
+				return fmt.Errorf("%s %s", y.Subject, y.Text)
+			}
+		}
+	}
 	return nil
 }
 

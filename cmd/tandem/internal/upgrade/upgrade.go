@@ -11,8 +11,8 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,8 +27,9 @@ type Config struct {
 	Store *Store // where the state of the run is kept
 	// Want is the version that each node must report after its upgrade. If it is empty, any version is accepted.
 	Want string
-	// Format is the format fingerprint of the new program. If it is set, it is checked before any node stops.
-	Format string
+	// Levels holds the feature levels at which the new program can run. Unless it is zero, it is checked before any node stops.
+	Levels format.Levels
+	Proof  Proof
 	// Replace installs the new program on a node's machine. It is nil if the program is already installed.
 	Replace func(ctx context.Context, node client.Node) error
 	// Restart restarts a node's process.
@@ -37,6 +38,8 @@ type Config struct {
 	Reason string
 	// KeepLevel leaves the feature level unchanged, so that a downgrade remains possible.
 	KeepLevel bool
+	// Confirm is asked before the feature level rises, if objects will behave differently; see [RaiseLevel].
+	Confirm func(client.Level) bool
 	// Report is called after each step.
 	Report func(node, text string)
 	Waits  Waits
@@ -84,11 +87,12 @@ func (d *StepError) Unwrap() error { return d.Err }
 // Run upgrades the nodes one by one, the leader last. It skips nodes that are already recorded as upgraded. Unless
 // KeepLevel is set, it then raises the cluster to the highest feature level that all nodes support.
 //
-// Run returns a *StepError if a step fails, and ErrPaused if a pause was requested.
+// Run returns a *StepError if a step fails, ErrPaused if a pause was requested, and ErrUnconfirmed if all nodes are
+// upgraded but the level has not risen.
 func Run(ctx context.Context, cfg Config) error {
 	cfg.Waits = cfg.Waits.withDefaults()
 	r := &run{Config: cfg}
-	for {
+	for first := true; ; first = false {
 		var plan Plan
 		err := retry(ctx, func(ctx context.Context) (err error) {
 			plan, err = Look(ctx, cfg.Fleet)
@@ -97,9 +101,8 @@ func Run(ctx context.Context, cfg Config) error {
 		if err != nil {
 			return r.stop("", "the first step", err, "tandem status")
 		}
-		if cfg.Format != "" && !format.Compatible(cfg.Format, plan.Format) {
-			return fmt.Errorf("upgrade not started: the cluster uses data format %q, but the new binary uses format %q: %w",
-				cmp.Or(plan.Format, "unknown"), cfg.Format, format.ErrMismatch)
+		if err := cfg.Levels.Check("the cluster", plan.Format); err != nil && cfg.Levels != (format.Levels{}) {
+			return fmt.Errorf("upgrade not started: %w", err)
 		}
 		state, err := cfg.Store.Begin(plan.Cluster, cfg.Want)
 		if err != nil {
@@ -109,6 +112,11 @@ func Run(ctx context.Context, cfg Config) error {
 		if !ok {
 			return r.finish(ctx, plan)
 		}
+		if first {
+			if err := r.proveBefore(ctx, plan.Cluster); err != nil {
+				return err
+			}
+		}
 		if err := r.roll(ctx, next, state.resumes(next.Node)); err != nil {
 			return err
 		}
@@ -116,7 +124,10 @@ func Run(ctx context.Context, cfg Config) error {
 }
 
 // run is an upgrade in progress.
-type run struct{ Config }
+type run struct {
+	Config
+	provenOnNode bool
+}
 
 // The upgrade steps that follow the restart of a node.
 const (
@@ -138,6 +149,7 @@ func (r *run) roll(ctx context.Context, node client.Node, restarted bool) error 
 		{"check", r.check, "tandem status"},
 		{"drain", r.drain, "tandem node drain NODE"},
 		{"replace", r.replace, "tandem node undrain NODE, then correct the command"},
+		{"replay", r.proveOn, "NODE still runs the old program: reinstall the old binary there, then tandem node undrain NODE"},
 		{"restart", r.Restart, "read the node's log; if the node does not start, reinstall the old binary"},
 		{stepReturn, r.await, "read the log of NODE, which stays drained; if the node does not join, reinstall the old binary"},
 		{stepHash, r.same, "NODE stays drained; keep the data directories of both nodes for a bug report"},
@@ -170,16 +182,16 @@ func (r *run) stop(node, step string, err error, next string) error {
 // finish raises the feature level to the highest that all nodes support, unless KeepLevel is set, and ends the run.
 func (r *run) finish(ctx context.Context, plan Plan) error {
 	if plan.Possible > plan.Level && r.KeepLevel {
-		r.Report("all", fmt.Sprintf("feature level %d stays active although all nodes support %d, so you can still downgrade", plan.Level, plan.Possible))
+		r.Report("all", fmt.Sprintf("feature level %d stays active although all nodes support %d, so you can still downgrade; "+
+			"to finish the upgrade: tandem cluster upgrade finish", plan.Level, plan.Possible))
 	} else if plan.Possible > plan.Level {
-		err := retry(ctx, func(ctx context.Context) error {
-			_, _, err := r.Fleet.any.Cluster().RaiseLevel(ctx, plan.Possible)
-			return err
-		})
-		if err != nil {
-			return r.stop("", "the new feature level", err, "tandem cluster upgrade run")
+		level, err := RaiseLevel(ctx, r.Fleet.any, r.Confirm)
+		if errors.Is(err, ErrUnconfirmed) {
+			return errors.Join(err, r.Store.Finish())
+		} else if err != nil {
+			return r.stop("", "the new feature level", err, "tandem status")
 		}
-		r.Report("all", fmt.Sprintf("feature level %d is active instead of %d; you cannot downgrade to binaries that do not support it", plan.Possible, plan.Level))
+		r.Report("all", fmt.Sprintf("feature level %d is active instead of %d; you cannot downgrade to binaries that do not support it", level.Possible, plan.Level))
 	}
 	return r.Store.Finish()
 }

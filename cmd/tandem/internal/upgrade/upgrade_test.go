@@ -32,6 +32,8 @@ type world struct {
 	held      map[string]bool // nodes whose drain survives a restart
 	unready   string          // node that does not take calls
 	dead      string          // node that does not come back
+	alarms    []client.Alarm
+	changes   []client.LevelChange
 }
 
 func newWorld(t *testing.T) (*world, *Fleet) {
@@ -56,6 +58,10 @@ func newWorld(t *testing.T) (*world, *Fleet) {
 	return w, f
 }
 
+func (w *world) possible() uint16 {
+	return min(w.nodes["n1"].Level, w.nodes["n2"].Level, w.nodes["n3"].Level)
+}
+
 // handler is the API of one node.
 func (w *world) handler(name string) http.Handler {
 	mux := http.NewServeMux()
@@ -69,7 +75,8 @@ func (w *world) handler(name string) http.Handler {
 		})
 	}
 	answer("GET /status", func(*http.Request) any {
-		s := client.Status{Cluster: "c1", Node: name, Leader: w.leader, Health: client.Healthy, Voters: 3, InStep: 3, Level: w.level, Format: "aa", Applied: 1000}
+		s := client.Status{Cluster: "c1", Node: name, Leader: w.leader, Health: client.Healthy, Voters: 3, InStep: 3, Level: w.level, Format: format.Name(w.level), Applied: 1000}
+		s.PossibleLevel, s.Alarms = w.possible(), w.alarms
 		s.Ready, s.NotReady = w.nodes[name].Up && !w.nodes[name].Draining && name != w.unready, "not ready"
 		for _, n := range w.nodes {
 			if !n.Up {
@@ -109,10 +116,13 @@ func (w *world) handler(name string) http.Handler {
 		}
 		return client.List[client.Checkpoint]{Items: []client.Checkpoint{{Index: 2048, Hash: hash}, {Index: 1024, Hash: hash}}}
 	})
+	answer("GET /level", func(*http.Request) any {
+		return client.Level{Level: w.level, Possible: w.possible(), Changes: w.changes, Confirmation: fmt.Sprint(len(w.changes))}
+	})
 	answer("PUT /level", func(r *http.Request) any {
 		var l client.LevelSetting
-		if err := json.NewDecoder(r.Body).Decode(&l); err != nil {
-			w.t.Error(err)
+		if err := json.NewDecoder(r.Body).Decode(&l); err != nil || l.Confirm != fmt.Sprint(len(w.changes)) {
+			w.t.Error(l, err)
 		}
 		w.level = l.Level
 		w.log = append(w.log, fmt.Sprint("level ", l.Level))
@@ -269,11 +279,67 @@ func TestPauseAfterRestart(t *testing.T) {
 	}
 }
 
-func TestOtherFormatStopsNoNode(t *testing.T) {
+func TestUnsupportedLevelStopsNoNode(t *testing.T) {
 	w, f := newWorld(t)
 	cfg := w.config(f, filepath.Join(t.TempDir(), "upgrade.json"))
-	cfg.Format = "bb"
-	if err := Run(t.Context(), cfg); !errors.Is(err, format.ErrMismatch) || w.did() != "" {
+	cfg.Levels = format.Levels{Oldest: 2, Newest: 3}
+	if err := Run(t.Context(), cfg); !errors.Is(err, format.ErrMismatch) || !strings.Contains(err.Error(), "run Tandem 0.2 first") || w.did() != "" {
+		t.Error(err)
+	}
+}
+
+func TestNoNodeRunsAProgramThatFailsItsProof(t *testing.T) {
+	const all = "drain n2, restart n2, drain n3, restart n3, drain n1, restart n1, level 2"
+	differs := errors.New("entry 7 differs")
+	before := func(proven bool, err error) Proof {
+		return Proof{Before: func(context.Context, string) (bool, error) { return proven, err }}
+	}
+	onNode := func(err error) Proof {
+		return Proof{OnNode: func(_ context.Context, n client.Node) error {
+			if n.Node != "n2" {
+				t.Errorf("checked %s", n.Node)
+			}
+			return err
+		}}
+	}
+	for name, c := range map[string]struct {
+		proof Proof
+		did   string
+		warns bool
+	}{
+		"none": {Proof{}, all, true}, "nothing to compare": {before(false, nil), all, true},
+		"proven": {before(true, nil), all, false}, "differs": {before(false, differs), "", false},
+		"proven on a node": {onNode(nil), all, false}, "differs on a node": {onNode(differs), "drain n2", false},
+	} {
+		w, f := newWorld(t)
+		cfg, warned := w.config(f, filepath.Join(t.TempDir(), "upgrade.json")), false
+		cfg.Proof, cfg.Report = c.proof, func(_, text string) { warned = warned || strings.Contains(text, "NOT CHECKED") }
+		err := Run(t.Context(), cfg)
+		if did := w.did(); did != c.did || warned != c.warns || errors.Is(err, differs) != (c.did != all) {
+			t.Errorf("%s: did %q, warned %t: %v", name, did, warned, err)
+		}
+	}
+}
+
+// A node whose replay has differed holds the state of its peers, so only its alarm shows the fault.
+func TestStateAlarmStopsTheUpgrade(t *testing.T) {
+	w, f := newWorld(t)
+	w.alarms = []client.Alarm{{Others: []client.Symptom{{Kind: "state", Subject: "n2", Text: "bills differently"}}}}
+	err := Run(t.Context(), w.config(f, filepath.Join(t.TempDir(), "upgrade.json")))
+	if did := w.did(); err == nil || !strings.Contains(err.Error(), "n2 bills differently") || did != "drain n2, restart n2" {
+		t.Errorf("did %q: %v", did, err)
+	}
+}
+
+func TestChangedObjectsNeedAConfirmation(t *testing.T) {
+	w, f := newWorld(t)
+	w.changes = []client.LevelChange{{Object: "blacklist"}}
+	cfg := w.config(f, filepath.Join(t.TempDir(), "upgrade.json"))
+	cfg.Confirm = func(client.Level) bool { return false }
+	if err := Run(t.Context(), cfg); !errors.Is(err, ErrUnconfirmed) || !strings.HasSuffix(w.did(), "restart n1") {
+		t.Error(err)
+	}
+	if _, err := RaiseLevel(t.Context(), f.any, func(l client.Level) bool { return len(l.Changes) == 1 }); err != nil || w.did() != "level 2" {
 		t.Error(err)
 	}
 }

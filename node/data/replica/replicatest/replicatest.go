@@ -52,18 +52,19 @@ func Apply(t T, r *replica.Replica, index uint64, bodies ...core.Body) {
 	ApplyAt(t, r, index, time.Duration(index)*time.Second, bodies...)
 }
 
-// ApplyAt applies commands as the log entry at index, with the given log time. The test fails if a command is rejected.
-func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...core.Body) {
+// ApplyAt applies commands as the log entry at index, with the given log time, and returns the entry. The test fails if a
+// command is rejected.
+func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...core.Body) cluster.Entry {
 	t.Helper()
-	var entry []cluster.Envelope
+	entry := cluster.Entry{Index: index, At: at.Microseconds()}
 	for i, body := range bodies {
 		b, err := fsm.AppendBody(nil, "", body)
 		if err != nil {
 			t.Fatal(err)
 		}
-		entry = append(entry, cluster.Envelope{Node: "n1", Incarnation: 1, Seq: index*100 + uint64(i), Low: index * 100, Body: b})
+		entry.Commands = append(entry.Commands, cluster.Envelope{Node: "n1", Incarnation: 1, Seq: index*100 + uint64(i), Low: index * 100, Body: b})
 	}
-	results, err := r.Apply(cluster.Entry{Index: index, At: at.Microseconds(), Commands: entry})
+	results, err := r.Apply(entry)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,4 +73,5 @@ func ApplyAt(t T, r *replica.Replica, index uint64, at time.Duration, bodies ...
 			t.Fatalf("%v %v", res, err)
 		}
 	}
+	return entry
 }

@@ -1,10 +1,12 @@
 // The progress of a rolling upgrade. It is read from the nodes, so it is right whichever tool replaces their programs.
 import { change } from "../lib/api";
-import { status } from "../lib/data";
+import { status, useGet } from "../lib/data";
 import { to } from "../lib/route";
+import { serverText } from "../lib/server-text";
+import { may } from "../lib/session";
 import { useStore } from "../lib/store";
 import { count, t } from "../lib/text";
-import type { Node, Status } from "../lib/types";
+import type { Level, Node, Status } from "../lib/types";
 import { Bar } from "../ui/chart";
 import { Action } from "../ui/form";
 import { Badge, Card } from "../ui/layout";
@@ -17,6 +19,34 @@ function stepOf(node: Node, target: string | undefined, cluster: Status): [text:
   if (node.draining) return [t("Draining: {0} calls left", count(node.calls)), 0.2];
   if (node.version !== target) return [t("Waiting"), 0];
   return cluster.away?.some((a) => a.home === node.node) ? [t("Taking its addresses back"), 0.8] : [t("Done"), 1];
+}
+
+/** Finish raises the feature level. Its dialog lists the objects that will behave differently, and confirms that list. */
+function Finish() {
+  const { data } = useGet<Level>("/level");
+  if (!data) return null;
+  const body = { level: data.possible_level, confirm: data.confirmation };
+  return (
+    <Action
+      title={t("Finish the upgrade")}
+      primary
+      danger
+      needs="PUT /level"
+      run={(_, key) => change("PUT", "/level", { key, body })}
+    >
+      <p>{t("This activates feature level {0}. Afterwards, you cannot downgrade to the previous version.", body.level)}</p>
+      {data.changes.length > 0 && (
+        <Table
+          rows={data.changes}
+          columns={[
+            [t("Object"), (c) => <b>{serverText(c.object)}</b>],
+            [t("What will be different"), (c) => serverText(c.change)],
+            [t("To keep the old behaviour"), (c) => c.keep],
+          ]}
+        />
+      )}
+    </Action>
+  );
 }
 
 /** Upgrade appears when a node drains for one, and stays until versions are equal and their feature level is in force. */
@@ -36,17 +66,7 @@ export function Upgrade({ nodes }: { nodes: Node[] }) {
   const actions = (
     <>
       {t("{0} of {1} nodes", done, nodes.length)}
-      {done === nodes.length && level > cluster.level && (
-        <Action
-          title={t("Finish the upgrade")}
-          primary
-          danger
-          needs="PUT /level"
-          run={(_, key) => change("PUT", "/level", { key, body: { level } })}
-        >
-          <p>{t("This activates feature level {0}. Afterwards, you cannot downgrade to the previous version.", level)}</p>
-        </Action>
-      )}
+      {done === nodes.length && level > cluster.level && may("PUT /level") && <Finish />}
     </>
   );
   return (
