@@ -28,13 +28,15 @@ import (
 
 // held is a cluster whose calls stay up while the test injects faults. Only the calls of the first [part] have audio.
 type held struct {
-	t     *testing.T
-	c     *local.Cluster
-	api   *client.Client
-	parts []*part
-	begun time.Time // start of the first call
-	full  int       // number of nodes that take calls; they come first in the list
-	end   func()    // stops the carriers
+	t       *testing.T
+	c       *local.Cluster
+	api     *client.Client
+	dir     string        // holds the directories of the nodes
+	streams *load.Streams // nil: the calls use UDP
+	parts   []*part
+	begun   time.Time // start of the first call
+	full    int       // number of nodes that take calls; they come first in the list
+	end     func()    // stops the carriers
 }
 
 // part is one customer and its carrier.
@@ -65,8 +67,9 @@ type holding struct {
 	exe           string // empty: the program under test
 	voice, silent int
 	cps           float64
-	nodes         int // 0: three
-	witnesses     int // how many of the nodes are witnesses; they come last
+	transport     string // "tls", or else UDP
+	nodes         int    // 0: three
+	witnesses     int    // how many of the nodes are witnesses; they come last
 }
 
 // longTalk is longer than any test.
@@ -83,11 +86,11 @@ func newHeld(t *testing.T, h holding) *held {
 		}
 	}
 	dir := t.TempDir()
-	c, err := local.Start(t.Context(), local.Config{Exe: exe, Dir: dir, IPs: heldNodes(cmp.Or(h.nodes, 3)), Witnesses: h.witnesses})
+	c, err := local.Start(t.Context(), local.Config{Exe: exe, Dir: dir, IPs: heldNodes(cmp.Or(h.nodes, 3)), Witnesses: h.witnesses, TLS: h.transport == "tls"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &held{t: t, c: c, api: c.Client(), begun: time.Now(), full: c.Nodes() - h.witnesses}
+	s := &held{t: t, c: c, api: c.Client(), dir: dir, begun: time.Now(), full: c.Nodes() - h.witnesses}
 	t.Cleanup(func() {
 		s.end()
 		if err := c.Stop(); err != nil {
@@ -105,7 +108,10 @@ func newHeld(t *testing.T, h holding) *held {
 		cancel()
 		carriers.Wait()
 	}
-	doc := heldBusiness()
+	if s.streams, err = load.StreamsFor(h.transport, c.Certificate(), c.Certificate()); err != nil {
+		t.Fatal(err)
+	}
+	doc := heldBusiness(h.transport)
 	if err := doc.Apply(t.Context(), s.api, objects.Options{}); err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +130,7 @@ func newHeld(t *testing.T, h holding) *held {
 const till = "till"
 
 // heldBusiness returns the configuration of two customers, each with its own carrier.
-func heldBusiness() *objects.Document {
+func heldBusiness(transport string) *objects.Document {
 	rates := []byte("prefix,area,price,first,next\n1,One,0.06,1,1\n2,Two,0.03,1,1\n")
 	doc := &objects.Document{}
 	for _, id := range []string{"sell", "buy"} {
@@ -136,7 +142,7 @@ func heldBusiness() *objects.Document {
 		doc.Add(customer, client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
 		doc.Add(carrier, client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "buy"})
 		doc.Add(customer, client.MappingSettings{Account: customer, Addrs: []string{heldIP(4 + i).String()}})
-		doc.Add(carrier, client.RoutingSettings{Account: carrier, Prefixes: []string{strconv.Itoa(i + 1)}, Addrs: []string{netip.AddrPortFrom(heldIP(6+i), 5060).String()}})
+		doc.Add(carrier, client.RoutingSettings{Account: carrier, Transport: transport, Prefixes: []string{strconv.Itoa(i + 1)}, Addrs: []string{netip.AddrPortFrom(heldIP(6+i), 5060).String()}})
 		doc.TopUps = append(doc.TopUps, objects.TopUp{Account: customer, Amount: 100_000 * billing.Unit, Key: "held-" + customer})
 	}
 	return doc
@@ -156,7 +162,7 @@ func (s *held) placeWith(ctx context.Context, carriers *sync.WaitGroup, calling 
 	}
 	p.done = make(chan error, 1)
 	var err error
-	p.carrier, err = load.NewCarrier(load.CarrierConfig{Listen: listen, Addr: netip.AddrPortFrom(heldIP(6+i), 5060), RTP: cfg.RTP})
+	p.carrier, err = load.NewCarrier(load.CarrierConfig{Listen: listen, Streams: s.streams, Addr: netip.AddrPortFrom(heldIP(6+i), 5060), RTP: cfg.RTP})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -165,9 +171,13 @@ func (s *held) placeWith(ctx context.Context, carriers *sync.WaitGroup, calling 
 			s.t.Errorf("carrier: %v", err)
 		}
 	})
-	cfg.Listen, cfg.Addr = listen, netip.AddrPortFrom(heldIP(4+i), 5060)
+	cfg.Listen, cfg.Streams, cfg.Addr = listen, s.streams, netip.AddrPortFrom(heldIP(4+i), 5060)
 	for i := range s.full {
-		cfg.Targets = append(cfg.Targets, s.c.SIP(i))
+		target := s.c.SIP(i)
+		if s.streams != nil {
+			target = netip.AddrPortFrom(target.Addr(), 5061)
+		}
+		cfg.Targets = append(cfg.Targets, target)
 	}
 	cfg.Callee = func(n int) string { return fmt.Sprintf("%d%07d", i+1, n) }
 	cfg.OnEnd = func(o load.Outcome) {

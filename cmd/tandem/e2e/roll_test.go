@@ -24,10 +24,10 @@ import (
 	"tandem/node/client"
 )
 
-// A cluster under traffic gets a rolling upgrade from the previous version to this version, and back. No call may be
-// lost or fail, and the nodes' states must stay equal.
+// A cluster under traffic gets a rolling upgrade between two builds of this source, and back. No call may be lost or
+// fail, and the nodes' states must stay equal. TestUpgrade starts from the previous release instead.
 func TestRoll(t *testing.T) {
-	old, fresh := previous(t), build(t, "../../..", "next")
+	old, fresh := build(t, "previous"), build(t, "next")
 	s := newHeld(t, holding{exe: old, voice: length(40, 200), cps: 20})
 	intact := s.fill()
 	churn := s.churn(length(5.0, 20.0))
@@ -182,27 +182,12 @@ func (s *held) short(cps float64, skip func(netip.AddrPort) bool) func() []load.
 	}
 }
 
-// previous returns the program to upgrade from. That is the release named by TANDEM_E2E_FROM, or else this program
-// linked with another version.
-func previous(t *testing.T) string {
-	t.Helper()
-	dir := "../../.."
-	if release := os.Getenv("TANDEM_E2E_FROM"); release != "" {
-		archive := exec.Command("sh", "-c", `git archive "$0" | tar -x -C "$1"`, release, t.TempDir())
-		archive.Dir, dir = dir, archive.Args[len(archive.Args)-1]
-		if out, err := archive.CombinedOutput(); err != nil {
-			t.Fatalf("sources of %s: %v\n%s", release, err, out)
-		}
-	}
-	return build(t, dir, "previous")
-}
-
-// build builds the program from a source tree, with its own version number.
-func build(t *testing.T, dir, version string) string {
+// build builds the program with another version number.
+func build(t *testing.T, version string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "tandem-"+version)
 	cmd := exec.Command("go", "build", "-trimpath", "-o", path, "-ldflags", "-s -w -X main.version="+version, "./cmd/tandem")
-	cmd.Dir = dir
+	cmd.Dir = "../../.."
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
