@@ -140,7 +140,7 @@ func (fs *failures) resolve(ctx context.Context, f *Failure) error {
 		}
 	}
 	if f.Differs && len(c.servers()) == 1 {
-		c.fatal(fmt.Errorf("%w; no other node has the state, so start the version of Tandem that ran before", f))
+		c.fatal(fmt.Errorf("%w; no other node has the state, so start the binary that first ran this entry, and stop it normally before you change the version", f))
 	}
 	if _, leads := c.sequencer.leads(); !leads || f.Differs {
 		return nil

@@ -60,6 +60,12 @@ func Replay(r Remains, m Machine) error {
 	return nil
 }
 
+// InGeneration reports whether the data belongs to a generation of the cluster.
+func (r Remains) InGeneration(generation uint32) bool {
+	owner, err := stableGet(r.Stable, keyIdentity)
+	return err == nil && strings.HasPrefix(string(owner), identity(r.ClusterID, generation, ""))
+}
+
 // Entries returns the state machine's entries in a range of the log. An error ends the sequence.
 func (r Remains) Entries(first, last uint64) iter.Seq2[Entry, error] {
 	skips, err := loadSkips(r.Stable, r.Log)

@@ -71,6 +71,15 @@ func TestSecondBlockWeakensNothing(t *testing.T) {
 	}
 }
 
+func TestSecondBlockKeepsTheMemo(t *testing.T) {
+	p := funded(t)
+	for _, line := range []string{"block 4490 memo=fraud", "block 4490 forever"} {
+		if p.must(line); p.state.Fraud.BlacklistEntriesOf("4490")[0].Memo != "fraud" {
+			t.Errorf("%s has lost the memo", line)
+		}
+	}
+}
+
 func TestLevelChangesAreListedUntilTheLevelRises(t *testing.T) {
 	p := storyAt(t, 1)
 	listed := func(to uint16, want int) {

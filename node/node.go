@@ -171,7 +171,7 @@ func New(opts Options) (*Node, error) {
 	}
 	n.keyring.Store(&opts.Keys)
 	n.replica = replica.New(fsm.Config{HashKey: datadir.HashKey(opts.Secret), Features: opts.Features}, opts.CDRs, n.log)
-	n.replica.CheckReplay()
+	n.replica.CheckReplay(n.id)
 	n.failover = n.newFailover()
 	n.replica.Applied, n.replica.Feed = n.noteChange, events.New(opts.Cluster.Generation)
 	var err error

@@ -60,8 +60,8 @@ func TestEditedLogIsFoundBeforeAnUpgradeAndARecovery(t *testing.T) {
 			t.Fatalf("the recovery: %v", err)
 		}
 	}
-	if r, err := recovery.Recover(l.files[0], nil, nil, true, log); err != nil || !strings.Contains(r.Warnings[len(r.Warnings)-1], "differs") {
-		t.Errorf("the recovery with the override: %v, %q", err, r.Warnings)
+	if r, err := recovery.Recover(l.files[0], nil, nil, true, log); err != nil || len(r.Doubts) != 1 || !strings.Contains(r.Doubts[0], "differs") {
+		t.Errorf("the recovery with the override: %v, %q", err, r.Doubts)
 	}
 	l.start(0)
 	l.announced()

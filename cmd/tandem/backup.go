@@ -220,7 +220,7 @@ func unrecovered(what string, c config.Config, err error) error {
 func (a *app) showRecovered(file string, r recovery.Recovered) error {
 	p := a.Printer()
 	type R = recovery.Recovered
-	if a.Flags.Quiet {
+	if a.showDoubts(r); a.Flags.Quiet {
 		return nil
 	}
 	err := render.Object(p, r, []render.Column[R]{
@@ -256,6 +256,13 @@ func (a *app) showRecovered(file string, r recovery.Recovered) error {
 	}
 	return a.Say("next: tandem serve --config %s\n"+
 		"when it runs, start each other node with a data_dir that contains only pki/ and %s\n", file, datadir.FileCluster)
+}
+
+// showDoubts warns that the restored balances may be wrong. It does so even with --quiet.
+func (a *app) showDoubts(r recovery.Recovered) {
+	for _, doubt := range r.Doubts {
+		fmt.Fprintln(a.ErrOut, "warning:", doubt)
+	}
 }
 
 func spans(r recovery.Recovered) any {

@@ -148,9 +148,7 @@ func (a *app) backupRehearse() *cobra.Command {
 		if err != nil {
 			return &cli.Failure{Code: cli.ExitFailed, What: "the rehearsal has failed", Why: err.Error(), Next: backupAdvice(err)}
 		}
-		for _, warning := range r.Warnings {
-			fmt.Fprintln(a.ErrOut, "warning:", warning)
-		}
+		a.showDoubts(r)
 		m := r.Manifest
 		m.Index, m.At, m.CDRs, m.Transfers = state.Index(), state.At().Std(), state.Counts().CDRs, state.Counts().Transfers
 		return a.showManifest(m)

@@ -109,6 +109,8 @@ func (a *app) blacklistAdd() *cobra.Command {
 		earlier := func(b client.BlacklistEntry) bool { return b.Number == block.Number && b.List == block.List }
 		if !slices.ContainsFunc(before.Items, earlier) { // otherwise the removal would lift the earlier block too
 			change.Undo = fmt.Sprintf("tandem blacklist rm %s --list %s", settings.Quote(block.Number), block.List)
+		} else if !s.Forever {
+			change.What += "; it was blocked already, so run tandem blacklist rm first if you want to shorten the block"
 		}
 		return a.Changed(change)
 	})

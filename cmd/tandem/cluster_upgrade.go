@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -59,11 +60,17 @@ func (a *app) upgradePlan(file *string) *cobra.Command {
 		if err := render.List(p, plan.Nodes, nodeColumns()); err != nil {
 			return err
 		}
+		if plan.Single() {
+			return a.Say("%v\nnext: %s\n", upgrade.ErrSingleNode, singleNodeSteps)
+		}
 		return a.Say("the steps run in this order; the cluster is %s, feature level %d is active, and all nodes support level %d\n"+
 			"next: tandem cluster upgrade run --binary FILE --state %s\n",
 			plan.Health, plan.Level, plan.Possible, *file)
 	}}
 }
+
+const singleNodeSteps = "run tandem cluster upgrade check with the new binary, install it, restart the node, which ends its " +
+	"calls, and run tandem cluster upgrade finish"
 
 type upgradeOptions struct {
 	binary, install, replace, restart, want, reason string
@@ -117,6 +124,9 @@ func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) err
 	}
 	var program upgrade.Program
 	var err error
+	if _, err := os.Stat(o.binary); err == nil && !strings.Contains(o.binary, "/") {
+		o.binary = "./" + o.binary // and not a program in PATH
+	}
 	if o.binary != "" {
 		if program, err = upgrade.Inspect(ctx, o.binary); err != nil {
 			return err
@@ -134,6 +144,8 @@ func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) err
 	switch {
 	case errors.As(err, &doubt):
 		return &cli.Failure{Code: cli.ExitFailed, What: doubt.Error(), Why: "the other nodes are still serving calls", Next: doubt.Next + "; then continue with tandem cluster upgrade run"}
+	case errors.Is(err, upgrade.ErrSingleNode):
+		return &cli.Failure{Code: cli.ExitFailed, What: "upgrade not started", Why: err.Error(), Next: singleNodeSteps}
 	case errors.Is(err, upgrade.ErrUnconfirmed):
 		return unconfirmedLevel()
 	case errors.Is(err, upgrade.ErrPaused):

@@ -39,12 +39,12 @@ func (a *app) upgradeCheck() *cobra.Command {
 				Next: "do not upgrade to this binary; report the log entry and both versions as a bug",
 			}
 		case err != nil:
-			return &cli.Failure{Code: cli.ExitFailed, What: "nothing checked", Why: err.Error(), Next: "tandem help cluster"}
+			return &cli.Failure{Code: cli.ExitFailed, What: "nothing checked", Why: err.Error(), Next: "check --config, which names a node's configuration file, and the backup's directory, which is named after its sink"}
 		case !checked.Proven():
 			return &cli.Failure{
 				Code: cli.ExitFailed, What: "nothing checked",
 				Why:  fmt.Sprintf("no CDR, transfer or state hash is stored for the log entries that could be replayed (%d)", checked.Entries),
-				Next: "run the check on a node without an argument, or repeat it after some calls",
+				Next: "check a node's own log after some calls; a backup of version 0.1.0 can be checked once it is an hour old",
 			}
 		}
 		return a.showChecked(checked, view.Level(state, fsm.Level))
@@ -82,15 +82,23 @@ func (a *app) showChecked(checked recovery.Checked, level client.Level) error {
 			cli.Col("ENTRIES", func(r result) any { return r.Entries }),
 			cli.Col("ROWS", func(r result) any { return r.Rows }),
 			cli.Col("HASHES", func(r result) any { return r.Hashes }),
+			cli.Col("CALLS", func(r result) any { return r.Calls }),
+			cli.Col("UNCOMPARED", func(r result) any { return r.Uncompared }),
+			cli.Col("CHANGES", func(r result) any { return len(r.Changes) }),
 		})
 	}
-	return a.Say("version %s reproduces this cluster's results\n"+
+	verdict := "reproduces this cluster's results"
+	if checked.Calls == 0 {
+		verdict += ", but BILLING WAS NOT CHECKED: the compared log has no answered call"
+	}
+	return a.Say("version %s %s\n"+
 		"  log entries replayed      %d, from %s to %s\n"+
 		"  equal CDRs and transfers  %d\n"+
+		"  equal answered calls      %d\n"+
 		"  equal state hashes        %d\n"+
 		"  entries at the end that have no stored result to compare: %d\n%s",
-		buildVersion(), checked.Entries, p.Time(client.Time{Time: checked.From}), p.Time(client.Time{Time: checked.To}),
-		checked.Rows, checked.Hashes, checked.Uncompared, levelChanges(level))
+		buildVersion(), verdict, checked.Entries, p.Time(client.Time{Time: checked.From}), p.Time(client.Time{Time: checked.To}),
+		checked.Rows, checked.Calls, checked.Hashes, checked.Uncompared, levelChanges(level))
 }
 
 // proof returns the checks that an upgrade runs with the new binary. A check that the operator has asked for must succeed.

@@ -20,7 +20,7 @@ func (a *app) upgradeFinish() *cobra.Command {
 		Long: "Finishes an upgrade that was made by package or with --keep-level. Afterwards you cannot go back to the previous\n" +
 			"version. If objects will behave differently, the command lists them and needs --yes. Calls continue meanwhile.",
 		RunE: a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-			level, err := upgrade.RaiseLevel(ctx, c, a.confirmLevel)
+			level, index, err := upgrade.RaiseLevel(ctx, c, a.confirmLevel)
 			switch {
 			case errors.Is(err, upgrade.ErrUnconfirmed):
 				return unconfirmedLevel()
@@ -30,8 +30,8 @@ func (a *app) upgradeFinish() *cobra.Command {
 				return a.nothingToFinish(ctx, c, level.Level)
 			}
 			return a.Changed(cli.Change{
-				What:   fmt.Sprintf("feature level %d is active instead of %d; you cannot go back to the previous version", level.Possible, level.Level),
-				Object: level,
+				What:  fmt.Sprintf("feature level %d is active instead of %d; you cannot go back to the previous version", level.Possible, level.Level),
+				Index: index, Object: client.Level{Level: level.Possible, Possible: level.Possible, Changes: level.Changes},
 			})
 		}),
 	}
@@ -54,7 +54,7 @@ func (a *app) nothingToFinish(ctx context.Context, c *client.Client, level uint1
 	}
 	return &cli.Failure{
 		Code: cli.ExitFailed, What: fmt.Sprintf("feature level %d stays active", level),
-		Why: fmt.Sprintf("these nodes do not support level %d yet: %s", fsm.Level, strings.Join(old, ", ")), Next: "upgrade and restart them, or run tandem cluster upgrade run",
+		Why: fmt.Sprintf("these nodes do not support level %d yet: %s", fsm.Level, strings.Join(old, ", ")), Next: "upgrade and restart them first: tandem help cluster",
 	}
 }
 

@@ -215,14 +215,14 @@ func (s *State) enlist(k Key, b BlacklistEntry) {
 	}
 }
 
-// include extends the entry so that it blocks every call that the entry old blocks.
+// include extends the entry so that it blocks every call that the entry old blocks. An empty memo keeps the
+// old memo.
 func (b *BlacklistEntry) include(old *BlacklistEntry) {
 	if old.Until == 0 || b.Until != 0 && old.Until > b.Until {
 		b.Until = old.Until
 	}
-	if old.Manual && !b.Manual { // a manual entry also matches the rewritten forms of a number
-		b.Manual, b.Memo = true, old.Memo
-	}
+	b.Manual = b.Manual || old.Manual // a manual entry also matches the rewritten forms of a number
+	b.Memo = cmp.Or(b.Memo, old.Memo)
 	b.Both = b.Both || old.Both
 }
 

@@ -40,7 +40,7 @@ func (s *server) raiseLevel(ctx context.Context, in *putLevel) (*object[client.D
 	if len(now.Changes) > 0 && in.Body.Confirm != now.Confirmation {
 		return nil, problem.New(http.StatusConflict, client.CodeConflict,
 			"feature level %d changes the behaviour of existing objects, and the current list of them has not been confirmed", in.Body.Level).
-			WithHint("tandem cluster upgrade finish")
+			WithHint("review the list, and send its confirmation as confirm: tandem cluster upgrade finish")
 	}
 	return s.commitAndConfirm(ctx, in.Key, &fsm.RaiseFeatureLevel{Level: in.Body.Level})
 }

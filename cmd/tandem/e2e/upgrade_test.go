@@ -141,7 +141,7 @@ const differs = `replay of log entry \d+ differs from its first run`
 
 // rejectPlanted shows that a build that bills differently reaches no node.
 func (u *upgrading) rejectPlanted() {
-	u.run(cli.ExitFailed, "stopped before the first node.*"+differs, u.fresh, u.planted, 0, "--config", u.config("n2"), "--state", "planted.json")
+	u.run(cli.ExitFailed, "stopped before the first node.*"+differs, u.fresh, u.planted, 0, "--config", u.config("n2"))
 	check := u.planted + " cluster upgrade check --config " + u.config("$TANDEM_NODE")
 	u.run(cli.ExitFailed, "replay: .*"+differs, u.fresh, u.planted, 0, "--check-cmd", check, "--state", "planted.json")
 	u.undrain()

@@ -15,7 +15,7 @@ import (
 
 // Originals returns the CDRs and transfers that are on the disk now, for a comparison with a replay of the log. Call it
 // before the replay begins. Rows that cannot be read are left out, because other nodes repair them.
-func (s *Store) Originals() *original.Rows {
+func (s *Store) Originals() []original.Part {
 	parts := append(s.cdrs.tailParts(original.AppendCDR), s.transfers.tailParts(original.AppendTransfer)...)
 	for _, g := range s.listed.All() {
 		parts = append(parts, original.Part{Stream: g.Stream, First: g.First, Last: g.Last, Read: func() ([]original.Row, error) {
@@ -30,15 +30,15 @@ func (s *Store) Originals() *original.Rows {
 			return original.ReadSegment(g, f, g.Bytes)
 		}})
 	}
-	return original.NewRows(parts)
+	return parts
 }
 
 // ReadOriginals is like [Store.Originals] for the store in dir. It changes nothing there, so a node may be using the store.
-func ReadOriginals(dir string) (*original.Rows, error) {
+func ReadOriginals(dir string) ([]original.Part, error) {
 	s := &Store{dir: dir}
 	s.addStreams()
 	if err := s.index(func(string, error) {}); errors.Is(err, fs.ErrNotExist) {
-		return new(original.Rows), nil
+		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}

@@ -100,7 +100,6 @@ func readSegment[T any](format *segment.Format[T], g *history.Segment, in io.Rea
 }
 
 // Rows compares replayed entries with stored rows. For each entry in turn, call Load before Apply, and Compare after it.
-// The zero value has no rows.
 type Rows struct {
 	// Compared counts the stored rows that a replay has reproduced.
 	Compared uint64

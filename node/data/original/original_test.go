@@ -70,7 +70,8 @@ func store(t *testing.T, run []fsm.Applied, edit func(*cdrs.CDR, []ledger.Transf
 
 // replay compares a run with the rows in dir, and returns the first entry that differs.
 func replay(t *testing.T, dir string, run []fsm.Applied) (index uint64, difference string, compared uint64) {
-	rows, err := cdr.ReadOriginals(dir)
+	parts, err := cdr.ReadOriginals(dir)
+	rows := original.NewRows(parts)
 	var newest history.Positions
 	for i := 0; i < len(run) && err == nil; i++ {
 		if err = rows.Load(run[i].Index, newest); err == nil {

@@ -20,6 +20,7 @@ import (
 type Checked struct {
 	Entries uint64 `json:"entries"` // log entries that were replayed
 	Rows    uint64 `json:"rows"`    // CDRs and transfers that equal their stored copies
+	Calls   uint64 `json:"calls"`   // CDRs of answered calls that a stored row or hash has confirmed
 	Hashes  uint64 `json:"hashes"`  // state hashes that equal the stored hashes
 	// Uncompared counts the newest entries, for which no result is stored.
 	Uncompared uint64    `json:"uncompared"`
@@ -37,6 +38,7 @@ func (c *Checked) add(o Checked) {
 	if o.Entries > 0 {
 		c.To, c.Uncompared = o.To, o.Uncompared
 	}
+	c.Calls += o.Calls
 	c.Entries, c.Rows, c.Hashes = c.Entries+o.Entries, c.Rows+o.Rows, c.Hashes+o.Hashes
 }
 
@@ -70,6 +72,7 @@ type checker struct {
 	agreed     uint64            // the index of the last state that had its stored hash
 	agreedAt   core.Time         // the log time of that state
 	agreedRows history.Positions // the last rows of that state
+	calls      uint64            // the answered calls that nothing has confirmed yet
 	uncompared []uint64          // the later entries whose results nothing could confirm
 }
 
@@ -113,17 +116,27 @@ func (c *checker) apply(e cluster.Entry) error {
 		return differs(text, false)
 	}
 	booked, compared := uint64(len(applied.CDRs)+len(applied.Transfers)), c.rows.Compared-before
+	for i := range applied.CDRs {
+		if applied.CDRs[i].Answered != 0 {
+			c.calls++
+		}
+	}
 	switch {
 	case c.digest.Covers(e.Index):
 		compared = booked
+		c.confirmCalls()
 	case booked == 0 || compared < booked:
 		c.uncompared = append(c.uncompared, e.Index)
 	default: // equal sequence numbers show that no earlier entry has lost a row
 		c.uncompared = nil
+		c.confirmCalls()
 	}
 	c.checked.add(Checked{Entries: 1, Rows: compared, From: applied.At.Std(), To: applied.At.Std()})
 	return c.compareHash()
 }
+
+// confirmCalls counts the answered calls so far as checked.
+func (c *checker) confirmCalls() { c.checked.Calls, c.calls = c.checked.Calls+c.calls, 0 }
 
 // result returns what has been checked.
 func (c *checker) result() Checked {
@@ -142,6 +155,7 @@ func (c *checker) compareHash() error {
 		return &Difference{First: c.agreed + 1, Last: index, Text: "the state has another hash afterwards", Before: c.agreedAt.Std(), same: c.agreedRows}
 	}
 	c.checked.Hashes++
+	c.confirmCalls()
 	c.agreed, c.agreedAt, c.agreedRows, c.uncompared = index, c.state.At(), c.state.History.Newest(), nil
 	return nil
 }

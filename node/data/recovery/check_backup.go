@@ -49,7 +49,7 @@ func CheckBackup(ctx context.Context, file config.Config, from backup.Storage, l
 }
 
 // check replays the log of a moment on a separate state, up to the entry at index last. It returns a [*Difference] if the
-// backup shows that this program has other results than the cluster had. It adds a warning about entries for which the
+// backup shows that this program has other results than the cluster had. It adds a doubt about entries for which the
 // backup has stored no result.
 func (r *recovery) check(ctx context.Context, m moment, last uint64) error {
 	if last == m.manifest.Index {
@@ -76,11 +76,15 @@ func (r *recovery) check(ctx context.Context, m moment, last uint64) error {
 	if unconfirmed == 0 {
 		return nil
 	}
-	if _, err := r.checkLastPeriod(ctx, m); err != nil {
+	earlier, err := r.checkLastPeriod(ctx, m)
+	if err != nil {
 		return err
 	}
-	r.out.Warnings = append(r.out.Warnings, fmt.Sprintf("The backup has stored no results for the last %d log entries, "+
-		"so they were not compared with their first run. Restore with the version that wrote the backup to be sure.", unconfirmed))
+	doubt := fmt.Sprintf("The backup has stored no results for its last %d log entries, so they were not compared with their first run.", unconfirmed)
+	if c.checked.Calls+earlier.Calls == 0 {
+		doubt += " No earlier call could be compared either, so nothing shows that this binary bills as the cluster did."
+	}
+	r.out.Doubts = append(r.out.Doubts, doubt+" To be sure, restore with the version that wrote the backup, or add --survivor.")
 	return nil
 }
 
@@ -136,7 +140,7 @@ func (r *recovery) replayChecked(ctx context.Context, m moment, from backup.Obje
 		}
 		return err
 	}
-	var parts []original.Part
+	parts := r.survivingRows(from.Generation)
 	hashes := map[uint64]core.Hash{}
 	err := replay(newest, nil, func(e cluster.Entry) error { return sealedBy(ctx, m.repository, e, &parts) })
 	if to != nil && (err == nil || unusable(err)) {

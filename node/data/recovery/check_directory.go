@@ -52,7 +52,7 @@ func (r *recovery) checkCopy() (*checker, error) {
 	}
 	scratch, err := os.MkdirTemp("", "tandem-check-")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("create a directory for a copy of the log in TMPDIR: %w", err)
 	}
 	defer os.RemoveAll(scratch)
 	if err := store.Copy(r.dir.Root, scratch); err != nil {
@@ -71,6 +71,21 @@ func (r *recovery) checkAll(dirs []string, unchecked bool) error {
 	return nil
 }
 
+// survivingRows returns the CDRs and transfers of the survivors that belong to a generation of this cluster. The rows of
+// any other generation come from another log.
+func (r *recovery) survivingRows(generation uint32) (parts []original.Part) {
+	for _, dir := range r.survivors {
+		_ = withLog(dir, func(remains cluster.Remains, _, _ uint64) error { // the search for lost payments reports any error
+			if remains.ClusterID = r.id.ClusterID; remains.InGeneration(generation) {
+				rows, _ := cdr.ReadOriginals(filepath.Join(dir, datadir.DirCDRs))
+				parts = append(parts, rows...)
+			}
+			return nil
+		})
+	}
+	return parts
+}
+
 // checkStopped returns a [*Difference] if the entries after the newest snapshot of a stopped node do not reproduce the
 // node's CDRs and transfers.
 func (r *recovery) checkStopped(dir string) *Difference {
@@ -86,14 +101,14 @@ func (r *recovery) checkStopped(dir string) *Difference {
 }
 
 // checkLog replays the log in a data directory from its newest snapshot, or from the oldest state that the log continues.
-func (r *recovery) checkLog(dir string, rows *original.Rows, oldest bool) (c *checker, err error) {
+func (r *recovery) checkLog(dir string, rows []original.Part, oldest bool) (c *checker, err error) {
 	err = withLog(dir, func(remains cluster.Remains, first, last uint64) error {
 		remains.Skip = r.skip
 		state, after, hashes, err := r.startOf(remains, first, last, oldest)
 		if err != nil {
 			return err
 		}
-		c = r.newChecker(state, rows)
+		c = r.newChecker(state, original.NewRows(rows))
 		c.hashes = hashes
 		for e, err := range remains.Entries(after+1, last) {
 			if err == nil {

@@ -14,7 +14,9 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
+	"tandem/node/data/backup"
 	"tandem/node/data/bucket/buckettest"
+	"tandem/node/data/releasetest"
 )
 
 // paying returns a build that books payments of the given amount differently.
@@ -83,8 +85,8 @@ func TestRestoreComparesItsReplay(t *testing.T) {
 				from.At = time.UnixMicro(0).Add(time.Duration(c.at) * step)
 			}
 			_, _, err := r.checkedMoment(t.Context(), from)
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || (len(r.out.Warnings) > 0) != c.warns {
-				t.Fatalf("got %v with the warnings %q, want %q", err, r.out.Warnings, c.want)
+			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || (len(r.out.Doubts) > 0) != c.warns {
+				t.Fatalf("got %v with the warnings %q, want %q", err, r.out.Doubts, c.want)
 			}
 			if errors.Is(err, format.ErrMismatch) && !strings.Contains(err.Error(), "--at 1970-01-01T02:20:00Z loses the changes from then until 1970-01-01T03:00:00Z") {
 				t.Error(err)
@@ -96,13 +98,46 @@ func TestRestoreComparesItsReplay(t *testing.T) {
 	}
 }
 
+// Version 0.1.0 has stored no results with the log of its backup, but a surviving data directory has them.
+func TestSurvivorShowsADifferenceInAnOldBackup(t *testing.T) {
+	release, err := releasetest.Open("0.1.0", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	shorterCalls := fsm.Features{Bug: func(_ uint64, _ core.Step, cmd *core.Command) {
+		if cmd != nil && cmd.Body.Kind() == core.KindEndCall {
+			cmd.Age = time.Second
+		}
+	}}
+	survivor := []string{release.DataDir(1).Root}
+	for name, c := range map[string]struct {
+		build     fsm.Features
+		survivors []string
+		differs   bool
+	}{"same build": {survivors: survivor}, "other build": {shorterCalls, survivor, true}, "no survivor": {build: shorterCalls}} {
+		file, errFile := release.Config(0)
+		r, err := readRecovery(file, slog.New(slog.DiscardHandler))
+		if err := errors.Join(errFile, err); err != nil {
+			t.Fatal(err)
+		}
+		r.features, r.survivors = c.build, c.survivors
+		_, _, err = r.checkedMoment(t.Context(), Source{Storage: backup.Directory(release.Repository())})
+		if errors.As(err, new(*Difference)) != c.differs || (err != nil) != c.differs {
+			t.Errorf("%s: %v", name, err)
+		}
+		if doubts := strings.Join(r.out.Doubts, " "); c.survivors == nil && !strings.Contains(doubts, "nothing shows that this binary bills") {
+			t.Errorf("%s: the doubts are %q", name, doubts)
+		}
+	}
+}
+
 // checkWaysOut checks that the offered moment can be restored, and that the override works and warns.
 func checkWaysOut(t *testing.T, r *recovery, from Source, d *Difference, before uint64) {
 	if _, head, err := r.checkedMoment(t.Context(), Source{Storage: from.Storage, At: d.Before}); err != nil || head.Index != before {
 		t.Errorf("--at %v leads to entry %d instead of %d: %v", d.Before, head.Index, before, err)
 	}
-	from.Unchecked, r.out.Warnings = true, nil
-	if _, _, err := r.checkedMoment(t.Context(), from); err != nil || len(r.out.Warnings) != 1 || !strings.Contains(r.out.Warnings[0], d.Error()) {
-		t.Errorf("with the override: %v, %q", err, r.out.Warnings)
+	from.Unchecked, r.out.Doubts = true, nil
+	if _, _, err := r.checkedMoment(t.Context(), from); err != nil || len(r.out.Doubts) != 1 || !strings.Contains(r.out.Doubts[0], d.Error()) {
+		t.Errorf("with the override: %v, %q", err, r.out.Doubts)
 	}
 }

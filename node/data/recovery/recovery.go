@@ -44,7 +44,8 @@ type Recovered struct {
 	Lost       []LostPayment   `json:"payments_lost,omitempty"` // payments that exist only in the old nodes' data directories
 	Changes    []LostChange    `json:"changes_lost,omitempty"`  // as far as old data directories or the backup show them
 	Numbers    []string        `json:"next_invoice_numbers"`
-	Warnings   []string        `json:"warnings"` // what else may have been lost
+	Warnings   []string        `json:"warnings"`         // what else may have been lost
+	Doubts     []string        `json:"doubts,omitempty"` // why the balances may not be those that the cluster had
 	Manifest   backup.Manifest `json:"manifest,omitzero"`
 }
 
@@ -89,6 +90,7 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 	if err != nil {
 		return Recovered{}, err
 	}
+	r.survivors = survivors
 	m, head, err := r.checkedMoment(ctx, from)
 	if err == nil {
 		err = r.checkAll(survivors, from.Unchecked)
@@ -175,22 +177,23 @@ func Recover(file config.Config, survivors, skip []string, unchecked bool, log *
 
 // recovery holds the state of a disaster recovery, which starts a new generation of the cluster from saved data.
 type recovery struct {
-	features fsm.Features // zero, except in tests
-	file     config.Config
-	dir      datadir.Dir
-	log      *slog.Logger
-	id       datadir.Identity
-	secret   []byte
-	keys     [][]byte
-	keep     bool   // keep the existing data instead of requiring an empty directory
-	marker   string // the content of fileBegun
-	skip     []cluster.Skip
-	cdrs     *cdr.Store
-	machine  *successor
-	later    hindsight
-	fetched  uint64 // the node will fetch the CDRs up to this one from a continuous backup
-	again    bool   // an earlier attempt was interrupted
-	out      Recovered
+	features  fsm.Features // zero, except in tests
+	file      config.Config
+	dir       datadir.Dir
+	log       *slog.Logger
+	id        datadir.Identity
+	secret    []byte
+	keys      [][]byte
+	keep      bool   // keep the existing data instead of requiring an empty directory
+	marker    string // the content of fileBegun
+	skip      []cluster.Skip
+	survivors []string // data directories of the old cluster
+	cdrs      *cdr.Store
+	machine   *successor
+	later     hindsight
+	fetched   uint64 // the node will fetch the CDRs up to this one from a continuous backup
+	again     bool   // an earlier attempt was interrupted
+	out       Recovered
 }
 
 func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {

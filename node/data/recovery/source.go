@@ -78,12 +78,12 @@ func (r *recovery) checkedMoment(ctx context.Context, from Source) (m moment, he
 	return m, head, err
 }
 
-// accept turns a [*Difference] into a warning, if the operator has asked for that. It returns any other error as it is.
+// accept turns a [*Difference] into a doubt, if the operator has asked for that. It returns any other error as it is.
 func (r *recovery) accept(err error, asked bool) error {
 	if !asked || !errors.As(err, new(*Difference)) {
 		return err
 	}
-	r.out.Warnings = append(r.out.Warnings, fmt.Sprintf("Balances and CDRs may not be those that the cluster had, because %v.", err))
+	r.out.Doubts = append(r.out.Doubts, fmt.Sprintf("Balances and CDRs may not be those that the cluster had, because %v.", err))
 	return nil
 }
 
@@ -97,7 +97,7 @@ func Periods(ctx context.Context, file config.Config, from backup.Storage) ([]ba
 }
 
 // Rehearse restores a moment in memory with the keys of a node, and returns the state. The second result has the
-// manifest of its base, and warnings. Rehearse writes nothing, so the node may be running.
+// manifest of its base, and the doubts. Rehearse writes nothing, so the node may be running.
 func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Logger) (*fsm.State, Recovered, error) {
 	r, err := readRecovery(file, log)
 	if err != nil {
@@ -110,7 +110,7 @@ func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Lo
 	if err == nil && from.Storage != nil {
 		err = cmp.Or(r.checkSegments(ctx, from.Storage, m), r.readSegments(ctx, from.Storage, m))
 	}
-	return m.state, Recovered{Manifest: m.manifest, Warnings: r.out.Warnings}, err
+	return m.state, Recovered{Manifest: m.manifest, Doubts: r.out.Doubts}, err
 }
 
 func (r *recovery) repository(s backup.Storage) backup.Repository {

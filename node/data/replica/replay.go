@@ -11,8 +11,11 @@ import (
 )
 
 // CheckReplay makes the replica compare each entry with the CDRs and transfers that its store has at this moment. Apply
-// then fails with a [cluster.Failure] at an entry that books anything else. Call CheckReplay before the first entry.
-func (r *Replica) CheckReplay() { r.originals = r.cdrs.Originals() }
+// then fails with a [cluster.Failure] at an entry that books anything else. Call CheckReplay before the first entry,
+// with the name of the replica's node.
+func (r *Replica) CheckReplay(self core.NodeID) {
+	r.self, r.originals = self, original.NewRows(r.cdrs.Originals())
+}
 
 // Difference returns the first difference that a replay has shown since the start of the process, or nil.
 func (r *Replica) Difference() error {
@@ -44,6 +47,9 @@ func (r *Replica) compare(applied *fsm.Applied) *cluster.Failure {
 	text := r.originals.Compare(applied)
 	if text == "" {
 		return nil
+	}
+	if m := r.state.Members.FindMember(r.self); m != nil && m.Version != "" {
+		text += fmt.Sprintf(" (the node ran version %s at that time)", m.Version)
 	}
 	failure := cluster.Failure{Index: applied.Index, Text: text, Differs: true}
 	r.log.Error("a replayed log entry differs from its first run", "index", applied.Index, "err", text)

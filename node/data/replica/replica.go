@@ -55,6 +55,7 @@ type Replica struct {
 
 	level      atomic.Uint32         // see Level
 	difference atomic.Pointer[error] // see Difference
+	self       core.NodeID           // see CheckReplay
 	originals  *original.Rows        // used only by Apply; nil once there is nothing left to compare
 
 	mu      sync.RWMutex // guards the fields below

@@ -82,6 +82,11 @@ func Look(ctx context.Context, f *Fleet) (Plan, error) {
 	return p, nil
 }
 
+// Single reports whether only one node carries calls.
+func (p *Plan) Single() bool {
+	return len(slices.DeleteFunc(slices.Clone(p.Nodes), func(n client.Node) bool { return n.Witness })) < 2
+}
+
 // next returns the node to upgrade next: the node whose upgrade was interrupted, or else the first node that is not
 // done.
 func (p *Plan) next(s State) (client.Node, bool) {

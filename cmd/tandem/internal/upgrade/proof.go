@@ -23,7 +23,7 @@ func (r *run) proveBefore(ctx context.Context, clusterID string) (err error) {
 	proven := false
 	if r.Proof.Before != nil {
 		if proven, err = r.Proof.Before(ctx, clusterID); err != nil {
-			return r.stop("", "the first node", err, "no node has been changed; read the reason, and try a corrected binary")
+			return &StepError{Step: "the first node", Err: err, Next: "no node has been changed; correct the binary or the flags of the check"}
 		}
 	}
 	if !proven && r.Proof.OnNode == nil {

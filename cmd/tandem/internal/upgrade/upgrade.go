@@ -104,6 +104,11 @@ func Run(ctx context.Context, cfg Config) error {
 		if err := cfg.Levels.Check("the cluster", plan.Format); err != nil && cfg.Levels != (format.Levels{}) {
 			return fmt.Errorf("upgrade not started: %w", err)
 		}
+		if first {
+			if err := r.prepare(ctx, &plan); err != nil {
+				return err
+			}
+		}
 		state, err := cfg.Store.Begin(plan.Cluster, cfg.Want)
 		if err != nil {
 			return err
@@ -112,15 +117,26 @@ func Run(ctx context.Context, cfg Config) error {
 		if !ok {
 			return r.finish(ctx, plan)
 		}
-		if first {
-			if err := r.proveBefore(ctx, plan.Cluster); err != nil {
-				return err
-			}
-		}
 		if err := r.roll(ctx, next, state.resumes(next.Node)); err != nil {
 			return err
 		}
 	}
+}
+
+// ErrSingleNode means that a cluster has no second node that could take over the calls during an upgrade.
+var ErrSingleNode = errors.New("a rolling upgrade needs two nodes that carry calls")
+
+// prepare makes the checks that come before the first node. It leaves no progress file, so that a corrected command can
+// name another version.
+func (r *run) prepare(ctx context.Context, plan *Plan) error {
+	if plan.Single() {
+		return ErrSingleNode
+	}
+	saved, _, err := r.Store.Read()
+	if _, left := plan.next(saved); err != nil || !left && !saved.Ended {
+		return err
+	}
+	return r.proveBefore(ctx, plan.Cluster)
 }
 
 // run is an upgrade in progress.
@@ -185,7 +201,7 @@ func (r *run) finish(ctx context.Context, plan Plan) error {
 		r.Report("all", fmt.Sprintf("feature level %d stays active although all nodes support %d, so you can still downgrade; "+
 			"to finish the upgrade: tandem cluster upgrade finish", plan.Level, plan.Possible))
 	} else if plan.Possible > plan.Level {
-		level, err := RaiseLevel(ctx, r.Fleet.any, r.Confirm)
+		level, _, err := RaiseLevel(ctx, r.Fleet.any, r.Confirm)
 		if errors.Is(err, ErrUnconfirmed) {
 			return errors.Join(err, r.Store.Finish())
 		} else if err != nil {

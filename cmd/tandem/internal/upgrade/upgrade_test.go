@@ -288,6 +288,14 @@ func TestUnsupportedLevelStopsNoNode(t *testing.T) {
 	}
 }
 
+func TestSingleNodeIsNotDrained(t *testing.T) {
+	w, f := newWorld(t)
+	w.nodes["n2"].Witness, w.nodes["n3"].Witness = true, true
+	if err := Run(t.Context(), w.config(f, filepath.Join(t.TempDir(), "upgrade.json"))); !errors.Is(err, ErrSingleNode) || w.did() != "" {
+		t.Error(err)
+	}
+}
+
 func TestNoNodeRunsAProgramThatFailsItsProof(t *testing.T) {
 	const all = "drain n2, restart n2, drain n3, restart n3, drain n1, restart n1, level 2"
 	differs := errors.New("entry 7 differs")
@@ -318,6 +326,9 @@ func TestNoNodeRunsAProgramThatFailsItsProof(t *testing.T) {
 		if did := w.did(); did != c.did || warned != c.warns || errors.Is(err, differs) != (c.did != all) {
 			t.Errorf("%s: did %q, warned %t: %v", name, did, warned, err)
 		}
+		if _, begun, _ := cfg.Store.Read(); begun != (c.did != "") {
+			t.Errorf("%s: there is a progress file: %t", name, begun)
+		}
 	}
 }
 
@@ -339,7 +350,7 @@ func TestChangedObjectsNeedAConfirmation(t *testing.T) {
 	if err := Run(t.Context(), cfg); !errors.Is(err, ErrUnconfirmed) || !strings.HasSuffix(w.did(), "restart n1") {
 		t.Error(err)
 	}
-	if _, err := RaiseLevel(t.Context(), f.any, func(l client.Level) bool { return len(l.Changes) == 1 }); err != nil || w.did() != "level 2" {
+	if _, _, err := RaiseLevel(t.Context(), f.any, func(l client.Level) bool { return len(l.Changes) == 1 }); err != nil || w.did() != "level 2" {
 		t.Error(err)
 	}
 }
