@@ -16,10 +16,10 @@ import (
 // The files of a release are evidence of what operators have on their disks. If a test of them fails, repair the program.
 func TestFilesAreUnchanged(t *testing.T) {
 	sums := map[string]string{
-"0.1.0/calls.json": "287fce859298a67b0bcfbb9c34ff212e800b4a64368f3d41253cb83c51768940",
-"0.1.0/data.tar.gz": "d5587e87f6e1aa2be8ab64800016d37bbd56a53090274df2a01c9b82415d0ee2",
-"0.1.0/reported.json": "cb7af0744c1eece71e5a42ecb3a4568da3917f562b9e5d2c070229be232a9564",
-}
+		"0.1.0/calls.json":    "287fce859298a67b0bcfbb9c34ff212e800b4a64368f3d41253cb83c51768940",
+		"0.1.0/data.tar.gz":   "d5587e87f6e1aa2be8ab64800016d37bbd56a53090274df2a01c9b82415d0ee2",
+		"0.1.0/reported.json": "cb7af0744c1eece71e5a42ecb3a4568da3917f562b9e5d2c070229be232a9564",
+	}
 	files, _ := filepath.Glob("testdata/releases/*/*")
 	for _, file := range files {
 		name := strings.TrimPrefix(file, "testdata/releases/")
