@@ -182,8 +182,16 @@ func (c *Carrier) answer(l *leg, d *sipgo.DialogServerSession, tx sip.ServerTran
 		c.answered.Add(^uint64(0))
 		return false
 	}
-	c.spawn(func() { c.talk(l, d) })
-	return !awaitAck()
+	// The talk time counts from the 200, but the BYE must wait for the ACK (RFC 3261 section 15).
+	var talked <-chan time.Time
+	if c.cfg.Talk != nil {
+		talked = after(c.cfg.Talk(l.far.Callee))
+	}
+	if timedOut := awaitAck(); timedOut {
+		return false
+	}
+	c.spawn(func() { c.talk(l, d, talked) })
+	return true
 }
 
 func (c *Carrier) setAnswered(l *leg, at time.Time) {
@@ -192,12 +200,8 @@ func (c *Carrier) setAnswered(l *leg, at time.Time) {
 	l.far.Answered = at
 }
 
-// talk waits until an answered call ends. It hangs up when the configured talk time is over or HangUp is called.
-func (c *Carrier) talk(l *leg, d dialog) {
-	var talked <-chan time.Time
-	if c.cfg.Talk != nil {
-		talked = after(c.cfg.Talk(l.far.Callee))
-	}
+// talk waits until an answered call ends. It hangs up when talked receives a value or HangUp is called.
+func (c *Carrier) talk(l *leg, d dialog, talked <-chan time.Time) {
 	select {
 	case <-talked:
 		c.hangUp(l)

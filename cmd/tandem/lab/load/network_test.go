@@ -89,7 +89,8 @@ func TestLossyNetwork(t *testing.T) {
 	}
 }
 
-// A carrier that gets no ACK repeats its 200 at the intervals of RFC 3261 and ends the call after 32 s.
+// A carrier that gets no ACK repeats its 200 at the intervals of RFC 3261 and ends the call after 32 s. It sends
+// no BYE in the meantime, even if its talk time is over.
 func TestMissingAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -98,11 +99,17 @@ func TestMissingAck(t *testing.T) {
 			if bytes.HasPrefix(payload, []byte("SIP/2.0 200 ")) {
 				sent = append(sent, time.Since(start).Truncate(100*time.Millisecond))
 			}
+			if bytes.HasPrefix(payload, []byte("BYE ")) {
+				t.Errorf("BYE sent at %s, before the ACK", time.Since(start))
+			}
 		}})
 		defer n.Close()
 		_, legs := pair(t, n, // the callers leave while the call is still ringing
 			load.CallersConfig{Addr: netip.MustParseAddrPort("192.0.2.1:5060"), CPS: 1, Calls: 1, Drain: time.Second},
-			load.CarrierConfig{Addr: netip.MustParseAddrPort("192.0.2.2:5060"), Ring: 2 * time.Second})
+			load.CarrierConfig{
+				Addr: netip.MustParseAddrPort("192.0.2.2:5060"), Ring: 2 * time.Second,
+				Talk: func(string) time.Duration { return time.Second },
+			})
 		var got []string
 		for _, at := range sent {
 			got = append(got, (at - sent[0]).String())
