@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
 
-	"tandem/cluster/format"
 	"tandem/cluster/store"
 	encoding "tandem/cluster/wire"
 	"tandem/fsm"
@@ -25,10 +24,6 @@ import (
 func TestEditedLogIsFoundBeforeAnUpgradeAndARecovery(t *testing.T) {
 	l, dir := alone(t)
 	log := slog.New(slog.DiscardHandler)
-	l.eventually("the directory has the newest level", func() bool {
-		name, _ := os.ReadFile(filepath.Join(dir, "format"))
-		return string(name) == format.Name(fsm.Level)+"\n"
-	})
 	l.do(0, &fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD"}})
 	paid := l.do(0, &ledger.TopUp{Account: "acme", Amount: 0x111111})
 	if err := l.nodes[0].CDRs().SyncAll(t.Context()); err != nil {

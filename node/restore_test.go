@@ -50,6 +50,11 @@ func alone(t *testing.T) (*lab, string) {
 	l := &lab{t: t, files: []config.Config{file}, token: made.Token}
 	l.start(0)
 	l.announced()
+	// A new cluster takes a snapshot for its feature level, which must not overlap with the steps of a test.
+	l.eventually("the directory has the newest level", func() bool {
+		level, _ := datadir.Of(&file).Level()
+		return level == fsm.Level
+	})
 	return l, file.Node.DataDir
 }
 
