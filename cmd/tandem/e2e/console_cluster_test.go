@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +22,12 @@ func (s *installed) browse(node int) *browser {
 	succeeds(s.t, os.MkdirAll(store, 0o700))
 	succeeds(s.t, exec.Command("certutil", "-d", "sql:"+store, "-A", "-n", "tandem", "-t", "C,,", "-i", s.ca()).Run())
 	s.tandem("user", "create", "olga", "--role", "admin", "--password", consolePassword)
+	// Chromium aborts a page load when an address changes, and a new link confirms its IPv6 address after about 2 s.
+	within(s.t, 10*time.Second, "the desk's addresses have settled", func() (bool, string) {
+		out, err := s.desk.command("ip", "addr", "show", "dev", "eth0").CombinedOutput()
+		link := string(out)
+		return err == nil && strings.Contains(link, "state UP") && !strings.Contains(link, "tentative"), link
+	})
 	atDesk := chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
 		there := s.desk.command(cmd.Path, cmd.Args[1:]...)
 		cmd.Path, cmd.Args = there.Path, there.Args
