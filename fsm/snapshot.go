@@ -138,7 +138,7 @@ func (f Features) restore(r io.Reader, twin *table.View) (*State, error) {
 }
 
 // restoreRecords reads the records up to the end marker. It adds the records of retired kinds last, because their keys
-// may lie between those of the table that they move to.
+// may lie between the keys of the table that they move to.
 func (s *State) restoreRecords(frames *wire.Reader, converters []upgrade.Converter, twin *table.View) error {
 	var converted []upgrade.Record
 	records := wire.SharingDecoder()

@@ -179,7 +179,7 @@ func sealedBy(ctx context.Context, from backup.Repository, e cluster.Entry, part
 		*parts = append(*parts, original.Part{Stream: g.Stream, First: g.First, Last: g.Last, Read: func() ([]original.Row, error) {
 			in, err := from.Open(ctx, g)
 			if unusable(err) {
-				return nil, nil // the restore reports missing history by itself
+				return nil, nil // another step of the restore reports missing history
 			} else if err != nil {
 				return nil, err
 			}

@@ -94,7 +94,7 @@ func (r *recovery) checkStopped(dir string) *Difference {
 		_, err = r.checkLog(dir, rows, false)
 	}
 	if d, differs := errors.AsType[*Difference](err); differs && !d.failed {
-		d.Before = time.Time{} // these entries are not those of a backup
+		d.Before = time.Time{} // these entries do not come from a backup
 		return d
 	}
 	return nil // the recovery itself explains every other problem, such as a step that must be skipped
