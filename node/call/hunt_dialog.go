@@ -28,7 +28,7 @@ type fork struct {
 // requests to addresses of its choice.
 const maxSurplus = 2 * maxForks
 
-// errDialogEnded means that a gateway sent a 2xx in an early dialog that a BYE had already ended.
+// errDialogEnded means that a gateway sent a 2xx in a dialog that a BYE had already ended.
 var errDialogEnded = errors.New("received a 2xx response for a dialog that has already ended")
 
 // forkDialog builds a dialog from a 2xx response without the original INVITE. The 2xx has all the needed fields.
@@ -143,7 +143,7 @@ func (h *hunt) completeDialog(d *sip.Dialog, candidate *calls.Candidate) {
 	h.kit.aim(d, candidate.Gateway, false)
 }
 
-// noteEnded remembers that an early dialog with a callee has ended. A later 2xx in that dialog must not count as an
+// noteEnded remembers that a dialog with a callee has ended. A later 2xx in that dialog must not count as an
 // answer, or the caller would pay for a call with nobody at the other end.
 func (h *hunt) noteEnded(key sip.DialogKey) {
 	if h.phase == hunting && len(h.dead) < maxSurplus && !slices.Contains(h.dead, key) {

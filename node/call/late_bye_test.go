@@ -135,3 +135,43 @@ func TestACKWhileFrozen(t *testing.T) {
 		w.over()
 	})
 }
+
+// A BYE ends its dialog, even if it overtakes the 200 that creates the dialog. The 200 is then no answer.
+func TestCalleesByeOvertakesItsAnswer(t *testing.T) {
+	rings := map[string]func(*world){
+		"no 18x":          func(w *world) { w.one.says(100, false) },
+		"18x":             func(w *world) { w.one.says(180, false) },
+		"18x of one fork": func(w *world) { w.one.says(180, false, func(r *sip.Response) { r.To, r.ToTag = r.To+"2", r.ToTag+"2" }) },
+	}
+	owners := map[string]func(*world){
+		"one owner": func(*world) {},
+		"takeover":  func(w *world) { w.restart(time.Second) },
+	}
+	for ringing, ring := range rings {
+		for owner, move := range owners {
+			bubble(t, ringing+", "+owner, "10", func(t *testing.T, w *world) {
+				w.caller.call("4420")
+				settle()
+				ring(w)
+				settle()
+				w.lose(func(from, _ netAddrPort, raw []byte) bool {
+					return from.String() == gwOneAddr && hasPrefix(raw, "SIP/2.0 200")
+				})
+				w.one.says(200, true)
+				move(w)
+				w.one.sendBye()
+				settle()
+				w.lose(nil)
+				pause(sip.DefaultT2 + time.Second)
+				if w.one.count(sip.ACK) == 0 || w.caller.final().Status == 200 {
+					t.Fatalf("the callee got %d ACKs, and the caller got %v", w.one.count(sip.ACK), w.caller.statuses())
+				}
+				w.two.says(486, false)
+				pause(time.Minute)
+				if cdr := w.ledger.lastCDR(t); len(w.ledger.live()) != 0 || cdr.Fee != 0 {
+					t.Errorf("%d calls are live, and the fee is %s", len(w.ledger.live()), cdr.Fee)
+				}
+			})
+		}
+	}
+}

@@ -24,6 +24,9 @@ func (l *party) request(now time.Time, ev request) {
 	case foreign && ev.tx == nil: // an ACK in another dialog, or for a failure response
 		return
 	case foreign:
+		if ev.req.Method == sip.BYE && l.side == media.B { // it may have overtaken the 2xx that creates its dialog
+			l.hunt.noteEnded(ev.req.DialogKey())
+		}
 		l.count(Denied)
 		l.do(rejectOnce{ev.req, ev.tx, 481})
 		return
