@@ -3,7 +3,6 @@ package fsm_test
 import (
 	"bytes"
 	"compress/gzip"
-	"crypto/sha256"
 	"encoding/gob"
 	"errors"
 	"flag"
@@ -20,7 +19,7 @@ import (
 	"tandem/fsm/members"
 )
 
-// A feature level is recorded once, when it is released. Afterwards, add its files to TestEarlierFilesAreUnchanged.
+// A feature level is recorded once, when it is released. Afterwards, add its files to cmd/tidy/released_test.go.
 //
 //	go test ./fsm -run Earlier -freeze testdata/versions/level-N
 var freeze = flag.String("freeze", "", "record this version's bytes and outcomes in a new directory below testdata/versions")
@@ -50,30 +49,6 @@ func recordedLevels(t *testing.T) map[uint16]string {
 		t.Fatal("no level is recorded")
 	}
 	return levels
-}
-
-// The recorded files are evidence of what a release has done. If a test of them fails, repair the program.
-func TestEarlierFilesAreUnchanged(t *testing.T) {
-	sums := map[string]string{
-		"level-1/log":           "a2da317ea709e5b3c9f6ef75c020b48f35bff12129717671a5e2bf80ff85f2b0",
-		"level-1/outcomes.gz":   "4457e43b4647bc46c40db29fd5cbf015a8317804a825d581665f465acf87cd48",
-		"level-1/records.json":  "409dc6f9938002cd56b31b44df3d9fb70b35b2e653227e2380cc67effe1d7eab",
-		"level-1/replays.gz":    "227905f2fc9d003ababa2e62b9dcb4c1a24ef2e88727358156fa300658d5452f",
-		"level-1/settings.json": "98f96a642099978e4ecc74383659da2f598bba0e3941808b32d5a886a11c7276",
-		"level-1/snapshot":      "14264ec2760c381f1ec5b87548e2c8cce9dfcbe8f0f06778df1fa343307aebe9",
-	}
-	files, _ := filepath.Glob("testdata/versions/*/*")
-	for _, file := range files {
-		name := strings.TrimPrefix(file, "testdata/versions/")
-		b, err := os.ReadFile(file)
-		if got := fmt.Sprintf("%x", sha256.Sum256(b)); err != nil || got != sums[name] {
-			t.Errorf("%s has the checksum %s instead of %q (%v)", name, got, sums[name], err)
-		}
-		delete(sums, name)
-	}
-	for name := range sums {
-		t.Errorf("%s is missing", name)
-	}
 }
 
 // freezeReplays records the outputs of this version for the logs of the previous level, for all transcripts and for a

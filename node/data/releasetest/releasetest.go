@@ -10,7 +10,7 @@
 //		err = r.Settled.Verify(ctx, r.Get(http.DefaultClient))
 //	}
 //
-// To add a release, run the recorder with that release's binary, and add the two checksums to TestFilesAreUnchanged:
+// To add a release, run the recorder with that release's binary, and add the checksums to cmd/tidy/released_test.go:
 //
 //	TANDEM_E2E_BIN=$PWD/bin/tandem .ci/alone go test -tags e2e ./node/data/releasetest -run Record -release X.Y.Z
 package releasetest
