@@ -112,6 +112,7 @@ func checkTexts(do core.Body) (err error) {
 	switch do.(type) {
 	case *Put: // each setting is checked by its type, and some are binary
 	case *directory.DropBinding: // the name of a registration comes from the device, so it is not checked
+	case *calls.AdoptCall: // a CDR holds whatever the caller has sent
 	default:
 		wire.EachText(do.Fields, func(text string) { err = cmp.Or(err, schema.CheckText(text)) })
 	}
@@ -207,6 +208,8 @@ func subjectOf(b core.Body) core.Subject {
 		return core.Subject{Kind: core.SubjectRouting, ID: b.Gateway}
 	case *calls.ChargeExternal:
 		return core.Subject{Kind: core.SubjectAccount, ID: b.Account}
+	case *calls.AdoptCall:
+		return core.Subject{Kind: core.SubjectAccount, ID: b.Theirs.Account}
 	case *ledger.BuyPackage:
 		return core.Subject{Kind: core.SubjectAccount, ID: b.Account}
 	case *lists.ActivateNumbers:
@@ -233,7 +236,7 @@ func subjectOf(b core.Body) core.Subject {
 		return core.Subject{Kind: core.SubjectNode, ID: string(b.Node)}
 	case *members.AdmitMember:
 		return core.Subject{Kind: core.SubjectNode, ID: string(b.Node)}
-	case *RaiseFeatureLevel, *Compare, *AdvanceTime, *members.SetHome,
+	case *RaiseFeatureLevel, *ResumeDuties, *Compare, *AdvanceTime, *members.SetHome,
 		*history.PurgeCDRs, *history.EraseCustomer, *history.SealHistory, *history.AbandonSegment:
 		return core.Subject{Kind: core.SubjectCluster, ID: "cluster"}
 	}

@@ -237,6 +237,10 @@ func (s *State) housekeeping(cmd *core.Command) Result {
 		return calls.ResultOf(s.Members.ChangeVoters(s.tx, b))
 	case *members.HandOver:
 		return calls.ResultOf(s.Members.HandOver(s.tx, cmd, b))
+	case *BeginBranch:
+		return calls.ResultOf(s.beginBranch(b))
+	case *StandDown:
+		return calls.ResultOf(s.standDown(b))
 	case *Reseal:
 		return s.reseal(b)
 	case *voicemail.Mail:
@@ -312,6 +316,8 @@ func (s *State) administer(cmd *core.Command) Result {
 		return calls.ResultOf(s.Checkout.Assign(s.tx, b))
 	case *calls.ChargeExternal:
 		return s.Calls.ChargeExternal(s.tx, cmd, b)
+	case *calls.AdoptCall:
+		return s.Calls.AdoptCall(s.tx, b)
 	case *calls.EndCall:
 		return s.Calls.EndCall(s.tx, cmd, b)
 	case *Compare:
@@ -332,6 +338,8 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 		return s.env.SetParameter(s.tx, b)
 	case *RaiseFeatureLevel:
 		return s.raiseLevel(b)
+	case *ResumeDuties:
+		return s.resumeDuties(b)
 	case *AdvanceTime:
 		return s.advanceTime(b)
 	case alarms.Command:

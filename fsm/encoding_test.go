@@ -34,7 +34,7 @@ func records() []core.Encodable {
 		new(calls.MediaStats), new(Result), new(calls.Plan), new(calls.Grant), &calls.Candidate{Egress: new(directory.Egress)}, new(calls.Skip), new(core.Addr), new(core.Prefix),
 		new(core.Origin), new(members.ServiceAddress), new(members.Address), new(members.FencingVote), orphan(new(calls.Call), calls.Orphan{}), new(ledger.Day), new(directory.Profile), new(directory.Identity), new(directory.Secret), new(directory.Binding), new(directory.Contact), new(directory.Flow),
 		new(ledger.Usage), stored("external"), new(ledger.Purchase), new(ledger.Prepaid), new(rates.PendingRates), stored("rateVersion"), new(access.Audited),
-		new(core.Zone), new(core.Removal), stored("generation"), stored("parameter"), stored("revision"), new(adminResult), stored("tombstone"), stored("rateChunk"), stored("rateChange"),
+		new(core.Zone), new(core.Removal), new(core.Branch), stored("generation"), stored("parameter"), stored("revision"), new(adminResult), stored("tombstone"), stored("rateChunk"), stored("rateChange"),
 		new(invoices.Document), new(invoices.Customer), new(invoices.Mail), stored("accrual"), stored("series"),
 	}
 	for _, e := range entities {

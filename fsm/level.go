@@ -101,5 +101,8 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
 	if s.env.Head.Level = b.Level; rises && s.env.Since(core.LevelRaisedAt) {
 		s.env.Head.RaisedAt = s.env.Index
 	}
+	if rises && s.env.Since(core.LevelBranches) && len(s.Branches()) == 0 {
+		s.beginFirstBranch()
+	}
 	return core.Outcome{}
 }

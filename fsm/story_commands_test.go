@@ -30,6 +30,8 @@ var commands = map[string]func(*story, words) core.Body{
 	"voters":   changeVotersCommand,
 	"provider": providerCommand, "checkout": checkoutCommand, "report": noticeCommand, "assign-payment": assignCommand,
 
+	"branch": branchCommand, "stand-down": standDownCommand, "resume": resumeCommand,
+
 	"invoice-numbers": invoiceNumbersCommand,
 	"invoice":         issueCommand, "credit": creditCommand, "talked": talkedCommand, "reverse": reverseCommand, "invoice-mail": invoiceMailCommand,
 

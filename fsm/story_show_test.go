@@ -19,6 +19,7 @@ import (
 
 // shows holds the transcript commands that print parts of the state.
 var shows = map[string]func(*story, words) string{
+	"standing":        showStanding,
 	"try":             tryCallees,
 	"online-payments": showOnlinePayments,
 	"questions":       showQuestions,

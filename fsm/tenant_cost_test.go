@@ -427,7 +427,8 @@ func TestTenantBenchmarkCoversAllCommands(t *testing.T) {
 		BackupTaken ImportNumbers ActivateNumbers AdvanceMailing AdvanceSink SeekSink AdvanceTime SetHome PurgeCDRs Listen
 		PutSegment FinishOrder SealHistory EraseCustomer AbandonSegment
 		MailVoicemail GenerateCards SetCardStatus RedeemCard ChangeVoters Ordered AdvanceInvoiceMail AssignPayment ImportDIDs
-		MailBalance SetInvoiceNumbers SingleSignOn`)
+		MailBalance SetInvoiceNumbers SingleSignOn
+		BeginBranch StandDown ResumeDuties AdoptCall`)
 	h := newHostile(t, 500)
 	h.round(0, 500)
 	for kind := core.Kind(1); kind <= core.LastKind; kind++ {

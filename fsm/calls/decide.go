@@ -96,6 +96,7 @@ var (
 		{RuleDialPlan, (*admission).applyDialPlan},
 		{0, (*admission).addSteering},
 		{RuleEmergency, (*admission).findEmergency},
+		{0, (*admission).checkStanding},
 		{0, (*admission).findOnNet},
 		{RuleBlacklist, (*admission).checkWhite},
 		{RuleLocks, (*admission).checkLocks},
@@ -178,6 +179,13 @@ func (s *admission) findEmergency(d *decision) {
 	if f := &d.numbers.Callee; slices.ContainsFunc([]string{f.Received, f.Number, f.Current}, s.lists.Emergency) {
 		d.setKinds(d.kinds | KindEmergency)
 		d.port(Porting{}) // ignore any routing number, which could send an unchecked emergency call anywhere
+	}
+}
+
+// checkStanding rejects a call to a cluster that has been replaced, because its successor holds the same money.
+func (s *admission) checkStanding(d *decision) {
+	if standing := &s.env.Head.Standing; standing.Off&core.DutyCalls != 0 && !d.is(KindEmergency) {
+		d.refuse(core.Replaced, "this cluster has been replaced by branch %s", standing.Successor)
 	}
 }
 

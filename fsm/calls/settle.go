@@ -68,11 +68,16 @@ func (s *charger) settleUnreserved(tx *core.Tx, c Call, r *CDR) {
 	for i := range c.Resellers {
 		c.Resellers[i].Reserved = c.Resellers[i].Rate.Cost(shortestConnection)
 	}
+	s.lend(tx, &c)
+	r.Reserved, r.Resellers = c.Reserved, c.Resellers
+	s.settle(tx, &c, r)
+}
+
+// lend gives each payer of a call what it lacks of the call's Reserved amount, as arrears.
+func (s *charger) lend(tx *core.Tx, c *Call) {
 	for payer, amount := range c.payers {
 		s.ledger.LendForCall(tx, s.ledger.EditAccount(tx, payer), amount) // on failure, the charge becomes a loss
 	}
-	r.Reserved, r.Resellers = c.Reserved, c.Resellers
-	s.settle(tx, &c, r)
 }
 
 // settleResellers charges each reseller of a call and then pays the commissions. The last argument is a function that

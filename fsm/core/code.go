@@ -20,7 +20,7 @@ func (c Code) String() string {
 		Looping: "looping", DoNotOriginate: "do-not-originate", InvalidCaller: "invalid-caller",
 		IdentityMissing: "identity-missing", IdentityUnreachable: "identity-unreachable",
 		IdentityUntrusted: "identity-untrusted", IdentityInvalid: "identity-invalid", IdentityStale: "identity-stale",
-		Unallocated: "unallocated", Internal: "internal", Fenced: "fenced",
+		Unallocated: "unallocated", Internal: "internal", Fenced: "fenced", Replaced: "replaced",
 	}
 	return EnumName(names[:], int(c))
 }
@@ -79,10 +79,11 @@ const (
 	Unallocated // the callee is a DID that no customer rents
 	Internal    // the command has panicked, or is suspended after a panic (RULES.md, rule 25)
 	Fenced      // the sending node was declared dead or removed; an earlier copy of the command may have been applied
+	Replaced    // the cluster has stood down, because a successor has replaced it
 )
 
 // LastCode is the most recently added result code.
-const LastCode = Fenced
+const LastCode = Replaced
 
 // Final reports whether a result with this code settles a request. If Final returns false, an earlier attempt
 // with the same idempotency key may have succeeded (RULES.md, rule 4).

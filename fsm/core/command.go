@@ -122,6 +122,10 @@ const (
 	KindSetInvoiceNumbers
 	KindSingleSignOn
 	KindAcknowledgeAnswer
+	KindBeginBranch
+	KindStandDown
+	KindResumeDuties
+	KindAdoptCall
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -147,6 +151,10 @@ var commands = [...]struct {
 	KindPutBlacklistEntry:    {"PutBlacklistEntry", true, 1},
 	KindDeleteBlacklistEntry: {"DeleteBlacklistEntry", true, 1},
 	KindNodeUp:               {"NodeUp", false, 1},
+	KindBeginBranch:          {"BeginBranch", false, 2},
+	KindStandDown:            {"StandDown", false, 2},
+	KindResumeDuties:         {"ResumeDuties", true, 2},
+	KindAdoptCall:            {"AdoptCall", true, 2},
 	KindChangeVoters:         {"ChangeVoters", false, 1},
 	KindNodeDown:             {"NodeDown", false, 1},
 	KindRaiseFeatureLevel:    {"RaiseFeatureLevel", true, 1},

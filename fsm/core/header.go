@@ -32,6 +32,12 @@ type Header struct {
 	ReplacedBindings uint64 // number of SIP registrations that were replaced
 	InvoicesPaused   bool   // the cluster was restored, and no operator has confirmed the next invoice numbers yet
 	RaisedAt         uint64 // index of the log entry that has activated Level
+
+	Branches Ancestry // never modified in place
+	Standing Standing
+	// Awaited lists the nodes that the cluster had before a restore or recovery, and that have not returned, sorted by
+	// name. The slice is never modified in place.
+	Awaited []NodeID
 }
 
 // Voters lists the nodes that grant leases and cast fencing votes (RULES.md, rule 23).
@@ -65,6 +71,12 @@ func (h *Header) Fields(c *wire.Codec) {
 	wire.Add(&x, 231, &h.Voters.Version, (*wire.Codec).Uint)
 	wire.Add(&x, 232, &h.Voters.Changing, (*wire.Codec).Bool)
 	wire.Add(&x, 233, &h.RaisedAt, (*wire.Codec).Uint)
+	wire.AddSlice(&x, 240, (*[]Branch)(&h.Branches), MaxBranches, WireEach[Branch])
+	wire.Add(&x, 241, &h.Standing.Off, func(c *wire.Codec, d *Duties) { wire.Enum(c, d, AllDuties) })
+	wire.Add(&x, 242, &h.Standing.Successor, WireBranchID)
+	wire.AddSlice(&x, 243, &h.Standing.Yielded, MaxMembers*MaxAddrs, WireName)
+	wire.AddSlice(&x, 244, &h.Standing.Overruled, MaxReplaced, WireBranchID)
+	wire.AddSlice(&x, 245, &h.Awaited, MaxMembers, WireNode)
 	x.End()
 }
 

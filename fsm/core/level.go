@@ -19,6 +19,8 @@ const (
 	LevelKeepBlocks Gate = 2
 	// LevelRaisedAt records the log index at which the feature level has risen.
 	LevelRaisedAt Gate = 2
+	// LevelBranches gives the log an identity when the feature level rises.
+	LevelBranches Gate = 2
 )
 
 // Since reports whether the cluster has reached the feature level of a gate.

@@ -66,6 +66,8 @@ func (c Code) Refusal() Refusal {
 		return Refusal{Status: 504, Q850: 102, Reason: EndCommitTimeout}
 	case Internal:
 		return Refusal{Status: 500, Q850: 41, Reason: EndInternal}
+	case Replaced: // without Retry-After, because the trunk must stay in use for emergency calls
+		return Refusal{Status: 503, Q850: 41, Reason: EndRestored}
 	case Full:
 		return Refusal{Status: 503, Q850: 42, Reason: EndOverload, RetryAfter: true}
 	}

@@ -77,6 +77,7 @@ func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 	}
 	s.calls.Move(tx, b.Node, &n, "")
 	s.members.Put(b.Node, n)
+	s.stopAwaiting(b.Node)
 	s.foundVoters(b.Voters)
 	tx.Emit(core.Event{Kind: core.EventMember, Node: b.Node})
 	s.configure(tx, b)
@@ -269,9 +270,9 @@ func (s *State) RemoveMember(tx *core.Tx, b *RemoveMember) core.Outcome {
 	id := b.Node
 	m := s.members.Get(id)
 	switch {
-	case m == nil:
+	case m == nil && !slices.Contains(s.Awaited(), id):
 		return core.Reject(core.NotFound, fmt.Sprintf("node %q is not a member", id))
-	case m.Up:
+	case m != nil && m.Up:
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s is up: stop it first", id))
 	case s.calls.CountOwned(id) > 0:
 		return core.Reject(core.Conflict, fmt.Sprintf("node %s still owns %d calls", id, s.calls.CountOwned(id)))
@@ -280,6 +281,7 @@ func (s *State) RemoveMember(tx *core.Tx, b *RemoveMember) core.Outcome {
 	}
 	if !b.MayRejoin {
 		s.keepOut(id)
+		s.stopAwaiting(id)
 	}
 	for _, ip := range s.addresses.Keys() {
 		a := s.addresses.Edit(ip)
@@ -291,8 +293,7 @@ func (s *State) RemoveMember(tx *core.Tx, b *RemoveMember) core.Outcome {
 		}
 	}
 	s.sweepAddresses(tx)
-	s.members.Remove(id)
-	if s.members.Len() == 0 { // after a restore, the first node to start names the voters again
+	if s.members.Remove(id) && s.members.Len() == 0 { // after a restore, the first node to start names the voters again
 		s.env.Head.Voters.Names = nil
 	}
 	tx.Emit(core.Event{Kind: core.EventMember, Node: id})

@@ -31,6 +31,16 @@ func (s *State) keepOut(id core.NodeID) {
 	}
 }
 
+// Awaited returns the nodes that the cluster had before a restore or recovery, and that have neither returned nor been
+// removed. The caller must not modify the list.
+func (s *State) Awaited() []core.NodeID { return s.env.Head.Awaited }
+
+func (s *State) stopAwaiting(id core.NodeID) {
+	if at := slices.Index(s.Awaited(), id); at >= 0 {
+		s.env.Head.Awaited = slices.Concat(s.Awaited()[:at], s.Awaited()[at+1:])
+	}
+}
+
 // AdmitMember allows a removed node to rejoin the cluster.
 type AdmitMember struct{ Node core.NodeID }
 
