@@ -19,7 +19,8 @@ import (
 	"tandem/node/host/config"
 )
 
-const bucketHelp = "For a bucket, set the environment variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_REGION."
+const bucketHelp = "For a bucket, set the environment variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_REGION\n" +
+	"and AWS_SESSION_TOKEN."
 
 // sourceFlags holds the flags of the commands that read a backup without a cluster.
 type sourceFlags struct {
@@ -55,7 +56,7 @@ func (f *sourceFlags) open(a *app, place string) (c config.Config, from recovery
 	case strings.Contains(place, "://"):
 		b := bucket.Bucket{
 			URL: place, Region: a.Env("AWS_REGION"), AccessKey: a.Env("AWS_ACCESS_KEY_ID"), SecretKey: a.Env("AWS_SECRET_ACCESS_KEY"),
-			Transport: http.DefaultTransport,
+			SessionToken: a.Env("AWS_SESSION_TOKEN"), Transport: http.DefaultTransport,
 		}
 		if from.Storage = b; b.AccessKey == "" || b.SecretKey == "" {
 			return c, from, errors.New("the bucket needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")

@@ -161,6 +161,7 @@ func TestAbandonsOnlyWhatNobodyHas(t *testing.T) {
 
 func TestRetention(t *testing.T) {
 	inLab(t, func(l *lab) {
+		l.storage.Versioned.Store(true)
 		l.useBucket(false)
 		l.do(&core.SetParameter{Name: "CDR_UNANSWERED_DAYS_KEPT", Value: "1"}, &core.SetParameter{Name: "CDR_WHOLE_NUMBERS_DAYS_KEPT", Value: "2"})
 		l.calls(7)
@@ -174,10 +175,17 @@ func TestRetention(t *testing.T) {
 		nextDay()
 		l.expect(7, 0, callee)
 		nextDay()
-		l.expect(7, 0, "4915112345xxx")
+		if l.expect(7, 0, "4915112345xxx"); l.storage.Hidden() > 0 {
+			l.t.Error("the bucket still has the whole numbers in old versions")
+		}
+		g := l.nodes[0].CDRs.Catalogue().Find(history.CDRs, 1)
+		l.must(l.storage.Bucket().Put(l.t.Context(), folderName(g.Folder)+"cdrs/1-1.parquet", strings.NewReader("expired"), 7))
+		l.storage.Hide(folderName(g.Folder) + "cdrs/1-1.parquet")
 		l.do(&ledger.ForgetDays{Before: core.DayOf(now())})
 		l.run(10 * time.Second)
-		l.expect(0, 0, "")
+		if l.expect(0, 0, ""); l.storage.Hidden() > 0 {
+			l.t.Error("the bucket still has old versions of expired files")
+		}
 		names, err := l.storage.Bucket().List(l.t.Context(), "history", "")
 		if files := l.nodes[1].files("*/*.parquet"); len(names) != 1 || len(files) != 1 {
 			l.t.Errorf("only the audit trail should remain: %v, %v, %v", names, files, err)

@@ -181,7 +181,12 @@ func (k *Maintainer) scrubBucket(ctx context.Context, b *Bucket, c *history.Cata
 		return nil
 	}
 	if g := k.CDRs.Catalogue().Find(u.left[0].Stream, u.left[0].First); g != nil && g.InBucket() {
-		if err := k.confirm(ctx, b, g); err != nil {
+		err := k.confirm(ctx, b, g)
+		if name := folderName(b.Folder) + g.Name(); err == nil && g.Folder == b.Folder {
+			// Only now is it certain that no old version is the last intact copy.
+			err = b.Prune(ctx, name, "", func(other string) bool { return other == name })
+		}
+		if err != nil {
 			return fmt.Errorf("sink %s: %w", b.Sink, err)
 		}
 	}
@@ -193,6 +198,14 @@ func (k *Maintainer) scrubBucket(ctx context.Context, b *Bucket, c *history.Cata
 func (b *Bucket) sweep(ctx context.Context, c *history.Catalogue) error {
 	for stream := range history.Streams {
 		prefix := folderName(b.Folder) + stream.String() + "/"
+		expired := func(name string) bool {
+			var day, first uint64
+			if _, err := fmt.Sscanf(strings.TrimPrefix(name, prefix), "%d-%d.parquet", &day, &first); err != nil || first > c.Sealed(stream) {
+				return false
+			}
+			g := c.Find(stream, first)
+			return g == nil || !strings.HasSuffix(name, g.Name())
+		}
 		for after := ""; ; {
 			names, err := b.List(ctx, prefix, after)
 			if err != nil {
@@ -202,16 +215,15 @@ func (b *Bucket) sweep(ctx context.Context, c *history.Catalogue) error {
 				break
 			}
 			for _, after = range names {
-				var day, first uint64
-				if _, err := fmt.Sscanf(strings.TrimPrefix(after, prefix), "%d-%d.parquet", &day, &first); err != nil || first > c.Sealed(stream) {
-					continue
-				}
-				if g := c.Find(stream, first); g == nil || !strings.HasSuffix(after, g.Name()) {
+				if expired(after) {
 					if err := b.Delete(ctx, after); err != nil {
 						return err
 					}
 				}
 			}
+		}
+		if err := b.Prune(ctx, prefix, "", expired); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -66,7 +66,7 @@ func (s *Store) Maintain(ctx context.Context) {
 		err := s.sweep()
 		for _, a := range archives {
 			if s.cfg.InCharge() {
-				err = cmp.Or(err, s.sweepArchive(ctx, a))
+				err = cmp.Or(err, s.sweepArchive(ctx, a), a.Bucket.Prune(ctx, "", s.firstDay(), partName.MatchString))
 			}
 		}
 		if err != nil && ctx.Err() == nil {
@@ -93,6 +93,9 @@ func (s *Store) Delete(ctx context.Context, call core.CallID, answered core.Time
 		names, err := a.Bucket.List(ctx, prefixOf(call, answered), "")
 		if err == nil {
 			_, err = forEach(names, func(name string) error { return a.Bucket.Delete(ctx, name) })
+		}
+		if err == nil {
+			err = a.Bucket.Prune(ctx, prefixOf(call, answered), "", partName.MatchString)
 		}
 		if err != nil {
 			return fmt.Errorf("sink %s: %w", a.Sink, err)

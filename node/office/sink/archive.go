@@ -22,5 +22,5 @@ func (s *Service) Archives() (archives []recording.Archive) {
 }
 
 func (s *Service) bucketOf(k *exports.Sink, t target.Config) bucket.Bucket {
-	return bucket.Bucket{URL: k.URL, Region: k.Region, AccessKey: t.Username, SecretKey: t.Password, Transport: s.storage}
+	return bucket.Bucket{URL: k.URL, Region: k.Region, AccessKey: t.Username, SecretKey: t.Password, Transport: s.storage, Proofs: &s.proofs}
 }

@@ -39,6 +39,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/node/client"
+	"tandem/node/data/bucket"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
 	"tandem/node/data/recording"
@@ -90,6 +91,7 @@ type Service struct {
 	workers   map[string]*worker // used only by Run
 	captures  atomic.Pointer[[]*capture]
 	storage   *http.Transport // connects to buckets
+	proofs    bucket.Proofs
 	stopDials func()
 }
 
