@@ -33,12 +33,12 @@ const (
 	fileMode, dirMode = 0o600, 0o700
 )
 
-// dirRaft holds the log and the snapshots in a node's data directory.
-const dirRaft = "raft"
+// DirRaft holds the log and the snapshots in a node's data directory.
+const DirRaft = "raft"
 
 // Open opens Raft's log and snapshots in a node's data directory.
 func Open(data string) (*Log, raft.SnapshotStore, error) {
-	dir := filepath.Join(data, dirRaft)
+	dir := filepath.Join(data, DirRaft)
 	log, err := OpenLog(dir)
 	if err != nil {
 		return nil, nil, err
@@ -53,13 +53,13 @@ func Open(data string) (*Log, raft.SnapshotStore, error) {
 // Copy copies Raft's log and snapshots from one data directory to another. If a node is using the files, the copy may be
 // incomplete or damaged.
 func Copy(from, to string) error {
-	return os.CopyFS(filepath.Join(to, dirRaft), os.DirFS(filepath.Join(from, dirRaft)))
+	return os.CopyFS(filepath.Join(to, DirRaft), os.DirFS(filepath.Join(from, DirRaft)))
 }
 
 // Used returns the path of any existing Raft data in a data directory, or "" if there is none. The log of a build
 // before 0.1.0, raft.db, counts too. It cannot be opened, and a node must not start with an empty state beside it.
 func Used(data string) (string, error) {
-	for _, name := range []string{dirRaft, "raft.db"} {
+	for _, name := range []string{DirRaft, "raft.db"} {
 		path := filepath.Join(data, name)
 		if _, err := os.Lstat(path); err == nil {
 			return path, nil

@@ -50,6 +50,11 @@ func (a *app) configCheckCommand() *cobra.Command {
 		if err != nil {
 			return &cli.Failure{Code: cli.ExitFailed, What: file + ": " + err.Error(), Next: "renew the certificate; a running node loads the new one automatically"}
 		}
+		if !*elsewhere {
+			if err := datadir.Of(&c).CheckOwner(); err != nil { // a node that runs as root can use the files
+				fmt.Fprintln(a.ErrOut, "warning:", err)
+			}
+		}
 		serves := make([]string, len(c.Address))
 		for i, at := range c.Address {
 			serves[i] = at.IP

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -22,6 +23,7 @@ import (
 	"tandem/node/api"
 	"tandem/node/failover"
 	"tandem/node/host/config"
+	"tandem/node/host/datadir"
 	"tandem/node/host/faults"
 )
 
@@ -41,7 +43,7 @@ func (a *app) serveCommand() *cobra.Command {
 		}
 		manual := help.Manual(cmd.Root())
 		cmd.Root().ResetCommands() // every garbage collection of the node would otherwise scan all commands and flags
-		return a.serve(cmd.Context(), *file, c, manual)
+		return errors.Join(a.serve(cmd.Context(), *file, c, manual), datadir.KeepOwner(c.Node.DataDir))
 	}
 	return cmd
 }
@@ -58,6 +60,9 @@ func (a *app) serve(ctx context.Context, file string, c config.Config, manual ap
 		faults.StayDown(ctx, c.Node.DataDir, log)
 	}
 	n, err := node.Open(c, buildVersion(), manual, log, fatal)
+	if errors.Is(err, fs.ErrPermission) {
+		err = cmp.Or(datadir.Of(&c).CheckOwner(), err)
+	}
 	if err != nil {
 		return fmt.Errorf("node %s not started: %w", c.Node.Name, config.In(file, err))
 	}

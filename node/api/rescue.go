@@ -1,12 +1,14 @@
 package api
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"time"
 
 	"tandem/fsm/access"
 	"tandem/node/client"
+	"tandem/node/host/datadir"
 )
 
 // RescueLifetime is how long a rescue token is valid.
@@ -31,7 +33,8 @@ func Rescue(dataDir string) (string, error) {
 	if err := dir.WriteFile(rescueFile, hash[:], 0o644); err != nil {
 		return "", err
 	}
-	return made.String(), dir.Chmod(rescueFile, 0o644) // the node must be able to read the file regardless of root's umask
+	err = dir.Chmod(rescueFile, 0o644) // the node must be able to read the file regardless of root's umask
+	return made.String(), errors.Join(err, datadir.KeepOwner(dataDir, rescueFile))
 }
 
 // rescueToken returns the short-lived administrator token that [Rescue] created to restore access to this node. It

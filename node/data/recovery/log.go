@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/history"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
+	"tandem/node/host/datadir"
 )
 
 // ErrSkip is returned for a step of the log that cannot be skipped.
@@ -68,6 +69,7 @@ func withLog(dir string, read func(r cluster.Remains, first, last uint64) error)
 	if used, err := store.Used(dir); err != nil || used == "" {
 		return errors.Join(ErrNoSurvivor, err)
 	}
+	defer func() { err = errors.Join(err, datadir.KeepOwner(dir, store.DirRaft, datadir.DirCDRs)) }() // opening them writes
 	log, snapshots, err := store.Open(dir)
 	if err != nil {
 		return err

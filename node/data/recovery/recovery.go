@@ -202,7 +202,7 @@ func openRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 		return nil, err
 	}
 	_, err = r.dir.ClaimFormat()
-	return r, err
+	return r, errors.Join(err, datadir.KeepOwner(r.dir.Root))
 }
 
 // readRecovery reads a node's identity and keys.
@@ -219,7 +219,8 @@ func readRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 
 // run opens the node's data stores and calls the given recovery function. Once the recovered data is on disk, it
 // records the cluster's new generation number.
-func (r *recovery) run(work func() error) (Recovered, error) {
+func (r *recovery) run(work func() error) (_ Recovered, failed error) {
+	defer func() { failed = errors.Join(failed, datadir.KeepOwner(r.dir.Root)) }()
 	if !r.keep {
 		if used, err := r.dir.Used(); (used != "" || err != nil) && !r.begun() {
 			return Recovered{}, errors.Join(fmt.Errorf("%s: %w", used, ErrDataThere), err)

@@ -79,7 +79,7 @@ func (o *origin) WriteBase(ctx context.Context, w io.Writer) (backup.Manifest, e
 		return backup.Manifest{}, err
 	}
 	defer snapshot.Release()
-	out := backup.NewWriter(w, o.shipper.Keys()[0], backup.Head{ClusterID: "c1"})
+	out := backup.NewWriter(w, o.shipper.Keys()[0], backup.Head{ClusterID: o.shipper.ClusterID})
 	state := out.State()
 	_, headErr := state.Write(cluster.BackupHead{Index: o.entry.Index}.Bytes())
 	_, stateErr := snapshot.WriteTo(state)

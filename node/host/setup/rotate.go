@@ -52,8 +52,9 @@ const (
 )
 
 // Rotate starts a key rotation, or resumes an unfinished rotation.
-func Rotate(dir string, now time.Time) (*Rotation, error) {
+func Rotate(dir string, now time.Time) (_ *Rotation, failed error) {
 	r := &Rotation{root: filepath.Join(dir, dirCluster)}
+	defer func() { failed = errors.Join(failed, datadir.KeepOwner(r.root)) }()
 	if _, err := os.Lstat(filepath.Join(r.root, dirPKI)); errors.Is(err, fs.ErrNotExist) {
 		// A rotation was interrupted just before its last rename. Complete that step.
 		if err := os.Rename(filepath.Join(r.root, dirNext), filepath.Join(r.root, dirPKI)); err != nil {
@@ -196,6 +197,7 @@ func lines(files ...[]byte) string {
 // Finish makes the new keys the current keys of the cluster's directory. It moves the old keys into a subdirectory of
 // "retired" and returns its path. Backups made with the old keys still need them.
 func (r *Rotation) Finish(now time.Time) (retired string, err error) {
+	defer func() { err = errors.Join(err, datadir.KeepOwner(r.root)) }()
 	dir := filepath.Join(r.root, dirRetired)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err

@@ -148,6 +148,9 @@ func Run(cfg Config, now time.Time) (made Made, err error) {
 	for _, n := range cfg.Nodes {
 		begun = append(begun, filepath.Join(dir, n.Name))
 		m, err := cfg.issue(ca, shared, n, old, now)
+		if err == nil {
+			err = datadir.KeepOwner(dir, n.Name)
+		}
 		if err != nil {
 			return Made{}, fmt.Errorf("node %s: %w", n.Name, err)
 		}
