@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,21 +18,21 @@ const (
 	// exitAfter is how long a write to the log may hang before the process exits. It applies only while a majority of
 	// the members report healthy disks.
 	exitAfter = 60 * time.Second
-	// diskFullRetry is how often a write is retried while the disk is full.
-	diskFullRetry = 250 * time.Millisecond
+	// shortageRetry is how often a write is retried during a [Shortage].
+	shortageRetry = 250 * time.Millisecond
 	// logCache is the number of newest entries kept in memory for followers.
 	logCache = 128
 )
 
 // diskMonitor watches the writes to Raft's log. A failed write ends the process, because the contents of the disk are
-// unknown after a failed fsync. A write that fails because the disk is full has changed nothing, so it is retried until
-// there is space. Meanwhile the node behaves as if its disk were hanging: it stops its Raft traffic, another node
+// unknown after a failed fsync. A write that fails because of a [Shortage] has changed nothing, so it is retried until
+// it succeeds. Meanwhile the node behaves as if its disk were hanging: it stops its Raft traffic, another node
 // becomes the leader, and calls continue.
 type diskMonitor struct {
 	raft.LogStore
 	pass  func(grows bool, write func() error) error // see Config.Disk
 	fatal func(error)
-	full  atomic.Bool // a write is waiting for disk space
+	lacks atomic.Value // the Shortage for which a write is waiting
 	quit  chan struct{}
 
 	mu     sync.Mutex  // guards the fields below
@@ -46,34 +43,31 @@ func newDiskMonitor(s raft.LogStore, pass func(bool, func() error) error, fatal 
 	return &diskMonitor{LogStore: s, pass: pass, fatal: fatal, quit: make(chan struct{})}
 }
 
-// close aborts all writes that are waiting for free disk space. It must be called only once.
+// close aborts all writes that are waiting for the end of a shortage. It must be called only once.
 func (g *diskMonitor) close() { close(g.quit) }
 
-// IsDiskFull reports whether err means that a write changed nothing, because the disk or the quota is full. It returns
-// false for an fsync error, because a failed fsync may have lost written data whatever its cause.
-func IsDiskFull(err error) bool {
-	var at *fs.PathError
-	return errors.As(err, &at) && at.Op != "sync" && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT))
-}
-
-// retryWhileDiskFull retries a write for as long as the disk is full.
-func (g *diskMonitor) retryWhileDiskFull(grows bool, write func() error) error {
+// retryDuringShortage retries a write for as long as it lacks disk space or file descriptors.
+func (g *diskMonitor) retryDuringShortage(grows bool, write func() error) error {
 	err := g.pass(grows, write)
-	if !IsDiskFull(err) {
+	if ShortageOf(err) == "" {
 		return err
 	}
-	defer g.full.Store(false)
-	for {
-		g.full.Store(true)
+	defer g.lacks.Store(Shortage(""))
+	for ; ShortageOf(err) != ""; err = g.pass(grows, write) {
+		g.lacks.Store(ShortageOf(err))
 		select {
 		case <-g.quit:
 			return err
-		case <-time.After(diskFullRetry):
-		}
-		if err = g.pass(grows, write); !IsDiskFull(err) {
-			return err
+		case <-time.After(shortageRetry):
 		}
 	}
+	return err
+}
+
+// shortage returns what a write is waiting for.
+func (g *diskMonitor) shortage() Shortage {
+	lacks, _ := g.lacks.Load().(Shortage)
+	return lacks
 }
 
 // stalled returns the age of the oldest write in progress, or 0.
@@ -127,12 +121,12 @@ func (g *diskMonitor) timed(grows bool, write func() error) error {
 		at := slices.Index(g.writes, began)
 		g.writes = slices.Delete(g.writes, at, at+1)
 	}()
-	return g.retryWhileDiskFull(grows, write)
+	return g.retryDuringShortage(grows, write)
 }
 
 func (g *diskMonitor) watch(what string, grows bool, write func() error) error {
 	err := g.timed(grows, write)
-	if err != nil && !IsDiskFull(err) {
+	if err != nil && ShortageOf(err) == "" {
 		g.fatal(fmt.Errorf("%s log: %w", what, err))
 	}
 	return err

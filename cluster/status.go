@@ -25,7 +25,7 @@ type Status struct {
 	Peers         []Peer
 	DiskStalled   time.Duration
 	CommitStalled time.Duration // see [Cluster.CommitStalled]
-	DiskFull      bool          // a write is waiting for disk space
+	DiskShortage  Shortage      // what that write is waiting for, if anything
 	Elections     []Election    // since this process started, newest first; must not be changed
 	// BadSnapshot wraps [ErrBadSnapshot] if the latest snapshot was discarded. It is nil after a good snapshot.
 	BadSnapshot error
@@ -71,7 +71,7 @@ func (c *Cluster) Status() Status {
 		ID: c.cfg.ID, ClusterID: c.cfg.ClusterID, Generation: c.cfg.Generation, Incarnation: c.Incarnation(),
 		State: c.raft.State().String(), Leader: info.id, Term: c.raft.CurrentTerm(),
 		Commit: c.raft.CommitIndex(), Applied: c.replica.index(), LastLog: c.raft.LastIndex(),
-		Snapshot: c.snapshots.newest().index, DiskStalled: c.disk.stalled(), DiskFull: c.disk.full.Load(), Elections: c.leader.elections(),
+		Snapshot: c.snapshots.newest().index, DiskStalled: c.disk.stalled(), DiskShortage: c.disk.shortage(), Elections: c.leader.elections(),
 		BadSnapshot: c.snapshots.err(), CommitStalled: c.CommitStalled(), Paused: c.Paused(),
 	}
 	for _, m := range c.gossip.all() {

@@ -32,20 +32,20 @@ func (c *Cluster) ClockOff() time.Duration {
 }
 
 // watchDisk raises an alarm when a write to the log hangs. It ends the process if the write has hung for a minute while
-// most members' disks work. In that case the fault lies with this machine and not with shared storage. A full disk
-// never ends the process: the node could not restart on a full disk, and it resumes as soon as there is space.
+// most members' disks work. In that case the fault lies with this machine and not with shared storage. A shortage
+// never ends the process: the node could not restart on a full disk, and it resumes as soon as the shortage is over.
 func (c *Cluster) watchDisk() (hangs bool) {
 	stalled := c.DiskStalled()
 	hangs = stalled > muteAfter
 	if was := c.diskHangs.Swap(hangs); hangs && !was {
 		text := "a write to the log hangs"
-		if c.disk.full.Load() {
-			text = "no disk space for the Raft log: free some space; live calls continue"
+		if lacks := c.disk.shortage(); lacks != "" {
+			text = "the Raft log is waiting for " + string(lacks) + "; live calls continue"
 		}
 		c.log.Error(text, "for", stalled)
 		c.cfg.Notify(Event{Kind: EventDisk, Node: c.cfg.ID, Text: text})
 	}
-	if stalled >= exitAfter && !c.disk.full.Load() && c.OthersStore() {
+	if stalled >= exitAfter && c.disk.shortage() == "" && c.OthersStore() {
 		c.fatal(fmt.Errorf("a write to the log has hung for %v, while the disks of a majority work", stalled))
 	}
 	return hangs

@@ -41,11 +41,11 @@ func (n *Node) leap(ctx context.Context) {
 }
 
 // pausesCalls reports whether the node rejects new calls because the cluster's time or the node's own state may be wrong,
-// or because it has no room for their CDRs.
+// or because it cannot store their CDRs.
 func (n *Node) pausesCalls() (unverified bool) {
 	n.replica.View(func(s *fsm.State) {
 		m := s.Members.FindMember(n.id)
 		unverified = m != nil && m.Unverified
 	})
-	return unverified || n.cluster.AwaitsClock() || n.archive.Full()
+	return unverified || n.cluster.AwaitsClock() || n.archive.Full() || n.opts.CDRs.Shortage() != ""
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"tandem/cluster"
 	"tandem/cluster/pki"
 	"tandem/cluster/transport"
 	"tandem/node/host/certs"
@@ -78,6 +79,8 @@ func (n *Node) reload(now time.Time) error {
 	}
 	if err == nil {
 		n.log.Info("keys and certificates loaded")
+	} else if cluster.ShortageOf(err) != "" {
+		f.stamp = "" // the next look tries again
 	}
 	return err
 }

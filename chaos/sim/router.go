@@ -79,6 +79,9 @@ func (e Ethernet) Renew(_ string, ip netip.Addr) error {
 	return nil
 }
 
+// Reserve implements [address.Kernel].
+func (e Ethernet) Reserve() (address.Kernel, func(), error) { return e, func() {}, nil }
+
 // Remove implements [address.Kernel].
 func (e Ethernet) Remove(_ string, ip netip.Addr) error {
 	e.RemoveAddress(ip)

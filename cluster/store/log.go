@@ -21,7 +21,7 @@ import (
 // deleted as soon as its entries are no longer needed.
 type Log struct {
 	dir  string
-	lock *os.File
+	lock *os.File // the directory
 
 	writing sync.Mutex // held for each write until it is synced; guards the fields below
 	write   []byte     // write buffer, reused
@@ -359,7 +359,7 @@ func (s *Log) extend(need int) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(g.put(values), g.file.Sync(), syncDir(s.dir)); err != nil {
+	if err := errors.Join(g.put(values), g.file.Sync(), s.lock.Sync()); err != nil {
 		return errors.Join(err, g.file.Close(), os.Remove(g.file.Name()))
 	}
 	s.mu.Lock()

@@ -198,7 +198,9 @@ func (s *snapshots) reap() error {
 		s.mu.Lock()
 		damaged := s.damaged[m.ID]
 		s.mu.Unlock()
-		if _, bad := s.meta(m.ID); bad == nil && !damaged && kept < snapshotsKept {
+		if _, bad := s.meta(m.ID); bad != nil && !cluster.Damaged(bad) {
+			return fmt.Errorf("snapshot %s: %w", m.ID, bad)
+		} else if bad == nil && !damaged && kept < snapshotsKept {
 			kept++
 			continue
 		}

@@ -47,8 +47,8 @@ const (
 	maxLinger   = maxPending / 32
 )
 
-// diskFullRetry is the interval between retries of a write that failed because the disk was full.
-const diskFullRetry = time.Second
+// shortageRetry is the interval between retries of a write that has lacked disk space or file descriptors.
+const shortageRetry = time.Second
 
 // ErrClosed is returned by the store's methods after the store has been closed. Methods that are blocked when the store
 // closes also return it.
@@ -65,6 +65,7 @@ type Store struct {
 	cores    chan struct{}              // a semaphore for the scans that are decompressing
 	waiting  atomic.Pointer[func() int] // see YieldTo
 	repaired atomic.Pointer[time.Time]  // see NoteRepair
+	lacks    atomic.Value               // see Shortage
 
 	cdrs      *stream[calls.CDR]
 	transfers *stream[ledger.Transfer]
@@ -163,8 +164,8 @@ func (s *Store) index(damaged func(path string, err error)) (err error) {
 // deleted when the store's contents are replaced.
 func (s *Store) Dir() string { return s.dir }
 
-// Run writes queued records to disk until ctx ends. It then writes the remaining records and closes the files. If the
-// disk is full, it retries until there is space; meanwhile the records are safe in the Raft log. Any other write error
+// Run writes queued records to disk until ctx ends. It then writes the remaining records and closes the files. During a
+// [cluster.Shortage] it retries, and the records are safe in the Raft log meanwhile. Any other write error
 // stops Run, because a record must never be skipped.
 func (s *Store) Run(ctx context.Context) error {
 	for {
@@ -234,21 +235,28 @@ func (s *Store) SyncAll(ctx context.Context) error {
 	return s.Sync(ctx, index)
 }
 
-// writeWithRetry writes the pending rows. While the disk is full, it retries until ctx ends.
+// writeWithRetry writes the pending rows. During a shortage, it retries until ctx ends.
 func (s *Store) writeWithRetry(ctx context.Context) error {
 	for waited := false; ; waited = true {
 		err := s.writePending()
-		if !cluster.IsDiskFull(err) || ctx.Err() != nil {
+		lacks := cluster.ShortageOf(err)
+		if s.lacks.Store(lacks); lacks == "" || ctx.Err() != nil {
 			return err
 		}
 		if !waited {
-			s.log.Error("no disk space for CDRs: free some space; CDRs are held until then", "err", err)
+			s.log.Error("CDRs are held in memory until they can be written", "lacking", lacks, "err", err)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(diskFullRetry):
+		case <-time.After(shortageRetry):
 		}
 	}
+}
+
+// Shortage returns the resource for which the queued rows are waiting, if any.
+func (s *Store) Shortage() cluster.Shortage {
+	lacks, _ := s.lacks.Load().(cluster.Shortage)
+	return lacks
 }
 
 func (s *Store) writePending() error {

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"syscall"
 
+	"tandem/cluster"
 	"tandem/cluster/wire"
 	"tandem/node/host/datadir"
 )
@@ -78,7 +79,9 @@ func openTail(dir, name string, damaged func(string, error)) (*tail, error) {
 		if err = cmp.Or(err, datadir.Sync(t.path(file))); err == nil {
 			err = t.index(file, b)
 		}
-		if err != nil {
+		if cluster.ShortageOf(err) != "" {
+			return nil, err
+		} else if err != nil {
 			damaged(t.path(file), err)
 		}
 	}

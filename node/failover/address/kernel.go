@@ -26,6 +26,8 @@ type Kernel interface {
 	Router(name string, is4 bool) (router, from netip.Addr)
 	// Renew adds an address for one second, or extends its lifetime to one second.
 	Renew(name string, ip netip.Addr) error
+	// Reserve returns a Kernel whose Renew works even if the process has no free file descriptor, until release is called.
+	Reserve() (_ Kernel, release func(), _ error)
 	// Remove removes an address if the interface has it.
 	Remove(name string, ip netip.Addr) error
 	// Listen opens a socket for ARP and neighbour discovery, and returns it with the interface's MAC address.
@@ -39,7 +41,9 @@ type FrameConn interface {
 }
 
 // linux is the Kernel of a real host. It needs CAP_NET_ADMIN and CAP_NET_RAW.
-type linux struct{}
+type linux struct {
+	renewals netlink.Handle // the zero value opens a socket for each request
+}
 
 func (linux) Interfaces() ([]Interface, error) { return Interfaces() }
 func (linux) Carrier(name string) error        { return carrier(name) }
@@ -63,14 +67,25 @@ func (linux) Router(name string, is4 bool) (router, from netip.Addr) {
 	return router.Unmap(), from
 }
 
-func (linux) Renew(name string, ip netip.Addr) error {
-	dev, err := netlink.LinkByName(name)
+func (linux) Reserve() (Kernel, func(), error) {
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err == nil {
+		if err = h.SetSocketTimeout(netlink.GetSocketTimeout()); err == nil {
+			return linux{*h}, h.Close, nil
+		}
+		h.Close()
+	}
+	return nil, nil, fmt.Errorf("netlink socket: %w", err)
+}
+
+func (k linux) Renew(name string, ip netip.Addr) error {
+	dev, err := k.renewals.LinkByName(name)
 	if err != nil {
 		return fmt.Errorf("interface %s: %w", name, err)
 	}
 	a := kernelAddr(ip)
 	a.ValidLft, a.PreferedLft = validSeconds, validSeconds
-	if err := netlink.AddrReplace(dev, a); err != nil {
+	if err := k.renewals.AddrReplace(dev, a); err != nil {
 		return fmt.Errorf("add %s to %s: %w", ip, name, err)
 	}
 	return nil

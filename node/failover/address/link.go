@@ -219,7 +219,12 @@ func (l *link) Keep(ctx context.Context, c Claim) error {
 		return err
 	}
 	defer w.close()
-	h := holding{link: l, name: name, watch: w, ip: c.IP, renewed: time.Now(), lapsed: true}
+	reserved, release, err := l.kernel.Reserve() // an address that misses its renewals takes its calls with it
+	if err != nil {
+		return err
+	}
+	defer release()
+	h := holding{link: l, reserved: reserved, name: name, watch: w, ip: c.IP, renewed: time.Now(), lapsed: true}
 	for ctx.Err() == nil {
 		if err := h.step(ctx); err != nil {
 			return err
@@ -249,6 +254,7 @@ func (l *link) Yield(ctx context.Context, ip netip.Addr) {
 // holding is the state of an address that Keep maintains, including when it was last renewed, announced and defended.
 type holding struct {
 	*link
+	reserved  Kernel
 	name      string // interface name
 	watch     *watch
 	ip        netip.Addr
@@ -274,7 +280,7 @@ func (h *holding) step(ctx context.Context) error {
 				return errors.Join(err, h.Remove(ctx, h.ip))
 			}
 		}
-		if err := h.kernel.Renew(h.name, h.ip); err != nil {
+		if err := h.reserved.Renew(h.name, h.ip); err != nil {
 			return err
 		}
 		h.renewed = now

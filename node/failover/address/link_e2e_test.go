@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"tandem/node/failover/address"
+	"tandem/node/host/hosttest"
 )
 
 // insideEnv is set in the process that runs in a network namespace of its own.
@@ -283,5 +284,48 @@ func TestAddressIsKeptWithoutALease(t *testing.T) {
 		if err := errors.Join(b.Remove(ctx, ip), a.Add(ctx, address.Claim{IP: ip})); !errors.Is(err, address.ErrNoLease) {
 			t.Errorf("%s was retaken without a lease: %v", ip, err)
 		}
+	}
+}
+
+func TestAddressIsKeptWithoutDescriptors(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	// Keep asks for the lease before each step, and so paces this test.
+	steps := make(chan struct{})
+	m, err := address.New(address.Config{
+		Own: map[netip.Addr]address.Way{service: {Interface: "host0"}},
+		Leased: func() bool {
+			select {
+			case steps <- struct{}{}:
+			default:
+			}
+			return true
+		},
+	})(address.Netlink)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- m.Keep(ctx, address.Claim{IP: service}) }()
+	step := func() {
+		select {
+		case <-steps:
+		case err := <-ended:
+			t.Fatalf("the address is no longer kept: %v", err)
+		}
+	}
+	step()
+	release := hosttest.NoDescriptors(t)
+	for began := time.Now(); time.Since(began) < 3*time.Second; { // several lifetimes of the address
+		step()
+	}
+	if release(); !has(t, "host0", service) {
+		t.Error("the address has expired")
+	}
+	if cancel(); <-ended != nil {
+		t.Error("Keep has failed")
 	}
 }

@@ -75,14 +75,14 @@ func TestDisk(t *testing.T) {
 			t.Errorf("slow: %v after %v", err, time.Since(begin))
 		}
 		play(t, f, "0s fulldisk n1")
-		if err := store(true); !cluster.IsDiskFull(err) {
+		if err := store(true); cluster.ShortageOf(err) != cluster.NoSpace {
 			t.Errorf("full: %v", err)
 		}
 		if err := store(false); err != nil {
 			t.Errorf("full, and a term that replaces another: %v", err)
 		}
 		play(t, f, "0s faildisk n1")
-		if err := store(true); !errors.Is(err, syscall.EIO) || cluster.IsDiskFull(err) {
+		if err := store(true); !errors.Is(err, syscall.EIO) || cluster.ShortageOf(err) != "" {
 			t.Errorf("failing: %v", err)
 		}
 		play(t, f, "0s faildisk n1") // requested again, but this one-time fault has already occurred

@@ -217,11 +217,14 @@ func phoneAlarms(s *fsm.State) (out []alarm.Alarm) {
 	return shortened(s, alarm.Phone, out, alarm.MaxOfKind)
 }
 
-// diskAlarm returns an alarm if this node's disk is stalled, full or nearly full.
+// diskAlarm returns an alarm if this node's disk is stalled, full or nearly full, or if it cannot open files.
 func (c *Checker) diskAlarm(st *cluster.Status) []alarm.Alarm {
 	a := alarm.Alarm{Subject: st.ID}
 	switch {
-	case st.DiskStalled > diskWarning && st.DiskFull:
+	case st.DiskShortage == cluster.NoDescriptors || c.CDRs.Shortage() == cluster.NoDescriptors:
+		a.Text, a.Meaning = "has run out of file descriptors", "the node cannot write to its disk, and rejects new calls and connections"
+		a.Next = "stop the flood of connections, or raise LimitNOFILE in the node's systemd unit"
+	case st.DiskStalled > diskWarning && st.DiskShortage == cluster.NoSpace || c.CDRs.Shortage() == cluster.NoSpace:
 		a.Text = "has a full disk"
 	case st.DiskStalled > diskWarning || c.Failover.SteppedAside():
 		a.Text = fmt.Sprintf("has a disk that hangs: a write has been waiting for %s", st.DiskStalled.Round(time.Second))

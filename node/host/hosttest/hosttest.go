@@ -1,0 +1,34 @@
+// Package hosttest puts the process of a test into conditions that a host can impose. It changes the limits of the
+// whole process, and never those of the host or of another process. Only tests may import it, and they must not run in
+// parallel with other tests.
+//
+//	release := hosttest.NoDescriptors(t)
+//	err := store.Append(entry)
+//	release()
+package hosttest
+
+import "syscall"
+
+// T is the part of testing.TB that this package uses.
+type T interface {
+	Cleanup(func())
+	Fatal(...any)
+}
+
+// NoDescriptors makes every attempt to open a file or a socket fail with EMFILE, until release is called or the test
+// ends. Open files stay usable.
+func NoDescriptors(t T) (release func()) {
+	var usual syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &usual); err != nil {
+		t.Fatal(err)
+	}
+	limit := func(files uint64) {
+		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: files, Max: usual.Max}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	release = func() { limit(usual.Cur) }
+	t.Cleanup(release)
+	limit(0)
+	return release
+}
