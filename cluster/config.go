@@ -22,6 +22,8 @@ type Config struct {
 	// cluster or generation are rejected.
 	ClusterID  string
 	Generation uint32
+	// Founder tells apart two clusters that were restored to the same generation. Zero means none.
+	Founder uint64
 
 	// Network provides authenticated connections. Advertise is the host:port at which peers reach this node.
 	Network   Network

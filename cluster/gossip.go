@@ -78,7 +78,7 @@ func startGossip(cfg Config, own meta, log *slog.Logger) (*gossip, error) {
 	}
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = cfg.ID
-	mc.Label = fmt.Sprintf("tandem/%s/%d", cfg.ClusterID, cfg.Generation)
+	mc.Label = fmt.Sprintf("tandem/%s/%d", cfg.ClusterID, cfg.Generation) + FounderSuffix(cfg.Founder)
 	mc.Transport = link
 	mc.BindAddr, mc.AdvertiseAddr = link.addr.Addr().String(), link.addr.Addr().String()
 	mc.BindPort, mc.AdvertisePort = int(link.addr.Port()), int(link.addr.Port())

@@ -73,6 +73,22 @@ func nextIncarnation(cfg Config) (uint64, error) {
 	return next, nil
 }
 
+// FounderSuffix returns what [Config.Founder] adds to the names by which nodes recognise each other.
+func FounderSuffix(founder uint64) string {
+	if founder == 0 {
+		return ""
+	}
+	return fmt.Sprintf("/%016x", founder)
+}
+
+// Release reports whether the stores in cfg hold no Raft state. Such stores may then be opened in any generation.
+func Release(cfg Config) (empty bool, err error) {
+	if empty, err = neverStarted(cfg); !empty || err != nil {
+		return false, err
+	}
+	return true, cfg.Stable.Set([]byte(keyIdentity), nil)
+}
+
 // neverStarted reports whether the stores hold no Raft state.
 func neverStarted(cfg Config) (bool, error) {
 	has, err := raft.HasExistingState(cfg.Log, cfg.Stable, cfg.Snapshots)

@@ -6,7 +6,7 @@ import (
 )
 
 // Proto identifies the protocol of a connection. In production, it is part of the TLS ALPN name, so that one port
-// serves all three protocols.
+// serves all protocols.
 type Proto string
 
 // The stream protocols.
@@ -14,6 +14,8 @@ const (
 	ProtoRaft   Proto = "raft"
 	ProtoRPC    Proto = "rpc"
 	ProtoGossip Proto = "gossip"
+	// ProtoMeet connects nodes of any generation. This package does not use it.
+	ProtoMeet Proto = "meet"
 )
 
 // Network provides connections between members that have proven that they belong to this cluster. Package transport

@@ -41,7 +41,7 @@ func (n *Node) newFailover() *failover.Agent {
 	}
 	return failover.New(failover.Config{
 		Self: self, State: n, CommitWait: n.opts.SIP.CommitWait, Opened: n.refreshTrunks, LeaveAll: n.rest, Link: n.uplinks.State,
-		Logger: n.log,
+		Logger: n.log, Replaced: func() bool { return n.branches.Uncommitted() != nil },
 		Commit: func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 			return n.proposer.commit(ctx, class, key, body) // n.proposer is not set yet when this closure is created
 		},

@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/certificates"
+	"tandem/fsm/core"
 	"tandem/node/client"
 	"tandem/node/edge/acme"
 	"tandem/node/host/certs"
@@ -60,7 +61,9 @@ func (n *Node) warnExpired(now time.Time) {
 func (n *Node) newACME() *acme.Service {
 	return &acme.Service{
 		State: n, Vault: n.vault, Keys: n.keys, Propose: n.Propose, LogTime: n.LogTime, Log: n.log, Dial: n.opts.Dial,
-		InCharge: func() bool { return n.Serving() && n.replica.InCharge(n.cluster.Status()) },
+		InCharge: func() bool {
+			return n.Serving() && n.replica.InCharge(n.cluster.Status()) && n.performs(core.DutyRegistrations)
+		},
 	}
 }
 

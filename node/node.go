@@ -39,6 +39,7 @@ import (
 	"tandem/node/call/lookup"
 	"tandem/node/call/shaken"
 	"tandem/node/data/archive"
+	"tandem/node/data/branch"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
 	"tandem/node/data/recording"
@@ -104,6 +105,7 @@ type Node struct {
 	gatekeeper *gatekeeper.Service // nil on a witness
 	lookups    *lookup.Client
 	acme       *acme.Service
+	branches   *branch.Watch
 	identities *shaken.Service
 
 	ours       atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
@@ -182,7 +184,7 @@ func New(opts Options) (*Node, error) {
 	if n.vault, err = vault.New(datadir.DeriveAll(n.keys(), vaultPurpose)...); err != nil {
 		return nil, errors.Join(err, n.abandon())
 	}
-	n.acme = n.newACME()
+	n.acme, n.branches = n.newACME(), n.newBranchWatch()
 	n.channels = channel.Opener{Vault: n.vault, Console: opts.Console, Dial: opts.Dial}
 	n.logins = make(chan phones.Login, maxLogins)
 	n.admission = admission.New(n.report)
@@ -265,6 +267,7 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.run("wrong state", n.replaceState)
 	edge.every(levelEvery, n.followLevel)
 	edge.goCritical("reconciliation", n.reconcile)
+	n.runBranchWatch(edge)
 	n.runAdmission(edge)
 	edge.run("rate indexes", n.replica.RunIndexes)
 	for _, job := range n.archive.Jobs() {
@@ -337,14 +340,14 @@ func (n *Node) startMail(tasks *group) {
 func (n *Node) mailer() *mailing.Sender {
 	return &mailing.Sender{
 		Reports: report.Maker{State: n, Stats: n.stats, CDRs: n.opts.CDRs}, Proposer: n.proposer, Channels: n.channels, Alarms: n.alarms, Log: n.log,
-		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
+		InCharge: n.sendsMail,
 	}
 }
 
 func (n *Node) voicemailer() *voicemail.Sender {
 	return &voicemail.Sender{
 		View: n.View, Propose: n.proposer.Propose, LogTime: n.LogTime, Channels: n.channels, Alarms: n.alarms, Log: n.log,
-		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
+		InCharge: n.sendsMail,
 	}
 }
 

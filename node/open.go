@@ -123,9 +123,6 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if o.level, err = o.dir.ClaimFormat(); err != nil {
 		return Options{}, err
 	}
-	if err := o.followGeneration(&id, creds); err != nil {
-		return Options{}, err
-	}
 	gossip, err := datadir.ReadKeys(o.dir.Path(datadir.FileGossipKey))
 	if err != nil {
 		return Options{}, err
@@ -161,21 +158,18 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	opts.Transcoding = &media.Budget{Limit: time.Duration(runtime.GOMAXPROCS(0)) * time.Second * time.Duration(*o.file.Media.TranscodingCPU) / 100}
 	o.kernelRelay(&opts)
 	o.addresses(&opts)
-	if opts.Cluster, err = o.cluster(id, creds, gossip, fatal); err != nil {
+	if err := o.stores(&opts); err != nil {
+		return Options{}, err
+	}
+	if err := o.followGroup(&id, creds, &opts); err != nil {
+		return Options{}, err
+	}
+	if opts.Cluster, err = o.cluster(opts.Cluster, id, creds, gossip, fatal); err != nil {
 		return Options{}, err
 	}
 	// The stores are locked now, so no other process of this node is running.
 	if err := RemoveRouted(context.Background(), o.file); err != nil {
 		o.log.Warn("removing the service addresses of an earlier process failed", "err", err)
-	}
-	queue, err := store.OpenQueue(o.dir.Path(datadir.FileOutbox))
-	if err != nil {
-		return Options{}, err
-	}
-	o.opened = append(o.opened, queue.Close)
-	opts.Outbox.Store = queue
-	if opts.CDRs, err = cdr.Open(o.dir.Path(datadir.DirCDRs), o.log); err != nil {
-		return Options{}, err
 	}
 	if dns, err := health.NewDNS(resolvConf); err != nil {
 		o.log.Warn("host names of gateways cannot be resolved", "err", err)
@@ -238,13 +232,25 @@ func moving(file *config.Config) address.Config {
 	return cfg
 }
 
-// cluster opens the Raft stores and the cluster port.
-func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][]byte, fatal func(error)) (cluster.Config, error) {
+// stores opens and locks the Raft stores, the outbox and the CDR store.
+func (o *opening) stores(opts *Options) error {
 	log, snapshots, err := store.Open(o.file.Node.DataDir)
 	if err != nil {
-		return cluster.Config{}, err
+		return err
 	}
 	o.opened = append(o.opened, log.Close)
+	queue, err := store.OpenQueue(o.dir.Path(datadir.FileOutbox))
+	if err != nil {
+		return err
+	}
+	o.opened = append(o.opened, queue.Close)
+	opts.Cluster, opts.Outbox.Store = cluster.Config{Log: log, Stable: log, Snapshots: snapshots}, queue
+	opts.CDRs, err = cdr.Open(o.dir.Path(datadir.DirCDRs), o.log)
+	return err
+}
+
+// cluster opens the cluster port, and returns the configuration with the given stores.
+func (o *opening) cluster(stores cluster.Config, id datadir.Identity, creds pki.Credentials, gossip [][]byte, fatal func(error)) (cluster.Config, error) {
 	stream, err := net.Listen("tcp", o.file.Advertise())
 	if err != nil {
 		return cluster.Config{}, fmt.Errorf("cluster port: %w", err)
@@ -256,7 +262,7 @@ func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][
 	}
 	refusals := cluster.NewRefusals(o.log)
 	network, err := transport.New(transport.Config{
-		Credentials: creds, Generation: id.Generation, Stream: stream, Datagram: datagram, Logger: o.log,
+		Credentials: creds, Generation: id.Generation, Founder: id.Founder, Stream: stream, Datagram: datagram, Logger: o.log,
 		// Firewalls and chaos tests identify a node by this source address.
 		From:    &net.TCPAddr{IP: net.ParseIP(o.file.Cluster.Bind)},
 		Members: o.members, Levels: o.levels, Refusals: refusals,
@@ -267,10 +273,10 @@ func (o *opening) cluster(id datadir.Identity, creds pki.Credentials, gossip [][
 	o.network = network
 	o.opened[len(o.opened)-1] = network.Close
 	return cluster.Config{
-		ID: o.file.Node.Name, ClusterID: id.ClusterID, Generation: id.Generation,
+		ID: o.file.Node.Name, ClusterID: id.ClusterID, Generation: id.Generation, Founder: id.Founder,
 		Network: network, Advertise: o.file.Advertise(), Join: o.file.Cluster.Join, Expect: o.file.Cluster.Expect,
 		Nonvoter: o.file.Node.Role == config.NonVoter,
-		Log:      log, Stable: log, Snapshots: snapshots, Boot: sinceBoot,
+		Log:      stores.Log, Stable: stores.Stable, Snapshots: stores.Snapshots, Boot: sinceBoot,
 		Synchronised: func() bool { return o.file.Node.TrustClock || kernelSynchronised() },
 		Keep:         keepIn(o.dir.Path("diverged")),
 		Keyring:      gossip, Refusals: refusals, Logger: o.log, Fatal: fatal,

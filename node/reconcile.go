@@ -164,6 +164,9 @@ func (n *Node) refreshAdmission() {
 	if n.gateways != nil {
 		n.followCompaction(n.gateways.Params(), &params)
 		view.Peers = n.gateways.Configure(mappings, routings, params)
+		if !n.performs(core.DutyRegistrations) {
+			routings = slices.DeleteFunc(slices.Clone(routings), func(g directory.RoutingGateway) bool { return g.Login.Register })
+		}
 		n.gatekeeper.Configure(mappings, routings)
 		n.listeners.SyncPorts()
 	}

@@ -51,11 +51,11 @@ func TestEditedLogIsFoundBeforeAnUpgradeAndARecovery(t *testing.T) {
 		}
 	}
 	for range 2 { // the first attempt must not count as an interrupted recovery
-		if _, err := recovery.Recover(l.files[0], nil, nil, false, log); !named(err) {
+		if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{}, log); !named(err) {
 			t.Fatalf("the recovery: %v", err)
 		}
 	}
-	if r, err := recovery.Recover(l.files[0], nil, nil, true, log); err != nil || len(r.Doubts) != 1 || !strings.Contains(r.Doubts[0], "differs") {
+	if r, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Unchecked: true}, log); err != nil || len(r.Doubts) != 1 || !strings.Contains(r.Doubts[0], "differs") {
 		t.Errorf("the recovery with the override: %v, %q", err, r.Doubts)
 	}
 	l.start(0)

@@ -63,20 +63,20 @@ func TestRecoverAgain(t *testing.T) {
 	l, dir := alone(t)
 	l.stops[0]()
 	log := slog.New(slog.DiscardHandler)
-	if _, err := recovery.Recover(l.files[0], []string{t.TempDir()}, nil, false, log); !errors.Is(err, recovery.ErrNoSurvivor) {
+	if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Survivors: []string{t.TempDir()}}, log); !errors.Is(err, recovery.ErrNoSurvivor) {
 		t.Fatalf("recovered with the data of nobody: %v", err)
 	}
 	inTheWay := filepath.Join(dir, datadir.FileCluster+".new")
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := recovery.Recover(l.files[0], nil, nil, false, log); err == nil {
+	if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{}, log); err == nil {
 		t.Fatal("recovered although the generation could not be written down")
 	}
 	if err := os.Remove(inTheWay); err != nil {
 		t.Fatal(err)
 	}
-	r, err := recovery.Recover(l.files[0], nil, nil, false, log)
+	r, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{}, log)
 	if err != nil || r.Generation != 2 {
 		t.Fatalf("generation %d, %v", r.Generation, err)
 	}
@@ -97,7 +97,7 @@ func TestRecoverWithoutACommand(t *testing.T) {
 	}
 	log := slog.New(slog.DiscardHandler)
 	for _, position := range []string{"", "7", "99999:1", commands[0].Position + "0", fmt.Sprint(applied.Index, ":1")} {
-		if _, err := recovery.Recover(l.files[0], nil, []string{position}, false, log); !errors.Is(err, recovery.ErrSkip) {
+		if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Skip: []string{position}}, log); !errors.Is(err, recovery.ErrSkip) {
 			t.Fatalf("position %q: %v", position, err)
 		}
 	}
@@ -105,15 +105,15 @@ func TestRecoverWithoutACommand(t *testing.T) {
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := recovery.Recover(l.files[0], nil, []string{commands[0].Position}, false, log); err == nil || os.Remove(inTheWay) != nil {
+	if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Skip: []string{commands[0].Position}}, log); err == nil || os.Remove(inTheWay) != nil {
 		t.Fatal("the recovery was not interrupted")
 	}
 	for _, positions := range [][]string{nil, {commands[0].Position, fmt.Sprint(applied.Index, ":1")}} {
-		if _, err := recovery.Recover(l.files[0], nil, positions, false, log); !errors.Is(err, recovery.ErrSkip) {
+		if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Skip: positions}, log); !errors.Is(err, recovery.ErrSkip) {
 			t.Fatalf("positions %q in a second attempt: %v", positions, err)
 		}
 	}
-	if _, err := recovery.Recover(l.files[0], nil, []string{commands[0].Position}, false, log); err != nil {
+	if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Skip: []string{commands[0].Position}}, log); err != nil {
 		t.Fatal(err)
 	}
 	l.start(0)

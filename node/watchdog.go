@@ -29,7 +29,7 @@ func OpenExitNotifier(file config.Config, log *slog.Logger) (*cluster.ExitNotifi
 	}
 	network, err := transport.NewDialer(transport.Config{
 		Levels:      func() format.Levels { return format.Levels{Oldest: fsm.MinLevel, Newest: fsm.Level} }, // it reads no state
-		Credentials: creds, Generation: id.Generation, Logger: log,
+		Credentials: creds, Generation: id.Generation, Founder: id.Founder, Logger: log,
 		// The watchdog connects from the node's own address, as the peers' firewalls expect.
 		From: &net.TCPAddr{IP: net.ParseIP(file.Cluster.Bind)},
 	})

@@ -124,7 +124,7 @@ func (s *softswitch) serve(ctx context.Context, inc *sim.Incarnation, join []str
 	opts := node.Options{
 		Cluster: cluster.Config{
 			ID: host.Name(), ClusterID: "sim", Generation: 1, Expect: len(join), Join: join,
-			Network:   sim.NewMember(inc.Process, 7946, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip),
+			Network:   sim.NewMember(inc.Process, 7946, cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip, cluster.ProtoMeet),
 			Advertise: netip.AddrPortFrom(host.Addr(), 7946).String(),
 			Log:       inc.Volume, Stable: inc.Volume, Snapshots: inc.Volume.Snapshots(),
 			Synchronised: s.synchronised.Load, Wall: host.Wall, Boot: inc.SinceBoot,

@@ -40,6 +40,7 @@ const (
 type Config struct {
 	Credentials pki.Credentials
 	Generation  uint32
+	Founder     uint64 // see [cluster.Config]
 	// Levels returns the feature levels at which this node can work, starting with the level in force. Peers that can work
 	// at none of them are rejected. It is required.
 	Levels func() format.Levels
@@ -90,7 +91,7 @@ func New(cfg Config) (*Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range []cluster.Proto{cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip} {
+	for _, p := range []cluster.Proto{cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip, cluster.ProtoMeet} {
 		n.protos = append(n.protos, n.alpn(p))
 		n.queues[p] = &queue{network: n, conns: make(chan net.Conn), done: make(chan struct{})}
 	}
@@ -142,9 +143,14 @@ func NewDialer(cfg Config) (*Network, error) {
 	return n, n.Renew(cfg.Credentials)
 }
 
-// alpn returns the ALPN name of a protocol. The name includes the cluster and the generation, so peers of another
-// cluster or generation fail in the handshake.
-func (n *Network) alpn(p cluster.Proto) string { return n.alpnOf(p, n.cfg.Generation) }
+// alpn returns the ALPN name of a protocol. The name includes the cluster, the generation and its founder, so other peers
+// fail in the handshake. Only [cluster.ProtoMeet] has the same name in all generations.
+func (n *Network) alpn(p cluster.Proto) string {
+	if p == cluster.ProtoMeet {
+		return n.alpnOf(p, 0)
+	}
+	return n.alpnOf(p, n.cfg.Generation) + cluster.FounderSuffix(n.cfg.Founder)
+}
 
 func (n *Network) alpnOf(p cluster.Proto, generation uint32) string {
 	return fmt.Sprintf("tandem-%s/2/%s/%d", p, n.cfg.Credentials.ClusterID, generation)
@@ -164,8 +170,8 @@ func (n *Network) Dial(ctx context.Context, addr string, proto cluster.Proto) (n
 const maxGenerationsAhead = 64
 
 // Generation asks the node at addr which cluster generation it belongs to. It fails if that generation is older than
-// ours. In the TLS handshake, we offer one ALPN name per generation, and the node selects the name of its own
-// generation.
+// ours, or has a founder. In the TLS handshake, we offer one ALPN name per generation, and the node selects the name of
+// its own generation. It is needed for as long as nodes of feature level 1 can run, because they lack [cluster.ProtoMeet].
 func (n *Network) Generation(ctx context.Context, addr string) (uint32, error) {
 	var offered []string
 	for ahead := range uint32(maxGenerationsAhead) {

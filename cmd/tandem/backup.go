@@ -140,8 +140,8 @@ func (a *app) showManifest(m backup.Manifest) error {
 func (a *app) backupRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE|DIRECTORY|URL", Short: "Restore a cluster from a backup, starting with this machine", Args: cobra.ExactArgs(1),
-		Long: "Restores the backup into the empty data directory of one node that tandem init has created. Start that node first,\n" +
-			"and then the other nodes, also with empty data directories. Nodes that still have the old data are rejected.\n" +
+		Long: "Restores the backup into the empty data directory of one node that tandem init has created. The other nodes join\n" +
+			"it with empty data directories. While the original cluster answers or writes the backup, add --replace or --copy.\n" +
 			"Changes made after the backup are lost. If you still have an old data directory, pass it as --survivor. The\n" +
 			"command then lists the lost payments and changes, so that you can repeat them.\n" + bucketHelp,
 		Example: "  mv /var/lib/tandem/{raft,cdr,outbox.db} /var/lib/tandem.old/\n" +
@@ -149,12 +149,13 @@ func (a *app) backupRestore() *cobra.Command {
 			"  tandem cluster backup restore https://s3.example.com/backups --at 2027-01-15T09:30:00Z",
 	}
 	survivors := survivorFlag(cmd)
-	flags := newSourceFlags(cmd).withMoment(cmd)
+	flags, original := newSourceFlags(cmd).withMoment(cmd), originalFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, from, err := flags.open(a, args[0])
 		if err != nil {
 			return fmt.Errorf("nothing restored: %w", err)
 		}
+		from.Original = original()
 		r, err := recovery.Restore(cmd.Context(), c, from, *survivors, a.logger(c.Log))
 		if err != nil {
 			return unrecovered("nothing restored", c, err)
@@ -168,24 +169,26 @@ func (a *app) recoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "recover", Short: "Rebuild the cluster from this node after a majority of the nodes is permanently lost", Args: cobra.NoArgs,
 		Long: "Rebuilds the cluster from the data of one surviving node. Choose the node with the longest log.\n" +
-			"Never start the other nodes with their old data again. Changes that only those nodes had stored are lost. If you still\n" +
+			"Old nodes that return stand down when they meet it. Changes that only those nodes had stored are lost. If you still\n" +
 			"have the data directory of a lost node, pass it as --survivor to list the lost payments, so that you can book them again.",
 	}
 	survivors := survivorFlag(cmd)
+	original := originalFlags(cmd)
 	var unchecked bool
 	uncheckedFlag(cmd, &unchecked)
 	skip := cmd.Flags().StringArray("skip", nil, "leave out the command at this `position` of the log, such as 5120:2; see tandem help internal-errors")
 	file := cmd.Flags().String("config", defaultConfig, "the node's configuration file")
-	cmd.RunE = func(*cobra.Command, []string) error {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := config.Load(*file)
 		if err != nil {
 			return fmt.Errorf("nothing recovered: %w", err)
 		}
 		if !a.Flags.Yes {
 			return cli.Refused("recover from "+c.Node.Name, "recovery loses every change that this node has not stored.\n"+
-				"If you can start a majority of the voters again, do that instead and nothing is lost.")
+				"If you can start a majority of the voters again, do that instead and nothing is lost.\n"+
+				"If the other nodes are only cut off, both sides can spend the same money until they reach each other.")
 		}
-		r, err := recovery.Recover(c, *survivors, *skip, unchecked, a.logger(c.Log))
+		r, err := recovery.Recover(cmd.Context(), c, recovery.Plan{Survivors: *survivors, Skip: *skip, Unchecked: unchecked, Original: original()}, a.logger(c.Log))
 		if err != nil {
 			return unrecovered("nothing recovered", c, err)
 		}
@@ -198,12 +201,30 @@ func survivorFlag(cmd *cobra.Command) *[]string {
 	return cmd.Flags().StringSlice("survivor", nil, "data directory of a stopped node of the old cluster; can be repeated")
 }
 
+// originalFlags adds the flags that say what becomes of the original cluster, and returns a function that reads them.
+func originalFlags(cmd *cobra.Command) func() recovery.Original {
+	replace := cmd.Flags().Bool("replace", false, "go on although the original cluster is running; its nodes stand down when they meet the new cluster")
+	keep := cmd.Flags().Bool("copy", false, "make a copy that never disturbs the original: its addresses, backup, sinks, mail, alarms and registrations are off")
+	cmd.MarkFlagsMutuallyExclusive("replace", "copy")
+	return func() recovery.Original {
+		switch {
+		case *replace:
+			return recovery.Replaced
+		case *keep:
+			return recovery.Kept
+		}
+		return recovery.Gone
+	}
+}
+
 // unrecovered returns the error to show when restoring or recovering a cluster has failed, with advice on what to do.
 func unrecovered(what string, c config.Config, err error) error {
 	f := &cli.Failure{Code: cli.ExitFailed, What: what + " into " + c.Node.DataDir, Why: err.Error()}
 	switch {
 	case errors.Is(err, node.ErrInUse):
 		f.Next = "stop the node first"
+	case errors.Is(err, recovery.ErrOriginalRuns):
+		f.Next = "stop all its nodes, or add --replace to succeed it, or --copy to leave it in service; after a restore on one node, the others only need to start"
 	case errors.Is(err, recovery.ErrSkip), recovery.Panicked(err):
 		f.Next = "find the command with tandem cluster log, and pass its position as --skip: tandem help internal-errors"
 	case errors.Is(err, recovery.ErrDataThere):
@@ -225,6 +246,7 @@ func (a *app) showRecovered(file string, r recovery.Recovered) error {
 	}
 	err := render.Object(p, r, []render.Column[R]{
 		cli.Col("GENERATION", func(r R) any { return r.Generation }),
+		cli.Col("BRANCH", func(r R) any { return r.Branch }),
 		cli.Col("INDEX", func(r R) any { return r.Index }),
 		cli.Col("LOG TIME", func(r R) any { return r.At.Format(time.RFC3339) }),
 		cli.Col("CALLS ENDED", func(r R) any {
@@ -255,7 +277,7 @@ func (a *app) showRecovered(file string, r recovery.Recovered) error {
 		return err
 	}
 	return a.Say("next: tandem serve --config %s\n"+
-		"when it runs, start each other node with a data_dir that contains only pki/ and %s\n", file, datadir.FileCluster)
+		"start each other node with a data_dir that contains only pki/ and %s\n", file, datadir.FileCluster)
 }
 
 // showDoubts warns that the restored balances may be wrong. It does so even with --quiet.

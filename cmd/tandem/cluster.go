@@ -18,7 +18,7 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	return cli.Group("cluster", "Back up, upgrade, inspect and recover the cluster", a.clockCommand(), a.rotateCommand(), a.supportBundleCommand())
+	return cli.Group("cluster", "Back up, upgrade, inspect and recover the cluster", a.branchCommand(), a.clockCommand(), a.rotateCommand(), a.supportBundleCommand())
 }
 
 func (a *app) rotateCommand() *cobra.Command {

@@ -43,7 +43,11 @@ func (a *app) serveCommand() *cobra.Command {
 		}
 		manual := help.Manual(cmd.Root())
 		cmd.Root().ResetCommands() // every garbage collection of the node would otherwise scan all commands and flags
-		return errors.Join(a.serve(cmd.Context(), *file, c, manual), datadir.KeepOwner(c.Node.DataDir))
+		for {
+			if err := a.serve(cmd.Context(), *file, c, manual); !errors.Is(err, node.ErrJoin) {
+				return errors.Join(err, datadir.KeepOwner(c.Node.DataDir))
+			}
+		}
 	}
 	return cmd
 }

@@ -19,7 +19,8 @@ var uncontained = map[string][]string{
 	},
 	"the function only closes, cancels, wakes or reports something": {
 		"node/api/web enter", "node/api/web contained", "node/data/cdr Sync", "node/edge/acme Serve", "node/notify/mail client",
-		"node/office/report/mailing withGrace", "sip upgrade", "sip/h323 after", "sip/h323 Resume", "node/data/bucket watch",
+		"node/office/report/mailing withGrace", "node/data/branch newVisit", "node/data/branch Serve",
+		"sip upgrade", "sip/h323 after", "sip/h323 Resume", "node/data/bucket watch",
 	},
 	"the code runs in a tool or a test, or injects faults": {
 		"media Run", "node/client/", "node/data/recovery/", "node/host/faults/", "node/data/replica/replicatest/",

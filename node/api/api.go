@@ -116,6 +116,7 @@ type Config struct {
 	IdentityTransport http.RoundTripper
 	CDRs              *cdr.Store
 	History           History
+	Branches          Branches
 	Stats             *stats.Store
 	Recordings        *recording.Store
 	Traces            Traces        // if nil, SIP traces are not available

@@ -12,7 +12,7 @@ import (
 // for the right time (RULES.md, rule 2). Other commands are accepted, so that an operator can repair the cluster.
 func (s *server) checkClock(body core.Body) error {
 	switch body.Kind() {
-	case core.KindOriginate, core.KindChargeExternal, core.KindTopUp, core.KindPaymentNotice, core.KindAssignPayment,
+	case core.KindOriginate, core.KindChargeExternal, core.KindAdoptCall, core.KindTopUp, core.KindPaymentNotice, core.KindAssignPayment,
 		core.KindRedeemCard, core.KindBuyPackage, core.KindOrderDID, core.KindIssueInvoice, core.KindCreditInvoice:
 		if s.cfg.Cluster.AwaitsClock() {
 			p := problem.New(http.StatusServiceUnavailable, client.CodeBusy,

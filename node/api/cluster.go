@@ -12,6 +12,7 @@ import (
 	"tandem/cluster/format"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -91,6 +92,9 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 		out.Tables = n.RateTables
 		out.Blocked = n.BlacklistEntries
 		out.Gateways, out.CDRs, out.Transfers = n.MappingGateways+n.RoutingGateways, n.CDRs, n.Transfers
+		if !st.Performs(core.DutyCalls | core.DutyAddresses) {
+			out.Ready, out.NotReady = false, "the cluster is a copy or has been replaced: tandem cluster branch show"
+		}
 		out.Backup = backupStatus(st, s.logTime(st))
 		view.NoteOwners(&out, st)
 		out.Alarms = slices.DeleteFunc(monitor.Current(st, seen, s.logTime(st)), func(a client.Alarm) bool { return !a.Gone.IsZero() })

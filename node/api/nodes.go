@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -23,6 +24,7 @@ func (s *server) addNodes(api huma.API) {
 	s.addChaos(api)
 	s.addKeys(api)
 	s.addClock(api)
+	s.addBranches(api)
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged("nodes", openapi.Operation(api, method, path, id, summary, roles...))
 	}
@@ -204,6 +206,10 @@ type deleteNode struct {
 
 // removeNode removes a node from the Raft configuration, and then from the member list in the replicated state.
 func (s *server) removeNode(ctx context.Context, in *deleteNode) (*object[client.Done], error) {
+	var awaited bool
+	if s.cfg.State.View(func(st *fsm.State) { awaited = slices.Contains(st.Members.Awaited(), core.NodeID(in.ID)) }); awaited {
+		return s.commitAndConfirm(ctx, in.Key, &members.RemoveMember{Node: core.NodeID(in.ID)}) // Raft has never known it
+	}
 	found, err := s.findNode(in.ID)
 	if err != nil {
 		return nil, err

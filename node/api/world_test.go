@@ -136,7 +136,7 @@ func offlineWorldAt(t testing.TB, level uint16, configure func(*Config)) *world 
 		IdentityTransport: &w.issuer,
 		Resets:            w.resets, Recordings: w.recordings,
 		Node: "n1", Version: "1.2.3", Proposer: w, State: w, Cluster: w, Operator: w, CDRs: store, Stats: sums, Traces: w.kept,
-		Lookups: refuseAll, History: fixedHistory{},
+		Lookups: refuseAll, History: fixedHistory{}, Branches: oneOldNode{},
 		Chaos:   faults.New("n1", slog.New(slog.DiscardHandler)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "tandem_calls_active 7") }),
 		Events:  w.feed,

@@ -139,9 +139,11 @@ func TestACKWhileFrozen(t *testing.T) {
 // A BYE ends its dialog, even if it overtakes the 200 that creates the dialog. The 200 is then no answer.
 func TestCalleesByeOvertakesItsAnswer(t *testing.T) {
 	rings := map[string]func(*world){
-		"no 18x":          func(w *world) { w.one.says(100, false) },
-		"18x":             func(w *world) { w.one.says(180, false) },
-		"18x of one fork": func(w *world) { w.one.says(180, false, func(r *sip.Response) { r.To, r.ToTag = r.To+"2", r.ToTag+"2" }) },
+		"no 18x": func(w *world) { w.one.says(100, false) },
+		"18x":    func(w *world) { w.one.says(180, false) },
+		"18x of one fork": func(w *world) {
+			w.one.says(180, false, func(r *sip.Response) { r.To, r.ToTag = r.To+"2", r.ToTag+"2" })
+		},
 	}
 	owners := map[string]func(*world){
 		"one owner": func(*world) {},

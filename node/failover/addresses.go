@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/members"
 	"tandem/node/failover/listener"
 	"tandem/node/host/topology"
@@ -25,6 +26,7 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 			ip, err := netip.ParseAddr(a.IP)
 			switch {
 			case err != nil: // cannot happen: Apply has validated the IP
+			case f.withholds(s, a.IP):
 			case a.Owner == f.id && a.Incarnation == f.cluster.Incarnation():
 				mine[ip] = listener.Opening{Address: a, Group: topology.GroupOf(s.Members, ip)}
 			default:
@@ -45,7 +47,7 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 			f.listeners.Leave(l, false)
 		}
 	}
-	if !f.Serving() {
+	if !f.Serving() || f.cfg.Replaced() {
 		return
 	}
 	var grouped []listener.Opening // they are opened together, because their calls need all of the addresses
@@ -62,6 +64,19 @@ func (f *Agent) SyncAddresses(ctx context.Context) {
 		}
 	}
 	f.takeListeners(ctx, grouped...)
+}
+
+// Withholds reports whether the node leaves a service address to another cluster (RULES.md, rule 19).
+func (f *Agent) Withholds(ip string) (yes bool) {
+	f.cfg.State.View(func(s *fsm.State) { yes = f.withholds(s, ip) })
+	return yes
+}
+
+// withholds is true for all addresses of a copy. A replaced cluster keeps an address of its successor only while it has
+// that address open for established calls.
+func (f *Agent) withholds(s *fsm.State, ip string) bool {
+	return !s.Performs(core.DutyAddresses) ||
+		slices.Contains(s.Standing().Yielded, ip) && (f.listeners.Find(ip) == nil || !s.Calls.UsedAddresses()[ip])
 }
 
 // movedOn reports whether this node has handed a service address over to another node while both were running. It

@@ -42,6 +42,7 @@ type Config struct {
 	Opened     func()                      // called when a service address is open
 	LeaveAll   func(context.Context) error // asks the goroutine that runs SyncAddresses to release all addresses
 	Link       func() address.LinkState    // returns the state of the links that carry the node's calls
+	Replaced   func() bool                 // reports whether the node has met a successor that the state does not show yet
 	Logger     *slog.Logger
 }
 

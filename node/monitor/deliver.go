@@ -21,7 +21,11 @@ import (
 func (m *Monitor) deliver(ctx context.Context, senders *sync.WaitGroup, st *cluster.Status) {
 	var due map[string]alarms.Delivery
 	now := m.cfg.Node.LogTime()
-	m.cfg.Node.View(func(s *fsm.State) { due = s.Alarms.NextDeliveries(now) })
+	m.cfg.Node.View(func(s *fsm.State) {
+		if s.Performs(core.DutyAlarms) {
+			due = s.Alarms.NextDeliveries(now)
+		}
+	})
 	for name := range due {
 		m.occupy(senders, name, func() {
 			if err := m.drain(ctx, st, name); err != nil && ctx.Err() == nil {
@@ -114,7 +118,9 @@ func (m *Monitor) reportIsolation(ctx context.Context, senders *sync.WaitGroup, 
 	var channels []alarms.Channel
 	m.cfg.Node.View(func(s *fsm.State) {
 		symptoms, _ = checked(s, []alarm.Alarm{found}, core.Time(time.Now().UnixMicro()))
-		channels = s.Alarms.Subscribers(symptoms)
+		if s.Performs(core.DutyAlarms) {
+			channels = s.Alarms.Subscribers(symptoms)
+		}
 	})
 	for _, c := range channels {
 		n := client.Notification{

@@ -49,7 +49,8 @@ const (
 		test-dial-plan test-number-group test-number-list order-did import-dids drop-contacts verify-changes `
 	// escaping lists the operations that grant access, or change what happens to calls and data.
 	escaping = ` create-token revoke-token unlock-user undo-change set-parameter get-node-keys put-node-keys admit-node
-		remove-node retire-address rehome-address get-level raise-level advance-clock play-game strike-node purge-cdrs seek-sink
+		remove-node retire-address rehome-address get-level raise-level get-branches resume-duties list-branch-bookings merge-branch
+		 advance-clock play-game strike-node purge-cdrs seek-sink
 		test-channel retry-deliveries discard-deliveries originate-call transfer-call play-sound stop-playback put-sound
 		delete-sound import-numbers roll-back-numbers import-rates set-rate close-rate rollback-rates
 		seal-history abandon-history erase-customer put-font delete-font `

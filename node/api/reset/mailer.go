@@ -70,18 +70,20 @@ func (m *Mailer) enqueue(r request) {
 func (m *Mailer) send(ctx context.Context, r request) error {
 	var user access.User
 	var via *alarms.Channel
-	var allowed bool
+	var allowed, mails bool
 	secret := client.NewCredential()
 	b := &access.RequestReset{User: r.User, Hash: secret.Hash(), From: r.from}
 	m.cfg.View(func(st *fsm.State) {
 		user, _ = st.Access.User(r.User)
 		b.Revision = st.Access.Revision(user.Subject())
 		allowed = user.MayRequestReset(st.At(), r.from)
-		via = channelOf(st, &user)
+		via, mails = channelOf(st, &user), st.Performs(core.DutyMail)
 	})
 	switch {
 	case user.ID == "":
 		return nil
+	case !mails:
+		return errors.New("the cluster is a copy or has been replaced, and sends no mail")
 	case via == nil:
 		return errors.New(`the mail channel "default" does not exist or has no reset_url`)
 	case !allowed:

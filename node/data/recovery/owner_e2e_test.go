@@ -73,7 +73,7 @@ func TestCommandsKeepTheOwner(t *testing.T) {
 	kept("a restore", err)
 	_, err = ReadLog(dir.Root, 0, 1)
 	kept("reading the log", err)
-	_, err = Recover(file, nil, nil, false, log)
+	_, err = Recover(t.Context(), file, Plan{}, log)
 	kept("a recovery", err)
 
 	old := t.TempDir() // belongs to root, and has other uses

@@ -19,6 +19,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/cluster"
+	"tandem/cluster/pki"
 	"tandem/cluster/store"
 	"tandem/fsm"
 	"tandem/fsm/access"
@@ -36,7 +37,8 @@ import (
 // Recovered describes the state that a new generation of a cluster starts with, and the data that was lost.
 type Recovered struct {
 	Generation uint32          `json:"generation"`
-	Index      uint64          `json:"index"` // index at which the log continues
+	Branch     string          `json:"branch,omitempty"` // empty at feature level 1
+	Index      uint64          `json:"index"`            // index at which the log continues
 	At         time.Time       `json:"log_time"`
 	Ended      int             `json:"calls_ended"` // number of live calls that were ended; each is charged up to its last heartbeat
 	Charged    []calls.CDR     `json:"-"`           // CDRs of the calls that were ended
@@ -90,13 +92,16 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 	if err != nil {
 		return Recovered{}, err
 	}
-	r.survivors = survivors
+	r.survivors, r.original = survivors, from.Original
 	m, head, err := r.checkedMoment(ctx, from)
 	if err == nil {
 		err = r.checkAll(survivors, from.Unchecked)
 	}
 	if err == nil {
 		err = r.lost(survivors, m.state.Counts().Transfers)
+	}
+	if err == nil {
+		err = r.lookForOriginal(ctx, from.Storage)
 	}
 	if err != nil {
 		return Recovered{}, err
@@ -132,18 +137,26 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 	})
 }
 
+// Plan holds an operator's choices for [Recover].
+type Plan struct {
+	Survivors []string // the data directories of other nodes, which are searched for payments that this node lacks
+	Skip      []string // the positions of commands to leave out; see [ReadLog]
+	// Unchecked accepts a replay whose results differ from the first run. Without it, a [*Difference] stops the recovery.
+	Unchecked bool
+	Original  Original
+}
+
 // Recover starts a new generation of a cluster that has permanently lost its majority. It uses the data directory of a
-// surviving node. The argument survivors lists the data directories of other nodes. Recover searches them for payments
-// that this node had not received. The argument skip lists the positions of commands to leave out; see [ReadLog].
-// Unless unchecked is set, a replay that differs from the first run stops the recovery with a [*Difference].
-func Recover(file config.Config, survivors, skip []string, unchecked bool, log *slog.Logger) (Recovered, error) {
+// surviving node.
+func Recover(ctx context.Context, file config.Config, plan Plan, log *slog.Logger) (Recovered, error) {
+	survivors, unchecked := plan.Survivors, plan.Unchecked
 	r, err := openRecovery(file, log)
 	if err != nil {
 		return Recovered{}, err
 	}
 	r.out.Generation = r.id.Generation + 1
-	r.keep = true
-	if err := r.addSkips(skip); err != nil {
+	r.keep, r.original = true, plan.Original
+	if err := r.addSkips(plan.Skip); err != nil {
 		return Recovered{}, err
 	}
 	var own *Difference
@@ -165,6 +178,9 @@ func Recover(file config.Config, survivors, skip []string, unchecked bool, log *
 			return Recovered{}, err
 		}
 	}
+	if err := r.lookForOriginal(ctx, nil); err != nil {
+		return Recovered{}, err
+	}
 	return r.run(func() error {
 		if own != nil { // the rows must match the balances, and their numbers must be free
 			if err := r.cdrs.SetAside(own.same); err != nil {
@@ -182,6 +198,9 @@ type recovery struct {
 	dir       datadir.Dir
 	log       *slog.Logger
 	id        datadir.Identity
+	creds     pki.Credentials
+	original  Original
+	replaces  []core.BranchID // the running branches that the operator replaces
 	secret    []byte
 	keys      [][]byte
 	keep      bool   // keep the existing data instead of requiring an empty directory
@@ -210,7 +229,7 @@ func readRecovery(file config.Config, log *slog.Logger) (*recovery, error) {
 	r := &recovery{dir: datadir.Of(&file), file: file}
 	r.log = contain.Logger(log, func(p *contain.Panic) { log.Error("panic", "err", p, "stack", p.Stack) })
 	var err error
-	if r.id, _, err = r.dir.Identity(); err != nil {
+	if r.id, r.creds, err = r.dir.Identity(); err != nil {
 		return nil, err
 	}
 	r.secret, r.keys, err = r.dir.Secrets()
@@ -235,6 +254,7 @@ func (r *recovery) run(work func() error) (_ Recovered, failed error) {
 		return Recovered{}, err
 	}
 	r.machine = &successor{cdrs: r.cdrs, log: r.log, Replica: replica.New(fsm.Config{HashKey: datadir.HashKey(r.secret)}, r.cdrs, r.log), out: &r.out, later: &r.later}
+	r.machine.branch, r.machine.named = r.declaration()
 	ctx, stop := context.WithCancel(context.Background())
 	written := make(chan error, 1)
 	go func() { written <- r.cdrs.Run(ctx) }()
@@ -322,7 +342,11 @@ func (r *recovery) storeHistory(m moment) error {
 // commit records the new generation in the node's identity, so that the node starts in that generation from now on.
 func (r *recovery) commit() error {
 	var level uint16
-	r.machine.View(func(s *fsm.State) { level = s.Level() })
+	r.machine.View(func(s *fsm.State) {
+		if level, r.id.Founder = s.Level(), uint64(s.Branches().Current().ID); r.id.Founder != 0 {
+			r.out.Branch = s.Branches().Current().ID.String()
+		}
+	})
 	if err := r.dir.SetLevel(level); err != nil {
 		return err
 	}

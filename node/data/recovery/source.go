@@ -31,6 +31,7 @@ type Source struct {
 	Timeline string         // needed only if two clusters have written to the storage at the same time
 	// Unchecked accepts a replay whose results differ from the first run. Without it, a [*Difference] stops the restore.
 	Unchecked bool
+	Original  Original
 }
 
 // ErrNoMoment means that a continuous backup does not cover the requested moment.

@@ -22,14 +22,16 @@ import (
 // snapshot, it ends everything that belonged to the old generation. Live calls are charged up to the last time they
 // were known to be alive. All members are removed, so that the first node alone is a majority, and nodes that return
 // join as new members. The feature level stays, so that the way back to the previous release stays open, unless this
-// release no longer supports that level.
+// release no longer supports that level, or the new branch needs an identity.
 type successor struct {
 	*replica.Replica
-	cdrs  *cdr.Store
-	log   *slog.Logger
-	begun bool
-	later *hindsight
-	out   *Recovered
+	cdrs   *cdr.Store
+	log    *slog.Logger
+	begun  bool
+	branch *fsm.BeginBranch
+	named  bool // the branch needs an identity, even if the feature level must rise for it
+	later  *hindsight
+	out    *Recovered
 }
 
 // Snapshot implements cluster.Machine.
@@ -80,6 +82,23 @@ func (s *successor) begin(st *fsm.State, skip []string) error {
 	if err := st.BeginGeneration(s.out.Generation); err != nil {
 		return err
 	}
+	branch, memberList := *s.branch, st.Members.List()
+	for _, m := range memberList {
+		branch.Awaited = append(branch.Awaited, m.Node)
+	}
+	declare := func() error {
+		branch.Parent = st.Branches().Current().ID
+		_, err := s.apply(st, fsm.Entry{At: st.At(), Commands: []core.Command{{Body: &branch}}})
+		return err
+	}
+	level, declared := max(st.Level(), fsm.MinLevel), st.Level() >= core.KindBeginBranch.Level()
+	if declared { // first, because the charges below belong to the new branch
+		if err := declare(); err != nil {
+			return err
+		}
+	} else if s.named {
+		level = core.KindBeginBranch.Level()
+	}
 	entry := fsm.Entry{At: st.At(), Skip: skip}
 	for after := (core.CallID{}); ; {
 		page := st.Calls.List(calls.CallFilter{}, after, table.MaxPage)
@@ -96,21 +115,32 @@ func (s *successor) begin(st *fsm.State, skip []string) error {
 			break
 		}
 	}
-	memberList := st.Members.List()
 	for _, m := range memberList {
 		entry.Commands = append(entry.Commands, core.Command{Body: &members.NodeDown{Node: m.Node, Incarnation: m.Incarnation, Exited: true}})
 	}
 	for _, m := range memberList {
 		entry.Commands = append(entry.Commands, core.Command{Body: &members.RemoveMember{Node: m.Node, MayRejoin: true}})
 	}
-	entry.Commands = append(entry.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: max(st.Level(), fsm.MinLevel)}})
+	entry.Commands = append(entry.Commands, core.Command{Body: &fsm.RaiseFeatureLevel{Level: level}})
 	entry.Commands = append(entry.Commands, s.later.skipNumbers()...)
-	applied := st.Apply(st.Index(), entry)
-	for i, r := range applied.Results {
-		if r.Code != core.OK {
-			return fmt.Errorf("begin the new generation: %s: %s: %s", entry.Commands[i].Body.Kind(), r.Code, r.Detail)
-		}
+	applied, err := s.apply(st, entry)
+	if err == nil && !declared && level >= core.KindBeginBranch.Level() {
+		err = declare()
+	}
+	if err != nil {
+		return err
 	}
 	s.out.Ended, s.out.Charged = before.Calls-st.Counts().Calls, applied.CDRs
 	return s.cdrs.Append(&applied)
+}
+
+// apply applies an entry at the index of the recovered state. All its commands must succeed.
+func (*successor) apply(st *fsm.State, entry fsm.Entry) (fsm.Applied, error) {
+	applied := st.Apply(st.Index(), entry)
+	for i, r := range applied.Results {
+		if r.Code != core.OK {
+			return applied, fmt.Errorf("begin the new generation: %s: %s: %s", entry.Commands[i].Body.Kind(), r.Code, r.Detail)
+		}
+	}
+	return applied, nil
 }

@@ -142,7 +142,7 @@ func (w *world) startNode(r *releasetest.Release, i int) {
 	n, err := node.New(node.Options{
 		Cluster: cluster.Config{
 			ID: dir.Node, ClusterID: id.ClusterID, Generation: id.Generation, Join: file.Cluster.Join, Expect: file.Cluster.Expect,
-			Network: sim.NewMember(p, at.Port(), cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip), Advertise: file.Advertise(),
+			Network: sim.NewMember(p, at.Port(), cluster.ProtoRaft, cluster.ProtoRPC, cluster.ProtoGossip, cluster.ProtoMeet), Advertise: file.Advertise(),
 			Log: log, Stable: log, Snapshots: snapshots, Boot: p.SinceBoot,
 		},
 		Secret: secret, Keys: keys, CDRs: rows, Recordings: dir.Path(datadir.DirRecordings), Outbox: outbox.Config{Store: queue},

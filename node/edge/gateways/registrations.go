@@ -35,6 +35,9 @@ func (d *Directory) RefreshTrunks() {
 	var wishes []wish
 	mine := map[netip.Addr]bool{}
 	d.cfg.State.View(func(s *fsm.State) {
+		if !s.Performs(core.DutyRegistrations) {
+			return // nothing is unregistered either, because that could remove the registrations of the other cluster
+		}
 		for _, a := range s.Members.Addresses() {
 			ip, err := netip.ParseAddr(a.IP)
 			mine[ip] = err == nil && a.Owner == d.cfg.Node && a.Incarnation == d.cfg.Cluster.Incarnation()

@@ -51,6 +51,7 @@ func (d Dir) Path(name string) string { return filepath.Join(d.Root, name) }
 type Identity struct {
 	ClusterID  string     `json:"cluster_id"`
 	Generation uint32     `json:"generation"`
+	Founder    uint64     `json:"branch,omitempty,string"` // the branch that began the generation; 0 at feature level 1
 	AdminToken AdminToken `json:"admin_token"`
 	// AdminPassword is the hash of the initial password of the user admin.
 	AdminPassword string `json:"admin_password,omitempty"`

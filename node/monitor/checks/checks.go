@@ -20,6 +20,7 @@ import (
 	"tandem/fsm/fraud"
 	"tandem/fsm/members"
 	"tandem/fsm/table"
+	"tandem/node/data/branch"
 	"tandem/node/data/cdr"
 	"tandem/node/data/stats"
 	"tandem/node/edge/admission"
@@ -81,6 +82,7 @@ type Checker struct {
 	CDRs      *cdr.Store
 	Stats     *stats.Store
 	Failover  *failover.Agent
+	Branches  *branch.Watch
 	Listeners *listener.Set
 	Links     *address.Uplinks
 	Throttle  *admission.Throttle
@@ -103,6 +105,7 @@ func (c *Checker) Check(context.Context) {
 	c.Alarms.Report(alarm.Invariant, errorAlarm(self, c.Node.Inconsistency())...)
 	c.Alarms.Report(alarm.Command, c.commandAlarms(&st)...)
 	c.Alarms.Report(alarm.Quorum, quorumAlarm(&st)...)
+	c.Alarms.Report(alarm.Branch, c.branchAlarms()...)
 	var lease, link, clock, records []alarm.Alarm
 	if reason := c.Links.State().Reason; reason != "" {
 		link = append(link, alarm.Alarm{Subject: self, Text: "has lost its network link for calls: " + reason})
@@ -308,6 +311,12 @@ func awayAlarms(s *fsm.State) (out []alarm.Alarm) {
 			out = append(out, alarm.Alarm{Subject: string(m.Node), Text: "is down (since " + m.Since.Std().UTC().Format(time.DateTime) + " UTC)"})
 		}
 	}
+	for _, id := range s.Members.Awaited() {
+		out = append(out, alarm.Alarm{
+			Subject: string(id), Text: "has not returned since the restore or recovery", Meaning: "the cluster can survive fewer failures than before",
+			Next: "start it with a data directory that has only pki/ and cluster.json, or give it up: tandem node remove " + string(id),
+		})
+	}
 	return out
 }
 
@@ -369,7 +378,7 @@ func (c *Checker) unreachable() (out []alarm.Alarm) {
 		if l := c.Listeners.Find(a.IP); l != nil {
 			why = l.Absence()
 		}
-		if why == "" {
+		if why == "" || c.Failover.Withholds(a.IP) {
 			continue
 		}
 		next := "check the network interfaces and the configuration of " + string(c.Node.ID()) + ": ip address show; tandem config check FILE"

@@ -97,6 +97,9 @@ func (s *scrape) members(st *fsm.State) {
 		}
 		s.flag(MemberUp, m.Up, string(m.Node), role, m.Zone)
 	}
+	for _, name := range core.AllDuties.Names() {
+		s.flag(DutyOff, !st.Performs(core.DutyNamed(name)), name)
+	}
 	s.add(VoterChangesTotal, float64(st.Members.Voters().Version))
 	s.add(FeatureLevel, float64(st.Level()), "active")
 	s.add(FeatureLevel, float64(st.PossibleLevel()), "possible")

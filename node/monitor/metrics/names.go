@@ -182,6 +182,8 @@ const (
 	// Serving is 1 while this node accepts calls. To accept calls, the node must have announced itself to the cluster
 	// and must hold a lease.
 	Serving = "tandem_serving"
+	// DutyOff is 1 for each duty that the cluster leaves out, because it is a copy or has been replaced.
+	DutyOff = "tandem_duty_off"
 	// Draining is 1 while this node is draining.
 	Draining = "tandem_draining"
 	// LeaseHeld is 1 while this node holds its lease, which permits it to send to peers outside the cluster.
@@ -386,6 +388,7 @@ func all() []metric {
 		{PanicsTotal, "Internal errors that ended one command, call, connection or background job.", counter, nil},
 
 		{Serving, "1 while this node takes calls: it has joined the cluster and holds its lease.", gauge, nil},
+		{DutyOff, "1 while the cluster leaves out a duty, because it is a copy or has been replaced.", gauge, []string{"duty"}},
 		{Draining, "1 while this node is draining.", gauge, nil},
 		{LeaseHeld, "1 while this node holds its lease, which it needs to send SIP and RTP.", gauge, nil},
 		{LeaseLeftSeconds, "Seconds until this node's lease expires unless it is renewed.", gauge, nil},

@@ -42,7 +42,8 @@ const (
 	Emergency    Kind = "emergency"    // a customer or reseller has unusually many emergency calls; subject: the account
 	Loss         Kind = "loss"         // calls cost more than they earn; subject: the customer or the carrier
 
-	Level Kind = "feature-level" // all nodes support a feature level that is not active; subject: "cluster"
+	Branch Kind = "branch"        // another branch of the cluster runs, or the cluster leaves duties out; subject: that node, or "cluster"
+	Level  Kind = "feature-level" // all nodes support a feature level that is not active; subject: "cluster"
 
 	History       Kind = "history"        // sealing, copying or rewriting the history fails; subject: node/job
 	HistoryDamage Kind = "history-damage" // a history file was found damaged; subject: the node or the sink
@@ -125,6 +126,8 @@ func Kinds() []About {
 		{Voicemail, Minor, "a voice message has not been mailed, and is retried for three days", "check the mail channel \"default\" and the phone's voicemail addresses"},
 		{Payment, Major, "a customer has paid, but no account has been credited", "assign or dismiss the payments: tandem account online-payment list --status unmatched"},
 		{Emergency, Major, "a major incident is under way, or a customer is abusing emergency calls", "ask the customer, and raise EMERGENCY_CALL_ALLOWANCE if the calls are genuine"},
+		{Branch, Critical, "two clusters hold the same money, and each can spend all of it", "decide which cluster stays, and stop " +
+			"the other after you have booked its calls: tandem help restore"},
 		{Level, Warning, "the repairs and features of the new version stay off, and the next release will not start", "finish the upgrade: tandem cluster upgrade finish"},
 		{Loss, Minor, "each further call may lose money", "compare prices, increments and exchange rates: tandem report profit --by destination"},
 	}

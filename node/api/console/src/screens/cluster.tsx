@@ -10,7 +10,7 @@ import { Task } from "../ui/feedback";
 import { Action, Input } from "../ui/form";
 import { Badge, Card, type Content, Page, Tabs, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
-import { Resources, StoredData, Upgrade } from "./later";
+import { Branches, Resources, StoredData, Upgrade } from "./later";
 
 export const healthTone = { healthy: "good", degraded: "warn", "no-quorum": "bad" } as const;
 
@@ -140,6 +140,7 @@ function Nodes() {
   const watched = (n: Node) => (peer(n)?.state === "unknown" ? undefined : peer(n));
   return (
     <>
+      <Branches />
       {nodes.data && <Upgrade nodes={nodes.data.items} />}
       <Card title={t("Nodes")}>
         <Table

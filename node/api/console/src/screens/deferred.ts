@@ -31,5 +31,6 @@ export { SimulateLink, Simulator } from "./simulator";
 export { Sounds } from "./sounds";
 export { Traceback } from "./traceback";
 export { NewTrunk } from "./trunks";
+export { Branches } from "./branches";
 export { Upgrade } from "./upgrade";
 export { VoiceMenus } from "./voice-menus";

@@ -21,6 +21,7 @@ export const BatchCards = later("BatchCards");
 export const MenuEditor = later("MenuEditor");
 export const VoiceMenus = later("VoiceMenus");
 export const Blacklist = later("Blacklist");
+export const Branches = later("Branches");
 export const Company = later("Company");
 export const OutgoingMail = later("OutgoingMail");
 export const Palette = later("Palette");
