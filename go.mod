@@ -61,7 +61,7 @@ require (
 	golang.org/x/net v0.62.0 // limits the connections of the ACME port
 	golang.org/x/oauth2 v0.38.0 // single sign-on: the authorisation code flow
 	golang.org/x/sys v0.49.0 // socket options, boot time, epoll
-	golang.org/x/text v0.43.0 // writing direction of texts on invoices
+	golang.org/x/text v0.43.0 // character encodings of users' files, and the writing direction of texts on invoices
 	golang.org/x/time v0.16.0 // request rates of the API
 	layeh.com/radius v0.0.0-20231213012653-1006025d24f8 // CDRs as RADIUS accounting
 	pgregory.net/rapid v1.3.0 // tests: properties

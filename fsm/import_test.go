@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"tandem/fsm"
@@ -61,11 +60,11 @@ func TestUnfinishedNumberImportLeavesNothing(t *testing.T) {
 	apply := func(b core.Body) core.Code {
 		return s.Apply(s.Index()+1, fsm.Entry{At: now, Commands: []core.Command{{Body: b}}}).Results[0].Code
 	}
-	runs, err := numtable.Read(strings.NewReader("4930111"))
-	if err != nil {
+	var rows numtable.Sorter
+	if err := rows.Add(numtable.Row{First: "4930111"}); err != nil {
 		t.Fatal(err)
 	}
-	good, bad := slices.Collect(numtable.Merge(runs))[0], numtable.Chunk{0xff}
+	good, bad := slices.Collect(numtable.Merge(rows.Runs()))[0], numtable.Chunk{0xff}
 	apply(&fsm.Put{Record: &lists.NumberTable{ID: "ported"}})
 	staged := func() uint64 {
 		return s.Record(core.Subject{Kind: core.SubjectNumberTable, ID: "ported"}).(*lists.NumberTable).Staged.Version

@@ -20,9 +20,15 @@ import (
 
 // importNumbers reads "numbers TABLE ROW...".
 func importNumbers(_ *story, w words) core.Body {
-	runs, err := numtable.Read(strings.NewReader(strings.Join(w.list[2:], "\n")))
-	w.check(err)
-	return &lists.ImportNumbers{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Data: slices.Collect(numtable.Merge(runs))[0]}
+	var rows numtable.Sorter
+	for _, text := range w.list[2:] {
+		var r numtable.Row
+		text, r.Value, _ = strings.Cut(text, ",")
+		text, r.Prefix = strings.CutSuffix(text, "*")
+		r.First, r.Last, _ = strings.Cut(text, "-")
+		w.check(rows.Add(r))
+	}
+	return &lists.ImportNumbers{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Data: slices.Collect(numtable.Merge(rows.Runs()))[0]}
 }
 
 func activateNumbers(_ *story, w words) core.Body {

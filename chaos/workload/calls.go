@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -130,12 +129,20 @@ func (g *Generator) importNumbers(s *fsm.State) (out []core.Body) {
 	if !ok {
 		return nil
 	}
-	lines := []string{"44770*,4930", "44771000000-44771000020,4420", Caller(1) + ",442079999999", "44772000004,4915", "4915*", Caller(2) + ",-"}
-	g.rng.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
-	runs, err := numtable.Read(strings.NewReader(strings.Join(lines[:4], "\n")))
-	if err != nil {
-		panic("workload: " + err.Error())
+	rows := []numtable.Row{
+		{First: "44770", Prefix: true, Value: "4930"}, {First: "44771000000", Last: "44771000020", Value: "4420"},
+		{First: Caller(1), Value: "442079999999"}, {First: "44772000004", Value: "4915"},
+		{First: "4915", Prefix: true}, {First: Caller(2), Remove: true},
 	}
+	g.rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+	var sorter numtable.Sorter
+	var err error
+	for _, row := range rows[:4] {
+		if err = sorter.Add(row); err != nil {
+			panic("workload: " + err.Error())
+		}
+	}
+	runs := sorter.Runs()
 	if g.oneIn(2) { // an update of the active version
 		runs = append([]numtable.Run{s.Lists.NumberRows(t.ID, &t.Active)}, runs...)
 	}

@@ -122,7 +122,7 @@ func (a *app) allow(ctx context.Context, c *client.Client, number string) error 
 	if network, err := core.ParsePrefix(number); err == nil {
 		return a.allowNetwork(ctx, c, network, true)
 	}
-	changed, r, done, err := editList(ctx, c, lists.Whitelist, []string{number}, true)
+	changed, r, done, err := editWhitelist(ctx, c, number, true)
 	if err != nil {
 		return fmt.Errorf("%s not put on the white list: %w", number, err)
 	}
@@ -162,7 +162,7 @@ func (a *app) disallow(ctx context.Context, c *client.Client, number string) err
 	if network, err := core.ParsePrefix(number); err == nil {
 		return a.allowNetwork(ctx, c, network, false)
 	}
-	changed, r, done, err := editList(ctx, c, lists.Whitelist, []string{number}, false)
+	changed, r, done, err := editWhitelist(ctx, c, number, false)
 	if err != nil {
 		return fmt.Errorf("%s not taken off the white list: %w", number, err)
 	}

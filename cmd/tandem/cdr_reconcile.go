@@ -31,16 +31,18 @@ func (a *app) reconcileCommand() *cobra.Command {
 	f.StringVar(&q.CostTolerance, "cost-tolerance", "0.0001", "maximum difference in cost that is not reported")
 	f.StringSliceVar(&q.Columns, "column", nil, "assign a column by title or number, such as cost=Total or cost=5; fields: caller, callee, start, time, duration, cost, call-id")
 	f.StringVar(&q.Sheet, "sheet", "", "the sheet of a workbook to read")
+	f.StringVar(&q.Encoding, "encoding", "", encodingHelp)
 	f.StringVar(&q.Separator, "separator", "", "separator of a CSV file: comma, semicolon, tab or pipe")
 	f.StringVar(&q.Decimal, "decimal", "", "decimal separator in the file: point or comma")
 	f.StringVar(&q.Dates, "dates", "", "order of dates in the file: day-month-year or month-day-year")
 	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, args []string) error {
-		file, err := a.ReadFile(args[1])
+		file, err := cli.OpenFile(args[1], a.In, client.MaxCallFile)
 		if err != nil {
 			return err
 		}
+		defer file.Close()
 		q.Report = client.FormatOf(*report)
-		found, err := c.Reconcile(ctx, args[0], file, q)
+		found, err := c.Reconcile(ctx, args[0], file.SectionReader, q)
 		if err != nil {
 			return fmt.Errorf("%s not compared: %w", args[1], err)
 		}

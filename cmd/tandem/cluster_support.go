@@ -24,6 +24,9 @@ func (a *app) supportBundleCommand() *cobra.Command {
 	return cmd
 }
 
+// maxLog limits the size of a log in a support bundle, which is built in memory.
+const maxLog = 1 << 30
+
 func (a *app) supportBundle(ctx context.Context, file string, logs []string) error {
 	if _, err := os.Lstat(file); err == nil {
 		return cli.BadUsage("%s already exists; choose another name for the bundle", file)
@@ -31,7 +34,7 @@ func (a *app) supportBundle(ctx context.Context, file string, logs []string) err
 	var archive bytes.Buffer
 	bundle := support.New(&archive)
 	for _, name := range logs {
-		log, err := a.ReadFile(name)
+		log, err := cli.ReadFile(name, a.In, maxLog)
 		if err != nil {
 			return err
 		}

@@ -28,7 +28,9 @@ func (a *app) currencyCommand() *cobra.Command {
 			cli.Col("VALUE", func(x client.ExchangeRate) any { return x.Current }),
 		})
 	})
-	return cli.Group("currency", "List and set exchange rates", list, a.currencySet(), a.entityCommand(core.SubjectExchangeRate))
+	cmd := cli.Group("currency", "List and set exchange rates", list, a.currencySet(), a.entityCommand(core.SubjectExchangeRate))
+	cmd.AddCommand(a.objectFileCommands(core.SubjectExchangeRate, client.ExchangeRateFiles, "rate currency")...)
+	return cmd
 }
 
 func (a *app) currencySet() *cobra.Command {

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -19,42 +18,8 @@ func (a *app) didCommand() *cobra.Command {
 		_, err := showObject(a, t, didStatusColumns())
 		return err
 	})
-	return n.group(append(a.didInventoryCommands(), show, n.create(), n.set(), n.remove())...)
-}
-
-// didInventoryCommands returns the subcommands of "tandem did" that work with many DIDs.
-func (a *app) didInventoryCommands() []*cobra.Command {
-	imports := &cobra.Command{
-		Use: "import FILE", Short: "Add or change DIDs from a CSV file", Args: cobra.ExactArgs(1), PreRun: a.AllowTimeForFiles,
-		Long: "The first line names the columns: number, and any settings of a DID. Existing DIDs keep the settings that have no\n" +
-			"column. The whole file is checked before anything is changed. \"-\" reads standard input.",
-		Example: "  tandem did import numbers.csv --dry-run\n  tandem did import numbers.csv",
-	}
-	dryRun := imports.Flags().Bool("dry-run", false, "only check the file")
-	imports.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		file, err := a.ReadFile(args[0])
-		if err != nil {
-			return err
-		}
-		done, err := c.Inventory().Import(ctx, file, *dryRun)
-		if err != nil {
-			return err
-		}
-		what := fmt.Sprintf("%s imported, %d new", cli.Count(done.Rows, "DID"), done.New)
-		if done.DryRun {
-			what = fmt.Sprintf("the file is valid and has %s, %d new; nothing was changed", cli.Count(done.Rows, "DID"), done.New)
-		}
-		return a.Changed(cli.Change{What: what, Index: done.Index, Object: done})
-	})
-	exports := &cobra.Command{Use: "export", Short: "Export all DIDs as CSV", Args: cobra.NoArgs, PreRun: a.AllowTimeForFiles}
-	exports.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
-		file, err := c.Inventory().Export(ctx)
-		if err == nil {
-			_, err = a.Out.Write(file)
-		}
-		return err
-	})
-	return []*cobra.Command{a.didList(), imports, exports}
+	commands := append([]*cobra.Command{a.didList()}, a.objectFileCommands(core.SubjectDID, client.DIDFiles, "did")...)
+	return n.group(append(commands, show, n.create(), n.set(), n.remove())...)
 }
 
 func (a *app) didList() *cobra.Command {

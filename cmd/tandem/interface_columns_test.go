@@ -140,8 +140,8 @@ func (l listing) addFileColumns(t *testing.T, api *openAPI) {
 		}
 		header, _, _ := strings.Cut(file, "\n")
 		for i, column := range strings.Split(header, ",") {
-			// The columns of DIDs follow their settings, so a new column can appear anywhere.
-			l.add("column", name, column, factIf(name != "GET /dids/export", fmt.Sprint("position ", i+1)))
+			// The columns of objects follow their settings, so a new column can appear anywhere.
+			l.add("column", name, column, factIf(name != "GET /dids/export" && !strings.HasSuffix(name, "/file/export"), fmt.Sprint("position ", i+1)))
 		}
 	}
 	for _, database := range []string{"postgres", "clickhouse"} {

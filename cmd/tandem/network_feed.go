@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/node/client"
+	"tandem/node/office/numberfile"
 )
 
 func (a *app) networkImport() *cobra.Command {
@@ -26,14 +26,12 @@ func (a *app) networkImport() *cobra.Command {
 	}
 	lasts := cmd.Flags().Duration("for", 0, "let the list expire after this time unless it is imported again")
 	allow := cmd.Flags().Bool("allow", false, "make the list a geofence, which allows only these networks")
+	var layout client.FileLayout
+	fileLayoutFlags(cmd, &layout)
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		file, err := a.ReadFile(args[1])
+		networks, err := a.readColumn(args[1], layout, numberfile.Networks) // an empty file usually is a failed download
 		if err != nil {
 			return err
-		}
-		networks, err := parseFeed(string(file))
-		if err != nil {
-			return fmt.Errorf("%s: %w", args[1], err)
 		}
 		t, err := a.noun(core.SubjectNetworkList).find(ctx, c, "", args[0])
 		if err != nil {
@@ -42,7 +40,7 @@ func (a *app) networkImport() *cobra.Command {
 		patch, write := client.Patch{"networks": networks, "table": nil, "expires": nil}, patchObject
 		if len(networks) > lists.MaxNetworks {
 			table := args[0] + "-networks"
-			if err := importNetworks(ctx, c, table, networks); err != nil {
+			if err := fillTable(ctx, c, table, "", networks); err != nil {
 				return fmt.Errorf("%s not imported: %w", t, err)
 			}
 			patch["networks"], patch["table"] = nil, table
@@ -65,32 +63,15 @@ func (a *app) networkImport() *cobra.Command {
 	return cmd
 }
 
-// parseFeed parses a downloaded list of networks. It rejects an empty list, which usually means a failed download.
-func parseFeed(text string) (networks []string, _ error) {
-	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line[:strings.IndexAny(line+"#", "#;")]); line == "" {
-			continue
-		}
-		if _, err := core.ParsePrefix(line); err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
-		}
-		networks = append(networks, line)
-	}
-	if len(networks) == 0 {
-		return nil, errors.New("no networks found, so the list was not changed")
-	}
-	return networks, nil
-}
-
-// importNetworks replaces the rows of a number table with networks. It creates the table if necessary.
-func importNetworks(ctx context.Context, c *client.Client, table string, networks []string) error {
+// fillTable replaces the rows of a number table. It creates the table with the given note if necessary.
+func fillTable(ctx context.Context, c *client.Client, table, note string, rows []string) error {
 	_, _, err := c.NumberTable(ctx, table)
 	missing, err := cli.NotFound(err, true)
 	if missing {
-		_, _, err = c.PutNumberTable(ctx, table, client.NumberTableSettings{}, client.IfNew)
+		_, _, err = c.PutNumberTable(ctx, table, client.NumberTableSettings{Note: note}, client.IfNew)
 	}
 	if err == nil {
-		_, _, err = c.ImportNumbers(ctx, table, "replace", []byte(strings.Join(networks, "\n")))
+		_, _, err = c.ImportNumbers(ctx, table, "replace", client.FileOf([]byte(strings.Join(rows, "\n"))), client.FileLayout{})
 	}
 	return err
 }

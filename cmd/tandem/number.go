@@ -70,7 +70,11 @@ func (a *app) numberTableCommand() *cobra.Command {
 		_, err := showObject(a, t, numberTableColumns())
 		return err
 	})
-	return n.group(a.numberTableList(), show, n.create(), n.set(), n.remove(), a.numberImport(), a.numberRollback())
+	export := a.exportCommand("export ID", "Export the active version of a number table as CSV", cobra.ExactArgs(1),
+		func(ctx context.Context, c *client.Client, args []string) ([]byte, error) {
+			return c.ExportNumbers(ctx, args[0])
+		})
+	return n.group(a.numberTableList(), show, n.create(), n.set(), n.remove(), a.numberImport(), export, a.numberRollback())
 }
 
 func numberTableColumns() []render.Column[client.NumberTable] {
@@ -107,18 +111,21 @@ func (a *app) numberTableList() *cobra.Command {
 func (a *app) numberImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import ID FILE", Short: "Import a file as the new version of a number table", Args: cobra.ExactArgs(2), PreRun: a.AllowTimeForFiles,
-		Long: "Each line is NUMBER, FIRST-LAST or PREFIX*, optionally followed by a comma and a value. The file may be compressed\n" +
-			"with gzip, and \"-\" reads standard input. Calls use the old version until the import is complete.",
+		Long: "Each row of the CSV or XLSX file has NUMBER, FIRST-LAST or PREFIX*, and optionally a value. The file may be compressed\n" +
+			"with gzip, and \"-\" reads standard input. Calls use the old version until the import is complete. See tandem help files.",
 		Example: "  tandem number table import ported all.csv.gz\n  tandem number table import ported today.csv --mode update",
 	}
 	mode := cmd.Flags().String("mode", "replace", "replace (discard all old rows) or update (keep rows that are not in "+
 		"the file, and remove rows whose value is -)")
+	var layout client.FileLayout
+	fileLayoutFlags(cmd, &layout)
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
-		file, err := a.ReadFile(args[1])
+		file, err := cli.OpenFile(args[1], a.In, client.MaxTableFile)
 		if err != nil {
 			return err
 		}
-		return a.numbersActivated(c.ImportNumbers(ctx, args[0], *mode, file))
+		defer file.Close()
+		return a.numbersActivated(c.ImportNumbers(ctx, args[0], *mode, file.SectionReader, layout))
 	})
 	return cmd
 }
@@ -142,6 +149,7 @@ func (a *app) numbersActivated(t client.NumberTable, r client.Receipt, err error
 	if err != nil {
 		return err
 	}
+	a.noteSkipped(t.Skipped)
 	done := cli.Change{What: fmt.Sprintf("number table %q has %s", t.ID, numberVersion(t.Active)), Index: r.Index, Object: t}
 	if t.Previous.Version != 0 {
 		done.Undo = "tandem number table rollback " + t.ID

@@ -14,7 +14,9 @@ import (
 
 func (a *app) phoneCommand() *cobra.Command {
 	n := a.noun(core.SubjectPhone)
-	return cli.Group("phone", "Manage SIP phones that register with a password", a.phoneList(), n.show(a.showPhone), n.create(), n.set(), a.phoneDrop(), a.phoneTrace(), n.remove())
+	cmd := cli.Group("phone", "Manage SIP phones that register with a password", a.phoneList(), n.show(a.showPhone), n.create(), n.set(), a.phoneDrop(), a.phoneTrace(), n.remove())
+	cmd.AddCommand(a.objectFileCommands(core.SubjectPhone, client.PhoneFiles, "phone")...)
+	return cmd
 }
 
 func phoneColumns() []render.Column[client.Phone] {

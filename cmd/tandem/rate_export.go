@@ -54,7 +54,7 @@ func (a *app) rateExport() *cobra.Command {
 func (a *app) offer(ctx context.Context, c *client.Client, table string, d customerDeck) (err error) {
 	var previous []byte
 	if d.previous != "" {
-		if previous, err = a.ReadFile(d.previous); err != nil {
+		if previous, err = cli.ReadFile(d.previous, a.In, client.MaxDeckFile); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -46,10 +47,11 @@ func (a *app) rateImport() *cobra.Command {
 	cmd.PreRun = a.AllowTimeForFiles
 	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
 		file := args[0]
-		text, err := a.ReadFile(file)
+		deck, err := cli.OpenFile(file, a.In, client.MaxDeckFile)
 		if err != nil {
 			return err
 		}
+		defer deck.Close()
 		layout, err := answers()
 		if err = cmp.Or(err, addOrigins(&layout)); err != nil {
 			return err
@@ -61,11 +63,11 @@ func (a *app) rateImport() *cobra.Command {
 		q.Accept, q.Memo = a.Flags.Yes, filepath.Base(file)
 		ask := a.Terminal && a.Keyboard && a.Flags.Format == render.Table && !q.Accept && !q.DryRun && file != "-"
 		if ask {
-			if err := a.confirmImport(ctx, c, table, text, q); err != nil {
+			if err := a.confirmImport(ctx, c, table, deck.SectionReader, q); err != nil {
 				return err
 			}
 		}
-		done, err := c.ImportRates(ctx, table, text, q)
+		done, err := c.ImportRateFile(ctx, table, deck.SectionReader, q)
 		if err != nil {
 			return notImported(file, err)
 		}
@@ -78,9 +80,9 @@ func (a *app) rateImport() *cobra.Command {
 }
 
 // confirmImport shows what an import would do, and fails unless the operator agrees.
-func (a *app) confirmImport(ctx context.Context, c *client.Client, table string, file []byte, q client.ImportQuery) error {
+func (a *app) confirmImport(ctx context.Context, c *client.Client, table string, file *io.SectionReader, q client.ImportQuery) error {
 	q.DryRun = true
-	would, err := c.ImportRates(ctx, table, file, q)
+	would, err := c.ImportRateFile(ctx, table, file, q)
 	if err != nil {
 		return notImported(q.Memo, err)
 	}

@@ -22,6 +22,7 @@ func deckLayoutFlags(cmd *cobra.Command) func() (client.DeckLayout, error) {
 	f := cmd.Flags()
 	f.StringVar(&l.Sheet, "sheet", "", "the sheet of a workbook to read; the others are ignored")
 	f.IntVar(&l.Heading, "heading", 0, "number of the header row")
+	f.StringVar(&l.Encoding, "encoding", "", encodingHelp)
 	f.StringVar(&l.Separator, "separator", "", "separator of a CSV file: comma, semicolon, tab or pipe")
 	f.StringVar(&l.Decimal, "decimal", "", "decimal separator in the file: point or comma")
 	f.StringVar(&l.Dates, "dates", "", "order of dates in the file: day-month-year or month-day-year")
@@ -108,6 +109,7 @@ func deckProfileFlags(l *client.DeckLayout) string {
 	if l.Heading != 0 {
 		add("heading", strconv.Itoa(l.Heading))
 	}
+	add("encoding", l.Encoding)
 	add("separator", l.Separator)
 	add("decimal", l.Decimal)
 	add("dates", l.Dates)

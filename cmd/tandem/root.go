@@ -6,6 +6,7 @@ import (
 	"tandem/cmd/tandem/internal/help"
 	"tandem/cmd/tandem/lab"
 	"tandem/fsm/core"
+	"tandem/node/client"
 )
 
 const rootHelp = `Tandem is a clustered softswitch that routes and bills SIP and H.323 calls.
@@ -81,7 +82,8 @@ func (a *app) addCommands(root *cobra.Command) {
 		with(a.phoneCommand(), a.entityCommand(core.SubjectDomain)),
 		with(a.rateCommand(), a.calendarCommand(), a.currencyCommand()),
 		with(a.numberCommand(), a.didCommand(), a.numberListCommand(), a.entityCommand(core.SubjectNumberGroup), a.numberTableCommand(),
-			a.entityCommand(core.SubjectArea), a.entityCommand(core.SubjectLookup),
+			a.entityCommand(core.SubjectArea, a.objectFileCommands(core.SubjectArea, client.AreaFiles, "number area")...),
+			a.entityCommand(core.SubjectLookup),
 			a.signingKeyCommand(), a.entityCommand(core.SubjectTrustList),
 			a.entityCommand(core.SubjectAccessNumber), with(a.entityCommand(core.SubjectMenu), a.menuTry()),
 			a.entityCommand(core.SubjectBoundNumber)),

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +11,7 @@ import (
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
+	"tandem/node/office/numberfile"
 )
 
 func (a *app) routeQuality() *cobra.Command {
@@ -129,24 +128,26 @@ type routed struct {
 }
 
 func (a *app) routeBatch() *cobra.Command {
-	return a.simulation(&cobra.Command{
+	var layout client.FileLayout
+	cmd := a.simulation(&cobra.Command{
 		Use: "batch FILE", Args: cobra.ExactArgs(1), Short: "Show the first-choice route and the profit per minute for each number in a file",
 		Example: "  tandem route batch numbers.txt --account acme -o csv", PreRun: a.AllowTimeForFiles,
-	}, a.simulateFile)
+	}, func(ctx context.Context, c *client.Client, s client.SimulateRequest, file string) error {
+		numbers, err := a.readColumn(file, layout, numberfile.Batch)
+		if err != nil {
+			return err
+		}
+		return a.simulateAll(ctx, c, s, numbers)
+	})
+	fileLayoutFlags(cmd, &layout)
+	return cmd
 }
 
-func (a *app) simulateFile(ctx context.Context, c *client.Client, s client.SimulateRequest, file string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
+func (a *app) simulateAll(ctx context.Context, c *client.Client, s client.SimulateRequest, numbers []string) error {
 	var rows []routed
 	var sum billing.Price
 	priced, currency := 0, ""
-	for line := range strings.Lines(string(text)) {
-		if s.Callee = strings.TrimSpace(line); s.Callee == "" {
-			continue
-		}
+	for _, s.Callee = range numbers {
 		sim, _, err := c.Simulate(ctx, s)
 		if err != nil {
 			return fmt.Errorf("number %.64q: %w", s.Callee, err)
@@ -164,7 +165,7 @@ func (a *app) simulateFile(ctx context.Context, c *client.Client, s client.Simul
 		}
 	}
 	p := a.Printer()
-	err = render.List(p, rows, []render.Column[routed]{
+	err := render.List(p, rows, []render.Column[routed]{
 		cli.Col("NUMBER", func(r routed) any { return r.Number }),
 		cli.Col("VERDICT", func(r routed) any { return r.Code }),
 		cli.Col("GATEWAY", func(r routed) any { return r.Gateway }),

@@ -17,6 +17,9 @@ type Gate uint16
 const (
 	// LevelKeepBlocks keeps a new blacklist entry from shortening or narrowing the entry that it replaces.
 	LevelKeepBlocks Gate = 2
+	// LevelDeckEncoding lets the import profile of a rate table name an encoding. The API enforces it, because nodes of level
+	// 1 reject such a profile.
+	LevelDeckEncoding Gate = 2
 	// LevelRaisedAt records the log index at which the feature level has risen.
 	LevelRaisedAt Gate = 2
 	// LevelBranches gives the log an identity when the feature level rises.

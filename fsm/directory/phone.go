@@ -238,33 +238,48 @@ func validPhoneNumber(n string) error {
 	return nil
 }
 
-func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
+// CheckPhone checks a phone against the rest of the state. It changes nothing.
+func (s *State) CheckPhone(p *Phone) core.Outcome {
+	_, o := s.checkPhone(p)
+	return o
+}
+
+// checkPhone is like CheckPhone, but also returns the phone's compiled dial plans.
+func (s *State) checkPhone(p *Phone) (none Plans, _ core.Outcome) {
 	if r := checkProtocol(p, SIP, &p.Profile); r.Code != core.OK {
-		return r
+		return none, r
 	}
 	if r := s.ledger.CheckPayer(s.ledger.FindAccount(p.Account), p.RateTable); r.Code != core.OK {
-		return r
+		return none, r
 	}
 	if r := s.checkDomain(p); r.Code != core.OK {
-		return r
+		return none, r
 	}
 	if r := s.checkUsername(p.Login(), p.Subject()); r.Code != core.OK {
-		return r
+		return none, r
 	}
 	for _, k := range p.Secrets {
 		if k.Algorithm != "MD5" && k.Algorithm != "SHA-256" || len(k.HA1) == 0 {
-			return core.Invalidf("password", "invalid password hash of %d bytes for algorithm %q: use MD5 or SHA-256", len(k.HA1), k.Algorithm)
+			return none, core.Invalidf("password", "invalid password hash of %d bytes for algorithm %q: use MD5 or SHA-256", len(k.HA1), k.Algorithm)
 		}
 	}
 	if r := s.checkAliases(p); r.Code != core.OK {
-		return r
+		return none, r
 	}
 	if r := s.checkServices(&p.PhoneServices); r.Code != core.OK {
-		return r
+		return none, r
 	}
 	plans, err := p.compile()
 	if err != nil {
-		return core.Reject(core.Invalid, err.Error())
+		return none, core.Reject(core.Invalid, err.Error())
+	}
+	return plans, core.Outcome{}
+}
+
+func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
+	plans, o := s.checkPhone(p)
+	if o.Code != core.OK {
+		return o
 	}
 	id := core.PhoneID(p.Number)
 	samePassword := old == nil || slices.EqualFunc(p.Secrets, old.Secrets, func(a, b Secret) bool { return bytes.Equal(a.HA1, b.HA1) })

@@ -26,11 +26,14 @@ func (s *State) checkAliases(p *Phone) core.Outcome {
 			added++
 		}
 	}
-	if added > 0 && len(s.ix.aliases)+added > maxAllAliases {
+	if added > 0 && added > s.AliasRoom() {
 		return core.Reject(core.Full, fmt.Sprintf("all phones together can have at most %d aliases", maxAllAliases))
 	}
 	return core.Outcome{}
 }
+
+// AliasRoom returns how many more aliases all phones together can have.
+func (s *State) AliasRoom() int { return maxAllAliases - len(s.ix.aliases) }
 
 func (p *Phone) inboundRules() *NumberRules {
 	return &NumberRules{CallerPlan: p.InboundCallerPlan, CalleePlan: p.InboundCalleePlan}

@@ -117,8 +117,8 @@ func (a *Area) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-func (s *State) admitArea(_ *core.Tx, a, old *Area) core.Outcome {
-	old = cmp.Or(old, &Area{})
+// CheckArea checks the prefixes of an area against the other areas. It changes nothing.
+func (s *State) CheckArea(a *Area) core.Outcome {
 	for _, p := range a.Prefixes {
 		if a.Type != AreaEmergency && p != number.International(p) || p == "" {
 			return core.Invalidf("prefixes", "%q must be digits that start with the country code, such as 4420", p)
@@ -127,7 +127,18 @@ func (s *State) admitArea(_ *core.Tx, a, old *Area) core.Outcome {
 			return core.Reject(core.Conflict, fmt.Sprintf("area %q already has the prefix %s", other, p))
 		}
 	}
-	if len(s.ix.areas)+len(a.Prefixes)-len(old.Prefixes) > maxAreaPrefixes {
+	return core.Outcome{}
+}
+
+// AreaRoom returns how many more prefixes all areas together can have.
+func (s *State) AreaRoom() int { return maxAreaPrefixes - len(s.ix.areas) }
+
+func (s *State) admitArea(_ *core.Tx, a, old *Area) core.Outcome {
+	if o := s.CheckArea(a); o.Code != core.OK {
+		return o
+	}
+	old = cmp.Or(old, &Area{})
+	if len(a.Prefixes)-len(old.Prefixes) > s.AreaRoom() {
 		return core.Reject(core.Full, fmt.Sprintf("all areas together can have at most %d prefixes", maxAreaPrefixes))
 	}
 	s.ix.replaceArea(old.Prefixes, a)

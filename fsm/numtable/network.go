@@ -35,6 +35,13 @@ func (n Network) row() row {
 	return row{key: classNetwork | hashedKey | binary.BigEndian.Uint64(sum[:])%hashedKey, value: binary.BigEndian.Uint64(sum[8:])<<8 | (bits + 1)}
 }
 
+// network is the inverse of [Network.row] for an IPv4 network.
+func (r row) network() *Network {
+	n := &Network{IP: [16]byte{10: 0xff, 11: 0xff}, Bits: uint8(r.key >> 32)}
+	binary.BigEndian.PutUint32(n.IP[12:], uint32(r.key))
+	return n
+}
+
 // HasAddress reports whether a network in a table contains an IP address. IPv4 addresses match only IPv4 networks. The
 // arguments s and chunk are those of [Lookup].
 func HasAddress(s *Summary, chunk func(i int) Chunk, ip [16]byte) bool {

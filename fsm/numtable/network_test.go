@@ -1,7 +1,6 @@
 package numtable
 
 import (
-	"bytes"
 	"fmt"
 	"net/netip"
 	"testing"
@@ -20,7 +19,7 @@ func TestHalfAMillionNetworks(t *testing.T) {
 	for i := range each {
 		file = fmt.Appendf(file, "%s/%d\n%s/%d\n", v4(i, 0), 25+i%8, v6(i, 0), 49+i%8)
 	}
-	runs, err := ReadWithNetworks(bytes.NewReader(file), parseNetwork)
+	runs, err := sorted(string(file))
 	var s Summary
 	var table Run
 	for c := range Merge(runs) {
@@ -30,6 +29,9 @@ func TestHalfAMillionNetworks(t *testing.T) {
 	}
 	if err != nil || s.Rows != 2*each+4 || s.Bytes > 6<<20 {
 		t.Fatalf("%+v: %v", s, err)
+	}
+	if !table.HasHashes() {
+		t.Error("the IPv6 networks are not noticed")
 	}
 	chunk := func(i int) Chunk { return table[i] }
 	want := map[string]bool{"fc00::1": true, "fc00::2": false, "10.1.2.3": true, "10.255.255.255": true, "9.255.255.255": false}

@@ -1,7 +1,7 @@
 // Package numtable defines the packed format of number tables. A table holds millions of numbers, ranges and prefixes,
 // each with an optional value, in a few bytes per row. It can also hold IP networks.
 //
-// [Read] parses a file, [Merge] sorts its rows into chunks, and [Lookup] searches the chunks without unpacking them. A
+// A [Sorter] packs rows, [Merge] combines them into chunks, and [Lookup] searches the chunks without unpacking them. A
 // [Chunk] has the same bytes in the log, in a snapshot and in memory, so a replica builds no index and the garbage
 // collector has no pointers to scan.
 //
@@ -18,7 +18,7 @@ import (
 const (
 	// MaxDigits is the maximum length of a number or value. E.164 allows 15 digits.
 	MaxDigits = 17
-	// MaxRows is the maximum number of rows in a table, and of lines in a file.
+	// MaxRows is the maximum number of rows in a table.
 	MaxRows = 50_000_000
 )
 
@@ -40,7 +40,7 @@ const removed = 0
 // row is one line of a table. A range covers the keys from key to key+span.
 type row struct{ key, span, value uint64 }
 
-func encode[T string | []byte](digits T) (n uint64, ok bool) {
+func encode(digits string) (n uint64, ok bool) {
 	n = 1
 	for i := range len(digits) {
 		if digits[i] < '0' || digits[i] > '9' {

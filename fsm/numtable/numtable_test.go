@@ -2,12 +2,10 @@ package numtable
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 )
 
 type table struct {
@@ -15,9 +13,29 @@ type table struct {
 	chunks Run
 }
 
-// load imports a file on top of a table.
-func load(base table, file string) (t table, _ error) {
-	runs, err := Read(strings.NewReader(file))
+// sorted packs rows such as "44*,1", "10-20", "33,-" and "192.0.2.0/24", which are separated by spaces or line ends.
+func sorted(rows string) ([]Run, error) {
+	var s Sorter
+	for text := range strings.FieldsSeq(rows) {
+		var r Row
+		text, r.Remove = strings.CutSuffix(text, ",-")
+		text, r.Value, _ = strings.Cut(text, ",")
+		text, r.Prefix = strings.CutSuffix(text, "*")
+		if n, err := parseNetwork(text); err == nil {
+			r.Network = &n
+		} else {
+			r.First, r.Last, _ = strings.Cut(text, "-")
+		}
+		if err := s.Add(r); err != nil {
+			return nil, err
+		}
+	}
+	return s.Runs(), nil
+}
+
+// load imports rows on top of a table.
+func load(base table, rows string) (t table, _ error) {
+	runs, err := sorted(rows)
 	if err != nil {
 		return t, err
 	}
@@ -38,7 +56,7 @@ func (t table) get(n string) string {
 }
 
 func TestMostSpecificRowCounts(t *testing.T) {
-	first, err := load(table{}, "\ufeffe164,rn\n44*,1\r\n447*;2\n\n# blocks\n+44700-+44799\t3,note\n\"44750\",\"004\"\n044750\n49,5\n49,6\n33,7")
+	first, err := load(table{}, "44*,1 447*,2 44700-44799,3 44750,004 044750 49,5 49,6 33,7")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,17 +74,14 @@ func TestMostSpecificRowCounts(t *testing.T) {
 	}
 }
 
-func TestWrongFiles(t *testing.T) {
+func TestWrongRows(t *testing.T) {
 	for file, want := range map[string]string{
-		"1\nx": "line 2", "1,x": "the value after the comma must be", "*": "expected NUMBER", "1-2*": "expected NUMBER", "123456789012345678": "17 digits",
-		"10-9": "equal length", "20-19": "lower one first", "10-20\n20-30": "overlap", "10-20\n10-30": "overlap", strings.Repeat("1", maxLine+1): "too long",
+		"1\nx": "expected NUMBER", "1,x": "the value must be", "*": "expected NUMBER", "1-2*": "expected NUMBER", "123456789012345678": "17 digits",
+		"10-9": "equal length", "20-19": "lower one first", "10-20\n20-30": "overlap", "10-20\n10-30": "overlap", "10.0.0.0/8,1": "cannot have a value",
 	} {
 		if _, err := load(table{}, file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: %v, want %q", file, err, want)
 		}
-	}
-	if _, err := Read(io.MultiReader(strings.NewReader("1\n2"), iotest.ErrReader(io.ErrUnexpectedEOF))); err == nil {
-		t.Error("a file that broke off was taken")
 	}
 }
 

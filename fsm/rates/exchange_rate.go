@@ -61,6 +61,21 @@ func (x *ExchangeRate) At(t core.Time) billing.Price {
 	return x.Value
 }
 
+// Changed returns the exchange rate with a new value from time t on. If it already has [MaxExchangeChanges] changes, the
+// oldest change becomes its initial value.
+func (x *ExchangeRate) Changed(t core.Time, value billing.Price) ExchangeRate {
+	next := *x
+	if x.At(t) == value {
+		return next
+	}
+	next.Changes = slices.DeleteFunc(slices.Clone(x.Changes), func(c ExchangeChange) bool { return c.From == t })
+	if len(next.Changes) == MaxExchangeChanges {
+		next.Value, next.Changes = next.Changes[0].Value, next.Changes[1:]
+	}
+	next.Changes, _ = sortChanges(append(next.Changes, ExchangeChange{t, value})) // no other change is at t
+	return next
+}
+
 // maxCurrencies limits the number of exchange rates. It exceeds the number of currencies in the world.
 const maxCurrencies = 500
 

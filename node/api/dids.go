@@ -21,6 +21,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/office/objectfile"
 )
 
 func (s *server) addDIDs(api huma.API) {
@@ -38,12 +39,9 @@ func (s *server) addDIDInventory(api huma.API) {
 	op := func(method, path, id, summary string, roles ...string) huma.Operation {
 		return openapi.Tagged(didTag, openapi.Operation(api, method, path, id, summary, roles...))
 	}
-	openapi.Register(api, s.takingFile(op(http.MethodPost, "/dids/import", "import-dids", "Add or change DIDs from a CSV file", client.RoleBilling),
-		"The first line names the columns: number, and any settings of a DID. Existing DIDs keep the settings that have no column. "+
-			"The whole file is checked before anything is changed. Importing a file again books no fee twice. "), s.importDIDs)
-	export := op(http.MethodGet, "/dids/export", "export-dids", "Export all DIDs as CSV")
-	export.Responses["200"] = &huma.Response{Description: "The file", Content: map[string]*huma.MediaType{"text/csv": {}}}
-	huma.Register(api, export, s.exportDIDs)
+	openapi.Register(api, s.takingFile(op(http.MethodPost, "/dids/import", "import-dids", "Add or change DIDs from a file", client.RoleBilling),
+		objectFileRules+"Importing a file again books no fee twice. "), s.importDIDs)
+	s.addObjectExport(api, op(http.MethodGet, "/dids/export", "export-dids", "Export all DIDs as CSV"), objectfile.DIDs())
 	openapi.Register(api, op(http.MethodGet, "/accounts/{id}/did-offers", "list-did-offers", "List the DIDs that a customer can pick"), s.didOffers)
 	openapi.Register(api, op(http.MethodGet, "/accounts/{id}/did-targets", "list-did-targets",
 		"List the gateways, phones and access numbers to which a customer can route its DIDs"), s.didTargets)

@@ -25,34 +25,36 @@ func TestImportDIDs(t *testing.T) {
 	for i := range 1200 { // more than one batch, and more than one page
 		file += fmt.Sprintln(fmt.Sprint(18005550000+i) + ",,telco,1,")
 	}
-	inventory := w.admin.Inventory()
+	importDIDs := func(file string, dryRun bool) (client.ObjectImport, error) {
+		return w.admin.ImportObjects(t.Context(), client.DIDFiles, client.FileOf([]byte(file)), client.ObjectFileQuery{DryRun: dryRun})
+	}
 	for text, want := range map[string]string{
 		"":                                  "empty",
 		"number,price\n123,1":               `column "price" is unknown`,
 		file + "442079460050,,,,":           "442079460050 is in two rows",
 		file + "4420,,acme,1,":              `line 1203: supplier: "acme" is not a carrier`,
 		file + "4420,,telco,much,":          "line 1203",
-		file + "44x20,,,,":                  "not a valid DID",
+		file + "44x20,,,,":                  `line 1203: number: "44x20" is not a number`,
 		"number;account\n442079460000;none": `account "none" not found`,
 	} {
-		if _, err := inventory.Import(t.Context(), []byte(text), false); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := importDIDs(text, false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
 	imported := func(file string, dryRun bool, fresh int) {
 		t.Helper()
-		if done, err := inventory.Import(t.Context(), []byte(file), dryRun); err != nil || done.Rows != 1201 || done.New != fresh {
+		if done, err := importDIDs(file, dryRun); err != nil || done.Rows != 1201 || done.New != fresh {
 			t.Fatalf("got %+v, %v; want %d new DIDs", done, err, fresh)
 		}
 	}
 	imported(file, true, 1201)
 	imported(file, false, 1201)
-	exported, err := inventory.Export(t.Context())
+	exported, err := w.admin.ExportObjects(t.Context(), client.DIDFiles)
 	if err != nil {
 		t.Fatal(err)
 	}
 	imported(string(exported), false, 0)
-	if again, _ := inventory.Export(t.Context()); string(again) != string(exported) || !strings.Contains(string(again), `"a, b"`) {
+	if again, _ := w.admin.ExportObjects(t.Context(), client.DIDFiles); string(again) != string(exported) || !strings.Contains(string(again), `"a, b"`) {
 		t.Errorf("the export has changed: %.300s", again)
 	}
 	if telco, _, _ := w.admin.Account(t.Context(), "telco"); telco.Balance.String() != "1201.00" {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -13,8 +14,11 @@ import (
 	"tandem/node/api/internal/intake"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/sheet"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/office/numberfile"
+	"tandem/node/office/tabular"
 )
 
 func (s *server) numberTables() resource[*lists.NumberTable, client.NumberTableSettings, client.NumberTable] {
@@ -35,20 +39,24 @@ func (s *server) addNumberTables(api huma.API) {
 		return openapi.Tagged("numbers", openapi.Operation(api, method, path, id, summary, client.RoleRouting, client.RoleBilling))
 	}
 	imports := op(http.MethodPost, "/number-tables/{id}/imports", "import-numbers", "Import a file as the new version of a number table")
-	imports.Description = "Each line is NUMBER, FIRST-LAST or PREFIX*, optionally followed by a comma and a value. " +
-		"For a network list, each line is an IP address or network. " +
+	imports.Description = "The body is a CSV or XLSX file. Each row has NUMBER, FIRST-LAST or PREFIX*, and optionally a value. " +
+		"For a network list, each row has an IP address or network. " +
 		"The file may be compressed with gzip. Calls use the old version until the import is complete. " +
 		"A retry with the same Idempotency-Key does not import the file twice."
 	openapi.Register(api, imports, s.importNumbers)
 	// Add the request body to the OpenAPI document only after the operation is registered. If the huma framework saw it
 	// during registration, it would read each upload completely into memory.
 	api.OpenAPI().Paths[imports.Path].Post.RequestBody = openapi.BodyOf("application/octet-stream", &huma.Schema{Type: huma.TypeString, Format: "binary"})
+	export := openapi.Tagged("numbers", openapi.Operation(api, http.MethodGet, "/number-tables/{id}/export", "export-numbers", "Export the active version of a number table as CSV"))
+	export.Responses["200"] = &huma.Response{Description: "The file", Content: map[string]*huma.MediaType{sheet.CSVType: {}}}
+	huma.Register(api, export, s.exportNumbers)
 	openapi.Register(api, op(http.MethodPut, "/number-tables/{id}/active", "roll-back-numbers", "Roll a number table back to its previous version"), s.rollBackNumbers)
 }
 
 type importNumbers struct {
 	Named
 	Keyed
+	client.FileLayout
 	Mode string `query:"mode" enum:"replace,update" default:"replace" doc:"replace discards all old rows. update keeps the rows that are not in the file, and removes rows whose value is -"`
 
 	request huma.Context
@@ -73,9 +81,7 @@ func (s *server) numberTable(id string) (t *lists.NumberTable, rows numtable.Run
 	return t, rows, err
 }
 
-// importNumbers imports a number file as a new version of a table. To get a version number, it commits an empty command
-// and takes that command's log index. A retry with the same idempotency key gets the same index, even on another node,
-// and so resumes the interrupted import.
+// importNumbers imports a number file as a new version of a table.
 func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[client.NumberTable], error) {
 	select {
 	case s.numberImport <- struct{}{}:
@@ -83,10 +89,21 @@ func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[
 	case <-ctx.Done():
 		return nil, s.unavailable(ctx.Err())
 	}
-	runs, err := intake.Numbers(in.request)
+	runs, skipped, err := intake.Numbers(in.request, in.FileLayout)
 	if err != nil {
-		return nil, problem.BadField("body", "", "%v", err)
+		return nil, unimportable(err)
 	}
+	out, err := s.storeNumbers(ctx, in, runs)
+	if err == nil {
+		out.Body.Skipped = skipped
+	}
+	return out, err
+}
+
+// storeNumbers commits the rows of a file as a new version of a table. To get a version number, it commits an empty command
+// and takes that command's log index. A retry with the same idempotency key gets the same index, even on another node,
+// and so resumes the interrupted import.
+func (s *server) storeNumbers(ctx context.Context, in *importNumbers, runs []numtable.Run) (*object[client.NumberTable], error) {
 	begun, err := s.propose(ctx, in.Key, &fsm.Tick{})
 	if err != nil {
 		return nil, err
@@ -115,6 +132,22 @@ func (s *server) importNumbers(ctx context.Context, in *importNumbers) (*object[
 		return s.numberTables().find(in.ID, 0)
 	}
 	return s.activateNumbers(ctx, t, begun.Index, sent.Rows)
+}
+
+func (s *server) exportNumbers(_ context.Context, in *getNamed) (*huma.StreamResponse, error) {
+	t, rows, err := s.numberTable(in.ID)
+	if err != nil {
+		return nil, err
+	}
+	if rows.HasHashes() {
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%s holds IPv6 networks, which are stored as hashes and cannot be exported", t.Subject()).
+			WithHint("use the file that was imported")
+	}
+	return &huma.StreamResponse{Body: func(ctx huma.Context) {
+		ctx.SetHeader("Content-Type", sheet.CSVType)
+		ctx.SetHeader("Content-Disposition", "attachment; filename="+strconv.Quote(in.ID+".csv"))
+		_ = tabular.WriteCSV(ctx.BodyWriter(), numberfile.TableRows(rows)) // an error means that the client has gone
+	}}, nil
 }
 
 type rollBackNumbers struct {

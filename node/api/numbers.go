@@ -16,12 +16,14 @@ import (
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
+	"tandem/node/office/objectfile"
 )
 
 func (s *server) addNumbers(api huma.API) {
 	resource[*lists.Area, client.AreaSettings, client.Area]{
 		server: s, tag: "numbers", roles: []string{client.RoleRouting, client.RoleBilling},
 	}.serve(api)
+	s.addObjectFiles(api, "numbers", client.AreaFiles, objectfile.Areas(), client.RoleRouting, client.RoleBilling)
 	// Only administrators may configure lookup servers, because the nodes send phone numbers to the configured URL, and
 	// connect to it from inside the private network.
 	resource[*directory.Lookup, client.LookupSettings, client.Lookup]{

@@ -37,16 +37,16 @@ func TestNumberImports(t *testing.T) {
 	z := gzip.NewWriter(&packed)
 	fmt.Fprint(z, "number,rn\n442,2\n441,1\n")
 	z.Close()
-	first, _, err := c.ImportNumbers(ctx, "ported", "replace", packed.Bytes())
+	first, _, err := c.ImportNumbers(ctx, "ported", "replace", client.FileOf(packed.Bytes()), client.FileLayout{})
 	if err != nil || first.Active.Rows != 2 {
 		t.Fatalf("%+v, %v", first, err)
 	}
 	for _, wrong := range []string{"", "443,3\nx", "10-20\n15-25", packed.String()[:packed.Len()-9]} {
-		if _, _, err := c.ImportNumbers(ctx, "ported", "replace", []byte(wrong)); problemOf(t, err).Status != http.StatusUnprocessableEntity {
+		if _, _, err := c.ImportNumbers(ctx, "ported", "replace", client.FileOf([]byte(wrong)), client.FileLayout{}); problemOf(t, err).Status != http.StatusUnprocessableEntity {
 			t.Errorf("%q: %v", wrong, err)
 		}
 	}
-	_, _, err = w.as(client.RoleViewer).ImportNumbers(ctx, "ported", "replace", []byte("443"))
+	_, _, err = w.as(client.RoleViewer).ImportNumbers(ctx, "ported", "replace", client.FileOf([]byte("443")), client.FileLayout{})
 	wants(t, err, http.StatusForbidden, client.CodeForbidden)
 	has("1,2,")
 

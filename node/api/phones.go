@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -13,6 +14,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/office/objectfile"
 	"tandem/sip/auth"
 )
 
@@ -24,6 +26,7 @@ func (s *server) addPhones(api huma.API) {
 		server: s, tag: "phones", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
 		status: view.PhoneStatus, detail: view.PhoneDetail, prepare: s.sealPhone,
 	}.serve(api)
+	s.addObjectFiles(api, "phones", client.PhoneFiles, objectfile.Phones(), client.RoleOperator, client.RoleRouting, client.RoleBilling)
 	resource[*directory.Domain, client.DomainSettings, client.Domain]{
 		server: s, tag: "phones", roles: []string{client.RoleOperator, client.RoleBilling},
 	}.serve(api)
@@ -31,14 +34,22 @@ func (s *server) addPhones(api huma.API) {
 		"Unregister all devices of a phone", client.RoleOperator), s.dropContacts)
 }
 
-// sealPhone stores the digests of a phone's password for both authentication algorithms, instead of the password.
 func (s *server) sealPhone(p *directory.Phone, given map[string]any) error {
-	password, user, realm := passwordOf(given), p.SIPUser(), cmp.Or(p.Domain, s.realm())
+	if err := s.sealPassword(p, passwordOf(given)); err != nil {
+		return problem.BadField("body.password", "", "%v", err)
+	}
+	return nil
+}
+
+// sealPassword stores the digests of a phone's password for both authentication algorithms, instead of the password. An
+// empty password changes nothing.
+func (s *server) sealPassword(p *directory.Phone, password string) error {
 	if password == "" {
 		return nil
 	}
+	user, realm := p.SIPUser(), cmp.Or(p.Domain, s.realm())
 	if why := client.WeakPassword(password, p.Number, user); why != "" {
-		return problem.BadField("body.password", "", "%s", why)
+		return errors.New(why)
 	}
 	p.Secrets = nil
 	for _, a := range []auth.Algorithm{auth.SHA256, auth.MD5} {

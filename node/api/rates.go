@@ -24,7 +24,7 @@ type rateTableResource = resource[*rates.RateTable, client.RateTableSettings, cl
 
 func (s *server) rateTables() rateTableResource {
 	return rateTableResource{
-		server: s, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: checkDeck,
+		server: s, tag: "rates", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: s.checkDeck,
 		status: func(st *fsm.State, t *rates.RateTable, out *client.RateTable) {
 			out.Version, out.Rows, out.Previous, out.Pending = t.Active, t.Rows, t.Previous, len(t.Pending)
 			out.Groups = deck.GroupsOf(st.Rates.Groups(t.ID))
@@ -33,13 +33,16 @@ func (s *server) rateTables() rateTableResource {
 }
 
 // checkDeck validates the import profile of a rate table, because the state machine stores it without parsing it.
-func checkDeck(t *rates.RateTable, _ map[string]any) error {
+func (s *server) checkDeck(t *rates.RateTable, _ map[string]any) error {
 	profile, err := sheet.LayoutOf("body.deck", t.Layout)
 	if err != nil {
 		return err
 	}
 	if err := deck.CheckProfile(profile); err != nil {
 		return problem.BadField("body.deck", "", "%s", sheet.ReasonOf(err))
+	}
+	if profile.Encoding != "" && !s.rateBook().SavesEncodings() {
+		return problem.BadField("body.deck", "", "an import profile can name an encoding only after the upgrade of the cluster is finished: until then, name it with each import")
 	}
 	return nil
 }

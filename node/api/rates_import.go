@@ -14,9 +14,6 @@ import (
 	"tandem/node/client"
 )
 
-// maxImport is the maximum file size in bytes, about two million rows. All rows are held in memory during import.
-const maxImport = 128 << 20
-
 type importRates struct {
 	Named
 	Keyed
@@ -40,7 +37,7 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 	}
 	out, index, err := s.rateBook().Import(ctx, &ratebook.Import{
 		ImportQuery: in.ImportQuery, ID: in.ID, Key: in.Key, MaxRows: maxRowsFor(ctx),
-		File: func() ([]byte, error) { return uploaded(ctx, maxImport) },
+		File: func() ([]byte, error) { return uploaded(ctx, client.MaxDeckFile) },
 	})
 	if err != nil {
 		return nil, err

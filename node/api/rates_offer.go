@@ -68,7 +68,7 @@ func (s *server) rateDeck(ctx context.Context, in *makeRateDeck) (*csvAnswer, er
 }
 
 func (s *server) previousList(ctx context.Context) (*deck.Deck, error) {
-	file, err := uploaded(ctx, maxImport)
+	file, err := uploaded(ctx, client.MaxDeckFile)
 	if len(file) == 0 {
 		return new(deck.Deck), err
 	}

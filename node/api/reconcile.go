@@ -28,10 +28,7 @@ import (
 	"tandem/node/office/reconcile"
 )
 
-const (
-	maxBill     = 16 << 30  // bytes, or about 200 million calls
-	maxReported = 1_000_000 // differences in the report for the carrier, which is built in memory
-)
+const maxReported = 1_000_000 // differences in the report for the carrier, which is built in memory
 
 func (s *server) addReconciliations(api huma.API) {
 	op := openapi.Operation(api, http.MethodPost, "/accounts/{id}/reconciliations", "reconcile-calls",
@@ -82,12 +79,12 @@ func (s *server) readBill(ctx context.Context, c *reconcile.Comparison, layout d
 		return reading, err
 	}
 	defer file.Close()
-	if err := intake.Copy(file, requesterFrom(ctx).request, maxBill); err != nil {
+	if err := intake.Copy(file, requesterFrom(ctx).request, client.MaxCallFile); err != nil {
 		return reading, err
 	}
 	progress.Begin(ctx)
 	if reading, err = c.ReadTheirs(ctx, file.From(0), layout); err != nil {
-		err = sheet.Unreadable(err, "describe the file's format: its columns (by title or number), sheet, separator, decimal separator and date order")
+		err = sheet.Unreadable(err, "describe the file's format: its columns (by title or number), sheet, encoding, separator, decimal separator and date order")
 	}
 	return reading, err
 }
@@ -119,7 +116,7 @@ const (
 func reconcileOptions(in *client.ReconcileQuery, currency string) (deck.CallOptions, reconcile.Rules, error) {
 	var f problem.Fields
 	o := deck.CallOptions{
-		Layout: client.DeckLayout{Sheet: in.Sheet, Decimal: in.Decimal, Dates: in.Dates, Separator: in.Separator, Columns: map[string]string{}},
+		Layout: client.DeckLayout{Sheet: in.Sheet, Encoding: in.Encoding, Decimal: in.Decimal, Dates: in.Dates, Separator: in.Separator, Columns: map[string]string{}},
 		Zone:   cmp.Or(problem.ParsedQuery(&f, "zone", in.Zone, time.LoadLocation), time.UTC), Currency: currency,
 	}
 	for _, column := range in.Columns {

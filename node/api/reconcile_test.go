@@ -13,7 +13,7 @@ func TestReconcile(t *testing.T) {
 	w := newWorld(t)
 	at := w.resale().Answered.Add(9 * time.Hour).UTC().Format(time.DateTime)
 	file := fmt.Appendf(nil, "Start;Number;Seconds;Netto\n%s;+4930;60;0,25\n%[1]s;4940;6;0,02\n", at)
-	found, err := w.admin.Reconcile(t.Context(), "eurotel", file, client.ReconcileQuery{Zone: "Asia/Tokyo", Columns: []string{"cost=Netto"}, Report: "csv"})
+	found, err := w.admin.Reconcile(t.Context(), "eurotel", client.FileOf(file), client.ReconcileQuery{Zone: "Asia/Tokyo", Columns: []string{"cost=Netto"}, Report: "csv"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/office/objectfile"
 )
 
 func (s *server) addRoutes(api huma.API) {
@@ -41,6 +42,7 @@ func (s *server) addRoutes(api huma.API) {
 		server: s, tag: "routes", roles: []string{client.RoleBilling},
 		status: func(_ *fsm.State, x *rates.ExchangeRate, out *client.ExchangeRate) { out.Current = x.At(now()) },
 	}.serve(api)
+	s.addObjectFiles(api, "routes", client.ExchangeRateFiles, objectfile.ExchangeRates(), client.RoleBilling)
 }
 
 // logTime returns the time on the cluster's clock. In an idle cluster, this is later than the last log entry's time.

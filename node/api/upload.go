@@ -72,7 +72,7 @@ func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
 	budget.From(ctx.Context()).Waited(arrived)
 	release := sync.OnceFunc(func() { <-turn })
 	defer release()
-	extra := time.Duration(min(r.ContentLength, maxBill)>>20) * time.Second // a large file may arrive at 1 MB/s
+	extra := time.Duration(min(r.ContentLength, client.MaxCallFile)>>20) * time.Second // a large file may arrive at 1 MB/s
 	_ = control.SetWriteDeadline(time.Now().Add(longestTurn + extra))
 	if isTenant {
 		ctx = intake.BeforeAnswer(ctx, release)

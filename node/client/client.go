@@ -194,7 +194,8 @@ type request struct {
 	accept string // Accept header; empty means JSON
 	kind   string // Content-Type of body
 	body   []byte
-	header http.Header // additional headers
+	file   *io.SectionReader // sent instead of body
+	header http.Header       // additional headers
 }
 
 // maxThrottled is the maximum number of retries of a request that was rejected with status 429.
@@ -291,6 +292,9 @@ func (c *conn) do(ctx context.Context, base string, r request) (*http.Response, 
 	}
 	if r.kind != "" {
 		req.Header.Set("Content-Type", r.kind)
+	}
+	if r.file != nil {
+		attach(req, r.file)
 	}
 	if r.accept != "" {
 		req.Header.Set("Accept", r.accept+", application/problem+json")

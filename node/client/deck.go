@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -18,6 +19,7 @@ import (
 type DeckLayout struct {
 	Sheet         string            `json:"sheet,omitempty" maxLength:"64" doc:"The sheet of a workbook to read; the other sheets are ignored"`
 	Heading       int               `json:"heading,omitempty" minimum:"1" maximum:"10000" doc:"Number of the header row"`
+	Encoding      string            `json:"encoding,omitempty" maxLength:"40" doc:"Character encoding of a CSV file that has no byte order mark, such as windows-1252 or gbk; default: UTF-8"`
 	Separator     string            `json:"separator,omitempty" enum:"comma,semicolon,tab,pipe" doc:"Character between the cells of a CSV file; default: detected"`
 	Decimal       string            `json:"decimal,omitempty" enum:"point,comma" doc:"Decimal separator of the prices; default: detected"`
 	Dates         string            `json:"dates,omitempty" enum:"day-month-year,month-day-year" doc:"Order of the parts of a date such as 03/04/2027; default: detected"`
@@ -47,7 +49,7 @@ func (l DeckLayout) With(newer DeckLayout) DeckLayout {
 	maps.DeleteFunc(columns, func(_, c string) bool { return slices.Contains(mapped, c) || slices.Contains(newer.IgnoreColumns, c) })
 	maps.Copy(columns, newer.Columns)
 	return DeckLayout{
-		Sheet: cmp.Or(newer.Sheet, l.Sheet), Heading: cmp.Or(newer.Heading, l.Heading),
+		Sheet: cmp.Or(newer.Sheet, l.Sheet), Heading: cmp.Or(newer.Heading, l.Heading), Encoding: cmp.Or(newer.Encoding, l.Encoding),
 		Separator: cmp.Or(newer.Separator, l.Separator), Decimal: cmp.Or(newer.Decimal, l.Decimal),
 		Dates: cmp.Or(newer.Dates, l.Dates), Zone: cmp.Or(newer.Zone, l.Zone), Dash: cmp.Or(newer.Dash, l.Dash),
 		CountryCode: cmp.Or(newer.CountryCode, l.CountryCode), Increments: cmp.Or(newer.Increments, l.Increments),
@@ -74,7 +76,7 @@ func union[T cmp.Ordered](a, b []T) []T {
 
 // DeckReading describes how a carrier's file was interpreted.
 type DeckReading struct {
-	Encoding    string       `json:"encoding,omitempty" doc:"Character encoding of the file"`
+	Encoding    string       `json:"encoding,omitempty" doc:"Character encoding of the file, unless it begins with a byte order mark"`
 	Separator   string       `json:"separator,omitempty" doc:"Character between the cells of a CSV file"`
 	Sheet       string       `json:"sheet,omitempty" doc:"The sheet of the workbook that was read"`
 	OtherSheets []string     `json:"other_sheets,omitempty" nullable:"false" doc:"The sheets that were read as origin groups or as prices by origin"`
@@ -219,7 +221,12 @@ type Earnings struct {
 
 // ImportRates imports a rate deck in any supported format into a rate table. The import changes nothing if a row is
 // invalid, or if a column or note in the file is not understood. The returned [*Problem] then lists these faults.
-func (c *Client) ImportRates(ctx context.Context, table string, file []byte, q ImportQuery) (out Import, err error) {
+func (c *Client) ImportRates(ctx context.Context, table string, file []byte, q ImportQuery) (Import, error) {
+	return c.ImportRateFile(ctx, table, FileOf(file), q)
+}
+
+// ImportRateFile is like [Client.ImportRates], but reads the file while it sends it.
+func (c *Client) ImportRateFile(ctx context.Context, table string, file *io.SectionReader, q ImportQuery) (out Import, err error) {
 	if q.Key == "" {
 		q.Key = NewKey()
 	}
@@ -244,7 +251,7 @@ func (c *Client) ImportRates(ctx context.Context, table string, file []byte, q I
 		v.set("layout", string(text))
 	}
 	body, _, err := c.send(ctx, request{
-		method: http.MethodPost, path: path("rate-tables", table, "imports"), key: q.Key, kind: "application/octet-stream", body: file, query: v.Values,
+		method: http.MethodPost, path: path("rate-tables", table, "imports"), key: q.Key, file: file, query: v.Values,
 	})
 	if err != nil {
 		return out, err

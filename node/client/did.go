@@ -1,14 +1,6 @@
 package client
 
-import (
-	"context"
-	"encoding/json"
-	"net/http"
-	"net/url"
-	"strconv"
-
-	"tandem/billing"
-)
+import "tandem/billing"
 
 // DID is a number or a range of numbers in the inventory.
 type DID struct {
@@ -43,33 +35,4 @@ type DIDOrder struct {
 }
 
 // DIDImport is the result of importing a file of DIDs.
-type DIDImport struct {
-	Rows   int    `json:"rows" doc:"Number of DIDs in the file"`
-	New    int    `json:"new" doc:"How many of the rows were not in the inventory"`
-	DryRun bool   `json:"dry_run,omitempty" doc:"True if the file was only checked and nothing was changed"`
-	Index  uint64 `json:"index" doc:"Log index at which the import or the check was complete"`
-}
-
-// Inventory holds the operations on many DIDs at once.
-type Inventory struct{ *conn }
-
-// Inventory returns the operations on many DIDs at once.
-func (c *Client) Inventory() Inventory { return Inventory{&c.conn} }
-
-// Import adds the DIDs in a CSV file to the inventory, and changes those that exist. A dry run only checks the file.
-func (c Inventory) Import(ctx context.Context, file []byte, dryRun bool) (out DIDImport, err error) {
-	body, _, err := c.send(ctx, request{
-		method: http.MethodPost, path: "/dids/import", query: url.Values{"dry_run": {strconv.FormatBool(dryRun)}},
-		key: NewKey(), kind: "application/octet-stream", body: file,
-	})
-	if err == nil {
-		err = json.Unmarshal(body, &out)
-	}
-	return out, err
-}
-
-// Export returns the whole inventory as CSV.
-func (c Inventory) Export(ctx context.Context) ([]byte, error) {
-	file, _, err := c.send(ctx, request{method: http.MethodGet, path: "/dids/export", accept: "text/csv"})
-	return file, err
-}
+type DIDImport ObjectImport

@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
-	"net/url"
 )
 
 // NumberTable is a large set of phone numbers, each with an optional value.
@@ -14,6 +14,7 @@ type NumberTable struct {
 	Active   NumberVersion `json:"active,omitzero" doc:"The version that calls use"`
 	Previous NumberVersion `json:"previous,omitzero" doc:"The version that a rollback restores"`
 	Staged   NumberVersion `json:"staged,omitzero" doc:"Progress of an import that is running or was interrupted"`
+	Skipped  []string      `json:"skipped,omitempty" nullable:"false" doc:"Only in the response to an import: the titles and columns of the file that were not imported"`
 }
 
 // NumberVersion is one imported version of a number table.
@@ -57,15 +58,20 @@ type NumberOwner struct {
 
 // ImportNumbers imports a file as the new version of a number table. The file may be compressed with gzip. The mode is
 // "replace" or "update".
-func (c *Client) ImportNumbers(ctx context.Context, table, mode string, file []byte) (out NumberTable, r Receipt, err error) {
-	body, r, err := c.send(ctx, request{
-		method: http.MethodPost, path: path("number-tables", table, "imports"), query: url.Values{"mode": {mode}},
-		key: NewKey(), kind: "application/octet-stream", body: file,
-	})
+func (c *Client) ImportNumbers(ctx context.Context, table, mode string, file *io.SectionReader, l FileLayout) (out NumberTable, r Receipt, err error) {
+	q := l.values()
+	q.set("mode", mode)
+	body, r, err := c.send(ctx, request{method: http.MethodPost, path: path("number-tables", table, "imports"), query: q.Values, key: NewKey(), file: file})
 	if err == nil {
 		err = json.Unmarshal(body, &out)
 	}
 	return out, r, err
+}
+
+// ExportNumbers returns the active version of a number table as CSV.
+func (c *Client) ExportNumbers(ctx context.Context, table string) ([]byte, error) {
+	file, _, err := c.send(ctx, request{method: http.MethodGet, path: path("number-tables", table, "export"), accept: "text/csv"})
+	return file, err
 }
 
 // NumberActivation selects the version of a number table that calls will use.

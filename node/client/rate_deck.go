@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -23,7 +24,7 @@ type RateDeckQuery struct {
 func (c *Client) RateDeck(ctx context.Context, table string, previous []byte, q RateDeckQuery) ([]byte, error) {
 	return c.upload(ctx, path("rate-tables", table, "rate-decks"), queryOf(map[string]string{
 		"percent": q.Percent, "fixed": q.Fixed, "min_margin": q.MinMargin, "decimals": q.Decimals, "from": q.From, "format": q.Format,
-	}), previous)
+	}), FileOf(previous))
 }
 
 // FormatOf returns the format that a file name implies: "xlsx" for the extension .xlsx, "" for an empty name, and
@@ -48,7 +49,7 @@ func queryOf(values map[string]string) query {
 
 // upload sends a file in a POST request and returns the response body. It is for API operations that process a file
 // without changing anything.
-func (c *conn) upload(ctx context.Context, path string, q query, file []byte) ([]byte, error) {
-	body, _, err := c.send(ctx, request{method: http.MethodPost, path: path, query: q.Values, kind: "application/octet-stream", body: file})
+func (c *conn) upload(ctx context.Context, path string, q query, file *io.SectionReader) ([]byte, error) {
+	body, _, err := c.send(ctx, request{method: http.MethodPost, path: path, query: q.Values, file: file})
 	return body, err
 }

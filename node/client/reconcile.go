@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"io"
 
 	"tandem/billing"
 )
@@ -18,6 +19,7 @@ type ReconcileQuery struct {
 	CostTolerance     string   `query:"cost_tolerance" maxLength:"20" default:"0.0001" doc:"Maximum difference in cost that is not reported"`
 	Columns           []string `query:"column,explode" maxItems:"7" doc:"Assigns a field to a column by title or number, such as cost=Total or cost=5. The fields are caller, callee, start, time, duration, cost and call-id"`
 	Sheet             string   `query:"sheet" maxLength:"64" doc:"Sheet of the workbook to read"`
+	Encoding          string   `query:"encoding" maxLength:"40" doc:"Character encoding of a CSV file that has no byte order mark, such as windows-1252 or gbk; default: UTF-8"`
 	Separator         string   `query:"separator" enum:"comma,semicolon,tab,pipe"`
 	Decimal           string   `query:"decimal" enum:"point,comma"`
 	Dates             string   `query:"dates" enum:"day-month-year,month-day-year"`
@@ -66,10 +68,10 @@ type CallSide struct {
 }
 
 // Reconcile compares a carrier's CDR file with our CDRs. It changes nothing.
-func (c *Client) Reconcile(ctx context.Context, carrier string, file []byte, q ReconcileQuery) (out Reconciliation, err error) {
+func (c *Client) Reconcile(ctx context.Context, carrier string, file *io.SectionReader, q ReconcileQuery) (out Reconciliation, err error) {
 	v := queryOf(map[string]string{
 		"from": q.From, "to": q.To, "zone": q.Zone, "prefix": q.Prefix, "sheet": q.Sheet, "decimal": q.Decimal, "dates": q.Dates,
-		"separator":      q.Separator,
+		"separator": q.Separator, "encoding": q.Encoding,
 		"time_tolerance": q.TimeTolerance, "duration_tolerance": q.DurationTolerance, "cost_tolerance": q.CostTolerance, "report": q.Report,
 	})
 	v.Values["column"] = q.Columns

@@ -37,12 +37,13 @@ var operations = [...]string{
 		get-invoice-numbers confirm-invoice-numbers list-fonts
 		rebuild-statistics ledger-sums export-invoices list-payment-options start-checkout list-online-payments
 		assign-online-payment dismiss-online-payment receive-payment-notice
-		list-rates get-rate list-rate-versions diff-rates export-rates make-rate-deck list-prompts list-sounds`,
+		list-rates get-rate list-rate-versions diff-rates export-rates export-exchange-rates make-rate-deck list-prompts list-sounds`,
 }
 
 const (
 	// revealing lists the operations whose responses cannot be masked, or are useless without whole numbers.
 	revealing = ` get-backup get-recording download-recording listen-to-call get-sound say-phrase get-invoice-pdf try-message
+		export-phones export-areas export-numbers
 		export-dids list-did-offers list-did-targets list-numbers generate-cards try-menu metrics `
 	// guessing lists the operations that could confirm a guessed number. That includes checking the hash of a change.
 	guessing = ` trace-back reconcile-calls charge-external why-blocked put-block delete-block get-number simulate-route
@@ -53,7 +54,7 @@ const (
 		 advance-clock play-game strike-node purge-cdrs seek-sink
 		test-channel retry-deliveries discard-deliveries originate-call transfer-call play-sound stop-playback put-sound
 		delete-sound import-numbers roll-back-numbers import-rates set-rate close-rate rollback-rates
-		seal-history abandon-history erase-customer put-font delete-font `
+		seal-history abandon-history erase-customer put-font delete-font import-phones import-areas import-exchange-rates `
 )
 
 // entities lists the paths of entities by the class of reading them. Changing an entity is always closed: a user could

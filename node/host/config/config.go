@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"tandem/node/host/charset"
 )
 
 // Duration is a time.Duration that is written as a string such as "4s".
@@ -50,8 +52,21 @@ func Load(path string) (Config, error) {
 	return Parse(path, text)
 }
 
+// Text decodes the bytes of the named TOML file. Errors have type *Error.
+func Text(name string, file []byte) ([]byte, error) {
+	text, err := charset.Text(file)
+	if err != nil {
+		return nil, &Error{File: name, Problem: err.Error()}
+	}
+	return text, nil
+}
+
 // Parse is like Load but parses text. The name is used as the file name in errors.
 func Parse(name string, text []byte) (Config, error) {
+	text, err := Text(name, text)
+	if err != nil {
+		return Config{}, err
+	}
 	var c Config
 	d := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields()
 	if err := d.Decode(&c); err != nil {

@@ -46,6 +46,7 @@ func In(path string, err error) error {
 	var at *Error
 	if errors.As(err, &at) && at.File == "" {
 		text, _ := os.ReadFile(path) // if the file is unreadable, the key still locates the error
+		text, _ = Text(path, text)
 		at.Locate(path, text)
 	}
 	return err

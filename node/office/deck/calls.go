@@ -6,19 +6,22 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"tandem/billing"
+	"tandem/fsm/number"
 	"tandem/node/client"
+	"tandem/node/office/tabular"
 )
 
 // Call is one row of a carrier's CDR file.
 type Call struct {
 	Row            int
 	CallID         string
-	Caller, Callee string    // as written in the file
+	Caller, Callee string    // numbers in normal form, other texts as written in the file
 	At             time.Time // zero if the file gives no time
 	Duration       time.Duration
 	Cost           billing.Amount
@@ -51,7 +54,7 @@ var callTerms = []term{
 // It returns a description of how it interpreted the file. It stops with an error at the first row that cannot be
 // parsed, because the totals would be wrong without that row, and at the first error of the callback.
 func ReadCalls(file *io.SectionReader, o CallOptions, each func(Call) error) (client.DeckReading, error) {
-	source, head, err := openLarge(file, &finder{answers: o.Layout, terms: callTerms, complete: (*heading).hasCalls, bestMatch: true})
+	source, head, err := open(file, &finder{answers: o.Layout, terms: callTerms, complete: (*heading).hasCalls, bestMatch: true})
 	if err != nil {
 		return client.DeckReading{}, err
 	}
@@ -72,6 +75,7 @@ func ReadCalls(file *io.SectionReader, o CallOptions, each func(Call) error) (cl
 		return head.reading, err
 	}
 	var wrong error
+	head.reading.Notes = slices.Clone(head.above)
 	err = source(func(line int, cells []string) bool {
 		switch {
 		case line <= head.line || blank(cells):
@@ -116,10 +120,10 @@ func (r *callReader) learn(line int, cells []string) (more bool) {
 		return true
 	}
 	date := r.head.at(cells, from)
-	r.style.decimal = cmp.Or(r.style.decimal, decimalOf(r.head.at(cells, price)))
+	r.style.decimals.Learn(r.head.at(cells, price))
 	r.style.dates = cmp.Or(r.style.dates, orderOf(date))
 	_, _, ambiguous := slashed(date)
-	return r.style.decimal == 0 || ambiguous && r.style.dates == ""
+	return r.style.decimals.Mark == 0 || ambiguous && r.style.dates == ""
 }
 
 func (r *callReader) call(line int, cells []string) (c Call, err error) {
@@ -127,7 +131,16 @@ func (r *callReader) call(line int, cells []string) (c Call, err error) {
 	wrong := func(f field) error {
 		return unclear("row %d, column %q, %q: %v", line, r.head.name(f), clip(at(f)), err)
 	}
-	c = Call{Row: line, CallID: at(callID), Caller: at(caller), Callee: at(callee)}
+	if width := len(r.head.titles); len(cells) > width && !blank(cells[width:]) {
+		return c, unclear("row %d has %d columns, but the header has %d", line, len(cells), width)
+	}
+	c = Call{Row: line, CallID: at(callID)}
+	if c.Callee, err = partyOf(at(callee)); err != nil {
+		return c, wrong(callee)
+	}
+	if c.Caller, err = partyOf(at(caller)); err != nil {
+		return c, wrong(caller)
+	}
 	if c.Duration, err = r.length(at(duration), r.unit); err != nil {
 		return c, wrong(duration)
 	}
@@ -140,6 +153,18 @@ func (r *callReader) call(line int, cells []string) (c Call, err error) {
 		}
 	}
 	return c, nil
+}
+
+// partyOf returns the caller or callee in a cell. It rejects a number that a spreadsheet has rounded. A text that is no
+// number is returned as it is, because CDRs also have SIP addresses and words such as "anonymous".
+func partyOf(cell string) (string, error) {
+	if n, err := number.Parse(cell); err == nil {
+		return n, nil
+	}
+	if tabular.Scientific(cell) && strings.ContainsAny(cell, ".,+") {
+		return "", tabular.ErrScientific
+	}
+	return cell, nil
 }
 
 // cost parses an amount and rounds it to millionths of the currency unit.
@@ -158,7 +183,7 @@ func (r *callReader) length(value string, unit time.Duration) (time.Duration, er
 	}
 	sum := 0.0
 	for part := range strings.SplitSeq(cmp.Or(value, "0"), ":") {
-		text, unclear := r.style.number(part)
+		text, unclear := r.style.decimals.Plain(part)
 		n, err := strconv.ParseFloat(text, 64)
 		if sum = 60*sum + n; unclear != nil || err != nil || !(n >= 0 && sum*unit.Hours() <= 1000) {
 			return 0, errors.New("must be a number, or a duration such as 0:01:05")

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"tandem/billing"
+	"tandem/node/office/tabular"
 )
 
 // Errors from parsing prefixes.
 var (
-	errScientific = errors.New("looks like a spreadsheet's scientific notation: format the column as text")
-	errDigits     = errors.New("may contain only digits, * and #")
-	errDash       = errors.New("could be a range, or a country code and an area code: set dash to range or joined")
+	errDigits = errors.New("may contain only digits, * and #")
+	errDash   = errors.New("could be a range, or a country code and an area code: set dash to range or joined")
 )
 
 // dash says how to read a hyphen in a rate deck's prefix column: as a range (4420-4429) or as a separator (44-20).
@@ -68,8 +68,8 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 // span parses one item of a list of prefixes, such as a range, and returns the item's first and last prefix. The
 // boolean argument is true if the country code is in a separate column and is not part of the item.
 func span(part string, behind bool, d dash) (from, to string, err error) {
-	if scientific(part) {
-		return "", "", errScientific
+	if tabular.Scientific(part) {
+		return "", "", tabular.ErrScientific
 	}
 	groups := strings.Split(part, "-")
 	for i := range groups {
@@ -194,12 +194,6 @@ func expand(dst []string, country, from, to string) ([]string, error) {
 		dst = append(dst, country+strings.Repeat("0", len(from)-len(digits))+digits)
 	}
 	return dst, nil
-}
-
-// scientific reports whether a value looks like 1.2E+10.
-func scientific(value string) bool {
-	mantissa, exponent, ok := strings.Cut(strings.ToUpper(value), "E")
-	return ok && exponent != "" && strings.Trim(mantissa, "0123456789.,-") == "" && strings.Trim(exponent, "0123456789+-") == ""
 }
 
 var separating = strings.NewReplacer("(", " ", ")", " ", ".", " ")

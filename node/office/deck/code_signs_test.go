@@ -3,6 +3,8 @@ package deck
 import (
 	"slices"
 	"testing"
+
+	"tandem/node/office/tabular"
 )
 
 func TestPrefixesWithSigns(t *testing.T) {
@@ -18,8 +20,8 @@ func TestPrefixesWithSigns(t *testing.T) {
 // A format that was only inferred is not applied to values that another common format would read very differently.
 func TestInferredStyleDoesNotGuess(t *testing.T) {
 	for _, given := range []bool{false, true} {
-		s := style{decimal: ',', dates: "dmy", givenDecimal: given, givenDates: given}
-		if got, err := s.number("1.250"); (err == nil) != given {
+		s := style{decimals: tabular.Decimals{Mark: ',', Given: given}, dates: "dmy", givenDates: given}
+		if got, err := s.decimals.Plain("1.250"); (err == nil) != given {
 			t.Errorf("1.250 with a given style (%t): %q, %v", given, got, err)
 		}
 		if got, err := s.dayOf("27-01-15"); (err == nil) != given {

@@ -93,7 +93,7 @@ func (s *style) dayOf(day string) (time.Time, error) {
 		}
 		return time.Time{}, errDateOrder
 	}
-	if n, err := strconv.ParseFloat(day, 64); err == nil && s.sheet && n >= 1 && n < lastSerial {
+	if n, err := strconv.ParseFloat(day, 64); err == nil && s.decimals.Sheet && n >= 1 && n < lastSerial {
 		return time.Unix(int64(n*86_400+0.5)+firstSerial, 0).UTC(), nil
 	}
 	if t, err := parseDay(day, "1.2.2006", "1.2.06"); err == nil && s.dates == "mdy" {
@@ -134,7 +134,7 @@ func parseDay(value string, layouts ...string) (time.Time, error) {
 // clockOf parses the time of day at the start of text, such as 18:30, 6:30:00.5 PM or a spreadsheet's fraction of a
 // day. It returns the time since midnight and the remaining text.
 func (s *style) clockOf(text string) (since time.Duration, rest string, err error) {
-	if n, err := strconv.ParseFloat(text, 64); err == nil && s.sheet && n < 1 {
+	if n, err := strconv.ParseFloat(text, 64); err == nil && s.decimals.Sheet && n < 1 {
 		return time.Duration(n*86_400+0.5) * time.Second, "", nil
 	}
 	rest = strings.TrimLeft(text, "0123456789:.")

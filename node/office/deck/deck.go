@@ -13,29 +13,26 @@ package deck
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/client"
-	"tandem/node/office/deck/internal/xlsx"
+	"tandem/node/office/tabular"
 )
 
 // Limits on the contents of a file. A file that exceeds a limit is rejected with an error that names the limit.
 const (
 	MaxRows     = 2_000_000 // maximum number of prefixes, after ranges have been expanded
 	maxProblems = 1000      // row errors that are listed; further errors are only counted
-	maxTitle    = 50        // maximum number of rows above the header row
-	maxColumns  = 200
-	maxRange    = 10_000  // maximum number of prefixes in one range
-	maxCell     = 100_000 // maximum number of prefixes in one cell
-	maxRowBytes = 1 << 20
-	maxShown    = 60   // bytes of a value quoted in an error message
-	shownRows   = 5    // sample values and sample rates in the preview
-	sampleRows  = 2000 // rows examined to detect the number and date formats
+	maxRange    = 10_000    // maximum number of prefixes in one range
+	maxCell     = 100_000   // maximum number of prefixes in one cell
+	maxShown    = 60        // prefixes of a row that the preview considers
+	shownRows   = 5         // sample values and sample rates in the preview
+	sampleRows  = 2000      // rows examined to detect the number and date formats
 )
 
 // Options supplies information that is not in the file.
@@ -132,23 +129,13 @@ func (d *Deck) code(e entry) string {
 
 // ErrDeck is wrapped by the error for a file that is not a rate deck or cannot be read without more information about
 // its layout.
-var ErrDeck = errors.New("cannot read the file")
-
-// ErrTooLarge is wrapped in addition to [ErrDeck] when a file exceeds one of the limits.
-var ErrTooLarge = xlsx.ErrTooLarge
-
-func tooMany(most int, what string) error {
-	return fmt.Errorf("%w: %w: more than %d %s", ErrDeck, ErrTooLarge, most, what)
-}
+var ErrDeck = tabular.ErrUnreadable
 
 // unclear returns an error about the file as a whole, wrapping ErrDeck.
-func unclear(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrDeck, fmt.Sprintf(format, args...))
-}
+func unclear(format string, args ...any) error { return tabular.Unreadable(format, args...) }
 
-// table is an iterator over the rows of a file and their line numbers. The cells are valid only until the next row is
-// yielded.
-type table func(yield func(line int, cells []string) bool) error
+// table is an iterator over the rows of a file and their line numbers.
+type table = tabular.Rows
 
 // Read parses a rate deck. An error concerns the file as a whole; it is a [*QuestionError] if the user can resolve it
 // by answering questions. Errors in individual rows are reported in Deck.Problems.
@@ -159,7 +146,7 @@ func Read(file []byte, o Options) (*Deck, error) {
 	}
 	l.terms = termsOf(l.saved.With(l.answers))
 	l.complete = func(h *heading) bool { return h.hasPrefixes(&l.DeckLayout) && (h.hasPrices() || o.CodesOnly) }
-	source, head, err := open(file, l)
+	source, head, err := open(io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), l)
 	if err != nil {
 		return nil, err
 	}
@@ -275,7 +262,7 @@ func (r *reader) read(source table) error {
 		return err
 	}
 	if r.learn(); r.full() {
-		return tooMany(r.o.MaxRows, "prefixes")
+		return tabular.TooMany(r.o.MaxRows, "prefixes")
 	}
 	return nil
 }
@@ -344,14 +331,7 @@ func (r *reader) learn() {
 	r.sample = nil
 }
 
-func blank(cells []string) bool {
-	for _, c := range cells {
-		if strings.TrimSpace(c) != "" {
-			return false
-		}
-	}
-	return true
-}
+func blank(cells []string) bool { return tabular.Blank(cells) }
 
 // problem records an error in a row and counts the row as invalid. It should be called once per row.
 func (r *reader) problem(line int, f field, value, format string, args ...any) {
@@ -365,12 +345,7 @@ func (r *reader) problem(line int, f field, value, format string, args ...any) {
 	}
 }
 
-func clip(s string) string {
-	if len(s) > maxShown {
-		return strings.ToValidUTF8(s[:maxShown], "") + "..."
-	}
-	return s
-}
+func clip(s string) string { return tabular.Clip(s) }
 
 // finish sorts the rows and resolves duplicate or overlapping rows for the same prefix.
 func (r *reader) finish() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/node/office/tabular"
 )
 
 // Every effective date is either read or raised as a question. An overlooked date would make prices apply at once.
@@ -138,7 +139,7 @@ func TestBeginnings(t *testing.T) {
 // A workbook stores the date of a note as a serial number.
 func TestSerialAboveHeading(t *testing.T) {
 	for note, want := range map[string]string{"Effective Date: 46391": "46391", "Valid 30 days": "", "Valid 30": ""} {
-		r := reader{style: style{sheet: true}}
+		r := reader{style: style{decimals: tabular.Decimals{Sheet: true}}}
 		if r.understand(note); r.calendar.announced != want {
 			t.Errorf("%q: %+v", note, r.calendar)
 		}

@@ -11,6 +11,8 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/node/client"
+	"tandem/node/host/charset"
+	"tandem/node/office/tabular"
 )
 
 // finder holds the options for finding the header row.
@@ -44,6 +46,9 @@ func checkLayout(l client.DeckLayout, terms []term) error {
 		if !slices.Contains(names, name) {
 			return unclear("a column cannot be read as %q: use one of %s", clip(name), strings.Join(names, ", "))
 		}
+	}
+	if _, err := charset.Lookup(l.Encoding); err != nil {
+		return unclear("%v", err)
 	}
 	if _, _, _, err := incrementsOf(cmp.Or(l.Increments, "1")); err != nil {
 		return unclear("invalid increments %q: %v", clip(l.Increments), err)
@@ -84,10 +89,14 @@ type heading struct {
 // at returns the text that a rate deck row has for one field, such as the price. It returns "" if the row has no cell
 // for that field.
 func (h *heading) at(cells []string, f field) string {
-	if i := h.columns[f]; i > 0 && i <= len(cells) {
+	switch i := h.columns[f]; {
+	case i == 0 || i > len(cells):
+		return ""
+	case f == name && h.own:
+		return tabular.Text(cells[i-1])
+	default:
 		return tidy(cells[i-1])
 	}
-	return ""
 }
 
 func (h *heading) has(f field) bool { return h.columns[f] > 0 }
@@ -123,7 +132,7 @@ func findHeading(t table, l *finder) (found heading, err error) {
 			if h := readHeading(line, cells, l); h.beats(&found) {
 				found, found.above = h, slices.Clip(above)
 			}
-			if found.complete || l.Heading != 0 || len(above) >= maxTitle {
+			if found.complete || l.Heading != 0 || len(above) >= tabular.MaxTitles {
 				return false
 			}
 		}
@@ -177,7 +186,7 @@ func ownHeader(cells []string) bool {
 
 // numeric reports whether a cell has digits and no words.
 func numeric(cell string) bool {
-	return plainDigits(cell) || strings.ContainsAny(cell, "0123456789") && (!strings.ContainsFunc(cell, unicode.IsLetter) || scientific(cell))
+	return plainDigits(cell) || strings.ContainsAny(cell, "0123456789") && (!strings.ContainsFunc(cell, unicode.IsLetter) || tabular.Scientific(cell))
 }
 
 const (

@@ -79,9 +79,9 @@ func TestBombs(t *testing.T) {
 		"rows of ranges": strings.Repeat("10000-19999,1\n", sampleRows-1),
 		"wrong rows":     strings.Repeat("10000-19999;x,1\n", sampleRows-1),
 		"cell of ranges": ranges + ",1\n",
-		"separators":     strings.Repeat(",", 2*maxRowBytes),
+		"separators":     strings.Repeat(",", 2*tabular.MaxRowBytes),
 	} {
-		if _, err := Read([]byte("code,rate\n"+rows), Options{MaxRows: 50_000}); !errors.Is(err, ErrTooLarge) {
+		if _, err := Read([]byte("code,rate\n"+rows), Options{MaxRows: 50_000}); !errors.Is(err, tabular.ErrTooLarge) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -152,7 +152,7 @@ func (r *reader) inherited() *client.DeckLayout {
 		Dates: unless(newer.Dates, saved.Dates), Zone: unless(newer.Zone, saved.Zone), Dash: unless(newer.Dash, saved.Dash),
 		CountryCode: unless(newer.CountryCode, saved.CountryCode), Increments: unless(newer.Increments, saved.Increments),
 		OriginPrices: unless(newer.OriginPrices, saved.OriginPrices), OriginSheet: unless(newer.OriginSheet, saved.OriginSheet),
-		GroupSheet: unless(newer.GroupSheet, saved.GroupSheet),
+		GroupSheet: unless(newer.GroupSheet, saved.GroupSheet), Encoding: unless(newer.Encoding, saved.Encoding),
 	}
 	for i, c := range h.reading.Columns {
 		isThis := func(column string) bool { return h.index(column) == i }

@@ -1,36 +1,23 @@
 package deck
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
-	"tandem/node/office/deck/internal/xlsx"
+	"tandem/node/office/tabular"
 )
 
-// Limits on the decompressed size of a workbook. A malicious file of a few kilobytes can expand to any size, while real
-// workbooks expand about tenfold.
-const (
-	maxUnpacked  = 1 << 30
-	maxExpansion = 50
-	anyUnpacked  = 16 << 20 // allowed for any file, however small
-)
-
-// openSheet returns the sheet of a workbook that the user has chosen, or else the only sheet of prices that is not empty.
+// chooseSheet returns the sheet of a workbook that the user has chosen, or else the only sheet of prices that is not empty.
 // It never skips other sheets silently, because they could hold terms that apply to the rates. Sheets with prices by
 // origin or with origin groups are added to l.parts, even if the user has chosen a sheet.
-func openSheet(file []byte, l *finder) (table, heading, error) {
-	book, err := xlsx.Open(file, min(anyUnpacked+maxExpansion*int64(len(file)), maxUnpacked))
-	if err != nil {
-		return nil, heading{}, unreadable("the workbook cannot be opened", err)
-	}
+func chooseSheet(sheets []tabular.Table, l *finder) (table, heading, error) {
 	var names []string
 	var candidates []part
-	for i, s := range book.Sheets {
-		names = append(names, s.Name)
-		p, chosen := part{rows: sheet(book, s)}, strings.EqualFold(l.Sheet, s.Name)
-		if l.withParts && !chosen && len(book.Sheets) > 1 && i < maxSheets {
-			if other, ok := l.partOf(s.Name, p.rows); ok {
+	for i, s := range sheets {
+		names = append(names, s.Sheet)
+		p, chosen := part{rows: s.Rows}, strings.EqualFold(l.Sheet, s.Sheet)
+		if l.withParts && !chosen && len(sheets) > 1 && i < maxSheets {
+			if other, ok := l.partOf(s.Sheet, p.rows); ok {
 				l.parts = append(l.parts, other)
 				continue
 			}
@@ -38,11 +25,11 @@ func openSheet(file []byte, l *finder) (table, heading, error) {
 		if l.Sheet != "" && !chosen {
 			continue
 		}
-		empty := true
-		if err := p.rows(func(_ int, cells []string) bool { empty = blank(cells); return empty }); err != nil {
+		empty, err := s.Empty()
+		if err != nil {
 			return nil, heading{}, err
 		}
-		p.head.reading.Sheet = s.Name
+		p.head.reading.Sheet = s.Sheet
 		if !empty {
 			candidates = append(candidates, p)
 		}
@@ -71,15 +58,3 @@ func openSheet(file []byte, l *finder) (table, heading, error) {
 
 // maxSheets is the number of sheets at the start of a workbook that are searched for origins.
 const maxSheets = 32
-
-// sheet returns a table that reads the rows of a worksheet.
-func sheet(book *xlsx.Book, s xlsx.Sheet) table {
-	return func(yield func(int, []string) bool) error {
-		if err := book.Rows(s, yield); err != nil {
-			return unreadable(fmt.Sprintf("sheet %q", clip(s.Name)), err)
-		}
-		return nil
-	}
-}
-
-func unreadable(what string, err error) error { return fmt.Errorf("%w: %s: %w", ErrDeck, what, err) }

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/client"
+	"tandem/node/office/tabular"
 )
 
 // part is a sheet that accompanies the prices of a workbook. It holds either prices by origin, or origin groups.
@@ -65,7 +66,7 @@ func (r *reader) readParts(groups bool) error {
 		r.head, r.find, r.sheet = p.head, p.find, p.head.reading.Sheet
 		r.known, r.counted, r.dated, r.calendar, r.general = false, counted{}, [2]dated{}, calendar{}, dates
 		if err := cmp.Or(r.readPart(p), main.priceIn(r.head.reading.Currency)); err != nil {
-			if errors.Is(err, ErrTooLarge) {
+			if errors.Is(err, tabular.ErrTooLarge) {
 				return err
 			}
 			return unclear("sheet %q: %s", clip(r.sheet), strings.TrimPrefix(err.Error(), ErrDeck.Error()+": "))
@@ -129,7 +130,7 @@ func (r *reader) readGroups(source table) (problem error) {
 		return problem == nil && !r.full()
 	})
 	if r.full() {
-		return tooMany(r.o.MaxRows, "prefixes")
+		return tabular.TooMany(r.o.MaxRows, "prefixes")
 	}
 	for _, name := range slices.Sorted(maps.Keys(lists)) {
 		if problem = cmp.Or(err, problem); problem != nil {

@@ -10,35 +10,32 @@ import (
 
 	"tandem/billing"
 	"tandem/node/client"
+	"tandem/node/office/tabular"
 )
 
 // style records how a rate deck writes ambiguous values, such as the decimal separator and the order of day and month.
 type style struct {
-	decimal byte   // '.' or ','; 0 if unknown
-	dates   string // "dmy" or "mdy"; empty if unknown
-	dash    dash
-	sheet   bool // numbers come from a spreadsheet's cells
-	// givenDecimal and givenDates are true if the user has specified the decimal separator and the date order,
-	// respectively. Otherwise these are inferred from the file.
-	givenDecimal, givenDates bool
+	decimals tabular.Decimals
+	dates    string // "dmy" or "mdy"; empty if unknown
+	dash     dash
+	// givenDates is true if the user has specified the date order. Otherwise it is inferred from the file.
+	givenDates bool
 }
 
 // styleOf determines how a rate deck writes decimal numbers, dates and prefixes with dashes. It uses the layout
 // settings and a sample of the first rows.
 func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 	s := style{
-		decimal: map[string]byte{"point": '.', "comma": ','}[l.Decimal],
-		dates:   map[string]string{"day-month-year": "dmy", "month-day-year": "mdy"}[l.Dates],
-		dash:    map[string]dash{"range": dashRange, "joined": dashJoined}[l.Dash],
-		sheet:   h.reading.Sheet != "", givenDecimal: l.Decimal != "", givenDates: l.Dates != "",
+		decimals:   tabular.DecimalsOf(l.Decimal, h.reading.Sheet != ""),
+		dates:      map[string]string{"day-month-year": "dmy", "month-day-year": "mdy"}[l.Dates],
+		dash:       map[string]dash{"range": dashRange, "joined": dashJoined}[l.Dash],
+		givenDates: l.Dates != "",
 	}
 	var seen [dashJoined + 1]bool
 	for i := range sample {
 		cells := sample[i].cells
 		for _, f := range append(slices.Clip(h.prices), connectFee) {
-			if s.decimal == 0 {
-				s.decimal = decimalOf(h.at(cells, f))
-			}
+			s.decimals.Learn(h.at(cells, f))
 		}
 		for _, f := range [...]field{from, until} {
 			if s.dates == "" {
@@ -57,61 +54,6 @@ func styleOf(l client.DeckLayout, h heading, sample []sampled) style {
 		}
 	}
 	return s
-}
-
-// decimalOf returns the decimal separator of a number, or 0 if the number has none or is ambiguous.
-func decimalOf(value string) byte {
-	value = strings.Trim(value, "$€£¥ ABCDEFGHIJKLMNOPQRSTUVWXYZ")
-	point, comma := strings.LastIndexByte(value, '.'), strings.LastIndexByte(value, ',')
-	at := max(point, comma)
-	switch {
-	case at < 0:
-		return 0
-	case point >= 0 && comma >= 0: // as in 1.234,56: the last separator is the decimal separator
-	case strings.Count(value, value[at:at+1]) > 1: // as in 1,234,567: these are thousands separators
-		return 0
-	case len(value)-at == 4 && strings.TrimLeft(value[:at], "0") != "": // as in 1,234: could be a decimal or a thousands separator
-		return 0
-	}
-	return value[at]
-}
-
-// number normalizes a decimal number to the format of Go and package billing: a decimal point and no thousands
-// separators.
-func (s *style) number(value string) (string, error) {
-	if scientific(value) || s.sheet && len(value) > 12 {
-		// A spreadsheet stores 0.0145 as 1.4500000000000001E-2. The shortest decimal with the same floating-point value
-		// is the number that the author typed.
-		f, err := strconv.ParseFloat(value, 64)
-		if !s.sheet || err != nil {
-			return "", errScientific
-		}
-		return strconv.FormatFloat(f, 'f', -1, 64), nil
-	}
-	if strings.IndexByte(value, ',') < 0 {
-		if own := decimalOf(value); own == '.' && s.decimal == ',' && !s.sheet {
-			return "", errors.New("has a decimal point, but other rows have a decimal comma")
-		}
-		if s.decimal != ',' || strings.IndexByte(value, '.') < 0 || s.sheet {
-			return value, nil
-		}
-	}
-	own := decimalOf(value)
-	switch {
-	case own == 0 && s.decimal == 0:
-		return "", errors.New("the comma could be a decimal or a thousands separator: set decimal to comma or point")
-	case own != 0 && s.decimal != 0 && own != s.decimal:
-		return "", errors.New("has a decimal comma, but other rows have a decimal point")
-	case own == 0 && !s.givenDecimal && strings.IndexByte(value, s.decimal) < 0:
-		return "", errors.New("may have a thousands separator: if it does, set decimal to comma or point")
-	case own == 0:
-		own = s.decimal
-	}
-	groups := ","
-	if own == ',' {
-		groups = "."
-	}
-	return strings.Replace(strings.ReplaceAll(value, groups, ""), ",", ".", 1), nil
 }
 
 // amount strips the currency symbol or code from a number and returns both parts. The currency is empty if the symbol
@@ -178,9 +120,9 @@ var errIncrements = errors.New("must be seconds such as 60/1, or one number for 
 // priceOf parses a price per minute. It also returns the currency, if the value names one.
 func (s *style) priceOf(value string, cents bool) (billing.Price, string, error) {
 	text, currency, err := value, "", error(nil)
-	if s.decimal == ',' || s.sheet && len(value) > exactDigits || !plainNumber(value) {
+	if s.decimals.Mark == ',' || s.decimals.Sheet && len(value) > exactDigits || !plainNumber(value) {
 		value, currency = amount(value)
-		text, err = s.number(value)
+		text, err = s.decimals.Plain(value)
 	}
 	if err != nil {
 		return 0, "", err

@@ -9,6 +9,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm/rates"
+	"tandem/node/office/tabular"
 )
 
 // vos reports whether a file has the columns of a VOS3000 rate sheet. The area prefix of such a sheet includes the
@@ -122,12 +123,12 @@ func roundsTo(exact, written *big.Rat, decimals int) bool {
 // prices as floating-point numbers, and writes small ones in scientific notation.
 func (s *style) fraction(value string) (_ *big.Rat, decimals int, err error) {
 	const longest = 40
-	if scientific(value) {
+	if tabular.Scientific(value) {
 		var f float64
 		f, err = strconv.ParseFloat(value, 64)
 		value = strconv.FormatFloat(f, 'f', -1, 64)
 	} else {
-		value, err = s.number(value)
+		value, err = s.decimals.Plain(value)
 	}
 	if err != nil || !plainNumber(value) || len(value) > longest {
 		return nil, 0, errors.New("must be a number that is not negative")

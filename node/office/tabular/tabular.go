@@ -1,9 +1,14 @@
-// Package tabular writes all of Tandem's text tables, CSV files and XLSX workbooks.
+// Package tabular reads and writes all of Tandem's text tables, CSV files and XLSX workbooks.
+//
+// [Open] streams the rows of a file, whatever its separator, encoding and line ends. [NewReader] also finds the header row
+// and the columns of a known kind of file. Neither drops a cell without saying so, and neither knows what a cell means.
 //
 // Cells hold texts from callers, resellers and carriers. The package therefore never writes a cell as a terminal escape
 // sequence or as something that a spreadsheet would run as a formula.
 //
-//	err := tabular.WriteCSV(out, slices.Values([][]any{{"area", "price"}, {"London", tabular.Number("0.01")}}))
+//	r, err := tabular.NewReader(file, &kind, layout)
+//	err = r.Each(func(line int, cells []string) error { ... })
+//	err = tabular.WriteCSV(out, slices.Values([][]any{{"area", "price"}, {"London", tabular.Number("0.01")}}))
 package tabular
 
 import (
@@ -119,9 +124,10 @@ func AppendCSV(b []byte, cells []string) []byte {
 }
 
 // disarm prefixes a cell with an apostrophe if a spreadsheet would otherwise run the cell as a formula. It leaves
-// signed numbers such as -0.5 or +4420 unchanged.
+// signed numbers such as -0.5 or +4420 unchanged. A formula that already has an apostrophe gets another, so that [Text] can
+// restore both.
 func disarm(text string) string {
-	start := strings.TrimLeft(text, ` "`)
+	start := strings.TrimLeft(text, ` "'`)
 	if start == "" || !strings.Contains("=+-@", start[:1]) {
 		return text
 	}

@@ -12,6 +12,8 @@ import (
 	"slices"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"tandem/node/host/config"
 )
 
 // Context is a saved set of values for --addr, --token and --ca, which lets the user refer to a cluster by name.
@@ -51,6 +53,9 @@ func LoadContexts(env func(string) string) (p Contexts, file string, err error) 
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, file, nil
+	}
+	if err == nil {
+		text, err = config.Text(file, text)
 	}
 	if err == nil {
 		if err = toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&p); err != nil {

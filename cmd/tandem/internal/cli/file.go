@@ -1,7 +1,9 @@
 package cli
 
 import (
-	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"time"
@@ -19,29 +21,58 @@ func (a *Session) AllowTimeForFiles(*cobra.Command, []string) {
 	}
 }
 
-// readStep is how many bytes ReadFile reads between two pauses. The command often runs on a node, where reading a large
-// rate deck in one system call can block a core, and the calls that wait for it, for a tenth of a second.
-const readStep = 512 << 10
+// File is an open file that the user has named.
+type File struct {
+	*io.SectionReader
+	io.Closer
+}
 
-// ReadFile reads a file, or standard input for "-".
-func (a *Session) ReadFile(file string) ([]byte, error) {
-	if file == "-" {
-		return io.ReadAll(a.In)
+// OpenFile opens a file of at most limit bytes, or the given standard input for "-". It keeps none of the content in
+// memory. A pipe is copied to a temporary file, because a request may have to be sent to several nodes.
+func OpenFile(name string, stdin io.Reader, limit int64) (File, error) {
+	if name == "-" {
+		return spool("standard input", stdin, limit)
 	}
-	f, err := os.Open(file)
+	f, err := os.Open(name)
 	if err != nil {
-		return nil, err
+		return File{}, err
+	}
+	info, err := f.Stat()
+	if err == nil && info.Mode().IsRegular() {
+		return within(name, f, info.Size(), limit)
 	}
 	defer f.Close()
-	info, err := f.Stat()
+	return spool(name, f, limit)
+}
+
+func spool(name string, pipe io.Reader, limit int64) (File, error) {
+	f, err := os.CreateTemp("", "tandem-")
+	if err != nil {
+		return File{}, err
+	}
+	removed := os.Remove(f.Name()) // the content lasts until f is closed
+	size, err := io.Copy(f, io.LimitReader(pipe, limit+1))
+	if err = cmp.Or(removed, err); err != nil {
+		return File{}, errors.Join(err, f.Close())
+	}
+	return within(name, f, size, limit)
+}
+
+func within(name string, f *os.File, size, limit int64) (File, error) {
+	if size > limit {
+		return File{}, errors.Join(fmt.Errorf("%s is larger than %d MB, the limit for this kind of file: split the file", name, limit>>20), f.Close())
+	}
+	return File{io.NewSectionReader(f, 0, size), f}, nil
+}
+
+// ReadFile returns the content of the file that [OpenFile] opens.
+func ReadFile(name string, stdin io.Reader, limit int64) ([]byte, error) {
+	file, err := OpenFile(name, stdin, limit)
 	if err != nil {
 		return nil, err
 	}
-	content := bytes.NewBuffer(make([]byte, 0, info.Size()+bytes.MinRead))
-	for {
-		if n, err := content.ReadFrom(io.LimitReader(f, readStep)); err != nil || n < readStep {
-			return content.Bytes(), err
-		}
-		time.Sleep(time.Millisecond)
-	}
+	defer file.Close()
+	content := make([]byte, file.Size())
+	_, err = io.ReadFull(file, content)
+	return content, err
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )
@@ -63,6 +64,7 @@ func (r *Reconciliation) Describe(d *schema.Description) {
 	schema.Add(d, 13, "decimal", &r.Query.Decimal, anyText, "The decimal separator in the file: point or comma")
 	schema.Add(d, 14, "dates", &r.Query.Dates, anyText, "The order of dates in the file: day-month-year or month-day-year")
 	schema.Add(d, 15, "separator", &r.Query.Separator, anyText, "The separator of a CSV file: comma, semicolon, tab or pipe")
+	schema.Add(d, 16, "encoding", &r.Query.Encoding, anyText, "The character encoding of a CSV file that has no byte order mark, such as windows-1252")
 }
 
 // path resolves the name of a file that the document refers to.
@@ -89,7 +91,7 @@ func (a applier) rateDeck(d *Document, p RateDeck) (err error) {
 	}
 	var previous []byte
 	if p.Previous != "" {
-		if previous, err = os.ReadFile(d.path(p.Previous)); err != nil {
+		if previous, err = cli.ReadFile(d.path(p.Previous), os.Stdin, client.MaxDeckFile); err != nil {
 			return err
 		}
 	}
@@ -116,12 +118,13 @@ func (a applier) rateDeck(d *Document, p RateDeck) (err error) {
 }
 
 func (a applier) reconciliation(d *Document, r Reconciliation) error {
-	file, err := os.ReadFile(d.path(r.File))
+	file, err := cli.OpenFile(d.path(r.File), os.Stdin, client.MaxCallFile)
 	if err != nil {
 		return err
 	}
+	defer file.Close()
 	r.Query.Report = client.FormatOf(r.Report)
-	found, err := a.c.Reconcile(a.ctx, r.Carrier, file, r.Query)
+	found, err := a.c.Reconcile(a.ctx, r.Carrier, file.SectionReader, r.Query)
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"tandem/billing"
+	"tandem/cmd/tandem/internal/cli"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
@@ -145,7 +146,7 @@ func Load(path string) (Document, error) {
 		if t.RatesFile == "" {
 			continue
 		}
-		if t.Rates, err = os.ReadFile(doc.path(t.RatesFile)); err != nil {
+		if t.Rates, err = cli.ReadFile(doc.path(t.RatesFile), os.Stdin, client.MaxDeckFile); err != nil {
 			return Document{}, &config.Error{File: path, Key: "rate_table.rates_file", Problem: err.Error()}
 		}
 	}
@@ -154,6 +155,10 @@ func Load(path string) (Document, error) {
 
 // Parse is like Load, but parses text and does not read rate files. Error messages use name as the file name.
 func Parse(name string, text []byte) (doc Document, _ error) {
+	text, err := config.Text(name, text)
+	if err != nil {
+		return Document{}, err
+	}
 	var tables map[string][]map[string]any
 	if err := toml.Unmarshal(text, &tables); err != nil {
 		return Document{}, config.Located(name, err)

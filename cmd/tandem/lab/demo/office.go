@@ -90,7 +90,7 @@ func createLiveObjects(ctx context.Context, cluster *local.Cluster) error {
 	for _, number := range phones {
 		note(c.PutPhone(ctx, number, client.PhoneSettings{Account: phoneCustomer, Password: cluster.Password()}))
 	}
-	note(c.ImportNumbers(ctx, "ported", "replace", []byte("447700900001,447700900500\n447700900002,447700900600\n")))
+	note(c.ImportNumbers(ctx, "ported", "replace", client.FileOf([]byte("447700900001,447700900500\n447700900002,447700900600\n")), client.FileLayout{}))
 	note(c.PutBlacklistEntry(ctx, "447700900666", client.BlacklistEntrySettings{Forever: true, Memo: "nuisance calls"}))
 	note(c.PutSound(ctx, "beep", beep()))
 	note(c.PutSink(ctx, "archive", client.SinkSettings{Type: exports.SinkFile, Node: cluster.Name(0)}))

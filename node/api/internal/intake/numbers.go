@@ -3,34 +3,42 @@ package intake
 import (
 	"bufio"
 	"compress/gzip"
+	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"tandem/fsm/core"
 	"tandem/fsm/numtable"
+	"tandem/node/client"
+	"tandem/node/office/numberfile"
+	"tandem/node/office/tabular"
 )
 
-// Limits on an uploaded number file, which is parsed as it arrives: its uncompressed size and its upload time.
-const (
-	maxNumberFile  = 4 << 30
-	numberFileTime = 10 * time.Minute
-)
+// numberFileTime limits the upload time of a number file, which is parsed as it arrives.
+const numberFileTime = 10 * time.Minute
 
-// Numbers parses the number file in the body of a request, which may be compressed with gzip.
-func Numbers(request huma.Context) (_ []numtable.Run, err error) {
+// Numbers parses the number table in the body of a request, which may be compressed with gzip. The results are those of
+// [numberfile.Table].
+func Numbers(request huma.Context, layout client.FileLayout) (runs []numtable.Run, skipped []string, err error) {
+	if size, _ := strconv.ParseInt(request.Header("Content-Length"), 10, 64); size > client.MaxTableFile {
+		return nil, nil, tooLarge(client.MaxTableFile)
+	}
 	_ = request.SetReadDeadline(time.Now().Add(numberFileTime)) // fails only if the connection has no deadline
 	body := bufio.NewReader(request.BodyReader())
 	file := io.NopCloser(body)
 	if magic, _ := body.Peek(2); string(magic) == "\x1f\x8b" {
 		if file, err = gzip.NewReader(body); err != nil {
-			return nil, err
+			return nil, nil, tabular.Unreadable("%w", err)
 		}
 	}
-	return numtable.ReadWithNetworks(http.MaxBytesReader(nil, file, maxNumberFile), func(text string) (numtable.Network, error) {
-		p, err := core.ParsePrefix(text)
-		return numtable.Network(p), err
-	})
+	runs, skipped, err = numberfile.Table(http.MaxBytesReader(nil, file, client.MaxTableFile), layout)
+	if _, exceeded := errors.AsType[*http.MaxBytesError](err); exceeded {
+		err = tooLarge(client.MaxTableFile)
+	} else if err != nil && !errors.Is(err, tabular.ErrUnreadable) {
+		err = tabular.Unreadable("%w", err)
+	}
+	return runs, skipped, err
 }

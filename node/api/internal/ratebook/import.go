@@ -270,8 +270,17 @@ func (s Book) readDeck(in *Import) (*deck.Deck, *fsm.Put, error) {
 	case in.Once || in.Layout == "":
 		return d, nil, nil
 	}
+	if !s.SavesEncodings() {
+		d.Profile.Encoding = ""
+	}
 	save, err := profileChange(t, o.Profile, d.Profile)
 	return d, save, err
+}
+
+// SavesEncodings reports whether all nodes can read an import profile that names an encoding.
+func (s Book) SavesEncodings() (yes bool) {
+	s.State.View(func(st *fsm.State) { yes = st.Level() >= uint16(core.LevelDeckEncoding) })
+	return yes
 }
 
 // profileChange returns the command that replaces the import profile of a rate table, or nil if nothing changes.

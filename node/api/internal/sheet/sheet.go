@@ -65,7 +65,7 @@ func Unreadable(err error, hint string) error {
 		p := problem.New(http.StatusUnprocessableEntity, client.CodeUnanswered, "some columns or notes in the file were not recognised (nothing was changed)")
 		p.Errors, p.Reading = open.Questions, &open.Reading
 		return p.WithHint("%s", hint)
-	case errors.Is(err, deck.ErrTooLarge):
+	case errors.Is(err, tabular.ErrTooLarge):
 		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%s (nothing was changed)", why).WithHint("split the file")
 	case errors.Is(err, deck.ErrDeck):
 		return problem.New(http.StatusUnprocessableEntity, client.CodeInvalid, "%s (nothing was changed)", why).WithHint("%s", hint)

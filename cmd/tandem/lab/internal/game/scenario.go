@@ -17,6 +17,7 @@ import (
 	"tandem/chaos"
 	"tandem/chaos/live"
 	scenarios "tandem/deploy/chaos"
+	"tandem/node/host/charset"
 )
 
 // Scenario is a chaos scenario, as defined by a file in deploy/chaos.
@@ -113,6 +114,9 @@ func Load(name string) (Scenario, error) {
 }
 
 func parse(text []byte) (s Scenario, err error) {
+	if text, err = charset.Text(text); err != nil {
+		return s, err
+	}
 	d := toml.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&s); err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 func firstSheet(file []byte) (rows [][]string, _ error) {
-	b, err := Open(file, 4<<20)
+	b, err := Open(io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), 4<<20)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,6 @@ package xlsx
 
 import (
 	"archive/zip"
-	"bytes"
 	"cmp"
 	"encoding/xml"
 	"errors"
@@ -58,8 +57,8 @@ type Sheet struct {
 
 // Open opens a workbook. It returns an error that wraps ErrTooLarge if the workbook decompresses to more than limit
 // bytes.
-func Open(file []byte, limit int64) (*Book, error) {
-	z, err := zip.NewReader(bytes.NewReader(file), int64(len(file)))
+func Open(file *io.SectionReader, limit int64) (*Book, error) {
+	z, err := zip.NewReader(file, file.Size())
 	if err != nil {
 		return nil, err
 	}

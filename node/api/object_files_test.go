@@ -1,0 +1,196 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/node/client"
+)
+
+func (w *world) importFile(kind client.ObjectFiles, file string) (client.ObjectImport, error) {
+	return w.admin.ImportObjects(w.t.Context(), kind, client.FileOf([]byte(file)), client.ObjectFileQuery{})
+}
+
+// fileKind imports and exports one kind of file.
+type fileKind struct {
+	load   func(w *world, file string) error
+	export func(w *world) ([]byte, error)
+	sample string
+	wants  []string // parts of the sample's export
+}
+
+func objectKind(kind client.ObjectFiles, sample string, wants ...string) fileKind {
+	return fileKind{
+		func(w *world, file string) error { _, err := w.importFile(kind, file); return err },
+		func(w *world) ([]byte, error) { return w.admin.ExportObjects(w.t.Context(), kind) },
+		sample, wants,
+	}
+}
+
+// TestExportsAreImportedUnchanged moves a sample of each kind of file to another cluster. It fails for an import that
+// has no sample.
+func TestExportsAreImportedUnchanged(t *testing.T) {
+	kinds := map[string]fileKind{
+		"import-dids": objectKind(client.DIDFiles, "Number;Monthly Fee;Note;\r\n+33 1 40 00 00 01;1,50;+33 block;\r\n;;;\r\n33140000002;1,250;\"'=a;@b\";\r\n",
+			"33140000001,free,", ",'+33 block,", ",1.50,", ",1.25,", `"''=a;'@b"`),
+		"import-phones": objectKind(client.PhoneFiles, "Phone\tCustomer account\tpassword\taliases\tlock_out\tinbound_callee_plan\n"+
+			"33140000003\tacme\tquiet-harbour-71\t33140000004,33140000005\tYes\t33:0\n", "33140000003,acme,", `"33140000004,33140000005"`, ",true,", "33:0"),
+		"import-areas": objectKind(client.AreaFiles, "Our areas\nID,Prefixes,Type,Name\nbosch,3173,Fixed,'s-Hertogenbosch – centre\nexport,\"33890,33891\",PREMIUM,-\n",
+			",'s-Hertogenbosch – centre,", `export,"33890,33891",premium,`),
+		"import-exchange-rates": objectKind(client.ExchangeRateFiles, "currency,value,changes\nEUR,1.085,2030-01-01=1.1\nIDR,6.1e-05,\n", "EUR,1.085,2030-01-01", "IDR,0.000061,"),
+		"import-numbers": {
+			func(w *world, file string) error {
+				if _, _, err := w.admin.PutNumberTable(w.t.Context(), "ported", client.NumberTableSettings{}, client.IfNew); err != nil {
+					return err
+				}
+				_, _, err := w.admin.ImportNumbers(w.t.Context(), "ported", "replace", client.FileOf([]byte(file)), client.FileLayout{})
+				return err
+			},
+			func(w *world) ([]byte, error) { return w.admin.ExportNumbers(w.t.Context(), "ported") },
+			"0331;007\n10-20;1\n33*\n192.0.2.0/24", []string{"0331,007", "10-20,1", "33*,", "192.0.2.0/24,"},
+		},
+		"import-rates": {
+			func(w *world, file string) error {
+				_, err := w.admin.ImportRates(w.t.Context(), "retail", []byte(file), client.ImportQuery{Accept: true})
+				return err
+			},
+			func(w *world) ([]byte, error) {
+				file, _, err := w.admin.ExportRates(w.t.Context(), "retail")
+				return file, err
+			},
+			strings.Join(client.RateColumns[:8], ",") + "\n3173,'s-Hertogenbosch – centre,0.01,0,60,60,0,0\n33,'+33 all,0.00005,0,1,1,0,0\n",
+			[]string{",'s-Hertogenbosch – centre,", ",'+33 all,0.00005,"},
+		},
+	}
+	from, to := newWorld(t), newWorld(t)
+	from.business()
+	to.business()
+	_, document := from.request(http.MethodGet, client.Prefix+"/openapi.json", from.token(client.RoleAdmin), "")
+	if n := strings.Count(strings.ReplaceAll(document, " ", ""), `"operationId":"import-`); n != len(kinds) {
+		t.Errorf("the API has %d imports, but there are %d samples", n, len(kinds))
+	}
+	for name, k := range kinds {
+		if err := k.load(from, k.sample); err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		file, err := k.export(from)
+		for _, want := range k.wants {
+			if err != nil || !strings.Contains(string(file), want) {
+				t.Errorf("%s: the export lacks %s: %s, %v", name, want, file, err)
+			}
+		}
+		err = k.load(to, string(file))
+		if again, _ := k.export(to); err != nil || string(again) != string(file) {
+			t.Errorf("%s: %v\n%s\ncomes back as\n%s", name, err, file, again)
+		}
+	}
+}
+
+func TestWrongObjectFilesChangeNothing(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	phones, areas := "number,account,user,aliases,password\n", "id,prefixes\n"
+	for i := range 3 * concurrentPuts {
+		phones += fmt.Sprintf("%d,acme,,,\n", 5000+i)
+		areas += fmt.Sprintf("a%d,%d\n", i, 3310+i)
+	}
+	for kind, file := range map[client.ObjectFiles]string{
+		client.PhoneFiles: "number,account,user,lock_out\n100,acme,ann,true", client.AreaFiles: "id,prefixes\nlyon,334",
+	} {
+		if _, err := w.importFile(kind, file); err != nil {
+			t.Fatal(err)
+		}
+	}
+	index := func() (n uint64) { w.View(func(st *fsm.State) { n = st.Index() }); return n }
+	before := index()
+	for _, c := range []struct {
+		kind       client.ObjectFiles
+		file, want string
+	}{
+		{client.PhoneFiles, phones + "5000,acme,,,", "line 50: the number 5000 is used twice"},
+		{client.PhoneFiles, phones + "6000,acme,,5001,", "the number 5001 is used twice"},
+		{client.PhoneFiles, phones + "6000,acme,5001,,", "the user name 5001 is used twice"},
+		{client.PhoneFiles, phones + "6000,acme,ann,,", "already uses the username"},
+		{client.PhoneFiles, phones + "6000,acme,,100,", "belongs to another phone"},
+		{client.PhoneFiles, phones + "6000,nobody,,,", `account "nobody" not found`},
+		{client.PhoneFiles, phones + "6000,telco,,,", "line 50"},
+		{client.PhoneFiles, phones + "6000,acme,,,short", "line 50: password"},
+		{client.PhoneFiles, phones + "6000,acme", "the row has 2 columns"},
+		{client.PhoneFiles, phones + "6E+03,acme,,,", "scientific"},
+		{client.PhoneFiles, "number\n6000", "account"},
+		{client.PhoneFiles, "number,lock_out\n100,", "does not lift"},
+		{client.AreaFiles, areas + "b,3310", "the prefix 3310 is used twice"},
+		{client.AreaFiles, areas + "b,334", `area "lyon" already has`},
+		{client.AreaFiles, "id,prefixes,colour\nb,335,red", `column "colour" is unknown`},
+		{client.ExchangeRateFiles, "currency;value\nEUR;1,085", "could be a decimal or a thousands separator"},
+		{client.ExchangeRateFiles, "currency;value\nEUR;1.085", "could be a decimal or a thousands separator"},
+		{client.ExchangeRateFiles, "currency,value\nGBP,1.2\nEUR,1,08", `line 3: "08" is in column 3`},
+		{client.DIDFiles, "number,note\n33140000001,B\xfcro", "line 2 is not UTF-8 text"},
+	} {
+		if _, err := w.importFile(c.kind, c.file); err == nil || !strings.Contains(err.Error(), c.want) || index() != before {
+			t.Errorf("%q: %v, want %s and no change", c.file[max(len(c.file)-40, 0):], err, c.want)
+		}
+	}
+	_, err := w.as(client.RoleViewer).ImportObjects(t.Context(), client.PhoneFiles, client.FileOf([]byte(phones)), client.ObjectFileQuery{})
+	wants(t, err, http.StatusForbidden, client.CodeForbidden)
+	for _, fresh := range []int{3 * concurrentPuts, 0} {
+		before = index()
+		if done, err := w.importFile(client.PhoneFiles, phones); err != nil || done.New != fresh || index()-before != uint64(fresh) {
+			t.Errorf("%+v, %v; want %d new phones and as many commands", done, err, fresh)
+		}
+	}
+}
+
+func TestImportKeepsWhatHasNoColumn(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	for _, file := range []string{"number,account,password,max_calls\n100,acme,quiet-harbour-71,2", "number,password,monthly_fee\n100,,5"} {
+		if _, err := w.importFile(client.PhoneFiles, file); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if p, _, err := w.admin.Phone(t.Context(), "100"); err != nil || !p.HasPassword || p.MaxCalls != 2 || p.MonthlyFee.String() != "5.00" {
+		t.Errorf("%+v, %v", p, err)
+	}
+	for _, value := range []string{"1.08", "1.1", "1.1"} {
+		if _, err := w.importFile(client.ExchangeRateFiles, "currency,rate\nEUR,"+value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	x, _, err := w.admin.ExchangeRate(t.Context(), "EUR")
+	if err != nil || x.Value.String() != "1.08" || len(x.Changes) != 1 || x.Current.String() != "1.10" || x.Changes[0].From.After(time.Now()) {
+		t.Errorf("a new rate must apply from now on: %+v, %v", x, err)
+	}
+}
+
+// Nodes of level 1 reject an import profile that names an encoding.
+func TestEncodingIsSavedWithTheProfile(t *testing.T) {
+	file := []byte("name,code,rate\nR\xe9union,262,0.1\n")
+	for level, saved := range map[uint16]bool{core.MinLevel: false, uint16(core.LevelDeckEncoding): true} {
+		w := newWorldAt(t, level, func(*Config) {})
+		w.business()
+		load := func(l *client.DeckLayout) error {
+			_, err := w.admin.ImportRates(t.Context(), "retail", file, client.ImportQuery{Mode: "update", Layout: l})
+			return err
+		}
+		if err := load(nil); err == nil || !strings.Contains(err.Error(), "line 2 is not UTF-8") {
+			t.Errorf("level %d, without an encoding: %v", level, err)
+		}
+		if err := load(&client.DeckLayout{Encoding: "windows-1252"}); err != nil {
+			t.Fatal(err)
+		}
+		if err := load(nil); (err == nil) != saved {
+			t.Errorf("level %d, the next deck: %v", level, err)
+		}
+		_, _, err := w.admin.PatchRateTable(t.Context(), "wholesale", client.Patch{"deck": map[string]any{"encoding": "gbk"}})
+		if (err == nil) != saved {
+			t.Errorf("level %d, setting the profile: %v", level, err)
+		}
+	}
+}
