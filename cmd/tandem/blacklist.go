@@ -12,7 +12,6 @@ import (
 	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
-	"tandem/fsm/lists"
 	"tandem/fsm/schema"
 	"tandem/node/client"
 )

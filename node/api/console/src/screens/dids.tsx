@@ -7,7 +7,7 @@ import { child, go, here, to, useRoute, withQuery } from "../lib/route";
 import type { Entity } from "../lib/schema";
 import { may, ownReseller } from "../lib/session";
 import { clock, count, label, money, t } from "../lib/text";
-import type { Account, DID, DIDImport, DIDTarget, MappingGateway } from "../lib/types";
+import type { Account, DID, DIDTarget, MappingGateway } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, type Content, Facts, Filter, Page } from "../ui/layout";
@@ -151,38 +151,6 @@ const inventory = (): Extras<DID> => ({
 });
 
 export const Inventory = ({ entity }: { entity: Entity }) => <Entities entity={entity} extras={inventory()} />;
-
-export function InventoryFiles() {
-  const [file, setFile] = useState<File>();
-
-  async function run({ dry_run }: Values, key: string) {
-    const done = await change<DIDImport>("POST", withQuery("/dids/import", { dry_run: !!dry_run }), { body: file, key });
-    const rows = [count(done.rows), count(done.new)];
-    toast(
-      done.dry_run
-        ? t("The file is valid. It has {0} DIDs, {1} of them new.", ...rows)
-        : t("Imported {0} DIDs, {1} of them new.", ...rows),
-    );
-  }
-
-  const save = <Task title={t("Export CSV")} run={() => download("/dids/export", "dids.csv")} />;
-  return (
-    <Page title={t("Import or export DIDs")} actions={save} command={command("did export")}>
-      {may("POST /dids/import") && (
-        <Card>
-          <Form submit={t("Import the file")} run={run} disabled={!file}>
-            <label class="drop">
-              {file?.name ??
-                t("Drop a CSV file here. Its first line names the columns, as in an export. Only the column number is required.")}
-              <input type="file" onChange={(e) => setFile(e.currentTarget.files?.[0])} />
-            </label>
-            <Input name="dry_run" type="checkbox" title={t("Only check the file")} />
-          </Form>
-        </Card>
-      )}
-    </Page>
-  );
-}
 
 /** OwnDIDs shows a customer's DIDs and the DIDs that it can pick. A reseller chooses the customer first. */
 export function OwnDIDs() {

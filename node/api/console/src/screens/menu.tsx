@@ -17,8 +17,8 @@ import {
   HeaderTrial,
   Help,
   Inventory,
-  InventoryFiles,
   Invoices,
+  ObjectFiles,
   OnlinePayments,
   OutgoingMail,
   OwnConnections,
@@ -83,6 +83,10 @@ function dids() {
   return screen("/dids", t("DIDs"), isStaff() ? described && <Inventory entity={described} /> : <OwnDIDs />);
 }
 
+/** files returns the screen that imports and exports one kind of object. */
+const files = (address: string, title: string, path: string, verb: string) =>
+  screen(address, title, <ObjectFiles key={path} title={title} path={path} verb={verb} />, `GET ${path}/export`);
+
 const home = (): Screen => ({
   path: "/",
   title: t("Overview"),
@@ -124,8 +128,8 @@ const customerEntries = () => [
   ),
   entity("/gateways/mapping", mappingGateways),
   portal("/connection", t("Connection details"), <OwnConnections />),
-  entry(entity("/phones", phones), entity("/domains")),
-  entry(dids(), screen("/did-files", t("Import or export DIDs"), <InventoryFiles />, "GET /dids/export")),
+  entry(entity("/phones", phones), entity("/domains"), files("/phone-files", t("Import or export phones"), "/phones/file", "phone")),
+  entry(dids(), files("/did-files", t("Import or export DIDs"), "/dids", "did")),
   entry(
     screen("/menus", t("Voice menus"), <VoiceMenus />),
     entity("/access-numbers"),
@@ -156,14 +160,16 @@ const routingEntries = () => [
   entry(
     ...["/number-lists", "/number-groups"].map((path) => entity(path, numberSets(path))),
     entity("/number-tables", numberTables),
-    plain("/areas", "/lookups"),
+    entity("/areas"),
+    files("/area-files", t("Import or export areas"), "/areas/file", "number area"),
+    entity("/lookups"),
     screen("/numbers", t("Find a number"), <NumberSearch />),
   ),
 ];
 
 const billingEntries = () => [
   own("/prices", t("Prices"), <OwnPrices />),
-  entry(entity("/rate-tables", rateTables), plain("/packages", "/subscriptions", "/calendars", "/exchange-rates")),
+  entry(entity("/rate-tables", rateTables), plain("/packages", "/subscriptions", "/calendars", "/exchange-rates"), files("/exchange-rate-files", t("Import or export exchange rates"), "/exchange-rates/file", "rate currency")),
   screen("/invoices", t("Invoices"), <Invoices />),
   entry(
     screen("/payments", t("Payments"), hasCustomers() ? <Payments /> : <OwnPayments />),

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { change } from "../lib/api";
 import { useGet, usePages } from "../lib/data";
 import { command } from "../lib/export";
-import { child, go, to, useRoute, withQuery } from "../lib/route";
+import { child, go, to, useRoute } from "../lib/route";
 import { may } from "../lib/session";
 import { clock, count, label, t } from "../lib/text";
 import type { NumberFacts, NumberOwner, NumberTable } from "../lib/types";
@@ -13,6 +13,7 @@ import { Action, Form, Input, type Values } from "../ui/form";
 import { Card, Facts, Page } from "../ui/layout";
 import { Table } from "../ui/table";
 import { type Extras, Ref } from "./entities";
+import { FileLayout, Skipped, withLayout } from "./files";
 
 const pathOf = (table: NumberTable) => child("/number-tables", table.id);
 
@@ -20,13 +21,15 @@ const version = (v: NumberTable["active"]) => v && `${t("{0} rows", count(v.rows
 
 function Import({ table }: { table: NumberTable }) {
   const [file, setFile] = useState<File>();
+  const [skipped, setSkipped] = useState<string[]>();
   const modes: [string, string][] = [
     ["replace", t("All numbers")],
     ["update", t("Changes only")],
   ];
 
-  async function run({ mode }: Values, key: string) {
-    const done = await change<NumberTable>("POST", withQuery(`${pathOf(table)}/imports`, { mode }), { body: file, key });
+  async function run(values: Values, key: string) {
+    const done = await change<NumberTable>("POST", withLayout(`${pathOf(table)}/imports`, values), { body: file, key });
+    setSkipped(done.skipped);
     toast(t("The table now has {0} rows.", count(done.active?.rows)));
   }
 
@@ -39,7 +42,9 @@ function Import({ table }: { table: NumberTable }) {
           <input type="file" onChange={(e) => setFile(e.currentTarget.files?.[0])} />
         </label>
         <Input name="mode" title={t("The file has")} options={modes} />
+        <FileLayout />
       </Form>
+      <Skipped parts={skipped} />
     </Card>
   );
 }

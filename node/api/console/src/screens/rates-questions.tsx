@@ -57,7 +57,7 @@ export function Questions({ reading, answers, onChange }: Props) {
   const assign = (column: DeckColumn, { value }: HTMLSelectElement) => setAssigned({ ...assigned, [column.number]: value });
 
   function run(values: Values) {
-    const { sheet, separator, dates, decimal, dash, increments, country_code, zone, heading } = values;
+    const { encoding, sheet, separator, dates, decimal, dash, increments, country_code, zone, heading } = values;
     const { origin_prices, origin_sheet, group_sheet } = values;
     const groups = values.groups
       ? Object.fromEntries(
@@ -78,6 +78,7 @@ export function Questions({ reading, answers, onChange }: Props) {
     }
     const rows = notes.filter((note) => values[`row-${note.row}`]).map((note) => note.row);
     const notation = {
+      encoding,
       sheet,
       separator,
       dates,
