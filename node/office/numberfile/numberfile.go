@@ -2,8 +2,8 @@
 // networks and number tables. It says which columns and comments each kind has. Package tabular reads the cells, and
 // package number parses them.
 //
-// The package never changes the state, and never returns a part of a file. Each function also returns the titles and columns that it has skipped,
-// which the caller must show.
+// The package never changes the state, and never returns a part of a file. Each function also returns the titles and
+// columns that it has skipped, which the caller must show.
 //
 //	entries, skipped, err := numberfile.List(file, layout)
 package numberfile

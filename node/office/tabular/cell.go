@@ -105,8 +105,8 @@ func markOf(value string) byte {
 func (d *Decimals) Plain(value string) (string, error) {
 	switch {
 	case Scientific(value) && !d.Sheet:
-		// Programs write small numbers as 5e-05, which is exact. A spreadsheet shows large numbers as 4.4E+11, which is not.
-		if !strings.Contains(strings.ToUpper(value), "E-") {
+		// Programs write small numbers as 5e-05, which is exact. A spreadsheet rounds a number to show it as 1.01E-02.
+		if !strings.Contains(value, "e-") && (!strings.Contains(value, "E-") || strings.ContainsAny(value, ".,")) {
 			return "", ErrScientific
 		}
 		return shortest(strings.Replace(value, ",", ".", 1))
