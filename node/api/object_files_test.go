@@ -36,7 +36,7 @@ func objectKind(kind client.ObjectFiles, sample string, wants ...string) fileKin
 // has no sample.
 func TestExportsAreImportedUnchanged(t *testing.T) {
 	kinds := map[string]fileKind{
-		"import-dids": objectKind(client.DIDFiles, "Number;Monthly Fee;Note;\r\n+33 1 40 00 00 01;1,50;+33 block;\r\n;;;\r\n33140000002;1,250;\"'=a;@b\";\r\n",
+		"import-dids": objectKind(client.DIDFiles, "Number;Monthly Fee;Note;\r\n+33 1 40 00 00 01;1,50;+33 block;\r\n;;;\r\n33140000002;1,250;\"''=a;@b\";\r\n",
 			"33140000001,free,", ",'+33 block,", ",1.50,", ",1.25,", `"''=a;'@b"`),
 		"import-phones": objectKind(client.PhoneFiles, "Phone\tCustomer account\tpassword\taliases\tlock_out\tinbound_callee_plan\n"+
 			"33140000003\tacme\tquiet-harbour-71\t33140000004,33140000005\tYes\t33:0\n", "33140000003,acme,", `"33140000004,33140000005"`, ",true,", "33:0"),

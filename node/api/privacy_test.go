@@ -72,7 +72,7 @@ func TestHiddenNumbersInAllOperations(t *testing.T) {
 			t.Errorf("%s does not only return JSON, so its handler must mask the response", op.OperationID)
 		}
 		for _, id := range []string{"acme", "1", "illegal", view.CallID(core.CallID{15: 2})} {
-			path := client.Prefix + strings.NewReplacer("{id}", id, "{number}", "1", "{seq}", "1", "/file", "/file?format=csv").Replace(op.Path)
+			path := client.Prefix + strings.NewReplacer("{id}", id, "{number}", "1", "{seq}", "1", "/file/", "/file/", "/file", "/file?format=csv").Replace(op.Path)
 			if class != privacy.Closed && op.Method != http.MethodGet {
 				continue
 			}

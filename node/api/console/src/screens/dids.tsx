@@ -1,14 +1,11 @@
 // The inventory of DIDs for the staff, and the screen on which customers and resellers pick and route numbers.
-import { useState } from "preact/hooks";
-import { change, download, identity } from "../lib/api";
+import { change, identity } from "../lib/api";
 import { useGet, useList, usePages } from "../lib/data";
-import { command } from "../lib/export";
-import { child, go, here, to, useRoute, withQuery } from "../lib/route";
+import { child, go, here, to, useRoute } from "../lib/route";
 import type { Entity } from "../lib/schema";
 import { may, ownReseller } from "../lib/session";
 import { clock, count, label, money, t } from "../lib/text";
 import type { Account, DID, DIDTarget, MappingGateway } from "../lib/types";
-import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, type Content, Facts, Filter, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";

@@ -128,7 +128,11 @@ const customerEntries = () => [
   ),
   entity("/gateways/mapping", mappingGateways),
   portal("/connection", t("Connection details"), <OwnConnections />),
-  entry(entity("/phones", phones), entity("/domains"), files("/phone-files", t("Import or export phones"), "/phones/file", "phone")),
+  entry(
+    entity("/phones", phones),
+    entity("/domains"),
+    files("/phone-files", t("Import or export phones"), "/phones/file", "phone"),
+  ),
   entry(dids(), files("/did-files", t("Import or export DIDs"), "/dids", "did")),
   entry(
     screen("/menus", t("Voice menus"), <VoiceMenus />),
@@ -169,7 +173,11 @@ const routingEntries = () => [
 
 const billingEntries = () => [
   own("/prices", t("Prices"), <OwnPrices />),
-  entry(entity("/rate-tables", rateTables), plain("/packages", "/subscriptions", "/calendars", "/exchange-rates"), files("/exchange-rate-files", t("Import or export exchange rates"), "/exchange-rates/file", "rate currency")),
+  entry(
+    entity("/rate-tables", rateTables),
+    plain("/packages", "/subscriptions", "/calendars", "/exchange-rates"),
+    files("/exchange-rate-files", t("Import or export exchange rates"), "/exchange-rates/file", "rate currency"),
+  ),
   screen("/invoices", t("Invoices"), <Invoices />),
   entry(
     screen("/payments", t("Payments"), hasCustomers() ? <Payments /> : <OwnPayments />),
