@@ -166,6 +166,9 @@ func (s *server) changeOf(ctx context.Context, kind objectfile.Kind, file *objec
 			return c, fmt.Errorf("password: %w", err)
 		}
 	case *rates.ExchangeRate:
+		if next.Value == 0 {
+			return c, errors.New("value: must be above zero")
+		}
 		if old != nil && file.Has("value") && !file.Has("changes") { // today's rates must not apply to past calls
 			*next = old.(*rates.ExchangeRate).Changed(now, next.Value)
 		}

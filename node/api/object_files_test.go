@@ -126,11 +126,15 @@ func TestWrongObjectFilesChangeNothing(t *testing.T) {
 		{client.PhoneFiles, "number\n6000", "account"},
 		{client.PhoneFiles, "number,lock_out\n100,", "does not lift"},
 		{client.AreaFiles, areas + "b,3310", "the prefix 3310 is used twice"},
+		{client.AreaFiles, areas + `b,"4,915"`, "thousands separators"},
+		{client.AreaFiles, areas + "Total,160008", "a sum of the other rows"},
 		{client.AreaFiles, areas + "b,334", `area "lyon" already has`},
 		{client.AreaFiles, "id,prefixes,colour\nb,335,red", `column "colour" is unknown`},
 		{client.ExchangeRateFiles, "currency;value\nEUR;1,085", "could be a decimal or a thousands separator"},
 		{client.ExchangeRateFiles, "currency;value\nEUR;1.085", "could be a decimal or a thousands separator"},
 		{client.ExchangeRateFiles, "currency,value\nGBP,1.2\nEUR,1,08", `line 3: "08" is in column 3`},
+		{client.ExchangeRateFiles, "currency,value\nGBP,1.2\nEUR,", "line 3: value: is required"},
+		{client.ExchangeRateFiles, "currency\nEUR", "must be above zero"},
 		{client.DIDFiles, "number,note\n33140000001,B\xfcro", "line 2 is not UTF-8 text"},
 	} {
 		if _, err := w.importFile(c.kind, c.file); err == nil || !strings.Contains(err.Error(), c.want) || index() != before {

@@ -36,6 +36,9 @@ func codesOf(dst []string, cell, country string, d dash) ([]string, error) {
 	if plainDigits(cell) && cell[0] != '0' {
 		return expand(dst, country, cell, cell)
 	}
+	if country == "" && tabular.Grouped(cell) {
+		return dst, tabular.ErrGrouped
+	}
 	for part := range strings.FieldsFuncSeq(cell, func(c rune) bool { return c == ',' || c == ';' || c == '/' || c == '\n' || c == '\r' }) {
 		part = strings.TrimSpace(part)
 		if part == "" {

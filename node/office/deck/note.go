@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/node/client"
+	"tandem/node/office/tabular"
 )
 
 // A note is a row of a rate deck that is neither the header row nor a rate. Only notes that match these patterns are
@@ -65,6 +66,9 @@ func matches(pattern, text string) bool {
 
 // isNote reports whether a row below the header row is a note: it has no number in a prefix or price column.
 func (h *heading) isNote(cells []string) bool {
+	if i := h.columns[name]; i > 0 && i <= len(cells) && !h.own && tabular.IsTotal(cells[i-1]) { // a spreadsheet sums prefixes too
+		return true
+	}
 	for _, f := range [...]field{code, country, areaCode, npaNxx, npa, ratePrefix} {
 		if numeric(h.at(cells, f)) {
 			return false

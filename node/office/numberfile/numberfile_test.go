@@ -77,6 +77,8 @@ func TestList(t *testing.T) {
 		{file: "O3140000001\n33140000002", want: "!line 1"},
 		{file: "33140000001\n3.314E+10", want: "!line 2"},
 		{file: "33140000001\n\"33140000002\n33140000003", want: "!row 2"},
+		{file: "#N/A\n33140000001", want: "!line 1"},
+		{file: "33140000001\n#REF!", want: "!line 2"},
 		{file: "number\n", want: "!no rows"},
 		{file: "112\n" + strings.Repeat(",", 2*tabular.MaxRowBytes), want: "!bytes in a row (row 2)"},
 	})

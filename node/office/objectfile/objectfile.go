@@ -98,6 +98,7 @@ type Reader struct {
 	present  []int         // the indexes in settings of Only
 	password int           // the column of the password; 0 if there is none
 	decimals tabular.Decimals
+	exported bool // the file has a column for every setting, as an export has
 }
 
 // Open finds the columns of a file and the way in which it writes amounts.
@@ -131,6 +132,7 @@ func Open(file *io.SectionReader, k Kind, q client.ObjectFileQuery) (_ *Reader, 
 		}
 		r.Only, r.present = append(r.Only, f.Number), append(r.present, i)
 	}
+	r.exported = len(r.Only) == len(r.settings.Where(func(f *schema.Field) bool { return !f.Secret }))
 	r.decimals = tabular.DecimalsOf(q.Decimal, r.rows.IsSheet())
 	return r, r.learnDecimals(amounts)
 }
@@ -174,6 +176,9 @@ type Row struct {
 func (r *Reader) Each(f func(Row) error) error {
 	return r.rows.Each(func(line int, cells []string) (err error) {
 		row := Row{Line: line, ID: tabular.Value(cells[0]), reader: r, cells: cells}
+		if !r.exported && tabular.IsTotal(row.ID) {
+			return fmt.Errorf("%q looks like a sum of the other rows: remove the row", row.ID)
+		}
 		if r.kind.numbered() {
 			if row.ID, err = number.Parse(row.ID); err != nil {
 				return fmt.Errorf("number: %w", err)
@@ -195,6 +200,9 @@ func (row Row) Fill(settings schema.Fields) error {
 		if err != nil {
 			return fmt.Errorf("%s: %q: %w", f.Name, tabular.Clip(row.cells[i+1]), err)
 		}
+		if f.Required && text == "" {
+			return fmt.Errorf("%s: %w", f.Name, schema.ErrMissing)
+		}
 		if f.IsSet() && text != "" && strings.TrimSpace(f.String()) == text { // a cell cannot hold the spaces around a text
 			continue
 		}
@@ -207,6 +215,9 @@ func (row Row) Fill(settings schema.Fields) error {
 
 // textOf converts a cell to the form in which the command line gives a setting.
 func (r *Reader) textOf(f *schema.Field, cell string) (string, error) {
+	if f.Items > 0 && f.Kind == schema.KindString && !r.exported && tabular.Grouped(tabular.Value(cell)) {
+		return "", tabular.ErrGrouped
+	}
 	if cell == "" || f.Kind == schema.KindString || f.Kind == schema.KindObject {
 		return tabular.Text(cell), nil
 	}

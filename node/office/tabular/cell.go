@@ -2,6 +2,7 @@ package tabular
 
 import (
 	"errors"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -64,6 +65,34 @@ func Scientific(value string) bool {
 	return ok && exponent != "" && strings.Trim(mantissa, "0123456789.,-") == "" && strings.Trim(exponent, "0123456789+-") == ""
 }
 
+// ErrGrouped is the error for a cell that [Grouped] reports.
+var ErrGrouped = errors.New("may be a list, or one number with thousands separators: remove the commas, or put a space after each")
+
+// Grouped reports whether a list of prefixes such as 4,915 looks like one number with thousands separators. A list such as
+// 351,352 does not, because its items are alike.
+func Grouped(list string) bool {
+	if !grouped.MatchString(list) {
+		return false
+	}
+	return list[3] != ',' || strings.Count(list, ","+list[:1]) != strings.Count(list, ",")
+}
+
+var grouped = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+$`)
+
+// IsTotal reports whether a cell is the label of a row that sums up the other rows.
+func IsTotal(cell string) bool {
+	cell = strings.TrimSuffix(cell, ":")
+	for _, word := range [...]string{"total", "totals", "subtotal", "grand total", "sum"} {
+		if len(cell) == len(word) && strings.EqualFold(cell, word) {
+			return true
+		}
+	}
+	return false
+}
+
+// failure matches a line that begins with a spreadsheet's error value, such as #N/A or #REF!. It is no comment.
+var failure = regexp.MustCompile(`^\s*#(N/A|N/D|NV|\p{Lu}[\p{Lu}/0]+[!?])\s*($|[,;|\t])`)
+
 // Decimals describes how a file writes decimal numbers.
 type Decimals struct {
 	Mark  byte // '.' or ','; 0 if unknown
@@ -106,7 +135,7 @@ func (d *Decimals) Plain(value string) (string, error) {
 	switch {
 	case Scientific(value) && !d.Sheet:
 		// Programs write small numbers as 5e-05, which is exact. A spreadsheet rounds a number to show it as 1.01E-02.
-		if !strings.Contains(value, "e-") && (!strings.Contains(value, "E-") || strings.ContainsAny(value, ".,")) {
+		if !strings.Contains(value, "e") && (!strings.Contains(value, "E-") || strings.ContainsAny(value, ".,")) {
 			return "", ErrScientific
 		}
 		return shortest(strings.Replace(value, ",", ".", 1))

@@ -86,7 +86,9 @@ func (t *csvText) next() error {
 	case t.lines.Number == 1 && len(line) == len("sep=;") && bytes.HasPrefix(line, []byte("sep=")): // a hint for Excel
 		line = nil
 	case t.uncomment != nil && !t.quoted:
-		line = t.uncomment(line)
+		if rest := t.uncomment(line); len(rest) == len(line) || !failure.Match(line) {
+			line = rest
+		}
 	}
 	if t.line = append(t.line[:0], line...); bytes.IndexByte(line, '"') >= 0 {
 		t.line = t.appendQuoted(t.line[:0], line)

@@ -209,7 +209,9 @@ func (r *Reader) findHeading(rows Rows) (h heading, _ error) {
 
 // firstRow returns the index of the header row, or else of the first row with data, or else -1.
 func (r *Reader) firstRow(first []sampled) (at int, isHeader bool) {
-	isData := func(cell string) bool { return r.kind.IsData != nil && r.kind.IsData(Value(cell)) }
+	isData := func(cell string) bool {
+		return r.kind.IsData != nil && (r.kind.IsData(Value(cell)) || failure.MatchString(cell))
+	}
 	for i, row := range first {
 		if isData(row.cells[0]) {
 			break
