@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
+	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
@@ -189,9 +190,14 @@ func (s *server) changeOf(ctx context.Context, kind objectfile.Kind, file *objec
 	return c, nil
 }
 
-// lifted reports whether a change of a setting removes a restriction.
+// lifted reports whether a change of a setting removes a block, or one of the items that the setting blocks.
 func lifted(old, next *schema.Field) bool {
-	return strings.HasPrefix(old.Name, "lock_") && !next.IsSet()
+	blocks := strings.HasPrefix(old.Name, "lock_") || strings.HasPrefix(old.Name, "deny_") || strings.HasSuffix(old.Name, "_blacklist")
+	if !blocks || !old.IsSet() {
+		return false
+	}
+	kept := slices.Sorted(strings.SplitSeq(next.String(), ","))
+	return slices.ContainsFunc(strings.Split(old.String(), ","), func(item string) bool { return !number.Listed(kept, item) })
 }
 
 // commitRows commits the changes of several rows at once. It returns the highest log index and the first error.

@@ -18,7 +18,7 @@ export function ObjectFiles({ title, path, verb }: Props) {
   const [skipped, setSkipped] = useState<string[]>();
 
   async function run(values: Values, key: string) {
-    const address = withLayout(`${path}/import`, { ...values, dry_run: !!values.dry_run });
+    const address = withLayout(`${path}/import`, { ...values, dry_run: values.dry_run ? "true" : "" });
     const done = await change<ObjectImport>("POST", address, { body: file, key });
     const rows = [count(done.rows), count(done.new)];
     setSkipped(done.skipped);
