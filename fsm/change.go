@@ -50,6 +50,8 @@ type Change struct {
 	// Request is zero, the encoded command (the field Do) is compared instead. That is less reliable, because the
 	// command can depend on the time of the request.
 	Request core.Hash
+	// NotAdmin is true if the author is not an administrator. It is set only from [core.LevelWaitingAccounts] on.
+	NotAdmin bool
 }
 
 // Kind returns [core.KindChange].
@@ -62,7 +64,9 @@ func (b *Change) Fields(c *wire.Codec) {
 	c.Uint(&b.Revision)
 	c.Bytes(&b.Do, wire.MaxCommand)
 	c.Fixed(b.Request[:])
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &b.NotAdmin, (*wire.Codec).Bool)
+	x.End()
 }
 
 // authored applies the command that a [Change] wraps, provided that its author has permission and its precondition
@@ -86,7 +90,7 @@ func (s *State) authored(cmd *core.Command, c *Change) Result {
 	if about == (core.Subject{}) {
 		return calls.ResultOf(core.Reject(core.Unsupported, fmt.Sprintf("%s is not an operator command", do.Kind())))
 	}
-	if o := s.permit(c.By, do, about); o.Code != core.OK {
+	if o := s.permit(c, do, about); o.Code != core.OK {
 		return calls.ResultOf(o)
 	}
 	if err := checkTexts(do); err != nil {
@@ -161,13 +165,16 @@ func request(b core.Body) core.Body {
 // Permits checks whether the sender of a command currently has permission to run it. It returns the zero Result if so,
 // and otherwise a Result that gives the reason for the rejection.
 func (s *State) Permits(by access.Author, do core.Body) Result {
-	return calls.ResultOf(s.permit(by, do, subjectOf(do)))
+	return calls.ResultOf(s.permit(&Change{By: by}, do, subjectOf(do)))
 }
 
-func (s *State) permit(by access.Author, do core.Body, about core.Subject) core.Outcome {
-	put := updateOf(do)
+func (s *State) permit(c *Change, do core.Body, about core.Subject) core.Outcome {
+	by, put, waiting := c.By, updateOf(do), core.Outcome{}
+	if c.NotAdmin {
+		waiting = s.Access.CheckWaiting(put)
+	}
 	return cmp.Or(s.Access.CheckReseller(by.Reseller, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put),
-		s.Access.CheckRateLock(by.Reseller, do), s.Access.CheckBudget(by.Tenant()))
+		waiting, s.Access.CheckRateLock(by.Reseller, do), s.Access.CheckBudget(by.Tenant()))
 }
 
 // updateOf returns the settings that a [Put] changes, or nil for any other command.

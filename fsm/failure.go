@@ -126,7 +126,7 @@ func (s *State) reject(cmd *core.Command) Result {
 	if !ordered {
 		return s.Calls.DeferSettlement(s.tx, cmd, end)
 	}
-	if o := s.permit(change.By, end, end.Call.Subject()); o.Code != core.OK {
+	if o := s.permit(change, end, end.Call.Subject()); o.Code != core.OK {
 		return calls.ResultOf(o)
 	}
 	var r Result

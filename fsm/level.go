@@ -44,6 +44,9 @@ func (f Features) Requires(k core.Kind) uint16 { return cmp.Or(f.Since[k], k.Lev
 // Level returns the active feature level.
 func (s *State) Level() uint16 { return s.env.Head.Level }
 
+// Since reports whether the cluster has reached the feature level of a gate.
+func (s *State) Since(g core.Gate) bool { return s.env.Since(g) }
+
 // RaisedAt returns the index of the log entry that has activated the feature level, or 0 if no entry has raised it.
 func (s *State) RaisedAt() uint64 { return s.env.Head.RaisedAt }
 
@@ -62,7 +65,10 @@ func (s *State) PossibleLevel() uint16 {
 // LevelChanges lists the objects that will behave differently if the feature level rises to the given level. The order
 // is the same on all replicas.
 func (s *State) LevelChanges(to uint16) []core.LevelChange {
-	return slices.DeleteFunc(s.Fraud.LevelChanges(), func(c core.LevelChange) bool {
+	if to <= s.Level() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Concat(s.Fraud.LevelChanges(), s.Ledger.LevelChanges(), s.Directory.LevelChanges()), func(c core.LevelChange) bool {
 		return s.env.Since(c.Gate) || uint16(c.Gate) > to
 	})
 }
@@ -103,6 +109,10 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
 	}
 	if rises && s.env.Since(core.LevelBranches) && len(s.Branches()) == 0 {
 		s.beginFirstBranch()
+	}
+	if rises { // the defaults of some parameters depend on the level
+		s.env.ResolveParameters()
+		s.tx.Emit(core.Event{Kind: core.EventConfig})
 	}
 	return core.Outcome{}
 }

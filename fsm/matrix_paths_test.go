@@ -161,9 +161,11 @@ func (x *cell) invite(b calls.StartCall) {
 }
 
 // keys presses keys in the menu of the call "old", until the caller leaves the menu. A dot ends the current wait.
-func (x *cell) keys(keys string) {
+func (x *cell) keys(keys string) { x.keysOf(call("old"), keys) }
+
+func (x *cell) keysOf(id core.CallID, keys string) {
 	for _, key := range []byte(keys) {
-		c, _ := x.state.Calls.Call(call("old"))
+		c, _ := x.state.Calls.Call(id)
 		d := c.Controlled().Dialogue
 		if d == nil || c.Control.Peer != (core.CallID{}) {
 			return

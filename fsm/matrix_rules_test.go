@@ -66,7 +66,7 @@ func admissionRules() []matrixRule {
 		{name: "locked reseller", rule: calls.RuleLocks, setUp: "set account north locked=true"},
 		{name: "disabled gateway", rule: calls.RuleLocks, needs: byTrunk, setUp: "set {device} disabled=true"},
 		{name: "closed hours", rule: calls.RuleLocks, needs: ownDevice, setUp: "set time-rule t hours=00:00-24:00 closed=true\nset {device} time_rules=t"},
-		{name: "access IPs", rule: calls.RuleSource, needs: payerSource, setUp: "param SS_ACCESS_IP_CHECK 1\nset account {payer} access_ips=198.51.100.1"},
+		{name: "access IPs", rule: calls.RuleSource, needs: payerSource, setUp: "set account {payer} access_ips=198.51.100.1"},
 		{name: "own callers only", rule: calls.RuleIdentity, needs: trunkDevice, setUp: "set {device} own_callers=true"},
 		{name: "lookup", rule: calls.RuleLookups, setUp: lookup, answer: directory.LookupAnswer{Blocked: true}},
 		{name: "blacklisted callee", rule: calls.RuleBlacklist, setUp: "block {callee} both"},
@@ -105,6 +105,7 @@ func carrierRules() (all []matrixRule) {
 	for _, setting := range []string{
 		"set routing-gateway carrier-out callee_blacklist=callees", "set routing-gateway carrier-out deny_caller=4420",
 		"block {callee} list=no-answer scope=carrier-out", "price cost 4930!:0", "price cost 4930:5/1/1",
+		"set account carrier locked=true", "set account carrier expiry=2020-01-01",
 	} {
 		all = append(all, matrixRule{name: setting, rule: calls.RuleCarrierPolicy, needs: routeChoice, setUp: setting, effect: viaSecond})
 	}

@@ -14,6 +14,9 @@ func (s *State) Params() core.Params { return s.env.Params }
 // default.
 func (s *State) ParameterValue(name string) (string, bool) { return s.env.ParameterValue(name) }
 
+// ParameterDefault returns the default value of a parameter at the cluster's feature level.
+func (s *State) ParameterDefault(p *core.Parameter) string { return s.env.DefaultOf(p) }
+
 // Counts holds the number of records of each kind, for metrics.
 type Counts struct {
 	Accounts, MappingGateways, RoutingGateways, RateTables, RateRows int

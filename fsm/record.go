@@ -178,6 +178,9 @@ func (b *Put) Fields(c *wire.Codec) {
 
 func (s *State) put(b *Put) core.Outcome {
 	kind := b.Record.Subject().Kind
+	if o := s.Access.CheckRestrictionsApply(EntityOf(kind), (*core.Update)(b)); o.Code != core.OK {
+		return o
+	}
 	o := s.env.Store(kind).Put(s.tx, (*core.Update)(b))
 	if o.Code == core.OK {
 		s.DIDs.Changed(s.tx, kind)

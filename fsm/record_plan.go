@@ -25,7 +25,7 @@ func (p *Plan) Add(s *State, by access.Author, b *Put) core.Outcome {
 	about := b.Record.Subject()
 	store := s.env.Store(about.Kind)
 	next, o := store.Try((*core.Update)(b))
-	if o = cmp.Or(s.permit(by, b, about), o); o.Code != core.OK {
+	if o = cmp.Or(s.permit(&Change{By: by}, b, about), o, s.Access.CheckRestrictionsApply(EntityOf(about.Kind), (*core.Update)(b))); o.Code != core.OK {
 		return o
 	}
 	old := store.Get(about.ID)

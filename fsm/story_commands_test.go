@@ -250,7 +250,7 @@ var commands = map[string]func(*story, words) core.Body{
 			Call: call(w.at(1)), Source: w.addr("from", "192.0.2.10:5060"), SourceVia: w.text("via", "udp"),
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
 			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), MappingGateway: w.text("mapping_gateway", ""), Answers: w.answers(),
-			Identity:  directory.Identity{Asserted: w.text("pai", ""), Private: w.has("private")},
+			Identity:  directory.Identity{Asserted: w.text("pai", ""), Diversion: w.text("forwarder", ""), Private: w.has("private")},
 			Forwarded: call(w.text("after", "")), Target: uint8(w.number("target", 0)),
 		}
 	},

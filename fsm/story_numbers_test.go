@@ -26,6 +26,9 @@ func importNumbers(_ *story, w words) core.Body {
 		text, r.Value, _ = strings.Cut(text, ",")
 		text, r.Prefix = strings.CutSuffix(text, "*")
 		r.First, r.Last, _ = strings.Cut(text, "-")
+		if strings.Contains(text, "/") {
+			r = numtable.Row{Network: new(numtable.Network(w.prefix(text)))}
+		}
 		w.check(rows.Add(r))
 	}
 	return &lists.ImportNumbers{Table: w.at(1), Version: w.number("version", 1), Chunk: uint32(w.number("chunk", 0)), Data: slices.Collect(numtable.Merge(rows.Runs()))[0]}
@@ -41,6 +44,7 @@ func (w words) answers() []directory.LookupAnswer {
 	}
 	return []directory.LookupAnswer{{
 		Lookup: w.text("lookup", ""), Callee: w.text("callee", ""), Routing: w.text("rn", ""), Blocked: w.has("blocked"), Failure: w.text("failure", ""),
+		Categories: w.many("categories"),
 	}}
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
@@ -35,7 +36,7 @@ type Audited struct {
 	Before []byte
 	After  []byte
 	// Withheld lists, by field number, the changed settings that are omitted from Before and After because they are
-	// secret or too long.
+	// secret or too long. A URL that can hold a secret is listed too, but keeps its scheme and host.
 	Withheld []uint16
 	Previous [32]byte // the [Audited.Hash] of the previous change
 	Erased   [32]byte // the hash of the whole entry before [Audited.Erase]; zero if nothing is erased
@@ -141,7 +142,7 @@ func (s *State) AuditCommand(tx *core.Tx, by Author, about core.Subject, do core
 	a := Audited{At: s.env.Now, Index: s.env.Index, By: by, About: about, Action: do.Kind()}
 	if !a.Action.ChangesSettings() {
 		a.After = core.Encode(nil, do)
-	} else if !a.compare(before, s.env.Record(about), s.env.Blank(about)) {
+	} else if !a.compare(before, s.env.Record(about), s.env.Blank(about), s.env.Since(core.LevelSecretURLs)) {
 		return
 	}
 	s.audit(a)
@@ -150,7 +151,7 @@ func (s *State) AuditCommand(tx *core.Tx, by Author, about core.Subject, do core
 
 // compare finds the settings that differ between two copies of a record, stores them in the audit entry, and reports
 // whether there are any. One of the copies may be nil. All unchanged settings are reset to zero in both copies.
-func (a *Audited) compare(before, after, blank core.Record) (differs bool) {
+func (a *Audited) compare(before, after, blank core.Record, hideURLs bool) (differs bool) {
 	was, is := schema.InUse(cmp.Or(before, blank), cmp.Or(after, blank))
 	for i := range is {
 		old, next := was[i].Bytes(), is[i].Bytes()
@@ -164,6 +165,10 @@ func (a *Audited) compare(before, after, blank core.Record) (differs bool) {
 		was[i].Reset()
 		is[i].Reset()
 	}
+	if hideURLs {
+		a.hideURLs(before, was)
+		a.hideURLs(after, is)
+	}
 	if before != nil {
 		a.Before = core.Encode(nil, core.SettingsOf{Record: before})
 	}
@@ -171,6 +176,23 @@ func (a *Audited) compare(before, after, blank core.Record) (differs bool) {
 		a.After = core.Encode(nil, core.SettingsOf{Record: after})
 	}
 	return differs || before == nil || after == nil
+}
+
+// hideURLs removes the secrets from the URLs of a record, which may be nil, and notes the affected settings as withheld.
+func (a *Audited) hideURLs(r core.Record, settings schema.Fields) {
+	if _, has := r.(core.URLRecord); !has {
+		return
+	}
+	whole := make([][]byte, len(settings))
+	for i, f := range settings {
+		whole[i] = f.Bytes()
+	}
+	core.HideURLs(r)
+	for i, f := range settings {
+		if !bytes.Equal(whole[i], f.Bytes()) && !slices.Contains(a.Withheld, f.Number) {
+			a.Withheld = append(a.Withheld, f.Number)
+		}
+	}
 }
 
 // audit appends a change to the audit trail, updates the revision of the changed record, and drops the oldest changes

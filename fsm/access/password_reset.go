@@ -137,7 +137,7 @@ func (b *ResetPassword) apply(s *State, u *User) core.Outcome {
 		At: s.env.Now, Index: s.env.Index, About: u.Subject(), Action: core.KindPut,
 		By: Author{Token: u.TokenID(), Name: u.ID, From: b.From, Reason: "password reset by mail"},
 	}
-	a.compare(&before, new(*u), nil)
+	a.compare(&before, new(*u), nil, false)
 	s.audit(a)
 	return core.Outcome{}
 }

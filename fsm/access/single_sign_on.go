@@ -83,7 +83,7 @@ func (s *State) SingleSignOn(tx *core.Tx, b *SingleSignOn) core.Outcome {
 		At: s.env.Now, Index: s.env.Index, About: u.Subject(), Action: core.KindPut,
 		By: Author{Token: u.TokenID(), Name: id, From: b.Session.From, Reason: "single sign-on through " + p.ID},
 	}
-	if change.compare(before, s.env.Record(u.Subject()), &User{ID: id}) {
+	if change.compare(before, s.env.Record(u.Subject()), &User{ID: id}, false) {
 		s.audit(change)
 	}
 	stored := s.users.Edit(id)

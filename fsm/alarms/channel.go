@@ -110,6 +110,9 @@ func (c *Channel) IsMail() bool { return strings.HasPrefix(c.URL, "smtp") }
 // Server returns the scheme and host of the URL. It omits the path, because chat systems put a secret token there.
 func (c *Channel) Server() string { return core.ServerOf(c.URL) }
 
+// HideURLs implements [core.URLRecord].
+func (c *Channel) HideURLs() { c.URL = core.HideURL(c.URL) }
+
 // Sealed implements [core.SecretRecord]. The encrypted password is bound to the server's name, so nobody can obtain the
 // password by pointing the channel at another server.
 func (c *Channel) Sealed() (owner string, secret *string) {

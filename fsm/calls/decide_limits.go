@@ -51,7 +51,7 @@ func (s *admission) checkSource(d *decision) {
 		d.refuse(core.WrongAddress, "phone %s is registered from another address", d.phone.Number)
 	case fence != "":
 		d.refuse(core.WrongAddress, "account %q may not call from this IP address (network list %q)", a.ID, fence)
-	case s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, from):
+	case s.ledger.ExcludesSource(a, from):
 		d.refuse(core.WrongAddress, "account %q may not call from this IP address", a.ID)
 	}
 }

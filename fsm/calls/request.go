@@ -132,6 +132,8 @@ func (s *admission) requestInvite(tx *core.Tx, b *StartCall, node core.NodeID) *
 		d.refuse(core.UnknownSource, "%q %s", g.ID, g.Rejects(b.SourceVia))
 	case b.MappingGateway != "" && g.Access.User != "" && len(g.Addrs) > 0 && !core.AnyContains(g.Addrs, b.Source):
 		d.refuse(core.WrongAddress, "gateway %q does not accept calls from this IP address", g.ID)
+	case b.MappingGateway != "" && s.directory.WrongPort(g, b.Source):
+		d.refuse(core.WrongAddress, "gateway %q accepts calls only from port %d", g.ID, g.Port)
 	case d.account == nil:
 		d.refuse(core.UnknownAccount, "account %q not found", g.Account)
 	}

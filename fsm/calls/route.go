@@ -181,7 +181,10 @@ func (w *routing) Refuse(g route.Ref) route.Reason {
 func (w *routing) take(g *directory.RoutingGateway, out *directory.RouteData, q *quote) route.Reason {
 	s, pooled := w.s, ""
 	var sent []number.Form
-	if q.carrier == nil || q.carrier.Type != ledger.Carrier || s.env.Params.VerifyCarrier && !s.ledger.Creditworthy(q.carrier) {
+	if q.carrier == nil || q.carrier.Type != ledger.Carrier {
+		return route.NoCarrierAccount
+	}
+	if s.ledger.ClosedCarrier(q.carrier) && (w.d.applies(RuleCarrierPolicy) || !s.env.Since(core.LevelNoSecondSwitch)) {
 		return route.NoCarrierAccount
 	}
 	if w.d.applies(RuleCarrierPolicy) { // an emergency call also keeps its caller ID, so it can be called back

@@ -73,7 +73,7 @@ const (
 	RuleAccountPolicy                      // the call policy of the payer and of its card batch
 	RuleResellerPolicy                     // the call policies of the payer's resellers
 	RuleCalleePolicy                       // the lock and the caller rules of the called phone
-	RuleCarrierPolicy                      // the limits, number rules and price checks of routing gateways
+	RuleCarrierPolicy                      // the lock of the carrier, and the limits, number rules and price checks of routing gateways
 	RuleLockedRates                        // no rate table of a payer locks the destination
 	RuleLimits                             // concurrent calls and calls per second
 	RulePrice                              // the payer and its resellers are charged, with taxes

@@ -156,6 +156,9 @@ func validName(s string) error {
 	return nil
 }
 
+// HideURLs implements [core.URLRecord]. Some authorities give each customer its own directory.
+func (c *Certificate) HideURLs() { c.Directory = core.HideURL(c.Directory) }
+
 func validDirectory(s string) error {
 	if scheme, host := core.SchemeAndHost(s); scheme != "https" || host == "" {
 		return fmt.Errorf("%q must be a URL that starts with https://", s)

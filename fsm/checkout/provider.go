@@ -114,6 +114,9 @@ func (v *Provider) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// HideURLs implements [core.URLRecord].
+func (v *Provider) HideURLs() { v.URL = core.HideURL(v.URL) }
+
 // Sealed implements [core.SecretRecord].
 func (v *Provider) Sealed() (owner string, secret *string) {
 	return "payment provider " + v.ID, &v.Secret

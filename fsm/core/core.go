@@ -66,7 +66,7 @@ func (s *Env) Reindex(_ *Tx) {
 	}
 	s.loadedRefs = nil
 	s.failures.Each(func(_ string, f *Failure) { s.suspendedUntil = max(s.suspendedUntil, f.Until) })
-	s.resolve()
+	s.ResolveParameters()
 }
 
 // Verify checks that the loaded system parameters are valid, and that the loaded records refer only to existing records.

@@ -24,6 +24,19 @@ const (
 	LevelRaisedAt Gate = 2
 	// LevelBranches gives the log an identity when the feature level rises.
 	LevelBranches Gate = 2
+	// LevelNoSecondSwitch enforces the allowed addresses of accounts, the locks of carriers and the RTP timeouts of
+	// gateways unless a parameter has been set that turns them off.
+	LevelNoSecondSwitch Gate = 2
+	// LevelPortWithPassword enforces the source port of a mapping gateway that has a user name.
+	LevelPortWithPassword Gate = 2
+	// LevelMisplacedRestrictions rejects a restriction that has no effect on its object, such as a call limit of a carrier.
+	LevelMisplacedRestrictions Gate = 2
+	// LevelSharedAddress asks a device for its password even if it calls from the IP address of a trunk.
+	LevelSharedAddress Gate = 2
+	// LevelWaitingAccounts lets only administrators release an account that waits to move from VOS3000.
+	LevelWaitingAccounts Gate = 2
+	// LevelSecretURLs keeps the secret parts of URLs out of the stored audit trail.
+	LevelSecretURLs Gate = 2
 )
 
 // Since reports whether the cluster has reached the feature level of a gate.

@@ -60,6 +60,8 @@ type Parameter struct {
 	Example    string // a valid value, for parameters that have a syntax
 	Level      schema.Level
 
+	former string // the default before LevelNoSecondSwitch; empty: the same as Default
+
 	none  int64              // value stored in Params for None
 	check func(string) error // validates a ParameterText
 	field func(*Params) any  // returns a pointer to the parameter's field in Params

@@ -34,6 +34,13 @@ func onOff(name, value, vosDefault, label, about string, field func(*Params) any
 	return Parameter{Name: name, Kind: ParameterFlag, Default: value, VOSDefault: vosDefault, Label: label, About: about, field: field}
 }
 
+// enforcing defines a parameter that can turn off a restriction of objects. It is on by default.
+func enforcing(name, vosDefault, label, about string, field func(*Params) any) Parameter {
+	p := onOff(name, "1", vosDefault, label, about, field)
+	p.former = "0"
+	return p
+}
+
 func billingParameters() []Parameter {
 	return group("billing",
 		onOff("SERVER_BILLING_RECORD_ILLEGAL_CALL", "1", "1", "Record illegal calls",
@@ -96,8 +103,8 @@ func billingParameters() []Parameter {
 			"Remove a mapping gateway's tech prefix before looking up the rate. If this is 0, the prefixes in the rate "+
 				"table must include the tech prefix",
 			func(p *Params) any { return &p.StripTechPrefix }),
-		onOff("SERVER_VERIFY_CLEARING_CUSTOMER", "0", "", "Check carrier accounts",
-			"Skip a routing gateway if its carrier account is locked, expired or out of funds",
+		enforcing("SERVER_VERIFY_CLEARING_CUSTOMER", "", "Check carrier accounts",
+			"Skip a routing gateway if its carrier account is locked or has expired. With 0, such carriers still get calls",
 			func(p *Params) any { return &p.VerifyCarrier }),
 		onOff("SERVER_PHONE_AS_CALLEE_MONEY_VERIFY", "1", "1", "Check called phone's balance",
 			"Reject calls to a phone whose account has no money",
@@ -197,7 +204,8 @@ func callParameters() []Parameter {
 		Parameter{
 			Name: "RTP_TIMEOUT", Kind: ParameterTime, Unit: "s", Min: 5, Max: SecondsPerDay, Optional: true, Default: None,
 			Label: "RTP timeout", Level: schema.Basic,
-			About: "Hang up a call after this long without RTP. By default both sides must be silent; a gateway can change that",
+			About: "Hang up a call after this long without RTP. By default both sides must be silent; a gateway can change that. " +
+				"Until you set this parameter, only the gateways that choose a side have a timeout, of 60 s",
 			field: func(p *Params) any { return &p.RTPTimeout },
 		},
 		Parameter{

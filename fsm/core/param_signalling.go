@@ -150,8 +150,8 @@ func securityParameters() []Parameter {
 			About: "Stop repeating an INVITE or REGISTER with credentials this long after the carrier's first 401 or 407",
 			field: func(p *Params) any { return &p.AuthTimeout },
 		},
-		onOff("SS_ACCESS_IP_CHECK", "0", "0", "Check account IP addresses",
-			"Enforce the allowed IP addresses that are set on accounts. We recommend 1",
+		enforcing("SS_ACCESS_IP_CHECK", "0", "Check account IP addresses",
+			"Enforce the allowed IP addresses that are set on accounts. With 0, these addresses are ignored",
 			func(p *Params) any { return &p.CheckAccessIP }),
 		Parameter{
 			Name: "SS_MAX_LOGIN_FAILED", Kind: ParameterCount, Unit: "tries", Min: 1, Max: 100, Default: "5", VOSDefault: "5",

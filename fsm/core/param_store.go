@@ -1,6 +1,9 @@
 package core
 
 import (
+	"maps"
+	"time"
+
 	"tandem/cluster/wire"
 	"tandem/fsm/schema"
 )
@@ -43,22 +46,37 @@ func (s *Env) SetParameter(tx *Tx, b *SetParameter) Outcome {
 		return Reject(Invalid, err.Error())
 	}
 	s.params.Put(key, parameter{value})
-	s.resolve()
+	s.ResolveParameters()
 	tx.Emit(Event{Kind: EventConfig, ID: key})
 	return Outcome{}
 }
 
-// resolve rebuilds the parsed parameters from the stored parameter records.
-func (s *Env) resolve() {
-	p, err := ParamsOf(func(yield func(string, string) bool) {
-		for _, k := range s.params.Keys() {
-			if !yield(k, s.params.Get(k).Value) {
-				return
-			}
+// DefaultOf returns the default value of a parameter at the cluster's feature level.
+func (s *Env) DefaultOf(p *Parameter) string {
+	if p.former != "" && !s.Since(LevelNoSecondSwitch) {
+		return p.former
+	}
+	return p.Default
+}
+
+// sideTimeout is the value of Params.SideTimeout.
+const sideTimeout = time.Minute
+
+// ResolveParameters rebuilds the parsed parameters from the stored parameter records and the feature level.
+func (s *Env) ResolveParameters() {
+	values := map[string]string{}
+	for _, p := range registry {
+		if p.former != "" {
+			values[p.Name] = s.DefaultOf(&p)
 		}
-	})
+	}
+	s.params.Each(func(name string, p *parameter) { values[name] = p.Value })
+	p, err := ParamsOf(maps.All(values)) // the order is irrelevant, because each parameter has its own field
 	if err != nil {
 		panic("fsm: stored parameters: " + err.Error())
+	}
+	if _, set := values["RTP_TIMEOUT"]; !set && s.Since(LevelNoSecondSwitch) {
+		p.SideTimeout = sideTimeout
 	}
 	s.Params, s.Rounding = p, p.Rounding()
 }

@@ -60,7 +60,7 @@ func TestDecidedDefaults(t *testing.T) {
 		"SS_BLACK_LIST_NO_ANSWER_LIMIT": core.None, "SS_BLACK_LIST_NO_ANSWER_EXPIRE": "172800",
 		"SERVER_LOGIN_FAILED_DISABLE_TIME": "30", "SS_MAX_LOGIN_FAILED": "5", "SERVER_BILLING_FEE_PRECISTION": "6",
 		"SERVER_BILLING_HOLD_TIME_PRECISION": "50", "SERVER_BILLING_RECORD_ILLEGAL_CALL": "1",
-		"SERVER_BILLING_RECORD_ZERO_HOLD_TIME": "1", "SS_ACCESS_IP_CHECK": "0", "SS_GATEWAY_SWITCH_LIMIT": core.None,
+		"SERVER_BILLING_RECORD_ZERO_HOLD_TIME": "1", "SS_ACCESS_IP_CHECK": "1", "SS_GATEWAY_SWITCH_LIMIT": core.None,
 	} {
 		if p, err := core.LookupParameter(name); err != nil || p.Default != want {
 			t.Errorf("%s: default %q, %v; want %q", name, p.Default, err, want)
@@ -71,7 +71,7 @@ func TestDecidedDefaults(t *testing.T) {
 func TestDefaultParams(t *testing.T) {
 	p := core.DefaultParams()
 	if p.SessionExpires != 30*time.Minute || p.LoginLock != 30*time.Minute || p.DurationThreshold != 50*time.Millisecond ||
-		p.MaliciousLimit != 0 || p.SwitchLimit != math.MaxUint32 || !p.RecordIllegal || p.CheckAccessIP || p.RTPTimeout != 0 {
+		p.MaliciousLimit != 0 || p.SwitchLimit != math.MaxUint32 || !p.RecordIllegal || !p.CheckAccessIP || p.RTPTimeout != 0 {
 		t.Errorf("%+v", p)
 	}
 	if r := p.Rounding(); r.Decimals() != 6 || r.Mode != billing.HalfUp {

@@ -56,6 +56,7 @@ type Params struct {
 	Announce          bool   // CALL_ANNOUNCEMENTS
 	Language          string // CALL_LANGUAGE
 	RTPTimeout        time.Duration
+	SideTimeout       time.Duration // replaces RTPTimeout for gateways that choose a side, until RTP_TIMEOUT is set
 	RTPAlarm          time.Duration
 	LivenessCheck     time.Duration // CALL_LIVENESS_CHECK
 

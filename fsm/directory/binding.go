@@ -212,7 +212,7 @@ func (s *State) mayRegister(account string, from core.Addr) core.Code {
 		return core.Locked
 	case a.Expired(s.env.Head.At):
 		return core.Expired
-	case s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, from), s.lists.BlockingNetworkList(a.ID, from) != "":
+	case s.ledger.ExcludesSource(a, from), s.lists.BlockingNetworkList(a.ID, from) != "":
 		return core.WrongAddress
 	}
 	return core.OK

@@ -58,6 +58,9 @@ const (
 // BySIP reports whether the lookup's server is asked with a SIP INVITE.
 func (l *Lookup) BySIP() bool { return strings.HasPrefix(l.URL, "sip:") }
 
+// HideURLs implements [core.URLRecord].
+func (l *Lookup) HideURLs() { l.URL = core.HideURL(l.URL) }
+
 // MaxLookups is the maximum number of configured number lookups (for portability or blacklists). The limit exists
 // because every call is checked against all of them.
 const MaxLookups = 16

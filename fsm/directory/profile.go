@@ -221,8 +221,8 @@ func (p *Profile) describeMedia(d *schema.Description) {
 		"Reject requests to switch a call to T.38").
 		Label("Reject T.38 fax")
 	schema.Add(d, 64, "rtp_timeout_side", &p.Interrupt, interruptMode,
-		"Which side of a call is monitored for missing RTP. The call is hung up if that side sends no RTP for the"+
-			" time set in the system parameter RTP_TIMEOUT. If RTP_TIMEOUT is not set, this setting has no effect").
+		"Hang up if this side of a call sends no RTP for 60 s, or for the time in the parameter RTP_TIMEOUT. "+
+			"With the value \"both\", a call is hung up only if RTP_TIMEOUT is set").
 		Label("Hang up without RTP").Default("both")
 	schema.Add(d, 65, "no_transcoding", &p.NoTranscoding, schema.Bool,
 		"Reject a call with 488 instead of transcoding it if the two sides share no codec. This also turns off the conversion of in-band DTMF").

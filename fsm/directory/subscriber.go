@@ -117,7 +117,7 @@ func (s *State) admitSubscriber(b *PutBinding) core.Outcome {
 	case r != nil && !r.allowsFlow(&b.Flow):
 		return core.Reject(core.WrongAddress, fmt.Sprintf("%s may not register from %s over %s", r.Subject(), b.Flow.Peer, b.Flow.Via))
 	case r != nil:
-	case len(m.Addrs) > 0 && !core.AnyContains(m.Addrs, b.Flow.Peer):
+	case len(m.Addrs) > 0 && !core.AnyContains(m.Addrs, b.Flow.Peer), s.WrongPort(m, b.Flow.Peer):
 		return core.Reject(core.WrongAddress, fmt.Sprintf("%s may not register from %s", m.Subject(), b.Flow.Peer))
 	default:
 		if code := s.mayRegister(m.Account, b.Flow.Peer); code != core.OK {

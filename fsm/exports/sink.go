@@ -189,6 +189,13 @@ func (k *Sink) Fields(c *wire.Codec) {
 	k.Progress.Fields(c)
 }
 
+// HideURLs implements [core.URLRecord]. The URL of a bucket holds only names.
+func (k *Sink) HideURLs() {
+	if !k.HoldsFiles() && k.Type != SinkBackup {
+		k.URL = core.HideURL(k.URL)
+	}
+}
+
 // Sealed implements [core.SecretRecord]. The password can be decrypted only together with the sink's URL, so that
 // nobody can obtain the password by pointing the sink at their own server.
 func (k *Sink) Sealed() (owner string, secret *string) {

@@ -39,7 +39,7 @@ type Account struct {
 	Balance     billing.Balance
 	Expiry      core.Time // 0: never
 	Locked      bool
-	AccessIPs   []core.Prefix // enforced when SS_ACCESS_IP_CHECK is 1; empty: any
+	AccessIPs   []core.Prefix // networks from which the account may call and register; empty: any
 	RateTable   string
 	AllowDebt   bool           // calls continue when the money is used up (overdraft prevention is off)
 	Advance     time.Duration  // talk time that the balance must cover to start a call; 0: one quota
@@ -174,14 +174,14 @@ func (a *Account) Describe(d *schema.Description) {
 	a.describeReseller(d)
 	d.Group("call limits")
 	schema.Add(d, 50, "locked", &a.Locked, schema.Bool,
-		"Reject all new calls from this account. A locked carrier still receives calls unless the parameter SERVER_VERIFY_CLEARING_CUSTOMER is 1").
+		"Reject all new calls from this account, and send no new calls to a carrier. Emergency calls still pass").
 		Label("Account is locked").Basic().VOS("lockType")
 	schema.Add(d, 51, "expiry", &a.Expiry, core.PointInTime,
 		"Treat the account as locked after this time").
 		Label("Expiry time").Example("2030-01-01").Default("never").VOS("validTime")
 	schema.Add(d, 52, "access_ips", &a.AccessIPs, core.NetworkList,
-		"Accept calls only from these addresses or networks. This applies only if SS_ACCESS_IP_CHECK is 1").
-		Label("Allowed IP addresses").Example("203.0.113.0/24").Default("any address").For("customer")
+		"Accept calls and registrations only from these addresses or networks").
+		Label("Allowed IP addresses").Example("203.0.113.0/24").Default("any address")
 	schema.Add(d, 53, "max_calls", &a.MaxCalls, core.CallCount,
 		"The highest number of calls in progress at the same time").
 		Label("Concurrent call limit").Default("no limit").For("customer").Basic()

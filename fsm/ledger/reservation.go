@@ -60,9 +60,14 @@ func (s *State) ChangeReservation(_ *core.Tx, account string, from, to billing.A
 	return err == nil
 }
 
-// Creditworthy reports whether a carrier's account may be used: it is not locked, expired or over its credit limit.
-func (s *State) Creditworthy(a *Account) bool {
-	return !a.Locked && !a.Expired(s.env.Now) && (a.Balance.Overdraft || a.Balance.Available() >= 0)
+// ClosedCarrier reports whether a carrier must get no calls, because its account is locked or has expired.
+func (s *State) ClosedCarrier(a *Account) bool {
+	return s.env.Params.VerifyCarrier && (a.Locked || a.Expired(s.env.Now))
+}
+
+// ExcludesSource reports whether the allowed addresses of an account exclude a call or registration from an address.
+func (s *State) ExcludesSource(a *Account, from core.Addr) bool {
+	return s.env.Params.CheckAccessIP && len(a.AccessIPs) > 0 && !core.AnyContains(a.AccessIPs, from)
 }
 
 // Reserve reserves money that is known to be available. It panics if the money is not available.

@@ -146,6 +146,14 @@ func (m *Menu) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// HideURLs implements [core.URLRecord].
+func (m *Menu) HideURLs() {
+	m.Steps = slices.Clone(m.Steps) // the stored menu shares the slice
+	for i := range m.Steps {
+		m.Steps[i].Value = core.HideURL(m.Steps[i].Value)
+	}
+}
+
 // Check returns an error if a step is incomplete, refers to an unknown step or is unreachable. It also returns an error
 // if the menu could dial a number without an account that pays for the call. It does not check the sounds, because the
 // state machine does not know the built-in prompts.

@@ -1,14 +1,18 @@
 package vos
 
-import "strings"
+import (
+	"strings"
+
+	"tandem/fsm/ledger"
+)
 
 // The notes with which the import marks an object that must not be used yet. More text may follow.
 const (
-	NoteWaiting  = "Waiting to move from VOS3000"   // an account whose balance is still in VOS3000
-	NoteMoving   = "Moving from VOS3000"            // an account whose balance is being transferred
+	NoteWaiting  = ledger.NoteWaiting
+	NoteMoving   = ledger.NoteMoving
 	NoteDisabled = "Disabled by the VOS3000 import" // a gateway whose settings were not understood
 
-	NoteDisabledAccount = NoteWaiting + ", but disabled by the import" // an account whose settings were not understood
+	NoteDisabledAccount = ledger.NoteDisabled
 )
 
 // StaysLocked ends the note of an object that also has a lock of its own, which the migration must not remove.
