@@ -173,7 +173,7 @@ func (s *server) undoParameter(ctx context.Context, u *undoing) error {
 	before, after := fsm.AuditedRecords(&u.Audited)
 	old := valueOf(before)
 	if len(u.Before) == 0 {
-		old = p.Default
+		s.cfg.State.View(func(st *fsm.State) { old = st.ParameterDefault(&p) })
 	}
 	switch valueOf(u.current) { // once set, a parameter is never deleted, only set back
 	case old:

@@ -84,7 +84,7 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 		return nil, err
 	}
 	if len(e.named) == 0 {
-		return x.find(in.ID, 0)
+		return x.find(ctx, in.ID, 0)
 	}
 	// A password's hash includes the user name, which was read earlier in this request. An edit that sets a password
 	// must therefore fail if someone else has changed the object since that read.
@@ -109,7 +109,7 @@ func (x resource[R, S, T]) read(ctx context.Context, e *edit, body []byte) error
 	if e.named, err = schema.Of(e.next).Import(given); err != nil {
 		return problem.WrongSettings(err)
 	}
-	if err := confineEdit(ctx, e); err != nil {
+	if err := cmp.Or(confineEdit(ctx, e), e.checkWholeURLs()); err != nil {
 		return err
 	}
 	if x.prepare != nil {
@@ -132,6 +132,19 @@ func (x resource[R, S, T]) read(ctx context.Context, e *edit, body []byte) error
 	return err
 }
 
+// checkWholeURLs rejects a URL that was copied from a list or from the audit trail, where its path is hidden.
+func (e *edit) checkWholeURLs() error {
+	if _, has := e.next.(core.URLRecord); !has {
+		return nil
+	}
+	for _, f := range e.named {
+		if !f.Secret && strings.Contains(f.String(), core.HiddenPath) {
+			return problem.BadField("body."+f.Path(), "", "contains %s in place of a hidden path: enter the whole URL", core.HiddenPath)
+		}
+	}
+	return nil
+}
+
 // submit commits the command of an edit and returns the resulting object.
 func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *fsm.Put) (*object[T], error) {
 	if e.pinned && e.change.If != fsm.IfNew {
@@ -144,7 +157,7 @@ func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *
 	if err != nil {
 		return nil, err
 	}
-	return x.find(e.about.ID, r.Index)
+	return x.find(ctx, e.about.ID, r.Index)
 }
 
 // expect reads the preconditions of a PUT (RFC 9110 section 13.1). If the request has no precondition, the object must

@@ -8,6 +8,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/monitor/readiness"
 	"tandem/sip/auth"
 )
 
@@ -21,6 +22,7 @@ func (s *server) addGateways(api huma.API) {
 }
 
 func (s *server) mappingStatus(st *fsm.State, g *directory.MappingGateway, out *client.MappingGateway) {
+	out.TurnedOff = readiness.TurnedOff(st, g)
 	out.Idle = g.Live == 0 && s.logTime(st).Sub(g.SecondWindow) > st.Params().IngressIdle
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Access.Digests != directory.Digests{}
 	out.Binding = view.GatewayBinding(g.Dynamic(), st.Directory.MappingBinding(g))

@@ -23,7 +23,7 @@ var menuWaits = map[menu.Wait]string{
 	menu.Reading: "read", menu.Asking: "ask", menu.Talking: "dial", menu.Echoing: "echo", menu.Ending: "hangup",
 }
 
-func (s *server) tryMenu(_ context.Context, in *tryMenu) (*page[client.MenuEvent], error) {
+func (s *server) tryMenu(ctx context.Context, in *tryMenu) (*page[client.MenuEvent], error) {
 	about := core.Subject{Kind: core.SubjectMenu, ID: in.ID}
 	var m *menu.Menu
 	var index uint64
@@ -34,6 +34,7 @@ func (s *server) tryMenu(_ context.Context, in *tryMenu) (*page[client.MenuEvent
 	if m == nil {
 		return nil, problem.Missing(about)
 	}
+	s.hideURLs(ctx, m)
 	passed, err := m.Try(in.Caller, strings.FieldsFunc(in.Inputs, func(r rune) bool { return r == ',' }))
 	if err != nil {
 		return nil, problem.BadField("query.inputs", in.Inputs, "%v", err)

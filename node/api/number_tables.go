@@ -129,7 +129,7 @@ func (s *server) storeNumbers(ctx context.Context, in *importNumbers, runs []num
 		return nil, problem.BadField("body", "", "the file has no rows (nothing was changed)")
 	}
 	if t.Active.Version == begun.Index || t.Previous.Version == begun.Index { // an earlier attempt activated this version
-		return s.numberTables().find(in.ID, 0)
+		return s.numberTables().find(ctx, in.ID, 0)
 	}
 	return s.activateNumbers(ctx, t, begun.Index, sent.Rows)
 }
@@ -165,7 +165,7 @@ func (s *server) rollBackNumbers(ctx context.Context, in *rollBackNumbers) (*obj
 	}
 	switch in.Body.Version {
 	case t.Active.Version:
-		return s.numberTables().find(in.ID, 0)
+		return s.numberTables().find(ctx, in.ID, 0)
 	case t.Previous.Version:
 		return s.activateNumbers(ctx, t, t.Previous.Version, t.Previous.Rows)
 	}
@@ -177,5 +177,5 @@ func (s *server) activateNumbers(ctx context.Context, t *lists.NumberTable, vers
 	if err != nil {
 		return nil, err
 	}
-	return s.numberTables().find(t.ID, r.Index)
+	return s.numberTables().find(ctx, t.ID, r.Index)
 }

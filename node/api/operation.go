@@ -13,6 +13,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
 	"tandem/fsm/lists"
@@ -121,7 +122,7 @@ func (s *server) commitAt(ctx context.Context, key string, by access.Author, rev
 
 // change wraps the command in an fsm.Change, commits it, and returns when it has taken effect.
 func (s *server) change(ctx context.Context, key string, change fsm.Change, body core.Body) (r fsm.Result, err error) {
-	if err = cmp.Or(s.checkRights(change.By, body), s.checkClock(body)); err == nil {
+	if err = cmp.Or(s.checkRights(change.By, body), s.checkWaiting(ctx, &change, body), s.checkClock(body)); err == nil {
 		r, err = s.proposeChange(ctx, key, change, body)
 	}
 	s.note(ctx, body, r, err)
@@ -130,6 +131,24 @@ func (s *server) change(ctx context.Context, key string, change fsm.Change, body
 		s.cfg.Operator.Spread(ctx)
 	}
 	return r, err
+}
+
+// checkWaiting keeps everyone but administrators from releasing an account that waits for its move from VOS3000. It marks the
+// change, so that Apply decides. Below the feature level for that mark, it decides by this node's replica.
+func (s *server) checkWaiting(ctx context.Context, change *fsm.Change, body core.Body) (err error) {
+	put, ok := body.(*fsm.Put)
+	if !ok || put.Record.Subject().Kind != core.SubjectAccount || requesterFrom(ctx).token.Role == client.RoleAdmin {
+		return nil
+	}
+	s.cfg.State.View(func(st *fsm.State) {
+		if change.NotAdmin = st.Since(core.LevelWaitingAccounts); change.NotAdmin {
+			return
+		}
+		if o := st.Access.CheckWaiting((*core.Update)(put)); o.Code != core.OK {
+			err = problem.FromResult(calls.ResultOf(o))
+		}
+	})
+	return err
 }
 
 // setsUp reports whether a command changes configuration that nodes read from their local replicas, which may lag. Such

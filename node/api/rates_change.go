@@ -125,5 +125,5 @@ func (s *server) rollbackRates(ctx context.Context, in *rollbackRates) (*object[
 	if err != nil {
 		return nil, err
 	}
-	return s.rateTables().find(in.ID, r.Index)
+	return s.rateTables().find(ctx, in.ID, r.Index)
 }

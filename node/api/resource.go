@@ -137,13 +137,13 @@ func shownBy[R, T any](st *fsm.State, r R, shows ...func(*fsm.State, R, *T)) (ou
 	return out
 }
 
-func (x resource[R, S, T]) get(_ context.Context, in *getNamed) (*object[T], error) {
-	return x.find(in.ID, 0)
+func (x resource[R, S, T]) get(ctx context.Context, in *getNamed) (*object[T], error) {
+	return x.find(ctx, in.ID, 0)
 }
 
 // find looks up an object by ID and returns it as an API response. The argument "changed" is the log index at which
 // this request modified the object, or 0 if it did not.
-func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
+func (x resource[R, S, T]) find(ctx context.Context, id string, changed uint64) (*object[T], error) {
 	about := core.Subject{Kind: x.entity().Kind, ID: id}
 	var r core.Record
 	var out *object[T]
@@ -155,7 +155,15 @@ func (x resource[R, S, T]) find(id string, changed uint64) (*object[T], error) {
 	if r == nil {
 		return nil, problem.Missing(about)
 	}
+	x.server.hideURLs(ctx, r)
 	return out, listing.ShowSettings(r, schema.Of(r), &out.Body)
+}
+
+// hideURLs hides the secrets in the URLs of a copied record, unless the requester may change the record.
+func (s *server) hideURLs(ctx context.Context, r core.Record) {
+	if _, has := r.(core.URLRecord); has && !s.allows(requesterFrom(ctx), http.MethodPatch, fsm.EntityOf(r.Subject().Kind).Path+"/{id}") {
+		core.HideURLs(r)
+	}
 }
 
 func (x resource[R, S, T]) delete(ctx context.Context, in *deleteSeen) (*object[client.Done], error) {

@@ -19,13 +19,18 @@ func (w *world) registers() (all []*phone) {
 	w.t.Helper()
 	w.ledger.must(w.t, &fsm.Put{Record: &directory.Phone{Number: "4420", Account: "c1"}})
 	for i, p := range []*phone{w.one, w.two, w.phone(thirdAddr)} {
-		w.ledger.must(w.t, &directory.PutBinding{
-			Number: "4420", CallID: p.addr.String(), CSeq: 1, Contacts: []directory.Contact{{URI: "sip:4420@" + p.addr.String(), Q: uint16(1000 - i), For: time.Hour}},
-			Flow: directory.Flow{ServiceAddr: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.incarnation()},
-		})
+		w.register(p, uint16(1000-i))
 		all = append(all, p)
 	}
 	return all
+}
+
+// register adds a contact with the given q-value to the phone 4420.
+func (w *world) register(p *phone, q uint16) {
+	w.ledger.must(w.t, &directory.PutBinding{
+		Number: "4420", CallID: p.addr.String(), CSeq: 1, Contacts: []directory.Contact{{URI: "sip:4420@" + p.addr.String(), Q: q, For: time.Hour}},
+		Flow: directory.Flow{ServiceAddr: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.incarnation()},
+	})
 }
 
 // TestContactsRingTogether checks that all contacts of a phone ring in parallel. A busy contact does not affect the

@@ -81,7 +81,7 @@ func (mp *mediaPath) sessionConfig() media.SessionConfig {
 	timeout := mp.kit.cfg.Media
 	if timeout == (media.Timeout{}) {
 		params := mp.params()
-		timeout = media.Timeout{Alarm: params.RTPAlarm, End: params.RTPTimeout}
+		timeout = media.Timeout{Alarm: params.RTPAlarm, End: cmp.Or(params.RTPTimeout, params.SideTimeout)}
 		if timeout.Alarm == 0 {
 			timeout.Alarm = -1 // disable the silence alarm
 		}
@@ -258,18 +258,27 @@ func (mp *mediaPath) render(to media.Side, body []byte) ([]byte, error) {
 // gateways decide this. By default, the call ends only if both sides are silent.
 func (mp *mediaPath) interrupted(now time.Time, silent media.Side) bool {
 	a, b := mp.legs[media.A].profile().Interrupt, mp.legs[media.B].profile().Interrupt
-	for side, mode := range [2]directory.InterruptMode{a, b} {
-		here := media.Side(side) == silent
-		switch {
+	return mp.watches(silent) || a != directory.InterruptNone && b != directory.InterruptNone && mp.silentSince(now.Add(-mp.rtpTimeout(silent)))
+}
+
+// watches reports whether a gateway of the call wants it to end when the given side alone sends no RTP.
+func (mp *mediaPath) watches(silent media.Side) bool {
+	for side := range mp.legs {
+		switch mode, here := mp.legs[side].profile().Interrupt, media.Side(side) == silent; {
 		case mode == directory.InterruptEither, mode == directory.InterruptHere && here, mode == directory.InterruptThere && !here:
 			return true
 		}
 	}
-	return a != directory.InterruptNone && b != directory.InterruptNone && mp.silentSince(now.Add(-mp.rtpTimeout()))
+	return false
 }
 
-func (mp *mediaPath) rtpTimeout() time.Duration {
-	return cmp.Or(mp.kit.cfg.Media.End, mp.params().RTPTimeout)
+// rtpTimeout returns the time after which missing RTP from a side can end the call, or 0 if it never does.
+func (mp *mediaPath) rtpTimeout(silent media.Side) time.Duration {
+	timeout := cmp.Or(mp.kit.cfg.Media.End, mp.params().RTPTimeout)
+	if timeout == 0 && mp.watches(silent) {
+		return mp.params().SideTimeout
+	}
+	return timeout
 }
 
 // silentSince reports whether no RTP has arrived from either side since t.
@@ -323,9 +332,11 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 		mp.switchToFax(now)
 		mp.steering.tellBridged(faxHeard{})
 	case media.EventTimeout:
-		if mp.session != nil && !mp.presentFor(mp.rtpTimeout()) {
+		switch timeout := mp.rtpTimeout(ev.Side); {
+		case timeout == 0:
+		case mp.session != nil && !mp.presentFor(timeout):
 			mp.session.RestartTimeout()
-		} else if mp.phase == talking && mp.interrupted(now, ev.Side) {
+		case mp.phase == talking && mp.interrupted(now, ev.Side):
 			mp.count(MediaTimeouts)
 			mp.teardown.decide(now, core.EndMediaTimeout)
 		}

@@ -30,6 +30,8 @@ type Account struct {
 	IsCard     bool           `json:"is_card,omitempty" doc:"True if the account holds the balance of a calling card"`
 	CallsTotal uint64         `json:"calls_total" doc:"Total number of calls so far"`
 	Created    Time           `json:"created,omitzero" doc:"When the account was created"`
+
+	TurnedOff []TurnedOff `json:"turned_off,omitempty" nullable:"false" doc:"The settings that have no effect, because a parameter or another setting turns them off"`
 }
 
 // Payment is a request to add money to an account or to deduct money from it.

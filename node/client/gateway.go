@@ -12,6 +12,8 @@ type MappingGateway struct {
 	HasPassword bool   `json:"has_password,omitempty" doc:"True if a password is stored. The password itself is never returned"`
 
 	Binding *GatewayBinding `json:"binding,omitempty" doc:"Registration of the gateway with this switch, if the gateway has a dynamic address"`
+
+	TurnedOff []TurnedOff `json:"turned_off,omitempty" nullable:"false" doc:"The settings that have no effect, because a parameter or another setting turns them off"`
 }
 
 // RoutingGateway is an outbound trunk: a gateway through which calls are sent to a carrier.
@@ -26,6 +28,8 @@ type RoutingGateway struct {
 	HasPassword  bool            `json:"has_password,omitempty" doc:"True if a password is stored. The password itself is never returned"`
 	Registration *Registration   `json:"registration,omitempty" doc:"Status of our registration with the carrier"`
 	Binding      *GatewayBinding `json:"binding,omitempty" doc:"Registration of the gateway with this switch, if the gateway has a dynamic address"`
+
+	TurnedOff []TurnedOff `json:"turned_off,omitempty" nullable:"false" doc:"The settings that have no effect, because a parameter or another setting turns them off"`
 }
 
 // GatewayBinding is the registration of a gateway that has a dynamic address.

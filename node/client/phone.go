@@ -19,6 +19,8 @@ type Phone struct {
 	MonthSpent  billing.Amount   `json:"month_spent,omitzero" doc:"Amount spent on calls this month, if the phone has a monthly fee, minimum or limit"`
 	Contacts    []Contact        `json:"contacts,omitempty" nullable:"false" doc:"Registered contacts of the phone"`
 	Blocked     []BlacklistEntry `json:"blocked,omitempty" nullable:"false" doc:"IP addresses from which the phone is blocked after too many wrong passwords"`
+
+	TurnedOff []TurnedOff `json:"turned_off,omitempty" nullable:"false" doc:"The settings that have no effect, because a parameter or another setting turns them off"`
 }
 
 // Contact is a contact that a phone has registered.

@@ -5,6 +5,12 @@ import (
 	"net/url"
 )
 
+// TurnedOff names a setting that is set and has no effect.
+type TurnedOff struct {
+	Setting string `json:"setting" doc:"Name of the setting"`
+	By      string `json:"by" doc:"The parameter, or the other setting of the object, whose value turns the setting off"`
+}
+
 // Gap is something that an object lacks.
 type Gap struct {
 	Blocks  bool   `json:"blocks" doc:"True if the object cannot work until the gap is closed; false for a warning"`

@@ -32,7 +32,7 @@ func SettingChanges(was, is schema.Fields, withheld []uint16) (out []client.Fiel
 		switch hidden := slices.Contains(withheld, f.Number); {
 		case hidden && f.Secret:
 			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, hidden)"})
-		case hidden:
+		case hidden && !f.IsSet() && !was[i].IsSet():
 			out = append(out, client.FieldChange{Field: f.Path(), After: "(changed, too long to store)"})
 		case f.IsSet() || was[i].IsSet():
 			out = append(out, client.FieldChange{Field: f.Path(), Before: text(was[i]), After: text(f)})
@@ -145,6 +145,8 @@ func AuditedChange(a *access.Audited) client.AuditedChange {
 		out.Reason = "the personal data in this entry has been erased"
 	}
 	if before, after := fsm.AuditedRecords(a); before != nil && after != nil {
+		core.HideURLs(before) // entries from feature level 1 hold whole URLs
+		core.HideURLs(after)
 		out.Changes = append(out.Changes, SettingChanges(schema.Of(before), schema.Of(after), a.Withheld)...)
 	} else if attempt, ok := fsm.AuditedCommand(a).(*access.SignIn); ok {
 		out.Changes = append(out.Changes, client.FieldChange{Field: "device", After: attempt.Session.UserAgent})

@@ -12,10 +12,12 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/node/client"
 	"tandem/node/data/stats"
+	"tandem/node/monitor/readiness"
 )
 
 // AccountStatus fills in the fields of an account that are not settings, except for the forecast.
 func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
+	out.TurnedOff = readiness.TurnedOff(st, a)
 	out.Balance = a.Balance.Funds
 	out.Reserved = a.Balance.Reserved
 	out.Available = a.Balance.Available()

@@ -77,12 +77,13 @@ func parameterKinds() []string {
 
 // Parameter converts a system parameter to its API representation, including its current value.
 func Parameter(st *fsm.State, p *core.Parameter) client.Parameter {
+	usual := st.ParameterDefault(p)
 	value, set := st.ParameterValue(p.Name)
 	if !set {
-		value = p.Default
+		value = usual
 	}
 	return client.Parameter{
-		Name: p.Name, Value: value, Default: p.Default, Changed: value != p.Default, VOSDefault: p.VOSDefault, Group: p.Group,
+		Name: p.Name, Value: value, Default: usual, Changed: value != usual, VOSDefault: p.VOSDefault, Group: p.Group,
 		Kind: nameOf(parameterKinds(), int(p.Kind)), Unit: p.Unit, Range: p.Range(), About: p.About, Aliases: p.Aliases,
 		Label: p.Label, Example: p.Example, Level: string(p.Level), Choices: p.Choices,
 	}

@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/route"
 	"tandem/node/call/codecs"
 	"tandem/node/client"
+	"tandem/node/monitor/readiness"
 )
 
 // BlacklistKinds returns the names of the dynamic blacklists, indexed by the value of the list's constant.
@@ -51,6 +52,7 @@ func BlacklistEntry(b *fraud.BlacklistEntry) client.BlacklistEntry {
 // RoutingStatus adds a routing gateway's status to out: its call counts, whether it has a password, and its
 // registration with the carrier. If the gateway is out of service, it also adds the reason and the end of that period.
 func RoutingStatus(st *fsm.State, g *directory.RoutingGateway, out *client.RoutingGateway) {
+	out.TurnedOff = readiness.TurnedOff(st, g)
 	out.Live, out.CallsTotal, out.HasPassword = g.Live, g.CallsTotal, g.Login.Password != ""
 	out.OutUntil, out.OutReason = Time(g.OutUntil), g.OutReason
 	out.Binding = GatewayBinding(g.Login.Dynamic, st.Directory.RoutingBinding(g))
@@ -80,6 +82,7 @@ func GatewayBinding(dynamic bool, b directory.GatewayBinding) *client.GatewayBin
 // PhoneStatus adds a phone's status to out: whether it has a password for the current realm, its call counts, and its
 // spending for the month.
 func PhoneStatus(st *fsm.State, p *directory.Phone, out *client.Phone) {
+	out.TurnedOff = readiness.TurnedOff(st, p)
 	out.HasPassword = slices.ContainsFunc(p.Secrets, func(k directory.Secret) bool { return k.Realm == cmp.Or(p.Domain, st.Params().Realm) })
 	out.LiveIn, out.LiveOut, out.CallsTotal = p.LiveIn, p.LiveOut, p.CallsTotal
 	out.MonthSpent = p.Month.Spent

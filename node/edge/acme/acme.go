@@ -26,6 +26,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -97,8 +98,9 @@ func (s *Service) OrderDue(ctx context.Context) {
 		case ctx.Err() != nil:
 			return // the node is stopping, and the next node in charge repeats the order
 		case err != nil:
-			s.Log.Warn("ordering a certificate failed", "certificate", c.ID, "err", err)
-			result.Issued, result.Error = certificates.Issued{}, oneLine(err.Error())
+			why := hideDirectory(err.Error(), c.Directory)
+			s.Log.Warn("ordering a certificate failed", "certificate", c.ID, "err", why)
+			result.Issued, result.Error = certificates.Issued{}, oneLine(why)
 		default:
 			s.Log.Info("certificate issued", "certificate", c.ID, "expires", core.FormatTime(result.Issued.Expires))
 		}
@@ -229,4 +231,13 @@ func newRequest(c *certificates.Certificate) (key crypto.Signer, request []byte,
 	}
 	request, err = x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: c.Names}, key)
 	return key, request, err
+}
+
+// hideDirectory hides the URLs of a certificate's own ACME server in the text of an error, because they can hold a secret.
+func hideDirectory(text, directory string) string {
+	if directory == "" {
+		return text
+	}
+	_, host := core.SchemeAndHost(core.HideURL(directory))
+	return regexp.MustCompile(`https://([^\s"/]*@)?`+regexp.QuoteMeta(host)+`[^\s"]*`).ReplaceAllStringFunc(text, core.HideURL)
 }

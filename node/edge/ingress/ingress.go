@@ -194,7 +194,7 @@ func (a *admitter) passes(req *sip.Request, tx *sip.ServerTx) bool {
 		proven := req.Gateway != ""
 		switch {
 		case proven:
-		case !a.f.Admission.Known(src.Addr()) && a.f.Open.Load() && protocolOf(req) == directory.SIP:
+		case a.f.Open.Load() && protocolOf(req) == directory.SIP && (!a.f.Admission.Known(src.Addr()) || a.f.Phones.NeedsPassword(req)):
 			if req.User, req.Gateway, proven = a.phones.Caller(req, tx); !proven {
 				return false
 			}

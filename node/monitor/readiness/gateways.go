@@ -61,6 +61,7 @@ func (c *check) mappingGateway(g *directory.MappingGateway) {
 	} else if g.Access.User != "" && g.Access.Realm == "" {
 		c.block("password", "It has a username but no password, so it cannot authenticate.", setPassword)
 	}
+	c.sharedAddress(g)
 	everywhere := func(p core.Prefix) bool { return strings.HasSuffix(p.String(), "/0") }
 	if g.Access.User == "" && slices.ContainsFunc(g.Addrs, everywhere) {
 		c.warn("addrs", "It accepts calls from every address without a password.", "List the customer's addresses.")
@@ -81,6 +82,16 @@ func (c *check) phone(p *directory.Phone) {
 		c.outbound(&p.RouteFilter, &p.Profile)
 	}
 	c.priceOfPhone(p)
+	c.sharedAddress(p)
+}
+
+// sharedAddress checks that the calls of a device with a password cannot be taken for those of a trunk.
+func (c *check) sharedAddress(device core.Record) {
+	if trunk, shared := c.Directory.TrunkBeside(device); trunk != nil {
+		c.add(core.Caution(trunk.Subject(), "port",
+			fmt.Sprintf("It shares the address %s with mapping gateway %q, which needs no password. That gateway pays for each call that does not name this device in From or Contact.", shared, trunk.ID),
+			"Set the source port of that gateway."))
+	}
 }
 
 // priceOfPhone checks that the trunks of a phone's own account can call it. Only calls between phones need no rate.

@@ -97,6 +97,7 @@ func (e *Examiner) All() (all []Report) {
 func (e *Examiner) examine(s *fsm.State, r core.Record) Report {
 	c := check{State: s, routes: e.routes, repair: e.repair, about: r.Subject()}
 	checks[c.about.Kind](&c, r)
+	c.withoutEffect(r)
 	rank := map[bool]int{false: 1}
 	slices.SortStableFunc(c.gaps, func(a, b core.Gap) int { return cmp.Compare(rank[a.Blocks], rank[b.Blocks]) })
 	return Report{About: c.about, Gaps: c.gaps}

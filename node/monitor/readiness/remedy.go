@@ -18,6 +18,8 @@ func Show(s *fsm.State, g core.Gap) client.Gap {
 	if e := fsm.EntityOf(g.At.Kind); e != nil {
 		found := s.Record(g.At) != nil
 		out.Part, out.Link, out.Command = e.Name(), link(e, g, found), command(e, g, found)
+	} else if g.At.Kind == core.SubjectParameter {
+		out.Link, out.Command = "/params?q="+g.At.ID, "tandem param set "+g.At.ID+" VALUE"
 	}
 	return out
 }

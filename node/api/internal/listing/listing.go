@@ -49,8 +49,17 @@ type Source struct {
 
 // Records returns the records of an entity for [Source.Read]. If reseller is not empty, it returns only the records of
 // that reseller and its customers. If account is not empty, it returns only records of that account. Both filters run
-// before paging, so that the cursor cannot reveal another account's record ID.
+// before paging, so that the cursor cannot reveal another account's record ID. The secrets in URLs are hidden, so that
+// no search or filter can reveal them.
 func Records(st *fsm.State, e *core.Entity, reseller, account, after string, limit int) []core.Record {
+	records := selected(st, e, reseller, account, after, limit)
+	for _, r := range records {
+		core.HideURLs(r)
+	}
+	return records
+}
+
+func selected(st *fsm.State, e *core.Entity, reseller, account, after string, limit int) []core.Record {
 	switch {
 	case reseller != "" && account == "":
 		return st.Access.BranchRecords(reseller, e, after, limit)

@@ -193,6 +193,9 @@ export function State({ of: a }: { of: Account }) {
     expired: ["bad", t("Expired")],
     locked: ["bad", a.overdue_lock ? t("Locked: invoice overdue") : t("Locked")],
   };
+  const cause = a.state === "locked" ? "locked" : a.state === "expired" && "expiry";
+  const off = a.turned_off?.find((off) => off.setting === cause);
+  if (off) return <Badge tone="warn">{t("{0}, but turned off by {1}", states[a.state][1], off.by)}</Badge>;
   return <Badge tone={states[a.state][0]}>{states[a.state][1]}</Badge>;
 }
 
