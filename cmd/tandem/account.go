@@ -38,6 +38,9 @@ func (a *app) accountCommand() *cobra.Command {
 		if a.Flags.Format == render.Table && slices.ContainsFunc(items, encoded) {
 			columns = append(columns, cli.Col("NAME IN VOS3000", func(a client.Account) any { return vos.Name(a.ID, a.Note) }))
 		}
+		if a.Flags.Format == render.Table && slices.ContainsFunc(items, func(a client.Account) bool { return a.TurnedOff != nil }) {
+			columns = append(columns, cli.Col("TURNED OFF", turnedOff))
+		}
 		return render.List(a.Printer(), items, columns)
 	})
 	n := a.noun(core.SubjectAccount)
@@ -95,6 +98,15 @@ func accountColumns(format render.Format) []render.Column[client.Account] {
 			return int(*a.DaysLeft)
 		}),
 	}
+}
+
+// turnedOff names the settings of an account that have no effect, each with its cause.
+func turnedOff(a client.Account) any {
+	var all []string
+	for _, off := range a.TurnedOff {
+		all = append(all, off.Setting+" by "+off.By)
+	}
+	return strings.Join(all, ", ")
 }
 
 // available returns the amount that an account's further calls may cost, or nil for a carrier that sets no limit.
@@ -240,8 +252,14 @@ func (a *app) accountLock(use string, locked bool) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("account %q not %sed: %w", args[0], use, err)
 		}
+		what := fmt.Sprintf("account %q %sed", args[0], use)
+		for _, off := range account.TurnedOff {
+			if off.Setting == "locked" {
+				what += fmt.Sprintf(", but it still gets calls, because the parameter %s turns the lock off", off.By)
+			}
+		}
 		return a.Changed(cli.Change{
-			What: fmt.Sprintf("account %q %sed", args[0], use), Index: r.Index,
+			What: what, Index: r.Index,
 			Undo: fmt.Sprintf("tandem account %s %s", undo, settings.Quote(args[0])), Object: account,
 		})
 	})

@@ -54,6 +54,7 @@ func (a *app) migrateImport() *cobra.Command {
 	cmd.Flags().StringArrayVar(&o.Accept, "accept", nil, "a finding that shall not disable its objects, as TABLE.COLUMN or TABLE.COLUMN=VALUE; can be repeated")
 	cmd.Flags().StringSliceVar(&o.Allow, "allow-list", nil, "the number groups and gateway groups that gateways and phones use as allow lists")
 	cmd.Flags().StringSliceVar(&o.Deny, "deny-list", nil, "the number groups and gateway groups that gateways and phones use as deny lists")
+	cmd.Flags().StringToStringVar(&o.Switches, "switch", nil, "carry over the value of SS_ACCESS_IP_CHECK, SERVER_VERIFY_CLEARING_CUSTOMER or SS_ENABLE_CALL_LIMIT in VOS3000, as NAME=VALUE")
 	days := cmd.Flags().Uint16("days", 31, "price the CDRs in this many of the newest daily tables")
 	a.withDatabase(cmd, func(ctx context.Context, d *migrate.Database, c *client.Client, args []string) error {
 		dir := filepath.Clean(args[0])

@@ -87,6 +87,11 @@ func (p *Plan) addAccount(r *row) *account {
 		a.doubt(credit, "two switches cannot share the credit limit of a carrier; if accepted, the carrier has no limit")
 	}
 	a.set(r.get("validtime"), "expiry", a.date(r.get("validtime")))
+	if a.carrier && locked {
+		a.noteCarrierSwitch(r.get("locktype"))
+	} else if a.carrier && a.settings["expiry"] != "" {
+		a.noteCarrierSwitch(r.get("validtime"))
+	}
 	zone := r.get("timezoneid")
 	if _, err := time.LoadLocation(zone.text); err != nil || zone.text == "Local" {
 		a.report(zone, notImported, "the time zone is unknown")

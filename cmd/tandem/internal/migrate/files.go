@@ -47,6 +47,7 @@ func (p *Plan) Counts() (counts []Count) {
 func (p *Plan) Write(dir string) error {
 	files := map[string][]byte{"findings.csv": p.findingsFile(), "balances.csv": p.balancesFile()}
 	var doc bytes.Buffer
+	p.options.writeSwitches(&doc)
 	for _, o := range p.objects {
 		if !o.written() {
 			continue

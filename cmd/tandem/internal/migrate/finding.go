@@ -25,13 +25,16 @@ type Finding struct {
 const (
 	notImported   = "not imported" // the value affects neither prices nor restrictions
 	accepted      = "accepted"
+	enforced      = "enforced" // the value is imported, but VOS3000 may have ignored it
 	untilAccepted = "disabled until accepted"
 	untilFixed    = "disabled"
 	leftOut       = "left out"
 )
 
 // NeedsReview reports whether the finding keeps its object from carrying calls.
-func (f Finding) NeedsReview() bool { return f.Effect != notImported && f.Effect != accepted }
+func (f Finding) NeedsReview() bool {
+	return f.Effect != notImported && f.Effect != accepted && f.Effect != enforced
+}
 
 // subject is an object or a rate that findings can disable. Its methods parse values. They report an invalid value and
 // then return zero.

@@ -30,6 +30,8 @@ type Options struct {
 	// Allow and Deny name the number groups and gateway groups that serve as allow lists and as deny lists.
 	Allow, Deny []string
 	Cluster     Cluster
+	// Switches holds the values in VOS3000 of parameters that turn off restrictions, by name.
+	Switches map[string]string
 }
 
 // Check returns an error that names an invalid option.
@@ -42,7 +44,7 @@ func (o *Options) Check() error {
 			return fmt.Errorf("%q cannot be both an allow list and a deny list", name)
 		}
 	}
-	return nil
+	return o.checkSwitches()
 }
 
 // Plan is a translated VOS3000 configuration.
