@@ -86,10 +86,7 @@ func (l *Lines) Next() ([]byte, error) {
 
 // split is a [bufio.SplitFunc].
 func (l *Lines) split(data []byte, atEOF bool) (int, []byte, error) {
-	end := l.searched
-	for end < len(data) && (data[end] > '\r' || data[end] != '\n' && data[end] != '\r') {
-		end++
-	}
+	end := l.searched + lineEnd(data[l.searched:])
 	l.searched = 0
 	switch rest := data[end:]; {
 	case len(data) == 0, !atEOF && (len(rest) == 0 || string(rest) == "\r"):
@@ -99,6 +96,26 @@ func (l *Lines) split(data []byte, atEOF bool) (int, []byte, error) {
 		return end + 2, data[:end], nil
 	}
 	return min(end+1, len(data)), data[:end], nil
+}
+
+// lineEnd returns the index of the first CR or LF, or else the length of data. It searches in short steps, because a file
+// may have only one of the two.
+func lineEnd(data []byte) int {
+	const step = 128
+	for at := 0; at < len(data); at += step {
+		part := data[at:min(at+step, len(data))]
+		end := bytes.IndexByte(part, '\n')
+		if end >= 0 {
+			part = part[:end]
+		}
+		if cr := bytes.IndexByte(part, '\r'); cr >= 0 {
+			end = cr
+		}
+		if end >= 0 {
+			return at + end
+		}
+	}
+	return len(data)
 }
 
 // Text returns a file that cannot name its encoding, such as a TOML file, as UTF-8 with an LF after each line. The error

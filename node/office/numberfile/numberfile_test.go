@@ -58,7 +58,7 @@ func TestList(t *testing.T) {
 		{file: "112\n# B\xfcro\n", layout: client.FileLayout{Encoding: "windows-1252"}, want: "112"},
 		{file: "112\n\x81\n", layout: client.FileLayout{Encoding: "gbk"}, want: "!line 2 is not gbk text"},
 		{file: "112", layout: client.FileLayout{Encoding: "morse"}, want: "!unknown encoding"},
-		{file: "# \"old\" ones, 2026\n\"33140000001\" \n\u00a033140000002 # ticket 7\n#31#", want: two + " #31#"},
+		{file: "# \"old\" ones, 2026\n \"33140000001\" \n\u00a033140000002 # ticket 7\n#31#", want: two + " #31#"},
 		{file: "sep=;\nPHONE NUMBER;\n=\"33140000001\";\n;\n'33140000002;", want: two},
 		{file: "33140000001.0\n+33 (0)1 40 00 00 02", want: two},
 		{file: "33140000001;33140000002;", want: two},
@@ -123,7 +123,7 @@ func TestTable(t *testing.T) {
 	const rows = "44700-44799,3 44750,004 044750, 44*,1 192.0.2.0/24,"
 	const dated = "number,ported on,routing number\n12125550101,20261130,12125550000\n"
 	check(t, exported, []reading{
-		{file: "\ufeffE164;RN\n44*;1\r\n\n# blocks\n+44700-+44799;3\n\"44750\";\"004\"\n044750\n192.0.2.0/24\n33;7\n33;-", want: rows},
+		{file: "\ufeffE164;RN\n44*;1\r\n\n# blocks\n+44700-+44799;3\n\"44750\" ; \"004\"\n044750\n192.0.2.0/24\n33;7\n33;-", want: rows},
 		{file: "number,value\n" + strings.ReplaceAll(rows, " ", "\n"), want: rows},
 		{file: "441\n442\t7", want: "441, 442,7"},
 		{file: dated, want: `!column "ported on" is unknown`},

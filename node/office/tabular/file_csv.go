@@ -33,7 +33,7 @@ func readCSV(file io.Reader, d Dialect, separator byte, yield func(int, []string
 	}
 	text := &csvText{lines: lines, uncomment: d.Uncomment, separator: separator}
 	r := csv.NewReader(text)
-	r.Comma, r.FieldsPerRecord, r.ReuseRecord, r.TrimLeadingSpace = rune(separator), -1, true, separator != '\t'
+	r.Comma, r.FieldsPerRecord, r.ReuseRecord = rune(separator), -1, true
 	for {
 		cells, err := r.Read()
 		if err != nil {
@@ -99,12 +99,17 @@ func (t *csvText) next() error {
 }
 
 // appendQuoted appends a line that has quotes. It removes the = from cells such as ="0044", with which people keep a
-// spreadsheet from treating a value as a number, and the spaces after a closing quote.
+// spreadsheet from treating a value as a number, and the spaces around a quoted cell.
 func (t *csvText) appendQuoted(out, line []byte) []byte {
 	for i := 0; i < len(line); i++ {
 		c := line[i]
 		if c == '=' && !t.quoted && (i == 0 || line[i-1] == t.separator) && bytes.HasPrefix(line[i+1:], []byte{'"'}) {
 			continue
+		}
+		if c == '"' && !t.quoted {
+			if before := bytes.TrimRight(out, " "); len(before) == 0 || before[len(before)-1] == t.separator {
+				out = before
+			}
 		}
 		if out = append(out, c); c != '"' {
 			continue
