@@ -14,6 +14,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
 	"tandem/fsm/directory"
@@ -180,7 +181,7 @@ func (s *server) changeOf(ctx context.Context, kind objectfile.Kind, file *objec
 	before := schema.Of(old)
 	changed := settings.Unlike(before)
 	for _, f := range changed {
-		if was := before.Numbered(f.Number); lifted(was, f) {
+		if was := before.Numbered(f.Number); lifted(about.Kind, was, f) {
 			return c, fmt.Errorf("%s: an import does not lift the restriction %s: change %s itself, or skip the column (--ignore-column %[1]s)", f.Name, was.String(), about)
 		}
 	}
@@ -190,11 +191,13 @@ func (s *server) changeOf(ctx context.Context, kind objectfile.Kind, file *objec
 	return c, nil
 }
 
-// lifted reports whether a change of a setting removes a block, or one of the items that the setting blocks.
-func lifted(old, next *schema.Field) bool {
-	blocks := strings.HasPrefix(old.Name, "lock_") || strings.HasPrefix(old.Name, "deny_") || strings.HasSuffix(old.Name, "_blacklist")
-	if !blocks || !old.IsSet() {
+// lifted reports whether a change of a setting clears a restriction, or removes one of the items that the setting blocks.
+func lifted(kind core.SubjectKind, old, next *schema.Field) bool {
+	if !old.IsSet() || access.EnforcerOf(kind, old) == access.NoRestriction {
 		return false
+	}
+	if !strings.HasPrefix(old.Name, "deny_") && !strings.HasSuffix(old.Name, "_blacklist") {
+		return !next.IsSet()
 	}
 	kept := slices.Sorted(strings.SplitSeq(next.String(), ","))
 	return slices.ContainsFunc(strings.Split(old.String(), ","), func(item string) bool { return !number.Listed(kept, item) })

@@ -101,7 +101,7 @@ func TestWrongObjectFilesChangeNothing(t *testing.T) {
 		areas += fmt.Sprintf("a%d,%d\n", i, 3310+i)
 	}
 	for kind, file := range map[client.ObjectFiles]string{
-		client.PhoneFiles: "number,account,user,lock_out,deny_callee\n100,acme,ann,true,\"3389,4490\"", client.AreaFiles: "id,prefixes\nlyon,334",
+		client.PhoneFiles: "number,account,user,monthly_max,lock_out,deny_callee\n100,acme,ann,50,true,\"3389,4490\"", client.AreaFiles: "id,prefixes\nlyon,334",
 	} {
 		if _, err := w.importFile(kind, file); err != nil {
 			t.Fatal(err)
@@ -126,6 +126,7 @@ func TestWrongObjectFilesChangeNothing(t *testing.T) {
 		{client.PhoneFiles, "number\n6000", "account"},
 		{client.PhoneFiles, "number,lock_out\n100,", "does not lift"},
 		{client.PhoneFiles, "number,deny_callee\n100,4490", "does not lift"},
+		{client.PhoneFiles, "number,monthly_max\n100,", "does not lift"},
 		{client.AreaFiles, areas + "b,3310", "the prefix 3310 is used twice"},
 		{client.AreaFiles, areas + `b,"4,915"`, "thousands separators"},
 		{client.AreaFiles, areas + "Total,160008", "a sum of the other rows"},
