@@ -28,7 +28,7 @@ func TestLargeNumberList(t *testing.T) {
 	}
 	l.must("number", "list", "create", "large", "--numbers", "112")
 	says("now has 200001", "list", "add", "large", "--file", file)
-	says("has 200001", "list", "add", "large", "33140000007")
+	says("nothing to change", "list", "add", "large", "33140000007")
 	says("large", "show", "33141399993")
 	says("now has 200000", "list", "drop", "large", "33140000007")
 
