@@ -47,6 +47,7 @@ type BeginBranch struct {
 	Generation uint32
 	Replaces   []core.BranchID
 	Awaited    []core.NodeID // the nodes that the cluster had before a restore or recovery
+	Found      Rollback      // how a rollback was noticed; it needs a new Generation
 }
 
 // Kind returns [core.KindBeginBranch].
@@ -60,7 +61,9 @@ func (b *BeginBranch) Fields(c *wire.Codec) {
 	c.U32(&b.Generation)
 	wire.Slice(c, &b.Replaces, core.MaxReplaced, core.WireBranchID)
 	wire.Slice(c, &b.Awaited, core.MaxMembers, core.WireNode)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 250, &b.Found, wireRollback)
+	x.End()
 }
 
 func (s *State) beginBranch(b *BeginBranch) core.Outcome {
@@ -72,6 +75,8 @@ func (s *State) beginBranch(b *BeginBranch) core.Outcome {
 		return core.Outcome{}
 	case b.Parent != current || h.Branches.Has(b.ID):
 		return core.Reject(core.Conflict, fmt.Sprintf("the cluster is on branch %s", current))
+	case b.Found != (Rollback{}) && (b.Cause != core.BranchRollback || b.Generation <= s.Generation()):
+		return core.Reject(core.Invalid, "a rollback needs its cause and a new generation")
 	case len(h.Branches) == core.MaxBranches:
 		return core.Reject(core.Full, core.ErrGenerations.Error())
 	}
@@ -91,6 +96,10 @@ func (s *State) beginBranch(b *BeginBranch) core.Outcome {
 		h.Awaited = slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.Awaited, b.Awaited))))
 		h.Awaited = h.Awaited[:min(len(h.Awaited), core.MaxMembers)]
 	}
+	if b.Found != (Rollback{}) {
+		s.rollBack(b.Found)
+	}
+	s.History.Reindex(s.tx) // the catalogue gives the serial numbers to new segments
 	return core.Outcome{}
 }
 

@@ -31,6 +31,9 @@ func (n *Node) backups() sink.Backups {
 	return sink.Backups{
 		Repository: backup.NewRepository(n.opts.Cluster.ClusterID, n.opts.Secret, n.keys),
 		Generation: n.cluster.Status().Generation, Origin: backupOrigin{n},
+		InvoiceNumbers: func(ctx context.Context, from backup.Repository, except backup.Timeline) ([]string, error) {
+			return recovery.InvoiceNumbers(ctx, from, n.keys(), except, n.log)
+		},
 	}
 }
 

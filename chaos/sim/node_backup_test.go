@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -140,20 +139,17 @@ func TestContinuousBackup(t *testing.T) {
 		}
 		b.outage(func() {})
 		checks = append(checks, b.pay("after an outage"))
-		b.outage(func() {
-			for _, s := range b.nodes {
-				c := s.running().Cluster()
-				err := c.SetCompaction(1000, 1)
-				if _, failed := c.Backup(t.Context(), io.Discard); errors.Join(err, failed, c.SetCompaction(1000, 1000)) != nil {
-					t.Error(err, failed)
-				}
-			}
-		})
+		b.outage(b.compact)
 		for _, check := range append(checks, b.pay("after a compaction")) {
 			check()
 		}
 		if periods, err := restoring.Periods(t.Context(), b.standby, backup.Directory(b.dir)); err != nil || len(periods) != 2 {
 			t.Errorf("%d periods, but only the compaction may leave a gap: %v", len(periods), err)
 		}
+		b.survivor().View(func(s *fsm.State) {
+			if k, _ := s.Exports.Sink("offsite"); len(s.Branches()) != 1 || k.Progress.Defects != 0 {
+				t.Errorf("ordinary failures have caused the branches %+v, or the defect %q", s.Branches(), k.Progress.Defect)
+			}
+		})
 	})
 }

@@ -117,8 +117,12 @@ func (g *Generator) advanceSink(s *fsm.State) []core.Body {
 		return nil
 	}
 	p, backlog := k.Progress, s.Exports.SinkBacklog(&k)
+	advance := &exports.AdvanceSink{Sink: k.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor + backlog, Delivered: backlog, Restorable: s.At(), Error: pick(g, "", "", "timeout")}
+	if s.Level() >= uint16(core.LevelBackupDefects) && s.Index()%4 == 0 {
+		advance.Defect = "the log has a gap"
+	}
 	return []core.Body{
-		&exports.AdvanceSink{Sink: k.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor + backlog, Delivered: backlog, Restorable: s.At(), Error: pick(g, "", "", "timeout")},
+		advance,
 		&exports.SeekSink{Sink: k.ID, Next: 1 + g.rng.Uint64N(p.Cursor+backlog+1)},
 	}
 }

@@ -22,7 +22,7 @@ func (a *app) alarmCommand() *cobra.Command {
 		a.alarmSet("ack", alarms.AlarmAcknowledged, "Acknowledge an alarm, which stops reminders unless the alarm gets worse"),
 		a.alarmSet("silence", alarms.AlarmSilenced, "Silence the notifications of an alarm for some time"),
 		a.alarmSet("reopen", alarms.AlarmOpen, "Undo the acknowledgement or silence of an alarm"),
-		a.alarmSet("close", alarms.AlarmClosed, "Close an external alarm, or an alarm whose cause is gone"),
+		a.alarmSet("close", alarms.AlarmClosed, "Close an external alarm, an alarm about a rollback, or an alarm whose cause is gone"),
 		a.alarmRaise())
 }
 

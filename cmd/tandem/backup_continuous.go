@@ -36,7 +36,7 @@ func newSourceFlags(cmd *cobra.Command) *sourceFlags {
 
 func (f *sourceFlags) withMoment(cmd *cobra.Command) *sourceFlags {
 	cmd.Flags().StringVar(&f.at, "at", "", "the `time` to return to, such as 2027-01-15T09:30:00Z (default: the newest moment)")
-	cmd.Flags().StringVar(&f.timeline, "timeline", "", "the timeline to use if the periods in tandem cluster backup list overlap")
+	cmd.Flags().StringVar(&f.timeline, "timeline", "", "the timeline to use, as tandem cluster backup list shows it (default: the one that has succeeded all others)")
 	uncheckedFlag(cmd, &f.unchecked)
 	return f
 }
@@ -76,7 +76,17 @@ func (f *sourceFlags) open(a *app, place string) (c config.Config, from recovery
 
 // backupAdvice returns the next step after a backup could not be read.
 func backupAdvice(err error) string {
+	broken, breaks := errors.AsType[*backup.Break](err)
 	switch d, differs := errors.AsType[*recovery.Difference](err); {
+	case errors.Is(err, backup.ErrUnavailable):
+		return "check the storage's address, credentials and connection, and try again; the backup itself may be intact"
+	case errors.As(err, new(*recovery.Ambiguity)):
+		return "find out which cluster is the real one, and choose it with --timeline"
+	case breaks && !errors.Is(err, backup.ErrForeign):
+		return "put the object back from another copy of the storage, or give up the later changes with --at " +
+			broken.Reached.Std().Format(time.RFC3339Nano)
+	case errors.Is(err, backup.ErrGap):
+		return "put the snapshot back from another copy of the storage, or choose another timeline with --timeline"
 	case differs && d.Before.IsZero():
 		return "use the version of Tandem that the cluster ran, or add --accept-differences"
 	case differs:
@@ -95,7 +105,8 @@ func backupAdvice(err error) string {
 func (a *app) backupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list DIRECTORY|URL", Short: "List the periods that a continuous backup can restore", Args: cobra.ExactArgs(1),
-		Long:    "Lists the periods in which each moment can be restored. It needs no running cluster.\n" + bucketHelp,
+		Long: "Lists the periods in which each moment can be restored. It needs no running cluster. It also reads the newest snapshot\n" +
+			"and its log, and fails if they do not lead to the newest stored moment.\n" + bucketHelp,
 		Example: "  tandem cluster backup list https://s3.example.com/backups",
 	}
 	flags := newSourceFlags(cmd)
@@ -107,26 +118,41 @@ func (a *app) backupList() *cobra.Command {
 		if from.Storage == nil {
 			return fmt.Errorf("%s is a file: use tandem cluster backup verify", args[0])
 		}
-		periods, err := recovery.Periods(cmd.Context(), c, from.Storage)
-		if err != nil {
-			return err
+		tracks, failed := recovery.Survey(cmd.Context(), c, from.Storage, a.logger(c.Log))
+		if len(tracks) > 0 || failed == nil {
+			err = a.showPeriods(tracks)
 		}
-		type period struct {
-			From     string `json:"from"`
-			To       string `json:"to"`
-			Timeline string `json:"timeline"`
+		if failed != nil {
+			return &cli.Failure{Code: cli.ExitFailed, What: "the newest moment cannot be restored", Why: failed.Error(), Next: backupAdvice(failed)}
 		}
-		var rows []period
-		for _, p := range periods {
-			rows = append(rows, period{p.From.Std().Format(time.RFC3339Nano), p.To.Std().Format(time.RFC3339Nano), p.Timeline.String()})
-		}
-		return render.List(a.Printer(), rows, []render.Column[period]{
-			cli.Col("FROM", func(p period) any { return p.From }),
-			cli.Col("TO", func(p period) any { return p.To }),
-			cli.Col("TIMELINE", func(p period) any { return p.Timeline }),
-		})
+		return err
 	}
 	return cmd
+}
+
+func (a *app) showPeriods(tracks []backup.Track) error {
+	type period struct {
+		From     string `json:"from"`
+		To       string `json:"to"`
+		Branch   string `json:"branch,omitempty"`
+		Timeline string `json:"timeline"`
+	}
+	branches := map[backup.Timeline]string{}
+	for _, t := range tracks {
+		if t.Branch != 0 {
+			branches[t.Timeline] = t.Branch.String()
+		}
+	}
+	var rows []period
+	for _, p := range backup.PeriodsOf(tracks) {
+		rows = append(rows, period{p.From.Std().Format(time.RFC3339Nano), p.To.Std().Format(time.RFC3339Nano), branches[p.Timeline], p.Timeline.String()})
+	}
+	return render.List(a.Printer(), rows, []render.Column[period]{
+		cli.Col("FROM", func(p period) any { return p.From }),
+		cli.Col("TO", func(p period) any { return p.To }),
+		cli.Col("BRANCH", func(p period) any { return p.Branch }),
+		cli.Col("TIMELINE", func(p period) any { return p.Timeline }),
+	})
 }
 
 func (a *app) backupRehearse() *cobra.Command {

@@ -32,6 +32,7 @@ func (a *app) sinkCommand() *cobra.Command {
 	details := []render.Column[S]{
 		cli.Col("FAILING SINCE", func(s S) any { return s.FailingSince }),
 		cli.Col("RESTORABLE", func(s S) any { return s.Restorable }),
+		cli.Col("LAST DEFECT", func(s S) any { return s.Defect }),
 		cli.Col("CURSOR", func(s S) any { return cli.OrNone(s.Cursor) }),
 	}
 	list := &cobra.Command{Use: "list", Short: "List sinks (export targets) and how much data is waiting to be sent to each", Args: cobra.NoArgs}

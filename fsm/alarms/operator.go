@@ -49,7 +49,7 @@ func (b *SetAlarm) apply(tx *core.Tx, s *State) core.Outcome {
 	}
 	a := all[i]
 	symptoms := s.SymptomsOf(&a)
-	lasts := slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && y.Kind != ExternalAlarm })
+	lasts := slices.ContainsFunc(symptoms, func(y Symptom) bool { return y.Gone == 0 && !s.closedByHand(&y) })
 	switch {
 	case schema.CheckText(b.Note) != nil:
 		return core.Invalidf("note", "must not contain control characters")

@@ -69,7 +69,13 @@ func (n Serials) serial(seq uint64, before func(generation) uint64) uint64 {
 // Sequence returns the low bits of a serial number, which give the record's position in its series. Positions are
 // reused after a backup is restored, so the caller must compare the full serial number of the record that it finds
 // there.
-func Sequence(serial uint64) uint64 { return serial & (1<<serialShift - 1) }
+func Sequence(serial uint64) uint64 { return serial & MaxSequence }
+
+// MaxSequence is the highest sequence number that fits into a serial number.
+const MaxSequence = 1<<serialShift - 1
+
+// GenerationOf returns the generation in which a serial number was issued.
+func GenerationOf(serial uint64) uint32 { return uint32(serial>>serialShift) + 1 }
 
 // BeginGeneration records that a new generation of the cluster starts after a restore. It does nothing if that
 // generation has already begun, and returns [ErrGenerations] if there have been too many generations.
@@ -84,4 +90,11 @@ func (h *Header) BeginGeneration(number uint32) error {
 	h.Generations = append(slices.Clip(old), generation{Number: number, CDRs: h.CDRs, Transfers: h.Transfers})
 	h.InvoicesPaused = true
 	return nil
+}
+
+// BackdateGeneration moves the beginning of the generation that the current log entry has begun. The CDRs and transfers
+// after the given sequence numbers get new serial numbers.
+func (h *Header) BackdateGeneration(cdrs, transfers uint64) {
+	g := &h.Generations[len(h.Generations)-1] // BeginGeneration has allocated the list
+	g.CDRs, g.Transfers = cdrs, transfers
 }

@@ -37,6 +37,10 @@ const (
 	LevelWaitingAccounts Gate = 2
 	// LevelSecretURLs keeps the secret parts of URLs out of the stored audit trail.
 	LevelSecretURLs Gate = 2
+	// LevelRollback records where each process of a node has joined the log, and lets operators close an alarm about a rollback.
+	LevelRollback Gate = 2
+	// LevelBackupDefects records the defects of a backup, and lowers its restorable moment.
+	LevelBackupDefects Gate = 2
 )
 
 // Since reports whether the cluster has reached the feature level of a gate.

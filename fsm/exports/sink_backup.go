@@ -40,8 +40,8 @@ func (s *State) newProgress(k *Sink) SinkProgress {
 // restored from one backup never overwrite each other.
 func (k *Sink) hasTimelines() bool { return k.Type == SinkBackup || k.Type == SinkHistory }
 
-// NeedsTimeline reports whether the progress of a backup or history sink dates from before a restore. The next
-// [AdvanceSink] then begins a new timeline, and nothing may be written until it has done so.
+// NeedsTimeline reports whether the progress of a backup or history sink dates from before a restore or rollback. The
+// next [AdvanceSink] then begins a new timeline, and nothing may be written until it has done so.
 func (s *State) NeedsTimeline(k *Sink) bool {
 	return k.hasTimelines() && k.Progress.Restores != uint64(len(s.env.Head.Generations))
 }

@@ -26,6 +26,10 @@ type SinkProgress struct {
 	FailingSince core.Time
 	Restorable   core.Time // the newest moment that a backup sink can restore
 	Restores     uint64    // how often the cluster had been restored when the delivery began
+
+	Defect   string    // the latest missing or damaged object that the verification of a backup has found
+	DefectAt core.Time // when it was last reported
+	Defects  uint64
 }
 
 // Fields implements [core.Encodable].
@@ -41,7 +45,11 @@ func (p *SinkProgress) Fields(c *wire.Codec) {
 	wire.Int(c, &p.FailingSince)
 	wire.Int(c, &p.Restorable)
 	c.Uint(&p.Restores)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 250, &p.Defect, core.WireDetail)
+	wire.Add(&x, 251, &p.DefectAt, wire.Int)
+	wire.Add(&x, 252, &p.Defects, (*wire.Codec).Uint)
+	x.End()
 }
 
 // AdvanceSink reports the result of a delivery to a sink. On success, it moves the sink's cursor from position From to
@@ -55,6 +63,7 @@ type AdvanceSink struct {
 	Lost       uint64 // items in the range that were no longer available; for events, the number of gaps
 	Error      string
 	Restorable core.Time // see [SinkProgress]
+	Defect     string    // see [SinkProgress]; it allows Restorable to fall, and needs feature level 2
 }
 
 // Kind returns [core.KindAdvanceSink].
@@ -70,7 +79,9 @@ func (b *AdvanceSink) Fields(c *wire.Codec) {
 	c.Uint(&b.Lost)
 	core.WireDetail(c, &b.Error)
 	wire.Int(c, &b.Restorable)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 250, &b.Defect, core.WireDetail)
+	x.End()
 }
 
 // AdvanceSink records a node's progress in delivering to a sink (an export destination), or records a delivery error.
@@ -88,14 +99,22 @@ func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.O
 	case s.NeedsTimeline(k):
 		*p = s.newProgress(k)
 		return core.Outcome{}
+	case b.Error == "" && (b.To < b.From || b.To > s.lastCursor(k)):
+		return core.Invalidf("to", "position %d is out of range: use %d to %d", b.To, b.From, s.lastCursor(k))
+	}
+	if b.Defect != "" && s.env.Since(core.LevelBackupDefects) {
+		if b.Defect != p.Defect {
+			p.Defects++
+		}
+		p.Defect, p.DefectAt, p.Restorable = b.Defect, s.env.Now, min(p.Restorable, b.Restorable)
+	}
+	switch {
 	case b.Error != "" && p.Error == "":
 		p.Error, p.FailingSince = b.Error, s.env.Now
 		return core.Outcome{}
 	case b.Error != "": // try another node: this node's network or records may be at fault
 		p.Error, p.Runner = b.Error, s.members.FullNodeAfter(from)
 		return core.Outcome{}
-	case b.To < b.From || b.To > s.lastCursor(k):
-		return core.Invalidf("to", "position %d is out of range: use %d to %d", b.To, b.From, s.lastCursor(k))
 	}
 	p.Cursor, p.Runner, p.Error, p.FailingSince = b.To, from, "", 0
 	p.Restorable = max(p.Restorable, min(b.Restorable, s.env.Now))
@@ -142,6 +161,18 @@ func (s *State) SeekSink(_ *core.Tx, b *SeekSink) core.Outcome {
 	p.Cursor = min(max(b.Next, s.ledger.FirstCDRSince(0))-1, s.env.Head.CDRs)
 	p.Epoch, p.Error, p.FailingSince = max(s.env.Now, p.Epoch+1), "", 0
 	return core.Outcome{Count: s.SinkBacklog(k)}
+}
+
+// Resend makes the sinks that cannot be asked what they hold continue after a CDR, if they have passed it. After a rollback,
+// their receivers may have dropped the later CDRs as duplicates.
+func (s *State) Resend(after uint64) {
+	after = max(after, s.ledger.FirstCDRSince(0)-1)
+	for _, k := range s.Sinks() {
+		if (k.Type == SinkWebhook || k.Type == SinkNATS || k.Type == SinkRADIUS) && k.Progress.Cursor > after {
+			p := &s.sinks.Edit(k.ID).Progress
+			p.Cursor, p.Epoch = after, max(s.env.Now, p.Epoch+1)
+		}
+	}
 }
 
 // auditBackfill is the number of past changes that a new audit sink receives if it is set to backfill.

@@ -26,6 +26,9 @@ type Member struct {
 	Zone          string   // the room, rack or zone in the node's configuration
 	DrainPersists bool     // the drain continues after a restart
 	Unverified    bool     // the node has restarted during a persistent drain, and rejects new calls
+
+	// The log index of the node's latest [NodeUp], and the sequence numbers of the last CDR and transfer before it.
+	StartIndex, StartCDRs, StartTransfers uint64
 }
 
 // Fields implements [core.Encodable].
@@ -49,6 +52,9 @@ func (m *Member) Fields(c *wire.Codec) {
 	wire.Add(&x, 230, &m.Zone, core.WireName)
 	wire.Add(&x, 231, &m.DrainPersists, (*wire.Codec).Bool)
 	wire.Add(&x, 232, &m.Unverified, (*wire.Codec).Bool)
+	wire.Add(&x, 250, &m.StartIndex, (*wire.Codec).Uint)
+	wire.Add(&x, 251, &m.StartCDRs, (*wire.Codec).Uint)
+	wire.Add(&x, 252, &m.StartTransfers, (*wire.Codec).Uint)
 	x.End()
 }
 

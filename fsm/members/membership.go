@@ -69,6 +69,9 @@ func (s *State) NodeUp(tx *core.Tx, b *NodeUp) core.Outcome {
 		Node: b.Node, Incarnation: b.Incarnation, Up: true, Witness: b.Witness, Level: b.Level, Zone: b.Zone,
 		Version: b.Version, Addresses: b.Addresses, Since: s.env.Now, LastBeat: s.env.Now, Low: 1, Joined: s.env.Now,
 	}
+	if s.env.Since(core.LevelRollback) {
+		n.StartIndex, n.StartCDRs, n.StartTransfers = s.env.Index, s.env.Head.CDRs, s.env.Head.Transfers
+	}
 	if m != nil {
 		n.Joined = m.Joined
 		if m.DrainPersists {

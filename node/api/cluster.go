@@ -59,6 +59,7 @@ func (s *server) status(ctx context.Context, _ *Reading) (*object[client.Status]
 	}
 	seen := s.findings(ctx)
 	critical := slices.ContainsFunc(seen, alarm.Alarm.Degrades)
+	s.cfg.State.View(func(st *fsm.State) { critical = critical || st.Alarms.RolledBack() })
 	switch {
 	case st.Leader == "" || out.VotersUp <= out.Voters/2:
 		out.Health = client.NoQuorum

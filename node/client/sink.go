@@ -29,7 +29,9 @@ type SinkStatus struct {
 	Lost         uint64 `json:"lost" doc:"CDRs deleted before their delivery, gaps in the events, or SIP messages dropped"`
 	Error        string `json:"error,omitempty" doc:"Why the last delivery failed"`
 	FailingSince Time   `json:"failing_since,omitzero" doc:"When the deliveries began to fail"`
-	Restorable   Time   `json:"restorable,omitzero" doc:"The newest moment that a backup sink can restore"`
+	Restorable   Time   `json:"restorable,omitzero" doc:"The newest moment that a backup sink can restore. Its objects have been read back and verified"`
+	Defects      uint64 `json:"defects,omitempty" doc:"Number of gaps and damaged objects that the verification of a backup has found"`
+	Defect       string `json:"defect,omitempty" doc:"The latest gap or damaged object in a backup"`
 }
 
 // Seek specifies the position from which delivery to a sink continues.

@@ -140,7 +140,7 @@ func (m *Monitor) evaluate(ctx context.Context, st *cluster.Status) error {
 	if measuring {
 		m.measured = time.Now()
 	}
-	unknown := map[string]bool{alarms.ExternalAlarm: true} // kinds of symptoms that are left unchanged in this round
+	unknown := map[string]bool{alarms.ExternalAlarm: true, alarms.RollbackAlarm: true} // kinds of symptoms that are left unchanged in this round
 	round := newEvaluation(&m.cfg, st, now)
 	for _, r := range rules {
 		unknown[r.ID] = !measuring

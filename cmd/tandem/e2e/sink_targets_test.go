@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"math"
 	"regexp"
 	"strings"
 	"testing"
@@ -39,12 +40,35 @@ var sampleReports = []string{
 	"out 1000 1000", "blocked 403 21 7", " 9 2", "acme 44 USD 1 6.000001", "out 10 1",
 }
 
-func (s *sinkServer) send(password, table string, records []target.Record) error {
+func (s *sinkServer) open(password, table string) (target.Target, error) {
 	u, err := target.ParseURL(s.url)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	to, err := target.Open(s.t.Context(), target.Config{Type: s.kind, URL: u, Username: s.user, Password: password, Table: table, Dialer: target.Dialer(nil)})
+	return target.Open(s.t.Context(), target.Config{Type: s.kind, URL: u, Username: s.user, Password: password, Table: table, Dialer: target.Dialer(nil)})
+}
+
+// knows checks that a database tells its records from those of another branch that have the same IDs.
+func (s *sinkServer) knows(records []target.Record) {
+	to, err := s.open(sinkPassword, "")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer to.Close()
+	for _, r := range records {
+		other := *r.CDR
+		other.At = other.At.Add(3 * time.Second)
+		if m, err := to.(target.Keeper).Newest(s.t.Context(), 1, r.Seq); err != nil || !m.Matches(&r) || m.Matches(&target.Record{CDR: &other}) {
+			s.t.Errorf("%s, record %d: %+v, %v", s.kind, r.Seq, m, err)
+		}
+	}
+	if m, err := to.(target.Keeper).Newest(s.t.Context(), uint64(len(records))+1, math.MaxInt64); err != nil || m.ID != 0 {
+		s.t.Errorf("%s, after the last record: %+v, %v", s.kind, m, err)
+	}
+}
+
+func (s *sinkServer) send(password, table string, records []target.Record) error {
+	to, err := s.open(password, table)
 	if err != nil {
 		return err
 	}
@@ -74,6 +98,7 @@ func TestSinkTargets(t *testing.T) {
 		if eachOnce(t, s.kind, ids, len(records)); s.sql == nil {
 			continue
 		}
+		s.knows(records)
 		text, err := target.Queries(s.kind, target.DefaultTable)
 		check(err)
 		for i, want := range sampleReports {

@@ -35,6 +35,8 @@ type Bucket struct {
 	// Folder names the folder that this cluster writes to. A restored cluster gets a new folder and only reads the old
 	// one, because the old cluster may still be running.
 	Folder core.Time
+	// Check, unless it is nil, returns an error while nothing in the folder may be written or deleted.
+	Check func(context.Context) error
 }
 
 // usableBucket returns nil if this node cannot use a bucket. A witness cannot decrypt the password.
@@ -109,6 +111,11 @@ func (k *Maintainer) upload(ctx context.Context) (err error) {
 	b, c := k.usableBucket(), k.CDRs.Catalogue()
 	if b == nil {
 		return nil
+	}
+	if b.Check != nil && !b.Paused {
+		if err := b.Check(ctx); err != nil {
+			return err
+		}
 	}
 	for _, g := range slices.Backward(c.All()) {
 		if g.Lost || b.Paused && !g.InBucket() || !b.Paused && g.Folder == b.Folder {

@@ -137,7 +137,7 @@ func (n *labNode) propose(_ context.Context, _ cluster.Priority, _ string, body 
 func (n *labNode) bucket() (b *Bucket) {
 	n.State.View(func(s *fsm.State) {
 		if k, found := s.Exports.HistorySink(); found && n.alive() {
-			b = &Bucket{n.lab.storage.Bucket(), k.ID, k.Paused, k.Progress.Epoch}
+			b = &Bucket{Bucket: n.lab.storage.Bucket(), Sink: k.ID, Paused: k.Paused, Folder: k.Progress.Epoch}
 		}
 	})
 	return b

@@ -52,7 +52,8 @@ const (
 	frameSegment  = 6 // the description of a segment
 	frameFile     = 7 // a part of its file
 	frameSeal     = 8
-	frameEntry    = 9 // only in pieces of the log
+	frameEntry    = 9  // only in pieces of the log
+	frameLabel    = 10 // ends a piece of feature level 2
 )
 
 // chunk is the maximum number of bytes of the state or of a segment in one frame.
@@ -247,6 +248,9 @@ type Sink struct {
 func Read(r io.Reader, keys [][]byte, sink Sink) (Manifest, error) {
 	in := &reader{frames: wire.NewReader(r, version), sums: newSums(nil), keys: keys, sink: sink}
 	m, err := in.read()
+	if d, ok := r.(*download); ok && d.failed != nil {
+		err = d.failed // the rest of the file may be intact
+	}
 	if err != nil {
 		return m, err
 	}

@@ -62,7 +62,7 @@ func (r Repository) copyOf(stored []string, g *history.Segment) string {
 func (r Repository) Open(ctx context.Context, g *history.Segment) (io.ReadCloser, error) {
 	stored, err := listAll(ctx, r.Storage, r.rowsOf(g), "")
 	if err != nil || len(stored) == 0 {
-		return nil, fmt.Errorf("backup: %w", cmp.Or(err, fs.ErrNotExist))
+		return nil, fmt.Errorf("backup: %w", cmp.Or(storageError(err), fs.ErrNotExist))
 	}
 	name := cmp.Or(r.copyOf(stored, g), stored[len(stored)-1])
 	content, err := r.get(ctx, name, r.HistoryKey)
@@ -78,7 +78,7 @@ func (r Repository) Open(ctx context.Context, g *history.Segment) (io.ReadCloser
 // Absent returns the segments of a catalogue that the repository cannot supply.
 func (r Repository) Absent(ctx context.Context, c *history.Catalogue) ([]*history.Segment, error) {
 	stored, err := listAll(ctx, r.Storage, r.prefix(kindSegment), "")
-	return slices.DeleteFunc(c.All(), func(g *history.Segment) bool { return g.Lost || r.copyOf(stored, g) != "" }), err
+	return slices.DeleteFunc(c.All(), func(g *history.Segment) bool { return g.Lost || r.copyOf(stored, g) != "" }), storageError(err)
 }
 
 // shippedHistory is what [Shipper.ShipHistory] remembers between calls.
@@ -96,10 +96,11 @@ func (s *Shipper) ShipHistory(ctx context.Context) (err error) {
 	if !p.reachable || !p.anchored() {
 		return nil
 	}
-	if h.base != p.base {
+	if h.base != p.base || p.badSegment != "" {
 		if h.stored, err = listAll(ctx, s.Storage, s.prefix(kindSegment), ""); err != nil {
 			return err
 		}
+		h.stored = slices.DeleteFunc(h.stored, func(name string) bool { return name == p.badSegment })
 		h.base, h.catalogue = p.base, nil
 	}
 	at, c := s.Origin.LogTime(), s.Origin.Catalogue()
@@ -114,7 +115,11 @@ func (s *Shipper) ShipHistory(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		h.catalogue = c
-		s.update(func(p *position) { p.history = at })
+		s.update(func(now *position) {
+			if now.badSegment == p.badSegment {
+				now.history, now.catalogue, now.badSegment = at, c, ""
+			}
+		})
 	}
 	if h.swept != p.base {
 		if err := s.sweep(ctx); err != nil {
@@ -136,7 +141,7 @@ func (s *Shipper) shipSegment(ctx context.Context, g *history.Segment) error {
 			return nil // a restored cluster is adopting the later revision
 		}
 		if err == nil {
-			err = s.put(ctx, name, s.HistoryKey, content)
+			err = s.store(ctx, name, s.HistoryKey, content)
 		}
 		if err != nil {
 			return err
@@ -186,7 +191,11 @@ func (s *Shipper) sweep(ctx context.Context) error {
 	if err := cmp.Or(errBases, errMarks); err != nil || len(bases) == 0 {
 		return err
 	}
-	oldest := slices.MinFunc(bases, func(a, b Object) int { return cmp.Compare(a.At, b.At) }).At
+	byTime := func(a, b Object) int { return cmp.Compare(a.At, b.At) }
+	oldest := slices.MinFunc(bases, byTime).At
+	if newest := slices.MaxFunc(bases, byTime).At; newest > now { // log time has been set back with the cluster
+		now = newest.Add(BaseEvery)
+	}
 	for _, mark := range marks {
 		text, name, _ := strings.Cut(strings.TrimPrefix(mark, s.prefix(kindUnused)), "-")
 		since, _ := strconv.ParseInt(text, 10, 64)

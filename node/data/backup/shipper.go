@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 	BaseEvery = time.Hour
 	// listEvery is how often the shipper checks that the newest base and its log still exist.
 	listEvery = time.Minute
+	// maxWritten limits the pieces that a shipper remembers as its own. It needs those since the last listing.
+	maxWritten = 128
 	// maxPiece is the size in bytes, before compression, at which a piece of the log ends.
 	maxPiece = 8 << 20
 )
@@ -43,18 +46,26 @@ type Origin interface {
 	ReadSegment(context.Context, *history.Segment) ([]byte, error)
 }
 
-// Shipper writes one timeline of a continuous backup. It learns from the storage where to continue. Call ShipLog,
-// ShipHistory and Maintain from one goroutine each, so that a large upload does not delay the log.
+// Shipper writes one timeline of a continuous backup, and reads back whatever it stores. It learns from the storage where to
+// continue. Call ShipLog, ShipHistory, Maintain and Verify from one goroutine each, so that a large upload does not delay
+// the log.
 type Shipper struct {
 	Repository
 	Timeline Timeline
 	Origin   Origin
 	Keep     time.Duration // how far back a restore must be able to go
 	Spool    string        // the directory in which a base waits for its upload
+	Place    func() Place  // may be nil at feature level 1
 
-	pruned  Object // the base after which Maintain has last pruned
-	history shippedHistory
-	listed  time.Time // when ShipLog last listed the storage
+	pruned       Object // the base after which Maintain has last pruned
+	history      shippedHistory
+	verification verification
+
+	// These fields belong to ShipLog.
+	listed   time.Time // when the storage was last listed
+	compared uint64    // the pieces up to this index were in the node's log at that time
+	written  []Object  // the pieces that have been stored since
+	others   map[Timeline]otherTimeline
 
 	mu       sync.Mutex // guards position
 	position position
@@ -66,7 +77,16 @@ type position struct {
 	log       Object    // the newest part of the log that has no gap
 	history   core.Time // the segments of this moment are stored
 	reachable bool      // the last piece of the log was stored
+	rival     bool      // see [Shipper.HasRival]
+
+	pieces     []Object           // the log after the base, as it was last listed
+	catalogue  *history.Catalogue // whose segments are stored
+	defect     defect
+	badSegment string // the name of a segment that must be stored again
 }
+
+// sound reports whether the base is past every known defect.
+func (p position) sound() bool { return p.base.Last >= p.defect.repair }
 
 // anchored reports whether the log continues the base.
 func (p position) anchored() bool { return p.base.Last > 0 && p.base.Last >= p.log.After }
@@ -82,16 +102,28 @@ func (s *Shipper) current() (now position) {
 	return now
 }
 
-// Restorable returns the newest restorable moment, or 0 while the log is waiting for a base or its segments.
+func (s *Shipper) place() Place {
+	if s.Place == nil {
+		return Place{}
+	}
+	return s.Place()
+}
+
+// Restorable returns the newest moment whose objects have all been read back, and have not been found missing or damaged
+// since. It returns 0 while the log is waiting for a base or its segments.
 func (s *Shipper) Restorable() core.Time {
-	if p := s.current(); p.anchored() && p.history >= p.base.At {
+	switch p := s.current(); {
+	case !p.sound():
+		return min(p.defect.reached, p.history)
+	case p.anchored() && p.history >= p.base.At:
 		return min(max(p.base.At, p.log.At), p.history)
 	}
 	return 0
 }
 
 // ShipLog stores the next piece of the log, and reports whether another piece is waiting. If the node has already
-// discarded the next entries, ShipLog continues after a gap, and Maintain writes a new base.
+// discarded the next entries, ShipLog continues after a gap, and Maintain writes a new base. The error is an [*Ahead]
+// if the cluster has been rolled back.
 func (s *Shipper) ShipLog(ctx context.Context) (more bool, err error) {
 	defer s.update(func(p *position) { p.reachable = err == nil })
 	if p := s.current(); !p.reachable || p.anchored() && time.Since(s.listed) >= listEvery { // the storage may have lost objects
@@ -100,7 +132,8 @@ func (s *Shipper) ShipLog(ctx context.Context) (more bool, err error) {
 			return false, err
 		}
 	}
-	piece := Object{kind: kindLog, Timeline: s.Timeline, After: s.current().log.Last, At: s.Origin.LogTime()}
+	previous := s.current().log
+	piece := Object{kind: kindLog, Timeline: s.Timeline, After: previous.Last, At: s.Origin.LogTime()}
 	var frames, entry []byte
 	piece.Last, err = s.Origin.Committed(ctx, piece.After, func(e cluster.Entry) bool {
 		entry = core.Encode(entry[:0], &e)
@@ -116,41 +149,83 @@ func (s *Shipper) ShipLog(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	if place := s.place(); len(place.Branches) > 0 {
+		frames = wire.AppendFrame(frames, version, frameLabel, core.Encode(nil, &label{place, core.Time(time.Now().UnixMicro())}))
+		piece.Branch, piece.prev, piece.sum = place.Branches.Current().ID, previous.sum, chainSum(previous.sum, frames)
+		if piece.Last == piece.After {
+			piece.At = max(piece.At, previous.At+1) // only the time orders empty pieces
+		}
+	}
 	packed, err := packPiece(frames, new(s.Origin.Digest(piece.After, piece.Last)))
 	if err != nil {
 		return false, err
 	}
 	key := s.Keys()[0]
 	piece.key = nameOf(key)
-	if err := s.put(ctx, s.name(piece), key, packed); err != nil {
+	if err := s.store(ctx, s.name(piece), key, packed); err != nil {
 		return false, err
 	}
-	s.update(func(p *position) { p.log.Last, p.log.At = piece.Last, piece.At })
+	s.written = append(s.written[max(len(s.written)-maxWritten, 0):], piece)
+	s.update(func(p *position) { p.log.Last, p.log.At, p.log.sum = piece.Last, piece.At, piece.sum })
 	return more, nil
 }
 
-// resume finds the newest base in the storage, and the end of the log that continues it. Without a base, the log
-// starts at the node's newest entry.
+// resume compares the storage with the node's log, and with what the shipper has stored. It then finds the newest base, and
+// the end of the log that continues it.
 func (s *Shipper) resume(ctx context.Context) error {
-	bases, err := s.list(ctx, kindBase, Object{Timeline: s.Timeline})
+	before := s.current()
+	all, err := s.list(ctx, kindBase, Object{})
 	if err != nil {
 		return err
 	}
-	if len(bases) == 0 {
-		const future = 1 << 62
-		last, err := s.Origin.Committed(ctx, future, nil)
-		s.update(func(p *position) { p.base, p.log = Object{}, Object{After: last, Last: last} })
+	bases := slices.DeleteFunc(slices.Clone(all), func(o Object) bool { return o.Timeline != s.Timeline })
+	from := Object{Timeline: s.Timeline}
+	if n := len(bases); n > 1 { // the newest base can be ahead of the log
+		from, bases = bases[n-2], bases[n-1:]
+	}
+	log, err := s.list(ctx, kindLog, from)
+	if err != nil {
 		return err
 	}
-	base := bases[len(bases)-1]
-	log, err := s.list(ctx, kindLog, base)
-	stored := periods([]Object{base}, log)[0]
-	s.update(func(p *position) { p.base, p.log = base, Object{After: base.Last, Last: stored.last, At: stored.To} })
-	return err
+	stored := newTrack(s.Timeline, bases, log)
+	if err := s.checkAhead(ctx, all, bases, stored); err != nil {
+		return err
+	}
+	now, err := s.positionIn(ctx, stored)
+	if err != nil {
+		return err
+	}
+	s.compared, s.written = now.log.Last, nil
+	s.checkComplete(before, now, stored)
+	s.update(func(p *position) {
+		if p.log, p.pieces = now.log, now.pieces; p.base == before.base { // otherwise Maintain has just stored a newer base
+			p.base = now.base
+		}
+	})
+	return nil
+}
+
+// positionIn returns where the backup continues. Without a base, the log starts at the node's newest entry. If the log has a
+// gap, it continues before the gap, so that the missing entries are stored again while the node still has them.
+func (s *Shipper) positionIn(ctx context.Context, stored Track) (position, error) {
+	if len(stored.Periods) == 0 {
+		last, err := s.Origin.Committed(ctx, future, nil)
+		return position{log: Object{After: last, Last: last}}, err
+	}
+	period := stored.Periods[0]
+	p := position{base: period.Bases[0], pieces: period.Log}
+	end := p.base
+	if n := len(period.Log); n > 0 {
+		end = period.Log[n-1]
+	} else if n := len(stored.pieces); n > 0 && !stored.Gap {
+		end = stored.pieces[n-1]
+	}
+	p.log = Object{After: p.base.Last, Last: end.Last, At: end.At, sum: end.sum}
+	return p, nil
 }
 
 // Maintain writes a base if one is due, and then deletes what has expired. A base is also due after a gap in the log,
-// after an incomplete base, and after a key rotation, so that the newest moment needs only the newest key. A rise of the
+// a defect or an incomplete base, and after a key rotation, so that the newest moment needs only the newest key. A rise of the
 // feature level needs a base too, so that the next release can restore the newest moment.
 func (s *Shipper) Maintain(ctx context.Context) error {
 	p := s.current()
@@ -158,7 +233,7 @@ func (s *Shipper) Maintain(ctx context.Context) error {
 		return nil // a snapshot is expensive, and ShipLog reports the failure
 	}
 	outdated := p.base.key != nameOf(s.Keys()[0]) || p.base.Last < s.Origin.RaisedAt()
-	if !p.anchored() || p.base.missing > 0 || outdated || s.Origin.LogTime().Sub(p.base.At) >= BaseEvery {
+	if !p.anchored() || !p.sound() || p.base.missing > 0 || outdated || s.Origin.LogTime().Sub(p.base.At) >= BaseEvery {
 		if err := s.shipBase(ctx); err != nil {
 			return fmt.Errorf("store a snapshot: %w", err)
 		}
@@ -185,7 +260,7 @@ func (s *Shipper) shipBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if m.Missing > 0 && s.current().anchored() {
+	if p := s.current(); m.Missing > 0 && p.anchored() && p.sound() {
 		return fmt.Errorf("this node lacks %d recent rows, so the backup continues from its previous snapshot", m.Missing)
 	}
 	size, err := f.Seek(0, io.SeekCurrent)
@@ -195,6 +270,9 @@ func (s *Shipper) shipBase(ctx context.Context) error {
 	base := Object{kind: kindBase, Timeline: s.Timeline, Last: m.Index, At: core.Time(m.At.UnixMicro()), key: m.Key, missing: m.Missing}
 	if err := s.Storage.Put(ctx, s.name(base), f, size); err != nil {
 		return err
+	}
+	if err := s.verifyBase(ctx, s.Repository, base); err != nil {
+		return fmt.Errorf("read it back: %w", err)
 	}
 	s.update(func(p *position) { p.base = base })
 	return nil

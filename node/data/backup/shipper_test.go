@@ -26,11 +26,15 @@ type origin struct {
 	last, compacted uint64
 	raisedAt        uint64
 	keys            [][]byte
-	body            []byte
+	body            []byte // of the entries that have not been read yet
+	bodies          map[uint64][]byte
 	catalogue       *history.Catalogue
 	missing         *history.Segment // no node has its file
 	lacks           uint64           // rows that a base does not have
 	reads           int
+	branches        core.Ancestry // empty at feature level 1
+	cursor          uint64
+	forked          uint64 // the entries after this index differ from those of other origins, unless it is 0
 }
 
 func minute(n uint64) core.Time { return core.Time(0).Add(time.Duration(n) * time.Minute) }
@@ -49,7 +53,14 @@ func (o *origin) Committed(_ context.Context, after uint64, visit func(cluster.E
 		return o.last, cluster.ErrCompacted
 	}
 	for i := after + 1; i <= o.last; i++ {
-		if !visit(cluster.Entry{Index: i, At: int64(minute(i)), Commands: []cluster.Envelope{{Body: o.body}}}) {
+		if _, known := o.bodies[i]; !known {
+			o.bodies[i] = o.body
+		}
+		e := cluster.Entry{Index: i, At: int64(minute(i)), Commands: []cluster.Envelope{{Body: o.bodies[i]}}}
+		if o.forked != 0 && i > o.forked {
+			e.Commands[0].Incarnation = o.forked
+		}
+		if !visit(e) {
 			return i, nil
 		}
 	}
@@ -63,13 +74,14 @@ func (o *origin) WriteBase(_ context.Context, w io.Writer) (backup.Manifest, err
 }
 
 func newOrigin(t *testing.T) *origin {
-	return &origin{t: t, keys: [][]byte{key}, catalogue: new(history.Catalogue)}
+	return &origin{t: t, keys: [][]byte{key}, catalogue: new(history.Catalogue), bodies: map[uint64][]byte{}}
 }
 
 func (o *origin) shipper(s backup.Storage, generation uint32) *backup.Shipper {
 	return &backup.Shipper{
 		Repository: backup.Repository{Storage: s, ClusterID: "c1", Keys: func() [][]byte { return o.keys }},
 		Timeline:   backup.Timeline{Began: 1, Generation: generation}, Origin: o, Keep: 3 * time.Hour, Spool: o.t.TempDir(),
+		Place: func() backup.Place { return backup.Place{Branches: o.branches, Cursor: o.cursor} },
 	}
 }
 
@@ -77,7 +89,7 @@ func (o *origin) shipper(s backup.Storage, generation uint32) *backup.Shipper {
 func (o *origin) ship(s *backup.Shipper, until uint64) {
 	o.t.Helper()
 	for o.last < until {
-		o.last += 10
+		o.last, o.cursor = o.last+10, o.cursor+1
 		for more := true; more; {
 			var err error
 			if more, err = s.ShipLog(o.t.Context()); err != nil {
@@ -122,8 +134,23 @@ func TestRiseOfTheLevelStartsABase(t *testing.T) {
 	}
 }
 
-func TestShipperContinues(t *testing.T) {
-	o, server := newOrigin(t), new(buckettest.Server)
+// atBothLevels runs a test with plain pieces, and with chained ones.
+func atBothLevels(t *testing.T, test func(*testing.T, *origin)) {
+	for level, branches := range map[string]core.Ancestry{"level 1": nil, "level 2": {{ID: 1}}} {
+		t.Run(level, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(t)
+				o.branches = branches
+				test(t, o)
+			})
+		})
+	}
+}
+
+func TestShipperContinues(t *testing.T) { atBothLevels(t, testShipperContinues) }
+
+func testShipperContinues(t *testing.T, o *origin) {
+	server := new(buckettest.Server)
 	first, second := o.shipper(server.Bucket(), 1), o.shipper(server.Bucket(), 1)
 	o.ship(first, 20)
 	o.ship(second, 40)
@@ -132,12 +159,11 @@ func TestShipperContinues(t *testing.T) {
 		t.Errorf("a change of the node has caused a base: %+v", p[0].Bases)
 	}
 	server.Down.Store(true)
-	o.last = 60
+	o.last, o.body = 60, make([]byte, cluster.MaxCommand) // the backlog needs two pieces
 	if _, err := second.ShipLog(t.Context()); err == nil || second.Restorable() != minute(40) {
 		t.Fatalf("during an outage: %v", err)
 	}
 	server.Down.Store(false)
-	o.body = make([]byte, cluster.MaxCommand) // the backlog needs two pieces
 	o.ship(second, 70)
 	if p := o.covers(second, 10, 70); p[0].Log[len(p[0].Log)-1].After <= 60 {
 		t.Errorf("a piece exceeds its limit: %+v", p[0].Log)

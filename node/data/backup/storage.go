@@ -51,7 +51,19 @@ func (d Directory) Put(_ context.Context, name string, content io.ReaderAt, size
 
 // Open implements [Storage].
 func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(d.path(name))
+	f, err := os.Open(d.path(name))
+	if err == nil {
+		return f, nil
+	}
+	if _, gone := os.Stat(string(d)); errors.Is(gone, fs.ErrNotExist) {
+		return nil, d.absent()
+	}
+	return nil, err
+}
+
+// absent is the error of a directory that does not exist. It does not wrap [fs.ErrNotExist], because the objects may be intact.
+func (d Directory) absent() error {
+	return fmt.Errorf("the directory %s does not exist: mount or create it", d)
 }
 
 // Delete implements [Storage].
@@ -66,7 +78,7 @@ func (d Directory) Delete(_ context.Context, name string) error {
 func (d Directory) List(_ context.Context, prefix, after string) (names []string, err error) {
 	files, err := os.ReadDir(string(d))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("the directory %s does not exist: mount or create it", d)
+		return nil, d.absent()
 	}
 	for _, f := range files {
 		if name := f.Name(); strings.HasPrefix(name, unfinished) {

@@ -140,7 +140,7 @@ func (r *recovery) replayChecked(ctx context.Context, m moment, from backup.Obje
 		}
 		return err
 	}
-	parts := r.survivingRows(from.Generation)
+	parts := r.survivingRows(m.manifest.Generation)
 	hashes := map[uint64]core.Hash{}
 	err := replay(newest, nil, func(e cluster.Entry) error { return sealedBy(ctx, m.repository, e, &parts) })
 	if to != nil && (err == nil || unusable(err)) {

@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/chaos/contain"
@@ -28,7 +29,7 @@ type Source struct {
 	File     string
 	Storage  backup.Storage // nil selects File
 	At       time.Time      // zero selects the newest moment
-	Timeline string         // needed only if two clusters have written to the storage at the same time
+	Timeline string         // needed if the storage has several branches, none of which has succeeded the others
 	// Unchecked accepts a replay whose results differ from the first run. Without it, a [*Difference] stops the restore.
 	Unchecked bool
 	Original  Original
@@ -36,6 +37,22 @@ type Source struct {
 
 // ErrNoMoment means that a continuous backup does not cover the requested moment.
 var ErrNoMoment = errors.New("no restorable moment")
+
+// Ambiguity is the error of a backup in which several timelines could be the real cluster.
+type Ambiguity struct{ Tracks []backup.Track }
+
+// Error implements error.
+func (a *Ambiguity) Error() string {
+	var list []string
+	for _, t := range a.Tracks {
+		name := "timeline " + t.String()
+		if t.Branch != 0 {
+			name += " (branch " + t.Branch.String() + ")"
+		}
+		list = append(list, name+" up to "+t.Newest.Std().Format(time.RFC3339))
+	}
+	return "the backup holds several branches, and none is the declared successor of the others: " + strings.Join(list, ", ")
+}
 
 // newest stands for the end of a period.
 const newest = core.Time(math.MaxInt64)
@@ -97,6 +114,53 @@ func Periods(ctx context.Context, file config.Config, from backup.Storage) ([]ba
 	return backup.Repository{Storage: from, ClusterID: id.ClusterID}.Periods(ctx)
 }
 
+// Survey returns the timelines in the continuous backup of a node's cluster. It also reads the newest base and its log in
+// each timeline that a restore could choose, and returns an error if one of them does not lead to its newest stored moment.
+func Survey(ctx context.Context, file config.Config, from backup.Storage, log *slog.Logger) ([]backup.Track, error) {
+	r, err := readRecovery(file, log)
+	if err != nil {
+		return nil, err
+	}
+	repository := r.repository(from)
+	tracks, err := repository.Tracks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	heads, err := repository.Heads(ctx, tracks)
+	for _, t := range heads {
+		m, failed := r.momentOf(ctx, repository, t, newest)
+		if failed == nil {
+			failed = m.replay(ctx, func(cluster.Entry) error { return nil })
+		}
+		err = cmp.Or(err, failed)
+	}
+	return tracks, err
+}
+
+// InvoiceNumbers returns the next numbers of invoices and credit notes at the end of each timeline except one, as far as the
+// timelines can be read. It fails only if the storage is unavailable.
+func InvoiceNumbers(ctx context.Context, from backup.Repository, keys [][]byte, except backup.Timeline, log *slog.Logger) (numbers []string, _ error) {
+	r := &recovery{keys: keys, log: log}
+	r.id.ClusterID = from.ClusterID
+	tracks, err := from.Tracks(ctx)
+	for _, t := range tracks {
+		if t.Timeline == except || len(t.Periods) == 0 {
+			continue
+		}
+		m, failed := r.within(ctx, from, t.Periods[len(t.Periods)-1], newest)
+		if failed == nil {
+			failed = r.advance(ctx, m, func(*fsm.Applied) error { return nil })
+			numbers = append(numbers, m.state.Invoices.NextNumbers()...)
+		}
+		if errors.Is(failed, backup.ErrUnavailable) {
+			err = failed
+		} else if failed != nil {
+			log.Warn("the invoice numbers of a timeline are not completely known", "timeline", t.Timeline, "err", failed)
+		}
+	}
+	return numbers, err
+}
+
 // Rehearse restores a moment in memory with the keys of a node, and returns the state. The second result has the
 // manifest of its base, and the doubts. Rehearse writes nothing, so the node may be running.
 func Rehearse(ctx context.Context, file config.Config, from Source, log *slog.Logger) (*fsm.State, Recovered, error) {
@@ -129,21 +193,44 @@ func (r *recovery) find(ctx context.Context, from Source) (moment, error) {
 	if !from.At.IsZero() {
 		until = core.Time(from.At.UnixMicro())
 	}
-	periods, err := repository.Periods(ctx)
+	tracks, err := repository.Tracks(ctx)
 	if err != nil {
 		return moment{}, err
 	}
-	if len(periods) == 0 {
+	if len(tracks) == 0 {
 		return moment{}, fmt.Errorf("%w: the storage holds no backup of cluster %s", ErrNoMoment, r.id.ClusterID)
 	}
-	for i, p := range slices.Backward(periods) {
-		if (until == newest || p.From <= until && until <= p.To) && (from.Timeline == "" || from.Timeline == p.Timeline.String()) {
-			m, err := r.within(ctx, repository, p, until)
-			m.periods, m.latest = periods, until == newest && i == len(periods)-1
-			return m, err
-		}
+	periods := backup.PeriodsOf(tracks)
+	heads, err := repository.Heads(ctx, slices.DeleteFunc(tracks, func(t backup.Track) bool {
+		return from.Timeline != "" && from.Timeline != t.String() || until != newest && !slices.ContainsFunc(t.Periods, covers(until))
+	}))
+	switch {
+	case err != nil:
+		return moment{}, err
+	case len(heads) == 0:
+		return moment{}, fmt.Errorf("%w: the backup does not cover this time or timeline", ErrNoMoment)
+	case len(heads) > 1:
+		return moment{}, &Ambiguity{heads}
 	}
-	return moment{}, fmt.Errorf("%w: the backup does not cover this time or timeline", ErrNoMoment)
+	m, err := r.momentOf(ctx, repository, heads[0], until)
+	m.periods, m.latest = periods, until == newest && err == nil && m.period.To == periods[len(periods)-1].To
+	return m, err
+}
+
+func covers(at core.Time) func(backup.Period) bool {
+	return func(p backup.Period) bool { return p.From <= at && at <= p.To }
+}
+
+// momentOf returns the newest stored moment of a timeline, or the moment at a time that one of its periods covers.
+func (r *recovery) momentOf(ctx context.Context, from backup.Repository, t backup.Track, until core.Time) (moment, error) {
+	if until != newest {
+		return r.within(ctx, from, t.Periods[slices.IndexFunc(t.Periods, covers(until))], until)
+	}
+	p, err := t.End()
+	if err != nil {
+		return moment{}, err
+	}
+	return r.within(ctx, from, p, until)
 }
 
 // within returns a moment of a period. If the nearest base is damaged, or lacks history that the log has, it uses an
@@ -155,13 +242,13 @@ func (r *recovery) within(ctx context.Context, from backup.Repository, p backup.
 			continue
 		}
 		m, err := r.verified(func() (io.ReadCloser, error) { return from.OpenBase(ctx, base) })
-		if err == nil && (m.manifest.Index != base.Last || m.manifest.Generation != base.Generation) {
+		if err == nil && (m.manifest.Index != base.Last || m.manifest.Generation > base.Generation) {
 			err = fmt.Errorf("%w: a snapshot has been renamed", backup.ErrDamaged)
 		}
 		if err == nil && best.state != nil { // an earlier base helps only if its additional log is intact
 			err = from.Replay(ctx, p, base, core.Time(best.manifest.At.UnixMicro()), nil, func(cluster.Entry) error { return nil })
 		}
-		if failure = err; errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) && best.state != nil {
+		if failure = err; backup.Defective(err) || errors.Is(err, backup.ErrForeign) && best.state != nil {
 			r.log.Warn("a snapshot in the backup cannot be used", "index", base.Last, "err", err)
 			continue
 		} else if err != nil {
@@ -269,7 +356,9 @@ func (r *recovery) readSegments(ctx context.Context, from backup.Storage, m mome
 			continue
 		}
 		in, err := r.repository(from).Open(ctx, g)
-		if err != nil {
+		if errors.Is(err, backup.ErrUnavailable) {
+			return err
+		} else if err != nil {
 			return fmt.Errorf("the sealed history cannot be read: %w; if pki/names.key is right, delete that object, and a running "+
 				"cluster uploads it again within an hour", err)
 		}

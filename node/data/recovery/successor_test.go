@@ -28,7 +28,8 @@ func TestCallThatCannotEndDoesNotStopARecovery(t *testing.T) {
 	}
 	log := contain.Logger(slog.New(slog.DiscardHandler), func(*contain.Panic) {})
 	_, cdrs := replicatest.New(t, nil)
-	s := &successor{later: new(hindsight), Replica: replica.New(fsm.Config{Features: fsm.Features{Bug: bug}}, cdrs, log), cdrs: cdrs, log: log, out: &Recovered{Generation: 2}}
+	s := &successor{later: new(hindsight), branch: &fsm.BeginBranch{ID: 2, Cause: core.BranchRecovery},
+		Replica: replica.New(fsm.Config{Features: fsm.Features{Bug: bug}}, cdrs, log), cdrs: cdrs, log: log, out: &Recovered{Generation: 2}}
 	customer, _ := core.ParseAddr("192.0.2.1:5060")
 	carrier, _ := core.ParseAddr("192.0.2.2:5060")
 	bodies := []core.Body{

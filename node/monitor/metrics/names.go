@@ -285,6 +285,8 @@ const (
 	SinkLostTotal = "tandem_sink_lost_total"
 	// BackupAge is the age of the newest moment that a continuous backup can restore. It is absent while there is none.
 	BackupAge = "tandem_backup_age_seconds"
+	// BackupDefectsTotal counts the gaps and damaged objects that the cluster has found in a continuous backup.
+	BackupDefectsTotal = "tandem_backup_defects_total"
 	// OutboxDepth is the number of call settlements that are waiting for a leader.
 	OutboxDepth = "tandem_outbox_depth"
 )
@@ -438,6 +440,7 @@ func all() []metric {
 		{SinkDeliveredTotal, "CDRs or events that the cluster has delivered to a sink, or SIP messages that this node has delivered.", counter, []string{"sink"}},
 		{SinkLostTotal, "CDRs deleted before their delivery, gaps in the events, or SIP messages that this node has dropped.", counter, []string{"sink"}},
 		{BackupAge, "Age of the newest moment that a continuous backup can restore.", gauge, []string{"sink"}},
+		{BackupDefectsTotal, "Gaps and damaged objects that the verification of a continuous backup has found.", counter, []string{"sink"}},
 		{OutboxDepth, "Ended calls waiting for a leader so that they can be settled.", gauge, nil},
 	}
 }

@@ -18,6 +18,9 @@ func (s *scrape) sinks() {
 		if !k.Restorable.IsZero() {
 			s.add(BackupAge, max(time.Since(k.Restorable.Time), 0).Seconds(), id)
 		}
+		if !k.Restorable.IsZero() || k.Defects > 0 {
+			s.add(BackupDefectsTotal, float64(k.Defects), id)
+		}
 		s.add(SinkFailing, failing, id)
 		s.add(SinkBacklog, float64(k.Backlog), id)
 		s.add(SinkDeliveredTotal, float64(k.Delivered), id)

@@ -3,6 +3,7 @@ package sink
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -25,6 +26,8 @@ const (
 	longestMaintenancePause = 5 * time.Minute
 	// staleBackup is the age of the newest restorable moment at which an alarm is raised.
 	staleBackup = 2 * time.Minute
+	// defectShown is how long an alarm tells of a defect that has been repaired.
+	defectShown = time.Hour
 )
 
 // Backups holds what backup sinks need from their node.
@@ -32,22 +35,33 @@ type Backups struct {
 	Repository backup.Repository // without its Storage
 	Generation uint32
 	Origin     backup.Origin
+	// InvoiceNumbers returns the next invoice numbers of all timelines except one.
+	InvoiceNumbers func(ctx context.Context, from backup.Repository, except backup.Timeline) ([]string, error)
 }
 
 // backupStream writes a continuous backup.
 type backupStream struct {
-	cfg            *Config
+	*Service
+	generation     uint32 // of the CDR numbers, when the stream was created
 	shipper        *backup.Shipper
 	invalid        error                 // why the sink's settings cannot be used on this node
 	failure        atomic.Pointer[error] // of the latest maintenance; nil after a success
 	historyFailure atomic.Pointer[error] // of the latest upload of segments
+	verifyFailure  atomic.Pointer[error] // of the latest verification
 }
 
-func (s *Service) newBackupStream(k *exports.Sink) *backupStream {
+func (s *Service) newBackupStream(k *exports.Sink, generation uint32) *backupStream {
 	repository, err := s.repository(k)
-	return &backupStream{cfg: &s.cfg, invalid: err, shipper: &backup.Shipper{
-		Repository: repository, Timeline: backup.Timeline{Began: k.Progress.Epoch, Generation: s.cfg.Backups.Generation},
-		Origin: s.cfg.Backups.Origin, Keep: k.Retention(), Spool: s.cfg.CDRs.Dir(),
+	place := func() (p backup.Place) {
+		s.cfg.Node.View(func(st *fsm.State) {
+			now, _ := st.Exports.Sink(k.ID)
+			p = backup.Place{Branches: st.Branches(), Cursor: now.Progress.Cursor}
+		})
+		return p
+	}
+	return &backupStream{Service: s, generation: generation, invalid: err, shipper: &backup.Shipper{
+		Repository: repository, Timeline: backup.Timeline{Began: k.Progress.Epoch, Generation: max(s.cfg.Backups.Generation, generation)},
+		Origin: s.cfg.Backups.Origin, Keep: k.Retention(), Spool: s.cfg.CDRs.Dir(), Place: place,
 	}}
 }
 
@@ -87,7 +101,7 @@ func (u unusableBackup) Open(context.Context, *history.Segment) (io.ReadCloser, 
 
 // run writes the backup until ctx ends or another node has taken over.
 func (b *backupStream) run(ctx context.Context, k exports.Sink) {
-	d := delivery{cfg: b.cfg, sink: k, stream: b, every: backup.ShipEvery}
+	d := delivery{cfg: &b.cfg, sink: k, stream: b, every: backup.ShipEvery}
 	var restored bool
 	if b.cfg.Node.View(func(st *fsm.State) { restored = st.Exports.NeedsTimeline(&k) }); restored {
 		d.commit(ctx, &exports.AdvanceSink{Sink: k.ID, Epoch: k.Progress.Epoch, From: k.Progress.Cursor})
@@ -99,6 +113,8 @@ func (b *backupStream) run(ctx context.Context, k exports.Sink) {
 	defer cancel()
 	maintenance.Go(func() { b.repeat(ctx, &b.failure, b.shipper.Maintain) })
 	maintenance.Go(func() { b.repeat(ctx, &b.historyFailure, b.shipper.ShipHistory) })
+	maintenance.Go(func() { b.repeat(ctx, &b.verifyFailure, b.verify) })
+	maintenance.Go(func() { b.skipLostNumbers(ctx) })
 	d.run(ctx)
 }
 
@@ -115,12 +131,30 @@ func (b *backupStream) repeat(ctx context.Context, failure *atomic.Pointer[error
 	}
 }
 
+// verify does one round of the verification. A download that hangs must not end the verification for good.
+func (b *backupStream) verify(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, backup.BaseEvery)
+	defer cancel()
+	return b.shipper.Verify(ctx)
+}
+
 func (b *backupStream) deliver(ctx context.Context, k *exports.Sink, _ int) (step, error) {
 	if b.invalid != nil {
 		return step{}, b.invalid
 	}
 	more, err := b.shipper.ShipLog(ctx)
-	done := step{cursor: k.Progress.Cursor + 1, delivered: 1, more: more, restorable: b.shipper.Restorable()}
+	if ahead, ok := errors.AsType[*backup.Ahead](err); ok {
+		return step{}, b.rolledBack(ctx, b.generation, ahead.Generation, fsm.Rollback{
+			Sink: k.ID, After: b.inStepAt(k.ID), Until: ahead.Until, Most: core.MaxSequence,
+		})
+	}
+	done := step{cursor: k.Progress.Cursor + 1, delivered: 1, more: more, defect: b.shipper.Defect()}
+	done.restorable = b.shipper.Restorable()
+	var recorded bool
+	if b.cfg.Node.View(func(st *fsm.State) { recorded = st.Level() >= uint16(core.LevelBackupDefects) }); done.defect != "" && !recorded {
+		b.cfg.Logger.Warn("the backup has a defect", "sink", k.ID, "err", done.defect)
+		done.defect = ""
+	}
 	if failure := b.failure.Load(); err == nil && done.restorable == 0 && failure != nil {
 		err = *failure // the log is useless without a base, so another node should try
 	}
@@ -143,8 +177,22 @@ func (s *Service) backupAlarms(k *exports.Sink, now core.Time) (alarms []alarm.A
 		}
 		alarms = append(alarms, a)
 	}
+	if p := &k.Progress; p.Defect != "" && now.Sub(p.DefectAt) < defectShown {
+		alarms = append(alarms, alarm.Alarm{
+			Subject: k.ID + "/defect", Text: "has failed its verification: " + p.Defect,
+			Meaning: "Tandem repairs the newest moment by itself, but some earlier moments may not be restorable",
+			Next:    "find out what deletes or changes objects in the storage: tandem help backup",
+		})
+	}
 	if w := s.workers[k.ID]; w != nil && w.backup != nil {
-		if failure := cmp.Or(w.backup.historyFailure.Load(), w.backup.failure.Load()); failure != nil {
+		if w.backup.shipper.HasRival() {
+			alarms = append(alarms, alarm.Alarm{
+				Subject: k.ID + "/rival", Text: "is also written by another cluster with the same identity", Severity: alarm.Critical,
+				Meaning: "both clusters can spend the same money, and a restore must be told which of them is the real one",
+				Next:    "stop one of the clusters: tandem help restore",
+			})
+		}
+		if failure := cmp.Or(w.backup.historyFailure.Load(), w.backup.failure.Load(), w.backup.verifyFailure.Load()); failure != nil {
 			alarms = append(alarms, alarm.Alarm{
 				Subject: k.ID + "/files", Text: "is failing: " + errorText(s.cfg.ID, *failure), After: alarmGrace,
 				Meaning: "the backup lacks a new snapshot or some history, or keeps expired data",

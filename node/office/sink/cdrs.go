@@ -28,7 +28,7 @@ const (
 
 // cdrStream delivers CDRs from the node's CDR store to a target.
 type cdrStream struct {
-	cfg    *Config
+	*Service
 	target target.Target // nil while the target is closed
 	missed uint64        // the last sequence number that was missing from the store
 }
@@ -41,7 +41,11 @@ func (s *cdrStream) deliver(ctx context.Context, k *exports.Sink, attempt int) (
 		if err != nil {
 			return step{}, err
 		}
+		s.cfg.Node.View(func(st *fsm.State) { config.Branches = st.Branches() })
 		if s.target, err = target.Open(ctx, config); err != nil {
+			return step{}, err
+		}
+		if err := s.checkTarget(ctx, k); err != nil {
 			return step{}, err
 		}
 	}

@@ -2,6 +2,7 @@ package sink
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -37,6 +38,7 @@ type step struct {
 	lost       uint64    // see [exports.AdvanceSink]
 	more       bool      // another batch is already waiting
 	restorable core.Time // see [exports.SinkProgress]
+	defect     string    // like restorable, it is also set after an error
 }
 
 // delivery sends the batches of one sink and advances its cursor.
@@ -55,8 +57,11 @@ func (d *delivery) run(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 		done, err := d.stream.deliver(limited, &d.sink, attempt)
 		cancel()
+		if errors.Is(err, errBranched) {
+			return // the next worker starts on the new branch
+		}
 		p, pause := &d.sink.Progress, d.every
-		report := exports.AdvanceSink{Sink: d.sink.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor}
+		report := exports.AdvanceSink{Sink: d.sink.ID, Epoch: p.Epoch, From: p.Cursor, To: p.Cursor, Restorable: done.restorable, Defect: done.defect}
 		var changed bool
 		if err != nil {
 			d.stream.close()
@@ -65,15 +70,14 @@ func (d *delivery) run(ctx context.Context) {
 			attempt, pause, retry = attempt+1, retry, min(2*retry, longestRetry)
 		} else {
 			report.To, report.Delivered, report.Lost = done.cursor, uint64(done.delivered), done.lost
-			report.Restorable = done.restorable
 			changed = done.cursor != p.Cursor || p.Error != ""
 			attempt, retry = 1, firstRetry
 		}
-		if changed {
+		if changed || report.Defect != "" && report.Defect != p.Defect {
 			if !d.commit(ctx, &report) {
 				return
 			}
-			p.Cursor, p.Error, reported = report.To, report.Error, time.Now()
+			p.Cursor, p.Error, p.Defect, reported = report.To, report.Error, report.Defect, time.Now()
 		}
 		if (err != nil || !done.more) && !sleep(ctx, pause) {
 			return

@@ -9,6 +9,9 @@
 // ignores the numbers that it already has. Retention waits up to 30 days for a sink. CDRs that it then deletes
 // undelivered are counted as lost.
 //
+// A sink that holds data which the cluster lacks shows that the cluster has been rolled back. Before it writes to a target
+// that can be asked, a node checks for that, and begins a new branch if necessary (RULES.md, rule 19).
+//
 // Events are derived from the log, so they have the same IDs on all nodes. They are kept only in memory, and a
 // subscriber is notified of each gap.
 //
@@ -83,16 +86,20 @@ type Config struct {
 	// Uploads returns the status of this node's uploads to an s3 sink.
 	Uploads func(sink string) recording.Uploads
 	Backups Backups
+	// UpToDate waits until the node has applied everything that the cluster had committed before the call.
+	UpToDate func(context.Context) error
 }
 
 // Service runs the sinks of one node. Witness nodes do not run a Service.
 type Service struct {
-	cfg       Config
-	workers   map[string]*worker // used only by Run
-	captures  atomic.Pointer[[]*capture]
-	storage   *http.Transport // connects to buckets
-	proofs    bucket.Proofs
-	stopDials func()
+	cfg           Config
+	workers       map[string]*worker // used only by Run
+	captures      atomic.Pointer[[]*capture]
+	storage       *http.Transport // connects to buckets
+	proofs        bucket.Proofs
+	stopDials     func()
+	rollbacks     rollbacks
+	checkedFolder atomic.Int64 // the folder of the history bucket that holds nothing unknown
 }
 
 // worker is the handle of the goroutine that serves one sink.
@@ -106,9 +113,10 @@ type worker struct {
 
 // version identifies the settings of a sink. When it changes, the sink's worker is restarted.
 type version struct {
-	revision uint64
-	epoch    core.Time
-	password string // encrypted password; changes when the cluster key is rotated
+	revision   uint64
+	epoch      core.Time
+	password   string // encrypted password; changes when the cluster key is rotated
+	generation uint32 // changes with a rollback
 }
 
 // reconcileEvery is how often the running delivery workers are compared with the sinks in the replicated state.
@@ -116,7 +124,7 @@ const reconcileEvery = time.Second
 
 // New returns a service that is not running yet.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, workers: map[string]*worker{}}
+	s := &Service{cfg: cfg, workers: map[string]*worker{}, rollbacks: rollbacks{sinks: map[string]finding{}}}
 	dial := target.Dialer(cfg.Allow).DialContext
 	if cfg.Dial != nil {
 		dial = cfg.Dial
@@ -154,8 +162,8 @@ func (s *Service) reconcile(ctx context.Context) {
 	versions, serving := map[string]version{}, s.cfg.Node.Serving()
 	s.cfg.Node.View(func(st *fsm.State) {
 		for _, k := range st.Exports.Sinks() {
-			if serving && !k.Paused && !k.HoldsFiles() && (k.Type == exports.SinkHEP || st.Exports.SinkRunner(&k) == s.cfg.ID) {
-				mine, versions[k.ID] = append(mine, k), version{st.Access.Revision(k.Subject()), k.Progress.Epoch, k.Password}
+			if serving && !k.Paused && onDuty(st, &k) && !k.HoldsFiles() && (k.Type == exports.SinkHEP || st.Exports.SinkRunner(&k) == s.cfg.ID) {
+				mine, versions[k.ID] = append(mine, k), version{st.Access.Revision(k.Subject()), k.Progress.Epoch, k.Password, st.Generation()}
 			}
 		}
 	})
@@ -182,6 +190,14 @@ func (s *Service) reconcile(ctx context.Context) {
 	s.captures.Store(&captures)
 }
 
+// onDuty reports whether the cluster may write to a sink. A copy and a replaced cluster leave their sinks to the real one.
+func onDuty(st *fsm.State, k *exports.Sink) bool {
+	if k.Type == exports.SinkBackup {
+		return st.Performs(core.DutyBackup)
+	}
+	return st.Performs(core.DutySinks)
+}
+
 func (s *Service) start(ctx context.Context, k exports.Sink, v version) *worker {
 	w := &worker{version: v, done: make(chan struct{})}
 	var run func(context.Context)
@@ -190,14 +206,14 @@ func (s *Service) start(ctx context.Context, k exports.Sink, v version) *worker 
 		w.capture = newCapture(&s.cfg, &k)
 		run = w.capture.run
 	case exports.SinkBackup:
-		w.backup = s.newBackupStream(&k)
+		w.backup = s.newBackupStream(&k, v.generation)
 		run = func(ctx context.Context) { w.backup.run(ctx, k) }
 	case exports.SinkEvents:
 		run = (&delivery{cfg: &s.cfg, sink: k, stream: eventStream{&s.cfg}, every: eventsEvery}).run
 	case exports.SinkAudit:
 		run = (&delivery{cfg: &s.cfg, sink: k, stream: auditStream{&s.cfg}, every: cdrsEvery}).run
 	default:
-		run = (&delivery{cfg: &s.cfg, sink: k, stream: &cdrStream{cfg: &s.cfg}, every: cdrsEvery}).run
+		run = (&delivery{cfg: &s.cfg, sink: k, stream: &cdrStream{Service: s}, every: cdrsEvery}).run
 	}
 	ctx, w.cancel = context.WithCancel(ctx)
 	go func() {

@@ -45,7 +45,8 @@ func inWorld(t *testing.T, story func(*testing.T, *world)) {
 			t.Fatal(err)
 		}
 		w := &world{t: t, state: fsm.New(fsm.Config{})}
-		w.Service = New(Config{Limits: Limits{Dir: t.TempDir()}, ID: "n1", Node: w, CDRs: store, Alarms: alarm.New("n1", nil), Logger: slog.New(slog.DiscardHandler)})
+		w.Service = New(Config{Limits: Limits{Dir: t.TempDir()}, ID: "n1", Node: w, CDRs: store, Alarms: alarm.New("n1", nil), Logger: slog.New(slog.DiscardHandler),
+			UpToDate: func(context.Context) error { return nil }})
 		var parts sync.WaitGroup
 		t.Cleanup(parts.Wait)
 		for _, run := range []func(context.Context) error{store.Run, w.Run} {

@@ -24,7 +24,7 @@ func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 	out := client.SinkStatus{
 		State: client.SinkOK, Runner: string(st.Exports.SinkRunner(k)), Backlog: st.Exports.SinkBacklog(k),
 		Delivered: p.Delivered, DeliveredAt: timeOf(p.DeliveredAt), Lost: p.Lost, Error: p.Error, FailingSince: timeOf(p.FailingSince),
-		Restorable: timeOf(p.Restorable),
+		Restorable: timeOf(p.Restorable), Defects: p.Defects, Defect: p.Defect,
 	}
 	if k.TakesCDRs() {
 		out.Cursor = st.Serials().CDR(p.Cursor)
@@ -46,7 +46,7 @@ func (s *Service) Status(st *fsm.State, k *exports.Sink) client.SinkStatus {
 		}
 	}
 	switch {
-	case k.Paused:
+	case k.Paused || !onDuty(st, k):
 		out.State = client.SinkPaused
 	case out.Runner == "":
 		out.State, out.Error = client.SinkFailing, "its node is down"
@@ -72,6 +72,10 @@ func (s *Service) reportAlarms() {
 	now := s.cfg.Node.LogTime()
 	s.cfg.Node.View(func(st *fsm.State) {
 		for _, k := range st.Exports.Sinks() {
+			if !onDuty(st, &k) {
+				continue
+			}
+			alarms = append(alarms, s.rollbacks.alarms(k.ID)...)
 			if k.Type == exports.SinkBackup {
 				alarms = append(alarms, s.backupAlarms(&k, now)...)
 				continue

@@ -56,6 +56,16 @@ func (t *clickHouse) Write(ctx context.Context, b Batch) error {
 	return err
 }
 
+// Newest implements [Keeper].
+func (t *clickHouse) Newest(ctx context.Context, from, to uint64) (Mark, error) {
+	row, err := t.run(ctx, fmt.Appendf(nil, "SELECT id, toUInt32(booked), call_id FROM %s WHERE id >= %d AND id <= %d "+
+		"ORDER BY id DESC LIMIT 1 FORMAT TabSeparated", t.table, from, to))
+	if err != nil {
+		return Mark{}, err
+	}
+	return parseMark(row)
+}
+
 // run executes a statement. It returns a ClickHouse exception as an error, even if it came with status 200. A response
 // body that is not a ClickHouse exception is never quoted in the error, because it may come from some other server.
 func (t *clickHouse) run(ctx context.Context, sql []byte) (string, error) {

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"tandem/fsm/core"
 )
 
 const (
@@ -23,11 +26,14 @@ const (
 //
 // Each record is in exactly one file. To ensure this, a checkpoint file stores the ID of the last record written and
 // the size of the current file. Any data that a crash leaves beyond that size is overwritten. Records up to that ID are
-// dropped if they are delivered again.
+// dropped if they are delivered again. After a rollback, an ID may have belonged to another record, so a record is dropped
+// only if it is found in the files.
 type files struct {
-	dir    *os.Root
-	format format
-	at     checkpoint
+	dir      *os.Root
+	format   format
+	at       checkpoint
+	saved    []byte // the content of the checkpoint file
+	branches core.Ancestry
 }
 
 type checkpoint struct {
@@ -38,13 +44,18 @@ type checkpoint struct {
 	Hour   time.Time // hour that the current file covers
 	Newest time.Time // the latest hour for which a file has been started
 	Full   bool      // the file is complete and only needs to be renamed
+
+	// These fields tell the record with the ID Last from records of other branches. Version 0.1.0 leaves them out.
+	Branch core.BranchID
+	Booked core.Time
+	Call   string
 }
 
 func openFiles(c Config) (_ Target, err error) {
 	if err := os.MkdirAll(c.Dir, 0o750); err != nil {
 		return nil, err
 	}
-	f := &files{format: formats[cmp.Or(c.Format, "csv")]}
+	f := &files{format: formats[cmp.Or(c.Format, "csv")], branches: c.Branches}
 	if f.dir, err = os.OpenRoot(c.Dir); err != nil {
 		return nil, err
 	}
@@ -55,9 +66,9 @@ func openFiles(c Config) (_ Target, err error) {
 }
 
 func (f *files) resume(epoch int64) error {
-	saved, err := f.dir.ReadFile(checkpointName)
-	if err == nil {
-		err = json.Unmarshal(saved, &f.at)
+	var err error
+	if f.saved, err = f.dir.ReadFile(checkpointName); err == nil {
+		err = json.Unmarshal(f.saved, &f.at)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read %s: %w", checkpointName, err)
@@ -76,9 +87,13 @@ func (f *files) resume(epoch int64) error {
 }
 
 func (f *files) Write(_ context.Context, b Batch) error {
-	rest := b.Records
-	for len(rest) > 0 && rest[0].id() <= f.at.Last {
-		rest = rest[1:]
+	// A machine that has returned to a snapshot of its memory remembers an old checkpoint.
+	if now, err := f.dir.ReadFile(checkpointName); err == nil && !bytes.Equal(now, f.saved) {
+		return fmt.Errorf("another process has changed %s", checkpointName)
+	}
+	rest, err := f.unwritten(b.Records)
+	if err != nil {
+		return err
 	}
 	for len(rest) > 0 {
 		n := 1
@@ -115,7 +130,10 @@ func (f *files) append(records []Record) (err error) {
 	if err := f.writeAt(f.at.Name+partSuffix, f.at.Size, lines); err != nil {
 		return err
 	}
-	f.at.Size, f.at.Last = f.at.Size+int64(len(lines)), records[len(records)-1].id()
+	f.at.Size += int64(len(lines))
+	if last := records[len(records)-1].mark(); last.ID > f.at.Last {
+		f.at.Last, f.at.Booked, f.at.Call, f.at.Branch = last.ID, last.Booked, last.Call, f.branches.Current().ID
+	}
 	return f.save()
 }
 
@@ -183,6 +201,7 @@ func (f *files) save() error {
 	if err := f.writeAt(checkpointName+partSuffix, 0, text); err != nil {
 		return err
 	}
+	f.saved = text
 	return f.rename(checkpointName+partSuffix, checkpointName)
 }
 

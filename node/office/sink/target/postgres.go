@@ -100,6 +100,16 @@ func (p *postgres) Write(ctx context.Context, b Batch) error {
 	return err
 }
 
+// Newest implements [Keeper].
+func (p *postgres) Newest(ctx context.Context, from, to uint64) (Mark, error) {
+	row, err := p.value(ctx, fmt.Sprintf("SELECT concat_ws(' ', id, floor(extract(epoch FROM booked))::bigint, call_id) FROM %s "+
+		"WHERE id BETWEEN %d AND %d ORDER BY id DESC LIMIT 1", p.table, from, to))
+	if err != nil {
+		return Mark{}, err
+	}
+	return parseMark(row)
+}
+
 // value executes SQL statements and returns the last row of their results as text. NULL is returned as "".
 func (p *postgres) value(ctx context.Context, sql string) (last string, _ error) {
 	results := p.conn.Exec(ctx, sql)

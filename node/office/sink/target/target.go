@@ -18,6 +18,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"tandem/fsm/core"
 )
 
 // Target is an open connection to another system. It is not safe for concurrent use. After an error, the caller must
@@ -51,6 +53,8 @@ type Config struct {
 	Dir    string // output directory of a file target
 	Format string // file format: "csv" (the default), "jsonl" or "pipe"
 	Epoch  int64  // when it increases, a file target rewrites records that it already wrote
+	// Branches is the cluster's ancestry. A file target stores the current branch with its position.
+	Branches core.Ancestry
 }
 
 // DefaultTable is the table name used if a sink does not specify a table.

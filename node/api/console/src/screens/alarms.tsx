@@ -127,6 +127,9 @@ function Move({ alarm, state, title }: { alarm: Alarm; state: Alarm["state"]; ti
   );
 }
 
+/** closedByHand reports whether alarms of a kind have no rule, and stay until an operator closes them. */
+const closedByHand = (kind: string) => kind === "external" || kind === "rollback";
+
 function Details({ id }: { id: string }) {
   const { data: a, error } = useGet<Alarm>(child("/alarms", id));
   const actions = a && a.state !== "closed" && (
@@ -137,7 +140,7 @@ function Details({ id }: { id: string }) {
         <Move alarm={a} state="open" title={t("Reopen")} />
       )}
       <Move alarm={a} state="silenced" title={t("Silence")} />
-      {(a.gone || a.kind === "external") && <Move alarm={a} state="closed" title={t("Close alarm")} />}
+      {(a.gone || closedByHand(a.kind)) && <Move alarm={a} state="closed" title={t("Close alarm")} />}
     </>
   );
   return (
@@ -151,7 +154,7 @@ function Details({ id }: { id: string }) {
               [t("Until"), clock(a.until ?? a.closed)],
               [t("By"), a.by],
               [t("Note"), a.note],
-              [t("Rule"), a.kind !== "external" && <Ref path="/alarm-rules" id={a.kind} />],
+              [t("Rule"), !closedByHand(a.kind) && <Ref path="/alarm-rules" id={a.kind} />],
               [t("Seen by"), a.nodes.join(", ")],
             ]}
           />

@@ -37,6 +37,7 @@ export const sinks: Extras<Sink> = {
           [t("Delivered"), count(s.delivered)],
           [t("Cursor"), s.cursor],
           [t("Newest restorable moment"), clock(s.restorable)],
+          [t("Last defect found in the backup"), s.defect],
         ]}
       />
       {s.error && <p>{s.error}</p>}
