@@ -37,7 +37,7 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64,
 		return nil, fmt.Errorf("create snapshot: version %d is unknown", version)
 	}
 	k := &sink{of: s, sum: crc64.New(ecma())}
-	k.meta.SnapshotMeta = raft.SnapshotMeta{Version: version, ID: snapshotName(term, index, time.Now().UnixMilli()),
+	k.meta.SnapshotMeta = raft.SnapshotMeta{Version: version, ID: snapshotName(term, index, s.nextStamp()),
 		Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex}
 	k.dir = filepath.Join(s.dir, k.meta.ID+unfinished)
 	if err := os.Mkdir(k.dir, 0o700); err != nil {
@@ -49,6 +49,15 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64,
 	}
 	k.out = bufio.NewWriterSize(io.MultiWriter(k.state, k.sum), 64<<10)
 	return k, nil
+}
+
+// nextStamp returns the time for the name of a new snapshot. It never repeats, because a restore writes two snapshots with
+// one index in quick succession.
+func (s *snapshots) nextStamp() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stamp = max(s.stamp+1, time.Now().UnixMilli())
+	return s.stamp
 }
 
 // ID returns the snapshot's ID. This method and the methods below implement raft.SnapshotSink.

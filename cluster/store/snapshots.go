@@ -55,7 +55,8 @@ func Snapshots(dir string) (raft.SnapshotStore, error) {
 type snapshots struct {
 	dir string
 
-	mu      sync.Mutex      // guards damaged
+	mu      sync.Mutex      // guards the fields below
+	stamp   int64           // the time in the name of the newest snapshot of this process, in milliseconds
 	damaged map[string]bool // IDs of the snapshots that failed to open
 }
 
