@@ -32,6 +32,7 @@ type Bucket struct {
 	bucket.Bucket
 	Sink   string // the name of its sink
 	Paused bool   // the cluster is leaving the bucket: the nodes copy all segments back
+	Frozen bool   // the cluster is a copy or has been replaced, and only reads
 	// Folder names the folder that this cluster writes to. A restored cluster gets a new folder and only reads the old
 	// one, because the old cluster may still be running.
 	Folder core.Time
@@ -99,6 +100,9 @@ type uploader struct {
 
 // upload copies new and rewritten segments to the bucket, deletes the expired ones, and checks the others.
 func (k *Maintainer) upload(ctx context.Context) (err error) {
+	if b := k.Bucket(); b != nil && b.Frozen {
+		return nil
+	}
 	var sink exports.Sink
 	var restored bool
 	k.State.View(func(s *fsm.State) {

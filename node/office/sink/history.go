@@ -15,12 +15,16 @@ import (
 // HistoryBucket returns the bucket of the history sink, or nil. Package archive uploads to it and reads from it.
 func (s *Service) HistoryBucket() *archive.Bucket {
 	var k exports.Sink
-	var found bool
-	if s.cfg.Node.View(func(st *fsm.State) { k, found = st.Exports.HistorySink() }); !found {
+	var found, frozen bool
+	s.cfg.Node.View(func(st *fsm.State) {
+		k, found = st.Exports.HistorySink()
+		frozen = !onDuty(st, &k)
+	})
+	if !found {
 		return nil
 	}
 	t, _ := s.cfg.targetOf(&k) // if the password cannot be decrypted, the storage rejects the signature
-	b := &archive.Bucket{Sink: k.ID, Paused: k.Paused, Folder: k.Progress.Epoch, Bucket: s.bucketOf(&k, t)}
+	b := &archive.Bucket{Sink: k.ID, Paused: k.Paused, Frozen: frozen, Folder: k.Progress.Epoch, Bucket: s.bucketOf(&k, t)}
 	b.Check = func(ctx context.Context) error { return s.checkFolder(ctx, b) }
 	return b
 }
