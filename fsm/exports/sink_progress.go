@@ -98,6 +98,9 @@ func (s *State) AdvanceSink(_ *core.Tx, from core.NodeID, b *AdvanceSink) core.O
 		return core.Reject(core.LostRace, fmt.Sprintf("the sink's cursor has moved to %d in the meantime", p.Cursor))
 	case s.NeedsTimeline(k):
 		*p = s.newProgress(k)
+		// Two restores of one backup can get here in the same tick of the clock, and must not share a timeline. The offset
+		// is below 100 ms, and 0 at feature level 1.
+		p.Epoch += core.Time(s.env.Head.Branches.Current().ID % 100_000)
 		return core.Outcome{}
 	case b.Error == "" && (b.To < b.From || b.To > s.lastCursor(k)):
 		return core.Invalidf("to", "position %d is out of range: use %d to %d", b.To, b.From, s.lastCursor(k))
