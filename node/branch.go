@@ -1,9 +1,6 @@
 package node
 
 import (
-	"context"
-
-	"tandem/cluster"
 	"tandem/cluster/pki"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -14,30 +11,23 @@ import (
 // ErrJoin is the error of [Node.Run] for a node without data that has met its restored cluster. Open the node again.
 var ErrJoin = branch.ErrJoin
 
-// followGroup makes a node without data join the group of nodes that is running. A restore starts a new group, so the one
-// that "tandem init" wrote may be out of date. A node that has data keeps its group (RULES.md, rule 19).
-func (o *opening) followGroup(id *datadir.Identity, creds pki.Credentials, opts *Options) error {
-	if unsealed, sealed := opts.CDRs.Size(); unsealed+sealed > 0 {
-		return nil
-	}
-	if empty, err := cluster.Release(opts.Cluster); !empty || err != nil {
-		return err
-	}
-	dialer, err := branch.NewDialer(&o.file, *id, creds)
+// followGroup returns the identity with which the node starts; see [branch.Follow].
+func (o *opening) followGroup(id datadir.Identity, creds pki.Credentials, opts *Options) (datadir.Identity, error) {
+	dialer, err := branch.NewDialer(&o.file, id, creds)
 	if err != nil {
-		return err
+		return id, err
 	}
 	defer dialer.Close()
-	group := branch.Choose(dialer.Group, dialer.Meet(context.Background()))
-	if group == dialer.Group {
-		return nil
+	followed, err := branch.Follow(o.dir, id, opts.Cluster, opts.CDRs, dialer.Meet)
+	if branch.GroupOf(followed) != branch.GroupOf(id) {
+		o.log.Info("the cluster was restored: joining its new generation", "generation", followed.Generation)
 	}
-	o.log.Info("the cluster was restored: joining its new generation", "generation", group.Generation)
-	id.Generation, id.Founder = group.Generation, uint64(group.Founder)
-	return o.dir.WriteIdentity(*id)
+	return followed, err
 }
 
-// newBranchWatch returns the part of the node that meets the nodes of other branches.
+// Branches returns the part of the node that meets the nodes of other branches.
+func (n *Node) Branches() *branch.Watch { return n.branches }
+
 func (n *Node) newBranchWatch() *branch.Watch {
 	c := &n.opts.Cluster
 	return branch.NewWatch(branch.Config{

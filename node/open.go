@@ -161,7 +161,7 @@ func (o *opening) options(version string, fatal func(error)) (Options, error) {
 	if err := o.stores(&opts); err != nil {
 		return Options{}, err
 	}
-	if err := o.followGroup(&id, creds, &opts); err != nil {
+	if id, err = o.followGroup(id, creds, &opts); err != nil {
 		return Options{}, err
 	}
 	if opts.Cluster, err = o.cluster(opts.Cluster, id, creds, gossip, fatal); err != nil {

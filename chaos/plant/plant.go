@@ -38,6 +38,13 @@ const (
 	LostCost       Bug = "lost-cost"       // an answer that crosses our CANCEL books no cost
 )
 
+// The bugs that show after a mistake of an operator.
+const (
+	BlindRollback Bug = "blind-rollback" // a cluster that has returned to old disks says nothing about what it has lost
+	TwoClusters   Bug = "two-clusters"   // old nodes that meet their successor keep taking calls
+	HiddenGap     Bug = "hidden-gap"     // a restore takes the moment before a missing piece of the log for the newest one
+)
+
 // The bugs that can be switched on deliberately, to verify that the chaos tests detect them.
 const (
 	EarlyAck        Bug = "early-ack"        // a payment is acknowledged before it is committed

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"tandem/chaos/plant"
 	"tandem/fsm/core"
 )
 
@@ -171,7 +172,7 @@ func (t Track) End() (Period, error) {
 		return Period{}, fmt.Errorf("%w: timeline %s has pieces of the log up to %s, but no snapshot", ErrGap, t.Timeline, formatTime(t.Newest))
 	}
 	p := t.Periods[len(t.Periods)-1]
-	if t.Gap {
+	if t.Gap && !plant.On(plant.HiddenGap) {
 		return p, &Break{Reached: p.To, Stored: t.Newest, Err: ErrGap}
 	}
 	return p, nil

@@ -82,10 +82,10 @@ func Meet(ctx context.Context, network cluster.Network, own Card, addrs []string
 	return slices.DeleteFunc(cards, func(k Card) bool { return k.Node == "" })
 }
 
-// Choose returns the group that an empty node joins, given its own group and the cards of the nodes in its configuration.
+// choose returns the group that an empty node joins, given its own group and the cards of the nodes in its configuration.
 // That is the newest group with data, and a copy only if nothing else answers. The node stays in its own group if two
 // groups are equally new, because nothing may choose between two branches by itself.
-func Choose(own Group, cards []Card) Group {
+func choose(own Group, cards []Card) Group {
 	cards = slices.DeleteFunc(slices.Clone(cards), func(k Card) bool { return k.Empty || k.Group.Generation < own.Generation })
 	if slices.ContainsFunc(cards, func(k Card) bool { return !k.IsCopy() }) {
 		cards = slices.DeleteFunc(cards, func(k Card) bool { return k.IsCopy() })

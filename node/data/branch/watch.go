@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tandem/chaos/contain"
+	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/cluster/pace"
 	"tandem/fsm"
@@ -75,10 +76,9 @@ func NewWatch(cfg Config) *Watch {
 // Card returns this node's card.
 func (w *Watch) Card() Card {
 	st := w.cfg.Status()
-	unsealed, sealed := w.cfg.CDRs.Size()
 	k := Card{
 		Node: core.NodeID(st.ID), Address: w.cfg.Address, Group: w.cfg.Group, Current: w.cfg.Serving(),
-		Empty: st.Term == 0 && st.LastLog == 0 && unsealed+sealed == 0,
+		Empty: st.Term == 0 && st.LastLog == 0 && !hasRows(w.cfg.CDRs),
 	}
 	w.cfg.View(func(s *fsm.State) {
 		k.Branches, k.StoodDown = s.Branches(), s.Standing().Successor != 0
@@ -133,7 +133,7 @@ func (w *Watch) trusts(node core.NodeID) bool {
 // address meanwhile.
 func (w *Watch) Uncommitted() (due *fsm.StandDown) {
 	successors := slices.DeleteFunc(w.Others(), func(o Other) bool { return o.Relation != core.Successor || !w.trusts(o.Node) })
-	if len(successors) == 0 {
+	if len(successors) == 0 || plant.On(plant.TwoClusters) {
 		return nil
 	}
 	var standing core.Standing
@@ -174,7 +174,7 @@ func (w *Watch) RunSearch(ctx context.Context) error {
 			for _, k := range cards {
 				w.note(k)
 			}
-			if w.Card().Empty && Choose(w.cfg.Group, cards) != w.cfg.Group {
+			if w.Card().Empty && choose(w.cfg.Group, cards) != w.cfg.Group {
 				return ErrJoin
 			}
 		}

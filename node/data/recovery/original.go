@@ -25,6 +25,9 @@ const (
 	Kept                     // it stays in service, and the new cluster is a copy
 )
 
+// Meeting returns the cards of the other nodes that answer. Nil asks the nodes in the configuration, over the real network.
+type Meeting func(context.Context) []branch.Card
+
 // ErrOriginalRuns means that the original has shown a sign of life, although it should be [Gone].
 var ErrOriginalRuns = errors.New("the original cluster is still running")
 
@@ -37,18 +40,21 @@ const (
 
 // lookForOriginal asks the nodes in the configuration whether they run, and watches the backup for new objects. The
 // argument storage may be nil. It remembers the branches that it finds, so that the new branch can replace them.
-func (r *recovery) lookForOriginal(ctx context.Context, storage backup.Storage) error {
+func (r *recovery) lookForOriginal(ctx context.Context, meet Meeting, storage backup.Storage) error {
 	if r.original == Kept {
 		return nil
 	}
-	dialer, err := branch.NewDialer(&r.file, r.id, r.creds)
-	if err != nil {
-		return err
+	if meet == nil {
+		dialer, err := branch.NewDialer(&r.file, r.id, r.creds)
+		if err != nil {
+			return err
+		}
+		defer dialer.Close()
+		meet = dialer.Meet
 	}
-	defer dialer.Close()
 	var signs []string
-	for _, k := range dialer.Meet(ctx) {
-		if !k.Empty && (!k.IsCopy() || k.Group == dialer.Group) {
+	for _, k := range meet(ctx) {
+		if !k.Empty && (!k.IsCopy() || k.Group == branch.GroupOf(r.id)) {
 			signs = append(signs, fmt.Sprintf("the node at %s answers", k.Address))
 			r.replace(k.Branches.Current().ID)
 		}
@@ -74,10 +80,10 @@ func (r *recovery) replace(id core.BranchID) {
 	}
 }
 
-// watchBackup reports whether a period of a recent backup grows.
-func (r *recovery) watchBackup(ctx context.Context, from backup.Repository) (bool, error) {
-	before, err := from.Periods(ctx)
-	if err != nil || !slices.ContainsFunc(before, func(p backup.Period) bool { return time.Since(p.To.Std()) < recentBackup }) {
+// watchBackup reports whether a timeline of a recent backup grows, and remembers the branches of those that do.
+func (r *recovery) watchBackup(ctx context.Context, from backup.Repository) (written bool, _ error) {
+	before, err := from.Tracks(ctx)
+	if err != nil || !slices.ContainsFunc(before, func(t backup.Track) bool { return time.Since(t.Newest.Std()) < recentBackup }) {
 		return false, err
 	}
 	r.log.Info("watching whether a cluster still writes the backup", "for", writeWait)
@@ -86,11 +92,14 @@ func (r *recovery) watchBackup(ctx context.Context, from backup.Repository) (boo
 		return false, ctx.Err()
 	case <-time.After(writeWait):
 	}
-	after, err := from.Periods(ctx)
-	grown := slices.DeleteFunc(after, func(p backup.Period) bool {
-		return slices.ContainsFunc(before, func(old backup.Period) bool { return old.Timeline == p.Timeline && old.To >= p.To })
-	})
-	return len(grown) > 0, err
+	after, err := from.Tracks(ctx)
+	for _, t := range after {
+		if !slices.ContainsFunc(before, func(old backup.Track) bool { return old.Timeline == t.Timeline && old.Newest >= t.Newest }) {
+			written = true
+			r.replace(t.Branch)
+		}
+	}
+	return written, err
 }
 
 // declaration returns the command that begins the branch of the new cluster. It reports whether the new cluster needs that

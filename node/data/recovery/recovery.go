@@ -101,7 +101,7 @@ func Restore(ctx context.Context, file config.Config, from Source, survivors []s
 		err = r.lost(survivors, m.state.Counts().Transfers)
 	}
 	if err == nil {
-		err = r.lookForOriginal(ctx, from.Storage)
+		err = r.lookForOriginal(ctx, from.Meet, from.Storage)
 	}
 	if err != nil {
 		return Recovered{}, err
@@ -144,6 +144,7 @@ type Plan struct {
 	// Unchecked accepts a replay whose results differ from the first run. Without it, a [*Difference] stops the recovery.
 	Unchecked bool
 	Original  Original
+	Meet      Meeting
 }
 
 // Recover starts a new generation of a cluster that has permanently lost its majority. It uses the data directory of a
@@ -178,7 +179,7 @@ func Recover(ctx context.Context, file config.Config, plan Plan, log *slog.Logge
 			return Recovered{}, err
 		}
 	}
-	if err := r.lookForOriginal(ctx, nil); err != nil {
+	if err := r.lookForOriginal(ctx, plan.Meet, nil); err != nil {
 		return Recovered{}, err
 	}
 	return r.run(func() error {

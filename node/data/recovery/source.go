@@ -33,6 +33,7 @@ type Source struct {
 	// Unchecked accepts a replay whose results differ from the first run. Without it, a [*Difference] stops the restore.
 	Unchecked bool
 	Original  Original
+	Meet      Meeting
 }
 
 // ErrNoMoment means that a continuous backup does not cover the requested moment.

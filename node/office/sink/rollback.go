@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/chaos/contain"
+	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/core"
@@ -69,7 +70,7 @@ func (s *Service) rolledBack(ctx context.Context, compared, highest uint32, foun
 		return errors.New("the target holds data that the cluster lacks: " + advice)
 	}
 	switch {
-	case generation != compared:
+	case generation != compared, plant.On(plant.BlindRollback):
 		return errBranched // another sink has been faster
 	case parent == 0:
 		return stuck(`to continue after a rollback, run "tandem cluster upgrade finish"`)
