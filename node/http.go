@@ -30,7 +30,7 @@ func (n *Node) openAPI() error {
 		Background:    &n.replica.Background,
 		Authenticated: n.web.Authenticated, Limited: &n.limited, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
 		RejectedNotices: &n.rejectedNotices, Budgets: &n.budgets,
-		Branches: n.Branches(), History: n.archive, Events: n.replica.Feed, SinkStatus: n.sinks.Status,
+		Branches: n.Branches(), History: n.History(), Events: n.replica.Feed, SinkStatus: n.sinks.Status,
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
 	n.resets = reset.NewMailer(reset.Config{View: n.View, Propose: n.proposer.Propose, Channels: n.channels, Logger: n.log})

@@ -302,7 +302,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.startMail(edge)
 		edge.run("outbox", n.outbox.Run)
 		edge.run("sinks", n.sinks.Run)
-		edge.every(recording.MaintainEvery, n.maintainRecordings)
+		n.maintainRecordings(edge)
 		n.startProposals(edge)
 		edge.run("backlog", n.failover.RunBacklog)
 		edge.run("moves", n.failover.RunMoves)
@@ -318,7 +318,9 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	defer n.replica.Background.Hurry()() // stopping waits for a snapshot or an index in progress
 	n.replica.Feed.Close()
-	return errors.Join(edge.stop(), core.stop(), store.stop(), closeAll(n.opened))
+	err := edge.stop()
+	n.recordings.Leave(context.WithoutCancel(ctx))
+	return errors.Join(err, core.stop(), store.stop(), closeAll(n.opened))
 }
 
 // startProposals starts the tasks that propose commands periodically.

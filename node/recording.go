@@ -7,6 +7,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/media/record"
 	"tandem/node/data/recording"
 	"tandem/node/host/datadir"
@@ -20,6 +21,11 @@ func (n *Node) newRecordings() *recording.Store {
 		Node: n.id, Dir: n.opts.Recordings, Key: datadir.Derive(n.opts.Secret, "recordings"), Peers: n.cluster,
 		Now: n.LogTime, DiskSpace: n.opts.DiskSpace, Archives: n.sinks.Archives, Alarms: n.alarms,
 		InCharge: func() bool { return n.replica.InCharge(n.cluster.Status()) },
+		Erased:   func() (core.Time, error) { return n.archive.Erased() },
+		Members: func() (all []members.Member, copies bool) {
+			n.View(func(s *fsm.State) { all, copies = s.Members.List(), s.History.CopiesRecordings() })
+			return all, copies
+		},
 		Params: func() (params core.Params) {
 			n.View(func(s *fsm.State) { params = s.Params() })
 			return params
@@ -33,12 +39,19 @@ func (n *Node) newRecordings() *recording.Store {
 	})
 }
 
-// maintainRecordings uploads finished recordings and deletes expired ones. It does nothing unless the node is serving,
-// because a node that is catching up may not know the current retention period yet.
-func (n *Node) maintainRecordings(ctx context.Context) {
-	if n.Serving() {
-		n.recordings.Maintain(ctx)
+// maintainRecordings starts the tasks that move, copy, back up and expire recordings. They do nothing unless the node is
+// serving, because a node that is catching up may not know the retention period or the erasures yet.
+func (n *Node) maintainRecordings(tasks *group) {
+	serving := func(work func(context.Context)) func(context.Context) {
+		return func(ctx context.Context) {
+			if n.Serving() {
+				work(ctx)
+			}
+		}
 	}
+	tasks.every(recording.MaintainEvery, serving(n.recordings.Maintain))
+	tasks.every(recording.CopyEvery, serving(n.recordings.Copy))
+	tasks.every(recording.CopyEvery, serving(n.recordings.BackUp))
 }
 
 // deleteRecording removes a call's recording from the S3 sinks and from those of its owners that are still members.

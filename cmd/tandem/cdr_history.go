@@ -21,7 +21,7 @@ func (a *app) cdrHistory() *cobra.Command {
 }
 
 func (a *app) historyStatus() *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Args: cobra.NoArgs, Short: "Show the files of the history and a node's disk budget"}
+	cmd := &cobra.Command{Use: "status", Args: cobra.NoArgs, Short: "Show the files of the history, a node's disk budget, recordings without a copy, and erasures"}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		h, err := c.History(ctx)
 		if err != nil {
@@ -45,9 +45,47 @@ func (a *app) historyStatus() *cobra.Command {
 					t.Sealed, t.Unsealed, t.Missing, t.Lost, cli.Count(t.Files, "file"), t.Local, t.InBucket)
 			}))
 		}
+		if a.Printer().Format == render.Table { // the columns of CSV must not depend on the data
+			columns = append(columns, a.copiesAndErasures(&h)...)
+		}
 		return render.Object(a.Printer(), h, columns)
 	})
 	return cmd
+}
+
+func (a *app) copiesAndErasures(h *client.History) (lines []render.Column[client.History]) {
+	add := func(head, text string) {
+		lines = append(lines, cli.Col(head, func(client.History) any { return text }))
+	}
+	for _, r := range h.Recordings {
+		add("RECORDINGS", r.Node+": "+lackingCopies(r))
+	}
+	for _, e := range h.Erasures {
+		add("ERASURE", fmt.Sprintf("%s at %s: %s", e.Account, a.Printer().Time(e.At), map[bool]string{true: "complete", false: "incomplete"}[e.Complete]))
+		for _, r := range e.Remains {
+			add("REMAINS", a.remainder(r))
+		}
+	}
+	return lines
+}
+
+func lackingCopies(r client.RecordingCopies) string {
+	text := "every finished file has a second copy"
+	if r.Single > 0 {
+		text = fmt.Sprintf("%s without a second copy (%s)", cli.Count(r.Single, "file"), r.Problem)
+	}
+	if r.Unsaved > 0 {
+		text += fmt.Sprintf("; the backup may lack %s", cli.Count(r.Unsaved, "file"))
+	}
+	return text
+}
+
+func (a *app) remainder(r client.Remainder) string {
+	text := fmt.Sprintf("%s: %s; removed %s", r.Place, r.Data, r.Ends)
+	if !r.Until.IsZero() {
+		text += ", by " + a.Printer().Time(r.Until)
+	}
+	return text
 }
 
 func daysLeft(h client.History) any {
@@ -148,14 +186,23 @@ func (a *app) accountErase() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		remains := ". This data will remain:"
+		for _, r := range found.Remains {
+			remains += "\n  " + a.remainder(r)
+		}
 		if a.Flags.Yes {
-			return a.Changed(cli.Change{What: "the erasure has started; see tandem cdr history status", Index: r.Index, Object: found})
+			return a.Changed(cli.Change{What: "the erasure has started; see tandem cdr history status" + remains, Index: r.Index, Object: found})
 		}
 		why := "this permanently erases the values of " + cli.Count(found.Changes, "change") + " in the audit trail"
-		if !found.LastCall.IsZero() {
-			why += ", the details of the customer's calls, and the SIP traces of all customers up to " + found.LastCall.Format(time.RFC3339)
+		switch {
+		case found.LastCall.IsZero():
+		case found.AllTraces:
+			why += ", the details of the customer's calls, and the SIP traces of all customers up to " + found.LastCall.Format(time.RFC3339) +
+				" (finish the upgrade first to keep the traces of the others)"
+		default:
+			why += ", and the details, recordings and SIP traces of the customer's calls"
 		}
-		return cli.Refused("erase the personal data of "+args[0], why)
+		return cli.Refused("erase the personal data of "+args[0], why+remains)
 	})
 	return cmd
 }

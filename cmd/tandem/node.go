@@ -205,14 +205,31 @@ func (a *app) nodeRemoveCommand() *cobra.Command {
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		name := args[0]
+		recordings := recordingsOf(ctx, c, name)
 		_, r, err := c.Cluster().RemoveNode(ctx, name, a.Flags.Yes)
 		if err != nil {
 			return fmt.Errorf("node %s not removed: %w", name, err)
 		}
-		return a.Changed(cli.Change{What: fmt.Sprintf("node %q removed from the cluster", name), Index: r.Index,
+		return a.Changed(cli.Change{What: fmt.Sprintf("node %q removed from the cluster%s", name, recordings), Index: r.Index,
 			Undo: "tandem node admit " + settings.Quote(name) + ", then start it with a data_dir that contains only pki/ and cluster.json"})
 	})
 	return cmd
+}
+
+// recordingsOf says what happens to the recordings and SIP traces of a node that is removed.
+func recordingsOf(ctx context.Context, c *client.Client, node string) string {
+	h, _ := c.History(ctx) // without an answer, nothing is known about the copies
+	text := "It has not reported any copies of its recordings, so they may be only on its disk"
+	for _, r := range h.Recordings {
+		if r.Node == node && r.Single > 0 {
+			text = "At its last report, it had the only copy of " + cli.Count(r.Single, "recording file") + ", so keep its disk"
+		} else if r.Node == node {
+			text = "At its last report, all its finished recordings had a second copy"
+		}
+	}
+	return ".\n" + text + ".\n" +
+		"Only its disk has its SIP traces, and its audio of the calls that were live or had just ended when it failed.\n" +
+		"The other nodes now copy the recordings that are left with one copy; see tandem cdr history status"
 }
 
 // admitCommand returns the command that allows a removed node to join again.

@@ -201,6 +201,8 @@ type CDR struct {
 
 	Phone           string // the number of the phone that pays for an admitted call, if any
 	Card, CardBatch string // the IDs of the calling card that pays and of its batch, if any
+
+	FormerCallKey uint64 // the [CallKey] of a SIPCallIDA that has been removed from the history, or 0
 }
 
 // Destination returns the number by which the call is priced and reported.
@@ -314,6 +316,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.Add(&x, 66, &r.CardBatch, core.WireName)
 	wire.Add(&x, 170, &r.Recorded, (*wire.Codec).Bool)
 	wire.Add(&x, 171, &r.AreaName, core.WireName)
+	wire.Add(&x, 260, &r.FormerCallKey, (*wire.Codec).Uint)
 	x.End()
 }
 

@@ -1,6 +1,9 @@
 package cdrs
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"hash/crc32"
 	"math"
 	"slices"
 	"strings"
@@ -19,6 +22,22 @@ func (r *CDR) Uncharged() bool {
 
 // Placeholder returns the row that replaces r when r is purged, so that the sequence has no gap.
 func (r *CDR) Placeholder() CDR { return CDR{Seq: r.Seq, Mode: ModePurged, Ended: r.Ended, At: r.At} }
+
+// CallKey returns a hash that identifies a SIP Call-ID without revealing it. Its upper half is the CRC-32 by which the
+// files of SIP traces are indexed.
+func CallKey(id []byte) uint64 {
+	sum := sha256.Sum256(id)
+	return uint64(crc32.ChecksumIEEE(id))<<32 | uint64(binary.BigEndian.Uint32(sum[:]))
+}
+
+// InboundCallKey returns the [CallKey] of the caller's Call-ID, or 0 if it is unknown. It lets a node find the SIP
+// trace of an erased call.
+func (r *CDR) InboundCallKey() uint64 {
+	if r.SIPCallIDA == "" {
+		return r.FormerCallKey
+	}
+	return CallKey([]byte(r.SIPCallIDA))
+}
 
 // countryDigits is how many digits an anonymized number keeps, so that reports by country stay the same.
 const countryDigits = 3

@@ -41,6 +41,9 @@ const (
 	LevelRollback Gate = 2
 	// LevelBackupDefects records the defects of a backup, and lowers its restorable moment.
 	LevelBackupDefects Gate = 2
+	// LevelRecordingCopies copies recordings to a second node and to the backup. An erasure is then recorded, so that it
+	// reaches all copies, and it no longer deletes the SIP traces of other customers.
+	LevelRecordingCopies Gate = 2
 )
 
 // Since reports whether the cluster has reached the feature level of a gate.

@@ -59,6 +59,7 @@ type Parameter struct {
 	About      string // what changes when the parameter is set
 	Example    string // a valid value, for parameters that have a syntax
 	Level      schema.Level
+	Since      Gate // the parameter cannot be set before this gate opens
 
 	former string // the default before LevelNoSecondSwitch; empty: the same as Default
 
@@ -76,7 +77,11 @@ func LookupParameter(name string) (Parameter, error) {
 			return p, nil
 		}
 	}
-	return Parameter{}, fmt.Errorf("parameter %.*q: %w", MaxName, name, ErrParameter)
+	return Parameter{}, unknownParameter(name)
+}
+
+func unknownParameter(name string) error {
+	return fmt.Errorf("parameter %.*q: %w", MaxName, name, ErrParameter)
 }
 
 // ParseParameter validates a value for the named parameter. It returns the canonical name and the normalised value, as

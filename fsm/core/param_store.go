@@ -42,6 +42,9 @@ func (b *SetParameter) Describe(d *schema.Description) {
 // invalid value.
 func (s *Env) SetParameter(tx *Tx, b *SetParameter) Outcome {
 	key, value, err := ParseParameter(b.Name, b.Value)
+	if p, unknown := LookupParameter(b.Name); unknown == nil && !s.Since(p.Since) {
+		err = unknownParameter(b.Name) // the result of the previous release
+	}
 	if err != nil {
 		return Reject(Invalid, err.Error())
 	}

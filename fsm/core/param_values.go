@@ -118,6 +118,8 @@ type Params struct {
 	Recording     Recording // RECORDING_PERCENT and RECORDING_ANNOUNCEMENT
 	RecordingDays uint32
 	RecordingMB   uint32 // RECORDING_DISK_LIMIT
+	CopiesMB      uint32 // RECORDING_COPIES_DISK_LIMIT
+	BackUpAudio   bool   // RECORDING_BACKUP
 
 	TraceDays uint32
 	TraceMB   uint32 // TRACE_DISK_LIMIT

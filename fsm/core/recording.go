@@ -58,5 +58,17 @@ func recordingParameters() []Parameter {
 			About: "A node stops recording while its recordings take up this much disk space. The calls continue",
 			field: func(p *Params) any { return &p.RecordingMB },
 		},
+		Parameter{
+			Name: "RECORDING_COPIES_DISK_LIMIT", Kind: ParameterCount, Unit: "MB", Max: 1_000_000_000, Default: "40000",
+			Label: "Disk space for copies", Since: LevelRecordingCopies,
+			About: "A node accepts no more copies of other nodes' recordings while its copies take up this much disk space",
+			field: func(p *Params) any { return &p.CopiesMB },
+		},
+		Parameter{
+			Name: "RECORDING_BACKUP", Kind: ParameterFlag, Default: "1",
+			Label: "Back up recordings", Since: LevelRecordingCopies,
+			About: "Include finished recordings in the continuous backup",
+			field: func(p *Params) any { return &p.BackUpAudio },
+		},
 	)
 }

@@ -101,6 +101,7 @@ const (
 	RecordIdentityProvider
 	RecordFont
 	RecordFontPart
+	RecordErasure
 )
 
 // VersionKey identifies a version of a rate table or number table.

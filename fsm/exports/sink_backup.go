@@ -2,6 +2,7 @@ package exports
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"tandem/fsm/core"
@@ -55,4 +56,18 @@ func (s *State) Restorable() (newest core.Time, active bool) {
 		}
 	})
 	return newest, active
+}
+
+// LevelChanges lists the backup sinks, because they begin to receive recordings.
+func (s *State) LevelChanges() (changes []core.LevelChange) {
+	for _, k := range s.Sinks() {
+		if k.Type == SinkBackup {
+			changes = append(changes, core.LevelChange{
+				Gate: core.LevelRecordingCopies, Object: fmt.Sprintf("sink %q", k.ID),
+				Change: "the backup also receives all stored and new recordings of calls",
+				Keep:   "pause the sink, raise the level, run tandem param set RECORDING_BACKUP 0, and resume the sink",
+			})
+		}
+	}
+	return changes
 }

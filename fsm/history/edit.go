@@ -16,6 +16,7 @@ type Edit struct {
 	Order         Order
 	DropUncharged bool   // replace the CDRs of all uncharged calls by placeholders
 	Shorten       uint32 // remove this many digits from the end of each phone number
+	KeepCallKeys  bool   // replace each inbound Call-ID that is removed by its [cdrs.CallKey]
 }
 
 // Fields implements [core.Encodable].
@@ -23,7 +24,9 @@ func (e *Edit) Fields(c *wire.Codec) {
 	e.Order.Fields(c)
 	c.Bool(&e.DropUncharged)
 	c.U32(&e.Shorten)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 260, &e.KeepCallKeys, (*wire.Codec).Bool)
+	x.End()
 }
 
 // CDR edits r, and reports whether the statistics must be counted again. That is not the case for the retention rules,
@@ -36,13 +39,21 @@ func (e *Edit) CDR(r *cdrs.CDR) (recount bool) {
 	}
 	if account := e.Order.Erase.Account; ordered && account != "" && r.Account == account {
 		from, to := r.MappingGateway, r.RoutingGateway
+		e.keepCallKey(r)
 		r.Anonymize()
 		return r.MappingGateway != from || r.RoutingGateway != to
 	}
 	if e.Shorten > 0 {
+		e.keepCallKey(r)
 		r.Shorten(int(e.Shorten))
 	}
 	return false
+}
+
+func (e *Edit) keepCallKey(r *cdrs.CDR) {
+	if e.KeepCallKeys {
+		r.FormerCallKey = r.InboundCallKey()
+	}
 }
 
 // Transfer edits t, and reports whether the statistics must be counted again. They contain the memos of payments.

@@ -17,7 +17,7 @@ import (
 	"tandem/fsm/table"
 )
 
-// State holds the segments and the unfinished orders.
+// State holds the segments, the unfinished orders and the erasures.
 type State struct {
 	env     *core.Env
 	ledger  *ledger.State
@@ -26,6 +26,7 @@ type State struct {
 
 	segments table.Table[segmentKey, Segment]
 	orders   table.Table[uint64, Order]
+	erasures table.Table[uint64, Erasure]
 
 	catalogue *Catalogue // derived from the tables
 }
@@ -42,6 +43,9 @@ func New(env *core.Env, l *ledger.State, e *exports.State, a *access.State) *Sta
 		}),
 		orders: table.Add(&env.Tables, table.Shape[uint64, Order]{
 			Kind: core.RecordHistoryOrder, Key: core.WireSerial, Value: (*Order).Fields, Order: cmp.Compare[uint64],
+		}),
+		erasures: table.Add(&env.Tables, table.Shape[uint64, Erasure]{
+			Kind: core.RecordErasure, Key: core.WireSerial, Value: (*Erasure).Fields, Order: cmp.Compare[uint64],
 		}),
 	}
 }
@@ -90,6 +94,7 @@ func (s *State) DropExpired(*core.Tx) {
 		next.Segments[stream] = append(next.Segments[stream], list...)
 	}
 	s.catalogue = next
+	s.dropErasures()
 }
 
 // UsesBucket reports whether the history bucket may hold the only copy of a segment.

@@ -6,6 +6,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 )
 
 // Limits on orders.
@@ -46,10 +47,13 @@ func (s *State) addOrder(o Order) core.Outcome {
 	if s.orders.Len() >= MaxOrders {
 		return core.Reject(core.Full, fmt.Sprintf("%d purges and erasures are still in progress: wait until they have finished", MaxOrders))
 	}
-	for o.At, o.Last = s.env.Now, s.Newest(); s.orders.Get(uint64(o.At)) != nil; {
+	for o.At, o.Last = s.env.Now, s.Newest(); s.orders.Get(uint64(o.At)) != nil || s.IsRecorded(&o); {
 		o.At++
 	}
 	s.orders.Put(uint64(o.At), o)
+	if o.Erase.Account != "" && s.env.Since(core.LevelRecordingCopies) {
+		s.erasures.Put(uint64(o.At), Erasure{At: o.At, Account: o.Erase.Account, LastCDR: o.Last[CDRs]})
+	}
 	return core.Outcome{}
 }
 
@@ -160,11 +164,18 @@ func (b *FinishOrder) Fields(c *wire.Codec) {
 }
 
 func (b *FinishOrder) apply(s *State, _ *core.Tx) core.Outcome {
-	if s.orders.Remove(uint64(b.At)) {
+	if !s.orders.Remove(uint64(b.At)) {
+		return core.Outcome{}
+	}
+	if e, recorded := table.Copy(s.erasures, uint64(b.At)); recorded {
+		e.Finished = s.env.Now
+		s.erasures.Put(uint64(b.At), e)
+	} else {
 		s.env.Head.LastErasedCall = max(s.env.Head.LastErasedCall, min(b.LastCall, b.At))
 	}
 	return core.Outcome{}
 }
 
-// LastErasedCall returns when the last call of an erased customer ended, or 0. Nodes delete the older SIP traces.
+// LastErasedCall returns when the last call of a customer ended whose erasure has no [Erasure], or 0. Nodes delete the
+// older SIP traces.
 func (s *State) LastErasedCall() core.Time { return s.env.Head.LastErasedCall }

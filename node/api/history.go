@@ -29,6 +29,9 @@ type History interface {
 	Status() client.History
 	// Unrecoverable returns the parts of the history of which no intact copy exists.
 	Unrecoverable(context.Context) ([]archive.Loss, error)
+	// Erasures asks all nodes about the recent erasures, and Remains predicts what a new erasure would leave.
+	Erasures(context.Context) []client.ErasureStatus
+	Remains(context.Context) []client.Remainder
 }
 
 func (s *server) addHistory(api huma.API) {
@@ -45,9 +48,17 @@ func (s *server) addHistory(api huma.API) {
 	openapi.Register(api, op(http.MethodPost, "/cdrs/erase", "erase-customer", "Erase a former customer's personal data", client.RoleAdmin), s.erase)
 }
 
-func (s *server) history(context.Context, *Reading) (*object[client.History], error) {
-	out := &object[client.History]{Body: s.cfg.History.Status()}
-	s.cfg.State.View(func(st *fsm.State) { out.Index = st.Index() })
+func (s *server) history(ctx context.Context, _ *Reading) (*object[client.History], error) {
+	out, reports := &object[client.History]{Body: s.cfg.History.Status()}, s.cfg.Recordings.Reports()
+	out.Body.Erasures = s.cfg.History.Erasures(ctx)
+	s.cfg.State.View(func(st *fsm.State) {
+		out.Index = st.Index()
+		for _, m := range st.Members.List() {
+			if r, known := reports[m.Node]; known {
+				out.Body.Recordings = append(out.Body.Recordings, client.RecordingCopies{Node: string(m.Node), Single: r.Single, Problem: r.Problem, Unsaved: r.Unsaved})
+			}
+		}
+	})
 	return out, nil
 }
 
@@ -81,7 +92,10 @@ func (s *server) abandonHistory(ctx context.Context, in *struct{ Body client.Aba
 func (s *server) erase(ctx context.Context, in *struct{ Body client.Erasure }) (_ *object[client.Erased], err error) {
 	b, out := &history.EraseCustomer{Account: in.Body.Account}, new(object[client.Erased])
 	var o core.Outcome
-	if s.cfg.State.View(func(st *fsm.State) { o = st.History.CheckErasure(b.Account) }); o.Code != core.OK {
+	s.cfg.State.View(func(st *fsm.State) {
+		o, out.Body.AllTraces = st.History.CheckErasure(b.Account), st.Level() < uint16(core.LevelRecordingCopies)
+	})
+	if o.Code != core.OK {
 		return nil, problem.FromResult(calls.ResultOf(o))
 	}
 	progress.Begin(ctx)
@@ -95,10 +109,10 @@ func (s *server) erase(ctx context.Context, in *struct{ Body client.Erasure }) (
 		out.Body.LastCall = view.Time(r.Ended)
 		return cdr.ErrStop
 	})
-	switch out.Body.Changes = len(b.Changes); {
+	switch out.Body.Changes, out.Body.Remains = len(b.Changes), s.cfg.History.Remains(ctx); {
 	case err != nil && !cdr.Incomplete(err):
 		return nil, s.unavailable(err)
-	case err == nil && out.Body == client.Erased{}:
+	case err == nil && len(b.Changes) == 0 && out.Body.LastCall.IsZero():
 		return nil, problem.NotFound("personal data of account %q", b.Account).WithHint("look up the account's ID in the audit trail")
 	case in.Body.DryRun:
 		return out, nil

@@ -27,6 +27,10 @@ func (fixedHistory) Status() client.History {
 
 func (fixedHistory) Unrecoverable(context.Context) ([]archive.Loss, error) { return nil, nil }
 
+func (fixedHistory) Erasures(context.Context) []client.ErasureStatus { return nil }
+
+func (fixedHistory) Remains(context.Context) []client.Remainder { return nil }
+
 func TestErasureKeepsTheAuditChain(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	for _, id := range []string{"former", "next"} {

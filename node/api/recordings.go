@@ -86,7 +86,10 @@ func (s *server) recording(ctx context.Context, in *getCDR) (*object[client.Reco
 	}
 	out := client.Recording{
 		Length: client.Seconds(found.Length), Parts: found.Parts(), Undecodable: undecodable,
-		Gaps: []client.RecordingGap{}, Unreachable: append([]string{}, found.Unreachable...),
+		Gaps: []client.RecordingGap{}, Unreachable: []string{},
+	}
+	if len(gaps) > 0 { // otherwise the unreachable places have only further copies
+		out.Unreachable = append(out.Unreachable, found.Unreachable...)
 	}
 	for _, g := range gaps {
 		out.Gaps = append(out.Gaps, client.RecordingGap{From: client.Seconds(g.From), To: client.Seconds(g.To)})

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/media/record"
 	"tandem/node/client"
 	"tandem/node/data/recording"
@@ -29,6 +30,7 @@ func (noPeers) Call(context.Context, string, string, []byte) ([]byte, error) {
 func (w *world) newRecordings() *recording.Store {
 	return recording.New(recording.Config{
 		Node: "n2", Peers: noPeers{}, Params: core.DefaultParams, Archives: func() []recording.Archive { return nil },
+		Members: func() ([]members.Member, bool) { return []members.Member{{Node: "n1", Up: true}, {Node: "n2", Up: true}}, true },
 		Now: func() core.Time {
 			w.mu.Lock()
 			defer w.mu.Unlock()

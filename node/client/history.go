@@ -16,6 +16,33 @@ type History struct {
 	Directory string         `json:"directory" doc:"Where this node keeps the files"`
 	Bucket    string         `json:"bucket,omitempty" doc:"URL of the folder in the history bucket"`
 	Region    string         `json:"region,omitempty" doc:"Region of the history bucket"`
+
+	Recordings []RecordingCopies `json:"recordings,omitempty" doc:"What each node has last reported about the copies of its recordings"`
+	Erasures   []ErasureStatus   `json:"erasures,omitempty" doc:"The erasures of the last 32 days and older incomplete erasures, newest first"`
+}
+
+// RecordingCopies describes the recording files on one node's disk that lack a copy.
+type RecordingCopies struct {
+	Node    string `json:"node" doc:"Name of the node. If it is down, the figures are from before its failure"`
+	Single  int    `json:"single" doc:"Finished recording files of which no other node has a copy"`
+	Problem string `json:"problem,omitempty" doc:"Why these files have no copy"`
+	Unsaved int    `json:"unsaved" doc:"Finished recording files that the continuous backup should have, but may lack"`
+}
+
+// ErasureStatus describes the progress of an erasure.
+type ErasureStatus struct {
+	Account  string      `json:"account" doc:"ID of the erased account"`
+	At       Time        `json:"at" doc:"When the erasure was ordered"`
+	Complete bool        `json:"complete" doc:"True if all nodes and all sinks with history or recordings have confirmed the erasure"`
+	Remains  []Remainder `json:"remains" nullable:"false" doc:"The places that still have data of the customer"`
+}
+
+// Remainder is data of an erased customer that still exists.
+type Remainder struct {
+	Place string `json:"place" doc:"Where the data is" example:"sink offsite"`
+	Data  string `json:"data" doc:"What kind of data it is" example:"snapshots and logs"`
+	Ends  string `json:"ends" doc:"The event that removes the data" example:"when they expire"`
+	Until Time   `json:"until,omitzero" doc:"When that event is expected, if its time is known"`
 }
 
 // HistoryTable describes one kind of rows in the history.
@@ -39,8 +66,10 @@ type Erasure struct {
 
 // Erased describes the data that an erasure covers.
 type Erased struct {
-	LastCall Time `json:"last_call,omitzero" doc:"When the customer's last stored call ended. All older SIP traces are deleted"`
-	Changes  int  `json:"changes" doc:"Entries of the audit trail whose values are erased"`
+	LastCall  Time        `json:"last_call,omitzero" doc:"When the customer's last stored call ended"`
+	Changes   int         `json:"changes" doc:"Entries of the audit trail whose values are erased"`
+	AllTraces bool        `json:"all_traces,omitempty" doc:"True at feature level 1, where the SIP traces of all customers up to the last call are deleted"`
+	Remains   []Remainder `json:"remains,omitempty" doc:"The places that will still have data of the customer when the erasure has finished"`
 }
 
 // Abandonment asks to continue without the rows of which no intact copy exists.

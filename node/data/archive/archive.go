@@ -21,7 +21,9 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/history"
 	"tandem/node/data/cdr"
+	"tandem/node/data/recording"
 	"tandem/node/data/replica"
+	"tandem/node/data/trace"
 	"tandem/node/notify/alarm"
 )
 
@@ -46,6 +48,7 @@ type Traces interface {
 	Size() int64
 	Shrink(bytes int64)
 	DropBefore(time.Time)
+	Erase(context.Context, *trace.Calls) error
 }
 
 // Config holds the dependencies of a [Maintainer].
@@ -64,7 +67,12 @@ type Config struct {
 	Propose func(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error)
 	// Recount recomputes the statistics from the rows that were booked at or after the given time.
 	Recount func(ctx context.Context, from core.Time) error
-	// DeleteRecording deletes all copies of a call's recording.
+	// EraseRecordings deletes recordings from this node, and Archives returns the sinks that hold recordings.
+	EraseRecordings func(context.Context, recording.Calls) error
+	Archives        func() []recording.Archive
+	// LegPrefix returns the prefix of a call's outbound Call-IDs.
+	LegPrefix func(core.CallID) string
+	// DeleteRecording deletes a call's recording everywhere, for an order that has no [history.Erasure].
 	DeleteRecording func(context.Context, *calls.CDR) error
 	Bucket          func() *Bucket                         // returns nil if the cluster has no history bucket
 	Sources         func() []Source                        // further places that have segments; may be nil
@@ -86,19 +94,22 @@ type Maintainer struct {
 	retryAt  map[[32]byte]time.Time // of the segments that could not be fetched
 	tracesTo core.Time              // the traces before this time have been dropped
 
-	mu       sync.Mutex // guards the field below
+	mu       sync.Mutex // guards the fields below
 	fetching map[[32]byte]chan struct{}
+	steps    map[string]bool // the completed steps of erasures
 }
 
 // New returns a Maintainer and registers its handlers for requests from other nodes.
 func New(cfg Config) *Maintainer {
 	cfg.SegmentRows = cmp.Or(cfg.SegmentRows, SegmentRows)
-	k := &Maintainer{Config: cfg, fetching: map[[32]byte]chan struct{}{}}
+	k := &Maintainer{Config: cfg, fetching: map[[32]byte]chan struct{}{}, steps: map[string]bool{}}
+	k.loadSteps()
 	k.CDRs.Fetch = k.fetch
 	k.Cluster.HandleAll(rpcRows, k.serveRows)
 	k.Cluster.HandleAll(rpcRead, k.serveRead)
 	k.Cluster.HandleAll(rpcCheck, k.serveCheck)
 	k.Cluster.HandleAll(rpcLacks, k.serveLacks)
+	k.Cluster.HandleAll(rpcErased, k.serveErased)
 	k.handleChanges()
 	k.handleMissing()
 	return k
@@ -114,7 +125,7 @@ func (k *Maintainer) Jobs() []func(context.Context) {
 	jobs = append(jobs, k.tidy)
 	for _, job := range []func(context.Context){
 		k.leading("sealing", k.seal), k.leading("rewriting", k.edit), k.leading("uploading", k.upload),
-		k.fetchSegments, k.scrub, k.keepBudget,
+		k.paced("erasing", k.eraseHere), k.paced("erasing-sinks", k.eraseSinks), k.fetchSegments, k.scrub, k.keepBudget,
 	} {
 		jobs = append(jobs, func(ctx context.Context) {
 			if k.Serving() { // otherwise the catalogue and the parameters may be out of date
@@ -125,19 +136,25 @@ func (k *Maintainer) Jobs() []func(context.Context) {
 	return jobs
 }
 
-// leading returns a job that only one node of the cluster runs. If it fails, it raises an alarm and pauses, so that
-// its retries use only a small part of a core.
+// leading returns a job that only one node of the cluster runs.
 func (k *Maintainer) leading(name string, work func(context.Context) error) func(context.Context) {
+	return k.paced(name, func(ctx context.Context) error {
+		if !k.inCharge() {
+			return nil
+		}
+		return work(ctx)
+	})
+}
+
+// paced returns a job that raises an alarm and pauses if it fails, so that its retries use only a small part of a core.
+func (k *Maintainer) paced(name string, work func(context.Context) error) func(context.Context) {
 	var retry time.Time
 	return func(ctx context.Context) {
 		begun := time.Now()
 		if begun.Before(retry) {
 			return
 		}
-		var err error
-		if k.inCharge() {
-			err = work(ctx)
-		}
+		err := work(ctx)
 		if k.report(name, err); err != nil {
 			retry = time.Now().Add(min(4*time.Since(begun), alarmGrace/2))
 		}

@@ -46,22 +46,27 @@ func (k *Maintainer) carryOut(ctx context.Context, o *history.Order, clean map[[
 		}
 	}
 	var failed error
+	var recorded bool // each node and each sink then deletes its own recordings and traces
+	k.State.View(func(s *fsm.State) { recorded = s.History.IsRecorded(o) })
 	for _, g := range c.All() {
 		if clean[g.Sum] {
 			continue
 		}
 		affected, err := k.CDRs.Affects(ctx, g, o)
+		if affected && err == nil && !recorded {
+			err = k.deleteRecordings(ctx, g, o)
+		}
 		if affected && err == nil {
-			if err = k.deleteRecordings(ctx, g, o); err == nil {
-				err = k.rewrite(ctx, g, &history.Edit{Order: *o})
-			}
+			err = k.rewrite(ctx, g, &history.Edit{Order: *o, KeepCallKeys: recorded})
 		}
 		if clean[g.Sum], failed = err == nil, cmp.Or(failed, err); err != nil && (ctx.Err() != nil || !k.inCharge()) {
 			break
 		}
 	}
 	done := history.FinishOrder{At: o.At}
-	if failed == nil && o.Erase.Account != "" {
+	if failed == nil && recorded {
+		failed = k.awaitCopies(ctx, o)
+	} else if failed == nil && o.Erase.Account != "" {
 		failed = k.eachErased(ctx, o, cdr.Span{First: 1, Last: o.Last[history.CDRs]}, func(r *calls.CDR) error {
 			done.LastCall = r.At
 			return cdr.ErrStop
@@ -126,6 +131,7 @@ func (k *Maintainer) age(ctx context.Context) (err error) {
 		e := history.Edit{DropUncharged: day < unanswered && g.Uncharged > 0}
 		if day < whole && g.Shortened < p.DigitsRemoved {
 			e.Shorten = p.DigitsRemoved
+			e.KeepCallKeys = p.WholeNumberDays <= p.TraceDays && k.State.Level() >= uint16(core.LevelRecordingCopies) // for an erasure
 		}
 		if g.Lost || !e.DropUncharged && e.Shorten == 0 {
 			continue

@@ -14,12 +14,11 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/history"
 	"tandem/node/data/cdr"
+	"tandem/node/data/filecopy"
 )
 
 const (
 	rpcRead = "history.read"
-	// chunkBytes is the size of one response. It is small, because other messages wait behind it on the connection.
-	chunkBytes = 256 << 10
 	// fetchRetry is the pause before the next attempt to fetch a segment.
 	fetchRetry = 10 * time.Second
 	// maxFailures ends a round of fetching, so that a long list of unavailable segments does not delay new ones.
@@ -197,9 +196,7 @@ func (k *Maintainer) serveRead(_ context.Context, _ string, req []byte) ([]byte,
 		return nil, err
 	}
 	defer f.Close()
-	b := make([]byte, max(0, min(chunkBytes, want.Segment.Bytes-want.Offset)))
-	_, err = f.ReadAt(b, want.Offset)
-	return b, err
+	return filecopy.Chunk(f, want.Offset, want.Segment.Bytes)
 }
 
 // peer is another node as a [Source].
@@ -210,25 +207,11 @@ type peer struct {
 
 // Open implements [Source].
 func (p peer) Open(ctx context.Context, g *history.Segment) (io.ReadCloser, error) {
-	next, unread := chunk{Segment: *g}, []byte(nil)
-	return io.NopCloser(readerFunc(func(b []byte) (n int, err error) {
-		if len(unread) == 0 && next.Offset < g.Bytes {
-			ctx, cancel := context.WithTimeout(ctx, checkTime)
-			defer cancel()
-			if unread, err = p.cluster.Call(ctx, p.name, rpcRead, core.Encode(nil, &next)); err != nil {
-				return 0, fmt.Errorf("node %s: %w", p.name, err)
-			}
-			next.Offset += int64(len(unread))
+	return io.NopCloser(filecopy.Pull(ctx, g.Bytes, func(ctx context.Context, offset int64) ([]byte, error) {
+		b, err := p.cluster.Call(ctx, p.name, rpcRead, core.Encode(nil, &chunk{*g, offset}))
+		if err != nil {
+			return nil, fmt.Errorf("node %s: %w", p.name, err)
 		}
-		if len(unread) == 0 {
-			return 0, io.EOF
-		}
-		n = copy(b, unread)
-		unread = unread[n:]
-		return n, nil
+		return b, nil
 	})), nil
 }
-
-type readerFunc func([]byte) (int, error)
-
-func (f readerFunc) Read(b []byte) (int, error) { return f(b) }

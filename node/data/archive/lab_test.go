@@ -28,6 +28,7 @@ import (
 	"tandem/node/data/bucket/buckettest"
 	"tandem/node/data/cdr"
 	"tandem/node/data/replica"
+	"tandem/node/data/trace"
 	"tandem/node/notify/alarm"
 )
 
@@ -103,6 +104,8 @@ func (n *labNode) HandleAll(name string, h cluster.Handler) { n.handlers[name] =
 func (n *labNode) Size() int64                              { return n.traces }
 func (n *labNode) Shrink(bytes int64)                       { n.traces = bytes }
 func (n *labNode) DropBefore(time.Time)                     { n.traces = 0 }
+
+func (n *labNode) Erase(context.Context, *trace.Calls) error { return nil }
 
 func (n *labNode) Status() cluster.Status {
 	st := cluster.Status{ID: n.name, ClusterID: "lab", Leader: n.lab.leader().name}

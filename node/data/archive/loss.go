@@ -119,11 +119,17 @@ func (k *Maintainer) serveLacks(_ context.Context, _ string, req []byte) ([]byte
 	if err := core.Decode(req, &g); err != nil || k.hasAny(&g) {
 		return nil, err
 	}
-	if k.CDRs.HasUnedited(&g) {
+	if k.hasEarlier(&g) {
 		return []byte{hasEarlier}, nil
 	}
-	if f, err := k.CDRs.OpenEarlier(&g); err == nil {
-		return []byte{hasEarlier}, f.Close()
-	}
 	return []byte{hasNothing}, nil
+}
+
+// hasEarlier reports whether this node has the rows of a segment as they were before its last rewrite.
+func (k *Maintainer) hasEarlier(g *history.Segment) bool {
+	if k.CDRs.HasUnedited(g) {
+		return true
+	}
+	f, err := k.CDRs.OpenEarlier(g)
+	return err == nil && f.Close() == nil
 }

@@ -12,14 +12,13 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/history"
 	"tandem/node/data/cdr"
+	"tandem/node/data/filecopy"
 )
 
 const (
 	rpcCheck = "history.check"
-	// A peer may take checkTime to check a draft, plus the time to copy it at slowestCopy bytes per second, plus the
-	// time to read it at slowestCheck rows per second. Reading is slow on a busy node, because it yields to calls.
-	checkTime    = 10 * time.Second
-	slowestCopy  = 100_000
+	// A peer may take the time to copy a draft, plus the time to read it at slowestCheck rows per second. Reading is slow
+	// on a busy node, because it yields to calls.
 	slowestCheck = 1000
 )
 
@@ -119,7 +118,7 @@ func (k *Maintainer) secondCopy(ctx context.Context, draft *check) error {
 	}
 	failed, different := errors.New("no other node is up to store a copy"), 0
 	g := &draft.Segment
-	timeout := checkTime + time.Duration(g.Bytes/slowestCopy)*time.Second + time.Duration((g.Last-g.First)/slowestCheck)*time.Second
+	timeout := filecopy.Timeout(g.Bytes) + time.Duration((g.Last-g.First)/slowestCheck)*time.Second
 	for _, peer := range k.peers() {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		objection, err := k.Cluster.Call(ctx, peer, rpcCheck, core.Encode(nil, draft))

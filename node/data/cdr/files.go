@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"tandem/fsm/history"
+	"tandem/node/data/filecopy"
 	"tandem/node/host/datadir"
 )
 
@@ -34,7 +35,7 @@ const (
 )
 
 // ErrWrongHash means that a file is not the segment that the catalogue describes.
-var ErrWrongHash = errors.New("the file does not have the hash that the catalogue records")
+var ErrWrongHash = filecopy.ErrWrongHash
 
 // fileID identifies a revision of a segment. It is the name of the file, so that a start needs to open no segment.
 type fileID struct {
@@ -178,24 +179,13 @@ func (s *Store) HasUnedited(g *history.Segment) bool {
 // returns [ErrWrongHash] and stores nothing if the content is not that segment.
 func (s *Store) Install(g *history.Segment, content io.Reader) error {
 	got := *g
-	return s.create(&got, func(out io.Writer) error {
-		_, err := io.Copy(out, io.LimitReader(content, g.Bytes+1))
-		return err
-	}, &g.Sum)
+	return s.create(&got, filecopy.From(content, g.Bytes), &g.Sum)
 }
 
 // create writes a draft, and sets the size and the hash of g. If want is not nil, the file must have that hash.
 func (s *Store) create(g *history.Segment, write func(io.Writer) error, want *[32]byte) error {
 	return s.withPartial(func(f *os.File) (err error) {
-		hash := sha256.New()
-		if err := write(io.MultiWriter(f, hash)); err != nil {
-			return err
-		}
-		if hash.Sum(g.Sum[:0]); want != nil && g.Sum != *want {
-			return ErrWrongHash
-		}
-		g.Bytes, err = f.Seek(0, io.SeekCurrent)
-		if err = cmp.Or(err, f.Sync()); err != nil {
+		if g.Bytes, g.Sum, err = filecopy.Write(f, write, want); err != nil {
 			return err
 		}
 		s.files.moving.Lock()
@@ -215,17 +205,7 @@ func (s *Store) create(g *history.Segment, write func(io.Writer) error, want *[3
 
 // withPartial calls use with a new file, and deletes the file unless use has renamed it.
 func (s *Store) withPartial(use func(*os.File) error) error {
-	dir := filepath.Join(s.dir, dirPartial)
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(dir, "")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	return cmp.Or(f.Chmod(0o640), use(f))
+	return filecopy.WithPartial(filepath.Join(s.dir, dirPartial), use)
 }
 
 // rename moves a file durably into one of the store's folders.

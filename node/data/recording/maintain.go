@@ -3,13 +3,7 @@ package recording
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"maps"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/chaos/contain"
@@ -63,10 +57,10 @@ func (s *Store) Maintain(ctx context.Context) {
 	archives := slices.DeleteFunc(s.cfg.Archives(), func(a Archive) bool { return a.Paused })
 	if s.lastSweep.IsZero() || time.Since(s.lastSweep) >= sweepEvery {
 		s.lastSweep = time.Now()
-		err := s.sweep()
+		err := cmp.Or(s.sweep(ctx, s.own), s.sweep(ctx, s.copies))
 		for _, a := range archives {
-			if s.cfg.InCharge() {
-				err = cmp.Or(err, s.sweepArchive(ctx, a), a.Bucket.Prune(ctx, "", s.firstDay(), partName.MatchString))
+			if a.IsKeptBy(s.cfg.Node, s.cfg.InCharge()) {
+				err = cmp.Or(err, s.sweepArchive(ctx, a), prune(ctx, a.Storage, "", s.firstDay(), partName.MatchString))
 			}
 		}
 		if err != nil && ctx.Err() == nil {
@@ -76,107 +70,58 @@ func (s *Store) Maintain(ctx context.Context) {
 			})
 		}
 	}
-	if len(archives) > 0 {
-		s.upload(ctx, archives[0])
+	if i := slices.IndexFunc(archives, func(a Archive) bool { return !a.Backup }); i >= 0 {
+		s.upload(ctx, archives[i])
 	}
 }
 
-// Delete removes a call's recording from the given nodes and from all S3 sinks. It fails if any of them cannot be
-// reached, and can be repeated.
-func (s *Store) Delete(ctx context.Context, call core.CallID, answered core.Time, nodes []core.NodeID) error {
-	for _, node := range nodes { // first, because files move from the nodes to the sinks
-		if _, err := s.ask(ctx, node, rpcDelete, request{Call: call, Answered: answered}); err != nil {
-			return fmt.Errorf("node %s: %w", node, err)
-		}
-	}
-	for _, a := range s.cfg.Archives() {
-		names, err := a.Bucket.List(ctx, prefixOf(call, answered), "")
-		if err == nil {
-			_, err = forEach(names, func(name string) error { return a.Bucket.Delete(ctx, name) })
-		}
-		if err == nil {
-			err = a.Bucket.Prune(ctx, prefixOf(call, answered), "", partName.MatchString)
-		}
-		if err != nil {
-			return fmt.Errorf("sink %s: %w", a.Sink, err)
-		}
-	}
-	return nil
-}
-
-func (s *Store) deleteParts(ctx context.Context, prefix string) error {
-	names, err := s.list(ctx, prefix)
-	for name := range strings.FieldsSeq(string(names)) {
-		err = cmp.Or(err, os.RemoveAll(s.path(name))) // the next sweep corrects the used space
-	}
-	return err
-}
-
-// eachPart visits the recording files (parts) on the disk, oldest day first, until the function returns false.
-func (s *Store) eachPart(visit func(name string, e fs.DirEntry) bool) {
-	_ = fs.WalkDir(os.DirFS(s.cfg.Dir), ".", func(name string, e fs.DirEntry, err error) error { // skips what it cannot read
-		if err == nil && partName.MatchString(name) && !visit(name, e) {
-			return fs.SkipAll
+// sweep deletes the expired recordings of a folder, a whole day at a time, and the temporary files that a crash has left
+// behind. It then measures the size of the remaining recordings.
+func (s *Store) sweep(ctx context.Context, d Folder) error {
+	failed := d.expire(s.firstDay())
+	before, size := s.bytesIn(d).Load(), int64(0)
+	err := eachPage(ctx, d, "", "", func(names []string) error {
+		for _, name := range names {
+			size += d.size(name)
 		}
 		return nil
 	})
+	s.bytesIn(d).Add(size - before) // keeps the bytes that were written in the meantime
+	return cmp.Or(failed, err)
 }
 
-// sweep deletes expired recordings from the disk, a whole day at a time. It then measures the size of the remaining
-// recordings.
-func (s *Store) sweep() (failed error) {
-	days, _ := os.ReadDir(s.cfg.Dir) // the directory does not exist before the first recording
-	for _, day := range days {
-		if _, err := time.Parse(time.DateOnly, day.Name()); err == nil && day.Name() < s.firstDay() {
-			failed = cmp.Or(failed, os.RemoveAll(s.path(day.Name())))
-		}
-	}
-	before, size := s.used.Load(), int64(0)
-	s.eachPart(func(_ string, e fs.DirEntry) bool {
-		if info, err := e.Info(); err == nil {
-			size += info.Size()
-		}
-		return true
-	})
-	s.used.Add(size - before) // keeps the bytes that were written in the meantime
-	return failed
-}
-
-// sweepArchive deletes the expired recording files in S3 storage. It leaves all other objects alone.
+// sweepArchive deletes the expired recording files in a sink. It leaves all other objects alone.
 func (s *Store) sweepArchive(ctx context.Context, a Archive) error {
-	for after, first := "", s.firstDay(); after < first; {
-		names, err := a.Bucket.List(ctx, "", after)
-		if err != nil || len(names) == 0 {
-			return err
-		}
-		if after >= names[len(names)-1] {
-			return errors.New("the storage does not list its objects in alphabetical order")
-		}
-		after = names[len(names)-1]
-		names = slices.DeleteFunc(names, func(name string) bool { return name >= first || !partName.MatchString(name) })
-		if _, err := forEach(names, func(name string) error { return a.Bucket.Delete(ctx, name) }); err != nil {
-			return err
-		}
+	first := s.firstDay()
+	if d, ok := a.Storage.(Mounted); ok {
+		return d.expire(first)
 	}
-	return nil
+	return eachPage(ctx, a.Storage, "", "", func(names []string) error {
+		expired, _ := slices.BinarySearch(names, first)
+		_, err := forEach(names[:expired], func(name string) error { return a.Storage.Delete(ctx, name) })
+		if err == nil && expired < len(names) {
+			return errEnough
+		}
+		return err
+	})
 }
 
-// upload moves the finished recording files to S3 storage. After a crash, a file may be uploaded again under the same
+// upload moves the finished recording files and the copies to an s3 sink. A file may be uploaded twice under the same
 // name, which is harmless.
 func (s *Store) upload(ctx context.Context, a Archive) {
 	var names []string
-	s.eachPart(func(name string, _ fs.DirEntry) bool {
-		names = append(names, name)
-		return len(names) < maxBatch
-	})
-	open := map[string]bool{}
-	s.mu.Lock() // after the walk, because a part is entered here before its file is created
-	for name := range maps.Values(s.writing) {
-		open[name] = true
+	var err error
+	for _, d := range s.folders() {
+		err = cmp.Or(err, eachPage(ctx, d, "", "", func(page []string) error {
+			if names = append(names, s.settled(nil, page)...); len(names) >= maxBatch {
+				return errEnough
+			}
+			return nil
+		}))
 	}
-	s.mu.Unlock()
-	names = slices.DeleteFunc(names, func(name string) bool { return open[name] })
-	done, err := forEach(names, func(name string) error { return s.move(ctx, a, name) })
+	names = names[:min(len(names), maxBatch)]
+	done, failed := forEach(names, func(name string) error { return s.move(ctx, a, name) })
+	err = cmp.Or(failed, err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status := Uploads{Done: s.uploads[a.Sink].Done + uint64(done), Waiting: len(names) - done}
@@ -187,22 +132,14 @@ func (s *Store) upload(ctx context.Context, a Archive) {
 }
 
 func (s *Store) move(ctx context.Context, a Archive, name string) error {
-	f, err := os.Open(s.path(name))
+	erasure, err := s.cfg.Erased()
+	if err == nil {
+		err = s.putLocal(ctx, a.Storage, name, erasure)
+	}
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err == nil {
-		err = a.Bucket.Put(ctx, name, f, info.Size())
-	}
-	if err == nil {
-		err = os.Remove(s.path(name))
-	}
-	if err == nil {
-		s.used.Add(-info.Size())
-	}
-	return err
+	return s.remove(s.folderOf(name), name)
 }
 
 // forEach runs the callback for each file name, several names at a time. It continues after an error, so that one

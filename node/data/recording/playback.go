@@ -3,18 +3,12 @@ package recording
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"iter"
 	"maps"
-	"os"
-	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"tandem/chaos/contain"
@@ -24,11 +18,6 @@ import (
 )
 
 const (
-	rpcParts  = "recording.parts"
-	rpcRead   = "recording.read"
-	rpcListen = "recording.listen"
-	rpcDelete = "recording.delete"
-
 	// MaxPlaying is the number of playbacks and live streams that one node serves at a time. Decoding takes CPU time
 	// that calls need.
 	MaxPlaying = 8
@@ -52,76 +41,29 @@ func (s *Store) Admit() (release func(), ok bool) {
 	return func() { s.playing.Add(-1) }, true
 }
 
-// request is the argument of all requests between nodes.
-type request struct {
-	Call     core.CallID
-	Answered core.Time // for rpcParts and rpcDelete
-	Name     string    // the part for rpcRead, or the listener for rpcListen
-	Offset   int64     // for rpcRead
-}
-
-// ask sends a request to a node, which may be this node.
-func (s *Store) ask(ctx context.Context, node core.NodeID, name string, q request) ([]byte, error) {
-	req, err := json.Marshal(q)
-	switch {
-	case err != nil:
-		return nil, err
-	case node == s.cfg.Node:
-		return s.answer(ctx, name, req)
-	}
-	return s.cfg.Peers.Call(ctx, string(node), name, req)
-}
-
-func (s *Store) answer(ctx context.Context, name string, req []byte) ([]byte, error) {
-	var q request
-	switch err := json.Unmarshal(req, &q); {
-	case err != nil:
-		return nil, err
-	case name == rpcListen:
-		return s.poll(ctx, q)
-	case s.cfg.Dir == "":
-		return nil, nil
-	case name == rpcParts:
-		return s.list(ctx, prefixOf(q.Call, q.Answered))
-	case name == rpcDelete:
-		return nil, s.deleteParts(ctx, prefixOf(q.Call, q.Answered))
-	case !partName.MatchString(q.Name):
-		return nil, fmt.Errorf("%q is not the name of a part", q.Name)
-	}
-	f, err := os.Open(s.path(q.Name))
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.NewSectionReader(f, q.Offset, blockSize))
-}
-
-// list returns the names of a call's recording files on this node's disk, one on each line.
-func (s *Store) list(ctx context.Context, prefix string) (names []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, finishWait)
-	defer cancel()
+// awaitEnd waits briefly until the last audio of the selected calls is written. They may have ended just now.
+func (s *Store) awaitEnd(ctx context.Context, selects func(prefix string) bool) {
 	s.mu.Lock()
 	parts := slices.Collect(maps.Keys(s.writing))
 	s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, finishWait)
+	defer cancel()
 	for _, p := range parts {
-		if p.prefix == prefix {
+		if selects(p.prefix) {
 			select {
 			case <-p.done:
 			case <-ctx.Done():
 			}
 		}
 	}
-	dir, start := path.Split(prefix)
-	entries, err := os.ReadDir(s.path(dir))
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), start) {
-			names = fmt.Appendln(names, dir+e.Name())
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	return names, err
+}
+
+// list returns the names of a call's parts and copies on this node's disk.
+func (s *Store) list(ctx context.Context, prefix string) ([]string, error) {
+	s.awaitEnd(ctx, func(other string) bool { return other == prefix })
+	own, errOwn := s.own.List(ctx, prefix, "")
+	copies, err := s.copies.List(ctx, prefix, "")
+	return append(own, copies...), cmp.Or(errOwn, err)
 }
 
 // Found is the result of a search for a call's recording. It lists the files of the recording that are available now.
@@ -129,54 +71,73 @@ type Found struct {
 	Length      time.Duration // the call's talk time
 	Unreachable []string      // the nodes and sinks that could not be searched, such as "node n2"
 
-	store    *Store
-	archives []Archive
-	parts    map[string]core.NodeID // where each part was seen; empty for S3 storage
-	err      error                  // the first error in reading a part
+	store *Store
+	parts map[string][]place // where each part was seen
+	err   error              // the first error in reading a part
 }
 
-// Find locates the parts of a call's recording. It searches the S3 archives and every node that has handled the call.
+// place is the disk of a node, or a sink that is reached through a node.
+type place struct {
+	node core.NodeID
+	sink string
+}
+
+func (p place) String() string {
+	if p.sink != "" {
+		return "sink " + p.sink
+	}
+	return "node " + string(p.node)
+}
+
+func (s *Store) sinkPlaces() (places []place) {
+	for _, a := range s.cfg.Archives() {
+		places = append(places, place{cmp.Or(a.Node, s.cfg.Node), a.Sink})
+	}
+	return places
+}
+
+// Find locates the parts of a call's recording. It searches the nodes, the s3 sinks and the continuous backups.
 func (s *Store) Find(ctx context.Context, r *calls.CDR) *Found {
-	f := &Found{Length: r.Duration, store: s, archives: s.cfg.Archives(), parts: map[string]core.NodeID{}}
-	prefix := prefixOf(r.Call, r.Answered)
-	var mu sync.Mutex // guards f
+	f := &Found{Length: r.Duration, store: s, parts: map[string][]place{}}
+	var nodes []place
+	all, copies := s.cfg.Members()
+	for _, m := range all {
+		owner := slices.ContainsFunc(r.Owners, func(o calls.Owner) bool { return o.Node == m.Node })
+		switch p := (place{node: m.Node}); {
+		case m.Witness || !owner && !copies:
+		case !m.Up && copies && m.Node != s.cfg.Node:
+			f.Unreachable = append(f.Unreachable, p.String())
+		default:
+			nodes = append(nodes, p)
+		}
+	}
+	f.search(ctx, r, nodes) // a part moves from a node to a sink, so this order cannot miss it
+	f.search(ctx, r, s.sinkPlaces())
+	slices.Sort(f.Unreachable)
+	return f
+}
+
+func (f *Found) search(ctx context.Context, r *calls.CDR, places []place) {
+	ctx, cancel := context.WithTimeout(ctx, findWait)
+	defer cancel()
+	listed, errs := make([][]string, len(places)), make([]error, len(places))
 	var searches contain.Group
-	search := func(place string, node core.NodeID, list func(context.Context) ([]string, error)) {
-		ctx, cancel := context.WithTimeout(ctx, findWait)
-		defer cancel()
-		names, err := list(ctx)
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil {
-			f.Unreachable = append(f.Unreachable, place)
-		}
-		for _, name := range names {
-			if partName.MatchString(name) && strings.HasPrefix(name, prefix) && len(f.parts) < maxParts {
-				f.parts[name] = cmp.Or(f.parts[name], node)
-			}
-		}
-	}
-	owners := map[core.NodeID]bool{}
-	for _, o := range r.Owners {
-		owners[o.Node] = true
-	}
-	for node := range owners {
+	for i, p := range places {
 		searches.Go(func() {
-			search("node "+string(node), node, func(ctx context.Context) ([]string, error) {
-				names, err := s.ask(ctx, node, rpcParts, request{Call: r.Call, Answered: r.Answered})
-				return strings.Fields(string(names)), err
-			})
-		})
-	}
-	searches.Wait() // a part moves from a node to the storage, so this order cannot miss it
-	for _, a := range f.archives {
-		searches.Go(func() {
-			search("sink "+a.Sink, "", func(ctx context.Context) ([]string, error) { return a.Bucket.List(ctx, prefix, "") })
+			listed[i], errs[i] = f.store.askNames(ctx, p.node, rpcParts, request{Call: r.Call, Answered: r.Answered, Sink: p.sink})
 		})
 	}
 	searches.Wait()
-	slices.Sort(f.Unreachable)
-	return f
+	for i, p := range places {
+		if errs[i] != nil {
+			f.Unreachable = append(f.Unreachable, p.String())
+		}
+		for _, name := range listed[i] {
+			if partName.MatchString(name) && strings.HasPrefix(name, prefixOf(r.Call, r.Answered)) && (len(f.parts) < maxParts || f.parts[name] != nil) {
+				f.parts[name] = append(f.parts[name], p)
+			}
+		}
+	}
 }
 
 // Parts returns the number of parts that were found.
@@ -217,17 +178,16 @@ func (f *Found) chunks(ctx context.Context) iter.Seq[record.Chunk] {
 	return record.Merge(parts...)
 }
 
-// fetch returns one block of a recording file. If the node that had the file fails to supply it, fetch tries the S3
-// sinks, because the file may have been uploaded in the meantime.
-func (f *Found) fetch(ctx context.Context, name string, offset int64) (b []byte, err error) {
-	if node := f.parts[name]; node != "" {
-		if b, err = f.store.ask(ctx, node, rpcRead, request{Name: name, Offset: offset}); err == nil {
-			return b, nil
-		}
-	}
-	for _, a := range f.archives {
-		b, failed := a.Bucket.Get(ctx, name, offset, blockSize)
+// fetch returns one block of a recording file from the first place that supplies it. It also tries the sinks that did
+// not list the file, because the file may have been uploaded in the meantime.
+func (f *Found) fetch(ctx context.Context, name string, offset int64) (_ []byte, err error) {
+	places := append(f.parts[name], f.store.sinkPlaces()...)
+	for i, p := range places {
+		b, failed := f.store.ask(ctx, p.node, rpcRead, request{Name: name, Offset: offset, Sink: p.sink})
 		if failed == nil {
+			if i > 0 { // the next block does not wait for the places that have failed
+				f.parts[name] = places[i:]
+			}
 			return b, nil
 		}
 		err = cmp.Or(err, failed)

@@ -16,20 +16,23 @@ import (
 	"tandem/cluster"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/media/codec"
 	"tandem/media/record"
 	"tandem/node/notify/alarm"
 )
 
-// world is a cluster of two stores with one call, which is answered when the world is created.
+// world is a cluster of three stores with one call, which is answered when the world is created.
 type world struct {
-	t        *testing.T
-	origin   time.Time
-	cdr      calls.CDR
-	n1, n2   *node
-	archives []Archive
-	ahead    atomic.Int64 // how far the log time is ahead of the clock
-	limit    atomic.Uint32
+	t                *testing.T
+	origin           time.Time
+	cdr              calls.CDR
+	n1, n2, n3       *node
+	level1, noBackup bool
+	copiesMB         uint32
+	archives         []Archive
+	ahead            atomic.Int64 // how far the log time is ahead of the clock
+	limit            atomic.Uint32
 }
 
 type node struct {
@@ -39,12 +42,17 @@ type node struct {
 	dead     atomic.Bool
 	free     atomic.Uint64
 	taps     chan *record.Tap // the taps of live streams
+
+	removed     bool
+	downSince   core.Time // when the cluster declared the node down, if it is dead
+	incarnation uint64
+	erased      core.Time
 }
 
 func (n *node) Handle(name string, h cluster.Handler) { n.handlers[name] = h }
 
 func (n *node) Call(ctx context.Context, to, name string, req []byte) ([]byte, error) {
-	peer := map[string]*node{"n1": n.w.n1, "n2": n.w.n2}[to]
+	peer := map[string]*node{"n1": n.w.n1, "n2": n.w.n2, "n3": n.w.n3}[to]
 	if peer.dead.Load() {
 		return nil, errors.New("connection refused")
 	}
@@ -52,11 +60,22 @@ func (n *node) Call(ctx context.Context, to, name string, req []byte) ([]byte, e
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, origin: time.Now()}
+	w := &world{t: t, origin: time.Now(), copiesMB: 100}
 	w.limit.Store(100)
 	w.cdr = calls.CDR{Call: core.CallID{7}, Answered: w.now(), Owners: []calls.Owner{{Node: "n1"}, {Node: "n2"}, {Node: "n1"}}}
-	w.n1, w.n2 = w.newNode("n1"), w.newNode("n2")
+	w.n1, w.n2, w.n3 = w.newNode("n1"), w.newNode("n2"), w.newNode("n3")
 	return w
+}
+
+func (w *world) nodes() []*node { return []*node{w.n1, w.n2, w.n3} }
+
+func (w *world) members() (all []members.Member, copies bool) {
+	for _, n := range w.nodes() {
+		if !n.removed {
+			all = append(all, members.Member{Node: n.cfg.Node, Up: n.downSince == 0 || !n.dead.Load(), Since: n.downSince, Incarnation: n.incarnation})
+		}
+	}
+	return all, !w.level1
 }
 
 func (w *world) now() core.Time {
@@ -65,10 +84,13 @@ func (w *world) now() core.Time {
 
 func (w *world) newNode(id core.NodeID) *node {
 	n := &node{w: w, handlers: map[string]cluster.Handler{}, taps: make(chan *record.Tap, 2*maxListeners)}
-	n.free.Store(FreeFloor)
+	n.free.Store(2 * copyFloor)
 	n.Store = New(Config{
 		Node: id, Dir: w.t.TempDir(), Key: []byte("key"), Peers: n, Now: w.now, Alarms: alarm.New(string(id), nil),
-		Params:    func() core.Params { return core.Params{RecordingDays: 30, RecordingMB: w.limit.Load()} },
+		Params: func() core.Params {
+			return core.Params{RecordingDays: 30, RecordingMB: w.limit.Load(), CopiesMB: w.copiesMB, BackUpAudio: !w.noBackup}
+		},
+		Members: w.members, Erased: func() (core.Time, error) { return n.erased, nil },
 		DiskSpace: func() (uint64, uint64, error) { return n.free.Load(), 0, nil },
 		Archives:  func() []Archive { return append([]Archive(nil), w.archives...) },
 		InCharge:  func() bool { return id == "n2" },
@@ -87,7 +109,7 @@ func bubble(t *testing.T, test func(*world)) {
 		w := newWorld(t)
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)
-		for _, n := range []*node{w.n1, w.n2} {
+		for _, n := range w.nodes() {
 			running.Go(func() { _ = n.Run(t.Context()) })
 		}
 		test(w)

@@ -25,7 +25,7 @@ func TestStorage(t *testing.T) {
 	}
 	maintain := func(b bucket.Bucket, done uint64, waiting int, problem string) {
 		t.Helper()
-		w.archives = []Archive{{Sink: "old", Paused: true, Bucket: good}, {Sink: "s3", Bucket: b}}
+		w.archives = []Archive{{Sink: "old", Paused: true, Storage: good}, {Sink: "s3", Storage: b}}
 		w.n1.Maintain(ctx)
 		if u := w.n1.Uploads("s3"); u.Done != done || u.Waiting != waiting || !strings.Contains(u.Error, problem) || problem == "" && u.Error != "" {
 			t.Fatalf("uploads: %+v", u)
@@ -40,7 +40,6 @@ func TestStorage(t *testing.T) {
 	before := w.n2.Find(ctx, &w.cdr)
 	maintain(good, 1, 0, "")
 	w.n1.dead.Store(true)
-	before.archives = w.archives
 	for _, found := range []*Found{before, w.n2.Find(ctx, &w.cdr)} {
 		var wav bytes.Buffer
 		if err := found.WriteWAV(ctx, &wav); err != nil || loudness(wav.Bytes()) != strings.Repeat("#", 40) || w.n1.Stats().Bytes != 0 {

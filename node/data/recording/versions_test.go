@@ -12,7 +12,7 @@ import (
 func TestOldVersions(t *testing.T) {
 	w, server, ctx := newWorld(t), new(buckettest.Server), t.Context()
 	server.Versioned.Store(true)
-	w.archives = []Archive{{Sink: "s3", Bucket: server.Bucket()}}
+	w.archives = []Archive{{Sink: "s3", Storage: server.Bucket()}}
 	hide := func(name string) {
 		if err := server.Bucket().Put(ctx, name, strings.NewReader("x"), 1); err != nil {
 			t.Fatal(err)
@@ -24,6 +24,10 @@ func TestOldVersions(t *testing.T) {
 	hide(part)
 	if err := w.n2.Delete(ctx, w.cdr.Call, w.cdr.Answered, nil); err != nil || server.Hidden() != 2 {
 		t.Errorf("%d hidden versions after a deletion: %v", server.Hidden(), err)
+	}
+	hide(part)
+	if err := w.archives[0].Erase(ctx, Calls{prefixOf(w.cdr.Call, w.cdr.Answered): true}); err != nil || server.Hidden() != 2 {
+		t.Errorf("%d hidden versions after an erasure: %v", server.Hidden(), err)
 	}
 	hide(part)
 	for _, c := range []struct{ days, hidden int }{{29, 4}, {31, 2}} {

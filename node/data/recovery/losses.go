@@ -92,7 +92,8 @@ func warnings() []string {
 		"Calls, payments and changes after the log time above are lost. Compare with your bank, payment provider and CDR sinks.",
 		"Tokens, users, passwords, sessions and cards that were revoked, changed or spent after that time work again, and numbers " +
 			"that were blocked are open again. Repeat those changes.",
-		"Recordings and SIP traces are in no backup. Only those on surviving disks and the recordings in an s3 sink remain.",
+		"Recordings remain on surviving disks, in an s3 sink, and in a continuous backup unless RECORDING_BACKUP was 0 or the " +
+			"feature level was 1. Keep that backup sink, because they are played from there. SIP traces are in no backup.",
 		"Later purges and erasures are not undone in the sealed history of a continuous backup or a bucket. Other erased " +
 			"data can return, so repeat the erasures.",
 		"Invoices and credit notes may have been issued after that time. None is issued until you confirm the next numbers: " +

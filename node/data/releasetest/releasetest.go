@@ -63,7 +63,7 @@ type Release struct {
 	// Settled describes the accounts without live calls, shortly before the nodes were killed. It holds for the data
 	// directories and for both backups.
 	Settled Report
-	// Recording describes a recorded call. Recordings are in no backup.
+	// Recording describes a recorded call. The backups of 0.1.0 have no recordings.
 	Recording Report
 	// Ended describes the accounts of the live calls, after the release itself had ended those calls in a recovery.
 	Ended map[Recovery]Report

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -138,14 +139,14 @@ func writeAt(path string, b []byte, offset *int64) error {
 	return err
 }
 
-// offsetsOf returns the offsets of the blocks that have one of the keys.
-func (f *file) offsetsOf(keys []uint32) (offsets []int64, err error) {
+// offsetsOf returns the offsets of the blocks that have a wanted key.
+func (f *file) offsetsOf(wanted func(key uint32) bool) (offsets []int64, err error) {
 	index, err := os.ReadFile(f.path + indexSuffix)
 	var offset int64
 	for ; len(index) >= 4; index = index[4:] {
 		if word := binary.BigEndian.Uint32(index); word >= offsetFlag {
 			offset = int64(word - offsetFlag)
-		} else if slices.Contains(keys, word) {
+		} else if wanted(word) {
 			offsets = append(offsets, offset)
 		}
 	}
@@ -159,16 +160,8 @@ func (f *file) readBlock(decoder *zstd.Decoder, offset int64) ([]byte, error) {
 		return nil, err
 	}
 	defer in.Close()
-	var length [4]byte
-	if _, err := in.ReadAt(length[:], offset); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(length[:])
-	if size == 0 || size > maxBlockBytes {
-		return nil, fmt.Errorf("invalid block length %d", size)
-	}
-	packed := make([]byte, size)
-	if _, err := in.ReadAt(packed, offset+4); err != nil {
+	packed, err := packedAt(in, offset)
+	if err != nil {
 		return nil, err
 	}
 	plain, err := decoder.DecodeAll(packed, nil)
@@ -176,4 +169,28 @@ func (f *file) readBlock(decoder *zstd.Decoder, offset int64) ([]byte, error) {
 		return nil, err
 	}
 	return plain, nil
+}
+
+func newDecoder() (*zstd.Decoder, error) {
+	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBlockBytes))
+}
+
+var errLength = errors.New("invalid block length")
+
+// isDamage reports whether an error of packedAt is caused by the content of the file.
+func isDamage(err error) bool { return errors.Is(err, errLength) || errors.Is(err, io.EOF) }
+
+// packedAt returns the compressed block at an offset.
+func packedAt(in *os.File, offset int64) ([]byte, error) {
+	var length [4]byte
+	if _, err := in.ReadAt(length[:], offset); err != nil {
+		return nil, err
+	}
+	size := binary.BigEndian.Uint32(length[:])
+	if size == 0 || size > maxBlockBytes {
+		return nil, fmt.Errorf("%w %d", errLength, size)
+	}
+	packed := make([]byte, size)
+	_, err := in.ReadAt(packed, offset+4)
+	return packed, err
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/klauspost/compress/zstd"
 )
 
 // indexedPrefix is the length of the Call-ID prefixes in the index, in bytes.
@@ -32,7 +30,7 @@ func (q *Query) overlaps(nanos int64, length time.Duration) bool {
 }
 
 func (q *Query) match(r record) bool {
-	if !q.overlaps(r.nanos(), 0) {
+	if r.nanos() < 0 || !q.overlaps(r.nanos(), 0) { // the time of an erased record is negative
 		return false
 	}
 	raw := r[header:]
@@ -81,15 +79,11 @@ func (s *Store) Find(ctx context.Context, q Query) ([]Message, error) {
 
 // findSaved searches the files, newest first, until it has maxFound records.
 func (s *Store) findSaved(ctx context.Context, q *Query) (found []record, failed error) {
-	var files []*file
-	select {
-	case s.turn <- struct{}{}:
-		files = slices.Clone(s.files)
-		<-s.turn
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	files, err := s.currentFiles(ctx)
+	if err != nil {
+		return nil, err
 	}
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBlockBytes))
+	decoder, err := newDecoder()
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +99,7 @@ func (s *Store) findSaved(ctx context.Context, q *Query) (found []record, failed
 		if len(keys) == 0 || !q.overlaps(f.first, fileSpan) {
 			continue
 		}
-		offsets, err := f.offsetsOf(keys)
+		offsets, err := f.offsetsOf(func(key uint32) bool { return slices.Contains(keys, key) })
 		note(f, err)
 		for i := len(offsets) - 1; i >= 0 && len(found) < maxFound && ctx.Err() == nil; i-- {
 			block, err := f.readBlock(decoder, offsets[i])
@@ -121,6 +115,17 @@ func (s *Store) findSaved(ctx context.Context, q *Query) (found []record, failed
 		}
 	}
 	return found, failed
+}
+
+// currentFiles returns the files, oldest first, as soon as no other goroutine changes them.
+func (s *Store) currentFiles(ctx context.Context) ([]*file, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+		return slices.Clone(s.files), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // Newest sorts SIP messages by time and returns the most recent ones, up to the limit maxFound. The messages may come

@@ -117,6 +117,12 @@ const (
 	RecordingCalls = "tandem_recording_calls"
 	// RecordingBytes is the size of the recordings on this node's disk.
 	RecordingBytes = "tandem_recording_bytes"
+	// RecordingCopyBytes is the size of this node's copies of other nodes' recordings.
+	RecordingCopyBytes = "tandem_recording_copy_bytes"
+	// RecordingSingleFiles is the number of finished recording files on this node of which no other node has a copy.
+	RecordingSingleFiles = "tandem_recording_single_files"
+	// RecordingUnsavedFiles is the number of finished recording files that this node could not add to the backup.
+	RecordingUnsavedFiles = "tandem_recording_unsaved_files"
 	// RecordingLostSecondsTotal counts the audio that was not recorded because the disk was slow or full.
 	RecordingLostSecondsTotal = "tandem_recording_lost_seconds_total"
 	// RecordingListeners is the number of recordings and live calls that this node is playing.
@@ -361,6 +367,9 @@ func all() []metric {
 		{TranscodingRejectedTotal, "Call attempts that were not made because the CPU budget for transcoding was used up.", counter, nil},
 		{RecordingCalls, "Calls that this node is recording.", gauge, nil},
 		{RecordingBytes, "Size of the recordings on this node's disk.", gauge, nil},
+		{RecordingCopyBytes, "Size of this node's copies of other nodes' recordings.", gauge, nil},
+		{RecordingSingleFiles, "Finished recording files on this node of which no other node has a copy.", gauge, nil},
+		{RecordingUnsavedFiles, "Finished recording files that this node could not add to the continuous backup.", gauge, nil},
 		{RecordingLostSecondsTotal, "Audio that was not recorded because the disk was slow or full.", counter, nil},
 		{RecordingListeners, "Recordings and live calls that this node is playing.", gauge, nil},
 		{RecordingRejectedTotal, "Requests for audio that were rejected because of too many listeners.", counter, nil},

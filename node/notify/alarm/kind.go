@@ -26,7 +26,7 @@ const (
 	Command      Kind = "command"      // a part of the log cannot be applied; subject: the command, job, call or paused node
 	Records      Kind = "records"      // a node is missing CDRs; subject: its name
 	Sink         Kind = "sink"         // a sink fails, lags or has missed CDRs; subject: its name
-	Recording    Kind = "recording"    // recordings cannot be written or deleted; subject: the node
+	Recording    Kind = "recording"    // recordings cannot be written, copied or deleted; subject: the node
 	Overload     Kind = "overload"     // more new calls arrive than the cluster can set up; subject: the node
 	Transcoding  Kind = "transcoding"  // the CPU budget for transcoding is used up; subject: the node
 	Ports        Kind = "ports"        // calls are rejected for lack of media ports; subject: the node

@@ -1,11 +1,13 @@
 package sink
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"tandem/fsm"
 	"tandem/fsm/exports"
 	"tandem/node/data/bucket/buckettest"
 	"tandem/node/office/sink/target"
@@ -26,4 +28,21 @@ func TestBucketIsTestedFirst(t *testing.T) {
 	if err := b.Put(t.Context(), "a", strings.NewReader("x"), 1); err == nil || !strings.Contains(err.Error(), "cannot list a test object") {
 		t.Errorf("an upload to a bucket that cannot be listed: %v", err)
 	}
+}
+
+// A copy of a cluster plays the original's recordings, but neither adds to them nor deletes them.
+func TestArchivesOfACopyAreFrozen(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for _, kind := range []string{exports.SinkS3, exports.SinkBackup} {
+			w.apply(&fsm.Put{Record: &exports.Sink{ID: kind, Type: kind, URL: "https://s3.example.com/calls", Username: "u", Password: "p", Paused: true}})
+		}
+		frozen := func() string { all := w.Archives(); return fmt.Sprint(all[0].Frozen, all[1].Frozen) }
+		if got := frozen(); got != "true false" {
+			t.Errorf("a paused backup and a paused s3 sink are frozen: %s", got)
+		}
+		w.apply(&fsm.StandDown{Successor: 1})
+		if got := frozen(); got != "true true" {
+			t.Errorf("in a copy, they are frozen: %s", got)
+		}
+	})
 }

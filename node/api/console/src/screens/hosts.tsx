@@ -5,7 +5,7 @@ import { useGet, useList } from "../lib/data";
 import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { count, dateTime, instant, percent, t } from "../lib/text";
-import type { Done, Erased, History, Host, StoredDay, Usage } from "../lib/types";
+import type { Done, Erased, History, Host, Remainder, StoredDay, Usage } from "../lib/types";
 import { size } from "../lib/units";
 import { Bar, Chart } from "../ui/chart";
 import { toast } from "../ui/feedback";
@@ -88,6 +88,7 @@ function Relays({ hosts }: { hosts: ReturnType<typeof useList<Host>> }) {
 }
 
 export function StoredData() {
+  const history = useGet<History>("/cdrs/history").data;
   return (
     <>
       <Card>
@@ -103,9 +104,11 @@ export function StoredData() {
           )}
         />
       </Card>
-      <SealedHistory />
+      {history && <SealedHistory of={history} />}
+      {history && <RecordingCopies of={history} />}
       {may("POST /cdrs/purge") && <Purge />}
       {may("POST /cdrs/erase") && <Erase />}
+      {history && <Erasures of={history} />}
       <Card title={t("CDRs by day (UTC)")}>
         <Table
           list={useList<StoredDay>("/cdrs/days")}
@@ -121,9 +124,7 @@ export function StoredData() {
   );
 }
 
-function SealedHistory() {
-  const h = useGet<History>("/cdrs/history").data;
-  if (!h) return null;
+function SealedHistory({ of: h }: { of: History }) {
   const names: Record<string, string> = { cdrs: t("CDRs"), transfers: t("Ledger entries"), audit: t("Audit trail") };
   return (
     <Card title={t("History on node {0}", h.node)}>
@@ -151,6 +152,45 @@ function SealedHistory() {
   );
 }
 
+function RecordingCopies({ of: { recordings } }: { of: History }) {
+  if (!recordings) return null;
+  return (
+    <Card title={t("Copies of recordings")}>
+      <Table
+        rows={recordings}
+        columns={[
+          [t("Node"), (r) => r.node],
+          [t("Files without a second copy"), (r) => count(r.single), "number"],
+          [t("Files that the backup may lack"), (r) => count(r.unsaved), "number"],
+          [t("Problem"), (r) => serverText(r.problem)],
+        ]}
+      />
+    </Card>
+  );
+}
+
+const Remains = ({ rows }: { rows: Remainder[] }) => (
+  <Table
+    rows={rows}
+    columns={[
+      [t("Where data remains"), (r) => serverText(r.place)],
+      [t("Remaining data"), (r) => serverText(r.data)],
+      [t("Time of removal"), (r) => (r.until ? dateTime(r.until) : serverText(r.ends))],
+    ]}
+  />
+);
+
+const Erasures = ({ of: { erasures = [] } }: { of: History }) => (
+  <>
+    {erasures.map((e) => (
+      <Card title={t("Erasure of {0} at {1}", e.account, dateTime(e.at))}>
+        <p>{e.complete ? t("All nodes and sinks have confirmed the erasure.") : t("The erasure is not complete yet.")}</p>
+        <Remains rows={e.remains} />
+      </Card>
+    ))}
+  </>
+);
+
 /** Erase first shows what it has found. The same button then erases it. */
 function Erase() {
   const [found, setFound] = useState<Erased>();
@@ -167,7 +207,7 @@ function Erase() {
     <Card title={t("Erase a former customer's personal data")}>
       <p>
         {t(
-          "Permanently removes the numbers, addresses, recordings and settings of a deleted account, and the SIP traces of all customers up to its last call. Amounts and invoices stay.",
+          "Permanently removes the numbers, addresses, recordings, SIP traces and settings of a deleted account. Amounts and invoices stay.",
         )}
       </p>
       <Form
@@ -180,6 +220,10 @@ function Erase() {
       >
         <Input name="account" title={t("ID of the deleted account")} required />
       </Form>
+      {found?.all_traces && (
+        <p>{t("Until the upgrade is finished, this also deletes the older SIP traces of all other customers.")}</p>
+      )}
+      {found?.remains && <Remains rows={found.remains} />}
     </Card>
   );
 }
