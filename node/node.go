@@ -318,9 +318,14 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	defer n.replica.Background.Hurry()() // stopping waits for a snapshot or an index in progress
 	n.replica.Feed.Close()
+	return errors.Join(n.stopEdge(ctx, edge), core.stop(), store.stop(), closeAll(n.opened))
+}
+
+// stopEdge stops the components that communicate with the outside world, and copies the recordings of their last calls.
+func (n *Node) stopEdge(ctx context.Context, edge *group) error {
 	err := edge.stop()
 	n.recordings.Leave(context.WithoutCancel(ctx))
-	return errors.Join(err, core.stop(), store.stop(), closeAll(n.opened))
+	return err
 }
 
 // startProposals starts the tasks that propose commands periodically.

@@ -30,7 +30,9 @@ func (noPeers) Call(context.Context, string, string, []byte) ([]byte, error) {
 func (w *world) newRecordings() *recording.Store {
 	return recording.New(recording.Config{
 		Node: "n2", Peers: noPeers{}, Params: core.DefaultParams, Archives: func() []recording.Archive { return nil },
-		Members: func() ([]members.Member, bool) { return []members.Member{{Node: "n1", Up: true}, {Node: "n2", Up: true}}, true },
+		Members: func() ([]members.Member, bool) {
+			return []members.Member{{Node: "n1", Up: true}, {Node: "n2", Up: true}}, true
+		},
 		Now: func() core.Time {
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -98,4 +99,33 @@ func TestStorageKeepsRecordings(t *testing.T) {
 		}
 	}
 	t.Logf("lost: %.1f s, %d of %d payments; %d recordings play", destroyed.Sub(paid[kept-1]).Seconds(), len(paid)-kept, len(paid), len(heard))
+}
+
+// The commands say what has only one copy, and what an erasure leaves behind.
+func TestCopiesAreReported(t *testing.T) {
+	d := newDisaster(t)
+	prints := func(pattern string, args ...string) {
+		t.Helper()
+		within(t, 2*time.Minute, "the output matches "+pattern, func() (bool, string) {
+			out, errs, _ := d.command(args...)
+			return regexp.MustCompile("(?s)" + pattern).MatchString(out + errs), out + errs
+		})
+		t.Log(d.must("cdr", "history", "status"))
+	}
+	d.mainCarrier("carrier")
+	d.must("account", "set", "acme", "--record", "100")
+	d.must("param", "set", "RECORDING_COPIES_DISK_LIMIT", "0")
+	d.call("49", 3)
+	prints(`(without a second copy \(node n.: .*RECORDING_COPIES_DISK_LIMIT.*){3}`, "cdr", "history", "status")
+	d.nodes[2].proc.kill()
+	prints("removed from the cluster.*only copy of 1 recording file", "node", "remove", "n3", "--yes")
+	d.must("param", "set", "RECORDING_COPIES_DISK_LIMIT", "100")
+	prints("n1: every finished file has a second copy.*n2: every finished file", "cdr", "history", "status")
+
+	d.must("account", "create", "former", "--currency", "USD")
+	d.must("account", "rm", "former", "--yes")
+	const backup = `sink offsite: snapshots and logs; removed when they expire, by \d{4}`
+	prints("refusing.*"+backup, "account", "erase", "former")
+	prints("has started.*"+backup, "account", "erase", "former", "--yes")
+	prints(`former at [^\n]*: complete.*`+backup, "cdr", "history", "status")
 }

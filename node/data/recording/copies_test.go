@@ -187,6 +187,20 @@ func TestDamagedTransferIsRejected(t *testing.T) {
 	})
 }
 
+func TestDamagedCopyIsNotPlayed(t *testing.T) {
+	bubble(t, func(w *world) {
+		tap := w.n1.start()
+		w.talk(tap, 5*time.Second)
+		tap.Close()
+		w.run(2 * CopyEvery)
+		names, err := w.n1.own.List(w.t.Context(), "", "")
+		if err := errors.Join(err, os.Truncate(w.n1.own.path(names[0]), w.n1.own.size(names[0])/2)); err != nil {
+			w.t.Fatal(err)
+		}
+		w.n3.expect("##### [] []")
+	})
+}
+
 // useBackup adds a backup in a directory, which only the given node may use unless it is empty.
 func (w *world) useBackup(only core.NodeID) (dir string) {
 	dir = w.t.TempDir()

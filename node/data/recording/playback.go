@@ -172,28 +172,59 @@ func (i intact) Write(b []byte) (int, error) {
 func (f *Found) chunks(ctx context.Context) iter.Seq[record.Chunk] {
 	var parts []iter.Seq[record.Chunk]
 	for _, name := range slices.Sorted(maps.Keys(f.parts)) {
-		fetch := func(offset int64) ([]byte, error) { return f.fetch(ctx, name, offset) }
-		parts = append(parts, record.Read(&blocks{fetch: fetch}, f.store.cfg.Key, name))
+		parts = append(parts, f.read(ctx, name))
 	}
 	return record.Merge(parts...)
 }
 
-// fetch returns one block of a recording file from the first place that supplies it. It also tries the sinks that did
-// not list the file, because the file may have been uploaded in the meantime.
-func (f *Found) fetch(ctx context.Context, name string, offset int64) (_ []byte, err error) {
-	places := append(f.parts[name], f.store.sinkPlaces()...)
-	for i, p := range places {
-		b, failed := f.store.ask(ctx, p.node, rpcRead, request{Name: name, Offset: offset, Sink: p.sink})
-		if failed == nil {
-			if i > 0 { // the next block does not wait for the places that have failed
-				f.parts[name] = places[i:]
+// read returns the audio of one part. If it ends before the call does, the copy may be damaged, so the other copies are
+// searched for the rest.
+func (f *Found) read(ctx context.Context, name string) iter.Seq[record.Chunk] {
+	return func(yield func(record.Chunk) bool) {
+		played, end := 0, time.Duration(0)
+		for i := range f.parts[name] {
+			// The part may have moved to a sink since it was listed.
+			from, seen := &source{store: f.store, name: name, places: slices.Concat(f.parts[name][i:], f.store.sinkPlaces())}, 0
+			fetch := func(offset int64) ([]byte, error) {
+				b, err := from.fetch(ctx, offset)
+				if i == 0 {
+					f.err = cmp.Or(f.err, err)
+				}
+				return b, err
 			}
+			for c := range record.Read(&blocks{fetch: fetch}, f.store.cfg.Key, name) {
+				if seen++; seen <= played {
+					continue
+				}
+				if played, end = seen, c.To; !yield(c) {
+					return
+				}
+			}
+			if played > 0 && end+writeEvery >= f.Length {
+				return
+			}
+		}
+	}
+}
+
+// source is a part together with the places that may have it.
+type source struct {
+	store  *Store
+	name   string
+	places []place
+}
+
+// fetch returns one block of the part from the first place that supplies it. It skips failed places from then on.
+func (s *source) fetch(ctx context.Context, offset int64) (_ []byte, err error) {
+	for i, p := range s.places {
+		b, failed := s.store.ask(ctx, p.node, rpcRead, request{Name: s.name, Offset: offset, Sink: p.sink})
+		if failed == nil {
+			s.places = s.places[i:]
 			return b, nil
 		}
 		err = cmp.Or(err, failed)
 	}
-	f.err = cmp.Or(f.err, fmt.Errorf("fetch %s: %w", name, err))
-	return nil, err
+	return nil, fmt.Errorf("fetch %s: %w", s.name, err)
 }
 
 // blocks is an io.Reader that fetches a recording file one block at a time.

@@ -10,6 +10,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/exports"
 	"tandem/node/data/bucket/buckettest"
+	"tandem/node/host/vault"
 	"tandem/node/office/sink/target"
 )
 
@@ -33,6 +34,9 @@ func TestBucketIsTestedFirst(t *testing.T) {
 // A copy of a cluster plays the original's recordings, but neither adds to them nor deletes them.
 func TestArchivesOfACopyAreFrozen(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		var err error
+		w.cfg.Vault, err = vault.New(make([]byte, 32))
+		w.check(err)
 		for _, kind := range []string{exports.SinkS3, exports.SinkBackup} {
 			w.apply(&fsm.Put{Record: &exports.Sink{ID: kind, Type: kind, URL: "https://s3.example.com/calls", Username: "u", Password: "p", Paused: true}})
 		}
