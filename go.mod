@@ -38,7 +38,7 @@ require (
 	github.com/miekg/dns v1.1.73 // SRV and address records of gateways
 	github.com/minio/minio-go/v7 v7.4.1 // S3 storage
 	github.com/nats-io/nats.go v1.55.0 // CDRs to NATS JetStream
-	github.com/nyaruka/phonenumbers v1.8.1 // generates the table of number lengths and dialling prefixes; not in the program
+	github.com/nyaruka/phonenumbers v1.8.1 // generates the table of number lengths, types and dialling prefixes; not in the program
 	github.com/parquet-go/parquet-go v0.32.1 // the files of sealed history
 	github.com/pelletier/go-toml/v2 v2.4.3 // configuration and objects files
 	github.com/pion/rtcp v1.2.16 // RTCP headers

@@ -1,4 +1,4 @@
-// Command numberplans writes the number lengths and dialling prefixes of package fsm/number. The data comes from
+// Command numberplans writes the number lengths, types and dialling prefixes of package fsm/number. The data comes from
 // github.com/nyaruka/phonenumbers, which the switch never imports because of its size. Run "go generate ./fsm/number"
 // after upgrading that module. The table decides calls, so a change needs a feature level.
 package main
@@ -46,15 +46,16 @@ func generate() ([]byte, error) {
 	for _, m := range all.GetMetadata() {
 		regions[m.GetCountryCode()] = append(regions[m.GetCountryCode()], m)
 	}
-	source := []byte(header)
+	source, ranges := []byte(header), newGraph()
 	for _, code := range slices.Sorted(maps.Keys(regions)) {
 		fields, err := row(regions[code])
-		if err != nil {
+		first, rangeErr := ranges.add(regions[code])
+		if err = cmp.Or(err, rangeErr); err != nil {
 			return nil, fmt.Errorf("country code %d: %w", code, err)
 		}
-		source = fmt.Appendf(source, "%d: {%s},\n", code, fields)
+		source = fmt.Appendf(source, "%d: {%s, %d},\n", code, fields, first)
 	}
-	return format.Source(append(source, "}\n"...))
+	return format.Source(ranges.appendTo(append(source, "}\n"...)))
 }
 
 // row returns the fields of the plan that covers all regions with one country code.

@@ -3,7 +3,10 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/nyaruka/phonenumbers"
@@ -49,5 +52,39 @@ func TestPossibleAgreesWithTheLibrary(t *testing.T) {
 	}
 	if accepted > 0 || impossible == 0 {
 		t.Errorf("%d of %d impossible numbers are accepted", accepted, impossible)
+	}
+}
+
+// TestTypesAgreeWithTheLibrary changes the digits of every example number at random, and compares the valid results.
+func TestTypesAgreeWithTheLibrary(t *testing.T) {
+	types := map[phonenumbers.PhoneNumberType]number.Type{
+		phonenumbers.MOBILE: number.Mobile, phonenumbers.TOLL_FREE: number.TollFree, phonenumbers.PREMIUM_RATE: number.Premium,
+	}
+	rng, compared := rand.New(rand.NewPCG(1, 2)), 0
+	for _, region := range slices.Sorted(maps.Keys(phonenumbers.GetSupportedRegions())) {
+		for kind := phonenumbers.FIXED_LINE; kind < phonenumbers.UNKNOWN; kind++ {
+			example := phonenumbers.GetExampleNumberForType(region, kind)
+			for i := 0; example != nil && i < 20; i++ {
+				digits := []byte(phonenumbers.GetNationalSignificantNumber(example))
+				for range min(i, 3) {
+					digits[rng.IntN(len(digits))] = byte('0' + rng.IntN(10))
+				}
+				n := fmt.Sprintf("%d%s", example.GetCountryCode(), digits)
+				parsed, err := phonenumbers.Parse("+"+n, "")
+				if err != nil || !phonenumbers.IsValidNumber(parsed) || phonenumbers.Format(parsed, phonenumbers.E164) != "+"+n || len(n) <= number.LongestExtension {
+					continue
+				}
+				compared++
+				if got, length := number.TypeOf(n); got != types[phonenumbers.GetNumberType(parsed)] || length == 0 {
+					t.Errorf("%s: type %d by %d digits, but the library says %d", n, got, length, phonenumbers.GetNumberType(parsed))
+				}
+				if short, _ := number.DropTrunk(n); short != n {
+					t.Errorf("the valid number %s is changed to %s", n, short)
+				}
+			}
+		}
+	}
+	if compared < 10_000 {
+		t.Errorf("only %d numbers were compared", compared)
 	}
 }

@@ -117,6 +117,10 @@ func (n noun) find(ctx context.Context, c *client.Client, role, id string) (t ta
 		if !strings.HasPrefix(e.Name(), role) {
 			continue
 		}
+		id, err := e.ReadID(id)
+		if err != nil {
+			return t, err
+		}
 		old, missing := settings.Of(c, e).Get(ctx, id)
 		switch _, err := cli.NotFound(missing, true); {
 		case t.Entity != nil && forbidden(err): // a reseller may read mapping gateways, but not routing gateways

@@ -95,6 +95,7 @@ var (
 	callerSteps = []step{
 		{RuleDialPlan, (*admission).applyDialPlan},
 		{0, (*admission).addSteering},
+		{0, (*admission).applyNumberingPlans},
 		{RuleEmergency, (*admission).findEmergency},
 		{0, (*admission).checkStanding},
 		{0, (*admission).findOnNet},

@@ -131,7 +131,7 @@ func (s *admission) mayCall(d *decision, n string) bool {
 	other.setCallee(n)
 	other.port(Porting{})
 	other.flags, other.sent, other.hits, other.resellers, other.steering = d.flags&^FlagWhite, nil, nil, nil, ""
-	s.run(&other, numberSteps, priceSteps)
+	s.run(&other, []step{{0, (*admission).applyNumberingPlans}}, numberSteps, priceSteps)
 	if other.code != core.OK || d.identity.Result != stir.Passed && other.costsMore(d.price.Rate, d.resellers) {
 		return false
 	}

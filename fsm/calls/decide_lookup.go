@@ -66,6 +66,7 @@ func (s *admission) eachLookup(d *decision, f func(*directory.Lookup)) {
 // the customer, so that the customer cannot choose the price. The call is rejected with NoRoute if a required lookup
 // failed. It is rejected with CalleeBlocked if a lookup blocks the call and the callee is not white-listed.
 func (s *admission) applyLookups(d *decision) {
+	s.completeRouting(d)
 	if d.claimed = d.ported.Routing != ""; d.claimed && !s.plausibleRouting(d) {
 		d.port(Porting{})
 	}
@@ -95,15 +96,31 @@ func (s *admission) applyLookups(d *decision) {
 	}
 }
 
+// completeRouting converts the routing number that a customer has sent to the format of the callee.
+func (s *admission) completeRouting(d *decision) {
+	f := &d.numbers.Routing
+	if f.Number == "" || number.Bare(f.Number) != f.Number || !s.env.Since(core.LevelRoutingNumbers) {
+		return
+	}
+	switch whole, err := number.Routing(f.Number, d.lookedUp()); {
+	case err != nil || whole == f.Number: // plausibleRouting decides
+	case whole == "":
+		d.port(Porting{Dipped: d.ported.Dipped})
+	case len(f.Steering+whole) <= number.MaxDigits:
+		steering := f.Steering
+		d.port(Porting{Routing: whole, Dipped: d.ported.Dipped})
+		d.ported.Routing = steering + whole
+	}
+}
+
 // rewriteByLookup gives a call the numbers that a lookup server has returned. The rules that follow check both the old
 // and the new numbers, and the call is priced by the new callee.
 func (s *admission) rewriteByLookup(d *decision, a *directory.LookupAnswer) {
 	if n := &d.numbers.Callee; a.NewCallee != "" && len(n.Steering+a.NewCallee) <= number.MaxDigits {
-		steering := n.Steering
-		n.Rewrite(a.NewCallee)
-		n.Current, n.Steering = steering+a.NewCallee, steering
-		d.callee, d.flags, d.diverted, a.Routing = n.Current, d.flags&^FlagWhite, true, ""
+		d.replaceCallee(a.NewCallee)
+		d.flags, d.diverted, a.Routing = d.flags&^FlagWhite, true, ""
 		d.port(Porting{})
+		s.applyNumberingPlans(d)
 		s.findOnNet(d)
 	}
 	d.caller = cmp.Or(a.NewCaller, d.caller)

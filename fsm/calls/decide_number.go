@@ -22,6 +22,7 @@ func (d *decision) destination() number.Destination {
 // port stores the callee's number portability data, including the routing number. A zero Porting clears the data.
 func (d *decision) port(p Porting) {
 	d.ported, d.numbers.Routing, d.claimed = p, number.Received(p.Routing), false
+	d.numbers.Routing.Planned = d.numbers.Callee.Planned
 }
 
 // complete expands local numbers to their global form using their phone-context, and records the routing number of a
@@ -146,7 +147,7 @@ func (s *admission) findOnNet(d *decision) {
 		kinds |= KindFree
 	}
 	if d.did != nil || d.calledPhone != nil || d.access.Found {
-		kinds |= KindOnNet
+		kinds, callee.Planned = kinds|KindOnNet, false
 		if d.fromCarrier() {
 			kinds |= KindInbound
 		}
@@ -212,7 +213,7 @@ func (s *admission) checkNumbers(r *directory.NumberRules, d *decision, callee s
 	case d.forwarder != "":
 		// An invalid forwarding number matches no prefix, just like an anonymous caller.
 		by, _ := number.Normalise(d.forwarder)
-		if f := number.Received(by.Digits); !f.Permitted(r.AllowForwarder, r.DenyForwarder, dialled) {
+		if f := s.lists.Received(by.Digits); !f.Permitted(r.AllowForwarder, r.DenyForwarder, dialled) {
 			return route.ForwarderForbidden
 		}
 	}

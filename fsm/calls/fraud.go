@@ -5,7 +5,6 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/fraud"
-	"tandem/fsm/number"
 )
 
 // watchStart counts a live call towards its caller's limit of concurrent calls.
@@ -93,7 +92,7 @@ func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
 	if c.RoutingGateway == "" && !c.StoppedAsFraud() || c.Amends != 0 {
 		return nil
 	}
-	f, routing := number.Received(c.Destination().Callee()), number.Received(c.Destination().Routed())
+	f, routing := s.lists.Received(c.Destination().Callee()), s.lists.Received(c.Destination().Routed())
 	if c.SentCallee != "" {
 		f.Send(c.SentCallee, "")
 	}

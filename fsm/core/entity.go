@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/number"
 	"tandem/fsm/schema"
 )
 
@@ -38,6 +39,14 @@ func (e *Entity) Name() string { return e.Kind.String() }
 
 // Fields returns the settings of a new record.
 func (e *Entity) Fields() schema.Fields { return schema.Of(e.New("")) }
+
+// ReadID converts an ID that a person has typed. The ID of a phone, a DID or another number is read as a number.
+func (e *Entity) ReadID(text string) (string, error) {
+	if e.Key != "number" {
+		return text, nil
+	}
+	return number.ParseKeys(text)
+}
 
 // MaxSettings is the maximum number of settings in one record.
 const MaxSettings = 1024

@@ -20,6 +20,17 @@ const (
 	// LevelDeckEncoding lets the import profile of a rate table name an encoding. The API enforces it, because nodes of level
 	// 1 reject such a profile.
 	LevelDeckEncoding Gate = 2
+	// LevelNumberPlans lets rules and prices see a number without a trunk prefix after its country code, and lets blocks
+	// hold for a number with extra digits.
+	LevelNumberPlans Gate = 2
+	// LevelNumberTypes takes the type of a number from its numbering plan, unless an area overrides it.
+	LevelNumberTypes Gate = 2
+	// LevelListPatterns lets a number list hold ranges, and lets an entry such as 4490* block a prefix.
+	LevelListPatterns Gate = 2
+	// LevelRoutingNumbers converts the routing numbers of tables and customers to international format.
+	LevelRoutingNumbers Gate = 2
+	// LevelFeedExpiry keeps the expiry of a feed from lifting the networks that were added to its list by hand.
+	LevelFeedExpiry Gate = 2
 	// LevelRaisedAt records the log index at which the feature level has risen.
 	LevelRaisedAt Gate = 2
 	// LevelBranches gives the log an identity when the feature level rises.

@@ -26,7 +26,6 @@ var (
 	ShortText         = schema.Text(MaxName) // free text of up to MaxName bytes
 	LongText          = schema.Text(MaxMemo) // free text of up to MaxMemo bytes
 	NameText          = ShortText.Checked(ValidName)
-	DigitText         = schema.Text(MaxNumber).Checked(number.Valid)
 	CurrencyCode      = ShortText.Checked(ValidCurrency).Formatted("currency")
 	MailAddress       = LongText.Checked(validMailAddress)
 	SecureURL         = LongText.Checked(CheckSecureURL)
@@ -56,11 +55,16 @@ var (
 
 // Setting types for telephone numbers and IP addresses.
 var (
-	PrefixList  = schema.List(schema.Blank(DigitText, "any"), MaxPrefixes).Normalised(number.Prefixes)
-	NumberSet   = schema.List(DigitText, maxNumbers).Normalised(number.List)
-	IPNetwork   = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Prefix], Prefix.String, ParsePrefix)
-	NetworkList = schema.List(IPNetwork, MaxAddrs)
-	SIPAddress  = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Addr], formatSIPAddr, parseSIPAddr)
+	digits     = schema.Text(MaxNumber).Checked(number.Valid)
+	DigitText  = schema.Written(digits, number.ParseKeys, verbatim) // one number, or keys such as a tech prefix
+	PrefixText = schema.Written(digits, number.ParsePrefix, number.Quote)
+	PrefixList = schema.List(schema.Blank(PrefixText, "any"), MaxPrefixes).Normalised(number.Prefixes)
+	NumberSet  = schema.List(schema.Written(digits, number.Parse, number.Quote), maxNumbers).Normalised(number.List)
+	// NumberEntries holds numbers, and also the wildcards and ranges that [number.ParseEntry] reads.
+	NumberEntries = schema.List(schema.Written(schema.Text(MaxNumber).Checked(number.ValidEntry), number.ParseEntry, verbatim), maxNumbers).Normalised(number.Entries)
+	IPNetwork     = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Prefix], Prefix.String, ParsePrefix)
+	NetworkList   = schema.List(IPNetwork, MaxAddrs)
+	SIPAddress    = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Addr], formatSIPAddr, parseSIPAddr)
 )
 
 // Setting types that refer to other records. The named records must exist.
@@ -73,6 +77,8 @@ var (
 	RoutingRefs  = schema.List(schema.Ref("routing gateway"), MaxRoutes)
 	RuleAccounts = schema.List(AccountRef, MaxRuleAccounts)
 )
+
+func verbatim(text string) string { return text }
 
 // EnumName returns the name of value i of an enumeration, or "unknown" if the value has no name.
 func EnumName(names []string, i int) string {

@@ -89,10 +89,10 @@ func (r Restriction) Refuses(property func() bool) bool {
 type Pair struct{ Caller, Callee string }
 
 func (p *Pair) describe(d *schema.Description) {
-	schema.Add(d, 1, "caller", &p.Caller, core.DigitText,
+	schema.Add(d, 1, "caller", &p.Caller, core.PrefixText,
 		"This entry applies to calls whose caller number starts with this prefix").
 		Label("Caller prefix").Example("8625")
-	schema.Add(d, 2, "callee", &p.Callee, core.DigitText,
+	schema.Add(d, 2, "callee", &p.Callee, core.PrefixText,
 		"This entry applies to calls whose called number starts with this prefix").
 		Label("Callee prefix").Example("8610")
 }

@@ -68,7 +68,14 @@ func (a *LookupAnswer) Fields(c *wire.Codec) {
 // allowed to set are dropped.
 func (s *State) LookupAnswerOf(l *Lookup, callee string, answers []LookupAnswer) LookupAnswer {
 	if routing, found := s.lists.TableValue(l.Table, callee); found || l.URL == "" {
-		return LookupAnswer{Routing: routing}
+		if !s.env.Since(core.LevelRoutingNumbers) {
+			return LookupAnswer{Routing: routing}
+		}
+		whole, err := number.Routing(routing, callee)
+		if err != nil {
+			return LookupAnswer{Failure: err.Error()}
+		}
+		return LookupAnswer{Routing: whole}
 	}
 	for _, a := range answers {
 		if a.Lookup != l.ID || a.Callee != callee || cmp.Or(number.Valid(a.Routing), number.Valid(a.NewCaller), number.Valid(a.NewCallee)) != nil {

@@ -9,7 +9,6 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
-	"tandem/fsm/lists"
 	"tandem/fsm/number"
 	"tandem/fsm/schema"
 	"tandem/fsm/stir"
@@ -150,7 +149,7 @@ func (s *State) CallerFault(in *Profile, caller, asserted string) string {
 	params := s.env.Params
 	if in.Foreign && params.HomeCountry != 0 {
 		for _, n := range [...]string{number.International(caller), asserted} {
-			if strings.HasPrefix(n, strconv.Itoa(int(params.HomeCountry))) && s.lists.PlaceOf(n).Type != lists.AreaMobile {
+			if strings.HasPrefix(n, strconv.Itoa(int(params.HomeCountry))) && !s.lists.InMobileArea(n) {
 				return fmt.Sprintf("caller %q is a domestic number, but the call comes from abroad", n)
 			}
 		}

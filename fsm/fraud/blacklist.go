@@ -235,8 +235,10 @@ func (s *State) LevelChanges() []core.LevelChange {
 	}
 	return []core.LevelChange{{
 		Gate: core.LevelKeepBlocks, Object: "blacklist",
-		Change: "adding a blocked number or address again no longer shortens its block or narrows its direction",
-		Keep:   "to shorten a block, run tandem blacklist rm NUMBER before tandem blacklist add NUMBER",
+		Change: "adding a blocked number or address again no longer shortens its block or narrows its direction, " +
+			"and a number is also blocked with a trunk 0 after its country code or with extra digits at its end",
+		Keep: "to shorten a block, run tandem blacklist rm NUMBER before tandem blacklist add NUMBER; " +
+			"to exempt a longer number, run tandem blacklist add NUMBER --allow",
 	}}
 }
 
@@ -359,7 +361,7 @@ func (s *State) DeleteBlacklistEntry(_ *core.Tx, b *DeleteBlacklistEntry) core.O
 // BarsCaller reports whether a caller number is on the do-not-originate list, on the cluster's blacklist, or on the
 // blacklist of the given routing gateway.
 func (s *State) BarsCaller(gateway, caller string) bool {
-	f := number.Received(caller)
+	f := s.lists.Received(caller)
 	if barred := s.lists.NeverCalls(&f); barred || !s.AnyBlocked() {
 		return barred
 	}

@@ -118,7 +118,7 @@ func (s *State) CalleeBlock(scope, account string, f *number.Forms) (Key, bool) 
 
 // BlockedByHand reports whether an operator has put a callee on the cluster-wide blacklist.
 func (s *State) BlockedByHand(callee string) bool {
-	f := number.Received(callee)
+	f := s.lists.Received(callee)
 	_, unanswered := s.block(Key{List: uint8(NoAnswer)}, &f, func(b *BlacklistEntry) bool { return b.Manual })
 	_, malicious := s.block(Key{List: uint8(Malicious)}, &f, func(b *BlacklistEntry) bool { return b.Both })
 	return unanswered || malicious

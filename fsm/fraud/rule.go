@@ -232,7 +232,7 @@ func (s *State) watchesCallee(r *FraudRule, a *Attempt, rate billing.Rate) bool 
 		return true // the operator has named this number, so no caller can cause the block
 	}
 	has := func(n number.Form) bool {
-		return n.Under(r.Prefixes) || r.List != "" && s.lists.Has(r.List, n) || template && s.HighRisk(n) ||
+		return n.Under(r.Prefixes) || r.List != "" && s.lists.Blocks(r.List, n) || template && s.HighRisk(n) ||
 			len(r.Types) > 0 && (s.lists.OfType(n, r.Types) || n.Digits == a.Callee && slices.Contains(r.Types, s.lists.PlaceOf(n.Digits).Type))
 	}
 	dear := r.MinPrice > 0 && route.PerMinute(rate, time.Minute) >= r.MinPrice

@@ -256,7 +256,7 @@ func (r *Rights) Describe(d *schema.Description, first uint16) {
 		"The area that defines which calls are local and which are domestic").
 		Label("Home area").For(restrictedRoles)
 	schema.Add(d, first+2, "deny_types", &r.DenyTypes, AreaTypes,
-		"Reject calls to areas of these types").
+		"Reject calls to numbers of these types. The numbering plans say which type a number has, and areas override them").
 		Label("Blocked number types").For(restrictedRoles)
 }
 

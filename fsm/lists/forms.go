@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"tandem/fsm/core"
 	"tandem/fsm/number"
 )
 
@@ -11,10 +12,11 @@ import (
 // groups. An unknown list is treated as empty.
 func (s *State) Has(list string, n number.Form) bool {
 	l := s.lists.Get(list)
-	return l != nil && (number.Listed(l.Numbers, n.Digits) || slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
+	return l != nil && (number.Listed(l.Numbers, n.Digits) || number.InRanges(s.ix.patterns[list].ranges, n.Digits) ||
+		slices.ContainsFunc(l.Groups, func(id string) bool { return s.inGroup(id, n) }))
 }
 
-// HasComplete is like [State.Has], but ignores the prefixes, ranges and tables of the list's groups.
+// HasComplete is like [State.Has], but ignores prefixes, ranges and tables.
 func (s *State) HasComplete(list, n string) bool {
 	l := s.lists.Get(list)
 	inGroup := func(id string) bool { return number.Listed(s.groups.Get(id).Numbers, n) }
@@ -29,7 +31,7 @@ func (s *State) Admits(list string, f *number.Forms) bool {
 // Bars reports whether any form of a number is on a gateway's black list and is not exempted by the system's white
 // list.
 func (s *State) Bars(list string, f *number.Forms) bool {
-	return list != "" && number.Any(f.All(), func(n number.Form) bool { return s.Has(list, n) && !s.Lifted(f, n.Digits) })
+	return list != "" && number.Any(f.All(), func(n number.Form) bool { return s.Blocks(list, n) && !s.Lifted(f, n.Digits) })
 }
 
 // Lifted reports whether the system's white list exempts the number n from blacklists. The number may be listed in any
@@ -40,15 +42,15 @@ func (s *State) Lifted(f *number.Forms, n string) bool {
 		number.Any(f.Admitting(true), func(w number.Form) bool { return f.Same(w.Digits, n) && s.Has(Whitelist, w) }))
 }
 
-// OfType reports whether the number n belongs to an area of one of the given types, such as premium rate. It returns
-// false if n is in a local format or matches no known area.
+// OfType reports whether the number n has one of the given types, such as premium rate. It returns false if n is in a
+// local format or its type is unknown.
 func (s *State) OfType(n number.Form, types []AreaType) bool {
 	t, length := s.typeOf(n.Digits)
 	return !n.Local && length >= max(n.Least, 1) && slices.Contains(types, t)
 }
 
-// typeOf returns the type of an international number and the length of the prefix that determines the type. Well-known
-// premium and satellite prefixes are recognized even without a configured area.
+// typeOf returns the type of an international number and the length of the prefix that determines the type. An area
+// overrides the numbering plan, unless it is a whole country with the default type. Such an area only says where numbers are.
 func (s *State) typeOf(n string) (AreaType, int) {
 	a, length := s.AreaOf(n)
 	if code, _ := number.Longest([]string{"1900", "979"}, n); len(code) > length {
@@ -57,10 +59,30 @@ func (s *State) typeOf(n string) (AreaType, int) {
 	if code, _ := number.Longest([]string{"870", "881", "88216"}, n); len(code) > length {
 		return AreaSatellite, len(code)
 	}
+	if s.env.Since(core.LevelNumberTypes) && (a == nil || a.Type == AreaFixed && length <= len(number.Country(n))) {
+		if t, digits := number.TypeOf(n); t != number.Fixed {
+			return [...]AreaType{number.Mobile: AreaMobile, number.TollFree: AreaTollFree, number.Premium: AreaPremium}[t], digits
+		}
+	}
 	if a == nil {
 		return AreaFixed, 0
 	}
 	return a.Type, length
+}
+
+// InMobileArea reports whether the operator has put an international number into an area of the type mobile.
+func (s *State) InMobileArea(n string) bool {
+	n = number.International(n)
+	a, _ := s.AreaOf(n)
+	t, _ := s.typeOf(n)
+	return a != nil && a.Type == AreaMobile && t == AreaMobile
+}
+
+// Received returns the forms of a number that is checked outside the admission of a call.
+func (s *State) Received(n string) number.Forms {
+	f := number.Received(n)
+	f.Planned = s.env.Since(core.LevelNumberPlans)
+	return f
 }
 
 // Beyond checks a callee and its routing number against the calling rights r. It returns the reason why the call is

@@ -1,6 +1,10 @@
 package lists
 
-import "slices"
+import (
+	"slices"
+
+	"tandem/fsm/core"
+)
 
 // NumberListings describes where a number is listed: its area, and the number lists and number tables that contain it.
 type NumberListings struct {
@@ -15,7 +19,9 @@ func (s *State) Listings(n string) NumberListings {
 	if s.Emergency(n) {
 		f.Place = Place{Area: s.ix.areas[n], Type: AreaEmergency}
 	}
-	f.Lists = slices.DeleteFunc(s.lists.Keys(), func(list string) bool { return !s.Listed(list, n) })
+	f.Lists = slices.DeleteFunc(s.lists.Keys(), func(list string) bool {
+		return !s.ContainsNumber(core.Subject{Kind: core.SubjectNumberList, ID: list}, n)
+	})
 	s.numberTables.Each(func(id string, _ *NumberTable) {
 		if value, found := s.TableValue(id, n); found {
 			f.Tables[id] = value

@@ -34,6 +34,7 @@ type State struct {
 // so their content must not depend on the order in which the records were written.
 type indexes struct {
 	listed        int                   // total entries in all number lists and groups
+	patterns      map[string]patterns   // by number list; only for lists that have any
 	numberBytes   int                   // total size of all number tables
 	areas         Claims                // areas by prefix
 	regions       map[string]region     // North American areas by prefix
@@ -67,9 +68,12 @@ func New(env *core.Env) *State {
 
 // Reindex builds the indexes from the tables. It must be called after the tables have been loaded.
 func (s *State) Reindex(_ *core.Tx) {
-	s.ix = indexes{areas: Claims{}, regions: map[string]region{}, numberImports: core.NewSchedule(strings.Compare)}
+	s.ix = indexes{patterns: map[string]patterns{}, areas: Claims{}, regions: map[string]region{}, numberImports: core.NewSchedule(strings.Compare)}
 	s.groups.Each(func(_ string, g *NumberGroup) { s.ix.listed += g.size() })
-	s.lists.Each(func(_ string, l *NumberList) { s.ix.listed += len(l.Numbers) })
+	s.lists.Each(func(_ string, l *NumberList) {
+		s.ix.listed += len(l.Numbers)
+		s.ix.setPatterns(l.Name, patternsOf(l))
+	})
 	s.areas.Each(func(_ string, a *Area) { s.ix.replaceArea(nil, a) })
 	s.numberTables.Each(func(_ string, t *NumberTable) { s.scheduleNumberImport(t) })
 	s.numberChunks.Each(func(_ core.ChunkKey, c *numtable.Chunk) { s.ix.numberBytes += len(*c) })

@@ -112,6 +112,25 @@ func (s *State) overlaps(l *NetworkList, p core.Prefix) bool {
 
 func (l *NetworkList) expired(now core.Time) bool { return l.Expires != 0 && now >= l.Expires }
 
+// FeedTable returns the ID of the number table that holds the imported networks of a network list.
+func FeedTable(list string) string { return list + "-networks" }
+
+// ExpiresWithFeed reports whether the expiry of a list concerns only its imported networks.
+func (l *NetworkList) ExpiresWithFeed() bool {
+	return l.Table == FeedTable(l.ID) && !l.Allow && l.ID != Whitelist
+}
+
+// inForce returns the part of a list that has not expired, or nil.
+func (s *State) inForce(l *NetworkList) *NetworkList {
+	switch {
+	case !l.expired(s.env.Now):
+		return l
+	case len(l.Networks) > 0 && l.ExpiresWithFeed() && s.env.Since(core.LevelFeedExpiry):
+		return &NetworkList{ID: l.ID, Networks: l.Networks, Accounts: l.Accounts}
+	}
+	return nil
+}
+
 // WhitelistedNetwork reports whether the white list has an address in the given network.
 func (s *State) WhitelistedNetwork(p core.Prefix) bool {
 	l := s.networkLists.Get(Whitelist)
@@ -124,8 +143,8 @@ func (s *State) BlockingNetworkList(account string, from core.Addr) string {
 	var ban, fence string
 	inside, host := false, from.Host()
 	s.networkLists.Ranked().Above(nil, func(id string) bool {
-		switch l := s.networkLists.Get(id); {
-		case id == Whitelist, l.expired(s.env.Now):
+		switch l := s.inForce(s.networkLists.Get(id)); {
+		case id == Whitelist, l == nil:
 		case len(l.Accounts) > 0 && !slices.Contains(l.Accounts, account):
 			inside = inside || account == "" && l.Allow && s.overlaps(l, host)
 		case l.Allow:

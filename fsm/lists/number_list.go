@@ -13,7 +13,7 @@ import (
 
 const maxListed = 5_000_000 // numbers in all lists
 
-// NumberList is a named list of complete numbers, as opposed to prefixes. Three names are special. The list
+// NumberList is a named list of numbers, ranges and wildcards. Three names are special. The list
 // "whitelist" exempts its numbers from blacklists, the list "emergency" holds the emergency numbers, and the list
 // "do-not-originate" holds the numbers from which no call is accepted.
 type NumberList struct {
@@ -39,9 +39,9 @@ func (l *NumberList) Subject() core.Subject {
 // Describe implements [core.Record].
 func (l *NumberList) Describe(d *schema.Description) {
 	d.Group("list members")
-	schema.Add(d, 1, "numbers", &l.Numbers, core.NumberSet,
-		"Numbers that must match exactly").
-		Label("Complete numbers").Example("442079460001,442079460002").Basic().Bulky()
+	schema.Add(d, 1, "numbers", &l.Numbers, core.NumberEntries,
+		"Complete numbers and ranges. In a blacklist, an entry such as 4490* blocks all numbers that start with its digits").
+		Label("Numbers and ranges").Example("442079460001,442079460002").Basic().Bulky()
 	schema.Add(d, 2, "groups", &l.Groups, groupRefs,
 		"The list also contains all members of these number groups").
 		Label("Number groups").Basic()
@@ -58,13 +58,21 @@ func (l *NumberList) Fields(c *wire.Codec) {
 }
 
 func (s *State) admitNumberList(_ *core.Tx, l, old *NumberList) core.Outcome {
+	if o := s.admitRanges(l); o.Code != core.OK {
+		return o
+	}
 	if l.Name == EmergencyList && len(l.Groups) > 0 {
 		return core.Invalidf("groups", "the emergency list cannot use number groups: emergency calls need no balance, so list each number individually")
 	}
-	return s.growListed(len(l.Numbers) - len(cmp.Or(old, &NumberList{}).Numbers))
+	o := s.growListed(len(l.Numbers) - len(cmp.Or(old, &NumberList{}).Numbers))
+	if o.Code == core.OK {
+		s.ix.setPatterns(l.Name, patternsOf(l))
+	}
+	return o
 }
 
 func (s *State) releaseNumberList(_ *core.Tx, l *NumberList) core.Outcome {
+	s.ix.setPatterns(l.Name, patterns{})
 	return s.growListed(-len(l.Numbers))
 }
 
@@ -92,10 +100,11 @@ func (s *State) Listed(list, n string) bool { return s.Has(list, number.Form{Dig
 // NumberList returns the number list with the given name and reports whether it exists.
 func (s *State) NumberList(name string) (NumberList, bool) { return table.Copy(s.lists, name) }
 
-// ContainsNumber reports whether a number list or a number group contains a normalised number.
+// ContainsNumber reports whether a number list or a number group contains a normalised number. A list is read as a
+// black list.
 func (s *State) ContainsNumber(set core.Subject, n string) bool {
 	if set.Kind == core.SubjectNumberList {
-		return s.Listed(set.ID, n)
+		return s.Blocks(set.ID, number.Form{Digits: n})
 	}
 	g := s.groups.Get(set.ID)
 	return g != nil && s.inGroup(g.ID, number.Form{Digits: n})

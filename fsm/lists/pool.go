@@ -2,7 +2,9 @@ package lists
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/number"
@@ -25,6 +27,9 @@ const (
 // be enumerated.
 func PoolOf(list string, find core.Finder) (p Pool, err error) {
 	l := find(core.Subject{Kind: core.SubjectNumberList, ID: list}).(*NumberList)
+	if i := slices.IndexFunc(l.Numbers, func(n string) bool { return strings.Contains(n, "-") }); i >= 0 {
+		return Pool{}, fmt.Errorf("the range %s cannot be used in a caller ID pool: put it into a number group", l.Numbers[i])
+	}
 	p.Size, p.sets = uint64(len(l.Numbers)), [][]string{l.Numbers}
 	for _, id := range l.Groups {
 		g := find(core.Subject{Kind: core.SubjectNumberGroup, ID: id}).(*NumberGroup)

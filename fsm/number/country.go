@@ -53,6 +53,7 @@ type numberingPlan struct {
 	zero    bool    // some numbers begin with 0
 	trunk   string  // dialled before a national number
 	exits   string  // the international prefixes, separated by spaces; x stands for any digit
+	ranges  uint16  // the plan's first node in rangeNodes
 }
 
 // planOf returns the numbering plan of an international number or country code, and the digits after the country code.

@@ -95,6 +95,9 @@ type Forms struct {
 	// Shown holds other numbers that may be displayed to the callee as the caller ID, such as the number in
 	// P-Asserted-Identity. Only deny rules apply to these numbers.
 	Shown []string
+	// Planned is set if the numbering plans apply to the number. Deny rules then also see it without a trunk prefix after
+	// the country code, and without extra digits at its end.
+	Planned bool
 
 	earlier []string // the forms other than Number
 }
@@ -249,7 +252,8 @@ func (f *Forms) All() iter.Seq[Form] {
 				return yield(form)
 			}
 			return n == "" || yield(form) && (bare == n || yield(f.form(bare))) &&
-				(plain == bare || national(bare, f.Number) || yield(f.form(plain)))
+				(plain == bare || national(bare, f.Number) || yield(f.form(plain))) &&
+				(!f.Planned || form.Local || f.corrected(plain, yield))
 		}
 		if !spell(f.Number) || slices.ContainsFunc(f.earlier, func(n string) bool { return !spell(n) }) {
 			return
@@ -273,6 +277,39 @@ func (f *Forms) All() iter.Seq[Form] {
 			yield(Form{Digits: "00" + f.Number, Least: len(f.Number) + 2})
 		}
 	}
+}
+
+// corrected yields the numbers that a carrier may reach if it gets the international number n and forgives its mistakes.
+// It reports whether the iteration continues.
+func (f *Forms) corrected(n string, yield func(Form) bool) bool {
+	if short, _ := DropTrunk(n); short != n {
+		if n = short; !yield(Form{Digits: n}) {
+			return false
+		}
+	}
+	// A shortened number matches only as a whole, because the longer number has the same prefixes and type.
+	whole := func(n string) bool { return yield(Form{Digits: n, Least: len(n) + 1, Local: true}) }
+	for r, end := rangeOf(n), len(n)-1; r.overlong() && end > LongestExtension; end-- {
+		if !r.has(end - r.code) {
+			continue
+		}
+		if !whole(n[:end]) || !whole("00"+n[:end]) {
+			return false
+		}
+		for _, other := range f.earlier { // such as the national format
+			if cut, ok := strings.CutSuffix(other, n[end:]); ok && len(cut) > LongestExtension && f.Same(other, n) && !whole(cut) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// corrects reports whether n and the number itself differ only by a trunk prefix or by the number's extra digits.
+func (f *Forms) corrects(n string) bool {
+	n, _ = DropTrunk(International(n))
+	own, _ := DropTrunk(International(f.Number))
+	return n == own || len(n) > LongestExtension && strings.HasPrefix(own, n) && rangeOf(own).overlong()
 }
 
 // form wraps a phone number in a Form. It sets Form.Least, the length of the shortest rule prefix that may match the
@@ -375,7 +412,8 @@ func Any(forms iter.Seq[Form], match func(Form) bool) bool {
 // a dial plan has replaced the number with a different number.
 func (f *Forms) Same(a, b string) bool {
 	spells := func(n string) bool {
-		return n == f.Number || len(f.Number) > LongestExtension && strings.HasSuffix(Bare(n), f.Number) || national(n, f.Number)
+		return n == f.Number || len(f.Number) > LongestExtension && strings.HasSuffix(Bare(n), f.Number) || national(n, f.Number) ||
+			f.Planned && f.corrects(n)
 	}
 	return International(a) == International(b) || spells(a) && spells(b)
 }

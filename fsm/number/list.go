@@ -20,6 +20,22 @@ func List(numbers []string) ([]string, error) {
 	return sorted(numbers, "number")
 }
 
+// Entries is like [List], for the entries of a number list that [ValidEntry] has accepted.
+func Entries(entries []string) ([]string, error) {
+	if slices.Contains(entries, "") {
+		return List(entries)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(entries))), nil
+}
+
+// ValidEntry returns an error unless an entry of a number list is a number in normal form or a range.
+func ValidEntry(entry string) error {
+	if _, isRange := RangeIn(entry); isRange {
+		return nil
+	}
+	return Valid(entry)
+}
+
 func sorted(list []string, what string) ([]string, error) {
 	for _, s := range list {
 		if err := Valid(s); err != nil {

@@ -10,11 +10,16 @@ import (
 // Range holds the numbers from First to Last, inclusive. All of them have the same length.
 type Range struct{ First, Last string }
 
-// ParseRange parses a range such as "4420700-4420799".
-func ParseRange(text string) (Range, error) {
-	first, last, _ := strings.Cut(text, "-")
-	r := Range{first, last}
-	return r, r.check()
+// RangeIn returns the range that an entry of a number list stands for, if it is one. See [ParseEntry].
+func RangeIn(entry string) (Range, bool) {
+	first, last, dashed := strings.Cut(entry, "-")
+	return Range{first, last}, dashed && Range{first, last}.check() == nil
+}
+
+// WildcardIn returns the prefix of an entry of a number list such as 4490*, if it is a wildcard. See [ParseEntry].
+func WildcardIn(entry string) (string, bool) {
+	prefix, starred := strings.CutSuffix(entry, "*")
+	return prefix, starred && decimal(prefix)
 }
 
 func (r Range) check() error {

@@ -8,8 +8,8 @@ import (
 	"unicode"
 )
 
-// This file reads the numbers that people type and that files list. [Normalise] reads those in SIP messages. The result
-// never depends on the state of a cluster, and Apply must not call these functions: it gets numbers in normal form.
+// This file reads the numbers that people type, that files list and that lookup servers return. [Normalise] reads those in
+// SIP messages. Apply must not call these functions, so that they can change without a feature level.
 
 // maxE164 is the maximum length of an international number (ITU-T E.164 section 6.1).
 const maxE164 = 15
@@ -24,6 +24,15 @@ const maxTyped = 512
 // The error quotes the text, names the cause, and wraps ErrSymbol or ErrLong.
 func Parse(text string) (string, error) { return read(text, typed.number) }
 
+// ParseKeys is like [Parse], for digits that select something, such as a tech prefix or a short code. Its * is always a
+// dialled key. The empty text stays empty.
+func ParseKeys(text string) (string, error) {
+	if plain(text) {
+		return text, nil
+	}
+	return Parse(text)
+}
+
 // ParsePrefix reads the first digits of a number, such as "4490" or "+44 90", for a field that holds only prefixes.
 // It rejects "4490*", because the * may be a wildcard or a dialled key. The key is written as \*, as in a dial plan.
 func ParsePrefix(text string) (string, error) { return read(text, typed.prefix) }
@@ -32,6 +41,52 @@ func ParsePrefix(text string) (string, error) { return read(text, typed.prefix) 
 // returns it, a wildcard such as "4490*", or a range such as "448700000000-448700004999". A range of numbers with
 // fewer than seven digits is written "2000..2999", because 2000-2999 may be one local number.
 func ParseEntry(text string) (string, error) { return read(text, typed.entry) }
+
+// ParseRange reads a range such as "4420700-4420799", for a field that holds only ranges.
+func ParseRange(text string) (Range, error) {
+	r, err := typed(strings.Map(ascii, text[:min(len(text), maxTyped)])).bounds(1)
+	if err != nil || len(text) > maxTyped {
+		first, last, _ := strings.Cut(text, "-")
+		return Range{}, Range{first, last}.check()
+	}
+	return r, nil
+}
+
+// ParseDialled reads a number for a call that is placed or simulated. Like an INVITE, the text may have the parameters of a
+// URI, as in "+1 212 555 0123;npdi;rn=+12125550199". The result keeps these parameters and a leading +.
+func ParseDialled(text string) (string, error) {
+	digits, parameters, _ := strings.Cut(text, ";")
+	if _, sos := Service(text); sos || plain(text) {
+		return text, nil
+	} else if parameters == "" || !unicode.IsLetter(rune(parameters[0])) {
+		digits = text
+	}
+	n, err := ParseKeys(strings.NewReplacer("%23", "#", "%2A", "*", "%2B", "+").Replace(digits))
+	if err != nil {
+		return "", err
+	}
+	if isGlobal(digits) {
+		n = "+" + n
+	}
+	return n + text[len(digits):], nil
+}
+
+// Searched returns a search text in normal form if it is a number or the start of a number, and otherwise unchanged.
+func Searched(text string) string {
+	if n, err := ParseKeys(text); err == nil {
+		return n
+	}
+	return text
+}
+
+// SearchWords splits a search text into words that must all match. A number with a leading + or with parentheses is one word
+// in normal form. Other digits stay as they are, because they may be part of a name, an address or a date.
+func SearchWords(text string) []string {
+	if strings.ContainsAny(text, "+(") {
+		text = Searched(text)
+	}
+	return strings.Fields(text)
+}
 
 // Quote returns a number or prefix in normal form as a text that [Parse] and [ParsePrefix] read back unchanged.
 func Quote(n string) string {
@@ -310,7 +365,7 @@ func (w written) join() (string, error) {
 // can be part of the number, as in Italy.
 func withoutTrunk(n string) string {
 	p, rest := planOf(n)
-	if p.lengths == 0 || len(rest) < 2 || rest[0] != '0' || p.zero && (p.trunk != "0" || rest[1] == '0') {
+	if p.lengths == 0 || len(rest) < 2 || rest[0] != '0' || p.zero && (p.trunk != "0" || rest[1] == '0' || rangeOf(n).complete()) {
 		return n
 	}
 	return n[:len(n)-len(rest)] + rest[1:]

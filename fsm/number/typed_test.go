@@ -73,3 +73,10 @@ func FuzzTyped(f *testing.F) {
 		}
 	})
 }
+
+func TestParseDialled(t *testing.T) {
+	expect(t, ParseDialled, map[string]string{
+		"+44 (0)20 7946 0001": "+442079460001", "212 555 0123;npdi;rn=+1212": "2125550123;npdi;rn=+1212", "urn:service:sos": "urn:service:sos",
+		"77%234930": "77#4930", "12*": "12*", "": "", "4930123456;4930123457": "!several", "4.9E+9": "!scientific",
+	})
+}

@@ -144,6 +144,15 @@ func nest(prefixes []string) bool {
 	return false
 }
 
+// Longest returns the length of the longest prefix of any gateway that n starts with, or 0.
+func (x *Index) Longest(n string) int {
+	length := len(n)
+	for length > 0 && x.prefixes[n[:length]].entries == nil {
+		length--
+	}
+	return length
+}
+
 // ID returns the id of a gateway.
 func (x *Index) ID(g Ref) string { return x.gateways[g].ID }
 

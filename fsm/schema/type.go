@@ -60,6 +60,7 @@ type Type[T any] struct {
 	export func(T) any
 	load   func(*T, any) error
 	within func(v T, low, high int64) bool // nil if the type is not numeric
+	blank  string                          // see [Blank]
 	refs   func(*T, func(entity, id string))
 }
 
@@ -105,6 +106,14 @@ func (t *Type[T]) Normalised(normal func(T) (T, error)) *Type[T] {
 // Checked returns a copy of the type with an additional check.
 func (t *Type[T]) Checked(valid func(T) error) *Type[T] {
 	return t.Normalised(func(v T) (T, error) { return v, valid(v) })
+}
+
+// Written returns a copy of a text type that reads what users write with parse, on the command line and in JSON. The
+// function quote converts a stored value to a text that parse reads back. Apply uses neither function.
+func Written(t *Type[string], parse func(string) (string, error), quote func(string) string) *Type[string] {
+	n := Scalar(t.Shape, t.wire, quote, parse)
+	n.check = t.check
+	return n
 }
 
 // Captioned returns a copy of an enumeration type with the given captions. Forms show one caption for each value.

@@ -35,14 +35,18 @@ func Blank(t *Type[string], word string) *Type[string] {
 		if s == "" {
 			return word
 		}
-		return s
+		return t.print(s)
 	}
 	n.parse = func(s string) (string, error) {
-		if s == word {
+		switch s {
+		case word:
 			return "", nil
+		case "": // probably a comma too many
+			return "", fmt.Errorf("is empty: remove the comma, or write %s", word)
 		}
-		return s, nil
+		return t.parse(s)
 	}
+	n.blank = word
 	return &n
 }
 
@@ -107,7 +111,7 @@ func (l list[T]) load(v *[]T, given any) (err error) {
 	}
 	*v, err = convert(items, func(given any) (item T, _ error) {
 		if given == "" { // parse an empty element explicitly, because load would treat it as not set
-			return l.item.parse("")
+			return l.item.parse(l.item.blank)
 		}
 		err := l.item.load(&item, given)
 		return item, err

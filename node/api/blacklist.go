@@ -81,7 +81,7 @@ type getBlacklistEntries struct {
 // why handles the API request that asks why a number or IP address is blocked. It returns the matching blacklist
 // entries, including the entry of a network that blocks the address.
 func (s *server) why(ctx context.Context, in *getBlacklistEntries) (*page[client.BlacklistEntry], error) {
-	n, err := normaliseNumber(in.Number)
+	n, err := normaliseNumber(in.Number, number.ParseKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ type putBlacklistEntry struct {
 // putBlacklistEntry blocks a number or address. It uses no idempotency key, because the expiry time is calculated from
 // the current time and blocking twice is harmless.
 func (s *server) putBlacklistEntry(ctx context.Context, in *putBlacklistEntry) (*object[client.BlacklistEntry], error) {
-	n, err := normaliseNumber(in.Number)
+	n, err := normaliseNumber(in.Number, number.Parse)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ type deleteBlacklistEntry struct {
 
 // deleteBlacklistEntry removes a number's blacklist entries: either those with the given list and scope, or all.
 func (s *server) deleteBlacklistEntry(ctx context.Context, in *deleteBlacklistEntry) (*object[client.Done], error) {
-	n, err := normaliseNumber(in.Number)
+	n, err := normaliseNumber(in.Number, number.ParseKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -231,7 +231,7 @@ func blacklistKey(b *fraud.BlacklistEntry) string {
 }
 
 // normaliseNumber returns the name under which the blacklist stores a number, an IP address or a network.
-func normaliseNumber(text string) (string, error) {
+func normaliseNumber(text string, parse func(string) (string, error)) (string, error) {
 	source, err := fraud.ParseSource(text)
 	if err == nil {
 		return fraud.SourceName(source), nil
@@ -240,11 +240,15 @@ func normaliseNumber(text string) (string, error) {
 	if _, isNetwork := core.ParseIP(host); isNetwork {
 		return "", problem.BadField("path.number", text, "%v", err)
 	}
-	n, err := number.Normalise(text)
-	if err != nil || n.Digits == "" || strings.Count(text, ".") == 3 {
+	if strings.Count(text, ".") == 3 {
 		return "", problem.BadField("path.number", text, "is neither a number nor an IP address")
 	}
-	return n.Digits, nil
+	n, err := parse(text)
+	if err != nil {
+		return "", problem.BadField("path.number", "", "is neither a number nor an IP address: %v", err).
+			WithHint("to block a prefix or a range, add it to a number list: tandem help numbers")
+	}
+	return n, nil
 }
 
 // blacklistOf returns the blacklist to use for a number or IP address. It returns an error if the request asks to put a

@@ -12,6 +12,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
@@ -41,6 +42,9 @@ type listCalls struct {
 }
 
 func (s *server) calls(ctx context.Context, in *listCalls) (*page[client.Call], error) {
+	if err := readNumber("query.number", &in.Number, number.ParseKeys); err != nil {
+		return nil, err
+	}
 	var after core.CallID
 	copy(after[:], pageKey(ctx))
 	var items []client.Call

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -46,7 +47,8 @@ const maxTestTones = 30
 
 func (s *server) originate(ctx context.Context, in *originateCall) (*object[client.Placed], error) {
 	playback, err := s.playbackOf("body.play.sound", in.Body.Play)
-	if err != nil {
+	from, to := &in.Body.First, &in.Body.Second
+	if err = cmp.Or(err, readParties("body.first", &from.Caller, &from.Callee), readParties("body.second", &to.Caller, &to.Callee)); err != nil {
 		return nil, err
 	}
 	b := &calls.Originate{First: dialOf(in.Body.First), Second: dialOf(in.Body.Second), Playback: playback}
@@ -71,6 +73,9 @@ type transferCall struct {
 
 func (s *server) transferCall(ctx context.Context, in *transferCall) (*object[client.Placed], error) {
 	if _, err := s.codecOf(in.id()); err != nil {
+		return nil, err
+	}
+	if err := readParties("body.to", &in.Body.To.Caller, &in.Body.To.Callee); err != nil {
 		return nil, err
 	}
 	keep := map[string]core.Party{"caller": core.ByCaller, "callee": core.ByCallee}[in.Body.Keep]

@@ -8,6 +8,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/ledger"
+	"tandem/fsm/number"
 	"tandem/node/api/internal/callsearch"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/privacy"
@@ -30,7 +31,7 @@ const maxSearchWords = 4
 // searchCalls returns only the live calls that fit on one screen, so that watching 20,000 calls takes no more bandwidth
 // than watching 50.
 func (s *server) searchCalls(ctx context.Context, in *searchCalls) (*object[client.CallWindow], error) {
-	words := strings.Fields(in.Text)
+	words := number.SearchWords(in.Text)
 	if len(words) > maxSearchWords {
 		return nil, problem.BadField("query.q", in.Text, "has more than %d words", maxSearchWords)
 	}

@@ -80,6 +80,9 @@ func (s *server) pageOfCDRs(ctx context.Context, search func() (cdr.Page, error)
 // The charge is recorded as a CDR but not in the audit trail, because one day of calls would fill the trail.
 func (s *server) chargeExternal(ctx context.Context, in *struct{ Body client.ExternalCall }) (*object[client.Charged], error) {
 	b := &in.Body
+	if err := readParties("body", &b.Caller, &b.Callee); err != nil {
+		return nil, err
+	}
 	r, err := s.propose(ctx, "", &calls.ChargeExternal{
 		Account: b.Account, Reference: b.Reference, Caller: b.Caller, Callee: b.Callee,
 		Answered: logTime(b.Answered), Duration: b.Duration.Duration().Truncate(time.Microsecond), Carrier: b.Carrier,

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -71,13 +72,16 @@ func didStatus(st *fsm.State, n *dids.DID, out *client.DID) {
 type listDIDOffers struct {
 	Named
 	Paging
-	Prefix string `query:"prefix" pattern:"^[0-9]*$" maxLength:"18" doc:"Only numbers that start with these digits"`
+	Prefix string `query:"prefix" maxLength:"18" doc:"Only numbers that start with these digits"`
 }
 
 // offerBatches limits how many batches of records one request for offers examines.
 const offerBatches = 50
 
 func (s *server) didOffers(ctx context.Context, in *listDIDOffers) (page *page[client.DID], err error) {
+	if err := readNumber("query.prefix", &in.Prefix, number.ParsePrefix); err != nil {
+		return nil, err
+	}
 	page = singlePage[client.DID](nil, 0)
 	list, next := &page.Body, pageKey(ctx)
 	var records []dids.DID
@@ -150,6 +154,10 @@ func (s *server) orderDID(ctx context.Context, in *placeOrder) (*object[client.D
 		return dids.Target{Gateway: t.Gateway, Phone: t.Phone, Menu: t.AccessNumber, Forward: t.Forward}
 	}
 	b := &in.Body
+	if err := cmp.Or(readNumber("body.number", &b.Number, number.Parse), readNumber("body.target.forward", &b.Target.Forward, number.ParseKeys),
+		readNumber("body.fallback.forward", &b.Fallback.Forward, number.ParseKeys)); err != nil {
+		return nil, err
+	}
 	action := slices.Index([]string{dids.Pick: "pick", dids.Route: "route", dids.Release: "release"}, b.Action)
 	return s.commitAndConfirm(ctx, in.Key, &dids.Order{Number: b.Number, Account: in.ID, Action: dids.Action(action), Target: target(b.Target), Fallback: target(b.Fallback)})
 }

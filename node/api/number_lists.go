@@ -5,6 +5,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/lists"
+	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
 
@@ -13,6 +14,12 @@ func (s *server) addNumberLists(api huma.API) {
 	resource[*lists.NumberList, client.NumberListSettings, client.NumberList]{
 		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
 		status: func(_ *fsm.State, l *lists.NumberList, out *client.NumberList) { out.Count = len(l.Numbers) },
+		prepare: func(l *lists.NumberList, _ map[string]any) (err error) {
+			if s.cfg.State.View(func(st *fsm.State) { err = st.Lists.CheckPatterns(l) }); err != nil {
+				return problem.BadField("body.numbers", "", "%v", err)
+			}
+			return nil
+		},
 	}.serve(api)
 	resource[*lists.NumberGroup, client.NumberGroupSettings, client.NumberGroup]{
 		server: s, tag: "number lists", roles: []string{client.RoleOperator, client.RoleRouting},

@@ -36,7 +36,7 @@ func (s *server) addNumberTrials(api huma.API) {
 }
 
 func (s *server) testNumber(set core.Subject, text string) (*object[client.NumberMatch], error) {
-	n, err := number.Normalise(text)
+	n, err := number.ParseKeys(text)
 	if err != nil {
 		return nil, problem.BadField("path.number", "", "%v", err)
 	}
@@ -45,13 +45,13 @@ func (s *server) testNumber(set core.Subject, text string) (*object[client.Numbe
 		if st.Record(set) == nil {
 			err = problem.Missing(set)
 		}
-		out.Index, out.Body = st.Index(), client.NumberMatch{Number: n.Digits, Matches: st.Lists.ContainsNumber(set, n.Digits)}
+		out.Index, out.Body = st.Index(), client.NumberMatch{Number: n, Matches: st.Lists.ContainsNumber(set, n)}
 	})
 	return out, err
 }
 
 func testDialPlan(_ context.Context, in *struct{ Body client.DialPlanTrial }) (*object[client.NumberMatch], error) {
-	n, err := number.Normalise(in.Body.Number)
+	n, err := number.ParseKeys(in.Body.Number)
 	if err != nil {
 		return nil, problem.BadField("body.number", "", "%v", err)
 	}
@@ -63,7 +63,7 @@ func testDialPlan(_ context.Context, in *struct{ Body client.DialPlanTrial }) (*
 	if err != nil {
 		return nil, problem.BadField("body.rules", "", "%v", err).WithHint("tandem help numbers")
 	}
-	out := &object[client.NumberMatch]{Body: client.NumberMatch{Number: n.Digits}}
-	out.Body.Result, out.Body.Matches = plan.Apply(n.Digits, rand.Uint64())
+	out := &object[client.NumberMatch]{Body: client.NumberMatch{Number: n}}
+	out.Body.Result, out.Body.Matches = plan.Apply(n, rand.Uint64())
 	return out, nil
 }

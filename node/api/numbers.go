@@ -45,14 +45,14 @@ func (s *server) addNumbers(api huma.API) {
 }
 
 func (s *server) numberFacts(_ context.Context, in *getNamed) (out *object[client.NumberFacts], _ error) {
-	n, err := number.Normalise(in.ID)
+	n, err := number.ParseKeys(in.ID)
 	if err != nil {
-		return nil, problem.BadField("path.id", in.ID, "%v", err)
+		return nil, problem.BadField("path.id", "", "%v", err)
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		f := st.Lists.Listings(n.Digits)
+		f := st.Lists.Listings(n)
 		out = &object[client.NumberFacts]{Index: st.Index(), Body: client.NumberFacts{
-			NumberOwner: ownerOf(st, n.Digits), Area: f.Area, Type: f.Type.String(), Country: f.Country, Lists: f.Lists, Tables: f.Tables,
+			NumberOwner: ownerOf(st, n), Area: f.Area, Type: f.Type.String(), Country: f.Country, Lists: f.Lists, Tables: f.Tables,
 		}}
 	})
 	return out, nil

@@ -85,7 +85,7 @@ type listRates struct {
 func (s *server) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
 	after := pageKey(ctx)
 	l, err := s.rateBook().Version(in.ID, in.Version)
-	if err != nil {
+	if err = cmp.Or(err, readNumber("query.prefix", &in.Prefix, number.ParseKeys)); err != nil {
 		return nil, err
 	}
 	// The key is "=" followed by the last prefix. All rows of a prefix stay on the same page, even if the page then
@@ -117,21 +117,21 @@ type getRate struct {
 }
 
 func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], error) {
-	n, err := number.Normalise(in.Number)
+	n, err := number.ParseKeys(in.Number)
 	if err != nil {
-		return nil, problem.BadField("path.number", in.Number, "%v", err)
+		return nil, problem.BadField("path.number", "", "%v", err)
 	}
 	at, err := s.rateBook().TimeAt(in.ID, in.At)
 	if err != nil {
 		return nil, err
 	}
-	caller, _ := number.Normalise(in.Caller) // an invalid caller is anonymous, as in a call
+	caller, _ := number.ParseKeys(in.Caller) // an invalid caller is anonymous, as in a call
 	var row rates.RateRow
 	var table, found, assumed bool
 	var index, version uint64
 	s.cfg.State.View(func(st *fsm.State) {
 		_, table = st.Rates.RateTable(in.ID)
-		row, version, found = st.Rates.LookupRate(in.ID, rates.QueryFor(number.Plain(n.Digits), caller.Digits), cmp.Or(at, max(now(), st.At())))
+		row, version, found = st.Rates.LookupRate(in.ID, rates.QueryFor(number.Plain(n), caller), cmp.Or(at, max(now(), st.At())))
 		assumed = at != 0 && slices.ContainsFunc(st.Rates.RateVersions(in.ID), func(v rates.RateVersion) bool { return v.Version == version && at < v.At })
 		index = st.Index()
 	})
@@ -139,7 +139,7 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 	case !table:
 		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
 	case !found:
-		return nil, problem.New(http.StatusNotFound, client.CodeNotFound, "rate table %q has no rate in force for %s", in.ID, n.Digits).
+		return nil, problem.New(http.StatusNotFound, client.CodeNotFound, "rate table %q has no rate in force for %s", in.ID, n).
 			WithHint("check whether a rate is scheduled for a later date: tandem rate list %s; tandem rate versions %s", in.ID, in.ID)
 	}
 	out := &object[client.Rate]{Index: index, Body: view.Rate(&row)}

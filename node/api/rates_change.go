@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -37,6 +38,9 @@ type setRate struct {
 }
 
 func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate], error) {
+	if err := readPrefix(&in.Number); err != nil {
+		return nil, err
+	}
 	if err := deck.CheckPrefix(in.Number); err != nil {
 		return nil, problem.BadField("path.number", in.Number, "%v", err)
 	}
@@ -68,7 +72,7 @@ type closeRate struct {
 
 func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
 	from, err := s.rateBook().TimeAt(in.ID, in.From)
-	if err != nil {
+	if err = cmp.Or(err, readPrefix(&in.Number)); err != nil {
 		return nil, err
 	}
 	return s.commitAndConfirm(ctx, in.Key, &rates.SetRate{

@@ -119,6 +119,9 @@ func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client
 	if _, err := directory.ParseCodecs(in.Body.Codec); err != nil {
 		return nil, problem.BadField("body.codec", in.Body.Codec, "%v", err)
 	}
+	if err := readParties("body", &in.Body.Caller, &in.Body.Callee); err != nil {
+		return nil, err
+	}
 	start := calls.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
 	s.cfg.State.View(func(st *fsm.State) {
 		if bought, ok := view.CarrierSimulation(st, &in.Body, s.logTime(st)); ok {

@@ -128,7 +128,7 @@ func (c *Client) DeleteNumberGroup(ctx context.Context, id string) (Done, error)
 
 // NumberListSettings is what operators decide about number lists.
 type NumberListSettings struct {
-	Numbers []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Numbers that must match exactly; example: 442079460001,442079460002"`
+	Numbers []string `json:"numbers,omitzero" nullable:"false" maxItems:"24576" doc:"Complete numbers and ranges. In a blacklist, an entry such as 4490* blocks all numbers that start with its digits; example: 442079460001,442079460002"`
 	Groups  []string `json:"groups,omitzero" nullable:"false" maxItems:"16" doc:"The list also contains all members of these number groups"`
 	Memo    string   `json:"memo,omitzero" maxLength:"256" doc:"Free text for your own use. It has no effect on calls"`
 }
@@ -498,7 +498,7 @@ type AccountSettings struct {
 	BlockCallee        []string         `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls to numbers that start with one of these prefixes; example: 4470,449"`
 	Reach              string           `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the home area. The value \"internal\" allows only calls to phones on this switch; default: international"`
 	HomeArea           string           `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
-	DenyTypes          []string         `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
+	DenyTypes          []string         `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to numbers of these types. The numbering plans say which type a number has, and areas override them"`
 	CallerWhitelist    string           `json:"caller_whitelist,omitzero" maxLength:"64" doc:"Accept only callers that are on this number list"`
 	CallerBlacklist    string           `json:"caller_blacklist,omitzero" maxLength:"64" doc:"Reject callers that are on this number list"`
 	CalleeWhitelist    string           `json:"callee_whitelist,omitzero" maxLength:"64" doc:"Accept only calls to numbers on this number list"`
@@ -758,7 +758,7 @@ type NumberRules struct {
 	Lengths         string      `json:"lengths,omitzero" doc:"Accept only called numbers of these lengths; example: 3-15,17; default: any length"`
 	Reach           string      `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the home area. The value \"internal\" allows only calls to phones on this switch; default: international"`
 	HomeArea        string      `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
-	DenyTypes       []string    `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
+	DenyTypes       []string    `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to numbers of these types. The numbering plans say which type a number has, and areas override them"`
 	SameArea        string      `json:"same_area,omitzero" enum:"any,only,never" doc:"Restrict calls whose caller and callee are in the same area. You can accept only these calls, or reject them; default: any"`
 	ToPhones        string      `json:"to_phones,omitzero" enum:"any,only,never" doc:"Restrict calls to phones that are registered on this switch. You can accept only these calls, or reject them; default: any"`
 	DenyPairs       []Pair      `json:"deny_pairs,omitzero" nullable:"false" maxItems:"1024" doc:"Reject calls by the combination of caller and callee. Each entry has a caller prefix and a callee prefix, and rejects the calls that match both; example: 8625:8610"`
@@ -1658,7 +1658,7 @@ type CardBatchSettings struct {
 	BlockCallee     []string       `json:"block_callee,omitzero" nullable:"false" maxItems:"4096" doc:"Reject calls to numbers that start with one of these prefixes; example: 4470,449"`
 	Reach           string         `json:"reach,omitzero" enum:"international,domestic,local,internal" doc:"The farthest destinations that may be called: \"local\", \"domestic\" or \"international\", relative to the home area. The value \"internal\" allows only calls to phones on this switch; default: international"`
 	HomeArea        string         `json:"home_area,omitzero" maxLength:"64" doc:"The area that defines which calls are local and which are domestic"`
-	DenyTypes       []string       `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to areas of these types"`
+	DenyTypes       []string       `json:"deny_types,omitzero" nullable:"false" maxItems:"5" enum:"fixed,mobile,toll-free,premium,satellite" doc:"Reject calls to numbers of these types. The numbering plans say which type a number has, and areas override them"`
 	CallerWhitelist string         `json:"caller_whitelist,omitzero" maxLength:"64" doc:"Accept only callers that are on this number list"`
 	CallerBlacklist string         `json:"caller_blacklist,omitzero" maxLength:"64" doc:"Reject callers that are on this number list"`
 	CalleeWhitelist string         `json:"callee_whitelist,omitzero" maxLength:"64" doc:"Accept only calls to numbers on this number list"`

@@ -42,7 +42,7 @@ type Lookup struct {
 type NumberFacts struct {
 	NumberOwner
 	Area    string            `json:"area,omitempty" doc:"Area that the number belongs to"`
-	Type    string            `json:"type" doc:"Type of that area, such as mobile"`
+	Type    string            `json:"type" doc:"Type of the number by its area or its numbering plan, such as mobile"`
 	Country string            `json:"country,omitempty" doc:"Country of that area"`
 	Lists   []string          `json:"lists" nullable:"false" doc:"Number lists that contain the number, directly or through a group"`
 	Tables  map[string]string `json:"tables" doc:"Number tables that contain the number, with its value in each"`

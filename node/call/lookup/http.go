@@ -89,9 +89,11 @@ func parseAnswer(text string, rewrite directory.Rewriting) (a answer, _ error) {
 	}
 	a.routing = text
 	for _, n := range [...]*string{&a.routing, &a.caller, &a.callee} {
-		if *n = strings.TrimPrefix(*n, "+"); number.Valid(*n) != nil || number.Bare(*n) != *n {
+		digits, err := number.ParseKeys(*n)
+		if err != nil || number.Bare(digits) != digits {
 			return answer{}, errAnswer
 		}
+		*n = digits
 	}
 	return a, nil
 }

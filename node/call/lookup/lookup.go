@@ -25,6 +25,7 @@ import (
 	"tandem/chaos/contain"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/number"
 	"tandem/node/data/replica"
 	"tandem/node/host/vault"
 	"tandem/sip/redirect"
@@ -244,9 +245,6 @@ func (c *Client) ask(ctx context.Context, q *directory.Question) directory.Looku
 		}
 		return c.conclude(q, "failed", answer{}, err)
 	}
-	if a.routing == q.Callee { // many servers echo the number if it is not ported
-		a.routing = ""
-	}
 	if lifetime(q) > 0 && !a.passing {
 		c.cache.Add(queryOf(q), cached{a, time.Now()})
 	}
@@ -257,10 +255,15 @@ func (c *Client) ask(ctx context.Context, q *directory.Question) directory.Looku
 // ends up in a CDR, which the customer can read.
 var errUnreachable = errors.New("the server is unreachable")
 
+// conclude counts a query and converts its answer. The cache holds routing numbers as the server has sent them.
 func (c *Client) conclude(q *directory.Question, result string, a answer, err error) directory.LookupAnswer {
+	routing, abroad := number.Routing(a.routing, q.Callee)
+	if abroad != nil && !a.blocked {
+		result, err = "failed", abroad
+	}
 	c.count(q.ID, result)
 	out := directory.LookupAnswer{
-		Lookup: q.ID, Callee: q.Callee, Routing: a.routing, Blocked: a.blocked,
+		Lookup: q.ID, Callee: q.Callee, Routing: routing, Blocked: a.blocked,
 		Categories: a.categories, NewCaller: a.caller, NewCallee: a.callee, Identity: a.identity,
 	}
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"tandem/fsm/directory"
+	"tandem/fsm/number"
 	"tandem/node/host/vault"
 )
 
@@ -69,6 +70,22 @@ func TestHTTP(t *testing.T) {
 				t.Errorf("%.30q: %q, want %q", tc.body, got, tc.want)
 			}
 		}
+	}
+}
+
+// North American services leave out the country code, and repeat a number that is not ported.
+func TestRoutingNumberIsInternational(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"lrn":"2125550199"}`: "12125550199", `{"lrn":2125550199.0}`: "12125550199", `{"rn":"+1 212-555-0199"}`: "12125550199",
+		"2125550123": "", "12125550123": "", "212612345678": number.ErrAbroad.Error(), `{"lrn":2.12555E+9}`: errAnswer.Error(),
+		`{"rn":"212612345678","block":true}`: "blocked",
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
+		c, l := running(t), directory.Lookup{URL: server.URL + "/{callee}", Timeout: time.Minute}
+		if asked, cached := c.says(l, "", "12125550123"), c.says(l, "", "12125550123"); asked != want || cached != want {
+			t.Errorf("%s: %q and then %q, want %q", body, asked, cached, want)
+		}
+		server.Close()
 	}
 }
 

@@ -76,13 +76,11 @@ func redirected(q *directory.Question, res *redirect.Answer) (a answer, _ error)
 	if a.routing == "" && q.RoutingFrom != directory.RoutingParameter {
 		a.routing = user
 	}
-	n, err := number.Normalise(a.routing)
+	n, err := number.Normalise(a.routing) // the user part of a URI
 	if err != nil || number.Bare(n.Digits) != n.Digits {
 		return answer{}, errors.New("the Contact of the redirect has no valid routing number: check the setting routing_from")
 	}
-	if a.routing = n.Digits; len(a.routing) == 10 && len(q.Callee) == 11 && q.Callee[0] == '1' {
-		a.routing = "1" + a.routing // a North American routing number without its country code
-	}
+	a.routing = n.Digits
 	return a, nil
 }
 

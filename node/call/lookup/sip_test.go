@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/fsm/directory"
+	"tandem/fsm/number"
 	"tandem/fsm/stir"
 )
 
@@ -59,11 +60,12 @@ func TestSIP(t *testing.T) {
 	}{
 		{moved + "<sip:+12025550000@x>", directory.RoutingAuto, "ported to 12025550000"},
 		{moved + "<sip:2025550199;npdi;rn=2025550000@x>", directory.RoutingAuto, "ported to 12025550000"},
-		{moved + "<sip:4420@x;rn=+4477;npdi>", directory.RoutingParameter, "ported to 4477"},
-		{moved + "<sip:4420@x;rn=+4477;npdi>", directory.RoutingUser, "ported to 4420"},
+		{moved + "<sip:1420@x;rn=+1477;npdi>", directory.RoutingParameter, "ported to 1477"},
+		{moved + "<sip:1420@x;rn=+1477;npdi>", directory.RoutingUser, "ported to 1420"},
+		{moved + "<sip:1420@x;rn=+4477;npdi>", directory.RoutingParameter, number.ErrAbroad.Error()},
 		{moved + "<sip:4420@x;npdi>", directory.RoutingParameter, neither},
 		{moved + "<sip:4420@x>", directory.RoutingNone, neither},
-		{moved + "<sip:1@x>;q=0.1, <sip:2@x>;q=0.9", directory.RoutingAuto, "ported to 2"},
+		{moved + "<sip:1@x>;q=0.1, <sip:12@x>;q=0.9", directory.RoutingAuto, "ported to 12"},
 		{moved + "<sip:1@x>\r\nIdentity: a.b.c;info=<https://x>", directory.RoutingNone, "signed"},
 		{moved + "<sip:error@x>", directory.RoutingAuto, "the Contact of the redirect has no valid routing number: check the setting routing_from"},
 		{"603 Decline", directory.RoutingAuto, "blocked"},

@@ -8,6 +8,7 @@ import (
 
 	"tandem/fsm/core"
 	"tandem/fsm/history"
+	"tandem/fsm/number"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
@@ -32,9 +33,15 @@ type CDRFilter struct {
 // Query converts the filter to a query of the CDR store. The error names the invalid parameter.
 func (f *CDRFilter) Query() (q cdr.Query, err error) {
 	q = cdr.Query{
-		From: logTime(f.From), To: logTime(f.To), Account: f.Account, Number: f.Number, Part: f.Part, Gateway: f.Gateway,
+		From: logTime(f.From), To: logTime(f.To), Account: f.Account, Part: f.Part, Gateway: f.Gateway,
 		Answered: f.Answered, Mode: f.Mode,
 		MinDuration: time.Duration(f.MinDuration) * time.Second, MaxDuration: time.Duration(f.MaxDuration) * time.Second,
+	}
+	if q.Number, err = number.ParseKeys(f.Number); err != nil {
+		return q, problem.BadField("query.number", "", "%v", err)
+	}
+	if strings.HasPrefix(f.Part, "+") || strings.Contains(f.Part, " ") { // digits with dashes or dots may be a SIP Call-ID
+		q.Part = number.Searched(f.Part)
 	}
 	if f.MaxDuration != 0 && f.MaxDuration < f.MinDuration {
 		return q, problem.BadField("query.max_duration", strconv.Itoa(f.MaxDuration), "is less than the minimum duration")

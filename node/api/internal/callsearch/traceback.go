@@ -29,8 +29,15 @@ type Traceback struct {
 	Within int       `query:"within" minimum:"1" maximum:"86400" default:"300" doc:"How many seconds the call may have started before or after that time"`
 }
 
-// Validate returns an error that names an invalid parameter.
+// Validate reads the numbers. It returns an error that names an invalid parameter.
 func (t *Traceback) Validate() error {
+	var err error
+	if t.Callee, err = number.ParseDialled(t.Callee); err != nil {
+		return problem.BadField("query.callee", "", "%v", err)
+	}
+	if t.Caller, err = number.ParseDialled(t.Caller); err != nil {
+		return problem.BadField("query.caller", "", "%v", err)
+	}
 	const advice = "is not a telephone number with at least 3 digits"
 	if len(lastDigits(t.Callee)) < 3 {
 		return problem.BadField("query.callee", t.Callee, advice)
@@ -72,7 +79,7 @@ func among(wanted string, forms ...string) bool {
 
 // lastDigits returns the last digits of a number without leading zeros, or "" if the text is not a number.
 func lastDigits(text string) string {
-	n, _ := number.Normalise(strings.ReplaceAll(text, " ", ""))
+	n, _ := number.Normalise(text)
 	digits := number.Bare(n.Digits)
 	return strings.TrimLeft(digits[max(len(digits)-tracedDigits, 0):], "0")
 }

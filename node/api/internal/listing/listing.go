@@ -16,6 +16,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
 	"tandem/node/api/internal/problem"
@@ -186,7 +187,7 @@ func scan(ctx context.Context, from Source, q Query, after *position, limit int)
 }
 
 func newSearch(from Source, q Query, after *position, limit int) (s *search, err error) {
-	s = &search{fields: fieldsOf(from), words: strings.Fields(strings.ToLower(q.Search)), direction: 1, after: after, limit: limit}
+	s = &search{fields: fieldsOf(from), words: number.SearchWords(strings.ToLower(q.Search)), direction: 1, after: after, limit: limit}
 	name, descending := strings.CutPrefix(q.Sort, "-")
 	if descending {
 		s.direction = -1
@@ -204,7 +205,7 @@ func newSearch(from Source, q Query, after *position, limit int) (s *search, err
 // visible settings are searched. The function is not safe for concurrent use.
 func Matcher(e *core.Entity, visible func(field string) bool, text string) func(core.Record) bool {
 	noStatus := new(struct{})
-	s := search{fields: fieldsOf(Source{Entity: e, Object: noStatus, Visible: visible}), words: strings.Fields(strings.ToLower(text))}
+	s := search{fields: fieldsOf(Source{Entity: e, Object: noStatus, Visible: visible}), words: number.SearchWords(strings.ToLower(text))}
 	return func(r core.Record) bool {
 		s.load(Row{r, noStatus})
 		return s.matches()

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"tandem/fsm/core"
+	"tandem/fsm/number"
 	"tandem/fsm/schema"
 	"tandem/node/api/internal/listing"
 	"tandem/node/api/words"
@@ -55,8 +56,7 @@ type Results struct {
 // New starts a search for text, which must not be empty.
 func New(text string) *Results {
 	ids := []string{text, strings.ToLower(text)}
-	digits := strings.NewReplacer("+", "", " ", "", "-", "", "(", "", ")", "").Replace(text)
-	if digits != "" && strings.Trim(digits, "0123456789") == "" { // a telephone number, such as +44 20 7946-0000
+	if digits := number.Searched(text); digits != text { // a telephone number, such as +44 20 7946-0000
 		ids = append(ids, digits)
 	}
 	return &Results{text: text, ids: slices.Compact(ids), terms: words.Parse(text), best: map[string][]ranked{}}

@@ -34,13 +34,15 @@ function useTrunks(account = "") {
 const stocked = (number: string) =>
   get<DID>(child("/dids", number)).catch((error) => (error.problem?.status === 404 ? undefined : Promise.reject(error)));
 
-const digits = (number = "") => number.replace(/[+\s()-]/g, "");
+/** digits lets the server read a typed number, such as +44 (0)20 7946 0000. */
+const digits = async (number: string) =>
+  /^\d+$/.test(number) ? number : (await get<{ number: string }>(child("/numbers", number))).number;
 
 export function SellDID() {
   const { account, number } = useRoute().query;
   const steps = useRef(new Steps()).current;
   const [typed, setTyped] = useState<Values>({ account, number });
-  const known = useLoad(!!digits(typed.number) && `stock ${typed.number}`, () => stocked(digits(typed.number)), pace.once).data;
+  const known = useLoad(!!typed.number && `stock ${typed.number}`, () => digits(typed.number).then(stocked), pace.once).data;
   const supplier = useTrunks(typed.supplier ?? known?.supplier);
   const customer = useTrunks(typed.account);
   const { target = "gateway" } = typed;
@@ -51,7 +53,7 @@ export function SellDID() {
   const needsOutbound = mayConnect && onto && !onto.outbound.length;
 
   async function sell({ number, target, addrs, server, ...settings }: Values) {
-    const id = digits(number);
+    const id = await digits(number);
     const old = await stocked(id);
     if (old?.account && old.account !== settings.account) throw new Error(t("{0} already rents this number.", old.account));
     // Stock the number first, so that an invalid number leaves no new gateway behind.
