@@ -18,10 +18,10 @@ import (
 
 func (a *app) networkImport() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import ID FILE", Short: "Create or replace a network list from a file of IP addresses", Args: cobra.ExactArgs(2), PreRun: a.AllowTimeForFiles,
+		Use: "import ID FILE", Short: "Create or update a network list from a file of IP addresses", Args: cobra.ExactArgs(2), PreRun: a.AllowTimeForFiles,
 		Long: "Reads one address or network per line, as in the feeds of Spamhaus, FireHOL, Tor and ipdeny.\n" +
 			"Text after # or ; is a comment. The file name \"-\" reads standard input.\n" +
-			"More than 16,384 networks are stored in the number table ID-networks.",
+			"The networks replace those in the number table ID-networks. The networks that were set with --networks stay.",
 		Example: "  curl -fsS https://feed.example/drop.txt | tandem fraud network import drop - --for 48h",
 	}
 	lasts := cmd.Flags().Duration("for", 0, "let the list expire after this time unless it is imported again")
@@ -37,14 +37,17 @@ func (a *app) networkImport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		patch, write := client.Patch{"networks": networks, "table": nil, "expires": nil}, patchObject
-		if len(networks) > lists.MaxNetworks {
-			table := args[0] + "-networks"
-			if err := fillTable(ctx, c, table, "", networks); err != nil {
-				return fmt.Errorf("%s not imported: %w", t, err)
-			}
-			patch["networks"], patch["table"] = nil, table
+		table, old := lists.FeedTable(args[0]), t.old.Settings
+		byHand := old.Named("networks").IsSet()
+		if other := old.Named("table").String(); other != "" && other != table {
+			return fmt.Errorf("%s not imported: it uses the number table %q, so import the file into another list", t, other)
+		} else if *allow && byHand && !old.Named("allow").IsSet() {
+			return fmt.Errorf("%s not imported: --allow would permit the networks that it blocks, so import the file into another list", t)
 		}
+		if err := fillTable(ctx, c, table, "", networks); err != nil {
+			return fmt.Errorf("%s not imported: %w", t, err)
+		}
+		patch, write := client.Patch{"table": table, "expires": nil}, patchObject
 		if *lasts > 0 {
 			patch["expires"] = time.Now().Add(*lasts).Format(time.RFC3339)
 		}
@@ -58,7 +61,11 @@ func (a *app) networkImport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.Changed(cli.Change{What: fmt.Sprintf("%s: %d networks imported", t, len(networks)), Index: made.Index})
+		what := fmt.Sprintf("%s: %d networks imported", t, len(networks))
+		if byHand {
+			what += "; the networks in its setting --networks stay"
+		}
+		return a.Changed(cli.Change{What: what, Index: made.Index})
 	})
 	return cmd
 }

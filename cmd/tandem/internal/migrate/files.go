@@ -70,6 +70,8 @@ func (p *Plan) Write(dir string) error {
 		}
 		if o.ownGroups != "" {
 			fmt.Fprintf(&doc, "replace_groups = '%s'\n", o.ownGroups)
+		} else if o.kind == "number list" || o.kind == "number group" { // the import has created them, and mirrors VOS3000
+			doc.WriteString("replace_members = true\n")
 		}
 		if o.deck != nil {
 			name := "rates-" + o.id + ".csv"

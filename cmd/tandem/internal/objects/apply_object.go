@@ -123,7 +123,14 @@ func (a applier) object(o Object, first bool) error {
 	if err != nil {
 		return err
 	}
-	s, patch := Step{Kind: o.Entity.Name(), ID: o.ID, Action: Created}, named.Patch()
+	kept, err := a.keptMembers(o, old)
+	note, keepErr := keepMembers(named, old.Settings, kept)
+	if err = cmp.Or(err, keepErr); err != nil {
+		return err
+	} else if len(kept) > 0 { // someone may add an entry meanwhile
+		on = []client.Condition{client.IfMatch(old.ETag)}
+	}
+	s, patch := Step{Kind: o.Entity.Name(), ID: o.ID, Action: Created, Note: note}, named.Patch()
 	if !missing {
 		s.Action, s.Changes, patch = Unchanged, settings.Diff(old.Settings, named), named.Unlike(old.Settings).Patch()
 	}

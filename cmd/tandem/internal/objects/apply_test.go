@@ -25,6 +25,7 @@ type server struct {
 	payments []client.PaymentRecord
 	partial  bool // transfers may be missing
 	writes   []string
+	users    map[string]client.ObjectName // by the ID of the object that they use
 }
 
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -42,6 +43,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasSuffix(path, "/imports") && string(body) == "invalid":
 		w.WriteHeader(http.StatusUnprocessableEntity)
 		fmt.Fprintf(w, `{"code": %q, "detail": "invalid deck (nothing was changed)"}`, client.CodeInvalid)
+	case path == "/readiness":
+		json.NewEncoder(w).Encode(client.Readiness{UsedBy: []client.ObjectName{s.users[r.URL.Query().Get("id")]}})
 	case r.Method == http.MethodDelete:
 		delete(s.objects, path)
 		io.WriteString(w, "{}")
@@ -282,5 +285,35 @@ func TestRejectedRatesLeaveNoEmptyTable(t *testing.T) {
 	s, c := start(t)
 	if err := doc.Apply(t.Context(), c, objects.Options{}); err == nil || s.objects["/rate-tables/std"] != nil {
 		t.Errorf("error %v, rate table %v", err, s.objects["/rate-tables/std"])
+	}
+}
+
+// A file lifts no block that it merely lacks, but it still narrows what is permitted.
+func TestApplyKeepsBlocks(t *testing.T) {
+	const group, networks = "[[number_group]]\nid = 'x'\nprefixes = ['+44 91']\n", "[[network_list]]\nid = 'x'\nnetworks = ['192.0.2.0/24']\n"
+	for _, c := range []struct {
+		file, path, setting, old, use, want string
+	}{
+		{group, "/number-groups/x", "prefixes", "4490", "callee_blacklist", "[4490 4491]"},
+		{group, "/number-groups/x", "prefixes", "4490", "callee_whitelist", "[4491]"},
+		{group + "replace_members = true", "/number-groups/x", "prefixes", "4490", "callee_blacklist", "[4491]"},
+		{"[[number_list]]\nname = 'l'\ngroups = ['x']", "/number-lists/l", "groups", "own", "caller_blacklist", "[own x]"},
+		{networks, "/network-lists/x", "networks", "198.51.100.0/24", "", "[192.0.2.0/24 198.51.100.0/24]"},
+		{networks + "allow = true", "/network-lists/x", "networks", "198.51.100.0/24", "", "[192.0.2.0/24]"},
+	} {
+		doc, err := objects.Parse("t.toml", []byte(c.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, api := start(t)
+		s.objects[c.path] = map[string]any{c.setting: []string{c.old}}
+		s.objects["/accounts/acme"] = map[string]any{c.use: "l"}
+		s.users = map[string]client.ObjectName{"x": {Entity: "number list", ID: "l"}, "l": {Entity: "account", ID: "acme"}}
+		for range 2 {
+			apply(t, api, doc, false)
+		}
+		if got := fmt.Sprint(s.objects[c.path][c.setting]); got != c.want || len(s.writes) != 1 {
+			t.Errorf("%s with %s: got %s in %d writes, want %s", c.file, c.use, got, len(s.writes), c.want)
+		}
 	}
 }

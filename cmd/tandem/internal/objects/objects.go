@@ -60,8 +60,11 @@ type Object struct {
 	// UpdateOnly names the settings that are written if the object exists. If it is empty, all settings are written.
 	UpdateOnly []string
 	// ReplaceGroups limits the groups of a number list that the document replaces to those whose IDs start with this
-	// text. The list keeps its other groups. If it is empty, the document replaces all groups.
+	// text. The list keeps its other groups.
 	ReplaceGroups string
+	// ReplaceMembers lets the document remove entries from a number group, a deny list of networks, or the groups of a
+	// number list, even if these entries block calls.
+	ReplaceMembers bool
 }
 
 // Parameter is a system parameter's value.
@@ -85,7 +88,7 @@ var (
 // Describe implements [schema.Record]. It describes only the TOML keys that are not settings, such as the object's
 // name.
 func (o *Object) Describe(d *schema.Description) {
-	schema.Add(d, 1, o.Entity.Key, &o.ID, anyText, "Name of the object").Required()
+	schema.Add(d, 1, o.Entity.Key, &o.ID, schema.Written(anyText, o.Entity.ReadID, strings.Clone), "Name of the object").Required()
 	if o.Entity.Kind == core.SubjectRateTable {
 		schema.Add(d, 2, "rates_file", &o.RatesFile, anyText, "The file with the complete rate deck")
 		schema.Add(d, 3, "rates_from", &o.RatesFrom, anyText, "The date or time at which the rate deck takes effect")
@@ -98,6 +101,10 @@ func (o *Object) Describe(d *schema.Description) {
 	if o.Entity.Kind == core.SubjectNumberList {
 		schema.Add(d, 7, "replace_groups", &o.ReplaceGroups, anyText,
 			"Replace only the groups whose IDs start with this text")
+	}
+	if k := o.Entity.Kind; k == core.SubjectNumberList || k == core.SubjectNumberGroup || k == core.SubjectNetworkList {
+		schema.Add(d, 8, "replace_members", &o.ReplaceMembers, schema.Bool,
+			"Remove the groups, group members or networks that the file lacks, even if they block calls")
 	}
 }
 

@@ -1,0 +1,85 @@
+package objects
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/cmd/tandem/internal/settings"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/fsm/lists"
+	"tandem/fsm/schema"
+)
+
+// keptMembers returns the settings of an existing object whose entries stay if the document lacks them. These entries block
+// calls, and someone may have added them by hand. The document still replaces the entries that permit calls.
+func (a applier) keptMembers(o Object, old settings.Object) (names []string, err error) {
+	switch o.Entity.Kind {
+	case core.SubjectNetworkList:
+		if o.ID != lists.Whitelist && !old.Settings.Named("allow").IsSet() && o.Settings["allow"] != true {
+			names = []string{"networks"}
+		}
+	case core.SubjectNumberList:
+		if o.ReplaceGroups == "" {
+			names = []string{"groups"}
+		}
+	case core.SubjectNumberGroup:
+		names = []string{"numbers", "prefixes", "ranges"}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return o.Settings[name] == nil || !old.Settings.Named(name).IsSet() })
+	if len(names) == 0 || o.ReplaceMembers {
+		return nil, nil
+	}
+	if permits, err := a.permits(o.Entity, o.ID); permits || err != nil {
+		return nil, err
+	}
+	return names, nil
+}
+
+// permits reports whether a number list or a number group is part of a white list.
+func (a applier) permits(e *core.Entity, id string) (bool, error) {
+	if e.Kind == core.SubjectNetworkList || e.Kind == core.SubjectNumberList && id == lists.Whitelist {
+		return id == lists.Whitelist, nil
+	}
+	r, err := a.c.Readiness(a.ctx, e.Name(), id)
+	if err != nil {
+		return false, fmt.Errorf("find its users: %w", err)
+	}
+	for _, by := range r.UsedBy {
+		user, permits := fsm.EntityNamed(by.Entity), false
+		if e.Kind == core.SubjectNumberGroup {
+			permits, err = a.permits(user, by.ID)
+		} else {
+			var found settings.Object
+			found, err = settings.Of(a.c, user).Get(a.ctx, by.ID)
+			permits = lists.Permits(found.Settings, id)
+		}
+		if permits || err != nil {
+			return permits, err
+		}
+	}
+	return false, nil
+}
+
+// keepMembers adds the old entries to the given settings. It returns a note if the document lacks any of them.
+func keepMembers(named, old schema.Fields, names []string) (note string, _ error) {
+	for _, name := range names {
+		f := named.Named(name)
+		if f == nil {
+			continue
+		}
+		given := f.String()
+		all, _ := schema.Fields{f}.Patch()[name].([]any)
+		kept, _ := old.Export()[name].([]any)
+		if name == "groups" { // the other settings drop their duplicates themselves
+			kept, all = slices.DeleteFunc(all, func(id any) bool { return slices.Contains(kept, id) }), kept
+		}
+		if _, err := named.Import(map[string]any{name: append(all, kept...)}); err != nil {
+			return "", err
+		}
+		if len(f.String()) != len(given) {
+			note = "keeps blocked entries that the file lacks; replace_members = true removes them"
+		}
+	}
+	return note, nil
+}
