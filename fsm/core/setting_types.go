@@ -78,6 +78,11 @@ var (
 	RuleAccounts = schema.List(AccountRef, MaxRuleAccounts)
 )
 
+// NumberOrWord returns the type of a setting that holds a number or a keyword. The function valid checks both.
+func NumberOrWord(valid func(string) error) *schema.Type[string] {
+	return schema.Written(schema.Text(MaxNumber).Checked(valid), func(text string) (string, error) { return number.Searched(text), nil }, verbatim)
+}
+
 func verbatim(text string) string { return text }
 
 // EnumName returns the name of value i of an enumeration, or "unknown" if the value has no name.

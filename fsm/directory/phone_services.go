@@ -75,7 +75,7 @@ const (
 )
 
 var (
-	forwardTargets = schema.List(schema.Text(core.MaxNumber).Checked(validForwardTarget), MaxForwardTargets)
+	forwardTargets = schema.List(core.NumberOrWord(validForwardTarget), MaxForwardTargets)
 	forwardOrder   = schema.Enum[ForwardOrder]("in-order", "random", "all").
 			Captioned("One after the other", "In random order", "All at once")
 )

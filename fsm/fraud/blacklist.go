@@ -235,10 +235,8 @@ func (s *State) LevelChanges() []core.LevelChange {
 	}
 	return []core.LevelChange{{
 		Gate: core.LevelKeepBlocks, Object: "blacklist",
-		Change: "adding a blocked number or address again no longer shortens its block or narrows its direction, " +
-			"and a number is also blocked with a trunk 0 after its country code or with extra digits at its end",
-		Keep: "to shorten a block, run tandem blacklist rm NUMBER before tandem blacklist add NUMBER; " +
-			"to exempt a longer number, run tandem blacklist add NUMBER --allow",
+		Change: "adding a blocked number or address again no longer shortens its block or narrows its direction, and a number is also blocked with a trunk 0 after its country code or with extra digits at its end",
+		Keep:   "to shorten a block, run tandem blacklist rm NUMBER before tandem blacklist add NUMBER; to exempt a longer number, run tandem blacklist add NUMBER --allow",
 	}}
 }
 

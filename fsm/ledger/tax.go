@@ -13,7 +13,7 @@ import (
 const maxTaxes = 64 // maximum number of tax rates per account
 
 var (
-	taxedCalls = schema.Text(core.MaxNumber).Checked(func(calls string) error {
+	taxedCalls = core.NumberOrWord(func(calls string) error {
 		if calls == billing.OnNet {
 			return nil
 		}
