@@ -61,7 +61,7 @@ var (
 	PrefixList = schema.List(schema.Blank(PrefixText, "any"), MaxPrefixes).Normalised(number.Prefixes)
 	NumberSet  = schema.List(schema.Written(digits, number.Parse, number.Quote), maxNumbers).Normalised(number.List)
 	// NumberEntries holds numbers, and also the wildcards and ranges that [number.ParseEntry] reads.
-	NumberEntries = schema.List(schema.Written(schema.Text(MaxNumber).Checked(number.ValidEntry), number.ParseEntry, verbatim), maxNumbers).Normalised(number.Entries)
+	NumberEntries = schema.List(schema.Written(schema.Text(MaxNumber).Checked(number.ValidEntry), number.ParseEntry, number.QuoteEntry), maxNumbers).Normalised(number.Entries)
 	IPNetwork     = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Prefix], Prefix.String, ParsePrefix)
 	NetworkList   = schema.List(IPNetwork, MaxAddrs)
 	SIPAddress    = schema.Scalar(schema.Shape{Kind: schema.KindString}, WireEach[Addr], formatSIPAddr, parseSIPAddr)

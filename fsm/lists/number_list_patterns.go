@@ -76,7 +76,7 @@ func Permits(settings schema.Fields, list string) bool {
 func (s *State) admitRanges(l *NumberList) core.Outcome {
 	for i, entry := range l.Numbers {
 		switch {
-		case !strings.Contains(entry, "-"):
+		case number.Valid(entry) == nil:
 		case !s.env.Since(core.LevelListPatterns):
 			return core.Invalidf(fmt.Sprintf("numbers[%d]", i), "%v", number.Valid(entry))
 		case l.Name == EmergencyList:

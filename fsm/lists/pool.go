@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/number"
@@ -27,7 +26,7 @@ const (
 // be enumerated.
 func PoolOf(list string, find core.Finder) (p Pool, err error) {
 	l := find(core.Subject{Kind: core.SubjectNumberList, ID: list}).(*NumberList)
-	if i := slices.IndexFunc(l.Numbers, func(n string) bool { return strings.Contains(n, "-") }); i >= 0 {
+	if i := slices.IndexFunc(l.Numbers, func(n string) bool { return number.Valid(n) != nil }); i >= 0 {
 		return Pool{}, fmt.Errorf("the range %s cannot be used in a caller ID pool: put it into a number group", l.Numbers[i])
 	}
 	p.Size, p.sets = uint64(len(l.Numbers)), [][]string{l.Numbers}

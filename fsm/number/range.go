@@ -12,7 +12,7 @@ type Range struct{ First, Last string }
 
 // RangeIn returns the range that an entry of a number list stands for, if it is one. See [ParseEntry].
 func RangeIn(entry string) (Range, bool) {
-	first, last, dashed := strings.Cut(entry, "-")
+	first, last, dashed := strings.Cut(strings.Replace(entry, "..", "-", 1), "-")
 	return Range{first, last}, dashed && Range{first, last}.check() == nil
 }
 

@@ -39,7 +39,7 @@ func ParsePrefix(text string) (string, error) { return read(text, typed.prefix) 
 
 // ParseEntry reads one entry of a number list, and returns it in the form that the list stores: a number as [Parse]
 // returns it, a wildcard such as "4490*", or a range such as "448700000000-448700004999". A range of numbers with
-// fewer than seven digits is written "2000..2999", because 2000-2999 may be one local number.
+// fewer than seven digits is written and stored as "2000..2999", because 2000-2999 may be one local number.
 func ParseEntry(text string) (string, error) { return read(text, typed.entry) }
 
 // ParseRange reads a range such as "4420700-4420799", for a field that holds only ranges.
@@ -94,6 +94,14 @@ func Quote(n string) string {
 		return digits + strings.Repeat(`\*`, len(n)-len(digits))
 	}
 	return n
+}
+
+// QuoteEntry returns an entry of a number list as a text that [ParseEntry] reads back unchanged.
+func QuoteEntry(entry string) string {
+	if _, wild := WildcardIn(entry); wild {
+		return entry
+	}
+	return Quote(entry)
 }
 
 // typedError says why a text is not a number.
@@ -178,7 +186,9 @@ func (t typed) prefix() (string, error) {
 }
 
 func (t typed) entry() (string, error) {
-	if r, err := t.bounds(shortestCertain); err == nil {
+	if r, err := t.bounds(shortestCertain); err == nil && len(r.First) < shortestCertain {
+		return r.First + ".." + r.Last, nil
+	} else if err == nil {
 		return r.String(), nil
 	}
 	digits, wild := wildcard(string(t))

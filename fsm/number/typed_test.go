@@ -49,7 +49,7 @@ func TestParseEntry(t *testing.T) {
 	expect(t, ParseEntry, map[string]string{
 		"4490*": "4490*", "+44 (0)90 *": "4490*", "*": "!ambiguous", "4490****": "!ambiguous", "44 90*": "!several",
 		block: block, "+44 870 000 0000 – +44 870 000 4999": block, "44-870-000-0000-44-870-000-4999": block, "448700000000～448700004999": block,
-		"2000..2999": "2000-2999", "2999..2000": "!wrong order", "448700000000-44870000499": "!range",
+		"2000 .. 2999": "2000..2999", "2999..2000": "!wrong order", "448700000000-44870000499": "!range",
 	})
 }
 
@@ -65,6 +65,10 @@ func FuzzTyped(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
+		entry, err := ParseEntry(text)
+		if again, _ := ParseEntry(QuoteEntry(entry)); err == nil && (ValidEntry(entry) != nil || again != entry) {
+			t.Errorf("%q is read as the entry %q, and that as %q", text, entry, again)
+		}
 		for _, parse := range []func(string) (string, error){Parse, ParsePrefix} {
 			n, err := parse(text)
 			if again, _ := parse(Quote(n)); err == nil && (n == "" || Valid(n) != nil || again != n) {

@@ -36,7 +36,7 @@ func TestTypedNumbers(t *testing.T) {
 	}
 	for request, want := range map[string]string{
 		`PUT /blacklist/4490* {}`: "looks like a prefix", `PUT /blacklist/448700000000-448700004999 {}`: "is a range",
-		`PUT /number-lists/m {"numbers":["4490*","2000..2999"]}`: `["2000-2999","4490*"]`, `PUT /number-lists/whitelist {"numbers":["4490*"]}`: "permits calls",
+		`PUT /number-lists/m {"numbers":["4490*","2000..2999"]}`: `["2000..2999","4490*"]`, `PUT /number-lists/whitelist {"numbers":["4490*"]}`: "permits calls",
 		`PUT /number-groups/i {"prefixes":["4490*"]}`: "ambiguous", `PUT /number-groups/j {"prefixes":["12\\*",""]}`: `["","12\\*"]`,
 	} {
 		if _, body := send(request, ""); !strings.Contains(body, want) {

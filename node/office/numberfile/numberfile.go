@@ -45,9 +45,6 @@ func List(file io.Reader, layout client.FileLayout) (entries, skipped []string, 
 func AppendList(b []byte, entries []string) []byte {
 	b = tabular.AppendCSV(b, []string{"number"})
 	for _, entry := range entries {
-		if read, _ := number.ParseEntry(entry); read != entry { // a short range looks like one number
-			entry = strings.Replace(entry, "-", "..", 1)
-		}
 		b = tabular.AppendCSV(b, []string{entry})
 	}
 	return b

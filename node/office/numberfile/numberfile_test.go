@@ -82,7 +82,7 @@ func TestList(t *testing.T) {
 		{file: "number\n", want: "!no rows"},
 		{file: "112\n" + strings.Repeat(",", 2*tabular.MaxRowBytes), want: "!bytes in a row (row 2)"},
 	})
-	entries := []string{"#31#", "*21*", "2000-2999", "33890*", "33892000000-33892004999"}
+	entries := []string{"#31#", "*21*", "2000..2999", "33890*", "33892000000-33892004999"}
 	check(t, List, []reading{{file: string(AppendList(nil, entries)), want: strings.Join(entries, " ")}})
 }
 

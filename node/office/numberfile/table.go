@@ -64,7 +64,7 @@ func rowOf(key, value string) (row numtable.Row, err error) {
 	}
 	entry, err := number.ParseEntry(key)
 	entry, row.Prefix = strings.CutSuffix(entry, "*")
-	row.First, row.Last, _ = strings.Cut(entry, "-")
+	row.First, row.Last, _ = strings.Cut(strings.Replace(entry, "..", "-", 1), "-")
 	return row, err
 }
 
