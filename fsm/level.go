@@ -68,7 +68,7 @@ func (s *State) LevelChanges(to uint16) []core.LevelChange {
 	if to <= s.Level() {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Concat(s.Fraud.LevelChanges(), s.Ledger.LevelChanges(), s.Directory.LevelChanges(), s.Exports.LevelChanges(), s.numberLevelChanges()), func(c core.LevelChange) bool {
+	return slices.DeleteFunc(slices.Concat(s.Rates.LevelChanges(), s.Fraud.LevelChanges(), s.Ledger.LevelChanges(), s.Directory.LevelChanges(), s.Exports.LevelChanges(), s.numberLevelChanges()), func(c core.LevelChange) bool {
 		return s.env.Since(c.Gate) || uint16(c.Gate) > to
 	})
 }
@@ -103,7 +103,7 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
 	if b.Level > s.supported {
 		return core.Reject(core.Unsupported, fmt.Sprintf("feature level %d is not supported: this version supports up to level %d", b.Level, s.supported))
 	}
-	rises := b.Level > s.env.Head.Level
+	rises, handLocks := b.Level > s.env.Head.Level, s.env.Since(core.LevelHandLocks)
 	if s.env.Head.Level = b.Level; rises && s.env.Since(core.LevelRaisedAt) {
 		s.env.Head.RaisedAt = s.env.Index
 	}
@@ -113,6 +113,9 @@ func (s *State) raiseLevel(b *RaiseFeatureLevel) core.Outcome {
 	if rises { // the defaults of some parameters depend on the level
 		s.env.ResolveParameters()
 		s.tx.Emit(core.Event{Kind: core.EventConfig})
+	}
+	if !handLocks && s.env.Since(core.LevelHandLocks) {
+		s.Rates.AdoptLocks(s.tx)
 	}
 	return core.Outcome{}
 }

@@ -31,6 +31,8 @@ const (
 	LevelRoutingNumbers Gate = 2
 	// LevelFeedExpiry keeps the expiry of a feed from lifting the networks that were added to its list by hand.
 	LevelFeedExpiry Gate = 2
+	// LevelHandLocks stores a rate that is locked by hand with its table, so that no version of the table can lift it.
+	LevelHandLocks Gate = 2
 	// LevelRaisedAt records the log index at which the feature level has risen.
 	LevelRaisedAt Gate = 2
 	// LevelBranches gives the log an identity when the feature level rises.

@@ -140,3 +140,10 @@ func (s *Subject) Fields(c *wire.Codec) {
 	wire.Enum(c, &s.Kind, SubjectKinds-1)
 	WireRaw(c, &s.ID)
 }
+
+// HasContents reports whether the deletion of an entity cannot be undone by restoring its settings. A rate table or number
+// table would come back empty. A subscription would charge its fee again. An export sink would not know which CDRs it
+// had already delivered.
+func (k SubjectKind) HasContents() bool {
+	return k == SubjectRateTable || k == SubjectNumberTable || k == SubjectSubscription || k == SubjectSink
+}

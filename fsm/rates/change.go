@@ -46,16 +46,39 @@ func (k *rateChange) Fields(c *wire.Codec) {
 type changed struct {
 	lengths  [billing.MaxPrefix + 1]uint16
 	prefixes []string // sorted
+	classes  classes  // only for the locks of a table: RateTable.LockGroups
 }
 
 // reaches reports whether any edited prefix is at least as long as the given length. It returns false if c is nil.
 func (c *changed) reaches(length int) bool { return c != nil && slices.Max(c.lengths[length:]) > 0 }
+
+// longest returns the length of the longest edited prefix.
+func (c *changed) longest() (n int) {
+	for n = billing.MaxPrefix; n > 0 && c.lengths[n] == 0; n-- {
+	}
+	return n
+}
+
+// matches reports whether a number starts with an edited prefix. It returns false if c is nil.
+func (c *changed) matches(number string) bool {
+	for n := min(len(number), billing.MaxPrefix); c != nil && n > 0; n-- {
+		if c.lengths[n] > 0 {
+			if _, found := slices.BinarySearch(c.prefixes, number[:n]); found {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 func (x *indexes) noteChange(k changeKey) {
 	c := x.changed[k.VersionKey]
 	if c == nil {
 		c = new(changed)
 		x.changed[k.VersionKey] = c
+		if k.Version == 0 {
+			x.locking++
+		}
 	}
 	c.lengths[len(k.Prefix)]++
 	at, _ := slices.BinarySearch(c.prefixes, k.Prefix)
@@ -68,19 +91,34 @@ func (s *State) dropChanges(k core.VersionKey) {
 			s.changes.Remove(changeKey{k, prefix})
 		}
 		delete(s.ix.changed, k)
+		if k.Version == 0 {
+			s.ix.locking--
+		}
 	}
+}
+
+// edits returns the edited prefixes of a version in order, with their rows.
+func (s *State) edits(k core.VersionKey) (all []codeChange) {
+	if x := s.ix.changed[k]; x != nil {
+		all = make([]codeChange, 0, len(x.prefixes))
+		for _, prefix := range x.prefixes {
+			all = append(all, codeChange{prefix, s.changes.Get(changeKey{k, prefix}).Rows})
+		}
+	}
+	return all
 }
 
 // SetRate changes the price of one prefix without creating a new version of the rate table. Fields that are not listed
 // in Given keep their current values. For a new prefix, those fields are copied from the next shorter prefix. The
-// change is stored in the table version that is in force at the change's effective time.
+// change is stored in the table version that is in force at the change's effective time. A lock is stored
+// with the table instead, as lock.go describes.
 //
 // If Row.Origins is set, the command also creates or replaces the origin group Row.Class in that version.
 type SetRate struct {
 	Table  string
 	Row    RateRow // Row.From is when the change takes effect; 0 or a past time: now
 	Given  RateFields
-	Close  bool // remove the prefix's price for that class and period, so a shorter prefix applies
+	Close  bool // lift the prefix's lock for that class and period, or else remove its price
 	Review Review
 }
 
@@ -91,7 +129,7 @@ func (*SetRate) Kind() core.Kind { return core.KindSetRate }
 func (b *SetRate) Fields(c *wire.Codec) {
 	core.WireName(c, &b.Table)
 	b.Row.Fields(c)
-	wire.Enum(c, &b.Given, GivenArea|GivenConnectFee|GivenIncrements|GivenMinimum|GivenFree|GivenSections)
+	wire.Enum(c, &b.Given, GivenAll)
 	c.Bool(&b.Close)
 	x := c.Extra()
 	wire.Add(&x, 1, &b.Review, core.WireEach)
@@ -110,6 +148,8 @@ const (
 	GivenMinimum
 	GivenFree
 	GivenSections
+
+	GivenAll = GivenArea | GivenConnectFee | GivenIncrements | GivenMinimum | GivenFree | GivenSections
 )
 
 // SetRate changes or ends the rate of one prefix, either now or at a future time.
@@ -126,20 +166,33 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 		e.version.Version = s.emptyVersion(t.ID)
 	}
 	s.announce(t.ID)
-	s.change(e.version, e.row.Prefix, s.withPast(e.rows, e.old, e.row))
-	s.noteClass(e.version, &e.row, e.groups)
+	if !e.onlyLock {
+		s.change(e.version, e.row.Prefix, s.withPast(e.next.prices, e.old.prices, e.row))
+		s.noteClass(e.version, &e.row, e.groups)
+	}
+	if e.onlyLock || !slices.Equal(e.old.locks, e.next.locks) {
+		s.putLocks(t.ID, e.row.Prefix, s.withPast(e.next.locks, e.old.locks, e.row), e.lockGroups)
+	}
 	s.tables.Edit(t.ID).Changed = s.env.Index
 	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
-	return core.Outcome{Count: uint64(len(e.rows))}
+	if e.onlyLock {
+		return core.Outcome{Count: uint64(len(e.next.locks))}
+	}
+	return core.Outcome{Count: uint64(len(e.next.prices))}
 }
 
 // edit is the effect of a [SetRate].
 type edit struct {
-	version   core.VersionKey // the number is 0 if the table has no rates yet
-	row       RateRow         // the new row, with its inherited terms
-	old, rows []RateRow       // the rows of the prefix before and after the change
-	groups    Groups
+	version    core.VersionKey // the number is 0 if the table has no rates yet
+	row        RateRow         // the new row, with its inherited terms
+	old, next  prefixRows      // before and after the change
+	onlyLock   bool            // the change sets or lifts a lock, and leaves the version as it is
+	groups     Groups
+	lockGroups Groups
 }
+
+// prefixRows holds the rows of one prefix in a version, and its locks and openings.
+type prefixRows struct{ prices, locks []RateRow }
 
 // planEdit validates a SetRate and returns its effect. It changes no records.
 func (s *State) planEdit(t *RateTable, b *SetRate) (edit, core.Outcome) {
@@ -150,49 +203,82 @@ func (s *State) planEdit(t *RateTable, b *SetRate) (edit, core.Outcome) {
 		return edit{}, core.Invalidf("rate", "%v", err)
 	}
 	k := core.VersionKey{Table: t.ID, Version: t.InForce(row.From.Time())}
-	groups, refusal := s.groupsAfter(k, &row, b.Close)
-	if refusal.Code != core.OK {
+	e := edit{version: k, old: prefixRows{locks: s.lockRows(t.ID, row.Prefix)}}
+	_, e.onlyLock = s.locksAfter(t.ID, e.old.locks, row, b.Close)
+	if e.onlyLock && !b.Close && row.Origins == "" && s.groupsOf(k).Origins(row.Class) == "" {
+		row.Origins = t.LockGroups.Origins(row.Class)
+	}
+	var refusal core.Outcome
+	if e.groups, refusal = s.groupsAfter(k, &row, b.Close); refusal.Code != core.OK && !(e.onlyLock && b.Close) {
 		return edit{}, refusal
 	}
-	if k.Version == 0 && b.Close {
+	if k.Version == 0 && b.Close && !e.onlyLock {
 		return edit{}, core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rates", t.ID))
 	}
-	x := s.ix.changed[k]
-	if x != nil && len(x.prefixes) >= maxRateChanges && s.changes.Get(changeKey{k, row.Prefix}) == nil {
-		return edit{}, core.Reject(core.Full, fmt.Sprintf("the limit of %d manual price changes in rate table %q has been "+
-			"reached: export the table and import the file to reset the count",
-			maxRateChanges, t.ID))
-	}
-	var old []RateRow
 	if k.Version != 0 {
-		old = s.rowsFor(k, row.Prefix)
+		e.old.prices = s.rowsFor(k, row.Prefix)
+		if x := s.ix.changed[k]; !e.onlyLock && x != nil && len(x.prefixes) >= maxRateChanges && s.changes.Get(changeKey{k, row.Prefix}) == nil {
+			return edit{}, core.Reject(core.Full, fmt.Sprintf("the limit of %d manual price changes in rate table %q has been "+
+				"reached: export the table and import the file to reset the count",
+				maxRateChanges, t.ID))
+		}
 	}
 	if !b.Close {
-		s.inherit(&row, b.Given, old, t, k)
+		s.inherit(&row, b.Given, e.old.prices, t, k)
 	}
-	rows, cut := replaceRow(old, row, b.Close, core.InstantOf(s.env.Now))
-	switch {
-	case b.Close && !cut:
+	e.row = row
+	row.Origins = "" // stored with the group
+	var found bool
+	if e.next, found = s.edited(t.ID, e.old, row, b.Close); !found {
 		return edit{}, core.Reject(core.NotFound, fmt.Sprintf("rate table %q has no rate for exactly the prefix %s at that time", t.ID, row.Prefix))
-	case len(OfClass(rows, row.Class)) > maxTimes || len(rows) > MaxPrefixRows:
-		return edit{}, core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices in one class, and %d in all classes",
+	}
+	if !e.onlyLock {
+		if o := checkRowCount(t, row, e.next.prices, b.Close); o.Code != core.OK {
+			return edit{}, o
+		}
+	}
+	o := s.checkLocks(t, &e)
+	return e, o
+}
+
+// edited returns the rows of a prefix after a row has been set or closed. The result found is false if there is nothing
+// to close.
+func (s *State) edited(table string, old prefixRows, row RateRow, closing bool) (next prefixRows, found bool) {
+	var onlyLock bool
+	if next.locks, onlyLock = s.locksAfter(table, old.locks, row, closing); onlyLock {
+		return prefixRows{old.prices, next.locks}, true
+	}
+	next.prices, found = replaceRow(old.prices, row, closing, core.InstantOf(s.env.Now))
+	return next, found || !closing
+}
+
+// checkRowCount rejects the rows that a prefix has after the change of one row, if they are too many.
+func checkRowCount(t *RateTable, row RateRow, rows []RateRow, closing bool) core.Outcome {
+	if len(OfClass(rows, row.Class)) > maxTimes || len(rows) > MaxPrefixRows {
+		return core.Reject(core.Full, fmt.Sprintf("prefix %s can have at most %d scheduled prices in one class, and %d in all classes",
 			row.Prefix, maxTimes, MaxPrefixRows))
 	}
 	var count rowCount
 	for i := range rows {
-		if err := count.add(t, &rows[i]); err != nil && !b.Close {
-			return edit{}, core.Reject(core.Full, err.Error())
+		if err := count.add(t, &rows[i]); err != nil && !closing {
+			return core.Reject(core.Full, err.Error())
 		}
 	}
-	return edit{k, row, old, rows, groups}, core.Outcome{}
+	return core.Outcome{}
+}
+
+// groupsOf returns the origin groups of a version, which need not exist.
+func (s *State) groupsOf(k core.VersionKey) Groups {
+	if v := s.versions.Get(k); v != nil {
+		return v.Groups
+	}
+	return nil
 }
 
 // groupsAfter returns the origin groups that a version has after a change of one row, or rejects the change. The
 // version need not exist.
 func (s *State) groupsAfter(k core.VersionKey, row *RateRow, closing bool) (groups Groups, _ core.Outcome) {
-	if v := s.versions.Get(k); v != nil {
-		groups = v.Groups
-	}
+	groups = s.groupsOf(k)
 	switch old := groups.Origins(row.Class); {
 	case row.Origins == "" || row.Origins == old || closing:
 	case old != "" && row.From > core.InstantOf(s.env.Now):
@@ -273,42 +359,47 @@ func (s *State) inherit(row *RateRow, given RateFields, old []RateRow, t *RateTa
 	var was *RateRow
 	adds := row.Kind == KindSurcharge
 	for i := range old {
-		if r := &old[i]; r.Alike(row) && (r.Kind == KindSurcharge) == adds && r.From <= row.From && (r.Until == 0 || r.Until > row.From) {
+		if r := &old[i]; r.Alike(row) && (r.Kind == KindSurcharge) == adds && r.validAt(row.From) {
 			was = r
 		}
 	}
 	if was == nil {
 		was = &RateRow{First: 1, Next: 1}
-		l := lookup{index: &Index{}, edits: s.ix.changed[k]}
+		l := lookup{index: &Index{}}
 		if k.Version != 0 {
-			l.index = s.ratesOf(k)
+			l.index, l.edits = s.ratesOf(k), s.ix.changed[k]
 		}
 		s.prepare(&l, t, &Query{number: row.Prefix}, row.From.Time())
 		var price, surcharge match
-		if l.find(&price, &surcharge); price.row != nil {
+		if l.findPrice(&price, &surcharge); price.row != nil {
 			price.row.unpack(was, price.rows.texts)
 		}
 		if adds {
 			was = &RateRow{Area: was.Area}
 		}
 	}
+	row.Inherit(was, given)
+}
+
+// Inherit copies the terms that are not given from the row was.
+func (r *RateRow) Inherit(was *RateRow, given RateFields) {
 	if given&GivenArea == 0 {
-		row.Area = was.Area
+		r.Area = was.Area
 	}
 	if given&GivenConnectFee == 0 {
-		row.ConnectFee = was.ConnectFee
+		r.ConnectFee = was.ConnectFee
 	}
 	if given&GivenIncrements == 0 {
-		row.First, row.Next = was.First, was.Next
+		r.First, r.Next = was.First, was.Next
 	}
 	if given&GivenMinimum == 0 {
-		row.Minimum = was.Minimum
+		r.Minimum = was.Minimum
 	}
 	if given&GivenFree == 0 {
-		row.Free = was.Free
+		r.Free = was.Free
 	}
 	if given&GivenSections == 0 {
-		row.Sections = was.Sections
+		r.Sections = was.Sections
 	}
 }
 

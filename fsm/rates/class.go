@@ -69,6 +69,8 @@ const (
 	rankJurisdiction             // the call's own jurisdiction
 	rankInvalid                  // InvalidCaller
 	rankGroup                    // an origin group; the length of the matching caller prefix is added
+
+	rankLocked = rankGroup + billing.MaxPrefix + 1 // a lock that was set by hand
 )
 
 // lookup is the search for the price of one call in one version of a rate table. It is the only place that decides
@@ -78,6 +80,7 @@ type lookup struct {
 	table *RateTable
 	index *Index
 	edits *changed // the prefixes that were edited after the import; nil: none
+	locks *changed // the prefixes that were locked by hand; nil: none
 	query Query
 	// baseOnly makes the search ignore all rows that have a class.
 	baseOnly bool
@@ -96,9 +99,16 @@ type match struct {
 	rank rank
 }
 
-// find stores the row that prices the call, and the surcharge that is added to it. It searches for each separately,
-// from the longest prefix to the shortest.
+// find stores the row that prices or bars the call, and the surcharge that is added to it.
 func (l *lookup) find(price, surcharge *match) {
+	if l.findPrice(price, surcharge); l.locks != nil {
+		l.bar(price)
+	}
+}
+
+// findPrice is like find, but ignores the locks that were set by hand. It searches for the price and the surcharge
+// separately, from the longest prefix to the shortest.
+func (l *lookup) findPrice(price, surcharge *match) {
 	n := l.query.number
 	for length := min(len(n), billing.MaxPrefix); length >= 0; length-- {
 		var rows PackedRates

@@ -185,8 +185,10 @@ func (x *indexes) countFeatures(v *rateVersion, sign int) {
 // HasClasses reports whether any price in any rate table depends on the caller. If none does, a [Query] needs no caller.
 func (s *State) HasClasses() bool { return s.ix.classed > 0 }
 
-// ByCaller reports whether the prices of a rate table's current version depend on the caller.
-func (s *State) ByCaller(table string) bool { return s.current(table).Classes }
+// ByCaller reports whether the locks of a rate table or the prices of its current version depend on the caller.
+func (s *State) ByCaller(table string) bool {
+	return s.current(table).Classes || s.locksOf(table) != nil && s.tables.Get(table).LocksByCaller
+}
 
 // Groups returns the origin groups of a rate table's current version.
 func (s *State) Groups(table string) Groups { return s.current(table).Groups }

@@ -353,6 +353,8 @@ func checkRow(checkPeriod func(string) error, rows *PackedRates, i int, r *RateR
 
 func (r *RateRow) ended(at core.Instant) bool { return r.Until != 0 && r.Until <= at }
 
+func (r *RateRow) validAt(at core.Instant) bool { return r.From <= at && !r.ended(at) }
+
 // check validates a single row, without regard to other rows.
 func (r *RateRow) check(checkPeriod func(string) error) error {
 	return cmp.Or(r.checkPrefixAndPrice(), r.checkTerms(checkPeriod))

@@ -21,6 +21,7 @@ type RateChunks struct {
 	began   uint64
 	chunks  []PackedRates
 	changes []codeChange // sorted by prefix; not included in the index
+	locks   HandLocks
 	now     core.Instant // rows that have expired by this time are left out
 }
 
@@ -51,12 +52,7 @@ func (s *State) RateChunks(table string, version uint64) (RateChunks, bool) {
 	for i := range c.chunks {
 		c.chunks[i] = s.chunks.Get(core.ChunkKey{VersionKey: k, Chunk: uint32(i)}).Rows
 	}
-	if x := s.ix.changed[k]; x != nil {
-		c.changes = make([]codeChange, 0, len(x.prefixes))
-		for _, prefix := range x.prefixes {
-			c.changes = append(c.changes, codeChange{prefix, s.changes.Get(changeKey{k, prefix}).Rows})
-		}
-	}
+	c.changes, c.locks = s.edits(k), s.HandLocks(table)
 	return c, true
 }
 
@@ -74,9 +70,12 @@ func (c RateChunks) AsOf(at core.Time) RateChunks {
 // Changed reports whether any rate of the version has been edited with [SetRate] since the import.
 func (c RateChunks) Changed() bool { return len(c.changes) > 0 }
 
-// From yields the rows in order, starting at the given prefix. It includes the edits made with [SetRate] and skips
-// expired rows. Each yielded row is valid only until the next row is yielded.
+// From yields the rows in order, starting at the given prefix. It includes the edits and locks made with [SetRate]
+// and skips expired rows. Each yielded row is valid only until the next row is yielded.
 func (c RateChunks) From(prefix string) iter.Seq[*RateRow] {
+	if len(c.locks.codes) > 0 {
+		return c.covered(prefix)
+	}
 	return func(visit func(*RateRow) bool) {
 		var r RateRow
 		yield := func(rows *PackedRates, i int) bool {
@@ -282,7 +281,7 @@ func (s *State) begin(l *lookup, table string, q *Query, at core.Time) bool {
 
 // prepare sets all fields of a lookup except the index and the edits of the version.
 func (s *State) prepare(l *lookup, t *RateTable, q *Query, at core.Time) {
-	l.s, l.table, l.query = s, t, *q
+	l.s, l.table, l.query, l.locks = s, t, *q, s.locksOf(t.ID)
 	l.clock, l.dates, l.hours = s.clock(t.Calendar), core.InstantOf(at), at
 }
 

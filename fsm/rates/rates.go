@@ -46,8 +46,8 @@ type indexes struct {
 	activation  core.Schedule[string]          // pending rate versions, keyed by rate table
 	rateImports core.Schedule[core.VersionKey] // timeouts of rate imports
 	rateRows    int
-	classed     int // number of versions that have rows with a class
-	locking     int // number of versions that have rows of KindLocked
+	classed     int // number of versions that have rows with a class, and of tables with such locks
+	locking     int // number of versions that have rows of KindLocked, and of tables with locks of their own
 }
 
 // Resellers is the interface through which this package gets information about resellers. It is needed because this
@@ -101,6 +101,9 @@ func (s *State) Reindex(_ *core.Tx) {
 	})
 	s.changes.Each(func(k changeKey, _ *rateChange) { s.ix.noteChange(k) })
 	s.tables.Each(func(id string, t *RateTable) {
+		if s.indexLocks(id); t.LocksByCaller {
+			s.ix.classed++
+		}
 		for _, p := range t.Pending {
 			s.ix.activation.Add(p.From, id)
 		}
@@ -119,6 +122,9 @@ func (s *State) Verify() error {
 	}
 	for _, id := range s.tables.Keys() {
 		t := s.tables.Get(id)
+		if err := t.LockGroups.Check(); err != nil {
+			return fmt.Errorf("rate table %s: %w", id, err)
+		}
 		for _, p := range append([]PendingRates{{Version: t.Active}}, t.Pending...) {
 			if p.Version != 0 && s.versions.Get(core.VersionKey{Table: id, Version: p.Version}) == nil {
 				return fmt.Errorf("rate table %s: version %d not found", id, p.Version)
@@ -126,10 +132,14 @@ func (s *State) Verify() error {
 		}
 	}
 	for _, k := range s.changes.Keys() {
-		v, rows := s.versions.Get(k.VersionKey), &s.changes.Get(k).Rows
-		valid := v != nil && len(k.Prefix) <= billing.MaxPrefix
+		groups, valid := s.groupsOf(k.VersionKey), s.versions.Get(k.VersionKey) != nil
+		if t := s.tables.Get(k.Table); t != nil && k.Version == 0 {
+			groups, valid = t.LockGroups, true
+		}
+		rows := &s.changes.Get(k).Rows
+		valid = valid && len(k.Prefix) <= billing.MaxPrefix
 		for i := 0; valid && i < rows.Len(); i++ {
-			valid = v.Groups.checkClass(rows.Class(i)) == nil
+			valid = groups.checkClass(rows.Class(i)) == nil
 		}
 		if !valid {
 			return fmt.Errorf("rate table %s: a stored price change in version %d is invalid", k.Table, k.Version)

@@ -29,6 +29,22 @@ func NewDraft(rows []PackedRates, groups Groups, at core.Time) (*Draft, error) {
 	return &Draft{index, at}, nil
 }
 
+// NewSketch is like [NewDraft], but builds no index, and is therefore meant for a few lookups. The groups must be valid.
+func NewSketch(rows []PackedRates, groups Groups, at core.Time) *Draft {
+	return &Draft{&Index{chunks: rows, classes: (&rateVersion{Groups: groups}).classes()}, at}
+}
+
+// Fallback returns the rate of a shorter prefix that a draft has for anonymous calls to a prefix, once the rows of that
+// prefix have ended. It returns false if the prefix keeps a row of its own, or has no rate at all.
+func (r Replay) Fallback(table string, d *Draft, prefix string) (Priced, bool) {
+	later := *d
+	for _, row := range d.index.code(prefix).rows {
+		later.from = max(later.from, row.until.Time())
+	}
+	p, ok := r.Price(table, &later, Query{number: prefix}, later.from)
+	return p, ok && p.Prefix != prefix
+}
+
 // Price returns the rate that a table has for a call, and reports whether there is one. It uses the rates of the draft,
 // or the table's current rates if the draft is nil. The time of the answer selects only the time-of-day period.
 func (r Replay) Price(table string, d *Draft, q Query, answered core.Time) (p Priced, ok bool) {

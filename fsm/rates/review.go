@@ -148,7 +148,7 @@ func (r *Reviewer) addChange(s *State, c comparison, b *SetRate) {
 	t, prefix := c.table, b.Row.Prefix
 	e, o := s.planEdit(t, b)
 	r.result.Objection = o.Detail
-	if o.Code != core.OK || e.version.Version == 0 {
+	if o.Code != core.OK || e.version.Version == 0 || e.onlyLock {
 		return
 	}
 	if i := t.pending(e.version.Version); i >= 0 {
@@ -172,14 +172,14 @@ func (r *Reviewer) addChange(s *State, c comparison, b *SetRate) {
 	if !edited {
 		planned.changes = slices.Insert(planned.changes, at, codeChange{})
 	}
-	planned.changes[at] = codeChange{prefix, PackRates(e.rows)}
+	planned.changes[at] = codeChange{prefix, PackRates(e.next.prices)}
 	c.sides, c.only = [2]RateChunks{old, planned}, &prefix
 	r.add(s, c)
 }
 
 func (r *Reviewer) add(s *State, c comparison) {
 	if v := s.versions.Get(core.VersionKey{Table: c.table.ID, Version: c.sides[1].Version}); v != nil && c.from < c.to {
-		c.surcharges = v.Surcharges
+		c.surcharges, c.sides = v.Surcharges, [2]RateChunks{c.sides[0].Prices(), c.sides[1].Prices()}
 		r.comparisons = append(r.comparisons, c)
 	}
 }

@@ -64,8 +64,10 @@ func (s *State) surcharged(table string, q *Query, at core.Time) bool {
 // HasLocks reports whether any rate table may have a row of [KindLocked].
 func (s *State) HasLocks() bool { return s.ix.locking > 0 }
 
-// TableHasLocks reports whether the current version of a rate table may have a row of [KindLocked].
-func (s *State) TableHasLocks(table string) bool { return s.HasLocks() && s.current(table).Locks }
+// TableHasLocks reports whether a rate table or its current version may have a row of [KindLocked].
+func (s *State) TableHasLocks(table string) bool {
+	return s.HasLocks() && (s.locksOf(table) != nil || s.current(table).Locks)
+}
 
 // Locks reports whether a row of [KindLocked] bars a call now. It checks the callee and the routing number, each with
 // and without its prefixes. A locked row without a prefix bars only the calls for which the table has no price. Locks

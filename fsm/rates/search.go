@@ -73,9 +73,13 @@ func (s *State) SearchAll(all []*Search, call *Query, prices []*Priced) {
 	for i, q := range all {
 		value, length, ok := searches[i].Result()
 		q.Found, q.Depth, q.Until = ok, searches[i].Depth(), cmp.Or(rows[i].until, math.MaxUint32).Time()
+		locks := s.locksOf(q.table.ID)
+		if locks != nil { // another number with the same first digits could be locked
+			q.Depth = max(q.Depth, locks.longest())
+		}
 		switch p, edits := prices[i], s.ix.changed[q.rates.key]; {
-		case ok && (value&moreRows != 0 || !rows[i].holds(now)), q.rates.classes.surcharges, edits.reaches(length):
-			// The price depends on the time or on the caller, or was changed after the import.
+		case ok && (value&moreRows != 0 || !rows[i].holds(now)), q.rates.classes.surcharges, edits.reaches(length), locks.matches(number):
+			// The price depends on the time or on the caller, or was changed or locked by hand.
 			l := lookup{index: q.rates, edits: edits}
 			s.prepare(&l, q.table, call, s.env.Now)
 			*p = Priced{}

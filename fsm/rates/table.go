@@ -36,6 +36,9 @@ type RateTable struct {
 	Pending  []PendingRates
 	Changed  uint64 // log index of the last change to its rates
 	Notice   Notice
+
+	LockGroups    Groups // the origin groups of the locks that were set by hand
+	LocksByCaller bool   // one of these locks has had a class
 }
 
 // PricedCaller says which header a carrier takes the caller from when it charges by origin.
@@ -131,6 +134,8 @@ func (t *RateTable) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &t.Since, wire.Int)
 	wire.Add(&x, 70, &t.Notice, core.WireEach)
+	wire.AddSlice(&x, 290, (*[]Group)(&t.LockGroups), MaxGroups, core.WireEach)
+	wire.Add(&x, 291, &t.LocksByCaller, (*wire.Codec).Bool)
 	x.End()
 }
 
@@ -202,6 +207,7 @@ func (s *State) releaseRateTable(_ *core.Tx, t *RateTable) core.Outcome {
 	for _, v := range s.versionsOf(t.ID) {
 		s.dropVersion(v)
 	}
+	s.dropLocks(t)
 	return core.Outcome{}
 }
 

@@ -126,6 +126,7 @@ func (s *State) ActivateRates(tx *core.Tx, b *ActivateRates) core.Outcome {
 		return r
 	}
 	s.announce(b.Table)
+	s.forgetLifted(b.Table)
 	if b.Memo != "" {
 		s.versions.Edit(k).Memo = b.Memo
 	}
