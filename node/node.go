@@ -413,6 +413,9 @@ func (n *Node) Propose(ctx context.Context, class cluster.Priority, key string, 
 // View calls fn with the local replica's state. The function must not modify or retain the state.
 func (n *Node) View(fn func(*fsm.State)) { n.replica.View(fn) }
 
+// Freeze returns an immutable view of the local replica's state, which the caller must release.
+func (n *Node) Freeze() *fsm.View { return n.replica.Freeze() }
+
 // CDRs returns the node's CDR store.
 func (n *Node) CDRs() *cdr.Store { return n.opts.CDRs }
 

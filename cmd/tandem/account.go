@@ -191,13 +191,11 @@ func (a *app) accountPay(use, short string) *cobra.Command {
 		if toCarrier || p.Amount > 0 && posted.Amount < 0 {
 			what = fmt.Sprintf("carrier %q paid: we owe it %s %s less", id, amount, posted.Currency)
 		}
-		undo := fmt.Sprintf("tandem account adjust %s --memo undo -- %s", settings.Quote(id), -p.Amount)
+		change := cli.Change{What: what, Index: posted.Index, Object: posted}
 		if posted.Number != 0 {
-			undo = fmt.Sprint("tandem account payment undo ", posted.Number)
+			change.Undo = fmt.Sprint("tandem account payment undo ", posted.Number)
 		}
-		return a.Changed(cli.Change{
-			What: what, Index: posted.Index, Undo: undo, Object: posted,
-		})
+		return a.Changed(change)
 	})
 	return cmd
 }
@@ -248,6 +246,7 @@ func (a *app) accountLock(use string, locked bool) *cobra.Command {
 		cmd.Short, undo = "Unlock an account, so that it can call again", "lock"
 	}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		before, _, unread := c.Account(ctx, args[0])
 		account, r, err := c.LockAccount(ctx, args[0], locked)
 		if err != nil {
 			return fmt.Errorf("account %q not %sed: %w", args[0], use, err)
@@ -258,10 +257,11 @@ func (a *app) accountLock(use string, locked bool) *cobra.Command {
 				what += fmt.Sprintf(", but it still gets calls, because the parameter %s turns the lock off", off.By)
 			}
 		}
-		return a.Changed(cli.Change{
-			What: what, Index: r.Index,
-			Undo: fmt.Sprintf("tandem account %s %s", undo, settings.Quote(args[0])), Object: account,
-		})
+		done := cli.Change{What: what, Index: r.Index, Object: account}
+		if unread == nil && before.Locked != locked {
+			done.Undo = fmt.Sprintf("tandem account %s %s", undo, settings.Quote(args[0]))
+		}
+		return a.Changed(done)
 	})
 	return cmd
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/node/client"
@@ -154,13 +156,16 @@ func (a *app) alarmSet(verb string, state alarms.AlarmState, short string) *cobr
 		cmd.Flags().DurationVar((*time.Duration)(&to.For), "for", time.Hour, "how long to silence the alarm; at most 31 days")
 	}
 	cmd.RunE = a.aboutAlarm(func(ctx context.Context, c *client.Client, number uint64) error {
+		before, _ := c.Alarm(ctx, number) // the next request reports any error
 		now, receipt, err := c.SetAlarm(ctx, number, to)
 		if err != nil {
 			return err
 		}
 		done := cli.Change{What: fmt.Sprintf("alarm %d is %s", number, now.State), Index: receipt.Index, Object: now}
-		if state == alarms.AlarmAcknowledged || state == alarms.AlarmSilenced {
-			done.Undo = fmt.Sprint("tandem alarm reopen ", number)
+		if before.State == alarms.AlarmOpen.String() && (state == alarms.AlarmAcknowledged || state == alarms.AlarmSilenced) {
+			if done.Undo = fmt.Sprint("tandem alarm reopen ", number); before.Note != "" {
+				done.Undo += " --note=" + settings.Quote(before.Note)
+			}
 		}
 		return a.Changed(done)
 	})
@@ -177,13 +182,16 @@ func (a *app) alarmRaise() *cobra.Command {
 	cmd.Flags().StringVar(&x.Next, "next", "", "what the operator should do about the alarm")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		x.Subject, x.Text = args[0], args[1]
+		before, unread := c.Alarms(ctx)
 		made, receipt, err := c.RaiseAlarm(ctx, x)
 		if err != nil {
 			return err
 		}
-		return a.Changed(cli.Change{
-			What: fmt.Sprintf("alarm %d is %s", made.ID, made.State), Index: receipt.Index, Undo: fmt.Sprint("tandem alarm close ", made.ID), Object: made,
-		})
+		done := cli.Change{What: fmt.Sprintf("alarm %d is %s", made.ID, made.State), Index: receipt.Index, Object: made}
+		if unread == nil && !slices.ContainsFunc(before.Items, func(old client.Alarm) bool { return old.ID == made.ID }) {
+			done.Undo = fmt.Sprint("tandem alarm close ", made.ID)
+		}
+		return a.Changed(done)
 	})
 	return cmd
 }

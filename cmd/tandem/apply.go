@@ -22,7 +22,7 @@ func (a *app) applyCommand() *cobra.Command {
 		PreRun:  a.AllowTimeForFiles,
 	}
 	files := cmd.Flags().StringSliceP("file", "f", nil, "TOML file to apply; can be repeated")
-	dryRun := cmd.Flags().Bool("dry-run", false, "show the changes without making them")
+	dryRun := cmd.Flags().Bool("dry-run", false, "show the changes, or fail as a real run would, without changing anything")
 	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
 		if len(*files) == 0 {
 			return cli.BadUsage("no file given: add -f FILE.toml")
@@ -42,7 +42,6 @@ func (a *app) applyCommand() *cobra.Command {
 // apply applies object files to the cluster and prints what happened to each object.
 func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Document, dryRun bool) error {
 	var steps []objects.Step
-	var err error
 	total := 0
 	for _, d := range docs {
 		total += len(d.Parameters) + len(d.Objects) + len(d.TopUps) + len(d.RateDecks) + len(d.Reconciliations)
@@ -51,12 +50,11 @@ func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Docume
 		steps = append(steps, s)
 		a.ProgressBar("applying", uint64(len(steps)), uint64(total))
 	}
-	for i := range docs {
-		err = docs[i].Apply(ctx, c, objects.Options{DryRun: dryRun, Accept: a.Flags.Yes, Report: report})
-		if err != nil {
-			break
-		}
+	apply := objects.Apply
+	if dryRun {
+		apply = objects.DryRun
 	}
+	err := apply(ctx, c, docs, objects.Options{Accept: a.Flags.Yes, Report: report})
 	if a.Flags.Quiet {
 		return err
 	}
@@ -72,6 +70,9 @@ func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Docume
 		cli.Col("WHAT", func(s objects.Step) any { return stepText(s) }),
 	}); printed != nil {
 		return printed
+	}
+	if err != nil && dryRun {
+		return fmt.Errorf("nothing was changed, and a real run would stop after %s: %w", cli.Count(len(steps), "object"), err)
 	}
 	if err != nil {
 		return fmt.Errorf("stopped after %s: %w", cli.Count(len(steps), "object"), err)

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -104,11 +103,8 @@ func (a *app) blacklistAdd() *cobra.Command {
 		if !block.Until.IsZero() {
 			what = fmt.Sprintf("%s blocked until %s (%s)", block.Number, a.Printer().Time(block.Until), blocked(block))
 		}
-		change := cli.Change{What: what, Index: r.Index, Object: block}
-		earlier := func(b client.BlacklistEntry) bool { return b.Number == block.Number && b.List == block.List }
-		if !slices.ContainsFunc(before.Items, earlier) { // otherwise the removal would lift the earlier block too
-			change.Undo = fmt.Sprintf("tandem blacklist rm %s --list %s", settings.Quote(block.Number), block.List)
-		} else if !s.Forever {
+		change := cli.Change{What: what, Index: r.Index, Object: block, Undo: blockUndo(before.Items, block)}
+		if hasEntry(before.Items, block) && !s.Forever {
 			change.What += "; it was blocked already, so run tandem blacklist rm first if you want to shorten the block"
 		}
 		return a.Changed(change)
@@ -138,20 +134,24 @@ func (a *app) blacklistRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "rm NUMBER", Short: "Unblock a number or an IP address, or remove a number from the white list", Args: cobra.ExactArgs(1)}
 	list := cmd.Flags().String("list", "", "remove only from this list: malicious, no-answer, concurrent or address")
 	scope := cmd.Flags().String("scope", "", "remove from the blacklist of this routing gateway; requires --list")
+	account := cmd.Flags().String("account", "", "remove only the entry for this account; * selects the entry for all accounts")
 	allow := cmd.Flags().Bool("allow", false, "remove the number, IP address or network from the white list")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		number := args[0]
 		if *allow {
 			return a.disallow(ctx, c, number)
 		}
-		done, err := c.DeleteBlacklistEntry(ctx, number, *list, *scope)
+		before, _ := c.WhyBlocked(ctx, number) // fails if there is no entry; any other cause fails the next request too
+		done, err := c.DeleteBlacklistEntry(ctx, number, *list, *scope, *account)
 		if err != nil {
 			return fmt.Errorf("%s not unblocked: %w", number, err)
 		}
-		return a.Changed(cli.Change{
-			What: fmt.Sprintf("%s unblocked (%s removed)", number, cli.Count(max(done.Count, 1), "block")), Index: done.Index,
-			Undo: fmt.Sprintf("tandem blacklist add %s", settings.Quote(number)), Object: done,
-		})
+		change := cli.Change{What: fmt.Sprintf("%s unblocked (%s removed)", number, cli.Count(max(done.Count, 1), "block")), Index: done.Index, Object: done}
+		after, err := c.WhyBlocked(ctx, number)
+		if _, err := cli.NotFound(err, true); err == nil {
+			change.Undo = unblockUndo(before.Items, after.Items)
+		}
+		return a.Changed(change)
 	})
 	return cmd
 }
@@ -236,16 +236,16 @@ func evidence(p render.Printer, b client.BlacklistEntry) string {
 		text += "\n"
 	}
 	return text + fmt.Sprintf(" %d calls rejected by this entry\n"+
-		" undo: tandem blacklist rm %s        never block again: tandem blacklist add %s --allow\n",
+		" unblock: tandem blacklist rm %s        never block again: tandem blacklist add %s --allow\n",
 		b.Hits, settings.Quote(b.Number), settings.Quote(b.Number))
 }
 
 // addressEvidence describes the blacklist entry of an IP address: whom it blocks, why, and until when.
 func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
-	who, undo := "for all phones that have not yet authenticated from it", "tandem blacklist rm "+settings.Quote(b.Number)
+	who, unblock := "for all phones that have not yet authenticated from it", "tandem blacklist rm "+settings.Quote(b.Number)
 	if b.Scope != "" {
 		who = "for phone or user " + b.Scope
-		undo += " --list address --scope " + settings.Quote(b.Scope)
+		unblock += " --list address --scope " + settings.Quote(b.Scope)
 	}
 	end := "until it is removed"
 	if !b.Until.IsZero() {
@@ -261,8 +261,8 @@ func addressEvidence(p render.Printer, b client.BlacklistEntry) string {
 	case b.Scope == "":
 		why = fmt.Sprintf("wrong passwords for %s, the last on %s at %s", cli.Count(int(b.Count), "user"), b.Node, p.Time(b.LastCall))
 	}
-	return fmt.Sprintf("%s  blocked %s %s, since %s\n %s\n %s blocked by this entry\n undo: %s\n",
-		b.Number, who, end, p.Time(b.Since), why, cli.Count(b.Hits, "attempt"), undo)
+	return fmt.Sprintf("%s  blocked %s %s, since %s\n %s\n %s blocked by this entry\n unblock: %s\n",
+		b.Number, who, end, p.Time(b.Since), why, cli.Count(b.Hits, "attempt"), unblock)
 }
 
 func (a *app) blacklistDryRun() *cobra.Command {

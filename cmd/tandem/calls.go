@@ -138,11 +138,11 @@ func (a *app) callsKill() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("call %s not ended: %w", id, err)
 		}
-		undo := ""
+		next := ""
 		if ended.CDR != 0 {
-			undo = fmt.Sprintf("not possible; see tandem cdr show %d", ended.CDR)
+			next = fmt.Sprintf("tandem cdr show %d", ended.CDR)
 		}
-		return a.Changed(cli.Change{What: fmt.Sprintf("call %s ended, charged %s", id, ended.Fee), Index: ended.Index, Undo: undo, Object: ended})
+		return a.Changed(cli.Change{What: fmt.Sprintf("call %s ended, charged %s", id, ended.Fee), Index: ended.Index, Next: next, Object: ended})
 	})
 	return cmd
 }

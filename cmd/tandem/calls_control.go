@@ -51,7 +51,7 @@ func (a *app) place(cmd *cobra.Command, key, callee string, order func(key strin
 		_, err = fmt.Fprintln(a.Out, p.Call)
 		return err
 	}
-	return a.Changed(cli.Change{What: fmt.Sprintf("call %s to %s placed", p.Call, callee), Index: p.Index, Undo: "tandem calls kill " + p.Call + " --yes", Object: p})
+	return a.Changed(cli.Change{What: fmt.Sprintf("call %s to %s placed", p.Call, callee), Index: p.Index, Next: "to end it, run tandem calls kill " + p.Call + " --yes", Object: p})
 }
 
 const callKeyHelp = "idempotency key: repeating the command with the same key does not place a second call"
@@ -102,7 +102,7 @@ func (a *app) callsPlay() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("sound %q not played: %w", p.Sound, err)
 		}
-		return a.Changed(cli.Change{What: fmt.Sprintf("sound %q started", p.Sound), Index: done.Index, Undo: "tandem calls stop-playback " + args[0], Object: done})
+		return a.Changed(cli.Change{What: fmt.Sprintf("sound %q started", p.Sound), Index: done.Index, Next: "to stop it, run tandem calls stop-playback " + args[0], Object: done})
 	})
 	return cmd
 }

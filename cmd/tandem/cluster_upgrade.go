@@ -153,7 +153,7 @@ func (a *app) runUpgrade(ctx context.Context, file string, o upgradeOptions) err
 	case err != nil:
 		return err
 	}
-	return a.Say("all nodes are upgraded\n  undo: tandem cluster upgrade run with the old binary, if it supports the active feature level\n")
+	return a.Say("all nodes are upgraded\n  next: to go back, run tandem cluster upgrade run with the old binary, if it supports the active feature level\n")
 }
 
 func (a *app) upgradeStatus(file *string) *cobra.Command {

@@ -283,7 +283,10 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 	}
 	// Another user may have changed other settings meanwhile. The undo command must not revert those changes.
 	done.Changes = slices.DeleteFunc(done.Changes, func(c settings.Change) bool { return named.Named(c.Name) == nil })
-	if len(done.Changes) > 0 {
+	switch {
+	case t.charges(done.Changes):
+		done.Undo = ""
+	case len(done.Changes) > 0 && len(secrets) == 0: // the old secret cannot be read back
 		done.Undo = t.command("set", settings.Undo(done.Changes))
 	}
 	for name, secret := range fresh { // printed even with --quiet, as it is shown only once
@@ -297,6 +300,13 @@ func (a *app) save(ctx context.Context, c *client.Client, t target, named schema
 		return err
 	}
 	return a.Say("%s", cli.GapLines(a.readinessOf(ctx, c, t).Gaps))
+}
+
+// charges reports whether the creation of an object, or the given changes of an existing object, may have booked a fee. No
+// undo would refund it.
+func (t target) charges(changes []settings.Change) bool {
+	rented := t.Kind == core.SubjectSubscription || t.Kind == core.SubjectDID
+	return rented && (t.missing != nil || slices.ContainsFunc(changes, func(c settings.Change) bool { return c.Name == "account" || c.Name == "package" }))
 }
 
 // createObject creates an object. A missing required setting defaults to its first choice. If the setting has no list
@@ -372,10 +382,17 @@ func (n noun) remove() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s not removed: %w", t, err)
 		}
-		undo := settings.Undo(settings.Diff(t.old.Settings, t.Fields()))
-		if shown, _ := schema.Decode(t.old.JSON); shown["has_password"] == true {
-			undo += " --password -"
+		change := cli.Change{What: t.String() + " removed", Index: done.Index, Object: done}
+		if t.onlySettings() {
+			change.Undo = t.command("create", settings.Undo(settings.Diff(t.old.Settings, t.Fields())))
 		}
-		return n.Changed(cli.Change{What: t.String() + " removed", Index: done.Index, Undo: t.command("create", undo), Object: done})
+		return n.Changed(change)
 	})
+}
+
+// onlySettings reports whether an object consists only of the settings that can be read, so that they would restore it.
+func (t target) onlySettings() bool {
+	shown, _ := schema.Decode(t.old.JSON) // the settings were read from the same text
+	secrets := t.Fields().Where(func(f *schema.Field) bool { return f.Secret && (f.Name != "password" || shown["has_password"] == true) })
+	return len(secrets) == 0 && shown["has_totp"] != true && !t.Kind.HasContents() && t.Kind != core.SubjectDID && t.Kind != core.SubjectCardBatch
 }

@@ -136,23 +136,27 @@ func (a *app) invoiceCreate() *cobra.Command {
 	f.StringVar(&in.Period, "period", "", "invoice the charges up to the end of this period, such as today or last-month (default: up to now)")
 	account, key := f.String("account", "", "the customer's account"), f.String("key", "", invoiceKeyHelp)
 	dry := f.Bool("dry-run", false, "show the invoice without issuing it")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
 		if *account == "" {
 			return cli.BadUsage("--account is required")
 		}
-		if *dry {
+		if *key = cmp.Or(*key, client.NewKey()); *dry {
 			d, err := c.Invoices().Preview(ctx, *account, in)
 			if err != nil {
 				return err
 			}
-			return a.printInvoice(&d)
+			return cmp.Or(a.printInvoice(&d), c.DryRun(ctx, func(c *client.Client) error {
+				if _, _, err := c.Invoices().Issue(ctx, *account, in, *key); err != nil {
+					return fmt.Errorf("the invoice could not be issued: %w", err)
+				}
+				return nil
+			}))
 		}
-		*key = cmp.Or(*key, client.NewKey())
 		d, r, err := c.Invoices().Issue(ctx, *account, in, *key)
 		if err != nil {
 			return cli.Unpaid(cmd, "no invoice was issued", err, "tandem invoice create --account "+settings.Quote(*account)+repeatedFlags(cmd, *key, "period"))
 		}
-		return a.printIssued(&d, r, "tandem invoice credit "+d.Number+" --rebill --reason cancelled")
+		return a.printIssued(&d, r, "to cancel it, run tandem invoice credit "+d.Number+" --rebill --reason cancelled")
 	})
 	return cmd
 }
@@ -167,13 +171,13 @@ func repeatedFlags(cmd *cobra.Command, key string, names ...string) (flags strin
 	return flags + cli.Once(key, "")
 }
 
-func (a *app) printIssued(d *client.Invoice, r client.Receipt, undo string) error {
+func (a *app) printIssued(d *client.Invoice, r client.Receipt, next string) error {
 	what := fmt.Sprintf("%s issued to account %q: %s + %s tax = %s %s", d.Number, d.Account,
 		d.Net.Format(d.Currency), d.Tax.Format(d.Currency), d.Total.Format(d.Currency), d.Currency)
 	if d.Open > 0 {
 		what += fmt.Sprintf(", %s to pay by %s", d.Open.Format(d.Currency), d.Due)
 	}
-	return a.Changed(cli.Change{What: what, Index: r.Index, Undo: undo, Object: d})
+	return a.Changed(cli.Change{What: what, Index: r.Index, Next: next, Object: d})
 }
 
 func (a *app) invoiceCredit() *cobra.Command {

@@ -1,7 +1,7 @@
 // Command tandem runs a node of the cluster, and is also the operator's command-line client.
 //
 // It reads and changes the cluster only through the API, and never touches a node's files after "tandem init" has
-// created them. Every command that changes something prints what changed and how to undo it. Every error says what
+// created them. Every command that changes something prints what changed and, if it can be undone exactly, how. Every error says what
 // failed, why, and what to do next.
 //
 //	tandem init --nodes n1=10.0.0.11,n2=10.0.0.12,n3=10.0.0.13 --dir ./sg-prod

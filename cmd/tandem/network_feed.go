@@ -94,6 +94,10 @@ func (a *app) allowNetwork(ctx context.Context, c *client.Client, network core.P
 		p, _ := core.ParsePrefix(text)
 		return p.Bits <= network.Bits && p.Contains(core.Addr{IP: network.IP})
 	})
+	absorbs := slices.ContainsFunc(l.Networks, func(text string) bool { // the list does not keep the parts of a new network
+		p, _ := core.ParsePrefix(text)
+		return p.Bits > network.Bits && network.Contains(core.Addr{IP: p.IP})
+	})
 	what, undo := "is now on", "rm"
 	switch {
 	case add && i >= 0:
@@ -114,8 +118,9 @@ func (a *app) allowNetwork(ctx context.Context, c *client.Client, network core.P
 	if l, r, err = c.PutNetworkList(ctx, lists.Whitelist, l.NetworkListSettings, unchanged); err != nil {
 		return fmt.Errorf("the white list was not changed: %w", err)
 	}
-	return a.Changed(cli.Change{
-		What: fmt.Sprintf("%s %s the white list of IP addresses", network, what), Index: r.Index, Object: l,
-		Undo: fmt.Sprintf("tandem blacklist %s %s --allow", undo, network),
-	})
+	done := cli.Change{What: fmt.Sprintf("%s %s the white list of IP addresses", network, what), Index: r.Index, Object: l}
+	if !absorbs {
+		done.Undo = fmt.Sprintf("tandem blacklist %s %s --allow", undo, network)
+	}
+	return a.Changed(done)
 }

@@ -89,13 +89,18 @@ func (a *app) drainCommand() *cobra.Command {
 func (a *app) undrainCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "undrain NODE", Short: "Let a node take calls again", Args: cobra.ExactArgs(1)}
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		before, _, _ := c.Cluster().Node(ctx, args[0]) // the next request reports any error
 		n, r, err := c.Cluster().Undrain(ctx, args[0])
 		if err != nil {
 			return fmt.Errorf("node %s still drains: %w", args[0], err)
 		}
-		return a.Changed(cli.Change{
-			What: fmt.Sprintf("node %q takes calls again", n.Node), Index: r.Index, Object: n, Undo: "tandem node drain " + settings.Quote(n.Node),
-		})
+		done := cli.Change{What: fmt.Sprintf("node %q takes calls again", n.Node), Index: r.Index, Object: n}
+		if before.Draining {
+			if done.Undo = "tandem node drain " + settings.Quote(n.Node); before.DrainReason != "" {
+				done.Undo += " --reason=" + settings.Quote(before.DrainReason)
+			}
+		}
+		return a.Changed(done)
 	})
 	return cmd
 }
@@ -211,7 +216,7 @@ func (a *app) nodeRemoveCommand() *cobra.Command {
 			return fmt.Errorf("node %s not removed: %w", name, err)
 		}
 		return a.Changed(cli.Change{What: fmt.Sprintf("node %q removed from the cluster%s", name, recordings), Index: r.Index,
-			Undo: "tandem node admit " + settings.Quote(name) + ", then start it with a data_dir that contains only pki/ and cluster.json"})
+			Next: "to add it again, run tandem node admit " + settings.Quote(name) + ", then start it with a data_dir that contains only pki/ and cluster.json"})
 	})
 	return cmd
 }
@@ -295,8 +300,7 @@ func (a *app) raftTransferCommand() *cobra.Command {
 		for {
 			s, r, err := c.Status(ctx)
 			if err == nil && s.Leader != "" && s.Leader != before.Leader {
-				return a.Changed(cli.Change{What: fmt.Sprintf("node %q is the leader instead of %q", s.Leader, before.Leader), Index: r.Index,
-					Undo: "tandem cluster raft transfer", Object: s})
+				return a.Changed(cli.Change{What: fmt.Sprintf("node %q is the leader instead of %q", s.Leader, before.Leader), Index: r.Index, Object: s})
 			}
 			select {
 			case <-ctx.Done():

@@ -109,11 +109,14 @@ func (a *app) paramSet() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("parameter %s not set: %w", args[0], err)
 		}
-		return a.Changed(cli.Change{
+		done := cli.Change{
 			What: "parameter " + p.Name + " set", Index: r.Index, Object: p,
 			Changes: []settings.Change{{Name: p.Name, Old: old.Value, New: p.Value}},
-			Undo:    fmt.Sprintf("tandem param set %s %s", p.Name, settings.Quote(old.Value)),
-		})
+		}
+		if old.Group != "history" { // the change or its undo can delete CDRs
+			done.Undo = fmt.Sprintf("tandem param set %s %s", p.Name, settings.Argument(old.Value))
+		}
+		return a.Changed(done)
 	})
 	return cmd
 }

@@ -127,7 +127,7 @@ func (a *app) rateTableRemove() *cobra.Command {
 		}
 		return a.Changed(cli.Change{
 			What: fmt.Sprintf("rate table %q removed", id), Index: done.Index, Object: done,
-			Undo: "tandem rate table create " + settings.Quote(id) + ", then tandem rate import of an exported file",
+			Next: "to get it back, run tandem rate table create " + settings.Quote(id) + ", and import an exported file",
 		})
 	})
 	return cmd

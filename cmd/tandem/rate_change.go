@@ -39,7 +39,9 @@ func (a *app) rateSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set TABLE PREFIX PRICE", Short: "Set the price per minute of one prefix",
 		Long: "Sets the price per minute of one prefix, now or from a given date. Increments and other terms that you leave out keep\n" +
-			"their values. A new prefix inherits these terms from the longest existing prefix that matches it.",
+			"their values. A new prefix inherits these terms from the longest existing prefix that matches it.\n" +
+			"With --kind locked, calls to the prefix and to all longer prefixes are barred until you set a price or run rate close.\n" +
+			"No import and no rollback lifts such a lock.",
 		Example: "  tandem rate set std 4420 0.0105\n  tandem rate set std 4420 0.012 --from 2027-01-04 --increments 60/1\n" +
 			"  tandem rate set std 4420 0.25 --class Non-EEA --origins \"not 33,43,49\" --kind surcharge",
 	}
@@ -50,24 +52,11 @@ func (a *app) rateSet() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		old, _, before := c.RateOf(ctx, table, code, s.From)
 		rate, r, err := c.SetRate(ctx, table, code, s)
 		if err != nil {
 			return fmt.Errorf("price of %s not changed: %w", code, err)
 		}
-		undo := fmt.Sprintf("tandem rate close %s %s", settings.Quote(table), settings.Quote(code))
-		if before == nil && old.Prefix == rate.Prefix && old.Period == rate.Period {
-			undo = fmt.Sprintf("tandem rate set %s %s %s", settings.Quote(table), settings.Quote(code), old.Price)
-		}
-		if s.Period != "" {
-			undo += " --hours " + settings.Quote(s.Period)
-		}
-		if s.From != "" {
-			undo += " --from " + settings.Quote(s.From)
-		}
-		if rate.Class != "" || old.Class != "" || old.Kind != "" || old.Sections != rate.Sections { // the lookup does not show what to restore
-			undo = ""
-		}
+		undo := rateUndo(table, code, rate.Undo)
 		what := fmt.Sprintf("costs %s per minute%s, billed in increments of %d/%d s", rate.Price, plusFee(rate), rate.First, rate.Next)
 		switch rate.Kind {
 		case "surcharge":
@@ -92,6 +81,8 @@ func changeFlags(cmd *cobra.Command) func(price string) (client.RateChange, erro
 	sections := f.String("sections", "", "time spans at the start of a call with their own fees, as SECONDS=FEE, such as 60=0.05,30=0.02")
 	increments := f.String("increments", "", "first and subsequent billing increments in seconds, such as 60/1; a single number sets both")
 	fee := f.String("connect-fee", "", "fee for each answered call")
+	minimum := f.Uint16("minimum", 0, "minimum billed duration in seconds")
+	free := f.Uint16("free", 0, "number of seconds at the start of a call that are not billed")
 	name := f.String("area", "", "destination name, such as \"Germany Mobile\"")
 	return func(price string) (_ client.RateChange, err error) {
 		if s.Price, err = billing.ParsePrice(price); err != nil {
@@ -111,6 +102,12 @@ func changeFlags(cmd *cobra.Command) func(price string) (client.RateChange, erro
 		}
 		if f.Changed("area") {
 			s.Area = name
+		}
+		if f.Changed("minimum") {
+			s.Minimum = minimum
+		}
+		if f.Changed("free") {
+			s.Free = free
 		}
 		if f.Changed("sections") {
 			s.Sections = sections
@@ -148,23 +145,26 @@ func rateTerms(r client.Rate) string {
 }
 
 func (a *app) rateClose() *cobra.Command {
-	cmd := &cobra.Command{Use: "close TABLE PREFIX", Short: "Remove the rate of one prefix, so that a shorter prefix applies"}
+	cmd := &cobra.Command{Use: "close TABLE PREFIX", Short: "Remove the rate of one prefix, or lift its lock"}
+	cmd.Long = "Removes the rate of one prefix, so that a shorter prefix applies. If the prefix was locked with rate set, the command\n" +
+		"only lifts that lock, and the imported price applies again."
 	from := cmd.Flags().String("from", "", fromHelp)
 	hours := cmd.Flags().String("hours", "", "remove only the rate for these hours")
 	class := cmd.Flags().String("class", "", classHelp)
 	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
-		old, _, before := c.RateOf(ctx, table, args[0], *from)
 		done, err := c.CloseRate(ctx, table, args[0], *from, *hours, *class)
 		if err != nil {
 			return fmt.Errorf("price of %s not removed: %w", args[0], err)
 		}
-		undo := ""
-		if before == nil && old.Prefix == args[0] && *hours+*from+*class == "" && old.RateTerms == (client.RateTerms{}) {
-			undo = fmt.Sprintf("tandem rate set %s %s %s --increments %d/%d", settings.Quote(table), settings.Quote(args[0]), old.Price, old.First, old.Next)
+		what := fmt.Sprintf("rate table %q: the rate or lock of prefix %s was removed", table, args[0])
+		switch now, _, err := c.RateOf(ctx, table, args[0], *from); {
+		case err != nil || *hours+*class != "":
+		case now.Kind == "locked":
+			what += fmt.Sprintf("; its calls are barred by the locked prefix %s", now.Prefix)
+		default:
+			what += fmt.Sprintf("; its calls cost %s per minute, as prefix %s", now.Price, now.Prefix)
 		}
-		return a.Changed(cli.Change{
-			What: fmt.Sprintf("rate table %q: the rate for prefix %s was removed", table, args[0]), Index: done.Index, Undo: undo, Object: done,
-		})
+		return a.Changed(cli.Change{What: what, Index: done.Index, Undo: rateUndo(table, args[0], done.Undo), Object: done})
 	})
 	return cmd
 }
@@ -240,10 +240,11 @@ func (a *app) rateRollback() *cobra.Command {
 			return fmt.Errorf("rate table %q not changed: %w", table, err)
 		}
 		ch := cli.Change{What: fmt.Sprintf("rate table %q: version %d is in force, %d rates", table, t.Version, t.Rows), Index: r.Index, Object: t}
-		if *version == 0 {
-			ch.Undo = "tandem rate rollback " + settings.Quote(table)
-		} else {
+		switch {
+		case *version != 0:
 			ch.What = fmt.Sprintf("rate table %q: version %d will not come into force", table, *version)
+		case t.NoticeDays == 0: // otherwise the undo could be rejected as an increase
+			ch.Undo = "tandem rate rollback " + settings.Quote(table)
 		}
 		return a.Changed(ch)
 	})

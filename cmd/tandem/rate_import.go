@@ -16,7 +16,6 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
-	"tandem/cmd/tandem/internal/settings"
 	"tandem/node/client"
 )
 
@@ -37,8 +36,8 @@ func (a *app) rateImport() *cobra.Command {
 	}
 	f := cmd.Flags()
 	q := client.ImportQuery{}
-	f.BoolVar(&q.DryRun, "dry-run", false, "check the deck and show the changes without importing it")
-	f.StringVar(&q.Mode, "mode", "replace", "replace removes prefixes that are not in the file; update keeps them; close removes the prefixes in the file")
+	f.BoolVar(&q.DryRun, "dry-run", false, "show the changes, or fail as the import would, without importing the deck")
+	f.StringVar(&q.Mode, "mode", "replace", "replace removes prefixes that are not in the file; update keeps them, and the terms that have no column; close removes the prefixes in the file")
 	f.StringVar(&q.From, "from", "", "date, or date and time, from which all rates apply (default: the dates in the rows, or now)")
 	f.StringVar(&q.Key, "key", "", "idempotency key: repeating the command with the same key imports the deck only once")
 	f.BoolVar(&q.Once, "once", false, "neither use nor change the table's import profile")
@@ -67,14 +66,16 @@ func (a *app) rateImport() *cobra.Command {
 				return err
 			}
 		}
+		before, _, _ := c.RateTable(ctx, table) // the next request reports any error
 		done, err := c.ImportRateFile(ctx, table, deck.SectionReader, q)
 		if err != nil {
-			return notImported(file, err)
+			return a.refusedImport(table, file, err)
 		}
+		after, _, _ := c.RateTable(ctx, table) // without it, no undo is printed
 		if !ask {
 			err = a.Say("%s", importPreview(done))
 		}
-		return cmp.Or(err, a.imported(table, q.Mode != "replace" || done.From.IsZero(), done))
+		return cmp.Or(err, a.imported(table, q.Mode != "replace" || done.From.IsZero(), done, importUndo(before, after, done)))
 	})
 	return cmd
 }
@@ -84,7 +85,7 @@ func (a *app) confirmImport(ctx context.Context, c *client.Client, table string,
 	q.DryRun = true
 	would, err := c.ImportRateFile(ctx, table, file, q)
 	if err != nil {
-		return notImported(q.Memo, err)
+		return a.refusedImport(table, q.Memo, err)
 	}
 	if _, err := fmt.Fprintf(a.Out, "%s%s\nImport it? [y/N] ", importPreview(would), importSummary(table, would)); err != nil {
 		return err
@@ -104,6 +105,14 @@ func (a *app) confirmImport(ctx context.Context, c *client.Client, table string,
 	return &cli.Failure{Code: cli.ExitFailed, What: "rate file " + q.Memo + " not imported", Why: "it was not confirmed", Next: "answer y, or add --yes"}
 }
 
+// refusedImport shows what a failed dry run would have changed, and returns the error to report.
+func (a *app) refusedImport(table, file string, err error) error {
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Preview != nil {
+		_ = a.Say("%s%s\n", importPreview(*p.Preview), importSummary(table, *p.Preview)) // the refusal matters more
+	}
+	return notImported(file, err)
+}
+
 func importSummary(table string, done client.Import) string {
 	what := fmt.Sprintf("rate table %q: %s, %d new, %d removed, %d raised, %d lowered, %d with changed terms, %d unchanged",
 		table, cli.Count(done.Rows, "rate"), done.Added, done.Removed, done.Raised, done.Lowered, done.Altered, done.Unchanged)
@@ -116,7 +125,7 @@ func importSummary(table string, done client.Import) string {
 }
 
 // imported prints what an import has changed, or what it would change in a dry run.
-func (a *app) imported(table string, amends bool, done client.Import) error {
+func (a *app) imported(table string, amends bool, done client.Import, undo string) error {
 	what := importSummary(table, done)
 	if done.DryRun && a.Flags.Format != render.Table {
 		return render.Object(a.Printer(), done, []render.Column[client.Import]{cli.Col("WHAT", func(client.Import) any { return what })})
@@ -124,18 +133,14 @@ func (a *app) imported(table string, amends bool, done client.Import) error {
 	if done.DryRun {
 		return a.Say("%s (dry run, nothing was changed)\n", what)
 	}
-	ch := cli.Change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Object: done}
-	switch rollback := "tandem rate rollback " + settings.Quote(table); {
+	ch := cli.Change{What: what + fmt.Sprintf(", version %d", done.Version), Index: done.Index, Object: done, Undo: undo}
+	switch {
 	case done.Version == 0 && a.Flags.Format == render.Table:
 		return a.Unchanged("%s", what)
 	case done.Version == 0:
 		ch.What = what + ": nothing to change"
 	case done.Pending && amends:
 		ch.What += fmt.Sprintf(" in place of the scheduled version %d", done.Previous)
-	case done.Pending:
-		ch.Undo = rollback + fmt.Sprintf(" --version %d", done.Version)
-	case done.Previous != 0:
-		ch.Undo = rollback
 	}
 	return a.Changed(ch)
 }
@@ -174,6 +179,20 @@ func importPreview(done client.Import) string {
 	if done.Partial {
 		b.WriteString("warning: not all CDRs of the last 7 days could be read, so the figures about past calls may be too low\n")
 	}
+	b.WriteString(lossesText(done))
+	if len(done.Superseded) > 0 {
+		fmt.Fprintf(&b, "scheduled rates that this file cancels: %s\n", strings.Join(done.Superseded, ", "))
+	}
+	if !done.Until.IsZero() {
+		fmt.Fprintf(&b, "on %s, a deck that was imported earlier replaces these rates; to keep them, import this file again with --from %s\n",
+			done.Until.Local().Format("2006-01-02 15:04 MST"), done.Until.Format(time.RFC3339))
+	}
+	return b.String()
+}
+
+// lossesText describes the prefixes that an import removes, blocks or unblocks.
+func lossesText(done client.Import) string {
+	var b strings.Builder
 	for i, code := range done.Called {
 		if i == 0 {
 			b.WriteString("these prefixes lose their rate, although they were called in the last 7 days:\n")
@@ -187,13 +206,20 @@ func importPreview(done client.Import) string {
 		}
 		b.WriteByte('\n')
 	}
-	if len(done.Superseded) > 0 {
-		fmt.Fprintf(&b, "scheduled rates that this file cancels: %s\n", strings.Join(done.Superseded, ", "))
+	for i, f := range done.Fallbacks {
+		if i == 0 {
+			b.WriteString("calls to these prefixes get the price of a shorter prefix:\n")
+		}
+		fmt.Fprintf(&b, "  %-12s -> %s at %s\n", f.Prefix, strings.TrimSpace(f.To+" "+f.Area), f.Price)
 	}
-	if !done.Until.IsZero() {
-		fmt.Fprintf(&b, "on %s, a deck that was imported earlier replaces these rates; to keep them, import this file again with --from %s\n",
-			done.Until.Local().Format("2006-01-02 15:04 MST"), done.Until.Format(time.RFC3339))
+	list := func(title string, prefixes []string) {
+		if len(prefixes) > 0 {
+			fmt.Fprintf(&b, "%s: %s\n", title, strings.Join(prefixes, ", "))
+		}
 	}
+	list("prefixes that the file blocks", done.Blocked)
+	list("blocked prefixes that get a price again", done.Unblocked)
+	list("prefixes that stay locked by hand, although the file has a price", done.StayLocked)
 	return b.String()
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
-	"tandem/cmd/tandem/internal/settings"
 	"tandem/node/client"
 )
 
@@ -86,7 +85,7 @@ func (a *app) tokenRevoke() *cobra.Command {
 		}
 		return a.Changed(cli.Change{
 			What: "token " + id + " revoked", Index: done.Index, Object: done,
-			Undo: "not possible; tandem user token create " + settings.Quote("NAME") + " creates a new token",
+			Next: "tandem user token create NAME creates a new token",
 		})
 	})
 	return cmd

@@ -67,6 +67,8 @@ type Proposer interface {
 type State interface {
 	// View calls fn with the state, which must not be changed or kept.
 	View(fn func(*fsm.State))
+	// Freeze returns an immutable view of the state, which the caller must release.
+	Freeze() *fsm.View
 }
 
 // Cluster is the part of the consensus layer that the API uses.
@@ -210,6 +212,8 @@ type server struct {
 	forecast     view.Forecast
 	replaying    sync.Mutex   // allows only one blacklist dry run at a time
 	streams      atomic.Int32 // number of open event streams
+	dryRuns      dryRuns
+	within       *dryRun // not nil if this server is the API of a dry run
 
 	signIns       *rate.Limiter
 	sourceSignIns *limit.Rates
@@ -235,17 +239,10 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &server{
-		cfg: cfg, log: cfg.Logger, turns: intake.NewTurns(), editors: map[core.SubjectKind]editor{},
-		limits:        limit.NewRates(0, 0), // set from API_RATE_LIMIT
-		numberImport:  make(chan struct{}, 1),
-		rendering:     make(chan struct{}, 1),
-		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
-		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),
-		ownChanges:    limit.NewRates(rate.Every(ownChangeEvery), signInBurst),
-	}
+	s := newServer(cfg)
 	mux := http.NewServeMux()
 	s.addOperations(mux)
+	mux.HandleFunc(client.Prefix+"/dry-runs/{id}"+client.Prefix+"/", s.serveDryRun)
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	if cfg.Metrics != nil {
@@ -256,6 +253,18 @@ func New(cfg Config) (http.Handler, error) {
 	}
 	mux.HandleFunc("/", s.notFound(mux))
 	return s.outer(s.crossOrigin(compressResponses(progress.Handler(mux), ticketPrefix))), nil
+}
+
+func newServer(cfg Config) *server {
+	return &server{
+		cfg: cfg, log: cfg.Logger, turns: intake.NewTurns(), editors: map[core.SubjectKind]editor{},
+		limits:        limit.NewRates(0, 0), // set from API_RATE_LIMIT
+		numberImport:  make(chan struct{}, 1),
+		rendering:     make(chan struct{}, 1),
+		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
+		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),
+		ownChanges:    limit.NewRates(rate.Every(ownChangeEvery), signInBurst),
+	}
 }
 
 // outer is the middleware that sets the headers common to all responses.

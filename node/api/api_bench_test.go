@@ -40,3 +40,8 @@ func BenchmarkGet(b *testing.B) {
 		}
 	}
 }
+
+func (p plain) Freeze() (view *fsm.View) {
+	p.View(func(s *fsm.State) { view = s.Snapshot() })
+	return view
+}

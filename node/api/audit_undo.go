@@ -53,18 +53,13 @@ func (s *server) undoOf(a *access.Audited) func(context.Context, *undoing) error
 	case len(a.Withheld) > 0:
 	case a.Action == core.KindSetParameter:
 		return s.undoParameter
-	case a.Action == core.KindDelete && !slices.Contains(withContents, a.About.Kind):
+	case a.Action == core.KindDelete && !a.About.Kind.HasContents():
 		return s.undoRemoval
 	case a.Action == core.KindPut && !slices.ContainsFunc(schema.Of(before).Unlike(schema.Of(after)), isMerged):
 		return s.undoSettings
 	}
 	return nil
 }
-
-// withContents lists the entities whose deletion cannot be undone by restoring their settings. A rate table or number
-// table would come back empty. A subscription would charge its fee again. An export sink would not know which CDRs it
-// had already delivered.
-var withContents = []core.SubjectKind{core.SubjectRateTable, core.SubjectNumberTable, core.SubjectSubscription, core.SubjectSink}
 
 type undoChange struct {
 	Keyed

@@ -87,6 +87,12 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 	tracked, metered := s.cfg.Budgets.Track(ctx.Context())
 	defer metered.End()
 	ctx = huma.WithContext(ctx, tracked)
+	if s.within != nil {
+		if p := s.within.admit(who, ctx.Operation()); p != nil {
+			s.refuse(ctx, p)
+			return
+		}
+	}
 	if ctx.Operation().Security != nil {
 		if p := s.check(ctx, &who); p != nil {
 			s.refuse(ctx, p)

@@ -86,7 +86,7 @@ func TestBlockedSources(t *testing.T) {
 		if err != nil || why.Items[0].Number != c.stored || why.Items[0].Hits != 3 || why.Items[0].LastHit.IsZero() {
 			t.Errorf("%s: %+v, %v", c.given, why, err)
 		}
-		if _, err := w.admin.DeleteBlacklistEntry(ctx, c.given, "", ""); err != nil {
+		if _, err := w.admin.DeleteBlacklistEntry(ctx, c.given, "", "", ""); err != nil {
 			t.Error(err)
 		}
 	}

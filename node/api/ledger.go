@@ -57,6 +57,9 @@ func (s *server) ledger(ctx context.Context, in *listNamed) (*page[client.Transf
 		items = append(items, view.Transfer(&rows[i], serials))
 	}
 	out := listed(ctx, items, sequenceKey(next), index)
+	if s.within != nil {
+		counts = s.within.counts
+	}
 	_, gaps := s.cfg.CDRs.Missing(counts.CDRs, counts.Transfers)
 	out.Body.Partial = err != nil || len(gaps) > 0
 	return out, nil

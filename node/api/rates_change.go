@@ -23,7 +23,7 @@ func (s *server) addRateChanges(api huma.API) {
 	openapi.Register(api, op(http.MethodPut, "/rate-tables/{id}/rates/{number}", "set-rate",
 		"Change the price of one prefix, now or at a future time", client.RoleBilling, client.RoleRouting), s.setRate)
 	openapi.Register(api, op(http.MethodDelete, "/rate-tables/{id}/rates/{number}", "close-rate",
-		"Remove the price of one prefix, so that a shorter prefix applies", client.RoleBilling, client.RoleRouting), s.closeRate)
+		"Lift the lock that was set by hand on one prefix, or else remove its price", client.RoleBilling, client.RoleRouting), s.closeRate)
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/versions", "list-rate-versions", "List the versions of a rate table"), s.rateVersions)
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/diff", "diff-rates", "Compare two versions of a rate table"), s.rateDiff)
 	openapi.Register(api, op(http.MethodPost, "/rate-tables/{id}/rollback", "rollback-rates",
@@ -53,11 +53,12 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.commit(ctx, in.Key, change)
+	r, undo, err := s.rateBook().Change(ctx, in.Key, change)
 	if err != nil {
 		return nil, err
 	}
 	rate := s.rateBook().RateAt(in.ID, &change.Row, max(now(), r.At, from))
+	rate.Undo = undo
 	return &object[client.Rate]{Index: r.Index, Body: rate}, nil
 }
 
@@ -75,9 +76,14 @@ func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.D
 	if err = cmp.Or(err, readPrefix(&in.Number)); err != nil {
 		return nil, err
 	}
-	return s.commitAndConfirm(ctx, in.Key, &rates.SetRate{
+	r, undo, err := s.rateBook().Change(ctx, in.Key, &rates.SetRate{
 		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: ratebook.PeriodOf(in.Period), Class: in.Class},
 	})
+	out, err := confirmation(r, err)
+	if err == nil {
+		out.Body.Undo = undo
+	}
+	return out, err
 }
 
 // rateVersions lists a rate table's versions in a single page, because a table has only a few.

@@ -21,7 +21,10 @@ type importRates struct {
 }
 
 func (s *server) rateBook() ratebook.Book {
-	return ratebook.Book{State: s.cfg.State, CDRs: s.cfg.CDRs, Background: s.cfg.Background, Propose: s.propose, Commit: s.commit, CommitWithRetry: s.commitWithRetry}
+	return ratebook.Book{
+		State: s.cfg.State, CDRs: s.cfg.CDRs, Background: s.cfg.Background, Propose: s.propose, Commit: s.commit, CommitWithRetry: s.commitWithRetry,
+		Now: s.now, Permit: s.permit, ReviewStop: func(ctx context.Context) func() bool { return reviewStop(ctx, authorOf(ctx)) },
+	}
 }
 
 func (s *server) importRates(ctx context.Context, in *importRates) (*object[client.Import], error) {
@@ -48,8 +51,13 @@ func (s *server) importRates(ctx context.Context, in *importRates) (*object[clie
 // mayImport returns an error if the user may not import rates into the table. It rejects the request before the file is
 // uploaded. The state machine makes the same check, but only when the imported version is activated.
 func (s *server) mayImport(ctx context.Context, table string) error {
+	return s.permit(ctx, &rates.ActivateRates{Table: table})
+}
+
+// permit returns an error if the state machine would not let the user send a command.
+func (s *server) permit(ctx context.Context, body core.Body) error {
 	var r fsm.Result
-	s.cfg.State.View(func(st *fsm.State) { r = st.Permits(authorOf(ctx), &rates.ActivateRates{Table: table}) })
+	s.cfg.State.View(func(st *fsm.State) { r = st.Permits(authorOf(ctx), body) })
 	if r.Code != core.OK {
 		return problem.FromResult(r)
 	}

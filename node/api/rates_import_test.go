@@ -140,7 +140,7 @@ func TestImportsKeepTheirDates(t *testing.T) {
 		"a block begins at its date, and no price overrules it": func(c rateEditor) {
 			c.imports("update", "", withStatus+"44,,@10,@20,Blocked\n")
 			c.finds("44", "@09", 1)
-			c.finds("44", "@15", 9)
+			c.bars("std", "44", "@15", true)
 			_, err := c.try("update", "", withStatus+"45,,@10,,Blocked\n45,2,@10,,\n")
 			wants(c.t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
 		},

@@ -58,7 +58,7 @@ func TestPreviewAndComparison(t *testing.T) {
 		{"retail", "4420,0.04,1,1\n86,0.1,60,60", "2 0 [{USD 0.01725 0.01725 0.00 0.12 0.01725 0.10275}]"},
 		{"wholesale", "44,0.004,1,1", "1 1 [{USD 0.01 0.01 0.00 0.01 0.002 0.008}]"},
 	} {
-		done, err := w.admin.ImportRates(t.Context(), c.table, []byte("prefix,price,first,next\n"+c.deck), client.ImportQuery{DryRun: true})
+		done, err := w.admin.ImportRates(t.Context(), c.table, []byte("prefix,price,first,next\n"+c.deck), client.ImportQuery{DryRun: true, Accept: true})
 		if x := done.Impact; err != nil || x == nil || fmt.Sprint(x.Calls, x.Unpriced, x.Totals) != c.want {
 			t.Errorf("%s: %+v, %v; want %s", c.table, x, err, c.want)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/host/budget"
@@ -26,15 +27,12 @@ func (s *server) proposeChange(ctx context.Context, key string, change fsm.Chang
 	}
 	sum := sha256.Sum256(change.Do)
 	change.Request = core.Hash(sum[:]) // a retry of the request has a different review
-	began, limited := time.Now(), change.By.Tenant() != ""
+	stop := reviewStop(ctx, change.By)
 	for try := 1; ; try++ {
-		var now core.Time
-		if s.cfg.Now != nil {
-			now = s.cfg.Now()
-		}
+		now := s.now()
 		var reviewer *rates.Reviewer
 		s.cfg.State.View(func(st *fsm.State) { reviewer = st.Rates.Reviewer(b, now) })
-		reviewer.Run(func() bool { return ctx.Err() != nil || limited && time.Since(began) > budget.MaxWork })
+		reviewer.Run(stop)
 		if err := ctx.Err(); err != nil {
 			return r, s.unavailable(err)
 		}
@@ -45,4 +43,18 @@ func (s *server) proposeChange(ctx context.Context, key string, change fsm.Chang
 			return r, err
 		}
 	}
+}
+
+// reviewStop returns the function that says when the review of a change must give up.
+func reviewStop(ctx context.Context, by access.Author) func() bool {
+	began := time.Now()
+	return func() bool { return ctx.Err() != nil || by.Tenant() != "" && time.Since(began) > budget.MaxWork }
+}
+
+// now returns the cluster's time. It returns 0, which stands for the time of the last log entry, if there is no clock.
+func (s *server) now() core.Time {
+	if s.cfg.Now == nil {
+		return 0
+	}
+	return s.cfg.Now()
 }

@@ -20,7 +20,7 @@ import (
 // path. This file decides what a reseller may see. The state machine decides what a reseller may change.
 var resellerOperations = map[string]core.SubjectKind{
 	"list-schemas": 0, "list-accounts": 0, "list-phones": 0, "list-rate-tables": 0, "list-subscriptions": 0,
-	"search-cdrs": 0, "export-cdrs": 0, "get-cdr": 0, "put-account": 0,
+	"search-cdrs": 0, "export-cdrs": 0, "get-cdr": 0, "put-account": 0, "begin-dry-run": 0, "end-dry-run": 0,
 
 	"get-account": core.SubjectAccount, "patch-account": core.SubjectAccount, "delete-account": core.SubjectAccount,
 	"lock-account": core.SubjectAccount, "unlock-account": core.SubjectAccount, "top-up": core.SubjectAccount, "adjust": core.SubjectAccount,

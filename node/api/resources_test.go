@@ -184,15 +184,15 @@ func TestBlacklist(t *testing.T) {
 	if page, err := c.BlacklistEntries(ctx, client.BlacklistQuery{List: client.ListNoAnswer, Account: "acme"}); err != nil || len(page.Items) != 1 {
 		t.Errorf("%+v, %v", page, err)
 	}
-	if d, err := c.DeleteBlacklistEntry(ctx, "44207", client.ListNoAnswer, ""); err != nil || d.Count != 1 {
+	if d, err := c.DeleteBlacklistEntry(ctx, "44207", client.ListNoAnswer, "", ""); err != nil || d.Count != 1 {
 		t.Errorf("%+v, %v", d, err)
 	}
-	_, err = c.DeleteBlacklistEntry(ctx, "44207", "", "telco-out")
+	_, err = c.DeleteBlacklistEntry(ctx, "44207", "", "telco-out", "")
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
-	if d, err := c.DeleteBlacklistEntry(ctx, "44207", "", ""); err != nil || d.Count != 2 {
+	if d, err := c.DeleteBlacklistEntry(ctx, "44207", "", "", ""); err != nil || d.Count != 2 {
 		t.Errorf("%+v, %v", d, err)
 	}
-	_, err = c.DeleteBlacklistEntry(ctx, "44207", "", "")
+	_, err = c.DeleteBlacklistEntry(ctx, "44207", "", "", "")
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)
 	_, err = c.WhyBlocked(ctx, "44207")
 	wants(t, err, http.StatusNotFound, client.CodeNotFound)

@@ -46,12 +46,7 @@ func (s *server) addRoutes(api huma.API) {
 }
 
 // logTime returns the time on the cluster's clock. In an idle cluster, this is later than the last log entry's time.
-func (s *server) logTime(st *fsm.State) core.Time {
-	if s.cfg.Now == nil {
-		return st.At()
-	}
-	return max(s.cfg.Now(), st.At())
-}
+func (s *server) logTime(st *fsm.State) core.Time { return max(s.now(), st.At()) }
 
 func (s *server) resume(ctx context.Context, in *deleteNamed) (*object[client.Done], error) {
 	return s.commitAndConfirm(ctx, in.Key, &directory.GatewayHealth{Gateway: in.ID})

@@ -273,6 +273,13 @@ func (w *world) View(fn func(*fsm.State)) {
 	fn(w.state)
 }
 
+// Freeze implements State.
+func (w *world) Freeze() *fsm.View {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.state.Snapshot()
+}
+
 // ReadIndex implements Cluster.
 func (w *world) ReadIndex(context.Context) (uint64, error) {
 	w.mu.Lock()

@@ -59,9 +59,10 @@ type Posted struct {
 
 // Done is the response to a deletion, or to another change that has no result of its own.
 type Done struct {
-	Index uint64 `json:"index" doc:"Log index at which the change took effect"`
-	At    Time   `json:"at" doc:"When the change took effect"`
-	Count uint64 `json:"count,omitempty" doc:"Number of objects affected, if the request can affect several"`
+	Index uint64    `json:"index" doc:"Log index at which the change took effect"`
+	At    Time      `json:"at" doc:"When the change took effect"`
+	Count uint64    `json:"count,omitempty" doc:"Number of objects affected, if the request can affect several"`
+	Undo  *RateUndo `json:"undo,omitempty" doc:"Only after the removal of a rate, and only if a single request restores the previous rates exactly"`
 }
 
 // Transfer is one double entry of the ledger.

@@ -97,9 +97,11 @@ func (c *Client) PutBlacklistEntry(ctx context.Context, number string, s Blackli
 }
 
 // DeleteBlacklistEntry removes a number's blacklist entries with the given list and scope. If list is empty, it removes
-// all entries of the number.
-func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope string) (d Done, err error) {
+// all entries of the number. If account is not empty, it removes only the entries for that account; * selects the entries
+// that apply to all accounts.
+func (c *Client) DeleteBlacklistEntry(ctx context.Context, number, list, scope, account string) (d Done, err error) {
 	q := query{url.Values{}}
+	q.set("account", account)
 	q.set("list", list)
 	q.set("scope", scope)
 	_, err = c.remove(ctx, path("blacklist", number), q.Values, &d)

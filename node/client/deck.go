@@ -133,7 +133,7 @@ type DeckRate struct {
 type ImportQuery struct {
 	Mode   string // replace (default), update, close
 	From   string // effective time, see [RateChange]; default: now or each row's date
-	DryRun bool   // only report the changes or errors, without importing
+	DryRun bool   // report the changes, or fail as the import would, without importing
 	Accept bool   // import even if over a fifth of the prefixes would lose their rate
 	Memo   string // where the file came from
 	// Layout holds the user's choices about how to read the file. An import adds them to the table's import profile.
@@ -152,6 +152,14 @@ type PriceMove struct {
 	From   Time          `json:"from,omitzero" doc:"When the new price takes effect"`
 	Row    int           `json:"row" doc:"Row number in the file"`
 	Column string        `json:"column" doc:"Title of the column"`
+}
+
+// Fallback is a prefix that loses its own rate, and the shorter prefix whose price then applies.
+type Fallback struct {
+	Prefix string        `json:"prefix" doc:"The prefix that loses its rate"`
+	To     string        `json:"to" doc:"The shorter prefix"`
+	Area   string        `json:"area,omitempty" doc:"Name of the shorter prefix's destination"`
+	Price  billing.Price `json:"price" doc:"Price per minute of the shorter prefix, for an anonymous caller"`
 }
 
 // OriginGroup is a named set of callers that a rate table has prices for.
@@ -183,6 +191,10 @@ type Import struct {
 	Tenfold    []PriceMove   `json:"tenfold" nullable:"false" doc:"Prices that change by a factor of ten or more, which often indicates a missing decimal separator"`
 	New        []PriceMove   `json:"new,omitempty" doc:"Examples of added prefixes, whose old price is 0"`
 	Lost       []string      `json:"lost" nullable:"false" doc:"Examples of removed prefixes"`
+	Fallbacks  []Fallback    `json:"fallbacks,omitempty" nullable:"false" doc:"The prefixes in lost whose calls get the price of a shorter prefix"`
+	Blocked    []string      `json:"blocked,omitempty" nullable:"false" doc:"Examples of prefixes that the file blocks. Their calls do not get the price of a shorter prefix"`
+	Unblocked  []string      `json:"unblocked,omitempty" nullable:"false" doc:"Examples of prefixes that an earlier deck has blocked, and that get a price"`
+	StayLocked []string      `json:"stay_locked,omitempty" nullable:"false" doc:"Examples of prefixes that have a price in the file, but stay locked because of a lock that was set by hand"`
 	Superseded []string      `json:"superseded,omitzero" nullable:"false" doc:"Examples of prefixes whose scheduled price the file cancels"`
 	Called     []PrefixCalls `json:"called" nullable:"false" doc:"Removed prefixes that were called in the last 7 days"`
 	Groups     []OriginGroup `json:"groups,omitempty" nullable:"false" doc:"The origin groups of the table after the import"`

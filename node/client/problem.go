@@ -23,6 +23,7 @@ type Problem struct {
 	// Reading describes how a rejected rate deck was interpreted. It lets the user check the file and answer the
 	// importer's questions about its format.
 	Reading *DeckReading `json:"reading,omitempty" doc:"How a rejected rate deck was interpreted"`
+	Preview *Import      `json:"preview,omitempty" doc:"What the import of a rate deck would have changed, if its dry run has failed"`
 
 	// RetryAfter is the value of the Retry-After header, or 0 if the header is absent.
 	RetryAfter time.Duration `json:"-"`

@@ -40,6 +40,7 @@ type Rate struct {
 	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent for all hours that no other rate of the prefix covers"`
 	Version    uint64         `json:"version,omitempty" doc:"Version that contains the rate; present only when you look up the rate of a number"`
 	Assumed    bool           `json:"assumed,omitempty" doc:"True if the requested time is before the oldest stored version, so that version was used instead"`
+	Undo       *RateUndo      `json:"undo,omitempty" doc:"Only in the response to a change, and only if a single request restores the previous rates exactly"`
 	RateTerms
 }
 

@@ -24,6 +24,12 @@ type RateChange struct {
 	Sections   *string         `json:"sections,omitempty" maxLength:"400" doc:"Time spans at the start of a call that have their own fees, as SECONDS=FEE, such as 60=0.05,30=0.02; empty for none"`
 }
 
+// RateUndo is the request that reverts the change of a rate.
+type RateUndo struct {
+	Close  bool       `json:"close,omitempty" doc:"If true, remove the rate with the given from, period and class. Otherwise set the rate"`
+	Change RateChange `json:"change" doc:"The body of the request that sets the rate, or the parameters of its removal"`
+}
+
 // RateVersion is a version of a rate table.
 type RateVersion struct {
 	Version  uint64 `json:"version" doc:"Version number"`

@@ -66,7 +66,7 @@ func TestConsoleBlacklist(t *testing.T) {
 
 	// The CDRs have no account, but an account now uses their source.
 	d.lab.must("gateway", "set", "carrier", "--role", "routing", "--addrs", "127.0.9.99:5060")
-	_, err = d.lab.api.DeleteBlacklistEntry(t.Context(), "127.0.9.99", "", "")
+	_, err = d.lab.api.DeleteBlacklistEntry(t.Context(), "127.0.9.99", "", "", "")
 	succeeds(t, err)
 	d.run(`location.hash = "/cdrs?open=1"`)
 	d.sees("Block caller")

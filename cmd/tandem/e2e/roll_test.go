@@ -138,7 +138,7 @@ func (s *held) fill() (intact func()) {
 	delete(provider, "webhook_secret")
 	return func() {
 		for i := range s.c.Nodes() {
-			err := doc.Apply(s.t.Context(), s.c.Replica(i), objects.Options{DryRun: true, Report: func(step objects.Step) {
+			err := doc.Apply(s.t.Context(), s.c.Replica(i), objects.Options{Report: func(step objects.Step) {
 				if step.Action != objects.Unchanged {
 					s.t.Errorf("%s has lost settings: %+v", s.c.Name(i), step)
 				}

@@ -37,7 +37,8 @@ var operations = [...]string{
 		get-invoice-numbers confirm-invoice-numbers list-fonts
 		rebuild-statistics ledger-sums export-invoices list-payment-options start-checkout list-online-payments
 		assign-online-payment dismiss-online-payment receive-payment-notice
-		list-rates get-rate list-rate-versions diff-rates export-rates export-exchange-rates make-rate-deck list-prompts list-sounds`,
+		list-rates get-rate list-rate-versions diff-rates export-rates export-exchange-rates make-rate-deck list-prompts list-sounds
+		begin-dry-run end-dry-run`,
 }
 
 const (

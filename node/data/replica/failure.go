@@ -119,6 +119,18 @@ func (r *Replica) Rebuild(snapshot io.Reader, entries iter.Seq2[cluster.Entry, e
 // wait while an entry about something else is undone, so the node keeps its lease and its vote meanwhile.
 func (r *Replica) ViewMembers(fn func(*fsm.State)) { r.view(true, fn) }
 
+// Freeze returns an immutable view of the state, which the caller must release. It waits while an entry is undone.
+func (r *Replica) Freeze() *fsm.View {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for u := r.undo; u != nil; u = r.undo {
+		r.mu.Unlock()
+		<-u.done
+		r.mu.Lock()
+	}
+	return r.state.Snapshot()
+}
+
 func (r *Replica) view(onlyMembers bool, fn func(*fsm.State)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -288,11 +288,14 @@ func (r *reader) classPrices(out []priced, row *Row, cells []string) ([]priced, 
 	h := &r.head
 	read := func(c priceColumn, class string) *failure {
 		value := h.at(cells, c.field)
-		if notGiven(value) {
+		onlyPrice := !h.has(price) && (c.field == interstate || c.field == intrastate)
+		if notGiven(value) && !(onlyPrice && notAvailable(value)) {
 			return nil
 		}
 		p, f := r.priceAt(c.field, value)
 		switch {
+		case f != nil && class != "" && (notServed(value) || onlyPrice && notAvailable(value)):
+			out = append(out, priced{period: row.Period, class: class, kind: rates.KindLocked})
 		case f != nil:
 			return f
 		case class == "" && p > 0:
@@ -349,6 +352,7 @@ func (p *priced) apply(row Row) Row {
 		row.First, row.Next, row.Minimum = 0, 0, 0
 	}
 	if p.bare {
+		row.given = rates.GivenAll
 		row.ConnectFee, row.Free, row.Period, row.Sections = 0, 0, "", ""
 	}
 	return row
@@ -361,7 +365,7 @@ func (r *reader) northAmerican(prices []priced, cells []string) *failure {
 	byJurisdiction := func(p priced) bool {
 		return p.class == rates.Interstate || p.class == rates.Intrastate || p.class == rates.Indeterminate
 	}
-	closing := r.current.Close && r.head.has(intrastate)
+	closing := (r.current.Close || r.current.blocked) && r.head.has(intrastate)
 	american := closing || slices.ContainsFunc(prices, byJurisdiction)
 	if american && (r.head.literal() || r.head.vos()) {
 		return nil

@@ -47,8 +47,9 @@ type Options struct {
 	Dated bool
 	// CodesOnly means that the file lists prefixes to take out of service and needs no prices.
 	CodesOnly bool
-	Groups    rates.Groups // the origin groups of the rate table, which the file may refer to
-	MaxRows   int          // 0 means the constant [MaxRows]
+	Groups    rates.Groups    // the origin groups of the rate table, which the file may refer to
+	Locks     rates.HandLocks // the locks that were set by hand in the rate table
+	MaxRows   int             // 0 means the constant [MaxRows]
 	// Yield, if not nil, is called every few dozen rows while the deck is read and sorted, and later by [Merge].
 	// It may sleep.
 	Yield func()
@@ -59,17 +60,12 @@ type Row struct {
 	rates.RateRow
 	Line  int32 // line number in the file, starting at 1
 	Close bool  // the carrier stops serving the prefix at RateRow.From
-	end   ending
-	usual bool // the row states no billing increments, and has the default increments
+
+	atEndDate bool             // the prefix is deleted at the row's end date
+	blocked   bool             // the row says that the prefix is not served, regardless of its price
+	usual     bool             // the row states no billing increments, and has the default increments
+	given     rates.RateFields // the terms that the file states; an update keeps the others
 }
-
-// ending says whether a row of a rate deck deletes or blocks its prefix.
-type ending uint8
-
-const (
-	atEndDate ending = 1 + iota // the prefix is deleted at the row's end date
-	blocked                     // the prefix is blocked, regardless of its price
-)
 
 // Problem is an error in one row of a file.
 type Problem struct {
@@ -89,7 +85,9 @@ type Deck struct {
 	Begins   core.Instant // earliest effective date of any row; 0 if a row has no date
 	Amends   bool         // the file says that it lists only changes
 
-	groups      rates.Groups        // the origin groups that the file defines or uses
+	groups      rates.Groups // the origin groups that the file defines or uses
+	locks       rates.HandLocks
+	own         bool                // the file is our own export
 	priceColumn string              // title of the price column, shown in Merge's list of price changes
 	blocks      []rates.PackedRates // the rows in the order of the file
 	order       []entry
@@ -104,7 +102,8 @@ type entry struct {
 	place, line int32
 	until       core.Instant
 	close       bool
-	end         ending
+	atEndDate   bool
+	given       rates.RateFields
 }
 
 // Len returns the number of rows.
@@ -114,7 +113,7 @@ func (d *Deck) Len() int { return len(d.order) }
 func (d *Deck) Row(i int) Row { return d.unpack(d.order[i]) }
 
 func (d *Deck) unpack(e entry) Row {
-	r := Row{RateRow: d.blocks[e.place/blockRows].Row(int(e.place % blockRows)), Line: e.line, Close: e.close, end: e.end}
+	r := Row{RateRow: d.blocks[e.place/blockRows].Row(int(e.place % blockRows)), Line: e.line, Close: e.close, atEndDate: e.atEndDate, given: e.given}
 	r.Until, r.Origins = e.until, d.groups.Origins(r.Class)
 	return r
 }
@@ -154,7 +153,7 @@ func Read(file []byte, o Options) (*Deck, error) {
 		return nil, err
 	}
 	o.MaxRows = cmp.Or(o.MaxRows, MaxRows)
-	d := &Deck{Amends: plain(head.name(change)) == "modeoftimingreplace", yield: o.Yield}
+	d := &Deck{Amends: plain(head.name(change)) == "modeoftimingreplace", yield: o.Yield, locks: o.Locks, own: head.own}
 	if len(head.prices) > 0 {
 		d.priceColumn = head.name(head.prices[0])
 	}
@@ -279,9 +278,9 @@ func (r *reader) add(row *Row) {
 		r.entries = append(r.entries, make([]entry, 0, blockRows))
 	}
 	last := &r.entries[len(r.entries)-1]
-	*last = append(*last, entry{sortKey(row.Prefix), int32(len(d.blocks)*blockRows + len(r.block)), row.Line, row.Until, row.Close, row.end})
+	*last = append(*last, entry{sortKey(row.Prefix), int32(len(d.blocks)*blockRows + len(r.block)), row.Line, row.Until, row.Close, row.atEndDate, row.given})
 	begins := row.From
-	if row.end == atEndDate { // a deletion takes effect at the row's end date
+	if row.atEndDate { // a deletion takes effect at the row's end date
 		begins = max(row.From, row.Until)
 	}
 	if r.rows++; r.rows == 1 || begins < d.Begins {
@@ -392,10 +391,10 @@ func (r *reader) finish() {
 // only if the price takes effect on the date of the deletion, or on the deleted row's last valid day.
 func moves(deleted, priced *Row) bool {
 	const day = 25 * 60 * 60 // the longest day, in seconds, when daylight saving time ends
-	if !deleted.Close || deleted.end == blocked || priced.Close || priced.end == atEndDate || priced.From > deleted.From {
+	if !deleted.Close || priced.Close || priced.atEndDate || priced.From > deleted.From {
 		return false
 	}
-	return priced.From == deleted.From || deleted.end == atEndDate && deleted.From-priced.From <= day
+	return priced.From == deleted.From || deleted.atEndDate && deleted.From-priced.From <= day
 }
 
 // follow resolves the overlap of two consecutive rates for the same prefix and time-of-day period, and reports whether
@@ -409,7 +408,7 @@ func (r *reader) follow(before, row *Row) bool {
 		return true
 	}
 	same := *row
-	same.Line, same.Area = before.Line, before.Area
+	same.Line, same.Area, same.given = before.Line, before.Area, before.given
 	if same != *before {
 		r.problem(int(row.Line), code, row.Prefix, "is already on row %d, with a different rate", before.Line)
 	}

@@ -18,9 +18,9 @@ type Difference struct {
 // of prefix.
 func Differences(old, now iter.Seq[*rates.RateRow]) iter.Seq[Difference] {
 	return func(yield func(Difference) bool) {
-		nextOld, stopOld := iter.Pull(groups(old))
+		nextOld, stopOld := iter.Pull(rates.ByPrefix(old))
 		defer stopOld()
-		nextNew, stopNew := iter.Pull(groups(now))
+		nextNew, stopNew := iter.Pull(rates.ByPrefix(now))
 		defer stopNew()
 		a, moreA := nextOld()
 		b, moreB := nextNew()

@@ -19,7 +19,7 @@ type Mode string
 // The import modes.
 const (
 	Replace Mode = "replace" // missing prefixes are removed on the deck's earliest date
-	Update  Mode = "update"  // missing prefixes keep their rates
+	Update  Mode = "update"  // missing prefixes keep their rates, and missing columns keep their terms
 	Close   Mode = "close"   // missing prefixes keep their rates; listed prefixes are removed
 )
 
@@ -38,11 +38,14 @@ const chunkPrefixes = 2048
 // summary of the changes, and the prefixes that lose their rate. The argument "now" is the start time of the new
 // version. The argument "from" is the earliest time at which a row of the deck may take effect.
 //
+// The old rows must not include the locks that were set by hand; see [rates.RateChunks.Prices].
+//
 // A prefix in the deck keeps its existing rates until its first date in the deck. After that date it has only the
 // deck's rates. The rows are returned in chunks that fit in one command each. The rows of a prefix are never split
 // across chunks.
 func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Instant) (chunks []rates.PackedRates, out client.Import, lost []string) {
 	m := merger{column: d.priceColumn, mode: mode, closing: mode == Close, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}, defined: d.groups}
+	m.locks, m.own = d.locks, d.own
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
 	m.out.Reading = d.Reading
 	file, says := d.order, []Row(nil)
@@ -63,7 +66,7 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 		}
 		d.worked((len(was) + len(says)) * rowCost)
 	}
-	for was := range groups(old) {
+	for was := range rates.ByPrefix(old) {
 		m.filled = true
 		for len(file) > 0 && d.code(file[0]) < was[0].Prefix {
 			merge(d.code(file[0]), nil)
@@ -85,25 +88,6 @@ func (m *merger) pack() {
 	}
 }
 
-// groups yields the rows of each prefix as one slice. The slice is valid only until the next iteration.
-func groups(rows iter.Seq[*rates.RateRow]) iter.Seq[[]rates.RateRow] {
-	return func(yield func([]rates.RateRow) bool) {
-		var group []rates.RateRow
-		for r := range rows {
-			if len(group) > 0 && group[0].Prefix != r.Prefix {
-				if !yield(group) {
-					return
-				}
-				group = group[:0]
-			}
-			group = append(group, *r)
-		}
-		if len(group) > 0 {
-			yield(group)
-		}
-	}
-}
-
 type merger struct {
 	weight    int // of the rows that are not packed yet
 	column    string
@@ -118,24 +102,38 @@ type merger struct {
 	filled    bool            // the rate table has rows
 	defined   rates.Groups    // the origin groups of the deck
 	groups    rates.Groups    // the origin groups that the merged rows use
+	locks     rates.HandLocks
+	own       bool            // the deck is our own export
+	shorter   []rates.RateRow // in an update: one row of each prefix with which the last merged prefix starts
 	out       client.Import
 	lost      []string
 }
 
 // code merges the existing rows of one prefix with the rate deck's rows for that prefix.
 func (m *merger) code(was []rates.RateRow, says []Row) {
-	was = m.shortest(was, math.MaxUint32)
+	was = rates.Shortest(was, m.now, math.MaxUint32)
 	start := len(m.rows)
+	if m.exported(was, says) {
+		defer func(mode Mode) { m.mode = mode }(m.mode)
+		m.mode, says = Update, nil
+	}
+	if m.mode == Update {
+		m.keepTerms(was, says)
+	}
 	if len(was) > 0 && was[len(was)-1].Class != "" || len(says) > 0 && says[len(says)-1].Class != "" {
 		m.classes(was, says)
 	} else {
 		m.series(was, says)
+	}
+	if m.mode == Update {
+		m.remember(m.rows[start:])
 	}
 	if len(m.rows) > start {
 		m.prefixes++
 	}
 	if now := m.rows[start:]; len(was) > 0 || len(now) > 0 {
 		m.count(was, now, says)
+		m.countLocks(was, now, says)
 	}
 }
 
@@ -155,39 +153,13 @@ func (m *merger) series(was []rates.RateRow, says []Row) {
 	}
 }
 
-// shortest simplifies the sorted rate rows of one prefix in place, so that they can be compared. It drops expired rows
-// and clears effective dates that have passed. It also merges consecutive rows with identical terms, but only if the
-// second row starts at or after the given time. Earlier boundaries are kept, because a rate that is added later may
-// have to end there.
-func (m *merger) shortest(rows []rates.RateRow, since core.Instant) []rates.RateRow {
-	out := rows[:0]
-	for _, r := range rows {
-		if r.Until != 0 && r.Until <= max(m.now, r.From) {
-			continue
-		}
-		if r.From <= m.now {
-			r.From = 0
-		}
-		if n := len(out); n > 0 && out[n-1].Until == r.From && r.From >= since && out[n-1].Class == r.Class {
-			longer := r
-			longer.From, longer.Until = out[n-1].From, out[n-1].Until
-			if longer == out[n-1] {
-				out[n-1].Until = r.Until
-				continue
-			}
-		}
-		out = append(out, r)
-	}
-	return out
-}
-
 // named merges the rates of a prefix that appears in the rate deck. It adds the deck's rows. Each existing row stays
 // valid until the deck's rows take effect and replace it.
 func (m *merger) named(was []rates.RateRow, says []Row) {
 	start, first := len(m.rows), says[0].From
 	for i := range says {
 		first = min(first, says[i].From)
-		if !m.closing && !says[i].Close {
+		if !says[i].Close && (!m.closing || says[i].Kind == rates.KindLocked) {
 			r := says[i].RateRow
 			r.From = max(r.From, m.from)
 			if r.Area == "" && len(was) > 0 { // the file has no destination names
@@ -204,7 +176,7 @@ func (m *merger) named(was []rates.RateRow, says []Row) {
 	slices.SortFunc(now, func(a, b rates.RateRow) int {
 		return cmp.Or(cmp.Compare(a.Period, b.Period), cmp.Compare(a.From, b.From))
 	})
-	now = m.shortest(now, max(first, m.from))
+	now = rates.Shortest(now, m.now, max(first, m.from))
 	m.rows = m.rows[:start+len(now)]
 	if m.supersedes(was, now) && len(m.out.Superseded) < maxNamed {
 		m.out.Superseded = append(m.out.Superseded, was[0].Prefix)
@@ -269,7 +241,7 @@ func (m *merger) count(was, now []rates.RateRow, says []Row) {
 		}
 	case onePrice(was) && onePrice(now): // the usual case, which needs no search among classes and periods
 		m.countMove(&was[0], &now[0], line)
-	case m.loses(was, now):
+	case m.loses(was, now), slices.ContainsFunc(was, isLocked) && lasting(now) == nil:
 		m.out.Removed++
 		m.lost = append(m.lost, was[0].Prefix)
 		m.out.Lost = m.lost[:min(len(m.lost), maxNamed)]

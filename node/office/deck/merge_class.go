@@ -9,9 +9,10 @@ import (
 
 // classes merges the rows of a prefix that has classes. It treats each class like a prefix of its own, so that an
 // amendment can change the base price or the price of one class and keep the others. However, if the deck lists both a
-// base price and prices by class, or removes the base price, the classes that it does not list end too.
+// base price and prices by class, or removes or blocks the base price, the classes that it does not list
+// end too.
 func (m *merger) classes(was []rates.RateRow, says []Row) {
-	if len(says) > 0 && says[0].Class == "" && (says[0].Close || m.closing || says[len(says)-1].Class != "") {
+	if len(says) > 0 && says[0].Class == "" && (says[0].Close || isLocked(says[0].RateRow) && says[0].Period == "" || m.closing || says[len(says)-1].Class != "") {
 		defer func(mode Mode, begins core.Instant) { m.mode, m.begins = mode, begins }(m.mode, m.begins)
 		if m.mode != Replace {
 			m.mode, m.begins = Replace, max(says[0].From, m.from)

@@ -64,7 +64,7 @@ func TestQuestions(t *testing.T) {
 		{"Code,Rate,\n34,1,\n35,1,60/60\n", ``, "asks about column 3"},
 		{"Code,Rate,Rate\n34,1,2\n", ``, "asks about column 3"},
 		{"Code,Old Rate\n34,1\n", ``, "asks about columns, column 2"},
-		{"Code,Rate,Status\n34,1,Suspended\n", ``, "invalid row 2"},
+		{"Code,Rate,Status\n34,1,Pending\n", ``, "invalid row 2"},
 		{"Code,Rate,Increment\n34,1,1 hour\n", ``, "invalid row 2"},
 		{"Code,Rate\n34,1\n", `"columns":{"price":"Rtae"}`, `cannot read the file: column "Rtae" not found; the file has Code, Rate`},
 		{"NPANXX,Rate\n201555,0.004\n", ``, "1201555 0.004/1/1"},

@@ -41,7 +41,7 @@ func (r *reader) row(line int, cells []string) {
 		}
 	}
 	row := &r.current
-	*row = Row{Line: int32(line)}
+	*row = Row{Line: int32(line), given: h.givenTerms()}
 	prices, f := r.terms(row, cells)
 	if f == nil {
 		f = cmp.Or(r.expand(cells), r.northAmerican(prices, cells))
@@ -187,13 +187,17 @@ func (r *reader) terms(row *Row, cells []string) ([]priced, *failure) {
 		r.area = area
 	}
 	row.Area, row.Close = r.area, r.o.CodesOnly
-	for _, read := range [...]func(*Row, []string) *failure{r.closing, r.increments, r.fees, r.dates, r.hours, r.classify, r.vosTerms} {
+	for _, read := range [...]func(*Row, []string) *failure{r.status, r.increments, r.fees, r.dates, r.hours, r.classify, r.vosTerms} {
 		if f := read(row, cells); f != nil {
 			return nil, f
 		}
 	}
 	if len(row.Period) > maxName {
 		return nil, &failure{period, row.Period, fmt.Errorf("more than %d characters", maxName)}
+	}
+	if row.blocked { // from its effective date, until a later price lifts the block
+		row.Close, row.Kind, row.Until = false, rates.KindLocked, 0
+		return []priced{{period: row.Period, class: row.Class}}, nil
 	}
 	if row.Close && row.Until != 0 {
 		r.endsLater(row, cells)
@@ -209,51 +213,6 @@ func shorten(text string) string {
 		return strings.ToValidUTF8(text[:maxName], "")
 	}
 	return text
-}
-
-// closing sets row.Close if the row's status column (the field "change") or price column says that the prefix is
-// removed or blocked. An unknown word in the status column is an error, because it could also mean removed or blocked.
-func (r *reader) closing(row *Row, cells []string) *failure {
-	for _, f := range [...]field{change, price, interstate} {
-		value := r.head.at(cells, f)
-		if value == "" || plainNumber(value) {
-			continue
-		}
-		switch plain(value) {
-		case "closed", "close", "deleted", "delete", "removed", "remove", "discontinued", "withdrawn", "terminated",
-			"noservice", "notavailable", "closedcode", "codeclosed", "codedeleted", "deletion":
-			row.Close = true
-		case "blocked":
-			row.Close, row.end = true, blocked
-		case "na":
-			row.Close = row.Close || f == price
-		case "", "new", "newcode", "added", "increase", "increased", "up", "decrease", "decreased", "down", "change",
-			"changed", "unchanged", "nochange", "same", "current", "active", "open", "none", "appendreplace":
-		default:
-			if f == change && !numeric(value) {
-				return &failure{f, value, errors.New("unknown status: use New, Increase, Decrease, Unchanged, Deleted or Blocked")}
-			}
-		}
-	}
-	return nil
-}
-
-// endsLater handles a rate deck row that removes a prefix and also has an end date. If the row marks the prefix as
-// blocked, the prefix is removed on the row's effective date. Otherwise the prefix stays in service until the end date,
-// at the row's price if the row has one.
-func (r *reader) endsLater(row *Row, cells []string) {
-	if row.end == blocked && !r.o.CodesOnly {
-		row.Until = 0
-		return
-	}
-	row.end = atEndDate
-	if !r.o.CodesOnly {
-		if prices, f := r.prices(row, cells); f == nil && prices[0].price > 0 {
-			row.Close = false
-			return
-		}
-	}
-	row.From, row.Until = row.Until, 0
 }
 
 func (r *reader) increments(row *Row, cells []string) (f *failure) {
@@ -282,6 +241,9 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 			r.counted = c
 		}
 		row.Minimum, row.First, row.Next = r.counted.minimum, r.counted.first, r.counted.next
+		if row.Minimum != 0 {
+			row.given |= rates.GivenMinimum
+		}
 	}
 	for _, x := range [...]struct {
 		field field
@@ -300,9 +262,12 @@ func (r *reader) increments(row *Row, cells []string) (f *failure) {
 	case row.usual && r.find.Increments != "":
 		var least uint16
 		least, row.First, row.Next, _ = incrementsOf(r.find.Increments) // checkLayout has validated the text
-		row.Minimum = cmp.Or(row.Minimum, least)
+		if row.Minimum = cmp.Or(row.Minimum, least); least != 0 {
+			row.given |= rates.GivenMinimum
+		}
 	case row.usual:
 		row.First, row.Next = 1, 1
+		row.given &^= rates.GivenIncrements
 	case row.First == 0:
 		row.First = row.Next
 	case row.Next == 0:
@@ -365,7 +330,7 @@ func (r *reader) prices(row *Row, cells []string) (out []priced, f *failure) {
 	}
 	for i := range out {
 		if !r.head.has(surcharge) { // otherwise the row's origins belong to its surcharge
-			out[i].class, out[i].kind = row.Class, row.Kind
+			out[i].class, out[i].kind = row.Class, max(out[i].kind, row.Kind)
 		}
 	}
 	if out, f = r.classPrices(out, row, cells); f == nil && len(out) == 0 {
@@ -397,16 +362,19 @@ func (r *reader) mainPrices(row *Row, cells []string) (out []priced, f *failure)
 		if x.field != price && hours != "" {
 			return nil, &failure{x.field, value, errors.New("the row also names a time period in another column: ignore one of the two columns")}
 		}
-		p, f := r.priceAt(x.field, value)
-		if f != nil {
+		switch p, f := r.priceAt(x.field, value); {
+		case f == nil:
+			out = append(out, priced{price: p, period: x.period})
+		case notServed(value) || notAvailable(value):
+			out = append(out, priced{period: x.period, kind: rates.KindLocked})
+		default:
 			return nil, f
 		}
-		out = append(out, priced{price: p, period: x.period})
 	}
-	if len(out) == 0 || slices.ContainsFunc(out, func(p priced) bool { return p.price != out[0].price }) {
+	if len(out) == 0 || slices.ContainsFunc(out, func(p priced) bool { return p.price != out[0].price || p.kind != out[0].kind }) {
 		return out, nil
 	}
-	return append(out[:0], priced{price: out[0].price, period: hours}), nil
+	return append(out[:0], priced{price: out[0].price, period: hours, kind: out[0].kind}), nil
 }
 
 // priceAt parses the value in a column of prices per minute.

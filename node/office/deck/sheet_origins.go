@@ -189,9 +189,11 @@ func (r *reader) complete(row *Row) {
 			row.Next = base.Next
 			row.Minimum = cmp.Or(row.Minimum, base.Minimum)
 			row.Free = cmp.Or(row.Free, base.Free)
+			row.given |= base.given & (rates.GivenIncrements | rates.GivenMinimum | rates.GivenFree)
 		}
 		if !r.head.has(connectFee) {
 			row.ConnectFee = base.ConnectFee
+			row.given |= base.given & rates.GivenConnectFee
 		}
 		return
 	}

@@ -43,9 +43,9 @@ func (r *reader) vosTerms(row *Row, cells []string) *failure {
 		}
 	}
 	if text := h.at(cells, lock); text != "" {
-		switch plain(text) {
-		case "nolock", "unlocked", "0":
-		case "lock", "locked", "1":
+		switch word := plain(text); {
+		case indexOfWord("nolock unlocked 0 no n false", word) >= 0:
+		case indexOfWord("lock 1 yes y true", word) >= 0 || notServed(text):
 			row.Kind = rates.KindLocked
 		default:
 			return &failure{lock, text, errors.New("unknown lock type: use No Lock or Locked")}

@@ -34,7 +34,8 @@ type Change struct {
 	What    string            `json:"what"` // a summary, for example: account "acme" created
 	Index   uint64            `json:"index"`
 	Changes []settings.Change `json:"changes,omitempty"`
-	Undo    string            `json:"undo,omitempty"`
+	Undo    string            `json:"undo,omitempty"`   // a command line that restores exactly what was changed; empty if there is none
+	Next    string            `json:"next,omitempty"`   // what the user can do instead of an undo
 	Object  any               `json:"object,omitempty"` // the API's response
 }
 
@@ -56,6 +57,9 @@ func (a *Session) Changed(c Change) error {
 	b.WriteString(changeLines(c.Changes))
 	if c.Undo != "" {
 		fmt.Fprintf(&b, "  undo: %s\n", c.Undo)
+	}
+	if c.Next != "" {
+		fmt.Fprintf(&b, "  next: %s\n", c.Next)
 	}
 	_, err := fmt.Fprint(a.Out, b.String())
 	return err

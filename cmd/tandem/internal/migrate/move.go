@@ -73,26 +73,39 @@ func Move(ctx context.Context, d *Database, c *client.Client, names []string, o 
 		}
 		transfers = append(transfers, t)
 	}
-	for _, t := range transfers {
-		result := "moved"
-		switch {
-		case t.zeroed != 0:
-			result = fmt.Sprintf("already moved; if late calls have used up the same %s in VOS3000, book %s in Tandem", t.zeroed, -t.zeroed)
-		case t.done:
-			result = "already moved"
-		case o.DryRun:
-			result = "ready to move"
-		default:
-			if err := t.run(ctx, c); err != nil {
-				return out, fmt.Errorf("the move of account %q is unfinished, and can safely be repeated: %w", t.name, err)
+	err = c.DryRunIf(ctx, o.DryRun, func(c *client.Client) error {
+		for _, t := range transfers {
+			result, err := t.move(ctx, c, o.DryRun)
+			if err != nil {
+				return err
 			}
-			if t.account.Locked {
-				result = "moved, but still locked because it was locked at the import or in Tandem"
-			}
+			out = append(out, Moved{t.name, t.account.ID, t.balance, result})
 		}
-		out = append(out, Moved{t.name, t.account.ID, t.balance, result})
+		return nil
+	})
+	return out, err
+}
+
+// move moves the account unless it has moved before, and describes the result. In a dry run, c must be the client of that
+// dry run.
+func (t *transfer) move(ctx context.Context, c *client.Client, dry bool) (string, error) {
+	switch {
+	case t.zeroed != 0:
+		return fmt.Sprintf("already moved; if late calls have used up the same %s in VOS3000, book %s in Tandem", t.zeroed, -t.zeroed), nil
+	case t.done:
+		return "already moved", nil
 	}
-	return out, nil
+	switch err := t.run(ctx, c); {
+	case err != nil && dry:
+		return "", fmt.Errorf("nothing was moved, and the move of account %q would fail: %w", t.name, err)
+	case err != nil:
+		return "", fmt.Errorf("the move of account %q is unfinished, and can safely be repeated: %w", t.name, err)
+	case dry:
+		return "ready to move", nil
+	case t.account.Locked:
+		return "moved, but still locked because it was locked at the import or in Tandem", nil
+	}
+	return "moved", nil
 }
 
 // prepare checks that the account can move after the given transfers. It changes nothing.

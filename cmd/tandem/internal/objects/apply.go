@@ -12,9 +12,10 @@ import (
 
 // Options controls how a document is applied.
 type Options struct {
-	DryRun bool
 	Accept bool       // allow rate imports that remove over a fifth of a table's prefixes
 	Report func(Step) // called for each object in turn; may be nil
+
+	unwritten map[string][]byte // in a dry run: the output files, by path
 }
 
 // The actions that a Step can report.
@@ -38,6 +39,22 @@ type Step struct {
 // rejects. Running Apply again continues from that object.
 func (d *Document) Apply(ctx context.Context, c *client.Client, o Options) error {
 	return c.Batch(ctx, func(c *client.Client) error { return applier{ctx, c, o}.document(d) })
+}
+
+// Apply applies documents in order, and stops at the first error.
+func Apply(ctx context.Context, c *client.Client, docs []Document, o Options) error {
+	for i := range docs {
+		if err := docs[i].Apply(ctx, c, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DryRun is like [Apply], but works on a private copy of the cluster's state, and writes no files.
+func DryRun(ctx context.Context, c *client.Client, docs []Document, o Options) error {
+	o.unwritten = map[string][]byte{}
+	return c.DryRun(ctx, func(c *client.Client) error { return Apply(ctx, c, docs, o) })
 }
 
 type applier struct {
@@ -74,6 +91,9 @@ func (a applier) document(d *Document) error {
 }
 
 func (a applier) report(s Step) {
+	if a.o.unwritten != nil {
+		s.Index = 0
+	}
 	if a.o.Report != nil {
 		a.o.Report(s)
 	}
@@ -96,13 +116,11 @@ func (a applier) parameter(p Parameter) error {
 	s := Step{Kind: "parameter", ID: p.Name, Action: Unchanged}
 	if old.Value != p.Value {
 		s.Action, s.Changes = Changed, []settings.Change{{Name: "value", Old: old.Value, New: p.Value}}
-		if !a.o.DryRun {
-			_, r, err := a.c.SetParameter(a.ctx, p.Name, p.Value)
-			if err != nil {
-				return err
-			}
-			s.Index = r.Index
+		_, r, err := a.c.SetParameter(a.ctx, p.Name, p.Value)
+		if err != nil {
+			return err
 		}
+		s.Index = r.Index
 	}
 	a.report(s)
 	return nil
@@ -127,13 +145,11 @@ func (a applier) topUp(t TopUp) error {
 		return nil
 	}
 	s.Action, s.Note = Created, t.Amount.String()
-	if !a.o.DryRun {
-		posted, err := a.c.TopUp(a.ctx, t.Account, client.Payment{Amount: t.Amount, Memo: memo, Method: t.Method, Reference: t.Reference}, "apply/"+t.Account+"/"+t.Key)
-		if err != nil {
-			return err
-		}
-		s.Index = posted.Index
+	posted, err := a.c.TopUp(a.ctx, t.Account, client.Payment{Amount: t.Amount, Memo: memo, Method: t.Method, Reference: t.Reference}, "apply/"+t.Account+"/"+t.Key)
+	if err != nil {
+		return err
 	}
+	s.Index = posted.Index
 	a.report(s)
 	return nil
 }
@@ -150,7 +166,7 @@ func (a applier) paid(account, memo string) (billing.Amount, error) {
 	}
 	for transfer, err := range client.Each(a.ctx, client.LedgerQuery{Page: page, Account: account}, a.whole) {
 		missing, err := absent(err)
-		if missing && !a.o.DryRun {
+		if missing {
 			return 0, fmt.Errorf("account %q not found", account)
 		}
 		if err != nil || transfer.Memo == memo {

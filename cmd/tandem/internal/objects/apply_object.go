@@ -142,7 +142,6 @@ func (a applier) object(o Object, first bool) error {
 	}
 	var made settings.Object
 	switch {
-	case a.o.DryRun:
 	case missing:
 		made, err = settings.Of(a.c, o.Entity).Create(a.ctx, o.ID, patch)
 	case len(patch) > 0:
@@ -150,7 +149,7 @@ func (a applier) object(o Object, first bool) error {
 	}
 	s.Index = made.Index
 	if err == nil && o.Rates != nil {
-		if err = a.rates(o, missing, &s); err != nil && made.Index != 0 {
+		if err = a.rates(o, &s); err != nil && made.Index != 0 {
 			err = a.withoutRates(o, missing, err)
 		}
 	}
@@ -262,17 +261,14 @@ func withH323Ports(named, old schema.Fields) (err error) {
 }
 
 // rates imports a rate deck into a rate table. It skips the import if no rate would change.
-func (a applier) rates(t Object, missing bool, s *Step) error {
-	q := client.ImportQuery{DryRun: true, From: t.RatesFrom, Memo: t.RatesFile}
-	deck, err := json.Marshal(t.Settings["deck"]) // not yet saved in the table in a dry run
+func (a applier) rates(t Object, s *Step) error {
+	q := client.ImportQuery{DryRun: true, Accept: a.o.Accept, From: t.RatesFrom, Memo: t.RatesFile}
+	deck, err := json.Marshal(t.Settings["deck"])
 	if err = cmp.Or(err, json.Unmarshal(deck, &q.Layout)); err != nil {
 		return err
 	}
 	q.Once = q.Layout != nil // the document defines the import profile
 	s.Note = "rates of " + t.RatesFile
-	if missing && a.o.DryRun {
-		return nil // the table does not exist yet, so the import cannot be tested
-	}
 	would, err := a.c.ImportRates(a.ctx, t.ID, t.Rates, q)
 	if err != nil {
 		return err
@@ -284,14 +280,15 @@ func (a applier) rates(t Object, missing bool, s *Step) error {
 	if s.Action == Unchanged {
 		s.Action = Changed
 	}
-	if !a.o.DryRun {
-		q.DryRun, q.Accept = false, a.o.Accept
-		if would, err = a.c.ImportRates(a.ctx, t.ID, t.Rates, q); err != nil {
-			return err
-		}
-		s.Index = would.Index
+	q.DryRun = false
+	if would, err = a.c.ImportRates(a.ctx, t.ID, t.Rates, q); err != nil {
+		return err
 	}
+	s.Index = would.Index
 	s.Note = fmt.Sprintf("%d rates: %d new, %d removed, %d raised, %d lowered", would.Rows, would.Added, would.Removed, would.Raised, would.Lowered)
+	if len(would.StayLocked) > 0 {
+		s.Note += "; still locked by hand: " + strings.Join(would.StayLocked, ", ")
+	}
 	if !would.Until.IsZero() {
 		s.Note += fmt.Sprintf("; on %s, a rate deck that was imported earlier replaces these rates", would.Until.Local().Format(time.DateOnly))
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -26,9 +27,32 @@ type server struct {
 	partial  bool // transfers may be missing
 	writes   []string
 	users    map[string]client.ObjectName // by the ID of the object that they use
+	copy     *server                      // of the dry run
+}
+
+// dryRun serves the requests that begin, use and end a dry run, and reports whether r is one of them.
+func (s *server) dryRun(w http.ResponseWriter, r *http.Request) bool {
+	const inside = client.Prefix + "/dry-runs/1"
+	switch {
+	case strings.HasPrefix(r.URL.Path, inside+"/"):
+		http.StripPrefix(inside, s.copy).ServeHTTP(w, r)
+		return true
+	case r.URL.Path == client.Prefix+"/dry-runs":
+		s.copy = &server{objects: map[string]map[string]any{}, rates: maps.Clone(s.rates)}
+		for path, object := range s.objects {
+			s.copy.objects[path] = maps.Clone(object)
+		}
+	case r.URL.Path != inside:
+		return false
+	}
+	io.WriteString(w, `{"id": "1"}`)
+	return true
 }
 
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.dryRun(w, r) {
+		return
+	}
 	path := strings.TrimPrefix(r.URL.Path, client.Prefix)
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -111,7 +135,11 @@ func start(t *testing.T) (*server, *client.Client) {
 func apply(t *testing.T, c *client.Client, doc objects.Document, dryRun bool) []string {
 	t.Helper()
 	var steps []string
-	err := doc.Apply(t.Context(), c, objects.Options{DryRun: dryRun, Report: func(s objects.Step) {
+	run := objects.Apply
+	if dryRun {
+		run = objects.DryRun
+	}
+	err := run(t.Context(), c, []objects.Document{doc}, objects.Options{Report: func(s objects.Step) {
 		steps = append(steps, strings.TrimSpace(fmt.Sprintf("%s %s %s", s.Kind, s.ID, s.Action)))
 	}})
 	if err != nil {

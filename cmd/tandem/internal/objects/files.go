@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"golang.org/x/sys/unix"
+
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/fsm/schema"
 	"tandem/node/client"
@@ -75,22 +77,39 @@ func (d *Document) path(name string) string {
 	return filepath.Join(d.Dir, name)
 }
 
-// write saves an output file and adds the file's name to the step's note. It does nothing in a dry run, or if the name
-// is empty.
+// write saves an output file and adds the file's name to the step's note. It does nothing if the name is empty. A dry run
+// only checks that the file could be written, and keeps its content for later steps.
 func (a applier) write(d *Document, name string, content []byte, s *Step) error {
-	if name == "" || a.o.DryRun {
+	switch path := d.path(name); {
+	case name == "":
+		return nil
+	case a.o.unwritten != nil:
+		a.o.unwritten[path] = content
+		return writable(path)
+	default:
+		s.Note += "; wrote " + name
+		return os.WriteFile(path, content, 0o644)
+	}
+}
+
+// writable returns an error if a file can be neither overwritten nor created. It changes nothing.
+func writable(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err == nil {
+		return f.Close()
+	}
+	if errors.Is(err, os.ErrNotExist) && unix.Access(filepath.Dir(path), unix.W_OK|unix.X_OK) == nil {
 		return nil
 	}
-	s.Note += "; wrote " + name
-	return os.WriteFile(d.path(name), content, 0o644)
+	return err
 }
 
 func (a applier) rateDeck(d *Document, p RateDeck) (err error) {
 	if p.Into == p.Table {
 		return errors.New("into and table must name different rate tables, because each run would otherwise add the markup again")
 	}
-	var previous []byte
-	if p.Previous != "" {
+	previous, written := a.o.unwritten[d.path(p.Previous)]
+	if p.Previous != "" && !written {
 		if previous, err = cli.ReadFile(d.path(p.Previous), os.Stdin, client.MaxDeckFile); err != nil {
 			return err
 		}
@@ -100,10 +119,7 @@ func (a applier) rateDeck(d *Document, p RateDeck) (err error) {
 	list, err := a.c.RateDeck(a.ctx, p.Table, previous, p.Query)
 	if err == nil && p.Into != "" {
 		ownLayout := client.Patch{"deck": map[string]any{}}
-		err = a.rates(Object{ID: p.Into, Settings: ownLayout, Rates: list, RatesFile: "rate deck " + p.Name, RatesFrom: p.Query.From}, false, &s)
-	}
-	if missing, _ := absent(err); missing && a.o.DryRun { // the document may be about to create the tables
-		s.Action, err = Created, nil
+		err = a.rates(Object{ID: p.Into, Settings: ownLayout, Rates: list, RatesFile: "rate deck " + p.Name, RatesFrom: p.Query.From}, &s)
 	}
 	if s.Note == "" {
 		s.Note = "of " + p.Table

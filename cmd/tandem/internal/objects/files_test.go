@@ -16,7 +16,9 @@ import (
 func TestRateDeck(t *testing.T) {
 	s, mux := &server{rates: map[string]string{}}, http.NewServeMux()
 	mux.Handle("/", s)
-	mux.HandleFunc(client.Prefix+"/rate-tables/buy/rate-decks", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.RawQuery) })
+	for _, before := range []string{"", client.Prefix + "/dry-runs/1"} {
+		mux.HandleFunc(before+client.Prefix+"/rate-tables/buy/rate-decks", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.RawQuery) })
+	}
 	node := httptest.NewServer(mux)
 	defer node.Close()
 	c, err := client.New(client.Config{Addrs: []string{node.URL}})
@@ -27,7 +29,11 @@ func TestRateDeck(t *testing.T) {
 	doc.Dir = t.TempDir()
 	const list = "decimals=9&format=xlsx&percent=12"
 	for run, want := range []string{"", list, list} {
-		err := doc.Apply(t.Context(), c, objects.Options{DryRun: run == 0})
+		apply := objects.Apply
+		if run == 0 {
+			apply = objects.DryRun
+		}
+		err := apply(t.Context(), c, []objects.Document{doc}, objects.Options{})
 		if file, _ := os.ReadFile(filepath.Join(doc.Dir, "a.xlsx")); err != nil || string(file) != want || s.rates["gold"] != want || len(s.writes) > 1 {
 			t.Errorf("run %d: %v; file %q, table %q, writes %q", run, err, file, s.rates["gold"], s.writes)
 		}

@@ -140,6 +140,14 @@ func Undo(changes []Change) string {
 	return strings.Join(args, " ")
 }
 
+// Argument is like [Quote] for the last argument of a command line, which must not be taken for a flag.
+func Argument(s string) string {
+	if strings.HasPrefix(s, "-") {
+		return "-- " + Quote(s)
+	}
+	return Quote(s)
+}
+
 // Quote quotes an argument for a shell, when that is needed.
 func Quote(s string) string {
 	plain := func(r rune) bool {

@@ -2,7 +2,9 @@ package ratebook
 
 import (
 	"cmp"
+	"context"
 	"slices"
+	"time"
 
 	"tandem/billing"
 	"tandem/fsm"
@@ -69,6 +71,28 @@ func Command(table, prefix string, from core.Time, b *client.RateChange) (_ *rat
 		}
 	}
 	return change, nil
+}
+
+// Change commits the change of one prefix. It also returns the request that reverts the change exactly, or nil.
+func (s Book) Change(ctx context.Context, key string, b *rates.SetRate) (fsm.Result, *client.RateUndo, error) {
+	var undo *rates.SetRate
+	var before uint64
+	at := s.Now()
+	s.State.View(func(st *fsm.State) { undo, before, at = st.Rates.Undo(b, at), st.Index(), max(at, st.At()) })
+	r, err := s.Commit(ctx, key, b)
+	if err != nil || undo == nil || r.Index <= before { // an earlier attempt of the request has made the change
+		return r, nil, err
+	}
+	row := &undo.Row
+	c := client.RateChange{Period: row.Period, Class: row.Class}
+	if row.From.Time() > at {
+		c.From = row.From.Time().Std().UTC().Format(time.RFC3339)
+	}
+	if !undo.Close {
+		c.Price, c.First, c.Next, c.Kind = row.Price, row.First, row.Next, deck.Terms(row).Kind
+		c.Area, c.ConnectFee, c.Minimum, c.Free, c.Sections = &row.Area, &row.ConnectFee, &row.Minimum, &row.Free, new(row.Sections.String())
+	}
+	return r, &client.RateUndo{Close: undo.Close, Change: c}, nil
 }
 
 // RateAt returns the rate in force at the given time for the prefix, class and period of a row. The prefix must

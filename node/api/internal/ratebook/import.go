@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -30,9 +31,9 @@ const fewCodes = 5
 
 // ImportQuery holds the query parameters of an import.
 type ImportQuery struct {
-	Mode   string `query:"mode" enum:"replace,update,close" default:"replace" doc:"replace removes the prefixes that are not in the file. update keeps them. close removes only the prefixes that are in the file"`
+	Mode   string `query:"mode" enum:"replace,update,close" default:"replace" doc:"replace removes the prefixes that are not in the file. update keeps them, and also the terms for which the file has no column. close removes only the prefixes that are in the file"`
 	From   string `query:"from" maxLength:"40" doc:"When the whole import takes effect. A date, or a date and time, in the time zone of the table's calendar, or an RFC 3339 time; default: now, or the dates in the rows"`
-	DryRun bool   `query:"dry_run" doc:"Report the changes and errors without importing anything"`
+	DryRun bool   `query:"dry_run" doc:"Report the changes without importing anything. A dry run fails if the import would fail; the error then has the changes in its field preview, if the file could be read"`
 	Accept bool   `query:"accept" doc:"Import the deck even if more than a fifth of the prefixes would lose their price. In a file without a header row, also ignore the columns that layout does not mention"`
 	Memo   string `query:"memo" maxLength:"200" doc:"Where the file came from"`
 	Layout string `query:"layout" maxLength:"8000" doc:"How to read the file's columns and notes, as JSON in the format of the table's import profile. A successful import saves it in the profile"`
@@ -54,6 +55,8 @@ type Import struct {
 // A request can be retried safely, even after an interruption, because each command's idempotency key is derived from
 // the request's key. Import first commits an empty command and uses its log index as the version number. A retry
 // therefore gets the same version number, and a new import gets a higher one.
+//
+// A dry run takes the same steps, but sends its commands to a private copy of the rate table.
 func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uint64, _ error) {
 	if err := schema.CheckText(in.Memo); err != nil { // Apply would reject it only after all rows have been sent
 		return none, 0, problem.BadField("query.memo", "", "%v", err)
@@ -69,59 +72,76 @@ func (s Book) Import(ctx context.Context, in *Import) (none client.Import, _ uin
 	if d.Amends && in.Mode == string(deck.Replace) {
 		in.Mode = string(deck.Update)
 	}
-	version := uint64(0)
-	if !in.DryRun {
-		begun, err := s.Propose(ctx, in.Key, &fsm.Tick{})
-		if err != nil {
-			return none, 0, err
-		}
-		version = begun.Index
+	if in.DryRun {
+		s = s.trial(in.ID)
 	}
-	start := max(now(), from)
-	old, err := s.baseOf(in, max(start, d.Begins.Time()), start, version)
+	begun, err := s.Propose(ctx, in.Key, &fsm.Tick{})
 	if err != nil {
 		return none, 0, err
 	}
-	rows, out, lost := deck.Merge(old.Rows.From(""), d, deck.Mode(in.Mode), core.InstantOf(max(now(), old.begins)), core.InstantOf(start))
-	if had := out.Removed + out.Raised + out.Lowered + out.Altered + out.Unchanged; had >= fewCodes && 5*out.Removed > had && !in.Accept && !in.DryRun && !old.done {
-		return none, 0, problem.New(http.StatusConflict, client.CodeConflict, "the import would remove %d prefixes from "+
+	start := max(now(), from)
+	p := plan{version: begun.Index, profile: profile, first: max(start, d.Begins.Time())}
+	if p.old, err = s.baseOf(in, p.first, start, p.version); err != nil {
+		return none, 0, err
+	}
+	var lost []string
+	p.rows, p.out, lost = deck.Merge(p.old.Rows.Prices().From(""), d, deck.Mode(in.Mode), core.InstantOf(max(now(), p.old.begins)), core.InstantOf(start))
+	if p.groups, err = groupsOf(&p.out, p.first > max(now(), p.old.begins)); err != nil {
+		return none, 0, err
+	}
+	s.preview(ctx, in, &p, lost)
+	if ends := p.old.Table.NoticeEnds(now()); in.DryRun && p.old.Table.NoticeDays > 0 && ends > start {
+		p.out.NoticeEnds = view.Time(ends)
+	}
+	if start == from {
+		p.out.From = view.Time(from)
+	}
+	if !in.DryRun {
+		index, err := s.store(ctx, in, &p)
+		return p.out, index, err
+	}
+	would := p.out
+	_, err = s.store(ctx, in, &p)
+	if refusal, ok := errors.AsType[*problem.Error](err); ok {
+		refusal.Preview = &would
+	}
+	return would, p.old.Index, err
+}
+
+// plan is an import whose deck has been merged with the table.
+type plan struct {
+	old     importBase
+	version uint64
+	first   core.Time // when the first of the deck's rows takes effect
+	rows    []rates.PackedRates
+	groups  rates.Groups
+	profile *fsm.Put // saves the import profile; nil if it does not change
+	out     client.Import
+}
+
+// store commits the new version of a rate table, if one is needed, and its import profile. It returns the log index at
+// which the summary in p.out is valid.
+func (s Book) store(ctx context.Context, in *Import, p *plan) (uint64, error) {
+	out, old := &p.out, &p.old
+	if had := out.Removed + out.Raised + out.Lowered + out.Altered + out.Unchanged; had >= fewCodes && 5*out.Removed > had && !in.Accept && !old.done {
+		return 0, problem.New(http.StatusConflict, client.CodeConflict, "the import would remove %d prefixes from "+
 			"rate table %q, which is more than a fifth of its prefixes (nothing was changed)", out.Removed, in.ID).
 			WithHint("preview the import (--dry-run) and then confirm it (--yes), or keep the prefixes that are not in the file (--mode update)")
 	}
-	groups, err := groupsOf(&out, max(start, d.Begins.Time()) > max(now(), old.begins))
-	if err != nil {
-		return none, 0, err
-	}
-	out.Called, out.Partial = s.called(ctx, in.ID, lost)
-	if ends := old.Table.NoticeEnds(now()); in.DryRun && old.Table.NoticeDays > 0 && ends > start {
-		out.NoticeEnds = view.Time(ends)
-	}
-	if in.DryRun {
-		impact, err := s.impact(ctx, in.ID, rows, groups, max(start, d.Begins.Time()))
-		out.Impact, out.Partial = impact, out.Partial || err != nil
-	}
-	out.Table, out.DryRun, out.Previous = in.ID, in.DryRun, old.Rows.Version
-	out.Pending, out.Until = old.begins != 0, view.Time(replacedAt(&old.Table, old.begins))
-	if start == from {
-		out.From = view.Time(from)
-	}
-	if !in.DryRun && old.needsVersion(in, &out) {
+	if old.needsVersion(in, out) {
 		r, err := s.importVersion(ctx, in, &rates.ActivateRates{
-			Table: in.ID, Version: version, Rows: uint32(out.Rows), From: old.begins, Since: version, Memo: in.Memo,
-		}, rows, groups, old.done)
+			Table: in.ID, Version: p.version, Rows: uint32(out.Rows), From: old.begins, Since: p.version, Memo: in.Memo,
+		}, p.rows, p.groups, old.done)
 		if err != nil {
-			return none, 0, err
+			return 0, err
 		}
-		out.Version, out.Index = version, r.Index
+		out.Version, out.Index = p.version, r.Index
 	}
-	if out.Saved = profile != nil && !in.DryRun; out.Saved {
-		r, err := s.Commit(ctx, in.Key+"/profile", profile)
-		if err != nil {
-			return none, 0, err
-		}
-		old.Index = r.Index
+	if out.Saved = p.profile != nil; out.Saved {
+		r, err := s.Commit(ctx, in.Key+"/profile", p.profile)
+		return r.Index, err
 	}
-	return out, max(out.Index, old.Index), nil
+	return max(out.Index, old.Index), nil
 }
 
 // groupsOf returns the origin groups of an import's new version. The argument later is true if all of the deck's rows take
@@ -166,7 +186,7 @@ func (b *importBase) needsVersion(in *Import, out *client.Import) bool {
 func (s Book) baseOf(in *Import, first, start core.Time, version uint64) (b importBase, err error) {
 	amends := in.Mode != string(deck.Replace) || start <= now()
 	b.TableVersion, err = s.TableVersionOf(in.ID, func(t rates.RateTable) uint64 {
-		b.done = version != 0 && t.Activated(version)
+		b.done = t.Activated(version)
 		if t.Active == version {
 			t.Active = t.Previous
 		}
@@ -236,7 +256,7 @@ func (s Book) readDeck(in *Import) (*deck.Deck, *fsm.Put, error) {
 	var found bool
 	s.State.View(func(st *fsm.State) {
 		if t, found = st.Rates.RateTable(in.ID); found {
-			o.Zone, o.Groups = st.Rates.ZoneOf(t.Calendar), st.Rates.Groups(in.ID)
+			o.Zone, o.Groups, o.Locks = st.Rates.ZoneOf(t.Calendar), st.Rates.Groups(in.ID), st.Rates.HandLocks(in.ID)
 		}
 	})
 	if !found {
@@ -316,7 +336,7 @@ func (s Book) importVersion(ctx context.Context, in *Import, last *rates.Activat
 			key, chunk.Groups = in.Key+"/0", groups
 		}
 		err := s.CommitWithRetry(ctx, key, chunk)
-		if err == nil && i == 0 && !s.hasVersion(in.ID, last.Version) {
+		if err == nil && i == 0 && !in.DryRun && !s.hasVersion(in.ID, last.Version) {
 			// An earlier import used this idempotency key, but its upload was discarded. Send the chunk again without a
 			// key.
 			err = s.CommitWithRetry(ctx, "", chunk)

@@ -44,6 +44,12 @@ type Book struct {
 	Propose, Commit func(ctx context.Context, key string, body core.Body) (fsm.Result, error)
 	// CommitWithRetry commits a command, and retries while the cluster is unavailable.
 	CommitWithRetry func(ctx context.Context, key string, body core.Body) error
+
+	Now func() core.Time // returns the log time
+	// A dry run commits nothing, and needs these functions instead. Permit rejects a command that the user may not send.
+	// ReviewStop returns the argument of [rates.Reviewer.Run].
+	Permit     func(ctx context.Context, body core.Body) error
+	ReviewStop func(ctx context.Context) func() bool
 }
 
 // replacedAt returns the start of the first scheduled version that begins after the given time, or 0 if none does.

@@ -18,7 +18,9 @@ export const refresh = () => commits.set(commits.value + 1);
 
 /** Refusal is a problem that the API has reported. Status 0 means that no node answered. */
 export class Refusal extends Error {
-  constructor(readonly problem: Pick<Problem, "status" | "code" | "detail" | "hint" | "errors" | "index" | "reading" | "gaps">) {
+  constructor(
+    readonly problem: Pick<Problem, "status" | "code" | "detail" | "hint" | "errors" | "index" | "reading" | "gaps" | "preview">,
+  ) {
     super(serverText(problem.detail));
     problem.hint = serverText(problem.hint);
     for (const e of problem.errors ?? []) e.message = serverText(e.message);

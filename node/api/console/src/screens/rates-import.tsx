@@ -60,12 +60,13 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
     const dryRun = ask<Import>("POST", withQuery(path, { ...query, dry_run: true }), { body: file, key: newKey() });
     dryRun.then(
       (data) => setResult({ data }),
-      (error) => setResult({ error }),
+      // A deck that needs a confirmation or a later date is rejected together with its preview.
+      (error) => setResult({ error, data: error instanceof Refusal ? error.problem.preview : undefined }),
     );
   }, []);
   if (!preview && !error) return <p class="empty">{t("Loading…")}</p>;
-  const reading = error instanceof Refusal ? error.problem.reading : preview?.reading;
-  const unassigned = !!error && reading?.columns.some((column) => !column.field);
+  const reading = preview?.reading ?? (error instanceof Refusal ? error.problem.reading : undefined);
+  const unassigned = !preview && reading?.columns.some((column) => !column.field);
   const columns = (
     <Card title={`2 · ${t("Columns")}`}>
       {unassigned ? (
@@ -75,7 +76,7 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
           )}
         </p>
       ) : (
-        <Failure error={error} />
+        !preview && <Failure error={error} />
       )}
       <Questions reading={reading} answers={answers} onChange={onAnswer} />
       {reading?.from_profile && (
@@ -102,6 +103,9 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
       {columns}
       <Card title={`3 · ${t("What would change")}`}>
         <Changes of={preview} />
+        {error instanceof Refusal && (
+          <p class="notice warn">{t("Without a confirmation or a date in step 4, the import fails: {0}", error.message)}</p>
+        )}
       </Card>
       <Card title={`4 · ${t("When")}`}>
         <Form submit={t("Import {0} prefixes", count(preview.prefixes))} run={run}>
@@ -156,6 +160,21 @@ function Changes({ of }: { of: Import }) {
       {of.tenfold.length > 0 && (
         <p class="notice warn">
           {t("These prices changed by a factor of ten or more. Check for a missing decimal point: {0}", prefixes(of.tenfold))}
+        </p>
+      )}
+      {of.blocked && <p class="notice warn">{t("This file blocks these prefixes: {0}", of.blocked.join(", "))}</p>}
+      {of.unblocked && <p class="notice warn">{t("These blocked prefixes get a price again: {0}", of.unblocked.join(", "))}</p>}
+      {of.stay_locked && (
+        <p class="notice">
+          {t("These prefixes stay locked by hand, although the file has a price: {0}", of.stay_locked.join(", "))}
+        </p>
+      )}
+      {of.fallbacks && (
+        <p class="notice warn">
+          {t(
+            "Calls to these prefixes get the price of a shorter prefix: {0}",
+            of.fallbacks.map((f) => `${f.prefix} → ${f.to} (${f.price})`).join(", "),
+          )}
         </p>
       )}
       {of.superseded && (

@@ -1,0 +1,133 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/fsm/rates"
+	"tandem/node/client"
+)
+
+func newRateEditor(t *testing.T, level uint16) rateEditor {
+	c := rateEditor{t, newWorldAt(t, level, func(*Config) {})}
+	c.w.must(&fsm.Put{Record: &rates.RateTable{ID: "std", Currency: "USD"}})
+	c.imports("replace", "", sevenCodes)
+	return c
+}
+
+// bars checks whether a locked row applies to a number in a table.
+func (c rateEditor) bars(table, number, at string, want bool) {
+	c.t.Helper()
+	if r, _, err := c.w.admin.RateOf(c.t.Context(), table, number, inFebruary(at)); err != nil || (r.Kind == "locked") != want {
+		c.t.Errorf("%s in table %s at %q: %+v, %v; want locked: %t", number, table, at, r, err, want)
+	}
+}
+
+// However a deck says that 4490 is not served, it does not get the price of 44, until a later deck has a price for it.
+func TestBlocksOfADeck(t *testing.T) {
+	for _, level := range []uint16{1, 2} {
+		c := newRateEditor(t, level)
+		for _, x := range []struct{ mode, file string }{
+			{"update", "code,rate,status\n4490,2.5,Blocked\n"},
+			{"update", "code,rate,status\n4490,,not available\n"},
+			{"update", "code,rate,status\n4490,2,Deleted\n4490,0,Barred\n"},
+			{"update", "code,rate\n4490,BLOCKED\n"},
+			{"update", "code,rate\n4490,No Service\n"},
+			{"update", "code,rate\n4490,N/A\n"},
+			{"update", "code,rate,lock type\n4490,1,yes\n"},
+			{"update", "code,rate,rate kind,status\n4490,1,price,Blocked\n"},
+			{"close", "code,status\n4490,Blocked\n"},
+			{"replace", sevenCodes + "4490,blocked\n"},
+		} {
+			c.imports("update", "", "code,rate,rate class\n4490,2,\n4490,3,invalid\n")
+			c.bars("std", "44901", "", false)
+			if out := c.imports(x.mode, "", x.file); !slices.Equal(out.Blocked, []string{"4490"}) || len(out.Fallbacks) > 0 {
+				t.Errorf("%s: blocked %v, fallbacks %v", x.file, out.Blocked, out.Fallbacks)
+			}
+			c.bars("std", "44901", "", true)
+			c.imports("update", "", "code,rate\n45,2\n")
+			c.bars("std", "44901", "", true)
+		}
+		if out := c.imports("update", "", "code,rate\n4490,2\n"); !slices.Equal(out.Unblocked, []string{"4490"}) {
+			t.Errorf("unblocked: %v", out.Unblocked)
+		}
+		for _, file := range []string{"code,rate\n4490,-1\n", "code,rate\n4490,\n", "code,rate\n4490,ask\n", "code,rate,status\n4490,1,0\n"} {
+			_, err := c.try("update", "", file)
+			wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
+		}
+		c.imports("update", "", "npanxx,interstate,intrastate\n212555,blocked,n/a\n")
+		c.bars("std", "12125550100", "", true)
+	}
+}
+
+func TestPreviewShowsFallbacks(t *testing.T) {
+	c := newRateEditor(t, fsm.Level)
+	c.imports("update", "", "code,rate\n4490,blocked\n4491,5\n33,1\n51,1\n52,1\n53,1\n54,1\n55,1\n56,1\n57,1\n58,1\n59,1\n")
+	out := c.imports("update", "", withStatus+"4490,,,,Deleted\n4491,5,,@10,Deleted\n33,,,,Deleted\n44,2,,,\n")
+	if got, want := fmt.Sprint(out.Lost, out.Fallbacks), "[33 4490 4491] [{4490 44  2.00} {4491 44  2.00}]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestNoImportLiftsALockThatWasSetByHand(t *testing.T) {
+	c, ctx := newRateEditor(t, fsm.Level), t.Context()
+	const priced = sevenCodes + "4490,2\n449098,3\n"
+	c.imports("replace", "@20", priced)
+	if _, _, err := c.w.admin.SetRate(ctx, "std", "4490", client.RateChange{Kind: "locked"}); err != nil {
+		t.Fatal(err)
+	}
+	for _, x := range [][3]string{
+		{"replace", "", sevenCodes}, {"update", "", "code,rate\n4490,2\n"}, {"close", "", "code\n4490\n"}, {"replace", "@10", priced},
+		{"update", "", "code,rate,rate class\n449098,1,invalid\n"}, {"replace", "", priced},
+	} {
+		c.imports(x[0], x[1], x[2])
+		for _, at := range []string{"", "@15", "@25"} {
+			c.bars("std", "4490981", at, true)
+		}
+	}
+	if out := c.imports("replace", "", priced); out.Version != 0 || !slices.Equal(out.StayLocked, []string{"4490", "449098"}) {
+		t.Errorf("the same deck makes version %d, and names %v", out.Version, out.StayLocked)
+	}
+	export, _, err := c.w.admin.ExportRates(ctx, "std")
+	if out := c.imports("replace", "", string(export)); err != nil || out.Version != 0 {
+		t.Errorf("the table's own export changes it: %+v, %v", out, err)
+	}
+	offer, err := c.w.admin.RateDeck(ctx, "std", nil, client.RateDeckQuery{Percent: "10", Format: "csv"})
+	for table, file := range map[string][]byte{"copy": export, "derived": offer} {
+		c.w.must(&fsm.Put{Record: &rates.RateTable{ID: table, Currency: "USD"}})
+		if _, refused := c.w.admin.ImportRates(ctx, table, file, client.ImportQuery{}); refused != nil || err != nil {
+			t.Fatal(refused, err)
+		}
+		c.bars(table, "44901", "", true)
+		c.bars(table, "4490981", "", true)
+	}
+	if _, err := c.w.admin.CloseRate(ctx, "std", "4490", "", "", ""); err != nil {
+		t.Fatal(err)
+	}
+	c.finds("4490981", "", 3)
+}
+
+func TestUpdateKeepsTheTermsWithoutAColumn(t *testing.T) {
+	const full = "code,rate,increments,connect fee,minimum,free seconds,sections\n86,1,60/60,0.01,90,2,60=0.5\n"
+	for file, want := range map[string]string{
+		"code,rate\n86,2\n":                            "60/60 0.01 90 2 60=0.50",
+		"code,rate\n8610,2\n":                          "60/60 0.01 90 2 60=0.50",
+		"code,rate,increments\n86,2,\n":                "60/60 0.01 90 2 60=0.50",
+		"code,rate,rate class\n86,2,invalid\n":         "60/60 0.01 90 2 60=0.50",
+		"code,rate,effective date\n86,2,@01\n":         "60/60 0.01 90 2 60=0.50",
+		"code,rate,increments\n86,2,30/6\n":            "30/6 0.01 90 2 60=0.50",
+		"code,rate,connect fee,sections\n86,2,0,\n":    "60/60 0.00 90 2 ",
+		"code,rate,minimum,free seconds\n8610,2,0,0\n": "60/60 0.01 0 0 60=0.50",
+	} {
+		c := newRateEditor(t, fsm.Level)
+		c.imports("update", "", full)
+		c.imports("update", "", file)
+		r, _, err := c.w.admin.RateOf(t.Context(), "std", "86101", inFebruary("@02"))
+		if got := fmt.Sprintf("%d/%d %s %d %d %s", r.First, r.Next, r.ConnectFee, r.Minimum, r.Free, r.Sections); err != nil || got != want || r.Price.String() != "2.00" {
+			t.Errorf("%s: %s at %s (%v), want %s", file, got, r.Price, err, want)
+		}
+	}
+}
