@@ -16,6 +16,8 @@ type Rollback struct {
 	// The sequence number of the last CDR that both logs have is at least Least, and at most Most. For a sink that
 	// holds no CDRs, they are 0 and [core.MaxSequence].
 	Least, Most uint64
+	// Rival says that the log belongs to another cluster, which has run beside this one and has stopped.
+	Rival bool
 }
 
 func wireRollback(c *wire.Codec, r *Rollback) {
@@ -24,6 +26,7 @@ func wireRollback(c *wire.Codec, r *Rollback) {
 	wire.Int(c, &r.Until)
 	c.Uint(&r.Least)
 	c.Uint(&r.Most)
+	c.Bool(&r.Rival)
 }
 
 // rollBack moves the beginning of a new branch, and of its serial numbers, back to where the cluster has left the lost log.
@@ -48,6 +51,11 @@ func (s *State) rollBack(r Rollback) {
 	b.CDRs = min(max(b.CDRs, r.Least), r.Most, h.CDRs)
 	h.BackdateGeneration(b.CDRs, b.Transfers)
 	s.Exports.Resend(b.CDRs)
+	if r.Rival {
+		s.Alarms.RaiseRollback(s.tx, b.ID, fmt.Sprintf("has shared sink %s with another branch until %s", r.Sink, r.Until.Std().Format(time.RFC3339)),
+			"that branch's calls and payments are missing unless you have merged it; calls continue with new CDR numbers, and invoices are on hold")
+		return
+	}
 	text := fmt.Sprintf("has been rolled back: sink %s holds data that the cluster lacks", r.Sink)
 	if r.Until != 0 {
 		text = fmt.Sprintf("has been rolled back: sink %s holds data up to %s that the cluster lacks", r.Sink, r.Until.Std().Format(time.RFC3339))

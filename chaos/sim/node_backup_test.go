@@ -58,6 +58,11 @@ func newBackedUp(t *testing.T) backedUp {
 	return b
 }
 
+func (b backedUp) periods() ([]backup.Period, error) {
+	tracks, err := backup.Repository{Storage: backup.Directory(b.dir), ClusterID: b.survivor().Cluster().Status().ClusterID}.Tracks(b.t.Context())
+	return backup.PeriodsOf(tracks), err
+}
+
 func (b backedUp) survivor() *node.Node {
 	return b.nodes[slices.IndexFunc(b.nodes, func(s *softswitch) bool { return s.running() != nil })].running()
 }
@@ -113,7 +118,7 @@ func TestPlannedStopLeavesNoGapInTheBackup(t *testing.T) {
 		b.nodes[2].Start()
 		b.eventually("all nodes serve", (*node.Node).Serving)
 		b.pay("after the stop")()
-		if periods, err := restoring.Periods(t.Context(), b.standby, backup.Directory(b.dir)); err != nil || len(periods) != 1 {
+		if periods, err := b.periods(); err != nil || len(periods) != 1 {
 			t.Errorf("%d restorable periods: %v", len(periods), err)
 		}
 	})
@@ -143,7 +148,7 @@ func TestContinuousBackup(t *testing.T) {
 		for _, check := range append(checks, b.pay("after a compaction")) {
 			check()
 		}
-		if periods, err := restoring.Periods(t.Context(), b.standby, backup.Directory(b.dir)); err != nil || len(periods) != 2 {
+		if periods, err := b.periods(); err != nil || len(periods) != 2 {
 			t.Errorf("%d periods, but only the compaction may leave a gap: %v", len(periods), err)
 		}
 		b.survivor().View(func(s *fsm.State) {

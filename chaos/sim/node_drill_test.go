@@ -28,7 +28,8 @@ func TestDrillSwarm(t *testing.T) {
 		d := newDrill(t, seed)
 		defer d.close()
 		mistakes := []func(){d.oldDisks, d.recoverAndReturn, d.badBucket, d.restoreOnEachNode, d.copyBeside, d.oldDisk}
-		for _, i := range []int{int(seed-1) % len(mistakes), d.rng.IntN(len(mistakes))} {
+		// Any 36 consecutive seeds try each pair of mistakes.
+		for _, i := range []int{int(seed-1) % len(mistakes), (int(seed-1)/len(mistakes) + int(seed)) % len(mistakes)} {
 			d.work(d.nodes...)
 			mistakes[i]()
 			d.rejoin()
@@ -83,6 +84,7 @@ func (d *drill) oldDisks() {
 func (d *drill) recoverAndReturn() {
 	d.t.Log("a recovery, and the return of the old nodes")
 	survivor, old := d.oneAndOthers()
+	before := generationOf(survivor)
 	d.isolate(survivor)
 	d.kill(survivor)
 	down := d.rng.IntN(2) == 0
@@ -93,7 +95,9 @@ func (d *drill) recoverAndReturn() {
 		d.t.Fatalf("recover: %v", err)
 	}
 	d.await("the survivor serves", survivor)
-	d.work(survivor)
+	if d.work(survivor); generationOf(survivor) <= before {
+		d.t.Fatalf("branches: the survivor uses the numbers of generation %d again", before)
+	}
 	if !down {
 		d.await("the old nodes serve", old...)
 		d.work(old...)
@@ -133,6 +137,7 @@ func (d *drill) restoreOnEachNode() {
 	for _, s := range d.nodes {
 		d.wantCalls(s)
 	}
+	d.merge(others[0], kept) // the operator first chooses another branch
 	for _, s := range others {
 		d.merge(kept, s)
 	}
@@ -251,6 +256,11 @@ func (d *drill) merge(into, from *softswitch) {
 			}
 		}
 	}
+}
+
+func generationOf(s *softswitch) (n uint32) {
+	s.running().View(func(st *fsm.State) { n = st.Generation() })
+	return n
 }
 
 func (d *drill) wantAlarm(nodes ...*softswitch) {

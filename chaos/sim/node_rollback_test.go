@@ -141,7 +141,7 @@ func returnToDiskSnapshots(t *testing.T, late bool) {
 	if got, n, err := b.rehearse(restoring.Source{}); err != nil || got != balance || n != cdrs || got > 100 {
 		t.Errorf("a restore has the balance %d and %d CDRs, want %d and %d: %v", got, n, balance, cdrs, err)
 	}
-	periods, _ := restoring.Periods(t.Context(), b.standby, backup.Directory(b.dir))
+	periods, _ := b.periods()
 	if got, n, err := b.rehearse(restoring.Source{Timeline: periods[0].Timeline.String()}); err != nil || got != 502 || n != 14 {
 		t.Errorf("the lost timeline has the balance %d and %d CDRs: %v", got, n, err)
 	}

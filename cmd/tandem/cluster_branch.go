@@ -122,6 +122,9 @@ func (a *app) branchMerge() *cobra.Command {
 		if err := a.showBookings(all); err != nil {
 			return err
 		}
+		if n := len(slices.DeleteFunc(slices.Clone(all.Calls), func(c client.BranchCall) bool { return !c.Recorded })); n > 0 {
+			fmt.Fprintf(a.ErrOut, "warning: the recordings of %s stay on that branch: download them before you empty its nodes\n", cli.Count(n, "call"))
+		}
 		return unmerged(all, confirmed)
 	})
 	return cmd

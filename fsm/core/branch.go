@@ -136,14 +136,15 @@ func (a Ancestry) Relation(other Ancestry) Relation {
 // replaces reports whether the branches of a declare a cluster as replaced. That cluster has the ancestry old, and own
 // is the part of it that a lacks. A rollback of the old cluster does not make it a new cluster.
 func (a Ancestry) replaces(old, own Ancestry) bool {
-	if len(a) > 0 && len(own) == 0 && len(old) > 0 {
-		return slices.ContainsFunc(a, func(b Branch) bool { return b.Cause != BranchRollback })
+	declared := func(b Branch) bool { return b.Cause != BranchRollback }
+	if len(own) < len(old) && !slices.ContainsFunc(own, declared) {
+		return slices.ContainsFunc(a, declared)
 	}
 	for _, b := range slices.Backward(old) {
 		if slices.ContainsFunc(a, func(n Branch) bool { return slices.Contains(n.Replaces, b.ID) }) {
 			return true
 		}
-		if b.Cause != BranchRollback {
+		if declared(b) {
 			break
 		}
 	}

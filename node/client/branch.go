@@ -66,6 +66,7 @@ type BranchCall struct {
 	Fee      billing.Amount `json:"fee" doc:"What that branch has charged, before tax"`
 	Charged  billing.Amount `json:"charged" doc:"What this cluster has charged for the call, before tax"`
 	Currency string         `json:"currency" doc:"Currency of both amounts"`
+	Recorded bool           `json:"recorded,omitempty" doc:"True if the call was recorded. A merge does not copy its recording"`
 	State    string         `json:"state" enum:"missing,present,booked,blocked" doc:"Whether this cluster has the whole charge"`
 	Detail   string         `json:"detail,omitempty" doc:"Why the call cannot be booked"`
 }

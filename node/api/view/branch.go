@@ -51,7 +51,7 @@ func Bookings(page *branch.Bookings) client.Bookings {
 		r := &c.Adopt.Theirs
 		shown := client.BranchCall{
 			Call: hex.EncodeToString(r.Call[:]), Account: r.Account, Ended: Time(r.Ended), Duration: client.Seconds(r.Duration),
-			Fee: r.Fee, Currency: r.Currency, State: bookingState(!c.Adopt.Due(), c.Obstacle), Detail: c.Obstacle,
+			Recorded: r.Recorded, Fee: r.Fee, Currency: r.Currency, State: bookingState(!c.Adopt.Due(), c.Obstacle), Detail: c.Obstacle,
 		}
 		if c.Adopt.Ours != nil {
 			shown.Charged = c.Adopt.Ours.Fee

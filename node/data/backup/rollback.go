@@ -16,6 +16,7 @@ import (
 // nothing, and the backup must continue in a new timeline.
 type Ahead struct {
 	Until      core.Time // the newest moment of those changes
+	Rival      bool      // the changes stem from another cluster, which has been writing and has stopped
 	Generation uint32    // the highest generation in the storage
 }
 
@@ -37,6 +38,7 @@ func (s *Shipper) checkAhead(ctx context.Context, all, own []Object, stored Trac
 	differs, err := s.differs(ctx, own, stored.pieces)
 	if err == nil && !differs {
 		ahead.Until, err = s.watchOthers(ctx, all)
+		ahead.Rival = s.HasRival()
 	}
 	if err != nil || ahead.Until == 0 {
 		return err

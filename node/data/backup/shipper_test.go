@@ -105,7 +105,8 @@ func (o *origin) ship(s *backup.Shipper, until uint64) {
 // covers checks the first and last minute of each period, and that a replay yields each entry once.
 func (o *origin) covers(s *backup.Shipper, want ...uint64) []backup.Period {
 	o.t.Helper()
-	periods, err := s.Periods(o.t.Context())
+	tracks, err := s.Tracks(o.t.Context())
+	periods := backup.PeriodsOf(tracks)
 	var got []uint64
 	for _, p := range periods {
 		index := p.Bases[0].Last
@@ -245,7 +246,8 @@ func TestIncompleteFirstBaseIsReplaced(t *testing.T) {
 		o.lacks = 0
 		s := o.shipper(storage, 1)
 		o.ship(s, 20)
-		if periods, err := s.Periods(t.Context()); len(periods) != 1 || len(periods[0].Bases) != 2 {
+		tracks, err := s.Tracks(t.Context())
+		if periods := backup.PeriodsOf(tracks); len(periods) != 1 || len(periods[0].Bases) != 2 {
 			t.Errorf("got %+v, %v, want two bases", periods, err)
 		}
 	})

@@ -60,12 +60,6 @@ func (r Repository) Tracks(ctx context.Context) (tracks []Track, _ error) {
 	return tracks, nil
 }
 
-// Periods returns the restorable periods, sorted by their end. It only lists objects and does not read them.
-func (r Repository) Periods(ctx context.Context) ([]Period, error) {
-	tracks, err := r.Tracks(ctx)
-	return PeriodsOf(tracks), err
-}
-
 // PeriodsOf returns the periods of all tracks, sorted by their end.
 func PeriodsOf(tracks []Track) (all []Period) {
 	for _, t := range tracks {

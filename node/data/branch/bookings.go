@@ -25,6 +25,8 @@ const (
 	pageWait = 2 * time.Minute
 	// adoptedMark begins the detail of each CDR that comes from another branch.
 	adoptedMark = "booked on branch "
+	// referenceMark begins the reference that a payment of another branch gets if it has none.
+	referenceMark = "branch-"
 )
 
 // Cursor is a position in the bookings of a branch. The zero value is the fork.
@@ -159,7 +161,9 @@ func (w *Watch) Bookings(ctx context.Context, id core.BranchID, from Cursor) (ou
 	w.cfg.View(func(s *fsm.State) {
 		last = s.Counts().CDRs
 		for _, p := range page.Payments {
-			out.Payments = append(out.Payments, comparePayment(s.Ledger, theirs.Branches, p))
+			if !originatesIn(own.Branches, theirs.Branches, p.Reference, referenceMark) {
+				out.Payments = append(out.Payments, comparePayment(s.Ledger, theirs.Branches, p))
+			}
 		}
 	})
 	known := w.known.of(fork.ID, func(r *calls.CDR) bool { return r.Started <= fork.At || strings.HasPrefix(r.Detail, adoptedMark) })
@@ -167,6 +171,9 @@ func (w *Watch) Bookings(ctx context.Context, id core.BranchID, from Cursor) (ou
 		return out, err
 	}
 	for _, r := range page.CDRs {
+		if r.Started > fork.At && originatesIn(own.Branches, theirs.Branches, r.Detail, adoptedMark) {
+			continue
+		}
 		c := Call{Adopt: calls.AdoptCall{Theirs: r}}
 		c.Adopt.Theirs.Detail = adoptedMark + id.String()
 		if r.Detail != "" {
@@ -182,6 +189,15 @@ func (w *Watch) Bookings(ctx context.Context, id core.BranchID, from Cursor) (ou
 		out.Calls = append(out.Calls, c)
 	}
 	return out, nil
+}
+
+// originatesIn reports whether the other cluster has merged a booking from this cluster, which must not take it back. The
+// booking's text then names one of our branches after the mark. An ancestor of both does not count, because the booking
+// may stem from a third cluster that has continued it.
+func originatesIn(own, theirs core.Ancestry, text, mark string) bool {
+	return slices.ContainsFunc(own, func(b core.Branch) bool {
+		return (b.ID == own.Current().ID || !theirs.Has(b.ID)) && strings.Contains(text, mark+b.ID.String())
+	})
 }
 
 // fetch asks the nodes of a branch for a page, until one of them delivers it.
@@ -234,7 +250,7 @@ func comparePayment(s *ledger.State, theirs core.Ancestry, p ledger.Payment) Pay
 	}
 	for _, b := range theirs {
 		if p.Reference == "" && b.Transfers < p.Transfer {
-			out.TopUp.Reference = fmt.Sprintf("branch-%s-%d", b.ID, p.Number)
+			out.TopUp.Reference = fmt.Sprintf("%s%s-%d", referenceMark, b.ID, p.Number)
 		}
 	}
 	a := s.FindAccount(p.Account)
@@ -242,6 +258,8 @@ func comparePayment(s *ledger.State, theirs core.Ancestry, p ledger.Payment) Pay
 	switch {
 	case a == nil || a.Currency != p.Currency:
 		out.Obstacle = fmt.Sprintf("account %q is missing here, or has another currency than %s", p.Account, p.Currency)
+	case p.Method == ledger.CardMethod:
+		out.Obstacle = "the money comes from a calling card: redeem the card here, unless the customer has done so"
 	case found && same.Amount != p.Amount:
 		out.Obstacle = fmt.Sprintf("payment %d has the same reference, but the amount %s", same.Number, same.Amount)
 	}

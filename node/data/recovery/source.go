@@ -21,7 +21,6 @@ import (
 	"tandem/node/data/backup"
 	"tandem/node/data/replica"
 	"tandem/node/host/config"
-	"tandem/node/host/datadir"
 )
 
 // Source selects what to restore: a backup file, or a moment of a continuous backup.
@@ -104,15 +103,6 @@ func (r *recovery) accept(err error, asked bool) error {
 	}
 	r.out.Doubts = append(r.out.Doubts, fmt.Sprintf("Balances and CDRs may not be those that the cluster had, because %v.", err))
 	return nil
-}
-
-// Periods returns the restorable periods in the continuous backup of a node's cluster.
-func Periods(ctx context.Context, file config.Config, from backup.Storage) ([]backup.Period, error) {
-	id, _, err := datadir.Of(&file).Identity()
-	if err != nil {
-		return nil, err
-	}
-	return backup.Repository{Storage: from, ClusterID: id.ClusterID}.Periods(ctx)
 }
 
 // Survey returns the timelines in the continuous backup of a node's cluster. It also reads the newest base and its log in

@@ -79,7 +79,11 @@ func (s *successor) beginDespitePanics() (err error) {
 func (s *successor) begin(st *fsm.State, skip []string) error {
 	before := st.Counts()
 	s.out.Changes = s.later.lostChanges(st)
-	if err := st.BeginGeneration(s.out.Generation); err != nil {
+	generation := s.out.Generation
+	if len(st.Branches()) > 0 { // a rollback raises the generation of the serial numbers, but not that of the nodes
+		generation = max(generation, st.Generation()+1)
+	}
+	if err := st.BeginGeneration(generation); err != nil {
 		return err
 	}
 	branch, memberList := *s.branch, st.Members.List()

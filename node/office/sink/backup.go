@@ -145,7 +145,7 @@ func (b *backupStream) deliver(ctx context.Context, k *exports.Sink, _ int) (ste
 	more, err := b.shipper.ShipLog(ctx)
 	if ahead, ok := errors.AsType[*backup.Ahead](err); ok {
 		return step{}, b.rolledBack(ctx, b.generation, ahead.Generation, fsm.Rollback{
-			Sink: k.ID, After: b.inStepAt(k.ID), Until: ahead.Until, Most: core.MaxSequence,
+			Sink: k.ID, After: b.inStepAt(k.ID), Until: ahead.Until, Rival: ahead.Rival, Most: core.MaxSequence,
 		})
 	}
 	done := step{cursor: k.Progress.Cursor + 1, delivered: 1, more: more, defect: b.shipper.Defect()}
