@@ -110,6 +110,23 @@ func TestNumberingPlans(t *testing.T) {
 	}
 }
 
+// A rate or a route for 440 keeps the trunk 0 in the number, which must not hide the number from a lock.
+func TestLocksSeeANumberWithoutItsTrunkPrefix(t *testing.T) {
+	for _, table := range []string{"std", "cost"} {
+		for _, private := range []string{"price std 440:2/1/1", "set routing-gateway carrier-out prefixes=440"} {
+			for level := uint16(1); level <= 2; level++ {
+				p := worldwide(t, level, "price cost 44:0.01/1/1\nprice "+table+" 4490!:0\n"+private)
+				if got := p.outcome("4409098790000"); (got == "rejected") != (level == 2) {
+					t.Errorf("a lock in %s with %q at level %d: %s", table, private, level, got)
+				}
+				if p.outcome("4402079460000") == "rejected" {
+					t.Errorf("a lock in %s with %q at level %d bars another range", table, private, level)
+				}
+			}
+		}
+	}
+}
+
 func TestRangesInNumberLists(t *testing.T) {
 	const add = "list l 448700000000-448700004999"
 	if got := storyAt(t, 1).run(add); !strings.Contains(got, `numbers[0]: "448700000000-448700004999" contains '-'`) {

@@ -17,6 +17,9 @@ func (s *State) ParameterValue(name string) (string, bool) { return s.env.Parame
 // ParameterDefault returns the default value of a parameter at the cluster's feature level.
 func (s *State) ParameterDefault(p *core.Parameter) string { return s.env.DefaultOf(p) }
 
+// DefaultIsProvisional reports whether storing a parameter's default differs from leaving the parameter unset.
+func (s *State) DefaultIsProvisional(p *core.Parameter) bool { return s.env.DefaultIsProvisional(p) }
+
 // Counts holds the number of records of each kind, for metrics.
 type Counts struct {
 	Accounts, MappingGateways, RoutingGateways, RateTables, RateRows int

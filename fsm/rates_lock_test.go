@@ -44,6 +44,10 @@ func TestOnlyACommandLiftsALockThatWasSetByHand(t *testing.T) {
 		"a removed exception":  {lock + "price T 49901:0.1\nclose T 49901", true, true},
 		"a lost exception":     {lock + "price T 49901:0.1\n" + next, false, true},
 		"a newer lock":         {lock + "price T 49901:0.1\n+1s\n" + lock, false, true},
+		"an older plan":        {"price T 49!:0\nprice T 49901:0.1>1h\n" + lock + "+2h", false, true},
+		"a plan for the same":  {"price T 49!:0\nprice T 4990:0.1>1h\n" + lock + "+2h", false, true},
+		"a newer plan":         {lock + "price T 49901:0.1>1h\n+2h", false, false},
+		"a lock beside a plan": {"price T 49!:0\nprice T 49901:0.1>1h\nprice T 498!:0\n+2h", false, false},
 		"the block of a deck":  {"import T 49:0.1 4990!:0 version=3\nactivate T version=3 rows=2", true, true},
 		"and its next version": {"import T 49:0.1 4990!:0 version=9\nactivate T version=9 rows=2\n" + next, false, false},
 	} {

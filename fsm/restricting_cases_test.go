@@ -42,7 +42,11 @@ func (c restrictionCase) with(settings string) (all []restrictionCase) {
 }
 
 func restrictionCases() []restrictionCase {
-	return slices.Concat(accountCases(), mappingCases(), routingCases(), phoneCases(), cardCases(), fraudCases(), otherCases())
+	noArea := restrictionCase{
+		record: "account acme", variant: "in no area", before: "price std 33:0.60/1/1\nprice cost 33:0.01/1/1", probe: once("start c# callee=33612345678"),
+	}
+	return slices.Concat(noArea.with("deny_types=mobile"),
+		accountCases(), mappingCases(), routingCases(), phoneCases(), cardCases(), fraudCases(), otherCases())
 }
 
 func accountCases() []restrictionCase {

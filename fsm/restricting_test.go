@@ -74,7 +74,7 @@ func TestEveryRestrictionApplies(t *testing.T) {
 	ignoredAtLevel1 := []string{
 		"account acme access_ips", "account acme access_ips of a phone", "account acme access_ips of a registration",
 		"account carrier access_ips", "account carrier locked", "account carrier expiry",
-		"mapping-gateway pbx port", "mapping-gateway pbx port of a registration",
+		"mapping-gateway pbx port", "mapping-gateway pbx port of a registration", "account acme deny_types in no area",
 	}
 	for _, c := range restrictionCases() {
 		t.Run(c.cell(), func(t *testing.T) {
@@ -134,4 +134,15 @@ func numbered(count int, lines string) string {
 		all = append(all, strings.ReplaceAll(lines, "#", fmt.Sprint(10+i)))
 	}
 	return strings.Join(all, "\n")
+}
+
+func TestProvisionalDefaults(t *testing.T) {
+	for name, until := range map[string]uint16{"SS_ACCESS_IP_CHECK": 1, "SERVER_VERIFY_CLEARING_CUSTOMER": 1, "RTP_TIMEOUT": 2, "TIME_ZONE": 0} {
+		p, err := core.LookupParameter(name)
+		for level := uint16(1); level <= 2; level++ {
+			if got := storyAt(t, level).state.DefaultIsProvisional(&p); err != nil || got != (level <= until) {
+				t.Errorf("%s at level %d: %t, %v", name, level, got, err)
+			}
+		}
+	}
 }

@@ -95,7 +95,7 @@ func (a *app) paramSet() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("parameter %s not set: %w", args[0], err)
 		}
-		if old.Value == args[1] {
+		if old.Has(args[1]) {
 			return a.Unchanged("parameter %s", old.Name)
 		}
 		set := c.SetParameter
@@ -111,9 +111,10 @@ func (a *app) paramSet() *cobra.Command {
 		}
 		done := cli.Change{
 			What: "parameter " + p.Name + " set", Index: r.Index, Object: p,
-			Changes: []settings.Change{{Name: p.Name, Old: old.Value, New: p.Value}},
+			Changes: []settings.Change{{Name: p.Name, Old: old.Setting(), New: p.Value}},
 		}
-		if old.Group != "history" { // the change or its undo can delete CDRs
+		// In the group "history", the change or its undo can delete CDRs. No command makes a parameter unset again.
+		if old.Group != "history" && !old.Provisional {
 			done.Undo = fmt.Sprintf("tandem param set %s %s", p.Name, settings.Argument(old.Value))
 		}
 		return a.Changed(done)

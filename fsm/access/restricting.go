@@ -144,6 +144,11 @@ func EnforcerOf(kind core.SubjectKind, f *schema.Field) Enforcer {
 	return UnknownEnforcer
 }
 
+// ListsBlocks reports whether a setting is a list in which each item blocks calls, so that removing an item lifts a block.
+func ListsBlocks(kind core.SubjectKind, f *schema.Field) bool {
+	return f.Items > 0 && EnforcerOf(kind, f) > NoRestriction && (strings.HasPrefix(f.Name, "deny_") || strings.HasPrefix(f.Name, "block_"))
+}
+
 // Misplaced returns the restrictions of a record that have no effect, because they are meant for records with another
 // role. An example is the call limit of a carrier's account.
 func Misplaced(e *core.Entity, r core.Record) schema.Fields {

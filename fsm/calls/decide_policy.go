@@ -119,7 +119,8 @@ func (s *admission) checkLockedRates(d *decision) {
 	if n := d.numbers.Callee.Number; n != sale.To.Callee() && n != d.callee { // a routing gateway has rewritten the number
 		sale.To = number.Plain(n)
 	}
-	plain := rates.Sale{To: sale.To, Caller: sale.Caller}
+	sale.Planned = d.numbers.Callee.Planned
+	plain := rates.Sale{To: sale.To, Caller: sale.Caller, Planned: sale.Planned}
 	locked := s.ledger.RateLocked(d.account, sale) || sale != plain && s.ledger.RateLocked(d.account, plain) ||
 		d.device != nil && (s.rates.Locks(d.device.RateTable, sale) || s.rates.Locks(s.gatewayTable(d), sale))
 	for a := range s.ledger.ResellersOf(d.account) {

@@ -40,7 +40,8 @@ func (w *routing) locked(g *directory.RoutingGateway, q *quote) bool {
 		return q.price.Locked
 	}
 	sent := w.callerQuery(g)
-	return w.s.rates.Locks(q.carrier.RateTable, rates.Sale{To: w.d.bought(q), Caller: sent.Caller, Asserted: sent.Asserted})
+	sale := rates.Sale{To: w.d.bought(q), Caller: sent.Caller, Asserted: sent.Asserted, Planned: w.d.numbers.Callee.Planned}
+	return w.s.rates.Locks(q.carrier.RateTable, sale)
 }
 
 // callerQuery returns the numbers by which the carrier of a gateway prices the call, with the caller as the gateway

@@ -62,8 +62,17 @@ func (s *Env) DefaultOf(p *Parameter) string {
 	return p.Default
 }
 
-// sideTimeout is the value of Params.SideTimeout.
-const sideTimeout = time.Minute
+// sideTimeout is the value of Params.SideTimeout while the parameter rtpTimeout is unset.
+const (
+	sideTimeout = time.Minute
+	rtpTimeout  = "RTP_TIMEOUT"
+)
+
+// DefaultIsProvisional reports whether storing a parameter's default differs from leaving the parameter unset, now or at a
+// later feature level. No command can then restore the unset state.
+func (s *Env) DefaultIsProvisional(p *Parameter) bool {
+	return s.DefaultOf(p) != p.Default || p.Name == rtpTimeout
+}
 
 // ResolveParameters rebuilds the parsed parameters from the stored parameter records and the feature level.
 func (s *Env) ResolveParameters() {
@@ -78,7 +87,7 @@ func (s *Env) ResolveParameters() {
 	if err != nil {
 		panic("fsm: stored parameters: " + err.Error())
 	}
-	if _, set := values["RTP_TIMEOUT"]; !set && s.Since(LevelNoSecondSwitch) {
+	if _, set := values[rtpTimeout]; !set && s.Since(LevelNoSecondSwitch) {
 		p.SideTimeout = sideTimeout
 	}
 	s.Params, s.Rounding = p, p.Rounding()

@@ -40,6 +40,7 @@ func ParsePrefix(text string) (string, error) { return read(text, typed.prefix) 
 // ParseEntry reads one entry of a number list, and returns it in the form that the list stores: a number as [Parse]
 // returns it, a wildcard such as "4490*", or a range such as "448700000000-448700004999". A range of numbers with
 // fewer than seven digits is written and stored as "2000..2999", because 2000-2999 may be one local number.
+// It rejects a number such as `12\*`, whose stored form would be a wildcard.
 func ParseEntry(text string) (string, error) { return read(text, typed.entry) }
 
 // ParseRange reads a range such as "4420700-4420799", for a field that holds only ranges.
@@ -193,7 +194,11 @@ func (t typed) entry() (string, error) {
 	}
 	digits, wild := wildcard(string(t))
 	if !wild {
-		return t.number()
+		n, err := t.number()
+		if _, misread := WildcardIn(n); misread {
+			return "", errors.New("ends with a dialled *, which would be read as a wildcard here: put the number into a number group")
+		}
+		return n, err
 	}
 	if digits == "" || len(digits) < len(t)-1 {
 		return "", errors.New("is ambiguous: write the first digits and one *, such as 4490*, or a range")

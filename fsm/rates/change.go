@@ -173,6 +173,11 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 	if e.onlyLock || !slices.Equal(e.old.locks, e.next.locks) {
 		s.putLocks(t.ID, e.row.Prefix, s.withPast(e.next.locks, e.old.locks, e.row), e.lockGroups)
 	}
+	if e.onlyLock && !b.Close {
+		for _, prefix := range s.overruledBelow(t.ID, &e.row) {
+			s.change(lockKey(t.ID), prefix, s.withoutOverruled(s.lockRows(t.ID, prefix), &e.row))
+		}
+	}
 	s.tables.Edit(t.ID).Changed = s.env.Index
 	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
 	if e.onlyLock {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/billing"
 	"tandem/fsm/core"
@@ -60,6 +61,33 @@ func (s *State) needsOpening(table string, opening *RateRow) bool {
 	return false
 }
 
+// withoutOverruled returns a prefix's locks and openings without the openings that have not begun and would lift a new
+// lock. They were set before that lock, so they do not name it.
+func (s *State) withoutOverruled(rows []RateRow, lock *RateRow) []RateRow {
+	now := core.InstantOf(s.env.Now)
+	return slices.DeleteFunc(slices.Clone(rows), func(r RateRow) bool {
+		return r.Kind == KindPrice && r.From > now && (r.opens(lock) || r.Alike(lock) && r.From >= lock.From)
+	})
+}
+
+// overruledBelow returns the longer prefixes that lose an opening through a new lock.
+func (s *State) overruledBelow(table string, lock *RateRow) (prefixes []string) {
+	x := s.locksOf(table)
+	if x == nil {
+		return nil
+	}
+	first, _ := slices.BinarySearch(x.prefixes, lock.Prefix)
+	for _, prefix := range x.prefixes[first:] {
+		if !strings.HasPrefix(prefix, lock.Prefix) {
+			break
+		}
+		if rows := s.lockRows(table, prefix); prefix != lock.Prefix && len(s.withoutOverruled(rows, lock)) < len(rows) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes
+}
+
 // locksAfter returns the locks and openings of a prefix after a [SetRate]. It also reports whether the command sets or
 // lifts a lock, in which case the prices of the version stay as they are.
 func (s *State) locksAfter(table string, old []RateRow, row RateRow, closing bool) (_ []RateRow, onlyLock bool) {
@@ -72,7 +100,7 @@ func (s *State) locksAfter(table string, old []RateRow, row RateRow, closing boo
 		rows, _ := replaceRow(old, row, true, now)
 		return rows, lifts
 	case row.Kind == KindLocked:
-		rows, _ := replaceRow(old, row, false, now)
+		rows, _ := replaceRow(s.withoutOverruled(old, &row), row, false, now)
 		return rows, true
 	case row.Kind == KindSurcharge || s.locksOf(table) == nil:
 		return old, false

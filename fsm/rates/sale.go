@@ -12,6 +12,7 @@ type Sale struct {
 	To               number.Destination
 	Caller, Asserted string // as in [Query]
 	TechPrefix       string // the prefix with which the rows of the rate table start, if any
+	Planned          bool   // as in [number.Forms]: locks also see the number without a trunk prefix
 }
 
 func (c *Sale) query(n string) Query {
@@ -80,12 +81,17 @@ func (s *State) Locks(table string, c Sale) bool {
 		return true
 	}
 	for part := range strings.SplitSeq(c.To.Callee(), "#") { // a carrier may dial only one part
-		if part != c.To.Callee() && len(part) > number.LongestExtension && s.Locks(table, Sale{number.Plain(part), c.Caller, c.Asserted, c.TechPrefix}) {
+		if part != c.To.Callee() && len(part) > number.LongestExtension && s.Locks(table, Sale{number.Plain(part), c.Caller, c.Asserted, c.TechPrefix, c.Planned}) {
 			return true
 		}
 	}
 	for _, to := range [...]number.Destination{c.To, c.To.Unported()} {
-		for _, n := range [...]string{number.International(to.Routed()), to.Steered()} {
+		international := number.International(to.Routed())
+		short := international
+		if c.Planned {
+			short, _ = number.DropTrunk(international)
+		}
+		for _, n := range [...]string{international, short, to.Steered()} {
 			if n == c.To.Steered() { // Sell has looked this number up
 				continue
 			}

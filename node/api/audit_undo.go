@@ -166,9 +166,13 @@ func (s *server) undoParameter(ctx context.Context, u *undoing) error {
 	}
 	valueOf := func(r core.Record) string { return r.(*core.SetParameter).Value }
 	before, after := fsm.AuditedRecords(&u.Audited)
-	old := valueOf(before)
+	old, provisional := valueOf(before), false
 	if len(u.Before) == 0 {
-		s.cfg.State.View(func(st *fsm.State) { old = st.ParameterDefault(&p) })
+		s.cfg.State.View(func(st *fsm.State) { old, provisional = st.ParameterDefault(&p), st.DefaultIsProvisional(&p) })
+	}
+	if provisional {
+		return problem.New(http.StatusConflict, client.CodeConflict, "change %d cannot be undone, because %s was unset, which is not the same as %s",
+			u.Seq, p.Name, old).WithHint("set the value that you want: tandem param get %s", p.Name)
 	}
 	switch valueOf(u.current) { // once set, a parameter is never deleted, only set back
 	case old:

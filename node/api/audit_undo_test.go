@@ -71,6 +71,8 @@ func TestUndoOfCreationsRemovalsAndParameters(t *testing.T) {
 
 	first, _ := change("PUT"+parameter, `{"value": "7"}`), change("PUT"+parameter, `{"value": "8"}`)
 	admin.gets(412, first, "")
+	admin.gets(409, change("PUT /params/RTP_TIMEOUT", `{"value": "30"}`), "") // None is not the same as unset
+	admin.gets(200, change("PUT /params/RTP_TIMEOUT", `{"value": "40"}`), "")
 	created, _ := change("PUT /rate-tables/new", `{"currency": "USD"}`), change("PATCH /rate-tables/new", `{"currency": "EUR"}`)
 	admin.gets(412, created, "")
 	admin.gets(409, change("DELETE /rate-tables/new", ""), "")

@@ -196,7 +196,7 @@ func lifted(kind core.SubjectKind, old, next *schema.Field) bool {
 	if !old.IsSet() || access.EnforcerOf(kind, old) == access.NoRestriction {
 		return false
 	}
-	if !strings.HasPrefix(old.Name, "deny_") && !strings.HasSuffix(old.Name, "_blacklist") {
+	if !access.ListsBlocks(kind, old) && !strings.HasSuffix(old.Name, "_blacklist") {
 		return !next.IsSet()
 	}
 	kept := slices.Sorted(strings.SplitSeq(next.String(), ","))

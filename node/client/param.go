@@ -19,6 +19,19 @@ type Parameter struct {
 	Choices    []string `json:"choices,omitempty" nullable:"false" doc:"The valid values of a choice"`
 	About      string   `json:"about" doc:"What the parameter changes"`
 	Aliases    []string `json:"aliases,omitempty" nullable:"false" doc:"Other names that are accepted for the parameter"`
+
+	Provisional bool `json:"provisional,omitempty" doc:"True if the parameter is unset, and setting it to the value in force makes a difference, now or after an upgrade"`
+}
+
+// Has reports whether setting the parameter to a value would change nothing.
+func (p Parameter) Has(value string) bool { return p.Value == value && !p.Provisional }
+
+// Setting returns the value for a report of changes. It tells a provisional value from one that was set.
+func (p Parameter) Setting() string {
+	if p.Provisional {
+		return p.Value + " (unset)"
+	}
+	return p.Value
 }
 
 // ParameterValue is the new value of a parameter.

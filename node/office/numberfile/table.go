@@ -63,7 +63,9 @@ func rowOf(key, value string) (row numtable.Row, err error) {
 		return row, nil
 	}
 	entry, err := number.ParseEntry(key)
-	entry, row.Prefix = strings.CutSuffix(entry, "*")
+	if prefix, wild := number.WildcardIn(entry); wild {
+		entry, row.Prefix = prefix, true
+	}
 	row.First, row.Last, _ = strings.Cut(strings.Replace(entry, "..", "-", 1), "-")
 	return row, err
 }

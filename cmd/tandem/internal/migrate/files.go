@@ -12,6 +12,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"tandem/fsm/access"
+	"tandem/fsm/schema"
 	"tandem/node/office/tabular"
 )
 
@@ -70,7 +72,7 @@ func (p *Plan) Write(dir string) error {
 		}
 		if o.ownGroups != "" {
 			fmt.Fprintf(&doc, "replace_groups = '%s'\n", o.ownGroups)
-		} else if o.kind == "number list" || o.kind == "number group" { // the import has created them, and mirrors VOS3000
+		} else if o.mirrorsBlocks() {
 			doc.WriteString("replace_members = true\n")
 		}
 		if o.deck != nil {
@@ -89,6 +91,17 @@ func (p *Plan) Write(dir string) error {
 		}
 	}
 	return nil
+}
+
+// mirrorsBlocks reports whether a block that was removed in VOS3000 is also removed from the object. That applies to the lists
+// and groups that the import has created, and to the objects of a customer that waits for its move. Carriers are
+// in use on both switches, so they keep their blocks as they keep their lock.
+func (o *object) mirrorsBlocks() bool {
+	return o.kind == "number list" || o.kind == "number group" ||
+		o.owner != "" && !o.keepLock && slices.ContainsFunc(o.entity.Fields(), func(f *schema.Field) bool {
+			_, given := o.settings[f.Path()]
+			return given && access.ListsBlocks(o.entity.Kind, f)
+		})
 }
 
 // disablingSettings returns the names of the only settings that a disabled object may change in the cluster. Its other

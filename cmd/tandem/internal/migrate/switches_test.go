@@ -29,3 +29,18 @@ func TestSwitchesAreCarriedOverOnlyWhenGiven(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAWaitingCustomerMirrorsItsDeniedPrefixes(t *testing.T) {
+	p, dir := translated(t, "e_gatewaymappingsetting 1 calloutcalleeprefixes=9 calloutcalleeprefixesallow=0"), t.TempDir()
+	if err := p.Write(dir); err != nil {
+		t.Fatal(err)
+	}
+	doc, err := objects.Load(filepath.Join(dir, "objects.toml"))
+	replaces := map[string]bool{}
+	for _, o := range doc.Objects {
+		replaces[o.ID] = o.ReplaceMembers
+	}
+	if err != nil || !replaces["in"] || replaces["out"] || replaces["telco"] {
+		t.Errorf("%v, %v", replaces, err)
+	}
+}

@@ -114,8 +114,8 @@ func (a applier) parameter(p Parameter) error {
 		return err
 	}
 	s := Step{Kind: "parameter", ID: p.Name, Action: Unchanged}
-	if old.Value != p.Value {
-		s.Action, s.Changes = Changed, []settings.Change{{Name: "value", Old: old.Value, New: p.Value}}
+	if !old.Has(p.Value) {
+		s.Action, s.Changes = Changed, []settings.Change{{Name: "value", Old: old.Setting(), New: p.Value}}
 		_, r, err := a.c.SetParameter(a.ctx, p.Name, p.Value)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 
 	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/schema"
@@ -13,7 +14,8 @@ import (
 
 // keptMembers returns the settings of an existing object whose entries stay if the document lacks them. These entries block
 // calls, and someone may have added them by hand. The document still replaces the entries that permit calls.
-func (a applier) keptMembers(o Object, old settings.Object) (names []string, err error) {
+func (a applier) keptMembers(o Object, named schema.Fields, old settings.Object) (names []string, err error) {
+	members := true // they block or permit, depending on the object's use
 	switch o.Entity.Kind {
 	case core.SubjectNetworkList:
 		if o.ID != lists.Whitelist && !old.Settings.Named("allow").IsSet() && o.Settings["allow"] != true {
@@ -25,15 +27,29 @@ func (a applier) keptMembers(o Object, old settings.Object) (names []string, err
 		}
 	case core.SubjectNumberGroup:
 		names = []string{"numbers", "prefixes", "ranges"}
+	default:
+		names, members = blockLists(o.Entity), false
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return o.Settings[name] == nil || !old.Settings.Named(name).IsSet() })
+	names = slices.DeleteFunc(names, func(name string) bool { return named.Named(name) == nil || !old.Settings.Named(name).IsSet() })
 	if len(names) == 0 || o.ReplaceMembers {
 		return nil, nil
+	} else if !members {
+		return names, nil
 	}
 	if permits, err := a.permits(o.Entity, o.ID); permits || err != nil {
 		return nil, err
 	}
 	return names, nil
+}
+
+// blockLists returns the names of an entity's settings that list what is blocked, such as deny_callee.
+func blockLists(e *core.Entity) (names []string) {
+	for _, f := range e.Fields() {
+		if access.ListsBlocks(e.Kind, f) {
+			names = append(names, f.Name)
+		}
+	}
+	return names
 }
 
 // permits reports whether a number list or a number group is part of a white list.
@@ -65,16 +81,13 @@ func (a applier) permits(e *core.Entity, id string) (bool, error) {
 func keepMembers(named, old schema.Fields, names []string) (note string, _ error) {
 	for _, name := range names {
 		f := named.Named(name)
-		if f == nil {
-			continue
+		given, all, kept := f.String(), entriesOf(f), entriesOf(old.Named(name))
+		has := map[string]bool{}
+		for _, entry := range kept {
+			has[fmt.Sprint(entry)] = true
 		}
-		given := f.String()
-		all, _ := schema.Fields{f}.Patch()[name].([]any)
-		kept, _ := old.Export()[name].([]any)
-		if name == "groups" { // the other settings drop their duplicates themselves
-			kept, all = slices.DeleteFunc(all, func(id any) bool { return slices.Contains(kept, id) }), kept
-		}
-		if _, err := named.Import(map[string]any{name: append(all, kept...)}); err != nil {
+		added := slices.DeleteFunc(all, func(entry any) bool { return has[fmt.Sprint(entry)] })
+		if _, err := named.Import(map[string]any{f.Path(): append(kept, added...)}); err != nil {
 			return "", err
 		}
 		if len(f.String()) != len(given) {
@@ -82,4 +95,14 @@ func keepMembers(named, old schema.Fields, names []string) (note string, _ error
 		}
 	}
 	return note, nil
+}
+
+// entriesOf returns the items of a list setting as they appear in a patch.
+func entriesOf(f *schema.Field) []any {
+	patch := schema.Fields{f}.Patch()
+	if part, nested := patch[f.Part.Name].(map[string]any); nested {
+		patch = part
+	}
+	entries, _ := patch[f.Name].([]any)
+	return entries
 }

@@ -123,7 +123,7 @@ func (a applier) object(o Object, first bool) error {
 	if err != nil {
 		return err
 	}
-	kept, err := a.keptMembers(o, old)
+	kept, err := a.keptMembers(o, named, old)
 	note, keepErr := keepMembers(named, old.Settings, kept)
 	if err = cmp.Or(err, keepErr); err != nil {
 		return err

@@ -318,6 +318,7 @@ func TestRejectedRatesLeaveNoEmptyTable(t *testing.T) {
 
 // A file lifts no block that it merely lacks, but it still narrows what is permitted.
 func TestApplyKeepsBlocks(t *testing.T) {
+	const account = "[[account]]\nid = 'a'\n"
 	const group, networks = "[[number_group]]\nid = 'x'\nprefixes = ['+44 91']\n", "[[network_list]]\nid = 'x'\nnetworks = ['192.0.2.0/24']\n"
 	for _, c := range []struct {
 		file, path, setting, old, use, want string
@@ -327,6 +328,10 @@ func TestApplyKeepsBlocks(t *testing.T) {
 		{group + "replace_members = true", "/number-groups/x", "prefixes", "4490", "callee_blacklist", "[4491]"},
 		{"[[number_list]]\nname = 'l'\ngroups = ['x']", "/number-lists/l", "groups", "own", "caller_blacklist", "[own x]"},
 		{networks, "/network-lists/x", "networks", "198.51.100.0/24", "", "[192.0.2.0/24 198.51.100.0/24]"},
+		{account + "block_callee = ['4491']", "/accounts/a", "block_callee", "4490", "", "[4490 4491]"},
+		{account + "block_callee = ['4491']\nreplace_members = true", "/accounts/a", "block_callee", "4490", "", "[4491]"},
+		{account + "allow_callee = ['4491']", "/accounts/a", "allow_callee", "4490", "", "[4491]"},
+		{account + "deny_types = ['mobile']", "/accounts/a", "deny_types", "premium", "", "[premium mobile]"},
 		{networks + "allow = true", "/network-lists/x", "networks", "198.51.100.0/24", "", "[192.0.2.0/24]"},
 	} {
 		doc, err := objects.Parse("t.toml", []byte(c.file))
@@ -343,5 +348,17 @@ func TestApplyKeepsBlocks(t *testing.T) {
 		if got := fmt.Sprint(s.objects[c.path][c.setting]); got != c.want || len(s.writes) != 1 {
 			t.Errorf("%s with %s: got %s in %d writes, want %s", c.file, c.use, got, len(s.writes), c.want)
 		}
+	}
+}
+
+func TestApplyStoresAProvisionalValue(t *testing.T) {
+	doc := objects.Document{Parameters: []objects.Parameter{{Name: "RTP_TIMEOUT", Value: "None"}}}
+	s, c := start(t)
+	s.objects["/params/RTP_TIMEOUT"] = map[string]any{"value": "None", "provisional": true}
+	for range 2 {
+		apply(t, c, doc, false)
+	}
+	if len(s.writes) != 1 {
+		t.Errorf("the writes are %q, want one", s.writes)
 	}
 }

@@ -62,8 +62,8 @@ type Object struct {
 	// ReplaceGroups limits the groups of a number list that the document replaces to those whose IDs start with this
 	// text. The list keeps its other groups.
 	ReplaceGroups string
-	// ReplaceMembers lets the document remove entries from a number group, a deny list of networks, or the groups of a
-	// number list, even if these entries block calls.
+	// ReplaceMembers lets the document remove entries from a number group, a deny list of networks, the groups of a
+	// number list, or one of the blockLists, even if these entries block calls.
 	ReplaceMembers bool
 }
 
@@ -102,9 +102,9 @@ func (o *Object) Describe(d *schema.Description) {
 		schema.Add(d, 7, "replace_groups", &o.ReplaceGroups, anyText,
 			"Replace only the groups whose IDs start with this text")
 	}
-	if k := o.Entity.Kind; k == core.SubjectNumberList || k == core.SubjectNumberGroup || k == core.SubjectNetworkList {
+	if k := o.Entity.Kind; k == core.SubjectNumberList || k == core.SubjectNumberGroup || k == core.SubjectNetworkList || blockLists(o.Entity) != nil {
 		schema.Add(d, 8, "replace_members", &o.ReplaceMembers, schema.Bool,
-			"Remove the groups, group members or networks that the file lacks, even if they block calls")
+			"Remove the entries that the file lacks, even if they block calls")
 	}
 }
 
