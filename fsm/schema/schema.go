@@ -130,7 +130,9 @@ func InUse(a, b Record, always ...uint16) (ofA, ofB Fields) {
 		r.Describe(&d)
 		return d.fields
 	}
-	list(a) // collects the numbers of a's settings
+	if ofA = list(a); a == b { // otherwise this has only collected the numbers of a's settings
+		return ofA, ofA
+	}
 	ofB = list(b)
 	return list(a), ofB
 }
