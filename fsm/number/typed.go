@@ -119,14 +119,14 @@ func read(text string, as func(typed) (string, error)) (string, error) {
 		return text, nil
 	}
 	if len(text) > maxTyped {
-		return "", fmt.Errorf("%.*q has more than %d digits: %w", maxQuoted, text, MaxDigits, ErrLong)
+		return "", fmt.Errorf("%.*q has too many digits, the limit is %d: %w", maxQuoted, text, MaxDigits, ErrLong)
 	}
 	n, err := as(typed(strings.TrimSpace(strings.Map(ascii, text))))
 	switch {
 	case err != nil:
 		return "", typedError{text, err.Error()}
 	case len(n) > MaxDigits:
-		return "", fmt.Errorf("%.*q has more than %d digits: %w", maxQuoted, text, MaxDigits, ErrLong)
+		return "", fmt.Errorf("%.*q has too many digits, the limit is %d: %w", maxQuoted, text, MaxDigits, ErrLong)
 	}
 	return n, nil
 }
