@@ -208,7 +208,7 @@ type server struct {
 	limits       *limit.Rates  // rate limits per token and user
 	numberImport chan struct{} // capacity 1, so that only one number file is in memory at a time
 	rendering    chan struct{} // capacity 1: only one PDF is made at a time, so that downloads cannot take the CPUs from calls
-	turns        intake.Turns
+	turns        *intake.Turns
 	forecast     view.Forecast
 	replaying    sync.Mutex   // allows only one blacklist dry run at a time
 	streams      atomic.Int32 // number of open event streams

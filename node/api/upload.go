@@ -38,7 +38,7 @@ func queueOf(t *intake.Turns, who requester) (chan struct{}, core.Subject) {
 // request from one of them blocks the queue only while the node processes the file. Uploading the file and sending the
 // response do not block the queue, so a slow client cannot delay the others.
 func (s *server) inTurn(ctx huma.Context, next func(huma.Context)) {
-	turn, owner := queueOf(&s.turns, requesterFrom(ctx.Context()))
+	turn, owner := queueOf(s.turns, requesterFrom(ctx.Context()))
 	if !s.turns.Join(owner) {
 		p := problem.New(http.StatusTooManyRequests, client.CodeRateLimited, "%q already has %d files that are being processed", owner.ID, intake.MaxQueuedFiles).WithHint("wait until one of your earlier uploads has been processed, and then upload this file again")
 		p.RetryAfter = retryAfter

@@ -34,8 +34,8 @@ type Turns struct {
 }
 
 // NewTurns returns two empty queues for operations on large files, one for staff and one for customers.
-func NewTurns() Turns {
-	return Turns{Staff: make(chan struct{}, 1), Customers: make(chan struct{}, 1), queued: map[core.Subject]int{}}
+func NewTurns() *Turns {
+	return &Turns{Staff: make(chan struct{}, 1), Customers: make(chan struct{}, 1), queued: map[core.Subject]int{}}
 }
 
 // Join reserves a place in the queue for owner, which is a token or account. It returns false if owner already has
