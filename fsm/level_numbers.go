@@ -114,7 +114,7 @@ func (c *numberChanges) types(flag string, types []lists.AreaType) {
 
 func (c *numberChanges) prefixes(denies bool) {
 	if denies {
-		c.add(core.LevelNumberPlans, "the prefixes that it blocks also match a number with a trunk 0 after the country code",
+		c.add(core.LevelNumberPlans, "the prefixes that it blocks also match if the number or the prefix has a trunk 0 after the country code, or the prefix has 00 or 011",
 			"none, because such a call reaches the blocked number; to let it pass, remove the prefix with "+c.set("--help"))
 	}
 }
@@ -130,7 +130,7 @@ func (c *numberChanges) numberList(l *lists.NumberList) {
 	if !c.blocking[l.Name] {
 		return
 	}
-	c.add(core.LevelNumberPlans, "it also blocks its numbers with a trunk 0 after the country code, or with extra digits at the end",
+	c.add(core.LevelNumberPlans, "it also blocks its numbers with a trunk 0 after the country code, or with extra digits at the end, and its entries match without 00, 011 or a trunk 0",
 		"tandem blacklist add NUMBER --allow, for each longer number that must pass")
 	var wildcards []string
 	for _, entry := range l.Numbers {

@@ -58,6 +58,24 @@ func TestEverySpellingIsBlocked(t *testing.T) {
 	}
 }
 
+// The block itself may be written in each way in which the number can be dialled.
+func TestBlockInEverySpelling(t *testing.T) {
+	for _, block := range []string{
+		"block %s98790000 both forever", "list l %s98790000\nset account acme callee_blacklist=l", "list l %s*\nset account acme callee_blacklist=l",
+		"set account acme block_callee=%s", "set mapping-gateway acme-in deny_callee=%s", "set routing-gateway carrier-out deny_callee=%s",
+		"set number-group g prefixes=%s\nset number-list l groups=g\nset account acme callee_blacklist=l", "set fraud-rule r action=forbid prefixes=%s",
+	} {
+		for _, prefix := range []string{"004490", "0114490", "44090"} {
+			p := worldwide(t, 2, fmt.Sprintf(block, prefix))
+			for callee, passes := range map[string]bool{"449098790000": false, "4409098790000": false, "44909879000012": false, "442079460000": true} {
+				if got := p.outcome(callee); (got != "rejected") != passes {
+					t.Errorf("%q with %s: %s gives %s", block, prefix, callee, got)
+				}
+			}
+		}
+	}
+}
+
 func TestBlockedCallerInEverySpelling(t *testing.T) {
 	for _, block := range []string{"block 442079460001 forever", "list do-not-originate 442079460001", "list l 442079460001\nset mapping-gateway acme-in caller_blacklist=l"} {
 		p := worldwide(t, 2, block)
@@ -86,6 +104,11 @@ func TestNumberingPlans(t *testing.T) {
 		"outside line":          {"set routing-gateway carrier-out callee_plan=9:", "9002079460000", "9 002079460000", "9 002079460000"},
 		"white list":            {"list l 442079460000\nset account acme callee_whitelist=l", "4420794600001", "rejected", "rejected"},
 		"exempt longer number":  {"block 442079460000 both\nlist whitelist 4420794600001", "4420794600001", "44 4420794600001", "44 4420794600001"},
+
+		"country with 00":     {"set account acme block_callee=0044", "442079460000", "44 442079460000", "rejected"},
+		"ways of dialling":    {"set account acme block_callee=00,011,0114,440", "442079460000", "44 442079460000", "44 442079460000"},
+		"mobile in China":     {"set account acme block_callee=001", "13012345678", "1 13012345678", "1 13012345678"},
+		"exempt in all forms": {"set fraud-rule r action=forbid prefixes=0044,01144,4402\nlist whitelist 442079460000", "442079460000", "44 442079460000", "44 442079460000"},
 
 		"mobile":                {"set account acme deny_types=mobile", "447400123456", "447 447400123456", "rejected"},
 		"German premium":        {"set account acme deny_types=premium", "499001234567", "4 499001234567", "rejected"},

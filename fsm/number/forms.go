@@ -273,10 +273,45 @@ func (f *Forms) All() iter.Seq[Form] {
 		if f.Phone != "" && !yield(Form{Digits: f.Phone, Least: len(f.Phone)}) {
 			return
 		}
+		if f.Planned && !dialled(International(f.Number), yield) {
+			return
+		}
 		if len(f.Number) > LongestExtension { // an operator may have listed the whole number as it is dialled
 			yield(Form{Digits: "00" + f.Number, Least: len(f.Number) + 2})
 		}
 	}
+}
+
+// dialled yields the ways of dialling the international number n, because an operator may write a rule in any of them:
+// after 00, after 011, and with a trunk 0 after the country code. It reports whether the iteration continues.
+func dialled(n string, yield func(Form) bool) bool {
+	n, _ = DropTrunk(n)
+	r := rangeOf(n)
+	if !Possible(n) && !r.overlong() {
+		return true
+	}
+	// The spellings share one allocation.
+	code := countryCode(n)
+	all := "00" + n + "011" + n + code + "0" + n[len(code):]
+	exit, american, trunked := all[:len(n)+2], all[len(n)+2:2*len(n)+5], all[2*len(n)+5:]
+	spellings := []Form{{exit, len(code) + 2, true}, {american, max(len(code), 2) + 3, true}, {trunked, len(code) + 2, true}}
+	if code == "1" { // a rule for 001 must not match China's mobile numbers, which have eleven digits and begin with 1
+		spellings[0].Least++
+	}
+	if trunkPrefix(code) != "0" || n[len(code)] == '0' {
+		spellings = spellings[:2]
+	}
+	for _, s := range spellings {
+		if !yield(s) {
+			return false
+		}
+		for end := len(n) - 1; r.overlong() && end > LongestExtension; end-- { // without the extra digits
+			if cut := s.Digits[:len(s.Digits)-len(n)+end]; r.has(end-r.code) && !yield(Form{cut, len(cut) + 1, true}) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // corrected yields the numbers that a carrier may reach if it gets the international number n and forgives its mistakes.
@@ -293,7 +328,7 @@ func (f *Forms) corrected(n string, yield func(Form) bool) bool {
 		if !r.has(end - r.code) {
 			continue
 		}
-		if !whole(n[:end]) || !whole("00"+n[:end]) {
+		if !whole(n[:end]) {
 			return false
 		}
 		for _, other := range f.earlier { // such as the national format
