@@ -10,6 +10,7 @@ package numberfile
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -38,21 +39,34 @@ const networkTitles = "network networks ip ips ipaddress address cidr subnet net
 
 // List reads the entries of a number list, in the form of [number.ParseEntry].
 func List(file io.Reader, layout client.FileLayout) (entries, skipped []string, _ error) {
-	return column(file, listKind(MaxListRows), layout, number.ParseEntry)
+	return column(file, listKind(MaxListRows), layout, entry)
+}
+
+// entry reads a cell of a number list. The title of its column can say that plain digits are not a complete number.
+func entry(title, text string) (string, error) {
+	n, err := number.ParseEntry(text)
+	switch _, isRange := number.RangeIn(n); {
+	case err != nil || isRange || strings.HasSuffix(n, "*"):
+	case title == "prefix":
+		return n + "*", nil
+	case title == "range" && !number.Possible(n):
+		return "", fmt.Errorf("%s may be a prefix or a complete number: write %[1]s*, or give the column the title Prefix or Number", n)
+	}
+	return n, err
 }
 
 // AppendList appends the entries of a number list to b, as the file that [List] reads.
 func AppendList(b []byte, entries []string) []byte {
 	b = tabular.AppendCSV(b, []string{"number"})
-	for _, entry := range entries {
-		b = tabular.AppendCSV(b, []string{entry})
+	for _, e := range entries {
+		b = tabular.AppendCSV(b, []string{e})
 	}
 	return b
 }
 
 // Batch reads the numbers of a route batch. It returns them as they are written, because a dial plan may depend on a +.
 func Batch(file io.Reader, layout client.FileLayout) (numbers, skipped []string, _ error) {
-	return column(file, listKind(MaxBatchRows), layout, func(text string) (string, error) {
+	return column(file, listKind(MaxBatchRows), layout, func(_, text string) (string, error) {
 		_, err := number.Parse(text)
 		return text, err
 	})
@@ -87,20 +101,21 @@ func Networks(file io.Reader, layout client.FileLayout) (networks, skipped []str
 			return before
 		},
 	}
-	return column(file, kind, layout, func(text string) (string, error) {
+	return column(file, kind, layout, func(_, text string) (string, error) {
 		_, err := core.ParsePrefix(text)
 		return text, err
 	})
 }
 
 // column returns the parsed cells of a kind of file that has one column.
-func column(file io.Reader, kind *tabular.Kind, layout client.FileLayout, parse func(string) (string, error)) (values, skipped []string, _ error) {
+func column(file io.Reader, kind *tabular.Kind, layout client.FileLayout, parse func(title, text string) (string, error)) (values, skipped []string, _ error) {
 	r, err := tabular.NewReader(file, kind, layout)
 	if err != nil {
 		return nil, nil, err
 	}
+	title := r.Title(0)
 	err = r.Each(func(_ int, cells []string) error {
-		value, err := parse(tabular.Value(cells[0]))
+		value, err := parse(title, tabular.Value(cells[0]))
 		values = append(values, strings.Clone(value))
 		return err
 	})

@@ -51,6 +51,8 @@ func TestList(t *testing.T) {
 	check(t, List, []reading{
 		{file: "\ufeff33140000001\r\n33140000002\r\n", want: two},
 		{file: "33140000001\r\r33140000002", want: two},
+		{file: "Prefix\n4490\n+44 91*\n2000..2999", want: "4490* 4491* 2000..2999"},
+		{file: "Range\n2000..2999\n4490", want: "!a prefix or a complete number"},
 		{file: "\xff\xfe1\x001\x002\x00\r\x00\n\x00", want: "112"},
 		{file: "1\x001\x002\x00", want: "!line 1 is not UTF-8 text"},
 		{file: "1\x001\x002\x00", layout: client.FileLayout{Encoding: "utf-16le"}, want: "112"},

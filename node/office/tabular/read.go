@@ -105,6 +105,14 @@ func chooseSheet(sheets []Table, name string) (chosen []Table, _ error) {
 // Has reports whether the file has the column with the given index in Kind.Columns.
 func (r *Reader) Has(column int) bool { return slices.Contains(r.columns, column) }
 
+// Title returns the title that the file gives a column of the kind, as lower-case letters and digits, or "" if it has none.
+func (r *Reader) Title(column int) string {
+	if i := slices.Index(r.columns, column); i >= 0 && i < len(r.titles) {
+		return folded(r.titles[i])
+	}
+	return ""
+}
+
 // Each calls f for each row that is not blank, with one cell for each of Kind.Columns. The cells are valid only during
 // the call. Each stops at the first error, and adds the line to an error of f.
 func (r *Reader) Each(f func(line int, cells []string) error) error {
