@@ -197,7 +197,7 @@ func TestRestoreOnEachNode(t *testing.T) {
 func TestCopyBesideTheOriginal(t *testing.T) {
 	l := newLab(t, "1000", "")
 	l.mainCarrier("carrier")
-	l.must("cdr", "sink", "create", "files", "--type", "file")
+	l.must("cdr", "sink", "create", "files", "--type", "file", "--node", "n3")
 	l.must("cluster", "backup", "create", "b1")
 	original, copied := l.side(l.nodes[:2]...), l.side(l.nodes[2])
 	l.nodes[2].proc.kill()
