@@ -145,13 +145,19 @@ func interpretation(r *client.DeckReading, unknown string) string {
 // sampleRates shows the first rows of a rate deck as they are imported.
 func sampleRates(rates []client.DeckRate) string {
 	type R = client.DeckRate
+	term := func(r R, name string, value any) any {
+		if slices.Contains(r.Kept, name) {
+			return "unchanged"
+		}
+		return value
+	}
 	return tableText(rates, []render.Column[R]{
 		cli.Col("ROW", func(r R) any { return strconv.Itoa(r.Row) }),
 		cli.Col("PREFIX", func(r R) any { return r.Prefixes }),
 		cli.Col("AREA", func(r R) any { return r.Area }),
 		cli.Col("PRICE", func(r R) any { return r.Price }),
-		cli.Col("CONNECT FEE", func(r R) any { return r.ConnectFee }),
-		cli.Col("INCREMENTS", func(r R) any { return fmt.Sprintf("%d/%d", r.First, r.Next) }),
+		cli.Col("CONNECT FEE", func(r R) any { return term(r, "connect_fee", r.ConnectFee) }),
+		cli.Col("INCREMENTS", func(r R) any { return term(r, "increments", fmt.Sprintf("%d/%d", r.First, r.Next)) }),
 		cli.Col("MINIMUM", func(r R) any { return r.Minimum }),
 		cli.Col("FREE", func(r R) any { return r.Free }),
 		cli.Col("PERIOD", func(r R) any { return r.Period }),

@@ -126,6 +126,7 @@ type DeckRate struct {
 	Period     string         `json:"period,omitempty" doc:"Hours in which the rate applies; absent for all hours"`
 	From       Time           `json:"from,omitzero" doc:"When the rate takes effect"`
 	Until      Time           `json:"until,omitzero" doc:"When the rate expires"`
+	Kept       []string       `json:"kept,omitempty" doc:"Terms that an update does not change, because the row leaves them out: connect_fee or increments"`
 	RateTerms
 }
 

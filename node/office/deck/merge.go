@@ -47,7 +47,7 @@ func Merge(old iter.Seq[*rates.RateRow], d *Deck, mode Mode, now, from core.Inst
 	m := merger{column: d.priceColumn, mode: mode, closing: mode == Close, now: now, from: max(now, from), begins: max(now, from, d.Begins), weeks: weeks{}, defined: d.groups}
 	m.locks, m.own = d.locks, d.own
 	m.out.Moves, m.out.Tenfold, m.out.Lost = []client.PriceMove{}, []client.PriceMove{}, []string{}
-	m.out.Reading = d.Reading
+	m.out.Reading = d.readingIn(mode)
 	file, says := d.order, []Row(nil)
 	merge := func(prefix string, was []rates.RateRow) {
 		for says = says[:0]; len(file) > 0 && d.code(file[0]) == prefix; file = file[1:] {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tandem/fsm/rates"
+	"tandem/node/client"
 )
 
 // givenTerms returns the terms for which a deck has columns. The increments are decided row by row.
@@ -23,6 +24,16 @@ func (h *heading) givenTerms() rates.RateFields {
 		given |= rates.GivenSections
 	}
 	return given
+}
+
+// readingIn describes how the deck is read in a mode. Only an update keeps the terms that a row leaves out.
+func (d *Deck) readingIn(mode Mode) client.DeckReading {
+	reading := d.Reading
+	reading.Rates = slices.Clone(reading.Rates)
+	for i := 0; mode != Update && i < len(reading.Rates); i++ {
+		reading.Rates[i].Kept = nil
+	}
+	return reading
 }
 
 // keepTerms gives the rows of an update the terms that its file does not state, as [rates.SetRate] does. They come from

@@ -217,3 +217,13 @@ func BenchmarkWorkbook(b *testing.B) {
 		}
 	}
 }
+
+// The preview of an update must not show a default in place of a term that stays.
+func TestPreviewNamesKeptTerms(t *testing.T) {
+	d := read(t, "code,rate\n44,0.02\n")
+	for mode, want := range map[Mode][]string{Update: {"connect_fee", "increments"}, Replace: nil} {
+		if _, out, _ := Merge(slices.Values(rowsOf(d)), d, mode, core.InstantOf(testNow()), 0); !slices.Equal(out.Reading.Rates[0].Kept, want) {
+			t.Errorf("%s keeps %q", mode, out.Reading.Rates[0].Kept)
+		}
+	}
+}

@@ -77,11 +77,18 @@ func sampleOf(row *Row, prefixes []string) client.DeckRate {
 		}
 		return t
 	}
+	var kept []string
+	if row.given&rates.GivenConnectFee == 0 {
+		kept = append(kept, "connect_fee")
+	}
+	if row.given&rates.GivenIncrements == 0 {
+		kept = append(kept, "increments")
+	}
 	return client.DeckRate{
 		Row: int(row.Line), Prefixes: strings.Clone(clip(strings.Join(prefixes[:min(len(prefixes), maxShown)], " "))),
 		Area: row.Area, Closed: row.Close, Price: row.Price, ConnectFee: row.ConnectFee, First: int(row.First),
 		Next: int(row.Next), Minimum: int(row.Minimum), Free: int(row.Free), Period: row.Period,
-		From: at(row.From), Until: at(row.Until), RateTerms: Terms(&row.RateRow),
+		From: at(row.From), Until: at(row.Until), Kept: kept, RateTerms: Terms(&row.RateRow),
 	}
 }
 

@@ -190,6 +190,7 @@ export function Questions({ reading, answers, onChange }: Props) {
 
 /** SampleRates shows the first rows of a deck as they would be imported. */
 export function SampleRates({ rates }: { rates: DeckRate[] }) {
+  const term = (r: DeckRate, name: string, value: string) => (r.kept?.includes(name) ? t("Unchanged") : value);
   return (
     <Table
       rows={rates}
@@ -198,8 +199,8 @@ export function SampleRates({ rates }: { rates: DeckRate[] }) {
         [t("Area"), (r) => r.area],
         [t("Rate class"), (r) => [r.class, r.kind && `(${label(r.kind)})`].join(" ").trim()],
         [t("Price"), (r) => (r.closed ? label("removed") : money(r.price)), "number"],
-        [t("Connect fee"), (r) => money(r.connect_fee), "number"],
-        [t("Increments"), (r) => [r.sections, r.first ? `${r.first}/${r.next}` : ""].join(" ").trim()],
+        [t("Connect fee"), (r) => term(r, "connect_fee", money(r.connect_fee)), "number"],
+        [t("Increments"), (r) => [r.sections, r.first ? term(r, "increments", `${r.first}/${r.next}`) : ""].join(" ").trim()],
         [t("Minimum"), (r) => r.minimum, "number"],
         [t("Period"), (r) => r.period],
         [t("From"), (r) => dateTime(r.from)],
