@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"tandem/cmd/tandem/internal/upgrade"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/schema"
 	"tandem/node/call/passport/passporttest"
 	"tandem/node/client"
@@ -127,11 +129,16 @@ func (s *held) fill() (intact func()) {
 	all["trust list/7700"].(map[string]any)["certificates"] = root.PEM()
 	provider := all["payment provider/7700"].(map[string]any)
 	provider["webhook_secret"] = "a-secret-of-the-provider"
+	status, _, unknown := s.api.Status(s.t.Context())
 	var doc objects.Document
 	for name, settings := range all {
-		doc.Objects = append(doc.Objects, objects.Object{Entity: fsm.EntityNamed(filepath.Dir(name)), ID: filepath.Base(name), Settings: settings.(map[string]any)})
+		o := objects.Object{Entity: fsm.EntityNamed(filepath.Dir(name)), ID: filepath.Base(name), Settings: settings.(map[string]any)}
+		if status.Level > 1 {
+			s.dropMisplaced(o)
+		}
+		doc.Objects = append(doc.Objects, o)
 	}
-	if err := errors.Join(err, bad, doc.Apply(s.t.Context(), s.api, objects.Options{})); err != nil {
+	if err := errors.Join(err, bad, unknown, doc.Apply(s.t.Context(), s.api, objects.Options{})); err != nil {
 		s.t.Fatal(err)
 	}
 	delete(key, "private_key") // secrets cannot be read back
@@ -147,6 +154,19 @@ func (s *held) fill() (intact func()) {
 				s.t.Error(err)
 			}
 		}
+	}
+}
+
+// dropMisplaced removes the restrictions that level 2 rejects because they would have no effect, as the upgrade notes ask.
+func (s *held) dropMisplaced(o objects.Object) {
+	r := o.Entity.New(o.ID)
+	succeeds(s.t, schema.Of(r).Load(o.Settings))
+	for _, f := range access.Misplaced(o.Entity, r) {
+		settings, path := o.Settings, strings.Split(f.Path(), ".")
+		for _, group := range path[:len(path)-1] {
+			settings = settings[group].(map[string]any)
+		}
+		delete(settings, path[len(path)-1])
 	}
 }
 
