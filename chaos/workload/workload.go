@@ -139,7 +139,7 @@ func (g *Generator) shuffle() {
 	add(2, g.originate, g.transfer, g.reportSymptoms, g.deliver, g.importNumbers, g.correctPayment)
 	add(1, g.rollBackRates, g.rollBackNumbers, g.chargeExternal, g.block, g.unblock, g.unregister, g.suspendGateway)
 	add(1, g.play, g.hangUp, g.manageUser, g.reseal, g.handleAlarm, g.advanceSink, g.advanceMailing, g.maintain)
-	add(1, g.changeBranch, g.adoptCall)
+	add(1, g.changeBranch, g.changeBranch, g.adoptCall) // the first change only overrules the successor
 	add(2, g.startPayment, g.reportPayment, g.reportPayment, g.assignPayment)
 	add(1, g.drain, g.reportRefusals)
 	add(2, g.sellCards, g.requestCallback, g.rentDIDs)
