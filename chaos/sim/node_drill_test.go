@@ -170,13 +170,16 @@ func (d *drill) copyBeside() {
 // badBucket loses a piece of the log, or shows it late or again. Half of the time, all disks are lost meanwhile.
 func (d *drill) badBucket() {
 	d.t.Log("a bucket that loses, delays or repeats objects")
-	for range 3 {
+	var piece string
+	for i := range 6 { // more work follows the piece than a restore may lose
 		d.work(d.nodes...)
-		time.Sleep(backup.ShipEvery)
+		if time.Sleep(backup.ShipEvery); i == 0 {
+			pieces := d.newestPieces()
+			piece = pieces[len(pieces)-1]
+		}
 	}
 	time.Sleep(3 * backup.ShipEvery)
-	pieces := d.newestPieces()
-	piece, aside := pieces[len(pieces)-3-d.rng.IntN(3)], filepath.Join(d.t.TempDir(), "piece")
+	aside := filepath.Join(d.t.TempDir(), "piece")
 	d.must(os.Rename(piece, aside))
 	if d.rng.IntN(2) == 0 {
 		d.loseEverything()
