@@ -97,6 +97,9 @@ func New(seed uint64) *Generator {
 func (g *Generator) Setup() (out []core.Body) {
 	now := core.Time(Start().UnixMicro())
 	for _, it := range g.items {
+		if p, err := core.LookupParameter(it.id); err == nil && p.Since > 1 {
+			continue // a cluster at level 1 rejects it, and its usual value is the default
+		}
 		out = append(out, it.create(now))
 		switch {
 		case it.entity == nil || it.id == "draft" || it.id == "spare":
