@@ -115,7 +115,8 @@ func (c *numberChanges) types(flag string, types []lists.AreaType) {
 func (c *numberChanges) prefixes(denies bool) {
 	if denies {
 		c.add(core.LevelNumberPlans, "the prefixes that it blocks also match if the number or the prefix has a trunk 0 after the country code, or the prefix has 00 or 011",
-			"none, because such a call reaches the blocked number; to let it pass, remove the prefix with "+c.set("--help"))
+			"none, because such a call reaches the blocked number; to let it pass, remove the prefix with "+c.set("--help")+
+				", or, if 001 must not block China's mobile numbers, put them into an area with --country CN")
 	}
 }
 

@@ -89,6 +89,7 @@ func TestBlockedCallerInEverySpelling(t *testing.T) {
 
 func TestNumberingPlans(t *testing.T) {
 	const steered = "set routing-gateway carrier-out callee_plan=99:"
+	const china = "set area cn prefixes=13 type=mobile country=CN\n"
 	const ported = "set number-table t note=x\nnumbers t 12125550123,%s\nuse t rows=1\nset lookup l table=t required=true"
 	for name, c := range map[string]struct{ lines, callee, before, after string }{
 		"trunk 0":               {"", "4407700900123", "44 4407700900123", "447 447700900123"},
@@ -107,7 +108,11 @@ func TestNumberingPlans(t *testing.T) {
 
 		"country with 00":     {"set account acme block_callee=0044", "442079460000", "44 442079460000", "rejected"},
 		"ways of dialling":    {"set account acme block_callee=00,011,0114,440", "442079460000", "44 442079460000", "44 442079460000"},
-		"mobile in China":     {"set account acme block_callee=001", "13012345678", "1 13012345678", "1 13012345678"},
+		"North America":       {"set account acme block_callee=001", "12125550123", "1 12125550123", "rejected"},
+		"the same with 011":   {"set account acme block_callee=0111", "12125550123", "1 12125550123", "rejected"},
+		"Russia with 011":     {"price std 7:1/1/1\nset account acme block_callee=0117", "79161234567", "7 79161234567", "rejected"},
+		"mobile in China":     {china + "set account acme block_callee=001,001301", "13012345678", "1 13012345678", "1 13012345678"},
+		"dialled from China":  {china + "set account acme block_callee=001", "0013012345678", "rejected", "rejected"},
 		"exempt in all forms": {"set fraud-rule r action=forbid prefixes=0044,01144,4402\nlist whitelist 442079460000", "442079460000", "44 442079460000", "44 442079460000"},
 
 		"mobile":                {"set account acme deny_types=mobile", "447400123456", "447 447400123456", "rejected"},

@@ -16,7 +16,10 @@ func (s *admission) applyNumberingPlans(d *decision) {
 		return
 	}
 	n := &d.numbers
-	n.Caller.Planned, n.Callee.Planned, n.Routing.Planned = d.phone == nil, true, true
+	if n.Routing.Planned = true; d.phone == nil {
+		s.lists.Plan(&n.Caller)
+	}
+	s.lists.Plan(&n.Callee)
 	if d.is(KindDelivery | KindVoicemail | KindReplace) {
 		return
 	}

@@ -3,6 +3,7 @@ package lists
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"tandem/fsm/core"
 	"tandem/fsm/number"
@@ -81,8 +82,19 @@ func (s *State) InMobileArea(n string) bool {
 // Received returns the forms of a number that is checked outside the admission of a call.
 func (s *State) Received(n string) number.Forms {
 	f := number.Received(n)
-	f.Planned = s.env.Since(core.LevelNumberPlans)
+	if s.env.Since(core.LevelNumberPlans) {
+		s.Plan(&f)
+	}
 	return f
+}
+
+// Plan lets the deny rules see a number as the numbering plans explain it. A number that begins with 1 is in North America,
+// unless the operator has put it into an area of China.
+func (s *State) Plan(f *number.Forms) {
+	if f.Planned = true; strings.HasPrefix(f.Number, "1") {
+		a, _ := s.AreaOf(f.Number)
+		f.National = a != nil && (a.Country == "86" || strings.EqualFold(a.Country, "CN"))
+	}
 }
 
 // Beyond checks a callee and its routing number against the calling rights r. It returns the reason why the call is

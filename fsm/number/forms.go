@@ -98,6 +98,9 @@ type Forms struct {
 	// Planned is set if the numbering plans apply to the number. Deny rules then also see it without a trunk prefix after
 	// the country code, and without extra digits at its end.
 	Planned bool
+	// National is set if the number is a Chinese mobile number without its country code. Its eleven digits begin with 1, but
+	// a rule for 001 does not match it.
+	National bool
 
 	earlier []string // the forms other than Number
 }
@@ -273,7 +276,7 @@ func (f *Forms) All() iter.Seq[Form] {
 		if f.Phone != "" && !yield(Form{Digits: f.Phone, Least: len(f.Phone)}) {
 			return
 		}
-		if f.Planned && !dialled(International(f.Number), yield) {
+		if f.Planned && !(f.National && strings.HasPrefix(f.Number, "1")) && !dialled(International(f.Number), yield) {
 			return
 		}
 		if len(f.Number) > LongestExtension { // an operator may have listed the whole number as it is dialled
@@ -294,10 +297,7 @@ func dialled(n string, yield func(Form) bool) bool {
 	code := countryCode(n)
 	all := "00" + n + "011" + n + code + "0" + n[len(code):]
 	exit, american, trunked := all[:len(n)+2], all[len(n)+2:2*len(n)+5], all[2*len(n)+5:]
-	spellings := []Form{{exit, len(code) + 2, true}, {american, max(len(code), 2) + 3, true}, {trunked, len(code) + 2, true}}
-	if code == "1" { // a rule for 001 must not match China's mobile numbers, which have eleven digits and begin with 1
-		spellings[0].Least++
-	}
+	spellings := []Form{{exit, len(code) + 2, true}, {american, len(code) + 3, true}, {trunked, len(code) + 2, true}}
 	if trunkPrefix(code) != "0" || n[len(code)] == '0' {
 		spellings = spellings[:2]
 	}
