@@ -18,6 +18,8 @@ type matrixRule struct {
 	kinds  calls.Kinds                       // what the setting makes of the call
 	answer directory.LookupAnswer            // of the lookup server
 	cancel bool                              // the call rings and is cancelled
+
+	lastResort bool // an emergency call is exempt only when it has no other route
 }
 
 const (
@@ -105,9 +107,11 @@ func carrierRules() (all []matrixRule) {
 	for _, setting := range []string{
 		"set routing-gateway carrier-out callee_blacklist=callees", "set routing-gateway carrier-out deny_caller=4420",
 		"block {callee} list=no-answer scope=carrier-out", "price cost 4930!:0", "price cost 4930:5/1/1",
-		"set account carrier locked=true", "set account carrier expiry=2020-01-01",
 	} {
 		all = append(all, matrixRule{name: setting, rule: calls.RuleCarrierPolicy, needs: routeChoice, setUp: setting, effect: viaSecond})
+	}
+	for _, setting := range []string{"set account carrier locked=true", "set account carrier expiry=2020-01-01"} {
+		all = append(all, matrixRule{name: setting, rule: calls.RuleCarrierPolicy, needs: routeChoice, setUp: setting, effect: viaSecond, lastResort: true})
 	}
 	return append(all, matrixRule{
 		name: "attestation", rule: calls.RuleLookups, needs: toCarrier, setUp: lookup + " signs=true\nset account {payer} attestation=A",

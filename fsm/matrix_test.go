@@ -118,7 +118,7 @@ func (x *cell) check(r *matrixRule) {
 	switch {
 	case !kinds.Applies(r.rule) && kinds&calls.KindEmergency != 0 && strings.Contains(r.setUp, "price "):
 		want, want.admitted, want.gateway = got, true, "carrier-out" // the setting also changes what the call costs
-	case !kinds.Applies(r.rule):
+	case !kinds.Applies(r.rule) && !(r.lastResort && kinds&calls.KindEmergency != 0):
 	case r.effect == nil:
 		want = callOutcome{}
 	default:

@@ -47,6 +47,25 @@ func TestRestrictionsThatWakeAreListed(t *testing.T) {
 	}
 }
 
+// An emergency call must get through, but a locked or expired carrier is its last resort.
+func TestEmergencyCallPrefersAnOpenCarrier(t *testing.T) {
+	for closing, want := range map[string]string{"note=open": "carrier-out spare-out", "locked=true": "spare-out carrier-out", "expiry=2020-01-01": "spare-out carrier-out"} {
+		p := storyAt(t, 2)
+		p.must(`list emergency 49110
+			set account spare type=carrier currency=USD
+			set routing-gateway spare-out account=spare prefixes=4 priority=99 addrs=198.51.100.7
+			set routing-gateway carrier-out prefixes=4 priority=1
+			set account carrier ` + closing)
+		var got []string
+		for _, c := range p.state.Calls.Simulate(p.parse("").callTo("49110"), "n1", p.now).Candidates {
+			got = append(got, c.Gateway)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: the call tries %q, want %s", closing, got, want)
+		}
+	}
+}
+
 func TestSideTimeoutNeedsNoParameter(t *testing.T) {
 	p := storyAt(t, 1)
 	p.must("set routing-gateway carrier-out rtp_timeout_side=here")

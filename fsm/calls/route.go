@@ -108,6 +108,10 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 		}
 		f.Demoted = g.TripReason() != route.Usable
 	}
+	if w.d.is(KindEmergency) && w.s.env.Since(core.LevelNoSecondSwitch) { // a locked carrier is the call's last resort
+		carrier := w.s.ledger.FindAccount(g.Account)
+		f.Demoted = f.Demoted || carrier != nil && w.s.ledger.ClosedCarrier(carrier)
+	}
 }
 
 // unavailable returns the reason why a routing gateway cannot take calls from this call's mapping gateway right now, or

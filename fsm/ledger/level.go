@@ -21,9 +21,9 @@ func (s *State) LevelChanges() (all []core.LevelChange) {
 		switch {
 		case a.Type != Carrier || !a.Locked && a.Expiry == 0:
 		case !carriersChosen:
-			add("the carrier gets only emergency calls while it is locked or after it has expired", "tandem param set SERVER_VERIFY_CLEARING_CUSTOMER 0")
+			add("while the carrier is locked or after it has expired, it gets only emergency calls, as their last route", "tandem param set SERVER_VERIFY_CLEARING_CUSTOMER 0")
 		case s.env.Params.VerifyCarrier:
-			add("the carrier gets emergency calls while it is locked or after it has expired",
+			add("while the carrier is locked or after it has expired, it gets emergency calls as their last route",
 				"tandem gateway set GATEWAY --role routing --disabled, for each of its gateways")
 		}
 	})
