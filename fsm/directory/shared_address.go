@@ -18,6 +18,8 @@ type Claim struct {
 	Registered bool
 	// SameContact is true if a device that places calls has registered the user part of the INVITE's Contact from Source.
 	SameContact bool
+	// Gateways holds the names of the mapping gateways that are registered from Source, as [SubscriberName] returns them.
+	Gateways []string
 	// Credentials is true if the INVITE answers a challenge, perhaps over a new connection.
 	Credentials bool
 }
@@ -38,6 +40,9 @@ func (s *State) NeedsPassword(c *Claim) bool {
 	if (noTrunk || trunk.Port == 0 && trunk.TechPrefix == "") && s.ix.ownPorts.find(SIP, c.Source, c.Callee) != "" {
 		return true
 	}
+	if !noTrunk && s.callsAsRegisteredGateway(c, trunk) {
+		return true
+	}
 	return slices.ContainsFunc(c.Users[:], func(user string) bool {
 		login := LoginName(user, c.Domain)
 		if g, _ := s.sipGateways(login); g != nil {
@@ -50,6 +55,19 @@ func (s *State) NeedsPassword(c *Claim) bool {
 			}
 		}
 		return false
+	})
+}
+
+// callsAsRegisteredGateway reports whether an INVITE has a caller number that belongs to the account of a gateway that is
+// registered from its source, and not to the trunk's account. A tech prefix identifies the trunk whatever the caller is.
+func (s *State) callsAsRegisteredGateway(c *Claim, trunk *MappingGateway) bool {
+	owns := func(account, user string) bool {
+		a, caller := s.ledger.FindAccount(account), number.Dialled(user)
+		return a != nil && caller != "" && (s.OwnsCaller(a, caller) || s.OwnsCaller(a, number.International(caller)))
+	}
+	return trunk.TechPrefix == "" && slices.ContainsFunc(c.Gateways, func(name string) bool {
+		g, _ := s.sipGateways(strings.TrimPrefix(name, gatewayPrefix))
+		return g != nil && slices.ContainsFunc(c.Users[:], func(user string) bool { return owns(g.Account, user) && !owns(trunk.Account, user) })
 	})
 }
 

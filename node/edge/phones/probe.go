@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -56,18 +57,23 @@ type watch struct {
 	ports  map[netip.AddrPort]int
 	users  map[home]int
 	housed map[string][]home
+	// gateways lists the names of the mapping gateways that are registered from each source. A list is never changed in place.
+	gateways map[netip.AddrPort][]string
 }
 
 // home is the source address of a registration. If the device can place calls, user is the user part of its contact.
 type home struct {
 	from netip.AddrPort
 	user string
+	// gateway is true for a mapping gateway.
+	gateway bool
 }
 
 func newWatch() watch {
 	return watch{
 		wake: make(chan struct{}, 1), flows: map[string]map[string]*watched{},
 		homes: map[netip.Addr]int{}, ports: map[netip.AddrPort]int{}, users: map[home]int{}, housed: map[string][]home{},
+		gateways: map[netip.AddrPort][]string{},
 	}
 }
 
@@ -80,7 +86,7 @@ func (s *Service) Follow(number string) {
 		for _, b := range st.Directory.Bindings(number) {
 			at := home{from: netip.AddrPortFrom(netip.AddrFrom16(b.Flow.Peer.IP).Unmap(), b.Flow.Peer.Port)}
 			if st.Directory.PlacesCalls(number) {
-				at.user = userOf("<" + b.Contact + ">")
+				at.user, at.gateway = userOf("<"+b.Contact+">"), strings.HasPrefix(number, directory.SubscriberName(""))
 			}
 			homes = append(homes, at)
 			if owner, ok := st.Directory.FlowOwner(b.Flow); ok && owner == s.cfg.Node {

@@ -9,6 +9,8 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/ledger"
+	"tandem/fsm/lists"
 	"tandem/sip"
 )
 
@@ -60,6 +62,31 @@ func TestPBXBesideATrunk(t *testing.T) {
 		req.Headers.Add(name, value)
 		if got := w.service.NeedsPassword(req); got != c.want {
 			t.Errorf("to %s from port %d with %s: needs a password: %t", c.callee, c.port, c.header, got)
+		}
+	}
+
+	// A PBX of another account is also known by that account's caller numbers.
+	must(&fsm.Put{Record: &lists.NumberList{Name: "own", Numbers: []string{"493055501", "493055502"}}})
+	must(&fsm.Put{Record: &lists.NumberList{Name: "both", Numbers: []string{"493055502"}}})
+	must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", OwnNumbers: "both"}})
+	must(&fsm.Put{Record: &ledger.Account{ID: "neighbour", Type: ledger.Customer, Currency: "USD", OwnNumbers: "own"}})
+	must(&fsm.Put{Record: &directory.Phone{Number: "7001", Account: "neighbour"}})
+	second := &directory.MappingGateway{ID: "second", Account: "neighbour"}
+	second.Access.User = second.ID
+	must(&fsm.Put{Record: second})
+	register("second", "sip:s@10.0.0.9", 5078)
+	for _, c := range []struct {
+		port   uint16
+		caller string
+		want   bool
+	}{
+		{5078, "493055501", true}, {5078, "+493055501", true}, {5078, "00493055501", true}, {5078, "7001", true},
+		{5078, "493055502", false}, {5078, "493055503", false}, {5060, "493055501", false}, {5074, "493055501", false},
+	} {
+		req := &sip.Request{Method: sip.INVITE, URI: "sip:4930@203.0.113.20"}
+		req.From, req.Source.Addr = "<sip:"+c.caller+"@switch.example>", at(c.port)
+		if got := w.service.NeedsPassword(req); got != c.want {
+			t.Errorf("caller %s from port %d: needs a password: %t", c.caller, c.port, got)
 		}
 	}
 }

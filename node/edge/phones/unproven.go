@@ -173,6 +173,7 @@ func (w *watch) registeredAt(a netip.Addr) bool {
 func (w *watch) house(number string, at []home) {
 	for _, a := range w.housed[number] {
 		w.count(a, -1)
+		w.listGateway(a, number, false)
 	}
 	if len(at) == 0 {
 		delete(w.housed, number)
@@ -181,13 +182,14 @@ func (w *watch) house(number string, at []home) {
 	w.housed[number] = at
 	for _, a := range at {
 		w.count(a, 1)
+		w.listGateway(a, number, true)
 	}
 }
 
 func (w *watch) count(a home, n int) {
 	count(w.homes, sip.Network(a.from.Addr()), n)
 	count(w.ports, a.from, n)
-	count(w.users, a, n)
+	count(w.users, home{from: a.from, user: a.user}, n)
 }
 
 func count[K comparable](counts map[K]int, k K, n int) {
