@@ -167,9 +167,10 @@ func BenchmarkPage(b *testing.B) {
 	}
 }
 
-// BenchmarkNodeDown moves the 10,000 calls of a dead node in a cluster with 200,000 calls.
+// BenchmarkNodeDown moves the 10,000 calls of a dead node in a cluster with 190,000 calls.
 func BenchmarkNodeDown(b *testing.B) {
-	s, e := large(b, 1000, 1000, 50)
+	const accounts = 20_000 // each has few calls, so that no limit applies
+	s, e := large(b, accounts, 1000, 50)
 	index := s.Index()
 	apply := func(node core.NodeID, bodies ...core.Body) []core.Event {
 		index++
@@ -187,14 +188,14 @@ func BenchmarkNodeDown(b *testing.B) {
 	}
 	up := &members.NodeUp{Node: "n2", Level: fsm.Level, Incarnation: 1, Addresses: []members.ServiceAddress{{IP: "10.0.0.2"}}}
 	apply("n2", up)
-	for i := range 200_000 {
+	for i := range 190_000 {
 		node, service := core.NodeID("n1"), ""
-		if i%20 == 0 {
+		if i%19 == 0 {
 			node, service = "n2", "10.0.0.2"
 		}
 		apply(node, &calls.StartCall{
-			Call: core.CallID{byte(i), byte(i >> 8), byte(i >> 16)}, Source: core.Addr{IP: ip(i % 1000), Port: 5060},
-			Caller: "442079460001", Callee: fmt.Sprintf("4%06d12345", i%1000), ServiceAddr: service,
+			Call: core.CallID{byte(i), byte(i >> 8), byte(i >> 16)}, Source: core.Addr{IP: ip(i % accounts), Port: 5060},
+			Caller: "442079460001", Callee: fmt.Sprintf("4%06d%06d", i%1000, i), ServiceAddr: service,
 		})
 	}
 	for b.Loop() {
