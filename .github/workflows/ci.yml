@@ -31,6 +31,9 @@ jobs:
           fetch-depth: 0 # the upgrade test builds an earlier commit, and the version comes from the tags
       - name: Trust the checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       # A cache entry cannot be updated, so each commit saves a new one and starts from the most recent.
       - uses: actions/cache@v4
         with:
