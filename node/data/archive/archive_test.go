@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
 	"tandem/node/data/cdr"
+	"tandem/node/data/recording"
 )
 
 // The cluster seals, uploads, purges and repairs. Each node in turn dies at each step, and must not be needed.
@@ -380,6 +382,21 @@ func TestAbandoningSavesTheRestOfATail(t *testing.T) {
 				Callee string `parquet:"callee"`
 			}](files[0]); len(saved) != 9 || saved[8].Callee != callee {
 				l.t.Errorf("saved %v, %v", saved, err)
+			}
+			// An erasure cannot edit the saved files, so it names them until the operator has deleted them.
+			l.nodes[1].Archives = func() []recording.Archive { return nil }
+			named := func() (places []string) {
+				for _, r := range l.nodes[1].Remains(l.t.Context()) {
+					if strings.Contains(r.Data, "cdr/salvaged") {
+						places = append(places, r.Place)
+					}
+				}
+				return places
+			}
+			before := named()
+			l.must(os.Remove(files[0]))
+			if after := named(); !slices.Contains(before, "node n3") || !slices.Contains(after, "node n1") || slices.Contains(after, "node n3") {
+				l.t.Errorf("saved files are named on %v, and on %v after n3 has lost them", before, after)
 			}
 		})
 	}

@@ -197,6 +197,8 @@ type nodeProgress struct {
 	member members.Member
 	Steps  []string
 	Stale  core.Time // when the oldest rewritten segment was booked of which the node still has unedited rows, or 0
+	// Salvaged is true if the node has set files aside. They may be damaged or the last copies, so no erasure edits them.
+	Salvaged bool
 }
 
 // progress has an element for each node.
@@ -228,7 +230,7 @@ func (k *Maintainer) progress(ctx context.Context) progress {
 }
 
 func (k *Maintainer) serveErased(context.Context, string, []byte) ([]byte, error) {
-	var own nodeProgress
+	own := nodeProgress{Salvaged: k.CDRs.HasSalvaged()}
 	for _, g := range k.CDRs.Catalogue().All() {
 		if g.Revision > 0 && !g.Lost && !k.CDRs.Has(g) && k.hasEarlier(g) {
 			own.Stale = min(cmp.Or(own.Stale, g.Booked), g.Booked)

@@ -25,7 +25,7 @@ type survey struct {
 }
 
 func (k *Maintainer) survey(ctx context.Context) *survey {
-	v := &survey{Maintainer: k}
+	v := &survey{Maintainer: k, nodes: k.progress(ctx)}
 	k.State.View(func(s *fsm.State) { v.sinks = s.Exports.Sinks() })
 	if b := k.usableBucket(); b != nil {
 		ctx, cancel := context.WithTimeout(ctx, retainWait)
@@ -59,7 +59,6 @@ func (k *Maintainer) Erasures(ctx context.Context) (out []client.ErasureStatus) 
 		return nil
 	}
 	v := k.survey(ctx)
-	v.nodes = k.progress(ctx)
 	for _, e := range slices.Backward(erasures) {
 		if waiting := v.waiting(&e); len(waiting) > 0 || k.Now().Sub(e.Finished) < history.ErasureShown {
 			out = append(out, client.ErasureStatus{
@@ -73,13 +72,11 @@ func (k *Maintainer) Erasures(ctx context.Context) (out []client.ErasureStatus) 
 // Remains returns where a customer's data would stay if it were erased now, apart from what takes only seconds.
 func (k *Maintainer) Remains(ctx context.Context) (out []client.Remainder) {
 	v := k.survey(ctx)
-	k.State.View(func(s *fsm.State) {
-		for _, m := range s.Members.List() {
-			if !m.Up {
-				out = append(out, onNode(m.Node, false))
-			}
+	for _, n := range v.nodes {
+		if !n.member.Up {
+			out = append(out, onNode(n.member.Node, false))
 		}
-	})
+	}
 	for _, a := range k.Archives() {
 		if a.Frozen {
 			out = append(out, inSink(a.Sink, "recordings", true))
@@ -142,6 +139,11 @@ func (v *survey) waiting(e *history.Erasure) (out []client.Remainder) {
 
 // kept returns the places that an erasure does not change.
 func (v *survey) kept(e *history.Erasure) (out []client.Remainder) {
+	for _, n := range v.nodes {
+		if n.Salvaged {
+			out = append(out, client.Remainder{Place: "node " + string(n.member.Node), Data: "the files in the folder cdr/salvaged", Ends: "when you delete it"})
+		}
+	}
 	for _, k := range v.sinks {
 		r, finished := client.Remainder{Place: "sink " + k.ID}, e.Finished
 		if finished == 0 {

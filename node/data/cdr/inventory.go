@@ -187,6 +187,12 @@ func (st *stream[T]) salvage(ctx context.Context, g *history.Segment) error {
 	})
 }
 
+// HasSalvaged reports whether the store has set files aside that the operator has not deleted yet.
+func (s *Store) HasSalvaged() bool {
+	files, err := os.ReadDir(filepath.Join(s.dir, dirSalvaged))
+	return len(files) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
+}
+
 func (s *Store) tidyFile(c *history.Catalogue, id fileID) error {
 	local, g := s.files.get(id), c.Find(id.stream, id.rows.First)
 	switch {
