@@ -36,6 +36,22 @@ func (c *RateChunks) byHand(kind Kind) (rows []RateRow) {
 	return rows
 }
 
+// LocksAtRisk names the prefixes that were locked by hand and that a new version of the table would open, now or with the next
+// deck. It returns "" if there are none, as it always does from [core.LevelHandLocks] on.
+func (s *State) LocksAtRisk(table string) string {
+	t := s.tables.Get(table)
+	if t == nil || s.env.Since(core.LevelHandLocks) {
+		return ""
+	}
+	var prefixes []string
+	for _, c := range s.lasting(t) {
+		for _, r := range c.byHand(KindLocked) {
+			prefixes = append(prefixes, r.Prefix)
+		}
+	}
+	return some(prefixes)
+}
+
 // AdoptLocks moves the locks that were set by hand from the versions to their tables. The prices that were set by hand
 // inside a locked range become exceptions. It must be called when the feature level reaches [core.LevelHandLocks].
 func (s *State) AdoptLocks(tx *core.Tx) {

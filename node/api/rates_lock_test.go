@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/client"
 )
@@ -165,6 +166,45 @@ func TestUpdateKeepsTheTermsWithoutAColumn(t *testing.T) {
 		r, _, err := c.w.admin.RateOf(t.Context(), "std", "86101", inFebruary("@02"))
 		if got := fmt.Sprintf("%d/%d %s %d %d %s", r.First, r.Next, r.ConnectFee, r.Minimum, r.Free, r.Sections); err != nil || got != want || r.Price.String() != "2.00" {
 			t.Errorf("%s: %s at %s (%v), want %s", file, got, r.Price, err, want)
+		}
+	}
+}
+
+// No new version lifts a lock that was set by hand. Level 1 cannot keep the lock, so it rejects the version.
+func TestHandLockOutlastsVersionsAtEachLevel(t *testing.T) {
+	for _, level := range []uint16{core.MinLevel, fsm.Level} {
+		w := newWorldAt(t, level, func(*Config) {})
+		w.business()
+		c, ctx := w.admin, t.Context()
+		load := func(price string, q client.ImportQuery) error {
+			q.Accept = true
+			_, err := c.ImportRates(ctx, "retail", []byte("prefix,price\n44,"+price+"\n"), q)
+			return err
+		}
+		if err := load("0.1", client.ImportQuery{}); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := c.SetRate(ctx, "retail", "4490", client.RateChange{Kind: "locked"}); err != nil {
+			t.Fatal(err)
+		}
+		_, _, rollback := c.RollbackRates(ctx, "retail", 0)
+		for _, err := range []error{
+			rollback, load("0.2", client.ImportQuery{DryRun: true}), load("0.2", client.ImportQuery{Mode: "update"}),
+			load("0.3", client.ImportQuery{}), load("0.4", client.ImportQuery{From: "2099-01-01"}),
+		} {
+			if level == fsm.Level {
+				if err != nil {
+					t.Error(err)
+				}
+			} else if p := wants(t, err, http.StatusConflict, client.CodeConflict); !strings.Contains(p.Detail, "4490") {
+				t.Errorf("the lock is not named: %s", p.Detail)
+			}
+		}
+		if _, err := c.CloseRate(ctx, "retail", "4490", "", "", ""); err != nil {
+			t.Fatal(err)
+		}
+		if err := load("0.5", client.ImportQuery{}); err != nil {
+			t.Errorf("level %d, after the lock was lifted: %v", level, err)
 		}
 	}
 }
