@@ -72,9 +72,9 @@ func (d *ended) Fields(c *wire.Codec) {
 }
 
 // evidence returns what the state knows about a live call that stops at the given time.
-func (s *State) evidence(c *Call, stop core.Time) *talk.Evidence {
+func (s *State) evidence(c *Call, stop core.Time) talk.Evidence {
 	t := &c.Takeover
-	return &talk.Evidence{
+	return talk.Evidence{
 		Answered: talk.Time(c.Answered), Alive: talk.Time(max(s.alive(c), c.Started, c.Ringing, c.Answered)),
 		Release: talk.Release{Stop: talk.Time(stop), Owner: uint64(c.Epoch)},
 		Move:    talk.Move{Since: talk.Time(t.Since), First: talk.Time(t.First), At: talk.Time(t.At), Planned: t.Planned, Outage: len(c.Outages) > 0},
@@ -89,7 +89,7 @@ func (s *State) release(c *Call, b *EndCall, stop, released core.Time) *ended {
 	c.addOutagesOf(b, stop)
 	k, decided := c.candidate(), b.How == EndDecision
 	d := &ended{
-		Evidence: *s.evidence(c, stop), Grant: grant{c.Granted, c.Prepaid}, From: c.Forwarded, Vacant: c.Controlled().Vacant,
+		Evidence: s.evidence(c, stop), Grant: grant{c.Granted, c.Prepaid}, From: c.Forwarded, Vacant: c.Controlled().Vacant,
 		Terms: talk.Terms{
 			Carrier: talk.Party(c.carrierSide()), Verified: c.Flags&FlagProven != 0, Forwarded: c.Forwarded != core.CallID{},
 			Alone: c.Controlled().Dialogue != nil && c.Control.Peer == core.CallID{},

@@ -195,7 +195,7 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 		second = s.live.Edit(other)
 		s.ix.remove(second)
 		second.ServiceAddr = address
-		if kept == core.ByCallee || !s.evidence(second, s.env.Now).MayMissAnswer() {
+		if kept == core.ByCallee || !new(s.evidence(second, s.env.Now)).MayMissAnswer() {
 			second.Takeover = Takeover{} // a party has asked for this move, so it excuses nothing
 		}
 		second.Alive, second.Owners = s.alive(second), slices.Clone(second.Owners)

@@ -70,7 +70,11 @@ func (s *State) Report(tx *core.Tx, cmd *core.Command, b *Report) Result {
 // observations returns what an EndCall tells about its call, given the time of its event. Only the last owner's own release
 // shows for how long the parties have been watched, so the last argument is false for any other command.
 func (b *EndCall) observations(at core.Time, watched bool) []talk.Observation {
-	seen, hungUp := make([]talk.Observation, 0, 4), b.How == EndFact
+	return b.appendObservations(make([]talk.Observation, 0, 4), at, watched) // stays on the stack of the caller
+}
+
+func (b *EndCall) appendObservations(seen []talk.Observation, at core.Time, watched bool) []talk.Observation {
+	hungUp := b.How == EndFact
 	add := func(o Observation) { seen = append(seen, o.dated(at, b.Epoch)) }
 	for _, o := range b.conclusionsLevel1() {
 		if hungUp = hungUp && (o.Sign != talk.SawGone || o.Party != b.By); watched || o.Sign != talk.Adopted && o.Sign != talk.Reached {
