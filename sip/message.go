@@ -137,8 +137,9 @@ type Request struct {
 
 	// Size is the length in bytes of a received request.
 	Size int
-	// Waited is how long a received request has waited for [Endpoint.Deliver].
-	Waited time.Duration
+	// Since is when a received request has reached the first node. For a datagram, that is before it has waited in the socket's
+	// buffer.
+	Since time.Time
 
 	vias   []string // received Via values; the top one has received and rport filled in
 	sentBy string   // host:port of the top Via; when sending, empty selects the endpoint's own
@@ -227,4 +228,12 @@ func (r *Request) Response(status int, tag string) *Response {
 		}
 	}
 	return res
+}
+
+// Waited returns how long a received request has been in the switch.
+func (r *Request) Waited(now time.Time) time.Duration {
+	if r.Since.IsZero() {
+		return 0
+	}
+	return max(now.Sub(r.Since), 0)
 }

@@ -34,7 +34,7 @@ func (e *Endpoint) Deliver(m Message) {
 	_ = contain.Do(e.log, "SIP message", func() { e.process(from, m.Raw, e.known(m.Source.Addr.Addr())) })
 }
 
-// invitePatience is how long a new call may wait for [Endpoint.Deliver]. A caller that has had no response cannot send a
+// invitePatience is how long a new call may wait before it is parsed. A caller that has had no response cannot send a
 // CANCEL (RFC 3261 section 9.1), so it gives up silently and tries another route.
 const invitePatience = 5 * time.Second
 
@@ -51,9 +51,9 @@ func (e *Endpoint) NoteCancel(cancel Message) (known bool) {
 	return known
 }
 
-// abandoned returns the status for a new call whose caller has given up, or may have, while the INVITE was waiting for
-// [Endpoint.Deliver]. It returns 0 for any other request.
-func (e *Endpoint) abandoned(req *Request) int {
+// abandoned returns the status for a new call whose caller has given up, or may have, while the INVITE was waiting in
+// the socket's buffer or for [Endpoint.Deliver]. It returns 0 for any other request.
+func (e *Endpoint) abandoned(req *Request, waited time.Duration) int {
 	if !req.opensCall() {
 		return 0
 	}
@@ -61,7 +61,7 @@ func (e *Endpoint) abandoned(req *Request) int {
 	case e.admitted.has(hash):
 	case e.canceled.has(hash):
 		return 487
-	case req.Waited > invitePatience:
+	case waited > invitePatience:
 		e.rejected.add(hash, 64*e.cfg.T1)
 		return 503
 	}

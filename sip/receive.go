@@ -18,7 +18,7 @@ type arrival struct {
 	port      Conn          // the additional UDP port that received the datagram, the ID of a lost connection, or 0
 	authentic bool          // the connection's certificate was checked
 	since     time.Time     // when the first node received the message
-	waited    time.Duration // see Request.Waited
+	waited    time.Duration // from since until now
 }
 
 // receive handles one message from a socket. It applies the rate limit and Config.Gate, detects retransmissions and
@@ -52,7 +52,9 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 		e.stats.DroppedGate.Add(1)
 		return
 	}
-	from.since = time.Now()
+	if from.since.IsZero() {
+		from.since = time.Now()
+	}
 	if e.cfg.Intercept == nil || !e.cfg.Intercept(Message{from.peer, from.name(), raw, from.since}) {
 		e.process(from, raw, known)
 	}
@@ -76,7 +78,7 @@ func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 	}
 	m, err := parse(raw)
 	if m.req != nil {
-		m.req.sum, m.req.Size, m.req.Waited = sum, len(raw), from.waited
+		m.req.sum, m.req.Size, m.req.Since = sum, len(raw), from.since
 		if e.cfg.Intercept != nil && from.peer.Transport.Stream() && known && m.req.Method != ACK {
 			m.req.original = &Message{from.peer, from.name(), bytes.Clone(raw), from.since}
 		}
@@ -124,7 +126,7 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 	}
 	e.stats.RequestsIn.add(req.Method)
 	status, extra := e.refusal(req)
-	status = cmp.Or(status, e.abandoned(req))
+	status = cmp.Or(status, e.abandoned(req, from.waited))
 	s := e.shard(req.CallID)
 	if status == 0 && req.opens() && !e.admit(req, from, known, s.queue.len() >= newCallBound(known)) {
 		return

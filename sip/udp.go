@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"time"
 )
 
 // maxReadErrors is the number of consecutive read errors after which the socket counts as broken and Run fails.
@@ -21,6 +22,8 @@ type datagramReader interface {
 	read() (int, error)
 	// datagram returns datagram i of the last read. The bytes are valid until the next read.
 	datagram(i int) ([]byte, netip.AddrPort)
+	// waited returns for how long datagram i of the last read has been on this host, or 0 if that is unknown.
+	waited(i int, now time.Time) time.Duration
 }
 
 // datagramWriter sends datagrams. It belongs to one goroutine.
@@ -46,9 +49,11 @@ func (e *Endpoint) readSocket(r datagramReader, port Conn) error {
 		switch {
 		case err == nil:
 			failures = 0
+			now := time.Now()
 			for i := range n {
 				raw, src := r.datagram(i)
-				e.receive(arrival{peer: Peer{UDP, src}, port: port}, raw)
+				waited := r.waited(i, now)
+				e.receive(arrival{peer: Peer{UDP, src}, port: port, since: now.Add(-waited), waited: waited}, raw)
 			}
 		case errors.Is(err, net.ErrClosed) || failures >= maxReadErrors:
 			return err
@@ -96,6 +101,8 @@ func (r *singleReader) read() (int, error) {
 }
 
 func (r *singleReader) datagram(int) ([]byte, netip.AddrPort) { return r.buf[:r.n], r.src }
+
+func (r *singleReader) waited(int, time.Time) time.Duration { return 0 }
 
 // singleWriter sends one datagram at a time.
 type singleWriter struct{ conn net.PacketConn }

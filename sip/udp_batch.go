@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strconv"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -69,7 +70,14 @@ func newBatch(conn *net.UDPConn, number uintptr) *batch {
 // batchReader reads with recvmmsg.
 type batchReader struct {
 	*batch
-	bufs [batchSize][]byte
+	bufs   [batchSize][]byte
+	stamps [batchSize]stamp
+}
+
+// stamp is the control message of SO_TIMESTAMPNS in socket(7), which says when the kernel has received a datagram.
+type stamp struct {
+	unix.Cmsghdr
+	at unix.Timespec
 }
 
 func newBatchReader(conn *net.UDPConn) datagramReader {
@@ -83,7 +91,10 @@ func newBatchReader(conn *net.UDPConn) datagramReader {
 		r.bufs[i] = memory[i*maxMessage : (i+1)*maxMessage]
 		r.iovs[i].Base = &r.bufs[i][0]
 		r.iovs[i].SetLen(maxMessage)
+		r.hdrs[i].hdr.Control = (*byte)(unsafe.Pointer(&r.stamps[i]))
 	}
+	// This fails only for a closed socket, which the first read reports.
+	_ = b.raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1) })
 	r.want = batchSize
 	return r
 }
@@ -91,6 +102,7 @@ func newBatchReader(conn *net.UDPConn) datagramReader {
 func (r *batchReader) read() (int, error) {
 	for i := range r.hdrs {
 		r.hdrs[i].hdr.Namelen = unix.SizeofSockaddrInet6
+		r.hdrs[i].hdr.SetControllen(int(unsafe.Sizeof(stamp{})))
 	}
 	if err := r.raw.Read(r.call); err != nil {
 		return 0, err
@@ -103,6 +115,14 @@ func (r *batchReader) read() (int, error) {
 
 func (r *batchReader) datagram(i int) ([]byte, netip.AddrPort) {
 	return r.bufs[i][:r.hdrs[i].length], addrOf(&r.names[i])
+}
+
+func (r *batchReader) waited(i int, now time.Time) time.Duration {
+	s := &r.stamps[i]
+	if r.hdrs[i].hdr.Controllen == 0 || s.Level != unix.SOL_SOCKET || s.Type != unix.SCM_TIMESTAMPNS {
+		return 0
+	}
+	return max(now.Sub(time.Unix(s.at.Unix())), 0) // the kernel uses the wall clock, which may have been set back
 }
 
 // batchWriter sends with sendmmsg.

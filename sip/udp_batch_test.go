@@ -106,3 +106,69 @@ func BenchmarkReadBatch(b *testing.B) {
 		left = n
 	}
 }
+
+// A request is dated when it reaches the host, and not when an overloaded node reads it.
+func TestDatagramIsDatedBeforeItIsRead(t *testing.T) {
+	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	r := newReader(conn)
+	for range 1000 { // the kernel begins to date packets a moment after the first socket has asked for it
+		if _, err := conn.WriteTo([]byte("BYE"), conn.LocalAddr()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Millisecond)
+		before := time.Now()
+		if _, err := r.read(); err != nil {
+			t.Fatal(err)
+		}
+		if now := time.Now(); now.Add(-r.waited(0, now)).Before(before) {
+			return
+		}
+	}
+	t.Error("every datagram was dated when it was read")
+}
+
+// lateReader has one datagram that has waited in the socket's buffer.
+type lateReader struct {
+	raw  []byte
+	age  time.Duration
+	done bool
+}
+
+func (r *lateReader) read() (int, error) {
+	if r.done {
+		return 0, net.ErrClosed
+	}
+	r.done = true
+	return 1, nil
+}
+
+func (r *lateReader) datagram(int) ([]byte, netip.AddrPort) {
+	return r.raw, netip.MustParseAddrPort("192.0.2.9:5060")
+}
+
+func (r *lateReader) waited(int, time.Time) time.Duration { return r.age }
+
+// A caller that has had no response for seconds may have given up, so its INVITE starts no call.
+func TestInviteThatWaitedInTheSocket(t *testing.T) {
+	for age, rejected := range map[time.Duration]bool{0: false, invitePatience: false, invitePatience + time.Second: true} {
+		out := &recorder{}
+		e := still(t, func(c *Config) { c.Packet, c.Handler = out, reader{} })
+		_ = e.readSocket(&lateReader{raw: []byte(fuzzInvite), age: age}, 0)
+		s, waited := e.shards[0], time.Duration(-1)
+		for _, ev := range s.queue.take(nil) {
+			if ev.req != nil {
+				waited = ev.req.Waited(time.Now())
+			} else {
+				s.handle(ev, time.Now())
+			}
+		}
+		s.flush()
+		if got := len(out.sent) == 1 && bytes.HasPrefix(out.sent[0], []byte("SIP/2.0 503")); got != rejected || !rejected && waited < age {
+			t.Errorf("after %s: sent %q, and the request has waited for %s", age, out.sent, waited)
+		}
+	}
+}

@@ -145,3 +145,28 @@ func TestCallerPaysFromADelayed200(t *testing.T) {
 		}
 	})
 }
+
+// A call ends when its BYE has reached the switch, however long the BYE then waits for an overloaded node.
+func TestByeIsDatedByItsArrival(t *testing.T) {
+	const waited = 2 * time.Second
+	for name, c := range map[string]struct{ before, after []string }{
+		"talking":                    {[]string{"commit", "ack"}, nil},
+		"the answer is not stored":   {nil, []string{"commit"}},
+		"our own hang-up is pending": {[]string{"commit", "ack", "timer cut", "fail"}, nil},
+	} {
+		b := newBench(t)
+		for _, event := range append([]string{"invite", "commit", "200"}, c.before...) {
+			b.happen(event)
+		}
+		b.now = b.now.Add(3 * time.Second)
+		bye := b.bye("A")
+		bye.req.Since = b.now.Add(-waited)
+		b.call.step(b.now, bye)
+		for _, event := range c.after {
+			b.happen(event)
+		}
+		if td := &b.call.teardown; td.end == nil || td.end.How != calls.EndFact || !td.endSince.Equal(bye.req.Since) {
+			t.Errorf("%s: %+v is dated %s before now", name, td.end, b.now.Sub(td.endSince))
+		}
+	}
+}

@@ -101,7 +101,7 @@ func (s *setup) open(now time.Time, ev invite) {
 		return
 	}
 	s.enter(starting)
-	s.arrived, s.delay = now, ev.req.Waited
+	s.arrived, s.delay = now, ev.req.Waited(now)
 	s.tx = ev.tx
 	s.invite = ev.req.Invite(s.kit.names.ToTag(s.id))
 	s.legs[media.A].at, s.legs[media.A].service = ev.req.Source, s.listener.ip

@@ -299,23 +299,24 @@ func (td *teardown) bye(now time.Time, ev request) {
 	}
 	td.legs[ev.leg].End()
 	td.waiting = append(td.waiting, ok)
+	arrived := later(now.Add(-ev.req.Waited(now)), td.answeredAt) // the time that the BYE has waited for us is not charged
 	switch td.phase {
 	case hunting: // the caller ends an early dialog (RFC 3261 section 15)
 		td.setup.callerCanceled(now, canceled{cancel: ev.req})
 	case answering: // defer the BYE until the answer is committed
-		td.setup.earlyBye = cmp.Or(td.setup.earlyBye, &deferredBye{ev, now})
+		td.setup.earlyBye = cmp.Or(td.setup.earlyBye, &deferredBye{ev, arrived})
 		if ev.leg == media.B {
 			td.setup.calleeLeft = now
 		}
 	case talking:
-		td.hungUp(now, ev, later(now.Add(-ev.req.Waited), td.answeredAt))
+		td.hungUp(now, ev, arrived)
 	case ending:
 		switch {
 		case td.end.Reason == core.EndCommitTimeout:
 			td.setup.byeAfterTimeout(now, ev)
 		case td.deciding() && !td.outboxed:
 			// Commit the peer's BYE instead of our own pending hang-up: a BYE stays valid after a node failover.
-			td.hungUp(now, ev, now)
+			td.hungUp(now, ev, arrived)
 		}
 	}
 }
