@@ -28,6 +28,7 @@ require (
 	github.com/go-text/typesetting v0.3.5 // shapes the texts of invoices
 	github.com/gobwas/ws v1.6.1 // WebSocket handshake and frames
 	github.com/google/go-cmp v0.7.0 // tests
+	github.com/google/renameio/v2 v2.0.2 // replaces files atomically
 	github.com/hashicorp/go-hclog v1.6.3 // raft's log, as slog
 	github.com/hashicorp/golang-lru/v2 v2.0.7 // caches of number lookups and certificates
 	github.com/hashicorp/memberlist v0.7.0 // membership

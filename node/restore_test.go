@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -58,24 +59,38 @@ func alone(t *testing.T) (*lab, string) {
 	return l, file.Node.DataDir
 }
 
+// interruptRecovery lets a recovery fail at its last step, in which it writes down the new generation. A directory takes the
+// place of that file as soon as the recovery logs something about its work.
+func interruptRecovery(t *testing.T, file config.Config, plan recovery.Plan) {
+	t.Helper()
+	path := datadir.Of(&file).Path(datadir.FileCluster)
+	var once sync.Once
+	log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		once.Do(func() {
+			if err := errors.Join(os.Rename(path, path+".aside"), os.Mkdir(path, 0o700)); err != nil {
+				t.Error(err)
+			}
+		})
+		return a
+	}}))
+	_, err := recovery.Recover(t.Context(), file, plan, log)
+	if failed, ok := errors.AsType[*os.LinkError](err); !ok || failed.New != path {
+		t.Fatalf("the recovery was not interrupted when it wrote down the generation: %v", err)
+	}
+	if err := errors.Join(os.Remove(path), os.Rename(path+".aside", path)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Recovery from the last surviving node can be repeated after any failed attempt.
 func TestRecoverAgain(t *testing.T) {
-	l, dir := alone(t)
+	l, _ := alone(t)
 	l.stops[0]()
 	log := slog.New(slog.DiscardHandler)
 	if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Survivors: []string{t.TempDir()}}, log); !errors.Is(err, recovery.ErrNoSurvivor) {
 		t.Fatalf("recovered with the data of nobody: %v", err)
 	}
-	inTheWay := filepath.Join(dir, datadir.FileCluster+".new")
-	if err := os.Mkdir(inTheWay, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{}, log); err == nil {
-		t.Fatal("recovered although the generation could not be written down")
-	}
-	if err := os.Remove(inTheWay); err != nil {
-		t.Fatal(err)
-	}
+	interruptRecovery(t, l.files[0], recovery.Plan{})
 	r, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{}, log)
 	if err != nil || r.Generation != 2 {
 		t.Fatalf("generation %d, %v", r.Generation, err)
@@ -101,13 +116,7 @@ func TestRecoverWithoutACommand(t *testing.T) {
 			t.Fatalf("position %q: %v", position, err)
 		}
 	}
-	inTheWay := filepath.Join(dir, datadir.FileCluster+".new")
-	if err := os.Mkdir(inTheWay, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Skip: []string{commands[0].Position}}, log); err == nil || os.Remove(inTheWay) != nil {
-		t.Fatal("the recovery was not interrupted")
-	}
+	interruptRecovery(t, l.files[0], recovery.Plan{Skip: []string{commands[0].Position}})
 	for _, positions := range [][]string{nil, {commands[0].Position, fmt.Sprint(applied.Index, ":1")}} {
 		if _, err := recovery.Recover(t.Context(), l.files[0], recovery.Plan{Skip: positions}, log); !errors.Is(err, recovery.ErrSkip) {
 			t.Fatalf("positions %q in a second attempt: %v", positions, err)

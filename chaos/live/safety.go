@@ -7,9 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/google/renameio/v2"
 )
 
 // Safety records each fault in a file before it is injected, so that another process can undo it: either a healer
@@ -57,10 +60,7 @@ func (s *Safety) write(change func(*note)) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(s.path+".new", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(s.path+".new", s.path)
+	return renameio.WriteFile(s.path, b, 0o600, renameio.WithTempDir(filepath.Dir(s.path)))
 }
 
 // Done deletes the safety file, which lists the faults that a chaos run has injected. Call it once all faults have been

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -18,6 +18,7 @@ import (
 	"tandem/node/data/recovery"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
+	"tandem/node/host/durable"
 	"tandem/node/open"
 )
 
@@ -54,22 +55,17 @@ func (a *app) createBackup(ctx context.Context, path string) (backup.Manifest, e
 	if _, err := os.Lstat(path); err == nil {
 		return backup.Manifest{}, &cli.Failure{Code: cli.ExitFailed, What: path + " already exists", Why: "a backup never overwrites a file", Next: "choose another file name"}
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".backup-*")
-	if err != nil {
-		return backup.Manifest{}, err
-	}
-	defer os.Remove(f.Name()) // the file remains only after a failure
-	err = errors.Join(c.Backup(ctx, f), f.Sync())
 	var m backup.Manifest
-	if err == nil {
-		if _, err = f.Seek(0, 0); err == nil {
+	err = durable.Write(path, 0o600, func(f *os.File) (err error) {
+		if err = c.Backup(ctx, f); err != nil {
+			return err
+		}
+		if _, err = f.Seek(0, io.SeekStart); err == nil {
 			m, _, err = recovery.Inspect(f, nil)
 		}
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return m, err
-	}
-	return m, os.Rename(f.Name(), path)
+		return err
+	})
+	return m, err
 }
 
 func (a *app) backupVerify() *cobra.Command {

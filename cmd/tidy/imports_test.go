@@ -61,6 +61,7 @@ var homes = map[string][]string{
 	"github.com/pion":                 {"media", "sip/siptest"},
 	"github.com/thesyncim/gopus":      {"media"},
 	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
+	"github.com/google/renameio":      {"node", "chaos/live"},
 	"github.com/gobwas/ws":            {"sip"},
 	"github.com/icholy/digest":        {"sip"},
 	"github.com/hashicorp/raft":       {"cluster", "chaos/sim"}, // the simulated disk implements Raft's stores

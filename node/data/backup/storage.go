@@ -8,10 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
-	"tandem/node/host/datadir"
+	"tandem/node/host/durable"
 )
 
 // Storage holds the objects of a continuous backup. It is a bucket.Bucket, which documents the methods, or a [Directory].
@@ -27,26 +28,23 @@ type Storage interface {
 type Directory string
 
 const (
-	// unfinished begins the name of a file that is being written.
+	// unfinished begins the name of a file that is being written to the spool, or by release 0.1.0 to a Directory.
 	unfinished = ".unfinished-"
 	// abandonedAfter is the time without a write after which such a file is deleted.
 	abandonedAfter = time.Hour
 )
 
+// pending matches the temporary name of an object during [Directory.Put].
+var pending = regexp.MustCompile(`^\.[^.]+-(` + kindBase + `|` + kindLog + `|` + kindSegment + `|` + kindUnused + `)-.*\d$`)
+
 func (d Directory) path(name string) string { return filepath.Join(string(d), name) }
 
 // Put implements [Storage]. The file appears only when it is complete and durable.
 func (d Directory) Put(_ context.Context, name string, content io.ReaderAt, size int64) error {
-	f, err := os.CreateTemp(string(d), unfinished)
-	if err != nil {
+	return durable.Write(d.path(name), 0o600, func(f *os.File) error {
+		_, err := io.Copy(f, io.NewSectionReader(content, 0, size))
 		return err
-	}
-	defer os.Remove(f.Name()) // the name remains only after a failure
-	_, err = io.Copy(f, io.NewSectionReader(content, 0, size))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return errors.Join(os.Rename(f.Name(), d.path(name)), datadir.Sync(string(d)))
+	})
 }
 
 // Open implements [Storage].
@@ -81,7 +79,7 @@ func (d Directory) List(_ context.Context, prefix, after string) (names []string
 		return nil, d.absent()
 	}
 	for _, f := range files {
-		if name := f.Name(); strings.HasPrefix(name, unfinished) {
+		if name := f.Name(); strings.HasPrefix(name, unfinished) || pending.MatchString(name) {
 			if info, err := f.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
 				_ = os.Remove(d.path(name)) // a restore may have read-only access
 			}

@@ -20,7 +20,7 @@ import (
 
 	"tandem/fsm/history"
 	"tandem/node/data/filecopy"
-	"tandem/node/host/datadir"
+	"tandem/node/host/durable"
 )
 
 // The folders of the store. The segments of the catalogue are in the folders that are named after their streams, where
@@ -211,7 +211,7 @@ func (s *Store) withPartial(use func(*os.File) error) error {
 // rename moves a file durably into one of the store's folders.
 func (s *Store) rename(from, dir string, id fileID) error {
 	to := s.path(dir, id)
-	return cmp.Or(os.MkdirAll(filepath.Dir(to), 0o750), os.Rename(from, to), datadir.Sync(filepath.Dir(to)), datadir.Sync(s.dir))
+	return cmp.Or(os.MkdirAll(filepath.Dir(to), 0o750), os.Rename(from, to), durable.SyncDir(filepath.Dir(to)), durable.SyncDir(s.dir))
 }
 
 // OpenLocal opens this node's copy of a segment. It checks the file's hash if the file has changed since the last

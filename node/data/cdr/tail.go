@@ -19,7 +19,7 @@ import (
 
 	"tandem/cluster"
 	"tandem/cluster/wire"
-	"tandem/node/host/datadir"
+	"tandem/node/host/durable"
 )
 
 const (
@@ -76,7 +76,7 @@ func openTail(dir, name string, damaged func(string, error)) (*tail, error) {
 	for _, file := range slices.Backward(files) { // a newer copy of a row is the repair of an older copy
 		b, err := os.ReadFile(t.path(file))
 		// The previous process may have died before its fsync, and these rows will not be written again.
-		if err = cmp.Or(err, datadir.Sync(t.path(file))); err == nil {
+		if err = cmp.Or(err, durable.SyncDir(t.path(file))); err == nil {
 			err = t.index(file, b)
 		}
 		if cluster.ShortageOf(err) != "" {
@@ -85,7 +85,7 @@ func openTail(dir, name string, damaged func(string, error)) (*tail, error) {
 			damaged(t.path(file), err)
 		}
 	}
-	return t, cmp.Or(err, datadir.Sync(dir))
+	return t, cmp.Or(err, durable.SyncDir(dir))
 }
 
 // index records the intact rows among the bytes that were added to a file. It returns an error if it had to skip bytes
@@ -183,7 +183,7 @@ func (t *tail) writeAt(frames []byte, offset int64) error {
 	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil || offset > 0 {
 		return err
 	}
-	return datadir.Sync(filepath.Dir(t.prefix))
+	return durable.SyncDir(filepath.Dir(t.prefix))
 }
 
 // read returns some rows at the start of span, or at its end if backward is set. If the tail lacks the row there, read

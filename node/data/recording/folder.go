@@ -15,7 +15,7 @@ import (
 
 	"tandem/node/data/bucket"
 	"tandem/node/data/filecopy"
-	"tandem/node/host/datadir"
+	"tandem/node/host/durable"
 )
 
 // Storage holds parts under their names. It is a bucket.Bucket, which documents the methods, or a [Folder].
@@ -61,7 +61,7 @@ func (d Folder) keep(f *os.File, name string) error {
 	err := os.Rename(f.Name(), d.path(name))
 	for name != "." && err == nil {
 		name = path.Dir(name)
-		err = datadir.Sync(d.path(name))
+		err = durable.SyncDir(d.path(name))
 	}
 	return err
 }

@@ -32,6 +32,7 @@ import (
 	"tandem/node/data/replica"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
+	"tandem/node/host/durable"
 )
 
 // Recovered describes the state that a new generation of a cluster starts with, and the data that was lost.
@@ -367,5 +368,5 @@ func (r *recovery) commit() error {
 	if err := r.dir.WriteIdentity(r.id); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(r.dir.Path(fileBegun)), datadir.Sync(r.file.Node.DataDir))
+	return errors.Join(os.Remove(r.dir.Path(fileBegun)), durable.SyncDir(r.file.Node.DataDir))
 }

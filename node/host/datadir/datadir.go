@@ -18,6 +18,7 @@ import (
 	"tandem/cluster/store"
 	"tandem/fsm/access"
 	"tandem/node/host/config"
+	"tandem/node/host/durable"
 )
 
 // Paths within a data directory, which "tandem init" creates.
@@ -122,14 +123,7 @@ func (d Dir) WriteIdentity(id Identity) error {
 	if err != nil {
 		return err
 	}
-	fresh := d.Path(FileCluster) + ".new"
-	if err := writeSynced(fresh, append(b, '\n')); err != nil {
-		return err
-	}
-	if err := os.Rename(fresh, d.Path(FileCluster)); err != nil {
-		return err
-	}
-	return Sync(d.Root)
+	return durable.WriteFile(d.Path(FileCluster), append(b, '\n'), 0o600)
 }
 
 // Used returns the path of a file or directory that shows that a node has already run in d, or "" if there is none.
@@ -140,13 +134,4 @@ func (d Dir) Used() (string, error) {
 		}
 	}
 	return store.Used(d.Root)
-}
-
-// Sync fsyncs a directory, so that changes to its entries are on disk.
-func Sync(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

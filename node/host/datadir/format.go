@@ -8,6 +8,7 @@ import (
 
 	"tandem/cluster/format"
 	"tandem/fsm"
+	"tandem/node/host/durable"
 )
 
 // fileFormat names the format of the directory's newest snapshot and of the log after it.
@@ -50,9 +51,5 @@ func (d Dir) SetLevel(level uint16) error {
 	if name, err := d.format(); err != nil || name == format.Name(level) {
 		return err
 	}
-	path := d.Path(fileFormat)
-	if err := writeSynced(path+".new", []byte(format.Name(level)+"\n")); err != nil {
-		return err
-	}
-	return errors.Join(os.Rename(path+".new", path), Sync(d.Root))
+	return durable.WriteFile(d.Path(fileFormat), []byte(format.Name(level)+"\n"), 0o600)
 }

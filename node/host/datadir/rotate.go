@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/cluster/pki"
+	"tandem/node/host/durable"
 )
 
 // dirPKI is the directory for keys and certificates, and dirNextPKI is the directory in which their replacements are
@@ -42,7 +43,7 @@ func (d Dir) ReplaceKeys(clusterID string, files map[string]string) error {
 	if err := unix.Renameat2(unix.AT_FDCWD, next, unix.AT_FDCWD, d.Path(dirPKI), unix.RENAME_EXCHANGE); err != nil {
 		return fmt.Errorf("exchange %s: %w", d.Path(dirPKI), err)
 	}
-	return errors.Join(Sync(d.Root), os.RemoveAll(next))
+	return errors.Join(durable.SyncDir(d.Root), os.RemoveAll(next))
 }
 
 // stageKeys fills dir with the new files and copies of the unchanged files. It syncs everything to disk before it
@@ -62,21 +63,11 @@ func (d Dir) stageKeys(dir string, files map[string]string) error {
 	}
 	maps.Copy(all, files)
 	for name, text := range all {
-		if err := writeSynced(filepath.Join(dir, name), []byte(text)); err != nil {
+		if err := durable.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return err
 		}
 	}
-	return Sync(dir)
-}
-
-// writeSynced writes and fsyncs a file that only its owner can read.
-func writeSynced(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	return errors.Join(err, f.Chmod(0o600), f.Sync(), f.Close())
+	return nil
 }
 
 // checkKeys returns an error if this node could not start with the keys in dir.

@@ -15,6 +15,7 @@ import (
 	"tandem/cluster/pki"
 	"tandem/node/client"
 	"tandem/node/host/datadir"
+	"tandem/node/host/durable"
 )
 
 // Stage is a node's progress in a key rotation. Only nodes in the same or adjacent stages can communicate, so no node
@@ -78,7 +79,7 @@ func Rotate(dir string, now time.Time) (_ *Rotation, failed error) {
 		return nil, fmt.Errorf("%s: %w", next, err)
 	}
 	// API clients must trust both CAs, because during the rotation nodes may have certificates from either.
-	return r, replace(filepath.Join(r.root, datadir.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM))
+	return r, durable.WriteFile(filepath.Join(r.root, datadir.FileCA), slices.Concat(r.old.ca.CertPEM, r.new.ca.CertPEM), 0o600)
 }
 
 // namesKey returns the secret key from which Call-IDs and tags are computed, in the format of its key file. That file
@@ -128,15 +129,6 @@ func loadAuthority(dir string) (a authority, err error) {
 	a.ca, err = pki.LoadCA(pem.EncodeToMemory(first), parts[1])
 	a.gossip, a.cluster = parts[2], parts[3]
 	return a, err
-}
-
-// replace atomically replaces the contents of a file.
-func replace(path string, b []byte) error {
-	part := path + ".part"
-	if err := errors.Join(os.WriteFile(part, b, 0o600), os.Chmod(part, 0o600)); err != nil {
-		return err
-	}
-	return os.Rename(part, path)
 }
 
 // nameOf returns the identifier of a CA certificate, in the form that nodes use when they list their trusted CAs.

@@ -14,6 +14,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"tandem/node/host/config"
+	"tandem/node/host/durable"
 )
 
 // Context is a saved set of values for --addr, --token and --ca, which lets the user refer to a cluster by name.
@@ -75,18 +76,7 @@ func (p *Contexts) Save(file string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	fresh, err := os.CreateTemp(filepath.Dir(file), ".contexts") // CreateTemp uses mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = fresh.Write(text)
-	if err = errors.Join(err, fresh.Close()); err == nil {
-		err = os.Rename(fresh.Name(), file)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(fresh.Name()))
-	}
-	return nil
+	return durable.WriteFile(file, text, 0o600)
 }
 
 // fromContext fills in --addr, --token and --ca from the saved context, unless the command line or the environment has

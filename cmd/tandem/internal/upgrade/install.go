@@ -10,11 +10,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"time"
 
 	"tandem/cluster/format"
 	"tandem/node/client"
+	"tandem/node/host/durable"
 )
 
 // Install atomically replaces the file at path with a copy of program. A new process gets either the old or the new
@@ -25,17 +25,12 @@ func Install(program, path string) error {
 		return err
 	}
 	defer from.Close()
-	fresh, err := os.CreateTemp(filepath.Dir(path), ".tandem-*")
-	if err != nil {
+	err = durable.Write(path, 0o755, func(fresh *os.File) error {
+		_, err := io.Copy(fresh, from)
 		return err
-	}
-	_, err = io.Copy(fresh, from)
-	err = errors.Join(err, fresh.Chmod(0o755), fresh.Sync(), fresh.Close())
-	if err == nil {
-		err = os.Rename(fresh.Name(), path)
-	}
+	})
 	if err != nil {
-		return errors.Join(fmt.Errorf("install %s: %w", path, err), os.Remove(fresh.Name()))
+		return fmt.Errorf("install %s: %w", path, err)
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"tandem/node/host/durable"
 )
 
 // ErrPaused means that a run was asked to pause. The current node is left as it is, and the next run continues with
@@ -74,11 +76,7 @@ func (s *Store) write(st State) error {
 	if err := os.MkdirAll(filepath.Dir(s.path), 0o700); err != nil {
 		return err
 	}
-	fresh := s.path + ".new"
-	if err := os.WriteFile(fresh, append(b, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(fresh, s.path)
+	return durable.WriteFile(s.path, append(b, '\n'), 0o600)
 }
 
 // Begin returns the saved progress of an unfinished upgrade, or records the start of a new upgrade.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/node/host/durable"
 )
 
 const (
@@ -198,11 +199,8 @@ func (f *files) save() error {
 	if err != nil {
 		return err
 	}
-	if err := f.writeAt(checkpointName+partSuffix, 0, text); err != nil {
-		return err
-	}
 	f.saved = text
-	return f.rename(checkpointName+partSuffix, checkpointName)
+	return durable.WriteIn(f.dir, checkpointName, text, 0o640)
 }
 
 // writeAt replaces the contents of a file from offset to the end with data, and syncs the file.
