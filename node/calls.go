@@ -23,7 +23,6 @@ import (
 	"tandem/node/edge/phones"
 	"tandem/node/host/datadir"
 	"tandem/node/host/group"
-	"tandem/node/office/sink/target"
 )
 
 // registersOfPhone is the maximum number of registrations per second for one phone.
@@ -51,11 +50,7 @@ func (n *Node) openCalls() error {
 	if err != nil {
 		return err
 	}
-	dial := n.opts.Dial
-	if dial == nil {
-		dial = target.Dialer(nil).DialContext // keeps requests away from link-local and cloud metadata addresses
-	}
-	n.lookups = lookup.New(n.replica, n.LogTime, n.secrets.Vault, dial, n.log)
+	n.lookups = lookup.New(n.replica, n.LogTime, n.secrets.Vault, n.opts.Dial, n.log)
 	n.identities = shaken.New(n.replica, n.secrets.Vault, n.opts.Dial, n.log)
 	env := callEnvironment{n}
 	n.calls, err = call.New(call.Config{

@@ -14,6 +14,7 @@ import (
 	"tandem/cmd/tandem/lab/bench"
 	"tandem/cmd/tandem/lab/dialler"
 	"tandem/cmd/tandem/lab/local"
+	"tandem/node/host/outbound"
 	"tandem/node/monitor/metrics"
 )
 
@@ -104,7 +105,7 @@ func addMetrics(ctx context.Context, sums map[string]float64, nodes *local.Clust
 			return err
 		}
 		req.Header.Set("Authorization", "Bearer "+nodes.Token())
-		res, err := http.DefaultClient.Do(req)
+		res, err := outbound.Transport(outbound.Config{}).RoundTrip(req)
 		if err != nil {
 			return err
 		}

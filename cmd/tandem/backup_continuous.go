@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"tandem/node/data/bucket"
 	"tandem/node/data/recovery"
 	"tandem/node/host/config"
+	"tandem/node/host/outbound"
 )
 
 const bucketHelp = "For a bucket, set the environment variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_REGION\n" +
@@ -56,7 +56,7 @@ func (f *sourceFlags) open(a *app, place string) (c config.Config, from recovery
 	case strings.Contains(place, "://"):
 		b := bucket.Bucket{
 			URL: place, Region: a.Env("AWS_REGION"), AccessKey: a.Env("AWS_ACCESS_KEY_ID"), SecretKey: a.Env("AWS_SECRET_ACCESS_KEY"),
-			SessionToken: a.Env("AWS_SESSION_TOKEN"), Transport: http.DefaultTransport,
+			SessionToken: a.Env("AWS_SESSION_TOKEN"), Transport: outbound.Transport(outbound.Config{Policy: outbound.Any, Proxy: true, Idle: 2}),
 		}
 		if from.Storage = b; b.AccessKey == "" || b.SecretKey == "" {
 			return c, from, errors.New("the bucket needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")

@@ -114,7 +114,7 @@ type Config struct {
 	Keyring  Keyring // if nil, the nodes' keys cannot be changed
 	Manual   Manual  // if nil, the manual is empty
 	Resets   *reset.Mailer
-	// IdentityTransport sends the requests to identity providers. If it is nil, http.DefaultTransport is used.
+	// IdentityTransport sends the requests to identity providers. If it is nil, the host's network is used.
 	IdentityTransport http.RoundTripper
 	CDRs              *cdr.Store
 	History           History

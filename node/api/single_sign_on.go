@@ -173,6 +173,9 @@ func (s signOn) finish(ctx context.Context, in *struct{ Body client.SignOnRespon
 		Provider: pending.Provider, Revision: pending.Revision, Began: pending.Began, Expires: pending.Expires,
 		Subject: person.Subject, User: userIDOf(person.User), Name: person.Name, Session: session,
 	}
+	if person.Unproven && !s.knows(attempt) {
+		return nil, s.failed(ctx, fmt.Errorf("the identity provider has not verified the email address %q", person.User))
+	}
 	for _, g := range c.Provider.Groups {
 		if slices.Contains(person.Groups, g.Group) {
 			attempt.Groups = append(attempt.Groups, g.Group)
@@ -188,6 +191,15 @@ func (s signOn) finish(ctx context.Context, in *struct{ Body client.SignOnRespon
 	var user string
 	s.cfg.State.View(func(st *fsm.State) { user = st.Access.UserOf(attempt) })
 	return s.enterSession(ctx, user, credential)
+}
+
+// knows reports whether a user is already tied to the provider's permanent ID for the person who signs in.
+func (s signOn) knows(attempt *access.SingleSignOn) (tied bool) {
+	s.cfg.State.View(func(st *fsm.State) {
+		u, _ := st.Access.User(st.Access.UserOf(attempt))
+		tied = u.ProviderSubject == attempt.Subject
+	})
+	return tied
 }
 
 // failed counts and logs a failed single sign-on, and returns the problem for the user.

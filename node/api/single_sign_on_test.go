@@ -25,17 +25,23 @@ type idClaims = map[string]any
 
 // fakeIssuer is an identity provider that accepts any code, any number of times. The browser tests use a real provider.
 type fakeIssuer struct {
-	request  url.Values // the last authorization request
-	claims   idClaims   // differences from a valid token
-	metadata idClaims   // differences from a valid configuration
-	userInfo idClaims
-	forged   bool
-	down     bool
+	request    url.Values // the last authorization request
+	claims     idClaims   // differences from a valid token
+	metadata   idClaims   // differences from a valid configuration
+	userInfo   idClaims
+	forged     bool
+	down       bool
+	busy       map[string]int // by path, the number of requests that get status 503
+	retryAfter string
 }
 
 func (f *fakeIssuer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if f.down {
 		return nil, errors.New("connection refused")
+	}
+	if f.busy[r.URL.Path] > 0 {
+		f.busy[r.URL.Path]--
+		return &http.Response{StatusCode: http.StatusServiceUnavailable, Header: http.Header{"Retry-After": {f.retryAfter}}, Body: http.NoBody}, nil
 	}
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	body := f.userInfo
@@ -221,4 +227,33 @@ func TestCustomRoleCannotLeaveSingleSignOn(t *testing.T) {
 	v.gets(200, "PATCH /users/eve@example.com", `{"name":"Eve"}`)
 	v.gets(403, "PATCH /users/eve@example.com", `{"identity_provider":null,"password":"eleven quiet rivers"}`)
 	v.gets(403, "PATCH /identity-providers/staff", `{"groups":[{"group":"noc","role":"admin"}]}`)
+}
+
+func TestBusyIdentityProvider(t *testing.T) {
+	v := newSignOnBrowser(t)
+	v.issuer.claims, v.issuer.userInfo = idClaims{"groups": nil}, idClaims{"sub": "1", "groups": []string{"noc"}}
+	v.issuer.busy = map[string]int{"/.well-known/openid-configuration": 1, "/token": 1, "/keys": 1, "/me": 1}
+	v.finishSignOn(v.beginSignOn(), 200, `"role":"operator"`)
+	for _, path := range []string{"/token", "/keys", "/me"} {
+		v.issuer.busy, v.issuer.retryAfter = map[string]int{path: 100}, "3600"
+		v.finishSignOn(v.beginSignOn(), 502, "not available")
+	}
+}
+
+// Entra ID sends no claim email_verified, and its claim email can hold anybody's address.
+func TestUnprovenEmailOfEntra(t *testing.T) {
+	v := newSignOnBrowser(t)
+	for _, c := range []struct {
+		claims idClaims
+		status int
+		want   string
+	}{
+		{idClaims{"preferred_username": "mallory@example.com", "sub": "2"}, 401, "not verified"},
+		{idClaims{"preferred_username": "eve@example.com"}, 200, `"name":"eve@example.com"`},
+		{idClaims{"email": "other@example.net"}, 200, `"name":"eve@example.com"`},
+		{idClaims{"email": "ann@example.com", "sub": "3", "xms_edov": true}, 200, `"name":"ann@example.com"`},
+	} {
+		c.claims["tid"], v.issuer.claims = "tenant", c.claims
+		v.finishSignOn(v.beginSignOn(), c.status, c.want)
+	}
 }

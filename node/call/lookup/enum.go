@@ -9,11 +9,14 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
+	"tandem/node/host/outbound"
+	"tandem/node/host/retry"
 )
 
 // askENUM looks up the routing number of the callee in its NAPTR records (RFC 6116 section 3.2).
@@ -26,10 +29,7 @@ func askENUM(ctx context.Context, q *directory.Question) (answer, error) {
 	slices.Reverse(labels)
 	question := new(dns.Msg).SetQuestion(dns.Fqdn(strings.Join(append(labels, strings.Trim(u.Path, "/")), ".")), dns.TypeNAPTR)
 	server := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "53"))
-	reply, _, err := new(dns.Client).ExchangeContext(ctx, question, server)
-	if err == nil && reply.Truncated {
-		reply, _, err = (&dns.Client{Net: "tcp"}).ExchangeContext(ctx, question, server)
-	}
+	reply, err := exchange(ctx, question, server)
 	switch {
 	case err != nil:
 		return answer{}, errUnreachable
@@ -37,6 +37,42 @@ func askENUM(ctx context.Context, q *directory.Question) (answer, error) {
 		return answer{}, fmt.Errorf("DNS status %s", dns.RcodeToString[reply.Rcode])
 	}
 	return answer{routing: routingNumber(reply.Answer)}, nil
+}
+
+// exchange sends a DNS query, and repeats it after SERVFAIL or a lost datagram. All attempts share a socket and a query ID, so
+// that a slow answer to an earlier attempt still counts.
+func exchange(ctx context.Context, question *dns.Msg, server string) (reply *dns.Msg, _ error) {
+	udp := &dns.Client{Dialer: outbound.Config{}.Dialer()}
+	conn, err := udp.DialContext(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	plan := retry.ForCall()
+	deadline, _ := ctx.Deadline()
+	left := plan.Attempts
+	plan.Patience = time.Until(deadline)
+	err = plan.Do(ctx, temporary, func() (err error) {
+		// An attempt gets its share of the time, or all of it if the pause after it might leave no time for another.
+		wait := time.Until(deadline)
+		if share := wait / time.Duration(left); wait-share > 4*plan.First {
+			wait = share
+		}
+		left--
+		attempt, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+		if reply, _, err = udp.ExchangeWithConnContext(attempt, question, conn); err == nil && reply.Truncated {
+			reply, _, err = (&dns.Client{Net: "tcp", Dialer: udp.Dialer}).ExchangeContext(ctx, question, server)
+		}
+		if err == nil && reply.Rcode == dns.RcodeServerFailure {
+			return errServerFailure
+		}
+		return err
+	})
+	if err == errServerFailure {
+		err = nil
+	}
+	return reply, err
 }
 
 // routingNumber returns the rn parameter of the most preferred NAPTR record that has one (RFC 4769 section 4), such as

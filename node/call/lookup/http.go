@@ -18,6 +18,8 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/fsm/stir"
+	"tandem/node/host/outbound"
+	"tandem/node/host/retry"
 )
 
 // maxAnswer is the maximum size in bytes of the headers of a response, and also of its body.
@@ -44,18 +46,20 @@ func (c *Client) askHTTP(ctx context.Context, q *directory.Question) (answer, er
 	if password != "" && !strings.Contains(q.URL, "{password}") {
 		req.Header.Set("Authorization", "Bearer "+password)
 	}
-	res, err := c.http.RoundTrip(req)
+	res, err := outbound.Patient{Next: c.http, Plan: retry.ForCall(), MaxBody: maxAnswer}.RoundTrip(req)
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return answer{}, errors.New("the server's certificate is not trusted")
 	}
-	if err != nil {
+	if errors.Is(err, outbound.ErrTooLarge) {
+		return answer{}, errAnswer
+	} else if err != nil {
 		return answer{}, errUnreachable
 	}
 	defer res.Body.Close()
-	switch body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1)); {
+	switch body, err := io.ReadAll(res.Body); {
 	case res.StatusCode != http.StatusOK && res.StatusCode != http.StatusNoContent:
 		return answer{}, fmt.Errorf("HTTP status %d", res.StatusCode)
-	case err != nil || len(body) > maxAnswer:
+	case err != nil:
 		return answer{}, errAnswer
 	default:
 		return parseAnswer(strings.TrimSpace(string(body)), q.Rewrite)
@@ -70,6 +74,7 @@ func parseAnswer(text string, rewrite directory.Rewriting) (a answer, _ error) {
 		var object struct {
 			RN, LRN, Categories, Caller, Callee json.RawMessage
 			Block                               *bool
+			Error                               any
 		}
 		err := json.Unmarshal([]byte(text), &object)
 		if rewrite&directory.RewriteCaller == 0 {
@@ -84,6 +89,7 @@ func parseAnswer(text string, rewrite directory.Rewriting) (a answer, _ error) {
 		if a.categories, err = parseCategories(object.Categories); err != nil {
 			return answer{}, err
 		}
+		a.passing = !slices.Contains([]string{"<nil>", "", "false", "0"}, fmt.Sprint(object.Error)) // its empty fields prove nothing
 		a.blocked = object.Block != nil && *object.Block
 		text, a.caller, a.callee = scalar(cmp.Or(string(object.RN), string(object.LRN))), scalar(string(object.Caller)), scalar(string(object.Callee))
 	}

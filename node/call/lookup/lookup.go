@@ -27,6 +27,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/node/data/replica"
+	"tandem/node/host/outbound"
 	"tandem/node/host/vault"
 	"tandem/sip/redirect"
 )
@@ -88,14 +89,13 @@ type answer struct {
 func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault,
 	dial func(ctx context.Context, network, address string) (net.Conn, error), log *slog.Logger) *Client {
 	cache, _ := lru.New[query, cached](maxCached) // fails only for a size below one
+	transport := outbound.Transport(outbound.Config{Dial: dial, Proxy: true, Idle: maxWaiting})
+	transport.MaxConnsPerHost, transport.MaxResponseHeaderBytes = maxWaiting, maxAnswer
 	return &Client{
 		log: log, state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
 		redirects: sync.OnceValues(redirect.New),
 		waiting:   make(chan struct{}, maxWaiting), jobs: make(chan func(context.Context), maxWaiting),
-		http: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, MaxConnsPerHost: maxWaiting, MaxIdleConnsPerHost: maxWaiting, IdleConnTimeout: time.Minute,
-			TLSHandshakeTimeout: 5 * time.Second, MaxResponseHeaderBytes: maxAnswer, DialContext: dial,
-		},
+		http: transport,
 	}
 }
 
@@ -254,6 +254,11 @@ func (c *Client) ask(ctx context.Context, q *directory.Question) directory.Looku
 // errUnreachable replaces network errors, whose messages contain addresses and possibly the password. The error message
 // ends up in a CDR, which the customer can read.
 var errUnreachable = errors.New("the server is unreachable")
+
+// errServerFailure marks an attempt that a DNS or SIP server has answered with a temporary failure.
+var errServerFailure = errors.New("the server has failed")
+
+func temporary(err error) bool { return err == errServerFailure || outbound.Broken(err) }
 
 // conclude counts a query and converts its answer. The cache holds routing numbers as the server has sent them.
 func (c *Client) conclude(q *directory.Question, result string, a answer, err error) directory.LookupAnswer {

@@ -93,7 +93,7 @@ func TestCache(t *testing.T) {
 	var asked atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if asked.Add(1) == 1 {
-			w.WriteHeader(http.StatusBadGateway)
+			w.WriteHeader(http.StatusForbidden)
 		}
 		fmt.Fprint(w, asked.Load())
 	}))
@@ -105,7 +105,7 @@ func TestCache(t *testing.T) {
 		c.says(l, "10", "44"), c.says(l, "10", "44"), c.says(l, "11", "44"), c.says(l, "10", "45"), c.says(brief, "10", "44"),
 		c.says(byCaller, "10", "44"), c.says(byCaller, "10", "45"), c.says(byCaller, "11", "44"),
 	}
-	if want := "HTTP status 502,2,2,3,4,5,5,6"; strings.Join(got, ",") != want {
+	if want := "HTTP status 403,2,2,3,4,5,5,6"; strings.Join(got, ",") != want {
 		t.Errorf("%q, want %s", got, want)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/ivr"
 	"tandem/fsm/menu"
+	"tandem/node/host/outbound"
+	"tandem/node/host/retry"
 )
 
 // Inform fetches the data that the current step of a voice menu needs from other servers, and adds it to input. The
@@ -57,14 +59,14 @@ func (c *Client) askService(ctx context.Context, e *ivr.Queries) (answer string,
 		return "", false
 	}
 	req.Header.Set("User-Agent", "tandem")
-	res, err := c.http.RoundTrip(req)
+	res, err := outbound.Patient{Next: c.http, Plan: retry.ForCall(), MaxBody: maxAnswer, Once: true}.RoundTrip(req)
 	if err != nil {
 		return "", false
 	}
 	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
+	body, err := io.ReadAll(res.Body)
 	answer = strings.TrimSpace(string(body))
-	if err != nil || res.StatusCode/100 != 2 || len(body) > maxAnswer || !menu.ValidAnswer(answer) {
+	if err != nil || res.StatusCode/100 != 2 || !menu.ValidAnswer(answer) {
 		return "", false
 	}
 	return answer, true

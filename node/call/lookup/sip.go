@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"tandem/fsm/schema"
 	"tandem/fsm/stir"
 	"tandem/node/call/callerid"
+	"tandem/node/host/retry"
 	"tandem/sip"
 	"tandem/sip/redirect"
 )
@@ -36,9 +38,15 @@ func (c *Client) askSIP(ctx context.Context, q *directory.Question) (answer, err
 	if q.Attest != 0 { // we must choose the attestation ourselves, even if a service signs for us
 		query.Headers.Add("Attestation-Info", q.Attest.String())
 	}
-	res, err := client.Ask(ctx, &query)
+	var res redirect.Answer
+	err = retry.ForCall().Do(ctx, temporary, func() (err error) {
+		if res, err = client.Ask(ctx, &query); err == nil && slices.Contains([]int{408, 500, 502, 504}, res.Status) {
+			return errServerFailure
+		}
+		return err
+	})
 	switch {
-	case err != nil:
+	case err != nil && err != errServerFailure:
 		return answer{}, errUnreachable
 	case res.Status == 603, res.Status == 607, res.Status == 608:
 		return answer{blocked: true, passing: q.RoutingFrom != directory.RoutingNone}, nil // see queryOf

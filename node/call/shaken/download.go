@@ -3,27 +3,31 @@ package shaken
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"net"
+	"math"
 	"net/http"
-	"net/netip"
-	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"tandem/chaos/contain"
 	"tandem/fsm/core"
+	"tandem/node/host/outbound"
+	"tandem/node/host/retry"
 )
 
 const (
 	// downloadTimeout limits a download. It is longer than a call may wait, so that a slow download still helps the
 	// calls that follow.
 	downloadTimeout = 5 * time.Second
-	// retryAfter is how long a failed download is not tried again.
+	// retryAfter is how long a failed download is not tried again. After a temporary failure, the pause doubles from
+	// firstRetry up to retryAfter.
+	firstRetry = time.Second
 	retryAfter = 30 * time.Second
+	// retryExpired is the pause after a server has sent a file that has already expired.
+	retryExpired = 5 * time.Minute
 	// graceTime is how long an outdated file is still used while it cannot be downloaded again.
 	graceTime = 24 * time.Hour
 	// maxDownloads limits the downloads in progress, and maxDownloadsPerHost those from one server.
@@ -35,6 +39,7 @@ const (
 var (
 	errPrivate  = errors.New("private-address")
 	errFailed   = errors.New("failed")
+	errBusy     = fmt.Errorf("%w", errFailed) // a temporary failure
 	errTooLarge = errors.New("too-large")
 	errFormat   = errors.New("malformed")
 )
@@ -43,15 +48,18 @@ var (
 type cache[T any] struct {
 	maxSize int64
 	parse   func([]byte) (*T, error)
+	expires func(*T) time.Time // when a file is downloaded again at the latest; nil or the zero time sets no limit
 
 	mu    sync.Mutex                        // guards files and the fields of their entries
 	files *simplelru.LRU[string, *entry[T]] // by URL
 }
 
 type entry[T any] struct {
-	file           *T // nil if no download has succeeded
-	loaded, failed time.Time
-	pending        chan struct{} // closed when the download in progress ends; nil if there is none
+	file          *T            // nil if no download has succeeded
+	loaded, tried time.Time     // the end of the latest successful download, and of the latest download
+	pause         time.Duration // how long after tried no download starts, unless the cache time is shorter
+	pauses        *retry.Pauses
+	pending       chan struct{} // closed when the download in progress ends; nil if there is none
 }
 
 func newCache[T any](files int, maxSize int64, parse func([]byte) (*T, error)) *cache[T] {
@@ -88,10 +96,10 @@ func (c *cache[T]) start(ctx context.Context, v *verification, url string) (*ent
 	defer c.mu.Unlock()
 	e, found := c.files.Get(url)
 	if !found {
-		e = new(entry[T])
+		e = &entry[T]{pauses: retry.Doubling(firstRetry, retryAfter)}
 	}
 	_, host := core.SchemeAndHost(url)
-	if e.pending != nil || time.Since(e.loaded) < v.fresh || time.Since(e.failed) < min(retryAfter, v.fresh) || !v.reserve(host) {
+	if e.pending != nil || time.Since(e.tried) < min(e.pause, v.fresh) || !v.reserve(host) {
 		return e, e.pending
 	}
 	e.pending = make(chan struct{})
@@ -103,15 +111,28 @@ func (c *cache[T]) start(ctx context.Context, v *verification, url string) (*ent
 		v.release(host, err)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if err == nil {
-			e.file, e.loaded = file, time.Now()
-		} else {
-			e.failed = time.Now()
-		}
+		c.record(e, file, err)
 		close(e.pending)
 		e.pending = nil
 	})
 	return e, e.pending
+}
+
+// record stores the outcome of a download, and decides when the next one may start. The caller holds c.mu.
+func (c *cache[T]) record(e *entry[T], file *T, err error) {
+	switch e.tried = time.Now(); err {
+	case nil:
+		e.file, e.loaded, e.pause = file, e.tried, math.MaxInt64
+		if e.pauses.Reset(); c.expires != nil && !c.expires(file).IsZero() {
+			if e.pause = c.expires(file).Sub(e.tried); e.pause <= 0 {
+				e.pause = retryExpired
+			}
+		}
+	case errBusy:
+		e.pause = e.pauses.Next()
+	default:
+		e.pause = retryAfter
+	}
 }
 
 // download fetches and parses a file. It follows no redirects, and returns one of the errors of this file.
@@ -123,20 +144,18 @@ func (c *cache[T]) download(ctx context.Context, transport *http.Transport, url 
 		return nil, errFailed
 	}
 	req.Header.Set("User-Agent", "tandem")
-	res, err := transport.RoundTrip(req)
-	if errors.Is(err, errPrivate) {
-		return nil, errPrivate
-	} else if err != nil {
-		return nil, errFailed
-	}
-	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, c.maxSize+1))
+	res, err := outbound.Patient{Next: transport, Plan: retry.ForCall(), MaxBody: c.maxSize}.RoundTrip(req)
 	switch {
-	case err != nil || res.StatusCode != http.StatusOK:
-		return nil, errFailed
-	case int64(len(body)) > c.maxSize:
+	case errors.Is(err, outbound.ErrForbidden):
+		return nil, errPrivate
+	case errors.Is(err, outbound.ErrTooLarge):
 		return nil, errTooLarge
+	case outbound.Broken(err), err == nil && outbound.Busy(res.StatusCode):
+		return nil, errBusy
+	case err != nil, res.StatusCode != http.StatusOK:
+		return nil, errFailed
 	}
+	body, _ := io.ReadAll(res.Body) // it is in memory
 	return c.parse(body)
 }
 
@@ -166,28 +185,4 @@ func (s *Service) release(host string, failure error) {
 	if s.downloads[host]--; s.downloads[host] == 0 {
 		delete(s.downloads, host)
 	}
-}
-
-// publicDialer returns a dialer that connects only to public addresses and to the allowed networks. It checks the
-// address after name resolution, so that DNS cannot be used to bypass the check.
-func publicDialer(allowed []core.Prefix) *net.Dialer {
-	return &net.Dialer{Timeout: downloadTimeout, Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if ip := to.Addr().Unmap(); err != nil || !public(ip) && !core.AnyContains(allowed, core.AddrFrom16(ip.As16(), 0)) {
-			return errPrivate
-		}
-		return nil
-	}}
-}
-
-// public reports whether an address is on the public internet (RFC 6890). IPv6 addresses that stand for an IPv4 address
-// are not public, because the IPv4 address may be private.
-func public(ip netip.Addr) bool {
-	within := func(networks ...string) bool {
-		return slices.ContainsFunc(networks, func(n string) bool { return netip.MustParsePrefix(n).Contains(ip) })
-	}
-	if ip.Is6() {
-		return within("2000::/3") && !within("2001::/23", "2002::/16")
-	}
-	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !within("0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "198.18.0.0/15", "240.0.0.0/4")
 }

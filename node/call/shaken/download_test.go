@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -83,18 +82,6 @@ func TestDownloadLimits(t *testing.T) {
 	}
 	if s.release("0", nil); started != maxDownloads || !s.reserve("other") {
 		t.Errorf("%d downloads started, or a finished download has left no room", started)
-	}
-}
-
-func TestPublic(t *testing.T) {
-	for text := range strings.FieldsSeq("127.0.0.1 10.0.0.1 172.16.0.1 192.168.0.1 169.254.169.254 100.100.100.200 0.0.0.0 224.0.0.1 " +
-		":: ::1 fd00:ec2::254 fe80::1 fe80::1%eth0 64:ff9b::a00:1 2002:a00:1::1") {
-		if public(netip.MustParseAddr(text)) {
-			t.Errorf("%s is public", text)
-		}
-	}
-	if !public(netip.MustParseAddr("198.51.100.1")) || !public(netip.MustParseAddr("2001:db8::1")) {
-		t.Error("an ordinary address is not public")
 	}
 }
 

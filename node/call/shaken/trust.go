@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/stir"
 	"tandem/node/call/passport"
+	"tandem/node/host/outbound"
 )
 
 // Limits on the caches of downloaded files. Sizes are in bytes.
@@ -68,6 +69,7 @@ func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust
 		certificates: newCache(maxCachedCertificates, maxCertificateSize, parseCertificates),
 		crls:         newCache(maxCachedCRLs, maxCRLSize, parseRevocationList),
 	}
+	t.crls.expires = func(l *revocationList) time.Time { return l.nextUpdate }
 	for _, list := range lists {
 		roots, err := passport.Certificates(list.Certificates) // the API has validated them
 		if err != nil || list.Disabled {
@@ -90,24 +92,20 @@ func (s *Service) newTrust(lists []stir.TrustList, private []core.Prefix) *trust
 		for _, root := range t.roots {
 			servers.AddCert(root)
 		}
-		dial := s.dial
-		if dial == nil {
-			dial = publicDialer(private).DialContext
-		}
 		// No proxy is used, because a proxy would connect to private addresses on our behalf.
-		return &http.Transport{
-			DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: servers}, TLSHandshakeTimeout: downloadTimeout,
-			DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxCertificateSize,
-		}
+		transport := outbound.Transport(outbound.Config{Policy: outbound.Public(private), Dial: s.dial, TLS: &tls.Config{RootCAs: servers}, Timeout: downloadTimeout})
+		transport.DisableCompression, transport.MaxResponseHeaderBytes = true, maxCertificateSize
+		return transport
 	})
 	return t
 }
 
 // revocationList holds the CRLs of one file.
 type revocationList struct {
-	revoked   map[revoked]bool
-	signed    []signedCRL
-	authentic atomic.Bool // all signatures have been verified
+	revoked    map[revoked]bool
+	signed     []signedCRL
+	nextUpdate time.Time   // the earliest time by which an issuer has promised a newer list; zero if none has
+	authentic  atomic.Bool // all signatures have been verified
 }
 
 // signedCRL is a CRL with its signature (RFC 5280 section 5.1).
@@ -168,6 +166,9 @@ func parseRevocationList(body []byte) (*revocationList, error) {
 			}
 			list.revoked[revoked{issuer, entry.SerialNumber.String()}] = true
 		}
+		if next := crl.Content.NextUpdate; !next.IsZero() && (list.nextUpdate.IsZero() || next.Before(list.nextUpdate)) {
+			list.nextUpdate = next
+		}
 		crl.Content.Revoked = nil
 		list.signed = append(list.signed, crl)
 	}
@@ -190,6 +191,31 @@ func (l *revocationList) signedBy(trusted, chain []*x509.Certificate) bool {
 	}
 	l.authentic.Store(true)
 	return true
+}
+
+// outdated reports whether a newer list was due before the given time.
+func (l *revocationList) outdated(at time.Time) bool {
+	return !l.nextUpdate.IsZero() && at.After(l.nextUpdate)
+}
+
+// OutdatedLists returns the trust lists that have an outdated revocation list, each with the time at which a newer list was due.
+// A revocation list counts only after a download has failed to replace it. A nil Service has none.
+func (s *Service) OutdatedLists() map[string]time.Time {
+	if s == nil || s.trust.Load() == nil {
+		return nil
+	}
+	t, _ := s.current()
+	due := map[string]time.Time{}
+	t.crls.mu.Lock()
+	defer t.crls.mu.Unlock()
+	for _, a := range t.authorities {
+		for _, url := range a.crls {
+			if e, found := t.crls.files.Peek(url); found && e.file != nil && e.file.outdated(e.tried) {
+				due[a.id] = e.file.nextUpdate
+			}
+		}
+	}
+	return due
 }
 
 func (l *revocationList) hasAny(chain []*x509.Certificate) bool {

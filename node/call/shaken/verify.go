@@ -122,6 +122,8 @@ func (v *verification) check(ctx context.Context, p *passport.Passport) (stir.Re
 			result = stir.Unreachable
 		case list.hasAny(path.chain):
 			return stir.Revoked, code
+		case list.outdated(time.Now().Add(-graceTime)):
+			result = stir.Unreachable
 		}
 	}
 	return result, code

@@ -11,16 +11,22 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"tandem/node/host/retry"
 )
 
 // toEnd stands for the last byte of an object.
 const toEnd = -1
+
+// firstResume is the pause before a download that has broken off is resumed.
+const firstResume = 10 * time.Millisecond
 
 // download reads a range of an object, with a time limit on each read.
 type download struct {
 	body    io.ReadCloser
 	next    int64 // the offset of the next byte
 	resume  func(offset int64) (io.ReadCloser, error)
+	repeat  func(temporary func(error) bool, try func() error) error
 	stalled *time.Timer
 	stop    func()
 }
@@ -54,7 +60,10 @@ func (c *client) open(ctx context.Context, name string, first, last int64) (io.R
 		stop()
 		return nil, err
 	}
-	return &download{body, first, request, stalled, stop}, nil
+	repeat := func(temporary func(error) bool, try func() error) error {
+		return retry.Plan{First: firstResume, Patience: timeout, Attempts: attempts}.Do(ctx, temporary, try)
+	}
+	return &download{body, first, request, repeat, stalled, stop}, nil
 }
 
 func (c *client) get(ctx context.Context, name string, offset, size int64) ([]byte, error) {
@@ -72,22 +81,27 @@ func (c *client) get(ctx context.Context, name string, offset, size int64) ([]by
 func (d *download) Read(p []byte) (int, error) {
 	d.stalled.Reset(timeout)
 	defer d.stalled.Stop()
-	for attempt := 1; ; attempt++ {
-		n, err := d.body.Read(p)
-		if d.next += int64(n); err == nil || err == io.EOF {
-			return n, err
-		} else if n > 0 {
-			return n, nil // the next read fails again
-		} else if attempt == attempts {
-			return 0, fmt.Errorf("the download breaks off after %d bytes: %v", d.next, err)
+	var n int
+	var broken, refused error
+	err := d.repeat(func(err error) bool { return err != io.EOF && refused == nil }, func() error {
+		if broken != nil {
+			var body io.ReadCloser
+			if body, refused = d.resume(d.next); refused != nil { // the library has already repeated this request
+				return refused
+			}
+			_ = d.body.Close() // it has failed already
+			d.body = body
 		}
-		body, err := d.resume(d.next)
-		if err != nil {
-			return 0, fmt.Errorf("the download breaks off after %d bytes: %v", d.next, err)
+		n, broken = d.body.Read(p)
+		if d.next += int64(n); n > 0 && broken != io.EOF {
+			return nil // after an error, the next read fails again
 		}
-		_ = d.body.Close() // it has failed already
-		d.body = body
+		return broken
+	})
+	if err != nil && err != io.EOF {
+		return 0, fmt.Errorf("the download breaks off after %d bytes: %v", d.next, err)
 	}
+	return n, err
 }
 
 // Close implements io.Closer.

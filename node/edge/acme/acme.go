@@ -39,6 +39,8 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/data/replica"
+	"tandem/node/host/outbound"
+	"tandem/node/host/retry"
 	"tandem/node/host/vault"
 )
 
@@ -146,11 +148,14 @@ func (s *Service) account() (key crypto.Signer, thumbprint string, err error) {
 func (s *Service) order(ctx context.Context, c *certificates.Certificate, accountKey crypto.Signer) (none certificates.Issued, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	transport := &http.Transport{DialContext: s.Dial, Proxy: http.ProxyFromEnvironment}
+	transport := outbound.Transport(outbound.Config{Dial: s.Dial, Proxy: true, Idle: 1})
 	defer transport.CloseIdleConnections()
+	// The library repeats a request after a temporary status, but not after a broken connection. It also replaces the nonce
+	// that a repeated request has used up.
+	patient := outbound.Patient{Next: transport, Plan: retry.Within(responseTimeout / 3), MaxBody: maxResponse}
 	client := &acme.Client{
 		Key: accountKey, DirectoryURL: cmp.Or(c.Directory, certificates.LetsEncrypt), UserAgent: "tandem",
-		HTTPClient: &http.Client{Transport: limited{transport}, Timeout: responseTimeout},
+		HTTPClient: &http.Client{Transport: patient, Timeout: responseTimeout},
 	}
 	account := &acme.Account{}
 	if c.Email != "" {
@@ -180,18 +185,6 @@ func (s *Service) order(ctx context.Context, c *certificates.Certificate, accoun
 		return none, fmt.Errorf("finalize the order: %w", err)
 	}
 	return s.seal(c, chain, key)
-}
-
-// limited cuts off responses after maxResponse bytes.
-type limited struct{ next http.RoundTripper }
-
-// RoundTrip implements [http.RoundTripper].
-func (l limited) RoundTrip(req *http.Request) (*http.Response, error) {
-	res, err := l.next.RoundTrip(req)
-	if err == nil {
-		res.Body = http.MaxBytesReader(nil, res.Body, maxResponse)
-	}
-	return res, err
 }
 
 // validate lets the certificate authority check one name by the HTTP-01 challenge (RFC 8555 section 8.3).

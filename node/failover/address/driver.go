@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/netip"
 	"time"
+
+	"tandem/node/host/retry"
 )
 
 // ErrElsewhere means that the network does not send the traffic of an address to this host.
@@ -45,7 +47,7 @@ func Take(ctx context.Context, d Driver, c Claim) error {
 	if _, ethernet := d.(*link); ethernet {
 		timeout = neighbourTimeout
 	}
-	for pause := firstPoll; ; pause = min(2*pause, lastPoll) {
+	for pauses := retry.Doubling(firstPoll, lastPoll); ; {
 		switch here, err := d.Verify(ctx, c); {
 		case ctx.Err() != nil:
 		case errors.Is(err, ErrNoLease):
@@ -58,7 +60,7 @@ func Take(ctx context.Context, d Driver, c Claim) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(pause):
+		case <-time.After(pauses.Next()):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"tandem/fsm/members"
 	"tandem/node/failover/address"
+	"tandem/node/host/retry"
 )
 
 const (
@@ -55,7 +56,7 @@ func (l *Listener) claim(ctx context.Context) {
 	if (l.Handed || l.cfg.H323.enabled()) && l.callsOpen(ctx) != nil {
 		return
 	}
-	c, backoff := ClaimOf(l.Address), firstBackoff
+	c, backoff := ClaimOf(l.Address), retry.Doubling(firstBackoff, lastBackoff)
 	c.Handed = l.Handed
 	for ctx.Err() == nil {
 		pause := claimAgain
@@ -63,7 +64,8 @@ func (l *Listener) claim(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
-			c.Handed, backoff = false, firstBackoff
+			c.Handed = false
+			backoff.Reset()
 			err = l.keep(ctx, c)
 		case errors.Is(err, address.ErrNoLease), errors.Is(err, address.ErrConflict): // no other node would do better
 			l.present.Store(l.present.Load() && l.onHost())
@@ -76,7 +78,7 @@ func (l *Listener) claim(ctx context.Context) {
 				time.Sleep(mediaWait)
 			}
 			l.fail(err)
-			pause, backoff = backoff, min(2*backoff, lastBackoff)
+			pause = backoff.Next()
 		}
 		if ctx.Err() == nil && l.absence.Swap(err.Error()) != err.Error() {
 			l.cfg.Logger.Warn("service address is not on this host yet", "ip", l.IP, "err", err)

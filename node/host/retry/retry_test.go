@@ -2,6 +2,7 @@ package retry_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 	"testing/synctest"
@@ -15,7 +16,7 @@ func TestOnlyTemporaryFailuresAreRepeated(t *testing.T) {
 	for _, then := range []error{nil, io.EOF, busy} {
 		synctest.Test(t, func(t *testing.T) {
 			tries, began := 0, time.Now()
-			err := retry.Do(t.Context(), 5*time.Second, func(err error) bool { return err == busy }, func() error {
+			err := retry.Within(5*time.Second).Do(t.Context(), func(err error) bool { return err == busy }, func() error {
 				if tries++; tries < 3 {
 					return busy
 				}
@@ -25,5 +26,13 @@ func TestOnlyTemporaryFailuresAreRepeated(t *testing.T) {
 				t.Errorf("got %v after %d attempts and %v, want %v", err, tries, time.Since(began), then)
 			}
 		})
+	}
+}
+
+func TestPausesDouble(t *testing.T) {
+	p := retry.Doubling(time.Second, 5*time.Second)
+	got := []time.Duration{p.Next(), p.Next(), p.Next(), p.Next(), p.Next()}
+	if p.Reset(); fmt.Sprint(got, p.Next()) != "[1s 2s 4s 5s 5s] 1s" {
+		t.Errorf("got %v", got)
 	}
 }

@@ -59,3 +59,15 @@ func days(d time.Duration) string {
 	}
 	return "1 day"
 }
+
+// revocationAlarms returns an alarm for each trust list whose revocation list was due to be replaced at the given time.
+func revocationAlarms(node string, due map[string]time.Time) (all []alarm.Alarm) {
+	for id, at := range due {
+		all = append(all, alarm.Alarm{
+			Subject: node + " revocation list of " + id, Severity: alarm.Minor, Text: "has been outdated since " + at.UTC().Format(time.DateTime) + " UTC",
+			Meaning: "newly revoked signers are still trusted, and signatures fail verification after 24 hours",
+			Next:    "tell the publisher of the list, or correct its URL: tandem number trust-list set " + id,
+		})
+	}
+	return all
+}

@@ -20,6 +20,7 @@ import (
 	"tandem/fsm/fraud"
 	"tandem/fsm/members"
 	"tandem/fsm/table"
+	"tandem/node/call/shaken"
 	"tandem/node/data/branch"
 	"tandem/node/data/cdr"
 	"tandem/node/data/stats"
@@ -76,19 +77,20 @@ type Node interface {
 
 // Checker runs the checks of one node. All exported fields are required unless their comment says otherwise.
 type Checker struct {
-	Node      Node
-	Cluster   *cluster.Cluster
-	Alarms    *alarm.List // receives the findings
-	CDRs      *cdr.Store
-	Stats     *stats.Store
-	Failover  *failover.Agent
-	Branches  *branch.Watch
-	Listeners *listener.Set
-	Links     *address.Uplinks
-	Throttle  *admission.Throttle
-	Gateways  *gateways.Directory // nil on a node that handles no calls
-	DiskSpace DiskSpace           // nil if the free disk space is unknown
-	Logger    *slog.Logger
+	Node       Node
+	Cluster    *cluster.Cluster
+	Alarms     *alarm.List // receives the findings
+	CDRs       *cdr.Store
+	Stats      *stats.Store
+	Failover   *failover.Agent
+	Branches   *branch.Watch
+	Listeners  *listener.Set
+	Links      *address.Uplinks
+	Throttle   *admission.Throttle
+	Gateways   *gateways.Directory // nil on a node that handles no calls
+	Identities *shaken.Service     // nil on a node that handles no calls
+	DiskSpace  DiskSpace           // nil if the free disk space is unknown
+	Logger     *slog.Logger
 
 	balances balanceScan // used only by Check
 }
@@ -127,7 +129,7 @@ func (c *Checker) Check(context.Context) {
 		overload = append(overload, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is rejecting %.0f%% of new calls", 100*share), After: overloadGrace})
 	}
 	c.Alarms.Report(alarm.Overload, overload...)
-	c.Alarms.Report(alarm.Certificate, certificateAlarms(self, c.Node.Certificates(), time.Now())...)
+	c.Alarms.Report(alarm.Certificate, append(certificateAlarms(self, c.Node.Certificates(), time.Now()), revocationAlarms(self, c.Identities.OutdatedLists())...)...)
 	c.Alarms.Report(alarm.Lease, lease...)
 	c.Alarms.Report(alarm.Link, link...)
 	c.Alarms.Report(alarm.Clock, clock...)

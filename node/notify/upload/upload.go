@@ -23,6 +23,8 @@ import (
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
+
+	"tandem/node/host/outbound"
 )
 
 // maxSilence is how long the server may send nothing.
@@ -35,7 +37,7 @@ type Server struct {
 	URL            string
 	User, Password string
 	HostKey        string // the fingerprint of one of the server's keys, as ssh-keygen -l prints it: "SHA256:..."
-	// Dial opens the connection to the server. If it is nil, a net.Dialer is used.
+	// Dial opens the connection to the server. If it is nil, the host's network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -126,10 +128,7 @@ func (s Server) session(ctx context.Context, work func(c *sftp.Client, dir strin
 }
 
 func (s Server) connect(ctx context.Context, address string, keyKinds []string, work func(*sftp.Client) error) error {
-	if s.Dial == nil {
-		s.Dial = (&net.Dialer{Timeout: maxSilence}).DialContext
-	}
-	conn, err := s.Dial(ctx, "tcp", address)
+	conn, err := outbound.Config{Dial: s.Dial, Timeout: maxSilence}.Connect(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"tandem/node/host/outbound"
 )
 
 // The headers of a message.
@@ -40,7 +42,6 @@ const (
 const (
 	timeout         = 15 * time.Second // timeout of one attempt
 	tolerance       = 5 * time.Minute  // maximum timestamp skew, to prevent replay attacks
-	maxHeaderBytes  = 64 << 10         // maximum size of the response headers
 	maxCheckedBytes = 64 << 10         // how much of the response's body Message.Check gets
 )
 
@@ -51,7 +52,7 @@ type Endpoint struct {
 	// messages are not signed.
 	Secret string
 	CA     *x509.CertPool // trusted root CAs; nil means the system's roots
-	// Dial opens connections. If it is nil, the default dialer and the proxy set in the environment are used.
+	// Dial opens connections. If it is nil, the host's network and the proxy set in the environment are used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -86,13 +87,7 @@ func (e Endpoint) Post(ctx context.Context, m Message) error {
 	if e.Secret != "" {
 		h.Set(HeaderSignature, signature(e.Secret, h, m.Body))
 	}
-	transport := &http.Transport{
-		DialContext: e.Dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes,
-		TLSClientConfig: &tls.Config{RootCAs: e.CA, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: timeout,
-	}
-	if e.Dial == nil {
-		transport.Proxy = http.ProxyFromEnvironment
-	}
+	transport := outbound.Transport(outbound.Config{Dial: e.Dial, Proxy: true, TLS: &tls.Config{RootCAs: e.CA}})
 	defer transport.CloseIdleConnections() // also cancels a dial that is still in progress
 	resp, err := transport.RoundTrip(req)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -146,5 +147,22 @@ func TestStripeFindsTheAmountTooSmall(t *testing.T) {
 	v.URL = server.URL
 	if _, err := v.Page(t.Context(), &checkout.Payment{Amount: billing.Unit, Currency: "INR"}); !errors.Is(err, ErrTooSmall) {
 		t.Error(err)
+	}
+}
+
+func TestStripeIsAskedAgain(t *testing.T) {
+	var asked atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Idempotency-Key") != "7-ab" || r.FormValue("mode") != "payment" || asked.Add(1) == 1 {
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		io.WriteString(w, `{"url":"https://checkout.example.com/cs_1"}`)
+	}))
+	defer server.Close()
+	v := stripeProvider()
+	v.URL = server.URL
+	if page, err := v.Page(t.Context(), &checkout.Payment{Checkout: "7-ab", Amount: billing.Unit, Currency: "EUR"}); page != "https://checkout.example.com/cs_1" {
+		t.Errorf("page %q, %v", page, err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -19,6 +18,8 @@ import (
 	"tandem/billing"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
+	"tandem/node/host/outbound"
+	"tandem/node/host/retry"
 )
 
 const (
@@ -56,12 +57,12 @@ func (v *Provider) stripeSession(ctx context.Context, p *checkout.Payment) (stri
 	if err != nil {
 		return "", err
 	}
-	req.Close = true
 	req.Header.Set("Authorization", "Bearer "+v.apiKey)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Idempotency-Key", p.Checkout)
 	req.Header.Set("Stripe-Version", stripeVersion)
-	resp, err := http.DefaultTransport.RoundTrip(req) // does not follow redirects, which could reveal the key
+	// The idempotency key makes a repeated request harmless.
+	resp, err := outbound.Patient{Next: outbound.Transport(outbound.Config{Proxy: true}), Plan: retry.ForPerson(), MaxBody: maxStripeAnswer}.RoundTrip(req)
 	if err != nil {
 		return "", fmt.Errorf("connect to Stripe: %w", err)
 	}
@@ -70,7 +71,7 @@ func (v *Provider) stripeSession(ctx context.Context, p *checkout.Payment) (stri
 		URL   string
 		Error struct{ Code, Message string }
 	}
-	err = json.NewDecoder(io.LimitReader(resp.Body, maxStripeAnswer)).Decode(&answer)
+	err = json.NewDecoder(resp.Body).Decode(&answer)
 	if answer.Error.Code == "amount_too_small" {
 		return "", ErrTooSmall
 	}

@@ -16,6 +16,7 @@ import (
 	"tandem/fsm/history"
 	"tandem/node/data/archive"
 	"tandem/node/data/backup"
+	"tandem/node/host/retry"
 	"tandem/node/notify/alarm"
 )
 
@@ -120,13 +121,12 @@ func (b *backupStream) run(ctx context.Context, k exports.Sink) {
 
 // repeat runs a job until ctx ends, and keeps its latest error in failure.
 func (b *backupStream) repeat(ctx context.Context, failure *atomic.Pointer[error], job func(context.Context) error) {
-	for pause := maintainEvery; sleep(ctx, pause); {
+	for pauses := retry.Doubling(maintainEvery, longestMaintenancePause); sleep(ctx, pauses.Next()); {
 		if err := contain.Try(b.cfg.Logger, "backup", func() error { return job(ctx) }); err != nil {
 			failure.Store(&err)
-			pause = min(2*pause, longestMaintenancePause)
 		} else {
 			failure.Store(nil)
-			pause = maintainEvery
+			pauses.Reset()
 		}
 	}
 }

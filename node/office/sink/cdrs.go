@@ -70,7 +70,12 @@ func (s *cdrStream) deliver(ctx context.Context, k *exports.Sink, attempt int) (
 	if next.Last == last {
 		batch.Until = now.Add(-inFlight).Std()
 	}
-	return step{cursor: next.Last, delivered: len(batch.Records), lost: next.Lost, more: next.Last < last}, s.target.Write(ctx, batch)
+	err = s.target.Write(ctx, batch)
+	dropped, partly := errors.AsType[target.Dropped](err)
+	if partly {
+		err = nil
+	}
+	return step{cursor: next.Last, delivered: len(batch.Records) - int(dropped), lost: next.Lost + uint64(dropped), more: next.Last < last}, err
 }
 
 // read returns the CDRs in a range of sequence numbers, stopping before the first CDR that this node lacks. It returns

@@ -11,6 +11,7 @@ import (
 	"tandem/cluster"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/node/host/retry"
 )
 
 const (
@@ -52,7 +53,7 @@ type delivery struct {
 // run delivers batches until ctx ends or the state machine rejects a progress report.
 func (d *delivery) run(ctx context.Context) {
 	defer d.stream.close()
-	attempt, retry, reported := 1, firstRetry, time.Now()
+	attempt, pauses, reported := 1, retry.Doubling(firstRetry, longestRetry), time.Now()
 	for {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 		done, err := d.stream.deliver(limited, &d.sink, attempt)
@@ -67,11 +68,12 @@ func (d *delivery) run(ctx context.Context) {
 			d.stream.close()
 			report.Error = errorText(d.cfg.ID, err)
 			changed = p.Error == "" || time.Since(reported) >= handOverAfter
-			attempt, pause, retry = attempt+1, retry, min(2*retry, longestRetry)
+			attempt, pause = attempt+1, pauses.Next()
 		} else {
 			report.To, report.Delivered, report.Lost = done.cursor, uint64(done.delivered), done.lost
 			changed = done.cursor != p.Cursor || p.Error != ""
-			attempt, retry = 1, firstRetry
+			attempt = 1
+			pauses.Reset()
 		}
 		if changed || report.Defect != "" && report.Defect != p.Defect {
 			if !d.commit(ctx, &report) {

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/invoices"
+	"tandem/node/host/retry"
 	"tandem/node/notify/alarm"
 )
 
@@ -105,7 +106,7 @@ func (s *Service) inStepAt(sink string) (at core.Time) {
 // skipLostNumbers skips the invoice numbers that the backup shows for the time that a rollback has lost. Each node that takes
 // over the sink repeats this, until an operator has confirmed the next numbers.
 func (b *backupStream) skipLostNumbers(ctx context.Context) {
-	for pause := maintainEvery; b.invalid == nil && b.awaitsNumbers() && sleep(ctx, pause); pause = min(2*pause, longestRetry) {
+	for pauses := retry.Doubling(maintainEvery, longestRetry); b.invalid == nil && b.awaitsNumbers() && sleep(ctx, pauses.Next()); {
 		if contain.Try(b.cfg.Logger, "backup", func() error { return b.proposeLostNumbers(ctx) }) == nil {
 			return
 		}

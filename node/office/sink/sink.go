@@ -46,6 +46,7 @@ import (
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
 	"tandem/node/data/recording"
+	"tandem/node/host/outbound"
 	"tandem/node/host/vault"
 	"tandem/node/notify/alarm"
 	"tandem/node/office/sink/target"
@@ -130,13 +131,13 @@ func New(cfg Config) *Service {
 		dial = cfg.Dial
 	}
 	running, stop := context.WithCancel(context.Background())
-	s.storage, s.stopDials = &http.Transport{MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute}, stop
-	s.storage.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+	stoppable := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx) // net/http continues to dial after a request has been cancelled
 		defer cancel()
 		defer context.AfterFunc(running, func() { _ = contain.Do(cfg.Logger, "sink", cancel) })()
 		return dial(ctx, network, addr)
 	}
+	s.storage, s.stopDials = outbound.Transport(outbound.Config{Dial: stoppable, Idle: 8}), stop
 	s.captures.Store(new([]*capture))
 	return s
 }

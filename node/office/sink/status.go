@@ -83,6 +83,8 @@ func (s *Service) reportAlarms() {
 			a := alarm.Alarm{Subject: k.ID, Next: "check the sink's last error: tandem cdr sink show " + k.ID, After: alarmGrace}
 			status, lost := s.Status(st, &k), k.Progress.Lost > 0 && now.Sub(k.Progress.LostAt) < alarmLostFor
 			switch {
+			case lost && k.Type == exports.SinkOTLP:
+				a.Text, a.After = fmt.Sprintf("has missed %d CDRs", status.Lost), 0
 			case lost && k.TakesCDRs():
 				a.Text, a.After = fmt.Sprintf("has missed %d CDRs", status.Lost), 0
 				a.Severity, a.Meaning = alarm.Critical, "the CDRs expired or were lost before they could be delivered, and now exist only in backups"

@@ -12,7 +12,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -23,6 +22,7 @@ import (
 
 	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
+	"tandem/node/host/outbound"
 )
 
 // Session is one run of the program: its streams, its environment and its global flags.
@@ -158,8 +158,8 @@ const dialTimeout = 3 * time.Second
 // Transport returns an HTTP client that trusts the CA certificate in the --ca file. Without --ca, the client trusts the
 // system's CAs.
 func (a *Session) Transport() (*http.Client, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	transport := outbound.Transport(outbound.Config{Policy: outbound.Any, Proxy: true, Idle: 2, Timeout: dialTimeout})
+	transport.ForceAttemptHTTP2 = true
 	if a.Flags.CA != "" {
 		pem, err := os.ReadFile(a.Flags.CA)
 		if err != nil {

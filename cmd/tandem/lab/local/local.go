@@ -29,6 +29,7 @@ import (
 
 	"tandem/node/client"
 	"tandem/node/host/config"
+	"tandem/node/host/outbound"
 	"tandem/node/host/setup"
 )
 
@@ -101,8 +102,7 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, keptConns
+	transport := outbound.Transport(outbound.Config{Idle: keptConns})
 	c := &Cluster{
 		cfg: cfg, made: made, token: made.Token, procs: make([]*process, len(cfg.IPs)), http: &http.Client{Transport: transport},
 	}

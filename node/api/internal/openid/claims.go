@@ -2,6 +2,7 @@ package openid
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"tandem/fsm/core"
@@ -14,6 +15,8 @@ type Person struct {
 	User    string // the value of the claim that gives the user name
 	Name    string // the full name; empty if it is unknown or cannot be stored
 	Groups  []string
+	// Unproven is true if User is an email address that may belong to somebody else. Only Subject then identifies the person.
+	Unproven bool
 }
 
 type claims map[string]any
@@ -32,6 +35,14 @@ func (c claims) text(name string) string {
 	return text
 }
 
+// unprovenEmail reports whether Entra ID, which names its tenant in the claim tid, has sent an address that nobody has checked.
+// An address counts if it is the person's sign-in name, or if the optional claim xms_edov confirms its domain.
+func (c claims) unprovenEmail() bool {
+	is := func(name string) bool { return strings.EqualFold(c.text(name), c.text("email")) }
+	confirms := func(name string) bool { return slices.Contains([]string{"true", "1"}, fmt.Sprint(c[name])) }
+	return c["tid"] != nil && !is("upn") && !is("preferred_username") && !confirms("xms_edov") && !confirms("email_verified")
+}
+
 func (c claims) person(userClaim, groupsClaim string) (Person, error) {
 	for _, name := range []string{"sub", userClaim} {
 		if text := c.text(name); text == "" || len(text) > core.MaxMemo {
@@ -39,10 +50,10 @@ func (c claims) person(userClaim, groupsClaim string) (Person, error) {
 		}
 	}
 	// Some providers send this claim as a string, and providers that manage all addresses themselves omit it.
-	if fmt.Sprint(c["email_verified"]) == "false" && (userClaim == "email" || groupsClaim == "email") {
+	if fmt.Sprint(c["email_verified"]) == "false" && (userClaim == "email" || groupsClaim == "email") || groupsClaim == "email" && c.unprovenEmail() {
 		return Person{}, fmt.Errorf("the identity provider has not verified the email address %q", c.text("email"))
 	}
-	p := Person{Subject: c.text("sub"), User: c.text(userClaim)}
+	p := Person{Subject: c.text("sub"), User: c.text(userClaim), Unproven: userClaim == "email" && c.unprovenEmail()}
 	if name := c.text("name"); len(name) <= core.MaxName && schema.CheckText(name) == nil {
 		p.Name = name
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -20,6 +21,8 @@ import (
 
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/node/host/outbound"
+	"tandem/node/host/retry"
 )
 
 const (
@@ -27,14 +30,15 @@ const (
 	maxResponseBytes = 1 << 20
 )
 
-// ErrUnavailable is wrapped in the errors that occur when the provider's configuration cannot be fetched.
+// ErrUnavailable is wrapped in the errors that occur when the provider's configuration cannot be fetched, or when another
+// request keeps failing temporarily.
 var ErrUnavailable = errors.New("the identity provider is not available")
 
 // Client is Tandem's registration at one identity provider.
 type Client struct {
 	Provider  access.IdentityProvider
 	Secret    string            // the decrypted client secret
-	Transport http.RoundTripper // nil: http.DefaultTransport
+	Transport http.RoundTripper // nil: the host's network
 }
 
 // Login holds the values that tie the provider's response to one request. It must be kept secret.
@@ -42,7 +46,7 @@ type Login struct{ RedirectURI, State, Nonce, Verifier string }
 
 // Begin returns a new login, and the provider's URL to which the browser must go.
 func (c *Client) Begin(ctx context.Context, redirectURI string) (l Login, url string, err error) {
-	ctx, cancel := c.context(ctx)
+	ctx, _, cancel := c.context(ctx)
 	defer cancel()
 	_, config, err := c.discover(ctx, redirectURI)
 	if err != nil {
@@ -55,8 +59,16 @@ func (c *Client) Begin(ctx context.Context, redirectURI string) (l Login, url st
 // Finish exchanges an authorization code for an ID token, verifies the token, and returns the person that it names.
 // The caller must have compared the response's state with l.State. Errors contain no secret.
 func (c *Client) Finish(ctx context.Context, l Login, code string) (Person, error) {
-	ctx, cancel := c.context(ctx)
+	ctx, requests, cancel := c.context(ctx)
 	defer cancel()
+	p, err := c.identify(ctx, l, code)
+	if failure := requests.failure.Load(); err != nil && failure != nil { // the libraries report an outage as a rejection
+		return Person{}, fmt.Errorf("%w: %.300s", ErrUnavailable, *failure)
+	}
+	return p, err
+}
+
+func (c *Client) identify(ctx context.Context, l Login, code string) (Person, error) {
 	provider, config, err := c.discover(ctx, l.RedirectURI)
 	if err != nil {
 		return Person{}, err
@@ -123,22 +135,34 @@ func (c *Client) discover(ctx context.Context, redirectURI string) (*oidc.Provid
 	}, nil
 }
 
-func (c *Client) context(ctx context.Context) (context.Context, context.CancelFunc) {
-	limited := &http.Client{Transport: limitedTransport{cmp.Or(c.Transport, http.DefaultTransport)}, Timeout: timeout}
-	return context.WithTimeout(oidc.ClientContext(ctx, limited), timeout)
+// context returns the context of one step, and the transport that the libraries find in that context.
+func (c *Client) context(ctx context.Context) (context.Context, *transport, context.CancelFunc) {
+	t := &transport{next: c.Transport}
+	if t.next == nil {
+		t.next = outbound.Transport(outbound.Config{Proxy: true})
+	}
+	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, &http.Client{Transport: t, Timeout: timeout}), timeout)
+	return ctx, t, cancel
 }
 
-// limitedTransport rejects unencrypted requests and oversized responses.
-type limitedTransport struct{ next http.RoundTripper }
+// transport rejects unencrypted requests and oversized responses, and repeats a request after a temporary failure.
+type transport struct {
+	next    http.RoundTripper
+	failure atomic.Pointer[string] // the temporary failure of the latest request, or nil
+}
 
-func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := core.CheckSecureURL(r.URL.String()); err != nil {
 		return nil, err
 	}
-	res, err := t.next.RoundTrip(r)
-	if err != nil {
-		return nil, err
+	res, err := outbound.Patient{Next: t.next, Plan: retry.ForPerson(), MaxBody: maxResponseBytes}.RoundTrip(r)
+	switch {
+	case outbound.Broken(err):
+		t.failure.Store(new(err.Error()))
+	case err == nil && outbound.Busy(res.StatusCode):
+		t.failure.Store(new(fmt.Sprintf("%s responds with status %d", r.URL.Host, res.StatusCode)))
+	default:
+		t.failure.Store(nil)
 	}
-	res.Body = http.MaxBytesReader(nil, res.Body, maxResponseBytes)
-	return res, nil
+	return res, err
 }

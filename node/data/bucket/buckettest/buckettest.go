@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"tandem/node/data/bucket"
+	"tandem/node/host/outbound"
 )
 
 func client(folder string, transport http.RoundTripper) bucket.Bucket {
@@ -33,7 +34,7 @@ type T interface {
 // Start runs S3 storage on loopback until the test ends. The storage is SeaweedFS on its default ports if TANDEM_WEED
 // names that program, as in "make s3", and otherwise a [Server].
 func Start(t T) bucket.Bucket {
-	transport := &http.Transport{}
+	transport := outbound.Transport(outbound.Config{Idle: 2})
 	t.Cleanup(transport.CloseIdleConnections)
 	program := os.Getenv("TANDEM_WEED")
 	if program == "" {

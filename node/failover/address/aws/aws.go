@@ -45,7 +45,7 @@ type binding struct {
 
 // New returns a driver that uses the network interface with the private address host. It does not contact AWS.
 func New(cfg config.AWS, host netip.Addr) *Driver {
-	return &Driver{api: &ec2{cfg: cfg}, host: host, chosen: map[netip.Addr]netip.Addr{}, active: map[netip.Addr]*binding{}}
+	return &Driver{api: newEC2(cfg), host: host, chosen: map[netip.Addr]netip.Addr{}, active: map[netip.Addr]*binding{}}
 }
 
 // Check tests the kernel, the credentials and the supply of private addresses, and makes a dry run of the association.

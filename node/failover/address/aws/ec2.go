@@ -24,6 +24,7 @@ import (
 
 	"tandem/node/failover/address"
 	"tandem/node/host/config"
+	"tandem/node/host/outbound"
 	"tandem/node/host/retry"
 )
 
@@ -38,7 +39,12 @@ const (
 // ec2 is a client for three actions of the EC2 Query API. It replaces the SDK's EC2 package, which is very large.
 type ec2 struct {
 	cfg    config.AWS
+	http   *http.Client               // used unless the AWS configuration brings a client with its own CA
 	loaded atomic.Pointer[sdk.Config] // nil before the first request and after a failure
+}
+
+func newEC2(cfg config.AWS) *ec2 {
+	return &ec2{cfg: cfg, http: &http.Client{Transport: outbound.Transport(outbound.Config{Proxy: true, Idle: 2})}}
 }
 
 // association is an Elastic IP and its target. Interface and Private are empty if it is not associated.
@@ -106,13 +112,13 @@ func (e *ec2) associate(ctx context.Context, a association, dryRun bool) error {
 func (e *ec2) call(ctx context.Context, action string, params url.Values, out any) error {
 	params.Set("Action", action)
 	params.Set("Version", apiVersion)
-	err := retry.Do(ctx, address.DriverPatience, temporary, func() error {
+	err := retry.Within(address.DriverPatience).Do(ctx, temporary, func() error {
 		res, err := e.send(ctx, params.Encode())
 		if err != nil {
 			return err
 		}
 		defer res.Body.Close()
-		if err = decode(res, out); err != nil && (res.StatusCode >= http.StatusInternalServerError || res.StatusCode == http.StatusTooManyRequests) {
+		if err = decode(res, out); err != nil && (outbound.Busy(res.StatusCode) || outbound.Broken(err)) {
 			return busy{err}
 		}
 		return err
@@ -157,7 +163,7 @@ func (e *ec2) send(ctx context.Context, body string) (*http.Response, error) {
 	if err := v4.NewSigner().SignHTTP(ctx, credentials, req, hash, "ec2", e.cfg.Region, time.Now()); err != nil {
 		return nil, err
 	}
-	return cmp.Or[sdk.HTTPClient](loaded.HTTPClient, http.DefaultClient).Do(req)
+	return cmp.Or[sdk.HTTPClient](loaded.HTTPClient, e.http).Do(req)
 }
 
 // endpoint returns the URL of the API. The same environment variable overrides it as in AWS's own tools.

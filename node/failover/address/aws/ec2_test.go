@@ -25,7 +25,7 @@ func TestRateLimitIsAwaited(t *testing.T) {
 		} {
 			t.Setenv(name, value)
 		}
-		e := ec2{cfg: config.AWS{Region: "eu-central-1"}}
+		e := newEC2(config.AWS{Region: "eu-central-1"})
 		err := e.call(t.Context(), "AssociateAddress", url.Values{}, &struct{}{})
 		if api.Close(); (err == nil) != succeeds {
 			t.Errorf("status %d: %v after %d requests", status, err, requests.Load())

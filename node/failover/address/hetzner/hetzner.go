@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"tandem/node/failover/address"
 	"tandem/node/failover/address/loopback"
 	"tandem/node/host/config"
+	"tandem/node/host/outbound"
 	"tandem/node/host/retry"
 )
 
@@ -31,6 +33,7 @@ const pollEvery = 500 * time.Millisecond
 // Driver is the [address.Driver] for move = "hetzner". It is safe for concurrent use.
 type Driver struct {
 	cfg      config.Hetzner
+	http     *http.Client
 	server   atomic.Pointer[hcloud.Server] // this host; nil until it has been found
 	writable atomic.Value                  // the last token that has been seen to have write permission
 }
@@ -42,7 +45,9 @@ type client struct {
 }
 
 // New returns a driver. It does not contact Hetzner.
-func New(cfg config.Hetzner) *Driver { return &Driver{cfg: cfg} }
+func New(cfg config.Hetzner) *Driver {
+	return &Driver{cfg: cfg, http: &http.Client{Transport: outbound.Transport(outbound.Config{Proxy: true, Idle: 2})}}
+}
 
 // Check tests that the floating IP can be assigned to this server, and that the token may write.
 func (d *Driver) Check(ctx context.Context, c address.Claim) error {
@@ -118,7 +123,7 @@ func (d *Driver) with(ctx context.Context, ip netip.Addr, do func(*client, *hclo
 	if err != nil {
 		return err
 	}
-	return retry.Do(ctx, address.DriverPatience, temporary, func() error { return d.attempt(ctx, api, ip, do) })
+	return retry.Within(address.DriverPatience).Do(ctx, temporary, func() error { return d.attempt(ctx, api, ip, do) })
 }
 
 // temporary reports whether a request may succeed in a moment. A floating IP is locked while another action runs on it.
@@ -157,7 +162,7 @@ func (d *Driver) client() (*client, error) {
 		token = strings.TrimSpace(string(text))
 	}
 	return &client{token: token, Client: hcloud.NewClient(
-		hcloud.WithToken(token), hcloud.WithApplication("tandem", ""),
+		hcloud.WithToken(token), hcloud.WithApplication("tandem", ""), hcloud.WithHTTPClient(d.http),
 		hcloud.WithEndpoint(cmp.Or(os.Getenv("HCLOUD_ENDPOINT"), hcloud.Endpoint)),
 		hcloud.WithRetryOpts(hcloud.RetryOpts{MaxRetries: 0}),
 		hcloud.WithPollOpts(hcloud.PollOpts{BackoffFunc: hcloud.ConstantBackoff(pollEvery)}),

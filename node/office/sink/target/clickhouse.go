@@ -16,6 +16,8 @@ type clickHouse struct {
 	url, table string
 }
 
+var errNoClickHouse = errors.New("the server is not ClickHouse: check the url")
+
 func openClickHouse(ctx context.Context, c Config) (Target, error) {
 	c.Username = cmp.Or(c.Username, "default")
 	// By default, a Distributed table acknowledges rows before its shards have them.
@@ -39,7 +41,7 @@ func (t *clickHouse) create(ctx context.Context) error {
 		case exists == "0\n":
 			_, err = t.run(ctx, []byte(Schema("clickhouse", t.table)[i]))
 		default: // reject other servers, which could return 200 without storing the records
-			err = errors.New("the server is not ClickHouse: check the url")
+			err = errNoClickHouse
 		}
 		if err != nil {
 			return err
@@ -52,7 +54,10 @@ func (t *clickHouse) Write(ctx context.Context, b Batch) error {
 	if len(b.Records) == 0 {
 		return nil
 	}
-	_, err := t.run(ctx, fmt.Appendf(nil, "INSERT INTO %s (%s) FORMAT TabSeparated\n%s", t.table, columnNames(), tabSeparated(b.Records, time.DateTime)))
+	answer, err := t.run(ctx, fmt.Appendf(nil, "INSERT INTO %s (%s) FORMAT TabSeparated\n%s", t.table, columnNames(), tabSeparated(b.Records, time.DateTime)))
+	if err == nil && strings.TrimSpace(answer) != "" { // for example, the maintenance page of a proxy
+		return errNoClickHouse
+	}
 	return err
 }
 

@@ -9,14 +9,12 @@ import (
 	"net"
 	"net/http"
 
+	"tandem/node/host/outbound"
 	"tandem/node/notify/webhook"
 )
 
-// Size limits of an HTTP response, in bytes.
-const (
-	maxAnswerHeader = 64 << 10
-	maxAnswerBody   = 1 << 10
-)
+// maxAnswerBody is the number of bytes that are read of a response.
+const maxAnswerBody = 1 << 10
 
 // poster sends POST requests to one server. It does not follow redirects or use a proxy.
 type poster struct {
@@ -25,7 +23,7 @@ type poster struct {
 }
 
 func newPoster(c Config) poster {
-	t := &http.Transport{DialContext: c.dialHTTP, TLSHandshakeTimeout: dialTimeout, MaxResponseHeaderBytes: maxAnswerHeader}
+	t := outbound.Transport(outbound.Config{Dial: c.dialHTTP, Idle: 1, Timeout: dialTimeout})
 	return poster{t, c.Username, c.Password}
 }
 

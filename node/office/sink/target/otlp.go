@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -61,11 +63,19 @@ func (c collector) Write(ctx context.Context, b Batch) error {
 		"resource":   object{"attributes": []object{keyValue("service.name", "tandem")}},
 		"scopeSpans": []object{{"scope": object{"name": "tandem"}, "spans": spans}},
 	}}})
-	if err == nil {
-		_, err = c.post(ctx, c.url, "application/json", body)
+	if err != nil {
+		return err
+	}
+	answer, err := c.post(ctx, c.url, "application/json", body)
+	if count := rejectedSpans.FindStringSubmatch(answer); err == nil && count != nil {
+		n, _ := strconv.Atoi(count[1]) // the pattern limits the digits
+		return Dropped(min(n, len(b.Records)))
 	}
 	return err
 }
+
+// rejectedSpans finds the count of a partial success. It is a pattern, because a long message can truncate the JSON.
+var rejectedSpans = regexp.MustCompile(`"rejected_?[sS]pans"\s*:\s*"?([1-9]\d{0,8})`)
 
 // spansOf returns the OpenTelemetry spans of a call. The root span covers the whole call. It has one child span for
 // each INVITE to a gateway and one for the talk time.

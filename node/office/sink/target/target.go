@@ -16,10 +16,10 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"syscall"
 	"time"
 
 	"tandem/fsm/core"
+	"tandem/node/host/outbound"
 )
 
 // Target is an open connection to another system. It is not safe for concurrent use. After an error, the caller must
@@ -27,6 +27,14 @@ import (
 type Target interface {
 	Write(context.Context, Batch) error
 	Close() error
+}
+
+// Dropped is the error of a write that the other system has accepted only in part, and that must not be repeated. It is the
+// highest number of records that can be affected. The Target remains usable.
+type Dropped int
+
+func (d Dropped) Error() string {
+	return fmt.Sprintf("the server has dropped up to %d records", int(d))
 }
 
 // Batch is a list of records in ascending order of ID. It may be empty.
@@ -109,24 +117,7 @@ func ParseURL(text string) (*url.URL, error) {
 
 const dialTimeout = 5 * time.Second
 
-// metadataIPv6 is the address of the only well-known cloud metadata service that is not link-local.
-var metadataIPv6 = netip.MustParseAddr("fd00:ec2::254")
-
-// Dialer returns a dialer that connects only to the allowed networks. If allowed is empty, it connects to any address
-// except multicast, link-local and cloud metadata addresses. Cloud providers serve the machine's credentials at
-// link-local and metadata addresses. The dialer checks the address after name resolution, so DNS cannot be used to
-// bypass the check.
+// Dialer returns a dialer that connects only to the allowed networks. If allowed is empty, [outbound.Usual] applies.
 func Dialer(allowed []netip.Prefix) *net.Dialer {
-	return &net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return fmt.Errorf("%s is not an IP address", address)
-		}
-		ip := to.Addr().Unmap().WithZone("")
-		usual := ip.IsLoopback() || ip.IsGlobalUnicast() && ip != metadataIPv6
-		if len(allowed) == 0 && usual || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(ip) }) {
-			return nil
-		}
-		return errors.New("not allowed: see sinks.allow in the node's configuration")
-	}}
+	return outbound.Config{Policy: outbound.Only(allowed, "sinks.allow in the node's configuration"), Timeout: dialTimeout}.Dialer()
 }

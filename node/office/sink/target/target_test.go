@@ -1,8 +1,10 @@
 package target
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -87,5 +89,31 @@ func TestDurationWithoutUnitInItsName(t *testing.T) {
 	got := []string{text(v, timeLayout), string(number), postgresType(v), clickHouseType(v)}
 	if want := []string{"1.50025", "1.50025", "numeric(19,6) NOT NULL", "Decimal(38,6)"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSuccessIsInTheBody(t *testing.T) {
+	for _, c := range []struct{ kind, answer, want string }{
+		{"otlp", `{"partialSuccess":{}}`, "<nil>"},
+		{"otlp", `{"partialSuccess":{"rejectedSpans":"0","errorMessage":"a warning"}}`, "<nil>"},
+		{"otlp", `{"partialSuccess":{"rejectedSpans":"3","errorMessage":"too old"}}`, "dropped up to 1 "},
+		{"clickhouse", "", "<nil>"},
+		{"clickhouse", "<html>Back soon</html>", "not ClickHouse"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); bytes.HasPrefix(body, []byte("EXISTS")) {
+				fmt.Fprintln(w, 1)
+			} else {
+				fmt.Fprint(w, c.answer)
+			}
+		}))
+		u, _ := ParseURL(server.URL)
+		to, err := Open(t.Context(), Config{Type: c.kind, URL: u, Dialer: Dialer(nil)})
+		must(t, err)
+		if got := fmt.Sprint(to.Write(t.Context(), Batch{Records: []Record{{CDR: &cdrs.CDR{Seq: 1}}}})); !strings.Contains(got, c.want) {
+			t.Errorf("%s responds %s: got %s, want %s", c.kind, c.answer, got, c.want)
+		}
+		must(t, to.Close())
+		server.Close()
 	}
 }
