@@ -201,3 +201,25 @@ func TestAddressAsUserName(t *testing.T) {
 	v.gets(200, "GET /accounts/east.shop", "")
 	v.gets(200, "DELETE /session", "")
 }
+
+func TestResetMailWaitsForItsChannel(t *testing.T) {
+	p := newMailWorld(t)
+	p.must(&fsm.Put{Record: &ledger.Account{ID: "east", Type: ledger.Customer, Currency: "USD", IsReseller: true}})
+	p.must(&fsm.Put{Record: &ledger.Account{ID: "east.shop", Type: ledger.Customer, Currency: "USD", Reseller: "east"}})
+	p.user("olga", client.Patch{"role": "admin", "email": "olga@example.com"})
+	p.user("shop", client.Patch{"role": "portal", "account": "east.shop", "email": "shop@example.com"})
+	p.channel.ID, p.channel.From = "east", mailtest.Unowned
+	p.must(&fsm.Put{Record: new(p.channel)})
+	p.ask("shop")
+	p.olga() // her mail follows the first attempt, and does not wait for the broken channel
+	p.channel.From = "noc@example.com"
+	p.must(&fsm.Put{Record: new(p.channel)})
+	select {
+	case m := <-p.smtp.Inbox:
+		if m.To[0] != "shop@example.com" {
+			t.Errorf("the mail went to %s", m.To)
+		}
+	case <-time.After(30 * time.Second):
+		t.Error("the mail was not repeated")
+	}
+}

@@ -2,24 +2,37 @@ package reset
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
+	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/node/client"
+	"tandem/node/host/retry"
 	"tandem/node/notify/channel"
 	"tandem/node/notify/mail"
 )
 
-// maxWaiting limits the requests that wait while the mail server is slow. Further requests are logged and dropped.
-const maxWaiting = 256
+const (
+	// maxWaiting limits the requests that wait while the mail server is slow, and also the mails that wait for another attempt.
+	// Further requests are logged and dropped.
+	maxWaiting = 256
+	// patience is how long a mail is repeated. The user then still has time to open the link.
+	patience = access.ResetLifetime * 2 / 3
+	// firstRetry is the first pause between the retries of a mail.
+	firstRetry = time.Second
+)
 
 // Config holds the dependencies of a [Mailer]. All fields are required.
 type Config struct {
@@ -29,10 +42,13 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// Mailer creates reset links and mails them, one at a time. It tries each mail once; the user can ask again.
+// Mailer creates reset links and mails them, one at a time. A mail that fails temporarily is repeated in the
+// background. It waits only in memory, because it holds a secret; after a node failure, the user must ask again.
 type Mailer struct {
-	cfg     Config
-	waiting chan request
+	cfg       Config
+	waiting   chan request
+	repeating sync.WaitGroup
+	repeated  atomic.Int32 // the number of goroutines in repeating
 }
 
 type request struct {
@@ -45,15 +61,20 @@ func NewMailer(cfg Config) *Mailer { return &Mailer{cfg: cfg, waiting: make(chan
 
 // Run handles requests until ctx ends.
 func (m *Mailer) Run(ctx context.Context) error {
+	defer m.repeating.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case r := <-m.waiting:
-			if err := m.send(ctx, r); err != nil {
-				m.cfg.Logger.Warn("password reset link not sent", "user", r.User, "from", r.from, "err", channel.Reason(err))
-			}
+			m.report(r, m.send(ctx, r))
 		}
+	}
+}
+
+func (m *Mailer) report(r request, err error) {
+	if err != nil {
+		m.cfg.Logger.Warn("password reset link not sent", "user", r.User, "from", r.from, "err", channel.Reason(err))
 	}
 }
 
@@ -90,10 +111,6 @@ func (m *Mailer) send(ctx context.Context, r request) error {
 		return errors.New("this user cannot get a reset link; possible causes are a missing email address or password, a " +
 			"disabled user, a forbidden IP address, or too many requested links")
 	}
-	server, err := m.cfg.Channels.Mail(via)
-	if err != nil {
-		return err
-	}
 	result, err := m.cfg.Propose(ctx, cluster.PriorityStart, "", b)
 	if err != nil {
 		return err
@@ -107,9 +124,47 @@ func (m *Mailer) send(ctx context.Context, r request) error {
 	if r.Language == "zh-CN" {
 		subject, text = chineseSubject, chineseText
 	}
-	return server.Send(ctx, mail.Message{
-		To: []string{user.MailAddress()}, Subject: subject, Text: fmt.Sprintf(text, user.ID, r.from, access.ResetLifetime.Minutes(), link),
+	message := mail.Message{
+		ID: "reset." + rand.Text(), To: []string{user.MailAddress()}, Subject: subject,
+		Text: fmt.Sprintf(text, user.ID, r.from, access.ResetLifetime.Minutes(), link),
+	}
+	again := func() error { return m.submit(ctx, m.currentChannel(b), message) }
+	if err = m.submit(ctx, via, message); err != nil && temporary(err) && m.repeated.Load() < maxWaiting {
+		m.repeated.Add(1)
+		m.repeating.Go(contain.Func(m.cfg.Logger, "password reset mail", func() {
+			defer m.repeated.Add(-1)
+			m.report(r, retry.Plan{First: firstRetry, Patience: patience}.Do(ctx, temporary, again))
+		}))
+		return fmt.Errorf("%w; the mail will be repeated", err)
+	}
+	return err
+}
+
+var errWithdrawn = errors.New("the link is no longer valid, or its mail channel is gone")
+
+func temporary(err error) bool { return err != errWithdrawn && !mail.Permanent(err) }
+
+// currentChannel reads the channel of a link again, so that a corrected password takes effect. It returns nil if the link
+// must no longer be sent.
+func (m *Mailer) currentChannel(b *access.RequestReset) (via *alarms.Channel) {
+	m.cfg.View(func(st *fsm.State) {
+		if user, _ := st.Access.User(b.User); user.Reset.Hash == b.Hash && st.Performs(core.DutyMail) {
+			via = channelOf(st, &user)
+		}
 	})
+	return via
+}
+
+// submit makes one attempt to mail a link.
+func (m *Mailer) submit(ctx context.Context, via *alarms.Channel, message mail.Message) error {
+	if via == nil {
+		return errWithdrawn
+	}
+	server, err := m.cfg.Channels.Mail(via)
+	if err != nil {
+		return err
+	}
+	return server.Send(ctx, message)
 }
 
 // defaultChannel is the ID of the mail channel for password reset links. It is used unless the user's reseller has its

@@ -23,6 +23,8 @@ import (
 
 	gomail "github.com/wneessen/go-mail"
 	"github.com/wneessen/go-mail/smtp"
+
+	"tandem/node/host/outbound"
 )
 
 // timeout limits one submission, from connecting to the server's last reply.
@@ -41,7 +43,7 @@ type Server struct {
 	From     string         // such as "Tandem <noc@example.com>"
 	CA       *x509.CertPool // trusted root CAs; nil means the system's roots
 	Receipts *Receipts      // may be nil
-	// Dial opens the connection to the server. If it is nil, a net.Dialer is used.
+	// Dial opens the connection to the server. If it is nil, the host's network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -101,7 +103,7 @@ func (s Server) submit(session *smtp.Client, msg *gomail.Msg, id string) error {
 		return fmt.Errorf("sender %s: %w", from, err) // this concerns the channel, and not the message
 	}
 	key := receiptKey{s.URL, id}
-	served, rejected := s.Receipts.of(key), &rejection{permanent: true}
+	served, rejected := s.Receipts.of(key), &rejection{permanent: true, anonymous: s.User == ""}
 	var accepted []string
 	for _, to := range all {
 		if slices.Contains(served, to) {
@@ -156,12 +158,9 @@ func (s Server) client(ctx context.Context) (*gomail.Client, error) {
 	if !known {
 		return nil, fmt.Errorf("%q must start with smtp://, smtps:// or smtp+plain://", s.URL)
 	}
-	if s.Dial == nil {
-		s.Dial = new(net.Dialer).DialContext
-	}
 	secure := &tls.Config{ServerName: u.Hostname(), RootCAs: s.CA, MinVersion: tls.VersionTLS12}
 	dial := func(context.Context, string, string) (net.Conn, error) {
-		conn, err := s.Dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
+		conn, err := outbound.Config{Dial: s.Dial}.Connect(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
 		if err != nil {
 			return nil, err
 		}

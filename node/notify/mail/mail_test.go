@@ -66,6 +66,7 @@ func TestNothingIsSentUnsafely(t *testing.T) {
 		spoil        func(*mail.Server)
 	}{
 		{"smtp", "502", func(s *mail.Server) { s.User = "" }},
+		{"smtp", "Sender address rejected", func(s *mail.Server) { s.From = mailtest.Unowned }},
 		{"smtp", "535", func(s *mail.Server) { s.Password = "wrong" }},
 		{"smtp", "certificate", func(s *mail.Server) { s.CA = x509.NewCertPool() }},
 		{"smtps", "certificate", func(s *mail.Server) { s.URL = "smtps://example.net" }},

@@ -17,11 +17,20 @@ type rejection struct {
 	replies   []string
 	permanent bool // every reply was a 5xx
 	served    int  // the number of recipients that have the message
-	unrelayed int  // the number of replies that match noRelay
+	unrelayed int  // the number of replies that deny relaying
+	anonymous bool // the client has not signed in
 }
 
-// noRelay matches the replies with which Postfix, Sendmail, Exim and Exchange say that they forward no mail for this client.
-var noRelay = regexp.MustCompile(`(?i)\b(relay access denied|relaying denied|relay not permitted|unable to relay)\b`)
+var (
+	// noRelay matches the replies with which Postfix, Sendmail, Exim and Exchange say that they forward no mail for this client.
+	noRelay = regexp.MustCompile(`(?i)\b(relay access denied|relaying denied|relay not permitted|unable to relay)\b`)
+	// noAccess matches Postfix's reply if its submission port gets no password. With a password, it concerns the recipient.
+	noAccess = regexp.MustCompile(`^5\.7\.1 .*Recipient address rejected: Access denied`)
+	// ourFault matches a rejection of the sender, the client or its login. Postfix and Exim postpone it until RCPT, and other
+	// servers until the end of the message. The enhanced codes are those of RFC 3463 and RFC 4954, and Gmail's sending limit.
+	ourFault = regexp.MustCompile(`(?i)^5\.(1\.[78]|7\.8|4\.5)\b|\b((sender address|client host|helo command) rejected|sender verify failed|` +
+		`authentication (is )?required|SendAsDenied)`)
+)
 
 func (r *rejection) Error() string {
 	text := strings.Join(r.replies, "; ")
@@ -32,13 +41,14 @@ func (r *rejection) Error() string {
 }
 
 // add records the error of a command, and reports whether it concerns only this message. A broken connection concerns the whole
-// channel. So do the replies that end the session (421), or that ask for a password or for TLS (530, 534, 535, 538).
+// channel. So do the replies that end the session (421), or that ask for a password or for TLS (530, 534, 535, 538),
+// or that match ourFault.
 func (r *rejection) add(subject string, err error) bool {
 	reply, ok := errors.AsType[*textproto.Error](err)
-	if !ok || slices.Contains([]int{421, 530, 534, 535, 538}, reply.Code) {
+	if !ok || slices.Contains([]int{421, 530, 534, 535, 538}, reply.Code) || ourFault.MatchString(reply.Msg) {
 		return false
 	}
-	if noRelay.MatchString(reply.Msg) {
+	if noRelay.MatchString(reply.Msg) || r.anonymous && noAccess.MatchString(reply.Msg) {
 		r.unrelayed++
 	}
 	r.replies, r.permanent = append(r.replies, fmt.Sprintf("%s: %v", subject, err)), r.permanent && reply.Code >= 500

@@ -43,6 +43,9 @@ const (
 	Foreign = "foreign@example.net" // because the server does not relay for the client
 )
 
+// Unowned is a sender that the server rejects. Like Postfix, it says so only in its reply to each recipient.
+const Unowned = "unowned@example.com"
+
 // Mail is a received message, decoded.
 type Mail struct {
 	To          []string // envelope recipients
@@ -87,6 +90,7 @@ type session struct {
 	cfg   Config
 	inbox chan<- Mail
 	user  string
+	from  string
 	to    []string
 }
 
@@ -104,14 +108,17 @@ func (s *session) Auth(string) (sasl.Server, error) {
 	}), nil
 }
 
-func (s *session) Mail(string, *smtp.MailOptions) error {
-	if s.user != s.cfg.User {
+func (s *session) Mail(from string, _ *smtp.MailOptions) error {
+	if s.from = from; s.user != s.cfg.User {
 		return smtp.ErrAuthRequired
 	}
 	return nil
 }
 
 func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
+	if s.from == Unowned {
+		return &smtp.SMTPError{Code: 553, EnhancedCode: smtp.EnhancedCode{5, 7, 1}, Message: "<" + s.from + ">: Sender address rejected: not owned by user"}
+	}
 	switch to {
 	case Busy:
 		return &smtp.SMTPError{Code: 450, Message: "mailbox busy"}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"tandem/billing"
+	"tandem/fsm/alarms"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
 	"tandem/node/notify/mail/mailtest"
@@ -47,4 +48,15 @@ func TestBusyRecipientDelaysNoOtherAlarm(t *testing.T) {
 	if m := w.state.Ledger.FindAccount("a").Mailed; m.Error == "" || m.Level != ledger.BalanceNormal {
 		t.Errorf("the rejected mail does not wait for a retry: %+v", m)
 	}
+}
+
+func TestBalanceAlarmWaitsForItsChannel(t *testing.T) {
+	w := newWorld(t)
+	working := w.channel("post")
+	w.put(&alarms.Channel{ID: "post", URL: working.URL, From: mailtest.Unowned})
+	w.put(&exports.Letterhead{ID: exports.DefaultLetterhead, Name: "We", Channel: "post"})
+	w.put(&ledger.Account{ID: "a", Type: ledger.Customer, Currency: "USD", LowBalance: 20, AlarmEmail: []string{"a@example.com"}})
+	w.at("2026-12-22 12:01")
+	w.put(&working)
+	w.at("2026-12-22 14:00", "Low balance: a")
 }
