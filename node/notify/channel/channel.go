@@ -29,7 +29,7 @@ type Opener struct {
 	Console string
 	// Receipts keeps a mail that is repeated for some recipients from reaching the others again. It may be nil.
 	Receipts *mail.Receipts
-	// Dial opens the connection to the server. If it is nil, a net.Dialer is used.
+	// Dial opens the connection to the server. If it is nil, the host's network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -99,6 +99,7 @@ func (o Opener) Notify(ctx context.Context, c *alarms.Channel, n *client.Notific
 	if err != nil {
 		return err
 	}
+	endpoint.URL = chats[c.Format].address(endpoint.URL)
 	return endpoint.Post(ctx, webhook.Message{ID: n.ID, Attempt: int(n.Attempt), ContentType: contentType, Body: body, Check: chats[c.Format].check})
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,6 +23,9 @@ func TestResultOfAChatIsInItsBody(t *testing.T) {
 		{"feishu", `{"StatusCode":0,"code":0,"data":{},"msg":"success"}`, "<nil>"},
 		{"feishu", `{"code":19021,"msg":"private"}`, "code 19021"},
 		{"slack", `ok`, "<nil>"},
+		{"slack", `{"ok":false,"error":"private"}`, "rejected"},
+		{"telegram", `{"ok":true,"result":{}}`, "<nil>"},
+		{"telegram", `{"ok":false,"description":"private"}`, "rejected"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, c.response) }))
 		got := fmt.Sprint(Opener{}.Notify(t.Context(), &alarms.Channel{URL: server.URL, Format: c.format}, &client.Notification{}))
@@ -33,10 +37,12 @@ func TestResultOfAChatIsInItsBody(t *testing.T) {
 
 func TestTextOfACarrierIsNoMarkup(t *testing.T) {
 	for format, markup := range map[string][]string{
-		"slack":   {"<!channel>", "<https://pay.example|Renew>"},
-		"discord": {"[Renew](https://pay.example)", "<@&1>"},
-		"wecom":   {"<@all>", `<a href="https://pay.example">`},
-		"feishu":  {`<at user_id="all">`},
+		"slack":    {"<!channel>", "<https://pay.example|Renew>"},
+		"discord":  {"[Renew](https://pay.example)", "<@&1>", "@everyone", "**urgent**", "||hidden||", "`code`"},
+		"telegram": {"@admin"},
+		"dingtalk": {"[Renew](https://pay.example)", "@13800138000"},
+		"wecom":    {"<@all>", `<a href="https://pay.example">`},
+		"feishu":   {`<at user_id="all">`, "[Renew](https://pay.example)"},
 	} {
 		for _, text := range markup {
 			n := client.Notification{Alarm: client.Alarm{Symptom: client.Symptom{Text: "403 " + text}}}
@@ -46,5 +52,40 @@ func TestTextOfACarrierIsNoMarkup(t *testing.T) {
 				t.Errorf("%s: %v: %s", format, err, body)
 			}
 		}
+	}
+}
+
+func TestTelegramTemplateWithMarkup(t *testing.T) {
+	n := client.Notification{Alarm: client.Alarm{Symptom: client.Symptom{Text: "<b>a_b</b> sip:1@x.y"}}}
+	for mode, want := range map[string]string{
+		"HTML": "&lt;b&gt;a_b&lt;/b&gt; sip:1@x.y", "Markdown": "<\u200bb>a\\_b<\u200b/b> sip:1@x.y", "MarkdownV2": "<\u200bb\\>a\\_b<\u200b/b\\> sip:1@x\\.y",
+	} {
+		body, _, err := render(&alarms.Channel{URL: "https://example.com", Format: "telegram", Template: `{"text":"{text}","parse_mode":"` + mode + `"}`}, &n)
+		var got struct{ Text string }
+		if err != nil || json.Unmarshal(body, &got) != nil || got.Text != want {
+			t.Errorf("%s: got %q and %v, want %q", mode, got.Text, err, want)
+		}
+	}
+}
+
+func TestEscapedMessageFitsTheChat(t *testing.T) {
+	n := client.Notification{Alarm: client.Alarm{Others: slices.Repeat([]client.Symptom{{Text: strings.Repeat("<*", 50)}}, 40)}}
+	body, _, err := render(&alarms.Channel{URL: "https://example.com", Format: "discord"}, &n)
+	var got struct{ Content string }
+	if err != nil || json.Unmarshal(body, &got) != nil || len(got.Content) > 2000 || !strings.Contains(got.Content, "more: ") {
+		t.Errorf("%d bytes, %v", len(got.Content), err)
+	}
+}
+
+// Discord reports that it has not stored a message only if it is asked to wait.
+func TestDiscordConfirmsAMessage(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("wait") == "true" && r.FormValue("thread_id") == "7" {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+	}))
+	defer server.Close()
+	if (Opener{}).Notify(t.Context(), &alarms.Channel{URL: server.URL + "?thread_id=7", Format: "discord"}, &client.Notification{}) == nil {
+		t.Error("a lost message counts as delivered")
 	}
 }

@@ -39,14 +39,15 @@ func render(c *alarms.Channel, n *client.Notification) (body []byte, contentType
 		body, err = json.Marshal(n)
 		return body, "application/json", err
 	}
-	values, isJSON := placeholders(n), jsonStart.MatchString(template)
+	escape := chat.escapeFor(template)
+	values, isJSON := placeholders(n, escape), jsonStart.MatchString(template)
 	body = placeholder.ReplaceAllFunc([]byte(cmp.Or(template, chats["text"].template)), func(name []byte) []byte {
 		value, known := values[string(name)]
 		if !known {
 			err = fmt.Errorf("unknown placeholder %s: use one of %s", name, strings.Join(slices.Sorted(maps.Keys(values)), " "))
 		}
-		if chat.escape != nil && string(name) != "{link}" {
-			value = chat.escape.Replace(value)
+		if string(name) != "{link}" {
+			value = escape(value)
 		}
 		if isJSON {
 			quoted, _ := json.Marshal(value) // marshalling a string cannot fail
@@ -63,10 +64,10 @@ func render(c *alarms.Channel, n *client.Notification) (body []byte, contentType
 	return body, "application/json", err
 }
 
-func placeholders(n *client.Notification) map[string]string {
+func placeholders(n *client.Notification, escape func(string) string) map[string]string {
 	a := &n.Alarm
 	return map[string]string{
-		"{summary}": summary(n), "{message}": message(n), "{change}": n.Change, "{cluster}": n.Cluster, "{repeated}": fmt.Sprint(n.Attempt > 1),
+		"{summary}": summary(n), "{message}": message(n, escape), "{change}": n.Change, "{cluster}": n.Cluster, "{repeated}": fmt.Sprint(n.Attempt > 1),
 		"{id}": fmt.Sprint(a.ID), "{state}": a.State, "{group}": a.Group, "{severity}": a.Severity, "{kind}": a.Kind,
 		"{subject}": a.Subject, "{text}": a.Text, "{meaning}": a.Meaning, "{next}": a.Next, "{since}": utc(a.Since), "{link}": n.Link,
 	}
@@ -88,8 +89,8 @@ func summary(n *client.Notification) string {
 	return "[" + tags + "] " + n.Alarm.Headline()
 }
 
-// message returns the human-readable text of a notification.
-func message(n *client.Notification) string {
+// message returns the human-readable text of a notification. It leaves room for escape, but does not apply it.
+func message(n *client.Notification, escape func(string) string) string {
 	var b strings.Builder
 	a := &n.Alarm
 	fmt.Fprintf(&b, "%s\n\nAbout: %s\nSince: %s\n", summary(n), a.Group, utc(a.Since))
@@ -109,7 +110,7 @@ func message(n *client.Notification) string {
 		fmt.Fprintf(&b, "\nThis is delivery attempt %d, so you may have received this message before.\n", n.Attempt)
 	}
 	for i, y := range a.Others {
-		if b.Len()+len(y.Line()) > maxMessage {
+		if len(escape(b.String()+y.Line())) > maxMessage {
 			fmt.Fprintf(&b, "\nand %d more: tandem alarm show %d", len(a.Others)-i, a.ID)
 			break
 		}
