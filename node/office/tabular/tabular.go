@@ -12,11 +12,13 @@
 package tabular
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"iter"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"tandem/fsm/schema"
 )
@@ -87,6 +89,18 @@ func WriteCSV(out io.Writer, rows iter.Seq[[]any]) error {
 	}
 	_, err := out.Write(b)
 	return err
+}
+
+// ForExcel returns a CSV file in the form for a person, who may open it in Excel. Excel reads UTF-8 only after a byte order mark.
+// A file of ASCII characters needs no mark, and stays as it is.
+func ForExcel(file *io.SectionReader) io.Reader {
+	for text := bufio.NewReader(io.NewSectionReader(file, 0, file.Size())); ; {
+		if c, err := text.ReadByte(); err != nil { // the caller's own read meets the same error
+			return file
+		} else if c >= utf8.RuneSelf {
+			return io.MultiReader(strings.NewReader("\ufeff"), file)
+		}
+	}
 }
 
 func textOf(cell any) string {

@@ -24,6 +24,7 @@ import (
 	"tandem/node/office/cdrfile"
 	"tandem/node/office/reconcile"
 	"tandem/node/office/report"
+	"tandem/node/office/tabular"
 )
 
 const (
@@ -134,7 +135,7 @@ func (l *callList) attach(m *mail.Message, account *ledger.Account, seller strin
 		file.Data, err = io.ReadAll(content)
 	} else {
 		file.Name, file.Type = strings.TrimSuffix(l.File, ".csv")+".zip", "application/zip"
-		file.Data, err = zipped(l.File, content)
+		file.Data, err = zipped(l.File, tabular.ForExcel(content))
 	}
 	m.Subject, m.Text = l.Mail(account, seller)
 	m.Attachments = []mail.Attachment{file}

@@ -13,10 +13,12 @@
 package mailing
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -283,6 +285,12 @@ func (s *Sender) send(ctx context.Context, deadline time.Time, through string, m
 	server, err := s.Channels.Mail(new(s.channel(through)))
 	if err != nil {
 		return err
+	}
+	m.Attachments = slices.Clone(m.Attachments)
+	for i, a := range m.Attachments {
+		if strings.HasSuffix(a.Name, ".csv") {
+			m.Attachments[i].Data, _ = io.ReadAll(tabular.ForExcel(io.NewSectionReader(bytes.NewReader(a.Data), 0, int64(len(a.Data))))) // it is in memory
+		}
 	}
 	return server.Send(ctx, m)
 }

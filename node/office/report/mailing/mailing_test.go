@@ -21,6 +21,7 @@ import (
 	"tandem/node/data/cdr"
 	"tandem/node/data/stats"
 	"tandem/node/notify/alarm"
+	"tandem/node/notify/mail"
 	"tandem/node/notify/mail/mailtest"
 	"tandem/node/office/report"
 )
@@ -218,5 +219,19 @@ func TestFailures(t *testing.T) {
 	}
 	if alarms(1); !slices.Equal(w.state.Exports.ReportSchedules()[0].Undelivered, []string{"silent: the account has no email address"}) {
 		t.Errorf("not given up: %+v", w.state.Exports.ReportSchedules())
+	}
+}
+
+func TestMailedCSVOpensInExcel(t *testing.T) {
+	w := newWorld(t)
+	m := mail.Message{To: []string{"a@example.com"}, Attachments: []mail.Attachment{
+		{Name: "a.csv", Data: []byte("name\n北京\n")}, {Name: "b.csv", Data: []byte("name\nacme\n")}, {Name: "c.pdf", Data: []byte("北京")},
+	}}
+	if err := w.send(t.Context(), time.Now().Add(time.Minute), "post", m); err != nil {
+		t.Fatal(err)
+	}
+	got := (<-w.server.Inbox).Attachments
+	if string(got["a.csv"]) != "\ufeffname\n北京\n" || string(got["b.csv"]) != "name\nacme\n" || string(got["c.pdf"]) != "北京" {
+		t.Errorf("got %q", got)
 	}
 }

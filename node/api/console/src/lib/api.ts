@@ -157,7 +157,19 @@ export async function change<T>(method: string, path: string, options: Options =
 
 /** download saves an API response as a file. */
 export async function download(path: string, name: string) {
-  save(await (await send("GET", path, { timeout: transferTimeout })).blob(), name);
+  save(await forExcel(await (await send("GET", path, { timeout: transferTimeout })).blob(), name), name);
+}
+
+export const byteOrderMark = "\ufeff"; // Excel needs it to read UTF-8
+
+/** forExcel puts a byte order mark before a CSV file from a node, unless the file has only ASCII characters. */
+export async function forExcel(content: Blob, name: string) {
+  const step = 1 << 20;
+  for (let at = 0; name.endsWith(".csv") && at < content.size; at += step) {
+    const bytes = new Uint8Array(await content.slice(at, at + step).arrayBuffer());
+    if (bytes.some((byte) => byte >= 0x80)) return new Blob([byteOrderMark, content], { type: content.type });
+  }
+  return content;
 }
 
 export function save(content: Blob, name: string) {

@@ -1,7 +1,7 @@
 // Exports that a node sends as one stream.
-import { Refusal, save, send, transferTimeout } from "./api";
+import { byteOrderMark, forExcel, Refusal, save, send, transferTimeout } from "./api";
 import { reading } from "./data";
-import { byteOrderMark, line } from "./export";
+import { line } from "./export";
 import type { Query } from "./route";
 import { t } from "./text";
 
@@ -38,6 +38,6 @@ export async function exportStream<T>(
       ? new Refusal(response.problem)
       : new Error(t("The export was interrupted, so no file was saved. Try again."));
   });
-  save(file, name);
+  save(csv ? file : await forExcel(file, name), name);
   return response.headers.get("X-Tandem-Partial") === "true";
 }

@@ -1,6 +1,6 @@
 // Exports from the console: command lines and CSV files.
 import { type ComponentChildren, render } from "preact";
-import { save, urlOf } from "./api";
+import { byteOrderMark, save, urlOf } from "./api";
 import { getPages } from "./data";
 import type { Query } from "./route";
 import { count, t } from "./text";
@@ -42,7 +42,6 @@ async function readAll<T>(path: string, query: Query): Promise<T[]> {
 }
 
 export const line = (row: unknown[]) => `${row.map((value) => cell(value)).join(",")}\r\n`;
-export const byteOrderMark = "\ufeff"; // Excel needs it to read UTF-8
 
 const saveRows = (rows: unknown[][], name: string) =>
   save(new Blob([byteOrderMark, ...rows.map(line)], { type: "text/csv" }), name);
