@@ -36,15 +36,16 @@ func (h *repository) checkGoroutines(p *pkg) {
 	}
 	for _, f := range p.product() {
 		for _, d := range f.syntax.Decls {
-			if fn, ok := d.(*ast.FuncDecl); ok && !mayPanic(path, fn.Name.Name) {
+			if fn, ok := d.(*ast.FuncDecl); ok && !listed(uncontained, path, fn.Name.Name) {
 				h.checkStarts(f, fn)
 			}
 		}
 	}
 }
 
-func mayPanic(path, function string) bool {
-	for _, entries := range uncontained {
+// listed reports whether a table of exceptions names a function or one of its folders.
+func listed(exceptions map[string][]string, path, function string) bool {
+	for _, entries := range exceptions {
 		if slices.ContainsFunc(entries, func(e string) bool { return e == path+" "+function || strings.HasPrefix(path+"/", e) }) {
 			return true
 		}

@@ -117,6 +117,7 @@ func inspect(t *testing.T, root string, limits sizes) []finding {
 		h.checkImports(p)
 		h.checkState(p)
 		h.checkGoroutines(p)
+		h.checkPlumbing(p)
 		if pure[path] {
 			h.checkPurity(p)
 		}
