@@ -76,7 +76,7 @@ shellcheck: ## check all shell scripts
 check: shellcheck console $(STATICCHECK) $(DEADCODE) ## check the shell scripts, the console, the Go files of all build tags, the style rules and go.mod
 	@bad=$$(git ls-files -z '*.go' | xargs -0r gofmt -l); [[ -z $$bad ]] || { echo "gofmt -w these: $$bad"; exit 1; }
 	@.ci/timed lint .ci/lint $(STATICCHECK)
-	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,upgrade,plants,simexact ./...
+	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,counterparts,upgrade,plants,simexact ./...
 	@.ci/timed tidy go test -count=1 ./cmd/tidy
 	@.ci/timed go.mod go mod tidy -diff
 
@@ -220,6 +220,24 @@ networks: ## measure failovers on Ethernet, BGP and simulated clouds over UDP, T
 	@.ci/need /usr/share/doc/kamailio-tls-modules/copyright kamailio kamailio-tls-modules
 	@moto=$$(.ci/conda moto=5.1.22); TANDEM_MOTO=$$moto/moto_server .ci/timed networks \
 		.ci/alone go test -tags e2e,networks -count=1 -v -timeout 20m -run 'TestNetworks/$(CELL)' ./cmd/tandem/e2e
+
+# Each test runs in its own network namespace.
+.PHONY: counterparts
+counterparts: build ## test against Postfix, Unbound, FRR and MySQL 5.7; needs root
+	@.ci/need ip iproute2
+	@.ci/need nft nftables
+	@.ci/need postfix postfix
+	@.ci/need saslpasswd2 sasl2-bin
+	@.ci/need /usr/share/doc/libsasl2-modules/copyright libsasl2-modules
+	@.ci/need unbound unbound
+	@.ci/need bird bird2
+	@.ci/need /usr/lib/frr/bgpd frr
+	@go test -c -tags e2e,counterparts -o bin/counterparts.test ./cmd/tandem/e2e
+	@mysql=$$(.ci/conda mysql=5.7.20); cd cmd/tandem/e2e; \
+		for test in CounterpartPostfix CounterpartUnbound CounterpartFRR Migration; do \
+			TANDEM_E2E_BIN=$(CURDIR)/bin/tandem TANDEM_MYSQL=$$mysql $(CURDIR)/.ci/timed $${test#Counterpart} \
+				$(CURDIR)/.ci/alone $(CURDIR)/bin/counterparts.test -test.timeout 15m -test.run "^Test$$test"; \
+		done
 
 .PHONY: arm64
 arm64: ## check under qemu-user that an arm64 build replays the recorded logs to the same state hashes

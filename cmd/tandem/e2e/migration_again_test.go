@@ -57,7 +57,7 @@ func (m migration) steps(steps []migrationStep) {
 		m.t.Run(step.name, func(t *testing.T) {
 			own := *m.lab
 			own.t = t
-			step.run(migration{lab: &own, db: &vosDatabase{t, m.db.socket}})
+			step.run(migration{lab: &own, db: &vosDatabase{t, m.db.socket, m.db.client}})
 		})
 	}
 }
@@ -115,7 +115,7 @@ func (m migration) systemList() {
 
 func (m migration) grownList() {
 	m.db.exec("UPDATE e_gatewaymappingsetting SET calleelimite164groups = '' WHERE gatewaymapping_id = 6",
-		"INSERT INTO e_limit_e164 SELECT 2, 4950000000000 + seq FROM seq_1_to_25000")
+		"INSERT INTO e_limit_e164 SELECT 2, 4950000000000 + seq FROM fixture.seq WHERE seq BETWEEN 1 AND 25000")
 	m.update()
 	m.has("/number-lists", "list-bad,黑名单", `"bad.`, true)
 	m.db.exec("DELETE FROM e_limit_e164")

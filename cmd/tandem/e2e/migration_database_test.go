@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -12,23 +13,33 @@ import (
 	"testing"
 )
 
-// vosDatabase is a MariaDB server with the tables of testdata/vos3000.sql.
+// vosDatabase is a server with the tables of testdata/vos3000.sql. It is MariaDB, unless the environment variable TANDEM_MYSQL
+// names the directory with the programs of MySQL 5.7.
 type vosDatabase struct {
 	t      *testing.T
 	socket string
+	client []string
 }
 
 func startVOSDatabase(t *testing.T) *vosDatabase {
 	s := &sinkServer{t: t, dir: t.TempDir(), kind: "mariadb", ready: "ready for connections"}
-	d := &vosDatabase{t, filepath.Join(s.dir, "socket")}
+	d := &vosDatabase{t, filepath.Join(s.dir, "socket"), []string{"mariadb", "--no-defaults"}}
 	options := []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--innodb-log-file-size=4M"}
 	install := slices.Concat([]string{"mariadb-install-db"}, options, []string{"--auth-root-authentication-method=normal", "--skip-test-db"})
-	if out, err := contained(install...).CombinedOutput(); err != nil {
-		t.Fatalf("mariadb-install-db: %v\n%s", err, out)
+	server := "mariadbd"
+	if bin := os.Getenv("TANDEM_MYSQL"); bin != "" {
+		s.kind, server, d.client = "mysql", filepath.Join(bin, "mysqld"), []string{filepath.Join(bin, "mysql"), "--no-defaults"}
+		options = append(options, "--lc-messages-dir="+filepath.Join(bin, "../share/mysql"))
+		install = slices.Concat([]string{server}, options, []string{"--initialize-insecure"})
 	}
-	s.command = slices.Concat([]string{"mariadbd"}, options, []string{"--skip-networking", "--socket=" + d.socket})
+	if out, err := contained(install...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", install[0], err, out)
+	}
+	s.command = slices.Concat([]string{server}, options, []string{"--skip-networking", "--socket=" + d.socket})
 	s.start()
-	d.run("mysql", "source testdata/vos3000.sql")
+	tables, err := os.ReadFile("testdata/vos3000.sql")
+	succeeds(t, err)
+	d.run("mysql", string(tables))
 	t.Setenv("MYSQL_PWD", "open-sesame")
 	return d
 }
@@ -38,10 +49,10 @@ func (d *vosDatabase) flag() string { return "--from=reader@unix(" + d.socket + 
 
 func (d *vosDatabase) run(database, statements string) {
 	d.t.Helper()
-	cmd := exec.Command("mariadb", "--no-defaults", "--abort-source-on-error", "--default-character-set=utf8", "-uroot", "--password=", "-S", d.socket, database)
+	cmd := exec.Command(d.client[0], slices.Concat(d.client[1:], []string{"--default-character-set=utf8", "-uroot", "--password=", "-S", d.socket, database})...)
 	cmd.Stdin = strings.NewReader(statements)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		d.t.Fatalf("mariadb: %v\n%s", err, out)
+		d.t.Fatalf("%s: %v\n%s", d.client[0], err, out)
 	}
 }
 
@@ -130,8 +141,8 @@ func (d *vosDatabase) fill(accounts, rates, cdrs int) map[int]naiveGroup {
 		bought, cost := groups[2].charge(callee, seconds)
 		cdrRows = append(cdrRows, fmt.Sprintf("%d,'c%d','%s',%d,%d,%v,%d,%v", flow, account, callee, seconds, billed, fee, bought, cost))
 	}
-	each := fmt.Sprintf(" FROM seq_%d_to_%d", firstAccount, accounts)
-	d.exec(fmt.Sprintf("INSERT INTO e_feerategroup (id, name) SELECT seq, CONCAT('费率 ', seq) FROM seq_1_to_%d", groupCount),
+	each := fmt.Sprintf(" FROM fixture.seq WHERE seq BETWEEN %d AND %d", firstAccount, accounts)
+	d.exec(fmt.Sprintf("INSERT INTO e_feerategroup (id, name) SELECT seq, CONCAT('费率 ', seq) FROM fixture.seq WHERE seq BETWEEN 1 AND %d", groupCount),
 		fmt.Sprintf("INSERT INTO e_customer (id, account, money, feerategroup_id) SELECT seq, CONCAT('c', seq), seq, 1 + seq MOD %d", groupCount)+each,
 		"INSERT INTO e_gatewaymapping (id, name, customer_id, remoteips, calllevel) SELECT seq, CONCAT('g', seq), seq, INET_NTOA(0x7f010000 + seq), 5"+each,
 		"INSERT INTO e_gatewaymappingsetting (gatewaymapping_id) SELECT seq"+each)

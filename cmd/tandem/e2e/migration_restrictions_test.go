@@ -33,8 +33,8 @@ func TestMigrationKeepsRestrictions(t *testing.T) {
 // disabledObjects lets an import disable objects that exist. It must change nothing but their locks and notes.
 func (m migration) disabledObjects() {
 	const list = `"callee_blacklist":"vos`
-	m.db.exec("ALTER TABLE e_phonesetting ADD calleelimite164groups text DEFAULT '黑名单'",
-		"ALTER TABLE e_gatewayroutingsetting ADD calleelimite164groups text DEFAULT '黑名单'")
+	m.db.exec("ALTER TABLE e_phonesetting ADD calleelimite164groups varchar(255) DEFAULT '黑名单'",
+		"ALTER TABLE e_gatewayroutingsetting ADD calleelimite164groups varchar(255) DEFAULT '黑名单'")
 	m.update()
 	m.db.exec("INSERT INTO e_feerate (id, feerategroup_id, areacode, fee, period) VALUES (-1, 2, '4x', 1, 60)",
 		"INSERT INTO e_limit_e164 VALUES (1, '49*')",
@@ -171,7 +171,7 @@ func (m migration) laterCustomer() {
 	check("invalid entry", listed)
 
 	m.db.exec("UPDATE e_system_limit_e164 SET e164 = '"+added+"' WHERE e164 = '49*'",
-		"INSERT INTO e_system_limit_e164 SELECT 4950000000000 + seq FROM seq_1_to_25000")
+		"INSERT INTO e_system_limit_e164 SELECT 4950000000000 + seq FROM fixture.seq WHERE seq BETWEEN 1 AND 25000")
 	m.update("--accept=e_system_limit_e164")
 	check("divided list without the flag", listed, added)
 

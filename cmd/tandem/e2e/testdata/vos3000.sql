@@ -1,5 +1,12 @@
 -- A small business in tables that follow the documented columns of VOS3000. No VOS3000 has produced this file.
 -- TestMigration adds the bulk of the accounts, rates and CDRs.
+-- The file loads in MariaDB and in MySQL 5.7. The table fixture.seq holds the numbers from 1 to 40,000.
+CREATE DATABASE fixture;
+CREATE TABLE fixture.digit (d int) ENGINE = MyISAM;
+INSERT INTO fixture.digit VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9);
+CREATE TABLE fixture.seq ENGINE = MyISAM SELECT 1 + a.d + 10 * b.d + 100 * c.d + 1000 * d.d + 10000 * e.d AS seq
+  FROM fixture.digit a, fixture.digit b, fixture.digit c, fixture.digit d, fixture.digit e WHERE e.d < 4 ORDER BY seq;
+
 CREATE DATABASE vos3000 CHARACTER SET utf8 COLLATE utf8_bin;
 USE vos3000;
 SET default_storage_engine = MyISAM;
@@ -7,7 +14,7 @@ CREATE USER reader@localhost IDENTIFIED BY 'open-sesame';
 GRANT SELECT ON vos3000.* TO reader@localhost;
 
 CREATE TABLE e_customer (id int, account text, name text, type int DEFAULT 0, money double, limitmoney double DEFAULT 0,
-  validtime bigint DEFAULT 4000000000000, locktype int DEFAULT 0, status int, timezoneid text DEFAULT 'Asia/Shanghai',
+  validtime bigint DEFAULT 4000000000000, locktype int DEFAULT 0, status int, timezoneid varchar(255) DEFAULT 'Asia/Shanghai',
   feerategroup_id int, feerategroupprivate_id int DEFAULT 0, customer_id int);
 INSERT INTO e_customer (id, account, name, type, money, limitmoney, feerategroup_id, customer_id) VALUES
   (1, '北京客户', '北京 一号', 0, 100.1, 5, 1, NULL), (2, 'carrier', '', 2, 300, 0, 2, NULL),
@@ -27,7 +34,7 @@ INSERT INTO e_areacode VALUES ('49', '德国'), ('0049', '德国');
 CREATE TABLE e_limit_e164_group (id int, name text);
 INSERT INTO e_limit_e164_group VALUES (1, '黑名单');
 CREATE TABLE e_limit_e164 (limit_e164_group_id int, e164 text);
-INSERT INTO e_limit_e164 SELECT 1, 4940000000000 + seq FROM seq_1_to_30000;
+INSERT INTO e_limit_e164 SELECT 1, 4940000000000 + seq FROM fixture.seq WHERE seq BETWEEN 1 AND 30000;
 CREATE TABLE e_gatewaygroup (name text, capacity int);
 INSERT INTO e_gatewaygroup VALUES ('lines', 100), ('gold', -1);
 
@@ -63,6 +70,6 @@ CREATE TABLE e_currentsuite (name text, customer_id int, suiteoderid int, expire
 INSERT INTO e_currentsuite VALUES ('包月', 5, 1, (UNIX_TIMESTAMP() + 864000) * 1000);
 
 CREATE TABLE e_cdr (flowno bigint, customeraccount text, calleee164 text, holdtime int, feetime int, fee double,
-  agentfeetime int, agentfee double, agentaccount text DEFAULT 'carrier', calleegatewayid text DEFAULT '落地',
+  agentfeetime int, agentfee double, agentaccount varchar(255) DEFAULT 'carrier', calleegatewayid varchar(255) DEFAULT '落地',
   starttime bigint DEFAULT 1767225600000, tax double DEFAULT 0, suitefee double DEFAULT 0);
 CREATE TABLE e_cdr_20260101 LIKE e_cdr;
