@@ -15,8 +15,8 @@ import (
 func (a *app) supportBundleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "support-bundle FILE", Short: "Collect diagnostics without secrets or whole telephone numbers", Args: cobra.ExactArgs(1),
-		Long: "Writes a ZIP file with the status, alarms, parameters and metrics of each node in --addr. It also works while nodes\n" +
-			"are down. The file contains IP addresses and the names of nodes, accounts and gateways. See tandem help support.",
+		Long: "Writes a ZIP file with the status, alarms, parameters, metrics and profiles of each node in --addr. It also works while\n" +
+			"nodes are down. The file contains IP addresses and the names of nodes, accounts and gateways. See tandem help support.",
 		Example: "  journalctl -u tandem --since -1h -o cat >n1.log\n  tandem cluster support-bundle support.zip --log n1.log",
 	}
 	logs := cmd.Flags().StringArray("log", nil, "log file of a node to redact and include; repeat it for several files")

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,6 +23,8 @@ func TestSupportBundle(t *testing.T) {
 		switch {
 		case r.URL.Path == "/metrics":
 			fmt.Fprintf(w, "tandem_calls_total{gateway=%q} 98765432101\n", text)
+		case strings.Contains(r.URL.Path, "/pprof/"):
+			fmt.Fprint(w, "profile of ", path.Base(r.URL.Path))
 		case r.FormValue("consistency") != "stale", strings.HasSuffix(r.URL.Path, "/clock"):
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -58,16 +61,43 @@ func TestSupportBundle(t *testing.T) {
 		return string(content)
 	}
 	for _, f := range bundle.File {
-		if got := read(f.Name); strings.Contains(got, "SECRET") || strings.Contains(got, "4567") || !strings.Contains(got, "442071xxxxxx") {
+		if got := read(f.Name); strings.Contains(got, "SECRET") || strings.Contains(got, "4567") ||
+			!strings.Contains(got, "442071xxxxxx") && path.Ext(f.Name) != ".pprof" {
 			t.Errorf("%s is not redacted correctly:\n%s", f.Name, got)
 		}
 	}
 	for name, kept := range map[string]string{
 		"n1/status.json": "98765432101", "n1/alarms.json": "https://chat.example", "n1/metrics.txt": "98765432101",
 		"logs/1-n1.log": "05.111111111Z", "missing.txt": down,
+		"n1/cpu.pprof": "profile of cpu", "n1/heap.pprof": "profile of heap", "n1/goroutine.pprof": "profile of goroutine",
 	} {
 		if got := read(name); !strings.Contains(got, kept) {
 			t.Errorf("%s lacks %q:\n%s", name, kept, got)
 		}
+	}
+}
+
+// The profile comes from the named node, and not from the first node that responds.
+func TestProfileOfTheNamedNode(t *testing.T) {
+	addrs := []string{"127.0.0.1:1"}
+	for _, name := range []string{"n1", "n2"} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprintf(w, `{"node":%q,"leader":%q}`, name, path.Base(r.URL.Path)+r.FormValue("seconds"))
+		}))
+		defer node.Close()
+		addrs = append(addrs, node.URL)
+	}
+	all, file := strings.Join(addrs, ","), filepath.Join(t.TempDir(), "cpu.pprof")
+	for _, wrong := range [][]string{{"n3"}, {"n2", "--kind", "disk"}, {"n2", "--for", "2m"}} {
+		if out, code := run(all, append([]string{"node", "profile", wrong[0], file}, wrong[1:]...)...); code == 0 {
+			t.Fatalf("%q was accepted: %s", wrong, out)
+		}
+	}
+	out, code := run(all, "node", "profile", "n2", file, "--for", "3s")
+	if got, _ := os.ReadFile(file); code != 0 || string(got) != `{"node":"n2","leader":"cpu3"}` {
+		t.Errorf("exit %d: %s wrote %s", code, out, got)
+	}
+	if out, code := run(all, "node", "profile", "n1", file); code == 0 {
+		t.Errorf("a file was overwritten: %s", out)
 	}
 }

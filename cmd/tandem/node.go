@@ -25,7 +25,7 @@ func (a *app) nodeCommand() *cobra.Command {
 		return render.List(a.Printer(), nodes.Items, nodeColumns())
 	})
 	return cli.Group("node", "List, drain and remove nodes, and manage their service addresses",
-		list, a.resourcesCommand(), a.nodeStorageCommand(), a.drainCommand(), a.undrainCommand(), a.rehomeCommand(), a.retireCommand())
+		list, a.resourcesCommand(), a.profileCommand(), a.nodeStorageCommand(), a.drainCommand(), a.undrainCommand(), a.rehomeCommand(), a.retireCommand())
 }
 
 func nodeColumns() []render.Column[client.Node] {

@@ -39,7 +39,7 @@ var operations = [...]string{
 		rebuild-statistics ledger-sums export-invoices list-payment-options start-checkout list-online-payments
 		assign-online-payment dismiss-online-payment receive-payment-notice
 		list-rates get-rate list-rate-versions diff-rates export-rates export-exchange-rates export-networks make-rate-deck list-prompts list-sounds
-		begin-dry-run end-dry-run`,
+		begin-dry-run end-dry-run get-profile`,
 }
 
 const (

@@ -28,6 +28,9 @@ var diagnostics = []string{
 	"alarms", "findings", "params", "cdrs/history", "hosts",
 }
 
+// cpuProfile is the length of each node's CPU profile. The nodes are read one after another.
+const cpuProfile = 2 * time.Second
+
 // Bundle is a support bundle that is being written. It is complete only after [Bundle.Close].
 type Bundle struct {
 	// Nodes lists the names of the nodes that have responded.
@@ -78,6 +81,10 @@ func (b *Bundle) AddNode(ctx context.Context, c *client.Client, timeout time.Dur
 		text, err := c.Cluster().Metrics(ctx)
 		return redactMetrics(text), err
 	})
+	timeout += cpuProfile
+	for _, kind := range []string{client.ProfileGoroutine, client.ProfileHeap, client.ProfileCPU} { // they hold only the names of functions
+		add(kind+".pprof", func(ctx context.Context) ([]byte, error) { return c.Profile(ctx, kind, cpuProfile) })
+	}
 	return nil
 }
 

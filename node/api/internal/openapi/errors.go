@@ -65,7 +65,8 @@ var extraErrors = map[int]string{
 	http.StatusForbidden:    `reset-password`,
 	http.StatusNotFound:     `search-cdrs export-cdrs list-payments list-quality follow-events simulate-route try-message get-readiness`,
 	http.StatusConflict: `verify-changes ledger-sums diff-rates preview-invoice listen-to-call get-node-keys put-node-keys
-		simulate-route try-message ping-routing-gateway offer-totp transfer-leadership list-branch-bookings export-numbers export-networks`,
+		simulate-route try-message ping-routing-gateway offer-totp transfer-leadership list-branch-bookings export-numbers export-networks
+		get-profile`,
 	http.StatusGone: `get-cdr get-recording download-recording trace-call try-message
 		end-call transfer-call play-sound stop-playback`,
 	http.StatusPreconditionFailed: `undo-change lock-account unlock-account change-password enrol-totp

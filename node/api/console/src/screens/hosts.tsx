@@ -1,6 +1,6 @@
 // The resources of the nodes' machines, and the data that the nodes store.
 import { useState } from "preact/hooks";
-import { ask, change, transferTimeout } from "../lib/api";
+import { ask, change, download, transferTimeout } from "../lib/api";
 import { useGet, useList } from "../lib/data";
 import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
@@ -8,7 +8,7 @@ import { count, dateTime, instant, percent, t } from "../lib/text";
 import type { Done, Erased, History, Host, Remainder, StoredDay, Usage } from "../lib/types";
 import { size } from "../lib/units";
 import { Bar, Chart } from "../ui/chart";
-import { toast } from "../ui/feedback";
+import { Task, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { Periods, usePeriod, zoom } from "../ui/period";
@@ -57,6 +57,7 @@ export function Resources() {
         />
       </Card>
       <Relays hosts={hosts} />
+      {may("GET /pprof/{kind}") && <Profiles />}
       <Periods />
       <div class="columns">
         <Chart title="CPU" times={times} zoom={zoom} format={percent} series={series((u) => u.cpu)} />
@@ -67,6 +68,28 @@ export function Resources() {
         <Chart title={t("Commit latency")} times={times} zoom={zoom} format={latency} series={series((u) => u.commit_latency)} />
       </div>
     </>
+  );
+}
+
+/** Profiles downloads profiles of the node that serves the console. */
+function Profiles() {
+  const take = (kind: string) => download(`/pprof/${kind}`, `${kind}.pprof`);
+  const takeCPU = () => {
+    toast(t("The CPU profile takes 10 seconds."));
+    return take("cpu");
+  };
+  return (
+    <Card title={t("Profiles")}>
+      <p>
+        {t(
+          "A profile shows where the node that serves this console spends its time or memory. It contains no data of calls or accounts.",
+        )}
+      </p>
+      <p>
+        <Task title={t("CPU profile")} run={takeCPU} /> <Task title={t("Heap profile")} run={() => take("heap")} />{" "}
+        <Task title={t("Goroutine profile")} run={() => take("goroutine")} />
+      </p>
+    </Card>
   );
 }
 
