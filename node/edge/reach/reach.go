@@ -14,6 +14,7 @@ import (
 	"tandem/fsm/members"
 	"tandem/node/data/replica"
 	"tandem/node/edge/gateways"
+	"tandem/sip/ipscope"
 )
 
 // Policy holds what the decisions depend on. Set its fields before the first use.
@@ -70,14 +71,7 @@ func (p *Policy) Reaches(gateway string, ingress bool, to netip.Addr) bool {
 	if !ingress && p.Gateways.IsRoutingGateway(to) { // a carrier may point us to another carrier
 		return true
 	}
-	return isPublic(to) || p.Gateways.Belongs(gateway, ingress, to)
-}
-
-// isPublic reports whether ip is globally routable. It excludes the private and shared ranges of RFC 1918, RFC 4193 and
-// RFC 6598.
-func isPublic(ip netip.Addr) bool {
-	shared := netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64, 0, 0}), 10)
-	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !shared.Contains(ip)
+	return ipscope.Public(to) || p.Gateways.Belongs(gateway, ingress, to)
 }
 
 // DeniesMedia reports whether an address belongs to a cluster member or is in MEDIA_DENIED_NETWORKS.

@@ -8,6 +8,7 @@ import (
 
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
+	"tandem/sip/ipscope"
 )
 
 // Moves reports whether this IP address moves to another host during a node failover.
@@ -76,7 +77,7 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 		return "address.interface", fmt.Sprintf(`has no effect, because move is %q and not "netlink"`, a.Move)
 	case a.Moves() && a.Move != members.MoveHook && ip.IsLoopback():
 		return "address.move", a.IP + ` is a loopback address, which exists on every node: use "bind"`
-	case a.Move == members.MoveAWS && (!ip.Is4() || ip.IsPrivate()):
+	case a.Move == members.MoveAWS && (!ip.Is4() || ipscope.Private(ip)):
 		return "address.ip", a.IP + ` is not a public IPv4 address: with move = "aws", enter the Elastic IP itself`
 	case a.Moves():
 		return c.checkOwn(a)

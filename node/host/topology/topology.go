@@ -30,6 +30,7 @@ import (
 	"strings"
 
 	"tandem/fsm/members"
+	"tandem/sip/ipscope"
 )
 
 // Address is a service address and its place in the network.
@@ -65,7 +66,7 @@ func (a *Address) lists(peer netip.Addr) bool {
 }
 
 // BypassesNAT reports whether the address is behind a NAT, and the peer is on the same side of it. Unless networks are
-// configured, that is assumed of the peers in the same private range (RFC 1918), such as 10.0.0.0/8.
+// configured, that is assumed of the peers in the same private range, such as 10.0.0.0/8.
 func (a *Address) BypassesNAT(peer netip.Addr) bool {
 	if !a.translated() {
 		return false
@@ -73,7 +74,7 @@ func (a *Address) BypassesNAT(peer netip.Addr) bool {
 	if len(a.Networks) > 0 {
 		return peer == a.IP || a.lists(peer)
 	}
-	return a.IP.IsPrivate() && peer.IsPrivate() && !a.Public.IsPrivate() && sharedBits(a.IP, peer) >= 8
+	return ipscope.Private(a.IP) && ipscope.Private(peer) && !ipscope.Private(a.Public) && sharedBits(a.IP, peer) >= 8
 }
 
 // Advertised returns the IP address that a peer is given in SDP and in H.323 messages.
