@@ -111,7 +111,7 @@ func (c *converter) joins(from, to *leg) bool {
 // convert takes a received RTP packet for transcoding. s.mu must be held.
 func (s *Session) convert(side Side, p *rtp.Packet, now time.Duration) {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
-	if from.withheld || s.ended {
+	if from.restricted() || s.ended {
 		from.drop(DropNoPeer)
 		return
 	}

@@ -23,7 +23,7 @@ func (s *Session) forward(side Side, b []byte, now time.Duration) (out component
 	if peer.vacant {
 		return 0, netip.AddrPort{}, b
 	}
-	if to = peer.rtp.target(); !to.IsValid() || from.withheld || !peer.reachable() || peer.playing() {
+	if to = peer.rtp.target(); !to.IsValid() || from.restricted() || !peer.reachable() || peer.playing() {
 		return from.drop(DropNoPeer)
 	}
 	if !from.plan.opaque {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"tandem/sip/ipscope"
 )
 
 // Parameters for learning (latching onto) the address from which a side really sends.
@@ -26,8 +28,8 @@ type Source uint8
 
 // The RTP source validation rules.
 const (
-	// SourceAuto accepts packets from the IP address in the SDP if that address is public or equals the signalling
-	// source. Otherwise it accepts only the signalling IP address. It learns the port from the first packets and then
+	// SourceAuto accepts packets from the IP address of the signalling. If the address in the SDP is public, that address
+	// is accepted too, and has precedence while it sends. SourceAuto learns the port from the first packets and then
 	// locks it.
 	SourceAuto Source = iota
 	// SourceStrict accepts only the exact address and port in the SDP.
@@ -75,9 +77,12 @@ type latch struct {
 	rule  Source
 	need  uint8          // number of packets needed to lock a source
 	dest  netip.AddrPort // where to send until a source is locked
-	allow netip.Addr     // the only IP that may be learned; ignored for SourceAny
+	allow netip.Addr     // the IP that may be learned; ignored for SourceAny
 	peer  netip.AddrPort // the locked source; invalid until a source is locked
 	heard time.Duration  // when the last packet from the locked source arrived
+
+	fallback netip.Addr // the signalling IP, which may be learned while allow is silent; may be invalid
+	strayed  bool       // the latest accepted packet came from fallback
 
 	guessed   bool              // the peer is behind NAT, so dest has its signalling IP instead of the SDP's
 	destHeard bool              // a packet has come from dest
@@ -97,7 +102,7 @@ func newLatch(rule Source, addr netip.AddrPort, signalling netip.Addr, need uint
 		l.peer = addr
 		return l
 	}
-	if signalling.IsValid() && isPrivate(addr.Addr()) && addr.Addr() != signalling {
+	if signalling.IsValid() && ipscope.Private(addr.Addr()) && addr.Addr() != signalling {
 		l.allow, l.guessed = signalling, true
 		l.dest = netip.AddrPortFrom(signalling, addr.Port())
 	}
@@ -151,7 +156,10 @@ func (l *latch) accept(src netip.AddrPort, ssrc uint32, now time.Duration) verdi
 		return refused
 	}
 	if src == l.left[0] || src == l.left[1] {
-		return l.straggler(now)
+		return l.straggler(src, now)
+	}
+	if l.outranks(src.Addr()) {
+		l.peer, l.count = netip.AddrPort{}, 0
 	}
 	if l.count > 0 && src != l.candidate && now-l.seen < rivalAfter {
 		return refused
@@ -159,7 +167,7 @@ func (l *latch) accept(src netip.AddrPort, ssrc uint32, now time.Duration) verdi
 	if l.count == 0 || src != l.candidate || ssrc != l.ssrc {
 		l.candidate, l.ssrc, l.count = src, ssrc, 0
 	}
-	l.seen = now
+	l.seen, l.strayed = now, src.Addr() == l.fallback
 	l.count++
 	if l.count < l.need {
 		return believed
@@ -175,19 +183,23 @@ func (l *latch) signalled(src netip.AddrPort) bool {
 	return src == l.dest && l.rule == SourceAuto && !l.guessed && !l.destHeard
 }
 
+// outranks reports whether ip is the address in the SDP, while the fallback address is being used in its place.
+func (l *latch) outranks(ip netip.Addr) bool { return l.strayed && ip == l.allow }
+
 // straggler handles a packet from the peer's old address, which the latest SDP has replaced. The packet is relayed as
 // long as no other source is sending, but the relay does not latch onto the old address.
 //
 // There is an exception for a peer behind NAT, whose public port may stay the same when its private port changes. If
 // the old address is still the only source after relearnAfter, the relay may latch onto it again.
-func (l *latch) straggler(now time.Duration) verdict {
+func (l *latch) straggler(src netip.AddrPort, now time.Duration) verdict {
 	if l.peer.IsValid() || l.destHeard || l.count > 0 && now-l.seen < rivalAfter {
 		return refused
 	}
 	if l.leftSince == 0 {
 		l.leftSince = now
 	}
-	if l.guessed && now-l.leftSince >= relearnAfter {
+	l.strayed = src.Addr() == l.fallback
+	if behindNAT := l.guessed || l.strayed && l.left[1].Addr() != l.fallback; behindNAT && now-l.leftSince >= relearnAfter {
 		l.left = [2]netip.AddrPort{}
 	}
 	return believed
@@ -207,8 +219,12 @@ func (l *latch) learnable(ip netip.Addr, now time.Duration) bool {
 	switch {
 	case l.rule == SourceStrict:
 		return false
+	case l.outranks(ip):
+		return true
 	case l.peer.IsValid():
-		return ip == l.peer.Addr() && now-l.heard >= relearnAfter
+		return (ip == l.peer.Addr() || ip == l.fallback) && now-l.heard >= relearnAfter
+	case ip == l.fallback:
+		return l.count == 0 || l.strayed || now-l.seen >= relearnAfter
 	default:
 		return l.rule == SourceAny || ip == l.allow
 	}
@@ -219,6 +235,6 @@ func (l *latch) learnable(ip netip.Addr, now time.Duration) bool {
 func (l *latch) restore(peer netip.AddrPort, left [2]netip.AddrPort, now time.Duration) {
 	l.left = left
 	if peer.IsValid() {
-		l.peer, l.heard, l.count = peer, now, 0
+		l.peer, l.heard, l.count, l.strayed = peer, now, 0, peer.Addr() == l.fallback
 	}
 }

@@ -70,12 +70,15 @@ func TestSourceRules(t *testing.T) {
 		{SourceAuto, phone + ":4000", phone, phone + ":4000", true, true},
 		{SourceAuto, phone + ":4000", phone, phone + ":4999", true, true},
 		{SourceAuto, phone + ":4000", phone, rogue + ":4000", false, false},
-		{SourceAuto, phone + ":4000", carrier, phone + ":4999", true, true},     // public: the SDP's IP
-		{SourceAuto, phone + ":4000", carrier, carrier + ":4000", false, false}, // and no other
-		{SourceAuto, "10.0.0.5:4000", phone, phone + ":4999", true, true},       // private: the signalling IP
-		{SourceAuto, "100.64.0.5:4000", phone, phone + ":4999", true, true},     // RFC 6598 too
-		{SourceAuto, "10.0.0.5:4000", phone, "10.0.0.5:4000", false, false},     // and no other
-		{SourceAuto, "10.0.0.5:4000", "10.0.0.5", "10.0.0.5:4999", true, true},  // private, but no NAT
+		{SourceAuto, phone + ":4000", carrier, phone + ":4999", true, true},   // public: the SDP's IP
+		{SourceAuto, phone + ":4000", carrier, carrier + ":4000", true, true}, // or the signalling IP
+		{SourceAuto, phone + ":4000", carrier, rogue + ":4000", false, false}, // and no other
+		{SourceStrict, phone + ":4000", carrier, carrier + ":4000", false, true},
+		{SourceAuto, "192.0.0.4:4000", phone, "192.0.0.4:4000", false, false},  // RFC 7335
+		{SourceAuto, "10.0.0.5:4000", phone, phone + ":4999", true, true},      // private: the signalling IP
+		{SourceAuto, "100.64.0.5:4000", phone, phone + ":4999", true, true},    // RFC 6598 too
+		{SourceAuto, "10.0.0.5:4000", phone, "10.0.0.5:4000", false, false},    // and no other
+		{SourceAuto, "10.0.0.5:4000", "10.0.0.5", "10.0.0.5:4999", true, true}, // private, but no NAT
 		{SourceStrict, phone + ":4000", phone, phone + ":4000", true, true},
 		{SourceStrict, phone + ":4000", phone, phone + ":4001", false, true},
 		{SourceStrict, phone + ":4000", phone, rogue + ":4000", false, true},

@@ -103,7 +103,7 @@ func (s *Session) forwardsOnly(side Side) bool {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
 	c, numbers, payload := &from.flow.counts, &peer.sender, from.flow.counts.PayloadType
 	switch m := s.mapping(side, payload); {
-	case c.Packets == 0 || from.withheld || from.heldBy(peer) || !peer.reachable() || peer.playback != nil:
+	case c.Packets == 0 || from.restricted() || from.heldBy(peer) || !peer.reachable() || peer.playback != nil:
 		return false
 	case payload >= 64 && payload <= 95: // with the marker bit, the next packet would be RTCP (see isRTCP)
 		return false

@@ -9,13 +9,6 @@ import (
 // able to direct the relay's packets at them.
 const minPort = 1024
 
-// isPrivate reports whether an address is valid only inside its own network: RFC 1918, RFC 4193, link-local, and the
-// carrier-grade NAT range of RFC 6598. Loopback does not count, because it is never behind a NAT.
-func isPrivate(ip netip.Addr) bool {
-	shared := ip.Is4() && ip.As4()[0] == 100 && ip.As4()[1]&0xc0 == 64
-	return shared || ip.IsPrivate() || ip.IsLinkLocalUnicast()
-}
-
 // checkDestination implements [Relay.Check]. It stops a hostile SDP from using the relay as an amplifier or a scanner.
 func (r *Relay) checkDestination(addr netip.AddrPort) error {
 	ip, port := addr.Addr().Unmap(), addr.Port()
@@ -49,6 +42,17 @@ func (r *Relay) checkDestination(addr netip.AddrPort) error {
 		return deny("denied network")
 	}
 	return nil
+}
+
+// fallbackFor returns the IP address of a party's signalling, if its RTP may come from there instead of the public address
+// in its SDP. Otherwise it returns the zero address.
+func (r *Relay) fallbackFor(remote Remote, l *latch) netip.Addr {
+	ip := remote.Signalling
+	if l.rule != SourceAuto || ip == l.allow || ip.Is4() != l.allow.Is4() || r.bound(ip).IsValid() ||
+		r.Check(netip.AddrPortFrom(ip, minPort)) != nil {
+		return netip.Addr{}
+	}
+	return ip
 }
 
 // denies reports whether [Config.Denied] forbids ip. Service addresses are never denied.

@@ -42,7 +42,7 @@ func (s *Session) forwardRTCP(side Side, b []byte, now time.Duration) (out compo
 		return 0, netip.AddrPort{}, nil
 	}
 	timeReports(b, &from.flow.roundTrip, &peer.flow.roundTrip, now)
-	if out, to = s.rtcpTarget(side.Other()); !to.IsValid() || from.withheld {
+	if out, to = s.rtcpTarget(side.Other()); !to.IsValid() || from.restricted() {
 		return from.drop(DropNoPeer)
 	}
 	if b = s.seal(side.Other(), b, &s.packet.Header); b == nil {

@@ -46,16 +46,17 @@ type EventKind uint8
 
 // The kinds of event.
 const (
-	EventLearned    EventKind = iota // a peer's source was locked, so State must be replicated again
-	EventAnySource                   // Side's source was accepted unverified (SourceAny); once per session
-	EventSilent                      // no RTP from Side for Timeout.Alarm
-	EventTimeout                     // no RTP from Side for Timeout.End
-	EventDigit                       // Side has pressed a key, see Tones.Menu
-	EventFax                         // Side sends a fax tone in a transcoded call
-	EventFailed                      // processing the media has panicked, so the call must end
-	EventInfo                        // Side must be sent a key press in the signalling
-	EventRenumbered                  // the relay has begun to number the packets to Side itself
-	eventKinds                       // number of kinds
+	EventLearned       EventKind = iota // a peer's source was locked, so State must be replicated again
+	EventAnySource                      // Side's source was accepted unverified (SourceAny); once per session
+	EventSilent                         // no RTP from Side for Timeout.Alarm
+	EventTimeout                        // no RTP from Side for Timeout.End
+	EventDigit                          // Side has pressed a key, see Tones.Menu
+	EventFax                            // Side sends a fax tone in a transcoded call
+	EventFailed                         // processing the media has panicked, so the call must end
+	EventInfo                           // Side must be sent a key press in the signalling
+	EventRenumbered                     // the relay has begun to number the packets to Side itself
+	EventUnknownSource                  // RTP for Side was dropped for its source while Side is silent; see Session.UnknownSource
+	eventKinds                          // number of kinds
 )
 
 // Event notifies call control of something that happened in a media session.
@@ -179,28 +180,29 @@ type Session struct {
 
 // leg holds the media state of one of the session's two parties.
 type leg struct {
-	port      uint16 // local RTP port; never changes
-	known     bool   // the side's SDP has been received
-	remote    Remote // from the latest SDP, normalised
-	placed    Remote // the Remote that source validation is currently based on
-	rtp, rtcp latch
-	relayed   bool    // the side's address is a relay port of the cluster
-	ring      *ring   // loop detection; nil if a loop is impossible
-	secure    *secure // nil: plain RTP
-	flow      flow
-	keys      *keysIn // nil until it is needed
-	keysOut   keysOut
-	awaited   time.Duration // when we began to expect packets from the side
-	reported  uint8         // bit mask of the silence events that were already raised
-	withheld  bool          // the side is restricted until its address is verified; see Withhold
-	vacant    bool          // the side has no party; see Vacate
-	sender    sender
-	reporter  reporter
-	agreed    legFormat
-	plan      plan       // for the packets from this side
-	format    sdp.Format // the format in which the side is sent audio; zero until Agree
-	converter *converter // transcodes the side's audio for the other side; may be nil
-	playback  *Playback  // played instead of the other side's audio; may be nil
+	port          uint16 // local RTP port; never changes
+	known         bool   // the side's SDP has been received
+	remote        Remote // from the latest SDP, normalised
+	placed        Remote // the Remote that source validation is currently based on
+	rtp, rtcp     latch
+	relayed       bool    // the side's address is a relay port of the cluster
+	ring          *ring   // loop detection; nil if a loop is impossible
+	secure        *secure // nil: plain RTP
+	flow          flow
+	unknownSource unknownSource
+	keys          *keysIn // nil until it is needed
+	keysOut       keysOut
+	awaited       time.Duration // when we began to expect packets from the side
+	reported      uint8         // bit mask of the silence events that were already raised
+	withheld      bool          // the side is restricted until its address is verified; see Withhold
+	vacant        bool          // the side has no party; see Vacate
+	sender        sender
+	reporter      reporter
+	agreed        legFormat
+	plan          plan       // for the packets from this side
+	format        sdp.Format // the format in which the side is sent audio; zero until Agree
+	converter     *converter // transcodes the side's audio for the other side; may be nil
+	playback      *Playback  // played instead of the other side's audio; may be nil
 }
 
 // SetRemote sets a side's media address. Call it for each new SDP from that side. If the address has changed, the
@@ -220,6 +222,7 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 			return fmt.Errorf("side %s: rtcp to %s: %w", side, rtcp.dest, ErrDestination)
 		}
 	}
+	rtp.fallback = s.relay.fallbackFor(reached, &rtp)
 	source := rtp.dest.Addr()
 	if remote.held() {
 		source = remote.Signalling // music on hold is accepted from there
@@ -331,6 +334,9 @@ func (s *Session) restore(state State) error {
 			l := &s.legs[side]
 			l.format = remote.Formats.Find(state.Codec[side])
 			l.rtp.restore(state.Learned[side].RTP, state.Learned[side].LeftRTP, now)
+			if l.rtp.strayed {
+				l.followRTP(l.rtp.peer)
+			}
 			l.rtcp.restore(state.Learned[side].RTCP, state.Learned[side].LeftRTCP, now)
 			if l.secure != nil {
 				l.sender.own = state.Renumbered[side]

@@ -65,8 +65,11 @@ func (s *Session) admit(at component, b []byte, src netip.AddrPort, now time.Dur
 
 // reachable reports whether media may be sent to a side.
 func (l *leg) reachable() bool {
-	return l.known && !l.remote.held() && (!l.withheld || l.flow.heard != 0)
+	return l.known && !l.remote.held() && (!l.restricted() || l.flow.heard != 0 && !l.rtp.strayed)
 }
+
+// restricted reports whether the restrictions of [Session.Withhold] apply to a side now.
+func (l *leg) restricted() bool { return l.withheld && l.rtp.target().Addr() != l.remote.Signalling }
 
 // seal encrypts a packet for a side, if the side uses SRTP. It returns nil on failure.
 func (s *Session) seal(to Side, b []byte, h *rtp.Header) []byte {
@@ -90,7 +93,9 @@ func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, 
 		source = &from.rtcp
 	}
 	if src != source.peer && !source.signalled(src) && !source.learnable(src.Addr(), now) {
-		from.drop(DropSource)
+		if from.drop(DropSource); !at.rtcp() {
+			s.noteUnknownSource(at.side(), src, now)
+		}
 		return nil
 	}
 	plain, wrapped := from.secure.open(b, &s.packet.Header)
@@ -112,9 +117,13 @@ func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, 
 	}
 	switch l.rtp.accept(src, ssrc, now) {
 	case refused:
+		s.noteUnknownSource(side, src, now)
 		return false
 	case learned:
 		s.raise(EventLearned, side)
+		if l.rtp.strayed || l.rtcp.allow == l.rtp.fallback && l.remote.RTCP.Addr() != l.rtp.fallback {
+			l.followRTP(src)
+		}
 		if l.remote.Source == SourceAny {
 			l.followRTP(src)
 			l.relayed = s.relay.bound(src.Addr()).IsValid()
@@ -126,6 +135,30 @@ func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, 
 		}
 	}
 	return true
+}
+
+// unknownSource is the latest source that EventUnknownSource has reported.
+type unknownSource struct {
+	ip   netip.Addr
+	next time.Duration // when another source may be reported
+}
+
+// noteUnknownSource reports a packet from an unknown IP address, if the side is silent and so may have moved there.
+func (s *Session) noteUnknownSource(side Side, src netip.AddrPort, now time.Duration) {
+	l := &s.legs[side]
+	silent := l.flow.last == 0 || now-l.flow.last >= rivalAfter
+	if silent && now >= l.unknownSource.next && l.remote.Source != SourceStrict && src.Addr() != l.remote.Signalling {
+		l.unknownSource = unknownSource{src.Addr(), now + rivalAfter}
+		s.raise(EventUnknownSource, side)
+	}
+}
+
+// UnknownSource returns the IP address that has caused the latest EventUnknownSource of a side. To accept it, make it the side's
+// signalling address with [Session.SetRemote].
+func (s *Session) UnknownSource(side Side) netip.Addr {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.legs[side].unknownSource.ip
 }
 
 // followRTP directs RTCP to the host from which the side's RTP arrives.

@@ -180,7 +180,7 @@ func (s *Session) pressKey(side Side, key byte, form keyForm, id eventID, now ti
 	k := &from.keys.pressed
 	*k = pressing{Digit: Digit{Key: key}, pastEvent: pastEvent{eventID: id}, form: form}
 	switch {
-	case from.keys.repeats(key, form, now), from.withheld && !peer.vacant:
+	case from.keys.repeats(key, form, now), from.restricted() && !peer.vacant:
 		k.reported = true
 	case form == asEvents && s.passesEvents(side, id.ssrc):
 		k.passes = true
