@@ -108,8 +108,15 @@ func ByName(name string) ID {
 			return id
 		}
 	}
-	if strings.EqualFold(name, "G729a") { // not registered, but some gateways send it
+	switch strings.ToUpper(strings.Replace(name, ".", "", 1)) { // not registered, but some devices send these names
+	case "G729", "G729A", "G729B", "G729AB":
 		return G729
+	case "G711A":
+		return PCMA
+	case "G711U":
+		return PCMU
+	case "G722":
+		return G722
 	}
 	return None
 }

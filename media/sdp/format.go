@@ -214,11 +214,6 @@ func WithParameter(body []byte, encoding, name, value string) ([]byte, error) {
 	})
 }
 
-// sameCodec reports whether two encoding names mean the same codec.
-func sameCodec(a, b string) bool {
-	return strings.EqualFold(a, b) || codec.ByName(a) == codec.G729 && codec.ByName(b) == codec.G729
-}
-
 // editAudio copies an SDP, except for the m= section of the main audio stream. It calls edit to write that section.
 func editAudio(body []byte, edit func(*bytes.Buffer, part) error) ([]byte, error) {
 	d, err := Parse(body)

@@ -31,8 +31,8 @@ func (r *round) render(to media.Side, body []byte) ([]byte, error) {
 	if !r.Relayed && sdp.HasSRTP(body) && !r.Parties[to].Encrypts {
 		return nil, fmt.Errorf("an SRTP key would be sent unencrypted, bypassing the relay: %w", sdp.ErrNoAudio)
 	}
-	if !r.Relayed {
-		return body, nil // forward the SDP unchanged, including its version
+	if body = sdp.WithRegisteredNames(body); !r.Relayed {
+		return body, nil // keep the addresses and the version
 	}
 	rw := sdp.Rewriting{Local: r.advertised(to), SessionID: r.Names.Session(r.Call, to), Version: max(l.Version(), 1), Previous: l.Sent()}
 	body, ports, err := r.localize(to, body)
