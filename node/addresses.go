@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/node/call"
+	"tandem/node/edge/admission"
 	"tandem/node/edge/ingress"
 	"tandem/node/edge/reach"
 	"tandem/node/failover"
@@ -76,7 +77,7 @@ func (n *Node) listenerConfig() listener.Config {
 		},
 		H323: listener.H323Config{
 			Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323,
-			LeaseHeld: n.cluster.LeaseHeld,
+			LeaseHeld: n.cluster.LeaseHeld, Limited: func(peer netip.Addr) { n.admission.Limits.Note(admission.LimitH323, peer.String()) },
 		},
 		Endpoint: n.newEndpoint, Failed: n.failover.MoveFailed, Arrived: n.failover.Arrived,
 		Leased: n.leased, Serving: n.Serving, MayReject: n.awake.MayReject, ResetTCP: n.resetsTCP, Logger: n.log,
@@ -108,7 +109,7 @@ func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint,
 	if err := filter.Attach(l, &cfg); err != nil {
 		return nil, err
 	}
-	cfg.Supported, cfg.ReplyTo = call.Extensions(), n.gateways.ReplyTo
+	cfg.Supported, cfg.ReplyTo, cfg.MaxConns = call.Extensions(), n.gateways.ReplyTo, n.opts.SIP.MaxConns
 	cfg.Permit = func(status int, hangup bool) bool { return l.CanSend() && n.permit(status, hangup) }
 	cfg.Relay = sip.Relay{Key: datadir.Derive(n.opts.Secret, "flows"), Ours: n.reach.Ours, Cipher: n.secrets.Vault}
 	cfg.Trace, cfg.NoTrying, cfg.Logger = n.record(netip.AddrPortFrom(l.IP, n.opts.SIP.Port)), true, n.log

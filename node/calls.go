@@ -68,7 +68,7 @@ func (n *Node) openCalls() error {
 		Directory: n, Proposer: n.proposer, Tell: n.logins.Tell, Unknown: n.noteUnproven, Banned: n.noteBanned,
 		Known: func(a netip.Addr) bool { return n.admission.Known(a) || n.admission.Trusted(a) },
 		Within: func(number string) bool {
-			return n.admission.Within(time.Now(), admission.Sender{Name: "register " + number}, registersOfPhone)
+			return n.admission.WithinLimit(admission.LimitRegistrations, number, admission.Sender{Name: "register " + number}, registersOfPhone)
 		},
 		Offered: n.opts.SIP.Digest, Open: n.secrets.OpenDigest, Probe: flows.Probe, Reconnect: flows.Reconnect, Logger: n.log,
 	})
@@ -153,6 +153,12 @@ func (n *Node) AwaitsProof(id core.CallID) (awaited bool) {
 func (n *Node) Since(g core.Gate) (open bool) {
 	n.replica.View(func(s *fsm.State) { open = s.Level() >= uint16(g) })
 	return open
+}
+
+// NoticeTime implements call.Records.
+func (n *Node) NoticeTime(id core.CallID, leg calls.Legs) (at core.Time) {
+	n.replica.View(func(s *fsm.State) { at = s.Calls.NoticeTime(id, leg) })
+	return at
 }
 
 // TalkTime implements call.Records.

@@ -13,7 +13,8 @@ import (
 func (n *Node) openMonitor() {
 	n.checker = &checks.Checker{
 		Node: n, Cluster: n.cluster, Alarms: n.alarms, CDRs: n.opts.CDRs, Stats: n.stats, Failover: n.failover,
-		Branches: n.branches, Listeners: n.listeners, Links: &n.uplinks, Throttle: &n.throttle, Gateways: n.gateways,
+		Branches: n.branches, Listeners: n.listeners, Links: &n.uplinks, Throttle: &n.throttle, Limits: &n.admission.Limits,
+		Gateways:   n.gateways,
 		Identities: n.identities, DiskSpace: n.opts.DiskSpace, Logger: n.log,
 	}
 	host := &monitor.Host{Proc: n.opts.Proc, DiskSpace: n.opts.DiskSpace, RefusedSignIns: n.refusedSignIns.Load}

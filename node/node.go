@@ -200,7 +200,10 @@ func New(opts open.Options) (*Node, error) {
 	}
 	n.proposer = commit.Proposer{
 		Cluster: n.cluster, Announced: n.failover.AwaitAnnounced, Level: n.replica.Level, Features: n.opts.Features,
-		Meter: commit.Meter{View: n.View, Now: n.LogTime, Budgets: &n.budgets, Paused: n.pausesCalls},
+		Meter: commit.Meter{
+			View: n.View, Now: n.LogTime, Budgets: &n.budgets, Paused: n.pausesCalls,
+			Limited: func(account string) { n.admission.Limits.Note(admission.LimitCommands, account) },
+		},
 	}
 	if n.secrets, err = n.newSecrets(); err != nil {
 		return nil, errors.Join(err, n.abandon())

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,9 +16,6 @@ import (
 
 // Connection limits.
 const (
-	maxConns     = 4096                  // inbound plus outbound; well below the usual open file limit
-	maxUnknown   = maxConns - 1024       // above this many connections, only known sources may connect
-	maxHostConns = 64                    // per remote address, so that one host cannot take all connections
 	maxConnQueue = 256                   // messages queued for one peer; a few seconds of a busy trunk
 	maxDialQueue = 4096                  // the same while we open the connection, because a move causes a burst of messages
 	acceptPause  = 10 * time.Millisecond // after a failed accept, most likely for lack of file descriptors
@@ -26,6 +23,8 @@ const (
 	// connCost is the weight of a new connection in the rate limit for unknown sources, measured in messages. A
 	// handshake takes about as much work as that many messages.
 	connCost = 10
+	// prepaid is how many of a connection's messages that cost includes. A phone does not repeat a REGISTER on a connection.
+	prepaid = 4
 )
 
 var (
@@ -50,7 +49,10 @@ type conn struct {
 	used   atomic.Bool // a message has arrived
 	active atomic.Bool // a message has arrived since awaitPause last looked
 
+	received int // messages so far, up to prepaid; used only by the reader
+
 	// connTable.mu guards the fields below.
+	seat     seat
 	alias    Peer // the peer's listening address (RFC 5923)
 	replaces Conn // see Endpoint.Replace
 }
@@ -76,15 +78,14 @@ type connTable struct {
 
 	mu    sync.Mutex // guards the fields below
 	conns map[Peer]*conn
-	hosts map[netip.Addr]int // number of connections per remote host
-	count int
+	pools connPools
 
 	successors map[Conn]*conn // by the ID of the replaced connection
 }
 
 func (t *connTable) init(e *Endpoint) {
 	t.e, t.starts = e, newQueue[*conn]()
-	t.conns, t.hosts = make(map[Peer]*conn), make(map[netip.Addr]int)
+	t.conns, t.pools = make(map[Peer]*conn), newConnPools(e.cfg.MaxConns)
 	t.lost, t.successors, t.retired = newQueue[Peer](), make(map[Conn]*conn), make(chan struct{})
 	t.retire = sync.OnceFunc(func() { close(t.retired) })
 }
@@ -129,8 +130,9 @@ func (t *connTable) reconnect(ctx context.Context) {
 		}
 		tried := map[Peer]bool{}
 		for _, peer := range slices.Backward(t.lost.take(nil)) { // the latest connections are the most likely to be open
+			known := t.e.known(peer.Addr.Addr())
 			t.mu.Lock()
-			room := t.count < maxConns/2 && t.hosts[peer.Addr.Addr()] < maxHostConns/2
+			room := t.pools.spare(peer, known)
 			t.mu.Unlock()
 			if room && !tried[peer] {
 				tried[peer] = true
@@ -181,38 +183,44 @@ func (t *connTable) admit(nc net.Conn, transport Transport) bool {
 		return false
 	}
 	c := &conn{id: t.e.newConn(), peer: Peer{transport, remote}, accepted: nc, queue: newQueue[frame]()}
-	if t.enter(c, !known) != nil {
-		t.e.stats.DroppedFull.Add(1)
-		return false
-	}
-	return true
+	return t.enter(c, known) == nil
 }
 
 // enter adds a connection to the table and arranges for it to be served.
-func (t *connTable) enter(c *conn, unknown bool) error {
-	host := c.peer.Addr.Addr()
+func (t *connTable) enter(c *conn, known bool) error {
 	t.mu.Lock()
-	ok := t.count < maxConns && t.hosts[host] < maxHostConns && (!unknown || t.count < maxUnknown)
+	displaced, ok := t.pools.admit(c, known)
 	if ok {
 		t.conns[c.peer] = c
-		t.hosts[host]++
-		t.count++
 	}
 	t.mu.Unlock()
+	if displaced != nil {
+		t.e.dropped(LimitConnections, displaced.peer.Addr.Addr())
+		displaced.accepted.Close()
+	}
 	if !ok {
+		t.e.dropped(LimitConnections, c.peer.Addr.Addr())
 		return errConnNone
 	}
 	t.e.stats.Conns.Add(1)
-	if !t.starts.push(c, maxConns) {
+	if !t.starts.push(c, math.MaxInt) { // the pools limit the queue
 		t.remove(c, errConnClosed)
 		return errConnClosed
 	}
 	return nil
 }
 
+// prove notes that a peer has registered or made a call over the connection that a message takes, if any.
+func (t *connTable) prove(out packet) {
+	if c := t.byFlow(out); c != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.pools.prove(c)
+	}
+}
+
 // remove removes a connection and fails the messages that are still queued for it.
 func (t *connTable) remove(c *conn, cause error) {
-	host := c.peer.Addr.Addr()
 	t.mu.Lock()
 	for _, name := range [...]Peer{c.peer, c.alias} {
 		if t.conns[name] == c {
@@ -222,10 +230,7 @@ func (t *connTable) remove(c *conn, cause error) {
 	if t.successors[c.replaces] == c {
 		delete(t.successors, c.replaces)
 	}
-	if t.hosts[host]--; t.hosts[host] == 0 {
-		delete(t.hosts, host)
-	}
-	t.count--
+	c.leave()
 	t.mu.Unlock()
 	t.e.stats.Conns.Add(-1)
 	failAll(c.queue.close(), cause)
@@ -245,6 +250,7 @@ func (t *connTable) send(out packet, fail func(error)) error {
 		case c.push(f):
 			return nil
 		case find(out) == c:
+			t.e.Limited(LimitSendQueue, out.dest.Addr.Addr())
 			return errConnBusy
 		}
 	}
@@ -265,13 +271,14 @@ func (t *connTable) connect(out packet, frames ...frame) error {
 	}
 	for _, f := range frames {
 		if !c.push(f) {
+			t.e.Limited(LimitSendQueue, out.dest.Addr.Addr())
 			return errConnBusy
 		}
 	}
 	if exists {
 		return nil
 	}
-	return t.enter(c, false)
+	return t.enter(c, t.e.known(out.dest.Addr.Addr()))
 }
 
 // byFlow returns the open connection that an outgoing message asks for in out.flow, or nil if there is none. The remote

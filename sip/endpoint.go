@@ -104,6 +104,10 @@ type Config struct {
 	// Room is nil, no INVITE is rejected in this way. Room is not called again for a retransmission.
 	HasCapacity func(src netip.AddrPort, req *Request, queued int) bool
 	Budget      Budget
+	// MaxConns limits the connections of all known peers together. 0 means DefaultMaxConns.
+	MaxConns int
+	// Limited, if not nil, is called whenever a limit drops or rejects traffic of a known peer. It must not block.
+	Limited func(limit Limit, peer netip.Addr)
 	// ReplyTo returns a function that chooses where the responses to a peer's UDP requests go, given a request's source
 	// and the address in its Via. If ReplyTo or its result is nil, RFC 3261 and RFC 3581 apply.
 	ReplyTo func(src netip.Addr) func(source, via netip.AddrPort) netip.AddrPort
@@ -143,6 +147,8 @@ func (c *Config) Validate() error {
 		return errors.New("sip: Handler is missing")
 	case c.T1 < 0 || c.T2 < 0 || c.T4 < 0 || c.Idle < 0:
 		return errors.New("sip: T1, T2, T4 and Idle must not be negative")
+	case c.MaxConns < 0:
+		return errors.New("sip: MaxConns must not be negative")
 	case c.Shards < 0 || c.Shards > 1024:
 		return fmt.Errorf("sip: Shards is %d, must be 0 to 1024", c.Shards)
 	}

@@ -54,7 +54,7 @@ func (s *shard) withhold(out outgoing) {
 // not blamed for our own delay.
 func (s *shard) hold(out outgoing, delay time.Duration) {
 	if len(s.held) >= maxHeld {
-		s.e.stats.DroppedFull.Add(1)
+		s.e.dropped(LimitSendQueue, out.dest.Addr.Addr())
 		return
 	}
 	now := time.Now()

@@ -162,7 +162,7 @@ func TestUnknownSourcesLeaveConnectionsToTrunks(t *testing.T) {
 		n := newNetwork()
 		b := n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
 			c.Known = func(src netip.Addr) bool { return src.As4()[0] == 192 }
-			c.Budget = sip.Budget{Source: 1 << 20, Unknown: 1 << 20}
+			c.Budget, c.MaxConns = sip.Budget{Source: 1 << 20, Unknown: 1 << 20}, all-ofUnknown
 		})
 		connect := func(network string, hosts int) int64 {
 			for i := range hosts {

@@ -45,7 +45,7 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 	}
 	src := from.peer.Addr
 	known := e.known(src.Addr())
-	if !known && !e.afford(from.peer, 1) {
+	if !from.prepaid() && !known && !e.afford(from.peer, 1) {
 		return
 	}
 	if e.cfg.Gate != nil && !e.cfg.Gate(src, raw) {
@@ -72,7 +72,7 @@ func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 		if tx := e.repeats.find(sum); tx != nil {
 			e.traceReceived(from, raw)
 			e.stats.RequestsIn.add(tx.method)
-			e.push(tx.shard, event{again: tx}, packetBound)
+			e.take(tx.shard, event{again: tx}, from, known)
 			return
 		}
 	}
@@ -98,7 +98,7 @@ func (e *Endpoint) process(from arrival, raw []byte, known bool) {
 	default:
 		e.stats.ResponsesIn[m.res.Status/100].Add(1)
 		m.res.Source, m.res.Conn = from.peer, from.name()
-		e.push(e.shard(m.res.CallID), event{res: m.res}, packetBound)
+		e.take(e.shard(m.res.CallID), event{res: m.res}, from, known)
 	}
 }
 
@@ -107,6 +107,15 @@ func (e *Endpoint) traceReceived(from arrival, raw []byte) {
 	if e.cfg.Trace != nil && from.peer.Transport != H323 {
 		e.cfg.Trace(false, from.peer, raw)
 	}
+}
+
+// prepaid counts a message, and reports whether the cost of its connection includes it.
+func (a arrival) prepaid() bool {
+	if a.conn == nil || a.conn.accepted == nil || a.conn.received >= prepaid {
+		return false
+	}
+	a.conn.received++
+	return true
 }
 
 // name returns the ID of the connection or, for a datagram, of the port.
@@ -128,7 +137,10 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 	status, extra := e.refusal(req)
 	status = cmp.Or(status, e.abandoned(req, from.waited))
 	s := e.shard(req.CallID)
-	if status == 0 && req.opens() && !e.admit(req, from, known, s.queue.len() >= newCallBound(known)) {
+	if full := s.queue.len() >= newCallBound(known); status == 0 && req.opens() && !e.admit(req, from, known, full) {
+		if full {
+			e.Limited(LimitReceiveQueue, from.peer.Addr.Addr())
+		}
 		return
 	}
 	e.traceReceived(from, raw)
@@ -141,7 +153,7 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 	if from.authentic {
 		e.alias(req, from.conn)
 	}
-	if call := req.opensCall(); e.push(s, event{req: req}, packetBound) && call {
+	if call := req.opensCall(); e.take(s, event{req: req}, from, known) && call {
 		e.queued.Add(1)
 	}
 }
@@ -208,10 +220,16 @@ func (r *Request) opens() bool { return r.ToTag == "" && r.Method != ACK && r.Me
 
 func (r *Request) opensCall() bool { return r.ToTag == "" && r.Method == INVITE }
 
-func (e *Endpoint) push(s *shard, ev event, bound int) bool {
+// take queues the event for a received message, and reports whether there was room. Unknown sources may fill only a quarter
+// of the queue, which leaves room for the new calls of known sources.
+func (e *Endpoint) take(s *shard, ev event, from arrival, known bool) bool {
+	bound := packetBound
+	if !known {
+		bound /= 4
+	}
 	ok := s.queue.push(ev, bound)
 	if !ok {
-		e.stats.DroppedFull.Add(1)
+		e.dropped(LimitReceiveQueue, from.peer.Addr.Addr())
 	}
 	return ok
 }
@@ -219,7 +237,7 @@ func (e *Endpoint) push(s *shard, ev event, bound int) bool {
 // answer rejects a request statelessly. The response is sent by the request's shard.
 func (e *Endpoint) answer(req *Request, from arrival, status int, extra ...Header) {
 	if out, ok := e.refuse(req, from, status, extra...); ok {
-		e.push(e.shard(req.CallID), event{out: &out}, packetBound)
+		e.take(e.shard(req.CallID), event{out: &out}, from, e.known(from.peer.Addr.Addr()))
 	}
 }
 

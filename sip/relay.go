@@ -180,7 +180,7 @@ func (e *Endpoint) flowOf(route string) (w way, ok bool) {
 	if err != nil {
 		return w, false
 	}
-	return e.cfg.Relay.parse(a.URI.User)
+	return e.cfg.Relay.parse(Unescaped(a.URI.User))
 }
 
 // routedFlow returns the flow that a request's first Route header identifies, if there is one. A flow is a phone's

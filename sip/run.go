@@ -109,7 +109,9 @@ func (e *Endpoint) trace(out packet) {
 func (e *Endpoint) transmit(out packet) {
 	if !e.allowed(out.status, out.hangup) {
 		withheld := out
-		e.push(e.shards[0], event{out: &withheld}, packetBound)
+		if !e.shards[0].queue.push(event{out: &withheld}, packetBound) {
+			e.dropped(LimitSendQueue, out.dest.Addr.Addr())
+		}
 		return
 	}
 	e.trace(out)

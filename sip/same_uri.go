@@ -19,15 +19,31 @@ func SameURI(a, b string) bool {
 	if errX != nil || errY != nil || x.Scheme != y.Scheme || x.Scheme == "tel" || x.header != y.header {
 		return false
 	}
-	return unescaped(x.User) == unescaped(y.User) && sameHost(x.Host, y.Host) &&
+	return Unescaped(x.User) == Unescaped(y.User) && sameHost(x.Host, y.Host) &&
 		cmp.Or(x.Port, y.Port) == cmp.Or(y.Port, x.Port) && sameParams(x, y) && sameParams(y, x)
 }
 
-func unescaped(user string) string {
-	if plain, err := url.PathUnescape(user); err == nil {
+// EqualURI reports whether two URIs are equal by RFC 3261 section 19.1.4. Unlike [SameURI], it distinguishes an omitted
+// port, transport or user parameter from every given value.
+func EqualURI(a, b string) bool {
+	if !SameURI(a, b) {
+		return false
+	}
+	x, _ := ParseURI(a) // only identical texts can fail to parse here
+	y, _ := ParseURI(b)
+	return x.Port == y.Port && !slices.ContainsFunc([]string{"transport", "user"}, func(name string) bool {
+		_, inX := x.Param(name)
+		_, inY := y.Param(name)
+		return inX != inY
+	})
+}
+
+// Unescaped returns a part of a URI with its %XX escapes decoded. A part with a malformed escape is returned unchanged.
+func Unescaped(part string) string {
+	if plain, err := url.PathUnescape(part); err == nil {
 		return plain
 	}
-	return user
+	return part
 }
 
 func sameHost(a, b string) bool {
@@ -47,7 +63,7 @@ func sameParams(x, y URI) bool {
 		other, there := y.Param(name)
 		switch {
 		case name == "":
-		case there && !strings.EqualFold(value, other):
+		case there && !strings.EqualFold(Unescaped(value), Unescaped(other)):
 			return false
 		case there:
 		case slices.Contains([]string{"ttl", "method", "maddr", "phone-context", "rn", "rn-context"}, strings.ToLower(name)):

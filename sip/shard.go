@@ -194,7 +194,7 @@ func (s *shard) request(req *Request, now time.Time) {
 		return
 	}
 	if len(s.servers) >= maxServers || s.sources[req.replyTo.Addr.Addr()] >= maxSourceServers {
-		s.e.stats.DroppedFull.Add(1)
+		s.e.dropped(LimitTransactions, req.Source.Addr.Addr())
 		return
 	}
 	if req.Method == CANCEL {

@@ -230,7 +230,9 @@ func TestTCPFraming(t *testing.T) {
 func TestTCPConnectionsOfOneHostAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
-		b := n.start(t, "192.0.2.2:5060")
+		b := n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
+			c.Known, c.Budget = func(netip.Addr) bool { return false }, sip.Budget{Source: 1 << 20, Unknown: 1 << 20}
+		})
 		dial := n.dialer("192.0.2.9")
 		for range 300 {
 			nc, err := dial(context.Background(), "tcp", b.addr.String())

@@ -224,7 +224,7 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 		tx.state = serverProceeding
 	case tx.method != INVITE:
 		if tx.method == REGISTER && status < 300 {
-			tx.shard.e.exemptSource(tx.out.dest.Addr.Addr()) // the sender has authenticated
+			tx.proven() // the sender has authenticated
 		}
 		tx.state = serverCompleted
 		tx.linger(now, 64*cfg.T1) // timer J
@@ -306,7 +306,7 @@ func (tx *ServerTx) acked() bool {
 	}
 	tx.gotAck, tx.resend = true, time.Time{}
 	tx.out.raw = nil
-	tx.shard.e.exemptSource(tx.out.dest.Addr.Addr())
+	tx.proven()
 	tx.schedule()
 	return true
 }
@@ -379,4 +379,12 @@ func (tx *ServerTx) send() {
 		return
 	}
 	tx.shard.send(tx.out, nil)
+}
+
+// proven makes the request's source known, and protects its connection.
+func (tx *ServerTx) proven() {
+	e := tx.shard.e
+	if e.exemptSource(tx.out.dest.Addr.Addr()); tx.out.dest.Transport.Stream() {
+		e.streams.prove(tx.out)
+	}
 }

@@ -29,6 +29,7 @@ type Control struct {
 	Playback    Playback
 	Service     string // the service that has answered the call; see [Candidate]
 	Referral    Referral
+	Joined      core.Time      // when an attended transfer or an INVITE with Replaces bridged the call to Peer
 	Referrer    core.CallID    // the call whose party has asked for this call with a REFER
 	Dialogue    *menu.Dialogue // the position of the party in a voice menu; nil: it is in no menu
 }
@@ -50,6 +51,7 @@ func (k *Control) Fields(c *wire.Codec) {
 	wire.Add(&x, 190, &k.Referral, core.WireEach[Referral])
 	wire.Add(&x, 191, &k.Referrer, core.WireCallID)
 	wire.AddIf(&x, 192, &k.Estimate, (*estimate).isSet, core.WireEach[estimate])
+	wire.Add(&x, 193, &k.Joined, wire.Int)
 	x.End()
 }
 

@@ -74,3 +74,50 @@ func (s *domains) recordingOf(to *Candidate) core.Recording {
 	}
 	return to.Profile.Recording
 }
+
+// NoticeTime returns when the party on one leg of an answered call begins to hear the recording announcement, or 0 if it
+// hears none. That is the answer if the call's own recording is announced to the leg. Otherwise it is the moment at which
+// the party is bridged to a recorded call, in place of a leg to which that recording is announced.
+func (s *State) NoticeTime(id core.CallID, leg Legs) core.Time {
+	c := s.live.Get(id)
+	switch {
+	case c == nil || c.Answered == 0:
+		return 0
+	case c.Recording.On && c.Recording.Announce&leg != 0:
+		return c.Answered
+	}
+	peer, entry := s.beyond(c, leg)
+	if c.Controlled().Vacant != bothLegs&^leg || peer == nil || c.Emergency() || peer.Emergency() {
+		return 0
+	}
+	joined := max(c.Answered, peer.Answered, c.Control.Joined)
+	for range 4 * maxChain { // the voice can pass through forwardings and further bridges
+		if peer.Recording.On && peer.Controlled().Settled == 0 && peer.Recording.Announce&entry != 0 {
+			return joined
+		}
+		if peer, entry = s.beyond(peer, entry); peer == nil {
+			break
+		}
+	}
+	return 0
+}
+
+// beyond follows the voice that enters a call on the given leg. It returns the next answered call that the voice enters, if
+// any, and the leg on which it does so.
+func (s *State) beyond(c *Call, entry Legs) (next *Call, nextEntry Legs) {
+	switch k, exit := c.Controlled(), bothLegs&^entry; {
+	case k.Vacant == exit:
+		if next = s.live.Get(k.Peer); next == nil || next.Controlled().Peer != c.ID {
+			return nil, 0
+		}
+		nextEntry = next.Control.Vacant
+	case exit == LegA:
+		next, nextEntry = s.live.Get(c.Forwarded), LegB
+	case len(c.Forwards) == 1:
+		next, nextEntry = s.live.Get(c.Forwards[0]), LegA
+	}
+	if next == nil || next.Answered == 0 {
+		return nil, 0
+	}
+	return next, nextEntry
+}

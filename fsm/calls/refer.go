@@ -204,7 +204,11 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 	}
 	connect := func(id, peer core.CallID, keep core.Party) {
 		s.connectParty(tx, id, keep, peer, s.env.Now)
-		s.control(tx, id, func(k *Control) { k.Playback = Playback{} })
+		s.control(tx, id, func(k *Control) {
+			if k.Playback = (Playback{}); s.env.Since(core.LevelJoinedAt) {
+				k.Joined = s.env.Now
+			}
+		})
 	}
 	connect(id, other, keep)
 	connect(other, id, kept)

@@ -80,6 +80,11 @@ const (
 	LevelStripeMinimum Gate = 2
 	// LevelEvidence derives the charge of a call from all that nodes have observed, in any order (package billing/talk).
 	LevelEvidence Gate = 2
+	// LevelLegRealm stores a carrier's digest realm with its leg. Call control enforces it, because nodes of level 1 cannot read
+	// such a leg.
+	LevelLegRealm Gate = 2
+	// LevelJoinedAt records when an attended transfer has joined two calls, so that their parties hear the recording announcement.
+	LevelJoinedAt Gate = 2
 	// LevelRatingRuns stores with each answered call the numbers of its price lookups, so that it can be rated again.
 	LevelRatingRuns Gate = 2
 	// LevelFinalDelivery ends the retries of an alarm mail that a server has rejected permanently.

@@ -127,6 +127,11 @@ func (s *State) admitSubscriber(b *PutBinding) core.Outcome {
 	return core.Outcome{}
 }
 
+// MayRegister reports whether the phone or gateway whose contacts are stored under a name may register over a flow.
+func (s *State) MayRegister(name string, flow Flow) bool {
+	return s.admitSubscriber(&PutBinding{Number: name, Flow: flow}).Code == core.OK
+}
+
 // allowsFlow reports whether the gateway's settings allow a registration over a flow.
 func (g *RoutingGateway) allowsFlow(f *Flow) bool {
 	return (len(g.Sources) == 0 || core.AnyContains(g.Sources, f.Peer)) && cmp.Or(g.Via, f.Via) == f.Via &&

@@ -9,6 +9,7 @@ import (
 	"tandem/media"
 	"tandem/node/call/internal/presence"
 	"tandem/sip"
+	"tandem/sip/auth"
 )
 
 // action is one of the types below. Call.step returns actions, and the shard then executes them in order.
@@ -26,6 +27,9 @@ type rejectOnce struct {
 	tx     *sip.ServerTx
 	status int
 }
+
+// authenticate asks the sender of an in-dialog request for its password. If the request has the password, it is delivered again.
+type authenticate struct{ ev request }
 
 // send sends an ACK, the only request that has no transaction.
 type send struct{ req *sip.Request }
@@ -81,6 +85,8 @@ type ask struct {
 	update *update
 	// timeout is the timeout for the response. Zero selects the SIP endpoint's default timeout.
 	timeout time.Duration
+	// retries counts the challenges to this request that we have answered.
+	retries auth.Retries
 }
 
 // submit is the action that proposes a command. The call later receives the result in an event of type committed.

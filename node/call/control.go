@@ -83,6 +83,8 @@ type Records interface {
 	Sound(name string) (sounds.Sound, bool)
 	// TalkTime returns how long a live call can last; see [calls.State.TalkTime].
 	TalkTime(id core.CallID) time.Duration
+	// NoticeTime returns when a party begins to hear the recording announcement; see [calls.State.NoticeTime].
+	NoticeTime(id core.CallID, leg calls.Legs) core.Time
 }
 
 // Config configures call control. The fields from Node to Observer are required. For the other fields, the zero value

@@ -45,6 +45,9 @@ type Gateways interface {
 	Belongs(gateway string, ingress bool, ip netip.Addr) bool
 	// Leaves returns the service address from which to call a routing gateway, or the zero value if any may be used.
 	Leaves(gateway string) netip.Addr
+	// LoginAt returns the routing gateway whose password is meant for a peer, or "". The second argument is the mapping
+	// gateway through which the peer has called, or "".
+	LoginAt(peer netip.AddrPort, mappingGateway string) string
 	// Login returns our credentials for a routing gateway. It returns false if there are none.
 	Login(gateway string) (auth.Credentials, bool)
 	// Backoff is called when a gateway's response has a Retry-After header, which asks us to wait for the given time.

@@ -37,6 +37,8 @@ type fake struct {
 	reaperDryRun func() bool
 	alarm        func(kind alarm.Kind, text string)
 	refused      func(r calls.Refused)
+	logins       map[string]string // the routing gateways that have a password, by address
+	bindings     atomic.Pointer[[]directory.Binding]
 	taps         atomic.Pointer[record.Tap] // the newest tap of a recording
 }
 
@@ -103,6 +105,8 @@ func (f *fake) Leaves(gateway string) netip.Addr { return netip.Addr{} }
 
 func (f *fake) Login(gateway string) (auth.Credentials, bool) { return f.login(gateway) }
 
+func (f *fake) LoginAt(peer netip.AddrPort, _ string) string { return f.logins[peer.String()] }
+
 func (f *fake) Backoff(gateway string, wait time.Duration) { f.backoff(gateway, wait) }
 
 func (f *fake) Reaches(gateway string, ingress bool, to netip.Addr) bool {
@@ -113,7 +117,12 @@ func (f *fake) Answers(req *sip.Request, size int) bool { return true }
 
 func (f *fake) Encrypted(peer sip.Peer) bool { return f.encrypted(peer) }
 
-func (f *fake) Bindings(string, string, bool) []directory.Binding { return nil }
+func (f *fake) Bindings(string, string, bool) []directory.Binding {
+	if all := f.bindings.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
 
 func (f *fake) Sender(refused *calls.StartCall) calls.Plan { return f.sender(refused) }
 

@@ -10,6 +10,7 @@ import (
 	"tandem/node/call/internal/presence"
 	"tandem/node/call/legid"
 	"tandem/sip"
+	"tandem/sip/auth"
 )
 
 // event is something that happens to a call. It is one of the types below.
@@ -32,9 +33,11 @@ type withdrawn struct {
 
 // request is an in-dialog request from one leg. tx is nil for an ACK.
 type request struct {
-	leg media.Side
-	req *sip.Request
-	tx  *sip.ServerTx
+	checked    bool   // the sender has proven the password of subscriber
+	subscriber string // see party.subscriber
+	leg        media.Side
+	req        *sip.Request
+	tx         *sip.ServerTx
 	// confirmed is true if, after the request arrived, this node checked that its copy of the state is up to date.
 	confirmed bool
 }
@@ -72,6 +75,9 @@ type reply struct {
 	peer  *peer // the other leg's request that is waiting for this reply, or nil
 	res   *sip.Response
 	err   error
+
+	timeout time.Duration // as in ask
+	retries auth.Retries
 }
 
 // committed is the event that tells a call the result of the Raft command that it submitted.

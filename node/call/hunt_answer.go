@@ -176,7 +176,7 @@ func (h *hunt) passProgress(now time.Time, t *attempt, res *sip.Response) {
 	out := h.setup.invite.Response(announce.Status(&h.plan.Profile, &h.plan.Candidates[t.candidate].Profile, status, early))
 	if early {
 		t.sdp = true
-		if body, err := h.media.carrySDP(h.setup.late, sdpOf(media.B, res.Body, res.Source)); err == nil {
+		if body, err := h.media.carrySDP(h.setup.late, h.legs[media.B].sdp(res.Body, res.Source)); err == nil {
 			out.SetBody(sipbody.SDP, body)
 		} else {
 			h.note(slog.LevelWarn, "the SDP in a provisional response cannot be used", "gateway", t.cdr.Gateway, "err", err)

@@ -2,11 +2,8 @@ package call
 
 import (
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
 
-	"tandem/media"
 	"tandem/node/call/legid"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -23,7 +20,8 @@ const (
 // authenticate resends the INVITE with our credentials after a gateway's 401 or 407 (RFC 3261 section 22.2). The new
 // Via branch is derived from the call ID, so that a node that takes over the call can continue the transaction.
 func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
-	if t.turn+1 >= maxTurns || !t.retries.Allow(now, refusalOf(res), h.params().AuthRetries, h.params().AuthTimeout) {
+	refusal, _ := auth.RefusalOf(res)
+	if t.turn+1 >= maxTurns || !t.retries.Allow(now, refusal, h.params().AuthRetries, h.params().AuthTimeout) {
 		return false
 	}
 	proof, ok := h.proof(t.cdr.Gateway, t.req, res)
@@ -32,7 +30,8 @@ func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
 	}
 	t.turn++
 	t.done, t.restored, t.cdr.Status, t.cdr.Q850 = false, false, 0, 0
-	t.req = withProof(t.req, uint32(t.turn)+1, proof)
+	t.req = proof.Sign(t.req)
+	t.req.CSeq = uint32(t.turn) + 1
 	t.req.Branch = h.kit.names.Branch(h.id, t.candidate, t.number, t.turn)
 	h.count(Proofs)
 	h.sendInvite(now, t)
@@ -61,47 +60,18 @@ func (h *hunt) cancelTurns(now time.Time, candidate, number uint8, addr netip.Ad
 	}
 }
 
-// authenticateInDialog answers a 401 or 407 to an in-dialog request by resending the request to the callee once, with
-// credentials. BYE is excluded: an attacker could otherwise get our digest by challenging the BYE of any call.
-func (h *hunt) authenticateInDialog(ev reply) bool {
-	status := ev.status()
-	if status != 401 && status != 407 || ev.leg != media.B || ev.req.Method == sip.BYE || len(h.attempts) == 0 || h.legs[media.B].Ended() {
-		return false
-	}
-	if ev.req.Headers.Get("Authorization")+ev.req.Headers.Get("Proxy-Authorization") != "" {
-		return false
-	}
-	proof, ok := h.proof(h.attempts[len(h.attempts)-1].cdr.Gateway, ev.req, ev.res)
-	if !ok {
-		return false
-	}
-	h.count(Proofs)
-	b := &h.legs[media.B]
-	again := ask{leg: ev.leg, to: ev.to, probe: ev.probe, req: withProof(ev.req, b.Renumber(ev.req), proof), peer: ev.peer}
-	b.syncFork()
-	if h.offers.awaits(ev) {
-		again.update = h.offers.pending
-		again.update.sent = again.req
-	}
-	h.do(again)
-	return true
-}
-
 // proof computes our response to a digest challenge, but only if the challenge comes from the gateway's own IP address.
 // Challenges from a party behind the gateway or from a redirect target are not answered.
 func (h *hunt) proof(gateway string, req *sip.Request, res *sip.Response) (auth.Proof, bool) {
-	from := res.Source.Addr.Addr().Unmap()
-	if behind := h.legs[media.B].behind; behind.IsValid() {
-		from = behind
-	}
-	if !h.isGateway(gateway, from) {
+	if !h.isGateway(gateway, h.sourceOf(res)) {
 		return auth.Proof{}, false
 	}
 	as, ok := h.kit.cfg.Gateways.Login(gateway)
 	if !ok {
 		return auth.Proof{}, false
 	}
-	p, err := h.kit.trunks.Answer(gateway, as, refusalOf(res), string(req.Method), req.URI)
+	refusal, _ := auth.RefusalOf(res)
+	p, err := h.kit.trunks.Answer(gateway, as, refusal, string(req.Method), req.URI)
 	return p, err == nil
 }
 
@@ -132,23 +102,4 @@ func (h *hunt) isGateway(gateway string, ip netip.Addr) bool {
 		}
 	}
 	return false
-}
-
-func refusalOf(res *sip.Response) auth.Refusal {
-	name := "WWW-Authenticate"
-	if res.Status == 407 {
-		name = "Proxy-Authenticate"
-	}
-	return auth.Refusal{Status: res.Status, Challenges: res.Headers.All(name)}
-}
-
-// withProof returns a copy of a request with a new CSeq and the digest credentials p. It drops older credentials.
-func withProof(req *sip.Request, seq uint32, p auth.Proof) *sip.Request {
-	again := *req
-	again.CSeq, again.Branch = seq, ""
-	again.Headers = slices.DeleteFunc(slices.Clone(req.Headers), func(h sip.Header) bool {
-		return strings.EqualFold(h.Name, "Authorization") || strings.EqualFold(h.Name, "Proxy-Authorization")
-	})
-	again.Headers.Add(p.Name, p.Value)
-	return &again
 }

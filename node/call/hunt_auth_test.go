@@ -15,6 +15,7 @@ func trunkLogin(c *Config) {
 	fakeOf(c).belongs = func(gateway string, ingress bool, ip netip.Addr) bool {
 		return gateway == "gw1" && !ingress && ip == netip.MustParseAddrPort(gwOneAddr).Addr()
 	}
+	fakeOf(c).logins = map[string]string{gwOneAddr: "gw1"}
 	fakeOf(c).login = func(gateway string) (auth.Credentials, bool) {
 		return auth.Credentials{User: "4930", Password: "secret"}, gateway == "gw1"
 	}
@@ -153,7 +154,7 @@ func TestProve(t *testing.T) {
 	}, trunkLogin)
 }
 
-// TestNoProof: we send no digest (CVE-2021-41158) for another realm, to another gateway, to the caller, or for a BYE.
+// TestNoProof: we send no digest (CVE-2021-41158) for another realm, to another gateway, or to a customer.
 func TestNoProof(t *testing.T) {
 	none := func(t *testing.T, p *phone) {
 		t.Helper()
@@ -189,19 +190,11 @@ func TestNoProof(t *testing.T) {
 			return auth.Credentials{User: "4930", Password: "secret", Realm: "carrier.example"}, true
 		}
 	})
-	bubble(t, "BYE, and the caller's leg", "10", func(t *testing.T, w *world) {
+	bubble(t, "the caller's leg", "10", func(t *testing.T, w *world) {
 		w.connect()
-		carrier := newRealm(t, "carrier.example")
-		refuse := func(p *phone) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.refuseBye = carrier.ask(false)
-		}
-		refuse(w.one)
-		refuse(w.caller)
+		w.caller.challenges(newRealm(t, "carrier.example").ask(false))
 		w.endByOperator()
 		pause(5 * time.Second)
-		none(t, w.one)
 		none(t, w.caller)
 		if w.one.count(sip.BYE) != 1 || w.caller.count(sip.BYE) != 1 {
 			t.Error("want one BYE for each leg")

@@ -352,3 +352,9 @@ func (l *books) anyPassList() bool {
 	defer l.mu.Unlock()
 	return l.state.Directory.AnyPassList()
 }
+
+func (l *books) NoticeTime(id core.CallID, leg calls.Legs) core.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Calls.NoticeTime(id, leg)
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -19,12 +20,17 @@ import (
 	"tandem/node/call/verdict"
 	"tandem/node/host/topology"
 	"tandem/sip"
+	"tandem/sip/auth"
 	"tandem/sip/h323"
 )
 
 // Listener is one service address of the node, with its SIP endpoint and media relay. It implements sip.Handler for the
 // endpoint.
 type Listener struct {
+	// Authenticate checks the password in a request, and returns the name under which its sender registers.
+	// If it returns false, it has responded. It must be set before [Listener.Serve], or stay nil.
+	Authenticate func(*sip.Request, *sip.ServerTx) (subscriber string, ok bool)
+
 	control  *Control
 	ip       netip.Addr
 	group    topology.Group
@@ -151,6 +157,7 @@ func (l *Listener) Request(req *sip.Request, tx *sip.ServerTx) {
 		}
 		return
 	}
+	req.ToTag = strings.ToLower(req.ToTag) // the peer may have changed the case of our tag (RFC 3261 section 7.3.1)
 	ev := request{leg: nm.Leg(), req: req, tx: tx}
 	if !c.shard(nm.Call).post(item{id: nm.Call, listener: l, ev: ev}) {
 		c.stats.add(Dropped) // the peer will retransmit
@@ -275,7 +282,12 @@ func (l *Listener) byeOnly(res *sip.Response) {
 		c.unmatched.Add(-1)
 		return
 	}
-	_, err = e.Request(d.Request(sip.BYE), sip.Options{}, func(res *sip.Response, _ error) {
+	login := func(challenge *sip.Response) (string, auth.Credentials, bool) {
+		gateway := c.cfg.Gateways.LoginAt(challenge.Source.Addr, "")
+		as, ok := c.cfg.Gateways.Login(gateway)
+		return gateway, as, ok
+	}
+	err = c.trunks.Request(e, d.Request(sip.BYE), sip.Options{}, login, func(res *sip.Response, _ error) {
 		if res == nil || res.Status >= 200 {
 			c.unmatched.Add(-1)
 		}

@@ -186,6 +186,7 @@ func TestForgedCaller(t *testing.T) {
 		settle()
 		heard, err := w.net.listen(netipAddr(victim))
 		w.check(err)
+		w.mute("10.1.0.1:40000") // RTP from the address of the signalling would be answered there
 		hush := w.talk()
 		pause(time.Second)
 		hush()

@@ -84,6 +84,8 @@ func newMatrixCall(t *testing.T, c matrixCell) *matrixCall {
 	if m.has("recorded language") {
 		m.set("RECORDING_PERCENT", "100")
 		m.set("RECORDING_ANNOUNCEMENT", "both")
+	}
+	if m.has("recorded language notices") {
 		for id, hz := range noticeTones {
 			audio := codec.PCMA.NewEncoder(codec.NarrowRate, noticeLength).Encode(nil, siptest.Tone(hz, noticeLength))
 			m.put(&sounds.Sound{ID: id, Audio: string(audio)})
@@ -132,6 +134,8 @@ func (m *matrixCall) join() {
 	case "forwarding":
 		m.put(&directory.Phone{Number: "4477", Account: "c2", PhoneServices: directory.PhoneServices{ForwardAlways: []string{numberB}}})
 		m.dial(m.a, "4477")
+	case "forwarded-to-menu":
+		m.forwardToMenu()
 	case "did":
 		g, _ := m.ledger.state.Directory.MappingGateway("in")
 		g.Account, g.DeliversDIDs = "v1", true
@@ -198,7 +202,7 @@ func (m *matrixCall) pickUp(p *matrixParty) {
 // afterAnswer waits until the media has started and any recording announcement is over.
 func (m *matrixCall) afterAnswer() {
 	pause(140 * time.Millisecond)
-	if m.has("recorded language") {
+	if m.has("recorded language") || m.has("notices") && !m.b.Status().Connected {
 		pause(500*time.Millisecond + noticeLength)
 	}
 }

@@ -42,7 +42,7 @@ func (mp *mediaPath) terms() (t negotiate.Terms) {
 	for i := range mp.legs {
 		l, p := &mp.legs[i], &t.Parties[i]
 		p.Leg, p.Profile, p.Vacant, p.Encrypts = &l.Leg, l.profile(), l.vacant(), l.encrypts()
-		p.Peer, p.Behind, p.Source, p.Attempt = l.at, l.behind, l.source, l.tried
+		p.Peer, p.Source, p.Attempt = l.at, l.source, l.tried
 	}
 	if mp.Session() != nil {
 		t.Timeout = mp.timeout()
@@ -51,14 +51,9 @@ func (mp *mediaPath) terms() (t negotiate.Terms) {
 	return t
 }
 
-// sdpOf returns an SDP that has arrived from one side, in a message with the given source.
-func sdpOf(from media.Side, body []byte, source sip.Peer) negotiate.SDP {
-	return negotiate.SDP{From: from, Body: body, Source: source.Addr.Addr()}
-}
-
 // callerOffer returns the caller's first SDP offer.
 func (mp *mediaPath) callerOffer() negotiate.SDP {
-	return sdpOf(media.A, mp.setup.offer, mp.setup.invite.Source)
+	return mp.legs[media.A].sdp(mp.setup.offer, mp.setup.invite.Source)
 }
 
 // canDecode reports whether the call's audio passes through the relay.
@@ -249,6 +244,8 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 	switch ev.Kind {
 	case media.EventLearned:
 		mp.learned(now, ev.Side)
+	case media.EventUnknownSource:
+		mp.legs[ev.Side].followMedia(now)
 	case media.EventSilent:
 		mp.note(slog.LevelWarn, "no rtp", "leg", ev.Side)
 	case media.EventAnySource:

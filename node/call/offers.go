@@ -116,8 +116,10 @@ func (ex *offerExchange) changeAddress(l *party, offer []byte) bool {
 	return ok
 }
 
-// offer returns the SDP of the update's request.
-func (u *update) offer() negotiate.SDP { return sdpOf(u.from, u.peer.req.Body, u.peer.req.Source) }
+// sdpOf returns the SDP of an update's request.
+func (ex *offerExchange) sdpOf(u *update) negotiate.SDP {
+	return ex.legs[u.from].sdp(u.peer.req.Body, u.peer.req.Source)
+}
 
 // resume continues the re-INVITE or UPDATE that was queued.
 func (ex *offerExchange) resume(now time.Time) {
@@ -148,7 +150,7 @@ func (ex *offerExchange) earlyUpdate(now time.Time, ev request, u *update) {
 
 // answerLocally answers an offer without the other party, whose session stays as it is.
 func (ex *offerExchange) answerLocally(now time.Time, u *update, p saved.Partner) {
-	body, err := ex.media.Answer(ex.media.terms(), u.offer(), negotiate.Basis{Partner: p})
+	body, err := ex.media.Answer(ex.media.terms(), ex.sdpOf(u), negotiate.Basis{Partner: p})
 	ex.conclude(now, u, body, err)
 }
 
@@ -298,14 +300,14 @@ func (ex *offerExchange) reply(now time.Time, ev reply, o leg.Outcome, ack []act
 // agreed applies a completed offer/answer exchange to the relay, and returns the SDP for the requesting side.
 func (ex *offerExchange) agreed(u *update, ev reply) []byte {
 	if !u.lateOffer {
-		if err := ex.media.Apply(ex.media.terms(), u.offer(), negotiate.AsOffer); err != nil {
+		if err := ex.media.Apply(ex.media.terms(), ex.sdpOf(u), negotiate.AsOffer); err != nil {
 			ex.note(slog.LevelWarn, "the SDP offer cannot be used", "leg", u.from, "err", err)
 		}
 	}
 	if !sipbody.IsSDP(ev.res.Headers, ev.res.Body) {
 		return nil
 	}
-	body, err := ex.media.carrySDP(u.lateOffer, sdpOf(ev.leg, ev.res.Body, ev.res.Source))
+	body, err := ex.media.carrySDP(u.lateOffer, ex.legs[ev.leg].sdp(ev.res.Body, ev.res.Source))
 	if err != nil {
 		ex.note(slog.LevelWarn, "the SDP answer cannot be used", "leg", ev.leg, "err", err)
 		return nil

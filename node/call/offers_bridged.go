@@ -146,6 +146,6 @@ func (ex *offerExchange) answered(now time.Time, ev bridgedAnswer) {
 		ex.answerLocally(now, u, saved.Partner{Profile: ex.legs[u.from].partner().Profile, Codec: theirs.Known[0].Codec})
 		return
 	}
-	answer, err := ex.media.Answer(ex.media.terms(), u.offer(), negotiate.Basis{FaxAnswer: ev.body})
+	answer, err := ex.media.Answer(ex.media.terms(), ex.sdpOf(u), negotiate.Basis{FaxAnswer: ev.body})
 	ex.conclude(now, u, answer, err)
 }

@@ -105,6 +105,7 @@ func (l *party) sendDue(due []*sip.Request, parts ...sip.Part) {
 func (l *party) confirm() { l.sendDue(l.Confirm()) }
 
 func (l *party) record() []byte {
+	l.keepRealm()
 	listener, carried := l.listener.ip, ""
 	if d := l.takeover.displaced; d != nil && d.early {
 		listener = d.from // the differing address tells a new owner that it must send the re-INVITEs again

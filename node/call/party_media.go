@@ -37,5 +37,5 @@ func (l *party) offer(why negotiate.Purpose) ([]byte, error) {
 
 // readAnswer applies the party's answer to an offer that the other leg of the call has not made.
 func (l *party) readAnswer(answer []byte, source sip.Peer) error {
-	return l.media.Agree(l.media.terms(), sdpOf(l.side, answer, source), l.partner())
+	return l.media.Agree(l.media.terms(), l.sdp(answer, source), l.partner())
 }

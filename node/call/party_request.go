@@ -31,11 +31,12 @@ func (l *party) request(now time.Time, ev request) {
 		l.count(Denied)
 		l.do(rejectOnce{ev.req, ev.tx, 481})
 		return
-	case !l.fromPeer(&d, ev):
-		if ev.tx != nil { // an ACK gets no response; it may acknowledge our own rejection
-			l.count(WrongSource)
-			l.do(rejectOnce{ev.req, ev.tx, 403})
+	case ev.checked && ev.subscriber == l.subscriber(): // the device has changed its network
+		if d.Accepts(ev.req.CSeq) {
+			l.moveTo(now, ev.req.Source.Addr.Addr().Unmap())
 		}
+	case !l.fromPeer(&d, ev):
+		l.fromUnknownSource(ev)
 		return
 	}
 	if l.carry.ReceiveRequest(ev.req); l.vacant() {
@@ -123,7 +124,7 @@ func (l *party) forkOf(ev request) *fork {
 // could then end or divert the call from anywhere.
 func (l *party) fromPeer(d *sip.Dialog, ev request) bool {
 	src := ev.req.Source.Addr.Addr().Unmap()
-	if src == d.Peer.Addr().Unmap() || src == d.Resolved.Addr() || isHost(d.RemoteTarget, src) || l.registeredAt(src) {
+	if src == d.Peer.Addr().Unmap() || src == d.Resolved.Addr() || isHost(d.RemoteTarget, src) {
 		return true
 	}
 	if route, _, _ := strings.Cut(d.Routes, ","); route != "" {
@@ -131,7 +132,7 @@ func (l *party) fromPeer(d *sip.Dialog, ev request) bool {
 			return true
 		}
 	}
-	return l.kit.cfg.Gateways.Belongs(l.gateway(), l.side == media.A, src)
+	return l.provenAt(src)
 }
 
 // isHost reports whether the host of uri is the IP literal ip.
@@ -237,7 +238,7 @@ func (l *party) reply(now time.Time, ev reply) {
 		ev.err = errAbsent
 	}
 	l.carry.ReceiveResponse(ev.res)
-	if l.hunt.authenticateInDialog(ev) {
+	if l.authenticate(now, ev) {
 		return
 	}
 	if ev.first {

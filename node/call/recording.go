@@ -22,13 +22,6 @@ type Recorder interface {
 // recordedPhrase tells the parties that the call is recorded. It starts with a pause, so phones can open their audio.
 const recordedPhrase = "pause:500,recorded"
 
-// recording holds the state of a call recording while this node serves the call.
-type recording struct {
-	tap      *record.Tap
-	answered time.Time
-	announce calls.Legs
-}
-
 // record starts or stops recording audio to match the call's replicated state. Recording ends when the CDR is written.
 func (st *steering) record(now time.Time) {
 	if !st.plan.MayRecord || st.phase != talking || st.media.Session() == nil {
@@ -38,24 +31,25 @@ func (st *steering) record(now time.Time) {
 	switch wanted := rec.Recording.On && rec.Controlled().Settled == 0; {
 	case wanted && st.recording == nil:
 		answered := now.Add(rec.Answered.Sub(st.kit.cfg.Records.LogTime()))
-		st.recording = &recording{st.kit.cfg.Recorder.Start(st.id, rec.Answered, answered), answered, rec.Recording.Announce}
-		if st.media.Session().Tap(st.recording.tap); rec.Recording.Announce != 0 {
+		st.recording = st.kit.cfg.Recorder.Start(st.id, rec.Answered, answered)
+		if st.media.Session().Tap(st.recording); rec.Recording.Announce != 0 {
 			st.orders = cmp.Or(st.orders, &ordersDone{})
 		}
 	case !wanted && st.recording != nil:
-		st.recording.tap.Close()
+		st.recording.Close()
 	}
 }
 
 // recordingNotice returns the "this call is recorded" announcement for a party, and the time at which it finishes
-// playing. It starts when the call is answered. Both results are zero if the party gets no announcement.
-func (st *steering) recordingNotice(l *party) (notice calls.Playback, end time.Time) {
-	if st.recording == nil || st.recording.announce&l.bit() == 0 {
+// playing. Both results are zero if the party gets no announcement.
+func (st *steering) recordingNotice(now time.Time, l *party) (notice calls.Playback, end time.Time) {
+	records := st.kit.cfg.Records
+	if notice.Since = records.NoticeTime(st.id, l.bit()); notice.Since == 0 {
 		return notice, end
 	}
 	notice.Sound = announce.In(l.profile(), st.params(), recordedPhrase)
 	notice.Length = st.sound(notice.Sound).Length()
-	return notice, st.recording.answered.Add(notice.Length)
+	return notice, now.Add(notice.Since.Add(notice.Length).Sub(records.LogTime()))
 }
 
 // Tap starts copying the audio of an answered call that this node relays. Times are measured from the answer. The

@@ -98,7 +98,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 	if !sipbody.IsSDP(res.Headers, res.Body) {
 		if f := t.forks[res.ToTag]; f != nil && f.sdp != nil && (s.offersItself() || !s.late && (len(t.forks) > 1 || s.hunt.forks())) {
 			// Apply this fork's SDP again, because another fork of the INVITE may have sent its own SDP since.
-			return s.media.carrySDP(s.late, sdpOf(media.B, f.sdp, res.Source))
+			return s.media.carrySDP(s.late, s.legs[media.B].sdp(f.sdp, res.Source))
 		}
 		if s.settled18x {
 			return nil, nil
@@ -109,7 +109,7 @@ func (s *setup) answerBody(t *attempt, res *sip.Response) ([]byte, error) {
 		}
 		return sent, nil
 	}
-	return s.media.carrySDP(s.late, sdpOf(media.B, res.Body, res.Source))
+	return s.media.carrySDP(s.late, s.legs[media.B].sdp(res.Body, res.Source))
 }
 
 func (s *setup) proposeAnswer(now time.Time, t *attempt) {

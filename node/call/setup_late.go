@@ -20,7 +20,7 @@ func (s *setup) offersItself() bool {
 // lateAnswer applies the SDP answer in a party's ACK or PRACK. It returns the answer that the other party is owed, or
 // nil if the switch has made the offer itself.
 func (l *party) lateAnswer(req *sip.Request) ([]byte, error) {
-	switch in := sdpOf(l.side, req.Body, req.Source); {
+	switch in := l.sdp(req.Body, req.Source); {
 	case !sipbody.IsSDP(req.Headers, req.Body):
 		return nil, sdp.ErrNoAudio
 	case l.other().vacant():

@@ -47,6 +47,7 @@ const (
 	Refreshes                           // session refreshes sent
 	SessionTimeouts                     // calls ended because a session was not refreshed
 	WrongSource                         // in-dialog requests from an address that is not the peer's
+	PartyMoves                          // parties whose RTP is accepted from a new address, after a registration or a digest
 	Denied                              // other rejected requests: unknown method or body, out of order, no such dialog
 	Glares                              // 491 responses sent
 	AckTimeouts                         // 2xx that were never acknowledged

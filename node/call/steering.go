@@ -26,7 +26,7 @@ type steering struct {
 	*Call
 	vacancy   calls.Legs  // the side without a party
 	orders    *ordersDone // nil if no API order has affected the call
-	recording *recording  // nil unless this node records the call
+	recording *record.Tap // nil unless this node records the call
 
 	followAt deadline // when the record is checked again
 	markAt   deadline // when to commit the RTP sequence numbers
@@ -201,7 +201,7 @@ func (st *steering) play(now time.Time, p calls.Playback, until time.Time) {
 		l := &st.legs[i]
 		want, end := st.announcer.warning(now, l)
 		if !end.After(now) {
-			want, end = st.recordingNotice(l)
+			want, end = st.recordingNotice(now, l)
 		}
 		switch {
 		case l.vacant(), st.orders.voice.Codec == "": // the media bypasses the relay or is a fax

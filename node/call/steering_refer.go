@@ -170,6 +170,13 @@ func (st *steering) notifyReply(ev reply) {
 	}
 }
 
+// notifyRepeated notes that a request has been sent again with our credentials.
+func (st *steering) notifyRepeated(first, again *sip.Request) {
+	if st.orders != nil && st.orders.success == first {
+		st.orders.success = again
+	}
+}
+
 // relocated reports whether an attended transfer has moved a call to another service address of this node.
 func (c *Call) relocated(rec *calls.Call) bool {
 	ip, _ := netip.ParseAddr(rec.ServiceAddr)

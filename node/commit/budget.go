@@ -19,7 +19,8 @@ type Meter struct {
 	View    func(func(*fsm.State))
 	Now     func() core.Time
 	Budgets *budget.Meter
-	Paused  func() bool // reports whether the node rejects all new calls except emergency calls
+	Limited func(account string) // is told of each command that a budget rejects; may be nil
+	Paused  func() bool          // reports whether the node rejects all new calls except emergency calls
 }
 
 // admit counts a command of the given size in bytes. It also puts the command into the queue of its tenant, so that a
@@ -43,6 +44,9 @@ func (m Meter) admit(cmd *call.Command, size int) error {
 		return nil
 	}
 	if m.mayReject(body) {
+		if m.Limited != nil {
+			m.Limited(tenant.Account)
+		}
 		return fmt.Errorf("%w: %w", cluster.ErrBusy, err)
 	}
 	m.Budgets.Charge(tenant, budget.Commands, cost)

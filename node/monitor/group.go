@@ -30,6 +30,7 @@ var checkScopes = map[alarm.Kind]scope{
 	alarm.Gateway: ofCarrier, alarm.Registration: ofCarrier, alarm.Quality: ofCarrier, alarm.NoACK: ofCustomer, alarm.Phone: ofRule,
 	alarm.Node: ofNode, alarm.Lease: ofNode, alarm.Disk: ofNode, alarm.Clock: ofNode, alarm.Records: ofNode,
 	alarm.Snapshot: ofRule, alarm.Backup: ofRule, alarm.Invariant: ofRule, alarm.Recording: ofRule, alarm.Panic: ofRule, alarm.Command: ofRule,
+	alarm.Limit: ofRule,
 	alarm.State: ofRule, alarm.Overload: ofRule, alarm.Ports: ofRule, alarm.Transcoding: ofRule, alarm.Reaper: ofRule, alarm.Certificate: ofRule,
 }
 

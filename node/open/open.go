@@ -174,6 +174,7 @@ func (o *Resources) options(version string, fatal func(error)) (Options, error) 
 		SIP: SIP{
 			Port: o.file.SIP.Port, TCP: slices.Contains(o.file.SIP.Transports, "tcp"),
 			CommitWait: time.Duration(o.file.SIP.CommitWait), MaxCalls: o.file.SIP.MaxCalls, MaxCPS: o.file.SIP.MaxCPS,
+			MaxConns: o.file.SIP.MaxConns,
 		},
 		H323Port: o.file.H323.Port,
 		Outbox:   outbox.Config{BootID: clock.BootID(), Boot: clock.SinceBoot}, DiskSpace: checks.DiskSpaceIn(o.file.Node.DataDir), Proc: "/proc",

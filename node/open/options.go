@@ -135,6 +135,7 @@ type SIP struct {
 	Secure     certs.Secure
 	CommitWait time.Duration
 	MaxCalls   int
+	MaxConns   int              // connections of known peers at each service address; 0 means sip.DefaultMaxConns
 	MaxCPS     int              // new calls per second; 0 means no limit
 	Digest     []auth.Algorithm // algorithms offered to phones, preferred first; empty: all
 }

@@ -136,7 +136,7 @@ func (c *call) serve(first func()) {
 			c.handOver()
 		}
 		if c.overflowed.Load() {
-			c.a.stats.Limited.Add(1)
+			c.limited()
 			c.release(causeCongestion)
 		}
 	}
@@ -270,7 +270,7 @@ func (c *call) disconnected(err error) {
 // withinRate counts a message, and releases the call if the peer sends too many.
 func (c *call) withinRate() bool {
 	if c.messages++; c.messages > maxRate && !c.ended() {
-		c.a.stats.Limited.Add(1)
+		c.limited()
 		c.release(causeProtocol)
 	}
 	return !c.ended()
@@ -353,4 +353,11 @@ func (c *call) closeLinks(close func(net.Conn) error) {
 		}
 	}
 	c.control, c.signalling = nil, nil
+}
+
+// limited counts that a limit has affected the call.
+func (c *call) limited() {
+	if c.a.stats.Limited.Add(1); !c.unknown && c.a.cfg.Limited != nil && !c.a.hasLeft() {
+		c.a.cfg.Limited(c.peer.Addr())
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"tandem/chaos/contain"
 	"tandem/sip/h323/internal/state"
 	"tandem/sip/h323/pdu"
+	"tandem/sip/ipscope"
 )
 
 const (
@@ -150,7 +151,7 @@ func (c *call) sendControl(m pdu.Control) {
 	case len(c.queued) < maxQueued:
 		c.queued = append(c.queued, m)
 	default:
-		c.a.stats.Limited.Add(1)
+		c.limited()
 		c.release(causeProtocol)
 	}
 }
@@ -390,7 +391,7 @@ func (c *call) openControl() {
 	switch {
 	case c.Tunnelled || c.controlState == state.ControlSeparate && !c.offered.IsValid():
 	case c.offered.IsValid() && c.dials == maxDials:
-		c.a.stats.Limited.Add(1)
+		c.limited()
 		c.release(causeProtocol)
 	case c.offered.IsValid():
 		to := c.controlTarget()
@@ -417,7 +418,7 @@ func (c *call) openControl() {
 // that we must not connect to.
 func (c *call) controlTarget() netip.AddrPort {
 	host, peer := c.offered.Addr().Unmap(), c.signalling.remote.Addr()
-	if !host.IsGlobalUnicast() || host.IsPrivate() || c.a.cfg.Denied != nil && c.a.cfg.Denied(host) {
+	if !ipscope.Public(host) || c.a.cfg.Denied != nil && c.a.cfg.Denied(host) {
 		host = peer
 	}
 	return netip.AddrPortFrom(host, c.offered.Port())

@@ -79,7 +79,7 @@ func (h handler) Request(req *sip.Request, tx *sip.ServerTx) {
 		c.id, first = req.Branch, func() { c.ping(req, tx) }
 	}
 	if !h.start(c, first) {
-		h.stats.Limited.Add(1)
+		c.limited()
 		_ = tx.Respond(req.Response(503, ""))
 	}
 }

@@ -143,6 +143,8 @@ type Config struct {
 	// Admit, if not nil, is called before a Setup is sent, and after a Setup is received. It returns the address to
 	// dial, and a function that is called when the call ends. An error rejects the call.
 	Admit func(ctx context.Context, c Admission) (to netip.AddrPort, done func(), err error)
+	// Limited, if not nil, is called when a limit affects a call of a known peer. It must not block.
+	Limited func(peer netip.Addr)
 	// Denied, if not nil, reports whether H.245 connections to a host are forbidden. If a peer announces such a host,
 	// the adapter connects to the peer's own IP address instead.
 	Denied func(host netip.Addr) bool
@@ -248,7 +250,6 @@ func (a *Adapter) Serve(l net.Listener) {
 			a.stats.Limited.Add(1)
 			time.Sleep(acceptPause)
 		case !a.accept(nc):
-			a.stats.Limited.Add(1)
 			nc.Close()
 		}
 	}
@@ -259,11 +260,15 @@ func (a *Adapter) accept(nc net.Conn) bool {
 	peer := addrOf(nc.RemoteAddr())
 	known, ok := a.node.Admit(peer)
 	if !ok || !known && a.unknown.Load() >= maxUnknown {
+		a.stats.Limited.Add(1)
 		return false
 	}
 	c := a.newCall(a.agent.NewIdentifier(), peer, true)
 	c.unknown = !known
-	return a.start(c, func() { c.awaitSetup(nc) })
+	if ok = a.start(c, func() { c.awaitSetup(nc) }); !ok {
+		c.limited()
+	}
+	return ok
 }
 
 // start adds a call to a.calls and starts its goroutine, which runs the given function first. It returns false if the
@@ -278,6 +283,13 @@ func (a *Adapter) start(c *call, first func()) bool {
 	a.count(c, 1)
 	a.tasks.Go(func() { c.run(first) })
 	return true
+}
+
+// hasLeft reports whether the adapter no longer accepts calls, because its address is moving or closed.
+func (a *Adapter) hasLeft() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.left
 }
 
 // rename changes the Call-ID of a call that has no SIP dialog yet.

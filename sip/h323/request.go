@@ -164,7 +164,7 @@ func (c *call) onDigits(keys string, milliseconds uint16) {
 		switch {
 		case c.dialog.CallID == "" || strings.IndexByte(dtmfKeys, key) < 0:
 		case len(c.digits) == maxWaitingDigits:
-			c.a.stats.Limited.Add(1)
+			c.limited()
 		default:
 			if c.digits = append(c.digits, digit{key, duration}); len(c.digits) == 1 {
 				c.passDigit()

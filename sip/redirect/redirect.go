@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/emiago/sipgo"
 	wire "github.com/emiago/sipgo/sip"
@@ -66,16 +67,12 @@ func (c *Client) Ask(ctx context.Context, q *Query) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	res, err := c.client.Do(ctx, req)
-	if res != nil && (res.StatusCode == 401 || res.StatusCode == 407) && q.Password != "" {
-		req = req.Clone() // the first transaction may still read its request
-		res, err = c.client.DoDigestAuth(ctx, req, res, sipgo.DigestAuth{Username: q.User, Password: q.Password})
-	}
+	req, res, err := c.do(ctx, q, req)
 	if res == nil {
 		return Answer{}, fmt.Errorf("ask %s: %w", q.Server, cmp.Or(err, net.ErrClosed))
 	}
 	if res.IsSuccess() && res.To() != nil {
-		c.hangUp(req, res)
+		c.hangUp(ctx, q, req, res)
 	}
 	answer := Answer{Status: res.StatusCode}
 	for _, h := range res.Headers() {
@@ -132,7 +129,7 @@ func uriHost(host string) string {
 }
 
 // hangUp ends the call that a server has answered by mistake, so that the call does not stay up there.
-func (c *Client) hangUp(invite *wire.Request, answer *wire.Response) {
+func (c *Client) hangUp(ctx context.Context, q *Query, invite *wire.Request, answer *wire.Response) {
 	for i, method := range []wire.RequestMethod{wire.ACK, wire.BYE} {
 		req := wire.NewRequest(method, invite.Recipient)
 		req.SetTransport(invite.Transport())
@@ -141,8 +138,30 @@ func (c *Client) hangUp(invite *wire.Request, answer *wire.Response) {
 			req.AppendHeader(wire.HeaderClone(h))
 		}
 		req.AppendHeader(&wire.CSeqHeader{SeqNo: invite.CSeq().SeqNo + uint32(i), MethodName: method})
-		if c.client.WriteRequest(req) != nil {
+		if method == wire.BYE && q.Password != "" {
+			c.sendBye(ctx, q, req)
+		} else if c.client.WriteRequest(req) != nil {
 			return
 		}
 	}
+}
+
+// byeWait is how long a lookup waits for the responses to a BYE that the server may challenge.
+const byeWait = 250 * time.Millisecond
+
+// sendBye sends a BYE, and repeats it with the password if the server asks for it. A failure does not change the lookup's answer.
+func (c *Client) sendBye(ctx context.Context, q *Query, bye *wire.Request) {
+	ctx, stop := context.WithTimeout(ctx, byeWait)
+	defer stop()
+	_, _, _ = c.do(ctx, q, bye)
+}
+
+// do sends a request, and answers one challenge if the query has a password.
+func (c *Client) do(ctx context.Context, q *Query, req *wire.Request) (*wire.Request, *wire.Response, error) {
+	res, err := c.client.Do(ctx, req)
+	if res != nil && (res.StatusCode == 401 || res.StatusCode == 407) && q.Password != "" {
+		req = req.Clone() // the first transaction may still read its request
+		res, err = c.client.DoDigestAuth(ctx, req, res, sipgo.DigestAuth{Username: q.User, Password: q.Password})
+	}
+	return req, res, err
 }

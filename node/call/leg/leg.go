@@ -269,6 +269,16 @@ func (l *Leg) Device() string { return l.saved.Device }
 // SetDevice stores the ID of the phone's registration binding.
 func (l *Leg) SetDevice(id string) { l.saved.Device = id }
 
+// Realm returns the only realm whose challenges are answered in the dialog, or "" if it is unknown.
+func (l *Leg) Realm() string { return l.saved.Realm }
+
+// SetRealm stores the realm, unless it is too long to be saved.
+func (l *Leg) SetRealm(realm string) {
+	if len(realm) <= saved.MaxRealm {
+		l.saved.Realm = realm
+	}
+}
+
 // Mark returns the RTP sequence number that was last noted for the party.
 func (l *Leg) Mark() saved.SequenceMark { return l.saved.Mark }
 

@@ -75,6 +75,8 @@ type Submit func(calls.Refused)
 
 // Control is the admission control of one node.
 type Control struct {
+	Limits Limits
+
 	submit Submit
 	seed   maphash.Seed
 	table  atomic.Pointer[table]
@@ -146,6 +148,7 @@ func (g *Control) Configure(v View, now time.Time) {
 		if b == nil || b.rate != cps {
 			b = newBucket(in.ID, cps, now)
 		}
+		b.unset.Store(in.CPS == 0)
 		for _, p := range in.From {
 			t.known.Insert(p.Masked(), b)
 		}
@@ -173,7 +176,13 @@ func (g *Control) Trusted(src netip.Addr) bool {
 // is over its rate limit or if src is unknown. Routing gateways ([View.Peers]) have no limit.
 func (g *Control) Admit(now time.Time, src netip.Addr) bool {
 	b, ok := g.table.Load().known.Lookup(src.Unmap())
-	return ok && (b == nil || b.take(now))
+	if !ok || b == nil || b.take(now) {
+		return ok
+	}
+	if b.unset.Load() {
+		g.Limits.Note(LimitCalls, b.id)
+	}
+	return false
 }
 
 // Refusal describes a call or packet that this node rejected locally, without asking the state machine.

@@ -2,14 +2,16 @@ package admission
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // bucket is a token bucket that gains rate tokens per second and holds at most one second's worth. A new call costs one
 // token, so the lock is taken once per call.
 type bucket struct {
-	id   string
-	rate uint32
+	id    string
+	rate  uint32
+	unset atomic.Bool // the rate is DefaultCPS, because the gateway sets none
 
 	mu     sync.Mutex // guards tokens and last
 	tokens float64

@@ -41,6 +41,15 @@ func (g *Control) Within(now time.Time, from Sender, perSecond uint32) bool {
 	return g.senders.of(now, from, perSecond).take(now)
 }
 
+// WithinLimit is like [Control.Within] for a known peer. It records each rejection in [Control.Limits].
+func (g *Control) WithinLimit(limit sip.Limit, peer string, from Sender, perSecond uint32) bool {
+	ok := g.Within(time.Now(), from, perSecond)
+	if !ok {
+		g.Limits.Note(limit, peer)
+	}
+	return ok
+}
+
 func (s *senders) of(now time.Time, from Sender, rate uint32) *bucket {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -207,6 +207,7 @@ func (s *Service) start(task func(context.Context)) {
 	if s.busy.Add(1) > maxTasks {
 		s.busy.Add(-1)
 		s.stats.Limited.Add(1)
+		s.cfg.Admission.Limits.Note(admission.LimitRAS, "H.323")
 		return
 	}
 	s.tasks <- task
@@ -281,7 +282,11 @@ func (s *Service) hears(from netip.Addr) bool {
 	case !settings.anywhere && !settings.networks.Contains(from):
 		return false
 	}
-	return s.cfg.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(from), Name: "ras"}, datagramsOfAddress)
+	sender := admission.Sender{Addr: sip.Network(from), Name: "ras"}
+	if s.cfg.Phones.Unproven(from) {
+		return s.cfg.Admission.Within(time.Now(), sender, datagramsOfAddress)
+	}
+	return s.cfg.Admission.WithinLimit(admission.LimitRAS, from.String(), sender, datagramsOfAddress)
 }
 
 // handle dispatches a RAS request. A request from a carrier's gatekeeper goes to our registration with that carrier.

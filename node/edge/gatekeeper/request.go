@@ -220,7 +220,7 @@ func (r *request) serveCall() {
 func (r *request) commit(b *directory.BindGateway, confirm func()) {
 	s, now := r.s, time.Now()
 	budget := admission.Sender{Addr: r.From.Addr(), Name: r.Kind.String() + " " + r.user}
-	if !s.cfg.Admission.Within(now, budget, commitsOfGateway) {
+	if !s.cfg.Admission.WithinLimit(admission.LimitRAS, r.user, budget, commitsOfGateway) {
 		s.stats.Limited.Add(1)
 		return
 	}

@@ -62,6 +62,7 @@ type Directory struct {
 	cfg        Config
 	params     atomic.Pointer[core.Params]
 	backoffs   *backoffs
+	proofs     auth.Trunks // answers the challenges to health checks
 	owners     atomic.Pointer[owners]
 	refreshing sync.Mutex // serializes RefreshTrunks, so the last call applies the newest state
 }
@@ -78,6 +79,8 @@ type owners struct {
 	tlsNames    map[string][]string // by ID, for the mapping gateways that require a certificate with one of these names
 	addressing  addressing
 	subscribers map[side]string
+	logins      []login
+	accounts    map[string]string // of the mapping gateways, by ID
 }
 
 // checkWait is the timeout of a health check. It is longer than a busy gateway takes to respond and shorter than the
@@ -199,7 +202,7 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 	d.params.Store(&params)
 	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
 	own.h323.routings = map[netip.AddrPort]h323.Options{}
-	own.subscribers = map[side]string{}
+	own.subscribers, own.accounts = map[side]string{}, map[string]string{}
 	own.tlsNames = map[string][]string{}
 	for i := range mappings {
 		own.addMapping(&mappings[i])
@@ -222,6 +225,7 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 			t.Check = replica.AddrPort(r.Check)
 			at = append(slices.Clone(at), t.Check)
 		}
+		own.addLogin(r, at)
 		name, _, _ := strings.Cut(r.Host, ":")
 		for _, addr := range at {
 			own.names[addr.Addr()] = cmp.Or(own.names[addr.Addr()], name)
@@ -255,6 +259,7 @@ func (d *Directory) Configure(mappings []directory.MappingGateway, routings []di
 
 func (o *owners) addMapping(g *directory.MappingGateway) {
 	o.h323.addMapping(g)
+	o.accounts[g.ID] = g.Account
 	if len(g.TLSNames) > 0 {
 		o.tlsNames[g.ID] = g.TLSNames
 	}
@@ -355,7 +360,7 @@ func (d *Directory) probe(to health.Peer, service netip.Addr, conn sip.Conn, don
 	} else if conn != 0 {
 		req.Flow, req.FlowConn = to.Addr, conn
 	}
-	_, err := from.Endpoint.Request(req, sip.Options{FirstResponse: checkWait}, func(res *sip.Response, err error) {
+	err := d.proofs.Request(from.Endpoint, req, sip.Options{FirstResponse: checkWait}, d.checkLogin(to.Addr, dest.Addr), func(res *sip.Response, err error) {
 		switch {
 		case err != nil:
 			done(408)

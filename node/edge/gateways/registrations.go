@@ -142,7 +142,7 @@ func (d *Directory) renewMark(gateway, service string) {
 // The token is sent unencrypted and could be copied. The call must therefore also come from that routing gateway,
 // unless Login.Anywhere is set.
 func (d *Directory) MappingGatewayOf(req *sip.Request) (mappingGateway, over string) {
-	if !strings.Contains(req.URI, contactMark+"=") {
+	if !strings.Contains(strings.ToLower(req.URI), contactMark+"=") {
 		return "", ""
 	}
 	uri, err := sip.ParseURI(req.URI)
@@ -150,6 +150,7 @@ func (d *Directory) MappingGatewayOf(req *sip.Request) (mappingGateway, over str
 		return "", ""
 	}
 	mark, _ := uri.Param(contactMark)
+	mark = sip.Unescaped(mark)
 	name, _, _ := strings.Cut(mark, ".")
 	id, err := markNames().DecodeString(strings.ToUpper(name))
 	if err != nil {

@@ -7,7 +7,6 @@ package ingress
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -41,11 +40,12 @@ var (
 // h323Via is the Via protocol of the internal SIP messages of an H.323 call. It is used only to label rejections.
 var h323Via = []byte("SIP/2.0/" + sip.H323.String())
 
-// Rate limits for phones: REGISTER requests per second from one IP address, and calls per second from one phone. After
-// a power cut, all phones that share an address register at the same time. A REGISTER above the limit is dropped, and
-// the phone retransmits it. On a connection, it gets 503 with Retry-After instead.
+// Rate limits for phones, in requests per second. After a power cut, all phones that share an address register at the same
+// time. A REGISTER above its limit is dropped, and the phone retransmits it. On a connection, it gets 503 with Retry-After instead.
 const (
-	registersOfAddress = 100
+	registersOfAddress = 100  // from an unproven address, and from the address and port of each registered device
+	registersOfOffice  = 500  // by UDP from the other ports of a proven address; forged requests make us send as many challenges
+	registersOfStreams = 4000 // the same over connections, whose source cannot be forged
 	callsOfPhone       = 10
 )
 
@@ -71,9 +71,13 @@ func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.HasCapacity = a, a.gate, f.hasCapacity
 	cfg.Known = a.known
+	cfg.Limited = func(limit sip.Limit, peer netip.Addr) { f.Admission.Limits.Note(limit, peer.String()) }
 	known := cfg.Known
 	cfg.Intercept = func(m sip.Message) bool { return l.Intercept(m, known) }
 	a.phones, err = f.Phones.Listener(l.IP, l.Group[0].Public)
+	if l.Calls != nil {
+		l.Calls.Authenticate = a.phones.Subscriber
+	}
 	a.phones.Epoch = l.Address.Epoch
 	a.phones.Replace = func(earlier sip.Conn, req *sip.Request) { l.Endpoint.Replace(earlier, req) }
 	return err
@@ -210,7 +214,7 @@ func (a *admitter) passes(req *sip.Request, tx *sip.ServerTx) bool {
 			return false
 		}
 		// Check the node's own limit last, so that calls rejected for other reasons do not count against that limit.
-		if !a.f.withinCallRate(now) && !a.f.urgent(req) {
+		if !a.f.withinCallRate(req) && !a.f.urgent(req) {
 			a.refuse(now, req, tx, core.EndOverload, sipFull)
 			return false
 		}
@@ -226,19 +230,33 @@ func protocolOf(req *sip.Request) directory.Protocol {
 	return directory.SIP
 }
 
-// mayRegister reports whether a REGISTER is within the rate limit of its source address. Each transport has its own
-// limit, so that spoofed UDP datagrams cannot lock out a phone that uses a connection.
+// mayRegister reports whether a REGISTER is within the rate limit of its source. A registered device has its own limit, which
+// others at its IP address cannot use up. So has each transport, so that spoofed UDP datagrams cannot lock out a phone that
+// uses a connection.
 func (f *Filter) mayRegister(from sip.Peer) bool {
 	src := from.Addr.Addr()
-	return f.Admission.Known(src) || f.Admission.Trusted(src) ||
-		f.Admission.Within(time.Now(), admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, registersOfAddress)
+	if f.Admission.Known(src) || f.Admission.Trusted(src) {
+		return true
+	}
+	sender, rate := admission.Sender{Addr: sip.Network(src), Name: from.Transport.String()}, uint32(registersOfAddress)
+	switch {
+	case f.Phones.Unproven(src):
+		return f.Admission.Within(time.Now(), sender, rate)
+	case f.Phones.RegisteredFrom(from.Addr):
+		sender.Name = from.String()
+	case from.Transport.Stream():
+		rate = registersOfStreams
+	default:
+		rate = registersOfOffice
+	}
+	return f.Admission.WithinLimit(admission.LimitRegistrations, src.String(), sender, rate)
 }
 
 // withinCallRate reports whether a new call is within this node's limit of calls per second, MaxCPS. It also counts the
 // call toward that limit.
-func (f *Filter) withinCallRate(now time.Time) bool {
-	most := f.MaxCPS
-	return most <= 0 || f.Admission.Within(now, admission.Sender{Name: "this node"}, uint32(most))
+func (f *Filter) withinCallRate(req *sip.Request) bool {
+	return f.MaxCPS <= 0 ||
+		f.Admission.WithinLimit(admission.LimitCalls, req.Source.Addr.Addr().String(), admission.Sender{Name: "this node"}, uint32(f.MaxCPS))
 }
 
 // hasCapacity reports whether the cluster has capacity for a new call, before any work is spent on the call. Emergency
@@ -281,14 +299,18 @@ func (f *Filter) urgent(req *sip.Request) (urgent bool) {
 // this switch has registered.
 func (f *Filter) mayCall(now time.Time, req *sip.Request) bool {
 	if req.Gateway == "" {
-		return f.Admission.Within(now, admission.Sender{Name: "phone " + req.User}, callsOfPhone)
+		return f.Admission.WithinLimit(admission.LimitCalls, req.Source.Addr.Addr().String(), admission.Sender{Name: "phone " + req.User}, callsOfPhone)
 	}
 	var rate uint32
 	f.State.View(func(s *fsm.State) {
 		g, _ := s.Directory.MappingGateway(req.Gateway)
 		rate = g.MaxCPS
 	})
-	return f.Admission.Within(now, admission.Sender{Name: "gateway " + req.Gateway}, cmp.Or(rate, admission.DefaultCPS))
+	sender := admission.Sender{Name: "gateway " + req.Gateway}
+	if rate == 0 {
+		return f.Admission.WithinLimit(admission.LimitCalls, req.Gateway, sender, admission.DefaultCPS)
+	}
+	return f.Admission.Within(now, sender, rate)
 }
 
 // Canceled implements sip.Handler.

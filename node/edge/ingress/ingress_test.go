@@ -64,9 +64,13 @@ func TestWhatUnknownSourcesMaySay(t *testing.T) {
 	}
 }
 
-// REGISTERs are rate-limited per address, whether or not the phones at that address have authenticated.
+// REGISTERs are rate-limited per address.
 func TestRegistersOfAnAddress(t *testing.T) {
-	f := &Filter{Admission: admission.New(nil)}
+	service, err := phones.New(phones.Config{Directory: nothing{}, Proposer: nothing{}, Incarnation: func() uint64 { return 1 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &Filter{Phones: service, Admission: admission.New(nil)}
 	office := netip.MustParseAddrPort("198.51.100.7:5060")
 	heard, began := 0, time.Now()
 	for range 10 * registersOfAddress {

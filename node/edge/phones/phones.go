@@ -188,6 +188,27 @@ func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway s
 	return number, gateway, true
 }
 
+// Subscriber authenticates a request within a call, and returns the name under which its sender registers. The sender
+// must be allowed to register from its address. If ok is false, it has already responded to the request or dropped it.
+func (l *Listener) Subscriber(req *sip.Request, tx *sip.ServerTx) (name string, ok bool) {
+	user, ok := l.authenticate(req, tx, asProxy)
+	if !ok {
+		return "", false
+	}
+	l.s.cfg.Directory.View(func(st *fsm.State) {
+		who, found := st.Directory.SubscriberOf(user)
+		name, ok = who.Name, found && st.Directory.MayRegister(who.Name, l.flowOf(req))
+	})
+	if !ok {
+		l.refuse(req, tx, req.Response(403, ""))
+	}
+	return name, ok
+}
+
+func (l *Listener) flowOf(req *sip.Request) directory.Flow {
+	return directory.Flow{ServiceAddr: l.ip.String(), Via: req.Source.Transport.Name(), Peer: addrOf(req.Source.Addr)}
+}
+
 // Register handles a REGISTER request. It authenticates the sender, commits any change of its bindings, and responds.
 func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	s := l.s
@@ -209,7 +230,7 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		l.refuse(req, tx, refusal.Response(req, ""))
 		return
 	}
-	if reg.User != who.Users[0] && !strings.EqualFold(reg.User, who.Users[1]) {
+	if !namesSubscriber(reg.User, who) {
 		l.refuse(req, tx, req.Response(403, "")) // registers another user (RFC 3261 section 10.3, step 3)
 		return
 	}
@@ -254,6 +275,13 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 	})
 }
 
+// namesSubscriber reports whether the user part of a URI, which may have escapes, is a name that a subscriber may register.
+func namesSubscriber(user string, who directory.Subscriber) bool {
+	return slices.ContainsFunc([]string{user, sip.Unescaped(user)}, func(name string) bool {
+		return name == who.Users[0] || strings.EqualFold(name, who.Users[1])
+	})
+}
+
 // earlierConnections returns the connections that a REGISTER replaces if it is accepted.
 func (l *Listener) earlierConnections(body core.Body) (all []sip.Conn) {
 	put, ok := body.(*directory.PutBinding)
@@ -280,16 +308,32 @@ func (l *Listener) command(req *sip.Request, reg *registrar.Register, number str
 	}
 	body := &directory.PutBinding{
 		Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Path: reg.Path, UserAgent: reg.UserAgent,
-		Flow: directory.Flow{ServiceAddr: l.ip.String(), Via: req.Source.Transport.Name(), Peer: addrOf(req.Source.Addr)},
+		Flow: l.flowOf(req),
 	}
 	if req.Source.Transport.Stream() {
 		body.Flow.Node, body.Flow.Incarnation = l.s.cfg.Node, l.s.cfg.Incarnation()
 		body.Flow.ID, body.Flow.Epoch = strconv.FormatUint(uint64(req.Conn), 10), l.Epoch
 	}
+	var known []directory.Binding
+	l.s.cfg.Directory.View(func(st *fsm.State) { known = st.Directory.Bindings(number) })
 	for _, c := range reg.Contacts {
-		body.Contacts = append(body.Contacts, directory.Contact{URI: c.URI, Instance: c.Instance, RegID: c.RegID, Q: c.Q, For: c.For})
+		body.Contacts = append(body.Contacts, directory.Contact{URI: storedSpelling(known, c), Instance: c.Instance, RegID: c.RegID, Q: c.Q, For: c.For})
 	}
 	return body
+}
+
+// storedSpelling returns the URI of the binding that a contact renews or removes, or else the contact's own URI. The state
+// machine compares texts, but a device or a proxy may spell a URI differently each time (RFC 3261 section 10.3, step 7).
+func storedSpelling(known []directory.Binding, c registrar.Contact) string {
+	if c.RegID != 0 || slices.ContainsFunc(known, func(b directory.Binding) bool { return b.ID == c.URI }) {
+		return c.URI
+	}
+	for _, b := range known {
+		if b.ID == b.Contact && sip.EqualURI(b.Contact, c.URI) {
+			return b.Contact
+		}
+	}
+	return c.URI
 }
 
 func addrOf(a netip.AddrPort) core.Addr { return core.Addr{IP: a.Addr().As16(), Port: a.Port()} }

@@ -55,8 +55,8 @@ type backlog struct {
 	stats        BacklogStats
 }
 
-// add appends a message, unless the backlog is full.
-func (b *backlog) add(ip netip.Addr, w Waiting, known bool) {
+// add appends a message. It returns false if the backlog is full.
+func (b *backlog) add(ip netip.Addr, w Waiting, known bool) bool {
 	divisor := 2
 	if known && w.Source.Transport.Stream() {
 		divisor = 1
@@ -65,7 +65,7 @@ func (b *backlog) add(ip netip.Addr, w Waiting, known bool) {
 	defer b.mu.Unlock()
 	if b.count >= MaxBacklog/divisor || b.bytes+len(w.Raw) > maxBacklogBytes/divisor {
 		b.stats.Full++
-		return
+		return false
 	}
 	w.Raw = bytes.Clone(w.Raw)
 	b.waiting[ip] = append(b.waiting[ip], w)
@@ -74,6 +74,7 @@ func (b *backlog) add(ip netip.Addr, w Waiting, known bool) {
 	case b.wake <- struct{}{}:
 	default:
 	}
+	return true
 }
 
 // keepsOrder reports whether messages are waiting, and there is room for another message behind them.
@@ -150,7 +151,9 @@ func (l *Listener) Intercept(m sip.Message, known func(netip.Addr) bool) bool {
 	case l.takes(m) && (!isCancel(m.Raw) || m.Source.Transport == sip.H323 || !l.backlog.keepsOrder()):
 		return false
 	case m.Source.Transport.Stream(), l.cfg.Serving() && (m.Source.Transport == sip.UDP || isBye(m.Raw)):
-		l.backlog.add(l.IP, Waiting{Message: m}, known(m.Source.Addr.Addr()))
+		if from := m.Source.Addr.Addr(); !l.backlog.add(l.IP, Waiting{Message: m}, known(from)) {
+			l.Endpoint.Limited(sip.LimitReceiveQueue, from)
+		}
 	default: // the sender or the H.323 adapter retransmits the message
 		l.Endpoint.Stats().DroppedGate.Add(1)
 	}

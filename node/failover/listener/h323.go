@@ -19,6 +19,7 @@ type H323Config struct {
 	// The following fields are passed on to [h323.Config].
 	Options func(peer netip.AddrPort, incoming bool) h323.Options
 	Admit   func(ctx context.Context, c h323.Admission) (to netip.AddrPort, done func(), err error)
+	Limited func(peer netip.Addr)
 	Trace   func(local, peer netip.AddrPort, sent bool, callID string, control bool, packet []byte)
 }
 
@@ -29,7 +30,7 @@ func (l *Listener) newAdapter(fixed bool) (*h323.Adapter, error) {
 	cfg, media := &l.cfg.H323, &l.cfg.Media
 	return h323.New(h323.Config{
 		Local: netip.AddrPortFrom(l.IP, cfg.Port), Advertised: l.Advertised, Network: movableNetwork{l.cfg.Network, l.IP}, Fixed: fixed,
-		Options: cfg.Options, Admit: cfg.Admit, Trace: cfg.Trace, Denied: media.Denied, Logger: l.cfg.Logger,
+		Options: cfg.Options, Admit: cfg.Admit, Limited: cfg.Limited, Trace: cfg.Trace, Denied: media.Denied, Logger: l.cfg.Logger,
 		ServedFor: func() time.Duration {
 			if !l.CanSend() {
 				return 0

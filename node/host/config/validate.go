@@ -95,6 +95,9 @@ func (c *Config) checkSIP() (key, problem string) {
 	if c.SIP.MaxCalls < 0 {
 		return "sip.max_calls", "must not be negative"
 	}
+	if c.SIP.MaxConns < 0 {
+		return "sip.max_connections", "must not be negative"
+	}
 	if c.SIP.MaxCPS < 0 {
 		return "sip.max_cps", "must not be negative"
 	}

@@ -3,9 +3,11 @@ package checks
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"tandem/node/edge/admission"
 	"tandem/node/notify/alarm"
 )
 
@@ -67,4 +69,15 @@ func (u *Unacknowledged) Totals() map[string]uint64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return maps.Clone(u.total)
+}
+
+// limitAlarms returns an alarm for each limit that has affected a known peer of this node within CallAlarmFor.
+func limitAlarms(node string, limits *admission.Limits, now time.Time) (out []alarm.Alarm) {
+	reached := limits.Reached()
+	for _, limit := range slices.Sorted(maps.Keys(reached)) {
+		if r := reached[limit]; now.Sub(r.Last) < CallAlarmFor {
+			out = append(out, alarm.Alarm{Subject: string(limit), Text: fmt.Sprintf("has dropped traffic of %s on node %s", r.Peer, node)})
+		}
+	}
+	return out
 }

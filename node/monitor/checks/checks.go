@@ -87,6 +87,7 @@ type Checker struct {
 	Listeners  *listener.Set
 	Links      *address.Uplinks
 	Throttle   *admission.Throttle
+	Limits     *admission.Limits
 	Gateways   *gateways.Directory // nil on a node that handles no calls
 	Identities *shaken.Service     // nil on a node that handles no calls
 	DiskSpace  DiskSpace           // nil if the free disk space is unknown
@@ -129,6 +130,7 @@ func (c *Checker) Check(context.Context) {
 		overload = append(overload, alarm.Alarm{Subject: self, Text: fmt.Sprintf("is rejecting %.0f%% of new calls", 100*share), After: overloadGrace})
 	}
 	c.Alarms.Report(alarm.Overload, overload...)
+	c.Alarms.Report(alarm.Limit, limitAlarms(self, c.Limits, time.Now())...)
 	c.Alarms.Report(alarm.Certificate, append(certificateAlarms(self, c.Node.Certificates(), time.Now()), revocationAlarms(self, c.Identities.OutdatedLists())...)...)
 	c.Alarms.Report(alarm.Lease, lease...)
 	c.Alarms.Report(alarm.Link, link...)

@@ -98,6 +98,8 @@ func event(c call.Counter) string {
 		return "session-timeout"
 	case call.WrongSource:
 		return "wrong-source"
+	case call.PartyMoves:
+		return "party-moved"
 	case call.Denied:
 		return "denied"
 	case call.Glares:

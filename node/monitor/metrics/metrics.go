@@ -156,6 +156,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		for reason, n := range c.from.Admission.Totals() {
 			s.add(RefusedEarlyTotal, float64(n), reason.String())
 		}
+		for limit, r := range c.from.Admission.Limits.Reached() {
+			s.add(SIPLimitedTotal, float64(r.Count), string(limit))
+		}
 	}
 	s.charges()
 	s.api(&c.from)

@@ -73,6 +73,7 @@ func sources(t *testing.T) Sources {
 	}
 	g := admission.New(func(calls.Refused) {})
 	g.Refused(time.Now(), admission.Refusal{Reason: core.EndUnknownSource})
+	g.Limits.Note(sip.LimitConnections, "192.0.2.1")
 	endpoint := &sip.Stats{}
 	endpoint.ResponsesOut[2].Add(3)
 	checks, err := health.New(health.Config{Probe: func(health.Peer, func(int)) {}})

@@ -82,6 +82,8 @@ const (
 	// SIPDroppedTotal counts messages and connections that were dropped on purpose, by
 	// reason.
 	SIPDroppedTotal = "tandem_sip_dropped_total"
+	// SIPLimitedTotal counts the messages and connections of known peers that a limit has dropped or rejected, by limit.
+	SIPLimitedTotal = "tandem_sip_limited_total"
 	// SIPTimeoutsTotal counts SIP transactions that timed out, by the missing message (response or ACK).
 	SIPTimeoutsTotal = "tandem_sip_timeouts_total"
 	// SIPTransactionsActive is the number of active SIP transactions, by role (server or client).
@@ -358,6 +360,7 @@ func all() []metric {
 		{SIPRefusedTotal, "Well-formed SIP requests rejected before they reached call control.", counter, []string{"status"}},
 		{SIPBacklogTotal, "Received SIP messages that had to wait during an address move or a failover, by result.", counter, []string{"result"}},
 		{SIPDroppedTotal, "SIP messages and connections that were dropped deliberately, by reason.", counter, []string{"reason"}},
+		{SIPLimitedTotal, "Messages and connections of known peers that a limit has dropped or rejected.", counter, []string{"limit"}},
 		{SIPTimeoutsTotal, "SIP transactions that timed out, by the message that was missing.", counter, []string{"missing"}},
 		{SIPTransactionsActive, "Active SIP transactions.", gauge, []string{"role"}},
 		{SIPConnections, "Open SIP connections over TCP, TLS and WebSocket.", gauge, nil},

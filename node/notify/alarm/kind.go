@@ -28,6 +28,7 @@ const (
 	Sink         Kind = "sink"         // a sink fails, lags or has missed CDRs; subject: its name
 	Recording    Kind = "recording"    // recordings cannot be written, copied or deleted; subject: the node
 	Overload     Kind = "overload"     // more new calls arrive than the cluster can set up; subject: the node
+	Limit        Kind = "limit"        // a limit drops traffic of known peers; subject: the name of the limit
 	Transcoding  Kind = "transcoding"  // the CPU budget for transcoding is used up; subject: the node
 	Ports        Kind = "ports"        // calls are rejected for lack of media ports; subject: the node
 	Reaper       Kind = "reaper"       // many calls have lost one party at once; subject: the node
@@ -108,6 +109,8 @@ func Kinds() []About {
 		{Sink, Minor, "calls continue and CDRs are queued, but events and SIP messages are kept only briefly", "check the sink's last error: tandem cdr sink list"},
 		{Overload, Minor, "excess calls are rejected with 503 and Retry-After; live calls are not affected", "add CPU capacity, " +
 			"or limit the customers' calls per second: tandem gateway set NAME --max-cps N"},
+		{Limit, Minor, "phones or gateways cannot connect, register or call, or must repeat their requests",
+			"find the limit and its remedy in the manual: tandem help peer-limits"},
 		{Ports, Critical, "new calls are rejected with 503 until other calls end", "widen media.ports in the configuration of all " +
 			"nodes, or limit the customer's concurrent calls: tandem account set NAME --max-calls N"},
 		{Recording, Minor, "recordings have gaps; the calls are not affected",

@@ -2,6 +2,7 @@ package negotiate
 
 import (
 	"errors"
+	"net/netip"
 	"strings"
 
 	"tandem/media"
@@ -163,9 +164,6 @@ func (r *round) follow(in SDP, d sdp.Description) error {
 	if r.session == nil {
 		return nil
 	}
-	if p.Behind.IsValid() {
-		in.Source = p.Behind
-	}
 	r.chooseVoice(audio.Section)
 	if err := r.setStreamRemote(&r.stream, in, audio); err != nil {
 		return err
@@ -193,6 +191,20 @@ func (r *round) changeAddress(in SDP) error {
 	}
 	r.remote[in.From], r.rtp[in.From] = remote, remote.RTP
 	return nil
+}
+
+// Relocate changes the IP address of a party's signalling in all streams. It reports whether any stream has changed.
+func (m *Media) Relocate(side media.Side, ip netip.Addr) (changed bool) {
+	for s := range m.openStreams {
+		remote := s.remote[side]
+		if !remote.RTP.IsValid() || remote.Signalling == ip || remote.Source == media.SourceStrict {
+			continue
+		}
+		if remote.Signalling = ip; s.session.SetRemote(side, remote) == nil { // a denied address gets no media
+			s.remote[side], changed = remote, true
+		}
+	}
+	return changed
 }
 
 // reoffer is like offerFor, for an offer that may put the call on hold.

@@ -91,7 +91,6 @@ type Party struct {
 	Vacant   bool              // the side has no party
 	Encrypts bool              // the signalling is encrypted, so it may carry an SRTP key
 	Peer     sip.Peer          // the source of the caller's INVITE, or the address at which the callee is called
-	Behind   netip.Addr        // the party's real address, if another service address relays its messages
 	Local    *topology.Address // the service address that faces the party; needed only with a session
 	Source   media.Source      // the rule for RTP source validation
 	Attempt  [2]uint8          // the candidate and attempt number of a callee
@@ -101,7 +100,7 @@ type Party struct {
 type SDP struct {
 	From    media.Side
 	Body    []byte
-	Source  netip.Addr // the source address of the SIP message
+	Source  netip.Addr // the IP address of the party's signalling
 	Refused bool       // the other party has already rejected the codecs of this offer
 }
 

@@ -43,7 +43,11 @@ type Leg struct {
 	Warning  announce.Warning
 	Carried  string // what our 2xx carries from the callee, until the caller has acknowledged it
 	Reinvite string // the encoded [sip.InviteState] of the party's unanswered re-INVITE
+	Realm    string // the realm in which the party has challenged us; set only from [core.LevelLegRealm]
 }
+
+// MaxRealm is the maximum length of Leg.Realm in bytes.
+const MaxRealm = 256
 
 func (r *Leg) wire(c *wire.Codec) {
 	version := uint8(recordVersion)
@@ -69,7 +73,7 @@ func (r *Leg) wire(c *wire.Codec) {
 		}
 	}
 	if hasExtra(c, r.Dialog.Resolved.IsValid() || r.Mark.At != 0 || r.Warning.At != 0 || r.MinSE != 0 || r.Security != sdp.Plain ||
-		r.Carried != "" || r.Reinvite != "") {
+		r.Carried != "" || r.Reinvite != "" || r.Realm != "") {
 		x := c.Extra()
 		wire.Add(&x, 1, &r.Dialog.Resolved, func(c *wire.Codec, at *netip.AddrPort) {
 			ip, port := at.Addr(), at.Port()
@@ -89,6 +93,7 @@ func (r *Leg) wire(c *wire.Codec) {
 		wire.Add(&x, 41, &r.Carried, wireCarried)
 		wire.Add(&x, 70, &r.Warning.At, wire.Int)
 		wire.Add(&x, 71, &r.Warning.Left, wire.Int)
+		wire.Add(&x, 72, &r.Realm, func(c *wire.Codec, s *string) { c.String(s, MaxRealm) })
 		x.End()
 	}
 }

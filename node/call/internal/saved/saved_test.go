@@ -14,7 +14,7 @@ func TestLegRoundTrip(t *testing.T) {
 	want := Leg{
 		Dialog: sip.Dialog{CallID: "a", Resolved: netip.MustParseAddrPort("192.0.2.2:5060")}, Listener: netip.MustParseAddr("192.0.2.1"),
 		Acked: true, Sent: []byte("v=0"), Interval: 1, MinSE: 2, Ours: true, Update: true, Device: "d", Security: sdp.Mandatory,
-		Mark: SequenceMark{At: 3, Number: 4}, Warning: announce.Warning{At: 5, Left: 6}, Reinvite: "pending", Carried: "c",
+		Mark: SequenceMark{At: 3, Number: 4}, Warning: announce.Warning{At: 5, Left: 6}, Realm: "carrier.example", Reinvite: "pending", Carried: "c",
 	}
 	for field, value := range reflect.ValueOf(want).Fields() {
 		if value.IsZero() {

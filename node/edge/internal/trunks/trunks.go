@@ -375,11 +375,7 @@ func (r *Registrations) again(k *registration, req *sip.Request, res *sip.Respon
 	}
 	switch res.Status {
 	case 401, 407:
-		asks := "WWW-Authenticate"
-		if res.Status == 407 {
-			asks = "Proxy-Authenticate"
-		}
-		refusal := auth.Refusal{Status: res.Status, Challenges: res.Headers.All(asks)}
+		refusal, _ := auth.RefusalOf(res)
 		limit, timeout := r.cfg.Retries()
 		if res.Source.Addr.Addr().Unmap() != k.server.Addr().Unmap() || !k.retries.Allow(time.Now(), refusal, limit, timeout) {
 			return false
