@@ -132,7 +132,7 @@ func (t *connTable) reconnect(ctx context.Context) {
 		for _, peer := range slices.Backward(t.lost.take(nil)) { // the latest connections are the most likely to be open
 			known := t.e.known(peer.Addr.Addr())
 			t.mu.Lock()
-			room := t.pools.spare(peer, known)
+			room := t.pools.halfFree(peer, known)
 			t.mu.Unlock()
 			if room && !tried[peer] {
 				tried[peer] = true

@@ -88,8 +88,8 @@ func (p *connPools) prove(c *conn) {
 	pool.add(c, true)
 }
 
-// spare reports whether less than half of each limit for connections to a peer is used.
-func (p *connPools) spare(peer Peer, known bool) bool {
+// halfFree reports whether less than half of each limit for connections to a peer is used.
+func (p *connPools) halfFree(peer Peer, known bool) bool {
 	pool := p.of(known, false)
 	return pool.count < pool.limit/2 && (known || pool.host(peer).len() < maxUnknownOfHost/2)
 }

@@ -10,6 +10,7 @@ func TestSameURI(t *testing.T) {
 		{"sip:1@pbx.example", "SIP:%31@PBX.example:5060", true},
 		{"sip:pbx.example", "sip:pbx.example:5061;transport=tls", true},
 		{"sip:1@pbx.example", "sip:1@pbx.example;user=phone", true},
+		{"sip:pbx.example;line=a", "sip:pbx.example;LINE=%41", true},
 		{"sip:pbx.example:5060", "sip:pbx.example:5080", false},
 		{"sip:1@pbx.example", "sip:2@pbx.example", false},
 		{"sip:1@pbx.example", "sip:1@other.example", false},

@@ -252,3 +252,9 @@ func (j *journal) record(t *attempt) (dialogA, dialogB, session []byte) {
 	}
 	return j.legs[media.A].record(), j.legs[media.B].record(), session
 }
+
+// saveMedia is like save, after a change to the state of the relay.
+func (j *journal) saveMedia(now time.Time) {
+	j.mediaDirty = true
+	j.save(now)
+}

@@ -8,7 +8,7 @@ import (
 	"tandem/sip/auth"
 )
 
-// challenges makes a phone respond to each BYE with 407.
+// challenges makes a phone respond to each BYE and PRACK with 407.
 func (p *phone) challenges(with func(*sip.Response)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,5 +101,19 @@ func TestChallengedBye(t *testing.T) {
 		if w.over(); w.one.count(sip.BYE) != 1 {
 			t.Errorf("%d BYEs", w.one.count(sip.BYE))
 		}
+	}, trunkLogin)
+}
+
+func TestChallengedPrack(t *testing.T) {
+	bubble(t, "in an early dialog", "10", func(t *testing.T, w *world) {
+		carrier := newRealm(t, "carrier.example")
+		w.one.challenges(carrier.ask(false))
+		w.caller.call("4420")
+		settle()
+		w.one.says(180, false, func(res *sip.Response) {
+			res.Headers = append(res.Headers, sip.Header{Name: "Require", Value: "100rel"}, sip.Header{Name: "RSeq", Value: "1"})
+		})
+		settle()
+		w.one.proved(sip.PRACK, carrier)
 	}, trunkLogin)
 }

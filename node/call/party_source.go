@@ -66,7 +66,6 @@ func (l *party) followMedia(now time.Time) {
 func (l *party) moveTo(now time.Time, ip netip.Addr) {
 	if l.phase == talking && l.media.Relocate(l.side, ip) {
 		l.count(PartyMoves)
-		l.journal.mediaDirty = true
-		l.journal.save(now)
+		l.journal.saveMedia(now)
 	}
 }

@@ -38,7 +38,7 @@ type phone struct {
 	canceled map[string]bool
 	open     atomic.Pointer[sip.Request] // the re-INVITE to which the phone has not responded yet
 	openedAt time.Time
-	// refuseBye turns the response to a BYE into a 407. If it is nil, a BYE gets a 200.
+	// refuseBye turns the response to a BYE or PRACK into a 407. If it is nil, they get a 200.
 	refuseBye func(*sip.Response)
 	// refreshes builds the response to an UPDATE. If it is nil, an UPDATE gets no response.
 	refreshes func(req *sip.Request) *sip.Response
@@ -166,15 +166,17 @@ func (p *phone) Request(req *sip.Request, tx *sip.ServerTx) {
 		if p.invite != nil {
 			p.invite(req, tx)
 		}
-	case sip.BYE:
-		p.byes++
+	case sip.BYE, sip.PRACK:
+		if req.Method == sip.BYE {
+			p.byes++
+		}
 		res := req.Response(200, "")
 		if p.refuseBye != nil {
 			res = req.Response(407, "")
 			p.refuseBye(res)
 		}
 		p.reply(tx, res)
-	case sip.OPTIONS, sip.INFO, sip.PRACK:
+	case sip.OPTIONS, sip.INFO:
 		p.reply(tx, req.Response(200, ""))
 	case sip.UPDATE:
 		if p.refreshes != nil {
