@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node/call/internal/presence"
@@ -31,6 +32,8 @@ type party struct {
 	routed    string     // ID of the phone's connection that our latest request was sent to
 	lost      string     // ID of the phone's connection that was lost
 	heard     time.Time  // when the party's latest known media packet arrived
+
+	relocatedAt core.Time // when this node last followed the party to a new address
 
 	keys []media.Digit // DTMF digits to send as INFO; the first one has been sent and awaits its response
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/sip"
@@ -47,7 +48,7 @@ func (l *party) binding(now time.Time) (at directory.Binding, ok bool) {
 	if l.Device() == "" {
 		return at, false
 	}
-	began := l.kit.cfg.Records.LogTime().Add(-now.Sub(l.setup.arrived))
+	began := l.began(now)
 	user, _, _ := strings.Cut(l.Device(), "@")
 	for _, b := range l.bindings() {
 		same := b.ID == l.Device() || strings.HasPrefix(b.ID, user+"@") && b.Since >= began
@@ -56,6 +57,11 @@ func (l *party) binding(now time.Time) (at directory.Binding, ok bool) {
 		}
 	}
 	return at, ok
+}
+
+// began returns the log time at which the call's INVITE arrived.
+func (l *party) began(now time.Time) core.Time {
+	return l.kit.cfg.Records.LogTime().Add(-now.Sub(l.setup.arrived))
 }
 
 // routeToBinding directs an in-dialog request to the address at which the leg's phone is currently registered.

@@ -51,13 +51,19 @@ func (l *party) fromUnknownSource(ev request) {
 }
 
 // followMedia handles RTP from an unknown address while the party is silent. The relay accepts it if the party's device has
-// registered from there.
+// registered from there during the call, and since its last move. A new contact counts as that device, because a device
+// without an instance ID changes its contact with its address.
 func (l *party) followMedia(now time.Time) {
-	b, ok := l.binding(now)
-	for s := range l.media.Streams {
-		if ip := netAddr(b.Flow.Peer).Addr(); ok && s.Session.UnknownSource(l.side) == ip {
-			l.moveTo(now, ip)
-			return
+	began := l.began(now)
+	for _, b := range l.bindings() {
+		if b.Renewed < max(began, l.relocatedAt) || b.ID != l.Device() && b.Since < began {
+			continue
+		}
+		for s := range l.media.Streams {
+			if ip := netAddr(b.Flow.Peer).Addr(); s.Session.UnknownSource(l.side) == ip {
+				l.moveTo(now, ip)
+				return
+			}
 		}
 	}
 }
@@ -66,6 +72,7 @@ func (l *party) followMedia(now time.Time) {
 func (l *party) moveTo(now time.Time, ip netip.Addr) {
 	if l.phase == talking && l.media.Relocate(l.side, ip) {
 		l.count(PartyMoves)
+		l.relocatedAt = l.kit.cfg.Records.LogTime()
 		l.journal.saveMedia(now)
 	}
 }

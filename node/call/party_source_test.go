@@ -17,7 +17,9 @@ const roamingAddr = "203.0.113.9:5060"
 // bindCaller makes the caller a device that has registered from an address.
 func (w *world) bindCaller(from string) {
 	flow := directory.Flow{ServiceAddr: "10.0.0.1", Peer: fsmAddr(netipAddr(from))}
-	fakeOf(&w.node.control.cfg).bindings.Store(&[]directory.Binding{{Number: "gateway:pbx", ID: "sip:pbx@192.168.1.5", Flow: flow}})
+	fakeOf(&w.node.control.cfg).bindings.Store(&[]directory.Binding{
+		{Number: "gateway:pbx", ID: "sip:" + from, Flow: flow, Since: logTime(), Renewed: logTime()},
+	})
 }
 
 // heardFrom reports whether the caller has audio in both directions at the IP address of a SIP address.
@@ -68,6 +70,10 @@ func TestPartyChangesItsAddress(t *testing.T) {
 				}
 			})
 		}
+		story("an old registration of another device", func(w *world, _ *phone) {
+			w.bindCaller(roamingAddr)
+			(*fakeOf(&w.node.control.cfg).bindings.Load())[0].Since = 1
+		}, false)
 		story("RTP alone", func(*world, *phone) {}, false)
 		story("a new registration", func(w *world, _ *phone) { w.bindCaller(roamingAddr) }, true)
 		story("a registration after a takeover", func(w *world, _ *phone) { w.failOver(); w.bindCaller(roamingAddr) }, true)
