@@ -193,7 +193,7 @@ func TestNewCallsOverARegistration(t *testing.T) {
 		&fsm.Put{Record: &directory.MappingGateway{ID: "in", Account: "acme", MaxCPS: most, Addrs: []core.Prefix{{Bits: 128}}}},
 		&fsm.Put{Record: &directory.RoutingGateway{ID: "out", Account: "telco", Host: "h", Login: directory.Login{User: "u", Register: true, MappingGateway: "in", Anywhere: true}}},
 		&directory.Registered{Gateway: "out", ServiceAddr: "10.0.0.1", Mark: "secret"})
-	answers, took := calls(t, f, "sip:u@h;reg=n52xi.secret", 3*most) // "out" in base32
+	answers, took := calls(t, f, "sip:u@h;REG=N52XI.s%65cret", 3*most) // "out" in base32, as a carrier may respell it
 	if refused := within(t, most, answers, took, false); f.Admission.Totals()[core.EndCPS] != refused {
 		t.Errorf("%v are counted, want %d", f.Admission.Totals(), refused)
 	}
