@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"tandem/fsm/core"
+	"tandem/sip/ipscope"
 )
 
 // Policy decides which IP addresses may be contacted. Its error wraps [ErrForbidden].
@@ -41,20 +42,11 @@ func Only(networks []netip.Prefix, setting string) Policy {
 // Public returns the policy for an address that an unknown source has chosen. It allows public addresses and the given networks.
 func Public(also []core.Prefix) Policy {
 	return func(ip netip.Addr) error {
-		if public(ip) || core.AnyContains(also, core.AddrFrom16(ip.As16(), 0)) {
+		if ipscope.Public(ip) || core.AnyContains(also, core.AddrFrom16(ip.As16(), 0)) {
 			return nil
 		}
 		return ErrForbidden
 	}
-}
-
-// public reports whether an address is on the public internet (RFC 6890). IPv6 addresses that stand for an IPv4 address
-// are not public, because the IPv4 address may be private.
-func public(ip netip.Addr) bool {
-	if ip.Is6() {
-		return within(ip, "2000::/3") && !within(ip, "2001::/23", "2002::/16")
-	}
-	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !within(ip, "0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "198.18.0.0/15", "240.0.0.0/4")
 }
 
 func within(ip netip.Addr, networks ...string) bool {
