@@ -43,7 +43,8 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		m := Meter{func(f func(*fsm.State)) { f(s) }, s.At, new(budget.Meter), func() bool { return false }}
+		limited := 0
+		m := Meter{func(f func(*fsm.State)) { f(s) }, s.At, new(budget.Meter), func(string) { limited++ }, func() bool { return false }}
 		admit := func(b core.Body, size int) error {
 			return m.admit(&call.Command{Priority: cluster.PriorityStart, Body: b}, size)
 		}
@@ -58,8 +59,9 @@ func TestCommandsOfThrottledTenant(t *testing.T) {
 			&directory.PutBinding{Number: "1001"}, &directory.PutBinding{Number: directory.SubscriberName("pbx")},
 			&directory.DropBinding{Number: "1001", CallID: "x"},
 		} {
-			if err := admit(b, 0); !errors.Is(err, cluster.ErrBusy) {
-				t.Errorf("%T %+[1]v: %v, want a rejection", b, err)
+			limited = 0
+			if err := admit(b, 0); !errors.Is(err, cluster.ErrBusy) || limited != 1 {
+				t.Errorf("%T %+[1]v: %v, want a reported rejection", b, err)
 			}
 		}
 		for _, b := range []core.Body{

@@ -88,7 +88,7 @@ type SIP struct {
 	CommitWait  Duration `toml:"commit_wait" default:"4s" doc:"How long an INVITE waits while the cluster has no leader"`
 	MaxCalls    int      `toml:"max_calls" doc:"Maximum live calls on this node; leave room for the calls of a failed node. 0 means no limit"`
 	MaxCPS      int      `toml:"max_cps" doc:"Maximum new calls per second on this node; 0 means no limit"`
-	MaxConns    int      `toml:"max_connections" default:"32768" doc:"Maximum TCP, TLS and WebSocket connections of gateways and phones at each service address"`
+	MaxConns    int      `toml:"max_connections" doc:"Maximum TCP, TLS and WebSocket connections of gateways and phones at each service address; 0 means 32,768"`
 	Trusted     []string `toml:"trusted" doc:"Networks whose unknown sources get a 403 response instead of being ignored"`
 	Digest      []string `toml:"digest" default:"SHA-256, MD5" doc:"Digest algorithms that phones may use, in order of preference"`
 	QoS         *uint8   `toml:"qos" default:"160" doc:"IP type-of-service byte of SIP packets; 160 is DSCP 40"`
