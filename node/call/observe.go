@@ -137,5 +137,6 @@ func (c *Control) reportLateBye(id core.CallID, ev request) {
 	if !c.cfg.Records.Since(core.LevelEvidence) {
 		body = &calls.EndCall{Call: id, How: calls.EndFact, Reason: core.EndNormal, By: by, Q850: sip.PeerCause(ev.req.Headers), Acknowledged: by == core.ByCaller}
 	}
-	c.keepReport(store{body: body, since: time.Now()}, nil)
+	now := time.Now()
+	c.keepReport(store{body: body, since: now.Add(-ev.req.Waited(now))}, nil)
 }

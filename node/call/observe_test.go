@@ -1,12 +1,15 @@
 package call
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/media"
+	"tandem/node/call/internal/presence"
 )
 
 // rejectCommittedAnswer lets the node send 504 and BYE for an answer that is committed, and lose the call before it can commit
@@ -167,6 +170,31 @@ func TestByeIsDatedByItsArrival(t *testing.T) {
 		}
 		if td := &b.call.teardown; td.end == nil || td.end.How != calls.EndFact || !td.endSince.Equal(bye.req.Since) {
 			t.Errorf("%s: %+v is dated %s before now", name, td.end, b.now.Sub(td.endSince))
+		}
+	}
+}
+
+// The charge of a call whose party has vanished does not depend on whether the other party's BYE overtakes that decision.
+func TestByeDoesNotHideThatTheOtherPartyHasVanished(t *testing.T) {
+	for _, vanished := range []media.Side{media.A, media.B} {
+		for _, sender := range []string{"A", "B"} {
+			b := newBench(t)
+			for _, event := range []string{"invite", "commit", "200", "commit", "ack"} {
+				b.happen(event)
+			}
+			td, bye := &b.call.teardown, b.bye(sender)
+			td.reap(b.now, presence.Vanished, &b.call.legs[vanished])
+			b.call.step(b.now, bye)
+			want := core.EndReaped
+			if bye.leg == vanished { // it is there after all
+				want = core.EndNormal
+			}
+			if td.end.Reason != want {
+				t.Errorf("%s has vanished and %s hangs up: the reason is %s", vanished, sender, td.end.Reason)
+			}
+			if want == core.EndReaped && !strings.Contains(b.happen("commit"), sender+" 200 BYE") {
+				t.Errorf("the BYE of %s gets no response", sender)
+			}
 		}
 	}
 }

@@ -306,7 +306,7 @@ func (td *teardown) bye(now time.Time, ev request) {
 	case answering: // defer the BYE until the answer is committed
 		td.setup.earlyBye = cmp.Or(td.setup.earlyBye, &deferredBye{ev, arrived})
 		if ev.leg == media.B {
-			td.setup.calleeLeft = now
+			td.setup.calleeLeft = arrived
 		}
 	case talking:
 		td.hungUp(now, ev, arrived)
@@ -327,6 +327,8 @@ func (td *teardown) bye(now time.Time, ev request) {
 func (td *teardown) hungUp(now time.Time, ev request, since time.Time) {
 	switch {
 	case ev.leg == media.B && td.end != nil && td.end.Reason == core.EndUnacknowledged:
+	case td.end != nil && td.end.Reason == core.EndReaped && td.end.By == core.ByCaller+core.Party(ev.leg.Other()):
+		// The other party has vanished before this BYE, and only the pending decision says since when.
 	case ev.leg == media.B && td.phase == talking && td.setup.mayBeForged():
 		td.deferred = &deferredBye{ev, since}
 		if !td.setup.releaseAnswer(now) {
