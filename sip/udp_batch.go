@@ -72,6 +72,9 @@ type batchReader struct {
 	*batch
 	bufs   [batchSize][]byte
 	stamps [batchSize]stamp
+	// emptied is when an earlier read has left the socket empty, so no datagram of the last read is older. dated is the time of
+	// the last read.
+	emptied, dated time.Time
 }
 
 // stamp is the control message of SO_TIMESTAMPNS in socket(7), which says when the kernel has received a datagram.
@@ -85,7 +88,7 @@ func newBatchReader(conn *net.UDPConn) datagramReader {
 	if b == nil {
 		return nil
 	}
-	r := &batchReader{batch: b}
+	r := &batchReader{batch: b, dated: time.Now()}
 	memory := make([]byte, batchSize*maxMessage)
 	for i := range r.bufs {
 		r.bufs[i] = memory[i*maxMessage : (i+1)*maxMessage]
@@ -100,6 +103,9 @@ func newBatchReader(conn *net.UDPConn) datagramReader {
 }
 
 func (r *batchReader) read() (int, error) {
+	if r.n < batchSize {
+		r.emptied = r.dated
+	}
 	for i := range r.hdrs {
 		r.hdrs[i].hdr.Namelen = unix.SizeofSockaddrInet6
 		r.hdrs[i].hdr.SetControllen(int(unsafe.Sizeof(stamp{})))
@@ -119,10 +125,11 @@ func (r *batchReader) datagram(i int) ([]byte, netip.AddrPort) {
 
 func (r *batchReader) waited(i int, now time.Time) time.Duration {
 	s := &r.stamps[i]
-	if r.hdrs[i].hdr.Controllen == 0 || s.Level != unix.SOL_SOCKET || s.Type != unix.SCM_TIMESTAMPNS {
+	if r.dated = now; r.hdrs[i].hdr.Controllen == 0 || s.Level != unix.SOL_SOCKET || s.Type != unix.SCM_TIMESTAMPNS {
 		return 0
 	}
-	return max(now.Sub(time.Unix(s.at.Unix())), 0) // the kernel uses the wall clock, which may have been set back
+	// The kernel uses the wall clock, which may have been set forward or back since.
+	return min(max(now.Sub(time.Unix(s.at.Unix())), 0), now.Sub(r.emptied))
 }
 
 // batchWriter sends with sendmmsg.
