@@ -111,7 +111,9 @@ func TestNumberingPlans(t *testing.T) {
 		"North America":       {"set account acme block_callee=001", "12125550123", "1 12125550123", "rejected"},
 		"the same with 011":   {"set account acme block_callee=0111", "12125550123", "1 12125550123", "rejected"},
 		"Russia with 011":     {"price std 7:1/1/1\nset account acme block_callee=0117", "79161234567", "7 79161234567", "rejected"},
-		"mobile in China":     {china + "set account acme block_callee=001,001301", "13012345678", "1 13012345678", "1 13012345678"},
+		"mobile in China":     {china + "set account acme block_callee=001,0111", "13012345678", "1 13012345678", "1 13012345678"},
+		"a range from China":  {china + "set account acme block_callee=001301", "13012345678", "1 13012345678", "rejected"},
+		"011 from China":      {china + "set mapping-gateway acme-in callee_plan=011:\nset account acme block_callee=001", "01113012345678", "1 13012345678", "rejected"},
 		"dialled from China":  {china + "set account acme block_callee=001", "0013012345678", "rejected", "rejected"},
 		"exempt in all forms": {"set fraud-rule r action=forbid prefixes=0044,01144,4402\nlist whitelist 442079460000", "442079460000", "44 442079460000", "44 442079460000"},
 

@@ -89,9 +89,9 @@ func (s *State) Received(n string) number.Forms {
 }
 
 // Plan lets the deny rules see a number as the numbering plans explain it. A number that begins with 1 is in North America,
-// unless the operator has put it into an area of China.
+// unless the operator has put it into an area of China, and it was dialled without an international prefix.
 func (s *State) Plan(f *number.Forms) {
-	if f.Planned = true; strings.HasPrefix(f.Number, "1") {
+	if f.Planned = true; strings.HasPrefix(f.Number, "1") && !strings.HasPrefix(f.Received, "0") {
 		a, _ := s.AreaOf(f.Number)
 		f.National = a != nil && (a.Country == "86" || strings.EqualFold(a.Country, "CN"))
 	}

@@ -98,8 +98,8 @@ type Forms struct {
 	// Planned is set if the numbering plans apply to the number. Deny rules then also see it without a trunk prefix after
 	// the country code, and without extra digits at its end.
 	Planned bool
-	// National is set if the number is a Chinese mobile number without its country code. Its eleven digits begin with 1, but
-	// a rule for 001 does not match it.
+	// National is set if the number may be a Chinese mobile number without its country code. Its eleven digits begin with 1, but
+	// a rule for all of 001 does not match it. A rule for a range in North America, such as 001900, still does.
 	National bool
 
 	earlier []string // the forms other than Number
@@ -276,7 +276,7 @@ func (f *Forms) All() iter.Seq[Form] {
 		if f.Phone != "" && !yield(Form{Digits: f.Phone, Least: len(f.Phone)}) {
 			return
 		}
-		if f.Planned && !(f.National && strings.HasPrefix(f.Number, "1")) && !dialled(International(f.Number), yield) {
+		if f.Planned && !f.dialled(International(f.Number), yield) {
 			return
 		}
 		if len(f.Number) > LongestExtension { // an operator may have listed the whole number as it is dialled
@@ -287,7 +287,7 @@ func (f *Forms) All() iter.Seq[Form] {
 
 // dialled yields the ways of dialling the international number n, because an operator may write a rule in any of them:
 // after 00, after 011, and with a trunk 0 after the country code. It reports whether the iteration continues.
-func dialled(n string, yield func(Form) bool) bool {
+func (f *Forms) dialled(n string, yield func(Form) bool) bool {
 	n, _ = DropTrunk(n)
 	r := rangeOf(n)
 	if !Possible(n) && !r.overlong() {
@@ -298,6 +298,10 @@ func dialled(n string, yield func(Form) bool) bool {
 	all := "00" + n + "011" + n + code + "0" + n[len(code):]
 	exit, american, trunked := all[:len(n)+2], all[len(n)+2:2*len(n)+5], all[2*len(n)+5:]
 	spellings := []Form{{exit, len(code) + 2, true}, {american, len(code) + 3, true}, {trunked, len(code) + 2, true}}
+	if code == "1" && f.National {
+		spellings[0].Least++
+		spellings[1].Least++
+	}
 	if trunkPrefix(code) != "0" || n[len(code)] == '0' {
 		spellings = spellings[:2]
 	}
