@@ -37,14 +37,18 @@ func (c *RateChunks) byHand(kind Kind) (rows []RateRow) {
 }
 
 // LocksAtRisk names the prefixes that were locked by hand and that a new version of the table would open, now or with the next
-// deck. It returns "" if there are none, as it always does from [core.LevelHandLocks] on.
-func (s *State) LocksAtRisk(table string) string {
+// deck. If cancelled is a scheduled version, it names the locks that would go with that version instead. It returns "" if there are
+// none, as it always does from [core.LevelHandLocks] on.
+func (s *State) LocksAtRisk(table string, cancelled uint64) string {
 	t := s.tables.Get(table)
 	if t == nil || s.env.Since(core.LevelHandLocks) {
 		return ""
 	}
 	var prefixes []string
 	for _, c := range s.lasting(t) {
+		if t.pending(cancelled) >= 0 && c.Version != cancelled {
+			continue
+		}
 		for _, r := range c.byHand(KindLocked) {
 			prefixes = append(prefixes, r.Prefix)
 		}

@@ -131,7 +131,7 @@ func (s *server) rollbackRates(ctx context.Context, in *rollbackRates) (*object[
 	if err := s.mayImport(ctx, in.ID); err != nil {
 		return nil, err
 	}
-	if err := s.rateBook().KeepsLocks(in.ID); err != nil {
+	if err := s.rateBook().KeepsLocks(in.ID, in.Body.Version); err != nil {
 		return nil, err
 	}
 	r, err := s.commit(ctx, in.Key, &rates.RollbackRates{Table: in.ID, Version: in.Body.Version})

@@ -184,8 +184,15 @@ func TestHandLockOutlastsVersionsAtEachLevel(t *testing.T) {
 		if err := load("0.1", client.ImportQuery{}); err != nil {
 			t.Fatal(err)
 		}
+		scheduled, err := c.ImportRates(ctx, "retail", []byte("prefix,price\n44,1\n"), client.ImportQuery{From: "2098-01-01"})
+		if err != nil {
+			t.Fatal(err)
+		}
 		if _, _, err := c.SetRate(ctx, "retail", "4490", client.RateChange{Kind: "locked"}); err != nil {
 			t.Fatal(err)
+		}
+		if _, _, err := c.RollbackRates(ctx, "retail", scheduled.Version); err != nil {
+			t.Errorf("level %d, cancelling a version without the lock: %v", level, err)
 		}
 		_, _, rollback := c.RollbackRates(ctx, "retail", 0)
 		for _, err := range []error{

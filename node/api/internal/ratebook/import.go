@@ -129,7 +129,7 @@ func (s Book) store(ctx context.Context, in *Import, p *plan) (uint64, error) {
 			WithHint("preview the import (--dry-run) and then confirm it (--yes), or keep the prefixes that are not in the file (--mode update)")
 	}
 	if old.needsVersion(in, out) {
-		if err := s.KeepsLocks(in.ID); err != nil && !old.done {
+		if err := s.KeepsLocks(in.ID, 0); err != nil && !old.done {
 			return 0, err
 		}
 		r, err := s.importVersion(ctx, in, &rates.ActivateRates{

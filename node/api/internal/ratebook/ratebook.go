@@ -55,10 +55,10 @@ type Book struct {
 }
 
 // KeepsLocks returns an error if an import or a rollback would weaken a lock that was set by hand. Nodes of level 1 would accept
-// either, so the state machine cannot reject them.
-func (s Book) KeepsLocks(table string) error {
+// either, so the state machine cannot reject them. The second argument is the version that a rollback names, or 0.
+func (s Book) KeepsLocks(table string, version uint64) error {
 	var prefixes string
-	if s.State.View(func(st *fsm.State) { prefixes = st.Rates.LocksAtRisk(table) }); prefixes == "" {
+	if s.State.View(func(st *fsm.State) { prefixes = st.Rates.LocksAtRisk(table, version) }); prefixes == "" {
 		return nil
 	}
 	return problem.New(http.StatusConflict, client.CodeConflict, "rate table %q has locks that were set by hand (%s), and another version "+
