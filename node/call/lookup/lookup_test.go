@@ -126,32 +126,40 @@ func TestSlowServer(t *testing.T) {
 	}
 }
 
-func TestENUM(t *testing.T) {
+// enumServer returns a lookup whose DNS server sends the result of reply, unless that is nil.
+func enumServer(t *testing.T, reply func(*dns.Msg) *dns.Msg) directory.Lookup {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+		if m := reply(q); m != nil {
+			if err := w.WriteMsg(m); err != nil {
+				t.Error(err)
+			}
+		}
+	})}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.ActivateAndServe() }) // it ends with an error when conn is closed
+	t.Cleanup(func() { conn.Close(); serving.Wait() })
+	return directory.Lookup{URL: "enum://" + conn.LocalAddr().String() + "/e164.test", Timeout: time.Minute}
+}
+
+func TestENUM(t *testing.T) {
 	zone := map[string][]string{ // the last one is preferred
 		"1.4.e164.test.": {`!^.*$!tel:+41;npdi;rn=+1!`, `!^(.*)$!tel:\\1;npdi;rn=+1-215-555!`},
 		"2.4.e164.test.": {`#^.*$#sip:+42;rn=5566;rn-context=+44;npdi@gw.example;user=phone#`},
 		"3.4.e164.test.": {`!^.*$!tel:+43;npdi!`, ``},
 	}
-	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+	c, l := running(t), enumServer(t, func(q *dns.Msg) *dns.Msg {
 		name := q.Question[0].Name
 		reply := new(dns.Msg).SetRcode(q, map[byte]int{'4': dns.RcodeNameError, '5': dns.RcodeRefused}[name[0]])
 		for i, rule := range zone[name] {
 			head := dns.RR_Header{Name: name, Rrtype: dns.TypeNAPTR, Class: dns.ClassINET}
 			reply.Answer = append(reply.Answer, &dns.NAPTR{Hdr: head, Order: uint16(9 - i), Flags: "u", Service: "E2U+pstn:tel", Regexp: rule, Replacement: "."})
 		}
-		if err := w.WriteMsg(reply); err != nil {
-			t.Error(err)
-		}
-	})}
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.ActivateAndServe() }) // it ends with an error when conn is closed
-	defer serving.Wait()
-	defer conn.Close()
-	c, l := running(t), directory.Lookup{URL: "enum://" + conn.LocalAddr().String() + "/e164.test", Timeout: time.Minute}
+		return reply
+	})
 	for callee, want := range map[string]string{"41": "1215555", "42": "445566", "43": "", "44": "", "45": "DNS status REFUSED"} {
 		if got := c.says(l, "", callee); got != want {
 			t.Errorf("%s: %q, want %q", callee, got, want)

@@ -3,11 +3,9 @@ package lookup
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -58,29 +56,18 @@ func TestMenuRepeatsOnlyADeclinedRequest(t *testing.T) {
 }
 
 func TestTemporaryDNSFailureIsNoAnswer(t *testing.T) {
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var asked atomic.Int32
-	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+	c, l := running(t), enumServer(t, func(q *dns.Msg) *dns.Msg {
 		reply := new(dns.Msg).SetRcode(q, dns.RcodeServerFailure)
 		switch asked.Add(1) {
 		case 1:
-			return // the datagram is lost
+			return nil // the datagram is lost
 		case 3:
 			head := dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeNAPTR, Class: dns.ClassINET}
 			reply.Rcode, reply.Answer = dns.RcodeSuccess, []dns.RR{&dns.NAPTR{Hdr: head, Service: "E2U+pstn:tel", Regexp: "!^.*$!tel:+44;rn=+4477!", Replacement: "."}}
 		}
-		if err := w.WriteMsg(reply); err != nil {
-			t.Error(err)
-		}
-	})}
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.ActivateAndServe() }) // it ends with an error when conn is closed
-	defer serving.Wait()
-	defer conn.Close()
-	c, l := running(t), directory.Lookup{URL: "enum://" + conn.LocalAddr().String() + "/e164.test", Timeout: time.Minute}
+		return reply
+	})
 	if got := c.says(l, "", "44") + "," + c.says(l, "", "45"); got != "4477,DNS status SERVFAIL" {
 		t.Errorf("got %q", got)
 	}
