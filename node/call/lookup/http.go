@@ -27,6 +27,7 @@ const maxAnswer = 16 << 10
 
 var (
 	errAnswer     = errors.New("the response is neither a routing number nor JSON with rn, lrn, block or categories")
+	errReported   = errors.New("the response reports an error")
 	errCategories = errors.New("the categories in the response are neither a bit mask nor a list of up to 32 names")
 )
 
@@ -89,9 +90,12 @@ func parseAnswer(text string, rewrite directory.Rewriting) (a answer, _ error) {
 		if a.categories, err = parseCategories(object.Categories); err != nil {
 			return answer{}, err
 		}
-		a.passing = !slices.Contains([]string{"<nil>", "", "false", "0"}, fmt.Sprint(object.Error)) // its empty fields prove nothing
+		a.passing = !slices.Contains([]string{"<nil>", "", "false", "0"}, fmt.Sprint(object.Error))
 		a.blocked = object.Block != nil && *object.Block
 		text, a.caller, a.callee = scalar(cmp.Or(string(object.RN), string(object.LRN))), scalar(string(object.Caller)), scalar(string(object.Callee))
+		if a.passing && !a.blocked && len(a.categories) == 0 && text+a.caller+a.callee == "" { // the empty fields prove nothing
+			return answer{}, errReported
+		}
 	}
 	a.routing = text
 	for _, n := range [...]*string{&a.routing, &a.caller, &a.callee} {

@@ -51,6 +51,7 @@ type Client struct {
 	now       func() core.Time // returns the log time
 	vault     *vault.Vault
 	http      *http.Transport
+	menus     *http.Transport                  // reuses no connection, because net/http repeats a GET if a reused connection breaks
 	redirects func() (*redirect.Client, error) // creates the SIP client on first use
 	cache     *lru.Cache[query, cached]
 	waiting   chan struct{}              // semaphore with one slot per waiting call
@@ -91,11 +92,13 @@ func New(state *replica.Replica, now func() core.Time, passwords *vault.Vault,
 	cache, _ := lru.New[query, cached](maxCached) // fails only for a size below one
 	transport := outbound.Transport(outbound.Config{Dial: dial, Proxy: true, Idle: maxWaiting})
 	transport.MaxConnsPerHost, transport.MaxResponseHeaderBytes = maxWaiting, maxAnswer
+	menus := transport.Clone()
+	menus.DisableKeepAlives = true
 	return &Client{
 		log: log, state: state, now: now, vault: passwords, cache: cache, counts: map[Outcome]uint64{},
 		redirects: sync.OnceValues(redirect.New),
 		waiting:   make(chan struct{}, maxWaiting), jobs: make(chan func(context.Context), maxWaiting),
-		http: transport,
+		http: transport, menus: menus,
 	}
 }
 

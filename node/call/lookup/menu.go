@@ -59,7 +59,7 @@ func (c *Client) askService(ctx context.Context, e *ivr.Queries) (answer string,
 		return "", false
 	}
 	req.Header.Set("User-Agent", "tandem")
-	res, err := outbound.Patient{Next: c.http, Plan: retry.ForCall(), MaxBody: maxAnswer, Once: true}.RoundTrip(req)
+	res, err := outbound.Patient{Next: c.menus, Plan: retry.ForCall(), MaxBody: maxAnswer, Once: true}.RoundTrip(req)
 	if err != nil {
 		return "", false
 	}

@@ -35,10 +35,12 @@ func flaky(t *testing.T, answers ...string) string {
 
 func TestTemporaryHTTPFailureIsNoAnswer(t *testing.T) {
 	for want, answers := range map[string][]string{
-		"4477,4477":            {"503", "drop", "4477"},
-		"HTTP status 502,4477": {"502", "502", "502", "4477"},
-		",4477":                {`{"lrn":null,"error":"database timeout"}`, "4477"},
-		",":                    {`{"lrn":null,"error":false}`, "4477"},
+		"4477,4477":                          {"503", "drop", "4477"},
+		"HTTP status 502,4477":               {"502", "502", "502", "4477"},
+		"the response reports an error,4477": {`{"lrn":null,"error":"database timeout"}`, "4477"},
+		"the response reports an error,":     {`{"block":false,"error":{"code":7}}`, ""},
+		"4466,4477":                          {`{"lrn":"4466","error":"from a stale copy"}`, "4477"},
+		",":                                  {`{"lrn":null,"error":false}`, "4477"},
 	} {
 		c, l := running(t), directory.Lookup{URL: flaky(t, answers...) + "/{callee}", Timeout: time.Minute}
 		if got := c.says(l, "", "44") + "," + c.says(l, "", "44"); got != want {
@@ -49,7 +51,9 @@ func TestTemporaryHTTPFailureIsNoAnswer(t *testing.T) {
 
 func TestMenuRepeatsOnlyADeclinedRequest(t *testing.T) {
 	for first, want := range map[string]string{"503": "sales", "504": "", "drop": ""} {
-		if got, _ := running(t).askService(t.Context(), &ivr.Queries{URL: flaky(t, first, "sales"), Timeout: time.Minute}); got != want {
+		c, q := running(t), &ivr.Queries{URL: flaky(t, "welcome", first, "sales"), Timeout: time.Minute}
+		c.askService(t.Context(), q) // net/http would repeat a request whose reused connection breaks
+		if got, _ := c.askService(t.Context(), q); got != want {
 			t.Errorf("after %s: got %q, want %q", first, got, want)
 		}
 	}
