@@ -2,6 +2,7 @@ package call
 
 import (
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"tandem/fsm/calls"
@@ -87,6 +88,10 @@ type ask struct {
 	timeout time.Duration
 	// retries counts the challenges to this request that we have answered.
 	retries auth.Retries
+	// signed means that the request has our credentials, so its destination must not change.
+	signed bool
+	// answerer is the source of the 2xx that has created an unwanted dialog. It is zero for other dialogs.
+	answerer netip.AddrPort
 }
 
 // submit is the action that proposes a command. The call later receives the result in an event of type committed.

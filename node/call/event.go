@@ -1,6 +1,7 @@
 package call
 
 import (
+	"net/netip"
 	"time"
 
 	"tandem/fsm"
@@ -76,8 +77,9 @@ type reply struct {
 	res   *sip.Response
 	err   error
 
-	timeout time.Duration // as in ask
-	retries auth.Retries
+	timeout  time.Duration // as in ask
+	retries  auth.Retries
+	answerer netip.AddrPort
 }
 
 // committed is the event that tells a call the result of the Raft command that it submitted.

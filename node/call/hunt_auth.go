@@ -24,7 +24,7 @@ func (h *hunt) authenticate(now time.Time, t *attempt, res *sip.Response) bool {
 	if t.turn+1 >= maxTurns || !t.retries.Allow(now, refusal, h.params().AuthRetries, h.params().AuthTimeout) {
 		return false
 	}
-	proof, ok := h.proof(t.cdr.Gateway, t.req, res)
+	proof, ok := h.proof(t, res)
 	if !ok {
 		return false
 	}
@@ -60,10 +60,11 @@ func (h *hunt) cancelTurns(now time.Time, candidate, number uint8, addr netip.Ad
 	}
 }
 
-// proof computes our response to a digest challenge, but only if the challenge comes from the gateway's own IP address.
+// proof computes our response to a digest challenge, but only if the INVITE went to the gateway's own IP address.
 // Challenges from a party behind the gateway or from a redirect target are not answered.
-func (h *hunt) proof(gateway string, req *sip.Request, res *sip.Response) (auth.Proof, bool) {
-	if !h.isGateway(gateway, h.sourceOf(res)) {
+func (h *hunt) proof(t *attempt, res *sip.Response) (auth.Proof, bool) {
+	gateway, req := t.cdr.Gateway, t.req
+	if !h.addressesOf(gateway).MaySign(t.from.endpoint.Load(), netAddr(t.cdr.Address), req, res) {
 		return auth.Proof{}, false
 	}
 	as, ok := h.kit.cfg.Gateways.Login(gateway)
@@ -85,6 +86,11 @@ func (h *hunt) proofAhead(gateway string, to netip.Addr, req *sip.Request) {
 			req.Headers.Add(p.Name, p.Value)
 		}
 	}
+}
+
+// addressesOf returns the test for a routing gateway's own addresses.
+func (h *hunt) addressesOf(gateway string) auth.Owner {
+	return func(at netip.AddrPort) bool { return h.isGateway(gateway, at.Addr().Unmap()) }
 }
 
 // isGateway reports whether ip is one of a routing gateway's own addresses.

@@ -197,7 +197,7 @@ func (h *hunt) endFork(res *sip.Response, offerless bool) {
 		leg.Decline(ack, res.Body)
 	}
 	h.do(send{ack})
-	h.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
+	h.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE), answerer: res.Source.Addr})
 }
 
 // unmatched handles a response without a transaction: another node sent the INVITE, or the transaction has expired.

@@ -282,10 +282,10 @@ func (l *Listener) byeOnly(res *sip.Response) {
 		c.unmatched.Add(-1)
 		return
 	}
-	login := func(challenge *sip.Response) (string, auth.Credentials, bool) {
-		gateway := c.cfg.Gateways.LoginAt(challenge.Source.Addr, "")
+	login := func(bye *sip.Request, challenge *sip.Response) (string, auth.Credentials, bool) {
+		gateway, owns := loginAt(c.cfg.Gateways, res.Source.Addr)
 		as, ok := c.cfg.Gateways.Login(gateway)
-		return gateway, as, ok
+		return gateway, as, ok && owns.MaySign(e, res.Source.Addr, bye, challenge)
 	}
 	err = c.trunks.Request(e, d.Request(sip.BYE), sip.Options{}, login, func(res *sip.Response, _ error) {
 		if res == nil || res.Status >= 200 {

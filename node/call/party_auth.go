@@ -1,7 +1,6 @@
 package call
 
 import (
-	"cmp"
 	"net/netip"
 	"time"
 
@@ -29,6 +28,7 @@ func (l *party) authenticate(now time.Time, ev reply) bool {
 	}
 	l.renumber(req, ev.req)
 	again := ask{leg: ev.leg, to: ev.to, probe: ev.probe, req: req, peer: ev.peer, timeout: ev.timeout, retries: ev.retries}
+	again.answerer, again.signed = ev.answerer, true
 	if l.offers.awaits(ev) {
 		again.update = l.offers.pending
 		again.update.sent = req
@@ -41,26 +41,40 @@ func (l *party) authenticate(now time.Time, ev reply) bool {
 
 // challenger returns the routing gateway whose password a challenge may be answered with, or "".
 func (l *party) challenger(ev reply) string {
-	from := ev.res.Source.Addr
-	if l.side == media.A {
-		return l.kit.cfg.Gateways.LoginAt(from, l.plan.MappingGateway)
+	gateway, party := l.gatewayOf(ev.req.CallID)
+	owns := l.hunt.addressesOf(gateway)
+	if gateway == "" && l.side == media.B { // the leg was dialled by a former owner
+		party = ev.answerer
+		gateway, owns = loginAt(l.kit.cfg.Gateways, party)
 	}
-	gateway := ""
-	if ev.req.CallID == l.Key().CallID {
-		gateway = l.gateway()
+	if gateway == "" || !owns.MaySign(l.endpointFor(ev.req), party, ev.req, ev.res) {
+		return ""
+	}
+	return gateway
+}
+
+// gatewayOf returns the routing gateway of the leg's dialog with the given Call-ID, or "". It also returns the address that
+// has called us, or that we have called.
+func (l *party) gatewayOf(callID string) (gateway string, party netip.AddrPort) {
+	if l.side == media.A {
+		return l.kit.cfg.Gateways.LoginAt(l.at.Addr, l.plan.MappingGateway), l.at.Addr
+	}
+	if callID == l.Key().CallID {
+		gateway, party = l.gateway(), l.at.Addr
 	}
 	for _, t := range l.hunt.attempts {
-		if t.cdr.CallID == ev.req.CallID {
-			gateway = t.cdr.Gateway
+		if t.cdr.CallID == callID {
+			gateway, party = t.cdr.Gateway, netAddr(t.cdr.Address)
 		}
 	}
-	switch {
-	case gateway == "": // the leg was dialled by a former owner
-		return l.kit.cfg.Gateways.LoginAt(from, "")
-	case l.hunt.isGateway(gateway, l.hunt.sourceOf(ev.res)):
-		return gateway
-	}
-	return ""
+	return gateway, party
+}
+
+// loginAt returns the routing gateway that has sent a 2xx to an INVITE that this node does not know, or "". It also returns
+// the test for that gateway's addresses.
+func loginAt(gateways Gateways, answerer netip.AddrPort) (string, auth.Owner) {
+	gateway := gateways.LoginAt(answerer, "")
+	return gateway, func(at netip.AddrPort) bool { return gateways.LoginAt(at, "") == gateway }
 }
 
 // renumber gives the repetition of a request the next CSeq of its dialog. An unwanted dialog, which the call does not keep,
@@ -84,9 +98,4 @@ func (l *party) keepRealm() {
 	if realm := l.kit.trunks.Realm(l.gateway()); realm != "" && l.kit.cfg.Records.Since(core.LevelLegRealm) {
 		l.SetRealm(realm)
 	}
-}
-
-// sourceOf returns the IP address of the callee that has sent a response, even if another service address has relayed it.
-func (h *hunt) sourceOf(res *sip.Response) netip.Addr {
-	return cmp.Or(h.legs[media.B].behind, res.Source.Addr.Addr().Unmap())
 }

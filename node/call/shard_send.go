@@ -38,11 +38,13 @@ func (s *shard) dial(call *Call, a dial) {
 
 func (s *shard) ask(call *Call, a ask) {
 	id, listener, now := call.id, call.listener, time.Now()
-	call.legs[a.leg].routeToBinding(now, a.req)
+	if !a.signed {
+		call.legs[a.leg].routeToBinding(now, a.req)
+	}
 	call.avoidFailedDetour(a.req)
 	brought := func(res *sip.Response, err error, first bool) item {
 		ev := reply{leg: a.leg, to: a.to, probe: a.probe, req: a.req, sent: now, first: first, peer: a.peer, res: res, err: err}
-		ev.timeout, ev.retries = a.timeout, a.retries
+		ev.timeout, ev.retries, ev.answerer = a.timeout, a.retries, a.answerer
 		return item{id: id, listener: listener, call: call, sure: first, ev: ev}
 	}
 	opts := sip.Options{FirstResponse: a.timeout, Hangup: a.to == forBye && call.teardown.byeHeard}

@@ -77,7 +77,7 @@ func (tk *takeover) endLostDialog(ev cancelAccepted) {
 	d.Jump(maxJumps)
 	d.NAT = true // send to the source of the 200, not to its Contact
 	tk.do(send{d.Ack()})
-	tk.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE)})
+	tk.sendRequest(ask{leg: media.B, to: forBye, req: d.Request(sip.BYE), answerer: ev.res.Source.Addr})
 }
 
 // firstNumber returns the number from which this node counts its INVITE attempts to a route's IP addresses.

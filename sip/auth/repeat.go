@@ -2,6 +2,7 @@ package auth
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -30,6 +31,26 @@ func (p Proof) Sign(req *sip.Request) *sip.Request {
 	})
 	again.Headers.Add(p.Name, p.Value)
 	return &again
+}
+
+// Owner reports whether an address belongs to the peer for which a password is meant.
+type Owner func(netip.AddrPort) bool
+
+// MaySign reports whether a challenge to a request that e has sent may be answered with the peer's password. The party is
+// the address that has opened the request's dialog, or that we have called.
+//
+// The party, the request's destination and the challenge's source must all belong to the peer. The source alone proves
+// nothing, because whoever receives a request can respond over UDP from a forged address. The destination alone is not
+// enough either, because any party can name the peer in its Contact or Record-Route.
+func (owns Owner) MaySign(e *sip.Endpoint, party netip.AddrPort, req *sip.Request, challenge *sip.Response) bool {
+	to, relayed := e.Recipients(req)
+	if !owns(party) || slices.ContainsFunc(to, func(at netip.AddrPort) bool { return !owns(at) }) {
+		return false
+	}
+	if relayed {
+		return challenge.Source.Addr.Addr().Unmap() == req.Dest.Addr.Addr().Unmap()
+	}
+	return owns(challenge.Source.Addr)
 }
 
 // Repeat returns the request that answers the challenge in res, or false if there is none that may be answered. The realm
@@ -66,8 +87,9 @@ func (t *Trunks) Realm(peer string) string {
 	return ""
 }
 
-// Login returns the name and the credentials of the peer that has sent a challenge, or false if it must get no answer.
-type Login func(challenge *sip.Response) (peer string, as Credentials, ok bool)
+// Login returns the name and the credentials of the peer that has challenged a request, or false if it must get no answer.
+// It must decide with [Owner.MaySign].
+type Login func(req *sip.Request, challenge *sip.Response) (peer string, as Credentials, ok bool)
 
 // Request is like [sip.Endpoint.Request] for a request other than INVITE that is the last one with its Call-ID. It answers
 // one challenge.
@@ -75,7 +97,7 @@ func (t *Trunks) Request(e *sip.Endpoint, req *sip.Request, opts sip.Options, lo
 	first := *req
 	_, err := e.Request(req, opts, func(res *sip.Response, err error) {
 		if _, challenged := RefusalOf(res); challenged {
-			if peer, as, ok := login(res); ok {
+			if peer, as, ok := login(&first, res); ok {
 				if again, ok := t.Repeat(peer, as, "", &first, res); ok {
 					if _, err := e.Request(again, opts, done); err == nil {
 						return

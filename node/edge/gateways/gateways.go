@@ -360,7 +360,7 @@ func (d *Directory) probe(to health.Peer, service netip.Addr, conn sip.Conn, don
 	} else if conn != 0 {
 		req.Flow, req.FlowConn = to.Addr, conn
 	}
-	err := d.proofs.Request(from.Endpoint, req, sip.Options{FirstResponse: checkWait}, d.checkLogin(to.Addr, dest.Addr), func(res *sip.Response, err error) {
+	err := d.proofs.Request(from.Endpoint, req, sip.Options{FirstResponse: checkWait}, d.checkLogin(from.Endpoint, to.Addr), func(res *sip.Response, err error) {
 		switch {
 		case err != nil:
 			done(408)

@@ -43,11 +43,12 @@ func (d *Directory) LoginAt(peer netip.AddrPort, mappingGateway string) string {
 	return ""
 }
 
-// checkLogin returns the credentials for a health check of the given address. The challenge must come from its first hop.
-func (d *Directory) checkLogin(peer, firstHop netip.AddrPort) auth.Login {
-	return func(challenge *sip.Response) (string, auth.Credentials, bool) {
+// checkLogin returns the credentials for a health check that e sends to the given address.
+func (d *Directory) checkLogin(e *sip.Endpoint, peer netip.AddrPort) auth.Login {
+	owns := auth.Owner(func(at netip.AddrPort) bool { return at.Addr() == peer.Addr() })
+	return func(req *sip.Request, challenge *sip.Response) (string, auth.Credentials, bool) {
 		gateway := d.LoginAt(peer, "")
 		as, ok := d.Login(gateway)
-		return gateway, as, ok && challenge.Source.Addr.Addr() == firstHop.Addr()
+		return gateway, as, ok && owns.MaySign(e, peer, req, challenge)
 	}
 }
