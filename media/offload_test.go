@@ -187,6 +187,38 @@ func TestKernelMovesStreams(t *testing.T) {
 	}
 }
 
+func TestKernelFollowsANewSignallingAddress(t *testing.T) {
+	inBubble(t, func(w *world) {
+		behindNAT := func(ip string) Remote {
+			return Remote{RTP: netip.MustParseAddrPort("192.0.0.4:4000"), Signalling: netip.MustParseAddr(ip)}
+		}
+		s, old, moved, far := w.open(SessionConfig{}), w.peer(phone+":61000"), w.peer(rogue+":62000"), w.peer(carrier+":5000")
+		w.setRemote(s, A, behindNAT(phone))
+		w.setRemote(s, B, at(carrier+":5000"))
+		old.rtp(s.Local(A).Port(), 10)
+		far.rtp(s.Local(B).Port(), learnPackets)
+		for range 3 {
+			time.Sleep(relearnAfter / 2)
+			if n := w.inKernel(s, A, old, 10) + w.inKernel(s, B, far, 10); n != 20 {
+				t.Fatalf("%d of 20 packets in the kernel", n)
+			}
+		}
+		if moved.rtp(s.Local(A).Port(), 1); s.UnknownSource(A).IsValid() {
+			t.Error("a side whose packets the kernel forwards counts as silent")
+		}
+		w.setRemote(s, A, behindNAT(rogue))
+		old.got()
+		far.got()
+		if n := w.inKernel(s, A, old, 10) + w.inKernel(s, B, far, 10); n != 0 || old.got() != 0 || far.got() != 0 {
+			t.Errorf("the old address still has the stream, with %d packets in the kernel", n)
+		}
+		moved.rtp(s.Local(A).Port(), maxStep+10)
+		if n, got := w.inKernel(s, B, far, 10), moved.got(); n != 10 || got != 10 {
+			t.Errorf("%d of 10 packets were in the kernel, and %d reached the new address", n, got)
+		}
+	})
+}
+
 // The kernel does not overtake a few packets that may be waiting in the socket. It does overtake a long backlog, and keeps
 // the stream while user space works the backlog off.
 func TestKernelOvertakesOnlyLongBacklogs(t *testing.T) {

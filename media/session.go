@@ -55,7 +55,7 @@ const (
 	EventFailed                         // processing the media has panicked, so the call must end
 	EventInfo                           // Side must be sent a key press in the signalling
 	EventRenumbered                     // the relay has begun to number the packets to Side itself
-	EventUnknownSource                  // RTP for Side was dropped for its source while Side is silent; see Session.UnknownSource
+	EventUnknownSource                  // RTP for Side was dropped for its source while Side is silent, or is from its former source; see Session.UnknownSource
 	eventKinds                          // number of kinds
 )
 
@@ -245,6 +245,9 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 func (s *Session) place(side Side, remote Remote, rtp, rtcp latch, relayed bool) {
 	l, now := &s.legs[side], s.relay.now()
 	if !l.known || !remote.held() && !remote.sameMedia(l.placed) {
+		if remote.Signalling != l.placed.Signalling {
+			l.unknownSource.former = l.rtp.peer
+		}
 		rtp.succeed(&l.rtp)
 		rtcp.succeed(&l.rtcp)
 		l.rtp, l.rtcp, l.placed = rtp, rtcp, remote

@@ -139,16 +139,18 @@ func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, 
 
 // unknownSource is the latest source that EventUnknownSource has reported.
 type unknownSource struct {
-	ip   netip.Addr
-	next time.Duration // when another source may be reported
+	ip     netip.Addr
+	next   time.Duration  // when another source may be reported
+	former netip.AddrPort // the locked source before the latest change of the signalling address
 }
 
-// noteUnknownSource reports a packet from an unknown IP address, if the side is silent and so may have moved there.
+// noteUnknownSource reports a packet from an unknown IP address, if the side is silent and so may have moved there. The
+// side's former source is reported without any silence, because it shows that the side may not have moved.
 func (s *Session) noteUnknownSource(side Side, src netip.AddrPort, now time.Duration) {
 	l := &s.legs[side]
-	silent := l.flow.last == 0 || now-l.flow.last >= rivalAfter
-	if silent && now >= l.unknownSource.next && l.remote.Source != SourceStrict && src.Addr() != l.remote.Signalling {
-		l.unknownSource = unknownSource{src.Addr(), now + rivalAfter}
+	plausible := now-l.expected() >= relearnAfter || src == l.unknownSource.former
+	if plausible && now >= l.unknownSource.next && l.remote.Source != SourceStrict && src.Addr() != l.remote.Signalling {
+		l.unknownSource.ip, l.unknownSource.next = src.Addr(), now+rivalAfter
 		s.raise(EventUnknownSource, side)
 	}
 }

@@ -34,6 +34,7 @@ type party struct {
 	heard     time.Time  // when the party's latest known media packet arrived
 
 	relocatedAt core.Time // when this node last followed the party to a new address
+	moveGuessed bool      // only the Contact user has linked that address to the party's device
 
 	keys []media.Digit // DTMF digits to send as INFO; the first one has been sent and awaits its response
 }

@@ -42,21 +42,25 @@ func (l *party) deviceAt(flow directory.Flow) string {
 }
 
 // binding returns the current registration of the leg's phone, which changes when the phone reconnects or gets a new
-// address. A phone without an instance ID may come back with a different Contact. In that case, binding accepts a
-// Contact that has the same user part and was registered after the call began.
+// address.
 func (l *party) binding(now time.Time) (at directory.Binding, ok bool) {
 	if l.Device() == "" {
 		return at, false
 	}
 	began := l.began(now)
-	user, _, _ := strings.Cut(l.Device(), "@")
 	for _, b := range l.bindings() {
-		same := b.ID == l.Device() || strings.HasPrefix(b.ID, user+"@") && b.Since >= began
-		if same && (l.lost == "" || b.Flow.ID != l.lost) && (!ok || b.Since > at.Since) {
+		if l.isDevice(&b, began) && (l.lost == "" || b.Flow.ID != l.lost) && (!ok || b.Since > at.Since) {
 			at, ok = b, true
 		}
 	}
 	return at, ok
+}
+
+// isDevice reports whether a registration is from the device that is in the call. A device without an instance ID may come
+// back with a different Contact, so a Contact counts if it has the same user part and was registered after the call began.
+func (l *party) isDevice(b *directory.Binding, began core.Time) bool {
+	user, _, hasUser := strings.Cut(l.Device(), "@")
+	return b.ID == l.Device() || hasUser && strings.HasPrefix(b.ID, user+"@") && b.Since >= began
 }
 
 // began returns the log time at which the call's INVITE arrived.

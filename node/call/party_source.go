@@ -50,18 +50,23 @@ func (l *party) fromUnknownSource(ev request) {
 	l.do(rejectOnce{ev.req, ev.tx, 403})
 }
 
-// followMedia handles RTP from an unknown address while the party is silent. The relay accepts it if the party's device has
-// registered from there during the call, and since its last move. A new contact counts as that device, because a device
-// without an instance ID changes its contact with its address.
+// followMedia handles RTP from an unknown address. The relay accepts it if the party's device has registered from there
+// during the call, and since its last move.
+//
+// Two devices without instance IDs can have the same Contact user, so such a move may be a mistake. The registration with
+// which the call began can therefore win the stream back.
 func (l *party) followMedia(now time.Time) {
 	began := l.began(now)
 	for _, b := range l.bindings() {
-		if b.Renewed < max(began, l.relocatedAt) || b.ID != l.Device() && b.Since < began {
+		original := b.ID == l.Device()
+		fresh := l.isDevice(&b, began) && b.Renewed >= max(began, l.relocatedAt)
+		if !fresh && !(original && l.moveGuessed) {
 			continue
 		}
 		for s := range l.media.Streams {
 			if ip := netAddr(b.Flow.Peer).Addr(); s.Session.UnknownSource(l.side) == ip {
 				l.moveTo(now, ip)
+				l.moveGuessed = !original
 				return
 			}
 		}
@@ -70,6 +75,7 @@ func (l *party) followMedia(now time.Time) {
 
 // moveTo makes the relay accept the party's RTP from a new address of its signalling.
 func (l *party) moveTo(now time.Time, ip netip.Addr) {
+	l.moveGuessed = false
 	if l.phase == talking && l.media.Relocate(l.side, ip) {
 		l.count(PartyMoves)
 		l.relocatedAt = l.kit.cfg.Records.LogTime()

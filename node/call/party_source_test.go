@@ -15,11 +15,13 @@ import (
 const roamingAddr = "203.0.113.9:5060"
 
 // bindCaller makes the caller a device that has registered from an address.
-func (w *world) bindCaller(from string) {
+func (w *world) bindCaller(from string) { w.bind(newBinding("sip:pbx@"+from, from)) }
+
+func (w *world) bind(all ...directory.Binding) { fakeOf(&w.node.control.cfg).bindings.Store(&all) }
+
+func newBinding(id, from string) directory.Binding {
 	flow := directory.Flow{ServiceAddr: "10.0.0.1", Peer: fsmAddr(netipAddr(from))}
-	fakeOf(&w.node.control.cfg).bindings.Store(&[]directory.Binding{
-		{Number: "gateway:pbx", ID: "sip:" + from, Flow: flow, Since: logTime(), Renewed: logTime()},
-	})
+	return directory.Binding{Number: "gateway:pbx", ID: id, Flow: flow, Since: logTime(), Renewed: logTime()}
 }
 
 // heardFrom reports whether the caller has audio in both directions at the IP address of a SIP address.
@@ -76,7 +78,11 @@ func TestPartyChangesItsAddress(t *testing.T) {
 		}, false)
 		story("RTP alone", func(*world, *phone) {}, false)
 		story("a new registration", func(w *world, _ *phone) { w.bindCaller(roamingAddr) }, true)
-		story("a registration after a takeover", func(w *world, _ *phone) { w.failOver(); w.bindCaller(roamingAddr) }, true)
+		story("a registration after a takeover", func(w *world, _ *phone) {
+			w.failOver()
+			pause(2 * time.Second) // the new owner counts the silence from the takeover
+			w.bindCaller(roamingAddr)
+		}, true)
 		story("a digest", func(w *world, p *phone) { w.asIf(w.caller, p, sip.UPDATE, w.caller.sdp) }, true)
 		story("the digest of another device", func(w *world, p *phone) { w.asIf(w.caller, p, sip.INFO, "") }, false)
 		story("an offer from the Contact's host", func(w *world, p *phone) {
@@ -90,6 +96,39 @@ func TestPartyChangesItsAddress(t *testing.T) {
 			settle()
 		}, false)
 	}
+}
+
+func TestSecondDeviceDoesNotTakeTheStream(t *testing.T) {
+	const desk, instance = "sip:pbx@" + callerAddr, "<urn:uuid:1>;1"
+	story := func(name, first, second string, silence time.Duration, moves bool) {
+		bubble(t, name, "10", func(t *testing.T, w *world) {
+			w.caller.sdp = strings.ReplaceAll(w.caller.sdp, "10.1.0.1", "192.0.0.4")
+			calling := newBinding(first, callerAddr)
+			w.bind(calling)
+			if w.connect(); !w.heardFrom(callerAddr) {
+				t.Fatal("no audio at the first address")
+			}
+			pause(silence)
+			if w.bind(calling, newBinding(second, roamingAddr)); first == second {
+				w.bind(newBinding(second, roamingAddr))
+			}
+			if w.heardFrom(roamingAddr) != moves {
+				t.Errorf("audio at the new address: want %v", moves)
+			}
+			if want := first != second; w.heardFrom(callerAddr) != want {
+				t.Errorf("audio at the first address, when it sends again: want %v", want)
+			}
+			if pause(3 * time.Second); moves && first != second && w.heardFrom(roamingAddr) {
+				t.Error("the second device has taken the stream again")
+			}
+		})
+	}
+	story("another contact user", desk, "sip:app@"+roamingAddr, 3*time.Second, false)
+	story("another instance", instance, "<urn:uuid:2>;1", 3*time.Second, false)
+	story("no instance", instance, "sip:pbx@"+roamingAddr, 3*time.Second, false)
+	story("the same instance", instance, instance, 3*time.Second, true)
+	story("the same contact user in a short pause", desk, "sip:pbx@"+roamingAddr, 500*time.Millisecond, false)
+	story("the same contact user in a long pause", desk, "sip:pbx@"+roamingAddr, 3*time.Second, true)
 }
 
 func TestOurTagInUpperCase(t *testing.T) {

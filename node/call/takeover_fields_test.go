@@ -40,7 +40,7 @@ var unsaved = map[string]string{
 	"is what one owner has seen or tried; the next owner starts again": `
 		. presence interruption reports
 		journal pace
-		legs heard lost routed immovable relocatedAt
+		legs heard lost routed immovable relocatedAt moveGuessed
 		legs.Leg answered retries
 		media.Media heard refusals
 		setup proofAfterDecision proofProposed proofStored proven
