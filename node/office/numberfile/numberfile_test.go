@@ -75,6 +75,8 @@ func TestList(t *testing.T) {
 		{file: "number,phone\n1,2", want: "!two columns hold number"},
 		{file: "33140000001,20270104", want: `!line 1: "20270104" is in column 2`},
 		{file: "33140000001,33140000002\n33140000003,33140000004", want: "!is in column 2"},
+		{file: "3,314E+10\n3,315E+10", want: "!scientific notation"},
+		{file: "33140000001\n3,314E+10", layout: client.FileLayout{IgnoreColumns: []string{"2"}}, want: "!scientific notation"},
 		{file: "Ann 33140000001\n33140000002", want: "!line 1"},
 		{file: "O3140000001\n33140000002", want: "!line 1"},
 		{file: "33140000001\n3.314E+10", want: "!line 2"},

@@ -158,6 +158,8 @@ func (r *Reader) arrange(values, cells []string) error {
 	clear(values)
 	for i, cell := range cells {
 		switch {
+		case i > 0 && i <= len(r.columns) && r.columns[i-1] >= 0 && r.Separator == "comma" && splitExponent(cells[i-1], cell):
+			return fmt.Errorf("%q is in scientific notation, which loses digits: format the column as text and enter the numbers again", Clip(cells[i-1]+","+cell))
 		case i < len(r.columns) && r.columns[i] >= 0:
 			values[r.columns[i]] = cell
 		case i < len(r.columns) && r.columns[i] == ignored, strings.TrimSpace(cell) == "":
@@ -166,6 +168,16 @@ func (r *Reader) arrange(values, cells []string) error {
 		}
 	}
 	return nil
+}
+
+// splitExponent reports whether two cells are one number such as 4,42079E+11. A spreadsheet with a decimal comma saves a single
+// column without quotes, so the comma looks like a separator.
+func splitExponent(first, second string) bool {
+	if len(first) != 1 {
+		return false
+	}
+	fraction, exponent, _ := strings.Cut(second, "E+")
+	return fraction != "" && exponent != "" && strings.Trim(first+fraction+exponent, "0123456789") == ""
 }
 
 // trimmed returns a row without the blank cells at its end.
