@@ -147,7 +147,7 @@ func (p *part) admits(a *part) bool {
 			continue
 		}
 		for same, o := range ours {
-			if e.name != "" && sameCodec(e.name, o.name) || e.name == "" && same == format {
+			if e.name != "" && SameCodec(e.name, o.name) || e.name == "" && same == format {
 				return true
 			}
 		}

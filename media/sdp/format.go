@@ -190,7 +190,7 @@ func WithParameter(body []byte, encoding, name, value string) ([]byte, error) {
 		for _, l := range p.lines {
 			attribute, text := l.attribute()
 			format, list, _ := strings.Cut(text, " ")
-			if l.kind != 'a' || attribute != "fmtp" || !sameCodec(codecs[format].name, encoding) {
+			if l.kind != 'a' || attribute != "fmtp" || !SameCodec(codecs[format].name, encoding) {
 				out.Write(l.raw)
 				continue
 			}
@@ -203,7 +203,7 @@ func WithParameter(body []byte, encoding, name, value string) ([]byte, error) {
 		terminate(out)
 		for _, format := range p.fields[3:] {
 			list := parameters[format]
-			if value != "" && sameCodec(codecs[format].name, encoding) {
+			if value != "" && SameCodec(codecs[format].name, encoding) {
 				list = append(list, name+"="+value)
 			}
 			if len(list) > 0 {

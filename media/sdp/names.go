@@ -19,7 +19,7 @@ func WithRegisteredNames(body []byte) []byte {
 		}
 		head, _, ok := bytes.Cut(line, []byte{'/'})
 		at := bytes.LastIndexAny(head, " \t") + 1
-		if name := registeredName(string(head[at:])); ok && at > 0 && name != "" && name != string(head[at:]) {
+		if name := RegisteredName(string(head[at:])); ok && at > 0 && name != "" && name != string(head[at:]) {
 			out = append(append(out, body[copied:start+at]...), name...)
 			copied = start + len(head)
 		}
@@ -30,8 +30,8 @@ func WithRegisteredNames(body []byte) []byte {
 	return append(out, body[copied:]...)
 }
 
-// registeredName returns the registered spelling of an encoding name, or "" if the encoding is unknown.
-func registeredName(name string) string {
+// RegisteredName returns the registered spelling of an encoding name, or "" if the encoding is unknown.
+func RegisteredName(name string) string {
 	if id := codec.ByName(name); id != codec.None {
 		return id.String()
 	}
@@ -46,7 +46,7 @@ func registeredName(name string) string {
 	return ""
 }
 
-// sameCodec reports whether two encoding names mean the same codec.
-func sameCodec(a, b string) bool {
-	return strings.EqualFold(a, b) || registeredName(a) != "" && registeredName(a) == registeredName(b)
+// SameCodec reports whether two encoding names mean the same codec.
+func SameCodec(a, b string) bool {
+	return strings.EqualFold(a, b) || RegisteredName(a) != "" && RegisteredName(a) == RegisteredName(b)
 }

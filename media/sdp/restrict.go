@@ -151,7 +151,7 @@ func (r Restriction) formats(offered []string, lines []sdpLine) []string {
 	clocks := map[uint32]bool{}
 	for _, name := range r.Codecs {
 		for _, format := range offered {
-			if e := encodings[format]; sameCodec(e.name, name) && !slices.Contains(kept, format) {
+			if e := encodings[format]; SameCodec(e.name, name) && !slices.Contains(kept, format) {
 				kept = append(kept, format)
 				clocks[e.clock] = true
 			}

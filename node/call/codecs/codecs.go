@@ -135,7 +135,7 @@ func (p Path) Annexes(body []byte) (_ []byte, err error) {
 func (p Path) Predict(offered string, relayed bool) (caller, callee string) {
 	own, theirs := names(p.From), names(p.To)
 	has := func(list []string, name string) bool {
-		return len(list) == 0 || slices.ContainsFunc(list, func(n string) bool { return strings.EqualFold(n, name) })
+		return len(list) == 0 || slices.ContainsFunc(list, func(n string) bool { return sdp.SameCodec(n, name) })
 	}
 	switch {
 	case offered != "" && !has(own, offered):
@@ -147,6 +147,7 @@ func (p Path) Predict(offered string, relayed bool) (caller, callee string) {
 	}
 	for _, name := range slices.Concat(theirs, own) {
 		if has(own, name) && has(theirs, name) {
+			name = cmp.Or(sdp.RegisteredName(name), name)
 			return name, name
 		}
 	}

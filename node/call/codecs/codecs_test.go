@@ -37,6 +37,8 @@ func TestPredict(t *testing.T) {
 		{from: "G729,PCMA", to: "PCMU,PCMA", want: "PCMA>PCMA"},
 		{offered: "G729", want: "G729>G729"},
 		{offered: "g729", to: "G723,PCMU", want: "G729>PCMU"},
+		{offered: "G729a", to: "G729", forbidden: true, want: "G729>G729"},
+		{offered: "G729", from: "G729A", to: "G729B", forbidden: true, want: "G729>G729"},
 		{offered: "G729", to: "PCMU", forbidden: true, want: "G729>"},
 		{offered: "G729", to: "PCMU", direct: true, want: "G729>"},
 		{offered: "G729", from: "PCMU", want: "G729>"},
