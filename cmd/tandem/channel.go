@@ -24,7 +24,10 @@ func (a *app) channelTest() *cobra.Command {
 			return err
 		}
 		if test.Error != "" {
-			return &cli.Failure{Code: cli.ExitFailed, What: fmt.Sprintf("node %s cannot send to channel %q", test.Node, args[0]), Why: test.Error, Next: "tandem alarm channel show " + args[0]}
+			return &cli.Failure{
+				Code: cli.ExitFailed, What: fmt.Sprintf("node %s cannot send to channel %q", test.Node, args[0]), Why: test.Error,
+				Next: "check the channel's settings with tandem alarm channel show " + args[0] + ", and test it again",
+			}
 		}
 		return render.Object(a.Printer(), test, []render.Column[client.ChannelTest]{cli.Col("ACCEPTED FROM", func(t client.ChannelTest) any { return t.Node })})
 	})

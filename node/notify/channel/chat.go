@@ -40,7 +40,7 @@ var parseModes = map[string]func(string) string{
 var (
 	parseMode = regexp.MustCompile(`"parse_mode"\s*:\s*"(\w+)"`)
 	entities  = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
-	// openers matches the start of a tag or of a mention. The @ inside an address, such as sip:100@example.com, is no mention.
+	// openers matches the start of a tag or of a mention. The @ inside an address, such as sip:100@example.com, is not a mention.
 	openers = regexp.MustCompile(`<|\B@`)
 	breaks  = strings.NewReplacer("](", "]\u200b(", "@everyone", "@\u200beveryone", "@here", "@\u200bhere")
 )
