@@ -51,7 +51,8 @@ func TestSignallingAddressSurvivesNewSDPAndTakeover(t *testing.T) {
 		time.Sleep(time.Second)
 		w.setRemote(s, A, Remote{RTP: netip.MustParseAddrPort(rogue + ":4002"), Signalling: netip.MustParseAddr(phone)})
 		talks(s, actual, far)
-		if time.Sleep(relearnAfter); !talks(s, actual, far) && !talks(s, actual, far) {
+		time.Sleep(relearnAfter)
+		if atOnce := talks(s, actual, far); !atOnce && !talks(s, actual, far) {
 			t.Error("no audio after a new SDP, although the NAT has kept its port")
 		}
 		next := w.open(SessionConfig{})

@@ -82,7 +82,8 @@ func TestBusyRepositoryIsAskedAgainSoon(t *testing.T) {
 		if failures.Store(1); !has("a") {
 			t.Error("one failure has failed a call")
 		}
-		if failures.Store(100); has("b") || has("b") || failures.Load() != 97 {
+		failures.Store(100)
+		if first := has("b"); first || has("b") || failures.Load() != 97 {
 			t.Errorf("%d requests during an outage, want 3", 100-failures.Load())
 		}
 		failures.Store(0)
