@@ -163,6 +163,10 @@ func (m *matrixCall) join() {
 		if m.has("early") { // otherwise A stays with the PBX until B answers
 			line.HangUp()
 		}
+	case "replaces":
+		m.a.Call(m.consult(m.b, numberB, "10.1.0.2:5060").ReplacesURI(), m.address)
+		m.result(m.a, 200)
+		return
 	case "attended":
 		first := m.consult(m.a, numberA, callerAddr)
 		m.refer(first, m.consult(m.b, numberB, "10.1.0.2:5060").ReplacesURI())

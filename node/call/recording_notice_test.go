@@ -25,6 +25,8 @@ func TestNoticeForPartyThatJoins(t *testing.T) {
 		{"card", "", both, "ab"}, {"card", "gw1", caller, "a"}, {"callback", "gw2", both, "ab"}, {"callback", "gw1", both, "ab"},
 		{"blind", "gw2", both, "ab"}, {"blind", "gw2", callee, "a"}, {"blind", "gw1", both, "ab"},
 		{"attended", "gw2", both, "ab"}, {"attended", "gw1", both, "ab"}, {"attended", "gw1", callee, "b"},
+		{"replaces", "gw1", both, "ab"}, {"replaces", "gw1", caller, "a"}, {"replaces", "gw1", callee, "b"},
+		{"replaces", "", both, "ab"}, {"replaces takeover", "gw1", both, "ab"},
 		{"forwarded-to-menu", "", both, "ab"}, {"attended takeover", "gw2", both, "ab"}, {"menu takeover", "", both, "ab"},
 	} {
 		t.Run(c.way+" at "+c.gateway+" for "+c.hear, func(t *testing.T) {
@@ -34,7 +36,7 @@ func TestNoticeForPartyThatJoins(t *testing.T) {
 				m.ledger.profile(t, c.gateway, func(p *directory.Profile) {
 					p.Recording = core.Recording{Percent: 100, Announce: core.Audience(c.announce)}
 				})
-				if m.join(); way == "attended" {
+				if m.join(); way == "attended" || way == "replaces" {
 					pause(100 * time.Millisecond)
 				}
 				if takeover {

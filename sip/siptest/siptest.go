@@ -152,6 +152,7 @@ func (a *Agent) Stream() Stream {
 }
 
 // Call sends an INVITE for a URI to an address.
+// The URI may be a result of [Agent.ReplacesURI].
 func (a *Agent) Call(uri string, to netip.AddrPort) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -162,8 +163,13 @@ func (a *Agent) Call(uri string, to netip.AddrPort) {
 	if a.device.Name != "" {
 		from = strconv.Quote(a.device.Name) + " " + from
 	}
+	var headers sip.Headers
+	uri, query, _ := strings.Cut(uri, "?")
+	if values, err := url.ParseQuery(query); a.check(err) && values.Has("Replaces") {
+		headers.Add("Replaces", values.Get("Replaces"))
+	}
 	req, err := sip.NewInvite(sip.InviteSpec{
-		URI: uri, Dest: sip.Peer{Addr: to}, From: from, To: "<" + uri + ">", Contact: contact,
+		URI: uri, Dest: sip.Peer{Addr: to}, From: from, To: "<" + uri + ">", Contact: contact, Pass: headers,
 		CallID: e.NewIdentifier(), FromTag: "caller", Branch: sip.Branch(e.NewIdentifier()), MaxForwards: 70,
 	})
 	switch {
