@@ -184,15 +184,8 @@ func TestHandLockOutlastsVersionsAtEachLevel(t *testing.T) {
 		if err := load("0.1", client.ImportQuery{}); err != nil {
 			t.Fatal(err)
 		}
-		scheduled, err := c.ImportRates(ctx, "retail", []byte("prefix,price\n44,1\n"), client.ImportQuery{From: "2098-01-01"})
-		if err != nil {
-			t.Fatal(err)
-		}
 		if _, _, err := c.SetRate(ctx, "retail", "4490", client.RateChange{Kind: "locked"}); err != nil {
 			t.Fatal(err)
-		}
-		if _, _, err := c.RollbackRates(ctx, "retail", scheduled.Version); err != nil {
-			t.Errorf("level %d, cancelling a version without the lock: %v", level, err)
 		}
 		_, _, rollback := c.RollbackRates(ctx, "retail", 0)
 		for _, err := range []error{
@@ -212,6 +205,40 @@ func TestHandLockOutlastsVersionsAtEachLevel(t *testing.T) {
 		}
 		if err := load("0.5", client.ImportQuery{}); err != nil {
 			t.Errorf("level %d, after the lock was lifted: %v", level, err)
+		}
+	}
+}
+
+// Nothing that was scheduled before a lock ends it. Level 1 cannot keep such a lock, so it does not accept the lock.
+func TestHandLockOutlastsWhatIsScheduled(t *testing.T) {
+	for name, schedule := range map[string]func(rateEditor){
+		"a version":               func(c rateEditor) { c.imports("replace", "@20", sevenCodes+"4490,2\n") },
+		"a version without a row": func(c rateEditor) { c.imports("replace", "@20", sevenCodes+"33,2\n") },
+		"a dated row":             func(c rateEditor) { c.imports("update", "", "code,rate,effective date\n4490,2,@20\n") },
+		"a price set by hand":     func(c rateEditor) { c.sets("4490", 2, "@20") },
+	} {
+		for _, level := range []uint16{core.MinLevel, fsm.Level} {
+			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
+				c := newRateEditor(t, level)
+				schedule(c)
+				lock := func(from string) error {
+					_, _, err := c.w.admin.SetRate(t.Context(), "std", "4490", client.RateChange{Kind: "locked", From: inFebruary(from)})
+					return err
+				}
+				for _, from := range []string{"@10", ""} {
+					if err := lock(from); level == core.MinLevel {
+						wants(t, err, http.StatusConflict, client.CodeConflict)
+					} else if err != nil {
+						t.Fatal(err)
+					}
+				}
+				c.bars("std", "44901", "@15", level == fsm.Level)
+				c.bars("std", "44901", "@22", level == fsm.Level)
+				if err := lock("@24"); err != nil {
+					t.Fatal(err)
+				}
+				c.bars("std", "44901", "@25", true)
+			})
 		}
 	}
 }

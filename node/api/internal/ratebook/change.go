@@ -77,8 +77,15 @@ func Command(table, prefix string, from core.Time, b *client.RateChange) (_ *rat
 func (s Book) Change(ctx context.Context, key string, b *rates.SetRate) (fsm.Result, *client.RateUndo, error) {
 	var undo *rates.SetRate
 	var before uint64
+	var err error
 	at := s.Now()
-	s.State.View(func(st *fsm.State) { undo, before, at = st.Rates.Undo(b, at), st.Index(), max(at, st.At()) })
+	s.State.View(func(st *fsm.State) {
+		undo, before, at = st.Rates.Undo(b, at), st.Index(), max(at, st.At())
+		err = lockLasts(st, b, at)
+	})
+	if err != nil {
+		return fsm.Result{}, nil, err
+	}
 	r, err := s.Commit(ctx, key, b)
 	if err != nil || undo == nil || r.Index <= before { // an earlier attempt of the request has made the change
 		return r, nil, err

@@ -4,7 +4,6 @@ package ratebook
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"tandem/cluster/pace"
@@ -12,7 +11,6 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/api/internal/problem"
-	"tandem/node/client"
 	"tandem/node/data/cdr"
 	"tandem/node/office/deck"
 )
@@ -52,18 +50,6 @@ type Book struct {
 	// ReviewStop returns the argument of [rates.Reviewer.Run].
 	Permit     func(ctx context.Context, body core.Body) error
 	ReviewStop func(ctx context.Context) func() bool
-}
-
-// KeepsLocks returns an error if an import or a rollback would weaken a lock that was set by hand. Nodes of level 1 would accept
-// either, so the state machine cannot reject them. The second argument is the version that a rollback names, or 0.
-func (s Book) KeepsLocks(table string, version uint64) error {
-	var prefixes string
-	if s.State.View(func(st *fsm.State) { prefixes = st.Rates.LocksAtRisk(table, version) }); prefixes == "" {
-		return nil
-	}
-	return problem.New(http.StatusConflict, client.CodeConflict, "rate table %q has locks that were set by hand (%s), and another version "+
-		"of the table cannot keep them at feature level 1 (nothing was changed)", table, prefixes).
-		WithHint("finish the upgrade of the cluster first, or lift these locks")
 }
 
 // replacedAt returns the start of the first scheduled version that begins after the given time, or 0 if none does.
