@@ -42,13 +42,17 @@ type target struct {
 	cpu   func() time.Duration
 }
 
-// tandemTarget returns the benchmark target for a Tandem cluster. Before the target measures CPU time, it queries each
-// node's CDRs. The query makes the node write its pending CDRs, so that this work is measured too.
+// writeCDRs makes each node write its pending CDRs, as any query does, so that this work is measured too.
+func writeCDRs(ctx context.Context, nodes *local.Cluster) {
+	for i := range nodes.Nodes() {
+		_, _ = nodes.Replica(i).CDRs(ctx, client.CDRQuery{Page: client.Page{Limit: 1}}) // a broken node shows as failed calls
+	}
+}
+
+// tandemTarget returns the benchmark target for a Tandem cluster.
 func tandemTarget(ctx context.Context, nodes *local.Cluster) target {
 	t := target{name: switchNames[tandem], cpu: func() time.Duration {
-		for i := range nodes.Nodes() {
-			_, _ = nodes.Replica(i).CDRs(ctx, client.CDRQuery{Page: client.Page{Limit: 1}}) // a broken node shows as failed calls
-		}
+		writeCDRs(ctx, nodes)
 		return nodes.CPU()
 	}}
 	for i := range nodes.Nodes() {
@@ -72,7 +76,7 @@ func (c *comparison) measureCalls(ctx context.Context) (err error) {
 		return err
 	}
 	defer proxy.stop()
-	relay, err := c.rtpengineProcess(ctx)
+	relay, err := c.rtpengineProcess(ctx, rtpengineAddr)
 	if err != nil {
 		return err
 	}

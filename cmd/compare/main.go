@@ -2,8 +2,8 @@
 // the same load. It prints a Markdown table with the ratios, and draws the CPU time and the latency against the load as
 // an SVG file. `make compare` runs it.
 //
-// The other programs run as separate processes and are not linked in. SIPp places the calls. Compare uses fixed
-// loopback addresses and ports, so run it in a private network namespace and on an otherwise idle machine.
+// The other programs run as separate processes and are not linked in. SIPp places the calls without voice. Compare
+// uses fixed addresses and ports, so run it in a private network namespace and on an otherwise idle machine.
 package main
 
 import (
@@ -26,17 +26,18 @@ var peerFiles embed.FS
 
 // comparison holds the settings and the results of one run.
 type comparison struct {
-	exe, dir     string
-	rates        []int // calls per second
-	each         time.Duration
-	rounds       int
-	held, voices int
-	counts       bool
+	exe, dir        string
+	rates           []int // calls per second
+	each, talk      time.Duration
+	rounds          int
+	held, voices    int
+	counts, packets bool
 
 	idle                    sample           // cores that the idle cluster uses
 	direct                  turn             // calls without a switch, as the baseline of the latency
 	turns                   [][switches]turn // one for each rate
 	kernel, user, rtpengine relayed
+	whole                   [len(wholeKinds)]whole
 	work                    []work
 	memory                  float64 // bytes per held call
 }
@@ -64,9 +65,11 @@ func run(ctx context.Context) (err error) {
 	var c comparison
 	flag.StringVar(&c.exe, "exe", "bin/tandem", "the tandem program to measure")
 	flag.DurationVar(&c.each, "each", 10*time.Second, "duration of each turn")
+	flag.DurationVar(&c.talk, "talk", time.Minute, "duration of a whole call; 0 skips this measurement")
 	flag.IntVar(&c.rounds, "rounds", 3, "number of turns of each program at each load")
 	flag.IntVar(&c.held, "held", 10000, "number of held calls for measuring memory; 0 skips this measurement")
-	flag.IntVar(&c.voices, "voices", 250, "number of calls with RTP; 0 skips this measurement")
+	flag.IntVar(&c.voices, "voices", 250, "number of calls with RTP")
+	flag.BoolVar(&c.packets, "packets", true, "measure the relays alone, per packet")
 	flag.BoolVar(&c.counts, "counts", true, "count the allocations, log bytes and system calls per call")
 	rates := flag.String("rates", "200,500,1000,2000", "calls per second; an empty list skips this measurement")
 	chart := flag.String("svg", "bin/compare.svg", "file for the chart")
@@ -78,8 +81,8 @@ func run(ctx context.Context) (err error) {
 		}
 		c.rates = append(c.rates, rate)
 	}
-	if slices.Sort(c.rates); c.rounds < 1 || c.each < time.Second {
-		return errors.New("-rounds must be at least 1, and -each at least 1s")
+	if slices.Sort(c.rates); c.rounds < 1 || c.voices < 1 || c.each < time.Second {
+		return errors.New("-rounds and -voices must be at least 1, and -each at least 1s")
 	}
 	if c.dir, err = os.MkdirTemp("", "tandem-compare-"); err != nil {
 		return err
@@ -89,7 +92,7 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	// The results of the finished measurements are printed even if a later measurement fails.
-	for _, measure := range []func(context.Context) error{c.measureCalls, c.countWork, c.measureRelays, c.measureMemory} {
+	for _, measure := range []func(context.Context) error{c.measureWholeCalls, c.measureCalls, c.countWork, c.measureRelays, c.measureMemory} {
 		err = errors.Join(err, measure(ctx))
 	}
 	fmt.Print(c.table())

@@ -40,10 +40,10 @@ const (
 
 // measureRelays benchmarks Tandem's two RTP relay implementations and rtpengine, one after the other.
 func (c *comparison) measureRelays(ctx context.Context) (err error) {
-	if c.voices == 0 {
+	if !c.packets {
 		return nil
 	}
-	voice, err := dialler.OpenVoice(bench.Customer(), bench.Carrier())
+	voice, err := dialler.Config{Customer: bench.Customer(), Carrier: bench.Carrier()}.OpenVoice()
 	if err != nil {
 		return err
 	}
@@ -94,13 +94,14 @@ func programTime() (sum time.Duration) {
 	return sum
 }
 
-func (c *comparison) rtpengineProcess(ctx context.Context) (*process, error) {
+// rtpengineProcess starts rtpengine, which relays media at the given address.
+func (c *comparison) rtpengineProcess(ctx context.Context, media string) (*process, error) {
 	return c.serve(ctx, "rtpengine", strings.Fields("--config-file=none --foreground --log-stderr --log-level=3 --table=-1 --num-threads=2 "+
-		"--delete-delay=0 --port-min=20000 --port-max=39999 --interface="+rtpengineAddr+" --listen-ng="+rtpengineAddr+rtpenginePort)...)
+		"--delete-delay=0 --port-min=20000 --port-max=39999 --interface="+media+" --listen-ng="+rtpengineAddr+rtpenginePort)...)
 }
 
 func (c *comparison) relayPeer(ctx context.Context, voice *dialler.Voice) error {
-	p, err := c.rtpengineProcess(ctx)
+	p, err := c.rtpengineProcess(ctx, rtpengineAddr)
 	if err != nil {
 		return err
 	}

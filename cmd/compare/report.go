@@ -23,6 +23,9 @@ func (m *markdown) head(cells ...string) {
 func (c *comparison) table() string {
 	var m markdown
 	fmt.Fprintf(&m, "Each figure is the median of %d rounds, followed by the lowest and the highest value.\n", c.rounds)
+	if len(c.whole[0].peers) > 0 {
+		c.wholeTable(&m)
+	}
 	if len(c.turns) > 0 {
 		c.callTable(&m)
 	}
@@ -39,6 +42,15 @@ func (c *comparison) table() string {
 		fmt.Fprintf(&m, "\nA held call needs %.1f kB of memory on the three nodes together (one measurement).\n", c.memory/1000)
 	}
 	return m.String()
+}
+
+func (c *comparison) wholeTable(m *markdown) {
+	m.head(fmt.Sprintf("CPU per whole call of %.0f s, ms", c.talk.Seconds()), switchNames[tandem], switchNames[pair], "Ratio to the pair",
+		"Subtracted for the parties")
+	for i, w := range c.whole {
+		m.row(wholeKinds[i].label, w.ours.format(1), w.peers.format(1), ratio(w.ours, w.peers), w.direct.format(1))
+	}
+	m.WriteString("\nrtpengine ran without its kernel module.\n")
 }
 
 func (c *comparison) callTable(m *markdown) {

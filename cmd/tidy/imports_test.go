@@ -59,7 +59,7 @@ var homes = map[string][]string{
 	"":                                {"node", "cmd"},
 	"github.com/cilium/ebpf":          {"media", "node", "cmd"},
 	"github.com/vishvananda/netlink":  {"media", "node", "cmd"},
-	"github.com/pion":                 {"media", "sip/siptest"},
+	"github.com/pion":                 {"media", "sip/siptest", "cmd/tandem/lab/dialler"},
 	"github.com/thesyncim/gopus":      {"media"},
 	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
 	"github.com/google/renameio":      {"node", "chaos/live"},

@@ -11,6 +11,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +61,9 @@ type Config struct {
 	// per second.
 	Report func(Result)
 	Nodes  []netip.Addr // nil: 127.0.0.21 to 23
+	// Customer and Carrier replace the addresses of the two parties in the configuration that [Start] applies.
+	Customer, Carrier netip.Addr
+	TLS               bool // the nodes also accept SIP over TLS
 }
 
 // Result holds the measurements of one step.
@@ -114,7 +118,7 @@ func Start(ctx context.Context, cfg Config) (c *local.Cluster, stop func() error
 	if err != nil {
 		return nil, nil, err
 	}
-	nodes := local.Config{Exe: cfg.Exe, Env: cfg.Env, Dir: dir, IPs: cfg.Nodes, UserRelay: cfg.UserRelay}
+	nodes := local.Config{Exe: cfg.Exe, Env: cfg.Env, Dir: dir, IPs: cfg.Nodes, UserRelay: cfg.UserRelay, TLS: cfg.TLS}
 	if nodes.IPs == nil {
 		nodes.IPs = defaultNodes()
 	}
@@ -224,14 +228,15 @@ func business(cfg Config) objects.Document {
 	doc.AddRates("buy", "USD", []byte("prefix,price\n86,0.01\n"))
 	doc.Add("customer", client.AccountSettings{Type: client.AccountCustomer, Currency: "USD", RateTable: "sell"})
 	doc.Add("carrier", client.AccountSettings{Type: client.AccountCarrier, Currency: "USD", RateTable: "buy"})
-	doc.Add("in", client.MappingSettings{Account: "customer", Addrs: []string{Customer().String()}, MaxCPS: maxCPS, Media: media, Protocol: protocol})
+	customer := cmp.Or(cfg.Customer, Customer()).String()
+	doc.Add("in", client.MappingSettings{Account: "customer", Addrs: []string{customer}, MaxCPS: maxCPS, Media: media, Protocol: protocol})
 	route := func(id string, addr netip.Addr, priority int32) {
 		doc.Add(id, client.RoutingSettings{
 			Account: "carrier", Prefixes: []string{"86"}, Addrs: []string{addr.String()}, Priority: priority, Media: media, Protocol: protocol,
 			NoHealthCheck: true, // the carrier starts after the nodes
 		})
 	}
-	if route("out", Carrier(), 2); cfg.Dialler {
+	if route("out", cmp.Or(cfg.Carrier, Carrier()), 2); cfg.Dialler {
 		route("congested", congested(), 1)
 		// Turn off stall detection, which would soon move a route that answers no calls to the end of the route plan.
 		doc.Parameters = []objects.Parameter{{Name: "ROUTE_STALL_TIME", Value: core.None}}

@@ -94,7 +94,7 @@ func Failover(ctx context.Context, cfg Config) (v verdict.Verdict, err error) {
 		return v, err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	voice, err := dialler.OpenVoice(Customer(), Carrier())
+	voice, err := dialler.Config{Customer: Customer(), Carrier: Carrier()}.OpenVoice()
 	if err != nil {
 		return v, err
 	}

@@ -12,6 +12,7 @@ package dialler
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -26,14 +27,30 @@ import (
 // Config holds the addresses of the switch under test and of three simulated peers: a customer, a congested carrier and
 // a working carrier. The peers use SIP port 5060, or H.323 port 1720.
 type Config struct {
-	Customer, Congested, Carrier netip.Addr
+	Customer, Congested, Carrier netip.Addr       // Congested may be zero
 	Targets                      []netip.AddrPort // nodes to call, in round-robin order
 	H323                         bool             // all three peers speak H.323, and Targets holds H.323 addresses
+	// TLS, if not nil, makes the customer call over TLS.
+	TLS  *tls.Config
+	SRTP bool // the customer offers and sends SRTP
+	// AtCarrier, if not nil, runs each function that opens a UDP socket of the carrier, such as in another network namespace.
+	AtCarrier func(open func() error) error
 }
 
-func (c *Config) transport() sip.Transport {
-	if c.H323 {
+// at runs a function that opens a socket of the party with the given address.
+func (c *Config) at(ip netip.Addr, open func() error) error {
+	if ip == c.Carrier && c.AtCarrier != nil {
+		return c.AtCarrier(open)
+	}
+	return open()
+}
+
+func (c *Config) transport(party netip.Addr) sip.Transport {
+	switch {
+	case c.H323:
 		return sip.H323
+	case c.TLS != nil && party == c.Customer:
+		return sip.TLS
 	}
 	return sip.UDP
 }
@@ -109,8 +126,11 @@ func Start(cfg Config) (*Dialler, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	d := &Dialler{cfg: cfg, began: time.Now(), stop: stop, legs: map[string]*call{}, dialogs: map[*call]*sip.Dialog{}, paths: map[*call]Path{}}
 	for _, ip := range []netip.Addr{cfg.Congested, cfg.Carrier, cfg.Customer} {
+		if !ip.IsValid() {
+			continue
+		}
 		p := &party{Dialler: d, ip: ip}
-		if err := p.open(); err != nil {
+		if err := cfg.at(ip, p.open); err != nil {
 			return nil, errors.Join(err, d.Close())
 		}
 		d.caller, d.prefix = p.endpoint, p.endpoint.NewIdentifier()
@@ -131,6 +151,14 @@ func (p *party) open() error {
 		return err
 	}
 	cfg := sip.Config{Packet: conn, Handler: p, Shards: 1}
+	if p.cfg.transport(p.ip) == sip.TLS {
+		cfg.Dial = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: p.ip.AsSlice()}}).DialContext
+		cfg.TLS.Client = func(to netip.AddrPort) (*tls.Config, error) {
+			client := p.cfg.TLS.Clone()
+			client.ServerName = to.Addr().String()
+			return client, nil
+		}
+	}
 	if err = conn.SetReadBuffer(socketBuffer); err == nil && p.cfg.H323 {
 		err = p.newAdapter()
 		cfg.H323 = p.adapter.Inject
@@ -201,11 +229,15 @@ func (d *Dialler) invite(c *call) error {
 	c.index, c.start = len(d.calls), d.now()
 	d.calls = append(d.calls, c)
 	digits, id, target := c.digits(), d.callID(c), d.cfg.Targets[c.target]
+	transport, offer := d.cfg.transport(d.cfg.Customer), SDP(d.cfg.Customer)
+	if d.cfg.SRTP {
+		offer = encrypted(offer)
+	}
 	uri := "sip:" + calleePrefix + digits + "@" + target.String()
 	req, err := sip.NewInvite(sip.InviteSpec{
 		URI: uri, To: "<" + uri + ">", From: "<sip:4420" + digits + "@" + d.cfg.Customer.String() + ">",
-		Dest: sip.Peer{Transport: d.cfg.transport(), Addr: target}, CallID: id, FromTag: digits, Branch: sip.Branch(id),
-		Contact: d.caller.Contact("dialler", d.cfg.transport()), MaxForwards: 70, ContentType: sdpType, Body: SDP(d.cfg.Customer),
+		Dest: sip.Peer{Transport: transport, Addr: target}, CallID: id, FromTag: digits, Branch: sip.Branch(id),
+		Contact: d.caller.Contact("dialler", transport), MaxForwards: 70, ContentType: sdpType, Body: offer,
 	})
 	if err == nil {
 		_, err = d.caller.Request(req, sip.Options{}, func(res *sip.Response, _ error) { d.responded(c, req, res) })

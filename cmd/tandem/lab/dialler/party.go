@@ -2,6 +2,7 @@ package dialler
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
 	"net/netip"
 	"time"
@@ -72,7 +73,7 @@ func (p *party) response(req *sip.Request, status int) *sip.Response {
 	if req.Method != sip.INVITE {
 		return res
 	}
-	res.Headers.Add("Contact", "<"+p.endpoint.Contact("party", p.cfg.transport())+">")
+	res.Headers.Add("Contact", "<"+p.endpoint.Contact("party", p.cfg.transport(p.ip))+">")
 	if status == 200 {
 		res.SetBody(sdpType, SDP(p.ip))
 	}
@@ -91,10 +92,19 @@ func (p *party) UnmatchedResponse(*sip.Response) {}
 const sdpType = "application/sdp"
 
 // SDP returns the session description for a party with the given IPv4 address. It has one G.711 stream, which uses the
-// socket that [OpenVoice] opens.
+// socket that [Config.OpenVoice] opens.
 func SDP(ip netip.Addr) []byte {
 	return fmt.Appendf(nil, "v=0\r\no=- 1 1 IN IP4 %[1]s\r\ns=-\r\nc=IN IP4 %[1]s\r\nt=0 0\r\n"+
 		"m=audio %d RTP/AVP 8\r\na=rtpmap:8 PCMA/8000\r\na=ptime:20\r\na=sendrecv\r\n", ip, voicePort)
+}
+
+// srtpKey is the master key of the callers' SRTP, followed by its salt.
+const srtpKey = "sixteen byte key" + "and a salt, 14"
+
+// encrypted turns a result of [SDP] into an offer of SRTP.
+func encrypted(sdp []byte) []byte {
+	return fmt.Appendf(bytes.Replace(sdp, []byte("RTP/AVP"), []byte("RTP/SAVP"), 1),
+		"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:%s\r\n", base64.StdEncoding.EncodeToString([]byte(srtpKey)))
 }
 
 // MediaAddr returns the IPv4 address and the audio port in an SDP. The result is invalid if either is missing.

@@ -11,6 +11,8 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/pion/rtp"
+	"github.com/pion/srtp/v3"
 	"golang.org/x/sys/unix"
 )
 
@@ -20,13 +22,14 @@ type Path struct{ Caller, Callee netip.AddrPort }
 // Voice sends and receives the RTP of many calls through one socket for all callers and one socket for all callees.
 // Only one goroutine may use it.
 type Voice struct {
-	sockets []int  // the callers' socket and the callees' socket
-	frame   uint32 // number of packets that each stream has sent
+	sockets []int         // the callers' socket and the callees' socket
+	frame   uint32        // number of packets that each stream has sent
+	srtp    *srtp.Context // encrypts what the callers send; nil without SRTP
 
 	headers [voiceBatch]message
 	vectors [voiceBatch]unix.Iovec
 	names   [voiceBatch]unix.RawSockaddrInet4
-	packets [voiceBatch][packetSize]byte
+	packets [voiceBatch][packetSize + srtpTag]byte
 }
 
 // message is struct mmsghdr of sendmmsg(2).
@@ -38,6 +41,7 @@ type message struct {
 // VoiceReport holds the statistics of all streams. A call has two streams.
 type VoiceReport struct {
 	Sent, Received int
+	Encrypted      int       // packets that the callers received with an SRTP tag; they are not part of Received or Silences
 	Silences       []Silence // the longest silence of each stream; streams 2n and 2n+1 belong to path n
 }
 
@@ -57,26 +61,34 @@ const (
 	rtpHeader  = 12
 	samples    = 160
 	packetSize = rtpHeader + samples
+	srtpTag    = 10
 )
 
 // OpenVoice opens the RTP sockets that [SDP] describes. The sockets are not registered with Go's network poller, so an
 // arriving packet does not wake a thread.
-func OpenVoice(caller, callee netip.Addr) (*Voice, error) {
+func (c Config) OpenVoice() (_ *Voice, err error) {
 	v := &Voice{}
-	for _, ip := range []netip.Addr{caller, callee} {
-		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-		if err == nil {
-			v.sockets = append(v.sockets, fd)
-			err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer),
-				unix.Bind(fd, &unix.SockaddrInet4{Addr: ip.As4(), Port: voicePort}))
+	if c.SRTP {
+		if v.srtp, err = srtp.CreateContext([]byte(srtpKey[:16]), []byte(srtpKey[16:]), srtp.ProtectionProfileAes128CmHmacSha1_80); err != nil {
+			return nil, err
 		}
+	}
+	for _, ip := range []netip.Addr{c.Customer, c.Carrier} {
+		err := c.at(ip, func() error {
+			fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+			if err != nil {
+				return err
+			}
+			v.sockets = append(v.sockets, fd)
+			return errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer),
+				unix.Bind(fd, &unix.SockaddrInet4{Addr: ip.As4(), Port: voicePort}))
+		})
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("open the voice socket on %s: %w", ip, err), v.Close())
 		}
 	}
 	for i := range v.headers {
 		v.vectors[i].Base = &v.packets[i][0]
-		v.vectors[i].SetLen(packetSize)
 		h := &v.headers[i].header
 		h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&v.names[i])), unix.SizeofSockaddrInet4, &v.vectors[i]
 		h.SetIovlen(1)
@@ -118,6 +130,11 @@ func (v *Voice) Play(ctx context.Context, paths []Path) (r VoiceReport) {
 // send sends one RTP packet for each call in the given time slot, and returns the number of packets sent. The argument
 // side selects one of the call's two streams. Each payload begins with the number of its stream.
 func (v *Voice) send(side int, paths []Path, slot int) (sent int) {
+	var header rtp.Header
+	size := packetSize
+	if side == 0 && v.srtp != nil {
+		size += srtpTag
+	}
 	for call := slot; call < len(paths); {
 		n := 0
 		for ; n < voiceBatch && call < len(paths); call += slots {
@@ -133,9 +150,14 @@ func (v *Voice) send(side int, paths []Path, slot int) (sent int) {
 			binary.BigEndian.PutUint32(p[4:], v.frame*samples)
 			binary.BigEndian.PutUint32(p[8:], stream+1)
 			binary.BigEndian.PutUint32(p[rtpHeader:], stream)
+			if size > packetSize {
+				if _, err := v.srtp.EncryptRTP(p, p[:packetSize], &header); err != nil {
+					continue // the packet counts as not sent
+				}
+			}
 			n++
 		}
-		sent += v.transfer(unix.SYS_SENDMMSG, side, n)
+		sent += v.transfer(unix.SYS_SENDMMSG, side, n, size)
 	}
 	return sent
 }
@@ -143,11 +165,14 @@ func (v *Voice) send(side int, paths []Path, slot int) (sent int) {
 // receive reads all packets that are waiting at one socket.
 func (v *Voice) receive(side int, heard []time.Time, r *VoiceReport) {
 	for n := voiceBatch; n == voiceBatch; {
-		n = v.transfer(unix.SYS_RECVMMSG, side, voiceBatch)
+		n = v.transfer(unix.SYS_RECVMMSG, side, voiceBatch, packetSize+srtpTag)
 		now := time.Now()
 		for i := range n {
 			stream := int(binary.BigEndian.Uint32(v.packets[i][rtpHeader:]))
-			if v.headers[i].length == packetSize && stream >= 0 && stream < len(heard) {
+			switch length := v.headers[i].length; {
+			case side == 0 && v.srtp != nil && length == packetSize+srtpTag:
+				r.Encrypted++
+			case length == packetSize && stream >= 0 && stream < len(heard):
 				r.Received++
 				r.Silences[stream].keepLonger(heard[stream], now)
 				heard[stream] = now
@@ -156,8 +181,11 @@ func (v *Voice) receive(side int, heard []time.Time, r *VoiceReport) {
 	}
 }
 
-// transfer sends or receives at most n packets without waiting, and returns their number.
-func (v *Voice) transfer(call uintptr, side, n int) int {
+// transfer sends or receives at most n packets of at most the given size without waiting, and returns their number.
+func (v *Voice) transfer(call uintptr, side, n, size int) int {
+	for i := range n {
+		v.vectors[i].SetLen(size)
+	}
 	done, _, errno := unix.Syscall6(call, uintptr(v.sockets[side]), uintptr(unsafe.Pointer(&v.headers[0])), uintptr(n), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
 		return 0

@@ -29,6 +29,7 @@ import (
 
 	"tandem/node/client"
 	"tandem/node/host/config"
+	"tandem/node/host/datadir"
 	"tandem/node/host/outbound"
 	"tandem/node/host/setup"
 )
@@ -102,7 +103,11 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	transport := outbound.Transport(outbound.Config{Idle: keptConns})
+	trust, err := Trusting(filepath.Join(cfg.Dir, nodes[0].Name, datadir.FileCA)) // outside loopback, the API uses HTTPS
+	if err != nil {
+		return nil, err
+	}
+	transport := outbound.Transport(outbound.Config{Idle: keptConns, TLS: trust})
 	c := &Cluster{
 		cfg: cfg, made: made, token: made.Token, procs: make([]*process, len(cfg.IPs)), http: &http.Client{Transport: transport},
 	}
