@@ -47,7 +47,7 @@ func TestHoldHasTheVersionOfTheReceiver(t *testing.T) {
 		{"IP6 ::", "192.0.2.1:20000", "c=IN IP4 0.0.0.0\r\n"},
 	} {
 		body := "v=0\r\no=- 1 1 IN IP4 192.0.2.9\r\ns=-\r\nc=IN " + c.hold + "\r\nt=0 0\r\nm=audio 4000 RTP/AVP 8\r\n"
-		got, err := sdp.Rewrite([]byte(body), sdp.Rewriting{Local: netip.MustParseAddrPort(c.local)})
+		got, err := parsed(t, []byte(body)).Rewrite(sdp.Rewriting{Local: netip.MustParseAddrPort(c.local)})
 		if err != nil || !strings.Contains(string(got), c.want) {
 			t.Errorf("%s: %q, %v", c.hold, got, err)
 		}

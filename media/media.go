@@ -10,7 +10,7 @@
 //	offer, err := sdp.Parse(body) // what A sent
 //	audio, err := offer.Audio()
 //	err = s.SetRemote(media.A, media.RemoteOf(audio, signalling))
-//	body, err = sdp.Rewrite(body, sdp.Rewriting{Local: s.Local(media.B), SessionID: id, Version: 1})
+//	body, err = offer.Rewrite(sdp.Rewriting{Local: s.Local(media.B), SessionID: id, Version: 1})
 //	...                             // the same for B's answer
 //	state := s.State()              // replicate it
 //	stats := s.Stats()              // the CDR's statistics

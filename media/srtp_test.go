@@ -254,10 +254,7 @@ func TestCryptoLines(t *testing.T) {
 		{"a=crypto:x AES_CM_128_HMAC_SHA1_80 inline:" + key, sdp.SuiteNone},
 		{"a=crypto:1", sdp.SuiteNone},
 	} {
-		lines, err := sdp.CryptoLines(body(c.line), 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		lines := parsed(t, body(c.line)).CryptoLines(0)
 		got := sdp.SuiteNone
 		if len(lines) > 0 {
 			got = lines[0].Suite
@@ -266,19 +263,29 @@ func TestCryptoLines(t *testing.T) {
 			t.Errorf("%s: %v, want suite %q", c.line, lines, c.want)
 		}
 	}
-	lines, err := sdp.CryptoLines(body("a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:"+key), 0)
-	if err != nil || hex.EncodeToString(lines[0].Key[:4]) != "77446676" {
-		t.Fatalf("got %v, %v", lines, err)
+	lines := parsed(t, body("a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:"+key)).CryptoLines(0)
+	if hex.EncodeToString(lines[0].Key[:4]) != "77446676" {
+		t.Fatalf("got %v", lines)
 	}
-	if _, err := sdp.CryptoLines([]byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\n"), 0); !errors.Is(err, sdp.ErrNoAudio) {
-		t.Errorf("got %v, want ErrNoAudio", err)
+	empty := parsed(t, []byte("v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\n"))
+	if _, err := empty.WithCrypto(0, sdp.Plain); !errors.Is(err, sdp.ErrNoAudio) || empty.CryptoLines(0) != nil {
+		t.Errorf("got %v, want ErrNoAudio and no keys", err)
 	}
+}
+
+func parsed(t *testing.T, body []byte) sdp.Description {
+	t.Helper()
+	d, err := sdp.Parse(body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
 }
 
 func TestWithCrypto(t *testing.T) {
 	line := sdp.CryptoLine{Tag: 3, Suite: sdp.SuiteAES128SHA80}
 	plain := "v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\nm=audio 4000 RTP/AVPF 8\r\na=x-unknown: 1\r\nm=video 0 RTP/AVP 96\r\n"
-	secured, err := sdp.WithCrypto([]byte(plain), 0, sdp.Mandatory, line)
+	secured, err := parsed(t, []byte(plain)).WithCrypto(0, sdp.Mandatory, line)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -286,11 +293,11 @@ func TestWithCrypto(t *testing.T) {
 	if string(secured) != want {
 		t.Errorf("got\n%s\nwant\n%s", secured, want)
 	}
-	back, err := sdp.WithCrypto(secured, 0, sdp.Plain)
+	back, err := parsed(t, secured).WithCrypto(0, sdp.Plain)
 	if err != nil || string(back) != plain {
 		t.Errorf("got %v\n%s\nwant\n%s", err, back, plain)
 	}
-	cut, err := sdp.WithCrypto([]byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n")), 0, sdp.Mandatory, line)
+	cut, err := parsed(t, []byte(strings.TrimSuffix(plain[:strings.Index(plain, "m=video")], "\r\n"))).WithCrypto(0, sdp.Mandatory, line)
 	if err != nil || !strings.HasSuffix(string(cut), "a=x-unknown: 1\r\n"+line.String()+"\r\n") {
 		t.Errorf("got %v\n%s", err, cut)
 	}

@@ -108,6 +108,9 @@ func ByName(name string) ID {
 			return id
 		}
 	}
+	if len(name) > len("G.729AB") { // such as telephone-event, which nearly every SDP has
+		return None
+	}
 	switch strings.ToUpper(strings.Replace(name, ".", "", 1)) { // not registered, but some devices send these names
 	case "G729", "G729A", "G729B", "G729AB":
 		return G729

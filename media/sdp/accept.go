@@ -24,7 +24,7 @@ func Answer(offer []byte, r Restriction) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines, err := splitSDP(answer)
+	lines, err := splitSDP(string(answer))
 	if err != nil {
 		return nil, err
 	}
@@ -32,12 +32,12 @@ func Answer(offer []byte, r Restriction) ([]byte, error) {
 	out.Grow(len(answer))
 	for _, l := range lines {
 		switch {
-		case l.kind == 'a' && l.value == "sendonly":
+		case l.kind == 'a' && l.value() == "sendonly":
 			out.WriteString("a=recvonly\r\n")
-		case l.kind == 'a' && l.value == "recvonly":
+		case l.kind == 'a' && l.value() == "recvonly":
 			out.WriteString("a=sendonly\r\n")
 		default:
-			out.Write(l.raw)
+			out.WriteString(l.raw)
 		}
 	}
 	return out.Bytes(), nil
@@ -49,7 +49,7 @@ func codecsOf(body []byte) (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	lines, err := splitSDP(body)
+	lines, err := splitSDP(d.text)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func codecsOf(body []byte) (names []string, err error) {
 		for _, format := range m.Formats {
 			name, _ := staticCodec(format)
 			for _, l := range lines {
-				if mapped, ok := strings.CutPrefix(l.value, "rtpmap:"+format+" "); ok && l.kind == 'a' {
+				if mapped, ok := strings.CutPrefix(l.value(), "rtpmap:"+format+" "); ok && l.kind == 'a' {
 					name, _, _ = strings.Cut(mapped, "/")
 				}
 			}

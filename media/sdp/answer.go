@@ -6,24 +6,16 @@ import (
 	"strings"
 )
 
-// Match checks an answer against its offer and repairs it, so that it has as many m= sections as the offer, in the same
-// order (RFC 3264 section 6). A section gets port 0 if the answer omits it or answers it invalidly: the stream was not
-// offered, is of another kind, or has no encoding in common with the offer. Match also returns what [Parse] would
-// return for the result. Errors wrap ErrMalformed or ErrHostName.
-func Match(offer, answer []byte) ([]byte, Description, error) {
-	offered, err := sectionsOf(offer)
-	if err != nil {
-		return nil, Description{}, err
-	}
-	answered, d, err := parseSections(answer)
-	if err != nil {
-		return nil, d, err
-	}
+// Repair checks an answer against its offer. It returns nil if the answer has as many m= sections as the offer, in the
+// same order (RFC 3264 section 6), and otherwise an answer that has. A section gets port 0 if the answer omits it or
+// answers it invalidly: the stream was not offered, is of another kind, or has no encoding in common with the offer.
+func Repair(offer, answer Description) []byte {
+	offered, answered := offer.parts, answer.parts
 	if fits(offered, answered) {
-		return answer, d, nil
+		return nil
 	}
 	var out bytes.Buffer
-	out.Grow(len(answer) + 64*len(offered))
+	out.Grow(len(answer.text) + 64*len(offered))
 	writeLines(&out, answered[0].lines)
 	terminate(&out)
 	host := slices.IndexFunc(answered[0].lines, isConnection) >= 0
@@ -38,55 +30,34 @@ func Match(offer, answer []byte) ([]byte, Description, error) {
 				continue
 			}
 		}
-		out.WriteString("m=" + withPort(o.lines[0].value, 0) + "\r\n")
+		o.writeMedia(&out, 0)
+		out.WriteString("\r\n")
 		if at := slices.IndexFunc(answered[len(answered)-1].lines, isConnection); !host && at >= 0 {
 			writeLines(&out, answered[len(answered)-1].lines[at:at+1]) // RFC 8866 section 5.7 requires a c= line
 			terminate(&out)
 		}
 	}
-	d, err = Parse(out.Bytes())
-	return out.Bytes(), d, err
+	return out.Bytes()
 }
 
 // Answers reports whether an answer matches its offer and has a usable audio or fax stream.
 func Answers(offer, answer []byte) bool {
-	_, d, err := Match(offer, answer)
-	if err == nil {
-		_, err = d.Audio()
+	offered, errOffer := Parse(offer)
+	answered, errAnswer := Parse(answer)
+	if errOffer != nil || errAnswer != nil {
+		return false
 	}
+	if repaired := Repair(offered, answered); repaired != nil {
+		answer = repaired
+	}
+	_, err := MainStream(answer)
 	return err == nil
-}
-
-// part is either the session-level lines of a description or one m= section.
-type part struct {
-	lines  []sdpLine
-	fields []string // fields of the m= line
 }
 
 // sectionsOf splits a description into its parts. The first part holds the session-level lines.
 func sectionsOf(body []byte) ([]part, error) {
-	parts, _, err := parseSections(body)
-	return parts, err
-}
-
-// parseSections returns the results of both sectionsOf and Parse.
-func parseSections(body []byte) ([]part, Description, error) {
-	lines, err := splitSDP(body)
-	if err != nil {
-		return nil, Description{}, err
-	}
-	d, err := parseLines(lines)
-	if err != nil {
-		return nil, d, err
-	}
-	parts, first := make([]part, 1, 2), 0
-	for i, l := range lines {
-		if l.kind == 'm' {
-			parts, first = append(parts, part{fields: strings.Fields(l.value)}), i
-		}
-		parts[len(parts)-1].lines = lines[first : i+1 : i+1]
-	}
-	return parts, d, nil
+	d, err := Parse(body)
+	return d.parts, err
 }
 
 // fits reports whether the media sections of an SDP answer match those of the offer, so that the answer can be used
@@ -156,14 +127,3 @@ func (p *part) admits(a *part) bool {
 }
 
 func isConnection(l sdpLine) bool { return l.kind == 'c' }
-
-// terminate ensures that the SDP in out ends with a line break.
-func terminate(out *bytes.Buffer) {
-	switch b := out.Bytes(); {
-	case bytes.HasSuffix(b, []byte{'\n'}):
-	case bytes.HasSuffix(b, []byte{'\r'}):
-		out.WriteByte('\n')
-	default:
-		out.WriteString("\r\n")
-	}
-}

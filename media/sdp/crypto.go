@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,15 +45,14 @@ const (
 	Mandatory              // RTP/SAVP
 )
 
-// SecurityOf returns the security of a stream of an SDP, and the result of [CryptoLines].
-func SecurityOf(body []byte, m Media) (Security, []CryptoLine) {
-	mandatory := strings.HasPrefix(strings.ToUpper(m.Proto), "RTP/SAVP")
-	if !mandatory && !HasSRTP(body) || m.Fax() {
+// Security returns the security of one of the description's streams, and the result of [Description.CryptoLines].
+func (d Description) Security(m Media) (Security, []CryptoLine) {
+	if m.Fax() {
 		return Plain, nil
 	}
-	keys, _ := CryptoLines(body, m.Section) // the SDP has been parsed before
+	keys := d.CryptoLines(m.Section)
 	switch {
-	case mandatory:
+	case strings.HasPrefix(strings.ToUpper(m.Proto), "RTP/SAVP"):
 		return Mandatory, keys
 	case len(keys) > 0:
 		return Opportunistic, keys
@@ -71,37 +69,24 @@ func (c CryptoLine) String() string {
 }
 
 // CryptoLines returns the a=crypto lines of an m= section that the relay can use, in the sender's order. A usable line
-// has a known suite, one key, and no parameter that changes the packet format. It returns ErrNoAudio if the section
-// does not exist.
-func CryptoLines(body []byte, section int) ([]CryptoLine, error) {
-	parts, err := sectionsUpTo(body, section)
-	if err != nil {
-		return nil, err
+// has a known suite, one key, and no parameter that changes the packet format. A section that does not exist has none.
+func (d Description) CryptoLines(section int) (usable []CryptoLine) {
+	if section >= len(d.Media) {
+		return nil
 	}
-	var usable []CryptoLine
-	for _, l := range parts[section+1].lines {
+	for _, l := range d.parts[section+1].lines {
 		if _, value := l.attribute(); isCrypto(l) {
 			if c, ok := parseCrypto(value); ok {
 				usable = append(usable, c)
 			}
 		}
 	}
-	return usable, nil
+	return usable
 }
 
 func isCrypto(l sdpLine) bool {
 	name, _ := l.attribute()
 	return l.kind == 'a' && name == "crypto"
-}
-
-// sectionsUpTo splits an SDP into its session-level lines and its m= sections. It returns ErrNoAudio if the SDP has no
-// m= section with the given index.
-func sectionsUpTo(body []byte, section int) ([]part, error) {
-	parts, err := sectionsOf(body)
-	if err == nil && section+1 >= len(parts) {
-		err = ErrNoAudio
-	}
-	return parts, err
 }
 
 // parseCrypto parses the tag, suite, keys and session parameters. It returns false for a line that the relay does not
@@ -145,23 +130,26 @@ func parseCrypto(value string) (c CryptoLine, ok bool) {
 }
 
 // WithCrypto returns the SDP with the security and the keys of one m= section changed. It replaces the m= and a=crypto
-// lines and keeps everything else byte for byte.
-func WithCrypto(body []byte, section int, security Security, lines ...CryptoLine) ([]byte, error) {
-	parts, err := sectionsUpTo(body, section)
-	if err != nil {
-		return nil, err
+// lines and keeps everything else byte for byte. It returns ErrNoAudio if the section does not exist.
+func (d Description) WithCrypto(section int, security Security, lines ...CryptoLine) ([]byte, error) {
+	if section >= len(d.Media) {
+		return nil, ErrNoAudio
 	}
 	var out bytes.Buffer
-	out.Grow(len(body) + len(lines)*96)
-	for i, p := range parts {
+	out.Grow(len(d.text) + len(lines)*96)
+	for i, p := range d.parts {
 		if i != section+1 {
 			writeLines(&out, p.lines)
 			continue
 		}
 		m := p.lines[0]
-		out.WriteString("m=" + withProfile(m.value, security == Mandatory))
-		out.Write(m.raw[2+len(m.value):])
-		writeLines(&out, slices.DeleteFunc(p.lines[1:], isCrypto))
+		out.WriteString("m=" + withProfile(m.value(), security == Mandatory))
+		out.WriteString(m.ending())
+		for _, l := range p.lines[1:] {
+			if !isCrypto(l) {
+				out.WriteString(l.raw)
+			}
+		}
 		for _, c := range lines {
 			terminate(&out)
 			out.WriteString(c.String() + "\r\n")
@@ -190,7 +178,7 @@ func WithoutSRTP(body []byte) ([]byte, error) {
 	writeLines(&out, parts[0].lines)
 	for _, p := range parts[1:] {
 		if strings.Contains(strings.ToUpper(p.fields[2]), "/SAVP") {
-			refuse(&out, p.lines)
+			refuse(&out, p)
 			continue
 		}
 		usable = usable || p.open() && !strings.EqualFold(p.fields[0], "video")

@@ -115,7 +115,7 @@ func (s *section) known() (formats Formats) {
 			packet = 30 * time.Millisecond * min(max(s.Ptime/(30*time.Millisecond), 1), 2)
 		}
 		f := Format{Codec: id, Payload: uint8(payload), Millis: uint8(packet.Milliseconds())}
-		for _, e := range s.events { // many phones offer only 8 kHz events beside Opus
+		for _, e := range s.events[:s.eventCount] { // many phones offer only 8 kHz events beside Opus
 			if e.clock == id.Clock() && uint32(f.EventKHz)*1000 != e.clock || e.clock == DefaultClock && f.Events == 0 {
 				f.Events, f.EventKHz = e.payload, uint8(e.clock/1000)
 			}
@@ -138,7 +138,7 @@ func WithFormats(body []byte, formats Formats) ([]byte, error) {
 		for _, l := range p.lines[1:] {
 			name, _ := l.attribute()
 			if _, of := formatOf(l); !of && l.kind != 'b' && name != "ptime" && name != "minptime" && name != "maxptime" {
-				out.Write(l.raw)
+				out.WriteString(l.raw)
 			}
 		}
 		terminate(out)
@@ -191,7 +191,7 @@ func WithParameter(body []byte, encoding, name, value string) ([]byte, error) {
 			attribute, text := l.attribute()
 			format, list, _ := strings.Cut(text, " ")
 			if l.kind != 'a' || attribute != "fmtp" || !SameCodec(codecs[format].name, encoding) {
-				out.Write(l.raw)
+				out.WriteString(l.raw)
 				continue
 			}
 			for parameter := range strings.SplitSeq(list, ";") {
@@ -224,12 +224,9 @@ func editAudio(body []byte, edit func(*bytes.Buffer, part) error) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	parts, err := sectionsOf(body)
-	if err != nil {
-		return nil, err
-	}
 	var out bytes.Buffer
-	for i, p := range parts {
+	out.Grow(len(body))
+	for i, p := range d.parts {
 		if i != audio.Section+1 {
 			writeLines(&out, p.lines)
 		} else if err := edit(&out, p); err != nil {

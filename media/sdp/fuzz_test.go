@@ -20,7 +20,7 @@ func FuzzSDP(f *testing.F) {
 			t.Errorf("invalid payload type in %+v", p)
 		}
 		before, parseErr := Parse(body)
-		out, err := Rewrite(body, rw)
+		out, err := rewrite(body, rw)
 		if err != nil {
 			if !errors.Is(err, ErrMalformed) && !errors.Is(err, ErrHostName) && !errors.Is(err, ErrNoAudio) {
 				t.Errorf("error %v", err)

@@ -48,7 +48,7 @@ func AgreedOffer(host netip.Addr, own, ours []byte, preferred string) ([]byte, e
 			for _, l := range p.lines {
 				name, _ := l.attribute()
 				if format, _ := formatOf(l); l.kind == 'a' && name != "rtcp-fb" && (name == "ptime" || slices.Contains(formats, format)) {
-					offer = fmt.Appendf(offer, "a=%s\r\n", l.value)
+					offer = fmt.Appendf(offer, "a=%s\r\n", l.value())
 				}
 			}
 			return append(offer, "a=sendrecv\r\n"...), nil
@@ -60,19 +60,19 @@ func AgreedOffer(host netip.Addr, own, ours []byte, preferred string) ([]byte, e
 // Resume returns an SDP that is no longer on hold. It undoes both ways of signalling hold in RFC 3264 section 8.4: the
 // direction attribute and the address 0.0.0.0. It returns a malformed body unchanged.
 func Resume(body []byte, host netip.Addr) []byte {
-	lines, err := splitSDP(body)
+	lines, err := splitSDP(string(body))
 	if err != nil {
 		return body
 	}
 	var out bytes.Buffer
 	for _, l := range lines {
 		switch {
-		case l.kind == 'a' && (l.value == "sendonly" || l.value == "recvonly" || l.value == "inactive"):
+		case l.kind == 'a' && (l.value() == "sendonly" || l.value() == "recvonly" || l.value() == "inactive"):
 			out.WriteString("a=sendrecv\r\n")
 		case l.kind == 'c':
 			fmt.Fprintf(&out, "c=IN %s %s\r\n", family(host), host)
 		default:
-			out.Write(l.raw)
+			out.WriteString(l.raw)
 		}
 	}
 	return out.Bytes()
@@ -83,8 +83,8 @@ func Resume(body []byte, host netip.Addr) []byte {
 func WithDirection(body []byte, d Direction, host netip.Addr) []byte {
 	edited, err := editAudio(body, func(out *bytes.Buffer, p part) error {
 		for _, l := range p.lines {
-			if l.kind != 'a' || !slices.Contains([]string{"sendrecv", "sendonly", "recvonly", "inactive"}, l.value) {
-				out.Write(l.raw)
+			if l.kind != 'a' || !slices.Contains([]string{"sendrecv", "sendonly", "recvonly", "inactive"}, l.value()) {
+				out.WriteString(l.raw)
 			}
 		}
 		terminate(out)
@@ -103,9 +103,10 @@ func Decline(offer []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer := sessionLines(netip.IPv4Unspecified())
+	answer := bytes.NewBuffer(sessionLines(netip.IPv4Unspecified()))
 	for _, p := range parts[1:] {
-		answer = fmt.Appendf(answer, "m=%s\r\n", withPort(p.lines[0].value, 0))
+		p.writeMedia(answer, 0)
+		answer.WriteString("\r\n")
 	}
-	return answer, nil
+	return answer.Bytes(), nil
 }

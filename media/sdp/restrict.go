@@ -19,27 +19,16 @@ type Restriction struct {
 // remaining formats by preference. A stream with no formats left gets port 0 (RFC 3264 section 6). Everything else is
 // kept byte for byte. It returns ErrNoAudio (SIP 488) if no audio or fax stream is left. Other errors wrap ErrMalformed.
 func Restrict(body []byte, r Restriction) ([]byte, error) {
-	lines, err := splitSDP(body)
+	parts, err := sectionsOf(body)
 	if err != nil {
-		return nil, err
-	}
-	if _, err := Parse(body); err != nil {
 		return nil, err
 	}
 	var out bytes.Buffer
 	out.Grow(len(body))
+	writeLines(&out, parts[0].lines)
 	usable := false
-	for len(lines) > 0 {
-		end := 1
-		for end < len(lines) && lines[end].kind != 'm' {
-			end++
-		}
-		if lines[0].kind == 'm' {
-			usable = r.section(&out, lines[:end]) || usable
-		} else {
-			writeLines(&out, lines[:end])
-		}
-		lines = lines[end:]
+	for _, p := range parts[1:] {
+		usable = r.section(&out, p) || usable
 	}
 	if !usable {
 		return nil, ErrNoAudio
@@ -47,22 +36,16 @@ func Restrict(body []byte, r Restriction) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-func writeLines(out *bytes.Buffer, lines []sdpLine) {
-	for _, l := range lines {
-		out.Write(l.raw)
-	}
-}
-
 // section writes one m= section of an SDP offer with the restriction applied, and reports whether that section is still
 // usable for a call.
-func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
-	fields := strings.Fields(lines[0].value) // Parse has checked that there are at least three fields
+func (r Restriction) section(out *bytes.Buffer, p part) bool {
+	lines, fields := p.lines, p.fields
 	refused := fields[1] == "0" || strings.HasPrefix(fields[1], "0/")
 	audio := strings.EqualFold(fields[0], "audio")
 	switch {
 	case isFax(fields[0], fields[2]):
 		if r.NoFax {
-			refuse(out, lines)
+			refuse(out, p)
 			return false
 		}
 		writeLines(out, lines)
@@ -73,27 +56,26 @@ func (r Restriction) section(out *bytes.Buffer, lines []sdpLine) bool {
 	}
 	kept := r.formats(fields[3:], lines)
 	if len(kept) == 0 {
-		refuse(out, lines)
+		refuse(out, p)
 		return false
 	}
-	m := lines[0]
 	out.WriteString("m=" + strings.Join(append(fields[:3:3], kept...), " "))
-	out.Write(m.raw[2+len(m.value):])
+	out.WriteString(lines[0].ending())
 	for _, l := range lines[1:] {
 		if format, of := formatOf(l); !of || format == "*" || slices.Contains(kept, format) {
-			out.Write(l.raw)
+			out.WriteString(l.raw)
 		}
 	}
 	return audio
 }
 
 // refuse writes a section with port 0 and without its attributes.
-func refuse(out *bytes.Buffer, lines []sdpLine) {
-	out.WriteString("m=" + withPort(lines[0].value, 0))
-	out.Write(lines[0].raw[2+len(lines[0].value):])
-	for _, l := range lines[1:] {
+func refuse(out *bytes.Buffer, p part) {
+	p.writeMedia(out, 0)
+	out.WriteString(p.lines[0].ending())
+	for _, l := range p.lines[1:] {
 		if l.kind == 'c' || l.kind == 'i' {
-			out.Write(l.raw)
+			out.WriteString(l.raw)
 		}
 	}
 }
@@ -120,7 +102,10 @@ type encoding struct {
 
 // encodings maps the payload types of an m= section to their codecs.
 func encodings(formats []string, lines []sdpLine) map[string]encoding {
-	all := map[string]encoding{}
+	return addEncodings(map[string]encoding{}, formats, lines) // this function is inlined, so the map stays on the stack
+}
+
+func addEncodings(all map[string]encoding, formats []string, lines []sdpLine) map[string]encoding {
 	for _, format := range formats {
 		var e encoding
 		e.name, e.clock = staticCodec(format)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"strconv"
 	"strings"
 )
 
@@ -25,24 +24,23 @@ type Rewriting struct {
 // Rewrite returns the description for the other leg. It replaces o=, s=, c=, a=rtcp and the ports of relayed streams
 // with our values, and removes ICE lines and lines that identify the sender. Streams that are not relayed get port 0
 // (RFC 3264 section 6) and lose their keys. Everything else is kept byte for byte, including a c= of 0.0.0.0 (hold),
-// which changes only to match the IP version of our address. Errors wrap ErrMalformed, ErrHostName or ErrNoAudio.
-func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
-	lines, err := splitSDP(body)
-	if err != nil {
-		return nil, err
-	}
-	d, err := parseLines(lines)
-	if err != nil {
-		return nil, err
-	}
+// which changes only to match the IP version of our address. Errors wrap ErrNoAudio.
+func (d Description) Rewrite(rw Rewriting) ([]byte, error) {
 	audio, err := d.Audio()
 	if err != nil {
 		return nil, err
 	}
-	w := rewriter{Rewriting: rw, audio: audio.Section}
-	w.out.Grow(len(body) + 128)
-	for _, line := range lines {
-		w.line(line)
+	w := rewriter{Rewriting: rw}
+	w.out.Grow(len(d.text) + 64)
+	for i, p := range d.parts {
+		if i > 0 {
+			w.port = w.portOf(i-1, audio.Section)
+			p.writeMedia(&w.out, w.port)
+			w.endLine(p.lines[0])
+		}
+		for _, l := range p.lines {
+			w.line(l)
+		}
 	}
 	return w.out.Bytes(), nil
 }
@@ -50,10 +48,8 @@ func Rewrite(body []byte, rw Rewriting) ([]byte, error) {
 // rewriter writes a body line by line.
 type rewriter struct {
 	Rewriting
-	audio    int    // index of the audio stream's section
-	sections int    // number of m= lines so far
-	port     uint16 // our port for the current section; 0: rejected, or before the first m=
-	out      bytes.Buffer
+	port uint16 // our port for the current section; 0: rejected, or before the first m=
+	out  bytes.Buffer
 }
 
 func (w *rewriter) line(l sdpLine) {
@@ -61,32 +57,39 @@ func (w *rewriter) line(l sdpLine) {
 	switch l.kind {
 	case 'o':
 		// Replace the o= line, because its user name may reveal the caller or the caller's software.
-		host = cmp.Or(w.previousOrigin(), host)
-		w.replace(l, fmt.Sprintf("o=- %d %d IN %s %s", w.SessionID, w.Version, family(host), host))
+		writeNumber(&w.out, "o=- ", w.SessionID)
+		writeNumber(&w.out, " ", w.Version)
+		w.address(" ", cmp.Or(w.previousOrigin(), host))
+		w.endLine(l)
 	case 's':
-		w.replace(l, "s=-")
+		w.out.WriteString("s=-")
+		w.endLine(l)
 	case 'u', 'e', 'p': // the sender's URI, email and phone number (RFC 8866 sections 5.5 and 5.6)
 	case 'c':
 		if old, err := parseConnection(l); err == nil && old.IsUnspecified() {
 			if old.Is4() == host.Is4() {
-				w.out.Write(l.raw)
+				w.out.WriteString(l.raw)
 				return
 			}
 			if host = netip.IPv6Unspecified(); !old.Is4() {
 				host = netip.IPv4Unspecified()
 			}
 		}
-		w.replace(l, fmt.Sprintf("c=IN %s %s", family(host), host))
-	case 'm':
-		w.port = w.portOf(w.sections)
-		w.sections++
-		w.replace(l, "m="+withPort(l.value, w.port))
+		w.address("c=", host)
+		w.endLine(l)
+	case 'm': // Rewrite has written it
 	case 'k': // RFC 8866 section 5.12: a key in the clear, which must be discarded
 	case 'a':
 		w.attribute(l)
 	default:
-		w.out.Write(l.raw)
+		w.out.WriteString(l.raw)
 	}
+}
+
+// address writes a prefix, and then a text such as "IN IP4 192.0.2.1".
+func (w *rewriter) address(prefix string, host netip.Addr) {
+	w.out.WriteString(prefix + "IN " + family(host) + " ")
+	w.out.Write(host.AppendTo(w.out.AvailableBuffer()))
 }
 
 // previousOrigin returns the o= address of the previous SDP, if that SDP was written by Rewrite too.
@@ -100,11 +103,11 @@ func (w *rewriter) previousOrigin() (host netip.Addr) {
 	return host
 }
 
-func (w *rewriter) portOf(section int) uint16 {
+func (w *rewriter) portOf(section, audio int) uint16 {
 	switch {
 	case section < len(w.Ports):
 		return w.Ports[section]
-	case section == w.audio:
+	case section == audio:
 		return w.Local.Port()
 	}
 	return 0
@@ -116,13 +119,14 @@ func (w *rewriter) attribute(l sdpLine) {
 	case name == "rtcp":
 		// Keep the a=rtcp line only in a stream that we relay. Elsewhere it would only reveal the sender's address.
 		if w.port != 0 {
-			w.replace(l, "a=rtcp:"+strconv.Itoa(int(w.port)+1))
+			writeNumber(&w.out, "a=rtcp:", uint64(w.port)+1)
+			w.endLine(l)
 		}
 	case name == "crypto" && w.port == 0:
 	case name == "group" && strings.HasPrefix(value, "BUNDLE"): // we do not bundle: each stream has its own port
 	case isICE(name):
 	default:
-		w.out.Write(l.raw)
+		w.out.WriteString(l.raw)
 	}
 }
 
@@ -135,18 +139,8 @@ func isICE(name string) bool {
 	return strings.HasPrefix(name, "ice-")
 }
 
-// replace writes text in place of a line, keeping the line ending.
-func (w *rewriter) replace(l sdpLine, text string) {
-	w.out.WriteString(text)
-	w.out.Write(bytes.TrimLeft(l.raw[2+len(l.value):], " \t"))
-}
-
-// withPort replaces the port in an m= value. It drops any port count, because we relay only one pair.
-func withPort(value string, port uint16) string {
-	fields := strings.Fields(value)
-	fields[1] = strconv.Itoa(int(port))
-	return strings.Join(fields, " ")
-}
+// endLine ends a line that replaces l with the line ending of l.
+func (w *rewriter) endLine(l sdpLine) { w.out.WriteString(strings.TrimLeft(l.ending(), " \t")) }
 
 // family returns the address type of RFC 8866 section 5.7.
 func family(host netip.Addr) string {

@@ -1,8 +1,8 @@
 // Package sdp reads and writes session descriptions (RFC 8866), and implements the rules of offer and answer (RFC 3264)
 // and of SRTP keys in SDP (RFC 4568).
 //
-// Its functions have no state. They take a description as bytes, and keep every line that they need not change, so that
-// attributes unknown to the switch still reach the other party.
+// Its functions have no state. They keep every line that they need not change, so that attributes unknown to the switch
+// still reach the other party. The steps that every call needs take a parsed [Description], and the others take bytes.
 package sdp
 
 import (
@@ -63,11 +63,14 @@ func (d Direction) String() string {
 	return names[d]
 }
 
-// Description holds the parts of an SDP that the relay uses.
+// Description is a parsed SDP. It is never changed, so it can be kept and shared instead of parsing the SDP again.
 type Description struct {
 	SessionID string // o= session id
 	Version   string // o= session version, which changes when the SDP changes
 	Media     []Media
+
+	text  string
+	parts []part // the session-level lines, and then one part for each element of Media
 }
 
 // Media is one m= section.
@@ -90,22 +93,30 @@ type Media struct {
 
 // Parse parses an SDP. Errors wrap ErrMalformed or ErrHostName and name the line.
 func Parse(body []byte) (Description, error) {
-	lines, err := splitSDP(body)
+	text := string(body) // all strings of the result share this copy
+	lines, err := splitSDP(text)
 	if err != nil {
 		return Description{}, err
 	}
-	return parseLines(lines)
-}
-
-func parseLines(lines []sdpLine) (Description, error) {
-	p := parser{direction: SendRecv}
-	for _, line := range lines {
-		if err := p.line(line); err != nil {
+	p := parser{d: Description{text: text, parts: make([]part, 0, 2)}}
+	for len(lines) > 0 {
+		end := 1
+		for end < len(lines) && lines[end].kind != 'm' {
+			end++
+		}
+		if err := p.part(lines[:end:end]); err != nil {
 			return Description{}, err
 		}
+		lines = lines[end:]
 	}
-	return p.finish()
+	if !p.origin {
+		return Description{}, fmt.Errorf("no o= line: %w", ErrMalformed)
+	}
+	return p.d, nil
 }
+
+// Is reports whether d is the result of parsing body.
+func (d Description) Is(body []byte) bool { return d.text != "" && d.text == string(body) }
 
 // Audio returns the call's main stream: the first enabled RTP audio stream or, if there is none, the first UDPTL fax
 // stream. It returns ErrNoAudio if there is neither.
@@ -151,124 +162,73 @@ func (m Media) Relayable() bool {
 // SeveralStreams reports whether a description has more than one m= section, without parsing it.
 func SeveralStreams(body []byte) bool { return bytes.Count(body, []byte("\nm=")) > 1 }
 
-// sdpLine is one line of an SDP.
-type sdpLine struct {
-	number int    // line number, starting at 1
-	kind   byte   // the letter before the equals sign
-	value  string // the text after the equals sign, without the line ending
-	raw    []byte // the whole line, including the line ending
-}
-
-// errorf returns an error about this line.
-func (l sdpLine) errorf(format string, args ...any) error {
-	return fmt.Errorf("line %d: %s: %w", l.number, fmt.Sprintf(format, args...), ErrMalformed)
-}
-
-// attribute splits an a= line at the colon.
-func (l sdpLine) attribute() (name, value string) {
-	name, value, _ = strings.Cut(l.value, ":")
-	return name, value
-}
-
-// splitSDP splits a body into lines, which may end in CRLF or LF (RFC 8866 section 5: parsers should accept both). It
-// ignores empty lines and trailing spaces, which are invalid but which some devices send.
-func splitSDP(body []byte) ([]sdpLine, error) {
-	const usualLines = 24 // the compiler inlines splitSDP, so these lines stay on the caller's stack
-	return appendLines(make([]sdpLine, 0, usualLines), body)
-}
-
-// appendFields is like strings.Fields, but needs no allocation if dst has room.
-func appendFields(dst []string, s string) []string {
-	for field := range strings.FieldsSeq(s) {
-		dst = append(dst, field)
-	}
-	return dst
-}
-
-func appendLines(lines []sdpLine, body []byte) ([]sdpLine, error) {
-	if len(body) > maxBody {
-		return nil, fmt.Errorf("%d bytes, at most %d: %w", len(body), maxBody, ErrMalformed)
-	}
-	body = bytes.TrimRight(body, "\x00") // some devices include the NUL that ends their C string
-	number, rest := 0, string(body)      // the values of all lines share one allocation
-	for raw := range bytes.Lines(body) {
-		number++
-		l, line := sdpLine{number: number, raw: raw}, rest
-		rest = rest[len(raw):]
-		text := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte{'\n'}), []byte{'\r'})
-		text = bytes.TrimRight(text, " \t")
-		switch {
-		case len(text) == 0:
-			continue
-		case len(text) > maxLine:
-			return nil, l.errorf("%d bytes, at most %d", len(text), maxLine)
-		case len(text) < 2 || text[1] != '=' || text[0] < 'a' || text[0] > 'z':
-			return nil, l.errorf("%.20q is not of the form x=value", text)
-		case bytes.IndexByte(text, '\r') >= 0 || bytes.IndexByte(text, 0) >= 0:
-			return nil, l.errorf("control character")
-		}
-		l.kind, l.value = text[0], line[2:len(text)]
-		lines = append(lines, l)
-	}
-	if len(lines) == 0 || lines[0].kind != 'v' || lines[0].value != "0" {
-		return nil, fmt.Errorf("line 1: v=0 expected: %w", ErrMalformed)
-	}
-	return lines, nil
-}
-
-// parser builds a Description line by line. Lines before the first m= set the defaults for all sections.
+// parser builds a Description part by part.
 type parser struct {
-	d         Description
-	origin    bool       // an o= line has been read
-	host      netip.Addr // session-level c=
-	direction Direction  // session-level direction attribute
-	current   *section   // nil before the first m=
-	sections  []*section
+	d       Description
+	origin  bool    // an o= line has been read
+	session section // the lines before the first m=, which set the host and the direction for all sections
 }
 
 // section is a Media that is still being parsed.
 type section struct {
 	Media
-	sdpLine
 	host netip.Addr
 	port uint16
 	rtcp string // value of a=rtcp, which is parsed once the host is known
 
-	events []event
-	codecs [maxFormats]codec.ID // indexed like Formats
-	mode20 bool                 // iLBC has the parameter mode=20
+	codecs     [maxFormats]codec.ID // indexed like Formats
+	events     [maxFormats]event
+	eventCount int
+	mode20     bool // iLBC has the parameter mode=20
 }
 
-func (p *parser) line(l sdpLine) (err error) {
-	switch l.kind {
-	case 'o':
-		return p.readOrigin(l)
-	case 'c':
-		host, err := parseConnection(l)
-		if p.current != nil {
-			p.current.host = host
-		} else {
-			p.host = host
-		}
+// part reads the session-level lines, or the lines of one m= section.
+func (p *parser) part(lines []sdpLine) error {
+	m := lines[0]
+	if m.kind != 'm' {
+		p.d.parts = append(p.d.parts, part{lines: lines})
+		return p.read(&p.session, lines)
+	}
+	if len(p.d.Media) == maxSections {
+		return m.errorf("more than %d media sections", maxSections)
+	}
+	s := section{Media: Media{Direction: p.session.Direction, Section: len(p.d.Media)}, host: p.session.host}
+	fields := strings.Fields(m.value())
+	if err := s.readMedia(m, fields); err != nil {
 		return err
-	case 'm':
-		if len(p.sections) == maxSections {
-			return l.errorf("more than %d media sections", maxSections)
-		}
-		p.current, err = parseSection(l, p.direction)
-		p.sections = append(p.sections, p.current)
+	}
+	if err := p.read(&s, lines); err != nil {
 		return err
-	case 'a':
-		return p.attribute(l)
+	}
+	if err := s.finish(m); err != nil {
+		return err
+	}
+	p.d.Media, p.d.parts = append(p.d.Media, s.Media), append(p.d.parts, part{lines, fields})
+	return nil
+}
+
+func (p *parser) read(s *section, lines []sdpLine) (err error) {
+	for _, l := range lines {
+		switch l.kind {
+		case 'o':
+			err = p.readOrigin(l, s)
+		case 'c':
+			s.host, err = parseConnection(l)
+		case 'a':
+			err = s.readAttribute(l)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // readOrigin reads o=: username, session id, version, network, family, address.
-func (p *parser) readOrigin(l sdpLine) error {
-	fields := appendFields(make([]string, 0, 6), l.value)
+func (p *parser) readOrigin(l sdpLine, in *section) error {
+	fields := appendFields(make([]string, 0, 6), l.value())
 	switch {
-	case p.origin || p.current != nil:
+	case p.origin || in != &p.session:
 		return l.errorf("misplaced o=")
 	case len(fields) < 5: // some devices leave the user name empty
 		return l.errorf("o= has %d fields, not 6", len(fields))
@@ -279,35 +239,28 @@ func (p *parser) readOrigin(l sdpLine) error {
 	return nil
 }
 
-func (p *parser) attribute(l sdpLine) error {
+func (s *section) readAttribute(l sdpLine) error {
 	name, value := l.attribute()
 	for d := SendRecv; d <= Inactive; d++ {
 		if name == d.String() {
-			if p.current != nil {
-				p.current.Direction = d
-			} else {
-				p.direction = d
-			}
+			s.Direction = d
 			return nil
 		}
 	}
-	if p.current == nil {
-		return nil
-	}
 	switch name {
 	case "rtcp":
-		p.current.rtcp = value
+		s.rtcp = value
 	case "rtcp-mux":
-		p.current.Mux = true
+		s.Mux = true
 	case "ptime":
 		// Some devices send "20.0". An invalid ptime is harmless, so it is ignored.
 		if ms, err := strconv.ParseFloat(value, 64); err == nil && ms > 0 && ms <= 1000 {
-			p.current.Ptime = time.Duration(ms * float64(time.Millisecond))
+			s.Ptime = time.Duration(ms * float64(time.Millisecond))
 		}
 	case "rtpmap":
-		return p.current.readMap(l, value)
+		return s.readMap(l, value)
 	case "fmtp":
-		p.current.mode20 = p.current.mode20 || strings.Contains(value, "mode=20")
+		s.mode20 = s.mode20 || strings.Contains(value, "mode=20")
 	}
 	return nil
 }
@@ -335,8 +288,9 @@ func (s *section) readMap(l sdpLine, value string) error {
 		}
 		s.Codec, s.ClockRate = name, uint32(rate)
 	case strings.EqualFold(name, "telephone-event") && err == nil:
-		if n, err := strconv.ParseUint(format, 10, 7); err == nil {
-			s.events = append(s.events, event{uint8(n), uint32(rate)})
+		if n, err := strconv.ParseUint(format, 10, 7); err == nil && s.eventCount < len(s.events) {
+			s.events[s.eventCount] = event{uint8(n), uint32(rate)}
+			s.eventCount++
 		}
 	}
 	return nil
@@ -348,58 +302,45 @@ type event struct {
 	clock   uint32
 }
 
-// finish applies the defaults and runs the checks that need the whole body.
-func (p *parser) finish() (Description, error) {
-	if !p.origin {
-		return Description{}, fmt.Errorf("no o= line: %w", ErrMalformed)
+// finish runs the checks that need the whole section. The argument is its m= line.
+func (s *section) finish(m sdpLine) error {
+	if s.port != 0 && !s.host.IsValid() {
+		return m.errorf("no c= line for this stream")
 	}
-	for _, s := range p.sections {
-		if !s.host.IsValid() {
-			s.host = p.host
+	s.RTP = netip.AddrPortFrom(s.host, s.port)
+	if s.rtcp != "" && s.port != 0 {
+		addr, err := parseRTCP(s.rtcp, s.host)
+		if err != nil {
+			return m.errorf("a=rtcp: %v", err)
 		}
-		if s.port != 0 && !s.host.IsValid() {
-			return Description{}, s.errorf("no c= line for this stream")
+		if addr.Port() != 0 && !addr.Addr().IsUnspecified() { // skip placeholders (RFC 8829 section 5.2.1)
+			s.RTCP = addr
 		}
-		s.RTP = netip.AddrPortFrom(s.host, s.port)
-		if s.rtcp != "" && s.port != 0 {
-			addr, err := parseRTCP(s.rtcp, s.host)
-			if err != nil {
-				return Description{}, s.errorf("a=rtcp: %v", err)
-			}
-			if addr.Port() != 0 && !addr.Addr().IsUnspecified() { // skip placeholders (RFC 8829 section 5.2.1)
-				s.RTCP = addr
-			}
-		}
-		for _, e := range s.events {
-			if e.clock == s.ClockRate && s.Events == 0 {
-				s.Events = e.payload
-			}
-		}
-		s.Known, s.Section = s.known(), len(p.d.Media)
-		p.d.Media = append(p.d.Media, s.Media)
 	}
-	return p.d, nil
+	for _, e := range s.events[:s.eventCount] {
+		if e.clock == s.ClockRate && s.Events == 0 {
+			s.Events = e.payload
+		}
+	}
+	s.Known = s.known()
+	return nil
 }
 
-// parseSection reads m=: media, port, transport, formats (RFC 8866 section 5.14).
-func parseSection(l sdpLine, direction Direction) (*section, error) {
-	fields := strings.Fields(l.value)
+// readMedia reads the fields of m=: media, port, transport, formats (RFC 8866 section 5.14).
+func (s *section) readMedia(l sdpLine, fields []string) error {
 	if refused := len(fields) == 3 && fields[1] == "0"; len(fields) < 4 && !refused {
-		return nil, l.errorf("m= has %d fields, at least 4 are needed", len(fields))
+		return l.errorf("m= has %d fields, at least 4 are needed", len(fields))
 	}
 	if len(fields)-3 > maxFormats {
-		return nil, l.errorf("more than %d formats", maxFormats)
+		return l.errorf("more than %d formats", maxFormats)
 	}
 	text, _, _ := strings.Cut(fields[1], "/")
 	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
-		return nil, l.errorf("port %.20q", fields[1])
+		return l.errorf("port %.20q", fields[1])
 	}
-	s := &section{sdpLine: l, port: uint16(port)}
-	s.Media = Media{
-		Type: fields[0], Proto: fields[2], Formats: fields[3:],
-		Direction: direction, ClockRate: DefaultClock, Line: l.number,
-	}
+	s.Type, s.port, s.Proto, s.Formats = fields[0], uint16(port), fields[2], fields[3:]
+	s.ClockRate, s.Line = DefaultClock, int(l.number)
 	if len(s.Formats) > 0 {
 		s.Codec, s.ClockRate = staticCodec(s.Formats[0])
 	}
@@ -408,7 +349,7 @@ func parseSection(l sdpLine, direction Direction) (*section, error) {
 			s.codecs[i] = codec.ByName(name)
 		}
 	}
-	return s, nil
+	return nil
 }
 
 // staticCodec returns the codec of a static payload type, which needs no a=rtpmap (RFC 3551 table 4).
@@ -436,7 +377,7 @@ func staticCodec(format string) (name string, clock uint32) {
 
 // parseConnection parses a line such as "c=IN IP4 192.0.2.1", with or without a multicast suffix.
 func parseConnection(l sdpLine) (netip.Addr, error) {
-	fields := appendFields(make([]string, 0, 3), l.value)
+	fields := appendFields(make([]string, 0, 3), l.value())
 	if len(fields) != 3 || fields[0] != "IN" {
 		return netip.Addr{}, l.errorf("c= is not of the form IN IP4 address")
 	}
@@ -452,7 +393,7 @@ func parseConnection(l sdpLine) (netip.Addr, error) {
 
 // parseRTCP reads a=rtcp:port [IN IP4 address] (RFC 3605).
 func parseRTCP(value string, host netip.Addr) (netip.AddrPort, error) {
-	fields := strings.Fields(value)
+	fields := appendFields(make([]string, 0, 4), value)
 	if len(fields) != 1 && (len(fields) != 4 || fields[1] != "IN") {
 		return netip.AddrPort{}, fmt.Errorf("%.40q", value)
 	}

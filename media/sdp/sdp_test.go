@@ -63,14 +63,14 @@ func TestRewrite(t *testing.T) {
 		"m=video 0 RTP/AVP 96", "a=rtpmap:96 VP8/90000",
 		"m=audio 0 RTP/AVP 8", "",
 	}
-	got, err := Rewrite([]byte(sdpSamples()[1]), rw)
+	got, err := rewrite([]byte(sdpSamples()[1]), rw)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if lines := strings.Split(string(got), "\r\n"); strings.Join(lines, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got\n%s\nwant\n%s", got, strings.Join(want, "\n"))
 	}
-	held, err := Rewrite([]byte(sdpSamples()[2]), rw)
+	held, err := rewrite([]byte(sdpSamples()[2]), rw)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestRewrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := Rewrite([]byte(body), rw)
+		out, err := rewrite([]byte(body), rw)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,14 +118,14 @@ func TestTolerated(t *testing.T) {
 		if err != nil || d.SessionID != "53655765" || d.Version != "2353687637" || m.Ptime != 20*time.Millisecond {
 			t.Errorf("%s: %+v %v", name, d, err)
 		}
-		if _, err := Rewrite([]byte(body), Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000")}); err != nil {
+		if _, err := rewrite([]byte(body), Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000")}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
 func TestRewriteToIPv6(t *testing.T) {
-	out, err := Rewrite([]byte(sdpSamples()[0]), Rewriting{Local: netip.MustParseAddrPort("[2001:db8::9]:20000")})
+	out, err := rewrite([]byte(sdpSamples()[0]), Rewriting{Local: netip.MustParseAddrPort("[2001:db8::9]:20000")})
 	if err != nil || !strings.Contains(string(out), "c=IN IP6 2001:db8::9\r\n") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -162,7 +162,7 @@ func TestSDPErrors(t *testing.T) {
 		if !errors.Is(err, ErrMalformed) || err.Error() != c.want+": malformed sdp" {
 			t.Errorf("got %q, want %q", err, c.want)
 		}
-		if _, err := Rewrite([]byte(c.body), Rewriting{}); !errors.Is(err, ErrMalformed) {
+		if _, err := rewrite([]byte(c.body), Rewriting{}); !errors.Is(err, ErrMalformed) {
 			t.Errorf("rewrite of %q: %v", c.want, err)
 		}
 	}
@@ -184,9 +184,9 @@ func TestSloppySDP(t *testing.T) {
 		if err != nil || d.Media[0].RTP.Port() != 6000 || d.Media[0].Codec != "PCMA" || d.Media[0].RTCP.IsValid() {
 			t.Errorf("%s: %+v, %v", name, d, err)
 		}
-		answer, _, err := Match([]byte(body), []byte(body))
+		answer, _, err := match([]byte(body), []byte(body))
 		if err == nil {
-			_, err = Rewrite(answer, Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000")})
+			_, err = rewrite(answer, Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000")})
 		}
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -217,8 +217,33 @@ func TestNoAudio(t *testing.T) {
 		if _, err := d.Audio(); !errors.Is(err, ErrNoAudio) {
 			t.Errorf("%q: %v", m, err)
 		}
-		if _, err := Rewrite([]byte(body), Rewriting{}); !errors.Is(err, ErrNoAudio) {
+		if _, err := rewrite([]byte(body), Rewriting{}); !errors.Is(err, ErrNoAudio) {
 			t.Errorf("%q: %v", m, err)
+		}
+	}
+}
+
+func rewrite(body []byte, rw Rewriting) ([]byte, error) {
+	d, err := Parse(body)
+	if err != nil {
+		return nil, err
+	}
+	return d.Rewrite(rw)
+}
+
+func TestAllocations(t *testing.T) {
+	body := []byte(offerOf("m=audio 6000 RTP/AVP 8 101", "a=rtpmap:101 telephone-event/8000", "a=rtcp:6001"))
+	d, _ := Parse(body)
+	for name, c := range map[string]struct {
+		most float64
+		run  func()
+	}{
+		"Parse":   {5, func() { _, _ = Parse(body) }},
+		"Rewrite": {1, func() { _, _ = d.Rewrite(Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000")}) }},
+		"Repair":  {0, func() { Repair(d, d) }},
+	} {
+		if n := testing.AllocsPerRun(20, c.run); n > c.most || len(d.Media) != 1 {
+			t.Errorf("%s allocates %v times for %d streams, want at most %v", name, n, len(d.Media), c.most)
 		}
 	}
 }
@@ -228,7 +253,7 @@ func BenchmarkRewrite(b *testing.B) {
 	rw := Rewriting{Local: netip.MustParseAddrPort("203.0.113.1:20000")}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Rewrite(body, rw); err != nil {
+		if _, err := rewrite(body, rw); err != nil {
 			b.Fatal(err)
 		}
 	}

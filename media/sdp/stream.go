@@ -16,7 +16,7 @@ func WithCodecs(body []byte, formats Formats) ([]byte, error) {
 		r.Codecs = append(r.Codecs, f.Codec.String())
 	}
 	return editAudio(body, func(out *bytes.Buffer, p part) error {
-		if !r.section(out, p.lines) {
+		if !r.section(out, p) {
 			return ErrNoAudio
 		}
 		return nil
@@ -39,7 +39,7 @@ func WithEvents(body []byte, f Format) ([]byte, error) {
 		fmt.Fprintf(out, "m=%s\r\n", strings.Join(fields, " "))
 		for _, l := range p.lines[1:] {
 			if format, of := formatOf(l); !of || !isEvent(format) {
-				out.Write(l.raw)
+				out.WriteString(l.raw)
 			}
 		}
 		terminate(out)
@@ -66,13 +66,13 @@ func WithMainStream(body, from []byte) ([]byte, error) {
 		fmt.Fprintf(out, "m=%s %s %s %s\r\n", source.fields[0], p.fields[1], proto, strings.Join(source.fields[3:], " "))
 		for _, l := range p.lines[1:] {
 			if name, _ := l.attribute(); !describesFormat(l) && !isCrypto(l) && !(fax && strings.HasPrefix(name, "rtcp")) {
-				out.Write(l.raw)
+				out.WriteString(l.raw)
 			}
 		}
 		terminate(out)
 		for _, l := range source.lines[1:] {
 			if describesFormat(l) {
-				fmt.Fprintf(out, "a=%s\r\n", l.value)
+				fmt.Fprintf(out, "a=%s\r\n", l.value())
 			}
 		}
 		return nil

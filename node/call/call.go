@@ -87,6 +87,9 @@ func (c *Call) step(now time.Time, ev event) []action {
 		c.hunt.acknowledgeFailures()
 	}
 	c.media.reportRefusals()
+	if c.phase > hunting {
+		c.media.Shrink()
+	}
 	for i := range c.legs {
 		if err := c.legs[i].Fault(); err != nil {
 			c.do(bug{err})

@@ -19,7 +19,7 @@ import (
 func secured(t *testing.T, body string, tag int, suite sdp.Suite) (string, sdp.Keying) {
 	t.Helper()
 	key := sdp.NewKeying(suite, [64]byte{byte(tag)})
-	out, err := sdp.WithCrypto([]byte(body), 0, sdp.Mandatory, sdp.CryptoLine{Tag: tag, Suite: suite, Key: key})
+	out, err := parsed(t, []byte(body)).WithCrypto(0, sdp.Mandatory, sdp.CryptoLine{Tag: tag, Suite: suite, Key: key})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,11 +29,17 @@ func secured(t *testing.T, body string, tag int, suite sdp.Suite) (string, sdp.K
 // cryptoIn returns the keys of an SDP.
 func cryptoIn(t *testing.T, body []byte) []sdp.CryptoLine {
 	t.Helper()
-	lines, err := sdp.CryptoLines(body, 0)
-	if err != nil {
-		t.Fatal(err)
+	return parsed(t, body).CryptoLines(0)
+}
+
+// parsed parses an SDP that must have a stream.
+func parsed(t *testing.T, body []byte) sdp.Description {
+	t.Helper()
+	d, err := sdp.Parse(body)
+	if err != nil || len(d.Media) == 0 {
+		t.Fatalf("%v\n%s", err, body)
 	}
-	return lines
+	return d
 }
 
 func TestSRTP(t *testing.T) {

@@ -206,7 +206,7 @@ func TestSeveralStreams(t *testing.T) {
 		body := []byte(w.caller.sdp + videoAt(40004) + videoAt(0))
 		for section := range 3 {
 			var err error
-			body, err = sdp.WithCrypto(body, section, sdp.Mandatory, sdp.CryptoLine{Tag: 1 + section, Suite: sdp.SuiteAES128SHA80})
+			body, err = parsed(t, body).WithCrypto(section, sdp.Mandatory, sdp.CryptoLine{Tag: 1 + section, Suite: sdp.SuiteAES128SHA80})
 			w.check(err)
 		}
 		w.caller.sdp = string(body)
@@ -217,9 +217,9 @@ func TestSeveralStreams(t *testing.T) {
 			t.Errorf("offer:\n%s", offer.Body)
 		}
 		answer := w.caller.final().Body
-		video, err := sdp.CryptoLines(answer, 1)
-		if err != nil || len(video) != 1 || video[0].Tag != 2 || video[0].Key == cryptoIn(t, answer)[0].Key {
-			t.Errorf("the video needs a key of its own under its tag: %v\n%s", err, answer)
+		video := parsed(t, answer).CryptoLines(1)
+		if len(video) != 1 || video[0].Tag != 2 || video[0].Key == cryptoIn(t, answer)[0].Key {
+			t.Errorf("the video needs a key of its own under its tag:\n%s", answer)
 		}
 		w.passes("10.2.0.1:40004", w.relayAt(offer.Body, 1), "10.1.0.1:40004")
 		w.caller.sendBye()

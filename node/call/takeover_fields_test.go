@@ -42,7 +42,7 @@ var unsaved = map[string]string{
 		journal pace
 		legs heard lost routed immovable relocatedAt moveGuessed
 		legs.Leg answered retries
-		media.Media heard refusals
+		media.Media heard parsed refusals
 		setup proofAfterDecision proofProposed proofStored proven
 		steering.orders refers notified`,
 	"is used only until the answer": `

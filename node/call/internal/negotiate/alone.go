@@ -173,10 +173,10 @@ func (m *Media) Agree(t Terms, answer SDP, partner saved.Partner) error {
 	if _, err := r.matchAnswer(answer); err != nil {
 		return err
 	}
-	offered, _ := sdp.MainStream(offer) // matchAnswer has parsed it
+	offered := r.formatsOf(offer)
 	var common sdp.Formats
 	for _, f := range r.remote[side].Formats {
-		if offered.Known.Has(f.Codec) {
+		if offered.Has(f.Codec) {
 			common.Add(f)
 		}
 	}

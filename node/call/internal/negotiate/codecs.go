@@ -31,7 +31,7 @@ func (r *round) recordable(offer []byte) ([]byte, error) {
 	if r.Parties[media.A].Vacant {
 		recorded = media.B
 	}
-	switch audio, err := sdp.MainStream(offer); {
+	switch _, audio, err := r.parseAudio(offer); {
 	case err != nil || audio.Fax():
 		return offer, err
 	case audio.Known.Len() > 0:
@@ -87,16 +87,16 @@ func (r *round) offerFor(in SDP) ([]byte, error) {
 // otherFormats chooses the codecs for transcoding. It returns the codec that the sender of the offer will use, and the
 // formats to offer to the receiving leg. In an established transcoded call, each side keeps its codec.
 func (r *round) otherFormats(to media.Side, path codecs.Path, offer []byte, unshared bool) (own codec.ID, instead sdp.Formats) {
-	audio, _ := sdp.MainStream(offer) // a malformed offer has no formats
+	known := r.formatsOf(offer)
 	theirs, ours := r.session.Format(to), r.session.Format(to.Other())
 	established := r.Parties[to].Leg.Sent() != nil && theirs.Codec != codec.None
-	if established && audio.Known.Has(ours.Codec) && (!audio.Known.Has(theirs.Codec) || path.ConvertsTones()) {
+	if established && known.Has(ours.Codec) && (!known.Has(theirs.Codec) || path.ConvertsTones()) {
 		return ours.Codec, sdp.Formats{theirs}
 	}
-	if established && unshared && path.MayTranscode() && audio.Known.Len() > 0 && !audio.Known.Has(theirs.Codec) {
-		return audio.Known[0].Codec, sdp.Formats{theirs}
+	if established && unshared && path.MayTranscode() && known.Len() > 0 && !known.Has(theirs.Codec) {
+		return known[0].Codec, sdp.Formats{theirs}
 	}
-	return audio.Known[0].Codec, path.Instead(audio.Known, unshared)
+	return known[0].Codec, path.Instead(known, unshared)
 }
 
 // agree handles an SDP answer from one leg. It sets both legs' codecs in the relay, and returns the answer to send on
@@ -110,11 +110,11 @@ func (r *round) agree(from media.Side, answer []byte) ([]byte, error) {
 		}
 		return path.Annexes(answer)
 	}
-	offered, _ := sdp.MainStream(r.Parties[from].Leg.Sent()) // without a stored offer, nothing is transcoded
+	offered := r.formatsOf(r.Parties[from].Leg.Sent()) // without a stored offer, nothing is transcoded
 	own := codecs.Allowed(r.remote[to].Formats, path.To)
 	var chosen [2]codec.ID
 	for _, f := range r.remote[from].Formats {
-		if offered.Known.Has(f.Codec) {
+		if offered.Has(f.Codec) {
 			chosen = [2]codec.ID{f.Codec, f.Codec}
 			break
 		}

@@ -46,12 +46,13 @@ func (r *round) check(from media.Side, body []byte) (audio sdp.Media, err error)
 	if body, err = r.Parties[from].usable(body); err != nil {
 		return audio, err
 	}
-	if audio, err = sdp.MainStream(body); err != nil {
+	d, audio, err := r.parseAudio(body)
+	if err != nil {
 		return audio, err
 	}
 	if r.Relayed {
 		trial := r.stream
-		if _, err := r.keysOf(&trial, from, body, audio); err != nil {
+		if _, err := r.keysOf(&trial, from, d, audio); err != nil {
 			return audio, err
 		}
 	}
@@ -127,16 +128,23 @@ func (r *round) applyAnswer(in SDP) ([]byte, error) {
 }
 
 // matchAnswer applies the addresses and keys of an answer. It returns the answer with its streams in the order of our offer.
-func (r *round) matchAnswer(in SDP) (_ []byte, err error) {
+func (r *round) matchAnswer(in SDP) ([]byte, error) {
 	l, answer := r.Parties[in.From].Leg, in.Body
 	if l.Sent() == nil {
 		return answer, r.setRemote(in)
 	}
-	var d sdp.Description
-	if in.Body, d, err = sdp.Match(l.Sent(), answer); err != nil {
+	offered, err := r.parse(l.Sent())
+	if err != nil {
 		return nil, err
 	}
-	if err := r.follow(in, d); err != nil {
+	answered, err := r.parse(answer)
+	if err != nil {
+		return nil, err
+	}
+	if repaired := sdp.Repair(offered, answered); repaired != nil {
+		in.Body = repaired
+	}
+	if err := r.setRemote(in); err != nil {
 		return nil, err
 	}
 	l.SetReceived(answer)
@@ -145,16 +153,7 @@ func (r *round) matchAnswer(in SDP) (_ []byte, err error) {
 
 // setRemote tells the relay to send a leg's media to the address in that leg's SDP.
 func (r *round) setRemote(in SDP) error {
-	d, err := sdp.Parse(in.Body)
-	if err != nil {
-		return err
-	}
-	return r.follow(in, d)
-}
-
-// follow is like setRemote, for an SDP that has been parsed.
-func (r *round) follow(in SDP, d sdp.Description) error {
-	audio, err := d.Audio()
+	d, audio, err := r.parseAudio(in.Body)
 	if err != nil {
 		return err
 	}
@@ -165,18 +164,18 @@ func (r *round) follow(in SDP, d sdp.Description) error {
 		return nil
 	}
 	r.chooseVoice(audio.Section)
-	if err := r.setStreamRemote(&r.stream, in, audio); err != nil {
+	if err := r.setStreamRemote(&r.stream, in, d, audio); err != nil {
 		return err
 	}
 	security := sdp.Plain
 	if r.remote[in.From].Crypto.Suite != sdp.SuiteNone {
-		security, _ = sdp.SecurityOf(in.Body, audio)
+		security, _ = d.Security(audio)
 	}
 	p.Leg.SetSecurity(security)
 	r.setTones(in.From)
 	r.closeSecondary(r.Relay, func(s *stream) bool {
 		open := s.session != nil && s.section < len(d.Media) && d.Media[s.section].Relayable()
-		return open && r.failed(s, r.setStreamRemote(s, in, d.Media[s.section]))
+		return open && r.failed(s, r.setStreamRemote(s, in, d, d.Media[s.section]))
 	})
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
+	"tandem/media/sdp"
 	"tandem/node/call/leg"
 	"tandem/node/call/legid"
 	"tandem/node/host/topology"
@@ -37,6 +38,7 @@ type Media struct {
 	rtp         [2]netip.AddrPort
 	heard       [2]time.Time
 	refusals    []Refusal
+	parsed      *[2]sdp.Description // see parse
 }
 
 // Status is what the parties have negotiated so far. The arrays are indexed by side.

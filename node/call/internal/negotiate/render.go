@@ -40,13 +40,17 @@ func (r *round) render(to media.Side, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	rw.Ports = ports
-	out, err := sdp.Rewrite(body, rw)
+	d, err := r.parse(body)
+	if err != nil {
+		return nil, err
+	}
+	out, err := d.Rewrite(rw)
 	if err != nil {
 		return nil, err
 	}
 	if l.Sent() != nil && !bytes.Equal(out, l.Sent()) {
 		rw.Version++
-		if out, err = sdp.Rewrite(body, rw); err != nil {
+		if out, err = d.Rewrite(rw); err != nil {
 			return nil, err
 		}
 	}
@@ -73,7 +77,7 @@ func (r *round) localize(to media.Side, body []byte) (_ []byte, ports []uint16, 
 	if !rekey && len(r.secondary) == 0 {
 		return body, nil, nil
 	}
-	d, audio, err := parseAudio(body)
+	d, audio, err := r.parseAudio(body)
 	if err != nil {
 		return nil, nil, err
 	}

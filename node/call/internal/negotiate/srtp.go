@@ -24,9 +24,9 @@ func (p *Party) usable(body []byte) ([]byte, error) {
 
 // keysOf returns the two SRTP keys for one side of a call: the key in that side's SDP, and our own key. Our previous
 // key for that side, if there is one, is reused unless the crypto suite has changed.
-func (r *round) keysOf(s *stream, from media.Side, body []byte, m sdp.Media) (media.Crypto, error) {
+func (r *round) keysOf(s *stream, from media.Side, d sdp.Description, m sdp.Media) (media.Crypto, error) {
 	p := &r.Parties[from]
-	security, lines := sdp.SecurityOf(body, m)
+	security, lines := d.Security(m)
 	switch {
 	case !r.Relayed:
 		return media.Crypto{}, nil
@@ -68,8 +68,8 @@ func (r *round) keying(s *stream, to media.Side, suite sdp.Suite) sdp.Keying {
 
 // ourKey returns the a=crypto line for a suite from the latest SDP sent to a leg, or else a line with a new key.
 func (r *round) ourKey(s *stream, to media.Side, section int, suite sdp.Suite) sdp.CryptoLine {
-	sent, _ := sdp.CryptoLines(r.Parties[to].Leg.Sent(), section) // there may be no SDP yet
-	for _, line := range sent {
+	sent, _ := r.parse(r.Parties[to].Leg.Sent()) // there may be no SDP yet
+	for _, line := range sent.CryptoLines(section) {
 		if line.Suite == suite {
 			return line
 		}
@@ -102,6 +102,10 @@ func (r *round) inheritsSRTP(side media.Side) bool {
 
 // protect sets the RTP profile and our keys in one stream of an SDP that is sent to a leg.
 func (r *round) protect(s *stream, to media.Side, body []byte, m sdp.Media) ([]byte, error) {
+	d, err := r.parse(body)
+	if err != nil {
+		return nil, err
+	}
 	p, remote := &r.Parties[to], &s.remote[to]
 	security, keys := p.security(), []sdp.CryptoLine(nil)
 	switch {
@@ -114,12 +118,12 @@ func (r *round) protect(s *stream, to media.Side, body []byte, m sdp.Media) ([]b
 	case remote.RTP.IsValid():
 		security = sdp.Plain
 	case r.inheritsSRTP(to):
-		security, keys = sdp.SecurityOf(body, m)
+		security, keys = d.Security(m)
 		for i := range keys {
 			keys[i].Key = r.ourKey(s, to, m.Section, keys[i].Suite).Key
 		}
 	case security != sdp.Plain: // every peer supports the second suite (RFC 4568 section 6.2.1)
 		keys = append(keys, r.ourKey(s, to, m.Section, cmp.Or(r.remote[to].Crypto.Suite, sdp.SuiteAES128SHA80)))
 	}
-	return sdp.WithCrypto(body, m.Section, security, keys...)
+	return d.WithCrypto(m.Section, security, keys...)
 }

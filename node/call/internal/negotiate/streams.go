@@ -72,16 +72,6 @@ func (m *Media) streamAt(section, audio int) *stream {
 	return nil
 }
 
-// parseAudio parses an SDP and finds its main audio or fax stream.
-func parseAudio(body []byte) (sdp.Description, sdp.Media, error) {
-	d, err := sdp.Parse(body)
-	if err != nil {
-		return d, sdp.Media{}, err
-	}
-	audio, err := d.Audio()
-	return d, audio, err
-}
-
 // Reserve reserves ports for the main stream, unless it has a session, and for the streams that an offer adds. It returns
 // the sections and ports of the added streams. If no ports are free, [Status.Ports] stays zero.
 func (m *Media) Reserve(t Terms, from media.Side, offer []byte) (added []media.StreamState) {
@@ -99,7 +89,7 @@ func (m *Media) Reserve(t Terms, from media.Side, offer []byte) (added []media.S
 	if err != nil {
 		return nil // the offer is rejected later, when it is forwarded
 	}
-	d, audio, err := parseAudio(offer)
+	d, audio, err := m.parseAudio(offer)
 	if err != nil {
 		return nil
 	}
@@ -210,7 +200,7 @@ func (m *Media) Prune(t Terms, which Surplus) {
 		m.closeSecondary(t.Relay, func(s *stream) bool { return s.session == nil })
 	case Rejected:
 		for _, p := range t.Parties {
-			if d, err := sdp.Parse(p.Leg.Sent()); err == nil {
+			if d, err := m.parse(p.Leg.Sent()); err == nil {
 				m.closeSecondary(t.Relay, func(s *stream) bool { return s.section >= len(d.Media) || !d.Media[s.section].Relayable() })
 			}
 		}
@@ -257,7 +247,7 @@ func (r *round) chooseVoice(section int) {
 }
 
 // setStreamRemote sets a stream's remote address and SRTP keys for one side, as given in that side's SDP.
-func (r *round) setStreamRemote(s *stream, in SDP, m sdp.Media) (err error) {
+func (r *round) setStreamRemote(s *stream, in SDP, d sdp.Description, m sdp.Media) (err error) {
 	from, p := in.From, &r.Parties[in.From]
 	remote := media.RemoteOf(m, in.Source)
 	if remote.Source = p.Source; p.Local.IP != r.host() {
@@ -266,7 +256,7 @@ func (r *round) setStreamRemote(s *stream, in SDP, m sdp.Media) (err error) {
 	if s == &r.stream {
 		remote.Parameters = sdp.ParametersOf(in.Body, m.Section)
 	}
-	if remote.Crypto, err = r.keysOf(s, from, in.Body, m); err != nil {
+	if remote.Crypto, err = r.keysOf(s, from, d, m); err != nil {
 		return err
 	}
 	if err := s.session.SetRemote(from, remote); err != nil {

@@ -54,7 +54,8 @@ func VoiceOf(rec *calls.Call) (Voice, error) {
 		if suite != sdp.SuiteAES128SHA80 {
 			keys = append(keys, sdp.CryptoLine{Tag: 2, Suite: sdp.SuiteAES128SHA80})
 		}
-		if offer, err = sdp.WithCrypto(offer, 0, cmp.Or(party.Security, sdp.Mandatory), keys...); err != nil {
+		d, _ := sdp.Parse(offer) // WithCrypto fails if the offer is malformed
+		if offer, err = d.WithCrypto(0, cmp.Or(party.Security, sdp.Mandatory), keys...); err != nil {
 			return Voice{}, err
 		}
 	}
