@@ -98,19 +98,23 @@ func (o *offload) wanted() (peers [2]netip.AddrPort) {
 }
 
 // forwardsOnly reports whether the next packet from a side needs no processing beyond counting and forwarding (see
-// Session.route). It assumes that the packet has the same SSRC and payload type as the previous packet.
+// Session.route). It assumes that the packet has the SSRC of the previous packet, and the payload type flow.voiceType.
 func (s *Session) forwardsOnly(side Side) bool {
 	from, peer := &s.legs[side], &s.legs[side.Other()]
-	c, numbers, payload := &from.flow.counts, &peer.sender, from.flow.counts.PayloadType
-	switch m := s.mapping(side, payload); {
+	c, numbers := &from.flow.counts, &peer.sender
+	switch {
 	case c.Packets == 0 || from.restricted() || from.heldBy(peer) || !peer.reachable() || peer.playback != nil:
 		return false
-	case payload >= 64 && payload <= 95: // with the marker bit, the next packet would be RTCP (see isRTCP)
-		return false
-	case from.holdsKey() || peer.keysOut.sending || m.events || m.out != payload:
+	case from.holdsKey() || peer.keysOut.sending || !s.keepsType(side, from.flow.voiceType):
 		return false
 	}
 	return numbers.mapped && numbers.source == c.SSRC && (!numbers.own || numbers.last == from.flow.highest+numbers.offset)
+}
+
+// keepsType reports whether a side's packets of a payload type are forwarded without being read or changed.
+func (s *Session) keepsType(side Side, payload uint8) bool {
+	m := s.mapping(side, payload)
+	return !m.events && m.out == payload && (payload < 64 || payload > 95) // see isRTCP for the excluded types
 }
 
 // start hands the forwarding of the session's RTP streams to the kernel, where possible. If the kernel's session table
@@ -131,8 +135,11 @@ func (o *offload) start() {
 		f, numbers := &s.legs[side].flow, &s.legs[Side(side).Other()].sender
 		state := kernel.State{
 			Epoch: s.relay.offloader.epoch, Until: o.until, ClockRate: s.legs[side].agreed.clock,
-			SSRC: f.counts.SSRC, PayloadType: f.counts.PayloadType, Offset: numbers.offset, MaxStep: maxDropout - 1,
+			SSRC: f.counts.SSRC, Types: [2]uint8{f.voiceType, f.voiceType}, Offset: numbers.offset, MaxStep: maxDropout - 1,
 			Highest: f.cycles + uint32(f.highest), Timestamp: f.timestamp, Transit: f.transit, Jitter: f.jitter, MaxJitter: f.maxJitter,
+		}
+		if s.keepsType(Side(side), noisePayload) {
+			state.Types[1] = noisePayload
 		}
 		if numbers.own {
 			state.MaxStep = maxStep
@@ -158,11 +165,11 @@ func (o *offload) stop() {
 		f.last, f.heard, f.received = k.Last, k.Last, f.received+k.Packets
 		f.cycles, f.highest = k.Highest&^math.MaxUint16, uint16(k.Highest)
 		f.timestamp, f.transit, f.jitter, f.maxJitter = k.Timestamp, k.Transit, k.Jitter, k.MaxJitter
-		c.Packets, c.Bytes = c.Packets+k.Packets, c.Bytes+k.Bytes
+		c.Packets, c.Bytes, c.PayloadType = c.Packets+k.Packets, c.Bytes+k.Bytes, k.LastType
 		c.Relayed, c.RelayedBytes = c.Relayed+k.Packets, c.RelayedBytes+k.Bytes
 		t := &o.session.legs[Side(side).Other()].sender
 		t.last, t.stamp, t.stampAt = f.highest+k.Offset, k.Timestamp, k.Last
-		t.packets, t.octets = t.packets+uint32(k.Packets), t.octets+uint32(k.Bytes-rtpHeader*k.Packets)
+		t.packets, t.octets = t.packets+uint32(k.Packets), t.octets+k.Octets
 		o.packets, o.last[side] = o.packets+k.Packets, k.Last
 	}
 }

@@ -8,14 +8,18 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"os/exec"
 	"reflect"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pion/rtp"
 
 	"tandem/media/codec"
 	"tandem/media/kernel"
@@ -219,8 +223,8 @@ func TestKernelFollowsANewSignallingAddress(t *testing.T) {
 	})
 }
 
-// The kernel does not overtake a few packets that may be waiting in the socket. It does overtake a long backlog, and keeps
-// the stream while user space works the backlog off.
+// The kernel forwards the packet after a loss, but does not overtake a few packets that may be waiting in the socket. It
+// does overtake a long backlog, and keeps the stream while user space works the backlog off.
 func TestKernelOvertakesOnlyLongBacklogs(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, a, b := w.call()
@@ -229,10 +233,113 @@ func TestKernelOvertakesOnlyLongBacklogs(t *testing.T) {
 		for _, step := range []struct {
 			seq    uint16
 			kernel int
-		}{{10, 1}, {13, 0}, {14, 1}, {50, 1}, {15, 0}, {51, 1}, {16, 0}, {52, 1}} {
+		}{{10, 1}, {13, 1}, {15, 1}, {12, 0}, {18, 0}, {19, 1}, {21, 1}, {21, 0}, {50, 1}, {22, 0}, {51, 1}, {23, 0}, {52, 1}} {
 			if a.seq = step.seq; w.inKernel(s, A, a, 1) != step.kernel {
 				t.Errorf("packet %d took the wrong path", step.seq)
 			}
+		}
+	})
+}
+
+// The kernel forwards packets with CSRCs, a header extension or padding, and counts their payload like user space.
+func TestKernelForwardsOptionalParts(t *testing.T) {
+	inBubble(t, func(w *world) {
+		s, a, b := w.call()
+		a.ssrc = 3
+		w.inKernel(s, B, b, 10)
+		w.inKernel(s, A, a, 10)
+		octets := func() (n uint32) {
+			s.locked(func() { n = s.legs[B].sender.octets })
+			return n
+		}
+		for name, packet := range validPackets() {
+			b.got()
+			packets, before, want := w.relay.Totals().KernelPackets, octets(), uint32(160)
+			if name == "everything" {
+				want += 3
+			}
+			binary.BigEndian.PutUint16(packet[2:], a.seq)
+			a.seq++
+			if a.raw(s.Local(A).Port(), packet); w.relay.Totals().KernelPackets != packets+1 {
+				t.Errorf("%s: not forwarded by the kernel", name)
+			}
+			if got := (<-b.conn.queue).data; !bytes.Equal(got, packet) || octets()-before != want {
+				t.Errorf("%s: received %x, and counted %d octets", name, got, octets()-before)
+			}
+		}
+	})
+}
+
+// Of a call with pauses, losses and RTCP, user space relays only the first packets and the RTCP.
+func TestKernelKeepsAUsualCall(t *testing.T) {
+	inBubble(t, func(w *world) {
+		s, a, b := w.call()
+		var lost, reports uint64
+		for i := range 3000 {
+			time.Sleep(streamPtime)
+			for side, p := range []*peer{a, b} {
+				port, packet := s.Local(Side(side)).Port(), rtpPacket(1, uint16(i), uint32(i)*160)
+				switch {
+				case i%70 == 69:
+					lost++
+					continue
+				case i%100 == 99:
+					packet[1] = noisePayload
+				case i%100 == 0:
+					packet[1] |= 0x80 // the marker bit
+				case i%250 == 10:
+					reports++
+					p.raw(port, rtcpPacket(1))
+				}
+				p.raw(port, packet)
+			}
+		}
+		if got := w.relay.Totals(); got.Packets-got.KernelPackets != 2*learnPackets+reports {
+			t.Errorf("user space has relayed %d packets, of which %d were RTCP", got.Packets-got.KernelPackets, reports)
+		}
+		for _, f := range s.Stats().From {
+			if f.Lost != lost/2 || f.MaxJitter != 0 || f.PayloadType != noisePayload {
+				t.Errorf("%+v", f)
+			}
+		}
+	})
+}
+
+// The kernel forwards no packet whose optional parts user space finds malformed.
+func TestKernelChecksOptionalParts(t *testing.T) {
+	inBubble(t, func(w *world) {
+		s, a, b := w.call()
+		a.ssrc = 3
+		w.inKernel(s, B, b, 10)
+		r, shapes := rand.New(rand.NewPCG(1, 0)), validPackets()
+		var forwarded, malformed int
+		for _, name := range slices.Sorted(maps.Keys(shapes)) {
+			for range 500 {
+				w.inKernel(s, A, a, 2)
+				packet := bytes.Clone(shapes[name])
+				packet = packet[:max(rtpHeader, len(packet)-140-r.IntN(30))]
+				packet[0] ^= byte(r.IntN(2) * r.IntN(0x40))
+				for i := rtpHeader; i < len(packet); i++ {
+					if r.IntN(8) == 0 {
+						packet[i] = byte(r.IntN(1 << r.IntN(9)))
+					}
+				}
+				binary.BigEndian.PutUint16(packet[2:], a.seq)
+				a.seq++
+				before := w.relay.Totals().KernelPackets
+				a.raw(s.Local(A).Port(), packet)
+				switch inKernel, valid := w.relay.Totals().KernelPackets > before, parseRTP(new(rtp.Packet), packet); {
+				case inKernel && !valid:
+					t.Fatalf("the kernel has forwarded %x", packet)
+				case inKernel:
+					forwarded++
+				case !valid:
+					malformed++
+				}
+			}
+		}
+		if forwarded < 500 || malformed < 500 {
+			t.Errorf("only %d packets were forwarded and %d were malformed", forwarded, malformed)
 		}
 	})
 }
@@ -297,6 +404,13 @@ func (w *world) converse(r *rand.Rand) (heard []datagram, stats Stats) {
 			if r.IntN(4) == 0 && s.SendDigit(A, Digit{Key: '5'}) != nil {
 				w.Error("cannot send a digit")
 			}
+		case 10, 11, 12, 13, 14, 15:
+			p.seq += uint16(r.IntN(3)) // loss
+		case 16, 17, 18, 19, 20, 21:
+			packet = slices.Insert(packet, rtpHeader, 0xbe, 0xde, 0, 1, 0x10, 1, 0, 0)
+			packet[0] |= 0x10
+		case 22, 23, 24, 25, 26, 27:
+			packet[1] = noisePayload
 		}
 		p.raw(port, packet)
 		for i, to := range parties {

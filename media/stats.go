@@ -69,6 +69,7 @@ type flow struct {
 	counts      Flow // Lost, Jitter, MaxJitter, RoundTrip, First and Last are filled in by report
 	first, last time.Duration
 	heard       time.Duration // when the newest RTP or RTCP packet arrived
+	voiceType   uint8         // payload type of the newest packet that was not comfort noise
 
 	base, highest uint16 // first and highest sequence number of the current SSRC
 	cycles        uint32 // 65,536 times the number of sequence number wraps
@@ -109,7 +110,9 @@ func (f *flow) rtp(h *rtp.Header, size int, clock uint32, now time.Duration) {
 	f.last, f.heard = now, now
 	c.Packets++
 	c.Bytes += uint64(size)
-	c.PayloadType = h.PayloadType
+	if c.PayloadType = h.PayloadType; h.PayloadType != noisePayload {
+		f.voiceType = h.PayloadType
+	}
 }
 
 // relayed counts a packet that is sent to the other side.

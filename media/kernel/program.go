@@ -14,8 +14,9 @@ import (
 // because the kernel would then copy the headers of every TCP packet on the interface before it runs the program.
 
 // maxBacklog is the largest gap in RTP sequence numbers after which the eBPF program still keeps packets in order.
-// After a small gap, the missing packets may be waiting in the relay's socket, so the program queues the new packet
-// behind them. A larger gap suggests that the relay is overloaded, so the program forwards the packet itself.
+// If the program has just left packets to user space, the missing ones may be waiting in the relay's socket, so it
+// queues the new packet behind them. A larger gap suggests that the relay is overloaded, so the program forwards the
+// packet itself. Any other gap is loss.
 const maxBacklog = 16
 
 // hopLimit is the time to live of a forwarded packet, which is Linux's default for a packet from a socket.
@@ -60,6 +61,8 @@ const (
 	stackRTP = -rtpSize
 	stackUDP = stackRTP - udpSize
 	stackKey = -112
+
+	stackHeaderSize = stackKey - 8 // of the RTP header with its optional parts
 )
 
 // Byte offsets by which the eBPF program accesses the fields of the structs key and slot.
@@ -77,23 +80,26 @@ const (
 	slotMaxLength  = int16(unsafe.Offsetof(slot{}.maxLength))
 	slotAddressSum = int16(unsafe.Offsetof(slot{}.addressSum))
 	slotPortSum    = int16(unsafe.Offsetof(slot{}.portSum))
+	slotPassed     = int16(unsafe.Offsetof(slot{}.passed))
 	slotState      = int16(unsafe.Offsetof(slot{}.state))
 
-	stateEpoch       = slotState + int16(unsafe.Offsetof(State{}.Epoch))
-	stateUntil       = slotState + int16(unsafe.Offsetof(State{}.Until))
-	stateLast        = slotState + int16(unsafe.Offsetof(State{}.Last))
-	statePackets     = slotState + int16(unsafe.Offsetof(State{}.Packets))
-	stateBytes       = slotState + int16(unsafe.Offsetof(State{}.Bytes))
-	stateHighest     = slotState + int16(unsafe.Offsetof(State{}.Highest))
-	stateTimestamp   = slotState + int16(unsafe.Offsetof(State{}.Timestamp))
-	stateTransit     = slotState + int16(unsafe.Offsetof(State{}.Transit))
-	stateJitter      = slotState + int16(unsafe.Offsetof(State{}.Jitter))
-	stateMaxJitter   = slotState + int16(unsafe.Offsetof(State{}.MaxJitter))
-	stateClockRate   = slotState + int16(unsafe.Offsetof(State{}.ClockRate))
-	stateSSRC        = slotState + int16(unsafe.Offsetof(State{}.SSRC))
-	stateOffset      = slotState + int16(unsafe.Offsetof(State{}.Offset))
-	stateMaxStep     = slotState + int16(unsafe.Offsetof(State{}.MaxStep))
-	statePayloadType = slotState + int16(unsafe.Offsetof(State{}.PayloadType))
+	stateEpoch     = slotState + int16(unsafe.Offsetof(State{}.Epoch))
+	stateUntil     = slotState + int16(unsafe.Offsetof(State{}.Until))
+	stateLast      = slotState + int16(unsafe.Offsetof(State{}.Last))
+	statePackets   = slotState + int16(unsafe.Offsetof(State{}.Packets))
+	stateBytes     = slotState + int16(unsafe.Offsetof(State{}.Bytes))
+	stateHighest   = slotState + int16(unsafe.Offsetof(State{}.Highest))
+	stateTimestamp = slotState + int16(unsafe.Offsetof(State{}.Timestamp))
+	stateTransit   = slotState + int16(unsafe.Offsetof(State{}.Transit))
+	stateJitter    = slotState + int16(unsafe.Offsetof(State{}.Jitter))
+	stateMaxJitter = slotState + int16(unsafe.Offsetof(State{}.MaxJitter))
+	stateOctets    = slotState + int16(unsafe.Offsetof(State{}.Octets))
+	stateClockRate = slotState + int16(unsafe.Offsetof(State{}.ClockRate))
+	stateSSRC      = slotState + int16(unsafe.Offsetof(State{}.SSRC))
+	stateOffset    = slotState + int16(unsafe.Offsetof(State{}.Offset))
+	stateMaxStep   = slotState + int16(unsafe.Offsetof(State{}.MaxStep))
+	stateLastType  = slotState + int16(unsafe.Offsetof(State{}.LastType))
+	stateTypes     = slotState + int16(unsafe.Offsetof(State{}.Types))
 )
 
 // Return values of the BPF program (enum tcx_action_base in linux/bpf.h).
@@ -104,7 +110,8 @@ const (
 
 // Labels that the code of both IP versions jumps to.
 const (
-	labelRelease = "release" // releases the slot, and continues at labelNext
+	labelRelease = "release" // releases the slot, and continues at labelPass
+	labelPass    = "pass"    // sets slot.passed, and continues at labelNext
 	labelNext    = "next"    // leaves the packet alone
 )
 
@@ -139,17 +146,18 @@ func (p program) assemble() code {
 		p.relay(v4),
 		labelled(v6.name, p.relay(v6)),
 		labelled(labelRelease, release()),
+		labelled(labelPass, code{asm.StoreImm(regSlot, slotPassed, 1, asm.Word)}),
 		labelled(labelNext, code{asm.Mov.Imm(asm.R0, resultNext), asm.Return()}),
 	)
 }
 
 // relay returns the eBPF code that relays an RTP packet of the given IP version.
 func (p program) relay(ip family) code {
-	return slices.Concat(parse(ip), p.find(ip), p.acquire(), expect(ip), rewrite(ip), count(), jitter(ip), send(ip))
+	return slices.Concat(parse(ip), p.find(ip), optionalParts(ip), p.acquire(), expect(ip), rewrite(ip), count(), jitter(ip), send(ip))
 }
 
 // parse returns eBPF instructions that copy a packet's headers to the stack and check them. They accept only a complete
-// UDP datagram whose RTP header has no padding, extension or CSRCs (RFC 3550 section 5.1).
+// UDP datagram that has the fixed header of RTP version 2 (RFC 3550 section 5.1).
 func parse(ip family) code {
 	return slices.Concat(
 		clearStack(stackUDP-ip.size, 0), // without CAP_PERFMON, the verifier does not rely on the helper to fill the stack
@@ -161,7 +169,8 @@ func parse(ip family) code {
 			asm.Add.Imm(asm.R0, ethernetSize+int32(ip.size)),
 			asm.JNE.Reg(asm.R0, asm.R1, labelNext),
 			asm.LoadMem(asm.R0, regStack, stackRTP, asm.Byte),
-			asm.JNE.Imm(asm.R0, 2<<6, labelNext),
+			asm.RSh.Imm(asm.R0, 6),
+			asm.JNE.Imm(asm.R0, 2, labelNext),
 		},
 	)
 }
@@ -199,7 +208,7 @@ func (p program) acquire() code {
 		code{
 			asm.LoadMapValue(asm.R1, p.control, uint32(unsafe.Offsetof(control{}.deadline))),
 			asm.LoadMem(asm.R1, asm.R1, 0, asm.DWord),
-			asm.JGE.Reg(asm.R0, asm.R1, labelNext),
+			asm.JGE.Reg(asm.R0, asm.R1, labelPass),
 		},
 		p.clock(asm.FnKtimeGetNs),
 		code{
@@ -207,7 +216,7 @@ func (p program) acquire() code {
 			asm.Mov.Imm(asm.R0, ownerNobody),
 			asm.Mov.Imm(asm.R1, ownerProgram),
 			changeOwner(asm.CmpXchg), // compares with R0, and puts the old value there
-			asm.JNE.Imm(asm.R0, ownerNobody, labelNext),
+			asm.JNE.Imm(asm.R0, ownerNobody, labelPass),
 			asm.LoadMem(asm.R0, regSlot, stateEpoch, asm.DWord),
 			asm.Sub.Reg(regNow, asm.R0),
 		},
@@ -242,7 +251,7 @@ func (p program) clock(helper asm.BuiltinFunc) code {
 // expect returns the BPF instructions that accept a packet only if it continues the RTP stream. They store the increase
 // of the sequence number in the register regStep.
 func expect(ip family) code {
-	inOrder := ip.name + " in order"
+	knownType, inOrder := ip.name+" known type", ip.name+" in order"
 	return slices.Concat(
 		code{
 			asm.LoadMem(asm.R1, regSlot, stateUntil, asm.DWord),
@@ -253,20 +262,26 @@ func expect(ip family) code {
 			asm.JGT.Reg(asm.R0, asm.R1, labelRelease),
 			asm.LoadMem(asm.R0, regStack, stackRTP+rtpType, asm.Byte),
 			asm.And.Imm(asm.R0, 0x7f), // without the marker bit
-			asm.LoadMem(asm.R1, regSlot, statePayloadType, asm.Byte),
+			asm.LoadMem(asm.R1, regSlot, stateTypes, asm.Byte),
+			asm.JEq.Reg(asm.R0, asm.R1, knownType),
+			asm.LoadMem(asm.R1, regSlot, stateTypes+1, asm.Byte),
 			asm.JNE.Reg(asm.R0, asm.R1, labelRelease),
 		},
-		loadNetwork(asm.R0, stackRTP+rtpSSRC, asm.Word),
+		labelled(knownType, loadNetwork(asm.R0, stackRTP+rtpSSRC, asm.Word)),
 		code{asm.LoadMem(asm.R1, regSlot, stateSSRC, asm.Word), asm.JNE.Reg(asm.R0, asm.R1, labelRelease)},
 		loadNetwork(regStep, stackRTP+rtpSequence, asm.Half),
 		code{
 			asm.LoadMem(asm.R1, regSlot, stateHighest, asm.Word),
 			asm.Sub.Reg(regStep, asm.R1),
 			asm.And.Imm(regStep, 0xffff),
-			asm.JEq.Imm(regStep, 1, inOrder),
-			asm.JLE.Imm(regStep, maxBacklog, labelRelease),
-			asm.LoadMem(asm.R1, regSlot, stateMaxStep, asm.Half).WithSymbol(inOrder),
+			asm.JEq.Imm(regStep, 0, labelRelease),
+			asm.LoadMem(asm.R1, regSlot, stateMaxStep, asm.Half),
 			asm.JGT.Reg(regStep, asm.R1, labelRelease),
+			asm.JEq.Imm(regStep, 1, inOrder),
+			asm.JGT.Imm(regStep, maxBacklog, inOrder),
+			asm.LoadMem(asm.R1, regSlot, slotPassed, asm.Word),
+			asm.JNE.Imm(asm.R1, 0, labelRelease),
+			asm.StoreImm(regSlot, slotPassed, 0, asm.Word).WithSymbol(inOrder),
 		},
 	)
 }
@@ -314,6 +329,13 @@ func count() code {
 		loadNetwork(asm.R1, stackUDP+udpLength, asm.Half),
 		code{asm.Sub.Imm(asm.R1, udpSize)},
 		add(stateBytes, asm.R1, asm.DWord),
+		code{asm.LoadMem(asm.R0, regStack, stackHeaderSize, asm.DWord), asm.Sub.Reg(asm.R1, asm.R0)},
+		add(stateOctets, asm.R1, asm.Word),
+		code{
+			asm.LoadMem(asm.R0, regStack, stackRTP+rtpType, asm.Byte),
+			asm.And.Imm(asm.R0, 0x7f),
+			asm.StoreMem(regSlot, stateLastType, asm.R0, asm.Byte),
+		},
 	)
 }
 

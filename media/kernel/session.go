@@ -20,7 +20,7 @@ type Session struct {
 }
 
 // State describes the next packet that an RTP stream expects, and holds the stream's statistics. The eBPF program
-// updates the statistics (the fields Last through MaxJitter) for each packet that it forwards.
+// updates the statistics (the fields Last through LastType) for each packet that it forwards.
 type State struct {
 	Epoch time.Duration // the time from which Until and Last are counted; see [Relay.Epoch]
 	Until time.Duration // nothing is forwarded from this time on
@@ -33,12 +33,14 @@ type State struct {
 	Transit   uint32 // this field and the next two are in the form of RFC 3550 appendix A.8
 	Jitter    uint32
 	MaxJitter uint32
+	Octets    uint32 // bytes after the RTP headers (RFC 3550 section 6.4.1)
+	LastType  uint8  // payload type of the newest packet
 
-	ClockRate   uint32 // in Hz
-	SSRC        uint32
-	Offset      uint16 // added to the sequence number of each forwarded packet
-	MaxStep     uint16 // the largest jump of the sequence number that the program may count as loss
-	PayloadType uint8
+	Types     [2]uint8 // the payload types that are forwarded
+	ClockRate uint32   // in Hz
+	SSRC      uint32
+	Offset    uint16 // added to the sequence number of each forwarded packet
+	MaxStep   uint16 // the largest jump of the sequence number that the program may count as loss
 }
 
 // Start makes the eBPF program forward the RTP stream from one side of the call. The stream must not already be
@@ -79,7 +81,10 @@ type slot struct {
 	addressSum uint32   // what the new addresses add to the UDP checksum
 	portSum    uint32   // what the new ports add to the UDP checksum
 	state      State
-	_          [88 - unsafe.Sizeof(State{})]byte
+	// passed is 1 while packets of the stream may be waiting in the socket. The program sets it whenever it leaves a
+	// packet to user space, even if it does not own the slot.
+	passed uint32
+	_      [84 - unsafe.Sizeof(State{})]byte
 }
 
 // key identifies the packets of an RTP stream for the BPF program. It includes the network interface on which they must
@@ -104,6 +109,7 @@ func (s *Session) direct(side int, local, peers [2]netip.AddrPort) {
 		k.version = 4
 	}
 	slot := &s.slots[side]
+	slot.passed = 1
 	slot.ifindex, slot.maxLength = uint32(s.hops[other].ifindex), uint32(s.hops[other].mtu)
 	slot.to, slot.ports = addressBytes(peers[other].Addr()), portBytes(local[other], peers[other])
 	// The checksum correction can ignore the local address. Forwarding only moves it from the packet's destination
