@@ -68,7 +68,7 @@ func (s *Session) bind(side Side, preferred, peer netip.Addr) error {
 	return nil
 }
 
-// linkOf returns the sockets from which packets are sent to a side, or nil if they are not open yet.
+// linkOf returns the sockets from which packets are sent to a side, or nil if they are not open.
 func (s *Session) linkOf(side Side) link {
 	if other := s.via[side].Load(); other != nil {
 		return other.link

@@ -29,10 +29,9 @@ type bareEngine interface {
 
 // link represents the sockets of one session in an engine.
 type link interface {
-	// send sends a datagram from one of the session's sockets. It is used for audio that the switch plays and for
-	// packets from a bridged call or the other IP version. It is safe for concurrent use.
+	// send sends a datagram from one of the session's sockets. It is safe for concurrent use.
 	send(from component, b []byte, to netip.AddrPort) error
-	// close closes the sockets, possibly after a short delay.
+	// close closes the sockets. Their ports can be bound again when it returns.
 	close() error
 }
 

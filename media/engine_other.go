@@ -4,11 +4,10 @@ package media
 
 import (
 	"errors"
-	"log/slog"
 	"time"
 )
 
 // newFastEngine always fails, because only 64-bit Linux has a faster engine.
-func newFastEngine(func() time.Duration, *slog.Logger) (engine, error) {
+func newFastEngine(func() time.Duration) (engine, error) {
 	return nil, errors.New("no epoll on this system")
 }

@@ -81,18 +81,37 @@ type latch struct {
 	peer  netip.AddrPort // the locked source; invalid until a source is locked
 	heard time.Duration  // when the last packet from the locked source arrived
 
-	fallback netip.Addr // the signalling IP, which may be learned while allow is silent; may be invalid
-	strayed  bool       // the latest accepted packet came from fallback
-
-	guessed   bool              // the peer is behind NAT, so dest has its signalling IP instead of the SDP's
-	destHeard bool              // a packet has come from dest
-	left      [2]netip.AddrPort // the old source and destination, from before the latest SDP moved the stream
-	leftSince time.Duration     // when the first packet from an old address arrived; 0 if none has
+	fallback  netip.Addr // the signalling IP, which may be learned while allow is silent; may be invalid
+	left      *departure // nil unless an SDP has moved the stream
+	strayed   bool       // the latest accepted packet came from fallback
+	guessed   bool       // the peer is behind NAT, so dest has its signalling IP instead of the SDP's
+	destHeard bool       // a packet has come from dest
 
 	candidate netip.AddrPort // the source being learned, valid while count > 0
 	ssrc      uint32         // the candidate's SSRC
 	count     uint8          // packets received from the candidate
 	seen      time.Duration  // when the candidate's last packet arrived
+}
+
+// departure describes a stream from before the latest SDP moved it.
+type departure struct {
+	addrs [2]netip.AddrPort // the old source and destination
+	since time.Duration     // when the first packet from an old address arrived; 0 if none has
+}
+
+// leftBehind returns the stream's old source and destination, or zero addresses if it has not moved.
+func (l *latch) leftBehind() (addrs [2]netip.AddrPort) {
+	if l.left != nil {
+		addrs = l.left.addrs
+	}
+	return addrs
+}
+
+// leave sets the stream's old source and destination.
+func (l *latch) leave(addrs [2]netip.AddrPort) {
+	if l.left = nil; addrs != [2]netip.AddrPort{} {
+		l.left = &departure{addrs: addrs}
+	}
 }
 
 // newLatch returns the source validation state for a stream whose SDP gives the address addr.
@@ -115,21 +134,23 @@ func newLatch(rule Source, addr netip.AddrPort, signalling netip.Addr, need uint
 // succeed initializes the latch that replaces the old latch when a new SDP arrives. If the SDP changes the address of
 // the stream, succeed remembers the previous addresses, so that the relay does not latch onto late packets from them.
 func (l *latch) succeed(old *latch) {
-	l.left = old.left
+	left := old.leftBehind()
 	if !old.dest.IsValid() || old.dest == l.dest {
+		l.leave(left)
 		return
 	}
-	switch l.left[1] = old.dest; {
+	switch left[1] = old.dest; {
 	case old.peer.IsValid():
-		l.left[0] = old.peer
+		left[0] = old.peer
 	case old.count > 0:
-		l.left[0] = old.candidate
+		left[0] = old.candidate
 	}
-	for i := range l.left {
-		if l.left[i] == l.dest {
-			l.left[i] = netip.AddrPort{}
+	for i := range left {
+		if left[i] == l.dest {
+			left[i] = netip.AddrPort{}
 		}
 	}
+	l.leave(left)
 }
 
 // target returns the address to send packets to. An invalid address means that nothing is sent.
@@ -155,7 +176,7 @@ func (l *latch) accept(src netip.AddrPort, ssrc uint32, now time.Duration) verdi
 	if !l.learnable(src.Addr(), now) {
 		return refused
 	}
-	if src == l.left[0] || src == l.left[1] {
+	if l.left != nil && (src == l.left.addrs[0] || src == l.left.addrs[1]) {
 		return l.straggler(src, now)
 	}
 	if l.outranks(src.Addr()) {
@@ -195,12 +216,12 @@ func (l *latch) straggler(src netip.AddrPort, now time.Duration) verdict {
 	if l.peer.IsValid() || l.destHeard || l.count > 0 && now-l.seen < rivalAfter {
 		return refused
 	}
-	if l.leftSince == 0 {
-		l.leftSince = now
+	if l.left.since == 0 {
+		l.left.since = now
 	}
 	l.strayed = src.Addr() == l.fallback
-	if behindNAT := l.guessed || l.strayed && l.left[1].Addr() != l.fallback; behindNAT && now-l.leftSince >= relearnAfter {
-		l.left = [2]netip.AddrPort{}
+	if behindNAT := l.guessed || l.strayed && l.left.addrs[1].Addr() != l.fallback; behindNAT && now-l.left.since >= relearnAfter {
+		l.left = nil
 	}
 	return believed
 }
@@ -233,7 +254,7 @@ func (l *latch) learnable(ip netip.Addr, now time.Duration) bool {
 // restore is called after a node failover. It restores the address from which the peer's RTP is accepted, and the
 // addresses that the peer used earlier.
 func (l *latch) restore(peer netip.AddrPort, left [2]netip.AddrPort, now time.Duration) {
-	l.left = left
+	l.leave(left)
 	if peer.IsValid() {
 		l.peer, l.heard, l.count, l.strayed = peer, now, 0, peer.Addr() == l.fallback
 	}

@@ -282,7 +282,7 @@ func (f *offloader) update(o *offload) {
 		return
 	}
 	f.wanted[o] = struct{}{}
-	added, err := f.router.Add([2]uint16{s.legs[A].port, s.legs[B].port}, peers)
+	added, err := f.router.Add(s.ports(), peers)
 	if !errors.Is(err, kernel.ErrRoute) {
 		f.warn(s, err)
 	}

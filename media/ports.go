@@ -101,6 +101,20 @@ func (p *ports) take(now time.Duration, leave int) (uint16, error) {
 	return uint16(p.base + 2*uint32(pair)), nil
 }
 
+// takeFree allocates the pairs of two RTP ports in the range, if both are free.
+func (p *ports) takeFree(ports [2]uint16) bool {
+	a, b := p.pairOf(ports[A]), p.pairOf(ports[B])
+	if p.place[a] < 0 || p.place[b] < 0 {
+		return false
+	}
+	p.hold(a)
+	p.hold(b)
+	return true
+}
+
+// pairOf returns the number of the pair that an RTP port in the range belongs to.
+func (p *ports) pairOf(port uint16) uint16 { return uint16((uint32(port) - p.base) / 2) }
+
 // takeExactly allocates a specific RTP/RTCP port pair when a call's media session is reopened. A recently released pair
 // is normally not reused for a while, but that rule does not apply here, because the same call used it last.
 func (p *ports) takeExactly(port uint16) error {
@@ -129,7 +143,7 @@ func (p *ports) takeExactly(port uint16) error {
 
 // release frees a port pair, which stays in quarantine before it can be reused.
 func (p *ports) release(port uint16, now time.Duration) {
-	pair := uint16((uint32(port) - p.base) / 2)
+	pair := p.pairOf(port)
 	if p.place[pair] != pairHeld {
 		panic(fmt.Sprintf("media: invariant: port %d released but not held", port))
 	}
@@ -140,7 +154,7 @@ func (p *ports) release(port uint16, now time.Duration) {
 
 // putBack frees a port pair without quarantine. It is for pairs that were never announced in an SDP.
 func (p *ports) putBack(port uint16) {
-	pair := uint16((uint32(port) - p.base) / 2)
+	pair := p.pairOf(port)
 	if p.place[pair] != pairHeld {
 		panic(fmt.Sprintf("media: invariant: port %d put back but not held", port))
 	}
@@ -158,9 +172,7 @@ func (p *ports) expire(now time.Duration) {
 		p.free = append(p.free, pair)
 		n++
 	}
-	if n > 0 {
-		p.quarantined = append(p.quarantined[:0], p.quarantined[n:]...)
-	}
+	p.quarantined = p.quarantined[n:]
 }
 
 // hold marks a free port pair as in use.

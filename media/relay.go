@@ -85,6 +85,7 @@ type Relay struct {
 
 	mu       *sync.Mutex // guards the fields below; shared with the port pool, and never held during I/O
 	ports    *ports
+	pool     *socketPool // shared like ports
 	sessions map[*Session]struct{}
 	bridges  map[string]bridgeEnd // by SessionConfig.ID
 	fast     engine               // nil until the first operating system socket is opened
@@ -118,9 +119,9 @@ func New(cfg Config) (*Relay, error) {
 		bridges:  make(map[string]bridgeEnd),
 	}
 	if other := cfg.Shares; other != nil {
-		r.start, r.mu, r.ports, r.borrows, r.cfg.Shares = other.start, other.mu, other.ports, true, nil
+		r.start, r.mu, r.ports, r.pool, r.borrows, r.cfg.Shares = other.start, other.mu, other.ports, other.pool, true, nil
 	} else {
-		r.mu, r.ports = new(sync.Mutex), newPorts(cfg.Ports, cfg.Rand)
+		r.mu, r.ports, r.pool = new(sync.Mutex), newPorts(cfg.Ports, cfg.Rand), newSocketPool()
 	}
 	r.plain = plainEngine{now: r.now, log: cfg.Logger}
 	if cfg.Kernel != nil {
@@ -280,6 +281,7 @@ func (r *Relay) Close() error {
 		for _, s := range r.open() {
 			r.err = errors.Join(r.err, s.Close())
 		}
+		r.err = errors.Join(r.err, r.expirePooled(0))
 		r.players.Wait() // a closed session starts no converter
 		if r.offloader != nil {
 			r.offloader.close()
@@ -320,6 +322,9 @@ func (r *Relay) enter() error {
 // caller holds r.mu.
 func (r *Relay) takePorts(leave int) (ports [2]uint16, err error) {
 	now := r.now()
+	if ports, ok := r.pool.take(r.ports, now, leave); ok {
+		return ports, nil
+	}
 	if ports[A], err = r.ports.take(now, leave); err != nil {
 		return ports, err
 	}
@@ -354,9 +359,15 @@ func (r *Relay) begin(cfg SessionConfig, ports [2]uint16, state State) (*Session
 	}
 	s.SetTimeout(cfg.Timeout)
 	s.legs[A].port, s.legs[B].port = ports[A], ports[B]
-	err := s.restore(state)
+	pooled, err := r.claimSockets(s)
+	if pooled != nil {
+		s.setLink(pooled)
+	}
 	if err == nil {
-		err = r.attach(s, r.cfg.IP, func(l link) { s.link.Store(&l) })
+		err = s.restore(state)
+	}
+	if err == nil && pooled == nil {
+		err = r.attach(s, r.cfg.IP, s.setLink)
 	}
 	if err != nil {
 		s.change(func() { s.ended = true }) // returns the CPU budget
@@ -376,7 +387,7 @@ func (r *Relay) fastEngine() engine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.fast == nil {
-		fast, err := newFastEngine(r.now, r.cfg.Logger)
+		fast, err := newFastEngine(r.now)
 		if err != nil {
 			r.cfg.Logger.Warn("media uses the plain engine", "err", err)
 			fast = &r.plain
@@ -397,7 +408,7 @@ func (r *Relay) release(ports [2]uint16) {
 
 // forget removes a closed session and adds its counters to the relay's totals.
 func (r *Relay) forget(s *Session) {
-	defer r.release([2]uint16{s.legs[A].port, s.legs[B].port})
+	defer r.release(s.ports())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.sessions, s)

@@ -17,6 +17,12 @@ func (s *Session) address(ip netip.Addr, at component) netip.AddrPort {
 	return netip.AddrPortFrom(ip, port)
 }
 
+// ports returns the local RTP ports of both sides.
+func (s *Session) ports() [2]uint16 { return [2]uint16{s.legs[A].port, s.legs[B].port} }
+
+// setLink gives the session its sockets on the relay's own address.
+func (s *Session) setLink(l link) { s.link.Store(&l) }
+
 // attachBare opens the session's sockets as raw file descriptors.
 func (r *Relay) attachBare(s *Session, ip netip.Addr, to bareEngine, keep func(link)) error {
 	var fds [components]int32
@@ -83,12 +89,12 @@ func closeDescriptors(fds []int32) error {
 	return errs
 }
 
-// closeSockets closes the session's sockets on all of the relay's addresses.
+// closeSockets closes the session's sockets on all of the relay's addresses, or leaves them to a later session.
 func (s *Session) closeSockets() (errs error) {
 	s.sockets.Lock()
 	s.closed = true
 	s.sockets.Unlock()
-	if l := s.link.Load(); l != nil {
+	if l := s.link.Swap(nil); l != nil && !s.relay.keepSockets(s, *l) {
 		errs = (*l).close()
 	}
 	for _, l := range s.others {

@@ -109,11 +109,15 @@ func (r Remote) normal() Remote {
 	return r
 }
 
-// sameMedia reports whether two remote endpoints have the same addresses and the same RTP source validation mode. If
-// so, the RTP source address that the relay has already learned stays valid.
-func (r Remote) sameMedia(o Remote) bool {
-	return r.RTP == o.RTP && r.RTCP == o.RTCP && r.Signalling == o.Signalling && r.Source == o.Source
+// placement is the part of a Remote on which source validation depends. While it stays the same, the RTP source address
+// that the relay has learned stays valid.
+type placement struct {
+	rtp, rtcp  netip.AddrPort
+	signalling netip.Addr
+	source     Source
 }
+
+func (r Remote) placement() placement { return placement{r.RTP, r.RTCP, r.Signalling, r.Source} }
 
 // latches returns the initial source validation state for RTP and for RTCP.
 func (r Remote) latches() (rtp, rtcp latch) {
@@ -180,29 +184,29 @@ type Session struct {
 
 // leg holds the media state of one of the session's two parties.
 type leg struct {
-	port          uint16 // local RTP port; never changes
-	known         bool   // the side's SDP has been received
-	remote        Remote // from the latest SDP, normalised
-	placed        Remote // the Remote that source validation is currently based on
-	rtp, rtcp     latch
-	relayed       bool    // the side's address is a relay port of the cluster
-	ring          *ring   // loop detection; nil if a loop is impossible
-	secure        *secure // nil: plain RTP
-	flow          flow
-	unknownSource unknownSource
-	keys          *keysIn // nil until it is needed
-	keysOut       keysOut
-	awaited       time.Duration // when we began to expect packets from the side
-	reported      uint8         // bit mask of the silence events that were already raised
-	withheld      bool          // the side is restricted until its address is verified; see Withhold
-	vacant        bool          // the side has no party; see Vacate
-	sender        sender
-	reporter      reporter
-	agreed        legFormat
-	plan          plan       // for the packets from this side
-	format        sdp.Format // the format in which the side is sent audio; zero until Agree
-	converter     *converter // transcodes the side's audio for the other side; may be nil
-	playback      *Playback  // played instead of the other side's audio; may be nil
+	port      uint16    // local RTP port; never changes
+	known     bool      // the side's SDP has been received
+	relayed   bool      // the side's address is a relay port of the cluster
+	withheld  bool      // the side is restricted until its address is verified; see Withhold
+	vacant    bool      // the side has no party; see Vacate
+	reported  uint8     // bit mask of the silence events that were already raised
+	remote    Remote    // from the latest SDP, normalised
+	placed    placement // what source validation is currently based on
+	rtp, rtcp latch
+	ring      *ring   // loop detection; nil if a loop is impossible
+	secure    *secure // nil: plain RTP
+	flow      flow
+	unknown   *unknownSource // nil until it is needed
+	keys      *keysIn        // nil until it is needed
+	keysOut   keysOut
+	awaited   time.Duration // when we began to expect packets from the side
+	sender    sender
+	reporter  reporter
+	agreed    legFormat
+	plan      plan       // for the packets from this side
+	format    sdp.Format // the format in which the side is sent audio; zero until Agree
+	converter *converter // transcodes the side's audio for the other side; may be nil
+	playback  *Playback  // played instead of the other side's audio; may be nil
 }
 
 // SetRemote sets a side's media address. Call it for each new SDP from that side. If the address has changed, the
@@ -244,13 +248,13 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 // place stores a side's validated SDP, with the source validation for its addresses. The caller holds s.mu.
 func (s *Session) place(side Side, remote Remote, rtp, rtcp latch, relayed bool) {
 	l, now := &s.legs[side], s.relay.now()
-	if !l.known || !remote.held() && !remote.sameMedia(l.placed) {
-		if remote.Signalling != l.placed.Signalling {
-			l.unknownSource.former = l.rtp.peer
+	if !l.known || !remote.held() && remote.placement() != l.placed {
+		if remote.Signalling != l.placed.signalling && (l.rtp.peer.IsValid() || l.unknown != nil) {
+			l.unknownSource().former = l.rtp.peer
 		}
 		rtp.succeed(&l.rtp)
 		rtcp.succeed(&l.rtcp)
-		l.rtp, l.rtcp, l.placed = rtp, rtcp, remote
+		l.rtp, l.rtcp, l.placed = rtp, rtcp, remote.placement()
 		l.relayed = relayed
 	}
 	if l.remote, l.known = remote, true; l.format.Codec != codec.None && !remote.Opaque {
@@ -314,7 +318,7 @@ func (s *Session) State() State {
 			continue
 		}
 		state.Remote[side], state.Codec[side] = l.remote, l.format.Codec
-		state.Learned[side] = Learned{RTP: l.rtp.peer, RTCP: l.rtcp.peer, LeftRTP: l.rtp.left, LeftRTCP: l.rtcp.left}
+		state.Learned[side] = Learned{RTP: l.rtp.peer, RTCP: l.rtcp.peer, LeftRTP: l.rtp.leftBehind(), LeftRTCP: l.rtcp.leftBehind()}
 		if l.secure != nil {
 			state.Heard[side], state.Said[side] = l.secure.heard.Sources, l.secure.said.Sources
 			state.Renumbered[side] = l.sender.own

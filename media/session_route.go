@@ -8,7 +8,7 @@ import (
 )
 
 // route checks one datagram and returns the packet to send, its destination and the socket to send it from. packet is
-// nil if the datagram was dropped or sent over a bridge. This is the hot path and does not allocate, except for SRTP.
+// nil if the datagram was dropped or sent over a bridge. This is the hot path and does not allocate.
 // With SRTP, b is changed in place and needs srtpOverhead bytes of extra capacity.
 func (s *Session) route(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
 	s.contained(func() {
@@ -144,13 +144,22 @@ type unknownSource struct {
 	former netip.AddrPort // the locked source before the latest change of the signalling address
 }
 
+// unknownSource returns the leg's record of unknown sources. It is created on demand, because most calls have none.
+func (l *leg) unknownSource() *unknownSource {
+	if l.unknown == nil {
+		l.unknown = new(unknownSource)
+	}
+	return l.unknown
+}
+
 // noteUnknownSource reports a packet from an unknown IP address, if the side is silent and so may have moved there. The
 // side's former source is reported without any silence, because it shows that the side may not have moved.
 func (s *Session) noteUnknownSource(side Side, src netip.AddrPort, now time.Duration) {
 	l := &s.legs[side]
-	plausible := now-l.expected() >= relearnAfter || src == l.unknownSource.former
-	if plausible && now >= l.unknownSource.next && l.remote.Source != SourceStrict && src.Addr() != l.remote.Signalling {
-		l.unknownSource.ip, l.unknownSource.next = src.Addr(), now+rivalAfter
+	u := l.unknownSource()
+	plausible := now-l.expected() >= relearnAfter || src == u.former
+	if plausible && now >= u.next && l.remote.Source != SourceStrict && src.Addr() != l.remote.Signalling {
+		u.ip, u.next = src.Addr(), now+rivalAfter
 		s.raise(EventUnknownSource, side)
 	}
 }
@@ -160,7 +169,7 @@ func (s *Session) noteUnknownSource(side Side, src netip.AddrPort, now time.Dura
 func (s *Session) UnknownSource(side Side) netip.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.legs[side].unknownSource.ip
+	return s.legs[side].unknownSource().ip
 }
 
 // followRTP directs RTCP to the host from which the side's RTP arrives.
@@ -192,15 +201,6 @@ func (s *Session) acceptRTCP(l *leg, at component, src netip.AddrPort, now time.
 func (l *leg) drop(why DropReason) (component, netip.AddrPort, []byte) {
 	l.flow.counts.Dropped[why]++
 	return 0, netip.AddrPort{}, nil
-}
-
-// oversize counts a datagram that was too long to be read completely.
-func (s *Session) oversize(at component) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.ended {
-		s.legs[at.side()].drop(DropOversize)
-	}
 }
 
 // unsent corrects the counters for a packet that the operating system failed to send.

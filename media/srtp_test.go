@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"math"
 	"net/netip"
 	"strings"
 	"testing"
@@ -303,17 +304,45 @@ func TestWithCrypto(t *testing.T) {
 	}
 }
 
-func BenchmarkRouteSRTP(b *testing.B) {
-	c := &ciphers{crypto: Crypto{Suite: sdp.SuiteAES128SHA80}, from: [2]netip.AddrPort{
+// echo returns a function that relays one packet from the plain side to the SRTP side, and the encrypted packet back.
+func echo(tb testing.TB, suite sdp.Suite) func() {
+	c := &ciphers{crypto: Crypto{Suite: suite}, from: [2]netip.AddrPort{ // both directions have the same key
 		netip.MustParseAddrPort(phone + ":4000"), netip.MustParseAddrPort(carrier + ":5000"),
 	}}
-	s := c.bare()
-	packet := buffer(rtpPacket(1, 1, 1))
-	b.ReportAllocs()
-	for b.Loop() { // from the plain side: one encryption
+	s, packet := c.bare(), buffer(rtpPacket(1, 1, 1))
+	return func() {
 		binary.BigEndian.PutUint16(packet[2:], binary.BigEndian.Uint16(packet[2:])+1)
-		if _, _, sent := s.route(componentOf(B, false), packet, c.from[B], time.Second); sent == nil {
-			b.Fatal("dropped")
+		for _, side := range []Side{B, A} {
+			if _, _, packet = s.route(componentOf(side, false), packet, c.from[side], time.Second); packet == nil {
+				tb.Fatal("dropped")
+			}
 		}
+	}
+}
+
+// The key schedules and the state of the HMAC are reused for each packet.
+func TestSRTPDoesNotAllocate(t *testing.T) {
+	for _, suite := range []sdp.Suite{sdp.SuiteAES128SHA80, sdp.SuiteAEAD128} {
+		// Under the race detector, the library's sync.Pool loses buffers at random. So one clean round is enough.
+		relay, least := echo(t, suite), math.Inf(1)
+		for range 100 {
+			least = min(least, testing.AllocsPerRun(1, relay))
+		}
+		if least != 0 {
+			t.Errorf("%s: %v allocations for two packets", suite, least)
+		}
+	}
+}
+
+// BenchmarkRouteSRTP encrypts one packet and decrypts one.
+func BenchmarkRouteSRTP(b *testing.B) {
+	for _, suite := range []sdp.Suite{sdp.SuiteAES128SHA80, sdp.SuiteAEAD128} {
+		b.Run(suite.String(), func(b *testing.B) {
+			relay := echo(b, suite)
+			b.ReportAllocs()
+			for b.Loop() {
+				relay()
+			}
+		})
 	}
 }

@@ -153,6 +153,9 @@ func (r *Relay) watch() {
 			for _, s := range r.open() {
 				s.contained(func() { s.tick(r.now()) })
 			}
+			if err := r.expirePooled(pooledFor); err != nil {
+				r.cfg.Logger.Warn("close pooled media sockets", "err", err)
+			}
 		case <-r.wake:
 		}
 		r.eventMu.Lock()

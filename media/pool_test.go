@@ -1,0 +1,249 @@
+package media
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"runtime"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// socketTable is an engine without real sockets. Like an operating system, it refuses to bind an address twice.
+type socketTable struct {
+	engine
+	mu    sync.Mutex
+	bound map[netip.AddrPort]*tableLink
+	next  []netip.AddrPort // opened, and not yet attached
+	opens int
+}
+
+func (e *socketTable) open(addr netip.AddrPort) (int, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.bound[addr] != nil {
+		return 0, fmt.Errorf("%s is in use", addr)
+	}
+	e.next, e.opens = append(e.next, addr), e.opens+1
+	return -1, nil
+}
+
+func (e *socketTable) attachBare(_ *Session, _ [components]int32, keep func(link)) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	l := &tableLink{table: e, addrs: e.next}
+	for _, addr := range l.addrs {
+		e.bound[addr] = l
+	}
+	e.next = nil
+	keep(l)
+	return nil
+}
+
+func (e *socketTable) close() error { return nil }
+
+// counts returns how many sockets were ever opened, and how many are open now.
+func (e *socketTable) counts() (opened, open int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.opens, len(e.bound)
+}
+
+type tableLink struct {
+	table     *socketTable
+	addrs     []netip.AddrPort // nil once closed
+	vacant    bool
+	discarded time.Duration
+}
+
+func (l *tableLink) send(component, []byte, netip.AddrPort) error { return nil }
+func (l *tableLink) vacate()                                      { l.vacant = true }
+func (l *tableLink) lastDiscard() time.Duration                   { return l.discarded }
+
+func (l *tableLink) occupy(*Session) bool {
+	l.table.mu.Lock()
+	defer l.table.mu.Unlock()
+	l.vacant = false
+	return l.addrs != nil
+}
+
+func (l *tableLink) close() error {
+	l.vacant = true
+	return l.closeIfVacant()
+}
+
+func (l *tableLink) closeIfVacant() error {
+	l.table.mu.Lock()
+	defer l.table.mu.Unlock()
+	if l.vacant {
+		for _, addr := range l.addrs {
+			delete(l.table.bound, addr)
+		}
+		l.addrs = nil
+	}
+	return nil
+}
+
+// office is a relay on a socketTable, in a bubble.
+type office struct {
+	*testing.T
+	table *socketTable
+	relay *Relay
+	freed map[uint16]time.Time // when each port was last released
+}
+
+func inOffice(t *testing.T, body func(o *office)) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &office{T: t, table: &socketTable{bound: map[netip.AddrPort]*tableLink{}}, freed: map[uint16]time.Time{}}
+		t.Cleanup(func() {
+			if _, open := o.table.counts(); open != 0 {
+				t.Errorf("%d sockets are left open", open)
+			}
+		})
+		o.relay = o.newRelay(service, Config{})
+		body(o)
+	})
+}
+
+func (o *office) newRelay(ip string, cfg Config) *Relay {
+	cfg.IP, cfg.Listen, cfg.Open = netip.MustParseAddr(ip), newMemory().listen, o.table.open
+	r, err := New(cfg)
+	if err != nil {
+		o.Fatal(err)
+	}
+	r.fast, r.pool.limit = o.table, maxPooled
+	o.Cleanup(func() {
+		if err := r.Close(); err != nil {
+			o.Error(err)
+		}
+	})
+	return r
+}
+
+// calls opens and closes n sessions at the given rate per second, and returns how many sockets that has opened. It
+// passes each session to use, if that is not nil.
+func (o *office) calls(r *Relay, n, rate int, use func(*Session)) int {
+	before, _ := o.table.counts()
+	for range n {
+		time.Sleep(time.Second / time.Duration(rate))
+		synctest.Wait()
+		ports, err := r.Reserve()
+		if err != nil {
+			o.Fatal(err)
+		}
+		s, err := r.OpenReserved(SessionConfig{}, ports)
+		if err != nil {
+			o.Fatal(err)
+		}
+		for _, port := range ports {
+			if rest := time.Since(o.freed[port]); rest < quarantine {
+				o.Fatalf("port %d is used again after %v", port, rest)
+			}
+			o.freed[port] = time.Now()
+		}
+		if use != nil {
+			use(s)
+		}
+		if err := s.Close(); err != nil {
+			o.Fatal(err)
+		}
+	}
+	after, _ := o.table.counts()
+	return after - before
+}
+
+func TestBusyRelayReusesSockets(t *testing.T) {
+	inOffice(t, func(o *office) {
+		o.calls(o.relay, 100, 10, nil)
+		if _, open := o.table.counts(); open != 0 {
+			t.Errorf("a quiet relay keeps %d sockets", open)
+		}
+		o.calls(o.relay, 1000, 200, nil)
+		used := map[uint16]bool{}
+		if opened := o.calls(o.relay, 1000, 200, func(s *Session) { used[s.ports()[A]] = true }); opened > 40 || len(used) < 400 {
+			t.Errorf("1,000 calls have opened %d sockets, and used %d different ports", opened, len(used))
+		}
+		time.Sleep(pooledFor + 2*watchEvery)
+		if _, open := o.table.counts(); open != 0 {
+			t.Errorf("an idle relay keeps %d sockets", open)
+		}
+	})
+}
+
+func TestPoolIsLimited(t *testing.T) {
+	inOffice(t, func(o *office) {
+		o.relay.pool.limit = 50
+		o.calls(o.relay, 200, 1000, nil)
+		if _, open := o.table.counts(); open != 50*components {
+			t.Errorf("%d sockets are kept", open)
+		}
+	})
+}
+
+// Sockets to which a former party keeps sending never serve another call.
+func TestDisturbedSocketsAreNotReused(t *testing.T) {
+	inOffice(t, func(o *office) {
+		o.calls(o.relay, 1000, 200, func(s *Session) {
+			l := s.linkOf(A).(*tableLink)
+			if l.discarded != 0 {
+				t.Fatal("reused")
+			}
+			l.discarded = o.relay.now() + quarantine/2
+		})
+	})
+}
+
+// A takeover gets its ports and binds them anew, whether they belong to one set or to two.
+func TestReopenOnPooledPorts(t *testing.T) {
+	inOffice(t, func(o *office) {
+		var closed [][2]uint16
+		o.calls(o.relay, 100, 200, func(s *Session) { closed = append(closed, s.ports()) })
+		time.Sleep(quarantine)
+		before, _ := o.table.counts()
+		for _, ports := range [][2]uint16{closed[99], {closed[98][B], closed[97][A]}} {
+			if _, err := o.relay.Reopen(SessionConfig{}, State{Port: ports}); err != nil {
+				t.Error(err)
+			}
+		}
+		if after, _ := o.table.counts(); after-before != 2*components {
+			t.Errorf("%d sockets were opened", after-before)
+		}
+	})
+}
+
+// A session can bind its ports on the address of another relay that has kept sockets there.
+func TestPoolOfSharedPorts(t *testing.T) {
+	inOffice(t, func(o *office) {
+		other := o.newRelay("203.0.113.2", Config{Shares: o.relay, Others: []netip.Addr{o.relay.cfg.IP}})
+		o.calls(o.relay, 1000, 200, nil)
+		o.calls(other, 300, 200, func(s *Session) {
+			remote := at(phone + ":4000")
+			remote.Local = o.relay.cfg.IP
+			if err := s.SetRemote(A, remote); err != nil || s.linkOf(B).(*tableLink).addrs[0].Addr() != other.cfg.IP {
+				t.Fatalf("the session has sockets on the wrong address, or: %v", err)
+			}
+		})
+	})
+}
+
+func TestSessionAllocations(t *testing.T) {
+	inOffice(t, func(o *office) {
+		a, b := at(phone+":4000"), at(carrier+":5000")
+		connect := func(s *Session) {
+			if err := errors.Join(s.SetRemote(A, a), s.SetRemote(B, b)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const n = 1000
+		o.calls(o.relay, n, 200, connect)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		o.calls(o.relay, n, 200, connect)
+		runtime.ReadMemStats(&after)
+		if count, size := (after.Mallocs-before.Mallocs)/n, (after.TotalAlloc-before.TotalAlloc)/n; count > 4 || size > 3900 {
+			t.Errorf("each session takes %d allocations and %d bytes", count, size)
+		}
+	})
+}
