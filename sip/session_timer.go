@@ -30,6 +30,9 @@ func MinSE(headers Headers) time.Duration {
 
 // deltaSeconds parses a number of seconds. It returns 0 if text is not a number.
 func deltaSeconds(text string) time.Duration {
+	if text == "" { // the header is usually absent, and an error would be allocated
+		return 0
+	}
 	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
 	if err != nil {
 		return 0

@@ -24,8 +24,11 @@ const (
 
 // MarshalBinary encodes the dialog as a version, flags, varints and length-prefixed strings. It fails if a string is
 // longer than the limit for a header line.
-func (d Dialog) MarshalBinary() ([]byte, error) {
-	w := &encoder{b: make([]byte, 0, 512)}
+func (d Dialog) MarshalBinary() ([]byte, error) { return d.AppendBinary(nil) }
+
+// AppendBinary appends the output of MarshalBinary to b.
+func (d *Dialog) AppendBinary(b []byte) ([]byte, error) {
+	w := &encoder{b: b}
 	w.b = append(w.b, dialogVersion, byte(d.Role), byte(d.Transport), flags(d.Secure, d.NAT, d.Flow, d.Unreachable)|byte(d.Aim)<<4)
 	for _, s := range []string{d.CallID, d.LocalTag, d.RemoteTag, d.Local, d.Remote, d.RemoteTarget, d.Contact, d.Routes} {
 		w.text(s)
@@ -66,8 +69,11 @@ func (d *Dialog) UnmarshalBinary(b []byte) error {
 }
 
 // MarshalBinary encodes the state; see Dialog.MarshalBinary.
-func (s InviteState) MarshalBinary() ([]byte, error) {
-	w := &encoder{b: make([]byte, 0, 768)}
+func (s InviteState) MarshalBinary() ([]byte, error) { return s.AppendBinary(make([]byte, 0, 768)) }
+
+// AppendBinary appends the output of MarshalBinary to b.
+func (s *InviteState) AppendBinary(b []byte) ([]byte, error) {
+	w := &encoder{b: b}
 	w.b = append(w.b, inviteVersion, byte(s.Source.Transport), byte(s.ReplyTo.Transport), flags(s.InDialog))
 	for _, t := range []string{s.URI, s.From, s.To, s.FromTag, s.ToTag, s.CallID, s.Branch, s.SentBy, s.Contact} {
 		w.text(t)

@@ -51,6 +51,7 @@ type Progress struct {
 	DialogB   []byte
 	Media     []byte    // media session state; opaque
 	Attempts  []Attempt // the attempts made so far; nil: unchanged
+	Delta     Delta     // if set, it replaces DialogA, DialogB and Media
 }
 
 // Kind returns [core.KindProgress].
@@ -66,7 +67,9 @@ func (b *Progress) Fields(c *wire.Codec) {
 	c.Bytes(&b.DialogB, MaxDialog)
 	c.Bytes(&b.Media, MaxMedia)
 	wire.Slice(c, &b.Attempts, cdrs.MaxAttempts, core.WireEach[Attempt])
-	c.Extra().End()
+	x := c.Extra()
+	addDelta(&x, 1, &b.Delta)
+	x.End()
 }
 
 // Progress records that a call is ringing, and at which destination of its route plan.
@@ -74,6 +77,10 @@ func (s *State) Progress(tx *core.Tx, cmd *core.Command, b *Progress) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {
 		return r
+	}
+	parts, ok := s.expand(c, b.Delta, b.DialogA, b.DialogB, b.Media)
+	if !ok {
+		return Result{Code: core.Outdated}
 	}
 	c = s.live.Edit(b.Call)
 	at := s.env.EventTime(cmd, c.Started)
@@ -86,7 +93,7 @@ func (s *State) Progress(tx *core.Tx, cmd *core.Command, b *Progress) Result {
 	}
 	c.State = CallRinging
 	c.Alive = max(c.Alive, at)
-	c.dialogs(b.DialogA, b.DialogB, b.Media)
+	c.dialogs(parts[0], parts[1], parts[2])
 	if b.Attempts != nil {
 		c.Attempts = b.Attempts
 	}
@@ -176,7 +183,8 @@ type AnswerCall struct {
 	PeerMedia   core.Addr // signalled media address of the callee, for the CDR
 	Attempts    []Attempt
 	Stored      headers.Values
-	AwaitsACK   bool // the call has a caller, which has yet to receive the 200; sets [FlagUnacknowledged]
+	AwaitsACK   bool  // the call has a caller, which has yet to receive the 200; sets [FlagUnacknowledged]
+	Delta       Delta // if set, it replaces DialogA, DialogB and Media
 }
 
 // Kind returns [core.KindAnswerCall].
@@ -196,6 +204,7 @@ func (b *AnswerCall) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &b.CallerCodec, core.WireName)
 	wire.Add(&x, 2, &b.AwaitsACK, (*wire.Codec).Bool)
+	addDelta(&x, 3, &b.Delta)
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	x.End()
 }
@@ -217,6 +226,10 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	if int(b.Candidate) >= len(c.Candidates) {
 		return invalid("candidate", "route %d is invalid for a call with %d routes", b.Candidate, len(c.Candidates))
 	}
+	parts, ok := s.expand(c, b.Delta, b.DialogA, b.DialogB, b.Media)
+	if !ok {
+		return Result{Code: core.Outdated}
+	}
 	if !s.claimCaller(c) { // EndCall books the rejected answer
 		return refuse(core.Conflict, "another forwarding target has answered first, or the caller has hung up")
 	}
@@ -230,7 +243,7 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	c.Answered = s.env.EventTime(cmd, max(c.Started, c.Ringing))
 	c.Alive = max(c.Alive, c.Answered)
 	s.passOnAnswer(tx, c, b.AwaitsACK)
-	c.dialogs(b.DialogA, b.DialogB, b.Media)
+	c.dialogs(parts[0], parts[1], parts[2])
 	c.Codec = b.Codec
 	c.CallerCodec = b.CallerCodec
 	c.CalleeMedia = b.PeerMedia

@@ -63,7 +63,7 @@ const (
 	CalleeOffline  // the called phone is not registered
 	CalleeBusy     // the called phone has reached its call limit
 	Exists         // for administrative commands: the object to be created already exists
-	Outdated       // for administrative commands: the object has changed since the author read it
+	Outdated       // the object has changed since the author of the command read it
 	FraudSuspected // a fraud rule rejects the call
 	Forbidden      // for administrative commands: the reseller may not make this change
 	Looping        // the call has come back to this switch too often

@@ -83,6 +83,9 @@ const (
 	// LevelLegRealm stores a carrier's digest realm with its leg. Call control enforces it, because nodes of level 1 cannot read
 	// such a leg.
 	LevelLegRealm Gate = 2
+	// LevelDeltas lets Progress and AnswerCall give a call's dialogs as changes to its record. Call control enforces it too,
+	// because nodes of level 1 cannot decode such a command.
+	LevelDeltas Gate = 2
 	// LevelJoinedAt records when an attended transfer has joined two calls, so that their parties hear the recording announcement.
 	LevelJoinedAt Gate = 2
 	// LevelRatingRuns stores with each answered call the numbers of its price lookups, so that it can be rated again.

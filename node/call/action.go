@@ -95,7 +95,7 @@ type ask struct {
 }
 
 // submit is the action that proposes a command. The call later receives the result in an event of type committed.
-type submit struct{ cmd Command }
+type submit struct{ cmd *Command }
 
 // store writes the end of a call, or a report about it, to the durable outbox. A stored event follows.
 type store struct {

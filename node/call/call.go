@@ -12,6 +12,7 @@ import (
 	"tandem/node/call/carry"
 	"tandem/node/call/internal/credit"
 	"tandem/node/call/internal/presence"
+	"tandem/node/call/internal/saved"
 	"tandem/node/call/legid"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -62,7 +63,10 @@ type kit struct {
 	plain *directory.Profile // the empty profile, shared to save memory
 
 	trunks *auth.Trunks
-	rules  carry.Engine // the only part that is written; each shard has its own kit
+
+	// Only these parts are written. Each shard has its own kit.
+	rules   carry.Engine
+	encoder saved.Encoder
 }
 
 // newCall returns a call in its initial state.
@@ -77,7 +81,7 @@ func newCall(id core.CallID, k *kit, l *Listener) *Call {
 
 // step applies one event to the call and returns the actions that the shard must execute.
 func (c *Call) step(now time.Time, ev event) []action {
-	c.actions = nil
+	c.actions = c.actions[:0]
 	c.setup.noteProof(now) // the event may close the media session, which holds a proof
 	c.handle(now, ev)
 	c.setup.followProof(now)

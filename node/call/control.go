@@ -51,6 +51,7 @@ type Command struct {
 	Until    time.Time // deadline for the commit
 
 	inquired *time.Duration // if not nil, receives the time that the command has waited for other servers
+	whole    bool           // the command must not be abridged; see journal_delta.go
 }
 
 // Proposer commits commands. Submit calls done exactly once, from any goroutine: after the local replica has applied

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"tandem/fsm/core"
@@ -183,6 +184,7 @@ func (h *hunt) passProgress(now time.Time, t *attempt, res *sip.Response) {
 		}
 	}
 	h.setup.dialogA()
+	out.Headers = slices.Grow(out.Headers, 2)
 	h.setup.addContact(h.carry.Response(out, res))
 	out.Headers.Add("Allow", sip.Allow)
 	if t.rang || len(out.Body) > 0 || !h.someRing() { // otherwise the caller already hears ringing

@@ -50,7 +50,7 @@ func (h *hunt) inviteTo(t *attempt, candidate *calls.Candidate, addr netip.AddrP
 		From: from, To: "<sip:" + callee + "@" + host + ">",
 		CallID: own.CallID, FromTag: own.FromTag, Branch: h.kit.names.Branch(h.id, t.candidate, t.number, t.turn), CSeq: uint32(t.turn) + 1,
 		Contact: h.setup.withScheme(t.from.contact(candidate.Profile.OurName, own.Contact, dest, port)), MaxForwards: h.setup.invite.MaxForwards - 1,
-		Pass: append(identity, h.extensions(t, candidate)...),
+		Pass: h.addExtensions(identity, t, candidate),
 	}
 	if h.caller().KeepTo(&spec, candidate); candidate.Signing != nil {
 		t.cdr.Signed = h.kit.cfg.Identities.Sign(&spec, shaken.Attempt{Route: candidate, Identity: h.plan.Identity, Arrived: h.setup.arrived, Now: t.started})
@@ -108,8 +108,9 @@ func transportOf(via string) sip.Transport {
 	return t
 }
 
-// extensions returns the headers that announce our SIP extensions in an INVITE.
-func (h *hunt) extensions(t *attempt, candidate *calls.Candidate) (headers sip.Headers) {
+// addExtensions appends the headers that announce our SIP extensions in an INVITE.
+func (h *hunt) addExtensions(headers sip.Headers, t *attempt, candidate *calls.Candidate) sip.Headers {
+	headers = slices.Grow(headers, usualHeaders)
 	p := &candidate.Profile
 	var supported, required []string
 	if p.Timer != directory.SupportOff {

@@ -129,14 +129,18 @@ func (j *journal) propose(class cluster.Priority, body core.Body, since, until t
 		j.queue = append(j.queue, cmd)
 		return
 	}
+	j.submit(cmd)
+}
+
+func (j *journal) submit(cmd Command) {
 	j.inflight = &cmd
-	j.do(submit{cmd})
+	j.do(submit{j.inflight})
 }
 
 // committed handles the result of the command in progress and submits the next one.
 func (j *journal) committed(now time.Time, ev committed) {
 	cmd := j.inflight
-	if cmd == nil {
+	if cmd == nil || j.repeatWhole(ev) {
 		return
 	}
 	j.inflight = nil
@@ -177,8 +181,7 @@ func (j *journal) committed(now time.Time, ev committed) {
 	if j.inflight == nil && len(j.queue) > 0 {
 		next := j.queue[0]
 		j.queue = slices.Delete(j.queue, 0, 1) // slicing would keep the command in memory
-		j.inflight = &next
-		j.do(submit{next})
+		j.submit(next)
 	}
 }
 

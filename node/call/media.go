@@ -1,6 +1,7 @@
 package call
 
 import (
+	"bytes"
 	"cmp"
 	"log/slog"
 	"time"
@@ -185,7 +186,7 @@ func (mp *mediaPath) record() []byte {
 	for s := range mp.Streams {
 		states = append(states, media.StreamState{Section: s.Section, State: s.Session.State()})
 	}
-	return media.AppendStreams(nil, states)
+	return bytes.Clone(media.AppendStreams(make([]byte, 0, 512), states))
 }
 
 // restore reopens a call's media streams after a node failover. It fails only if the main stream cannot open.

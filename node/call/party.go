@@ -117,7 +117,7 @@ func (l *party) record() []byte {
 	if l.side == media.A {
 		carried = l.carry.Answer
 	}
-	return l.Record(listener, carried)
+	return l.kit.encoder.Leg(l.Record(listener, carried))
 }
 
 // encrypts reports whether the leg's signalling is encrypted, or never leaves the switch. Only then may we send it an

@@ -51,6 +51,7 @@ type setup struct {
 	delay      time.Duration  // how long the caller has waited for the switch, and not for a callee
 	inquired   time.Duration  // how long StartCall has waited for lookups and certificates, which a caller can prolong
 	ackProbed  time.Time      // when recoverACK last sent OPTIONS
+	contact    string         // our Contact header in the responses; empty until it is first needed
 	warning    string         // why the INVITE cannot be used (RFC 3261 section 20.43)
 	rejection  core.EndReason // why the state machine has rejected the call
 	answer     *sip.Response  // our 200
@@ -390,7 +391,7 @@ func (s *setup) prepareRecord() []byte {
 		Listener: s.listener.ip, Pass: s.pass, Invite: s.invite, Carried: s.carry.Save(),
 		Ports: s.media.Status().Ports, Secondary: secondary, Salt: s.media.salt,
 	}
-	return r.Encode()
+	return s.kit.encoder.Invite(r)
 }
 
 // callerFlow returns the flow (service address, source and connection) over which the caller's INVITE arrived.

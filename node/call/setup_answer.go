@@ -3,6 +3,7 @@ package call
 import (
 	"log/slog"
 	"net/netip"
+	"slices"
 	"time"
 
 	"tandem/cluster"
@@ -24,6 +25,9 @@ const ackSoon = 8 * time.Second
 
 // ackTime is how long the caller may take to acknowledge our 200: 64*T1.
 const ackTime = 32 * time.Second
+
+// usualHeaders is how many headers we normally add to an INVITE or its 2xx.
+const usualHeaders = 4
 
 // win handles the callee's 200 OK. The media path opens immediately, but the caller gets its 200 only after the answer
 // has been committed. Until then, the callee retransmits its 200.
@@ -72,6 +76,7 @@ func (s *setup) win(now time.Time, t *attempt, res *sip.Response) {
 func (s *setup) commitAnswer(now time.Time, t *attempt, status int, body []byte) {
 	s.dialogA()
 	s.hunt.winner, s.answeredAt, s.answer = t, now, carry.Repeat(s.invite.Response(status), s.carry.Answer)
+	s.answer.Headers = slices.Grow(s.answer.Headers, usualHeaders)
 	s.answer.Headers.Add("Allow", sip.Allow)
 	if s.plan.Phone != "" {
 		s.answer.Headers = append(s.answer.Headers, refer.Capabilities()...)
@@ -223,7 +228,7 @@ func (s *setup) sendAnswer(now time.Time) {
 // forget frees the setup data of an answered call. This saves memory, because a node holds many calls at once.
 func (s *setup) forget() {
 	s.tx, s.answer, s.pass, s.offer = nil, nil, nil, nil
-	s.invite = sip.InviteState{}
+	s.invite, s.contact = sip.InviteState{}, ""
 	s.hunt.forget()
 	s.carry.Forget()
 }
@@ -317,7 +322,8 @@ func (s *setup) dialogA() {
 	if a.Key().CallID != "" || a.vacant() {
 		return
 	}
-	d, err := s.invite.Dialog(s.contactA())
+	uri := s.contactA()
+	d, err := s.invite.Dialog(uri)
 	if err != nil {
 		s.note(slog.LevelWarn, "cannot create a dialog from the INVITE", "err", err)
 		return
@@ -327,6 +333,7 @@ func (s *setup) dialogA() {
 	d.NAT, d.Flow, d.LocalAddr = d.NAT || s.plan.NAT, s.plan.Phone != "" || a.Device() != "", netip.AddrPortFrom(s.listener.ip, 0)
 	a.aim(&d)
 	a.Open(d)
+	s.contact = "<" + uri + ">"
 }
 
 func (s *setup) contactA() string {
@@ -335,7 +342,10 @@ func (s *setup) contactA() string {
 }
 
 func (s *setup) addContact(res *sip.Response) {
-	res.Headers.Add("Contact", "<"+s.contactA()+">")
+	if s.contact == "" {
+		s.contact = "<" + s.contactA() + ">"
+	}
+	res.Headers.Add("Contact", s.contact)
 }
 
 // ackMissing runs when the caller never acknowledged our 200; the session ends with a BYE (RFC

@@ -53,6 +53,7 @@ type shard struct {
 	alarms  alarms
 	local   []item // events caused by executing an action
 	retired drainingSessions
+	actions []action // empty; each step borrows its memory
 }
 
 // entry is the shard's bookkeeping for one call.
@@ -318,10 +319,13 @@ func (s *shard) step(id core.CallID, e *entry, ev event) {
 
 func (s *shard) apply(id core.CallID, e *entry, ev event) {
 	now := time.Now()
-	for _, a := range e.call.step(now, ev) {
+	e.call.actions = s.actions
+	actions := e.call.step(now, ev)
+	for _, a := range actions {
 		s.execute(e.call, a)
 	}
-	e.call.actions = nil // the actions refer to whole messages, and the next event may be minutes away
+	clear(actions) // they refer to whole messages, and the next event may be minutes away
+	s.actions, e.call.actions = actions[:0], nil
 	s.countPending(e, e.call.phase == starting)
 	if e.call.idle() {
 		s.forget(id, e)
@@ -404,7 +408,7 @@ func (s *shard) execute(call *Call, a action) {
 			a.update.tx.Cancel(call.carry.Cancel(a.update.sent, a.update.peer.req.CallID, a.headers)...)
 		}
 	case submit:
-		c.submit(a.cmd, func(r fsm.Result, err error) {
+		c.submit(s.kit.abridged(*a.cmd), func(r fsm.Result, err error) {
 			s.post(item{id: id, call: call, ev: committed{result: r, err: err}, sure: true})
 		})
 	case store:

@@ -56,7 +56,7 @@ var unsaved = map[string]string{
 		media.Media.stream ports
 		media.Media.secondary ports
 		setup ackBy ackProbed answer answerBy calleeLeft delay earlyBye earlyEnd grant inquired invite late leaseAt offer pass progress
-		setup rejection resendAt retryAfter settled18x startBy tx unreported unwanted warning`,
+		setup contact rejection resendAt retryAfter settled18x startBy tx unreported unwanted warning`,
 	"is work in progress, which a peer's retransmission or the record starts again": `
 		. actions asks shortened
 		credit cutDue muted toppedUp

@@ -4,6 +4,7 @@ package callerid
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -53,20 +54,16 @@ func KeptHeaders(in sip.Headers) sip.Headers {
 
 // identifies reports whether a header carries the caller's identity.
 func identifies(name string) bool {
-	switch strings.ToLower(name) {
-	case "p-asserted-identity", "p-preferred-identity", "remote-party-id", "privacy", "diversion", "history-info", "identity", "date":
-		return true
-	}
-	return false
+	return isOneOf(name, "p-asserted-identity", "p-preferred-identity", "remote-party-id", "privacy", "diversion", "history-info", "identity", "date")
 }
 
 // extends reports whether the named header negotiates SIP features. Examples are Supported, Require and Allow.
 func extends(name string) bool {
-	switch strings.ToLower(name) {
-	case "supported", "require", "session-expires", "min-se", "allow":
-		return true
-	}
-	return false
+	return isOneOf(name, "supported", "require", "session-expires", "min-se", "allow")
+}
+
+func isOneOf(name string, names ...string) bool {
+	return slices.ContainsFunc(names, func(n string) bool { return len(n) == len(name) && strings.EqualFold(n, name) })
 }
 
 // ReadIdentity extracts the caller's identity from the headers of an INVITE.
@@ -280,8 +277,11 @@ func (c Caller) identities(id *Identity, candidate *calls.Candidate, host string
 // namedCaller returns the user part of From if it is a name instead of a number, such as an office's "reception".
 // Sending the name is more useful than "anonymous". Number rules do not apply to it.
 func (c Caller) namedCaller() string {
+	if c.Number != "" {
+		return ""
+	}
 	a, err := sip.ParseAddress(c.From)
-	if err != nil || c.Number != "" || anonymous(a.URI) || len(a.URI.User) > core.MaxRaw {
+	if err != nil || anonymous(a.URI) || len(a.URI.User) > core.MaxRaw {
 		return ""
 	}
 	name, _, _ := strings.Cut(a.URI.User, ";")

@@ -63,15 +63,15 @@ func Restore(record saved.Leg, now time.Time, t Takeover) Leg {
 	return l
 }
 
-// Record encodes the leg for a commit. The arguments are our service address as the party knows it, and what our 2xx
+// Record returns what must be committed. The arguments are our service address as the party knows it, and what our 2xx
 // carries from the callee, which is kept only until the ACK.
-func (l *Leg) Record(listener netip.Addr, carried string) []byte {
+func (l *Leg) Record(listener netip.Addr, carried string) saved.Leg {
 	r := l.saved
 	r.Listener = listener
 	if !r.Acked {
 		r.Carried = carried
 	}
-	return r.Encode()
+	return r
 }
 
 // Dirty reports whether the leg needs a commit. An ACK or a new CSeq alone does not.

@@ -1,10 +1,11 @@
 // Package saved encodes the parts of a call that only call control understands: the caller's INVITE and the two legs.
 //
 // The state machine keeps these records as opaque bytes, and never reads them. The owner of a call commits the output
-// of [Leg.Encode] and [Invite.Encode], and a node that takes the call over reads it with [ReadLeg] and [ReadInvite].
+// of [Encoder.Leg] and [Encoder.Invite], and a node that takes the call over reads it with [ReadLeg] and [ReadInvite].
 package saved
 
 import (
+	"bytes"
 	"fmt"
 	"net/netip"
 	"time"
@@ -49,15 +50,12 @@ type Leg struct {
 // MaxRealm is the maximum length of Leg.Realm in bytes.
 const MaxRealm = 256
 
-func (r *Leg) wire(c *wire.Codec) {
+// wire encodes or decodes the leg. An encoder also needs the encoded form of r.Dialog.
+func (r *Leg) wire(c *wire.Codec, dialog []byte) {
 	version := uint8(recordVersion)
 	if c.U8(&version); version != recordVersion {
 		c.Fail("leg record of version %d: %w", version, wire.ErrVersion)
 		return
-	}
-	var dialog []byte
-	if !c.Decoding() {
-		dialog, _ = r.Dialog.MarshalBinary() // empty if a field is too long; decoding then fails
 	}
 	c.Bytes(&dialog, maxDialog)
 	wireAddr(c, &r.Listener)
@@ -112,11 +110,11 @@ func wireAddr(c *wire.Codec, a *netip.Addr) {
 	}
 }
 
-// ReadLeg decodes the output of [Leg.Encode].
+// ReadLeg decodes the output of [Encoder.Leg].
 func ReadLeg(b []byte) (Leg, error) {
 	var r Leg
 	d := wire.Decoder(b)
-	r.wire(d)
+	r.wire(d, nil)
 	if err := d.Finish(); err != nil {
 		return Leg{}, fmt.Errorf("leg record: %w", err)
 	}
@@ -144,16 +142,13 @@ type Invite struct {
 	Carried   string              // the headers and body parts that outgoing INVITEs may carry
 }
 
-func (r *Invite) wire(c *wire.Codec) {
+// wire encodes or decodes the record. An encoder also needs the encoded form of r.Invite.
+func (r *Invite) wire(c *wire.Codec, invite []byte) {
 	wireAddr(c, &r.Listener)
 	wire.Slice(c, (*[]sip.Header)(&r.Pass), callerid.MaxHeaders, func(c *wire.Codec, h *sip.Header) {
 		c.String(&h.Name, callerid.MaxHeader)
 		c.String(&h.Value, callerid.MaxHeader)
 	})
-	var invite []byte
-	if !c.Decoding() {
-		invite, _ = r.Invite.MarshalBinary() // empty if a field is too long; decoding then fails
-	}
 	c.Bytes(&invite, calls.MaxInvite)
 	c.U16(&r.Ports[media.A])
 	c.U16(&r.Ports[media.B])
@@ -177,11 +172,11 @@ func (r *Invite) wire(c *wire.Codec) {
 	}
 }
 
-// ReadInvite decodes the output of [Invite.Encode].
+// ReadInvite decodes the output of [Encoder.Invite].
 func ReadInvite(b []byte) (Invite, error) {
 	var r Invite
 	d := wire.Decoder(b)
-	r.wire(d)
+	r.wire(d, nil)
 	if err := d.Finish(); err != nil {
 		return Invite{}, fmt.Errorf("invite record: %w", err)
 	}
@@ -199,30 +194,39 @@ type SequenceMark struct {
 // MaxSecondary is the maximum number of media streams that a call may have besides its main audio stream.
 const MaxSecondary = 3
 
-// usualRecord is a buffer size in bytes that fits most encoded dialogs and INVITEs.
-const usualRecord = 768
-
-// Encode returns the leg's record. If it is too large, Carried and Reinvite are left out, and then the SDP.
-func (r Leg) Encode() []byte {
-	e := wire.Encoder(make([]byte, 0, usualRecord))
-	if r.wire(e); e.Err() == nil && e.Len() <= maxDialog {
-		return e.Buffer()
-	}
-	if r.Carried != "" || r.Reinvite != "" {
-		r.Carried, r.Reinvite = "", ""
-		return r.Encode()
-	}
-	r.Sent = nil
-	e = wire.Encoder(nil)
-	r.wire(e)
-	return e.Buffer()
+// Encoder encodes records. It keeps its working memory, so that each record takes one allocation of the exact size. The
+// zero value is ready for use by one goroutine.
+type Encoder struct {
+	codec  wire.Codec
+	nested []byte // the part of the record that package sip encodes
+	leg    Leg    // the record in progress; an argument would be copied to the heap
+	invite Invite
 }
 
-// Encode returns the saved INVITE in binary form, or nil if it cannot be encoded.
-func (r Invite) Encode() []byte {
-	e := wire.Encoder(make([]byte, 0, usualRecord))
-	if r.wire(e); e.Err() != nil {
+// Leg returns a leg's record. If it is too large, Carried and Reinvite are left out, and then the SDP.
+func (e *Encoder) Leg(r Leg) []byte {
+	e.nested, _ = r.Dialog.AppendBinary(e.nested[:0]) // if a field is too long, decoding fails
+	fits := func() bool {
+		e.codec.Reset(e.codec.Buffer()[:0])
+		e.leg.wire(&e.codec, e.nested)
+		return e.codec.Err() == nil && e.codec.Len() <= maxDialog
+	}
+	if e.leg = r; !fits() {
+		if e.leg.Carried, e.leg.Reinvite = "", ""; !fits() {
+			e.leg.Sent = nil
+			fits()
+		}
+	}
+	return bytes.Clone(e.codec.Buffer())
+}
+
+// Invite returns the saved INVITE in binary form, or nil if it cannot be encoded.
+func (e *Encoder) Invite(r Invite) []byte {
+	e.invite = r
+	e.nested, _ = r.Invite.AppendBinary(e.nested[:0]) // if a field is too long, decoding fails
+	e.codec.Reset(e.codec.Buffer()[:0])
+	if e.invite.wire(&e.codec, e.nested); e.codec.Err() != nil {
 		return nil
 	}
-	return e.Buffer()
+	return bytes.Clone(e.codec.Buffer())
 }

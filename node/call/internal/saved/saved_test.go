@@ -21,7 +21,7 @@ func TestLegRoundTrip(t *testing.T) {
 			t.Errorf("the test does not set %s", field.Name)
 		}
 	}
-	if got, err := ReadLeg(want.Encode()); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := ReadLeg(new(Encoder).Leg(want)); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
 	}
 }
