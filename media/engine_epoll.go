@@ -179,7 +179,7 @@ func (l *epollLink) occupy(s *Session) bool {
 	var noWait unix.Timespec
 	readable, _, errno := syscall.RawSyscall6(unix.SYS_PPOLL,
 		uintptr(unsafe.Pointer(&sockets)), components, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
-	if readable != 0 || errno != 0 {
+	if readable != 0 && errno != syscall.EINTR { // a signal interrupts the call only if no socket is readable
 		return false
 	}
 	l.session.Store(s)

@@ -277,6 +277,7 @@ func TestKernelKeepsAUsualCall(t *testing.T) {
 		var lost, reports uint64
 		for i := range 3000 {
 			time.Sleep(streamPtime)
+			synctest.Wait() // the relay's periodic work stops the kernel's streams for a moment
 			for side, p := range []*peer{a, b} {
 				port, packet := s.Local(Side(side)).Port(), rtpPacket(1, uint16(i), uint32(i)*160)
 				switch {

@@ -114,7 +114,7 @@ func (r *Relay) keepSockets(s *Session, l link) (kept bool) {
 
 // claimSockets returns the pooled link on a new session's ports, or nil if there is none that suits the session. It closes
 // all other pooled sockets on these ports, on any address, so that the session can bind them. A session that is taken
-// over always binds its ports anew, because the newest socket on a port gets the packets.
+// over always binds its ports again, because the newest socket on a port gets the packets.
 func (r *Relay) claimSockets(s *Session) (link, error) {
 	now, ports := r.now(), s.ports()
 	r.mu.Lock()

@@ -195,7 +195,7 @@ func TestDisturbedSocketsAreNotReused(t *testing.T) {
 	})
 }
 
-// A takeover gets its ports and binds them anew, whether they belong to one set or to two.
+// A takeover gets its ports and binds them again, whether they belong to one set or to two.
 func TestReopenOnPooledPorts(t *testing.T) {
 	inOffice(t, func(o *office) {
 		var closed [][2]uint16
