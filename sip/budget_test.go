@@ -78,13 +78,13 @@ func TestBudgetOfOneSource(t *testing.T) {
 			t.Error("the neighbour is not heard")
 		}
 		// A registered phone is exempt from the budget, so it can end its call during a flood.
-		tx := e.shards[0].makeServerTx(txKey{}, &Request{Method: REGISTER, replyTo: datagramFrom("[2001:db8::9]:5060").peer})
+		tx := e.shards[0].makeServerTx(0, &Request{Method: REGISTER, replyTo: datagramFrom("[2001:db8::9]:5060").peer})
 		e.shards[0].add(tx)
 		tx.respond(401, "", nil, time.Now())
 		if e.known(netip.MustParseAddr("2001:db8::9")) {
 			t.Error("a 401 makes friends")
 		}
-		tx.state = serverTrying
+		tx = e.shards[0].newServerTx(1, &Request{Method: REGISTER, replyTo: tx.out.dest})
 		tx.respond(200, "", nil, time.Now())
 		e.receive(datagramFrom("[2001:db8::9]:5060"), []byte(fuzzInvite))
 		time.Sleep(exemptFor + time.Second)
@@ -235,7 +235,7 @@ func TestRetransmissionGetsTheSameDecision(t *testing.T) {
 
 func TestRecentInvitesAreBounded(t *testing.T) {
 	var r recentInvites
-	for hash := range uint64(2*maxRecent + 1) {
+	for hash := range txKey(2*maxRecent + 1) {
 		r.add(hash, time.Hour)
 	}
 	if r.has(maxRecent-1) || !r.has(maxRecent) || !r.has(2*maxRecent) {

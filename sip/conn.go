@@ -57,9 +57,10 @@ type conn struct {
 	replaces Conn // see Endpoint.Replace
 }
 
-// push queues a frame, and returns false if the queue is full or closed.
-func (c *conn) push(f frame) bool {
-	if c.accepted == nil && !c.used.Load() {
+// push queues the frame of a message, and returns false if the queue is full or closed. Other messages leave room for
+// those that confirm or end a call.
+func (c *conn) push(f frame, of packet) bool {
+	if c.accepted == nil && !c.used.Load() || of.hangup || of.method == ACK || of.method == BYE || of.method == CANCEL {
 		return c.queue.push(f, maxDialQueue)
 	}
 	return c.queue.push(f, maxConnQueue)
@@ -247,7 +248,7 @@ func (t *connTable) send(out packet, fail func(error)) error {
 		c := find(out)
 		switch {
 		case c == nil:
-		case c.push(f):
+		case c.push(f, out):
 			return nil
 		case find(out) == c:
 			t.e.Limited(LimitSendQueue, out.dest.Addr.Addr())
@@ -270,7 +271,7 @@ func (t *connTable) connect(out packet, frames ...frame) error {
 		c = &conn{id: t.e.newConn(), peer: out.dest, queue: newQueue[frame]()}
 	}
 	for _, f := range frames {
-		if !c.push(f) {
+		if !c.push(f, out) {
 			t.e.Limited(LimitSendQueue, out.dest.Addr.Addr())
 			return errConnBusy
 		}

@@ -116,6 +116,7 @@ func TestCostOfADatagram(t *testing.T) {
 			for _, tx := range s.servers {
 				tx.finish() // otherwise the second round would be a retransmission
 			}
+			clear(s.finished.records)
 			clear(events)
 			s.queue.take(nil)
 		}

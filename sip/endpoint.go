@@ -98,6 +98,10 @@ type Config struct {
 	// REGISTERs become known automatically. The socket readers call Known for each message. If it is nil, all sources
 	// are known.
 	Known func(src netip.Addr) bool
+	// Live reports whether a tag is ours and belongs to a call that has not ended. The messages of such a call are accepted
+	// even when other traffic has filled a queue or table; see [Reserve]. Live is called from any goroutine, when a limit is
+	// reached and for each ACK and BYE from an unknown source. It must not keep tag. If it is nil, no call is live.
+	Live func(tag []byte) bool
 	// HasCapacity is called for each initial INVITE from a known source. If it returns false, the INVITE gets a
 	// stateless 503 with Retry-After, which is the cheapest possible rejection. Room runs on the goroutines that read
 	// the sockets. The argument "queued" is the number of initial INVITEs that have not reached the handler yet. If
@@ -169,6 +173,7 @@ type Endpoint struct {
 
 	admitted, rejected recentInvites // separate, so that a flood of rejections cannot displace the admitted calls
 	canceled           recentInvites // see NoteCancel
+	cancels            sync.Map      // copies of the CANCELs in the shards' queues, by the key of their INVITE
 
 	cfg    Config
 	public [lastTransport + 1]string // host:port of Via and Contact

@@ -119,42 +119,6 @@ func TestTCPSlowloris(t *testing.T) {
 	}
 }
 
-// A flood from one address leaves room for other addresses. Its share is freed when its transactions end.
-func TestServerTransactionsOfOneAddressAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNetwork()
-		b := n.start(t, "192.0.2.2:5060", func(c *sip.Config) { c.Shards = 1 })
-		b.request = func(req *sip.Request, tx *sip.ServerTx) { tx.Respond(req.Response(200, "t")) }
-		flood, other := n.packet("192.0.2.9:5060"), n.packet("192.0.2.8:5060")
-		ask := func(c *packetConn, i int) {
-			c.WriteTo(message(options, fmt.Sprintf("Via: SIP/2.0/UDP %s;branch=z9hG4bK%d", c.addr, i), "CSeq: 7 OPTIONS"), net.UDPAddrFromAddrPort(b.addr))
-			if i%1000 == 0 {
-				synctest.Wait()
-			}
-		}
-		const bound = 32 << 10
-		for i := range bound + 5000 {
-			ask(flood, i)
-		}
-		synctest.Wait()
-		if tx, full := b.Stats().ServerTx.Load(), b.Stats().DroppedFull.Load(); tx != bound || full != 5000 {
-			t.Errorf("%d transactions, %d dropped", tx, full)
-		}
-		ask(other, 1)
-		if other.recv() == "" {
-			t.Error("another address is shut out")
-		}
-		pause(33 * time.Second)
-		if tx := b.Stats().ServerTx.Load(); tx != 0 {
-			t.Errorf("%d transactions are left", tx)
-		}
-		ask(flood, -1)
-		if synctest.Wait(); b.Stats().ServerTx.Load() != 1 {
-			t.Error("the address stays shut out")
-		}
-	})
-}
-
 // Trunks can connect however many unknown sources are connected, because some connection slots are reserved.
 func TestUnknownSourcesLeaveConnectionsToTrunks(t *testing.T) {
 	const all, ofUnknown, ofHost = 4096, 3072, 64

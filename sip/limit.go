@@ -10,7 +10,7 @@ const (
 	LimitConnections  Limit = "connections"   // Config.MaxConns, or maxWaiting
 	LimitReceiveQueue Limit = "receive-queue" // messages that wait for a shard
 	LimitSendQueue    Limit = "send-queue"    // messages that wait for a connection, for a shard or for Config.Permit
-	LimitTransactions Limit = "transactions"  // server transactions
+	LimitTransactions Limit = "transactions"  // unfinished server transactions
 )
 
 // dropped counts a message or connection that a limit has dropped.

@@ -148,6 +148,7 @@ type Request struct {
 
 	viaParams string // parameters of the received top Via
 	badCSeq   string // the received CSeq if it is not a number, to be echoed in the response
+	unknown   bool   // the source of the received request is unknown
 	rport     bool   // the received top Via has the rport parameter (RFC 3581)
 	sum       uint64 // hash of the received datagram, to detect retransmissions; 0 on a stream
 	replyTo   Peer   // where to send the responses (RFC 3261 section 18.2.2, RFC 3581)

@@ -34,17 +34,18 @@ func (e *Endpoint) Deliver(m Message) {
 	_ = contain.Do(e.log, "SIP message", func() { e.process(from, m.Raw, e.known(m.Source.Addr.Addr())) })
 }
 
-// invitePatience is how long a new call may wait before it is parsed. A caller that has had no response cannot send a
+// InvitePatience is how long a new call may wait before it is parsed. A caller that has had no response cannot send a
 // CANCEL (RFC 3261 section 9.1), so it gives up silently and tries another route.
-const invitePatience = 5 * time.Second
+const InvitePatience = 5 * time.Second
 
 // NoteCancel examines a CANCEL that [Config.Intercept] has taken. It returns true if the endpoint already has the call, so
 // that the CANCEL can be delivered at once. Otherwise the endpoint will reject the INVITE with 487 when it is delivered.
 func (e *Endpoint) NoteCancel(cancel Message) (known bool) {
 	_ = contain.Do(e.log, "SIP message", func() {
 		if m, err := parse(cancel.Raw); err == nil && m.req != nil {
-			if known = e.admitted.has(inviteHash(m.req)); !known {
-				e.canceled.add(inviteHash(m.req), 64*e.cfg.T1)
+			invite := serverKey(m.req, INVITE)
+			if known = e.expectsCancel(invite); !known {
+				e.canceled.add(invite, 64*e.cfg.T1)
 			}
 		}
 	})
@@ -57,12 +58,12 @@ func (e *Endpoint) abandoned(req *Request, waited time.Duration) int {
 	if !req.opensCall() {
 		return 0
 	}
-	switch hash := inviteHash(req); {
-	case e.admitted.has(hash):
-	case e.canceled.has(hash):
+	switch key := serverKey(req, INVITE); {
+	case e.admitted.has(key):
+	case e.canceled.has(key):
 		return 487
-	case waited > invitePatience:
-		e.rejected.add(hash, 64*e.cfg.T1)
+	case waited > InvitePatience:
+		e.rejected.add(key, 64*e.cfg.T1)
 		return 503
 	}
 	return 0

@@ -5,7 +5,8 @@ import (
 	"cmp"
 	"encoding/hex"
 	"hash/fnv"
-	"strconv"
+	"math"
+	"slices"
 	"time"
 
 	"tandem/chaos/contain"
@@ -45,7 +46,7 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 	}
 	src := from.peer.Addr
 	known := e.known(src.Addr())
-	if !from.prepaid() && !known && !e.afford(from.peer, 1) {
+	if !from.prepaid() && !known && !e.endsLiveCall(raw) && !e.afford(from.peer, 1) {
 		return
 	}
 	if e.cfg.Gate != nil && !e.cfg.Gate(src, raw) {
@@ -153,8 +154,20 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 	if from.authentic {
 		e.alias(req, from.conn)
 	}
-	if call := req.opensCall(); e.take(s, event{req: req}, from, known) && call {
+	if req.unknown = !known; req.Method == CANCEL && req.ToTag == "" {
+		e.takeCancel(s, req, from)
+	} else if call := req.opensCall(); e.take(s, event{req: req}, from, known) && call {
 		e.queued.Add(1)
+	}
+}
+
+// takeCancel queues the CANCEL of an initial INVITE. While the CANCEL waits, [ServerTx.Cancellation] already returns it.
+func (e *Endpoint) takeCancel(s *shard, req *Request, from arrival) {
+	invite, early := serverKey(req, INVITE), *req
+	early.Headers = slices.Clone(req.Headers) // the handler may change those of req
+	_, repeated := e.cancels.LoadOrStore(invite, &early)
+	if !e.take(s, event{req: req}, from, !req.unknown) && !repeated {
+		e.cancels.Delete(invite)
 	}
 }
 
@@ -165,20 +178,20 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 // receive a 503 for a call that is nevertheless connected and charged.
 func (e *Endpoint) admit(req *Request, from arrival, known, full bool) bool {
 	if req.Method == INVITE {
-		hash, retransmitsFor := inviteHash(req), 64*e.cfg.T1
+		key, retransmitsFor := serverKey(req, INVITE), 64*e.cfg.T1
 		switch {
-		case e.admitted.has(hash):
+		case e.admitted.has(key):
 			if full {
 				e.stats.DroppedFull.Add(1)
 			}
 			return !full
-		case e.rejected.has(hash):
+		case e.rejected.has(key):
 			full = true
 		case full || known && e.cfg.HasCapacity != nil && !e.cfg.HasCapacity(from.peer.Addr, req, int(e.queued.Load())):
-			e.rejected.add(hash, retransmitsFor)
+			e.rejected.add(key, retransmitsFor)
 			full = true
 		default:
-			e.admitted.add(hash, retransmitsFor)
+			e.admitted.add(key, retransmitsFor)
 		}
 	}
 	if full {
@@ -193,13 +206,19 @@ const shedTag = "no.room."
 // shed rejects a request statelessly in the socket reader, so that rejections do not add to an overloaded shard's
 // queue. Neither message is traced, because that would take CPU time and trace storage from the admitted calls.
 func (e *Endpoint) shed(req *Request, from arrival) {
-	e.stats.Refused.add(503)
-	req.ToTag = shedTag + stableTag(req)
-	req.To += ";tag=" + req.ToTag
-	if out, ok := e.refuse(req, from, 503, Header{"Retry-After", overloadRetry}); ok {
+	e.arrived(req, from)
+	if out, ok := e.noRoom(req); ok {
 		out.shed = true
 		e.transmit(out)
 	}
+}
+
+// noRoom builds and counts the 503 for an initial request that exceeds a limit.
+func (e *Endpoint) noRoom(req *Request) (out packet, ok bool) {
+	e.stats.Refused.add(503)
+	req.ToTag = shedTag + stableTag(req)
+	req.To += ";tag=" + req.ToTag
+	return e.stateless(req, 503, Header{"Retry-After", overloadRetry})
 }
 
 // overloadRetry is the Retry-After, in seconds, for calls rejected because of overload. It is short because the sender
@@ -221,34 +240,32 @@ func (r *Request) opens() bool { return r.ToTag == "" && r.Method != ACK && r.Me
 func (r *Request) opensCall() bool { return r.ToTag == "" && r.Method == INVITE }
 
 // take queues the event for a received message, and reports whether there was room. Unknown sources may fill only a quarter
-// of the queue, which leaves room for the new calls of known sources.
+// of the queue, which leaves room for the new calls of known sources. The messages of live calls also have the reserve.
 func (e *Endpoint) take(s *shard, ev event, from arrival, known bool) bool {
 	bound := packetBound
 	if !known {
 		bound /= 4
 	}
-	ok := s.queue.push(ev, bound)
-	if !ok {
-		e.dropped(LimitReceiveQueue, from.peer.Addr.Addr())
+	if s.queue.push(ev, bound) {
+		return true
 	}
-	return ok
+	if claim, live := e.claim(ev); live && s.waiting.Take(claim) && s.queue.push(ev, math.MaxInt) {
+		return true
+	}
+	e.dropped(LimitReceiveQueue, from.peer.Addr.Addr())
+	return false
 }
 
-// answer rejects a request statelessly. The response is sent by the request's shard.
+// answer rejects a request statelessly, in the same way for each retransmission. The response is sent by the request's
+// shard. An ACK gets none, and neither does a request that is too broken to respond to, whose status is 0.
 func (e *Endpoint) answer(req *Request, from arrival, status int, extra ...Header) {
-	if out, ok := e.refuse(req, from, status, extra...); ok {
-		e.take(e.shard(req.CallID), event{out: &out}, from, e.known(from.peer.Addr.Addr()))
-	}
-}
-
-// refuse builds a stateless rejection, which is the same for each retransmission. It returns false if the request is an
-// ACK or too broken to respond to.
-func (e *Endpoint) refuse(req *Request, from arrival, status int, extra ...Header) (out packet, ok bool) {
 	if req.Method == ACK || status == 0 {
-		return out, false
+		return
 	}
 	e.arrived(req, from)
-	return e.stateless(req, status, extra...)
+	if out, ok := e.stateless(req, status, extra...); ok {
+		e.take(e.shard(req.CallID), event{out: &out}, from, e.known(from.peer.Addr.Addr()))
+	}
 }
 
 // stateless encodes a response that has no transaction. It returns false if the response would go over UDP to an
@@ -302,5 +319,3 @@ func isKeepAlive(raw []byte) bool {
 	}
 	return true
 }
-
-func decimal(n uint32) string { return strconv.FormatUint(uint64(n), 10) }

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -281,7 +282,7 @@ func (e *Endpoint) passRequest(req *Request, routes []string, flow, to, back way
 			b = appendHeader(b, "Record-Route", route)
 		}
 	}
-	b = appendHeader(b, "Max-Forwards", decimal(uint32(req.MaxForwards-1)))
+	b = appendHeader(b, "Max-Forwards", strconv.Itoa(req.MaxForwards-1))
 	b = appendEnds(b, req.From, req.To, req.CallID)
 	b = appendCSeq(b, req.CSeq, req.Method)
 	headers := make(Headers, 0, len(req.Headers))

@@ -11,7 +11,7 @@ const repeatTables = 16
 
 // repeats finds the transaction of a retransmitted datagram, so that the datagram can be answered without parsing it. A
 // retransmission has the same bytes and source as the original. The hash is keyed, so an attacker cannot construct
-// collisions.
+// collisions. An INVITE's transaction is also listed under its key, so that the socket readers can find it for a CANCEL.
 type repeats struct {
 	seed   maphash.Seed
 	tables [repeatTables]struct {

@@ -119,7 +119,7 @@ type Stats struct {
 	AcceptErrors    atomic.Uint64 // accept failed, most likely for lack of file descriptors
 	HandshakeErrors atomic.Uint64 // an accepted connection failed in its TLS or WebSocket handshake
 
-	ServerTx atomic.Int64 // gauge: current server transactions
-	ClientTx atomic.Int64 // gauge: current client transactions
+	ServerTx atomic.Int64 // gauge: server transactions, including the finished ones that absorb retransmissions
+	ClientTx atomic.Int64 // gauge: the same for client transactions
 	Conns    atomic.Int64 // gauge: open TCP, TLS and WebSocket connections
 }

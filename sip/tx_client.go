@@ -49,9 +49,8 @@ const (
 	clientCalling    clientState = iota // no response yet; called "Trying" for requests other than INVITE
 	clientProceeding                    // 1xx received
 	clientAbandoned                     // the INVITE timed out; a late 18x triggers a CANCEL
-	clientCompleted                     // final response received; its retransmissions are absorbed
-	clientAccepted                      // 2xx to an INVITE received; further 2xx are delivered too (RFC 6026)
-	clientEnded
+	clientCompleted                     // failure response to an INVITE received; see Options.DeferAck
+	clientEnded                         // a record may still handle further responses
 )
 
 // ClientTx is the transaction of a request that we sent: RFC 3261 section 17.1
@@ -70,7 +69,6 @@ type ClientTx struct {
 	on       ResponseFunc
 	cancel   Headers // extra headers for the CANCEL
 	canceled bool    // Cancel was called
-	owesAck  bool    // see Options.DeferAck
 	left     bool    // the request has been sent at least once
 	opens    bool    // the request is outside of any dialog
 	timer    timer
@@ -124,7 +122,7 @@ func (e *Endpoint) Send(req *Request) error {
 // Reason, are added to the CANCEL. Cancel returns ErrBusy if the endpoint is overloaded.
 func (tx *ClientTx) Cancel(headers ...Header) error {
 	return tx.shard.command(func(now time.Time) {
-		tx.sendOwedAck()
+		tx.sendOwedAck(now)
 		if tx.method != INVITE || tx.canceled || tx.state > clientAbandoned {
 			return
 		}
@@ -142,7 +140,7 @@ func (tx *ClientTx) Cancel(headers ...Header) error {
 
 func (s *shard) makeClientTx(req *Request, opts Options, on ResponseFunc) *ClientTx {
 	tx := &ClientTx{
-		shard: s, key: txKey{branch: req.Branch, callID: req.CallID, method: req.Method}, method: req.Method,
+		shard: s, key: clientKey(req.Branch, req.CallID, req.Method), method: req.Method,
 		opts: opts, on: on, opens: req.opens(),
 	}
 	tx.out, tx.fallback = s.e.packet(req)
@@ -153,7 +151,7 @@ func (s *shard) makeClientTx(req *Request, opts Options, on ResponseFunc) *Clien
 	if req.Method == INVITE {
 		tx.req = req
 	}
-	tx.timer = timer{index: -1, fire: tx.fire}
+	tx.timer = timer{index: -1, owner: tx}
 	return tx
 }
 
@@ -164,6 +162,7 @@ func (tx *ClientTx) start(now time.Time) {
 		old.finish()
 	}
 	s.clients[tx.key] = tx
+	delete(s.finished.records, tx.key)
 	s.e.stats.ClientTx.Add(1)
 	if tx.opts.Restored && tx.out.dest.Transport != H323 {
 		tx.state, tx.end = clientProceeding, now.Add(maxRinging)
@@ -241,43 +240,27 @@ func (tx *ClientTx) receive(res *Response, now time.Time) {
 }
 
 func (tx *ClientTx) receiveOther(res *Response, now time.Time) {
-	switch {
-	case tx.state == clientCompleted:
-		tx.shard.e.stats.RetransmitsIn.Add(1)
-		return
-	case res.Status < 200:
-		tx.state = clientProceeding
-		tx.interval = tx.shard.e.cfg.T2 // RFC 3261 section 17.1.2.2
-	default:
-		tx.state = clientCompleted
-		tx.deliver(res)
-		tx.linger(now, tx.shard.e.cfg.T4) // timer K
+	if tx.deliver(res); res.Status >= 200 {
+		tx.linger(fifoBrief, record{key: tx.key}, now)
 		return
 	}
-	tx.deliver(res)
+	tx.state = clientProceeding
+	tx.interval = tx.shard.e.cfg.T2 // RFC 3261 section 17.1.2.2
 }
 
 func (tx *ClientTx) receiveInvite(res *Response, now time.Time) {
 	switch {
 	case res.Status < 200:
 		tx.provisional(res, now)
-	case res.Status < 300:
-		if tx.state == clientCompleted {
-			return // RFC 3261 section 17.1.1.2: ignore a 2xx after a failure response
+	case tx.state == clientCompleted: // RFC 3261 section 17.1.1.2: ignore even a 2xx after a failure response
+		if res.Status >= 300 {
+			tx.shard.e.stats.RetransmitsIn.Add(1)
 		}
-		if tx.state != clientAccepted {
-			tx.state, tx.resend = clientAccepted, time.Time{}
-			tx.end = now.Add(64 * tx.shard.e.cfg.T1) // timer M
-			tx.req, tx.out.raw, tx.opts = nil, nil, Options{}
-			tx.shard.e.exemptSource(res.Source.Addr.Addr())
-		}
+	case res.Status < 300: // further 2xx are delivered too, on any transport (RFC 6026 section 7.2)
+		tx.shard.e.exemptSource(res.Source.Addr.Addr())
+		tx.shard.keep(fifoCalls, record{key: tx.key, on: tx.on, client: true}, now)
 		tx.deliver(res)
-	case tx.state == clientAccepted:
-	case tx.state == clientCompleted:
-		tx.shard.e.stats.RetransmitsIn.Add(1)
-		if !tx.owesAck {
-			tx.shard.send(tx.out, nil) // resend the ACK
-		}
+		tx.finish()
 	default:
 		tx.rejected(res, now)
 	}
@@ -340,10 +323,9 @@ func (tx *ClientTx) rejected(res *Response, now time.Time) {
 	deferred := tx.opts.DeferAck && !late && !tx.canceled && tx.out.dest.Transport != H323
 	tx.out, _ = tx.shard.e.packet(tx.relatedRequest(ACK, res.To))
 	tx.req, tx.cancel, tx.on, tx.opts = nil, nil, nil, Options{}
-	tx.state, tx.owesAck = clientCompleted, true
-	tx.resend, tx.end = now.Add(cfg.T2), now.Add(64*cfg.T1) // timer D: at least 32 s
+	tx.state, tx.resend, tx.end = clientCompleted, now.Add(cfg.T2), now.Add(64*cfg.T1)
 	if !deferred {
-		tx.sendOwedAck()
+		tx.sendOwedAck(now)
 	}
 	if !late && on != nil {
 		on(res, nil)
@@ -352,20 +334,14 @@ func (tx *ClientTx) rejected(res *Response, now time.Time) {
 
 // Acknowledge sends the ACK that Options.DeferAck delayed. It returns ErrBusy if the endpoint is overloaded.
 func (tx *ClientTx) Acknowledge() error {
-	return tx.shard.command(func(time.Time) { tx.sendOwedAck() })
+	return tx.shard.command(tx.sendOwedAck)
 }
 
 // sendOwedAck sends the ACK for a failure response, unless it has been sent already.
-func (tx *ClientTx) sendOwedAck() {
-	if !tx.owesAck || tx.state == clientEnded {
-		return
-	}
-	tx.owesAck, tx.resend = false, time.Time{}
-	tx.shard.send(tx.out, nil)
-	if tx.out.dest.Transport.Stream() {
-		tx.finish()
-	} else {
-		tx.schedule()
+func (tx *ClientTx) sendOwedAck(now time.Time) {
+	if tx.state == clientCompleted {
+		tx.shard.send(tx.out, nil)
+		tx.linger(fifoCalls, repeating(tx.key, tx.out), now)
 	}
 }
 
@@ -390,12 +366,11 @@ func (tx *ClientTx) deliver(res *Response) {
 	}
 }
 
-// linger keeps the transaction for a while to absorb late retransmissions. This is needed only over UDP.
-func (tx *ClientTx) linger(now time.Time, d time.Duration) {
-	tx.resend, tx.end = time.Time{}, now.Add(d)
-	tx.on, tx.out.raw = nil, nil
-	if tx.out.dest.Transport.Stream() {
-		tx.finish()
+// linger ends the transaction, and leaves a record to absorb late retransmissions. The record is needed only over UDP.
+func (tx *ClientTx) linger(which int, r record, now time.Time) {
+	if tx.finish(); !tx.out.dest.Transport.Stream() {
+		r.client = true
+		tx.shard.keep(which, r, now)
 	}
 }
 
@@ -405,8 +380,8 @@ func (tx *ClientTx) fire(now time.Time) {
 		tx.expire(now)
 		return
 	}
-	if tx.owesAck {
-		tx.sendOwedAck()
+	if tx.state == clientCompleted {
+		tx.sendOwedAck(now)
 		return
 	}
 	if tx.method == INVITE && tx.state == clientProceeding {
@@ -469,7 +444,7 @@ func (tx *ClientTx) finish() {
 		return
 	}
 	s := tx.shard
-	tx.state, tx.out.raw, tx.req, tx.on, tx.cancel = clientEnded, nil, nil, nil, nil
+	tx.state, tx.out.raw, tx.req, tx.on, tx.cancel, tx.opts = clientEnded, nil, nil, nil, nil, Options{}
 	s.set(&tx.timer, time.Time{}, time.Time{})
 	if s.clients[tx.key] == tx {
 		delete(s.clients, tx.key)

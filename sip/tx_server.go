@@ -2,6 +2,8 @@ package sip
 
 import (
 	"net/netip"
+	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,9 +23,8 @@ const (
 	serverTrying     serverState = iota // no response sent
 	serverProceeding                    // 1xx sent
 	serverCompleted                     // final response sent; an INVITE now waits for the ACK
-	serverConfirmed                     // the ACK for an INVITE has arrived; further ACKs are absorbed
-	serverAccepted                      // 2xx to an INVITE sent (RFC 6026)
-	serverEnded
+	serverAccepted                      // 2xx to an INVITE sent, and not acknowledged yet (RFC 6026)
+	serverEnded                         // a record may still absorb retransmissions
 )
 
 // ServerTx is the transaction of a received request. It follows RFC 3261 section 17.2, with the Accepted state of RFC
@@ -33,19 +34,20 @@ type ServerTx struct {
 	key    txKey
 	method Method
 	callID string
-	from   string // From-tag
+	origin txKey // see originKey
 	cseq   uint32
 	fresh  bool   // an out-of-dialog request, of which a forking proxy may send two copies
 	sum    uint64 // hash of the request's datagram
 	out    packet // where responses go; raw holds the last response
+
+	cancellation atomic.Pointer[Request] // see Cancellation
 
 	// Only the shard's goroutine uses the fields below.
 	state    serverState
 	invite   *Request // kept to build the automatic 100
 	tag      string   // our To-tag, once sent
 	canceled bool
-	gotAck   bool
-	ackedBy  netip.Addr // where the last ACK came from
+	claim    Claim // the transaction's place in the reserve, or 0
 	timer    timer
 	resend   time.Time // time of the next retransmission; zero if there is none
 	end      time.Time // when the current state times out
@@ -61,6 +63,22 @@ func (tx *ServerTx) Method() Method { return tx.method }
 
 // CallID returns the Call-ID of the request.
 func (tx *ServerTx) CallID() string { return tx.callID }
+
+// Cancellation returns a copy of the CANCEL for an initial INVITE as soon as the CANCEL has been read from the network, and
+// otherwise nil. [Handler.Canceled] may follow much later in an overload. Any goroutine may call Cancellation.
+func (tx *ServerTx) Cancellation() *Request {
+	if cancel := tx.shard.e.waitingCancel(tx.key); cancel != nil {
+		return cancel
+	}
+	return tx.cancellation.Load()
+}
+
+// waitingCancel returns the CANCEL that waits in a shard's queue for the given INVITE, or nil.
+func (e *Endpoint) waitingCancel(invite txKey) *Request {
+	v, _ := e.cancels.Load(invite)
+	cancel, _ := v.(*Request)
+	return cancel
+}
 
 // Respond sends a response: any number of provisional responses, then one final response. Later responses are ignored.
 // A 2xx to an INVITE is retransmitted until its ACK or the peer's BYE arrives; if neither does, AckTimeout is called
@@ -100,9 +118,9 @@ func (tx *ServerTx) Drop() error {
 // Confirm stops the retransmission of a 2xx as if its ACK had arrived. Use it when the peer has shown in another way
 // that it received the 2xx. It does not block, and returns ErrBusy if the endpoint is overloaded.
 func (tx *ServerTx) Confirm() error {
-	return tx.shard.command(func(time.Time) {
+	return tx.shard.command(func(now time.Time) {
 		if tx.state == serverAccepted {
-			tx.acked()
+			tx.acked(0, now)
 		}
 	})
 }
@@ -119,9 +137,10 @@ func (e *Endpoint) Restore(s InviteState) (*ServerTx, error) {
 	if err := trying.check(); err != nil {
 		return nil, err
 	}
-	e.admitted.add(inviteHash(req), 64*e.cfg.T1)
+	key := serverKey(req, INVITE)
+	e.admitted.add(key, 64*e.cfg.T1)
 	sh := e.shard(s.CallID)
-	tx := sh.makeServerTx(serverKey(req, INVITE), req)
+	tx := sh.makeServerTx(key, req)
 	raw := trying.encode()
 	err := sh.command(func(now time.Time) {
 		sh.add(tx)
@@ -141,16 +160,15 @@ func (s *shard) newServerTx(key txKey, req *Request) *ServerTx {
 
 func (s *shard) makeServerTx(key txKey, req *Request) *ServerTx {
 	tx := &ServerTx{
-		shard: s, key: key, method: req.Method, callID: req.CallID, from: req.FromTag,
+		shard: s, key: key, method: req.Method, callID: strings.Clone(req.CallID), origin: originKey(req, req.Method),
 		cseq: req.CSeq, fresh: req.fresh(), sum: req.sum, out: packet{dest: req.replyTo, hangup: req.Method == BYE},
 	}
-	own(&tx.key.branch, &tx.key.sentBy, &tx.callID, &tx.from)
-	tx.key.callID, tx.out.request = tx.callID, req.original
+	tx.out.request = req.original
 	if req.replyTo.Transport.Stream() || req.Conn != 0 {
 		// RFC 3261 section 18.2.2: respond on the request's connection while it is open, or from the request's port.
 		tx.out.flow = flow{req.Source.Addr, req.Conn}
 	}
-	tx.timer = timer{index: -1, fire: tx.fire}
+	tx.timer = timer{index: -1, owner: tx}
 	return tx
 }
 
@@ -160,16 +178,14 @@ func (s *shard) add(tx *ServerTx) {
 	}
 	s.servers[tx.key] = tx
 	s.e.repeats.add(tx.sum, tx)
+	if tx.method == INVITE {
+		s.e.repeats.add(uint64(tx.key), tx)
+	}
 	s.sources[tx.out.dest.Addr.Addr()]++
 	if tx.fresh {
-		s.fresh[tx.source()] = tx
+		s.fresh[tx.origin] = tx
 	}
 	s.e.stats.ServerTx.Add(1)
-}
-
-// source returns a key that is the same for all copies of a request, even if a proxy forked it over different paths.
-func (tx *ServerTx) source() sourceKey {
-	return sourceKey{tx.callID, tx.from, tx.cseq, tx.method}
 }
 
 // fresh reports whether r needs protection against duplicates. This applies to out-of-dialog requests other than
@@ -226,11 +242,14 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 		if tx.method == REGISTER && status < 300 {
 			tx.proven() // the sender has authenticated
 		}
-		tx.state = serverCompleted
-		tx.linger(now, 64*cfg.T1) // timer J
+		which := fifoOther
+		if tx.method == BYE || tx.method == CANCEL {
+			which = fifoCalls
+		}
+		tx.linger(which, repeating(tx.key, tx.out), now)
 	case status < 300:
 		tx.state = serverAccepted
-		tx.shard.answer(tx)
+		tx.shard.answer(tx, now)
 		// Retransmit the 2xx over TCP too, because a proxy on the path may use UDP (RFC 3261 section 13.3.1.4).
 		tx.interval = cfg.T1
 		tx.resend, tx.end = now.Add(cfg.T1), now.Add(64*cfg.T1) // timer L
@@ -251,22 +270,19 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 
 // answer remembers an INVITE transaction that has sent a 2xx, so that the ACK can be matched to it later. It also stops
 // retransmitting any earlier 2xx in the dialog, because the new INVITE shows that the peer has received that 2xx.
-func (s *shard) answer(tx *ServerTx) {
-	key := answerKey{tx.callID, tx.tag}
+func (s *shard) answer(tx *ServerTx, now time.Time) {
+	key := dialogKey(tx.callID, tx.tag)
 	if old := s.answers[key]; old != nil {
-		old.acked()
+		old.acked(0, now)
 	}
 	s.answers[key] = tx
 }
 
-// linger keeps the transaction for a while to absorb late retransmissions. This is needed only over UDP.
-func (tx *ServerTx) linger(now time.Time, d time.Duration) {
-	tx.resend = time.Time{}
-	if tx.out.dest.Transport.Stream() {
-		tx.finish()
-		return
+// linger ends the transaction, and leaves a record to absorb late retransmissions. The record is needed only over UDP.
+func (tx *ServerTx) linger(which int, r record, now time.Time) {
+	if tx.finish(); !tx.out.dest.Transport.Stream() {
+		tx.shard.keep(which, r, now)
 	}
-	tx.end = now.Add(d)
 }
 
 // follow moves the transaction to the connection of a repeated request or of a CANCEL, if the peer has reconnected.
@@ -292,29 +308,29 @@ func (tx *ServerTx) ackRefusal(now time.Time) {
 		tx.shard.e.stats.RetransmitsIn.Add(1)
 		return
 	}
-	tx.state = serverConfirmed
-	tx.linger(now, tx.shard.e.cfg.T4) // timer I
-	if tx.state != serverEnded {
-		tx.schedule()
-	}
+	tx.linger(fifoBrief, record{key: tx.key, tag: tx.ownTag()}, now)
 }
 
-// acked stops the retransmission of a 2xx and reports whether this is the first acknowledgement.
-func (tx *ServerTx) acked() bool {
-	if tx.gotAck {
-		return false
-	}
-	tx.gotAck, tx.resend = true, time.Time{}
-	tx.out.raw = nil
+// acked stops the retransmission of a 2xx, and ends the transaction. The argument ack is the ackKey, or 0 if something
+// other than an ACK has shown that the peer has the 2xx. The record is kept for any transport (RFC 6026 section 7.1).
+func (tx *ServerTx) acked(ack txKey, now time.Time) {
 	tx.proven()
-	tx.schedule()
-	return true
+	tx.finish()
+	tx.shard.keep(fifoCalls, record{key: tx.origin, invite: tx.key, ack: ack, tag: tx.ownTag()}, now)
+}
+
+// ownTag returns our To-tag, unless it came with the request. Such a tag would keep the whole request in memory.
+func (tx *ServerTx) ownTag() string {
+	if tx.fresh {
+		return tx.tag
+	}
+	return ""
 }
 
 // fire runs when a retransmission is due or the current state times out.
 func (tx *ServerTx) fire(now time.Time) {
 	if !tx.end.After(now) {
-		unacked := tx.state == serverAccepted && !tx.gotAck
+		unacked := tx.state == serverAccepted
 		tx.finish()
 		if unacked {
 			tx.shard.e.stats.AckTimeouts.Add(1)
@@ -348,19 +364,25 @@ func (tx *ServerTx) finish() {
 	s := tx.shard
 	s.leave(tx.out.dest.Addr.Addr())
 	if tx.state == serverAccepted {
-		key := answerKey{tx.callID, tx.tag}
+		key := dialogKey(tx.callID, tx.tag)
 		if s.answers[key] == tx {
 			delete(s.answers, key)
 		}
 	}
 	tx.state, tx.out.raw, tx.invite = serverEnded, nil, nil
 	s.e.repeats.remove(tx.sum, tx)
+	if tx.method == INVITE {
+		s.e.repeats.remove(uint64(tx.key), tx)
+	}
+	if tx.claim != 0 {
+		s.extra.release(tx.claim)
+	}
 	s.set(&tx.timer, time.Time{}, time.Time{})
 	if s.servers[tx.key] == tx {
 		delete(s.servers, tx.key)
 	}
-	if tx.fresh && s.fresh[tx.source()] == tx {
-		delete(s.fresh, tx.source())
+	if tx.fresh && s.fresh[tx.origin] == tx {
+		delete(s.fresh, tx.origin)
 	}
 	s.e.stats.ServerTx.Add(-1)
 }

@@ -154,7 +154,7 @@ func (r *lateReader) waited(int, time.Time) time.Duration { return r.age }
 
 // A caller that has had no response for seconds may have given up, so its INVITE starts no call.
 func TestInviteThatWaitedInTheSocket(t *testing.T) {
-	for age, rejected := range map[time.Duration]bool{0: false, invitePatience: false, invitePatience + time.Second: true} {
+	for age, rejected := range map[time.Duration]bool{0: false, InvitePatience: false, InvitePatience + time.Second: true} {
 		out := &recorder{}
 		e := still(t, func(c *Config) { c.Packet, c.Handler = out, reader{} })
 		_ = e.readSocket(&lateReader{raw: []byte(fuzzInvite), age: age}, 0)

@@ -159,6 +159,7 @@ type Control struct {
 	drain     atomic.Bool
 	pending   pace.Pending // INVITEs that wait for their first commit
 	mailed    atomic.Int64 // INVITEs that wait for their shard
+	lag       lag
 	live      atomic.Int64 // calls in the shards
 	unmatched atomic.Int64 // pending BYEs sent in reply to the 2xx of unknown calls
 	asking    atomic.Int64 // requests of unknown dialogs that wait for Host.Confirm
@@ -265,6 +266,17 @@ func (c *Control) InDialog(packet []byte) bool {
 		}
 	}
 	return false
+}
+
+// OfLiveCall implements [sip.Config.Live].
+func (c *Control) OfLiveCall(tag []byte) (live bool) {
+	if len(tag) != c.names.Encoding.EncodedLen(legid.NameBytes+legid.MacBytes) {
+		return false
+	}
+	if nm, ours := c.names.Parse(string(tag)); ours {
+		_, live = c.cfg.Records.Call(nm.Call)
+	}
+	return live
 }
 
 // Drain starts or stops refusing new calls.

@@ -158,9 +158,17 @@ func (l *Listener) Request(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	req.ToTag = strings.ToLower(req.ToTag) // the peer may have changed the case of our tag (RFC 3261 section 7.3.1)
-	ev := request{leg: nm.Leg(), req: req, tx: tx}
-	if !c.shard(nm.Call).post(item{id: nm.Call, listener: l, ev: ev}) {
-		c.stats.add(Dropped) // the peer will retransmit
+	s, it := c.shard(nm.Call), item{id: nm.Call, listener: l, ev: request{leg: nm.Leg(), req: req, tx: tx}}
+	if s.post(it) {
+		return
+	}
+	if _, live := c.cfg.Records.Call(nm.Call); live && s.reserve.Take(sip.ClaimOf(req.ToTag, req.Method)) {
+		it.sure = true
+		s.post(it)
+		return
+	}
+	if c.stats.add(Dropped); tx != nil {
+		_ = tx.Drop() // so that a retransmission counts as new; on failure, the transaction times out
 	}
 }
 

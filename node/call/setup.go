@@ -251,7 +251,7 @@ func (s *setup) started(now time.Time, start *calls.StartCall, ev committed) {
 		if ev.result.Code == core.CallExists {
 			s.media.keepPorts()
 		}
-		if late {
+		if late || s.outwaited(now) {
 			s.void(now)
 			return
 		}

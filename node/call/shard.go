@@ -17,8 +17,8 @@ import (
 )
 
 // Limits of a shard's mailbox. Above maxFresh, new calls are rejected with 503. Above maxMessages, messages of existing
-// calls are dropped, and their senders retransmit them. Commit results, cluster events and timers are always accepted;
-// a call has at most one command in progress.
+// calls are dropped, unless they have a place in the shard's reserve. Commit results, cluster events and timers are
+// always accepted; a call has at most one command in progress.
 const (
 	maxFresh    = 2048
 	maxMessages = 16384
@@ -40,6 +40,7 @@ type shard struct {
 	control *Control
 	kit     kit
 	wake    chan struct{} // capacity 1; signals that the mailbox is not empty
+	reserve sip.Reserve   // places for live calls in a full mailbox
 
 	mu   sync.Mutex // guards mail
 	mail []item
@@ -58,11 +59,12 @@ type shard struct {
 
 // entry is the shard's bookkeeping for one call.
 type entry struct {
-	call    *Call
-	at      time.Time  // time of the call's earliest deadline
-	slot    int        // index in the heap; -1: no timer
-	pending bool       // counted in Control.pending
-	from    netip.Addr // source address under which the call is counted in Control.pending
+	call      *Call
+	at        time.Time  // time of the call's earliest deadline
+	slot      int        // index in the heap; -1: no timer
+	pending   bool       // counted in Control.pending
+	from      netip.Addr // source address under which the call is counted in Control.pending
+	overtaken bool       // see cancelFirst
 }
 
 func newShard(c *Control) *shard {
@@ -105,6 +107,7 @@ func (s *shard) run(ctx context.Context) {
 		mail := s.mail
 		s.mail = reuse[:0]
 		s.mu.Unlock()
+		s.reserve.Reset()
 		s.noticeFreeze(time.Now())
 		for i := range mail {
 			s.handle(mail[i])
@@ -147,6 +150,7 @@ func (s *shard) handle(it item) {
 	if it.fresh {
 		defer s.control.mailed.Add(-1)
 	}
+	s.control.lag.note(it.ev)
 	s.contained(it.id, func() { s.deliver(it) })
 	s.settle()
 }
@@ -310,7 +314,12 @@ func (s *shard) add(call *Call) *entry {
 
 // step applies an event to a call, executes the resulting actions, and updates the shard's timers, counts and table.
 func (s *shard) step(id core.CallID, e *entry, ev event) {
-	if !s.contained(id, func() { s.apply(id, e, ev) }) {
+	work := func() {
+		if s.cancelFirst(id, e, ev) {
+			s.apply(id, e, ev)
+		}
+	}
+	if !s.contained(id, work) {
 		if ev, ok := ev.(invite); ok && e.call.setup.tx == nil {
 			e.call.listener.rejectOnce(ev.req, ev.tx, 500)
 		}

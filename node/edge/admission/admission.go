@@ -6,10 +6,8 @@
 // on all traffic that passes. Rejections are counted and reported to the log in bounded, aggregated batches, so that a
 // flood costs the cluster only a few commands per second and still leaves records (RULES.md, rule 9).
 //
-// A [Throttle] limits the total load from all mapping gateways. Its window is as many calls as the node serves in the
-// time of an idle commit plus 250 ms. Rejections begin when a burst of 500 calls beyond the window is used up, or when
-// the queue beyond the window has grown for 1 s although commits were made. An overflowing queue shortens that time to
-// 250 ms.
+// A [Throttle] limits the total load from all mapping gateways, so that an overloaded node serves a call promptly or
+// rejects it at once.
 package admission
 
 import (

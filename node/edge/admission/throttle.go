@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// MinThrottled is a rate in calls per second. Up to this rate, the Throttle accepts all new calls. If call setup is
-	// slow at such a low rate, the load is not the cause, and rejecting calls would not help.
+	// MinThrottled is a rate in calls per second. Up to this rate, slow commits cause no rejections, because the load is
+	// not their cause and rejecting calls would not help.
 	MinThrottled = 100
 	// queueTarget is how much longer a call's commit may take under full load than on an idle cluster. Above this
 	// target, the throttle admits fewer new calls.
@@ -16,12 +16,25 @@ const (
 	// reject more and more calls without reducing the delay. The sum of queueTarget and maxBaseDelay must stay below
 	// 500 ms, after which a caller retransmits its INVITE.
 	queueTarget = 250 * time.Millisecond
+	// In an overload, the target falls by lagWeight times [Load].Lag, but not below minTarget. Every later message of a
+	// call suffers that lag again, and unlike a slow disk it does depend on the load.
+	lagWeight, minTarget = 2, 80 * time.Millisecond
 	// maxBaseDelay is the upper limit for the estimated commit delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
 	// minWindow is the smallest window of a [Throttle]. The window is the number of new calls that may wait for their
-	// first commit at the same time. While the node is not overloaded, up to maxBurst more calls may wait. A larger
-	// burst would take seconds to serve at the start of an overload.
+	// first commit at the same time. While the node is not overloaded, up to maxBurst more calls may wait. Only a brief
+	// burst or the backlog of a stall gets that far; see burstTime.
 	minWindow, maxBurst = 8, 500
+	// The load has jumped above the capacity if the queue has been growing for suddenAfter, holds over minBurst calls, and
+	// would take longer than burstTime to serve at the node's highest recent rate. burstTime exceeds a short stall.
+	burstTime, minBurst, suddenAfter = 600 * time.Millisecond, 100, 200 * time.Millisecond
+	// peakOver is the period over which the highest rate is forgotten.
+	peakOver = 30 * time.Second
+	// A takeover, or a pause of pauseAfter in the commits, leaves a backlog that says nothing about the load. For settleFor
+	// afterwards, only growingAfter and maxBurst apply.
+	pauseAfter, settleFor = 400 * time.Millisecond, 5 * time.Second
+	// A node whose requests wait longer than maxLag, for laggingAfter, lacks CPU time whatever its call rate is.
+	maxLag, laggingAfter = time.Second, 2 * time.Second
 	// growingAfter is how long the queue of waiting calls must be over its limit (see [Throttle]) and still growing
 	// before the node counts as overloaded. Time during which the queue shrinks is subtracted. It exceeds the time
 	// that a busy node needs to take over the calls of a failed node.
@@ -43,6 +56,15 @@ const (
 	shareOver = 2 * time.Second
 )
 
+// Load is a measurement of a node's queues.
+type Load struct {
+	Commit     time.Duration // mean commit delay since the previous measurement
+	Committing bool          // false if there was no commit, or an election has delayed all commits
+	Lag        time.Duration // how long received requests wait for their call, including the time in the socket's buffer
+	Overflowed uint64        // running total of admitted calls that have overflowed a later queue
+	Adopted    uint64        // running total of calls that the node has taken over
+}
+
 // Throttle keeps a node from accepting more new calls than the cluster can set up. Without it, overload would delay
 // every call until callers retransmit and nodes lose their leases. Excess calls are rejected as soon as they are read
 // from the socket, which costs little.
@@ -52,11 +74,16 @@ const (
 // the target delay. It applies immediately when the load jumps.
 //
 // The node counts as overloaded only if the queue keeps growing although Raft commits succeed. A burst, a slow disk or
-// an election therefore causes no rejections. In an overload, light senders may exceed the window (see [fairShare]).
-// The zero value is ready to use.
+// an election therefore causes no rejections. A lasting lag counts too (see maxLag). In an overload, light senders may
+// exceed the window (see [fairShare]). The zero value is ready to use.
 type Throttle struct {
 	mu      sync.Mutex    // guards the fields below
 	rate    float64       // calls served per second
+	peak    float64       // highest recent value of rate
+	lag     time.Duration // average of Load.Lag
+	lagging time.Duration // how long Load.Lag has exceeded maxLag
+	paused  time.Duration // how long calls have been waiting while none was served
+	settles time.Time     // when the backlog of the last pause or takeover should be gone
 	demand  float64       // calls offered per second
 	base    time.Duration // commit delay of the idle cluster
 	growing time.Duration // how long the queue has been growing beyond the window
@@ -69,31 +96,30 @@ type Throttle struct {
 
 	// The following fields describe the current measurement interval (see sampleEvery).
 	sampled           time.Time
-	waiting           int    // calls waiting at the start of the sample
-	overflowed        uint64 // total at the start of the sample
+	waiting           int  // calls waiting at the start of the sample
+	load              Load // measured at the start of the sample
 	offered, admitted int
 	withdrawn         int
 }
 
 // Admit reports whether there is room for a new call, given the number of calls that are waiting for their first
-// commit, and the running total of admitted calls that overflowed a later queue. The argument delay is a function that
-// returns the current commit delay, or false if the delay is unknown. It is called at most every 50 ms.
-func (t *Throttle) Admit(now time.Time, from Sender, waiting int, overflowed uint64, delay func() (d time.Duration, ok bool)) bool {
+// commit. It calls measure at most every 50 ms.
+func (t *Throttle) Admit(now time.Time, from Sender, waiting int, measure func() Load) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.free.rate == 0 {
 		t.free.rate = MinThrottled
 	}
 	if now.Sub(t.sampled) >= sampleEvery {
-		t.sample(now, waiting, overflowed, delay)
+		t.sample(now, waiting, measure())
 	}
 	t.offered++
-	switch free := t.free.take(now); {
-	case !t.full(waiting):
+	switch free, starved := t.free.take(now), t.lagging >= laggingAfter && t.load.Lag > maxLag; {
+	case !starved && !t.full(now, waiting):
 		t.growing = 0
-	case !t.overloaded(now) && t.growing < growingAfter && !t.full(waiting-maxBurst):
+	case !starved && t.bursting(now, waiting):
 	case t.fair.take(from):
-	case !free || t.demand > 1.5*MinThrottled:
+	case starved || !free || t.demand > 1.5*MinThrottled:
 		t.refused = now
 		return false
 	}
@@ -133,27 +159,42 @@ func (t *Throttle) Share(now time.Time) float64 {
 
 func (t *Throttle) overloaded(now time.Time) bool { return now.Sub(t.refused) < overAfter }
 
-func (t *Throttle) full(waiting int) bool {
-	return float64(waiting) >= max(minWindow, t.rate*(t.base+queueTarget).Seconds())
+// full reports whether the waiting calls fill the window.
+func (t *Throttle) full(now time.Time, waiting int) bool {
+	target := queueTarget
+	if t.overloaded(now) {
+		target = max(queueTarget-lagWeight*t.lag, minTarget)
+	}
+	return float64(waiting) >= max(minWindow, t.rate*(t.base+target).Seconds())
+}
+
+// bursting reports whether the calls beyond the window may be a burst or the backlog of a stall, and not an overload.
+func (t *Throttle) bursting(now time.Time, waiting int) bool {
+	sudden := t.growing >= suddenAfter && now.After(t.settles) && float64(waiting) > max(minBurst, t.peak*(t.base+burstTime).Seconds())
+	return !sudden && !t.overloaded(now) && t.growing < growingAfter && !t.full(now, waiting-maxBurst)
 }
 
 // sample updates the measurements. The caller must hold mu.
-func (t *Throttle) sample(now time.Time, waiting int, overflowed uint64, delay func() (time.Duration, bool)) {
+func (t *Throttle) sample(now time.Time, waiting int, load Load) {
 	elapsed := now.Sub(t.sampled)
 	weight := min(float64(elapsed)/float64(smoothOver), 1)
 	// If overflowing calls counted as served, they would widen the window, and ever more calls would overflow.
-	lost := int(overflowed - t.overflowed)
+	lost := int(load.Overflowed - t.load.Overflowed)
 	served := max(float64(t.admitted-t.withdrawn+t.waiting-waiting-lost), 0) / elapsed.Seconds()
 	// A temporary stall in processing must not lower the estimated call rate that the node can sustain.
-	if served > t.rate || !t.full(waiting) || t.overloaded(now) {
+	if served > t.rate || !t.full(now, waiting) || t.overloaded(now) {
 		t.rate += weight * (served - t.rate)
 	}
+	t.peak = max(t.rate, t.peak*(1-float64(elapsed)/float64(peakOver)))
+	t.lag += time.Duration(weight * float64(load.Lag-t.lag))
 	t.demand += weight * (float64(t.offered)/elapsed.Seconds() - t.demand)
 	t.share += min(float64(elapsed)/float64(shareOver), 1) * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
-	if d, committing := delay(); committing {
+	step := min(elapsed, 2*sampleEvery) // a process that has stood still has observed nothing
+	t.watch(now, step, served == 0 && waiting > 0, load)
+	if load.Committing || served > 0 && now.After(t.settles) { // commits after an idle time are not measured at first
 		// The queue of waiting calls fills between commits and shrinks at each commit. To see whether it grows over
 		// time, compare its length only at the samples that follow a commit.
-		switch step := min(elapsed, 2*sampleEvery); {
+		switch {
 		case lost > 0:
 			t.growing += overflowWeight * step
 		case waiting > t.left:
@@ -162,17 +203,34 @@ func (t *Throttle) sample(now time.Time, waiting int, overflowed uint64, delay f
 			t.growing = max(t.growing-elapsed, 0)
 		}
 		t.left = waiting
+	}
+	if d := load.Commit; load.Committing {
 		t.sparse += elapsed
 		if t.rate >= 1.2*MinThrottled {
 			t.sparse = 0
 		}
 		if d < t.base {
 			t.base = d
-		} else if t.sparse > 0 && !t.overloaded(now) || t.sparse > idleAfter {
+		} else if t.sparse > 0 && t.demand < 1.2*MinThrottled && !t.overloaded(now) || t.sparse > idleAfter {
 			t.base += time.Duration(weight * float64(min(d, maxBaseDelay)-t.base))
 		}
 	}
 	t.fair.advance(elapsed, t.rate)
-	t.sampled, t.waiting, t.overflowed = now, waiting, overflowed
+	t.sampled, t.waiting, t.load = now, waiting, load
 	t.offered, t.admitted, t.withdrawn = 0, 0, 0
+}
+
+// watch notices pauses, takeovers and a lasting lag. The caller must hold mu.
+func (t *Throttle) watch(now time.Time, step time.Duration, stuck bool, load Load) {
+	if t.paused += step; !stuck {
+		t.paused = 0
+	}
+	if t.paused >= pauseAfter || load.Adopted != t.load.Adopted {
+		t.settles = now.Add(settleFor)
+	}
+	if load.Lag > maxLag && load.Adopted == t.load.Adopted {
+		t.lagging = min(t.lagging+step, 2*laggingAfter)
+	} else {
+		t.lagging = max(t.lagging-step, 0)
+	}
 }

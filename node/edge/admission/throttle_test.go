@@ -18,6 +18,8 @@ type queue struct {
 	done       []time.Time // when each waiting call will be finished
 	limit      int         // calls that fit into the queue; 0 means any number
 	overflowed uint64
+	adopted    uint64
+	lags       bool // the queue is in front of call control, so its delay is measured as lag
 }
 
 func (q *queue) admit(from Sender) bool {
@@ -25,7 +27,13 @@ func (q *queue) admit(from Sender) bool {
 		q.done = q.done[1:]
 	}
 	// The queue is in front of the log, so the commit delay does not include the time spent in it.
-	return q.throttle.Admit(q.now, from, len(q.done), q.overflowed, func() (time.Duration, bool) { return q.commit, q.now.After(q.stalled) })
+	return q.throttle.Admit(q.now, from, len(q.done), func() Load {
+		load := Load{Commit: q.commit, Committing: q.now.After(q.stalled), Overflowed: q.overflowed, Adopted: q.adopted}
+		if q.lags {
+			load.Lag = max(q.busy.Sub(q.now), 0)
+		}
+		return load
+	})
 }
 
 // enter adds a call and returns how long it will wait. It returns false if the queue overflows.
@@ -84,6 +92,58 @@ func TestThrottleBearsAStall(t *testing.T) {
 		if refused, _, _ := q.serve(400, 5*time.Second); refused > 0 {
 			t.Errorf("a stall of %v: %.3f are refused", stall, refused)
 		}
+	}
+}
+
+// A load that jumps above the capacity delays no admitted call for a second, however slow the node is.
+func TestThrottleCutsASuddenOverloadShort(t *testing.T) {
+	for _, capacity := range []float64{150, 400, 2000} {
+		for _, load := range []float64{2, 4} {
+			q := &queue{capacity: capacity, commit: 2 * time.Millisecond, now: time.Unix(1000, 0), lags: true}
+			var longest time.Duration
+			for range 100 {
+				q.serve(load*capacity, 50*time.Millisecond)
+				longest = max(longest, q.busy.Sub(q.now))
+			}
+			if _, served, _ := q.serve(load*capacity, 10*time.Second); longest >= time.Second || served < 0.95*capacity {
+				t.Errorf("%g times %g calls per second: %.0f are served, and calls wait up to %v", load, capacity, served, longest)
+			}
+		}
+	}
+}
+
+// A busy neighbour takes nearly all CPU time for half a second, from a node that is far below its capacity.
+func TestThrottleBearsASlowdown(t *testing.T) {
+	for _, rate := range []float64{50, 200, 600} {
+		q := &queue{capacity: 4 * rate, commit: 2 * time.Millisecond, now: time.Unix(1000, 0), lags: true}
+		q.serve(rate, 5*time.Second)
+		for i := range 10 { // one call finishes in each measurement interval, so the slowdown does not look like a pause
+			q.done = append(q.done, q.now.Add(time.Duration(i)*sampleEvery))
+		}
+		q.busy = q.now.Add(500 * time.Millisecond)
+		if refused, _, _ := q.serve(rate, 5*time.Second); refused > 0 {
+			t.Errorf("%g calls per second: %.3f are rejected", rate, refused)
+		}
+	}
+}
+
+// The backlog of an election may take seconds to serve on a node that has little capacity to spare.
+func TestThrottleBearsAnElection(t *testing.T) {
+	for _, load := range []float64{0.3, 0.6, 0.9} {
+		q := &queue{capacity: 200 / load, commit: 20 * time.Millisecond, now: time.Unix(1000, 0)}
+		q.serve(200, 5*time.Second)
+		q.stalled = q.now.Add(2 * time.Second)
+		if refused, _, _ := q.serve(200, 30*time.Second); refused > 0 {
+			t.Errorf("load %g: %.3f are rejected", load, refused)
+		}
+	}
+}
+
+// A node that is short of CPU time rejects calls even at a low rate, instead of serving them ever later.
+func TestThrottleBoundsTheLagAtLowRates(t *testing.T) {
+	q := &queue{capacity: 30, commit: 2 * time.Millisecond, now: time.Unix(1000, 0), lags: true}
+	if _, served, delay := q.serve(60, time.Minute); served < 0.95*q.capacity || delay > 2*maxLag {
+		t.Errorf("%.0f calls per second are served, and calls wait up to %v", served, delay)
 	}
 }
 
@@ -148,7 +208,7 @@ func (b *batches) serve(rate float64, group int, length time.Duration) (refused,
 		if b.queued+b.writing == 0 {
 			b.done = b.now
 		}
-		if b.throttle.Admit(b.now, Sender{}, b.queued+b.writing, 0, b.takeDelay) {
+		if b.throttle.Admit(b.now, Sender{}, b.queued+b.writing, b.measure) {
 			b.queued++
 		} else {
 			refused += 1 / calls
@@ -157,10 +217,10 @@ func (b *batches) serve(rate float64, group int, length time.Duration) (refused,
 	return refused, served
 }
 
-func (b *batches) takeDelay() (time.Duration, bool) {
+func (b *batches) measure() Load {
 	d := b.delay
 	b.delay = 0
-	return d, d > 0
+	return Load{Commit: d, Committing: d > 0}
 }
 
 // A disk that becomes slow delays every commit, but group commit still serves all calls. No call may be rejected.
@@ -221,7 +281,7 @@ func TestThrottleKeepsLaterQueuesFromOverflowing(t *testing.T) {
 func TestThrottleBearsATakeover(t *testing.T) {
 	q := &queue{capacity: 1200, commit: 20 * time.Millisecond, now: time.Unix(1000, 0)}
 	q.serve(400, 5*time.Second)
-	q.busy = q.now.Add(600 * time.Millisecond)
+	q.busy, q.adopted = q.now.Add(600*time.Millisecond), 5000
 	adopting, _, _ := q.serve(400, 900*time.Millisecond)
 	missed, _, _ := q.serve(7000, 50*time.Millisecond)
 	afterwards, _, _ := q.serve(800, 5*time.Second)

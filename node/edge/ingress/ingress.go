@@ -70,7 +70,7 @@ type Filter struct {
 func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.HasCapacity = a, a.gate, f.hasCapacity
-	cfg.Known = a.known
+	cfg.Known, cfg.Live = a.known, f.Calls.OfLiveCall
 	cfg.Limited = func(limit sip.Limit, peer netip.Addr) { f.Admission.Limits.Note(limit, peer.String()) }
 	known := cfg.Known
 	cfg.Intercept = func(m sip.Message) bool { return l.Intercept(m, known) }
@@ -264,7 +264,13 @@ func (f *Filter) withinCallRate(req *sip.Request) bool {
 func (f *Filter) hasCapacity(src netip.AddrPort, req *sip.Request, queued int) bool {
 	now := time.Now()
 	from := f.Admission.SenderAt(src.Addr())
-	if f.Throttle.Admit(now, from, queued+f.Calls.Pending(), f.Calls.Overflowed(), f.CommitDelay) {
+	measure := func() (l admission.Load) {
+		l.Commit, l.Committing = f.CommitDelay()
+		l.Lag = max(req.Waited(now), f.Calls.Lag())
+		l.Overflowed, l.Adopted = f.Calls.Overflowed(), f.Calls.Stats().Get(call.Adoptions)
+		return l
+	}
+	if f.Throttle.Admit(now, from, queued+f.Calls.Pending(), measure) {
 		return true
 	}
 	if f.urgent(req) {
