@@ -11,6 +11,7 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/lab/load"
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/node"
@@ -40,6 +41,23 @@ func TestTakeover(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestTakeoverIsNoOverload kills the leader at a call rate at which the throttle acts. The calls that queue up during
+// the election and the takeover get no 503.
+func TestTakeoverIsNoOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, 3, func(o *open.Options) { o.Media.Last = 29999 })
+		x.provision(1000 * billing.Unit)
+		x.do(&fsm.Put{Record: &directory.MappingGateway{
+			ID: "in", Account: "acme", Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}}, MaxCPS: 1000,
+		}})
+		report := x.traffic(load.CallersConfig{CPS: 330, Calls: 1300, Talk: time.Second}, schedule(t, "1s kill leader for 5s"))
+		if report.Refused[503] > 0 || report.Answered < 1290 || report.SetupMax < 1500*time.Millisecond {
+			t.Errorf("want no 503, and calls that have waited for the election: %+v", report)
+		}
+		x.finish()
+	})
 }
 
 // TestTranscodedTakeover kills the owner of calls that are transcoded from A-law to µ-law. Their audio continues in

@@ -42,7 +42,7 @@ func TestCallerWhoHasGivenUpIsNotDialled(t *testing.T) {
 	bubble(t, "the INVITE has waited too long", "10", func(t *testing.T, w *world) {
 		resume := w.stall()
 		w.caller.call("4420")
-		pause(sip.InvitePatience + defaultCommitWait)
+		pause(sip.InvitePatience + defaultCommitWait + time.Second)
 		resume()
 		w.caller.want(503)
 		if w.one.count(sip.INVITE) != 0 {
