@@ -49,7 +49,7 @@ var orders = map[string][]string{
 	"fsm": {
 		"rating", "history", "access", "checkout", "certificates", "invoices", "fonts", "exports", "alarms", "voicemail", "ivr", "calls", "cdrs", "sounds", "cards", "menu", "fraud", "dids",
 		"directory", "headers", "ledger", "rates", "stir", "lists", "members", "internal", "core",
-		"table", "route", "number", "numtable", "schema",
+		"table", "route", "number", "numtable", "schema", "unicode15",
 	},
 	"node": {"open", "api", "monitor", "office", "edge", "failover", "commit", "call", "data", "notify", "host", "client"},
 }

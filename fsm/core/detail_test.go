@@ -21,6 +21,6 @@ func TestDetailsQuoteAsUnicode15(t *testing.T) {
 		}
 	}
 	if count != 148903 || sum != 15750893219 { // computed with Go 1.26
-		t.Errorf("%d characters with the sum %d stay unescaped: add those of Unicode %s to newerRunes", count, sum, unicode.Version)
+		t.Errorf("%d characters with the sum %d stay unescaped: add those of Unicode %s to newerRunes in package unicode15", count, sum, unicode.Version)
 	}
 }

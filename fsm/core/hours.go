@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"tandem/fsm/unicode15"
 )
 
 // Hours is a weekly schedule, such as "mon-fri 08:00-18:00; sat 08:00-13:00". A time range whose end is before its
@@ -119,7 +121,7 @@ func weekday(text string) int {
 	if i := slices.Index(names[:], text); i >= 0 { // fast path for the canonical form, which is parsed for every call
 		return i
 	}
-	text = strings.ToLower(text)
+	text = unicode15.ToLower(text)
 	for i, name := range names {
 		if text == strconv.Itoa(i+1) || len(text) >= len(name) && strings.HasPrefix(name+"day", text) ||
 			strings.HasPrefix(text, name) && strings.HasSuffix(text, "day") && len(text) <= len("wednesday") {

@@ -11,6 +11,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/fsm/unicode15"
 )
 
 // Rule changes one header, or one part of a URI, in the messages to or from the gateways that list the rule.
@@ -176,7 +177,7 @@ func (r *Rule) Fields(c *wire.Codec) {
 }
 
 func validExpression(s string) error {
-	parsed, err := syntax.Parse(s, syntax.Perl)
+	parsed, err := unicode15.ParseExpression(s)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+
+	"tandem/fsm/unicode15"
 )
 
 // Limits on regular expressions, which every replica evaluates for every call. RE2's running time is at most the size
@@ -24,7 +26,7 @@ func (p *Plan) addExpression(source Rule, plus bool) error {
 	if len(p.expressions) == maxExpressions {
 		return fmt.Errorf("a dial plan can have at most %d regular expressions", maxExpressions)
 	}
-	tree, err := syntax.Parse(source.From[1:], syntax.Perl)
+	tree, err := unicode15.ParseExpression(source.From[1:])
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,8 @@ package number
 import (
 	"fmt"
 	"strings"
+
+	"tandem/fsm/unicode15"
 )
 
 // maxPlaces is the maximum number of phone-context mappings in one list.
@@ -35,7 +37,7 @@ func context(value string) string {
 			return "+" + digits
 		}
 	}
-	return strings.ToLower(value)
+	return unicode15.ToLower(value)
 }
 
 // Whole converts a number to its global form (RFC 3966) by prepending a prefix to a local number. The prefix is that of

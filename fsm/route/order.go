@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tandem/cluster/wire"
+	"tandem/fsm/unicode15"
 )
 
 // Key is one criterion by which gateways are ranked.
@@ -37,7 +38,7 @@ type Order [keyCount]Key
 // are added to break ties, so an empty list sorts by those three.
 func ParseOrder(text string) (Order, error) {
 	var keys []Key
-	for name := range strings.FieldsSeq(strings.ReplaceAll(strings.ToLower(text), ",", " ")) {
+	for name := range strings.FieldsSeq(strings.ReplaceAll(unicode15.ToLower(text), ",", " ")) {
 		i := slices.Index(KeyNames(), name)
 		switch {
 		case i < 0:
