@@ -24,9 +24,9 @@ type chat struct {
 var chats = map[string]chat{
 	"text":     {template: `{message}`},
 	"slack":    {template: `{"text":"{message}","mrkdwn":false}`, escape: inertAfter(entities), check: okField},
-	"telegram": {template: `{"text":"{message}"}`, escape: inert, check: okField},
+	"telegram": {template: `{"text":"{message}"}`, escape: inertInTelegram(strings.NewReplacer()), check: okField},
 	// Without wait=true, Discord reports success even for a message that it does not store.
-	"discord":  {template: `{"content":"{message}","allowed_mentions":{"parse":[]}}`, escape: inertAfter(backslashes("\\*_~|`")), query: "wait=true"},
+	"discord":  {template: `{"content":"{message}","allowed_mentions":{"parse":[]}}`, escape: inertInDiscord, query: "wait=true"},
 	"dingtalk": {template: `{"msgtype":"text","text":{"content":"{message}"}}`, escape: inert, check: resultCode},
 	"wecom":    {template: `{"msgtype":"text","text":{"content":"{message}"}}`, escape: inert, check: resultCode},
 	"feishu":   {template: `{"msg_type":"text","content":{"text":"{message}"}}`, escape: inert, check: resultCode},
@@ -34,7 +34,7 @@ var chats = map[string]chat{
 
 // parseModes holds the escapes of Telegram's markup languages, one of which a template can select with parse_mode.
 var parseModes = map[string]func(string) string{
-	"html": inertAfter(entities), "markdown": inertAfter(backslashes("_*`[")), "markdownv2": inertAfter(backslashes("\\_*[]()~`>#+-=|{}.!")),
+	"html": inertInTelegram(entities), "markdown": inertInTelegram(backslashes("_*`[")), "markdownv2": inertInTelegram(markdownV2),
 }
 
 var (
@@ -43,17 +43,33 @@ var (
 	// openers matches the start of a tag or of a mention. The @ inside an address, such as sip:100@example.com, is not a mention.
 	openers = regexp.MustCompile(`<|\B@`)
 	breaks  = strings.NewReplacer("](", "]\u200b(", "@everyone", "@\u200beveryone", "@here", "@\u200bhere")
+
+	markdownV2 = backslashes("\\_*[]()~`>#+-=|{}.!")
+	// slashed matches a word after a slash that Telegram may turn into a bot command, and the parts of a link that only look like one.
+	slashed = regexp.MustCompile(`//\w*|/#/alarms\b|\B/\w+[/<>]?`)
+	command = regexp.MustCompile(`^/\w+$`)
+
+	discordMarks = backslashes("\\*_~|`")
+	// discordBlocks matches the start of a line that Discord shows as a heading, as small print or as a quotation.
+	discordBlocks = regexp.MustCompile(`(?m)^( *)(-?#|>)`)
 )
 
-// escapeFor returns the function that keeps a value from becoming markup in a template.
-func (c chat) escapeFor(template string) func(string) string {
-	if mode := parseMode.FindStringSubmatch(template); mode != nil && parseModes[strings.ToLower(mode[1])] != nil && c.escape != nil {
-		return parseModes[strings.ToLower(mode[1])]
+// escapeFor returns the functions that keep a value, and our own link, from becoming markup in a template.
+func (c chat) escapeFor(template string) (value, link func(string) string) {
+	unchanged := func(text string) string { return text }
+	var mode string
+	if found := parseMode.FindStringSubmatch(template); found != nil {
+		mode = strings.ToLower(found[1])
 	}
-	if c.escape == nil {
-		return func(text string) string { return text }
+	switch {
+	case c.escape == nil:
+		return unchanged, unchanged
+	case mode == "markdownv2": // Telegram rejects the whole message for one dot without a backslash
+		return parseModes[mode], markdownV2.Replace
+	case parseModes[mode] != nil:
+		return parseModes[mode], unchanged
 	}
-	return c.escape
+	return c.escape, unchanged
 }
 
 // inert breaks tags, mentions and links with an invisible character, because most chat systems have no escape for them.
@@ -61,6 +77,22 @@ func inert(text string) string { return breaks.Replace(openers.ReplaceAllString(
 
 func inertAfter(escape *strings.Replacer) func(string) string {
 	return func(text string) string { return inert(escape.Replace(text)) }
+}
+
+// inertInTelegram is like inertAfter, but also breaks bot commands, which a reader would send to the chat by tapping them.
+func inertInTelegram(escape *strings.Replacer) func(string) string {
+	return func(text string) string {
+		return inert(escape.Replace(slashed.ReplaceAllStringFunc(text, func(word string) string {
+			if command.MatchString(word) {
+				return "/\u200b" + word[1:]
+			}
+			return word
+		})))
+	}
+}
+
+func inertInDiscord(text string) string {
+	return inert(discordBlocks.ReplaceAllString(discordMarks.Replace(text), `${1}\${2}`))
 }
 
 // backslashes returns a replacer that puts a backslash before each of the given characters.

@@ -39,7 +39,7 @@ func TestTextOfACarrierIsNoMarkup(t *testing.T) {
 	for format, markup := range map[string][]string{
 		"slack":    {"<!channel>", "<https://pay.example|Renew>"},
 		"discord":  {"[Renew](https://pay.example)", "<@&1>", "@everyone", "**urgent**", "||hidden||", "`code`"},
-		"telegram": {"@admin"},
+		"telegram": {"@admin", "/ban", "(/ban@bot)"},
 		"dingtalk": {"[Renew](https://pay.example)", "@13800138000"},
 		"wecom":    {"<@all>", `<a href="https://pay.example">`},
 		"feishu":   {`<at user_id="all">`, "[Renew](https://pay.example)"},
@@ -64,6 +64,25 @@ func TestTelegramTemplateWithMarkup(t *testing.T) {
 		var got struct{ Text string }
 		if err != nil || json.Unmarshal(body, &got) != nil || got.Text != want {
 			t.Errorf("%s: got %q and %v, want %q", mode, got.Text, err, want)
+		}
+	}
+}
+
+// A value can start a line in a template. Paths and links must stay usable.
+func TestEscapesOfTemplates(t *testing.T) {
+	const link = "https://a.example/#/alarms"
+	for _, c := range []struct{ format, template, text, want string }{
+		{"discord", "{text}", "# Urgent", `\# Urgent`},
+		{"discord", "{text}", "-# fine print", `\-# fine print`},
+		{"discord", "{text}", " >>> quoted", ` \>>> quoted`},
+		{"discord", "{text}", link, link},
+		{"telegram", "{text}", "see /var/lib and " + link, "see /var/lib and " + link},
+		{"telegram", `{"text":"{text}","parse_mode":"HTML"}`, "/ban", "{\"text\":\"/\u200bban\",\"parse_mode\":\"HTML\"}"},
+		{"telegram", `{"text":"{link}","parse_mode":"MarkdownV2"}`, "", `{"text":"https://a\\.example/\\#/alarms","parse_mode":"MarkdownV2"}`},
+	} {
+		n := client.Notification{Link: link, Alarm: client.Alarm{Symptom: client.Symptom{Text: c.text}}}
+		if body, _, err := render(&alarms.Channel{URL: "https://example.com", Format: c.format, Template: c.template}, &n); err != nil || string(body) != c.want {
+			t.Errorf("%s: got %q and %v, want %q", c.format, body, err, c.want)
 		}
 	}
 }

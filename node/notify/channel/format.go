@@ -39,14 +39,16 @@ func render(c *alarms.Channel, n *client.Notification) (body []byte, contentType
 		body, err = json.Marshal(n)
 		return body, "application/json", err
 	}
-	escape := chat.escapeFor(template)
+	escape, escapeLink := chat.escapeFor(template)
 	values, isJSON := placeholders(n, escape), jsonStart.MatchString(template)
 	body = placeholder.ReplaceAllFunc([]byte(cmp.Or(template, chats["text"].template)), func(name []byte) []byte {
 		value, known := values[string(name)]
 		if !known {
 			err = fmt.Errorf("unknown placeholder %s: use one of %s", name, strings.Join(slices.Sorted(maps.Keys(values)), " "))
 		}
-		if string(name) != "{link}" {
+		if string(name) == "{link}" {
+			value = escapeLink(value)
+		} else {
 			value = escape(value)
 		}
 		if isJSON {

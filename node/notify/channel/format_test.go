@@ -23,7 +23,7 @@ func TestEveryFormatCarriesHostileText(t *testing.T) {
 			t.Errorf("%s: %v, %s: %s", format, err, contentType, text)
 		}
 	}
-	if text := message(&n, chat{}.escapeFor("")); len(text) > 2000 || !strings.HasSuffix(text, "more: tandem alarm show 7") {
+	if text := message(&n, func(text string) string { return text }); len(text) > 2000 || !strings.HasSuffix(text, "more: tandem alarm show 7") {
 		t.Errorf("%d bytes: %s", len(text), text)
 	}
 }

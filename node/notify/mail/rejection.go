@@ -24,10 +24,13 @@ type rejection struct {
 var (
 	// noRelay matches the replies with which Postfix, Sendmail, Exim and Exchange say that they forward no mail for this client.
 	noRelay = regexp.MustCompile(`(?i)\b(relay access denied|relaying denied|relay not permitted|unable to relay)\b`)
-	// noAccess matches Postfix's reply if its submission port gets no password. With a password, it concerns the recipient.
+	// noAccess matches the reply that Postfix's submission port gives to a client that has not signed in. If the client has signed in,
+	// the same reply means that the server rejects this recipient.
 	noAccess = regexp.MustCompile(`^5\.7\.1 .*Recipient address rejected: Access denied`)
-	// ourFault matches a rejection of the sender, the client or its login. Postfix and Exim postpone it until RCPT, and other
-	// servers until the end of the message. The enhanced codes are those of RFC 3463 and RFC 4954, and Gmail's sending limit.
+	// ourFault matches the replies that reject our sender address, our host or our login, and so affect all mail of the channel.
+	// They can look like the rejection of one recipient or one message, because Postfix and Exim send them in reply to RCPT, and
+	// other servers at the end of the message. The enhanced status codes 5.1.7 and 5.1.8 reject the sender's address (RFC 3463),
+	// 5.7.8 rejects the credentials (RFC 4954), and Gmail sends 5.4.5 when the account has reached its sending limit.
 	ourFault = regexp.MustCompile(`(?i)^5\.(1\.[78]|7\.8|4\.5)\b|\b((sender address|client host|helo command) rejected|sender verify failed|` +
 		`authentication (is )?required|SendAsDenied)`)
 )
