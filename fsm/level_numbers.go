@@ -21,6 +21,8 @@ type numberChanges struct {
 	state    *State
 	about    core.Subject    // the object that is being examined
 	blocking map[string]bool // the number lists that block calls
+	short    []string        // the short emergency numbers
+	prices   rates.Replay
 	all      []core.LevelChange
 }
 
@@ -29,7 +31,7 @@ func (s *State) numberLevelChanges() []core.LevelChange {
 	if s.env.Since(core.LevelNumberPlans) {
 		return nil
 	}
-	c := numberChanges{state: s, blocking: map[string]bool{lists.DoNotOriginate: true}}
+	c := numberChanges{state: s, blocking: map[string]bool{lists.DoNotOriginate: true}, short: s.Lists.ShortEmergencies(), prices: s.Rates.Replay()}
 	for _, kind := range []core.SubjectKind{ // number lists follow the objects that use them
 		core.SubjectAccount, core.SubjectMapping, core.SubjectRouting, core.SubjectPhone, core.SubjectTimeRule, core.SubjectCardBatch,
 		core.SubjectFraudRule, core.SubjectNumberList, core.SubjectNetworkList, core.SubjectLookup, core.SubjectRateTable,
@@ -63,9 +65,11 @@ func (c *numberChanges) record(r core.Record) {
 	case *directory.MappingGateway:
 		c.rules(&r.Rules)
 		c.porting(&r.Profile)
+		c.emergencyForms(r)
 	case *directory.Phone:
 		c.rules(&r.Rules)
 		c.porting(&r.Profile)
+		c.emergencyForms(r.Ingress())
 	case *directory.RoutingGateway:
 		c.rules(&r.Rules)
 	case *directory.TimeRule:
@@ -86,6 +90,7 @@ func (c *numberChanges) record(r core.Record) {
 				"tandem gateway set GATEWAY --callee-table "+r.Table+", if the table is meant to send calls to other countries")
 		}
 	case *rates.RateTable:
+		c.emergencyPrices(r)
 		if c.pricesWithinCountries(r) {
 			c.add(core.LevelNumberPlans, "a number with a trunk 0 after its country code is priced and sent without the 0",
 				"tandem rate set "+r.ID+" 440 PRICE, for each country code whose 0 must stay")

@@ -25,7 +25,7 @@ func TestRestrictionsThatWakeAreListed(t *testing.T) {
 			"tandem gateway set pbx --role mapping --port 0", "set mapping-gateway pbx port=0",
 		},
 		{
-			"list emergency 49110\nparam SERVER_VERIFY_CLEARING_CUSTOMER 1\nset account carrier locked=true", "start c callee=49110", `account "carrier"`,
+			"list emergency 4930110\nparam SERVER_VERIFY_CLEARING_CUSTOMER 1\nset account carrier locked=true", "start c callee=4930110", `account "carrier"`,
 			"--disabled", "set routing-gateway carrier-out disabled=true",
 		},
 	} {

@@ -195,7 +195,9 @@ var commands = map[string]func(*story, words) core.Body{
 		if strings.Contains(w.line, "|") {
 			b.Given |= rates.GivenSections
 		}
-		b.Row.Area, b.Row.Origins = "", w.origins()
+		if b.Row.Area, b.Row.Origins = w.text("area", ""), w.origins(); b.Row.Area != "" {
+			b.Given |= rates.GivenArea
+		}
 		return b
 	},
 	"close": func(p *story, w words) core.Body {

@@ -92,6 +92,7 @@ func (g *Generator) chunks(table string, named bool) (first, second *rates.Impor
 				row.Price, row.First, row.ConnectFee, row.Minimum, row.Free = billing.Par, 12, 10_000, 5, 0 // a redirect must be cheaper
 			}
 			all = append(all, row)
+			base := row
 			row.Price, row.Period = row.Price/2, night(named)
 			if prefix == "44" || prefix == "49" {
 				all = append(all, row)
@@ -100,6 +101,10 @@ func (g *Generator) chunks(table string, named bool) (first, second *rates.Impor
 				for _, class := range classes[prefix] {
 					all = append(all, g.classRate(table, prefix, class))
 				}
+			}
+			if prefix == "1" { // only its own row prices the emergency number, and the checkers must see such calls charged
+				base.Prefix = Emergency
+				all = append(all, base)
 			}
 		}
 		rows += uint32(len(all))

@@ -144,6 +144,9 @@ func simulated(p render.Printer, s client.Simulation) string {
 	}
 	if s.Callee != "" {
 		line("numbers", "%s calls %s", cmp.Or(s.Caller, "anonymous"), s.Callee)
+		if s.Emergency {
+			line("emergency", "this is an emergency call, so balances, limits and blacklists do not stop it")
+		}
 		for _, l := range s.Lookups {
 			line("lookup", "%s", l)
 		}

@@ -72,6 +72,7 @@ type Call struct {
 	Media       []byte
 
 	Kinds          Kinds
+	Marked         bool // see CDR.Emergency
 	Account        string
 	MappingGateway string
 	Phone          string // the number of the phone that MappingGateway names, if any
@@ -230,6 +231,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 50, &l.CallerCodec, core.WireName)
 	wire.Add(&x, 60, &l.DID, core.WireDigits)
 	wire.Add(&x, 61, &l.Withheld, (*wire.Codec).Bool)
+	wire.Add(&x, 62, &l.Marked, (*wire.Codec).Bool)
 	wire.Add(&x, 170, &l.Recording, core.WireEach[Recording])
 	wire.AddSlice(&x, 190, &l.Forwarders, directory.MaxForwardings, core.WireDigits)
 	wire.Add(&x, 191, &l.Forwarded, core.WireCallID)
@@ -252,7 +254,7 @@ func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
 
 // Destination returns the number by which the call is priced and reported.
 func (c *Call) Destination() number.Destination {
-	return number.Resolve(c.Callee, c.Ported.Routing, c.Steering)
+	return number.Resolve(c.Callee, c.Ported.Routing, c.Steering).Marked(c.Marked)
 }
 
 // Emergency reports whether the call is an emergency call.

@@ -23,7 +23,7 @@ func (c *Call) cdr(e ending) CDR {
 		CostPrefix: k.CostPrefix, CostArea: k.CostArea, CostVersion: k.CostVer, CostRate: k.Cost, CostTaxRate: k.CostTax,
 		RatePeriod: c.RatePeriod, CostPeriod: k.CostPeriod, CostUnknown: k.CostUnknown, Currency: c.Currency, Reserved: c.Reserved,
 		Attempts: c.Attempts, Owners: c.Owners, Node: e.node, Ported: c.Ported, Detail: e.detail, Stored: cmp.Or(e.stored, c.Stored),
-		Identity: c.Identity.ForCDR(), DID: c.DID, Withheld: c.Withheld, Lookup: c.Lookup,
+		Identity: c.Identity.ForCDR(), DID: c.DID, Withheld: c.Withheld, Lookup: c.Lookup, Emergency: c.Marked,
 		Skipped: c.Skipped[:min(len(c.Skipped), cdrs.MaxSkips)], Peer: cmp.Or(c.Controlled().Peer, c.Forwarded),
 	}
 	if len(e.attempts) > 0 {

@@ -180,6 +180,7 @@ func (s *admission) run(d *decision, stages ...[]step) *decision {
 func (s *admission) findEmergency(d *decision) {
 	if f := &d.numbers.Callee; slices.ContainsFunc([]string{f.Received, f.Number, f.Current}, s.lists.Emergency) {
 		d.setKinds(d.kinds | KindEmergency)
+		d.marked = s.env.Since(core.LevelEmergencyPrices)
 		d.port(Porting{}) // ignore any routing number, which could send an unchecked emergency call anywhere
 	}
 }
@@ -415,7 +416,7 @@ func (s *admission) findMoney(d *decision) {
 func (d *decision) provisionalCall() Call {
 	return Call{
 		ID: d.call, Kinds: d.kinds, Account: d.account.ID, MappingGateway: d.mappingGateway, Phone: d.phoneNumber(),
-		Caller: d.caller, Callee: d.callee, Ported: d.ported, Steering: d.steeringPrefix(),
+		Caller: d.caller, Callee: d.callee, Ported: d.ported, Steering: d.steeringPrefix(), Marked: d.marked,
 		Rate: d.price.Rate, TaxRate: d.tax, Resellers: d.resellers, MaxLength: d.maxLength,
 		Currency: d.account.Currency, Candidates: d.routes, FraudRules: d.fraud.Rules, DID: d.didID(),
 	}

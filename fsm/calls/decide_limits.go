@@ -146,7 +146,7 @@ func (s *State) countStart(tx *core.Tx, c *Call) {
 // call needs payers that are not locked, have money and are within their limits. The first call of a device is always
 // privileged, so that one device cannot lock out another.
 func (s *admission) checkEmergencyLimit(d *decision) {
-	if !d.is(KindEmergency) || s.calls.ix.emergencyFrom[emergencySourceOf(d.account.ID, d.mappingGateway)] == 0 {
+	if !d.is(KindEmergency) || d.is(KindRedirect|KindExternal) || s.calls.ix.emergencyFrom[emergencySourceOf(d.account.ID, d.mappingGateway)] == 0 {
 		return
 	}
 	s.eachPayer(d, func(a *ledger.Account, _ string) {

@@ -16,7 +16,7 @@ func (d *decision) routed() string { return d.ported.Routed(d.callee) }
 func (d *decision) steeringPrefix() string { return cmp.Or(d.numbers.Callee.Steering, d.steering) }
 
 func (d *decision) destination() number.Destination {
-	return number.Resolve(d.callee, d.ported.Routing, d.steeringPrefix())
+	return number.Resolve(d.callee, d.ported.Routing, d.steeringPrefix()).Marked(d.marked)
 }
 
 // port stores the callee's number portability data, including the routing number. A zero Porting clears the data.

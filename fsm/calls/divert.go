@@ -114,14 +114,17 @@ func (s *admission) requestRedirect(c *Call, b *DivertCall) *decision {
 		d.refuse(core.CalleeForbidden, "a call to a DID cannot be redirected to another number: forward the DID instead")
 	case err != nil || d.callee == "":
 		d.refuse(core.BadNumber, "callee %q is not a valid number", b.Callee)
+	case c.Marked:
+		s.findEmergency(d)
 	}
 	return d
 }
 
 // keepDialledPrice gives a redirected call the prices of the number that the caller has dialled, because they limit what
-// a carrier may cost. It rejects the redirect if the new number costs more.
+// a carrier may cost. It rejects the redirect if the new number costs more. An emergency call must get through although it
+// often has no price, so the prices of the new number limit the carrier's cost instead.
 func (s *admission) keepDialledPrice(d *decision) {
-	if c := d.before; c != nil {
+	if c := d.before; c != nil && !c.Marked {
 		if d.costsMore(c.Rate, c.Resellers) {
 			d.refuse(core.CalleeForbidden, "the call cannot be forwarded to %q, because that number costs more than the dialled number %q", d.callee, c.Callee)
 		}

@@ -125,7 +125,9 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	caller, _ := number.Normalise(b.Caller) // a caller that is not a valid number is anonymous
 	d := s.admission.begin(nil, KindExternal, &StartCall{Caller: b.Caller, Callee: b.Callee}, "")
 	d.account, d.at, d.caller, d.calledPhone = a, b.Answered, caller.Digits, s.directory.CalledPhone(callee.Digits)
-	d.setCallee(callee.Digits)
+	if d.setCallee(callee.Digits); s.env.Since(core.LevelEmergencyPrices) {
+		s.admission.findEmergency(d)
+	}
 	d.routes = []Candidate{{Egress: &directory.Egress{Carrier: b.Carrier}, Caller: d.caller, Callee: d.callee}}
 	if s.admission.decide(d); d.code != core.OK {
 		return nil, invalid("callee", "%s", d.detail)
@@ -133,11 +135,11 @@ func (s *State) priceExternal(b *ChargeExternal) (*Call, Result) {
 	if b.Carrier != "" {
 		v, _ := s.ledger.Account(b.Carrier)
 		cost, ok := s.rates.PriceAt(v.RateTable, d.query(), b.Answered)
-		if !ok || v.Type != ledger.Carrier {
+		if !ok && !d.marked || v.Type != ledger.Carrier {
 			return nil, invalid("carrier", "%q is not a carrier, or has no rate for %q", b.Carrier, d.callee)
 		}
 		d.routes[0].setCost(&cost)
-		d.routes[0].CostTax = taxRate(&v, d.destination(), false)
+		d.routes[0].CostTax, d.routes[0].CostUnknown = taxRate(&v, d.destination(), false), !ok
 	}
 	c := d.provisionalCall()
 	c.setPrice(&d.price)

@@ -89,7 +89,7 @@ func (s *State) screenTalk(tx *core.Tx, c *Call) bool {
 // Watches replays a CDR against a fraud rule. It returns the accounts (customer and resellers) whose counters the call
 // would have increased. Calls that were stopped as fraud are included, so that rules can be tuned on past attacks.
 func (s *State) Watches(r *fraud.FraudRule, c *CDR) (accounts []string) {
-	if c.RoutingGateway == "" && !c.StoppedAsFraud() || c.Amends != 0 {
+	if c.RoutingGateway == "" && !c.StoppedAsFraud() || c.Amends != 0 || c.Emergency {
 		return nil
 	}
 	f, routing := s.lists.Received(c.Destination().Callee()), s.lists.Received(c.Destination().Routed())

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"slices"
 	"time"
 
 	"tandem/billing"
@@ -99,5 +100,9 @@ func taxRate(a *ledger.Account, to number.Destination, toPhone bool) billing.Per
 	if a == nil || len(a.Taxes) == 0 {
 		return 0
 	}
-	return billing.TaxRate(a.Taxes, to.International(), toPhone)
+	n := to.International()
+	if to.ShortEmergency() && slices.ContainsFunc(a.Taxes, func(t billing.Tax) bool { return t.Calls == to.Callee() }) {
+		n = to.Callee()
+	}
+	return billing.TaxRate(a.Taxes, n, toPhone)
 }

@@ -31,7 +31,7 @@ func (d *decision) bought(q *quote) number.Destination {
 	if q.translated == "" || q.translated == d.destination().Routed() {
 		return d.destination()
 	}
-	return number.Plain(q.translated)
+	return number.Plain(q.translated).Marked(d.marked)
 }
 
 // locked reports whether the rate table of a gateway's carrier locks the destination.

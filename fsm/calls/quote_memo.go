@@ -78,6 +78,10 @@ func (w *routing) scoreCosts(tied []route.RankEntry) {
 // recall searches the least-cost routing cache for the longest prefix of the callee that has gateway scores. It first
 // clears the cache if the cache has expired or is full.
 func (w *routing) recall() {
+	if w.d.destination().ShortEmergency() { // the cached prices are those of international numbers
+		w.recalled, w.depth = new(destination), 0
+		return
+	}
 	m, currency, number := &w.memo, w.d.account.Currency, decimalStart(w.d.routed())
 	if w.s.env.Now >= m.until || m.size > MaxMemoSize || m.configChanges != w.s.env.ConfigChanges {
 		*m = quoteMemo{roots: map[string]*destination{}, until: w.s.rates.NextExchange(), configChanges: w.s.env.ConfigChanges}

@@ -46,6 +46,7 @@ type request struct {
 	grade      stir.Grade // the outcome of verifying the caller number, on this call or where the number came from
 	unchecked  bool       // the caller number comes from a call that was exempt from RuleIdentity
 	withheld   bool       // see CDR.Withheld
+	marked     bool       // see CDR.Emergency
 	flags      CallFlags
 }
 

@@ -70,9 +70,12 @@ func (k *Correction) covers(account, table string) bool {
 // Correct returns the prices of a call after a correction. The call keeps its times, its package seconds and its tax rates.
 func (p *Rerater) Correct(r *CDR, k *Correction) (cdrs.Prices, Obstacle) {
 	now, table, why := r.Prices(), cmp.Or(k.Prices, k.Table), Obstacle(0)
-	sale := rates.Sale{To: r.Destination(), Caller: r.Caller}
-	sell := func(sale rates.Sale, prefix string) cdrs.Source {
+	sale := rates.Sale{To: p.calls.DestinationOf(r), Caller: r.Caller}
+	sell := func(sale rates.Sale, prefix, area string) cdrs.Source {
 		price, obstacle := p.sell(r, table, sale, prefix)
+		if obstacle == NoPrice && mispriced(sale.To, strings.TrimPrefix(prefix, sale.TechPrefix), area) {
+			return price
+		}
 		why = cmp.Or(why, obstacle)
 		return price
 	}
@@ -81,20 +84,25 @@ func (p *Rerater) Correct(r *CDR, k *Correction) (cdrs.Prices, Obstacle) {
 		if r.Lookup.Other != nil {
 			own.TechPrefix = r.Lookup.Other.TechPrefix
 		}
-		now.Sold = sell(own, r.RatePrefix)
+		now.Sold = sell(own, r.RatePrefix, r.Area)
 	}
 	now.Resellers = slices.Clone(now.Resellers)
 	for i := range now.Resellers {
 		h := &now.Resellers[i]
 		free := r.RateTable == "" && r.DID == "" && h.Prefix == "" // no table has priced the call, as between a customer's own phones
 		if r.Answered != 0 && !free && h.Pays() && k.covers(h.Account, p.resellerTable(r, h.Account, sale)) {
-			price := sell(sale, h.Prefix)
+			price := sell(sale, h.Prefix, h.Area)
 			h.Rate, h.Prefix, h.Area = price.Rate, price.Prefix, price.Area
 		}
 	}
 	if r.CarrierTime() > 0 && k.covers(r.Carrier, p.carrierTable(r)) {
 		price, obstacle := p.buy(r, table, sale)
-		if now.Bought, now.CostUnknown, why = price, false, cmp.Or(why, obstacle); r.CostUnknown && r.DID != "" {
+		unknown := obstacle == NoPrice && mispriced(sale.To, r.CostPrefix, r.CostArea) &&
+			!slices.ContainsFunc(carrierQueries(r, sale.To), func(q rates.Query) bool { return !q.ShortEmergency() })
+		if unknown {
+			obstacle = 0
+		}
+		if now.Bought, now.CostUnknown, why = price, unknown, cmp.Or(why, obstacle); r.CostUnknown && r.DID != "" {
 			now.CostTaxRate = taxRate(p.ledger.FindAccount(r.Carrier), sale.To, false)
 		}
 	}
@@ -103,6 +111,20 @@ func (p *Rerater) Correct(r *CDR, k *Correction) (cdrs.Prices, Obstacle) {
 		why = RatedTooOften // room must remain to reverse every run
 	}
 	return now, why
+}
+
+// DestinationOf is like [CDR.Destination], but also recognises an emergency call of feature level 1, whose CDR has no mark.
+func (s *State) DestinationOf(r *CDR) number.Destination {
+	if r.Lookup.Recorded || r.DID != "" {
+		return r.Destination()
+	}
+	return s.lists.Recognise(r.Destination().Marked(r.Emergency || s.lists.Recognise(number.Plain(r.RawCallee)).Emergency()))
+}
+
+// mispriced reports whether a call went to a short emergency number, and the row with the given prefix and name was not meant for it.
+// If the table has no other price for such a call, its right price is none.
+func mispriced(to number.Destination, prefix, name string) bool {
+	return to.ShortEmergency() && !rates.MeantFor(to.Routed(), prefix, name) && !rates.MeantFor(to.Steered(), prefix, name)
 }
 
 // Restore returns the prices that a call had before the given run. They are its present prices if that run has not changed the
@@ -218,7 +240,7 @@ func (p *Rerater) buy(r *CDR, table string, sale rates.Sale) (found cdrs.Source,
 		return p.source(r, &price, ok, r.CostCurrency)
 	}
 	why = NoPrice
-	queries := carrierQueries(r)
+	queries := carrierQueries(r, sale.To)
 	if r.Shortened() {
 		return found, NumbersRemoved
 	} else if len(queries) == 0 {
@@ -238,15 +260,18 @@ func (p *Rerater) buy(r *CDR, table string, sale rates.Sale) (found cdrs.Source,
 }
 
 // carrierQueries returns the lookups that can have given the cost of an outgoing call.
-func carrierQueries(r *CDR) (all []rates.Query) {
-	to := r.Destination()
+func carrierQueries(r *CDR, to number.Destination) (all []rates.Query) {
 	plain := rates.QueryFor(to, r.Caller)
 	if n := r.Lookup.Other; n != nil && r.Lookup.Recorded {
 		return []rates.Query{rates.QueryOf(n.Bought, n.Dialled, n.Caller, n.Asserted)}
 	} else if r.Lookup.Recorded {
 		return []rates.Query{plain}
 	}
-	for _, n := range [...]string{to.Steered(), to.Routed(), number.International(r.SentCallee)} {
+	numbers := []string{to.Steered(), to.Routed()}
+	if !to.ShortEmergency() || !strings.HasSuffix(r.SentCallee, to.Routed()) { // added digits do not make the number international
+		numbers = append(numbers, number.International(r.SentCallee))
+	}
+	for _, n := range numbers {
 		if q := plain.To(number.Plain(n)); strings.HasPrefix(n, r.CostPrefix) {
 			for _, q.Caller = range [...]string{r.Caller, number.International(r.SentCaller), ""} {
 				all = append(all, q)

@@ -26,14 +26,15 @@ func (s *admission) longestCall(a *ledger.Account) time.Duration {
 }
 
 // priceResellers determines the rate or the commission of each reseller. A free call gets its
-// resellers too, at no price, so that it counts towards their limits.
+// resellers too, at no price, so that it counts towards their limits. A reseller pays its own price for an emergency call, even if its
+// customer has none.
 func (s *admission) priceResellers(d *decision) {
 	if d.free && !d.applies(RuleLimits) && !d.is(KindEmergency) {
 		return
 	}
 	for a := range s.ledger.ResellersOf(d.account) {
 		h := billing.Share{Account: a.ID, Commission: a.Commission}
-		if h.Pays() && !d.free {
+		if h.Pays() && (!d.free || d.marked && d.applies(RulePrice)) {
 			table := a.RateTable
 			if d.is(incoming) {
 				table = d.did.ResellerPrices().RateTable

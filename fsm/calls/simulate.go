@@ -48,15 +48,16 @@ type Explanation struct {
 // or the debt limit is used up. Live calls are not deducted, because they reserve no money in a carrier's account.
 func (s *State) CarrierTime(carrier *ledger.Account, to number.Destination, caller string, at core.Time) Explanation {
 	r := s.admission.reader(at)
+	to = r.lists.Recognise(to)
 	p, priced := r.rates.Price(carrier.RateTable, rates.QueryFor(to, caller))
 	x := Explanation{
-		Account: carrier.ID, Caller: caller, Callee: to.Steered(), Affords: r.env.Params.MaxCallTime,
+		Account: carrier.ID, Caller: caller, Callee: to.Steered(), Emergency: to.Emergency(), Affords: r.env.Params.MaxCallTime,
 		RateTable: p.Table, RateVer: p.Version, RatePrefix: p.Prefix, Area: p.Area, RatePeriod: p.Period, Rate: p.Rate,
 	}
 	switch left, capped := carrier.Headroom(); {
 	case capped && left <= 0:
 		x.Code, x.Affords, x.Detail = core.NoMoney, 0, "our prepayment or credit with this carrier is used up"
-	case capped && !priced:
+	case capped && !priced && !to.Emergency():
 		x.Code, x.Affords, x.Detail = core.NoRate, 0, "the carrier has no rate for this number"
 	case capped:
 		x.Affords = billing.Quota{}.Afford(p.Rate, taxRate(carrier, to, false).Net(left), x.Affords)

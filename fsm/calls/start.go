@@ -152,7 +152,7 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags,
 		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.steeringPrefix(),
 		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
-		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld,
+		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld, Marked: d.marked,
 	})
 	if prefix := s.admission.saleOf(d).TechPrefix; prefix != "" && d.is(KindEmergency) && s.env.Since(core.LevelRatingRuns) {
 		c.Lookup.Other = &cdrs.Numbers{TechPrefix: prefix} // the call is not priced again at its answer
@@ -203,6 +203,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		EndedBy: core.ByServer, Reason: refusal.Reason, SIPStatus: refusal.Status, Q850: refusal.Q850,
 		Node: cmd.Origin.Node, Detail: d.detail, Ported: d.ported, Stored: b.Stored, ProtocolA: directory.ProtocolOf(b.SourceVia),
 		Identity: d.identity.ForCDR(), Steering: d.steeringPrefix(), MappingGateway: d.mappingGateway, Account: d.accountID(), DID: d.didID(), Withheld: d.withheld,
+		Emergency: d.marked,
 	}
 	if d.account != nil {
 		r.Currency = d.account.Currency

@@ -127,7 +127,7 @@ func (s *State) WriteOff(tx *core.Tx, id core.CallID) Result {
 		r := CDR{
 			Seq: s.env.Head.CDRs + 1, Index: s.env.Index, At: s.env.Now, Call: id, Mode: c.billingMode(), Node: u.Node,
 			Account: c.Account, Carrier: k.Carrier, MappingGateway: c.MappingGateway, RoutingGateway: k.Gateway, Caller: c.Caller, Callee: c.Callee,
-			Steering: c.Steering, Withheld: c.Withheld,
+			Steering: c.Steering, Withheld: c.Withheld, Emergency: c.Marked,
 			Started: c.Started, Answered: c.Answered, Ended: u.At, Duration: u.At.Sub(cmp.Or(c.Answered, u.At)),
 			Currency: c.Currency, EndedBy: e.by, Reason: e.reason, Detail: "the call was written off after an internal error",
 		}

@@ -202,6 +202,8 @@ type CDR struct {
 	DID      string
 	Withheld bool // the paying customer is the callee, and must not see the caller's number
 
+	Emergency bool // an emergency call that has started at feature level 2 or later
+
 	Phone           string // the number of the phone that pays for an admitted call, if any
 	Card, CardBatch string // the IDs of the calling card that pays and of its batch, if any
 
@@ -214,7 +216,7 @@ type CDR struct {
 // Destination returns the number by which the call is priced and reported.
 func (r *CDR) Destination() number.Destination {
 	_, callee := r.Numbers()
-	return number.Resolve(callee, r.Ported.Routing, r.Steering)
+	return number.Resolve(callee, r.Ported.Routing, r.Steering).Marked(r.Emergency)
 }
 
 // Method returns who pays for the call: "caller", "callee" for a call to a DID, or "external" for a call that another
@@ -322,6 +324,7 @@ func (r *CDR) Fields(c *wire.Codec) {
 	wire.Add(&x, 64, &r.Phone, core.WireDigits)
 	wire.Add(&x, 65, &r.Card, core.WireName)
 	wire.Add(&x, 66, &r.CardBatch, core.WireName)
+	wire.Add(&x, 67, &r.Emergency, (*wire.Codec).Bool)
 	wire.Add(&x, 170, &r.Recorded, (*wire.Codec).Bool)
 	wire.Add(&x, 171, &r.AreaName, core.WireName)
 	wire.Add(&x, 260, &r.FormerCallKey, (*wire.Codec).Uint)

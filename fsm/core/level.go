@@ -68,6 +68,9 @@ const (
 	// LevelUnknownCost skips a route whose cost is missing from the carrier's rate table or cannot be converted, and marks
 	// the CDR of a call without a carrier's price.
 	LevelUnknownCost Gate = 2
+	// LevelEmergencyPrices keeps the prices, taxes and areas of international numbers away from a short emergency number, and marks
+	// the CDR of an emergency call.
+	LevelEmergencyPrices Gate = 2
 	// LevelPaymentKeys stores the idempotency key of a payment with the payment, so that the key does not expire.
 	LevelPaymentKeys Gate = 2
 	// LevelFreedReferences lets a new payment take the reference of a payment that was undone.

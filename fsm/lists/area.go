@@ -3,6 +3,7 @@ package lists
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
@@ -184,8 +185,14 @@ func (s *State) AreaOf(n string) (*Area, int) {
 	return nil, 0
 }
 
-// AreaName finds the area for a number by longest prefix match and returns its display name, or "" if none matches.
+// AreaName finds the area for a number by longest prefix match and returns its display name, or "" if none matches. A short
+// emergency number has only the name of its emergency area.
 func (s *State) AreaName(to number.Destination) string {
+	if to = s.Recognise(to); to.ShortEmergency() {
+		if a := s.areas.Get(s.ix.areas[to.Callee()]); a != nil && a.Type == AreaEmergency {
+			return a.Name
+		}
+	}
 	if a, _ := s.AreaOf(to.International()); a != nil {
 		return a.Name
 	}
@@ -215,6 +222,27 @@ func (s *State) PlaceOf(n string) Place {
 func (s *State) Emergency(n string) bool {
 	id, ok := s.ix.areas[n]
 	return ok && s.areas.Get(id).Type == AreaEmergency || s.Listed(EmergencyList, n)
+}
+
+// Recognise gives a destination the mark of an emergency call if its callee is an emergency number. It is for a number whose call
+// has not been decided, or has left no mark.
+func (s *State) Recognise(to number.Destination) number.Destination {
+	return to.Marked(to.Emergency() || s.env.Since(core.LevelEmergencyPrices) && s.Emergency(to.Callee()))
+}
+
+// ShortEmergencies returns the emergency numbers that are too short to be international, in ascending order.
+func (s *State) ShortEmergencies() (all []string) {
+	if l := s.lists.Get(EmergencyList); l != nil {
+		all = append(all, l.Numbers...)
+	}
+	s.areas.Each(func(_ string, a *Area) {
+		if a.Type == AreaEmergency {
+			all = append(all, a.Prefixes...)
+		}
+	})
+	all = slices.DeleteFunc(all, func(n string) bool { return !number.Plain(n).Marked(true).ShortEmergency() })
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // AnyEmergency returns an emergency number for a call that has dialled none. It prefers 112 and 911, and otherwise

@@ -39,17 +39,24 @@ type Query struct {
 	Caller string
 	// Asserted is the number that a carrier receives in P-Asserted-Identity. Empty means that it receives none.
 	Asserted string
+
+	emergency bool   // the call is an emergency call
+	code      string // number without its tech prefix, if it is a short emergency number
 }
 
 // QueryFor returns the query for a call to a destination, including any steering prefix. If a routing gateway removes that
 // prefix, use [Query.To].
 func QueryFor(to number.Destination, caller string) Query {
-	return Query{number: to.Steered(), dialled: to.Callee(), Caller: caller}
+	q := Query{number: to.Steered(), dialled: to.Callee(), Caller: caller, emergency: to.Emergency()}
+	if to.ShortEmergency() {
+		q.code = q.number
+	}
+	return q
 }
 
 // QueryOf returns the query that has the given results of [Query.Numbers], and the given callers.
 func QueryOf(number, dialled, caller, asserted string) Query {
-	return Query{number, dialled, caller, asserted}
+	return Query{number: number, dialled: dialled, Caller: caller, Asserted: asserted}
 }
 
 // Numbers returns the number that is priced, and the callee before the portability lookup.
@@ -60,7 +67,9 @@ func (q Query) To(to number.Destination) Query {
 	if !strings.HasSuffix(q.number, to.Steered()) { // the number was replaced, and did not merely lose a prefix
 		q.dialled = ""
 	}
-	q.number = cmp.Or(to.Steered(), q.number)
+	if n := to.Steered(); n != "" && n != q.number {
+		q.number, q.code = n, QueryFor(to.Marked(q.emergency), "").code
+	}
 	return q
 }
 
@@ -117,6 +126,10 @@ func (l *lookup) find(price, surcharge *match) {
 // findPrice is like find, but ignores the locks that were set by hand. It searches for the price and the surcharge
 // separately, from the longest prefix to the shortest.
 func (l *lookup) findPrice(price, surcharge *match) {
+	if l.query.code != "" {
+		l.findEmergency(price, surcharge)
+		return
+	}
 	n := l.query.number
 	for length := min(len(n), billing.MaxPrefix); length >= 0; length-- {
 		var rows PackedRates

@@ -196,7 +196,7 @@ func (l *lookup) bar(price *match) {
 	}
 	var openings []RateRow // the newest opening of all longer prefixes, followed by the current prefix's openings
 	for length := min(len(n), billing.MaxPrefix); length > 0; length-- {
-		if l.locks.lengths[length] == 0 {
+		if l.locks.lengths[length] == 0 || l.query.ShortEmergency() && length < len(n) {
 			continue
 		}
 		c := l.s.changes.Get(changeKey{lockKey(l.table.ID), n[:length]})

@@ -16,7 +16,11 @@ type Sale struct {
 }
 
 func (c *Sale) query(n string) Query {
-	return Query{number: c.TechPrefix + n, dialled: c.To.Callee(), Caller: c.Caller, Asserted: c.Asserted}
+	q := Query{number: c.TechPrefix + n, dialled: c.To.Callee(), Caller: c.Caller, Asserted: c.Asserted, emergency: c.To.Emergency()}
+	if c.To.ShortEmergency() {
+		q.code = n
+	}
+	return q
 }
 
 // Sell returns the rate of a call that begins at the given time, and reports whether there is a rate. A row that names
@@ -24,7 +28,7 @@ func (c *Sale) query(n string) Query {
 func (s *State) Sell(table string, c Sale, at core.Time) (p Priced, ok bool) {
 	q := c.query(c.To.Steered())
 	ok = s.price(&p, table, &q, at)
-	if n := c.To.Routed(); n != c.To.Steered() && !c.To.Names(strings.TrimPrefix(p.Prefix, c.TechPrefix)) {
+	if n := c.To.Routed(); n != c.To.Steered() && (!c.To.Names(strings.TrimPrefix(p.Prefix, c.TechPrefix)) || !ok && q.ShortEmergency()) {
 		if plain, found := s.PriceAt(table, c.query(n), at); found || !ok && plain.Locked {
 			p, ok, q = plain, found, c.query(n)
 		}

@@ -78,8 +78,8 @@ func (s *State) SearchAll(all []*Search, call *Query, prices []*Priced) {
 			q.Depth = max(q.Depth, locks.longest())
 		}
 		switch p, edits := prices[i], s.ix.changed[q.rates.key]; {
-		case ok && (value&moreRows != 0 || !rows[i].holds(now)), q.rates.classes.surcharges, edits.reaches(length), locks.matches(number):
-			// The price depends on the time or on the caller, or was changed or locked by hand.
+		case ok && (value&moreRows != 0 || !rows[i].holds(now)), q.rates.classes.surcharges, edits.reaches(length), locks.matches(number), call.ShortEmergency():
+			// The price depends on the time or on the caller, or was changed or locked by hand, or the call cannot use every row.
 			l := lookup{index: q.rates, edits: edits}
 			s.prepare(&l, q.table, call, s.env.Now)
 			*p = Priced{}

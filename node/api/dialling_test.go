@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"tandem/billing"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/rates"
 	"tandem/node/client"
 )
 
@@ -62,5 +64,22 @@ func TestAreaNameInCDRs(t *testing.T) {
 	w.must(&calls.Refused{Reason: core.EndBlocked, Count: 1, Callee: "12125550100"})
 	if found, err := w.admin.CDRs(ctx, client.CDRQuery{}); err != nil || len(found.Items) != 1 || found.Items[0].AreaName != "New York, USA 纽约" {
 		t.Errorf("%+v, %v", found.Items, err)
+	}
+}
+
+func TestLookupsOfAnEmergencyNumber(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	w.business()
+	w.must(&rates.SetRate{Table: "retail", Row: rates.RateRow{Prefix: "1", Price: billing.Par}})
+	if _, _, err := w.admin.PutArea(ctx, "sos", client.AreaSettings{Type: "emergency", Prefixes: []string{"112"}}); err != nil {
+		t.Fatal(err)
+	}
+	for callee, emergency := range map[string]bool{"112": true, "113": false} {
+		if s, _, err := w.admin.Simulate(ctx, client.SimulateRequest{Account: "acme", Callee: callee}); err != nil || s.Emergency != emergency || (s.Rate == nil) != emergency {
+			t.Errorf("the simulation of %s: %+v, %v", callee, s, err)
+		}
+		if rate, _, err := w.admin.RateOf(ctx, "retail", callee, ""); (err != nil) != emergency {
+			t.Errorf("the rate of %s: %+v, %v", callee, rate, err)
+		}
 	}
 }

@@ -129,15 +129,20 @@ func (s *server) rateOf(_ context.Context, in *getRate) (*object[client.Rate], e
 	var row rates.RateRow
 	var table, found, assumed bool
 	var index, version uint64
+	var to number.Destination
 	s.cfg.State.View(func(st *fsm.State) {
 		_, table = st.Rates.RateTable(in.ID)
-		row, version, found = st.Rates.LookupRate(in.ID, rates.QueryFor(number.Plain(n), caller), cmp.Or(at, max(now(), st.At())))
+		to = st.Lists.Recognise(number.Plain(n))
+		row, version, found = st.Rates.LookupRate(in.ID, rates.QueryFor(to, caller), cmp.Or(at, max(now(), st.At())))
 		assumed = at != 0 && slices.ContainsFunc(st.Rates.RateVersions(in.ID), func(v rates.RateVersion) bool { return v.Version == version && at < v.At })
 		index = st.Index()
 	})
 	switch {
 	case !table:
 		return nil, problem.NotFound("rate table %q", in.ID).WithHint("tandem rate table list")
+	case !found && to.ShortEmergency():
+		return nil, problem.New(http.StatusNotFound, client.CodeNotFound, "rate table %q has no rate for the emergency number %s", in.ID, n).
+			WithHint("tandem help emergency")
 	case !found:
 		return nil, problem.New(http.StatusNotFound, client.CodeNotFound, "rate table %q has no rate in force for %s", in.ID, n).
 			WithHint("check whether a rate is scheduled for a later date: tandem rate list %s; tandem rate versions %s", in.ID, in.ID)

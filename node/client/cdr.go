@@ -86,4 +86,5 @@ type CDR struct {
 	Explanation     *Explanation      `json:"explanation,omitempty" doc:"Why the call is charged as it is. Only staff see it, when they read a single CDR of a call that a callee has answered"`
 	CostUnknown     bool              `json:"cost_unknown,omitempty" doc:"True if the carrier had no price for the call. The cost is then 0, and the revenue is not profit"`
 	Steering        string            `json:"steering,omitempty" doc:"Steering prefix at the start of the callee. The customer's view has the callee without it"`
+	Emergency       bool              `json:"emergency,omitempty" doc:"True for an emergency call. Not set for calls that started at feature level 1"`
 }

@@ -29,6 +29,7 @@ type Simulation struct {
 	Callee         string         `json:"callee,omitempty" doc:"Callee number after normalization"`
 	Routing        string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
 	DID            string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call"`
+	Emergency      bool           `json:"emergency,omitzero" doc:"True if the call would be an emergency call"`
 	Lookups        []string       `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
 	Currency       string         `json:"currency,omitempty" doc:"Currency of the amounts, such as USD"`
 	Rate           *CallRate      `json:"rate,omitempty" doc:"Rate that the customer would pay"`

@@ -146,7 +146,7 @@ func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simu
 	out := client.Simulation{
 		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, MappingGateway: x.MappingGateway, Account: x.Account, DID: x.DID,
 		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
-		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(),
+		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(), Emergency: x.Emergency,
 	}
 	if a, ok := st.Ledger.Account(x.Account); ok {
 		out.Currency, out.Available = a.Currency, a.Balance.Available()
@@ -180,7 +180,7 @@ func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simu
 			shown.Profit, shown.Trouble = m.Profit, m.Trouble
 		}
 		if carrier, _ := st.Ledger.Account(c.Carrier); carrier.Prepaid || carrier.MaxOwed > 0 {
-			to := number.Resolve(x.Callee, cmp.Or(c.Translated, x.Ported.Routing), "")
+			to := number.Resolve(x.Callee, cmp.Or(c.Translated, x.Ported.Routing), "").Marked(x.Emergency && st.Since(core.LevelEmergencyPrices))
 			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, to, c.Caller, st.At()).Affords))
 		}
 		out.Candidates = append(out.Candidates, shown)

@@ -255,6 +255,8 @@ var fields = []Field{
 		flag(func(r *cdr) bool { return r.CostUnknown })).export(51).sinks(62).parquet(42),
 	field("steering", "Steering prefix at the start of the callee. The customer's view has the callee without it",
 		text(func(r *cdr) string { return r.Steering })),
+	field("emergency", "True for an emergency call. Not set for calls that started at feature level 1",
+		flag(func(r *cdr) bool { return r.Emergency })),
 }
 
 func textIf[T fmt.Stringer](present bool, value T) string {

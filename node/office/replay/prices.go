@@ -58,8 +58,8 @@ func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, 
 
 // queryOf returns the numbers by which a call was priced. A CDR does not record which form of the callee was looked up,
 // so it takes the first form that starts with the prefix of the call's rate.
-func queryOf(r *cdrs.CDR, prefix, caller string) rates.Query {
-	q := rates.QueryFor(r.Destination(), caller)
+func queryOf(st *fsm.State, r *cdrs.CDR, prefix, caller string) rates.Query {
+	q := rates.QueryFor(st.Calls.DestinationOf(r), caller)
 	for _, n := range []string{r.Destination().Steered(), r.Destination().Routed(), r.Callee, number.International(r.SentCallee), r.RawCallee} {
 		if strings.HasPrefix(n, prefix) {
 			return q.To(number.Plain(n))
@@ -71,7 +71,7 @@ func queryOf(r *cdrs.CDR, prefix, caller string) rates.Query {
 // carrierQuery returns the numbers by which the call's own carrier priced the call. A CDR does not record whether the
 // caller asked for privacy, so the call counts as anonymous if only that explains the class that was charged.
 func carrierQuery(st *fsm.State, prices rates.Replay, r *cdrs.CDR) rates.Query {
-	anonymous, profile := queryOf(r, r.CostPrefix, ""), new(directory.Profile)
+	anonymous, profile := queryOf(st, r, r.CostPrefix, ""), new(directory.Profile)
 	if r.CostRate.Class == rates.InvalidCaller {
 		return anonymous
 	}
@@ -153,7 +153,7 @@ func reprice(st *fsm.State, prices rates.Replay, r *cdrs.CDR, table string, pric
 	again, priced = *r, true
 	rate := func(q rates.Query) billing.Rate {
 		p, ok := price(q)
-		used, priced = true, priced && ok
+		used, priced = true, priced && (ok || q.ShortEmergency())
 		return p.Rate
 	}
 	uses := func(account string) bool {
@@ -162,12 +162,12 @@ func reprice(st *fsm.State, prices rates.Replay, r *cdrs.CDR, table string, pric
 	}
 	paid := r.Relayed()
 	if r.RateTable == table {
-		again.Rate = rate(queryOf(r, r.RatePrefix, r.Caller))
+		again.Rate = rate(queryOf(st, r, r.RatePrefix, r.Caller))
 		again.Fee = again.Cover().Cost(paid)
 	}
 	again.Resellers = billing.Resell(again.Fee, r.Resellers, func(i int) billing.Amount {
 		if h := &r.Resellers[i]; uses(h.Account) {
-			return rate(queryOf(r, h.Prefix, r.Caller)).Cost(paid)
+			return rate(queryOf(st, r, h.Prefix, r.Caller)).Cost(paid)
 		}
 		return r.Resellers[i].Fee
 	})

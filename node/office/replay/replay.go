@@ -27,7 +27,7 @@ type Blacklist struct {
 func (b *Blacklist) Add(s *fsm.State, r *calls.CDR) {
 	given, _ := number.Normalise(r.RawCaller) // an invalid number is not counted
 	callee := r.Destination().Callee()
-	if s.Lists.Emergency(callee) || r.MappingGateway == "" || r.Amends != 0 {
+	if r.Emergency || s.Lists.Emergency(callee) || r.MappingGateway == "" || r.Amends != 0 {
 		return
 	}
 	a := fraud.PastAttempt{

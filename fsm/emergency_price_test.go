@@ -1,0 +1,197 @@
+package fsm_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/fsm"
+	"tandem/fsm/calls"
+	"tandem/fsm/core"
+	"tandem/fsm/number"
+)
+
+// worldDecks returns a story in which a customer, its reseller and the carrier have prices for North America, for India, for the range
+// 911 in India and for all other numbers.
+func worldDecks(t *testing.T, level uint16) *story {
+	p := storyAt(t, level)
+	p.must(`table wholesale
+import wholesale 49:0.3/1/1
+activate wholesale
+set account north type=customer currency=USD rate_table=wholesale is_reseller=true
+set account acme reseller=north
+topup acme 100
+topup north 100
+set area usa prefixes=1 name=USA
+set area sos prefixes=112,911 type=emergency name=SOS
+list emergency 110
+set routing-gateway carrier-out prefixes=any`)
+	for _, prefix := range []string{"", "1", "91", "911"} {
+		p.must(inAllTables(prefix))
+	}
+	return p
+}
+
+func inAllTables(prefix string) string {
+	return fmt.Sprintf("price std %[1]s:0.6/1/1\nprice wholesale %[1]s:0.3/1/1\nprice cost %[1]s:0.12/1/1", prefix)
+}
+
+// amounts describes what the customer, the reseller and the carrier get charged or paid in the latest CDR.
+func (p *story) amounts() string {
+	r := p.cdrs[len(p.cdrs)-1]
+	return fmt.Sprint(r.Fee, r.Resellers[0].Fee, r.Cost)
+}
+
+const (
+	allPay     = "0.60 0.30 0.12"
+	nobodyPays = "0.00 0.00 0.00"
+)
+
+func TestEmergencyNumberIsNotInternational(t *testing.T) {
+	const (
+		steered = "set mapping-gateway acme-in callee_plan=:99\nset routing-gateway carrier-out prefixes=99 callee_plan=99:\n"
+		tech    = "param SERVER_BILLING_GATEWAY_ROUTE_PREFIX 0\nset mapping-gateway acme-in tech_prefix=77\n"
+		club    = "table club\nimport club 1:6/1/1\nactivate club\nset package club currency=USD period=day rate_table=club\n" +
+			"set subscription s account=acme package=club"
+	)
+	for name, c := range map[string]struct {
+		callee, lines, old, want string
+		liveOnly                 bool
+	}{
+		"area":                  {callee: "112", old: allPay, want: nobodyPays},
+		"list":                  {callee: "110", old: allPay, want: nobodyPays},
+		"catch-all row":         {callee: "000", lines: "list emergency 000", old: allPay, want: nobodyPays},
+		"range of a country":    {callee: "911", old: allPay, want: nobodyPays},
+		"row for the number":    {callee: "112", lines: inAllTables("112"), old: allPay, want: allPay},
+		"named row":             {callee: "911", lines: strings.ReplaceAll(inAllTables("911"), "/1/1", "/1/1 area=US-EMERGENCY"), old: allPay, want: allPay},
+		"only the reseller's":   {callee: "112", lines: "price wholesale 112:0.3/1/1", old: allPay, want: "0.00 0.30 0.00"},
+		"locked country":        {callee: "112", lines: inAllTables("112") + "\nprice std 1!:0", old: allPay, want: allPay},
+		"subscription":          {callee: "112", lines: club, old: "6.00 0.30 0.12", want: nobodyPays},
+		"long emergency number": {callee: "12125550100", lines: "list emergency 12125550100", old: allPay, want: allPay},
+		"ordinary number":       {callee: "911123456789", old: allPay, want: allPay},
+		"tech prefix":           {callee: "77112", lines: tech + "price std 771:0.6/1/1", old: allPay, want: nobodyPays, liveOnly: true},
+		"tech prefix and row":   {callee: "77112", lines: tech + "price std 77112:0.6/1/1", old: allPay, want: "0.60 0.00 0.00", liveOnly: true},
+		"steering prefix":       {callee: "112", lines: steered + inAllTables("99"), old: allPay, want: nobodyPays, liveOnly: true},
+		"steered to its row":    {callee: "112", lines: steered + inAllTables("112"), old: allPay, want: allPay, liveOnly: true},
+		"added country code":    {callee: "112", lines: "set mapping-gateway acme-in callee_plan=:49", old: allPay, want: nobodyPays, liveOnly: true},
+		"sent as another":       {callee: "112", lines: "set routing-gateway carrier-out callee_plan=112:110", old: allPay, want: nobodyPays, liveOnly: true},
+		"sent as a long number": {
+			callee: "112", lines: "set routing-gateway carrier-out callee_plan=112:49301234567", old: allPay, want: "0.00 0.00 0.12", liveOnly: true,
+		},
+	} {
+		for level, want := range map[uint16]string{1: c.old, 2: c.want} {
+			p := worldDecks(t, level)
+			p.must(c.lines + "\nstart c1 callee=" + c.callee + "\nanswer c1\n+60s\nend c1")
+			if got := p.amounts(); got != want {
+				t.Errorf("%s at level %d: a call is charged %s, want %s", name, level, got, want)
+			}
+			if c.liveOnly {
+				continue
+			}
+			p.accepts(&calls.ChargeExternal{Account: "acme", Reference: "x", Callee: c.callee, Carrier: "carrier", Answered: p.now.Add(-time.Minute), Duration: time.Minute})
+			if got := p.amounts(); got != want {
+				t.Errorf("%s at level %d: an imported CDR is charged %s, want %s", name, level, got, want)
+			}
+			if r := p.cdrs[len(p.cdrs)-1]; r.CostUnknown != (r.Cost == 0) {
+				t.Errorf("%s at level %d: the cost %s is unknown: %v", name, level, r.Cost, r.CostUnknown)
+			}
+		}
+	}
+}
+
+func TestEmergencyNumberHasNoCountry(t *testing.T) {
+	p := worldDecks(t, 2)
+	p.must("set account acme taxes=10,50:1\n" + inAllTables("112"))
+	for callee, want := range map[string]string{"112": "SOS 10.00", "110": " 10.00", "12125550100": "USA 50.00"} {
+		p.must(fmt.Sprintf("start c%s callee=%[1]s\nanswer c%[1]s\n+60s\nend c%[1]s", callee))
+		r := p.cdrs[len(p.cdrs)-1]
+		if got := fmt.Sprint(r.AreaName, " ", r.TaxRate); got != want {
+			t.Errorf("%s: the area and the tax are %q, want %q", callee, got, want)
+		}
+		if got := r.Destination().Under([]string{"1"}); got != (len(callee) > 3) {
+			t.Errorf("%s is under the prefix 1: %v", callee, got)
+		}
+	}
+	if x := p.state.Calls.CarrierTime(p.state.Ledger.FindAccount("carrier"), number.Plain("110"), "", p.now); x.RateTable != "" || x.Code != core.OK {
+		t.Errorf("the carrier's quote for 110: %+v", x)
+	}
+}
+
+// The carriers' prices for North America are cached by the first call, and must neither rank nor price the emergency call.
+func TestEmergencyRoutesIgnoreInternationalCosts(t *testing.T) {
+	p := worldDecks(t, 2)
+	p.must(`param ROUTE_ORDER cost
+table local
+import local 1:0.2/1/1 112:0.5/1/1
+activate local rows=2
+carrier local table=local
+routing_gateway local-out account=local prefixes=1`)
+	for i, c := range []struct{ callee, want string }{
+		{"12125550100", "carrier-out 1, local-out 1"}, {"112", "local-out 112, carrier-out "}, {"110", "local-out , carrier-out "},
+		{"11055501000", "carrier-out 1, local-out 1"}, {"110", "local-out , carrier-out "},
+	} {
+		id := fmt.Sprint("c", i)
+		p.must("start " + id + " callee=" + c.callee)
+		var routes []string
+		for _, k := range p.liveCall(call(id)).Candidates {
+			routes = append(routes, k.Gateway+" "+k.CostPrefix)
+		}
+		if got := strings.Join(routes, ", "); got != c.want {
+			t.Errorf("%s: got the routes %q, want %q", c.callee, got, c.want)
+		}
+	}
+}
+
+// An emergency call has no price that could limit the price of the number to which a carrier redirects it.
+func TestEmergencyCallFollowsARedirect(t *testing.T) {
+	for to, want := range map[string]string{"12125550100": "0.00 0.00 0.12", "110": nobodyPays} {
+		p := worldDecks(t, 2)
+		p.must("start c1 callee=112\ndivert c1 to=" + to + "\nanswer c1 cand=1\n+60s\nend c1")
+		if got := p.amounts(); got != want {
+			t.Errorf("to %s: charged %s, want %s", to, got, want)
+		}
+	}
+}
+
+func TestEmergencyCallRatedAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		level                       uint16
+		callee, before, after, want string
+	}{
+		"refund of a country's price": {level: 1, callee: "112", want: nobodyPays},
+		"refund of a range's price":   {level: 1, callee: "911", want: nobodyPays},
+		"refund after a dial plan":    {level: 1, callee: "112", before: "set mapping-gateway acme-in callee_plan=:49", want: nobodyPays},
+		"a new row":                   {level: 1, callee: "112", after: "price std 112:0.06/1/1", want: "0.06 0.00 0.00"},
+		"a row that has gone":         {level: 1, callee: "112", before: inAllTables("112"), after: "close std 112\nclose wholesale 112\nclose cost 112", want: allPay},
+		"no cost":                     {level: 2, callee: "112", before: "set routing-gateway carrier-out callee_plan=:4930", want: nobodyPays},
+		"a late cost":                 {level: 2, callee: "112", after: "price cost 112:0.06/1/1", want: "0.00 0.00 0.06"},
+	} {
+		x := &cell{story: worldDecks(t, c.level)}
+		x.must(c.before + "\nstart c1 callee=" + c.callee + "\nanswer c1\n+60s\nend c1\n" + c.after)
+		x.accepts(&fsm.RaiseFeatureLevel{Level: 2})
+		for _, table := range []string{"std", "wholesale", "cost"} {
+			x.rerate(ofTable(table))
+		}
+		if got, r := x.amounts(), x.cdrs[len(x.cdrs)-1]; got != c.want || r.CostUnknown != (r.Cost == 0) {
+			t.Errorf("%s: charged %s, want %s; the cost is unknown: %v", name, got, c.want, r.CostUnknown)
+		}
+	}
+}
+
+func TestUpgradeListsEmergencyPrices(t *testing.T) {
+	p := worldDecks(t, 1)
+	p.must("price cost 110:0\nprice cost 112:0\nset mapping-gateway acme-in callee_plan=:49\ntable far\nimport far 44:1\nactivate far")
+	var got []string
+	for _, c := range p.state.LevelChanges(2) {
+		if numbers, found := strings.CutPrefix(c.Change, "emergency calls to "); found {
+			numbers, _, _ = strings.Cut(numbers, " are ")
+			got = append(got, c.Object+": "+numbers)
+		}
+	}
+	want := []string{`mapping gateway "acme-in": 110, 112, 911`, `rate table "cost": 911`, `rate table "std": 110, 112, 911`, `rate table "wholesale": 110, 112, 911`}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
