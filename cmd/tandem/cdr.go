@@ -128,6 +128,12 @@ func cdrDetails() []render.Column[client.CDR] {
 	return append(cdrSummary(),
 		cli.Col("CALL", func(r R) any { return r.Call }),
 		cli.Col("MODE", func(r R) any { return r.Mode }),
+		cli.Col("EMERGENCY", func(r R) any {
+			if !r.Emergency {
+				return nil
+			}
+			return "yes"
+		}),
 		cli.Col("STARTED", func(r R) any { return r.Started }),
 		cli.Col("RINGING", func(r R) any { return r.Ringing }),
 		cli.Col("ANSWERED", func(r R) any { return r.Answered }),
@@ -157,8 +163,8 @@ func cdrDetails() []render.Column[client.CDR] {
 			}
 			return fmt.Sprint("tandem cdr recording show ", r.Seq)
 		}),
-		cli.Col("FROM CALLER", func(r R) any { return mediaText(r.MediaA) }),
-		cli.Col("FROM CALLEE", func(r R) any { return mediaText(r.MediaB) }),
+		cli.Col("FROM CALLER", func(r R) any { return mediaText(r.MediaA, r.Owners) }),
+		cli.Col("FROM CALLEE", func(r R) any { return mediaText(r.MediaB, r.Owners) }),
 		cli.Col("PACKAGES", func(r R) any { return client.PackagesText(r.Packages) }),
 		cli.Col("TAX", func(r R) any { return unlessZero(r.Tax) }),
 		cli.Col("COST TAX", func(r R) any { return unlessZero(r.CostTax) }),
@@ -280,13 +286,16 @@ func unlessZero(a billing.Amount) any {
 }
 
 // mediaText summarizes the RTP that one side of a call has sent. It returns nil if there were no packets.
-func mediaText(m client.Media) any {
+func mediaText(m client.Media, owners []client.Owner) any {
 	if m.Packets == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("%d packets, %d lost, jitter %v", m.Packets, m.Lost, m.Jitter.Duration().Round(time.Microsecond))
 	if m.RoundTrip > 0 {
 		text += fmt.Sprintf(", round trip %v", m.RoundTrip.Duration().Round(time.Microsecond))
+	}
+	if len(owners) > 1 { // the counters do not move with a call
+		text += fmt.Sprintf("; counted only since node %s took over the call", owners[len(owners)-1].Node)
 	}
 	return text
 }

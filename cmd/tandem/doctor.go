@@ -25,8 +25,11 @@ func (a *app) doctorCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if len(found.Items) == 0 && a.Flags.Format == render.Table {
-			return a.Say("no suspicious settings found\n")
+		if a.Flags.Format == render.Table {
+			if len(found.Items) == 0 {
+				return a.Say("no suspicious settings found\n")
+			}
+			found.Items = groupFindings(found.Items)
 		}
 		type F = client.SettingFinding
 		return render.List(a.Printer(), found.Items, []render.Column[F]{
@@ -39,6 +42,30 @@ func (a *app) doctorCommand() *cobra.Command {
 		})
 	})
 	return cmd
+}
+
+// groupFindings joins the findings of one kind of object that differ only in the object's ID. The ID of a joined finding names the
+// first objects, and its command has the word ID in their place.
+func groupFindings(all []client.SettingFinding) (groups []client.SettingFinding) {
+	const named = 3
+	var ids [][]string
+	positions := map[client.SettingFinding]int{}
+	for _, f := range all {
+		common := f
+		common.ID, common.Link = "", ""
+		common.Command = strings.TrimSpace(strings.Replace(f.Command+" ", " "+f.ID+" ", " ID ", 1))
+		i, known := positions[common]
+		if !known {
+			positions[common], groups, ids = len(groups), append(groups, f), append(ids, []string{f.ID})
+			continue
+		}
+		ids[i] = append(ids[i], f.ID)
+		groups[i].Command, groups[i].ID = common.Command, strings.Join(ids[i][:min(len(ids[i]), named)], ", ")
+		if more := len(ids[i]) - named; more > 0 { // the server limits its findings for each kind of object
+			groups[i].ID += fmt.Sprintf(" and at least %d more", more)
+		}
+	}
+	return groups
 }
 
 // readinessOf returns the readiness of an object if the output is for a person. It ignores errors, because the command
