@@ -53,6 +53,21 @@ type Change struct {
 	Request core.Hash
 	// NotAdmin is true if the author is not an administrator. It is set only from [core.LevelWaitingAccounts] on.
 	NotAdmin bool
+	// After names the change that precedes this one in a batch. It is set only from [core.LevelBatches] on.
+	After Predecessor
+}
+
+// Predecessor identifies a change by its record, and by the revision that the record had before the change. While the
+// record has that revision, the change has not taken effect, and its successor is rejected with [core.StaleCommand].
+type Predecessor struct {
+	About    core.Subject
+	Revision uint64
+}
+
+// Fields implements [core.Encodable].
+func (p *Predecessor) Fields(c *wire.Codec) {
+	p.About.Fields(c)
+	c.Uint(&p.Revision)
 }
 
 // Kind returns [core.KindChange].
@@ -67,12 +82,16 @@ func (b *Change) Fields(c *wire.Codec) {
 	c.Fixed(b.Request[:])
 	x := c.Extra()
 	wire.Add(&x, 1, &b.NotAdmin, (*wire.Codec).Bool)
+	wire.Add(&x, 2, &b.After, core.WireEach)
 	x.End()
 }
 
 // authored applies the command that a [Change] wraps, provided that its author has permission and its precondition
 // holds. If the precondition fails, the result is Exists, NotFound or Outdated.
 func (s *State) authored(cmd *core.Command, c *Change) Result {
+	if p := c.After; p != (Predecessor{}) && s.Access.Revision(p.About) == p.Revision {
+		return calls.ResultOf(core.Reject(core.StaleCommand, fmt.Sprintf("the preceding change of %s has not taken effect", p.About)))
+	}
 	_, do, err := DecodeBody(c.Do)
 	if err != nil {
 		return calls.ResultOf(core.Reject(core.Invalid, err.Error()))

@@ -21,6 +21,7 @@ import (
 	"tandem/node/edge/gatekeeper"
 	"tandem/node/edge/gateways"
 	"tandem/node/edge/phones"
+	"tandem/node/edge/tables"
 	"tandem/node/host/datadir"
 	"tandem/node/host/group"
 )
@@ -45,7 +46,7 @@ func (n *Node) openCalls() error {
 	}
 	n.gateways, err = gateways.New(gateways.Config{
 		Node: n.id, State: n.replica, Cluster: n.cluster, Failover: n.failover, Listeners: n.listeners, Proposer: n.proposer,
-		Vault: n.secrets.Vault, Names: n.opts.Names, Renamed: n.renamed, Logger: n.log,
+		Vault: n.secrets.Vault, Names: n.opts.Names, Renamed: n.followGateways, Logger: n.log,
 	})
 	if err != nil {
 		return err
@@ -77,6 +78,7 @@ func (n *Node) openCalls() error {
 		Admission: n.admission, Gateways: n.gateways, Phones: n.phones, Vault: n.secrets.Vault,
 		Serving: n.Serving, Reconciled: n.reconciled, Logger: n.log,
 	})
+	n.tables = &tables.Keeper{State: n.replica, Admission: n.admission, Gateways: n.gateways, Gatekeeper: n.gatekeeper}
 	return err
 }
 

@@ -19,7 +19,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -57,6 +56,7 @@ import (
 	"tandem/node/edge/phones"
 	"tandem/node/edge/reach"
 	"tandem/node/edge/secure"
+	"tandem/node/edge/tables"
 	"tandem/node/failover"
 	"tandem/node/failover/address"
 	"tandem/node/failover/listener"
@@ -113,12 +113,13 @@ type Node struct {
 	uplinks    address.Uplinks
 	gateways   *gateways.Directory // nil on a witness
 	gatekeeper *gatekeeper.Service // nil on a witness
+	tables     *tables.Keeper      // nil on a witness
 	lookups    *lookup.Client
 	acme       *acme.Service
 	branches   *branch.Watch
 	identities *shaken.Service
 
-	refreshing sync.Mutex // serialises refreshAdmission, so that the newest state wins
+	configLost bool // a panic has kept follow from handling changes of the configuration; owned by the reconciliation loop
 
 	confirmer *commit.Confirmer // confirms that this node has applied all committed entries
 	spreader  *commit.Confirmer // confirms that all nodes have caught up with this node

@@ -3,17 +3,12 @@ package node
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"time"
 
 	"tandem/chaos/contain"
 	"tandem/cluster/pace"
-	"tandem/fsm"
 	"tandem/fsm/core"
-	"tandem/fsm/directory"
-	"tandem/fsm/members"
 	"tandem/node/data/replica"
-	"tandem/node/edge/admission"
 	"tandem/node/host/group"
 )
 
@@ -27,7 +22,7 @@ const lookEvery = time.Second
 func (n *Node) reconcile(ctx context.Context) error {
 	defer n.listeners.LeaveAll()
 	contained := func(work func()) { _ = contain.Do(n.log, "reconciliation", work) }
-	contained(n.refreshAdmission)
+	contained(func() { n.followConfig(nil, true) })
 	look := pace.After(lookEvery)
 	for {
 		select {
@@ -43,6 +38,9 @@ func (n *Node) reconcile(ctx context.Context) error {
 			look = pace.After(lookEvery)
 			contained(func() { n.failover.SyncAddresses(ctx) })
 			n.failover.CheckIncarnation()
+			if n.gateways != nil {
+				contained(n.gateways.RetryTrunks)
+			}
 		case <-n.replica.Changes.Wake():
 			contained(func() { n.follow(ctx) })
 		}
@@ -53,6 +51,7 @@ func (n *Node) reconcile(ctx context.Context) error {
 func (n *Node) follow(ctx context.Context) {
 	events, all := n.replica.Changes.Take()
 	config, listeners, members, orphans := all, all, all, false
+	wholeConfig := all || n.configLost
 	for _, e := range events {
 		config = config || e.Kind == core.EventConfig
 		listeners = listeners || e.Kind == core.EventAddress
@@ -60,6 +59,7 @@ func (n *Node) follow(ctx context.Context) {
 		orphans = orphans || e.Kind == core.EventCallEnded && e.Reason == core.EndBlocked ||
 			e.Kind == core.EventCallMoved && e.Node == n.id // the call may have ended since it moved
 	}
+	n.configLost = config || wholeConfig // until followConfig has returned without a panic
 	if members {
 		n.failover.CheckIncarnation()
 		n.cluster.DisconnectRemoved()
@@ -75,8 +75,8 @@ func (n *Node) follow(ctx context.Context) {
 		n.failover.Wake()
 	}
 	if config || listeners {
-		n.refreshAdmission()
-		n.refreshTrunks()
+		n.followConfig(events, wholeConfig)
+		n.configLost = false
 	}
 	if listeners && n.phones != nil {
 		n.phones.FollowAll()
@@ -127,71 +127,6 @@ func (n *Node) runAdmission(g *group.Group) {
 	g.Every(replica.IndexBlocksEvery, n.replica.IndexBlocks)
 }
 
-// refreshAdmission rebuilds the table of known addresses that admission control uses to reject unknown sources.
-func (n *Node) refreshAdmission() {
-	n.refreshing.Lock()
-	defer n.refreshing.Unlock()
-	view := admission.View{Trusted: slices.Clone(n.opts.Trusted)}
-	var params core.Params
-	proven := false // true if some gateway may call from any address
-	n.replica.View(func(s *fsm.State) {
-		params = s.Params()
-		view.AnswerAll = params.ReplyUnknown
-		for _, p := range params.TrustedNetworks {
-			view.Trusted = append(view.Trusted, replica.Prefix(p))
-		}
-	})
-	// The gateways are read page by page. If a gateway changes meanwhile, that change triggers another refresh.
-	mappings := replica.Pages(n.replica, func(s *fsm.State, after string, limit int) []directory.MappingGateway {
-		return s.Directory.MappingGateways(after, limit)
-	}, gatewayID)
-	routings := replica.Pages(n.replica, func(s *fsm.State, after string, limit int) []directory.RoutingGateway {
-		return s.Directory.RoutingGateways(after, limit)
-	}, routeID)
-	for _, g := range mappings {
-		if g.RegistersBySIP() {
-			proven = true
-			continue // this gateway is identified by password, not by address
-		}
-		in := admission.Ingress{ID: g.ID, CPS: g.MaxCPS}
-		for _, p := range g.Networks() {
-			in.From = append(in.From, replica.Prefix(p))
-		}
-		view.Ingress = append(view.Ingress, in)
-	}
-	n.roaming.Store(slices.ContainsFunc(routings, func(g directory.RoutingGateway) bool { return g.RegistersBySIP() || g.Login.Anywhere }))
-	for i := range routings {
-		proven = proven || routings[i].RegistersBySIP() || routings[i].Login.Register && routings[i].Login.MappingGateway != ""
-	}
-	if n.gateways != nil {
-		n.followCompaction(n.gateways.Params(), &params)
-		view.Peers = n.gateways.Configure(mappings, routings, params)
-		if !n.performs(core.DutyRegistrations) {
-			routings = slices.DeleteFunc(slices.Clone(routings), func(g directory.RoutingGateway) bool { return g.Login.Register })
-		}
-		n.gatekeeper.Configure(mappings, routings)
-		n.listeners.SyncPorts()
-	}
-	var addresses []members.Address
-	n.replica.View(func(s *fsm.State) { addresses = s.Members.Addresses() })
-	view.Peers = append(view.Peers, n.reach.SetAddresses(addresses)...) // other nodes relay messages for phones
-	n.admission.Configure(view, time.Now())
-	n.replica.View(func(s *fsm.State) { n.phoned.Store(n.phones != nil && (proven || len(s.Directory.Phones("", 1)) > 0)) })
-}
-
-// followCompaction applies a change of SNAPSHOT_ENTRIES or TRAILING_LOGS to the Raft log.
-func (n *Node) followCompaction(old, params *core.Params) {
-	if old.SnapshotEntries == params.SnapshotEntries && old.TrailingLogs == params.TrailingLogs {
-		return
-	}
-	if err := n.cluster.SetCompaction(uint64(params.SnapshotEntries), uint64(params.TrailingLogs)); err != nil {
-		n.log.Error("changing the log compaction settings failed", "err", err)
-	}
-}
-
-func gatewayID(g directory.MappingGateway) string { return g.ID }
-func routeID(g directory.RoutingGateway) string   { return g.ID }
-
 // rest asks the reconciliation loop to release all service addresses, and waits until it has done so.
 func (n *Node) rest(ctx context.Context) error { return ask(ctx, n.releaseRequests) }
 
@@ -211,18 +146,5 @@ func ask(ctx context.Context, requests chan<- chan struct{}) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// renamed is called when the host name of a gateway resolves to new addresses.
-func (n *Node) renamed() {
-	n.refreshAdmission()
-	n.refreshTrunks()
-}
-
-func (n *Node) refreshTrunks() {
-	if n.gateways != nil {
-		n.gateways.RefreshTrunks()
-		n.gatekeeper.Wake()
 	}
 }

@@ -9,7 +9,7 @@ const (
 	EventCallEnded     EventKind = 1 + iota // sets Call, Node (owner) and Reason; the owner must hang up the remaining legs
 	EventCallMoved                          // a call has a new owner; sets Call and Node (new owner)
 	EventAccountFunded                      // sets ID (account); calls that ran out of funds may try to extend again
-	EventConfig                             // gateway, account, list or parameter changed; refresh local views
+	EventConfig                             // a record changed; sets Subject and ID, or neither if any record may be affected
 	EventMember                             // a cluster member changed, for example by NodeUp or NodeDown
 	EventRates                              // rates were imported or activated and need an index; sets ID and Version
 	// EventAddress means that a service address has a new owner. Event.ID is the address. Event.Node is the new owner,
@@ -23,6 +23,7 @@ const (
 // Event is an output of Apply that tells nodes about a change to the calls, addresses or configuration that they serve.
 type Event struct {
 	Kind    EventKind
+	Subject SubjectKind
 	Call    CallID
 	Node    NodeID
 	ID      string

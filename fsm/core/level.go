@@ -95,6 +95,9 @@ const (
 	LevelRatingRuns Gate = 2
 	// LevelFinalDelivery ends the retries of an alarm mail that a server has rejected permanently.
 	LevelFinalDelivery Gate = 2
+	// LevelBatches lets a change depend on the success of the change before it, so that the API can commit a series of changes
+	// at once and still stop at the first rejection.
+	LevelBatches Gate = 2
 )
 
 // Since reports whether the cluster has reached the feature level of a gate.

@@ -50,7 +50,7 @@ func (s *Env) SetParameter(tx *Tx, b *SetParameter) Outcome {
 	}
 	s.params.Put(key, parameter{value})
 	s.ResolveParameters()
-	tx.Emit(Event{Kind: EventConfig, ID: key})
+	tx.Changed(Subject{SubjectParameter, key})
 	return Outcome{}
 }
 

@@ -200,7 +200,7 @@ func (t *tableStore[V, P]) Put(tx *Tx, u *Update) Outcome {
 	}
 	t.env.referrers.add(next)
 	t.records.Put(about.ID, *next)
-	tx.Emit(Event{Kind: EventConfig, ID: about.ID})
+	tx.Changed(about)
 	return Outcome{}
 }
 
@@ -255,7 +255,7 @@ func (t *tableStore[V, P]) Remove(tx *Tx, id string) Outcome {
 	}
 	t.env.referrers.remove(r)
 	t.records.Remove(id)
-	tx.Emit(Event{Kind: EventConfig, ID: id})
+	tx.Changed(about)
 	return Outcome{}
 }
 

@@ -24,6 +24,11 @@ func (tx *Tx) Emit(e Event) {
 	}
 }
 
+// Changed reports to the nodes that the configuration of one record has changed.
+func (tx *Tx) Changed(about Subject) {
+	tx.Emit(Event{Kind: EventConfig, Subject: about.Kind, ID: about.ID})
+}
+
 // Notify queues an event for delivery to external subscribers.
 func (tx *Tx) Notify(n Notice) { tx.Notices = append(tx.Notices, n) }
 

@@ -48,8 +48,10 @@ type State struct {
 // indexes are derived from the tables. They are not part of a snapshot, so they must not depend on the order in which
 // the records were written.
 type indexes struct {
-	blacklists map[string]map[Blacklists]int // number of mapping gateways, by account and black lists
-	delivering map[string]int                // number of enabled gateways that deliver calls to DIDs, by account
+	blacklists map[string]map[Blacklists]int  // number of mapping gateways, by account and black lists
+	delivering map[string]int                 // number of enabled gateways that deliver calls to DIDs, by account
+	egresses   map[string]map[string]struct{} // IDs of the routing gateways, by account
+	troubled   map[string]struct{}            // see TroubledGateways
 
 	meterShares  core.Shares
 	sources      sourceIndex
@@ -121,6 +123,7 @@ func (s *State) Reindex(tx *core.Tx) {
 		expiring: core.NewSchedule(bindingKey.compare), meters: core.NewSchedule(meterKey.compare), blacklists: map[string]map[Blacklists]int{},
 		extensions: map[extension]string{}, dynamic: map[string]string{}, lapsing: core.NewSchedule(compareSubjects),
 		delivering: map[string]int{}, ownPorts: sourceIndex{nets: map[core.Prefix][]source{}},
+		egresses: map[string]map[string]struct{}{}, troubled: map[string]struct{}{},
 	}
 	s.mappings.Each(func(id string, g *MappingGateway) {
 		s.ix.known(g)
@@ -131,6 +134,8 @@ func (s *State) Reindex(tx *core.Tx) {
 		s.ix.noteListing(g.Subject(), &g.Profile)
 		s.ix.out[id] = g.routeData(mustCompile(&g.Rules, true))
 		s.ix.replaceDynamic(g, g)
+		s.ix.own(g)
+		s.noteTrouble(g)
 		s.countDelivering(g.deliverer(), +1)
 	})
 	for _, gateway := range s.registeredGateways() {

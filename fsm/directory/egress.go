@@ -133,7 +133,8 @@ func (g *RoutingGateway) egress() *Egress {
 // RouteDataOf returns the precomputed routing data of the routing gateway with the given ID.
 func (s *State) RouteDataOf(id string) RouteData { return s.ix.out[id] }
 
-// RouteIndex finds routing gateways by prefix. After a gateway changes, the next call rebuilds the index.
+// RouteIndex finds routing gateways by prefix. After a gateway is added or deleted, or changes a setting that
+// indexedLike compares, the next call rebuilds the index.
 type RouteIndex struct {
 	*route.Index
 	Carriers []string // carrier account IDs
@@ -142,6 +143,22 @@ type RouteIndex struct {
 	// any decision.
 	CarrierOf []uint16 // index into Carriers
 	RouteData []RouteData
+
+	refs map[string]route.Ref // by gateway ID
+}
+
+// indexedLike reports whether two versions of a gateway have the same place in a [RouteIndex].
+func (g *RoutingGateway) indexedLike(o *RoutingGateway) bool {
+	return g.Account == o.Account && g.Mode == o.Mode && g.Priority == o.Priority && len(g.TimeRules) == len(o.TimeRules) &&
+		slices.Equal(g.Prefixes, o.Prefixes) && slices.Equal(g.Rules.CalleePlan, o.Rules.CalleePlan)
+}
+
+// setRouteData derives a gateway's routing data again.
+func (s *State) setRouteData(g *RoutingGateway, p Plans) {
+	s.ix.out[g.ID] = g.routeData(p)
+	if x := s.ix.routes; x != nil {
+		x.RouteData[x.refs[g.ID]] = s.ix.out[g.ID]
+	}
 }
 
 // RouteIndex returns the index of all routing gateways, and builds it first if a gateway has changed. It may fill a
@@ -150,12 +167,13 @@ func (s *State) RouteIndex() *RouteIndex {
 	if s.ix.routes != nil {
 		return s.ix.routes
 	}
-	x, numbers := new(RouteIndex), map[string]uint16{}
+	x, numbers := &RouteIndex{refs: make(map[string]route.Ref, s.routings.Len())}, map[string]uint16{}
 	gateways := make([]route.Gateway, 0, s.routings.Len())
 	s.routings.Each(func(id string, g *RoutingGateway) {
 		if _, known := numbers[g.Account]; !known {
 			numbers[g.Account], x.Carriers = uint16(len(x.Carriers)), append(x.Carriers, g.Account)
 		}
+		x.refs[id] = route.Ref(len(gateways))
 		x.CarrierOf, x.RouteData = append(x.CarrierOf, numbers[g.Account]), append(x.RouteData, s.ix.out[id])
 		x.Removed = append(x.Removed, s.ix.out[id].plans.callee.Removed()...)
 		gateways = append(gateways, route.Gateway{

@@ -220,7 +220,7 @@ func (s *State) setBinding(tx *core.Tx, of core.Subject, n GatewayBinding) {
 	if of.Kind == core.SubjectMapping {
 		g := s.mappings.Edit(of.ID)
 		if moved(g.Binding) {
-			tx.Emit(core.Event{Kind: core.EventConfig, ID: of.ID})
+			tx.Changed(of)
 		}
 		s.ix.unknown(g)
 		g.Binding = n
@@ -231,8 +231,8 @@ func (s *State) setBinding(tx *core.Tx, of core.Subject, n GatewayBinding) {
 	old := g.Binding
 	g.Binding = n
 	if moved(old) {
-		s.ix.out[g.ID], s.ix.routes = g.routeData(s.ix.out[g.ID].plans), nil
-		tx.Emit(core.Event{Kind: core.EventConfig, ID: of.ID})
+		s.setRouteData(g, s.ix.out[g.ID].plans)
+		tx.Changed(of)
 	}
 }
 

@@ -352,9 +352,14 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	s.countDelivering(old.deliverer(), -1)
 	s.countDelivering(g.deliverer(), +1)
 	s.revokeRouting(tx, old.credentials(), g.credentials())
-	s.ix.out[g.ID] = g.routeData(plans)
+	if old.ID == "" || !g.indexedLike(old) {
+		s.ix.routes = nil
+	}
+	s.setRouteData(g, plans)
 	s.ix.noteListing(g.Subject(), &g.Profile)
-	s.ix.routes = nil
+	s.ix.disown(old)
+	s.ix.own(g)
+	s.noteTrouble(g)
 	return core.Outcome{}
 }
 
@@ -364,6 +369,8 @@ func (s *State) releaseRoutingGateway(tx *core.Tx, g *RoutingGateway) core.Outco
 	s.ix.replaceDynamic(g, &RoutingGateway{})
 	s.countDelivering(g.deliverer(), -1)
 	delete(s.ix.out, g.ID)
+	delete(s.ix.troubled, g.ID)
+	s.ix.disown(g)
 	s.ix.noteListing(g.Subject(), nil)
 	s.ix.routes = nil
 	return core.Outcome{}
@@ -405,7 +412,8 @@ func (s *State) GatewayHealth(tx *core.Tx, b *GatewayHealth) core.Outcome {
 	} else {
 		g.resetBreakers()
 	}
-	tx.Emit(core.Event{Kind: core.EventConfig, ID: b.Gateway})
+	s.noteTrouble(g)
+	tx.Changed(g.Subject())
 	return core.Outcome{}
 }
 

@@ -148,7 +148,7 @@ func (s *State) Registered(tx *core.Tx, cmd *core.Command, b *Registered) core.O
 	r := &g.Registration
 	if b.Mark != "" {
 		r.Mark, r.Former, r.Marked = b.Mark, r.Mark, s.env.Now
-		tx.Emit(core.Event{Kind: core.EventConfig, ID: b.Gateway})
+		tx.Changed(g.Subject())
 		return core.Outcome{}
 	}
 	r.Status, r.Server = b.Status, b.Server
@@ -156,7 +156,8 @@ func (s *State) Registered(tx *core.Tx, cmd *core.Command, b *Registered) core.O
 	r.ServiceAddr = b.ServiceAddr
 	r.Node = cmd.Origin.Node
 	r.Since = s.env.EventTime(cmd, 0)
-	s.ix.out[g.ID], s.ix.routes = g.routeData(s.ix.out[g.ID].plans), nil
+	s.setRouteData(g, s.ix.out[g.ID].plans)
+	s.noteTrouble(g)
 	return core.Outcome{}
 }
 

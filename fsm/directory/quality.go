@@ -61,6 +61,7 @@ func (s *State) CountAttempt(_ *core.Tx, g *RoutingGateway) {
 	if g.MinASR > 0 || g.MinACD > 0 || g.Stall.Tripped {
 		g.NextProbe = s.env.Now.Add(s.env.Params.ProbeEvery)
 	}
+	s.noteTrouble(g)
 }
 
 // evaluateGateway passes the outcome of one attempt or finished call to the gateway's two circuit breakers, which trip
@@ -79,6 +80,7 @@ func (s *State) evaluateGateway(id string, started core.Time, counts *route.Coun
 	case counts.Ended == 0 && g.MinASR > 0 && int64(started) >= g.ASRBreaker.Since: // ignore calls that began before the breaker tripped
 		g.ASRBreaker.Observe(int64(counts.ASR()), int64(g.MinASR), s.env.Params.QualityCalls, int64(s.env.Now))
 	}
+	s.noteTrouble(g)
 }
 
 // Poor returns a human-readable reason why the gateway is demoted or suspended, or "" if it is neither.

@@ -43,6 +43,7 @@ func (u *Unpriced) Due(now core.Time) bool { return u.At == 0 || now.Sub(u.At) >
 func (s *State) NoteUnpriced(tx *core.Tx, gateway string, u Unpriced) {
 	if g := s.EditRoutingGateway(tx, gateway); g != nil {
 		g.Unpriced = u
+		s.noteTrouble(g)
 	}
 }
 

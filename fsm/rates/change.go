@@ -179,7 +179,7 @@ func (s *State) SetRate(tx *core.Tx, b *SetRate) core.Outcome {
 		}
 	}
 	s.tables.Edit(t.ID).Changed = s.env.Index
-	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
+	tx.Changed(core.Subject{Kind: core.SubjectRateTable, ID: t.ID})
 	if e.onlyLock {
 		return core.Outcome{Count: uint64(len(e.next.locks))}
 	}

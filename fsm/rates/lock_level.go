@@ -82,7 +82,7 @@ func (s *State) AdoptLocks(tx *core.Tx) {
 			}
 		}
 		s.tables.Edit(id).Changed = s.env.Index
-		tx.Emit(core.Event{Kind: core.EventConfig, ID: id})
+		tx.Changed(core.Subject{Kind: core.SubjectRateTable, ID: id})
 	}
 }
 

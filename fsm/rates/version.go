@@ -241,7 +241,7 @@ func (s *State) RollbackRates(tx *core.Tx, b *RollbackRates) core.Outcome {
 	if b.Version != t.Previous { // the previous version stays available for a rollback
 		s.dropVersion(k)
 	}
-	tx.Emit(core.Event{Kind: core.EventConfig, ID: t.ID})
+	tx.Changed(core.Subject{Kind: core.SubjectRateTable, ID: t.ID})
 	return core.Outcome{Count: uint64(rows)}
 }
 

@@ -1,5 +1,7 @@
 package table
 
+import "iter"
+
 // Heap is a binary min-heap, sorted by Order. Keys that compare equal may be popped in any order, and the caller must
 // not depend on that order. A heap that is rebuilt after a restore then behaves like the original.
 //
@@ -56,4 +58,12 @@ func (h *Heap[K, V]) Pop() (K, V) {
 		i = child
 	}
 	return first.key, first.value
+}
+
+// PopUntil removes and yields the entries whose keys do not sort after the given key, in order.
+func (h *Heap[K, V]) PopUntil(last K) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		for h.Len() > 0 && h.Order(h.entries[0].key, last) <= 0 && yield(h.Pop()) {
+		}
+	}
 }

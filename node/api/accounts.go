@@ -12,14 +12,12 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
-	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
-	"tandem/node/data/replica"
 )
 
 func (s *server) addAccounts(api huma.API) {
@@ -43,10 +41,9 @@ type accountResource = resource[*ledger.Account, client.AccountSettings, client.
 func (s *server) accounts() accountResource {
 	return accountResource{
 		server: s, tag: "accounts", roles: []string{client.RoleBilling}, prepare: resolveAccountZone,
-		status: view.AccountStatus,
-		detail: func(st *fsm.State, a *ledger.Account, out *client.Account) {
-			if a.Type == ledger.Carrier {
-				out.Live = callsSentTo(replica.All(st.Directory.RoutingGateways, routingGatewayID))[a.ID]
+		status: func(st *fsm.State, a *ledger.Account, out *client.Account) {
+			if view.AccountStatus(st, a, out); a.Type == ledger.Carrier {
+				out.Live = st.Directory.CallsSentTo(a.ID)
 			}
 		},
 		forList: func(ctx context.Context) func(*fsm.State, *ledger.Account, *client.Account) {
@@ -55,28 +52,9 @@ func (s *server) accounts() accountResource {
 			if err := s.forecast.Refresh(ctx, s.cfg.Stats, now); err != nil {
 				s.log.Warn("cannot read past spending; days_left may be out of date", "err", err)
 			}
-			sent := callsSentTo(replica.Pages(s.cfg.State, func(st *fsm.State, after string, limit int) []directory.RoutingGateway {
-				return st.Directory.RoutingGateways(after, limit)
-			}, routingGatewayID))
-			return func(st *fsm.State, a *ledger.Account, out *client.Account) {
-				s.forecast.Show(st, a, out)
-				if a.Type == ledger.Carrier {
-					out.Live = sent[a.ID]
-				}
-			}
+			return s.forecast.Show
 		},
 	}
-}
-
-func routingGatewayID(g directory.RoutingGateway) string { return g.ID }
-
-// callsSentTo adds up the live calls of routing gateways by account. The ledger counts only the calls of customers.
-func callsSentTo(gateways []directory.RoutingGateway) map[string]uint32 {
-	live := map[string]uint32{}
-	for i := range gateways {
-		live[gateways[i].Account] += gateways[i].Live
-	}
-	return live
 }
 
 // lock returns a handler that locks or unlocks an account.

@@ -66,7 +66,7 @@ func TestCounterpartUnbound(t *testing.T) {
 	}}))
 	names, err := health.NewResolver(health.ResolverConfig{Lookup: lookup, Logger: log})
 	succeeds(t, err)
-	names.Configure([]health.Host{{Name: "carrier.example", Via: "udp"}})
+	names.Keep(health.Host{Name: "carrier.example", Via: "udp"})
 	var running sync.WaitGroup
 	running.Go(func() { _ = names.Run(t.Context()) }) // always nil
 	t.Cleanup(running.Wait)

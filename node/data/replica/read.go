@@ -33,6 +33,14 @@ func Prefix(p core.Prefix) netip.Prefix {
 	return netip.PrefixFrom(ip, int(p.Bits))
 }
 
+// Prefixes applies [Prefix] to each network.
+func Prefixes(networks []core.Prefix) (all []netip.Prefix) {
+	for _, p := range networks {
+		all = append(all, Prefix(p))
+	}
+	return all
+}
+
 // AddrPort converts a core.Addr to a netip.AddrPort. An IPv4-mapped IPv6 address becomes an IPv4 address.
 func AddrPort(a core.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(a.IP).Unmap(), a.Port)

@@ -21,14 +21,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gaissmai/bart"
-
 	"tandem/cluster/pace"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/node/data/replica"
+	"tandem/node/edge/internal/claims"
 )
 
 // Limits for the reports of rejections, which are sent in rounds of one second.
@@ -49,25 +48,6 @@ const (
 	DefaultCPS = 200
 )
 
-// Ingress holds the settings of a mapping gateway that admission control needs.
-type Ingress struct {
-	ID   string
-	From []netip.Prefix
-	CPS  uint32 // new calls per second; 0 means DefaultCPS
-}
-
-// View is the part of the configuration that admission control works from.
-type View struct {
-	Ingress []Ingress
-	// Peers holds the addresses of the routing gateways, which may also send to this node.
-	Peers []netip.Prefix
-	// Trusted lists the networks to which the node sends an error response when it rejects a request. Rejected requests
-	// from other networks are dropped silently.
-	Trusted []netip.Prefix
-	// AnswerAll makes the node respond to rejected requests from every source (SS_REPLY_UNAUTHORIZED).
-	AnswerAll bool
-}
-
 // Submit proposes a report of rejections to the replicated log. It must not block.
 type Submit func(calls.Refused)
 
@@ -77,7 +57,10 @@ type Control struct {
 
 	submit Submit
 	seed   maphash.Seed
-	table  atomic.Pointer[table]
+
+	known   claims.Networks[*bucket] // the bucket is nil for a peer that is not a mapping gateway
+	buckets claims.Owners[*bucket]
+	trust   atomic.Pointer[trust]
 
 	senders senders
 
@@ -87,14 +70,6 @@ type Control struct {
 	dropped uint64             // total rejections that were reported without their source address
 	seen    [2]map[uint64]bool // packets rejected in the current and the previous seenFor period
 	turned  time.Time          // when the period covered by seen[0] began
-}
-
-// table holds the source addresses of a View in a form that is fast to search. It is never modified, only replaced
-// atomically.
-type table struct {
-	known   bart.Table[*bucket] // the bucket is nil for a peer that is not a mapping gateway
-	trusted bart.Lite
-	all     bool // every source is treated as trusted (View.AnswerAll)
 }
 
 type key struct {
@@ -114,66 +89,34 @@ type count struct {
 	detail         string
 }
 
-// New returns a Control that treats every address as unknown until Configure is called.
+// New returns a Control that treats every address as unknown until it is given gateways.
 func New(submit Submit) *Control {
 	g := &Control{
 		submit: submit, seed: maphash.MakeSeed(),
 		counts: map[key]*count{}, totals: map[core.EndReason]uint64{}, seen: [2]map[uint64]bool{{}, {}},
 	}
-	g.table.Store(&table{})
+	g.known.Descending = true
+	g.trust.Store(&trust{})
 	return g
-}
-
-// Configure replaces the gateways and networks that Control knows. A gateway whose ID and rate limit are unchanged
-// keeps its token bucket.
-func (g *Control) Configure(v View, now time.Time) {
-	old := map[string]*bucket{}
-	for _, b := range g.table.Load().known.All() {
-		if b != nil {
-			old[b.id] = b
-		}
-	}
-	t := &table{all: v.AnswerAll}
-	for _, p := range v.Peers {
-		t.known.Insert(p.Masked(), nil)
-	}
-	for _, in := range v.Ingress {
-		cps := in.CPS
-		if cps == 0 {
-			cps = DefaultCPS
-		}
-		b := old[in.ID]
-		if b == nil || b.rate != cps {
-			b = newBucket(in.ID, cps, now)
-		}
-		b.unset.Store(in.CPS == 0)
-		for _, p := range in.From {
-			t.known.Insert(p.Masked(), b)
-		}
-	}
-	for _, p := range v.Trusted {
-		t.trusted.Insert(p.Masked())
-	}
-	g.table.Store(t)
 }
 
 // Known reports whether src belongs to any gateway. It is called for every packet, so it takes no lock and does not
 // allocate.
 func (g *Control) Known(src netip.Addr) bool {
-	_, ok := g.table.Load().known.Lookup(src.Unmap())
+	_, ok := g.known.Lookup(src.Unmap())
 	return ok
 }
 
 // Trusted reports whether the source address is trusted. A trusted source gets a response when we reject its request.
 func (g *Control) Trusted(src netip.Addr) bool {
-	t := g.table.Load()
-	return t.all || t.trusted.Contains(src.Unmap())
+	t := g.trust.Load()
+	return t.all || t.networks.Contains(src.Unmap())
 }
 
 // Admit takes a token for one new call from the mapping gateway that src belongs to. It returns false if that gateway
-// is over its rate limit or if src is unknown. Routing gateways ([View.Peers]) have no limit.
+// is over its rate limit or if src is unknown. Routing gateways have no limit.
 func (g *Control) Admit(now time.Time, src netip.Addr) bool {
-	b, ok := g.table.Load().known.Lookup(src.Unmap())
+	b, ok := g.known.Lookup(src.Unmap())
 	if !ok || b == nil || b.take(now) {
 		return ok
 	}

@@ -10,12 +10,10 @@ import (
 	"tandem/fsm/fraud"
 )
 
-func view() View {
-	return View{
-		Ingress: []Ingress{{ID: "acme", From: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/28")}, CPS: 10}},
-		Peers:   []netip.Prefix{netip.MustParsePrefix("198.51.100.7/32")},
-		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
-	}
+func configure(g *Control, now time.Time) {
+	g.SetIngress(Ingress{ID: "acme", From: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/28")}, CPS: 10}, now)
+	g.SetPeer(core.Subject{Kind: core.SubjectRouting, ID: "telco"}, []netip.Prefix{netip.MustParsePrefix("198.51.100.7/32")})
+	g.Trust([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, false)
 }
 
 func TestKnown(t *testing.T) {
@@ -23,7 +21,7 @@ func TestKnown(t *testing.T) {
 	if g.Known(netip.MustParseAddr("192.0.2.1")) {
 		t.Error("an empty admission control knows somebody")
 	}
-	g.Configure(view(), time.Time{})
+	configure(g, time.Time{})
 	for addr, want := range map[string]bool{
 		"192.0.2.1": true, "192.0.2.15": true, "192.0.2.16": false,
 		"::ffff:192.0.2.1": true, "198.51.100.7": true, "198.51.100.8": false, "10.1.1.1": false,
@@ -35,9 +33,7 @@ func TestKnown(t *testing.T) {
 	if !g.Trusted(netip.MustParseAddr("10.1.1.1")) || g.Trusted(netip.MustParseAddr("11.1.1.1")) {
 		t.Error("trusted networks")
 	}
-	v := view()
-	v.AnswerAll = true
-	g.Configure(v, time.Time{})
+	g.Trust(nil, true)
 	if !g.Trusted(netip.MustParseAddr("11.1.1.1")) || g.Known(netip.MustParseAddr("11.1.1.1")) {
 		t.Error("unknown sources are to be answered, and stay unknown sources")
 	}
@@ -48,7 +44,7 @@ func TestKnown(t *testing.T) {
 func TestAdmit(t *testing.T) {
 	g := New(nil)
 	now := time.Unix(1000, 0)
-	g.Configure(view(), now)
+	configure(g, now)
 	src := netip.MustParseAddr("192.0.2.3")
 	admit := func(n int) (ok int) {
 		for range n {
@@ -61,7 +57,7 @@ func TestAdmit(t *testing.T) {
 	if got := admit(20); got != 10 {
 		t.Errorf("burst: %d admitted, want 10", got)
 	}
-	g.Configure(view(), now)
+	configure(g, now)
 	if got := admit(20); got != 0 {
 		t.Errorf("after reconfiguration: %d admitted, want 0", got)
 	}
@@ -145,7 +141,7 @@ func TestRetransmissionsCountOnce(t *testing.T) {
 
 func BenchmarkKnown(b *testing.B) {
 	g := New(nil)
-	g.Configure(view(), time.Now())
+	configure(g, time.Now())
 	src := netip.MustParseAddr("192.0.2.3")
 	b.ReportAllocs()
 	for b.Loop() {

@@ -22,7 +22,7 @@ type Sender struct {
 // SenderAt identifies the sender of a packet before it is authenticated. All addresses of a mapping gateway are one
 // sender, and so are the addresses of an IPv6 network.
 func (g *Control) SenderAt(src netip.Addr) Sender {
-	if b, _ := g.table.Load().known.Lookup(src.Unmap()); b != nil {
+	if b, _ := g.known.Lookup(src.Unmap()); b != nil {
 		return Sender{Name: b.id}
 	}
 	return Sender{Addr: sip.Network(src)}

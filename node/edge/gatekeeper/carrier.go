@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
 	"tandem/node/data/replica"
+	"tandem/node/edge/internal/claims"
 	"tandem/node/edge/internal/trunks"
 	"tandem/sip/h323"
 	"tandem/sip/h323/ras"
@@ -38,8 +39,8 @@ type carrier struct {
 	addrs   []netip.AddrPort // call signalling addresses; the gatekeeper is at the IP of the first
 }
 
-func (s *Service) carrierOf(g *directory.RoutingGateway) carrier {
-	c := carrier{gateway: *g}
+func (s *Service) carrierOf(g *directory.RoutingGateway) *carrier {
+	c := &carrier{gateway: *g}
 	for _, a := range g.Addrs {
 		c.addrs = append(c.addrs, replica.AddrPort(a))
 	}
@@ -69,20 +70,20 @@ func (s *Service) registrant(g *directory.RoutingGateway) (a members.Address, ok
 }
 
 // syncLogins starts and stops the registrations of this node's service addresses.
-func (s *Service) syncLogins(ctx context.Context, carriers []carrier, running *sync.WaitGroup) {
+func (s *Service) syncLogins(ctx context.Context, carriers []claims.Claim[*carrier], running *sync.WaitGroup) {
 	logins, handled := maps.Clone(*s.logins.Load()), map[string]bool{}
-	for i := range carriers {
-		g := &carriers[i].gateway
+	for _, c := range carriers {
+		g := &c.Value.gateway
 		a, ok := s.registrant(g)
 		k, old := s.sockets[s.cfg.Listeners.Find(a.IP)], logins[g.ID]
 		handled[g.ID] = ok
-		if !ok || k == nil || k.packet == nil || len(carriers[i].addrs) == 0 {
+		if !ok || k == nil || k.packet == nil || len(c.Value.addrs) == 0 {
 			if ok && old != nil {
 				old.stop(nil)
 			}
 			continue
 		}
-		settings := s.loginOf(&carriers[i], k)
+		settings := s.loginOf(c.Value, k)
 		switch {
 		case old == nil:
 			logins[g.ID] = s.startLogin(ctx, g.ID, k, settings, running)
@@ -154,14 +155,15 @@ func (s *Service) report(gateway string, k *socket, err error) {
 // Admit implements [h323.Config.Admit]. A call needs admission only if its peer is a routing gateway that requires us
 // to register with its gatekeeper. For an outgoing call, Admit adds the gatekeeper's grant to the Setup.
 func (s *Service) Admit(ctx context.Context, a h323.Admission) (to netip.AddrPort, done func(), err error) {
-	carriers := s.settings.Load().carriers
-	i := slices.IndexFunc(carriers, func(c carrier) bool {
+	carriers := s.settings.carriers.All()
+	i := slices.IndexFunc(carriers, func(each claims.Claim[*carrier]) bool {
+		c := each.Value
 		return !c.gateway.Disabled && (slices.Contains(c.addrs, a.Peer) || a.Incoming && s.cfg.Gateways.Belongs(c.gateway.ID, false, a.Peer.Addr()))
 	})
 	if i < 0 {
 		return a.Peer, nil, nil
 	}
-	g, m := &carriers[i].gateway, a.Setup
+	g, m := &carriers[i].Value.gateway, a.Setup
 	q := question{Gateway: g.ID, Call: ras.Call{
 		ID: m.CallID, Conference: m.ConferenceID, Reference: m.Reference, Incoming: a.Incoming,
 		Calling: m.Calling.Digits, Called: m.Called.Digits, Source: m.Source,

@@ -7,7 +7,8 @@
 // As an endpoint, it registers with the gatekeepers of carriers and asks them to admit each call. One node maintains
 // each registration, and the other nodes send their requests through that node.
 //
-// The RAS port is open only while a gateway needs it. Call [Service.Configure] after every change of settings.
+// The RAS port is open only while a gateway needs it. Call [Service.SetMapping] or [Service.SetRouting] after every
+// change of a gateway.
 package gatekeeper
 
 import (
@@ -20,8 +21,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gaissmai/bart"
-
 	"tandem/chaos/contain"
 	"tandem/cluster"
 	"tandem/cluster/pace"
@@ -32,6 +31,7 @@ import (
 	"tandem/node/data/replica"
 	"tandem/node/edge/admission"
 	"tandem/node/edge/gateways"
+	"tandem/node/edge/internal/claims"
 	"tandem/node/edge/phones"
 	"tandem/node/failover/listener"
 	"tandem/node/host/topology"
@@ -88,7 +88,7 @@ type Stats struct {
 type Service struct {
 	cfg      Config
 	stats    Stats
-	settings atomic.Pointer[settings]
+	settings settings
 	wake     chan struct{} // capacity 1; signals that sockets or registrations may have to change
 	tasks    chan func(context.Context)
 	busy     atomic.Int32 // the number of tasks that are queued or running
@@ -98,15 +98,15 @@ type Service struct {
 	logins  atomic.Pointer[map[string]*login]
 }
 
-// settings holds what RAS needs to know about the gateways. It is replaced as a whole and never modified.
+// settings holds what RAS needs to know about the gateways.
 type settings struct {
-	dynamic  bool      // some gateway registers with us
-	anywhere bool      // some gateway may register from any address
-	networks bart.Lite // the networks from which the other gateways may register
+	dynamic  claims.Flag               // the gateways that register with us
+	anywhere claims.Flag               // those that may register from any address
+	networks claims.Networks[struct{}] // the networks from which the other gateways may register
 	// unsecured holds the user names of the gateways without a password, by network. Such a gateway need not send its
 	// name. If gateways share a network, the first one applies.
-	unsecured bart.Table[string]
-	carriers  []carrier // the gateways with whose gatekeepers we register, in the order of their IDs
+	unsecured claims.Networks[string]
+	carriers  claims.Owners[*carrier] // the gateways with whose gatekeepers we register
 }
 
 // socket is the RAS port of one service address.
@@ -123,7 +123,6 @@ func New(cfg Config) *Service {
 		cfg: cfg, wake: make(chan struct{}, 1), tasks: make(chan func(context.Context), maxTasks),
 		sockets: map[*listener.Listener]*socket{},
 	}
-	s.settings.Store(&settings{})
 	s.logins.Store(&map[string]*login{})
 	cfg.Cluster.Handle(rpcCall, s.handleCall)
 	return s
@@ -132,33 +131,38 @@ func New(cfg Config) *Service {
 // Stats returns the live counters.
 func (s *Service) Stats() *Stats { return &s.stats }
 
-// Configure replaces the lists of gateways that the service uses.
-func (s *Service) Configure(mappings []directory.MappingGateway, routings []directory.RoutingGateway) {
-	next := &settings{}
-	allow := func(user string, g directory.DynamicGateway) {
-		next.dynamic, next.anywhere = true, next.anywhere || g.Secured && len(g.Networks) == 0
-		for _, p := range g.Networks {
-			network := replica.Prefix(p).Masked()
-			next.networks.Insert(network)
-			if _, taken := next.unsecured.Get(network); !taken && !g.Secured {
-				next.unsecured.Insert(network, user)
-			}
-		}
+// SetMapping adds or changes a mapping gateway. If it is nil, the gateway is removed.
+func (s *Service) SetMapping(owner core.Subject, g *directory.MappingGateway) {
+	if g != nil && g.Dynamic() {
+		s.settings.allow(owner, true, g.Access.User, g.AsDynamic())
+	} else {
+		s.settings.allow(owner, false, "", directory.DynamicGateway{})
 	}
-	for i := range mappings {
-		if g := &mappings[i]; g.Dynamic() {
-			allow(g.Access.User, g.AsDynamic())
-		}
+}
+
+// SetRouting is like [Service.SetMapping] for a routing gateway. The last argument is false while the cluster must not
+// register with carriers. Call [Service.Wake] after either method.
+func (s *Service) SetRouting(owner core.Subject, g *directory.RoutingGateway, registers bool) {
+	h323 := g != nil && g.Protocol == directory.H323 && (registers || !g.Login.Register)
+	if h323 && g.Login.Dynamic {
+		s.settings.allow(owner, true, g.Login.User, g.AsDynamic())
+	} else {
+		s.settings.allow(owner, false, "", directory.DynamicGateway{})
 	}
-	for i := range routings {
-		if g := &routings[i]; g.Login.Dynamic && g.Protocol == directory.H323 {
-			allow(g.Login.User, g.AsDynamic())
-		} else if g.Protocol == directory.H323 && g.Login.Register {
-			next.carriers = append(next.carriers, s.carrierOf(g))
-		}
+	var c *carrier
+	if h323 && !g.Login.Dynamic && g.Login.Register {
+		c = s.carrierOf(g)
 	}
-	s.settings.Store(next)
-	s.Wake()
+	s.settings.carriers.Set(owner, c != nil, c)
+}
+
+// allow records whether a gateway registers with us, and from where.
+func (s *settings) allow(owner core.Subject, dynamic bool, user string, g directory.DynamicGateway) {
+	networks := replica.Prefixes(g.Networks)
+	s.dynamic.Mark(owner, dynamic)
+	s.anywhere.Mark(owner, g.Secured && len(networks) == 0)
+	s.networks.Set(owner, networks, struct{}{})
+	s.unsecured.Set(owner, claims.If(!g.Secured, networks...), user)
 }
 
 // Wake makes the service update its sockets and registrations to match the node's service addresses.
@@ -189,15 +193,15 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-again:
 		}
 		var wanted []*listener.Listener
-		settings := s.settings.Load()
+		carriers := s.settings.carriers.All()
 		// Keep the sockets open until the last unregistration request (URQ) has been answered.
 		again = nil
-		if settings.dynamic || settings.carriers != nil || len(*s.logins.Load()) > 0 {
+		if s.settings.dynamic.Any() || carriers != nil || len(*s.logins.Load()) > 0 {
 			wanted, again = s.cfg.Listeners.All(), pace.After(syncEvery)
 		}
 		_ = contain.Do(s.cfg.Logger, "gatekeeper", func() {
 			s.syncSockets(wanted, &running)
-			s.syncLogins(ctx, settings.carriers, &running)
+			s.syncLogins(ctx, carriers, &running)
 		})
 	}
 }
@@ -273,13 +277,13 @@ func (g gated) WriteTo(datagram []byte, to net.Addr) (int, error) {
 
 // hears reports whether a datagram from an address should be decoded.
 func (s *Service) hears(from netip.Addr) bool {
-	settings := s.settings.Load()
+	_, allowed := s.settings.networks.Lookup(from)
 	switch {
 	case s.cfg.Admission.Blocked(s.cfg.State, from, func() admission.Refusal { return admission.Refusal{NotCall: true} }):
 		return false
 	case s.cfg.Admission.Known(from) || s.cfg.Admission.Trusted(from):
 		return true
-	case !settings.anywhere && !settings.networks.Contains(from):
+	case !allowed && !s.settings.anywhere.Any():
 		return false
 	}
 	sender := admission.Sender{Addr: sip.Network(from), Name: "ras"}
@@ -297,7 +301,7 @@ func (s *Service) handle(k *socket, m ras.Message) {
 			return
 		}
 	}
-	if s.settings.Load().dynamic {
+	if s.settings.dynamic.Any() {
 		(&request{s: s, socket: k, Message: m}).serve()
 	}
 }

@@ -93,7 +93,7 @@ func (r *request) source() core.Addr { return core.Addr{IP: r.From.Addr().As16()
 // from the registered address.
 func (r *request) authenticate() bool {
 	token, hasToken := r.Token()
-	byAddress, _ := r.s.settings.Load().unsecured.Lookup(r.From.Addr())
+	byAddress, _ := r.s.settings.unsecured.Lookup(r.From.Addr())
 	candidates := r.find(slices.Concat([]string{r.Endpoint, token.Sender}, r.Aliases, []string{byAddress}))
 	passwords := map[core.Subject]string{}
 	for _, g := range candidates {

@@ -1,8 +1,8 @@
 // Package gateways handles a node's interaction with gateways outside of calls: it maps IP addresses to gateways,
 // checks which gateways respond, honours their Retry-After requests, and maintains our registrations with them.
 //
-// The package never selects a gateway for a call; the state machine does. Call [Directory.Configure] after every change
-// of settings. Calls can then query the directory without locking.
+// The package never selects a gateway for a call; the state machine does. Call [Directory.SetMapping] or
+// [Directory.SetRouting] after every change of a gateway. Calls can then query the directory without reading the state.
 package gateways
 
 import (
@@ -10,12 +10,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +26,7 @@ import (
 	"tandem/node/call"
 	"tandem/node/data/replica"
 	"tandem/node/edge/health"
+	"tandem/node/edge/internal/claims"
 	"tandem/node/edge/internal/trunks"
 	"tandem/node/failover"
 	"tandem/node/failover/listener"
@@ -35,7 +34,6 @@ import (
 	"tandem/node/host/vault"
 	"tandem/sip"
 	"tandem/sip/auth"
-	"tandem/sip/h323"
 )
 
 // Config holds the dependencies of a [Directory].
@@ -47,8 +45,8 @@ type Config struct {
 	Listeners *listener.Set
 	Proposer  call.Proposer
 	Vault     *vault.Vault
-	Names     health.Lookup // if nil, host names are not resolved
-	Renamed   func()        // called when the addresses of a host name change
+	Names     health.Lookup        // if nil, host names are not resolved
+	Renamed   func([]core.Subject) // called with the gateways whose host name has got other addresses
 	Logger    *slog.Logger
 }
 
@@ -63,41 +61,24 @@ type Directory struct {
 	params     atomic.Pointer[core.Params]
 	backoffs   *backoffs
 	proofs     auth.Trunks // answers the challenges to health checks
-	owners     atomic.Pointer[owners]
-	refreshing sync.Mutex // serializes RefreshTrunks, so the last call applies the newest state
-}
-
-// owners holds the IP addresses of all gateways. It is replaced as a whole and never modified.
-type owners struct {
-	ingress map[string][]netip.Prefix
-	egress  map[string][]netip.Prefix
-	names   map[netip.Addr]string // host name of each routing gateway address; "" if none
-	ours    map[netip.Addr]string // host name that we present to each routing gateway address, if set
-	pinned  map[netip.Addr]string // by gateway address: IDs of gateways that require a fixed service address
-	h323    h323Gateways
-
-	tlsNames    map[string][]string // by ID, for the mapping gateways that require a certificate with one of these names
-	addressing  addressing
-	subscribers map[side]string
-	logins      []login
-	accounts    map[string]string // of the mapping gateways, by ID
+	tables     tables
+	unmarked   claims.Flag // the gateways for whose Contact no token could be committed
+	refreshing sync.Mutex  // serializes RefreshTrunks, so the last call applies the newest state
 }
 
 // checkWait is the timeout of a health check. It is longer than a busy gateway takes to respond and shorter than the
 // interval between checks.
 const checkWait = 5 * time.Second
 
-// New returns an empty Directory. [Directory.Configure] adds the gateways.
+// New returns an empty Directory.
 func New(cfg Config) (d *Directory, err error) {
 	d = &Directory{cfg: cfg}
 	d.params.Store(new(core.DefaultParams()))
-	d.owners.Store(&owners{})
 	check := health.Config{Probe: d.probeGateway, Changed: func() { d.Trunks.Review() }, Logger: cfg.Logger}
 	if cfg.Names != nil {
-		if d.Names, err = health.NewResolver(health.ResolverConfig{Lookup: cfg.Names, Changed: cfg.Renamed, Logger: cfg.Logger}); err != nil {
+		if d.Names, err = health.NewResolver(health.ResolverConfig{Lookup: cfg.Names, Changed: d.renamed, Logger: cfg.Logger}); err != nil {
 			return nil, err
 		}
-		check.Resolve = d.Names.Resolve
 	}
 	if d.Check, err = health.New(check); err != nil {
 		return nil, err
@@ -107,8 +88,14 @@ func New(cfg Config) (d *Directory, err error) {
 	return d, err
 }
 
-// Params returns the system parameters as of the last [Directory.Configure].
+// Params returns the system parameters as of the last [Directory.SetParams].
 func (d *Directory) Params() *core.Params { return d.params.Load() }
+
+// SetParams replaces the system parameters.
+func (d *Directory) SetParams(params core.Params) {
+	d.params.Store(&params)
+	d.Check.Configure(params.OptionsPeriod, int(params.OptionsMisses))
+}
 
 // PeerDown reports whether the gateway at addr is unreachable from this node.
 func (d *Directory) PeerDown(addr netip.AddrPort, via string) bool {
@@ -136,40 +123,46 @@ func (d *Directory) Find(host, via string, done func()) ([]netip.AddrPort, bool)
 // Belongs reports whether ip is an address of the gateway with the given ID. If ingress is true, the ID names a mapping
 // gateway; otherwise it names a routing gateway.
 func (d *Directory) Belongs(id string, ingress bool, ip netip.Addr) bool {
-	table := d.owners.Load().egress
-	if ingress {
-		table = d.owners.Load().ingress
-	}
-	return slices.ContainsFunc(table[id], func(p netip.Prefix) bool { return p.Contains(ip) })
+	g, _ := d.tables.gateways.Get(subjectOf(id, ingress))
+	return g != nil && g.has(ip)
 }
 
 // NameAt returns the host name of the routing gateway at ip, or "". If several gateways share the address, it returns
 // the name of the first gateway that has one. Such gateways must therefore share a TLS certificate, or have
 // certificates that list all their names.
-func (d *Directory) NameAt(ip netip.Addr) string { return d.owners.Load().names[ip] }
+func (d *Directory) NameAt(ip netip.Addr) string {
+	name, _ := d.tables.names.First(ip)
+	return name
+}
 
 // OurName returns the host name by which the routing gateway at ip knows us, or "".
-func (d *Directory) OurName(ip netip.Addr) string { return d.owners.Load().ours[ip] }
+func (d *Directory) OurName(ip netip.Addr) string {
+	name, _ := d.tables.ours.First(ip)
+	return name
+}
 
 // HostNames returns the host names of all routing gateways, in no particular order.
-func (d *Directory) HostNames() []string {
-	return slices.DeleteFunc(slices.Collect(maps.Values(d.owners.Load().names)), func(name string) bool { return name == "" })
+func (d *Directory) HostNames() (all []string) {
+	for _, ip := range d.tables.names.Keys() {
+		if name := d.NameAt(ip); name != "" {
+			all = append(all, name)
+		}
+	}
+	return all
 }
 
 // TLSNames returns the names that the mapping gateways at ip accept in a peer's certificate. It returns nil if none of
 // these gateways requires a name.
 func (d *Directory) TLSNames(ip netip.Addr) (all []string) {
-	for id, names := range d.owners.Load().tlsNames {
-		if d.Belongs(id, true, ip) {
-			all = append(all, names...)
-		}
+	for _, c := range d.tables.certified.Containing(ip) {
+		all = append(all, c.Value.tlsNames...)
 	}
 	return all
 }
 
 // IsRoutingGateway reports whether ip is the address of a routing gateway.
 func (d *Directory) IsRoutingGateway(ip netip.Addr) bool {
-	_, is := d.owners.Load().names[ip]
+	_, is := d.tables.routings.First(ip)
 	return is
 }
 
@@ -193,82 +186,6 @@ func (d *Directory) Behind(cfg *tls.Config, ip netip.Addr) {
 			}
 		}
 		return leaf.VerifyHostname(host)
-	}
-}
-
-// Configure updates the directory with the gateways and system parameters of the replicated state. It returns the
-// addresses of the routing gateways, which admission control must allow.
-func (d *Directory) Configure(mappings []directory.MappingGateway, routings []directory.RoutingGateway, params core.Params) (peers []netip.Prefix) {
-	d.params.Store(&params)
-	own := owners{ingress: map[string][]netip.Prefix{}, egress: map[string][]netip.Prefix{}, names: map[netip.Addr]string{}, ours: map[netip.Addr]string{}, pinned: map[netip.Addr]string{}}
-	own.h323.routings = map[netip.AddrPort]h323.Options{}
-	own.subscribers, own.accounts = map[side]string{}, map[string]string{}
-	own.tlsNames = map[string][]string{}
-	for i := range mappings {
-		own.addMapping(&mappings[i])
-	}
-	var targets []health.Target
-	var hosts []health.Host
-	for i := range routings {
-		r := &routings[i]
-		t := health.Target{Gateway: r.ID, Via: r.Transport(), Host: r.Host}
-		for _, a := range r.Targets() {
-			t.Addrs = append(t.Addrs, replica.AddrPort(a))
-		}
-		at := t.Addrs
-		if len(at) == 0 && r.Host != "" {
-			hosts = append(hosts, health.Host{Name: r.Host, Via: t.Via})
-			at = d.Resolve(r.Host, t.Via, 0)
-		}
-		own.h323.addRouting(r, at)
-		if r.Check != (core.Addr{}) {
-			t.Check = replica.AddrPort(r.Check)
-			at = append(slices.Clone(at), t.Check)
-		}
-		own.addLogin(r, at)
-		name, _, _ := strings.Cut(r.Host, ":")
-		for _, addr := range at {
-			own.names[addr.Addr()] = cmp.Or(own.names[addr.Addr()], name)
-			own.ours[addr.Addr()] = cmp.Or(own.ours[addr.Addr()], r.Profile.OurName)
-			own.egress[r.ID] = append(own.egress[r.ID], netip.PrefixFrom(addr.Addr(), addr.Addr().BitLen()))
-			if r.Login.ServiceAddr != "" || r.Login.Register && r.Protocol == directory.SIP {
-				own.pinned[addr.Addr()] = r.ID
-			}
-		}
-		for _, p := range r.Sources {
-			own.egress[r.ID] = append(own.egress[r.ID], replica.Prefix(p))
-		}
-		own.addressing.add(&r.Profile.Addressing, own.egress[r.ID], at)
-		if r.RegistersBySIP() { // the registrar checks its health, and its networks must still authenticate
-			own.subscribers[side{r.ID, false}] = directory.SubscriberName(r.Login.User)
-			continue
-		}
-		peers = append(peers, own.egress[r.ID]...)
-		// A gatekeeper might not accept TCP connections, so our registration with it replaces the health check.
-		if !r.NoCheck && !r.Disabled && (!r.Login.Dynamic || r.Binding.Active()) && (r.Protocol == directory.SIP || !r.Login.Register) {
-			targets = append(targets, t)
-		}
-	}
-	d.owners.Store(&own)
-	if d.Names != nil {
-		d.Names.Configure(hosts)
-	}
-	d.Check.Configure(targets, params.OptionsPeriod, int(params.OptionsMisses))
-	return peers
-}
-
-func (o *owners) addMapping(g *directory.MappingGateway) {
-	o.h323.addMapping(g)
-	o.accounts[g.ID] = g.Account
-	if len(g.TLSNames) > 0 {
-		o.tlsNames[g.ID] = g.TLSNames
-	}
-	for _, p := range slices.Concat(g.Addrs, g.Networks()) {
-		o.ingress[g.ID] = append(o.ingress[g.ID], replica.Prefix(p))
-	}
-	o.addressing.add(&g.Profile.Addressing, o.ingress[g.ID], nil)
-	if g.RegistersBySIP() {
-		o.subscribers[side{g.ID, true}] = directory.SubscriberName(g.Access.User)
 	}
 }
 
@@ -323,11 +240,12 @@ func (d *Directory) Login(gateway string) (auth.Credentials, bool) {
 // probeGateway sends an OPTIONS request from a service address of this node and calls done with the final status, or
 // 408 if the request fails. The status is 0, meaning no result, if this node cannot or may not send.
 func (d *Directory) probeGateway(to health.Peer, done func(status int)) {
-	known, conn := d.owners.Load(), uint16(0)
+	var conn uint16
 	if to.Via == "udp" {
-		conn = known.addressing.from[to.Addr]
+		conn, _ = d.tables.from.Last(to.Addr)
 	}
-	d.probe(to, d.Leaves(known.pinned[to.Addr.Addr()]), sip.PortConn(conn), done)
+	pinned, _ := d.tables.pinned.Last(to.Addr.Addr())
+	d.probe(to, d.Leaves(pinned), sip.PortConn(conn), done)
 }
 
 // probe is like probeGateway, but sends from the given service address if that is valid, and over the given connection
@@ -390,12 +308,11 @@ func (d *Directory) sourceOf(group topology.Group, bound, peer netip.Addr) netip
 // question builds the OPTIONS request that checks a gateway. Some gateways answer only if the request contains their
 // host name and the host name in our certificate.
 func (d *Directory) question(e *sip.Endpoint, to netip.AddrPort, via sip.Transport) *sip.Request {
-	known := d.owners.Load()
 	uri := "sip:" + to.String()
-	if name := known.names[to.Addr()]; name != "" {
+	if name := d.NameAt(to.Addr()); name != "" {
 		uri = "sip:" + net.JoinHostPort(name, strconv.Itoa(int(to.Port())))
 	}
-	contact, tag := e.ContactAt(known.ours[to.Addr()], "check", sip.Peer{Transport: via, Addr: to}, 0), e.NewIdentifier()
+	contact, tag := e.ContactAt(d.OurName(to.Addr()), "check", sip.Peer{Transport: via, Addr: to}, 0), e.NewIdentifier()
 	req := &sip.Request{
 		Method: sip.OPTIONS, URI: uri, From: "<" + contact + ">;tag=" + tag, FromTag: tag, To: "<" + uri + ">",
 		CallID: e.NewIdentifier(), CSeq: 1, MaxForwards: 70, Dest: sip.Peer{Transport: via, Addr: to},

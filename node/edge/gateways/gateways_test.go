@@ -34,12 +34,10 @@ func TestGatewaysKnowTheirAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	params := core.DefaultParams()
-	peers := g.Configure(
-		[]directory.MappingGateway{{ID: "in", Addrs: []core.Prefix{network}}},
-		[]directory.RoutingGateway{
-			{ID: "out", Addrs: []core.Addr{addr("203.0.113.1:5060"), addr("203.0.113.2:5060")}, Check: addr("203.0.113.9:5080")},
-			{ID: "named", Host: "carrier.example"},
-		}, params)
+	g.SetParams(params)
+	g.SetMapping("in", &directory.MappingGateway{Addrs: []core.Prefix{network}})
+	g.SetRouting("named", &directory.RoutingGateway{Host: "carrier.example"})
+	peers := g.SetRouting("out", &directory.RoutingGateway{Addrs: []core.Addr{addr("203.0.113.1:5060"), addr("203.0.113.2:5060")}, Check: addr("203.0.113.9:5080")})
 	for _, tc := range []struct {
 		gateway string
 		ingress bool
@@ -82,10 +80,9 @@ func TestOptionsCarryOurName(t *testing.T) {
 	}
 	g := &Directory{Check: check}
 	named, plain := core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), core.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
-	g.Configure(nil, []directory.RoutingGateway{
-		{ID: "teams", Host: "sip.teams.example:5061", Addrs: []core.Addr{named}, Via: "tls", Profile: directory.Profile{OurName: "sbc.example.com"}},
-		{ID: "telco", Addrs: []core.Addr{plain}, Via: "tls"},
-	}, core.DefaultParams())
+	g.SetParams(core.DefaultParams())
+	g.SetRouting("teams", &directory.RoutingGateway{Host: "sip.teams.example:5061", Addrs: []core.Addr{named}, Via: "tls", Profile: directory.Profile{OurName: "sbc.example.com"}})
+	g.SetRouting("telco", &directory.RoutingGateway{Addrs: []core.Addr{plain}, Via: "tls"})
 	for to, want := range map[core.Addr][2]string{
 		named: {"sip:sip.teams.example:5061", "sip:check@sbc.example.com:5061;transport=tls"},
 		plain: {"sip:203.0.113.2:5061", "sip:check@192.0.2.1:5061;transport=tls"},

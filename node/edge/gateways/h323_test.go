@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"testing"
 
-	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/schema"
 	"tandem/sip/h323"
@@ -29,17 +28,16 @@ func TestH323Options(t *testing.T) {
 		t.Fatal(err)
 	}
 	type settings = map[string]string
-	mappings := []directory.MappingGateway{configured[directory.MappingGateway](t, settings{"addrs": "192.0.2.7", "no_tunnelling": "true"})}
-	if d.Configure(mappings, nil, core.DefaultParams()); d.HasH323() {
+	mapping := func(id string, s settings) { d.SetMapping(id, new(configured[directory.MappingGateway](t, s))) }
+	if mapping("sip", settings{"addrs": "192.0.2.7", "no_tunnelling": "true"}); d.HasH323() {
 		t.Error("a SIP gateway enables H.323")
 	}
-	mappings = append(mappings,
-		configured[directory.MappingGateway](t, settings{"protocol": "h323", "addrs": "192.0.2.0/24", "no_fast_connect": "true", "dtmf": "rtp"}),
-		configured[directory.MappingGateway](t, settings{"protocol": "h323", "addrs": "192.0.2.8", "g729_names": "g729a"}))
-	routings := []directory.RoutingGateway{configured[directory.RoutingGateway](t, settings{
+	mapping("network", settings{"protocol": "h323", "addrs": "192.0.2.0/24", "no_fast_connect": "true", "dtmf": "rtp"})
+	mapping("host", settings{"protocol": "h323", "addrs": "192.0.2.8", "g729_names": "g729a"})
+	routing := configured[directory.RoutingGateway](t, settings{
 		"protocol": "h323", "addrs": "192.0.2.7:1721", "no_tunnelling": "true", "dtmf": "q931-keypad", "g729_names": "g729",
-	})}
-	if d.Configure(mappings, routings, core.DefaultParams()); !d.HasH323() {
+	})
+	if d.SetRouting("out", &routing); !d.HasH323() {
 		t.Error("H.323 is not enabled")
 	}
 	for _, c := range []struct {

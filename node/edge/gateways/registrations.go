@@ -16,48 +16,70 @@ import (
 	"tandem/fsm/members"
 	"tandem/node/call"
 	"tandem/node/data/replica"
+	"tandem/node/edge/internal/claims"
 	"tandem/node/edge/internal/trunks"
 	"tandem/sip"
 )
 
-// RefreshTrunks updates the set of outbound registrations that this node maintains: those whose service address it
-// owns. The replicated state assigns one service address to each gateway, so only one node registers.
-func (d *Directory) RefreshTrunks() {
-	if !d.cfg.Failover.Announced() {
+// RefreshAllTrunks calls [Directory.RefreshTrunks] for all gateways with which we register. It must follow each move of a
+// service address.
+func (d *Directory) RefreshAllTrunks() {
+	ids := append(d.Trunks.Gateways(), idsOf(&d.tables.registering)...)
+	slices.Sort(ids)
+	d.RefreshTrunks(slices.Compact(ids))
+}
+
+// RetryTrunks refreshes the registrations for whose Contact no token could be committed.
+func (d *Directory) RetryTrunks() { d.RefreshTrunks(idsOf(&d.unmarked)) }
+
+func idsOf(gateways *claims.Flag) (ids []string) {
+	for _, c := range gateways.All() {
+		ids = append(ids, c.Owner.ID)
+	}
+	return ids
+}
+
+// RefreshTrunks updates this node's outbound registrations with the given routing gateways. It maintains those whose
+// service address it owns. The replicated state assigns one service address to each gateway, so only one node registers.
+func (d *Directory) RefreshTrunks(ids []string) {
+	if len(ids) == 0 || !d.cfg.Failover.Announced() {
 		return
 	}
 	d.refreshing.Lock()
 	defer d.refreshing.Unlock()
-	type wish struct {
-		gateway directory.RoutingGateway
-		service members.Address
+	for _, id := range ids {
+		d.unmarked.Mark(subjectOf(id, false), false)
+		d.refreshTrunk(id)
 	}
-	var wishes []wish
-	mine := map[netip.Addr]bool{}
+}
+
+func (d *Directory) refreshTrunk(id string) {
+	var g directory.RoutingGateway
+	var service members.Address
+	var mine []members.Address
 	d.cfg.State.View(func(s *fsm.State) {
 		if !s.Performs(core.DutyRegistrations) {
 			return // nothing is unregistered either, because that could remove the registrations of the other cluster
 		}
-		for _, a := range s.Members.Addresses() {
-			ip, err := netip.ParseAddr(a.IP)
-			mine[ip] = err == nil && a.Owner == d.cfg.Node && a.Incarnation == d.cfg.Cluster.Incarnation()
-		}
-		for _, g := range replica.All(s.Directory.RoutingGateways, func(g directory.RoutingGateway) string { return g.ID }) {
-			if a, ok := s.Directory.Registrant(&g); ok && a.Owner == d.cfg.Node && g.Protocol == directory.SIP {
-				wishes = append(wishes, wish{g, a})
-			}
-		}
+		mine = s.Members.OwnedAddresses(d.cfg.Node, d.cfg.Cluster.Incarnation())
+		g, _ = s.Directory.RoutingGateway(id)
+		service, _ = s.Directory.Registrant(&g)
 	})
 	var wanted []trunks.Trunk
-	for _, w := range wishes {
-		if t, ok := d.trunk(&w.gateway, w.service); ok {
+	if service.Owner == d.cfg.Node && g.Protocol == directory.SIP {
+		if t, ok := d.trunk(&g, service); ok {
 			wanted = append(wanted, t)
-			if t.Publish, t.Expires = true, w.gateway.Login.Publish; t.Expires > 0 {
+			if t.Publish, t.Expires = true, g.Login.Publish; t.Expires > 0 {
 				wanted = append(wanted, t)
 			}
 		}
 	}
-	d.Trunks.Configure(wanted, func(service netip.Addr) bool { return mine[service] })
+	d.Trunks.Set(id, wanted, func(service netip.Addr) bool {
+		return slices.ContainsFunc(mine, func(a members.Address) bool {
+			ip, err := netip.ParseAddr(a.IP)
+			return err == nil && ip == service
+		})
+	})
 }
 
 // trunk returns the settings for registering with gateway g from the given service address. It returns false if any of
@@ -131,6 +153,7 @@ func (d *Directory) renewMark(gateway, service string) {
 	d.cfg.Proposer.Submit(call.Command{Priority: cluster.PriorityStart, Flow: call.AdminFlow, Body: body, Since: now, Until: now.Add(registeredWait)}, func(r fsm.Result, err error) {
 		if err != nil || r.Code != core.OK {
 			d.cfg.Logger.Warn("renewing the token in the registration's Contact failed", "gateway", gateway, "code", r.Code, "err", err)
+			d.unmarked.Mark(subjectOf(gateway, false), true)
 		}
 	})
 }

@@ -7,9 +7,10 @@
 // routed without those gateways.
 //
 //	names := health.NewResolver(health.ResolverConfig{Lookup: lookup})
-//	check, err := health.New(health.Config{Probe: probe, Resolve: names.Resolve})
-//	names.Configure(hosts) // whenever the gateways change
-//	check.Configure(targets, period, misses)
+//	check, err := health.New(health.Config{Probe: probe})
+//	names.Keep(host)
+//	check.Configure(period, misses)
+//	check.Set("telco", "udp", addrs) // whenever the gateway or its addresses change
 //	go names.Run(ctx)
 //	go check.Run(ctx)
 //	check.Down("telco") // all its addresses are down
@@ -28,6 +29,7 @@ import (
 	"time"
 
 	"tandem/cluster/pace"
+	"tandem/fsm/table"
 )
 
 const (
@@ -49,15 +51,6 @@ type Peer struct {
 	Via  string // "udp", "tcp" or "tls"
 }
 
-// Target is a gateway to be checked.
-type Target struct {
-	Gateway string
-	Via     string
-	Addrs   []netip.AddrPort // alternative addresses of the gateway
-	Host    string           // resolved if Addrs is empty
-	Check   netip.AddrPort   // if set, OPTIONS go only to this address
-}
-
 // Probe sends an OPTIONS request and calls done once with the final status. The status is 408 if no response arrived,
 // and 0 if the request could not be sent, which says nothing about the peer. A Probe must not block.
 type Probe func(to Peer, done func(status int))
@@ -65,9 +58,6 @@ type Probe func(to Peer, done func(status int))
 // Config configures a Checker. Probe is required.
 type Config struct {
 	Probe Probe
-	// Resolve returns the cached addresses of a host name. If it is nil, gateways that have only a host name are not
-	// checked.
-	Resolve func(host, via string, seed uint64) []netip.AddrPort
 	// Changed, if not nil, is called when an address has gone down or come back up. It must not block.
 	Changed func()
 	Logger  *slog.Logger // nil disables logging
@@ -85,31 +75,35 @@ type Stats struct {
 type Checker struct {
 	cfg   Config
 	stats Stats
-	down  atomic.Pointer[outage]
+	down  outage
 
 	mu      sync.Mutex // guards the fields below; never held during I/O
-	targets []Target
 	period  time.Duration
 	misses  int
+	targets map[string][]*state // by gateway
 	peers   map[Peer]*state
+	spare   map[*state]bool // the addresses beyond maxAddresses, which are not checked
+	planned table.Heap[time.Time, *state]
 }
 
 // state is the health check state of one address.
 type state struct {
-	next   time.Time // when the next check is due
-	asked  bool      // a check is in progress
-	missed int       // consecutive failed checks
-	down   bool
-	used   bool // a currently configured target has this address
+	Peer
+	gateways map[string]bool // that have this address
+	next     time.Time       // when the next check is due; zero if none is planned
+	asked    bool            // a check is in progress
+	missed   int             // consecutive failed checks
+	down     bool
 }
 
-// outage lists the gateways and addresses that are down. It is replaced as a whole and never modified.
+// outage lists the gateways and addresses that are down. It has its own lock, because Config.Changed may read it.
 type outage struct {
+	mu       sync.RWMutex // guards the maps
 	gateways map[string]bool
 	peers    map[Peer]bool
 }
 
-// New returns a Checker without targets. [Checker.Configure] adds them.
+// New returns a Checker without targets. [Checker.Set] adds them.
 func New(cfg Config) (*Checker, error) {
 	if cfg.Probe == nil {
 		return nil, errors.New("health: Probe is missing")
@@ -117,101 +111,142 @@ func New(cfg Config) (*Checker, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Checker{cfg: cfg, period: defaultPeriod, misses: defaultMisses, peers: map[Peer]*state{}}
-	c.down.Store(&outage{})
-	return c, nil
+	return &Checker{
+		cfg: cfg, period: defaultPeriod, misses: defaultMisses, down: outage{gateways: map[string]bool{}, peers: map[Peer]bool{}},
+		targets: map[string][]*state{}, peers: map[Peer]*state{}, spare: map[*state]bool{},
+		planned: table.Heap[time.Time, *state]{Order: time.Time.Compare},
+	}, nil
 }
 
 // Stats returns the live counters.
 func (c *Checker) Stats() *Stats { return &c.stats }
 
 // Down reports whether all addresses of a gateway are down.
-func (c *Checker) Down(gateway string) bool { return c.down.Load().gateways[gateway] }
+func (c *Checker) Down(gateway string) bool {
+	c.down.mu.RLock()
+	defer c.down.mu.RUnlock()
+	return c.down.gateways[gateway]
+}
 
 // AllDown returns the gateways that are down, sorted by name.
 func (c *Checker) AllDown() []string {
-	return slices.Sorted(maps.Keys(c.down.Load().gateways))
+	c.down.mu.RLock()
+	defer c.down.mu.RUnlock()
+	return slices.Sorted(maps.Keys(c.down.gateways))
 }
 
 // PeerDown reports whether a single address is down.
 func (c *Checker) PeerDown(addr netip.AddrPort, via string) bool {
-	return c.down.Load().peers[Peer{addr, via}]
+	c.down.mu.RLock()
+	defer c.down.mu.RUnlock()
+	return c.down.peers[Peer{addr, via}]
 }
 
-// Configure replaces the gateways to check, the interval between checks, and the number of consecutive failures after
-// which an address is down. Addresses that remain configured keep their state. A period of 0 disables checks, and all
-// gateways then count as up.
-func (c *Checker) Configure(targets []Target, period time.Duration, misses int) {
+// Configure sets the interval between checks, and the number of consecutive failures after which an address is down. A
+// period of 0 disables checks, and all gateways then count as up.
+func (c *Checker) Configure(period time.Duration, misses int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.targets, c.misses = targets, max(misses, 1)
-	c.period = period
-	if period > 0 {
+	switched := period > 0 != (c.period > 0)
+	if c.period, c.misses = period, max(misses, 1); period > 0 {
 		c.period = max(period, minPeriod)
 	}
-	c.syncTargets(time.Now())
-	c.publish()
-}
-
-// addresses returns the addresses at which a target is checked.
-func (c *Checker) addresses(t *Target) []netip.AddrPort {
-	switch {
-	case t.Check.IsValid():
-		return []netip.AddrPort{t.Check}
-	case len(t.Addrs) > 0 || t.Host == "" || c.cfg.Resolve == nil:
-		return t.Addrs
+	if !switched {
+		return
 	}
-	return c.cfg.Resolve(t.Host, t.Via, 0)
-}
-
-// syncTargets updates the table of addresses to match the targets. The first check of a new address is scheduled at a
-// random time within the period, so that three nodes do not probe a thousand gateways simultaneously.
-func (c *Checker) syncTargets(now time.Time) {
 	for _, s := range c.peers {
-		s.used = false
-	}
-	for i := range c.targets {
-		t := &c.targets[i]
-		for _, addr := range c.addresses(t) {
-			p := Peer{addr, t.Via}
-			s := c.peers[p]
-			if s == nil {
-				if c.period <= 0 || len(c.peers) >= maxAddresses {
-					continue
-				}
-				s = &state{next: now.Add(rand.N(c.period))}
-				c.peers[p] = s
-			}
-			s.used = true
-		}
-	}
-	for p, s := range c.peers {
-		if !s.used || c.period <= 0 {
-			delete(c.peers, p)
-		}
+		s.next, s.missed, s.down = time.Time{}, 0, false
+		c.publish(s)
+		c.begin(s)
 	}
 }
 
-// publish recomputes which gateways and addresses are down and stores the result in c.down.
-func (c *Checker) publish() {
-	out := &outage{gateways: map[string]bool{}, peers: map[Peer]bool{}}
-	for p, s := range c.peers {
-		if s.down {
-			out.peers[p] = true
+// Set replaces the addresses at which a gateway is checked. Without addresses, the gateway counts as up. Addresses that
+// remain in use keep their state.
+func (c *Checker) Set(gateway, via string, addrs []netip.AddrPort) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var states []*state
+	for _, addr := range addrs {
+		s := c.use(Peer{addr, via})
+		s.gateways[gateway], states = true, append(states, s)
+	}
+	for _, s := range c.targets[gateway] {
+		if s.gateways[gateway] && !slices.Contains(states, s) {
+			if delete(s.gateways, gateway); len(s.gateways) == 0 {
+				c.forget(s)
+			}
 		}
 	}
-	for i := range c.targets {
-		t := &c.targets[i]
-		addrs := c.addresses(t)
-		down := len(addrs) > 0
-		for _, addr := range addrs {
-			down = down && out.peers[Peer{addr, t.Via}]
-		}
-		if down {
-			out.gateways[t.Gateway] = true
-		}
+	if c.targets[gateway] = states; states == nil {
+		delete(c.targets, gateway)
 	}
-	c.down.Store(out)
+	c.publishGateway(gateway)
+}
+
+// use returns the state of an address, which it adds if necessary.
+func (c *Checker) use(p Peer) *state {
+	s := c.peers[p]
+	if s == nil {
+		s = &state{Peer: p, gateways: map[string]bool{}}
+		if c.peers[p] = s; len(c.peers)-len(c.spare) > maxAddresses {
+			c.spare[s] = true
+		}
+		c.begin(s)
+	}
+	return s
+}
+
+// forget removes an address that no gateway has. A spare address takes its place.
+func (c *Checker) forget(s *state) {
+	delete(c.peers, s.Peer)
+	s.next, s.down = time.Time{}, false
+	if c.publish(s); c.spare[s] {
+		delete(c.spare, s)
+		return
+	}
+	for other := range c.spare {
+		delete(c.spare, other)
+		c.begin(other)
+		return
+	}
+}
+
+// begin plans the first check of an address at a random time within the period, so that three nodes do not probe a
+// thousand gateways simultaneously.
+func (c *Checker) begin(s *state) {
+	if c.period > 0 && !c.spare[s] && !s.asked {
+		c.plan(s, rand.N(c.period))
+	}
+}
+
+func (c *Checker) plan(s *state, after time.Duration) {
+	s.next = time.Now().Add(after)
+	c.planned.Push(s.next, s)
+}
+
+// publish updates c.down for an address and for the gateways that have it.
+func (c *Checker) publish(s *state) {
+	mark(&c.down.mu, c.down.peers, s.Peer, s.down)
+	for gateway := range s.gateways {
+		c.publishGateway(gateway)
+	}
+}
+
+func (c *Checker) publishGateway(gateway string) {
+	states := c.targets[gateway]
+	mark(&c.down.mu, c.down.gateways, gateway, states != nil && !slices.ContainsFunc(states, func(s *state) bool { return !s.down }))
+}
+
+// mark adds a key to a set, or removes it.
+func mark[K comparable](mu sync.Locker, set map[K]bool, key K, in bool) {
+	mu.Lock()
+	defer mu.Unlock()
+	if in {
+		set[key] = true
+	} else {
+		delete(set, key)
+	}
 }
 
 // Run sends checks as they become due, until ctx is done.
@@ -221,24 +256,21 @@ func (c *Checker) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case now := <-pace.After(wakeEvery):
-			for _, p := range c.due(now) {
-				c.cfg.Probe(p, func(status int) { c.heard(p, status) })
+			for _, s := range c.due(now) {
+				c.cfg.Probe(s.Peer, func(status int) { c.heard(s, status) })
 			}
 		}
 	}
 }
 
-// due returns the addresses whose check is due. It first refreshes the table, because a host name may now resolve to
-// other addresses.
-func (c *Checker) due(now time.Time) []Peer {
+// due returns the addresses whose check is due.
+func (c *Checker) due(now time.Time) (due []*state) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.syncTargets(now)
-	var due []Peer
-	for p, s := range c.peers {
-		if !s.asked && !s.next.After(now) {
-			s.asked = true
-			due = append(due, p)
+	for at, s := range c.planned.PopUntil(now) {
+		if s.next.Equal(at) {
+			s.next, s.asked = time.Time{}, true
+			due = append(due, s)
 		}
 	}
 	return due
@@ -246,7 +278,7 @@ func (c *Checker) due(now time.Time) []Peer {
 
 // heard records the SIP response to a health check. 408 and 503 count as failures. Any other status, even 404, 405 or
 // 501, shows that the peer is up.
-func (c *Checker) heard(p Peer, status int) {
+func (c *Checker) heard(s *state, status int) {
 	alive := status != 408 && status != 503
 	if status != 0 {
 		c.stats.Checks.Add(1)
@@ -256,11 +288,9 @@ func (c *Checker) heard(p Peer, status int) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.peers[p]
-	if s == nil {
+	if s.asked = false; c.peers[s.Peer] != s || c.period <= 0 {
 		return
 	}
-	s.asked = false
 	pause := c.period
 	switch {
 	case status == 0:
@@ -271,23 +301,23 @@ func (c *Checker) heard(p Peer, status int) {
 		pause = minPeriod // detect both the outage and the recovery sooner
 	}
 	// Add up to 10% of jitter so that checks do not synchronize.
-	s.next = time.Now().Add(pause + rand.N(max(pause/10, 1)))
+	c.plan(s, pause+rand.N(max(pause/10, 1)))
 	if down := s.missed >= c.misses; down != s.down {
 		s.down = down
-		c.turned(p, down)
+		c.turned(s)
 	}
 }
 
 // turned counts, logs and publishes that an address has gone down or come back up.
-func (c *Checker) turned(p Peer, down bool) {
-	if down {
+func (c *Checker) turned(s *state) {
+	if s.down {
 		c.stats.Falls.Add(1)
-		c.cfg.Logger.Warn("gateway does not answer OPTIONS", "address", p.Addr, "via", p.Via)
+		c.cfg.Logger.Warn("gateway does not answer OPTIONS", "address", s.Addr, "via", s.Via)
 	} else {
 		c.stats.Rises.Add(1)
-		c.cfg.Logger.Info("gateway answers OPTIONS again", "address", p.Addr, "via", p.Via)
+		c.cfg.Logger.Info("gateway answers OPTIONS again", "address", s.Addr, "via", s.Via)
 	}
-	if c.publish(); c.cfg.Changed != nil {
+	if c.publish(s); c.cfg.Changed != nil {
 		c.cfg.Changed()
 	}
 }

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -34,10 +35,10 @@ func (g *gateways) say(addr netip.AddrPort, status int) {
 	g.status[addr] = status
 }
 
-func startChecker(t *testing.T, resolve func(string, string, uint64) []netip.AddrPort) (*gateways, *Checker) {
+func startChecker(t *testing.T) (*gateways, *Checker) {
 	t.Helper()
 	g := &gateways{status: map[netip.AddrPort]int{}, asked: map[netip.AddrPort][]time.Time{}}
-	c, err := New(Config{Probe: g.probe, Resolve: resolve})
+	c, err := New(Config{Probe: g.probe})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,11 +61,11 @@ func addr(text string) netip.AddrPort { return netip.MustParseAddrPort(text) }
 // other than 408 and 503. A gateway is down when all its addresses are down.
 func TestOutAndBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, c := startChecker(t, nil)
+		g, c := startChecker(t)
 		one, two := addr("192.0.2.1:5060"), addr("192.0.2.2:5060")
 		g.say(one, 408)
 		g.say(two, 404)
-		c.Configure([]Target{{Gateway: "gw", Via: "udp", Addrs: []netip.AddrPort{one, two}}}, 30*time.Second, 3)
+		c.Set("gw", "udp", []netip.AddrPort{one, two})
 		time.Sleep(90 * time.Second)
 		if !c.PeerDown(one, "udp") || c.PeerDown(two, "udp") || c.Down("gw") {
 			t.Error("one of two addresses is silent, and not just that is out")
@@ -88,12 +89,12 @@ func TestOutAndBack(t *testing.T) {
 // TestPauses checks that an address is checked once per period, and never twice within 10 s.
 func TestPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, c := startChecker(t, nil)
+		g, c := startChecker(t)
 		a := addr("192.0.2.1:5060")
 		g.say(a, 200)
-		c.Configure([]Target{
-			{Gateway: "a", Via: "udp", Addrs: []netip.AddrPort{a}}, {Gateway: "b", Via: "udp", Addrs: []netip.AddrPort{a}},
-		}, time.Second, 3)
+		c.Configure(time.Second, 3)
+		c.Set("a", "udp", []netip.AddrPort{a})
+		c.Set("b", "udp", []netip.AddrPort{a, a})
 		time.Sleep(10 * time.Minute)
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -109,35 +110,60 @@ func TestPauses(t *testing.T) {
 	})
 }
 
-func TestAlternateAddressAndNames(t *testing.T) {
+// TestChangedGateways checks that an address keeps its state while a gateway has it, and that it is checked only so long.
+func TestChangedGateways(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		named := addr("192.0.2.7:5060")
-		g, c := startChecker(t, func(host, via string, _ uint64) []netip.AddrPort {
-			if host != "telco.example" || via != "tcp" {
-				t.Errorf("resolved %s over %s", host, via)
+		g, c := startChecker(t)
+		silent, alive := addr("192.0.2.1:5060"), addr("192.0.2.9:5080")
+		g.say(silent, 408)
+		g.say(alive, 200)
+		down := func(when string, want ...string) {
+			t.Helper()
+			if got := c.AllDown(); !slices.Equal(got, want) {
+				t.Errorf("%s: %q are down, want %q", when, got, want)
 			}
-			return []netip.AddrPort{named}
-		})
-		sbc, check := addr("192.0.2.1:5060"), addr("192.0.2.9:5080")
-		for _, a := range []netip.AddrPort{named, check} {
-			g.say(a, 408)
 		}
-		c.Configure([]Target{
-			{Gateway: "checked", Via: "udp", Addrs: []netip.AddrPort{sbc}, Check: check},
-			{Gateway: "named", Via: "tcp", Host: "telco.example"},
-		}, 30*time.Second, 3)
+		c.Set("a", "udp", []netip.AddrPort{silent, silent})
 		time.Sleep(2 * time.Minute)
-		if !c.Down("checked") || !c.Down("named") {
-			t.Error("silent gateways are not down")
-		}
-		g.mu.Lock()
-		if len(g.asked[sbc]) != 0 {
-			t.Error("the address itself is asked, not its alternate")
-		}
-		g.mu.Unlock()
-		c.Configure(nil, 0, 3)
-		if c.Down("checked") || c.Down("named") {
-			t.Error("a gateway that is not checked is down")
+		c.Set("b", "udp", []netip.AddrPort{silent})
+		down("with a second gateway at the address", "a", "b")
+		c.Set("a", "udp", []netip.AddrPort{silent, alive})
+		down("with a second address", "b")
+		c.Configure(0, 3)
+		time.Sleep(2 * time.Minute)
+		down("without checks")
+		c.Configure(30*time.Second, 3)
+		time.Sleep(2 * time.Minute)
+		down("with checks again", "b")
+		c.Set("a", "udp", nil)
+		c.Set("b", "udp", nil)
+		time.Sleep(time.Minute)
+		checks := c.Stats().Checks.Load()
+		time.Sleep(time.Hour)
+		if down("without gateways"); c.PeerDown(silent, "udp") || c.Stats().Checks.Load() != checks {
+			t.Error("an address of no gateway is still checked")
 		}
 	})
+}
+
+// TestSpareAddress checks that an address beyond the limit is checked as soon as there is room for it.
+func TestSpareAddress(t *testing.T) {
+	c, err := New(Config{Probe: func(Peer, func(int)) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := func(port int) netip.AddrPort {
+		return netip.AddrPortFrom(netip.MustParseAddr("192.0.2.1"), uint16(port))
+	}
+	for i := range maxAddresses + 1 {
+		c.Set(at(i).String(), "udp", []netip.AddrPort{at(i)})
+	}
+	later := time.Now().Add(time.Hour)
+	if n := len(c.due(later)); n != maxAddresses {
+		t.Errorf("%d addresses are checked", n)
+	}
+	c.Set(at(0).String(), "udp", nil)
+	if due := c.due(later); len(due) != 1 || due[0].Addr != at(maxAddresses) {
+		t.Errorf("%d addresses take the free place", len(due))
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"tandem/chaos/contain"
+	"tandem/fsm/table"
 )
 
 const (
@@ -32,8 +33,6 @@ const (
 	lookupTime = 5 * time.Second
 	// maxLookups is the maximum number of concurrent lookups.
 	maxLookups = 8
-	// maxNames is the maximum number of configured names. Further names are not resolved.
-	maxNames = 10_000
 	// maxServers is the maximum number of addresses per name.
 	maxServers = 16
 	// sipPort and sipsPort are the default ports for SIP and for SIP over TLS (RFC 3261 section 19.1.2).
@@ -63,8 +62,8 @@ type ResolverConfig struct {
 	Lookup Lookup
 	// IPv4 and IPv6 select the address families that this node can reach. If both are false, both families are used.
 	IPv4, IPv6 bool
-	// Changed, if not nil, is called when the addresses of a name change. It may call Configure.
-	Changed func()
+	// Changed, if not nil, is called when the addresses of a name change. It may call Keep and Drop.
+	Changed func(Host)
 	Logger  *slog.Logger // nil disables logging
 }
 
@@ -78,14 +77,16 @@ type Resolver struct {
 	wake    chan struct{} // capacity 1; signals that there are names to look up
 	queries chan *found   // capacity maxQueries
 
-	mu     sync.Mutex       // guards the fields below; never held during I/O
-	names  map[Host]*answer // host names of gateways
-	found  map[Host]*found  // host names from peers' SIP messages
-	queued int              // number of unfinished queries
+	mu      sync.Mutex                     // guards the fields below; never held during I/O
+	names   map[Host]*answer               // host names of gateways
+	planned table.Heap[time.Time, *answer] // the names that are not being looked up, by expiry
+	found   map[Host]*found                // host names from peers' SIP messages
+	queued  int                            // number of unfinished queries
 }
 
 // answer is the cache entry for a gateway's host name.
 type answer struct {
+	host    Host
 	servers []server
 	expires time.Time // when the name is looked up again
 	good    time.Time // time of the last successful lookup
@@ -110,27 +111,30 @@ func NewResolver(cfg ResolverConfig) (*Resolver, error) {
 	}
 	return &Resolver{
 		cfg: cfg, wake: make(chan struct{}, 1), queries: make(chan *found, maxQueries),
-		names: map[Host]*answer{}, found: map[Host]*found{},
+		names: map[Host]*answer{}, found: map[Host]*found{}, planned: table.Heap[time.Time, *answer]{Order: time.Time.Compare},
 	}, nil
 }
 
-// Configure replaces the set of names to keep resolved. Names that are not in hosts are dropped.
-func (r *Resolver) Configure(hosts []Host) {
+// Keep adds a name to those that are kept resolved.
+func (r *Resolver) Keep(h Host) {
 	r.mu.Lock()
-	kept := make(map[Host]*answer, len(hosts))
-	for _, h := range hosts[:min(len(hosts), maxNames)] {
-		a := r.names[h]
-		if a == nil {
-			a = &answer{}
-		}
-		kept[h] = a
+	defer r.mu.Unlock()
+	if r.names[h] != nil {
+		return
 	}
-	r.names = kept
-	r.mu.Unlock()
+	r.names[h] = &answer{host: h}
+	r.planned.Push(time.Time{}, r.names[h])
 	select {
 	case r.wake <- struct{}{}:
 	default:
 	}
+}
+
+// Drop forgets a name that was passed to [Resolver.Keep].
+func (r *Resolver) Drop(h Host) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.names, h)
 }
 
 // Resolve returns the cached addresses of a configured name in the order in which to try them. It does not block, and
@@ -171,25 +175,30 @@ func (r *Resolver) Run(ctx context.Context) error {
 
 // refresh looks up the expired names, at most maxLookups at a time.
 func (r *Resolver) refresh(ctx context.Context) {
-	now := time.Now()
-	var due []Host
-	r.mu.Lock()
-	for h, a := range r.names {
-		if !a.expires.After(now) {
-			due = append(due, h)
-		}
-	}
-	r.mu.Unlock()
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxLookups)
-	for _, h := range due {
+	for _, a := range r.expired() {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			_ = contain.Do(r.cfg.Logger, "DNS lookup", func() { r.look(ctx, h) })
+			_ = contain.Do(r.cfg.Logger, "DNS lookup", func() { r.look(ctx, a.host) })
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.planned.Push(a.expires, a)
 		})
 	}
 	wg.Wait()
+}
+
+func (r *Resolver) expired() (due []*answer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, a := range r.planned.PopUntil(time.Now()) {
+		if r.names[a.host] == a {
+			due = append(due, a)
+		}
+	}
+	return due
 }
 
 // wait returns the time until the next entry expires, clamped between wakeEvery and one minute.
@@ -198,8 +207,9 @@ func (r *Resolver) wait() time.Duration {
 	wait := time.Minute
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, a := range r.names {
-		wait = min(wait, a.expires.Sub(now))
+	if r.planned.Len() > 0 {
+		first, _ := r.planned.Top()
+		wait = min(wait, first.Sub(now))
 	}
 	return max(wait, wakeEvery)
 }
@@ -210,7 +220,7 @@ func (r *Resolver) look(ctx context.Context, h Host) {
 	defer cancel()
 	servers, ttl, err := r.ask(ctx, h)
 	if r.keep(h, servers, ttl, err) && r.cfg.Changed != nil {
-		r.cfg.Changed()
+		r.cfg.Changed(h)
 	}
 }
 

@@ -101,7 +101,7 @@ func TestTemporaryFailureRemovesNoServer(t *testing.T) {
 			hosts:    map[string][]string{"h1": {"192.0.2.1"}, "h2": {"192.0.2.2"}},
 		}
 		r := startResolver(t, z)
-		r.Configure([]Host{{"telco.example", "udp"}})
+		r.Keep(Host{"telco.example", "udp"})
 		for i, step := range []struct {
 			failing string
 			wait    time.Duration
@@ -138,11 +138,9 @@ func TestResolve(t *testing.T) {
 			{"192.0.2.9", "udp"}:          {"192.0.2.9:5060"},
 			{"nobody.example", "udp"}:     nil,
 		}
-		var hosts []Host
 		for h := range want {
-			hosts = append(hosts, h)
+			r.Keep(h)
 		}
-		r.Configure(hosts)
 		time.Sleep(time.Second)
 		for h, addrs := range want {
 			if got := texts(r.Resolve(h.Name, h.Via, 7)); !slices.Equal(got, addrs) {
@@ -161,7 +159,8 @@ func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := &zone{ttl: time.Minute, hosts: map[string][]string{"gw.example": {"192.0.2.1"}}}
 		r := startResolver(t, z)
-		r.Configure([]Host{{"gw.example", "udp"}, {"late.example", "udp"}})
+		r.Keep(Host{"gw.example", "udp"})
+		r.Keep(Host{"late.example", "udp"})
 		time.Sleep(time.Second)
 		z.change(func() {
 			z.hosts["gw.example"] = []string{"192.0.2.2"}

@@ -165,12 +165,12 @@ func TestNewCallsOfANode(t *testing.T) {
 		t.Error("a service URN avoids the limits, although the switch has no emergency number")
 	}
 	replicatest.Apply(t, f.State, 2, &fsm.Put{Record: &lists.NumberList{Name: "emergency", Numbers: []string{"112"}}})
-	f.Admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
+	f.Admission.SetIngress(admission.Ingress{ID: "in", From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}, time.Now())
 	answers, took := calls(t, f, "sip:1@h", 3*most)
 	if refused := within(t, most, answers, took, true); f.Admission.Totals()[core.EndOverload] != refused {
 		t.Errorf("%v are counted, want %d", f.Admission.Totals(), refused)
 	}
-	f.Admission.Configure(admission.View{Ingress: []admission.Ingress{{ID: "in", CPS: 1, From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}}, time.Now())
+	f.Admission.SetIngress(admission.Ingress{ID: "in", CPS: 1, From: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}, time.Now())
 	if urgent, _ := calls(t, f, "sip:112@h", 3*most); slices.ContainsFunc(urgent, func(a string) bool { return !strings.HasPrefix(a, "SIP/2.0 200") }) {
 		t.Errorf("calls to an emergency number got %q", urgent)
 	}

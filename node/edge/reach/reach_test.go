@@ -24,8 +24,9 @@ func TestWhereSignallingGoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.Gateways.Configure([]directory.MappingGateway{{ID: "any", Addrs: []core.Prefix{everywhere}}},
-		[]directory.RoutingGateway{{ID: "out", Addrs: []core.Addr{core.AddrFrom4([4]byte{10, 1, 0, 5}, 5060)}}}, core.DefaultParams())
+	n.Gateways.SetParams(core.DefaultParams())
+	n.Gateways.SetMapping("any", &directory.MappingGateway{Addrs: []core.Prefix{everywhere}})
+	n.Gateways.SetRouting("out", &directory.RoutingGateway{Addrs: []core.Addr{core.AddrFrom4([4]byte{10, 1, 0, 5}, 5060)}})
 	for _, tt := range []struct {
 		gateway string
 		ingress bool

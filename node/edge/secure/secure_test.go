@@ -102,7 +102,7 @@ func TestSecureListener(t *testing.T) {
 		t.Errorf("certificates: %+v", all)
 	}
 	n := transportsWith(t, secure)
-	n.gateways.Configure(nil, nil, core.DefaultParams())
+	n.gateways.SetParams(core.DefaultParams())
 	l := listener.New(&listener.Config{Network: listener.SystemNetwork{}}, members.Address{IP: "127.0.0.1"})
 	packet, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {

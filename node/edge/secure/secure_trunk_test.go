@@ -49,9 +49,11 @@ func TestTrunksOfTheirOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.gateways.Configure([]directory.MappingGateway{{ID: "pbx", Addrs: []core.Prefix{network}, TLSNames: []string{"127.0.0.1"}}, {ID: "named", Addrs: []core.Prefix{other.Host()}, TLSNames: []string{"sbc.example.com"}}}, []directory.RoutingGateway{
-		{ID: "telco", Addrs: []core.Addr{telco}}, {ID: "other", Addrs: []core.Addr{other}},
-	}, core.DefaultParams())
+	n.gateways.SetParams(core.DefaultParams())
+	n.gateways.SetMapping("pbx", &directory.MappingGateway{Addrs: []core.Prefix{network}, TLSNames: []string{"127.0.0.1"}})
+	n.gateways.SetMapping("named", &directory.MappingGateway{Addrs: []core.Prefix{other.Host()}, TLSNames: []string{"sbc.example.com"}})
+	n.gateways.SetRouting("telco", &directory.RoutingGateway{Addrs: []core.Addr{telco}})
+	n.gateways.SetRouting("other", &directory.RoutingGateway{Addrs: []core.Addr{other}})
 	var cfg sip.Config
 	n.Listen(listener.New(&listener.Config{}, members.Address{IP: "192.0.2.1"}), &cfg)
 
@@ -107,9 +109,8 @@ func TestCertificatesBehindADispatcher(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := &gateways.Directory{Check: check}
-	g.Configure(nil, []directory.RoutingGateway{
-		{ID: "telco", Host: "sip.telco.example", Addrs: []core.Addr{core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061)}},
-	}, core.DefaultParams())
+	g.SetParams(core.DefaultParams())
+	g.SetRouting("telco", &directory.RoutingGateway{Host: "sip.telco.example", Addrs: []core.Addr{core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061)}})
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -150,10 +151,9 @@ func TestCertificatesBehindADispatcher(t *testing.T) {
 func TestCertificatesCarryTheGatewaysName(t *testing.T) {
 	n := transportsWith(t, certs.Secure{TLSPort: 5061})
 	named, unnamed := core.AddrFrom4([4]byte{203, 0, 113, 1}, 5061), core.AddrFrom4([4]byte{203, 0, 113, 2}, 5061)
-	n.gateways.Configure(nil, []directory.RoutingGateway{
-		{ID: "named", Host: "sip.telco.example:5061", Addrs: []core.Addr{named}, Via: "tls"},
-		{ID: "unnamed", Addrs: []core.Addr{unnamed}, Via: "tls"},
-	}, core.DefaultParams())
+	n.gateways.SetParams(core.DefaultParams())
+	n.gateways.SetRouting("named", &directory.RoutingGateway{Host: "sip.telco.example:5061", Addrs: []core.Addr{named}, Via: "tls"})
+	n.gateways.SetRouting("unnamed", &directory.RoutingGateway{Addrs: []core.Addr{unnamed}, Via: "tls"})
 	var cfg sip.Config
 	n.Listen(listener.New(&listener.Config{}, members.Address{IP: "192.0.2.1"}), &cfg)
 	for to, want := range map[core.Addr]string{named: "sip.telco.example", unnamed: "203.0.113.2"} {

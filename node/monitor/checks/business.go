@@ -8,7 +8,6 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
-	"tandem/fsm/table"
 	"tandem/node/notify/alarm"
 )
 
@@ -122,11 +121,9 @@ func fraudAlarms(incidents []fraud.Incident) (out []alarm.Alarm) {
 }
 
 func qualityAlarms(s *fsm.State) (out []alarm.Alarm) {
-	for page := s.Directory.RoutingGateways("", table.MaxPage); len(page) > 0; page = s.Directory.RoutingGateways(page[len(page)-1].ID, table.MaxPage) {
-		for i := range page {
-			if g := &page[i]; g.Poor() != "" && !g.Disabled {
-				out = append(out, alarm.Alarm{Subject: g.ID, Text: g.Poor(), Next: "review the gateway's quality: tandem route quality " + g.ID})
-			}
+	for _, g := range s.Directory.TroubledGateways() {
+		if g.Poor() != "" && !g.Disabled {
+			out = append(out, alarm.Alarm{Subject: g.ID, Text: g.Poor(), Next: "review the gateway's quality: tandem route quality " + g.ID})
 		}
 	}
 	return out

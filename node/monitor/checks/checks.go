@@ -326,20 +326,13 @@ func awayAlarms(s *fsm.State) (out []alarm.Alarm) {
 
 // loginAlarms returns an alarm for each routing gateway that does not accept our registration.
 func loginAlarms(s *fsm.State) (out []alarm.Alarm) {
-	for after := ""; ; {
-		page := s.Directory.RoutingGateways(after, table.MaxPage)
-		for i := range page {
-			g := &page[i]
-			if r := &g.Registration; g.Login.Register && !g.Disabled && r.Status >= 300 {
-				text := fmt.Sprintf("rejects our registration: %d %s", r.Status, r.Reason)
-				out = append(out, alarm.Alarm{Subject: g.ID, Text: strings.TrimSpace(text), Next: "check the user name, password and realm: tandem gateway show " + g.ID, After: loginGrace})
-			}
+	for _, g := range s.Directory.TroubledGateways() {
+		if r := &g.Registration; g.Login.Register && !g.Disabled && r.Status >= 300 {
+			text := fmt.Sprintf("rejects our registration: %d %s", r.Status, r.Reason)
+			out = append(out, alarm.Alarm{Subject: g.ID, Text: strings.TrimSpace(text), Next: "check the user name, password and realm: tandem gateway show " + g.ID, After: loginGrace})
 		}
-		if len(page) < table.MaxPage {
-			return out
-		}
-		after = page[len(page)-1].ID
 	}
+	return out
 }
 
 // gatewayAlarms returns an alarm for each enabled routing gateway that does not respond to this node.

@@ -9,7 +9,6 @@ import (
 	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
-	"tandem/fsm/table"
 	"tandem/node/notify/alarm"
 )
 
@@ -18,11 +17,9 @@ const unpricedWindow = time.Hour
 
 // unpricedAlarms reports each routing gateway that a recent call has skipped for a price that is still missing.
 func unpricedAlarms(s *fsm.State, now core.Time) (out []alarm.Alarm) {
-	for page := s.Directory.RoutingGateways("", table.MaxPage); len(page) > 0; page = s.Directory.RoutingGateways(page[len(page)-1].ID, table.MaxPage) {
-		for i := range page {
-			if g := &page[i]; g.Unpriced.At != 0 && now.Sub(g.Unpriced.At) < unpricedWindow && !g.Disabled && !g.AllowUnknownCost {
-				out = append(out, missingPrice(s, g)...)
-			}
+	for _, g := range s.Directory.TroubledGateways() {
+		if g.Unpriced.At != 0 && now.Sub(g.Unpriced.At) < unpricedWindow && !g.Disabled && !g.AllowUnknownCost {
+			out = append(out, missingPrice(s, g)...)
 		}
 	}
 	return out

@@ -56,10 +56,9 @@ func (r *Registrations) Review() {
 	defer r.mu.Unlock()
 	for _, k := range r.kept {
 		if !k.leaving && r.down(k, k.server) && r.failOver(k) {
-			k.next = time.Now()
+			r.plan(k, time.Now())
 		}
 	}
-	r.wakeUp()
 }
 
 // Repeat makes a gateway's registration refresh within 10 s, so that its outcome is reported again.

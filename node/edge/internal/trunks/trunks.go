@@ -12,7 +12,7 @@
 // The package makes no decisions of its own, and only reports the status of each registration.
 //
 //	r, err := trunks.New(trunks.Config{Send: send, Report: report})
-//	r.Configure(wanted, mine) // whenever the state changes
+//	r.Set("telco", wanted, mine) // whenever the gateway or its service address changes
 //	go r.Run(ctx)
 package trunks
 
@@ -32,6 +32,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/fsm/table"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
@@ -77,10 +78,13 @@ type Trunk struct {
 	Publish bool
 }
 
+// published is the suffix in the key of a publication.
+const published = "\x00publish"
+
 // name returns the key of the trunk's current registration.
 func (t *Trunk) name() string {
 	if t.Publish {
-		return t.Gateway + "\x00publish"
+		return t.Gateway + published
 	}
 	return t.Gateway
 }
@@ -122,8 +126,9 @@ type Registrations struct {
 	repeats sync.Map      // the gateways that were passed to Repeat
 	wake    chan struct{} // capacity 1; signals that a REGISTER may be due
 
-	mu   sync.Mutex // guards the fields below; never held during I/O
-	kept map[string]*registration
+	mu      sync.Mutex // guards the fields below; never held during I/O
+	kept    map[string]*registration
+	planned table.Heap[time.Time, *registration] // an entry is outdated if its time is not that of the registration
 }
 
 // former marks the map key of an outdated registration. When our Contact address at a gateway changes, the old
@@ -160,16 +165,19 @@ func New(cfg Config) (*Registrations, error) {
 	if cfg.Retries == nil {
 		cfg.Retries = func() (uint32, time.Duration) { return 3, answerWait }
 	}
-	return &Registrations{cfg: cfg, wake: make(chan struct{}, 1), kept: map[string]*registration{}}, nil
+	return &Registrations{
+		cfg: cfg, wake: make(chan struct{}, 1), kept: map[string]*registration{},
+		planned: table.Heap[time.Time, *registration]{Order: time.Time.Compare},
+	}, nil
 }
 
 // Stats returns the live counters.
 func (r *Registrations) Stats() *Stats { return &r.stats }
 
-// Configure replaces the list of SIP registrations that this node maintains with carriers. If a registration is no
-// longer on the list, this node unregisters it, unless its service address has moved to another node. The second
-// argument is a function that reports whether this node still owns a service address.
-func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) bool) {
+// Set replaces the registration and the publication that this node maintains with a gateway. If one of them is no longer
+// wanted, this node unregisters it, unless its service address has moved to another node. The last argument is a function
+// that reports whether this node still owns a service address.
+func (r *Registrations) Set(gateway string, wanted []Trunk, mine func(service netip.Addr) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
@@ -185,20 +193,42 @@ func (r *Registrations) Configure(wanted []Trunk, mine func(service netip.Addr) 
 		if old != nil && !old.leaving && old.Contact != t.Contact && old.removable() && mine(old.ServiceAddr) {
 			// The contact has changed. Unregister the old contact, or each call would ring at both contacts.
 			old.key = name + former
-			old.leaving, old.turn, old.retries, old.next = true, 0, auth.Retries{}, now
+			r.leave(old, now)
 			r.kept[old.key] = old
 		}
-		r.kept[name] = &registration{Trunk: t, server: t.first(), key: name, callID: random.Text(), next: now, clearing: t.Clear && !t.Publish}
+		r.kept[name] = &registration{Trunk: t, server: t.first(), key: name, callID: random.Text(), clearing: t.Clear && !t.Publish}
+		r.plan(r.kept[name], now)
 	}
-	for id, old := range r.kept {
-		switch {
-		case stay[id] || old.leaving:
+	for _, id := range [...]string{gateway, gateway + published} {
+		switch old := r.kept[id]; {
+		case old == nil || stay[id] || old.leaving:
 		case old.removable() && mine(old.ServiceAddr):
-			old.leaving, old.turn, old.retries, old.next = true, 0, auth.Retries{}, now
+			r.leave(old, now)
 		default:
 			delete(r.kept, id)
 		}
 	}
+}
+
+// Gateways returns the gateways with which this node maintains a registration, in no particular order.
+func (r *Registrations) Gateways() (all []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, k := range r.kept {
+		all = append(all, k.Gateway)
+	}
+	return all
+}
+
+func (r *Registrations) leave(k *registration, now time.Time) {
+	k.leaving, k.turn, k.retries = true, 0, auth.Retries{}
+	r.plan(k, now)
+}
+
+// plan sets the time of the next REGISTER.
+func (r *Registrations) plan(k *registration, at time.Time) {
+	k.next = at
+	r.planned.Push(at, k)
 	r.wakeUp()
 }
 
@@ -244,19 +274,21 @@ func (r *Registrations) sendDue(now time.Time) time.Duration {
 func (r *Registrations) takeDue(now time.Time) (due []*registration, requests []*sip.Request, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	wait = time.Hour
-	for _, k := range r.kept {
-		if _, repeat := r.repeats.LoadAndDelete(k.key); repeat && k.next.Sub(now) > shortest {
-			k.next = now.Add(shortest)
+	for gateway := range r.repeats.Range {
+		r.repeats.Delete(gateway)
+		if k := r.kept[gateway.(string)]; k != nil && k.next.Sub(now) > shortest {
+			r.plan(k, now.Add(shortest))
 		}
-		switch {
-		case k.next.IsZero():
-		case k.next.After(now):
-			wait = min(wait, k.next.Sub(now))
-		default:
+	}
+	for at, k := range r.planned.PopUntil(now) {
+		if r.kept[k.key] == k && k.next.Equal(at) {
 			k.next = time.Time{}
 			due = append(due, k)
 		}
+	}
+	if wait = time.Hour; r.planned.Len() > 0 {
+		first, _ := r.planned.Top()
+		wait = min(wait, first.Sub(now))
 	}
 	requests = make([]*sip.Request, len(due))
 	for i, k := range due {
@@ -327,12 +359,11 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer r.wakeUp()
 	if r.kept[k.key] != k || !k.next.IsZero() || req.CSeq != k.seq {
 		return // the registration has been replaced, removed or moved to another server
 	}
 	if res != nil && r.again(k, req, res) {
-		k.next = now
+		r.plan(k, now)
 		return
 	}
 	k.turn, k.retries = 0, auth.Retries{}
@@ -343,23 +374,25 @@ func (r *Registrations) heard(k *registration, req *sip.Request, res *sip.Respon
 	out := Report{Gateway: k.Gateway, ServiceAddr: k.ServiceAddr, Server: k.server, Status: 408, Reason: "no answer"}
 	switch {
 	case errors.Is(err, ErrNotHere):
-		k.next = now.Add(hereAgain)
+		r.plan(k, now.Add(hereAgain))
 		return
 	case (res == nil || serverFailed(res.Status)) && r.failOver(k):
-		k.next = now
+		r.plan(k, now)
 		return
 	case res != nil && k.clearing: // register even if the gateway has refused to remove the contacts
-		k.clearing, k.next = false, now
+		k.clearing = false
+		r.plan(k, now)
 		return
 	case res != nil:
 		out.Status, out.Reason, k.etag = res.Status, res.Reason, res.Headers.Get("SIP-ETag")
 	}
 	if k.failed = nil; out.Status/100 == 2 {
 		out.Status, out.Reason = 200, ""
-		k.next = now.Add(max(k.granted(res)/2, shortest))
+		r.plan(k, now.Add(max(k.granted(res)/2, shortest)))
 	} else {
 		r.stats.Failed.Add(1)
-		k.next, k.server = now.Add(pause(res)), k.Servers[0]
+		k.server = k.Servers[0]
+		r.plan(k, now.Add(pause(res)))
 		r.cfg.Logger.Warn("registration failed", "gateway", k.Gateway, "method", req.Method, "status", out.Status, "reason", out.Reason, "again", k.next)
 	}
 	if !k.Publish {

@@ -120,7 +120,7 @@ func TestRegister(t *testing.T) {
 		r.answers = []sip.Response{
 			answer(423, "Min-Expires: 7200"), answer(200, "Contact: <sip:4930@10.0.0.1:5060;reg=x>;expires=600"), answer(200, "Expires: 60"),
 		}
-		regs.Configure([]Trunk{telco()}, here)
+		regs.Set("telco", []Trunk{telco()}, here)
 		r.pass(time.Second)
 		if len(r.got) != 2 || r.asked != 1 || r.got[1].Headers.Get("Expires") != "7200" || r.got[0].CallID != r.got[1].CallID || r.got[1].CSeq != 3 {
 			t.Fatalf("%d proven, %d asked: %+v", len(r.got), r.asked, r.got)
@@ -129,9 +129,9 @@ func TestRegister(t *testing.T) {
 		if len(r.got) != 4 || r.asked != 1 {
 			t.Errorf("%d REGISTERs after 332 s, asked %d times", len(r.got), r.asked)
 		}
-		regs.Configure([]Trunk{telco()}, here) // nothing new
+		regs.Set("telco", []Trunk{telco()}, here) // nothing new
 		r.pass(time.Second)
-		regs.Configure(nil, here)
+		regs.Set("telco", nil, here)
 		r.pass(time.Second)
 		if last := r.got[len(r.got)-1]; len(r.got) != 5 || last.Headers.Get("Expires") != "0" {
 			t.Errorf("not taken back: %d REGISTERs, %+v", len(r.got), last.Headers)
@@ -161,9 +161,9 @@ func TestRewrittenContactIsRefreshedInTime(t *testing.T) {
 func TestMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, regs := newRegistrar(t)
-		regs.Configure([]Trunk{telco()}, here)
+		regs.Set("telco", []Trunk{telco()}, here)
 		r.pass(time.Second)
-		regs.Configure(nil, func(netip.Addr) bool { return false })
+		regs.Set("telco", nil, func(netip.Addr) bool { return false })
 		r.pass(2 * time.Hour)
 		if len(r.got) != 1 {
 			t.Errorf("%d REGISTERs: the failover target's registration is taken back", len(r.got))
@@ -177,7 +177,7 @@ func TestRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, regs := newRegistrar(t)
 		r.answers = []sip.Response{answer(503, "Retry-After: 300 (busy)"), answer(500)}
-		regs.Configure([]Trunk{telco()}, here)
+		regs.Set("telco", []Trunk{telco()}, here)
 		r.pass(299 * time.Second)
 		if len(r.got) != 1 || len(r.reports) != 1 || r.reports[0].Status != 503 {
 			t.Errorf("%d REGISTERs before Retry-After is over, reports %+v", len(r.got), r.reports)
@@ -189,18 +189,18 @@ func TestRefused(t *testing.T) {
 		bad := telco()
 		bad.As.Password = "wrong"
 		r.asked = 0
-		regs.Configure([]Trunk{bad}, here)
+		regs.Set("telco", []Trunk{bad}, here)
 		r.pass(10 * time.Second)
 		if r.asked != 2 || r.reports[len(r.reports)-1].Status != 401 {
 			t.Errorf("%d answers with a wrong password, reports %+v", r.asked, r.reports)
 		}
 		r.silent = true
-		regs.Configure([]Trunk{telco()}, here)
+		regs.Set("telco", []Trunk{telco()}, here)
 		r.pass(33 * time.Second)
 		if last := r.reports[len(r.reports)-1]; last.Status != 408 {
 			t.Errorf("after silence: %+v", last)
 		}
-		regs.Configure(nil, here)
+		regs.Set("telco", nil, here)
 		r.pass(time.Minute)
 	})
 }
@@ -209,11 +209,11 @@ func TestRefused(t *testing.T) {
 func TestContactChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, regs := newRegistrar(t)
-		regs.Configure([]Trunk{telco()}, here)
+		regs.Set("telco", []Trunk{telco()}, here)
 		r.pass(time.Second)
 		next := telco()
 		next.Contact = "sip:4930@10.0.0.1:5060;reg=y"
-		regs.Configure([]Trunk{next}, here)
+		regs.Set("telco", []Trunk{next}, here)
 		r.pass(time.Second)
 		ended := map[string]string{}
 		for _, req := range r.got[1:] {
@@ -222,7 +222,7 @@ func TestContactChanges(t *testing.T) {
 		if len(ended) != 2 || ended["<"+telco().Contact+">"] != "0" || ended["<"+next.Contact+">"] != "3600" {
 			t.Errorf("contacts and how long they stand: %v", ended)
 		}
-		regs.Configure(nil, here)
+		regs.Set("telco", nil, here)
 		r.pass(time.Second)
 	})
 }
@@ -233,9 +233,9 @@ func TestNextServer(t *testing.T) {
 		r, regs := newRegistrar(t)
 		trunk, second := telco(), netip.MustParseAddrPort("192.0.2.2:5060")
 		trunk.User, trunk.Servers, r.answers = "line7", append(trunk.Servers, second), []sip.Response{answer(503)}
-		regs.Configure([]Trunk{trunk}, here)
+		regs.Set("telco", []Trunk{trunk}, here)
 		r.pass(time.Second)
-		regs.Configure([]Trunk{trunk}, here)
+		regs.Set("telco", []Trunk{trunk}, here)
 		regs.Repeat("telco")
 		r.pass(shortest)
 		want := Report{Gateway: "telco", ServiceAddr: trunk.ServiceAddr, Server: second, Status: 200}
