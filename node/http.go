@@ -38,7 +38,7 @@ func (n *Node) openAPI() error {
 	n.resets = reset.NewMailer(reset.Config{View: n.View, Propose: n.proposer.Propose, Channels: n.channels, Logger: n.log})
 	cfg.Resets, cfg.Recordings, cfg.Relay = n.resets, n.Recordings(), n.opts.Relay
 	cfg.MediaStats, cfg.Hosts, cfg.Manual, cfg.SIPPort = rtp.Of, n.usage.Hosts, n.opts.Manual, n.opts.SIP.Port
-	cfg.H323Port, cfg.Repair = n.h323Port(), repair.Available()
+	cfg.H323Port, cfg.Repair, cfg.Enqueue = n.h323Port(), repair.Available(), n.proposer.Enqueue
 	if n.gateways != nil {
 		cfg.Lookups, cfg.Ping = n.lookups.Answers, n.gateways.Ping
 	}

@@ -36,6 +36,7 @@ import (
 	"tandem/fsm/exports"
 	"tandem/node/api/console"
 	"tandem/node/api/internal/intake"
+	"tandem/node/api/internal/listing"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/progress"
 	"tandem/node/api/internal/rights"
@@ -124,6 +125,9 @@ type Config struct {
 	Traces            Traces        // if nil, SIP traces are not available
 	Chaos             FaultInjector // if nil, fault injection is disabled on this node
 	Vault             *vault.Vault  // encrypts the passwords that we use to authenticate to gateways
+	// Enqueue is like Proposer.Propose, but calls queued as soon as a later command cannot overtake this one. If it is nil, a
+	// batch commits one change at a time.
+	Enqueue func(ctx context.Context, key string, change *fsm.Change, queued func()) (fsm.Result, error)
 	// Lookups queries external number lookup servers. If it is nil, no server is queried.
 	Lookups func(context.Context, []directory.Question) []directory.LookupAnswer
 	// Ping sends OPTIONS to a gateway. It is nil if this node sends no SIP.
@@ -201,7 +205,7 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// server is the API of one node. Apart from tracking request rates, it is stateless.
+// server is the API of one node. It keeps nothing that a restart must preserve.
 type server struct {
 	cfg          Config
 	log          *slog.Logger
@@ -210,6 +214,7 @@ type server struct {
 	rendering    chan struct{} // capacity 1: only one PDF is made at a time, so that downloads cannot take the CPUs from calls
 	turns        *intake.Turns
 	forecast     view.Forecast
+	orders       listing.Orders
 	replaying    sync.Mutex   // allows only one blacklist dry run at a time
 	streams      atomic.Int32 // number of open event streams
 	dryRuns      dryRuns
@@ -221,6 +226,7 @@ type server struct {
 	hashing       sync.Mutex // one password is checked at a time
 
 	// The following fields are filled in while the API operations are registered.
+	mux        *http.ServeMux
 	operations []*huma.Operation
 	editors    map[core.SubjectKind]editor
 	numberIDs  []string // the paths of the entities whose ID is a telephone number

@@ -126,6 +126,9 @@ func (s *server) check(ctx huma.Context, who *requester) *problem.Error {
 	if p := s.identify(who, ctx.Operation()); p != nil {
 		return p
 	}
+	if batchOf(ctx.Context()) != nil { // the batch as a whole has passed the rate limit, and has waited for the leader
+		return s.confine(ctx, *who)
+	}
 	var perSecond int
 	s.cfg.State.View(func(st *fsm.State) { perSecond = int(st.Params().APIRate) })
 	if s.limits.Set(perSecond, 2*perSecond); !s.limits.Allow(who.token.ID, time.Now()) {

@@ -32,7 +32,7 @@ const (
 
 // dryRunOperations lists the operations of a dry run, apart from imports and the standard operations on entities. They must
 // have no effect outside the replicated state.
-const dryRunOperations = `get-session get-readiness get-parameter set-parameter top-up list-payments account-ledger make-rate-deck reconcile-calls issue-invoice`
+const dryRunOperations = `get-session get-readiness get-parameter set-parameter top-up list-payments account-ledger make-rate-deck reconcile-calls issue-invoice run-batch`
 
 // dryRuns holds a node's dry run. There is only one at a time, because each costs as much as the check of a snapshot.
 type dryRuns struct {
@@ -109,6 +109,7 @@ func (d *dryRun) copyServer(ctx context.Context) (inner *server, index uint64, e
 	d.state.View(func(st *fsm.State) { d.counts, index = st.Counts(), st.Index() })
 	cfg := s.cfg
 	cfg.State, cfg.Proposer, cfg.Operator, cfg.Logger = copiedState{s.cfg.State, d.state}, d.state, d, s.log.With("dry_run", true)
+	cfg.Enqueue = nil
 	inner = newServer(cfg)
 	inner.within, inner.limits, inner.turns, inner.numberImport = d, s.limits, s.turns, s.numberImport
 	return inner, index, nil

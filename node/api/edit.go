@@ -83,13 +83,20 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(ctx, e, in.Body)); err != nil {
 		return nil, err
 	}
-	if len(e.named) == 0 {
+	if len(e.named) == 0 || x.repeatsPassword(ctx, e) {
 		return x.find(ctx, in.ID, 0)
 	}
 	// A password's hash includes the user name, which was read earlier in this request. An edit that sets a password
 	// must therefore fail if someone else has changed the object since that read.
 	e.pinned = e.pinned || slices.ContainsFunc(e.named, func(f *schema.Field) bool { return f.Secret })
 	return x.submit(ctx, in.Key, e, fsm.Patch(e.about, e.named))
+}
+
+// repeatsPassword reports whether a request in a series of changes only gives an object the password that it has. The sender
+// cannot know that, because it cannot read a password.
+func (x resource[R, S, T]) repeatsPassword(ctx context.Context, e *edit) bool {
+	return x.samePassword != nil && requesterFrom(ctx).batch != "" && (e.change.If != fsm.IfCurrent || e.change.Revision == e.revision) &&
+		len(e.named) == 1 && e.named[0].Secret && x.samePassword(e.old.(R), e.next.(R))
 }
 
 func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
@@ -165,11 +172,16 @@ func (e *edit) checkWholeURLs() error {
 
 // submit commits the command of an edit and returns the resulting object.
 func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *fsm.Put) (*object[T], error) {
+	revision := e.revision
 	if e.pinned && e.change.If != fsm.IfNew {
 		if e.change.If == fsm.IfCurrent && e.change.Revision != e.revision {
 			e.revision = 0 // the two required revisions conflict, so require a revision that no object has
 		}
 		e.change.If, e.change.Revision = fsm.IfCurrent, e.revision
+	}
+	if b := batchOf(ctx); b != nil {
+		b.begin(ctx, x.server, key, e.change, do, revision)
+		return new(object[T]), nil // the batch writes the response
 	}
 	r, err := x.server.change(ctx, key, e.change, do)
 	if err != nil {

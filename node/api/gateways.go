@@ -1,6 +1,8 @@
 package api
 
 import (
+	"crypto/subtle"
+
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
@@ -15,9 +17,13 @@ import (
 func (s *server) addGateways(api huma.API) {
 	resource[*directory.MappingGateway, client.MappingSettings, client.MappingGateway]{
 		server: s, tag: "gateways", roles: []string{client.RoleRouting, client.RoleBilling}, status: s.mappingStatus, prepare: s.sealMapping,
+		samePassword: s.sameMappingPassword,
 	}.serve(api)
 	resource[*directory.RoutingGateway, client.RoutingSettings, client.RoutingGateway]{
 		server: s, tag: "gateways", roles: []string{client.RoleRouting}, status: view.RoutingStatus, prepare: s.sealRouting,
+		samePassword: func(old, next *directory.RoutingGateway) bool {
+			return s.sameSecret(old.ID, old.Login.Password, next.Login.Password)
+		},
 	}.serve(api)
 }
 
@@ -60,4 +66,16 @@ func (s *server) sealRouting(g *directory.RoutingGateway, given map[string]any) 
 // sealDigest computes a password's digest and encrypts it, because the digest alone is enough to authenticate.
 func (s *server) sealDigest(owner, user, realm, password string, a auth.Algorithm) []byte {
 	return []byte(s.cfg.Vault.Seal(owner, string(auth.HA1(user, realm, password, a))))
+}
+
+func (s *server) sameMappingPassword(old, next *directory.MappingGateway) bool {
+	a, b, owner := old.Access.Digests, next.Access.Digests, "customer "+old.ID
+	return a.Realm == b.Realm && s.sameSecret(owner, a.SHA256, b.SHA256) && s.sameSecret(owner, a.MD5, b.MD5) && s.sameSecret(owner, a.Password, b.Password)
+}
+
+// sameSecret reports whether two encrypted texts hold the same secret.
+func (s *server) sameSecret(owner, a, b string) bool {
+	first, err := s.cfg.Vault.Open(owner, a)
+	second, errSecond := s.cfg.Vault.Open(owner, b)
+	return a == b || err == nil && errSecond == nil && subtle.ConstantTimeCompare([]byte(first), []byte(second)) == 1
 }

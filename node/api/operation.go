@@ -41,6 +41,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 	config.Components.SecuritySchemes = map[string]*huma.SecurityScheme{
 		"token": {Type: "http", Scheme: "bearer", Description: "tandem_<id>_<secret>"},
 	}
+	s.mux = mux
 	api := humago.NewWithPrefix(mux, client.Prefix, config)
 	api.UseMiddleware(s.admit)
 	for _, add := range []func(huma.API){
@@ -49,7 +50,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		s.addFraud,
 		s.addInvoices, s.addRatingRuns, s.addFonts, s.addReadiness,
 		s.rateTables().serve, s.addRates, s.addCalendars,
-		s.addParameters, s.addDryRuns, s.addCluster, s.addNodes, s.addBackups, s.addProfiles, s.addCertificates,
+		s.addParameters, s.addDryRuns, s.addBatches, s.addCluster, s.addNodes, s.addBackups, s.addProfiles, s.addCertificates,
 		s.addAlarms, s.addChannels, s.addSinks, s.addSchemas, s.addManual, s.addSearch,
 		s.addCalls, s.addCDRs, s.addReports, s.addTraces, s.addHeaderRules, s.addRecordings, s.addStir,
 		s.addTokens, s.addAudit, s.addUsers, s.addSession,
@@ -189,7 +190,13 @@ func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.R
 		}
 	}
 	defer budget.From(ctx).Waited(time.Now())
-	r, err := s.cfg.Proposer.Propose(ctx, cluster.PriorityStart, key, body)
+	var r fsm.Result
+	var err error
+	if queued, ok := ctx.Value(queuedKey{}).(func()); ok && s.cfg.Enqueue != nil {
+		r, err = s.cfg.Enqueue(ctx, key, body.(*fsm.Change), queued)
+	} else {
+		r, err = s.cfg.Proposer.Propose(ctx, cluster.PriorityStart, key, body)
+	}
 	switch {
 	case errors.Is(err, cluster.ErrTimeout) && !errors.Is(err, cluster.ErrUnsent):
 		return r, s.inDoubt()

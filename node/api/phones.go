@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -24,7 +25,7 @@ func (s *server) addPhones(api huma.API) {
 	}
 	resource[*directory.Phone, client.PhoneSettings, client.Phone]{
 		server: s, tag: "phones", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
-		status: view.PhoneStatus, detail: view.PhoneDetail, prepare: s.sealPhone,
+		status: view.PhoneStatus, detail: view.PhoneDetail, prepare: s.sealPhone, samePassword: s.samePhonePassword,
 	}.serve(api)
 	s.addObjectFiles(api, "phones", client.PhoneFiles, objectfile.Phones(), client.RoleOperator, client.RoleRouting, client.RoleBilling)
 	resource[*directory.Domain, client.DomainSettings, client.Domain]{
@@ -56,6 +57,12 @@ func (s *server) sealPassword(p *directory.Phone, password string) error {
 		p.Secrets = append(p.Secrets, directory.Secret{Algorithm: string(a), Realm: realm, HA1: s.sealDigest("phone "+p.Number, user, realm, password, a)})
 	}
 	return nil
+}
+
+func (s *server) samePhonePassword(old, next *directory.Phone) bool {
+	return slices.EqualFunc(old.Secrets, next.Secrets, func(a, b directory.Secret) bool {
+		return a.Algorithm == b.Algorithm && a.Realm == b.Realm && s.sameSecret("phone "+old.Number, string(a.HA1), string(b.HA1))
+	})
 }
 
 // realm returns the SIP digest authentication realm.

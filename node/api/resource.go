@@ -37,6 +37,8 @@ type resource[R core.Record, S client.Settings, T any] struct {
 	forList func(context.Context) func(*fsm.State, R, *T)
 	// prepare does the work on a changed object that the state machine cannot do, such as encrypting a password.
 	prepare func(r R, given map[string]any) error
+	// samePassword reports whether two versions of an object have the same password, although it was encrypted twice.
+	samePassword func(old, next R) bool
 }
 
 func (resource[R, S, T]) entity() *core.Entity {
@@ -103,16 +105,31 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 		extra = x.forList(ctx)
 	}
 	who, e, index := requesterFrom(ctx), x.entity(), uint64(0)
-	read := func(after string, limit int) (rows []listing.Row) {
+	rowsOf := func(records func(*fsm.State) []core.Record) (rows []listing.Row) {
 		x.server.cfg.State.View(func(st *fsm.State) {
-			for _, r := range listing.Records(st, e, who.token.Reseller, in.Account, after, limit) {
-				rows = append(rows, listing.Row{Record: r, Object: new(shownBy(st, r.(R), x.status, extra))})
+			found := records(st)
+			rows = make([]listing.Row, len(found))
+			for i, r := range found {
+				if r != nil {
+					rows[i] = listing.Row{Record: r, Object: new(shownBy(st, r.(R), x.status, extra))}
+				}
 			}
 			index = cmp.Or(index, st.Index())
 		})
 		return rows
 	}
-	source := listing.Source{Entity: e, Object: new(T), Read: read, Visible: who.searchable(e)}
+	source := listing.Source{Entity: e, Object: new(T), Visible: who.searchable(e)}
+	source.Read = func(after string, limit int) []listing.Row {
+		return rowsOf(func(st *fsm.State) []core.Record {
+			return listing.Records(st, e, who.token.Reseller, in.Account, after, limit)
+		})
+	}
+	if who.tenant() == "" { // a tenant may lose the right to see an object between two pages
+		source.Orders, source.Name = &x.server.orders, fmt.Sprint(e.Kind, " ", who.token.ID, " ", in.Account)
+		source.Get = func(ids []string) []listing.Row {
+			return rowsOf(func(st *fsm.State) []core.Record { return listing.Named(st, e, ids) })
+		}
+	}
 	found, err := listing.Find(ctx, source, in.Query, after, in.Limit)
 	if err != nil {
 		return nil, err

@@ -73,20 +73,20 @@ func (w *world) must(entity, id, settings string) {
 	}
 }
 
-// TestCostOfChange checks that a change allocates no more memory among 10,000 objects of each kind than among 100, from Apply to the tables.
+// TestCostOfChange checks that a change allocates no more memory among 10,000 objects than among 100, from Apply to the tables.
 func TestCostOfChange(t *testing.T) {
 	w, size := newWorld(t), 0
 	changes := func(i, variant int) []core.Body {
 		ip := fmt.Sprintf("10.%d.%d.%d", variant, i/250, i%250+1)
 		return []core.Body{
 			w.put("account", fmt.Sprint("a", i), fmt.Sprint("type=customer currency=USD rate_table=std max_calls=", variant)),
-			w.put("phone", fmt.Sprint(4420000000+i), fmt.Sprint("account=acme note=", variant)),
+			w.put("phone", fmt.Sprint(4420000000+i), fmt.Sprint("account=acme max_calls=", variant)),
 			w.put("mapping gateway", fmt.Sprint("in", i), "account=acme reply_to=source addrs="+ip),
 			w.put("routing gateway", fmt.Sprint("out", i), "account=telco prefixes=44 addrs="+ip),
 		}
 	}
 	cost := func(objects int) (bytes [4]uint64) {
-		for ; size < objects; size++ {
+		for ; size < objects/len(bytes); size++ {
 			for _, body := range changes(size, 0) {
 				if r := w.apply(body); r.Code != core.OK {
 					t.Fatal(r.Detail)

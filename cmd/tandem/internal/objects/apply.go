@@ -36,7 +36,7 @@ type Step struct {
 	Index   uint64            `json:"index,omitempty"` // log index of the change; 0 if nothing was written
 }
 
-// Apply creates or updates the document's objects one at a time, and stops at the first object that the cluster
+// Apply creates or updates the document's objects in order, and stops at the first object that the cluster
 // rejects. Running Apply again continues from that object.
 func (d *Document) Apply(ctx context.Context, c *client.Client, o Options) error {
 	return c.Batch(ctx, func(c *client.Client) error { return applier{ctx, c, o}.document(d) })

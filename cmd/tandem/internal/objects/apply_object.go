@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -22,43 +23,38 @@ import (
 // created yet, for example in a circular reference. Such settings are written in a second pass, after all objects
 // exist.
 func (a applier) objects(all []Object) error {
-	var again []Object
+	var again [][]Object
 	var behind []string // names of the entities handled so far
 	for _, e := range fsm.Entities() {
 		behind = append(behind, e.Name())
-		for _, o := range ordered(all, &e) {
-			if err := a.limitUpdate(&o); err != nil {
-				return fmt.Errorf("%s %q: %w", e.Name(), o.ID, err)
+		var later []Object
+		err := a.inPages(ordered(all, &e), func(o Object, old settings.Object) (Object, bool) {
+			now, rest := o.limited(old).split(behind)
+			if len(rest.Settings) > 0 {
+				later = append(later, rest)
 			}
-			now, later := o.split(behind)
-			if len(later.Settings) > 0 {
-				again = append(again, later)
-			}
-			if err := a.object(now, true); err != nil {
-				return fmt.Errorf("%s %q: %w", e.Name(), o.ID, err)
-			}
+			return now, true
+		})
+		if err != nil {
+			return err
 		}
+		again = append(again, later)
 	}
-	for _, o := range again {
-		if err := a.object(o, false); err != nil {
-			return fmt.Errorf("%s %q: %w", o.Entity.Name(), o.ID, err)
+	for _, later := range again {
+		if err := a.inPages(later, func(o Object, _ settings.Object) (Object, bool) { return o, false }); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// limitUpdate drops the settings that [Object.UpdateOnly] does not name, if the object exists.
-func (a applier) limitUpdate(o *Object) error {
-	if len(o.UpdateOnly) == 0 {
-		return nil
+// limited drops the settings that [Object.UpdateOnly] does not name, if the object exists.
+func (o Object) limited(old settings.Object) Object {
+	if len(o.UpdateOnly) > 0 && old.JSON != nil {
+		o.Settings = maps.Clone(o.Settings)
+		maps.DeleteFunc(o.Settings, func(name string, _ any) bool { return !slices.Contains(o.UpdateOnly, name) })
 	}
-	_, err := settings.Of(a.c, o.Entity).Get(a.ctx, o.ID)
-	if missing, err := absent(err); missing || err != nil {
-		return err
-	}
-	o.Settings = maps.Clone(o.Settings)
-	maps.DeleteFunc(o.Settings, func(name string, _ any) bool { return !slices.Contains(o.UpdateOnly, name) })
-	return nil
+	return o
 }
 
 // ordered returns the objects of an entity, sorted so that each object follows the objects that it refers to. For
@@ -104,69 +100,51 @@ func (o Object) split(entities []string) (now, later Object) {
 	return now, later
 }
 
-// object creates the object o, or updates the existing object to match the imported document. An import makes two
-// passes over the document, and the boolean argument is true in the first pass. The second pass lists an object in the
-// output only if it changes that object.
-func (a applier) object(o Object, first bool) error {
-	old, err := settings.Of(a.c, o.Entity).Get(a.ctx, o.ID)
-	missing, err := absent(err)
-	if err != nil {
-		return err
+// plan decides how to make an existing or missing object (the argument old) match the document.
+func (a applier) plan(o Object, old settings.Object, moved func(string) (bool, error)) (w write, _ error) {
+	w = write{Object: o, etag: old.ETag, step: Step{Kind: o.Entity.Name(), ID: o.ID, Action: Created}}
+	if skips, err := o.skips(old, moved); err != nil || skips {
+		w.step.Action, w.step.Note, w.Rates = Unchanged, "skipped, because the account is not waiting to move", nil
+		return w, err
 	}
-	if moved, err := a.skips(o, old); err != nil || moved {
-		if moved && first {
-			a.report(Step{Kind: o.Entity.Name(), ID: o.ID, Action: Unchanged, Note: "skipped, because the account is not waiting to move"})
-		}
-		return err
-	}
-	named, on, err := o.over(old)
+	named, pinned, err := o.over(old)
 	if err != nil {
-		return err
+		return w, err
 	}
 	kept, err := a.keptMembers(o, named, old)
 	note, keepErr := keepMembers(named, old.Settings, kept)
 	if err = cmp.Or(err, keepErr); err != nil {
-		return err
-	} else if len(kept) > 0 { // someone may add an entry meanwhile
-		on = []client.Condition{client.IfMatch(old.ETag)}
+		return w, err
 	}
-	s, patch := Step{Kind: o.Entity.Name(), ID: o.ID, Action: Created, Note: note}, named.Patch()
-	if !missing {
+	request := client.ObjectRequest{Method: http.MethodPut, ID: o.ID}
+	s, patch := &w.step, named.Patch()
+	if s.Note = note; old.JSON != nil {
 		s.Action, s.Changes, patch = Unchanged, settings.Diff(old.Settings, named), named.Unlike(old.Settings).Patch()
+		if request.Method = http.MethodPatch; pinned || len(kept) > 0 { // someone may add an entry meanwhile
+			request.IfMatch = old.ETag
+		}
 	}
 	if len(s.Changes) > 0 {
 		s.Action = Changed
 	}
 	for _, f := range named.Where(func(f *schema.Field) bool { return f.Secret }) {
-		patch[f.Name], s.Note = o.Settings[f.Name], "with its password" // a password cannot be read back
+		patch[f.Name], w.secret = o.Settings[f.Name], true // a password cannot be read back
 	}
-	var made settings.Object
-	switch {
-	case missing:
-		made, err = settings.Of(a.c, o.Entity).Create(a.ctx, o.ID, patch)
-	case len(patch) > 0:
-		made, err = settings.Of(a.c, o.Entity).Patch(a.ctx, o.ID, patch, on...)
+	if old.JSON == nil || len(patch) > 0 {
+		request.Settings, err = json.Marshal(patch)
+		w.request = &request
 	}
-	s.Index = made.Index
-	if err == nil && o.Rates != nil {
-		if err = a.rates(o, &s); err != nil && made.Index != 0 {
-			err = a.withoutRates(o, missing, err)
-		}
-	}
-	if err == nil && (first || s.Action == Changed) {
-		a.report(s)
-	}
-	return err
+	return w, err
 }
 
 // skips reports whether an imported object belongs to an account that has moved, in the document or in the cluster.
-func (a applier) skips(o Object, old settings.Object) (bool, error) {
-	moved, err := a.moved(o.UntilMoved)
+func (o Object) skips(old settings.Object, hasMoved func(account string) (bool, error)) (bool, error) {
+	moved, err := hasMoved(o.UntilMoved)
 	owner := old.Settings.Named("account")
 	if err != nil || moved || o.UntilMoved == "" || owner == nil || owner.String() == o.UntilMoved {
 		return moved, err
 	}
-	return a.moved(owner.String())
+	return hasMoved(owner.String())
 }
 
 // keepsLock reports whether the existing object stays locked or unlocked, whatever the document says.
@@ -212,8 +190,8 @@ func (a applier) withoutRates(t Object, created bool, rejected error) error {
 
 // over returns the settings to write when o is applied to an existing object (the argument old). For a number list, the
 // new numbers are merged with the existing numbers, and the groups as [Object.ReplaceGroups] says. In that case it also
-// returns a precondition, which makes the write fail if someone else has changed the list.
-func (o Object) over(old settings.Object) (named schema.Fields, on []client.Condition, err error) {
+// reports that the write must fail if someone else has changed the list.
+func (o Object) over(old settings.Object) (named schema.Fields, pinned bool, err error) {
 	given := maps.Clone(o.Settings)
 	if numbers, ok := given["numbers"].([]any); ok && o.Entity.Kind == core.SubjectNumberList {
 		all := map[any]bool{}
@@ -221,14 +199,14 @@ func (o Object) over(old settings.Object) (named schema.Fields, on []client.Cond
 		for _, n := range slices.Concat(numbers, kept) {
 			all[n] = true
 		}
-		given["numbers"], on = slices.Collect(maps.Keys(all)), []client.Condition{client.IfMatch(old.ETag)}
+		given["numbers"], pinned = slices.Collect(maps.Keys(all)), true
 	}
 	if groups, ok := given["groups"].([]any); ok && o.ReplaceGroups != "" {
 		kept, _ := old.Settings.Export()["groups"].([]any)
 		kept = slices.DeleteFunc(kept, func(id any) bool {
 			return strings.HasPrefix(fmt.Sprint(id), o.ReplaceGroups) || slices.Contains(groups, id)
 		})
-		given["groups"], on = append(kept, groups...), []client.Condition{client.IfMatch(old.ETag)}
+		given["groups"], pinned = append(kept, groups...), true
 	}
 	if o.keepsLock(old) {
 		delete(given, "locked")
@@ -238,13 +216,13 @@ func (o Object) over(old settings.Object) (named schema.Fields, on []client.Cond
 		given["note"] = fmt.Sprint(given["note"], vos.StaysLocked)
 	}
 	if o.UntilMoved != "" { // the account may move between the check and the write
-		on = []client.Condition{client.IfMatch(old.ETag)}
+		pinned = true
 	}
 	named, err = o.Entity.Fields().Import(given)
 	if err == nil && o.Entity.Kind == core.SubjectRouting {
 		err = withH323Ports(named, old.Settings)
 	}
-	return named, on, err
+	return named, pinned, err
 }
 
 // withH323Ports sets the default H.323 port in the addresses of an H.323 gateway, as the cluster does when it stores

@@ -3,6 +3,7 @@ package settings
 import (
 	"context"
 	"errors"
+	"net/http"
 
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
@@ -39,6 +40,29 @@ func (c Collection) List(ctx context.Context, q client.ObjectQuery) (client.List
 // Get returns one object.
 func (c Collection) Get(ctx context.Context, id string) (Object, error) {
 	return c.decode(c.api.Object(ctx, c.entity.Path, id))
+}
+
+// GetEach returns the objects with the given IDs, which must all differ. A missing object has no JSON. After an error, it
+// returns the objects before the one that could not be read.
+func (c Collection) GetEach(ctx context.Context, ids []string) (all []Object, _ error) {
+	requests := make([]client.ObjectRequest, len(ids))
+	for i, id := range ids {
+		requests[i] = client.ObjectRequest{Method: http.MethodGet, ID: id}
+	}
+	found, failed, readErr := c.api.EachObject(ctx, c.entity.Path, requests)
+	if readErr != nil {
+		found = found[:failed]
+	}
+	for _, raw := range found {
+		o, err := Object{Settings: c.entity.Fields()}, error(nil)
+		if raw.JSON != nil {
+			if o, err = c.decode(raw, nil); err != nil {
+				return all, err
+			}
+		}
+		all = append(all, o)
+	}
+	return all, readErr
 }
 
 // Create creates an object. It fails if an object with that name already exists.

@@ -1,8 +1,9 @@
 // Package listing searches, filters, sorts and totals the objects of any entity for the API's lists.
 //
-// It keeps no index. [Find] reads all records in batches, so that a commit never waits for more than one batch, and
-// keeps only the rows of the requested page in memory. The caller's [Source] decides which records and fields the user
-// may see.
+// It keeps no index. [Find] reads records in batches, so that a commit never waits for more than one batch, and keeps only
+// the rows of the requested page in memory. A list in ID order is read only as far as its page. Any other order takes a pass
+// over all records, so [Orders] remembers it for the following pages. The caller's [Source] decides which records and fields
+// the user may see.
 package listing
 
 import (
@@ -46,6 +47,12 @@ type Source struct {
 	// Visible reports whether the user may see a field. Hidden fields cannot be searched, filtered or sorted by,
 	// because the result would reveal their values.
 	Visible func(field string) bool
+	// Orders, if not nil, remembers sorted lists, whose rows are then read with Get. Name must differ between sources whose
+	// Read or Visible differ.
+	Orders *Orders
+	Name   string
+	// Get returns the rows with the given IDs, and the zero Row for an object that has been deleted.
+	Get func(ids []string) []Row
 }
 
 // Records returns the records of an entity for [Source.Read]. If reseller is not empty, it returns only the records of
@@ -56,6 +63,17 @@ func Records(st *fsm.State, e *core.Entity, reseller, account, after string, lim
 	records := selected(st, e, reseller, account, after, limit)
 	for _, r := range records {
 		core.HideURLs(r)
+	}
+	return records
+}
+
+// Named is like [Records] for [Source.Get]. The record of a deleted object is nil.
+func Named(st *fsm.State, e *core.Entity, ids []string) []core.Record {
+	records := make([]core.Record, len(ids))
+	for i, id := range ids {
+		if records[i] = st.Record(core.Subject{Kind: e.Kind, ID: id}); records[i] != nil {
+			core.HideURLs(records[i])
+		}
 	}
 	return records
 }
@@ -87,17 +105,17 @@ type Page struct {
 // Find returns up to limit rows that match the query and follow the cursor. An invalid query or cursor results in a
 // [*problem.Error].
 func Find(ctx context.Context, from Source, q Query, cursor string, limit int) (page Page, err error) {
-	var after *position
+	var after *bookmark
 	if cursor != "" && json.Unmarshal([]byte(cursor), &after) != nil {
 		return Page{}, problem.BadCursor()
 	}
 	if q == (Query{}) {
-		page.Rows = from.Read(cmp.Or(after, &position{}).ID, limit)
+		page.Rows = from.Read(cmp.Or(after, &bookmark{}).ID, limit)
 		if len(page.Rows) == limit {
 			id := page.Rows[limit-1].Record.Subject().ID
-			page.Next = position{value{Text: id}, id}.cursor()
+			page.Next = bookmark{position: position{value{Text: id}, id}}.cursor()
 		}
-	} else if page, err = scan(ctx, from, q, after, limit); err != nil {
+	} else if page, err = find(ctx, from, q, after, limit); err != nil {
 		return Page{}, err
 	}
 	for _, row := range page.Rows {
@@ -126,7 +144,13 @@ type position struct {
 	ID    string
 }
 
-func (p position) cursor() string {
+// bookmark is the content of a cursor.
+type bookmark struct {
+	position
+	Order string `json:",omitempty"` // the ID of the remembered order, if any
+}
+
+func (p bookmark) cursor() string {
 	text, _ := json.Marshal(p) // numbers and strings can always be encoded
 	return string(text)
 }
@@ -145,6 +169,7 @@ type search struct {
 	direction  int       // 1 or -1
 	after      *position // nil on the first page
 	limit      int
+	bare       bool // keep only the positions of rows
 
 	best   []ranked  // candidates for the page
 	cutoff *position // if set, the page is known to end at or before this position
@@ -152,28 +177,22 @@ type search struct {
 	totals client.Totals
 }
 
-func scan(ctx context.Context, from Source, q Query, after *position, limit int) (page Page, err error) {
-	s, err := newSearch(from, q, after, limit)
+// find returns a page of a list with a query.
+func find(ctx context.Context, from Source, q Query, at *bookmark, limit int) (page Page, err error) {
+	s, err := newSearch(from, q, limit)
 	if err != nil {
 		return page, err
 	}
-	for after := ""; ; {
-		if err := ctx.Err(); err != nil {
-			return page, err
-		}
-		rows := from.Read(after, table.MaxPage)
-		for _, row := range rows {
-			if s.load(row); s.matches() {
-				s.count()
-				s.offer(row)
-			}
-		}
-		if len(rows) < table.MaxPage {
-			break
-		}
-		after = rows[len(rows)-1].Record.Subject().ID
+	if at != nil {
+		s.after = &at.position
 	}
-	s.trim()
+	byID := s.sortBy == s.all[0] && s.direction > 0 && !q.Totals
+	if !byID && at != nil && from.Orders != nil { // most readers of a first page want no second one
+		return from.Orders.page(ctx, s, from, q, at)
+	}
+	if err := s.scan(ctx, from, byID); err != nil {
+		return page, err
+	}
 	for _, r := range s.best {
 		page.Rows = append(page.Rows, r.row)
 	}
@@ -181,13 +200,38 @@ func scan(ctx context.Context, from Source, q Query, after *position, limit int)
 		page.Totals = &s.totals
 	}
 	if s.more {
-		page.Next = s.cutoff.cursor()
+		page.Next = bookmark{position: *s.cutoff}.cursor()
 	}
 	return page, nil
 }
 
-func newSearch(from Source, q Query, after *position, limit int) (s *search, err error) {
-	s = &search{fields: fieldsOf(from), words: number.SearchWords(strings.ToLower(q.Search)), direction: 1, after: after, limit: limit}
+// scan finds the best rows. If the list is in ID order and needs no totals, it reads only from the cursor to the end of the page.
+func (s *search) scan(ctx context.Context, from Source, byID bool) error {
+	after, size := "", table.MaxPage
+	if byID {
+		after, size = cmp.Or(s.after, &position{}).ID, min(size, s.limit+1)
+	}
+	for ; ; size = min(2*size, table.MaxPage) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		rows := from.Read(after, size)
+		for _, row := range rows {
+			if s.load(row); s.matches() {
+				s.count()
+				s.offer(row)
+			}
+		}
+		if len(rows) < size || byID && s.totals.Count > s.limit {
+			s.trim()
+			return nil
+		}
+		after = rows[len(rows)-1].Record.Subject().ID
+	}
+}
+
+func newSearch(from Source, q Query, limit int) (s *search, err error) {
+	s = &search{fields: fieldsOf(from), words: number.SearchWords(strings.ToLower(q.Search)), direction: 1, limit: limit}
 	name, descending := strings.CutPrefix(q.Sort, "-")
 	if descending {
 		s.direction = -1
@@ -252,9 +296,11 @@ func (s *search) offer(row Row) {
 	if s.after != nil && s.compare(at, *s.after) <= 0 || s.cutoff != nil && s.compare(at, *s.cutoff) > 0 {
 		return
 	}
-	// Copy the record. A pointer to the original would prevent garbage collection of all records that were read with
-	// it.
-	row.Record = clone(row.Record)
+	if s.bare {
+		row = Row{}
+	} else { // a pointer to the original record would keep all records that were read with it in memory
+		row.Record = clone(row.Record)
+	}
 	if s.best = append(s.best, ranked{at, row}); len(s.best) > 2*s.limit {
 		s.trim()
 	}

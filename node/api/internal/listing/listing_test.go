@@ -3,6 +3,7 @@ package listing
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -36,7 +37,80 @@ func accounts(n int) Source {
 		}
 		return rows
 	}
-	return Source{Entity: &ledger.AccountEntity, Object: new(client.Account), Read: read, Visible: func(field string) bool { return field != "note" }}
+	get := func(ids []string) (rows []Row) {
+		for _, id := range ids {
+			i, _ := strconv.Atoi(id[1:])
+			rows = append(rows, read(fmt.Sprintf("a%06d", i-1), 1)...)
+		}
+		return rows
+	}
+	return Source{
+		Entity: &ledger.AccountEntity, Object: new(client.Account), Read: read, Visible: func(field string) bool { return field != "note" },
+		Orders: new(Orders), Get: get,
+	}
+}
+
+// walk returns the IDs on all pages of a list. It calls before with the number of each page.
+func walk(t *testing.T, source *Source, q Query, limit int, before func(page int)) (ids []string) {
+	for cursor, n := "", 0; n == 0 || cursor != ""; n++ {
+		before(n)
+		page, err := Find(t.Context(), *source, q, cursor, limit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, row := range page.Rows {
+			ids = append(ids, row.Record.Subject().ID)
+		}
+		cursor = page.Next
+	}
+	return ids
+}
+
+// Reading a whole list costs two passes at most, however many pages it has.
+func TestPagesSharePasses(t *testing.T) {
+	const n = 3000
+	for q, passes := range map[Query]int{{Sort: "-balance"}: 2, {Where: "type=carrier", Totals: true}: 2, {Search: "shop"}: 1, {Where: "type=carrier"}: 2} {
+		source, visited := accounts(n), 0
+		read := source.Read
+		source.Read = func(after string, limit int) []Row {
+			rows := read(after, limit)
+			visited += len(rows)
+			return rows
+		}
+		got := walk(t, &source, q, 100, func(int) {})
+		if visited > passes*n+n/50 {
+			t.Errorf("%+v: %d rows were read for a list of %d", q, visited, n)
+		}
+		source.Orders = nil
+		if want := walk(t, &source, q, 1000, func(int) {}); !slices.Equal(got, want) {
+			t.Errorf("%+v: the remembered order has %d rows, which differ from the %d of fresh passes", q, len(got), len(want))
+		}
+	}
+}
+
+// A list continues on another node, and omits the objects that were deleted or no longer match.
+func TestRememberedOrderChanges(t *testing.T) {
+	source, q := accounts(10), Query{Sort: "-id", Where: "locked=false"}
+	get := source.Get
+	source.Get = func(ids []string) []Row {
+		rows := get(ids)
+		for i, id := range ids {
+			if id == "a000005" {
+				rows[i] = Row{}
+			} else {
+				rows[i].Record.(*ledger.Account).Locked = id == "a000004"
+			}
+		}
+		return rows
+	}
+	got := walk(t, &source, q, 2, func(page int) {
+		if page == 3 {
+			source.Orders = new(Orders)
+		}
+	})
+	if got := strings.ReplaceAll(strings.Join(got, ""), "a00000", ""); got != "98763210" {
+		t.Errorf("got the accounts %s", got)
+	}
 }
 
 func TestQueries(t *testing.T) {

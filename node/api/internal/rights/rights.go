@@ -47,7 +47,7 @@ var collections = map[access.Resource][]string{
 }
 
 // open lists the API collections that require no particular right. Every signed-in user may use them.
-var open = []string{"session", "schemas", "manual", "search", "readiness", "status", "dry-runs"}
+var open = []string{"session", "schemas", "manual", "search", "readiness", "status", "dry-runs", "batches"}
 
 // exceptions lists the required rights of the operations to which the general rule in [collections] does not apply.
 var exceptions = map[string]access.Rights{

@@ -1,0 +1,198 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"tandem/chaos/contain"
+	"tandem/fsm"
+	"tandem/fsm/core"
+	"tandem/node/api/internal/openapi"
+	"tandem/node/api/internal/problem"
+	"tandem/node/client"
+)
+
+// A batch passes each of its requests through the API, so that the usual handlers and rights decide about it. It does not wait
+// for one commit before it begins the next. Each change names its predecessor instead, and Apply skips it if that one failed.
+
+// A batch begins no further request after this time, or when its responses have reached this size.
+const (
+	batchTime  = 2 * time.Second
+	batchBytes = 4 << 20
+)
+
+// batch is a [client.ObjectBatch] that is being run. Only the goroutine of its HTTP request uses the fields.
+type batch struct {
+	commits contain.Group
+	chained bool            // the feature level lets a change name its predecessor
+	last    fsm.Predecessor // the latest change that has been begun
+	begun   *batchedChange  // the change of the current request, or nil
+}
+
+// batchedChange is a change whose commit runs in the background.
+type batchedChange struct {
+	about  core.Subject
+	queued bool // the commit may be unfinished, so the other fields must not be read before the batch has waited for it
+	result fsm.Result
+	err    error
+}
+
+type (
+	batchKey  struct{}
+	queuedKey struct{} // a func() to call when the command has its place in the order of commits
+)
+
+// batchOf returns the batch to which a request belongs, or nil.
+func batchOf(ctx context.Context) *batch {
+	b, _ := ctx.Value(batchKey{}).(*batch)
+	return b
+}
+
+func (s *server) addBatches(api huma.API) {
+	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodPost, "/batches", "run-batch", "Read, create or change several objects of one kind"))
+	op.Description = "Each request needs the same rights, and gives the same audit entry, as if it were sent alone. " +
+		"The changes take effect in order, up to the first request that fails. A GET for a missing object does not count as a failure. " +
+		"Look at the status of every response, and send the requests with the status 424 again. "
+	openapi.Register(api, op, s.runBatch)
+}
+
+type batchRequest struct{ Body client.ObjectBatch }
+
+func (s *server) runBatch(ctx context.Context, in *batchRequest) (*object[client.BatchResult], error) {
+	if err := checkBatch(&in.Body); err != nil {
+		return nil, err
+	}
+	b, requests := &batch{chained: s.since(core.LevelBatches)}, in.Body.Requests
+	responses, changes := make([]client.ObjectResponse, len(requests)), make([]*batchedChange, len(requests))
+	for i := range responses {
+		responses[i].Status = http.StatusFailedDependency
+	}
+	inner, began, size, waiting := context.WithValue(ctx, batchKey{}, b), time.Now(), 0, false
+	for i := 0; i < len(requests) && size < batchBytes && time.Since(began) < batchTime; i++ {
+		b.begun = nil
+		response := s.serveInBatch(inner, in.Body.Collection, &requests[i])
+		missing := response.Status == http.StatusNotFound && requests[i].Method == http.MethodGet
+		failed := response.Status != http.StatusOK && !missing || b.begun != nil && !b.begun.queued && b.begun.err != nil
+		if !failed || !waiting { // otherwise, the request may have failed for lack of an earlier change
+			responses[i], changes[i] = response, b.begun
+		}
+		if failed {
+			break
+		}
+		size, waiting = size+len(response.Body), waiting || b.begun != nil && b.begun.queued
+	}
+	b.commits.Wait()
+	out := &object[client.BatchResult]{Body: client.BatchResult{Responses: responses}}
+	for i, c := range changes {
+		if c != nil {
+			responses[i] = s.responseTo(c, i > 0)
+		}
+		out.Index = max(out.Index, responses[i].Index)
+	}
+	if b.last != (fsm.Predecessor{}) && requesterFrom(ctx).batch != client.BatchGoesOn {
+		s.cfg.Operator.Spread(ctx)
+	}
+	return out, nil
+}
+
+func checkBatch(b *client.ObjectBatch) error {
+	if !slices.ContainsFunc(fsm.Entities(), func(e core.Entity) bool { return e.Path != "" && e.Path == b.Collection }) {
+		return problem.BadField("body.collection", b.Collection, "is not the path of a list of objects with settings, such as /accounts")
+	}
+	seen := map[string]bool{}
+	for i, r := range b.Requests {
+		if seen[r.ID] {
+			return problem.BadField(fmt.Sprintf("body.requests[%d].id", i), r.ID, "is listed twice")
+		}
+		seen[r.ID] = true
+	}
+	return nil
+}
+
+// serveInBatch runs one request of a batch with the credentials of the batch.
+func (s *server) serveInBatch(ctx context.Context, collection string, r *client.ObjectRequest) client.ObjectResponse {
+	outer := requesterFrom(ctx).request
+	request := (&http.Request{Method: r.Method, Host: outer.Host, RemoteAddr: outer.RemoteAddr, TLS: outer.TLS, Header: r.Header()}).WithContext(ctx)
+	request.URL = &url.URL{Path: client.Prefix + collection + "/" + r.ID, RawPath: client.Prefix + collection + "/" + url.PathEscape(r.ID)}
+	request.Body, request.ContentLength = io.NopCloser(bytes.NewReader(r.Settings)), int64(len(r.Settings))
+	for _, name := range [...]string{"Authorization", "Cookie", client.HeaderReason} {
+		request.Header[name] = outer.Header[name]
+	}
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set(client.HeaderBatch, client.BatchGoesOn)
+	w := &batchWriter{header: http.Header{}, status: http.StatusOK}
+	s.mux.ServeHTTP(w, request)
+	out := client.ObjectResponse{Status: w.status, ETag: w.header.Get("ETag")}
+	out.Index, _ = strconv.ParseUint(w.header.Get(client.HeaderIndex), 10, 64) // an error has no index
+	if (r.Method == http.MethodGet || w.status != http.StatusOK) && json.Valid(w.body.Bytes()) {
+		out.Body = w.body.Bytes()
+	}
+	return out
+}
+
+// begin starts to commit a change of a record that has the given revision. It returns as soon as the next change may be
+// begun. Below the feature level of batches, that is when the commit has ended.
+func (b *batch) begin(ctx context.Context, s *server, key string, change fsm.Change, do *fsm.Put, revision uint64) {
+	c, queued, done := &batchedChange{about: do.Record.Subject()}, make(chan struct{}), make(chan struct{})
+	if b.chained {
+		change.After, ctx = b.last, context.WithValue(ctx, queuedKey{}, sync.OnceFunc(func() { close(queued) }))
+	}
+	b.last, b.begun, c.err = fsm.Predecessor{About: c.about, Revision: revision}, c, errors.New("the commit has panicked")
+	b.commits.Go(func() {
+		defer close(done)
+		ctx, metered := s.cfg.Budgets.Track(ctx) // the request ends before its commit
+		defer metered.End()
+		c.result, c.err = s.change(ctx, key, change, do)
+	})
+	select {
+	case <-queued:
+	case <-done:
+	}
+	select {
+	case <-queued: // also if the commit has ended, because its outcome is then final
+		c.queued = true
+	default:
+	}
+}
+
+// responseTo returns the response to a change whose commit has ended.
+func (s *server) responseTo(c *batchedChange, hasPredecessor bool) (out client.ObjectResponse) {
+	switch {
+	case c.err == nil:
+		s.cfg.State.View(func(st *fsm.State) { out.ETag = etag(st.Access.Revision(c.about)) })
+		out.Status, out.Index = http.StatusOK, c.result.Index
+	case c.result.Code == core.StaleCommand && hasPredecessor:
+		out.Status = http.StatusFailedDependency
+	default:
+		p, ok := errors.AsType[*problem.Error](c.err)
+		if !ok {
+			p = s.unavailable(c.err)
+		}
+		p.Node, out.Status = s.cfg.Node, p.Status
+		out.Body, _ = json.Marshal(&p.Problem) // a problem can always be encoded
+	}
+	return out
+}
+
+// batchWriter keeps the response to a request of a batch in memory.
+type batchWriter struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+func (w *batchWriter) Header() http.Header         { return w.header }
+func (w *batchWriter) WriteHeader(status int)      { w.status = status }
+func (w *batchWriter) Write(b []byte) (int, error) { return w.body.Write(b) }
