@@ -451,6 +451,9 @@ func (t *layered[K, V]) Page(after *K, limit int, keep func(*V) bool) []V {
 	var out []V
 	t.ranks.Above(after, func(k K) bool {
 		if v := t.Get(k); keep == nil || keep(v) {
+			if out == nil && keep == nil { // growing a page of large records would allocate it several times
+				out = make([]V, 0, max(min(limit, t.count), 0))
+			}
 			out = append(out, *v)
 		}
 		return len(out) < limit

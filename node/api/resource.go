@@ -12,7 +12,6 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/core"
-	"tandem/fsm/schema"
 	"tandem/node/api/internal/listing"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
@@ -45,6 +44,8 @@ func (resource[R, S, T]) entity() *core.Entity {
 	var settings S
 	return fsm.EntityNamed(settings.Entity())
 }
+
+func (x resource[R, S, T]) settings() settingIndex { return x.server.editors[x.entity().Kind].settings }
 
 type getNamed struct {
 	Named
@@ -94,7 +95,7 @@ func (x resource[R, S, T]) serve(api huma.API) {
 	if e.Key == "number" {
 		x.server.numberIDs = append(x.server.numberIDs, e.Path)
 	}
-	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch)}
+	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch), settings: indexSettings(e)}
 	openapi.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls continue", x.roles...), x.delete)
 }
 
@@ -176,7 +177,7 @@ func (x resource[R, S, T]) find(ctx context.Context, id string, changed uint64) 
 		return nil, problem.Missing(about)
 	}
 	x.server.hideURLs(ctx, r)
-	return out, listing.ShowSettings(r, schema.Of(r), &out.Body)
+	return out, listing.ShowSettings(r, x.settings().inUse(r, nil), &out.Body)
 }
 
 // hideURLs hides the secrets in the URLs of a copied record, unless the requester may change the record.

@@ -118,8 +118,10 @@ func Find(ctx context.Context, from Source, q Query, cursor string, limit int) (
 	} else if page, err = find(ctx, from, q, after, limit); err != nil {
 		return Page{}, err
 	}
+	required := schema.Required(from.Entity.New(""))
 	for _, row := range page.Rows {
-		if err := ShowSettings(row.Record, schema.Of(row.Record).Where(func(f *schema.Field) bool { return !f.Bulky }), row.Object); err != nil {
+		settings, _ := schema.InUse(row.Record, row.Record, required...)
+		if err := ShowSettings(row.Record, settings.Where(func(f *schema.Field) bool { return !f.Bulky }), row.Object); err != nil {
 			return Page{}, err
 		}
 	}
