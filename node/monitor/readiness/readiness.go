@@ -76,22 +76,22 @@ func (e *Examiner) Of(about core.Subject) (out Report, found bool) {
 // with an empty ID.
 func (e *Examiner) All() (all []Report) {
 	e.readRoutes()
-	e.each(core.SubjectAccount, table.MaxPage, func(_ *fsm.State, r core.Record) bool {
-		if a := r.(*ledger.Account); a.Type == ledger.Customer && !slices.Contains(e.sold, a.Currency) {
-			e.sold = append(e.sold, a.Currency)
-		}
-		return true
-	})
 	for kind := range core.SubjectKinds {
 		if checks[kind] == nil || kind == core.SubjectAlarmRule { // each built-in rule would repeat the same gap
 			continue
 		}
 		found := 0
 		e.each(kind, recordsPerView, func(s *fsm.State, r core.Record) bool {
-			if report := e.examine(s, r); len(report.Gaps) > 0 {
-				all, found = append(all, report), found+len(report.Gaps)
+			a, account := r.(*ledger.Account) // accounts come first, so the gateways see all currencies
+			if account && a.Type == ledger.Customer && !slices.Contains(e.sold, a.Currency) {
+				e.sold = append(e.sold, a.Currency)
 			}
-			return found < maxFindings
+			if found < maxFindings {
+				if report := e.examine(s, r); len(report.Gaps) > 0 {
+					all, found = append(all, report), found+len(report.Gaps)
+				}
+			}
+			return found < maxFindings || account
 		})
 	}
 	e.view(func(s *fsm.State) {
