@@ -123,12 +123,12 @@ func (k *Keeper) Stale(most int) (stale []fsm.Resealed) {
 			break
 		}
 	}
-	var mappings []directory.MappingGateway
-	var routings []directory.RoutingGateway
-	k.cfg.State.View(func(s *fsm.State) {
-		mappings = replica.All(s.Directory.MappingGateways, func(g directory.MappingGateway) string { return g.ID })
-		routings = replica.All(s.Directory.RoutingGateways, func(g directory.RoutingGateway) string { return g.ID })
-	})
+	mappings := replica.Pages(k.cfg.State, func(s *fsm.State, after string, limit int) []directory.MappingGateway {
+		return s.Directory.MappingGateways(after, limit)
+	}, func(g directory.MappingGateway) string { return g.ID })
+	routings := replica.Pages(k.cfg.State, func(s *fsm.State, after string, limit int) []directory.RoutingGateway {
+		return s.Directory.RoutingGateways(after, limit)
+	}, func(g directory.RoutingGateway) string { return g.ID })
 	var users []access.User
 	k.cfg.State.View(func(s *fsm.State) { users = replica.All(s.Access.Users, func(u access.User) string { return u.ID }) })
 	for _, u := range users {

@@ -128,7 +128,7 @@ type Registrations struct {
 
 	mu      sync.Mutex // guards the fields below; never held during I/O
 	kept    map[string]*registration
-	planned table.Heap[time.Time, *registration] // an entry is outdated if its time is not that of the registration
+	planned table.Heap[time.Time, *registration] // an entry is outdated if its time differs from registration.next
 }
 
 // former marks the map key of an outdated registration. When our Contact address at a gateway changes, the old
