@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -35,16 +34,17 @@ const (
 
 // batch is a [client.ObjectBatch] that is being run. Only the goroutine of its HTTP request uses the fields.
 type batch struct {
-	commits contain.Group
 	chained bool            // the feature level lets a change name its predecessor
-	last    fsm.Predecessor // the latest change that has been begun
+	last    fsm.Predecessor // the latest change
 	begun   *batchedChange  // the change of the current request, or nil
 }
 
 // batchedChange is a change whose commit runs in the background.
 type batchedChange struct {
 	about  core.Subject
-	queued bool // the commit may be unfinished, so the other fields must not be read before the batch has waited for it
+	commit func()
+	placed chan bool // says whether the commit goes on in the background; capacity 1
+	queued bool      // the commit may be unfinished, so the other fields must not be read before the batch has waited for it
 	result fsm.Result
 	err    error
 }
@@ -80,9 +80,14 @@ func (s *server) runBatch(ctx context.Context, in *batchRequest) (*object[client
 		responses[i].Status = http.StatusFailedDependency
 	}
 	inner, began, size, waiting := context.WithValue(ctx, batchKey{}, b), time.Now(), 0, false
+	var commits contain.Group
 	for i := 0; i < len(requests) && size < batchBytes && time.Since(began) < batchTime; i++ {
 		b.begun = nil
 		response := s.serveInBatch(inner, in.Body.Collection, &requests[i])
+		if c := b.begun; c != nil {
+			commits.Go(c.commit)
+			c.queued = <-c.placed
+		}
 		missing := response.Status == http.StatusNotFound && requests[i].Method == http.MethodGet
 		failed := response.Status != http.StatusOK && !missing || b.begun != nil && !b.begun.queued && b.begun.err != nil
 		if !failed || !waiting { // otherwise, the request may have failed for lack of an earlier change
@@ -93,7 +98,7 @@ func (s *server) runBatch(ctx context.Context, in *batchRequest) (*object[client
 		}
 		size, waiting = size+len(response.Body), waiting || b.begun != nil && b.begun.queued
 	}
-	b.commits.Wait()
+	commits.Wait()
 	out := &object[client.BatchResult]{Body: client.BatchResult{Responses: responses}}
 	for i, c := range changes {
 		if c != nil {
@@ -142,28 +147,19 @@ func (s *server) serveInBatch(ctx context.Context, collection string, r *client.
 	return out
 }
 
-// begin starts to commit a change of a record that has the given revision. It returns as soon as the next change may be
-// begun. Below the feature level of batches, that is when the commit has ended.
-func (b *batch) begin(ctx context.Context, s *server, key string, change fsm.Change, do *fsm.Put, revision uint64) {
-	c, queued, done := &batchedChange{about: do.Record.Subject()}, make(chan struct{}), make(chan struct{})
+// add prepares the commit of a change to a record that has the given revision. Below the feature level of batches, the next
+// change must wait until this commit has ended.
+func (b *batch) add(ctx context.Context, s *server, key string, change fsm.Change, do *fsm.Put, revision uint64) {
+	c := &batchedChange{about: do.Record.Subject(), placed: make(chan bool, 1), err: errors.New("the commit has panicked")}
 	if b.chained {
-		change.After, ctx = b.last, context.WithValue(ctx, queuedKey{}, sync.OnceFunc(func() { close(queued) }))
+		change.After, ctx = b.last, context.WithValue(ctx, queuedKey{}, func() { c.placed <- true })
 	}
-	b.last, b.begun, c.err = fsm.Predecessor{About: c.about, Revision: revision}, c, errors.New("the commit has panicked")
-	b.commits.Go(func() {
-		defer close(done)
-		ctx, metered := s.cfg.Budgets.Track(ctx) // the request ends before its commit
+	b.last, b.begun = fsm.Predecessor{About: c.about, Revision: revision}, c
+	c.commit = func() {
+		defer close(c.placed)
+		ctx, metered := s.cfg.Budgets.Track(ctx) // the request has already ended
 		defer metered.End()
 		c.result, c.err = s.change(ctx, key, change, do)
-	})
-	select {
-	case <-queued:
-	case <-done:
-	}
-	select {
-	case <-queued: // also if the commit has ended, because its outcome is then final
-		c.queued = true
-	default:
 	}
 }
 

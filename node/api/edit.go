@@ -184,7 +184,7 @@ func (x resource[R, S, T]) submit(ctx context.Context, key string, e *edit, do *
 		e.change.If, e.change.Revision = fsm.IfCurrent, e.revision
 	}
 	if b := batchOf(ctx); b != nil {
-		b.begin(ctx, x.server, key, e.change, do, revision)
+		b.add(ctx, x.server, key, e.change, do, revision)
 		return new(object[T]), nil // the batch writes the response
 	}
 	r, err := x.server.change(ctx, key, e.change, do)

@@ -82,7 +82,7 @@ type Checker struct {
 	misses  int
 	targets map[string][]*state // by gateway
 	peers   map[Peer]*state
-	spare   map[*state]bool // the addresses beyond maxAddresses, which are not checked
+	waiting map[*state]bool // the addresses beyond maxAddresses, which are not checked
 	planned table.Heap[time.Time, *state]
 }
 
@@ -113,7 +113,7 @@ func New(cfg Config) (*Checker, error) {
 	}
 	return &Checker{
 		cfg: cfg, period: defaultPeriod, misses: defaultMisses, down: outage{gateways: map[string]bool{}, peers: map[Peer]bool{}},
-		targets: map[string][]*state{}, peers: map[Peer]*state{}, spare: map[*state]bool{},
+		targets: map[string][]*state{}, peers: map[Peer]*state{}, waiting: map[*state]bool{},
 		planned: table.Heap[time.Time, *state]{Order: time.Time.Compare},
 	}, nil
 }
@@ -189,24 +189,24 @@ func (c *Checker) use(p Peer) *state {
 	s := c.peers[p]
 	if s == nil {
 		s = &state{Peer: p, gateways: map[string]bool{}}
-		if c.peers[p] = s; len(c.peers)-len(c.spare) > maxAddresses {
-			c.spare[s] = true
+		if c.peers[p] = s; len(c.peers)-len(c.waiting) > maxAddresses {
+			c.waiting[s] = true
 		}
 		c.begin(s)
 	}
 	return s
 }
 
-// forget removes an address that no gateway has. A spare address takes its place.
+// forget removes an address that no gateway has. A waiting address takes its place.
 func (c *Checker) forget(s *state) {
 	delete(c.peers, s.Peer)
 	s.next, s.down = time.Time{}, false
-	if c.publish(s); c.spare[s] {
-		delete(c.spare, s)
+	if c.publish(s); c.waiting[s] {
+		delete(c.waiting, s)
 		return
 	}
-	for other := range c.spare {
-		delete(c.spare, other)
+	for other := range c.waiting {
+		delete(c.waiting, other)
 		c.begin(other)
 		return
 	}
@@ -215,7 +215,7 @@ func (c *Checker) forget(s *state) {
 // begin plans the first check of an address at a random time within the period, so that three nodes do not probe a
 // thousand gateways simultaneously.
 func (c *Checker) begin(s *state) {
-	if c.period > 0 && !c.spare[s] && !s.asked {
+	if c.period > 0 && !c.waiting[s] && !s.asked {
 		c.plan(s, rand.N(c.period))
 	}
 }

@@ -146,8 +146,8 @@ func TestChangedGateways(t *testing.T) {
 	})
 }
 
-// TestSpareAddress checks that an address beyond the limit is checked as soon as there is room for it.
-func TestSpareAddress(t *testing.T) {
+// TestWaitingAddress checks that an address beyond the limit is checked as soon as there is room for it.
+func TestWaitingAddress(t *testing.T) {
 	c, err := New(Config{Probe: func(Peer, func(int)) {}})
 	if err != nil {
 		t.Fatal(err)
