@@ -2,6 +2,7 @@ package media
 
 import (
 	"errors"
+	"net/netip"
 	"slices"
 	"syscall"
 	"time"
@@ -41,7 +42,9 @@ type socketSet struct {
 	link  reusableLink
 	relay *Relay
 	ports [2]uint16
-	since time.Duration
+	// parties holds the addresses of the closed session's parties. One that has missed the end of its call may still send.
+	parties [2]netip.AddrPort
+	since   time.Duration
 }
 
 // usable reports whether the quarantine of the ports is over, and no packet has arrived in its second half or later.
@@ -99,6 +102,10 @@ func (r *Relay) keepSockets(s *Session, l link) (kept bool) {
 	if !ok {
 		return false
 	}
+	parties, ok := s.onlySources()
+	if !ok {
+		return false
+	}
 	now := r.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,9 +114,30 @@ func (r *Relay) keepSockets(s *Session, l link) (kept bool) {
 		return false
 	}
 	reusable.vacate()
-	set := &socketSet{link: reusable, relay: r, ports: s.ports(), since: now}
+	set := &socketSet{link: reusable, relay: r, ports: s.ports(), parties: parties, since: now}
 	pool.byPort[set.ports[A]], pool.byPort[set.ports[B]], pool.resting = set, set, append(pool.resting, set)
 	return true
+}
+
+// onlySources returns the addresses in the SDP of both parties. It returns false if a party might send from another address.
+func (s *Session) onlySources() (parties [2]netip.AddrPort, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for side := range s.legs {
+		l := &s.legs[side].rtp
+		elsewhere := l.peer.IsValid() && l.peer != l.dest || l.count > 0 && l.candidate != l.dest
+		if !s.legs[side].known || l.rule == SourceAny || l.guessed || l.left != nil || elsewhere {
+			return parties, false
+		}
+		parties[side] = l.dest
+	}
+	return parties, true
+}
+
+// fromFormerParty reports whether a packet comes from the party that had a side's pooled sockets before, and not from the side itself.
+func (s *Session) fromFormerParty(side Side, src netip.AddrPort) bool {
+	l := &s.legs[side].rtp
+	return s.former != nil && src == s.former[side] && src != l.dest && src != l.peer
 }
 
 // claimSockets returns the pooled link on a new session's ports, or nil if there is none that suits the session. It closes
@@ -121,6 +149,9 @@ func (r *Relay) claimSockets(s *Session) (link, error) {
 	found := [2]*socketSet{r.pool.byPort[ports[A]], r.pool.byPort[ports[B]]}
 	r.mu.Unlock()
 	set := found[A]
+	if set != nil && set.ports == ports && !s.inherited {
+		s.former = &set.parties
+	}
 	if set == nil || s.inherited || set.relay != r || set.ports != ports || !set.usable(now) || !set.link.occupy(s) {
 		return nil, r.closePooled(slices.DeleteFunc(found[:], func(set *socketSet) bool { return set == nil }))
 	}

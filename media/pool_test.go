@@ -55,6 +55,7 @@ type tableLink struct {
 	table     *socketTable
 	addrs     []netip.AddrPort // nil once closed
 	vacant    bool
+	used      bool // by an earlier session
 	discarded time.Duration
 }
 
@@ -65,7 +66,7 @@ func (l *tableLink) lastDiscard() time.Duration                   { return l.dis
 func (l *tableLink) occupy(*Session) bool {
 	l.table.mu.Lock()
 	defer l.table.mu.Unlock()
-	l.vacant = false
+	l.vacant, l.used = false, true
 	return l.addrs != nil
 }
 
@@ -122,8 +123,16 @@ func (o *office) newRelay(ip string, cfg Config) *Relay {
 	return r
 }
 
+// connect gives a session a phone, and a carrier that uses the given port.
+func (o *office) connect(s *Session, port uint16) {
+	b := Remote{RTP: netip.AddrPortFrom(netip.MustParseAddr(carrier), port)}
+	if err := errors.Join(s.SetRemote(A, Remote{RTP: netip.MustParseAddrPort(phone + ":4000")}), s.SetRemote(B, b)); err != nil {
+		o.Fatal(err)
+	}
+}
+
 // calls opens and closes n sessions at the given rate per second, and returns how many sockets that has opened. It
-// passes each session to use, if that is not nil.
+// passes each session to use, or connects it if use is nil.
 func (o *office) calls(r *Relay, n, rate int, use func(*Session)) int {
 	before, _ := o.table.counts()
 	for range n {
@@ -143,7 +152,9 @@ func (o *office) calls(r *Relay, n, rate int, use func(*Session)) int {
 			}
 			o.freed[port] = time.Now()
 		}
-		if use != nil {
+		if use == nil {
+			o.connect(s, 5000)
+		} else {
 			use(s)
 		}
 		if err := s.Close(); err != nil {
@@ -162,7 +173,7 @@ func TestBusyRelayReusesSockets(t *testing.T) {
 		}
 		o.calls(o.relay, 1000, 200, nil)
 		used := map[uint16]bool{}
-		if opened := o.calls(o.relay, 1000, 200, func(s *Session) { used[s.ports()[A]] = true }); opened > 40 || len(used) < 400 {
+		if opened := o.calls(o.relay, 1000, 200, func(s *Session) { used[s.ports()[A]] = true; o.connect(s, 5000) }); opened > 40 || len(used) < 400 {
 			t.Errorf("1,000 calls have opened %d sockets, and used %d different ports", opened, len(used))
 		}
 		time.Sleep(pooledFor + 2*watchEvery)
@@ -190,16 +201,69 @@ func TestDisturbedSocketsAreNotReused(t *testing.T) {
 			if l.discarded != 0 {
 				t.Fatal("reused")
 			}
+			o.connect(s, 5000)
 			l.discarded = o.relay.now() + quarantine/2
 		})
 	})
+}
+
+// A carrier that has missed our BYE starts to send after a silence. The next call on its port does not hear it.
+func TestFormerPartyIsNotHeard(t *testing.T) {
+	inOffice(t, func(o *office) {
+		next, former, reused := uint16(5000), map[uint16]uint16{}, 0
+		o.calls(o.relay, 1500, 200, func(s *Session) {
+			next += 2
+			o.connect(s, next)
+			heard := func(port uint16) bool {
+				_, _, packet := s.route(componentOf(B, false), rtpPacket(uint32(port), 1, 1), netip.AddrPortFrom(netip.MustParseAddr(carrier), port), o.relay.now())
+				return packet != nil
+			}
+			if l := s.linkOf(B).(*tableLink); l.used {
+				if reused++; heard(former[s.ports()[B]]) || !heard(next) {
+					t.Fatal("the call hears the former party, or does not hear its own")
+				}
+			}
+			former[s.ports()[B]] = next
+		})
+		if reused < 500 {
+			t.Errorf("only %d calls have reused sockets", reused)
+		}
+	})
+}
+
+// Sockets are not kept if a party could send from an address that the next session would not know.
+func TestSocketsOfUnknownPartiesAreClosed(t *testing.T) {
+	for name, change := range map[string]func(*Session) error{
+		"no SDP":     func(s *Session) error { s.Vacate(B); return nil },
+		"any source": func(s *Session) error { return s.SetRemote(B, Remote{RTP: s.legs[B].remote.RTP, Source: SourceAny}) },
+		"moved":      func(s *Session) error { return s.SetRemote(B, at(carrier+":5002")) },
+		"NAT": func(s *Session) error {
+			return s.SetRemote(B, Remote{RTP: netip.MustParseAddrPort("192.168.1.2:5000"), Signalling: netip.MustParseAddr(carrier)})
+		},
+		"other port": func(s *Session) error {
+			s.route(componentOf(B, false), rtpPacket(1, 1, 1), netip.MustParseAddrPort(carrier+":5002"), s.relay.now())
+			return nil
+		},
+	} {
+		inOffice(t, func(o *office) {
+			o.calls(o.relay, 100, 200, func(s *Session) {
+				o.connect(s, 5000)
+				if err := change(s); err != nil {
+					t.Fatal(err)
+				}
+			})
+			if _, open := o.table.counts(); open != 0 {
+				t.Errorf("%s: %d sockets are kept", name, open)
+			}
+		})
+	}
 }
 
 // A takeover gets its ports and binds them again, whether they belong to one set or to two.
 func TestReopenOnPooledPorts(t *testing.T) {
 	inOffice(t, func(o *office) {
 		var closed [][2]uint16
-		o.calls(o.relay, 100, 200, func(s *Session) { closed = append(closed, s.ports()) })
+		o.calls(o.relay, 100, 200, func(s *Session) { closed = append(closed, s.ports()); o.connect(s, 5000) })
 		time.Sleep(quarantine)
 		before, _ := o.table.counts()
 		for _, ports := range [][2]uint16{closed[99], {closed[98][B], closed[97][A]}} {
@@ -230,17 +294,11 @@ func TestPoolOfSharedPorts(t *testing.T) {
 
 func TestSessionAllocations(t *testing.T) {
 	inOffice(t, func(o *office) {
-		a, b := at(phone+":4000"), at(carrier+":5000")
-		connect := func(s *Session) {
-			if err := errors.Join(s.SetRemote(A, a), s.SetRemote(B, b)); err != nil {
-				t.Fatal(err)
-			}
-		}
 		const n = 1000
-		o.calls(o.relay, n, 200, connect)
+		o.calls(o.relay, n, 200, nil)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		o.calls(o.relay, n, 200, connect)
+		o.calls(o.relay, n, 200, nil)
 		runtime.ReadMemStats(&after)
 		if count, size := (after.Mallocs-before.Mallocs)/n, (after.TotalAlloc-before.TotalAlloc)/n; count > 4 || size > 3900 {
 			t.Errorf("each session takes %d allocations and %d bytes", count, size)

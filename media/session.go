@@ -155,6 +155,7 @@ type Session struct {
 	relay  *Relay
 	id     string
 	notify func(Event)
+	former *[2]netip.AddrPort // the parties that had the pooled sockets before; may be nil
 	ending sync.Once
 	err    error // result of Close, written once under the field ending
 

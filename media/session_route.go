@@ -112,7 +112,7 @@ func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, 
 
 // acceptRTP validates the source of an RTP packet, and raises an event if the source has just been learned.
 func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, now time.Duration) bool {
-	if !l.known || l.remote.Source == SourceAny && !l.rtp.peer.IsValid() && s.relay.denies(src.Addr()) {
+	if !l.known || s.fromFormerParty(side, src) || l.remote.Source == SourceAny && !l.rtp.peer.IsValid() && s.relay.denies(src.Addr()) {
 		return false
 	}
 	switch l.rtp.accept(src, ssrc, now) {

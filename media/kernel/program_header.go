@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/cilium/ebpf/asm"
@@ -34,9 +35,8 @@ const (
 
 // Offsets of temporary values on the stack.
 const (
-	stackPeek     = stackHeaderSize - 8 // the bytes that peek has read
-	stackProfile  = stackPeek - 8
-	stackElements = stackProfile - 8 // how many elements have been checked
+	stackPeek    = stackHeaderSize - 8 // the bytes that peek has read
+	stackProfile = stackPeek - 8
 )
 
 // optionalParts returns the eBPF code that checks that the optional parts fit into the packet, and stores the size of
@@ -78,28 +78,34 @@ func optionalParts(ip family) code {
 }
 
 // extension returns the eBPF code that moves regEnd past the header extension (RFC 3550 section 5.3.1), checks that
-// the elements end exactly there, and jumps to the label done.
+// the elements end exactly there, and continues at the label done, which must follow it.
 func extension(ip family, done string) code {
-	next, twoBytes := ip.name+" element", ip.name+" two-byte element"
-	return slices.Concat(
+	element := func(n int) string { return fmt.Sprint(ip.name, " element ", n) }
+	c := slices.Concat(
 		code{asm.Mov.Reg(regAt, regEnd)},
 		peek(4),
 		loadNetwork(regEnd, stackPeek+2, asm.Half),
 		code{asm.LSh.Imm(regEnd, 2), asm.Add.Imm(regAt, 4), asm.Add.Reg(regEnd, regAt)},
-		clearStack(stackElements, stackElements+8),
 		loadNetwork(asm.R0, stackPeek, asm.Half),
 		code{
 			asm.StoreMem(regStack, stackProfile, asm.R0, asm.DWord),
-			asm.JEq.Imm(asm.R0, oneByteProfile, next),
+			asm.JEq.Imm(asm.R0, oneByteProfile, element(0)),
 			asm.JNE.Imm(asm.R0, twoByteProfile, done),
-
-			asm.JEq.Reg(regAt, regEnd, done).WithSymbol(next),
-			asm.JGT.Reg(regAt, regEnd, labelPass),
-			asm.LoadMem(asm.R0, regStack, stackElements, asm.DWord),
-			asm.JGE.Imm(asm.R0, maxElements, labelPass),
-			asm.Add.Imm(asm.R0, 1),
-			asm.StoreMem(regStack, stackElements, asm.R0, asm.DWord),
 		},
+	)
+	// The code is repeated for each element, because older kernels accept a loop only from a process with CAP_PERFMON.
+	for n := range maxElements {
+		c = append(c, skipElement(element(n), element(n+1), done)...)
+	}
+	return append(c, asm.JNE.Reg(regAt, regEnd, labelPass).WithSymbol(element(maxElements)))
+}
+
+// skipElement returns the eBPF code, with the given label, that moves regAt past one element or one byte of padding. It
+// continues at next, which must follow it, or at done if there are no more elements.
+func skipElement(label, next, done string) code {
+	twoBytes := label + " of two bytes"
+	return slices.Concat(
+		code{asm.JEq.Reg(regAt, regEnd, done).WithSymbol(label), asm.JGT.Reg(regAt, regEnd, labelPass)},
 		peek(2),
 		code{
 			asm.Add.Imm(regAt, 1),
@@ -113,7 +119,6 @@ func extension(ip family, done string) code {
 			asm.Ja.Label(next),
 			asm.LoadMem(asm.R0, regStack, stackPeek+1, asm.Byte).WithSymbol(twoBytes),
 			asm.Add.Reg(regAt, asm.R0),
-			asm.Ja.Label(next),
 		},
 	)
 }
