@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/billing"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
@@ -206,6 +207,17 @@ func TestHandLockOutlastsVersionsAtEachLevel(t *testing.T) {
 		if err := load("0.5", client.ImportQuery{}); err != nil {
 			t.Errorf("level %d, after the lock was lifted: %v", level, err)
 		}
+	}
+}
+
+// The undo of a price in a blocked range is a lock. None is offered if it would be rejected.
+func TestNoUndoThatLevel1Rejects(t *testing.T) {
+	c := newRateEditor(t, core.MinLevel)
+	c.imports("update", "", "code,rate\n4490,blocked\n")
+	c.imports("replace", "@20", sevenCodes+"33,2\n")
+	r, _, err := c.w.admin.SetRate(t.Context(), "std", "4490", client.RateChange{Price: billing.Par})
+	if err != nil || r.Undo != nil {
+		t.Errorf("undo %+v, %v", r.Undo, err)
 	}
 }
 

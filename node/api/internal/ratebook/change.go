@@ -81,7 +81,9 @@ func (s Book) Change(ctx context.Context, key string, b *rates.SetRate) (fsm.Res
 	at := s.Now()
 	s.State.View(func(st *fsm.State) {
 		undo, before, at = st.Rates.Undo(b, at), st.Index(), max(at, st.At())
-		err = lockLasts(st, b, at)
+		if err = lockLasts(st, b, at); undo != nil && lockLasts(st, undo, at) != nil {
+			undo = nil
+		}
 	})
 	if err != nil {
 		return fsm.Result{}, nil, err
