@@ -50,7 +50,7 @@ func (c *comparison) wholeTable(m *markdown) {
 	for i, w := range c.whole {
 		m.row(wholeKinds[i].label, w.ours.format(1), w.peers.format(1), ratio(w.ours, w.peers), w.direct.format(1))
 	}
-	m.WriteString("\nrtpengine ran without its kernel module.\n")
+	m.WriteString("\nrtpengine ran without its kernel module, so it relayed all packets in user space.\n")
 }
 
 func (c *comparison) callTable(m *markdown) {

@@ -10,6 +10,7 @@ import (
 	"tandem/cmd/tandem/lab/bench"
 	"tandem/cmd/tandem/lab/dialler"
 	"tandem/cmd/tandem/lab/local"
+	"tandem/node/monitor/metrics"
 )
 
 // wholeKinds lists the kinds of whole call. Tandem accepts SRTP keys only over TLS, so its caller uses TLS for them. The
@@ -17,7 +18,7 @@ import (
 var wholeKinds = [...]struct {
 	label string
 	srtp  bool
-}{{"Default settings", false}, {"SRTP on the caller's leg", true}}
+}{{"Default settings, in Tandem's kernel relay", false}, {"SRTP on the caller's leg, in user space", true}}
 
 // whole holds the machine's CPU time for each call of one kind, in milliseconds.
 type whole struct {
@@ -52,7 +53,7 @@ func (c *comparison) measureWholeCalls(ctx context.Context) error {
 			}
 		}
 		direct, ours, peers := millis[0], millis[1]-millis[0], millis[2]-millis[0]
-		progress("%-25s Tandem %.1f ms, the pair %.1f ms of CPU per whole call, after %.1f ms for the parties", kind.label, ours, peers, direct)
+		progress("%-42s Tandem %.1f ms, the pair %.1f ms of CPU per whole call, after %.1f ms for the parties", kind.label, ours, peers, direct)
 		sum.direct.add(direct)
 		sum.ours.add(ours)
 		sum.peers.add(peers)
@@ -95,7 +96,11 @@ func (c *comparison) wholeTandem(ctx context.Context, l *link, parties dialler.C
 	return c.wholeCalls(ctx, parties, func(r dialler.VoiceReport) error {
 		idle, cancel := context.WithTimeout(ctx, callWait)
 		defer cancel()
-		err := nodes.Idle(idle, 0)
+		sums := map[string]float64{}
+		err := errors.Join(nodes.Idle(idle, uint64(c.voices)), addMetrics(ctx, sums, nodes, 1))
+		if inKernel := sums[metrics.RTPKernelPacketsTotal]; !parties.SRTP && inKernel < float64(r.Received)/2 {
+			err = errors.Join(err, fmt.Errorf("the kernel relayed only %.0f of %d packets: run this as root on Linux 6.6 or later", inKernel, r.Received))
+		}
 		writeCDRs(ctx, nodes)
 		return errors.Join(err, c.relayed(switchNames[tandem], parties, r))
 	})

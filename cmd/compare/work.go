@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -14,7 +12,6 @@ import (
 	"tandem/cmd/tandem/lab/bench"
 	"tandem/cmd/tandem/lab/dialler"
 	"tandem/cmd/tandem/lab/local"
-	"tandem/node/host/outbound"
 	"tandem/node/monitor/metrics"
 )
 
@@ -100,18 +97,9 @@ const endedCalls = "calls"
 // addMetrics adds the metrics of all nodes to the sums, multiplied by sign.
 func addMetrics(ctx context.Context, sums map[string]float64, nodes *local.Cluster, sign float64) error {
 	for i := range nodes.Nodes() {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+nodes.API(i)+"/metrics", nil)
+		text, err := nodes.Replica(i).Cluster().Metrics(ctx)
 		if err != nil {
 			return err
-		}
-		req.Header.Set("Authorization", "Bearer "+nodes.Token())
-		res, err := outbound.Transport(outbound.Config{}).RoundTrip(req)
-		if err != nil {
-			return err
-		}
-		text, err := io.ReadAll(res.Body)
-		if res.Body.Close(); err != nil || res.StatusCode != http.StatusOK {
-			return errors.Join(fmt.Errorf("read the metrics of %s: %s", nodes.Name(i), res.Status), err)
 		}
 		for line := range strings.SplitSeq(string(text), "\n") {
 			name, number, _ := strings.Cut(line, " ")
