@@ -36,10 +36,11 @@ func abridgeable(body core.Body) bool {
 }
 
 // repeatWhole proposes the command in progress again if its Delta was rejected, and reports whether it has done so. A
-// call that has begun to end treats the command as lost.
+// call that has begun to end treats the command as lost, and an answer makes a Progress obsolete.
 func (j *journal) repeatWhole(ev committed) bool {
 	cmd := j.inflight
-	if ev.result.Code != core.Outdated || cmd.whole || !abridgeable(cmd.Body) || j.phase >= ending {
+	obsolete := j.phase >= ending || j.phase > hunting && cmd.Body.Kind() == core.KindProgress
+	if ev.result.Code != core.Outdated || cmd.whole || !abridgeable(cmd.Body) || obsolete {
 		return false
 	}
 	cmd.whole = true

@@ -16,7 +16,8 @@ import (
 type deltaWatch struct {
 	*books
 	level1  bool
-	changed bool // another command changes the dialogs just before each Delta
+	changed bool          // another command changes the dialogs just before each Delta
+	held    chan struct{} // if not nil, Progress and AnswerCall wait until it is closed
 
 	mu       sync.Mutex // guards the fields below
 	proposed []string
@@ -46,7 +47,36 @@ func (d *deltaWatch) Submit(cmd Command, done func(fsm.Result, error)) {
 	d.mu.Lock()
 	d.proposed, d.bytes = append(d.proposed, cmd.Body.Kind().String()+form), d.bytes+len(core.Encode(nil, cmd.Body))
 	d.mu.Unlock()
+	if d.held != nil {
+		go func() { <-d.held; d.books.Submit(cmd, done) }()
+		return
+	}
 	d.books.Submit(cmd, done)
+}
+
+// A rejected Progress does not delay the answer that waits behind it.
+func TestAnswerDoesNotWaitForARepeatedProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		watch := &deltaWatch{changed: true, held: make(chan struct{})}
+		w := newWorld(t, "10", func(cfg *Config) {
+			watch.books = cfg.Proposer.(*books)
+			cfg.Proposer, cfg.Records = watch, watch
+		})
+		w.caller.call("4420")
+		settle()
+		w.one.says(180, false)
+		settle()
+		w.one.says(200, true)
+		settle()
+		close(watch.held)
+		settle()
+		if want := []string{"Progress delta", "AnswerCall delta"}; !slices.Equal(watch.proposed, want) {
+			t.Errorf("proposed %q, want %q", watch.proposed, want)
+		}
+		w.caller.sendBye()
+		settle()
+		w.over()
+	})
 }
 
 // In whichever form the dialogs are committed, the call is connected and a new owner can continue it.
