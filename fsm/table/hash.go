@@ -42,3 +42,45 @@ func (t *layered[K, V]) total(h *Hasher) Sum128 {
 	}
 	return sum
 }
+
+// markDirty notes that the record with key k must be hashed again.
+func (t *layered[K, V]) markDirty(k K) {
+	if !t.listed {
+		t.listed, t.set.changed = true, append(t.set.changed, t)
+	}
+	if len(t.dirty) == cap(t.dirty) {
+		t.dirty = slices.Grow(t.dirty, len(t.dirty)) // append would grow a long list in many small steps
+	}
+	t.dirty = append(t.dirty, k)
+}
+
+// settle calls Rehash, and reports whether the table may leave the set's list of changed tables.
+func (t *layered[K, V]) settle(h *Hasher, parts int) (done bool) {
+	t.Rehash(h, parts)
+	t.listed = len(t.dirty) > 0
+	return !t.listed
+}
+
+// Rehash implements [Table].
+func (t *layered[K, V]) Rehash(h *Hasher, parts int) {
+	if len(t.dirty) < parts {
+		return
+	}
+	part := t.dirty[:len(t.dirty)/parts]
+	t.dirty = t.dirty[len(part):]
+	for _, k := range part {
+		hash := hashKey(t.seed, k)
+		r, i := t.find(hash, k)
+		if r == nil || r.gone || !r.dirty {
+			continue
+		}
+		r = t.writable(hash, r, i)
+		t.sum = t.sum.sub(r.sum)
+		r.sum = hashRecord(h, &t.Shape, k, &r.value)
+		t.sum = t.sum.Add(r.sum)
+		r.dirty = false
+	}
+	if len(t.dirty) == 0 {
+		t.dirty = nil
+	}
+}

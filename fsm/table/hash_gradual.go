@@ -37,7 +37,7 @@ func (t *tableView[K, V]) advanceSum(h *Hasher, n int) (Sum128, int) {
 
 // Unhashed returns an upper limit on the number of records that have changed since they were last hashed.
 func (s *Set) Unhashed() (n int) {
-	for _, t := range s.tables {
+	for _, t := range s.changed {
 		n += t.unhashed()
 	}
 	return n

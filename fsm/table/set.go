@@ -12,6 +12,10 @@ import (
 type Set struct {
 	tables []anyTable // ordered by kind
 	views  []*View    // views that have not been released yet
+	// An entry changes few of the tables, so the work for each entry visits only these.
+	changed []anyTable // the tables that have records to rehash
+	shrunk  []anyTable // the tables that have records to recycle
+	layered []anyTable // the tables that may have more than one layer
 	// OnWrite, if not nil, is called before each change of a record. Tests use it to interrupt a command.
 	OnWrite func()
 }
@@ -30,12 +34,13 @@ type anyTable interface {
 	recycle()
 	copyAhead()
 	merge(steps int) int
+	flat() bool
+	settle(h *Hasher, parts int) (done bool)
 	books
 }
 
 // books is the interface through which a Set hashes a table and loads it from a snapshot.
 type books interface {
-	Rehash(h *Hasher, parts int)
 	total(*Hasher) Sum128
 	unhashed() int
 	load(*wire.Codec, *Hasher, frozenTable) error
@@ -50,8 +55,7 @@ const mergesPerEntry = 512
 
 // Add adds an empty table to the set, which makes it part of the state's hash and snapshots.
 func Add[K comparable, V any](s *Set, of Shape[K, V]) Table[K, V] {
-	t := newTable(of)
-	t.set = s
+	t := newTable(s, of)
 	at, taken := s.position(of.Kind)
 	if taken {
 		panic(fmt.Sprintf("table: two tables of kind %d", of.Kind))
@@ -68,24 +72,26 @@ func (s *Set) position(kind Kind) (int, bool) {
 // reuse. Changes that are made while a View is open are kept in separate layers. Once all views have been released,
 // each call to Tidy merges a limited number of those changes into the base layer.
 func (s *Set) Tidy() {
-	for _, t := range s.tables {
+	for _, t := range s.shrunk {
 		t.recycle()
 	}
+	s.shrunk = s.shrunk[:0]
 	if len(s.views) > 0 {
 		if s.views = slices.DeleteFunc(s.views, (*View).isReleased); len(s.views) > 0 {
-			for _, t := range s.tables {
+			for _, t := range s.layered {
 				t.copyAhead()
 			}
 			return
 		}
-		for _, t := range s.tables {
+		for _, t := range s.layered {
 			t.thaw()
 		}
 	}
 	steps := mergesPerEntry
-	for _, t := range s.tables {
+	s.layered = slices.DeleteFunc(s.layered, func(t anyTable) bool {
 		steps = t.merge(steps)
-	}
+		return t.flat()
+	})
 }
 
 // Viewed reports whether there is a view that [Set.Tidy] has not found released yet.
@@ -94,9 +100,7 @@ func (s *Set) Viewed() bool { return len(s.views) > 0 }
 // Rehash updates the tables' hash sums for records that have changed, oldest change first. To spread out the work, it
 // processes only 1/parts of the changed records: all of them if parts is 1, half if it is 2, and so on.
 func (s *Set) Rehash(h *Hasher, parts int) {
-	for _, t := range s.tables {
-		t.Rehash(h, parts)
-	}
+	s.changed = slices.DeleteFunc(s.changed, func(t anyTable) bool { return t.settle(h, parts) })
 }
 
 // Sum returns the sum of the hashes of all records. It changes nothing.
@@ -143,8 +147,11 @@ type View struct {
 func (s *Set) Freeze() *View {
 	s.Tidy()
 	v := &View{released: make(chan struct{}, 1)}
+	s.layered = s.layered[:0]
 	for _, t := range s.tables {
-		v.tables = append(v.tables, t.freeze())
+		if v.tables = append(v.tables, t.freeze()); !t.flat() {
+			s.layered = append(s.layered, t)
+		}
 	}
 	s.views = append(s.views, v)
 	return v

@@ -72,6 +72,7 @@ type layered[K comparable, V any] struct {
 	moved    uint64          // see Table.Moves
 	sum      Sum128          // sum of all record hashes as of the last rehash
 	dirty    []K             // keys to rehash, including duplicates and deleted keys; shared with views
+	listed   bool            // the table is in set.changed
 	ranks    *Ranks[K]       // the keys in sorted order; nil unless Shape.Paged is set
 	removed  []*record[K, V] // records removed by the current log entry; reused after it ends
 	free     []*record[K, V] // records available for reuse, at most maxFree
@@ -115,8 +116,8 @@ type record[K comparable, V any] struct {
 	value V
 }
 
-func newTable[K comparable, V any](s Shape[K, V]) *layered[K, V] {
-	t := &layered[K, V]{Shape: s, seed: maphash.MakeSeed(), layers: make([]layer[K, V], 1)}
+func newTable[K comparable, V any](set *Set, s Shape[K, V]) *layered[K, V] {
+	t := &layered[K, V]{Shape: s, set: set, seed: maphash.MakeSeed(), layers: make([]layer[K, V], 1)}
 	if s.Paged {
 		t.ranks = &Ranks[K]{Order: s.Order}
 	}
@@ -165,9 +166,6 @@ const Batch = 64
 // EditBatch implements [Table].
 func (t *layered[K, V]) EditBatch(keys []K, values []*V) {
 	t.set.Trap()
-	if cap(t.dirty)-len(t.dirty) < len(keys) {
-		t.dirty = slices.Grow(t.dirty, len(t.dirty)+len(keys)) // append would grow a long list in many small steps
-	}
 	t.findBatch(keys, func(i int, hash uint64, r *record[K, V], layer int) { values[i] = &t.writable(hash, r, layer).value })
 }
 
@@ -218,7 +216,7 @@ func (t *layered[K, V]) writable(hash uint64, r *record[K, V], i int) *record[K,
 	}
 	if !r.dirty {
 		r.dirty = true
-		t.dirty = append(t.dirty, r.key)
+		t.markDirty(r.key)
 	}
 	return r
 }
@@ -245,7 +243,7 @@ func (t *layered[K, V]) Put(k K, v V) *V {
 	r = t.blank()
 	*r = record[K, V]{key: k, dirty: true, value: v}
 	t.insert(hash, r, max(i, t.frozen))
-	t.dirty = append(t.dirty, k)
+	t.markDirty(k)
 	t.count++
 	if t.ranks != nil {
 		t.ranks.Add(k)
@@ -274,7 +272,9 @@ func (t *layered[K, V]) Remove(k K) bool {
 	}
 	t.unlink(hash, r)
 	if len(t.layers) == 1 && len(t.removed) < maxFree {
-		t.removed = append(t.removed, r)
+		if t.removed = append(t.removed, r); len(t.removed) == 1 {
+			t.set.shrunk = append(t.set.shrunk, t)
+		}
 	}
 	return true
 }
@@ -301,37 +301,10 @@ func (t *layered[K, V]) unlink(hash uint64, r *record[K, V]) {
 // recycle makes the records removed by the last log entry available for reuse. It is called once nothing reads them any
 // more.
 func (t *layered[K, V]) recycle() {
-	if len(t.removed) == 0 {
-		return
-	}
 	n := min(len(t.removed), maxFree-len(t.free))
 	t.free = append(t.free, t.removed[:n]...)
 	clear(t.removed)
 	t.removed = t.removed[:0]
-}
-
-// Rehash implements [Table].
-func (t *layered[K, V]) Rehash(h *Hasher, parts int) {
-	if len(t.dirty) < parts {
-		return
-	}
-	part := t.dirty[:len(t.dirty)/parts]
-	t.dirty = t.dirty[len(part):]
-	for _, k := range part {
-		hash := hashKey(t.seed, k)
-		r, i := t.find(hash, k)
-		if r == nil || r.gone || !r.dirty {
-			continue
-		}
-		r = t.writable(hash, r, i)
-		t.sum = t.sum.sub(r.sum)
-		r.sum = hashRecord(h, &t.Shape, k, &r.value)
-		t.sum = t.sum.Add(r.sum)
-		r.dirty = false
-	}
-	if len(t.dirty) == 0 {
-		t.dirty = nil
-	}
 }
 
 // freeze returns an immutable view of the table as it is now.
@@ -406,6 +379,9 @@ func (t *layered[K, V]) merge(steps int) int {
 	}
 	return steps
 }
+
+// flat reports whether the table has only one layer.
+func (t *layered[K, V]) flat() bool { return len(t.layers) == 1 }
 
 // Each implements [Table].
 func (t *layered[K, V]) Each(f func(K, *V)) { eachOf(t.layers, f) }

@@ -20,7 +20,7 @@ func newNumbers() *layered[int, int] {
 			*v = int(i)
 		}
 	}
-	return newTable(Shape[int, int]{Kind: 1, Order: cmp.Compare[int], Key: number, Value: number, CopyAhead: true})
+	return newTable(new(Set), Shape[int, int]{Kind: 1, Order: cmp.Compare[int], Key: number, Value: number, CopyAhead: true})
 }
 
 const highestKey = 40
