@@ -80,8 +80,9 @@ type Store struct {
 	counted   *inventory // guarded by files.mu
 	tidied    *inventory // used only by Tidy
 
-	wake  chan struct{} // capacity 1; signals that rows are pending
-	flush chan struct{} // capacity 1; asks the writer to write without further delay
+	wake    chan struct{} // capacity 1; signals that rows are pending
+	flush   chan struct{} // capacity 1; asks the writer to write without further delay
+	written chan struct{} // capacity 1; see Written
 
 	mu      sync.Mutex
 	pending batch
@@ -129,7 +130,7 @@ func Open(dir string, log *slog.Logger) (*Store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, dirTail), 0o750); err != nil {
 		return nil, fmt.Errorf("create %s: %w", dir, err)
 	}
-	s := &Store{dir: dir, log: log, wake: make(chan struct{}, 1), flush: make(chan struct{}, 1)}
+	s := &Store{dir: dir, log: log, wake: make(chan struct{}, 1), flush: make(chan struct{}, 1), written: make(chan struct{}, 1)}
 	s.free = sync.NewCond(&s.mu)
 	s.cores = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/scanShare))
 	s.addStreams()
@@ -265,6 +266,7 @@ func (s *Store) writePending() error {
 	s.pending, s.writing, s.unused = s.unused, b, batch{}
 	s.pending.index = b.index
 	s.mu.Unlock()
+	lastCDR, lastTransfer := s.lastStored(history.CDRs), s.lastStored(history.Transfers)
 	if err := errors.Join(s.Fill(b.cdrs, b.transfers), s.FillChanges(b.changes)); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -273,15 +275,24 @@ func (s *Store) writePending() error {
 		s.writing = batch{}
 		return err
 	}
+	unused := batch{cdrs: s.cdrs.keepLatest(b.cdrs, lastCDR), transfers: s.transfers.keepLatest(b.transfers, lastTransfer)}
+	if b.rows() > 0 {
+		wakeUp(s.written)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.writing, s.unused = batch{}, b.emptied()
+	s.writing, s.unused = batch{}, unused.emptied()
 	s.synced = max(s.synced, b.index)
 	if s.pending.rows() == 0 {
 		s.synced = max(s.synced, s.pending.index)
 	}
 	s.free.Broadcast()
 	return nil
+}
+
+// lastStored returns the sequence number of the newest row of a stream that is in the tail or sealed.
+func (s *Store) lastStored(stream history.Stream) uint64 {
+	return max(s.tails[stream].rows().last(), s.Catalogue().Sealed(stream))
 }
 
 // emptied returns an empty batch with the memory of b, unless a stalled disk has made b unusually large.

@@ -58,7 +58,7 @@ func (st *stream[T]) collect(ctx context.Context, span Span, limit int) (rows []
 // CDRs of that account.
 func (s *Store) EachCDR(ctx context.Context, span Span, account string, visit func(*calls.CDR)) error {
 	sel := (&Query{Account: account, OldestFirst: true}).selection()
-	sel.span = span
+	sel.span, sel.fromMemory = span, true
 	return s.cdrs.scan(ctx, sel, func(r *calls.CDR) error {
 		if account == "" || r.Involves(account) {
 			visit(r)
@@ -103,7 +103,7 @@ func (s *Store) Purgeable(ctx context.Context, p *history.PurgeCDRs) (n uint64, 
 
 // EachTransfer calls visit for each transfer of a ledger account in span, oldest first. The empty account selects all.
 func (s *Store) EachTransfer(ctx context.Context, span Span, account string, visit func(*ledger.Transfer)) error {
-	return s.scanBook(ctx, selection{span: span}, account, func(t *ledger.Transfer) error {
+	return s.scanBook(ctx, selection{span: span, fromMemory: true}, account, func(t *ledger.Transfer) error {
 		visit(t)
 		return nil
 	})

@@ -64,6 +64,7 @@ type selection struct {
 	span       Span
 	backward   bool
 	tailOnly   bool                // segments are ignored
+	fromMemory bool                // rows that were just written need not come from the disk
 	query      bool                // the scan serves a user, so it may rest longer than the node's upkeep
 	deferrable bool                // the scan seals or checks rows, so it slows down during a repair
 	minRest    int                 // the scan rests at least this many times as long as it works
@@ -95,12 +96,12 @@ type scanner[T any] struct {
 // one row group. The row is overwritten afterwards, but a copy of it stays valid.
 func (st *stream[T]) scan(ctx context.Context, sel selection, visit func(*T) error) (err error) {
 	s := st.store
-	if sel.span.Last > max(s.tails[st.id].rows().last(), s.Catalogue().Sealed(st.id)) || !spans(s.Readable(st.id)).covers(sel.span) {
+	if sel.span.Last > s.lastStored(st.id) || !spans(s.Readable(st.id)).covers(sel.span) {
 		newest := s.newest[st.id].Load() // rows that are appended from now on may not be written yet
 		if err := s.SyncAll(ctx); err != nil {
 			return err
 		}
-		sel.span.Last = min(sel.span.Last, max(newest, s.tails[st.id].rows().last(), s.Catalogue().Sealed(st.id)))
+		sel.span.Last = min(sel.span.Last, max(newest, s.lastStored(st.id)))
 	}
 	sel.span.First = max(sel.span.First, s.Catalogue().Expired[st.id]+1)
 	sc := &scanner[T]{stream: st, selection: sel, all: sel.span, visit: visit, resumed: time.Now()}
@@ -180,6 +181,11 @@ func (sc *scanner[T]) advance(done Span) error {
 
 // readTail reads the first rows of span. It reports a gap only if c is still the current catalogue.
 func (sc *scanner[T]) readTail(c *history.Catalogue, span Span) error {
+	if sc.fromMemory {
+		if found, err := sc.readLatest(span); found {
+			return err
+		}
+	}
 	part, rows, err := sc.store.tails[sc.id].read(span, sc.backward)
 	switch {
 	case err != nil || rows == nil && c != sc.store.Catalogue():

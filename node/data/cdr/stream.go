@@ -26,8 +26,11 @@ type stream[T any] struct {
 	// identity appends the bytes by which two nodes compare a row.
 	identity func(dst []byte, r *T) []byte
 
-	mu     sync.Mutex       // guards the field below
+	frames []byte // reused by write; guarded by the tail's mutex for writing
+
+	mu     sync.Mutex       // guards the fields below
 	recent []cachedGroup[T] // most recently used last
+	latest []T              // the consecutive rows that were written last; nil while a scan reads them
 }
 
 // header holds what the store needs to know about a row.
@@ -68,8 +71,8 @@ func (s *Store) addStreams() {
 	s.sealers = [...]sealer{s.cdrs, s.transfers, s.changes}
 }
 
-// usualRowBytes is a little more than the size of an ordinary CDR in the tail.
-const usualRowBytes = 800
+// keptFrameBytes is the size of the largest write buffer that is kept for reuse. It is enough for maxLinger CDRs.
+const keptFrameBytes = 1 << 20
 
 // write appends those rows to the tail that the node does not have yet.
 func (st *stream[T]) write(rows []T) error {
@@ -80,24 +83,26 @@ func (st *stream[T]) write(rows []T) error {
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	held := spans(st.store.Settled(st.id))
-	frames, payload := make([]byte, 0, min(len(rows)*usualRowBytes, tailFileBytes+usualRowBytes)), []byte(nil)
+	frames, c := st.frames[:0], wire.ClippingEncoder(nil)
 	for i := range rows {
 		h := st.header(&rows[i])
 		if held.has(h.seq) {
 			continue
 		}
-		c := wire.ClippingEncoder(binary.BigEndian.AppendUint64(payload[:0], h.seq))
+		c.Reset(binary.BigEndian.AppendUint64(c.Buffer()[:0], h.seq))
 		h.fields(c)
 		if st.fields(&rows[i], c); c.Err() != nil {
 			return c.Err()
 		}
-		payload = c.Buffer()
-		if frames = wire.AppendFrame(frames, tailVersion, tailKind, payload); len(frames) >= tailFileBytes {
+		if frames = wire.AppendFrame(frames, tailVersion, tailKind, c.Buffer()); len(frames) >= tailFileBytes {
 			if err := t.append(frames); err != nil {
 				return err
 			}
 			frames = frames[:0]
 		}
+	}
+	if cap(frames) <= keptFrameBytes {
+		st.frames = frames
 	}
 	return t.append(frames)
 }

@@ -109,10 +109,9 @@ func (t *tail) index(file int, b []byte) (damage error) {
 		if b = rest; t.held.has(seq) || open.meets(Span{seq, seq}) {
 			continue
 		}
-		next := run{Span{seq, seq}, file, []int64{start, end}}
-		if !open.extend(next) {
+		if !open.extend(run{Span{seq, seq}, file, []int64{start, end}}) {
 			t.addRun(open)
-			open = next
+			open = run{Span{seq, seq}, file, []int64{start, end}}
 		}
 	}
 	t.addRun(open)

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// followEvery is how often the statistics are updated from newly stored rows while nobody queries them.
+	// followEvery is how often the statistics look for rows while the store writes none, as in a repair.
 	followEvery = 5 * time.Second
 	// syncSteps limits how long a report waits for the statistics to catch up with new rows. At most this many batches
 	// of stepRows rows are processed first, which takes about one second.
@@ -69,7 +69,10 @@ func (s *Store) Run(ctx context.Context) error {
 		if err != nil && !cdr.Incomplete(err) && !failing && ctx.Err() == nil {
 			s.log.Error("statistics are not updated: if the disk works, run tandem report rebuild", "err", err)
 		}
-		if failing = err != nil; more && !failing {
+		var written <-chan struct{}
+		if failing = err != nil; !failing && !more {
+			written = s.rows.Written() // the store has the new rows in memory until its next write
+		} else if !failing {
 			pause = time.Since(begun) // limit work on a backlog to half of one core
 			if s.rows.Repairing() {
 				pause = max(pause, min(repairRest*pause, 2*followEvery))
@@ -77,6 +80,7 @@ func (s *Store) Run(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
+		case <-written:
 		case <-time.After(pause):
 		}
 	}
