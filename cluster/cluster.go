@@ -150,11 +150,11 @@ func (c *Cluster) assemble() {
 	c.sequencer = &sequencer{
 		raft: c.raft, raftEnd: c.raftEnd, clock: c.clock, median: c.median, startClock: c.startClock,
 		pollClocks: c.pingAll, wantsTick: c.cfg.Machine.WantsTick,
-		paused: c.replica.paused, hint: c.link.hint, wake: make(chan struct{}, 1),
+		paused: c.replica.paused, hint: c.link.hint, awaited: &c.replica.awaited, wake: make(chan struct{}, 1),
 	}
 	c.proposer = &proposer{
 		node: c.cfg.ID, incarnationID: c.Incarnation(), clock: c.clock, replica: c.replica, leader: c.leader,
-		send: c.sendBatch, check: c.cfg.Check, log: c.log, wake: make(chan struct{}, 1),
+		send: c.sendBatch, check: c.check, buffers: newSpares(), log: c.log, wake: make(chan struct{}, 1),
 		open: map[uint64]*op{}, awaitingApply: map[*op]bool{}, low: 1, next: 1,
 	}
 	c.reader = &reader{ask: c.readIndex}
@@ -166,7 +166,7 @@ func (c *Cluster) assemble() {
 	c.rpc.handle(pingName, NotJoined, c.servePing)
 	c.rpc.handle(whoisName, NotJoined, c.serveWhois)
 	c.rpc.handle(readmitName, NotJoined, c.serveReadmit)
-	c.rpc.handle(batchName, NotJoined, c.serveBatch)
+	c.rpc.register(batchName, handling{least: NotJoined, do: c.serveBatch, borrows: true})
 	c.rpc.handle(readName, NotJoined, c.serveRead)
 	c.rpc.handle(pulseName, NotJoined, c.lease.serve)
 	c.rpc.handle(voteName, Witness, c.detector.serveVote)

@@ -48,9 +48,9 @@ type Config struct {
 	Disk func(grows bool, write func() error) error
 	// Machine is the replicated state machine.
 	Machine Machine
-	// Check returns an error if a command's body cannot be decoded. Both the proposing node and the leader call it
-	// before a command enters the log, because an undecodable entry would stop all replicas. If Check is nil, every
-	// body is accepted.
+	// Check returns an error if a command's body cannot be decoded. The leader calls it before a command enters the
+	// log, because an undecodable entry would stop all replicas. The proposing node calls it only after a batch has
+	// failed. It must be safe for concurrent use. If Check is nil, every body is accepted.
 	Check func(body []byte) error
 	// Hurry, if not nil, is called when somebody waits for a snapshot. Until done is called, Machine should write and
 	// verify snapshots at full speed.

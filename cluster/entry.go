@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/klauspost/compress/s2"
@@ -37,27 +38,26 @@ func (e *Envelope) head(c *wire.Codec) {
 	c.Int(&e.Deadline)
 }
 
-// encodeEnvelope encodes the age, the header and the body of e.
-func encodeEnvelope(e Envelope) []byte {
-	b := make([]byte, 0, ageSize+1+len(e.Node)+4*binary.MaxVarintLen64+len(e.Body))
-	c := wire.Encoder(binary.LittleEndian.AppendUint64(b, uint64(e.Age)))
+// appendEnvelope appends the age, the header and the body of e to dst.
+func appendEnvelope(dst []byte, e Envelope) []byte {
+	c := wire.Encoder(binary.LittleEndian.AppendUint64(dst, uint64(e.Age)))
 	e.head(c)
 	return append(c.Buffer(), e.Body...)
 }
 
-// decodeEnvelope reads an envelope. The body aliases b.
-func decodeEnvelope(b []byte) (e Envelope, err error) {
+// decode overwrites e with an encoded envelope. The body aliases b. It allocates nothing if e names the same node.
+func (e *Envelope) decode(b []byte) error {
 	if len(b) < ageSize {
-		return e, fmt.Errorf("envelope of %d bytes: %w", len(b), wire.ErrTruncated)
+		return fmt.Errorf("envelope of %d bytes: %w", len(b), wire.ErrTruncated)
 	}
 	e.Age = time.Duration(binary.LittleEndian.Uint64(b))
 	c := wire.Decoder(b[ageSize:])
 	e.head(c)
 	e.Body = c.Rest()
 	if err := c.Err(); err != nil {
-		return e, fmt.Errorf("envelope: %w", err)
+		return fmt.Errorf("envelope: %w", err)
 	}
-	return e, nil
+	return nil
 }
 
 // entryEncoder encodes log entries. It reuses its buffers, so it is not safe for concurrent use.
@@ -70,23 +70,32 @@ func (e *entryEncoder) encode(at int64, envelopes [][]byte) []byte {
 	return bytes.Clone(e.compressed)
 }
 
-// decodeEntry decodes a log entry.
-func decodeEntry(b []byte) (at int64, envelopes []Envelope, err error) {
-	if size, err := s2.DecodedLen(b); err == nil && size > maxEntryBytes {
+// entryDecoder decodes log entries. It reuses its buffers, so each entry overwrites the envelopes and bodies of the
+// previous entry.
+type entryDecoder struct {
+	plain     []byte
+	envelopes []Envelope
+}
+
+func (d *entryDecoder) decode(b []byte) (at int64, envelopes []Envelope, err error) {
+	size, err := s2.DecodedLen(b)
+	if err == nil && size > maxEntryBytes {
 		return 0, nil, fmt.Errorf("entry of %d bytes, at most %d: %w", size, maxEntryBytes, wire.ErrTooLong)
 	}
-	if b, err = s2.Decode(nil, b); err != nil {
+	if d.plain, err = s2.Decode(slices.Grow(d.plain[:0], size), b); err != nil {
 		return 0, nil, fmt.Errorf("decompress entry: %w", err)
 	}
-	at, commands, err := wire.SplitEntry(b)
+	at, commands, err := wire.SplitEntry(d.plain)
 	if err != nil {
 		return 0, nil, err
 	}
-	envelopes = make([]Envelope, len(commands))
+	d.envelopes = slices.Grow(d.envelopes[:0], len(commands))[:len(commands)]
+	var e Envelope
 	for i, b := range commands {
-		if envelopes[i], err = decodeEnvelope(b); err != nil {
+		if err := e.decode(b); err != nil {
 			return 0, nil, fmt.Errorf("command %d of %d: %w", i+1, len(commands), err)
 		}
+		d.envelopes[i] = e
 	}
-	return at, envelopes, nil
+	return at, d.envelopes, nil
 }

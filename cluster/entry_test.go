@@ -9,16 +9,16 @@ import (
 )
 
 func FuzzDecodeEntry(f *testing.F) {
-	f.Add(new(entryEncoder).encode(1, [][]byte{encodeEnvelope(Envelope{Node: "n1", Seq: 1, Body: []byte("x")})}))
+	f.Add(new(entryEncoder).encode(1, [][]byte{EncodeEnvelope(Envelope{Node: "n1", Seq: 1, Body: []byte("x")})}))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		at, envelopes, err := decodeEntry(b)
+		at, envelopes, err := DecodeEntry(b)
 		if err != nil {
 			return
 		}
 		raw := make([][]byte, len(envelopes))
 		for i, e := range envelopes {
-			raw[i] = encodeEnvelope(e)
+			raw[i] = EncodeEnvelope(e)
 		}
 		b, _ = s2.Decode(nil, b)
 		if again := wire.AppendEntry(nil, at, raw); string(again) != string(b) {

@@ -113,14 +113,14 @@ func (r *RPC) HangUp() {
 
 // HelloFrame is the first frame of a connection.
 func HelloFrame(node, cluster string, generation uint32) []byte {
-	return frame((&hello{node: node, cluster: cluster, generation: generation}).code)
+	return appendFrame(nil, (&hello{node: node, cluster: cluster, generation: generation}).code)
 }
 
-// The codecs of envelopes and entries.
-var (
-	EncodeEnvelope = encodeEnvelope
-	DecodeEntry    = decodeEntry
-)
+// EncodeEnvelope encodes a command as it is stored in an entry.
+func EncodeEnvelope(e Envelope) []byte { return appendEnvelope(nil, e) }
+
+// DecodeEntry decodes a compressed entry.
+func DecodeEntry(b []byte) (int64, []Envelope, error) { return new(entryDecoder).decode(b) }
 
 // CheckFuture runs the check that Open makes on Raft's futures.
 func CheckFuture(f raft.Future) error { return make(raftEnd).attach(f) }

@@ -33,6 +33,7 @@ type ledger struct {
 	tick       bool
 	unwritable error                      // the error of writing a snapshot
 	sizes      []int                      // commands in each entry
+	answered   int                        // results returned
 	verify     func(hash *[16]byte) error // interferes with Verify; may be nil
 	roster     roster
 	died       func(*cluster.Death)
@@ -72,7 +73,7 @@ func (l *ledger) Apply(entry cluster.Entry) ([][]byte, error) {
 			continue
 		}
 		if !seen {
-			l.state.Bodies = append(l.state.Bodies, c.Body)
+			l.state.Bodies = append(l.state.Bodies, bytes.Clone(c.Body))
 			if l.buggy && string(c.Body) == poison {
 				return nil, &cluster.Failure{Step: fmt.Sprint(i), Text: poison}
 			}
@@ -97,6 +98,10 @@ func (l *ledger) Apply(entry cluster.Entry) ([][]byte, error) {
 		copy(k.Hash[:], l.state.Hash[:])
 		l.checks = append([]cluster.Checkpoint{k}, l.checks...)
 	}
+	if entry.Unawaited {
+		return nil, nil
+	}
+	l.answered += len(out)
 	return out, nil
 }
 

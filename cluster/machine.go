@@ -11,6 +11,7 @@ import (
 type Machine interface {
 	// Apply executes the commands of one entry and returns one result per command. A [*Failure] pauses the replica, and
 	// is followed by a call of Rebuild. Any other error means that the entry cannot be decoded, and stops the node.
+	// The next entry overwrites e.Commands and their bodies, so Apply must copy what it keeps.
 	Apply(e Entry) ([][]byte, error)
 	// Rebuild replaces the state with the result of a snapshot and the entries after it. A nil snapshot stands for the
 	// empty state. The entries have been applied before, so their outputs must not be repeated.
@@ -32,6 +33,8 @@ type Entry struct {
 	At       int64 // log time, in microseconds since 1970
 	Commands []Envelope
 	Skip     []string // the steps that must be left out; see [Failure.Step]
+	// Unawaited means that nobody reads the results, as on a follower. Apply may then return none.
+	Unawaited bool
 }
 
 // Envelope is a command as it is stored in the log. This package fills in the sender and the timing, and never reads

@@ -25,7 +25,7 @@ type Command struct {
 	// Flow names the source of the command, usually a mapping gateway. PriorityStart commands from different flows are
 	// served in turn, so that one busy source cannot starve the others.
 	Flow string
-	// Body is the encoded command. It must not change afterwards.
+	// Body is the encoded command. It must not change until the command has a result, and never if it has failed.
 	Body []byte
 	// Since is when the reported event happened, on the monotonic clock. Zero means now. Only the event's age is sent
 	// to the leader (RULES.md, rule 2).
@@ -79,6 +79,7 @@ type op struct {
 	low           uint64
 	deadline      int64 // in log time
 	finished      bool  // done has been called or is being called
+	checked       bool  // the body was checked on this node; used only by the goroutine that sends the command
 }
 
 // late returns the error for an op that has timed out.

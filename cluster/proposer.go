@@ -56,8 +56,9 @@ type proposer struct {
 	clock   *logClock
 	replica *replica
 	leader  *leaderWatch
-	send    func(ctx context.Context, leader leaderInfo, batch []request) ([]outcome, error)
+	send    func(ctx context.Context, leader leaderInfo, batch []byte) ([]outcome, error)
 	check   func(body []byte) error
+	buffers spares // for encoded batches
 	log     *slog.Logger
 	wake    chan struct{} // capacity 1; wakes the loop
 
@@ -82,14 +83,6 @@ type proposer struct {
 	delays  delays
 
 	proposed, committed, busy, timedOut, retries atomic.Uint64
-}
-
-// request is one command of a batch, in the form in which it is sent to the leader.
-type request struct {
-	class    Priority
-	flow     string
-	origin   string // the proposing node, which gets a commit hint
-	envelope []byte
 }
 
 // submit queues a command.
@@ -118,9 +111,6 @@ func (p *proposer) submit(cmd Command, done func(Result, error)) *op {
 func (p *proposer) enqueue(o *op, now time.Time) (victim *op, err error) {
 	if len(o.cmd.Body) > MaxCommand || o.cmd.Priority >= classes {
 		return nil, fmt.Errorf("command of %d bytes in priority class %d: at most %d bytes, priority classes 0 to %d", len(o.cmd.Body), o.cmd.Priority, MaxCommand, classes-1)
-	}
-	if err := p.check(o.cmd.Body); err != nil {
-		return nil, fmt.Errorf("command refused: %w", err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -210,16 +200,23 @@ func (p *proposer) unanswered() int {
 
 // abandon forgets a command whose caller has stopped waiting.
 func (p *proposer) abandon(o *op) {
+	if p.withdraw(o) {
+		p.timedOut.Add(1)
+	}
+}
+
+// withdraw forgets a command without calling its done function. It returns false if the command had already finished.
+func (p *proposer) withdraw(o *op) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if o.finished {
-		return
+		return false
 	}
-	p.timedOut.Add(1)
 	o.finished = true
 	delete(p.awaitingApply, o)
 	p.queue.RemoveIf(func(x *op) bool { return x == o })
 	p.close(o.seq)
+	return true
 }
 
 // close marks the command with the given sequence number as no longer pending. The caller must hold mu.
@@ -351,29 +348,34 @@ func (p *proposer) drain(gone func(*op) bool) []*op {
 func (p *proposer) deliver(ctx context.Context, leader leaderInfo, batch []queue.Item[*op]) {
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 	defer cancel()
-	out, err := p.send(ctx, leader, p.requests(batch))
+	encoded := appendBatch(p.buffers.take(), p.node, batch, time.Now())
+	out, err := p.send(ctx, leader, encoded)
 	if err == nil && len(out) != len(batch) {
 		err = fmt.Errorf("%d answers to %d commands", len(out), len(batch))
 	}
 	if err != nil {
 		p.log.Debug("batch not committed", "leader", leader.id, "commands", len(batch), "err", err)
 		out = nil
+		p.dropUndecodable(batch)
+	} else {
+		p.buffers.give(encoded)
 	}
 	p.settle(leader, batch, out)
 }
 
-// requests encodes a batch of commands. When a batch is retried, only the Age field of each command changes.
-func (p *proposer) requests(batch []queue.Item[*op]) []request {
-	now := time.Now()
-	out := make([]request, len(batch))
-	for i, it := range batch {
+// dropUndecodable fails the commands of a failed batch that cannot be decoded. The leader rejects every batch with such a
+// command, so the others can be committed only without it.
+func (p *proposer) dropUndecodable(batch []queue.Item[*op]) {
+	for _, it := range batch {
 		o := it.Value
-		out[i] = request{class: it.Class, flow: it.Flow, origin: p.node, envelope: encodeEnvelope(Envelope{
-			Node: p.node, Incarnation: o.incarnationID, Seq: o.seq, Low: o.low,
-			Age: max(0, now.Sub(o.cmd.Since)), Deadline: o.deadline, Body: o.cmd.Body,
-		})}
+		if o.checked {
+			continue
+		}
+		o.checked = true
+		if err := p.check(o.cmd.Body); err != nil && p.withdraw(o) {
+			o.done(Result{}, fmt.Errorf("command refused: %w", err))
+		}
 	}
-	return out
 }
 
 // settle handles the leader's response to a batch of commands. It delivers the result of each committed command, and
@@ -409,16 +411,29 @@ func (p *proposer) settle(leader leaderInfo, batch []queue.Item[*op], out []outc
 		p.wakeUp()
 	}
 	p.mu.Unlock()
-	for i, it := range batch {
-		if out != nil && !out[i].retry {
-			r := Result{Index: out[i].index, Data: out[i].data}
+	for len(out) > 0 {
+		n := 1
+		for n < len(out) && out[n].index == out[0].index {
+			n++
+		}
+		p.deliverEntry(batch[:n], out[:n])
+		batch, out = batch[n:], out[n:]
+	}
+}
+
+// deliverEntry delivers the results of commands from one log entry, as soon as this node has applied that entry.
+func (p *proposer) deliverEntry(batch []queue.Item[*op], out []outcome) {
+	p.replica.when(out[0].index, func() {
+		for i, o := range out {
 			var err error
-			if out[i].large {
+			if o.large {
 				err = ErrTooLarge
 			}
-			p.replica.when(r.Index, func() { p.deliverResult(it.Value, r, err) })
+			if !o.retry {
+				p.deliverResult(batch[i].Value, Result{Index: o.index, Data: o.data}, err)
+			}
 		}
-	}
+	})
 }
 
 // deliverResult delivers the result of a command to the waiting caller. It is called after this node has applied the

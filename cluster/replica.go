@@ -36,9 +36,11 @@ type replica struct {
 	received atomic.Uint64            // index of the newest entry that Raft has delivered
 
 	sinceSnapshot atomic.Uint64 // commands applied since a snapshot was last started or loaded
+	awaited       atomic.Int32  // the entries that this node has proposed as the leader, and whose results it awaits
 
-	// turn has capacity 1, and is filled by the goroutine that uses the state machine. It guards the three fields below.
+	// turn has capacity 1, and is filled by the goroutine that uses the state machine. It guards the four fields below.
 	turn     chan struct{}
+	decoder  entryDecoder
 	deferred map[uint64]chan applied // see applied.later
 	restored uint64                  // index of the state that was last loaded
 	ownLog   uint64                  // this node has applied all entries after this index
@@ -105,7 +107,7 @@ func (r *replica) applyEntry(l *raft.Log) applied {
 		slices.ContainsFunc(raft.DecodeConfiguration(l.Data).Servers, func(s raft.Server) bool { return s.ID == r.self }) {
 		r.member()
 	}
-	e, ok, err := r.skips.entry(l)
+	e, ok, err := r.skips.entry(l, &r.decoder)
 	switch {
 	case failed != nil:
 		return applied{err: failed}
@@ -121,13 +123,14 @@ func (r *replica) applyEntry(l *raft.Log) applied {
 		r.failure.Store(new(f))
 		return applied{err: errPaused}
 	}
+	e.Unawaited = r.awaited.Load() == 0
 	results, err := r.machine.Apply(e)
 	if f, ok := errors.AsType[*Failure](err); ok {
 		if err = r.pause(l, *f, len(e.Skip)); err == nil {
 			return applied{err: errPaused}
 		}
 	}
-	if err == nil && len(results) != len(e.Commands) {
+	if err == nil && !e.Unawaited && len(results) != len(e.Commands) {
 		err = fmt.Errorf("%d results for %d commands", len(results), len(e.Commands))
 	}
 	if err != nil {

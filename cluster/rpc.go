@@ -88,6 +88,8 @@ func newRPC(self hello, network Network, log *slog.Logger) *rpc {
 type handling struct {
 	least AccessLevel
 	do    Handler
+	// borrows means that nothing refers to a request after the handler has succeeded, so its memory can be reused.
+	borrows bool
 }
 
 // Handle registers the handler of an RPC that only full members may call. All handlers must be registered before Run.
@@ -108,10 +110,14 @@ func (c *Cluster) Call(ctx context.Context, node, name string, req []byte) ([]by
 }
 
 func (r *rpc) handle(name string, least AccessLevel, h Handler) {
+	r.register(name, handling{least: least, do: h})
+}
+
+func (r *rpc) register(name string, h handling) {
 	if _, ok := r.handlers[name]; ok {
 		panic("cluster: two handlers of the name " + name)
 	}
-	r.handlers[name] = handling{least, h}
+	r.handlers[name] = h
 }
 
 // call runs an RPC on the node at addr.

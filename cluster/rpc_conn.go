@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,8 +32,9 @@ const (
 	kindAnswer  uint8 = 2
 	kindError   uint8 = 3 // the body is the error text
 
-	maxFrame  = MaxMessage + 1024
-	maxPrompt = 64 << 10 // frames up to this size are allocated in one piece
+	maxFrame   = MaxMessage + 1024
+	maxPrompt  = 64 << 10 // frames up to this size are allocated in one piece
+	smallFrame = 512      // more than the size of a ping
 )
 
 func (m *message) code(c *wire.Codec) {
@@ -43,8 +45,8 @@ func (m *message) code(c *wire.Codec) {
 	c.Borrow(&m.body, MaxMessage)
 }
 
-// readFrame reads one frame.
-func readFrame(r *bufio.Reader) ([]byte, error) {
+// readFrame reads one frame. It uses one of the spare buffers, which may be nil, unless the frame is small.
+func readFrame(r *bufio.Reader, buffers spares) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, err
@@ -55,7 +57,11 @@ func readFrame(r *bufio.Reader) ([]byte, error) {
 	}
 	// Allocate at most maxPrompt bytes in advance, and the rest only as data arrives. A peer then cannot exhaust memory
 	// by announcing a large frame.
-	b := make([]byte, min(n, maxPrompt))
+	var b []byte
+	if n > smallFrame {
+		b = buffers.take()
+	}
+	b = slices.Grow(b, int(min(n, maxPrompt)))[:min(n, maxPrompt)]
 	_, err := io.ReadFull(r, b)
 	if err == nil && n > maxPrompt {
 		var rest []byte
@@ -68,9 +74,9 @@ func readFrame(r *bufio.Reader) ([]byte, error) {
 	return b, err
 }
 
-// frame encodes a message with its length prefix.
-func frame(code func(*wire.Codec)) []byte {
-	c := wire.Encoder(make([]byte, 4, 256))
+// appendFrame encodes a message with its length prefix into an empty buffer, which may be nil.
+func appendFrame(empty []byte, code func(*wire.Codec)) []byte {
+	c := wire.Encoder(append(empty, 0, 0, 0, 0))
 	code(c)
 	b := c.Buffer()
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
@@ -81,19 +87,20 @@ func frame(code func(*wire.Codec)) []byte {
 type writer struct {
 	frames chan []byte
 	gone   chan struct{} // closed when the writer has stopped
+	spares spares        // frames that have been written
 }
 
 // maxFrames is how many frames may be queued for the socket before senders block.
 const maxFrames = 16
 
 func newWriter() *writer {
-	return &writer{frames: make(chan []byte, maxFrames), gone: make(chan struct{})}
+	return &writer{frames: make(chan []byte, maxFrames), gone: make(chan struct{}), spares: newSpares()}
 }
 
-// send queues a frame.
-func (w *writer) send(ctx context.Context, b []byte) error {
+// send queues a copy of a message.
+func (w *writer) send(ctx context.Context, m *message) error {
 	select {
-	case w.frames <- b:
+	case w.frames <- appendFrame(w.spares.take(), m.code):
 		return nil
 	case <-w.gone:
 		return net.ErrClosed
@@ -113,6 +120,7 @@ func (w *writer) run(conn net.Conn, stop <-chan struct{}) {
 			if _, err := out.Write(b); err != nil {
 				return
 			}
+			w.spares.give(b)
 			if len(w.frames) == 0 && out.Flush() != nil {
 				return
 			}
@@ -146,7 +154,7 @@ const silentFor = 3 * pingEvery
 
 func newClient(conn net.Conn, self hello, maxSilence time.Duration) *client {
 	c := &client{conn: conn, maxSilence: maxSilence, out: newWriter(), dead: make(chan struct{}), waiting: map[uint64]chan message{}, heard: time.Now()}
-	c.out.frames <- frame(self.code) // this is the first frame, because no other goroutine has the client yet
+	c.out.frames <- appendFrame(nil, self.code) // this is the first frame, because no other goroutine has the client yet
 	return c
 }
 
@@ -157,7 +165,7 @@ func (c *client) run() {
 	writing.Go(func() { c.out.run(c.conn, stop) })
 	in := bufio.NewReader(c.conn)
 	for {
-		b, err := readFrame(in)
+		b, err := readFrame(in, nil)
 		if err != nil {
 			break
 		}
@@ -205,7 +213,7 @@ func (c *client) call(ctx context.Context, name string, body []byte) ([]byte, er
 	if d, ok := ctx.Deadline(); ok {
 		m.timeout = time.Until(d)
 	}
-	if err := c.out.send(ctx, frame(m.code)); err != nil {
+	if err := c.out.send(ctx, &m); err != nil {
 		return nil, err
 	}
 	select {
@@ -251,8 +259,9 @@ func (r *rpc) serveConn(conn net.Conn) error {
 	out := newWriter()
 	work.Go(func() { out.run(conn, ctx.Done()) })
 	places := make(chan struct{}, maxServing)
+	buffers := newSpares()
 	for {
-		b, err := readFrame(in)
+		b, err := readFrame(in, buffers)
 		if err != nil {
 			return nil
 		}
@@ -273,7 +282,10 @@ func (r *rpc) serveConn(conn net.Conn) error {
 			if a.kind == kindError && string(a.body) == errAccessLevel.Error() {
 				r.refuse(conn, fmt.Errorf("request %s of node %s: %w", m.name, from, errAccessLevel))
 			}
-			_ = out.send(ctx, frame(a.code)) // fails only if the peer has disconnected
+			if a.kind == kindAnswer && r.handlers[m.name].borrows {
+				buffers.give(b)
+			}
+			_ = out.send(ctx, a) // fails only if the peer has disconnected
 		})
 	}
 }
@@ -284,7 +296,7 @@ func (r *rpc) acceptHello(conn net.Conn, in *bufio.Reader) (from string, err err
 	if err := conn.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return "", err
 	}
-	b, err := readFrame(in)
+	b, err := readFrame(in, nil)
 	if err != nil {
 		return "", fmt.Errorf("hello: %w", err)
 	}
@@ -299,7 +311,7 @@ func dismiss(conn net.Conn, in *bufio.Reader, from string) error {
 	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
 	}
-	b, err := readFrame(in)
+	b, err := readFrame(in, nil)
 	if err != nil {
 		return nil
 	}
@@ -310,7 +322,7 @@ func dismiss(conn net.Conn, in *bufio.Reader, from string) error {
 		return fmt.Errorf("request: %w", err)
 	}
 	m = message{id: m.id, kind: kindError, body: []byte(ErrRemoved.Error())}
-	if _, err := conn.Write(frame(m.code)); err != nil {
+	if _, err := conn.Write(appendFrame(nil, m.code)); err != nil {
 		return nil
 	}
 	return fmt.Errorf("node %s was removed", from)

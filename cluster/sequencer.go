@@ -38,6 +38,7 @@ type sequencer struct {
 	wantsTick  func() bool
 	paused     func() *Failure
 	hint       func(origins []string, entry committed, next time.Duration)
+	awaited    *atomic.Int32 // see replica.awaited
 	wake       chan struct{}
 	encoder    entryEncoder // used only by run
 
@@ -57,7 +58,7 @@ type sequencer struct {
 
 // pending is a command that is waiting to be put into a log entry.
 type pending struct {
-	request
+	*request
 	batch *batch
 	place int // index in batch.out
 }
@@ -95,7 +96,8 @@ func (s *sequencer) add(reqs []request, done func([]outcome)) error {
 		return ErrBusy
 	}
 	first := s.queue.Len() == 0
-	for i, r := range reqs {
+	for i := range reqs {
+		r := &reqs[i]
 		it := queue.Item[pending]{Value: pending{r, b, i}, Class: r.class, Flow: r.flow, Size: len(r.envelope), Since: now}
 		s.queue.Push(it)
 		if !it.Bulk() {
@@ -251,12 +253,14 @@ func (s *sequencer) propose(flights *sync.WaitGroup, entry []queue.Item[pending]
 	}
 	term, _ := s.leads()
 	data := s.encoder.encode(s.clock.stamp(s.median()), envelopes)
+	s.awaited.Add(1)
 	f := s.raft.Apply(data, 0)
 	s.bytes.Add(uint64(len(data)))
 	s.entries.Add(1)
 	s.commands.Add(uint64(len(entry)))
 	flights.Go(func() {
 		out, err := s.answerOf(f, len(entry))
+		s.awaited.Add(-1)
 		s.mu.Lock()
 		if s.inFlight >= queue.Window {
 			s.wakeUp()

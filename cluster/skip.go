@@ -123,12 +123,12 @@ func (l *skipList) attach(entries []*raft.Log) {
 }
 
 // entry decodes a log entry. It returns false for the entries that do not concern the state machine.
-func (l *skipList) entry(raw *raft.Log) (e Entry, ok bool, err error) {
+func (l *skipList) entry(raw *raft.Log, d *entryDecoder) (e Entry, ok bool, err error) {
 	if raw.Type != raft.LogCommand || len(raw.Data) == 0 {
 		return e, false, nil
 	}
 	e.Index, e.Skip = raw.Index, l.steps(raw.Index)
-	e.At, e.Commands, err = decodeEntry(raw.Data)
+	e.At, e.Commands, err = d.decode(raw.Data)
 	return e, true, err
 }
 
@@ -139,7 +139,7 @@ func (l *skipList) entries(first, last uint64) iter.Seq2[Entry, error] {
 			var raw raft.Log
 			e, ok, err := Entry{}, false, l.log.GetLog(i, &raw)
 			if err == nil {
-				e, ok, err = l.entry(&raw)
+				e, ok, err = l.entry(&raw, new(entryDecoder)) // the caller may keep the entry
 			}
 			if err != nil {
 				yield(e, fmt.Errorf("entry %d: %w", i, err))

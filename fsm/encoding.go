@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"tandem/cluster/wire"
@@ -37,10 +38,23 @@ var ErrKind = errors.New("unknown kind of command")
 // fields. The node that proposes the command adds the origin, age and deadline later. If a value is too long, the error
 // names the command type and the value that exceeds its limit.
 func AppendBody(dst []byte, key string, b core.Body) ([]byte, error) {
+	return new(Coder).AppendBody(dst, key, b)
+}
+
+// Coder has methods like the functions of the same names, which use the Coder's memory instead of allocating their own.
+// The zero value is ready for use by one goroutine at a time.
+type Coder struct {
+	codec  wire.Codec
+	result Result
+}
+
+// AppendBody is like the function [AppendBody].
+func (k *Coder) AppendBody(dst []byte, key string, b core.Body) ([]byte, error) {
 	if b == nil {
 		return dst, fmt.Errorf("cannot encode a command that has no body: %w", ErrKind)
 	}
-	c := wire.Encoder(append(dst, commandVersion, uint8(b.Kind())))
+	c := &k.codec
+	*c = *wire.Encoder(append(dst, commandVersion, uint8(b.Kind())))
 	c.String(&key, maxKey)
 	b.Fields(c)
 	if err := c.Err(); err != nil {
@@ -51,6 +65,16 @@ func AppendBody(dst []byte, key string, b core.Body) ([]byte, error) {
 
 // DecodeBody decodes the output of [AppendBody]. The result does not share memory with b.
 func DecodeBody(b []byte) (key string, body core.Body, err error) {
+	return DecodeBodyWith(wire.Decoder(nil), b)
+}
+
+// DecodeBodyWith is like [DecodeBody], but reuses a decoder, such as a [wire.LastingDecoder].
+func DecodeBodyWith(c *wire.Codec, b []byte) (key string, body core.Body, err error) {
+	return decodeBody(c, b, newBody)
+}
+
+// decodeBody decodes a command into the result of blank, which is nil for an unknown kind.
+func decodeBody(c *wire.Codec, b []byte, blank func(core.Kind) core.Body) (key string, body core.Body, err error) {
 	if len(b) < 2 {
 		return "", nil, fmt.Errorf("decode command: %d bytes: %w", len(b), wire.ErrTruncated)
 	}
@@ -58,17 +82,43 @@ func DecodeBody(b []byte) (key string, body core.Body, err error) {
 	if version == 0 || version > commandVersion {
 		return "", nil, fmt.Errorf("decode command: unknown version %d, expected 1 to %d: %w", version, commandVersion, wire.ErrVersion)
 	}
-	content := newBody(kind)
+	content := blank(kind)
 	if content == nil {
 		return "", nil, fmt.Errorf("decode command: unknown kind %d, expected 1 to %d: %w", kind, core.LastKind, ErrKind)
 	}
-	c := wire.Decoder(b[2:])
+	c.Reset(b[2:])
 	c.String(&key, maxKey)
 	content.Fields(c)
 	if err := c.Finish(); err != nil {
 		return "", nil, fmt.Errorf("decode %s: %w", kind, err)
 	}
 	return key, content, nil
+}
+
+// Checker finds the commands that [DecodeBody] rejects. It reuses one body of each kind, and copies no dialog or other
+// byte slice. It is for one goroutine at a time.
+type Checker struct {
+	decoder *wire.Codec
+	bodies  map[core.Kind]core.Body
+}
+
+// NewChecker returns a Checker.
+func NewChecker() *Checker { return &Checker{wire.CheckingDecoder(), map[core.Kind]core.Body{}} }
+
+// Check returns the error that [DecodeBody] would return for b.
+func (k *Checker) Check(b []byte) error {
+	_, _, err := decodeBody(k.decoder, b, k.blank)
+	return err
+}
+
+func (k *Checker) blank(kind core.Kind) core.Body {
+	body := k.bodies[kind]
+	if body == nil {
+		k.bodies[kind] = newBody(kind)
+		return k.bodies[kind]
+	}
+	reflect.ValueOf(body).Elem().SetZero() // a decoder does not touch the fields that the input omits
+	return body
 }
 
 // ageSize is the size in bytes of the Age field, which comes first in an encoded command. The size is fixed so that a
@@ -139,12 +189,22 @@ func DecodeEntry(b []byte) (Entry, error) {
 
 // AppendResult appends the encoding of a result to dst, in the form sent to the node that proposed the command. It needs
 // no frame, because it is never stored and the connection between the nodes detects damage.
-func AppendResult(dst []byte, r *Result) []byte { return core.Encode(dst, r) }
+func AppendResult(dst []byte, r *Result) []byte { return new(Coder).AppendResult(dst, r) }
+
+// AppendResult is like the function [AppendResult].
+func (k *Coder) AppendResult(dst []byte, r *Result) []byte {
+	k.codec = *wire.ClippingEncoder(dst)
+	return core.EncodeWith(&k.codec, r)
+}
 
 // DecodeResult decodes the output of [AppendResult].
-func DecodeResult(b []byte) (r Result, err error) {
-	err = core.Decode(b, &r)
-	return r, err
+func DecodeResult(b []byte) (Result, error) { return new(Coder).DecodeResult(b) }
+
+// DecodeResult is like the function [DecodeResult].
+func (k *Coder) DecodeResult(b []byte) (Result, error) {
+	k.codec, k.result = *wire.Decoder(b), Result{}
+	k.result.Fields(&k.codec)
+	return k.result, k.codec.Finish()
 }
 
 // AppendCDR appends the encoding of a CDR to dst, in the form that the CDR store uses.

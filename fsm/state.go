@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"tandem/cluster/wire"
@@ -173,22 +174,25 @@ func (s *State) Index() uint64 { return s.env.Index }
 
 // Apply applies one committed log entry and returns its outputs. It is a pure function of the state, the index and the
 // entry. The state takes ownership of the entry and of all memory that the entry refers to.
-func (s *State) Apply(index uint64, e Entry) Applied {
+func (s *State) Apply(index uint64, e Entry) Applied { return s.ApplyOver(Applied{}, index, e) }
+
+// ApplyOver is like [State.Apply], but overwrites the lists of an earlier output instead of allocating new lists.
+func (s *State) ApplyOver(old Applied, index uint64, e Entry) Applied {
 	s.env.Tables.Tidy()
 	s.env.Index, s.env.Now = index, max(min(e.At, core.LatestTime), s.env.Head.At)
 	s.env.Head.At = s.env.Now
-	s.tx.Events, s.tx.Notices = nil, s.tx.Notices[:0]
-	if n := endings(e.Commands); n > 1 {
-		s.Calls.ExpectCDRs(s.tx, n)
-		s.tx.Events = make([]core.Event, 0, n)
-	}
+	ends := endings(e.Commands)
+	s.tx.Events, s.tx.Notices = slices.Grow(old.Events[:0], ends), s.tx.Notices[:0]
+	s.Calls.CollectCDRs(s.tx, old.CDRs[:0])
+	s.Calls.ExpectCDRs(s.tx, ends)
+	s.Ledger.CollectTransfers(s.tx, old.Transfers[:0])
 	s.suspendJobs(e.Skip)
 	for _, j := range s.jobs {
 		if s.startJob(j.name) {
 			j.run(s.tx)
 		}
 	}
-	results := make([]Result, len(e.Commands))
+	results := slices.Grow(old.Results[:0], len(e.Commands))[:len(e.Commands)]
 	for i := range e.Commands {
 		results[i] = s.step(&e, i+1)
 	}

@@ -89,7 +89,7 @@ type Node struct {
 
 	replica    *replica.Replica
 	cluster    *cluster.Cluster
-	proposer   commit.Proposer
+	proposer   *commit.Proposer
 	outbox     *outbox.Box
 	secrets    *secrets.Keeper
 	secure     *secure.Transports
@@ -199,7 +199,7 @@ func New(opts open.Options) (*Node, error) {
 	if n.cluster, err = cluster.Open(n.clusterConfig()); err != nil {
 		return nil, err
 	}
-	n.proposer = commit.Proposer{
+	n.proposer = &commit.Proposer{
 		Cluster: n.cluster, Announced: n.failover.AwaitAnnounced, Level: n.replica.Level, Features: n.opts.Features,
 		Meter: commit.Meter{
 			View: n.View, Now: n.LogTime, Budgets: &n.budgets, Paused: n.pausesCalls,
@@ -253,7 +253,7 @@ func (n *Node) clusterConfig() cluster.Config {
 	c.Machine, c.MachineTime = n.replica, n.replica.Time
 	c.Checkpoints = n.replica.Checkpoints
 	c.Notify = n.notice
-	c.Check, c.AccessLevel = replica.CheckBody, n.accessLevel
+	c.Check, c.AccessLevel = n.replica.CheckBody, n.accessLevel
 	c.Hurry = n.replica.Background.Hurry
 	c.Build, c.ChangeVoters = n.opts.Version, n.failover.ChangeVoters
 	c.Peers = func() voting.Roster { return failover.Peers(n.replica) }

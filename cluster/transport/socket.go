@@ -13,7 +13,20 @@ import (
 // thread, which then polls every 20 µs. That took a quarter of the CPU time of an idle cluster.
 type socket struct {
 	net.Conn
-	raw syscall.RawConn
+	in, out direction
+}
+
+// direction makes the system calls that read from a socket, or those that write to it.
+type direction struct {
+	op        string
+	call      uintptr
+	whenReady func(func(uintptr) bool) error
+	attempt   func(fd uintptr) bool // the method try; it is bound once, because binding it allocates
+
+	turn  chan struct{} // capacity 1; filled by the goroutine that uses the fields below
+	b     []byte
+	n     uintptr
+	errno syscall.Errno
 }
 
 // newSocket wraps a TCP connection, and returns any other connection unchanged.
@@ -26,7 +39,13 @@ func newSocket(c net.Conn) net.Conn {
 	if err != nil {
 		return c
 	}
-	return &socket{c, raw}
+	s := &socket{
+		Conn: c,
+		in:   direction{op: "read", call: syscall.SYS_READ, whenReady: raw.Read, turn: make(chan struct{}, 1)},
+		out:  direction{op: "write", call: syscall.SYS_WRITE, whenReady: raw.Write, turn: make(chan struct{}, 1)},
+	}
+	s.in.attempt, s.out.attempt = s.in.try, s.out.try
+	return s
 }
 
 // Read implements net.Conn.
@@ -34,7 +53,7 @@ func (s *socket) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	n, err := s.transfer("read", s.raw.Read, syscall.SYS_READ, b)
+	n, err := s.transfer(&s.in, b)
 	if n == 0 && err == nil {
 		err = io.EOF
 	}
@@ -45,27 +64,31 @@ func (s *socket) Read(b []byte) (int, error) {
 func (s *socket) Write(b []byte) (written int, err error) {
 	for written < len(b) && err == nil {
 		var n int
-		n, err = s.transfer("write", s.raw.Write, syscall.SYS_WRITE, b[written:])
+		n, err = s.transfer(&s.out, b[written:])
 		written += n
 	}
 	return written, err
 }
 
 // transfer makes one read or write system call as soon as the socket is ready for it. The buffer must not be empty.
-func (s *socket) transfer(op string, whenReady func(func(uintptr) bool) error, call uintptr, b []byte) (int, error) {
-	var n uintptr
-	var errno syscall.Errno
-	err := whenReady(func(fd uintptr) bool {
-		for errno = syscall.EINTR; errno == syscall.EINTR; {
-			n, _, errno = syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
-		}
-		return errno != syscall.EAGAIN
-	})
-	if err != nil {
+func (s *socket) transfer(d *direction, b []byte) (int, error) {
+	d.turn <- struct{}{}
+	defer func() { <-d.turn }()
+	d.b = b
+	err := d.whenReady(d.attempt)
+	if d.b = nil; err != nil {
 		return 0, err
 	}
-	if errno != 0 {
-		return 0, &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
+	if d.errno != 0 {
+		return 0, &net.OpError{Op: d.op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: os.NewSyscallError(d.op, d.errno)}
 	}
-	return int(n), nil
+	return int(d.n), nil
+}
+
+// try makes the system call, and reports whether the socket was ready.
+func (d *direction) try(fd uintptr) bool {
+	for d.errno = syscall.EINTR; d.errno == syscall.EINTR; {
+		d.n, _, d.errno = syscall.RawSyscall(d.call, fd, uintptr(unsafe.Pointer(&d.b[0])), uintptr(len(d.b)))
+	}
+	return d.errno != syscall.EAGAIN
 }

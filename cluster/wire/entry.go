@@ -23,17 +23,18 @@ const (
 // the encoded commands. AppendEntry panics if there are more than [MaxCommands] commands or a command is longer than
 // [MaxCommand], because no replica could read such an entry.
 func AppendEntry(dst []byte, at int64, commands [][]byte) []byte {
-	size := 2 * binary.MaxVarintLen64
+	var number [binary.MaxVarintLen64]byte
+	size := binary.PutVarint(number[:], at) + binary.PutUvarint(number[:], uint64(len(commands)))
 	for _, b := range commands {
-		size += binary.MaxVarintLen32 + len(b)
+		size += binary.PutUvarint(number[:], uint64(len(b))) + len(b)
 	}
-	c := Encoder(make([]byte, 0, size))
+	c := Encoder(beginFrame(dst, entryVersion, entryKind, size))
 	c.Int(&at)
 	Slice(c, &commands, MaxCommands, encodedCommand)
 	if err := c.Err(); err != nil {
 		panic("wire: encode entry: " + err.Error())
 	}
-	return AppendFrame(dst, entryVersion, entryKind, c.Buffer())
+	return endFrame(c.Buffer(), len(dst))
 }
 
 func encodedCommand(c *Codec, b *[]byte) { c.Borrow(b, MaxCommand) }

@@ -28,13 +28,20 @@ type Frame struct {
 // like Codec.Uint), the payload, and a crc32c (Castagnoli, little-endian) of all preceding bytes. AppendFrame panics if
 // the payload exceeds MaxPayload, because no reader would accept it.
 func AppendFrame(dst []byte, version, kind uint8, payload []byte) []byte {
-	if len(payload) > MaxPayload {
-		panic(fmt.Sprintf("wire: frame of %d bytes, at most %d", len(payload), MaxPayload))
+	return endFrame(append(beginFrame(dst, version, kind, len(payload)), payload...), len(dst))
+}
+
+// beginFrame appends the head of a frame to dst, and makes room for the rest of the frame.
+func beginFrame(dst []byte, version, kind uint8, payload int) []byte {
+	if payload > MaxPayload {
+		panic(fmt.Sprintf("wire: frame of %d bytes, at most %d", payload, MaxPayload))
 	}
-	start := len(dst)
-	dst = append(slices.Grow(dst, 2+binary.MaxVarintLen32+len(payload)+checksumSize), version, kind)
-	dst = binary.AppendUvarint(dst, uint64(len(payload)))
-	dst = append(dst, payload...)
+	dst = append(slices.Grow(dst, 2+binary.MaxVarintLen32+payload+checksumSize), version, kind)
+	return binary.AppendUvarint(dst, uint64(payload))
+}
+
+// endFrame appends the checksum of the frame that begins at dst[start].
+func endFrame(dst []byte, start int) []byte {
 	return binary.LittleEndian.AppendUint32(dst, checksum(dst[start:]))
 }
 

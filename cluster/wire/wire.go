@@ -60,6 +60,7 @@ type Codec struct {
 	err      error
 	onText   func(text string, limit int) string // see ReplaceTexts
 	clips    bool                                // see ClippingEncoder
+	borrows  bool                                // see CheckingDecoder
 	clipped  error
 	sharing  *sharing // see SharingDecoder
 }
@@ -324,11 +325,14 @@ func (c *Codec) Bytes(v *[]byte, limit int) {
 	if c.err != nil {
 		return
 	}
-	if !c.decoding {
+	switch {
+	case !c.decoding:
 		c.buf = append(c.buf, *v...)
-		return
+	case c.borrows && n > 0:
+		*v = slices.Clip(c.take(n))
+	default:
+		*v = append([]byte(nil), c.take(n)...)
 	}
-	*v = append([]byte(nil), c.take(n)...)
 }
 
 // Borrow is like [Codec.Bytes], but the decoded slice shares memory with the input. It is meant for a nested message

@@ -147,6 +147,21 @@ type Call struct {
 
 // Fields implements [core.Encodable].
 func (l *Call) Fields(c *wire.Codec) {
+	l.leadingFields(c)
+	wireSignalling(c, &l.Invite, &l.Offer, &l.DialogA, &l.DialogB)
+	l.trailingFields(c)
+}
+
+// wireSignalling encodes the large, opaque fields of a call's record.
+func wireSignalling(c *wire.Codec, invite, offer, dialogA, dialogB *[]byte) {
+	c.Bytes(invite, MaxInvite)
+	c.Bytes(offer, MaxSDP)
+	c.Bytes(dialogA, MaxDialog)
+	c.Bytes(dialogB, MaxDialog)
+}
+
+// leadingFields encodes the fields before those of wireSignalling.
+func (l *Call) leadingFields(c *wire.Codec) {
 	core.WireCallID(c, &l.ID)
 	core.WireNode(c, &l.Owner)
 	c.Uint(&l.Incarnation)
@@ -184,10 +199,10 @@ func (l *Call) Fields(c *wire.Codec) {
 	wire.Int(c, &l.Ringing)
 	wire.Int(c, &l.Answered)
 	wire.Int(c, &l.Alive)
-	c.Bytes(&l.Invite, MaxInvite)
-	c.Bytes(&l.Offer, MaxSDP)
-	c.Bytes(&l.DialogA, MaxDialog)
-	c.Bytes(&l.DialogB, MaxDialog)
+}
+
+// trailingFields encodes the fields after those of wireSignalling.
+func (l *Call) trailingFields(c *wire.Codec) {
 	c.Bytes(&l.Media, MaxMedia)
 	core.WireName(c, &l.Codec)
 	l.CallerMedia.Fields(c)

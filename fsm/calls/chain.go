@@ -32,6 +32,9 @@ func (s *State) write(tx *core.Tx, r *CDR) {
 	s.notifyEnd(tx, r)
 }
 
+// CollectCDRs supplies the empty list whose memory the next [State.TakeCDRs] returns.
+func (s *State) CollectCDRs(_ *core.Tx, room []CDR) { s.cdrs = append(room, s.cdrs...) }
+
 // ExpectCDRs preallocates room for n more CDRs from the current log entry. CDRs are large, so a growing slice would be
 // costly to copy.
 func (s *State) ExpectCDRs(_ *core.Tx, n int) { s.cdrs = slices.Grow(s.cdrs, n) }

@@ -62,7 +62,9 @@ func (s *admission) watched(d *decision) fraud.Attempt {
 
 // watchedForms returns the forms of the callee number that the fraud rules must check. It omits white-listed forms.
 func (s *admission) watchedForms(f *number.Forms) []number.Form {
-	return slices.DeleteFunc(slices.Collect(f.All()), func(n number.Form) bool { return s.lists.Lifted(f, n.Digits) })
+	const usual = 8 // the forms of an international number, and those that are sent to its carriers
+	forms := slices.AppendSeq(make([]number.Form, 0, usual), f.All())
+	return slices.DeleteFunc(forms, func(n number.Form) bool { return s.lists.Lifted(f, n.Digits) })
 }
 
 // countAttempt counts an INVITE against its caller's limits. If the INVITE triggers a blacklist rule, the call is

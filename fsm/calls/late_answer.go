@@ -76,9 +76,9 @@ func (s *State) addLateLeg(call, leg core.CallID) {
 		return
 	}
 	t := s.ended.Edit(call)
-	o, c := *t.Last, t.Last.call.Unpack()
+	o, c := *t.Last, t.Last.call.unpack()
 	c.LateLegs = append(c.LateLegs, leg)
-	o.call = core.Pack(s.env.Hasher.Codec, c)
+	o.call = pack(s.env.Hasher.Codec, c)
 	t.Last = &o
 }
 

@@ -35,7 +35,7 @@ type Orphan struct {
 
 	owner  process    // the call's owner or, after a failover, the failover target
 	epochs core.Epoch // number of owner changes since the call ended
-	call   core.Packed[Call, *Call]
+	call   packedCall
 	routed bool // the call's current route index is in range
 
 	// The following fields are set for an answered call.
@@ -50,11 +50,11 @@ func (o *Orphan) fits(id core.CallID) bool { return o.ID == id && o.routed }
 func (o *Orphan) Fields(c *wire.Codec) {
 	switch {
 	case c.Decoding():
-		o.label(o.call.Read(c))
+		o.label(o.call.read(c))
 	case o.epochs > 0:
 		o.Call().Fields(c)
 	default:
-		c.Fixed(o.call)
+		o.call.write(c)
 	}
 	wire.Int(c, &o.Ended)
 	wire.Enum(c, &o.By, core.ByServer)
@@ -72,7 +72,7 @@ func wireRelayed(c *wire.Codec, s *string) { c.String(s, MaxInvite) }
 // Call returns the record of the ended call, without its SDP offer, media, attempts and history. The fields Owner,
 // Incarnation and Epoch refer to the node that took over the call. Decoding the record takes a few microseconds.
 func (o *Orphan) Call() *Call {
-	c := o.call.Unpack()
+	c := o.call.unpack()
 	c.Owner, c.Incarnation, c.Epoch = o.owner.node, o.owner.incarnation, c.Epoch+o.epochs
 	return c
 }
@@ -99,7 +99,7 @@ func (c *Call) legacy(b *EndCall, e *ending, at core.Time) *Orphan {
 // of c that are not needed for this.
 func (o *Orphan) keep(scratch *wire.Codec, c *Call) {
 	c.Offer, c.Media, c.Skipped, c.Attempts, c.Owners, c.Ended = nil, nil, nil, nil, nil, nil
-	o.call = core.Pack(scratch, c)
+	o.call = pack(scratch, c)
 	o.label(c)
 }
 

@@ -21,10 +21,7 @@ type pointerTo[T any] interface {
 // Pack encodes record r. It overwrites the buffer of the scratch encoder.
 func Pack[T any, P pointerTo[T]](scratch *wire.Codec, r P) Packed[T, P] {
 	scratch.Reset(scratch.Buffer()[:0])
-	if r.Fields(scratch); scratch.Err() != nil {
-		panic(fmt.Sprintf("fsm: encode %T: %v", r, scratch.Err()))
-	}
-	return bytes.Clone(scratch.Buffer())
+	return bytes.Clone(EncodeWith(scratch, r))
 }
 
 // Unpack returns a copy of the record.

@@ -36,8 +36,10 @@ type Encodable interface{ Fields(c *wire.Codec) }
 
 // Encode appends a record's fields to dst, without a frame. It cuts a text that exceeds its limit, and panics if any
 // other field is out of range, which is a bug.
-func Encode(dst []byte, r Encodable) []byte {
-	c := wire.ClippingEncoder(dst)
+func Encode(dst []byte, r Encodable) []byte { return EncodeWith(wire.ClippingEncoder(dst), r) }
+
+// EncodeWith is like [Encode], but appends to the buffer of c, which must be a [wire.ClippingEncoder].
+func EncodeWith(c *wire.Codec, r Encodable) []byte {
 	r.Fields(c)
 	if err := c.Err(); err != nil {
 		panic(fmt.Sprintf("fsm: encode %T: %v", r, err))

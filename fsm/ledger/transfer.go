@@ -189,6 +189,11 @@ func (s *State) transfer(t Transfer, debit, credit *billing.Balance) (uint64, er
 	return t.Seq, nil
 }
 
+// CollectTransfers supplies the empty list whose memory the next [State.TakeTransfers] returns.
+func (s *State) CollectTransfers(_ *core.Tx, room []Transfer) {
+	s.transfers = append(room, s.transfers...)
+}
+
 // TakeTransfers returns the transfers that were posted since TakeTransfers was last called.
 func (s *State) TakeTransfers(_ *core.Tx) (booked []Transfer) {
 	booked, s.transfers = s.transfers, nil

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"tandem/chaos/plant"
@@ -32,11 +33,13 @@ type Proposer struct {
 	Level    func() uint16
 	Features fsm.Features
 	Meter    Meter
+
+	idle sync.Pool // of *submission
 }
 
 // tooNew rejects a command that needs a higher feature level than the cluster has activated. Nodes that run an older
 // version could not decode such a command (RULES.md, rule 10).
-func (p Proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
+func (p *Proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 	needed := p.Features.Requires(body.Kind())
 	if needed <= 1 {
 		return r, false
@@ -49,33 +52,54 @@ func (p Proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 }
 
 // Submit implements call.Proposer.
-func (p Proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
+func (p *Proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 	if r, refused := p.tooNew(cmd.Body); refused {
 		done(r, nil)
 		return
 	}
-	const usualBytes = 1024
-	body, err := fsm.AppendBody(make([]byte, 0, usualBytes), "", cmd.Body)
-	if err == nil {
-		err = p.Meter.admit(&cmd, len(body))
+	s, ok := p.idle.Get().(*submission)
+	if !ok {
+		s = &submission{idle: &p.idle}
+		s.finish = s.deliver
+	}
+	var err error
+	if s.body, err = s.coder.AppendBody(s.body[:0], "", cmd.Body); err == nil {
+		err = p.Meter.admit(&cmd, len(s.body))
 	}
 	if err != nil {
+		p.idle.Put(s)
 		done(fsm.Result{}, err)
 		return
 	}
+	s.done = done
 	p.Cluster.Submit(cluster.Command{
-		Priority: cmd.Priority, Flow: cmd.Flow, Body: body, Since: cmd.Since, Until: cmd.Until,
-	}, func(r cluster.Result, err error) {
-		if err != nil {
-			done(fsm.Result{}, err)
-			return
-		}
-		done(decodeResult(r))
-	})
+		Priority: cmd.Priority, Flow: cmd.Flow, Body: s.body, Since: cmd.Since, Until: cmd.Until,
+	}, s.finish)
+}
+
+// submission holds the memory of a command from [Proposer.Submit] to its result. Later commands reuse it.
+type submission struct {
+	idle   *sync.Pool
+	coder  fsm.Coder
+	body   []byte
+	done   func(fsm.Result, error)
+	finish func(cluster.Result, error) // the method deliver; it is bound once, because binding it allocates
+}
+
+// deliver passes on the result of the command.
+func (s *submission) deliver(committed cluster.Result, err error) {
+	done := s.done
+	if s.done = nil; err != nil { // the cluster may still be reading the body, so s is not reused
+		done(fsm.Result{}, err)
+		return
+	}
+	r, err := certain(s.coder.DecodeResult(committed.Data))
+	s.idle.Put(s)
+	done(r, err)
 }
 
 // Propose commits an administrative command and waits for its result. The key is an optional idempotency key.
-func (p Proposer) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
+func (p *Proposer) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if err := p.Announced(ctx); err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
@@ -84,7 +108,7 @@ func (p Proposer) Propose(ctx context.Context, class cluster.Priority, key strin
 
 // Commit commits a command and waits for its result. It can be used during startup, because it does not wait until the
 // cluster has recorded that this node has started.
-func (p Proposer) Commit(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
+func (p *Proposer) Commit(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if r, refused := p.tooNew(body); refused {
 		return r, nil
 	}
@@ -101,14 +125,13 @@ func (p Proposer) Commit(ctx context.Context, class cluster.Priority, key string
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
-	return decodeResult(r)
+	return certain(fsm.DecodeResult(r.Data))
 }
 
-// decodeResult returns the state machine's result, or [cluster.ErrTimeout] if the outcome of the command is unknown.
+// certain returns the state machine's result, or [cluster.ErrTimeout] if the outcome of the command is unknown.
 // The cluster repeats a command whose response was lost. If this node was fenced in between, the state machine refuses
 // the second copy although it may have applied the first (RULES.md, rule 4).
-func decodeResult(committed cluster.Result) (fsm.Result, error) {
-	r, err := fsm.DecodeResult(committed.Data)
+func certain(r fsm.Result, err error) (fsm.Result, error) {
 	if err == nil && r.Code == core.Fenced {
 		return fsm.Result{}, fmt.Errorf("%w: %s", cluster.ErrTimeout, r.Detail)
 	}

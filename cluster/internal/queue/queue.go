@@ -112,14 +112,14 @@ func (q *Queue[T]) addToTotals(it Item[T], n int) {
 // Take removes the next batch: at most limit items and about MaxBytes. A
 // single item may be larger.
 func (q *Queue[T]) Take(limit int) []Item[T] {
-	var batch []Item[T]
+	batch := slices.Grow([]Item[T](nil), min(limit, q.Len()))
 	size := 0
 	waiting := min(q.count[Start], startPlaces)
 	places, bytes := limit-waiting, MaxBytes
 	if waiting > 0 {
 		bytes -= startBytes
 	}
-	for class := range q.plain {
+	for class, items := range q.plain {
 		for len(q.plain[class]) > 0 && len(batch) < places {
 			it := q.plain[class][0]
 			if len(batch) > 0 && size+it.Size > bytes {
@@ -129,6 +129,10 @@ func (q *Queue[T]) Take(limit int) []Item[T] {
 			q.addToTotals(it, -1)
 			size += it.Size
 			batch = append(batch, it)
+		}
+		if len(q.plain[class]) == 0 { // the next items reuse the memory
+			clear(items)
+			q.plain[class] = items[:0]
 		}
 	}
 	for len(q.turn) > 0 && len(batch) < limit {

@@ -20,21 +20,19 @@ type undo struct {
 }
 
 // apply applies an entry and encodes its results. A panic, or a difference from the stored rows, makes readers wait
-// for [Replica.Rebuild].
-func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, results [][]byte, err error) {
+// for [Replica.Rebuild]. The next entry overwrites the lists in applied.
+func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	encoding := false
 	p := contain.Catch(func() {
-		applied = r.state.Apply(index, entry)
-		results = make([][]byte, 0, len(applied.Results))
-		for i := range applied.Results {
-			r.scratch = fsm.AppendResult(r.scratch[:0], &applied.Results[i])
-			results = append(results, slices.Clone(r.scratch))
-		}
+		applied = r.state.ApplyOver(r.reused.applied, index, entry)
+		r.reused.applied, encoding = applied, true
+		r.reused.encode()
 	})
 	var failure *cluster.Failure
 	if p != nil {
-		failure = r.panicked(p, entry, results)
+		failure = r.panicked(p, entry, encoding)
 	} else if r.originals != nil {
 		failure = r.compare(&applied)
 	}
@@ -44,17 +42,36 @@ func (r *Replica) apply(index uint64, entry fsm.Entry) (applied fsm.Applied, res
 		if r.Feed != nil {
 			_ = contain.Do(r.log, "event feed", func() { r.Feed.Publish(index, applied.At, r.state.Notices()) })
 		}
-		return applied, results, nil
+		return applied, nil
 	}
 	r.undo = &undo{done: make(chan struct{}), members: slices.ContainsFunc(entry.Commands, changesMembers)}
-	return applied, nil, failure
+	return applied, failure
 }
 
-// panicked reports a panic in an entry, and returns the failure. The argument results is nil unless Apply has returned.
-func (r *Replica) panicked(p *contain.Panic, entry fsm.Entry, results [][]byte) *cluster.Failure {
+// encode encodes the results of an entry. Followers do it too, so that a result that cannot be encoded fails on all
+// replicas, and its command can be skipped (RULES.md, rule 25).
+func (m *reused) encode() {
+	m.results, m.ends = m.results[:0], m.ends[:0]
+	for i := range m.applied.Results {
+		m.results = m.coder.AppendResult(m.results, &m.applied.Results[i])
+		m.ends = append(m.ends, len(m.results))
+	}
+}
+
+// copyResults returns the encoded results in new memory.
+func (m *reused) copyResults() [][]byte {
+	block, results, start := slices.Clone(m.results), make([][]byte, len(m.ends)), 0
+	for i, end := range m.ends {
+		results[i], start = block[start:end:end], end
+	}
+	return results
+}
+
+// panicked reports a panic in an entry, and returns the failure. The last argument says that Apply had returned.
+func (r *Replica) panicked(p *contain.Panic, entry fsm.Entry, encoding bool) *cluster.Failure {
 	step := r.state.Step()
-	if results != nil {
-		step = core.Step{Command: len(results) + 1}
+	if encoding {
+		step = core.Step{Command: len(r.reused.ends) + 1}
 	}
 	work := "scheduled job " + step.Job
 	if n := max(step.Command, -step.Command); n > 0 {

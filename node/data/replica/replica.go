@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"tandem/cluster"
 	"tandem/cluster/memory"
 	"tandem/cluster/pace"
+	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/node/data/cdr"
@@ -62,7 +64,19 @@ type Replica struct {
 	undo    *undo        // nil unless the state must not be read
 	state   *fsm.State
 	journal original.Journal
-	scratch []byte // for encoding results
+
+	checkers sync.Pool // of *fsm.Checker
+	reused   reused    // used only by Apply
+}
+
+// reused is the memory that Apply needs for one entry, and overwrites for the next.
+type reused struct {
+	decoder  *wire.Codec
+	commands []core.Command
+	applied  fsm.Applied
+	coder    fsm.Coder
+	results  []byte // encoded one after the other
+	ends     []int  // where each result ends
 }
 
 // New returns a replica with the empty state of a new cluster. The replica writes its CDRs to the given store.
@@ -71,14 +85,16 @@ func New(cfg fsm.Config, cdrs *cdr.Store, log *slog.Logger) *Replica {
 	return &Replica{
 		log: log, cdrs: cdrs, Changes: newChanges(), indexes: newIndexes(),
 		state: fsm.New(cfg), cfg: cfg,
+		checkers: sync.Pool{New: func() any { return fsm.NewChecker() }}, reused: reused{decoder: wire.LastingDecoder()},
 	}
 }
 
 // CheckBody returns an error if a command body cannot be decoded. It keeps commands that no replica could apply out of
-// the log.
-func CheckBody(body []byte) error {
-	_, _, err := fsm.DecodeBody(body)
-	return err
+// the log. It is safe for concurrent use.
+func (r *Replica) CheckBody(body []byte) error {
+	checker := r.checkers.Get().(*fsm.Checker)
+	defer r.checkers.Put(checker)
+	return checker.Check(body)
 }
 
 // View calls fn with the state, which fn must not modify or retain. Apply is blocked during the call, so fn must return
@@ -94,10 +110,14 @@ func (r *Replica) Update(fn func(*fsm.State)) {
 }
 
 // Decode decodes the commands of a log entry.
-func Decode(from cluster.Entry) (fsm.Entry, error) {
-	entry := fsm.Entry{At: core.Time(from.At), Commands: make([]core.Command, len(from.Commands)), Skip: from.Skip}
+func Decode(from cluster.Entry) (fsm.Entry, error) { return decode(from, wire.Decoder(nil), nil) }
+
+// decode is like [Decode], but reuses a decoder and overwrites a list of commands.
+func decode(from cluster.Entry, decoder *wire.Codec, old []core.Command) (fsm.Entry, error) {
+	n := len(from.Commands)
+	entry := fsm.Entry{At: core.Time(from.At), Commands: slices.Grow(old[:0], n)[:n], Skip: from.Skip}
 	for i, e := range from.Commands {
-		key, body, err := fsm.DecodeBody(e.Body)
+		key, body, err := fsm.DecodeBodyWith(decoder, e.Body)
 		if err != nil {
 			return entry, fmt.Errorf("entry %d, command %d from %s: %w", from.Index, i, e.Node, err)
 		}
@@ -111,14 +131,16 @@ func Decode(from cluster.Entry) (fsm.Entry, error) {
 
 // Apply implements cluster.Machine.
 func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
-	entry, err := Decode(e)
+	entry, err := decode(e, r.reused.decoder, r.reused.commands)
 	if err != nil {
 		return nil, err
 	}
+	r.reused.commands = entry.Commands
+	defer clear(entry.Commands) // a command can be large
 	if err := r.prepare(e.Index); err != nil {
 		return nil, err
 	}
-	applied, results, err := r.apply(e.Index, entry)
+	applied, err := r.apply(e.Index, entry)
 	if err != nil {
 		return nil, err
 	}
@@ -133,10 +155,13 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	}
 	r.publish()
 	r.Changes.add(applied.Events)
-	for i := 0; i < len(results) && r.Applied != nil; i++ {
+	for i := 0; i < len(entry.Commands) && r.Applied != nil; i++ {
 		_ = contain.Do(r.log, "change log", func() { r.Applied(e.Index, &entry.Commands[i], &applied.Results[i]) })
 	}
-	return results, nil
+	if e.Unawaited {
+		return nil, nil
+	}
+	return r.reused.copyResults(), nil
 }
 
 // publish tells the CDR store which rows and segments exist, and updates the result of [Replica.Level].

@@ -13,7 +13,6 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/members"
-	"tandem/node/data/replica"
 	"tandem/node/data/replica/replicatest"
 )
 
@@ -62,7 +61,7 @@ func TestUndecodableEntry(t *testing.T) {
 	if err == nil || !bytes.Contains([]byte(err.Error()), []byte("entry 7, command 0 from n2")) {
 		t.Errorf("err = %v", err)
 	}
-	if replica.CheckBody([]byte{1, 250, 0}) == nil {
+	if r.CheckBody([]byte{1, 250, 0}) == nil {
 		t.Error("the body would have reached the log")
 	}
 }
