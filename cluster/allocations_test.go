@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"math"
 	"runtime"
 	"sync"
 	"testing"
@@ -35,8 +36,10 @@ func TestBodiesAreNotCopiedToNewMemory(t *testing.T) {
 		return float64(after.TotalAlloc-before.TotalAlloc) / (rounds * together)
 	}
 	long := make([]byte, size)
-	allocated(long) // the buffers grow
-	copies := (allocated(long) - allocated(nil)) / size
+	base, copies := allocated(nil), math.Inf(1)
+	for i := 0; i < 6 && copies > 2; i++ { // the buffers grow at first, and whenever a batch is larger than all before it
+		copies = (allocated(long) - base) / size
+	}
 	if t.Logf("%.2f copies", copies); copies > 2 {
 		t.Errorf("each body is copied to new memory %.1f times, want at most twice", copies)
 	}

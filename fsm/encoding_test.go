@@ -72,7 +72,8 @@ func stored(name string) core.Encodable {
 
 // orphan returns o with the given call. Only a decoder can set the call from outside its package.
 func orphan(c *calls.Call, o calls.Orphan) *calls.Orphan {
-	if err := core.Decode(core.Encode(core.Encode(nil, c), &o), &o); err != nil {
+	const noCall = 4 // an Orphan without a call begins with the lengths of its empty INVITE, offer and dialogs
+	if err := core.Decode(append(core.Encode(nil, c), core.Encode(nil, &o)[noCall:]...), &o); err != nil {
 		panic(err)
 	}
 	return &o
