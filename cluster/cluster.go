@@ -154,7 +154,7 @@ func (c *Cluster) assemble() {
 	}
 	c.proposer = &proposer{
 		node: c.cfg.ID, incarnationID: c.Incarnation(), clock: c.clock, replica: c.replica, leader: c.leader,
-		send: c.sendBatch, check: c.check, buffers: newSpares(), log: c.log, wake: make(chan struct{}, 1),
+		send: c.sendBatch, check: c.check, buffers: newFreeList(), log: c.log, wake: make(chan struct{}, 1),
 		open: map[uint64]*op{}, awaitingApply: map[*op]bool{}, low: 1, next: 1,
 	}
 	c.reader = &reader{ask: c.readIndex}

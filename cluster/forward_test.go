@@ -10,7 +10,7 @@ import (
 )
 
 // The leader rejects a whole batch for one undecodable command. The other commands of the batch must still be committed.
-func TestUndecodableCommandSparesItsBatch(t *testing.T) {
+func TestUndecodableCommandFailsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		undecodable := errors.New("undecodable")
 		l := emptyLab(t)

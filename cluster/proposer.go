@@ -58,7 +58,7 @@ type proposer struct {
 	leader  *leaderWatch
 	send    func(ctx context.Context, leader leaderInfo, batch []byte) ([]outcome, error)
 	check   func(body []byte) error
-	buffers spares // for encoded batches
+	buffers freeList // for encoded batches
 	log     *slog.Logger
 	wake    chan struct{} // capacity 1; wakes the loop
 

@@ -45,8 +45,8 @@ func (m *message) code(c *wire.Codec) {
 	c.Borrow(&m.body, MaxMessage)
 }
 
-// readFrame reads one frame. It uses one of the spare buffers, which may be nil, unless the frame is small.
-func readFrame(r *bufio.Reader, buffers spares) ([]byte, error) {
+// readFrame reads one frame. It uses one of the free buffers, which may be nil, unless the frame is small.
+func readFrame(r *bufio.Reader, buffers freeList) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, err
@@ -85,22 +85,22 @@ func appendFrame(empty []byte, code func(*wire.Codec)) []byte {
 
 // writer sends all frames from one goroutine, so that no caller holds a lock while the socket's buffer is full.
 type writer struct {
-	frames chan []byte
-	gone   chan struct{} // closed when the writer has stopped
-	spares spares        // frames that have been written
+	frames  chan []byte
+	gone    chan struct{} // closed when the writer has stopped
+	written freeList      // frames that have been written
 }
 
 // maxFrames is how many frames may be queued for the socket before senders block.
 const maxFrames = 16
 
 func newWriter() *writer {
-	return &writer{frames: make(chan []byte, maxFrames), gone: make(chan struct{}), spares: newSpares()}
+	return &writer{frames: make(chan []byte, maxFrames), gone: make(chan struct{}), written: newFreeList()}
 }
 
 // send queues a copy of a message.
 func (w *writer) send(ctx context.Context, m *message) error {
 	select {
-	case w.frames <- appendFrame(w.spares.take(), m.code):
+	case w.frames <- appendFrame(w.written.take(), m.code):
 		return nil
 	case <-w.gone:
 		return net.ErrClosed
@@ -120,7 +120,7 @@ func (w *writer) run(conn net.Conn, stop <-chan struct{}) {
 			if _, err := out.Write(b); err != nil {
 				return
 			}
-			w.spares.give(b)
+			w.written.give(b)
 			if len(w.frames) == 0 && out.Flush() != nil {
 				return
 			}
@@ -259,7 +259,7 @@ func (r *rpc) serveConn(conn net.Conn) error {
 	out := newWriter()
 	work.Go(func() { out.run(conn, ctx.Done()) })
 	places := make(chan struct{}, maxServing)
-	buffers := newSpares()
+	buffers := newFreeList()
 	for {
 		b, err := readFrame(in, buffers)
 		if err != nil {
