@@ -89,7 +89,7 @@ type Node struct {
 
 	replica    *replica.Replica
 	cluster    *cluster.Cluster
-	proposer   *commit.Proposer
+	proposer   commit.Proposer
 	outbox     *outbox.Box
 	secrets    *secrets.Keeper
 	secure     *secure.Transports
@@ -199,8 +199,9 @@ func New(opts open.Options) (*Node, error) {
 	if n.cluster, err = cluster.Open(n.clusterConfig()); err != nil {
 		return nil, err
 	}
-	n.proposer = &commit.Proposer{
+	n.proposer = commit.Proposer{
 		Cluster: n.cluster, Announced: n.failover.AwaitAnnounced, Level: n.replica.Level, Features: n.opts.Features,
+		Idle: new(commit.Pool),
 		Meter: commit.Meter{
 			View: n.View, Now: n.LogTime, Budgets: &n.budgets, Paused: n.pausesCalls,
 			Limited: func(account string) { n.admission.Limits.Note(admission.LimitCommands, account) },

@@ -33,13 +33,13 @@ type Proposer struct {
 	Level    func() uint16
 	Features fsm.Features
 	Meter    Meter
-
-	idle sync.Pool // of *submission
+	// Idle holds the memory of finished commands for reuse.
+	Idle *Pool
 }
 
 // tooNew rejects a command that needs a higher feature level than the cluster has activated. Nodes that run an older
 // version could not decode such a command (RULES.md, rule 10).
-func (p *Proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
+func (p Proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 	needed := p.Features.Requires(body.Kind())
 	if needed <= 1 {
 		return r, false
@@ -52,14 +52,14 @@ func (p *Proposer) tooNew(body core.Body) (r fsm.Result, refused bool) {
 }
 
 // Submit implements call.Proposer.
-func (p *Proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
+func (p Proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 	if r, refused := p.tooNew(cmd.Body); refused {
 		done(r, nil)
 		return
 	}
-	s, ok := p.idle.Get().(*submission)
+	s, ok := p.Idle.submissions.Get().(*submission)
 	if !ok {
-		s = &submission{idle: &p.idle}
+		s = &submission{idle: p.Idle}
 		s.finish = s.deliver
 	}
 	var err error
@@ -67,7 +67,7 @@ func (p *Proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 		err = p.Meter.admit(&cmd, len(s.body))
 	}
 	if err != nil {
-		p.idle.Put(s)
+		p.Idle.submissions.Put(s)
 		done(fsm.Result{}, err)
 		return
 	}
@@ -77,9 +77,12 @@ func (p *Proposer) Submit(cmd call.Command, done func(fsm.Result, error)) {
 	}, s.finish)
 }
 
+// Pool holds memory for [Proposer.Submit]. The zero value is ready for use.
+type Pool struct{ submissions sync.Pool }
+
 // submission holds the memory of a command from [Proposer.Submit] to its result. Later commands reuse it.
 type submission struct {
-	idle   *sync.Pool
+	idle   *Pool
 	coder  fsm.Coder
 	body   []byte
 	done   func(fsm.Result, error)
@@ -94,12 +97,12 @@ func (s *submission) deliver(committed cluster.Result, err error) {
 		return
 	}
 	r, err := certain(s.coder.DecodeResult(committed.Data))
-	s.idle.Put(s)
+	s.idle.submissions.Put(s)
 	done(r, err)
 }
 
 // Propose commits an administrative command and waits for its result. The key is an optional idempotency key.
-func (p *Proposer) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
+func (p Proposer) Propose(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if err := p.Announced(ctx); err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
@@ -108,7 +111,7 @@ func (p *Proposer) Propose(ctx context.Context, class cluster.Priority, key stri
 
 // Commit commits a command and waits for its result. It can be used during startup, because it does not wait until the
 // cluster has recorded that this node has started.
-func (p *Proposer) Commit(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
+func (p Proposer) Commit(ctx context.Context, class cluster.Priority, key string, body core.Body) (fsm.Result, error) {
 	if r, refused := p.tooNew(body); refused {
 		return r, nil
 	}
@@ -125,7 +128,12 @@ func (p *Proposer) Commit(ctx context.Context, class cluster.Priority, key strin
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("commit %s: %w", body.Kind(), err)
 	}
-	return certain(fsm.DecodeResult(r.Data))
+	return decodeResult(r)
+}
+
+// decodeResult decodes the result of a committed command; see certain.
+func decodeResult(committed cluster.Result) (fsm.Result, error) {
+	return certain(fsm.DecodeResult(committed.Data))
 }
 
 // certain returns the state machine's result, or [cluster.ErrTimeout] if the outcome of the command is unknown.
