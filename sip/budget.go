@@ -90,9 +90,39 @@ func (b *budgets) source(hash uint64) *bucket {
 	return oldest
 }
 
-// afford deducts a number of messages (cost) from an unknown source's budget, and reports whether enough budget was
-// left. Connections have separate budgets, so that forged datagrams cannot use them up.
+// afford deducts a number of messages (cost) from an unknown source's budget, and reports whether enough budget was left.
 func (e *Endpoint) afford(src Peer, cost int) bool {
+	dropped := e.charge(src, cost)
+	if dropped != nil {
+		dropped.Add(1)
+	}
+	return dropped == nil
+}
+
+// affordMessage is like afford for one message. Beyond the budget, a live call has an allowance of perClaim ACKs and BYEs per
+// second. Their source may be unknown, because a carrier's Contact may differ from the addresses that we dial.
+func (e *Endpoint) affordMessage(src Peer, raw []byte) bool {
+	dropped := e.charge(src, 1)
+	if dropped == nil {
+		return true
+	}
+	if claim, live := e.hangUpClaim(raw); live && e.budgets.allow(claim) {
+		return true
+	}
+	dropped.Add(1)
+	return false
+}
+
+// allow deducts one message from the allowance of a live call, and reports whether any was left.
+func (b *budgets) allow(c Claim) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.source(uint64(c)).take(int64(time.Since(b.start)), perClaim, 1)
+}
+
+// charge deducts cost from an unknown source's budget. It returns nil, or the counter of drops for the limit that is used
+// up. Connections have separate budgets, so that forged datagrams cannot use them up.
+func (e *Endpoint) charge(src Peer, cost int) (dropped *atomic.Uint64) {
 	b := e.budgets
 	hash, shared := maphash.Comparable(b.seed, Network(src.Addr.Addr())), &b.unknown
 	if src.Transport != UDP {
@@ -100,16 +130,14 @@ func (e *Endpoint) afford(src Peer, cost int) bool {
 	}
 	now := int64(time.Since(b.start))
 	b.mu.Lock()
-	source := b.source(hash).take(now, b.rate.Source, cost)
-	all := source && shared.take(now, b.rate.Unknown, cost)
-	b.mu.Unlock()
+	defer b.mu.Unlock()
 	switch {
-	case !source:
-		e.stats.DroppedSource.Add(1)
-	case !all:
-		e.stats.DroppedUnknown.Add(1)
+	case !b.source(hash).take(now, b.rate.Source, cost):
+		return &e.stats.DroppedSource
+	case !shared.take(now, b.rate.Unknown, cost):
+		return &e.stats.DroppedUnknown
 	}
-	return all
+	return nil
 }
 
 // Network returns the address by which a source is counted: the IPv4 address, or the /64 prefix for IPv6, because one

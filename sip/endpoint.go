@@ -100,8 +100,11 @@ type Config struct {
 	Known func(src netip.Addr) bool
 	// Live reports whether a tag is ours and belongs to a call that has not ended. The messages of such a call are accepted
 	// even when other traffic has filled a queue or table; see [Reserve]. Live is called from any goroutine, when a limit is
-	// reached and for each ACK and BYE from an unknown source. It must not keep tag. If it is nil, no call is live.
+	// reached. It must not keep tag. If it is nil, no call is live.
 	Live func(tag []byte) bool
+	// StrictCancel rejects the CANCEL of an initial INVITE with 481 unless it has the INVITE's source IP address, From tag
+	// and CSeq. RFC 3261 section 9.2 compares none of them.
+	StrictCancel bool
 	// HasCapacity is called for each initial INVITE from a known source. If it returns false, the INVITE gets a
 	// stateless 503 with Retry-After, which is the cheapest possible rejection. Room runs on the goroutines that read
 	// the sockets. The argument "queued" is the number of initial INVITEs that have not reached the handler yet. If
@@ -173,7 +176,7 @@ type Endpoint struct {
 
 	admitted, rejected recentInvites // separate, so that a flood of rejections cannot displace the admitted calls
 	canceled           recentInvites // see NoteCancel
-	cancels            sync.Map      // copies of the CANCELs in the shards' queues, by the key of their INVITE
+	cancels            sync.Map      // copies of the CANCELs in the shards' queues, by callerKey
 
 	cfg    Config
 	public [lastTransport + 1]string // host:port of Via and Contact

@@ -12,7 +12,7 @@ import (
 
 // The queues of a shard's records. Calls have their own queue, so that a flood of other requests cannot displace them.
 const (
-	fifoCalls = iota // answered INVITEs, BYE, CANCEL, and our own INVITEs; kept for 64*T1 (timers D, J, L and M)
+	fifoCalls = iota // answered INVITEs, known sources' BYE and CANCEL, and our INVITEs; kept for 64*T1 (timers D, J, L and M)
 	fifoOther        // other received requests; kept for 64*T1 (timer J)
 	fifoBrief        // rejected INVITEs after their ACK, and our other requests; kept for T4 (timers I and K)
 	fifos
@@ -22,6 +22,8 @@ const (
 	// maxCallBytes limits the memory of fifoCalls, which holds 4,000 calls per second, and maxOtherBytes limits that of each
 	// other queue. A full queue forgets its oldest records, whose retransmissions have become the least likely.
 	maxCallBytes, maxOtherBytes = 128 << 20, 32 << 20
+	// maxCallResponse is the largest response to a BYE or CANCEL that fifoCalls keeps, in bytes. The sender decides its size.
+	maxCallResponse = 2048
 	// recordsPerBlock is the number of records that are allocated together.
 	recordsPerBlock = 56
 	// sweepEvery is the shortest interval at which expired records are freed.

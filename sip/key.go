@@ -33,6 +33,11 @@ func serverKey(req *Request, method Method) txKey {
 	return f.key()
 }
 
+// callerKey is the same for an INVITE and for a CANCEL that has its source IP address, From tag and CSeq too.
+func callerKey(req *Request) txKey {
+	return serverKey(req, INVITE) ^ ackKey(originKey(req, INVITE), req.Source.Addr.Addr().Unmap().WithZone(""))
+}
+
 // clientKey returns the key of a client transaction (RFC 3261 section 17.1.3).
 func clientKey(branch, callID string, method Method) txKey {
 	return keyFields{kind: 'c', a: branch, callID: callID, method: method}.key()

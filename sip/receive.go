@@ -46,7 +46,7 @@ func (e *Endpoint) dispatch(from arrival, raw []byte) {
 	}
 	src := from.peer.Addr
 	known := e.known(src.Addr())
-	if !from.prepaid() && !known && !e.endsLiveCall(raw) && !e.afford(from.peer, 1) {
+	if !from.prepaid() && !known && !e.affordMessage(from.peer, raw) {
 		return
 	}
 	if e.cfg.Gate != nil && !e.cfg.Gate(src, raw) {
@@ -163,7 +163,7 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 
 // takeCancel queues the CANCEL of an initial INVITE. While the CANCEL waits, [ServerTx.Cancellation] already returns it.
 func (e *Endpoint) takeCancel(s *shard, req *Request, from arrival) {
-	invite, early := serverKey(req, INVITE), *req
+	invite, early := callerKey(req), *req
 	early.Headers = slices.Clone(req.Headers) // the handler may change those of req
 	_, repeated := e.cancels.LoadOrStore(invite, &early)
 	if !e.take(s, event{req: req}, from, !req.unknown) && !repeated {

@@ -67,6 +67,9 @@ func (e *Endpoint) claim(ev event) (c Claim, live bool) {
 		return 0, false
 	case req.Method == CANCEL:
 		invite := serverKey(req, INVITE)
+		if tx := e.repeats.find(uint64(invite)); tx != nil && tx.disowns(req) {
+			return 0, false
+		}
 		return Claim(invite), e.expectsCancel(invite)
 	default:
 		return ClaimOf(req.ToTag, req.Method), e.live([]byte(req.ToTag))
@@ -80,17 +83,19 @@ func (e *Endpoint) expectsCancel(invite txKey) bool {
 
 func (e *Endpoint) live(tag []byte) bool { return len(tag) > 0 && e.cfg.Live != nil && e.cfg.Live(tag) }
 
-// endsLiveCall reports whether an unparsed message is the ACK or BYE of a live call. Its source may be unknown, because a
-// carrier's Contact may differ from the addresses that we dial.
-func (e *Endpoint) endsLiveCall(raw []byte) bool {
-	if !bytes.HasPrefix(raw, []byte("BYE ")) && !bytes.HasPrefix(raw, []byte("ACK ")) {
-		return false
+// hangUpClaim returns the claim of an unparsed message, and reports whether the message is the ACK or BYE of a live call.
+func (e *Endpoint) hangUpClaim(raw []byte) (c Claim, live bool) {
+	method := ACK
+	if bytes.HasPrefix(raw, []byte("BYE ")) {
+		method = BYE
+	} else if !bytes.HasPrefix(raw, []byte("ACK ")) {
+		return 0, false
 	}
 	for range 2 { // From and To
 		_, raw, _ = bytes.Cut(raw, []byte(";tag="))
 		if end := bytes.IndexAny(raw[:min(len(raw), maxName)], ";\r\n "); end > 0 && e.live(raw[:end]) {
-			return true
+			return ClaimOf(string(raw[:end]), method), true
 		}
 	}
-	return false
+	return 0, false
 }

@@ -24,7 +24,7 @@ type scene struct {
 func newScene(t *testing.T, via Transport) *scene {
 	c := &scene{from: arrival{peer: Peer{via, netip.MustParseAddrPort("192.0.2.7:5060")}}, seen: map[Method]int{}}
 	c.Endpoint = still(t, func(cfg *Config) {
-		cfg.Packet, cfg.Handler, cfg.NoTrying = &c.out, c, true
+		cfg.Packet, cfg.Handler, cfg.NoTrying, cfg.StrictCancel = &c.out, c, true, true
 		cfg.Known = func(src netip.Addr) bool { return src.As4()[0] == 192 }
 		cfg.Live = func(tag []byte) bool { return bytes.HasPrefix(tag, []byte("live")) }
 	})
@@ -207,6 +207,76 @@ func TestLiveCallsPassTheBudget(t *testing.T) {
 			t.Errorf("the handler has seen %v", c.seen)
 		}
 	})
+}
+
+// The tag of a live call buys only a few messages beyond the budget, in any spelling.
+func TestLiveCallsHaveABoundedAllowance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newScene(t, UDP)
+		c.from = datagramFrom("198.51.100.1:5060")
+		for i := range 3 * DefaultSourceBudget {
+			c.send(ACK, i, []string{"livea", "liveA"}[i%2])
+		}
+		c.send(BYE, -1, "livea")
+		c.send(ACK, -2, "liveb")
+		const passed = DefaultSourceBudget + perClaim
+		if c.work(); c.seen[ACK] != passed+1 || c.seen[BYE] != 1 || c.stats.DroppedSource.Load() != 3*DefaultSourceBudget-passed {
+			t.Errorf("the handler has seen %v, and %d messages were dropped", c.seen, c.stats.DroppedSource.Load())
+		}
+	})
+}
+
+// A CANCEL with another source, From tag or CSeq than its INVITE neither ends the call nor hides the caller's CANCEL.
+func TestForeignCancel(t *testing.T) {
+	const cancel = "CANCEL sip:2@192.0.2.2 SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bK1;rport\r\n" +
+		"From: <sip:1@h>;tag=%s\r\nTo: <sip:2@h>\r\nCall-ID: 1\r\nCSeq: %d CANCEL\r\n\r\n"
+	for _, foreign := range []struct {
+		from, tag string
+		cseq      int
+	}{{"192.0.2.8:5060", "a", 1}, {"192.0.2.7:5060", "b", 1}, {"192.0.2.7:5060", "a", 2}} {
+		c := newScene(t, UDP)
+		c.send(INVITE, 1, "")
+		c.work()
+		forge := func() { c.receive(datagramFrom(foreign.from), fmt.Appendf(nil, cancel, foreign.tag, foreign.cseq)) }
+		if forge(); c.last.Cancellation() != nil {
+			t.Errorf("%v: the waiting CANCEL counts", foreign)
+		}
+		if got := c.work(); got != "SIP/2.0 481" || c.last.Cancellation() != nil || c.seen[CANCEL] != 0 {
+			t.Errorf("%v: got %q, and the handler has seen %v", foreign, got, c.seen)
+		}
+		for i := range packetBound {
+			c.send(BYE, -1-i, "ended")
+		}
+		for range perClaim {
+			forge()
+		}
+		c.send(CANCEL, 1, "")
+		if own := c.last.Cancellation(); own == nil || own.Source != c.from.peer || own.FromTag != "a" || own.CSeq != 1 {
+			t.Errorf("%v: the caller's CANCEL is hidden", foreign)
+		}
+		if c.work(); c.seen[CANCEL] != 1 {
+			t.Errorf("%v: the handler has seen %v", foreign, c.seen)
+		}
+	}
+}
+
+// Neither unknown sources nor large responses can displace the records of answered calls.
+func TestOnlyPlainHangUpsAreKeptWithCalls(t *testing.T) {
+	for _, row := range []struct {
+		from, tag string
+		want      int
+	}{
+		{"192.0.2.7:5060", "ended", fifoCalls},
+		{"198.51.100.1:5060", "ended", fifoOther},
+		{"192.0.2.7:5060", "ended;x=" + strings.Repeat("x", 3000), fifoOther},
+	} {
+		c := newScene(t, UDP)
+		c.from, c.respond = datagramFrom(row.from), true
+		c.send(BYE, 1, row.tag)
+		if got := c.work(); got != "SIP/2.0 200" || c.shards[0].finished.fifos[row.want].head == nil {
+			t.Errorf("from %s with %d bytes: got %q, and queue %d is empty", row.from, len(row.tag), got, row.want)
+		}
+	}
 }
 
 func TestHangUpsPassAFullConnection(t *testing.T) {

@@ -9,7 +9,7 @@ func (s *shard) request(req *Request, now time.Time) {
 		return
 	}
 	if req.Method == CANCEL {
-		defer s.e.cancels.Delete(serverKey(req, INVITE))
+		defer s.e.cancels.Delete(callerKey(req))
 	}
 	key := serverKey(req, req.Method)
 	if s.retransmitted(req, key, now) {
@@ -137,6 +137,10 @@ func (s *shard) ack(req *Request, now time.Time) {
 func (s *shard) cancel(req *Request, now time.Time) {
 	key, tag := serverKey(req, INVITE), ""
 	invite := s.servers[key]
+	if invite != nil && invite.disowns(req) {
+		s.reject(req, 481) // statelessly, or the caller's own CANCEL would count as a retransmission
+		return
+	}
 	if invite != nil {
 		invite.follow(req)
 		tag = invite.tag
@@ -151,7 +155,7 @@ func (s *shard) cancel(req *Request, now time.Time) {
 	res := req.Response(200, tag)
 	if invite != nil && invite.state < serverCompleted && !invite.canceled {
 		invite.canceled = true
-		invite.cancellation.Store(s.e.waitingCancel(key))
+		invite.cancellation.Store(s.e.waitingCancel(invite.caller))
 		s.e.cfg.Handler.Canceled(invite, req)
 		if invite.defersCancel && req.Source.Transport == UDP {
 			invite.cancel, invite.cancelOK = tx, res

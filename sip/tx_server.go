@@ -35,6 +35,7 @@ type ServerTx struct {
 	method Method
 	callID string
 	origin txKey // see originKey
+	caller txKey // callerKey of an initial INVITE, and otherwise 0
 	cseq   uint32
 	fresh  bool   // an out-of-dialog request, of which a forking proxy may send two copies
 	sum    uint64 // hash of the request's datagram
@@ -47,6 +48,7 @@ type ServerTx struct {
 	invite   *Request // kept to build the automatic 100
 	tag      string   // our To-tag, once sent
 	canceled bool
+	unknown  bool  // the request's source is not known
 	claim    Claim // the transaction's place in the reserve, or 0
 	timer    timer
 	resend   time.Time // time of the next retransmission; zero if there is none
@@ -65,19 +67,25 @@ func (tx *ServerTx) Method() Method { return tx.method }
 func (tx *ServerTx) CallID() string { return tx.callID }
 
 // Cancellation returns a copy of the CANCEL for an initial INVITE as soon as the CANCEL has been read from the network, and
-// otherwise nil. [Handler.Canceled] may follow much later in an overload. Any goroutine may call Cancellation.
+// otherwise nil. It returns only a CANCEL with the INVITE's source IP address, From tag and CSeq. [Handler.Canceled] may
+// follow much later in an overload. Any goroutine may call Cancellation.
 func (tx *ServerTx) Cancellation() *Request {
-	if cancel := tx.shard.e.waitingCancel(tx.key); cancel != nil {
+	if cancel := tx.shard.e.waitingCancel(tx.caller); cancel != nil {
 		return cancel
 	}
 	return tx.cancellation.Load()
 }
 
-// waitingCancel returns the CANCEL that waits in a shard's queue for the given INVITE, or nil.
-func (e *Endpoint) waitingCancel(invite txKey) *Request {
-	v, _ := e.cancels.Load(invite)
+// waitingCancel returns the CANCEL that waits in a shard's queue for the INVITE with the given callerKey, or nil.
+func (e *Endpoint) waitingCancel(caller txKey) *Request {
+	v, _ := e.cancels.Load(caller)
 	cancel, _ := v.(*Request)
 	return cancel
+}
+
+// disowns reports whether [Config.StrictCancel] rejects a CANCEL that matches the transaction. Any goroutine may call it.
+func (tx *ServerTx) disowns(cancel *Request) bool {
+	return tx.shard.e.cfg.StrictCancel && tx.caller != 0 && tx.caller != callerKey(cancel)
 }
 
 // Respond sends a response: any number of provisional responses, then one final response. Later responses are ignored.
@@ -163,7 +171,10 @@ func (s *shard) makeServerTx(key txKey, req *Request) *ServerTx {
 		shard: s, key: key, method: req.Method, callID: strings.Clone(req.CallID), origin: originKey(req, req.Method),
 		cseq: req.CSeq, fresh: req.fresh(), sum: req.sum, out: packet{dest: req.replyTo, hangup: req.Method == BYE},
 	}
-	tx.out.request = req.original
+	tx.out.request, tx.unknown = req.original, req.unknown
+	if req.opensCall() {
+		tx.caller = callerKey(req)
+	}
 	if req.replyTo.Transport.Stream() || req.Conn != 0 {
 		// RFC 3261 section 18.2.2: respond on the request's connection while it is open, or from the request's port.
 		tx.out.flow = flow{req.Source.Addr, req.Conn}
@@ -243,7 +254,7 @@ func (tx *ServerTx) respond(status int, tag string, raw []byte, now time.Time) {
 			tx.proven() // the sender has authenticated
 		}
 		which := fifoOther
-		if tx.method == BYE || tx.method == CANCEL {
+		if (tx.method == BYE || tx.method == CANCEL) && !tx.unknown && len(raw) <= maxCallResponse {
 			which = fifoCalls
 		}
 		tx.linger(which, repeating(tx.key, tx.out), now)

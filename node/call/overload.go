@@ -73,9 +73,10 @@ func (s *shard) cancelFirst(id core.CallID, e *entry, ev event) bool {
 
 // outwaited rejects a call whose caller has had no response for so long that it may have given up, and reports whether it
 // has done so. The timeout of the commit does not cover this, because the INVITE and the commit's result also wait in queues.
+// An emergency call is dialled in any case.
 func (s *setup) outwaited(now time.Time) bool {
 	const timerB = 64 * sip.DefaultT1
-	if s.delay+now.Sub(s.arrived) < min(sip.InvitePatience+s.kit.cfg.CommitWait, timerB-time.Second) {
+	if s.plan.Emergency || s.delay+now.Sub(s.arrived) < min(sip.InvitePatience+s.kit.cfg.CommitWait, timerB-time.Second) {
 		return false
 	}
 	s.count(RefusedBusy)

@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tandem/fsm"
+	"tandem/fsm/lists"
 	"tandem/sip"
 )
 
@@ -49,6 +51,20 @@ func TestCallerWhoHasGivenUpIsNotDialled(t *testing.T) {
 			t.Error("the callee was dialled")
 		}
 		w.over()
+	})
+}
+
+func TestLateEmergencyCallIsDialled(t *testing.T) {
+	bubble(t, "the INVITE has waited long", "10", func(t *testing.T, w *world) {
+		w.ledger.must(t, &fsm.Put{Record: &lists.NumberList{Name: lists.EmergencyList, Numbers: []string{"112"}}})
+		w.configure("gw1", "prefixes=11")
+		resume := w.stall()
+		w.caller.call("112")
+		pause(sip.InvitePatience + defaultCommitWait + time.Second)
+		resume()
+		if w.one.count(sip.INVITE) != 1 {
+			t.Errorf("the emergency service was not dialled, and the caller got %v", w.caller.statuses())
+		}
 	})
 }
 

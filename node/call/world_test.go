@@ -120,7 +120,9 @@ func (w *world) startAt(at string, change ...func(*Config)) {
 	w.ledger.mu.Unlock()
 	conn, err := w.net.listen(addr)
 	w.check(err)
-	endpoint, err := sip.New(sip.Config{Packet: conn, Handler: listener, Shards: 2, Supported: Extensions(), NoTrying: true, H323: adapter.Inject})
+	endpoint, err := sip.New(sip.Config{
+		Packet: conn, Handler: listener, Shards: 2, Supported: Extensions(), NoTrying: true, StrictCancel: true, H323: adapter.Inject,
+	})
 	w.check(err)
 	listener.Serve(endpoint)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -28,12 +28,16 @@ const (
 	// The load has jumped above the capacity if the queue has been growing for suddenAfter, holds over minBurst calls, and
 	// would take longer than burstTime to serve at the node's highest recent rate. burstTime exceeds a short stall.
 	burstTime, minBurst, suddenAfter = 600 * time.Millisecond, 100, 200 * time.Millisecond
-	// peakOver is the period over which the highest rate is forgotten.
+	// peakOver is the period over which the highest rate, and the lag left by a pause, are forgotten.
 	peakOver = 30 * time.Second
 	// A takeover, or a pause of pauseAfter in the commits, leaves a backlog that says nothing about the load. For settleFor
 	// afterwards, only growingAfter and maxBurst apply.
 	pauseAfter, settleFor = 400 * time.Millisecond, 5 * time.Second
-	// A node whose requests wait longer than maxLag, for laggingAfter, lacks CPU time whatever its call rate is.
+	// Calls also leave the queue without a commit, for example when they are cancelled. Unless a commit was measured, a rate
+	// of up to stuckShare of the highest recent rate therefore counts as a pause.
+	stuckShare = 0.5
+	// A node whose requests wait longer than maxLag, for laggingAfter, lacks CPU time whatever its call rate is. The lag that
+	// a pause or a takeover has left is added to maxLag, because a busy node needs much longer than settleFor to remove it.
 	maxLag, laggingAfter = time.Second, 2 * time.Second
 	// growingAfter is how long the queue of waiting calls must be over its limit (see [Throttle]) and still growing
 	// before the node counts as overloaded. Time during which the queue shrinks is subtracted. It exceeds the time
@@ -81,8 +85,11 @@ type Throttle struct {
 	rate    float64       // calls served per second
 	peak    float64       // highest recent value of rate
 	lag     time.Duration // average of Load.Lag
-	lagging time.Duration // how long Load.Lag has exceeded maxLag
-	paused  time.Duration // how long calls have been waiting while none was served
+	lagging time.Duration // how long Load.Lag has exceeded maxLag plus excused
+	excused time.Duration // the lag that the last pause or takeover has left
+	trickle meanRate      // calls served since the last measured commit, or since the queue was empty
+	spurt   meanRate      // calls served since the queue began to grow; rate is still rising then
+	paused  time.Duration // how long calls have been waiting while hardly any was served
 	settles time.Time     // when the backlog of the last pause or takeover should be gone
 	demand  float64       // calls offered per second
 	base    time.Duration // commit delay of the idle cluster
@@ -100,6 +107,14 @@ type Throttle struct {
 	load              Load // measured at the start of the sample
 	offered, admitted int
 	withdrawn         int
+}
+
+// meanRate is an unweighted average of calls per second.
+type meanRate struct{ rate, seconds float64 }
+
+func (m *meanRate) add(rate float64, elapsed time.Duration) {
+	m.seconds += elapsed.Seconds()
+	m.rate += (rate - m.rate) * elapsed.Seconds() / m.seconds
 }
 
 // Admit reports whether there is room for a new call, given the number of calls that are waiting for their first
@@ -170,7 +185,8 @@ func (t *Throttle) full(now time.Time, waiting int) bool {
 
 // bursting reports whether the calls beyond the window may be a burst or the backlog of a stall, and not an overload.
 func (t *Throttle) bursting(now time.Time, waiting int) bool {
-	sudden := t.growing >= suddenAfter && now.After(t.settles) && float64(waiting) > max(minBurst, t.peak*(t.base+burstTime).Seconds())
+	burst := max(minBurst, max(t.peak, t.spurt.rate)*(t.base+burstTime).Seconds())
+	sudden := t.growing >= suddenAfter && now.After(t.settles) && float64(waiting) > burst
 	return !sudden && !t.overloaded(now) && t.growing < growingAfter && !t.full(now, waiting-maxBurst)
 }
 
@@ -190,8 +206,15 @@ func (t *Throttle) sample(now time.Time, waiting int, load Load) {
 	t.demand += weight * (float64(t.offered)/elapsed.Seconds() - t.demand)
 	t.share += min(float64(elapsed)/float64(shareOver), 1) * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
 	step := min(elapsed, 2*sampleEvery) // a process that has stood still has observed nothing
-	t.watch(now, step, served == 0 && waiting > 0, load)
-	if load.Committing || served > 0 && now.After(t.settles) { // commits after an idle time are not measured at first
+	if t.trickle.add(served, elapsed); load.Committing || waiting == 0 {
+		t.trickle = meanRate{}
+	}
+	stuck := waiting > 0 && (served == 0 || !load.Committing && t.trickle.rate <= stuckShare*t.peak)
+	t.watch(now, step, stuck, load)
+	if t.spurt.add(served, elapsed); t.growing == 0 {
+		t.spurt = meanRate{}
+	}
+	if load.Committing || served > 0 && !stuck && now.After(t.settles) { // commits after an idle time are not measured at first
 		// The queue of waiting calls fills between commits and shrinks at each commit. To see whether it grows over
 		// time, compare its length only at the samples that follow a commit.
 		switch {
@@ -225,12 +248,18 @@ func (t *Throttle) watch(now time.Time, step time.Duration, stuck bool, load Loa
 	if t.paused += step; !stuck {
 		t.paused = 0
 	}
-	if t.paused >= pauseAfter || load.Adopted != t.load.Adopted {
+	elapsed := now.Sub(t.sampled)
+	frozen := min(elapsed, load.Lag-t.load.Lag) >= pauseAfter // requests have waited while the process stood still
+	if t.paused >= pauseAfter || frozen || load.Adopted != t.load.Adopted {
 		t.settles = now.Add(settleFor)
 	}
-	if load.Lag > maxLag && load.Adopted == t.load.Adopted {
+	t.excused -= time.Duration(min(float64(elapsed)/float64(peakOver), 1) * float64(t.excused))
+	if !now.After(t.settles) {
+		t.excused = max(t.excused, load.Lag)
+	}
+	if load.Lag > maxLag+t.excused {
 		t.lagging = min(t.lagging+step, 2*laggingAfter)
 	} else {
-		t.lagging = max(t.lagging-step, 0)
+		t.lagging = max(t.lagging-elapsed, 0)
 	}
 }

@@ -3,6 +3,7 @@ package admission
 import (
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -127,15 +128,75 @@ func TestThrottleBearsASlowdown(t *testing.T) {
 	}
 }
 
-// The backlog of an election may take seconds to serve on a node that has little capacity to spare.
-func TestThrottleBearsAnElection(t *testing.T) {
-	for _, load := range []float64{0.3, 0.6, 0.9} {
-		q := &queue{capacity: 200 / load, commit: 20 * time.Millisecond, now: time.Unix(1000, 0)}
-		q.serve(200, 5*time.Second)
-		q.stalled = q.now.Add(2 * time.Second)
-		if refused, _, _ := q.serve(200, 30*time.Second); refused > 0 {
-			t.Errorf("load %g: %.3f are rejected", load, refused)
+// The backlog of an election or a takeover may take seconds to serve on a node that has little capacity to spare.
+func TestThrottleBearsALongBacklog(t *testing.T) {
+	for name, begin := range map[string]func(q *queue){
+		"election":         func(q *queue) { q.stalled = q.now.Add(2 * time.Second) },
+		"lagging election": func(q *queue) { q.stalled, q.lags = q.now.Add(2*time.Second), true },
+		"takeover":         func(q *queue) { q.busy, q.adopted, q.lags = q.now.Add(2*time.Second), 5000, true },
+		"frozen process":   func(q *queue) { q.now, q.busy, q.lags = q.now.Add(2*time.Second), q.now.Add(4*time.Second), true },
+	} {
+		for _, rate := range []float64{50, 200} {
+			for _, load := range []float64{0.3, 0.6, 0.8, 0.9} {
+				if rate > MinThrottled && !strings.HasSuffix(name, "election") {
+					continue // commits succeed while the queue grows, so growingAfter applies
+				}
+				q := &queue{capacity: rate / load, commit: 20 * time.Millisecond, now: time.Unix(1000, 0)}
+				q.serve(rate, 5*time.Second)
+				begin(q)
+				if refused, _, _ := q.serve(rate, 30*time.Second); refused > 0 {
+					t.Errorf("%s at %g calls per second and load %g: %.3f are rejected", name, rate, load, refused)
+				}
+			}
 		}
+	}
+}
+
+// A call that is cancelled or rejected locally leaves the queue during an election too.
+func TestThrottleBearsAnElectionWithLeavingCalls(t *testing.T) {
+	for _, leaving := range []int{1, 3, 6} {
+		q := &queue{capacity: 1000, commit: 20 * time.Millisecond, now: time.Unix(1000, 0)}
+		q.serve(300, 5*time.Second)
+		q.stalled = q.now.Add(1500 * time.Millisecond)
+		var rejected float64
+		for range 30 {
+			refused, _, _ := q.serve(300, 100*time.Millisecond)
+			rejected, q.done = rejected+30*refused, q.done[min(leaving, len(q.done)):]
+		}
+		if rejected > 0 {
+			t.Errorf("%d of 30 calls leave: %.0f are rejected", leaving, rejected)
+		}
+	}
+}
+
+// A lag that has ended is forgotten, even if no call has arrived in the meantime.
+func TestThrottleForgetsALag(t *testing.T) {
+	q := &queue{capacity: 30, commit: 2 * time.Millisecond, now: time.Unix(1000, 0), lags: true}
+	for q.throttle.Share(q.now) == 0 {
+		q.serve(60, time.Second)
+	}
+	q.now = q.now.Add(time.Minute)
+	q.serve(20, 100*time.Millisecond)
+	q.busy = q.now.Add(1200 * time.Millisecond)
+	if refused, _, _ := q.serve(20, 5*time.Second); refused > 0 {
+		t.Errorf("%.3f are rejected", refused)
+	}
+}
+
+// A takeover does not excuse a lag that keeps growing.
+func TestThrottleBoundsTheLagAfterATakeover(t *testing.T) {
+	q := &queue{capacity: 30, commit: 2 * time.Millisecond, now: time.Unix(1000, 0), lags: true, adopted: 100}
+	if _, _, delay := q.serve(60, 4*time.Minute); delay > 2*maxLag {
+		t.Errorf("calls wait up to %v", delay)
+	}
+}
+
+// A quiet node has not shown its capacity yet when a burst begins.
+func TestThrottleAdmitsABurstOnAQuietNode(t *testing.T) {
+	q := &queue{capacity: 400, commit: 2 * time.Millisecond, now: time.Unix(1000, 0), lags: true}
+	q.serve(2, 5*time.Second)
+	if refused, _, _ := q.serve(1000, 380*time.Millisecond); refused > 0 {
+		t.Errorf("%.3f are rejected, with %v of work waiting", refused, q.busy.Sub(q.now))
 	}
 }
 

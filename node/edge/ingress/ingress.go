@@ -70,7 +70,7 @@ type Filter struct {
 func (f *Filter) Attach(l *listener.Listener, cfg *sip.Config) (err error) {
 	a := &admitter{f: f, listener: l, next: l.Calls}
 	cfg.Handler, cfg.Gate, cfg.HasCapacity = a, a.gate, f.hasCapacity
-	cfg.Known, cfg.Live = a.known, f.Calls.OfLiveCall
+	cfg.Known, cfg.Live, cfg.StrictCancel = a.known, f.Calls.OfLiveCall, true
 	cfg.Limited = func(limit sip.Limit, peer netip.Addr) { f.Admission.Limits.Note(limit, peer.String()) }
 	known := cfg.Known
 	cfg.Intercept = func(m sip.Message) bool { return l.Intercept(m, known) }
