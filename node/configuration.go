@@ -51,6 +51,7 @@ func (n *Node) followConfig(events []core.Event, whole bool) {
 // followGateways is called when gateways have changed, and when their host name resolves to new addresses.
 func (n *Node) followGateways(changed []core.Subject) {
 	n.tables.Follow(changed)
+	n.listeners.SyncPorts() // a registration names only a port that is open
 	var routings []string
 	for _, about := range changed {
 		if about.Kind == core.SubjectRouting {

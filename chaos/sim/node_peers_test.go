@@ -329,6 +329,17 @@ func TestLocalPort(t *testing.T) {
 				t.Errorf("mode %d: unregistered is %v", mode, sent)
 			}
 		}
+		for _, port := range []uint16{5080, 5082} {
+			g.Disabled, g.Profile.LocalPort = false, port
+			o.do(&fsm.Put{Record: new(g)})
+			time.Sleep(5 * time.Second)
+			want := at(services[0], port)
+			if !slices.ContainsFunc(o.trunk.received(sip.REGISTER), func(r *sip.Request) bool {
+				return r.Source.Addr == want && strings.Contains(r.Headers.Get("Contact"), want.String())
+			}) {
+				t.Errorf("after a change of the port, %s is not registered", want)
+			}
+		}
 	})
 }
 

@@ -125,8 +125,8 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 			return listing.Records(st, e, who.token.Reseller, in.Account, after, limit)
 		})
 	}
-	if who.tenant() == "" { // a tenant may lose the right to see an object between two pages
-		source.Orders, source.Name = &x.server.orders, fmt.Sprint(e.Kind, " ", who.token.ID, " ", in.Account)
+	if who.tenant() == "" && in.Account == "" { // an object may leave a tenant or an account between two pages
+		source.Orders, source.Name = &x.server.orders, fmt.Sprint(e.Kind, " ", who.token.ID)
 		source.Get = func(ids []string) []listing.Row {
 			return rowsOf(func(st *fsm.State) []core.Record { return listing.Named(st, e, ids) })
 		}

@@ -45,7 +45,8 @@ type ObjectResponse struct {
 }
 
 // EachObject sends requests for different objects of one entity in batches. They take effect in order, up to the first that
-// fails. It returns their results and the position and error of that request. A result is the zero Object if the request
+// fails; later ones can take effect too if another client changes the failed object at the same time.
+// It returns their results and the position and error of that request. A result is the zero Object if the request
 // was not run, or has read an object that does not exist. The result of a change may lack the JSON of the object.
 //
 // If the node or the sender's rights allow no batches, the requests are sent one at a time.
@@ -73,19 +74,19 @@ func (c *Client) EachObject(ctx context.Context, collection string, requests []O
 			case p != nil && p.Status == http.StatusFailedDependency && i > 0:
 				again = append(again, at)
 			case p != nil && p.Code == CodeNotFound && requests[at].Method == http.MethodGet:
-			case err == nil:
+			case err == nil || at < failed:
 				failed, err = at, o.err
 			}
-		}
-		if err != nil {
-			return results, failed, err
 		}
 		if size > 1 { // do not send the same requests again and again if the node runs only a few at a time
 			size = min(MaxBatch, 2*(len(outcomes)-len(again)))
 		}
 		left = append(again, left[len(outcomes):]...)
+		if err != nil {
+			left = slices.DeleteFunc(left, func(at int) bool { return at > failed })
+		}
 	}
-	return results, 0, nil
+	return results, failed, err
 }
 
 // batchOf returns a batch with as many of the requests at the given positions as fit, and at least one.
