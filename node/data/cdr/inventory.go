@@ -268,6 +268,7 @@ func (s *Store) Discard(stream history.Stream, span Span, why error) {
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	t.current++ // at the next start, the copies in the newer file win
+	t.discarded.Store(max(t.discarded.Load(), min(span.Last, t.rows().last())))
 	if t.forget(spans{span}, anyFile) {
 		s.reportDamage(t.prefix+"*"+tailSuffix, why)
 	}

@@ -36,7 +36,7 @@ func (sc *scanner[T]) readLatest(span Span) (found bool, _ error) {
 	defer sc.returnLatest(rows)
 	kept := sc.spanOf(rows)
 	part := span.within(kept)
-	if !sc.store.tails[sc.id].rows().covers(part) { // damaged rows have been discarded since
+	if t := sc.store.tails[sc.id]; !t.rows().covers(part) || part.First <= t.discarded.Load() { // damaged rows may have been replaced since
 		return false, nil
 	}
 	return true, sc.each(part, func(seq uint64) (bool, error) {

@@ -1,6 +1,7 @@
 package cdr
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"testing"
@@ -46,6 +47,23 @@ func TestLatestRowsAreReadFromMemory(t *testing.T) {
 	err := s.EachTransfer(t.Context(), Span{6, 6}, "", func(r *ledger.Transfer) { seqs = append(seqs, r.Seq) })
 	if err != nil || !slices.Equal(seqs, []uint64{6}) {
 		t.Errorf("got the transfers %v (%v), want only 6", seqs, err)
+	}
+}
+
+// Rows that a repair has replaced do not come back from memory.
+func TestDiscardedRowsAreReadFromDisk(t *testing.T) {
+	s, _ := start(t, t.TempDir())
+	if err := errors.Join(s.Append(applied(1, 1)), s.SyncAll(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	s.Discard(history.CDRs, Span{1, 1}, errors.New("outvoted"))
+	repaired := record(1)
+	repaired.Callee = "44"
+	if err := s.Fill([]calls.CDR{repaired}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if got := callees(t, s, Span{1, 1}); !slices.Equal(got, []string{"44"}) {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"tandem/cluster"
@@ -46,6 +47,8 @@ type tail struct {
 	runs  []run      // sorted and disjoint
 	held  spans
 	sizes map[int]int64 // by file number
+
+	discarded atomic.Uint64 // the highest row that was ever discarded; changes only while writing is held
 }
 
 // run describes consecutive rows that follow each other in one file.
