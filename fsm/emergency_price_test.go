@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/number"
 )
@@ -77,6 +78,9 @@ func TestEmergencyNumberIsNotInternational(t *testing.T) {
 		"steered to its row":    {callee: "112", lines: steered + inAllTables("112"), old: allPay, want: allPay, liveOnly: true},
 		"added country code":    {callee: "112", lines: "set mapping-gateway acme-in callee_plan=:49", old: allPay, want: nobodyPays, liveOnly: true},
 		"sent as another":       {callee: "112", lines: "set routing-gateway carrier-out callee_plan=112:110", old: allPay, want: nobodyPays, liveOnly: true},
+		"sent as 000": {
+			callee: "112", lines: "set routing-gateway carrier-out callee_plan=112:000\nprice cost 000:0.06/1/1", old: allPay, want: "0.00 0.00 0.06", liveOnly: true,
+		},
 		"sent as a long number": {
 			callee: "112", lines: "set routing-gateway carrier-out callee_plan=112:49301234567", old: allPay, want: "0.00 0.00 0.12", liveOnly: true,
 		},
@@ -166,6 +170,7 @@ func TestEmergencyCallRatedAgain(t *testing.T) {
 		"a new row":                   {level: 1, callee: "112", after: "price std 112:0.06/1/1", want: "0.06 0.00 0.00"},
 		"a row that has gone":         {level: 1, callee: "112", before: inAllTables("112"), after: "close std 112\nclose wholesale 112\nclose cost 112", want: allPay},
 		"no cost":                     {level: 2, callee: "112", before: "set routing-gateway carrier-out callee_plan=:4930", want: nobodyPays},
+		"a free call stays free":      {level: 2, callee: "112", after: inAllTables("112"), want: "0.00 0.00 0.12"},
 		"a late cost":                 {level: 2, callee: "112", after: "price cost 112:0.06/1/1", want: "0.00 0.00 0.06"},
 	} {
 		x := &cell{story: worldDecks(t, c.level)}
@@ -180,6 +185,87 @@ func TestEmergencyCallRatedAgain(t *testing.T) {
 	}
 }
 
+// sentAs returns the commands that make the routing gateway translate a number.
+func sentAs(dialled, sent string) string {
+	return fmt.Sprintf("set number-table psap\nnumbers psap %s,%s\nuse psap rows=1\nset routing-gateway carrier-out callee_table=psap", dialled, sent)
+}
+
+func TestTranslatedEmergencyCostRatedAgain(t *testing.T) {
+	const cheaper = "price cost 1:0.06/1/1\nprice cost 49:0.06/1/1"
+	for name, c := range map[string]struct {
+		level                             uint16
+		callee, sent, before, after, want string
+		why                               calls.Obstacle
+	}{
+		"same first digit":     {level: 2, callee: "112", sent: "12125550112", after: cheaper, want: "0.06"},
+		"another country":      {level: 2, callee: "112", sent: "49301234112", after: cheaper, want: "0.06"},
+		"911":                  {level: 2, callee: "911", sent: "12125550911", after: cheaper, want: "0.06"},
+		"a row for 112":        {level: 2, callee: "112", sent: "12125550112", after: "price cost 112:0.5/1/1", want: "0.12"},
+		"000":                  {level: 2, callee: "112", sent: "000", before: "price cost 000:0.12/1/1", after: "price cost 000:0.06/1/1", want: "0.06"},
+		"a row that has gone":  {level: 2, callee: "112", sent: "110", before: "price cost 110:0.12/1/1", after: "close cost 110", why: calls.NoPrice},
+		"level 1":              {level: 1, callee: "911", sent: "12125550911", after: cheaper, want: "0.06"},
+		"ambiguous at level 1": {level: 1, callee: "112", sent: "12125550112", after: cheaper, why: calls.StoredTooLittle},
+	} {
+		p := worldDecks(t, c.level)
+		p.must(c.before + "\n" + sentAs(c.callee, c.sent) + "\nstart c1 callee=" + c.callee + "\nanswer c1\n+60s\nend c1\n" + c.after)
+		p.accepts(&fsm.RaiseFeatureLevel{Level: 2})
+		now, why := p.corrected("cost")
+		if why != c.why || why == 0 && (now.Cost.String() != c.want || now.CostUnknown) {
+			t.Errorf("%s: got the cost %s (unknown: %v) and the obstacle %s, want %s and %s", name, now.Cost, now.CostUnknown, why, c.want, c.why)
+		}
+	}
+}
+
+// corrected returns the prices that a rating run of a table would give the latest CDR.
+func (p *story) corrected(table string) (cdrs.Prices, calls.Obstacle) {
+	r := p.cdrs[len(p.cdrs)-1]
+	return p.state.Calls.Rerater().Correct(&r, &calls.Correction{Table: table})
+}
+
+// The routing number counts for the carrier's cost, but not for the sale or the area.
+func TestEmergencyCallRedirectedToAPortedNumber(t *testing.T) {
+	p := worldDecks(t, 2)
+	p.must(inAllTables("112") + `
+price cost 1646:0.18/1/1
+set number-table ported
+numbers ported 12125550100,16465550000
+use ported rows=1
+set lookup lrn table=ported prefixes=1212
+start c1 callee=112
+divert c1 to=12125550100
+answer c1 cand=1
++60s
+end c1
+price std 112:0.06/1/1
+price cost 1646:0.24/1/1`)
+	if r := p.cdrs[len(p.cdrs)-1]; r.AreaName != "SOS" || r.Ported.Routing != "16465550000" || p.amounts() != "0.60 0.30 0.18" {
+		t.Errorf("got the area %q, the routing number %q and the amounts %s", r.AreaName, r.Ported.Routing, p.amounts())
+	}
+	for table, want := range map[string]string{"std": "0.06 0.18 none", "cost": "0.60 0.24 none"} {
+		if now, why := p.corrected(table); fmt.Sprint(now.Fee, now.Cost, why) != want {
+			t.Errorf("%s: got %s %s %s, want %s", table, now.Fee, now.Cost, why, want)
+		}
+	}
+}
+
+func TestUpgradeListsTranslatedEmergencyNumbers(t *testing.T) {
+	const book = "set number-table book\nnumbers book 112,49112\nuse book rows=1\n"
+	const timed = "\nset mapping-gateway acme-in time_rules=rare"
+	for _, lines := range []string{
+		"set mapping-gateway acme-in callee_table=book",
+		"set time-rule rare hours=03:17-03:18 callee_table=book" + timed,
+		"set time-rule rare hours=03:17-03:18 callee_plan=112:49112" + timed,
+	} {
+		p := worldDecks(t, 1)
+		p.must(book + lines)
+		if !slices.ContainsFunc(p.state.LevelChanges(2), func(c core.LevelChange) bool {
+			return c.Object == `mapping gateway "acme-in"` && strings.HasPrefix(c.Change, "emergency calls to 112 are")
+		}) {
+			t.Errorf("the gateway is not listed after %q", lines)
+		}
+	}
+}
+
 func TestUpgradeListsEmergencyPrices(t *testing.T) {
 	p := worldDecks(t, 1)
 	p.must("price cost 110:0\nprice cost 112:0\nset mapping-gateway acme-in callee_plan=:49\ntable far\nimport far 44:1\nactivate far")
@@ -188,6 +274,9 @@ func TestUpgradeListsEmergencyPrices(t *testing.T) {
 		if numbers, found := strings.CutPrefix(c.Change, "emergency calls to "); found {
 			numbers, _, _ = strings.Cut(numbers, " are ")
 			got = append(got, c.Object+": "+numbers)
+			if first, _, _ := strings.Cut(c.Keep, "--area Emergency"); !strings.Contains(first, "NUMBER0 to NUMBER9") {
+				t.Errorf("the advice %q would misprice ordinary calls", c.Keep)
+			}
 		}
 	}
 	want := []string{`mapping gateway "acme-in": 110, 112, 911`, `rate table "cost": 911`, `rate table "std": 110, 112, 911`, `rate table "wholesale": 110, 112, 911`}

@@ -21,10 +21,10 @@ func (c *numberChanges) emergencyPrices(t *rates.RateTable) {
 // emergencyForms lists a device whose emergency calls are priced with other digits than it has dialled.
 func (c *numberChanges) emergencyForms(g *directory.MappingGateway) {
 	tech := g.TechPrefix != "" && !c.state.Params().StripTechPrefix
-	plans := c.state.Directory.IngressPlans(g.ID)
-	c.emergencies("are priced only by a row for the whole number, as its tech prefix and its dial plan make it", "TABLE", func(n string) bool {
-		_, callee := plans.Apply(core.CallID{}, "", "", n)
-		return (tech || callee != n) && number.Plain(callee).Marked(true).ShortEmergency()
+	c.emergencies("are priced only by a row for the whole number, as its tech prefix, dial plans and number tables make it", "TABLE", func(n string) bool {
+		return slices.ContainsFunc(c.state.Directory.ReceivedAs(g, n), func(callee string) bool {
+			return (tech || callee != n) && number.Plain(callee).Marked(true).ShortEmergency()
+		})
 	})
 }
 
@@ -38,5 +38,6 @@ func (c *numberChanges) emergencies(change, table string, affected func(string) 
 		numbers = append(numbers[:named], "and others")
 	}
 	c.add(core.LevelEmergencyPrices, "emergency calls to "+strings.Join(numbers, ", ")+" "+change,
-		"tandem rate set "+table+" NUMBER PRICE --area Emergency, for each number that must keep a price")
+		"none, if the calls may be free; a rate for a NUMBER that does not start with 0, 10 or 11 also prices ordinary calls, so first give "+
+			"NUMBER0 to NUMBER9 their own rates at their present prices, and then run tandem rate set "+table+" NUMBER PRICE --area Emergency")
 }

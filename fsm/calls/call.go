@@ -269,7 +269,7 @@ func (c *Call) candidate() *Candidate { return &c.Candidates[c.Candidate] }
 
 // Destination returns the number by which the call is priced and reported.
 func (c *Call) Destination() number.Destination {
-	return number.Resolve(c.Callee, c.Ported.Routing, c.Steering).Marked(c.Marked)
+	return number.Resolve(c.Callee, c.Ported.Routing, c.Steering).OfCall(c.Marked)
 }
 
 // Emergency reports whether the call is an emergency call.

@@ -100,16 +100,8 @@ func (s *admission) addSteering(d *decision) {
 // rewrite rewrites the caller and callee numbers with the dial plans and number tables of the call's mapping gateway.
 // If one of the gateway's time-of-day rules is active, that rule's dial plans and number tables are applied next.
 func (s *admission) rewrite(d *decision, n *number.Parties) {
-	if d.device == nil {
-		return
-	}
-	if r := &d.device.Rules; len(r.CallerPlan)+len(r.CalleePlan) > 0 {
-		s.directory.Receive(s.directory.IngressPlans(d.mappingGateway), d.call, "mapping_gateway", n)
-	}
-	s.directory.Translate(&d.device.Rules, n)
-	if d.timed != nil {
-		s.directory.Receive(s.directory.TimedPlans(d.timed.ID), d.call, d.timed.ID, n)
-		s.directory.Translate(&d.timed.Rules, n)
+	if d.device != nil {
+		s.directory.ReceiveFrom(d.mappingGateway, &d.device.Rules, d.timed, d.call, n)
 	}
 }
 

@@ -43,7 +43,7 @@ func (b *DivertCall) Fields(c *wire.Codec) {
 // DivertCall routes a call again for a new number. The new number is subject to the same restrictions as a number that
 // the caller dials. The caller does not know about the redirect, so it pays the price of the number that it dialled.
 // The new number must therefore not have a higher selling price, and the carrier's cost must not exceed what the caller
-// pays.
+// pays. An emergency call is an exception; see keepDialledPrice.
 func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 	c, r := s.hunting(b.Call, b.Epoch, b.Candidate)
 	if c == nil {

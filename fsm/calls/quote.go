@@ -65,8 +65,11 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 	if timed := w.timeRule(g); rewrites(&g.Rules) || timed != nil && rewrites(&timed.Rules) {
 		sent = w.s.directory.Send(g, w.d.call, w.d.numbers)
 	}
-	if sent.Translated != "" {
-		return quoteOf(number.International(sent.Translated))
+	if n := sent.Translated; n != "" {
+		if last := sent.Callee.Current[strings.LastIndexByte(sent.Callee.Current, '#')+1:]; w.d.marked && number.International(last) == n {
+			n = last // a dial plan's translation has already lost the first digits of a number such as 000
+		}
+		return quoteOf(pricedForm(n, w.d.marked))
 	}
 	steering, removed := strings.CutSuffix(w.d.callee, sent.Callee.Number)
 	if !removed || sent.Callee.Number == "" {
@@ -90,6 +93,15 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 		}
 	}
 	return nil
+}
+
+// pricedForm returns the form in which a number that a carrier receives is looked up in its rate table. A short emergency number such
+// as 000 has no international prefix to remove.
+func pricedForm(sent string, emergency bool) string {
+	if n := number.Bare(sent); number.Plain(n).Marked(emergency).ShortEmergency() {
+		return n
+	}
+	return number.International(sent)
 }
 
 // lookUpQuotes looks up the prices of the gateways' carriers, once per carrier and call.

@@ -97,7 +97,7 @@ func (p *Rerater) Correct(r *CDR, k *Correction) (cdrs.Prices, Obstacle) {
 	}
 	if r.CarrierTime() > 0 && k.covers(r.Carrier, p.carrierTable(r)) {
 		price, obstacle := p.buy(r, table, sale)
-		unknown := obstacle == NoPrice && mispriced(sale.To, r.CostPrefix, r.CostArea) &&
+		unknown := obstacle == NoPrice && !hasEmergencyCost(r) && mispriced(sale.To, r.CostPrefix, r.CostArea) &&
 			!slices.ContainsFunc(carrierQueries(r, sale.To), func(q rates.Query) bool { return !q.ShortEmergency() })
 		if unknown {
 			obstacle = 0
@@ -126,6 +126,9 @@ func (s *State) DestinationOf(r *CDR) number.Destination {
 func mispriced(to number.Destination, prefix, name string) bool {
 	return to.ShortEmergency() && !rates.MeantFor(to.Routed(), prefix, name) && !rates.MeantFor(to.Steered(), prefix, name)
 }
+
+// hasEmergencyCost reports whether an emergency call has got its cost by the rules of feature level 2, so that its row was the right one.
+func hasEmergencyCost(r *CDR) bool { return r.Emergency && !r.CostUnknown }
 
 // Restore returns the prices that a call had before the given run. They are its present prices if that run has not changed the
 // call, or if the change has been reversed.
@@ -259,7 +262,8 @@ func (p *Rerater) buy(r *CDR, table string, sale rates.Sale) (found cdrs.Source,
 	return found, why
 }
 
-// carrierQueries returns the lookups that can have given the cost of an outgoing call.
+// carrierQueries returns the lookups that can have given the cost of an outgoing call. It returns none if a CDR of feature level 1
+// does not tell whether its row has priced a long number rightly or a short emergency number wrongly.
 func carrierQueries(r *CDR, to number.Destination) (all []rates.Query) {
 	plain := rates.QueryFor(to, r.Caller)
 	if n := r.Lookup.Other; n != nil && r.Lookup.Recorded {
@@ -268,15 +272,27 @@ func carrierQueries(r *CDR, to number.Destination) (all []rates.Query) {
 		return []rates.Query{plain}
 	}
 	numbers := []string{to.Steered(), to.Routed()}
-	if !to.ShortEmergency() || !strings.HasSuffix(r.SentCallee, to.Routed()) { // added digits do not make the number international
-		numbers = append(numbers, number.International(r.SentCallee))
+	if r.Emergency && r.Ported.Routing != "" { // the call was redirected to a ported number
+		numbers = append(numbers, r.Ported.Routing, strings.TrimPrefix(r.Ported.Routing, r.Steering))
 	}
+	// A number that ends with a short emergency number is either a translation, which is priced, or has only got a prefix.
+	extended := to.ShortEmergency() && strings.HasSuffix(r.SentCallee, to.Routed())
+	if !extended || !r.CostUnknown {
+		numbers = append(numbers, pricedForm(r.SentCallee, to.Emergency()))
+	}
+	var short, long bool
 	for _, n := range numbers {
-		if q := plain.To(number.Plain(n)); strings.HasPrefix(n, r.CostPrefix) {
-			for _, q.Caller = range [...]string{r.Caller, number.International(r.SentCaller), ""} {
-				all = append(all, q)
-			}
+		q := plain.To(number.Plain(n))
+		if !strings.HasPrefix(n, r.CostPrefix) || hasEmergencyCost(r) && q.ShortEmergency() && n != r.CostPrefix {
+			continue
 		}
+		short, long = short || q.ShortEmergency(), long || !q.ShortEmergency()
+		for _, q.Caller = range [...]string{r.Caller, number.International(r.SentCaller), ""} {
+			all = append(all, q)
+		}
+	}
+	if extended && short && long && !r.Emergency {
+		return nil
 	}
 	return all
 }

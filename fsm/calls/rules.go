@@ -177,7 +177,8 @@ var Differences = []Difference{
 	},
 	{
 		KindRedirect, RuleEmergency | RuleLocks | RuleLimits | RuleCountCaller | RuleCountInvalid,
-		"The call is in progress. It keeps its line and the price of the dialled number, and the new number must not cost more.",
+		"The call is in progress. It keeps its line and the price of the dialled number, and the new number must not cost more. " +
+			"From feature level 2, an emergency call may go to a number that costs more, and to another emergency number.",
 	},
 	{
 		KindExternal, AllRules &^ (RulePrice | RuleFunds | RulePackages),

@@ -216,7 +216,7 @@ type CDR struct {
 // Destination returns the number by which the call is priced and reported.
 func (r *CDR) Destination() number.Destination {
 	_, callee := r.Numbers()
-	return number.Resolve(callee, r.Ported.Routing, r.Steering).Marked(r.Emergency)
+	return number.Resolve(callee, r.Ported.Routing, r.Steering).OfCall(r.Emergency)
 }
 
 // Method returns who pays for the call: "caller", "callee" for a call to a DID, or "external" for a call that another

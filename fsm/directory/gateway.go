@@ -289,11 +289,32 @@ func mustCompile(r *NumberRules, sent bool) Plans {
 	return p
 }
 
-// IngressPlans returns the dial plans for calls from the mapping gateway or phone with the given ID.
-func (s *State) IngressPlans(id string) Plans { return s.ix.plansIn[id] }
+// ReceiveFrom rewrites the numbers of a call with the dial plans and number tables of the mapping gateway or phone that has the given
+// ID and rules. It then applies the plans and tables of the time rule, which may be nil.
+func (s *State) ReceiveFrom(id string, r *NumberRules, timed *TimeRule, call core.CallID, n *number.Parties) {
+	if len(r.CallerPlan)+len(r.CalleePlan) > 0 {
+		s.Receive(s.ix.plansIn[id], call, "mapping_gateway", n)
+	}
+	s.Translate(r, n)
+	if timed != nil {
+		s.Receive(s.ix.plansTimed[timed.ID], call, timed.ID, n)
+		s.Translate(&timed.Rules, n)
+	}
+}
 
-// TimedPlans returns the dial plans of a time rule.
-func (s *State) TimedPlans(id string) Plans { return s.ix.plansTimed[id] }
+// ReceivedAs returns what a device makes of a callee without a time rule, and under each of its time rules.
+func (s *State) ReceivedAs(g *MappingGateway, callee string) []string {
+	under := func(timed *TimeRule) string {
+		n := number.Parties{Callee: number.Received(callee)}
+		s.ReceiveFrom(g.ID, &g.Rules, timed, core.CallID{}, &n)
+		return n.Callee.Current
+	}
+	all := []string{under(nil)}
+	for _, id := range g.TimeRules {
+		all = append(all, under(s.timeRules.Get(id)))
+	}
+	return all
+}
 
 // InboundPlans returns the dial plans for calls to a phone.
 func (s *State) InboundPlans(number string) Plans { return s.ix.plansToPhone[number] }

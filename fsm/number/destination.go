@@ -29,6 +29,15 @@ func (d Destination) Marked(emergency bool) Destination {
 	return d
 }
 
+// OfCall returns the destination by which a call is sold and reported. An emergency call has a routing number only after a redirect,
+// and that number does not belong to the callee.
+func (d Destination) OfCall(emergency bool) Destination {
+	if emergency {
+		d = d.Unported()
+	}
+	return d.Marked(emergency)
+}
+
 // Emergency reports whether the destination has the mark of an emergency call.
 func (d Destination) Emergency() bool { return d.emergency }
 
