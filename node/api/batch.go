@@ -43,7 +43,7 @@ type batch struct {
 type batchedChange struct {
 	about  core.Subject
 	commit func()
-	placed chan bool // says whether the commit goes on in the background; capacity 1
+	placed chan bool // says whether the commit continues in the background; capacity 1
 	queued bool      // the commit may be unfinished, so the other fields must not be read before the batch has waited for it
 	result fsm.Result
 	err    error

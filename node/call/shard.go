@@ -150,8 +150,10 @@ func (s *shard) handle(it item) {
 	if it.fresh {
 		defer s.control.mailed.Add(-1)
 	}
-	s.control.lag.note(it.ev)
-	s.contained(it.id, func() { s.deliver(it) })
+	s.contained(it.id, func() {
+		s.control.lag.note(it.ev)
+		s.deliver(it)
+	})
 	s.settle()
 }
 
