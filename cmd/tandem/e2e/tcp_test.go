@@ -4,6 +4,7 @@ package e2e_test
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -200,6 +201,12 @@ func TestStreamsOutliveTheirNode(t *testing.T) {
 	}
 	const talk = 2 * time.Second
 	time.Sleep(talk)
+	var first uint64 // on a slow machine, the kill could otherwise lose a heartbeat that is being committed
+	within(t, 10*time.Second, "a heartbeat is committed", func() (bool, string) {
+		status, _, err := l.api.Status(t.Context())
+		first = cmp.Or(first, status.Commit)
+		return status.Commit > first, fmt.Sprint(err)
+	})
 	l.nodes[0].proc.kill()
 	for i, c := range callers {
 		number := strings.TrimPrefix(c.id, "stream-")
