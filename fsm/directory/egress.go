@@ -2,7 +2,6 @@ package directory
 
 import (
 	"reflect"
-	"slices"
 	"time"
 
 	"tandem/fsm/core"
@@ -132,59 +131,3 @@ func (g *RoutingGateway) egress() *Egress {
 
 // RouteDataOf returns the precomputed routing data of the routing gateway with the given ID.
 func (s *State) RouteDataOf(id string) RouteData { return s.ix.out[id] }
-
-// RouteIndex finds routing gateways by prefix. After a gateway is added or deleted, or changes a setting that
-// indexedLike compares, the next call rebuilds the index.
-type RouteIndex struct {
-	*route.Index
-	Carriers []string // carrier account IDs
-	Removed  []string // the prefixes that the gateways' dial plans remove from the callee, sorted
-	// The following slices are indexed by route.Ref. A gateway's Ref can differ between replicas, so it must not affect
-	// any decision.
-	CarrierOf []uint16 // index into Carriers
-	RouteData []RouteData
-
-	refs map[string]route.Ref // by gateway ID
-}
-
-// indexedLike reports whether two versions of a gateway have the same place in a [RouteIndex].
-func (g *RoutingGateway) indexedLike(o *RoutingGateway) bool {
-	return g.Account == o.Account && g.Mode == o.Mode && g.Priority == o.Priority && len(g.TimeRules) == len(o.TimeRules) &&
-		slices.Equal(g.Prefixes, o.Prefixes) && slices.Equal(g.Rules.CalleePlan, o.Rules.CalleePlan)
-}
-
-// setRouteData derives a gateway's routing data again.
-func (s *State) setRouteData(g *RoutingGateway, p Plans) {
-	s.ix.out[g.ID] = g.routeData(p)
-	if x := s.ix.routes; x != nil {
-		x.RouteData[x.refs[g.ID]] = s.ix.out[g.ID]
-	}
-}
-
-// RouteIndex returns the index of all routing gateways, and builds it first if a gateway has changed. It may fill a
-// cache, so outside Apply it must be called on a copy from [State.Reader].
-func (s *State) RouteIndex() *RouteIndex {
-	if s.ix.routes != nil {
-		return s.ix.routes
-	}
-	x, numbers := &RouteIndex{refs: make(map[string]route.Ref, s.routings.Len())}, map[string]uint16{}
-	gateways := make([]route.Gateway, 0, s.routings.Len())
-	s.routings.Each(func(id string, g *RoutingGateway) {
-		if _, known := numbers[g.Account]; !known {
-			numbers[g.Account], x.Carriers = uint16(len(x.Carriers)), append(x.Carriers, g.Account)
-		}
-		x.refs[id] = route.Ref(len(gateways))
-		x.CarrierOf, x.RouteData = append(x.CarrierOf, numbers[g.Account]), append(x.RouteData, s.ix.out[id])
-		x.Removed = append(x.Removed, s.ix.out[id].plans.callee.Removed()...)
-		gateways = append(gateways, route.Gateway{
-			ID: id, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority,
-		})
-	})
-	slices.Sort(x.Removed)
-	var err error
-	if x.Index, err = route.NewIndex(gateways); err != nil {
-		panic("fsm: stored gateways: " + err.Error())
-	}
-	s.ix.routes = x
-	return x
-}

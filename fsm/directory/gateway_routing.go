@@ -352,8 +352,8 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	s.countDelivering(old.deliverer(), -1)
 	s.countDelivering(g.deliverer(), +1)
 	s.revokeRouting(tx, old.credentials(), g.credentials())
-	if old.ID == "" || !g.indexedLike(old) {
-		s.ix.routes = nil
+	if old.ID != "" && !g.indexedLike(old) {
+		s.unroute(g.ID)
 	}
 	s.setRouteData(g, plans)
 	s.ix.noteListing(g.Subject(), &g.Profile)
@@ -372,7 +372,7 @@ func (s *State) releaseRoutingGateway(tx *core.Tx, g *RoutingGateway) core.Outco
 	delete(s.ix.troubled, g.ID)
 	s.ix.disown(g)
 	s.ix.noteListing(g.Subject(), nil)
-	s.ix.routes = nil
+	s.unroute(g.ID)
 	return core.Outcome{}
 }
 

@@ -50,7 +50,7 @@ type Facts struct {
 	Skip Reason
 }
 
-// Ref is the position of a gateway in the list that the [Index] was built from.
+// Ref is the position of a gateway in an [Index]. At first, it is the position in the list that the index was built from.
 type Ref uint16
 
 // Switch is the interface through which route selection gets the current state, prices and quality of gateways for one
@@ -84,25 +84,23 @@ type Skip struct {
 	Reason Reason
 }
 
-// Index finds routing gateways by prefix. It is immutable.
+// Index finds routing gateways by prefix.
 type Index struct {
 	gateways []Gateway
 	prefixes map[string]matches
-	lengths  number.Lengths // the lengths of all prefixes; bit 0 is the empty prefix
+	lengths  number.Lengths // the lengths of all present and former prefixes; bit 0 is the empty prefix
 }
 
 // matches holds the gateways that share one prefix.
 type matches struct {
 	entries []RankEntry // ascending by id
-	// particular is set if routing must evaluate each gateway of this prefix separately. That is necessary if a
-	// gateway's rank depends on its current state, or if a gateway has a second prefix that may match the same number.
-	// Otherwise all the gateways become candidates in one step.
-	particular bool
+	// particular counts the gateways whose rank depends on their current state, or that have a second prefix that may match
+	// the same number. If there are any, routing must evaluate each gateway of this prefix separately. Otherwise all the
+	// gateways become candidates in one step.
+	particular int
 }
 
-// NewIndex builds an index of up to 65,536 gateways. Its cost is proportional to the total number of prefixes, so the
-// index should be rebuilt when the next call is routed, and not after every change. For an invalid prefix or a
-// duplicate ID, the error names the gateway.
+// NewIndex builds an index of up to 65,536 gateways. For an invalid prefix or a duplicate ID, the error names the gateway.
 func NewIndex(gateways []Gateway) (*Index, error) {
 	if len(gateways) > math.MaxUint16+1 {
 		return nil, fmt.Errorf("too many gateways: %d", len(gateways))
@@ -112,26 +110,75 @@ func NewIndex(gateways []Gateway) (*Index, error) {
 	for i := range byID {
 		byID[i] = Ref(i)
 	}
-	slices.SortFunc(byID, x.compareIDs)
+	slices.SortFunc(byID, x.compareIDs) // in this order, no entry has to be moved
 	for i, ref := range byID {
-		g := &gateways[ref]
-		if i > 0 && gateways[byID[i-1]].ID == g.ID {
-			return nil, fmt.Errorf("gateway %q is listed twice", g.ID)
+		if i > 0 && x.ID(byID[i-1]) == x.ID(ref) {
+			return nil, fmt.Errorf("gateway %q is listed twice", x.ID(ref))
 		}
-		prefixes, err := number.Prefixes(g.Prefixes)
-		if err != nil {
-			return nil, fmt.Errorf("gateway %q: %w", g.ID, err)
-		}
-		deferred, nested := g.Fixed && !g.Terminate, nest(prefixes)
-		for _, p := range prefixes {
-			m := x.prefixes[p]
-			m.entries = append(m.entries, RankEntry{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: deferred}})
-			m.particular = m.particular || nested || !deferred
-			x.prefixes[p] = m
-			x.lengths |= 1 << len(p)
+		if err := x.link(ref); err != nil {
+			return nil, err
 		}
 	}
 	return x, nil
+}
+
+// Add adds a gateway with a new ID, which gets the next Ref. After an error, the index must not be used.
+func (x *Index) Add(g Gateway) error {
+	x.gateways = append(x.gateways, g)
+	return x.link(Ref(len(x.gateways) - 1))
+}
+
+// Remove removes a gateway. The gateway with the highest Ref takes over its Ref.
+func (x *Index) Remove(ref Ref) {
+	g, last := &x.gateways[ref], Ref(len(x.gateways)-1)
+	particular := g.particular()
+	for _, p := range g.Prefixes {
+		m := x.prefixes[p]
+		i := x.place(m, ref)
+		if x.prefixes[p] = (matches{slices.Delete(m.entries, i, i+1), m.particular - particular}); len(m.entries) == 1 {
+			delete(x.prefixes, p)
+		}
+	}
+	if ref != last {
+		for _, p := range x.gateways[last].Prefixes {
+			m := x.prefixes[p]
+			m.entries[x.place(m, last)].gateway = ref
+		}
+	}
+	*g = x.gateways[last]
+	x.gateways = x.gateways[:last]
+}
+
+// link sorts the prefixes of a gateway and enters it under each of them.
+func (x *Index) link(ref Ref) (err error) {
+	g := &x.gateways[ref]
+	if g.Prefixes, err = number.Prefixes(g.Prefixes); err != nil {
+		return fmt.Errorf("gateway %q: %w", g.ID, err)
+	}
+	particular := g.particular()
+	for _, p := range g.Prefixes {
+		m, entry := x.prefixes[p], RankEntry{match: match{gateway: ref, length: uint8(len(p)), priority: g.Priority, deferred: g.deferred()}}
+		x.prefixes[p] = matches{slices.Insert(m.entries, x.place(m, ref), entry), m.particular + particular}
+		x.lengths |= 1 << len(p)
+	}
+	return nil
+}
+
+// place returns the position that a gateway has, or would get, among the gateways of a prefix.
+func (x *Index) place(m matches, ref Ref) int {
+	i, _ := slices.BinarySearchFunc(m.entries, ref, func(e RankEntry, ref Ref) int { return x.compareIDs(e.gateway, ref) })
+	return i
+}
+
+// deferred reports whether the gateway can be ranked without its [Facts].
+func (g *Gateway) deferred() bool { return g.Fixed && !g.Terminate }
+
+// particular returns what the gateway adds to the field of that name in [matches].
+func (g *Gateway) particular() int {
+	if nest(g.Prefixes) || !g.deferred() {
+		return 1
+	}
+	return 0
 }
 
 // nest reports whether any of the sorted prefixes begins with another of them.

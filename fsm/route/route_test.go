@@ -2,6 +2,7 @@ package route_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -191,7 +192,7 @@ func TestNewIndexErrors(t *testing.T) {
 	}
 }
 
-// TestSelectAgainstModel compares with a search that looks at every gateway.
+// TestSelectAgainstModel compares with a search that looks at every gateway, after some were added and removed.
 func TestSelectAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		digits := rapid.StringMatching("[12]{0,4}")
@@ -214,9 +215,18 @@ func TestSelectAgainstModel(t *testing.T) {
 			b.refuse[id] = rapid.SampledFrom([]route.Reason{0, 0, route.NoCarrierRate}).Draw(t, "refuse")
 		}
 		callee := digits.Draw(t, "callee")
-		x, err := route.NewIndex(gateways)
+		built := rapid.IntRange(0, len(gateways)).Draw(t, "built")
+		x, err := route.NewIndex(gateways[built:])
+		for _, g := range gateways[:built] {
+			err = errors.Join(err, x.Add(g))
+		}
 		if err != nil {
 			t.Fatal(err)
+		}
+		for range rapid.IntRange(0, len(gateways)/2).Draw(t, "removed") {
+			ref := route.Ref(rapid.IntRange(0, len(gateways)-1).Draw(t, "ref"))
+			gateways = slices.DeleteFunc(gateways, func(g route.Gateway) bool { return g.ID == x.ID(ref) })
+			x.Remove(ref)
 		}
 		var s route.Selection
 		keys := rapid.Permutation(route.KeyNames()[1:]).Draw(t, "order")

@@ -127,7 +127,7 @@ func (x *Index) asFound(entries []RankEntry) []RankEntry {
 // collect adds the gateways of one prefix, and reports whether the search must stop before shorter prefixes.
 func (s *Selection) collect(found matches) (terminate bool) {
 	good, seen := s.good, s.seen
-	if !found.particular {
+	if found.particular == 0 {
 		s.good = append(good, found.entries...)
 		return false
 	}
