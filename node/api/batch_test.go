@@ -1,10 +1,15 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"testing"
 
+	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -15,9 +20,27 @@ func seriesOf(method string, settings ...string) (all []client.ObjectRequest) {
 	return all
 }
 
-// A batch does what its requests would do alone, also in a dry run, and nothing after the first rejection.
+// At every feature level, a batch does what its requests would do alone, also in a dry run,
+// and nothing after the first rejection.
 func TestBatchStopsLikeSingleRequests(t *testing.T) {
-	w, ctx := newWorld(t), t.Context()
+	for _, level := range []uint16{fsm.MinLevel, fsm.Level} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { batchStops(t, level) })
+	}
+}
+
+func batchStops(t *testing.T, level uint16) {
+	var w *world
+	chained, ctx := 0, t.Context()
+	w = newWorldAt(t, level, func(c *Config) {
+		c.Enqueue = func(ctx context.Context, key string, change *fsm.Change, queued func()) (fsm.Result, error) {
+			defer queued()
+			if change.After != (fsm.Predecessor{}) {
+				chained++
+			}
+			return w.Propose(ctx, cluster.PriorityStart, key, change)
+		}
+		c.Proposer = unchained{c.Proposer, t}
+	})
 	run := func(c *client.Client) error {
 		made, failed, err := c.EachObject(ctx, "/number-lists", seriesOf(http.MethodPut, `{}`, `{"numbers": ["4420"]}`, `{"groups": ["missing"]}`, `{}`))
 		wants(t, err, http.StatusUnprocessableEntity, client.CodeInvalid)
@@ -46,6 +69,22 @@ func TestBatchStopsLikeSingleRequests(t *testing.T) {
 	outdated[1].IfMatch = `"1"`
 	_, _, err = w.admin.EachObject(ctx, "/number-lists", outdated)
 	wants(t, err, http.StatusPreconditionFailed, client.CodeOutdated)
+	if chained > 0 != w.state.Since(core.LevelBatches) {
+		t.Errorf("%d changes have named a predecessor", chained)
+	}
+}
+
+// unchained fails a test if a change names its predecessor, which the nodes of feature level 1 cannot decode.
+type unchained struct {
+	Proposer
+	t *testing.T
+}
+
+func (p unchained) Propose(ctx context.Context, priority cluster.Priority, key string, body core.Body) (fsm.Result, error) {
+	if change, ok := body.(*fsm.Change); ok && change.After != (fsm.Predecessor{}) {
+		p.t.Errorf("a change that waits for its commit follows %v", change.After)
+	}
+	return p.Proposer.Propose(ctx, priority, key, body)
 }
 
 func TestInvalidBatches(t *testing.T) {
