@@ -79,8 +79,10 @@ func Entities() []core.Entity {
 // EntityOf returns the description of the record type that k identifies, such as accounts. It returns nil if k does not
 // identify such a type.
 func EntityOf(k core.SubjectKind) *core.Entity {
-	if i := slices.IndexFunc(entities, func(e core.Entity) bool { return e.Kind == k }); i >= 0 {
-		return new(entities[i])
+	for i := range entities {
+		if entities[i].Kind == k {
+			return new(entities[i])
+		}
 	}
 	return nil
 }
@@ -107,33 +109,55 @@ func (s *State) Records(e *core.Entity, after string, limit int) []core.Record {
 	return s.env.Store(e.Kind).Page(after, limit)
 }
 
+// IDs returns up to limit IDs of the records of one entity that sort after the given ID, in order.
+func (s *State) IDs(kind core.SubjectKind, after string, limit int) []string {
+	return s.env.Store(kind).IDs(after, limit)
+}
+
+// VisitRecords calls visit for each of the given records that exists. It makes no copies, so the function must not change or
+// keep the record.
+func (s *State) VisitRecords(kind core.SubjectKind, ids []string, visit func(core.Record)) {
+	s.env.Store(kind).Visit(ids, visit)
+}
+
 // Referrers returns the set of records whose settings refer to a record. The caller must not change the set, or use it
 // after the current log entry.
 func (s *State) Referrers(to core.Subject) map[core.Subject]struct{} { return s.env.ReferrersOf(to) }
 
-// RecordsOf returns one page of the records of entity e that belong to an account. A record belongs to the account if
-// it refers to the account or is the account itself. A DID belongs only to its customer.
-func (s *State) RecordsOf(account string, e *core.Entity, after string, limit int) (out []core.Record) {
-	if e.Kind == core.SubjectDID {
-		return s.DIDs.Rented(account, after, limit)
+// AppendIDsOf appends the IDs of the records of one kind for which [State.BelongsTo] holds, in no particular order.
+func (s *State) AppendIDsOf(ids []string, account string, kind core.SubjectKind) []string {
+	if kind == core.SubjectDID {
+		return append(ids, s.DIDs.Rented(account, "", dids.MaxDIDs)...)
 	}
-	if a := s.Ledger.FindAccount(account); a != nil && a.Type == ledger.Carrier && e.Kind == core.SubjectPhone {
-		return nil // do not search the million DIDs that may refer to a carrier
-	}
-	var ids []string
-	if e.Kind == core.SubjectAccount && account > after && s.Ledger.FindAccount(account) != nil {
+	switch a := s.Ledger.FindAccount(account); {
+	case a == nil, a.Type == ledger.Carrier && kind == core.SubjectPhone: // do not search the million DIDs that may refer to a carrier
+		return ids
+	case kind == core.SubjectAccount:
 		ids = append(ids, account)
 	}
 	for by := range s.env.ReferrersOf(core.Subject{Kind: core.SubjectAccount, ID: account}) {
-		if by.Kind == e.Kind && by.ID > after {
+		if by.Kind == kind {
 			ids = append(ids, by.ID)
 		}
 	}
+	return ids
+}
+
+// IDsOf is like [State.AppendIDsOf], but returns only the first IDs in order.
+func (s *State) IDsOf(account string, kind core.SubjectKind, limit int) []string {
+	ids := s.AppendIDsOf(nil, account, kind)
 	slices.Sort(ids)
-	for _, id := range ids[:min(len(ids), limit)] {
-		out = append(out, s.env.Store(e.Kind).Get(id))
+	return ids[:min(len(ids), limit)]
+}
+
+// BelongsTo reports whether a record refers to an account or is the account itself. A DID belongs only to its customer.
+func (s *State) BelongsTo(account string, r core.Record) bool {
+	if d, ok := r.(*dids.DID); ok {
+		return d.Account == account
 	}
-	return out
+	owner := core.Subject{Kind: core.SubjectAccount, ID: account}
+	_, refers := s.env.ReferrersOf(owner)[r.Subject()]
+	return refers || r.Subject() == owner
 }
 
 // RateTablesOf returns the IDs of the rate tables that an account or any of its gateways, phones and other records uses,

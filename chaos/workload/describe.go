@@ -48,7 +48,7 @@ func describeRecords(s *fsm.State, say func(...any)) {
 			settings, err := json.Marshal(schema.Of(r).Export())
 			say(r.Subject(), s.Access.Revision(r.Subject()), string(settings), err)
 		}
-		say(len(s.RecordsOf("acme", &e, "", table.MaxPage)), len(s.Access.BranchRecords("north", &e, "", table.MaxPage)))
+		say(s.IDsOf("acme", e.Kind, table.MaxPage), s.IDsOf("north", e.Kind, table.MaxPage))
 	}
 }
 

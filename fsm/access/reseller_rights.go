@@ -62,7 +62,7 @@ func PortalMaySet(kind core.SubjectKind, setting string) bool {
 
 // AccountOf returns the ID of the account that a record belongs to, or "" if there is none. An account belongs to
 // itself.
-func (s *State) AccountOf(about core.Subject) string { return accountOf(s.env.Record(about)) }
+func (s *State) AccountOf(about core.Subject) string { return accountOf(s.env.FindRecord(about)) }
 
 func accountOf(record core.Record) string {
 	switch r := record.(type) {
@@ -109,26 +109,6 @@ func (s *State) walk(at core.Subject, yield func(core.Subject) bool) bool {
 		}
 	}
 	return yield(at)
-}
-
-// BranchRecords returns one page of the records of entity e that belong to a reseller or to the accounts below it.
-func (s *State) BranchRecords(reseller string, e *core.Entity, after string, limit int) (out []core.Record) {
-	var found []core.Subject
-	for at := range s.branch(reseller) {
-		if at.Kind == e.Kind && at.ID > after && (at.Kind != core.SubjectUser && at.Kind != core.SubjectDID || s.ledger.InBranch(reseller, s.AccountOf(at))) {
-			found = append(found, at)
-		}
-	}
-	if own := (core.Subject{Kind: core.SubjectLetterhead, ID: reseller}); e.Kind == own.Kind && reseller > after && s.AccountOf(own) != "" {
-		found = append(found, own)
-	}
-	slices.SortFunc(found, core.Subject.Compare)
-	for _, about := range found[:min(len(found), limit)] {
-		if r := s.env.Record(about); r != nil {
-			out = append(out, r)
-		}
-	}
-	return out
 }
 
 // CheckReseller returns [core.Forbidden] or [core.Full] if a reseller may not send a command. The argument reseller is the

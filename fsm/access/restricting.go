@@ -165,6 +165,22 @@ func Misplaced(e *core.Entity, r core.Record) schema.Fields {
 	})
 }
 
+// MisplacedFinder returns a function like [Misplaced] that is faster for many records of one entity. It is not safe for
+// concurrent use.
+func MisplacedFinder(e *core.Entity) func(core.Record) schema.Fields {
+	scratch := e.New("")
+	always := func(name string) bool { return slices.Contains(e.Roles, schema.Role{Name: name}) }
+	suspects := schema.Of(scratch).Where(func(f *schema.Field) bool {
+		return e.Roles != nil && f.Roles != nil && !slices.ContainsFunc(f.Roles, always) && EnforcerOf(e.Kind, f) > NoRestriction
+	})
+	return func(r core.Record) schema.Fields {
+		if core.Overwrite(scratch, r); !slices.ContainsFunc(suspects, (*schema.Field).IsSet) {
+			return nil
+		}
+		return Misplaced(e, r)
+	}
+}
+
 // CheckRestrictionsApply returns Invalid if an update sets or changes a restriction that would be [Misplaced].
 func (s *State) CheckRestrictionsApply(e *core.Entity, put *core.Update) core.Outcome {
 	// This first test is cheap, and misses nothing: if the update leaves out the role, all its restrictions count as misplaced.

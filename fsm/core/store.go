@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"tandem/cluster/wire"
@@ -49,6 +50,11 @@ type catalogue interface {
 	Get(id string) Record
 	// Page returns copies of at most limit records whose IDs sort after the given ID.
 	Page(after string, limit int) []Record
+	// IDs returns at most limit IDs that sort after the given ID, in order.
+	IDs(after string, limit int) []string
+	// Visit calls visit for each of the given records that exists. The function must not change or keep the record.
+	Visit(ids []string, visit func(Record))
+	find(id string) Record
 	blank(id string) Record
 	each(func(id string, r Record))
 	workable(r Record, find Finder) error
@@ -56,6 +62,10 @@ type catalogue interface {
 	// set. The second is the value of StoreRules.Shared.
 	roles() (checked, shared bool)
 }
+
+// Overwrite replaces a record with a shallow copy of another record of its kind. The [schema.Fields] of the first record
+// then hold the values of the second. To read many records, that is much faster than listing the settings of each.
+func Overwrite(to, from Record) { reflect.ValueOf(to).Elem().Set(reflect.ValueOf(from).Elem()) }
 
 // Finder returns a record, or nil if it does not exist. The caller must not change the record.
 type Finder func(Subject) Record
@@ -125,6 +135,28 @@ func (t *tableStore[V, P]) Get(id string) Record {
 		return P(&v)
 	}
 	return nil
+}
+
+func (t *tableStore[V, P]) find(id string) Record {
+	if v := t.records.Get(id); v != nil {
+		return P(v)
+	}
+	return nil
+}
+
+// IDs implements [Store].
+func (t *tableStore[V, P]) IDs(after string, limit int) []string {
+	return t.records.Ranked().Page(&after, limit)
+}
+
+// Visit implements [Store].
+func (t *tableStore[V, P]) Visit(ids []string, visit func(Record)) {
+	found := make([]*V, 0, table.Batch)
+	for batch := range slices.Chunk(ids, table.Batch) {
+		for _, v := range t.records.AppendFound(found, batch) {
+			visit(P(v))
+		}
+	}
 }
 
 // Edit implements [Store].
@@ -270,7 +302,7 @@ func (s *Env) takeSettings(r Record, u *Update, required []uint16) error {
 		f.Take(given[i])
 		err := f.Check()
 		f.Refs(func(entity, id string) {
-			if err == nil && s.Record(Subject{SubjectKindNamed(entity), id}) == nil {
+			if err == nil && s.FindRecord(Subject{SubjectKindNamed(entity), id}) == nil {
 				err = fmt.Errorf("%s: %s %q not found", f.Path(), entity, id)
 			}
 		})
@@ -298,6 +330,14 @@ func (s *Env) Record(about Subject) Record {
 		return &SetParameter{Name: about.ID, Value: p.Value}
 	}
 	return nil
+}
+
+// FindRecord is like [Env.Record], but makes no copy. The caller must not change or keep the record.
+func (s *Env) FindRecord(about Subject) Record {
+	if records := s.Store(about.Kind); records != nil {
+		return records.find(about.ID)
+	}
+	return s.Record(about)
 }
 
 // Blank returns an empty record for the given entity or system parameter. All its settings have their zero values.

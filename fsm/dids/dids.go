@@ -221,16 +221,12 @@ func (s *State) Holder(number string) string {
 	return ""
 }
 
-// Rented returns copies of up to limit records that are assigned to a customer and whose numbers sort after the given
-// number.
-func (s *State) Rented(account, after string, limit int) (out []core.Record) {
+// Rented returns the numbers of up to limit of a customer's records that sort after the given number, in order.
+func (s *State) Rented(account, after string, limit int) []string {
 	if own := s.rented[account]; own != nil {
-		own.Above(&after, func(id string) bool {
-			out = append(out, new(*s.dids.Get(id)))
-			return len(out) < limit
-		})
+		return own.Page(&after, limit)
 	}
-	return out
+	return nil
 }
 
 // Available returns copies of up to limit records that a customer can pick. Their numbers start with the given prefix

@@ -13,7 +13,13 @@ import (
 
 // Export returns the settings that are set or required, ready to be marshalled as JSON. It omits secrets.
 func (fs Fields) Export() map[string]any {
-	return fs.Where(func(f *Field) bool { return f.IsSet() || f.Required }).Patch()
+	used := make(Fields, 0, fewSettings)
+	for _, f := range fs {
+		if f.Required || f.IsSet() {
+			used = append(used, f)
+		}
+	}
+	return used.Patch()
 }
 
 // Patch returns a JSON merge patch (RFC 7396) that sets these settings to their current values. Secrets are left out.

@@ -114,25 +114,29 @@ func Required(r Record) (numbers []uint16) {
 	return numbers
 }
 
+// fewSettings is more than the number of settings that most records use.
+const fewSettings = 24
+
 // InUse is like [Of] for two records of the same kind, but leaves out the settings that are zero in both records, unless
 // their numbers are listed in always. Both results hold the same settings. Most settings of a record are zero, so InUse
 // allocates far less memory than Of.
 func InUse(a, b Record, always ...uint16) (ofA, ofB Fields) {
-	numbers := slices.Clone(always)
+	numbers, listing := append(make([]uint16, 0, len(always)+fewSettings), always...), a == b
 	keep := func(number uint16, set bool) bool {
 		if set {
 			numbers = append(numbers, number)
 		}
-		return slices.Contains(numbers, number)
+		return listing && (set || slices.Contains(numbers, number))
 	}
 	list := func(r Record) Fields {
 		d := Description{keep: keep}
 		r.Describe(&d)
 		return d.fields
 	}
-	if ofA = list(a); a == b { // otherwise this has only collected the numbers of a's settings
+	if ofA = list(a); listing { // otherwise this has only collected the numbers of a's settings
 		return ofA, ofA
 	}
+	listing = true
 	ofB = list(b)
 	return list(a), ofB
 }

@@ -74,6 +74,15 @@ func (r *Ranks[K]) Map(f func(K) K) {
 	}
 }
 
+// Page returns up to limit keys that are greater than *after, in order.
+func (r *Ranks[K]) Page(after *K, limit int) (keys []K) {
+	r.Above(after, func(k K) bool {
+		keys = append(keys, k)
+		return len(keys) < limit
+	})
+	return keys
+}
+
 // Above calls f for each key greater than *after, in order, until f returns false. If after is nil, it starts at the
 // first key.
 func (r *Ranks[K]) Above(after *K, f func(K) bool) {

@@ -25,7 +25,7 @@ type editor struct {
 	read, write *huma.Operation // if read is nil, all staff may read
 	put         func(context.Context, *replacing) error
 	patch       func(context.Context, *changing) error
-	settings    settingIndex
+	settings    schema.Index
 }
 
 func withoutAnswer[I, O any](handle func(context.Context, I) (O, error)) func(context.Context, I) error {

@@ -12,7 +12,6 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
-	"tandem/fsm/directory"
 	"tandem/fsm/number"
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
@@ -130,11 +129,11 @@ func (s *server) didTargets(_ context.Context, in *listDIDTargets) (page *page[c
 			return
 		}
 		add := func(t client.DIDTarget) { page.Body.Items = append(page.Body.Items, t) }
-		for _, g := range st.RecordsOf(in.ID, &directory.RoutingGatewayEntity, "", table.MaxPage) {
-			add(client.DIDTarget{Gateway: g.Subject().ID})
+		for _, id := range st.IDsOf(in.ID, core.SubjectRouting, table.MaxPage) {
+			add(client.DIDTarget{Gateway: id})
 		}
-		for _, p := range st.RecordsOf(in.ID, &directory.PhoneEntity, "", table.MaxPage) {
-			add(client.DIDTarget{Phone: p.Subject().ID})
+		for _, number := range st.IDsOf(in.ID, core.SubjectPhone, table.MaxPage) {
+			add(client.DIDTarget{Phone: number})
 		}
 		for _, number := range st.IVR.MenusOf(in.ID) {
 			add(client.DIDTarget{AccessNumber: number})

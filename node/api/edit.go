@@ -62,7 +62,7 @@ type edit struct {
 func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], error) {
 	e := x.begin(ctx, in.ID)
 	e.next = x.entity().New(in.ID)
-	if err := cmp.Or(in.expect(&e.change), x.read(ctx, e, in.Body), problem.WrongSettings(x.settings().inUse(e.next, nil).Check())); err != nil {
+	if err := cmp.Or(in.expect(&e.change), x.read(ctx, e, in.Body), problem.WrongSettings(x.settings().InUse(e.next, nil).Check())); err != nil {
 		return nil, err
 	}
 	out, err := x.submit(ctx, in.Key, e, &fsm.Put{Record: e.next})
@@ -131,7 +131,7 @@ func (x resource[R, S, T]) read(ctx context.Context, e *edit, body []byte) error
 	if err != nil {
 		return problem.BadField("body", "", "%v", err)
 	}
-	if e.named, err = x.settings().inUse(e.next, given).Import(given); err != nil {
+	if e.named, err = x.settings().InUse(e.next, given).Import(given); err != nil {
 		return problem.WrongSettings(err)
 	}
 	if err := cmp.Or(confineEdit(ctx, e), e.checkWholeURLs(), x.server.checkLevel(e.next), x.server.checkSendsCDRs(ctx, e.next)); err != nil {

@@ -240,18 +240,18 @@ func (s *server) commitRows(ctx context.Context, rows []rowChange) (index uint64
 func (s *server) addObjectExport(api huma.API, op huma.Operation, kind objectfile.Kind) {
 	op.Responses["200"] = &huma.Response{Description: "The file", Content: map[string]*huma.MediaType{sheet.CSVType: {}}}
 	huma.Register(api, op, func(context.Context, *Reading) (*huma.StreamResponse, error) {
-		shown := func(r core.Record) schema.Fields {
-			return schema.Of(r).Where(func(f *schema.Field) bool { return !f.Secret })
-		}
+		row := kind.Entity.New("")
+		shown := schema.Of(row).Where(func(f *schema.Field) bool { return !f.Secret })
 		return &huma.StreamResponse{Body: func(ctx huma.Context) {
 			ctx.SetHeader("Content-Type", sheet.CSVType)
 			ctx.SetHeader("Content-Disposition", `attachment; filename="`+strings.TrimPrefix(kind.Entity.Path, "/")+`.csv"`)
-			text := tabular.AppendCSV(nil, kind.Header(shown(kind.Entity.New(""))))
+			text := tabular.AppendCSV(nil, kind.Header(shown))
 			for after, more := "", true; more; text = text[:0] {
 				records, states := s.objectPage(kind.Entity, after)
 				for i, r := range records {
 					after = r.Subject().ID
-					text = tabular.AppendCSV(text, kind.Cells(after, states[i], shown(r)))
+					core.Overwrite(row, r)
+					text = tabular.AppendCSV(text, kind.Cells(after, states[i], shown))
 				}
 				_, err := ctx.BodyWriter().Write(text) // an error means that the client has gone
 				more = err == nil && len(records) == table.MaxPage

@@ -9,6 +9,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 	"tandem/node/api/internal/listing"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
@@ -27,8 +28,8 @@ func (s *server) addPayments(api huma.API) {
 	openapi.Register(api, post("/accounts/{id}/zero", "zero-account", "Set an account's balance to zero"), s.zeroAccount)
 }
 
-// maxScannedPayments is the maximum number of payments examined for one page, because commits wait during the scan. If
-// the limit is reached, the page is returned with fewer items and a cursor to continue from.
+// maxScannedPayments is the maximum number of payments examined for one page. If the limit is reached, the page is returned
+// with fewer items and a cursor to continue from.
 const maxScannedPayments = 20_000
 
 type searchPayments struct {
@@ -38,34 +39,33 @@ type searchPayments struct {
 
 func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client.PaymentRecord], error) {
 	next := pageSequence(ctx)
-	matches := func(st *fsm.State, p *ledger.Payment) bool {
+	own, confined := portalOf(requesterFrom(ctx))
+	items, index, reseller := []client.PaymentRecord{}, uint64(0), confinedTo(ctx)
+	offer := func(st *fsm.State, p ledger.Payment) {
 		// A deleted account may have had the same ID as the portal user's account.
-		own, confined := portalOf(requesterFrom(ctx))
-		return in.Matches(st, confinedTo(ctx), p) && (!confined || p.At >= own.Created)
+		if in.Matches(st, reseller, &p) && (!confined || p.At >= own.Created) {
+			items = append(items, view.Payment(&p))
+		}
 	}
-	items, index := []client.PaymentRecord{}, uint64(0)
 	s.cfg.State.View(func(st *fsm.State) {
-		index = st.Index()
-		if in.Account != "" && in.Reference != "" {
-			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok && matches(st, &p) {
-				items = append(items, view.Payment(&p))
+		if index, next = st.Index(), cmp.Or(next, st.Ledger.NewestPayment()); in.Account != "" && in.Reference != "" {
+			if p, ok := st.Ledger.Payment(st.Ledger.PaymentWith(in.Account, in.Reference)); ok {
+				offer(st, p)
 			}
 			next = 0
-			return
-		}
-		next = cmp.Or(next, st.Ledger.NewestPayment())
-		for scanned := 0; scanned < maxScannedPayments && len(items) < in.Limit; scanned++ {
-			p, ok := st.Ledger.PaymentUpTo(next)
-			next = p.Number
-			if !ok {
-				next = 0
-				return
-			}
-			if next--; matches(st, &p) {
-				items = append(items, view.Payment(&p))
-			}
 		}
 	})
+	for scanned := 0; next != 0 && scanned < maxScannedPayments && len(items) < in.Limit; {
+		s.cfg.State.View(func(st *fsm.State) { // commits wait meanwhile
+			for end := scanned + table.MaxPage; next != 0 && scanned < end && len(items) < in.Limit; scanned++ {
+				p, ok := st.Ledger.PaymentUpTo(next)
+				if next = 0; ok {
+					next = p.Number - 1
+					offer(st, p)
+				}
+			}
+		})
+	}
 	return listed(ctx, items, sequenceKey(next), index), nil
 }
 

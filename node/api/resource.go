@@ -12,6 +12,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/schema"
 	"tandem/node/api/internal/listing"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
@@ -45,7 +46,7 @@ func (resource[R, S, T]) entity() *core.Entity {
 	return fsm.EntityNamed(settings.Entity())
 }
 
-func (x resource[R, S, T]) settings() settingIndex { return x.server.editors[x.entity().Kind].settings }
+func (x resource[R, S, T]) settings() schema.Index { return x.server.editors[x.entity().Kind].settings }
 
 type getNamed struct {
 	Named
@@ -95,7 +96,7 @@ func (x resource[R, S, T]) serve(api huma.API) {
 	if e.Key == "number" {
 		x.server.numberIDs = append(x.server.numberIDs, e.Path)
 	}
-	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch), settings: indexSettings(e)}
+	x.server.editors[e.Kind] = editor{read: &get, write: &patch, put: withoutAnswer(x.put), patch: withoutAnswer(x.patch), settings: e.Fields().Index()}
 	openapi.Register(api, op(http.MethodDelete, one, "delete-%s", "Delete one %s that is not in use; live calls continue", x.roles...), x.delete)
 }
 
@@ -106,30 +107,17 @@ func (x resource[R, S, T]) list(ctx context.Context, in *listObjects) (*page[T],
 		extra = x.forList(ctx)
 	}
 	who, e, index := requesterFrom(ctx), x.entity(), uint64(0)
-	rowsOf := func(records func(*fsm.State) []core.Record) (rows []listing.Row) {
+	view := func(read func(*fsm.State)) {
 		x.server.cfg.State.View(func(st *fsm.State) {
-			found := records(st)
-			rows = make([]listing.Row, len(found))
-			for i, r := range found {
-				if r != nil {
-					rows[i] = listing.Row{Record: r, Object: new(shownBy(st, r.(R), x.status, extra))}
-				}
-			}
 			index = cmp.Or(index, st.Index())
-		})
-		return rows
-	}
-	source := listing.Source{Entity: e, Object: new(T), Visible: who.searchable(e)}
-	source.Read = func(after string, limit int) []listing.Row {
-		return rowsOf(func(st *fsm.State) []core.Record {
-			return listing.Records(st, e, who.token.Reseller, in.Account, after, limit)
+			read(st)
 		})
 	}
-	if who.tenant() == "" && in.Account == "" { // an object may leave a tenant or an account between two pages
-		source.Orders, source.Name = &x.server.orders, fmt.Sprint(e.Kind, " ", who.token.ID)
-		source.Get = func(ids []string) []listing.Row {
-			return rowsOf(func(st *fsm.State) []core.Record { return listing.Named(st, e, ids) })
-		}
+	source := listing.Source{
+		Records: &listing.Scope{View: view, Kind: e.Kind, Reseller: who.token.Reseller, Account: in.Account},
+		Entity:  e, Object: new(T), Visible: who.searchable(e),
+		Status: func(st *fsm.State, r core.Record, object any) { fillIn(st, r.(R), object.(*T), x.status, extra) },
+		Orders: &x.server.orders, Name: fmt.Sprintln(e.Kind, who.token.ID, who.token.Reseller, in.Account),
 	}
 	found, err := listing.Find(ctx, source, in.Query, after, in.Limit)
 	if err != nil {
@@ -149,13 +137,13 @@ func (a requester) searchable(e *core.Entity) func(field string) bool {
 	return func(field string) bool { return visible(field) && (!a.token.HideNumbers || privacy.Searchable(field)) }
 }
 
-func shownBy[R, T any](st *fsm.State, r R, shows ...func(*fsm.State, R, *T)) (out T) {
-	for _, show := range shows {
-		if show != nil {
-			show(st, r, &out)
+// fillIn fills in an object with those of the functions that are not nil.
+func fillIn[R, T any](st *fsm.State, r R, out *T, parts ...func(*fsm.State, R, *T)) {
+	for _, part := range parts {
+		if part != nil {
+			part(st, r, out)
 		}
 	}
-	return out
 }
 
 func (x resource[R, S, T]) get(ctx context.Context, in *getNamed) (*object[T], error) {
@@ -170,14 +158,15 @@ func (x resource[R, S, T]) find(ctx context.Context, id string, changed uint64) 
 	var out *object[T]
 	x.server.cfg.State.View(func(st *fsm.State) {
 		if r = st.Record(about); r != nil {
-			out = &object[T]{Index: cmp.Or(changed, st.Index()), ETag: etag(st.Access.Revision(about)), Body: shownBy(st, r.(R), x.status, x.detail)}
+			out = &object[T]{Index: cmp.Or(changed, st.Index()), ETag: etag(st.Access.Revision(about))}
+			fillIn(st, r.(R), &out.Body, x.status, x.detail)
 		}
 	})
 	if r == nil {
 		return nil, problem.Missing(about)
 	}
 	x.server.hideURLs(ctx, r)
-	return out, listing.ShowSettings(r, x.settings().inUse(r, nil), &out.Body)
+	return out, listing.ShowSettings(r, x.settings().InUse(r, nil), &out.Body)
 }
 
 // hideURLs hides the secrets in the URLs of a copied record, unless the requester may change the record.

@@ -75,10 +75,7 @@ func (s *server) readerFor(who requester, e *core.Entity) search.Reader {
 	if p, confined := portalOf(who); confined {
 		account = p.ID
 	}
-	return func(after string, limit int) (records []core.Record) {
-		s.cfg.State.View(func(st *fsm.State) { records = listing.Records(st, e, who.token.Reseller, account, after, limit) })
-		return records
-	}
+	return (&listing.Scope{View: s.cfg.State.View, Kind: e.Kind, Reseller: who.token.Reseller, Account: account}).Page
 }
 
 // findInvoices adds the invoice or credit note whose number is text, or else the recent documents that match text.

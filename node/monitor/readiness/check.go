@@ -68,7 +68,7 @@ func selfContained(*check, core.Record) {}
 // check collects the gaps of one object.
 type check struct {
 	*fsm.State
-	routes []route
+	routes *routes
 	sold   []string
 	repair error
 	about  core.Subject

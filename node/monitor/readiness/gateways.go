@@ -21,6 +21,28 @@ type route struct {
 	codecs    []string
 }
 
+// routes holds the routing gateways that can carry outbound calls.
+type routes struct {
+	all           []route
+	byID, byGroup map[string][]route
+}
+
+func (rs *routes) add(r route) {
+	rs.all, rs.byID[r.id], rs.byGroup[r.group] = append(rs.all, r), []route{r}, append(rs.byGroup[r.group], r)
+}
+
+// has reports whether a filter allows a route that matches. If the filter lists the allowed routes, it looks at no others.
+func (rs *routes) has(filter *lists.RouteFilter, match func(route) bool) bool {
+	in := func(list []route) bool {
+		return slices.ContainsFunc(list, func(r route) bool { return match(r) && filter.MayUse(r.id, r.group) })
+	}
+	if filter.DenyRoutes || !filter.FiltersRoutes() {
+		return in(rs.all)
+	}
+	return slices.ContainsFunc(filter.Routes, func(id string) bool { return in(rs.byID[id]) }) ||
+		slices.ContainsFunc(filter.RouteGroups, func(group string) bool { return in(rs.byGroup[group]) })
+}
+
 func codecsOf(p *directory.Profile) []string {
 	codecs, _ := directory.ParseCodecs(strings.ToLower(p.Codecs)) // validated when the setting was saved
 	return codecs
@@ -126,21 +148,20 @@ func (c *check) priceOfPhone(p *directory.Phone) {
 // outbound checks that a mapping gateway or phone can use a routing gateway.
 func (c *check) outbound(filter *lists.RouteFilter, p *directory.Profile) {
 	own := codecsOf(p)
-	allowed := func(r route) bool { return filter.MayUse(r.id, r.group) }
 	usable := func(r route) bool {
 		shared := func(codec string) bool { return slices.Contains(own, codec) }
-		return allowed(r) && (len(own) == 0 || len(r.codecs) == 0 || slices.ContainsFunc(r.codecs, shared))
+		return len(own) == 0 || len(r.codecs) == 0 || slices.ContainsFunc(r.codecs, shared)
 	}
 	warn := func(problem, fix string) {
 		c.add(core.Caution(core.Subject{Kind: core.SubjectRouting}, "", problem, fix))
 	}
 	switch {
-	case len(c.routes) == 0:
+	case len(c.routes.all) == 0:
 		warn("It can call only phones, because there is no enabled routing gateway with prefixes.", "Add or enable a routing gateway.")
-	case !slices.ContainsFunc(c.routes, allowed):
+	case !c.routes.has(filter, func(route) bool { return true }):
 		warn("It can call only phones, because it is not allowed to use any enabled routing gateway.",
 			"Enable a routing gateway that it may use, or change its routes.")
-	case !slices.ContainsFunc(c.routes, usable):
+	case !c.routes.has(filter, usable):
 		c.warn("codecs", "It can call only phones, because it has no codec in common with its routing gateways.", "Allow a common codec on both gateways.")
 	}
 }

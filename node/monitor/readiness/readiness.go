@@ -13,9 +13,11 @@ import (
 	"slices"
 
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
+	"tandem/fsm/schema"
 	"tandem/fsm/table"
 )
 
@@ -38,9 +40,10 @@ type Report struct {
 
 // Examiner examines objects for one request. It is not safe for concurrent use.
 type Examiner struct {
-	view   func(func(*fsm.State))
-	repair error
-	routes []route // the routing gateways that can carry outbound calls
+	view      func(func(*fsm.State))
+	repair    error
+	routes    routes
+	misplaced [core.SubjectKinds]func(core.Record) schema.Fields // made at their first use
 	// sold holds the currencies of the customers. Only [Examiner.All] sets it, because that reads every account.
 	sold []string
 }
@@ -104,33 +107,35 @@ func (e *Examiner) All() (all []Report) {
 }
 
 func (e *Examiner) examine(s *fsm.State, r core.Record) Report {
-	c := check{State: s, routes: e.routes, sold: e.sold, repair: e.repair, about: r.Subject()}
+	c := check{State: s, routes: &e.routes, sold: e.sold, repair: e.repair, about: r.Subject()}
 	checks[c.about.Kind](&c, r)
-	c.withoutEffect(r)
+	if e.misplaced[c.about.Kind] == nil {
+		e.misplaced[c.about.Kind] = access.MisplacedFinder(fsm.EntityOf(c.about.Kind))
+	}
+	c.withoutEffect(r, e.misplaced[c.about.Kind](r))
 	rank := map[bool]int{false: 1}
 	slices.SortStableFunc(c.gaps, func(a, b core.Gap) int { return cmp.Compare(rank[a.Blocks], rank[b.Blocks]) })
 	return Report{About: c.about, Gaps: c.gaps}
 }
 
 func (e *Examiner) readRoutes() {
-	e.routes = nil
+	e.routes = routes{byID: map[string][]route{}, byGroup: map[string][]route{}}
 	e.each(core.SubjectRouting, table.MaxPage, func(_ *fsm.State, r core.Record) bool {
 		if g := r.(*directory.RoutingGateway); !g.Disabled && len(g.Prefixes) > 0 {
-			e.routes = append(e.routes, route{g.ID, g.Group, codecsOf(&g.Profile)})
+			e.routes.add(route{g.ID, g.Group, codecsOf(&g.Profile)})
 		}
 		return true
 	})
 }
 
-// each passes the records of one kind to visit until it returns false. It releases the state after each page.
+// each passes the records of one kind to visit until it returns false. It releases the state after each page. The function
+// must not change or keep the record.
 func (e *Examiner) each(kind core.SubjectKind, pageSize int, visit func(*fsm.State, core.Record) bool) {
 	for after, more := "", true; more; {
 		e.view(func(s *fsm.State) {
-			page := s.Records(fsm.EntityOf(kind), after, pageSize)
-			for _, r := range page {
-				after, more = r.Subject().ID, more && visit(s, r)
-			}
-			more = more && len(page) == pageSize
+			ids := s.IDs(kind, after, pageSize)
+			s.VisitRecords(kind, ids, func(r core.Record) { after, more = r.Subject().ID, more && visit(s, r) })
+			more = more && len(ids) == pageSize
 		})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"tandem/fsm"
-	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/ledger"
@@ -61,14 +60,15 @@ func (t *turnedOff) routingGateway(s *fsm.State, p *core.Params, g *directory.Ro
 	t.add(!g.Check.IsZero() && g.NoCheck, "health_check_addr", "no_health_check")
 	t.add(!g.Check.IsZero() && p.OptionsPeriod == 0, "health_check_addr", "SS_SIP_OPTIONS_CHECK_PERIOD")
 	if p.SwitchLimit == 0 {
-		for _, f := range schema.Of(g).Where((*schema.Field).IsSet) {
+		set, _ := schema.InUse(g, g)
+		for _, f := range set {
 			t.add(f.Name == "error_codes" || strings.HasPrefix(f.Name, "after_") && f.String() == "on", f.Name, "SS_GATEWAY_SWITCH_LIMIT")
 		}
 	}
 }
 
 // withoutEffect reports the settings of any object that are set and have no effect.
-func (c *check) withoutEffect(r core.Record) {
+func (c *check) withoutEffect(r core.Record, misplaced schema.Fields) {
 	for _, off := range TurnedOff(c.State, r) {
 		if _, err := core.LookupParameter(off.By); err == nil {
 			c.add(core.Caution(core.Subject{Kind: core.SubjectParameter, ID: off.By}, "",
@@ -77,9 +77,7 @@ func (c *check) withoutEffect(r core.Record) {
 		}
 		c.warn(off.By, fmt.Sprintf("Its setting %s has no effect with the present value of its setting %s.", off.Setting, off.By), "Change one of the two settings.")
 	}
-	if e := fsm.EntityOf(c.about.Kind); e.Roles != nil {
-		for _, f := range access.Misplaced(e, r) {
-			c.warn(f.Name, fmt.Sprintf("Its setting %s has no effect, because it applies only to the role %s.", f.Name, f.Roles[0]), "Clear the setting.")
-		}
+	for _, f := range misplaced {
+		c.warn(f.Name, fmt.Sprintf("Its setting %s has no effect, because it applies only to the role %s.", f.Name, f.Roles[0]), "Clear the setting.")
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
-	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/lists"
 	"tandem/fsm/schema"
@@ -28,7 +27,7 @@ func (a applier) keptMembers(o Object, named schema.Fields, old settings.Object)
 	case core.SubjectNumberGroup:
 		names = []string{"numbers", "prefixes", "ranges"}
 	default:
-		names, members = blockLists(o.Entity), false
+		names, members = slices.Clone(outlineOf(o.Entity).blockLists), false
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return named.Named(name) == nil || !old.Settings.Named(name).IsSet() })
 	if len(names) == 0 || o.ReplaceMembers {
@@ -40,16 +39,6 @@ func (a applier) keptMembers(o Object, named schema.Fields, old settings.Object)
 		return nil, err
 	}
 	return names, nil
-}
-
-// blockLists returns the names of an entity's settings that list what is blocked, such as deny_callee.
-func blockLists(e *core.Entity) (names []string) {
-	for _, f := range e.Fields() {
-		if access.ListsBlocks(e.Kind, f) {
-			names = append(names, f.Name)
-		}
-	}
-	return names
 }
 
 // permits reports whether a number list or a number group is part of a white list.

@@ -60,7 +60,7 @@ func (o Object) limited(old settings.Object) Object {
 // ordered returns the objects of an entity, sorted so that each object follows the objects that it refers to. For
 // example, a customer follows its reseller.
 func ordered(all []Object, e *core.Entity) (out []Object) {
-	refs := e.Fields().Where(func(f *schema.Field) bool { return f.Ref == e.Name() })
+	refs := outlineOf(e).refs.Where(func(f *schema.Field) bool { return f.Ref == e.Name() })
 	all = slices.DeleteFunc(slices.Clone(all), func(o Object) bool { return o.Entity.Kind != e.Kind })
 	waiting := map[string][]Object{}
 	for _, o := range all {
@@ -91,8 +91,8 @@ func ordered(all []Object, e *core.Entity) (out []Object) {
 func (o Object) split(entities []string) (now, later Object) {
 	now, later = o, Object{Entity: o.Entity, ID: o.ID, Settings: client.Patch{}, UntilMoved: o.UntilMoved}
 	now.Settings = maps.Clone(o.Settings)
-	for _, f := range o.Entity.Fields() {
-		if v, given := o.Settings[f.Name]; given && f.Ref != "" && !slices.Contains(entities, f.Ref) {
+	for _, f := range outlineOf(o.Entity).refs {
+		if v, given := o.Settings[f.Name]; given && !slices.Contains(entities, f.Ref) {
 			later.Settings[f.Name] = v
 			delete(now.Settings, f.Name)
 		}
@@ -218,7 +218,7 @@ func (o Object) over(old settings.Object) (named schema.Fields, pinned bool, err
 	if o.UntilMoved != "" { // the account may move between the check and the write
 		pinned = true
 	}
-	named, err = o.Entity.Fields().Import(given)
+	named, err = namedIn(o.Entity, given).Import(given)
 	if err == nil && o.Entity.Kind == core.SubjectRouting {
 		err = withH323Ports(named, old.Settings)
 	}

@@ -102,7 +102,7 @@ func (o *Object) Describe(d *schema.Description) {
 		schema.Add(d, 7, "replace_groups", &o.ReplaceGroups, anyText,
 			"Replace only the groups whose IDs start with this text")
 	}
-	if k := o.Entity.Kind; k == core.SubjectNumberList || k == core.SubjectNumberGroup || k == core.SubjectNetworkList || blockLists(o.Entity) != nil {
+	if k := o.Entity.Kind; k == core.SubjectNumberList || k == core.SubjectNumberGroup || k == core.SubjectNetworkList || outlineOf(o.Entity).blockLists != nil {
 		schema.Add(d, 8, "replace_members", &o.ReplaceMembers, schema.Bool,
 			"Remove the entries that the file lacks, even if they block calls")
 	}
@@ -206,7 +206,7 @@ func (d *Document) read(title string, table map[string]any) (id string, _ error)
 	case title == "reconciliation":
 		own = schema.Of(grow(&d.Reconciliations, Reconciliation{}))
 	case e != nil && e.Path != "":
-		own, settings = schema.Of(grow(&d.Objects, Object{Entity: e, Settings: table})), e.Fields()
+		own, settings = schema.Of(grow(&d.Objects, Object{Entity: e, Settings: table})), namedIn(e, table)
 	default:
 		return "", fmt.Errorf("%w: see tandem help apply for the file format", schema.ErrUnknown)
 	}

@@ -44,6 +44,7 @@ func (c Collection) Get(ctx context.Context, id string) (Object, error) {
 
 // GetEach returns the objects with the given IDs, which must all differ. A missing object has no JSON. After an error, it
 // returns the objects before the one that could not be read.
+// The missing objects share their blank settings, which the caller must not change.
 func (c Collection) GetEach(ctx context.Context, ids []string) (all []Object, _ error) {
 	requests := make([]client.ObjectRequest, len(ids))
 	for i, id := range ids {
@@ -53,8 +54,9 @@ func (c Collection) GetEach(ctx context.Context, ids []string) (all []Object, _ 
 	if readErr != nil {
 		found = found[:failed]
 	}
+	missing := Object{Settings: c.entity.Fields()}
 	for _, raw := range found {
-		o, err := Object{Settings: c.entity.Fields()}, error(nil)
+		o, err := missing, error(nil)
 		if raw.JSON != nil {
 			if o, err = c.decode(raw, nil); err != nil {
 				return all, err

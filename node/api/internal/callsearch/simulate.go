@@ -56,11 +56,11 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 
 // firstMappingGateway returns the ID of an account's first mapping gateway, or else of its first phone, or "" if it has none.
 func firstMappingGateway(st *fsm.State, account string) string {
-	if gateways := st.RecordsOf(account, fsm.EntityOf(core.SubjectMapping), "", 1); len(gateways) > 0 {
-		return gateways[0].Subject().ID
+	if gateways := st.IDsOf(account, core.SubjectMapping, 1); len(gateways) > 0 {
+		return gateways[0]
 	}
-	if phones := st.RecordsOf(account, fsm.EntityOf(core.SubjectPhone), "", 1); len(phones) > 0 {
-		return core.PhoneID(phones[0].Subject().ID)
+	if phones := st.IDsOf(account, core.SubjectPhone, 1); len(phones) > 0 {
+		return core.PhoneID(phones[0])
 	}
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tandem/billing"
+	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
@@ -37,8 +38,12 @@ type field struct {
 // fields reads the field values of the rows in a listing. Finding a record's fields is slow, so it is done once, on a
 // scratch record. The load method then copies each row into the scratch record, where the values are read.
 type fields struct {
-	scratch core.Record
-	object  reflect.Value
+	scratch  core.Record
+	settings schema.Fields // the settings of scratch that lists show
+	object   reflect.Value // the API object; see [fields.status]
+	fill     func(*fsm.State, core.Record, any)
+	state    *fsm.State // the state of the loaded row
+	filled   bool       // the object belongs to the loaded row
 
 	all      []*field
 	texts    []*field // the fields that a search looks at
@@ -47,15 +52,16 @@ type fields struct {
 }
 
 func fieldsOf(from Source) *fields {
-	fs := &fields{scratch: from.Entity.New("")}
+	fs := &fields{scratch: from.Entity.New(""), object: reflect.ValueOf(clone(from.Object)).Elem(), fill: from.Status}
 	id := &field{name: from.Entity.Key, get: func() value { return value{Text: fs.scratch.Subject().ID} }}
 	id.parse = func(text string) (value, error) {
 		text, err := from.Entity.ReadID(text)
 		return value{Text: text}, err
 	}
 	fs.all, fs.texts = []*field{id}, []*field{id}
-	for _, f := range schema.Of(fs.scratch) {
-		if !f.Secret && !f.Bulky && from.Visible(f.Name) {
+	fs.settings = schema.Of(fs.scratch).Where(func(f *schema.Field) bool { return !f.Secret && !f.Bulky })
+	for _, f := range fs.settings {
+		if from.Visible(f.Name) {
 			fs.addSetting(f)
 		}
 	}
@@ -99,12 +105,12 @@ func (fs *fields) addSetting(f *schema.Field) {
 // be compared.
 func (fs *fields) addStatus(name string, f reflect.StructField) {
 	out := &field{name: name, get: func() value {
-		v, _ := numberOf(fs.object.FieldByIndex(f.Index))
+		v, _ := numberOf(fs.status().FieldByIndex(f.Index))
 		return v
 	}}
 	switch f.Type {
 	case reflect.TypeFor[string]():
-		out.get, out.parse = func() value { return value{Text: fs.object.FieldByIndex(f.Index).String()} }, parseText
+		out.get, out.parse = func() value { return value{Text: fs.status().FieldByIndex(f.Index).String()} }, parseText
 		if values := f.Tag.Get("enum"); values != "" {
 			out.values = strings.Split(values, ",")
 		}
@@ -160,28 +166,38 @@ func numberOf(v reflect.Value) (_ value, ok bool) {
 	return value{}, false
 }
 
-// load selects the row whose field values are read next.
-func (fs *fields) load(row Row) {
-	reflect.ValueOf(fs.scratch).Elem().Set(reflect.ValueOf(row.Record).Elem())
-	fs.object = reflect.ValueOf(row.Object).Elem()
+// load selects the row whose field values are read next, while st is locked. It hides the secrets in URLs, so that no search or
+// filter can reveal them.
+func (fs *fields) load(st *fsm.State, r core.Record) {
+	core.Overwrite(fs.scratch, r)
+	core.HideURLs(fs.scratch)
+	fs.state, fs.filled = st, false
 }
 
-func clone(r core.Record) core.Record {
-	out := reflect.New(reflect.TypeOf(r).Elem())
-	out.Elem().Set(reflect.ValueOf(r).Elem())
-	return out.Interface().(core.Record)
-}
-
-// text returns the searchable text of the loaded row, in lower case.
-func (fs *fields) text() string {
-	var b strings.Builder
-	for _, f := range fs.texts {
-		if text := f.get().Text; text != "" {
-			b.WriteString(text)
-			b.WriteByte(' ')
-		}
+// status returns the API object of the loaded row. It fills in the object at its first use, because most queries need only
+// settings.
+func (fs *fields) status() reflect.Value {
+	if !fs.filled {
+		fs.object.SetZero()
+		fs.fill(fs.state, fs.scratch, fs.object.Addr().Interface())
+		fs.filled = true
 	}
-	return strings.ToLower(b.String())
+	return fs.object
+}
+
+// clone returns a pointer to a shallow copy of the struct that p points to.
+func clone[P any](p P) P {
+	out := reflect.New(reflect.TypeOf(p).Elem())
+	out.Elem().Set(reflect.ValueOf(p).Elem())
+	return out.Interface().(P)
+}
+
+// contains reports whether a searchable text of the loaded row contains a word, which must be in lower case.
+func (fs *fields) contains(word string) bool {
+	return slices.ContainsFunc(fs.texts, func(f *field) bool {
+		text := f.get().Text
+		return text != "" && strings.Contains(strings.ToLower(text), word)
+	})
 }
 
 func (fs *fields) named(name string) (*field, error) {

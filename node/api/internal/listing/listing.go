@@ -1,16 +1,15 @@
 // Package listing searches, filters, sorts and totals the objects of any entity for the API's lists.
 //
-// It keeps no index. [Find] reads records in batches, so that a commit never waits for more than one batch, and keeps only
-// the rows of the requested page in memory. A list in ID order is read only as far as its page. Any other order takes a pass
-// over all records, so [Orders] remembers it for the following pages. The caller's [Source] decides which records and fields
-// the user may see.
+// It keeps no index. [Find] examines the records in place and in batches, so that a commit never waits for more than one
+// batch, and copies only the rows of the requested page. A list in ID order is read only as far as its page. Any other order
+// takes a pass over all records, so [Orders] remembers it for the following pages. The caller's [Source] decides which records
+// and fields the user may see.
 package listing
 
 import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"math"
 	"slices"
 	"strings"
 
@@ -40,59 +39,17 @@ type Row struct {
 
 // Source provides the rows of a list.
 type Source struct {
+	Records
 	Entity *core.Entity
 	Object any // a blank value of the same type as Row.Object
-	// Read returns rows whose IDs sort after the given ID, in ID order. It returns fewer than limit only at the end.
-	Read func(after string, limit int) []Row
+	// Status fills in the status fields of a record's blank object.
+	Status func(st *fsm.State, r core.Record, object any)
 	// Visible reports whether the user may see a field. Hidden fields cannot be searched, filtered or sorted by,
 	// because the result would reveal their values.
 	Visible func(field string) bool
-	// Orders, if not nil, remembers sorted lists, whose rows are then read with Get. Name must differ between sources whose
-	// Read or Visible differ.
+	// Orders remembers sorted lists. Name must differ between sources whose Records or Visible differ.
 	Orders *Orders
 	Name   string
-	// Get returns the rows with the given IDs, and the zero Row for an object that has been deleted.
-	Get func(ids []string) []Row
-}
-
-// Records returns the records of an entity for [Source.Read]. If reseller is not empty, it returns only the records of
-// that reseller and its customers. If account is not empty, it returns only records of that account. Both filters run
-// before paging, so that the cursor cannot reveal another account's record ID. The secrets in URLs are hidden, so that
-// no search or filter can reveal them.
-func Records(st *fsm.State, e *core.Entity, reseller, account, after string, limit int) []core.Record {
-	records := selected(st, e, reseller, account, after, limit)
-	for _, r := range records {
-		core.HideURLs(r)
-	}
-	return records
-}
-
-// Named is like [Records] for [Source.Get]. The record of a deleted object is nil.
-func Named(st *fsm.State, e *core.Entity, ids []string) []core.Record {
-	records := make([]core.Record, len(ids))
-	for i, id := range ids {
-		if records[i] = st.Record(core.Subject{Kind: e.Kind, ID: id}); records[i] != nil {
-			core.HideURLs(records[i])
-		}
-	}
-	return records
-}
-
-func selected(st *fsm.State, e *core.Entity, reseller, account, after string, limit int) []core.Record {
-	switch {
-	case reseller != "" && account == "":
-		return st.Access.BranchRecords(reseller, e, after, limit)
-	case reseller != "" && !st.Ledger.InBranch(reseller, account):
-		return nil
-	case reseller != "" && e.Kind == core.SubjectUser: // the logins of resellers are not visible to any reseller
-		users := slices.DeleteFunc(st.RecordsOf(account, e, after, math.MaxInt), func(r core.Record) bool {
-			return st.Access.AccountOf(r.Subject()) == ""
-		})
-		return users[:min(len(users), limit)]
-	case account != "":
-		return st.RecordsOf(account, e, after, limit)
-	}
-	return st.Records(e, after, limit)
 }
 
 // Page is the result of [Find].
@@ -109,19 +66,16 @@ func Find(ctx context.Context, from Source, q Query, cursor string, limit int) (
 	if cursor != "" && json.Unmarshal([]byte(cursor), &after) != nil {
 		return Page{}, problem.BadCursor()
 	}
-	if q == (Query{}) {
-		page.Rows = from.Read(cmp.Or(after, &bookmark{}).ID, limit)
-		if len(page.Rows) == limit {
-			id := page.Rows[limit-1].Record.Subject().ID
-			page.Next = bookmark{position: position{value{Text: id}, id}}.cursor()
-		}
-	} else if page, err = find(ctx, from, q, after, limit); err != nil {
+	s, err := newSearch(from, q, limit)
+	if err != nil {
 		return Page{}, err
 	}
-	required := schema.Required(from.Entity.New(""))
+	if page, err = s.find(ctx, from, q, after); err != nil {
+		return Page{}, err
+	}
 	for _, row := range page.Rows {
-		settings, _ := schema.InUse(row.Record, row.Record, required...)
-		if err := ShowSettings(row.Record, settings.Where(func(f *schema.Field) bool { return !f.Bulky }), row.Object); err != nil {
+		core.Overwrite(s.scratch, row.Record)
+		if err := ShowSettings(row.Record, s.settings, row.Object); err != nil {
 			return Page{}, err
 		}
 	}
@@ -157,11 +111,6 @@ func (p bookmark) cursor() string {
 	return string(text)
 }
 
-type ranked struct {
-	position
-	row Row
-}
-
 // search is a query in progress.
 type search struct {
 	*fields
@@ -171,33 +120,27 @@ type search struct {
 	direction  int       // 1 or -1
 	after      *position // nil on the first page
 	limit      int
-	bare       bool // keep only the positions of rows
+	summed     bool // the totals are wanted
 
-	best   []ranked  // candidates for the page
-	cutoff *position // if set, the page is known to end at or before this position
-	more   bool      // there are matching rows after the page
+	best   []position // candidates for the page
+	cutoff *position  // if set, the page is known to end at or before this position
+	more   bool       // there are matching rows after the page
 	totals client.Totals
 }
 
-// find returns a page of a list with a query.
-func find(ctx context.Context, from Source, q Query, at *bookmark, limit int) (page Page, err error) {
-	s, err := newSearch(from, q, limit)
-	if err != nil {
-		return page, err
-	}
+// find returns the page after a bookmark, without the settings of its objects.
+func (s *search) find(ctx context.Context, from Source, q Query, at *bookmark) (page Page, err error) {
 	if at != nil {
 		s.after = &at.position
 	}
 	byID := s.sortBy == s.all[0] && s.direction > 0 && !q.Totals
-	if !byID && at != nil && from.Orders != nil { // most readers of a first page want no second one
+	if !byID && at != nil { // most readers of a first page want no second one
 		return from.Orders.page(ctx, s, from, q, at)
 	}
 	if err := s.scan(ctx, from, byID); err != nil {
 		return page, err
 	}
-	for _, r := range s.best {
-		page.Rows = append(page.Rows, r.row)
-	}
+	page.Rows = s.appendRows(nil, from, s.best)
 	if q.Totals {
 		page.Totals = &s.totals
 	}
@@ -207,7 +150,8 @@ func find(ctx context.Context, from Source, q Query, at *bookmark, limit int) (p
 	return page, nil
 }
 
-// scan finds the best rows. If the list is in ID order and needs no totals, it reads only from the cursor to the end of the page.
+// scan finds the positions of the best rows. If the list is in ID order and needs no totals, it reads only from the cursor to
+// the end of the page.
 func (s *search) scan(ctx context.Context, from Source, byID bool) error {
 	after, size := "", table.MaxPage
 	if byID {
@@ -217,23 +161,40 @@ func (s *search) scan(ctx context.Context, from Source, byID bool) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		rows := from.Read(after, size)
-		for _, row := range rows {
-			if s.load(row); s.matches() {
+		ids := from.IDs(after, size)
+		from.Visit(ids, func(st *fsm.State, r core.Record) {
+			if s.load(st, r); s.matches() {
 				s.count()
-				s.offer(row)
+				s.offer(position{s.sortBy.get(), r.Subject().ID})
 			}
-		}
-		if len(rows) < size || byID && s.totals.Count > s.limit {
+		})
+		last := len(ids) < size || byID && s.totals.Count > s.limit
+		if last || len(s.best) > 2*s.limit {
 			s.trim()
+		}
+		if last {
 			return nil
 		}
-		after = rows[len(rows)-1].Record.Subject().ID
+		after = ids[len(ids)-1]
 	}
 }
 
+// appendRows appends copies of the rows at the given positions, unless they have been deleted or no longer match.
+func (s *search) appendRows(rows []Row, from Source, at []position) []Row {
+	ids := make([]string, len(at))
+	for i := range at {
+		ids[i] = at[i].ID
+	}
+	from.Visit(ids, func(st *fsm.State, r core.Record) {
+		if s.load(st, r); s.matches() {
+			rows = append(rows, Row{clone(s.scratch), clone(s.status().Addr().Interface())})
+		}
+	})
+	return rows
+}
+
 func newSearch(from Source, q Query, limit int) (s *search, err error) {
-	s = &search{fields: fieldsOf(from), words: number.SearchWords(strings.ToLower(q.Search)), direction: 1, limit: limit}
+	s = &search{fields: fieldsOf(from), words: number.SearchWords(strings.ToLower(q.Search)), direction: 1, limit: limit, summed: q.Totals}
 	name, descending := strings.CutPrefix(q.Sort, "-")
 	if descending {
 		s.direction = -1
@@ -250,10 +211,9 @@ func newSearch(from Source, q Query, limit int) (s *search, err error) {
 // Matcher returns a function that reports whether a record matches text, as in [Query.Search]. Only the ID and the
 // visible settings are searched. The function is not safe for concurrent use.
 func Matcher(e *core.Entity, visible func(field string) bool, text string) func(core.Record) bool {
-	noStatus := new(struct{})
-	s := search{fields: fieldsOf(Source{Entity: e, Object: noStatus, Visible: visible}), words: number.SearchWords(strings.ToLower(text))}
+	s := search{fields: fieldsOf(Source{Entity: e, Object: new(struct{}), Visible: visible}), words: number.SearchWords(strings.ToLower(text))}
 	return func(r core.Record) bool {
-		s.load(Row{r, noStatus})
+		s.load(nil, r)
 		return s.matches()
 	}
 }
@@ -265,17 +225,13 @@ func (s *search) matches() bool {
 			return false
 		}
 	}
-	if len(s.words) == 0 {
-		return true
-	}
-	text := s.text()
-	return !slices.ContainsFunc(s.words, func(word string) bool { return !strings.Contains(text, word) })
+	return !slices.ContainsFunc(s.words, func(word string) bool { return !s.contains(word) })
 }
 
 // count adds the current row to the totals of the listing: the row count, and the sums of money per currency.
 func (s *search) count() {
 	s.totals.Count++
-	if s.currency == nil || len(s.amounts) == 0 {
+	if !s.summed || s.currency == nil || len(s.amounts) == 0 {
 		return
 	}
 	if s.totals.Sums == nil {
@@ -293,26 +249,17 @@ func (s *search) count() {
 }
 
 // offer adds a row to the candidates for the requested page, unless the row sorts before or after that page.
-func (s *search) offer(row Row) {
-	at := position{s.sortBy.get(), row.Record.Subject().ID}
-	if s.after != nil && s.compare(at, *s.after) <= 0 || s.cutoff != nil && s.compare(at, *s.cutoff) > 0 {
-		return
-	}
-	if s.bare {
-		row = Row{}
-	} else { // a pointer to the original record would keep all records that were read with it in memory
-		row.Record = clone(row.Record)
-	}
-	if s.best = append(s.best, ranked{at, row}); len(s.best) > 2*s.limit {
-		s.trim()
+func (s *search) offer(at position) {
+	if (s.after == nil || s.compare(at, *s.after) > 0) && (s.cutoff == nil || s.compare(at, *s.cutoff) <= 0) {
+		s.best = append(s.best, at)
 	}
 }
 
 // trim sorts the rows found so far and keeps only as many as fit on one page of results.
 func (s *search) trim() {
-	slices.SortFunc(s.best, func(a, b ranked) int { return s.compare(a.position, b.position) })
+	slices.SortFunc(s.best, s.compare)
 	if len(s.best) > s.limit {
-		s.best, s.cutoff, s.more = s.best[:s.limit], new(s.best[s.limit-1].position), true
+		s.best, s.cutoff, s.more = s.best[:s.limit], new(s.best[s.limit-1]), true
 	}
 }
 

@@ -3,14 +3,46 @@ package listing
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"tandem/billing"
+	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
+
+// slice holds records in memory, and counts the visits to them.
+type slice struct {
+	all     []ledger.Account
+	visited int
+}
+
+func (s *slice) find(id string) (int, bool) {
+	return slices.BinarySearchFunc(s.all, id, func(a ledger.Account, id string) int { return strings.Compare(a.ID, id) })
+}
+
+func (s *slice) IDs(after string, limit int) []string {
+	start, found := s.find(after)
+	if found {
+		start++
+	}
+	ids := make([]string, min(limit, len(s.all)-start))
+	for i := range ids {
+		ids[i] = s.all[start+i].ID
+	}
+	return ids
+}
+
+func (s *slice) Visit(ids []string, visit func(*fsm.State, core.Record)) {
+	for _, id := range ids {
+		if i, found := s.find(id); found {
+			s.visited++
+			visit(nil, &s.all[i])
+		}
+	}
+}
 
 // accounts returns a source of n accounts. Every tenth account is a carrier, and every other account has a forecast.
 func accounts(n int) Source {
@@ -22,31 +54,15 @@ func accounts(n int) Source {
 			all[i].Type, all[i].Currency = ledger.Carrier, "EUR"
 		}
 	}
-	read := func(after string, limit int) (rows []Row) {
-		start, found := slices.BinarySearchFunc(all, after, func(a ledger.Account, id string) int { return strings.Compare(a.ID, id) })
-		if found {
-			start++
-		}
-		batch := slices.Clone(all[start:min(start+limit, n)])
-		for i := range batch {
-			object := &client.Account{Balance: batch[i].Balance.Funds}
-			if (start+i)%2 == 1 {
-				object.DaysLeft = new(int64(start + i))
-			}
-			rows = append(rows, Row{&batch[i], object})
-		}
-		return rows
-	}
-	get := func(ids []string) (rows []Row) {
-		for _, id := range ids {
-			i, _ := strconv.Atoi(id[1:])
-			rows = append(rows, read(fmt.Sprintf("a%06d", i-1), 1)...)
-		}
-		return rows
-	}
 	return Source{
-		Entity: &ledger.AccountEntity, Object: new(client.Account), Read: read, Visible: func(field string) bool { return field != "note" },
-		Orders: new(Orders), Get: get,
+		Records: &slice{all: all}, Entity: &ledger.AccountEntity, Object: new(client.Account), Orders: new(Orders),
+		Visible: func(field string) bool { return field != "note" },
+		Status: func(_ *fsm.State, r core.Record, object any) {
+			a, out := r.(*ledger.Account), object.(*client.Account)
+			if out.Balance = a.Balance.Funds; a.MaxCalls%2 == 1 {
+				out.DaysLeft = new(int64(a.MaxCalls))
+			}
+		},
 	}
 }
 
@@ -70,19 +86,12 @@ func walk(t *testing.T, source *Source, q Query, limit int, before func(page int
 func TestPagesSharePasses(t *testing.T) {
 	const n = 3000
 	for q, passes := range map[Query]int{{Sort: "-balance"}: 2, {Where: "type=carrier", Totals: true}: 2, {Search: "shop"}: 1, {Where: "type=carrier"}: 2} {
-		source, visited := accounts(n), 0
-		read := source.Read
-		source.Read = func(after string, limit int) []Row {
-			rows := read(after, limit)
-			visited += len(rows)
-			return rows
-		}
+		source := accounts(n)
 		got := walk(t, &source, q, 100, func(int) {})
-		if visited > passes*n+n/50 {
-			t.Errorf("%+v: %d rows were read for a list of %d", q, visited, n)
+		if visited := source.Records.(*slice).visited - len(got); visited > passes*n+n/50 {
+			t.Errorf("%+v: %d rows were examined for a list of %d", q, visited, n)
 		}
-		source.Orders = nil
-		if want := walk(t, &source, q, 1000, func(int) {}); !slices.Equal(got, want) {
+		if want := walk(t, &source, q, 1000, func(int) { source.Orders = new(Orders) }); !slices.Equal(got, want) {
 			t.Errorf("%+v: the remembered order has %d rows, which differ from the %d of fresh passes", q, len(got), len(want))
 		}
 	}
@@ -91,19 +100,10 @@ func TestPagesSharePasses(t *testing.T) {
 // A list continues on another node, and omits the objects that were deleted or no longer match.
 func TestRememberedOrderChanges(t *testing.T) {
 	source, q := accounts(10), Query{Sort: "-id", Where: "locked=false"}
-	get := source.Get
-	source.Get = func(ids []string) []Row {
-		rows := get(ids)
-		for i, id := range ids {
-			if id == "a000005" {
-				rows[i] = Row{}
-			} else {
-				rows[i].Record.(*ledger.Account).Locked = id == "a000004"
-			}
-		}
-		return rows
-	}
 	got := walk(t, &source, q, 2, func(page int) {
+		if records := source.Records.(*slice); page == 2 {
+			records.all[4].Locked, records.all = true, slices.Delete(records.all, 5, 6)
+		}
 		if page == 3 {
 			source.Orders = new(Orders)
 		}

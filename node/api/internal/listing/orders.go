@@ -42,29 +42,17 @@ func (o *Orders) page(ctx context.Context, s *search, from Source, q Query, at *
 		return k.id == at.Order && k.source == from.Name && k.query == q && (!k.more || len(k.rest(s, at.position)) >= limit)
 	})
 	if known == nil {
-		s.limit, s.bare = maxOrderRows, true
+		s.limit = maxOrderRows
 		if err := s.scan(ctx, from, false); err != nil {
 			return page, err
 		}
-		known = &order{id: rand.Text(), source: from.Name, query: q, made: time.Now(), rows: make([]position, len(s.best)), more: s.more, totals: s.totals}
-		for i := range s.best {
-			known.rows[i] = s.best[i].position
-		}
+		known = &order{id: rand.Text(), source: from.Name, query: q, made: time.Now(), rows: s.best, more: s.more, totals: s.totals}
 	}
 	rest, last := known.rest(s, at.position), at.position
 	for len(page.Rows) < limit && len(rest) > 0 {
-		ids := make([]string, min(len(rest), limit-len(page.Rows)))
-		for i := range ids {
-			ids[i], last = rest[i].ID, rest[i]
-		}
-		for _, row := range from.Get(ids) {
-			if row.Record != nil {
-				if s.load(row); s.matches() {
-					page.Rows = append(page.Rows, row)
-				}
-			}
-		}
-		rest = rest[len(ids):]
+		n := min(len(rest), limit-len(page.Rows))
+		page.Rows = s.appendRows(page.Rows, from, rest[:n])
+		rest, last = rest[n:], rest[n-1]
 	}
 	if q.Totals {
 		page.Totals = new(known.totals)

@@ -1,0 +1,40 @@
+package objects
+
+import (
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+)
+
+// outline holds what all objects of an entity have in common. Listing all settings again for each object would cost more than
+// applying the object.
+type outline struct {
+	index      schema.Index
+	refs       schema.Fields // the settings that refer to other objects
+	blockLists []string      // the names of the settings that list what is blocked, such as deny_callee
+}
+
+var outlines = outlineAll()
+
+func outlineAll() (all [core.SubjectKinds]outline) {
+	for _, e := range fsm.Entities() {
+		fields := e.Fields()
+		o := outline{index: fields.Index(), refs: fields.Where(func(f *schema.Field) bool { return f.Ref != "" })}
+		for _, f := range fields {
+			if access.ListsBlocks(e.Kind, f) {
+				o.blockLists = append(o.blockLists, f.Name)
+			}
+		}
+		all[e.Kind] = o
+	}
+	return all
+}
+
+// outlineOf returns the outline of an entity, which the caller must not change.
+func outlineOf(e *core.Entity) outline { return outlines[e.Kind] }
+
+// namedIn returns blank settings of an entity, which include those that a patch names.
+func namedIn(e *core.Entity, patch map[string]any) schema.Fields {
+	return outlineOf(e).index.InUse(e.New(""), patch)
+}
