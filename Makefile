@@ -249,6 +249,12 @@ LARGE ?= 1000
 large: ## measure pauses, memory and snapshots with LARGE=1000 thousand accounts and ten times as many rates
 	@.ci/timed large go test -count=1 -v -timeout 40m -run TestLarge ./chaos/workload -size $(LARGE)
 
+ACCOUNTS ?= 100000
+REQUESTS ?= .
+.PHONY: requests
+requests: ## measure the API's requests with 1,000 and with ACCOUNTS=100000 accounts; REQUESTS=regexp selects requests
+	@go test -run '^$$' -bench Requests -benchtime 1x -timeout 40m ./node/api -accounts $(ACCOUNTS) -requests '$(REQUESTS)'
+
 .PHONY: s3
 s3: ## run the tests of S3 storage against SeaweedFS, which micromamba installs from conda-forge
 	@.ci/need sipp sip-tester

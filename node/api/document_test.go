@@ -79,7 +79,7 @@ type documentedSchema struct {
 	Properties  map[string]documentedSchema
 }
 
-func readDocument(t *testing.T) (doc document) {
+func readDocument(t testing.TB) (doc document) {
 	t.Helper()
 	text, err := os.ReadFile("openapi.json")
 	if err := cmp.Or(err, json.Unmarshal(text, &doc)); err != nil {
