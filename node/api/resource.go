@@ -137,7 +137,7 @@ func (a requester) searchable(e *core.Entity) func(field string) bool {
 	return func(field string) bool { return visible(field) && (!a.token.HideNumbers || privacy.Searchable(field)) }
 }
 
-// fillIn fills in an object with those of the functions that are not nil.
+// fillIn calls each function that is not nil to fill in a part of an object.
 func fillIn[R, T any](st *fsm.State, r R, out *T, parts ...func(*fsm.State, R, *T)) {
 	for _, part := range parts {
 		if part != nil {
