@@ -34,8 +34,8 @@ func serverKey(req *Request, method Method) txKey {
 }
 
 // callerKey is the same for an INVITE and for a CANCEL that has its source IP address, From tag and CSeq too.
-func callerKey(req *Request) txKey {
-	return serverKey(req, INVITE) ^ ackKey(originKey(req, INVITE), req.Source.Addr.Addr().Unmap().WithZone(""))
+func callerKey(req *Request, from Peer) txKey {
+	return serverKey(req, INVITE) ^ ackKey(originKey(req, INVITE), from.Addr.Addr().Unmap().WithZone(""))
 }
 
 // clientKey returns the key of a client transaction (RFC 3261 section 17.1.3).

@@ -43,26 +43,33 @@ const InvitePatience = 5 * time.Second
 func (e *Endpoint) NoteCancel(cancel Message) (known bool) {
 	_ = contain.Do(e.log, "SIP message", func() {
 		if m, err := parse(cancel.Raw); err == nil && m.req != nil {
-			invite := serverKey(m.req, INVITE)
-			if known = e.expectsCancel(invite); !known {
-				e.canceled.add(invite, 64*e.cfg.T1)
+			if known = e.expectsCancel(serverKey(m.req, INVITE)); !known {
+				e.canceled.add(e.cancelKey(m.req, cancel.Source), 64*e.cfg.T1)
 			}
 		}
 	})
 	return known
 }
 
+// cancelKey is the same for an initial INVITE and for each CANCEL that [Config.StrictCancel] allows to stop it.
+func (e *Endpoint) cancelKey(req *Request, from Peer) txKey {
+	if e.cfg.StrictCancel {
+		return callerKey(req, from)
+	}
+	return serverKey(req, INVITE)
+}
+
 // abandoned returns the status for a new call whose caller has given up, or may have, while the INVITE was waiting in
 // the socket's buffer or for [Endpoint.Deliver]. It returns 0 for any other request.
-func (e *Endpoint) abandoned(req *Request, waited time.Duration) int {
+func (e *Endpoint) abandoned(req *Request, from arrival) int {
 	if !req.opensCall() {
 		return 0
 	}
 	switch key := serverKey(req, INVITE); {
 	case e.admitted.has(key):
-	case e.canceled.has(key):
+	case e.canceled.has(e.cancelKey(req, from.peer)):
 		return 487
-	case waited > InvitePatience:
+	case from.waited > InvitePatience:
 		e.rejected.add(key, 64*e.cfg.T1)
 		return 503
 	}

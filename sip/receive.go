@@ -136,7 +136,7 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 	}
 	e.stats.RequestsIn.add(req.Method)
 	status, extra := e.refusal(req)
-	status = cmp.Or(status, e.abandoned(req, from.waited))
+	status = cmp.Or(status, e.abandoned(req, from))
 	s := e.shard(req.CallID)
 	if full := s.queue.len() >= newCallBound(known); status == 0 && req.opens() && !e.admit(req, from, known, full) {
 		if full {
@@ -163,7 +163,7 @@ func (e *Endpoint) request(req *Request, from arrival, raw []byte, known bool) {
 
 // takeCancel queues the CANCEL of an initial INVITE. While the CANCEL waits, [ServerTx.Cancellation] already returns it.
 func (e *Endpoint) takeCancel(s *shard, req *Request, from arrival) {
-	invite, early := callerKey(req), *req
+	invite, early := callerKey(req, req.Source), *req
 	early.Headers = slices.Clone(req.Headers) // the handler may change those of req
 	_, repeated := e.cancels.LoadOrStore(invite, &early)
 	if !e.take(s, event{req: req}, from, !req.unknown) && !repeated {

@@ -41,13 +41,16 @@ func (c *scene) Request(req *Request, tx *ServerTx) {
 func (c *scene) Canceled(*ServerTx, *Request) { c.seen[CANCEL]++ }
 
 // send receives a request. The number selects its branch and Call-ID.
-func (c *scene) send(method Method, n int, tag string) {
+func (c *scene) send(method Method, n int, tag string) { c.receive(c.from, c.text(method, n, tag)) }
+
+// text returns the request that send receives.
+func (c *scene) text(method Method, n int, tag string) []byte {
 	if tag != "" {
 		tag = ";tag=" + tag
 	}
-	c.receive(c.from, fmt.Appendf(nil, "%s sip:2@192.0.2.2 SIP/2.0\r\nVia: SIP/2.0/%s h;branch=z9hG4bK%d;rport\r\n"+
+	return fmt.Appendf(nil, "%s sip:2@192.0.2.2 SIP/2.0\r\nVia: SIP/2.0/%s h;branch=z9hG4bK%d;rport\r\n"+
 		"From: <sip:1@h>;tag=a\r\nTo: <sip:2@h>%s\r\nCall-ID: %[3]d\r\nCSeq: 1 %[1]s\r\nX: %[5]s\r\n\r\n",
-		method, c.from.peer.Transport, n, tag, strings.Repeat("x", 100)))
+		method, c.from.peer.Transport, n, tag, strings.Repeat("x", 100))
 }
 
 // work empties the queue, and returns the start of the last datagram that this has caused.
@@ -285,5 +288,30 @@ func TestHangUpsPassAFullConnection(t *testing.T) {
 	}
 	if c.queue.len() != maxConnQueue || !c.push(frame{}, packet{method: BYE}) || !c.push(frame{}, packet{status: 200, hangup: true}) {
 		t.Errorf("%d messages wait", c.queue.len())
+	}
+}
+
+// A CANCEL that waits while an address moves stops only the call of its own sender, like any other CANCEL.
+func TestWaitingCancelNeedsTheCallersSource(t *testing.T) {
+	for name, x := range map[string]struct {
+		source, old, next string
+		lax, stops        bool
+	}{
+		"the caller":           {source: "192.0.2.7:5060", stops: true},
+		"another port":         {source: "192.0.2.7:5070", stops: true},
+		"another customer":     {source: "192.0.2.8:5060"},
+		"an unknown source":    {source: "203.0.113.9:5060"},
+		"another From tag":     {source: "192.0.2.7:5060", old: ";tag=a", next: ";tag=b"},
+		"another CSeq":         {source: "192.0.2.7:5060", old: "CSeq: 1", next: "CSeq: 2"},
+		"without StrictCancel": {source: "192.0.2.8:5060", lax: true, stops: true},
+	} {
+		c := newScene(t, UDP)
+		c.cfg.StrictCancel = !x.lax
+		cancel := bytes.Replace(c.text(CANCEL, 1, ""), []byte(x.old), []byte(x.next), 1)
+		c.NoteCancel(Message{Source: Peer{UDP, netip.MustParseAddrPort(x.source)}, Raw: cancel})
+		c.Deliver(Message{Source: c.from.peer, Raw: c.text(INVITE, 1, ""), Since: time.Now()})
+		if c.work(); (c.seen[INVITE] == 0) != x.stops {
+			t.Errorf("%s: the handler has seen %d INVITEs", name, c.seen[INVITE])
+		}
 	}
 }

@@ -9,7 +9,7 @@ func (s *shard) request(req *Request, now time.Time) {
 		return
 	}
 	if req.Method == CANCEL {
-		defer s.e.cancels.Delete(callerKey(req))
+		defer s.e.cancels.Delete(callerKey(req, req.Source))
 	}
 	key := serverKey(req, req.Method)
 	if s.retransmitted(req, key, now) {

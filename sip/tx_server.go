@@ -85,7 +85,7 @@ func (e *Endpoint) waitingCancel(caller txKey) *Request {
 
 // disowns reports whether [Config.StrictCancel] rejects a CANCEL that matches the transaction. Any goroutine may call it.
 func (tx *ServerTx) disowns(cancel *Request) bool {
-	return tx.shard.e.cfg.StrictCancel && tx.caller != 0 && tx.caller != callerKey(cancel)
+	return tx.shard.e.cfg.StrictCancel && tx.caller != 0 && tx.caller != callerKey(cancel, cancel.Source)
 }
 
 // Respond sends a response: any number of provisional responses, then one final response. Later responses are ignored.
@@ -173,7 +173,7 @@ func (s *shard) makeServerTx(key txKey, req *Request) *ServerTx {
 	}
 	tx.out.request, tx.unknown = req.original, req.unknown
 	if req.opensCall() {
-		tx.caller = callerKey(req)
+		tx.caller = callerKey(req, req.Source)
 	}
 	if req.replyTo.Transport.Stream() || req.Conn != 0 {
 		// RFC 3261 section 18.2.2: respond on the request's connection while it is open, or from the request's port.
