@@ -216,6 +216,27 @@ func TestTranslatedEmergencyCostRatedAgain(t *testing.T) {
 	}
 }
 
+// A late cost comes from the row of the number that the carrier has charged for, even if that number ends with the dialled digits.
+func TestUnknownEmergencyCostRatedAgain(t *testing.T) {
+	const direct = "start c1 callee=112\nanswer c1"
+	for name, c := range map[string]struct{ lines, want string }{
+		"number table": {sentAs("112", "33123456112") + "\n" + direct, "0.06"},
+		"dial plan":    {"set routing-gateway carrier-out callee_plan=112:33123456112\n" + direct, "0.50"},
+		"added prefix": {"set routing-gateway carrier-out callee_plan=:33123456\n" + direct, "0.50"},
+		"redirect":     {"start c1 callee=112\ndivert c1 to=33123456112\nanswer c1 cand=1", "0.06"},
+	} {
+		const rows = "price cost 112:0.5/1/1\nprice cost 33:0.06/1/1"
+		early, late := worldDecks(t, 2), worldDecks(t, 2)
+		early.must(rows + "\n" + c.lines + "\n+60s\nend c1")
+		late.must("table bare\nimport bare 44:1\nactivate bare\nset account carrier rate_table=bare\n" + c.lines + "\n+60s\nend c1")
+		late.must(strings.ReplaceAll(rows, "cost", "bare"))
+		now, why := late.corrected("bare")
+		if live := early.cdrs[len(early.cdrs)-1].Cost; why != 0 || now.Cost != live || live.String() != c.want || !late.cdrs[len(late.cdrs)-1].CostUnknown {
+			t.Errorf("%s: got the cost %s and the obstacle %s, want %s; with the rows in time it is %s", name, now.Cost, why, c.want, live)
+		}
+	}
+}
+
 // corrected returns the prices that a rating run of a table would give the latest CDR.
 func (p *story) corrected(table string) (cdrs.Prices, calls.Obstacle) {
 	r := p.cdrs[len(p.cdrs)-1]

@@ -29,6 +29,10 @@ func (c *Call) cdr(e ending) CDR {
 	if len(e.attempts) > 0 {
 		r.Attempts = e.attempts
 	}
+	if c.Marked && k.Translated != "" { // the call was not priced again at its answer, which would have recorded the number
+		n := *cmp.Or(c.Lookup.Other, &cdrs.Numbers{})
+		n.Bought, r.Lookup.Other = k.Translated, &n
+	}
 	r.Tried(k.Gateway)
 	if c.Answered != 0 {
 		r.SIPStatus, r.Recorded, r.Outages = 200, c.Recording.On, c.Outages

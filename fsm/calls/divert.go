@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -64,6 +65,9 @@ func (s *State) DivertCall(tx *core.Tx, b *DivertCall) Result {
 	room := min(maxCandidates-len(kept), len(d.routes))
 	if room <= 0 {
 		return refuse(core.NoRoute, "the call has been forwarded too many times")
+	}
+	for i := 0; c.Marked && i < room; i++ { // an emergency call has no Rating that could keep the new number
+		d.routes[i].Translated = cmp.Or(d.routes[i].Translated, d.routed())
 	}
 	c = s.live.Edit(b.Call)
 	s.ix.setCandidates(c, append(slices.Clone(kept), d.routes[:room]...))

@@ -69,7 +69,7 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 		if last := sent.Callee.Current[strings.LastIndexByte(sent.Callee.Current, '#')+1:]; w.d.marked && number.International(last) == n {
 			n = last // a dial plan's translation has already lost the first digits of a number such as 000
 		}
-		return quoteOf(pricedForm(n, w.d.marked))
+		return quoteOf(PricedForm(n, w.d.marked))
 	}
 	steering, removed := strings.CutSuffix(w.d.callee, sent.Callee.Number)
 	if !removed || sent.Callee.Number == "" {
@@ -95,9 +95,9 @@ func (w *routing) translatedQuote(g *directory.RoutingGateway) *quote {
 	return nil
 }
 
-// pricedForm returns the form in which a number that a carrier receives is looked up in its rate table. A short emergency number such
+// PricedForm returns the form in which a number that a carrier receives is looked up in its rate table. A short emergency number such
 // as 000 has no international prefix to remove.
-func pricedForm(sent string, emergency bool) string {
+func PricedForm(sent string, emergency bool) string {
 	if n := number.Bare(sent); number.Plain(n).Marked(emergency).ShortEmergency() {
 		return n
 	}

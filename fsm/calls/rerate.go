@@ -272,13 +272,12 @@ func carrierQueries(r *CDR, to number.Destination) (all []rates.Query) {
 		return []rates.Query{plain}
 	}
 	numbers := []string{to.Steered(), to.Routed()}
-	if r.Emergency && r.Ported.Routing != "" { // the call was redirected to a ported number
-		numbers = append(numbers, r.Ported.Routing, strings.TrimPrefix(r.Ported.Routing, r.Steering))
-	}
 	// A number that ends with a short emergency number is either a translation, which is priced, or has only got a prefix.
 	extended := to.ShortEmergency() && strings.HasSuffix(r.SentCallee, to.Routed())
-	if !extended || !r.CostUnknown {
-		numbers = append(numbers, pricedForm(r.SentCallee, to.Emergency()))
+	if n := r.EmergencyBought(); n != "" {
+		numbers = []string{n}
+	} else if !extended || !r.CostUnknown {
+		numbers = append(numbers, PricedForm(r.SentCallee, to.Emergency()))
 	}
 	var short, long bool
 	for _, n := range numbers {

@@ -171,6 +171,15 @@ type Numbers struct {
 	Caller, Asserted string
 }
 
+// EmergencyBought returns the number for which the carrier has charged an emergency call that was translated or redirected.
+// It returns "" for any other call.
+func (r *CDR) EmergencyBought() string {
+	if !r.Emergency || r.Lookup.Other == nil {
+		return ""
+	}
+	return r.Lookup.Other.Bought
+}
+
 // WireLookup encodes or decodes a Lookup.
 func WireLookup(c *wire.Codec, l *Lookup) {
 	c.Bool(&l.Recorded)

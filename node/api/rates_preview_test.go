@@ -10,6 +10,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/lists"
 	"tandem/node/client"
 )
 
@@ -99,6 +100,27 @@ func TestPreviewOfAnonymousCall(t *testing.T) {
 		done, err := w.admin.ImportRates(t.Context(), "wholesale", deck, client.ImportQuery{DryRun: true})
 		if x := done.Impact; err != nil || x == nil || x.Totals[0].Cost < 3_000 || x.Totals[0].NewCost != x.Totals[0].Cost {
 			t.Errorf("privacy %s: %+v, %v", privacy, x, err)
+		}
+	}
+}
+
+// A preview prices an emergency call by the number that the carrier has charged for.
+func TestPreviewOfTranslatedEmergencyCall(t *testing.T) {
+	for sent, prefix := range map[string]string{"000": "000", "12125550100": "1"} {
+		w, ctx := newWorld(t), t.Context()
+		w.business()
+		w.must(&fsm.Put{Record: &lists.NumberList{Name: lists.EmergencyList, Numbers: []string{"112"}}})
+		_, _, err := w.admin.SetRate(ctx, "wholesale", prefix, client.RateChange{Price: 60_000})
+		_, _, errPlan := w.admin.Raw(ctx, http.MethodPatch, "/gateways/routing/telco-out", "", []byte(`{"rules": {"callee_plan": [{"from": "112", "to": "`+sent+`"}]}}`))
+		if err != nil || errPlan != nil {
+			t.Fatal(err, errPlan)
+		}
+		id := w.place(1, "112")
+		w.wait(30 * time.Second)
+		w.owned(&calls.EndCall{Call: id, Epoch: 1, How: calls.EndFact, Reason: core.EndNormal, By: core.ByCaller})
+		done, err := w.admin.ImportRates(ctx, "wholesale", []byte("prefix,price\n49,0.01\n"), client.ImportQuery{DryRun: true, Mode: "update"})
+		if x := done.Impact; err != nil || x == nil || x.Calls != 1 || x.Totals[0].Cost == 0 || x.Totals[0].NewCost != x.Totals[0].Cost {
+			t.Errorf("sent as %s: %+v, %v", sent, x, err)
 		}
 	}
 }

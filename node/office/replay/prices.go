@@ -10,6 +10,7 @@ import (
 
 	"tandem/billing"
 	"tandem/fsm"
+	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -59,8 +60,9 @@ func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, 
 // queryOf returns the numbers by which a call was priced. A CDR does not record which form of the callee was looked up,
 // so it takes the first form that starts with the prefix of the call's rate.
 func queryOf(st *fsm.State, r *cdrs.CDR, prefix, caller string) rates.Query {
-	q := rates.QueryFor(st.Calls.DestinationOf(r), caller)
-	for _, n := range []string{r.Destination().Steered(), r.Destination().Routed(), r.Callee, number.International(r.SentCallee), r.RawCallee} {
+	to := st.Calls.DestinationOf(r)
+	q, sent := rates.QueryFor(to, caller), calls.PricedForm(r.SentCallee, to.Emergency())
+	for _, n := range []string{r.Destination().Steered(), r.Destination().Routed(), r.Callee, sent, r.RawCallee} {
 		if strings.HasPrefix(n, prefix) {
 			return q.To(number.Plain(n))
 		}
@@ -72,6 +74,9 @@ func queryOf(st *fsm.State, r *cdrs.CDR, prefix, caller string) rates.Query {
 // caller asked for privacy, so the call counts as anonymous if only that explains the class that was charged.
 func carrierQuery(st *fsm.State, prices rates.Replay, r *cdrs.CDR) rates.Query {
 	anonymous, profile := queryOf(st, r, r.CostPrefix, ""), new(directory.Profile)
+	if n := r.EmergencyBought(); n != "" {
+		anonymous = anonymous.To(number.Plain(n))
+	}
 	if r.CostRate.Class == rates.InvalidCaller {
 		return anonymous
 	}
