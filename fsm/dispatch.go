@@ -137,7 +137,8 @@ func (s *State) keyed(cmd *core.Command, apply func(*core.Command) Result) Resul
 		return apply(cmd)
 	}
 	hash := s.env.HashBody(request(cmd.Body))
-	if k := s.keys.Get(cmd.Key); k != nil && s.env.Now < k.At.Add(keyLifetime) {
+	if s.KnowsKey(cmd.Key) {
+		k := s.keys.Get(cmd.Key)
 		if k.Body != hash {
 			return calls.ResultOf(core.Reject(core.KeyReused, "this idempotency key was already used for a different request"))
 		}
@@ -149,6 +150,12 @@ func (s *State) keyed(cmd *core.Command, apply func(*core.Command) Result) Resul
 		s.remember(cmd.Key, adminResult{At: s.env.Now, Body: hash, Result: r})
 	}
 	return r
+}
+
+// KnowsKey reports whether an idempotency key has been used, so that a command with this key would change nothing.
+func (s *State) KnowsKey(key string) bool {
+	k := s.keys.Get(key)
+	return k != nil && s.env.Now < k.At.Add(keyLifetime)
 }
 
 // remember stores the result for an idempotency key. If the token then has more than maxKeys keys, its oldest keys are

@@ -36,6 +36,7 @@ const (
 type batch struct {
 	chained bool            // the feature level lets a change name its predecessor
 	last    fsm.Predecessor // the latest change
+	ended   <-chan bool     // is closed when the commit of the latest change has ended
 	begun   *batchedChange  // the change of the current request, or nil
 }
 
@@ -154,13 +155,26 @@ func (b *batch) add(ctx context.Context, s *server, key string, change fsm.Chang
 	if b.chained {
 		change.After, ctx = b.last, context.WithValue(ctx, queuedKey{}, func() { c.placed <- true })
 	}
-	b.last, b.begun = fsm.Predecessor{About: c.about, Revision: revision}, c
+	b.last, b.ended, b.begun = fsm.Predecessor{About: c.about, Revision: revision}, c.placed, c
 	c.commit = func() {
 		defer close(c.placed)
 		ctx, metered := s.cfg.Budgets.Track(ctx) // the request has already ended
 		defer metered.End()
 		c.result, c.err = s.change(ctx, key, change, do)
 	}
+}
+
+// wouldCommit reports whether a valid change with the given idempotency key would take effect as the next change of the batch.
+// It waits for the commit of the latest change.
+func (b *batch) wouldCommit(ctx context.Context, s *server, key string) (would bool) {
+	follows := b.chained && b.ended != nil
+	if follows {
+		<-b.ended
+	}
+	s.cfg.State.View(func(st *fsm.State) {
+		would = !st.KnowsKey(scopedKey(ctx, key)) && !(follows && st.Access.Revision(b.last.About) == b.last.Revision)
+	})
+	return would && requesterFrom(ctx).tenant() == "" // a tenant's budget can reject any commit
 }
 
 // responseTo returns the response to a change whose commit has ended.

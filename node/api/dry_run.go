@@ -109,7 +109,8 @@ func (d *dryRun) copyServer(ctx context.Context) (inner *server, index uint64, e
 	d.state.View(func(st *fsm.State) { d.counts, index = st.Counts(), st.Index() })
 	cfg := s.cfg
 	cfg.State, cfg.Proposer, cfg.Operator, cfg.Logger = copiedState{s.cfg.State, d.state}, d.state, d, s.log.With("dry_run", true)
-	cfg.Enqueue = nil
+	// A secret must never equal the stored one, or a dry run would confirm guesses that leave no audit entry.
+	cfg.Enqueue, cfg.Vault = nil, cfg.Vault.Salted()
 	inner = newServer(cfg)
 	inner.within, inner.limits, inner.turns, inner.numberImport = d, s.limits, s.turns, s.numberImport
 	return inner, index, nil

@@ -83,7 +83,7 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 	if err := cmp.Or(matching(cmp.Or(in.Match, "*"), &e.change), x.read(ctx, e, in.Body)); err != nil {
 		return nil, err
 	}
-	if len(e.named) == 0 || x.repeatsPassword(ctx, e) {
+	if len(e.named) == 0 || x.skipsPassword(ctx, in.Key, e) {
 		return x.find(ctx, in.ID, 0)
 	}
 	// A password's hash includes the user name, which was read earlier in this request. An edit that sets a password
@@ -92,11 +92,20 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 	return x.submit(ctx, in.Key, e, fsm.Patch(e.about, e.named))
 }
 
-// repeatsPassword reports whether a request in a series of changes only gives an object the password that it has. The sender
+// skipsPassword reports whether a request in a series of changes only repeats a password, and needs no commit. The sender
 // cannot know that, because it cannot read a password.
-func (x resource[R, S, T]) repeatsPassword(ctx context.Context, e *edit) bool {
-	return x.samePassword != nil && requesterFrom(ctx).batch != "" && (e.change.If != fsm.IfCurrent || e.change.Revision == e.revision) &&
-		len(e.named) == 1 && e.named[0].Secret && x.samePassword(e.old.(R), e.next.(R))
+//
+// The answer confirms a guess. A password is therefore skipped only where a wrong one would have been stored and audited. A dry
+// run stores nothing, so it takes every password for the stored one.
+func (x resource[R, S, T]) skipsPassword(ctx context.Context, key string, e *edit) bool {
+	switch {
+	case len(e.named) != 1 || !e.named[0].Secret || e.change.If == fsm.IfCurrent && e.change.Revision != e.revision:
+		return false
+	case x.server.within != nil:
+		return requesterFrom(ctx).batch != "" && e.named[0].IsSet() && schema.Of(e.old).Numbered(e.named[0].Number).IsSet()
+	}
+	b := batchOf(ctx)
+	return b != nil && x.samePassword != nil && x.samePassword(e.old.(R), e.next.(R)) && b.wouldCommit(ctx, x.server, key)
 }
 
 func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {

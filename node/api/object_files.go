@@ -196,7 +196,9 @@ func (s *server) changeOf(ctx context.Context, kind objectfile.Kind, file *objec
 		return c, nil
 	}
 	before := schema.Of(old)
-	changed := settings.Unlike(before)
+	differing := settings.Unlike(before)
+	// A password counts as changed whenever it is given, because the result would otherwise confirm a guess.
+	changed := settings.Where(func(f *schema.Field) bool { return f.Secret && row.Password != "" || slices.Contains(differing, f) })
 	for _, f := range changed {
 		if was := before.Numbered(f.Number); lifted(about.Kind, was, f) {
 			return c, fmt.Errorf("%s: an import does not lift the restriction %s: change %s itself, or skip the column (--ignore-column %[1]s)", f.Name, was.String(), about)

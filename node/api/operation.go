@@ -180,9 +180,7 @@ func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.R
 	if err := s.checkClock(body); err != nil {
 		return fsm.Result{}, err
 	}
-	if key != "" {
-		key = requesterFrom(ctx).token.ID + "/" + key
-	}
+	key = scopedKey(ctx, key)
 	if budget.From(ctx).Tenant().Account != "" && body.Kind() != core.KindEndSession { // a user can always sign out
 		encoded, _ := fsm.AppendBody(nil, key, body) // Propose reports the error
 		if p := s.spendBytes(ctx, max(len(encoded), minCommandBytes)); p != nil {
@@ -206,6 +204,14 @@ func (s *server) propose(ctx context.Context, key string, body core.Body) (fsm.R
 		return r, problem.FromResult(r)
 	}
 	return r, nil
+}
+
+// scopedKey returns an idempotency key in the form in which the state stores it, or "" if the request has no key.
+func scopedKey(ctx context.Context, key string) string {
+	if key == "" {
+		return ""
+	}
+	return requesterFrom(ctx).token.ID + "/" + key
 }
 
 // needKey returns an error if a write request lacks its required idempotency key.

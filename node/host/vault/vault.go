@@ -17,6 +17,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ var ErrSealed = errors.New("vault: encrypted with a different key or for a diffe
 // Vault encrypts and decrypts secrets. The zero value is not usable. A Vault is safe for concurrent use.
 type Vault struct {
 	locks atomic.Pointer[[]lock] // the first key encrypts; all keys decrypt
+	salt  string                 // see Salted
 }
 
 // lock holds the two things that are derived from one vault key: the cipher, and the HMAC key that generates nonces.
@@ -43,6 +45,14 @@ type lock struct {
 func New(keys ...[]byte) (*Vault, error) {
 	v := &Vault{}
 	return v, v.Use(keys...)
+}
+
+// Salted returns a vault with the present keys, whose sealed secrets never equal those of any other vault. Comparing them
+// therefore does not reveal whether two secrets are the same.
+func (v *Vault) Salted() *Vault {
+	salted := &Vault{salt: rand.Text()}
+	salted.locks.Store(v.locks.Load())
+	return salted
 }
 
 // Use replaces the keys. From then on, the first key is used for sealing and all keys are tried for opening.
@@ -70,7 +80,7 @@ func (v *Vault) Use(keys ...[]byte) error {
 // whole input repeats.
 func (v *Vault) Seal(owner, secret string) string {
 	l := (*v.locks.Load())[0]
-	nonce := sum(l.names, owner, secret)[:l.aead.NonceSize()]
+	nonce := sum(l.names, v.salt+owner, secret)[:l.aead.NonceSize()]
 	return string(l.aead.Seal(nonce, nonce, []byte(secret), []byte(owner)))
 }
 

@@ -93,7 +93,7 @@ func (a applier) commit(writes []write) (stopped error) {
 			if err != nil && sent == failed {
 				stopped = w.failed(err)
 			}
-			w.note(results[sent])
+			w.note(results[sent], a.o.unwritten != nil)
 			sent++
 		}
 		if stopped == nil && w.Rates != nil {
@@ -110,8 +110,11 @@ func (a applier) commit(writes []write) (stopped error) {
 }
 
 // note adds the result of the request to the step. Nodes do not write the password of a phone or gateway that already has it.
-func (w *write) note(made client.Object) {
+func (w *write) note(made client.Object, dryRun bool) {
 	if made.ETag == w.etag && w.step.Action == Unchanged {
+		if dryRun && w.secret {
+			w.step.Note = "a dry run does not compare the password"
+		}
 		return
 	}
 	if w.step.Index = made.Index; !w.secret {
