@@ -68,6 +68,10 @@ func (a *app) rateSet() *cobra.Command {
 		if what += rateTerms(rate); s.From != "" && !rate.From.After(time.Now()) {
 			what += "; past calls keep their charges until you run tandem rate rerate"
 		}
+		if rate.NotBarred != "" {
+			what += fmt.Sprintf("; at feature level 1, the lock does not bar the calls that have their own price (%s): "+
+				"lock those rates too, use a number list, or finish the upgrade", rate.NotBarred)
+		}
 		return a.Changed(cli.Change{What: fmt.Sprintf("rate table %q: %s %s", table, code, what), Index: r.Index, Undo: undo, Object: rate})
 	})
 	return cmd
@@ -151,7 +155,7 @@ func rateTerms(r client.Rate) string {
 func (a *app) rateClose() *cobra.Command {
 	cmd := &cobra.Command{Use: "close TABLE PREFIX", Short: "Remove the rate of one prefix, or lift its lock"}
 	cmd.Long = "Removes the rate of one prefix, so that a shorter prefix applies. If the prefix was locked with rate set, the command\n" +
-		"only lifts that lock, and the imported price applies again."
+		"only lifts that lock, even if the lock has not begun, and the imported price applies again."
 	from := cmd.Flags().String("from", "", fromHelp)
 	hours := cmd.Flags().String("hours", "", "remove only the rate for these hours")
 	class := cmd.Flags().String("class", "", classHelp)
@@ -161,6 +165,9 @@ func (a *app) rateClose() *cobra.Command {
 			return fmt.Errorf("price of %s not removed: %w", args[0], err)
 		}
 		what := fmt.Sprintf("rate table %q: the rate or lock of prefix %s was removed", table, args[0])
+		if *from != "" {
+			what += ", with effect from " + *from
+		}
 		switch now, _, err := c.RateOf(ctx, table, args[0], *from); {
 		case err != nil || *hours+*class != "":
 		case now.Kind == "locked":

@@ -39,9 +39,11 @@ func (s *State) lockRows(table, prefix string) []RateRow {
 
 // opens reports whether an opening is an exception to a lock whose prefix is the same or shorter. The opening must be
 // more specific than the lock, and must not be older.
-func (r *RateRow) opens(lock *RateRow) bool {
-	return r.From >= lock.From &&
-		(len(r.Prefix) > len(lock.Prefix) || r.Class != "" && lock.Class == "" || r.Class == lock.Class && r.Period != "" && lock.Period == "")
+func (r *RateRow) opens(lock *RateRow) bool { return r.From >= lock.From && r.narrows(lock) }
+
+// narrows reports whether a row is more specific than a lock whose prefix is the same or shorter.
+func (r *RateRow) narrows(lock *RateRow) bool {
+	return len(r.Prefix) > len(lock.Prefix) || r.Class != "" && lock.Class == "" || r.Class == lock.Class && r.Period != "" && lock.Period == ""
 }
 
 // opening returns the opening for a price that is set by hand.
@@ -61,12 +63,12 @@ func (s *State) needsOpening(table string, opening *RateRow) bool {
 	return false
 }
 
-// withoutOverruled returns a prefix's locks and openings without the openings that have not begun and would lift a new
-// lock. They were set before that lock, so they do not name it.
+// withoutOverruled returns a prefix's locks and openings without the openings that would lift a new lock, because
+// they begin in the same second or later. They were set before that lock, so they do not name it.
 func (s *State) withoutOverruled(rows []RateRow, lock *RateRow) []RateRow {
 	now := core.InstantOf(s.env.Now)
 	return slices.DeleteFunc(slices.Clone(rows), func(r RateRow) bool {
-		return r.Kind == KindPrice && r.From > now && (r.opens(lock) || r.Alike(lock) && r.From >= lock.From)
+		return r.Kind == KindPrice && r.From >= now && (r.opens(lock) || r.Alike(lock) && r.From >= lock.From)
 	})
 }
 

@@ -12,6 +12,9 @@ import (
 // dropped it or made it an imported row. When the level rises, the locks that are still edits become locks of the table.
 // An imported row does not record where it came from, so it counts as the block of a deck.
 
+// listedPrefixes is how many prefixes a message names.
+const listedPrefixes = 10
+
 // lasting returns the versions of a table that are in force or scheduled.
 func (s *State) lasting(t *RateTable) (all []RateChunks) {
 	for _, p := range append([]PendingRates{{Version: t.Active}}, t.Pending...) {
@@ -50,6 +53,26 @@ func (s *State) LocksAtRisk(table string, cancelled uint64) string {
 			continue
 		}
 		for _, r := range c.byHand(KindLocked) {
+			prefixes = append(prefixes, r.Prefix)
+		}
+	}
+	return some(prefixes)
+}
+
+// NotBarred names the prefixes whose prices apply in spite of a lock that was set by hand for the given time, because they are
+// longer or have a class or hours. It returns "" if there are none, as it always does from [core.LevelHandLocks] on.
+func (s *State) NotBarred(table string, lock *RateRow, at core.Time) string {
+	t := s.tables.Get(table)
+	if t == nil || lock.Kind != KindLocked || s.env.Since(core.LevelHandLocks) {
+		return ""
+	}
+	var prefixes []string
+	rows, _ := s.RateChunks(table, t.InForce(at))
+	for r := range rows.From(lock.Prefix) {
+		if prefixes = slices.Compact(prefixes); !strings.HasPrefix(r.Prefix, lock.Prefix) || len(prefixes) > listedPrefixes {
+			break
+		}
+		if r.Kind == KindPrice && !r.ended(core.InstantOf(at)) && r.narrows(lock) {
 			prefixes = append(prefixes, r.Prefix)
 		}
 	}
@@ -143,10 +166,9 @@ func (s *State) LevelChanges() (changes []core.LevelChange) {
 
 // some lists the first few of the given prefixes.
 func some(prefixes []string) string {
-	const listed = 10
 	slices.Sort(prefixes)
-	if prefixes = slices.Compact(prefixes); len(prefixes) > listed {
-		return strings.Join(prefixes[:listed], ", ") + " and more"
+	if prefixes = slices.Compact(prefixes); len(prefixes) > listedPrefixes {
+		return strings.Join(prefixes[:listedPrefixes], ", ") + " and more"
 	}
 	return strings.Join(prefixes, ", ")
 }

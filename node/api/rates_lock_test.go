@@ -254,3 +254,41 @@ func TestHandLockOutlastsWhatIsScheduled(t *testing.T) {
 		}
 	}
 }
+
+// The response to a lock says what the lock does: it has no end that does not exist, and names the prices that it leaves open.
+func TestResponseToALock(t *testing.T) {
+	lock := func(c rateEditor, prefix string) client.Rate {
+		r, _, err := c.w.admin.SetRate(t.Context(), "std", prefix, client.RateChange{Kind: "locked"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	c := newRateEditor(t, fsm.Level)
+	c.imports("replace", "@20", sevenCodes+"4490,2\n")
+	if r := lock(c, "4490"); !r.Until.IsZero() {
+		t.Errorf("the lock is said to end at %v", r.Until)
+	}
+	for level, want := range map[uint16]string{core.MinLevel: `"not_barred":"4490, 44909"`, fsm.Level: ""} {
+		c := newRateEditor(t, level)
+		c.imports("update", "", "code,rate,rate class\n4490,2,\n4490,3,invalid\n44908,blocked,\n44909,2,\n4491,2,\n")
+		text, _ := json.Marshal(lock(c, "4490"))
+		if !strings.Contains(string(text), want) || strings.Contains(string(text), "not_barred") != (want != "") {
+			t.Errorf("level %d: %s", level, text)
+		}
+		c.bars("std", "449091", "", want == "")
+	}
+}
+
+// A script can set an exception and a lock within one second. The later command decides.
+func TestLockRightAfterAnException(t *testing.T) {
+	c := newRateEditor(t, fsm.Level)
+	set := func(prefix string, kind rates.Kind) {
+		c.w.must(&rates.SetRate{Table: "std", Row: rates.RateRow{Prefix: prefix, Kind: kind}})
+	}
+	set("449", rates.KindLocked)
+	set("44909", rates.KindPrice)
+	c.bars("std", "449091", "@10", false)
+	set("4490", rates.KindLocked)
+	c.bars("std", "449091", "@10", true)
+}

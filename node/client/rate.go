@@ -41,6 +41,7 @@ type Rate struct {
 	Version    uint64         `json:"version,omitempty" doc:"Version that contains the rate; present only when you look up the rate of a number"`
 	Assumed    bool           `json:"assumed,omitempty" doc:"True if the requested time is before the oldest stored version, so that version was used instead"`
 	Undo       *RateUndo      `json:"undo,omitempty" doc:"Only in the response to a change, and only if a single request restores the previous rates exactly"`
+	NotBarred  string         `json:"not_barred,omitempty" doc:"Only in the response to a lock at feature level 1: the first prefixes in its range whose prices still apply"`
 	RateTerms
 }
 

@@ -110,18 +110,20 @@ func (s Book) RateAt(table string, like *rates.RateRow, at core.Time) (out clien
 	s.State.View(func(st *fsm.State) {
 		t, _ := st.Rates.RateTable(table)
 		rows, _ := st.Rates.RateChunks(table, t.InForce(at))
+		outlasts := like.Kind == rates.KindLocked && st.Since(core.LevelHandLocks) // such a lock belongs to no version
 		for row := range rows.From(like.Prefix) {
 			if row.Prefix != like.Prefix {
 				break
 			}
 			if row.Alike(like) && row.From.Time() <= at {
 				shown := *row
-				if end := core.InstantOf(replacedAt(&t, at)); end != 0 && (row.Until == 0 || row.Until > end) {
+				if end := core.InstantOf(replacedAt(&t, at)); end != 0 && !outlasts && (row.Until == 0 || row.Until > end) {
 					shown.Until = end
 				}
 				out = view.Rate(&shown)
 			}
 		}
+		out.NotBarred = st.Rates.NotBarred(table, like, at)
 	})
 	return out
 }
