@@ -3,17 +3,20 @@ package api
 import (
 	"bytes"
 	"compress/gzip"
+	"fmt"
 	"io"
 	"net/http"
 	"runtime/pprof"
 	"testing"
 	"time"
 
+	"tandem/fsm"
 	"tandem/node/client"
 )
 
 func TestProfiles(t *testing.T) {
-	w := newWorld(t)
+	var counts ProfileCounts
+	w := newWorldAt(t, fsm.Level, func(c *Config) { c.Profiles = &counts })
 	for kind, unit := range map[string]string{client.ProfileCPU: "nanoseconds", client.ProfileHeap: "inuse_space", client.ProfileGoroutine: "TestProfiles"} {
 		compressed, err := w.admin.Profile(t.Context(), kind, time.Second)
 		if err != nil {
@@ -36,4 +39,7 @@ func TestProfiles(t *testing.T) {
 	}
 	_, err = w.admin.Profile(t.Context(), client.ProfileCPU, time.Second)
 	wants(t, err, http.StatusConflict, client.CodeConflict)
+	if got := fmt.Sprint(counts.Totals()); got != "map[cpu:1 goroutine:1 heap:1]" {
+		t.Errorf("counted %s", got)
+	}
 }

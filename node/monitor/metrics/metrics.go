@@ -67,6 +67,7 @@ type Sources struct {
 	Takeover       func() failover.Takeover
 	Alarms         func() []alarm.Alarm
 	Throttled      func() map[string]uint64
+	Profiles       func() map[string]uint64
 	APILimited     func() map[[2]string]uint64
 	PanelRequests  func() map[[2]string]uint64
 	RefusedSignIns func() uint64
@@ -337,6 +338,11 @@ func (s *scrape) api(from *Sources) {
 	if from.Throttled != nil {
 		for resource, n := range from.Throttled() {
 			s.add(TenantThrottledTotal, float64(n), resource)
+		}
+	}
+	if from.Profiles != nil {
+		for kind, n := range from.Profiles() {
+			s.add(ProfilesTotal, float64(n), kind)
 		}
 	}
 	if from.PanelRequests != nil {

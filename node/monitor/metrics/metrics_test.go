@@ -85,6 +85,7 @@ func sources(t *testing.T) Sources {
 		Throttled:       new(budget.Meter).Rejected,
 		APILimited:      func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
 		PanelRequests:   func() map[[2]string]uint64 { return map[[2]string]uint64{{"Pay", "ok"}: 1} },
+		Profiles:        func() map[string]uint64 { return map[string]uint64{"heap": 2} },
 		RefusedSignIns:  func() uint64 { return 1 },
 		Recordings:      func() recording.Stats { return recording.Stats{} },
 		Sinks:           func() map[string]client.SinkStatus { return map[string]client.SinkStatus{"db": backedUp} },
@@ -134,7 +135,7 @@ func TestScrape(t *testing.T) {
 		`tandem_state_bound_usage_ratio{bound="fraud_rule"} 0.125`, `tandem_lookups_total{lookup="lrn",result="failed"} 2`,
 		`tandem_stir_total{action="verify",result="revoked"} 4`, `tandem_charge_rules_total{rule="vanished"} 2`,
 		`tandem_state_records{kind="account"} 1`, `tandem_state_time_seconds 1`, `tandem_outbox_depth 7`,
-		`tandem_refused_early_total{reason="unknown-source"} 1`, `go_goroutines`, `process_open_fds`,
+		`tandem_refused_early_total{reason="unknown-source"} 1`, `tandem_profiles_total{kind="heap"} 2`, `go_goroutines`, `process_open_fds`,
 	} {
 		if !strings.Contains(w.Body.String(), line) {
 			t.Errorf("no %s in\n%s", line, w.Body)

@@ -42,6 +42,8 @@ const (
 	TenantThrottledTotal = "tandem_tenant_throttled_total"
 	// APILimitedTotal counts API requests that were rejected for exceeding a limit, by operation and error code.
 	APILimitedTotal = "tandem_api_limited_total"
+	// ProfilesTotal counts the profiles that the node has taken, by kind.
+	ProfilesTotal = "tandem_profiles_total"
 	// PanelRequestsTotal counts the requests to the VOS3000 web interface, by operation and result.
 	PanelRequestsTotal = "tandem_panel_requests_total"
 	// SignInsRefusedTotal counts rejected sign-in attempts of console users.
@@ -341,6 +343,7 @@ func all() []metric {
 		{HTTPRefusedTotal, "API connections rejected by the per-source or total connection limit.", counter, nil},
 		{TenantThrottledTotal, "Requests and commands that exceeded the budget of their tenant.", counter, []string{"resource"}},
 		{APILimitedTotal, "API requests rejected by a size, rate or capacity limit.", counter, []string{"operation", "code"}},
+		{ProfilesTotal, "CPU, heap and goroutine profiles that the node has taken.", counter, []string{"kind"}},
 		{PanelRequestsTotal, "Requests of panels to the VOS3000 web interface.", counter, []string{"operation", "result"}},
 		{SignInsRefusedTotal, "Console sign-ins rejected for wrong credentials, a lockout or the rate limit.", counter, nil},
 		{PaymentNoticesRejectedTotal, "Notices of payment providers that had a wrong signature or could not be booked.", counter, nil},

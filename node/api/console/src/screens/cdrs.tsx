@@ -58,6 +58,8 @@ function Result({ of }: { of: CDR }) {
   );
 }
 
+const EmergencyMark = ({ of }: { of: CDR }) => (of.emergency ? <Badge tone="warn">{t("Emergency call")}</Badge> : null);
+
 const reasons = `bad-number blocked busy canceled commit-timeout cps credit do-not-originate expired failed forbidden
   identity internal invalid-caller late-answer limit locked malformed media-timeout no-answer no-money
   no-rate no-route normal offline operator over-limit overload reaped rejected restored timeout transferred
@@ -128,7 +130,7 @@ const allFields = (): Record<string, Field | false> => ({
       t("Result"),
       (r) => (
         <>
-          <Result of={r} /> {!!r.amends && <Badge tone="plain">{t("Corrected")}</Badge>}
+          <Result of={r} /> <EmergencyMark of={r} /> {!!r.amends && <Badge tone="plain">{t("Corrected")}</Badge>}
         </>
       ),
     ],
@@ -148,6 +150,7 @@ const allFields = (): Record<string, Field | false> => ({
   codec: text(t("Codec"), codecs),
   identity: text(t("Caller identity"), (r) => r.identity && [r.identity.result, r.identity.attestation].join(" ").trim()),
   recorded: isStaff() && text(t("Recording"), (r) => (r.recorded ? t("Recorded") : undefined)),
+  emergency: isStaff() && text(t("Emergency call"), (r) => (r.emergency ? t("Yes") : undefined)),
   pdd: seconds("PDD", (r) => r.pdd, delay),
   duration: {
     ...seconds(t("Duration"), (r) => r.duration),
@@ -455,7 +458,7 @@ function CallRecord({ seq }: { seq: string }) {
         <Card>
           <Facts
             of={[
-              [t("Result"), <Result of={r} />],
+              [t("Result"), [<Result of={r} />, " ", <EmergencyMark of={r} />]],
               [t("Started"), dateTime(r.started)],
               [
                 t("Duration"),

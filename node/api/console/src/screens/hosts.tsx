@@ -1,14 +1,14 @@
 // The resources of the nodes' machines, and the data that the nodes store.
 import { useState } from "preact/hooks";
 import { ask, change, download, transferTimeout } from "../lib/api";
-import { useGet, useList } from "../lib/data";
+import { pace, useGet, useList } from "../lib/data";
 import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { count, dateTime, instant, percent, t } from "../lib/text";
-import type { Done, Erased, History, Host, Remainder, StoredDay, Usage } from "../lib/types";
+import type { Done, Erased, History, Host, Remainder, Status, StoredDay, Usage } from "../lib/types";
 import { size } from "../lib/units";
 import { Bar, Chart } from "../ui/chart";
-import { Task, toast } from "../ui/feedback";
+import { toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { Periods, usePeriod, zoom } from "../ui/period";
@@ -73,22 +73,35 @@ export function Resources() {
 
 /** Profiles downloads profiles of the node that serves the console. */
 function Profiles() {
-  const take = (kind: string) => download(`/pprof/${kind}`, `${kind}.pprof`);
-  const takeCPU = () => {
-    toast(t("The CPU profile takes 10 seconds."));
-    return take("cpu");
-  };
+  const node = useGet<Status>("/status", {}, pace.live).data?.node;
+  const [running, setRunning] = useState("");
+  if (!node) return null;
+
+  async function take(kind: string) {
+    const file = `${node}-${kind}.pprof`;
+    setRunning(kind);
+    await download(`/pprof/${kind}`, file)
+      .then(() => toast(t("Done: {0}", file)))
+      .catch((error) => toast(error.message));
+    setRunning("");
+  }
+
+  const kinds = { cpu: t("CPU profile"), heap: t("Heap profile"), goroutine: t("Goroutine profile") };
   return (
-    <Card title={t("Profiles")}>
+    <Card title={t("Profiles of node {0}", node)}>
       <p>
         {t(
-          "A profile shows where the node that serves this console spends its time or memory. It contains no data of calls or accounts.",
+          "A profile shows where this node spends its time or memory. It contains no data of calls or accounts. To profile another node, open the console at its address.",
         )}
       </p>
-      <p>
-        <Task title={t("CPU profile")} run={takeCPU} /> <Task title={t("Heap profile")} run={() => take("heap")} />{" "}
-        <Task title={t("Goroutine profile")} run={() => take("goroutine")} />
-      </p>
+      <div class="row">
+        {Object.entries(kinds).map(([kind, title]) => (
+          <button type="button" disabled={!!running} onClick={() => take(kind)}>
+            {title}
+          </button>
+        ))}
+        <span role="status">{running === "cpu" && t("The CPU profile takes 10 seconds.")}</span>
+      </div>
     </Card>
   );
 }

@@ -8,8 +8,8 @@ import { Card } from "../ui/layout";
 import { Table } from "../ui/table";
 
 export function SetPrice({ path, title, rate }: { path: string; title: string; rate?: Rate }) {
-  const run = ({ prefix, from, origins, sections, ...rest }: Values, key: string) =>
-    change("PUT", child(path, prefix), {
+  async function run({ prefix, from, origins, sections, ...rest }: Values, key: string) {
+    const { not_barred } = await change<Rate>("PUT", child(path, prefix), {
       key,
       body: {
         ...rest,
@@ -19,6 +19,11 @@ export function SetPrice({ path, title, rate }: { path: string; title: string; r
         period: rate?.period,
       },
     });
+    if (not_barred)
+      throw new Error(
+        t("The lock is set, but at feature level 1 it does not bar the calls that have their own price: {0}", not_barred),
+      );
+  }
   const scheduled = rate?.from && Date.parse(rate.from) > Date.now() ? dateTime(rate.from) : "";
   return (
     <Action title={title} needs="PUT /rate-tables/{id}/rates/{number}" run={run}>
