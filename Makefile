@@ -202,9 +202,10 @@ bin/$(PREVIOUS)/tandem:
 
 DUCKDB := duckdb-cli=1.5.1
 DAYS   ?= 400
+PER_DAY ?= 25000
 .PHONY: history
-history: ## measure the size and speed of DAYS=400 days of history with 25,000 CDRs each, and compare searches with DuckDB
-	@bin=$$(.ci/conda $(DUCKDB)); go test -run '^$$' -bench History -benchtime 1x -timeout 2h ./node/data/cdr -days $(DAYS) -duckdb $$bin/duckdb
+history: ## measure the size and speed of DAYS=400 days of history with PER_DAY=25000 CDRs each, and compare searches with DuckDB
+	@bin=$$(.ci/conda $(DUCKDB)); go test -run '^$$' -bench History -benchtime 1x -timeout 2h ./node/data/cdr -days $(DAYS) -per-day $(PER_DAY) -duckdb $$bin/duckdb
 
 .PHONY: engines
 engines: ## check that DuckDB, and two Trino nodes that read from SeaweedFS, compute the revenue of our report

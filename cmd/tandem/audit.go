@@ -45,9 +45,13 @@ func (a *app) auditSearch() *cobra.Command {
 			return cli.BadUsage("--until: %v", err)
 		}
 		q.Page = cli.Page(*limit)
-		items, err := cli.Collect(*limit, client.Each(ctx, q, c.Audit))
+		partial := false
+		items, err := cli.Collect(*limit, client.Each(ctx, q, noting(&partial, c.Audit)))
 		if err != nil {
 			return err
+		}
+		if partial {
+			a.warnPartial()
 		}
 		type C = client.AuditedChange
 		return cli.Listing(a.Session, items, *limit, []render.Column[C]{

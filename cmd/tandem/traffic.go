@@ -25,6 +25,7 @@ func (a *app) trafficCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&q.By, "by", "", "group the rows by account, carrier, mapping_gateway or routing_gateway")
 	f.StringVar(&q.Name, "name", "", "only this account or gateway; requires --by")
+	f.IntVar(&q.Top, "top", 0, "only this many accounts or gateways, those with the most attempts")
 	last := f.Duration("last", time.Hour, "length of the period")
 	to := f.String("to", "", "end of the period: a day (2026-11-21), an age (24h) or RFC 3339; the default is now")
 	step := f.Duration("step", 0, "show one row for each interval of this length, in whole minutes")

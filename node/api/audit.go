@@ -17,6 +17,7 @@ import (
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/cdr"
 )
 
 func (s *server) addAudit(api huma.API) {
@@ -39,11 +40,6 @@ type auditQuery struct {
 	Until client.Time `query:"until" doc:"Only changes before this time"`
 }
 
-func (q *auditQuery) match(a *access.Audited) bool {
-	return (q.By == "" || a.By.Name == q.By || a.By.Token == q.By) && (q.Kind == "" || a.About.Kind.String() == q.Kind) &&
-		(q.ID == "" || a.About.ID == q.ID) && (q.Since.IsZero() || a.At >= logTime(q.Since)) && (q.Until.IsZero() || a.At < logTime(q.Until))
-}
-
 func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
 	if err := in.checkKind(); err != nil {
 		return nil, err
@@ -53,16 +49,11 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	if !who.token.HideNumbers { // such a user could confirm a guessed number by writing it in short groups
 		in.ID = strings.Join(number.SearchWords(in.ID), " ") // the ID of a phone or a DID may be written as +44 20 7946 0001
 	}
-	match := func(a *access.Audited) bool { return in.match(a) && s.maySeeChange(who, a) }
-	var found []access.Audited
-	err := s.eachChange(ctx, before, func(a *access.Audited) bool {
-		if match(a) {
-			found = append(found, *a)
-		}
-		return len(found) < in.Limit
-	})
-	if err != nil {
-		return nil, err
+	q := cdr.ChangeQuery{Kind: in.Kind, ID: in.ID, By: in.By, From: logTime(in.Since), To: logTime(in.Until)}
+	found, next, err := s.searchChanges(ctx, q, before, in.Limit, func(a *access.Audited) bool { return s.maySeeChange(who, a) })
+	partial := cdr.Incomplete(err)
+	if err != nil && !partial {
+		return nil, s.unavailable(err)
 	}
 	undoings, err := s.undoingsOf(ctx, found, undoOfferDepth)
 	if err != nil {
@@ -75,37 +66,57 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 		items[i].Undoable = s.offersUndo(ctx, &undoings[i])
 	}
 	s.cfg.State.View(func(st *fsm.State) { index = st.Index() })
-	next := ""
-	if len(found) == in.Limit {
-		next = sequenceKey(found[len(found)-1].Seq)
+	out := listed(ctx, items, sequenceKey(next), index)
+	out.Body.Partial = partial
+	return out, nil
+}
+
+// searchChanges is like [cdr.Store.SearchChanges], but begins with the recent changes in the replicated state.
+func (s *server) searchChanges(ctx context.Context, q cdr.ChangeQuery, before uint64, limit int, visible func(*access.Audited) bool) (
+	found []access.Audited, next uint64, err error) {
+	before = s.eachRecentChange(before, func(a *access.Audited) bool {
+		if q.Matches(a) && visible(a) {
+			if found = append(found, *a); len(found) == limit {
+				next = a.Seq
+			}
+		}
+		return next == 0 && a.At >= q.From
+	})
+	if before <= 1 {
+		return found, next, nil
 	}
-	return listed(ctx, items, next, index), nil
+	older, next, err := s.cfg.CDRs.SearchChanges(ctx, q, before, limit-len(found), visible)
+	return append(found, older...), next, err
 }
 
 // eachChange calls visit for each change in the audit trail, newest first, until visit returns false. If the argument
 // before is not 0, only changes with a lower sequence number are visited. It reads recent changes from the replicated
 // state, and older changes from this node's disk.
 func (s *server) eachChange(ctx context.Context, before uint64, visit func(*access.Audited) bool) error {
-	for {
-		var page []access.Audited
-		s.cfg.State.View(func(st *fsm.State) { page = st.Access.Trail(before, table.MaxPage, nil) })
-		if len(page) == 0 {
-			break
-		}
-		for i := range page {
-			before = page[i].Seq
-			if !visit(&page[i]) {
-				return nil
-			}
-		}
-	}
-	if before <= 1 {
+	if before = s.eachRecentChange(before, visit); before <= 1 {
 		return nil
 	}
 	if err := s.cfg.CDRs.Changes(ctx, before-1, visit); err != nil {
 		return s.unavailable(err)
 	}
 	return nil
+}
+
+// eachRecentChange is the part of [server.eachChange] that reads the replicated state. It returns the value of before for
+// the remaining changes, or 0 if visit has returned false.
+func (s *server) eachRecentChange(before uint64, visit func(*access.Audited) bool) uint64 {
+	for {
+		var page []access.Audited
+		s.cfg.State.View(func(st *fsm.State) { page = st.Access.Trail(before, table.MaxPage, nil) })
+		if len(page) == 0 {
+			return before
+		}
+		for i := range page {
+			if before = page[i].Seq; !visit(&page[i]) {
+				return 0
+			}
+		}
+	}
 }
 
 // maySeeChange reports whether a user or token may see an entry of the audit trail. The audit trail must not reveal

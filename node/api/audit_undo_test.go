@@ -13,6 +13,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/client"
 )
 
@@ -169,6 +170,38 @@ func TestAuditChain(t *testing.T) {
 	for _, forged := range [][]access.Audited{altered, shortened} {
 		if err := access.VerifyTrail(forged); !errors.Is(err, core.ErrChain) {
 			t.Errorf("a forged trail passes: %v", err)
+		}
+	}
+}
+
+func TestAuditSearchContinuesOnTheDisk(t *testing.T) {
+	w := newWorld(t)
+	change := func(id string, n int) {
+		do, err := fsm.AppendBody(nil, "", &fsm.Put{Record: &ledger.Account{ID: id, Type: ledger.Customer, Currency: "USD", Name: fmt.Sprint(id, n)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.must(&fsm.Change{By: access.Author{Name: "anna"}, Do: do})
+	}
+	for n := range 3 {
+		change("acme", n)
+	}
+	for n := 0; w.state.Access.OldestChange() <= 3; n++ {
+		change("other", n)
+	}
+	since := client.Time{Time: w.at.Std()}
+	change("acme", 3)
+	for q, want := range map[*client.AuditQuery]int{{ID: "acme", Kind: "account", By: "anna"}: 4, {ID: "acme", Since: since}: 1, {ID: "acme", Until: since}: 3} {
+		var seqs []uint64
+		q.Limit = 2
+		for c, err := range client.Each(t.Context(), *q, w.admin.Audit) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			seqs = append(seqs, c.Seq)
+		}
+		if slices.Reverse(seqs); len(seqs) != want || len(slices.Compact(seqs)) != want || !slices.IsSorted(seqs) {
+			t.Errorf("%+v: changes %v", q, seqs)
 		}
 	}
 }

@@ -57,17 +57,12 @@ func (s *server) ledger(ctx context.Context, in *listLedger) (*page[client.Trans
 			return nil, s.reportProblem(err)
 		}
 	}
-	rows, next, err := s.cfg.CDRs.Ledger(ctx, name, span.From, span.To, before, in.Limit)
+	rows, next, err := s.cfg.CDRs.Ledger(ctx, name, max(span.From, s.visibleSince(ctx, in.ID)), span.To, before, in.Limit)
 	if err != nil && !cdr.Incomplete(err) {
 		return nil, s.unavailable(err)
 	}
 	items := make([]client.Transfer, 0, len(rows))
-	since := s.visibleSince(ctx, in.ID)
 	for i := range rows {
-		if rows[i].At < since {
-			next = 0
-			break
-		}
 		items = append(items, view.Transfer(&rows[i], serials))
 	}
 	out := listed(ctx, items, sequenceKey(next), index)

@@ -169,3 +169,33 @@ func TestReportsAreConfined(t *testing.T) {
 		}
 	}
 }
+
+func TestLongListsHaveALimit(t *testing.T) {
+	w := newWorld(t)
+	call := w.resale()
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", RateTable: w.state.Ledger.FindAccount("north").RateTable}})
+	for i, account := range []string{"bakery", "acme"} {
+		call.Account, call.Reference = account, fmt.Sprint("more", i)
+		if _, _, err := w.admin.ChargeExternal(t.Context(), call); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all, err := w.admin.Report(t.Context(), "balance", client.ReportQuery{})
+	first, errFirst := w.admin.Report(t.Context(), "balance", client.ReportQuery{Limit: 1})
+	if err != nil || errFirst != nil {
+		t.Fatal(err, errFirst)
+	}
+	if whole, cut := all.Tables[0], first.Tables[0]; len(whole.Rows) != 2 || fmt.Sprint(cut.Rows, cut.Totals) != fmt.Sprint(whole.Rows[:1], whole.Totals) {
+		t.Errorf("the first row of %v is %v", whole, cut)
+	}
+	for top, want := range []string{"[acme bakery]", "[bakery]", "[acme bakery]"} {
+		list, err := w.admin.Traffic(t.Context(), client.TrafficQuery{Minutes: 60, By: "account", Top: top})
+		var names []string
+		for _, item := range list.Items {
+			names = append(names, item.Name)
+		}
+		if err != nil || fmt.Sprint(names) != want {
+			t.Errorf("top %d: %v, %v", top, names, err)
+		}
+	}
+}

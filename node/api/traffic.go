@@ -60,6 +60,7 @@ type TrafficFilter struct {
 	Step    int       `query:"step" minimum:"0" maximum:"1440" doc:"Minutes per item; 0 returns one item for the whole period"`
 	By      string    `query:"by" enum:"account,carrier,mapping_gateway,routing_gateway" doc:"How to group the calls; default: all calls together"`
 	Name    string    `query:"name" maxLength:"64" doc:"Only this account or gateway; default: one item for each"`
+	Top     int       `query:"top" minimum:"0" doc:"Only this many accounts or gateways, those with the most attempts; 0 returns all"`
 }
 
 var trafficDimensions = map[string]stats.Dimension{"account": stats.Customer, "carrier": stats.Carrier, "mapping_gateway": stats.MappingGateway, "routing_gateway": stats.Gateway}
@@ -95,7 +96,7 @@ func (in *TrafficFilter) sum(ctx context.Context, store *stats.Store, since core
 	}
 	series, err := stepsOf(ctx, store, q)
 	var items []client.Traffic
-	for _, name := range slices.Sorted(maps.Keys(series)) {
+	for _, name := range busiest(series, in.Top) {
 		for i := range series[name] {
 			item := series[name][i].Traffic(name, startOf(i), min(step, now.Sub(startOf(i))))
 			if loss, jitter, ok := series[name][i].Network(); ok && (q.By == stats.MappingGateway || q.By == stats.Gateway) {
@@ -106,6 +107,28 @@ func (in *TrafficFilter) sum(ctx context.Context, store *stats.Store, since core
 		}
 	}
 	return items, err
+}
+
+// busiest returns the names of the n series with the most attempts, or of all if n is 0, in alphabetical order.
+func busiest(series map[string][]view.TrafficStep, n int) []string {
+	type ranked struct {
+		name     string
+		attempts int64
+	}
+	if n == 0 || n >= len(series) {
+		return slices.Sorted(maps.Keys(series))
+	}
+	all := make([]ranked, 0, len(series))
+	for name, steps := range series {
+		all = append(all, ranked{name, steps[0].Totals[stats.Attempts]}) // several series have only one step each
+	}
+	slices.SortFunc(all, func(a, b ranked) int { return cmp.Or(cmp.Compare(b.attempts, a.attempts), cmp.Compare(a.name, b.name)) })
+	names := make([]string, n)
+	for i := range names {
+		names[i] = all[i].name
+	}
+	slices.Sort(names)
+	return names
 }
 
 // stepsOf returns a time series of traffic totals for each account or gateway. If the query asks for one overall total

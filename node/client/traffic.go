@@ -38,6 +38,7 @@ type TrafficQuery struct {
 	Step    int    // minutes per item; 0: one item for the whole period
 	By      string // account, carrier, mapping_gateway or routing_gateway; empty: all calls together
 	Name    string // only this account or gateway; empty: each of them
+	Top     int    // only this many accounts or gateways, those with the most attempts; 0: all
 }
 
 // Traffic returns traffic totals, ordered by name and time.
@@ -48,5 +49,8 @@ func (c *Client) Traffic(ctx context.Context, q TrafficQuery) (List[Traffic], er
 	v.set("to", q.To.String())
 	v.set("by", q.By)
 	v.set("name", q.Name)
+	if q.Top != 0 { // an older node rejects the parameter
+		v.set("top", strconv.Itoa(q.Top))
+	}
 	return fetch[Traffic](ctx, c, "/traffic", v)
 }

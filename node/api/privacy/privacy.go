@@ -56,7 +56,7 @@ func CheckRequest(t *access.Token, op *huma.Operation, u *url.URL) *problem.Erro
 
 func allowsParameter(op *huma.Operation, name, value string) bool {
 	switch name {
-	case "consistency", "cursor", "limit", "offset", "after", "from", "to", "since", "until", "period", "zone", "minutes", "step",
+	case "consistency", "cursor", "limit", "offset", "after", "from", "to", "since", "until", "period", "zone", "minutes", "step", "top",
 		"account", "accounts", "reseller", "actor", "node", "state", "status", "type", "method", "kind", "by", "list",
 		"alarm", "topics", "reason", "answered", "mode", "source", "min_duration", "max_duration", "batch", "card", "format", "entity":
 		return true

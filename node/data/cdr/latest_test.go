@@ -13,7 +13,7 @@ import (
 
 func callees(t *testing.T, s *Store, span Span) (numbers []string) {
 	t.Helper()
-	if err := s.EachCDR(t.Context(), span, "", func(r *calls.CDR) { numbers = append(numbers, r.Callee) }); err != nil {
+	if err := s.EachCDR(t.Context(), span, Party{}, func(r *calls.CDR) error { numbers = append(numbers, r.Callee); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	return numbers
@@ -44,7 +44,7 @@ func TestLatestRowsAreReadFromMemory(t *testing.T) {
 		}
 	}
 	var seqs []uint64
-	err := s.EachTransfer(t.Context(), Span{6, 6}, "", func(r *ledger.Transfer) { seqs = append(seqs, r.Seq) })
+	err := s.EachTransfer(t.Context(), Span{6, 6}, "", func(r *ledger.Transfer) error { seqs = append(seqs, r.Seq); return nil })
 	if err != nil || !slices.Equal(seqs, []uint64{6}) {
 		t.Errorf("got the transfers %v (%v), want only 6", seqs, err)
 	}

@@ -54,16 +54,18 @@ func (st *stream[T]) collect(ctx context.Context, span Span, limit int) (rows []
 	return rows, err
 }
 
-// EachCDR calls visit for each CDR or placeholder in span, oldest first. If account is not empty, it visits only the
-// CDRs of that account.
-func (s *Store) EachCDR(ctx context.Context, span Span, account string, visit func(*calls.CDR)) error {
-	sel := (&Query{Account: account, OldestFirst: true}).selection()
+// Party selects the rows of one account or one mapping gateway. An empty field matches every row.
+type Party struct{ Account, MappingGateway string }
+
+// EachCDR calls visit for each CDR or placeholder of a party in span, oldest first, until visit returns an error.
+func (s *Store) EachCDR(ctx context.Context, span Span, of Party, visit func(*calls.CDR) error) error {
+	sel := (&Query{Account: of.Account, Gateway: of.MappingGateway, OldestFirst: true}).selection()
 	sel.span, sel.fromMemory = span, true
 	return s.cdrs.scan(ctx, sel, func(r *calls.CDR) error {
-		if account == "" || r.Involves(account) {
-			visit(r)
+		if of.Account != "" && !r.Involves(of.Account) || of.MappingGateway != "" && r.MappingGateway != of.MappingGateway {
+			return nil
 		}
-		return nil
+		return visit(r)
 	})
 }
 
@@ -101,35 +103,32 @@ func (s *Store) Purgeable(ctx context.Context, p *history.PurgeCDRs) (n uint64, 
 	return n, ignoreGaps(err)
 }
 
-// EachTransfer calls visit for each transfer of a ledger account in span, oldest first. The empty account selects all.
-func (s *Store) EachTransfer(ctx context.Context, span Span, account string, visit func(*ledger.Transfer)) error {
-	return s.scanBook(ctx, selection{span: span, fromMemory: true}, account, func(t *ledger.Transfer) error {
-		visit(t)
-		return nil
+// EachTransfer calls visit for each transfer of a ledger account in span, oldest first, until visit returns an error. The
+// empty account selects all.
+func (s *Store) EachTransfer(ctx context.Context, span Span, account string, visit func(*ledger.Transfer) error) error {
+	sel := selection{span: span, fromMemory: true}
+	inBook := sel.selectBook(account)
+	return s.transfers.scan(ctx, sel, func(t *ledger.Transfer) error {
+		if !inBook(t) {
+			return nil
+		}
+		return visit(t)
 	})
 }
 
 // Ledger returns a page of an account's transfers, newest first. The account is a ledger name such as "customer:acme".
 // The argument before is the cursor: only transfers with lower sequence numbers are returned, and 0 starts at the
-// newest transfer. Ledger also returns the cursor for the next page, which is 0 on the last page. The page is valid
-// also if the error is [Incomplete]. The transfers are those of the period from <= At < to, where 0 means no bound.
+// newest transfer. Ledger also returns the cursor for the next page, which is 0 on the last page. A page can be
+// short, as in [Store.Search], and is valid also if the error is [Incomplete]. It has the transfers with
+// from <= At < to, where 0 means no bound.
 func (s *Store) Ledger(ctx context.Context, account string, from, to core.Time, before uint64, limit int) (page []ledger.Transfer, next uint64, err error) {
-	sel := selection{span: Span{1, cmp.Or(before, math.MaxUint64) - 1}, backward: true, from: from, to: to}
-	err = s.scanBook(ctx, sel, account, func(t *ledger.Transfer) error {
-		if sel.excludes(t.At, t.At) {
-			return nil
-		}
-		if len(page) == pageSize(limit) {
-			next = t.Seq + 1
-			return ErrStop
-		}
-		page = append(page, *t)
-		return nil
-	})
-	return page, next, err
+	sel := selection{span: Span{1, cmp.Or(before, math.MaxUint64) - 1}, from: from, to: to}
+	inBook := sel.selectBook(account)
+	return s.transfers.page(ctx, sel, limit, func(t *ledger.Transfer) bool { return inBook(t) && !sel.excludes(t.At, t.At) })
 }
 
-func (s *Store) scanBook(ctx context.Context, sel selection, account string, visit func(*ledger.Transfer) error) error {
+// selectBook narrows the selection to a ledger account, unless account is empty. It returns the exact test for a transfer.
+func (sel *selection) selectBook(account string) func(*ledger.Transfer) bool {
 	gift := account
 	if id, ok := strings.CutPrefix(account, "customer:"); ok { // a customer's transfers include the grant and expiry of its call credit
 		gift = ledger.GiftPrefix + id
@@ -138,12 +137,9 @@ func (s *Store) scanBook(ctx context.Context, sel selection, account string, vis
 		books := bookSelection(account, gift)
 		sel.conditions, sel.needles = books.conditions, books.needles
 	}
-	return s.transfers.scan(ctx, sel, func(t *ledger.Transfer) error {
-		if account == "" || t.Debit == account || t.Credit == account || t.Kind != ledger.TransferGiftUse && (t.Debit == gift || t.Credit == gift) {
-			return visit(t)
-		}
-		return nil
-	})
+	return func(t *ledger.Transfer) bool {
+		return account == "" || t.Debit == account || t.Credit == account || t.Kind != ledger.TransferGiftUse && (t.Debit == gift || t.Credit == gift)
+	}
 }
 
 func bookSelection(books ...string) selection {
@@ -152,6 +148,34 @@ func bookSelection(books ...string) selection {
 		sel.needles = append(sel.needles, []byte(book))
 	}
 	return sel
+}
+
+// ChangeQuery selects entries of the audit trail. An empty field matches every entry.
+type ChangeQuery struct {
+	Kind, ID string    // of the changed object
+	By       string    // name or ID of the token or user
+	From, To core.Time // From <= At < To
+}
+
+// Matches reports whether an entry passes all filters.
+func (q *ChangeQuery) Matches(a *access.Audited) bool {
+	return (q.By == "" || a.By.Name == q.By || a.By.Token == q.By) && (q.Kind == "" || a.About.Kind.String() == q.Kind) &&
+		(q.ID == "" || a.About.ID == q.ID) && a.At >= q.From && (q.To == 0 || a.At < q.To)
+}
+
+// SearchChanges is like [Store.Ledger] for the entries of the audit trail that match q and for which visible is true.
+func (s *Store) SearchChanges(ctx context.Context, q ChangeQuery, before uint64, limit int, visible func(*access.Audited) bool) (
+	page []access.Audited, next uint64, err error) {
+	sel := selection{span: Span{1, cmp.Or(before, math.MaxUint64) - 1}, from: q.From, to: q.To, query: true}
+	for _, c := range [...][2]string{{"object_id", q.ID}, {"object_type", q.Kind}} {
+		if column, text := c[0], c[1]; text != "" {
+			sel.conditions = append(sel.conditions, segment.Condition{Columns: []string{column}, Equal: []string{text}})
+		}
+	}
+	if text := cmp.Or(q.ID, q.By); text != "" {
+		sel.needles = [][]byte{[]byte(text)}
+	}
+	return s.changes.page(ctx, sel, limit, func(a *access.Audited) bool { return q.Matches(a) && visible(a) })
 }
 
 // Changes calls visit for each entry of the audit trail, going backwards from the given sequence number. It stops when

@@ -1,6 +1,7 @@
 package cdr
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
@@ -14,16 +15,6 @@ import (
 	"tandem/fsm/history"
 	"tandem/node/data/segment"
 )
-
-// The default and the maximum number of rows in a page of results.
-const (
-	DefaultLimit = 100
-	MaxLimit     = 1000
-)
-
-// pageTime is how long Search looks for the rows of one page. It then returns fewer rows and a cursor, so that a search
-// through years of history can show its progress.
-const pageTime = 3 * time.Second
 
 // Query selects CDRs. An empty field matches every CDR. Results are ordered by sequence number.
 type Query struct {
@@ -42,6 +33,7 @@ type Query struct {
 	BookedFrom, BookedTo core.Time
 	Since                core.Time // only calls that were first booked at this time or later, which leaves out an earlier account of the same name
 	Amending             bool      // only CDRs that correct another CDR
+	AnsweredOrAmending   bool      // only CDRs of answered calls, and CDRs that correct another CDR
 
 	Mode                     string        // billing mode, as [cdrs.BillingMode.String] names it
 	Source                   core.Prefix   // network that the INVITE came from
@@ -73,7 +65,12 @@ func (s *Store) Scan(ctx context.Context, q Query, visit func(*calls.CDR) error)
 	if q.Progress != nil {
 		sel.progress = func(all, left Span) error { return q.Progress(all.Len()-left.Len(), all.Len()) }
 	}
-	return s.cdrs.scan(ctx, sel, q.filter(visit))
+	return s.cdrs.scan(ctx, sel, func(r *calls.CDR) error {
+		if !q.selects(r) {
+			return nil
+		}
+		return visit(r)
+	})
 }
 
 // bookedIn returns a span that contains all CDRs that were booked in a period. Booking times never decrease.
@@ -89,37 +86,18 @@ func (s *Store) bookedIn(from, to core.Time) Span {
 	return span
 }
 
-// Search returns a page of the CDRs that match q, newest first.
+// Search returns a page of the CDRs that match q, newest first. A page that takes long to fill is short, or even empty.
 func (s *Store) Search(ctx context.Context, q Query) (page Page, _ error) {
-	sel, begun := q.selection(), time.Now()
-	sel.progress = func(_, left Span) error {
-		if time.Since(begun) < pageTime || left.Len() == 0 {
-			return nil
-		}
-		page.Next = left.Last + 1
-		return ErrStop
-	}
-	err := s.cdrs.scan(ctx, sel, q.filter(func(r *calls.CDR) error {
-		if len(page.CDRs) == pageSize(q.Limit) {
-			page.Next = r.Seq + 1
-			return ErrStop
-		}
-		page.CDRs = append(page.CDRs, *r)
-		return nil
-	}))
+	var err error
+	page.CDRs, page.Next, err = s.cdrs.page(ctx, q.selection(), q.Limit, q.selects)
 	page.Partial = Incomplete(err)
 	return page, ignoreGaps(err)
 }
 
-func pageSize(limit int) int { return min(cmp.Or(max(limit, 0), DefaultLimit), MaxLimit) }
-
-func (q *Query) filter(visit func(*calls.CDR) error) func(*calls.CDR) error {
-	return func(r *calls.CDR) error {
-		if !q.Matches(r) || r.At < q.BookedFrom || q.BookedTo != 0 && r.At >= q.BookedTo || q.Amending && r.Amends == 0 {
-			return nil
-		}
-		return visit(r)
-	}
+// selects reports whether a CDR passes all filters of the query.
+func (q *Query) selects(r *calls.CDR) bool {
+	return q.Matches(r) && r.At >= q.BookedFrom && (q.BookedTo == 0 || r.At < q.BookedTo) &&
+		(!q.Amending || r.Amends != 0) && (!q.AnsweredOrAmending || r.Answered != 0 || r.Amends != 0)
 }
 
 // selection returns filters that every matching CDR passes, the most selective first.
@@ -140,15 +118,19 @@ func (q *Query) selection() selection {
 	add(q.Reason != 0, equal(q.Reason.String()), "end_reason")
 	add(q.Answered, segment.Condition{Number: func(at int64) bool { return at != 0 }}, "answered_at")
 	add(q.Amending, segment.Condition{Number: func(seq int64) bool { return seq != 0 }}, "amends")
-	add(q.MinDuration > 0, segment.Condition{Number: func(n int64) bool { return n >= q.MinDuration.Microseconds() }}, "duration")
+	add(q.AnsweredOrAmending, segment.Condition{Number: func(n int64) bool { return n != 0 }}, "answered_at", "amends")
+	add(q.MinDuration > 0 || q.MaxDuration > 0, segment.Condition{Number: func(n int64) bool {
+		return n >= q.MinDuration.Microseconds() && (q.MaxDuration == 0 || n <= q.MaxDuration.Microseconds())
+	}}, "duration")
 	add(q.From != 0 || q.To != 0, segment.Condition{Number: func(at int64) bool { return !sel.excludes(core.Time(at), core.Time(at)) }},
 		"ended_at", "booked_at")
-	add(q.Source != core.Prefix{}, segment.Condition{Text: func(ip string) bool {
-		a, err := core.ParseAddr(ip)
+	add(q.Source != core.Prefix{}, segment.Condition{Text: func(ip []byte) bool {
+		a, err := core.ParseAddr(string(ip))
 		return err != nil || q.Source.Contains(a)
 	}}, "source_ip")
+	part := []byte(q.Part)
 	add(q.Part != "" && !isCallID(q.Part), segment.Condition{
-		Text: func(number string) bool { return strings.Contains(number, q.Part) },
+		Text: func(number []byte) bool { return bytes.Contains(number, part) },
 		Or:   &segment.Condition{Columns: []string{"inbound_call_id", "outbound_call_id"}, Equal: []string{q.Part}},
 	}, "caller", "callee", "received_caller", "received_callee", "sent_caller", "sent_callee")
 	if text := cmp.Or(q.Number, q.Part, q.Account, q.Gateway); text != "" {

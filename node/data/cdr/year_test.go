@@ -1,11 +1,14 @@
 package cdr_test
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"syscall"
@@ -20,11 +23,22 @@ import (
 )
 
 var (
-	days   = flag.Int("days", 4, "days of history in BenchmarkHistory, with 25,000 CDRs each")
-	duckDB = flag.String("duckdb", "", "the DuckDB program, with which BenchmarkHistory compares its searches")
+	days     = flag.Int("days", 4, "days of history in BenchmarkHistory")
+	perDay   = flag.Int("per-day", batchCDRs, "CDRs per day in BenchmarkHistory; a multiple of 25,000")
+	accounts = flag.Int("accounts", 100_000, "accounts in BenchmarkHistory, which has a tenth as many gateways")
+	keptIn   = flag.String("dir", "", "a directory in which BenchmarkHistory keeps its history for the next run; it then times only requests")
+	duckDB   = flag.String("duckdb", "", "the DuckDB program, with which BenchmarkHistory compares its searches")
 )
 
-const cdrsPerDay = 25_000
+const (
+	batchCDRs = 25_000
+	tailRows  = 131_072 // the longest normal tail
+	// keptCatalogue is the file that replaces the replicated state for the next run in the same directory.
+	keptCatalogue = "catalogue.json"
+)
+
+// customers returns the number of accounts that remain beside the carriers, the resellers and one unused account.
+func customers() int { return *accounts - cdrtest.Carriers - cdrtest.Resellers - 1 }
 
 // cost is the CPU time and the I/O of some work.
 type cost struct {
@@ -49,22 +63,33 @@ func (c *cost) add(work func()) {
 
 // BenchmarkHistory measures the history against its targets. "make history" runs it with ten million CDRs.
 func BenchmarkHistory(b *testing.B) {
-	s, stop := open(b, b.TempDir())
-	traffic, n := cdrtest.NewTraffic(newYear, 24*time.Hour/cdrsPerDay), float64(*days*cdrsPerDay)
+	s, _ := open(b, cmp.Or(*keptIn, b.TempDir()))
+	if kept, err := os.ReadFile(filepath.Join(s.Dir(), keptCatalogue)); err == nil {
+		c := new(history.Catalogue)
+		must(b, json.Unmarshal(kept, &c.Segments))
+		s.Follow(c, history.Positions{})
+	}
+	// The history ends in the afternoon, so that the periods of requests do not fit the periods of the statistics.
+	traffic := cdrtest.NewTraffic(newYear.Add(13*time.Hour+47*time.Minute), 24*time.Hour/time.Duration(*perDay))
+	traffic.Spread(customers(), *accounts/10)
+	if newest := s.Newest(history.CDRs); newest > 0 {
+		traffic.Resume(cdrAt(b, s, newest), s.Newest(history.Transfers))
+	}
+	n := float64(*days * *perDay)
 	report := func(value, limit float64, unit string) {
 		if fmt.Printf("%10.2f %s (target %.4g)\n", value, unit, limit); value > limit {
 			b.Errorf("%s: over the target", unit)
 		}
 	}
 	var store, seal, copying, start, scan cost
-	var sample cdrs.CDR
-	for day := range *days {
-		rows, transfers := traffic.Next(cdrsPerDay)
+	for s.Newest(history.CDRs) < uint64(n) {
+		rows, transfers := traffic.Next(batchCDRs)
 		store.add(func() { must(b, s.Fill(rows, transfers)) })
-		if day == *days/2 {
-			sample = rows[7]
-		}
-		seal.add(func() { sealFinishedDays(b, s) })
+		seal.add(func() { sealDue(b, s) })
+	}
+	sample := cdrAt(b, s, uint64(n)/2)
+	if timeRequests(b, s, sample, report); *keptIn != "" {
+		return
 	}
 	seal.add(func() { must(b, cdrtest.Seal(b.Context(), s)) })
 	_, bytes := s.Size()
@@ -72,10 +97,10 @@ func BenchmarkHistory(b *testing.B) {
 	report(float64((store.cpu+seal.cpu).Microseconds())/n, 40, "µs to store and seal a CDR")
 	report(float64(store.written+seal.written)/n, 1500, "bytes written per CDR")
 
-	other, _ := open(b, b.TempDir())
+	other, stop := open(b, b.TempDir())
 	copying.add(func() { catchUp(b, s, other) })
 	report(copying.cpu.Seconds()/n*1e6, 2, "s to catch up a million CDRs, for sender and receiver together")
-	compareSearches(b, s, &sample, report)
+	compareSearches(b, s, sample, report)
 
 	var heap uint64
 	runtime.GC()
@@ -90,22 +115,37 @@ func BenchmarkHistory(b *testing.B) {
 	report(float64(scan.cpu.Microseconds())/n, 40, "µs to scan a CDR")
 	report(float64(heap)/1e6, 200, "MB of heap for a scan of everything")
 
-	must(b, s.Fill(traffic.Next(131_072))) // the longest normal tail
+	must(b, other.Fill(traffic.Next(tailRows)))
 	stop()
-	start.add(func() { open(b, s.Dir()) })
+	start.add(func() { open(b, other.Dir()) })
 	report(start.cpu.Seconds(), 1, "s to start")
 	report(float64(start.read)/1e6, 150, "MB read at the start")
 }
 
-// sealFinishedDays seals the rows of a day once the next day has begun, as a node does.
-func sealFinishedDays(b *testing.B, s *cdr.Store) {
+func cdrAt(b *testing.B, s *cdr.Store, seq uint64) *cdrs.CDR {
+	r, _, err := s.Get(b.Context(), seq)
+	must(b, err)
+	return &r
+}
+
+// sealDue seals rows if the tail is full or the next day has begun, as a node does.
+func sealDue(b *testing.B, s *cdr.Store) {
 	for stream := range history.Audit {
-		first, _ := s.Booked(b.Context(), stream, s.Catalogue().Sealed(stream)+1)
-		if last, _ := s.Booked(b.Context(), stream, s.Newest(stream)); core.DayOf(first) < core.DayOf(last) {
-			g, err := s.Draft(b.Context(), stream, s.Newest(stream))
-			must(b, err)
-			cdrtest.Commit(s, g)
+		sealed, newest := s.Catalogue().Sealed(stream), s.Newest(stream)
+		first, _ := s.Booked(b.Context(), stream, sealed+1)
+		if last, _ := s.Booked(b.Context(), stream, newest); core.DayOf(first) < core.DayOf(last) || newest-sealed > tailRows {
+			sealUpTo(b, s, stream, min(newest, sealed+tailRows))
 		}
+	}
+}
+
+func sealUpTo(b *testing.B, s *cdr.Store, stream history.Stream, last uint64) {
+	g, err := s.Draft(b.Context(), stream, last)
+	must(b, err)
+	cdrtest.Commit(s, g)
+	if *keptIn != "" {
+		kept, err := json.Marshal(s.Catalogue().Segments)
+		must(b, errors.Join(err, os.WriteFile(filepath.Join(s.Dir(), keptCatalogue), kept, 0o600)))
 	}
 	must(b, s.Tidy(b.Context()))
 }
@@ -120,7 +160,7 @@ func catchUp(b *testing.B, from, to *cdr.Store) {
 }
 
 func compareSearches(b *testing.B, s *cdr.Store, r *cdrs.CDR, report func(value, limit float64, unit string)) {
-	lookup := 100 + 3*float64(*days*cdrsPerDay)/1e6
+	lookup := 100 + 3*float64(*days**perDay)/1e6
 	numbers := "caller ~~ '%#%' OR callee ~~ '%#%' OR received_caller ~~ '%#%' OR received_callee ~~ '%#%' OR sent_caller ~~ '%#%' OR sent_callee ~~ '%#%'"
 	for _, search := range []struct {
 		name, where string

@@ -181,13 +181,15 @@ func (o *Origin) writeRows(ctx context.Context, out *backup.Writer, c *history.C
 	}
 	// The writer keeps its first error for Close.
 	for _, err := range []error{
-		o.cfg.CDRs.EachCDR(ctx, unsealed(history.CDRs), "", func(r *calls.CDR) {
+		o.cfg.CDRs.EachCDR(ctx, unsealed(history.CDRs), cdr.Party{}, func(r *calls.CDR) error {
 			missing--
 			_ = out.Rows([]calls.CDR{*r}, nil)
+			return nil
 		}),
-		o.cfg.CDRs.EachTransfer(ctx, unsealed(history.Transfers), "", func(t *ledger.Transfer) {
+		o.cfg.CDRs.EachTransfer(ctx, unsealed(history.Transfers), "", func(t *ledger.Transfer) error {
 			missing--
 			_ = out.Rows(nil, []ledger.Transfer{*t})
+			return nil
 		}),
 	} {
 		if err != nil && !cdr.Incomplete(err) {

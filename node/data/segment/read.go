@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -74,10 +75,10 @@ func (f *File[T]) Label() ([]byte, error) {
 // Condition is met by a row if any of the named columns has a wanted value. It has one of the three tests.
 type Condition struct {
 	Columns []string
-	Equal   []string // the column, or an element of its list, is one of these texts
-	Text    func(string) bool
-	Number  func(int64) bool // a null is passed as 0
-	Or      *Condition       // another way to meet the condition; only together with Text
+	Equal   []string          // the column, or an element of its list, is one of these texts
+	Text    func([]byte) bool // must not keep the text
+	Number  func(int64) bool  // a null is passed as 0
+	Or      *Condition        // another way to meet the condition; only together with Text
 }
 
 // Select returns for each row of a group whether it meets all conditions. It returns nil if no row does. It reads only
@@ -87,7 +88,7 @@ func (f *File[T]) Select(g Group, conditions []Condition) ([]bool, error) {
 	for _, c := range conditions {
 		met := make([]bool, g.rows())
 		for c := &c; c != nil; c = c.Or {
-			if err := f.mark(g, c, &f.buffer, selected, met); err != nil {
+			if err := f.mark(g, c, selected, met); err != nil {
 				return nil, err
 			}
 		}
@@ -98,34 +99,60 @@ func (f *File[T]) Select(g Group, conditions []Condition) ([]bool, error) {
 	return selected, nil
 }
 
-// mark sets met for the selected rows that pass the test of c. It uses v as a buffer.
-func (f *File[T]) mark(g Group, c *Condition, v *vector, selected, met []bool) error {
+// mark sets met for the selected rows that pass the test of c. It copies no text.
+func (f *File[T]) mark(g Group, c *Condition, selected, met []bool) error {
 	for _, name := range c.Columns {
-		if err := f.read(g, name, v); err != nil {
+		text, list := f.format.isText(name), f.format.isList(name)
+		err := f.eachPage(g, name, func(page parquet.Page, first int) {
+			var passes func(i int) bool
+			if text {
+				passes = c.onTexts(page, list)
+			} else {
+				f.buffer.numbers = appendNumbers(f.buffer.numbers[:0], page)
+				passes = func(i int) bool { return c.Number(f.buffer.numbers[i]) }
+			}
+			for i := range int(page.NumValues()) {
+				met[first+i] = met[first+i] || selected[first+i] && passes(i)
+			}
+		})
+		if err != nil {
 			return err
-		}
-		list := f.format.isList(name)
-		for i, text := range v.texts {
-			met[i] = met[i] || selected[i] && c.accepts(text, list)
-		}
-		for i, n := range v.numbers {
-			met[i] = met[i] || selected[i] && c.Number(n)
 		}
 	}
 	return nil
 }
 
-func (c *Condition) accepts(text string, list bool) bool {
+// onTexts returns the test of c for the values of a text page. It tests each entry of a dictionary only once.
+func (c *Condition) onTexts(page parquet.Page, list bool) func(i int) bool {
+	dictionary := page.Dictionary()
+	if dictionary == nil {
+		textAt := textsOf(page)
+		return func(i int) bool { return c.accepts(textAt(i), list) }
+	}
+	data, entryAt, accepted := page.Data(), textsOf(dictionary.Page()), make([]bool, dictionary.Len())
+	for i := range accepted {
+		accepted[i] = c.accepts(entryAt(i), list)
+	}
+	indexes := data.Int32()
+	return func(i int) bool { return accepted[indexes[i]] }
+}
+
+func (c *Condition) accepts(text []byte, list bool) bool {
 	if c.Text != nil {
 		return c.Text(text)
 	}
-	for list {
-		var first string
-		if first, text, list = strings.Cut(text, ","); slices.Contains(c.Equal, first) {
-			return true
+	for more := true; more; more = list {
+		element := text
+		if list {
+			element, text, list = bytes.Cut(text, []byte(","))
+		}
+		for _, wanted := range c.Equal {
+			if string(element) == wanted {
+				return true
+			}
 		}
 	}
-	return slices.Contains(c.Equal, text)
+	return false
 }
 
 func (f *Format[T]) isList(name string) bool {

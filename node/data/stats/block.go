@@ -2,6 +2,7 @@ package stats
 
 import (
 	"bytes"
+	"container/heap"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -168,30 +169,63 @@ func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start core.Time
 	var parts []*blockReader
 	for t := start; t < start+grains[grain]; t += grains[grain-1] {
 		r := &blockReader{codec: c}
-		if r.seek(fine, t, nil); r.next() {
-			parts = append(parts, r)
+		r.seek(fine, t, nil)
+		parts = append(parts, r)
+	}
+	w := blockWriter{codec: c, bucket: coarse, start: start}
+	var key []byte // of sum; a cell's key is never empty
+	var sum Totals
+	err := merge(parts, func(r *blockReader) {
+		if !bytes.Equal(r.key, key) {
+			if len(key) > 0 {
+				w.add(key, &sum)
+			}
+			key, sum = append(key[:0], r.key...), Totals{}
+		}
+		sum.addEncoded(r.totals)
+	})
+	if err != nil {
+		return err
+	}
+	if len(key) > 0 {
+		w.add(key, &sum)
+	}
+	return w.flush()
+}
+
+// merge reads several blocks side by side, and calls visit for all their cells in ascending order of key.
+func merge(parts []*blockReader, visit func(*blockReader)) error {
+	var unread readerHeap
+	for _, r := range parts {
+		if r.next() {
+			unread = append(unread, r)
 		} else if r.err != nil {
 			return r.err
 		}
 	}
-	w := blockWriter{codec: c, bucket: coarse, start: start}
-	for key := []byte(nil); len(parts) > 0; {
-		key = append(key[:0], slices.MinFunc(parts, func(a, b *blockReader) int { return bytes.Compare(a.key, b.key) }).key...)
-		var sum Totals
-		for i, r := range slices.Backward(parts) {
-			if !bytes.Equal(r.key, key) {
-				continue
-			}
-			if sum.addEncoded(r.totals); !r.next() {
-				parts = slices.Delete(parts, i, i+1)
-			}
-			if r.err != nil {
-				return r.err
-			}
+	for heap.Init(&unread); len(unread) > 0; {
+		r := unread[0]
+		if visit(r); r.next() {
+			heap.Fix(&unread, 0)
+		} else if heap.Pop(&unread); r.err != nil {
+			return r.err
 		}
-		w.add(key, &sum)
 	}
-	return w.flush()
+	return nil
+}
+
+// readerHeap is a [heap.Interface] whose first reader has the lowest key.
+type readerHeap []*blockReader
+
+func (h *readerHeap) Len() int           { return len(*h) }
+func (h *readerHeap) Less(i, j int) bool { return bytes.Compare((*h)[i].key, (*h)[j].key) < 0 }
+func (h *readerHeap) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+func (h *readerHeap) Push(r any)         { *h = append(*h, r.(*blockReader)) }
+
+func (h *readerHeap) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
 }
 
 // dropBlocks deletes the blocks that start in [from, to) and for which keep returns false.

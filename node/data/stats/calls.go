@@ -24,31 +24,24 @@ func (s callSource) stored() ([]cdr.Span, uint64) {
 	return s.rows.Settled(history.CDRs), s.rows.Horizon().CDR
 }
 
-func (s callSource) read(ctx context.Context, span cdr.Span, account string, b *batch) error {
-	var amendments []calls.CDR
-	err := s.rows.EachCDR(ctx, span, account, func(r *calls.CDR) {
-		if r.Mode == cdrs.ModePurged {
-			b.add(r.Seq, r.At, b.facts)
-			return
+func (s callSource) read(ctx context.Context, span cdr.Span, of cdr.Party, b *batch) error {
+	err := s.rows.EachCDR(ctx, span, of, func(r *calls.CDR) error {
+		switch {
+		case r.Mode == cdrs.ModePurged:
+			return b.add(r.Seq, r.At, b.facts)
+		case r.Amends == 0:
+			return b.add(r.Seq, r.At, appendCall(b.facts, r))
 		}
-		if r.Amends != 0 {
-			amendments = append(amendments, *r)
-			return
-		}
-		b.add(r.Seq, r.At, appendCall(b.facts, r))
-	})
-	if err != nil && !errors.Is(err, cdr.ErrLost) { // reports warn of lost CDRs in their period
-		return err
-	}
-	for i := range amendments {
-		r := &amendments[i]
 		was, err := s.rows.Superseded(ctx, r)
 		if err != nil {
 			return err
 		}
-		b.add(r.Seq, r.At, appendAmendment(b.facts, r, &was))
+		return b.add(r.Seq, r.At, appendAmendment(b.facts, r, &was))
+	})
+	if errors.Is(err, cdr.ErrLost) { // reports warn of lost CDRs in their period
+		return nil
 	}
-	return nil
+	return err
 }
 
 // appendAmendment updates the statistics for an amended CDR. It appends entries (facts) that subtract the superseded

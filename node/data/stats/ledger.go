@@ -28,8 +28,8 @@ func (s ledgerSource) stored() ([]cdr.Span, uint64) {
 	return s.rows.Readable(history.Transfers), s.rows.Horizon().Transfer
 }
 
-func (s ledgerSource) read(ctx context.Context, span cdr.Span, book string, b *batch) error {
-	return s.rows.EachTransfer(ctx, span, book, func(t *ledger.Transfer) { b.add(t.Seq, t.At, appendTransfer(b.facts, t)) })
+func (s ledgerSource) read(ctx context.Context, span cdr.Span, of cdr.Party, b *batch) error {
+	return s.rows.EachTransfer(ctx, span, of.Account, func(t *ledger.Transfer) error { return b.add(t.Seq, t.At, appendTransfer(b.facts, t)) })
 }
 
 func appendTransfer(facts []fact, t *ledger.Transfer) []fact {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sort"
 
 	bolt "go.etcd.io/bbolt"
 
@@ -119,11 +120,12 @@ func (s *Store) Complete(ctx context.Context, from core.Time, lastCDR, lastTrans
 // scan holds the state of a running query.
 type scan struct {
 	Query
-	view   view
-	visit  func(Key, *Totals)
-	names  map[string]string // interned names, so that each is allocated only once
-	edges  []edge
-	reader blockReader
+	view    view
+	codec   codec
+	visit   func(Key, *Totals)
+	last    Key // of the previous cell, whose names the next cell usually shares
+	edges   []edge
+	readers []*blockReader // the blocks that have not been emitted yet; those beyond the length are reused
 }
 
 // edge is a time range of a query for which there are no precomputed totals, so its rows must be read one by one. An
@@ -134,7 +136,7 @@ type edge struct {
 }
 
 func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(Key, *Totals)) error {
-	sc := &scan{Query: q, view: view{first: q.Where, second: q.By}, visit: visit, names: map[string]string{}, reader: blockReader{codec: s.codec}}
+	sc := &scan{Query: q, view: view{first: q.Where, second: q.By}, visit: visit, codec: s.codec}
 	index := viewFor(s.views, q.Where, q.By)
 	if index >= 0 {
 		sc.view = s.views[index]
@@ -205,7 +207,7 @@ func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error
 	now := open.start()
 	for t := max(sc.From, floor(timeOfKey(oldest), day)); t < min(sc.To, now) && ctx.Err() == nil; {
 		if g := sc.coarsest(t, now); g >= 0 {
-			if err := sc.emitBlock(tx.Bucket(sc.view.bucket(g)), t); err != nil {
+			if err := sc.addBlock(tx.Bucket(sc.view.bucket(g)), t); err != nil {
 				return err
 			}
 			t += grains[g]
@@ -219,7 +221,7 @@ func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error
 		rows := cdr.Span{First: firstRow(tx, floor(from, minute), open.first), Last: firstRow(tx, t, open.first) - 1}
 		sc.edges = append(sc.edges, edge{from, t, rows})
 	}
-	return ctx.Err()
+	return cmp.Or(ctx.Err(), sc.emitBlocks())
 }
 
 // coarsest selects the longest period that starts at t and has precomputed sums that the query can use. It returns the
@@ -234,40 +236,69 @@ func (sc *scan) coarsest(t, now core.Time) int {
 }
 
 // recount reads individual rows for the parts of the query period that have no precomputed totals (sc.edges). It
-// returns ErrTooFine if the number of rows exceeds the given budget. A query for a single account finds its rows
-// through an index. Any other query knows the number of rows in advance and checks the budget before reading.
+// returns ErrTooFine if the number of rows exceeds the given budget. A query for a single account or mapping gateway
+// finds its rows through an index. Any other query knows the number of rows in advance and checks the budget before reading.
 func (sc *scan) recount(ctx context.Context, from source, budget int) error {
-	account, rows := "", 0
-	if slices.Contains([]Dimension{Customer, Carrier, Reseller, Book}, sc.Where) && !sc.EveryName {
-		account = sc.Name
-	}
+	of, rows := sc.party(), 0
 	for _, e := range sc.edges {
 		rows += int(e.rows.Len())
 	}
-	if account == "" && rows > budget {
+	if of == (cdr.Party{}) && rows > budget {
 		return ErrTooFine
 	}
+	for i := range sc.edges {
+		e := &sc.edges[i]
+		e.rows.Last = min(e.rows.Last, cmp.Or(sc.Last, e.rows.Last))
+	}
+	edges := slices.DeleteFunc(sc.edges, func(e edge) bool { return e.rows.First > e.rows.Last })
+	slices.SortFunc(edges, func(a, b edge) int { return cmp.Compare(a.from, b.from) })
 	var b batch
 	var cells table
-	for _, e := range sc.edges {
-		last := min(e.rows.Last, cmp.Or(sc.Last, e.rows.Last))
-		for first := e.rows.First; first <= last; first += stepRows {
-			if err := cmp.Or(ctx.Err(), b.load(ctx, from, cdr.Span{First: first, Last: min(first+stepRows-1, last)}, account)); err != nil {
-				return err
-			}
-			if budget -= len(b.rows); budget < 0 {
-				return ErrTooFine
-			}
-			cells.reset()
-			for _, r := range b.rows {
-				if e.from <= r.at && r.at < e.to {
-					cells.count(&sc.view, b.facts[r.from:r.to])
-				}
-			}
-			sc.emitTable(e.from, &cells)
+	b.drain = func() error {
+		if budget -= len(b.rows); budget < 0 {
+			return ErrTooFine
+		}
+		sc.emitRows(&b, edges, &cells)
+		b.reset()
+		return ctx.Err()
+	}
+	for rest := edges; len(rest) > 0; {
+		span := rest[0].rows // adjacent edges share one scan, so that no part of a file is decompressed twice
+		for ; len(rest) > 0 && rest[0].rows.First <= span.Last+1; rest = rest[1:] {
+			span.Last = max(span.Last, rest[0].rows.Last)
+		}
+		if err := from.read(ctx, span, of, &b); err != nil {
+			return err
 		}
 	}
-	return nil
+	return b.drain()
+}
+
+// emitRows adds the rows of a batch that lie within the edges to the query result. It uses cells as a buffer.
+func (sc *scan) emitRows(b *batch, edges []edge, cells *table) {
+	for rows := b.rows; len(rows) > 0; {
+		i := sort.Search(len(edges), func(i int) bool { return edges[i].to > rows[0].at })
+		if i == len(edges) || rows[0].at < edges[i].from {
+			rows = rows[1:]
+			continue
+		}
+		for cells.reset(); len(rows) > 0 && edges[i].from <= rows[0].at && rows[0].at < edges[i].to; rows = rows[1:] {
+			cells.count(&sc.view, b.facts[rows[0].from:rows[0].to])
+		}
+		sc.emitTable(edges[i].from, cells)
+	}
+}
+
+// party returns the query's filter if the store has an index for it.
+func (q *Query) party() (of cdr.Party) {
+	switch {
+	case q.EveryName:
+	case q.Where == MappingGateway:
+		of.MappingGateway = q.Name
+	case slices.Contains([]Dimension{Customer, Carrier, Reseller, Book}, q.Where):
+		of.Account = q.Name
+	}
+	return of
 }
 
 func (sc *scan) emitTable(at core.Time, t *table) {
@@ -279,20 +310,36 @@ func (sc *scan) emitTable(at core.Time, t *table) {
 	}
 }
 
-func (sc *scan) emitBlock(b *bolt.Bucket, start core.Time) error {
+// mergedBlocks is the number of blocks that a query reads side by side. The cells of one name then follow each other, so
+// that the caller finds its sum in the CPU's cache, even if there are 100,000 names.
+const mergedBlocks = 64
+
+// addBlock adds a block to the query result, at the latest with the next call of emitBlocks.
+func (sc *scan) addBlock(b *bolt.Bucket, start core.Time) error {
 	var prefix []byte
 	if sc.selects() && sc.Where == sc.view.first {
 		prefix = appendName(nil, sc.Name)
 	}
-	r, t := &sc.reader, new(Totals)
-	for r.seek(b, start, prefix); r.next(); {
-		if key, ok := sc.keyOf(start, r.key); ok {
+	n := len(sc.readers)
+	if sc.readers = slices.Grow(sc.readers, 1)[:n+1]; sc.readers[n] == nil {
+		sc.readers[n] = &blockReader{codec: sc.codec}
+	}
+	if sc.readers[n].seek(b, start, prefix); n+1 < mergedBlocks && !sc.selects() { // a filter leaves too few cells to pay for the merging
+		return nil
+	}
+	return sc.emitBlocks()
+}
+
+func (sc *scan) emitBlocks() error {
+	readers, t := sc.readers, new(Totals)
+	sc.readers = readers[:0]
+	return merge(readers, func(r *blockReader) {
+		if key, ok := sc.keyOf(timeOfKey(r.start), r.key); ok {
 			clear(t[:])
 			t.addEncoded(r.totals)
 			sc.visit(key, t)
 		}
-	}
-	return r.err
+	})
 }
 
 // keyOf decodes the key of a cell and reports whether the query selects the cell.
@@ -312,15 +359,19 @@ func (sc *scan) keyOf(at core.Time, cell []byte) (_ Key, selected bool) {
 	if sc.selects() && string(name(sc.Where)) != sc.Name {
 		return Key{}, false
 	}
-	step, _ := sc.stepAt(at)
-	return Key{sc.intern(name(sc.By)), sc.intern(name(sc.Where)), step, core.DayOf(at), sc.intern(currency), sc.intern(costCurrency)}, true
+	k := &sc.last
+	k.Step, _ = sc.stepAt(at)
+	k.Day = core.DayOf(at)
+	setName(&k.Name, name(sc.By))
+	setName(&k.Selected, name(sc.Where))
+	setName(&k.Currency, currency)
+	setName(&k.CostCurrency, costCurrency)
+	return *k, true
 }
 
-func (sc *scan) intern(name []byte) string {
-	s, ok := sc.names[string(name)]
-	if !ok {
-		s = string(name)
-		sc.names[s] = s
+// setName allocates a string only if the name has changed.
+func setName(s *string, name []byte) {
+	if *s != string(name) {
+		*s = string(name)
 	}
-	return s
 }

@@ -104,10 +104,12 @@ func (*wholesaler) stored() ([]cdr.Span, uint64) {
 	return []cdr.Span{{First: 1, Last: callsADay + 1}}, 0
 }
 
-func (w *wholesaler) read(_ context.Context, span cdr.Span, _ string, b *batch) error {
+func (w *wholesaler) read(_ context.Context, span cdr.Span, _ cdr.Party, b *batch) error {
 	for seq := span.First; seq <= span.Last; seq++ {
 		r := w.call(seq)
-		b.add(seq, r.At, appendCall(b.facts, &r))
+		if err := b.add(seq, r.At, appendCall(b.facts, &r)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -31,15 +31,15 @@ type source interface {
 	// stored returns the ranges of sequence numbers that are on disk, and the first sequence number that has not
 	// expired.
 	stored() (spans []cdr.Span, horizon uint64)
-	// read adds the CDRs or transfers in a range of sequence numbers to a batch. If account is not "", it adds only
-	// those of that account.
-	read(ctx context.Context, span cdr.Span, account string, into *batch) error
+	// read adds the CDRs or transfers of a party in a range of sequence numbers to a batch, in ascending order.
+	read(ctx context.Context, span cdr.Span, of cdr.Party, into *batch) error
 }
 
 // batch holds rows that have been converted to statistics entries (facts). Its memory is reused.
 type batch struct {
 	rows  []row
 	facts []fact
+	drain func() error // if not nil, empties the batch whenever it has stepRows rows
 }
 
 type row struct {
@@ -50,15 +50,20 @@ type row struct {
 
 // add adds a CDR or ledger transfer to the batch. The last argument must be b.facts with this record's statistics
 // entries appended.
-func (b *batch) add(seq uint64, at core.Time, facts []fact) {
+func (b *batch) add(seq uint64, at core.Time, facts []fact) error {
 	b.rows, b.facts = append(b.rows, row{seq, at, len(b.facts), len(facts)}), facts
+	if b.drain == nil || len(b.rows) < stepRows {
+		return nil
+	}
+	return b.drain()
 }
 
-func (b *batch) load(ctx context.Context, from source, span cdr.Span, account string) error {
-	b.rows, b.facts = b.rows[:0], b.facts[:0]
-	err := from.read(ctx, span, account, b)
-	slices.SortFunc(b.rows, func(a, b row) int { return cmp.Compare(a.seq, b.seq) })
-	return err
+func (b *batch) reset() { b.rows, b.facts = b.rows[:0], b.facts[:0] }
+
+// load replaces the contents of the batch by all rows of a span.
+func (b *batch) load(ctx context.Context, from source, span cdr.Span) error {
+	b.reset()
+	return from.read(ctx, span, cdr.Party{}, b)
 }
 
 // series holds the sums for one kind of row, either CDRs or transfers. The newest minute, called the open minute, is in
@@ -174,7 +179,7 @@ func (s *series) step(ctx context.Context) (more bool, _ error) {
 		return false, nil
 	}
 	s.stalled = time.Time{}
-	if err := s.batch.load(ctx, s.source, span, ""); err != nil {
+	if err := s.batch.load(ctx, s.source, span); err != nil {
 		return false, err
 	}
 	if span.First > next && len(s.batch.rows) > 0 {

@@ -84,7 +84,7 @@ func (s *series) load(ctx context.Context) (err error) {
 	if err != nil || p.format != format {
 		return s.discard()
 	}
-	if err := s.batch.load(ctx, s.source, cdr.Span{First: p.next.seq, Last: p.next.seq}, ""); err != nil && !errors.Is(err, cdr.ErrLost) {
+	if err := s.batch.load(ctx, s.source, cdr.Span{First: p.next.seq, Last: p.next.seq}); err != nil && !errors.Is(err, cdr.ErrLost) {
 		return errors.Join(err, s.unload())
 	}
 	if len(s.batch.rows) == 0 && s.replaying() {
@@ -125,7 +125,7 @@ func (s *series) rewind(ctx context.Context, start core.Time) error {
 	}
 	err := s.db.Update(func(tx *bolt.Tx) error {
 		first := firstRow(tx, start, s.open.first)
-		if err := s.batch.load(ctx, s.source, cdr.Span{First: first, Last: first}, ""); err != nil && !errors.Is(err, cdr.ErrLost) {
+		if err := s.batch.load(ctx, s.source, cdr.Span{First: first, Last: first}); err != nil && !errors.Is(err, cdr.ErrLost) {
 			return err
 		}
 		next := row{seq: first} // if the row has expired, load discards the file

@@ -330,3 +330,48 @@ func TestAbandonedCDRsAreNotAwaited(t *testing.T) {
 		t.Errorf("%d calls, or still incomplete", n)
 	}
 }
+
+// countedSource counts the reads of a source, and the most rows that a batch has held.
+type countedSource struct {
+	source
+	reads, held int
+}
+
+func (s *countedSource) read(ctx context.Context, span cdr.Span, of cdr.Party, b *batch) error {
+	err := s.source.read(ctx, span, of, b)
+	s.reads, s.held = s.reads+1, max(s.held, cap(b.rows))
+	return err
+}
+
+func TestRecountScansOnceForOneParty(t *testing.T) {
+	const n = 9 * stepRows
+	s := newStore(t, drawCalls(n, every(1))...)
+	must(t, s.Sync(t.Context()))
+	from := &countedSource{source: s.calls.source}
+	for q, want := range map[*Query]int64{
+		{}: n, {Where: MappingGateway, Name: "in1"}: n / 3, {Where: Customer, Name: "customer10"}: n / 11,
+	} {
+		var got int64
+		sc := &scan{Query: *q, view: view{first: q.Where}, visit: func(_ Key, t *Totals) { got += t[Attempts] }}
+		from.reads, sc.edges = 0, []edge{
+			{midnight + 1500, midnight + minute, cdr.Span{First: 1400, Last: n}}, {midnight, midnight + 1500, cdr.Span{First: 1, Last: 1600}},
+		}
+		if err := sc.recount(t.Context(), from, int(want)+stepRows); err != nil || got != want || from.reads != 1 || from.held > 2*stepRows {
+			t.Errorf("%q: %d calls instead of %d in %d reads, with %d rows in memory: %v", q.Name, got, want, from.reads, from.held, err)
+		}
+	}
+}
+
+func TestCellsOfOneNameFollowEachOther(t *testing.T) {
+	s := newStore(t, drawCalls(20*22+1, every(day/22))...)
+	must(t, s.Sync(t.Context()))
+	last, changes, cells := "", 0, 0
+	must(t, s.Each(t.Context(), Query{From: midnight, To: midnight + 19*day, By: Customer}, func(k Key, _ *Totals) {
+		if cells++; k.Name != last {
+			last, changes = k.Name, changes+1
+		}
+	}))
+	if changes != 11 || cells != 19*11 {
+		t.Errorf("the name has changed %d times in %d cells", changes, cells)
+	}
+}

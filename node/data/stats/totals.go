@@ -81,12 +81,12 @@ type Totals [counters]int64
 
 // Add adds the counters of o to t. It reports false if a counter overflows.
 func (t *Totals) Add(o *Totals) (ok bool) {
-	ok = true
-	for i := range o {
-		sum := t[i] + o[i]
-		t[i], ok = sum, ok && (sum < t[i]) == (o[i] < 0)
+	var overflow int64 // negative if a sum has another sign than both of its terms
+	for i, n := range o {
+		sum := t[i] + n
+		t[i], overflow = sum, overflow|(sum^t[i])&(sum^n)
 	}
-	return ok
+	return overflow >= 0
 }
 
 // Amount returns the value of counter c as an amount of money.

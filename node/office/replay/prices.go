@@ -35,10 +35,10 @@ type Traffic struct {
 	Account  string    // only the calls of this customer, reseller or carrier
 }
 
-// each calls visit for the newest CDR of each answered call. It also reads the CDRs that only the carrier is paid for,
-// because such a CDR may amend an answered one.
+// each calls visit for the newest CDR of each answered call. It also reads the amendments without an answer,
+// because they may replace the CDR of an answered call.
 func (t Traffic) each(ctx context.Context, visit func(*fsm.State, rates.Replay, *cdrs.CDR)) error {
-	q := cdr.Query{From: t.From, To: t.To, Account: t.Account, Connected: true, Progress: cdr.Progress(ctx)}
+	q := cdr.Query{From: t.From, To: t.To, Account: t.Account, AnsweredOrAmending: true, Progress: cdr.Progress(ctx)}
 	amended := map[uint64]bool{} // the original CDRs that the scan has yet to reach
 	return t.CDRs.ScanBatches(ctx, q, func(batch []cdrs.CDR) error {
 		t.View(func(st *fsm.State) {

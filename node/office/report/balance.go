@@ -11,7 +11,6 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
-	"tandem/fsm/table"
 	"tandem/node/client"
 	"tandem/node/data/stats"
 )
@@ -21,12 +20,27 @@ type book struct{ name, currency string }
 
 func bookOf(a *ledger.Account) book { return book{a.Type.String() + ":" + a.ID, a.Currency} }
 
+func (b book) compare(o book) int {
+	if b.name != o.name {
+		return strings.Compare(b.name, o.name)
+	}
+	return strings.Compare(b.currency, o.currency)
+}
+
 // turnover holds an account's figures for a balance report, in one currency: the closing balance, and the net change
 // from each kind of transaction during the report's period.
 type turnover struct {
 	closing       billing.Amount
 	gift, arrears billing.Amount            // at the end of the period
 	gained        map[string]billing.Amount // net change in the period, keyed by stats.Movement name
+}
+
+// gain sets the net change from a kind of movement.
+func (t *turnover) gain(movement string, amount billing.Amount) {
+	if t.gained == nil { // most accounts of a large installation have no movements
+		t.gained = map[string]billing.Amount{}
+	}
+	t.gained[movement] = amount
 }
 
 func (t *turnover) opening() billing.Amount {
@@ -42,30 +56,26 @@ type turnovers map[book]*turnover
 
 func (l turnovers) at(b book) *turnover {
 	if l[b] == nil {
-		l[b] = &turnover{gained: map[string]billing.Amount{}}
+		l[b] = new(turnover)
 	}
 	return l[b]
-}
-
-// open starts an account's turnover with its current balances.
-func (l turnovers) open(a *ledger.Account) {
-	t := l.at(bookOf(a))
-	t.closing, t.gift, t.arrears = a.Balance.Funds, a.Balance.Gift, a.Arrears
 }
 
 // count adds a movement within the period (step 0), or removes a later movement from the closing balances.
 func (l turnovers) count(k stats.Key, t *stats.Totals) {
 	side, account, _ := strings.Cut(k.Selected, ":")
-	customer, amount := book{ledger.Customer.String() + ":" + account, k.Currency}, t.Amount(stats.Charge)
+	amount := t.Amount(stats.Charge)
+	customer := func() *turnover { return l.at(book{ledger.Customer.String() + ":" + account, k.Currency}) }
 	switch {
 	case !ledger.IsMoney(k.Currency) || len(l) > maxRows:
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.GiftPrefix):
-		l.at(customer).gift -= amount
+		customer().gift -= amount
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.ArrearsPrefix):
-		l.at(customer).arrears += amount
+		customer().arrears += amount
 	case side != ledger.Customer.String() && side != ledger.Carrier.String() && k.Selected != ledger.HouseCards:
 	case k.Step == 0:
-		l.at(book{k.Selected, k.Currency}).gained[k.Name] += amount
+		of := l.at(book{k.Selected, k.Currency})
+		of.gain(k.Name, of.gained[k.Name]+amount)
 	default:
 		l.at(book{k.Selected, k.Currency}).closing -= amount
 	}
@@ -79,28 +89,7 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 	if q.EveryName && j.counts.Accounts > maxRows { // reading the accounts would block Apply for nothing
 		return nil, errTooLarge
 	}
-	j.State.View(func(s *fsm.State) {
-		q.To, q.Last = s.At()+1, s.Counts().Transfers
-		if a, ok := s.Ledger.Account(j.Account); ok {
-			l.open(&a)
-		} else if q.EveryName {
-			for _, h := range s.Ledger.Houses() {
-				if h.Name == ledger.HouseCards {
-					l.at(book{h.Name, h.Currency}).closing = h.Amount
-				}
-			}
-		}
-		for after := ""; q.EveryName && len(l) <= maxRows; {
-			page := s.Ledger.Accounts(after, table.MaxPage)
-			if len(page) == 0 {
-				break
-			}
-			for i := range page {
-				l.open(&page[i])
-				after = page[i].ID
-			}
-		}
-	})
+	q.To, q.Last = j.currentBalances(l)
 	if err := j.Stats.Sync(ctx); err != nil || q.Last == 0 {
 		return l, err
 	}
@@ -118,6 +107,41 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 		return nil, errTooLarge
 	}
 	return l, err
+}
+
+// currentBalances starts the turnovers of the selected account, or of all accounts, with their current balances. It
+// returns the end of the time and the last transfer that the balances include.
+func (j *job) currentBalances(l turnovers) (end core.Time, transfer uint64) {
+	type current struct {
+		side         ledger.AccountType
+		id, currency string
+		turnover
+	}
+	all := make([]current, 0, 1) // Apply waits while the accounts are copied, so they are indexed afterwards
+	if j.Account == "" {
+		all = slices.Grow(all, j.counts.Accounts)
+	}
+	add := func(a *ledger.Account) {
+		all = append(all, current{a.Type, a.ID, a.Currency, turnover{closing: a.Balance.Funds, gift: a.Balance.Gift, arrears: a.Arrears}})
+	}
+	j.State.View(func(s *fsm.State) {
+		end, transfer = s.At()+1, s.Counts().Transfers
+		if a := s.Ledger.FindAccount(j.Account); a != nil {
+			add(a)
+		} else if j.Account == "" {
+			s.Ledger.EachAccount(add)
+			for _, h := range s.Ledger.Houses() {
+				if h.Name == ledger.HouseCards {
+					l.at(book{h.Name, h.Currency}).closing = h.Amount
+				}
+			}
+		}
+	})
+	for i := range all {
+		a := &all[i]
+		l[book{a.side.String() + ":" + a.id, a.currency}] = &a.turnover
+	}
+	return end, transfer
 }
 
 // end returns the end of the time range that the report's totals cover. If the period is not over yet, this is the time
@@ -138,7 +162,7 @@ func (j *job) balance(ctx context.Context) error {
 	tables := []client.ReportTable{table("customers", "Customers"), table("carriers", "Carriers"), table("resold", "Customers of resellers")}
 	cards := newTable("cards", "Unused calling cards", 1, "Currency", "Opening", "Activated", "Used", "Expired", "Closing")
 	totals := [...]turnovers{customers: {}, carriers: {}}
-	for _, b := range slices.SortedFunc(maps.Keys(l), func(a, b book) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency)) }) {
+	for _, b := range slices.SortedFunc(maps.Keys(l), book.compare) {
 		if t := l[b]; t.closing == 0 && t.gift == 0 && t.arrears == 0 && len(t.gained) == 0 {
 			continue
 		} else if b.name == ledger.HouseCards {
@@ -155,7 +179,9 @@ func (j *job) balance(ctx context.Context) error {
 				side = resold
 			}
 		}
-		tables[side].Rows = append(tables[side].Rows, l[b].cells(account, b.currency))
+		if len(tables[side].Rows) < cmp.Or(j.Limit, maxRows) {
+			tables[side].Rows = append(tables[side].Rows, l[b].cells(account, b.currency))
+		}
 		if side != resold && !totals[side].at(book{currency: b.currency}).add(l[b]) {
 			return errOverflow
 		}
@@ -201,7 +227,8 @@ func (t *turnover) add(o *turnover) (ok bool) {
 	ok = ok && max(t.gift, t.arrears) < billing.MaxAmount
 	for movement, amount := range o.gained {
 		sum, fits := t.gained[movement].Add(amount)
-		t.gained[movement], ok = sum, ok && fits
+		t.gain(movement, sum)
+		ok = ok && fits
 	}
 	return ok
 }

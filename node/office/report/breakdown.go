@@ -68,7 +68,7 @@ func (b breakdown) addTotalled(ctx context.Context, j *job) (sheet, error) {
 	for _, row := range ordered[:min(len(ordered), cmp.Or(j.Limit, b.limit, maxRows))] {
 		t.Rows = append(t.Rows, b.cells(by.label(row, times), row))
 	}
-	for _, row := range b.telling(totals) {
+	for _, row := range slices.SortedFunc(slices.Values(b.telling(totals)), byGroup) {
 		t.Totals = append(t.Totals, b.cells("Total", row))
 	}
 	if by.dimension == stats.Destination {
@@ -140,10 +140,10 @@ func byGroup(a, b *sums) int {
 	return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.name, b.name), cmp.Compare(a.currency, b.currency))
 }
 
-// telling returns the report rows that are worth showing, sorted by group. These are the rows with at least
-// leastAttempts call attempts and a nonzero value in some column.
+// telling returns the report rows that are worth showing, in no order. These are the rows with at least leastAttempts
+// call attempts and a nonzero value in some column.
 func (b *breakdown) telling(rows sheet) []*sums {
-	return slices.DeleteFunc(slices.SortedFunc(maps.Values(rows), byGroup), func(row *sums) bool {
+	return slices.DeleteFunc(slices.Collect(maps.Values(rows)), func(row *sums) bool {
 		return row.of[stats.Attempts] < b.leastAttempts || !slices.ContainsFunc(b.columns, func(c column) bool {
 			n, _ := c.value(row)
 			return n != 0
@@ -152,10 +152,11 @@ func (b *breakdown) telling(rows sheet) []*sums {
 }
 
 // order sorts the rows by the column named in sort, in descending order if the name starts with "-". Rows without a
-// value in that column come last.
+// value in that column come last. Rows with the same value are sorted by group.
 func (b *breakdown) order(rows sheet, sort string) ([]*sums, error) {
 	ordered := b.telling(rows)
 	if sort == "" {
+		slices.SortFunc(ordered, byGroup)
 		return ordered, nil
 	}
 	key, descending := strings.CutPrefix(sort, "-")
@@ -167,16 +168,29 @@ func (b *breakdown) order(rows sheet, sort string) ([]*sums, error) {
 	if i < 0 {
 		return nil, &QueryError{"sort", sort, "is not a column: use one of " + strings.Join(keys, ", ")}
 	}
-	rank := func(row *sums) float64 {
+	type ranked struct {
+		rank float64
+		row  *sums
+	}
+	ranks := make([]ranked, len(ordered))
+	for at, row := range ordered {
 		n, d := b.columns[i].value(row)
-		if d == 0 {
-			return math.Inf(1)
-		} else if descending {
+		if descending {
 			n = -n
 		}
-		return float64(n) / float64(d)
+		if ranks[at] = (ranked{math.Inf(1), row}); d != 0 {
+			ranks[at].rank = float64(n) / float64(d)
+		}
 	}
-	slices.SortStableFunc(ordered, func(x, y *sums) int { return cmp.Compare(rank(x), rank(y)) })
+	slices.SortFunc(ranks, func(x, y ranked) int {
+		if x.rank != y.rank {
+			return cmp.Compare(x.rank, y.rank)
+		}
+		return byGroup(x.row, y.row)
+	})
+	for at := range ranks {
+		ordered[at] = ranks[at].row
+	}
 	return ordered, nil
 }
 

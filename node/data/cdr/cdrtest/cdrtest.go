@@ -27,6 +27,7 @@ import (
 type Traffic struct {
 	random              *rand.Rand
 	customers, prefixes *rand.Zipf
+	gateways            uint64 // of each kind; 0 unless Spread was called
 	now                 core.Time
 	interval            time.Duration
 	last                cdrs.CDR
@@ -37,6 +38,32 @@ type Traffic struct {
 func NewTraffic(start core.Time, interval time.Duration) *Traffic {
 	r := rand.New(rand.NewPCG(1, 2))
 	return &Traffic{random: r, customers: rand.NewZipf(r, 1.1, 1, 499), prefixes: rand.NewZipf(r, 1.1, 1, 19_999), now: start, interval: interval}
+}
+
+// The numbers of carriers and resellers in the traffic after [Traffic.Spread].
+const (
+	Carriers  = 500
+	Resellers = 100
+)
+
+// Spread imitates a large installation. Half of the gateways are routing gateways. The others belong to
+// the busiest customers, and the remaining customers call from phones. Every tenth customer buys from a reseller.
+func (t *Traffic) Spread(customers, gateways int) {
+	t.customers, t.gateways = rand.NewZipf(t.random, 1.1, 1, uint64(customers-1)), uint64(gateways/2)
+}
+
+// ResellerOf returns the reseller of the nth customer after [Traffic.Spread], or "".
+func ResellerOf(customer uint64) string {
+	if customer%10 != 9 {
+		return ""
+	}
+	return fmt.Sprint("reseller", customer/10%Resellers)
+}
+
+// Resume continues the traffic after the last CDR and the last transfer of an earlier process.
+func (t *Traffic) Resume(last *cdrs.CDR, transfer uint64) {
+	*t.random = *rand.New(rand.NewPCG(last.Seq, 2))
+	t.last, t.now, t.transfers = *last, last.At, transfer
 }
 
 // Next returns the next n CDRs and their transfers. The key of their hash chain is zero.
@@ -72,6 +99,9 @@ func (t *Traffic) call() cdrs.CDR {
 		Reason: core.EndBusy, EndedBy: core.ByCallee, SIPStatus: 486, Q850: 17,
 		Rate: billing.Rate{Price: billing.Price(1e6 + area/20*1e4), First: 1, Next: 1},
 	}
+	if t.gateways > 0 {
+		t.place(&r, customer)
+	}
 	r.RawCaller, r.RawCallee, r.SentCaller, r.SentCallee = "+"+r.Caller, "00"+r.Callee, r.Caller, r.Callee
 	r.Started = r.Ended.Add(-5*time.Second - t.upTo(25*time.Second))
 	binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(r.Call[:0], t.random.Uint64()), t.random.Uint64())
@@ -79,6 +109,10 @@ func (t *Traffic) call() cdrs.CDR {
 		carrier := byte(area%20) + i
 		leg := binary.BigEndian.AppendUint64(append(r.Call[:], 'i', i, 0), t.random.Uint64())[:25]
 		r.Carrier, r.RoutingGateway = fmt.Sprint("carrier", carrier), fmt.Sprint("route", carrier)
+		if t.gateways > 0 {
+			route := (3*area + uint64(i)) % t.gateways
+			r.Carrier, r.RoutingGateway = fmt.Sprint("carrier", route%Carriers), fmt.Sprint("route", route)
+		}
 		r.Attempts = append(r.Attempts, cdrs.Attempt{
 			Gateway: r.RoutingGateway, Address: core.AddrFrom4([4]byte{203, 0, 113, carrier}, 5060), Caller: r.Caller, Callee: r.Callee, Status: 503, Q850: 34,
 			Start: time.Duration(i) * t.upTo(time.Second), CallID: strings.ToLower(base32.StdEncoding.EncodeToString(leg)),
@@ -90,6 +124,16 @@ func (t *Traffic) call() cdrs.CDR {
 	return r
 }
 
+// place gives a call of a large installation its phone and its reseller.
+func (t *Traffic) place(r *cdrs.CDR, customer uint64) {
+	if customer >= t.gateways {
+		r.MappingGateway = fmt.Sprint("phone:", 4420_0000_0000+customer)
+	}
+	if reseller := ResellerOf(customer); reseller != "" {
+		r.Resellers = []billing.Share{{Account: reseller, Rate: r.Rate, Prefix: r.RatePrefix, Area: r.Area}}
+	}
+}
+
 func (t *Traffic) answer(r *cdrs.CDR) []ledger.Transfer {
 	r.Mode, r.Reason, r.SIPStatus, r.Q850, r.Codec = cdrs.ModeMapping, core.EndNormal, 200, 16, "PCMA"
 	r.Attempts[len(r.Attempts)-1].Status = 200
@@ -98,6 +142,9 @@ func (t *Traffic) answer(r *cdrs.CDR) []ledger.Transfer {
 	r.CostRate, r.CostPrefix, r.CostArea, r.CostCurrency = r.Rate, r.RatePrefix, r.Area, r.Currency
 	r.CostRate.Price -= r.Rate.Price / 5
 	r.Billed, r.Fee, r.Cost, r.Reserved = r.Rate.Billed(r.Duration), r.Rate.Cost(r.Duration), r.CostRate.Cost(r.Duration), r.Rate.Cost(5*time.Minute)
+	for i := range r.Resellers {
+		r.Resellers[i].Fee = r.Fee - r.Fee/10
+	}
 	r.CalleeMedia = core.Addr{IP: r.DestinationAddr.IP, Port: uint16(10_000 + 2*t.random.IntN(10_000))}
 	for _, m := range []*cdrs.MediaStats{&r.MediaA, &r.MediaB} {
 		packets := uint64(r.Duration/(20*time.Millisecond)) + t.random.Uint64N(10)

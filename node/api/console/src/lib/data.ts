@@ -96,7 +96,8 @@ export const useObject = <T>(path: string) =>
     return { object: (await response.json()) as T, etag: response.headers.get("ETag") ?? undefined };
   });
 
-const slowSearch = 1_000;
+// A node ends a page of a search after half a second, so the first short page already counts as slow.
+const slowSearch = 400;
 
 /**
  * getPages loads pages of a list until it has the wanted number of items or reaches the end. A search can return short

@@ -155,8 +155,8 @@ function Figures({ cluster, total }: { cluster?: Status; total?: Traffic }) {
 }
 
 function Busiest({ title, by, path }: Subject & { title: string; path: string }) {
-  const list = useTotals({ by });
-  const rows = list.data?.items.toSorted((a, b) => b.attempts - a.attempts).slice(0, 8);
+  const list = useTotals({ by, top: 8 });
+  const rows = list.data?.items.toSorted((a, b) => b.attempts - a.attempts);
   return (
     <Card title={title}>
       <Table

@@ -5,7 +5,7 @@ import { command, curl } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff } from "../lib/session";
-import { dateTime, label, t } from "../lib/text";
+import { count, dateTime, label, t } from "../lib/text";
 import type { Report, ReportKind, ReportTable } from "../lib/types";
 import { Bar } from "../ui/chart";
 import { Failure, Task } from "../ui/feedback";
@@ -108,10 +108,18 @@ function Question({ kind, query }: Props) {
   );
 }
 
+/** shownRows limits a table unless the user asks for more. Files always have all rows. */
+const shownRows = 1000;
+
+/** These reports set the lengths of their tables themselves. */
+const withOwnLimit = ["morning", "statement", "top", "worst"];
+
 function Answer({ kind, query }: Props) {
+  const limited = !query.limit && !withOwnLimit.includes(kind.name);
+  const asked = limited ? { ...query, limit: shownRows + 1 } : query;
   const { data: report, error } = useLoad(
     kind.name,
-    (signal) => get<Report>(child("/reports", kind.name), query, transferTimeout, signal),
+    (signal) => get<Report>(child("/reports", kind.name), asked, transferTimeout, signal),
     pace.once,
   );
   if (error) return <Failure error={error} />;
@@ -128,7 +136,13 @@ function Answer({ kind, query }: Props) {
       <Trend kind={kind.name} report={report} query={query} />
       {report.tables.map((table) => (
         <Card title={report.tables.length > 1 ? t(table.title) : undefined}>
-          <Numbers of={table} kind={kind} query={query} />
+          {limited && table.rows.length > shownRows && (
+            <p class="notice">
+              {t("Only the first {0} rows are shown. The totals and the files include all rows.", count(shownRows))}{" "}
+              <a href={here({ limit: 100_000 })}>{t("Show all rows")}</a>
+            </p>
+          )}
+          <Numbers of={limited ? { ...table, rows: table.rows.slice(0, shownRows) } : table} kind={kind} query={query} />
         </Card>
       ))}
     </>

@@ -18,7 +18,7 @@ export type Subject = { by?: "account" | "carrier" | "mapping_gateway" | "routin
  * useTotals returns the totals of the chosen period. While there are none, it polls faster to show the first call,
  * unless the cluster's status says that no call has ended.
  */
-export function useTotals(subject: Subject): Paged<Traffic> {
+export function useTotals(subject: Subject & { top?: number }): Paged<Traffic> {
   const { minutes, to, every } = usePeriod();
   const [waiting, setWaiting] = useState(false);
   const totals = useList<Traffic>(may("GET /traffic") && "/traffic", { ...subject, minutes, to }, waiting ? pace.live : every);
