@@ -73,12 +73,15 @@ func (s *InviteState) Dialog(contact string) (Dialog, error) {
 	if s.Contact == "" || s.ToTag == "" {
 		return Dialog{}, fmt.Errorf("%w in an INVITE from %s", ErrNoContact, s.Source)
 	}
-	res := s.Response(200)
+	local := s.To
+	if !s.InDialog {
+		local = tagged(local, s.ToTag)
+	}
 	d := Dialog{
 		Role: UAS, Transport: s.Source.Transport,
 		Secure: strings.HasPrefix(strings.ToLower(s.URI), "sips:"),
 		CallID: s.CallID, LocalTag: s.ToTag, RemoteTag: s.FromTag,
-		Local: res.To, Remote: s.From,
+		Local: local, Remote: s.From,
 		RemoteTarget: s.Contact, Contact: contact,
 		Routes:    strings.Join(splitList(s.RecordRoutes), ", "),
 		RemoteSeq: s.CSeq,

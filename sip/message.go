@@ -201,6 +201,9 @@ func (r *Response) SetBody(contentType string, body []byte) {
 	r.Headers.Add("Content-Type", contentType)
 }
 
+// tagged adds a tag to the value of a To header.
+func tagged(to, tag string) string { return to + ";tag=" + tag }
+
 // Response creates a response to a received request (RFC 3261 section 8.2.6.2). tag becomes the To-tag if the request
 // has none. If tag is empty, a tag is derived from the request, except for a 100, which gets no tag.
 func (r *Request) Response(status int, tag string) *Response {
@@ -214,7 +217,7 @@ func (r *Request) Response(status int, tag string) *Response {
 		vias: r.vias, dest: r.replyTo, flow: flow{r.Source.Addr, r.Conn}, badCSeq: r.badCSeq,
 	}
 	if r.ToTag == "" && tag != "" && r.To != "" {
-		res.To, res.ToTag = r.To+";tag="+tag, tag
+		res.To, res.ToTag = tagged(r.To, tag), tag
 	}
 	if status == 100 {
 		// RFC 3261 section 8.2.6.1: the sender uses Timestamp to measure the round trip.

@@ -44,11 +44,13 @@ func parse(raw []byte) (m message, err *parseError) {
 	head, body := p.split(raw)
 	p.text = string(head)
 	m = p.startLine(p.line())
-	headers := p.headers()
+	var usual [24]Header
+	headers := p.headers(usual[:0])
 	if m.req == nil && m.res == nil {
 		return m, p.err
 	}
-	f := p.fields(headers)
+	f := &fields{maxForwards: defaultMaxForwards, length: -1}
+	p.fields(f, headers)
 	body = p.body(f, body)
 	if m.res != nil {
 		p.response(m.res, f, body)
@@ -141,9 +143,8 @@ func (p *parser) startLine(line string) message {
 	return message{req: &Request{Method: Method(first), URI: uri}}
 }
 
-// headers reads the header lines.
-func (p *parser) headers() Headers {
-	headers := make(Headers, 0, 16)
+// headers appends the header lines to an empty list.
+func (p *parser) headers(headers Headers) Headers {
 	for p.text != "" {
 		line := p.unfold(p.line())
 		if line == "" {
@@ -221,9 +222,9 @@ func (p *parser) single(f *fields, which int) {
 	f.seen[which] = true
 }
 
-// fields extracts the mandatory headers from the list. The other headers keep their order.
-func (p *parser) fields(headers Headers) *fields {
-	f := &fields{maxForwards: defaultMaxForwards, length: -1, rest: headers[:0]}
+// fields extracts the mandatory headers into f, and overwrites the list. It copies the other headers in their order.
+func (p *parser) fields(f *fields, headers Headers) {
+	rest := headers[:0]
 	for _, h := range headers {
 		switch h.Name {
 		case "Via":
@@ -255,11 +256,11 @@ func (p *parser) fields(headers Headers) *fields {
 			}
 			f.length = int(n)
 		default:
-			f.rest = append(f.rest, h)
+			rest = append(rest, h)
 		}
 	}
+	f.rest = append(f.rest, rest...)
 	p.ends(f)
-	return f
 }
 
 // ends validates the Via, From, To and Call-ID headers of a message, and extracts the From and To tags.
