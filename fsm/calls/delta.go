@@ -22,8 +22,8 @@ const (
 	maxDelta = 2*MaxDialog + MaxMedia + 64
 	// minRange is the length of the shortest range.
 	minRange = 12
-	// maxSearches limits the work for one part, whose text comes from the call's peers.
-	maxSearches = 64
+	// These constants define the multiplicative hash with which ranges are found.
+	slotBits, goldenRatio = 10, 0x9e3779b97f4a7c15
 )
 
 func addDelta(x *wire.Extra, number uint16, d *Delta) {
@@ -57,25 +57,33 @@ func (c *Call) Delta(dialogA, dialogB, media []byte) Delta {
 	return bytes.Clone(delta)
 }
 
-// appendChanges describes part by the ranges of base that it contains, and the bytes between them.
+// appendChanges describes part by the ranges of base that it contains, and the bytes between them. Its work is linear in
+// both lengths, although the text comes from the call's peers.
 func appendChanges(delta, base, part []byte) []byte {
+	const word = 8
+	slot := func(b []byte) uint64 { return binary.LittleEndian.Uint64(b) * goldenRatio >> (64 - slotBits) }
+	var places [1 << slotBits]int32 // where base has a word with that hash; each range of minRange bytes has such a word
+	for from := 0; from+word <= len(base); from += minRange - word {
+		places[slot(base[from:])] = int32(from)
+	}
 	appendNew := func(b []byte) { delta = append(binary.AppendUvarint(delta, uint64(len(b))), b...) }
-	for start, searches := 0, 0; start+minRange <= len(part) && searches < maxSearches; searches++ {
-		from := bytes.Index(base, part[start:start+minRange])
-		if from < 0 {
-			start += minRange / 2
+	for at := 0; at+word <= len(part) && len(base) >= minRange; at++ {
+		start, from := at, int(places[slot(part[at:])])
+		if !bytes.Equal(part[start:start+word], base[from:from+word]) {
 			continue
 		}
-		end, to := start+minRange, from+minRange
+		end, to := start+word, from+word
 		for start > 0 && from > 0 && part[start-1] == base[from-1] {
 			start, from = start-1, from-1
 		}
 		for end < len(part) && to < len(base) && part[end] == base[to] {
 			end, to = end+1, to+1
 		}
-		appendNew(part[:start])
-		delta = binary.AppendUvarint(binary.AppendUvarint(delta, uint64(from)), uint64(to-from))
-		part, start = part[end:], 0
+		if to-from >= minRange {
+			appendNew(part[:start])
+			delta = binary.AppendUvarint(binary.AppendUvarint(delta, uint64(from)), uint64(to-from))
+			part, at = part[end:], -1
+		}
 	}
 	if len(part) > 0 {
 		appendNew(part)
