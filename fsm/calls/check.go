@@ -42,7 +42,7 @@ func (s *State) Verify() error {
 		}
 	})
 	s.ended.Each(func(id core.CallID, t *tombstone) {
-		if t.Left && t.Last == nil || t.Last != nil && !t.Last.fits(id) || t.Estimate.Granted != 0 && t.Final == nil || t.Ended != nil && t.Ended.Unpack().CDR == nil {
+		if t.Left && t.Last == nil || t.Last != nil && !t.Last.fits(id) || t.Estimate.Granted != 0 && t.Final == nil {
 			errs = append(errs, fmt.Errorf("the stored data of ended call %x is incomplete or inconsistent", id))
 		}
 	})

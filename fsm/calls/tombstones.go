@@ -51,9 +51,16 @@ func (t *tombstone) Fields(c *wire.Codec) {
 	wire.Add(&x, 5, &t.Forwarded, (*wire.Codec).Bool)
 	wire.AddSlice(&x, 6, &t.Forwards, maxCandidates, core.WireCallID)
 	wire.Add(&x, 7, &t.Deferred, wire.Int)
-	wire.AddIf(&x, 8, &t.Ended, func(d *core.Packed[ended, *ended]) bool { return *d != nil }, func(c *wire.Codec, d *core.Packed[ended, *ended]) { d.Optional(c) })
+	wire.AddIf(&x, 8, &t.Ended, func(d *core.Packed[ended, *ended]) bool { return *d != nil }, wireSettled)
 	wire.Add(&x, 9, &t.Open, (*wire.Codec).Bool)
 	x.End()
+}
+
+// wireSettled encodes the record of a settled call, which always has a CDR.
+func wireSettled(c *wire.Codec, p *core.Packed[ended, *ended]) {
+	if d := p.Optional(c); d != nil && d.CDR == nil {
+		c.Fail("a settled call has no CDR: %w", wire.ErrMalformed)
+	}
 }
 
 // Limits on what is remembered about ended calls. Beyond a limit, the oldest entries are dropped early.

@@ -18,7 +18,11 @@ const shortestConnection = talk.ShortestConnection
 
 // judgeFirst returns the first CDR of a released call, without its fee and cost. It updates c and e with the verdict.
 func (s *State) judgeFirst(tx *core.Tx, c *Call, d *ended, e *ending) *CDR {
-	r := new(c.cdr(*e))
+	r := s.spareCDR
+	if s.spareCDR = nil; r == nil {
+		r = new(CDR)
+	}
+	*r = c.cdr(*e)
 	d.Mode, d.Status, d.Settled = r.Mode, e.status, s.env.Now
 	v := s.charger.judge(tx, d, r, e.covered)
 	c.Answered, e.partnerLost, e.firstIncrement = r.Answered, core.Time(v.Left), r.Duration > r.Ended.Sub(r.Answered)

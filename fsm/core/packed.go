@@ -41,15 +41,17 @@ func (p *Packed[T, P]) Read(c *wire.Codec) P {
 	return r
 }
 
-// Optional encodes or decodes a packed record that may be absent, like [wire.Optional].
-func (p *Packed[T, P]) Optional(c *wire.Codec) {
+// Optional encodes or decodes a packed record that may be absent, like [wire.Optional]. It returns the record if it
+// has decoded one.
+func (p *Packed[T, P]) Optional(c *wire.Codec) (decoded P) {
 	present := *p != nil
 	switch c.Bool(&present); {
 	case !c.Decoding():
 		c.Fixed(*p)
 	case present:
-		p.Read(c)
+		decoded = p.Read(c)
 	default:
 		*p = nil
 	}
+	return decoded
 }

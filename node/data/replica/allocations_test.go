@@ -85,7 +85,7 @@ func TestAllocationsOfAFollower(t *testing.T) {
 		}
 	})
 	objects, bytes := (after.Mallocs-before.Mallocs)/(measured*together), (after.TotalAlloc-before.TotalAlloc)/(measured*together)
-	const mostObjects, mostBytes = 30, 17_000
+	const mostObjects, mostBytes = 27, 16_000
 	if t.Logf("%d allocations, %d bytes", objects, bytes); objects > mostObjects || bytes > mostBytes {
 		t.Errorf("a call costs %d allocations and %d bytes, want at most %d and %d", objects, bytes, mostObjects, mostBytes)
 	}
