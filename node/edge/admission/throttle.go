@@ -16,9 +16,9 @@ const (
 	// reject more and more calls without reducing the delay. The sum of queueTarget and maxBaseDelay must stay below
 	// 500 ms, after which a caller retransmits its INVITE.
 	queueTarget = 250 * time.Millisecond
-	// In an overload, the target falls by lagWeight times [Load].Lag, but not below minTarget. Every later message of a
-	// call suffers that lag again, and unlike a slow disk it does depend on the load.
-	lagWeight, minTarget = 2, 80 * time.Millisecond
+	// In an overload, the target falls by lagWeight times [Load].Lag, but not below minTarget. Each of a call's later
+	// messages and commits suffers that lag again, and unlike a slow disk it does depend on the load.
+	lagWeight, minTarget = 5, 80 * time.Millisecond
 	// maxBaseDelay is the upper limit for the estimated commit delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
 	// minWindow is the smallest window of a [Throttle]. The window is the number of new calls that may wait for their
@@ -41,7 +41,8 @@ const (
 	maxLag, laggingAfter = time.Second, 2 * time.Second
 	// growingAfter is how long the queue of waiting calls must be over its limit (see [Throttle]) and still growing
 	// before the node counts as overloaded. Time during which the queue shrinks is subtracted. It exceeds the time
-	// that a busy node needs to take over the calls of a failed node.
+	// that a busy node needs to take over the calls of a failed node. A queue that no longer grows counts too, if its
+	// oldest calls have been older than burstTime for growingAfter.
 	growingAfter = time.Second
 	// overflowWeight is how many times faster growingAfter runs out while a later queue overflows. A full queue cannot grow.
 	overflowWeight = 4
@@ -83,10 +84,13 @@ type Load struct {
 type Throttle struct {
 	mu      sync.Mutex    // guards the fields below
 	rate    float64       // calls served per second
+	steady  float64       // like rate, but also falls during a stall
 	peak    float64       // highest recent value of rate
 	lag     time.Duration // average of Load.Lag
 	lagging time.Duration // how long Load.Lag has exceeded maxLag plus excused
 	excused time.Duration // the lag that the last pause or takeover has left
+	backlog float64       // the waiting calls that the last pause or takeover has left
+	stands  time.Duration // how long the queue has held calls that are older than burstTime, apart from backlog
 	trickle meanRate      // calls served since the last measured commit, or since the queue was empty
 	spurt   meanRate      // calls served since the queue began to grow; rate is still rising then
 	paused  time.Duration // how long calls have been waiting while hardly any was served
@@ -187,7 +191,7 @@ func (t *Throttle) full(now time.Time, waiting int) bool {
 func (t *Throttle) bursting(now time.Time, waiting int) bool {
 	burst := max(minBurst, max(t.peak, t.spurt.rate)*(t.base+burstTime).Seconds())
 	sudden := t.growing >= suddenAfter && now.After(t.settles) && float64(waiting) > burst
-	return !sudden && !t.overloaded(now) && t.growing < growingAfter && !t.full(now, waiting-maxBurst)
+	return !sudden && !t.overloaded(now) && max(t.growing, t.stands) < growingAfter && !t.full(now, waiting-maxBurst)
 }
 
 // sample updates the measurements. The caller must hold mu.
@@ -197,8 +201,12 @@ func (t *Throttle) sample(now time.Time, waiting int, load Load) {
 	// If overflowing calls counted as served, they would widen the window, and ever more calls would overflow.
 	lost := int(load.Overflowed - t.load.Overflowed)
 	served := max(float64(t.admitted-t.withdrawn+t.waiting-waiting-lost), 0) / elapsed.Seconds()
-	// A temporary stall in processing must not lower the estimated call rate that the node can sustain.
-	if served > t.rate || !t.full(now, waiting) || t.overloaded(now) {
+	t.steady += weight * (served - t.steady)
+	// A temporary stall in processing must not lower the estimated call rate that the node can sustain. Single samples
+	// must not raise it either, because a large commit serves many calls at once.
+	if t.full(now, waiting) && !t.overloaded(now) {
+		t.rate = max(t.rate, t.steady)
+	} else {
 		t.rate += weight * (served - t.rate)
 	}
 	t.peak = max(t.rate, t.peak*(1-float64(elapsed)/float64(peakOver)))
@@ -210,7 +218,7 @@ func (t *Throttle) sample(now time.Time, waiting int, load Load) {
 		t.trickle = meanRate{}
 	}
 	stuck := waiting > 0 && (served == 0 || !load.Committing && t.trickle.rate <= stuckShare*t.peak)
-	t.watch(now, step, stuck, load)
+	t.watch(now, step, stuck, waiting, load)
 	if t.spurt.add(served, elapsed); t.growing == 0 {
 		t.spurt = meanRate{}
 	}
@@ -243,9 +251,10 @@ func (t *Throttle) sample(now time.Time, waiting int, load Load) {
 	t.offered, t.admitted, t.withdrawn = 0, 0, 0
 }
 
-// watch notices pauses, takeovers and a lasting lag. The caller must hold mu.
-func (t *Throttle) watch(now time.Time, step time.Duration, stuck bool, load Load) {
-	if t.paused += step; !stuck {
+// watch notices pauses, takeovers, a lasting lag and a lasting queue. The caller must hold mu.
+func (t *Throttle) watch(now time.Time, step time.Duration, stuck bool, waiting int, load Load) {
+	// An overload also causes pauses. They begin with a long queue, and must not excuse it.
+	if t.paused += step; !stuck || t.paused == step && t.stands > 0 {
 		t.paused = 0
 	}
 	elapsed := now.Sub(t.sampled)
@@ -253,13 +262,18 @@ func (t *Throttle) watch(now time.Time, step time.Duration, stuck bool, load Loa
 	if t.paused >= pauseAfter || frozen || load.Adopted != t.load.Adopted {
 		t.settles = now.Add(settleFor)
 	}
-	t.excused -= time.Duration(min(float64(elapsed)/float64(peakOver), 1) * float64(t.excused))
+	kept := max(1-float64(elapsed)/float64(peakOver), 0)
+	t.excused, t.backlog = time.Duration(kept*float64(t.excused)), kept*t.backlog
 	if !now.After(t.settles) {
-		t.excused = max(t.excused, load.Lag)
+		t.excused, t.backlog = max(t.excused, load.Lag), max(t.backlog, float64(waiting))
 	}
-	if load.Lag > maxLag+t.excused {
-		t.lagging = min(t.lagging+step, 2*laggingAfter)
-	} else {
-		t.lagging = max(t.lagging-elapsed, 0)
+	lasted := func(so time.Duration, holds bool, enough time.Duration) time.Duration {
+		if holds {
+			return min(so+step, 2*enough)
+		}
+		return max(so-elapsed, 0)
 	}
+	t.lagging = lasted(t.lagging, load.Lag > maxLag+t.excused, laggingAfter)
+	recent := max(minBurst, t.demand*(t.base+burstTime).Seconds())
+	t.stands = lasted(t.stands, float64(waiting) > recent+t.backlog, growingAfter)
 }

@@ -14,10 +14,11 @@ type queue struct {
 	now        time.Time
 	capacity   float64
 	commit     time.Duration
-	busy       time.Time   // the queue is busy until this time
-	stalled    time.Time   // nothing is committed until this time
-	done       []time.Time // when each waiting call will be finished
-	limit      int         // calls that fit into the queue; 0 means any number
+	period     time.Duration // calls finish only at multiples of this time; 0 means at any time
+	busy       time.Time     // the queue is busy until this time
+	stalled    time.Time     // nothing is committed until this time
+	done       []time.Time   // when each waiting call will be finished
+	limit      int           // calls that fit into the queue; 0 means any number
 	overflowed uint64
 	adopted    uint64
 	lags       bool // the queue is in front of call control, so its delay is measured as lag
@@ -45,7 +46,7 @@ func (q *queue) enter() (wait time.Duration, ok bool) {
 	}
 	wait = max(q.busy.Sub(q.now), q.stalled.Sub(q.now), 0) + time.Duration(float64(time.Second)/q.capacity)
 	q.busy = q.now.Add(wait)
-	q.done = append(q.done, q.busy.Add(q.commit))
+	q.done = append(q.done, q.busy.Add(q.commit+q.period).Truncate(q.period))
 	return wait, true
 }
 
@@ -110,6 +111,32 @@ func TestThrottleCutsASuddenOverloadShort(t *testing.T) {
 				t.Errorf("%g times %g calls per second: %.0f are served, and calls wait up to %v", load, capacity, served, longest)
 			}
 		}
+	}
+}
+
+// Nodes that share a machine can keep a long queue that no longer grows, because the others reject calls and leave them the CPU.
+func TestThrottleRemovesALastingQueue(t *testing.T) {
+	q := &queue{capacity: 340, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
+	q.serve(330, 5*time.Second)
+	for range 450 {
+		q.enter()
+	}
+	if _, served, delay := q.serve(330, 6*time.Second); delay > queueTarget*11/10 || served < 0.9*330 {
+		t.Errorf("%.0f calls per second are served, and calls wait up to %v", served, delay)
+	}
+}
+
+// Large commits serve many calls in one measurement and none in the next. Only their mean shows the capacity.
+func TestThrottleAveragesLargeCommits(t *testing.T) {
+	q := &queue{capacity: 450, period: 150 * time.Millisecond, now: time.Unix(1000, 0)}
+	q.serve(0.8*q.capacity, 5*time.Second)
+	var longest time.Duration
+	for range 200 {
+		q.serve(1.3*q.capacity, 50*time.Millisecond)
+		longest = max(longest, q.busy.Sub(q.now))
+	}
+	if longest > burstTime+suddenAfter+2*q.period {
+		t.Errorf("calls wait up to %v", longest)
 	}
 }
 
