@@ -41,12 +41,15 @@ type work struct {
 // The calls per second at which work is counted.
 const answeredRate, diallerRate = 200, 800
 
+// countWarmUp exceeds the time for which ended calls are remembered, so the tables have stopped growing by then.
+const countWarmUp = 70 * time.Second
+
 // countWork counts what the nodes do for each call. It has its own turns, because counting system calls takes CPU time.
 func (c *comparison) countWork(ctx context.Context) error {
 	if !c.counts {
 		return nil
 	}
-	length := memoryWarmUp + time.Duration(c.rounds+1)*c.each
+	length := countWarmUp + time.Duration(c.rounds+1)*c.each
 	answered := func(nodes *local.Cluster) error {
 		return c.call(ctx, tandemTarget(ctx, nodes), answeredRate, length, &turn{})
 	}
@@ -73,7 +76,7 @@ func (c *comparison) countUnder(ctx context.Context, label string, cfg bench.Con
 	loaded := make(chan error, 1)
 	go func() { loaded <- load(nodes) }()
 	defer func() { err = errors.Join(err, <-loaded, stop()) }()
-	sleep(ctx, memoryWarmUp)
+	sleep(ctx, countWarmUp)
 	w := work{label: label, counts: map[string]sample{}}
 	for range c.rounds {
 		sums := map[string]float64{}
