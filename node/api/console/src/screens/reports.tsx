@@ -5,7 +5,7 @@ import { command, curl } from "../lib/export";
 import { child, go, here, type Query, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff } from "../lib/session";
-import { count, dateTime, label, t } from "../lib/text";
+import { dateTime, label, t } from "../lib/text";
 import type { Report, ReportKind, ReportTable } from "../lib/types";
 import { Bar } from "../ui/chart";
 import { Failure, Task } from "../ui/feedback";
@@ -108,15 +108,11 @@ function Question({ kind, query }: Props) {
   );
 }
 
-/** shownRows limits a table unless the user asks for more. Files always have all rows. */
-const shownRows = 1000;
-
 /** These reports set the lengths of their tables themselves. */
 const withOwnLimit = ["morning", "statement", "top", "worst"];
 
 function Answer({ kind, query }: Props) {
-  const limited = !query.limit && !withOwnLimit.includes(kind.name);
-  const asked = limited ? { ...query, limit: shownRows + 1 } : query;
+  const asked = query.limit || withOwnLimit.includes(kind.name) ? query : { ...query, limit: maxShown + 1 };
   const { data: report, error } = useLoad(
     kind.name,
     (signal) => get<Report>(child("/reports", kind.name), asked, transferTimeout, signal),
@@ -136,13 +132,7 @@ function Answer({ kind, query }: Props) {
       <Trend kind={kind.name} report={report} query={query} />
       {report.tables.map((table) => (
         <Card title={report.tables.length > 1 ? t(table.title) : undefined}>
-          {limited && table.rows.length > shownRows && (
-            <p class="notice">
-              {t("Only the first {0} rows are shown. The totals and the files include all rows.", count(shownRows))}{" "}
-              <a href={here({ limit: 100_000 })}>{t("Show all rows")}</a>
-            </p>
-          )}
-          <Numbers of={limited ? { ...table, rows: table.rows.slice(0, shownRows) } : table} kind={kind} query={query} />
+          <Numbers of={table} kind={kind} query={query} />
         </Card>
       ))}
     </>
