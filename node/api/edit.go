@@ -99,13 +99,14 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 // run stores nothing, so it takes every password for the stored one.
 func (x resource[R, S, T]) skipsPassword(ctx context.Context, key string, e *edit) bool {
 	switch {
-	case len(e.named) != 1 || !e.named[0].Secret || e.change.If == fsm.IfCurrent && e.change.Revision != e.revision:
+	case x.samePassword == nil, len(e.named) != 1 || !e.named[0].Secret || e.change.If == fsm.IfCurrent && e.change.Revision != e.revision:
 		return false
 	case x.server.within != nil:
-		return requesterFrom(ctx).batch != "" && e.named[0].IsSet() && schema.Of(e.old).Numbered(e.named[0].Number).IsSet()
+		who := requesterFrom(ctx)
+		return who.batch != "" && who.tenant() == "" && e.named[0].IsSet() && schema.Of(e.old).Numbered(e.named[0].Number).IsSet()
 	}
 	b := batchOf(ctx)
-	return b != nil && x.samePassword != nil && x.samePassword(e.old.(R), e.next.(R)) && b.wouldCommit(ctx, x.server, key)
+	return b != nil && x.samePassword(e.old.(R), e.next.(R)) && b.wouldCommit(ctx, x.server, key)
 }
 
 func (x resource[R, S, T]) begin(ctx context.Context, id string) *edit {
