@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
-	"sync"
 
 	sipgo "github.com/emiago/sipgo/sip"
 )
@@ -22,18 +21,13 @@ type URI struct {
 	header bool // the URI has headers after a '?'
 }
 
-// parsedURIs recycles the output of sipgo's parser, which cannot stay on the stack.
-var parsedURIs = sync.Pool{New: func() any { return new(sipgo.Uri) }}
-
 // ParseURI parses a URI without angle brackets.
 func ParseURI(s string) (URI, error) {
+	var parsed sipgo.Uri
 	if s == "" || len(s) > maxLine || !clean(s) {
 		return URI{}, fmt.Errorf("%w: bad uri", ErrMessage)
 	}
-	parsed := parsedURIs.Get().(*sipgo.Uri)
-	defer parsedURIs.Put(parsed)
-	*parsed = sipgo.Uri{}
-	if err := sipgo.ParseUri(s, parsed); err != nil {
+	if err := sipgo.ParseUri(s, &parsed); err != nil {
 		return URI{}, fmt.Errorf("%w: uri %q: %v", ErrMessage, s, err)
 	}
 	u := URI{Scheme: strings.ToLower(parsed.Scheme), text: s}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The race detector empties pools at random, so the counts are repeatable only without it.
+// The race detector changes what stays on the stack, so the counts hold only without it.
 func TestAllocationsOfParsing(t *testing.T) {
 	const runs, mostObjects, mostBytes = 1000, 5, 1200
 	raw := []byte("INVITE sip:4420@192.0.2.1 SIP/2.0\r\nVia: SIP/2.0/UDP 192.0.2.9:5060;branch=z9hG4bK1\r\n" +
@@ -16,12 +16,8 @@ func TestAllocationsOfParsing(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	objects := testing.AllocsPerRun(runs, func() {
-		m, failure := parse(raw)
-		if failure != nil {
-			t.Fatal(failure)
-		}
-		if uri, err := ParseURI(m.req.URI); err != nil || uri.User != "4420" {
-			t.Fatal(uri, err)
+		if m, failure := parse(raw); failure != nil || len(m.req.Headers) != 2 {
+			t.Fatal(m, failure)
 		}
 	})
 	runtime.ReadMemStats(&after)

@@ -90,7 +90,7 @@ type State struct {
 	externals table.Table[core.CallID, external]
 	sounds    table.Table[string, sounds.Sound]
 	cdrs      []CDR // CDRs written by the log entry that is being applied
-	spareCDR  *CDR  // memory for the next CDR, to which nothing else refers; may be nil
+	freeCDR   *CDR  // memory for the next CDR, to which nothing else refers; may be nil
 
 	hangUps    table.Table[string, hangUp]
 	hangUpWork entryWork

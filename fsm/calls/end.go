@@ -194,7 +194,7 @@ func (s *State) end(tx *core.Tx, c *Call, b *EndCall, node core.NodeID, d *ended
 	s.removeCall(tx, c, e, t)
 	s.offerUnspent(tx, c, r)
 	s.judgeChain(tx, b.Call, d)
-	s.spareCDR, d.CDR = r, nil // the output and the tombstone have copies
+	s.freeCDR, d.CDR = r, nil // the output and the tombstone have copies
 	return Result{CDR: t.CDR, Fee: r.Fee}
 }
 

@@ -18,8 +18,8 @@ const shortestConnection = talk.ShortestConnection
 
 // judgeFirst returns the first CDR of a released call, without its fee and cost. It updates c and e with the verdict.
 func (s *State) judgeFirst(tx *core.Tx, c *Call, d *ended, e *ending) *CDR {
-	r := s.spareCDR
-	if s.spareCDR = nil; r == nil {
+	r := s.freeCDR
+	if s.freeCDR = nil; r == nil {
 		r = new(CDR)
 	}
 	*r = c.cdr(*e)
