@@ -156,7 +156,7 @@ func ExplainProblem(err error, p *client.Problem) *Failure {
 	case client.CodeConflict:
 		f.Next = cmp.Or(f.Next, "resolve the conflict, then repeat the command")
 	case client.CodeInvalid:
-		f.Next = cmp.Or(f.Next, "correct the command and repeat it; nothing was changed")
+		f.Next = cmp.Or(f.Next, "correct the command or its file, and repeat it") // its earlier requests may have succeeded
 	}
 	lines := make([]string, 0, len(p.Errors))
 	for i, e := range p.Errors {
