@@ -60,10 +60,10 @@ func (c *Call) Delta(dialogA, dialogB, media []byte) Delta {
 // appendChanges describes part by the ranges of base that it contains, and the bytes between them. Its work is linear in
 // both lengths, although the text comes from the call's peers.
 func appendChanges(delta, base, part []byte) []byte {
-	const word = 8
+	const word, stride = 8, minRange - 8 // each range of minRange bytes has a word that begins at a multiple of stride
 	slot := func(b []byte) uint64 { return binary.LittleEndian.Uint64(b) * goldenRatio >> (64 - slotBits) }
-	var places [1 << slotBits]int32 // where base has a word with that hash; each range of minRange bytes has such a word
-	for from := 0; from+word <= len(base); from += minRange - word {
+	var places [1 << slotBits]int32 // the first place in base with that hash, from which a range can extend furthest
+	for from := len(base)/stride*stride - word; from >= 0; from -= stride {
 		places[slot(base[from:])] = int32(from)
 	}
 	appendNew := func(b []byte) { delta = append(binary.AppendUvarint(delta, uint64(len(b))), b...) }
