@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -80,32 +79,6 @@ func (p *process) cpu() (sum time.Duration) {
 		}
 	}
 	return sum
-}
-
-// watchMachine returns a function that tells how much CPU time the whole machine has used since this call. That is the time in
-// which its cores were not idle, because a kernel may only sample the other times in /proc/stat, but measures the idle time.
-func watchMachine() (func() (time.Duration, error), error) {
-	began := time.Now()
-	_, before, err := idleTime()
-	return func() (time.Duration, error) {
-		cores, after, err := idleTime()
-		all, idle := time.Since(began)*time.Duration(cores), after-before
-		if err == nil && idle < all/10 {
-			err = errors.New("the cores were busy for more than 90 % of the time, which hides differences: use an idle machine or fewer -voices")
-		}
-		return all - idle, err
-	}, err
-}
-
-// idleTime returns the number of cores, and how long they have been idle or waiting for a disk.
-func idleTime() (cores int, idle time.Duration, _ error) {
-	text, err := os.ReadFile("/proc/stat")
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 5 && f[0] != "cpu" && strings.HasPrefix(f[0], "cpu") {
-			cores, idle = cores+1, idle+ticks(f[4])+ticks(f[5])
-		}
-	}
-	return cores, idle, err
 }
 
 func ticks(field string) time.Duration {

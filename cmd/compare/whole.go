@@ -28,8 +28,8 @@ type whole struct {
 
 const (
 	sipPort, tlsPort = 5060, 5061
-	hangUpRate       = 400             // calls per second
-	restTime         = 2 * time.Second // lets a program finish its start before the measurement begins
+	hangUpRate       = 400         // calls per second
+	restTime         = time.Second // lets a program finish its start before the measurement begins
 )
 
 // measureWholeCalls measures calls from their set-up to their end, with voice in both directions. A relay in the kernel works in
@@ -134,35 +134,39 @@ func (c *comparison) wholeCalls(ctx context.Context, parties dialler.Config, fin
 	}
 	defer func() { err = errors.Join(err, voice.Close()) }()
 	sleep(ctx, restTime)
-	spent, err := watchMachine()
-	if err != nil {
-		return 0, err
-	}
+	cpu, err := c.machineTime(ctx, func() error {
+		heard, err := c.converse(ctx, parties, d, voice)
+		if err != nil {
+			return err
+		}
+		return finish(heard)
+	})
+	return cpu.Seconds() * 1000 / float64(c.voices), err
+}
+
+// converse places the calls, plays their voice and hangs them up.
+func (c *comparison) converse(ctx context.Context, parties dialler.Config, d *dialler.Dialler, voice *dialler.Voice) (heard dialler.VoiceReport, _ error) {
 	batch, paths := bench.Hold(ctx, d, c.voices)
 	for _, path := range paths {
 		if parties.AtCarrier == nil && (path.Caller.Addr() == parties.Carrier || path.Callee.Addr() == parties.Customer) {
-			return 0, fmt.Errorf("the voice of a call to %s is not relayed", parties.Targets[0])
+			return heard, fmt.Errorf("the voice of a call to %s is not relayed", parties.Targets[0])
 		}
 	}
 	if len(paths) < c.voices {
-		return 0, fmt.Errorf("%s answered only %d of %d calls", parties.Targets[0], len(paths), c.voices)
+		return heard, fmt.Errorf("%s answered only %d of %d calls", parties.Targets[0], len(paths), c.voices)
 	}
 	talking, hush := context.WithTimeout(ctx, c.talk)
 	defer hush()
-	heard := voice.Play(talking, paths)
+	heard = voice.Play(talking, paths)
 	d.HangUp(ctx, batch, hangUpRate)
 	ending, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
 	for _, call := range d.Wait(ending, batch) {
 		if call.Dropped || call.Finished.IsZero() {
-			return 0, fmt.Errorf("call %s to %s did not end with the caller's BYE", call.ID, call.Target)
+			return heard, fmt.Errorf("call %s to %s did not end with the caller's BYE", call.ID, call.Target)
 		}
 	}
-	if err := finish(heard); err != nil {
-		return 0, err
-	}
-	cpu, err := spent()
-	return cpu.Seconds() * 1000 / float64(c.voices), err
+	return heard, nil
 }
 
 // relayed returns an error unless a switch has delivered the voice, encrypted to the callers if they use SRTP and plain otherwise.
