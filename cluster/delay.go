@@ -43,6 +43,9 @@ func (c *Cluster) CommitDelay() (mean time.Duration, ok bool) {
 	return c.proposer.delays.take()
 }
 
+// WriteDelay returns how long this node's disk has recently needed to store log entries.
+func (c *Cluster) WriteDelay() time.Duration { return time.Duration(c.disk.usual.Load()) }
+
 // CommitTotals returns the sum and the number of all commit delays (see [Cluster.CommitDelay]) since the node started.
 func (c *Cluster) CommitTotals() (sum time.Duration, commits uint64) {
 	c.proposer.mu.Lock()

@@ -20,6 +20,8 @@ const (
 	exitAfter = 60 * time.Second
 	// shortageRetry is how often a write is retried during a [Shortage].
 	shortageRetry = 250 * time.Millisecond
+	// averagedWrites is about how many writes the usual duration of a write is averaged over.
+	averagedWrites = 8
 	// logCache is the number of newest entries kept in memory for followers.
 	logCache = 128
 )
@@ -34,6 +36,7 @@ type diskMonitor struct {
 	fatal func(error)
 	lacks atomic.Value // the Shortage for which a write is waiting
 	quit  chan struct{}
+	usual atomic.Int64 // moving average of the time that storing entries takes
 
 	mu     sync.Mutex  // guards the fields below
 	writes []time.Time // start times of the writes in progress, oldest first
@@ -94,7 +97,14 @@ func (g *diskMonitor) StoreLogs(logs []*raft.Log) error {
 		time.AfterFunc(time.Second, func() { g.LogStore.StoreLogs(copied) })
 		return nil
 	}
+	defer g.noteStored(time.Now())
 	return g.watch("store", true, func() error { return g.LogStore.StoreLogs(logs) })
+}
+
+// noteStored adds a write to the moving average. Raft stores entries from one goroutine.
+func (g *diskMonitor) noteStored(began time.Time) {
+	usual := g.usual.Load()
+	g.usual.Store(usual + (int64(min(time.Since(began), muteAfter))-usual)/averagedWrites)
 }
 
 // DeleteRange implements raft.LogStore.

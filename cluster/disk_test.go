@@ -7,6 +7,23 @@ import (
 	"time"
 )
 
+func TestUsualDurationOfAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var takes time.Duration
+		g := newDiskMonitor(nil, func(bool, func() error) error { time.Sleep(takes); return nil }, nil)
+		for _, takes = range []time.Duration{100 * time.Millisecond, 2 * time.Millisecond} {
+			for range 10 * averagedWrites {
+				if err := g.StoreLogs(nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if usual := time.Duration(g.usual.Load()); (usual - takes).Abs() > takes/10 {
+				t.Errorf("writes of %v count as %v", takes, usual)
+			}
+		}
+	})
+}
+
 // TestWritesBesideEachOther checks that a hanging write is detected even after an earlier, overlapping write has
 // finished. Writes overlap when Raft compacts its log, and a leader whose disk hangs at that time must be replaced too.
 func TestWritesBesideEachOther(t *testing.T) {

@@ -104,7 +104,8 @@ func (n *Node) h323Port() uint16 { return cmp.Or(n.opts.H323Port, directory.H323
 func (n *Node) newEndpoint(l *listener.Listener, cfg sip.Config) (*sip.Endpoint, error) {
 	filter := &ingress.Filter{
 		State: n.replica, Admission: n.admission, Throttle: &n.throttle, Calls: n.calls, Phones: n.phones, Gateways: n.gateways,
-		Open: &n.phoned, Roaming: &n.roaming, MaxCPS: n.opts.SIP.MaxCPS, Serving: n.Serving, CommitDelay: n.cluster.CommitDelay, Logger: n.log,
+		Open: &n.phoned, Roaming: &n.roaming, MaxCPS: n.opts.SIP.MaxCPS, Serving: n.Serving, Logger: n.log,
+		CommitDelay: n.cluster.CommitDelay, WriteDelay: n.cluster.WriteDelay,
 	}
 	if err := filter.Attach(l, &cfg); err != nil {
 		return nil, err

@@ -19,6 +19,8 @@ const (
 	// In an overload, the target falls by lagWeight times [Load].Lag, but not below minTarget. Each of a call's later
 	// messages and commits suffers that lag again, and unlike a slow disk it does depend on the load.
 	lagWeight, minTarget = 5, 80 * time.Millisecond
+	// slowWrites is how many usual writes to the log the target must still cover, because their durations vary.
+	slowWrites = 3
 	// maxBaseDelay is the upper limit for the estimated commit delay of an idle cluster.
 	maxBaseDelay = 200 * time.Millisecond
 	// minWindow is the smallest window of a [Throttle]. The window is the number of new calls that may wait for their
@@ -65,6 +67,7 @@ const (
 type Load struct {
 	Commit     time.Duration // mean commit delay since the previous measurement
 	Committing bool          // false if there was no commit, or an election has delayed all commits
+	Write      time.Duration // how long a write to the log takes
 	Lag        time.Duration // how long received requests wait for their call, including the time in the socket's buffer
 	Overflowed uint64        // running total of admitted calls that have overflowed a later queue
 	Adopted    uint64        // running total of calls that the node has taken over
@@ -96,6 +99,7 @@ type Throttle struct {
 	paused  time.Duration // how long calls have been waiting while hardly any was served
 	settles time.Time     // when the backlog of the last pause or takeover should be gone
 	demand  float64       // calls offered per second
+	intake  float64       // calls that enter the queue per second
 	base    time.Duration // commit delay of the idle cluster
 	growing time.Duration // how long the queue has been growing beyond the window
 	left    int           // calls waiting after the last measurement interval that had commits
@@ -178,18 +182,22 @@ func (t *Throttle) Share(now time.Time) float64 {
 
 func (t *Throttle) overloaded(now time.Time) bool { return now.Sub(t.refused) < overAfter }
 
+// unloaded returns the part of a commit's delay that rejecting calls would not shorten. A call waits for the write in
+// progress and for its own.
+func (t *Throttle) unloaded() time.Duration { return max(t.base, min(2*t.load.Write, maxBaseDelay)) }
+
 // full reports whether the waiting calls fill the window.
 func (t *Throttle) full(now time.Time, waiting int) bool {
 	target := queueTarget
 	if t.overloaded(now) {
-		target = max(queueTarget-lagWeight*t.lag, minTarget)
+		target = max(queueTarget-lagWeight*t.lag, minTarget, min(slowWrites*t.load.Write, queueTarget))
 	}
-	return float64(waiting) >= max(minWindow, t.rate*(t.base+target).Seconds())
+	return float64(waiting) >= max(minWindow, t.rate*(t.unloaded()+target).Seconds())
 }
 
 // bursting reports whether the calls beyond the window may be a burst or the backlog of a stall, and not an overload.
 func (t *Throttle) bursting(now time.Time, waiting int) bool {
-	burst := max(minBurst, max(t.peak, t.spurt.rate)*(t.base+burstTime).Seconds())
+	burst := max(minBurst, max(t.peak, t.spurt.rate)*(t.unloaded()+burstTime).Seconds())
 	sudden := t.growing >= suddenAfter && now.After(t.settles) && float64(waiting) > burst
 	return !sudden && !t.overloaded(now) && max(t.growing, t.stands) < growingAfter && !t.full(now, waiting-maxBurst)
 }
@@ -212,6 +220,7 @@ func (t *Throttle) sample(now time.Time, waiting int, load Load) {
 	t.peak = max(t.rate, t.peak*(1-float64(elapsed)/float64(peakOver)))
 	t.lag += time.Duration(weight * float64(load.Lag-t.lag))
 	t.demand += weight * (float64(t.offered)/elapsed.Seconds() - t.demand)
+	t.intake += weight * (float64(t.admitted-t.withdrawn)/elapsed.Seconds() - t.intake)
 	t.share += min(float64(elapsed)/float64(shareOver), 1) * (float64(t.offered-t.admitted)/float64(max(t.offered, 1)) - t.share)
 	step := min(elapsed, 2*sampleEvery) // a process that has stood still has observed nothing
 	if t.trickle.add(served, elapsed); load.Committing || waiting == 0 {
@@ -253,8 +262,7 @@ func (t *Throttle) sample(now time.Time, waiting int, load Load) {
 
 // watch notices pauses, takeovers, a lasting lag and a lasting queue. The caller must hold mu.
 func (t *Throttle) watch(now time.Time, step time.Duration, stuck bool, waiting int, load Load) {
-	// An overload also causes pauses. They begin with a long queue, and must not excuse it.
-	if t.paused += step; !stuck || t.paused == step && t.stands > 0 {
+	if t.paused += step; !stuck {
 		t.paused = 0
 	}
 	elapsed := now.Sub(t.sampled)
@@ -274,6 +282,8 @@ func (t *Throttle) watch(now time.Time, step time.Duration, stuck bool, waiting 
 		return max(so-elapsed, 0)
 	}
 	t.lagging = lasted(t.lagging, load.Lag > maxLag+t.excused, laggingAfter)
-	recent := max(minBurst, t.demand*(t.base+burstTime).Seconds())
-	t.stands = lasted(t.stands, float64(waiting) > recent+t.backlog, growingAfter)
+	if !stuck { // a pause may turn out to be an election
+		recent := max(minBurst, t.intake*(t.unloaded()+burstTime).Seconds())
+		t.stands = lasted(t.stands, float64(waiting) > recent+t.backlog, growingAfter)
+	}
 }

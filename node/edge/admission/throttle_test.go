@@ -21,6 +21,7 @@ type queue struct {
 	limit      int           // calls that fit into the queue; 0 means any number
 	overflowed uint64
 	adopted    uint64
+	withdrawn  int  // calls that end at a rate limit, for each call that serve offers
 	lags       bool // the queue is in front of call control, so its delay is measured as lag
 }
 
@@ -56,6 +57,11 @@ func (q *queue) serve(rate float64, length time.Duration) (refused, served float
 	calls := rate * length.Seconds()
 	for i := range int(calls) {
 		q.now = q.now.Add(time.Duration(float64(time.Second) / rate))
+		for range q.withdrawn {
+			if q.admit(Sender{}) {
+				q.throttle.Withdraw()
+			}
+		}
 		if !q.admit(Sender{}) {
 			refused += 1 / calls
 			continue
@@ -116,13 +122,31 @@ func TestThrottleCutsASuddenOverloadShort(t *testing.T) {
 
 // Nodes that share a machine can keep a long queue that no longer grows, because the others reject calls and leave them the CPU.
 func TestThrottleRemovesALastingQueue(t *testing.T) {
-	q := &queue{capacity: 340, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
-	q.serve(330, 5*time.Second)
-	for range 450 {
+	for _, withdrawn := range []int{0, 2} {
+		q := &queue{capacity: 340, commit: 2 * time.Millisecond, now: time.Unix(1000, 0), withdrawn: withdrawn}
+		q.serve(330, 5*time.Second)
+		for range 450 {
+			q.enter()
+		}
+		if _, served, delay := q.serve(330, 6*time.Second); delay > queueTarget*11/10 || served < 0.9*330 {
+			t.Errorf("with %d withdrawn for each call, %.0f calls per second are served, and calls wait up to %v", withdrawn, served, delay)
+		}
+	}
+}
+
+func TestThrottleBearsAnElectionAfterABurst(t *testing.T) {
+	q := &queue{capacity: 1000, commit: 2 * time.Millisecond, now: time.Unix(1000, 0)}
+	q.serve(130, 5*time.Second)
+	for range 300 {
 		q.enter()
 	}
-	if _, served, delay := q.serve(330, 6*time.Second); delay > queueTarget*11/10 || served < 0.9*330 {
-		t.Errorf("%.0f calls per second are served, and calls wait up to %v", served, delay)
+	q.serve(130, 100*time.Millisecond)
+	q.stalled = q.now.Add(1500 * time.Millisecond)
+	for i := range q.done {
+		q.done[i] = q.done[i].Add(1500 * time.Millisecond)
+	}
+	if refused, _, _ := q.serve(130, 5*time.Second); refused > 0 {
+		t.Errorf("%.3f are rejected", refused)
 	}
 }
 
@@ -275,6 +299,7 @@ type batches struct {
 	now, done       time.Time // done is when the current commit ends
 	capacity        float64   // calls per second of CPU time
 	write           func() time.Duration
+	usual, lag      time.Duration // the moving average of write, and a constant Load.Lag
 	queued, writing int
 	delay           time.Duration // duration of the last commit; 0 after the throttle has read it
 }
@@ -290,7 +315,9 @@ func (b *batches) serve(rate float64, group int, length time.Duration) (refused,
 		for b.queued+b.writing > 0 && !b.now.Before(b.done) {
 			served += float64(b.writing) / length.Seconds()
 			b.delay, b.writing, b.queued = took, b.queued, 0
-			took = b.write() + time.Duration(float64(b.writing)/b.capacity*float64(time.Second))
+			write := b.write()
+			b.usual += (write - b.usual) / 8
+			took = write + time.Duration(float64(b.writing)/b.capacity*float64(time.Second))
 			b.done = b.done.Add(took)
 		}
 		if b.queued+b.writing == 0 {
@@ -308,7 +335,7 @@ func (b *batches) serve(rate float64, group int, length time.Duration) (refused,
 func (b *batches) measure() Load {
 	d := b.delay
 	b.delay = 0
-	return Load{Commit: d, Committing: d > 0}
+	return Load{Commit: d, Committing: d > 0, Write: b.usual, Lag: b.lag}
 }
 
 // A disk that becomes slow delays every commit, but group commit still serves all calls. No call may be rejected.
@@ -321,6 +348,25 @@ func TestThrottleIgnoresASlowDisk(t *testing.T) {
 			b.write = func() time.Duration { return time.Duration(random.Int64N(int64(slowest))) }
 			if refused, served := b.serve(rate, 1, time.Minute); refused > 0 {
 				t.Errorf("writes of up to %v at %g calls per second: %.3f are rejected, %.0f served", slowest, rate, refused, served)
+			}
+		}
+	}
+}
+
+// The window of an overloaded node must cover the disk's delay. Otherwise it would shrink with the rate that it allows.
+func TestThrottleRecoversOnASlowDisk(t *testing.T) {
+	for _, c := range []struct{ slowest, lag time.Duration }{{200 * time.Millisecond, 0}, {100 * time.Millisecond, 35 * time.Millisecond}} {
+		for seed := range uint64(5) {
+			b := &batches{capacity: 3000, now: time.Unix(1000, 0), lag: c.lag, write: func() time.Duration { return time.Millisecond }}
+			b.serve(50, 1, 5*time.Second)
+			random := rand.New(rand.NewPCG(seed, 2))
+			b.write = func() time.Duration { return time.Duration(random.Int64N(int64(c.slowest))) }
+			if refused, _ := b.serve(6000, 1, 3*time.Second); refused == 0 {
+				t.Fatal("the node was never overloaded")
+			}
+			b.serve(700, 1, 10*time.Second)
+			if refused, _ := b.serve(700, 1, 10*time.Second); refused > 0 {
+				t.Errorf("%+v, seed %d: %.3f are still rejected", c, seed, refused)
 			}
 		}
 	}

@@ -62,6 +62,7 @@ type Filter struct {
 	MaxCPS      int          // new calls per second; 0 means no limit
 	Serving     func() bool
 	CommitDelay func() (time.Duration, bool)
+	WriteDelay  func() time.Duration
 	Logger      *slog.Logger
 }
 
@@ -266,7 +267,7 @@ func (f *Filter) hasCapacity(src netip.AddrPort, req *sip.Request, queued int) b
 	from := f.Admission.SenderAt(src.Addr())
 	measure := func() (l admission.Load) {
 		l.Commit, l.Committing = f.CommitDelay()
-		l.Lag = max(req.Waited(now), f.Calls.Lag())
+		l.Write, l.Lag = f.WriteDelay(), max(req.Waited(now), f.Calls.Lag())
 		l.Overflowed, l.Adopted = f.Calls.Overflowed(), f.Calls.Stats().Get(call.Adoptions)
 		return l
 	}
