@@ -124,6 +124,23 @@ func TestFailingChangeConfirmsNoPassword(t *testing.T) {
 	})
 }
 
+// A real run writes every secret other than the password of a phone or gateway, so a dry run must try that too.
+func TestDryRunSkipsOnlyDevicePasswords(t *testing.T) {
+	w := guessWorld(t)
+	err := w.admin.DryRun(t.Context(), func(c *client.Client) error {
+		for collection, id := range map[string]string{"/phones": "1001", "/lookups": "lrn"} {
+			before := w.sendBatch(c, collection, client.ObjectRequest{Method: http.MethodGet, ID: id})
+			if skipped := w.sendBatch(c, collection, passwordPatch(id, wrongPassword, "")) == before; skipped != (collection == "/phones") {
+				t.Errorf("%s: skipped is %t", collection, skipped)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestBatchSkipsUnchangedPasswords(t *testing.T) {
 	w := guessWorld(t)
 	index, audited := w.index, w.auditEntries()
