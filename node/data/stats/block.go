@@ -167,9 +167,10 @@ func (c codec) writeBlock(b *bolt.Bucket, start core.Time, t *table) error {
 // from its hours. It merges cell by cell, so that a day with millions of cells is never fully unpacked in memory.
 func (c codec) mergeBlocks(coarse, fine *bolt.Bucket, grain int, start core.Time) error {
 	var parts []*blockReader
-	for t := start; t < start+grains[grain]; t += grains[grain-1] {
+	starts := fine.Cursor()
+	for key, _ := starts.Seek(timeKey(start)); key != nil && timeOfKey(key) < start+grains[grain]; key, _ = starts.Seek(timeKey(timeOfKey(key) + 1)) {
 		r := &blockReader{codec: c}
-		r.seek(fine, t, nil)
+		r.seek(fine, timeOfKey(key), nil)
 		parts = append(parts, r)
 	}
 	w := blockWriter{codec: c, bucket: coarse, start: start}

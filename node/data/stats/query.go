@@ -123,7 +123,8 @@ type scan struct {
 	view    view
 	codec   codec
 	visit   func(Key, *Totals)
-	last    Key // of the previous cell, whose names the next cell usually shares
+	ahead   core.Time // see progress
+	last    Key       // of the previous cell, whose names the next cell usually shares
 	edges   []edge
 	readers []*blockReader // the blocks that have not been emitted yet; those beyond the length are reused
 }
@@ -147,7 +148,7 @@ func (s *series) each(ctx context.Context, q Query, maxRecount int, visit func(K
 		if err := s.load(ctx); err != nil || s.open.first == 0 {
 			return err
 		}
-		open = s.open
+		open, sc.ahead = s.open, s.ahead.at
 		if sc.readOpen(s, index); s.db != nil {
 			tx, err = s.db.Begin(false)
 		}
@@ -186,7 +187,7 @@ func (sc *scan) fits(from, to core.Time) bool {
 // the totals of a whole minute, readOpen instead notes that the CDRs of that minute must be read individually.
 func (sc *scan) readOpen(s *series, index int) {
 	if sc.fits(s.open.at, s.newest+1) {
-		sc.emitTable(s.open.at, &s.open.tables[index])
+		sc.emitTable(s.open.at, &s.tables[index])
 		return
 	}
 	for t := max(sc.From, s.open.at); t < min(sc.To, s.newest+1); {
@@ -228,7 +229,7 @@ func (sc *scan) readStored(ctx context.Context, tx *bolt.Tx, open *period) error
 // index of the period's length in the array grains, or -1 if there is no such period.
 func (sc *scan) coarsest(t, now core.Time) int {
 	for g, length := range slices.Backward(grains[:]) {
-		if t%length == 0 && t+length <= now && sc.fits(t, t+length) && sc.view.keeps(g, t, now) {
+		if t%length == 0 && t+length <= now && sc.fits(t, t+length) && sc.view.keeps(g, t, max(now, sc.ahead)) {
 			return g
 		}
 	}

@@ -126,7 +126,7 @@ func year(b *testing.B) *series {
 	must(b, err)
 	must(b, all.create())
 	now := midnight + 365*day
-	all.begin(row{seq: 365*callsADay + 1, at: now})
+	all.open = period{first: 365*callsADay + 1, at: now}
 	all.loaded = true
 	model, err := one.db.Begin(false)
 	must(b, err)

@@ -85,18 +85,19 @@ type series struct {
 	closed  bool
 	db      *bolt.DB // nil until the first minute has ended
 	open    period
+	tables  []table   // the sums of the open minute, one table per view
 	newest  core.Time // booking time of the last row counted
+	ahead   row       // the newest stored row when a backlog was last found; see lookAhead
 	stalled time.Time // when the next row was first found missing
 	skipped gap
 	batch   batch
-	free    []table // tables of an already stored minute, kept for reuse
 }
 
-// period holds the sums of one minute.
+// period is a minute that has rows.
 type period struct {
-	first  uint64 // sequence number of the minute's first row; 0 if there is none yet
-	at     core.Time
-	tables []table // one table per view
+	first uint64 // sequence number of the minute's first row; 0 if there is none yet
+	at    core.Time
+	facts []fact // the part of the current batch that belongs to the minute
 }
 
 func (p *period) start() core.Time { return floor(p.at, minute) }
@@ -109,7 +110,10 @@ type gap struct {
 }
 
 func newSeries(path string, views []view, from source, replaying func() bool) *series {
-	return &series{path: path, views: views, source: from, replaying: replaying, codec: newCodec(), turn: make(chan struct{}, 1)}
+	return &series{
+		path: path, views: views, source: from, replaying: replaying,
+		codec: newCodec(), turn: make(chan struct{}, 1), tables: make([]table, len(views)),
+	}
 }
 
 func (s *series) exclusively(ctx context.Context, do func() error) error {
@@ -179,55 +183,58 @@ func (s *series) step(ctx context.Context) (more bool, _ error) {
 		return false, nil
 	}
 	s.stalled = time.Time{}
+	last := spans[len(spans)-1].Last
+	if span.Last < last && span.First > s.ahead.seq {
+		s.lookAhead(ctx, last)
+	}
 	if err := s.batch.load(ctx, s.source, span); err != nil {
 		return false, err
 	}
 	if span.First > next && len(s.batch.rows) > 0 {
 		s.skipped = gap{span.First - 1, s.batch.rows[0].at}
 	}
-	if ended := s.count(&s.batch); len(ended) > 0 {
-		if err := s.save(ended, horizon); err != nil {
-			return false, err
-		}
-		s.free = ended[0].tables
+	if err := s.count(&s.batch, horizon); err != nil {
+		return false, err
 	}
 	s.counted.Store(span.Last)
-	return span.Last < spans[len(spans)-1].Last, nil
+	return span.Last < last, nil
 }
 
-// count adds a batch of rows to the statistics of the current minute. A minute is complete once a row from a later
-// minute arrives. The result lists the minutes that this batch completed.
-func (s *series) count(b *batch) (ended []period) {
-	for rows := b.rows; len(rows) > 0; {
-		if r := rows[0]; s.open.first == 0 {
-			s.begin(r)
-		} else if r.at >= s.open.start()+minute {
-			ended = append(ended, s.open)
-			s.begin(r)
-		}
-		// Add all consecutive rows of this minute to one statistics table before going on to the next table, so that
-		// each table stays in the CPU cache.
-		n := 1
-		for n < len(rows) && rows[n].from == rows[n-1].to && rows[n].at < s.open.start()+minute {
-			n++
-		}
-		for i := range s.views {
-			s.open.tables[i].count(&s.views[i], b.facts[rows[0].from:rows[n-1].to])
-		}
-		s.newest, rows = rows[n-1].at, rows[n:]
+// lookAhead notes the time at which a backlog ends, so that sums that will have expired by then are not computed. If the
+// last row cannot be read, counting is only slower, and reports the error when it reaches that row.
+func (s *series) lookAhead(ctx context.Context, last uint64) {
+	s.ahead.seq = last
+	if err := s.batch.load(ctx, s.source, cdr.Span{First: last, Last: last}); err == nil && len(s.batch.rows) > 0 {
+		s.ahead.at = max(s.ahead.at, floor(s.batch.rows[0].at, minute))
 	}
-	return ended
 }
 
-// begin starts collecting the totals of a new minute. The argument is the first row in that minute.
-func (s *series) begin(first row) {
-	if s.free == nil {
-		s.free = make([]table, len(s.views))
+// count adds a batch of rows to the statistics. A minute is complete once a row from a later minute arrives. The
+// complete minutes are saved, and the last minute stays open.
+func (s *series) count(b *batch, horizon uint64) error {
+	if len(b.rows) == 0 {
+		return nil
 	}
-	for i := range s.free {
-		s.free[i].reset()
+	if s.open.first == 0 {
+		s.open = period{first: b.rows[0].seq, at: b.rows[0].at}
 	}
-	s.open, s.free = period{first.seq, first.at, s.free}, nil
+	var ended []period
+	from := 0
+	for _, r := range b.rows {
+		if s.newest = r.at; r.at >= s.open.start()+minute {
+			ended = append(ended, period{s.open.first, s.open.at, b.facts[from:r.from]})
+			s.open, from = period{first: r.seq, at: r.at}, r.from
+		}
+	}
+	if len(ended) > 0 {
+		if err := s.save(ended, horizon); err != nil {
+			return err
+		}
+	}
+	for i := range s.views { // one table at a time, so that it stays in the CPU cache
+		s.tables[i].count(&s.views[i], b.facts[from:])
+	}
+	return nil
 }
 
 func (s *series) backlog(horizon, last uint64) uint64 {

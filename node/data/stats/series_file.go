@@ -20,7 +20,7 @@ import (
 
 // format is the version of the file format. Increase it with every change to what is counted or how it is stored. A
 // file with a different version is rebuilt, after either an upgrade or a rollback.
-const format = 9
+const format = 10
 
 // Names of the bbolt buckets that hold the metadata of a statistics file. The totals themselves are in other buckets,
 // one for each view and interval length.
@@ -36,6 +36,7 @@ type progress struct {
 	format  uint64
 	next    row // the first row of the current, unfinished minute
 	skipped gap
+	ahead   core.Time // sums that expire before this time may be missing or incomplete
 }
 
 func (p *progress) fields(c *wire.Codec) {
@@ -44,6 +45,7 @@ func (p *progress) fields(c *wire.Codec) {
 	wire.Int(c, &p.next.at)
 	c.Uint(&p.skipped.last)
 	wire.Int(c, &p.skipped.before)
+	wire.Int(c, &p.ahead)
 }
 
 func openFile(path string) (*bolt.DB, error) {
@@ -93,7 +95,7 @@ func (s *series) load(ctx context.Context) (err error) {
 	if len(s.batch.rows) == 0 || s.batch.rows[0].at != p.next.at {
 		return s.discard() // the rows were replaced after the file was written
 	}
-	s.begin(p.next)
+	s.open, s.ahead = period{first: p.next.seq, at: p.next.at}, row{at: p.ahead}
 	s.counted.Store(p.next.seq - 1)
 	s.loaded, s.skipped = true, p.skipped
 	return nil
@@ -104,7 +106,8 @@ func (s *series) unload() (err error) {
 	if s.db != nil {
 		err = s.db.Close()
 	}
-	s.db, s.loaded, s.open, s.skipped = nil, false, period{}, gap{}
+	s.db, s.loaded, s.open, s.ahead, s.skipped = nil, false, period{}, row{}, gap{}
+	clear(s.tables)
 	s.counted.Store(0)
 	s.restarts.Add(1)
 	return err
@@ -137,11 +140,16 @@ func (s *series) rewind(ctx context.Context, start core.Time) error {
 				return err
 			}
 		}
-		c := wire.Encoder(nil)
-		(&progress{format, next, s.skipped}).fields(c)
-		return tx.Bucket(bucketProgress).Put(bucketProgress, c.Buffer())
+		return s.saveProgress(tx, next)
 	})
 	return errors.Join(err, s.unload())
+}
+
+// saveProgress stores the row at which counting resumes.
+func (s *series) saveProgress(tx *bolt.Tx, next row) error {
+	c := wire.Encoder(nil)
+	(&progress{format, next, s.skipped, s.ahead.at}).fields(c)
+	return tx.Bucket(bucketProgress).Put(bucketProgress, c.Buffer())
 }
 
 // create creates the file under a temporary name and then renames it, because bbolt crashes on a file whose first pages
@@ -187,31 +195,49 @@ func (s *series) save(ended []period, horizon uint64) error {
 		}
 	}
 	return s.db.Update(func(tx *bolt.Tx) error {
-		periods := append(ended, s.open)
-		for i := range ended {
-			if err := s.saveMinute(tx, &periods[i], periods[i+1].start()); err != nil {
+		for i := range s.views {
+			if err := s.saveView(tx, &s.views[i], &s.tables[i], ended); err != nil {
 				return err
 			}
 		}
-		c := wire.Encoder(nil)
-		(&progress{format, row{seq: s.open.first, at: s.open.at}, s.skipped}).fields(c)
-		return errors.Join(s.thin(tx, ended[0].start()), s.expire(tx, horizon), tx.Bucket(bucketProgress).Put(bucketProgress, c.Buffer()))
+		for _, p := range ended {
+			if err := tx.Bucket(bucketMinutes).Put(timeKey(p.start()), binary.BigEndian.AppendUint64(nil, p.first)); err != nil {
+				return err
+			}
+		}
+		return errors.Join(s.thin(tx, ended[0].start()), s.expire(tx, horizon), s.saveProgress(tx, row{seq: s.open.first, at: s.open.at}))
 	})
 }
 
-// saveMinute stores the sums of a finished minute. The argument next is the start of the next minute that has rows. If
-// a longer period (5 minutes, hour, day) has ended by then, saveMinute also builds the sums of that period.
-func (s *series) saveMinute(tx *bolt.Tx, p *period, next core.Time) error {
-	for i, v := range s.views {
-		err := s.codec.writeBlock(tx.Bucket(v.bucket(0)), p.start(), &p.tables[i])
-		for g := 1; err == nil && g < len(grains) && floor(next, grains[g]) > p.at; g++ {
+// saveView stores one view's sums of the finished minutes, and of the longer periods (5 minutes, hour, day) that end with
+// them. The table holds what earlier batches added to the first minute, and is empty afterwards.
+//
+// In a backlog, the finer sums may expire before counting has caught up. The minutes of the shortest period that is still
+// needed then share one block. This block is stored among the next finer sums, where only mergeBlocks reads it.
+func (s *series) saveView(tx *bolt.Tx, v *view, t *table, ended []period) (err error) {
+	for i, p := range ended {
+		next, last := s.open.at, i+1 == len(ended)
+		if !last {
+			next = ended[i+1].at
+		}
+		ends := func(grain int) bool { return floor(next, grains[grain]) > p.at }
+		finest, needed := v.finest(p.at, s.ahead.at)
+		if !needed {
+			t.reset()
+			continue
+		}
+		if t.count(v, p.facts); last || ends(finest) {
+			err = s.codec.writeBlock(tx.Bucket(v.bucket(max(finest-1, 0))), p.start(), t)
+			t.reset()
+		}
+		for g := 1; err == nil && g < len(grains) && ends(g); g++ {
 			err = s.codec.mergeBlocks(tx.Bucket(v.bucket(g)), tx.Bucket(v.bucket(g-1)), g, floor(p.at, grains[g]))
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return tx.Bucket(bucketMinutes).Put(timeKey(p.start()), binary.BigEndian.AppendUint64(nil, p.first))
+	return nil
 }
 
 // thin deletes aggregated statistics that have outlived their retention period. To save work, it examines only the

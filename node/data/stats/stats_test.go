@@ -375,3 +375,60 @@ func TestCellsOfOneNameFollowEachOther(t *testing.T) {
 		t.Errorf("the name has changed %d times in %d cells", changes, cells)
 	}
 }
+
+// contents returns all keys and values of the sums in a series' file.
+func contents(t *testing.T, s *series) map[string]string {
+	all := map[string]string{}
+	must(t, s.db.View(func(tx *bolt.Tx) (err error) {
+		for _, name := range s.bucketsByTime() {
+			err = errors.Join(err, tx.Bucket(name).ForEach(func(key, value []byte) error {
+				all[fmt.Sprintf("%x %v %q", name, timeOfKey(key).Std(), key[8:])] = string(value)
+				return nil
+			}))
+		}
+		return err
+	}))
+	return all
+}
+
+// A node that catches up stores the same sums as a node that has counted each row on arrival. It answers exactly on the
+// way, also across restarts.
+func TestBacklogEqualsLiveCounting(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	rows := drawCalls(5*stepRows+500, func() core.Time {
+		if random.IntN(60) == 0 {
+			return core.Time(random.Int64N(int64(2 * day)))
+		}
+		return core.Time(random.Int64N(int64(2 * minute)))
+	})
+	live, late := newStore(t), newStore(t, rows...)
+	for part := range slices.Chunk(rows, stepRows/3) { // a single step never looks ahead
+		must(t, errors.Join(live.rows.Fill(part, nil), live.Sync(t.Context())))
+	}
+	for more := true; more; {
+		must(t, late.calls.unload())
+		var err error
+		more, err = late.calls.follow(t.Context(), 1)
+		must(t, err)
+		counted := rows[:late.calls.counted.Load()]
+		for _, back := range []int{1, 10, 50, 300} {
+			from := floor(counted[len(counted)-back].At, minute)
+			for _, q := range []Query{{}, {By: Customer}, {By: Destination, Where: MappingGateway, EveryName: true}} {
+				var missing billing.Amount
+				for _, r := range counted {
+					if r.At >= from {
+						missing += r.Fee
+					}
+				}
+				q.From, q.To = from, forever
+				must(t, late.calls.each(t.Context(), q, MaxRecount, func(_ Key, t *Totals) { missing -= t.Amount(Charge) }))
+				if missing != 0 {
+					t.Errorf("after %d rows, %+v lacks %v", len(counted), q, missing)
+				}
+			}
+		}
+	}
+	if diff := cmp.Diff(contents(t, live.calls), contents(t, late.calls)); diff != "" {
+		t.Error(diff)
+	}
+}

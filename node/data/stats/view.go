@@ -95,6 +95,15 @@ func (r *retention) keeps(grain int, start, now core.Time) bool {
 	return now-start <= r.age[grain] || grains[grain] >= r.monthly && (start+before).Std().Month() != (start-after).Std().Month()
 }
 
+// finest returns the shortest grain of which any sums of the hour around t are still retained at the given time. The
+// result is at most an hour, so that a day is merged from few blocks. If no sums of t's day are retained, needed is false.
+func (r *retention) finest(t, now core.Time) (grain int, needed bool) {
+	for grains[grain] < hour && !r.keeps(grain, floor(t, hour)+hour-grains[grain], now) {
+		grain++
+	}
+	return grain, now-floor(t, day)-day <= r.longest()
+}
+
 // view describes call or ledger totals that are grouped by up to two dimensions, such as customer and carrier.
 // Filtering by the first dimension is faster than filtering by the second.
 type view struct {
