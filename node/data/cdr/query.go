@@ -34,6 +34,7 @@ type Query struct {
 	Since                core.Time // only calls that were first booked at this time or later, which leaves out an earlier account of the same name
 	Amending             bool      // only CDRs that correct another CDR
 	AnsweredOrAmending   bool      // only CDRs of answered calls, and CDRs that correct another CDR
+	BegunBefore          core.Time // only calls that started or were answered before this time, and CDRs that correct another CDR; 0 means no bound
 
 	Mode                     string        // billing mode, as [cdrs.BillingMode.String] names it
 	Source                   core.Prefix   // network that the INVITE came from
@@ -97,8 +98,12 @@ func (s *Store) Search(ctx context.Context, q Query) (page Page, _ error) {
 // selects reports whether a CDR passes all filters of the query.
 func (q *Query) selects(r *calls.CDR) bool {
 	return q.Matches(r) && r.At >= q.BookedFrom && (q.BookedTo == 0 || r.At < q.BookedTo) &&
-		(!q.Amending || r.Amends != 0) && (!q.AnsweredOrAmending || r.Answered != 0 || r.Amends != 0)
+		(!q.Amending || r.Amends != 0) && (!q.AnsweredOrAmending || r.Answered != 0 || r.Amends != 0) &&
+		(q.BegunBefore == 0 || q.early(int64(r.Started)) || q.early(int64(r.Answered)) || r.Amends != 0)
 }
+
+// early reports whether a time is set and lies before q.BegunBefore.
+func (q *Query) early(at int64) bool { return at != 0 && core.Time(at) < q.BegunBefore }
 
 // selection returns filters that every matching CDR passes, the most selective first.
 func (q *Query) selection() selection {
@@ -116,9 +121,12 @@ func (q *Query) selection() selection {
 	add(q.Gateway != "", equal(q.Gateway), "mapping_gateway", "routing_gateway")
 	add(q.Mode != "", equal(q.Mode), "billing_mode")
 	add(q.Reason != 0, equal(q.Reason.String()), "end_reason")
-	add(q.Answered, segment.Condition{Number: func(at int64) bool { return at != 0 }}, "answered_at")
-	add(q.Amending, segment.Condition{Number: func(seq int64) bool { return seq != 0 }}, "amends")
-	add(q.AnsweredOrAmending, segment.Condition{Number: func(n int64) bool { return n != 0 }}, "answered_at", "amends")
+	set := func(n int64) bool { return n != 0 }
+	add(q.Answered, segment.Condition{Number: set}, "answered_at")
+	add(q.Amending, segment.Condition{Number: set}, "amends")
+	add(q.AnsweredOrAmending, segment.Condition{Number: set}, "answered_at", "amends")
+	add(q.BegunBefore != 0, segment.Condition{Number: q.early, Or: &segment.Condition{Columns: []string{"amends"}, Number: set}},
+		"started_at", "answered_at")
 	add(q.MinDuration > 0 || q.MaxDuration > 0, segment.Condition{Number: func(n int64) bool {
 		return n >= q.MinDuration.Microseconds() && (q.MaxDuration == 0 || n <= q.MaxDuration.Microseconds())
 	}}, "duration")

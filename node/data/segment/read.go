@@ -78,7 +78,7 @@ type Condition struct {
 	Equal   []string          // the column, or an element of its list, is one of these texts
 	Text    func([]byte) bool // must not keep the text
 	Number  func(int64) bool  // a null is passed as 0
-	Or      *Condition        // another way to meet the condition; only together with Text
+	Or      *Condition        // another way to meet the condition; not together with Equal
 }
 
 // Select returns for each row of a group whether it meets all conditions. It returns nil if no row does. It reads only

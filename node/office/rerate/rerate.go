@@ -29,10 +29,10 @@ type numbers map[uint64]uint64
 func (s numbers) add(seq uint64)      { s[seq/64] |= 1 << (seq % 64) }
 func (s numbers) has(seq uint64) bool { return s[seq/64]&(1<<(seq%64)) != 0 }
 
-// query returns a query for all CDRs of the selected calls that come before the given CDR, newest first. It has no end in time,
-// because a later CDR can amend a call. It starts early, because the clock of another switch can be ahead.
+// query returns a query for all CDRs of the selected calls that come before the given CDR, newest first. Of the calls after the
+// period, it selects only the amendments. It starts early, because the clock of another switch can be ahead.
 func query(k *rating.Selection, before uint64) cdr.Query {
-	return cdr.Query{From: max(k.From.Add(-time.Hour), 0), Account: k.Account, Connected: true, Before: before}
+	return cdr.Query{From: max(k.From.Add(-time.Hour), 0), BegunBefore: k.To, Account: k.Account, Connected: true, Before: before}
 }
 
 // newest returns the number of the newest CDR in the state, or 0 if all CDRs have expired.
