@@ -100,7 +100,7 @@ func (a *app) auditUndo() *cobra.Command {
 func (a *app) auditVerify() *cobra.Command {
 	cmd := &cobra.Command{Use: "verify", Short: "Verify that the audit trail has not been altered", Args: cobra.NoArgs}
 	contains := cmd.Flags().String("contains", "", "a hash from an earlier run; the check fails if the trail no longer contains it")
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
+	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
 		chain, err := c.VerifyAudit(ctx, *contains)
 		if err != nil {
 			return fmt.Errorf("audit trail not verified: %w", err)

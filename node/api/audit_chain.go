@@ -8,6 +8,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/cdr"
 )
 
 type verifyAudit struct {
@@ -19,14 +20,16 @@ func (s *server) verifyAudit(ctx context.Context, in *verifyAudit) (*object[clie
 	out := &object[client.AuditChain]{}
 	var newer access.Audited
 	var broken error
-	contained := in.Contains == ""
+	var newest uint64
+	contained, report := in.Contains == "", cdr.Progress(ctx)
 	err := s.eachChange(ctx, 0, func(a *access.Audited) bool {
 		if out.Body.Changes++; out.Body.Changes == 1 {
-			out.Index, out.Body.Hash = a.Index, view.AuditHash(a)
+			newest, out.Index, out.Body.Hash = a.Seq, a.Index, view.AuditHash(a)
 		} else {
 			broken = access.VerifyTrail([]access.Audited{newer, *a})
 		}
 		newer, contained = *a, contained || view.AuditHash(a) == in.Contains
+		_ = report(newest-a.Seq, newest) // eachChange returns the same error
 		return broken == nil
 	})
 	switch {

@@ -149,6 +149,15 @@ func TestSignInsAreAudited(t *testing.T) {
 	}
 }
 
+// A long audit trail takes longer to verify than an ordinary request may last.
+func TestAuditChainReportsProgress(t *testing.T) {
+	w := newWorld(t)
+	res, _ := w.request(http.MethodGet, client.Prefix+"/audit/chain", w.token(client.RoleAuditor), "", client.HeaderProgress, "1")
+	if got := res.Header.Get("Content-Type"); got != client.FramesType {
+		t.Errorf("the response has the type %s", got)
+	}
+}
+
 func TestAuditChain(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	auditor := w.as(client.RoleAuditor)
