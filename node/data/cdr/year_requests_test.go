@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/fraud"
 	"tandem/fsm/history"
 	"tandem/fsm/ledger"
 	"tandem/node/api"
@@ -33,7 +34,8 @@ import (
 var onlyRequests = flag.String("requests", "", "a regular expression that selects the requests of BenchmarkHistory")
 
 // screenRequests are sent by the console's screens and by commands. A request that begins with "reseller" uses the token
-// of a reseller. The words in capitals stand for parts of one CDR, and for a customer that seldom calls.
+// of a reseller. The words in capitals stand for parts of one CDR, and for a customer that seldom calls. A request with
+// a body is a POST. The word "job" marks a request that must read all CDRs of its selection, and shows its progress.
 const screenRequests = `
 /cdrs
 /cdrs?account=customer0
@@ -56,7 +58,8 @@ const screenRequests = `
 /cdrs?limit=1000&account=customer20
 /cdrs/SEQ
 /cdrs/traceback?callee=CALLEE&at=ENDED
-/cdrs/export?account=customer300&format=csv
+job /cdrs/export?account=customer300&format=csv
+/cdrs/days
 reseller /cdrs
 /accounts/customer0/ledger
 /accounts/customer300/ledger
@@ -113,8 +116,12 @@ reseller /cdrs
 /reports/statement?MONTH&account=customer0
 /reports/statement?MONTH&account=RARE
 /reports/statement?MONTH&account=carrier0
-/reports/carrier-prices?limit=1000
+job /reports/carrier-prices?limit=1000
 reseller /reports/profit?limit=1000&MONTH
+job /audit/chain
+job /fraud-rules/burst/dry-run
+job /blacklist/dry-run {"parameters": {}}
+job /accounts/carrier0/reconciliations caller,callee,start,duration,cost\n442079460001,CALLEE,ENDED,60,0.02
 `
 
 // installation is a node without a cluster, whose state has the accounts of the generated traffic.
@@ -164,6 +171,7 @@ func install(b *testing.B, s *cdr.Store) (n *installation, tokens map[string]str
 		token.ID, token.Name, token.Hash, tokens[token.Role] = made.ID, token.Role, made.Hash(), made.String()
 		put(&token)
 	}
+	put(&fraud.FraudRule{ID: "burst", Limits: fraud.Limits{Window: time.Minute, Calls: 100}})
 	put(&ledger.Account{ID: "nobody", Type: ledger.Customer, Currency: "USD"})
 	now := cdrAt(b, s, s.Newest(history.CDRs)).At
 	n.change(b, now, &ledger.TopUp{Account: "nobody", Amount: 1}) // without a transfer, a report would not read the ledger
@@ -179,35 +187,53 @@ func timeRequests(b *testing.B, s *cdr.Store, sample *cdrs.CDR, report func(valu
 	v, err := vault.New(make([]byte, 16))
 	must(b, err)
 	handler, err := api.New(api.Config{
-		Node: "n1", Proposer: n, State: n, Cluster: n, Operator: n, Vault: v, CDRs: s, Stats: sums,
+		Node: "n1", Proposer: n, State: n, Cluster: n, Operator: n, Vault: v, CDRs: s, Stats: sums, DataDir: b.TempDir(),
 		Resets: new(reset.Mailer), Recordings: new(recording.Store),
 	})
 	must(b, err)
 	words := strings.NewReplacer("RARE", fmt.Sprint("customer", customers()/20), "CALLEE", sample.Callee, "SUFFIX", sample.Callee[6:],
 		"CALLID", sample.SIPCallIDA, "ENDED", sample.Ended.Std().UTC().Format(time.RFC3339), "SEQ", fmt.Sprint(sample.Seq),
-		"MONTH", "period=2026-01&zone=Asia/Shanghai")
+		"MONTH", "period=2026-01&zone=Asia/Shanghai", `\n`, "\n")
 	for line := range strings.SplitSeq(strings.TrimSpace(screenRequests), "\n") {
 		if !regexp.MustCompile(*onlyRequests).MatchString(line) {
 			continue
 		}
-		role, path, _ := strings.Cut(words.Replace(line), "/")
-		summed := strings.HasPrefix(path, "traffic") || strings.HasPrefix(path, "reports")
-		for summed && sums.Backlog(s.Newest(history.CDRs), s.Newest(history.Transfers)) > 0 {
-			must(b, sums.Sync(ctx))
+		request, job := strings.CutPrefix(words.Replace(line), "job ")
+		role, path, _ := strings.Cut(request, "/")
+		if strings.HasPrefix(path, "traffic") || strings.HasPrefix(path, "reports") {
+			countAll(b, s, sums, report)
 		}
 		slowest, all, bytes := fillScreen(b, handler, tokens[cmp.Or(strings.TrimSpace(role), client.RoleAdmin)], path)
 		limit := time.Second
-		if strings.HasPrefix(path, "cdrs/export") || strings.HasPrefix(path, "reports/carrier-prices") { // these show their progress
+		if job {
 			limit = time.Hour
 		}
 		report(slowest.Seconds()*1000, limit.Seconds()*1000, fmt.Sprintf("ms, %6d ms for all pages, %5d kB: %s", all.Milliseconds(), bytes/1000, line))
 	}
 }
 
+// countAll brings the statistics up to date, as a new node does.
+func countAll(b *testing.B, s *cdr.Store, sums *stats.Store, report func(value, limit float64, unit string)) {
+	backlog := func() uint64 { return sums.Backlog(s.Newest(history.CDRs), s.Newest(history.Transfers)) }
+	if backlog() == 0 {
+		return
+	}
+	var counting cost
+	for backlog() > 0 {
+		counting.add(func() { must(b, sums.Sync(b.Context())) })
+	}
+	report(float64(counting.cpu.Microseconds())/float64(s.Newest(history.CDRs)), 200, "µs to count a CDR in the statistics")
+}
+
 // fillScreen follows the cursors of a request until it has 50 items, as the console does.
 func fillScreen(b *testing.B, handler http.Handler, token, path string) (slowest, all time.Duration, bytes int) {
+	method := http.MethodGet
+	path, body, hasBody := strings.Cut(path, " ")
+	if hasBody {
+		method = http.MethodPost
+	}
 	for cursor, items := "", 0; ; {
-		r, w := httptest.NewRequest(http.MethodGet, client.Prefix+"/"+path, nil), httptest.NewRecorder()
+		r, w := httptest.NewRequest(method, client.Prefix+"/"+path, strings.NewReader(body)), httptest.NewRecorder()
 		r.URL.RawQuery += cursor
 		r.Header.Set("Authorization", "Bearer "+token)
 		var spent cost
