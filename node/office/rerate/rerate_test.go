@@ -41,7 +41,7 @@ func TestSurveySkipsLaterCalls(t *testing.T) {
 		k := rating.Selection{From: start, To: start.Add(3 * time.Hour)}
 		err := h.survey(t.Context(), &k, 100, 101, func(r *cdrs.CDR, _ *rating.Verdict) { judged = append(judged, r.Seq) })
 		if want := []uint64{71, 61, 51, 3, 1}; errors.Join(stored, err) != nil || !slices.Equal(judged, want) {
-			t.Errorf("%s: judged %d CDRs %v, want %v: %v", where, len(judged), judged, want, errors.Join(stored, err))
+			t.Errorf("%s: evaluated %d CDRs %v, want %v: %v", where, len(judged), judged, want, errors.Join(stored, err))
 		}
 	}
 	check("in the tail", store.Fill(rows, nil))
