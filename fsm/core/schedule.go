@@ -25,13 +25,21 @@ func ByDue[K any](compare func(a, b K) int) func(a, b Due[K]) int {
 // Schedule holds the times at which records expire or become due. An entry is not removed when its record changes, so
 // the entry may be stale when its time comes.
 type Schedule[K any] struct {
-	heap    table.Heap[Due[K], struct{}]
+	heap    dueHeap[K]
 	current Due[K] // the entry that is being handled; a local variable would be allocated
+}
+
+// dueHeap hides a [table.Heap] from the packages that import the state (CONTRIBUTING.md, "Generic types").
+type dueHeap[K any] interface {
+	Len() int
+	Push(Due[K], struct{})
+	Top() (Due[K], struct{})
+	Pop() (Due[K], struct{})
 }
 
 // NewSchedule returns an empty schedule. Keys that are due at the same time are ordered by compare.
 func NewSchedule[K any](compare func(a, b K) int) Schedule[K] {
-	return Schedule[K]{heap: table.Heap[Due[K], struct{}]{Order: ByDue(compare)}}
+	return Schedule[K]{heap: &table.Heap[Due[K], struct{}]{Order: ByDue(compare)}}
 }
 
 // Add schedules a key for a log time.

@@ -146,7 +146,7 @@ func (t *tableStore[V, P]) find(id string) Record {
 
 // IDs implements [Store].
 func (t *tableStore[V, P]) IDs(after string, limit int) []string {
-	return t.records.Ranked().Page(&after, limit)
+	return table.Ranked(t.records).Page(&after, limit)
 }
 
 // Visit implements [Store].

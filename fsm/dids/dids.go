@@ -93,7 +93,7 @@ func (s *State) Reindex(_ *core.Tx) {
 	s.deferred, s.rechecks = table.Ranks[string]{Order: strings.Compare}, core.NewSchedule(strings.Compare)
 	s.forget = core.NewSchedule(strings.Compare)
 	s.deleted.Each(func(number string, p *Prepaid) { s.forget.Add(p.Until, number) })
-	s.dids.Ranked().Above(nil, func(id string) bool { // in order, because sorted keys are the cheapest to insert
+	table.Ranked(s.dids).Above(nil, func(id string) bool { // in order, because sorted keys are the cheapest to insert
 		d := s.dids.Get(id)
 		if s.index(d); d.Due != 0 {
 			s.due.Add(d.Due, id)

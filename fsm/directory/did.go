@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
+	"tandem/fsm/table"
 )
 
 // DIDs is the interface through which the directory reaches the inventory of DIDs. It belongs to package dids, which
@@ -69,7 +70,7 @@ func (s *State) HasPhoneWithin(account, first, last string) bool {
 		return p != nil && p.Account == account && len(number) == len(first) && number <= last
 	}
 	found, left := own(first), 16
-	s.phones.Ranked().Above(&first, func(number string) bool {
+	table.Ranked(s.phones).Above(&first, func(number string) bool {
 		found, left = found || own(number), left-1
 		return !found && left > 0 && number < last
 	})

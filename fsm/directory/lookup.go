@@ -12,6 +12,7 @@ import (
 	"tandem/fsm/number"
 	"tandem/fsm/schema"
 	"tandem/fsm/stir"
+	"tandem/fsm/table"
 )
 
 // Lookup is a source of information about the numbers of a call, such as the routing number of a ported callee or the
@@ -214,7 +215,7 @@ func (s *State) HasLookups() bool { return s.lookups.Len() > 0 }
 
 // HasRemoteLookups reports whether any lookup asks a server.
 func (s *State) HasRemoteLookups() (remote bool) {
-	s.lookups.Ranked().Above(nil, func(id string) bool {
+	table.Ranked(s.lookups).Above(nil, func(id string) bool {
 		remote = s.lookups.Get(id).URL != ""
 		return !remote
 	})
@@ -223,7 +224,7 @@ func (s *State) HasRemoteLookups() (remote bool) {
 
 // LookupsFor visits the enabled lookups that apply to a call, in order of their names, until visit returns false.
 func (s *State) LookupsFor(mappingGateway, callee string, visit func(*Lookup) bool) {
-	s.lookups.Ranked().Above(nil, func(id string) bool {
+	table.Ranked(s.lookups).Above(nil, func(id string) bool {
 		l := s.lookups.Get(id)
 		applies := !l.Disabled && number.Permitted(l.Prefixes, nil, callee) && (len(l.MappingGateways) == 0 || slices.Contains(l.MappingGateways, mappingGateway))
 		return !applies || visit(l)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tandem/fsm/number"
+	"tandem/fsm/table"
 )
 
 // PhoneNumbers returns, in order, up to limit phone numbers and aliases that are in range r and sort after the given
@@ -16,7 +17,7 @@ func (s *State) PhoneNumbers(r number.Range, after string, limit int) []string {
 			found = append(found, n)
 		}
 	}
-	s.phones.Ranked().Above(new(max(after, r.First[:len(r.First)-1])), func(n string) bool {
+	table.Ranked(s.phones).Above(new(max(after, r.First[:len(r.First)-1])), func(n string) bool {
 		take(n)
 		return n < r.Last && len(found) < limit
 	})

@@ -45,7 +45,7 @@ func (s *State) Screen(a Attempt, resellers []string, rate *billing.Rate, live m
 		v.Reject(i.Rule, a.Account, i.Evidence)
 		return v
 	}
-	s.fraudRules.Ranked().Above(nil, func(id string) bool {
+	table.Ranked(s.fraudRules).Above(nil, func(id string) bool {
 		if r := s.fraudRules.Get(id); !r.Disabled {
 			s.screen(&v, r, a.Account, &a, rate, live)
 			for _, reseller := range resellers {

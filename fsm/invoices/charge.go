@@ -8,6 +8,7 @@ import (
 	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 )
 
 // Item is the kind of a line of an invoice.
@@ -206,7 +207,7 @@ func (s *State) dropCharge(c *Customer, k chargeKey) {
 
 // chargesOf returns the keys of an account's waiting charges, in the order of the lines of an invoice.
 func (s *State) chargesOf(account string) (keys []chargeKey) {
-	s.charges.Ranked().Above(&chargeKey{Account: account}, func(k chargeKey) bool {
+	table.Ranked(s.charges).Above(&chargeKey{Account: account}, func(k chargeKey) bool {
 		if k.Account == account {
 			keys = append(keys, k)
 		}

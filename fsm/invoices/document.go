@@ -167,7 +167,7 @@ func (s *State) Each(account string, before uint64, f func(*Document) bool) {
 		before = s.ix.newest + 1
 	}
 	if account == "" {
-		s.documents.Ranked().Above(&before, func(id uint64) bool { return f(s.documents.Get(id)) })
+		table.Ranked(s.documents).Above(&before, func(id uint64) bool { return f(s.documents.Get(id)) })
 		return
 	}
 	for _, id := range slices.Backward(s.ix.byAccount[account]) {

@@ -7,6 +7,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 )
 
 // longestMailPause is the longest wait between two attempts to send a mail.
@@ -52,7 +53,7 @@ func (s *State) Mail(document uint64) (Mail, bool) {
 // EachMail calls f for the waiting mails of the documents whose IDs are above after, oldest first, until f returns
 // false.
 func (s *State) EachMail(after uint64, f func(document uint64, m Mail) bool) {
-	s.mails.Ranked().Above(&after, func(id uint64) bool { return f(id, *s.mails.Get(id)) })
+	table.Ranked(s.mails).Above(&after, func(id uint64) bool { return f(id, *s.mails.Get(id)) })
 }
 
 // Send mails an invoice or a credit note to the account's current email addresses, even if it has been mailed before.

@@ -8,6 +8,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
 	"tandem/fsm/ledger"
+	"tandem/fsm/table"
 )
 
 // seriesKey identifies a sequence of document numbers. A number consists of the reseller's ID and a dot (unless the
@@ -45,7 +46,7 @@ func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outco
 	}
 	k, others := seriesKey{d.Reseller, strings.ReplaceAll(prefix, exports.YearMark, core.DateOf(d.Date).Format("2006"))}, 0
 	if s.series.Get(k) == nil {
-		s.series.Ranked().Above(&seriesKey{Reseller: k.Reseller}, func(other seriesKey) bool {
+		table.Ranked(s.series).Above(&seriesKey{Reseller: k.Reseller}, func(other seriesKey) bool {
 			if other.Reseller == k.Reseller {
 				others++
 			}

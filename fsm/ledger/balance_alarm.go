@@ -65,7 +65,7 @@ func (a *Account) checkThresholds() core.Outcome {
 // continue after, or "" at the end.
 func (s *State) BalanceLevels(after string, f func(*Account, BalanceLevel)) (next string) {
 	seen := 0
-	s.accounts.Ranked().Above(&after, func(id string) bool {
+	table.Ranked(s.accounts).Above(&after, func(id string) bool {
 		a := s.accounts.Get(id)
 		f(a, s.LevelOf(a))
 		if seen++; seen == table.MaxPage {

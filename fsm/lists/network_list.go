@@ -9,6 +9,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/numtable"
 	"tandem/fsm/schema"
+	"tandem/fsm/table"
 )
 
 // NetworkList is a list of IP networks from which customers may not call or register, such as a feed of known
@@ -142,7 +143,7 @@ func (s *State) WhitelistedNetwork(p core.Prefix) bool {
 func (s *State) BlockingNetworkList(account string, from core.Addr) string {
 	var ban, fence string
 	inside, host := false, from.Host()
-	s.networkLists.Ranked().Above(nil, func(id string) bool {
+	table.Ranked(s.networkLists).Above(nil, func(id string) bool {
 		switch l := s.inForce(s.networkLists.Get(id)); {
 		case id == Whitelist, l == nil:
 		case len(l.Accounts) > 0 && !slices.Contains(l.Accounts, account):

@@ -16,7 +16,7 @@ import (
 // view that another goroutine reads.
 //
 // It is an interface to reduce compile time. Otherwise every package that refers to fsm.State would compile all methods
-// of all tables again, which takes six seconds.
+// of all tables again (CONTRIBUTING.md, "Generic types").
 type Table[K comparable, V any] interface {
 	// Get returns the value for key k, or nil. The caller must not modify the value.
 	Get(K) *V
@@ -49,9 +49,6 @@ type Table[K comparable, V any] interface {
 	Each(func(K, *V))
 	// Keys returns all keys in order.
 	Keys() []K
-	// Ranked returns the table's keys in sorted order, so that they can be iterated without allocating memory. The
-	// table must support paging.
-	Ranked() *Ranks[K]
 	// Page returns copies of the values whose keys sort after the given key, in key order and up to the given limit. If
 	// the key is nil, it starts at the first key. The optional function keep filters the values.
 	Page(after *K, limit int, keep func(*V) bool) []V
@@ -416,8 +413,9 @@ func keysOf[K comparable, V any](layers []layer[K, V], count int, order func(a, 
 	return keys
 }
 
-// Ranked implements [Table].
-func (t *layered[K, V]) Ranked() *Ranks[K] { return t.ranks }
+// Ranked returns the keys of a table in sorted order, so that they can be iterated without allocating memory. The table
+// must support paging. As a method of [Table], it would make every importer compile [Ranks] for each type of key.
+func Ranked[K comparable, V any](t Table[K, V]) *Ranks[K] { return t.(*layered[K, V]).ranks }
 
 // Page implements [Table].
 func (t *layered[K, V]) Page(after *K, limit int, keep func(*V) bool) []V {

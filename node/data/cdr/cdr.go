@@ -67,9 +67,9 @@ type Store struct {
 	repaired atomic.Pointer[time.Time]  // see NoteRepair
 	lacks    atomic.Value               // see Shortage
 
-	cdrs      *stream[calls.CDR]
-	transfers *stream[ledger.Transfer]
-	changes   *stream[access.Audited]
+	cdrs      rowsOf[calls.CDR]
+	transfers rowsOf[ledger.Transfer]
+	changes   rowsOf[access.Audited]
 	sealers   [history.Streams]sealer
 	tails     [history.Streams]*tail
 

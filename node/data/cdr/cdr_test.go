@@ -380,7 +380,7 @@ func TestScanYieldsToCalls(t *testing.T) {
 				t.Errorf("with %d calls waiting, the scan takes %d times as long, want %d (%v)", waiting, got, slowdown, err)
 			}
 			began = time.Now()
-			err = s.cdrs.read(t.Context(), &history.Segment{First: 1, Last: 500}, origin{}, func(*calls.CDR) error {
+			err = s.cdrs.(*stream[calls.CDR]).read(t.Context(), &history.Segment{First: 1, Last: 500}, origin{}, func(*calls.CDR) error {
 				time.Sleep(workSlice / 4)
 				return nil
 			})

@@ -1,6 +1,7 @@
 package cdr
 
 import (
+	"context"
 	"encoding/binary"
 	"sync"
 
@@ -10,8 +11,20 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/history"
 	"tandem/fsm/ledger"
+	"tandem/node/data/original"
 	"tandem/node/data/segment"
 )
+
+// rowsOf hides a [stream] from the packages that import the store (CONTRIBUTING.md, "Generic types").
+type rowsOf[T any] interface {
+	sealer
+	write(rows []T) error
+	keepLatest(rows []T, stored uint64) (unused []T)
+	scan(ctx context.Context, sel selection, visit func(*T) error) error
+	collect(ctx context.Context, span Span, limit int) ([]T, error)
+	page(ctx context.Context, sel selection, limit int, match func(*T) bool) (rows []T, next uint64, _ error)
+	tailParts(add func([]original.Row, *T) []original.Row) []original.Part
+}
 
 // stream writes, scans and seals rows of type T. Its functions are all that differs between the three streams.
 type stream[T any] struct {

@@ -22,8 +22,14 @@ const IndexBlocksEvery = time.Second
 // blockIndex is an immutable copy of the networks that operators have blocked. Apply discards it together with any change
 // that affects it, so it never disagrees with the state.
 type blockIndex struct {
-	networks *bart.Table[block] // nil while the index is being built
-	until    core.Time          // when the first entry expires; 0 means never
+	networks blockTable // nil while the index is being built
+	until    core.Time  // when the first entry expires; 0 means never
+}
+
+// blockTable hides a [bart.Table] from the packages that import the replica (CONTRIBUTING.md, "Generic types").
+type blockTable interface {
+	Insert(netip.Prefix, block)
+	Lookup(netip.Addr) (block, bool)
 }
 
 type block struct {

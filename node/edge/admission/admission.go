@@ -96,7 +96,7 @@ func New(submit Submit) *Control {
 		counts: map[key]*count{}, totals: map[core.EndReason]uint64{}, seen: [2]map[uint64]bool{{}, {}},
 	}
 	g.known.Descending = true
-	g.trust.Store(&trust{})
+	g.Trust(nil, false)
 	return g
 }
 
@@ -110,7 +110,7 @@ func (g *Control) Known(src netip.Addr) bool {
 // Trusted reports whether the source address is trusted. A trusted source gets a response when we reject its request.
 func (g *Control) Trusted(src netip.Addr) bool {
 	t := g.trust.Load()
-	return t.all || t.networks.Contains(src.Unmap())
+	return t.all || t.contains(src.Unmap())
 }
 
 // Admit takes a token for one new call from the mapping gateway that src belongs to. It returns false if that gateway

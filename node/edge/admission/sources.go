@@ -35,16 +35,16 @@ func (g *Control) SetPeer(peer core.Subject, from []netip.Prefix) { g.known.Set(
 
 // trust says which sources get a response to a rejected request. It is never modified, only replaced.
 type trust struct {
-	networks bart.Lite
+	contains func(netip.Addr) bool
 	all      bool
 }
 
 // Trust replaces the networks to which the node sends an error response when it rejects a request. Rejected requests from
 // other networks are dropped silently, unless all is true (SS_REPLY_UNAUTHORIZED).
 func (g *Control) Trust(networks []netip.Prefix, all bool) {
-	t := &trust{all: all}
+	var set bart.Lite
 	for _, p := range networks {
-		t.networks.Insert(p.Masked())
+		set.Insert(p.Masked())
 	}
-	g.trust.Store(t)
+	g.trust.Store(&trust{set.Contains, all})
 }
