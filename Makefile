@@ -26,7 +26,8 @@ PREVIOUS    ?= 1fece94b
 
 # All targets use the same build flags, so that each package is compiled only once. The flags leave out file paths,
 # debug information and cgo, which only the race detector needs. They also turn off vet, which `make check` runs.
-export GOFLAGS     := -trimpath -vet=off -gcflags=tandem/...=-dwarf=false
+# The compiler and the linker collect garbage less often, which saves a third of their time and changes no output.
+export GOFLAGS     := -trimpath -vet=off -gcflags=tandem/...=-dwarf=false '-toolexec=env GOGC=1000 GOMEMLIMIT=1536MiB'
 export CGO_ENABLED := 0
 export E2E
 
@@ -75,8 +76,8 @@ shellcheck: ## check all shell scripts
 .PHONY: check
 check: shellcheck console $(STATICCHECK) $(DEADCODE) ## check the shell scripts, the console, the Go files of all build tags, the style rules and go.mod
 	@bad=$$(git ls-files -z '*.go' | xargs -0r gofmt -l); [[ -z $$bad ]] || { echo "gofmt -w these: $$bad"; exit 1; }
-	@.ci/timed lint .ci/lint $(STATICCHECK)
-	@.ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,counterparts,upgrade,plants,simexact ./...
+	@GOGC=300 .ci/timed lint .ci/lint $(STATICCHECK)
+	@GOGC=300 .ci/timed deadcode .ci/silent $(DEADCODE) -test -tags e2e,networks,counterparts,upgrade,plants,simexact ./...
 	@.ci/timed tidy go test -count=1 ./cmd/tidy
 	@.ci/timed go.mod go mod tidy -diff
 
