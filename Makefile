@@ -98,8 +98,9 @@ acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests;
 	@$(MAKE) --no-print-directory race-node demo-plants e2e
 
 .PHONY: long
-long: ## run all failure scenarios and the other tests that `make test` shortens, except the swarms
-	@.ci/timed long .ci/alone go test -p 1 -timeout 30m -skip 'Swarm$$' $$(grep -rlF --include='*_test.go' 'testing.Short()' . | xargs dirname | sort -u)
+long: ## run in full the failure scenarios and other tests that `make test` shortens, except the swarms
+	@go mod download
+	@.ci/timed long .ci/alone .ci/long
 
 .PHONY: gcc
 gcc:

@@ -45,6 +45,13 @@ func swarm(t *testing.T, count uint64, scenario func(t *testing.T, seed uint64))
 	if testing.Short() {
 		count = 1
 	}
+	playSeeds(t, count, scenario)
+}
+
+// oneSeed is like swarm for a scenario that needs a single seed, so that -short does not shorten it.
+func oneSeed(t *testing.T, scenario func(t *testing.T, seed uint64)) { playSeeds(t, 1, scenario) }
+
+func playSeeds(t *testing.T, count uint64, scenario func(t *testing.T, seed uint64)) {
 	count = cmp.Or(*seeds, count)
 	for seed := *from; seed < *from+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

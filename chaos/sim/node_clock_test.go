@@ -57,7 +57,7 @@ func TestWrongClocksDoNotMoveLogTime(t *testing.T) {
 // TestLogTimeIsAdvancedDuringCalls restarts a cluster after an hour, and advances its time while calls are set up,
 // extended and ended. The final checks compare every CDR with what the callers saw.
 func TestLogTimeIsAdvancedDuringCalls(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.restartAll(time.Hour, 0, 0, 0)

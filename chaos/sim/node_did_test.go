@@ -32,7 +32,7 @@ func TestTollFreeRace(t *testing.T) {
 	const calls, seconds, price = 60, 600, 1000
 	for name, faults := range map[string]string{"peace": "", "kill in setup": "400ms kill leader for 5s", "kill in talk": "5s kill leader for 5s"} {
 		t.Run(name, func(t *testing.T) {
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(1) // the supplier charges 500 per second
 				d.customer(ledger.Account{ID: "shop"}, price, price*seconds)
@@ -67,7 +67,7 @@ func TestTollFreeRace(t *testing.T) {
 // The monthly fees of more DIDs than one log entry books fall due while the leader is dead.
 func TestDIDFeesInAnElection(t *testing.T) {
 	const count = 3 * dids.MaxImportRows
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.do(&core.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000

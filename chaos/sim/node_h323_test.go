@@ -245,7 +245,7 @@ func (k *trunks) awaitHome(s *softswitch) {
 
 // TestH323Swarm places calls of all styles through all addresses during random faults.
 func TestH323Swarm(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		const length, every = 20 * time.Second, 700 * time.Millisecond
 		k := newDay(t, seed, wires[seed%uint64(len(wires))].link).openTrunks()
 		faults := without(t, chaos.Plan(seed, chaos.PlanConfig{

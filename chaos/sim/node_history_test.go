@@ -25,7 +25,7 @@ import (
 // TestHistorySwarm seals small segments across midnight, purges floods and damages files, all under random faults. The
 // usual checkers then read every CDR and transfer from every node.
 func TestHistorySwarm(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		time.Sleep(time.Until(workload.Start()))
 		tune := []func(*open.Options){func(o *open.Options) { o.SegmentRows = 16 }}
 		if seed%3 == 0 {

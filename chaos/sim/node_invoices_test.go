@@ -33,7 +33,7 @@ type quarter struct {
 // Each period ends while customers are being charged, and a fault strikes just before midnight or while the invoices are
 // being issued. The documents are then compared with the transfers of the ledger.
 func TestThreeMonthsOfInvoices(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		q := &quarter{day: newDay(t, seed, wires[0].link)}
 		smtp := q.mailServer()
 		defer smtp.Close()

@@ -16,7 +16,7 @@ import (
 // calls, pass on their BYEs and reject new calls. The other calls must not be charged for the time in which they had no
 // audio.
 func TestNoMajority(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.run(schedule(t, "5s power n2 for 60s\n5s power n3 for 60s"),
@@ -60,7 +60,7 @@ func TestNoMajority(t *testing.T) {
 // runs out. The isolated node still reaches the callers. The final checks find any overdraft, any call with two CDRs,
 // and any message other than a hang-up from a node that has lost the call.
 func TestMinorityCannotOverdraw(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[seed%3].link)
 		d.provision(billing.Unit / 2) // 500 s of talk
 		d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}

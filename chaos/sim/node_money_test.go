@@ -34,7 +34,7 @@ func TestResellerRace(t *testing.T) {
 	const calls, seconds = 50, 600
 	for name, faults := range map[string]string{"peace": "", "kill": "5s kill leader for 5s"} {
 		t.Run(name, func(t *testing.T) {
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(1) // the carrier charges 500 per second
 				d.customer(ledger.Account{ID: "top", IsReseller: true}, 600, 100*billing.Unit)
@@ -68,7 +68,7 @@ func TestResellerRace(t *testing.T) {
 // A day, a month and a year end while the leader is dead. All nodes then replay those entries.
 func TestMidnightInAnElection(t *testing.T) {
 	const subscribers = 70 // at four CDRs each, more than one log entry can create
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.do(&core.SetParameter{Name: "TIME_ZONE", Value: "-00:01"}) // virtual time begins with the year 2000
@@ -99,7 +99,7 @@ func TestMidnightInAnElection(t *testing.T) {
 
 // While calls ring, the price rises above the customer's balance. The calls must end when they are answered.
 func TestPriceRisesBeyondTheFunds(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(1)
 		d.customer(ledger.Account{ID: "shop"}, 1000, 10*billing.Unit)

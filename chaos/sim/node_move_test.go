@@ -150,7 +150,7 @@ func TestMovesAtEachMoment(t *testing.T) {
 }
 
 func sweepMoves(t *testing.T, transport string) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link, opens(time.Millisecond))
 		d.transport, d.sendOnce = transport, true
 		d.evening = func() {

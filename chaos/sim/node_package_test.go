@@ -21,7 +21,7 @@ func TestPackageRunsOutInAnElection(t *testing.T) {
 		25s  power all for 2s
 	`)
 	const bought = 240 * time.Second
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(1) // not enough for a second
 		d.do(&fsm.Put{Record: &ledger.Package{ID: "talk", Currency: "USD", Time: bought, Prefixes: []string{"86"}}})

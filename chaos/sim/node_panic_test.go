@@ -93,7 +93,7 @@ func (tr *traps) missing() (kinds []core.Kind) {
 // TestPanicInEachKindOfCommand checks that the cluster continues, that the replicas stay equal and that the ledger stays
 // balanced.
 func TestPanicInEachKindOfCommand(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		time.Sleep(time.Until(workload.Start()))
 		tr := &traps{points: map[trapKey]int{}, tries: map[string]int{}, triggered: map[string]bool{}}
 		d, g := newDay(t, seed, wires[0].link, tr.install), workload.New(seed)

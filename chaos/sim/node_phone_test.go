@@ -22,7 +22,7 @@ func TestPhoneThatFallsSilent(t *testing.T) {
 		30s  power all for 2s
 		58s  kill leader for 5s
 	`)
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.subscribe()

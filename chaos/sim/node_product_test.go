@@ -27,7 +27,7 @@ import (
 // TestProductSwarm runs a cluster for half a minute across midnight, with the records of package workload and
 // overlapping faults. Four customers call while an administrator changes everything that can be changed.
 func TestProductSwarm(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) { productDay(t, seed, new(workload.Coverage)) })
+	oneSeed(t, func(t *testing.T, seed uint64) { productDay(t, seed, new(workload.Coverage)) })
 }
 
 // TestProductCoverage verifies that the seeds of TestProductSwarm bring every kind of command and every entity into

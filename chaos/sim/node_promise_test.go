@@ -22,7 +22,7 @@ func TestBlacklistOutlivesItsLeader(t *testing.T) {
 		22s  power all for 3s
 		40s  partition leader|n1,n2,n3 for 6s
 	`)
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		for name, value := range map[string]string{
@@ -77,7 +77,7 @@ func TestMoneyRunsOutInAnElection(t *testing.T) {
 		25s  power all for 2s
 	`)
 	const funds = billing.Amount(240_000) // 0.001 a second
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(funds)
 		d.limits = chaos.Limits{Refusals: []int{402}, Cuts: true}
@@ -103,7 +103,7 @@ func TestTopUpsThroughElections(t *testing.T) {
 		15s  partition leader|n1,n2,n3 for 5s
 		30s  power all for 2s
 	`)
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.errands = []backgroundTask{d.makePayments(0), d.makePayments(1), d.makePayments(2)}
@@ -120,7 +120,7 @@ func TestNodesRejoinBySnapshot(t *testing.T) {
 		160s  power all for 2s
 	`)
 	often := func(o *open.Options) { o.Cluster.Timing.SnapshotEntries, o.Cluster.Timing.TrailingLogs = 200, 50 }
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link, often)
 		d.provision(100 * billing.Unit)
 		d.evening = func() {
@@ -144,7 +144,7 @@ func TestVoice(t *testing.T) {
 	} {
 		t.Run(who, func(t *testing.T) {
 			faults := schedule(t, "6s kill "+who+" for 2s")
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(100 * billing.Unit)
 				d.limits.Gap = gap

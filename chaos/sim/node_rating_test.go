@@ -19,7 +19,7 @@ import (
 // A run is interrupted by a changed price, and then by a fault. It must book its preview exactly once, and its reversal must
 // restore every balance. The checkers compare each amending CDR with its transfers.
 func TestRatingRunThroughFaults(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		q := &quarter{day: newDay(t, seed, wires[0].link)}
 		smtp := q.mailServer()
 		defer smtp.Close()

@@ -108,7 +108,7 @@ func TestKindsOfMove(t *testing.T) {
 	for name, kind := range moveKinds {
 		for _, fault := range sweep([]string{"drain n1", "kill n1", "power n1", "pause n1", "cut n1>all", "cut all>n1", "partition n1|n2,n3"}) {
 			t.Run(name+"/"+fault, func(t *testing.T) {
-				swarm(t, 1, func(t *testing.T, seed uint64) {
+				oneSeed(t, func(t *testing.T, seed uint64) {
 					d, gap := movingDay(t, seed, kind), plannedGap
 					if !strings.HasPrefix(fault, "drain") {
 						gap = 2500*time.Millisecond + time.Duration(d.moveTime.Load())
@@ -125,7 +125,7 @@ func TestKindsOfMove(t *testing.T) {
 func TestIsolatedNodeAttractsNoTraffic(t *testing.T) {
 	for fault, gap := range map[string]time.Duration{"cut n1>all": plannedGap, "partition n1|n2,n3": time.Second} {
 		t.Run(fault, func(t *testing.T) {
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d, faults := movingDay(t, seed, moveKinds["ethernet"]), schedule(t, "0s "+fault+" for 16s")
 				var beside sync.WaitGroup
 				defer beside.Wait()
@@ -156,7 +156,7 @@ func TestFailedMove(t *testing.T) {
 		"no request succeeds":     {"n1 n2 n3", "check add verify", "drain n1 for 20s", plannedGap},
 	} {
 		t.Run(name, func(t *testing.T) {
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				var broken atomic.Bool
 				var failedAdds atomic.Int32
 				d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
@@ -192,7 +192,7 @@ func TestFailedMove(t *testing.T) {
 func TestFilteredPort(t *testing.T) {
 	for fault, gap := range map[string]time.Duration{"drain": plannedGap, "power": 3 * time.Second} {
 		t.Run(fault, func(t *testing.T) {
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				var filtered atomic.Value
 				d := movingDay(t, seed, func(o *open.Options) {
 					if setMove(o, members.MoveNetlink); o.Cluster.ID == "n2" {
@@ -210,7 +210,7 @@ func TestFilteredPort(t *testing.T) {
 // TestWorkingAddressStays restarts a node while no move can succeed. The node cannot confirm its address, but the traffic
 // arrives, so further attempts by the other nodes would only interrupt the calls.
 func TestWorkingAddressStays(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		var broken atomic.Bool
 		d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
 			if broken.Load() && request == "add" {
@@ -238,7 +238,7 @@ func TestWorkingAddressStays(t *testing.T) {
 
 // TestDrainOfAnUnconfirmedAddress drains a node that carries calls although it cannot use the cloud's API.
 func TestDrainOfAnUnconfirmedAddress(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		var broken atomic.Value
 		broken.Store("")
 		d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
@@ -263,14 +263,14 @@ func TestDrainOfAnUnconfirmedAddress(t *testing.T) {
 
 // TestUndrainDuringAMove ends a drain while the address is still on its way.
 func TestUndrainDuringAMove(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		movingDay(t, seed, moveKinds["cloud"]).talkAtN1("7s drain n1 for 2s", 18*time.Second, plannedGap)
 	})
 }
 
 // TestCloudFailsAfterAcceptingAMove checks that a move is not undone only because nobody can verify it.
 func TestCloudFailsAfterAcceptingAMove(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		var armed, down atomic.Bool
 		d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
 			if down.Load() {
@@ -289,7 +289,7 @@ func TestCloudFailsAfterAcceptingAMove(t *testing.T) {
 
 // TestLateCloudOperation lets the request of a node that has died complete after the request of its successor.
 func TestLateCloudOperation(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		var slow atomic.Bool
 		d := movingDay(t, seed, inCloud(func(host, request string) (time.Duration, error) {
 			if request == "add" && slow.Swap(false) {
@@ -307,7 +307,7 @@ func TestLateCloudOperation(t *testing.T) {
 func TestUncommittedInviteOverTCP(t *testing.T) {
 	for _, fault := range sweep([]string{"cut all>n1", "kill n1", "power n1"}) {
 		t.Run(fault, func(t *testing.T) {
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link, moveKinds["ethernet"])
 				d.transport = "tcp"
 				d.provision(100 * billing.Unit)

@@ -79,7 +79,7 @@ func TestLeastCost(t *testing.T) {
 		{"dear", 4 * cent, 1, 300, 1, 100},
 		{"ruinous", 7 * cent, 0, 300, 1, 100},
 	}
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		m, prices, each := newWholesaleCluster(t, seed), map[string]billing.Price{}, int(length.Seconds())*20/3
 		defer m.finish()
 		m.do(&core.SetParameter{Name: "ROUTE_ORDER", Value: "cost"})
@@ -127,7 +127,7 @@ func TestPoorCarrier(t *testing.T) {
 		status, minASR int
 	}{{"refuses", 503, 0}, {"only rings", 180, 0}, {"below its ASR", 503, 30}}) {
 		t.Run(tc.name, func(t *testing.T) {
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				m := newWholesaleCluster(t, seed)
 				defer m.finish()
 				begun := time.Now()
@@ -163,7 +163,7 @@ func TestPoorCarrier(t *testing.T) {
 // An honest customer calls such a number occasionally. The leader dies at about the moment when the built-in fraud rule
 // triggers.
 func TestTollFraud(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		m := newWholesaleCluster(t, seed)
 		defer m.finish()
 		m.limits = chaos.Limits{Refusals: []int{403}, Cuts: true}

@@ -87,7 +87,7 @@ func TestNodeStories(t *testing.T) {
 		t.Run(story.name, func(t *testing.T) {
 			plan := schedule(t, story.schedule)
 			last := plan[len(plan)-1]
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link)
 				d.provision(100 * billing.Unit)
 				d.errands = []backgroundTask{d.probe}

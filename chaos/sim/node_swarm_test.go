@@ -116,7 +116,7 @@ func timeline(struck []chaos.Struck) string {
 // TestFailover kills the leader once, during calls with voice, price changes and calls from a blocked number. It is the
 // shortest run that gives most checkers something to examine, so `make plants` uses it.
 func TestFailover(t *testing.T) {
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.limits.Refusals = []int{403}

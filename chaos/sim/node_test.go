@@ -407,7 +407,7 @@ func TestCallsSwarm(t *testing.T) {
 		10s kill leader for 5s
 		30s kill leader for 5s
 	`)
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.run(kills, load.CallersConfig{CPS: 5, Calls: 200, Talk: 10 * time.Second})

@@ -121,7 +121,7 @@ func TestHuntSwarm(t *testing.T) {
 		28s  partition leader|n1,n2,n3 for 4s
 		38s  power all for 2s
 	`)
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := newDay(t, seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.do(&fsm.Put{Record: &ledger.Account{ID: "till", Type: ledger.Customer, Currency: "USD"}})

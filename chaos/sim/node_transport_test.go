@@ -119,7 +119,7 @@ func TestRingingOverConnections(t *testing.T) {
 		transport, kind, _ := strings.Cut(way, "/")
 		for fault, lasts := range map[string]string{"drain": "5s", "kill": "25s", "power": "25s"} {
 			t.Run(way+"/"+fault, func(t *testing.T) {
-				swarm(t, 1, func(t *testing.T, seed uint64) {
+				oneSeed(t, func(t *testing.T, seed uint64) {
 					d := newDay(t, seed, wires[0].link, func(o *open.Options) {
 						if tune := moveKinds[kind]; tune != nil {
 							tune(o)

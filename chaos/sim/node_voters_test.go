@@ -62,7 +62,7 @@ func TestNonVoterStories(t *testing.T) {
 		t.Run(story.name, func(t *testing.T) {
 			plan := schedule(t, story.schedule)
 			last := plan[len(plan)-1]
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d := dayAt(newExchangeOf(t, seed, 5, tracer(t), threeVote), seed, wires[0].link)
 				d.provision(100 * billing.Unit)
 				length := int((last.At + last.For).Seconds()) + 5
@@ -96,7 +96,7 @@ func TestZoneIsLost(t *testing.T) {
 	if large() {
 		size, voters = 25, 5
 	}
-	swarm(t, 1, func(t *testing.T, seed uint64) {
+	oneSeed(t, func(t *testing.T, seed uint64) {
 		d := dayAt(newExchangeOf(t, seed, size, tracer(t), threeZones), seed, wires[0].link)
 		d.provision(100 * billing.Unit)
 		d.do(&core.SetParameter{Name: "CLUSTER_VOTERS", Value: fmt.Sprint(voters)})

@@ -37,7 +37,7 @@ func TestWitnessStories(t *testing.T) {
 	}) {
 		t.Run(story.name, func(t *testing.T) {
 			plan := schedule(t, story.schedule)
-			swarm(t, 1, func(t *testing.T, seed uint64) {
+			oneSeed(t, func(t *testing.T, seed uint64) {
 				d := newDay(t, seed, wires[0].link, thirdIsWitness)
 				d.provision(100 * billing.Unit)
 				d.errands = []backgroundTask{d.probe}
