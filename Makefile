@@ -90,17 +90,27 @@ vulncheck: $(GOVULNCHECK) ## look for known vulnerabilities in the Go code that 
 test: ## run the tests of all packages, with long tests shortened; needs only Go
 	@.ci/timed test .ci/alone go test -short -timeout 20m ./...
 
-# The CPU-bound targets run first, two at a time because several use only one thread. The longest start first.
-# The targets race-node, demo-plants and e2e depend on real time, so they run afterwards on an idle machine.
-.PHONY: acceptance
+# Everything is compiled and installed first, by two jobs because several targets use only one thread. The longest start
+# first. The end-to-end tests mostly wait, so the tests that do not depend on real time run beside them. These get only
+# the CPU time that nothing else wants.
+.PHONY: acceptance real-time virtual-time
 acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests; as root, it installs missing programs
-	@$(MAKE) --no-print-directory -j 2 -O long race swarm repeat alone plants planted fuzz oracles SEEDS=24 RUNS=120 FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/codec ./media/codec/internal/g729'
-	@$(MAKE) --no-print-directory race-node demo-plants e2e
+	@$(MAKE) --no-print-directory -j 2 -O race e2e-programs exact planted fuzz long-real oracles FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/codec ./media/codec/internal/g729'
+	@$(MAKE) --no-print-directory race-node
+	@$(MAKE) --no-print-directory -j 2 real-time virtual-time
+real-time:
+	@MAKEFLAGS= $(MAKE) --no-print-directory demo-plants e2e
+virtual-time:
+	@MAKEFLAGS= chrt --idle 0 $(MAKE) --no-print-directory -j 2 -O -o exact long-virtual swarm plants alone repeat SEEDS=24 RUNS=120
 
-.PHONY: long
-long: ## run in full the failure scenarios and other tests that `make test` shortens, except the swarms
-	@go mod download
-	@.ci/timed long .ci/alone .ci/long
+# The long tests of these packages never look at the real clock.
+VIRTUAL_TIME := chaos/sim|fsm|node/call
+.PHONY: long long-real long-virtual
+long: long-real long-virtual ## run in full the failure scenarios and other tests that `make test` shortens, except the swarms
+long-real:
+	@.ci/timed long-real .ci/long -v '$(VIRTUAL_TIME)'
+long-virtual:
+	@.ci/timed long-virtual .ci/long '$(VIRTUAL_TIME)'
 
 .PHONY: gcc
 gcc:
@@ -113,9 +123,11 @@ SLOW_IN_RACE := ManualCommands|NoLeaseAfterDeath|AuditTrailCannotBePushedOut
 # When a follower's address changes, hashicorp/raft 1.8.0 overwrites the follower's name with the same name, while its
 # function updateLastAppended reads the name without the lock.
 RACE_IN_RAFT := AllNodesMove
+# These tests drive the state machine alone, which starts no goroutine.
+NO_GOROUTINES := (Alone|ExtremeValues|ExtremeTexts|SkippedSteps)Swarm
 .PHONY: race
 race: gcc ## run `make test` under the race detector, except for the simulator, the package node, billing, the codecs and most of fsm
-	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 20m -skip '$(SLOW_IN_RACE)|$(RACE_IN_RAFT)' $$(go list ./... | grep -vE '/(chaos/sim|node|cmd/tidy|billing|media/codec.*|fsm.*)$$')
+	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 20m -skip '$(SLOW_IN_RACE)|$(RACE_IN_RAFT)|$(NO_GOROUTINES)' $$(go list ./... | grep -vE '/(chaos/sim|node|cmd/tidy|billing|media/codec.*|fsm.*)$$')
 	@CGO_ENABLED=1 .ci/timed race-fsm go test -race -run BesideApply ./fsm
 
 # The tests of the package node run three nodes in real time. Under the race detector they need both cores, or the nodes
@@ -131,7 +143,11 @@ race-sim: gcc ## run simulator scenarios under the race detector; RACE_SIM=. run
 	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race-sim .ci/alone go test -race -short -timeout 1h ./chaos/sim -run '$(RACE_SIM)'
 
 .PHONY: e2e
-e2e: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_modules ## test real nodes against sipp, baresip, linphone and sipvicious; E2E=regexp selects tests
+e2e: e2e-programs ## test real nodes against sipp, baresip, linphone and sipvicious; E2E=regexp selects tests
+	@duckdb=$$(.ci/conda $(DUCKDB)); PATH=$$PATH:$$duckdb .ci/timed e2e .ci/e2e '$(E2E)'
+
+.PHONY: e2e-programs
+e2e-programs: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_modules
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
 	@.ci/need rpm rpm
@@ -156,7 +172,7 @@ e2e: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_
 	@.ci/need /usr/include/bcg729/decoder.h libbcg729-dev
 	@.ci/need /usr/share/asterisk/sounds/en_US_f_Allison/demo-congrats.wav asterisk-core-sounds-en-wav
 	@.ci/need /usr/share/asterisk/sounds/en_US_f_Allison/demo-congrats.g722 asterisk-core-sounds-en-g722
-	@duckdb=$$(.ci/conda $(DUCKDB)); PATH=$$PATH:$$duckdb .ci/timed e2e .ci/e2e '$(E2E)'
+	@.ci/conda $(DUCKDB) >/dev/null
 
 # The first run downloads the ASN.1 modules, so these tests cannot run in a network namespace like the target e2e. They
 # send no other traffic. The compiled modules are kept in the user's cache directory.
@@ -164,9 +180,8 @@ e2e: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_
 oracles: decoders ## compare the H.323 codec with Erlang's ASN.1 decoder and with tshark, and ISUP with tshark
 	@.ci/timed oracles go test -tags e2e -count=1 -run 'Erlang|Tshark' ./sip/h323/pdu ./node/call/internal/isup
 
-# This target waits for the target gcc, because two parallel targets cannot install packages at the same time.
 .PHONY: decoders
-decoders: gcc
+decoders:
 	@.ci/need escript erlang-base
 	@ls /usr/lib/erlang/lib/asn1-*/ebin/asn1ct.beam >/dev/null 2>&1 || .ci/need /usr/share/doc/erlang-asn1/copyright erlang-asn1
 	@.ci/need bzip2 bzip2
