@@ -26,8 +26,9 @@ PREVIOUS    ?= 1fece94b
 
 # All targets use the same build flags, so that each package is compiled only once. The flags leave out file paths,
 # debug information and cgo, which only the race detector needs. They also turn off vet, which `make check` runs.
-# The compiler and the linker collect garbage less often, which saves a third of their time and changes no output.
-export GOFLAGS     := -trimpath -vet=off -gcflags=tandem/...=-dwarf=false '-toolexec=env GOGC=1000 GOMEMLIMIT=1536MiB'
+# The compiler and the linker collect garbage less often, which saves a quarter of their time and changes no output.
+TOOL_GOGC          ?= 400
+export GOFLAGS     := -trimpath -vet=off -gcflags=tandem/...=-dwarf=false '-toolexec=env GOGC=$(TOOL_GOGC) GOMEMLIMIT=1536MiB'
 export CGO_ENABLED := 0
 export E2E
 
@@ -90,18 +91,18 @@ vulncheck: $(GOVULNCHECK) ## look for known vulnerabilities in the Go code that 
 test: ## run the tests of all packages, with long tests shortened; needs only Go
 	@.ci/timed test .ci/alone go test -short -timeout 20m ./...
 
-# Everything is compiled and installed first, by two jobs because several targets use only one thread. The longest start
-# first. The end-to-end tests mostly wait, so the tests that do not depend on real time run beside them. These get only
-# the CPU time that nothing else wants.
+# The large builds and the installations come first, two at a time because several use only one thread. The end-to-end
+# tests mostly wait, so the tests that do not depend on real time run beside them, on the CPU time that nothing else wants.
+# Each of these two groups has a make of its own, with its own number of jobs.
 .PHONY: acceptance real-time virtual-time
 acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests; as root, it installs missing programs
 	@$(MAKE) --no-print-directory -j 2 -O race e2e-programs exact planted fuzz long-real oracles FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/codec ./media/codec/internal/g729'
 	@$(MAKE) --no-print-directory race-node
 	@$(MAKE) --no-print-directory -j 2 real-time virtual-time
 real-time:
-	@MAKEFLAGS= $(MAKE) --no-print-directory demo-plants e2e
+	@MAKEFLAGS= make --no-print-directory demo-plants e2e
 virtual-time:
-	@MAKEFLAGS= chrt --idle 0 $(MAKE) --no-print-directory -j 2 -O -o exact long-virtual swarm plants alone repeat SEEDS=24 RUNS=120
+	@MAKEFLAGS= chrt --idle 0 make --no-print-directory -j 2 -O -o exact long-virtual swarm plants alone repeat SEEDS=24 RUNS=120
 
 # The long tests of these packages never look at the real clock.
 VIRTUAL_TIME := chaos/sim|fsm|node/call
@@ -123,7 +124,7 @@ SLOW_IN_RACE := ManualCommands|NoLeaseAfterDeath|AuditTrailCannotBePushedOut
 # When a follower's address changes, hashicorp/raft 1.8.0 overwrites the follower's name with the same name, while its
 # function updateLastAppended reads the name without the lock.
 RACE_IN_RAFT := AllNodesMove
-# These tests drive the state machine alone, which starts no goroutine.
+# These tests use only the state machine, so they have no goroutines that could race.
 NO_GOROUTINES := (Alone|ExtremeValues|ExtremeTexts|SkippedSteps)Swarm
 .PHONY: race
 race: gcc ## run `make test` under the race detector, except for the simulator, the package node, billing, the codecs and most of fsm
