@@ -23,7 +23,7 @@ func ByDue[K any](compare func(a, b K) int) func(a, b Due[K]) int {
 }
 
 // Schedule holds the times at which records expire or become due. An entry is not removed when its record changes, so
-// the entry may be stale when its time comes.
+// the entry may be stale when its time comes. Create a schedule with [NewSchedule], and do not copy it afterwards.
 type Schedule[K any] struct {
 	heap    dueHeap[K]
 	current Due[K] // the entry that is being handled; a local variable would be allocated
