@@ -93,7 +93,7 @@ test: ## run the tests of all packages, with long tests shortened; needs only Go
 
 # The large builds and the installations come first, two at a time because several use only one thread. The end-to-end
 # tests mostly wait, so the tests that do not depend on real time run beside them, on the CPU time that nothing else wants.
-# Each of these two groups has a make of its own, with its own number of jobs.
+# Each of these two groups runs its targets in order. Those that can use both cores come last.
 .PHONY: acceptance real-time virtual-time
 acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests; as root, it installs missing programs
 	@$(MAKE) --no-print-directory -j 2 -O race e2e-programs exact planted fuzz long-real oracles FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/codec ./media/codec/internal/g729'
@@ -102,7 +102,7 @@ acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests;
 real-time:
 	@MAKEFLAGS= make --no-print-directory demo-plants e2e
 virtual-time:
-	@MAKEFLAGS= chrt --idle 0 make --no-print-directory -j 2 -O -o exact long-virtual swarm plants alone repeat SEEDS=24 RUNS=120
+	@MAKEFLAGS= chrt --idle 0 make --no-print-directory -o exact long-virtual repeat swarm plants alone SEEDS=24 RUNS=120
 
 # The long tests of these packages never look at the real clock.
 VIRTUAL_TIME := chaos/sim|fsm|node/call
