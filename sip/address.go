@@ -232,6 +232,9 @@ func appendList(out []string, value string, limit int) []string {
 
 // indexComma finds a comma outside of quotes and angle brackets.
 func indexComma(s string) int {
+	if strings.IndexByte(s, ',') < 0 {
+		return -1
+	}
 	quoted, angle := false, false
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; {
@@ -252,6 +255,9 @@ func indexComma(s string) int {
 }
 
 func indexOutsideQuotes(s string, want byte) int {
+	if first := strings.IndexByte(s, want); first < 0 || strings.IndexByte(s[:first], '"') < 0 {
+		return first
+	}
 	quoted := false
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; {

@@ -54,7 +54,7 @@ func checkCommon(from, to, callID string, headers Headers, body []byte, parts []
 		return fmt.Errorf("%w: from %q", ErrMessage, from)
 	case !cleanQuoted(to):
 		return fmt.Errorf("%w: to %q", ErrMessage, to)
-	case !clean(callID) || strings.ContainsAny(callID, " \t"):
+	case !clean(callID) || hasBlank(callID):
 		return fmt.Errorf("%w: call-id %q", ErrMessage, callID)
 	case len(body) > maxBody:
 		return fmt.Errorf("%w: a body of %d bytes", ErrMessage, len(body))

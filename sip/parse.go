@@ -276,7 +276,7 @@ func (p *parser) ends(f *fields) {
 		p.refuse(513, MalformedList)
 		f.vias = f.vias[:maxList]
 	}
-	if strings.ContainsAny(f.callID, " \t") {
+	if hasBlank(f.callID) {
 		p.fail(MalformedHeader)
 	}
 	var ok bool

@@ -1,9 +1,19 @@
 package sip
 
-import "strings"
+import (
+	"encoding/binary"
+	"strings"
+)
 
 // clean reports whether s has no control character except tab. A CR or LF would allow header injection.
 func clean(s string) bool {
+	// Skip eight bytes at a time while they are all printable ASCII. Any other byte sets the top bit of a byte in one term.
+	const ones = 0x0101010101010101
+	for ; len(s) >= 8; s = s[8:] {
+		if w := binary.LittleEndian.Uint64([]byte(s[:8])); (w|(w-' '*ones)|(w+ones))&(0x80*ones) != 0 {
+			break
+		}
+	}
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c < ' ' && c != '\t' || c == 0x7f {
 			return false
@@ -44,6 +54,9 @@ func isToken(s string) bool {
 	return s != ""
 }
 
+// hasBlank reports whether s contains a blank or a tab.
+func hasBlank(s string) bool { return strings.IndexByte(s, ' ') >= 0 || strings.IndexByte(s, '\t') >= 0 }
+
 // cutBlank cuts a text at its first blank or tab.
 func cutBlank(s string) (before, after string) {
 	if i := strings.IndexAny(s, " \t"); i >= 0 {
@@ -66,7 +79,7 @@ func canonical(name string) string {
 		return name
 	}
 	for _, known := range [...]string{"Via", "From", "To", "Call-ID", "CSeq", "Max-Forwards", "Content-Length"} {
-		if len(name) == len(known) && strings.EqualFold(name, known) {
+		if len(name) == len(known) && (name == known || strings.EqualFold(name, known)) {
 			return known
 		}
 	}

@@ -19,13 +19,14 @@ type via struct {
 // parseVia reads "SIP/2.0/UDP host:port;params", with the blanks that RFC 3261 allows.
 func parseVia(value string) (v via, ok bool) {
 	head, params, _ := strings.Cut(value, ";")
-	parts := strings.SplitN(head, "/", 3)
-	if len(parts) != 3 || strings.TrimSpace(parts[0]) != "SIP" || strings.TrimSpace(parts[1]) != "2.0" {
+	protocol, head, _ := strings.Cut(head, "/")
+	version, head, complete := strings.Cut(head, "/")
+	if !complete || strings.TrimSpace(protocol) != "SIP" || strings.TrimSpace(version) != "2.0" {
 		return v, false
 	}
-	transport, sentBy := cutBlank(strings.TrimSpace(parts[2]))
+	transport, sentBy := cutBlank(strings.TrimSpace(head))
 	v.transport, v.params = transport, params
-	if v.sentBy = strings.ToLower(strings.TrimSpace(sentBy)); strings.ContainsAny(v.sentBy, " \t") {
+	if v.sentBy = strings.ToLower(strings.TrimSpace(sentBy)); hasBlank(v.sentBy) {
 		v.sentBy = strings.Join(strings.Fields(v.sentBy), "") // "host : port" is legal
 	}
 	v.branch, _ = param(params, "branch")
