@@ -87,6 +87,11 @@ check: shellcheck console $(STATICCHECK) $(DEADCODE) ## check the shell scripts,
 vulncheck: $(GOVULNCHECK) ## look for known vulnerabilities in the Go code that Tandem calls; needs the Internet
 	@.ci/timed vulncheck $(GOVULNCHECK) ./...
 
+# These tests collect garbage half as often as a node does, which saves up to a seventh of their time. With the race
+# detector, each test program would also sleep for a second before it exits.
+test race long-real long-virtual: export GOGC := 200
+race: export GORACE := atexit_sleep_ms=50
+
 .PHONY: test
 test: ## run the tests of all packages, with long tests shortened; needs only Go
 	@.ci/timed test .ci/alone go test -short -timeout 20m ./...
