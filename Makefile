@@ -101,7 +101,7 @@ test: ## run the tests of all packages, with long tests shortened; needs only Go
 # Each of these two groups runs its targets in order. Those that can use both cores come last.
 .PHONY: acceptance real-time virtual-time
 acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests; as root, it installs missing programs
-	@$(MAKE) --no-print-directory -j 2 -O race e2e-programs exact planted fuzz long-real oracles FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/codec ./media/codec/internal/g729'
+	@$(MAKE) --no-print-directory -j 2 -O race e2e-programs exact planted fuzz long-real oracles FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/webrtc ./media/codec ./media/codec/internal/g729'
 	@$(MAKE) --no-print-directory race-node
 	@$(MAKE) --no-print-directory -j 2 real-time virtual-time
 real-time:
@@ -153,7 +153,7 @@ e2e: e2e-programs ## test real nodes against sipp, baresip, linphone and sipvici
 	@duckdb=$$(.ci/conda $(DUCKDB)); PATH=$$PATH:$$duckdb .ci/timed e2e .ci/e2e '$(E2E)'
 
 .PHONY: e2e-programs
-e2e-programs: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_modules
+e2e-programs: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_modules cmd/tandem/e2e/testdata/phones/node_modules
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
 	@.ci/need rpm rpm

@@ -43,9 +43,12 @@ require (
 	github.com/nyaruka/phonenumbers v1.8.1 // generates the table of number lengths, types and dialling prefixes; not in the program; a new version changes outcomes of Apply
 	github.com/parquet-go/parquet-go v0.34.2 // the files of sealed history
 	github.com/pelletier/go-toml/v2 v2.4.3 // configuration and objects files
+	github.com/pion/dtls/v4 v4.0.5 // the DTLS handshake with browsers
+	github.com/pion/logging v0.2.4 // silences the DTLS library
 	github.com/pion/rtcp v1.2.21 // RTCP headers
 	github.com/pion/rtp v1.10.6 // RTP packets
 	github.com/pion/srtp/v3 v3.1.3 // SRTP
+	github.com/pion/stun/v4 v4.0.1 // the ICE checks of browsers
 	github.com/pkg/sftp v1.13.13 // delivers CDRs to SFTP servers
 	github.com/prometheus/client_golang v1.25.0 // metrics
 	github.com/prometheus/procfs v0.23.0 // CPU, memory and network of the host, for alarms
@@ -117,9 +120,9 @@ require (
 	github.com/parquet-go/jsonlite v1.5.7 // indirect
 	github.com/philhofer/fwd v1.2.1 // indirect
 	github.com/pierrec/lz4/v4 v4.2.1 // indirect
-	github.com/pion/logging v0.2.4 // indirect
+	github.com/pion/dtls/v3 v3.1.9 // indirect
 	github.com/pion/randutil v0.1.0 // indirect
-	github.com/pion/transport/v5 v5.1.1 // indirect
+	github.com/pion/transport/v5 v5.1.7 // indirect
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/common v0.75.0 // indirect
 	github.com/richardlehane/mscfb v1.0.10 // indirect
@@ -131,6 +134,7 @@ require (
 	github.com/tinylib/msgp v1.6.5 // indirect
 	github.com/twpayne/go-geom v1.7.0 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
+	github.com/wlynxg/anet v0.0.5 // indirect
 	github.com/xuri/efp v0.0.3-0.20260924042702-217b81952dec // indirect
 	github.com/xuri/nfp v0.0.2-0.20250530014748-2ddeb826f9a9 // indirect
 	github.com/zeebo/xxh3 v1.2.1 // indirect

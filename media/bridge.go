@@ -16,6 +16,7 @@ import (
 func (s *Session) Vacate(side Side) {
 	s.change(func() {
 		l := &s.legs[side]
+		l.leaveBrowser()
 		l.vacant, l.known, l.remote, l.secure, l.format = true, false, Remote{}, nil, sdp.Format{}
 		s.ownStream(side.Other())
 	})

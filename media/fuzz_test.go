@@ -18,7 +18,9 @@ func FuzzState(f *testing.F) {
 		}
 		full.Learned[side].RTP = netip.MustParseAddrPort(phone + ":4002")
 	}
-	for _, s := range []State{{}, full} {
+	browser := full
+	browser.Remote[A].Browser = &Browser{Theirs: sdp.WebRTC{Ufrag: "abcd", Fingerprint: sdp.Fingerprint(make([]byte, 32)), Mids: "0 1"}, Password: "p"}
+	for _, s := range []State{{}, full, browser} {
 		b, err := s.MarshalBinary()
 		if err != nil {
 			f.Fatal(err)

@@ -74,18 +74,20 @@ const (
 // latch decides from which address one party's RTP or RTCP is accepted, and to which address packets for that party are
 // sent. It learns the address from incoming packets.
 type latch struct {
-	rule  Source
-	need  uint8          // number of packets needed to lock a source
+	rule Source
+	need uint8 // number of packets needed to lock a source
+
+	strayed   bool // the latest accepted packet came from fallback
+	guessed   bool // the peer is behind NAT, so dest has its signalling IP instead of the SDP's
+	destHeard bool // a packet has come from dest
+
 	dest  netip.AddrPort // where to send until a source is locked
 	allow netip.Addr     // the IP that may be learned; ignored for SourceAny
 	peer  netip.AddrPort // the locked source; invalid until a source is locked
 	heard time.Duration  // when the last packet from the locked source arrived
 
-	fallback  netip.Addr // the signalling IP, which may be learned while allow is silent; may be invalid
-	left      *departure // nil unless an SDP has moved the stream
-	strayed   bool       // the latest accepted packet came from fallback
-	guessed   bool       // the peer is behind NAT, so dest has its signalling IP instead of the SDP's
-	destHeard bool       // a packet has come from dest
+	fallback netip.Addr // the signalling IP, which may be learned while allow is silent; may be invalid
+	left     *departure // nil unless an SDP has moved the stream
 
 	candidate netip.AddrPort // the source being learned, valid while count > 0
 	ssrc      uint32         // the candidate's SSRC

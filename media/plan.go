@@ -151,7 +151,7 @@ func (s *Session) mapping(side Side, payloadType uint8) *payloadMapping {
 func (l *leg) negotiate() {
 	f, r := &l.agreed, &l.remote
 	f.audio, f.formats, f.theirs = l.format, r.Formats, r.Parameters
-	f.clock, f.encrypted, f.opaque = cmp.Or(l.format.Codec.Clock(), r.ClockRate, sdp.DefaultClock), l.secure != nil, r.Opaque
+	f.clock, f.encrypted, f.opaque = cmp.Or(l.format.Codec.Clock(), r.ClockRate, sdp.DefaultClock), l.secure != nil || l.browser != nil, r.Opaque
 	limit := f.theirs.MaxMillis
 	switch tooLong := limit != 0 && f.audio.Millis > limit; {
 	case f.opaque:

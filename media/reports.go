@@ -57,7 +57,7 @@ func (s *Session) rtcpTarget(side Side) (component, netip.AddrPort) {
 	switch l, other := &s.legs[side], &s.legs[side.Other()]; {
 	case !l.reachable():
 		return 0, netip.AddrPort{}
-	case l.remote.Mux && (other.vacant || other.remote.Mux):
+	case l.browser != nil, l.remote.Mux && (other.vacant || other.remote.Mux):
 		return componentOf(side, false), l.rtp.target()
 	default:
 		return componentOf(side, true), l.rtcp.target()

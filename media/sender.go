@@ -125,6 +125,8 @@ func (s *Session) finish(to Side, b []byte, h *rtp.Header) []byte {
 	l := &s.legs[to]
 	t, size := &l.sender, len(b)-h.MarshalSize()
 	switch {
+	case l.awaitsKeys():
+		return nil
 	case l.secure != nil && t.own:
 		h.Timestamp += t.shift
 		b = l.secure.sealOwn(b, h)

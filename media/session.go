@@ -56,6 +56,8 @@ const (
 	EventInfo                           // Side must be sent a key press in the signalling
 	EventRenumbered                     // the relay has begun to number the packets to Side itself
 	EventUnknownSource                  // RTP for Side was dropped for its source while Side is silent, or is from its former source; see Session.UnknownSource
+	EventHandshake                      // the DTLS handshake with Side has succeeded or failed; see Session.Handshake
+	EventKeysLost                       // Side is a browser whose keys a former owner has not committed
 	eventKinds                          // number of kinds
 )
 
@@ -78,6 +80,7 @@ type Remote struct {
 	Direction  sdp.Direction  // the direction attribute in the side's SDP
 	ClockRate  uint32         // clock rate of the RTP timestamps in Hz; zero means 8000
 	Crypto     Crypto         // keys if the relay terminates SRTP; zero: none
+	Browser    *Browser       // set if the side uses WebRTC; ICE then finds its address, and DTLS its keys
 	Opaque     bool           // the datagrams are not RTP (T.38 over UDPTL) and are not parsed
 	Formats    sdp.Formats    // the side's formats that can be transcoded
 	Parameters sdp.Parameters // zero for a stream whose payload types need no mapping
@@ -194,8 +197,9 @@ type leg struct {
 	remote    Remote    // from the latest SDP, normalised
 	placed    placement // what source validation is currently based on
 	rtp, rtcp latch
-	ring      *ring   // loop detection; nil if a loop is impossible
-	secure    *secure // nil: plain RTP
+	ring      *ring       // loop detection; nil if a loop is impossible
+	secure    *secure     // nil: plain RTP
+	browser   *browserLeg // nil unless the party uses WebRTC
 	flow      flow
 	unknown   *unknownSource // nil until it is needed
 	keys      *keysIn        // nil until it is needed
@@ -214,7 +218,9 @@ type leg struct {
 // session learns again where the side's RTP actually comes from. If the address is forbidden, SetRemote changes nothing
 // and returns ErrDestination.
 func (s *Session) SetRemote(side Side, remote Remote) error {
-	remote = remote.normal()
+	if remote = remote.normal(); remote.Browser != nil {
+		return s.setBrowser(side, remote)
+	}
 	reached, relayed := s.relay.within(remote)
 	rtp, rtcp := reached.latches()
 	if !remote.held() {
@@ -240,6 +246,7 @@ func (s *Session) SetRemote(side Side, remote Remote) error {
 		return fmt.Errorf("side %s: %w", side, err)
 	}
 	s.change(func() {
+		s.legs[side].leaveBrowser()
 		s.rekey(side, secured)
 		s.place(side, remote, rtp, rtcp, relayed)
 	})
@@ -366,6 +373,8 @@ func (s *Session) Close() error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.ended = true
+		s.legs[A].browser.stop()
+		s.legs[B].browser.stop()
 		for _, t := range s.taps {
 			t.Close()
 		}

@@ -35,7 +35,7 @@ func (s *Session) Withhold(side Side, on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := &s.legs[side]
-	l.withheld = on && l.rtp.dest.Addr() != l.remote.Signalling
+	l.withheld = on && l.browser == nil && l.rtp.dest.Addr() != l.remote.Signalling
 }
 
 // SetTimeout changes the limits on how long a side may send no RTP.

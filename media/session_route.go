@@ -12,6 +12,9 @@ import (
 // With SRTP, b is changed in place and needs srtpOverhead bytes of extra capacity.
 func (s *Session) route(at component, b []byte, src netip.AddrPort, now time.Duration) (out component, to netip.AddrPort, packet []byte) {
 	s.contained(func() {
+		if len(b) > 0 && b[0]>>6 == 0 && s.negotiates(at, b, src, now) { // RTP starts with its version
+			return
+		}
 		if out, to, packet = s.admit(at, b, src, now); packet != nil && !to.IsValid() {
 			b, packet = packet, nil
 			s.cross(at.side(), b, now)
@@ -34,7 +37,7 @@ func (s *Session) admit(at component, b []byte, src netip.AddrPort, now time.Dur
 	if len(b) > maxPacket {
 		return from.drop(DropOversize)
 	}
-	if from.secure != nil {
+	if from.secure != nil || from.browser != nil {
 		if b = s.unseal(from, at, b, src, now); b == nil {
 			return 0, netip.AddrPort{}, nil
 		}
@@ -65,7 +68,7 @@ func (s *Session) admit(at component, b []byte, src netip.AddrPort, now time.Dur
 
 // reachable reports whether media may be sent to a side.
 func (l *leg) reachable() bool {
-	return l.known && !l.remote.held() && (!l.restricted() || l.flow.heard != 0 && !l.rtp.strayed)
+	return l.known && !l.remote.held() && !l.awaitsKeys() && (!l.restricted() || l.flow.heard != 0 && !l.rtp.strayed)
 }
 
 // restricted reports whether the restrictions of [Session.Withhold] apply to a side now.
@@ -88,6 +91,9 @@ func (s *Session) seal(to Side, b []byte, h *rtp.Header) []byte {
 // authenticated packets can change the address (RFC 3711 section 3.3). A packet from an unacceptable source is dropped
 // without being decrypted.
 func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, now time.Duration) []byte {
+	if from.browser != nil {
+		return s.unsealBrowser(at, b, src, now)
+	}
 	source := &from.rtp
 	if at.rtcp() {
 		source = &from.rtcp
@@ -98,6 +104,11 @@ func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, 
 		}
 		return nil
 	}
+	return s.decrypt(from, at.side(), b)
+}
+
+// decrypt returns the content of a side's SRTP or SRTCP packet, or nil if the packet is not authentic.
+func (s *Session) decrypt(from *leg, side Side, b []byte) []byte {
 	plain, wrapped := from.secure.open(b, &s.packet.Header)
 	trimExtensions(&s.packet.Header)
 	if plain == nil {
@@ -105,13 +116,17 @@ func (s *Session) unseal(from *leg, at component, b []byte, src netip.AddrPort, 
 		return nil
 	}
 	if wrapped {
-		s.raise(EventLearned, at.side())
+		s.raise(EventLearned, side)
 	}
 	return plain
 }
 
 // acceptRTP validates the source of an RTP packet, and raises an event if the source has just been learned.
 func (s *Session) acceptRTP(l *leg, side Side, src netip.AddrPort, ssrc uint32, now time.Duration) bool {
+	if l.browser != nil { // the packet is authentic, and comes from a checked address
+		l.rtp.accept(src, ssrc, now)
+		return true
+	}
 	if !l.known || s.fromFormerParty(side, src) || l.remote.Source == SourceAny && !l.rtp.peer.IsValid() && s.relay.denies(src.Addr()) {
 		return false
 	}
@@ -187,6 +202,8 @@ func (s *Session) acceptRTCP(l *leg, at component, src netip.AddrPort, now time.
 	switch {
 	case !l.known:
 		return false
+	case l.browser != nil:
+		return true
 	case !at.rtcp():
 		return l.rtp.acceptsSource(src)
 	}

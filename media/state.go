@@ -25,7 +25,7 @@ const (
 	flagLocal      // Remote.Local is encoded after the sources
 	flagParameters // the side's parameters are encoded after the formats
 	flagRenumbered
-	flagsEnd
+	flagBrowser // Remote.Browser is encoded after the parameters
 )
 
 // State holds the data that another node needs to continue a session. It is replicated with the call. The zero State
@@ -78,6 +78,7 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 		flags := flagIf(remote.Mux, flagMux) | flagIf(remote.Opaque, flagOpaque) | flagIf(remote.Local.IsValid(), flagLocal)
 		flags |= flagIf(s.Learned[side].hasLeft(), flagLeft) | flagIf(remote.Formats.Len() > 0, flagFormats)
 		flags |= flagIf(remote.Parameters != sdp.Parameters{}, flagParameters) | flagIf(s.Renumbered[side], flagRenumbered)
+		flags |= flagIf(remote.Browser != nil, flagBrowser)
 		b = binary.BigEndian.AppendUint16(b, s.Port[side])
 		b = append(b, flags, byte(remote.Source), byte(remote.Direction))
 		b = binary.BigEndian.AppendUint32(b, remote.ClockRate)
@@ -99,6 +100,9 @@ func (s State) AppendBinary(b []byte) ([]byte, error) {
 		}
 		if flags&flagParameters != 0 {
 			b = appendParameters(b, &remote.Parameters)
+		}
+		if flags&flagBrowser != 0 {
+			b = appendBrowser(b, remote.Browser)
 		}
 		if version == secureStateVersion {
 			b = appendCrypto(b, &remote.Crypto, s.Heard[side], s.Said[side])
@@ -231,7 +235,7 @@ func (d *stateReader) state() (state State) {
 	for side := range state.Port {
 		state.Port[side] = binary.BigEndian.Uint16(d.bytes(2))
 		flags := [3]byte(d.bytes(3))
-		if flags[0] >= flagsEnd || Source(flags[1]) > SourceAny || sdp.Direction(flags[2]) > sdp.Inactive {
+		if Source(flags[1]) > SourceAny || sdp.Direction(flags[2]) > sdp.Inactive {
 			d.bad = true
 		}
 		remote := &state.Remote[side]
@@ -261,6 +265,9 @@ func (d *stateReader) state() (state State) {
 		}
 		if flags[0]&flagParameters != 0 {
 			d.parameters(&remote.Parameters)
+		}
+		if flags[0]&flagBrowser != 0 {
+			remote.Browser = d.browser()
 		}
 		state.Renumbered[side] = flags[0]&flagRenumbered != 0
 		if version == secureStateVersion {

@@ -42,6 +42,11 @@ func (callEnvironment) Encrypted(p sip.Peer) bool {
 	return p.Transport == sip.TLS || p.Transport == sip.WSS
 }
 
+// WebSocket reports whether a peer is connected over a WebSocket.
+func (callEnvironment) WebSocket(p sip.Peer) bool {
+	return p.Transport == sip.WS || p.Transport == sip.WSS
+}
+
 // Unacknowledged records that a caller on the given mapping gateway never sent an ACK for our 200 OK.
 func (n callEnvironment) Unacknowledged(mappingGateway string) { n.unacked.Add(mappingGateway) }
 

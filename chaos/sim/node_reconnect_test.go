@@ -59,7 +59,8 @@ func TestDeviceReconnects(t *testing.T) {
 					defer stop()
 					d.via, d.login = via, auth.Credentials{User: number, Password: phonePassword}
 					if d.web = kind == "browser"; kind != "gateway" {
-						o.do(&fsm.Put{Record: &directory.Phone{Number: number, Account: "home", Secrets: secretsOf(number, "tandem")}})
+						plainRTP := directory.Profile{SRTP: directory.SRTPOff} // the device has no WebRTC
+						o.do(&fsm.Put{Record: &directory.Phone{Number: number, Account: "home", Secrets: secretsOf(number, "tandem"), Profile: plainRTP}})
 					} else {
 						keys, _ := vault.New(datadir.Derive([]byte(clusterSecret), "passwords towards gateways"))
 						o.do(&fsm.Put{Record: &directory.RoutingGateway{

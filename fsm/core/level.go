@@ -83,6 +83,9 @@ const (
 	LevelStripeMinimum Gate = 2
 	// LevelEvidence derives the charge of a call from all that nodes have observed, in any order (package billing/talk).
 	LevelEvidence Gate = 2
+	// LevelWebRTC stores the ICE credentials and the DTLS keys of a browser with its call. Call control enforces it, because
+	// nodes of level 1 cannot read such a call.
+	LevelWebRTC Gate = 2
 	// LevelLegRealm stores a carrier's digest realm with its leg. Call control enforces it, because nodes of level 1 cannot read
 	// such a leg.
 	LevelLegRealm Gate = 2

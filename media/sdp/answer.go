@@ -108,7 +108,7 @@ func (p *part) admits(a *part) bool {
 	if !p.open() || !strings.EqualFold(p.fields[0], a.fields[0]) || profile(p) != profile(a) {
 		return false
 	}
-	if !strings.HasPrefix(profile(p), "RTP/") || !a.open() {
+	if !strings.Contains(profile(p), "RTP/") || !a.open() {
 		return true
 	}
 	ours, theirs := encodings(p.fields[3:], p.lines), encodings(a.fields[3:], a.lines)

@@ -27,8 +27,8 @@ var (
 	// ErrNoAudio says that a description has no audio stream that can be
 	// relayed (SIP 488).
 	ErrNoAudio = errors.New("sdp has no audio stream to relay")
-	// ErrDTLS is the ErrNoAudio of a description that needs DTLS-SRTP (RFC 5764).
-	ErrDTLS = fmt.Errorf("browser phones (WebRTC with ICE and DTLS-SRTP) are not supported; use RTP, or SRTP with keys in the SDP: %w", ErrNoAudio)
+	// ErrDTLS is the ErrNoAudio of a description that needs DTLS-SRTP (RFC 5764), in a cluster that does not allow it yet.
+	ErrDTLS = fmt.Errorf("browser phones (WebRTC) need feature level 2, so finish the upgrade of the cluster: %w", ErrNoAudio)
 )
 
 // DefaultClock is the RTP clock rate in Hz of a format that states none.
@@ -119,7 +119,7 @@ func Parse(body []byte) (Description, error) {
 func (d Description) Is(body []byte) bool { return d.text != "" && d.text == string(body) }
 
 // Audio returns the call's main stream: the first enabled RTP audio stream or, if there is none, the first UDPTL fax
-// stream. It returns ErrNoAudio if there is neither.
+// stream, or else the first audio stream with DTLS. It returns ErrNoAudio if there is none of these.
 func (d Description) Audio() (Media, error) {
 	for _, m := range d.Media {
 		if m.Relayable() && strings.EqualFold(m.Type, "audio") {
@@ -131,8 +131,10 @@ func (d Description) Audio() (Media, error) {
 			return m, nil
 		}
 	}
-	if slices.ContainsFunc(d.Media, func(m Media) bool { return strings.HasPrefix(strings.ToUpper(m.Proto), "UDP/TLS/") }) {
-		return Media{}, ErrDTLS
+	for _, m := range d.Media {
+		if m.DTLS() && m.RTP.Port() != 0 && strings.EqualFold(m.Type, "audio") {
+			return m, nil
+		}
 	}
 	return Media{}, ErrNoAudio
 }
@@ -150,7 +152,7 @@ func MainStream(body []byte) (Media, error) {
 func (m Media) Fax() bool { return isFax(m.Type, m.Proto) }
 
 // Relayable reports whether m is an enabled stream that the relay can carry: RTP, SRTP with keys in the SDP, or fax.
-// DTLS streams are not forwarded, because the relay would have to terminate DTLS.
+// A DTLS stream is carried only as the main stream.
 func (m Media) Relayable() bool {
 	switch strings.ToUpper(m.Proto) {
 	case "RTP/AVP", "RTP/AVPF", "RTP/SAVP", "RTP/SAVPF":
@@ -306,6 +308,9 @@ type event struct {
 func (s *section) finish(m sdpLine) error {
 	if s.port != 0 && !s.host.IsValid() {
 		return m.errorf("no c= line for this stream")
+	}
+	if s.DTLS() && s.host.IsUnspecified() {
+		s.host = dummyHost()
 	}
 	s.RTP = netip.AddrPortFrom(s.host, s.port)
 	if s.rtcp != "" && s.port != 0 {

@@ -67,6 +67,7 @@ type kit struct {
 	// Only these parts are written. Each shard has its own kit.
 	rules   carry.Engine
 	encoder saved.Encoder
+	webRTC  bool // see allowsWebRTC
 }
 
 // newCall returns a call in its initial state.

@@ -64,6 +64,8 @@ type Policy interface {
 	Answers(req *sip.Request, size int) bool
 	// Encrypted reports whether the signalling with a peer is encrypted.
 	Encrypted(peer sip.Peer) bool
+	// WebSocket reports whether a peer is connected over a WebSocket, and so is presumed to be a browser.
+	WebSocket(peer sip.Peer) bool
 	// Bindings returns the current contacts of a phone or, if phone is empty, of a mapping gateway (ingress) or routing gateway.
 	Bindings(gateway, phone string, ingress bool) []directory.Binding
 	// ReaperDryRun reports whether calls without a sign of life are only counted instead of ended.

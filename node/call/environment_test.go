@@ -2,6 +2,7 @@ package call
 
 import (
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +32,7 @@ type fake struct {
 	backoff      func(gateway string, wait time.Duration)
 	reaches      func(gateway string, ingress bool, to netip.Addr) bool
 	encrypted    func(peer sip.Peer) bool
+	browsers     []netip.Addr // peers that count as connected over a WebSocket
 	sender       func(refused *calls.StartCall) calls.Plan
 	emergency    func(start *calls.StartCall) bool
 	anyPassList  func() bool
@@ -116,6 +118,8 @@ func (f *fake) Reaches(gateway string, ingress bool, to netip.Addr) bool {
 func (f *fake) Answers(req *sip.Request, size int) bool { return true }
 
 func (f *fake) Encrypted(peer sip.Peer) bool { return f.encrypted(peer) }
+
+func (f *fake) WebSocket(peer sip.Peer) bool { return slices.Contains(f.browsers, peer.Addr.Addr()) }
 
 func (f *fake) Bindings(string, string, bool) []directory.Binding {
 	if all := f.bindings.Load(); all != nil {

@@ -36,6 +36,7 @@ type journal struct {
 	withheld   []action  // messages that are sent once the legs are committed
 	pace       time.Time // rate limiter for commits that withhold messages
 	mediaDirty bool      // the relay's state has changed since the last commit, or that commit has failed
+	newKeys    bool      // that state has a browser's keys, which must not wait for saveEvery
 
 	saveAt    deadline // when changes may be committed again
 	releaseBy deadline // when withheld messages are sent even without a commit
@@ -178,6 +179,7 @@ func (j *journal) committed(now time.Time, ev committed) {
 		// The result is ignored: if the call has ended or changed its owner, the later AnswerCall will fail.
 	}
 	j.announcer.tellPeer()
+	j.saveKeys(now)
 	if j.inflight == nil && len(j.queue) > 0 {
 		next := j.queue[0]
 		j.queue = slices.Delete(j.queue, 0, 1) // slicing would keep the command in memory
@@ -254,6 +256,20 @@ func (j *journal) record(t *attempt) (dialogA, dialogB, session []byte) {
 		return j.legs[media.A].record(), nil, session
 	}
 	return j.legs[media.A].record(), j.legs[media.B].record(), session
+}
+
+// saveKeys commits a browser's new keys as soon as the call is connected and no other change is being saved.
+func (j *journal) saveKeys(now time.Time) {
+	if j.newKeys && j.phase == talking && !j.extending() {
+		j.newKeys = false
+		j.flush(now)
+	}
+}
+
+// saveHandshake is like saveMedia, after a browser's handshake. A new owner without its keys needs a re-INVITE.
+func (j *journal) saveHandshake(now time.Time) {
+	j.mediaDirty, j.newKeys = true, true
+	j.saveKeys(now)
 }
 
 // saveMedia is like save, after a change to the state of the relay.

@@ -103,6 +103,15 @@ func newMatrixCall(t *testing.T, c matrixCell) *matrixCall {
 // configure completes the configuration of each node that serves the call.
 func (m *matrixCall) configure(c *Config) {
 	c.Recorder, c.Shards = m, 1
+	addresses := map[string]string{"a-browser": callerAddr, "b-browser": gwOneAddr}
+	if m.has("callback blind attended") {
+		addresses["a-browser"] = gwTwoAddr
+	}
+	for feature, address := range addresses {
+		if m.has(feature) {
+			fakeOf(c).browsers = append(fakeOf(c).browsers, netipAddr(address).Addr())
+		}
+	}
 	if ip := m.address.Addr(); ip != nodePort.Addr() {
 		fakeOf(c).standIn = func(old netip.Addr) (netip.Addr, bool) { return ip, old != ip }
 	}

@@ -71,7 +71,7 @@ func (c matrixCell) describe(name, other string) (d siptest.Device, p directory.
 	case c.usesH323(name):
 		d.DTMF = siptest.Signalling
 	}
-	d.SRTP = c.has(name + "-srtp srtp-pass")
+	d.SRTP, d.WebRTC = c.has(name+"-srtp srtp-pass"), c.has(name+"-browser")
 	if c.has(name + "-srtp") {
 		p.SRTP = directory.SRTPOn
 	}
@@ -105,7 +105,7 @@ func (m *matrixCall) newParty(name, other, gateway, address string) *matrixParty
 }
 
 func (m *matrixCall) newAgent(address string, d siptest.Device) *siptest.Agent {
-	m.public[address] = !d.SRTP
+	m.public[address] = !d.SRTP && !d.WebRTC
 	conn, err := m.net.listen(netipAddr(address))
 	m.check(err)
 	return siptest.New(m.t, conn, d)

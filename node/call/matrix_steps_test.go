@@ -48,8 +48,11 @@ func (m *matrixCall) run() {
 	m.await("b stays in the call", func() bool { return m.b.Status().Ended })
 	m.await("calls or media sessions are left", func() bool { return len(m.ledger.live()) == 0 && m.node.relay.Totals().Sessions == 0 })
 	for _, p := range []*matrixParty{m.a, m.b} {
-		if n := p.media.Unauthenticated(); p.device.SRTP && n > 0 {
+		if n := p.media.Unauthenticated(); (p.device.SRTP || p.device.WebRTC) && n > 0 {
 			m.fail("%s has received %d packets that are not valid SRTP", p.name, n)
+		}
+		if n := p.media.Handshakes(); p.device.WebRTC && n != 1 {
+			m.fail("%s has needed %d handshakes", p.name, n)
 		}
 	}
 }

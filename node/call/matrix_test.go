@@ -32,8 +32,8 @@ var matrixFeatures = [][]string{
 	{"a-faxes", "b-faxes"},
 	{"a-srtp", "b-srtp", "srtp-pass"}, // --srtp on for one party, or two SRTP devices with default settings
 	{"recorded", "language"},          // with "language", each party has the recording announced in its own language
-	{"a-h323-fast", "a-h323-slow"},
-	{"b-h323-fast", "b-h323-slow"},
+	{"a-h323-fast", "a-h323-slow", "a-browser"},
+	{"b-h323-fast", "b-h323-slow", "b-browser"},
 	{"takeover", "displaced"}, // after each step, another node takes over at the same or at another address
 }
 
@@ -62,12 +62,14 @@ var matrixImpossible = []matrixLimit{
 	{[]string{anyH323, "opus srtp-pass"}, "H.323 has neither Opus nor SRTP"},
 	{[]string{aH323, "a-srtp a-info"}, "these features exist only in SIP"},
 	{[]string{bH323, "b-srtp b-info b-tones renumbered needs-offer"}, "these features exist only in SIP"},
+	{[]string{"a-browser", "a-srtp srtp-pass a-faxes"}, "a browser has neither SDES nor T.38"},
+	{[]string{"b-browser", "b-srtp srtp-pass b-faxes"}, "a browser has neither SDES nor T.38"},
 	{[]string{anyH323, "displaced"}, "a TCP connection cannot move to another address"},
 }
 
 // matrixRejected lists the intended rejections. Their cells check that the request fails and that the audio continues.
 var matrixRejected = []matrixLimit{
-	{[]string{"a-faxes b-faxes", "a-srtp b-srtp srtp-pass"}, "T.38 would end the encryption of a leg"},
+	{[]string{"a-faxes b-faxes", "a-srtp b-srtp srtp-pass a-browser b-browser"}, "T.38 would end the encryption of a leg"},
 }
 
 // matrixCell is a way of joining, followed by features.
@@ -85,15 +87,17 @@ func (c matrixCell) within(l matrixLimit) bool {
 func (c matrixCell) possible() bool { return !slices.ContainsFunc(matrixImpossible, c.within) }
 
 // matrixCells returns each feature alone, all pairs of features, and random larger combinations. With -short, it
-// returns only a sample of the pairs, and fewer larger combinations.
+// returns only a sample of the pairs, and fewer larger combinations. Of the pairs with a browser, it always returns
+// only a sample, because their handshakes are slow.
 func matrixCells(way string, random *rand.Rand) []matrixCell {
 	cells := []matrixCell{{way, "plain"}}
 	for i, row := range matrixFeatures {
 		for _, first := range row {
 			cells = append(cells, matrixCell{way, first})
 			for _, second := range slices.Concat(matrixFeatures[i+1:]...) {
-				if random.IntN(30) == 0 || !testing.Short() {
-					cells = append(cells, matrixCell{way, first, second})
+				c := matrixCell{way, first, second}
+				if n := random.IntN(30); n == 0 || !testing.Short() && (n < 10 || !c.has("a-browser b-browser")) {
+					cells = append(cells, c)
 				}
 			}
 		}

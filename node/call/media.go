@@ -34,6 +34,7 @@ type mediaPath struct {
 func (mp *mediaPath) terms() (t negotiate.Terms) {
 	t.Call, t.Names, t.Salt = mp.id, &mp.kit.names, mp.salt
 	t.Relay, t.Group, t.Relayed = mp.listener.relay, mp.listener.group, mp.relayed
+	t.WebRTC = mp.kit.allowsWebRTC()
 	t.Hunting, t.Talking, t.FirstOffer = mp.phase == hunting, mp.phase == talking, mp.setup.offer
 	t.Spoke, t.Menu = mp.announcer.spoke(), mp.steering.menuMode()
 	t.MayRecord, t.Recording = mp.plan.MayRecord, mp.steering.recording != nil
@@ -43,7 +44,7 @@ func (mp *mediaPath) terms() (t negotiate.Terms) {
 	for i := range mp.legs {
 		l, p := &mp.legs[i], &t.Parties[i]
 		p.Leg, p.Profile, p.Vacant, p.Encrypts = &l.Leg, l.profile(), l.vacant(), l.encrypts()
-		p.Peer, p.Source, p.Attempt = l.at, l.source, l.tried
+		p.Peer, p.Source, p.Attempt, p.Browser = l.at, l.source, l.tried, t.WebRTC && l.expectsWebRTC()
 	}
 	if mp.Session() != nil {
 		t.Timeout = mp.timeout()
@@ -89,10 +90,10 @@ func (mp *mediaPath) open(now time.Time, candidate *calls.Candidate) bool {
 }
 
 // needsRelay reports whether the call must be relayed: one side has no party, the parties are in different networks, the
-// callee must not get the caller's SRTP key, or both use H.323.
+// callee must not get the caller's SRTP key, a party is a browser, or both use H.323.
 // An H.323 device may choose a new port whenever the other does, without end.
 func (mp *mediaPath) needsRelay() bool {
-	return mp.steering.vacancy != 0 || !mp.legs[media.A].sharesNetwork() ||
+	return mp.steering.vacancy != 0 || !mp.legs[media.A].sharesNetwork() || mp.hasBrowser() ||
 		sdp.HasSRTP(mp.setup.offer) && mp.legs[media.A].encrypts() && !mp.legs[media.B].encrypts() ||
 		mp.setup.invite.Source.Transport == sip.H323 && mp.legs[media.B].at.Transport == sip.H323
 }
@@ -247,6 +248,10 @@ func (mp *mediaPath) event(now time.Time, ev media.Event) {
 		mp.learned(now, ev.Side)
 	case media.EventUnknownSource:
 		mp.legs[ev.Side].followMedia(now)
+	case media.EventHandshake:
+		mp.handshakeEnded(now, ev.Side)
+	case media.EventKeysLost:
+		mp.legs[ev.Side].renewKeys(now)
 	case media.EventSilent:
 		mp.note(slog.LevelWarn, "no rtp", "leg", ev.Side)
 	case media.EventAnySource:

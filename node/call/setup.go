@@ -198,12 +198,14 @@ func (s *setup) readOffer(req *sip.Request, start *calls.StartCall) int {
 	if err != nil {
 		s.teardown.explain("%s", sipbody.Detail("caller", err))
 		if errors.Is(err, sdp.ErrDTLS) {
-			s.warning = `302 ` + s.listener.host(req.Source.Addr) + ` "Browser phones (ICE and DTLS-SRTP) are not supported"`
+			s.warning = `302 ` + s.listener.host(req.Source.Addr) + ` "Browser phones need feature level 2"`
 		}
 		return sipbody.Status(err)
 	}
 	s.offer = req.Body
-	start.MediaAddr = fsmAddr(audio.RTP)
+	if start.MediaAddr = fsmAddr(audio.RTP); audio.DTLS() { // a browser's SDP need not name its address
+		start.MediaAddr = fsmAddr(req.Source.Addr)
+	}
 	return 0
 }
 

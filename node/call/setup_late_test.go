@@ -116,6 +116,6 @@ func TestBrowserRejectionSaysWhy(t *testing.T) {
 		w.caller.call("4420")
 		settle()
 		w.caller.want(488)
-		contains(t, w.caller.final().Headers.Get("Warning"), "Browser phones")
-	})
+		contains(t, w.caller.final().Headers.Get("Warning"), "feature level 2")
+	}, func(c *Config) { c.Records = &deltaWatch{books: c.Records.(*books), level1: true} })
 }

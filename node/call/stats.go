@@ -33,6 +33,8 @@ const (
 	CutLimit                            // calls ended at the maximum call duration
 	MediaTimeouts                       // calls ended because RTP stopped
 	NoPorts                             // calls refused because there were no media ports for them
+	Handshakes                          // DTLS handshakes with browsers that have succeeded
+	HandshakesFailed                    // calls ended because a browser's DTLS handshake has failed
 	StreamsRefused                      // secondary streams that were not relayed: too many, no ports, unusable
 	Unresolved                          // host names in SDP that were replaced with the sender's address
 	Outboxed                            // call ends that had to wait in the outbox

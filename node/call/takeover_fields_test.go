@@ -60,7 +60,7 @@ var unsaved = map[string]string{
 	"is work in progress, which a peer's retransmission or the record starts again": `
 		. actions asks shortened
 		credit cutDue muted toppedUp
-		journal inflight mediaDirty queue releaseBy saveAt withheld
+		journal inflight mediaDirty newKeys queue releaseBy saveAt withheld
 		legs keys offerAt
 		legs.Leg dirty exchange fault inAck
 		offers answerBy inherited pending saveAt

@@ -57,6 +57,7 @@ type Stream struct {
 	Fax                 bool     // the stream is T.38 over UDPTL
 	Send, Receive       []Format // audio is sent with the first codec of Send
 	LocalKey, RemoteKey string   // SRTP master key and salt in base64; empty for plain RTP
+	WebRTC              Connection
 }
 
 // Codec returns the codec in which audio is sent, or [codec.None].
@@ -93,6 +94,7 @@ type Media struct {
 	encoders [codec.End]codec.Encoder
 	tones    dtmf.Generator
 	event    *event
+	browser  browser
 
 	decoders  [codec.End]codec.Decoder
 	detector  dtmf.Detector
@@ -147,6 +149,7 @@ func NewMedia(t Test, conn net.PacketConn, hz int, stream func() Stream) *Media 
 		close(done)
 		conn.Close()
 		wg.Wait()
+		m.browser.close()
 	})
 	t.Cleanup(m.Stop)
 	return m
@@ -180,6 +183,7 @@ func (m *Media) write(packet []byte, to netip.AddrPort) {
 func (m *Media) send(s Stream) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	connected := m.connect(&s)
 	id, step := s.Codec(), s.audio().Clock/uint32(time.Second/packetTime)
 	m.header.Timestamp += step
 	if id == codec.None || s.Paused || m.muted && m.event == nil && !m.tones.Playing() {
@@ -212,7 +216,9 @@ func (m *Media) send(s Stream) {
 	if err != nil {
 		m.t.Error(err)
 	}
-	m.write(raw, s.Remote)
+	if connected {
+		m.write(raw, s.Remote)
+	}
 }
 
 // fill writes the event's next packet, and reports whether it was the last. The end is sent three times.
@@ -250,6 +256,19 @@ func (m *Media) context(key string) *srtp.Context {
 func (m *Media) receive(s Stream, from netip.AddrPort, raw []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if s.WebRTC.Certificate != nil {
+		if s.RemoteKey = m.browser.keys[1]; len(raw) > 0 && raw[0] < 64 { // RFC 7983 section 7
+			m.negotiate(raw)
+			return
+		}
+		if s.RemoteKey == "" {
+			m.unread = append(m.unread, bytes.Clone(raw))
+			return
+		}
+		if len(raw) > 1 && raw[1] >= 192 && raw[1] <= 223 { // RTCP
+			return
+		}
+	}
 	if c := m.context(s.RemoteKey); c != nil {
 		plain, err := c.DecryptRTP(nil, raw, nil)
 		if err != nil {

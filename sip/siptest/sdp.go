@@ -32,6 +32,8 @@ type section struct {
 	formats         []Format
 	sends, receives bool
 	tag, key        string // of the crypto attribute with our suite; the key is in base64
+	mid, setup      string
+	end             End
 }
 
 func (s section) active() bool { return s.addr.Port() != 0 }
@@ -107,6 +109,16 @@ func (s *section) parseAttribute(fields []string) error {
 			s.tag = value
 			s.key, _, _ = strings.Cut(strings.TrimPrefix(fields[2], "inline:"), "|")
 		}
+	case "mid":
+		s.mid = value
+	case "setup":
+		s.setup = value
+	case "ice-ufrag":
+		s.end.Ufrag = value
+	case "ice-pwd":
+		s.end.Password = value
+	case "fingerprint":
+		s.end.Fingerprint = value + " " + strings.Join(fields[1:], " ")
 	case "rtpmap":
 		var f Format
 		text := strings.ToLower(strings.ReplaceAll(strings.Join(fields, " "), "/", " "))
@@ -143,6 +155,9 @@ func (s section) String() string {
 	}
 	if s.key != "" {
 		attributes += fmt.Sprintf("a=crypto:%s %s inline:%s\r\n", s.tag, suite, s.key)
+	}
+	if s.protocol == webProtocol {
+		attributes += s.webAttributes()
 	}
 	return line + attributes + "a=" + s.direction() + "\r\n"
 }
@@ -200,6 +215,10 @@ func checkAnswer(offer, answer []section) error {
 			return fmt.Errorf("%s was answered with %s", o.protocol, a.protocol)
 		case a.sends && !o.receives, a.receives && !o.sends:
 			return fmt.Errorf("%s was answered with %s", o.direction(), a.direction())
+		case a.mid != o.mid:
+			return fmt.Errorf("mid %q was answered with %q", o.mid, a.mid)
+		case a.setup == "actpass":
+			return errors.New("the answer chooses no DTLS role")
 		case a.tag != o.tag:
 			return fmt.Errorf("crypto tag %q was answered with %q", o.tag, a.tag)
 		case a.kind == "audio" && !slices.ContainsFunc(common(a.formats, o.formats), Format.isAudio):

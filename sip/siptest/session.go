@@ -2,6 +2,7 @@ package siptest
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,9 @@ type session struct {
 	remote  description // the peer's last SDP
 	local   []section   // our side of the last completed exchange
 	stream  Stream
+
+	certificate *tls.Certificate // nil without WebRTC
+	restarts    int              // of ICE
 }
 
 // FormatOf returns the format of a codec with its usual payload type.
@@ -61,6 +65,9 @@ func (s *session) number(formats []Format) []Format {
 }
 
 func (s *session) audioProtocol() string {
+	if s.device.WebRTC {
+		return webProtocol
+	}
 	if s.device.SRTP {
 		return "RTP/SAVP"
 	}
@@ -75,9 +82,13 @@ func (s *session) offer(fax bool) []section {
 		if s.device.SRTP {
 			o.tag, o.key = "1", s.key
 		}
+		if s.device.WebRTC {
+			o.mid, o.setup, o.end = "voice", "actpass", s.ownEnd(End{})
+		}
 	}
 	offer := slices.Clone(s.local)
 	if i := slices.IndexFunc(offer, section.active); i >= 0 {
+		o.mid = offer[i].mid
 		offer[i] = o
 		return offer
 	}
@@ -102,6 +113,9 @@ func (s *session) answer(offer []section) (answer []section, ok bool) {
 			}
 			if s.device.SRTP {
 				a.tag, a.key = o.tag, s.key
+			}
+			if s.device.WebRTC {
+				a.mid, a.setup, a.end = o.mid, "active", s.ownEnd(o.end)
 			}
 		}
 		ok = ok || a.active()
@@ -142,6 +156,7 @@ func (s *session) complete(local, remote []section) {
 			s.stream = Stream{
 				Remote: r.addr, Paused: !l.sends || !r.receives, Fax: l.kind == "image",
 				Send: common(r.formats, l.formats), Receive: common(l.formats, r.formats), LocalKey: l.key, RemoteKey: r.key,
+				WebRTC: Connection{l.end, r.end, s.certificate},
 			}
 		}
 	}

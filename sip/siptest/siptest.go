@@ -27,6 +27,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pion/dtls/v4/pkg/crypto/selfsign"
+
 	"tandem/media/codec"
 	"tandem/sip"
 	"tandem/sip/auth"
@@ -51,6 +53,7 @@ type Device struct {
 	FirstDynamic uint8          // the first dynamic payload type that the device assigns; 0 means 101
 	Renumbers    bool           // answers have the device's own payload types, which RFC 3264 section 6.1 allows
 	SRTP         bool           // the device requires SRTP; otherwise it rejects SRTP
+	WebRTC       bool           // the device is a browser, which requires ICE and DTLS-SRTP
 	NoOffer      bool           // the first INVITE has no SDP
 	NeedsOffer   bool           // a first INVITE without SDP gets 488
 	AutoAnswer   bool           // the device answers each call at once
@@ -127,6 +130,11 @@ func (a *Agent) check(err error) bool {
 // reset prepares for a new call.
 func (a *Agent) reset() {
 	a.session, a.status, a.dialog = session{device: a.device}, Status{}, sip.Dialog{}
+	if a.device.WebRTC {
+		certificate, err := selfsign.GenerateSelfSigned()
+		a.check(err)
+		a.session.certificate = &certificate
+	}
 	if a.device.SRTP {
 		key := sha256.Sum256([]byte(a.device.RTP.String()))
 		a.session.key = base64.StdEncoding.EncodeToString(key[:keyLength+saltLength])

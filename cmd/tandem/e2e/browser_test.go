@@ -31,7 +31,8 @@ const helpers = `
 	const find = (selector, text) => [...top.querySelectorAll(selector)].findLast((e) => e.checkVisibility() && e.innerText.trim() === text);
 `
 
-func newBrowser(t *testing.T, url, user, password string, more ...chromedp.ExecAllocatorOption) *browser {
+// openBrowser starts Chromium with one page.
+func openBrowser(t *testing.T, url string, more ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU, chromedp.StartTimeout(stepTimeout),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true))
@@ -41,6 +42,13 @@ func newBrowser(t *testing.T, url, user, password string, more ...chromedp.ExecA
 	t.Cleanup(closeTab)
 	b := &browser{t, tab}
 	b.do(chromedp.EmulateViewport(1440, 900), chromedp.Navigate(url))
+	return b
+}
+
+// newBrowser opens the console and signs in.
+func newBrowser(t *testing.T, url, user, password string, more ...chromedp.ExecAllocatorOption) *browser {
+	t.Helper()
+	b := openBrowser(t, url, more...)
 	b.signIn(user, password)
 	b.do(chromedp.Reload()) // the cookie keeps the session
 	b.sees("Sign out")

@@ -84,7 +84,7 @@ type SIP struct {
 	Key         string   `toml:"key" doc:"PEM file with the certificate's key"`
 	Peers       string   `toml:"peers" doc:"PEM file with the certificate authorities that sign the certificates of trunks"`
 	Trunks      string   `toml:"trunks" doc:"Directory with files for individual gateways: ID.crt and ID.key to present to the gateway, and ID.ca to verify it"`
-	Origins     []string `toml:"origins" doc:"Web pages that may use ws or wss, such as \"https://app.example.com\"; \"*\": all. Browser phones can register, but cannot make or receive calls, because ICE and DTLS-SRTP are not supported"`
+	Origins     []string `toml:"origins" doc:"Web pages that may use ws or wss, such as \"https://app.example.com\"; \"*\": all"`
 	CommitWait  Duration `toml:"commit_wait" default:"4s" doc:"How long an INVITE waits while the cluster has no leader"`
 	MaxCalls    int      `toml:"max_calls" doc:"Maximum live calls on this node; leave room for the calls of a failed node. 0 means no limit"`
 	MaxCPS      int      `toml:"max_cps" doc:"Maximum new calls per second on this node; 0 means no limit"`

@@ -114,10 +114,14 @@ func event(c call.Counter) string {
 	return serviceEvent(c)
 }
 
-// serviceEvent returns the name under which a counter for announcements, menus, phone services or headers appears in
+// serviceEvent returns the name under which a counter for browsers, announcements, menus, phone services or headers appears in
 // the metrics, such as "menu-key".
 func serviceEvent(c call.Counter) string {
 	switch c {
+	case call.Handshakes:
+		return "dtls-handshake"
+	case call.HandshakesFailed:
+		return "dtls-failed"
 	case call.Announced:
 		return "announced"
 	case call.AnnouncementsSkipped:

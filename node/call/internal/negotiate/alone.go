@@ -45,6 +45,7 @@ func (m *Media) Offer(t Terms, to media.Side, why Purpose) (body []byte, err err
 	r, p := round{m, t}, &t.Parties[to]
 	switch why {
 	case Repeat, Requested:
+		r.repeats = why == Repeat
 		if body = p.Leg.Sent(); r.Parties[to.Other()].Vacant {
 			body = sdp.Resume(body, r.host())
 		}

@@ -57,7 +57,7 @@ func (r *round) offerFor(in SDP) ([]byte, error) {
 	if err == nil {
 		shared, err = r.recordable(shared)
 	}
-	if unshared := refused || errors.Is(err, sdp.ErrNoAudio); (unshared || path.ConvertsTones() || r.Parties[to].Leg.Sent() != nil) && r.canDecode() {
+	if unshared := refused || errors.Is(err, sdp.ErrNoAudio) || r.lacksCodecs(to, shared); (unshared || path.ConvertsTones() || r.Parties[to].Leg.Sent() != nil) && r.canDecode() {
 		if own, instead := r.otherFormats(to, path, body, unshared); instead.Len() > 0 {
 			if !r.session.Admit(own, instead.Costliest()) && !r.session.Transcodes() {
 				return nil, ErrNoCPU

@@ -2,6 +2,7 @@ package negotiate
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 
@@ -48,6 +49,10 @@ func (r *round) check(from media.Side, body []byte) (audio sdp.Media, err error)
 	}
 	d, audio, err := r.parseAudio(body)
 	if err != nil {
+		return audio, err
+	}
+	if audio.DTLS() { // the relay checks the address that ICE finds
+		_, err := r.readWebRTC(d, audio)
 		return audio, err
 	}
 	if r.Relayed {
@@ -160,6 +165,9 @@ func (r *round) setRemote(in SDP) error {
 	r.rtp[in.From], r.codec = audio.RTP, strings.Clone(audio.Codec[:min(len(audio.Codec), maxCodec)])
 	p := &r.Parties[in.From]
 	p.Leg.SetReceived(in.Body)
+	if audio.DTLS() && !r.Relayed {
+		return fmt.Errorf("WebRTC needs the relay, but the call has direct media: %w", sdp.ErrNoAudio)
+	}
 	if r.session == nil {
 		return nil
 	}
@@ -168,7 +176,9 @@ func (r *round) setRemote(in SDP) error {
 		return err
 	}
 	security := sdp.Plain
-	if r.remote[in.From].Crypto.Suite != sdp.SuiteNone {
+	if audio.DTLS() {
+		security = sdp.Mandatory
+	} else if r.remote[in.From].Crypto.Suite != sdp.SuiteNone {
 		security, _ = d.Security(audio)
 	}
 	p.Leg.SetSecurity(security)

@@ -74,6 +74,7 @@ type Terms struct {
 	Group   topology.Group // the service addresses that the call can use; the first is its own
 	Timeout media.Timeout  // the RTP timeouts of the main stream
 	Relayed bool           // RTP goes through the relay; otherwise the SDP keeps the parties' addresses
+	WebRTC  bool           // the feature level allows browsers
 
 	Hunting    bool   // no callee has answered yet
 	Talking    bool   // the call is connected
@@ -84,6 +85,8 @@ type Terms struct {
 	MayRecord bool
 	Recording bool
 	Menu      media.MenuMode
+
+	repeats bool // the SDP that is being built is an offer with the purpose Repeat
 }
 
 // Party holds the facts about one side of a call.
@@ -92,6 +95,7 @@ type Party struct {
 	Profile  *directory.Profile
 	Vacant   bool              // the side has no party
 	Encrypts bool              // the signalling is encrypted, so it may carry an SRTP key
+	Browser  bool              // the party is offered WebRTC until it has sent an SDP
 	Peer     sip.Peer          // the source of the caller's INVITE, or the address at which the callee is called
 	Local    *topology.Address // the service address that faces the party; needed only with a session
 	Source   media.Source      // the rule for RTP source validation

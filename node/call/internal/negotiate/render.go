@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 
-	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/media/sdp"
+	"tandem/node/call/leg"
 )
 
 // rewrite is like render, for an SDP that takes effect at once.
@@ -35,6 +35,9 @@ func (r *round) render(to media.Side, body []byte) ([]byte, error) {
 		return body, nil // keep the addresses and the version
 	}
 	rw := sdp.Rewriting{Local: r.advertised(to), SessionID: r.Names.Session(r.Call, to), Version: max(l.Version(), 1), Previous: l.Sent()}
+	if r.isBrowser(to) {
+		return r.renderForBrowser(to, body, rw)
+	}
 	body, ports, err := r.localize(to, body)
 	if err != nil {
 		return nil, err
@@ -44,13 +47,18 @@ func (r *round) render(to media.Side, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := d.Rewrite(rw)
+	return numbered(l, rw, d.Rewrite)
+}
+
+// numbered writes an SDP with the current o= version, or with the next one if the SDP has changed.
+func numbered(l *leg.Leg, rw sdp.Rewriting, write func(sdp.Rewriting) ([]byte, error)) ([]byte, error) {
+	out, err := write(rw)
 	if err != nil {
 		return nil, err
 	}
 	if l.Sent() != nil && !bytes.Equal(out, l.Sent()) {
 		rw.Version++
-		if out, err = d.Rewrite(rw); err != nil {
+		if out, err = write(rw); err != nil {
 			return nil, err
 		}
 	}
@@ -70,8 +78,13 @@ func (r *round) advertised(to media.Side) netip.AddrPort {
 // localize sets the SRTP keys and RTP profile in an SDP that we send to a leg. It also returns our RTP ports.
 func (r *round) localize(to media.Side, body []byte) (_ []byte, ports []uint16, err error) {
 	p := &r.Parties[to]
-	if p.Profile.SRTP == directory.SRTPOn && !p.Encrypts {
-		return nil, nil, fmt.Errorf("SRTP is enabled for a gateway that does not use TLS: %w", sdp.ErrNoAudio)
+	if err := p.checkTLS(); err != nil {
+		return nil, nil, err
+	}
+	if sdp.IsWebRTC(body) {
+		if body, err = r.fromBrowser(to, body); err != nil {
+			return nil, nil, err
+		}
 	}
 	rekey := p.security() != sdp.Plain || r.remote[to].Crypto.Suite != sdp.SuiteNone || sdp.HasSRTP(body)
 	if !rekey && len(r.secondary) == 0 {

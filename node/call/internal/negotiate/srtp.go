@@ -16,7 +16,7 @@ import (
 
 // usable removes the SRTP streams from an offer if answering them would send a key over unencrypted signalling.
 func (p *Party) usable(body []byte) ([]byte, error) {
-	if !sdp.HasSRTP(body) || p.Encrypts {
+	if !sdp.HasSRTP(body) || p.Encrypts || sdp.IsWebRTC(body) {
 		return body, nil
 	}
 	return sdp.WithoutSRTP(body)
@@ -30,6 +30,8 @@ func (r *round) keysOf(s *stream, from media.Side, d sdp.Description, m sdp.Medi
 	switch {
 	case !r.Relayed:
 		return media.Crypto{}, nil
+	case s.remote[from].Browser != nil && r.Talking:
+		return media.Crypto{}, fmt.Errorf("%s would end the party's WebRTC connection: %w", m.Proto, sdp.ErrNoAudio)
 	case m.Fax():
 		return media.Crypto{}, r.checkFax(from)
 	case security != sdp.Mandatory && p.Profile.SRTP == directory.SRTPOn:
@@ -47,6 +49,14 @@ func (r *round) keysOf(s *stream, from media.Side, d sdp.Description, m sdp.Medi
 		keys.Ours = r.ourKey(s, from, m.Section, keys.Suite).Key
 	}
 	return keys, nil
+}
+
+// checkTLS fails if the party must use SRTP, but its signalling does not protect the keys.
+func (p *Party) checkTLS() error {
+	if p.Profile.SRTP == directory.SRTPOn && !p.Encrypts {
+		return fmt.Errorf("SRTP is enabled for a gateway that does not use TLS: %w", sdp.ErrNoAudio)
+	}
+	return nil
 }
 
 // followsSRTP reports whether the leg is offered SRTP when the other party offers it.

@@ -256,7 +256,12 @@ func (r *round) setStreamRemote(s *stream, in SDP, d sdp.Description, m sdp.Medi
 	if s == &r.stream {
 		remote.Parameters = sdp.ParametersOf(in.Body, m.Section)
 	}
-	if remote.Crypto, err = r.keysOf(s, from, d, m); err != nil {
+	if m.DTLS() {
+		err = r.asBrowser(&remote, in, d, m)
+	} else {
+		remote.Crypto, err = r.keysOf(s, from, d, m)
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.session.SetRemote(from, remote); err != nil {
