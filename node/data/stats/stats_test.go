@@ -154,11 +154,28 @@ func TestBlocksOfManyChunks(t *testing.T) {
 	}
 }
 
+// The manual promises the totals of these filters and groupings for as long as the CDRs.
 func TestOldMonthsNeedNoRecount(t *testing.T) {
-	s := newStore(t, drawCalls(50*6, every(4*hour))...)
+	s := newStore(t, drawCalls(150*2, every(12*hour))...)
 	must(t, s.Sync(t.Context()))
-	november := Query{From: midnight + 4*day - 8*hour, To: midnight + 34*day - 8*hour, By: Customer, Where: Destination, Name: "area1"}
-	must(t, s.calls.each(t.Context(), november, 0, func(Key, *Totals) {}))
+	november := Query{From: midnight + 4*day - 13*hour, To: midnight + 34*day - 13*hour, EveryName: true}
+	for where, groupings := range map[Dimension][]Dimension{
+		All:            {All, Customer, Buyer, Carrier, MappingGateway, Gateway, Destination, Cause, CallerCountry, CalleeCountry},
+		Customer:       {All, Carrier, Destination, MappingGateway, Cause},
+		Reseller:       {All, Buyer, Carrier, Destination, MappingGateway, Cause},
+		Carrier:        {All, Customer, Destination, Gateway, Cause},
+		Destination:    {All, Customer, Carrier},
+		MappingGateway: {All, Cause},
+		Gateway:        {All, Cause},
+	} {
+		for _, by := range groupings {
+			november.Where, november.By = where, by.seenBy(where)
+			if err := s.calls.each(t.Context(), november, 0, func(Key, *Totals) {}); err != nil {
+				t.Errorf("dimension %d by dimension %d: %v", where, by, err)
+			}
+		}
+	}
+	november.Where, november.By = Destination, Customer
 	november.From += 10 * day
 	if err := s.calls.each(t.Context(), november, 0, func(Key, *Totals) {}); !errors.Is(err, ErrTooFine) {
 		t.Errorf("from the middle of the month: %v", err)

@@ -120,6 +120,7 @@ var callViews = withRarePairs([]view{
 	{Customer, PayerDestination, tensOfThousands}, {Carrier, CarrierDestination, tensOfThousands}, {Customer, Carrier, tensOfThousands},
 	{Reseller, PayerDestination, tensOfThousands}, {Reseller, Buyer, tensOfThousands}, {Reseller, Carrier, tensOfThousands},
 	{Customer, MappingGateway, tensOfThousands}, {Carrier, Gateway, tensOfThousands}, {Reseller, MappingGateway, tensOfThousands},
+	{Destination, Customer, tensOfThousands}, {Destination, Carrier, tensOfThousands}, {Reseller, Cause, tensOfThousands},
 	{CardBatch, All, hundreds}, {CardBatch, Card, tensOfThousands}, {CardBatch, Destination, tensOfThousands},
 })
 
