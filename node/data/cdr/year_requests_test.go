@@ -34,7 +34,8 @@ import (
 var onlyRequests = flag.String("requests", "", "a regular expression that selects the requests of BenchmarkHistory")
 
 // screenRequests are sent by the console's screens and by commands. A request that begins with "reseller" uses the token
-// of a reseller. The words in capitals stand for parts of one CDR, and for a customer that seldom calls. A request with
+// of a reseller. The words in capitals stand for parts of one CDR, and for a customer that seldom calls. MONTH is the
+// first month of the history, and RECENT is the last whole month, for which the totals of all filters are still kept. A request with
 // a body is a POST. The word "job" marks a request that must read all CDRs of its selection, and shows its progress.
 const screenRequests = `
 /cdrs
@@ -92,6 +93,7 @@ reseller /cdrs
 /reports/distribution
 /reports/illegal
 /reports/top
+/reports/balance?limit=1000&RECENT
 /reports/balance?limit=1000&MONTH
 /reports/bill?limit=1000&MONTH
 /reports/settlement?limit=1000&MONTH
@@ -105,9 +107,11 @@ reseller /cdrs
 /reports/profit?limit=1000&MONTH&by=hour
 /reports/profit?limit=1000&MONTH&by=destination&account=customer0
 /reports/profit?limit=1000&MONTH&by=customer&account=carrier0
-/reports/profit?limit=1000&MONTH&by=customer&gateway=route0
+/reports/profit?limit=1000&RECENT&by=customer&gateway=route0
+job /reports/profit?limit=1000&MONTH&by=customer&gateway=route0
 /reports/profit?limit=1000&MONTH&by=customer&destination=Destination+0
-/reports/profit?limit=1000&MONTH&by=gateway&mapping_gateway=trunk300
+/reports/profit?limit=1000&RECENT&by=gateway&mapping_gateway=trunk300
+job /reports/profit?limit=1000&MONTH&by=gateway&mapping_gateway=trunk300
 /reports/traffic?limit=1000&by=5m&account=customer300
 /reports/traffic?limit=1000&by=gateway&account=customer300
 /reports/traffic?limit=1000&by=hour&zone=Asia/Kolkata&period=168h&account=customer300
@@ -193,6 +197,7 @@ func timeRequests(b *testing.B, s *cdr.Store, sample *cdrs.CDR, report func(valu
 	must(b, err)
 	words := strings.NewReplacer("RARE", fmt.Sprint("customer", customers()/20), "CALLEE", sample.Callee, "SUFFIX", sample.Callee[6:],
 		"CALLID", sample.SIPCallIDA, "ENDED", sample.Ended.Std().UTC().Format(time.RFC3339), "SEQ", fmt.Sprint(sample.Seq),
+		"RECENT", "zone=Asia/Shanghai&period="+newYear.Std().AddDate(0, 0, max(*days-31, 0)).Format("2006-01"),
 		"MONTH", "period=2026-01&zone=Asia/Shanghai", `\n`, "\n")
 	for line := range strings.SplitSeq(strings.TrimSpace(screenRequests), "\n") {
 		if !regexp.MustCompile(*onlyRequests).MatchString(line) {

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -19,13 +18,6 @@ import (
 type book struct{ name, currency string }
 
 func bookOf(a *ledger.Account) book { return book{a.Type.String() + ":" + a.ID, a.Currency} }
-
-func (b book) compare(o book) int {
-	if b.name != o.name {
-		return strings.Compare(b.name, o.name)
-	}
-	return strings.Compare(b.currency, o.currency)
-}
 
 // turnover holds an account's figures for a balance report, in one currency: the closing balance, and the net change
 // from each kind of transaction during the report's period.
@@ -55,19 +47,58 @@ func (t *turnover) opening() billing.Amount {
 type turnovers map[book]*turnover
 
 func (l turnovers) at(b book) *turnover {
-	if l[b] == nil {
-		l[b] = new(turnover)
+	t := l[b]
+	if t == nil {
+		t = new(turnover)
+		l[b] = t
 	}
-	return l[b]
+	return t
+}
+
+// bookRow is a row of a balance report.
+type bookRow struct {
+	book
+	*turnover
+}
+
+// rows returns the books that have a balance or a movement, sorted by name and currency.
+func (l turnovers) rows() []bookRow {
+	rows := make([]bookRow, 0, len(l))
+	for b, t := range l {
+		if t.closing != 0 || t.gift != 0 || t.arrears != 0 || len(t.gained) > 0 {
+			rows = append(rows, bookRow{b, t})
+		}
+	}
+	slices.SortFunc(rows, func(a, b bookRow) int {
+		if order := strings.Compare(a.name, b.name); order != 0 {
+			return order
+		}
+		return strings.Compare(a.currency, b.currency)
+	})
+	return rows
+}
+
+// tally adds the statistics of the ledger to turnovers. The movements of one book follow each other, so it remembers the last book.
+type tally struct {
+	turnovers
+	book book
+	last *turnover
+}
+
+func (l *tally) at(b book) *turnover {
+	if l.last == nil || b != l.book {
+		l.book, l.last = b, l.turnovers.at(b)
+	}
+	return l.last
 }
 
 // count adds a movement within the period (step 0), or removes a later movement from the closing balances.
-func (l turnovers) count(k stats.Key, t *stats.Totals) {
+func (l *tally) count(k stats.Key, t *stats.Totals) {
 	side, account, _ := strings.Cut(k.Selected, ":")
 	amount := t.Amount(stats.Charge)
 	customer := func() *turnover { return l.at(book{ledger.Customer.String() + ":" + account, k.Currency}) }
 	switch {
-	case !ledger.IsMoney(k.Currency) || len(l) > maxRows:
+	case !ledger.IsMoney(k.Currency) || len(l.turnovers) > maxRows:
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.GiftPrefix):
 		customer().gift -= amount
 	case k.Step > 0 && strings.HasPrefix(k.Selected, ledger.ArrearsPrefix):
@@ -97,10 +128,11 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 		return nil, ErrIncomplete
 	}
 	q.Cuts = []core.Time{j.end()}
-	err := j.Stats.Each(ctx, q, l.count)
+	count := (&tally{turnovers: l}).count
+	err := j.Stats.Each(ctx, q, count)
 	if !q.EveryName {
 		for _, q.Name = range []string{ledger.GiftPrefix + j.Account, ledger.ArrearsPrefix + j.Account} {
-			err = cmp.Or(err, j.Stats.Each(ctx, q, l.count))
+			err = cmp.Or(err, j.Stats.Each(ctx, q, count))
 		}
 	}
 	if len(l) > maxRows {
@@ -162,10 +194,9 @@ func (j *job) balance(ctx context.Context) error {
 	tables := []client.ReportTable{table("customers", "Customers"), table("carriers", "Carriers"), table("resold", "Customers of resellers")}
 	cards := newTable("cards", "Unused calling cards", 1, "Currency", "Opening", "Activated", "Used", "Expired", "Closing")
 	totals := [...]turnovers{customers: {}, carriers: {}}
-	for _, b := range slices.SortedFunc(maps.Keys(l), book.compare) {
-		if t := l[b]; t.closing == 0 && t.gift == 0 && t.arrears == 0 && len(t.gained) == 0 {
-			continue
-		} else if b.name == ledger.HouseCards {
+	for _, row := range l.rows() {
+		b, t := row.book, row.turnover
+		if b.name == ledger.HouseCards {
 			cards.Rows = append(cards.Rows, []string{
 				b.currency, t.opening().String(), t.gained["cards"].String(), t.gained["payment"].String(), t.gained["lapse"].String(), t.closing.String(),
 			})
@@ -180,9 +211,9 @@ func (j *job) balance(ctx context.Context) error {
 			}
 		}
 		if len(tables[side].Rows) < cmp.Or(j.Limit, maxRows) {
-			tables[side].Rows = append(tables[side].Rows, l[b].cells(account, b.currency))
+			tables[side].Rows = append(tables[side].Rows, t.cells(account, b.currency))
 		}
-		if side != resold && !totals[side].at(book{currency: b.currency}).add(l[b]) {
+		if side != resold && !totals[side].at(book{currency: b.currency}).add(t) {
 			return errOverflow
 		}
 	}
