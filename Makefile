@@ -153,7 +153,8 @@ e2e: e2e-programs ## test real nodes against sipp, baresip, linphone and sipvici
 	@duckdb=$$(.ci/conda $(DUCKDB)); PATH=$$PATH:$$duckdb .ci/timed e2e .ci/e2e '$(E2E)'
 
 .PHONY: e2e-programs
-e2e-programs: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_modules cmd/tandem/e2e/testdata/phones/node_modules
+e2e-programs: $(NFPM) node/api/console/node_modules cmd/tandem/e2e/testdata/openapi/node_modules cmd/tandem/e2e/testdata/phones/node_modules cmd/tandem/e2e/testdata/agent/node_modules
+	@.ci/need tshark tshark
 	@.ci/need chromium chromium
 	@.ci/need certutil libnss3-tools
 	@.ci/need rpm rpm

@@ -194,7 +194,7 @@ func (s *State) permit(c *Change, do core.Body, about core.Subject) core.Outcome
 		waiting = s.Access.CheckWaiting(put)
 	}
 	return cmp.Or(s.Access.CheckReseller(by.Reseller, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put),
-		waiting, s.Access.CheckRateLock(by.Reseller, do), s.Access.CheckBudget(by.Tenant()))
+		s.Access.CheckCopying(by, about, put), waiting, s.Access.CheckRateLock(by.Reseller, do), s.Access.CheckBudget(by.Tenant()))
 }
 
 // updateOf returns the settings that a [Put] changes, or nil for any other command.

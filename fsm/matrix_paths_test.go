@@ -66,6 +66,8 @@ func callPaths() []callPath {
 		{name: "SIP trunk", kinds: calls.KindTrunk, has: outgoing | byTrunk, place: trunk},
 		{name: "H.323 trunk", kinds: calls.KindTrunk, has: outgoing | byTrunk, setUp: "set {device} protocol=h323 allow_transfer=false",
 			place: invite(calls.StartCall{MappingGateway: "acme-in", SourceVia: directory.ViaH323})},
+		{name: "voice agent", kinds: calls.KindTrunk, has: outgoing | byTrunk, place: trunk,
+			setUp: "set routing-gateway carrier-out addrs= url=wss://agent.example/media"},
 		{name: "phone", kinds: calls.KindPhone, has: outgoing | byPhone, device: ownPhone, place: phone, mode: "phone"},
 		{name: "emergency", kinds: calls.KindTrunk | calls.KindEmergency, has: outgoing | byTrunk, setUp: "list emergency {callee}", place: trunk},
 		{name: "alias", kinds: calls.KindTrunk | local, has: byTrunk | toPhone | newPrice | payerSource, place: trunk,

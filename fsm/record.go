@@ -205,6 +205,9 @@ func (s *State) put(b *Put) core.Outcome {
 	if o := s.Access.CheckRestrictionsApply(EntityOf(kind), (*core.Update)(b)); o.Code != core.OK {
 		return o
 	}
+	if o := s.Directory.CheckReceiver(b.Record); o.Code != core.OK {
+		return o
+	}
 	o := s.env.Store(kind).Put(s.tx, (*core.Update)(b))
 	if o.Code == core.OK {
 		s.DIDs.Changed(s.tx, kind)

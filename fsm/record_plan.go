@@ -28,6 +28,9 @@ func (p *Plan) Add(s *State, by access.Author, b *Put) core.Outcome {
 	if o = cmp.Or(s.permit(&Change{By: by}, b, about), o, s.Access.CheckRestrictionsApply(EntityOf(about.Kind), (*core.Update)(b))); o.Code != core.OK {
 		return o
 	}
+	if o = s.Directory.CheckReceiver(b.Record); o.Code != core.OK {
+		return o
+	}
 	old := store.Get(about.ID)
 	if old == nil {
 		p.New++

@@ -183,10 +183,14 @@ func TestAuditTrailKeepsNoSecretURL(t *testing.T) {
 		"sink: url":              "set sink x type=events url=https://crm.example.com?key=" + secret,
 		"payment provider: url":  "provider x type=stripe url=https://user:" + secret + "@proxy.example.com",
 		"certificate: directory": "set certificate x names=sip.example.com accept_terms=true directory=https://ca.example.com/" + secret,
+		"routing gateway: url":   "set routing-gateway x account=carrier prefixes=49 url=wss://agent.example.com/" + secret,
 		"menu: steps":            "set menu x steps=ask|ask||https://crm.example.com/" + secret,
 	} {
 		covered[setting] = true
 		for level, want := range map[uint16]bool{1: true, 2: false} {
+			if level < uint16(core.LevelStreams) && setting == "routing gateway: url" { // the setting does not exist yet
+				continue
+			}
 			p := storyAt(t, level)
 			p.must(line)
 			created := p.state.Access.Trail(0, 1, nil)[0]

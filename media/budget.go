@@ -68,7 +68,7 @@ func (s *Session) Admit(a, b codec.ID) bool {
 func (s *Session) charge() {
 	var cost time.Duration
 	for i := range s.legs {
-		if l := &s.legs[i]; s.converts() || l.playback != nil {
+		if l := &s.legs[i]; s.converts() || l.playback != nil || s.speaks {
 			cost += l.agreed.audio.Codec.Cost()
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"tandem/media/codec"
-	"tandem/media/record"
 	"tandem/media/sdp"
 
 	"github.com/pion/rtp"
@@ -175,7 +174,8 @@ type Session struct {
 	policy    Timeout
 	legs      [2]leg
 	packet    rtp.Packet // the RTP packet that is being relayed; reused, so that parsing does not allocate
-	taps      []*record.Tap
+	taps      []Listener
+	speaks    bool // a Voice is connected
 	anySource bool
 	raised    [2]uint16     // for each side, a bit mask of the event kinds to be reported
 	queued    bool          // the session is in Relay.eventful

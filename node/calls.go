@@ -11,6 +11,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/sounds"
 	"tandem/node/call"
@@ -57,7 +58,7 @@ func (n *Node) openCalls() error {
 	n.calls, err = call.New(call.Config{
 		Node: n.id, Key: datadir.Derive(n.opts.Secret, "identifiers"),
 		Proposer: n.proposer, Outbox: commit.Outbox{Box: n.outbox}, Records: n, Lookups: n.lookups, Recorder: n.recordings,
-		Host: env, Gateways: n.gateways, Policy: env, Observer: env, Vault: n.secrets.Vault, Identities: n.identities,
+		Host: env, Gateways: n.gateways, Policy: env, Observer: env, Vault: n.secrets.Vault, Identities: n.identities, Dial: n.opts.Dial,
 		CommitWait: n.opts.SIP.CommitWait, MaxCalls: n.opts.SIP.MaxCalls, Logger: n.log,
 	})
 	if err != nil {
@@ -161,6 +162,12 @@ func (n *Node) Since(g core.Gate) (open bool) {
 func (n *Node) NoticeTime(id core.CallID, leg calls.Legs) (at core.Time) {
 	n.replica.View(func(s *fsm.State) { at = s.Calls.NoticeTime(id, leg) })
 	return at
+}
+
+// RoutingGateway implements call.Records.
+func (n *Node) RoutingGateway(id string) (g directory.RoutingGateway, ok bool) {
+	n.replica.View(func(s *fsm.State) { g, ok = s.Directory.RoutingGateway(id) })
+	return g, ok
 }
 
 // TalkTime implements call.Records.

@@ -24,7 +24,7 @@ var uncontained = map[string][]string{
 	},
 	"the code runs in a tool or a test, or injects faults": {
 		"media Run", "node/client/", "node/data/recovery/", "node/host/faults/", "node/data/replica/replicatest/",
-		"node/notify/mail/mailtest/", "node/notify/upload/uploadtest/", "sip/h323/h323test/", "sip/siptest/",
+		"node/notify/mail/mailtest/", "node/notify/upload/uploadtest/", "sip/h323/h323test/", "sip/siptest/", "node/call/stream/streamtest/",
 	},
 }
 

@@ -63,7 +63,7 @@ var homes = map[string][]string{
 	"github.com/thesyncim/gopus":      {"media"},
 	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
 	"github.com/google/renameio":      {"node", "chaos/live"},
-	"github.com/gobwas/ws":            {"sip"},
+	"github.com/gobwas/ws":            {"sip", "node"},
 	"github.com/icholy/digest":        {"sip"},
 	"github.com/hashicorp/raft":       {"cluster", "chaos/sim"}, // the simulated disk implements Raft's stores
 	"github.com/hashicorp/go-hclog":   {"cluster"},              // Raft requires an hclog logger

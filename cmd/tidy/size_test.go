@@ -13,7 +13,7 @@ type sizes struct {
 	foreign int // assignments by a part of node/call to the fields of another part; lower it, but never raise it
 }
 
-var sizeLimits = sizes{lines: 8000, methods: 120, foreign: 78}
+var sizeLimits = sizes{lines: 8000, methods: 120, foreign: 77}
 
 // warningPrefix starts the text of a finding that does not fail the test.
 const warningPrefix = "warning: "

@@ -46,7 +46,7 @@ const (
 		hold_music isup language local_port no_fax no_transcoding no_verstat our_name pai pass_bodies pass_headers pass_params ppi
 		prack privacy progress record record_announcement reply_to request_to resend ringback ringing rpid rtp_timeout_side
 		send_identity session_expires session_timer signing_key sos_urn srtp trunk_context trunk_group trunk_group_in user_phone
-		verify_identity media nat rtp_source `
+		verify_identity media nat rtp_source copy_to `
 	routeChoice = ` routes deny_routes route_groups route_order `
 	trunk       = ` disabled max_cps note g729_names no_fast_connect no_tunnelling `
 	// carrierSource lists the settings that decide from where a routing gateway's incoming calls are accepted.
@@ -72,7 +72,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 		dialling + screening + signalling + trunk + carrierSource + `account allow_loss allow_unknown_cost auth_username call_contact caller_pool check_rate cps_period
 			duration_spread expires gatekeeper_id gatekeeper_port group health_check_addr invite_timeout max_duration max_rate min_acd
 			min_asr min_margin min_profit mode no_health_check own_blacklist pool_max_calls pool_random prefixes priority publish realm
-			reserve ring service_address suspend_poor transport unregister weight`,
+			reserve ring service_address suspend_poor transport unregister weight url receives_copies plain_copies`,
 	},
 	core.SubjectDomain:       {`account`, `note`},
 	core.SubjectGatewayGroup: {harmless: `max_calls max_cps`},

@@ -1,8 +1,13 @@
 package access
 
 import (
+	"cmp"
+	"fmt"
+	"strings"
+
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/schema"
 )
 
@@ -21,6 +26,45 @@ func (b *Listen) Fields(c *wire.Codec) {
 	core.WireCallID(c, &b.Call)
 	c.Uint(&b.CDR)
 	c.Extra().End()
+}
+
+// CheckCopying returns Forbidden if a change decides where copies of calls go, and its author may not listen to calls. This
+// covers the setting copy_to, and every setting of a gateway that receives copies. The argument put may be nil.
+func (s *State) CheckCopying(by Author, about core.Subject, put *core.Update) core.Outcome {
+	if put == nil || !s.env.Since(core.LevelStreams) {
+		return core.Outcome{}
+	}
+	given, ok := put.Record.(core.CopiedRecord)
+	if !ok {
+		return core.Outcome{}
+	}
+	stored := s.env.FindRecord(about)
+	old, _ := stored.(core.CopiedRecord)
+	receiver := receivesCopies(stored) || receivesCopies(put.Record)
+	if !receiver && given.CopiesTo() == "" && (old == nil || old.CopiesTo() == "") || !s.lacksListening(by) {
+		return core.Outcome{}
+	}
+	for _, f := range schema.Of(put.Record).Where(put.Changes).Unlike(schema.Of(cmp.Or(s.env.Record(about), s.env.Blank(about)))) {
+		if receiver || f.Name == "copy_to" {
+			return core.Reject(core.Forbidden, fmt.Sprintf("this change of %s affects copies of calls, so your user or token needs the setting may_listen", about))
+		}
+	}
+	return core.Outcome{}
+}
+
+func receivesCopies(r core.Record) bool {
+	g, ok := r.(*directory.RoutingGateway)
+	return ok && g.Stream.Copies
+}
+
+// lacksListening reports whether a change comes from a user or token without the permission to listen to calls.
+func (s *State) lacksListening(by Author) bool {
+	if id, user := strings.CutPrefix(by.Token, (&User{}).TokenID()); user {
+		u := s.users.Get(id)
+		return u == nil || !u.MayListen
+	}
+	t := s.tokens.Get(by.Token)
+	return by.Token != "" && (t == nil || !t.MayListen)
 }
 
 // describeListening adds the setting that permits listening to calls. Users and tokens have this setting in addition to

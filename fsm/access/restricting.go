@@ -46,7 +46,7 @@ const (
 		e164_plus error_codes foreign from_domain g723_annexa g729_annexb hold_music isup language local_port no_verstat our_name pai
 		pass_bodies pass_headers pass_params password ppi prack privacy progress record record_announcement redirect reply_to request_to
 		resend ringback ringing routing_number rpid send_identity session_expires session_timer signing_key sos_numbers sos_urn
-		trunk_context trunk_group trunk_group_in trusted user_phone `
+		trunk_context trunk_group trunk_group_in trusted user_phone copy_to `
 	gatewayOthers = legOthers + ` note protocol g729_names no_fast_connect no_tunnelling `
 )
 
@@ -58,7 +58,7 @@ var enforcers = map[core.SubjectKind]struct{ state, call, api, none string }{
 		none: policyOthers + `address alarm_email allow_debt attestation commission credit critical_balance currency email high_balance
 			invoice_period is_reseller itemised language low_balance max_dids name net_with note own_numbers payment_days phone_book
 			rate_email rate_table record record_announcement reseller reseller_networks reseller_numbers reverse_charge route_dids
-			signing_key tax_id tax_note taxes test_calls time_zone type`,
+			signing_key tax_id tax_note taxes test_calls time_zone type copy_to`,
 	},
 	core.SubjectMapping: {
 		state: numberLimits + routeLimits + `addrs port username tls_names disabled max_calls max_cps max_cps_by_ip time_rules own_callers verify_identity`,
@@ -71,7 +71,8 @@ var enforcers = map[core.SubjectKind]struct{ state, call, api, none string }{
 		call: legLimits,
 		none: gatewayOthers + `accept_any_source addrs allow_loss allow_unknown_cost auth_username call_contact caller_pool cps_period duration_spread dynamic
 			expires gatekeeper_id gatekeeper_port health_check_addr host invite_timeout mapping_gateway min_acd min_asr no_health_check
-			own_blacklist pool_random prefixes priority publish realm register ring service_address transit transport unregister username weight`,
+			own_blacklist pool_random prefixes priority publish realm register ring service_address transit transport unregister username weight
+			url receives_copies plain_copies`,
 	},
 	core.SubjectPhone: {
 		state: numberLimits + routeLimits + `internal monthly_max lock_in lock_out max_in max_out max_calls max_contacts time_rules

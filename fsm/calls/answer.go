@@ -258,6 +258,8 @@ func (s *State) AnswerCall(tx *core.Tx, cmd *core.Command, b *AnswerCall) Result
 	r = Result{Grant: c.grant(c.Granted)}
 	if c.candidate().Service != "" {
 		s.answerLocally(tx, c)
+	} else if c.candidate().URL != "" {
+		s.answerByAgent(tx, c)
 	}
 	// A call that was granted no talk time ends immediately, so do not connect it to another call.
 	if c.Control != nil && c.Granted > 0 {

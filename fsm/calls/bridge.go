@@ -123,7 +123,7 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 	// caller dialled a service such as a voice menu, or if the callee made the transfer. An incoming call to a DID also
 	// continues, because its supplier is paid until the caller hangs up.
 	next := s.live.Get(k.Pending)
-	if k.Keep == core.ByCaller && k.Settled == 0 && k.Service == "" && c.DID == "" && (next == nil || next.Controlled().Referrer == core.CallID{}) {
+	if k.Keep == core.ByCaller && k.Settled == 0 && c.Control.Service == "" && c.DID == "" && (next == nil || next.Controlled().Referrer == core.CallID{}) {
 		s.releaseCallee(tx, c, at)
 	}
 }
@@ -131,7 +131,11 @@ func (s *State) bridge(tx *core.Tx, id core.CallID, at core.Time) {
 // connectParty connects one party of a call to the call peer. It releases the call's other party, or its former partner.
 func (s *State) connectParty(tx *core.Tx, id core.CallID, keep core.Party, peer core.CallID, at core.Time) {
 	s.losePartner(tx, s.live.Get(id).Controlled().Peer, id, at)
-	s.control(tx, id, func(k *Control) { k.Peer, k.Vacant = peer, bothLegs&^legOf(keep) })
+	s.control(tx, id, func(k *Control) {
+		if k.Peer, k.Vacant = peer, bothLegs&^legOf(keep); k.Service == ServiceAgent && keep == core.ByCaller {
+			k.Service = "" // the agent is released like any other callee
+		}
+	})
 	if keep == core.ByCallee { // the answer is put to use, whether or not it has reached the released caller
 		s.confirm(tx, id, talk.SawTalk, at)
 	}

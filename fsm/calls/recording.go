@@ -1,6 +1,9 @@
 package calls
 
 import (
+	"slices"
+	"strings"
+
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
@@ -10,17 +13,28 @@ import (
 // Recording says whether a call is recorded. The zero value means that the call will not be recorded, whichever gateway
 // or phone answers it.
 type Recording struct {
-	Possible bool // at least one candidate would be recorded, so the relay must be able to read the media
+	Possible bool // at least one candidate would be recorded or copied, so the relay must be able to read the media
 	On       bool // the call is recorded; final once the call is answered
 	Announce Legs // the parties that are told about the recording
+	// Copies names the routing gateways that receive a copy of the audio, separated by spaces. It is final once the call is
+	// answered.
+	Copies string
 }
+
+// maxCopies limits Recording.Copies. Each party's device and account can name one gateway.
+const maxCopies = 4
+
+// Captures reports whether the call is recorded or copied.
+func (r *Recording) Captures() bool { return r.On || r.Copies != "" }
 
 // Fields implements [core.Encodable].
 func (r *Recording) Fields(c *wire.Codec) {
 	c.Bool(&r.Possible)
 	c.Bool(&r.On)
 	wire.Enum(c, &r.Announce, bothLegs)
-	c.Extra().End()
+	x := c.Extra()
+	wire.Add(&x, 1, &r.Copies, func(c *wire.Codec, v *string) { c.String(v, maxCopies*(core.MaxName+1)) })
+	x.End()
 }
 
 // selected reports whether the call is among the percentage of calls (r.Percent) that are recorded. The choice depends
@@ -40,7 +54,7 @@ func (s *domains) planRecording(c *Call) {
 	for i := range c.Candidates {
 		widest = widest.Or(s.recordingOf(&c.Candidates[i]))
 	}
-	if c.selected(widest) {
+	if c.selected(widest) || widest.CopyTo != "" {
 		c.Recording.Possible, c.MediaMode = true, directory.MediaMustOn
 		c.Recording.add(c.selected(caller), caller)
 	}
@@ -53,13 +67,18 @@ func (s *domains) startRecording(c *Call) {
 		return
 	}
 	callee := s.recordingOf(c.candidate())
-	if c.Recording.add(c.selected(callee), callee); !c.Recording.On || c.Emergency() {
+	if c.Recording.add(c.selected(callee), callee); !c.Recording.Captures() || c.Emergency() {
 		c.Recording.Announce = 0 // an announcement must not delay an emergency call
 	}
 }
 
 func (r *Recording) add(on bool, settings core.Recording) {
 	r.On, r.Announce = r.On || on, r.Announce|Legs(settings.Announce)
+	for gateway := range strings.FieldsSeq(settings.CopyTo) {
+		if known := strings.Fields(r.Copies); len(known) < maxCopies && !slices.Contains(known, gateway) {
+			r.Copies = strings.Join(append(known, gateway), " ")
+		}
+	}
 }
 
 // recordingOf returns the recording settings of a candidate. For a phone, they are combined with the recording settings
@@ -83,7 +102,7 @@ func (s *State) NoticeTime(id core.CallID, leg Legs) core.Time {
 	switch {
 	case c == nil || c.Answered == 0:
 		return 0
-	case c.Recording.On && c.Recording.Announce&leg != 0:
+	case c.Recording.Captures() && c.Recording.Announce&leg != 0:
 		return c.Answered
 	}
 	peer, entry := s.beyond(c, leg)
@@ -92,7 +111,7 @@ func (s *State) NoticeTime(id core.CallID, leg Legs) core.Time {
 	}
 	joined := max(c.Answered, peer.Answered, c.Control.Joined)
 	for range 4 * maxChain { // the voice can pass through forwardings and further bridges
-		if peer.Recording.On && peer.Controlled().Settled == 0 && peer.Recording.Announce&entry != 0 {
+		if peer.Recording.Captures() && peer.Controlled().Settled == 0 && peer.Recording.Announce&entry != 0 {
 			return joined
 		}
 		if peer, entry = s.beyond(peer, entry); peer == nil {

@@ -187,6 +187,7 @@ func wireEgress(c *wire.Codec, e *directory.Egress) {
 	wire.Add(&x, 220, &e.Together, (*wire.Codec).Bool)
 	wire.Add(&x, 250, &e.Registered, func(c *wire.Codec, v *string) { c.String(v, core.MaxContact) })
 	wire.Add(&x, 251, &e.KeepUser, (*wire.Codec).Bool)
+	wire.Add(&x, 252, &e.URL, core.WireMemo)
 	x.End()
 }
 

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"time"
 
 	"tandem/fsm/cards"
@@ -11,6 +12,9 @@ import (
 
 // ServiceMenu is the name of the voice menu service, which answers calls to access numbers.
 const ServiceMenu = "menu"
+
+// ServiceAgent is the value of [Control.Service] while the callee of a call is a voice agent.
+const ServiceAgent = "agent"
 
 // Services describes the access numbers, which the switch answers itself. Package ivr implements it.
 type Services interface {
@@ -66,6 +70,12 @@ func (s *State) answerLocally(tx *core.Tx, c *Call) {
 			s.control(tx, c.ID, func(k *Control) { k.PartnerLost = c.Answered })
 		}
 	}
+}
+
+// answerByAgent records that a voice agent has answered a call. The agent has no SIP dialog, so its leg counts as vacant. In
+// a call that the switch has originated, the vacant leg remains the caller's.
+func (s *State) answerByAgent(tx *core.Tx, c *Call) {
+	s.control(tx, c.ID, func(k *Control) { k.Vacant, k.Service = cmp.Or(k.Vacant, LegB), ServiceAgent })
 }
 
 // Conversing returns the call with the given ID if it is answered and its caller is in a voice menu. Otherwise it

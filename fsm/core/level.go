@@ -86,6 +86,9 @@ const (
 	// LevelWebRTC stores the ICE credentials and the DTLS keys of a browser with its call. Call control enforces it, because
 	// nodes of level 1 cannot read such a call.
 	LevelWebRTC Gate = 2
+	// LevelStreams adds voice agents and copies of the voice. The API enforces it too, because nodes of level 1 cannot read their
+	// settings.
+	LevelStreams Gate = 2
 	// LevelLegRealm stores a carrier's digest realm with its leg. Call control enforces it, because nodes of level 1 cannot read
 	// such a leg.
 	LevelLegRealm Gate = 2

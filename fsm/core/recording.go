@@ -1,11 +1,37 @@
 package core
 
-import "tandem/fsm/schema"
+import (
+	"strings"
+
+	"tandem/fsm/schema"
+)
 
 // Recording holds the recording settings of an account, a gateway, a phone or the whole cluster.
 type Recording struct {
 	Percent  uint32 // share of the calls that are recorded, from 0 to 100
 	Announce Audience
+	// CopyTo is the routing gateway that receives a copy of the audio of every answered call. In the result of
+	// [Recording.Or], it can hold several names, separated by spaces.
+	CopyTo string
+}
+
+// RoleReceiver is the role of the routing gateways that receive copies of calls.
+const RoleReceiver = "receiver"
+
+var receiverRef = schema.Ref("routing gateway")
+
+// CopiedRecord is a record with the setting copy_to.
+type CopiedRecord interface {
+	// CopiesTo returns the value of the setting.
+	CopiesTo() string
+}
+
+// NeedsLevel returns the gate that must be open for the settings, or 0.
+func (r *Recording) NeedsLevel() Gate {
+	if r.CopyTo != "" {
+		return LevelStreams
+	}
+	return 0
 }
 
 // Audience is a set of the parties of a call. Bit 0 stands for the caller, and bit 1 for the callee.
@@ -14,7 +40,7 @@ type Audience uint8
 var audience = schema.Enum[Audience]("nobody", "caller", "callee", "both").
 	Captioned("No announcement", "To the caller", "To the callee", "To both parties")
 
-// Describe adds the two call recording settings to a record's schema. They are numbered consecutively, starting at the
+// Describe adds the three call recording settings to a record's schema. They are numbered consecutively, starting at the
 // given number. Only records with one of the given roles show them (see [schema.Setting.For]).
 func (r *Recording) Describe(d *schema.Description, first uint16, roles string) {
 	d.Group("call recording")
@@ -24,12 +50,19 @@ func (r *Recording) Describe(d *schema.Description, first uint16, roles string) 
 	schema.Add(d, first+1, "record_announcement", &r.Announce, audience,
 		"Tell these parties at the start of a recorded call that the call is recorded").
 		Label("Recording announcement").Default("nobody").For(roles)
+	schema.Add(d, first+2, "copy_to", &r.CopyTo, receiverRef,
+		"Send the audio of every answered call live to this SIPREC recorder or WebSocket server. The recording announcement applies. "+
+			"You need the permission to listen to calls to change this setting").
+		Label("Copy audio to").Naming(RoleReceiver).For(roles)
 }
 
 // Or combines two sets of recording settings that apply to the same call. The result has the higher percentage, and
-// announces the recording to every party that either set names.
+// has the announcements and the copies of both sets.
 func (r Recording) Or(o Recording) Recording {
-	return Recording{Percent: max(r.Percent, o.Percent), Announce: r.Announce | o.Announce}
+	if o.CopyTo != "" {
+		r.CopyTo = strings.TrimSpace(r.CopyTo + " " + o.CopyTo)
+	}
+	return Recording{Percent: max(r.Percent, o.Percent), Announce: r.Announce | o.Announce, CopyTo: r.CopyTo}
 }
 
 func recordingParameters() []Parameter {

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"strings"
 
 	"tandem/cluster/wire"
@@ -9,12 +10,12 @@ import (
 // HiddenPath replaces the part of a URL that can hold a secret.
 const HiddenPath = "/(hidden)"
 
-// HideURL reduces an HTTP or HTTPS URL to its scheme and host, because chat services and other APIs put their keys into
+// HideURL reduces an HTTP or WebSocket URL to its scheme and host, because chat services and other APIs put their keys into
 // the path or the query. It returns any other text, and a URL that has no further parts, unchanged.
 func HideURL(url string) string {
 	scheme, host := SchemeAndHost(url)
 	server := scheme + "://" + host[strings.LastIndexByte(host, '@')+1:]
-	if scheme != "http" && scheme != "https" || strings.TrimSuffix(url, "/") == server {
+	if !slices.Contains([]string{"http", "https", "ws", "wss"}, scheme) || strings.TrimSuffix(url, "/") == server {
 		return url
 	}
 	return wire.Clip(server, MaxMemo-len(HiddenPath)) + HiddenPath // the result must fit into every setting that holds a URL

@@ -17,6 +17,7 @@ type Egress struct {
 	Carrier  string        // carrier account
 	Addrs    []core.Addr   // alternative addresses, tried in order
 	Host     string        // host name to resolve when Addrs is empty
+	URL      string        // the WebSocket server of a voice agent; empty for other routes
 	Via      string        // transport, such as "udp", "tcp" or ViaH323
 	Ring     time.Duration // ring timeout; 0 means the system default
 	FirstTry time.Duration // timeout for the first 1xx; 0 means the system default
@@ -122,7 +123,7 @@ func (g *RoutingGateway) egress() *Egress {
 		addrs = []core.Addr{g.Registration.Server}
 	}
 	return &Egress{
-		Gateway: g.ID, Carrier: g.Account, Addrs: addrs, Host: g.Host, Via: g.Transport(),
+		Gateway: g.ID, Carrier: g.Account, Addrs: addrs, Host: g.Host, URL: g.Stream.URL, Via: g.Transport(),
 		Ring: g.Ring, FirstTry: g.FirstTry, Source: g.Source, NAT: g.NAT, Limit: g.MaxDuration,
 		Media: g.Media, Profile: g.Profile.over(g.Protocol),
 		Limited: g.MaxCalls > 0 || g.MaxCPS > 0 || g.Group != "" || len(g.TimeRules) > 0 || g.Pool.MaxCalls > 0,

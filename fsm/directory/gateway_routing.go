@@ -40,6 +40,7 @@ type RoutingGateway struct {
 	Via         string        // SIP transport: "udp" (default), "tcp" or "tls"; see Transport
 	Protocol    Protocol
 	H323        H323Options
+	Stream      Stream
 	Disabled    bool
 	MaxCalls    uint32 // concurrent calls; 0 means no limit
 	MaxCPS      uint32 // new calls per CPSPeriod; 0 means no limit
@@ -112,7 +113,7 @@ var RoutingGatewayEntity = core.Entity{
 	Kind: core.SubjectRouting, Path: "/gateways/routing", Key: "id",
 	Help:  "A routing gateway is an outbound trunk, through which calls go to a carrier",
 	New:   func(id string) core.Record { return &RoutingGateway{ID: id} },
-	Roles: gatewayRoles("routing"),
+	Roles: append(gatewayRoles("routing"), schema.Role{Name: core.RoleReceiver, Setting: "receives_copies", Prefix: "true"}),
 }
 
 // Subject implements [core.Record].
@@ -148,6 +149,7 @@ func (g *RoutingGateway) Describe(d *schema.Description) {
 	schema.Add(d, 9, "sources", &g.Sources, core.NetworkList,
 		"Also accept the carrier's requests from these networks. No calls are sent to them. A gateway with a dynamic address may register only from these networks").
 		Label("Additional source networks").Example("198.51.100.0/24")
+	g.Stream.describe(d)
 	schema.Add(d, 19, "note", &g.Note, core.LongText,
 		"Free text for your own use. It has no effect on calls").
 		Label("Internal note")
@@ -293,10 +295,11 @@ func validHostAndPort(text string) error {
 }
 
 // workable returns an error if the gateway could never carry a call. A gateway that registers needs no prefixes,
-// because the registration may serve only to receive calls. Nor does a customer's gateway, which receives calls to DIDs.
+// because the registration may serve only to receive calls. Nor does a customer's gateway, which receives calls to DIDs,
+// or a gateway that receives copies.
 func (g *RoutingGateway) workable(find core.Finder) error {
 	a, _ := find(core.Subject{Kind: core.SubjectAccount, ID: g.Account}).(*ledger.Account)
-	if len(g.Prefixes) == 0 && !g.Login.Register && (a == nil || a.Type != ledger.Customer) {
+	if len(g.Prefixes) == 0 && !g.Login.Register && !g.Stream.Copies && (a == nil || a.Type != ledger.Customer) {
 		return errors.New(`prefixes: list the destination prefixes that the gateway carries, or write "any" for all destinations`)
 	}
 	if g.Pool.List != "" {
@@ -320,12 +323,15 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	switch {
 	case s.ledger.FindAccount(g.Account).Type != ledger.Carrier && len(g.Prefixes) > 0:
 		return core.Invalidf("account", "%q is not a carrier account", g.Account)
-	case len(g.Addrs) == 0 && g.Host == "" && !g.Login.Dynamic:
+	case len(g.Addrs) == 0 && g.Host == "" && !g.Login.Dynamic && g.Stream.URL == "":
 		return core.Invalidf("addrs", "enter at least one IP address, or a host name")
 	case g.Spread > 0 && g.Spread >= g.MaxDuration:
 		return core.Invalidf("duration_spread", "%s must be shorter than max_duration", g.Spread)
 	case err != nil:
 		return core.Reject(core.Invalid, err.Error())
+	}
+	if r := s.checkStream(g, old); r.Code != core.OK {
+		return r
 	}
 	if old == nil { // count live calls left by a deleted gateway with the same ID
 		g.Live, old = s.calls.CountTo(g.ID), &RoutingGateway{}

@@ -96,7 +96,7 @@ func (s *State) admitLogin(g *RoutingGateway, old *Login) core.Outcome {
 		r.Server = core.Addr{}
 	}
 	switch {
-	case l.User == "" && (l.Register || l.Password != "" || l.Realm != "" || l.AuthUser != ""):
+	case l.User == "" && (l.Register || l.Password != "" && g.Stream.URL == "" || l.Realm != "" || l.AuthUser != ""):
 		return core.Invalidf("username", "is required for registration and authentication")
 	case l.ServiceAddr != "" && l.ServiceAddr != old.ServiceAddr && s.members.FindAddress(l.ServiceAddr) == nil:
 		return core.Invalidf("service_address", "%q is not a service address of this cluster", l.ServiceAddr)

@@ -13,6 +13,7 @@ type Protocol uint8
 const (
 	SIP Protocol = iota
 	H323
+	WebSocket // the callee is a voice agent; see [Stream]. No gateway has this value as its setting.
 )
 
 // ViaH323 is the transport name of H.323 calls. It takes the place of a SIP transport such as "udp".
@@ -23,14 +24,17 @@ const H323Port = 1720
 
 // ProtocolOf returns the protocol to which a transport name belongs.
 func ProtocolOf(via string) Protocol {
-	if via == ViaH323 {
+	switch via {
+	case ViaH323:
 		return H323
+	case ViaWebSocket:
+		return WebSocket
 	}
 	return SIP
 }
 
-// String returns "sip" or "h323".
-func (p Protocol) String() string { return core.EnumName([]string{"sip", "h323"}, int(p)) }
+// String returns "sip", "h323" or "websocket".
+func (p Protocol) String() string { return core.EnumName([]string{"sip", "h323", "websocket"}, int(p)) }
 
 // Port returns the protocol's default port.
 func (p Protocol) Port() uint16 {
@@ -57,7 +61,7 @@ func (p Protocol) Unreachable() string {
 }
 
 // WireProtocol encodes or decodes a protocol.
-func WireProtocol(c *wire.Codec, p *Protocol) { wire.Enum(c, p, H323) }
+func WireProtocol(c *wire.Codec, p *Protocol) { wire.Enum(c, p, WebSocket) }
 
 // H323Options holds the settings that only H.323 gateways have. The zero value suits most gateways.
 type H323Options struct {
@@ -134,9 +138,12 @@ func (p Profile) over(protocol Protocol) Profile {
 // LegProfile returns the profile for calls from this gateway, adjusted for the gateway's protocol.
 func (g *MappingGateway) LegProfile() Profile { return g.Profile.over(g.Protocol) }
 
-// Transport returns the name of the transport over which calls are sent to the gateway: "udp", "tcp", "tls" or
-// [ViaH323].
+// Transport returns the name of the transport over which calls are sent to the gateway: "udp", "tcp", "tls",
+// [ViaH323] or [ViaWebSocket].
 func (g *RoutingGateway) Transport() string {
+	if g.Stream.URL != "" {
+		return ViaWebSocket
+	}
 	if g.Via == "" || g.Protocol == H323 {
 		return g.Protocol.Via()
 	}

@@ -52,7 +52,10 @@ func (g *RoutingGateway) NeedsLevel() core.Gate {
 	if g.AllowUnknownCost {
 		return core.LevelUnknownCost
 	}
-	return 0
+	if g.Stream != (Stream{}) {
+		return core.LevelStreams
+	}
+	return g.Profile.Recording.NeedsLevel()
 }
 
 // UnpricedChanges lists the routing gateways that calls may skip once [core.LevelUnknownCost] is in force.

@@ -200,6 +200,12 @@ func (a *Account) Describe(d *schema.Description) {
 	a.Invoicing.describe(d)
 }
 
+// CopiesTo implements [core.CopiedRecord].
+func (a *Account) CopiesTo() string { return a.Recording.CopyTo }
+
+// NeedsLevel implements [core.Levelled].
+func (a *Account) NeedsLevel() core.Gate { return a.Recording.NeedsLevel() }
+
 // describeSigning describes how the account's calls are signed with STIR/SHAKEN.
 func (a *Account) describeSigning(d *schema.Description) {
 	d.Group("STIR/SHAKEN")

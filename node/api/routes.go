@@ -59,6 +59,10 @@ func (s *server) ping(ctx context.Context, in *Named) (*page[client.Ping], error
 	if g == nil {
 		return nil, problem.Missing(about)
 	}
+	if g.Stream.URL != "" {
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%s is a WebSocket server, which has no health check", about).
+			WithHint("tandem help voice-agents")
+	}
 	if s.cfg.Ping == nil {
 		return nil, problem.New(http.StatusConflict, client.CodeElsewhere, "node %s does not handle SIP", s.cfg.Node).WithHint("use a node that is not a witness")
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/fsm/calls"
+	"tandem/node/call/stream"
 	"tandem/sip"
 	"tandem/sip/auth"
 )
@@ -20,10 +21,11 @@ type attempt struct {
 	number     uint8 // index of the address within the candidate
 	turn       uint8 // 0 for the first INVITE; incremented for each retry with our credentials
 	req        *sip.Request
-	from       *Listener     // sends the INVITE; the forks of a call may use different addresses
-	tx         *sip.ClientTx // set by the shard; nil until the INVITE is sent
-	offerless  bool          // the INVITE has no SDP
-	restored   bool          // the INVITE was sent by another node
+	from       *Listener      // sends the INVITE; the forks of a call may use different addresses
+	tx         *sip.ClientTx  // set by the shard; nil until the INVITE is sent
+	agent      *stream.Stream // takes the place of the INVITE if the candidate is a voice agent
+	offerless  bool           // the INVITE has no SDP
+	restored   bool           // the INVITE was sent by another node
 	started    time.Time
 	retries    auth.Retries // the challenges to which we have responded
 	rang       bool         // a 18x was received

@@ -95,6 +95,9 @@ func (c *Call) step(now time.Time, ev event) []action {
 	if c.phase > hunting {
 		c.media.Shrink()
 	}
+	if c.phase == over {
+		c.steering.closeStreams()
+	}
 	for i := range c.legs {
 		if err := c.legs[i].Fault(); err != nil {
 			c.do(bug{err})
@@ -135,15 +138,7 @@ func (c *Call) handle(now time.Time, ev event) {
 	case mediaEvent:
 		c.media.event(now, ev.event)
 	case adopted:
-		c.takeover.adopt(now, ev)
-		if ev.record.Control != nil {
-			c.steering.changed(now)
-		} else {
-			c.steering.follow(now)
-		}
-		if plant.On(plant.DroppedCall) {
-			c.teardown.decide(now, core.EndInternal)
-		}
+		c.adopt(now, ev)
 	case bridgedOffer:
 		c.offers.offered(now, ev)
 	case bridgedAnswer:
@@ -152,6 +147,8 @@ func (c *Call) handle(now time.Time, ev event) {
 		c.offers.canceled(ev)
 	case faxHeard:
 		c.media.switchToFax(now)
+	case agentEvent:
+		c.steering.heardAgent(now, ev)
 	case controlled:
 		c.steering.changed(now)
 	case endedElsewhere:
@@ -170,6 +167,19 @@ func (c *Call) handle(now time.Time, ev event) {
 		c.detourMoved(now, ev.ip)
 	case funded:
 		c.accountFunded(now, ev.account)
+	}
+}
+
+// adopt resumes a call that this node has taken over, and carries out the orders in its record.
+func (c *Call) adopt(now time.Time, ev adopted) {
+	c.takeover.adopt(now, ev)
+	if ev.record.Control != nil {
+		c.steering.changed(now)
+	} else {
+		c.steering.follow(now)
+	}
+	if plant.On(plant.DroppedCall) {
+		c.teardown.decide(now, core.EndInternal)
 	}
 }
 
@@ -198,6 +208,7 @@ func (c *Call) idle() bool {
 func (c *Call) drop() {
 	c.announcer.refuse(false)
 	c.teardown.keepBye()
+	c.steering.leaveStreams()
 	c.media.retire()
 	c.journal.inflight, c.journal.queue, c.hunt.attempts, c.hunt.unacked, c.asks = nil, nil, nil, nil, 0
 	c.legs[media.A].End()
@@ -210,6 +221,7 @@ func (c *Call) drop() {
 func (c *Call) suspend(now time.Time) []action {
 	c.actions = nil
 	c.setup.noteProof(now)
+	c.steering.leaveStreams()
 	c.storeReports()
 	return c.actions
 }

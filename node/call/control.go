@@ -8,17 +8,20 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"net"
 	"net/netip"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"tandem/chaos/contain"
 	"tandem/chaos/plant"
 	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
+	"tandem/fsm/directory"
 	"tandem/fsm/sounds"
 	"tandem/media"
 	"tandem/node/call/announce"
@@ -28,6 +31,7 @@ import (
 	"tandem/node/call/legid"
 	"tandem/node/call/lookup"
 	"tandem/node/call/shaken"
+	"tandem/node/call/siprec"
 	"tandem/node/host/vault"
 	"tandem/node/notify/alarm"
 	"tandem/sip/auth"
@@ -82,6 +86,8 @@ type Records interface {
 	LogTime() core.Time
 	// Sound returns a stored sound that can be played to a call.
 	Sound(name string) (sounds.Sound, bool)
+	// RoutingGateway returns a routing gateway, and reports whether it exists.
+	RoutingGateway(id string) (directory.RoutingGateway, bool)
 	// TalkTime returns how long a live call can last; see [calls.State.TalkTime].
 	TalkTime(id core.CallID) time.Duration
 	// NoticeTime returns when a party begins to hear the recording announcement; see [calls.State.NoticeTime].
@@ -104,7 +110,9 @@ type Config struct {
 	// Lookups queries portability and blacklist servers before a call is proposed. If it is nil, no lookups are made.
 	Lookups    *lookup.Client
 	Identities *shaken.Service // signs and verifies calls; required if a signing key or a trust list exists
-	Vault      *vault.Vault    // encrypts voice messages; required if a phone has voicemail
+	Vault      *vault.Vault    // required if a phone has voicemail, or a WebSocket server has a password
+	// Dial connects to WebSocket servers. If it is nil, the host's network is used.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	CommitWait time.Duration // the setting sip.commit_wait; 0 means 4 s
 	Ring       time.Duration // maximum ringing time; 0 selects the system parameter
@@ -175,6 +183,10 @@ type Control struct {
 	closedLegs    chan calls.LegID // legs that wait for the next heartbeat
 	rejections    sync.Map         // the delayed responses (type respond) to calls that have panicked, by call ID
 
+	launch    func(run func(context.Context)) // starts a goroutine that Run waits for; only the shards call it
+	recorders siprec.Dialogs
+	noCopy    repeatedAlarm
+
 	mu        sync.Mutex // guards listeners
 	listeners map[netip.Addr]*Listener
 }
@@ -202,7 +214,7 @@ func New(cfg Config) (*Control, error) {
 	})
 	c.reaper = pace.NewReaper(c.Live, func(text string) { cfg.Observer.Alarm(alarm.Reaper, text) })
 	c.invites.Every = time.Second / movesPerSecond
-	c.noPorts.pace.Every, c.noCPU.pace.Every = alarmEvery, alarmEvery
+	c.noPorts.pace.Every, c.noCPU.pace.Every, c.noCopy.pace.Every = alarmEvery, alarmEvery, alarmEvery
 	for range cfg.Shards {
 		c.shards = append(c.shards, newShard(c))
 	}
@@ -212,11 +224,13 @@ func New(cfg Config) (*Control, error) {
 // Run serves calls until ctx is done and its goroutines have stopped. It does not end the calls: their records stay in
 // the cluster.
 func (c *Control) Run(ctx context.Context) error {
-	var shards sync.WaitGroup
+	var shards, streams sync.WaitGroup
+	defer streams.Wait()
+	writing, stop := context.WithCancel(context.WithoutCancel(ctx)) // a shard makes its last reports when it closes
+	c.launch = func(run func(context.Context)) { streams.Go(contain.Func(c.log, "stream", func() { run(writing) })) }
 	for _, s := range c.shards {
 		shards.Go(func() { s.run(ctx) })
 	}
-	writing, stop := context.WithCancel(context.WithoutCancel(ctx)) // a shard makes its last reports when it closes
 	go func() {
 		shards.Wait()
 		stop()

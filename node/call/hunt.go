@@ -76,7 +76,7 @@ func (h *hunt) dialNext(now time.Time) bool {
 			continue // the phone has forwarded the call
 		}
 		addrs := h.addresses(candidate)
-		if len(addrs) == 0 {
+		if len(addrs) == 0 && candidate.URL == "" {
 			h.skip(candidate, "unresolved")
 			continue
 		}
@@ -85,6 +85,10 @@ func (h *hunt) dialNext(now time.Time) bool {
 		}
 		if h.next.address == 0 && h.mustSeize(candidate) && h.next.candidate != h.seized {
 			h.seize(now)
+			return true
+		}
+		if candidate.URL != "" {
+			h.dialAgent(now, candidate)
 			return true
 		}
 		for h.next.address < len(addrs) {
@@ -114,7 +118,7 @@ func (h *hunt) mayTurn() bool {
 	last := -1
 	turns := uint32(0)
 	for _, t := range h.attempts {
-		if t.req == nil { // never dialled
+		if t.req == nil && t.agent == nil { // never dialled
 			continue
 		}
 		if last >= 0 && int(t.candidate) != last {
@@ -258,6 +262,11 @@ func (h *hunt) cancelAttempt(t *attempt, headers ...sip.Header) {
 	}
 	t.canceled = true
 	h.stopTimers()
+	if t.agent != nil {
+		t.agent.Close()
+		t.done, t.closed = true, true
+		return
+	}
 	h.do(cancel{attempt: t, headers: headers})
 }
 
@@ -294,7 +303,7 @@ func (h *hunt) forget() {
 	h.plan.Candidates, h.plan.Skipped = nil, nil
 	h.redirects, h.contacts, h.dead, h.best.Response = nil, nil, nil, nil
 	for _, t := range h.attempts {
-		t.req, t.tx, t.forks = nil, nil, nil
+		t.req, t.tx, t.forks, t.agent = nil, nil, nil, nil
 	}
 }
 

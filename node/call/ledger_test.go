@@ -358,3 +358,9 @@ func (l *books) NoticeTime(id core.CallID, leg calls.Legs) core.Time {
 	defer l.mu.Unlock()
 	return l.state.Calls.NoticeTime(id, leg)
 }
+
+func (l *books) RoutingGateway(id string) (directory.RoutingGateway, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Directory.RoutingGateway(id)
+}

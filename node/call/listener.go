@@ -150,6 +150,9 @@ func (l *Listener) Request(req *sip.Request, tx *sip.ServerTx) {
 		return
 	}
 	nm, ok := c.names.Parse(req.ToTag)
+	if !ok && c.recorders.Deliver(req, tx) {
+		return
+	}
 	if !ok {
 		c.stats.add(Unmatched)
 		if tx != nil { // an ACK never gets a response

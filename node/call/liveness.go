@@ -50,9 +50,10 @@ func (c *Call) resumedAfter(f *presence.Findings) time.Duration {
 	return f.Resumed.Sub(c.answeredAt)
 }
 
-// presenceDue returns when the monitor must run next. A call that ends is not probed any more.
+// presenceDue returns when the monitor must run next. A call that ends is not probed any more. Nor is the call of a voice
+// agent without a caller, which ends with its stream or with the bridged call.
 func (c *Call) presenceDue() time.Time {
-	if c.phase >= ending {
+	if c.phase >= ending || c.legs[media.A].vacant() && c.legs[media.B].vacant() {
 		return time.Time{}
 	}
 	return c.presence.Due()

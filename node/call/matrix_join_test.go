@@ -41,6 +41,9 @@ type matrixCall struct {
 	address netip.AddrPort // of the node
 	step    string
 
+	recorder  *recorder
+	restarted time.Time // copies from before this time need not continue
+
 	mu         sync.Mutex
 	transcript []string
 	taps       []*matrixTap
@@ -91,6 +94,7 @@ func newMatrixCall(t *testing.T, c matrixCell) *matrixCall {
 			m.put(&sounds.Sound{ID: id, Audio: string(audio)})
 		}
 	}
+	m.addReceiver()
 	if m.has("callback blind attended") {
 		m.a = m.newParty("a", "b", "gw2", gwTwoAddr)
 	} else {

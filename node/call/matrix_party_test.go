@@ -35,7 +35,7 @@ type matrixParty struct {
 	signaller
 	name         string // "a" or "b"
 	device       siptest.Device
-	media        *siptest.Media
+	media        matrixMedia
 	tone, notice int // frequencies of the party's voice, and of the recording announcement in its language
 	profile      directory.Profile
 }
@@ -93,6 +93,10 @@ func (m *matrixCall) newParty(name, other, gateway, address string) *matrixParty
 	}
 	if !reflect.ValueOf(p.profile).IsZero() {
 		m.ledger.profile(m.t, gateway, func(profile *directory.Profile) { *profile = p.profile })
+	}
+	if m.has(name + "-agent") {
+		m.newVoiceAgent(p)
+		return p
 	}
 	if m.usesH323(name) {
 		m.speakH323(gateway)

@@ -41,7 +41,9 @@ func (m *matrixCall) run() {
 	}
 	m.begin("keys")
 	m.sendKeys(m.a, m.b, "55")
-	m.sendKeys(m.b, m.a, "*9")
+	if !m.has("b-agent") { // the messages of an agent have no keys
+		m.sendKeys(m.b, m.a, "*9")
+	}
 	m.converse()
 	m.begin("hang up")
 	m.a.HangUp()
@@ -117,6 +119,7 @@ func (m *matrixCall) converse() {
 	since := m.listen()
 	m.hears(m.a, m.b, since)
 	m.hears(m.b, m.a, since)
+	m.checkCopies(since)
 	got := m.recordings()
 	if m.has("recorded language") != (len(got) > 0) || slices.ContainsFunc(got, func(r [2]string) bool { return r != [2]string{"a", "b"} && r != [2]string{"b", "a"} }) {
 		m.fail("the channels of the recordings contain %q", got)
@@ -157,6 +160,9 @@ func (m *matrixCall) recordings() (voices [][2]string) {
 // checkNotices checks that each party of a recorded call has heard the announcement, and only in its own language.
 func (m *matrixCall) checkNotices() {
 	for _, p := range []*matrixParty{m.a, m.b} {
+		if m.has(p.name + "-agent") { // it hears the announcement only through a forwarding
+			continue
+		}
 		for _, sound := range slices.Sorted(maps.Keys(noticeTones)) {
 			hz := noticeTones[sound]
 			if got := p.media.Heard(hz, time.Time{}); (got >= noticeLength/2) != (m.has("recorded language") && hz == p.notice) {
@@ -173,13 +179,15 @@ func (m *matrixCall) takeOver(check func()) {
 	}
 	m.begin("takeover after " + m.step)
 	m.node.stop()
-	m.taps = nil
+	m.taps, m.restarted = nil, time.Now()
 	if m.has("displaced") {
 		m.address = netip.AddrPortFrom(m.address.Addr().Next(), m.address.Port())
 	}
 	m.startAt(m.address.String(), m.configure)
 	m.adoptAll()
-	pause(audioDelay)
+	if pause(audioDelay); m.has("siprec") {
+		pause(recorderDelay)
+	}
 	check()
 }
 

@@ -37,7 +37,7 @@ func (mp *mediaPath) terms() (t negotiate.Terms) {
 	t.WebRTC = mp.kit.allowsWebRTC()
 	t.Hunting, t.Talking, t.FirstOffer = mp.phase == hunting, mp.phase == talking, mp.setup.offer
 	t.Spoke, t.Menu = mp.announcer.spoke(), mp.steering.menuMode()
-	t.MayRecord, t.Recording = mp.plan.MayRecord, mp.steering.recording != nil
+	t.MayRecord, t.Recording = mp.plan.MayRecord, mp.steering.captures()
 	if o := mp.steering.orders; o != nil {
 		t.Voice = o.voice.Offer
 	}

@@ -14,6 +14,9 @@ const maxWaitingKeys = 32
 // signalKey sends a DTMF digit to the party in an INFO request. It sends one INFO at a time: if an INFO were lost
 // and a later one arrived first, the peer would reject the retransmission (RFC 3261 section 12.2.2).
 func (l *party) signalKey(d media.Digit) {
+	if l.side == media.B && l.steering.passKey(d) {
+		return
+	}
 	if l.Acked() && len(l.keys) < maxWaitingKeys {
 		if l.keys = append(l.keys, d); len(l.keys) == 1 {
 			l.sendKey()

@@ -14,8 +14,13 @@ func (l *party) bit() calls.Legs {
 	return [2]calls.Legs{media.A: calls.LegA, media.B: calls.LegB}[l.side]
 }
 
-// vacant reports whether this side of the call has no party.
-func (l *party) vacant() bool { return l.steering.vacancy == l.bit() }
+// vacant reports whether this side of the call has no party. A voice agent does not count as one.
+func (l *party) vacant() bool {
+	return l.steering.vacancy == l.bit() || l.side == media.B && l.steering.streams != nil && l.steering.streams.seated
+}
+
+// markMoved notes that the leg needs no re-INVITE if the call changes its service address.
+func (l *party) markMoved() { l.moved = true }
 
 // requestOfReleased responds to a request from a party that we disconnected during a call transfer. If that party sent
 // its own BYE at the same time, its BYE does not end the call.

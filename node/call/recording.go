@@ -28,6 +28,7 @@ func (st *steering) record(now time.Time) {
 		return
 	}
 	rec, _ := st.kit.cfg.Records.Call(st.id)
+	st.followCopies(&rec)
 	switch wanted := rec.Recording.On && rec.Controlled().Settled == 0; {
 	case wanted && st.recording == nil:
 		answered := now.Add(rec.Answered.Sub(st.kit.cfg.Records.LogTime()))

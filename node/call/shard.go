@@ -396,10 +396,7 @@ func (s *shard) execute(call *Call, a action) {
 	case authenticate:
 		s.authenticate(call, a.ev)
 	case send:
-		call.avoidFailedDetour(a.req)
-		if err := call.endpointFor(a.req).Send(call.carry.SendRequest(a.req)); err != nil {
-			c.log.Warn("sending a request failed", "call", idText(id), "method", a.req.Method, "err", err)
-		}
+		s.send(call, a.req)
 	case dial:
 		s.dial(call, a)
 	case cancel:
@@ -442,6 +439,8 @@ func (s *shard) execute(call *Call, a action) {
 		c.stats.add(a.counter)
 	case tell:
 		c.shard(a.to).post(item{id: a.to, ev: a.ev, sure: true})
+	case launch:
+		c.launch(a.run)
 	case bug:
 		contain.Bug(c.log, "call", a.err)
 	case note:

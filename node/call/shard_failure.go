@@ -48,6 +48,7 @@ func (c *Call) abort(execute func(*Call, action)) {
 		}
 	}()
 	c.storeReports()
+	c.steering.closeStreams()
 	if c.setup.tx != nil && !c.setup.final {
 		c.listener.control.rejectLater(c.id, respond{c.setup.tx, verdict.Response(&c.setup.invite, 500, 41, 0)})
 	}

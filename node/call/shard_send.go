@@ -36,6 +36,13 @@ func (s *shard) dial(call *Call, a dial) {
 	t.tx = tx
 }
 
+func (s *shard) send(call *Call, req *sip.Request) {
+	call.avoidFailedDetour(req)
+	if err := call.endpointFor(req).Send(call.carry.SendRequest(req)); err != nil {
+		s.control.log.Warn("sending a request failed", "call", idText(call.id), "method", req.Method, "err", err)
+	}
+}
+
 func (s *shard) ask(call *Call, a ask) {
 	id, listener, now := call.id, call.listener, time.Now()
 	if !a.signed {

@@ -63,6 +63,10 @@ const (
 	VoicemailLost                       // parts of voice messages that could not be stored
 	MenuKeys                            // keys that callers have pressed in voice menus
 	MenuKeysDropped                     // keys that were dropped because too many were waiting for their commit
+	AudioConnections                    // connections that a voice agent or a receiver of copies has accepted
+	AudioFailures                       // such connections that could not be opened or were lost
+	AgentOverflows                      // connections on which a voice agent has sent more audio than can wait
+	CopiesWithheld                      // copies that were not sent because of the receiver's settings
 	RulesApplied                        // header rules that acted on a message; this and the next four are in the order of carry.Event
 	RulesFailed                         // header rules whose result was invalid or too large
 	RulesRejected                       // calls and routes that a header rule rejected

@@ -27,6 +27,7 @@ type steering struct {
 	vacancy   calls.Legs  // the side without a party
 	orders    *ordersDone // nil if no API order has affected the call
 	recording *record.Tap // nil unless this node records the call
+	streams   *outlets    // nil unless the call has a voice agent or copies
 
 	followAt deadline // when the record is checked again
 	markAt   deadline // when to commit the RTP sequence numbers
@@ -108,6 +109,9 @@ func (st *steering) follow(now time.Time) {
 	if st.notify(k.Referral); k.Dialogue != nil {
 		st.announcer.watchTalkTime()
 	}
+	if st.followAgent(now, &rec); st.phase != talking {
+		return
+	}
 	if k.Vacant != 0 {
 		st.bridge(now, &rec)
 	}
@@ -127,7 +131,7 @@ func (st *steering) follow(now time.Time) {
 		st.followAt.set(now.Add(proofPoll)) // otherwise the menu could dial for a caller that has missed the 200
 	case k.Dialogue != nil && k.Dialogue.Wait != menu.Talking:
 		st.converse(now, local(k.Dialogue.Since))
-	case k.Pending != core.CallID{} && k.Vacant != 0 && (k.Peer == k.Pending || k.Peer == core.CallID{}):
+	case k.Pending != core.CallID{} && k.Vacant != 0 && !st.agentTalks() && (k.Peer == k.Pending || k.Peer == core.CallID{}):
 		st.play(now, calls.Playback{Sound: ringback, To: ^k.Vacant, Length: calls.LongestPlayback}, now.Add(calls.LongestPlayback))
 	default:
 		st.play(now, calls.Playback{}, now)
@@ -183,7 +187,7 @@ func (st *steering) vacate(now time.Time, vacant calls.Legs) {
 		l.End()
 	}
 	l.confirm()
-	l.moved = true
+	l.markMoved()
 	st.presence.Note(now, l.side, presence.Released)
 }
 

@@ -59,7 +59,7 @@ func (st *steering) converse(now, since time.Time) {
 
 // pressed handles a DTMF key press during a voice menu. It returns false if the key is not meant for the menu.
 func (st *steering) pressed(now time.Time, from media.Side, d media.Digit, info *peer) bool {
-	if st.orders == nil || st.orders.menu.dialogue == nil || st.legs[from].vacant() || st.phase != talking || !menu.IsKey(d.Key) {
+	if st.passKey(d) || st.orders == nil || st.orders.menu.dialogue == nil || st.legs[from].vacant() || st.phase != talking || !menu.IsKey(d.Key) {
 		return false
 	}
 	m := &st.orders.menu
@@ -125,6 +125,8 @@ func (st *steering) continued(now time.Time, ev committed) {
 // menuMode returns what the call's voice menu does with key presses. While the party talks, the menu waits for "##".
 func (st *steering) menuMode() media.MenuMode {
 	switch {
+	case st.agent() != nil:
+		return media.MenuWatches
 	case st.orders == nil || st.orders.menu.dialogue == nil:
 		return media.MenuNone
 	case st.orders.menu.dialogue.Wait == menu.Talking:

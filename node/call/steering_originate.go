@@ -40,7 +40,7 @@ func (st *steering) prepare(now time.Time, rec *calls.Call) {
 	st.takeover.displaced = nil
 	st.count(Received)
 	st.setup.offer, st.setup.late = sdp.PlayableOffer(st.listener.ip), false
-	if peer, ok := st.kit.cfg.Records.Call(rec.Control.Peer); ok {
+	if peer, ok := st.kit.cfg.Records.Call(rec.Control.Peer); ok && (peer.Controlled().Service != calls.ServiceAgent || peer.Control.Vacant != calls.LegA) {
 		v, err := saved.VoiceOf(&peer)
 		if err != nil {
 			st.teardown.explain("cannot connect this call to the other call: %v", err)

@@ -305,17 +305,19 @@ func newBench(t testing.TB) *bench {
 // nobody is a cluster that is never asked, since no action is executed.
 type nobody struct{}
 
-func (nobody) Submit(Command, func(fsm.Result, error))      {}
-func (nobody) Put(core.Body, time.Time) error               { return nil }
-func (nobody) Call(core.CallID) (calls.Call, bool)          { return calls.Call{}, false }
-func (nobody) AwaitsBye(core.CallID, core.Party) bool       { return false }
-func (nobody) AwaitsProof(core.CallID) bool                 { return false }
-func (nobody) Since(core.Gate) bool                         { return true }
-func (nobody) Ended(core.CallID) bool                       { return false }
-func (nobody) NoticeTime(core.CallID, calls.Legs) core.Time { return 0 }
-func (nobody) TalkTime(core.CallID) time.Duration           { return 0 }
-func (nobody) Sound(string) (sounds.Sound, bool)            { return sounds.Sound{}, false }
-func (nobody) LogTime() core.Time                           { return 0 }
+func (nobody) Submit(Command, func(fsm.Result, error))                     {}
+func (nobody) Put(core.Body, time.Time) error                              { return nil }
+func (nobody) Call(core.CallID) (calls.Call, bool)                         { return calls.Call{}, false }
+func (nobody) AwaitsBye(core.CallID, core.Party) bool                      { return false }
+func (nobody) AwaitsProof(core.CallID) bool                                { return false }
+func (nobody) Since(core.Gate) bool                                        { return true }
+func (nobody) Ended(core.CallID) bool                                      { return false }
+func (nobody) NoticeTime(core.CallID, calls.Legs) core.Time                { return 0 }
+func (nobody) RoutingGateway(string) (g directory.RoutingGateway, ok bool) { return g, false }
+
+func (nobody) TalkTime(core.CallID) time.Duration { return 0 }
+func (nobody) Sound(string) (sounds.Sound, bool)  { return sounds.Sound{}, false }
+func (nobody) LogTime() core.Time                 { return 0 }
 
 func (b *bench) check(err error) {
 	b.t.Helper()

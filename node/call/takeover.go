@@ -95,6 +95,9 @@ func fromRecord(now time.Time, rec *calls.Call, k *kit, listener func(netip.Addr
 	if vacant := rec.Controlled().Vacant; vacant != 0 && c.legs[partyWithout(vacant).Other()].Key().CallID == "" {
 		c.steering.vacate(now, vacant)
 	}
+	if k := rec.Controlled(); k.Service == calls.ServiceAgent && k.Vacant == calls.LegA {
+		c.steering.seatAgent(now)
+	}
 	if ip != l.ip {
 		c.takeover.displaced = &displacement{from: ip, media: rec.Media, early: rec.ServiceAddr == l.ip.String()}
 		c.legs[media.A].followForwarding()
@@ -278,7 +281,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 	tk.offers.inherit(now)
 	tk.presence.Start(new(tk.presenceView(now)), presence.Move{
 		Adopted: now, Confirmed: now.Add(-ev.at.Sub(cmp.Or(rec.Takeover.Since, ev.at))), Gap: ev.at.Sub(rec.Alive),
-		Planned: rec.Takeover.Planned, Displaced: tk.displaced != nil,
+		Planned: rec.Takeover.Planned, Displaced: tk.displaced != nil && !(a.vacant() && b.vacant()), // an agent needs no re-INVITE
 	})
 	tk.noticeLateTakeover(now, rec, ev.at)
 	tk.setup.forget()

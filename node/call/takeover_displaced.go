@@ -103,6 +103,9 @@ func (tk *takeover) moveDue(now time.Time) {
 		}
 		tk.inviteHere(now, media.A)
 		tk.inviteHere(now, media.B)
+		if tk.legs[media.A].vacant() && tk.legs[media.B].vacant() { // a voice agent needs no re-INVITE
+			tk.arrivedHere(now)
+		}
 	}
 }
 

@@ -50,7 +50,7 @@ var unsaved = map[string]string{
 		carry Answer bare emergency invite
 		hunt abandoning barred best contacts dead followed forwarded inherited next redirects ringBy seized timerC unacked winner
 		hunt.attempts abandoned answered cancelSeen canceled candidate closed forks heard interval number offerless rang
-		hunt.attempts from req restored retries sdp started turn tx uncovered
+		hunt.attempts agent from req restored retries sdp started turn tx uncovered
 		media claimed rings
 		media.Media rtp codec callerCodec
 		media.Media.stream ports
@@ -64,6 +64,7 @@ var unsaved = map[string]string{
 		legs keys offerAt
 		legs.Leg dirty exchange fault inAck
 		offers answerBy inherited pending saveAt
+		steering streams
 		steering.orders left referring success timedOutAt
 		steering.orders.menu hashAt input keys retryAt
 		teardown byeAt byeHeard canceled deferred detail end endBy endSince extended forgetAt outboxed waiting`,

@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/members"
 	"tandem/media"
 	"tandem/media/sdp"
+	"tandem/node/call/stream/streamtest"
 	"tandem/sip"
 	"tandem/sip/h323"
 )
@@ -43,6 +44,8 @@ type world struct {
 	ports  media.PortRange // port range of the relay
 	budget *media.Budget
 	public map[string]bool // addresses with unencrypted signalling; all others count as using TLS
+
+	agent, receiver streamtest.Server // a voice agent, and a receiver of copies
 }
 
 // node is call control with its endpoint and relay, until it is killed.
@@ -80,6 +83,8 @@ func (w *world) open(change ...func(*Config)) {
 	w.start(change...)
 	w.t.Cleanup(func() {
 		w.node.stop()
+		w.agent.Close()
+		w.receiver.Close()
 		w.mute("")
 		time.Sleep(2 * time.Minute) // let pending transactions end
 	})
@@ -95,7 +100,7 @@ func (w *world) start(change ...func(*Config)) {
 func (w *world) startAt(at string, change ...func(*Config)) {
 	w.t.Helper()
 	cfg := withFake(Config{
-		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: w.ledger, Outbox: w.ledger, Records: w.ledger, Shards: 2,
+		Node: "n1", Key: []byte("0123456789abcdef"), Proposer: w.ledger, Outbox: w.ledger, Records: w.ledger, Shards: 2, Dial: w.dialServer,
 	})
 	fakeOf(&cfg).params, fakeOf(&cfg).sender = w.ledger.params, w.ledger.sender
 	fakeOf(&cfg).emergency, fakeOf(&cfg).anyPassList = w.ledger.emergency, w.ledger.anyPassList

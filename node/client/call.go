@@ -28,7 +28,7 @@ type Call struct {
 	RawCallee      string         `json:"raw_callee,omitempty" doc:"Callee number as received"`
 	Source         string         `json:"source" doc:"Address that the INVITE came from"`
 	ProtocolA      string         `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
-	ProtocolB      string         `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
+	ProtocolB      string         `json:"protocol_b,omitempty" enum:"sip,h323,websocket" doc:"Signalling protocol of the callee's side"`
 	Routing        string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
 	SIPCallID      string         `json:"sip_call_id,omitempty" doc:"SIP Call-ID on the caller's side"`
 	Codec          string         `json:"codec,omitempty" doc:"Audio codec of the call, such as PCMA"`

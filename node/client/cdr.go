@@ -21,7 +21,7 @@ type CDR struct {
 	SourceAccount   string            `json:"source_account,omitempty" doc:"Account whose gateway or registered phone uses the source address now. Only staff see it, when they read a single CDR that has no account"`
 	DestinationAddr string            `json:"destination_addr,omitempty" doc:"Address that the INVITE was sent to"`
 	ProtocolA       string            `json:"protocol_a,omitempty" enum:"sip,h323" doc:"Signalling protocol of the caller's side"`
-	ProtocolB       string            `json:"protocol_b,omitempty" enum:"sip,h323" doc:"Signalling protocol of the callee's side"`
+	ProtocolB       string            `json:"protocol_b,omitempty" enum:"sip,h323,websocket" doc:"Signalling protocol of the callee's side"`
 	CallerMedia     string            `json:"caller_media,omitempty" doc:"Media address in the caller's SDP"`
 	CalleeMedia     string            `json:"callee_media,omitempty" doc:"Media address in the callee's SDP"`
 	SIPCallIDA      string            `json:"sip_call_id_a,omitempty" doc:"SIP Call-ID on the caller's side"`

@@ -45,7 +45,7 @@ type Simulation struct {
 // Candidate is a routing gateway that a simulated call would try.
 type Candidate struct {
 	Gateway     string         `json:"gateway" doc:"Name of the routing gateway"`
-	Protocol    string         `json:"protocol" enum:"sip,h323" doc:"Signalling protocol of the gateway"`
+	Protocol    string         `json:"protocol" enum:"sip,h323,websocket" doc:"Signalling protocol of the gateway"`
 	Carrier     string         `json:"carrier" doc:"Carrier account of the gateway"`
 	Prefix      string         `json:"prefix" doc:"Prefix of the gateway that matched the callee"`
 	Priority    int32          `json:"priority" doc:"Priority of the gateway; lower numbers rank first"`

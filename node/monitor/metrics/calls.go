@@ -140,6 +140,14 @@ func serviceEvent(c call.Counter) string {
 		return "menu-key"
 	case call.MenuKeysDropped:
 		return "menu-key-dropped"
+	case call.AudioConnections:
+		return "audio-connected"
+	case call.AudioFailures:
+		return "audio-connection-failed"
+	case call.AgentOverflows:
+		return "agent-overflow"
+	case call.CopiesWithheld:
+		return "copy-withheld"
 	case call.Transfers:
 		return "transferred"
 	case call.TransfersRefused:

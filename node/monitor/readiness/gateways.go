@@ -57,12 +57,15 @@ func (c *check) routingGateway(g *directory.RoutingGateway) {
 	switch {
 	case g.RegistersBySIP() && g.Login.Password == "":
 		c.block("password", "It has no password, so it cannot register.", setPassword)
+	case g.Stream.URL != "" && g.Login.Password == "":
+		c.warn("password", "It has no password, so its connections are not signed.", setPassword)
 	case g.Login.Dynamic:
 		c.dynamicGateway(g.AsDynamic())
 	case g.Login.User != "" && g.Login.Password == "" && g.Protocol == directory.SIP:
 		c.block("password", "It has a username but no password, so it cannot answer the carrier's challenge.", setPassword)
 	}
 	switch a := c.Ledger.FindAccount(g.Account); {
+	case g.Stream.Copies:
 	case a.Type == ledger.Customer:
 		c.needsUser(core.SubjectDID, "gateway", "Send the calls of a DID to it.")
 	case len(g.Prefixes) == 0:

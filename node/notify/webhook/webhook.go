@@ -81,12 +81,8 @@ func (e Endpoint) Post(ctx context.Context, m Message) error {
 	h := req.Header
 	h.Set("Content-Type", cmp.Or(m.ContentType, "application/json"))
 	h.Set("User-Agent", "tandem")
-	h.Set(HeaderID, m.ID)
-	h.Set(HeaderTimestamp, strconv.FormatInt(time.Now().Unix(), 10))
 	h.Set(HeaderAttempt, strconv.Itoa(max(m.Attempt, 1)))
-	if e.Secret != "" {
-		h.Set(HeaderSignature, signature(e.Secret, h, m.Body))
-	}
+	Sign(h, e.Secret, m.ID, m.Body)
 	transport := outbound.Transport(outbound.Config{Dial: e.Dial, Proxy: true, TLS: &tls.Config{RootCAs: e.CA}})
 	defer transport.CloseIdleConnections() // also cancels a dial that is still in progress
 	resp, err := transport.RoundTrip(req)
@@ -105,6 +101,15 @@ func (e Endpoint) Post(ctx context.Context, m Message) error {
 		return fmt.Errorf("post to %s: %w", req.URL.Host, err)
 	}
 	return nil
+}
+
+// Sign sets the headers with a message's ID and the current time. Unless the secret is empty, it also adds the signature.
+func Sign(h http.Header, secret, id string, body []byte) {
+	h.Set(HeaderID, id)
+	h.Set(HeaderTimestamp, strconv.FormatInt(time.Now().Unix(), 10))
+	if secret != "" {
+		h.Set(HeaderSignature, signature(secret, h, body))
+	}
 }
 
 // Verify checks the signature and timestamp of a message, as a receiver should. A sender that is replacing its secret

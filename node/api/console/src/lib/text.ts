@@ -109,4 +109,5 @@ export function contains(filter: string, ...values: unknown[]): boolean {
 }
 
 /** protocolName returns the display name of a signalling protocol. A gateway without a protocol uses SIP. */
-export const protocolName = (protocol?: string) => (protocol === "h323" ? "H.323" : "SIP");
+export const protocolName = (protocol?: string) =>
+  protocol === "h323" ? "H.323" : protocol === "websocket" ? "WebSocket" : "SIP";

@@ -44,7 +44,7 @@ function State({ of, routing }: { of: Gateway; routing: boolean }) {
 const basics = (routing: boolean): Column<Gateway>[] => [
   [t("State"), (g) => <State of={g} routing={routing} />],
   [t("Account"), (g) => <Ref path="/accounts" id={g.account} />, undefined, "account"],
-  [t("Protocol"), (g) => protocolName(g.protocol)],
+  [t("Protocol"), (g) => protocolName("url" in g && g.url ? "websocket" : g.protocol)],
   [t("Address"), (g) => g.binding?.contact ?? g.host ?? g.addrs?.join(", ")],
   ...(routing ? routeColumns() : []),
   [t("Live calls"), (g) => <Load of={g} />, "number", "live"],

@@ -1,0 +1,57 @@
+package fsm_test
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/core"
+	"tandem/fsm/schema"
+)
+
+func TestStreamsNeedTheirLevel(t *testing.T) {
+	for level, want := range map[uint16]string{1: "conflict", 2: "ok"} {
+		p := storyAt(t, level)
+		for _, line := range []string{
+			"set routing-gateway bot account=carrier prefixes=4915 url=wss://agent.example",
+			"set routing-gateway srs account=carrier addrs=192.0.2.9 receives_copies=true",
+		} {
+			if got := p.run(line); !strings.HasPrefix(got, want) {
+				t.Errorf("level %d: %s: %s", level, line, got)
+			}
+		}
+	}
+}
+
+// Whoever decides where the copies of calls go can listen to those calls.
+func TestCopiesNeedTheRightToListen(t *testing.T) {
+	p := storyAt(t, fsm.Level)
+	p.order("ok", &fsm.Put{Record: &access.Token{ID: "deaf", Role: "admin", Hash: [32]byte{1}}})
+	p.order("ok", &fsm.Put{Record: &access.Token{ID: "ears", Role: "admin", Hash: [32]byte{2}, MayListen: true}})
+	as := func(token, line string) string {
+		w := p.parse(line)
+		put := commands["set"](p, w).(*fsm.Put)
+		if p.state.Record(put.Record.Subject()) != nil {
+			put = fsm.Patch(put.Record.Subject(), schema.Of(put.Record).Where(func(f *schema.Field) bool { _, named := w.named[f.Name]; return named }))
+		}
+		do, err := fsm.AppendBody(nil, "", put)
+		w.check(err)
+		return p.apply(core.Command{Body: &fsm.Change{By: access.Author{Token: token}, Do: do}})
+	}
+	for _, line := range []string{
+		"set routing-gateway srs account=carrier addrs=192.0.2.9 receives_copies=true",
+		"set routing-gateway srs addrs=192.0.2.66",
+		"set account acme copy_to=srs",
+		"set routing-gateway carrier-out copy_to=srs",
+		"set mapping-gateway acme-in copy_to=srs",
+		"set mapping-gateway acme-in copy_to=",
+	} {
+		if without, with := as("deaf", line), as("ears", line); !strings.HasPrefix(without, "forbidden") || !strings.HasPrefix(with, "ok") {
+			t.Errorf("%s: %s without the right, and %s with it", line, without, with)
+		}
+	}
+	if got := as("deaf", "set account acme max_calls=5 copy_to=srs"); !strings.HasPrefix(got, "ok") {
+		t.Errorf("another setting of a copied account: %s", got)
+	}
+}
