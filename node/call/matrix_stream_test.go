@@ -21,7 +21,7 @@ const agentURL, copyURL = "ws://127.0.0.1:1/agent", "ws://127.0.0.1:2/copy"
 
 // streamsImpossible is like matrixImpossible, for the features of TestMatrixOfStreams.
 var streamsImpossible = []matrixLimit{
-	{[]string{"b-agent", bH323 + " early b-holds b-changes b-changes-alone renumbered needs-offer b-srtp"}, "a voice agent has no SIP and no SDP"},
+	{[]string{"b-agent", bH323 + " b-browser early b-holds b-changes b-changes-alone renumbered needs-offer b-srtp"}, "a voice agent has no SIP and no SDP"},
 	{[]string{"b-agent", "b-rtp b-info b-inband b-tones a-faxes b-faxes"}, "a voice agent has one form of keys, and no fax"},
 	{[]string{"b-agent", "attended"}, "like a menu, a voice agent has no dialog that an attended transfer could join"},
 }
@@ -49,6 +49,7 @@ func TestMatrixOfStreams(t *testing.T) {
 type matrixMedia interface {
 	Heard(hz int, since time.Time) time.Duration
 	Keys() []siptest.Key
+	Handshakes() int
 	Mute(on bool)
 	Press(key byte, length time.Duration, method siptest.Method)
 	SendFax(datagram []byte)
@@ -75,6 +76,7 @@ func (m *matrixCall) newVoiceAgent(p *matrixParty) {
 func (a *matrixAgent) Alert(bool)           {}
 func (a *matrixAgent) Answer()              {}
 func (a *matrixAgent) Unauthenticated() int { return 0 }
+func (a *matrixAgent) Handshakes() int      { return 0 }
 
 func (a *matrixAgent) Status() siptest.Status {
 	started := len(messagesOf(a.server, "start")) > 0

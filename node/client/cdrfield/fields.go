@@ -59,7 +59,9 @@ var fields = []Field{
 	field("protocol_a", "Signalling protocol of the caller's side",
 		name(func(r *cdr) string { return textIf(!r.Source.IsZero(), r.ProtocolA) })).enum("sip,h323"),
 	field("protocol_b", "Signalling protocol of the callee's side",
-		name(func(r *cdr) string { return textIf(!r.DestinationAddr.IsZero() || r.ProtocolB == directory.WebSocket, r.ProtocolB) })).enum("sip,h323,websocket"),
+		name(func(r *cdr) string {
+			return textIf(!r.DestinationAddr.IsZero() || r.ProtocolB == directory.WebSocket, r.ProtocolB)
+		})).enum("sip,h323,websocket"),
 	field("caller_media", "Media address in the caller's SDP",
 		text(func(r *cdr) string { return r.CallerMedia.String() })),
 	field("callee_media", "Media address in the callee's SDP",
