@@ -7,7 +7,6 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/media/codec"
-	"tandem/media/record"
 )
 
 func TestPanicEndsOnlyItsSession(t *testing.T) {
@@ -17,7 +16,7 @@ func TestPanicEndsOnlyItsSession(t *testing.T) {
 		s, a, _ := w.call()
 		w.agree(s, codec.PCMA, codec.PCMA)
 		s.locked(func() {
-			s.taps = []*record.Tap{nil}
+			s.taps = []Listener{nil}
 			s.notify = func(e Event) {
 				if e.Kind == EventFailed {
 					failed <- e
@@ -37,7 +36,7 @@ func TestPanicEndsOnlyItsSession(t *testing.T) {
 func TestPanicInCloseFreesTheSession(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, _, _ := w.call()
-		s.locked(func() { s.taps = []*record.Tap{nil} })
+		s.locked(func() { s.taps = []Listener{nil} })
 		if contain.Catch(func() { s.Close() }) == nil {
 			w.Error("no panic")
 		}
