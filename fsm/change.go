@@ -231,6 +231,8 @@ func subjectOf(b core.Body) core.Subject {
 		return core.Subject{Kind: core.SubjectAlarm, ID: b.Subject}
 	case *alarms.Redeliver:
 		return core.Subject{Kind: core.SubjectChannel, ID: b.Channel}
+	case *directory.SetCredential:
+		return core.Subject{Kind: core.SubjectPhone, ID: b.Phone}
 	case *directory.GatewayHealth:
 		return core.Subject{Kind: core.SubjectRouting, ID: b.Gateway}
 	case *calls.ChargeExternal:

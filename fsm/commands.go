@@ -83,6 +83,7 @@ var bodies = [core.LastKind + 1]func() core.Body{
 	core.KindChargeExternal:       empty[calls.ChargeExternal],
 	core.KindBuyPackage:           empty[ledger.BuyPackage],
 	core.KindPutBinding:           empty[directory.PutBinding],
+	core.KindSetCredential:        empty[directory.SetCredential],
 	core.KindDropBinding:          empty[directory.DropBinding],
 	core.KindBindGateway:          empty[directory.BindGateway],
 	core.KindStartPayment:         empty[checkout.Start],

@@ -386,6 +386,8 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 		return s.Lists.ActivateNumbers(s.tx, b)
 	case *directory.PutBinding:
 		return s.Directory.PutBinding(s.tx, cmd, b)
+	case *directory.SetCredential:
+		return s.Directory.SetCredential(s.tx, b)
 	case *directory.DropBinding:
 		return s.Directory.DropBinding(s.tx, b)
 	case *directory.GatewayHealth:

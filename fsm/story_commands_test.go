@@ -67,7 +67,7 @@ var commands = map[string]func(*story, words) core.Body{
 			Number: w.at(1), CallID: w.text("call-id", "1@phone"), CSeq: uint32(w.number("cseq", 1)), UserAgent: "deskphone",
 			Flow: directory.Flow{
 				ServiceAddr: w.text("service", ""), Via: w.text("via", "udp"), Peer: w.addr("from", "192.0.2.77:5062"),
-				Node: n, Incarnation: p.incs[n], ID: w.text("flow", ""),
+				Node: n, Incarnation: p.incs[n], ID: w.text("flow", ""), Credential: w.text("credential", ""),
 			},
 		}
 		for _, uri := range w.list[2:] {
@@ -81,6 +81,16 @@ var commands = map[string]func(*story, words) core.Body{
 			b.Contacts = append(b.Contacts, c)
 		}
 		return b
+	},
+	"credential": func(_ *story, w words) core.Body {
+		return &directory.SetCredential{
+			Phone: w.at(1), ID: strings.Join(w.list[2:], ""), Destinations: w.many("to"), Calls: uint32(w.number("calls", 0)), Account: w.text("account", ""),
+			For: cmp.Or(w.duration("for"), time.Hour), MaxLength: cmp.Or(w.duration("longest"), time.Hour),
+		}
+	},
+	"refer": func(p *story, w words) core.Body {
+		by := map[string]calls.Legs{"a": calls.LegA, "b": calls.LegB}[w.text("by", "a")]
+		return &calls.ReferCall{Call: call(w.at(1)), Epoch: p.epoch(w), By: by, CSeq: uint32(w.number("cseq", 1)), Callee: w.text("to", "")}
 	},
 	"unregister": func(_ *story, w words) core.Body {
 		return &directory.DropBinding{Number: w.at(1), ID: w.text("id", ""), Reason: w.text("reason", "")}
@@ -255,7 +265,7 @@ var commands = map[string]func(*story, words) core.Body{
 			Caller: w.text("caller", "442079460001"), Callee: w.text("callee", "4915112345"), SIPCallID: w.at(1) + "@caller",
 			ServiceAddr: w.text("service", ""), Phone: w.text("phone", ""), MappingGateway: w.text("mapping_gateway", ""), Answers: w.answers(),
 			Identity:  directory.Identity{Asserted: w.text("pai", ""), Diversion: w.text("forwarder", ""), Private: w.has("private")},
-			Forwarded: call(w.text("after", "")), Target: uint8(w.number("target", 0)),
+			Forwarded: call(w.text("after", "")), Target: uint8(w.number("target", 0)), Credential: w.text("credential", ""),
 		}
 	},
 	"ring": func(p *story, w words) core.Body {

@@ -252,6 +252,12 @@ func (h *hostile) signal() {
 		}
 	}
 	h.do("phone", &directory.DropBinding{Number: "70003"})
+	for i := range directory.MaxCredentials {
+		h.do("phone", &directory.SetCredential{
+			Phone: "70003", ID: fmt.Sprint("c", i), For: time.Hour, MaxLength: time.Hour, Destinations: slices.Repeat([]string{"442079460001"}, directory.MaxDestinations),
+		})
+	}
+	h.do("phone", &directory.SetCredential{Phone: "70003"})
 }
 
 // pay issues as many invoices as an account can have, and settles all of them with one payment.

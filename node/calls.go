@@ -66,7 +66,7 @@ func (n *Node) openCalls() error {
 	}
 	flows := phones.Flows{Listeners: n.listeners, Serving: n.Serving}
 	n.phones, err = phones.New(phones.Config{
-		Node: n.id, Incarnation: n.cluster.Incarnation, Key: datadir.Derive(n.opts.Secret, "nonces"),
+		Node: n.id, Incarnation: n.cluster.Incarnation, Key: datadir.Derive(n.opts.Secret, "nonces"), CredentialKey: n.credentialKey(),
 		Directory: n, Proposer: n.proposer, Tell: n.logins.Tell, Unknown: n.noteUnproven, Banned: n.noteBanned,
 		Known: func(a netip.Addr) bool { return n.admission.Known(a) || n.admission.Trusted(a) },
 		Within: func(number string) bool {
@@ -82,6 +82,9 @@ func (n *Node) openCalls() error {
 	n.tables = &tables.Keeper{State: n.replica, Admission: n.admission, Gateways: n.gateways, Gatekeeper: n.gatekeeper}
 	return err
 }
+
+// credentialKey returns the key from which the passwords of short-lived credentials are derived.
+func (n *Node) credentialKey() []byte { return datadir.Derive(n.opts.Secret, "phone credentials") }
 
 // runInquiries starts the services that ask other servers about a call before the call is proposed.
 func (n *Node) runInquiries(edge *group.Group) {

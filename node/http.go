@@ -39,6 +39,11 @@ func (n *Node) openAPI() error {
 	cfg.Resets, cfg.Recordings, cfg.Relay = n.resets, n.Recordings(), n.opts.Relay
 	cfg.MediaStats, cfg.Hosts, cfg.Manual, cfg.SIPPort = rtp.Of, n.usage.Hosts, n.opts.Manual, n.opts.SIP.Port
 	cfg.H323Port, cfg.Repair, cfg.Enqueue = n.h323Port(), repair.Available(), n.proposer.Enqueue
+	web := &n.opts.SIP.Secure
+	cfg.CredentialKey, cfg.WebSocket = n.credentialKey(), api.WebSocket{Port: web.WebPort, Secure: web.Web}
+	if leaf := web.Certificate.Leaf; leaf != nil {
+		cfg.WebSocket.Names = leaf.DNSNames
+	}
 	if n.gateways != nil {
 		cfg.Lookups, cfg.Ping = n.lookups.Answers, n.gateways.Ping
 	}

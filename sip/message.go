@@ -118,6 +118,8 @@ type Request struct {
 	// User is the authenticated user that sent a received request. The layer in front of call control sets it; it is
 	// never read from the message.
 	User string
+	// Credential is the ID of the short-lived credential with which User has authenticated, if any.
+	Credential string
 	// Gateway is the authenticated gateway that sent the request. It is never read from the message itself.
 	Gateway string
 	// Over is the name of the gateway that sent this request to a Contact that we registered with it. It is empty for

@@ -55,7 +55,9 @@ func isToken(s string) bool {
 }
 
 // hasBlank reports whether s contains a blank or a tab.
-func hasBlank(s string) bool { return strings.IndexByte(s, ' ') >= 0 || strings.IndexByte(s, '\t') >= 0 }
+func hasBlank(s string) bool {
+	return strings.IndexByte(s, ' ') >= 0 || strings.IndexByte(s, '\t') >= 0
+}
 
 // cutBlank cuts a text at its first blank or tab.
 func cutBlank(s string) (before, after string) {

@@ -2,11 +2,13 @@ package sip_test
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -272,6 +274,41 @@ func TestWebSocketPingFlood(t *testing.T) {
 		pause(10 * time.Second) // the flooder does not read: the write deadline disconnects it
 		if got := b.Stats().Conns.Load(); got != 0 {
 			t.Errorf("%d connections", got)
+		}
+	})
+}
+
+// A WebSocket counts against the limit for unknown sources until it has registered or made a call.
+func TestUnauthenticatedWebSocketsAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		b := n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
+			c.WebSocket = sip.WebSocketConfig{Listener: n.listen("192.0.2.2:8080"), Origins: []string{page}}
+			c.Known = func(netip.Addr) bool { return false }
+		})
+		b.request = func(req *sip.Request, tx *sip.ServerTx) { tx.Respond(req.Response(200, "t")) }
+		var last net.Conn
+		var r *bufio.Reader
+		for i := range 64 {
+			last, r, _ = browse(t, n)
+			last.Write(clientFrame(0x81, webMessage(fmt.Sprint(i+2, " OPTIONS"))))
+			serverFrame(r)
+			time.Sleep(time.Second) // new connections have a rate limit too
+		}
+		extra, err := n.dialer("192.0.2.9")(t.Context(), "tcp", "192.0.2.2:8080")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer extra.Close()
+		start := time.Now()
+		if _, err := extra.Read(make([]byte, 1)); err == nil || time.Since(start) > 0 {
+			t.Errorf("connection 65 ends after %v: %v", time.Since(start), err)
+		}
+		last.Write(clientFrame(0x81, bytes.ReplaceAll(webMessage("1 OPTIONS"), []byte("OPTIONS"), []byte("REGISTER"))))
+		serverFrame(r)
+		time.Sleep(time.Second)
+		if _, _, res := browse(t, n); res.StatusCode != 101 {
+			t.Errorf("after a registration, a further connection gets %d", res.StatusCode)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
@@ -120,7 +121,13 @@ func (g *Generator) register(s *fsm.State) (out []core.Body) {
 }
 
 func (g *Generator) unregister(s *fsm.State) []core.Body {
-	return g.authored(s, "", &directory.DropBinding{Number: g.item(core.SubjectPhone).id, Reason: "operator"})
+	phone := g.item(core.SubjectPhone).id
+	out := g.authored(s, "", &directory.DropBinding{Number: phone, Reason: "operator"})
+	if s.Level() < core.KindSetCredential.Level() {
+		return out
+	}
+	credential := &directory.SetCredential{Phone: phone, ID: fmt.Sprint("c", s.Index()), For: time.Minute, Destinations: []string{"*"}, Calls: 1, MaxLength: time.Minute}
+	return append(out, g.authored(s, phone, credential)...)
 }
 
 // importNumbers imports a number table. One import in four is abandoned before its activation.

@@ -15,6 +15,7 @@ import (
 func (a *app) phoneCommand() *cobra.Command {
 	n := a.noun(core.SubjectPhone)
 	cmd := cli.Group("phone", "Manage SIP phones that register with a password", a.phoneList(), n.show(a.showPhone), n.create(), n.set(), a.phoneDrop(), a.phoneTrace(), n.remove())
+	cmd.AddCommand(a.phoneCredentialCommand())
 	cmd.AddCommand(a.objectFileCommands(core.SubjectPhone, client.PhoneFiles, "phone")...)
 	return cmd
 }

@@ -24,11 +24,12 @@ func (a *app) tokenCreate() *cobra.Command {
 	networks := cmd.Flags().StringSlice("from", nil, "accept the token only from this address or network; can be repeated")
 	hide := cmd.Flags().Bool("hide-numbers", false, "show only the first digits of telephone numbers, and forbid changes to the configuration")
 	listen := cmd.Flags().Bool("may-listen", false, "allow downloading recordings and listening to live calls")
+	call := cmd.Flags().Bool("may-call", false, "allow creating short-lived credentials for phones")
 	lifetime := cmd.Flags().Duration("expires", 0, "lifetime of the token; 0 means until it is revoked")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t, r, err := c.CreateToken(ctx, client.TokenSettings{
 			Name: args[0], Role: *role, Reseller: *reseller,
-			Expires: client.Seconds(*lifetime), Scopes: *scopes, Networks: *networks, MayListen: *listen, HideNumbers: *hide,
+			Expires: client.Seconds(*lifetime), Scopes: *scopes, Networks: *networks, MayListen: *listen, MayCall: *call, HideNumbers: *hide,
 		})
 		if err != nil {
 			return fmt.Errorf("token %q not created: %w", args[0], err)
@@ -64,6 +65,7 @@ func (a *app) tokenList() *cobra.Command {
 			cli.Col("EXPIRES", func(t T) any { return t.Expires }),
 			cli.Col("SCOPES", func(t T) any { return strings.Join(t.Scopes, ",") }),
 			cli.Col("MAY LISTEN", func(t T) any { return t.MayListen }),
+			cli.Col("MAY CALL", func(t T) any { return t.MayCall }),
 			cli.Col("HIDE NUMBERS", func(t T) any { return t.HideNumbers }),
 			cli.Col("FROM", func(t T) any { return strings.Join(t.Networks, ",") }),
 		})

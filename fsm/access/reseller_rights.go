@@ -161,7 +161,7 @@ func (s *State) beyondReseller(reseller string, do core.Kind, about core.Subject
 	if managed {
 		switch do {
 		case core.KindTopUp, core.KindSetRate, core.KindRollbackRates, core.KindActivateRates,
-			core.KindIssueInvoice, core.KindCreditInvoice, core.KindSendInvoice, core.KindOrderDID:
+			core.KindIssueInvoice, core.KindCreditInvoice, core.KindSendInvoice, core.KindOrderDID, core.KindSetCredential:
 			return ""
 		case core.KindDelete:
 			return cmp.Or(notAllotted(a, old), s.restrictionsEvaded(a.ID, old, nil))

@@ -107,9 +107,9 @@ var enforcers = map[core.SubjectKind]struct{ state, call, api, none string }{
 	},
 	core.SubjectUser: {
 		api:  `disabled hide_numbers idle_limit networks session_limit`,
-		none: `account custom_role email identity_provider may_listen name password role`,
+		none: `account custom_role email identity_provider may_call may_listen name password role`,
 	},
-	core.SubjectToken: {api: `expires hide_numbers networks scopes`, none: `may_listen name reseller role secret`},
+	core.SubjectToken: {api: `expires hide_numbers networks scopes`, none: `may_call may_listen name reseller role secret`},
 	core.SubjectIdentityProvider: {
 		api:  `disabled`,
 		none: `client_id client_secret console_urls groups groups_claim issuer name scopes user_claim`,

@@ -169,6 +169,9 @@ func (s *State) CheckGrant(by Author, do core.Body, about core.Subject, put *cor
 		if u.MayListen {
 			return core.Reject(core.Forbidden, fmt.Sprintf("your role %q cannot manage users who may listen to calls", by.Role))
 		}
+		if u.MayCall {
+			return core.Reject(core.Forbidden, fmt.Sprintf("your role %q cannot manage users who may make calls", by.Role))
+		}
 		role := u.Role
 		if role == RoleCustom {
 			role = u.CustomRole

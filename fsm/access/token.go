@@ -21,6 +21,7 @@ type Token struct {
 	Scopes      []string      // parts of the API that the token may use within its role; empty means all
 	Networks    []core.Prefix // allowed source networks; empty means any
 	MayListen   bool
+	MayCall     bool
 	HideNumbers bool
 }
 
@@ -70,6 +71,7 @@ func (t *Token) Describe(d *schema.Description) {
 		Label("Allowed IP addresses").Example("203.0.113.0/24").Default("any address")
 	describeListening(d, &t.MayListen)
 	describeHiding(d, &t.HideNumbers)
+	describeCalling(d, &t.MayCall)
 }
 
 // Fields implements [core.Encodable].
@@ -92,7 +94,7 @@ func (s *State) admitToken(_ *core.Tx, t, old *Token) core.Outcome {
 	if old == nil {
 		t.Created = s.env.Now
 	}
-	return core.Outcome{}
+	return core.CheckLevel(t, s.env.Head.Level)
 }
 
 // Token returns a token's record.

@@ -39,6 +39,7 @@ type User struct {
 	IdleLimit    time.Duration
 	SessionLimit time.Duration
 	MayListen    bool
+	MayCall      bool
 	HideNumbers  bool
 
 	IdentityProvider string // empty if the user signs in with a password
@@ -119,6 +120,8 @@ func (u *User) Describe(d *schema.Description) {
 	describeListening(d, &u.MayListen)
 	d.Group("personal data")
 	describeHiding(d, &u.HideNumbers)
+	d.Group("browser phone")
+	describeCalling(d, &u.MayCall)
 }
 
 // Fields implements [core.Encodable].
@@ -164,6 +167,9 @@ func UserID(typed string) string {
 func isAddress(name string) bool { return strings.Contains(name, "@") }
 
 func (s *State) admitUser(tx *core.Tx, u, old *User) core.Outcome {
+	if o := core.CheckLevel(u, s.env.Head.Level); o.Code != core.OK {
+		return o
+	}
 	if u.Role == RoleReseller {
 		if a := s.ledger.FindAccount(u.Account); a == nil || !a.IsReseller {
 			return core.Invalidf("account", "a user with the role reseller needs a reseller account")

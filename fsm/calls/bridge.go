@@ -12,12 +12,12 @@ import (
 )
 
 func (b *TransferCall) apply(tx *core.Tx, s *State, _ core.NodeID) Result {
-	return s.transfer(tx, b, KindTransfer, 0)
+	return s.transfer(tx, b, KindTransfer, 0, "")
 }
 
 // transfer dials a call of the given kind, and connects it to one party of an answered call. For the last argument, see
 // [dialOrder].
-func (s *State) transfer(tx *core.Tx, b *TransferCall, kind, referrer Kinds) Result {
+func (s *State) transfer(tx *core.Tx, b *TransferCall, kind, referrer Kinds, credential string) Result {
 	c, r := s.answeredCall(b.Call)
 	if c == nil {
 		return r
@@ -30,7 +30,7 @@ func (s *State) transfer(tx *core.Tx, b *TransferCall, kind, referrer Kinds) Res
 		return refuse(core.Conflict, fmt.Sprintf("this call is already being transferred to the new call %x: wait for the "+
 			"transfer to finish, or hang up the new call", k.Pending))
 	}
-	order.referrer = referrer
+	order.referrer, order.credential = referrer, credential
 	r = s.dial(tx, order, Control{Peer: b.Call})
 	if r.Code != core.OK {
 		return r

@@ -76,6 +76,7 @@ type Call struct {
 	Account        string
 	MappingGateway string
 	Phone          string // the number of the phone that MappingGateway names, if any
+	Credential     string // see StartCall.Credential
 	// Entry is the mapping gateway or phone through which the caller has entered the switch, if that device does not
 	// dial this call. Its deny rules apply to every number that is dialled later in the call.
 	Entry       string
@@ -237,6 +238,7 @@ func (l *Call) optionalFields(c *wire.Codec) {
 	wire.Add(&x, 13, &l.Phone, core.WireDigits)
 	wire.Add(&x, 14, &l.Entry, cdrs.WireSide)
 	wire.Add(&x, 15, &l.Supplier, core.WireName)
+	wire.Add(&x, 16, &l.Credential, core.WireName)
 	wire.Add(&x, 30, &l.Control, wireControl)
 	wire.AddSlice(&x, 40, &l.Outages, cdrs.MaxOutages, core.WireEach[Outage])
 	wire.Add(&x, 41, &l.Stored, core.WireEach)

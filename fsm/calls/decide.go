@@ -77,6 +77,7 @@ type decision struct {
 	hasBlacklist [route.MaxCandidates]bool // for each route: whether its gateway has its own blacklist
 	quota        billing.Quota
 	maxLength    time.Duration
+	allowed      time.Duration // the longest talk time of the credential that has admitted the call; 0 if none has
 }
 
 func (d *decision) refuse(c core.Code, format string, args ...any) {
@@ -110,6 +111,7 @@ var (
 		{0, (*admission).readIdentity},
 		{RuleIdentity, (*admission).checkIdentity},
 		{RuleDevicePolicy, (*admission).checkTransferredCaller},
+		{RuleDevicePolicy, (*admission).checkCredential},
 	}
 	destinationSteps = []step{
 		{RuleLookups, (*admission).applyLookups},
@@ -294,7 +296,9 @@ func (s *admission) findTaxes(d *decision) {
 
 // findRoutes selects and orders the call's candidates, or rejects the call if there are none.
 func (s *admission) findRoutes(d *decision) {
-	d.maxLength = s.longestCall(d.account)
+	if d.maxLength = s.longestCall(d.account); d.allowed > 0 {
+		d.maxLength = min(d.maxLength, d.allowed)
+	}
 	switch {
 	case d.is(KindExternal): // the request names the carrier
 	case d.is(KindTest):

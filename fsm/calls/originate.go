@@ -81,7 +81,8 @@ type dialOrder struct {
 	entry string          // see Call.Entry
 	peer  *Call           // the call whose party is connected to the new call; nil: none
 	// referrer holds the kinds of the call in which a party has sent a REFER, or 0.
-	referrer Kinds
+	referrer   Kinds
+	credential string // with which that party has authenticated, if any
 }
 
 // dial starts the call of an order.
@@ -120,6 +121,7 @@ func (s *admission) requestDial(tx *core.Tx, o *dialOrder) *decision {
 		d.refuse(core.NotFound, "routing gateway %q not found", o.Gateway)
 	case g != nil:
 		s.setDevice(d, g, phone)
+		d.credential = o.credential
 	default:
 		d.account, d.entry, d.origin = a, o.entry, directory.Origin{Account: a.ID}
 	}

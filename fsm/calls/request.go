@@ -26,6 +26,7 @@ type request struct {
 	mappingGateway string                    // the source that the CDR names; may be empty
 	device         *directory.MappingGateway // the mapping gateway or phone that dials; nil: none
 	phone          *directory.Phone          // set if the device is a phone
+	credential     string                    // see StartCall.Credential; set only if phone is set
 	timed          *directory.TimeRule       // the device's time rule in effect; nil: none
 	profile        *directory.Profile        // of the caller's leg
 	entry          string                    // see Call.Entry
@@ -117,6 +118,9 @@ func (s *admission) requestInvite(tx *core.Tx, b *StartCall, node core.NodeID) *
 	g, phone := s.senderOf(b)
 	if g != nil {
 		s.setDevice(d, g, phone)
+	}
+	if phone != nil {
+		d.credential = b.Credential
 	}
 	switch entry, blocked := s.fraud.SourceBlock(b.Source); {
 	case blocked:

@@ -121,7 +121,7 @@ func (m *MenuCall) Questions(s *State, at core.Time) []directory.Question {
 
 // DialFromMenu places a menu's call, and connects it to the party that is in the menu.
 func (s *State) DialFromMenu(tx *core.Tx, m *MenuCall) Result {
-	return s.transfer(tx, m.transfer(), m.Kind, 0)
+	return s.transfer(tx, m.transfer(), m.Kind, 0, "")
 }
 
 // QuoteFromMenu returns how long a menu's call could last, or 0 if it would be rejected.

@@ -31,6 +31,7 @@ type StartCall struct {
 	Identity    directory.Identity
 	ServiceAddr string // the service address that received the INVITE, as an IP string
 	Phone       string // number of the authenticated phone, if a phone is calling
+	Credential  string // ID of the short-lived credential with which the phone has authenticated, if any
 	// MappingGateway names the mapping gateway if the gateway was identified by something other than its source address, such
 	// as a password. If it is empty, the source address identifies the gateway.
 	MappingGateway string
@@ -69,6 +70,7 @@ func (b *StartCall) Fields(c *wire.Codec) {
 	x := c.Extra()
 	wire.Add(&x, 1, &b.MappingGateway, core.WireName)
 	wire.Add(&x, 2, &b.Over, core.WireName)
+	wire.Add(&x, 3, &b.Credential, core.WireName)
 	wire.AddSlice(&x, 10, &b.Answers, directory.MaxLookups, core.WireEach[directory.LookupAnswer])
 	wire.Add(&x, 41, &b.Stored, core.WireEach)
 	wire.Add(&x, 45, &b.Signed, stir.WireEvidence)
@@ -152,8 +154,11 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags,
 		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.steeringPrefix(),
 		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
-		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld, Marked: d.marked,
+		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld, Marked: d.marked, Credential: d.credential,
 	})
+	if d.allowed > 0 {
+		s.directory.UseCredential(tx, d.phone.Number, d.credential)
+	}
 	if prefix := s.admission.saleOf(d).TechPrefix; prefix != "" && d.is(KindEmergency) && s.env.Since(core.LevelRatingRuns) {
 		c.Lookup.Other = &cdrs.Numbers{TechPrefix: prefix} // the call is not priced again at its answer
 	}

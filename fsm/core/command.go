@@ -130,6 +130,7 @@ const (
 	KindStartRating
 	KindSteerRating
 	KindBookRating
+	KindSetCredential
 )
 
 // commands holds the name of each kind of command, and whether operators send it.
@@ -174,6 +175,7 @@ var commands = [...]struct {
 	KindBuyPackage:           {"BuyPackage", true, 1},
 	KindPutBinding:           {"PutBinding", false, 1},
 	KindDropBinding:          {"DropBinding", false, 1},
+	KindSetCredential:        {"SetCredential", true, 2},
 	KindBindGateway:          {"BindGateway", false, 1},
 	KindStartPayment:         {"StartPayment", false, 1},
 	KindPaymentNotice:        {"PaymentNotice", false, 1},

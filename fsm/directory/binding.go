@@ -25,6 +25,8 @@ type Flow struct {
 	ID          string
 	// Epoch is the epoch of ServiceAddr when the connection was accepted, or 0 for UDP. A move ends the connection.
 	Epoch core.Epoch
+	// Credential is the ID of the [Credential] with which the device has registered, if any.
+	Credential string
 }
 
 // Fields implements [core.Encodable].
@@ -37,6 +39,7 @@ func (f *Flow) Fields(c *wire.Codec) {
 	core.WireName(c, &f.ID)
 	x := c.Extra()
 	wire.Add(&x, 1, &f.Epoch, wire.Uint)
+	wire.Add(&x, 2, &f.Credential, core.WireName)
 	x.End()
 }
 
@@ -171,7 +174,7 @@ func (s *State) PutBinding(tx *core.Tx, cmd *core.Command, b *PutBinding) core.O
 		}
 		n := Binding{
 			Number: b.Number, ID: k.ID, Contact: c.URI, Path: b.Path, Flow: b.Flow, Q: c.Q, CallID: b.CallID, CSeq: b.CSeq,
-			UserAgent: b.UserAgent, Since: at, Renewed: at, Expires: at.Add(min(c.For, s.env.Params.LongestBinding)),
+			UserAgent: b.UserAgent, Since: at, Renewed: at, Expires: s.bindingEnd(b, at, c.For),
 		}
 		if old := s.bindings.Get(k); old != nil {
 			if old.CallID == b.CallID && old.CSeq == b.CSeq {

@@ -52,12 +52,13 @@ type Phone struct {
 	PhoneServices
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
-	LiveIn     uint32
-	LiveOut    uint32
-	CallsTotal uint64 // number of calls from the phone
-	Month      ledger.Usage
-	MonthEnd   core.Time // 0 if monthly usage is not tracked
-	Layers     ledger.Layers
+	LiveIn      uint32
+	LiveOut     uint32
+	CallsTotal  uint64 // number of calls from the phone
+	Month       ledger.Usage
+	MonthEnd    core.Time // 0 if monthly usage is not tracked
+	Layers      ledger.Layers
+	Credentials []Credential
 }
 
 var (
@@ -170,6 +171,7 @@ func (p *Phone) Fields(c *wire.Codec) {
 	wire.Add(&x, 10, &p.Month, core.WireEach[ledger.Usage])
 	wire.Add(&x, 11, &p.MonthEnd, wire.Int)
 	p.Layers.AddTo(&x, 14)
+	wire.AddSlice(&x, 30, &p.Credentials, MaxCredentials, core.WireEach[Credential])
 	x.End()
 }
 
@@ -294,6 +296,9 @@ func (s *State) admitPhone(tx *core.Tx, p, old *Phone) core.Outcome {
 	}
 	if old != nil && (!samePassword || old.Login() != p.Login()) {
 		s.unbindAll(tx, p.Number)
+	}
+	if old != nil && (!samePassword || old.Login() != p.Login() || old.Account != p.Account) {
+		s.revokeCredentials(tx, p)
 	}
 	s.ix.users[p.Login()] = p.Number
 	s.ix.plansIn[id] = plans

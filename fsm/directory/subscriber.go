@@ -37,18 +37,23 @@ type Subscriber struct {
 	Users    [2]string     // the user parts that it may register
 	Contacts int           // limit on the contacts in one REGISTER; 0 selects the default
 	Longest  time.Duration // longest lifetime of a registration
+	// Credential is the ID of the phone's [Credential] that the login name stands for, if any.
+	Credential string
 }
 
 // SubscriberOf returns the phone or SIP gateway that registers with a login name (see [LoginName]).
 func (s *State) SubscriberOf(login string) (Subscriber, bool) {
 	longest := s.env.Params.LongestBinding
 	if p := s.phones.Get(s.ix.users[login]); p != nil {
-		return Subscriber{p.Number, [2]string{p.Number, p.SIPUser()}, int(p.MaxContacts), longest}, true
+		return Subscriber{p.Number, [2]string{p.Number, p.SIPUser()}, int(p.MaxContacts), longest, ""}, true
+	}
+	if p, k := s.CredentialOf(login); p != nil {
+		return Subscriber{p.Number, [2]string{p.Number, p.SIPUser()}, 1, longest, k.ID}, true
 	}
 	if m, r := s.sipGateways(login); m == nil && r == nil {
 		return Subscriber{}, false
 	}
-	return Subscriber{SubscriberName(login), [2]string{login, login}, 0, min(longest, longestGatewayContact)}, true
+	return Subscriber{SubscriberName(login), [2]string{login, login}, 0, min(longest, longestGatewayContact), ""}, true
 }
 
 // RegistersBySIP reports whether the gateway may register with our SIP registrar. It need not register to send calls.
@@ -106,6 +111,9 @@ func (s *State) admitSubscriber(b *PutBinding) core.Outcome {
 	if p := s.phones.Get(b.Number); p != nil {
 		if code := s.mayRegister(p.Account, b.Flow.Peer); code != core.OK {
 			return core.Reject(code, fmt.Sprintf("phone %s of account %q may not register", p.Number, p.Account))
+		}
+		if id := b.Flow.Credential; id != "" && p.Credential(id, s.env.Now) == nil {
+			return core.Reject(core.Expired, fmt.Sprintf("the credential of phone %s has expired or was revoked", p.Number))
 		}
 		return core.Outcome{}
 	}

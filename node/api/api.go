@@ -166,6 +166,9 @@ type Config struct {
 	Budgets *budget.Meter
 	// SIPPort is the port for SIP over UDP and TCP, which is the same on all nodes.
 	SIPPort uint16
+	// WebSocket says where browser phones connect, and CredentialKey yields the passwords of their credentials.
+	WebSocket     WebSocket
+	CredentialKey []byte
 	// H323Port is the port for H.323 calls, which is the same on all nodes.
 	H323Port uint16
 	// Repair is the reason why this node cannot move TCP connections between nodes, or nil if it can.
@@ -258,7 +261,7 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Metrics != nil {
 		mux.HandleFunc("GET /metrics", s.metrics)
 	}
-	if err := console.Register(mux, s.origins); err != nil {
+	if err := console.Register(mux, s.consolePeers); err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	mux.HandleFunc("/", s.notFound(mux))

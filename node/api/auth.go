@@ -183,7 +183,7 @@ func (s *server) identify(who *requester, op *huma.Operation) (p *problem.Error)
 		return p
 	}
 	return cmp.Or(rights.CheckSource(&who.token, who.from), who.authorize(op), rights.CheckListening(&who.token, op),
-		privacy.CheckRequest(&who.token, op, who.request.URL))
+		rights.CheckCalling(&who.token, op), privacy.CheckRequest(&who.token, op, who.request.URL))
 }
 
 // maskAnswer masks the numbers in a JSON response if they are hidden from the requester.

@@ -35,7 +35,7 @@ func TestRoleMatrix(t *testing.T) {
 	for _, role := range roles { // no role includes the permission to listen; see TestRecordingNeedsPermissionAndIsAudited
 		w.token(role)
 		token, _ := w.state.Access.Token(w.tokens[role].ID)
-		token.MayListen = true
+		token.MayListen, token.MayCall = true, true
 		w.must(&fsm.Put{Record: &token})
 	}
 	asked := 0

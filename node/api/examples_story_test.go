@@ -82,6 +82,7 @@ func newStory(t *testing.T, mailServer string) *story {
 func (s *story) configure(c *Config) {
 	s.stats, c.Keyring, c.History, c.Lookups = c.Stats, s, storyHistory{}, nil
 	c.SIPPort, c.H323Port = 5060, 1720
+	c.WebSocket = WebSocket{Port: 8088, Secure: true, Names: []string{"sip.example.com"}}
 	c.Manual = func(string) []client.ManualPage {
 		return []client.ManualPage{{Topic: "api", Section: "Integrate", Title: "Use the HTTP API", Text: "# Use the HTTP API\n"}}
 	}

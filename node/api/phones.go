@@ -33,6 +33,7 @@ func (s *server) addPhones(api huma.API) {
 	}.serve(api)
 	openapi.Register(api, op(http.MethodDelete, "/phones/{id}/contacts", "drop-contacts",
 		"Unregister all devices of a phone", client.RoleOperator), s.dropContacts)
+	s.addPhoneCredentials(api)
 }
 
 func (s *server) sealPhone(p *directory.Phone, given map[string]any) error {

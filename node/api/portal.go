@@ -54,7 +54,8 @@ var portalOperations = map[string]scope{
 	"list-payment-options": scopeAccount, "start-checkout": scopeAccount, "list-online-payments": scopeList,
 	"list-payments": scopeList, "get-instructions": scopeAccount,
 	"list-dids": scopeList, "list-did-offers": scopeAccount, "list-did-targets": scopeAccount, "order-did": scopeAccount,
-	"get-phone": scopePhone, "patch-phone": scopePhone, "get-call": scopeCall, "get-cdr": scopeCDR,
+	"get-phone": scopePhone, "patch-phone": scopePhone, "create-phone-credential": scopePhone,
+	"get-call": scopeCall, "get-cdr": scopeCDR,
 }
 
 // portalRights returns the rights that a custom role needs to use all operations of the portal.

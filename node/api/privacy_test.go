@@ -49,7 +49,7 @@ func privateWorld(t *testing.T) (w *world, hidden string) {
 	send("POST", "/accounts/acme/topups", `{"amount": "1", "memo": "for #"}`)
 	send("POST", "/alarms", `{"subject": "#", "severity": "warning", "text": "calls to #"}`)
 	var token client.Token
-	created := send("POST", "/tokens", `{"name": "hidden", "role": "admin", "may_listen": true, "hide_numbers": true}`)
+	created := send("POST", "/tokens", `{"name": "hidden", "role": "admin", "may_listen": true, "may_call": true, "hide_numbers": true}`)
 	if err := json.Unmarshal([]byte(created), &token); err != nil || !token.HideNumbers {
 		t.Fatal(err, created)
 	}

@@ -44,6 +44,8 @@ var resellerOperations = map[string]core.SubjectKind{
 	"patch-rate-table": core.SubjectRateTable, "delete-rate-table": core.SubjectRateTable, "import-rates": core.SubjectRateTable, "put-rate-table": 0,
 	"list-rate-versions": core.SubjectRateTable, "diff-rates": core.SubjectRateTable, "make-rate-deck": core.SubjectRateTable,
 
+	"create-phone-credential": core.SubjectPhone, "revoke-phone-credentials": core.SubjectPhone,
+
 	"put-phone": 0, "delete-phone": core.SubjectPhone, "list-payments": 0, "zero-account": core.SubjectAccount, "undo-payment": 0,
 
 	"list-users": 0, "put-user": 0, "get-user": core.SubjectUser, "patch-user": core.SubjectUser, "delete-user": core.SubjectUser,

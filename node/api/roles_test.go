@@ -34,7 +34,7 @@ func TestCustomRoleMatrix(t *testing.T) {
 	w := newWorld(t)
 	v := w.withRights("sam", access.Rights{})
 	sam, _ := w.state.Access.User("sam")
-	sam.MayListen = true // no role includes this permission
+	sam.MayListen, sam.MayCall = true, true // no role includes these permissions
 	w.must(&fsm.Put{Record: &sam})
 	s := &server{cfg: Config{State: w, Cluster: w}, editors: map[core.SubjectKind]editor{}}
 	s.addOperations(http.NewServeMux())

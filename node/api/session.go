@@ -174,7 +174,8 @@ func (s *server) identity(who requester) client.Identity {
 		}
 	})
 	for _, op := range s.operations {
-		allowed := who.permitted(op) && rights.CheckListening(&who.token, op) == nil && privacy.CheckOperation(&who.token, op) == nil
+		allowed := who.permitted(op) && rights.CheckListening(&who.token, op) == nil && rights.CheckCalling(&who.token, op) == nil &&
+			privacy.CheckOperation(&who.token, op) == nil
 		if allowed && (!readOnly || op.Method == http.MethodGet || portalOperations[op.OperationID] == scopeNone) {
 			out.Operations = append(out.Operations, op.Method+" "+op.Path)
 		}

@@ -92,7 +92,7 @@ func (s *server) bySession(who *requester, proof string) *problem.Error {
 	case i < 0 || !user.MayComeFrom(who.from):
 		return problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "the session has expired, or was started from another IP address").WithHint("sign in again")
 	}
-	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role, MayListen: user.MayListen, HideNumbers: user.HideNumbers}
+	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role, MayListen: user.MayListen, MayCall: user.MayCall, HideNumbers: user.HideNumbers}
 	if user.Role == access.RoleReseller {
 		who.token.Reseller = user.Account
 	}

@@ -39,18 +39,23 @@ type createToken struct{ Body client.TokenSettings }
 func (s *server) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
 	made := client.NewCredential()
 	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Reseller: in.Body.Reseller, MayListen: in.Body.MayListen}
-	t.HideNumbers = in.Body.HideNumbers
+	t.HideNumbers, t.MayCall = in.Body.HideNumbers, in.Body.MayCall
 	if in.Body.Expires < 0 {
 		return nil, problem.BadField("body.expires", in.Body.Expires.String(), "is in the past")
 	}
 	if err := s.restrict(&t, &in.Body); err != nil {
 		return nil, err
 	}
+	var allowed core.Outcome
 	s.cfg.State.View(func(st *fsm.State) {
 		if in.Body.Expires != 0 {
 			t.Expires = st.At().Add(time.Duration(in.Body.Expires))
 		}
+		allowed = core.CheckLevel(&t, st.Level()) // nodes of an earlier level could not read the command
 	})
+	if allowed.Code != core.OK {
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "%s", allowed.Detail)
+	}
 	r, err := s.commit(ctx, "", &fsm.Put{Record: &t})
 	if err != nil {
 		return nil, err

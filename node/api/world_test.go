@@ -193,7 +193,7 @@ func (w *world) token(role string) string {
 func (w *world) allowListening() {
 	w.token(client.RoleAdmin)
 	token, _ := w.state.Access.Token(w.tokens[client.RoleAdmin].ID)
-	token.MayListen = true
+	token.MayListen, token.MayCall = true, true
 	w.must(&fsm.Put{Record: &token})
 }
 

@@ -122,7 +122,7 @@ func (s *setup) read(req *sip.Request) (*calls.StartCall, int) {
 	start := &calls.StartCall{
 		Call: s.id, Source: fsmAddr(req.Source.Addr), SourceVia: req.Source.Transport.Name(),
 		SIPCallID: req.CallID, Caller: callerid.CallerOf(req), Callee: callerid.CalleeOf(req), ServiceAddr: s.listener.ip.String(),
-		Phone: req.User, MappingGateway: req.Gateway, Over: req.Over,
+		Phone: req.User, Credential: req.Credential, MappingGateway: req.Gateway, Over: req.Over,
 	}
 	from, forwarded := s.listener.Forwarded(req)
 	if forwarded {

@@ -1862,6 +1862,7 @@ type UserSettings struct {
 	SessionLimit     Seconds  `json:"session_limit,omitzero" minimum:"300" maximum:"2592000" doc:"Sign the user out after this long, even if the user is active; default: 12h"`
 	MayListen        bool     `json:"may_listen,omitzero" doc:"Allow playing and downloading recordings, and listening to live calls. No role includes this permission. It has no effect for portal users and resellers"`
 	HideNumbers      bool     `json:"hide_numbers,omitzero" doc:"Show only the first digits of telephone numbers. This also forbids searching by number, recordings, backups and changes to the configuration, whatever the role"`
+	MayCall          bool     `json:"may_call,omitzero" doc:"Allow using the console's phone, and creating short-lived credentials for phones. The calls are charged to the phone's account. No role includes this permission"`
 }
 
 // Entity implements [Settings].

@@ -28,6 +28,7 @@ type Token struct {
 	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`
 
 	MayListen   bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
+	MayCall     bool `json:"may_call,omitempty" doc:"The token may create short-lived credentials for phones. No role includes this permission"`
 	HideNumbers bool `json:"hide_numbers,omitempty" doc:"The token sees only the first digits of telephone numbers, and cannot change the configuration"`
 }
 
@@ -42,6 +43,7 @@ type TokenSettings struct {
 	Networks []string `json:"networks,omitempty" maxItems:"32" nullable:"false" doc:"IP addresses or networks from which the token may be used"`
 
 	MayListen   bool `json:"may_listen,omitempty" doc:"The token may download recordings and listen to live calls. No role includes this permission"`
+	MayCall     bool `json:"may_call,omitempty" doc:"The token may create short-lived credentials for phones. No role includes this permission"`
 	HideNumbers bool `json:"hide_numbers,omitempty" doc:"The token sees only the first digits of telephone numbers, and cannot change the configuration"`
 }
 

@@ -4,11 +4,13 @@ package e2e_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -51,8 +53,10 @@ type trunkEnd struct {
 }
 
 // TestBrowserPhones lets JsSIP and SIP.js call a G.729 trunk and take calls through a DID, while the calls' node fails.
+// It also tests the portal's phone.
 func TestBrowserPhones(t *testing.T) {
 	w := newWebLab(t)
+	w.callFromPortal()
 	for round, fault := range length([]string{"kill"}, []string{"kill", "kill", "power loss", "power loss", "drain", "drain"}) {
 		w.connectCalls()
 		if round == 0 {
@@ -91,9 +95,16 @@ func newWebLab(t *testing.T) *webLab {
 	}
 	succeeds(t, doc.Apply(t.Context(), w.api, objects.Options{}))
 	w.page = w.openPage()
+	token := strings.TrimSpace(w.tandem("user", "token", "create", "web", "--role", "operator", "--may-call", "--quiet"))
 	for _, c := range w.calls {
 		w.tandem("phone", "create", c.number, "--account", "acme", "--password", webPassword)
 		login := map[string]string{"server": "wss://10.0.0.21:8088", "uri": "sip:" + c.number + "@10.0.0.21", "username": c.number, "password": webPassword}
+		if c.number == w.calls[0].number || c.number == w.calls[3].number { // these log in with a short-lived credential
+			var k client.PhoneCredential
+			made := w.tandem("phone", "credential", "create", c.number, "--to", trunkNumber(0), "--calls", "6", "--token", token, "--output", "json")
+			succeeds(t, json.Unmarshal([]byte(made), &struct{ Object any }{&k}))
+			login = map[string]string{"server": k.Servers[0], "uri": k.URI, "username": k.Username, "password": k.Password}
+		}
 		if c.did != "" {
 			w.tandem("did", "create", c.did, "--currency", "USD", "--supplier", "telco", "--account", "acme", "--phone", c.number, "--rate-table", "sell")
 		}
@@ -167,6 +178,40 @@ func (w *webLab) hearEachOther(c *webCall) {
 	within(w.t, stepTimeout, "the trunk hears "+c.number, func() (bool, string) {
 		return c.audio.Heard(browserTone, since) >= enoughTone && c.Stream().Codec() == codec.G729, fmt.Sprint(c.Stream())
 	})
+}
+
+// callFromPortal lets a customer use the portal's phone.
+func (w *webLab) callFromPortal() {
+	w.tandem("user", "create", "carla", "--role", "portal", "--account", "acme", "--password", webPassword, "--may-call")
+	microphone := filepath.Join(w.t.TempDir(), "tone.wav")
+	writeTone(w.t, microphone, browserTone)
+	b := newBrowser(w.t, "https://10.0.0.12:8443/#/browser-phone", "carla", webPassword, append(w.inOffice(), chromedp.Flag("use-fake-ui-for-media-stream", true),
+		chromedp.Flag("use-fake-device-for-media-stream", true), chromedp.Flag("use-file-for-fake-audio-capture", microphone))...)
+	b.run(`const capture = navigator.mediaDevices.getUserMedia.bind(navigator.mediaDevices); // a constant tone counts as noise
+		navigator.mediaDevices.getUserMedia = () => capture({ audio: { noiseSuppression: false, echoCancellation: false, autoGainControl: false } });
+		window.Audio = class extends Audio { constructor() { window.speaker = super(); } };`)
+	trunk, since := w.reference[1], time.Now()
+	b.fill("Call from phone", w.calls[1].number, "Number to call", trunkNumber(4))
+	b.click("Start the call")
+	b.sees("The call is answered.")
+	within(w.t, stepTimeout, "the trunk hears the portal", func() (bool, string) { return trunk.audio.Heard(browserTone, since) >= enoughTone, b.text() })
+	b.until("the portal plays the trunk's tone", `
+		const audio = new AudioContext(), analyser = audio.createMediaStreamSource(speaker.srcObject).connect(audio.createAnalyser());
+		await new Promise((heard) => setTimeout(heard, 300));
+		const levels = new Uint8Array(analyser.frequencyBinCount);
+		analyser.getByteFrequencyData(levels);
+		return !speaker.paused && Math.abs(levels.indexOf(Math.max(...levels)) * audio.sampleRate / analyser.fftSize - args[0]) < 50`, trunkTone)
+	b.click("5")
+	within(w.t, stepTimeout, "the trunk gets the key", func() (bool, string) {
+		keys := trunk.audio.Keys()
+		return len(keys) == 1 && keys[0].Key == '5', fmt.Sprint(keys)
+	})
+	trunk.Hold(true)
+	within(w.t, stepTimeout, "the portal accepts a hold", func() (bool, string) { return trunk.Status().Result == 200, fmt.Sprint(trunk.Status()) })
+	b.picture("browser phone")
+	b.click("Hang up")
+	b.sees("The call has ended.")
+	w.placed++
 }
 
 func (w *webLab) connectCalls() {

@@ -46,8 +46,10 @@ type Config struct {
 	// while the process runs.
 	Incarnation func() uint64
 	Key         []byte // the cluster's key for nonces
-	Directory   Directory
-	Proposer    call.Proposer
+	// CredentialKey is the cluster's key for the passwords of short-lived credentials. Without it, none is accepted.
+	CredentialKey []byte
+	Directory     Directory
+	Proposer      call.Proposer
 	// Tell broadcasts the result of a password check to the other nodes, which pass it to [Service.Hear]. Tell must not
 	// block. It may be nil if there are no other nodes.
 	Tell func(Login)
@@ -170,7 +172,7 @@ func (s *Service) params() (p core.Params) {
 }
 
 // Caller authenticates an INVITE and returns the number of the phone or the name of the mapping gateway that sent it.
-// If ok is false, it has already responded to the INVITE or dropped it.
+// It sets req.Credential. If ok is false, it has already responded to the INVITE or dropped it.
 func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway string, ok bool) {
 	user, ok := l.authenticate(req, tx, asProxy)
 	if !ok {
@@ -180,6 +182,9 @@ func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway s
 		p, _ := st.Directory.PhoneOf(user)
 		g, _ := st.Directory.GatewayOf(user)
 		number, gateway = p.Number, g.ID
+		if p, k := st.Directory.CredentialOf(user); p != nil {
+			number, req.Credential = p.Number, k.ID
+		}
 	})
 	if number == "" && gateway == "" { // the user is only a routing gateway, or was deleted just now
 		l.refuse(req, tx, req.Response(403, ""))
@@ -230,11 +235,11 @@ func (l *Listener) Register(req *sip.Request, tx *sip.ServerTx) {
 		l.refuse(req, tx, refusal.Response(req, ""))
 		return
 	}
-	if !namesSubscriber(reg.User, who) {
-		l.refuse(req, tx, req.Response(403, "")) // registers another user (RFC 3261 section 10.3, step 3)
+	if !namesSubscriber(reg.User, who) || reg.All && who.Credential != "" {
+		l.refuse(req, tx, req.Response(403, "")) // changes the contacts of others (RFC 3261 section 10.3, step 3)
 		return
 	}
-	body := l.command(req, &reg, who.Name)
+	body := l.command(req, &reg, who)
 	if body == nil || s.unchanged(body) {
 		s.stats.Refreshed.Add(1)
 		l.answer(req, tx, who.Name)
@@ -299,7 +304,8 @@ func (l *Listener) earlierConnections(body core.Body) (all []sip.Conn) {
 }
 
 // command returns the command to commit for a REGISTER, or nil if the request only queries the bindings.
-func (l *Listener) command(req *sip.Request, reg *registrar.Register, number string) core.Body {
+func (l *Listener) command(req *sip.Request, reg *registrar.Register, who directory.Subscriber) core.Body {
+	number := who.Name
 	if reg.All {
 		return &directory.DropBinding{Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Reason: "requested by the phone"}
 	}
@@ -310,7 +316,7 @@ func (l *Listener) command(req *sip.Request, reg *registrar.Register, number str
 		Number: number, CallID: reg.CallID, CSeq: reg.CSeq, Path: reg.Path, UserAgent: reg.UserAgent,
 		Flow: l.flowOf(req),
 	}
-	if req.Source.Transport.Stream() {
+	if body.Flow.Credential = who.Credential; req.Source.Transport.Stream() {
 		body.Flow.Node, body.Flow.Incarnation = l.s.cfg.Node, l.s.cfg.Incarnation()
 		body.Flow.ID, body.Flow.Epoch = strconv.FormatUint(uint64(req.Conn), 10), l.Epoch
 	}

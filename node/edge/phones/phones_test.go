@@ -2,6 +2,7 @@ package phones
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -71,7 +72,7 @@ func newWorld(t *testing.T, offered ...auth.Algorithm) *world {
 	}
 	w.addr = conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	w.service, err = New(Config{
-		Node: "n1", Incarnation: func() uint64 { return 1 }, Key: []byte("0123456789abcdef"), Directory: w, Proposer: w,
+		Node: "n1", Incarnation: func() uint64 { return 1 }, Key: []byte("0123456789abcdef"), Directory: w, Proposer: w, CredentialKey: []byte("credentials"),
 		Tell: w.tell, Unknown: func(k UnprovenCalls) { w.overdue <- k }, Offered: offered,
 		Within: func(string) bool { return !w.full.Load() },
 	})
@@ -118,6 +119,7 @@ func (w *world) Request(req *sip.Request, tx *sip.ServerTx) {
 	if number, _, ok := w.line.Caller(req, tx); ok {
 		res := req.Response(480, "t")
 		res.Headers.Add("X-Number", number)
+		res.Headers.Add("X-Credential", req.Credential)
 		w.line.send(req, tx, res)
 	}
 }
@@ -175,6 +177,7 @@ func (w *world) commands() uint64 {
 
 // phone is a client with a socket of its own.
 type phone struct {
+	login          string // the user name for authentication, if it is not user
 	t              *testing.T
 	conn           *net.UDPConn
 	user, password string
@@ -216,7 +219,7 @@ func (p *phone) send(method string, challenge []string, lines ...string) answer 
 		method, uri, p.conn.LocalAddr(), p.user, p.cseq, p.user, p.user, p.conn.LocalAddr(), p.cseq, method)
 	if challenge != nil {
 		p.count++
-		value, err := auth.Answer(challenge, auth.Credentials{User: p.user, Password: p.password}, method, uri, p.count)
+		value, err := auth.Answer(challenge, auth.Credentials{User: cmp.Or(p.login, p.user), Password: p.password}, method, uri, p.count)
 		if err != nil {
 			p.t.Fatal(err)
 		}

@@ -28,9 +28,14 @@ func (s *Service) domainOf(req *sip.Request) (domain string) {
 func (s *Service) secret(user, domain string, a auth.Algorithm, registers bool) (ha1 []byte, ok bool) {
 	var owner, realm string
 	password := false // the secret is the password itself
+	derived := false  // the user is a short-lived credential
 	s.cfg.Directory.View(func(st *fsm.State) {
 		login := directory.LoginName(user, domain)
 		realm = cmp.Or(domain, st.Params().Realm)
+		if p, _ := st.Directory.CredentialOf(login); p != nil {
+			derived = len(s.cfg.CredentialKey) > 0
+			return
+		}
 		if p, found := st.Directory.PhoneOf(login); found {
 			owner = "phone " + p.Number
 			for _, k := range p.Secrets {
@@ -49,6 +54,9 @@ func (s *Service) secret(user, domain string, a auth.Algorithm, registers bool) 
 		sealed, ok = g.Access.Secret(string(a), realm)
 		ha1, owner = []byte(sealed), "customer "+g.ID
 	})
+	if derived {
+		return auth.HA1(user, realm, CredentialPassword(s.cfg.CredentialKey, user), a), true
+	}
 	if ok && s.cfg.Open != nil {
 		ha1, ok = s.cfg.Open(owner, ha1)
 	}

@@ -53,7 +53,7 @@ func (reseller Branch) Redact(body any) (any, error) {
 		})
 		replaceEach(b.Items, reseller.cdr)
 		return b, nil
-	case *client.Problem, client.Done, client.Posted, client.Rate, client.RateTable, client.Subscription,
+	case *client.Problem, client.Done, client.PhoneCredential, client.Posted, client.Rate, client.RateTable, client.Subscription,
 		client.List[client.Rate], client.List[client.RateTable], client.List[client.Purchase], client.List[client.Subscription],
 		client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
 	default:

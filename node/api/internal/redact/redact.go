@@ -53,7 +53,7 @@ func (p Portal) Redact(body any) (any, error) {
 	case client.List[client.Transfer]:
 		replaceEach(b.Items, p.transfer)
 	case client.Invoice, client.List[client.Invoice], client.List[client.SearchHit]:
-	case *client.Problem, client.Done, client.Identity, client.Authenticator, client.Rate,
+	case *client.Problem, client.Done, client.PhoneCredential, client.Identity, client.Authenticator, client.Rate,
 		client.List[client.Rate], client.List[client.Purchase], client.Report, client.List[client.ReportKind], client.List[view.EntitySchema]:
 	default:
 		return nil, fmt.Errorf("%T is not available in the portal", body)

@@ -14,6 +14,16 @@ import (
 // listening lists the operations that need the setting may_listen in addition to a role.
 var listening = []string{"get-recording", "download-recording", "listen-to-call"}
 
+// CheckCalling rejects the creation of a phone's credential unless the token or user has the setting may_call. No role
+// includes this permission, not even admin.
+func CheckCalling(t *access.Token, op *huma.Operation) *problem.Error {
+	if t.MayCall || op.OperationID != "create-phone-credential" {
+		return nil
+	}
+	return problem.New(http.StatusForbidden, client.CodeForbidden, "you need the permission to make calls").
+		WithHint("ask an administrator to turn on the setting may_call for your user or token")
+}
+
 // CheckListening rejects an operation on the audio of calls unless the token or user has the setting may_listen. No
 // role includes this permission, not even admin.
 func CheckListening(t *access.Token, op *huma.Operation) *problem.Error {

@@ -54,11 +54,12 @@ export function Tokens() {
   const roles = entities.value.find((e) => e.path === "/users")?.fields.find((f) => f.name === "role")?.values ?? [];
 
   // This request is not repeated through a failover: each one would make another token.
-  async function create({ days, scopes, networks, may_listen, hide_numbers, ...rest }: Values) {
+  async function create({ days, scopes, networks, may_listen, may_call, hide_numbers, ...rest }: Values) {
     const limits = {
       scopes: scopes?.match(/[^\s,]+/g),
       networks: networks?.match(/[^\s,]+/g),
       may_listen: !!may_listen,
+      may_call: !!may_call,
       hide_numbers: !!hide_numbers,
     };
     setMade(await ask<Token>("POST", "/tokens", { body: { ...rest, ...limits, expires: Number(days ?? 0) * 86_400 } }));
@@ -78,6 +79,7 @@ export function Tokens() {
       <Input name="scopes" title={t("Scopes")} placeholder="calls, cdrs:read" />
       <Input name="networks" title={t("Only from")} placeholder="192.0.2.0/24" />
       <Input name="may_listen" title={t("May listen to calls")} type="checkbox" />
+      <Input name="may_call" title={t("May make calls")} type="checkbox" />
       <Input name="hide_numbers" title={t("Hide whole numbers")} type="checkbox" />
     </Action>
   );
@@ -99,6 +101,7 @@ export function Tokens() {
             [t("Until"), (k) => clock(k.expires)],
             [t("Scopes"), (k) => k.scopes?.join(", ")],
             [t("Listen"), (k) => k.may_listen && t("Yes")],
+            [t("May make calls"), (k) => k.may_call && t("Yes")],
             [t("Hide whole numbers"), (k) => k.hide_numbers && t("Yes")],
             [t("Only from"), (k) => k.networks?.join(", ")],
             [

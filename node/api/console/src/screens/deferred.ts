@@ -30,6 +30,7 @@ export { Reconcile } from "./reconcile";
 export { Player } from "./recording";
 export { Reports, Statements } from "./reports";
 export { SimulateLink, Simulator } from "./simulator";
+export { WebPhone } from "./softphone";
 export { Sounds } from "./sounds";
 export { Traceback } from "./traceback";
 export { NewTrunk } from "./trunks";

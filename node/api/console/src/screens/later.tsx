@@ -58,6 +58,7 @@ export const Resources = later("Resources");
 export const Sessions = later("Sessions");
 export const SimulateLink = later("SimulateLink");
 export const Simulator = later("Simulator");
+export const WebPhone = later("WebPhone");
 export const Sounds = later("Sounds");
 export const StoredData = later("StoredData");
 export const Tokens = later("Tokens");

@@ -36,6 +36,7 @@ import {
   Traceback,
   VoiceMenus,
   WebhookAddress,
+  WebPhone,
 } from "./later";
 import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
@@ -132,6 +133,7 @@ const customerEntries = () => [
   portal("/connection", t("Connection details"), <OwnConnections />),
   entry(
     entity("/phones", phones),
+    screen("/browser-phone", t("Browser phone"), <WebPhone />, "POST /phones/{id}/credentials"),
     entity("/domains"),
     files("/phone-files", t("Import or export phones"), "/phones/file", "phone"),
   ),

@@ -1,0 +1,28 @@
+package calls
+
+import "tandem/fsm/core"
+
+// checkCredential rejects a call that exceeds the short-lived credential with which its phone has authenticated.
+func (s *admission) checkCredential(d *decision) {
+	if d.credential == "" {
+		return
+	}
+	switch k := d.phone.Credential(d.credential, s.env.Now); {
+	case k == nil:
+		d.refuse(core.CalleeForbidden, "the credential of phone %s has expired or was revoked", d.phone.Number)
+	case !k.Allows(d.numbers.Callee.Number):
+		d.refuse(core.CalleeForbidden, "the credential of phone %s does not allow calls to %s", d.phone.Number, d.numbers.Callee.Number)
+	case k.Calls == 0:
+		d.refuse(core.CalleeForbidden, "the credential of phone %s has no calls left", d.phone.Number)
+	default:
+		d.allowed = k.MaxLength
+	}
+}
+
+// credentialOf returns the ID of the credential with which the party of a leg has called or has registered, or "".
+func (c *Call) credentialOf(leg Legs) string {
+	if leg == LegA {
+		return c.Credential
+	}
+	return c.candidate().Flow.Credential
+}
