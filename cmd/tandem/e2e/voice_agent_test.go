@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,7 +48,8 @@ func newAgentLab(t *testing.T) (l *lab, agent *process, token string) {
 		"COLLEAGUE=4930123456", fmt.Sprint("TONE=", agentTone))
 	agent = launch(t, l.dir, "agent", cmd)
 	agent.prints("listening")
-	l.must("gateway", "create", "bot", "--role", "routing", "--account", "carrier", "--prefixes", "33", "--url", agentURL+"/agent", "--password", agentSecret)
+	l.must("gateway", "create", "bot", "--role", "routing", "--account", "carrier", "--prefixes", "33", "--url", agentURL+"/agent",
+		"--password", agentSecret, "--invite-timeout", "20")
 	return l, agent, token
 }
 
@@ -240,7 +242,7 @@ func TestAgentsPerCore(t *testing.T) {
 	var ended []load.Outcome
 	callers, err := load.NewCallers(load.CallersConfig{
 		Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(customerIP), customerPort), Targets: []netip.AddrPort{netip.MustParseAddrPort(l.nodes[0].sip())},
-		CPS: 100, Calls: calls, Talk: 2*period + 2*time.Second, RTP: true, Callee: func(n int) string { return fmt.Sprintf("33%09d", n) },
+		CPS: 20, Calls: calls, Drain: 2 * time.Minute, RTP: true, Callee: func(n int) string { return fmt.Sprintf("33%09d", n) },
 		OnEnd: func(o load.Outcome) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -250,17 +252,26 @@ func TestAgentsPerCore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { _, _ = callers.Run(context.WithoutCancel(t.Context())) }) // a failure shows in the outcomes
+	running.Go(func() { _, _ = callers.Run(ctx) }) // a failure shows in the outcomes
 	defer running.Wait()
-	within(t, 30*time.Second, "the calls have started", func() (bool, string) { return len(all(t, client.CallQuery{}, l.api.Calls)) == calls, "" })
+	defer cancel()
+	var talking []client.Call
+	within(t, time.Minute, "all calls are answered", func() (bool, string) {
+		talking = slices.DeleteFunc(all(t, client.CallQuery{}, l.api.Calls), func(c client.Call) bool { return c.State != "answered" })
+		return len(talking) == calls, fmt.Sprint(len(talking))
+	})
 	before, began := l.nodes[0].proc.cpuTime(), time.Now()
 	time.Sleep(period)
 	cores := (l.nodes[0].proc.cpuTime() - before).Seconds() / time.Since(began).Seconds()
 	t.Logf("%d streams use %.3f cores, which is %.0f streams per core", calls, cores, float64(calls)/cores)
+	for _, c := range talking {
+		l.must("calls", "kill", c.ID, "--yes")
+	}
 	running.Wait()
 	for _, o := range ended {
-		if o.Status != 200 || o.Cut || o.RTP.Received == 0 {
+		if o.Status != 200 || o.RTP.Received == 0 {
 			t.Errorf("%+v", o)
 		}
 	}
