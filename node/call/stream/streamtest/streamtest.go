@@ -11,6 +11,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -24,6 +25,9 @@ import (
 
 // maxQueued limits the frames that wait for the client to read them. Send blocks at the limit.
 const maxQueued = 1024
+
+// maxFrame is the size in bytes above which a frame of the client ends the connection.
+const maxFrame = 64 << 10
 
 // Server accepts WebSocket connections. The zero value accepts all of them, and says nothing.
 type Server struct {
@@ -155,7 +159,11 @@ func (s *Server) serve(c *Conn, mode Mode) {
 	s.running.Go(c.write)
 	for err == nil {
 		var f ws.Frame
-		if f, err = ws.ReadFrame(c.socket); err == nil && f.Header.Masked {
+		if f.Header, err = ws.ReadHeader(c.socket); err != nil || !f.Header.Masked || f.Header.Length > maxFrame {
+			return
+		}
+		f.Payload = make([]byte, f.Header.Length)
+		if _, err = io.ReadFull(c.socket, f.Payload); err == nil {
 			err = s.receive(c, ws.UnmaskFrameInPlace(f))
 		}
 	}
