@@ -15,7 +15,7 @@ import (
 
 // browserAt describes a browser whose handshake has yielded keys of the given suite, or has not taken place.
 func browserAt(suite sdp.Suite) Remote {
-	r := at(phone + ":9")
+	r := at(phone + ":4000")
 	r.Source, r.Crypto = SourceStrict, Crypto{Suite: suite, Theirs: sdp.NewKeying(suite, [64]byte{1}), Ours: sdp.NewKeying(suite, [64]byte{2})}
 	r.Browser = &Browser{Theirs: sdp.WebRTC{Ufrag: "theirs", Fingerprint: sdp.Fingerprint(strings.Repeat("f", 32))}, Ufrag: "ours", Password: "secret"}
 	return r
