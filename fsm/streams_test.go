@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 )
@@ -53,5 +54,20 @@ func TestCopiesNeedTheRightToListen(t *testing.T) {
 	}
 	if got := as("deaf", "set account acme max_calls=5 copy_to=srs"); !strings.HasPrefix(got, "ok") {
 		t.Errorf("another setting of a copied account: %s", got)
+	}
+}
+
+func TestReceiverOfCopiesTakesNoCalls(t *testing.T) {
+	p := storyAt(t, fsm.Level)
+	p.must("node n1 at=203.0.113.1\nset routing-gateway srs account=carrier addrs=192.0.2.9 receives_copies=true")
+	test := calls.Dial{Account: "acme", Caller: "442079460001", Callee: "4915112345", Gateway: "srs"}
+	for _, got := range []string{
+		p.run("set DID 4930800 account=acme gateway=srs"),
+		p.run("set DID 4930800 account=acme gateway=carrier-out fallback_gateway=srs"),
+		p.apply(core.Command{Body: &calls.Originate{First: test}}),
+	} {
+		if !strings.Contains(got, "takes no calls") {
+			t.Error(got)
+		}
 	}
 }

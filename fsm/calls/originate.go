@@ -119,6 +119,8 @@ func (s *admission) requestDial(tx *core.Tx, o *dialOrder) *decision {
 		d.refuse(core.NotFound, "account %q has no mapping gateway %q", o.Account, o.MappingGateway)
 	case o.Gateway != "" && d.gateway == nil:
 		d.refuse(core.NotFound, "routing gateway %q not found", o.Gateway)
+	case d.gateway != nil && d.gateway.Stream.Copies:
+		d.refuse(core.NotFound, "routing gateway %q receives copies of calls, and takes no calls", o.Gateway)
 	case g != nil:
 		s.setDevice(d, g, phone)
 		d.credential = o.credential

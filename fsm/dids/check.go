@@ -133,6 +133,8 @@ func (s *State) checkTarget(prefix string, n *DID, t Target) error {
 		return fmt.Errorf("%sforward: a DID cannot be forwarded to itself", prefix)
 	case chosen == "" || s.Usable(n.Account, t):
 		return nil
+	case s.receivesCopies(t):
+		return fmt.Errorf("%sgateway: %q receives copies of calls, and takes no calls", prefix, chosen)
 	case t.Gateway != "":
 		return fmt.Errorf("%sgateway: %q belongs to another customer than %q", prefix, chosen, n.Account)
 	case t.Phone != "":
@@ -144,8 +146,16 @@ func (s *State) checkTarget(prefix string, n *DID, t Target) error {
 // Usable reports whether the DIDs of a customer may send calls to a target. They may not use the gateways and phones of
 // other customers, because the customer could then call these other customers without paying.
 func (s *State) Usable(account string, t Target) bool {
+	if s.receivesCopies(t) {
+		return false
+	}
 	owner, exists := s.ownerOf(t)
 	return t.Forward != "" || exists && (owner == account || t.Menu != "" || t.Gateway != "" && s.ledger.FindAccount(owner).Type == ledger.Carrier)
+}
+
+func (s *State) receivesCopies(t Target) bool {
+	g := s.directory.FindRoutingGateway(t.Gateway)
+	return g != nil && g.Stream.Copies
 }
 
 // ownerOf returns the account of a gateway, phone or access number, and reports whether the target exists.

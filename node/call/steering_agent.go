@@ -185,6 +185,9 @@ func (st *steering) heardAgent(now time.Time, ev agentEvent) {
 			st.streams.farewell = &ev
 			st.follow(now)
 		}
+	case st.partnerIsTransferred(&rec):
+		st.streams.farewell = cmp.Or(st.streams.farewell, &ev)
+		st.followAt.set(now.Add(farewellPoll))
 	case ev.event.Kind == stream.HungUp:
 		st.teardown.finish(now, end, ev.event.Since)
 	default:
@@ -192,6 +195,16 @@ func (st *steering) heardAgent(now time.Time, ev agentEvent) {
 		end.Detail = clipped("the connection to the voice agent was lost: " + ev.event.Err.Error())
 		st.teardown.finish(now, end, ev.event.Since)
 	}
+}
+
+// farewellPoll is how often an agent's own call checks a transfer of the bridged call, whose failure sends it no event.
+const farewellPoll = 200 * time.Millisecond
+
+// partnerIsTransferred reports whether the call that is bridged to this call waits for the answer to a transfer.
+func (st *steering) partnerIsTransferred(rec *calls.Call) bool {
+	partner, ok := st.kit.cfg.Records.Call(rec.Control.Peer)
+	k := partner.Controlled()
+	return ok && k.Peer == st.id && k.Pending != core.CallID{} && k.Pending != st.id
 }
 
 // passKey sends a key press to the call's voice agent, and reports whether the call has one.

@@ -168,7 +168,10 @@ func TestAgentTransfers(t *testing.T) {
 	for _, c := range []struct {
 		cell          string
 		blind, leaves bool // with leaves, the agent closes its stream at once
-	}{{"direct", true, false}, {"direct", true, true}, {"direct", false, false}, {"direct", false, true}, {"menu", true, true}, {"direct takeover", false, false}} {
+	}{
+		{"direct", true, false}, {"direct", true, true}, {"direct", false, false}, {"direct", false, true}, {"direct takeover", false, false},
+		{"menu", true, true}, {"menu", false, true},
+	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			inCell(t, c.cell+" b-agent", func(m *matrixCall) {
 				colleague, agent := m.secondRoute(), m.b
@@ -179,6 +182,7 @@ func TestAgentTransfers(t *testing.T) {
 				m.ledger.must(t, &calls.TransferCall{Call: live[i].ID, To: calls.Dial{Callee: numberA}, Blind: c.blind})
 				if c.leaves {
 					m.agent.Last().HangUp()
+					pause(time.Second)
 				} else if !c.blind {
 					m.converse() // until the colleague answers
 					m.takeOver(m.converse)
@@ -192,7 +196,7 @@ func TestAgentTransfers(t *testing.T) {
 				m.takeOver(m.converse)
 				colleague.HangUp()
 				if c.cell == "menu" {
-					m.wantCDRs("gw1 normal server", "gw2 normal callee", " normal server")
+					m.wantCDRs(map[bool]string{true: "gw1 normal server", false: "gw1 normal callee"}[c.blind], "gw2 normal callee", " normal server")
 				} else if r := m.wantCDRs("gw1 transferred server", "gw2 normal callee")[0]; r.Duration > 4*time.Second {
 					t.Errorf("the agent is paid for %s", r.Duration)
 				}
@@ -210,6 +214,25 @@ func TestFailedTransferAfterTheAgentHasLeft(t *testing.T) {
 		pause(time.Second)
 		colleague.says(486, false)
 		m.wantCDRs("gw2 busy callee", "gw1 normal callee")
+	})
+}
+
+// The agent has a call of its own here, which gets no event when the transfer of the person's call fails.
+func TestFailedTransferAfterABridgedAgentHasLeft(t *testing.T) {
+	inCell(t, "menu b-agent", func(m *matrixCall) {
+		m.join()
+		colleague := m.phone(gwTwoAddr)
+		live := m.ledger.live()
+		i := slices.IndexFunc(live, func(c calls.Call) bool { return idText(c.ID) == messagesOf(&m.agent, "start")[0].Start.CallSid })
+		m.ledger.must(t, &calls.TransferCall{Call: live[i].ID, To: calls.Dial{Callee: numberA}})
+		m.agent.Last().HangUp()
+		if pause(time.Second); len(m.ledger.cdrs) > 0 {
+			t.Fatalf("a call has ended while the transfer was ringing: %+v", m.ledger.cdrs)
+		}
+		colleague.says(486, false)
+		if pause(time.Second); !slices.ContainsFunc(m.ledger.cdrs, func(r calls.CDR) bool { return r.RoutingGateway == "gw1" }) {
+			t.Error("the agent's call continues without the agent")
+		}
 	})
 }
 

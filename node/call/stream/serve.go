@@ -65,7 +65,7 @@ func (s *Stream) send(ctx context.Context, m *messages, failed <-chan error) err
 	c, media := m.conn, m.media
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for pinged := time.Now(); ; timer.Reset(feed.Poll) {
+	for pinged := (time.Time{}); ; timer.Reset(feed.Poll) {
 		select {
 		case <-ctx.Done():
 			return nil

@@ -32,7 +32,7 @@ const (
 	Patience = 5 * time.Second
 	// The pause between two attempts to connect doubles from firstPause. A copy reaches longestPause.
 	firstPause, longestPause = 100 * time.Millisecond, 10 * time.Second
-	// steadyAfter is how long a connection must last to count as restored.
+	// steadyAfter is how long a connection must last to count as restored. The server must also have sent something on it.
 	steadyAfter = time.Second
 	// maxKeys limits the key presses that wait to be sent. Further keys are dropped.
 	maxKeys = 64
@@ -78,7 +78,7 @@ const (
 	Connected   EventKind = iota // the server has accepted a connection
 	Interrupted                  // a connection has failed, and the stream tries again
 	Overflowed                   // the agent's audio was dropped because too much was waiting; once per connection
-	HungUp                       // the server has closed the stream on purpose
+	HungUp                       // the agent has closed the stream on purpose
 	Failed                       // the agent cannot be reached, and the stream has given up
 )
 
@@ -138,12 +138,12 @@ func (s *Stream) Run(ctx context.Context) {
 			s.cfg.Notify(Event{Kind: Connected})
 			began := time.Now()
 			err, reconnects = s.serve(ctx, c, reconnects), true
-			steady = time.Since(began) >= steadyAfter
+			steady = c.heard && time.Since(began) >= steadyAfter
 		}
 		switch {
 		case err == nil || dialling.Err() != nil:
 			return
-		case errors.Is(err, errHungUp):
+		case s.cfg.Agent && errors.Is(err, errHungUp):
 			s.cfg.Notify(Event{Kind: HungUp, Since: c.lostAt})
 			return
 		case steady: // the first new attempt follows at once

@@ -245,6 +245,32 @@ func TestLostAgent(t *testing.T) {
 	}
 }
 
+// A proxy in front of a dead agent may accept each new connection.
+func TestAgentThatAcceptsButIsSilent(t *testing.T) {
+	inRig(t, true, func(r *rig) {
+		pause(3 * time.Second)
+		lost := time.Now()
+		r.server.SetMode(streamtest.Stalls)
+		r.server.Last().Freeze()
+		pause(2 * (silentFor + Patience))
+		if ev := r.last(); ev.Kind != Failed || ev.Since.After(lost) {
+			t.Errorf("the agent was lost at %s, and the last event is %v", lost, ev)
+		}
+	})
+}
+
+// A receiver that restarts may close its connections in the normal way.
+func TestCopyContinuesAfterAHangUp(t *testing.T) {
+	inRig(t, false, func(r *rig) {
+		pause(3 * time.Second)
+		r.server.Last().HangUp()
+		pause(time.Second)
+		if n := len(r.server.Conns()); n != 2 || len(r.server.Last().Messages("media")) == 0 {
+			t.Errorf("%d connections, and the last event is %v", n, r.last())
+		}
+	})
+}
+
 func TestCopyKeepsTrying(t *testing.T) {
 	inRig(t, false, func(r *rig) {
 		r.server.SetMode(streamtest.Forbids)

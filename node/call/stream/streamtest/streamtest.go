@@ -51,6 +51,7 @@ const (
 	Refuses      // the port is closed
 	Forbids      // the handshake gets the status 403
 	Ignores      // the handshake gets no response
+	Stalls       // the handshake succeeds, and the connection is frozen from the start
 )
 
 // Message is a message of the client.
@@ -113,6 +114,7 @@ func (s *Server) Dial(context.Context, string, string) (net.Conn, error) {
 	}
 	client, socket := net.Pipe()
 	c := &Conn{Header: http.Header{}, socket: socket, out: make(chan ws.Frame, maxQueued), done: make(chan struct{})}
+	c.frozen = s.mode == Stalls
 	s.conns = append(s.conns, c)
 	if mode := s.mode; mode != Ignores {
 		s.running.Go(func() { s.serve(c, mode) })
