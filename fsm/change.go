@@ -194,7 +194,17 @@ func (s *State) permit(c *Change, do core.Body, about core.Subject) core.Outcome
 		waiting = s.Access.CheckWaiting(put)
 	}
 	return cmp.Or(s.Access.CheckReseller(by.Reseller, do, about, put), s.Access.CheckSpending(by, do, about, put), s.Access.CheckGrant(by, do, about, put),
-		s.Access.CheckCopying(by, about, put), waiting, s.Access.CheckRateLock(by.Reseller, do), s.Access.CheckBudget(by.Tenant()))
+		s.Access.CheckCopying(by, about, put), waiting, s.Access.CheckRateLock(by.Reseller, do), s.checkBudget(by, do))
+}
+
+// checkBudget applies a tenant's daily limit of changes. Issuing credentials can use it up, but must not prevent their revocation.
+func (s *State) checkBudget(by access.Author, do core.Body) core.Outcome {
+	if b, ok := do.(*directory.SetCredential); ok && b.ID == "" {
+		if p := s.Directory.FindPhone(b.Phone); p != nil && len(p.Credentials) > 0 {
+			return core.Outcome{}
+		}
+	}
+	return s.Access.CheckBudget(by.Tenant())
 }
 
 // updateOf returns the settings that a [Put] changes, or nil for any other command.

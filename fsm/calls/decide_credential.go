@@ -16,13 +16,17 @@ func (s *admission) checkCredential(d *decision) {
 		d.refuse(core.CalleeForbidden, "the credential of phone %s has no calls left", d.phone.Number)
 	default:
 		d.allowed = k.MaxLength
+		d.port(Porting{}) // a routing number in the INVITE could lead to another destination
 	}
 }
 
-// credentialOf returns the ID of the credential with which the party of a leg has called or has registered, or "".
-func (c *Call) credentialOf(leg Legs) string {
-	if leg == LegA {
+// CredentialOf returns the ID of the credential with which the party of a leg has called or has registered, or "".
+func (c *Call) CredentialOf(leg Legs) string {
+	switch {
+	case leg == LegA:
 		return c.Credential
+	case len(c.Candidates) == 0:
+		return ""
 	}
 	return c.candidate().Flow.Credential
 }

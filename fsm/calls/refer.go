@@ -94,7 +94,7 @@ func (s *State) ReferCall(tx *core.Tx, b *ReferCall) Result {
 	}
 	if b.Replaces != (core.CallID{}) && ringing == nil {
 		r = s.join(tx, stays.ID, keep, c.side(b.By), b)
-	} else if r = s.transfer(tx, &TransferCall{Call: stays.ID, Keep: keep, To: to}, KindTransfer, c.Kinds, c.credentialOf(b.By)); r.Code == core.OK {
+	} else if r = s.transfer(tx, &TransferCall{Call: stays.ID, Keep: keep, To: to}, KindTransfer, c.Kinds, c.CredentialOf(b.By)); r.Code == core.OK {
 		referral.Target, referral.Status = r.Call, 100
 		s.control(tx, r.Call, func(k *Control) { k.Referrer = b.Call })
 	}

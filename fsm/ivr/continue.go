@@ -101,6 +101,7 @@ type host struct {
 	callerTrusted bool   // the caller number cannot have been forged by a customer
 	relayed       bool   // a phone or a DID has passed the call on, so its gateway and account do not identify the caller
 	inbound       bool   // the call is to a DID, so the paying account is the callee's
+	limited       bool   // the party uses a short-lived credential, whose limits would not apply to the menu's calls
 	number        *AccessNumber
 	menu          *menu.Menu
 	answers       []directory.LookupAnswer
@@ -115,6 +116,7 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 	return &host{
 		State: s, tx: tx, call: c.ID, account: c.Account, source: c.MappingGateway, callerTrusted: callerTrusted,
 		relayed: c.Forwarded != core.CallID{}, inbound: c.DID != "", number: a, menu: s.menuOf(a), answers: answers,
+		limited: c.CredentialOf(calls.LegA)+c.CredentialOf(calls.LegB) != "",
 	}
 }
 
@@ -123,7 +125,7 @@ func (s *State) hostOf(tx *core.Tx, c *calls.Call, answers []directory.LookupAns
 // from the account that would pay.
 func (h *host) Recognise(d *menu.Dialogue) bool {
 	payer, card := h.cards.PayerOf(d.Caller)
-	if payer == "" || h.relayed || !h.callerTrusted && (h.inbound || payer != h.account) {
+	if payer == "" || h.relayed || h.limited || !h.callerTrusted && (h.inbound || payer != h.account) {
 		return false
 	}
 	d.Payer, d.Card, d.Bound = payer, card, true

@@ -26,10 +26,15 @@ func (w *world) registers() (all []*phone) {
 }
 
 // register adds a contact with the given q-value to the phone 4420.
-func (w *world) register(p *phone, q uint16) {
+func (w *world) register(p *phone, q uint16) { w.registerWith("", p, q) }
+
+func (w *world) registerWith(credential string, p *phone, q uint16) {
 	w.ledger.must(w.t, &directory.PutBinding{
 		Number: "4420", CallID: p.addr.String(), CSeq: 1, Contacts: []directory.Contact{{URI: "sip:4420@" + p.addr.String(), Q: q, For: time.Hour}},
-		Flow: directory.Flow{ServiceAddr: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.incarnation()},
+		Flow: directory.Flow{
+			ServiceAddr: netipAddr(nodeAddr).Addr().String(), Via: "udp", Peer: fsmAddr(p.addr), Node: "n1", Incarnation: w.ledger.incarnation(),
+			Credential: credential,
+		},
 	})
 }
 

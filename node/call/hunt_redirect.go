@@ -49,9 +49,10 @@ func (h *hunt) redirected(now time.Time, t *attempt, res *sip.Response) bool {
 }
 
 // divert asks the state machine to route the call to a different number named in a 3xx. That number has not been rated
-// yet, and may be forbidden or more expensive than the dialled one.
+// yet, and may be forbidden or more expensive than the dialled one. A contact with a short-lived credential cannot do this,
+// because the phone's account would pay beyond the credential's limits.
 func (h *hunt) divert(now time.Time, t *attempt, res *sip.Response) bool {
-	if h.followed >= maxRedirects {
+	if h.followed >= maxRedirects || h.plan.Candidates[t.candidate].Flow.Credential != "" {
 		return false
 	}
 	sent := callerid.DigitsOf(t.cdr.Callee)

@@ -2,23 +2,34 @@ package call
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/media"
 	"tandem/media/sdp"
 	"tandem/node/call/leg"
+	"tandem/sip"
 )
 
 // hasBrowser reports whether a party uses WebRTC, or will be offered it.
 func (mp *mediaPath) hasBrowser() bool {
-	return sdp.IsWebRTC(mp.setup.offer) || mp.legs[media.B].expectsWebRTC() || mp.setup.late && mp.legs[media.A].expectsWebRTC()
+	return sdp.IsWebRTC(mp.setup.offer) || mp.legs[media.B].expectsWebRTC() || mp.setup.late && mp.legs[media.A].expectsWebRTC() ||
+		mp.hunt.forks() && slices.ContainsFunc(mp.plan.Candidates, mp.leadsToBrowser)
+}
+
+// leadsToBrowser reports whether a route is offered WebRTC. The contacts that ring together must all use the relay or all bypass it.
+func (mp *mediaPath) leadsToBrowser(k calls.Candidate) bool {
+	return mp.kit.offersWebRTC(sip.Peer{Transport: transportOf(k.Flow.Via), Addr: netAddr(k.Flow.Peer)}, &k.Profile)
 }
 
 // expectsWebRTC reports whether the party is offered WebRTC as long as it has sent no SDP.
-func (l *party) expectsWebRTC() bool {
-	return l.kit.cfg.Policy.WebSocket(l.at) && l.profile().SRTP != directory.SRTPOff && !l.vacant() && l.kit.allowsWebRTC()
+func (l *party) expectsWebRTC() bool { return !l.vacant() && l.kit.offersWebRTC(l.at, l.profile()) }
+
+func (k *kit) offersWebRTC(to sip.Peer, p *directory.Profile) bool {
+	return k.cfg.Policy.WebSocket(to) && p.SRTP != directory.SRTPOff && k.allowsWebRTC()
 }
 
 // allowsWebRTC reports whether all nodes can take over the call of a browser. The level never falls, so the state is read

@@ -26,14 +26,33 @@ func (l *party) phone() string {
 	return l.hunt.calledPhone
 }
 
-// bindings returns the registered contacts of the leg's phone or gateway.
-func (l *party) bindings() []directory.Binding {
+// contacts returns all registered contacts of the leg's phone or gateway.
+func (l *party) contacts() []directory.Binding {
 	return l.kit.cfg.Policy.Bindings(l.gateway(), l.phone(), l.side == media.A)
+}
+
+// bindings returns the contacts at which the party may be.
+func (l *party) bindings() []directory.Binding {
+	all, foreign := l.contacts(), func(b directory.Binding) bool { return !l.accepts(b.Flow.Credential) }
+	if slices.ContainsFunc(all, foreign) {
+		return slices.DeleteFunc(slices.Clone(all), foreign)
+	}
+	return all
+}
+
+// accepts reports whether a device that has authenticated with a short-lived credential, or with "" for the password, may act
+// for the party. A credential is good only for its own calls, or it could listen to the others and transfer them without limits.
+func (l *party) accepts(credential string) bool {
+	if credential == "" {
+		return true
+	}
+	rec, ok := l.kit.cfg.Records.Call(l.id)
+	return ok && rec.CredentialOf(l.bit()) == credential
 }
 
 // deviceAt returns the ID of the registration that this leg's phone made over the given connection, or "" if none.
 func (l *party) deviceAt(flow directory.Flow) string {
-	for _, b := range l.bindings() {
+	for _, b := range l.contacts() {
 		if b.Flow.Peer == flow.Peer && b.Flow.ServiceAddr == flow.ServiceAddr && b.Flow.ID == flow.ID {
 			return b.ID
 		}

@@ -31,7 +31,7 @@ func (l *party) request(now time.Time, ev request) {
 		l.count(Denied)
 		l.do(rejectOnce{ev.req, ev.tx, 481})
 		return
-	case ev.checked && ev.subscriber == l.subscriber(): // the device has changed its network
+	case ev.checked && ev.subscriber == l.subscriber() && l.accepts(ev.req.Credential): // the device has changed its network
 		if d.Accepts(ev.req.CSeq) {
 			l.moveTo(now, ev.req.Source.Addr.Addr().Unmap())
 		}

@@ -31,7 +31,7 @@ func (l *party) provenAt(ip netip.Addr) bool {
 
 // subscriber returns the name under which the leg's phone or gateway registers, or "" if it does not.
 func (l *party) subscriber() string {
-	if bindings := l.bindings(); len(bindings) > 0 {
+	if bindings := l.contacts(); len(bindings) > 0 {
 		return bindings[0].Number
 	}
 	return l.phone()

@@ -57,7 +57,8 @@ func TestPartyChangesItsAddress(t *testing.T) {
 				w.caller.sdp = strings.ReplaceAll(w.caller.sdp, "10.1.0.1", named)
 				w.bindCaller(callerAddr)
 				w.node.control.listener(netipAddr(nodeAddr).Addr()).Authenticate = func(req *sip.Request, _ *sip.ServerTx) (string, bool) {
-					return map[sip.Method]string{sip.UPDATE: "gateway:pbx", sip.INFO: "gateway:other"}[req.Method], true
+					req.Credential = map[sip.Method]string{sip.OPTIONS: "web"}[req.Method]
+					return map[sip.Method]string{sip.UPDATE: "gateway:pbx", sip.OPTIONS: "gateway:pbx", sip.INFO: "gateway:other"}[req.Method], true
 				}
 				if w.connect(); !w.heardFrom(callerAddr) {
 					t.Fatal("no audio at the first address")
@@ -78,6 +79,12 @@ func TestPartyChangesItsAddress(t *testing.T) {
 		}, false)
 		story("RTP alone", func(*world, *phone) {}, false)
 		story("a new registration", func(w *world, _ *phone) { w.bindCaller(roamingAddr) }, true)
+		story("a new registration with another call's credential", func(w *world, _ *phone) {
+			b := newBinding("sip:pbx@"+callerAddr, roamingAddr)
+			b.Flow.Credential = "web"
+			w.bind(b)
+		}, false)
+		story("the digest of another call's credential", func(w *world, p *phone) { w.asIf(w.caller, p, sip.OPTIONS, "") }, false)
 		story("a registration after a takeover", func(w *world, _ *phone) {
 			w.failOver()
 			pause(2 * time.Second) // the new owner counts the silence from the takeover

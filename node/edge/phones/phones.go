@@ -194,7 +194,8 @@ func (l *Listener) Caller(req *sip.Request, tx *sip.ServerTx) (number, gateway s
 }
 
 // Subscriber authenticates a request within a call, and returns the name under which its sender registers. The sender
-// must be allowed to register from its address. If ok is false, it has already responded to the request or dropped it.
+// must be allowed to register from its address. It sets req.Credential. If ok is false, it has already responded to the
+// request or dropped it.
 func (l *Listener) Subscriber(req *sip.Request, tx *sip.ServerTx) (name string, ok bool) {
 	user, ok := l.authenticate(req, tx, asProxy)
 	if !ok {
@@ -202,6 +203,7 @@ func (l *Listener) Subscriber(req *sip.Request, tx *sip.ServerTx) (name string, 
 	}
 	l.s.cfg.Directory.View(func(st *fsm.State) {
 		who, found := st.Directory.SubscriberOf(user)
+		req.Credential = who.Credential
 		name, ok = who.Name, found && st.Directory.MayRegister(who.Name, l.flowOf(req))
 	})
 	if !ok {
