@@ -78,14 +78,15 @@ func (l turnovers) rows() []bookRow {
 	return rows
 }
 
-// tally adds the statistics of the ledger to turnovers. The movements of one book follow each other, so it remembers the last book.
-type tally struct {
+// ledgerReader adds the statistics of the ledger to turnovers. The movements of one book follow each other, so it
+// remembers the last book.
+type ledgerReader struct {
 	turnovers
 	book book
 	last *turnover
 }
 
-func (l *tally) at(b book) *turnover {
+func (l *ledgerReader) at(b book) *turnover {
 	if l.last == nil || b != l.book {
 		l.book, l.last = b, l.turnovers.at(b)
 	}
@@ -93,7 +94,7 @@ func (l *tally) at(b book) *turnover {
 }
 
 // count adds a movement within the period (step 0), or removes a later movement from the closing balances.
-func (l *tally) count(k stats.Key, t *stats.Totals) {
+func (l *ledgerReader) count(k stats.Key, t *stats.Totals) {
 	side, account, _ := strings.Cut(k.Selected, ":")
 	amount := t.Amount(stats.Charge)
 	customer := func() *turnover { return l.at(book{ledger.Customer.String() + ":" + account, k.Currency}) }
@@ -128,7 +129,7 @@ func (j *job) readLedger(ctx context.Context) (turnovers, error) {
 		return nil, ErrIncomplete
 	}
 	q.Cuts = []core.Time{j.end()}
-	count := (&tally{turnovers: l}).count
+	count := (&ledgerReader{turnovers: l}).count
 	err := j.Stats.Each(ctx, q, count)
 	if !q.EveryName {
 		for _, q.Name = range []string{ledger.GiftPrefix + j.Account, ledger.ArrearsPrefix + j.Account} {
