@@ -326,6 +326,9 @@ func (s *Session) State() State {
 			continue
 		}
 		state.Remote[side], state.Codec[side] = l.remote, l.format.Codec
+		if l.remote.Opaque && l.format.Codec != codec.None {
+			state.Remote[side].Formats = sdp.Formats{l.format}
+		}
 		state.Learned[side] = Learned{RTP: l.rtp.peer, RTCP: l.rtcp.peer, LeftRTP: l.rtp.leftBehind(), LeftRTCP: l.rtcp.leftBehind()}
 		if l.secure != nil {
 			state.Heard[side], state.Said[side] = l.secure.heard.Sources, l.secure.said.Sources
@@ -342,7 +345,7 @@ func (s *Session) restore(state State) error {
 		if remote == (Remote{}) {
 			continue
 		}
-		if err := s.SetRemote(Side(side), remote); err != nil {
+		if err := s.SetRemote(Side(side), state.Described(Side(side))); err != nil {
 			return err
 		}
 		s.change(func() { // a call that is taken over is never rejected, even if it exceeds the budget

@@ -32,13 +32,22 @@ const (
 // belongs to no session.
 type State struct {
 	Port    [2]uint16   // local RTP port, by Side
-	Remote  [2]Remote   // zero for a side whose SDP has not been received
+	Remote  [2]Remote   // zero for a side whose SDP has not been received; see Described
 	Codec   [2]codec.ID // the codec that each side has agreed to; see Session.Agree
 	Learned [2]Learned
 	Heard   [2]Sources // counters of the SRTP streams from each side
 	Said    [2]Sources // counters of the SRTP streams to each side
 
 	Renumbered [2]bool // the side's SRTP has the relay's own SSRC, so the counters in Said are out of date
+}
+
+// Described returns what a side's SDP says. During a T.38 fax, Remote also holds the format to which the audio will return.
+func (s *State) Described(side Side) Remote {
+	remote := s.Remote[side]
+	if remote.Opaque {
+		remote.Formats = sdp.Formats{}
+	}
+	return remote
 }
 
 // version returns the format version in which s must be encoded. A state with SRTP uses a different version.

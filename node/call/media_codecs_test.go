@@ -338,3 +338,12 @@ func TestHoldMusicRespectsTheBudget(t *testing.T) {
 		w.over()
 	})
 }
+
+// The parties have no codec in common, so the new owner must know the codecs from before the fax.
+func TestTranscodingResumesAfterAFaxAndATakeover(t *testing.T) {
+	for _, cell := range []string{
+		"direct g722 a-faxes takeover", "direct a-changes-alone b-faxes displaced", "callback g722 b-faxes displaced", "menu g722 a-faxes takeover",
+	} {
+		t.Run(cell, func(t *testing.T) { inCell(t, cell, (*matrixCall).run) })
+	}
+}

@@ -147,10 +147,10 @@ func (m *Media) Restore(cfg media.SessionConfig, states []media.StreamState, ope
 	if err != nil {
 		return err
 	}
-	m.stream, m.secondary = stream{section: voice.Section, session: session, remote: voice.Remote}, nil
+	m.stream, m.secondary = stream{section: voice.Section, session: session, remote: [2]media.Remote{voice.Described(media.A), voice.Described(media.B)}}, nil
 	cfg.Timeout = noTimeout()
 	for _, state := range states[1:] {
-		s := &stream{section: state.Section, remote: state.Remote}
+		s := &stream{section: state.Section, remote: [2]media.Remote{state.Described(media.A), state.Described(media.B)}}
 		if s.session, err = open(cfg, state.State); !m.failed(s, err) {
 			m.secondary = append(m.secondary, s)
 		}

@@ -38,7 +38,8 @@ func VoiceOf(rec *calls.Call) (Voice, error) {
 	if err := errors.Join(errParty, errOther); err != nil {
 		return Voice{}, err
 	}
-	format := streams[0].Remote[side].Formats.Find(streams[0].Codec[side])
+	formats := streams[0].Described(side).Formats
+	format := formats.Find(streams[0].Codec[side])
 	offer, err := sdp.AgreedOffer(party.Listener, other.Sent, party.Sent, cmp.Or(format.Codec.String(), rec.Codec))
 	if err != nil && format.Codec != codec.None { // the call is transcoded
 		offer, err = sdp.WithFormats(sdp.PlayableOffer(party.Listener), sdp.Formats{format})
