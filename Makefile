@@ -101,7 +101,7 @@ test: ## run the tests of all packages, with long tests shortened; needs only Go
 # Each of these two groups runs its targets in order. Those that can use both cores come last.
 .PHONY: acceptance real-time virtual-time
 acceptance: ## run the race detector, simulations, fuzzing and end-to-end tests; as root, it installs missing programs
-	@$(MAKE) --no-print-directory -j 2 -O race e2e-programs exact planted fuzz long-real oracles FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/webrtc ./media/codec ./media/codec/internal/g729'
+	@$(MAKE) --no-print-directory -j 2 -O race e2e-programs exact planted fuzz long-real oracles FUZZTIME=2000x FUZZ='./sip ./sip/h323/internal/per ./sip/h323/pdu ./media ./media/sdp ./media/webrtc ./node/call/stream ./media/codec ./media/codec/internal/g729'
 	@$(MAKE) --no-print-directory race-node
 	@$(MAKE) --no-print-directory -j 2 real-time virtual-time
 real-time:

@@ -100,7 +100,7 @@ func (l *leg) checked(src netip.AddrPort) bool {
 	return src == l.rtp.peer || slices.Contains(l.browser.paths[:], src)
 }
 
-// negotiates handles a STUN or DTLS datagram, and returns false if the side is no browser.
+// negotiates handles a STUN or DTLS datagram, and returns false if the side is not a browser.
 func (s *Session) negotiates(at component, b []byte, src netip.AddrPort, now time.Duration) (browser bool) {
 	var response []byte
 	s.locked(func() {
@@ -241,7 +241,7 @@ type Handshake struct {
 	Err  error // why the handshake has failed
 }
 
-// Handshake returns the state of a side's handshake. It is zero if the side is no browser.
+// Handshake returns the state of a side's handshake. It is zero if the side is not a browser.
 func (s *Session) Handshake(side Side) Handshake {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -44,6 +44,7 @@ func (s *Session) Connect(v Voice) {
 func (s *Session) Disconnect(side Side) {
 	s.change(func() {
 		l := &s.legs[side]
+		l.leaveBrowser()
 		l.known, l.remote, l.secure, l.format = false, Remote{}, nil, sdp.Format{}
 	})
 }

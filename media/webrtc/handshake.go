@@ -40,7 +40,7 @@ type Handshake struct {
 	Done   func(Keys) // called once, before our last flight is sent
 }
 
-// Run performs the handshake. It then goes on until ctx ends, because the party repeats its last flight if ours is lost.
+// Run performs the handshake. It then continues until ctx ends, because the party repeats its last flight if ours is lost.
 // It returns nil if Done was called. It never closes the association, since that would end the party's audio.
 func (h *Handshake) Run(ctx context.Context) error {
 	conn, err := h.server()

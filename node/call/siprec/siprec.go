@@ -108,6 +108,11 @@ func (c *Copy) tryPaths(ctx context.Context) error {
 		if err = s.run(ctx); err == nil || s.recorded || ctx.Err() != nil {
 			break
 		}
+		select {
+		case <-c.ended:
+			return nil
+		default:
+		}
 	}
 	return err
 }

@@ -50,7 +50,6 @@ type conn struct {
 	partial bool      // further frames of the message follow
 	binary  bool      // the message is not text
 	size    int       // bytes in the latest frame
-	heard   bool      // a frame has arrived
 	lostAt  time.Time // when the reader last heard the server, or saw the connection fail
 
 	out bytes.Buffer
@@ -136,7 +135,7 @@ func (c *conn) readFrame() (text []byte, _ error) {
 	if h.Length > int64(maxMessage-before) {
 		return nil, errTooLarge
 	}
-	c.size, c.heard = int(h.Length), true
+	c.size = int(h.Length)
 	c.message = slices.Grow(c.message, c.size)
 	payload := c.message[before : before+c.size]
 	if _, err := io.ReadFull(c.in, payload); err != nil {

@@ -65,7 +65,8 @@ func (s *Stream) send(ctx context.Context, m *messages, failed <-chan error) err
 	c, media := m.conn, m.media
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for pinged := (time.Time{}); ; timer.Reset(feed.Poll) {
+	// The first ping is early, so that a quiet server can show that the connection is steady.
+	for pinged := time.Now().Add(steadyAfter - pingEvery); ; timer.Reset(feed.Poll) {
 		select {
 		case <-ctx.Done():
 			return nil

@@ -32,7 +32,7 @@ const (
 	Patience = 5 * time.Second
 	// The pause between two attempts to connect doubles from firstPause. A copy reaches longestPause.
 	firstPause, longestPause = 100 * time.Millisecond, 10 * time.Second
-	// steadyAfter is how long a connection must last to count as restored. The server must also have sent something on it.
+	// steadyAfter is how long the server must still be heard on a new connection for it to count as restored.
 	steadyAfter = time.Second
 	// maxKeys limits the key presses that wait to be sent. Further keys are dropped.
 	maxKeys = 64
@@ -138,7 +138,7 @@ func (s *Stream) Run(ctx context.Context) {
 			s.cfg.Notify(Event{Kind: Connected})
 			began := time.Now()
 			err, reconnects = s.serve(ctx, c, reconnects), true
-			steady = c.heard && time.Since(began) >= steadyAfter
+			steady = c.lostAt.Sub(began) >= steadyAfter
 		}
 		switch {
 		case err == nil || dialling.Err() != nil:

@@ -259,6 +259,20 @@ func TestAgentThatAcceptsButIsSilent(t *testing.T) {
 	})
 }
 
+// An agent's library may serve each new connection until its queue is full.
+func TestAgentThatHangsSoonAfterEachStart(t *testing.T) {
+	inRig(t, true, func(r *rig) {
+		pause(3 * time.Second)
+		for range 8 * (silentFor + Patience) / steadyAfter {
+			r.server.Last().Freeze()
+			pause(steadyAfter / 2)
+		}
+		if ev := r.last(); ev.Kind != Failed {
+			t.Errorf("the last event is %v", ev)
+		}
+	})
+}
+
 // A receiver that restarts may close its connections in the normal way.
 func TestCopyContinuesAfterAHangUp(t *testing.T) {
 	inRig(t, false, func(r *rig) {
