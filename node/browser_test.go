@@ -142,7 +142,7 @@ func (b *browser) serve() {
 }
 
 // TestBrowser checks that a phone in a web page can register at one node over WebSocket and be called through another
-// node.
+// node. This phone uses plain RTP.
 func TestBrowser(t *testing.T) {
 	port := hosttest.FreePort(t, "127.0.0.42")
 	l := newLab(t, func(c *config.Config) {
@@ -151,7 +151,7 @@ func TestBrowser(t *testing.T) {
 	l.objects(netip.MustParseAddrPort("127.0.0.52:9"))
 	l.announced()
 	const number = "8613900000002"
-	l.do(0, &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Secrets: []directory.Secret{
+	l.do(0, &fsm.Put{Record: &directory.Phone{Number: number, Account: "acme", Profile: directory.Profile{SRTP: directory.SRTPOff}, Secrets: []directory.Secret{
 		{Algorithm: "SHA-256", Realm: "tandem", HA1: auth.HA1(number, "tandem", "wonder", auth.SHA256)},
 	}}})
 	var phone *browser

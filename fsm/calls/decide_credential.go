@@ -30,3 +30,11 @@ func (c *Call) CredentialOf(leg Legs) string {
 	}
 	return c.candidate().Flow.Credential
 }
+
+const notItsCall = "a short-lived credential can replace only its own calls"
+
+// mayReplace reports whether a party with the given credential, or "" for none, may name a leg in a Replaces header.
+func (s *State) mayReplace(credential string, of CallLeg) bool {
+	c := s.live.Get(of.Call)
+	return credential == "" || c == nil || c.CredentialOf(of.Leg) == credential
+}

@@ -83,6 +83,8 @@ func (s *State) ReferCall(tx *core.Tx, b *ReferCall) Result {
 		return refuse(core.Conflict, "the transfer has failed, or another transfer is in progress")
 	case !allowed:
 		return refuse(core.CalleeForbidden, "this phone or gateway may not transfer calls")
+	case !s.mayReplace(c.CredentialOf(b.By), CallLeg{b.Replaces, b.Replaced}):
+		return refuse(core.CalleeForbidden, notItsCall)
 	}
 	referral := Referral{By: b.By, CSeq: b.CSeq, Status: 200}
 	ringing := b.consultation(s, c)
@@ -239,6 +241,10 @@ func (s *admission) findReplaced(d *decision) {
 	stays, _ := s.calls.OtherParty(b.Replaces.Call, b.Replaces.Leg)
 	if _, allowed := s.directory.MayTransfer(d.mappingGateway); !allowed || stays == nil || s.calls.live.Get(b.Replaces.Call).side(b.Replaces.Leg) != d.mappingGateway {
 		d.refuse(core.CalleeForbidden, "the INVITE with Replaces is rejected: %q may not transfer calls, or is not a party of the call that it wants to replace", d.mappingGateway)
+		return
+	}
+	if !s.calls.mayReplace(d.credential, b.Replaces) {
+		d.refuse(core.CalleeForbidden, notItsCall)
 		return
 	}
 	d.routes = []Candidate{{Egress: &directory.Egress{Media: directory.MediaMustOn}, Service: ServiceReplace, Replaces: b.Replaces}}

@@ -117,7 +117,10 @@ func (s *State) carryOut(tx *core.Tx, cmd *core.Command, d *decision) Result {
 	s.recordScreening(tx, d)
 	if d.code == core.CalleeBusy && d.access.CallsBack {
 		decided := d.detail // the result stays as a simulation predicts it, and the CDR gets the outcome of the request
-		d.detail = s.services.RequestCallback(tx, d.numbers.Callee.Number, d.caller, d.mappingGateway, b.Answers)
+		d.detail = "a short-lived credential cannot request a callback"
+		if d.credential == "" {
+			d.detail = s.services.RequestCallback(tx, d.numbers.Callee.Number, d.caller, d.mappingGateway, b.Answers)
+		}
 		r := s.refuseCall(tx, cmd, b, d, at)
 		r.Detail = decided
 		return r

@@ -204,6 +204,9 @@ func (h *host) Dial(d *menu.Dialogue) string {
 	if order.Account == "" { // the menu was edited during the call; the caller's own account must not pay instead
 		return "not-connected"
 	}
+	if h.limited && d.Bound { // a callback has signed the party in
+		return "blocked"
+	}
 	if d.Card != "" {
 		if failure := h.use(d.Card, ""); failure != "" {
 			return failure

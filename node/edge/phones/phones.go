@@ -298,7 +298,8 @@ func (l *Listener) earlierConnections(body core.Body) (all []sip.Conn) {
 	var known []directory.Binding
 	l.s.cfg.Directory.View(func(st *fsm.State) { known = st.Directory.Bindings(put.Number) })
 	for i := range known {
-		if conn, err := strconv.ParseUint(known[i].Flow.ID, 10, 64); err == nil && put.Reconnects(&known[i]) {
+		own := put.Flow.Credential == "" || put.Flow.Credential == known[i].Flow.Credential // or it would get another device's requests
+		if conn, err := strconv.ParseUint(known[i].Flow.ID, 10, 64); err == nil && own && put.Reconnects(&known[i]) {
 			all = append(all, sip.Conn(conn))
 		}
 	}

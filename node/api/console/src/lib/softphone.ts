@@ -105,6 +105,7 @@ export class Softphone {
     else {
       const status = (await this.request("BYE"))?.status;
       if (status === 200 || status === 481) this.enter("ended");
+      else if (status === 403 || status === 407) this.enter("broken", `BYE: ${status}`);
       else this.watch();
     }
   }
