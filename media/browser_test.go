@@ -137,3 +137,15 @@ func BenchmarkBrowserPacket(b *testing.B) {
 		}
 	}
 }
+
+// A route that has failed may have been a browser, which still sends its checks.
+func TestDisconnectedBrowserIsForgotten(t *testing.T) {
+	inBubble(t, func(w *world) {
+		s, a, _ := w.call()
+		w.setRemote(s, A, browserAt(sdp.SuiteNone))
+		s.Disconnect(A)
+		if a.raw(s.Local(A).Port(), nomination("secret")); a.got() != 0 || s.failed.Load() {
+			t.Errorf("the check is answered, or the session has failed: %v", s.failed.Load())
+		}
+	})
+}

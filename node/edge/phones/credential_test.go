@@ -45,3 +45,25 @@ func TestCredential(t *testing.T) {
 		t.Errorf("after the expiry, INVITE got %+v", a)
 	}
 }
+
+// The successor of a connection gets the requests of its calls.
+func TestCredentialSucceedsOnlyItsOwnConnection(t *testing.T) {
+	for first, want := range map[string]int{"web": 1, "other": 0, "": 0} {
+		w := newWorld(t)
+		for _, id := range []string{"web", "other"} {
+			w.apply(&directory.SetCredential{Phone: "1001", ID: id, For: time.Hour, MaxLength: time.Minute})
+		}
+		register := func(connection, credential string) *directory.PutBinding {
+			return &directory.PutBinding{
+				Number: "1001", CallID: connection, CSeq: 1, Contacts: []directory.Contact{{URI: "sip:a@a.invalid", For: time.Hour}},
+				Flow: directory.Flow{
+					ServiceAddr: "127.0.0.1", Via: "wss", Peer: addrOf(w.addr), Node: "n1", Incarnation: 1, ID: connection, Credential: credential,
+				},
+			}
+		}
+		w.apply(register("1", first))
+		if got := (&Listener{s: w.service}).earlierConnections(register("2", "web")); len(got) != want {
+			t.Errorf("after a registration with the credential %q, the earlier connections are %v", first, got)
+		}
+	}
+}
