@@ -106,7 +106,7 @@ func (b *SetCredential) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
-// SetCredential creates a credential, and removes those of the phone that have expired.
+// SetCredential creates a credential, and removes the phone's expired credentials.
 func (s *State) SetCredential(tx *core.Tx, b *SetCredential) core.Outcome {
 	p := s.phones.Get(b.Phone)
 	if p == nil || b.Account != "" && b.Account != p.Account {

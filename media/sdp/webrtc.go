@@ -136,7 +136,7 @@ func isToken(s string, shortest, longest int) bool {
 	return len(s) >= shortest && len(s) <= longest && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ':' })
 }
 
-// WithoutWebRTC returns the SDP as that of a plain RTP device at the given address. Only the codecs and the direction of
+// WithoutWebRTC returns the SDP that a plain RTP device at the address would send. Only the codecs and the direction of
 // the main stream remain, and all other streams are rejected. Errors wrap ErrNoAudio.
 func (d Description) WithoutWebRTC(host netip.Addr) ([]byte, error) {
 	audio, err := d.Audio()
@@ -187,7 +187,7 @@ func (d Description) ForBrowser(rw Rewriting, w WebRTC) ([]byte, error) {
 		p.writeCodecs(&r.out, rw.Local.Port(), webProfile)
 		fmt.Fprintf(&r.out, "a=%s\r\na=mid:%s\r\na=msid:call voice\r\na=rtcp-mux\r\na=setup:passive\r\n", direction, mids[i])
 		fmt.Fprintf(&r.out, "a=fingerprint:%s\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\n", w.Fingerprint, w.Ufrag, w.Password)
-		// The priority is that of a host candidate for RTP (RFC 8445 section 5.1.2.1).
+		// A host candidate for RTP has this priority (RFC 8445 section 5.1.2.1).
 		fmt.Fprintf(&r.out, "a=candidate:1 1 udp 2130706431 %s %d typ host\r\na=end-of-candidates\r\n", host, rw.Local.Port())
 	}
 	return r.out.Bytes(), nil

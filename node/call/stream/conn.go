@@ -92,7 +92,7 @@ func dial(ctx context.Context, cfg *Config) (*conn, error) {
 	return nil, err
 }
 
-// sign adds two signatures of the URL. The first is that of our webhooks, which also covers the time and the stream's ID.
+// sign adds two signatures of the URL. The first is our webhook signature, which also covers the time and the stream's ID.
 // The second is the one that servers written for Twilio check.
 func sign(h http.Header, cfg *Config) {
 	if cfg.Secret == "" {

@@ -44,7 +44,7 @@ func (r *round) readWebRTC(d sdp.Description, m sdp.Media) (sdp.WebRTC, error) {
 	return d.WebRTC(m)
 }
 
-// asBrowser turns the description of a party's DTLS stream into that of a browser.
+// asBrowser marks the description of a party's DTLS stream as a browser's stream.
 func (r *round) asBrowser(remote *media.Remote, in SDP, d sdp.Description, m sdp.Media) error {
 	theirs, err := r.readWebRTC(d, m)
 	if err != nil {
@@ -115,7 +115,7 @@ func (r *round) renderForBrowser(to media.Side, body []byte, rw sdp.Rewriting) (
 	return numbered(r.Parties[to].Leg, rw, func(rw sdp.Rewriting) ([]byte, error) { return d.ForBrowser(rw, ours) })
 }
 
-// fromBrowser turns a browser's SDP into that of a SIP device. The device uses SRTP if the receiver inherits the
+// fromBrowser turns a browser's SDP into a SIP device's SDP. The device uses SRTP if the receiver inherits the
 // encryption of the other side.
 func (r *round) fromBrowser(to media.Side, body []byte) ([]byte, error) {
 	d, audio, err := r.parseAudio(body)
