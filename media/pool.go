@@ -2,6 +2,7 @@ package media
 
 import (
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"syscall"
@@ -17,8 +18,8 @@ const (
 	busyPairs = 64
 	// minPooled is the smallest number of pooled sets among which one is chosen, so that the next port stays hard to guess.
 	minPooled = 128
-	// maxPooled is enough for about 1,000 calls per second. The pool also never takes more than an eighth of the process's
-	// file descriptors.
+	// maxPooled is enough for about 1,000 calls per second. The pool also never takes more than a quarter of the process's
+	// file descriptors, and gives them up when a session needs them.
 	maxPooled = 2048
 	// pooledFor is how long unused sockets are kept.
 	pooledFor = 10 * time.Second
@@ -65,7 +66,7 @@ type socketPool struct {
 func newSocketPool() *socketPool {
 	var files syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // after an error, the limit is zero and no sockets are kept
-	return &socketPool{limit: int(min(maxPooled, files.Cur/8/components)), byPort: map[uint16]*socketSet{}}
+	return &socketPool{limit: int(min(maxPooled, files.Cur/4/components)), byPort: map[uint16]*socketSet{}}
 }
 
 // take allocates the ports of a random set, if there are enough to choose from. The argument leave is the number of
@@ -175,6 +176,17 @@ func (r *Relay) expirePooled(age time.Duration) error {
 	pool.resting, pool.ready = slices.DeleteFunc(pool.resting, gone), slices.DeleteFunc(pool.ready, gone)
 	r.mu.Unlock()
 	return r.closePooled(old)
+}
+
+// freeDescriptors closes the pooled sockets of all relays that share the ports, and reports whether there were any.
+func (r *Relay) freeDescriptors() bool {
+	r.mu.Lock()
+	sets := slices.Collect(maps.Values(r.pool.byPort))
+	r.mu.Unlock()
+	if err := r.closePooled(sets); err != nil {
+		r.cfg.Logger.Warn("closing unused media sockets failed", "err", err)
+	}
+	return len(sets) > 0
 }
 
 // closePooled closes pooled sockets. Each stays listed until it is closed, so that no session binds its port too early.

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"runtime"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +19,7 @@ type socketTable struct {
 	bound map[netip.AddrPort]*tableLink
 	next  []netip.AddrPort // opened, and not yet attached
 	opens int
+	limit int // of open sockets; 0 means none
 }
 
 func (e *socketTable) open(addr netip.AddrPort) (int, error) {
@@ -25,6 +27,9 @@ func (e *socketTable) open(addr netip.AddrPort) (int, error) {
 	defer e.mu.Unlock()
 	if e.bound[addr] != nil {
 		return 0, fmt.Errorf("%s is in use", addr)
+	}
+	if e.limit > 0 && len(e.bound) >= e.limit {
+		return 0, syscall.EMFILE
 	}
 	e.next, e.opens = append(e.next, addr), e.opens+1
 	return -1, nil
@@ -190,6 +195,13 @@ func TestPoolIsLimited(t *testing.T) {
 		if _, open := o.table.counts(); open != 50*components {
 			t.Errorf("%d sockets are kept", open)
 		}
+	})
+}
+
+func TestPoolGivesUpItsDescriptors(t *testing.T) {
+	inOffice(t, func(o *office) {
+		o.table.limit = 50 * components
+		o.calls(o.relay, 500, 1000, nil) // all of them begin while the pooled sockets are in quarantine
 	})
 }
 

@@ -37,7 +37,16 @@ func (r *Relay) attachBare(s *Session, ip netip.Addr, to bareEngine, keep func(l
 }
 
 // attach opens the session's sockets on an IP address and hands them to an engine, which passes their link to keep.
+// If the process has no free file descriptor, the pooled sockets make room.
 func (r *Relay) attach(s *Session, ip netip.Addr, keep func(link)) error {
+	err := r.openSockets(s, ip, keep)
+	if errors.Is(err, syscall.EMFILE) && r.freeDescriptors() {
+		return r.openSockets(s, ip, keep)
+	}
+	return err
+}
+
+func (r *Relay) openSockets(s *Session, ip netip.Addr, keep func(link)) error {
 	if r.cfg.Open != nil {
 		if fast, ok := r.fastEngine().(bareEngine); ok {
 			return r.attachBare(s, ip, fast, keep)
