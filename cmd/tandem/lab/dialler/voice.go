@@ -90,7 +90,7 @@ func (c Config) OpenVoice() (_ *Voice, err error) {
 	for i := range v.headers {
 		v.vectors[i].Base = &v.packets[i][0]
 		h := &v.headers[i].header
-		h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&v.names[i])), unix.SizeofSockaddrInet4, &v.vectors[i]
+		h.Namelen, h.Iov = unix.SizeofSockaddrInet4, &v.vectors[i]
 		h.SetIovlen(1)
 	}
 	return v, nil
@@ -185,6 +185,9 @@ func (v *Voice) receive(side int, heard []time.Time, r *VoiceReport) {
 func (v *Voice) transfer(call uintptr, side, n, size int) int {
 	for i := range n {
 		v.vectors[i].SetLen(size)
+		if v.headers[i].header.Name = nil; call == unix.SYS_SENDMMSG { // the kernel need not copy the source of a packet
+			v.headers[i].header.Name = (*byte)(unsafe.Pointer(&v.names[i]))
+		}
 	}
 	done, _, errno := unix.Syscall6(call, uintptr(v.sockets[side]), uintptr(unsafe.Pointer(&v.headers[0])), uintptr(n), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
