@@ -18,8 +18,9 @@ func (a *app) tokenCommand() *cobra.Command {
 
 func (a *app) tokenCreate() *cobra.Command {
 	cmd := &cobra.Command{Use: "create NAME", Short: "Create an API token, which is shown only once", Args: cobra.ExactArgs(1)}
-	role := cmd.Flags().String("role", client.RoleViewer, "viewer, auditor, operator, billing, routing, chaos, admin or reseller")
+	role := cmd.Flags().String("role", client.RoleViewer, "viewer, auditor, operator, billing, routing, chaos, admin, reseller or portal")
 	reseller := cmd.Flags().String("reseller", "", "with --role reseller: the reseller account to which the token is limited")
+	account := cmd.Flags().String("account", "", "with --role portal: the customer or carrier account to which the token is limited")
 	scopes := cmd.Flags().StringSlice("scope", nil, "limit the token to part of the API, such as calls, cdrs:read or get-account; can be repeated")
 	networks := cmd.Flags().StringSlice("from", nil, "accept the token only from this address or network; can be repeated")
 	hide := cmd.Flags().Bool("hide-numbers", false, "show only the first digits of telephone numbers, and forbid changes to the configuration")
@@ -28,7 +29,7 @@ func (a *app) tokenCreate() *cobra.Command {
 	lifetime := cmd.Flags().Duration("expires", 0, "lifetime of the token; 0 means until it is revoked")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		t, r, err := c.CreateToken(ctx, client.TokenSettings{
-			Name: args[0], Role: *role, Reseller: *reseller,
+			Name: args[0], Role: *role, Reseller: *reseller, Account: *account,
 			Expires: client.Seconds(*lifetime), Scopes: *scopes, Networks: *networks, MayListen: *listen, MayCall: *call, HideNumbers: *hide,
 		})
 		if err != nil {
@@ -60,7 +61,7 @@ func (a *app) tokenList() *cobra.Command {
 		return render.List(a.Printer(), items, []render.Column[T]{
 			cli.Col("ID", func(t T) any { return t.ID }),
 			cli.Col("NAME", func(t T) any { return t.Name }),
-			cli.Col("ROLE", func(t T) any { return strings.TrimSpace(t.Role + " " + t.Reseller) }),
+			cli.Col("ROLE", func(t T) any { return strings.TrimSpace(t.Role + " " + t.Reseller + t.Account) }),
 			cli.Col("CREATED", func(t T) any { return t.Created }),
 			cli.Col("EXPIRES", func(t T) any { return t.Expires }),
 			cli.Col("SCOPES", func(t T) any { return strings.Join(t.Scopes, ",") }),

@@ -17,7 +17,9 @@ func describeCalling(d *schema.Description, may *bool) {
 func (u *User) NeedsLevel() core.Gate { return callingLevel(u.MayCall) }
 
 // NeedsLevel implements [core.Levelled].
-func (t *Token) NeedsLevel() core.Gate { return callingLevel(t.MayCall) }
+func (t *Token) NeedsLevel() core.Gate {
+	return callingLevel(t.MayCall || t.Role == RolePortal || t.Account != "")
+}
 
 func callingLevel(may bool) core.Gate {
 	if may {

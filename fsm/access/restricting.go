@@ -109,7 +109,7 @@ var enforcers = map[core.SubjectKind]struct{ state, call, api, none string }{
 		api:  `disabled hide_numbers idle_limit networks session_limit`,
 		none: `account custom_role email identity_provider may_call may_listen name password role`,
 	},
-	core.SubjectToken: {api: `expires hide_numbers networks scopes`, none: `may_call may_listen name reseller role secret`},
+	core.SubjectToken: {api: `expires hide_numbers networks scopes`, none: `account may_call may_listen name reseller role secret`},
 	core.SubjectIdentityProvider: {
 		api:  `disabled`,
 		none: `client_id client_secret console_urls groups groups_claim issuer name scopes user_claim`,

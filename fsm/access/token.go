@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 
 	"tandem/cluster/wire"
@@ -18,6 +19,7 @@ type Token struct {
 	Expires     core.Time
 	Created     core.Time
 	Reseller    string        // for RoleReseller: the reseller to whose accounts the token is limited
+	Account     string        // for RolePortal: the account to which the token is limited
 	Scopes      []string      // parts of the API that the token may use within its role; empty means all
 	Networks    []core.Prefix // allowed source networks; empty means any
 	MayListen   bool
@@ -29,7 +31,7 @@ type Token struct {
 const maxScopes = 64
 
 var (
-	tokenRole   = schema.OneOf(slices.Concat(staffRoles, []string{RoleReseller})...)
+	tokenRole   = schema.OneOf(slices.Concat(staffRoles, []string{RoleReseller, RolePortal})...)
 	tokenScopes = schema.List(core.ShortText, maxScopes)
 	tokenHash   = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
 )
@@ -72,7 +74,13 @@ func (t *Token) Describe(d *schema.Description) {
 	describeListening(d, &t.MayListen)
 	describeHiding(d, &t.HideNumbers)
 	describeCalling(d, &t.MayCall)
+	schema.Add(d, 210, "account", &t.Account, core.AccountRef,
+		"The customer or carrier whose own data the token may use. Only for tokens with the portal role").
+		Label("Own account")
 }
+
+// Tenant returns the account to which the token is limited, or "" for a token of the staff.
+func (t *Token) Tenant() string { return cmp.Or(t.Account, t.Reseller) }
 
 // Fields implements [core.Encodable].
 func (t *Token) Fields(c *wire.Codec) {
@@ -90,6 +98,9 @@ func (t *Token) UsableFrom(a core.Addr) bool {
 func (s *State) admitToken(_ *core.Tx, t, old *Token) core.Outcome {
 	if a := s.ledger.FindAccount(t.Reseller); (t.Role == RoleReseller) != (a != nil) || a != nil && !a.IsReseller {
 		return core.Invalidf("reseller", "a token with the role reseller needs a reseller account, and tokens with other roles cannot have one")
+	}
+	if (t.Role == RolePortal) != (t.Account != "") {
+		return core.Invalidf("account", "a token with the role portal needs an account, and tokens with other roles cannot have one")
 	}
 	if old == nil {
 		t.Created = s.env.Now

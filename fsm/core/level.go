@@ -84,7 +84,7 @@ const (
 	// LevelEvidence derives the charge of a call from all that nodes have observed, in any order (package billing/talk).
 	LevelEvidence Gate = 2
 	// LevelWebRTC stores the ICE credentials and the DTLS keys of a browser with its call. Call control enforces it, because
-	// nodes of level 1 cannot read such a call. It also adds the setting may_call.
+	// nodes of level 1 cannot read such a call. It also adds the setting may_call, and tokens with the role portal.
 	LevelWebRTC Gate = 2
 	// LevelStreams adds voice agents and copies of the voice. The API enforces it too, because nodes of level 1 cannot read their
 	// settings.

@@ -317,7 +317,7 @@ func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	token, p := s.authenticate(r.Header.Get("Authorization"))
 	p = cmp.Or(p, rights.CheckSource(&token, requesterOf(r).from), rights.CheckScopes(&token, rights.Metrics()),
 		privacy.CheckOperation(&token, rights.Metrics()))
-	if token.Reseller != "" {
+	if token.Tenant() != "" {
 		p = problem.New(http.StatusForbidden, client.CodeForbidden, "only the provider's staff can read metrics").WithHint("ask your provider")
 	}
 	if p != nil {

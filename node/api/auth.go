@@ -16,6 +16,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/node/api/internal/intake"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
@@ -28,8 +29,9 @@ import (
 
 // requester identifies the API token or user that makes a request.
 type requester struct {
-	token    access.Token // for a user, a token built from the user's name and role
-	signedIn *signedIn    // nil if the request uses an API token
+	token    access.Token   // for a user, a token built from the user's name and role
+	signedIn *signedIn      // nil if the request uses an API token
+	account  ledger.Account // with the role portal: the account of the token or user
 	request  *http.Request
 	from     string // IP address
 	reason   string // the reason given for the request, if any
@@ -69,13 +71,8 @@ const (
 // tenantAnswerTime is how long a portal user or a reseller may take to read a response.
 const tenantAnswerTime = time.Minute
 
-// tenant returns the account of a portal user or of a reseller's token, or "" for the staff.
-func (a requester) tenant() string {
-	if p, ok := portalOf(a); ok {
-		return p.ID
-	}
-	return a.token.Reseller
-}
+// tenant returns the account of a customer, carrier or reseller that makes the request, or "" for the staff.
+func (a requester) tenant() string { return a.token.Tenant() }
 
 // maxReason is the length in bytes to which the reason given for a request is truncated.
 const maxReason = 256
@@ -181,6 +178,12 @@ func (s *server) identify(who *requester, op *huma.Operation) (p *problem.Error)
 	}
 	if p != nil {
 		return p
+	}
+	if who.token.Role == access.RolePortal {
+		s.cfg.State.View(func(st *fsm.State) { who.account, _ = st.Ledger.Account(who.token.Account) })
+		if who.account.ID == "" { // an empty account would select every account
+			return problem.New(http.StatusUnauthorized, client.CodeUnauthorized, "account %q no longer exists", who.token.Account)
+		}
 	}
 	return cmp.Or(rights.CheckSource(&who.token, who.from), who.authorize(op), rights.CheckListening(&who.token, op),
 		rights.CheckCalling(&who.token, op), privacy.CheckRequest(&who.token, op, who.request.URL))

@@ -51,3 +51,54 @@ func TestCredentialNeedsPermissionAndIsAudited(t *testing.T) {
 		t.Error("the credential is not revoked")
 	}
 }
+
+// A customer's server gets credentials for its own phones, and reaches nothing of the staff or of other customers.
+func TestTokenOfCustomer(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "other", Type: ledger.Customer, Currency: "USD"}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1001", Account: "acme"}})
+	w.must(&fsm.Put{Record: &directory.Phone{Number: "1002", Account: "other"}})
+	gets := func(status int, token, request, body string) string {
+		t.Helper()
+		method, path, _ := strings.Cut(request, " ")
+		res, text := w.request(method, path, token, body)
+		if res.StatusCode != status {
+			t.Errorf("%s %s: got %d, want %d: %s", request, body, res.StatusCode, status, text)
+		}
+		return text
+	}
+	admin := w.token(client.RoleAdmin)
+	for _, wrong := range []string{`"role": "portal"`, `"role": "operator", "account": "acme"`, `"role": "portal", "account": "nobody"`} {
+		gets(422, admin, "POST /api/v1/tokens", `{"name": "web", `+wrong+`}`)
+	}
+	var made client.Token
+	created := gets(200, admin, "POST /api/v1/tokens", `{"name": "web", "role": "portal", "account": "acme", "may_call": true}`)
+	if err := json.Unmarshal([]byte(created), &made); err != nil || made.Account != "acme" {
+		t.Fatalf("%s: %v", created, err)
+	}
+	const limits = `{"destinations": ["*"], "calls": 2, "max_duration": 60}`
+	gets(200, made.Secret, "POST /api/v1/phones/1001/credentials", limits)
+	gets(200, made.Secret, "DELETE /api/v1/phones/1001/credentials", "")
+	gets(404, made.Secret, "POST /api/v1/phones/1002/credentials", limits)
+	gets(404, made.Secret, "DELETE /api/v1/phones/1002/credentials", "")
+	gets(404, made.Secret, "GET /api/v1/accounts/other", "")
+	for _, path := range []string{"/metrics", "/api/v1/accounts", "/api/v1/tokens"} {
+		gets(403, made.Secret, "GET "+path, "")
+	}
+	if phones := gets(200, made.Secret, "GET /api/v1/phones?account=other", ""); !strings.Contains(phones, `"1001"`) || strings.Contains(phones, `"1002"`) {
+		t.Errorf("the token lists %s", phones)
+	}
+	trail := w.state.Access.Trail(0, 10, func(a *access.Audited) bool { return a.Action == core.KindSetCredential })
+	if len(trail) != 2 || trail[0].By.Tenant() != "acme" {
+		t.Errorf("audit trail: %+v", trail)
+	}
+}
+
+func TestTokenOfCustomerNeedsLevel2(t *testing.T) {
+	w := newWorldAt(t, 1, func(*Config) {})
+	res, text := w.request("POST", "/api/v1/tokens", w.token(client.RoleAdmin), `{"name": "web", "role": "portal", "account": "acme"}`)
+	if res.StatusCode != 409 || !strings.Contains(text, "feature level 2") {
+		t.Errorf("got %d: %s", res.StatusCode, text)
+	}
+}

@@ -20,12 +20,12 @@ import (
 	"tandem/node/client"
 )
 
-// portalOf returns the account to which a portal user is restricted, and reports whether the restriction applies.
+// portalOf returns the account to which a portal user or token is restricted, and reports whether the restriction applies.
 func portalOf(who requester) (_ redact.Portal, confined bool) {
 	if who.token.Role != access.RolePortal {
 		return redact.Portal{}, false
 	}
-	return redact.Portal{Account: &who.signedIn.account}, true
+	return redact.Portal{Account: &who.account}, true
 }
 
 // scope specifies how an operation is restricted to a portal user's account.
@@ -54,7 +54,7 @@ var portalOperations = map[string]scope{
 	"list-payment-options": scopeAccount, "start-checkout": scopeAccount, "list-online-payments": scopeList,
 	"list-payments": scopeList, "get-instructions": scopeAccount,
 	"list-dids": scopeList, "list-did-offers": scopeAccount, "list-did-targets": scopeAccount, "order-did": scopeAccount,
-	"get-phone": scopePhone, "patch-phone": scopePhone, "create-phone-credential": scopePhone,
+	"get-phone": scopePhone, "patch-phone": scopePhone, "create-phone-credential": scopePhone, "revoke-phone-credentials": scopePhone,
 	"get-call": scopeCall, "get-cdr": scopeCDR,
 }
 

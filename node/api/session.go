@@ -161,7 +161,7 @@ func (s *server) tooManyTries(wait time.Duration) error {
 }
 
 func (s *server) identity(who requester) client.Identity {
-	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.token.Reseller, Origins: s.origins(who.request)}
+	out := client.Identity{Name: actorOf(who.token), Role: who.token.Role, Account: who.tenant(), Origins: s.origins(who.request)}
 	out.HideNumbers = who.token.HideNumbers
 	readOnly := false // a reseller on commission may change only its own login
 	s.cfg.State.View(func(st *fsm.State) {
@@ -181,7 +181,7 @@ func (s *server) identity(who requester) client.Identity {
 		}
 	}
 	if me := who.signedIn; me != nil {
-		out.Account, out.HasTOTP, out.Provider = me.user.Account, me.user.TOTP != "", me.user.IdentityProvider
+		out.HasTOTP, out.Provider = me.user.TOTP != "", me.user.IdentityProvider
 		out.Session, out.Ticket = sessionName(me.user.ID, me.session.ID), s.ticket(me.proof, who.from)
 	}
 	return out

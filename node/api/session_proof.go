@@ -9,7 +9,6 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
-	"tandem/fsm/ledger"
 	"tandem/node/api/internal/problem"
 	"tandem/node/client"
 )
@@ -73,12 +72,10 @@ func (s *server) bySession(who *requester, proof string) *problem.Error {
 	secret, name, _ := strings.Cut(proof, ":")
 	id, session, _ := strings.Cut(name, ":")
 	var user access.User
-	var account ledger.Account
 	var revision uint64
 	var live []access.Session
 	s.cfg.State.View(func(st *fsm.State) {
 		user, _ = st.Access.User(id)
-		account, _ = st.Ledger.Account(user.Account)
 		who.rights = st.Access.Rights(user.CustomRole)
 		live, revision = user.LiveSessions(st.At()), st.Access.Revision(user.Subject())
 	})
@@ -95,16 +92,17 @@ func (s *server) bySession(who *requester, proof string) *problem.Error {
 	who.token = access.Token{ID: user.TokenID(), Name: user.ID, Role: user.Role, MayListen: user.MayListen, MayCall: user.MayCall, HideNumbers: user.HideNumbers}
 	if user.Role == access.RoleReseller {
 		who.token.Reseller = user.Account
+	} else {
+		who.token.Account = user.Account
 	}
-	who.signedIn = &signedIn{user: user, revision: revision, account: account, session: live[i], proof: proof}
+	who.signedIn = &signedIn{user: user, revision: revision, session: live[i], proof: proof}
 	return nil
 }
 
 // signedIn describes the signed-in user who makes a request.
 type signedIn struct {
 	user     access.User
-	revision uint64         // revision of the user object
-	account  ledger.Account // set only for a portal user
+	revision uint64 // revision of the user object
 	session  access.Session
 	proof    string
 }

@@ -39,7 +39,7 @@ type createToken struct{ Body client.TokenSettings }
 func (s *server) createToken(ctx context.Context, in *createToken) (*object[client.Token], error) {
 	made := client.NewCredential()
 	t := access.Token{ID: made.ID, Name: in.Body.Name, Hash: made.Hash(), Role: in.Body.Role, Reseller: in.Body.Reseller, MayListen: in.Body.MayListen}
-	t.HideNumbers, t.MayCall = in.Body.HideNumbers, in.Body.MayCall
+	t.Account, t.HideNumbers, t.MayCall = in.Body.Account, in.Body.HideNumbers, in.Body.MayCall
 	if in.Body.Expires < 0 {
 		return nil, problem.BadField("body.expires", in.Body.Expires.String(), "is in the past")
 	}

@@ -18,8 +18,9 @@ const (
 type Token struct {
 	ID       string `json:"id" doc:"ID of the token"`
 	Name     string `json:"name,omitempty" doc:"Name of the token, shown in the ledger and the audit trail"`
-	Role     string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,reseller" doc:"Role that decides which operations are allowed"`
+	Role     string `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,reseller,portal" doc:"Role that decides which operations are allowed"`
 	Reseller string `json:"reseller,omitempty" maxLength:"64" doc:"For the role reseller, the reseller account that the token is limited to"`
+	Account  string `json:"account,omitempty" maxLength:"64" doc:"For the role portal, the account that the token is limited to"`
 	Expires  Time   `json:"expires,omitzero" doc:"When the token expires; absent if it never expires"`
 	Created  Time   `json:"created,omitzero" doc:"When the token was created"`
 	Secret   string `json:"token,omitempty" doc:"The token to send, in the form tandem_<id>_<secret>. It is shown only once, when it is created"`
@@ -35,8 +36,9 @@ type Token struct {
 // TokenSettings holds the settings of a new API token.
 type TokenSettings struct {
 	Name     string  `json:"name" minLength:"1" maxLength:"64" doc:"Name of the token, shown in the ledger and the audit trail"`
-	Role     string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,reseller" doc:"Role that decides which operations are allowed"`
+	Role     string  `json:"role" enum:"viewer,auditor,operator,billing,routing,chaos,admin,reseller,portal" doc:"Role that decides which operations are allowed"`
 	Reseller string  `json:"reseller,omitempty" maxLength:"64" doc:"For the role reseller, the reseller account that the token is limited to"`
+	Account  string  `json:"account,omitempty" maxLength:"64" doc:"For the role portal, the account that the token is limited to"`
 	Expires  Seconds `json:"expires,omitzero" doc:"Lifetime of the token from now; omit it for a token that never expires"`
 
 	Scopes   []string `json:"scopes,omitempty" maxItems:"64" nullable:"false" doc:"Limits the token to parts of the API that its role allows, such as accounts, cdrs:read or an operation ID"`

@@ -120,7 +120,7 @@ func AuditHash(a *access.Audited) string { return fmt.Sprintf("%x", a.Hash()) }
 // Token converts an API token to its API representation, without the secret.
 func Token(t *access.Token) client.Token {
 	out := client.Token{ID: t.ID, Name: t.Name, Role: t.Role, Reseller: t.Reseller, Expires: Time(t.Expires), Created: Time(t.Created), Scopes: t.Scopes}
-	out.MayListen, out.MayCall, out.HideNumbers = t.MayListen, t.MayCall, t.HideNumbers
+	out.Account, out.MayListen, out.MayCall, out.HideNumbers = t.Account, t.MayListen, t.MayCall, t.HideNumbers
 	for _, network := range t.Networks {
 		out.Networks = append(out.Networks, network.String())
 	}

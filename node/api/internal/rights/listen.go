@@ -16,8 +16,10 @@ var listening = []string{"get-recording", "download-recording", "listen-to-call"
 
 // CheckCalling rejects the creation of a phone's credential unless the token or user has the setting may_call. No role
 // includes this permission, not even admin.
+// In the portal, revoking credentials needs the setting too.
 func CheckCalling(t *access.Token, op *huma.Operation) *problem.Error {
-	if t.MayCall || op.OperationID != "create-phone-credential" {
+	revokes := op.OperationID == "revoke-phone-credentials" && t.Role == access.RolePortal
+	if t.MayCall || op.OperationID != "create-phone-credential" && !revokes {
 		return nil
 	}
 	return problem.New(http.StatusForbidden, client.CodeForbidden, "you need the permission to make calls").

@@ -72,9 +72,10 @@ export function Tokens() {
       <Input
         name="role"
         title={t("Role")}
-        options={roles.filter((role) => role !== "portal" && role !== "custom").map((role) => [role, label(role)])}
+        options={roles.filter((role) => role !== "custom").map((role) => [role, label(role)])}
       />
       <Input name="reseller" title={t("Reseller")} help={t("Only for tokens with the reseller role.")} suggest="/accounts" />
+      <Input name="account" title={t("Account")} help={t("Only for tokens with the portal role.")} suggest="/accounts" />
       <Input name="days" title={t("Valid for days")} type="number" min={1} />
       <Input name="scopes" title={t("Scopes")} placeholder="calls, cdrs:read" />
       <Input name="networks" title={t("Only from")} placeholder="192.0.2.0/24" />
@@ -97,6 +98,7 @@ export function Tokens() {
             [t("Name"), (k) => k.name],
             ["ID", (k) => <code>{k.id}</code>],
             [t("Role"), (k) => label(k.role)],
+            [t("Account"), (k) => k.account ?? k.reseller],
             [t("Since"), (k) => clock(k.created)],
             [t("Until"), (k) => clock(k.expires)],
             [t("Scopes"), (k) => k.scopes?.join(", ")],
