@@ -302,6 +302,20 @@ func (s *State) recording(cmd *core.Command, by access.Author, about core.Subjec
 	return r
 }
 
+// answer applies the answer of a call. If that starts copies of the call, it records each receiver in the audit trail as a
+// listener. The entries are therefore committed before any audio is sent.
+func (s *State) answer(cmd *core.Command, b *calls.AnswerCall) Result {
+	before := s.Calls.Find(b.Call)
+	repeated := before != nil && before.State == calls.CallAnswered
+	r := s.Calls.AnswerCall(s.tx, cmd, b)
+	if c := s.Calls.Find(b.Call); r.Code == core.OK && !repeated && c != nil {
+		for gateway := range strings.FieldsSeq(c.Recording.Copies) {
+			s.Access.AuditCommand(s.tx, access.Author{Name: gateway, Reason: "copy_to"}, b.Call.Subject(), &access.Listen{Call: b.Call}, nil)
+		}
+	}
+	return r
+}
+
 // AuditedRecords returns the record as it was before and after a change of settings. Only the settings that changed are
 // filled in, and a record that did not exist is blank. Both results are nil for other commands and erased entries.
 func AuditedRecords(a *access.Audited) (before, after core.Record) {

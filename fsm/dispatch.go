@@ -200,7 +200,7 @@ func (s *State) body(cmd *core.Command) Result {
 	case *calls.Progress:
 		return s.Calls.Progress(s.tx, cmd, b)
 	case *calls.AnswerCall:
-		return s.Calls.AnswerCall(s.tx, cmd, b)
+		return s.answer(cmd, b)
 	case *calls.AcknowledgeAnswer:
 		return s.Calls.AcknowledgeAnswer(s.tx, cmd, b)
 	case *calls.Report:

@@ -57,6 +57,31 @@ func TestCopiesNeedTheRightToListen(t *testing.T) {
 	}
 }
 
+// Like a user who listens to a call, each receiver of a copy is in the audit trail before it gets audio.
+func TestCopiesAreAudited(t *testing.T) {
+	p := storyAt(t, fsm.Level)
+	p.must(`topup acme 100
+		set routing-gateway srs account=carrier addrs=192.0.2.9 receives_copies=true
+		set routing-gateway notes account=carrier url=wss://notes.example receives_copies=true
+		start plain
+		answer plain
+		set account acme copy_to=srs
+		set routing-gateway carrier-out copy_to=notes
+		start ringing
+		start copied
+		answer copied
+		answer copied`)
+	var got []string
+	for _, a := range p.state.Access.Trail(0, 10, func(a *access.Audited) bool { return a.Action == core.KindListen }) {
+		if got = append(got, a.By.Name); a.About != call("copied").Subject() {
+			t.Errorf("%s listens to %s", a.By.Name, a.About)
+		}
+	}
+	if strings.Join(got, " ") != "notes srs" {
+		t.Errorf("the listeners are %q", got)
+	}
+}
+
 func TestReceiverOfCopiesTakesNoCalls(t *testing.T) {
 	p := storyAt(t, fsm.Level)
 	p.must("node n1 at=203.0.113.1\nset routing-gateway srs account=carrier addrs=192.0.2.9 receives_copies=true")

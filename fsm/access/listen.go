@@ -12,7 +12,7 @@ import (
 )
 
 // Listen reports that a user or API token is about to listen to the audio of a call. Its only effect is an entry in the
-// audit trail, which is committed before any audio is sent.
+// audit trail, which is committed before any audio is sent. The answer of a call writes the same entry for each of its copies.
 type Listen struct {
 	Call core.CallID
 	CDR  uint64 // number of the CDR whose recording is played; 0 for a live call

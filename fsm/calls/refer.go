@@ -81,6 +81,8 @@ func (s *State) ReferCall(tx *core.Tx, b *ReferCall) Result {
 		return Result{}
 	case b.Leave || stays.Controlled().Pending != core.CallID{}:
 		return refuse(core.Conflict, "the transfer has failed, or another transfer is in progress")
+	case stays.talksToAgent() && (b.Replaces == core.CallID{} || b.consultation(s, c) != nil):
+		return refuse(core.Conflict, "a voice agent can be transferred only to an answered call")
 	case !allowed:
 		return refuse(core.CalleeForbidden, "this phone or gateway may not transfer calls")
 	case !s.mayReplace(c.CredentialOf(b.By), CallLeg{b.Replaces, b.Replaced}):
@@ -165,7 +167,7 @@ func (s *State) OtherParty(id core.CallID, leg Legs) (*Call, core.Party) {
 	if c == nil || c.Controlled().Vacant == leg {
 		return nil, 0
 	}
-	if k := c.Controlled(); k.Vacant != 0 {
+	if k := c.Controlled(); k.Vacant != 0 && !c.talksToAgent() {
 		if c, _ = s.answeredCall(k.Peer); c == nil || c.Controlled().Peer != id {
 			return nil, 0
 		}
@@ -190,19 +192,16 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 		return refuse(core.Conflict, "the second call of this attended transfer is already being transferred")
 	case first.ServiceAddr != second.ServiceAddr && (second.SourceVia == directory.ViaH323 || second.candidate().Via == directory.ViaH323):
 		return refuse(core.Conflict, "the attended transfer failed: the second call uses H.323, and cannot move to the service address of the first")
+	case keep == core.ByCallee && kept == core.ByCallee && first.Controlled().Service == ServiceAgent && second.Controlled().Service == ServiceAgent:
+		return refuse(core.Conflict, "the attended transfer failed: both remaining parties are voice agents")
 	}
-	other := second.ID
-	if first.ServiceAddr != second.ServiceAddr {
-		address, to := first.ServiceAddr, process{first.Owner, first.Incarnation}
-		second = s.live.Edit(other)
-		s.ix.remove(second)
-		second.ServiceAddr = address
-		if kept == core.ByCallee || !new(s.evidence(second, s.env.Now)).MayMissAnswer() {
-			second.Takeover = Takeover{} // a party has asked for this move, so it excuses nothing
-		}
-		second.Alive, second.Owners = s.alive(second), slices.Clone(second.Owners)
-		second.handTo(tx, to, s.env.Now)
-		s.ix.add(second)
+	// The call of a voice agent that loses its caller is rebuilt in a new epoch, in which the agent learns its new partner.
+	other, address, owner := second.ID, first.ServiceAddr, process{first.Owner, first.Incarnation}
+	if second.ServiceAddr != address || second.talksToAgent() {
+		s.moveForJoin(tx, other, kept, address, owner)
+	}
+	if first.talksToAgent() {
+		s.moveForJoin(tx, id, keep, address, owner)
 	}
 	connect := func(id, peer core.CallID, keep core.Party) {
 		s.connectParty(tx, id, keep, peer, s.env.Now)
@@ -215,6 +214,19 @@ func (s *State) join(tx *core.Tx, id core.CallID, keep core.Party, side string, 
 	connect(id, other, keep)
 	connect(other, id, kept)
 	return Result{}
+}
+
+// moveForJoin hands a call that is about to be joined to the owner of a service address. The party kept stays in the call.
+func (s *State) moveForJoin(tx *core.Tx, id core.CallID, kept core.Party, address string, to process) {
+	c := s.live.Edit(id)
+	s.ix.remove(c)
+	c.ServiceAddr = address
+	if kept == core.ByCallee || !new(s.evidence(c, s.env.Now)).MayMissAnswer() {
+		c.Takeover = Takeover{} // a party has asked for this move, so it excuses nothing
+	}
+	c.Alive, c.Owners = s.alive(c), slices.Clone(c.Owners)
+	c.handTo(tx, to, s.env.Now)
+	s.ix.add(c)
 }
 
 // reportReferral records the outcome of a call transfer, which is the final SIP status of the call to the transfer

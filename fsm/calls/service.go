@@ -78,6 +78,12 @@ func (s *State) answerByAgent(tx *core.Tx, c *Call) {
 	s.control(tx, c.ID, func(k *Control) { k.Vacant, k.Service = cmp.Or(k.Vacant, LegB), ServiceAgent })
 }
 
+// talksToAgent reports whether the call's own caller is connected to a voice agent.
+func (c *Call) talksToAgent() bool {
+	k := c.Controlled()
+	return k.Service == ServiceAgent && k.Vacant == LegB
+}
+
 // Conversing returns the call with the given ID if it is answered and its caller is in a voice menu. Otherwise it
 // returns nil and the rejection.
 func (s *State) Conversing(id core.CallID, epoch core.Epoch) (*Call, Result) {

@@ -23,7 +23,6 @@ const agentURL, copyURL = "ws://127.0.0.1:1/agent", "ws://127.0.0.1:2/copy"
 var streamsImpossible = []matrixLimit{
 	{[]string{"b-agent", bH323 + " b-browser early b-holds b-changes b-changes-alone renumbered needs-offer b-srtp"}, "a voice agent has no SIP and no SDP"},
 	{[]string{"b-agent", "b-rtp b-info b-inband b-tones a-faxes b-faxes"}, "a voice agent has one form of keys, and no fax"},
-	{[]string{"b-agent", "attended"}, "like a menu, a voice agent has no dialog that an attended transfer could join"},
 }
 
 // TestMatrixOfStreams is like TestMatrix for calls in which party B is a voice agent, or which are copied to a WebSocket

@@ -100,6 +100,10 @@ func (st *steering) follow(now time.Time) {
 		}
 		return
 	}
+	if st.agentIsJoined(&rec) {
+		st.listener.control.Adopt(rec, logTime)
+		return
+	}
 	st.orders.voice, _ = saved.VoiceOf(&rec) // on error, nothing is played and SDP offers are rejected
 	st.orders.menu.dialogue = k.Dialogue
 	if st.vacancy = k.Vacant; st.awaitsMarks(now, &rec) {

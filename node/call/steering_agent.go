@@ -131,6 +131,14 @@ func (st *steering) seatAgent(now time.Time) {
 	st.presence.Note(now, media.B, presence.Released)
 }
 
+// agentIsJoined reports whether an attended transfer has released the caller of a voice agent, although this node has not yet
+// rebuilt the call. It reports false while a REFER waits for its response.
+func (st *steering) agentIsJoined(rec *calls.Call) bool {
+	k := rec.Controlled()
+	return k.Service == calls.ServiceAgent && k.Vacant == calls.LegA && (st.streams == nil || !st.streams.seated) &&
+		(st.orders == nil || len(st.orders.referring) == 0)
+}
+
 // followAgent connects the voice agent of an answered call, also after a node failover, and releases it after a transfer.
 func (st *steering) followAgent(now time.Time, rec *calls.Call) {
 	k := rec.Controlled()

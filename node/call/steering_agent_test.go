@@ -205,6 +205,47 @@ func TestAgentTransfers(t *testing.T) {
 	}
 }
 
+// TestAgentIsJoined lets a PBX hand a person to an agent that the PBX is talking to. The agent then transfers that person.
+func TestAgentIsJoined(t *testing.T) {
+	for _, cell := range []string{"attended", "attended reversed", "replaces"} {
+		t.Run(cell, func(t *testing.T) {
+			inCell(t, cell+" b-agent", func(m *matrixCall) {
+				if m.has("reversed") { // the REFER comes in the dialog of the agent's call
+					person, line := m.consult(m.a, numberA, callerAddr), m.consult(m.b, numberB, "10.1.0.2:5060")
+					line.Refer("sip:" + numberA + "@" + nodeAddr)
+					m.result(line, 603)
+					m.refer(line, person.ReplacesURI())
+					m.await("the PBX stays in a call", func() bool { return line.Status().Ended && person.Status().Ended })
+				} else {
+					m.join()
+				}
+				pause(45 * time.Second)
+				m.converse()
+				starts := messagesOf(&m.agent, "start")
+				if len(starts) != 2 || starts[1].StreamSid != starts[0].StreamSid || starts[1].Start.CustomParameters["resumed"] != "true" ||
+					m.agent.Conns()[0].Status() == 0 {
+					t.Fatalf("the agent got %+v", starts)
+				}
+				live, colleague := m.ledger.live(), m.phone("10.2.0.7:5060")
+				m.put(&directory.RoutingGateway{ID: "desk", Account: "v1", Prefixes: []string{"4422"}, Addrs: []core.Addr{fsmAddr(colleague.addr)}})
+				i := slices.IndexFunc(live, func(c calls.Call) bool { return idText(c.ID) == starts[1].Start.CallSid })
+				m.ledger.must(t, &calls.TransferCall{Call: live[i].ID, To: calls.Dial{Callee: "4422"}, Blind: true})
+				pause(time.Second)
+				if !m.b.Status().Ended || m.a.Status().Ended {
+					t.Errorf("after the transfer, the agent is %+v, and the person is %+v", m.b.Status(), m.a.Status())
+				}
+				m.a.HangUp()
+				m.await("calls are left", func() bool { return len(m.ledger.live()) == 0 })
+				paid := slices.DeleteFunc(slices.Clone(m.ledger.cdrs), func(r calls.CDR) bool { return r.RoutingGateway != "gw1" })
+				if len(paid) != 1 || paid[0].Fee != billing.Unit*46/100 {
+					t.Errorf("the agent's CDRs: %+v", paid)
+				}
+				m.noError(m.ledger.state.Check())
+			})
+		})
+	}
+}
+
 func TestFailedTransferAfterTheAgentHasLeft(t *testing.T) {
 	inCell(t, "direct b-agent", func(m *matrixCall) {
 		m.join()

@@ -177,8 +177,10 @@ func (st *steering) notifyRepeated(first, again *sip.Request) {
 	}
 }
 
-// relocated reports whether an attended transfer has moved a call to another service address of this node.
+// relocated reports whether an attended transfer has moved a call to another service address of this node, or has given its
+// voice agent another partner. The call must then be rebuilt from its record.
 func (c *Call) relocated(rec *calls.Call) bool {
 	ip, _ := netip.ParseAddr(rec.ServiceAddr)
-	return rec.Epoch > c.epoch && c.phase == talking && ip != c.listener.ip && c.listener.control.listener(ip) != nil
+	moved := rec.Epoch > c.epoch && ip != c.listener.ip && c.listener.control.listener(ip) != nil
+	return c.phase == talking && (moved || c.steering.agentIsJoined(rec))
 }

@@ -51,7 +51,8 @@ func (h *hindsight) learn(later *fsm.State) {
 func (h *hindsight) lostChanges(restored *fsm.State) (lost []LostChange) {
 	last := restored.Counts().Changes
 	for _, a := range slices.SortedFunc(maps.Values(h.changes), func(a, b access.Audited) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Seq, b.Seq)) }) {
-		if a.Seq > last || a.At > restored.At() {
+		copied := a.Action == core.KindListen && a.By.Token == "" // each copied call has such an entry, which nobody must repeat
+		if !copied && (a.Seq > last || a.At > restored.At()) {
 			lost = append(lost, LostChange{At: a.At.Std(), Action: a.Action.String(), About: a.About.String(), By: a.By.Name})
 		}
 	}
