@@ -32,7 +32,10 @@ type recorder struct {
 	m *matrixCall
 
 	mu       sync.Mutex
-	status   int // of its responses to INVITE and OPTIONS
+	status   int           // of its responses to INVITE and OPTIONS
+	delay    time.Duration // of its final response to an INVITE
+	deaf     bool          // it answers an INVITE although it has been cancelled
+	invites  int
 	sessions []*recorderSession
 }
 
@@ -69,6 +72,27 @@ func (r *recorder) UnmatchedResponse(*sip.Response)      {}
 func (r *recorder) Request(req *sip.Request, tx *sip.ServerTx) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if req.Method == sip.INVITE {
+		r.invites++
+	}
+	if req.Method != sip.INVITE || r.delay == 0 {
+		r.respond(req, tx)
+		return
+	}
+	r.m.noError(tx.Respond(req.Response(180, "srs")))
+	time.AfterFunc(r.delay, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if tx.Cancellation() != nil && !r.deaf {
+			r.m.noError(tx.Respond(req.Response(487, "srs")))
+		} else {
+			r.respond(req, tx)
+		}
+	})
+}
+
+// respond sends the final response to a request. The caller holds r.mu.
+func (r *recorder) respond(req *sip.Request, tx *sip.ServerTx) {
 	res := req.Response(r.status, "srs")
 	switch {
 	case tx == nil:
@@ -233,6 +257,54 @@ func TestFailingReceiverLeavesTheCallAlone(t *testing.T) {
 				m.restarted = time.Now()
 				pause(7 * time.Second)
 				m.converse()
+			})
+		})
+	}
+}
+
+// TestRecorderGetsNothingAfterTheCall ends a call in each state of its recording session.
+func TestRecorderGetsNothingAfterTheCall(t *testing.T) {
+	for name, c := range map[string]struct {
+		status   int
+		delay    time.Duration
+		deaf     bool
+		takeover bool
+		sessions int
+	}{
+		"recording":           {status: 200, sessions: 1},
+		"between attempts":    {status: 503},
+		"ringing":             {status: 200, delay: time.Second},
+		"answer meets CANCEL": {status: 200, delay: time.Second, deaf: true, sessions: 1},
+		"after a takeover":    {status: 503, takeover: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCell(t, "direct siprec", func(m *matrixCall) {
+				r := m.recorder
+				r.mu.Lock()
+				r.status, r.delay, r.deaf = c.status, c.delay, c.deaf
+				r.mu.Unlock()
+				if m.join(); c.takeover {
+					m.node.stop()
+					m.startAt(nodeAddr, m.configure)
+					m.adoptAll()
+					pause(recorderDelay / 2)
+				}
+				m.a.HangUp()
+				m.wantCDRs("gw1 normal caller")
+				r.respondWith(200)
+				ended := time.Now()
+				if pause(100 * time.Millisecond); m.node.relay.Totals().Sessions > 0 {
+					t.Error("the copy keeps its media ports")
+				}
+				pause(time.Minute)
+				if open := r.open(); len(open) > 0 || len(r.sessions) != c.sessions || r.invites != 1 {
+					t.Errorf("%d INVITEs have begun %d sessions, of which %d are open", r.invites, len(r.sessions), len(open))
+				}
+				for _, s := range r.sessions {
+					if heard := s.media[0].Heard(m.a.tone, ended); heard > 0 {
+						t.Errorf("the recorder hears %s after the call", heard)
+					}
+				}
 			})
 		})
 	}

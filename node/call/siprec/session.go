@@ -89,6 +89,7 @@ func (s *session) invite(ctx context.Context, tag string) (*sip.Response, error)
 		return o.res, o.err
 	case <-time.After(s.cfg.Timeout):
 	case <-ctx.Done():
+	case <-s.ended:
 	}
 	if a.decided.Swap(true) { // the response has just come
 		o := <-a.final

@@ -104,17 +104,27 @@ func (c *Copy) sleep(ctx context.Context, d time.Duration) bool {
 func (c *Copy) tryPaths(ctx context.Context) error {
 	err := errors.New("the recorder's host name has no address")
 	for _, path := range c.cfg.Paths() {
+		if c.hasEnded() {
+			return nil
+		}
 		s := &session{Copy: c, path: path}
 		if err = s.run(ctx); err == nil || s.recorded || ctx.Err() != nil {
 			break
 		}
-		select {
-		case <-c.ended:
-			return nil
-		default:
-		}
+	}
+	if c.hasEnded() {
+		return nil
 	}
 	return err
+}
+
+func (c *Copy) hasEnded() bool {
+	select {
+	case <-c.ended:
+		return true
+	default:
+		return false
+	}
 }
 
 // Add implements [media.Listener].
