@@ -113,13 +113,27 @@ func (s *Server) Dial(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("connection refused")
 	}
 	client, socket := net.Pipe()
+	s.accept(socket)
+	return client, nil
+}
+
+// Serve accepts the connections of a listener until the listener is closed.
+func (s *Server) Serve(l net.Listener) {
+	for socket, err := l.Accept(); err == nil; socket, err = l.Accept() {
+		s.mu.Lock()
+		s.accept(socket)
+		s.mu.Unlock()
+	}
+}
+
+// accept serves a new connection. The caller holds s.mu.
+func (s *Server) accept(socket net.Conn) {
 	c := &Conn{Header: http.Header{}, socket: socket, out: make(chan ws.Frame, maxQueued), done: make(chan struct{})}
 	c.frozen = s.mode == Stalls
 	s.conns = append(s.conns, c)
 	if mode := s.mode; mode != Ignores {
 		s.running.Go(func() { s.serve(c, mode) })
 	}
-	return client, nil
 }
 
 // Conns returns all connections so far.
