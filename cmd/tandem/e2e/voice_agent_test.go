@@ -5,7 +5,6 @@ package e2e_test
 import (
 	"bufio"
 	"bytes"
-	"context"
 	endian "encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -15,16 +14,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"tandem/cmd/tandem/lab/load"
 	"tandem/media/codec"
-	"tandem/node/client"
 )
 
 const (
@@ -45,7 +40,7 @@ func newAgentLab(t *testing.T) (l *lab, agent *process, token string) {
 	}
 	cmd := exec.Command("node", script)
 	cmd.Env = append(os.Environ(), "CERT="+cert, "KEY="+key, "SECRET="+agentSecret, "PORT=9443", "API=http://"+l.nodes[2].http(), "TOKEN="+token,
-		"COLLEAGUE=4930123456", fmt.Sprint("TONE=", agentTone))
+		"COLLEAGUE=4930123456", fmt.Sprint("TONE=", agentTone), "TIMED="+timedNumber)
 	agent = launch(t, l.dir, "agent", cmd)
 	agent.prints("listening")
 	l.must("gateway", "create", "bot", "--role", "routing", "--account", "carrier", "--prefixes", "33", "--url", agentURL+"/agent",
@@ -68,7 +63,7 @@ func (p *process) prints(pattern string) (match string) {
 }
 
 // TestVoiceAgent lets baresip talk to an agent that is written with the npm package ws, and kills the call's node. The call is
-// also copied to that program and to a SIPREC recorder, whose packets tshark decodes.
+// also copied to that program and to a SIPREC recorder, whose packets tshark decodes. Further calls measure the delays.
 func TestVoiceAgent(t *testing.T) {
 	const hz = 500
 	l, agent, token := newAgentLab(t)
@@ -120,6 +115,7 @@ func TestVoiceAgent(t *testing.T) {
 		t.Errorf("CDRs: %+v", r)
 	}
 	srs.check(filepath.Join(l.dir, "siprec.pcap"), hz)
+	l.measureAgentDelays(agent)
 }
 
 // siprecServer accepts every recording session, and keeps its packets in the format pcap.
@@ -129,6 +125,7 @@ type siprecServer struct {
 	mu      sync.Mutex // guards the fields below
 	pcap    []byte
 	invites map[string]bool
+	packets int
 }
 
 func newSIPRECServer(t *testing.T) *siprecServer {
@@ -176,10 +173,17 @@ func (s *siprecServer) sessions() int {
 	return len(s.invites)
 }
 
+func (s *siprecServer) captured() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.packets
+}
+
 // capture adds a datagram with IP and UDP headers that lack their checksums.
 func (s *siprecServer) capture(from, to netip.AddrPort, payload []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.packets++
 	now, size := time.Now(), uint32(28+len(payload))
 	b, _ := endian.Append(s.pcap, endian.LittleEndian, []uint32{uint32(now.Unix()), uint32(now.Nanosecond() / 1000), size, size}) // as above
 	b = append(b, 0x45, 0, byte(size>>8), byte(size), 0, 0, 0, 0, 64, 17, 0, 0)
@@ -232,63 +236,4 @@ func (s *siprecServer) check(file string, callerTone int) {
 			t.Errorf("stream %v has the caller: %t, and the agent: %t", stream, caller, agent)
 		}
 	}
-}
-
-// TestAgentsPerCore measures the CPU time of a node whose calls all talk to an echoing agent over TLS.
-func TestAgentsPerCore(t *testing.T) {
-	l, _, _ := newAgentLab(t)
-	calls, period := length(10, 200), length(time.Second, 10*time.Second)
-	var mu sync.Mutex
-	var ended []load.Outcome
-	callers, err := load.NewCallers(load.CallersConfig{
-		Listen: listenUDP, Addr: netip.AddrPortFrom(netip.MustParseAddr(customerIP), customerPort), Targets: []netip.AddrPort{netip.MustParseAddrPort(l.nodes[0].sip())},
-		CPS: 20, Calls: calls, Drain: 2 * time.Minute, RTP: true, Callee: func(n int) string { return fmt.Sprintf("33%09d", n) },
-		OnEnd: func(o load.Outcome) {
-			mu.Lock()
-			defer mu.Unlock()
-			ended = append(ended, o)
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { _, _ = callers.Run(ctx) }) // a failure shows in the outcomes
-	defer running.Wait()
-	defer cancel()
-	var talking []client.Call
-	within(t, time.Minute, "all calls are answered", func() (bool, string) {
-		talking = slices.DeleteFunc(all(t, client.CallQuery{}, l.api.Calls), func(c client.Call) bool { return c.State != "answered" })
-		return len(talking) == calls, fmt.Sprint(len(talking))
-	})
-	before, began := l.nodes[0].proc.cpuTime(), time.Now()
-	time.Sleep(period)
-	cores := (l.nodes[0].proc.cpuTime() - before).Seconds() / time.Since(began).Seconds()
-	t.Logf("%d streams use %.3f cores, which is %.0f streams per core", calls, cores, float64(calls)/cores)
-	for _, c := range talking {
-		l.must("calls", "kill", c.ID, "--yes")
-	}
-	running.Wait()
-	for _, o := range ended {
-		if o.Status != 200 || o.RTP.Received == 0 {
-			t.Errorf("%+v", o)
-		}
-	}
-	if books := l.settled(10 * time.Second); len(books.cdrs) != calls || len(ended) != calls {
-		t.Errorf("%d calls have ended with %d CDRs, want %d", len(ended), len(books.cdrs), calls)
-	}
-}
-
-// cpuTime returns the CPU time that a process has used so far.
-func (p *process) cpuTime() (total time.Duration) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	for _, field := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))[11:13] { // utime and stime
-		ticks, _ := strconv.Atoi(field) // the kernel writes numbers
-		total += time.Duration(ticks) * 10 * time.Millisecond
-	}
-	return total
 }

@@ -1,11 +1,13 @@
 // A voice agent that speaks Media Streams over TLS. It echoes the caller. Key 1 starts a long tone, key 2 interrupts it, and
 // key 0 transfers the caller. On the path /copy it only listens. It prints one line for each event.
+// In a call to the number TIMED, each packet repeats one byte. The agent prints when it first hears each byte, and takes the
+// bytes 1 and 2 for keys.
 import { createHmac } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { WebSocketServer } from "ws";
 
-const { CERT, KEY, SECRET, PORT, API, TOKEN, COLLEAGUE, TONE } = process.env;
+const { CERT, KEY, SECRET, PORT, API, TOKEN, COLLEAGUE, TONE, TIMED } = process.env;
 
 const muLaw = (sample) => {
   const size = Math.min(Math.abs(sample) + 132, 32767);
@@ -26,6 +28,7 @@ const server = createServer({ cert: readFileSync(CERT), key: readFileSync(KEY) }
 new WebSocketServer({ server, verifyClient: ({ req }) => signed(req) }).on("connection", (socket, req) => {
   let start;
   let talking = false;
+  let pieces = 0;
   const audible = new Set();
   const log = (...words) => console.log(req.url, ...words);
   const send = (event, body) => socket.send(JSON.stringify({ event, streamSid: start.streamSid, [event]: body }));
@@ -46,12 +49,20 @@ new WebSocketServer({ server, verifyClient: ({ req }) => signed(req) }).on("conn
       socket.close(1000);
     },
   };
+  const time = (byte) => {
+    if (audible.has(byte)) return;
+    audible.add(byte);
+    log("caller", start.customParameters.from, "byte", byte, "at", Date.now());
+    keys[byte]?.();
+  };
   const events = {
     start(m) {
       start = m.start;
       log("start", start.streamSid, `resumed=${start.customParameters.resumed}`);
     },
     media({ media }) {
+      pieces++;
+      if (start.customParameters.to === TIMED && req.url !== "/copy") time(Buffer.from(media.payload, "base64")[0]);
       if (req.url !== "/copy") {
         if (!talking) send("media", { payload: media.payload });
       } else if (!audible.has(media.track) && new Set(Buffer.from(media.payload, "base64")).size > 4) {
@@ -70,6 +81,7 @@ new WebSocketServer({ server, verifyClient: ({ req }) => signed(req) }).on("conn
     const m = JSON.parse(text);
     events[m.event]?.(m);
   });
+  socket.on("close", () => log("closed after", pieces));
   socket.on("error", (err) => log("error", err.message));
 });
 server.listen(PORT, "127.0.0.1", () => console.log("listening"));
