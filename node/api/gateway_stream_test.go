@@ -46,7 +46,12 @@ func TestTenantsCannotDirectAudio(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	customer, _, err := w.admin.CreateToken(t.Context(), client.TokenSettings{Name: "bakery", Role: access.RolePortal, Account: "bakery", MayListen: true})
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, r := range requests {
+		w.script(customer.Secret, "403 "+r[0]+" "+r[1])
 		w.script(token.Secret, "403 "+r[0]+" "+r[1])
 		w.script(staff.Secret, "200 "+r[0]+" "+r[1])
 	}
