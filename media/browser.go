@@ -130,7 +130,7 @@ func (s *Session) answerCheck(side Side, b []byte, src netip.AddrPort, now time.
 	l := &s.legs[side]
 	ice := l.remote.Browser
 	response, nominated := webrtc.Answer(b, src, ice.Ufrag+":"+ice.Theirs.Ufrag, ice.Password)
-	if response == nil || src != l.rtp.peer && s.relay.Check(src) != nil {
+	if response == nil || src != l.rtp.peer && !s.relay.reachesBrowser(src) {
 		l.drop(DropSource)
 		return nil
 	}

@@ -49,6 +49,19 @@ func TestBrowserWithoutKeysExchangesNoMedia(t *testing.T) {
 	})
 }
 
+func TestBrowserOnTheNodesHost(t *testing.T) {
+	for port, answers := range map[string]int{"5060": 0, "7946": 0, "45433": 1} {
+		inBubble(t, func(w *world) {
+			s, _, _ := w.call()
+			w.setRemote(s, A, browserAt(sdp.SuiteNone))
+			local := w.peer(service + ":" + port)
+			if local.raw(s.Local(A).Port(), nomination("secret")); local.got() != answers {
+				t.Errorf("a check from port %s does not get %d responses", port, answers)
+			}
+		})
+	}
+}
+
 func TestBrowserPath(t *testing.T) {
 	inBubble(t, func(w *world) {
 		s, first, b := w.call()

@@ -44,6 +44,15 @@ func (r *Relay) checkDestination(addr netip.AddrPort) error {
 	return nil
 }
 
+// minDynamicPort is the lowest port that Linux gives to a client, such as a browser.
+const minDynamicPort = 32768
+
+// reachesBrowser reports whether media may go to an address from which a valid ICE check has come. Unlike the address in an
+// SDP, it may be a client's port on a node's own host. The ports of the node's services lie below those.
+func (r *Relay) reachesBrowser(src netip.AddrPort) bool {
+	return r.Check(src) == nil || src.Port() >= minDynamicPort && r.bound(src.Addr()).IsValid()
+}
+
 // fallbackFor returns the IP address of a party's signalling, if its RTP may come from there instead of the public address
 // in its SDP. Otherwise it returns the zero address.
 func (r *Relay) fallbackFor(remote Remote, l *latch) netip.Addr {
