@@ -54,11 +54,21 @@ func (c *WebSocketConfig) resets(t Transport) bool { return c.Dial != nil && t =
 // allows reports whether a web page with this origin may connect.
 func (c *WebSocketConfig) allows(origin string) bool {
 	for _, o := range c.Origins {
-		if o == "*" || origin != "" && strings.EqualFold(o, origin) {
+		if o == "*" || origin != "" && asOrigin(o) == asOrigin(origin) {
 			return true
 		}
 	}
 	return false
+}
+
+// asOrigin writes the address of a web site as a browser does in the Origin header (RFC 6454 section 6.2). A host without a
+// scheme means HTTPS.
+func asOrigin(site string) string {
+	scheme, host, found := strings.Cut(strings.ToLower(strings.TrimSuffix(site, "/")), "://")
+	if !found {
+		scheme, host = "https", scheme
+	}
+	return scheme + "://" + strings.TrimSuffix(host, map[string]string{"http": ":80", "https": ":443"}[scheme])
 }
 
 const (

@@ -203,6 +203,23 @@ func TestWebSocketUpgradeRefusals(t *testing.T) {
 	}
 }
 
+func TestWebSocketOriginAsTyped(t *testing.T) {
+	for typed, status := range map[string]int{
+		"phone.example.com": 101, page + "/": 101, "HTTPS://Phone.example.com:443/": 101,
+		"http://phone.example.com": 403, page + ":80": 403, page + ":8443": 403,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNetwork()
+			n.start(t, "192.0.2.2:5060", func(c *sip.Config) {
+				c.WebSocket = sip.WebSocketConfig{Listener: n.listen("192.0.2.2:8080"), Origins: []string{typed}}
+			})
+			if _, _, res := browse(t, n); res.StatusCode != status {
+				t.Errorf("with the origin %q: status %d, want %d", typed, res.StatusCode, status)
+			}
+		})
+	}
+}
+
 // An upgrade request of more than 8 KiB ends the connection without a response.
 func TestWebSocketUpgradeTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
