@@ -3,9 +3,12 @@ package load
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
 
 	"tandem/media"
@@ -104,8 +107,12 @@ func (p *phone) describe(l *leg, direction string) []byte {
 }
 
 // answerOffer sends the audio of a call to the address in an SDP offer, and returns the SDP answer. If the offer is
-// empty, it returns our own offer instead. The codec is A-law, unless the offer lists µ-law but not A-law.
+// empty, it returns our own offer instead. The codec is A-law, unless the offer lists µ-law but not A-law. An offer of
+// audio without G.711 is an error.
 func (p *phone) answerOffer(l *leg, offer []byte) ([]byte, error) {
+	if lacksG711(offer) {
+		return nil, errors.New("the offer has no G.711")
+	}
 	if bytes.Contains(offer, []byte(" PCMU/")) && !bytes.Contains(offer, []byte(" PCMA/")) {
 		p.mu.Lock()
 		l.muLaw = true
@@ -120,6 +127,14 @@ func (p *phone) answerOffer(l *leg, offer []byte) ([]byte, error) {
 		}
 	}
 	return p.describe(l, mirror(offer)), nil
+}
+
+// lacksG711 reports whether an offer has audio, but neither of the payload types 0 and 8 (RFC 3551 section 6).
+func lacksG711(offer []byte) bool {
+	_, rest, hasAudio := strings.Cut(string(offer), "m=audio ")
+	line, _, _ := strings.Cut(rest, "\n")
+	_, formats, _ := strings.Cut(line, " ") // after the port
+	return hasAudio && !slices.ContainsFunc(strings.Fields(formats), func(f string) bool { return f == "0" || f == "8" })
 }
 
 // mirror returns the direction that answers an offer (RFC 3264 section 6.1).
