@@ -46,7 +46,11 @@ func (g gateway) common() common {
 	if r.Host != "" {
 		addrs = []string{r.Host}
 	}
-	return common{r.ID, r.Account, r.Protocol, addrs, r.Disabled, r.Live, r.MaxCalls, r.CallsTotal}
+	protocol := r.Protocol
+	if r.URL != "" {
+		protocol, addrs = "websocket", []string{r.URL}
+	}
+	return common{r.ID, r.Account, protocol, addrs, r.Disabled, r.Live, r.MaxCalls, r.CallsTotal}
 }
 
 func (a *app) gatewayCommand() *cobra.Command {

@@ -22,7 +22,7 @@ func (a *app) phoneCredentialCreate() *cobra.Command {
 		Long:    "A web page can use the login instead of the phone's password. Your user or token needs the setting may_call.",
 		Example: "  tandem phone credential create 12125550100 --to '1212*' --calls 5 --max-duration 10m",
 	}
-	to := cmd.Flags().StringSlice("to", nil, "a number that may be called, or a prefix that ends in *; can be repeated")
+	to := cmd.Flags().StringSlice("to", nil, "a number that may be called, or a prefix that ends in *; can be repeated. Without it, the login only receives calls")
 	count := cmd.Flags().Uint32("calls", 1, "how many calls may be started")
 	longest := cmd.Flags().Duration("max-duration", time.Hour, "longest talk time of each call")
 	lifetime := cmd.Flags().Duration("expires", time.Hour, "lifetime of the credential, at most 24h")
@@ -36,7 +36,12 @@ func (a *app) phoneCredentialCreate() *cobra.Command {
 		if err := a.Changed(cli.Change{What: fmt.Sprintf("credential for phone %q created", args[0]), Index: r.Index, Object: k}); err != nil {
 			return err
 		}
-		return a.Say("  uri       %s\n  username  %s\n  password  %s\n  servers   %s\n", k.URI, k.Username, k.Password, strings.Join(k.Servers, ", "))
+		limits := "none, so the login only receives calls; --to and --calls allow calls"
+		if len(*to) > 0 && *count > 0 {
+			limits = fmt.Sprintf("%d to %s, each for at most %v", *count, strings.Join(*to, ", "), *longest)
+		}
+		return a.Say("  uri       %s\n  username  %s\n  password  %s\n  servers   %s\n  calls     %s\n  expires   in %v\n",
+			k.URI, k.Username, k.Password, strings.Join(k.Servers, ", "), limits, *lifetime)
 	})
 	return cmd
 }
