@@ -289,7 +289,8 @@ s3: ## run the tests of S3 storage against SeaweedFS, which micromamba installs 
 overload: build ## benchmark a dialler at 0.5, 1, 2 and 4 times CAPACITY=600 calls per second
 	.ci/alone bin/tandem lab bench --dialler --split-cores --each 15s --rounds 4 --cps $$(($(CAPACITY) / 2)),$(CAPACITY),$$(($(CAPACITY) * 2)),$$(($(CAPACITY) * 4))
 
-# The defaults take about 40 minutes. TALK=0, an empty RATES, COUNTS=false, PACKETS=false and HELD=0 each skip one part.
+# The defaults take about 45 minutes. TALK=0, an empty RATES, COUNTS=false, PACKETS=false, BROWSERS=0 and HELD=0 each skip
+# one part.
 TALK   ?= 60s
 RATES  ?= 200,500,1000,2000
 EACH   ?= 10s
@@ -298,6 +299,7 @@ VOICES ?= 250
 HELD   ?= 10000
 COUNTS ?= true
 PACKETS ?= true
+BROWSERS ?= 300
 .PHONY: compare
 compare: build ## compare CPU time and latency with Kamailio and rtpengine on an idle machine; writes bin/compare.md and bin/compare.svg
 	@.ci/need sipp sip-tester
@@ -307,7 +309,7 @@ compare: build ## compare CPU time and latency with Kamailio and rtpengine on an
 	@.ci/need ip iproute2
 	go build -o bin/compare ./cmd/compare
 	@.ci/alone bin/compare -talk $(TALK) -rates '$(RATES)' -each $(EACH) -rounds $(ROUNDS) -voices $(VOICES) -held $(HELD) \
-		-counts=$(COUNTS) -packets=$(PACKETS) | tee bin/compare.md
+		-counts=$(COUNTS) -packets=$(PACKETS) -browsers $(BROWSERS) | tee bin/compare.md
 
 .PHONY: dialler
 dialler: build ## kill a node during 1,200 dialler attempts per second and 5,000 calls, 500 with voice; prints PASS or FAIL

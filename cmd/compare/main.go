@@ -31,6 +31,7 @@ type comparison struct {
 	each, talk      time.Duration
 	rounds          int
 	held, voices    int
+	browsers        int
 	counts, packets bool
 
 	idle                    sample           // cores that the idle cluster uses
@@ -38,6 +39,7 @@ type comparison struct {
 	turns                   [][switches]turn // one for each rate
 	kernel, user, rtpengine relayed
 	whole                   [len(wholeKinds)]whole
+	browser                 [len(browserSuites)]browserCost
 	work                    []work
 	memory                  float64 // bytes per held call
 }
@@ -69,6 +71,7 @@ func run(ctx context.Context) (err error) {
 	flag.IntVar(&c.rounds, "rounds", 3, "number of turns of each program at each load")
 	flag.IntVar(&c.held, "held", 10000, "number of held calls for measuring memory; 0 skips this measurement")
 	flag.IntVar(&c.voices, "voices", 250, "number of calls with RTP")
+	flag.IntVar(&c.browsers, "browsers", 300, "number of calls from browsers; 0 skips this measurement")
 	flag.BoolVar(&c.packets, "packets", true, "measure the relays alone, per packet")
 	flag.BoolVar(&c.counts, "counts", true, "count the allocations, log bytes and system calls per call")
 	rates := flag.String("rates", "200,500,1000,2000", "calls per second; an empty list skips this measurement")
@@ -92,7 +95,7 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	// The results of the finished measurements are printed even if a later measurement fails.
-	for _, measure := range []func(context.Context) error{c.measureWholeCalls, c.measureCalls, c.countWork, c.measureRelays, c.measureMemory} {
+	for _, measure := range []func(context.Context) error{c.measureWholeCalls, c.measureCalls, c.countWork, c.measureRelays, c.measureBrowsers, c.measureMemory} {
 		err = errors.Join(err, measure(ctx))
 	}
 	fmt.Print(c.table())

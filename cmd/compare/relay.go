@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -113,20 +112,24 @@ func (c *comparison) relayPeer(ctx context.Context, voice *dialler.Voice) error 
 	defer control.Close()
 	paths := make([]dialler.Path, rampSteps*c.voices)
 	for i := range paths {
-		if paths[i].Callee, err = negotiate(control, i, "offer", bench.Customer()); err != nil {
+		offer, err := negotiate(control, i, "offer", dialler.SDP(bench.Customer()))
+		if err != nil {
 			return err
 		}
-		if paths[i].Caller, err = negotiate(control, i, "answer", bench.Carrier()); err != nil {
+		answer, err := negotiate(control, i, "answer", dialler.SDP(bench.Carrier()))
+		if err != nil {
 			return err
 		}
+		paths[i] = dialler.Path{Caller: dialler.MediaAddr(answer), Callee: dialler.MediaAddr(offer)}
 	}
 	return c.relay(ctx, "rtpengine", voice, paths, p.cpu, &c.rtpengine)
 }
 
-// negotiate passes one party's SDP to rtpengine, and returns the address to which the other party must send. A request
-// of rtpengine's control protocol is a unique word followed by a bencoded dictionary.
-func negotiate(control net.Conn, call int, command string, party netip.Addr) (netip.AddrPort, error) {
-	fields := []string{"call-id", fmt.Sprint(call), "command", command, "from-tag", "caller", "sdp", string(dialler.SDP(party))}
+// negotiate passes one party's SDP to rtpengine, with options as pairs of key and value. It returns the response, which
+// holds the SDP for the other party. A request of rtpengine's control protocol is a unique word followed by a bencoded
+// dictionary.
+func negotiate(control net.Conn, call int, command string, sdp []byte, options ...string) ([]byte, error) {
+	fields := append(options, "call-id", fmt.Sprint(call), "command", command, "from-tag", "caller", "sdp", string(sdp))
 	if command == "answer" {
 		fields = append(fields, "to-tag", "callee")
 	}
@@ -136,14 +139,14 @@ func negotiate(control net.Conn, call int, command string, party netip.Addr) (ne
 	}
 	_, err := control.Write(append(request, 'e'))
 	if err = errors.Join(err, control.SetReadDeadline(time.Now().Add(callWait))); err != nil {
-		return netip.AddrPort{}, err
+		return nil, err
 	}
 	response := make([]byte, 4096)
 	n, err := control.Read(response)
-	if addr := dialler.MediaAddr(response[:n]); addr.IsValid() {
-		return addr, nil
+	if dialler.MediaAddr(response[:n]).IsValid() {
+		return response[:n], nil
 	}
-	return netip.AddrPort{}, errors.Join(fmt.Errorf("rtpengine responded to an %s with %q", command, response[:n]), err)
+	return nil, errors.Join(fmt.Errorf("rtpengine responded to an %s with %q", command, response[:n]), err)
 }
 
 // relay measures a relay's CPU time per packet, less the time that it uses without packets. It then searches for the

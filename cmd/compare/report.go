@@ -38,6 +38,9 @@ func (c *comparison) table() string {
 		m.row("Tandem in user space", c.user.micros.format(1), ratio(c.user.micros, c.rtpengine.micros), c.user.lossFree.format(0))
 		m.row("rtpengine in user space", c.rtpengine.micros.format(1), "", c.rtpengine.lossFree.format(0))
 	}
+	if len(c.browser[0].ours) > 0 {
+		c.browserTable(&m)
+	}
 	if c.memory != 0 {
 		fmt.Fprintf(&m, "\nA held call needs %.1f kB of memory on the three nodes together (one measurement).\n", c.memory/1000)
 	}
@@ -51,6 +54,21 @@ func (c *comparison) wholeTable(m *markdown) {
 		m.row(wholeKinds[i].label, w.ours.format(1), w.peers.format(1), ratio(w.ours, w.peers), w.direct.format(1))
 	}
 	m.WriteString("\nrtpengine ran without its kernel module, so it relayed all packets in user space.\n")
+}
+
+func (c *comparison) browserTable(m *markdown) {
+	perCore := func(micros sample) string {
+		var calls sample
+		for _, each := range micros {
+			calls.add(1e6 / (each * packetsPerCall))
+		}
+		return calls.format(0)
+	}
+	m.head(fmt.Sprintf("%d browser calls", c.browsers), "Tandem, µs per packet", "rtpengine, µs per packet", "Ratio to rtpengine",
+		"Tandem, calls per core", "rtpengine, calls per core")
+	for i, b := range c.browser {
+		m.row(browserSuites[i].label, b.ours.format(1), b.theirs.format(1), ratio(b.ours, b.theirs), perCore(b.ours), perCore(b.theirs))
+	}
 }
 
 func (c *comparison) callTable(m *markdown) {

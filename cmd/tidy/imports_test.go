@@ -37,10 +37,11 @@ var imports = map[string][]string{
 	"chaos/workload": {"fsm", "billing", "cluster/memory"},
 	"chaos/live":     {"chaos"},
 	"deploy/chaos":   {},
-	"cmd":            {"cluster/format", "node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load", "cmd/tandem/lab/dialler"},
+	"cmd":            {"cluster/format", "node", "chaos", "chaos/live", "deploy/chaos", "fsm", "billing", "cmd/tandem/lab/load", "cmd/tandem/lab/dialler", "cmd/compare/browsers"},
 
 	"cmd/tandem/lab/load":    {"media", "chaos"},
 	"cmd/tandem/lab/dialler": {"sip"},
+	"cmd/compare/browsers":   {"sip", "cmd/tandem/lab/dialler"},
 }
 
 // orders lists the children of fsm and node from high to low. A package may import the packages in its own child
@@ -59,7 +60,7 @@ var homes = map[string][]string{
 	"":                                {"node", "cmd"},
 	"github.com/cilium/ebpf":          {"media", "node", "cmd"},
 	"github.com/vishvananda/netlink":  {"media", "node", "cmd"},
-	"github.com/pion":                 {"media", "sip/siptest", "cmd/tandem/lab/dialler"},
+	"github.com/pion":                 {"media", "sip/siptest", "cmd/tandem/lab/dialler", "cmd/compare/browsers"},
 	"github.com/thesyncim/gopus":      {"media"},
 	"github.com/emiago/sipgo":         {"sip", "cmd/tandem/lab/load"},
 	"github.com/google/renameio":      {"node", "chaos/live"},
@@ -70,8 +71,8 @@ var homes = map[string][]string{
 	"github.com/hashicorp/memberlist": {"cluster"},
 	"go.etcd.io/bbolt":                {"cluster", "node"},
 	"github.com/klauspost/compress":   {"cluster", "node", "chaos/sim"},
-	"golang.org/x/sys":                {"cluster", "media", "sip", "node", "cmd", "cmd/tandem/lab/dialler"}, // system calls
-	"golang.org/x/net":                {"media", "sip", "node"},                                             // batched datagrams
+	"golang.org/x/sys":                {"cluster", "media", "sip", "node", "cmd", "cmd/tandem/lab/dialler", "cmd/compare/browsers"}, // system calls
+	"golang.org/x/net":                {"media", "sip", "node"},                                                                     // batched datagrams
 }
 
 // testLibraries lists the libraries that only tests may import.
