@@ -41,6 +41,8 @@ const (
 	aH323   = "a-h323-fast a-h323-slow"
 	bH323   = "b-h323-fast b-h323-slow"
 	anyH323 = aH323 + " " + bH323
+	aLegs   = aH323 + " a-srtp a-browser" // the kinds of leg other than plain SIP
+	bLegs   = bH323 + " b-srtp b-browser"
 	noOffer = "no-offer needs-offer"
 )
 
@@ -87,16 +89,21 @@ func (c matrixCell) within(l matrixLimit) bool {
 func (c matrixCell) possible() bool { return !slices.ContainsFunc(matrixImpossible, c.within) }
 
 // matrixCells returns each feature alone, all pairs of features, and random larger combinations. With -short, it
-// returns only a sample of the pairs, and fewer larger combinations. Of the pairs with a browser, it always returns
-// only a sample, because their handshakes are slow.
+// returns only a sample of the pairs, and fewer larger combinations. Handshakes are slow, so the ways share the
+// pairs with a browser, and each pair runs in every third way. A browser meets each other kind of leg in all ways.
 func matrixCells(way string, random *rand.Rand) []matrixCell {
-	cells := []matrixCell{{way, "plain"}}
+	cells, turn := []matrixCell{{way, "plain"}}, slices.Index(matrixWays, way)
 	for i, row := range matrixFeatures {
 		for _, first := range row {
 			cells = append(cells, matrixCell{way, first})
 			for _, second := range slices.Concat(matrixFeatures[i+1:]...) {
 				c := matrixCell{way, first, second}
-				if n := random.IntN(30); n == 0 || !testing.Short() && (n < 10 || !c.has("a-browser b-browser")) {
+				due := !c.has("a-browser b-browser") || c.has(aLegs) && c.has(bLegs)
+				if !due {
+					turn++
+					due = turn%3 == 0
+				}
+				if random.IntN(30) == 0 || due && !testing.Short() {
 					cells = append(cells, c)
 				}
 			}
