@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,7 +31,7 @@ const browserTone, trunkTone = 550, 800
 
 const webPassword = "correct-horse-battery"
 
-// webLab is a cluster with floating addresses, Chromium in an office behind a NAT, and a carrier that has only G.729.
+// webLab is a cluster, Chromium in an office behind a NAT, and a carrier that has only G.729.
 type webLab struct {
 	*installed
 	office, carrier *host
@@ -55,11 +56,41 @@ type trunkEnd struct {
 // TestBrowserPhones lets JsSIP and SIP.js call a G.729 trunk and take calls through a DID, while the calls' node fails.
 // It also tests the portal's phone.
 func TestBrowserPhones(t *testing.T) {
-	w := newWebLab(t)
+	t.Run("floating", browsersAtFloatingAddresses)
+	if full() {
+		t.Run("fixed", browsersAtFixedAddresses)
+	}
+}
+
+// browsersAtFixedAddresses kills a node whose address cannot move. JsSIP then registers at another node, and the new owner
+// restarts ICE. SIP.js has only one server.
+func browsersAtFixedAddresses(t *testing.T) {
+	w := newWebLab(t, "jssip")
+	w.connectCalls()
+	before := map[*webCall]webPath{}
+	for _, c := range w.calls {
+		before[c] = w.path(c)
+	}
+	struck := time.Now()
+	w.kill(0, false)
+	for _, c := range w.calls {
+		w.awaitNewPath(c, before[c])
+	}
+	w.hearEachOther(w.calls...)
+	for _, c := range w.calls {
+		measured(t, "silence at a fixed address", time.Since(struck)-c.audio.Heard(browserTone, struck), 15*time.Second)
+	}
+	w.hangUp(0)
+	w.checkBalance()
+}
+
+func browsersAtFloatingAddresses(t *testing.T) {
+	w := newWebLab(t, "sipjs", "--service", "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23")
 	w.callFromPortal()
 	for round, fault := range length([]string{"kill"}, []string{"kill", "kill", "power loss", "power loss", "drain", "drain"}) {
 		w.connectCalls()
 		if round == 0 {
+			w.restartICE()
 			w.holdAndPress()
 		}
 		restore := w.survive(fault)
@@ -68,14 +99,17 @@ func TestBrowserPhones(t *testing.T) {
 			restore()
 		}
 	}
+	w.transfer()
+	w.checkBalance()
 }
 
-func newWebLab(t *testing.T) *webLab {
+// newWebLab starts a cluster with the given arguments of "tandem init". Two browsers use JsSIP, and two the given library.
+func newWebLab(t *testing.T, library string, args ...string) *webLab {
 	e := newEthernet(t)
 	cert, key, _ := authority(t, "10.0.0.21")
 	e.edit = strings.NewReplacer(`"tcp"]`, fmt.Sprintf("\"tcp\", \"wss\"]\ncertificate = %q\nkey = %q\norigins = [\"*\"]", cert, key)).Replace
 	w := &webLab{office: e.office("office", officePublic), carrier: e.host("carrier", carrierHostIP)}
-	w.installed = e.install("--service", "n1=10.0.0.21,n2=10.0.0.22,n3=10.0.0.23")
+	w.installed = e.install(args...)
 	w.carrier.has("10.0.0.52/24")
 	doc := accountsWithRates()
 	doc.Add("telco-in", client.MappingSettings{Account: "telco", Addrs: []string{carrierHostIP}, DeliversDIDs: true})
@@ -87,7 +121,7 @@ func newWebLab(t *testing.T) *webLab {
 			w.reference = [2]*trunkEnd{w.trunk(netip.MustParseAddrPort("10.0.0.52:5060"), browserTone), w.trunk(at, trunkTone)}
 			break
 		}
-		c := &webCall{library: []string{"jssip", "sipjs"}[i%2], number: fmt.Sprint("1212555020", i), trunkEnd: w.trunk(at, trunkTone)}
+		c := &webCall{library: []string{"jssip", library}[i%2], number: fmt.Sprint("1212555020", i), trunkEnd: w.trunk(at, trunkTone)}
 		if i >= 2 {
 			c.did = fmt.Sprint("1212555030", i)
 		}
@@ -95,23 +129,32 @@ func newWebLab(t *testing.T) *webLab {
 	}
 	succeeds(t, doc.Apply(t.Context(), w.api, objects.Options{}))
 	w.page = w.openPage()
+	var servers []string
+	for _, at := range w.sip {
+		servers = append(servers, fmt.Sprintf("wss://%s:8088", at.Addr()))
+	}
 	token := strings.TrimSpace(w.tandem("user", "token", "create", "web", "--role", "operator", "--may-call", "--quiet"))
 	for _, c := range w.calls {
 		w.tandem("phone", "create", c.number, "--account", "acme", "--password", webPassword)
-		login := map[string]string{"server": "wss://10.0.0.21:8088", "uri": "sip:" + c.number + "@10.0.0.21", "username": c.number, "password": webPassword}
+		login := map[string]any{"servers": servers, "uri": w.uri(c.number), "username": c.number, "password": webPassword}
 		if c.number == w.calls[0].number || c.number == w.calls[3].number { // these log in with a short-lived credential
 			var k client.PhoneCredential
 			made := w.tandem("phone", "credential", "create", c.number, "--to", trunkNumber(0), "--calls", "6", "--token", token, "--output", "json")
 			succeeds(t, json.Unmarshal([]byte(made), &struct{ Object any }{&k}))
-			login = map[string]string{"server": k.Servers[0], "uri": k.URI, "username": k.Username, "password": k.Password}
+			login = map[string]any{"servers": k.Servers, "uri": k.URI, "username": k.Username, "password": k.Password}
 		}
 		if c.did != "" {
 			w.tandem("did", "create", c.did, "--currency", "USD", "--supplier", "telco", "--account", "acme", "--phone", c.number, "--rate-table", "sell")
+		}
+		if len(args) > 0 { // a floating address returns, so the page needs no other
+			login["servers"] = login["servers"].([]string)[:1]
 		}
 		w.page.run(`await addPhone(...args)`, c.number, c.library, login)
 	}
 	return w
 }
+
+func (w *webLab) uri(number string) string { return fmt.Sprintf("sip:%s@%s", number, w.sip[0].Addr()) }
 
 func trunkNumber(i int) string { return fmt.Sprint("1212555010", i) }
 
@@ -137,24 +180,29 @@ func (w *webLab) inOffice() []chromedp.ExecAllocatorOption {
 	}
 }
 
+// pageWith serves an empty page that runs a script.
+func pageWith(t *testing.T, script string) http.HandlerFunc {
+	bundle := esbuild.Build(esbuild.BuildOptions{EntryPoints: []string{script}, Bundle: true})
+	if len(bundle.Errors) > 0 {
+		t.Fatalf("run npm ci in testdata/phones: %+v", bundle.Errors)
+	}
+	return func(rw http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/" {
+			fmt.Fprint(rw, `<!doctype html><body><script src="script.js"></script>`)
+		} else {
+			rw.Write(bundle.OutputFiles[0].Contents)
+		}
+	}
+}
+
 // openPage serves the phones' script in the office, and opens it in Chromium.
 func (w *webLab) openPage() *browser {
-	bundle := esbuild.Build(esbuild.BuildOptions{EntryPoints: []string{"testdata/phones/phones.js"}, Bundle: true})
-	if len(bundle.Errors) > 0 {
-		w.t.Fatalf("run npm ci in testdata/phones: %+v", bundle.Errors)
-	}
 	var port net.Listener
 	succeeds(w.t, w.office.do(func() (err error) {
 		port, err = net.Listen("tcp", "127.0.0.1:8000")
 		return err
 	}))
-	server := http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/" {
-			fmt.Fprint(rw, `<!doctype html><body><script src="phones.js"></script>`)
-		} else {
-			rw.Write(bundle.OutputFiles[0].Contents)
-		}
-	})}
+	server := http.Server{Handler: pageWith(w.t, "testdata/phones/phones.js")}
 	go server.Serve(port)
 	w.t.Cleanup(func() { server.Shutdown(context.Background()) })
 	return openBrowser(w.t, "http://127.0.0.1:8000/", w.inOffice()...)
@@ -169,15 +217,17 @@ func (w *webLab) await(c *webCall, condition string) {
 	})
 }
 
-// hearEachOther waits until both ends of a call have decoded the other's tone for some time.
-func (w *webLab) hearEachOther(c *webCall) {
+// hearEachOther waits until both ends of each call have decoded the other's tone for some time.
+func (w *webLab) hearEachOther(calls ...*webCall) {
 	w.t.Helper()
 	since := time.Now()
-	w.page.run(`phones[args[0]].heard = 0`, c.number)
-	w.await(c, fmt.Sprint(`phone.state === "talking" && phone.heard >= `, enoughTone.Milliseconds()))
-	within(w.t, stepTimeout, "the trunk hears "+c.number, func() (bool, string) {
-		return c.audio.Heard(browserTone, since) >= enoughTone && c.Stream().Codec() == codec.G729, fmt.Sprint(c.Stream())
-	})
+	w.page.run(`for (const phone of Object.values(phones)) phone.before = phone.heard`)
+	for _, c := range calls {
+		w.await(c, fmt.Sprint(`phone.state === "talking" && phone.heard - phone.before >= `, enoughTone.Milliseconds()))
+		within(w.t, stepTimeout, "the trunk hears "+c.number, func() (bool, string) {
+			return c.audio.Heard(browserTone, since) >= enoughTone && c.Stream().Codec() == codec.G729, fmt.Sprint(c.Stream())
+		})
+	}
 }
 
 // callFromPortal lets a customer use the portal's phone.
@@ -214,20 +264,23 @@ func (w *webLab) callFromPortal() {
 	w.placed++
 }
 
+// dial starts the call of a browser, from the end that is its caller.
+func (w *webLab) dial(c *webCall) {
+	w.await(c, "phone.registered")
+	if w.placed++; c.did != "" {
+		c.Call(w.uri(c.did), w.sip[0])
+	} else {
+		w.page.run(`phones[args[0]].call(args[1])`, c.number, w.uri(trunkNumber(slices.Index(w.calls, c))))
+	}
+}
+
 func (w *webLab) connectCalls() {
-	for i, c := range w.calls {
-		w.await(c, "phone.registered")
-		if c.did != "" {
-			c.Call("sip:"+c.did+"@10.0.0.21", w.sip[0])
-		} else {
-			w.page.run(`phones[args[0]].call(args[1])`, c.number, "sip:"+trunkNumber(i)+"@10.0.0.21")
-		}
-	}
-	w.reference[0].Call("sip:"+trunkNumber(4)+"@10.0.0.21", w.sip[0])
-	w.placed += len(w.calls) + 1
 	for _, c := range w.calls {
-		w.hearEachOther(c)
+		w.dial(c)
 	}
+	w.reference[0].Call(w.uri(trunkNumber(4)), w.sip[0])
+	w.placed++
+	w.hearEachOther(w.calls...)
 }
 
 // holdAndPress lets each end hold the call and take it back, and sends a key from the browser.
@@ -255,6 +308,7 @@ func (w *webLab) holdAndPress() {
 
 // survive strikes the node of the calls, and returns the function that undoes the fault.
 func (w *webLab) survive(fault string) (restore func()) {
+	w.page.run(`for (const phone of Object.values(phones)) phone.unheard = Date.now() - phone.heard`)
 	bridge, struck := &host{t: w.t, name: netSwitch}, time.Now()
 	undo := func() { w.start(0) }
 	switch fault {
@@ -271,15 +325,19 @@ func (w *webLab) survive(fault string) (restore func()) {
 	for _, c := range w.calls {
 		w.await(c, fmt.Sprint("phone.registered && phone.lost > ", struck.UnixMilli()))
 	}
-	silence := func(e *trunkEnd) time.Duration { return time.Since(struck) - e.audio.Heard(browserTone, struck) }
+	w.hearEachOther(w.calls...)
+	silence := func(e *trunkEnd, hz int) time.Duration { return time.Since(struck) - e.audio.Heard(hz, struck) }
+	const extra = 500 * time.Millisecond
 	for _, c := range w.calls {
 		noticed := time.UnixMilli(eval[int64](w.page, `return phones[args[0]].lost`, c.number)).Sub(struck)
 		measured(w.t, fault+": "+c.library+" notices the dead connection", noticed, 5*time.Second)
-		measured(w.t, fault+": silence of "+c.library, silence(c.trunkEnd), silence(w.reference[1])+500*time.Millisecond)
+		measured(w.t, fault+": silence from "+c.library, silence(c.trunkEnd, browserTone), silence(w.reference[1], browserTone)+extra)
+		unheard := eval[time.Duration](w.page, `const phone = phones[args[0]]; return Date.now() - phone.heard - phone.unheard`, c.number)
+		measured(w.t, fault+": silence in "+c.library, unheard*time.Millisecond, silence(w.reference[0], trunkTone)+extra)
 	}
-	time.Sleep(length(0, 35*time.Second)) // a browser gives up after 30 s without consent
-	for _, c := range w.calls {
-		w.hearEachOther(c)
+	if full() {
+		time.Sleep(35 * time.Second) // a browser gives up after 30 s without consent
+		w.hearEachOther(w.calls...)
 	}
 	return func() {
 		returned := time.Now()
@@ -295,25 +353,47 @@ func (w *webLab) survive(fault string) (restore func()) {
 func (w *webLab) hangUp(round int) {
 	began := time.Now()
 	w.reference[0].HangUp()
+	endedBy := map[string]string{trunkNumber(4): "caller"} // by the dialled number
 	for i, c := range w.calls {
-		if (i == 0 || i == 3) == (round%2 == 0) {
+		byBrowser := (i == 0 || i == 3) == (round%2 == 0)
+		if byBrowser {
 			w.page.run(`phones[args[0]].hangUp()`, c.number)
 		} else {
 			c.HangUp()
 		}
+		endedBy[cmp.Or(c.did, trunkNumber(i))] = map[bool]string{true: "caller", false: "callee"}[byBrowser == (c.did == "")]
 	}
 	for _, c := range w.calls {
 		w.await(c, `phone.state === "ended"`)
 		within(w.t, stepTimeout, "the trunk's call ends", func() (bool, string) { return c.Status().Ended, c.number })
 	}
-	var cdrs []client.CDR
+	for _, c := range w.cdrs()[:len(endedBy)] {
+		exact := !c.Estimated && c.OverGrant == 0 && c.Unrelayed == 0 && c.Ended.After(began.Add(-time.Second))
+		if !exact || c.Fee == 0 || c.Reason != "normal" || c.EndedBy != endedBy[c.RawCallee] {
+			w.t.Errorf("the call was not charged up to the hang-up of the %s at %v: %+v", endedBy[c.RawCallee], began, c)
+		}
+		measured(w.t, "the charged time ends after the hang-up", c.Ended.Sub(began), time.Second)
+	}
+}
+
+// cdrs waits until each call has one CDR, and returns them, the newest first.
+func (w *webLab) cdrs() (cdrs []client.CDR) {
 	within(w.t, stepTimeout, "one CDR for each call", func() (bool, string) {
 		cdrs = all(w.t, client.CDRQuery{Page: client.Page{Limit: 1000}}, w.Replica(1).CDRs)
 		return len(cdrs) == w.placed, fmt.Sprintf("%+v", cdrs)
 	})
-	for _, c := range cdrs[:len(w.calls)+1] {
-		if charged(w.t, &c); c.Fee == 0 || c.Reason != "normal" || c.Ended.Before(began.Add(-time.Second)) {
-			w.t.Errorf("the call was not charged up to its hang-up at %v: %+v", began, c)
-		}
+	return cdrs
+}
+
+// checkBalance checks that the customer has paid for each call according to its rate, and for nothing else.
+func (w *webLab) checkBalance() {
+	want := accountsWithRates().TopUps[0].Amount
+	for _, c := range w.cdrs() {
+		charged(w.t, &c)
+		want -= c.Fee
+	}
+	account, _, err := w.Replica(1).Account(w.t.Context(), "acme")
+	if succeeds(w.t, err); account.Balance != want || account.Reserved != 0 {
+		w.t.Errorf("the balance is %v with %v reserved, want %v", account.Balance, account.Reserved, want)
 	}
 }

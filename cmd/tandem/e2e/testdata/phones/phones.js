@@ -14,22 +14,53 @@ navigator.mediaDevices.getUserMedia = async ({ video }) => {
   return stream;
 };
 
-/** listen adds to phone.heard while a stream carries the carrier's tone. */
-function listen(phone, stream) {
+/** ear runs on the audio thread, so a busy page misses nothing. It reports each tick that has mostly the tone (Goertzel algorithm). */
+function ear(hz, tick) {
+  const [k, length] = [2 * Math.cos((2 * Math.PI * hz) / sampleRate), (sampleRate * tick) / 1000];
+  const quietest = 0.05; // RMS; the browser conceals a gap with a fading tone
+  registerProcessor(
+    "ear",
+    class extends AudioWorkletProcessor {
+      sums = [0, 0, 0, 0];
+      process([[samples = []]]) {
+        let [s1, s2, energy, n] = this.sums;
+        for (const x of samples) {
+          [s1, s2, energy, n] = [x + k * s1 - s2, s1, energy + x * x, n + 1];
+          if (n < length) continue;
+          if (energy > n * quietest ** 2 && s1 * s1 + s2 * s2 - k * s1 * s2 > (energy * n) / 4) this.port.postMessage(0);
+          s1 = s2 = energy = n = 0;
+        }
+        this.sums = [s1, s2, energy, n];
+        return true;
+      }
+    },
+  );
+}
+const ears = context.audioWorklet.addModule(`data:text/javascript,${encodeURIComponent(`(${ear})(${carrierTone}, ${tick})`)}`);
+
+/** listen adds to phone.heard, in milliseconds, while a stream carries the carrier's tone. */
+async function listen(phone, stream) {
   phone.player = Object.assign(new Audio(), { srcObject: stream, autoplay: true }); // Chromium decodes only what it plays
-  const analyser = context.createMediaStreamSource(stream).connect(new AnalyserNode(context, { smoothingTimeConstant: 0 }));
-  const levels = new Float32Array(analyser.frequencyBinCount);
-  clearInterval(phone.timer);
-  phone.timer = setInterval(() => {
-    analyser.getFloatFrequencyData(levels);
-    const loudest = Math.max(...levels);
-    const hz = (levels.indexOf(loudest) * context.sampleRate) / analyser.fftSize;
-    if (loudest > -45 && Math.abs(hz - carrierTone) < 30) phone.heard += tick;
-  }, tick);
+  await ears;
+  phone.source?.disconnect();
+  phone.source = context.createMediaStreamSource(stream);
+  phone.source.connect(new AudioWorkletNode(context, "ear", { numberOfOutputs: 0 })).port.onmessage = () => (phone.heard += tick);
 }
 
-function jssip(phone, { server, uri, username, password }) {
-  const agent = new JsSIP.UA({ sockets: [new JsSIP.WebSocketInterface(server)], uri, authorization_user: username, password });
+/** path returns the ICE user name fragments of both ends, and whether they are in use on a working path. */
+async function path(connection) {
+  const [local, remote] = [connection.currentLocalDescription, connection.currentRemoteDescription].map(
+    ({ sdp }) => /a=ice-ufrag:(\S+)/.exec(sdp)[1],
+  );
+  const stats = await connection.getStats();
+  const pair = stats.get([...stats.values()].find((s) => s.selectedCandidatePairId)?.selectedCandidatePairId);
+  const works = pair?.state === "succeeded" && stats.get(pair.localCandidateId).usernameFragment === local;
+  return { local, remote, works };
+}
+
+function jssip(phone, { servers, uri, username, password }) {
+  const sockets = servers.map((url, i) => ({ socket: new JsSIP.WebSocketInterface(url), weight: servers.length - i }));
+  const agent = new JsSIP.UA({ sockets, uri, authorization_user: username, password });
   let session;
   agent.on("registered", () => (phone.registered = true));
   agent.on("disconnected", () => ((phone.registered = false), (phone.lost = Date.now())));
@@ -47,11 +78,14 @@ function jssip(phone, { server, uri, username, password }) {
   phone.call = (target) => agent.call(target, { mediaConstraints: { audio: true, video: true } });
   phone.hold = (on) => new Promise((done) => (on ? session.hold({}, done) : session.unhold({}, done)));
   phone.press = (key) => session.sendDTMF(key, { transportType: "RFC2833" });
+  phone.restartICE = () => new Promise((done) => session.renegotiate({ rtcOfferConstraints: { iceRestart: true } }, done));
+  phone.transfer = (target) => void session.refer(target).on("accepted", () => (phone.transferred = true));
   phone.hangUp = () => session.terminate();
+  phone.connection = () => session.connection;
 }
 
 // SimpleUser of SIP.js hangs up when its connection ends, so this phone uses the full interface.
-async function sipjs(phone, { server, uri, username, password }) {
+async function sipjs(phone, { servers: [server], uri, username, password }) {
   let session;
   const follow = (s) => {
     (session = s).stateChange.addListener((state) => {
@@ -85,8 +119,14 @@ async function sipjs(phone, { server, uri, username, password }) {
       session.invite({ requestDelegate: { onAccept } });
     });
   phone.press = (key) => session.sessionDescriptionHandler.sendDtmf(key);
+  phone.restartICE = () => (phone.connection().restartIce(), phone.hold(false));
+  phone.transfer = (target) =>
+    void session.refer(UserAgent.makeURI(target), {
+      onNotify: (notice) => (notice.accept(), (phone.transferred ||= notice.request.body.startsWith("SIP/2.0 200"))),
+    });
   phone.hangUp = () => session.bye();
+  phone.connection = () => session.sessionDescriptionHandler.peerConnection;
 }
 
-window.phones = {};
+Object.assign(window, { phones: {}, path });
 window.addPhone = (number, library, login) => ({ jssip, sipjs })[library]((phones[number] = { heard: 0, lost: 0 }), login);

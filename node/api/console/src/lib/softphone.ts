@@ -178,7 +178,7 @@ export class Softphone {
   private async sendInvite(headers: string[]) {
     const branch = (this.invite = random());
     this.send("INVITE", branch, ++this.sequence, [this.contact, ...headers], this.peer.localDescription!.sdp);
-    const response = await new Promise<Message | undefined>((done) => this.waiting.set(branch, done));
+    const response = await this.responseTo(branch);
     this.invite = "";
     if (response && response.status >= 300) this.send("ACK", branch, this.sequence, [], "", response.get("To"));
     return response;
@@ -187,9 +187,15 @@ export class Softphone {
   private request(method: string) {
     const branch = random();
     this.send(method, branch, ++this.sequence);
+    setTimeout(() => this.waiting.get(branch)?.(), responseTimeout);
+    return this.responseTo(branch);
+  }
+
+  /** responseTo waits for a final response. There is none if the connection ends, or has ended before the request. */
+  private responseTo(branch: string) {
     return new Promise<Message | undefined>((done) => {
-      this.waiting.set(branch, done);
-      setTimeout(done, responseTimeout);
+      if (this.socket!.readyState === WebSocket.OPEN) this.waiting.set(branch, done);
+      else done(undefined);
     }).finally(() => this.waiting.delete(branch));
   }
 
