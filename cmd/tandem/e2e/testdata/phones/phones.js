@@ -103,14 +103,14 @@ async function sipjs(phone, { servers: [server], uri, username, password }) {
     logLevel: "error",
     sessionDescriptionHandlerFactoryOptions: { peerConnectionConfiguration: { iceServers: [] } },
     delegate: {
-      onConnect: () => registerer.register({ requestDelegate: { onAccept: () => (phone.registered = true) } }),
-      onDisconnect: () => {
-        if (phone.registered) ((phone.registered = false), (phone.lost = Date.now()), reconnect());
-      },
+      // A connection can end before its REGISTER is answered. The Registerer then rejects new requests for 32 s.
+      onConnect: () => register().catch(() => ((registerer = new Registerer(agent)), register())),
+      onDisconnect: () => ((phone.registered = false), (phone.lost = Date.now()), reconnect()),
       onInvite: (invitation) => follow(invitation).accept(),
     },
   });
-  const registerer = new Registerer(agent);
+  let registerer = new Registerer(agent);
+  const register = () => registerer.register({ requestDelegate: { onAccept: () => (phone.registered = true) } });
   await agent.start();
   phone.call = (target) => follow(new Inviter(agent, UserAgent.makeURI(target))).invite();
   phone.hold = (hold) =>
