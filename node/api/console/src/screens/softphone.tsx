@@ -1,7 +1,7 @@
 // A small phone, to test a route, a DID or a menu by ear.
 import { useEffect, useState } from "preact/hooks";
 import { ask } from "../lib/api";
-import { child } from "../lib/route";
+import { child, to } from "../lib/route";
 import { type Progress, Softphone } from "../lib/softphone";
 import { t } from "../lib/text";
 import type { PhoneCredential } from "../lib/types";
@@ -28,6 +28,7 @@ function describe({ state, detail = "" }: Progress) {
 export function WebPhone() {
   const [phone, setPhone] = useState<Softphone>();
   const [progress, setProgress] = useState<Progress>();
+  const [caller, setCaller] = useState("");
   useEffect(() => {
     const hangUp = () => void phone?.hangUp();
     addEventListener("pagehide", hangUp);
@@ -36,6 +37,8 @@ export function WebPhone() {
 
   // The credential allows every destination, because dial plans may change the number. It is good for one call.
   async function call({ from, callee }: Values) {
+    setProgress(undefined);
+    setCaller(from);
     if (!navigator.mediaDevices) throw new Error(t("Open the console over HTTPS to use the microphone."));
     const microphone = await navigator.mediaDevices.getUserMedia({ audio: true });
     try {
@@ -64,15 +67,19 @@ export function WebPhone() {
           <Input name="callee" title={t("Number to call")} required />
         </Form>
         <p role="status">{progress && describe(progress)}</p>
+        {["rejected", "ended"].includes(progress?.state ?? "") && <a href={to("/cdrs", { part: caller })}>{t("Find its CDR")}</a>}
         {live && (
-          <div class="submit">
-            <button class="danger" onClick={() => phone?.hangUp()}>
-              {t("Hang up")}
-            </button>
-            {[..."1234567890*#"].map((key) => (
-              <button onClick={() => phone?.press(key)}>{key}</button>
-            ))}
-          </div>
+          <>
+            <p>{t("Leaving this page ends the call.")}</p>
+            <div class="keypad">
+              {[..."123456789*0#"].map((key) => (
+                <button onClick={() => phone?.press(key)}>{key}</button>
+              ))}
+              <button class="danger" onClick={() => phone?.hangUp()}>
+                {t("Hang up")}
+              </button>
+            </div>
+          </>
         )}
       </Card>
     </Page>
