@@ -209,7 +209,7 @@ var undoCases = []struct {
 		"tokenCreate", []string{"user token create robot"}, []string{"user token create robot"},
 		flagValues{
 			"role": {"billing"}, "reseller": {"north --role reseller"}, "scope": {"calls"}, "from": {"192.0.2.0/24"}, "hide-numbers": {"true"},
-			"may-listen": {"true"}, "may-call": {"true"}, "expires": {"1h"},
+			"may-listen": {"true"}, "may-call": {"true"}, "expires": {"1h"}, "account": {"acme --role portal"},
 		},
 	},
 }
