@@ -19,19 +19,19 @@ type Token struct {
 	Expires     core.Time
 	Created     core.Time
 	Reseller    string        // for RoleReseller: the reseller to whose accounts the token is limited
-	Account     string        // for RolePortal: the account to which the token is limited
 	Scopes      []string      // parts of the API that the token may use within its role; empty means all
 	Networks    []core.Prefix // allowed source networks; empty means any
 	MayListen   bool
 	MayCall     bool
 	HideNumbers bool
+	Account     string // for RolePortal: the account to which the token is limited
 }
 
 // maxScopes limits the number of scopes of a token, because each request checks all of them.
 const maxScopes = 64
 
 var (
-	tokenRole   = schema.OneOf(slices.Concat(staffRoles, []string{RoleReseller, RolePortal})...)
+	tokenRole   = schema.Extended(slices.Concat(staffRoles, []string{RoleReseller}), RolePortal)
 	tokenScopes = schema.List(core.ShortText, maxScopes)
 	tokenHash   = schema.Secret(func(c *wire.Codec, v *[32]byte) { c.Fixed(v[:]) }, func(v *[32]byte) bool { return *v != [32]byte{} })
 )

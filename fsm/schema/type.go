@@ -185,12 +185,19 @@ func Ref(entity string) *Type[string] {
 }
 
 // OneOf returns the type of a setting whose value must be one of the given names. The value is stored as a string.
-func OneOf(names ...string) *Type[string] {
+func OneOf(names ...string) *Type[string] { return Extended(names) }
+
+// Extended is like [OneOf], with names that a later feature level has added. A rejection does not list those, because its
+// text is an outcome of Apply. The record must reject them at earlier levels.
+func Extended(names []string, added ...string) *Type[string] {
 	t := Text(maxName).Checked(func(s string) error {
+		if slices.Contains(added, s) {
+			return nil
+		}
 		_, err := choose(names, s)
 		return err
 	})
-	t.Shape = Shape{Kind: KindEnum, Values: names}
+	t.Shape = Shape{Kind: KindEnum, Values: slices.Concat(names, added)}
 	return t
 }
 
