@@ -34,6 +34,11 @@ const (
 // measureAgentDelays measures the time from the caller's socket to the agent's handler, the time back, and the time until the
 // message clear takes effect. The calls begin to talk at different points of the switch's packet time.
 func (l *lab) measureAgentDelays(agent *process) {
+	// A call that moves with its address connects to the agent again, and the audio of that moment is lost.
+	within(l.t, time.Minute, "all service addresses are at home", func() (bool, string) {
+		s, _, err := l.nodes[0].api.Status(l.t.Context())
+		return err == nil && len(s.Away) == 0, fmt.Sprint(s.Away, err)
+	})
 	var toAgent, toCaller, silenced []time.Duration
 	calls := length(1, 10)
 	for n := range calls {
