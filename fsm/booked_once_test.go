@@ -184,7 +184,7 @@ func TestDeletedDIDIsRentedOnce(t *testing.T) {
 		p.must(did + "supplier=carrier monthly_cost=6 cost_whole_month=true setup_fee=1 monthly_fee=30 whole_month=true currency=USD account=a forward=4930123456")
 		p.books("tick", "ok", "a", want[0])
 		p.books("tick", "ok", "carrier", want[1])
-		p.must("delete DID 442079460000\n" + want[2])
+		p.must(did + "account= forward= no_rest=true\ndelete DID 442079460000\n" + want[2])
 		p.state = copyOf(t, p.state)
 	}
 }

@@ -127,7 +127,10 @@ func (s *State) authored(cmd *core.Command, c *Change) Result {
 	}
 	inner := *cmd
 	inner.Body = do
-	return s.recording(&inner, c.By, about)
+	before := s.observe(do, about)
+	r := s.recording(&inner, c.By, about)
+	r.Unchanged = r.Code == core.OK && s.env.Since(core.LevelUnchanged) && s.leftUnchanged(do, about, before, r.Count)
+	return r
 }
 
 // checkTexts applies [schema.CheckText] to every string in an operator's command, so that new commands and fields are

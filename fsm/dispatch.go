@@ -347,7 +347,7 @@ func (s *State) configuring(cmd *core.Command) core.Outcome {
 	case *Put:
 		return s.put(b)
 	case *Delete:
-		return s.env.Store(b.Entity).Remove(s.tx, b.ID)
+		return s.remove(core.Subject{Kind: b.Entity, ID: b.ID})
 	case *core.SetParameter:
 		return s.env.SetParameter(s.tx, b)
 	case *RaiseFeatureLevel:

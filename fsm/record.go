@@ -124,6 +124,15 @@ func (s *State) VisitRecords(kind core.SubjectKind, ids []string, visit func(cor
 // after the current log entry.
 func (s *State) Referrers(to core.Subject) map[core.Subject]struct{} { return s.env.ReferrersOf(to) }
 
+// Try returns the record that a [Put] would store, or nil if its settings are invalid. It changes nothing.
+func (s *State) Try(b *Put) core.Record {
+	r, _ := s.env.Store(b.Record.Subject().Kind).Try((*core.Update)(b))
+	return r
+}
+
+// EachRecord calls f for every record of one entity, in no particular order. The function must not change or keep the record.
+func (s *State) EachRecord(kind core.SubjectKind, f func(core.Record)) { s.env.EachOf(kind, f) }
+
 // AppendIDsOf appends the IDs of the records of one kind for which [State.BelongsTo] holds, in no particular order.
 func (s *State) AppendIDsOf(ids []string, account string, kind core.SubjectKind) []string {
 	if kind == core.SubjectDID {

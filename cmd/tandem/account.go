@@ -200,7 +200,7 @@ func (a *app) accountPay(use, short string) *cobra.Command {
 		if posted.Duplicate {
 			what = fmt.Sprintf("nothing booked: payment %d of account %q already has this key", posted.Number, id)
 		}
-		change := cli.Change{What: what, Index: posted.Index, Object: posted}
+		change := cli.Change{What: what, Index: posted.Index, Object: posted, Unchanged: posted.Duplicate}
 		if posted.Number != 0 && !posted.Duplicate {
 			change.Undo = fmt.Sprint("tandem account payment undo ", posted.Number)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -83,7 +84,9 @@ func (a *app) blacklistAdd() *cobra.Command {
 	f.StringVar(&s.Account, "account", "", "block only calls of this account")
 	f.Func("for", "`duration` of the block (default: the parameter SS_SIP_DYNAMIC_BLACKLIST_EXPIRE)", func(text string) error {
 		d, err := schema.ParseDuration(text)
-		s.For = client.Seconds(d)
+		if s.For = client.Seconds(d); err == nil && d == 0 {
+			return errors.New("must be longer than 0; for a block without an end, use --forever")
+		}
 		return err
 	})
 	f.BoolVar(&s.Forever, "forever", false, "block until the entry is removed")

@@ -87,7 +87,11 @@ func (a *app) cardStatusCommand(verb, summary, status string) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("no card changed: %w", err)
 		}
-		return a.Changed(cli.Change{What: fmt.Sprintf("%d cards of batch %q set to %s", done.Count, args[0], status), Index: done.Index, Object: done})
+		what := fmt.Sprintf("%d cards of batch %q set to %s", done.Count, args[0], status)
+		if done.Count == 0 {
+			what += ": the cards have this status already, or are expired or redeemed"
+		}
+		return a.Changed(cli.Change{What: what, Index: done.Index, Object: done, Unchanged: done.Count == 0})
 	})
 	return cmd
 }

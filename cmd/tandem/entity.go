@@ -376,7 +376,9 @@ func (n noun) remove() *cobra.Command {
 			return t.missing
 		}
 		if !n.Flags.Yes {
-			return cli.Refused("remove "+t.String(), "its settings will be deleted; live calls continue, and CDRs and ledger entries are kept")
+			r := n.readinessOf(ctx, c, t)
+			effects := append(r.DeleteWarnings, "its settings will be deleted; live calls continue, and CDRs and ledger entries are kept")
+			return cli.Refused("remove "+t.String(), usersLine(r)+strings.Join(effects, "\n"))
 		}
 		done, err := c.DeleteObject(ctx, t.Entity.Path, t.id)
 		if err != nil {

@@ -32,6 +32,7 @@ func onlinePaymentColumns() []render.Column[client.OnlinePayment] {
 		cli.Col("RETURNED", func(p P) any { return p.Returned }),
 		cli.Col("CUR", func(p P) any { return p.Currency }),
 		cli.Col("STATUS", func(p P) any { return p.Status }),
+		cli.Col("UNDONE", func(p P) any { return p.Undone }),
 		cli.Col("REFERENCE", func(p P) any { return p.Reference }),
 		cli.Col("PROBLEM", func(p P) any { return p.Problem }),
 	}

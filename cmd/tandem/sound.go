@@ -13,11 +13,20 @@ import (
 )
 
 func (a *app) soundCommand() *cobra.Command {
+	var onlyNew bool
+	upload := a.uploadCommand("sound", "Import a WAV file of at most five minutes, or replace a sound with it",
+		func(ctx context.Context, c *client.Client, id string, wav []byte) (cli.Change, error) {
+			if onlyNew {
+				return putSound(ctx, c, id, wav, client.IfNew)
+			}
+			return putSound(ctx, c, id, wav)
+		})
+	upload.Flags().BoolVar(&onlyNew, "new", false, "fail if the sound already exists, instead of replacing it")
 	return cli.Group("sound", "Manage sounds that can be played into calls",
 		&cobra.Command{Use: "list", Short: "List sounds", Args: cobra.NoArgs, RunE: a.API(a.soundList)},
-		a.uploadCommand("sound", "Import a WAV file of at most five minutes", putSound),
+		upload,
 		&cobra.Command{Use: "export ID FILE", Short: "Write a sound to a WAV file", Args: cobra.ExactArgs(2), RunE: a.API(soundExport)},
-		a.removeUploadCommand("sound", "/sounds", "Remove a sound"),
+		a.removeUploadCommand("sound", "/sounds", "Remove a sound that is not in use"),
 	)
 }
 
@@ -32,9 +41,13 @@ func (a *app) soundList(ctx context.Context, c *client.Client, _ []string) error
 	})
 }
 
-func putSound(ctx context.Context, c *client.Client, id string, wav []byte) (cli.Change, error) {
-	s, r, err := c.PutSound(ctx, id, wav)
-	return cli.Change{What: fmt.Sprintf("sound %q of %s stored", s.ID, s.Length), Index: r.Index, Object: s}, err
+func putSound(ctx context.Context, c *client.Client, id string, wav []byte, conditions ...client.Condition) (cli.Change, error) {
+	s, r, err := c.PutSound(ctx, id, wav, conditions...)
+	what := fmt.Sprintf("sound %q of %s stored", s.ID, s.Length)
+	if r.Outcome == client.OutcomeChanged {
+		what += "; it has replaced the earlier recording with this name"
+	}
+	return cli.Change{What: what, Index: r.Index, Object: s}, err
 }
 
 func soundExport(ctx context.Context, c *client.Client, args []string) error {

@@ -262,6 +262,19 @@ func (s *State) Trail(before uint64, limit int, match func(*Audited) bool) (out 
 	return out
 }
 
+// ChangeAt returns the audit entry that a log entry has written about an object on behalf of a token, or nil if the
+// replicated state holds none. The caller must not change or keep the entry.
+func (s *State) ChangeAt(index uint64, about core.Subject, token string) *Audited {
+	for seq := s.env.Head.Changes; ; seq-- {
+		switch a := s.trail.Get(seq); {
+		case a == nil || a.Index < index:
+			return nil
+		case a.Index == index && a.About == about && a.By.Token == token:
+			return a
+		}
+	}
+}
+
 // OldestChange returns the sequence number of the oldest change that is still in the replicated state.
 func (s *State) OldestChange() uint64 { return s.env.Head.Changes - uint64(s.trail.Len()) + 1 }
 

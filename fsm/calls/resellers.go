@@ -49,6 +49,18 @@ func (s *admission) priceResellers(d *decision) {
 	}
 }
 
+// sharesOfRejection returns the shares for the CDR of a rejected call. They hold no price, and let each reseller above the
+// customer find the CDR.
+func (s *State) sharesOfRejection(customer *ledger.Account) (shares []billing.Share) {
+	if customer == nil || !s.env.Since(core.LevelRejectedResellers) {
+		return nil
+	}
+	for a := range s.ledger.ResellersOf(customer) {
+		shares = append(shares, billing.Share{Account: a.ID, Commission: a.Commission})
+	}
+	return shares
+}
+
 // revenue returns what the switch's operator earns per minute on a call of the expected length, after commissions.
 // Routing compares a gateway's cost with this price. Time paid from a package is valued at the normal price in the rate
 // table, because the discount on a package is intentional.

@@ -14,16 +14,17 @@ import (
 
 // Result is the result of one command. Fields that do not apply to the command are zero.
 type Result struct {
-	Code   core.Code
-	Index  uint64
-	At     core.Time
-	Detail string // human-readable explanation, with names and numbers
-	Plan   *Plan  // set by StartCall
-	Grant  Grant  // set by StartCall, AnswerCall and ExtendCall
-	CDR    uint64 // CDR sequence number for EndCall and rejections; 0 if no CDR
-	Fee    billing.Amount
-	Count  uint64      // number of items, for imports and deletions
-	Call   core.CallID // the new call, for Originate and TransferCall
+	Code      core.Code
+	Unchanged bool // an operator's command has succeeded, but everything was already as it asks
+	Index     uint64
+	At        core.Time
+	Detail    string // human-readable explanation, with names and numbers
+	Plan      *Plan  // set by StartCall
+	Grant     Grant  // set by StartCall, AnswerCall and ExtendCall
+	CDR       uint64 // CDR sequence number for EndCall and rejections; 0 if no CDR
+	Fee       billing.Amount
+	Count     uint64      // number of items, for imports and deletions
+	Call      core.CallID // the new call, for Originate and TransferCall
 }
 
 // Fields implements [core.Encodable].
@@ -39,6 +40,7 @@ func (r *Result) Fields(c *wire.Codec) {
 	c.Uint(&r.Count)
 	x := c.Extra()
 	wire.Add(&x, 30, &r.Call, core.WireCallID)
+	wire.Add(&x, 31, &r.Unchanged, (*wire.Codec).Bool)
 	x.End()
 }
 

@@ -214,7 +214,7 @@ func (s *State) refuseCall(tx *core.Tx, cmd *core.Command, b *StartCall, d *deci
 		Emergency: d.marked,
 	}
 	if d.account != nil {
-		r.Currency = d.account.Currency
+		r.Currency, r.Resellers = d.account.Currency, s.sharesOfRejection(d.account)
 	}
 	wanted := s.env.Params.RecordZero
 	if d.code == core.UnknownSource || d.code == core.CallerBlocked || d.code == core.CalleeBlocked {
@@ -318,6 +318,7 @@ func (s *State) RefusedCalls(tx *core.Tx, cmd *core.Command, b *Refused) Result 
 	}
 	if in := s.directory.MappingGatewayAt(b.Protocol, b.Source, ""); in != nil {
 		r.MappingGateway, r.Account = in.ID, in.Account
+		r.Resellers = s.sharesOfRejection(s.ledger.FindAccount(in.Account))
 	}
 	return Result{CDR: s.record(tx, r), Count: uint64(b.Count)}
 }

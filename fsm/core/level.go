@@ -31,6 +31,12 @@ const (
 	LevelListPatterns Gate = 2
 	// LevelRoutingNumbers converts the routing numbers of tables and customers to international format.
 	LevelRoutingNumbers Gate = 2
+	// LevelIndirectUse rejects the deletion of a record that is in use although no reference names it, such as a rented DID.
+	LevelIndirectUse Gate = 2
+	// LevelUnchanged marks the result of an operator's command that has changed nothing.
+	LevelUnchanged Gate = 2
+	// LevelRejectedResellers names the customer's resellers in the CDR of a rejected call.
+	LevelRejectedResellers Gate = 2
 	// LevelFeedExpiry keeps the expiry of a feed from lifting the networks that were added to its list by hand.
 	LevelFeedExpiry Gate = 2
 	// LevelListedIPv6 stores the addresses of IPv6 networks in number tables, so that they can be exported. The API enforces it,

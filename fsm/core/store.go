@@ -348,6 +348,11 @@ func (s *Env) Blank(about Subject) Record {
 	return s.stores[about.Kind].blank(about.ID)
 }
 
+// EachOf calls f for every record of one entity, in no particular order. The function must not change or keep the record.
+func (s *Env) EachOf(kind SubjectKind, f func(Record)) {
+	s.stores[kind].each(func(_ string, r Record) { f(r) })
+}
+
 func (s *Env) eachRecord(f func(id string, r Record)) {
 	for _, records := range s.stores {
 		if records != nil {

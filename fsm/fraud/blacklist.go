@@ -103,6 +103,16 @@ func (s *State) CountHits(_ *core.Tx, k Key, n uint32, at core.Time) {
 	}
 }
 
+// EntryLike returns the stored entry that a new entry would extend, or the zero entry.
+func (s *State) EntryLike(b *BlacklistEntry) BlacklistEntry {
+	k := b.Key()
+	if source, err := ParseSource(b.Number); err == nil && b.List == Addresses {
+		k.Number = SourceName(source)
+	}
+	stored, _ := table.Copy(s.blacklist, k)
+	return stored
+}
+
 // AnyBlocked reports whether the dynamic blacklist has any entry.
 func (s *State) AnyBlocked() bool { return s.blacklist.Len() > 0 }
 

@@ -124,6 +124,11 @@ func (s *State) SourceBlock(from core.Addr) (Key, bool) {
 	return Key{}, false
 }
 
+// AccountsCutOff returns the sorted IDs of the accounts that a block of an address or a network would cut off.
+func (s *State) AccountsCutOff(source core.Prefix) []string {
+	return s.directory.AccountsIn(source, func(a core.Addr) bool { return s.whitelisted(a.IP) })
+}
+
 // indexAddress updates the indexes for an entry that was added (n = 1) or removed (n = -1). It ignores numbers.
 func (s *State) indexAddress(k Key, n int32) {
 	if BlacklistKind(k.List) == Addresses {

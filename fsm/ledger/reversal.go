@@ -57,12 +57,35 @@ func (p *Payment) Reversed() billing.Amount {
 // undo reverses the part of a payment that still stands. If b.Undoes is itself an undo, it restores the original
 // payment, except for the part that the provider has returned.
 func (s *State) undo(tx *core.Tx, a *Account, b *TopUp) core.Outcome {
-	named, _ := s.Payment(b.Undoes)
-	was := s.payments.Get(cmp.Or(named.Undoes, b.Undoes))
-	if was == nil || !was.belongsTo(a) {
-		return core.Reject(core.NotFound, fmt.Sprintf("account %q has no payment %d", a.ID, cmp.Or(named.Undoes, b.Undoes)))
+	var next Payment
+	if o := s.planUndo(a, b.Undoes, &next); o.Code != core.OK {
+		return o
 	}
-	next := *was
+	return s.reversePayment(tx, a, &next, Payment{Type: PaymentReversal, Memo: b.Memo, Actor: b.Actor}, b.Invoice)
+}
+
+// UndoOf returns the amount that the undo of a payment would add to its account's balance, or the reason why the payment cannot
+// be undone.
+func (s *State) UndoOf(p *Payment) (billing.Amount, core.Outcome) {
+	a := s.accounts.Get(p.Account)
+	if a == nil {
+		return 0, core.Missing(core.Subject{Kind: core.SubjectAccount, ID: p.Account})
+	}
+	var next Payment
+	if o := s.planUndo(a, p.Number, &next); o.Code != core.OK {
+		return 0, o
+	}
+	return s.payments.Get(next.Number).Reversed() - next.Reversed(), core.Outcome{}
+}
+
+// planUndo checks the undo of a payment, and sets next to the original payment as it will be afterwards.
+func (s *State) planUndo(a *Account, number uint64, next *Payment) core.Outcome {
+	named, _ := s.Payment(number)
+	was := s.payments.Get(cmp.Or(named.Undoes, number))
+	if was == nil || !was.belongsTo(a) {
+		return core.Reject(core.NotFound, fmt.Sprintf("account %q has no payment %d", a.ID, cmp.Or(named.Undoes, number)))
+	}
+	*next = *was
 	switch {
 	case was.Method == CardMethod:
 		return core.Reject(core.Conflict, fmt.Sprintf("payment %d cannot be undone, because its calling card cannot become unused again: "+
@@ -89,7 +112,7 @@ func (s *State) undo(tx *core.Tx, a *Account, b *TopUp) core.Outcome {
 	if _, err := a.Balance.Post(change); err != nil {
 		return core.Reject(core.Invalid, a.ledger()+": "+err.Error())
 	}
-	return s.reversePayment(tx, a, &next, Payment{Type: PaymentReversal, Memo: b.Memo, Actor: b.Actor}, b.Invoice)
+	return core.Outcome{}
 }
 
 // Return records that a provider has returned b.Amount of the payment b.Undoes in total, by refunds and chargebacks.

@@ -63,7 +63,7 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	items := make([]client.AuditedChange, 0, len(found))
 	for i := range found {
 		items = append(items, view.AuditedChange(&found[i]))
-		items[i].Undoable = s.offersUndo(ctx, &undoings[i])
+		items[i].Undoable, items[i].NoUndo = s.offersUndo(ctx, &undoings[i])
 	}
 	s.cfg.State.View(func(st *fsm.State) { index = st.Index() })
 	out := listed(ctx, items, sequenceKey(next), index)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -105,28 +106,56 @@ func (s *server) undoingsOf(ctx context.Context, changes []access.Audited, depth
 // not offer to undo older creations.
 const undoOfferDepth = 10_000
 
-// offersUndo reports whether the sender of a request can undo a change now.
-func (s *server) offersUndo(ctx context.Context, u *undoing) (offers bool) {
-	undo, who := s.undoOf(&u.Audited), requesterFrom(ctx)
-	if undo == nil || who.token.HideNumbers || who.authorize(s.editors[u.About.Kind].write) != nil {
-		return false
+// offersUndo reports whether the sender of a request can undo a change now. If not, it gives the reason, unless the change is
+// not about settings or the sender may not change the object at all.
+func (s *server) offersUndo(ctx context.Context, u *undoing) (offers bool, whyNot string) {
+	undo, who, editor := s.undoOf(&u.Audited), requesterFrom(ctx), s.editors[u.About.Kind]
+	switch {
+	case !u.Action.ChangesSettings() || who.token.HideNumbers || editor.write != nil && who.authorize(editor.write) != nil:
+		return false, ""
+	case undo == nil:
+		return false, whyNoUndo(&u.Audited)
 	}
 	r, err := undo(u)
-	if err != nil || r.command == nil {
-		return err == nil
+	if err != nil {
+		return false, err.Error()
+	}
+	if r.command == nil {
+		return false, "already undone"
 	}
 	s.cfg.State.View(func(st *fsm.State) {
-		offers = st.Permits(authorOf(ctx), r.command).Code == core.OK
+		whyNot = st.Permits(authorOf(ctx), r.command).Detail
 		switch c := r.command.(type) {
 		case *fsm.Delete:
-			offers = offers && len(st.Referrers(u.About)) == 0
+			if len(st.Referrers(u.About)) > 0 || st.CheckIndirectUse(u.About).Code != core.OK {
+				whyNot = cmp.Or(whyNot, fmt.Sprintf("%s is in use", u.About))
+			}
 		case *fsm.Put:
 			schema.Refs(c.Record, func(entity, id string) {
-				offers = offers && st.Record(core.Subject{Kind: core.SubjectKindNamed(entity), ID: id}) != nil
+				if other := (core.Subject{Kind: core.SubjectKindNamed(entity), ID: id}); st.Record(other) == nil {
+					whyNot = cmp.Or(whyNot, fmt.Sprintf("%s no longer exists", other))
+				}
 			})
 		}
 	})
-	return offers
+	return whyNot == "", whyNot
+}
+
+// whyNoUndo explains a change for which [server.undoOf] returns nil.
+func whyNoUndo(a *access.Audited) string {
+	switch {
+	case !a.Action.ChangesSettings():
+		return "only changes of settings can be undone"
+	case a.IsErased():
+		return "the personal data in this entry has been erased"
+	case a.About.Kind == core.SubjectToken || a.About.Kind == core.SubjectSound || a.About.Kind == core.SubjectFont:
+		return "the audit trail does not store tokens and uploaded files"
+	case len(a.Withheld) > 0:
+		return "the change includes a password or a long value, which the audit trail does not store"
+	case a.Action == core.KindDelete:
+		return "the audit trail stores only the settings of the deleted object, and not its contents"
+	}
+	return "this setting must be restored by hand"
 }
 
 type undoChange struct {
@@ -147,7 +176,7 @@ func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done]
 	}
 	undo, who := s.undoOf(&change), requesterFrom(ctx)
 	if undo == nil {
-		return nil, problem.New(http.StatusConflict, client.CodeConflict, "change %d cannot be undone", in.Seq).
+		return nil, problem.New(http.StatusConflict, client.CodeConflict, "change %d cannot be undone: %s", in.Seq, whyNoUndo(&change)).
 			WithHint("restore passwords, prices and long lists by hand, because the audit trail does not store them; to " +
 				"correct a balance, book an adjustment: tandem user audit search")
 	}
@@ -166,11 +195,20 @@ func (s *server) undo(ctx context.Context, in *undoChange) (*object[client.Done]
 	if err != nil {
 		return nil, err
 	}
+	if r.run == nil && !s.knowsKey(ctx, in.Key) { // after a retry, the first attempt has undone the change
+		s.noteUnchanged(ctx)
+	}
 	out := &object[client.Done]{}
 	s.cfg.State.View(func(st *fsm.State) {
 		out.Index, out.Body = st.Index(), client.Done{Index: st.Index(), At: view.Time(st.At())}
 	})
 	return out, nil
+}
+
+// knowsKey reports whether an earlier request of the same sender has used an idempotency key.
+func (s *server) knowsKey(ctx context.Context, key string) (knows bool) {
+	s.cfg.State.View(func(st *fsm.State) { knows = st.KnowsKey(scopedKey(ctx, key)) })
+	return knows
 }
 
 func changedAgain(what any) error {

@@ -113,7 +113,7 @@ func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 		s.refuse(ctx, cmp.Or(unreadable, p))
 		return
 	}
-	next(huma.WithValue(ctx, requesterKey{}, who))
+	next(huma.WithValue(withOutcome(ctx), requesterKey{}, who))
 }
 
 // check accepts a request if its token or session exists, has the required role, and is within its rate limit. Unless

@@ -133,7 +133,7 @@ func (s *server) serveInBatch(ctx context.Context, collection string, r *client.
 	request := (&http.Request{Method: r.Method, Host: outer.Host, RemoteAddr: outer.RemoteAddr, TLS: outer.TLS, Header: r.Header()}).WithContext(ctx)
 	request.URL = &url.URL{Path: client.Prefix + collection + "/" + r.ID, RawPath: client.Prefix + collection + "/" + url.PathEscape(r.ID)}
 	request.Body, request.ContentLength = io.NopCloser(bytes.NewReader(r.Settings)), int64(len(r.Settings))
-	for _, name := range [...]string{"Authorization", "Cookie", client.HeaderReason} {
+	for _, name := range [...]string{"Authorization", "Cookie", client.HeaderReason, client.HeaderConfirm} {
 		request.Header[name] = outer.Header[name]
 	}
 	request.Header.Set("Content-Type", "application/json")

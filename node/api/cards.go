@@ -17,6 +17,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/ivr"
 	"tandem/fsm/menu"
+	"tandem/fsm/number"
 	"tandem/media"
 	"tandem/media/prompt"
 	"tandem/node/api/internal/openapi"
@@ -29,7 +30,7 @@ func (s *server) addMenus(api huma.API) {
 	// Only administrators may edit voice menus. A menu makes the nodes send HTTP requests to any URL that it names, and
 	// those requests come from inside the private network.
 	resource[*menu.Menu, client.MenuSettings, client.Menu]{
-		server: s, tag: "menus", roles: []string{client.RoleAdmin}, prepare: s.checkSounds,
+		server: s, tag: "menus", roles: []string{client.RoleAdmin}, prepare: s.checkSteps,
 	}.serve(api)
 	try := openapi.Operation(api, http.MethodGet, "/menus/{id}/trial", "try-menu", "Try a voice menu without a call")
 	try.Description = "Nothing is dialled, requested or charged. Every PIN is accepted, and balances are examples."
@@ -40,9 +41,17 @@ func (s *server) addMenus(api huma.API) {
 	}.serve(api)
 }
 
-// checkSounds rejects a voice menu that names a sound which does not exist. It skips items with placeholders, because
-// their values are known only during a call.
-func (s *server) checkSounds(m *menu.Menu, _ map[string]any) (err error) {
+// checkSteps rejects a voice menu that dials something other than a number, or names a sound which does not exist. It skips
+// values with placeholders, because they are known only during a call.
+func (s *server) checkSteps(m *menu.Menu, _ map[string]any) (err error) {
+	for _, step := range m.Steps {
+		if step.Action != menu.Dial || step.Value == "" || strings.Contains(step.Value, "{") {
+			continue
+		}
+		if n, invalid := number.Normalise(step.Value); invalid != nil || n.Digits == "" {
+			return problem.BadField("body.steps", "", "step %q cannot dial %q: enter a number, such as 442079460001", step.Name, step.Value)
+		}
+	}
 	s.cfg.State.View(func(st *fsm.State) {
 		uploads := func(id string) media.Sound {
 			sound, _ := st.Calls.Sound(id)

@@ -84,6 +84,7 @@ func (x resource[R, S, T]) patch(ctx context.Context, in *changing) (*object[T],
 		return nil, err
 	}
 	if len(e.named) == 0 || x.skipsPassword(ctx, in.Key, e) {
+		x.server.noteUnchanged(ctx)
 		return x.find(ctx, in.ID, 0)
 	}
 	// A password's hash includes the user name, which was read earlier in this request. An edit that sets a password

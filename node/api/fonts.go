@@ -54,19 +54,21 @@ func (s *server) putFont(ctx context.Context, in *putFont) (*object[client.Done]
 	if err != nil {
 		return nil, problem.BadField("body", "", "%v", err).WithHint("upload a font file that ends in .ttf, .otf or .ttc")
 	}
-	return confirmation(commitParts(ctx, s, in.Key, fonts.Parts(in.ID, file, fonts.CharsetOf(has))))
+	return confirmation(commitParts(ctx, s, in.Key, fsm.Change{}, fonts.Parts(in.ID, file, fonts.CharsetOf(has))))
 }
 
-// commitParts stores a file that is too large for one command, and returns the result of its last part.
-func commitParts[R core.Record](ctx context.Context, s *server, key string, parts []R) (r fsm.Result, err error) {
+// commitParts stores a file that is too large for one command, and returns the result of its last part. The
+// precondition of the change applies to the first part.
+func commitParts[R core.Record](ctx context.Context, s *server, key string, change fsm.Change, parts []R) (r fsm.Result, err error) {
 	for i, part := range parts {
 		partKey := key
 		if key != "" && i > 0 {
 			partKey += "#" + strconv.Itoa(i)
 		}
-		if r, err = s.commit(ctx, partKey, &fsm.Put{Record: part}); err != nil {
+		if r, err = s.commitAs(ctx, partKey, change, &fsm.Put{Record: part}); err != nil {
 			break
 		}
+		change.If = fsm.Anyway
 	}
 	return r, err
 }

@@ -31,10 +31,12 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		"Amounts of money are decimal strings, times are in RFC 3339 format, and durations are in seconds. " +
 		"Errors are problem details (RFC 9457) with a code and a hint. " +
 		"Responses with status 429 or 503 include a Retry-After header. " +
+		"After a change, the header X-Tandem-Outcome says created, changed, deleted, applied or unchanged, " +
+		"X-Tandem-Changed names the changed settings, and X-Tandem-Warning describes harmful effects. " +
 		"The examples show only the first two items of a list, and a text in parentheses stands for a file or a key."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", "" // huma's docs page loads its viewer from a CDN
 	config.CreateHooks = nil                                             // omit $schema from responses
-	config.Transformers = []huma.Transformer{s.finish, redactAnswer, maskAnswer}
+	config.Transformers = []huma.Transformer{s.reportOutcome, s.finish, redactAnswer, maskAnswer}
 	config.OnAddOperation = append(config.OnAddOperation, func(_ *huma.OpenAPI, op *huma.Operation) { s.operations = append(s.operations, op) })
 	config.RejectUnknownQueryParameters = true
 	config.Components.Schemas = openapi.NewRegistry()
@@ -123,8 +125,18 @@ func (s *server) commitAt(ctx context.Context, key string, by access.Author, rev
 
 // change wraps the command in an fsm.Change, commits it, and returns when it has taken effect.
 func (s *server) change(ctx context.Context, key string, change fsm.Change, body core.Body) (r fsm.Result, err error) {
+	var warnings []warning
 	if err = cmp.Or(s.checkRights(change.By, body), s.checkWaiting(ctx, &change, body), s.checkClock(body)); err == nil {
+		warnings, err = s.checkWarnings(ctx, key, body)
+	}
+	if err == nil {
 		r, err = s.proposeChange(ctx, key, change, body)
+	}
+	p, rejected := errors.AsType[*problem.Error](err)
+	if b, deletes := body.(*fsm.Delete); deletes && rejected && r.Code == core.Conflict {
+		s.nameUsers(ctx, b, p)
+	} else if err == nil {
+		s.noteOutcome(ctx, body, r, warnings)
 	}
 	s.note(ctx, body, r, err)
 	if err == nil && setsUp(body) && requesterFrom(ctx).batch != client.BatchGoesOn {

@@ -44,7 +44,10 @@ func (s *server) payments(ctx context.Context, in *searchPayments) (*page[client
 	offer := func(st *fsm.State, p ledger.Payment) {
 		// A deleted account may have had the same ID as the portal user's account.
 		if in.Matches(st, reseller, &p) && (!confined || p.At >= own.Created) {
-			items = append(items, view.Payment(&p))
+			shown := view.Payment(&p)
+			amount, refusal := st.Ledger.UndoOf(&p)
+			shown.UndoAmount, shown.NoUndo = amount, refusal.Detail
+			items = append(items, shown)
 		}
 	}
 	s.cfg.State.View(func(st *fsm.State) {

@@ -288,7 +288,10 @@ func (q *OnlinePaymentFilter) search(st *fsm.State, reseller string, from uint64
 		case p.Amount == 0 && p.Status == checkout.Pending: // forgotten, or nothing has been paid or returned
 		case q.Status != "" && q.Status != p.Status.String(), q.Account != "" && (q.Account != p.Account || !own):
 		case reseller == "" || own && st.Ledger.InBranch(reseller, p.Account):
-			items = append(items, showOnlinePayment(&p))
+			shown := showOnlinePayment(&p)
+			credit, _ := st.Ledger.Payment(p.Credit)
+			shown.Undone = credit.UndoneBy != 0
+			items = append(items, shown)
 		}
 	}
 	return items, next

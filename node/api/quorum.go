@@ -66,7 +66,7 @@ func showMembers(st *cluster.Status, read func(func(*fsm.State))) ([]client.Memb
 		for _, m := range st.Members.List() {
 			n := of(string(m.Node))
 			n.Witness, n.Up, n.Incarnation, n.Version, n.Level = m.Witness, m.Up, m.Incarnation, m.Version, m.Level
-			n.Zone, n.Calls = m.Zone, st.Calls.CountOwnedCalls(m.Node, m.Incarnation)
+			n.Draining, n.Zone, n.Calls = m.Draining, m.Zone, st.Calls.CountOwnedCalls(m.Node, m.Incarnation)
 			for _, a := range st.Members.OwnedAddresses(m.Node, m.Incarnation) {
 				n.Services = append(n.Services, a.IP)
 			}

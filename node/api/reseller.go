@@ -10,6 +10,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/api/internal/problem"
@@ -82,7 +83,7 @@ func (s *server) confineReseller(ctx huma.Context, who requester) *problem.Error
 	case "get-cdr":
 		seq, _ := strconv.ParseUint(ctx.Param("seq"), 10, 64) // invalid input gives 0, which matches no CDR
 		r, _, err := s.numbered(ctx.Context(), seq)
-		own = err == nil && r.Involves(reseller)
+		own = err == nil && (r.Involves(reseller) || s.rejectedBelow(reseller, &r))
 		written = r.Settled()
 	}
 	s.cfg.State.View(func(st *fsm.State) {
@@ -105,6 +106,16 @@ func (s *server) confineReseller(ctx huma.Context, who requester) *problem.Error
 	}
 	who.request.URL.RawQuery = query.Encode()
 	return nil
+}
+
+// rejectedBelow reports whether a CDR belongs to a rejected call of a reseller's customer. Below
+// [core.LevelRejectedResellers], such a CDR names no resellers.
+func (s *server) rejectedBelow(reseller string, r *calls.CDR) (below bool) {
+	s.cfg.State.View(func(st *fsm.State) {
+		a := st.Ledger.FindAccount(r.Account)
+		below = r.Answered == 0 && len(r.Resellers) == 0 && a != nil && r.Settled() >= a.CustomerSince() && st.Ledger.InBranch(reseller, a.ID)
+	})
+	return below
 }
 
 // visibleSince returns the time from which the API user may see an account's history. Earlier history is hidden,

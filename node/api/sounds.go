@@ -29,7 +29,7 @@ func (s *server) addSounds(api huma.API) {
 	openapi.Register(api, op(http.MethodGet, "/sounds", "list-sounds", "List the sounds that can be played into calls"), s.sounds)
 	openapi.Register(api, get, s.sound)
 	put := s.takingFile(op(http.MethodPut, "/sounds/{id}", "put-sound", "Upload a sound", client.RoleOperator, client.RoleBilling),
-		"The body is a WAV file of up to five minutes and 100 MB. It is converted to mono at 8,000 Hz.")
+		"The body is a WAV file of up to five minutes and 100 MB. It is converted to mono at 8,000 Hz. It replaces a sound with the same ID, unless you send If-None-Match: *.")
 	put.RequestBody.Content = soundResponse().Content
 	openapi.Register(api, put, s.putSound)
 	openapi.Register(api, op(http.MethodDelete, "/sounds/{id}", "delete-sound", "Delete a sound", client.RoleOperator, client.RoleBilling), s.deleteSound)
@@ -65,6 +65,7 @@ func (s *server) sound(_ context.Context, in *getNamed) (*soundFile, error) {
 type putSound struct {
 	Named
 	Keyed
+	NoneMatch string `header:"If-None-Match" enum:"*" doc:"With *, the request fails with 412 if the sound already exists"`
 }
 
 func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sound], error) {
@@ -83,7 +84,11 @@ func (s *server) putSound(ctx context.Context, in *putSound) (*object[client.Sou
 		return nil, problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "the sound is %s long, but the limit is %s", n.Length(), sounds.Longest).
 			WithHint("upload a shorter sound; for a longer playback, set the number of repetitions when you play the sound")
 	}
-	r, err := commitParts(ctx, s, in.Key, n.Parts())
+	var first fsm.Change
+	if in.NoneMatch != "" {
+		first.If = fsm.IfNew
+	}
+	r, err := commitParts(ctx, s, in.Key, first, n.Parts())
 	if err != nil {
 		return nil, err
 	}

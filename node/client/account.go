@@ -16,20 +16,21 @@ const (
 type Account struct {
 	ID string `json:"id" doc:"ID of the account"`
 	AccountSettings
-	State      string         `json:"state" enum:"active,low,empty,expired,locked" doc:"low: the balance is below its alarm threshold; empty: no money is left for calls"`
-	DaysLeft   *int64         `json:"days_left,omitempty" doc:"Whole days until the money runs out, at the average daily cost of the last 7 days or at today's cost if that is higher. Only lists have this field, and only for accounts that had calls and can run out"`
-	Balance    billing.Amount `json:"balance" doc:"Funds of a customer, or the amount that we owe a carrier. Negative if the customer owes us, or if we have prepaid the carrier"`
-	Gift       billing.Amount `json:"gift,omitzero" doc:"Unused call credit from subscriptions. It is not part of the balance, and can pay only for calls"`
-	Reserved   billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
-	Available  billing.Amount `json:"available" doc:"Balance plus call credit and credit limit, minus the reserved amount. For a carrier that is prepaid or has max_owed, the amount that further calls may cost"`
-	Arrears    billing.Amount `json:"arrears,omitzero" doc:"Charges that were due and could not be paid. The next payment settles them first"`
-	Invoiced   billing.Amount `json:"invoices_open,omitzero" doc:"Sum of the open amounts of the customer's invoices"`
-	Overdue    bool           `json:"overdue_lock,omitempty" doc:"True while calls are rejected because an invoice is overdue; the state is then locked"`
-	Spent      billing.Amount `json:"spent" doc:"Amount spent today"`
-	Live       uint32         `json:"live" doc:"Number of live calls that a customer pays for, or that a carrier's routing gateways carry"`
-	IsCard     bool           `json:"is_card,omitempty" doc:"True if the account holds the balance of a calling card"`
-	CallsTotal uint64         `json:"calls_total" doc:"Total number of calls so far"`
-	Created    Time           `json:"created,omitzero" doc:"When the account was created"`
+	State        string         `json:"state" enum:"active,low,empty,expired,locked" doc:"low: the balance is below its alarm threshold; empty: no money is left for calls"`
+	DaysLeft     *int64         `json:"days_left,omitempty" doc:"Whole days until the money runs out, at the average daily cost of the last 7 days or at today's cost if that is higher. Only lists have this field, and only for accounts that had calls and can run out"`
+	Balance      billing.Amount `json:"balance" doc:"Funds of a customer, or the amount that we owe a carrier. Negative if the customer owes us, or if we have prepaid the carrier"`
+	Gift         billing.Amount `json:"gift,omitzero" doc:"Unused call credit from subscriptions. It is not part of the balance, and can pay only for calls"`
+	Reserved     billing.Amount `json:"reserved" doc:"Amount reserved for live calls"`
+	Available    billing.Amount `json:"available" doc:"Balance plus call credit and credit limit, minus the reserved amount. For a carrier that is prepaid or has max_owed, the amount that further calls may cost"`
+	Arrears      billing.Amount `json:"arrears,omitzero" doc:"Charges that were due and could not be paid. The next payment settles them first"`
+	Invoiced     billing.Amount `json:"invoices_open,omitzero" doc:"Sum of the open amounts of the customer's invoices"`
+	Overdue      bool           `json:"overdue_lock,omitempty" doc:"True while calls are rejected because an invoice is overdue; the state is then locked"`
+	ResellerLock bool           `json:"reseller_lock,omitempty" doc:"True while calls are rejected because a reseller above the account is locked, has expired or has no money; the state is then locked"`
+	Spent        billing.Amount `json:"spent" doc:"Amount spent today"`
+	Live         uint32         `json:"live" doc:"Number of live calls that a customer pays for, or that a carrier's routing gateways carry"`
+	IsCard       bool           `json:"is_card,omitempty" doc:"True if the account holds the balance of a calling card"`
+	CallsTotal   uint64         `json:"calls_total" doc:"Total number of calls so far"`
+	Created      Time           `json:"created,omitzero" doc:"When the account was created"`
 
 	TurnedOff []TurnedOff `json:"turned_off,omitempty" nullable:"false" doc:"The settings that have no effect, because a parameter or another setting turns them off"`
 }

@@ -16,6 +16,7 @@ type AuditedChange struct {
 	ID       string        `json:"id" doc:"ID of the changed object" example:"acme"`
 	Changes  []FieldChange `json:"changes" nullable:"false" doc:"Old and new value of each changed setting"`
 	Undoable bool          `json:"undoable,omitempty" doc:"True if you can undo the change: its old values are stored, and no later change is in the way"`
+	NoUndo   string        `json:"no_undo,omitempty" doc:"Why you cannot undo this change of settings"`
 	Hash     string        `json:"hash" doc:"SHA-256 hash of this change, which includes the hash of the previous change"`
 }
 

@@ -48,7 +48,7 @@ type BlacklistEntrySettings struct {
 	Direction string  `json:"direction,omitempty" enum:"from,to,both" doc:"Block calls from the number, to it, or both; default: both, or the direction of the given list"`
 	Scope     string  `json:"scope,omitempty" doc:"Routing gateway on which to block the number; default: all gateways"`
 	Account   string  `json:"account,omitempty" doc:"Customer account whose calls are blocked; absent for all accounts"`
-	For       Seconds `json:"for,omitzero" doc:"How long to block; default: the parameter SS_SIP_DYNAMIC_BLACKLIST_EXPIRE"`
+	For       Seconds `json:"for,omitzero" doc:"How long to block; 0 selects the default, the parameter SS_SIP_DYNAMIC_BLACKLIST_EXPIRE"`
 	Forever   bool    `json:"forever,omitempty" doc:"Keep the entry until it is deleted"`
 	Memo      string  `json:"memo,omitempty" maxLength:"256" doc:"Why the number is blocked"`
 }

@@ -121,8 +121,12 @@ func (c *Client) Say(ctx context.Context, phrase, language string) ([]byte, erro
 }
 
 // PutSound stores a WAV file under a name.
-func (c *Client) PutSound(ctx context.Context, id string, wav []byte) (s Sound, r Receipt, err error) {
-	r, err = c.exchange(ctx, request{method: http.MethodPut, path: path("sounds", id), kind: SoundType, body: wav}, nil, &s)
+func (c *Client) PutSound(ctx context.Context, id string, wav []byte, conditions ...Condition) (s Sound, r Receipt, err error) {
+	put := request{method: http.MethodPut, path: path("sounds", id), kind: SoundType, body: wav, key: NewKey()}
+	for _, on := range conditions {
+		on(&put)
+	}
+	r, err = c.exchange(ctx, put, nil, &s)
 	return s, r, err
 }
 

@@ -40,6 +40,7 @@ type OnlinePayment struct {
 	Invoice   string         `json:"invoice,omitempty" doc:"Number of the invoice that the payment settles"`
 	Amount    billing.Amount `json:"amount" doc:"Amount of the payment; 0 if the provider has reported only a refund or a chargeback"`
 	Returned  billing.Amount `json:"returned,omitempty" doc:"Total of the refunds and chargebacks"`
+	Undone    bool           `json:"undone,omitempty" doc:"True if an operator has undone the credit, so that the account has kept none of the amount"`
 	Currency  string         `json:"currency" doc:"Currency of the amounts, such as USD"`
 	Status    string         `json:"status" enum:"pending,failed,credited,unmatched,dismissed" doc:"Status of the payment. An unmatched payment was received or returned, and waits for an operator to assign or dismiss it"`
 	Problem   string         `json:"problem,omitempty" doc:"Why the payment could not be booked automatically"`

@@ -68,6 +68,10 @@ type Config struct {
 	Stale bool
 	// Reason is sent as the reason for each change and is stored in the audit trail.
 	Reason string
+	// Confirm accepts the warnings of all changes, such as the loss of the last administrator.
+	Confirm bool
+	// Observe, if set, receives the [HeaderOutcome] and the warnings of each successful change. It may be called concurrently.
+	Observe func(outcome string, warnings []string)
 	// UserAgent is sent as the User-Agent header. The default is "tandem".
 	UserAgent string
 }
@@ -175,9 +179,10 @@ func (e *UnreachableError) Unwrap() error { return e.Err }
 // Receipt identifies the position in the Raft log that an API response reflects. After a change, this is the log index
 // at which the change took effect. After a read, the response includes all changes up to this index.
 type Receipt struct {
-	Index uint64 // log index
-	Node  string // the node that responded
-	ETag  string // set for objects with settings; pass it to [IfMatch]
+	Index   uint64 // log index
+	Node    string // the node that responded
+	ETag    string // set for objects with settings; pass it to [IfMatch]
+	Outcome string // what a change has done, such as [OutcomeCreated]
 }
 
 // NewKey returns a fresh idempotency key.
@@ -240,9 +245,10 @@ func (c *conn) try(ctx context.Context, base string, r request) ([]byte, Receipt
 		if err != nil {
 			return nil, Receipt{}, err
 		}
-		receipt := Receipt{Node: res.Header.Get(HeaderNode), ETag: res.Header.Get("ETag")}
+		receipt := Receipt{Node: res.Header.Get(HeaderNode), ETag: res.Header.Get("ETag"), Outcome: res.Header.Get(HeaderOutcome)}
 		receipt.Index, _ = strconv.ParseUint(res.Header.Get(HeaderIndex), 10, 64)
 		if res.StatusCode < http.StatusBadRequest {
+			c.observe(res.Header)
 			return body, receipt, nil
 		}
 		wait, _ := strconv.Atoi(res.Header.Get("Retry-After"))
@@ -284,6 +290,9 @@ func (c *conn) do(ctx context.Context, base string, r request) (*http.Response, 
 	}
 	if c.cfg.Reason != "" {
 		req.Header.Set(HeaderReason, c.cfg.Reason)
+	}
+	if c.cfg.Confirm {
+		req.Header.Set(HeaderConfirm, "true")
 	}
 	if c.batch != "" {
 		req.Header.Set(HeaderBatch, c.batch)

@@ -92,6 +92,7 @@ type Member struct {
 	Witness     bool     `json:"witness,omitempty" doc:"True if the node votes and stores data, but takes no calls"`
 	Zone        string   `json:"zone,omitempty" doc:"Room, rack or availability zone in the node's configuration"`
 	Up          bool     `json:"up" doc:"True if the cluster has not declared the node dead, so that it can handle calls"`
+	Draining    bool     `json:"draining,omitempty" doc:"True if the node takes no new calls, because it is draining or drained"`
 	Incarnation uint64   `json:"incarnation,omitempty" doc:"Increases each time the node restarts or rejoins"`
 	Version     string   `json:"version,omitempty" doc:"Software version of the node"`
 	Level       uint16   `json:"level,omitempty" doc:"Highest feature level that the node supports"`

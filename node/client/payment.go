@@ -10,19 +10,21 @@ import (
 
 // PaymentRecord is a payment that was made.
 type PaymentRecord struct {
-	Number    uint64         `json:"number" doc:"Payment number"`
-	At        Time           `json:"at" doc:"When the payment was booked"`
-	Account   string         `json:"account" doc:"Account whose balance was changed"`
-	Type      string         `json:"type" enum:"topup,debit,opening,adjustment,zeroing,reversal" doc:"Kind of the payment"`
-	Amount    billing.Amount `json:"amount" doc:"Amount added to the balance"`
-	Currency  string         `json:"currency" doc:"Currency of the amounts, such as USD"`
-	Method    string         `json:"method,omitempty" doc:"How the money was paid, such as bank or cash"`
-	Reference string         `json:"reference,omitempty" doc:"Bank or invoice reference"`
-	Memo      string         `json:"memo,omitempty" doc:"Description stored with the ledger entry"`
-	Actor     string         `json:"actor,omitempty" doc:"Token or user that booked the payment"`
-	Undoes    uint64         `json:"undoes,omitempty" doc:"Number of the original payment that this payment reverses or restores"`
-	Reversed  billing.Amount `json:"reversed,omitzero" doc:"Part of the amount that has been undone, refunded or charged back"`
-	UndoneBy  uint64         `json:"undone_by,omitempty" doc:"Number of the payment that reversed this payment"`
+	Number     uint64         `json:"number" doc:"Payment number"`
+	At         Time           `json:"at" doc:"When the payment was booked"`
+	Account    string         `json:"account" doc:"Account whose balance was changed"`
+	Type       string         `json:"type" enum:"topup,debit,opening,adjustment,zeroing,reversal" doc:"Kind of the payment"`
+	Amount     billing.Amount `json:"amount" doc:"Amount added to the balance"`
+	Currency   string         `json:"currency" doc:"Currency of the amounts, such as USD"`
+	Method     string         `json:"method,omitempty" doc:"How the money was paid, such as bank or cash"`
+	Reference  string         `json:"reference,omitempty" doc:"Bank or invoice reference"`
+	Memo       string         `json:"memo,omitempty" doc:"Description stored with the ledger entry"`
+	Actor      string         `json:"actor,omitempty" doc:"Token or user that booked the payment"`
+	Undoes     uint64         `json:"undoes,omitempty" doc:"Number of the original payment that this payment reverses or restores"`
+	Reversed   billing.Amount `json:"reversed,omitzero" doc:"Part of the amount that has been undone, refunded or charged back"`
+	UndoneBy   uint64         `json:"undone_by,omitempty" doc:"Number of the payment that reversed this payment"`
+	UndoAmount billing.Amount `json:"undo_amount,omitzero" doc:"Amount that an undo of this payment would add to the balance. Only lists have this field"`
+	NoUndo     string         `json:"no_undo,omitempty" doc:"Why the payment cannot be undone. Only lists have this field"`
 }
 
 // Remark is a request body that gives the reason for an operation.

@@ -30,6 +30,8 @@ type Problem struct {
 
 	Gaps []Gap `json:"gaps,omitempty" nullable:"false" doc:"The prerequisites of the request that are missing"`
 
+	Warnings []string `json:"warnings,omitempty" nullable:"false" doc:"With the code needs-confirmation: all harmful effects that the change would have"`
+
 	afterDoubt bool // another node may have received the same request before, and has not responded
 }
 

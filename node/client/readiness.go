@@ -32,8 +32,11 @@ type ObjectName struct {
 type Readiness struct {
 	Ready     bool         `json:"ready" doc:"True if no gap blocks the object"`
 	Gaps      []Gap        `json:"gaps" nullable:"false" doc:"What the object lacks, starting with the gaps that block it"`
-	UsedBy    []ObjectName `json:"used_by" nullable:"false" doc:"Up to 50 objects whose settings refer to this object"`
+	UsedBy    []ObjectName `json:"used_by" nullable:"false" doc:"Up to 50 objects that use this object, and so prevent its deletion"`
 	MoreUsers bool         `json:"more_users,omitempty" doc:"True if more objects use this object"`
+
+	NoDelete       string   `json:"no_delete,omitempty" doc:"Why the object cannot be deleted, if it is in use although no setting refers to it"`
+	DeleteWarnings []string `json:"delete_warnings,omitempty" nullable:"false" doc:"The harmful effects that a deletion of the object would have"`
 }
 
 // SettingFinding is a gap of one object.

@@ -71,5 +71,5 @@ func TestConsoleBlacklist(t *testing.T) {
 	d.run(`location.hash = "/cdrs?open=1"`)
 	d.sees("Block caller")
 	d.click("Block address")
-	d.sees("uses this address")
+	d.sees("A block of 127.0.9.99 cuts off", "accounts: carrier")
 }

@@ -95,6 +95,7 @@ func TestConsoleScreens(t *testing.T) {
 	}
 	inspectMenu("menu")
 	b.purgeIllegalCalls()
+	b.deleteEveryKind()
 
 	b.open("Overview", "Screen")
 	b.click("中文")

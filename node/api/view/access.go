@@ -134,7 +134,7 @@ func UserStatus(st *fsm.State, u *access.User, out *client.User) {
 	out.LockedOut = u.LockedOut(st.At(), st.Params().LoginTries)
 }
 
-// AuditedChange converts a change of the audit trail for the API and for sinks. It leaves Undoable unset.
+// AuditedChange converts a change of the audit trail for the API and for sinks. It leaves Undoable and NoUndo unset.
 func AuditedChange(a *access.Audited) client.AuditedChange {
 	out := client.AuditedChange{
 		Seq: a.Seq, At: Time(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,

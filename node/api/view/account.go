@@ -36,6 +36,8 @@ func AccountStatus(st *fsm.State, a *ledger.Account, out *client.Account) {
 		out.State = "expired"
 	case canRunOut(a) && out.Available.Plus(out.Reserved) <= 0:
 		out.State = "empty"
+	case readiness.StoppingReseller(st, a) != nil:
+		out.State, out.ResellerLock = "locked", true
 	case st.Ledger.LevelOf(a) >= ledger.BalanceLow:
 		out.State = "low"
 	default:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"tandem/fsm"
 	"tandem/fsm/cards"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
@@ -21,12 +22,26 @@ func (c *check) account(a *ledger.Account) {
 		c.carrier(a)
 		return
 	}
+	if above := StoppingReseller(c.State, a); above != nil {
+		c.add(core.Blocker(above.Subject(), "", "Its calls are rejected, because its reseller is locked, has expired or has no money.", "Check the reseller's account."))
+	}
 	if a.RateTable == "" && c.needsRates(a) {
 		c.block("rate_table", "This customer has no rate table, so its calls are rejected.", "Set a rate table.")
 	}
 	if a.Invoicing.Period != ledger.InvoiceManually {
 		c.add(c.Invoices.Gaps(a)...)
 	}
+}
+
+// StoppingReseller returns the nearest reseller whose state rejects the calls of a customer, or nil.
+func StoppingReseller(s *fsm.State, customer *ledger.Account) *ledger.Account {
+	for a := range s.Ledger.ResellersOf(customer) {
+		empty := !a.AllowDebt && a.Balance.Available().Plus(a.Balance.Reserved) <= 0
+		if a.Resells() && (a.Locked || a.Overdue || a.Expired(s.At()) || empty) {
+			return a
+		}
+	}
+	return nil
 }
 
 func (c *check) carrier(a *ledger.Account) {

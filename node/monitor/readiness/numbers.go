@@ -24,8 +24,18 @@ func (c *check) did(n *dids.DID) {
 	}
 }
 
+// Diverts reports whether a DID, which may be nil, keeps the callers of a number away from the access number of that name.
+func Diverts(n *dids.DID, access string) bool {
+	return n != nil && n.Account != "" && !n.Gone && n.Target.Menu != access && n.Fallback.Menu != access
+}
+
 func (c *check) accessNumber(*ivr.AccessNumber) {
-	if !c.usedBy(core.SubjectDID) {
+	if n := c.DIDs.Find(c.about.ID); Diverts(n, c.about.ID) {
+		g := core.Blocker(n.Subject(), "access_number", "Nobody who dials this number reaches it, because it is a rented DID whose calls go elsewhere.",
+			"Send the calls of the DID to this access number, or choose another number.")
+		g.Blocks = !c.usedBy(core.SubjectDID) // another DID can still lead to it
+		c.add(g)
+	} else if !c.usedBy(core.SubjectDID) {
 		at := core.Subject{Kind: core.SubjectDID}
 		if n := c.DIDs.Find(c.about.ID); n != nil {
 			at = n.Subject()

@@ -70,8 +70,14 @@ func (e *Examiner) Of(about core.Subject) (out Report, found bool) {
 				break
 			}
 		}
+		s.IndirectUsers(about, func(user core.Subject) {
+			if len(out.UsedBy) < maxUsers {
+				out.UsedBy = append(out.UsedBy, user)
+			}
+		})
 	})
 	slices.SortFunc(out.UsedBy, core.Subject.Compare)
+	out.UsedBy = slices.Compact(out.UsedBy)
 	return out, found
 }
 

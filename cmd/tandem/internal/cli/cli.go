@@ -40,6 +40,7 @@ type Session struct {
 
 	began         time.Time // when a long command started
 	progressShown bool
+	outcomes      outcomes
 }
 
 // EscapeOutput makes Out and ErrOut neutralise terminal escapes, and keeps the unfiltered output stream in Raw. It does
@@ -144,7 +145,9 @@ func (a *Session) ClientOf(addrs []string, token string) (*client.Client, error)
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Config{Addrs: addrs, Token: token, HTTP: via, Stale: a.Flags.Stale, UserAgent: "tandem/" + a.Version})
+	c, err := client.New(client.Config{
+		Addrs: addrs, Token: token, HTTP: via, Stale: a.Flags.Stale, UserAgent: "tandem/" + a.Version, Confirm: a.Flags.Yes, Observe: a.observe,
+	})
 	if err != nil {
 		return nil, Usage(err)
 	}

@@ -153,6 +153,8 @@ func ExplainProblem(err error, p *client.Problem) *Failure {
 		f.Code = ExitNoLeader
 	case client.CodeUnauthorized:
 		f.Next = cmp.Or(f.Next, "set --token or TANDEM_TOKEN to an API token; tandem init printed the first token")
+	case client.CodeUnconfirmed:
+		f.Code, f.Why, f.Next = ExitRefused, strings.Join(p.Warnings[min(1, len(p.Warnings)):], "\n"), "to make the change anyway, repeat with --yes"
 	case client.CodeConflict:
 		f.Next = cmp.Or(f.Next, "resolve the conflict, then repeat the command")
 	case client.CodeInvalid:

@@ -37,10 +37,16 @@ type Change struct {
 	Undo    string            `json:"undo,omitempty"`   // a command line that restores exactly what was changed; empty if there is none
 	Next    string            `json:"next,omitempty"`   // what the user can do instead of an undo
 	Object  any               `json:"object,omitempty"` // the API's response
+
+	Unchanged bool `json:"unchanged,omitempty"` // everything was already so; a command that sets this field says so in What
 }
 
-// Changed prints c in the selected output format. It prints nothing if --quiet is set.
+// Changed prints c in the selected output format. It prints nothing if --quiet is set. If the API has reported that nothing
+// has changed, it says so and offers no undo.
 func (a *Session) Changed(c Change) error {
+	if a.outcomes.takeUnchanged() && !c.Unchanged {
+		c.What, c.Undo, c.Unchanged = "nothing was changed, because this was already done: "+c.What, "", true
+	}
 	p := a.Printer()
 	switch {
 	case a.Flags.Quiet:

@@ -28,6 +28,7 @@ var problemCodes = []problemCode{
 	{http.StatusNotFound, "unknown-call", "The call never existed, or ended long ago."},
 	{http.StatusRequestTimeout, client.CodeInvalid, "The body did not arrive in time."},
 	{http.StatusConflict, client.CodeConflict, "The current state does not allow the request, for example because the object is in use."},
+	{http.StatusConflict, client.CodeUnconfirmed, "The change has a harmful effect, such as the loss of the last administrator. Repeat it with X-Tandem-Confirm: true."},
 	{http.StatusConflict, client.CodeUnsupported, "The request needs a higher feature level than the cluster has."},
 	{http.StatusConflict, client.CodeElsewhere, "This node does not handle SIP."},
 	{http.StatusConflict, "no-money", "The account cannot pay. Other codes, such as `locked` or `no-route`, also say why a call or a charge was rejected."},
@@ -69,7 +70,7 @@ var extraErrors = map[int]string{
 		get-profile`,
 	http.StatusGone: `get-cdr get-recording download-recording trace-call try-message
 		end-call transfer-call play-sound stop-playback`,
-	http.StatusPreconditionFailed: `undo-change lock-account unlock-account change-password enrol-totp
+	http.StatusPreconditionFailed: `put-sound undo-change lock-account unlock-account change-password enrol-totp
 		import-rates import-numbers roll-back-numbers import-phones import-areas import-exchange-rates import-networks`,
 	http.StatusRequestEntityTooLarge: `get-report export-report list-traffic`,
 	http.StatusMisdirectedRequest: `search-cdrs follow-cdrs get-cdr trace-back trace-call get-recording download-recording
@@ -101,7 +102,7 @@ func canFail(op *huma.Operation, status int) bool {
 		http.StatusUnsupportedMediaType:  needsBody,
 		http.StatusMisdirectedRequest:    writes,
 		http.StatusUnprocessableEntity:   true, // every operation rejects unknown query parameters
-		http.StatusPreconditionRequired:  takes("If-None-Match"),
+		http.StatusPreconditionRequired:  takes("replace"),
 		http.StatusTooManyRequests:       secured || writes,
 		http.StatusInternalServerError:   true,
 		http.StatusServiceUnavailable:    secured || writes,

@@ -85,7 +85,7 @@ func replaceEach[T any](items []T, by func(T) T) {
 func (Portal) account(a client.Account) client.Account {
 	return client.Account{
 		ID: a.ID, State: a.State, Created: a.Created, Balance: a.Balance, Gift: a.Gift, Reserved: a.Reserved, Available: a.Available, Spent: a.Spent, Live: a.Live, Arrears: a.Arrears,
-		Invoiced: a.Invoiced, Overdue: a.Overdue,
+		Invoiced: a.Invoiced, Overdue: a.Overdue, ResellerLock: a.ResellerLock,
 		AccountSettings: client.AccountSettings{
 			Name: a.Name, Type: a.Type, Currency: a.Currency, Credit: a.Credit, RateTable: a.RateTable,
 			MaxDIDs: a.MaxDIDs, RouteDIDs: a.RouteDIDs, Locked: a.Locked, Expiry: a.Expiry, LowBalance: a.LowBalance, MaxCalls: a.MaxCalls,

@@ -1,5 +1,6 @@
 // Sends requests to the cluster's API, retries them, and fails over to another node.
 import { framesType, unframe, type Unframed } from "./frames";
+import { acceptWarnings, noteOutcome } from "./outcome";
 import { serverText } from "./server-text";
 import { Store } from "./store";
 import { t } from "./text";
@@ -18,9 +19,7 @@ export const refresh = () => commits.set(commits.value + 1);
 
 /** Refusal is a problem that the API has reported. Status 0 means that no node answered. */
 export class Refusal extends Error {
-  constructor(
-    readonly problem: Pick<Problem, "status" | "code" | "detail" | "hint" | "errors" | "index" | "reading" | "gaps" | "preview">,
-  ) {
+  constructor(readonly problem: Pick<Problem, "status" | "code" | "detail"> & Partial<Problem>) {
     super(serverText(problem.detail));
     problem.hint = serverText(problem.hint);
     for (const e of problem.errors ?? []) e.message = serverText(e.message);
@@ -50,6 +49,9 @@ type Options = {
   signal?: AbortSignal;
   /** quiet skips the refresh of the screen, so that the caller can refresh once after a series of changes. */
   quiet?: boolean;
+  /** confirmed is false to get the warnings about a change as a rejection, and true once the user has accepted them. */
+  confirmed?: boolean;
+  onAnswer?: (headers: Headers) => void;
 };
 
 const answerTimeout = 6_000; // a node waits four seconds for a leader before it returns an error
@@ -93,10 +95,11 @@ export async function send(method: string, path: string, options: Options = {}):
   throw refusal;
 }
 
-function headersOf(method: string, { body, key, etag, token = identity.value?.ticket }: Options): Headers {
+function headersOf(method: string, { body, key, etag, confirmed, token = identity.value?.ticket }: Options): Headers {
   const headers = new Headers({ "X-Tandem-Progress": "1" });
   if (token) headers.set("Authorization", `Bearer ${token}`);
   if (key) headers.set("Idempotency-Key", key);
+  if (confirmed !== undefined) headers.set("X-Tandem-Confirm", `${confirmed}`);
   if (etag) headers.set("If-Match", etag);
   if (etag === null) headers.set("If-None-Match", "*");
   if (body instanceof Blob) headers.set("Content-Type", "application/octet-stream");
@@ -113,6 +116,7 @@ function nextNode() {
 export async function ask<T>(method: string, path: string, options?: Options): Promise<T> {
   const asked = origin;
   const response = await send(method, path, options);
+  options?.onAnswer?.(response.headers);
   // The timeout can also expire while the body is arriving.
   return response.json().catch(() => Promise.reject(unreachable(asked)));
 }
@@ -131,9 +135,11 @@ export async function retrying<T>(request: () => Promise<T>, mayRetry = (error: 
 
 /**
  * change sends a change and waits until it is committed. During a failover, it retries with the same idempotency key.
+ * If the change has a harmful effect, it asks the user first.
  */
 export async function change<T>(method: string, path: string, options: Options = {}): Promise<T> {
-  const keyed = { key: newKey(), ...options };
+  let headers: Headers;
+  const keyed: Options = { key: newKey(), confirmed: false, ...options, onAnswer: (got) => (headers = got) };
   let inDoubt = false;
   const mayRetry = (error: Refusal) => {
     inDoubt ||= error.transient;
@@ -141,9 +147,14 @@ export async function change<T>(method: string, path: string, options: Options =
   };
   try {
     const answer = await retrying(() => ask<T>(method, path, keyed), mayRetry);
+    noteOutcome(path, headers!, inDoubt);
     if (!options.quiet) refresh();
     return answer;
   } catch (error) {
+    if (error instanceof Refusal && error.problem.warnings) {
+      await acceptWarnings(error.problem.warnings);
+      return change(method, path, { ...keyed, confirmed: true });
+    }
     if (error instanceof Refusal && error.problem.code === "outdated") refresh();
     if (error instanceof Refusal && (error.decided || !inDoubt)) throw error;
   }

@@ -36,3 +36,6 @@ function translate(text: string): string {
 
 /** serverText prepares a text from the server for display. Parts without a translation stay in English. */
 export const serverText = (text = "") => translate(text.replace(commandLine, ""));
+
+/** sentence is like serverText, for a text that stands alone and so begins with a capital letter. */
+export const sentence = (text = "") => serverText(text).replace(/^[a-z]/, (letter) => letter.toUpperCase());

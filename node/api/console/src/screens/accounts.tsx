@@ -192,7 +192,7 @@ export function State({ of: a }: { of: Account }) {
     low: ["warn", t("Low balance")],
     empty: ["bad", t("No money")],
     expired: ["bad", t("Expired")],
-    locked: ["bad", a.overdue_lock ? t("Locked: invoice overdue") : t("Locked")],
+    locked: ["bad", a.overdue_lock ? t("Locked: invoice overdue") : a.reseller_lock ? t("Stopped by its reseller") : t("Locked")],
   };
   const cause = a.state === "locked" ? "locked" : a.state === "expired" && "expiry";
   const off = a.turned_off?.find((off) => off.setting === cause);

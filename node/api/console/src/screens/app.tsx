@@ -13,6 +13,7 @@ import { Task, Toast } from "../ui/feedback";
 import { Badge, type Content, Page } from "../ui/layout";
 import { Entries } from "../ui/navigation";
 import { Loading } from "../ui/table";
+import { WarningQuestion } from "../ui/warnings";
 import { healthTone, isSingle } from "./cluster";
 import { Palette } from "./later";
 import { menu, unlisted } from "./menu";
@@ -40,6 +41,7 @@ export function App() {
           <Preferences />
         </SignIn>
       )}
+      <WarningQuestion />
       <Toast />
     </div>
   );

@@ -2,6 +2,7 @@ import { change } from "../lib/api";
 import { get, usePages } from "../lib/data";
 import { command, curl, exportList } from "../lib/export";
 import { go, type Query, to, useRoute, withQuery } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { clock, count, label, t } from "../lib/text";
 import type { AuditChain, AuditedChange } from "../lib/types";
@@ -62,7 +63,11 @@ export function History({ search }: { search: Query }) {
               </>
             ),
           ],
-          [t("Change"), (c) => <Difference of={c} />, "wrap"],
+          [
+            t("Change"),
+            (c) => [<Difference of={c} />, c.no_undo && <small>{t("No undo: {0}", serverText(c.no_undo))}</small>],
+            "wrap",
+          ],
           ["", (c) => c.undoable && <Undo of={c} />, "number"],
         ]}
       />

@@ -1,9 +1,9 @@
 // The buttons that add and remove blacklist entries.
-import { change } from "../lib/api";
+import { change, Refusal } from "../lib/api";
 import { useList } from "../lib/data";
 import { child, to, withQuery } from "../lib/route";
 import { may } from "../lib/session";
-import { count, t } from "../lib/text";
+import { clock, count, t } from "../lib/text";
 import type { BlacklistEntry, CDR } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
 import { Action, Input, type Values } from "../ui/form";
@@ -11,10 +11,21 @@ import { Badge, Card } from "../ui/layout";
 
 const blocking = "PUT /blacklist/{number}";
 
-const block = ({ number, seconds, ...rest }: Values) =>
-  change<BlacklistEntry>("PUT", child("/blacklist", number.trim()), {
+/** block reports the stored entry, which lasts longer than was asked if the number was already blocked. */
+async function block({ number, seconds, ...rest }: Values) {
+  if (seconds && !Number(seconds)) {
+    const message = t("Enter a duration above 0, or leave the field empty for a block without an end.");
+    throw new Refusal({ status: 422, code: "invalid", detail: message, errors: [{ location: "seconds", message }] });
+  }
+  const entry = await change<BlacklistEntry>("PUT", child("/blacklist", number.trim()), {
     body: { ...rest, ...(seconds ? { for: Number(seconds) } : { forever: true }) },
   });
+  toast(
+    entry.until
+      ? t("{0} is blocked until {1}.", entry.number, clock(entry.until))
+      : t("{0} is blocked until you unblock it.", entry.number),
+  );
+}
 
 export const directions = () => ({
   both: t("From and to this number"),
@@ -29,16 +40,11 @@ export function networkOf(address: string) {
 }
 
 /** source is an address or a network. Without it, the user can also enter a number. */
-type BlockProps = { title: string; source?: string; memo?: string; account?: string };
+type BlockProps = { title: string; source?: string; memo?: string };
 
-export function BlockDialog({ title, source, memo, account }: BlockProps) {
+export function BlockDialog({ title, source, memo }: BlockProps) {
   return (
     <Action title={title} primary={!source} needs={blocking} run={block}>
-      {account && (
-        <p class="notice warn">
-          {t("The account {0} uses this address. All its new calls from there will be blocked.", account)}
-        </p>
-      )}
       <Input
         name="number"
         title={t("Number, address or network")}
@@ -77,16 +83,12 @@ export function BlockDialog({ title, source, memo, account }: BlockProps) {
   );
 }
 
-function BlockNow({ title, ...values }: Values) {
-  const run = () => block(values).then((entry) => toast(t("{0} is blocked.", entry.number)));
-  return may(blocking) ? <Task title={title} run={run} /> : null;
-}
+const BlockNow = ({ title, ...values }: Values) => (may(blocking) ? <Task title={title} run={() => block(values)} /> : null);
 
-/** BlockAddress needs one click, unless the block would cut off an account. */
-export function BlockAddress({ source, memo, account }: { source: string; memo: string; account?: string }) {
-  const title = t("Block address");
-  return account ? <BlockDialog {...{ title, source, memo, account }} /> : <BlockNow title={title} number={source} memo={memo} />;
-}
+/** BlockAddress needs one click, unless the API warns that the block would cut off an account. */
+export const BlockAddress = ({ source, memo }: { source: string; memo: string }) => (
+  <BlockNow title={t("Block address")} number={source} memo={memo} />
+);
 
 export function Release({ number, list, scope, account = "*" }: Pick<BlacklistEntry, "number" | "list" | "scope" | "account">) {
   async function run() {
@@ -120,7 +122,7 @@ function Party({ of: r, value, direction }: { of: CDR; value: string; direction?
       memo={memo}
     />
   ) : (
-    <BlockAddress source={value} memo={memo} account={r.account ?? r.source_account} />
+    <BlockAddress source={value} memo={memo} />
   );
   return (
     <div class="heading">

@@ -107,8 +107,8 @@ function SourceActions({ of: s }: { of: Source }) {
         <Release number={s.blocked_by} list="address" />
       ) : (
         <>
-          <BlockAddress source={s.source} memo={memo} account={s.account} />
-          <BlockDialog title={t("Block network")} source={networkOf(s.source)} memo={memo} account={s.account} />
+          <BlockAddress source={s.source} memo={memo} />
+          <BlockDialog title={t("Block network")} source={networkOf(s.source)} memo={memo} />
         </>
       )}
     </div>

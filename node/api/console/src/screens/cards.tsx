@@ -4,7 +4,8 @@ import { useGet, usePages } from "../lib/data";
 import { child, to } from "../lib/route";
 import { may } from "../lib/session";
 import { clock, count, label, money, t } from "../lib/text";
-import type { Card as CallingCard, CardBatch, NewCards } from "../lib/types";
+import type { Card as CallingCard, CardBatch, Done, NewCards } from "../lib/types";
+import { toast } from "../ui/feedback";
 import { Action, Input, type Values } from "../ui/form";
 import { Card, Facts } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -19,6 +20,18 @@ function Actions({ batch }: { batch: CardBatch }) {
     save(new Blob([lines.join("\n")], { type: "text/csv" }), `${items[0].id}.csv`);
   }
 
+  async function setStatus(status: string, { first, last }: Values, key: string) {
+    const done = await change<Done>("POST", `${path}/status`, {
+      body: { status, first: Number(first), last: Number(last) },
+      key,
+    });
+    toast(
+      done.count
+        ? t("Cards changed: {0}", count(done.count))
+        : t("These cards have this status already, or are expired or redeemed."),
+    );
+  }
+
   const statuses = [
     ["active", t("Activate cards"), t("Callers can use these cards at once.")],
     ["inactive", t("Lock cards"), t("These cards cannot be used until you activate them again.")],
@@ -31,21 +44,20 @@ function Actions({ batch }: { batch: CardBatch }) {
         <p>{t("New cards are inactive. Activate them when you sell them.")}</p>
         <Input name="count" title={t("Number of cards")} type="number" min={1} max={10000 - batch.cards} required />
       </Action>
-      {statuses.map(([status, title, effect]) => (
-        <Action
-          title={title}
-          subject={batch.id}
-          needs="POST /card-batches/{id}/status"
-          danger={status === "expired"}
-          run={({ first, last }, key) =>
-            change("POST", `${path}/status`, { body: { status, first: Number(first), last: Number(last) }, key })
-          }
-        >
-          <p>{effect}</p>
-          <Input name="first" title={t("First serial number")} type="number" min={1} value="1" required />
-          <Input name="last" title={t("Last serial number")} type="number" min={1} value={String(batch.cards)} required />
-        </Action>
-      ))}
+      {batch.cards > 0 &&
+        statuses.map(([status, title, effect]) => (
+          <Action
+            title={title}
+            subject={batch.id}
+            needs="POST /card-batches/{id}/status"
+            danger={status === "expired"}
+            run={(values, key) => setStatus(status, values, key)}
+          >
+            <p>{effect}</p>
+            <Input name="first" title={t("First serial number")} type="number" min={1} value="1" required />
+            <Input name="last" title={t("Last serial number")} type="number" min={1} value={String(batch.cards)} required />
+          </Action>
+        ))}
       <Action
         title={t("Top up an account")}
         needs="POST /accounts/{id}/card-payments"

@@ -24,7 +24,7 @@ export { OwnConnections, PortalHome } from "./portal-home";
 export { ImportWizard } from "./rates-import";
 export { Offer } from "./rates-offer";
 export { OriginGroups, SetPrice } from "./rates-price";
-export { ReadinessOf } from "./readiness";
+export { Deletion, ReadinessOf } from "./readiness";
 export { RatingRuns } from "./rating";
 export { Reconcile } from "./reconcile";
 export { Player } from "./recording";

@@ -95,6 +95,18 @@ const sellButton = (query: Values) =>
     </a>
   );
 
+const Release = ({ of: n }: { of: DID }) => (
+  <Action
+    title={t("Release")}
+    subject={numbers(n)}
+    needs="PATCH /dids/{id}"
+    danger
+    run={(_, key) => change("PATCH", child("/dids", n.number), { key, body: { account: null } })}
+  >
+    <p>{t("Calls to this number stop at once. The fee for the current month is not refunded.")}</p>
+  </Action>
+);
+
 /** DIDsOf lists the DIDs that a customer rents. */
 export function DIDsOf({ account }: { account: Account }) {
   return (
@@ -107,7 +119,7 @@ export function DIDsOf({ account }: { account: Account }) {
 
 const inventory = (): Extras<DID> => ({
   create: { title: t("Sell or add a number"), form: <SellDID /> },
-  actions: (n) => !n.account && !n.gone && sellButton({ number: n.number }),
+  actions: (n) => (n.account ? <Release of={n} /> : !n.gone && sellButton({ number: n.number })),
   views: Object.entries(states()).map(([name, title]) => ({ name, title, where: `state=${name}` })),
   bulk: [
     {

@@ -11,7 +11,7 @@ import { Action } from "../ui/form";
 import { type Content, Drawer, ObjectPage, Page, type Tab, Tabs } from "../ui/layout";
 import { type Column, Loading } from "../ui/table";
 import { type Bulk, EntityList, type ListOptions } from "./entity-list";
-import { History, ReadinessOf } from "./later";
+import { Deletion, History, ReadinessOf } from "./later";
 import { commandOf, Create, Settings } from "./settings";
 
 /** Extras is what an entity shows beside its settings. Without any, its list has the common settings. */
@@ -158,7 +158,7 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
         danger
         run={(_, key) => change("DELETE", path, { key }).then(() => go(here({ open: "", tab: "" })))}
       >
-        <p>{t("The settings are deleted, and live calls continue. An object that is still in use cannot be deleted.")}</p>
+        <Deletion entity={entity.name} id={id} effect={t("The settings are deleted, and live calls continue.")} />
       </Action>
     </>
   );

@@ -69,6 +69,7 @@ export const NewCarrier = later("NewCarrier");
 export const NewCustomer = later("NewCustomer");
 export const NewReseller = later("NewReseller");
 export const NewTrunk = later("NewTrunk");
+export const Deletion = later("Deletion");
 export const ReadinessOf = later("ReadinessOf");
 export const Inventory = later("Inventory");
 export const ObjectFiles = later("ObjectFiles");

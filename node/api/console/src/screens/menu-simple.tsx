@@ -51,7 +51,7 @@ async function upload(file: File) {
   const base = ["menu", ...(baseName(file).match(/\w+/g) ?? [])].join("-").slice(0, 48);
   let name = base;
   for (let n = 2; items.some((sound) => sound.id === name); n++) name = `${base}-${n}`;
-  await change("PUT", child("/sounds", name), { body: await toWAV(file) });
+  await change("PUT", child("/sounds", name), { body: await toWAV(file), etag: null });
   return name;
 }
 

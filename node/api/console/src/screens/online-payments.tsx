@@ -59,6 +59,12 @@ const statuses = (): Record<OnlinePayment["status"], string> => ({
 
 const tones = { pending: "plain", failed: "plain", credited: "good", unmatched: "bad", dismissed: "plain" } as const;
 
+function Status({ of: p }: { of: OnlinePayment }) {
+  if (p.undone) return <Badge tone="plain">{t("Undone")}</Badge>;
+  if (p.status !== "credited" || !p.returned) return <Badge tone={tones[p.status]}>{statuses()[p.status]}</Badge>;
+  return <Badge tone="warn">{p.returned === p.amount ? t("Refunded") : t("Partly refunded")}</Badge>;
+}
+
 function Decide({ of: p }: { of: OnlinePayment }) {
   const decide = (verb: string) => ({
     subject: t("Payment {0}", p.number),
@@ -109,7 +115,7 @@ export function OnlinePaymentList({ search }: { search: Query }) {
       ],
       "number",
     ],
-    [t("Status"), (p) => <Badge tone={tones[p.status]}>{statuses()[p.status]}</Badge>],
+    [t("Status"), (p) => <Status of={p} />],
     ["", (p) => p.status === "unmatched" && [<p>{p.problem}</p>, <Decide key={p.number} of={p} />], "wrap"],
   ];
   if (search.account && !list.data?.items.length) return null;

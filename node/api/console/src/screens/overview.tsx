@@ -51,14 +51,15 @@ export function Overview({ title = t("Overview") }) {
 function Nodes({ down }: { down: string[] }) {
   const members = useList<Member>(may("GET /members") && "/members", {}, pace.normal / 2).data?.items ?? [];
 
-  return members.map(({ node, role, calls }) =>
+  return members.map(({ node, role, calls, draining }) =>
     down.includes(node) ? (
       <Badge tone="bad">
         {node} · {t("Down")}
       </Badge>
     ) : (
-      <Badge tone="good">
+      <Badge tone={draining ? "warn" : "good"}>
         {node} · {role === "leader" && `${t("Leader")} · `}
+        {draining && `${calls ? t("Draining") : t("Drained")} · `}
         {t("{0} calls", count(calls))}
       </Badge>
     ),

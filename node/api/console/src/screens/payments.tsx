@@ -7,8 +7,8 @@ import { child, here, type Query, to, useRoute } from "../lib/route";
 import { isStaff, may, ownReseller } from "../lib/session";
 import { cents, clock, money, plus, t } from "../lib/text";
 import type { Account, PaymentRecord } from "../lib/types";
-import { Task } from "../ui/feedback";
-import { Action, Input, type InputProps } from "../ui/form";
+import { Task, toast } from "../ui/feedback";
+import { Action, Input, type InputProps, type Values } from "../ui/form";
 import { Badge, Card, type Content, Filter, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { Ref } from "./entities";
@@ -106,20 +106,28 @@ const kinds = (): Record<PaymentRecord["type"], string> => ({
   reversal: t("Reversal"),
 });
 
-const signed = (p: PaymentRecord) => (p.amount.startsWith("-") ? "−" : "+") + cents(p.amount.replace("-", ""), p.currency);
+const signed = (p: Pick<PaymentRecord, "amount" | "currency">) =>
+  (p.amount.startsWith("-") ? "−" : "+") + cents(p.amount.replace("-", ""), p.currency);
 
 function Undo({ of: p }: { of: PaymentRecord }) {
   if (p.reversed === p.amount) return <Badge tone="plain">{t("Undone")}</Badge>;
-  if (p.undoes || p.account === ownReseller()) return null;
+  if (p.undoes || !p.undo_amount || p.account === ownReseller()) return null;
+  async function undo(body: Values, key: string) {
+    const booked = await change<PaymentRecord>("POST", `/payments/${p.number}/undo`, { key, body });
+    toast(t("{0} was booked on the account {1}.", signed(booked), p.account));
+  }
   return (
-    <Action
-      title={t("Undo")}
-      subject={t("Payment {0}", p.number)}
-      needs="POST /payments/{number}/undo"
-      danger
-      run={(body, key) => change("POST", `/payments/${p.number}/undo`, { key, body })}
-    >
-      <p>{t("This reverses {0} on the account {1}. Both entries stay in the ledger.", signed(p), p.account)}</p>
+    <Action title={t("Undo")} subject={t("Payment {0}", p.number)} needs="POST /payments/{number}/undo" danger run={undo}>
+      <p>
+        {t(
+          "This books {0} on the account {1}. Both entries stay in the ledger.",
+          signed({ ...p, amount: p.undo_amount }),
+          p.account,
+        )}
+      </p>
+      {p.reversed && (
+        <p>{t("The provider has already returned {0} of {1}.", cents(p.reversed, p.currency), cents(p.amount, p.currency))}</p>
+      )}
       <Input name="memo" title={t("Reason")} />
     </Action>
   );

@@ -21,7 +21,7 @@ import {
 import { may, ownReseller } from "../lib/session";
 import { contains, label, t } from "../lib/text";
 import type { Parameter } from "../lib/types";
-import { Copy, toast } from "../ui/feedback";
+import { Copy, reporting, toast } from "../ui/feedback";
 import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { Setting } from "./settings-controls";
@@ -132,8 +132,7 @@ export function Settings({ entity, current }: { entity: Entity; current: Revisio
   }
 
   async function save(_: Values, key: string) {
-    await change("PATCH", path, { key, etag, body: patchOf(object, draft!.edits) });
-    toast(t("Saved."));
+    await reporting(t("Saved."), () => change("PATCH", path, { key, etag, body: patchOf(object, draft!.edits) }));
     reset();
   }
 

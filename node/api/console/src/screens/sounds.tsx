@@ -1,22 +1,24 @@
 // The sounds that are played into calls, and the prompts of each language.
 import { useId, useRef } from "preact/hooks";
-import { change, download, refresh } from "../lib/api";
+import { change, download, refresh, Refusal } from "../lib/api";
 import { baseName, listen, toWAV } from "../lib/audio";
 import { useList, usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, refine, useRoute, withQuery } from "../lib/route";
 import { duration, t } from "../lib/text";
 import type { Prompt, Sound } from "../lib/types";
-import { Task } from "../ui/feedback";
+import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Card, Page, Tabs } from "../ui/layout";
 import { Table } from "../ui/table";
+import { Deletion } from "./readiness";
 
 function Uploads() {
   const buttons = (sound: Sound) => (
     <div class="row">
       <Task title={t("Listen now")} run={() => listen(child("/sounds", sound.id))} />
       <Task title={t("Download")} run={() => download(child("/sounds", sound.id), `${sound.id}.wav`)} />
+      <Upload replaces={sound.id} />
       <Action
         title={t("Delete")}
         subject={sound.id}
@@ -24,7 +26,11 @@ function Uploads() {
         danger
         run={(_, key) => change("DELETE", child("/sounds", sound.id), { key })}
       >
-        <p>{t("The sound can no longer be played. To restore it, you must upload its file again.")}</p>
+        <Deletion
+          entity="sound"
+          id={sound.id}
+          effect={t("The sound can no longer be played. To restore it, you must upload its file again.")}
+        />
       </Action>
     </div>
   );
@@ -74,13 +80,18 @@ function Prompts() {
 function UploadLanguage() {
   const id = useId();
   const files = useRef<HTMLInputElement>(null);
-  async function upload({ language }: Values) {
+  async function upload({ language, replace }: Values) {
+    let kept = 0;
     for (const file of Array.from(files.current!.files!)) {
       const path = child("/sounds", `${language}.${baseName(file)}`);
-      await change("PUT", path, { body: await toWAV(file), quiet: true }).catch((error) => {
-        throw new Error(t("The upload stopped at {0}: {1}", file.name, error.message));
+      await change("PUT", path, { body: await toWAV(file), etag: replace ? undefined : null, quiet: true }).catch((error) => {
+        if (!exists(error)) throw new Error(t("The upload stopped at {0}: {1}", file.name, error.message));
+        kept++;
       });
     }
+    const notReplaced = t("Prompts that exist already and were not replaced: {0}", kept);
+    if (kept === files.current!.files!.length) throw new Error(notReplaced);
+    if (kept) toast(notReplaced);
     refine({ tab: "prompts", language });
     refresh();
   }
@@ -91,25 +102,52 @@ function UploadLanguage() {
         <label for={id}>{t("Audio files named after their prompts, such as no-balance.mp3")}</label>
         <input id={id} ref={files} type="file" accept="audio/*" multiple required />
       </div>
+      <Input name="replace" type="checkbox" title={t("Replace prompts that exist already")} />
+    </Action>
+  );
+}
+
+const exists = (error: Error) => error instanceof Refusal && error.problem.code === "exists";
+
+/** Upload adds a sound, or replaces the recording of the given sound. */
+function Upload({ replaces }: { replaces?: string }) {
+  const id = useId();
+  const file = useRef<HTMLInputElement>(null);
+  async function upload({ name = replaces! }: Values, key: string) {
+    const body = await toWAV(file.current!.files![0]);
+    await change("PUT", child("/sounds", name), { key, body, etag: replaces ? undefined : null }).catch((error) => {
+      if (!exists(error)) throw error;
+      const message = t("A sound with this name exists already. Choose another name, or use Replace in the list.");
+      throw new Refusal({ ...error.problem, errors: [{ location: "name", message }] });
+    });
+    toast(t("The recording is stored as {0}.", name));
+  }
+  return (
+    <Action
+      title={replaces ? t("Replace") : t("New")}
+      subject={replaces}
+      primary={!replaces}
+      needs="PUT /sounds/{id}"
+      run={upload}
+    >
+      {replaces ? (
+        <p>{t("Callers hear the new recording at once, and the old recording is deleted.")}</p>
+      ) : (
+        <Input name="name" title={t("Name")} required />
+      )}
+      <div class="field">
+        <label for={id}>{t("Audio file of at most five minutes, such as MP3 or WAV")}</label>
+        <input id={id} ref={file} name="file" type="file" accept="audio/*" required />
+      </div>
     </Action>
   );
 }
 
 export function Sounds() {
-  const id = useId();
-  const file = useRef<HTMLInputElement>(null);
-  const upload = async ({ name }: Values, key: string) =>
-    change("PUT", child("/sounds", name), { key, body: await toWAV(file.current!.files![0]) });
   const actions = (
     <>
       <UploadLanguage />
-      <Action title={t("New")} primary needs="PUT /sounds/{id}" run={upload}>
-        <Input name="name" title={t("Name")} required />
-        <div class="field">
-          <label for={id}>{t("Audio file of at most five minutes, such as MP3 or WAV")}</label>
-          <input id={id} ref={file} name="file" type="file" accept="audio/*" required />
-        </div>
-      </Action>
+      <Upload />
     </>
   );
   return (

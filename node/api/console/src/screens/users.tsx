@@ -19,17 +19,18 @@ export const users: Extras<User> = {
     [t("Last sign-in"), (u) => clock(u.last_sign_in), undefined, "last_sign_in"],
   ],
   readOnly: (u) => !mayAssign(u.custom_role ?? u.role),
-  actions: (u) => (
-    <Action
-      title={t("Unlock")}
-      subject={u.id}
-      needs="POST /users/{id}/unlock"
-      run={({ totp }, key) => change("POST", `${child("/users", u.id)}/unlock`, { key, body: { remove_totp: !!totp } })}
-    >
-      <p>{t("This resets the user's failed sign-ins, so that the user can sign in again.")}</p>
-      {u.has_totp && <Input name="totp" type="checkbox" title={t("Also remove the authenticator app")} />}
-    </Action>
-  ),
+  actions: (u) =>
+    (u.locked_out || u.has_totp) && (
+      <Action
+        title={t("Unlock")}
+        subject={u.id}
+        needs="POST /users/{id}/unlock"
+        run={({ totp }, key) => change("POST", `${child("/users", u.id)}/unlock`, { key, body: { remove_totp: !!totp } })}
+      >
+        <p>{t("This resets the user's failed sign-ins, so that the user can sign in again.")}</p>
+        {u.has_totp && <Input name="totp" type="checkbox" title={t("Also remove the authenticator app")} />}
+      </Action>
+    ),
 };
 
 function State({ of }: { of: User }) {

@@ -7,13 +7,14 @@ import { child, go, to, withQuery } from "../lib/route";
 import { entities, type Field } from "../lib/schema";
 import { t } from "../lib/text";
 import type { AccessNumber, Menu, MenuEvent } from "../lib/types";
-import { Failure, Task } from "../ui/feedback";
+import { Failure, Gaps, Task } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Card } from "../ui/layout";
 import { Entities, Ref } from "./entities";
 import { MenuDiagram } from "./menu-diagram";
 import { MenuEditor } from "./menu-editor";
 import { keypad } from "./menu-simple";
+import { useReadiness } from "./readiness";
 import { Steps } from "../lib/steps";
 
 export function VoiceMenus() {
@@ -42,7 +43,9 @@ const NumberInput = ({ required }: { required?: boolean }) => (
   <Input
     name="number"
     title={t("Number that callers dial")}
-    help={t("Your customers can call this number at once. For calls from other networks, also send a DID to this access number.")}
+    help={t(
+      "Your customers can call this number, unless it is a rented DID. To use a DID, send its calls to this access number.",
+    )}
     placeholder="442079460000"
     pattern="\+?[0-9*# ]+"
     required={required}
@@ -101,11 +104,18 @@ function Numbers({ of: { id } }: { of: Menu }) {
     >
       {numbers?.length === 0 && <p class="notice warn">{t("Nobody can call this menu until you add a number.")}</p>}
       {numbers?.map(({ number }) => (
-        <Ref path="/access-numbers" id={number} />
+        <MenuNumber key={number} number={number} />
       ))}
     </Card>
   );
 }
+
+const MenuNumber = ({ number }: { number: string }) => (
+  <>
+    <Ref path="/access-numbers" id={number} />
+    <Gaps of={useReadiness("access number", number)?.gaps} />
+  </>
+);
 
 function Event({ of: { say, then, value = "" } }: { of: MenuEvent }) {
   const sounds = say

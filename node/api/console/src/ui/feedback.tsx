@@ -2,15 +2,46 @@
 import { useEffect, useRef } from "preact/hooks";
 import { Refusal } from "../lib/api";
 import { working } from "../lib/frames";
+import { type Outcome, outcomesOf } from "../lib/outcome";
+import { entities } from "../lib/schema";
 import { serverText } from "../lib/server-text";
 import { Store, useStore } from "../lib/store";
-import { t } from "../lib/text";
+import { label, t } from "../lib/text";
 import type { Gap } from "../lib/types";
 
 const message = new Store<{ text: string } | undefined>(undefined);
 const toastTime = 5_000;
 
 export const toast = (text: string) => message.set({ text });
+
+/**
+ * reporting runs a function that sends changes, and then shows what they have done. The text done appears only if something has
+ * changed. A toast of the function itself is kept.
+ */
+export async function reporting(done: string, run: () => unknown) {
+  const before = message.value;
+  const outcomes = await outcomesOf(run);
+  const own = message.value !== before && message.value?.text;
+  const idle = outcomes.filter((outcome) => outcome.unchanged).length;
+  const settings = [...new Set(outcomes.flatMap(labelsOf))].join(", ");
+  const parts =
+    idle && idle === outcomes.length
+      ? [t("Nothing was changed."), own || t("Everything was already as you asked.")]
+      : [
+          done,
+          own || (settings && t("Changed: {0}", settings)),
+          idle && t("{0} of {1} were already as you asked.", idle, outcomes.length),
+        ];
+  toast(parts.filter(Boolean).join(" · "));
+}
+
+function labelsOf({ path, settings }: Outcome) {
+  const fields = entities.value.find((entity) => path.startsWith(`${entity.path}/`))?.fields;
+  return settings.map((setting) => {
+    const field = fields?.find((f) => f.name === setting.split(".").at(-1));
+    return field ? t(field.label) : label(setting);
+  });
+}
 
 /**
  * Toast shows a brief message, or the progress of a long request. It is a popover, because no other element can appear

@@ -7,7 +7,7 @@ import { useStore } from "../lib/store";
 import { t } from "../lib/text";
 import { unitsFrom } from "../lib/units";
 import { leaving } from "../lib/unsaved";
-import { Failure, toast } from "./feedback";
+import { Failure, reporting } from "./feedback";
 import { type Content, Dialog } from "./layout";
 import { type Choices, Picker } from "./picker";
 import { Quantity } from "./quantity";
@@ -230,8 +230,7 @@ export function Action({ title, subject, needs, primary, danger, run, children }
   if (!may(needs)) return null;
 
   async function confirm(values: Values, key: string) {
-    await opened!.run(values, key);
-    toast(t("Done: {0}", opened!.title));
+    await reporting(t("Done: {0}", opened!.title), () => opened!.run(values, key));
     setOpened(undefined);
   }
 
