@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
@@ -46,11 +45,10 @@ func eachSetting(f func(e *core.Entity, setting *schema.Field)) {
 	}
 }
 
-// The catalog of the random tests has objects of every kind.
-func TestEveryKindIsNeitherOverwrittenNorDeletedInUse(t *testing.T) {
+// CheckEveryKind tries to overwrite each object that the commands create, and to delete those that are in use.
+func CheckEveryKind(t *testing.T, setup []core.Body) {
 	w := newWorld(t)
-	w.at = core.Time(workload.Start().AddDate(30, 0, 0).UnixMicro())
-	for _, body := range workload.New(1).Setup() {
+	for _, body := range setup {
 		w.must(body)
 	}
 	admin := w.token(client.RoleAdmin)
@@ -202,8 +200,7 @@ func TestSoundIsReplacedOnlyOnRequest(t *testing.T) {
 
 // The second of two equal requests changes nothing, and says so.
 func TestRepeatedChangeIsUnchanged(t *testing.T) {
-	w := newWorld(t)
-	w.business()
+	w := callingWorld(t)
 	admin := &testBrowser{world: w, ticket: w.token(client.RoleAdmin)}
 	admin.run(`PUT /users/olga {"role":"viewer"}
 		PUT /phones/100 {"account":"acme"}

@@ -39,7 +39,11 @@ func lockOut(format string, args ...any) []warning {
 // come from this node's replica. They inform a person, and so need not be decided inside Apply.
 func (s *server) checkWarnings(ctx context.Context, key string, body core.Body) (warnings []warning, _ error) {
 	who := requesterFrom(ctx)
-	s.cfg.State.View(func(st *fsm.State) { warnings = warningsOf(st, &who, body) })
+	s.cfg.State.View(func(st *fsm.State) {
+		if warnings = warningsOf(st, &who, body); len(warnings) > 0 && st.Permits(authorOf(ctx), body).Code != core.OK {
+			warnings = nil // Apply will reject the command
+		}
+	})
 	if len(warnings) == 0 || s.knowsKey(ctx, key) { // a retry changes nothing
 		return nil, nil
 	}

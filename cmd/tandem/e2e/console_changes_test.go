@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -57,7 +58,7 @@ func TestConsoleChanges(t *testing.T) {
 	long := "a-customer-whose-name-is-as-long-as-the-switch-allows-0123456789"
 	for line := range strings.Lines(`rate table create sell --currency USD
 		account create north --type customer --currency USD --is-reseller --rate-table sell --locked
-		account create LONG --type customer --currency USD --reseller north --rate-table sell
+		account create LONG --type customer --currency USD --reseller north --rate-table sell --credit 10
 		account create acme --type customer --currency USD --rate-table sell
 		account topup acme 50
 		gateway create in --role mapping --account LONG --addrs 127.0.7.7
@@ -66,21 +67,26 @@ func TestConsoleChanges(t *testing.T) {
 		d.lab.must(strings.Fields(strings.ReplaceAll(line, "LONG", long))...)
 	}
 	visit := func(address string) { d.run(`location.hash = args[0]`, address) }
+	inspectInFull := func(name string) {
+		if full() {
+			d.inspect(name)
+		}
+	}
 
 	visit("/accounts")
 	d.sees("Stopped by its reseller")
-	d.inspect("changes accounts")
+	inspectInFull("changes accounts")
 	d.run(`top.querySelector("[aria-label='Select all rows shown']").click()`)
 	d.click("Unlock", "Confirm")
 	d.toasts("2 of 3 were already as you asked")
-	d.inspect("changes toast")
+	inspectInFull("changes toast")
 
 	visit("/card-batches?open=spring")
 	d.click("Generate cards")
 	d.fill("Number of cards", "2")
 	d.download("Confirm")
 	d.sees("spring-00002")
-	for _, want := range []string{"Cards changed: 2", "Nothing was changed."} {
+	for _, want := range []string{"Cards changed: 2", "Nothing was changed"} {
 		d.click("Activate cards", "Confirm")
 		d.toasts(want)
 	}
@@ -109,17 +115,17 @@ func TestConsoleChanges(t *testing.T) {
 	d.sees("No caller will reach")
 	d.click("Make the change anyway")
 	d.sees("Nobody who dials this number reaches it")
-	d.inspect("changes menu number")
+	inspectInFull("changes menu number")
 
 	visit("/dids?open=442079460000")
 	d.sees("Path of a call")
 	d.click("Delete")
 	d.sees("is rented by account acme")
 	d.click("✕", "Release", "Confirm")
-	d.toasts("Changed: Customer account")
+	d.toasts("Changed settings: “Customer account”")
 	d.click("Delete")
 	d.sees("rests until")
-	d.inspect("changes resting did")
+	inspectInFull("changes resting did")
 	d.click("✕")
 
 	visit("/blacklist")
@@ -138,18 +144,22 @@ func TestConsoleChanges(t *testing.T) {
 	d.click("Confirm")
 	d.toasts("−50.00 USD was booked")
 
-	d.lab.must("node", "drain", d.home.name, "--detach")
-	visit("/")
-	d.sees("Drained")
-	d.inspect("changes overview")
-
 	visit("/audit")
 	d.sees("No undo: ")
-	d.inspect("changes audit")
+	inspectInFull("changes audit")
 
 	d.lab.must("user", "rm", "admin", "--yes")
 	visit("/users?open=olga")
 	d.click("Delete", "Confirm")
 	d.sees("last administrator", "your own login")
-	d.inspect("changes last administrator")
+	inspectInFull("changes last administrator")
+}
+
+// seeDrainedNode checks that the overview does not show a drained node as a healthy node. It needs several nodes.
+func (d *consoleUser) seeDrainedNode() {
+	other := d.lab.nodes[(slices.Index(d.lab.nodes[:], d.home)+1)%len(d.lab.nodes)]
+	d.lab.must("node", "drain", other.name, "--detach")
+	d.run(`location.hash = "/"`)
+	d.sees(other.name + " · Drained")
+	d.inspect("changes overview")
 }

@@ -42,4 +42,5 @@ func TestConsoleVoiceMenu(t *testing.T) {
 		out := d.lab.must("number", "menu", "try", "front", "2")
 		return strings.Contains(out, "3303"), out
 	})
+	d.seeDrainedNode()
 }

@@ -13,9 +13,8 @@ import { Task, Toast } from "../ui/feedback";
 import { Badge, type Content, Page } from "../ui/layout";
 import { Entries } from "../ui/navigation";
 import { Loading } from "../ui/table";
-import { WarningQuestion } from "../ui/warnings";
 import { healthTone, isSingle } from "./cluster";
-import { Palette } from "./later";
+import { Palette, WarningQuestion } from "./later";
 import { menu, unlisted } from "./menu";
 import { SignIn } from "./sign-in";
 

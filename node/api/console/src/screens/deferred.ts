@@ -24,6 +24,8 @@ export { OwnConnections, PortalHome } from "./portal-home";
 export { ImportWizard } from "./rates-import";
 export { Offer } from "./rates-offer";
 export { OriginGroups, SetPrice } from "./rates-price";
+export { TestCall } from "./call-control";
+export { WarningQuestion } from "./warnings";
 export { Deletion, ReadinessOf } from "./readiness";
 export { RatingRuns } from "./rating";
 export { Reconcile } from "./reconcile";

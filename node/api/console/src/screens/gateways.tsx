@@ -10,11 +10,10 @@ import { Bar } from "../ui/chart";
 import { Action } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
-import { TestCall } from "./call-control";
 import { CarrierConnection, CustomerConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
 import { RouteOrder } from "./route-order";
-import { NewTrunk, Records } from "./later";
+import { NewTrunk, Records, TestCall } from "./later";
 import { Pings } from "./routing";
 import { Quality, qualityColumns } from "./traffic";
 

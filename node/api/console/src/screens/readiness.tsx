@@ -3,7 +3,7 @@ import { useGet } from "../lib/data";
 import { sentence } from "../lib/server-text";
 import { may } from "../lib/session";
 import { to } from "../lib/route";
-import { label, t } from "../lib/text";
+import { clock, label, t } from "../lib/text";
 import type { Readiness } from "../lib/types";
 import { Gaps } from "../ui/feedback";
 import { usePrerequisite } from "../ui/form";
@@ -42,11 +42,11 @@ export function Deletion({ entity, id, effect }: { entity: string; id: string; e
   const used = !!r && (r.used_by.length > 0 || !!r.no_delete);
   usePrerequisite(!used);
   if (!used) return <p>{effect}</p>;
-  const byOthers = entity !== "DID" || !r.no_delete;
+  const ofDID = entity === "DID" && r.no_delete?.replace(/\d{4}-[\d-]+T[\d:.]+Z/, (time) => clock(time));
   return (
     <>
       <p class="notice bad">
-        {byOthers ? t("It cannot be deleted while these objects use it. Change or delete them first.") : sentence(r.no_delete)}
+        {ofDID ? sentence(ofDID) : t("It cannot be deleted while these objects use it. Change or delete them first.")}
       </p>
       <Users of={r} />
     </>

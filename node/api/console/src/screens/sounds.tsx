@@ -40,7 +40,7 @@ function Uploads() {
         list={usePages<Sound>("/sounds")}
         empty={t("No sounds have been uploaded. The English prompts are built in.")}
         columns={[
-          [t("Name"), (sound) => sound.id],
+          [t("Name"), (sound) => sound.id, "wrap"],
           [t("Duration"), (sound) => duration(sound.length), "number"],
           [t("Actions"), buttons],
         ]}

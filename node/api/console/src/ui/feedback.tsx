@@ -23,16 +23,21 @@ export async function reporting(done: string, run: () => unknown) {
   const outcomes = await outcomesOf(run);
   const own = message.value !== before && message.value?.text;
   const idle = outcomes.filter((outcome) => outcome.unchanged).length;
-  const settings = [...new Set(outcomes.flatMap(labelsOf))].join(", ");
+  const settings = [...new Set(outcomes.flatMap(labelsOf))].map((name) => `“${name}”`).join(", ");
   const parts =
     idle && idle === outcomes.length
       ? [t("Nothing was changed."), own || t("Everything was already as you asked.")]
       : [
           done,
-          own || (settings && t("Changed: {0}", settings)),
+          own || (settings && t("Changed settings: {0}", settings)),
           idle && t("{0} of {1} were already as you asked.", idle, outcomes.length),
         ];
-  toast(parts.filter(Boolean).join(" · "));
+  toast(
+    parts
+      .filter(Boolean)
+      .join(" · ")
+      .replace(/[.。] · /g, " · "),
+  );
 }
 
 function labelsOf({ path, settings }: Outcome) {

@@ -3,7 +3,7 @@ import { question } from "../lib/outcome";
 import { sentence } from "../lib/server-text";
 import { useStore } from "../lib/store";
 import { t } from "../lib/text";
-import { Dialog } from "./layout";
+import { Dialog } from "../ui/layout";
 
 export function WarningQuestion() {
   const asked = useStore(question);

@@ -1,0 +1,13 @@
+package api_test
+
+import (
+	"testing"
+
+	"tandem/chaos/workload"
+	"tandem/node/api"
+)
+
+// The catalog of the random tests has objects of every kind.
+func TestEveryKindIsNeitherOverwrittenNorDeletedInUse(t *testing.T) {
+	api.CheckEveryKind(t, workload.New(1).Setup())
+}
