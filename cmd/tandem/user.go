@@ -27,7 +27,7 @@ func (a *app) userCommand() *cobra.Command {
 		return err
 	})
 	return cli.Group(n.name(), "Manage console users and API tokens, and search the audit trail", n.list(), show, n.create(), n.set(), n.remove(),
-		a.userUnlock(), a.userSendReset(), a.userSessions(), a.userSignOut(), a.userRescue())
+		a.userUnlock(), a.userInvite(), a.userSendReset(), a.userSessions(), a.userSignOut(), a.userRescue())
 }
 
 func (a *app) userUnlock() *cobra.Command {
@@ -40,6 +40,20 @@ func (a *app) userUnlock() *cobra.Command {
 			return fmt.Errorf("user %q not unlocked: %w", args[0], err)
 		}
 		return a.Changed(cli.Change{What: fmt.Sprintf("user %q unlocked", args[0]), Index: done.Index, Object: done})
+	})
+	return cmd
+}
+
+func (a *app) userInvite() *cobra.Command {
+	cmd := &cobra.Command{Use: "invite ID", Short: "Mail a new user a link to choose a password", Args: cobra.ExactArgs(1)}
+	var request client.InvitationRequest
+	cmd.Flags().StringVar(&request.Language, "language", "", "language of the mail: en or zh-CN (default en)")
+	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+		sent, err := client.Invite(ctx, c, args[0], request)
+		if err != nil {
+			return fmt.Errorf("user %q not invited: %w", args[0], err)
+		}
+		return a.Changed(cli.Change{What: fmt.Sprintf("invitation sent to %s; its link works until %s", sent.To, sent.Expires), Object: sent})
 	})
 	return cmd
 }

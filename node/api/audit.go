@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -16,6 +17,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/view"
+	"tandem/node/api/words"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
@@ -41,7 +43,7 @@ type auditQuery struct {
 }
 
 func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.AuditedChange], error) {
-	if err := in.checkKind(); err != nil {
+	if err := in.readKind(); err != nil {
 		return nil, err
 	}
 	before := pageSequence(ctx)
@@ -49,7 +51,7 @@ func (s *server) audit(ctx context.Context, in *auditQuery) (*page[client.Audite
 	if !who.token.HideNumbers { // such a user could confirm a guessed number by writing it in short groups
 		in.ID = strings.Join(number.SearchWords(in.ID), " ") // the ID of a phone or a DID may be written as +44 20 7946 0001
 	}
-	q := cdr.ChangeQuery{Kind: in.Kind, ID: in.ID, By: in.By, From: logTime(in.Since), To: logTime(in.Until)}
+	q := cdr.ChangeQuery{Kind: in.Kind, ID: s.changedObject(in.Kind, in.ID), By: strings.TrimSpace(in.By), From: logTime(in.Since), To: logTime(in.Until)}
 	found, next, err := s.searchChanges(ctx, q, before, in.Limit, func(a *access.Audited) bool { return s.maySeeChange(who, a) })
 	partial := cdr.Incomplete(err)
 	if err != nil && !partial {
@@ -133,13 +135,34 @@ func (s *server) maySeeChange(who requester, a *access.Audited) bool {
 	return who.token.Role == client.RoleAuditor || read == nil || who.permitted(read)
 }
 
-// checkKind rejects a kind of object that does not exist.
-func (q *auditQuery) checkKind() error {
-	if q.Kind == "" || core.SubjectKindNamed(q.Kind) != 0 {
+// changedObject returns the spelling of a typed ID under which the state knows an object. The kind may be empty. If there is no
+// such object, for example because it was deleted, the ID keeps its case.
+func (s *server) changedObject(kind, typed string) (id string) {
+	spellings := words.Spellings(typed)
+	s.cfg.State.View(func(st *fsm.State) {
+		id = spellings[max(0, slices.IndexFunc(spellings, func(id string) bool {
+			for k := core.SubjectKind(1); k < core.SubjectKinds; k++ {
+				if (kind == "" || kind == k.String()) && st.Access.Revision(core.Subject{Kind: k, ID: id}) != 0 {
+					return true
+				}
+			}
+			return false
+		}))]
+	})
+	return id
+}
+
+// readKind reads the kind of object as the console shows it, such as "Routing gateway". It rejects a kind that does not exist.
+func (q *auditQuery) readKind() error {
+	if q.Kind == "" {
 		return nil
 	}
 	var kinds []string
 	for kind := core.SubjectKind(1); kind < core.SubjectKinds; kind++ {
+		if strings.EqualFold(kind.String(), strings.TrimSpace(q.Kind)) {
+			q.Kind = kind.String()
+			return nil
+		}
 		kinds = append(kinds, kind.String())
 	}
 	return problem.BadField("query.kind", q.Kind, "must be one of %s", strings.Join(kinds, ", "))

@@ -30,7 +30,7 @@ func (s *server) addMenus(api huma.API) {
 	// Only administrators may edit voice menus. A menu makes the nodes send HTTP requests to any URL that it names, and
 	// those requests come from inside the private network.
 	resource[*menu.Menu, client.MenuSettings, client.Menu]{
-		server: s, tag: "menus", roles: []string{client.RoleAdmin}, prepare: s.checkSteps,
+		server: s, tag: "menus", roles: []string{client.RoleAdmin}, prepare: s.prepareMenu,
 	}.serve(api)
 	try := openapi.Operation(api, http.MethodGet, "/menus/{id}/trial", "try-menu", "Try a voice menu without a call")
 	try.Description = "Nothing is dialled, requested or charged. Every PIN is accepted, and balances are examples."

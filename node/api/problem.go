@@ -75,7 +75,9 @@ func (s *server) foreign(ctx huma.Context, e *huma.ErrorModel) *problem.Error {
 		if d.Message == validation.MsgUnexpectedProperty { // it may be a password under a misspelt name
 			d.Value = nil
 		}
-		p.Errors = append(p.Errors, client.FieldError{Location: d.Location, Message: d.Message, Value: problem.Shown(d.Value)})
+		p.Errors = append(p.Errors, client.FieldError{
+			Location: problem.Located(d.Location, d.Message), Message: problem.Plain(d.Message), Value: problem.Shown(d.Value),
+		})
 	}
 	if len(p.Errors) > 0 {
 		first := p.Errors[0]

@@ -159,7 +159,11 @@ func (s *server) reportProblem(err error) error {
 		return problem.New(http.StatusRequestEntityTooLarge, client.CodeTooLarge, "%v", err).WithHint("export it as XLSX or CSV instead")
 	case errors.Is(err, stats.ErrDamaged):
 		return problem.New(http.StatusInternalServerError, client.CodeInternal, "%v", err).WithHint("try again later: the statistics are being rebuilt")
-	case errors.Is(err, report.ErrIncomplete), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		p := problem.New(http.StatusServiceUnavailable, client.CodeBusy, "the report was not finished in time").WithHint("try again later, or use another node")
+		p.RetryAfter = retryAfter
+		return p
+	case errors.Is(err, report.ErrIncomplete):
 		p := problem.New(http.StatusServiceUnavailable, client.CodeBusy, "the report could not be created: %v", err).WithHint("try again later, or use another node")
 		p.RetryAfter = retryAfter
 		return p

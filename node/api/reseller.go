@@ -50,6 +50,8 @@ var resellerOperations = map[string]core.SubjectKind{
 	"put-phone": 0, "delete-phone": core.SubjectPhone, "list-payments": 0, "zero-account": core.SubjectAccount, "undo-payment": 0,
 
 	"list-users": 0, "put-user": 0, "get-user": core.SubjectUser, "patch-user": core.SubjectUser, "delete-user": core.SubjectUser,
+	"invite-user": core.SubjectUser,
+
 	"list-report-schedules": 0, "put-report-schedule": 0, "get-report-schedule": core.SubjectReportSchedule,
 	"patch-report-schedule": core.SubjectReportSchedule, "delete-report-schedule": core.SubjectReportSchedule,
 	"list-letterheads": 0, "put-letterhead": 0,

@@ -15,11 +15,11 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/core"
-	"tandem/fsm/schema"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
 	"tandem/node/api/privacy"
+	"tandem/node/api/reset"
 	"tandem/node/api/view"
 	"tandem/node/client"
 	"tandem/node/host/budget"
@@ -81,8 +81,8 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 	who := requesterFrom(ctx)
 	session, credential := newSession(ctx)
 	ip, _ := netip.ParseAddr(who.from) // all clients without an IP address count as one source
-	attempt := &access.SignIn{User: access.UserID(in.Body.User), Source: sip.Network(ip).String(), Session: session}
-	if !s.mayTry(attempt) {
+	attempt := &access.SignIn{Source: sip.Network(ip).String(), Session: session}
+	if !s.mayTry(in.Body.User, attempt.Source) {
 		return nil, s.tooManyTries(sourceSignInEvery)
 	}
 	if p := s.catchUp(ctx, http.MethodPost); p != nil {
@@ -90,12 +90,13 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 	}
 	var user access.User
 	s.cfg.State.View(func(st *fsm.State) {
+		attempt.User = reset.UserNamed(st, in.Body.User)
 		user, _ = st.Access.User(attempt.User)
 		attempt.Revision = st.Access.Revision(user.Subject())
 	})
 	attempt.Verified = s.verify(&user, in.Body.Password)
 	if secret, err := s.cfg.Vault.Open("user "+user.ID, user.TOTP); err == nil {
-		attempt.TOTPStep = login.Step(secret, strings.ReplaceAll(in.Body.Code, " ", ""), time.Now())
+		attempt.TOTPStep = login.Step(secret, typedCode(in.Body.Code), time.Now())
 	}
 	r, err := s.cfg.Proposer.Propose(ctx, cluster.PriorityStart, "", attempt)
 	if err != nil {
@@ -108,6 +109,11 @@ func (s *server) signIn(ctx context.Context, in *struct{ Body client.SignIn }) (
 			WithHint("after several failures, wait or ask an administrator to unlock the user: tandem user unlock NAME")
 	}
 	return s.enterSession(ctx, user.ID, credential)
+}
+
+// typedCode returns a one-time code without the separators that authenticator apps show, as in "123 456".
+func typedCode(text string) string {
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '-' || unicode.IsSpace(r) }), "")
 }
 
 // newSession returns a session for the requester's browser, and the credential that proves its ownership.
@@ -131,14 +137,14 @@ func (s *server) enterSession(ctx context.Context, user string, credential clien
 // mayTry reports whether the rate limits allow a sign-in attempt, and counts the attempt. There is a limit per source
 // address and a global limit. A few attackers could exhaust the global limit, so it does not apply to users who connect
 // from the address of their last sign-in.
-func (s *server) mayTry(attempt *access.SignIn) bool {
+func (s *server) mayTry(name, source string) bool {
 	var user access.User
-	s.cfg.State.View(func(st *fsm.State) { user, _ = st.Access.User(attempt.User) })
-	if !s.sourceSignIns.Allow(attempt.Source, time.Now()) {
+	s.cfg.State.View(func(st *fsm.State) { user, _ = st.Access.User(reset.UserNamed(st, name)) })
+	if !s.sourceSignIns.Allow(source, time.Now()) {
 		return false
 	}
 	// A reseller can create many users, so the exemption is paid from the budget of the user's tenant.
-	return user.LastSource == attempt.Source && s.cfg.Budgets.Take(s.tenantOf(user.Account), budget.Work, int64(signInEvery)) == nil || s.signIns.Allow()
+	return user.LastSource == source && s.cfg.Budgets.Take(s.tenantOf(user.Account), budget.Work, int64(signInEvery)) == nil || s.signIns.Allow()
 }
 
 // userAgentOf returns the request's User-Agent, reduced to the part that is safe to store and print.
@@ -229,10 +235,10 @@ func (s *server) changePassword(ctx context.Context, me *signedIn, in *struct{ B
 	if err := s.confirm(me, in.Body.Password); err != nil {
 		return nil, err
 	}
-	if err := s.setPassword(&me.user, in.Body.New); err != nil {
+	if err := s.setPassword(&me.user, "body.new", in.Body.New); err != nil {
 		return nil, err
 	}
-	return s.changeOwn(ctx, me, fsm.Patch(me.user.Subject(), schema.Fields{schema.Of(&me.user).Named("password")}))
+	return s.changeOwn(ctx, me, passwordCommand(&me.user))
 }
 
 func offerTOTP(_ context.Context, me *signedIn, _ *struct{}) (*object[client.Authenticator], error) {
@@ -243,7 +249,7 @@ func offerTOTP(_ context.Context, me *signedIn, _ *struct{}) (*object[client.Aut
 }
 
 func (s *server) enrolTOTP(ctx context.Context, me *signedIn, in *struct{ Body client.Enrolment }) (*object[client.Done], error) {
-	step := login.Step(in.Body.Secret, in.Body.Code, time.Now())
+	step := login.Step(in.Body.Secret, typedCode(in.Body.Code), time.Now())
 	if step == 0 {
 		return nil, problem.BadField("body.code", "", "does not match this key").WithHint("check that you entered the key " +
 			"correctly in the authenticator app, and that the clock of the app's device is correct")

@@ -27,7 +27,7 @@ func (s *server) addUsers(api huma.API) {
 		server: s, tag: "users", roles: []string{client.RoleAdmin}, readers: []string{client.RoleAuditor}, status: view.UserStatus,
 		prepare: func(u *access.User, given map[string]any) error {
 			if password := passwordOf(given); password != "" {
-				return s.setPassword(u, password)
+				return s.setPassword(u, "body.password", password)
 			}
 			return nil
 		},
@@ -38,9 +38,15 @@ func (s *server) addUsers(api huma.API) {
 	openapi.Register(api, op(http.MethodPost, "/users/{id}/unlock", "unlock-user", "Unlock a user after failed sign-ins", client.RoleAdmin), s.unlockUser)
 	openapi.Register(api, op(http.MethodGet, "/sessions", "list-sessions", "List the sessions of signed-in users", client.RoleAuditor), s.sessions)
 	openapi.Register(api, op(http.MethodDelete, "/sessions/{id}", "end-session", "Sign a user out", client.RoleAdmin), s.endSession)
+	invited := newInvitations(s)
+	invite := op(http.MethodPost, "/users/{id}/invitations", "invite-user", "Mail a user who has no password a link to choose one", client.RoleAdmin)
+	invite.Description = "The link works once, for 7 days, and any change to the user invalidates it. " +
+		"The operation succeeds only if the mail server has accepted the mail. " + invite.Description
+	openapi.Register(api, invite, invited.send)
 	reset.API{
-		Mailer: s.cfg.Resets, CatchUp: s.catchUp, Meter: s.meter, SetPassword: s.setPassword,
-		From: func(ctx context.Context) string { return requesterFrom(ctx).from },
+		Mailer: s.cfg.Resets, CatchUp: s.catchUp, Meter: s.meter, AcceptInvitation: invited.accept,
+		SetPassword: func(u *access.User, password string) error { return s.setPassword(u, "body.password", password) },
+		From:        func(ctx context.Context) string { return requesterFrom(ctx).from },
 		Commit: func(ctx context.Context, body core.Body) (fsm.Result, error) {
 			defer s.cfg.Operator.Spread(ctx)
 			return s.propose(ctx, "", body)
@@ -52,12 +58,13 @@ func (s *server) addUsers(api huma.API) {
 // minUserPassword is the minimum length of a user's password, in characters.
 const minUserPassword = 12
 
-func (s *server) setPassword(u *access.User, password string) error {
+// setPassword stores the hash of a password in u. If the password is too weak, the error names the given field of the request.
+func (s *server) setPassword(u *access.User, field, password string) error {
 	if utf8.RuneCountInString(password) < minUserPassword {
-		return problem.BadField("body.password", "", "must have at least %d characters", minUserPassword)
+		return problem.BadField(field, "", "must have at least %d characters", minUserPassword)
 	}
 	if why := client.WeakPassword(password, u.ID); why != "" {
-		return problem.BadField("body.password", "", "%s", why)
+		return problem.BadField(field, "", "%s", why)
 	}
 	s.hashing.Lock()
 	defer s.hashing.Unlock()

@@ -25,7 +25,7 @@ type Unlock struct {
 
 // SignIn holds the credentials with which a user signs in.
 type SignIn struct {
-	User     string `json:"user" maxLength:"59" pattern:"^[A-Za-z0-9._+@-]+$" patternDescription:"a user's name or email address" doc:"Name with which the user signs in"`
+	User     string `json:"user" maxLength:"59" pattern:"^ *[A-Za-z0-9._+@-]+ *$" patternDescription:"a user's name or email address" doc:"Name with which the user signs in. Its case and spaces around it do not matter"`
 	Password string `json:"password" maxLength:"128" doc:"The user's password"`
 	Code     string `json:"code,omitempty" maxLength:"16" doc:"Code from the user's authenticator app, if two-factor authentication is on"`
 }
@@ -71,14 +71,14 @@ type ResetOffer struct {
 
 // ResetRequest asks for a password reset link.
 type ResetRequest struct {
-	User     string `json:"user" minLength:"1" maxLength:"64" doc:"Name with which the user signs in"`
+	User     string `json:"user" minLength:"1" maxLength:"254" doc:"Name with which the user signs in, or the user's email address"`
 	Language string `json:"language,omitempty" enum:"en,zh-CN" doc:"Language of the mail; default: en"`
 }
 
 // PasswordReset sets a new password with the values from a reset link.
 type PasswordReset struct {
 	User     string `json:"user" maxLength:"64" doc:"Name with which the user signs in"`
-	Token    string `json:"token" maxLength:"128" doc:"The token from the reset link"`
+	Token    string `json:"token" maxLength:"512" doc:"The token from the reset link or the invitation"`
 	Password string `json:"password" maxLength:"128" doc:"The new password"`
 }
 

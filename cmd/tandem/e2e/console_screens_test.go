@@ -210,14 +210,15 @@ func (b *browser) inspect(name string) {
 		theme         string
 		width, height int64
 	}
-	looks := []look{{"dark", 390, 844}, {"light", 1440, 900}}
+	looks := []look{{"dark", 390, 844}, {"light", 1280, 800}}
 	for _, l := range append(length(nil, []look{{"light", 390, 844}, {"dark", 1440, 900}, {"light", 2560, 1440}, {"dark", 2560, 1440}}), looks...) {
 		b.do(chromedp.EmulateViewport(l.width, l.height))
 		findings := eval[[]string](b, `
 			document.documentElement.style.colorScheme = args[0];
+			await new Promise((resized) => requestAnimationFrame(resized));
 			const alike = "tbody tr:nth-child(n+9)"; // checking more rows is slow and finds nothing new
 			const { violations } = await axe.run({ include: top, exclude: alike }, { preload: false, resultTypes: ["violations"] });
-			const wide = [...document.querySelectorAll("html, main, dialog")].filter((e) => e.scrollWidth > e.clientWidth);
+			const wide = [...document.querySelectorAll("html, main, dialog, .scroll")].filter((e) => e.scrollWidth > e.clientWidth);
 			return [...violations.map((v) => v.help + ": " + v.nodes[0].html), ...wide.map((e) => e.tagName + " scrolls sideways")]`, l.theme)
 		title := fmt.Sprint(name, " ", l.theme, " ", l.width)
 		for _, finding := range findings {

@@ -41,7 +41,7 @@ func TestSize(t *testing.T) {
 		}
 	}
 	load(60_000, "/", "/console.min.js", "/chunk.min.js", "/console.min.css", "/icon.svg")
-	load(120_000, "/deferred.min.js")
+	load(135_000, "/deferred.min.js")
 }
 
 func TestPolicy(t *testing.T) {

@@ -1,11 +1,13 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,37 +21,59 @@ import (
 // These regular expressions correspond to the expressions in src/lib/server-text.ts.
 var (
 	commandLine = regexp.MustCompile(`(^|: )(tandem|systemctl|journalctl|chronyc|ip) .*$| \(--[^)]*\)`)
-	verb        = regexp.MustCompile(`%[\d.*]*[a-z]`)
+	verb        = regexp.MustCompile(`%[][\d.*]*[a-z]`)
 )
 
-// Each key in src/zh/server.json is a string in the Go sources, and each hint, alarm text and sentence that
-// explains a charge has a translation.
+var (
+	// prose matches a text with two words, or with one word next to a value.
+	prose = regexp.MustCompile(`\b[a-z]{2,} \S|\S [a-z]{2,}\b`)
+	// fieldPrefix matches the name of the field with which an error of the state machine can begin. The API removes it.
+	fieldPrefix = regexp.MustCompile(`^(%s|%\[1\]s)?[a-z_.]*: `)
+	// location matches the name of a field in a request.
+	location = regexp.MustCompile(`^(body|query|path)\.`)
+	// validating matches the packages whose errors say what is wrong with a user's input.
+	validating = regexp.MustCompile(`/(billing|fsm/[a-z]+|node/api/(internal/(listing|openid)|reset)|node/office/(deck|numberfile|objectfile|report|report/export|tabular))/\w+\.go$`)
+	// damage matches the errors about damaged data, which go to the node's log.
+	damage = regexp.MustCompile(`\bstored\b|inconsistent|invariant|chunk|snapshot|version %d|record|add up to|^(reserve|extend|release|post|credit) `)
+)
+
+// translations returns the Chinese texts in the files that match a pattern.
+func translations(t *testing.T, pattern string) map[string]string {
+	t.Helper()
+	chinese := map[string]string{}
+	files, _ := filepath.Glob("src/zh/" + pattern) // the pattern is valid
+	for _, file := range files {
+		raw, err := os.ReadFile(file)
+		if err == nil {
+			err = json.Unmarshal(raw, &chinese)
+		}
+		if err != nil {
+			t.Fatal(file, err)
+		}
+	}
+	return chinese
+}
+
+// Each error, hint, alarm text, note of a report and sentence that explains a charge has a translation. Each key in
+// src/zh/server*.json is a string in the Go sources.
 func TestChineseServerTexts(t *testing.T) {
-	raw, err := os.ReadFile("src/zh/server.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var chinese map[string]string
-	if err := json.Unmarshal(raw, &chinese); err != nil {
-		t.Fatal(err)
-	}
-	texts := serverTexts(t)
+	chinese, texts := translations(t, "*.json"), serverTexts(t)
 	for text, required := range texts {
-		if required && chinese[text] == "" && strings.Contains(text, " ") {
-			t.Errorf("add %q to src/zh/server.json", text)
+		if required && chinese[text] == "" && prose.MatchString(text) {
+			t.Errorf("add %q to src/zh/server-errors.json", text)
 		}
 	}
 	placeholder := regexp.MustCompile(`\{\d\}`)
-	for text, translation := range chinese {
+	for text, translation := range translations(t, "server*.json") {
 		if _, found := texts[text]; !found {
-			t.Errorf("src/zh/server.json: the server no longer has the text %q", text)
+			t.Errorf("src/zh/server*.json: the server no longer has the text %q", text)
 		}
 		var want []string
 		for i := range verb.FindAllString(strings.ReplaceAll(text, "%%", ""), -1) {
 			want = append(want, fmt.Sprintf("{%d}", i))
 		}
 		if got := slices.Sorted(slices.Values(placeholder.FindAllString(translation, -1))); !slices.Equal(got, want) {
-			t.Errorf("src/zh/server.json: %q needs the placeholders %v, but has %v", text, want, got)
+			t.Errorf("src/zh/server*.json: %q needs the placeholders %v, but has %v", text, want, got)
 		}
 	}
 }
@@ -75,6 +99,9 @@ func serverTexts(t *testing.T) map[string]bool {
 			for _, e := range requiredIn(n, alarms) {
 				texts[keyOf(e)] = true
 			}
+			for _, text := range errorsIn(n, path) {
+				texts[text] = true
+			}
 		}
 		return nil
 	}
@@ -84,6 +111,31 @@ func serverTexts(t *testing.T) map[string]bool {
 		}
 	}
 	return texts
+}
+
+// errorsIn returns the key of the error or note for users that n makes, if any.
+func errorsIn(n ast.Node, path string) []string {
+	if literal, ok := n.(*ast.CompositeLit); ok && strings.HasSuffix(types.ExprString(cmp.Or(literal.Type, ast.Expr(literal))), "QueryError") && len(literal.Elts) == 3 {
+		return []string{keyOf(literal.Elts[2])}
+	}
+	call, ok := n.(*ast.CallExpr)
+	if !ok || len(call.Args) == 0 {
+		return nil
+	}
+	first := keyOf(call.Args[0])
+	switch name := types.ExprString(call.Fun); {
+	case name == "problem.NotFound":
+		return []string{first + " not found"}
+	case name == "problem.New", name == "problem.BadField", strings.HasSuffix(name, ".Add") && len(call.Args) > 2 && location.MatchString(first):
+		return []string{keyOf(call.Args[2])}
+	case slices.Contains([]string{"Reject", "Invalidf"}, strings.TrimPrefix(name, "core.")) && len(call.Args) > 1:
+		return []string{fieldPrefix.ReplaceAllString(keyOf(call.Args[1]), "")}
+	case name == "j.note", name == "fmt.Sprintf" && strings.HasSuffix(path, "/problem/plain.go"):
+		return []string{first}
+	case (name == "errors.New" || name == "fmt.Errorf") && validating.MatchString(path) && !damage.MatchString(first):
+		return []string{fieldPrefix.ReplaceAllString(first, "")}
+	}
+	return nil
 }
 
 // requiredIn returns the hint that n sets, or, in the packages that define alarms, the alarm texts that n sets.

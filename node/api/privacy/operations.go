@@ -52,7 +52,7 @@ const (
 		test-dial-plan test-number-group test-number-list order-did import-dids drop-contacts verify-changes preview-rating-run
 		create-phone-credential revoke-phone-credentials `
 	// escaping lists the operations that grant access, or change what happens to calls and data.
-	escaping = ` create-token revoke-token unlock-user undo-change set-parameter get-node-keys put-node-keys admit-node
+	escaping = ` create-token revoke-token unlock-user invite-user undo-change set-parameter get-node-keys put-node-keys admit-node
 		remove-node retire-address rehome-address get-level raise-level get-branches resume-duties list-branch-bookings merge-branch
 		 advance-clock play-game strike-node purge-cdrs seek-sink
 		test-channel retry-deliveries discard-deliveries originate-call transfer-call play-sound stop-playback put-sound

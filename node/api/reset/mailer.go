@@ -67,7 +67,9 @@ func (m *Mailer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case r := <-m.waiting:
-			m.report(r, m.send(ctx, r))
+			for _, r.User = range m.usersMeant(r.User) {
+				m.report(r, m.send(ctx, r))
+			}
 		}
 	}
 }
@@ -86,8 +88,7 @@ func (m *Mailer) enqueue(r request) {
 	}
 }
 
-// send commits a password reset link and mails it. For an unknown user it returns no error, because errors are logged
-// with the user name, which might be a password typed into the wrong field.
+// send commits a password reset link and mails it. It returns no error if the user has just been deleted.
 func (m *Mailer) send(ctx context.Context, r request) error {
 	var user access.User
 	var via *alarms.Channel
@@ -104,9 +105,9 @@ func (m *Mailer) send(ctx context.Context, r request) error {
 	case user.ID == "":
 		return nil
 	case !mails:
-		return errors.New("the cluster is a copy or has been replaced, and sends no mail")
+		return errNoMail
 	case via == nil:
-		return errors.New(`the mail channel "default" does not exist or has no reset_url`)
+		return ErrNoChannel
 	case !allowed:
 		return errors.New("this user cannot get a reset link; possible causes are a missing email address or password, a " +
 			"disabled user, a forbidden IP address, or too many requested links")
@@ -118,15 +119,13 @@ func (m *Mailer) send(ctx context.Context, r request) error {
 	if result.Code != core.OK {
 		return errors.New(result.Detail)
 	}
-	// The reset token is in the URL's fragment, which browsers do not send to servers or proxies.
-	link := strings.TrimSuffix(via.ResetURL, "/") + "/#/reset-password?" + url.Values{"user": {user.ID}, "token": {secret.Secret}}.Encode()
 	subject, text := englishSubject, englishText
 	if r.Language == "zh-CN" {
 		subject, text = chineseSubject, chineseText
 	}
 	message := mail.Message{
 		ID: "reset." + rand.Text(), To: []string{user.MailAddress()}, Subject: subject,
-		Text: fmt.Sprintf(text, user.ID, r.from, access.ResetLifetime.Minutes(), link),
+		Text: fmt.Sprintf(text, user.ID, r.from, access.ResetLifetime.Minutes(), linkTo(via, user.ID, secret.Secret)),
 	}
 	again := func() error { return m.submit(ctx, m.currentChannel(b), message) }
 	if err = m.submit(ctx, via, message); err != nil && temporary(err) && m.repeated.Load() < maxWaiting {
@@ -140,7 +139,18 @@ func (m *Mailer) send(ctx context.Context, r request) error {
 	return err
 }
 
-var errWithdrawn = errors.New("the link is no longer valid, or its mail channel is gone")
+// linkTo returns the link to the screen that sets a password. The token is in the URL's fragment, which browsers do not send to
+// servers or proxies.
+func linkTo(via *alarms.Channel, user, token string) string {
+	return strings.TrimSuffix(via.ResetURL, "/") + "/#/reset-password?" + url.Values{"user": {user}, "token": {token}}.Encode()
+}
+
+var (
+	// ErrNoChannel means that no mail channel is set up to send links to a user.
+	ErrNoChannel = errors.New(`the mail channel "default" does not exist or has no reset_url`)
+	errNoMail    = errors.New("the cluster is a copy or has been replaced, and sends no mail")
+	errWithdrawn = errors.New("the link is no longer valid, or its mail channel is gone")
+)
 
 func temporary(err error) bool { return err != errWithdrawn && !mail.Permanent(err) }
 

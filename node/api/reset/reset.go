@@ -1,4 +1,5 @@
-// Package reset lets users who have forgotten their password set a new one, through a link that it mails to them.
+// Package reset lets users who have forgotten their password set a new one, through a link that it mails to them. It also
+// mails invitations.
 //
 // It never reveals whether a user exists, never takes the link's address from a request, and never stores or logs the
 // link's secret. Create a [Mailer] and run it, then add its operations to the API with [API.Register].
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -47,6 +49,8 @@ type API struct {
 	Meter func(ctx context.Context, account string) *problem.Error
 	// SetPassword checks that a password is strong enough, and stores its hash in the user.
 	SetPassword func(*access.User, string) error
+	// AcceptInvitation sets the first password of a user, with a token that begins with [InvitationPrefix].
+	AcceptInvitation func(context.Context, *client.PasswordReset) (client.Done, error)
 	// Commit commits a command and waits until it is in force on all nodes. It returns an error if the commit fails or
 	// the state machine rejects the command.
 	Commit func(context.Context, core.Body) (fsm.Result, error)
@@ -64,7 +68,7 @@ func (x API) Register(api huma.API) {
 	}
 	openapi.Register(api, op(http.MethodGet, "get-password-reset", "Show whether passwords can be reset by mail"), x.show)
 	openapi.Register(api, op(http.MethodPost, "request-password-reset", "Mail a password reset link; the response is the same for all user names"), x.request)
-	openapi.Register(api, op(http.MethodPut, "reset-password", "Set a new password with the token from a reset link"), x.reset)
+	openapi.Register(api, op(http.MethodPut, "reset-password", "Set a new password with the token from a reset link or an invitation"), x.reset)
 }
 
 type offer struct{ Body client.ResetOffer }
@@ -82,7 +86,6 @@ func (x API) request(ctx context.Context, in *struct{ Body client.ResetRequest }
 	if p := x.admit(ctx); p != nil {
 		return nil, p
 	}
-	in.Body.User = access.UserID(in.Body.User)
 	x.Mailer.enqueue(request{in.Body, x.From(ctx)})
 	return x.show(ctx, nil)
 }
@@ -90,6 +93,10 @@ func (x API) request(ctx context.Context, in *struct{ Body client.ResetRequest }
 func (x API) reset(ctx context.Context, in *struct{ Body client.PasswordReset }) (*struct{ Body client.Done }, error) {
 	if p := x.admit(ctx); p != nil {
 		return nil, p
+	}
+	if strings.HasPrefix(in.Body.Token, InvitationPrefix) {
+		done, err := x.AcceptInvitation(ctx, &in.Body)
+		return &struct{ Body client.Done }{done}, err
 	}
 	b := &access.ResetPassword{User: in.Body.User, Hash: client.Credential{Secret: in.Body.Token}.Hash(), From: x.From(ctx)}
 	var user access.User

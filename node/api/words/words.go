@@ -1,5 +1,6 @@
 // Package words matches the words of a search against a text. It knows the synonyms of Tandem's terms, including the
-// terms of VOS3000, so that the manual and the API's search accept the same words. It never reads the state.
+// terms of VOS3000 and the console's Chinese terms, so that the manual and the API's search accept the same words. It never
+// reads the state.
 //
 //	words.Parse("vendor price list").Match("Import a carrier's rate deck") // true
 package words
@@ -47,7 +48,7 @@ func (terms Terms) Match(text string) bool {
 
 // Parse returns one term for each word of query. A phrase that has synonyms, such as "price list", is one term.
 func Parse(query string) (terms Terms) {
-	words := strings.Fields(strings.ToLower(strings.ToValidUTF8(query, " ")))
+	words := strings.Fields(strings.ToLower(inEnglish(strings.ToValidUTF8(query, " "))))
 	for len(words) > 0 {
 		n, alternatives := 1, []string{regexp.QuoteMeta(words[0])}
 		if singular, ok := strings.CutSuffix(alternatives[0], "s"); ok && len(singular) > 3 {
@@ -65,4 +66,15 @@ func Parse(query string) (terms Terms) {
 		words = words[n:]
 	}
 	return terms
+}
+
+// Spellings returns the IDs that a typed name may stand for, the likeliest first: as typed, in lower case, with a capital first
+// letter, and in upper case. None has spaces around it.
+func Spellings(typed string) []string {
+	typed = strings.TrimSpace(typed)
+	lower, upper := strings.ToLower(typed), strings.ToUpper(typed)
+	if lower == "" {
+		return []string{""}
+	}
+	return slices.Compact([]string{typed, lower, strings.ToUpper(lower[:1]) + lower[1:], upper})
 }

@@ -153,14 +153,14 @@ func bookSelection(books ...string) selection {
 // ChangeQuery selects entries of the audit trail. An empty field matches every entry.
 type ChangeQuery struct {
 	Kind, ID string    // of the changed object
-	By       string    // name or ID of the token or user
+	By       string    // name or ID of the token or user, in any case
 	From, To core.Time // From <= At < To
 }
 
 // Matches reports whether an entry passes all filters.
 func (q *ChangeQuery) Matches(a *access.Audited) bool {
-	return (q.By == "" || a.By.Name == q.By || a.By.Token == q.By) && (q.Kind == "" || a.About.Kind.String() == q.Kind) &&
-		(q.ID == "" || a.About.ID == q.ID) && a.At >= q.From && (q.To == 0 || a.At < q.To)
+	return (q.By == "" || strings.EqualFold(a.By.Name, q.By) || strings.EqualFold(a.By.Token, q.By)) &&
+		(q.Kind == "" || a.About.Kind.String() == q.Kind) && (q.ID == "" || a.About.ID == q.ID) && a.At >= q.From && (q.To == 0 || a.At < q.To)
 }
 
 // SearchChanges is like [Store.Ledger] for the entries of the audit trail that match q and for which visible is true.
@@ -172,8 +172,8 @@ func (s *Store) SearchChanges(ctx context.Context, q ChangeQuery, before uint64,
 			sel.conditions = append(sel.conditions, segment.Condition{Columns: []string{column}, Equal: []string{text}})
 		}
 	}
-	if text := cmp.Or(q.ID, q.By); text != "" {
-		sel.needles = [][]byte{[]byte(text)}
+	if q.ID != "" {
+		sel.needles = [][]byte{[]byte(q.ID)}
 	}
 	return s.changes.page(ctx, sel, limit, func(a *access.Audited) bool { return q.Matches(a) && visible(a) })
 }

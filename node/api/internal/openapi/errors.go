@@ -58,7 +58,7 @@ var problemCodes = []problemCode{
 // withoutCommit lists the operations that commit no command, although their method is not GET.
 const withoutCommit = `test-dial-plan simulate-route try-message dry-run-blacklist make-rate-deck reconcile-calls
 	test-channel ping-routing-gateway offer-totp rebuild-statistics transfer-leadership put-node-keys request-password-reset
-	begin-dry-run end-dry-run run-batch`
+	begin-dry-run end-dry-run run-batch invite-user`
 
 // extraErrors lists, for each status, the operations that can return it for a reason that [canFail] cannot derive.
 var extraErrors = map[int]string{
@@ -67,10 +67,10 @@ var extraErrors = map[int]string{
 	http.StatusNotFound:     `search-cdrs export-cdrs list-payments list-quality follow-events simulate-route try-message get-readiness`,
 	http.StatusConflict: `verify-changes ledger-sums diff-rates preview-invoice listen-to-call get-node-keys put-node-keys
 		simulate-route try-message ping-routing-gateway offer-totp transfer-leadership list-branch-bookings export-numbers export-networks
-		get-profile`,
+		get-profile invite-user`,
 	http.StatusGone: `get-cdr get-recording download-recording trace-call try-message
 		end-call transfer-call play-sound stop-playback`,
-	http.StatusPreconditionFailed: `put-sound undo-change lock-account unlock-account change-password enrol-totp
+	http.StatusPreconditionFailed: `put-sound undo-change lock-account unlock-account change-password enrol-totp reset-password
 		import-rates import-numbers roll-back-numbers import-phones import-areas import-exchange-rates import-networks`,
 	http.StatusRequestEntityTooLarge: `get-report export-report list-traffic`,
 	http.StatusMisdirectedRequest: `search-cdrs follow-cdrs get-cdr trace-back trace-call get-recording download-recording

@@ -42,7 +42,7 @@ func (reseller Branch) Redact(body any) (any, error) {
 		replaceEach(b.Items, reseller.account)
 	case client.List[client.DID]:
 		replaceEach(b.Items, Portal{}.did)
-	case client.List[client.DIDTarget], client.Readiness:
+	case client.List[client.DIDTarget], client.Readiness, client.Invitation:
 	case client.List[client.Phone]:
 		replaceEach(b.Items, reseller.phone)
 	case client.List[client.Transfer]:

@@ -1,4 +1,5 @@
 // Sends requests to the cluster's API, retries them, and fails over to another node.
+import { fieldTitle } from "./field-names";
 import { framesType, unframe, type Unframed } from "./frames";
 import { acceptWarnings, noteOutcome } from "./outcome";
 import { serverText } from "./server-text";
@@ -19,9 +20,18 @@ export const refresh = () => commits.set(commits.value + 1);
 
 /** Refusal is a problem that the API has reported. Status 0 means that no node answered. */
 export class Refusal extends Error {
+  /** advice is the hint, unless it is the same for all errors of a kind. */
+  readonly advice: string;
+
   constructor(readonly problem: Pick<Problem, "status" | "code" | "detail"> & Partial<Problem>) {
-    super(serverText(problem.detail));
-    problem.hint = serverText(problem.hint);
+    const [first] = problem.errors ?? [];
+    const restates = first && /^(body|query|path)\b|^[\w.[\]]+: /.test(problem.detail); // the detail only names the field's error
+    super(
+      restates ? `${fieldTitle(first.location)}: ${serverText(first.message)}`.replace(/^: /, "") : serverText(problem.detail),
+    );
+    const general = /^(correct the request|check the spelling|nothing was changed; resolve)/.test(problem.hint ?? "");
+    problem.hint = problem.hint?.includes("openapi.json") ? "" : serverText(problem.hint);
+    this.advice = general ? "" : problem.hint;
     for (const e of problem.errors ?? []) e.message = serverText(e.message);
   }
 

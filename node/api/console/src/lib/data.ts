@@ -24,6 +24,9 @@ function setOverdue(key: string, since?: number) {
   overdue.set(next);
 }
 
+/** rejected is the last rejection of a request that a screen has made to load its data. A search form marks the fields in it. */
+export const rejected = new Store<Refusal | undefined>(undefined);
+
 /** stale is true while the data still belongs to the previous request, for example to another period. */
 export type Loaded<T> = { data?: T; error?: Error; stale?: boolean };
 
@@ -43,6 +46,8 @@ export function useLoad<T>(
     let timer: number;
     let round: AbortController | undefined; // only the newest request counts
     let fresh = Date.now();
+    let own: Refusal | undefined;
+    const withdraw = () => own && rejected.value === own && rejected.set(undefined);
 
     const refresh = async () => {
       clearTimeout(timer);
@@ -58,6 +63,8 @@ export function useLoad<T>(
       if (!failing) {
         fresh = Date.now();
         setLoaded({ ...result, key });
+        withdraw();
+        if (result.error instanceof Refusal && result.error.problem.errors) rejected.set((own = result.error));
       }
       setOverdue(key, failing ? fresh : undefined);
       if (failing || every !== pace.once) timer = setTimeout(refresh, failing ? retryPause : every);
@@ -69,6 +76,7 @@ export function useLoad<T>(
       round?.abort();
       clearTimeout(timer);
       setOverdue(key);
+      withdraw();
       document.removeEventListener("visibilitychange", refresh);
     };
   }, [key, every, useStore(commits)]);

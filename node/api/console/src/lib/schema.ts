@@ -1,6 +1,7 @@
 // The API's descriptions of entities, and the conversion between their settings and the text in form fields.
 import { Store } from "./store";
 import { dateTime, instant, label, t } from "./text";
+import { leniently, readAmount, readCount, readList } from "./typed";
 import type { EntitySchema, FieldSchema } from "./types";
 import { parseQuantity, quantity } from "./units";
 
@@ -49,7 +50,7 @@ export function toDisplay(field: Field, value: unknown): string {
   if (Array.isArray(value)) {
     const first = value
       .slice(0, maxElements)
-      .map((element) => toDisplay(field, element) || "any")
+      .map((element) => toDisplay(field, element) || t("any"))
       .join(", ");
     return value.length > maxElements ? `${first} ${t("and {0} more", value.length - maxElements)}` : first;
   }
@@ -64,12 +65,12 @@ export function fromText(field: Field, text: string): unknown {
   if (text === "") return null;
   if (field.type === "object") return JSON.parse(text);
   if (field.list)
-    return text
-      .split(/[\s,]+/)
-      .filter(Boolean)
-      .map((element) => (element === "any" && !field.ref ? "" : fromText({ ...field, list: false }, element)));
+    return readList(text).map((element) =>
+      ["any", t("any")].includes(element) && !field.ref ? "" : fromText({ ...field, list: false }, element),
+    );
   if (field.type === "boolean") return true;
-  if (field.type === "integer") return Number(text);
+  if (field.type === "amount") return leniently(readAmount, text);
+  if (field.type === "integer") return /^-?\d+$/.test(leniently(readCount, text)) ? Number(readCount(text)) : text;
   return field.type === "time" ? instant(text) : text;
 }
 

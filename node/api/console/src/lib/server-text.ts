@@ -1,11 +1,12 @@
 // Texts that the server writes in English: errors, hints, alarms and the reasons for rejected calls.
-import { catalogue, language } from "./text";
+import { settingNamed } from "./field-names";
+import { catalogue, language, localTimes, t } from "./text";
 
 /** commandLine matches the parts of a hint that apply only to the command line or the API. The console hides them. */
 const commandLine = /(^|: )(tandem|systemctl|journalctl|chronyc|ip) .*$| \(--[^)]*\)/g;
 
 /** verb matches a verb of a Go format string, such as %q or %.0f. */
-const verb = /%[\d.*]*[a-z%]/g;
+const verb = /%[[\]\d.*]*[a-z%]/g;
 const printed: Record<string, string> = { "%": "%", q: '("(?:[^"\\\\]|\\\\.)*"|\'.\')', d: "(-?\\d+)", f: "(-?[\\d.]+)" };
 
 type Format = { pattern: RegExp; translation: string; weight: number };
@@ -30,12 +31,35 @@ function translate(text: string): string {
     const values = pattern.exec(text);
     if (values) return translation.replace(/\{(\d)\}/g, (_, i) => translate(values[Number(i) + 1]));
   }
-  // An error often starts with its context, as in "currency: is required".
-  return text.replace(/: (.+)/, (_, cause) => `: ${translate(cause)}`);
+  // An error often starts with the value that it is about, or with its context, as in "currency: is required".
+  return text.replace(/^("(?:[^"\\]|\\.)*" |.*?: )(.+)/, (_, context, cause) => context + translate(cause));
 }
 
-/** serverText prepares a text from the server for display. Parts without a translation stay in English. */
-export const serverText = (text = "") => translate(text.replace(commandLine, ""));
+/** networkErrors rewords the errors of Go's network code, which the server passes on. */
+const networkErrors = (): [RegExp, string][] => [
+  [/\b(dial|read|write) (tcp|udp)[46]? |\b(connect|read|write): (?=[cbn])|\b(Get|Post|Put) (?=")/g, ""],
+  [/context deadline exceeded( \(Client[^)]*\))?|i\/o timeout/g, t("no answer in time")],
+  [/context canceled/g, t("the request was cancelled")],
+  [/connection refused/g, t("connection refused")],
+  [/connection reset by peer|broken pipe|(unexpected )?\bEOF$/g, t("the other side closed the connection")],
+  [/no such host/g, t("the host name was not found")],
+  [/no route to host|network is unreachable/g, t("the address cannot be reached")],
+];
+
+/** settingName matches a name such as no_rest, unless it is quoted or part of a longer term. */
+const settingName = /(?<![\w"./=@-])[a-z]+(_[a-z]+)+(?![\w"/=@-]|\.\w)/g;
+
+/**
+ * serverText prepares a text from the server for display: in the user's language and time zone, and with the titles that
+ * settings have in forms. Parts without a translation stay in English.
+ */
+export function serverText(text = ""): string {
+  const translated = localTimes(translate(text.replace(commandLine, ""))).replace(settingName, (name) => {
+    const setting = settingNamed(name);
+    return setting ? `“${t(setting.label)}”` : name;
+  });
+  return networkErrors().reduce((result, [raw, words]) => result.replace(raw, words), translated);
+}
 
 /** sentence is like serverText, for a text that stands alone and so begins with a capital letter. */
 export const sentence = (text = "") => serverText(text).replace(/^[a-z]/, (letter) => letter.toUpperCase());

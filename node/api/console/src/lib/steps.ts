@@ -21,6 +21,11 @@ export class Steps {
     }
   }
 
+  /** undoAll deletes the objects that these steps have created, the newest first. */
+  async undoAll() {
+    for (const name of [...this.state.keys()].reverse()) if (name.startsWith("PUT ")) await this.undo(name.slice(4));
+  }
+
   /** undo deletes the object at path if these steps have created it. */
   async undo(path: string) {
     const name = `PUT ${path}`;

@@ -1,5 +1,6 @@
 // Translation, and the formatting of numbers, money and times.
 import { preference, Store } from "./store";
+import { timeOf, wallText } from "./zone";
 
 const preferred = preference("language", navigator.language.startsWith("zh") ? "zh-CN" : "en");
 const catalogues: Record<string, Map<string, string>> = { en: new Map() };
@@ -86,25 +87,31 @@ export function plus(a: string, b: string): string {
 export const aligned = (amount?: string, currency?: string) =>
   money(amount, currency).replace(/\.\d+/, (fraction) => fraction.padEnd(7, "\u2007"));
 
-/** dateTime formats a time in the browser's time zone, as 2027-01-04 06:00:00. */
+/** dateTime formats a time in the console's time zone, as 2027-01-04 06:00:00. A text that is not a time stays as it is. */
 export function dateTime(time?: string | number): string {
-  if (!time) return "";
-  const d = new Date(time);
-  return `${d.getFullYear()}-${pad(d.getMonth() + 1)}-${pad(d.getDate())} ${pad(d.getHours())}:${pad(d.getMinutes())}:${pad(d.getSeconds())}`;
+  const at = typeof time === "string" ? timeOf(time) : time;
+  return at ? wallText(at) : String(time || "");
 }
+
+/** localTimes moves the times in a text from the server, which are in UTC, to the console's time zone. */
+export const localTimes = (text: string) =>
+  text.replace(/\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:[\d.]+)?(Z| UTC)\b/g, (time) => dateTime(time));
 
 /** clock is like dateTime, but leaves out the date if it is today. */
 export const clock = (time?: string | number) => dateTime(time).replace(dateTime(Date.now()).slice(0, 11), "");
 
-/** instant turns the value of a datetime-local input into RFC 3339. */
-export const instant = (local?: string) => (local ? new Date(local).toISOString() : undefined);
+/** instant turns a time in the console's time zone into RFC 3339. A text that is not a time stays, for the API to reject. */
+export function instant(text?: string) {
+  const time = timeOf(text ?? "");
+  return isNaN(time) ? text || undefined : new Date(time).toISOString();
+}
 
 /** contains reports whether each word of a filter occurs in one of the values. */
 export function contains(filter: string, ...values: unknown[]): boolean {
   const text = values.join(" ").toLowerCase();
   return filter
     .toLowerCase()
-    .split(" ")
+    .split(/\s/)
     .every((word) => text.includes(word));
 }
 

@@ -1,5 +1,6 @@
 // Durations and sizes in the units that people use. The API counts each value in one fixed unit, such as seconds.
 import { t } from "./text";
+import { plain, readDecimal } from "./typed";
 
 /** Each scale lists its units from the smallest to the largest, with their sizes. */
 const scales: Record<string, number>[] = [
@@ -7,11 +8,11 @@ const scales: Record<string, number>[] = [
   { bytes: 1, kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12 },
 ];
 
-const aliases: Record<string, string> = { seconds: "s", m: "min", minutes: "min", hours: "h" };
+const aliases: Record<string, string> = { seconds: "s", m: "min", minutes: "min", hours: "h", d: "days", day: "days" };
 const symbol = (unit: string) => aliases[unit] ?? unit;
 const scaleOf = (unit: string) => scales.find((scale) => symbol(unit) in scale) ?? {};
 
-export const isNumber = (text: string) => /^\d*\.?\d+$/.test(text);
+const isNumber = (text: string) => /^\d*\.?\d+$/.test(text);
 
 /** unitsFrom returns a unit and the larger units of its scale. It returns none for a unit such as "calls". */
 export function unitsFrom(unit = ""): string[] {
@@ -20,7 +21,7 @@ export function unitsFrom(unit = ""): string[] {
 }
 
 /** convert expresses a value in another unit of the same scale. It rounds away the errors of binary fractions. */
-export const convert = (value: number, from: string, to: string) =>
+const convert = (value: number, from: string, to: string) =>
   Number(((value * scaleOf(from)[symbol(from)]) / scaleOf(to)[symbol(to)]).toPrecision(15));
 
 /** simplest expresses a value in the largest unit that keeps it whole: 30000 seconds are 500 min. */
@@ -48,3 +49,26 @@ export function size(bytes: number): string {
   const unit = unitsFrom("kB").findLast((to) => convert(bytes, "bytes", to) >= 1) ?? "kB";
   return `${convert(bytes, "bytes", unit).toFixed(1)} ${unit}`;
 }
+
+/**
+ * readQuantity reads a duration or a size, such as 90, 1.5 h, 1h30m or 1:30, and returns it in the given unit. A plain number
+ * has the unit that the user has chosen. 1:30 is one minute and 30 seconds, as in a list of calls.
+ */
+export function readQuantity(text: string, unit: string, chosen = unit): string {
+  const scale = Object.keys(scaleOf(unit));
+  const typed = plain(text).replace(/^(?:(\d+):)?(\d+):([0-5]\d(?:\.\d+)?)$/, (_, h = 0, m, s) => `${h} h ${m} min ${s} s`);
+  const terms = [...typed.matchAll(/([\d.,]+) ?([^\d\s.,]*) ?/gy)].map(([term, amount, word]) => ({
+    term,
+    amount,
+    from: scale.find((u) => [u, t(u)].some((name) => name.toLowerCase() === symbol((word || chosen).toLowerCase()))),
+    bare: !word,
+  }));
+  if (terms.map(({ term }) => term).join("") !== typed || terms.some(({ from, bare }) => !from || (bare && terms.length > 1)))
+    throw new Error(t("Enter a number, with or without one of these units: {0}", scale.map((u) => t(u)).join(", ")));
+  const sum = terms.reduce((sum, { amount, from }) => sum + convert(+readDecimal(amount), from!, unit), 0);
+  return typed && String(Number(sum.toPrecision(15)));
+}
+
+/** withoutUnit removes a unit that has no scale, as in "30 calls" or "5 %". */
+export const withoutUnit = (text: string, unit: string) =>
+  plain(text).replace(/(?<=\d) ?(\D+)$/, (all, word) => ([unit, t(unit), unit === "percent" && "%"].includes(word) ? "" : all));

@@ -8,6 +8,7 @@ import { entities } from "../lib/schema";
 import { resume } from "../lib/session";
 import { useStore } from "../lib/store";
 import { clock, label, t } from "../lib/text";
+import { digitsOf, readList } from "../lib/typed";
 import type { Authenticator, Session, Token } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
@@ -56,8 +57,8 @@ export function Tokens() {
   // This request is not repeated through a failover: each one would make another token.
   async function create({ days, scopes, networks, may_listen, may_call, hide_numbers, ...rest }: Values) {
     const limits = {
-      scopes: scopes?.match(/[^\s,]+/g),
-      networks: networks?.match(/[^\s,]+/g),
+      scopes: scopes && readList(scopes),
+      networks: networks && readList(networks),
       may_listen: !!may_listen,
       may_call: !!may_call,
       hide_numbers: !!hide_numbers,
@@ -76,7 +77,7 @@ export function Tokens() {
       />
       <Input name="reseller" title={t("Reseller")} help={t("Only for tokens with the reseller role.")} suggest="/accounts" />
       <Input name="account" title={t("Account")} help={t("Only for tokens with the portal role.")} suggest="/accounts" />
-      <Input name="days" title={t("Valid for days")} type="number" min={1} />
+      <Input name="days" title={t("Valid for days")} type="number" min={1} apiNames="expires" />
       <Input name="scopes" title={t("Scopes")} placeholder="calls, cdrs:read" />
       <Input name="networks" title={t("Only from")} placeholder="192.0.2.0/24" />
       <Input name="may_listen" title={t("May listen to calls")} type="checkbox" />
@@ -197,7 +198,7 @@ function Enrol() {
             <code class="secret">{offer.secret.replace(/.{4}/g, "$& ")}</code>
           </a>
           <Form submit={t("Confirm")} run={confirm}>
-            <Input name="code" title={t("One-time code")} pattern="\d{6}" required />
+            <Input name="code" title={t("One-time code")} reader={digitsOf} required />
             <CurrentPassword />
           </Form>
         </Dialog>

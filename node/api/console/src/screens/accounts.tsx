@@ -6,18 +6,29 @@ import { child, go, here, to, useRoute } from "../lib/route";
 import { isStaff, may, mayOnboard, notOwnAccount, ownReseller } from "../lib/session";
 import { aligned, cents, clock, count, label, money, t } from "../lib/text";
 import type { Account, Alarm, Phone, RateTable, Traffic, Transfer } from "../lib/types";
+import { zone } from "../lib/zone";
 import { Task } from "../ui/feedback";
 import { Action, Form, Input } from "../ui/form";
 import { Badge, Card, Facts, type Tab, Tile, type Tone } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
-import { Purchases } from "./account-packages";
 import { AlarmList } from "./alarms";
-import { PeriodInputs } from "./cdr-journal";
+import { PeriodInput } from "./cdr-journal";
 import { PhoneConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
 import { GatewaysOf, Load } from "./gateways";
-import { LoginsOf } from "./logins";
-import { DIDsOf, InvoicesOf, Ladder, NewCarrier, NewCustomer, NewReseller, Records, Statements } from "./later";
+import {
+  BillingZone,
+  DIDsOf,
+  InvoicesOf,
+  Ladder,
+  LoginsOf,
+  NewCarrier,
+  NewCustomer,
+  NewReseller,
+  Purchases,
+  Records,
+  Statements,
+} from "./later";
 import { Payment, PaymentList, standing } from "./payments";
 import { mayImport, Prices } from "./rates";
 import { Quality, qualityColumns } from "./traffic";
@@ -335,15 +346,17 @@ function Summary({ of: a }: { of: Account }) {
 export function Ledger({ of: a }: { of: Account }) {
   const path = `${pathOf(a)}/ledger`;
   const sign = (row: Transfer) => (row.credit === `${a.type}:${a.id}` ? "+" : "−");
-  const { period, zone } = useRoute().query;
+  const { period } = useRoute().query;
+  const search = { period, zone: period && zone.value };
   const name = `${a.id}-ledger${period ? `-${period}` : ""}.csv`;
   return (
-    <Card title={t("Ledger")} actions={<Task title={t("Export CSV")} run={() => exportList(path, { period, zone }, name)} />}>
-      <Form inline submit={t("Show")} run={(values) => go(here({ period: values.period, zone: values.zone }))}>
-        <PeriodInputs period={period} zone={zone} />
+    <Card title={t("Ledger")} actions={<Task title={t("Export CSV")} run={() => exportList(path, search, name)} />}>
+      <Form inline submit={t("Show")} run={(values) => go(here({ period: values.period }))}>
+        <PeriodInput period={period} />
       </Form>
+      {period && <BillingZone name={a.time_zone} />}
       <Table
-        list={usePages<Transfer>(path, { period, zone }, 50)}
+        list={usePages<Transfer>(path, search, 50)}
         columns={[
           [t("Time"), (row) => clock(row.at)],
           [t("Kind"), (row) => label(row.kind)],

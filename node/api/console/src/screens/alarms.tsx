@@ -114,13 +114,13 @@ function Move({ alarm, state, title }: { alarm: Alarm; state: Alarm["state"]; ti
       title={title}
       subject={alarm.group}
       needs="POST /alarms/{id}/state"
-      run={({ note, minutes = "0" }, key) =>
-        change("POST", `/alarms/${alarm.id}/state`, { key, body: { state, note, for: Math.round(+minutes * 60) } })
+      run={({ note, seconds = "0" }, key) =>
+        change("POST", `/alarms/${alarm.id}/state`, { key, body: { state, note, for: Number(seconds) } })
       }
     >
       <p>{effects[state]}</p>
       {state === "silenced" && (
-        <Input name="minutes" title={t("Duration")} unit="min" value="60" pattern="[0-9]*[.]?[0-9]+" required />
+        <Input name="seconds" title={t("Duration")} type="number" unit="s" value="3600" apiNames="for" required />
       )}
       <Input name="note" title={t("Note")} />
     </Action>
@@ -227,7 +227,7 @@ function Undelivered() {
               <>
                 {label(d.change)}: {sentence(d.alarm)}
                 <br />
-                <small>{d.error}</small>
+                <small>{serverText(d.error)}</small>
               </>
             ),
             "wrap",
@@ -243,7 +243,7 @@ function Undelivered() {
 
 async function test(c: Channel) {
   const { node, error } = await ask<ChannelTest>("POST", `${child("/channels", c.id)}/test`, { timeout: transferTimeout });
-  if (error) throw new Error(`${node}: ${error}`);
+  if (error) throw new Error(`${node}: ${serverText(error)}`);
   toast(t("The server accepted the test message that node {0} sent.", node));
 }
 

@@ -9,12 +9,13 @@ import { followRights, may, signOut } from "../lib/session";
 import { preference, useStore } from "../lib/store";
 import { clock, label, language, setLanguage, t } from "../lib/text";
 import type { Identity, Status } from "../lib/types";
+import { zone } from "../lib/zone";
 import { Task, Toast } from "../ui/feedback";
 import { Badge, type Content, Page } from "../ui/layout";
 import { Entries } from "../ui/navigation";
 import { Loading } from "../ui/table";
 import { healthTone, isSingle } from "./cluster";
-import { Palette, WarningQuestion } from "./later";
+import { Palette, TimeZone, WarningQuestion } from "./later";
 import { menu, unlisted } from "./menu";
 import { SignIn } from "./sign-in";
 
@@ -33,7 +34,7 @@ export function App() {
     if (user !== undefined || resetting) document.getElementById("starting")?.remove();
   }, [user, resetting]);
   return (
-    <div key={lang}>
+    <div key={`${lang} ${useStore(zone)}`}>
       {user && !resetting && <Frame user={user} />}
       {(user === null || resetting) && (
         <SignIn resetting={resetting}>
@@ -88,6 +89,7 @@ function Frame({ user }: { user: Identity }) {
           {t("Find anything")} <kbd>Ctrl K</kbd>
         </button>
         <Health />
+        <TimeZone />
         <Preferences />
         <a href={to("/help")}>{t("Help")}</a>
         <a href={to("/profile")}>{user.name}</a>

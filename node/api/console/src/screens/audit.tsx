@@ -1,14 +1,17 @@
 import { change } from "../lib/api";
 import { get, usePages } from "../lib/data";
 import { command, curl, exportList } from "../lib/export";
+import { settingNamed } from "../lib/field-names";
 import { go, type Query, to, useRoute, withQuery } from "../lib/route";
+import { captionOf, entities, type Field } from "../lib/schema";
 import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
-import { clock, count, label, t } from "../lib/text";
+import { clock, count, label, localTimes, t } from "../lib/text";
 import type { AuditChain, AuditedChange } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
 import { Action, Form, Input } from "../ui/form";
 import { Card, Page } from "../ui/layout";
+import { type Choice } from "../ui/picker";
 import { Table } from "../ui/table";
 
 async function verify() {
@@ -19,6 +22,7 @@ async function verify() {
 export function Audit() {
   const { by, kind, id } = useRoute().query;
   const search = { by, kind, id };
+  const kinds = [...entities.value.map((e) => e.name), "parameter", "token", "node"].map((name): Choice => [name, label(name)]);
   const path = withQuery("/audit", search);
   const actions = (
     <>
@@ -30,7 +34,7 @@ export function Audit() {
     <Page title={t("Audit trail")} actions={actions} command={command("user audit search", [], search)} curl={curl(path)}>
       <Form key={path} inline submit={t("Search")} run={(values) => go(to("/audit", values))}>
         <Input name="id" title="ID" value={id} />
-        <Input name="kind" title={t("Kind")} value={kind} placeholder="account" />
+        <Input name="kind" title={t("Kind")} value={kind} choices={kinds} />
         <Input name="by" title={t("By")} value={by} />
       </Form>
       <History search={search} />
@@ -75,15 +79,28 @@ export function History({ search }: { search: Query }) {
   );
 }
 
+/** valueText shows a value of the audit trail, which has the notation of the command line, in the console's words. */
+function valueText(field: string, value: string, setting?: Field) {
+  if (value === "true") return t("Yes");
+  if (setting?.values?.includes(value)) return captionOf(setting, value);
+  if (!setting && ["list", "method", "status", "state"].includes(field)) return label(value);
+  return value === "(changed, hidden)" ? t("(changed, hidden)") : localTimes(value);
+}
+
 function Difference({ of }: { of: AuditedChange }) {
   return (
     <div class="difference">
-      {of.changes.map(({ field, before, after }) => (
-        <span>
-          <small>{label(field)}</small> {before && <del>{before}</del>} {after && <ins>{after}</ins>}
-        </span>
-      ))}
-      {of.reason && <i>{of.reason}</i>}
+      {of.changes.map(({ field, before, after }) => {
+        const setting = settingNamed(field, of.kind);
+        const shown = (value: string) => valueText(field, value, setting);
+        return (
+          <span>
+            <small>{setting ? t(setting.label) : label(field)}</small> {before && <del>{shown(before)}</del>}{" "}
+            {after && <ins>{shown(after)}</ins>}
+          </span>
+        );
+      })}
+      {of.reason && <i>{serverText(of.reason)}</i>}
     </div>
   );
 }

@@ -60,7 +60,8 @@ export function BlockDialog({ title, source, memo }: BlockProps) {
         title={t("Duration")}
         unit="s"
         usualUnit="h"
-        pattern="[0-9]*[.]?[0-9]+"
+        type="number"
+        apiNames="for"
         placeholder={t("Until it is removed")}
       />
       <Input name="memo" title={t("Memo")} value={memo} />

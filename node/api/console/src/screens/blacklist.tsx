@@ -6,7 +6,9 @@ import { command, curl } from "../lib/export";
 import { here, to, useRoute } from "../lib/route";
 import { may } from "../lib/session";
 import { clock, contains, count, duration, t } from "../lib/text";
+import { searched } from "../lib/typed";
 import type { BlacklistEntry, Report } from "../lib/types";
+import { zone } from "../lib/zone";
 import { Bar } from "../ui/chart";
 import { Badge, Card, Filter, Page, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -22,7 +24,7 @@ const maxSources = 500;
 const firstSources = 10;
 
 async function rank(period: string, signal: AbortSignal): Promise<Ranking> {
-  const report = await get<Report>("/reports/illegal", { period, limit: maxSources }, transferTimeout, signal);
+  const report = await get<Report>("/reports/illegal", { period, zone: zone.value, limit: maxSources }, transferTimeout, signal);
   const [{ columns, rows, totals }] = report.tables;
   const named = (row: string[]) => Object.fromEntries(columns.map(({ key }, i) => [key, row[i]]));
   return { report, sources: rows.map(named), total: totals && named(totals[0]) };
@@ -100,7 +102,7 @@ function SourceState({ of: s }: { of: Source }) {
 }
 
 function SourceActions({ of: s }: { of: Source }) {
-  const memo = t("Illegal calls: {0}, since {1}", s.calls, s.first_call);
+  const memo = t("Illegal calls: {0}, since {1}", s.calls, `${s.first_call} ${zone.value}`);
   return (
     <div class="row buttons">
       {s.blocked_by ? (
@@ -116,7 +118,7 @@ function SourceActions({ of: s }: { of: Source }) {
 }
 
 function Sources({ data, error }: Loaded<Ranking>) {
-  const { q = "" } = useRoute().query;
+  const q = searched(useRoute().query.q);
   const [shown, setShown] = useState(firstSources);
   const items = data?.sources.filter((s) => contains(q, s.source, s.account, s.blocked_by, s.last_caller, s.last_callee)) ?? [];
   const more = items.length > shown ? () => setShown(5 * shown) : undefined;
@@ -135,7 +137,7 @@ function Sources({ data, error }: Loaded<Ranking>) {
           ],
           [t("Blocked"), (s) => count(Number(s.blacklist)), "number"],
           [t("State"), (s) => s.source && <SourceState of={s} />],
-          [t("Last call"), (s) => s.last_call],
+          [t("Last call"), (s) => clock(s.last_call)],
           [t("Numbers"), (s) => `${s.last_caller || "?"} → ${s.last_callee || "?"}`],
           ["", (s) => s.source && <SourceActions of={s} />, "number"],
         ]}
@@ -174,7 +176,8 @@ const callsOfEntry = ({ list, number }: BlacklistEntry) =>
   to("/cdrs", list === "address" ? { source: number.replace(/::$/, "::/64") } : { part: number });
 
 function Entries({ list }: { list: Paged<BlacklistEntry> }) {
-  const { q = "", list: chosen } = useRoute().query;
+  const { list: chosen, q: typed } = useRoute().query;
+  const q = searched(typed);
   // The server also finds the entries that are not loaded yet, and the network that contains an address.
   const exact = useEntriesOf(q) ?? [];
   const matching = list.data?.items.filter((e) => contains(q, e.number, e.account, e.scope, e.memo));

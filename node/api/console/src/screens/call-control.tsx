@@ -27,7 +27,16 @@ export function TestCall({ gateway }: { gateway: string }) {
   return (
     <Action title={t("Test call")} subject={gateway} needs="POST /calls" run={run}>
       <FirstParty />
-      <Input name="seconds" title={t("Seconds of tone")} type="number" value="5" min={1} max={30} required />
+      <Input
+        name="seconds"
+        apiNames="play.times"
+        title={t("Seconds of tone")}
+        type="number"
+        value="5"
+        min={1}
+        max={30}
+        required
+      />
     </Action>
   );
 }
@@ -54,8 +63,14 @@ export function Originate() {
           "The sound is played to the party that is called first. If you enter no second number, the call ends after the sound.",
         )}
       />
-      <Input name="second" title={t("Then connect with")} />
-      <Input name="payer" title={t("Second call paid by")} suggest="/accounts" placeholder={t("The same account")} />
+      <Input name="second" apiNames="second.callee" title={t("Then connect with")} />
+      <Input
+        name="payer"
+        apiNames="second.account"
+        title={t("Second call paid by")}
+        suggest="/accounts"
+        placeholder={t("The same account")}
+      />
     </Action>
   );
 }

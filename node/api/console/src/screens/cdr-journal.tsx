@@ -4,9 +4,10 @@ import { useGet } from "../lib/data";
 import { exportStream } from "../lib/export-stream";
 import { child, type Query } from "../lib/route";
 import { hasCustomers, isStaff } from "../lib/session";
-import { t } from "../lib/text";
+import { label, t } from "../lib/text";
 import type { Account } from "../lib/types";
 import { Action, Input } from "../ui/form";
+import { type Choice } from "../ui/picker";
 
 /** saveJournal saves a journal as CSV. It fails after saving the file if the file lacks CDRs. */
 export async function saveJournal(query: Query, name: string) {
@@ -15,13 +16,12 @@ export async function saveJournal(query: Query, name: string) {
   }
 }
 
-/** PeriodInputs asks for a period and a time zone, in the formats of a statement. */
-export function PeriodInputs({ period, zone }: { period?: string; zone?: string }) {
+/** PeriodInput asks for a period in the formats of a statement. It also accepts a period's name as the console shows it. */
+export function PeriodInput({ period }: { period?: string }) {
+  const names = ["today", "yesterday", "this-week", "last-week", "this-month", "last-month"];
+  const choices = names.map((name): Choice => [name, label(name)]);
   return (
-    <>
-      <Input name="period" title={t("Period")} value={period} placeholder="last-month, 2026-11, 2026-11-21" />
-      <Input name="zone" title={t("Time zone")} value={zone} placeholder={t("The account's time zone")} />
-    </>
+    <Input name="period" title={t("Period")} value={period} choices={choices} placeholder="last-month, 2026-11, 2026-11-21" />
   );
 }
 
@@ -42,7 +42,8 @@ export function JournalExport({ account }: { account?: string }) {
     >
       <p>{t("The file adds up to the statement of the same period. A later correction of a call appears in its own period.")}</p>
       {hasCustomers() && <Input name="account" title={t("Account")} value={account} suggest="/accounts" />}
-      <PeriodInputs period="last-month" />
+      <PeriodInput period="last-month" />
+      <Input name="zone" title={t("Time zone of the file")} placeholder={t("The account's time zone")} />
       <Input name="answered" title={t("Answered")} type="checkbox" />
       {isStaff() && <Input name="full" title={t("Include carriers and costs (not for customers)")} type="checkbox" />}
     </Action>

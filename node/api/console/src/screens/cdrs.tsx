@@ -15,7 +15,6 @@ import {
   dateTime,
   delay,
   duration,
-  instant,
   label,
   money,
   percent,
@@ -25,6 +24,7 @@ import {
   t,
 } from "../lib/text";
 import type { Attempt, CallRate, CDR, Media } from "../lib/types";
+import { zone } from "../lib/zone";
 import { Failure, Task } from "../ui/feedback";
 import { Action, Form, Input, type Values, valuesOf } from "../ui/form";
 import { Badge, Card, Dialog, Drawer, Facts, Page } from "../ui/layout";
@@ -92,7 +92,7 @@ const text = (title: string, value: (r: CDR) => string | number | undefined): Fi
 
 const time = (title: string, value: (r: CDR) => string | undefined): Field => ({
   column: [title, (r) => clock(value(r))],
-  csv: [[title, (r) => dateTime(value(r))]],
+  csv: [[`${title} (${zone.value})`, (r) => dateTime(value(r))]],
 });
 
 const seconds = (title: string, value: (r: CDR) => number | undefined, format = duration): Field => ({
@@ -124,13 +124,16 @@ const allFields = (): Record<string, Field | false> => ({
   seq: text(t("CDR number"), (r) => r.seq),
   caller: text(t("Caller"), (r) => r.caller ?? r.raw_caller),
   callee: text(t("Callee"), (r) => r.callee ?? r.raw_callee),
+  direction: text(t("Direction"), (r) => (r.did ? t("Incoming") : t("Outgoing"))),
   area: text(t("Area"), (r) => r.area_name ?? r.rate?.area),
   result: {
     column: [
       t("Result"),
       (r) => (
         <>
-          <Result of={r} /> <EmergencyMark of={r} /> {!!r.amends && <Badge tone="plain">{t("Corrected")}</Badge>}
+          <Result of={r} /> <EmergencyMark of={r} />
+          {r.did && !isStaff() && <Badge tone="plain">{t("Incoming")}</Badge>}
+          {!!r.amends && <Badge tone="plain">{t("Corrected")}</Badge>}
         </>
       ),
     ],
@@ -148,7 +151,7 @@ const allFields = (): Record<string, Field | false> => ({
   mode: text(t("Billing mode"), (r) => new Map(modes()).get(r.mode)),
   method: text(t("Billing method"), (r) => r.method && label(r.method)),
   codec: text(t("Codec"), codecs),
-  identity: text(t("Caller identity"), (r) => r.identity && [r.identity.result, r.identity.attestation].join(" ").trim()),
+  identity: text(t("Caller identity"), (r) => r.identity && [label(r.identity.result), r.identity.attestation].join(" ").trim()),
   recorded: isStaff() && text(t("Recording"), (r) => (r.recorded ? t("Recorded") : undefined)),
   emergency: isStaff() && text(t("Emergency call"), (r) => (r.emergency ? t("Yes") : undefined)),
   pdd: seconds("PDD", (r) => r.pdd, delay),
@@ -198,7 +201,7 @@ export function CDRs() {
   const unfolded = allFilters || Object.entries(search).some(([name, value]) => value && name !== "part");
 
   function run(values: Values) {
-    go(to("/cdrs", { ...values, from: instant(values.from), to: instant(values.to) }));
+    go(to("/cdrs", values));
     setSearches(searches + 1);
   }
 
@@ -254,12 +257,12 @@ export function CDRs() {
             value={reason}
             options={[["", t("All")], ...reasons.map((name): [string, string] => [name, label(name)])]}
           />
-          <Input name="from" title={t("From")} type="datetime-local" value={dateTime(from)} />
-          <Input name="to" title={t("Until")} type="datetime-local" value={dateTime(until)} />
+          <Input name="from" title={t("From")} type="datetime-local" value={from} />
+          <Input name="to" title={t("Until")} type="datetime-local" value={until} />
           {hasCustomers() && <Input name="mode" title={t("Billing mode")} value={mode} options={[["", t("All")], ...modes()]} />}
           {hasCustomers() && <Input name="source" title={t("Source address")} value={source} placeholder="203.0.113.0/24" />}
-          <Input name="min_duration" title={t("Minimum duration")} unit="s" value={min_duration} />
-          <Input name="max_duration" title={t("Maximum duration")} unit="s" value={max_duration} />
+          <Input name="min_duration" title={t("Minimum duration")} type="number" unit="s" value={min_duration} />
+          <Input name="max_duration" title={t("Maximum duration")} type="number" unit="s" value={max_duration} />
           <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
         </div>
       </Form>
@@ -417,7 +420,7 @@ export const audioText = (m: Media) =>
     (m.round_trip ? t(", round trip {0}", delay(m.round_trip)) : "");
 
 export const identityText = ({ result, attestation, signer }: NonNullable<CDR["identity"]>) =>
-  [result, attestation && t("attestation {0}", attestation), signer && t("signer {0}", signer)].filter(Boolean).join(", ");
+  [label(result), attestation && t("attestation {0}", attestation), signer && t("signer {0}", signer)].filter(Boolean).join(", ");
 
 /** signedText describes the signature that the switch has added to a call. */
 export const signedText = ({ key, attestation }: NonNullable<CDR["signed"]>) =>
@@ -492,8 +495,9 @@ function Legs({ of: r }: { of: CDR }) {
         <Card title={t("Customer's side")}>
           <Facts
             of={[
-              [t("Caller"), r.raw_caller],
-              [t("Callee"), r.raw_callee],
+              [t("Direction"), r.did && t("Incoming")],
+              [t("Caller"), r.raw_caller ?? r.caller],
+              [t("Callee"), r.raw_callee ?? r.callee],
               [t("Account"), r.account && <Ref path="/accounts" id={r.account} />],
               [t("Mapping gateway"), r.mapping_gateway && <Ref path="/gateways/mapping" id={r.mapping_gateway} />],
               [t("Charged"), money(r.fee, r.currency)],

@@ -1,5 +1,6 @@
 // The certificates in use, those that the cluster obtains by ACME, and the keys that sign calls.
 import { status } from "../lib/data";
+import { serverText } from "../lib/server-text";
 import { useStore } from "../lib/store";
 import { count, dateTime, t } from "../lib/text";
 import type { Certificate, SigningKey } from "../lib/types";
@@ -55,7 +56,7 @@ export const certificates: Extras<Certificate> = {
     [t("Next order"), (c) => dateTime(c.next_order)],
     ["", (c) => c.error && <Badge tone="bad">{t("Order failed")}</Badge>],
   ],
-  summary: (c) => c.error && <p class="notice warn">{c.error}</p>,
+  summary: (c) => c.error && <p class="notice warn">{serverText(c.error)}</p>,
 };
 
 export const signingKeys: Extras<SigningKey> = {

@@ -1,27 +1,32 @@
 // One form sells and routes a DID, and creates the directions that the trunks of its supplier and customer still lack.
 import { useRef, useState } from "preact/hooks";
+import { Refusal } from "../lib/api";
 import { get, pace, useLoad } from "../lib/data";
 import { child, go, to, useRoute } from "../lib/route";
 import { may } from "../lib/session";
 import { Steps } from "../lib/steps";
-import { t } from "../lib/text";
+import { dateTime, t } from "../lib/text";
 import type { DID, MappingGateway, RoutingGateway } from "../lib/types";
 import { Failure } from "../ui/feedback";
+import { FieldError } from "../ui/field-errors";
 import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Section } from "./onboarding";
 import { Amount } from "./payments";
+import { choicesOf } from "./settings-controls";
 import { createTrunk, serversOf, sourcesOf } from "./trunks";
 
 const items = async <T,>(path: string, query: Values) => (await get<{ items: T[] }>(path, query)).items;
 
-/** useTrunks loads both directions of an account's trunks. */
+/** useTrunks loads both directions of an account's trunks, once. The form keeps its fields while it adds and removes trunks. */
 function useTrunks(account = "") {
+  const loaded = useRef<{ account: string; inbound: MappingGateway[]; outbound: RoutingGateway[] }>(undefined);
   async function load() {
+    if (loaded.current?.account === account) return loaded.current;
     const [inbound, outbound] = await Promise.all([
       items<MappingGateway>("/gateways/mapping", { account }),
       items<RoutingGateway>("/gateways/routing", { account }),
     ]);
-    return { account, inbound, outbound };
+    return (loaded.current = { account, inbound, outbound });
   }
 
   const wanted = !!account && may("GET /gateways/routing");
@@ -38,9 +43,14 @@ const stocked = (number: string) =>
 const digits = async (number: string) =>
   /^\d+$/.test(number) ? number : (await get<{ number: string }>(child("/numbers", number))).number;
 
+export const CurrencyOfPrices = (props: { help: string; placeholder?: string }) => (
+  <Input name="currency" title={t("Currency of prices")} choices={choicesOf("currency")} {...props} />
+);
+
 export function SellDID() {
   const { account, number } = useRoute().query;
   const steps = useRef(new Steps()).current;
+  const sold = useRef(false);
   const [typed, setTyped] = useState<Values>({ account, number });
   const known = useLoad(!!typed.number && `stock ${typed.number}`, () => digits(typed.number).then(stocked), pace.once).data;
   const supplier = useTrunks(typed.supplier ?? known?.supplier);
@@ -52,10 +62,21 @@ export function SellDID() {
   const needsInbound = mayConnect && from && !from.inbound.length && !from.outbound.some((g) => g.register && g.mapping_gateway);
   const needsOutbound = mayConnect && onto && !onto.outbound.length;
 
-  async function sell({ number, target, addrs, server, ...settings }: Values) {
+  /** A rejected sale leaves nothing behind. */
+  async function sell(values: Values) {
+    try {
+      await store(values);
+    } catch (error) {
+      if (error instanceof Refusal && !error.transient && !sold.current) await steps.undoAll();
+      throw error;
+    }
+  }
+
+  async function store({ number, target, addrs, server, no_rest, ...settings }: Values) {
     const id = await digits(number);
     const old = await stocked(id);
-    if (old?.account && old.account !== settings.account) throw new Error(t("{0} already rents this number.", old.account));
+    if (old?.account && old.account !== settings.account)
+      throw new FieldError("number", t("{0} already rents this number.", old.account));
     // Stock the number first, so that an invalid number leaves no new gateway behind.
     if (!old && (addrs || server)) await steps.send("PUT", child("/dids", id), { last: settings.last });
     if (addrs) {
@@ -68,7 +89,13 @@ export function SellDID() {
       settings.gateway = id;
     }
     const otherTargets = old && target && { gateway: null, phone: null, access_number: null, forward: null };
-    await steps.send(old || addrs || server ? "PATCH" : "PUT", child("/dids", id), { ...otherTargets, ...settings });
+    await steps.send(old || addrs || server ? "PATCH" : "PUT", child("/dids", id), {
+      ...otherTargets,
+      ...settings,
+      no_rest: no_rest ? true : undefined,
+    });
+    sold.current = true;
+    if (no_rest && !old?.no_rest) await steps.send("PATCH", child("/dids", id), { no_rest: null }); // it applies only to this sale
     go(to("/dids", { open: id }));
   }
 
@@ -83,6 +110,7 @@ export function SellDID() {
       <Input
         {...common}
         name="server"
+        apiNames="addrs host"
         title={t("Customer's server address")}
         value={serversOf(onto.inbound.at(0)?.addrs)}
         help={t(
@@ -102,6 +130,7 @@ export function SellDID() {
       <Section title={t("Number and supplier")}>
         <Input
           name="number"
+          apiNames="id"
           title={t("Number")}
           value={number}
           suggest="/dids"
@@ -154,8 +183,23 @@ export function SellDID() {
           />
         )}
         {typed.account && destination()}
+        {typed.account && known?.state === "resting" && (
+          <Input
+            name="no_rest"
+            type="checkbox"
+            title={t("Reuse without rest")}
+            help={t(
+              "The number rests until {0}. Until then, a new customer may get calls that are meant for the previous one.",
+              dateTime(known.rests_until),
+            )}
+          />
+        )}
       </Section>
       <Section title={t("Prices")}>
+        <CurrencyOfPrices
+          placeholder={known?.currency}
+          help={t("Needed to offer the number in the portal. Otherwise, the customer's currency applies.")}
+        />
         <Amount name="setup_fee" title={t("Set-up fee")} placeholder={known?.setup_fee} />
         <Amount
           name="monthly_fee"

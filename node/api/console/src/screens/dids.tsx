@@ -5,11 +5,12 @@ import { child, go, here, to, useRoute } from "../lib/route";
 import type { Entity } from "../lib/schema";
 import { may, ownReseller } from "../lib/session";
 import { clock, count, label, money, t } from "../lib/text";
+import { digitsOf } from "../lib/typed";
 import type { Account, DID, DIDTarget, MappingGateway } from "../lib/types";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, type Content, Facts, Filter, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
-import { SellDID } from "./dids-sale";
+import { CurrencyOfPrices, SellDID } from "./dids-sale";
 import { Entities, type Extras, Ref } from "./entities";
 import { useSettled } from "./entity-list";
 import { useReadiness } from "./readiness";
@@ -125,7 +126,8 @@ const inventory = (): Extras<DID> => ({
     {
       title: t("Offer in the portal"),
       effect: t("Customers can order these numbers in the portal while they are free."),
-      patch: () => ({ offered: true }),
+      patch: ({ currency }) => ({ offered: true, currency }),
+      fields: <CurrencyOfPrices help={t("Required for numbers that have no currency yet. Prices are not converted.")} />,
     },
     {
       title: t("Release"),
@@ -242,7 +244,7 @@ function Rented({ account }: { account?: Account }) {
 }
 
 function Offers({ account }: { account: Account }) {
-  const prefix = useSettled(useRoute().query.prefix).replace(/\D/g, "");
+  const prefix = digitsOf(useSettled(useRoute().query.prefix));
   const pick = (n: DID) => (
     <Action
       title={t("Rent")}

@@ -1,5 +1,6 @@
 // The list and the drawer of any entity that the API describes.
 import { change } from "../lib/api";
+import { commandOf } from "../lib/commands";
 import { useObject } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, go, here, to, useRoute, withQuery } from "../lib/route";
@@ -11,8 +12,7 @@ import { Action } from "../ui/form";
 import { type Content, Drawer, ObjectPage, Page, type Tab, Tabs } from "../ui/layout";
 import { type Column, Loading } from "../ui/table";
 import { type Bulk, EntityList, type ListOptions } from "./entity-list";
-import { Deletion, History, ReadinessOf } from "./later";
-import { commandOf, Create, Settings } from "./settings";
+import { Create, Deletion, History, ReadinessOf, Settings } from "./later";
 
 /** Extras is what an entity shows beside its settings. Without any, its list has the common settings. */
 export type Extras<T> = ListOptions & {

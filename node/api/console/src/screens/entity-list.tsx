@@ -4,10 +4,13 @@ import { change, refresh } from "../lib/api";
 import { usePages } from "../lib/data";
 import { exportTable } from "../lib/export";
 import { child, go, here, useRoute } from "../lib/route";
-import { type Entity, idOf, type Item } from "../lib/schema";
+import { captionOf, type Entity, type Field, idOf, type Item } from "../lib/schema";
 import { hasCustomers } from "../lib/session";
-import { count, t } from "../lib/text";
+import { count, localTimes, t } from "../lib/text";
+import { leniently, readCount, readDecimal, readTime } from "../lib/typed";
+import { readQuantity, unitsFrom } from "../lib/units";
 import { Task } from "../ui/feedback";
+import { FieldError } from "../ui/field-errors";
 import { Action, Input, type Values } from "../ui/form";
 import { Card, type Content, Filter } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
@@ -44,7 +47,7 @@ export function useSettled(text = "") {
 export function EntityList<T extends Item>({ entity, columns, empty, views = [], ...options }: Props<T>) {
   const route = useRoute().query;
   const view = views.find((v) => v.name === route.view);
-  const q = useSettled(route.q);
+  const q = useSettled(route.q).trim();
   const query = { q, where: [options.where, view?.where, route.where].filter(Boolean).join(), sort: route.sort ?? view?.sort };
   const list = usePages<T>(entity.path, { ...query, totals: true });
   const [ids, setIds] = useState<string[]>([]);
@@ -99,6 +102,19 @@ export function EntityList<T extends Item>({ entity, columns, empty, views = [],
   );
 }
 
+/** operandOf reads the value of a filter as a list shows it. A column that is not a setting is read by the form of its value. */
+function operandOf(text: string, setting: Field | undefined, isKey: boolean): string {
+  const choice = setting?.values?.find((v) =>
+    [v, captionOf(setting, v)].some((name) => name.toLowerCase() === text.toLowerCase()),
+  );
+  if (choice || isKey || setting?.type === "string") return choice ?? text;
+  if ([t("Yes"), t("No")].includes(text)) return String(text === t("Yes"));
+  if (setting?.unit && unitsFrom(setting.unit).length) return leniently((text) => readQuantity(text, setting.unit!), text);
+  const number = text.replace(/\s+[A-Z]{3}$/, "");
+  const read = [readTime, readCount, readDecimal].map((reader) => leniently(reader, number)).find((value) => value !== number);
+  return read ?? (setting || /\d/.test(number) ? number : text.toLowerCase());
+}
+
 /** Conditions shows the user's own filters, each with a button that removes it, and offers to add another. */
 function Conditions<T>({ entity, columns }: Pick<Props<T>, "entity" | "columns">) {
   const conditions = useRoute().query.where?.split(",") ?? [];
@@ -110,7 +126,15 @@ function Conditions<T>({ entity, columns }: Pick<Props<T>, "entity" | "columns">
     ["<", t("is less than")],
     [">", t("is greater than")],
   ];
-  const add = ({ field, operator, value = "" }: Values) => go(here({ where: [...conditions, field + operator + value].join() }));
+  function add({ field, operator, value = "" }: Values) {
+    const operand = operandOf(
+      value,
+      entity.fields.find((f) => f.name === field),
+      field === entity.key,
+    );
+    if (operand.includes(",")) throw new FieldError("value", t("A filter takes one value, without commas."));
+    go(here({ where: [...conditions, field + operator + operand].join() }));
+  }
   return (
     <>
       {conditions.map((condition) => (
@@ -119,13 +143,17 @@ function Conditions<T>({ entity, columns }: Pick<Props<T>, "entity" | "columns">
           title={t("Remove this filter")}
           href={here({ where: conditions.filter((c) => c !== condition).join() })}
         >
-          {condition.replace(/^([\w.]+)([!<>=]+)/, (_, field, operator) => `${titles.get(field) ?? field} ${operator} `)} ✕
+          {localTimes(condition).replace(
+            /^([\w.]+)([!<>=]+)/,
+            (_, field, operator) => `${titles.get(field) ?? field} ${operator} `,
+          )}{" "}
+          ✕
         </a>
       ))}
       <Action title={t("Add filter")} needs={`GET ${entity.path}`} run={add}>
         <Input name="field" title={t("Field")} options={[...titles]} />
         <Input name="operator" title={t("Comparison")} options={operators} />
-        <Input name="value" title={t("Value")} pattern="[^,]*" help={t("Examples: 100.50, USD, true")} />
+        <Input name="value" title={t("Value")} help={t("Examples: 100.50, USD, true")} />
       </Action>
     </>
   );

@@ -2,6 +2,7 @@
 import { change } from "../lib/api";
 import { status, useList, usePages } from "../lib/data";
 import { child, here, to, useRoute } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { isStaff, may, ownReseller } from "../lib/session";
 import { useStore } from "../lib/store";
 import { count, dateTime, protocolName, t } from "../lib/text";
@@ -36,7 +37,7 @@ function State({ of, routing }: { of: Gateway; routing: boolean }) {
   if (of.disabled) return <Badge tone="plain">{t("Out of service")}</Badge>;
   if (of.binding && !of.binding.registered) return <Badge tone="warn">{t("Not registered")}</Badge>;
   if (routing && alarm) return <Badge tone="bad">{t("Down")}</Badge>;
-  if (of.out_until && Date.parse(of.out_until) > Date.now()) return <Badge tone="warn">{of.out_reason}</Badge>;
+  if (of.out_until && Date.parse(of.out_until) > Date.now()) return <Badge tone="warn">{serverText(of.out_reason)}</Badge>;
   return <Badge tone="good">{t("In service")}</Badge>;
 }
 

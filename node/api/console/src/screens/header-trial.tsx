@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { ask } from "../lib/api";
 import { to, useRoute } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { storedText, t } from "../lib/text";
 import type { CDR, Trial } from "../lib/types";
@@ -50,7 +51,7 @@ export function HeaderTrial() {
       {trial && (
         <Card title={t("What the other side receives")}>
           {trial.notes?.map((note) => (
-            <p class="notice">{note}</p>
+            <p class="notice">{serverText(note)}</p>
           ))}
           <ol>
             {trial.steps.map((step) => (
@@ -60,7 +61,7 @@ export function HeaderTrial() {
             ))}
           </ol>
           {trial.stored && <p>{`${t("Stored values")}: ${storedText(trial.stored)}`}</p>}
-          {trial.rejected ? <p class="notice bad">{trial.rejected}</p> : <pre>{trial.message}</pre>}
+          {trial.rejected ? <p class="notice bad">{serverText(trial.rejected)}</p> : <pre>{trial.message}</pre>}
         </Card>
       )}
     </Page>

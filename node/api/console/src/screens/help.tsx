@@ -2,7 +2,7 @@ import { pace, useGet, useList } from "../lib/data";
 import { child, to, useRoute } from "../lib/route";
 import { entities } from "../lib/schema";
 import { isStaff, may } from "../lib/session";
-import { label, t } from "../lib/text";
+import { label, language, t } from "../lib/text";
 import type { ManualPage } from "../lib/types";
 import { Failure } from "../ui/feedback";
 import { Card, Filter, Page } from "../ui/layout";
@@ -16,16 +16,20 @@ export function Help() {
   if (readsManual && topic) return <Topic key={topic} topic={topic} />;
   return (
     <Page title={t("Help")} actions={readsManual && <a href="/api/v1/openapi.json">OpenAPI</a>}>
+      {readsManual && <InEnglish />}
       {readsManual && <Contents query={q.trim().slice(0, 100)} />}
       {!q && <References />}
     </Page>
   );
 }
 
+const InEnglish = () => (language.value === "en" ? null : <p class="notice plain">{t("The manual is in English.")}</p>);
+
 function Topic({ topic }: { topic: string }) {
   const { data, error } = useGet<ManualPage>(child("/manual", topic), {}, pace.once);
   return (
     <Page title={data?.title ?? t("Manual")} actions={<a href={to("/help")}>{t("All pages")}</a>}>
+      <InEnglish />
       <Card>{data ? <Markdown text={data.text ?? ""} /> : error ? <Failure error={error} /> : <p>{t("Loading…")}</p>}</Card>
     </Page>
   );

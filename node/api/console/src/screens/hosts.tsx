@@ -4,7 +4,7 @@ import { ask, change, download, transferTimeout } from "../lib/api";
 import { pace, useGet, useList } from "../lib/data";
 import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
-import { count, dateTime, instant, percent, t } from "../lib/text";
+import { count, dateTime, percent, t } from "../lib/text";
 import type { Done, Erased, History, Host, Remainder, Status, StoredDay, Usage } from "../lib/types";
 import { size } from "../lib/units";
 import { Bar, Chart } from "../ui/chart";
@@ -270,7 +270,7 @@ function Purge() {
   const daysAgo = (days: number) => dateTime(Date.now() - days * 86_400_000 + 60_000).slice(0, 16);
 
   async function run({ from, to, source, unanswered }: Values, key: string) {
-    const body = { from: instant(from), to: instant(to), source, unanswered: !!unanswered, dry_run: !found };
+    const body = { from, to, source, unanswered: !!unanswered, dry_run: !found };
     if (!found) return setFound((await ask<Done>("POST", "/cdrs/purge", { body, timeout: transferTimeout })).count ?? 0);
     await change("POST", "/cdrs/purge", { body, key });
     toast(t("The nodes are erasing the CDRs."));

@@ -3,8 +3,10 @@ import { change, download, identity } from "../lib/api";
 import { useGet, usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, here, type Query, refine, to, useRoute, withQuery } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { hasCustomers, may, ownReseller } from "../lib/session";
 import { count, dateTime, money, t } from "../lib/text";
+import { readList } from "../lib/typed";
 import type { Account, Invoice, InvoiceLine, InvoiceNumbers, InvoiceSettlement } from "../lib/types";
 import { Failure, Gaps, Task } from "../ui/feedback";
 import { Action, Input, usePrerequisite, type Values } from "../ui/form";
@@ -122,7 +124,14 @@ function BookPayment({ of: d }: { of: Invoice }) {
     );
   return (
     <Action title={t("Book a payment")} subject={d.number} needs="POST /accounts/{id}/topups" primary run={pay}>
-      <Amount name="amount" title={`${t("Amount")} (${d.currency})`} value={d.open} preview={confirmExcess} required />
+      <Amount
+        name="amount"
+        title={`${t("Amount")} (${d.currency})`}
+        currency={d.currency}
+        value={d.open}
+        preview={confirmExcess}
+        required
+      />
       <Method />
       <Input name="reference" title={t("Reference")} />
     </Action>
@@ -141,7 +150,12 @@ function Credit({ of: d }: { of: Invoice }) {
   return (
     <Action title={t("Issue a credit note")} subject={d.number} needs="POST /invoices/{number}/credit-notes" danger run={issue}>
       <Input name="reason" title={t("Reason")} help={t("The reason is printed on the credit note.")} required />
-      <Amount name="amount" title={`${t("Net amount")} (${d.currency})`} help={t("Leave empty to credit the whole invoice.")} />
+      <Amount
+        name="amount"
+        title={`${t("Net amount")} (${d.currency})`}
+        currency={d.currency}
+        help={t("Leave empty to credit the whole invoice.")}
+      />
       {rates.length > 1 && <Input name="tax_rate" title={t("Tax rate")} options={rates} />}
       <Input
         name="rebill"
@@ -198,7 +212,7 @@ function Details({ number }: { number: string }) {
           </Action>
         )}
       </div>
-      {d.mail_error && <p class="notice warn">{d.mail_error}</p>}
+      {d.mail_error && <p class="notice warn">{serverText(d.mail_error)}</p>}
       <Card>
         <Facts
           of={[
@@ -266,8 +280,7 @@ export function InvoicesOf({ account: { id } }: { account: Account }) {
 function Hold() {
   const numbers = useGet<InvoiceNumbers>(may("GET /invoice-numbers") && "/invoice-numbers").data;
   if (!numbers?.paused) return null;
-  const resume = ({ next }: Values, key: string) =>
-    change("POST", "/invoice-numbers", { key, body: { next: `${next ?? ""}`.split(/[\s,]+/).filter(Boolean) } });
+  const resume = ({ next }: Values, key: string) => change("POST", "/invoice-numbers", { key, body: { next: readList(next) } });
   return (
     <div class="card tolerance warn">
       <strong>{t("The cluster was restored. No invoice is issued until you confirm the next numbers.")}</strong>

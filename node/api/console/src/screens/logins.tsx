@@ -6,21 +6,38 @@ import { child, to } from "../lib/route";
 import { may, mayAssign, notOwnAccount, ownReseller } from "../lib/session";
 import { clock, t } from "../lib/text";
 import type { User } from "../lib/types";
+import { Failure } from "../ui/feedback";
+import { FieldError } from "../ui/field-errors";
 import { Form, Input, type Values } from "../ui/form";
-import { Card } from "../ui/layout";
+import { Card, type Content } from "../ui/layout";
 import { Table } from "../ui/table";
 import { ConsoleLogin, newPassword } from "./connection";
+import { invite, mailLanguages, mayInvite } from "./invitations";
+import { UserState } from "./users";
 
-/** NewLogin creates a portal user with a random password. Without an account, it asks for one. */
+/** NewLogin creates a portal user, and invites that user or shows a random password. Without an account, it asks for one. */
 export function NewLogin({ account }: { account?: string }) {
   const [password] = useState(newPassword);
   const [created, setCreated] = useState<string>();
   const prefix = ownReseller() ? `${ownReseller()}.` : "";
-  async function create({ id: typed, ...values }: Values, key: string) {
+  const [invited, setInvited] = useState<Content>();
+
+  async function create({ id: typed, language, ...values }: Values, key: string) {
     const id = typed.includes("@") ? typed.toLowerCase() : typed;
-    await change("PUT", child("/users", id), { key, etag: null, body: { role: "portal", account, ...values, password } });
-    setCreated(id);
+    if (language && !values.email && !id.includes("@")) throw new FieldError("email", t("An invitation needs an email address."));
+    const body = { role: "portal", account, ...values, password: language ? undefined : password };
+    await change("PUT", child("/users", id), { key, etag: null, body });
+    if (!language) return setCreated(id);
+    const failed = (error: Error) => [
+      <p>
+        {t("Created {0}.", id)} <a href={to("/users", { open: id })}>{t("Open the user to send the invitation again.")}</a>
+      </p>,
+      <Failure error={error} />,
+    ];
+    setInvited(await invite(id, { language }).then((sent) => <p class="notice good">{sent}</p>, failed));
   }
+
+  if (invited) return <>{invited}</>;
   if (created) return <ConsoleLogin user={created} password={password} />;
   return (
     <Form inline submit={t("Create login")} run={create}>
@@ -34,6 +51,9 @@ export function NewLogin({ account }: { account?: string }) {
       />
       <Input name="name" title={t("Full name")} />
       <Input name="email" title={t("Email address")} />
+      {mayInvite() && (
+        <Input name="language" title={t("Invite by mail")} options={[["", t("No, show a password")], ...mailLanguages()]} />
+      )}
     </Form>
   );
 }
@@ -49,6 +69,7 @@ export function LoginsOf({ account }: { account: string }) {
           columns={[
             [t("User"), (u) => u.id],
             [t("Name"), (u) => u.name],
+            [t("State"), (u) => <UserState of={u} />],
             [t("Last sign-in"), (u) => clock(u.last_sign_in)],
           ]}
         />

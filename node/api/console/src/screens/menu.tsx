@@ -18,6 +18,7 @@ import {
   Help,
   Inventory,
   Invoices,
+  NewLogin,
   ObjectFiles,
   OnlinePayments,
   OutgoingMail,
@@ -41,7 +42,6 @@ import {
 import { Cluster } from "./cluster";
 import { Entities, type Extras } from "./entities";
 import { mappingGateways, routingGateways } from "./gateways";
-import { NewLogin } from "./logins";
 import { networkLists } from "./network-lists";
 import { NumberSearch, numberTables } from "./number-tables";
 import { numberSets } from "./numbers";

@@ -9,6 +9,7 @@ import { Steps } from "../lib/steps";
 import { t } from "../lib/text";
 import type { Account } from "../lib/types";
 import { Failure } from "../ui/feedback";
+import { FieldError } from "../ui/field-errors";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { Loading } from "../ui/table";
@@ -44,7 +45,7 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
   async function create(given: Values) {
     const values = { ...given, ...created };
     const { id, name, currency, price, rate_table, amount, method, reference }: Values = values;
-    if (!price === !rate_table) throw new Error(t("Enter either a price per minute or a rate table."));
+    if (!price === !rate_table) throw new FieldError("price", t("Enter either a price per minute or a rate table."));
     const path = child("/accounts", id);
     await steps.send("PUT", path, { name, currency, rate_table, reseller: kind.reseller, ...kind.account(values) });
     setCreated({ id, currency });
@@ -147,7 +148,7 @@ const funding = () => (
 
 function payer({ amount, credit }: Values): Item {
   if (!Number(amount) && !Number(credit))
-    throw new Error(t("Enter a first payment or a credit limit. Without money, all calls are rejected."));
+    throw new FieldError("amount", t("Enter a first payment or a credit limit. Without money, all calls are rejected."));
   return { type: "customer", credit };
 }
 
@@ -215,11 +216,13 @@ export function NewReseller() {
       <Section title={t("What the reseller may assign")}>
         <Input
           name="networks"
+          apiNames="reseller_networks"
           title={t("Networks")}
           help={t("The reseller may create trunks with addresses in these networks. Example: 203.0.113.0/24")}
         />
         <Input
           name="numbers"
+          apiNames="reseller_numbers"
           title={t("Number prefixes")}
           help={t("The reseller may create phones whose numbers start with these prefixes. Example: 4930555")}
         />

@@ -3,6 +3,7 @@ import { change } from "../lib/api";
 import { useList, usePages } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, here, type Query, useRoute } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { isStaff } from "../lib/session";
 import { cents, clock, t } from "../lib/text";
 import type { OnlinePayment, PaymentOption, PaymentProvider } from "../lib/types";
@@ -36,7 +37,7 @@ export function PayOnline({ account, currency, invoice }: PayProps) {
       needs="POST /accounts/{id}/checkouts"
       run={run}
     >
-      {!invoice && <Amount name="amount" title={`${t("Amount")} (${currency})`} required />}
+      {!invoice && <Amount name="amount" title={`${t("Amount")} (${currency})`} currency={currency} required />}
       <Input
         name="provider"
         title={t("Payment method")}
@@ -116,7 +117,7 @@ export function OnlinePaymentList({ search }: { search: Query }) {
       "number",
     ],
     [t("Status"), (p) => <Status of={p} />],
-    ["", (p) => p.status === "unmatched" && [<p>{p.problem}</p>, <Decide key={p.number} of={p} />], "wrap"],
+    ["", (p) => p.status === "unmatched" && [<p>{serverText(p.problem)}</p>, <Decide key={p.number} of={p} />], "wrap"],
   ];
   if (search.account && !list.data?.items.length) return null;
   return (

@@ -10,8 +10,8 @@ import type { SettingFinding, Member, Status, Traffic } from "../lib/types";
 import { Badge, Card, Page, Tile } from "../ui/layout";
 import { Loading, Table } from "../ui/table";
 import { AlarmList } from "./alarms";
-import { Checklist } from "./checklist";
 import { Tolerance } from "./cluster";
+import { Checklist } from "./later";
 import { Causes, Charts, currenciesOf, Periods, qualityColumns, type Subject, sumOf, usePeriod, useTotals } from "./traffic";
 
 export function Overview({ title = t("Overview") }) {

@@ -2,8 +2,11 @@
 import { useEffect, useState } from "preact/hooks";
 import { pace, useList } from "../lib/data";
 import { go, type Query, to } from "../lib/route";
-import { contains, label, t } from "../lib/text";
-import type { SearchHit } from "../lib/types";
+import { entities } from "../lib/schema";
+import { may } from "../lib/session";
+import { contains, label, language, t } from "../lib/text";
+import { digitsOf, plain } from "../lib/typed";
+import type { Parameter, SearchHit } from "../lib/types";
 import { Failure } from "../ui/feedback";
 import { Dialog } from "../ui/layout";
 import { useScreens } from "../ui/navigation";
@@ -13,6 +16,7 @@ type Hit = { title: string; kind: string; link: string };
 type Screens = ReturnType<typeof useScreens>;
 
 const maxScreens = 8;
+const maxTranslated = 10;
 
 function hitOf({ kind, entity = "", id, title = "", screen }: SearchHit): Hit {
   switch (kind) {
@@ -33,7 +37,7 @@ function hitOf({ kind, entity = "", id, title = "", screen }: SearchHit): Hit {
 function searches(text: string, screens: Screens): Hit[] {
   const on = (path: string, query: Query) =>
     screens.filter((s) => s.path === path).map((s) => ({ title: text, kind: s.title, link: to(path, query) }));
-  const digits = text.replace(/[+ ()-]/g, "");
+  const digits = /^[\d+ ()-]+$/.test(plain(text)) ? digitsOf(text) : "";
   if (/^[0-9a-f]{32}$/.test(text)) return on("/calls", { open: text });
   if (/^#\d+$/.test(text)) return on("/cdrs", { open: text.slice(1) });
   if (/^\d{3,}$/.test(digits))
@@ -43,13 +47,29 @@ function searches(text: string, screens: Screens): Hit[] {
       on("/simulator", { callee: digits }),
       on("/blacklist", { q: digits }),
     ].flat();
-  return text.length < 3
+  return text.length < 3 && !/\p{sc=Han}/u.test(text)
     ? []
     : [
         on("/calls", { q: text }),
-        on("/cdrs", { part: text }),
+        text.length < 3 ? [] : on("/cdrs", { part: text }),
         ...["/accounts", "/payments", "/blacklist", "/params"].map((path) => on(path, { q: text })),
       ].flat();
+}
+
+/** useTranslated finds settings and parameters by their translated texts, which the server does not have. */
+function useTranslated(text: string): SearchHit[] {
+  const wanted = language.value !== "en";
+  const parameters = useList<Parameter>(wanted && may("GET /params") && "/params", {}, pace.once).data?.items ?? [];
+  if (!wanted || !text) return [];
+  const described = [
+    ...parameters.map((p) => ({ kind: "parameter" as const, id: p.name, title: p.label, screen: "/params", help: p.about })),
+    ...entities.value.flatMap(({ name: entity, path: screen, fields }) =>
+      fields.map((f) => ({ kind: "setting" as const, entity, id: f.name, title: f.label, screen, help: f.help })),
+    ),
+  ];
+  const byTitle = described.filter((d) => contains(text, t(d.title))).sort((a, b) => t(a.title).length - t(b.title).length);
+  const byHelp = described.filter((d) => contains(text, t(d.title), t(d.help)));
+  return [...new Set([...byTitle, ...byHelp])];
 }
 
 export function Palette({ onClose }: { onClose: () => void }) {
@@ -64,10 +84,13 @@ export function Palette({ onClose }: { onClose: () => void }) {
     .filter((s) => contains(text, s.title))
     .slice(0, maxScreens)
     .map((s) => hitOf({ kind: "screen", title: s.title, screen: s.path }));
-  const found = (data?.items ?? [])
-    .filter((hit) => screens.some((s) => s.path === hit.screen))
+  const reachable = (hits: SearchHit[] = []) => hits.filter((hit) => screens.some((s) => s.path === hit.screen));
+  const served = reachable(data?.items);
+  const leading = served.filter(({ kind }) => kind === "object" || kind === "screen");
+  const translated = reachable(useTranslated(text)).slice(0, maxTranslated);
+  const found = [...(translated.length ? leading : []), ...translated, ...served]
     .map(hitOf)
-    .filter((hit) => !named.some(({ link }) => link === hit.link));
+    .filter((hit, i, all) => ![...named, ...all.slice(0, i)].some(({ link }) => link === hit.link));
   const hits = waiting ? named : [...named, ...found, ...searches(text, screens)];
   useEffect(() => void document.getElementById(`hit-${chosen}`)?.scrollIntoView({ block: "nearest" }), [chosen]);
   useEffect(() => {

@@ -2,6 +2,7 @@ import { change } from "../lib/api";
 import { useList } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, to, useRoute } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { contains, label, t } from "../lib/text";
 import type { Parameter } from "../lib/types";
 import { quantity } from "../lib/units";
@@ -37,7 +38,7 @@ export function Parameters() {
                 ),
                 "wrap",
               ],
-              [t("Value"), (p) => <b>{quantity(p.value, p.unit)}</b>, "number"],
+              [t("Value"), (p) => <b>{valueText(p, p.value)}</b>, "number"],
               [t("Origin"), (p) => <Origin of={p} />, "number"],
               ["", (p) => <Edit parameter={p} />, "number"],
             ]}
@@ -65,10 +66,19 @@ function controlOf(p: Parameter): Partial<InputProps> {
 }
 
 const rangeOf = ({ range, unit }: Parameter) =>
-  range.replace(
-    new RegExp(`a whole number from (\\d+) to (\\d+) ${unit}`),
-    (_, min, max) => `${quantity(min, unit)} – ${quantity(max, unit)}`,
-  );
+  range
+    .split(/, or (?=None$)/)
+    .map((part) => {
+      const [, min, max] = /^a whole number from (\d+) to (\d+)/.exec(part) ?? [];
+      return min ? `${quantity(min, unit)} – ${quantity(max, unit)}` : part === "None" ? t(part) : serverText(part);
+    })
+    .join(", ");
+
+/** valueText shows a choice as its form does, and other words as they must be typed. */
+function valueText(p: Parameter, value = "") {
+  if (!value || value === "None" || p.choices) return label(value);
+  return p.unit || /^[\d.]+$/.test(value) ? quantity(value, p.unit) : <code>{value}</code>;
+}
 
 function Edit({ parameter: p }: { parameter: Parameter }) {
   return (
@@ -77,7 +87,10 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
       subject={p.name}
       needs="PUT /params/{id}"
       run={({ value = "", confirm }, key) =>
-        change("PUT", child("/params", p.name), { key, body: { value, confirm: !!confirm } })
+        change("PUT", child("/params", p.name), {
+          key,
+          body: { value: value === t("None") ? "None" : value, confirm: !!confirm },
+        })
       }
     >
       <Input
@@ -92,9 +105,9 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
       {p.group === "history" && <Input name="confirm" title={t("Confirm that this may remove stored data")} type="checkbox" />}
       <Facts
         of={[
-          [t("Range"), rangeOf(p)],
-          [t("Default"), quantity(p.default, p.unit)],
-          ["VOS3000", quantity(p.vos3000_default ?? "", p.unit)],
+          [t("Range"), !p.choices && rangeOf(p)],
+          [t("Default"), valueText(p, p.default)],
+          ["VOS3000", valueText(p, p.vos3000_default)],
         ]}
       />
     </Action>

@@ -16,13 +16,13 @@ export function ForgotPassword({ back }: { back: Content }) {
   const { data, error } = useLoad(path, () => ask<ResetOffer>("GET", path), pace.once);
   const [sent, setSent] = useState(false);
   async function request({ user }: Values) {
-    await ask("POST", path, { body: { user: user.trim(), language: language.value } });
+    await ask("POST", path, { body: { user, language: language.value } });
     setSent(true);
   }
   if (data?.available && !sent)
     return (
       <Form submit={t("Send a reset link")} footer={back} run={request}>
-        <p>{t("Enter your user name. We will mail you a link to choose a new password.")}</p>
+        <p>{t("Enter your user name or email address. We will mail you a link to choose a new password.")}</p>
         <Input name="user" title={t("User")} autocomplete="username" required />
       </Form>
     );
@@ -52,7 +52,11 @@ export function ResetPassword() {
   if (done)
     return (
       <div class="stack">
-        <p class="notice good">{t("Your password has been changed, and all your sessions have ended.")}</p>
+        <p class="notice good">
+          {token?.startsWith("invite_")
+            ? t("Your password is set. You can sign in as {0}.", user)
+            : t("Your password has been changed, and all your sessions have ended.")}
+        </p>
         {signIn}
       </div>
     );

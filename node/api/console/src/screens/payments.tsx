@@ -6,9 +6,10 @@ import { command, curl, exportTable } from "../lib/export";
 import { child, here, type Query, to, useRoute } from "../lib/route";
 import { isStaff, may, ownReseller } from "../lib/session";
 import { cents, clock, money, plus, t } from "../lib/text";
+import { searched } from "../lib/typed";
 import type { Account, PaymentRecord } from "../lib/types";
 import { Task, toast } from "../ui/feedback";
-import { Action, Input, type InputProps, type Values } from "../ui/form";
+import { Action, Input, type InputProps, type Values, valuesOf } from "../ui/form";
 import { Badge, Card, type Content, Filter, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { Ref } from "./entities";
@@ -22,26 +23,17 @@ export function standing({ type, balance }: Pick<Account, "type" | "balance">): 
 
 type AmountProps = InputProps & { signed?: boolean; preview?: (amount: string) => Content };
 
-/** Amount is a field for money. It explains a wrong format, because "1,000" means different amounts in different countries. */
+/** Amount is a field for money. The preview gets the amount as the API takes it. */
 export function Amount({ signed, preview, ...input }: AmountProps) {
-  const [{ text, problem }, setState] = useState({ text: "", problem: "" });
-  function onInput(event: Event) {
-    const field = event.target as HTMLInputElement;
-    const text = field.value;
-    let problem = "";
-    if (text && !/^-?\d{1,12}(\.\d{1,6})?$/.test(text))
-      problem = t("Use only digits and a decimal point, without thousands separators. Example: 1000.50");
-    else if (!signed && text.startsWith("-")) problem = t("This amount cannot be negative.");
-    field.setCustomValidity(problem);
-    setState({ text, problem });
+  const [amount, setAmount] = useState("");
+  function onInput({ target }: Event) {
+    setAmount(valuesOf((target as HTMLInputElement).form!)[input.name] ?? "");
   }
+  const valid = /^-?\d{1,12}(\.\d{1,6})?$/.test(amount) && (signed || !amount.startsWith("-"));
   return (
     <div onInput={onInput}>
-      <Input {...input} />
-      <div role="status">
-        {problem && !/^-?(\d+\.)?$/.test(text) && <p class="notice bad">{problem}</p>}
-        {text && !problem && preview?.(text)}
-      </div>
+      <Input {...input} type="amount" min={signed ? undefined : 0} />
+      <div role="status">{valid && preview?.(amount)}</div>
     </div>
   );
 }
@@ -81,6 +73,7 @@ export function Payment({ account, kind }: { account: Account; kind: "topups" | 
       <Amount
         name="amount"
         title={`${t("Amount")} (${currency})`}
+        currency={currency}
         help={`${describe(account.balance)}. ${carrier && !adjusting ? t("The payment reduces what we owe.") : effect}`}
         signed={adjusting || !carrier}
         preview={preview}
@@ -187,7 +180,7 @@ export function Payments() {
         </div>
       </div>
       <PaymentList
-        search={{ q: useSettled(q), type }}
+        search={{ q: searched(useSettled(q)), type }}
         empty={
           q || type
             ? t("Nothing matches these filters.")

@@ -25,7 +25,7 @@ export function PortalHome() {
         <div class="columns portal">
           <Money of={account} />
           {account.type === "customer" && [<HowToPay of={account} />, <OpenInvoices of={account} />]}
-          <RecentCalls />
+          <RecentCalls ofCustomer={account.type === "customer"} />
           <Connections of={account} limit={2} />
         </div>
       ) : (
@@ -94,9 +94,10 @@ function OpenInvoices({ of: a }: { of: Account }) {
   );
 }
 
-function RecentCalls() {
+function RecentCalls({ ofCustomer }: { ofCustomer: boolean }) {
   // This list is not polled, because the search can read the whole history for an account with few calls.
   const { data, error } = usePages<CDR>("/cdrs", {}, shownRows, pace.once);
+  const parties = (r: CDR) => [r.caller ?? r.raw_caller, r.callee ?? r.raw_callee].filter(Boolean).join(" → ");
   const charge = (r: CDR) => (r.currency ? money(r.fee, r.currency) : money(r.cost, r.cost_currency));
   return (
     <Card title={t("Recent calls")} actions={<a href={to("/cdrs")}>{t("All calls")}</a>}>
@@ -105,7 +106,15 @@ function RecentCalls() {
         link={(r) => to("/cdrs", { open: r.seq })}
         empty={t("No calls yet.")}
         columns={[
-          [t("Callee"), (r) => [r.callee ?? r.raw_callee, <small>{clock(r.started)}</small>]],
+          [
+            t("Call"),
+            (r) => [
+              parties(r),
+              <small>
+                {[ofCustomer && (r.did ? t("Incoming") : t("Outgoing")), clock(r.started)].filter(Boolean).join(" · ")}
+              </small>,
+            ],
+          ],
           [
             t("Charged"),
             (r) => (r.answered ? [charge(r), <small>{duration(r.billed || r.duration)}</small>] : label(r.reason)),

@@ -7,9 +7,8 @@ import { t } from "../lib/text";
 import type { Account, RateTable } from "../lib/types";
 import { Form, Input, type Values } from "../ui/form";
 import { Page } from "../ui/layout";
-import { Purchases } from "./account-packages";
 import { Balance, CustomersOf, Ledger } from "./accounts";
-import { OnlinePaymentList, PayOnline, Statements } from "./later";
+import { OnlinePaymentList, PayOnline, Purchases, Statements } from "./later";
 import { PaymentList } from "./payments";
 import { Prices, rateTables } from "./rates";
 

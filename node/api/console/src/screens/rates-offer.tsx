@@ -2,7 +2,8 @@
 import { useState } from "preact/hooks";
 import { save, send } from "../lib/api";
 import { withQuery } from "../lib/route";
-import { instant, t } from "../lib/text";
+import { t } from "../lib/text";
+import { readDecimal } from "../lib/typed";
 import { toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Card } from "../ui/layout";
@@ -11,8 +12,8 @@ import { FileDrop, formats } from "./files";
 export function Offer({ path }: { path: string }) {
   const [previous, setPrevious] = useState<File>();
 
-  async function run({ from, ...markup }: Values) {
-    const list = await send("POST", withQuery(`${path}/rate-decks`, { ...markup, from: instant(from) }), {
+  async function run(markup: Values) {
+    const list = await send("POST", withQuery(`${path}/rate-decks`, markup), {
       body: previous ?? new Blob(),
     });
     const name = `prices.${markup.format}`; // not the table's name, which could reveal a carrier
@@ -24,15 +25,15 @@ export function Offer({ path }: { path: string }) {
     <Card>
       <Form submit={t("Save the rate deck")} run={run}>
         <div class="fields">
-          <Input name="percent" title={t("Markup in percent")} placeholder="0" />
-          <Input name="fixed" title={t("Markup per minute")} placeholder="0" />
-          <Input name="min_margin" title={t("Minimum margin per minute")} placeholder="0" />
+          <Input name="percent" title={t("Markup in percent")} unit="percent" reader={readDecimal} placeholder="0" />
+          <Input name="fixed" title={t("Markup per minute")} type="amount" placeholder="0" />
+          <Input name="min_margin" title={t("Minimum margin per minute")} type="amount" placeholder="0" />
           <Input name="decimals" title={t("Decimals (prices are rounded up)")} type="number" min={0} max={9} />
           <Input
             name="from"
             title={t("In force from")}
             type="datetime-local"
-            help={t("Your local time. Leave empty to apply the prices immediately.")}
+            help={t("Leave empty to apply the prices immediately.")}
           />
           <Input name="format" title={t("File format")} options={formats} />
         </div>

@@ -7,7 +7,9 @@ import { serverText } from "../lib/server-text";
 import { may } from "../lib/session";
 import { aligned, count, dateTime, duration, label, money, t } from "../lib/text";
 import type { RatingPreview, RatingQuery, RatingRun, RatingTotal } from "../lib/types";
+import { zone } from "../lib/zone";
 import { Failure, toast } from "../ui/feedback";
+import { FieldError } from "../ui/field-errors";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Dialog, Page } from "../ui/layout";
 import { Loading, Table } from "../ui/table";
@@ -33,7 +35,10 @@ export function RatingRuns() {
 /** Correction selects the calls. A change of the selection removes its preview, so that only what is shown can be booked. */
 function Correction() {
   const [shown, setShown] = useState<RatingPreview>();
-  const run = async ({ period, ...values }: Values) => setShown(await preview(values.from ? values : { ...values, period }));
+  async function run({ period, ...values }: Values) {
+    if (values.to && !values.from) throw new FieldError("from", t("Enter the start of the period too."));
+    setShown(await preview({ ...values, period: values.from ? undefined : period, zone: zone.value }));
+  }
   return (
     <>
       <Card>
@@ -51,7 +56,7 @@ function Correction() {
             <Input name="period" title={t("Period")} value="last-week" options={periods.map((p) => [p, label(p)])} />
             <Input name="from" title={t("From")} type="datetime-local" help={t("Replaces the period.")} />
             <Input name="to" title={t("Until")} type="datetime-local" />
-            <Input name="zone" title={t("Time zone")} placeholder="Europe/Berlin" />
+
             <Input
               name="prices"
               title={t("Take the prices from")}

@@ -4,12 +4,15 @@ import { ask, save } from "../lib/api";
 import { child } from "../lib/route";
 import { aligned, count, dateTime, label, money, t } from "../lib/text";
 import type { CallSide, Reconciliation } from "../lib/types";
+import { readQuantity } from "../lib/units";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Facts, Page, Tile } from "../ui/layout";
 import { Table } from "../ui/table";
 import { FileDrop, formats, Notation } from "./files";
 
 const columns = ["caller", "callee", "start", "time", "duration", "cost", "call-id"];
+
+const inSeconds = (text: string) => `${readQuantity(text, "s")}s`;
 
 export function Reconcile() {
   const [file, setFile] = useState<File>();
@@ -55,9 +58,9 @@ export function Reconcile() {
                 )}
               />
               <Input name="dialled" title={t("The customer's file has the numbers as they were dialled")} type="checkbox" />
-              <Input name="time_tolerance" title={t("Clocks may differ by")} placeholder="5s" />
-              <Input name="duration_tolerance" title={t("Durations may differ by")} placeholder="1s" />
-              <Input name="cost_tolerance" title={t("Costs may differ by")} placeholder="0.0001" />
+              <Input name="time_tolerance" title={t("Clocks may differ by")} placeholder="5s" reader={inSeconds} />
+              <Input name="duration_tolerance" title={t("Durations may differ by")} placeholder="1s" reader={inSeconds} />
+              <Input name="cost_tolerance" title={t("Costs may differ by")} placeholder="0.0001" type="amount" />
               {columns.map((name) => (
                 <Input name={name} title={label(name)} placeholder={t("Title or number of the column")} />
               ))}

@@ -1,3 +1,4 @@
+import { serverText } from "../lib/server-text";
 import { dateTime, label, t } from "../lib/text";
 import type { ReportSchedule } from "../lib/types";
 import { Badge } from "../ui/layout";
@@ -11,5 +12,6 @@ export const schedules: Extras<ReportSchedule> = {
     [t("Last sent"), (s) => dateTime(s.last_sent)],
     ["", (s) => (s.error || s.undelivered) && <Badge tone="bad">{t("Not delivered")}</Badge>],
   ],
-  summary: (s) => [s.error, ...(s.undelivered ?? [])].map((problem) => problem && <p class="notice warn">{problem}</p>),
+  summary: (s) =>
+    [s.error, ...(s.undelivered ?? [])].map((problem) => problem && <p class="notice warn">{serverText(problem)}</p>),
 };

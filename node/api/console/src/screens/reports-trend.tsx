@@ -4,6 +4,7 @@ import { get, pace, useList, useLoad } from "../lib/data";
 import { child, go, here } from "../lib/route";
 import { count, t } from "../lib/text";
 import type { Report, ReportKind } from "../lib/types";
+import { startOf, timeOf, zone } from "../lib/zone";
 import { Chart } from "../ui/chart";
 import type { Values } from "../ui/form";
 
@@ -31,8 +32,8 @@ function gridOf(span: number) {
   if (span <= 12 * hour)
     return { by: "5m", title: t("Per 5 minutes"), step: hour / 12, floor: (time: number) => time - (time % (hour / 12)) };
   if (span <= 7 * 24 * hour)
-    return { by: "hour", title: t("Per hour"), step: hour, floor: (time: number) => new Date(time).setMinutes(0, 0, 0) };
-  return { by: "day", title: t("Per day"), step: 24 * hour, floor: (time: number) => new Date(time).setHours(0, 0, 0, 0) };
+    return { by: "hour", title: t("Per hour"), step: hour, floor: (time: number) => startOf(time, hour) };
+  return { by: "day", title: t("Per day"), step: 24 * hour, floor: (time: number) => startOf(time, 24 * hour) };
 }
 
 const zoom = (from: number, to: number) =>
@@ -43,8 +44,8 @@ export function Trend({ kind, report, query }: { kind: string; report: Report; q
   const [from, to] = [Date.parse(report.from), Math.min(Date.parse(report.to), Date.now())];
   const { by, title, step, floor } = gridOf(to - from);
   const offered = useList<ReportKind>("/reports", {}, pace.once).data?.items.some((k) => k.name === source && k.by?.includes(by));
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const asked = { ...query, period: "", sort: "", limit: "", from: report.from, to: report.to, by, zone };
+
+  const asked = { ...query, period: "", sort: "", limit: "", from: report.from, to: report.to, by, zone: zone.value };
   const load = () => get<Report>(child("/reports", source), asked, transferTimeout);
   const table = useLoad(!!offered && `trend ${report.from}`, load, pace.once).data?.tables[0];
 
@@ -55,10 +56,10 @@ export function Trend({ kind, report, query }: { kind: string; report: Report; q
 
   const rows = table.rows as string[][];
   const column = (key: string) => table.columns.findIndex((c) => c.key === key);
-  const startOf = (label: string) => floor(Date.parse(`${label.slice(0, 10)}T${label.slice(11) || "00:00"}`));
+
   const currencyOf = (row: string[]) => row[column("currency")] ?? "";
   const charts = [...new Set(rows.map(currencyOf))].map((currency) => {
-    const byTime = new Map(rows.filter((row) => currencyOf(row) === currency).map((row) => [startOf(row[0]), row]));
+    const byTime = new Map(rows.filter((row) => currencyOf(row) === currency).map((row) => [floor(timeOf(row[0])), row]));
     const series = keys
       .map(column)
       .filter((i) => i >= 0)

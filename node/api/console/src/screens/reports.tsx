@@ -1,4 +1,5 @@
 // Reports and statements. The API says which there are and sends each as tables, so none has code of its own here.
+import { useState } from "preact/hooks";
 import { download, transferTimeout } from "../lib/api";
 import { get, pace, useList, useLoad } from "../lib/data";
 import { command, curl } from "../lib/export";
@@ -7,12 +8,16 @@ import { serverText } from "../lib/server-text";
 import { hasCustomers, isStaff } from "../lib/session";
 import { dateTime, label, t } from "../lib/text";
 import type { Report, ReportKind, ReportTable } from "../lib/types";
+import { zone } from "../lib/zone";
 import { Bar } from "../ui/chart";
 import { Failure, Task } from "../ui/feedback";
-import { Form, Input, type Values } from "../ui/form";
+import { FieldError } from "../ui/field-errors";
+import { Fitted } from "../ui/fitted";
+import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Badge, Card, Facts, Page } from "../ui/layout";
 import { Table } from "../ui/table";
 import { Trend } from "./reports-trend";
+import { BillingZone } from "./time-zone";
 
 const periods = ["24h", "today", "yesterday", "this-week", "last-week", "this-month", "last-month"];
 const maxShown = 1000;
@@ -27,7 +32,8 @@ const collections: Values = {
 /** term translates a text of a report, where "Card" is a calling card and not a payment method. */
 const term = (text: string) => (text === "Card" ? t("Calling card") : t(text));
 
-const caption = (name: string) => (name === "168h" ? t("Last seven days") : name === "card" ? term("Card") : label(name));
+const caption = (name: string) =>
+  !name ? t("Other period") : name === "168h" ? t("Last seven days") : name === "card" ? term("Card") : label(name);
 
 const choices = (names: string[]) => [...new Set(names)].map((name): [string, string] => [name, caption(name)]);
 
@@ -37,18 +43,20 @@ function defaultGrouping([first]: string[], query: Values) {
   return query.batch && first === "customer" ? "card" : first;
 }
 
-/** local converts a time that a zoom has put into the address for a datetime-local input. */
-const local = (time?: string) => (time?.endsWith("Z") ? dateTime(time) : time);
+/** billed is true for a report about the bills of one account. It must agree with the invoices, so it keeps the account's zone. */
+const billed = (kind: string, { account }: Values) =>
+  ["statement", "bill", "settlement"].includes(kind) && (!!account || !isStaff());
 
 function saveAs(format: string, kind: string, query: Query, name: string) {
   return download(withQuery(`${child("/reports", kind)}/file`, { ...query, format }), `${name}.${format}`);
 }
 
 export function Reports() {
-  const { tab, ...query } = useRoute().query;
+  const { tab, zone: _, ...chosen } = useRoute().query;
   const kinds = useList<ReportKind>("/reports", {}, pace.once).data?.items ?? [];
   const kind = kinds.find((k) => k.name === tab) ?? kinds.at(0);
   if (!kind) return <Page title={t("Reports")} />;
+  const query = billed(kind.name, chosen) ? chosen : { ...chosen, zone: zone.value };
   const path = withQuery(child("/reports", kind.name), query);
   return (
     <Page title={t("Reports")} command={command(`report ${kind.name}`, [], query)} curl={curl(path)}>
@@ -79,14 +87,18 @@ type Props = { kind: ReportKind; query: Values };
 function Question({ kind, query }: Props) {
   const selections = kind.selections?.filter((name) => isStaff() || (hasCustomers() && name === "account")) ?? [];
   const selected = selections.find((name) => query[name]) ?? selections[0];
-  const period = query.period ?? kind.period;
-  const run = ({ only = selected, name, ...values }: Values) =>
+  const [only, setOnly] = useState(selected);
+  const period = query.period ?? (query.from ? "" : kind.period);
+  function run({ only = selected, name, ...values }: Values) {
+    if (query.from && values.period) values.from = values.to = ""; // the user has gone back to a named period
+    if (values.to && !values.from) throw new FieldError("from", t("Enter the start of the period too."));
     go(to("/reports", { tab: kind.name, ...values, period: !values.from && values.period, [only]: name }));
+  }
   return (
-    <Form inline submit={t("Show")} run={run}>
+    <Form inline submit={t("Show")} run={run} onInput={(form) => setOnly(valuesOf(form).only ?? selected)}>
       <Input name="period" title={t("Period")} value={period} options={choices([...periods, period])} />
-      <Input name="from" title={t("From")} type="datetime-local" value={local(query.from)} />
-      <Input name="to" title={t("Until")} type="datetime-local" value={local(query.to)} />
+      <Input name="from" title={t("From")} type="datetime-local" value={query.from} />
+      <Input name="to" title={t("Until")} type="datetime-local" value={query.to} />
       {kind.by && (
         <Input
           name="by"
@@ -101,7 +113,8 @@ function Question({ kind, query }: Props) {
           name="name"
           title={selections.length > 1 ? t("Name") : t("Account")}
           value={query[selected]}
-          suggest={collections[selected]}
+          suggest={collections[only]}
+          apiNames={selections.join(" ")}
         />
       )}
     </Form>
@@ -125,9 +138,12 @@ function Answer({ kind, query }: Props) {
   ));
   return (
     <>
+      {!query.zone && <BillingZone name={report.facts[1]?.value} />}
       <Card title={t(kind.help)} actions={files}>
         <Facts of={report.facts.map((fact) => [term(fact.label), fact.value])} />
-        {report.notes?.map((note) => (report.partial ? <p class="notice warn">{t(note)}</p> : <small>{t(note)}</small>))}
+        {report.notes?.map((note) =>
+          report.partial ? <p class="notice warn">{serverText(note)}</p> : <small>{serverText(note)}</small>,
+        )}
       </Card>
       <Trend kind={kind.name} report={report} query={query} />
       {report.tables.map((table) => (
@@ -167,6 +183,8 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
   function cell(text: string, i: number) {
     if (of.key === "alarms" && i === 0) return alarmText(text);
     if (of.key === "alarms" && i === 1) return label(text);
+    if (of.columns[i].key === "cause") return text.replace(/[a-z-]+$/, (reason) => label(reason));
+    if (/^\d+ and more$/.test(text)) return t("{0} and more", parseInt(text));
     if (detail && text && !i)
       return <a href={here({ [detail]: text, by: kind.by && detail === "destination" && "carrier", sort: "" })}>{text}</a>;
     const loss = of.columns[i].key === "profit" && Number(text) < 0;
@@ -178,7 +196,7 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
   }
 
   return (
-    <div class="scroll" tabIndex={0}>
+    <Fitted>
       <table class="report">
         <thead>
           <tr>
@@ -197,7 +215,9 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
           {rows.slice(0, maxShown).map((row) => (
             <tr>
               {row.map((text, i) => (
-                <td class={style(i)}>{cell(text, i)}</td>
+                <td class={style(i)} data-title={term(of.columns[i].title)}>
+                  {cell(text, i)}
+                </td>
               ))}
             </tr>
           ))}
@@ -206,7 +226,7 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
           {totals.map((row) => (
             <tr>
               {row.map((text, i) => (
-                <td class={style(i)}>
+                <td class={style(i)} data-title={i ? term(of.columns[i].title) : ""}>
                   {t(grouped(text, i))} {!!most[i] && <Bar share={0} />}
                 </td>
               ))}
@@ -217,16 +237,16 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
       {rows.length > maxShown && (
         <p class="empty">{t("Only the first {0} rows are shown. Download the report to get all rows.", maxShown)}</p>
       )}
-    </div>
+    </Fitted>
   );
 }
 
 /** Statements lists the last months of an account, for its own people and for the staff. */
 export function Statements({ account, since }: { account: string; since?: string }) {
-  const now = new Date();
-  const months = Array.from({ length: 13 }, (_, i) =>
-    dateTime(+new Date(now.getFullYear(), now.getMonth() - i)).slice(0, 7),
-  ).filter((month, i) => !i || month >= dateTime(since).slice(0, 7));
+  const [year, month] = dateTime(Date.now()).split("-").map(Number);
+  const months = Array.from({ length: 13 }, (_, i) => new Date(Date.UTC(year, month - 1 - i)).toISOString().slice(0, 7)).filter(
+    (month, i) => !i || month >= dateTime(since).slice(0, 7),
+  );
   const file = (period: string, format: string) => (
     <Task
       title={format.toUpperCase()}

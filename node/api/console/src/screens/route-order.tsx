@@ -16,8 +16,11 @@ export function RouteOrder() {
   return (
     <div class="row">
       <p>
-        {t("Route order")}: <a href={to("/params", { q: name })}>{order.replaceAll(",", ", ")}</a>.{" "}
-        {ignoresPrices && t("Prices do not decide which carrier gets a call.")}
+        {t("Route order")}:{" "}
+        <a href={to("/params", { q: name })}>
+          <code>{order.replaceAll(",", ", ")}</code>
+        </a>
+        . {ignoresPrices && t("Prices do not decide which carrier gets a call.")}
       </p>
       {ignoresPrices && (
         <Action

@@ -137,7 +137,7 @@ export function Pings({ gateway }: { gateway: string }) {
           columns={[
             [t("Node"), (p) => p.node],
             [t("Address"), (p) => p.address],
-            [t("Status"), (p) => p.answer],
+            [t("Status"), (p) => serverText(p.answer)],
             [t("Time"), (p) => `${(1000 * p.took).toFixed(1)} ms`, "number"],
           ]}
         />

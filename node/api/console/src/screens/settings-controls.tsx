@@ -82,7 +82,8 @@ function controlOf(field: Field, value: string, standard?: string): Partial<Inpu
   const usualUnit = (parseQuantity(field.default, field.unit) ?? parseQuantity(field.example, field.unit))?.[1];
   if (field.type === "duration") return { unit: field.unit, usualUnit };
   if (field.type === "integer") return { type: "number", min: field.min, max: field.max, unit: field.unit, usualUnit };
-  return field.type === "time" ? { type: "datetime-local" } : {};
+  if (field.type === "amount") return { type: "amount", unit: field.unit };
+  return field.type === "time" ? { type: "datetime-local" } : { unit: field.unit === "percent" ? field.unit : undefined };
 }
 
 /** optionsOf lists the values of a choice. The value that means the default is offered only once, as the empty option. */
@@ -161,8 +162,7 @@ function Rows({ columns, initial, encode, single, below, value, ...group }: Rows
   function cell({ label: title, help, example, values, type }: RowsProps["columns"][0], i: number, j: number) {
     const onInput = (e: Event) => setEdited(rows.toSpliced(i, 1, all[i].with(j, (e.target as HTMLInputElement).value)));
     const common = { "aria-label": t(title), title: t(help), value: all[i][j], onInput };
-    if (!values)
-      return <input {...common} type={(type === "time" ? "datetime-local" : "text") as "text"} placeholder={example} />;
+    if (!values) return <input {...common} placeholder={type === "time" ? t("YYYY-MM-DD hh:mm") : example} />;
     return (
       <select {...common}>
         {["", ...values].map((v) => (

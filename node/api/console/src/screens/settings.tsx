@@ -1,6 +1,7 @@
 // Forms that follow from the description of an entity. No setting is known here by its name.
 import { useState } from "preact/hooks";
 import { change } from "../lib/api";
+import { commandOf } from "../lib/commands";
 import { useGet, useList } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, go, to, useRoute } from "../lib/route";
@@ -20,40 +21,16 @@ import {
 } from "../lib/schema";
 import { may, ownReseller } from "../lib/session";
 import { contains, label, t } from "../lib/text";
+import { readList } from "../lib/typed";
 import type { Parameter } from "../lib/types";
 import { Copy, reporting, toast } from "../ui/feedback";
 import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { Setting } from "./settings-controls";
 
-/** The commands of the entities whose command differs from their name, as in client.CommandOf. */
-const commands: Record<string, string> = {
-  package: "account package",
-  subscription: "account subscription",
-  area: "number area",
-  lookup: "number lookup",
-  "time rule": "gateway time-rule",
-  "header rule": "gateway header-rule",
-  calendar: "rate calendar",
-  "exchange rate": "rate currency history",
-  "network list": "fraud network",
-  channel: "alarm channel",
-  letterhead: "report letterhead",
-  sink: "cdr sink",
-  certificate: "cluster certificate",
-  role: "user role",
-  DID: "did",
-};
-
-/** commandOf says how the command line calls an entity. */
-export function commandOf({ name }: Entity): { noun: string; role?: string } {
-  if (name.endsWith(" gateway")) return { noun: "gateway", role: name.split(" ")[0] };
-  return { noun: commands[name] ?? name };
-}
-
 /** editsOf returns the settings whose inputs differ from an object. */
 function editsOf(entity: Entity, item: Item, values: Values): Edit[] {
-  // Browsers write times in a form of their own.
+  // A form has its times in RFC 3339.
   const normal = (field: Field, text = "") => (field.type === "time" ? toText(field, text) : text);
   return entity.fields
     .map((field) => ({ field, text: normal(field, values[field.name]) }))
@@ -158,7 +135,7 @@ export function Settings({ entity, current }: { entity: Entity; current: Revisio
 }
 
 function flagValue(field: Field, text: string): string {
-  if (field.list) return text.trim().replace(/[\s,]+/g, ",");
+  if (field.list) return readList(text).join();
   return String(fromText(field, text) ?? (field.type === "boolean" ? false : ""));
 }
 

@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { signIn, signInWithToken } from "../lib/session";
 import { t } from "../lib/text";
+import { digitsOf } from "../lib/typed";
 import { Form, Input } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { ForgotPassword, ResetPassword, SingleSignOn } from "./later";
@@ -40,6 +41,7 @@ export function SignIn({ resetting, children }: { resetting: boolean; children: 
               title={t("One-time code")}
               help={t("Only if you have set up an authenticator app.")}
               autocomplete="one-time-code"
+              reader={digitsOf}
             />
           </Form>
         )}

@@ -1,6 +1,7 @@
 // Whether other systems get their CDRs, and how far each is behind.
 import { change } from "../lib/api";
 import { child } from "../lib/route";
+import { serverText } from "../lib/server-text";
 import { clock, count, t } from "../lib/text";
 import type { Sink } from "../lib/types";
 import { Action, Input } from "../ui/form";
@@ -24,7 +25,7 @@ export const sinks: Extras<Sink> = {
     [t("Delivered"), (s) => count(s.delivered), "number"],
     [t("Never delivered"), (s) => count(s.lost), "number"],
     [t("Last delivery"), (s) => clock(s.delivered_at)],
-    [t("Last error"), (s) => s.error, "wrap"],
+    [t("Last error"), (s) => serverText(s.error), "wrap"],
   ],
   summary: (s) => (
     <>
@@ -37,10 +38,10 @@ export const sinks: Extras<Sink> = {
           [t("Delivered"), count(s.delivered)],
           [t("Cursor"), s.cursor],
           [t("Newest restorable moment"), clock(s.restorable)],
-          [t("Last defect found in the backup"), s.defect],
+          [t("Last defect found in the backup"), serverText(s.defect)],
         ]}
       />
-      {s.error && <p>{s.error}</p>}
+      {s.error && <p>{serverText(s.error)}</p>}
     </>
   ),
   actions: (s) => (
@@ -64,7 +65,7 @@ export const sinks: Extras<Sink> = {
           <Input
             name="to"
             title={t("Go on from")}
-            help={t("Enter “oldest”, “now”, a date such as 2026-12-01, or a CDR number.")}
+            help={t("Enter “oldest”, “now”, a date in UTC such as 2026-12-01, or a CDR number.")}
             required
           />
         </Action>

@@ -4,6 +4,7 @@ import { ask } from "../lib/api";
 import { child, to } from "../lib/route";
 import { type Progress, Softphone } from "../lib/softphone";
 import { t } from "../lib/text";
+import { plain } from "../lib/typed";
 import type { PhoneCredential } from "../lib/types";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Page } from "../ui/layout";
@@ -45,7 +46,7 @@ export function WebPhone() {
       const body = { destinations: ["*"], calls: 1, max_duration: longestCall, expires: 60 };
       const login = await ask<PhoneCredential>("POST", `${child("/phones", from)}/credentials`, { body });
       setProgress({ state: "calling" });
-      setPhone(new Softphone(login, callee.replaceAll(" ", ""), microphone, setProgress));
+      setPhone(new Softphone(login, plain(callee).replace(/(?<=\d ?)\(0\)|[ ()-]/g, ""), microphone, setProgress));
     } catch (error) {
       microphone.getAudioTracks()[0].stop();
       throw error;

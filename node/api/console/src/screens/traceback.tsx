@@ -2,8 +2,9 @@
 import { useState } from "preact/hooks";
 import { ask } from "../lib/api";
 import { to, withQuery } from "../lib/route";
-import { dateTime, instant, t } from "../lib/text";
+import { dateTime, label, t } from "../lib/text";
 import type { CDR } from "../lib/types";
+import { zone } from "../lib/zone";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Page } from "../ui/layout";
 import { Table } from "../ui/table";
@@ -11,15 +12,12 @@ import { identityText, signedText } from "./cdrs";
 
 type Found = { items: CDR[]; partial?: boolean };
 
-/** Traceback requests give times in UTC, so the screen names the time zone in which it reads and shows times. */
-const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-
 export function Traceback() {
   const [found, setFound] = useState<Found>();
 
   async function run(values: Values) {
     setFound(undefined);
-    setFound(await ask<Found>("GET", withQuery("/cdrs/traceback", { ...values, at: instant(values.at) })));
+    setFound(await ask<Found>("GET", withQuery("/cdrs/traceback", values)));
   }
 
   return (
@@ -27,8 +25,8 @@ export function Traceback() {
       <Form inline submit={t("Search")} run={run}>
         <Input name="callee" title={t("Callee")} required />
         <Input name="caller" title={t("Caller")} />
-        <Input name="at" title={`${t("Time of the call")} (${zone})`} type="datetime-local" required />
-        <Input name="within" title={t("Time tolerance")} unit="s" value="300" />
+        <Input name="at" title={t("Time of the call")} type="datetime-local" required />
+        <Input name="within" title={t("Time tolerance")} type="number" unit="s" value="300" />
       </Form>
       {found?.partial && <p class="notice warn">{t("The list may be incomplete. Narrow the search, or try again later.")}</p>}
       {found && (
@@ -38,7 +36,7 @@ export function Traceback() {
             link={(r) => to("/cdrs", { open: r.seq })}
             empty={t("No CDRs match.")}
             columns={[
-              [`${t("Started")} (${zone})`, (r) => dateTime(r.started)],
+              [`${t("Started")} (${zone.value})`, (r) => dateTime(r.started)],
               [t("Caller"), (r) => r.raw_caller],
               [t("Callee"), (r) => r.raw_callee],
               [t("Account"), (r) => r.account],
@@ -47,7 +45,7 @@ export function Traceback() {
               [t("Caller identity"), (r) => r.identity && identityText(r.identity)],
               [t("Signed with"), (r) => r.signed && signedText(r.signed)],
               ["origid", (r) => r.identity?.origid ?? r.signed?.origid, "wrap"],
-              [t("Result"), (r) => `${r.sip_status} ${r.reason}`],
+              [t("Result"), (r) => `${r.sip_status} ${label(r.reason)}`],
             ]}
           />
         </Card>

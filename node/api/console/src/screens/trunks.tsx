@@ -6,13 +6,15 @@ import { child, here } from "../lib/route";
 import { may, ownReseller } from "../lib/session";
 import { Steps } from "../lib/steps";
 import { t } from "../lib/text";
+import { readList } from "../lib/typed";
 import type { Account } from "../lib/types";
+import { FieldError } from "../ui/field-errors";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { CarrierConnection, CustomerConnection, newPassword } from "./connection";
 import { RouteOrder } from "./route-order";
 
-export const words = (text?: string) => text?.split(/[\s,]+/).filter(Boolean);
+export const words = (text?: string) => (text ? readList(text) : undefined);
 
 const isAddress = (server: string) => /^[\d.:,\s]+$|^\[|:.*:/.test(server);
 
@@ -35,15 +37,15 @@ export async function createTrunk(steps: Steps, account: string, carrier: boolea
   const addrs = words(values.addrs ?? ((carrier && sourcesOf(values.server)) || undefined));
   const server = values.server ?? serversOf(addrs);
   if (direction !== "out" && !addrs && (carrier || protocol))
-    throw new Error(t("Enter the IP addresses that the calls come from."));
-  if (direction !== "in" && !server) throw new Error(t("Enter the server address to which the calls are sent."));
+    throw new FieldError("addrs", t("Enter the IP addresses that the calls come from."));
+  if (direction !== "in" && !server) throw new FieldError("server", t("Enter the server address to which the calls are sent."));
 
   const login = addrs ? undefined : { username: id, password: newPassword() };
   const inbound = { account, protocol, addrs, ...login, delivers_dids: carrier || undefined };
   if (direction !== "out") await steps.send("PUT", child("/gateways/mapping", id), inbound);
   if (direction !== "in") {
     const address = isAddress(server) ? { addrs: words(server) } : { host: server };
-    const prefixes = words(values.prefixes)?.map((prefix) => prefix.replace(/^(\+|any$)/, "")) ?? [""];
+    const prefixes = words(values.prefixes)?.map((prefix) => prefix.replace(/^any$/, "")) ?? [""];
     // With check_rate, a destination that the carrier's deck omits raises no alarm.
     const route = carrier && { prefixes, username, password, check_rate: true };
     try {
@@ -119,6 +121,7 @@ export function TrunkFields({ carrier, networks, children }: FieldsProps) {
         {direction !== "in" && (
           <Input
             name="server"
+            apiNames="addrs host"
             title={t("Server address")}
             required={carrier || direction === "out"}
             help={

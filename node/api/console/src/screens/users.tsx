@@ -8,17 +8,21 @@ import type { User } from "../lib/types";
 import { Action, Input } from "../ui/form";
 import { Badge } from "../ui/layout";
 import { type Extras, Ref } from "./entities";
+import { Invite } from "./later";
+
+const lacksPassword = (u: User) => !u.has_password && !u.identity_provider;
 
 export const users: Extras<User> = {
   columns: () => [
     [t("Name"), (u) => u.name, undefined, "name"],
     [t("Role"), (u) => u.custom_role ?? (u.role === "reseller" ? t("Reseller") : label(u.role)), undefined, "role"],
     [t("Account"), (u) => <Ref path="/accounts" id={u.account} />, undefined, "account"],
-    [t("State"), (u) => <State of={u} />],
+    [t("State"), (u) => <UserState of={u} />],
     [t("One-time code"), (u) => (u.identity_provider ? t("Single sign-on") : u.has_totp ? t("Yes") : t("No"))],
     [t("Last sign-in"), (u) => clock(u.last_sign_in), undefined, "last_sign_in"],
   ],
   readOnly: (u) => !mayAssign(u.custom_role ?? u.role),
+  summary: (u) => lacksPassword(u) && !u.disabled && <Invite user={u} />,
   actions: (u) =>
     (u.locked_out || u.has_totp) && (
       <Action
@@ -33,8 +37,9 @@ export const users: Extras<User> = {
     ),
 };
 
-function State({ of }: { of: User }) {
-  if (of.disabled || !(of.has_password || of.identity_provider)) return <Badge tone="plain">{t("Disabled")}</Badge>;
+export function UserState({ of }: { of: User }) {
+  if (of.disabled) return <Badge tone="plain">{t("Disabled")}</Badge>;
+  if (lacksPassword(of)) return <Badge tone="warn">{t("No password yet")}</Badge>;
   return of.locked_out ? (
     <Badge tone="bad">
       {t("Locked")}: {of.locked_out.join(", ")}

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { Store, useStore } from "../lib/store";
 import { dateTime, t } from "../lib/text";
+import { zone } from "../lib/zone";
 import { Card } from "./layout";
 
 /** A series has no value where there was nothing to measure. */
@@ -101,11 +102,13 @@ export function Chart(props: Props) {
   const width = Math.max(last, 1);
   const top = ceiling(series.flatMap((s) => s.values).reduce((most: number, value) => Math.max(most, value ?? 0), 0));
   const span = times[last] - times[0];
-  const timeAt = (i: number) => dateTime(times[i]).slice(span > day ? 5 : 11, times[1] - times[0] > day / 2 ? 10 : 16);
+  // The daily steps of traffic begin at midnight UTC, which is another time in most zones.
+  const wholeDays = times[1] - times[0] > day / 2 && dateTime(times[0]).endsWith("00:00:00");
+  const timeAt = (i: number) => dateTime(times[i]).slice(span > day ? 5 : 11, wholeDays ? 10 : 16);
   const shown = pointed ?? last;
   const valueOf = ({ values }: Series) => (values[shown] === undefined ? "–" : format(values[shown]));
   return (
-    <Card title={title} actions={<small>{timeAt(shown)}</small>}>
+    <Card title={title} actions={<small title={zone.value}>{timeAt(shown)}</small>}>
       <div class="row">
         {series.map((s, i) => (
           <small class={`legend series-${i % 5}`}>

@@ -1,6 +1,7 @@
 // Components that show the user whether an action has succeeded or failed.
 import { useEffect, useRef } from "preact/hooks";
 import { Refusal } from "../lib/api";
+import { fieldTitle } from "../lib/field-names";
 import { working } from "../lib/frames";
 import { type Outcome, outcomesOf } from "../lib/outcome";
 import { entities } from "../lib/schema";
@@ -92,7 +93,7 @@ export function Failure({ error }: { error?: Error }) {
       <strong>{error.message}</strong>
       {details?.map((e) => (
         <div>
-          {e.location}: {e.message}
+          {fieldTitle(e.location)}: {e.message}
         </div>
       ))}
       <div>{problem?.hint}</div>

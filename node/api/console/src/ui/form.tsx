@@ -2,21 +2,23 @@
 import { createContext } from "preact";
 import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { identity, newKey, Refusal } from "../lib/api";
+import { rejected } from "../lib/data";
 import { may } from "../lib/session";
 import { useStore } from "../lib/store";
 import { t } from "../lib/text";
-import { unitsFrom } from "../lib/units";
+import { readAmount, readCount, type Reader, readTime } from "../lib/typed";
+import { readQuantity, unitsFrom, withoutUnit } from "../lib/units";
 import { leaving } from "../lib/unsaved";
+import { zone } from "../lib/zone";
 import { Failure, reporting } from "./feedback";
+import { marked, type Placed, placeErrors } from "./field-errors";
+import { completeNames, readers, unreadable, type Values, valuesOf } from "./field-values";
 import { type Content, Dialog } from "./layout";
-import { type Choices, Picker } from "./picker";
+import { type Choices, nameMeant, Picker } from "./picker";
 import { Quantity } from "./quantity";
+import { TimeInput } from "./time-input";
 
-/** Values holds the non-empty fields of a form. */
-export type Values = Record<string, string>;
-
-export const valuesOf = (form: HTMLFormElement) =>
-  Object.fromEntries([...new FormData(form)].filter(([, value]) => value)) as Values;
+export { type Values, valuesOf };
 
 type FormProps = {
   submit: string;
@@ -45,29 +47,10 @@ export function usePrerequisite(met: boolean) {
   useLayoutEffect(() => setReady(met), [met]);
 }
 
-/**
- * placeErrors assigns the errors of a rejected request to the fields of a form. Errors that match no field are
- * returned, to be shown below the form.
- */
-function placeErrors(form: HTMLFormElement, error: Error): { error: Error; fields?: Values } {
-  if (!(error instanceof Refusal) || !error.problem.errors?.length) return { error };
-  const plain = (text = "") => text.replace(/\b(body|query|path)\.(?=[a-z])/g, "");
-  const names = [...form.elements].map((element) => (element as HTMLInputElement).name).filter(Boolean);
-  const fields: Values = {};
-  const errors = error.problem.errors
-    .map((e) => ({ ...e, location: plain(e.location) }))
-    .filter(({ location, message }) => {
-      const [path, index] = location.split(/[[\]]/);
-      const name = names.find((n) => `${path}.`.startsWith(`${n}.`) || n.endsWith(`.${path}`));
-      if (name) fields[name] ??= index ? t("Entry {0}: {1}", Number(index) + 1, message) : message;
-      return !name;
-    });
-  if (!errors.length) return { fields, error: new Error(t("Correct the marked fields and try again.")) };
-  return { fields, error: new Refusal({ ...error.problem, detail: plain(error.message), errors }) };
-}
-
 export function Form({ submit, run, onInput, inline, query, danger, disabled, footer, children }: FormProps) {
-  const [state, setState] = useState<{ busy?: boolean; error?: Error; fields?: Values }>({});
+  const [state, setState] = useState<Placed & { busy?: boolean }>({});
+  const latestRun = useRef(run);
+  latestRun.current = run;
   const [ready, setReady] = useState(true);
   const key = useRef(newKey());
   const form = useRef<HTMLFormElement>(null);
@@ -88,11 +71,14 @@ export function Form({ submit, run, onInput, inline, query, danger, disabled, fo
   async function onSubmit(event: SubmitEvent) {
     event.preventDefault();
     const element = form.current!;
-    const sent = texts(element);
+    const messages = unreadable(element);
+    if (Object.keys(messages).length) return setState(marked(messages));
     setState({ busy: true });
+    await completeNames(element);
+    const sent = texts(element);
     element.removeAttribute("data-unsaved"); // run may navigate to another screen
     try {
-      await run(valuesOf(element), key.current);
+      await latestRun.current(valuesOf(element), key.current);
       key.current = newKey();
       saved.current = sent;
       setState({});
@@ -108,11 +94,15 @@ export function Form({ submit, run, onInput, inline, query, danger, disabled, fo
     onInput?.(form.current!);
   }
 
+  // A search form only changes the URL. Its errors arrive with the results.
+  const failed = useStore(rejected);
+  const fields = state.fields ?? ((inline || query) && failed && form.current && placeErrors(form.current, failed).fields);
+
   const question = useStore(leaving);
   return (
     <>
       <form ref={form} class={inline ? "inline" : "stack"} onSubmit={onSubmit} onInput={onEdit}>
-        <FieldErrors.Provider value={state.fields ?? {}}>
+        <FieldErrors.Provider value={fields || {}}>
           <SetReady.Provider value={setReady}>{children}</SetReady.Provider>
         </FieldErrors.Provider>
         <div class="submit">
@@ -147,7 +137,14 @@ export type InputProps = Choices & {
   name: string;
   title: string;
   value?: string;
-  type?: "text" | "password" | "number" | "checkbox" | "datetime-local" | "textarea";
+  /** type selects the control and its reader. The form gets a "datetime-local" in RFC 3339, and a "number" as a whole number. */
+  type?: "text" | "password" | "number" | "amount" | "checkbox" | "datetime-local" | "textarea";
+  /** currency is that of an amount. The default is the value of the form's field "currency". */
+  currency?: string;
+  /** reader replaces the reader of the type. */
+  reader?: Reader;
+  /** apiNames lists the API's names for this field, if its errors come under another name. */
+  apiNames?: string;
   help?: string;
   /** options are pairs of value and title to choose from. */
   options?: [string, string][];
@@ -168,11 +165,13 @@ export type InputProps = Choices & {
 
 /** Input is a labelled field. The browser owns its value, so a refresh of the screen never disturbs typing. */
 export function Input({ title, value = "", type = "text", help, detail, options, ...others }: InputProps) {
-  const { suggest, where, choices, multiple, unit, usualUnit, ...rest } = others;
+  const { suggest, where, choices, multiple, unit, usualUnit, currency, reader, apiNames, min, max, ...rest } = others;
   const id = useId();
   const [initial] = useState(value);
   const invalid = !!useContext(FieldErrors)[rest.name];
   const common = { id, autocomplete: "off", "aria-describedby": `${id}-help`, "aria-invalid": invalid, ...rest };
+
+  const scaled = !!unit && unitsFrom(unit).length > 0;
 
   function control() {
     if (options)
@@ -185,17 +184,45 @@ export function Input({ title, value = "", type = "text", help, detail, options,
           ))}
         </select>
       );
-    if (unit && unitsFrom(unit).length) return <Quantity {...common} {...{ title, initial, unit, usualUnit }} />;
+    if (scaled) return <Quantity {...common} {...{ title, initial, unit, usualUnit }} />;
+    if (type === "datetime-local") return <TimeInput {...common} {...{ title, initial }} />;
     if (suggest || choices)
       return <Picker {...common} {...{ title, suggest, where, choices, multiple }} defaultValue={initial} />;
     if (type === "checkbox") return <input {...common} type="checkbox" value="true" defaultChecked={initial === "true"} />;
     if (type === "textarea") return <textarea {...common} defaultValue={initial} />;
-    return <input {...common} type={type as "text"} step="any" defaultValue={initial} />;
+    return <input {...common} type={(type === "password" ? type : "text") as "text"} defaultValue={initial} />;
+  }
+
+  function read(text: string, field: Element): string {
+    const bare = unit && !scaled ? withoutUnit(text, unit) : text.trim();
+    if (!bare) return "";
+    if (reader) return reader(bare);
+    if (type === "datetime-local") return readTime(bare);
+    if (type === "amount") {
+      const amount = readAmount(
+        bare,
+        currency ?? field.closest("form")?.querySelector<HTMLInputElement>("[name=currency]")?.value,
+      );
+      if (min === 0 && amount.startsWith("-")) throw new Error(t("This amount cannot be negative."));
+      return amount;
+    }
+    if (type !== "number") return text === initial ? text : bare;
+    return scaled ? readCount(readQuantity(bare, unit), min, max) : readCount(bare, min, max);
+  }
+
+  function register(field: HTMLElement | null) {
+    if (!field) return;
+    if (options || ["password", "checkbox", "textarea"].includes(type)) return void readers.delete(field);
+    const complete = (text: string) => (text === initial ? Promise.resolve(text) : nameMeant(text, others));
+    readers.set(field, { read: (text) => read(text, field), complete: suggest || choices ? complete : undefined });
   }
 
   return (
-    <div class={`field ${type}`}>
-      <label for={id}>{title}</label>
+    <div class={`field ${type}`} ref={register} data-for={apiNames}>
+      <label for={id}>
+        {title}
+        {type === "datetime-local" && <small data-zone={zone.value} />}
+      </label>
       {control()}
       <Notes id={`${id}-help`} name={rest.name} help={help} detail={detail} />
     </div>

@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { pace } from "../lib/data";
 import { go, here, useRoute } from "../lib/route";
 import { dateTime, t } from "../lib/text";
+import { FieldError } from "./field-errors";
 import { Form, Input, type Values } from "./form";
 import { Dialog } from "./layout";
 
@@ -50,7 +51,7 @@ export function Periods() {
   function choose(values: Values) {
     const [start, stop] = [Date.parse(values.from), Date.parse(values.until)];
     if (start >= Math.min(stop, Date.now()))
-      throw new Error(t("The period must start in the past, and its start must be before its end."));
+      throw new FieldError("from", t("The period must start in the past, and its start must be before its end."));
     zoom(start, stop);
     setChoosing(false);
   }
@@ -68,7 +69,7 @@ export function Periods() {
       {custom && <button onClick={() => zoom(from - minutes * minute, end + minutes * minute)}>{t("Zoom out")}</button>}
       {choosing && (
         <Dialog title={t("Period")} onClose={() => setChoosing(false)}>
-          <Form submit={t("Show")} run={choose}>
+          <Form query submit={t("Show")} run={choose}>
             <Input name="from" title={t("From")} type="datetime-local" value={local(from)} required />
             <Input name="until" title={t("Until")} type="datetime-local" value={local(end)} required />
           </Form>

@@ -4,6 +4,7 @@ import type { List } from "../lib/api";
 import { get, pace, useLoad } from "../lib/data";
 import { may } from "../lib/session";
 import { contains, t } from "../lib/text";
+import { readList, searched } from "../lib/typed";
 
 /** Choice is a value with an optional explanation. */
 export type Choice = [value: string, note?: string];
@@ -28,6 +29,25 @@ async function search(path: string, q: string, where?: string): Promise<Choice[]
   return items.map((item) => [item.id ?? item.number ?? item.name, item.name]);
 }
 
+/**
+ * nameMeant returns the choice that a text stands for, although it differs in case or is the choice's full name. The text stays
+ * as it is unless exactly one choice fits. A text that looks like an ID is not looked up.
+ */
+export async function nameMeant(text: string, { suggest, where, choices, multiple }: Choices): Promise<string> {
+  async function one(typed: string) {
+    const name = typed.trim().split(" · ")[0];
+    const asked = suggest && /[^a-z\d._-]/.test(name) && may(`GET ${suggest}`);
+    const found = asked ? await search(suggest, searched(name), where).catch(() => []) : (choices ?? []);
+    const fitting = (i: number) => found.filter((choice) => choice[i]?.toLowerCase() === searched(name).toLowerCase());
+    const fits = [found.filter(([value]) => value === name), fitting(0), fitting(1)].find((list) => list.length);
+    return fits?.length === 1 && found.length !== shown ? fits[0][0] : typed;
+  }
+  if (!multiple) return one(text);
+  const typed = readList(text);
+  const names = await Promise.all(typed.map(one));
+  return names.join() === typed.join() ? text : names.join(", ");
+}
+
 type Props = Choices & { id: string; title: string; defaultValue: string };
 
 /** Picker is a combobox. It also accepts a value that it does not offer, which the API then checks. */
@@ -37,9 +57,9 @@ export function Picker({ id, title, suggest, where, choices, multiple, ...rest }
   const [active, setActive] = useState(-1);
   const open = typed !== undefined;
   const key = open && !!suggest && may(`GET ${suggest}`) && `${suggest} ${where} ${typed}`;
-  const found = useLoad(key, () => search(suggest!, typed!, where), pace.once).data ?? choices;
+  const found = useLoad(key, () => search(suggest!, searched(typed), where), pace.once).data ?? choices;
   const chosen = multiple && open ? input.current!.value.split(/[\s,]+/).slice(0, typed ? -1 : undefined) : [];
-  const offered = (open && found?.filter((c) => contains(typed, ...c) && !chosen.includes(c[0])).slice(0, shown)) || [];
+  const offered = (open && found?.filter((c) => contains(searched(typed), ...c) && !chosen.includes(c[0])).slice(0, shown)) || [];
 
   function show(text?: string) {
     setTyped(text);

@@ -1,12 +1,13 @@
 import { useRef, useState } from "preact/hooks";
 import { t } from "../lib/text";
-import { convert, isNumber, simplest, unitsFrom } from "../lib/units";
+import { leniently } from "../lib/typed";
+import { readQuantity, simplest, unitsFrom } from "../lib/units";
 
 type Props = { name: string; title: string; initial: string; unit: string; usualUnit?: string; disabled?: boolean };
 
 /**
  * Quantity edits a duration or a size as a number and a choice of units. The form receives the value in the API's unit.
- * Text that is not a number, such as "None", is passed on for the API to check.
+ * A unit in the text overrides the choice. Other text, such as "None", is passed on as it is.
  */
 export function Quantity({ name, title, initial, unit, usualUnit, ...rest }: Props) {
   const [amount, chosen] = initial ? simplest(initial, unit) : ["", usualUnit];
@@ -18,7 +19,7 @@ export function Quantity({ name, title, initial, unit, usualUnit, ...rest }: Pro
   function onInput() {
     const text = input.current!.value.trim();
     // The form reads the hidden input during this event, before the next render.
-    hidden.current!.value = isNumber(text) ? String(convert(+text, select.current!.value, unit)) : text;
+    hidden.current!.value = leniently((text) => readQuantity(text, unit, select.current!.value), text);
     setValue(hidden.current!.value);
   }
 

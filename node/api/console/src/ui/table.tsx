@@ -2,6 +2,7 @@ import type { Paged } from "../lib/data";
 import { go, here } from "../lib/route";
 import { t } from "../lib/text";
 import { Failure, Incomplete } from "./feedback";
+import { Fitted } from "./fitted";
 import type { Content } from "./layout";
 
 /** A column has a title, a function that renders its cells, a style, and the API field that sorts and exports it. */
@@ -107,9 +108,9 @@ export function Table<T>({
     <>
       {list?.data?.partial && <Incomplete />}
       {rows.length ? (
-        <div class="scroll" tabIndex={0}>
+        <Fitted>
           <Rows rows={rows} {...rest} />
-        </div>
+        </Fitted>
       ) : (
         <div class="empty">{empty}</div>
       )}

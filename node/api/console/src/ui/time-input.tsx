@@ -1,0 +1,30 @@
+import { useRef } from "preact/hooks";
+import { dateTime, t } from "../lib/text";
+
+type Props = { title: string; initial: string; disabled?: boolean };
+
+/** TimeInput edits a time as text, so that any time on the screen can be pasted. Its button opens the browser's calendar. */
+export function TimeInput({ title, initial, ...rest }: Props) {
+  const text = useRef<HTMLInputElement>(null);
+  const calendar = useRef<HTMLInputElement>(null);
+  function open() {
+    calendar.current!.value = dateTime(text.current!.value).slice(0, 16);
+    calendar.current!.showPicker();
+  }
+  return (
+    <div class="time">
+      <input {...rest} ref={text} placeholder={t("YYYY-MM-DD hh:mm")} defaultValue={dateTime(initial).replace(/:00$/, "")} />
+      <button type="button" class="quiet" aria-label={t("Calendar for {0}", title)} disabled={rest.disabled} onClick={open}>
+        ▾
+      </button>
+      <input
+        ref={calendar}
+        type="datetime-local"
+        tabIndex={-1}
+        aria-hidden="true"
+        form="none" // or the browser would validate it
+        onInput={(e) => (text.current!.value = e.currentTarget.value.replace("T", " "))}
+      />
+    </div>
+  );
+}

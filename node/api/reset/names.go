@@ -1,0 +1,47 @@
+package reset
+
+import (
+	"strings"
+
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/node/api/words"
+)
+
+const (
+	maxPerAddress = 5   // users with one email address who get a link from one request
+	usersPerRead  = 500 // users in one read of the state, during which commits wait
+)
+
+// UserNamed returns the ID of the user whom a typed name means. Spaces around the name and its case do not matter, unless two
+// users differ only in case. If there is no such user, the result is the name without these spaces.
+func UserNamed(st *fsm.State, typed string) string {
+	spellings := words.Spellings(typed)
+	for _, id := range spellings {
+		if _, found := st.Access.User(id); found {
+			return id
+		}
+	}
+	return access.UserID(spellings[0])
+}
+
+// usersMeant returns the user with the typed name, or else the users who have it as their email address.
+func (m *Mailer) usersMeant(typed string) (ids []string) {
+	var user access.User
+	m.cfg.View(func(st *fsm.State) { user, _ = st.Access.User(UserNamed(st, typed)) })
+	if user.ID != "" {
+		return []string{user.ID}
+	}
+	address := strings.TrimSpace(typed)
+	for after, more := "", strings.Contains(address, "@"); more; {
+		var page []access.User
+		m.cfg.View(func(st *fsm.State) { page = st.Access.Users(after, usersPerRead) })
+		for i := range page {
+			if after = page[i].ID; strings.EqualFold(page[i].Email, address) && len(ids) < maxPerAddress {
+				ids = append(ids, after)
+			}
+		}
+		more = len(page) == usersPerRead
+	}
+	return ids
+}
