@@ -37,7 +37,7 @@ function translate(text: string): string {
 
 /** networkErrors rewords the errors of Go's network code, which the server passes on. */
 const networkErrors = (): [RegExp, string][] => [
-  [/\b(dial|read|write) (tcp|udp)[46]? |\b(connect|read|write): (?=[cbn])|\b(Get|Post|Put) (?=")/g, ""],
+  [/\b(dial|read|write) (tcp|udp)[46]? |(?<=: )(connect|read|write): |\b(Get|Post|Put) (?=")/g, ""],
   [/context deadline exceeded( \(Client[^)]*\))?|i\/o timeout/g, t("no answer in time")],
   [/context canceled/g, t("the request was cancelled")],
   [/connection refused/g, t("connection refused")],
