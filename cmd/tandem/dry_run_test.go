@@ -55,6 +55,28 @@ var dryRunCases = []struct{ before, command, input, fails string }{
 	{"", "rate currency import f", "currency,value\nEUR,much\n", "much"},
 	{"", "rate currency import f", "currency,value\nEUR,1.1\n", ""},
 
+	{"account create telco --type carrier --currency USD", "gateway create out --role routing --account nobody --addrs 192.0.2.9", "", "nobody"},
+	{"", "gateway create out --role routing --account telco --addrs 192.0.2.9 --prefixes 44", "", ""},
+	{"", "gateway set out --backup --token VIEWER", "", "role"},
+	{"", "gateway set out --backup", "", ""},
+	{"", "gateway disable out", "", ""},
+	{"", "gateway enable out", "", ""},
+	{"", "gateway group create pool", "", ""},
+	{"", "gateway group set pool --max-calls 5", "", ""},
+	{"", "gateway group rm pool --yes", "", ""},
+	{"", "gateway time-rule create night --hours 22:00-06:00", "", ""},
+	{"", "gateway time-rule set night --hours 23:00-06:00", "", ""},
+	{"gateway set out --time-rules night", "gateway time-rule rm night --yes", "", "out"},
+	{"", "gateway rm out --yes", "", ""},
+	{"", "param set ROUTE_ORDER luck", "", "luck"},
+	{"", "param set ROUTE_ORDER cost", "", ""},
+	{"", "fraud rule create dear --min-price 0.3", "", ""},
+	{"", "fraud rule set dear --min-price 0.4", "", ""},
+	{"", "rate set std 33 0.2 --keep", "", ""},
+	{"", "rate close std 34", "", "no rate"},
+	{"", "rate close std 33 --keep", "", ""},
+	{"", "rate rollback std", "", ""},
+
 	{"report letterhead create default --name Us", "account invoice create --account acme", "", "nothing to invoice"},
 	{
 		"account package create p --currency USD --period month --price 1 --time 60\n" +

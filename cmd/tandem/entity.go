@@ -97,7 +97,11 @@ func (n noun) verb(use, short string, run func(context.Context, *client.Client, 
 	if len(n.entities) > 1 {
 		role = cmd.Flags().String("role", "", "mapping (inbound trunk) or routing (outbound trunk); required for create, and if both roles use this name")
 	}
-	cmd.RunE = n.API(func(ctx context.Context, c *client.Client, args []string) error {
+	p := n.previewOf(n.entities[0].Kind)
+	if use == "show" || use == "rm" && n.entities[0].Kind == core.SubjectFraudRule {
+		p = nil
+	}
+	cmd.RunE = n.previewed(cmd, p, func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkRole(*role, len(n.entities) == 1 || use != "create"); err != nil {
 			return err
 		}
@@ -371,11 +375,11 @@ func readPassword(in io.Reader) (string, error) {
 }
 
 func (n noun) remove() *cobra.Command {
-	return n.verb("rm", "Remove %s that is not in use", func(ctx context.Context, c *client.Client, _ *pflag.FlagSet, t target) error {
+	return n.verb("rm", "Remove %s that is not in use", func(ctx context.Context, c *client.Client, flags *pflag.FlagSet, t target) error {
 		if t.missing != nil {
 			return t.missing
 		}
-		if !n.Flags.Yes {
+		if !n.Flags.Yes && !isDryRun(flags) {
 			r := n.readinessOf(ctx, c, t)
 			effects := append(r.DeleteWarnings, "its settings will be deleted; live calls continue, and CDRs and ledger entries are kept")
 			return cli.Refused("remove "+t.String(), usersLine(r)+strings.Join(effects, "\n"))

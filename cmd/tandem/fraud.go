@@ -80,25 +80,30 @@ func (a *app) fraudDryRun() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if run.Partial {
-			a.warnPartial()
-		}
-		p := a.Printer()
-		if p.Format == render.Table {
-			err := a.Say("the rule applies to %d of %d calls since %s; customers that would have violated it: %d\n", run.Watched, run.CDRs, p.Text(run.Since), len(run.Findings))
-			if err != nil || len(run.Findings) == 0 {
-				return err
-			}
-		}
-		type F = client.Finding
-		return render.List(p, run.Findings, []render.Column[F]{
-			cli.Col("ACCOUNT", func(f F) any { return f.Account }),
-			cli.Col("AT", func(f F) any { return f.At }),
-			cli.Col("EVIDENCE", func(f F) any { return f.Evidence }),
-			cli.Col("CALLEE", func(f F) any { return f.Callee }),
-			cli.Col("WOULD REFUSE", func(f F) any { return f.Refused }),
-			cli.Col("WORTH", func(f F) any { return f.Fees }),
-		})
+		return a.showFraudRun(run, "")
 	})
 	return cmd
+}
+
+// showFraudRun prints how a fraud rule would have affected past calls. The note follows the summary.
+func (a *app) showFraudRun(run client.DryRun, note string) error {
+	if run.Partial {
+		a.warnPartial()
+	}
+	p := a.Printer()
+	if p.Format == render.Table {
+		err := a.Say("the rule applies to %d of %d calls since %s; customers that would have violated it: %d%s\n", run.Watched, run.CDRs, p.Text(run.Since), len(run.Findings), note)
+		if err != nil || len(run.Findings) == 0 {
+			return err
+		}
+	}
+	type F = client.Finding
+	return render.List(p, run.Findings, []render.Column[F]{
+		cli.Col("ACCOUNT", func(f F) any { return f.Account }),
+		cli.Col("AT", func(f F) any { return f.At }),
+		cli.Col("EVIDENCE", func(f F) any { return f.Evidence }),
+		cli.Col("CALLEE", func(f F) any { return f.Callee }),
+		cli.Col("WOULD REFUSE", func(f F) any { return f.Refused }),
+		cli.Col("WORTH", func(f F) any { return f.Fees }),
+	})
 }

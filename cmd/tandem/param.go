@@ -11,6 +11,7 @@ import (
 	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/internal/settings"
 	"tandem/cmd/tandem/manual"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -90,7 +91,7 @@ func (a *app) paramGet() *cobra.Command {
 
 func (a *app) paramSet() *cobra.Command {
 	cmd := &cobra.Command{Use: "set NAME VALUE", Short: "Change a system parameter", Args: cobra.ExactArgs(2)}
-	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.previewed(cmd, a.previewOf(core.SubjectParameter), func(ctx context.Context, c *client.Client, args []string) error {
 		old, err := findParameter(ctx, c, args[0])
 		if err != nil {
 			return fmt.Errorf("parameter %s not set: %w", args[0], err)

@@ -36,6 +36,8 @@ func (a *app) rateAt() *cobra.Command {
 
 const fromHelp = "date, or date and time, in the time zone of the table's calendar (default: now)"
 
+const keepHelp = "make the same change in each version that is scheduled for a later time"
+
 func (a *app) rateSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set TABLE PREFIX PRICE", Short: "Set the price per minute of one prefix",
@@ -47,7 +49,7 @@ func (a *app) rateSet() *cobra.Command {
 			"  tandem rate set std 4420 0.25 --class Non-EEA --origins \"not 33,43,49\" --kind surcharge",
 	}
 	read := changeFlags(cmd)
-	a.inTable(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
+	a.changingRates(cmd, 2, func(ctx context.Context, c *client.Client, table string, args []string) error {
 		code := args[0]
 		s, err := read(args[1])
 		if err != nil {
@@ -68,6 +70,9 @@ func (a *app) rateSet() *cobra.Command {
 		if what += rateTerms(rate); s.From != "" && !rate.From.After(time.Now()) {
 			what += "; past calls keep their charges until you run tandem rate rerate"
 		}
+		if !rate.Until.IsZero() && !s.Keep {
+			what += "; scheduled rates then replace this price (--keep also changes scheduled versions)"
+		}
 		if rate.NotBarred != "" {
 			what += fmt.Sprintf("; at feature level 1, the lock does not bar the calls that have their own price (%s): "+
 				"lock those rates too, use a number list, or finish the upgrade", rate.NotBarred)
@@ -82,6 +87,7 @@ func changeFlags(cmd *cobra.Command) func(price string) (client.RateChange, erro
 	var s client.RateChange
 	f := cmd.Flags()
 	f.StringVar(&s.From, "from", "", fromHelp)
+	f.BoolVar(&s.Keep, "keep", false, keepHelp)
 	f.StringVar(&s.Period, "hours", "", "apply the price only in these hours, such as \"mon-fri 08:00-18:00\", or in a period of the table's calendar")
 	f.StringVar(&s.Class, "class", "", classHelp)
 	f.StringVar(&s.Origins, "origins", "", "create or replace the origin group of --class with these caller `prefixes`, such as 33,43,49")
@@ -159,8 +165,9 @@ func (a *app) rateClose() *cobra.Command {
 	from := cmd.Flags().String("from", "", fromHelp)
 	hours := cmd.Flags().String("hours", "", "remove only the rate for these hours")
 	class := cmd.Flags().String("class", "", classHelp)
-	a.inTable(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
-		done, err := c.CloseRate(ctx, table, args[0], *from, *hours, *class)
+	keep := cmd.Flags().Bool("keep", false, keepHelp)
+	a.changingRates(cmd, 1, func(ctx context.Context, c *client.Client, table string, args []string) error {
+		done, err := c.RemoveRate(ctx, table, args[0], client.RateChange{From: *from, Period: *hours, Class: *class, Keep: *keep})
 		if err != nil {
 			return fmt.Errorf("price of %s not removed: %w", args[0], err)
 		}
@@ -174,6 +181,9 @@ func (a *app) rateClose() *cobra.Command {
 			what += fmt.Sprintf("; its calls are barred by the locked prefix %s", now.Prefix)
 		default:
 			what += fmt.Sprintf("; its calls cost %s per minute, as prefix %s", now.Price, now.Prefix)
+		}
+		if !done.Until.IsZero() {
+			what += fmt.Sprintf("; on %s, a scheduled version gives it a rate again (--keep also changes scheduled versions)", done.Until.Local().Format("2006-01-02 15:04 MST"))
 		}
 		return a.Changed(cli.Change{What: what, Index: done.Index, Undo: rateUndo(table, args[0], done.Undo), Object: done})
 	})
@@ -222,17 +232,10 @@ func (a *app) rateDiff() *cobra.Command {
 			return err
 		}
 		type D = client.RateDifference
-		show := func(rates []client.Rate) any {
-			parts := make([]string, 0, len(rates))
-			for _, r := range rates {
-				parts = append(parts, fmt.Sprintf("%s%s %d/%d%s", r.Price, plusFee(r), r.First, r.Next, rateTerms(r)))
-			}
-			return strings.Join(parts, "; ")
-		}
 		return cli.Listing(a.Session, items, *limit, []render.Column[D]{
 			cli.Col("PREFIX", func(d D) any { return d.Prefix }),
-			cli.Col("OLD", func(d D) any { return show(d.Old) }),
-			cli.Col("NEW", func(d D) any { return show(d.New) }),
+			cli.Col("OLD", func(d D) any { return ratesText(d.Old) }),
+			cli.Col("NEW", func(d D) any { return ratesText(d.New) }),
 		})
 	})
 	return cmd
@@ -241,11 +244,12 @@ func (a *app) rateDiff() *cobra.Command {
 func (a *app) rateRollback() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback TABLE", Short: "Restore the previous version of a rate table, or withdraw a future version",
-		Long: "Restores the previous version of a rate table. To undo the rollback, run the command again.\n" +
+		Long: "Restores the previous version of a rate table. This also reverts the prices that were set by hand since the last import.\n" +
+			"To undo the rollback, run the command again.\n" +
 			"With --version, it instead cancels a scheduled version, together with all later changes to that version.",
 	}
 	version := cmd.Flags().Uint64("version", 0, "future version to withdraw")
-	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
+	a.changingRates(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
 		t, r, err := c.RollbackRates(ctx, table, *version)
 		if err != nil {
 			return fmt.Errorf("rate table %q not changed: %w", table, err)

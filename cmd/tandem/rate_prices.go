@@ -63,8 +63,9 @@ func (a *app) rateList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list TABLE", Short: "List the current rates of a rate table"}
 	prefix := cmd.Flags().String("prefix", "", "only rates whose prefix starts with these digits")
 	limit := cmd.Flags().Int("limit", 100, "maximum number of rates; 0 lists all")
+	scheduled := cmd.Flags().Bool("scheduled", false, "also list the rates of scheduled versions, with the dates between which each rate applies")
 	a.inTable(cmd, 0, func(ctx context.Context, c *client.Client, table string, _ []string) error {
-		q := client.RateQuery{Page: cli.Page(*limit), Table: table, Prefix: *prefix}
+		q := client.RateQuery{Page: cli.Page(*limit), Table: table, Prefix: *prefix, Scheduled: *scheduled}
 		items, err := cli.Collect(*limit, client.Each(ctx, q, c.Rates))
 		if err != nil {
 			return err

@@ -27,6 +27,12 @@ func (a *app) simulation(cmd *cobra.Command, run func(context.Context, *client.C
 	f.StringVar(&s.MappingGateway, "mapping-gateway", "", "simulate a call from this mapping gateway, or from phone:NUMBER")
 	f.StringVar(&s.Caller, "caller", "", "caller's number")
 	f.StringVar(&s.Codec, "codec", "", "codec that the caller offers, such as G729")
+	f.StringVar(&s.Credential, "credential", "", "`ID` of the short-lived credential with which a browser calls as the phone")
+	f.StringVar(&s.Start, "start", "", "how the call starts: dialled, api, or external for a call that another switch has carried (default: dialled)")
+	f.StringVar(&s.RoutingGateway, "routing-gateway", "", "simulate a test call through this routing gateway")
+	f.StringVar(&s.Then, "then", "", "what happens next: dial, transfer, caller-transfer, callee-transfer, redirect or replace")
+	f.StringVar(&s.ThenCallee, "then-callee", "", "`number` that a voice menu dials, or to which the call is transferred or redirected")
+	f.StringVar(&s.Card, "card", "", "`ID` of the calling card whose PIN the caller enters")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, args []string) error {
 		if s.Account == "" && s.Source == "" && s.MappingGateway == "" {
 			return cli.BadUsage("the origin of the call is missing: add --account, --from or --mapping-gateway")
@@ -57,8 +63,17 @@ func (a *app) simulate(ctx context.Context, c *client.Client, s client.SimulateR
 			cli.Col("CALLEE", func(s client.Simulation) any { return s.Callee }),
 		})
 	}
-	tried := candidates(sim)
-	if _, err := fmt.Fprint(a.Out, simulated(p, sim)); err != nil || len(tried) == 0 {
+	err = a.showSimulated("", sim.SimulatedCall, sim.Lookups)
+	for i, next := range sim.Following {
+		err = cmp.Or(err, a.showSimulated(fmt.Sprintf("\ncall %-4d follows call %d: %s\n", i+2, next.From+1, next.Cause), next.SimulatedCall, nil))
+	}
+	return err
+}
+
+// showSimulated prints the decision about one call below a heading.
+func (a *app) showSimulated(heading string, sim client.SimulatedCall, lookups []string) error {
+	p, tried := a.Printer(), candidates(sim)
+	if _, err := fmt.Fprint(a.Out, heading, simulated(p, sim, lookups)); err != nil || len(tried) == 0 {
 		return err
 	}
 	return render.List(p, tried, []render.Column[candidate]{
@@ -83,12 +98,18 @@ type candidate struct {
 	place, verdict string
 }
 
-func candidates(sim client.Simulation) []candidate {
+func candidates(sim client.SimulatedCall) []candidate {
 	var out []candidate
 	for i, c := range sim.Candidates {
 		verdict := "then"
 		if i == 0 {
 			verdict = "try first"
+		}
+		if target := targetText(c); target != "" {
+			verdict += ": " + target
+		}
+		if c.Backup {
+			verdict += ", as a backup"
 		}
 		if c.Protocol == "h323" {
 			verdict += ", over H.323"
@@ -111,10 +132,24 @@ func candidates(sim client.Simulation) []candidate {
 	return out
 }
 
+// targetText says what a route leads to, or returns "" for a carrier.
+func targetText(c client.Candidate) string {
+	text := strings.Replace(map[string]string{
+		client.TargetTrunk: "the customer's trunk %s", client.TargetAgent: "voice agent %s", client.TargetPhone: "ring phone %s",
+		client.TargetForward: "forward to %s", client.TargetDID: "DID %s", client.TargetDelivery: "pass on to %s",
+		client.TargetMenu: "voice menu %s", client.TargetCards: "calling cards at %s", client.TargetEcho: "echo test at %s",
+		client.TargetVoicemail: "voicemail of phone %s", client.TargetReplace: "replace the earlier call", client.TargetExternal: "another switch",
+	}[c.Target], "%s", c.Name, 1)
+	if c.Follows != 0 {
+		text += fmt.Sprintf(" (call %d)", c.Follows+1)
+	}
+	return text
+}
+
 // unless returns the value to show in a cell of a gateway's table row. This is v, or nil (an empty cell) if the route
-// simulation skips the gateway.
+// simulation skips the gateway, or if no carrier is paid for the route.
 func (c candidate) unless(v any) any {
-	if c.place == "-" {
+	if c.Carrier == "" {
 		return nil
 	}
 	return v
@@ -122,7 +157,7 @@ func (c candidate) unless(v any) any {
 
 func channels(c candidate) any {
 	switch {
-	case c.place == "-":
+	case c.place == "-", c.Gateway == "", strings.Contains(c.Gateway, ":"): // only routing gateways have channels
 		return nil
 	case c.MaxCalls == 0:
 		return fmt.Sprint(c.Live)
@@ -131,13 +166,16 @@ func channels(c candidate) any {
 }
 
 // simulated prints the routing decisions of a simulated call, followed by the candidate gateways.
-func simulated(p render.Printer, s client.Simulation) string {
+func simulated(p render.Printer, s client.SimulatedCall, lookups []string) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	if s.Account != "" {
-		line("account", "%s through %s, %s %s available", s.Account, s.MappingGateway, p.Text(s.Available), s.Currency)
+		line("account", "%s, %s %s available", strings.TrimSuffix(s.Account+" through "+s.MappingGateway, " through "), p.Text(s.Available), s.Currency)
+	}
+	if len(s.Exempt) > 0 {
+		line("kind", "%s (exempt from: %s)", strings.Join(s.Kinds, ", "), strings.Join(s.Exempt, ", "))
 	}
 	if s.Protocol == "h323" {
 		line("protocol", "the call arrives over H.323")
@@ -147,7 +185,7 @@ func simulated(p render.Printer, s client.Simulation) string {
 		if s.Emergency {
 			line("emergency", "this is an emergency call, so balances, limits and blacklists do not stop it")
 		}
-		for _, l := range s.Lookups {
+		for _, l := range lookups {
 			line("lookup", "%s", l)
 		}
 		if s.DID != "" {
@@ -171,6 +209,9 @@ func simulated(p render.Printer, s client.Simulation) string {
 		line("order", "%s", s.Order)
 	}
 	verdict := p.Good("the call would be tried")
+	if s.DeadEnd {
+		verdict = p.Bad("the call would be admitted, but each call that it starts would be refused")
+	}
 	if s.Code != "ok" {
 		verdict = p.Bad("refused: " + s.Code)
 		if s.SIPStatus != 0 {

@@ -156,8 +156,10 @@ func (a *app) simulateAll(ctx context.Context, c *client.Client, s client.Simula
 		if sim.Rate != nil {
 			row.Sell = &sim.Rate.Price
 		}
-		if sim.Code == "ok" {
-			row.Gateway, row.Profit = sim.Candidates[0].Gateway, sim.Candidates[0].Profit
+		if sim.DeadEnd {
+			row.Code = "dead-end"
+		} else if sim.Code == "ok" && len(sim.Candidates) > 0 { // the account of a carrier has no routes
+			row.Gateway, row.Profit = cmp.Or(sim.Candidates[0].Gateway, sim.Candidates[0].Target), sim.Candidates[0].Profit
 		}
 		rows = append(rows, row)
 		if row.Profit != nil {

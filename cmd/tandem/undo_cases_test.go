@@ -119,7 +119,7 @@ func signingFlags(flag string, withKey bool) string {
 
 // shorthandValues holds a value for each flag of create and set that is not a setting.
 var shorthandValues = map[string]string{
-	"decimals": "4", "fee-unit": "0.05", "threshold": "1",
+	"dry-run": "true", "decimals": "4", "fee-unit": "0.05", "threshold": "1",
 	"column": "price=2", "ignore-column": "Quality", "ignore-note": "Total: *", "sheet": "Rates", "increments": "60/60", "country-code": "44",
 	"dates": "day-month-year", "date-zone": "+01:00", "decimal": "point", "dash": "range", "separator": "comma", "heading": "1", "encoding": "utf-8",
 }
@@ -151,6 +151,7 @@ var undoCases = []struct {
 		flagValues{
 			"from": {"2090-01-01"}, "hours": {"08:00-18:00"}, "class": {"invalid", "invalid --kind surcharge"}, "origins": {"33"}, "kind": {"locked"},
 			"sections": {"30=0.1"}, "increments": {"30/6"}, "connect-fee": {"0.02"}, "area": {"London"}, "minimum": {"30"}, "free": {"3"},
+			"keep": {"true"}, "dry-run": {"true"},
 		},
 	},
 	{
@@ -167,7 +168,7 @@ var undoCases = []struct {
 	{
 		"rateRollback", []string{"rate rollback std"},
 		[]string{"rate import std next.csv\nrate set std 44 0 --kind locked", "rate set std 44 0.01\nrate import std deck.csv\nrate table set std --notice-days 7"},
-		flagValues{"version": {"1"}},
+		flagValues{"version": {"1"}, "dry-run": {"true"}},
 	},
 	{
 		"blacklistAdd allow allowNetwork blacklistRemove disallow",
@@ -197,8 +198,8 @@ var undoCases = []struct {
 	{"counterEntry", []string{"account zero acme", "account payment undo 1"}, nil, paymentValues},
 	{"save", []string{"rate calendar set spare", "rate calendar set x"}, nil, flagValues{"zone": {"+01:00"}, "periods": {"night=00:00-06:00"}, "special": {"2090-12-25"}}},
 	{"accountLock", []string{"account lock acme", "account unlock acme"}, []string{"account lock acme"}, nil},
-	{"save", []string{"gateway disable out", "gateway enable out"}, []string{"gateway disable out"}, flagValues{"role": {"routing"}}},
-	{"paramSet", []string{"param set TIME_ZONE +01:00"}, []string{"param set TIME_ZONE -- -05:00"}, nil},
+	{"save", []string{"gateway disable out", "gateway enable out"}, []string{"gateway disable out"}, flagValues{"role": {"routing"}, "dry-run": {"true"}}},
+	{"paramSet", []string{"param set TIME_ZONE +01:00"}, []string{"param set TIME_ZONE -- -05:00"}, flagValues{"dry-run": {"true"}}},
 	{
 		"alarmRaise alarmSet", []string{"alarm raise ups-1 battery", "alarm ack 1", "alarm silence 1"},
 		[]string{"alarm raise ups-1 battery", "alarm raise ups-1 battery\nalarm ack 1 --note mine", "alarm raise ups-1 battery\nalarm ack 1\nalarm reopen 1 --note again"},

@@ -92,6 +92,8 @@ type State struct {
 	cdrs      []CDR // CDRs written by the log entry that is being applied
 	freeCDR   *CDR  // memory for the next CDR, to which nothing else refers; may be nil
 
+	imagined map[core.CallID]*Call // the simulated calls of a reader; see [State.Explore]
+
 	hangUps    table.Table[string, hangUp]
 	hangUpWork entryWork
 

@@ -53,6 +53,8 @@ type decision struct {
 	detail string
 	tx     *core.Tx // nil in a simulation, which changes no counters
 
+	replayed bool // the request repeats a past call; see [State.Reroute]
+
 	// These fields say what the callee is, if it is one of our own numbers.
 	calledPhone *directory.Phone // for a DID: the phone that is its target
 	access      Access
@@ -93,18 +95,21 @@ type step struct {
 // The stages of the pipeline. Their order depends on how expensive the checks are, and on how much a rejection would
 // reveal to the caller.
 var (
-	// callerSteps resolve the numbers and check the caller. They need no answers from lookup servers.
-	callerSteps = []step{
+	// planSteps resolve the numbers.
+	planSteps = []step{
 		{RuleDialPlan, (*admission).applyDialPlan},
 		{0, (*admission).addSteering},
 		{0, (*admission).applyNumberingPlans},
 		{RuleEmergency, (*admission).findEmergency},
 		{0, (*admission).checkStanding},
 		{0, (*admission).findOnNet},
+	}
+	// callerSteps resolve the numbers and check the caller. They need no answers from lookup servers.
+	callerSteps = slices.Concat(planSteps, []step{
 		{RuleBlacklist, (*admission).checkWhite},
 		{RuleLocks, (*admission).checkLocks},
 		{RuleSource, (*admission).checkSource},
-	}
+	})
 	identitySteps = []step{
 		{0, (*admission).checkLoop},
 		{0, (*admission).checkForwarding},
@@ -335,7 +340,7 @@ func (s *admission) findCarriers(d *decision) {
 		d.order = cmp.Or(d.device.Order, d.order)
 	}
 	w.index.Select(&s.selection, route.Query{
-		Callee: d.routed(), Order: d.order, Serial: s.env.Head.Calls, Explain: d.tx == nil,
+		Callee: d.routed(), Order: d.order, Serial: s.env.Head.Calls, Explain: d.tx == nil && !d.replayed,
 	}, w)
 	d.routes, d.hasBlacklist = w.candidates(s.selection.Candidates), w.hasBlacklist
 	for _, k := range s.selection.Skipped {

@@ -31,7 +31,10 @@ func (c *Call) CredentialOf(leg Legs) string {
 	return c.candidate().Flow.Credential
 }
 
-const notItsCall = "a short-lived credential can replace only its own calls"
+const (
+	notItsCall             = "a short-lived credential can replace only its own calls"
+	noCallbackByCredential = "a short-lived credential cannot request a callback"
+)
 
 // mayReplace reports whether a party with the given credential, or "" for none, may name a leg in a Replaces header.
 func (s *State) mayReplace(credential string, of CallLeg) bool {

@@ -67,7 +67,7 @@ func (s *admission) checkCapacity(d *decision) {
 // These calls belong to the same conversation as the call that they wait for, so they must not use up its limits.
 func (s *State) countWaiting(c *Call, match func(*Call) bool) (n uint32) {
 	for i := 0; c != nil && i <= maxChain; i++ {
-		if match(c) {
+		if match(c) && s.imagined[c.ID] == nil { // no counter includes a simulated call
 			n++
 		}
 		c = s.forwardedFrom(c)

@@ -60,6 +60,8 @@ func (r *Referral) Fields(c *wire.Codec) {
 	c.U16(&r.Status)
 }
 
+const mayNotTransfer = "this phone or gateway may not transfer calls"
+
 // ReferCall starts a transfer. A new call is checked and charged like a call that the transferring party has dialled.
 // The existing calls keep their payers, and keep counting toward their limits, until they end.
 func (s *State) ReferCall(tx *core.Tx, b *ReferCall) Result {
@@ -84,7 +86,7 @@ func (s *State) ReferCall(tx *core.Tx, b *ReferCall) Result {
 	case stays.talksToAgent() && (b.Replaces == core.CallID{} || b.consultation(s, c) != nil):
 		return refuse(core.Conflict, "a voice agent can be transferred only to an answered call")
 	case !allowed:
-		return refuse(core.CalleeForbidden, "this phone or gateway may not transfer calls")
+		return refuse(core.CalleeForbidden, mayNotTransfer)
 	case !s.mayReplace(c.CredentialOf(b.By), CallLeg{b.Replaces, b.Replaced}):
 		return refuse(core.CalleeForbidden, notItsCall)
 	}

@@ -108,6 +108,7 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 		}
 		f.Demoted = g.TripReason() != route.Usable
 	}
+	f.Demoted = f.Demoted || g.Backup
 	if w.d.is(KindEmergency) && w.s.env.Since(core.LevelNoSecondSwitch) { // a locked carrier is the call's last resort
 		carrier := w.s.ledger.FindAccount(g.Account)
 		f.Demoted = f.Demoted || carrier != nil && w.s.ledger.ClosedCarrier(carrier)
@@ -125,7 +126,11 @@ func (w *routing) unavailable(g *directory.RoutingGateway, timed *directory.Time
 			return route.NotAllowed
 		}
 	}
-	if limit := w.s.directory.LimitReached(g, timed, nil); limit != route.Usable && (w.d.applies(RuleCarrierPolicy) || w.d.flags&FlagBeyondAllowance != 0) {
+	limit := w.s.directory.LimitReached(g, timed, nil)
+	if w.d.replayed && limit != route.Closed { // the load of this moment says nothing about a whole day
+		limit = route.Usable
+	}
+	if limit != route.Usable && (w.d.applies(RuleCarrierPolicy) || w.d.flags&FlagBeyondAllowance != 0) {
 		return limit
 	}
 	if g.Login.Dynamic && w.s.directory.Unregistered(g) {

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"slices"
 	"time"
 
 	"tandem/billing"
@@ -21,7 +22,9 @@ type Explanation struct {
 	Account        string
 	Caller         string // normalised and rewritten by the mapping gateway
 	Callee         string
+	Kinds          Kinds
 	Emergency      bool
+	Access         string // the access number that the call reaches, if any
 	DID            string // see CDR.DID
 	RateTable      string
 	RateVer        uint64
@@ -40,7 +43,7 @@ type Explanation struct {
 	Order          route.Order
 	Profile        directory.Profile   // of the mapping gateway or calling phone
 	Media          directory.MediaMode // of the mapping gateway or calling phone
-	Merits         []RankValues        // one for each candidate that is a gateway
+	Merits         []RankValues        // one for each candidate; zero unless it is a routing gateway
 }
 
 // CarrierTime returns a carrier's rate for a call at the given time, and the talk time that the operator can still
@@ -76,23 +79,24 @@ type RankValues struct {
 // Simulate explains how a StartCall from the given node would be decided at the given time. It runs the same code as
 // Apply but changes nothing.
 func (s *State) Simulate(b StartCall, node core.NodeID, at core.Time) Explanation {
-	return s.admission.reader(at).simulate(b, node)
+	r := s.admission.reader(at)
+	return r.explain(r.decide(r.requestInvite(nil, &b, node)))
 }
 
-func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
-	d := s.decide(s.requestInvite(nil, &b, node))
+// explain describes the decision that a reader has just made.
+func (s *admission) explain(d *decision) Explanation {
 	x := Explanation{
 		Code: d.code, Refusal: s.env.Params.Refusal(d.code), Detail: d.detail, Caller: d.caller, Callee: d.callee,
-		Emergency: d.is(KindEmergency),
+		Kinds: d.kinds, Emergency: d.is(KindEmergency),
 		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area, RatePeriod: d.price.Period, Rate: d.price.Rate,
 		Candidates: d.routes, Skipped: d.skipped, Reserved: d.quota.Reserved, Talk: d.quota.Granted, Prepaid: d.quota.Prepaid, MaxLength: d.maxLength,
 		Ported: d.ported, Order: d.order,
 	}
-	if chosen := s.selection.Candidates; len(chosen) > 0 {
-		// Skip the gateways at the start of the list that their own blacklists have excluded from the route.
-		for _, c := range chosen[len(chosen)-len(d.routes):] {
-			x.Merits = append(x.Merits, s.routing.rankValues(c))
-		}
+	if d.access.Found {
+		x.Access = d.numbers.Callee.Number
+	}
+	for i := range d.routes {
+		x.Merits = append(x.Merits, s.rankValues(d, d.routes[i].Gateway))
 	}
 	for i, k := range x.Skipped { // a price that depends on the caller is hard to find by hand
 		if k.Reason == route.Loss.String() {
@@ -111,14 +115,22 @@ func (s *admission) simulate(b StartCall, node core.NodeID) Explanation {
 	return x
 }
 
-func (w *routing) rankValues(c route.Candidate) RankValues {
-	g := w.s.directory.FindRoutingGateway(c.ID)
-	m := RankValues{Quality: directory.Quality{Gateway: c.ID, Counts: w.s.directory.RankingCounts(c.ID, w.d.routed())}, Trouble: g.Poor()}
-	if c.Despite != route.Usable {
-		m.Trouble = c.Despite.String()
+// rankValues returns the values of one route of a decision. Only a gateway that route selection has chosen has a profit.
+func (s *admission) rankValues(d *decision, gateway string) RankValues {
+	g := s.directory.FindRoutingGateway(gateway)
+	if g == nil {
+		return RankValues{}
 	}
-	if cost := w.quoteOne(g).cost; cost.Unknown == route.Usable {
-		m.Profit = new(w.revenue - cost.Caller)
+	m := RankValues{Quality: directory.Quality{Gateway: g.ID, Counts: s.directory.RankingCounts(g.ID, d.routed())}, Trouble: g.Poor()}
+	i := slices.IndexFunc(s.selection.Candidates, func(c route.Candidate) bool { return c.ID == g.ID })
+	if i < 0 || d.order == (route.Order{}) {
+		return m
+	}
+	if despite := s.selection.Candidates[i].Despite; despite != route.Usable {
+		m.Trouble = despite.String()
+	}
+	if cost := s.routing.quoteOne(g).cost; cost.Unknown == route.Usable {
+		m.Profit = new(s.routing.revenue - cost.Caller)
 	}
 	return m
 }

@@ -117,7 +117,7 @@ func (s *State) carryOut(tx *core.Tx, cmd *core.Command, d *decision) Result {
 	s.recordScreening(tx, d)
 	if d.code == core.CalleeBusy && d.access.CallsBack {
 		decided := d.detail // the result stays as a simulation predicts it, and the CDR gets the outcome of the request
-		d.detail = "a short-lived credential cannot request a callback"
+		d.detail = noCallbackByCredential
 		if d.credential == "" {
 			d.detail = s.services.RequestCallback(tx, d.numbers.Callee.Number, d.caller, d.mappingGateway, b.Answers)
 		}
@@ -142,38 +142,15 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		a.InvalidCalls = 0
 	}
 	s.directory.EnterIngress(tx, d.mappingGateway, d.phoneNumber(), b.Source)
-	c := s.live.Put(b.Call, Call{
-		ID: b.Call, Owner: cmd.Origin.Node, Incarnation: cmd.Origin.Incarnation, Epoch: 1, State: CallStarting,
-		Kinds: d.kinds, Account: a.ID, MappingGateway: d.mappingGateway, Phone: d.phoneNumber(), Entry: d.entry, Origin: d.origin,
-		Source: b.Source, SourceVia: b.SourceVia,
-		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), SIPCallID: b.SIPCallID,
-		Candidates: d.routes, Skipped: d.skipped,
-		Rate: d.price.Rate.Since(at.Sub(s.env.Now)), RatePeriod: d.price.Period,
-		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area,
-		Currency: a.Currency, Reserved: d.quota.Reserved, QuotaSeq: 1, Granted: d.quota.Granted, LastGrant: d.quota.Last,
-		TaxRate: d.tax, Resellers: d.resellers, Rating: s.admission.ratingOf(d),
-		MaxLength: d.maxLength, MediaMode: directory.MediaMustOn,
-		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
-		Owners: []Owner{{Node: cmd.Origin.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags,
-		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.steeringPrefix(),
-		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
-		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld, Marked: d.marked, Credential: d.credential,
-	})
+	c := s.live.Put(b.Call, s.newCall(cmd.Origin, b, d, at))
+	s.describeCaller(c, d)
 	if d.allowed > 0 {
 		s.directory.UseCredential(tx, d.phone.Number, d.credential)
 	}
 	if prefix := s.admission.saleOf(d).TechPrefix; prefix != "" && d.is(KindEmergency) && s.env.Since(core.LevelRatingRuns) {
 		c.Lookup.Other = &cdrs.Numbers{TechPrefix: prefix} // the call is not priced again at its answer
 	}
-	if in := d.device; d.is(fromDevice) {
-		c.MediaMode, c.Policy, c.NAT, c.Profile = in.Media, in.Source, in.NAT, s.directory.PinnedProfile(in.LegProfile())
-	} else if d.is(hops) {
-		c.Profile = *d.profile
-	}
 	s.stir.Use(tx, c.Identity, s.ledger.TenantOf(c.Account).Branch)
-	if given := d.numbers.Caller.Received; given != d.caller {
-		c.GivenCaller = given
-	}
 	if b.SourceVia != "udp" || b.Phone != "" || b.MappingGateway != "" || d.is(hops) {
 		c.Flags |= FlagProven
 	}
@@ -199,6 +176,39 @@ func (s *State) open(tx *core.Tx, cmd *core.Command, b *StartCall, d *decision, 
 		s.live.Edit(s.original(c).ID).ForwardedCalls++
 	}
 	return c
+}
+
+// newCall returns the record of an admitted call. [State.describeCaller] completes it.
+func (s *State) newCall(by core.Origin, b *StartCall, d *decision, at core.Time) Call {
+	return Call{
+		ID: b.Call, Owner: by.Node, Incarnation: by.Incarnation, Epoch: 1, State: CallStarting,
+		Kinds: d.kinds, Account: d.account.ID, MappingGateway: d.mappingGateway, Phone: d.phoneNumber(), Entry: d.entry, Origin: d.origin,
+		Source: b.Source, SourceVia: b.SourceVia,
+		Caller: d.caller, Callee: d.callee, RawCaller: d.rawCaller, RawCallee: d.recordedCallee(), SIPCallID: b.SIPCallID,
+		Candidates: d.routes, Skipped: d.skipped,
+		Rate: d.price.Rate.Since(at.Sub(s.env.Now)), RatePeriod: d.price.Period,
+		RateTable: d.price.Table, RateVer: d.price.Version, RatePrefix: d.price.Prefix, Area: d.price.Area,
+		Currency: d.account.Currency, Reserved: d.quota.Reserved, QuotaSeq: 1, Granted: d.quota.Granted, LastGrant: d.quota.Last,
+		TaxRate: d.tax, Resellers: d.resellers, Rating: s.admission.ratingOf(d),
+		MaxLength: d.maxLength, MediaMode: directory.MediaMustOn,
+		Started: at, Alive: at, Invite: b.Invite, Offer: b.Offer, CallerMedia: b.MediaAddr,
+		Owners: []Owner{{Node: by.Node, Epoch: 1, Since: s.env.Now}}, Flags: d.flags,
+		ServiceAddr: b.ServiceAddr, Ported: d.ported, FraudRules: d.fraud.Rules, Steering: d.steeringPrefix(),
+		Forwarders: d.forwarders, Forwarded: b.Forwarded, Target: b.Target, Stored: b.Stored, Identity: d.identity.Stored(),
+		DID: d.didID(), Supplier: d.supplier(), Withheld: d.withheld, Marked: d.marked, Credential: d.credential,
+	}
+}
+
+// describeCaller copies the settings of the caller's leg, and the caller number as it was received, to a new call.
+func (s *State) describeCaller(c *Call, d *decision) {
+	if in := d.device; d.is(fromDevice) {
+		c.MediaMode, c.Policy, c.NAT, c.Profile = in.Media, in.Source, in.NAT, s.directory.PinnedProfile(in.LegProfile())
+	} else if d.is(hops) {
+		c.Profile = *d.profile
+	}
+	if given := d.numbers.Caller.Received; given != d.caller {
+		c.GivenCaller = given
+	}
 }
 
 // refuseCall writes the CDR of a rejected call if the system parameters require one. It also remembers the rejection

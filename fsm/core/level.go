@@ -103,6 +103,9 @@ const (
 	LevelDeltas Gate = 2
 	// LevelJoinedAt records when an attended transfer has joined two calls, so that their parties hear the recording announcement.
 	LevelJoinedAt Gate = 2
+	// LevelBackupRoutes adds the setting backup of a routing gateway. The API enforces it too, because nodes of level 1 cannot
+	// read the setting.
+	LevelBackupRoutes Gate = 2
 	// LevelRatingRuns stores with each answered call the numbers of its price lookups, so that it can be rated again.
 	LevelRatingRuns Gate = 2
 	// LevelFinalDelivery ends the retries of an alarm mail that a server has rejected permanently.

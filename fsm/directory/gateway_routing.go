@@ -74,6 +74,7 @@ type RoutingGateway struct {
 	Spread      time.Duration // calls are cut at random up to this long before MaxDuration
 
 	AllowUnknownCost bool
+	Backup           bool // ranks after all other gateways, whatever the route order says
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live         uint32
@@ -212,7 +213,8 @@ func (g *RoutingGateway) describeSelection(d *schema.Description) {
 			"example from a gateway for 4420 to a gateway for 44").
 		Label("Fallback to shorter prefixes").Default("continue").VOS("prefixStyle")
 	schema.Add(d, 62, "priority", &g.Priority, core.PriorityRank,
-		"Gateways with a lower number are tried first").
+		"A lower number is tried first, but only among gateways that are equal in the earlier keys of the route order. "+
+			"By default, a longer matching prefix wins over any priority. For a backup carrier, use the backup setting").
 		Label("Route priority").Default("0").Basic()
 	schema.Add(d, 63, "own_blacklist", &g.Standalone, schema.Bool,
 		"Keep a separate dynamic blacklist for this gateway. A number on that blacklist is blocked only on this "+
@@ -248,6 +250,9 @@ func (g *RoutingGateway) describeSelection(d *schema.Description) {
 	schema.Add(d, 73, "allow_unknown_cost", &g.AllowUnknownCost, schema.Bool,
 		"Use this gateway even if the carrier's rate table has no rate for the called number, or if an exchange rate is missing").
 		Label("Allow an unknown cost")
+	schema.Add(d, 79, "backup", &g.Backup, schema.Bool,
+		"Try this gateway only after the other gateways for the number, even if it has a longer prefix or a lower price").
+		Label("Use only as backup").Basic()
 	schema.Add(d, 80, "caller_pool", &g.Pool.List, core.ListRef,
 		"Replace the caller ID with a number from this number list (the caller ID pool). Number groups in the "+
 			"list also supply numbers").
@@ -329,6 +334,9 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 		return core.Invalidf("duration_spread", "%s must be shorter than max_duration", g.Spread)
 	case err != nil:
 		return core.Reject(core.Invalid, err.Error())
+	}
+	if r := core.CheckLevel(g, s.env.Head.Level); g.Backup && r.Code != core.OK {
+		return r
 	}
 	if r := s.checkStream(g, old); r.Code != core.OK {
 		return r

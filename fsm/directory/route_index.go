@@ -48,13 +48,17 @@ func (x *RouteIndex) enter(g *RoutingGateway, data RouteData) route.Gateway {
 	}
 	x.refs[g.ID] = route.Ref(len(x.RouteData))
 	x.CarrierOf, x.RouteData = append(x.CarrierOf, x.carriers[g.Account]), append(x.RouteData, data)
-	return route.Gateway{ID: g.ID, Prefixes: g.Prefixes, Terminate: g.Mode == PrefixTerminate, Fixed: len(g.TimeRules) == 0, Priority: g.Priority}
+	return route.Gateway{
+		ID: g.ID, Prefixes: g.Prefixes, Priority: g.Priority,
+		Terminate: g.Mode == PrefixTerminate && !g.Backup, // a backup must not hide the gateways that come before it
+		Fixed:     len(g.TimeRules) == 0 && !g.Backup,
+	}
 }
 
 // indexedLike reports whether two versions of a gateway have the same place in a [RouteIndex].
 func (g *RoutingGateway) indexedLike(o *RoutingGateway) bool {
 	return g.Account == o.Account && g.Mode == o.Mode && g.Priority == o.Priority && len(g.TimeRules) == len(o.TimeRules) &&
-		slices.Equal(g.Prefixes, o.Prefixes) && slices.Equal(g.Rules.CalleePlan, o.Rules.CalleePlan)
+		g.Backup == o.Backup && slices.Equal(g.Prefixes, o.Prefixes) && slices.Equal(g.Rules.CalleePlan, o.Rules.CalleePlan)
 }
 
 // setRouteData derives a gateway's routing data again, and adds the gateway to the index if it is missing there.

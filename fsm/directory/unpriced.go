@@ -52,6 +52,9 @@ func (g *RoutingGateway) NeedsLevel() core.Gate {
 	if g.AllowUnknownCost {
 		return core.LevelUnknownCost
 	}
+	if g.Backup {
+		return core.LevelBackupRoutes
+	}
 	if g.Stream != (Stream{}) {
 		return core.LevelStreams
 	}

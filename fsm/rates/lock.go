@@ -115,6 +115,14 @@ func (s *State) locksAfter(table string, old []RateRow, row RateRow, closing boo
 	return rows, false
 }
 
+// OnlyLock reports whether a change at the given log time only sets or lifts a lock, which belongs to no version of its table.
+func (s *State) OnlyLock(b *SetRate, at core.Time) bool {
+	row := b.Row
+	row.From = max(row.From, core.InstantOf(at))
+	_, only := s.locksAfter(b.Table, s.lockRows(b.Table, row.Prefix), row, b.Close)
+	return only
+}
+
 // checkLocks rejects an edit that exceeds a limit on the locks of a table. Otherwise it sets the origin groups that the
 // locks refer to. The locks keep their own copy of each group, because an import can change or drop a group.
 func (s *State) checkLocks(t *RateTable, e *edit) core.Outcome {

@@ -223,7 +223,9 @@ type server struct {
 	replaying    sync.Mutex   // allows only one blacklist dry run at a time
 	streams      atomic.Int32 // number of open event streams
 	dryRuns      dryRuns
-	within       *dryRun // not nil if this server is the API of a dry run
+	// The staff and the resellers each make one preview at a time, because it copies the state. Both have capacity 1.
+	staffPreview, tenantPreview chan struct{}
+	within                      *dryRun // not nil if this server is the API of a dry run
 
 	signIns       *rate.Limiter
 	sourceSignIns *limit.Rates
@@ -265,7 +267,7 @@ func New(cfg Config) (http.Handler, error) {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	mux.HandleFunc("/", s.notFound(mux))
-	return s.outer(s.crossOrigin(compressResponses(progress.Handler(mux), ticketPrefix))), nil
+	return s.outer(s.crossOrigin(compressResponses(progress.Handler(s.contained(mux)), ticketPrefix))), nil
 }
 
 func newServer(cfg Config) *server {
@@ -274,6 +276,8 @@ func newServer(cfg Config) *server {
 		limits:        limit.NewRates(0, 0), // set from API_RATE_LIMIT
 		numberImport:  make(chan struct{}, 1),
 		rendering:     make(chan struct{}, 1),
+		staffPreview:  make(chan struct{}, 1),
+		tenantPreview: make(chan struct{}, 1),
 		signIns:       rate.NewLimiter(rate.Every(signInEvery), 2*signInBurst),
 		sourceSignIns: limit.NewRates(rate.Every(sourceSignInEvery), signInBurst),
 		ownChanges:    limit.NewRates(rate.Every(ownChangeEvery), signInBurst),

@@ -129,23 +129,30 @@ func checkBatch(b *client.ObjectBatch) error {
 
 // serveInBatch runs one request of a batch with the credentials of the batch.
 func (s *server) serveInBatch(ctx context.Context, collection string, r *client.ObjectRequest) client.ObjectResponse {
-	outer := requesterFrom(ctx).request
-	request := (&http.Request{Method: r.Method, Host: outer.Host, RemoteAddr: outer.RemoteAddr, TLS: outer.TLS, Header: r.Header()}).WithContext(ctx)
-	request.URL = &url.URL{Path: client.Prefix + collection + "/" + r.ID, RawPath: client.Prefix + collection + "/" + url.PathEscape(r.ID)}
-	request.Body, request.ContentLength = io.NopCloser(bytes.NewReader(r.Settings)), int64(len(r.Settings))
-	for _, name := range [...]string{"Authorization", "Cookie", client.HeaderReason, client.HeaderConfirm} {
-		request.Header[name] = outer.Header[name]
-	}
-	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set(client.HeaderBatch, client.BatchGoesOn)
-	w := &batchWriter{header: http.Header{}, status: http.StatusOK}
-	s.mux.ServeHTTP(w, request)
+	target := &url.URL{Path: client.Prefix + collection + "/" + r.ID, RawPath: client.Prefix + collection + "/" + url.PathEscape(r.ID)}
+	header := r.Header()
+	header.Set("Content-Type", "application/json")
+	w := s.serveInside(ctx, r.Method, target, header, r.Settings)
 	out := client.ObjectResponse{Status: w.status, ETag: w.header.Get("ETag")}
 	out.Index, _ = strconv.ParseUint(w.header.Get(client.HeaderIndex), 10, 64) // an error has no index
 	if (r.Method == http.MethodGet || w.status != http.StatusOK) && json.Valid(w.body.Bytes()) {
 		out.Body = w.body.Bytes()
 	}
 	return out
+}
+
+// serveInside runs a request that is a part of the current request, with the same credentials.
+func (s *server) serveInside(ctx context.Context, method string, target *url.URL, header http.Header, body []byte) *batchWriter {
+	outer := requesterFrom(ctx).request
+	request := (&http.Request{Method: method, URL: target, Host: outer.Host, RemoteAddr: outer.RemoteAddr, TLS: outer.TLS, Header: header}).WithContext(ctx)
+	request.Body, request.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	for _, name := range [...]string{"Authorization", "Cookie", client.HeaderReason, client.HeaderConfirm} {
+		request.Header[name] = outer.Header[name]
+	}
+	request.Header.Set(client.HeaderBatch, client.BatchGoesOn)
+	w := &batchWriter{header: http.Header{}, status: http.StatusOK}
+	s.mux.ServeHTTP(w, request)
+	return w
 }
 
 // add prepares the commit of a change to a record that has the given revision. Below the feature level of batches, the next

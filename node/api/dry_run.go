@@ -32,7 +32,8 @@ const (
 
 // dryRunOperations lists the operations of a dry run, apart from imports and the standard operations on entities. They must
 // have no effect outside the replicated state.
-const dryRunOperations = `get-session get-readiness get-parameter set-parameter top-up list-payments account-ledger make-rate-deck reconcile-calls issue-invoice run-batch`
+const dryRunOperations = `get-session get-readiness get-parameter set-parameter top-up list-payments account-ledger make-rate-deck reconcile-calls issue-invoice run-batch
+	set-rate close-rate rollback-rates`
 
 // dryRuns holds a node's dry run. There is only one at a time, because each costs as much as the check of a snapshot.
 type dryRuns struct {
@@ -63,7 +64,7 @@ func (s *server) addDryRuns(api huma.API) {
 	begin := openapi.Tagged("cluster", openapi.Operation(api, http.MethodPost, "/dry-runs", "begin-dry-run", "Begin a dry run on a private copy of the cluster's state"))
 	begin.Description = "Send requests to the same node with /api/v1/dry-runs/{id} before their usual path, such as /api/v1/dry-runs/{id}/api/v1/accounts/acme. " +
 		"They succeed or fail as they would in the cluster, and see each other's changes, but change only the copy. " +
-		"A dry run supports objects with settings, parameters, imports, top-ups, rate decks, reconciliations and the issuing of invoices. " +
+		"A dry run supports objects with settings, parameters, imports, changes of rates, top-ups, rate decks, reconciliations and the issuing of invoices. " +
 		"A node has one dry run at a time. It ends after a minute without requests, and at the latest after an hour, or two minutes for a reseller. "
 	openapi.Register(api, begin, s.beginDryRun)
 	openapi.Register(api, openapi.Tagged("cluster", openapi.Operation(api, http.MethodDelete, "/dry-runs/{id}", "end-dry-run", "End a dry run and discard its changes")), s.endDryRun)
@@ -117,12 +118,12 @@ func (d *dryRun) copyServer(ctx context.Context) (inner *server, index uint64, e
 }
 
 // onCopy calls do with a server that changes only a private copy of the state, and returns the log index of that copy. The
-// caller must have its turn among the imports, which limits the number of such copies.
+// caller must have its turn among the imports or the previews, which limits the number of such copies.
 func (s *server) onCopy(ctx context.Context, do func(*server) error) (index uint64, _ error) {
 	if s.within != nil {
 		return 0, problem.BadField("query.dry_run", "true", "is not possible inside a dry run: leave it out")
 	}
-	d := &dryRun{real: s}
+	d := &dryRun{real: s, owner: requesterFrom(ctx).token.ID}
 	inner, index, err := d.copyServer(ctx)
 	if err != nil {
 		return 0, err

@@ -32,6 +32,8 @@ func (s *server) addFraud(api huma.API) {
 	s.addNetworkLists(api, roles)
 	openapi.Register(api, op(http.MethodGet, "/fraud-rules/{id}/dry-run", "dry-run-fraud-rule", "Show how a fraud rule "+
 		"would have affected the calls of the last day", roles...), s.dryRun)
+	openapi.Register(api, previewing(op(http.MethodPost, "/fraud-rules/{id}/preview", "preview-fraud-rule", "Show how a fraud rule "+
+		"would have affected the calls of the last day after some changes", roles...)), s.previewFraudRule)
 	openapi.Register(api, op(http.MethodGet, "/fraud-incidents", "list-fraud-incidents", "List the customers who have triggered a fraud rule"), s.incidents)
 	openapi.Register(api, op(http.MethodDelete, "/fraud-incidents/{id}", "clear-fraud-incidents", "Clear all fraud incidents of an account", roles...), s.clearIncidents)
 }
@@ -71,7 +73,6 @@ func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRu
 		return nil, s.unavailable(err)
 	}
 	for _, account := range slices.Sorted(maps.Keys(calls)) {
-		out.Body.Watched += len(calls[account])
 		var replay func([]fraud.PastCall) fraud.Finding
 		s.cfg.State.View(func(st *fsm.State) { replay = st.Fraud.Replayer(rule, account) })
 		if f := replay(calls[account]); f.At != 0 {
@@ -87,13 +88,15 @@ func (s *server) dryRun(ctx context.Context, in *getNamed) (*object[client.DryRu
 // assumed to have lasted at least this long.
 const stoppedTalk = time.Minute
 
-// watchedCalls returns the calls of the last day that a fraud rule covers, grouped by account. It also sets run.Records
-// to the number of CDRs read, and run.Since to the start of the period read.
+// watchedCalls returns the calls of the last day that a fraud rule covers, grouped by account. It also sets the
+// numbers of calls and the period in run.
 func (s *server) watchedCalls(ctx context.Context, rule *fraud.FraudRule, run *client.DryRun) (map[string][]fraud.PastCall, error) {
 	byAccount := map[string][]fraud.PastCall{}
 	var err error
 	run.CDRs, run.Since, run.Partial, err = s.eachOfLastDay(ctx, func(st *fsm.State, r *calls.CDR) {
-		for _, account := range st.Calls.Watches(rule, r) {
+		accounts := st.Calls.Watches(rule, r)
+		run.Watched += min(len(accounts), 1) // the call of a reseller's customer is one call
+		for _, account := range accounts {
 			call := fraud.PastCall{Start: int64(r.Started), End: int64(r.Ended), Callee: r.Callee, Talk: r.Duration, Fee: st.Calls.Exposure(r)}
 			if r.StoppedAsFraud() {
 				call.Talk = max(call.Talk, stoppedTalk)

@@ -53,12 +53,16 @@ func readPrefix(text *string) error {
 
 // readParties reads the numbers of a call that is placed, simulated or charged. The names of the fields begin with path.
 func readParties(path string, caller, callee *string) error {
-	parse := func(text string) (string, error) {
+	return cmp.Or(readDialled(path+".caller", caller), readDialled(path+".callee", callee))
+}
+
+// readDialled reads one number of a call.
+func readDialled(location string, text *string) error {
+	return readNumber(location, text, func(text string) (string, error) {
 		n, err := number.ParseDialled(text)
 		if _, invalid := number.Normalise(text); err != nil && invalid != nil {
 			return text, nil // as in an INVITE, such a caller is anonymous, and such a callee is rejected
 		}
 		return n, err
-	}
-	return cmp.Or(readNumber(path+".caller", caller, parse), readNumber(path+".callee", callee, parse))
+	})
 }

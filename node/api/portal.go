@@ -110,6 +110,7 @@ func narrow(p redact.Portal, scope scope, q url.Values) url.Values {
 	case scopeRateTable: // show only the active version
 		q.Del("version")
 		q.Del("at")
+		q.Del("scheduled")
 	}
 	return q
 }

@@ -78,8 +78,9 @@ func csvResponse() *huma.Response {
 type listRates struct {
 	Named
 	Paging
-	Prefix  string `query:"prefix" maxLength:"32" doc:"Only rates whose prefix starts with these digits"`
-	Version uint64 `query:"version" doc:"Version of the rate table; default: the version in force"`
+	Prefix    string `query:"prefix" maxLength:"32" doc:"Only rates whose prefix starts with these digits"`
+	Version   uint64 `query:"version" doc:"Version of the rate table; default: the version in force"`
+	Scheduled bool   `query:"scheduled" doc:"List the rates of the scheduled versions too, each with the dates between which it prices calls"`
 }
 
 func (s *server) rates(ctx context.Context, in *listRates) (*page[client.Rate], error) {
@@ -88,11 +89,22 @@ func (s *server) rates(ctx context.Context, in *listRates) (*page[client.Rate], 
 	if err = cmp.Or(err, readNumber("query.prefix", &in.Prefix, number.ParseKeys)); err != nil {
 		return nil, err
 	}
+	rows := l.Rows.From
+	if in.Scheduled {
+		schedule, err := s.rateBook().Schedule(in.ID)
+		if in.Version != 0 {
+			err = problem.BadField("query.scheduled", "true", "cannot be combined with a version")
+		}
+		if err != nil {
+			return nil, err
+		}
+		rows, l.Index = schedule.From, schedule.Index
+	}
 	// The key is "=" followed by the last prefix. All rows of a prefix stay on the same page, even if the page then
 	// slightly exceeds its limit.
 	last := strings.TrimPrefix(after, "=")
 	items, next := []client.Rate{}, ""
-	for r := range l.Rows.From(max(in.Prefix, last)) {
+	for r := range rows(max(in.Prefix, last)) {
 		if !strings.HasPrefix(r.Prefix, in.Prefix) {
 			break
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/rates"
 	"tandem/node/api/internal/openapi"
@@ -26,6 +27,8 @@ func (s *server) addRateChanges(api huma.API) {
 		"Lift the lock that was set by hand on one prefix, or else remove its price", client.RoleBilling, client.RoleRouting), s.closeRate)
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/versions", "list-rate-versions", "List the versions of a rate table"), s.rateVersions)
 	openapi.Register(api, op(http.MethodGet, "/rate-tables/{id}/diff", "diff-rates", "Compare two versions of a rate table"), s.rateDiff)
+	openapi.Register(api, previewing(op(http.MethodPost, "/rate-tables/{id}/preview", "preview-rates",
+		"Show which present and scheduled prices some changes would affect", client.RoleBilling, client.RoleRouting)), s.previewRates)
 	openapi.Register(api, op(http.MethodPost, "/rate-tables/{id}/rollback", "rollback-rates",
 		"Roll back to the previous version, or cancel a scheduled version", client.RoleBilling, client.RoleRouting), s.rollbackRates)
 }
@@ -53,13 +56,29 @@ func (s *server) setRate(ctx context.Context, in *setRate) (*object[client.Rate]
 	if err != nil {
 		return nil, err
 	}
-	r, undo, err := s.rateBook().Change(ctx, in.Key, change)
+	r, undo, err := s.changeRate(ctx, in.Key, b.Keep, change)
 	if err != nil {
 		return nil, err
 	}
 	rate := s.rateBook().RateAt(in.ID, &change.Row, max(now(), r.At, from))
-	rate.Undo = undo
+	if rate.Undo = undo; b.Keep {
+		rate.Until = s.rateAfter(change, r.At).Until
+	}
 	return &object[client.Rate]{Index: r.Index, Body: rate}, nil
+}
+
+// changeRate commits the change of one prefix. With keep, it also changes the scheduled versions.
+func (s *server) changeRate(ctx context.Context, key string, keep bool, b *rates.SetRate) (fsm.Result, *client.RateUndo, error) {
+	if keep {
+		return s.rateBook().ChangeAndKeep(ctx, key, b)
+	}
+	return s.rateBook().Change(ctx, key, b)
+}
+
+// rateAfter returns the first rate that a prefix has once a change that was committed at the given time has taken effect.
+func (s *server) rateAfter(b *rates.SetRate, committed core.Time) client.Rate {
+	schedule, _ := s.rateBook().Schedule(b.Table) // a table that has just been deleted has no rates
+	return schedule.After(&b.Row, max(committed, b.Row.From.Time()))
 }
 
 type closeRate struct {
@@ -69,6 +88,7 @@ type closeRate struct {
 	From   string `query:"from" maxLength:"40" doc:"When the removal takes effect, in the same formats as for a price change; default: now"`
 	Period string `query:"period" maxLength:"64" doc:"Only the price for these hours"`
 	Class  string `query:"class" maxLength:"64" doc:"Remove the price for this origin group or jurisdiction; default: the base price"`
+	Keep   bool   `query:"keep" doc:"Remove the price from each version that is scheduled for a later time too"`
 }
 
 func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.Done], error) {
@@ -76,12 +96,16 @@ func (s *server) closeRate(ctx context.Context, in *closeRate) (*object[client.D
 	if err = cmp.Or(err, readPrefix(&in.Number)); err != nil {
 		return nil, err
 	}
-	r, undo, err := s.rateBook().Change(ctx, in.Key, &rates.SetRate{
+	change := &rates.SetRate{
 		Table: in.ID, Close: true, Row: rates.RateRow{Prefix: in.Number, From: core.InstantOf(from), Period: ratebook.PeriodOf(in.Period), Class: in.Class},
-	})
+	}
+	r, undo, err := s.changeRate(ctx, in.Key, in.Keep, change)
 	out, err := confirmation(r, err)
 	if err == nil {
 		out.Body.Undo = undo
+		if next := s.rateAfter(change, r.At).From; next.After(max(r.At, from).Std()) {
+			out.Body.Until = next
+		}
 	}
 	return out, err
 }

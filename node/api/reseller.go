@@ -43,7 +43,7 @@ var resellerOperations = map[string]core.SubjectKind{
 	"get-rate-table": core.SubjectRateTable, "list-rates": core.SubjectRateTable, "get-rate": core.SubjectRateTable, "export-rates": core.SubjectRateTable,
 	"set-rate": core.SubjectRateTable, "close-rate": core.SubjectRateTable, "rollback-rates": core.SubjectRateTable,
 	"patch-rate-table": core.SubjectRateTable, "delete-rate-table": core.SubjectRateTable, "import-rates": core.SubjectRateTable, "put-rate-table": 0,
-	"list-rate-versions": core.SubjectRateTable, "diff-rates": core.SubjectRateTable, "make-rate-deck": core.SubjectRateTable,
+	"list-rate-versions": core.SubjectRateTable, "diff-rates": core.SubjectRateTable, "preview-rates": core.SubjectRateTable, "make-rate-deck": core.SubjectRateTable,
 
 	"create-phone-credential": core.SubjectPhone, "revoke-phone-credentials": core.SubjectPhone,
 
@@ -90,7 +90,7 @@ func (s *server) confineReseller(ctx huma.Context, who requester) *problem.Error
 	}
 	s.cfg.State.View(func(st *fsm.State) {
 		if a, _ := st.Ledger.Account(reseller); about == (core.Subject{Kind: core.SubjectRateTable, ID: a.RateTable}) {
-			own = op != "list-rate-versions" && op != "diff-rates" && !query.Has("from") // only the seller sees future versions
+			own = op != "list-rate-versions" && op != "diff-rates" && op != "preview-rates" && !query.Has("from") // only the seller sees future versions
 			query = narrow(redact.Portal{}, scopeRateTable, query)
 		} else if about.Kind != 0 {
 			own = st.Ledger.InBranch(reseller, st.Access.AccountOf(about))

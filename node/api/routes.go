@@ -10,11 +10,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/rates"
-	"tandem/node/api/internal/callsearch"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
@@ -27,6 +25,8 @@ func (s *server) addRoutes(api huma.API) {
 		return openapi.Tagged("routes", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	openapi.Register(api, op(http.MethodPost, "/routes/simulate", "simulate-route", "Simulate the routing and pricing of a call without placing it"), s.simulate)
+	openapi.Register(api, previewing(op(http.MethodPost, "/routes/preview", "preview-routes",
+		"Show which calls of the last day would take another route after some changes", client.RoleRouting, client.RoleBilling)), s.previewRoutes)
 	openapi.Register(api, op(http.MethodGet, "/routes/quality", "list-quality", "Compare the quality of routing gateways over their recent calls"), s.quality)
 	openapi.Register(api, op(http.MethodPost, "/gateways/routing/{id}/resume", "resume-routing-gateway",
 		"Return a gateway to service after a Retry-After or a demotion for poor quality", client.RoleOperator, client.RoleRouting), s.resume)
@@ -109,40 +109,6 @@ func (s *server) quality(ctx context.Context, in *listQuality) (out *page[client
 		out = listed(ctx, items, "", st.Index())
 	})
 	return out, err
-}
-
-type simulate struct{ Body client.SimulateRequest }
-
-// simulate returns how the state machine would handle a call that arrived at this node now.
-func (s *server) simulate(ctx context.Context, in *simulate) (out *object[client.Simulation], err error) {
-	if _, err := directory.ParseCodecs(in.Body.Codec); err != nil {
-		return nil, problem.BadField("body.codec", in.Body.Codec, "%v", err)
-	}
-	if err := readParties("body", &in.Body.Caller, &in.Body.Callee); err != nil {
-		return nil, err
-	}
-	start := calls.StartCall{SourceVia: "udp", Caller: in.Body.Caller, Callee: in.Body.Callee}
-	s.cfg.State.View(func(st *fsm.State) {
-		if bought, ok := view.CarrierSimulation(st, &in.Body, s.logTime(st)); ok {
-			out = &object[client.Simulation]{Index: st.Index(), Body: bought}
-		} else {
-			err = callsearch.SimulatedSource(st, &in.Body, &start)
-		}
-	})
-	if out != nil || err != nil {
-		return out, err
-	}
-	var questions []directory.Question
-	s.cfg.State.View(func(st *fsm.State) { questions = st.Calls.Questions(&start, s.logTime(st)) })
-	start.Answers = s.lookUp(ctx, questions)
-	s.cfg.State.View(func(st *fsm.State) {
-		x := st.Calls.Simulate(start, core.NodeID(s.cfg.Node), s.logTime(st))
-		out = &object[client.Simulation]{Index: st.Index(), Body: view.Simulation(st, &x, in.Body.Codec)}
-	})
-	for _, a := range start.Answers {
-		out.Body.Lookups = append(out.Body.Lookups, a.String())
-	}
-	return out, nil
 }
 
 // lookUp sends the given queries to the external number lookup servers, in the same way as for a real call.

@@ -66,6 +66,7 @@ type Done struct {
 	At    Time      `json:"at" doc:"When the change took effect"`
 	Count uint64    `json:"count,omitempty" doc:"Number of objects affected, if the request can affect several"`
 	Undo  *RateUndo `json:"undo,omitempty" doc:"Only after the removal of a rate, and only if a single request restores the previous rates exactly"`
+	Until Time      `json:"until,omitzero" doc:"Only after the removal of a rate: when a scheduled version gives the prefix a rate again"`
 }
 
 // Transfer is one double entry of the ledger.

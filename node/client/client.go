@@ -85,6 +85,7 @@ type conn struct {
 	cfg     Config
 	batch   string   // value of [HeaderBatch]; empty outside a batch
 	watcher *Watcher // may be nil
+	plan    *Plan    // if not nil, it receives the changes in place of the nodes
 }
 
 // New returns a client for cfg. It returns an error if cfg has no address or an invalid address.
@@ -211,6 +212,9 @@ const maxThrottled = 10
 // connection was established or if the request is safe to repeat. GET, PUT and DELETE are always safe to repeat, and
 // POST is safe if it has an idempotency key.
 func (c *conn) send(ctx context.Context, r request) ([]byte, Receipt, error) {
+	if c.plan.note(&r) {
+		return nil, Receipt{}, errPlanned
+	}
 	repeatable := r.method != http.MethodPost || r.key != ""
 	var last error
 	for i, base := range c.bases {

@@ -961,7 +961,7 @@ type RoutingSettings struct {
 	DurationSpread   Seconds       `json:"duration_spread,omitzero" minimum:"0" maximum:"3162240000" doc:"Shorten each call's maximum duration by a random time of up to this value, so that long calls do not all end after exactly the same time"`
 	Prefixes         []string      `json:"prefixes,omitzero" nullable:"false" maxItems:"4096" doc:"The gateway carries calls to numbers that start with these prefixes. Enter \"any\" for all numbers. Leave empty only if the gateway registers with the carrier just to receive incoming calls; example: 44,49"`
 	Mode             string        `json:"mode,omitzero" enum:"continue,terminate" doc:"Whether a call that fails on this gateway may fail over to gateways with a shorter matching prefix, for example from a gateway for 4420 to a gateway for 44; default: continue"`
-	Priority         int32         `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"Gateways with a lower number are tried first; default: 0"`
+	Priority         int32         `json:"priority,omitzero" minimum:"-2147483648" maximum:"2147483647" doc:"A lower number is tried first, but only among gateways that are equal in the earlier keys of the route order. By default, a longer matching prefix wins over any priority. For a backup carrier, use the backup setting; default: 0"`
 	OwnBlacklist     bool          `json:"own_blacklist,omitzero" doc:"Keep a separate dynamic blacklist for this gateway. A number on that blacklist is blocked only on this gateway"`
 	CheckRate        bool          `json:"check_rate,omitzero" doc:"Skip this gateway without an alarm if the carrier has no rate for the called number, or no rate table at all"`
 	MinProfit        billing.Price `json:"min_profit,omitzero" doc:"Skip this gateway if the selling price minus the cost is below this amount. A negative amount permits a loss; example: 0.002"`
@@ -973,6 +973,7 @@ type RoutingSettings struct {
 	MinACD           Seconds       `json:"min_acd,omitzero" minimum:"0" maximum:"3162240000" doc:"Try this gateway last while its average call duration is below this value"`
 	SuspendPoor      bool          `json:"suspend_poor,omitzero" doc:"If this gateway is below its minimum ASR or ACD, skip it completely instead of trying it last"`
 	AllowUnknownCost bool          `json:"allow_unknown_cost,omitzero" doc:"Use this gateway even if the carrier's rate table has no rate for the called number, or if an exchange rate is missing"`
+	Backup           bool          `json:"backup,omitzero" doc:"Try this gateway only after the other gateways for the number, even if it has a longer prefix or a lower price"`
 	CallerPool       string        `json:"caller_pool,omitzero" maxLength:"64" doc:"Replace the caller ID with a number from this number list (the caller ID pool). Number groups in the list also supply numbers"`
 	PoolRandom       bool          `json:"pool_random,omitzero" doc:"Pick numbers from the caller ID pool at random instead of in turn"`
 	PoolMaxCalls     uint32        `json:"pool_max_calls,omitzero" minimum:"0" maximum:"4294967295" doc:"The highest number of concurrent calls that may use the same number from the caller ID pool; default: no limit"`

@@ -11,15 +11,16 @@ import (
 // Problem is an error response of the API (RFC 9457). Detail says what was rejected and why, and Hint says what to do
 // next.
 type Problem struct {
-	Type   string       `json:"type" doc:"Stable URI reference that identifies the kind of error"`
-	Title  string       `json:"title" doc:"Short description of the kind of error"`
-	Status int          `json:"status" doc:"HTTP status"`
-	Code   string       `json:"code" doc:"Machine-readable error code" example:"no-leader"`
-	Detail string       `json:"detail" doc:"What failed, and why"`
-	Hint   string       `json:"hint,omitempty" doc:"What to do next"`
-	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"All invalid fields of the request"`
-	Index  uint64       `json:"index,omitempty" doc:"Log index at which the request was rejected. If it is absent, an earlier attempt with the same idempotency key may have succeeded"`
-	Node   string       `json:"node,omitempty" doc:"Node that sent this response"`
+	Type    string       `json:"type" doc:"Stable URI reference that identifies the kind of error"`
+	Title   string       `json:"title" doc:"Short description of the kind of error"`
+	Status  int          `json:"status" doc:"HTTP status"`
+	Code    string       `json:"code" doc:"Machine-readable error code" example:"no-leader"`
+	Detail  string       `json:"detail" doc:"What failed, and why"`
+	Hint    string       `json:"hint,omitempty" doc:"What to do next"`
+	Errors  []FieldError `json:"errors,omitempty" nullable:"false" doc:"All invalid fields of the request"`
+	Index   uint64       `json:"index,omitempty" doc:"Log index at which the request was rejected. If it is absent, an earlier attempt with the same idempotency key may have succeeded"`
+	Node    string       `json:"node,omitempty" doc:"Node that sent this response"`
+	ErrorID string       `json:"error_id,omitempty" doc:"After an internal error: the ID under which the node has logged it"`
 	// Reading describes how a rejected rate deck was interpreted. It lets the user check the file and answer the
 	// importer's questions about its format.
 	Reading *DeckReading `json:"reading,omitempty" doc:"How a rejected rate deck was interpreted"`

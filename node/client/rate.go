@@ -58,6 +58,8 @@ type RateQuery struct {
 	Page
 	Table  string
 	Prefix string // selects prefixes that start with these digits; empty selects all
+	// Scheduled adds the rates of the scheduled versions, and shows when each rate begins and ends.
+	Scheduled bool
 }
 
 // At returns a copy of the query with its cursor set to cursor.
@@ -69,7 +71,9 @@ func (q RateQuery) At(cursor string) RateQuery {
 // Rates returns a page of rates in order of their prefixes.
 func (c *Client) Rates(ctx context.Context, q RateQuery) (List[Rate], error) {
 	v := q.values()
-	v.set("prefix", q.Prefix)
+	if v.set("prefix", q.Prefix); q.Scheduled {
+		v.set("scheduled", "true")
+	}
 	return fetch[Rate](ctx, c, path("rate-tables", q.Table, "rates"), v)
 }
 

@@ -22,6 +22,7 @@ type RateChange struct {
 	Origins    string          `json:"origins,omitempty" maxLength:"32768" doc:"Create or replace the origin group that class names, with these caller prefixes, such as 33,43,49"`
 	Kind       string          `json:"kind,omitempty" enum:"price,surcharge,locked" doc:"A surcharge is added to the base price, and a locked rate bars calls; default: price"`
 	Sections   *string         `json:"sections,omitempty" maxLength:"400" doc:"Time spans at the start of a call that have their own fees, as SECONDS=FEE, such as 60=0.05,30=0.02; empty for none"`
+	Keep       bool            `json:"keep,omitempty" doc:"Make the same change in each version that is scheduled for a later time. Otherwise the next such version replaces the price"`
 }
 
 // RateUndo is the request that reverts the change of a rate.
@@ -75,10 +76,17 @@ func (c *Client) SetRate(ctx context.Context, table, code string, s RateChange) 
 // CloseRate removes the rate of one prefix, immediately or from a future time (see [RateChange]). If period is not
 // empty, it selects the rate that applies during those hours. The class selects an origin group or jurisdiction.
 func (c *Client) CloseRate(ctx context.Context, table, code, from, period, class string) (d Done, err error) {
+	return c.RemoveRate(ctx, table, code, RateChange{From: from, Period: period, Class: class})
+}
+
+// RemoveRate is like [Client.CloseRate]. It uses the fields From, Period, Class and Keep of the change.
+func (c *Client) RemoveRate(ctx context.Context, table, code string, s RateChange) (d Done, err error) {
 	v := Page{}.values()
-	v.set("from", from)
-	v.set("period", period)
-	v.set("class", class)
+	v.set("from", s.From)
+	v.set("period", s.Period)
+	if v.set("class", s.Class); s.Keep {
+		v.set("keep", "true")
+	}
 	_, err = c.remove(ctx, path("rate-tables", table, "rates", code), v.Values, &d)
 	return d, err
 }

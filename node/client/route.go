@@ -15,10 +15,36 @@ type SimulateRequest struct {
 	Source         string `json:"source,omitempty" doc:"Address that the INVITE would come from" example:"192.0.2.10:5060"`
 	Account        string `json:"account,omitempty" doc:"Simulate a call from the first mapping gateway of this account"`
 	Codec          string `json:"codec,omitempty" maxLength:"32" doc:"Codec that the caller offers. By default, it offers the allowed codecs of its gateway" example:"G729"`
+	Credential     string `json:"credential,omitempty" maxLength:"64" doc:"ID of the short-lived credential with which a browser calls as the phone"`
+	Start          string `json:"start,omitempty" enum:"dialled,api,external" doc:"How the call starts: a device dials it, the API places it, or another switch has carried it; default: dialled"`
+	RoutingGateway string `json:"routing_gateway,omitempty" maxLength:"64" doc:"Simulate a test call that the API places through this routing gateway"`
+	Then           string `json:"then,omitempty" enum:"dial,transfer,caller-transfer,callee-transfer,redirect,replace" doc:"What happens next: a voice menu dials, the API or a party transfers the call, the routing gateway redirects it, or the caller sends an INVITE with Replaces"`
+	ThenCallee     string `json:"then_callee,omitempty" maxLength:"256" doc:"The number that is dialled, or to which the call is transferred or redirected"`
+	Card           string `json:"card,omitempty" maxLength:"64" doc:"ID of the calling card whose PIN the caller enters before it dials"`
 }
 
-// Simulation is what the state machine would decide about a call.
+// The values of SimulateRequest.Start, apart from the default.
+const (
+	StartAPI      = "api"
+	StartExternal = "external"
+)
+
+// Simulation is what the state machine would decide about a call, and about the calls that follow from it.
 type Simulation struct {
+	SimulatedCall
+	Lookups   []string        `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
+	Following []FollowingCall `json:"following,omitempty" nullable:"false" doc:"The further calls that this call starts, such as forwardings. They are numbered from 1, and the first call has the number 0"`
+}
+
+// FollowingCall is a simulated call that another simulated call starts. It has its own checks, payer and price.
+type FollowingCall struct {
+	From  int    `json:"from" doc:"Number of the call that starts this call"`
+	Cause string `json:"cause" doc:"Why the call starts: the value of then, callback, or a reason for forwarding, such as unconditional, user-busy or no-answer"`
+	SimulatedCall
+}
+
+// SimulatedCall is the decision about one call.
+type SimulatedCall struct {
 	Code           string         `json:"code" doc:"ok, or the reason why the call would be rejected" example:"ok"`
 	Detail         string         `json:"detail,omitempty" doc:"Explanation of why the call would be rejected"`
 	SIPStatus      uint16         `json:"sip_status,omitempty" doc:"SIP status that the caller would receive"`
@@ -30,7 +56,9 @@ type Simulation struct {
 	Routing        string         `json:"routing_number,omitempty" doc:"Routing number of a ported callee, used for routing and pricing"`
 	DID            string         `json:"did,omitempty" doc:"The DID whose customer pays for this incoming call"`
 	Emergency      bool           `json:"emergency,omitzero" doc:"True if the call would be an emergency call"`
-	Lookups        []string       `json:"lookups,omitempty" nullable:"false" doc:"Results of the number lookups"`
+	Kinds          []string       `json:"kinds,omitempty" nullable:"false" doc:"The kinds of the call, as the manual page call-rules names them"`
+	Exempt         []string       `json:"exempt,omitempty" nullable:"false" doc:"The rules from which calls of these kinds are exempt"`
+	DeadEnd        bool           `json:"dead_end,omitzero" doc:"True if the call is admitted, but each of its routes leads to a following call that is rejected"`
 	Currency       string         `json:"currency,omitempty" doc:"Currency of the amounts, such as USD"`
 	Rate           *CallRate      `json:"rate,omitempty" doc:"Rate that the customer would pay"`
 	Available      billing.Amount `json:"available" doc:"Amount that the account can spend"`
@@ -42,13 +70,34 @@ type Simulation struct {
 	Skipped        []Skipped      `json:"skipped" nullable:"false" doc:"Routing gateways that would not be tried, with the reasons"`
 }
 
-// Candidate is a routing gateway that a simulated call would try.
+// The values of Candidate.Target.
+const (
+	TargetCarrier   = "carrier"
+	TargetTrunk     = "trunk"
+	TargetAgent     = "websocket"
+	TargetPhone     = "phone"
+	TargetForward   = "forward"
+	TargetDID       = "did"
+	TargetDelivery  = "delivery"
+	TargetMenu      = "menu"
+	TargetCards     = "cards"
+	TargetEcho      = "echo"
+	TargetVoicemail = "voicemail"
+	TargetReplace   = "replace"
+	TargetExternal  = "external"
+)
+
+// Candidate is a route that a simulated call would try.
 type Candidate struct {
-	Gateway     string         `json:"gateway" doc:"Name of the routing gateway"`
+	Target      string         `json:"target" enum:"carrier,trunk,websocket,phone,forward,did,delivery,menu,cards,echo,voicemail,replace,external" doc:"What the route leads to. carrier, trunk (of a DID's customer) and websocket (a voice agent) are routing gateways. forward, did and delivery start a following call"`
+	Name        string         `json:"name,omitempty" doc:"Name or number of the target"`
+	Follows     int            `json:"follows,omitempty" doc:"Number of the following call that this route starts, if any"`
+	Gateway     string         `json:"gateway" doc:"Name of the routing gateway, phone:NUMBER or did:NUMBER; empty if the switch answers the call itself"`
 	Protocol    string         `json:"protocol" enum:"sip,h323,websocket" doc:"Signalling protocol of the gateway"`
 	Carrier     string         `json:"carrier" doc:"Carrier account of the gateway"`
 	Prefix      string         `json:"prefix" doc:"Prefix of the gateway that matched the callee"`
-	Priority    int32          `json:"priority" doc:"Priority of the gateway; lower numbers rank first"`
+	Priority    int32          `json:"priority" doc:"Priority of the gateway; lower numbers rank first where the route order reaches this key"`
+	Backup      bool           `json:"backup,omitzero" doc:"True if the gateway is used only as a backup"`
 	Caller      string         `json:"caller" doc:"Caller number as it would be sent"`
 	Callee      string         `json:"callee" doc:"Callee number as it would be sent"`
 	Addrs       []string       `json:"addrs,omitempty" nullable:"false" doc:"Signalling addresses of the gateway"`

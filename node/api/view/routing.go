@@ -12,11 +12,8 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
-	"tandem/fsm/ledger"
 	"tandem/fsm/members"
-	"tandem/fsm/number"
 	"tandem/fsm/route"
-	"tandem/node/call/codecs"
 	"tandem/node/client"
 	"tandem/node/monitor/readiness"
 )
@@ -138,66 +135,6 @@ func Measured(q *directory.Quality) client.Measured {
 	}
 	m.Answered, m.Busy, m.NoAnswer, m.Rejected, m.Failed = q.ByOutcome()
 	return m
-}
-
-// Simulation converts the explanation of how a call would be routed to its API representation.
-// The argument offered is the codec that the caller offers, or empty.
-func Simulation(st *fsm.State, x *calls.Explanation, offered string) client.Simulation {
-	out := client.Simulation{
-		Code: x.Code.String(), Detail: x.Detail, SIPStatus: x.Refusal.Status, MappingGateway: x.MappingGateway, Account: x.Account, DID: x.DID,
-		Caller: x.Caller, Callee: x.Callee, Routing: x.Ported.Routing, Quota: client.Seconds(x.Talk), Prepaid: client.Seconds(x.Prepaid),
-		Candidates: []client.Candidate{}, Skipped: showSkipped(x.Skipped), Order: x.Order.String(), Emergency: x.Emergency,
-	}
-	if a, ok := st.Ledger.Account(x.Account); ok {
-		out.Currency, out.Available = a.Currency, a.Balance.Available()
-		out.Affords = client.Seconds(x.Affords)
-		if a.Type == ledger.Carrier {
-			out.Available = 0
-			if left, capped := a.Headroom(); capped {
-				out.Available = left
-			}
-		}
-	}
-	if g, ok := st.Directory.MappingGateway(x.MappingGateway); ok {
-		out.Protocol = g.Protocol.String()
-	}
-	if x.RateTable != "" {
-		out.Rate = showCallRate(x.RateTable, x.RateVer, x.RatePrefix, x.Area, x.RatePeriod, x.Rate)
-	}
-	for i := range x.Candidates {
-		c := &x.Candidates[i]
-		shown := client.Candidate{
-			Gateway: c.Gateway, Carrier: c.Carrier, Prefix: c.Prefix, Priority: c.Priority, Caller: c.Caller, Callee: c.Callee,
-			Host: c.Host, Cost: c.Cost.Price, CostUnknown: c.CostUnknown, CostClass: c.Cost.Class, Protocol: directory.ProtocolOf(c.Via).String(),
-		}
-		shown.CallerCodec, shown.Codec = codecs.Path{From: &x.Profile, To: &c.Profile}.Predict(offered, codecs.Relays(x.Media, c.Media))
-		for _, a := range c.Addrs {
-			shown.Addrs = append(shown.Addrs, a.String())
-		}
-		if g, ok := st.Directory.RoutingGateway(c.Gateway); ok {
-			m := &x.Merits[i]
-			shown.Live, shown.MaxCalls, shown.Quality = g.Live, g.MaxCalls, Measured(&m.Quality)
-			shown.Profit, shown.Trouble = m.Profit, m.Trouble
-		}
-		if carrier, _ := st.Ledger.Account(c.Carrier); carrier.Prepaid || carrier.MaxOwed > 0 {
-			to := number.Resolve(x.Callee, cmp.Or(c.Translated, x.Ported.Routing), "").Marked(x.Emergency && st.Since(core.LevelEmergencyPrices))
-			shown.Affords = new(client.Seconds(st.Calls.CarrierTime(&carrier, to, c.Caller, st.At()).Affords))
-		}
-		out.Candidates = append(out.Candidates, shown)
-	}
-	return out
-}
-
-// CarrierSimulation returns the talk time that can be bought from a carrier. The request must name a carrier's account
-// and a valid callee, and must not name a mapping gateway or source address. Otherwise CarrierSimulation returns false.
-func CarrierSimulation(st *fsm.State, in *client.SimulateRequest, now core.Time) (_ client.Simulation, ok bool) {
-	carrier, _ := st.Ledger.Account(in.Account)
-	callee, err := number.Normalise(in.Callee)
-	if carrier.Type != ledger.Carrier || in.MappingGateway != "" || in.Source != "" || err != nil {
-		return client.Simulation{}, false
-	}
-	caller, _ := number.Normalise(in.Caller) // an invalid caller is anonymous
-	return Simulation(st, new(st.Calls.CarrierTime(&carrier, number.Plain(callee.Digits), caller.Digits, now)), ""), true
 }
 
 func showSkipped(list []calls.Skip) []client.Skipped {

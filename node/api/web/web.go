@@ -63,8 +63,8 @@ func (s Server) Serve(ctx context.Context, l net.Listener, h http.Handler, log *
 	return err
 }
 
-// contained reports the panics of a handler, which net/http would only write to its error log. The connection is then
-// aborted, because a part of the response may have been sent.
+// contained reports the panics that a handler has not answered itself, which net/http would only write to its error log.
+// The connection is then aborted, because a part of the response may have been sent.
 func contained(h http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p := contain.Catch(func() { h.ServeHTTP(w, r) })
@@ -72,10 +72,15 @@ func contained(h http.Handler, log *slog.Logger) http.Handler {
 			return
 		}
 		if p.Value != http.ErrAbortHandler {
-			var reporting sync.WaitGroup // on this goroutine, net/http would hide the crash that must fail a test
-			reporting.Go(func() { p.Report(log, "API request") })
-			reporting.Wait()
+			Report(p, log)
 		}
 		panic(http.ErrAbortHandler)
 	})
+}
+
+// Report reports the panic of a request's handler.
+func Report(p *contain.Panic, log *slog.Logger) {
+	var reporting sync.WaitGroup // on the request's goroutine, net/http would hide the crash that must fail a test
+	reporting.Go(func() { p.Report(log, "API request") })
+	reporting.Wait()
 }

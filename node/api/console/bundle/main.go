@@ -41,12 +41,14 @@ func bundle(dir string) ([]esbuild.OutputFile, error) {
 		},
 		Loader: map[string]esbuild.Loader{".html": esbuild.LoaderCopy, ".svg": esbuild.LoaderCopy},
 		Alias: map[string]string{
-			"preact":             "./third_party/preact/preact.min.js",
-			"preact/hooks":       "./third_party/preact/hooks.min.js",
-			"preact/jsx-runtime": "./third_party/preact/jsx-runtime.min.js",
+			"preact":       "./third_party/preact/preact.min.js",
+			"preact/hooks": "./third_party/preact/hooks.min.js",
 		},
-		Banner: map[string]string{"js": "// Code generated from node/api/console/src. DO NOT EDIT. Includes Preact, MIT licence, (c) Jason Miller."},
-		Outdir: "dist", Bundle: true, Format: esbuild.FormatESModule, Charset: esbuild.CharsetUTF8,
+		// Calls that take the children of an element as arguments are shorter than those of the automatic JSX runtime.
+		TsconfigRaw: `{"compilerOptions": {"jsx": "react", "jsxFactory": "jsxElement", "jsxFragmentFactory": "jsxFragment"}}`,
+		Inject:      []string{"bundle/jsx.js"},
+		Banner:      map[string]string{"js": "// Code generated from node/api/console/src. DO NOT EDIT. Includes Preact, MIT licence, (c) Jason Miller."},
+		Outdir:      "dist", Bundle: true, Format: esbuild.FormatESModule, Charset: esbuild.CharsetUTF8,
 		Splitting: true, ChunkNames: "[name].min",
 		MinifyWhitespace: true, MinifyIdentifiers: true, MinifySyntax: true,
 	})

@@ -14,6 +14,49 @@ import (
 	"tandem/node/client"
 )
 
+// Scenario returns the calls that a request asks to simulate. The caller must set the scenario's function Menu.
+func Scenario(st *fsm.State, in *client.SimulateRequest) (*calls.Scenario, error) {
+	sc := &calls.Scenario{
+		Start: calls.StartCall{SourceVia: "udp", Caller: in.Caller, Callee: in.Callee, Credential: in.Credential},
+		Then:  calls.Sequel(in.Then), Callee: in.ThenCallee, External: in.Start == client.StartExternal,
+	}
+	if sc.Then == "" && in.ThenCallee != "" {
+		sc.Then = calls.MenuDials
+	}
+	placed := sc.External || in.Start == client.StartAPI || in.RoutingGateway != ""
+	switch {
+	case in.Card != "" && st.Cards.FindCard(in.Card) == nil:
+		return nil, problem.BadField("body.card", in.Card, "is not the ID of a calling card")
+	case in.ThenCallee == "" && (in.Card != "" || sc.Then != "" && sc.Then != calls.CallerReplaces):
+		return nil, problem.BadField("body.then_callee", "", "enter the number that is called next")
+	case sc.External && (sc.Then != "" || in.RoutingGateway != ""):
+		return nil, problem.BadField("body.start", in.Start, "a call that another switch has carried takes no route and starts no further call")
+	case placed && sc.Then == calls.CallerReplaces:
+		return nil, problem.BadField("body.then", in.Then, "a call that the API places has no caller who could replace it")
+	case placed:
+		return sc, simulatedDial(st, in, sc)
+	}
+	if err := SimulatedSource(st, in, &sc.Start); err != nil {
+		return nil, err
+	}
+	if in.Credential != "" && sc.Start.Phone == "" {
+		return nil, problem.BadField("body.credential", in.Credential, "only a phone can call with a credential")
+	}
+	return sc, nil
+}
+
+// simulatedDial makes the first call of a scenario a call that no device dials.
+func simulatedDial(st *fsm.State, in *client.SimulateRequest, sc *calls.Scenario) error {
+	sc.Dial = &calls.Dial{Account: in.Account, MappingGateway: in.MappingGateway, Caller: in.Caller, Callee: in.Callee, Gateway: in.RoutingGateway}
+	if g, _ := st.Directory.Device(in.MappingGateway); g != nil {
+		sc.Dial.Account = cmp.Or(in.Account, g.Account)
+	}
+	if sc.Dial.Account == "" {
+		return problem.BadField("body.account", "", "enter the account that pays for the call")
+	}
+	return nil
+}
+
 // SimulatedSource fills in the source of a simulated call: the address, mapping gateway or phone that the request
 // selects. It returns a [*problem.Error] if the request selects none.
 func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.StartCall) error {
@@ -29,6 +72,9 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 	}
 	if phone := core.PhoneOf(in.MappingGateway); phone != "" {
 		start.Phone = phone
+		if at := st.Directory.Bindings(phone); in.Source == "" && len(at) > 0 { // the phone calls from where it has registered
+			start.Source = at[0].Flow.Peer
+		}
 		return nil
 	}
 	if in.MappingGateway == "" && in.Source != "" {

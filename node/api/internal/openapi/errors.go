@@ -58,7 +58,7 @@ var problemCodes = []problemCode{
 // withoutCommit lists the operations that commit no command, although their method is not GET.
 const withoutCommit = `test-dial-plan simulate-route try-message dry-run-blacklist make-rate-deck reconcile-calls
 	test-channel ping-routing-gateway offer-totp rebuild-statistics transfer-leadership put-node-keys request-password-reset
-	begin-dry-run end-dry-run run-batch invite-user`
+	begin-dry-run end-dry-run run-batch invite-user preview-routes preview-fraud-rule preview-rates`
 
 // extraErrors lists, for each status, the operations that can return it for a reason that [canFail] cannot derive.
 var extraErrors = map[int]string{

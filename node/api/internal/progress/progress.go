@@ -56,6 +56,12 @@ func Handler(next http.Handler) http.Handler {
 // Begin makes a request a long request before the amount of its work is known.
 func Begin(ctx context.Context) { _ = cdr.Progress(ctx)(0, 0) } // the caller notices the end of ctx by itself
 
+// Answered reports whether the handler of a request has set the status of its response.
+func Answered(response http.ResponseWriter) bool {
+	w, ok := response.(*writer)
+	return ok && w.answered
+}
+
 // Abort ends a response whose body has begun, so that no client can mistake it for a complete one. It does not return.
 func Abort(response http.ResponseWriter, why *client.Problem) {
 	if w, ok := response.(*writer); ok && w.header != nil {

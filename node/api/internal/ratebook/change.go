@@ -165,13 +165,17 @@ func Differences(older, newer *TableVersion, after string, limit int) ([]client.
 			next = items[len(items)-1].Prefix
 			break
 		}
-		show := func(rows []rates.RateRow) (out []client.Rate) {
-			for i := range rows {
-				out = append(out, view.Rate(&rows[i]))
-			}
-			return out
-		}
-		items = append(items, client.RateDifference{Prefix: d.Prefix, Old: show(d.Old), New: show(d.New)})
+		items = append(items, difference(&d))
 	}
 	return items, next
+}
+
+func difference(d *deck.Difference) client.RateDifference {
+	show := func(rows []rates.RateRow) (out []client.Rate) {
+		for i := range rows {
+			out = append(out, view.Rate(&rows[i]))
+		}
+		return out
+	}
+	return client.RateDifference{Prefix: d.Prefix, Old: show(d.Old), New: show(d.New)}
 }

@@ -33,7 +33,8 @@ func (reseller Branch) Redact(body any) (any, error) {
 		replaceEach(b.Items, reseller.gateway)
 	case client.List[client.PaymentRecord]:
 		replaceEach(b.Items, reseller.payment)
-	case client.DryRunCopy, client.PaymentRecord, client.Import, client.List[client.RateVersion], client.List[client.RateDifference]:
+	case client.DryRunCopy, client.PaymentRecord, client.Import, client.List[client.RateVersion], client.List[client.RateDifference],
+		client.RatePreview:
 	case client.User, client.List[client.User], client.Letterhead, client.List[client.Letterhead],
 		client.ReportSchedule, client.List[client.ReportSchedule]:
 	case client.CDR:

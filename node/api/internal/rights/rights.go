@@ -85,6 +85,8 @@ var exceptions = map[string]access.Rights{
 	"test-dial-plan":     {access.Numbers: view},
 	"reconcile-calls":    {access.CDRs: view, access.Accounts: view},
 	"try-message":        {access.Gateways: view, access.Accounts: view, access.Calls: view, access.CDRs: view},
+	"preview-routes":     {access.Gateways: view, access.CDRs: view},
+	"preview-fraud-rule": {access.Fraud: edit},
 	"simulate-route":     {access.Gateways: view, access.Accounts: view, access.Rates: view},
 
 	"get-instructions":   {access.Accounts: view, access.Gateways: view, access.Payments: view},

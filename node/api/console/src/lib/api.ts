@@ -5,7 +5,7 @@ import { acceptWarnings, noteOutcome } from "./outcome";
 import { serverText } from "./server-text";
 import { Store } from "./store";
 import { t } from "./text";
-import type { Identity, Problem, Totals } from "./types";
+import type { Identity, PlannedRequest, Problem, Totals } from "./types";
 
 export type List<T> = { items: T[]; next?: string; partial?: boolean; totals?: Totals };
 
@@ -98,7 +98,7 @@ export async function send(method: string, path: string, options: Options = {}):
   options.signal?.throwIfAborted();
   if (response?.ok) return response;
 
-  const problem = await response?.json().catch(() => undefined);
+  const problem = await response?.json().catch(() => (response as Unframed).problem);
   const refusal = problem ? new Refusal(problem) : unreachable(asked);
   if (refusal.transient && asked === origin) nextNode();
   if (refusal.problem.status === 401) identity.set(null);
@@ -128,7 +128,7 @@ export async function ask<T>(method: string, path: string, options?: Options): P
   const response = await send(method, path, options);
   options?.onAnswer?.(response.headers);
   // The timeout can also expire while the body is arriving.
-  return response.json().catch(() => Promise.reject(unreachable(asked)));
+  return response.json().catch(() => Promise.reject(response.problem ? new Refusal(response.problem) : unreachable(asked)));
 }
 
 /** retrying repeats a request for as long as a failover can take, and then throws the last error. */
@@ -175,6 +175,10 @@ export async function change<T>(method: string, path: string, options: Options =
     hint: t("Keep this form open and submit it again. The change will not be applied twice."),
   });
 }
+
+/** submit sends a request that a preview can also show. */
+export const submit = <T>({ method, path, body, if_match }: PlannedRequest, key: string) =>
+  change<T>(method, path, { key, body, etag: if_match });
 
 /** download saves an API response as a file. */
 export async function download(path: string, name: string) {

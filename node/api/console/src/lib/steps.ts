@@ -1,9 +1,20 @@
 // Forms that make several changes.
 import { change, newKey, Refusal } from "./api";
+import type { PlannedRequest } from "./types";
 
 /** Steps sends the changes of one form. After a failure the form can be sent again, and nothing is created twice. */
 export class Steps {
   private state = new Map<string, { key: string; done?: boolean }>();
+  private planned?: PlannedRequest[];
+
+  /** plan returns the requests that make would send with these steps, and sends none. */
+  async plan(make: (steps: Steps) => Promise<unknown>) {
+    const trial = new Steps();
+    trial.state = new Map(this.state);
+    trial.planned = [];
+    await make(trial);
+    return trial.planned;
+  }
 
   /** send keeps a step's idempotency key until the cluster has accepted or rejected the step. */
   async send(method: string, path: string, body: unknown) {
@@ -13,6 +24,10 @@ export class Steps {
     const creating = method === "PUT" && !step.done;
     try {
       const target = method === "PUT" && step.done ? `${path}?replace=true` : path;
+      if (this.planned) {
+        const content = body instanceof Blob ? { file: await body.text() } : { body };
+        return void this.planned.push({ method, path: target, ...content } as PlannedRequest);
+      }
       await change(method, target, { key: step.key, body, etag: creating ? null : undefined });
       this.state.set(name, { key: newKey(), done: true });
     } catch (error) {

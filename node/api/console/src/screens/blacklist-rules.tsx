@@ -1,5 +1,4 @@
 // The limits of the dynamic blacklist, tried on the last day before they are put in force.
-import { useState } from "preact/hooks";
 import { ask, change, transferTimeout } from "../lib/api";
 import { useList } from "../lib/data";
 import { command, curl } from "../lib/export";
@@ -11,6 +10,7 @@ import { quantity, unitsFrom } from "../lib/units";
 import { Copy, Failure, Incomplete } from "../ui/feedback";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Card, Drawer, Facts, Tile } from "../ui/layout";
+import { Outdated, usePreview } from "../ui/preview";
 import { Table } from "../ui/table";
 
 const prefix = /^SS_BLACK_LIST_(CALLER_)?/;
@@ -22,21 +22,24 @@ type Trial = { parameters: Values; run: BlacklistDryRun };
 
 export function BlacklistRules() {
   const { data, error } = useList<Parameter>("/params");
-  const [trial, setTrial] = useState<Trial>();
+  const trial = usePreview<Trial>();
   const rules = data?.items.filter((p) => prefix.test(p.name)).sort((a, b) => limitsFirst(a.name, b.name)) ?? [];
 
   async function dryRun(values: Values) {
     const parameters = Object.fromEntries(
       rules.filter((p) => values[p.name] !== p.value).map((p) => [p.name, values[p.name] ?? p.default]),
     );
-    setTrial({ parameters, run: await ask("POST", path, { body: { parameters }, timeout: transferTimeout }) });
+    await trial.show(async (signal) => ({
+      parameters,
+      run: await ask("POST", path, { body: { parameters }, timeout: transferTimeout, signal }),
+    }));
   }
 
   return (
     <Drawer title={t("Rules and dry run")}>
       <Failure error={error} />
       <Card>
-        <Form submit={t("Test on recent calls")} disabled={!may(`POST ${path}`)} run={dryRun} onInput={() => setTrial(undefined)}>
+        <Form submit={t("Test on recent calls")} disabled={!may(`POST ${path}`)} run={dryRun} onInput={trial.outdate}>
           {[...Map.groupBy(rules, (p) => p.name.replace(prefix, "").split("_")[0]).values()].map((ofOneList) => (
             <div class="fields">
               {ofOneList.map((p) => (
@@ -52,7 +55,8 @@ export function BlacklistRules() {
           ))}
         </Form>
       </Card>
-      {trial && <Outcome {...trial} rules={rules} />}
+      <Outdated of={trial} />
+      {trial.shown && <Outcome {...trial.shown} rules={rules} />}
     </Drawer>
   );
 }

@@ -12,7 +12,7 @@ import { Action } from "../ui/form";
 import { type Content, Drawer, ObjectPage, Page, type Tab, Tabs } from "../ui/layout";
 import { type Column, Loading } from "../ui/table";
 import { type Bulk, EntityList, type ListOptions } from "./entity-list";
-import { Create, Deletion, History, ReadinessOf, Settings } from "./later";
+import { ActionPreview, Create, Deletion, History, ReadinessOf, Settings } from "./later";
 
 /** Extras is what an entity shows beside its settings. Without any, its list has the common settings. */
 export type Extras<T> = ListOptions & {
@@ -159,6 +159,7 @@ function Details<T>({ entity, extras, id }: Props<T> & { id: string }) {
         run={(_, key) => change("DELETE", path, { key }).then(() => go(here({ open: "", tab: "" })))}
       >
         <Deletion entity={entity.name} id={id} effect={t("The settings are deleted, and live calls continue.")} />
+        <ActionPreview entity={entity} plan={() => [{ method: "DELETE", path }]} />
       </Action>
     </>
   );

@@ -14,6 +14,7 @@ import { FieldError } from "../ui/field-errors";
 import { Action, Input, type Values } from "../ui/form";
 import { Card, type Content, Filter } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
+import { ActionPreview } from "./later";
 
 /** View is a ready-made filter. Its conditions and its order use the syntax of the API. */
 export type View = { name: string; title: string; where: string; sort?: string };
@@ -165,6 +166,8 @@ function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
   const subject = t("{0} selected", count(ids.length));
   const names = <p>{ids.slice(0, 20).join(", ") + (ids.length > 20 ? ", …" : "")}</p>;
 
+  const plan = (method: "PATCH" | "DELETE", body?: Item) => ids.map((id) => ({ method, path: child(entity.path, id), body }));
+
   // Each object has its own idempotency key, so confirming again after a failure repeats nothing.
   async function apply(method: string, key: string, body?: Item) {
     const failures = [];
@@ -194,6 +197,7 @@ function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
           <p>{effect}</p>
           {names}
           {fields}
+          <ActionPreview entity={entity} plan={(values) => plan("PATCH", patch(values))} />
         </Action>
       ))}
       <Action
@@ -205,6 +209,7 @@ function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
       >
         <p>{t("The settings are deleted, and live calls continue. An object that is still in use cannot be deleted.")}</p>
         {names}
+        <ActionPreview entity={entity} plan={() => plan("DELETE")} />
       </Action>
       <button class="quiet" onClick={onDone}>
         {t("Clear selection")}

@@ -14,7 +14,7 @@ import { type Column, Table } from "../ui/table";
 import { CarrierConnection, CustomerConnection } from "./connection";
 import { type Extras, Ref } from "./entities";
 import { RouteOrder } from "./route-order";
-import { NewTrunk, Records, TestCall } from "./later";
+import { NewTrunk, Records, RoutesPreview, TestCall } from "./later";
 import { Pings } from "./routing";
 import { Quality, qualityColumns } from "./traffic";
 
@@ -52,7 +52,7 @@ const basics = (routing: boolean): Column<Gateway>[] => [
 
 const routeColumns = (): Column<Gateway>[] => [
   [t("Prefixes"), (g) => g.prefixes?.map((prefix) => prefix || t("All")).join(", "), undefined, "prefixes"],
-  [t("Priority"), (g) => count(g.priority), "number", "priority"],
+  [t("Priority"), (g) => (g.backup ? `${t("Backup carrier")} · ${count(g.priority)}` : count(g.priority)), "number", "priority"],
 ];
 
 function useRecentQuality(by: string): Column<Gateway>[] {
@@ -111,6 +111,7 @@ const gateways = (path: string, by: "mapping_gateway" | "routing_gateway"): Extr
         run={(_, key) => change("PATCH", child(path, g.id), { key, body: { disabled: !g.disabled } })}
       >
         <p>{t("This affects only new calls. Calls in progress continue.")}</p>
+        <RoutesPreview when="open" plan={() => [{ method: "PATCH", path: child(path, g.id), body: { disabled: !g.disabled } }]} />
       </Action>
     </>
   ),

@@ -12,6 +12,7 @@ import { toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Facts } from "../ui/layout";
 import { Periods, usePeriod, zoom } from "../ui/period";
+import { usePreview } from "../ui/preview";
 import { type Column, Table } from "../ui/table";
 
 const latency = (seconds: number) => `${count(1000 * seconds)} ms`;
@@ -229,12 +230,15 @@ const Erasures = ({ of: { erasures = [] } }: { of: History }) => (
 
 /** Erase first shows what it has found. The same button then erases it. */
 function Erase() {
-  const [found, setFound] = useState<Erased>();
+  const preview = usePreview<Erased>();
+  const found = preview.shown;
 
   async function run({ account }: Values) {
-    const result = await ask<Erased>("POST", "/cdrs/erase", { body: { account, dry_run: !found }, timeout: transferTimeout });
-    if (found) toast(t("The erasure has started."));
-    setFound(found ? undefined : result);
+    const send = () => ask<Erased>("POST", "/cdrs/erase", { body: { account, dry_run: !found }, timeout: transferTimeout });
+    if (!found) return preview.show(send);
+    await send();
+    toast(t("The erasure has started."));
+    preview.clear();
   }
 
   const summary = (e: Erased) =>
@@ -251,7 +255,7 @@ function Erase() {
         submit={found ? t("Erase the data") : t("Find the data")}
         danger={!!found}
         run={run}
-        onInput={() => setFound(undefined)}
+        onInput={preview.outdate}
         footer={<span role="status">{found && summary(found)}</span>}
       >
         <Input name="account" title={t("ID of the deleted account")} required />
@@ -266,15 +270,17 @@ function Erase() {
 
 /** Purge first counts the selected CDRs. The same button then erases them, unless the selection has changed. */
 function Purge() {
-  const [found, setFound] = useState<number>();
+  const preview = usePreview<number>();
+  const found = preview.shown;
   const daysAgo = (days: number) => dateTime(Date.now() - days * 86_400_000 + 60_000).slice(0, 16);
 
   async function run({ from, to, source, unanswered }: Values, key: string) {
     const body = { from, to, source, unanswered: !!unanswered, dry_run: !found };
-    if (!found) return setFound((await ask<Done>("POST", "/cdrs/purge", { body, timeout: transferTimeout })).count ?? 0);
+    if (!found)
+      return preview.show(async () => (await ask<Done>("POST", "/cdrs/purge", { body, timeout: transferTimeout })).count ?? 0);
     await change("POST", "/cdrs/purge", { body, key });
     toast(t("The nodes are erasing the CDRs."));
-    setFound(undefined);
+    preview.clear();
   }
 
   return (
@@ -289,7 +295,7 @@ function Purge() {
         submit={found ? t("Erase {0} CDRs", count(found)) : t("Count CDRs")}
         danger={!!found}
         run={run}
-        onInput={() => setFound(undefined)}
+        onInput={preview.outdate}
         footer={<span role="status">{found === 0 && t("No CDRs match.")}</span>}
       >
         <Input name="from" title={t("From")} type="datetime-local" value={daysAgo(1)} required />

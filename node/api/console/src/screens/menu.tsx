@@ -50,7 +50,7 @@ import { Payments } from "./payments";
 import { NewMailing, OwnLedger, OwnPayments, OwnPrices, OwnStatements, ResellerOverview } from "./portal";
 import { rateTables } from "./rates";
 import { schedules } from "./report-schedules";
-import { fraudRules, Incidents, Qualities } from "./routing";
+import { Incidents, Qualities } from "./routing";
 import { sinks } from "./sinks";
 import { roles, users } from "./users";
 
@@ -117,7 +117,7 @@ const trafficEntries = () => [
   entry(screen("/blacklist", t("Blacklist"), <Blacklist />), entity("/network-lists", networkLists)),
   entry(
     screen("/fraud-incidents", t("Fraud"), <Incidents />),
-    entity("/fraud-rules", fraudRules),
+    entity("/fraud-rules"),
     entity("/signing-keys", signingKeys),
     entity("/trust-lists"),
   ),

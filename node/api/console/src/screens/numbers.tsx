@@ -1,5 +1,5 @@
 // Testers that answer while a number is typed. The node does the matching, with the code that calls go through.
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { ask } from "../lib/api";
 import { get, pace, useLoad } from "../lib/data";
 import { child } from "../lib/route";
@@ -14,13 +14,29 @@ type TesterProps = {
   subject: string;
   test: (number: string) => Promise<NumberMatch>;
   verdict: (match: NumberMatch) => string;
+  /** saved is true if the test uses the saved object. It then gives no verdict while the object's form has unsaved edits. */
+  saved?: boolean;
 };
 
-function Tester({ subject, test, verdict }: TesterProps) {
+/** useUnsaved reports whether a form on the screen of the given element has unsaved edits. */
+function useUnsaved(element: { current: Element | null }) {
+  const [unsaved, setUnsaved] = useState(false);
+  useEffect(() => {
+    const screen = element.current!.closest("dialog, main")!;
+    const watcher = new MutationObserver(() => setUnsaved(!!screen.querySelector("form[data-unsaved]")));
+    watcher.observe(screen, { subtree: true, childList: true, attributeFilter: ["data-unsaved"] });
+    return () => watcher.disconnect();
+  }, []);
+  return unsaved;
+}
+
+function Tester({ subject, test, verdict, saved }: TesterProps) {
   const [number, setNumber] = useState("");
-  const { data, error } = useLoad(!!number && `${subject} ${number}`, () => test(number), pace.once);
+  const box = useRef<HTMLDivElement>(null);
+  const unsaved = useUnsaved(box) && saved;
+  const { data, error, stale } = useLoad(!!number && `${subject} ${number}`, () => test(number), pace.once);
   return (
-    <div class="row">
+    <div class="row" ref={box}>
       <input
         type="search"
         aria-label={t("Try a number")}
@@ -29,7 +45,13 @@ function Tester({ subject, test, verdict }: TesterProps) {
         form="none" // or Enter would save the form around it
       />
       <output>
-        {data ? <Badge tone={data.matches ? "good" : "plain"}>{verdict(data)}</Badge> : <small>{error?.message}</small>}
+        {unsaved ? (
+          number && <small>{t("Save your changes to try a number.")}</small>
+        ) : stale ? null : data ? (
+          <Badge tone={data.matches ? "good" : "plain"}>{verdict(data)}</Badge>
+        ) : (
+          <small>{error?.message}</small>
+        )}
       </output>
     </div>
   );
@@ -53,6 +75,7 @@ export function DialPlanTester({ rules }: { rules: Item[] }) {
 export const numberSets = (path: string) => ({
   summary: (set: Item) => (
     <Tester
+      saved
       subject={path}
       test={(number) => get(child(`${child(path, idOf(set))}/test`, number))}
       verdict={(m) => (m.matches ? t("Contains {0}", m.number) : t("Does not contain {0}", m.number))}

@@ -34,7 +34,7 @@ export function ObjectFiles({ title, path, verb }: Props) {
     <Page title={title} actions={save} command={command(`${verb} export`)}>
       {may(`POST ${path}/import`) && (
         <Card>
-          <Form submit={t("Import the file")} run={run} disabled={!file}>
+          <Form submit={t("Import the file")} run={run} disabled={!file} onInput={() => setSkipped(undefined)}>
             <FileDrop
               file={file}
               hint={t("Drop a CSV or XLSX file here. Its header row names the columns, as in an export.")}

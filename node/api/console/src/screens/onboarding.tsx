@@ -15,6 +15,7 @@ import { Card, type Content } from "../ui/layout";
 import { Loading } from "../ui/table";
 import { ConsoleLogin, newPassword } from "./connection";
 import { Amount, Method } from "./payments";
+import { RoutesPreview } from "./previews";
 import { createTrunk, TrunkFields, words } from "./trunks";
 
 /** Kind is what differs between the three forms. */
@@ -29,6 +30,8 @@ type Kind = {
   connect: (values: Values, steps: Steps) => Promise<Content>;
   connection: Content;
   money: Content;
+  /** routes is true if the new account can take calls from other carriers. */
+  routes?: boolean;
 };
 
 /** flatRates is a rate deck with one price for every number. */
@@ -42,13 +45,13 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
   // A new account starts with the currency of its reseller, or of the busiest account.
   const model = useList<Account>("/accounts", { account: kind.reseller, limit: 1, sort: "-spent" });
 
-  async function create(given: Values) {
+  async function send(given: Values, steps: Steps, onAccount?: typeof setCreated) {
     const values = { ...given, ...created };
     const { id, name, currency, price, rate_table, amount, method, reference }: Values = values;
     if (!price === !rate_table) throw new FieldError("price", t("Enter either a price per minute or a rate table."));
     const path = child("/accounts", id);
     await steps.send("PUT", path, { name, currency, rate_table, reseller: kind.reseller, ...kind.account(values) });
-    setCreated({ id, currency });
+    onAccount?.({ id, currency });
     if (price) {
       const table = child("/rate-tables", `${id}-rates`);
       await steps.send("PUT", table, { currency, reseller: kind.reseller });
@@ -57,8 +60,10 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
     }
     const connected = await kind.connect(values, steps);
     if (Number(amount)) await steps.send("POST", `${path}/topups`, { amount, currency, method, reference });
-    setDetails(<>{connected}</>);
+    return connected;
   }
+
+  const create = async (values: Values) => setDetails(<>{await send(values, steps, setCreated)}</>);
 
   if (details && created)
     return (
@@ -125,6 +130,7 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
         <Method />
         <Input name="reference" title={t("Reference")} />
       </Section>
+      {kind.routes && <RoutesPreview when="submit" plan={(values) => steps.plan((trial) => send(values, trial))} />}
     </Form>
   );
 }
@@ -183,6 +189,7 @@ export function NewCarrier() {
     account: ({ amount }) => ({ type: "carrier", prepaid: Number(amount) > 0 }),
     connect: (values, steps) => createTrunk(steps, values.id, true, values),
     connection: <TrunkFields carrier />,
+    routes: true,
     money: (
       <Amount
         name="amount"

@@ -10,6 +10,7 @@ import { Failure } from "../ui/feedback";
 import { Action, Input, type InputProps } from "../ui/form";
 import { Badge, Card, Facts, Filter, Page } from "../ui/layout";
 import { Loading, Table } from "../ui/table";
+import { RoutesPreview } from "./previews";
 import { choicesOf } from "./settings-controls";
 
 export function Parameters() {
@@ -110,6 +111,12 @@ function Edit({ parameter: p }: { parameter: Parameter }) {
           ["VOS3000", valueText(p, p.vos3000_default)],
         ]}
       />
+      {p.group === "routing" && (
+        <RoutesPreview
+          when={p.kind === "order" ? "submit" : undefined}
+          plan={({ value = "" }) => [{ method: "PUT", path: child("/params", p.name), body: { value } }]}
+        />
+      )}
     </Action>
   );
 }

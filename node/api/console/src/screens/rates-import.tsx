@@ -1,14 +1,13 @@
 // Importing a rate deck: the file, its columns, a preview, and the time. The node reads the file; the preview is its dry run.
 import { useEffect, useState } from "preact/hooks";
 import { ask, change, newKey, Refusal } from "../lib/api";
-import type { Loaded } from "../lib/data";
 import { go, here, type Query, withQuery } from "../lib/route";
-import { count, dateTime, instant, label, money, percent, t } from "../lib/text";
+import { count, dateTime, label, money, percent, t } from "../lib/text";
 import type { DeckLayout, Import, PriceMove } from "../lib/types";
 import { Failure, Incomplete, toast } from "../ui/feedback";
-import { Form, Input, type Values } from "../ui/form";
+import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Card, Tile } from "../ui/layout";
-import { Table } from "../ui/table";
+import { type Column, Loading, Table } from "../ui/table";
 import { DeckImpact } from "./rates-impact";
 import { FileDrop } from "./files";
 import { Questions, SampleRates } from "./rates-questions";
@@ -53,17 +52,10 @@ export function ImportWizard({ path }: { path: string }) {
 type ReviewProps = { path: string; file: File; mode?: string; answers: DeckLayout; onAnswer: (answers: DeckLayout) => void };
 
 function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
-  const query: Query = { mode, layout: JSON.stringify(answers) };
-  // A deck can take a minute to read, so the dry run is made once and not with each refresh.
-  const [{ data: preview, error }, setResult] = useState<Loaded<Import>>({});
-  useEffect(() => {
-    const dryRun = ask<Import>("POST", withQuery(path, { ...query, dry_run: true }), { body: file, key: newKey() });
-    dryRun.then(
-      (data) => setResult({ data }),
-      // A deck that needs a confirmation or a later date is rejected together with its preview.
-      (error) => setResult({ error, data: error instanceof Refusal ? error.problem.preview : undefined }),
-    );
-  }, []);
+  const [{ from, accept }, setValues] = useState<Values>({});
+  const query: Query = { mode, layout: JSON.stringify(answers), memo: file.name };
+  const addressOf = ({ from, accept }: Values) => withQuery(path, { ...query, from, accept });
+  const { preview, error, current } = useDryRun(file, addressOf, { from, accept });
   if (!preview && !error) return <p class="empty">{t("Loading…")}</p>;
   const reading = preview?.reading ?? (error instanceof Refusal ? error.problem.reading : undefined);
   const unassigned = !preview && reading?.columns.some((column) => !column.field);
@@ -76,7 +68,7 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
           )}
         </p>
       ) : (
-        !preview && <Failure error={error} />
+        !preview && !from && <Failure error={error} />
       )}
       <Questions reading={reading} answers={answers} onChange={onAnswer} />
       {reading?.from_profile && (
@@ -87,13 +79,10 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
       {preview?.reading.rates && <SampleRates rates={preview.reading.rates} />}
     </Card>
   );
-  if (!preview) return columns;
+  if (!preview && !from) return columns;
 
-  async function run({ from, accept }: Values, key: string) {
-    const done = await change<Import>("POST", withQuery(path, { ...query, from: instant(from), accept, memo: file.name }), {
-      body: file,
-      key,
-    });
+  async function run(values: Values, key: string) {
+    const done = await change<Import>("POST", addressOf(values), { body: file, key });
     toast(done.version ? t("The rate deck was imported.") : t("The rate table already has these prices."));
     go(here({ tab: "versions" }));
   }
@@ -101,36 +90,85 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
   return (
     <>
       {columns}
-      <Card title={`3 · ${t("What would change")}`}>
-        <Changes of={preview} />
-        {error instanceof Refusal && (
-          <p class="notice warn">{t("Without a confirmation or a date in step 4, the import fails: {0}", error.message)}</p>
-        )}
-      </Card>
-      <Card title={`4 · ${t("When")}`}>
-        <Form submit={t("Import {0} prefixes", count(preview.prefixes))} run={run}>
-          <Input
-            name="from"
-            title={t("In force from")}
-            type="datetime-local"
-            help={t("Your local time. If empty, the dates in the file apply, and rows without a date take effect now.")}
-          />
-          {preview.removed > 0 && (
+      <Form
+        submit={t("Import {0} prefixes", count(preview?.prefixes))}
+        run={run}
+        disabled={!current || !!error}
+        onInput={(form) =>
+          setValues(({ from: old }): Values => {
+            const { from, accept } = valuesOf(form);
+            return from === old ? { from, accept } : { from }; // another date can remove other prefixes
+          })
+        }
+      >
+        {/* Within this element, the submit button comes after the preview and does not stick to the window. */}
+        <div class="stack">
+          <Card title={`3 · ${t("When")}`}>
             <Input
-              name="accept"
-              type="checkbox"
-              title={t("Yes, remove the prices of {0} prefixes", count(preview.removed))}
-              help={t(
-                "These prefixes are not in the file: {0}. To keep their prices, choose “Changes only” in step 1.",
-                preview.lost.join(", "),
-              )}
-              required
+              name="from"
+              title={t("In force from")}
+              type="datetime-local"
+              help={t("If empty, the dates in the file apply, and rows without a date take effect now.")}
             />
-          )}
-        </Form>
-      </Card>
+          </Card>
+          <Card title={`4 · ${t("What would change")}`}>
+            {current ? preview && <Changes of={preview} /> : <Loading />}
+            {current &&
+              error &&
+              (preview ? (
+                <p class="notice warn">{t("Without a confirmation or another date, the import fails: {0}", error.message)}</p>
+              ) : (
+                <Failure error={error} />
+              ))}
+            {preview && preview.removed > 0 && (current || accept) && (
+              <Input
+                key={from}
+                name="accept"
+                type="checkbox"
+                title={t("Yes, remove the prices of {0} prefixes", count(preview.removed))}
+                help={t("To keep their prices, choose “Changes only” in step 1.")}
+                required
+              />
+            )}
+          </Card>
+        </div>
+      </Form>
     </>
   );
+}
+
+const typingPause = 400;
+
+/**
+ * useDryRun returns the dry run of the import that the form would send. While current is false, the result belongs to earlier
+ * values. A deck can take a minute to read, so the dry run is not repeated with each refresh.
+ */
+function useDryRun(file: File, addressOf: (values: Values) => string, { from, accept }: Values) {
+  const [result, setResult] = useState<{ preview?: Import; error?: Error; address?: string }>({});
+  const unconfirmed = addressOf({ from });
+  const needless = result.address === unconfirmed && !result.error; // a confirmation changes only an import that fails without it
+  const address = needless ? unconfirmed : addressOf({ from, accept });
+  useEffect(() => {
+    const round = new AbortController();
+    async function load() {
+      const loaded = await ask<Import>("POST", `${address}&dry_run=true`, {
+        body: file,
+        key: newKey(),
+        signal: round.signal,
+      }).then(
+        (preview) => ({ preview }),
+        // A deck that needs a confirmation or a later date is rejected together with its preview.
+        (error) => ({ error, preview: error instanceof Refusal ? error.problem.preview : undefined }),
+      );
+      if (!round.signal.aborted) setResult({ ...loaded, address });
+    }
+    const timer = setTimeout(load, result.address ? typingPause : 0);
+    return () => {
+      clearTimeout(timer);
+      round.abort();
+    };
+  }, [address]);
+  return { ...result, current: result.address === address };
 }
 
 /** profileText lists the answers of an import profile, such as "increments 60/60; columns price = Rate". */
@@ -145,9 +183,22 @@ function profileText(profile: DeckLayout) {
 
 function Changes({ of }: { of: Import }) {
   const prefixes = (list: { prefix: string }[]) => list.map((item) => item.prefix).join(", ");
+  const ahead = (m: PriceMove) => !!m.from && Date.parse(m.from) > Date.now();
+  const dated = (moves: PriceMove[]): Column<PriceMove> | false =>
+    moves.some(ahead) && [t("In force from"), (m) => (ahead(m) ? dateTime(m.from) : t("Now"))];
   const relative = (m: PriceMove) => Number(m.old) > 0 && percent(100 * (Number(m.new) / Number(m.old) - 1));
   return (
     <>
+      <p>
+        {of.from
+          ? t("The file takes effect on {0}. It is compared with the prices that would apply then.", dateTime(of.from))
+          : of.later > 0
+            ? t(
+                "The prices of {0} prefixes change at the later dates that the file gives. All other changes take effect now.",
+                count(of.later),
+              )
+            : t("The file takes effect now.")}
+      </p>
       {of.reading.other_sheets && <p>{t("Sheets read as origins: {0}", of.reading.other_sheets.join(", "))}</p>}
       {of.regrouped && (
         <p class="notice warn">{t("The caller prefixes of these origin groups change: {0}", of.regrouped.join(", "))}</p>
@@ -156,7 +207,14 @@ function Changes({ of }: { of: Import }) {
         {(["added", "raised", "lowered", "removed", "unchanged"] as const).map((kind) => (
           <Tile title={label(kind)} value={count(of[kind])} />
         ))}
+        {of.altered > 0 && <Tile title={t("Other terms changed")} value={count(of.altered)} />}
       </div>
+      {of.removed > 0 && (
+        <p class="notice warn">
+          {t("These prefixes lose their price: {0}", of.lost.join(", "))}{" "}
+          {of.removed > of.lost.length && t("and {0} more", count(of.removed - of.lost.length))}
+        </p>
+      )}
       {of.tenfold.length > 0 && (
         <p class="notice warn">
           {t("These prices changed by a factor of ten or more. Check for a missing decimal point: {0}", prefixes(of.tenfold))}
@@ -220,6 +278,7 @@ function Changes({ of }: { of: Import }) {
             [t("Before"), (m) => money(m.old), "number"],
             [t("After"), (m) => money(m.new), "number"],
             [t("Change"), relative, "number"],
+            dated(of.moves),
           ]}
         />
       )}
@@ -230,6 +289,7 @@ function Changes({ of }: { of: Import }) {
             [t("Added prefix"), (m) => m.prefix],
             [t("Area"), (m) => m.area],
             [t("Price per minute"), (m) => money(m.new), "number"],
+            dated(of.new),
           ]}
         />
       )}

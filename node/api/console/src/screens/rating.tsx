@@ -12,6 +12,7 @@ import { Failure, toast } from "../ui/feedback";
 import { FieldError } from "../ui/field-errors";
 import { Action, Form, Input, type Values } from "../ui/form";
 import { Badge, Card, Dialog, Page } from "../ui/layout";
+import { Outdated, usePreview } from "../ui/preview";
 import { Loading, Table } from "../ui/table";
 
 const periods = ["today", "yesterday", "this-week", "last-week", "this-month", "last-month"];
@@ -34,10 +35,11 @@ export function RatingRuns() {
 
 /** Correction selects the calls. A change of the selection removes its preview, so that only what is shown can be booked. */
 function Correction() {
-  const [shown, setShown] = useState<RatingPreview>();
+  const trial = usePreview<RatingPreview>();
+  const { shown } = trial;
   async function run({ period, ...values }: Values) {
     if (values.to && !values.from) throw new FieldError("from", t("Enter the start of the period too."));
-    setShown(await preview({ ...values, period: values.from ? undefined : period, zone: zone.value }));
+    await trial.show(() => preview({ ...values, period: values.from ? undefined : period, zone: zone.value }));
   }
   return (
     <>
@@ -48,7 +50,7 @@ function Correction() {
           )}{" "}
           <a href={to("/help", { topic: "rating-again" })}>{t("How calls are rated again")}</a>
         </p>
-        <Form query submit={t("Preview")} run={run} onInput={() => setShown(undefined)}>
+        <Form query submit={t("Preview")} run={run} onInput={trial.outdate}>
           <div class="fields">
             <Input name="account" title={t("Account")} suggest="/accounts" help={t("A customer, reseller or carrier")} />
             <Input name="table" title={t("Rate table")} suggest="/rate-tables" help={t("Leave empty for the account's table.")} />
@@ -66,9 +68,10 @@ function Correction() {
           </div>
         </Form>
       </Card>
+      <Outdated of={trial} />
       {shown && (
         <Card title={`${dateTime(shown.from)} – ${dateTime(shown.to)}`}>
-          <Booking of={shown} onStarted={() => setShown(undefined)} />
+          <Booking of={shown} onStarted={trial.clear} />
         </Card>
       )}
     </>

@@ -7,6 +7,7 @@ import type { CallSide, Reconciliation } from "../lib/types";
 import { readQuantity } from "../lib/units";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Facts, Page, Tile } from "../ui/layout";
+import { Outdated, usePreview } from "../ui/preview";
 import { Table } from "../ui/table";
 import { FileDrop, formats, Notation } from "./files";
 
@@ -16,21 +17,22 @@ const inSeconds = (text: string) => `${readQuantity(text, "s")}s`;
 
 export function Reconcile() {
   const [file, setFile] = useState<File>();
-  const [result, setResult] = useState<{ found: Reconciliation; name: string }>();
+  const result = usePreview<{ found: Reconciliation; name: string }>();
 
   async function run({ account, ...values }: Values) {
-    setResult(undefined);
     const query = new URLSearchParams(
       Object.entries(values).map(([name, value]) => (columns.includes(name) ? ["column", `${name}=${value}`] : [name, value])),
     );
-    const found = await ask<Reconciliation>("POST", `${child("/accounts", account)}/reconciliations?${query}`, { body: file });
-    setResult({ found, name: `${account}-differences.${values.report}` });
+    await result.show(async () => {
+      const found = await ask<Reconciliation>("POST", `${child("/accounts", account)}/reconciliations?${query}`, { body: file });
+      return { found, name: `${account}-differences.${values.report}` };
+    });
   }
 
   return (
     <Page title={t("Reconciliation")}>
       <Card>
-        <Form submit={t("Compare")} run={run} disabled={!file}>
+        <Form submit={t("Compare")} run={run} disabled={!file} onInput={result.outdate}>
           <FileDrop
             file={file}
             hint={t("Drop the call list of a carrier or customer here (CSV or XLSX), or click to choose a file.")}
@@ -69,7 +71,8 @@ export function Reconcile() {
           </details>
         </Form>
       </Card>
-      {result && <Findings {...result} />}
+      <Outdated of={result} />
+      {result.shown && <Findings {...result.shown} />}
     </Page>
   );
 }

@@ -1,11 +1,12 @@
 // Whether prices decide between carriers, shown wherever an operator adds or compares them.
-import { change } from "../lib/api";
+import { submit } from "../lib/api";
 import { useGet } from "../lib/data";
 import { to } from "../lib/route";
 import { may } from "../lib/session";
 import { t } from "../lib/text";
-import type { Parameter } from "../lib/types";
+import type { Parameter, PlannedRequest } from "../lib/types";
 import { Action } from "../ui/form";
+import { RoutesPreview } from "./later";
 
 const name = "ROUTE_ORDER";
 
@@ -13,6 +14,7 @@ export function RouteOrder() {
   const order = useGet<Parameter>(may("GET /params/{id}") && `/params/${name}`).data?.value;
   if (!order) return null;
   const ignoresPrices = !order.includes("cost");
+  const request: PlannedRequest = { method: "PUT", path: `/params/${name}`, body: { value: `cost,${order}` } };
   return (
     <div class="row">
       <p>
@@ -23,12 +25,9 @@ export function RouteOrder() {
         . {ignoresPrices && t("Prices do not decide which carrier gets a call.")}
       </p>
       {ignoresPrices && (
-        <Action
-          title={t("Use least-cost routing")}
-          needs="PUT /params/{id}"
-          run={(_, key) => change("PUT", `/params/${name}`, { key, body: { value: `cost,${order}` } })}
-        >
+        <Action title={t("Use least-cost routing")} needs="PUT /params/{id}" run={(_, key) => submit(request, key)}>
           <p>{t("New calls try the cheapest carrier first, unless their mapping gateway or phone has its own route order.")}</p>
+          <RoutesPreview when="open" plan={() => [request]} />
         </Action>
       )}
     </div>

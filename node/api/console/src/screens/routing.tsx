@@ -1,18 +1,17 @@
 // Where operators compare carriers, and decide about customers who look like fraud.
 import { useState } from "preact/hooks";
-import { ask, change, transferTimeout } from "../lib/api";
+import { ask, change } from "../lib/api";
 import { useGet } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { child, to, useRoute, withQuery } from "../lib/route";
 import { serverText } from "../lib/server-text";
-import { may } from "../lib/session";
-import { clock, count, duration, label, money, t } from "../lib/text";
-import type { DryRun, FraudRule, Incident, Ping, Quality } from "../lib/types";
-import { Failure, Incomplete } from "../ui/feedback";
+import { clock, count, duration, label, t } from "../lib/text";
+import type { Incident, Ping, Quality } from "../lib/types";
+import { Failure } from "../ui/feedback";
 import { Action, Form } from "../ui/form";
 import { Badge, Card, Page } from "../ui/layout";
 import { Table } from "../ui/table";
-import { type Extras, Ref } from "./entities";
+import { Ref } from "./entities";
 
 export function Qualities() {
   const { gateway } = useRoute().query;
@@ -95,35 +94,6 @@ export function Incidents() {
     </Page>
   );
 }
-
-function RuleTrial({ id }: { id: string }) {
-  const [result, setResult] = useState<DryRun>();
-  const run = () => ask<DryRun>("GET", `${child("/fraud-rules", id)}/dry-run`, { timeout: transferTimeout }).then(setResult);
-  return (
-    <Card>
-      <Form submit={t("Test on calls of the last day")} run={run} />
-      {result?.partial && <Incomplete />}
-      {result && <p>{t("The rule applies to {0} of {1} calls.", count(result.watched), count(result.cdrs))}</p>}
-      {result && (
-        <Table
-          rows={result.findings}
-          empty={t("The rule would not have stopped any additional calls.")}
-          columns={[
-            [t("Account"), (f) => <Ref path="/accounts" id={f.account} />],
-            [t("Since"), (f) => clock(f.at)],
-            [t("Evidence"), (f) => serverText(f.evidence), "wrap"],
-            [t("Refused"), (f) => count(f.refused), "number"],
-            [t("Amount"), (f) => money(f.fees), "number"],
-          ]}
-        />
-      )}
-    </Card>
-  );
-}
-
-export const fraudRules: Extras<FraudRule> = {
-  summary: (rule) => may("GET /fraud-rules/{id}/dry-run") && <RuleTrial id={rule.id} />,
-};
 
 export function Pings({ gateway }: { gateway: string }) {
   const [pings, setPings] = useState<{ items: Ping[] }>();

@@ -26,6 +26,7 @@ import type { Parameter } from "../lib/types";
 import { Copy, reporting, toast } from "../ui/feedback";
 import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
+import { SettingsPreview } from "./later";
 import { Setting } from "./settings-controls";
 
 /** editsOf returns the settings whose inputs differ from an object. */
@@ -42,16 +43,25 @@ export function Create({ entity }: { entity: Entity }) {
   const { account } = useRoute().query;
   const reseller = ownReseller();
 
+  const pathOf = (values: Values) => child(entity.path, values[entity.key]);
+  const bodyOf = (values: Values) => patchOf({}, editsOf(entity, {}, values));
+
   async function create(values: Values, key: string) {
     const id = values[entity.key];
-    await change("PUT", child(entity.path, id), { key, etag: null, body: patchOf({}, editsOf(entity, {}, values)) });
+    await change("PUT", pathOf(values), { key, etag: null, body: bodyOf(values) });
     toast(t("Created {0}.", id));
     go(to(entity.path, { open: id }));
   }
 
   return (
     <Form submit={t("Create")} run={create}>
-      <Groups entity={entity} item={{ account, reseller }}>
+      <Groups
+        entity={entity}
+        item={{ account, reseller }}
+        preview={
+          <SettingsPreview entity={entity} plan={(values) => [{ method: "PUT", path: pathOf(values), body: bodyOf(values) }]} />
+        }
+      >
         <Input
           name={entity.key}
           title={label(entity.key)}
@@ -129,7 +139,19 @@ export function Settings({ entity, current }: { entity: Entity; current: Revisio
   );
   return (
     <Form key={`${etag} ${resets}`} submit={t("Save")} disabled={!draft} run={save} onInput={onInput} footer={footer}>
-      <Groups entity={entity} item={object} disabled={!may(`PATCH ${entity.path}/{id}`)} />
+      <Groups
+        entity={entity}
+        item={object}
+        disabled={!may(`PATCH ${entity.path}/{id}`)}
+        preview={
+          <SettingsPreview
+            entity={entity}
+            id={idOf(object)}
+            edited={!!draft}
+            plan={() => (draft ? [{ method: "PATCH", path, if_match: etag, body: patchOf(object, draft.edits) }] : [])}
+          />
+        }
+      />
     </Form>
   );
 }
@@ -151,13 +173,13 @@ function CopyEdits({ entity, item, edits }: { entity: Entity; item: Item; edits:
   );
 }
 
-type GroupsProps = { entity: Entity; item: Item; disabled?: boolean; children?: Content };
+type GroupsProps = { entity: Entity; item: Item; disabled?: boolean; preview?: Content; children?: Content };
 
 /**
  * Groups shows the basic settings, and folds the advanced settings away by group unless one of them is set. It leaves
  * out the settings that do not apply to the roles of the object, as far as they are empty.
  */
-function Groups({ entity, item, disabled, children }: GroupsProps) {
+function Groups({ entity, item, disabled, preview, children }: GroupsProps) {
   const [typed, setTyped] = useState<Values>();
   const { setting } = useRoute().query; // a link can lead to one setting
   const sought = entity.fields.find((f) => f.name === setting && f.level !== "basic");
@@ -179,6 +201,7 @@ function Groups({ entity, item, disabled, children }: GroupsProps) {
           {fields.filter((f) => f.level === "basic").map(input)}
         </div>
       </Card>
+      {preview}
       {advanced.length > 0 && (
         <div class="heading">
           <h2>{t("Advanced settings")}</h2>

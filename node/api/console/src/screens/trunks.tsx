@@ -2,6 +2,7 @@
 // is a routing gateway with the same ID.
 import { useRef, useState } from "preact/hooks";
 import { Refusal } from "../lib/api";
+import { useList } from "../lib/data";
 import { child, here } from "../lib/route";
 import { may, ownReseller } from "../lib/session";
 import { Steps } from "../lib/steps";
@@ -12,6 +13,7 @@ import { FieldError } from "../ui/field-errors";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
 import { CarrierConnection, CustomerConnection, newPassword } from "./connection";
+import { RoutesPreview } from "./previews";
 import { RouteOrder } from "./route-order";
 
 export const words = (text?: string) => (text ? readList(text) : undefined);
@@ -47,7 +49,7 @@ export async function createTrunk(steps: Steps, account: string, carrier: boolea
     const address = isAddress(server) ? { addrs: words(server) } : { host: server };
     const prefixes = words(values.prefixes)?.map((prefix) => prefix.replace(/^any$/, "")) ?? [""];
     // With check_rate, a destination that the carrier's deck omits raises no alarm.
-    const route = carrier && { prefixes, username, password, check_rate: true };
+    const route = carrier && { prefixes, username, password, check_rate: true, backup: values.place === "backup" || undefined };
     try {
       await steps.send("PUT", child("/gateways/routing", id), { account, protocol, ...address, ...route });
     } catch (error) {
@@ -138,12 +140,34 @@ export function TrunkFields({ carrier, networks, children }: FieldsProps) {
               title={t("Prefixes")}
               help={t("The prefixes that this carrier delivers calls to, such as 44, 49. Leave empty for all destinations.")}
             />
+            <Place />
             <Input name="username" title={t("User name")} help={t("Only if the carrier requires a login.")} />
             <Input name="password" title={t("Password")} type="password" autocomplete="new-password" />
           </>
         )}
       </div>
     </Card>
+  );
+}
+
+/** Place asks whether a new carrier competes with the existing ones. The first carrier has no choice. */
+function Place() {
+  const others = useList("/gateways/routing", { limit: 1 });
+  if (others.data?.items.length === 0) return null;
+  return (
+    <Input
+      name="place"
+      title={t("Place among your carriers")}
+      required={!!others.data || !!others.error}
+      options={[
+        ["", t("Choose…")],
+        ["backup", t("Backup: after the others")],
+        ["main", t("Main: by the route order")],
+      ]}
+      help={t(
+        "A backup gets a call only if the other carriers fail or have no route. A main carrier takes calls from the others where it ranks first, by default with a longer prefix.",
+      )}
+    />
   );
 }
 
@@ -178,6 +202,9 @@ export function NewTrunk({ account }: { account: Account }) {
           required
         />
       </TrunkFields>
+      {carrier && (
+        <RoutesPreview when="submit" plan={(values) => steps.plan((trial) => createTrunk(trial, account.id, carrier, values))} />
+      )}
     </Form>
   );
 }
