@@ -341,6 +341,7 @@ var commands = map[string]func(*story, words) core.Body{
 			Call: call(w.at(1)), Epoch: p.epoch(w), By: parties[w.text("by", "caller")], SIPStatus: uint16(w.number("status", 0)),
 			How:    map[string]calls.EndKind{"fact": calls.EndFact, "decision": calls.EndDecision, "void": calls.EndVoid, "leg": calls.EndLeg}[w.text("how", "fact")],
 			Reason: reason(w.text("reason", "normal")), Attempts: w.attempts(), Candidate: uint8(w.number("candidate", 0)),
+			MediaA: storyAudio(w.text("audio-a", "")), MediaB: storyAudio(w.text("audio-b", "")),
 			Idle: w.duration("idle"), Resumed: w.duration("resumed"), Accepted: w.number("accepted", 0) == 1,
 			Notified: map[string]calls.Legs{"a": calls.LegA, "b": calls.LegB, "both": calls.LegA | calls.LegB}[w.text("notified", "")],
 		}

@@ -169,7 +169,7 @@ func (o *offload) stop() {
 		c.Relayed, c.RelayedBytes = c.Relayed+k.Packets, c.RelayedBytes+k.Bytes
 		t := &o.session.legs[Side(side).Other()].sender
 		t.last, t.stamp, t.stampAt = f.highest+k.Offset, k.Timestamp, k.Last
-		t.packets, t.octets = t.packets+uint32(k.Packets), t.octets+k.Octets
+		t.packets, t.total, t.octets = t.packets+uint32(k.Packets), t.total+uint32(k.Packets), t.octets+k.Octets
 		o.packets, o.last[side] = o.packets+k.Packets, k.Last
 	}
 }

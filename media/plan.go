@@ -172,6 +172,7 @@ func (s *Session) SetLocal(side Side, ours sdp.Parameters) {
 // change runs edit under the session's lock, and then compares the legs again, in the bridged session too.
 func (s *Session) change(edit func()) {
 	s.locked(func() {
+		s.sample(s.relay.now())
 		edit()
 		s.replan()
 	})

@@ -45,6 +45,8 @@ type Config struct {
 	// Kernel forwards the packets of sessions that need no processing. All relays of a node share it. If it is nil, all
 	// packets are relayed in user space.
 	Kernel *kernel.Relay
+	// CopyRTCP, if not nil, gets each RTCP packet. It must not block, use the session or keep the packet.
+	CopyRTCP func(RTCP)
 	// Rand returns a random number in [0,n) and is used to choose ports. If it is nil, math/rand/v2 is used.
 	Rand func(n int) int
 	// Logger receives warnings. If it is nil, nothing is logged.

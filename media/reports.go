@@ -34,6 +34,8 @@ func (s *Session) forwardRTCP(side Side, b []byte, now time.Duration) (out compo
 	from, peer := &s.legs[side], &s.legs[side.Other()]
 	from.flow.counts.RTCP++
 	from.flow.heard = now
+	s.readFeedback(side, b, now)
+	s.copyRTCP(side, false, b)
 	if rtcp.PacketType(b[1]) == rtcp.TypeSenderReport && len(b) >= rtcpHeader+senderInfoSize {
 		from.reporter.stamp, from.reporter.stampAt = binary.BigEndian.Uint32(b[rtcpHeader+2:]), arrival(now, reportClock)
 	}
@@ -88,6 +90,7 @@ func (s *Session) dueReport(side Side, now time.Duration) (r report) {
 	first, name := l.describeStreams(s.relay.start.Add(now), now), sha256.Sum256([]byte(s.id+side.String()))
 	cname := rtcp.NewCNAMESourceDescription(l.sender.ssrc, base64.StdEncoding.EncodeToString(name[:12])) // RFC 7022 section 5
 	if b, err := rtcp.Marshal([]rtcp.Packet{first, cname}); err == nil {
+		s.copyRTCP(side, true, b)
 		r.packet = s.seal(side, b, &s.packet.Header)
 	}
 	return r

@@ -2,6 +2,7 @@ package media
 
 import (
 	"encoding/binary"
+	"iter"
 	"time"
 
 	"github.com/pion/rtcp"
@@ -32,24 +33,38 @@ type roundTrip struct {
 	sum, count uint64
 }
 
-// timeReports updates the round-trip measurements of both sides from the reports in a compound RTCP packet. It parses
-// the packet by hand, because pion/rtcp would allocate.
+// eachReport yields the sender information and the report blocks of each report in a compound RTCP packet. The sender
+// information of a receiver report is nil. It parses the packet by hand, because pion/rtcp would allocate.
+func eachReport(b []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(info, blocks []byte) bool) {
+		var h rtcp.Header
+		for h.Unmarshal(b) == nil && 4*(int(h.Length)+1) <= len(b) {
+			packet := b[:4*(int(h.Length)+1)]
+			b = b[len(packet):]
+			var info, blocks []byte
+			switch {
+			case h.Type == rtcp.TypeSenderReport && len(packet) >= rtcpHeader+senderInfoSize:
+				info, blocks = packet[rtcpHeader:][:senderInfoSize], packet[rtcpHeader+senderInfoSize:]
+			case h.Type == rtcp.TypeReceiverReport && len(packet) >= rtcpHeader:
+				blocks = packet[rtcpHeader:]
+			default:
+				continue
+			}
+			if !yield(info, blocks[:reportBlockSize*min(int(h.Count), len(blocks)/reportBlockSize)]) {
+				return
+			}
+		}
+	}
+}
+
+// timeReports updates the round-trip measurements of both sides from the reports in a compound RTCP packet.
 func timeReports(b []byte, from, to *roundTrip, now time.Duration) {
 	at := arrival(now, reportClock)
-	var h rtcp.Header
-	for h.Unmarshal(b) == nil {
-		size := 4 * (int(h.Length) + 1)
-		if size > len(b) {
-			return
+	for info, blocks := range eachReport(b) {
+		if info != nil {
+			to.note(binary.BigEndian.Uint32(info[2:]), at)
 		}
-		switch {
-		case h.Type == rtcp.TypeSenderReport && size >= rtcpHeader+senderInfoSize:
-			to.note(binary.BigEndian.Uint32(b[rtcpHeader+2:]), at)
-			from.measure(b[rtcpHeader+senderInfoSize:size], h.Count, at)
-		case h.Type == rtcp.TypeReceiverReport && size >= rtcpHeader:
-			from.measure(b[rtcpHeader:size], h.Count, at)
-		}
-		b = b[size:]
+		from.measure(blocks, at)
 	}
 }
 
@@ -59,10 +74,10 @@ func (r *roundTrip) note(stamp, at uint32) {
 	r.passed[0].stamp, r.passed[0].at = stamp, at
 }
 
-// measure updates the average round-trip delay from n RTCP report blocks that one side has sent. It uses only blocks
+// measure updates the average round-trip delay from the RTCP report blocks that one side has sent. It uses only blocks
 // that refer to a sender report that we recently forwarded to that side (r.passed).
-func (r *roundTrip) measure(blocks []byte, n uint8, at uint32) {
-	for ; n > 0 && len(blocks) >= reportBlockSize; n, blocks = n-1, blocks[reportBlockSize:] {
+func (r *roundTrip) measure(blocks []byte, at uint32) {
+	for ; len(blocks) > 0; blocks = blocks[reportBlockSize:] {
 		stamp, held := binary.BigEndian.Uint32(blocks[lsrOffset:]), binary.BigEndian.Uint32(blocks[dlsrOffset:])
 		for _, sent := range r.passed {
 			// A zero "last SR" timestamp means that the peer has not received an RTCP sender report yet.

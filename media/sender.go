@@ -29,6 +29,7 @@ type sender struct {
 	mapped bool   // the field offset is valid
 	last   uint16 // highest sequence number that was sent
 	offset uint16 // added to the sequence numbers of the source
+	first  uint16 // the first sequence number that was sent with the SSRC in the field ssrc
 
 	timed   bool          // the next three fields are valid
 	source  uint32        // the SSRC of the current source
@@ -41,6 +42,7 @@ type sender struct {
 
 	ssrc            uint32 // the SSRC that the party last received
 	packets, octets uint32 // sent with that SSRC (RFC 3550 section 6.4.1)
+	total           uint32 // packets sent with any SSRC
 }
 
 // clockAt extrapolates the timestamps of the current source to the given time.
@@ -142,7 +144,10 @@ func (s *Session) finish(to Side, b []byte, h *rtp.Header) []byte {
 	if h.SSRC != t.ssrc {
 		t.ssrc, t.packets, t.octets = h.SSRC, 0, 0
 	}
-	t.packets, t.octets = t.packets+1, t.octets+uint32(size)
+	if t.packets == 0 {
+		t.first = h.SequenceNumber
+	}
+	t.packets, t.total, t.octets = t.packets+1, t.total+1, t.octets+uint32(size)
 	return b
 }
 

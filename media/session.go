@@ -154,6 +154,7 @@ func (l component) rtcp() bool { return l&1 == 1 }
 // Session relays one stream of a call. Its methods may be called from any goroutine.
 type Session struct {
 	failed atomic.Bool // see contained
+	closed bool        // guarded by the field sockets
 	relay  *Relay
 	id     string
 	notify func(Event)
@@ -165,7 +166,6 @@ type Session struct {
 	via     [2]atomic.Pointer[otherLink] // the sockets that each side uses instead, or nil
 	sockets sync.Mutex                   // guards others and closed
 	others  []*otherLink
-	closed  bool
 
 	bridged atomic.Pointer[Session]   // the session at the other end of the bridge, if any
 	party   atomic.Pointer[legFormat] // the format of the only party, for the bridged session; nil if no side is vacant
@@ -184,6 +184,8 @@ type Session struct {
 	inherited bool          // the session was taken over from another node
 	admitted  time.Duration // CPU cost that Admit has reserved for a call that is being set up
 	charged   time.Duration // CPU cost that the session currently counts in the budget
+
+	measurement *measurement // nil before Measure
 }
 
 // leg holds the media state of one of the session's two parties.
@@ -282,10 +284,11 @@ func (s *Session) place(side Side, remote Remote, rtp, rtcp latch, relayed bool)
 func (s *Session) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.sample(s.relay.now())
 	stats := Stats{AnySource: s.anySource}
 	for side := range s.legs {
 		l := &s.legs[side]
-		stats.From[side] = l.flow.report(s.relay.start, max(l.agreed.clock, 1))
+		stats.From[side], stats.Audio[side] = l.flow.report(s.relay.start, max(l.agreed.clock, 1)), s.audio(Side(side))
 	}
 	return stats
 }
@@ -375,6 +378,7 @@ func (s *Session) Close() error {
 		}()
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		s.sample(s.relay.now())
 		s.ended = true
 		s.legs[A].browser.stop()
 		s.legs[B].browser.stop()

@@ -51,8 +51,9 @@ type Flow struct {
 
 // Stats holds the statistics of a session for its CDR, counted from Open or Reopen.
 type Stats struct {
-	From      [2]Flow // statistics of the packets from each side, indexed by Side
-	AnySource bool    // a source was accepted unverified (SourceAny)
+	From      [2]Flow  // statistics of the packets from each side, indexed by Side
+	Audio     [2]Audio // indexed by Side; zero before [Session.Measure]
+	AnySource bool     // a source was accepted unverified (SourceAny)
 }
 
 // Limits of RFC 3550 appendix A.1 for sequence numbers.

@@ -69,6 +69,7 @@ func (s *Session) tick(now time.Duration) {
 	var reports [2]report
 	s.locked(func() {
 		s.checkSilence(now)
+		s.sample(now)
 		for side := range reports {
 			s.expireKey(Side(side), now)
 			reports[side] = s.dueReport(Side(side), now)

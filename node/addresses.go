@@ -74,6 +74,7 @@ func (n *Node) listenerConfig() listener.Config {
 		Network: n.opts.Network, Port: n.opts.SIP.Port, Ports: n.gateways.LocalPorts, Reserved: n.reservedPorts(), TCP: n.opts.SIP.TCP, Calls: n.calls, Movers: n.makeMovers(),
 		Media: media.Config{
 			Ports: n.opts.Media, Budget: n.opts.Transcoding, Kernel: n.opts.Kernel, Ours: n.reach.BoundAt, Denied: n.reach.DeniesMedia, Logger: n.log,
+			CopyRTCP: func(r media.RTCP) { n.sinks.CaptureRTCP(r) }, // the sinks are created later
 		},
 		H323: listener.H323Config{
 			Port: n.h323Port(), Enabled: n.gateways.HasH323, Options: n.gateways.H323Options, Admit: n.gatekeeper.Admit, Trace: n.recordH323,

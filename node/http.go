@@ -92,6 +92,7 @@ func (n *Node) sources() metrics.Sources {
 	s.Broken, s.Differences = n.replica.Broken.Load, n.replica.Differences.Load
 	s.Panics = n.panics.Total
 	s.DeniedWaivers, s.ChargeRules = n.replica.Charges.DeniedWaivers, n.replica.Charges.ByRule
+	s.Audio = n.replica.Audio.Each
 	s.BadBackups, s.Inconsistent = n.origin.BadBackups, n.replica.Inconsistent.Load
 	s.Stats, s.Recordings = n.stats, n.recordings.Stats
 	s.Traces, s.History = n.traces.Stats, n.archive.Status

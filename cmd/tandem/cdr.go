@@ -125,7 +125,7 @@ func cdrDetails() []render.Column[client.CDR] {
 	rate := func(pick func(R) *client.CallRate) func(R) any {
 		return func(r R) any { return rateText(pick(r)) }
 	}
-	return append(cdrSummary(),
+	return append(append(cdrSummary(), audioColumns()...),
 		cli.Col("CALL", func(r R) any { return r.Call }),
 		cli.Col("MODE", func(r R) any { return r.Mode }),
 		cli.Col("EMERGENCY", func(r R) any {
@@ -283,19 +283,4 @@ func unlessZero(a billing.Amount) any {
 		return nil
 	}
 	return a
-}
-
-// mediaText summarizes the RTP that one side of a call has sent. It returns nil if there were no packets.
-func mediaText(m client.Media, owners []client.Owner) any {
-	if m.Packets == 0 {
-		return nil
-	}
-	text := fmt.Sprintf("%d packets, %d lost, jitter %v", m.Packets, m.Lost, m.Jitter.Duration().Round(time.Microsecond))
-	if m.RoundTrip > 0 {
-		text += fmt.Sprintf(", round trip %v", m.RoundTrip.Duration().Round(time.Microsecond))
-	}
-	if len(owners) > 1 { // the counters do not move with a call
-		text += fmt.Sprintf("; counted only since node %s took over the call", owners[len(owners)-1].Node)
-	}
-	return text
 }

@@ -16,7 +16,8 @@ import (
 func (a *app) cdrSearch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "search", Args: cobra.NoArgs, Short: "Search CDRs, newest first",
-		Example: "  tandem cdr search --account acme --from 24h --answered\n  tandem cdr search --mode illegal --source 203.0.113.0/24",
+		Example: "  tandem cdr search --account acme --from 24h --answered\n  tandem cdr search --mode illegal --source 203.0.113.0/24\n" +
+			"  tandem cdr search --from 24h --audio bad --audio-fault carrier",
 	}
 	limit := cmd.Flags().Int("limit", 50, "maximum number of CDRs; 0 lists all, which is the default with -o csv")
 	return a.withCDRFilter(cmd, new(client.JournalQuery), func(ctx context.Context, c *client.Client, q client.CDRQuery) error {
@@ -40,6 +41,9 @@ func (a *app) cdrSearch() *cobra.Command {
 		}
 		if partial {
 			a.warnPartial()
+		}
+		if q.Audio+q.AudioFault != "" || q.MaxMOS != 0 {
+			return cli.Listing(a.Session, items, *limit, audioSummary())
 		}
 		return cli.Listing(a.Session, items, *limit, cdrSummary())
 	})
@@ -105,6 +109,9 @@ func (a *app) withCDRFilter(cmd *cobra.Command, journal *client.JournalQuery, ru
 	f.StringVar(&q.Source, "source", "", "IP address or network that the call came from, such as 203.0.113.0/24")
 	f.Uint32Var(&q.MinDuration, "min-duration", 0, "only calls that lasted at least this many seconds")
 	f.Uint32Var(&q.MaxDuration, "max-duration", 0, "only calls that lasted at most this many seconds")
+	f.StringVar(&q.Audio, "audio", "", "only calls with this verdict about the audio: bad, no-audio, loss, jitter, delay, good or unknown")
+	f.StringVar(&q.AudioFault, "audio-fault", "", "only calls whose audio had a problem on this side: caller, callee, customer or carrier")
+	f.Float64Var(&q.MaxMOS, "max-mos", 0, "only calls whose MOS was at most this value in either direction, such as 3.5")
 	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) (err error) {
 		if q.Journal = *journal; q.Journal.Selected() {
 			q.Journal.BookedFrom, q.Journal.BookedTo = *from, *to

@@ -42,6 +42,7 @@ var reportSummaries = map[string]string{
 	"settlement":   "Show what you owe carriers for calls and fees",
 	"balance":      "Show each account's opening balance, payments, charges and closing balance",
 	"traffic":      "Compare ASR, NER, ACD, PDD and MOS with the previous week",
+	"audio":        "Rank carriers and customers by the calls with bad audio on their side",
 	"causes":       "Show why calls ended or failed",
 	"distribution": "Show histograms of post-dial delay and call duration",
 	"fraud":        "Show blocked attempts, short calls and sudden increases in traffic",

@@ -75,3 +75,13 @@ func TestDoctorGroupsEqualFindings(t *testing.T) {
 		t.Errorf("a program does not get each object: %s", out)
 	}
 }
+
+func TestAudioOfACDR(t *testing.T) {
+	r := client.CDR{AudioA: "no-audio", AudioFaultA: "caller", MOSA: new(1.0), AudioB: "unknown", MediaA: client.Media{Silence: 8e9}}
+	out := strings.Join(strings.Fields(shown(t, r, "cdr show 1")), " ")
+	for _, want := range []string{"no audio on the caller's side; MOS 1.00", "TO CALLER unknown", "DELAY unknown", "no packets, missing for 8s"} {
+		if !strings.Contains(strings.ToLower(out), strings.ToLower(want)) {
+			t.Errorf("%q is missing: %s", want, out)
+		}
+	}
+}

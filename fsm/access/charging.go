@@ -70,7 +70,7 @@ var settingEffects = map[core.SubjectKind]struct{ charging, harmless string }{
 	core.SubjectRouting: { // a routing gateway changes a call only after the customer's price has been found
 		`mapping_gateway accept_any_source transit`,
 		dialling + screening + signalling + trunk + carrierSource + `account allow_loss allow_unknown_cost auth_username backup call_contact caller_pool check_rate cps_period
-			duration_spread expires gatekeeper_id gatekeeper_port group health_check_addr invite_timeout max_duration max_rate min_acd
+			duration_spread expires gatekeeper_id gatekeeper_port group health_check_addr invite_timeout max_bad_audio max_duration max_rate min_acd
 			min_asr min_margin min_profit mode no_health_check own_blacklist pool_max_calls pool_random prefixes priority publish realm
 			reserve ring service_address suspend_poor transport unregister weight url receives_copies plain_copies`,
 	},

@@ -70,7 +70,7 @@ var enforcers = map[core.SubjectKind]struct{ state, call, api, none string }{
 			min_margin suspend_poor pool_max_calls verify_identity`,
 		call: legLimits,
 		none: gatewayOthers + `accept_any_source addrs allow_loss allow_unknown_cost auth_username backup call_contact caller_pool cps_period duration_spread dynamic
-			expires gatekeeper_id gatekeeper_port health_check_addr host invite_timeout mapping_gateway min_acd min_asr no_health_check
+			expires gatekeeper_id gatekeeper_port health_check_addr host invite_timeout mapping_gateway max_bad_audio min_acd min_asr no_health_check
 			own_blacklist pool_random prefixes priority publish realm register ring service_address transit transport unregister username weight
 			url receives_copies plain_copies`,
 	},

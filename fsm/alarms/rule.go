@@ -37,14 +37,21 @@ type AlarmRule struct {
 // MaxAlarmRules limits the number of alarm rules, including the predefined rules.
 const MaxAlarmRules = 200
 
+// The metrics for the share of an account's calls that had bad audio on its side.
+const (
+	CarrierAudio  = "carrier-audio"
+	CustomerAudio = "customer-audio"
+)
+
 var alarmSeverity = schema.Enum[core.Severity](core.SeverityNames...)
 
 var (
-	alarmMetric = schema.OneOf(
+	alarmMetric = schema.Extended([]string{
 		"routing-asr", "routing-acd", "routing-pdd", "routing-failures", "routing-drop", "routing-rise",
 		"mapping-asr", "mapping-acd", "mapping-drop", "mapping-rise", "call-duration", "spend", "illegal-calls",
 		"cpu", "memory", "disk-usage", "rx-packets", "tx-packets", "rx-bandwidth", "tx-bandwidth", "sign-ins",
-		"pending-cdrs", "replica-lag", "restart", "failover", "backup-age", "undelivered")
+		"pending-cdrs", "replica-lag", "restart", "failover", "backup-age", "undelivered",
+	}, CarrierAudio, CustomerAudio)
 	alarmLevel    = schema.Count("")
 	alarmSubjects = schema.List(core.LongText, 256)
 	alarmChannels = schema.List(ChannelRef, maxChannels)
@@ -132,7 +139,18 @@ func (r *AlarmRule) Fields(c *wire.Codec) {
 	c.Extra().End()
 }
 
+// NeedsLevel implements [core.Levelled].
+func (r *AlarmRule) NeedsLevel() core.Gate {
+	if r.Metric == CarrierAudio || r.Metric == CustomerAudio {
+		return core.LevelAudio
+	}
+	return 0
+}
+
 func (s *State) admitAlarmRule(_ *core.Tx, r, old *AlarmRule) core.Outcome {
+	if o := core.CheckLevel(r, s.env.Head.Level); o.Code != core.OK {
+		return o
+	}
 	switch {
 	case r.ID == ExternalAlarm:
 		return core.Invalidf("id", "the name %q is reserved for alarms from external systems", r.ID)

@@ -46,6 +46,16 @@ func (s *domains) measureEnd(tx *core.Tx, c *Call, r *CDR) {
 		s.measureFailures(tx, c, len(c.Candidates), r.Attempts)
 	case c.Answered != 0:
 		s.measure(tx, c, c.candidate(), &route.Counts{Ended: 1, Talk: r.Duration})
+		s.measureAudio(tx, c.candidate(), r)
+	}
+}
+
+// measureAudio adds the verdict about a call's audio to the statistics of its gateway. A call without audio on the
+// caller's side is left out. Many gateways send RTP only after they have received some, so a customer could demote them.
+func (s *domains) measureAudio(tx *core.Tx, k *Candidate, r *CDR) {
+	audio := r.Audio()
+	if k.Contact == "" && audio.Worst() != cdrs.AudioUnknown && audio.Problem(cdrs.CallerSide) != cdrs.AudioNone {
+		s.directory.MeasureAudio(tx, k.Gateway, audio.Problem(cdrs.CalleeSide).Bad())
 	}
 }
 

@@ -1,5 +1,6 @@
 // Package cdrs defines the call detail record (CDR): its fields and encoding, the amounts and times that are derived
-// from it, and the hash chain that links all CDRs of a cluster. It keeps no state. Package calls writes the CDRs.
+// from it, the verdict about its audio, and the hash chain that links all CDRs of a cluster. It keeps no state. Package
+// calls writes the CDRs.
 package cdrs
 
 import (
@@ -58,6 +59,7 @@ type MediaStats struct {
 	Jitter  time.Duration
 	// RoundTrip is the average round-trip time between the relay and the sender of this RTP, or 0 if not measured.
 	RoundTrip time.Duration
+	Audio     AudioStats // of the sender of this RTP; zero before [core.LevelAudio]
 }
 
 // Fields implements [core.Encodable].
@@ -68,6 +70,7 @@ func (m *MediaStats) Fields(c *wire.Codec) {
 	wire.Int(c, &m.Jitter)
 	x := c.Extra()
 	wire.Add(&x, 1, &m.RoundTrip, wire.Int[time.Duration])
+	wire.Add(&x, 2, &m.Audio, core.WireEach[AudioStats])
 	x.End()
 }
 

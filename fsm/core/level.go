@@ -108,6 +108,9 @@ const (
 	LevelBackupRoutes Gate = 2
 	// LevelRatingRuns stores with each answered call the numbers of its price lookups, so that it can be rated again.
 	LevelRatingRuns Gate = 2
+	// LevelAudio stores the measurements of a call's audio in its CDR, and lets routing, alarm rules and report schedules use
+	// them. Call control and the API enforce it too, because nodes of level 1 cannot read the measurements or the settings.
+	LevelAudio Gate = 2
 	// LevelFinalDelivery ends the retries of an alarm mail that a server has rejected permanently.
 	LevelFinalDelivery Gate = 2
 	// LevelBatches lets a change depend on the success of the change before it, so that the API can commit a series of changes

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -74,7 +75,8 @@ type RoutingGateway struct {
 	Spread      time.Duration // calls are cut at random up to this long before MaxDuration
 
 	AllowUnknownCost bool
-	Backup           bool // ranks after all other gateways, whatever the route order says
+	Backup           bool   // ranks after all other gateways, whatever the route order says
+	MaxBadAudio      uint32 // highest acceptable share of calls with bad audio on the gateway's side, in percent
 
 	// The state machine maintains the following fields. An fsm.Put does not change them.
 	Live         uint32
@@ -87,6 +89,7 @@ type RoutingGateway struct {
 	Binding      GatewayBinding // the gateway's registration with us
 	ASRBreaker   route.Breaker
 	ACDBreaker   route.Breaker
+	AudioBreaker route.Breaker
 	Stall        route.Stall
 	NextProbe    core.Time // when a demoted gateway next gets a test call at its normal rank
 	Unpriced     Unpriced
@@ -245,11 +248,14 @@ func (g *RoutingGateway) describeSelection(d *schema.Description) {
 		"Try this gateway last while its average call duration is below this value").
 		Label("Minimum ACD")
 	schema.Add(d, 72, "suspend_poor", &g.SuspendPoor, schema.Bool,
-		"If this gateway is below its minimum ASR or ACD, skip it completely instead of trying it last").
+		"If this gateway is below its minimum ASR or ACD, or above its limit for bad audio, skip it completely instead of trying it last").
 		Label("Skip when quality drops")
 	schema.Add(d, 73, "allow_unknown_cost", &g.AllowUnknownCost, schema.Bool,
 		"Use this gateway even if the carrier's rate table has no rate for the called number, or if an exchange rate is missing").
 		Label("Allow an unknown cost")
+	schema.Add(d, 74, "max_bad_audio", &g.MaxBadAudio, core.Percentage,
+		"Try this gateway last while more than this percentage of its calls have bad audio on the gateway's side").
+		Label("Limit for bad audio").Default("no limit")
 	schema.Add(d, 79, "backup", &g.Backup, schema.Bool,
 		"Try this gateway only after the other gateways for the number, even if it has a longer prefix or a lower price").
 		Label("Use only as backup").Basic()
@@ -283,6 +289,7 @@ func (g *RoutingGateway) Fields(c *wire.Codec) {
 	wire.Add(&x, 5, &g.Stall, route.WireStall)
 	wire.Add(&x, 6, &g.Binding, core.WireEach)
 	wire.Add(&x, 7, &g.Unpriced, core.WireEach)
+	wire.Add(&x, 8, &g.AudioBreaker, route.WireBreaker)
 	x.End()
 }
 
@@ -335,10 +342,7 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	case err != nil:
 		return core.Reject(core.Invalid, err.Error())
 	}
-	if r := core.CheckLevel(g, s.env.Head.Level); g.Backup && r.Code != core.OK {
-		return r
-	}
-	if r := s.checkStream(g, old); r.Code != core.OK {
+	if r := cmp.Or(s.checkLevel(g), s.checkStream(g, old)); r.Code != core.OK {
 		return r
 	}
 	if old == nil { // count live calls left by a deleted gateway with the same ID
@@ -358,7 +362,7 @@ func (s *State) admitRoutingGateway(tx *core.Tx, g, old *RoutingGateway) core.Ou
 	if r := s.checkDynamic(g, old); r.Code != core.OK {
 		return r
 	}
-	if g.MinASR != old.MinASR || g.MinACD != old.MinACD {
+	if g.MinASR != old.MinASR || g.MinACD != old.MinACD || g.MaxBadAudio != old.MaxBadAudio {
 		g.resetBreakers()
 	}
 	s.regroup(old, g)
@@ -431,8 +435,16 @@ func (s *State) GatewayHealth(tx *core.Tx, b *GatewayHealth) core.Outcome {
 	return core.Outcome{}
 }
 
+// checkLevel rejects a WebSocket URL, copies, a backup route and a limit for bad audio below their feature level.
+func (s *State) checkLevel(g *RoutingGateway) core.Outcome {
+	if g.Stream == (Stream{}) && g.MaxBadAudio == 0 && !g.Backup {
+		return core.Outcome{}
+	}
+	return core.CheckLevel(g, s.env.Head.Level)
+}
+
 func (g *RoutingGateway) resetBreakers() {
-	g.ASRBreaker, g.ACDBreaker, g.Stall = route.Breaker{}, route.Breaker{}, route.Stall{}
+	g.ASRBreaker, g.ACDBreaker, g.AudioBreaker, g.Stall = route.Breaker{}, route.Breaker{}, route.Breaker{}, route.Stall{}
 }
 
 // RoutingGateway returns the routing gateway with the given ID and reports whether it exists.

@@ -58,11 +58,6 @@ func (g *RoutingGateway) HideURLs() { g.Stream.URL = core.HideURL(g.Stream.URL) 
 // checkStream rejects the settings that contradict a gateway's WebSocket URL, or its role as a receiver of copies. The
 // argument old is nil for a new gateway.
 func (s *State) checkStream(g, old *RoutingGateway) core.Outcome {
-	if g.Stream != (Stream{}) {
-		if o := core.CheckLevel(g, s.env.Head.Level); o.Code != core.OK {
-			return o
-		}
-	}
 	switch stream := g.Stream; {
 	case old != nil && old.Stream.Copies != stream.Copies:
 		return core.Invalidf("receives_copies", "cannot be changed: create another gateway")

@@ -58,7 +58,7 @@ func (s *State) CountAttempt(_ *core.Tx, g *RoutingGateway) {
 	} else {
 		g.Stall = route.Stall{}
 	}
-	if g.MinASR > 0 || g.MinACD > 0 || g.Stall.Tripped {
+	if g.MinASR > 0 || g.MinACD > 0 || g.MaxBadAudio > 0 || g.Stall.Tripped {
 		g.NextProbe = s.env.Now.Add(s.env.Params.ProbeEvery)
 	}
 	s.noteTrouble(g)
@@ -83,6 +83,19 @@ func (s *State) evaluateGateway(id string, started core.Time, counts *route.Coun
 	s.noteTrouble(g)
 }
 
+// MeasureAudio tells the circuit breaker of a routing gateway whether a call had bad audio on the gateway's side.
+func (s *State) MeasureAudio(_ *core.Tx, id string, bad bool) {
+	if g := s.routings.Get(id); g == nil || g.MaxBadAudio == 0 {
+		return
+	}
+	g, good := s.routings.Edit(id), int64(100)
+	if bad {
+		good = 0
+	}
+	g.AudioBreaker.Observe(good, 100-int64(g.MaxBadAudio), s.env.Params.QualityCalls, int64(s.env.Now))
+	s.noteTrouble(g)
+}
+
 // Poor returns a human-readable reason why the gateway is demoted or suspended, or "" if it is neither.
 func (g *RoutingGateway) Poor() string {
 	if g.TripReason() == route.Usable {
@@ -99,6 +112,8 @@ func (g *RoutingGateway) TripReason() route.Reason {
 		return route.LowASR
 	case g.ACDBreaker.Tripped():
 		return route.LowACD
+	case g.AudioBreaker.Tripped():
+		return route.BadAudio
 	case g.Stall.Tripped:
 		return route.Stalled
 	}

@@ -55,6 +55,9 @@ func (g *RoutingGateway) NeedsLevel() core.Gate {
 	if g.Backup {
 		return core.LevelBackupRoutes
 	}
+	if g.MaxBadAudio > 0 {
+		return core.LevelAudio
+	}
 	if g.Stream != (Stream{}) {
 		return core.LevelStreams
 	}

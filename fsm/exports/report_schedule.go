@@ -87,9 +87,14 @@ var ReportScheduleEntity = core.Entity{
 	New:  func(id string) core.Record { return &ReportSchedule{ID: id} },
 }
 
+// audioReport is the name of the report about bad audio.
+const audioReport = "audio"
+
 var (
-	reportName = schema.OneOf("morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst",
-		"carrier-prices", "illegal", "waivers", LowBalance, RateNotice, CDRs)
+	reportName = schema.Extended([]string{
+		"morning", "statement", "bill", "settlement", "balance", "profit", "traffic", "causes", "distribution", "fraud", "top", "worst",
+		"carrier-prices", "illegal", "waivers", LowBalance, RateNotice, CDRs,
+	}, audioReport)
 	reportGrouping = schema.OneOf("customer", "carrier", "mapping_gateway", "gateway", "destination", "caller_country", "callee_country", "phone", "batch", "card", "day", "hour")
 	reportInterval = schema.OneOf("day", "week", "month", everyChange, EveryInvoice)
 	reportFormat   = schema.OneOf("pdf", "xlsx", "csv")
@@ -216,6 +221,9 @@ func (r *ReportSchedule) ForEachCustomer() bool {
 func (r *ReportSchedule) NeedsLevel() core.Gate {
 	if r.Report == CDRs || r.Every == EveryInvoice {
 		return core.LevelCustomerCDRs
+	}
+	if r.Report == audioReport {
+		return core.LevelAudio
 	}
 	return 0
 }

@@ -129,7 +129,7 @@ func (k *Sink) Describe(d *schema.Description) {
 	d.Group("target system")
 	schema.Add(d, 1, "type", &k.Type, sinkType,
 		"The kind of target system. Most types receive CDRs, but these receive other data: \"events\" (events, by "+
-			"webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages), \"s3\" "+
+			"webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages and RTCP), \"s3\" "+
 			"(recordings), \"backup\" (a continuous backup of the cluster) and \"history\" (the sealed history as Parquet files)").
 		Label("Target type").Required()
 	schema.Add(d, 2, "url", &k.URL, core.LongText,

@@ -18,6 +18,7 @@ const (
 	Stalled
 	LowASR
 	LowACD
+	BadAudio
 	CallerForbidden
 	CalleeForbidden
 	LengthForbidden
@@ -57,6 +58,7 @@ func (r Reason) String() string {
 		Stalled:            "recent calls all failed",
 		LowASR:             "ASR below minimum",
 		LowACD:             "ACD below minimum",
+		BadAudio:           "too many calls with bad audio",
 		CallerForbidden:    "caller forbidden",
 		CalleeForbidden:    "callee forbidden",
 		LengthForbidden:    "callee length forbidden",
@@ -80,7 +82,7 @@ func (r Reason) String() string {
 
 // suspends reports whether this reason for skipping a gateway is a suspected fault, such as a low ACD. Such a gateway
 // can still be used as a last resort.
-func (r Reason) suspends() bool { return r >= Out && r <= LowACD }
+func (r Reason) suspends() bool { return r >= Out && r <= BadAudio }
 
 // atLimit reports whether a gateway works but has no room for another call.
 func (r Reason) atLimit() bool { return r >= LinesBusy && r <= GroupBusy }

@@ -122,10 +122,11 @@ func goneCall(st *fsm.State, in *OneCall) *problem.Error {
 // both legs.
 func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.Ended], error) {
 	var epoch core.Epoch
+	var owner core.NodeID
 	var p *problem.Error
 	s.cfg.State.View(func(st *fsm.State) {
 		c, ok := st.Calls.Call(in.id())
-		epoch = c.Epoch
+		epoch, owner = c.Epoch, c.Owner
 		if !ok {
 			p = goneCall(st, &in.OneCall)
 		}
@@ -133,11 +134,15 @@ func (s *server) endCall(ctx context.Context, in *KeyedCall) (*object[client.End
 	if p != nil && in.Key == "" {
 		return nil, p
 	}
+	var sides [2]calls.MediaStats
+	if p == nil && s.cfg.MediaStats != nil {
+		sides, _ = s.cfg.MediaStats(ctx, owner, in.id()) // if the owner does not respond, the CDR's audio is unknown
+	}
 	// A retried request is recognized by its hash. The hash covers only the call ID, because the call may end or move
 	// to another node between retries.
 	r, err := s.commitAs(ctx, in.Key, fsm.Change{Request: core.Hash(in.id())}, &calls.EndCall{
 		Call: in.id(), Epoch: epoch, How: calls.EndDecision, Reason: core.EndOperator, By: core.ByServer,
-		SIPStatus: http.StatusServiceUnavailable, Q850: q850Normal,
+		SIPStatus: http.StatusServiceUnavailable, Q850: q850Normal, MediaA: sides[0], MediaB: sides[1],
 	})
 	if p != nil && (r.Code == core.CallEnded || r.Code == core.UnknownCall) {
 		return nil, p

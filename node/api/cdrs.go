@@ -56,7 +56,10 @@ func (s *server) cdrs(ctx context.Context, in *searchCDRs) (*page[client.CDR], e
 // visibleCDRs converts the filter of a search or an export to a query for the CDRs that the requester may see.
 func (s *server) visibleCDRs(ctx context.Context, f *callsearch.CDRFilter) (cdr.Query, error) {
 	q, err := f.Query()
-	q.CallerSide = requesterFrom(ctx).tenant() != "" // a customer must not discover tech prefixes by trying searches
+	q.CallerSide = requesterFrom(ctx).tenant() != ""    // a customer must not discover tech prefixes by trying searches
+	if q.CallerSide && q.Audio != (cdr.AudioFilter{}) { // the verdicts describe the other party's side too
+		return q, problem.New(http.StatusForbidden, client.CodeForbidden, "only staff can search by the quality of the audio")
+	}
 	q.Since = s.visibleSince(ctx, f.Account)
 	q.From = max(q.From, q.Since)
 	return q, err

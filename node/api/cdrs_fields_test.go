@@ -74,6 +74,9 @@ func TestCDRHistoryFileStaysAsReleased(t *testing.T) {
 			t.Errorf("row %d:\n got %+v\nwant %+v", i+1, got, rows[i])
 		}
 	}
+	if selected, err := file.Select(file.Groups[0], []segment.Condition{{Columns: []string{"audio_a"}, Added: true, Equal: []string{"loss"}}}); selected != nil || err != nil {
+		t.Errorf("a condition on a new column selects %v, %v", selected, err)
+	}
 	written := parquetColumns(t, historyFile(t, rows, serials))
 	for name, want := range parquetColumns(t, released) {
 		if written[name] != want {

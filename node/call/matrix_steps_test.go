@@ -57,6 +57,13 @@ func (m *matrixCall) run() {
 			m.fail("%s has needed %d handshakes", p.name, n)
 		}
 	}
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	for i := range m.ledger.cdrs {
+		if r := &m.ledger.cdrs[i]; new(r.Audio()).Worst().Bad() {
+			m.fail("CDR %d has bad audio: %+v, from %+v and %+v", r.Seq, r.Audio(), r.MediaA.Audio, r.MediaB.Audio)
+		}
+	}
 }
 
 func (m *matrixCall) directions() [2][2]*matrixParty {

@@ -197,6 +197,7 @@ func (s *setup) connect(now time.Time) {
 	a, b := &s.legs[media.A], &s.legs[media.B]
 	a.Answer()
 	s.connected, s.final = true, true
+	s.media.measure(false)
 	s.noteDelay(now, now.Sub(s.answeredAt))
 	s.interrupted(s.answeredAt, now) // the caller does not pay while we hold back its 200 for seconds
 	held := s.answerWaits()

@@ -278,6 +278,7 @@ func (tk *takeover) adoptAnswered(now time.Time, ev adopted) {
 		tk.hunt.noteCallee(&rec.Candidates[rec.Candidate], at)
 	}
 	tk.media.setTones()
+	tk.media.measure(true)
 	tk.offers.inherit(now)
 	tk.presence.Start(new(tk.presenceView(now)), presence.Move{
 		Adopted: now, Confirmed: now.Add(-ev.at.Sub(cmp.Or(rec.Takeover.Since, ev.at))), Gap: ev.at.Sub(rec.Alive),

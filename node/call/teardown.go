@@ -127,7 +127,8 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 	td.describe(now, end, since)
 	if td.media.Session() != nil {
 		stats := td.media.Session().Stats()
-		end.MediaA, end.MediaB = flow(stats.From[media.A]), flow(stats.From[media.B])
+		sides := td.media.recorded(&stats)
+		end.MediaA, end.MediaB = sides[media.A], sides[media.B]
 		td.explainSilence(&stats)
 	}
 	end.NoMedia = td.setup.progress.expired || td.lacksMedia(end, since.Sub(td.answeredAt))
@@ -140,11 +141,6 @@ func (td *teardown) finish(now time.Time, end *calls.EndCall, since time.Time) {
 		td.media.close() // if we decide to end an answered call, media flows until the commit
 	}
 	td.submitEnd(now)
-}
-
-// flow converts one side's RTP statistics to the form used in the CDR.
-func flow(f media.Flow) calls.MediaStats {
-	return calls.MediaStats{Packets: f.Packets, Bytes: f.Bytes, Lost: f.Lost, Jitter: f.Jitter, RoundTrip: f.RoundTrip}
 }
 
 func (td *teardown) submitEnd(now time.Time) {

@@ -6,7 +6,6 @@ import (
 
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
-	"tandem/media"
 )
 
 // visit is an event that makes a shard run a function on its calls.
@@ -119,16 +118,16 @@ func (c *Control) Heartbeat(ctx context.Context, quiet time.Duration, wasSilent,
 // MediaStats returns the relay's current counters for the caller's and the callee's RTP. They are zero for a call that
 // is not relayed here.
 func (c *Control) MediaStats(ctx context.Context, id core.CallID) ([2]calls.MediaStats, error) {
-	var stats media.Stats
+	var sides [2]calls.MediaStats
 	done := make(chan int, 1)
 	c.shard(id).post(item{ev: visit{only: id, done: done, each: func(call *Call) {
 		if call.media.Session() != nil {
-			stats = call.media.Session().Stats()
+			sides = call.media.recorded(new(call.media.Session().Stats()))
 		}
 	}}}) // if the mailbox is full, the visit is dropped and we wait until ctx is done
 	select {
 	case <-done:
-		return [2]calls.MediaStats{flow(stats.From[media.A]), flow(stats.From[media.B])}, nil
+		return sides, nil
 	case <-ctx.Done():
 		return [2]calls.MediaStats{}, ctx.Err()
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"tandem/billing"
 )
@@ -138,6 +139,9 @@ type Media struct {
 	Jitter  Seconds `json:"jitter" doc:"Variation in the delay of the packets, in seconds"`
 
 	RoundTrip Seconds `json:"round_trip,omitzero" doc:"Average delay from the relay to the sender of this RTP and back. Measured only if both parties send RTCP reports"`
+
+	Silence      Seconds  `json:"silence,omitzero" doc:"Longest time in which this RTP was missing, in seconds. Hold, mute and silence suppression do not count"`
+	ReportedLoss *float64 `json:"reported_loss,omitempty" doc:"Percentage of the packets that were lost on the way from the relay to the sender of this RTP, according to its RTCP reports. Absent if unknown"`
 }
 
 // CallRate is the rate that was used to price a call.
@@ -180,6 +184,10 @@ type CDRQuery struct {
 	Source                   string // IP address or network that the INVITE came from
 	MinDuration, MaxDuration uint32 // inclusive bounds of the talk time in seconds; 0 means no bound
 
+	Audio      string  // a verdict such as "loss", or "bad" for any problem
+	AudioFault string  // "caller", "callee", "customer" or "carrier"
+	MaxMOS     float64 // 0 means no bound
+
 	Journal JournalQuery // only for exports
 }
 
@@ -216,6 +224,11 @@ func (q CDRQuery) values() query {
 	v.set("reason", q.Reason)
 	v.set("mode", q.Mode)
 	v.set("source", q.Source)
+	v.set("audio", q.Audio)
+	v.set("audio_fault", q.AudioFault)
+	if q.MaxMOS != 0 {
+		v.set("max_mos", strconv.FormatFloat(q.MaxMOS, 'f', -1, 64))
+	}
 	if q.MinDuration > 0 {
 		v.set("min_duration", formatUint(uint64(q.MinDuration)))
 	}

@@ -87,4 +87,15 @@ type CDR struct {
 	CostUnknown     bool              `json:"cost_unknown,omitempty" doc:"True if the carrier had no price for the call. The cost is then 0, and the revenue is not profit"`
 	Steering        string            `json:"steering,omitempty" doc:"Steering prefix at the start of the callee. The customer's view has the callee without it"`
 	Emergency       bool              `json:"emergency,omitempty" doc:"True for an emergency call. Not set for calls that started at feature level 1"`
+	AudioA          string            `json:"audio_a,omitempty" enum:"good,no-audio,loss,jitter,delay,unknown" doc:"Verdict about the audio from the caller to the callee. Not set if the call was not answered"`
+	AudioB          string            `json:"audio_b,omitempty" enum:"good,no-audio,loss,jitter,delay,unknown" doc:"Verdict about the audio from the callee to the caller. Not set if the call was not answered"`
+	AudioFaultA     string            `json:"audio_fault_a,omitempty" enum:"caller,callee,both" doc:"The side on which the problem in audio_a has arisen"`
+	AudioFaultB     string            `json:"audio_fault_b,omitempty" enum:"caller,callee,both" doc:"The side on which the problem in audio_b has arisen"`
+	MOSA            *float64          `json:"mos_a,omitempty" doc:"Estimated MOS of the audio from the caller to the callee, from 1 to 4.41 (ITU-T G.107)"`
+	MOSB            *float64          `json:"mos_b,omitempty" doc:"Estimated MOS of the audio from the callee to the caller, from 1 to 4.41 (ITU-T G.107)"`
+	LossA           *float64          `json:"loss_a,omitempty" doc:"Percentage of the packets from the caller to the callee that were lost during the talk time"`
+	LossB           *float64          `json:"loss_b,omitempty" doc:"Percentage of the packets from the callee to the caller that were lost during the talk time"`
+	JitterA         *float64          `json:"jitter_a,omitempty" doc:"Average jitter of the audio from the caller to the callee, in seconds"`
+	JitterB         *float64          `json:"jitter_b,omitempty" doc:"Average jitter of the audio from the callee to the caller, in seconds"`
+	AudioDelay      *float64          `json:"audio_delay,omitempty" doc:"One-way delay in the network between the parties, in seconds. Known only if both parties send RTCP reports"`
 }

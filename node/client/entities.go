@@ -344,7 +344,7 @@ func (c *Client) DeleteChannel(ctx context.Context, id string) (Done, error) {
 // AlarmRuleSettings is what operators decide about alarm rules.
 type AlarmRuleSettings struct {
 	Disabled   bool     `json:"disabled,omitzero" doc:"Turn this rule off, so that it opens no alarms"`
-	Metric     string   `json:"metric,omitzero" enum:"routing-asr,routing-acd,routing-pdd,routing-failures,routing-drop,routing-rise,mapping-asr,mapping-acd,mapping-drop,mapping-rise,call-duration,spend,illegal-calls,cpu,memory,disk-usage,rx-packets,tx-packets,rx-bandwidth,tx-bandwidth,sign-ins,pending-cdrs,replica-lag,restart,failover,backup-age,undelivered" doc:"The measurement that the rule compares with its threshold. You cannot change the metric later; default: the built-in check with this rule's name"`
+	Metric     string   `json:"metric,omitzero" enum:"routing-asr,routing-acd,routing-pdd,routing-failures,routing-drop,routing-rise,mapping-asr,mapping-acd,mapping-drop,mapping-rise,call-duration,spend,illegal-calls,cpu,memory,disk-usage,rx-packets,tx-packets,rx-bandwidth,tx-bandwidth,sign-ins,pending-cdrs,replica-lag,restart,failover,backup-age,undelivered,carrier-audio,customer-audio" doc:"The measurement that the rule compares with its threshold. You cannot change the metric later; default: the built-in check with this rule's name"`
 	Subjects   []string `json:"subjects,omitzero" nullable:"false" maxItems:"256" doc:"The names of the gateways, accounts or nodes that the rule watches; example: carrier-a,carrier-b; default: all"`
 	Except     []string `json:"except,omitzero" nullable:"false" maxItems:"256" doc:"The names of the gateways, accounts or nodes that the rule ignores; example: test-trunk"`
 	Threshold  uint32   `json:"threshold,omitzero" minimum:"0" maximum:"4294967295" doc:"The value at which an alarm opens, in the metric's unit. For ASR and ACD, the alarm opens below this value. For other metrics, it opens at or above this value"`
@@ -971,8 +971,9 @@ type RoutingSettings struct {
 	Weight           uint32        `json:"weight,omitzero" minimum:"0" maximum:"1000000" doc:"Gateways that rank equally in the route order share calls in proportion to their weights; default: 1"`
 	MinASR           uint32        `json:"min_asr,omitzero" minimum:"0" maximum:"100" doc:"Try this gateway last while its answer-seizure ratio is below this value"`
 	MinACD           Seconds       `json:"min_acd,omitzero" minimum:"0" maximum:"3162240000" doc:"Try this gateway last while its average call duration is below this value"`
-	SuspendPoor      bool          `json:"suspend_poor,omitzero" doc:"If this gateway is below its minimum ASR or ACD, skip it completely instead of trying it last"`
+	SuspendPoor      bool          `json:"suspend_poor,omitzero" doc:"If this gateway is below its minimum ASR or ACD, or above its limit for bad audio, skip it completely instead of trying it last"`
 	AllowUnknownCost bool          `json:"allow_unknown_cost,omitzero" doc:"Use this gateway even if the carrier's rate table has no rate for the called number, or if an exchange rate is missing"`
+	MaxBadAudio      uint32        `json:"max_bad_audio,omitzero" minimum:"0" maximum:"100" doc:"Try this gateway last while more than this percentage of its calls have bad audio on the gateway's side; default: no limit"`
 	Backup           bool          `json:"backup,omitzero" doc:"Try this gateway only after the other gateways for the number, even if it has a longer prefix or a lower price"`
 	CallerPool       string        `json:"caller_pool,omitzero" maxLength:"64" doc:"Replace the caller ID with a number from this number list (the caller ID pool). Number groups in the list also supply numbers"`
 	PoolRandom       bool          `json:"pool_random,omitzero" doc:"Pick numbers from the caller ID pool at random instead of in turn"`
@@ -1355,7 +1356,7 @@ func (c *Client) DeleteSubscription(ctx context.Context, id string) (Done, error
 
 // SinkSettings is what operators decide about sinks.
 type SinkSettings struct {
-	Type     string   `json:"type" enum:"file,postgres,clickhouse,webhook,radius,nats,otlp,events,hep,audit,s3,history,backup" doc:"The kind of target system. Most types receive CDRs, but these receive other data: \"events\" (events, by webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages), \"s3\" (recordings), \"backup\" (a continuous backup of the cluster) and \"history\" (the sealed history as Parquet files)"`
+	Type     string   `json:"type" enum:"file,postgres,clickhouse,webhook,radius,nats,otlp,events,hep,audit,s3,history,backup" doc:"The kind of target system. Most types receive CDRs, but these receive other data: \"events\" (events, by webhook), \"audit\" (the audit trail, by webhook), \"otlp\" (call traces), \"hep\" (SIP messages and RTCP), \"s3\" (recordings), \"backup\" (a continuous backup of the cluster) and \"history\" (the sealed history as Parquet files)"`
 	URL      string   `json:"url,omitzero" maxLength:"256" doc:"The address of the target system, without a password; example: postgres://db.example.com/billing"`
 	Username string   `json:"username,omitzero" maxLength:"64" doc:"The user name for signing in to the target system"`
 	Password string   `json:"password,omitzero" writeOnly:"true" maxLength:"128" doc:"The password, token, shared secret or signing key. It cannot be displayed after it is saved"`
@@ -1945,7 +1946,7 @@ func (c *Client) DeleteLetterhead(ctx context.Context, id string) (Done, error) 
 
 // ReportScheduleSettings is what operators decide about report schedules.
 type ReportScheduleSettings struct {
-	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,carrier-prices,illegal,waivers,low-balance,rate-notice,cdrs" doc:"The report that is attached to the mail. \"cdrs\" is a customer's list of calls, without carriers and costs"`
+	Report   string   `json:"report" enum:"morning,statement,bill,settlement,balance,profit,traffic,causes,distribution,fraud,top,worst,carrier-prices,illegal,waivers,low-balance,rate-notice,cdrs,audio" doc:"The report that is attached to the mail. \"cdrs\" is a customer's list of calls, without carriers and costs"`
 	By       string   `json:"by,omitzero" enum:"customer,carrier,mapping_gateway,gateway,destination,caller_country,callee_country,phone,batch,card,day,hour" doc:"What each row of the report stands for, such as a customer, a carrier or a day; default: the report's usual grouping"`
 	Account  string   `json:"account,omitzero" maxLength:"64" doc:"Limit the report to this customer or carrier. If empty, statements and CDRs go to every customer that has an email address; default: all accounts"`
 	Format   string   `json:"format,omitzero" enum:"pdf,xlsx,csv" doc:"The format of the attached file; default: pdf, but xlsx for rate notices and csv for CDRs"`

@@ -95,6 +95,11 @@ func failures(t *stats.Totals) (sum float64, calls int64) {
 	return 100 * float64(t[stats.Attempts]-t[stats.Answered]-t[stats.Declined]), t[stats.Attempts]
 }
 
+// badAudio returns the numerator and denominator of the percentage of measured calls that had bad audio on a side.
+func badAudio(side stats.Counter) func(*stats.Totals) (sum float64, calls int64) {
+	return func(t *stats.Totals) (float64, int64) { return 100 * float64(t.BadAudio(side)), t[stats.Scored] }
+}
+
 // ratio builds a metric for alarm rules. The metric is the average of a value over the calls that ended within the
 // rule's time window.
 func ratio(by stats.Dimension, of func(*stats.Totals) (sum float64, calls int64)) measure {

@@ -174,7 +174,10 @@ func (m *Monitor) installRules(ctx context.Context) error {
 	missing := ReadyRules()
 	m.cfg.Node.View(func(s *fsm.State) {
 		have := s.Alarms.AlarmRules()
-		missing = slices.DeleteFunc(missing, func(r alarms.AlarmRule) bool { _, there := s.Alarms.AlarmRule(r.ID); return there })
+		missing = slices.DeleteFunc(missing, func(r alarms.AlarmRule) bool {
+			_, there := s.Alarms.AlarmRule(r.ID)
+			return there || !s.Since(r.NeedsLevel())
+		})
 		missing = missing[:min(len(missing), alarms.MaxAlarmRules-len(have))]
 	})
 	if len(missing) == 0 {

@@ -93,6 +93,16 @@ var metrics = map[string]metric{
 		text: "has %.0f%% more calls than before", meaning: "the customer is running a calling campaign, or an attacker is " +
 			"making calls on the customer's account", next: "review the live calls, then contact the customer: tandem calls list",
 	},
+	alarms.CarrierAudio: {
+		measure: ratio(stats.Carrier, badAudio(stats.CarrierAudio)), threshold: 20, pendingFor: 5 * time.Minute, severity: core.Major,
+		text: "has bad audio on the carrier's side in %.0f%% of its calls", meaning: "people hear nothing, or hear gaps or a long delay",
+		next: "review the calls, then contact the carrier: tandem cdr search --account NAME --audio-fault carrier",
+	},
+	alarms.CustomerAudio: {
+		measure: ratio(stats.Customer, badAudio(stats.CustomerAudio)), threshold: 20, pendingFor: 5 * time.Minute, severity: core.Minor,
+		text: "has bad audio on the customer's side in %.0f%% of its calls", meaning: "people hear nothing, or hear gaps or a long delay",
+		next: "review the calls, then contact the customer: tandem cdr search --account NAME --audio-fault customer",
+	},
 	"call-duration": {
 		measure: longestCalls, threshold: 120, severity: core.Warning,
 		text: "has a call that has lasted %.0f minutes", meaning: "the customer may be paying for a call that was never " +

@@ -29,6 +29,7 @@ var consoleScreens = []struct{ name, address, text string }{
 	{"illegal", "/cdrs?mode=illegal", "203.0.113."},
 	{"report", "/reports?tab=profit", "Per hour"},
 	{"morning", "/reports?tab=morning", "Owed to carriers"},
+	{"audio", "/reports?tab=audio", "Measured calls"},
 	{"carrier-prices", "/reports?tab=carrier-prices", "Cheapest per minute"},
 	{"simulator", "/simulator?callee=861380013800&account=bluebird", "would go to pacific"},
 	{"blacklist", "/blacklist", "By hand: wangiri"},

@@ -68,7 +68,7 @@ func TestCallControl(t *testing.T) {
 	l.balanced(books)
 	var paid []string
 	for _, r := range books.cdrs {
-		if paid = append(paid, r.Callee+" "+r.Account); r.Fee == 0 || r.MediaB.Packets == 0 && r.Reason != "operator" {
+		if paid = append(paid, r.Callee+" "+r.Account); r.Fee == 0 || r.MediaB.Packets == 0 {
 			t.Errorf("free or silent: %+v", r)
 		}
 	}

@@ -106,8 +106,9 @@ type talker struct {
 	conn  *net.UDPConn
 	ssrc  uint32
 	relay *net.UDPAddr
-	right atomic.Int64 // packets received from the other party
-	wrong atomic.Int64 // injected packets received
+	said  atomic.Uint32 // packets that talk has sent
+	right atomic.Int64  // packets received from the other party
+	wrong atomic.Int64  // injected packets received
 }
 
 func newTalker(t *testing.T, ip string) *talker {
@@ -140,6 +141,7 @@ func (v *talker) talk(stop <-chan struct{}) {
 			return
 		case <-tick.C:
 			v.say(v.relay, rightVoice, v.ssrc, seq)
+			v.said.Add(1)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/alarms"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/fsm/exports"
@@ -152,6 +153,9 @@ func (w *week) call() {
 		w.after(last, 0, &calls.AnswerCall{Call: id, Epoch: plan.Epoch, Candidate: uint8(len(end.Attempts) - 1), Attempts: end.Attempts})
 		end.MediaA = calls.MediaStats{Packets: 5000, Lost: uint64(n(200)), Jitter: time.Duration(n(40)) * time.Millisecond}
 		end.MediaB = calls.MediaStats{Packets: uint64(n(9) * 600), Lost: uint64(n(20))}
+		for _, m := range []*calls.MediaStats{&end.MediaA, &end.MediaB} {
+			m.Audio = cdrs.AudioStats{Watched: 100_000, Packets: uint32(m.Packets), Lost: uint32(m.Lost), Jitter: cdrs.Millis(m.Jitter.Milliseconds() / 2)}
+		}
 		last += 1 + n(320)
 		for late := 1; late <= 2 && n(10) == 0; late++ { // an earlier BYE is reported late
 			w.after(last+20*late, time.Duration(28*late)*time.Second, end)

@@ -58,7 +58,8 @@ func allowsParameter(op *huma.Operation, name, value string) bool {
 	switch name {
 	case "consistency", "cursor", "limit", "offset", "after", "from", "to", "since", "until", "period", "zone", "minutes", "step", "top",
 		"account", "accounts", "reseller", "actor", "node", "state", "status", "type", "method", "kind", "by", "list",
-		"alarm", "topics", "reason", "answered", "mode", "source", "min_duration", "max_duration", "batch", "card", "format", "entity":
+		"alarm", "topics", "reason", "answered", "mode", "source", "min_duration", "max_duration", "audio", "audio_fault", "max_mos",
+		"batch", "card", "format", "entity":
 		return true
 	case "gateway", "mapping_gateway", "destination", "scope", "name", "id", "reference": // for example, a phone is a gateway
 		return Text(value) == value

@@ -110,7 +110,10 @@ func showCallRate(table string, version uint64, prefix, area, period string, r b
 
 // Media converts the RTP statistics of one side of a call.
 func Media(m calls.MediaStats) client.Media {
-	return client.Media{Packets: m.Packets, Bytes: m.Bytes, Lost: m.Lost, Jitter: client.Seconds(m.Jitter), RoundTrip: client.Seconds(m.RoundTrip)}
+	return client.Media{
+		Packets: m.Packets, Bytes: m.Bytes, Lost: m.Lost, Jitter: client.Seconds(m.Jitter), RoundTrip: client.Seconds(m.RoundTrip),
+		Silence: client.Seconds(m.Audio.Silence.Duration()), ReportedLoss: measured(m.Audio.LossTo(), 100),
+	}
 }
 
 func showAttempts(list []calls.Attempt) []client.Attempt {

@@ -53,12 +53,22 @@ func setDescribed(out *client.CDR, r *cdrs.CDR, serials core.Serials) {
 			member.SetBool(n != 0)
 		case cdrfield.Amount, cdrfield.Duration:
 			member.SetInt(n)
+		case cdrfield.Measure:
+			*member.Addr().Interface().(**float64) = measured(n, cdrfield.Million)
 		case cdrfield.Time:
 			*member.Addr().Interface().(*client.Time) = Time(core.Time(n))
 		default:
 			member.SetUint(uint64(n))
 		}
 	}
+}
+
+// measured returns n/perOne, or nil if n is [cdrs.Unmeasured].
+func measured(n, perOne int64) *float64 {
+	if n == cdrs.Unmeasured {
+		return nil
+	}
+	return new(float64(n) / float64(perOne))
 }
 
 // showDetail returns the CDR's detail, followed by notes on audio outages and waivers.

@@ -260,6 +260,40 @@ var fields = []Field{
 		text(func(r *cdr) string { return r.Steering })),
 	field("emergency", "True for an emergency call. Not set for calls that started at feature level 1",
 		flag(func(r *cdr) bool { return r.Emergency })),
+
+	field("audio_a", "Verdict about the audio from the caller to the callee. Not set if the call was not answered",
+		name(func(r *cdr) string { return textIf(r.Answered != 0, r.Audio().FromCaller.Verdict) })).
+		enum(audioVerdicts).export(52).sinks(63).parquet(43),
+	field("audio_b", "Verdict about the audio from the callee to the caller. Not set if the call was not answered",
+		name(func(r *cdr) string { return textIf(r.Answered != 0, r.Audio().FromCallee.Verdict) })).
+		enum(audioVerdicts).export(53).sinks(64).parquet(44),
+	field("audio_fault_a", "The side on which the problem in audio_a has arisen",
+		name(func(r *cdr) string { return r.Audio().FromCaller.Fault.String() })).enum("caller,callee,both").export(54).sinks(65).parquet(45),
+	field("audio_fault_b", "The side on which the problem in audio_b has arisen",
+		name(func(r *cdr) string { return r.Audio().FromCallee.Fault.String() })).enum("caller,callee,both").export(55).sinks(66).parquet(46),
+	field("mos_a", "Estimated MOS of the audio from the caller to the callee, from 1 to 4.41 (ITU-T G.107)",
+		measure(100, func(r *cdr) int64 { return r.Audio().FromCaller.MOS })).goName("MOSA").export(56).sinks(67).parquet(47),
+	field("mos_b", "Estimated MOS of the audio from the callee to the caller, from 1 to 4.41 (ITU-T G.107)",
+		measure(100, func(r *cdr) int64 { return r.Audio().FromCallee.MOS })).goName("MOSB").export(57).sinks(68).parquet(48),
+	field("loss_a", "Percentage of the packets from the caller to the callee that were lost during the talk time",
+		measure(100, func(r *cdr) int64 { return r.Audio().FromCaller.Loss })).export(58).sinks(69).parquet(49),
+	field("loss_b", "Percentage of the packets from the callee to the caller that were lost during the talk time",
+		measure(100, func(r *cdr) int64 { return r.Audio().FromCallee.Loss })).export(59).sinks(70).parquet(50),
+	field("jitter_a", "Average jitter of the audio from the caller to the callee, in seconds",
+		measure(1000, func(r *cdr) int64 { return r.Audio().FromCaller.Jitter })).export(60).sinks(71).parquet(51),
+	field("jitter_b", "Average jitter of the audio from the callee to the caller, in seconds",
+		measure(1000, func(r *cdr) int64 { return r.Audio().FromCallee.Jitter })).export(61).sinks(72).parquet(52),
+	field("audio_delay", "One-way delay in the network between the parties, in seconds. Known only if both parties send RTCP reports",
+		measure(Million, audioDelay)).export(62).sinks(73).parquet(53),
+}
+
+const audioVerdicts = "good,no-audio,loss,jitter,delay,unknown"
+
+func audioDelay(r *cdr) int64 {
+	if d := r.AudioDelay(); d > 0 && r.Answered != 0 {
+		return d.Microseconds()
+	}
+	return cdrs.Unmeasured
 }
 
 func textIf[T fmt.Stringer](present bool, value T) string {

@@ -25,6 +25,7 @@ const (
 	Amount               // a [billing.Amount]
 	Duration             // a [time.Duration]
 	Time                 // a [core.Time]; 0 means none
+	Measure              // a decimal number in millionths, or [cdrs.Unmeasured]
 	Price                // a [billing.Price]; only in the API and the CSV export
 	Percent              // a [billing.Percent]; only in the API
 	Object               // only in the API
@@ -35,7 +36,7 @@ const (
 func (k Kind) String() string {
 	return [...]string{
 		Text: "text", Name: "text", Names: "text", Flag: "flag", Code: "number", Count: "number", Serial: "number", Amount: "amount",
-		Duration: "duration", Time: "time", Price: "price", Percent: "percent", Object: "object", List: "list",
+		Duration: "duration", Time: "time", Measure: "decimal, or empty if unknown", Price: "price", Percent: "percent", Object: "object", List: "list",
 	}[k]
 }
 
@@ -85,6 +86,19 @@ func number[N numeric](get func(*cdrs.CDR) N) Value {
 	}
 	return v
 }
+
+// measure returns a figure that may be unknown. The function get returns it in units of 1/perOne.
+func measure(perOne int64, get func(*cdrs.CDR) int64) Value {
+	return Value{Kind: Measure, GoType: "*float64", Number: func(r *cdrs.CDR, _ core.Serials) int64 {
+		if n := get(r); n != cdrs.Unmeasured {
+			return n * (Million / perOne)
+		}
+		return cdrs.Unmeasured
+	}}
+}
+
+// Million is the number of units in which a [Measure] counts 1.
+const Million = 1_000_000
 
 // serial returns the public number of a CDR or a transfer, which stays unique after a restore (RULES.md, rule 19).
 func serial(public func(core.Serials, uint64) uint64, seq func(*cdrs.CDR) uint64) Value {

@@ -39,6 +39,7 @@ type Query struct {
 	Mode                     string        // billing mode, as [cdrs.BillingMode.String] names it
 	Source                   core.Prefix   // network that the INVITE came from
 	MinDuration, MaxDuration time.Duration // inclusive bounds of the talk time; 0 means no bound
+	Audio                    AudioFilter
 
 	// CallerSide restricts the search to what a customer may see. The search ignores the numbers sent to a carrier,
 	// withheld callers, and the source of a call to a DID.
@@ -136,6 +137,7 @@ func (q *Query) selection() selection {
 		a, err := core.ParseAddr(string(ip))
 		return err != nil || q.Source.Contains(a)
 	}}, "source_ip")
+	sel.conditions = append(sel.conditions, q.Audio.conditions()...)
 	part := []byte(q.Part)
 	add(q.Part != "" && !isCallID(q.Part), segment.Condition{
 		Text: func(number []byte) bool { return bytes.Contains(number, part) },
@@ -177,7 +179,7 @@ func (q *Query) Matches(r *calls.CDR) bool {
 		(q.Part == "" || q.hasPart(r)) &&
 		(q.Gateway == "" || r.MappingGateway == q.Gateway || r.RoutingGateway == q.Gateway) &&
 		(q.Reason == 0 || r.Reason == q.Reason) &&
-		(!q.Answered || r.Answered != 0) && (!q.Connected || r.Answered != 0 || r.Unsold > 0)
+		(!q.Answered || r.Answered != 0) && (!q.Connected || r.Answered != 0 || r.Unsold > 0) && q.Audio.matches(r)
 }
 
 func (q *Query) hasPart(r *calls.CDR) bool {

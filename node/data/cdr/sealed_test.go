@@ -64,6 +64,7 @@ func TestQueriesAgreeBeforeAndAfterSealing(t *testing.T) {
 	rows[5].Resellers, rows[6].SIPCallIDA = []billing.Share{{Account: "north"}, {Account: "west"}}, "short-1"
 	rows[7].Mode, rows[7].Caller, rows[7].Callee, rows[7].RawCallee = cdrs.ModeIllegal, "", "", "+972-5955"
 	rows[8].Mode, rows[8].Ended = cdrs.ModeExternal, 5
+	rows[9].Answered, rows[9].MediaB.Audio = rows[9].Started, cdrs.AudioStats{Watched: 9000, Silence: 9000}
 	for i := 1; i < len(rows); i++ {
 		rows[i].Link = cdrs.Chain{}.Link(rows[i-1].Link, rows[i])
 	}
@@ -78,6 +79,8 @@ func TestQueriesAgreeBeforeAndAfterSealing(t *testing.T) {
 			{Part: r.SIPCallIDA}, {Part: r.SIPCallIDB}, {Part: hex.EncodeToString(r.Call[:])}, {Account: r.Account, Answered: true},
 			{Account: "west"}, {Account: r.Carrier}, {Gateway: r.RoutingGateway}, {Mode: "illegal"}, {Reason: core.EndNormal},
 			{Source: r.Source.Host()}, {MinDuration: time.Minute}, {From: r.Ended, To: r.Ended + 1}, {From: rows[8].At, To: rows[8].At + 1},
+			{Audio: cdr.AudioFilter{Verdict: "bad"}}, {Audio: cdr.AudioFilter{Verdict: "good"}}, {Audio: cdr.AudioFilter{Verdict: "unknown"}},
+			{Audio: cdr.AudioFilter{Fault: "carrier"}}, {Audio: cdr.AudioFilter{MaxMOS: 100}},
 		} {
 			got, err := scanAll(t, s, q)
 			want := slices.DeleteFunc(slices.Clone(rows), func(r cdrs.CDR) bool { return !q.Matches(&r) })

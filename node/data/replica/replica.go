@@ -45,6 +45,8 @@ type Replica struct {
 	Inconsistent atomic.Uint64
 	// Differences counts the replayed entries that did not book the stored rows.
 	Differences atomic.Uint64
+	// Audio counts the applied CDRs by the verdicts about their audio.
+	Audio Audio
 	// Charges counts the applied CDRs by their rules and denied waivers.
 	Charges Charges
 
@@ -149,6 +151,7 @@ func (r *Replica) Apply(e cluster.Entry) ([][]byte, error) {
 	}
 	for i := range applied.CDRs {
 		r.Charges.count(&applied.CDRs[i])
+		r.Audio.count(&applied.CDRs[i])
 	}
 	if err := r.cdrs.Append(&applied); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", e.Index, err)

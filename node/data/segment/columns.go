@@ -35,6 +35,7 @@ func CDRs(serials core.Serials) *Format[cdrs.CDR] {
 var cdrTypes = map[cdrfield.Kind]Type{
 	cdrfield.Text: Text, cdrfield.Name: Name, cdrfield.Names: Names, cdrfield.Flag: Integer, cdrfield.Code: Integer, cdrfield.Count: Integer,
 	cdrfield.Serial: Serial, cdrfield.Amount: Decimal, cdrfield.Duration: Decimal, cdrfield.Time: Timestamp,
+	cdrfield.Measure: Measure,
 }
 
 func cdrColumn(d *cdrfield.Column, serials core.Serials) column[cdrs.CDR] {

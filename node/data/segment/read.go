@@ -79,6 +79,7 @@ type Condition struct {
 	Text    func([]byte) bool // must not keep the text
 	Number  func(int64) bool  // a null is passed as 0
 	Or      *Condition        // another way to meet the condition; not together with Equal
+	Added   bool              // older files lack the columns, and none of their rows meets the condition
 }
 
 // Select returns for each row of a group whether it meets all conditions. It returns nil if no row does. It reads only
@@ -102,6 +103,9 @@ func (f *File[T]) Select(g Group, conditions []Condition) ([]bool, error) {
 // mark sets met for the selected rows that pass the test of c. It copies no text.
 func (f *File[T]) mark(g Group, c *Condition, selected, met []bool) error {
 	for _, name := range c.Columns {
+		if _, there := f.file.Schema().Lookup(name); !there && c.Added {
+			continue
+		}
 		text, list := f.format.isText(name), f.format.isList(name)
 		err := f.eachPage(g, name, func(page parquet.Page, first int) {
 			var passes func(i int) bool

@@ -28,11 +28,12 @@ const (
 	Serial                // an Integer that is close to the value in the previous row; null instead of 0
 	Decimal               // 18 digits, of which 6 are decimals
 	Timestamp             // UTC in microseconds; null instead of 0
+	Measure               // like Decimal, but null instead of a negative number
 )
 
 func (t Type) isText() bool { return t <= Binary }
 
-func (t Type) nullable() bool { return t == Serial || t == Timestamp }
+func (t Type) nullable() bool { return t == Serial || t == Timestamp || t == Measure }
 
 func (t Type) node() parquet.Node {
 	switch t {
@@ -48,6 +49,8 @@ func (t Type) node() parquet.Node {
 		return parquet.Optional(parquet.Encoded(parquet.Int(64), &parquet.DeltaBinaryPacked))
 	case Decimal:
 		return parquet.Decimal(6, 18, parquet.Int64Type)
+	case Measure:
+		return parquet.Optional(parquet.Decimal(6, 18, parquet.Int64Type))
 	}
 	return parquet.Optional(parquet.Encoded(parquet.Timestamp(parquet.Microsecond), &parquet.DeltaBinaryPacked))
 }

@@ -30,7 +30,7 @@ func (t Type) SQL() string {
 	switch t {
 	case Integer, Serial:
 		return "BIGINT"
-	case Decimal:
+	case Decimal, Measure:
 		return "DECIMAL(18, 6)"
 	case Timestamp:
 		return "TIMESTAMP(6)"
@@ -41,6 +41,7 @@ func (t Type) SQL() string {
 func (t Type) clickHouse() string {
 	return cmp.Or(map[Type]string{
 		Integer: "Int64", Serial: "Nullable(Int64)", Decimal: "Decimal(18, 6)", Timestamp: "Nullable(DateTime64(6, 'UTC'))",
+		Measure: "Nullable(Decimal(18, 6))",
 	}[t], "String")
 }
 
@@ -79,7 +80,7 @@ func Definition(engine, location, region string, empty []string) string {
 		case slices.Contains(empty, t.Name):
 			fmt.Fprintf(&b, "-- Table %s has no files yet.\n", t.Name)
 		case engine == "duckdb":
-			fmt.Fprintf(&b, "CREATE OR REPLACE VIEW %s AS SELECT * EXCLUDE (%s) FROM read_parquet(%s);\n", t.Name, remainderColumn, quote(path+files))
+			fmt.Fprintf(&b, "CREATE OR REPLACE VIEW %s AS SELECT * EXCLUDE (%s) FROM read_parquet(%s, union_by_name = true);\n", t.Name, remainderColumn, quote(path+files))
 		case engine == "clickhouse":
 			fmt.Fprintf(&b, "CREATE OR REPLACE VIEW %s AS SELECT * FROM %s(%s, 'Parquet', %s);\n",
 				t.Name, reader, quote(location+files), quote(columns(Type.clickHouse)))

@@ -113,7 +113,7 @@ func (w *Writer[T]) takeNumber(c *column[T], r *T) parquet.Value {
 	switch {
 	case !c.Type.nullable():
 		return parquet.Int64Value(n)
-	case n == 0:
+	case c.Type == Measure && n < 0, c.Type != Measure && n == 0:
 		return parquet.NullValue()
 	}
 	return parquet.Int64Value(n).Level(0, 1, 0)

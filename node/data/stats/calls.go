@@ -198,8 +198,20 @@ func (t *Totals) countAnswer(r *calls.CDR) {
 		t[Short] = 1
 	}
 	t.countMedia(r.MediaA)
-	if r.MediaA.Packets > 0 && r.MediaB.Packets > 0 {
-		t[Scored], t[Score] = 1, min(score(r.MediaA), score(r.MediaB))
+	t.countAudio(r)
+}
+
+func (t *Totals) countAudio(r *calls.CDR) {
+	audio := r.Audio()
+	if audio.Worst() == cdrs.AudioUnknown {
+		return
+	}
+	t[Scored], t[Score] = 1, audio.MOS()
+	if problem := audio.Problem(r.CarrierSide()); problem.Bad() {
+		t[CarrierAudio.Of(problem)] = 1
+	}
+	if problem := audio.Problem(cdrs.BothSides &^ r.CarrierSide()); problem.Bad() {
+		t[CustomerAudio.Of(problem)] = 1
 	}
 }
 
@@ -211,14 +223,6 @@ func (t *Totals) countMedia(m calls.MediaStats) {
 	t[Jitter] = t[Packets] * min(max(m.Jitter, 0), time.Second).Microseconds()
 	t[RoundTrips] = min(max(m.RoundTrip, 0), time.Minute).Microseconds()
 	t[Timed] = min(t[RoundTrips], 1)
-}
-
-// score estimates the MOS of one direction, in hundredths. It uses the E-model (ITU-T G.107) for G.711 with packet loss
-// concealment and a jitter buffer of twice the jitter. Integer arithmetic makes the result the same on all processors.
-func score(m calls.MediaStats) int64 {
-	loss := int64(min(m.Lost*10_000/max(m.Packets+m.Lost, 1), 10_000)) // hundredths of a percent
-	r := min(max(9320-9500*loss/(loss+2510)-5*m.Jitter.Milliseconds(), 0), 10_000)
-	return max(100+(35e7*r+7*r*(r-6000)*(10_000-r))/1e10, 100)
 }
 
 // twoDigitCodes lists the E.164 country calling codes that have two digits. Codes 1 and 7 have one digit, and all

@@ -20,7 +20,7 @@ import (
 
 // format is the version of the file format. Increase it with every change to what is counted or how it is stored. A
 // file with a different version is rebuilt, after either an upgrade or a rollback.
-const format = 11
+const format = 12
 
 // Names of the bbolt buckets that hold the metadata of a statistics file. The totals themselves are in other buckets,
 // one for each view and interval length.

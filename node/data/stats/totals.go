@@ -7,6 +7,7 @@ import (
 
 	"tandem/billing"
 	"tandem/billing/talk"
+	"tandem/fsm/cdrs"
 )
 
 // Counter is the index of one sum in [Totals].
@@ -26,8 +27,8 @@ const (
 	CostBilled         // seconds that the carrier is paid for
 	Charge             // amount charged before tax; for transfers, the change of the balance
 	Cost               // amount owed to the carrier, before tax
-	Scored             // calls with an estimate of their voice quality
-	Score              // sum of the quality estimates, in hundredths of MOS
+	Scored             // calls with a verdict about the audio of at least one direction
+	Score              // sum of the MOS of each such call's worse direction, in hundredths
 	Short              // answered calls shorter than ShortCall
 	Tax
 	CostTax
@@ -55,12 +56,30 @@ const (
 	NotWaived  // value of the time that was charged because a waiver budget was used up
 	Waived     // the first of the waived amounts, which are indexed by talk.Reason
 
+	// CustomerAudio and CarrierAudio are the first of the counters of calls that had bad audio on that side. A call counts
+	// once for each side, under its worst problem there; see [Counter.Of].
+	CustomerAudio = Waived + Counter(talk.Reasons)
+	CarrierAudio  = CustomerAudio + audioProblems
+
 	// DelayBuckets is the index of the first counter of the post-dial delay histogram. TalkBuckets is the index of the
 	// first counter of the talk time histogram. Both histograms are empty if a query uses two dimensions.
-	DelayBuckets = Waived + Counter(talk.Reasons)
+	DelayBuckets = CarrierAudio + audioProblems
 	TalkBuckets  = DelayBuckets + Buckets
 	counters     = TalkBuckets + Buckets
 )
+
+const audioProblems = Counter(cdrs.AudioVerdicts - cdrs.AudioDelay)
+
+// Of returns the counter of one problem. The receiver is CustomerAudio or CarrierAudio.
+func (c Counter) Of(problem cdrs.AudioVerdict) Counter { return c + Counter(problem-cdrs.AudioDelay) }
+
+// BadAudio returns the number of calls that had bad audio on a side, which is CustomerAudio or CarrierAudio.
+func (t *Totals) BadAudio(side Counter) (calls int64) {
+	for _, n := range t[side:][:audioProblems] {
+		calls += n
+	}
+	return calls
+}
 
 // Buckets is the number of buckets in a histogram.
 const Buckets = 10
@@ -135,16 +154,24 @@ func (t *Totals) observe(histogram Counter, d time.Duration) {
 	t[histogram+i]++
 }
 
-// encode appends a bit mask of the nonzero counters, followed by the values of those counters.
+// maskBits is the number of counters that one bit mask of the encoding covers.
+const maskBits = 64
+
+// encode appends, for each group of maskBits counters, a bit mask of the nonzero counters and the values of those counters.
+// It leaves out the groups at the end that are all zero, except the first group.
 func (t *Totals) encode(b []byte) []byte {
-	var set uint64
+	var sets [(counters + maskBits - 1) / maskBits]uint64
+	last := 0
 	for i := range t {
 		if t[i] != 0 {
-			set |= 1 << i
+			last = i / maskBits
+			sets[last] |= 1 << (i % maskBits)
 		}
 	}
-	for b = binary.AppendUvarint(b, set); set != 0; set &= set - 1 {
-		b = binary.AppendVarint(b, t[bits.TrailingZeros64(set)])
+	for group, set := range sets[:last+1] {
+		for b = binary.AppendUvarint(b, set); set != 0; set &= set - 1 {
+			b = binary.AppendVarint(b, t[group*maskBits+bits.TrailingZeros64(set)])
+		}
 	}
 	return b
 }
@@ -152,10 +179,12 @@ func (t *Totals) encode(b []byte) []byte {
 // addEncoded adds totals in the form written by encode. It does not validate b, because the chunk's checksum has been
 // verified.
 func (t *Totals) addEncoded(b []byte) {
-	set, n := binary.Uvarint(b)
-	for b = b[n:]; set != 0; set &= set - 1 {
-		v, n := binary.Varint(b)
-		t[bits.TrailingZeros64(set)] += v
-		b = b[n:]
+	for first := 0; len(b) > 0; first += maskBits {
+		set, n := binary.Uvarint(b)
+		for b = b[n:]; set != 0; set &= set - 1 {
+			v, n := binary.Varint(b)
+			t[first+bits.TrailingZeros64(set)] += v
+			b = b[n:]
+		}
 	}
 }

@@ -8,6 +8,7 @@
 package metrics
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"runtime"
@@ -85,7 +86,9 @@ type Sources struct {
 	Panics         func() uint64            // panics that were contained
 	DeniedWaivers  func() uint64            // waivers that did not fit into a budget
 	ChargeRules    func() map[string]uint64 // CDRs by the rules that decided their talk time
-	Inconsistent   func() uint64            // snapshots that break an invariant
+	// Audio visits the number of call directions for each verdict about the audio.
+	Audio        func(visit func(verdict, fault string, directions uint64))
+	Inconsistent func() uint64 // snapshots that break an invariant
 }
 
 // Handler returns the HTTP handler for /metrics. It serves the metrics of the node, the Go runtime and the process.
@@ -363,6 +366,11 @@ func (s *scrape) charges() {
 		for gateway, n := range s.from.Unacknowledged() {
 			s.add(CallsUnacknowledgedTotal, float64(n), gateway)
 		}
+	}
+	if s.from.Audio != nil {
+		s.from.Audio(func(verdict, fault string, n uint64) {
+			s.add(AudioVerdictsTotal, float64(n), verdict, cmp.Or(fault, "none"))
+		})
 	}
 	if s.from.ChargeRules != nil {
 		for rule, n := range s.from.ChargeRules() {

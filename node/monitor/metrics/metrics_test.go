@@ -94,6 +94,7 @@ func sources(t *testing.T) Sources {
 		History:         func() client.History { return client.History{Tables: []client.HistoryTable{{Name: "cdrs"}}} },
 		Panics:          func() uint64 { return 0 },
 		DeniedWaivers:   func() uint64 { return 0 },
+		Audio:           func(visit func(verdict, fault string, n uint64)) { visit("loss", "callee", 3) },
 		ChargeRules:     func() map[string]uint64 { return map[string]uint64{"vanished": 2} },
 		HTTPRejected:    func() uint64 { return 1 },
 		Version:         "1.2.3", State: state{st}, Admission: g, Health: checks, Phones: &phones.Stats{}, RAS: &gatekeeper.Stats{}, CDRs: store, Stats: stats.New(store, nil), Outbox: box(7),
@@ -134,6 +135,7 @@ func TestScrape(t *testing.T) {
 		`tandem_rtp_ports{state="used"} 2`, `tandem_gateway_up{gateway="out"} 0`, `tandem_gateway_channels{gateway="out",role="routing"} 0`,
 		`tandem_state_bound_usage_ratio{bound="fraud_rule"} 0.125`, `tandem_lookups_total{lookup="lrn",result="failed"} 2`,
 		`tandem_stir_total{action="verify",result="revoked"} 4`, `tandem_charge_rules_total{rule="vanished"} 2`,
+		`tandem_audio_verdicts_total{fault="callee",verdict="loss"} 3`,
 		`tandem_state_records{kind="account"} 1`, `tandem_state_time_seconds 1`, `tandem_outbox_depth 7`,
 		`tandem_refused_early_total{reason="unknown-source"} 1`, `tandem_profiles_total{kind="heap"} 2`, `go_goroutines`, `process_open_fds`,
 	} {

@@ -273,6 +273,8 @@ const (
 	WaiversDeniedTotal = "tandem_waivers_denied_total"
 	// ChargeRulesTotal counts the CDRs to which each rule of package talk has applied.
 	ChargeRulesTotal = "tandem_charge_rules_total"
+	// AudioVerdictsTotal counts the two directions of each answered call by the verdict about their audio.
+	AudioVerdictsTotal = "tandem_audio_verdicts_total"
 	// StatsBacklog is the number of CDRs and transfers that this node's reports do not include yet.
 	StatsBacklog = "tandem_stats_backlog"
 	// StatsRefusedTotal counts report requests that were rejected because they required scanning too many individual
@@ -453,6 +455,7 @@ func all() []metric {
 		{CDRMissing, "CDRs that this node still has to fetch from other nodes.", gauge, nil},
 		{WaiversDeniedTotal, "Calls in the cluster that were charged in full because a waiver budget was used up.", counter, nil},
 		{ChargeRulesTotal, "CDRs in the cluster by the rules that decided their talk time. A CDR can have no rule or several.", counter, []string{"rule"}},
+		{AudioVerdictsTotal, "Directions of the answered calls in the cluster, by the verdict about their audio and the side at fault. Each call has two.", counter, []string{"verdict", "fault"}},
 		{StatsBacklog, "CDRs and transfers that this node's reports do not include yet.", gauge, nil},
 		{StatsRefusedTotal, "Reports rejected because they would have had to read too many CDRs.", counter, nil},
 		{InvoicesTotal, "Invoices and credit notes that the cluster has issued.", counter, nil},

@@ -34,7 +34,7 @@ const (
 	Reaper       Kind = "reaper"       // many calls have lost one party at once; subject: the node
 	NoACK        Kind = "no-ack"       // callers send no ACK for answered calls; subject: their gateway
 	Fraud        Kind = "fraud"        // a customer has broken a fraud rule; subject: account/rule
-	Quality      Kind = "quality"      // a routing gateway is below its minimum ASR or ACD; subject: its name
+	Quality      Kind = "quality"      // a routing gateway is demoted for its ASR, ACD or audio; subject: its name
 	Balance      Kind = "balance"      // an account's balance has crossed a threshold; subject: the account
 	Mailing      Kind = "mailing"      // a scheduled report was not delivered; subject: the schedule
 	Invoice      Kind = "invoice"      // an invoice cannot be issued or mailed; subject: the account

@@ -149,6 +149,13 @@ func formatOf(t reflect.Type) func(reflect.Value) string {
 			}
 			return strconv.FormatUint(v.Uint(), 10)
 		}
+	case *float64:
+		return func(v reflect.Value) string {
+			if v.IsNil() {
+				return ""
+			}
+			return strconv.FormatFloat(v.Elem().Float(), 'f', -1, 64)
+		}
 	case billing.Amount:
 		return func(v reflect.Value) string { return billing.Amount(v.Int()).String() }
 	case billing.Price:

@@ -60,6 +60,7 @@ func kinds() []kind {
 		of("settlement", "Settlement", "this-month", "carrier", calls, settlement().addWithFees, "What carriers are owed for calls and fees"),
 		of("balance", "Balances", "this-month", "", account, (*job).balance, "Opening balance, movements and closing balance of each account"),
 		of("traffic", "Traffic", "24h", "gateway", calls, traffic().add, "ASR, NER, ACD, PDD and MOS, compared with the previous week"),
+		of("audio", "Audio quality", "24h", "", calls, (*job).audio, "Carriers and customers, ranked by the calls with bad audio on their side"),
 		of("causes", "Causes", "24h", "", calls, causes().add, "Why calls ended or failed"),
 		of("distribution", "Distribution", "24h", "", calls, (*job).distribution, "How long calls took to ring, and how long they lasted"),
 		of("fraud", "Fraud", "24h", "customer", calls, fraud().add, "Blocked call attempts, short calls and sudden increases in traffic"),
@@ -114,7 +115,7 @@ func traffic() breakdown {
 		}},
 		{"acd", "ACD s", 1, func(s *sums) (int64, int64) { return s.of[stats.Talk], 1000 * s.of[stats.Answered] }},
 		{"pdd", "PDD s", 2, func(s *sums) (int64, int64) { return s.of[stats.Delay], 1000 * s.of[stats.Rung] }},
-		{"mos", "MOS", 2, func(s *sums) (int64, int64) { return s.of[stats.Score], 100 * s.of[stats.Scored] }},
+		mos(),
 	}}
 }
 

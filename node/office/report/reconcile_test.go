@@ -166,7 +166,7 @@ func TestReportsReconcileWithLedger(t *testing.T) {
 			{"", "customers.arrears", l["arrears:debtor"]}, {"debtor", "customers.arrears", l["arrears:debtor"]},
 		},
 		// These reports show no booked money.
-		"traffic": nil, "causes": nil, "distribution": nil, "fraud": nil, "worst": nil, "carrier-prices": nil, "illegal": nil, "waivers": nil,
+		"traffic": nil, "audio": nil, "causes": nil, "distribution": nil, "fraud": nil, "worst": nil, "carrier-prices": nil, "illegal": nil, "waivers": nil,
 	}
 	for _, kind := range report.Kinds() {
 		if _, listed := checks[kind.Name]; !listed {

@@ -1,7 +1,9 @@
 package sink
 
 import (
+	"cmp"
 	"context"
+	"encoding/hex"
 	"sync/atomic"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/media"
 	"tandem/node/data/trace"
 	"tandem/node/office/sink/internal/hep"
 )
@@ -20,7 +23,7 @@ const (
 	captureHealed = 15 * time.Second
 )
 
-// capture is an export destination (sink) for SIP messages. Each node sends its own messages as they occur, and no
+// capture is an export destination (sink) for SIP messages and RTCP reports. Each node sends its own messages as they occur, and no
 // delivery position is stored.
 type capture struct {
 	*hep.Exporter
@@ -37,7 +40,7 @@ type failure struct {
 
 func newCapture(cfg *Config, k *exports.Sink) *capture {
 	t, err := cfg.targetOf(k)
-	exporter := hep.New(hep.Config{URL: t.URL, Password: t.Password, Node: string(cfg.ID), Dialer: t.Dialer, Correlate: cfg.callerLeg})
+	exporter := hep.New(hep.Config{URL: t.URL, Password: t.Password, Node: string(cfg.ID), Dialer: t.Dialer, Correlate: cfg.callerLeg, LegOf: cfg.legOf})
 	return &capture{Exporter: exporter, sink: k.ID, node: cfg.ID, invalid: err}
 }
 
@@ -49,6 +52,23 @@ func (c *Config) callerLeg(sipCallID string) string {
 		c.Node.View(func(s *fsm.State) { call, _ = s.Calls.Call(id) })
 	}
 	return call.SIPCallID
+}
+
+// legOf returns the Call-ID of one side of a live call, given the ID of its relay session. The caller's Call-ID stands in
+// for a callee's that is not committed yet.
+func (c *Config) legOf(session string, side media.Side) (sipCallID string) {
+	id, err := hex.DecodeString(session)
+	if err != nil || len(id) != len(core.CallID{}) {
+		return ""
+	}
+	var call calls.Call
+	c.Node.View(func(s *fsm.State) { call, _ = s.Calls.Call(core.CallID(id)) })
+	for _, a := range call.Attempts {
+		if a.Status/100 == 2 && (side == media.B || call.SIPCallID == "") {
+			sipCallID = a.CallID
+		}
+	}
+	return cmp.Or(sipCallID, call.SIPCallID)
 }
 
 func (c *capture) run(ctx context.Context) {
@@ -67,5 +87,12 @@ func (c *capture) run(ctx context.Context) {
 func (s *Service) Capture(m trace.Message) {
 	for _, c := range *s.captures.Load() {
 		c.Capture(m)
+	}
+}
+
+// CaptureRTCP is like Capture for an RTCP packet.
+func (s *Service) CaptureRTCP(r media.RTCP) {
+	for _, c := range *s.captures.Load() {
+		c.CaptureRTCP(r)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
 )
@@ -71,7 +72,10 @@ func voice(talk time.Duration, loss int) calls.MediaStats {
 	packets := uint64(talk / (20 * time.Millisecond))
 	lost := packets * uint64(rand.N(loss+1)) / 1000
 	jitter := time.Duration(1+rand.N(loss+2)) * time.Millisecond
-	return calls.MediaStats{Packets: packets - lost, Bytes: 172 * (packets - lost), Lost: lost, Jitter: jitter, RoundTrip: 30*time.Millisecond + 4*jitter}
+	return calls.MediaStats{
+		Packets: packets - lost, Bytes: 172 * (packets - lost), Lost: lost, Jitter: jitter, RoundTrip: 30*time.Millisecond + 4*jitter,
+		Audio: cdrs.AudioStats{Watched: cdrs.Millis(talk.Milliseconds()), Packets: uint32(packets - lost), Lost: uint32(lost), Jitter: cdrs.Millis(jitter.Milliseconds())},
+	}
 }
 
 // answerAfter is how long after its start a call is answered or refused.

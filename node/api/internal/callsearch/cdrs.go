@@ -1,6 +1,8 @@
 package callsearch
 
 import (
+	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +30,9 @@ type CDRFilter struct {
 	Source      string    `query:"source" maxLength:"64" doc:"IP address or network that the INVITE came from" example:"203.0.113.0/24"`
 	MinDuration int       `query:"min_duration" minimum:"0" maximum:"10000000" doc:"Only calls that lasted at least this many seconds"`
 	MaxDuration int       `query:"max_duration" minimum:"0" maximum:"10000000" doc:"Only calls that lasted at most this many seconds; 0 means no limit"`
+	Audio       string    `query:"audio" enum:"bad,no-audio,loss,jitter,delay,good,unknown" doc:"Only answered calls with this verdict about the audio in at least one direction; bad means any problem, and good means both directions. Only for staff"`
+	AudioFault  string    `query:"audio_fault" enum:"caller,callee,customer,carrier" doc:"Only calls whose audio had a problem on this side. Only for staff"`
+	MaxMOS      float64   `query:"max_mos" minimum:"0" maximum:"5" doc:"Only calls with a known MOS of at most this value in at least one direction; 0 means no limit. Only for staff" example:"3.5"`
 }
 
 // Query converts the filter to a query of the CDR store. The error names the invalid parameter.
@@ -36,6 +41,10 @@ func (f *CDRFilter) Query() (q cdr.Query, err error) {
 		From: logTime(f.From), To: logTime(f.To), Account: f.Account, Part: f.Part, Gateway: f.Gateway,
 		Answered: f.Answered, Mode: f.Mode,
 		MinDuration: time.Duration(f.MinDuration) * time.Second, MaxDuration: time.Duration(f.MaxDuration) * time.Second,
+		Audio: cdr.AudioFilter{Verdict: f.Audio, Fault: f.AudioFault, MaxMOS: int64(math.Round(100 * f.MaxMOS))},
+	}
+	if f.MaxMOS != 0 && !(f.MaxMOS >= 1) { // also rejects NaN
+		return q, problem.BadField("query.max_mos", fmt.Sprint(f.MaxMOS), "must be a number from 1 to 5")
 	}
 	if q.Number, err = number.ParseKeys(f.Number); err != nil {
 		return q, problem.BadField("query.number", "", "%v", err)

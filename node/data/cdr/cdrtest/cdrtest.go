@@ -149,6 +149,7 @@ func (t *Traffic) answer(r *cdrs.CDR) []ledger.Transfer {
 	for _, m := range []*cdrs.MediaStats{&r.MediaA, &r.MediaB} {
 		packets := uint64(r.Duration/(20*time.Millisecond)) + t.random.Uint64N(10)
 		*m = cdrs.MediaStats{Packets: packets, Bytes: 172 * packets, Lost: t.random.Uint64N(3), Jitter: t.upTo(5 * time.Millisecond)}
+		m.Audio = cdrs.AudioStats{Watched: cdrs.Millis(r.Duration.Milliseconds()), Packets: uint32(packets), Lost: uint32(m.Lost), Jitter: cdrs.Millis(m.Jitter.Milliseconds())}
 	}
 	r.ChargeSeq, r.CostSeq, t.transfers = t.transfers+1, t.transfers+2, t.transfers+2
 	charge, cost := r.Transfer(ledger.TransferCharge, r.Fee, r.Currency), r.Transfer(ledger.TransferCost, r.Cost, r.Currency)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -39,6 +40,21 @@ func (r *Record) traceID() string {
 // optional is a time whose zero value is written as null.
 type optional core.Time
 
+// measure is a value of the kind [cdrfield.Measure]. It is written as null if it is unknown.
+type measure int64
+
+func (m measure) String() string {
+	return strconv.FormatFloat(float64(m)/cdrfield.Million, 'f', -1, 64)
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (m measure) MarshalJSON() ([]byte, error) {
+	if isNull(m) {
+		return []byte("null"), nil
+	}
+	return []byte(m.String()), nil
+}
+
 // columns are the columns in database tables, CSV and JSON.
 var columns = cdrfield.Columns(cdrfield.Sinks)
 
@@ -68,6 +84,11 @@ func (r *Record) value(c *cdrfield.Column) any {
 		return uint16(n)
 	case cdrfield.Amount:
 		return billing.Amount(n)
+	case cdrfield.Measure:
+		if sight != cdrfield.Shown {
+			n = cdrs.Unmeasured
+		}
+		return measure(n)
 	case cdrfield.Duration:
 		if inMilliseconds(c) {
 			return time.Duration(n).Milliseconds()
@@ -120,21 +141,20 @@ func (r *Record) MarshalJSON() ([]byte, error) {
 }
 
 func isNull(v any) bool {
-	t, ok := v.(optional)
-	return ok && t == 0
+	return v == optional(0) || v == measure(cdrs.Unmeasured)
 }
 
 // text formats the value of a column, using layout for times. It returns "" for null.
 func text(v any, layout string) string {
+	if isNull(v) {
+		return ""
+	}
 	switch v := v.(type) {
 	case string:
 		return tabular.Clean(v) // a row that a database rejects would block all later rows
 	case core.Time:
 		return v.Std().Format(layout)
 	case optional:
-		if isNull(v) {
-			return ""
-		}
 		return core.Time(v).Std().Format(layout)
 	case client.Seconds:
 		seconds, _ := v.MarshalJSON() // cannot fail

@@ -64,6 +64,8 @@ func postgresType(v any) string {
 		return "timestamptz NOT NULL"
 	case optional:
 		return "timestamptz"
+	case measure:
+		return "double precision"
 	}
 	return "bigint NOT NULL"
 }
@@ -93,6 +95,8 @@ func clickHouseType(v any) string {
 		return "DateTime('UTC')"
 	case optional:
 		return "Nullable(DateTime('UTC'))"
+	case measure:
+		return "Nullable(Float64)"
 	}
 	return "UInt64"
 }

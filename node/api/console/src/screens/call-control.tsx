@@ -122,7 +122,10 @@ export function Outcome({ id }: { id: string }) {
           ["PDD", record.pdd && `${record.pdd} s`],
           [t("Duration"), duration(record.duration)],
           [t("Codec"), codecs(record)],
-          [t("Packets from the callee"), record.media_b && count(record.media_b.packets)],
+          [
+            t("Packets from the callee"),
+            record.media_b?.packets || record.media_b?.silence ? count(record.media_b.packets) : t("Unknown"),
+          ],
           [t("Charged"), money(record.fee, record.currency)],
         ]}
       />

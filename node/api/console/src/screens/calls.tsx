@@ -12,7 +12,7 @@ import { Failure } from "../ui/feedback";
 import { Action } from "../ui/form";
 import { Badge, Card, Drawer, Facts, Filter, Page } from "../ui/layout";
 import { type Column, Rows } from "../ui/table";
-import { audioText } from "./cdrs";
+import { audioText } from "./cdr-audio";
 import { Orders, Originate, Outcome } from "./call-control";
 import { Ref } from "./entities";
 import { Ladder } from "./ladder";

@@ -17,19 +17,19 @@ import {
   duration,
   label,
   money,
-  percent,
   plus,
   protocolName,
   storedText,
   t,
 } from "../lib/text";
-import type { Attempt, CallRate, CDR, Media } from "../lib/types";
+import type { Attempt, CallRate, CDR } from "../lib/types";
 import { zone } from "../lib/zone";
 import { Failure, Task } from "../ui/feedback";
 import { Action, Form, Input, type Values, valuesOf } from "../ui/form";
 import { Badge, Card, Dialog, Drawer, Facts, Page } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { BlockParties } from "./blacklist-actions";
+import { AudioBadges, AudioCard, AudioFilters, audioSummary, audioText, BadAudioMark, lowestMOS } from "./cdr-audio";
 import { ChargeExplanation } from "./cdr-explanation";
 import { JournalExport } from "./cdr-journal";
 import { Ref } from "./entities";
@@ -131,7 +131,7 @@ const allFields = (): Record<string, Field | false> => ({
       t("Result"),
       (r) => (
         <>
-          <Result of={r} /> <EmergencyMark of={r} />
+          <Result of={r} /> <BadAudioMark of={r} /> <EmergencyMark of={r} />
           {r.did && !isStaff() && <Badge tone="plain">{t("Incoming")}</Badge>}
           {!!r.amends && <Badge tone="plain">{t("Corrected")}</Badge>}
         </>
@@ -151,6 +151,8 @@ const allFields = (): Record<string, Field | false> => ({
   mode: text(t("Billing mode"), (r) => new Map(modes()).get(r.mode)),
   method: text(t("Billing method"), (r) => r.method && label(r.method)),
   codec: text(t("Codec"), codecs),
+  audio: isStaff() && { column: [t("Audio"), (r) => <AudioBadges of={r} />], csv: [[t("Audio"), audioSummary]] },
+  mos: isStaff() && { column: ["MOS", (r) => lowestMOS(r)?.toFixed(2), "number"], csv: [["MOS", lowestMOS]] },
   identity: text(t("Caller identity"), (r) => r.identity && [label(r.identity.result), r.identity.attestation].join(" ").trim()),
   recorded: isStaff() && text(t("Recording"), (r) => (r.recorded ? t("Recorded") : undefined)),
   emergency: isStaff() && text(t("Emergency call"), (r) => (r.emergency ? t("Yes") : undefined)),
@@ -171,11 +173,17 @@ const allFields = (): Record<string, Field | false> => ({
   resold: isStaff() && amount(t("Paid by the reseller"), (r) => [r.resellers?.at(-1)?.fee, r.resellers && r.currency]),
 });
 
-/** visibleFields returns the chosen fields. A list of illegal calls has its own, because they have no account or money. */
+/**
+ * visibleFields returns the chosen fields. A list of illegal calls has its own, because they have no account or money.
+ * A search by audio always shows the verdicts.
+ */
 function visibleFields(search: Query, chosen: string[]): NamedField[] {
   const names = search.mode === "illegal" ? ["ended", "source", "caller", "callee", "result", "calls"] : chosen;
   const fields = allFields();
-  return names.flatMap((name) => (fields[name] ? { ...fields[name], name } : []));
+  const byAudio = search.audio || search.audio_fault || search.max_mos ? ["audio", "mos"] : [];
+  return [...new Set([...names.slice(0, 3), ...byAudio, ...names])].flatMap((name) =>
+    fields[name] ? { ...fields[name], name } : [],
+  );
 }
 
 export function CDRs() {
@@ -192,8 +200,26 @@ export function CDRs() {
     source,
     min_duration,
     max_duration,
+    audio,
+    audio_fault,
+    max_mos,
   } = useRoute().query;
-  const search = { part, account, gateway, reason, from, to: until, answered, mode, source, min_duration, max_duration };
+  const search = {
+    part,
+    account,
+    gateway,
+    reason,
+    from,
+    to: until,
+    answered,
+    mode,
+    source,
+    min_duration,
+    max_duration,
+    audio,
+    audio_fault,
+    max_mos,
+  };
   const flags = Object.fromEntries(Object.entries(search).map(([name, value]) => [name.replace("_", "-"), value]));
   const [searches, setSearches] = useState(0); // the same search again finds newer records
   const link = to("/cdrs", search);
@@ -263,6 +289,7 @@ export function CDRs() {
           {hasCustomers() && <Input name="source" title={t("Source address")} value={source} placeholder="203.0.113.0/24" />}
           <Input name="min_duration" title={t("Minimum duration")} type="number" unit="s" value={min_duration} />
           <Input name="max_duration" title={t("Maximum duration")} type="number" unit="s" value={max_duration} />
+          {isStaff() && <AudioFilters audio={audio} audio_fault={audio_fault} max_mos={max_mos} />}
           <Input name="answered" title={t("Answered")} type="checkbox" value={answered} />
         </div>
       </Form>
@@ -384,7 +411,8 @@ function Views({ current }: { current: string }) {
   const views = useStore(savedViews);
   const others = views.filter(([, link]) => link !== current);
   const common = ["no-money", "no-route", "blocked", "failed"].map((reason) => [label(reason), to("/cdrs", { reason })]);
-  if (isStaff()) common.push([t("Illegal calls"), to("/cdrs", { mode: "illegal" })]);
+  if (isStaff())
+    common.push([t("Bad audio"), to("/cdrs", { audio: "bad" })], [t("Illegal calls"), to("/cdrs", { mode: "illegal" })]);
   return (
     <div class="row">
       <div class="segments">
@@ -413,11 +441,6 @@ export const rateText = (rate: CallRate, currency?: string) =>
   ]
     .filter(Boolean)
     .join(" · ");
-
-export const audioText = (m: Media) =>
-  m.packets > 0 &&
-  t("{0} packets, {1} lost, jitter {2}", count(m.packets), percent((100 * m.lost) / (m.packets + m.lost)), delay(m.jitter)) +
-    (m.round_trip ? t(", round trip {0}", delay(m.round_trip)) : "");
 
 export const identityText = ({ result, attestation, signer }: NonNullable<CDR["identity"]>) =>
   [label(result), attestation && t("attestation {0}", attestation), signer && t("signer {0}", signer)].filter(Boolean).join(", ");
@@ -478,6 +501,7 @@ function CallRecord({ seq }: { seq: string }) {
           />
         </Card>
       )}
+      {r?.audio_a && <AudioCard of={r} />}
       {r?.recorded && <Player seq={seq} />}
       {r && <Legs of={r} />}
       {r?.explanation && <ChargeExplanation of={r.explanation} call={r} />}

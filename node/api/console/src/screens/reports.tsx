@@ -159,7 +159,7 @@ function Answer({ kind, query }: Props) {
 const details: Values = { customer: "account", carrier: "account", destination: "destination", batch: "batch", card: "card" };
 
 /** The columns that rows are compared by at a glance. */
-const withBar = ["profit", "gross", "share", "asr", "stopped"];
+const withBar = ["profit", "gross", "share", "asr", "stopped", "bad"];
 
 /** alarmText translates an alarm of the morning report, which has the form "GROUP: SUBJECT TEXT". */
 const alarmText = (cell: string) =>
@@ -185,6 +185,8 @@ function Numbers({ of, kind, query }: Props & { of: ReportTable }) {
     if (of.key === "alarms" && i === 1) return label(text);
     if (of.columns[i].key === "cause") return text.replace(/[a-z-]+$/, (reason) => label(reason));
     if (/^\d+ and more$/.test(text)) return t("{0} and more", parseInt(text));
+    if (kind.name === "audio" && text && !i)
+      return <a href={to("/cdrs", { account: text, audio_fault: of.columns[0].key })}>{text}</a>;
     if (detail && text && !i)
       return <a href={here({ [detail]: text, by: kind.by && detail === "destination" && "carrier", sort: "" })}>{text}</a>;
     const loss = of.columns[i].key === "profit" && Number(text) < 0;

@@ -1,4 +1,4 @@
-// Package hep copies SIP messages to a capture server such as HOMER, using HEP version 3.
+// Package hep copies SIP messages and RTCP reports to a capture server such as HOMER, using HEP version 3.
 //
 // It never blocks signalling: messages that the server does not accept in time are dropped and counted. Digest
 // responses and SRTP keys are masked before a message is sent.
@@ -21,6 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/media"
+	"tandem/media/homer"
 	"tandem/node/data/trace"
 )
 
@@ -39,17 +41,20 @@ type Config struct {
 	Dialer   *net.Dialer
 	// Correlate returns the Call-ID of the caller's leg, given the Call-ID of an outbound leg, or "" if it is unknown.
 	Correlate func(callID string) string
+	// LegOf returns the Call-ID of one side of a relay session, or "" if it is unknown.
+	LegOf func(session string, side media.Side) string
 }
 
 // Exporter sends the messages of one node to one server.
 type Exporter struct {
-	// Sent and Dropped count the SIP messages that were written to the server and the messages that were discarded.
+	// Sent and Dropped count the messages that were written to the server and the messages that were discarded.
 	Sent, Dropped atomic.Uint64
 
 	cfg     Config
 	agentID uint32
 	wake    chan struct{} // capacity 1; signals that messages are queued
 	sending queue         // used only by Run
+	packet  []byte        // used only by Run
 
 	mu     sync.Mutex // guards queued
 	queued queue
@@ -57,8 +62,15 @@ type Exporter struct {
 
 // queue is a list of messages whose bytes share one reusable buffer.
 type queue struct {
-	messages []trace.Message
+	messages []message
 	bytes    []byte
+}
+
+// message is a SIP message, or an RTCP packet if it has a session.
+type message struct {
+	trace.Message
+	session string
+	side    media.Side
 }
 
 // New returns an exporter that is not connected yet.
@@ -67,9 +79,21 @@ func New(cfg Config) *Exporter {
 }
 
 // Capture queues a copy of a message, or drops the message if the queue is full. It may be called from any goroutine.
-func (e *Exporter) Capture(m trace.Message) {
+func (e *Exporter) Capture(m trace.Message) { e.enqueue(message{Message: m}, 1) }
+
+// CaptureRTCP is like Capture for an RTCP packet. It fills only half of the queue, so that RTCP never displaces SIP.
+func (e *Exporter) CaptureRTCP(r media.RTCP) {
+	m := message{trace.Message{At: time.Now(), Transport: "udp", Local: r.Local, Peer: r.Peer, Raw: r.Packet}, r.Session, r.Side}
+	if r.Sent {
+		m.Direction = trace.Out
+	}
+	e.enqueue(m, 2)
+}
+
+// enqueue adds a message unless one part in n of the queue is full.
+func (e *Exporter) enqueue(m message, n int) {
 	e.mu.Lock()
-	if q, from := &e.queued, len(e.queued.bytes); from < maxQueued && len(q.messages) < maxMessages {
+	if q, from := &e.queued, len(e.queued.bytes); from < maxQueued/n && len(q.messages) < maxMessages/n {
 		q.bytes = append(q.bytes, m.Raw[:min(len(m.Raw), maxPayload)]...)
 		m.Raw = q.bytes[from:]
 		q.messages = append(q.messages, m)
@@ -90,7 +114,6 @@ func (e *Exporter) Run(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
-	var packet []byte
 	for {
 		select {
 		case <-ctx.Done():
@@ -104,15 +127,34 @@ func (e *Exporter) Run(ctx context.Context) error {
 			return err
 		}
 		for i, m := range e.sending.messages {
-			trace.Mask(m.Raw)
-			packet = e.encode(packet, &m)
-			if _, err := conn.Write(packet); err != nil {
+			if err := e.write(conn, &m); err != nil {
 				e.Dropped.Add(uint64(len(e.sending.messages) - i))
 				return err
 			}
-			e.Sent.Add(1)
 		}
 	}
+}
+
+// write sends a SIP message, or the reports in an RTCP packet. It skips the RTCP of a call that has ended, because the
+// server finds a report only by its Call-ID.
+func (e *Exporter) write(conn net.Conn, m *message) error {
+	kind, payloads, correlation := uint32(payloadSIP), [][]byte{m.Raw}, ""
+	if m.session != "" {
+		if correlation = e.cfg.LegOf(m.session, m.side); correlation == "" {
+			return nil
+		}
+		kind, payloads = payloadRTCP, homer.Reports(m.Raw)
+	} else if trace.Mask(m.Raw); m.Direction == trace.Out && bytes.HasPrefix(m.Raw, []byte("INVITE ")) {
+		correlation = e.cfg.Correlate(m.CallID())
+	}
+	for _, payload := range payloads {
+		e.packet = e.encode(e.packet, &m.Message, kind, payload, correlation)
+		if _, err := conn.Write(e.packet); err != nil {
+			return err
+		}
+		e.Sent.Add(1)
+	}
+	return nil
 }
 
 func (e *Exporter) dial(ctx context.Context) (net.Conn, error) {
@@ -145,12 +187,12 @@ const (
 const (
 	familyIPv4, familyIPv6   = 2, 10
 	protocolTCP, protocolUDP = 6, 17
-	payloadSIP               = 1
+	payloadSIP, payloadRTCP  = 1, 5
 )
 
 // encode returns the HEP packet for a message, overwriting b. The chunks are in the same order as in the reference
 // implementation, because some receivers rely on that order.
-func (e *Exporter) encode(b []byte, m *trace.Message) []byte {
+func (e *Exporter) encode(b []byte, m *trace.Message, kind uint32, payload []byte, correlation string) []byte {
 	from, to := m.Peer, m.Local
 	if m.Direction == trace.Out {
 		from, to = to, from
@@ -171,15 +213,13 @@ func (e *Exporter) encode(b []byte, m *trace.Message) []byte {
 	b = number(b, chunkSourcePort+1, 2, uint32(to.Port()))
 	b = number(b, chunkSeconds, 4, uint32(m.At.Unix()))
 	b = number(b, chunkMicroseconds, 4, uint32(m.At.Nanosecond()/1000))
-	b = number(b, chunkPayloadType, 1, payloadSIP)
+	b = number(b, chunkPayloadType, 1, kind)
 	b = number(b, chunkAgentID, 4, e.agentID)
 	b = chunk(b, source, fromIP[skip:])
 	b = chunk(b, source+1, toIP[skip:])
 	b = chunk(b, chunkPassword, e.cfg.Password)
-	b = chunk(b, chunkPayload, m.Raw)
-	if m.Direction == trace.Out && bytes.HasPrefix(m.Raw, []byte("INVITE ")) {
-		b = chunk(b, chunkCorrelation, e.cfg.Correlate(m.CallID()))
-	}
+	b = chunk(b, chunkPayload, payload)
+	b = chunk(b, chunkCorrelation, correlation)
 	b = chunk(b, chunkNodeName, e.cfg.Node)
 	binary.BigEndian.PutUint16(b[4:], uint16(len(b)))
 	return b

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/media"
 	"tandem/node/data/trace"
 )
 
@@ -62,5 +63,18 @@ func TestQueueIsBounded(t *testing.T) {
 		if n := e.Dropped.Load(); n != 3 {
 			t.Errorf("%d messages of %d bytes dropped, want 3", n, size)
 		}
+	}
+}
+
+func TestRTCPLeavesRoomForSIP(t *testing.T) {
+	e := New(Config{})
+	for range maxMessages {
+		e.CaptureRTCP(media.RTCP{Session: "s", Packet: []byte{0x80}})
+	}
+	for range maxMessages / 2 {
+		e.Capture(trace.Message{Raw: []byte("I")})
+	}
+	if n := e.Dropped.Load(); n != maxMessages/2 {
+		t.Errorf("%d messages dropped, want only half of the RTCP", n)
 	}
 }
