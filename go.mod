@@ -4,6 +4,7 @@ go 1.27.0
 
 require (
 	codeberg.org/go-pdf/fpdf v0.12.0 // statements
+	github.com/andybalholm/brotli v1.4.0
 	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
 	github.com/aws/aws-sdk-go-v2 v1.51.6 // Elastic IPs; only its request signer
 	github.com/aws/aws-sdk-go-v2/config v1.34.7 // AWS credential chain, for Elastic IPs
@@ -76,7 +77,6 @@ require (
 
 require (
 	filippo.io/edwards25519 v1.2.0 // indirect
-	github.com/andybalholm/brotli v1.4.0 // indirect
 	github.com/aws/aws-sdk-go-v2/credentials v1.22.7 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.24 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.24 // indirect

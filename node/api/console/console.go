@@ -37,6 +37,9 @@ func Register(mux *http.ServeMux, origins func(*http.Request) []string) error {
 		return err
 	}
 	for _, entry := range entries {
+		if strings.HasSuffix(entry.Name(), ".br") {
+			continue
+		}
 		f, err := load(entry.Name())
 		if err != nil {
 			return err
@@ -59,6 +62,7 @@ func Register(mux *http.ServeMux, origins func(*http.Request) []string) error {
 type file struct {
 	name, etag string
 	plain      []byte
+	brotli     []byte // from the bundler; nil except for scripts
 	compressed func() []byte
 }
 
@@ -74,7 +78,8 @@ func load(name string) (*file, error) {
 		_ = w.Close()
 		return out.Bytes()
 	}
-	return &file{name: name, etag: fmt.Sprintf(`W/"%.12x"`, sha256.Sum256(plain)), plain: plain, compressed: sync.OnceValue(compress)}, nil
+	brotli, _ := dist.ReadFile("dist/" + name + ".br") // only scripts have one
+	return &file{name: name, etag: fmt.Sprintf(`W/"%.12x"`, sha256.Sum256(plain)), plain: plain, brotli: brotli, compressed: sync.OnceValue(compress)}, nil
 }
 
 // ServeHTTP serves the file. Browsers may cache it but must revalidate it, so that an upgrade takes effect on the next
@@ -84,7 +89,11 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-cache")
 	h.Set("ETag", f.etag)
 	h.Add("Vary", "Accept-Encoding")
-	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+	switch accepted := r.Header.Get("Accept-Encoding"); {
+	case f.brotli != nil && strings.Contains(accepted, "br"):
+		h.Set("Content-Encoding", "br")
+		body = f.brotli
+	case strings.Contains(accepted, "gzip"):
 		h.Set("Content-Encoding", "gzip")
 		body = f.compressed()
 	}

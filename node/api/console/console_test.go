@@ -26,10 +26,10 @@ func get(t *testing.T, path string, header http.Header) *httptest.ResponseRecord
 
 // The first screen and the whole console are within their size limits, and each file is sent only once.
 func TestSize(t *testing.T) {
-	size := 0
-	load := func(budget int, paths ...string) {
+	load := func(budget int, encodings string, paths ...string) {
+		size := 0
 		for _, path := range paths {
-			first := get(t, path, http.Header{"Accept-Encoding": {"gzip"}})
+			first := get(t, path, http.Header{"Accept-Encoding": {encodings}})
 			again := get(t, path, http.Header{"If-None-Match": {first.Header().Get("ETag")}})
 			if first.Code != http.StatusOK || again.Code != http.StatusNotModified {
 				t.Errorf("%s: %d, then %d", path, first.Code, again.Code)
@@ -40,8 +40,9 @@ func TestSize(t *testing.T) {
 			t.Errorf("the budget is %d", budget)
 		}
 	}
-	load(60_000, "/", "/console.min.js", "/chunk.min.js", "/console.min.css", "/icon.svg")
-	load(135_000, "/deferred.min.js")
+	first := []string{"/", "/console.min.js", "/chunk.min.js", "/console.min.css", "/icon.svg"}
+	load(60_000, "gzip", first...)
+	load(120_000, "gzip, deflate, br, zstd", append(first, "/deferred.min.js")...) // what a browser accepts over TLS
 }
 
 func TestPolicy(t *testing.T) {

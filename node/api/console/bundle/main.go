@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/andybalholm/brotli"
 	esbuild "github.com/evanw/esbuild/pkg/api"
 )
 
@@ -17,11 +19,25 @@ func main() {
 	files, err := bundle(".")
 	for _, f := range files {
 		err = errors.Join(err, os.WriteFile(f.Path, f.Contents, 0o644))
+		if isScript(f) {
+			err = errors.Join(err, os.WriteFile(f.Path+".br", compress(f.Contents), 0o644))
+		}
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+func isScript(f esbuild.OutputFile) bool { return filepath.Ext(f.Path) == ".js" }
+
+// compress applies Brotli at its best level, which is too slow for a node that carries calls.
+func compress(plain []byte) []byte {
+	var out bytes.Buffer
+	w := brotli.NewWriterLevel(&out, brotli.BestCompression)
+	_, _ = w.Write(plain) // writing to a bytes.Buffer cannot fail
+	_ = w.Close()
+	return out.Bytes()
 }
 
 // bundle compiles the console in dir. The screens in src/screens/deferred.ts go into a second script, and the code that

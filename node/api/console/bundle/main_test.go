@@ -2,8 +2,11 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"testing"
+
+	"github.com/andybalholm/brotli"
 )
 
 func TestDistIsFresh(t *testing.T) {
@@ -14,6 +17,13 @@ func TestDistIsFresh(t *testing.T) {
 	for _, f := range files {
 		if have, err := os.ReadFile(f.Path); err != nil || !bytes.Equal(have, f.Contents) {
 			t.Errorf("%s is stale: run go generate ./node/api/console", f.Path)
+		}
+		if !isScript(f) {
+			continue
+		}
+		compressed, _ := os.ReadFile(f.Path + ".br") // a missing file is stale
+		if have, err := io.ReadAll(brotli.NewReader(bytes.NewReader(compressed))); err != nil || !bytes.Equal(have, f.Contents) {
+			t.Errorf("%s.br is stale: run go generate ./node/api/console", f.Path)
 		}
 	}
 }
