@@ -49,7 +49,10 @@ func TestRestrictionsThatWakeAreListed(t *testing.T) {
 
 // An emergency call must get through, but a locked or expired carrier is its last resort.
 func TestEmergencyCallPrefersAnOpenCarrier(t *testing.T) {
-	for closing, want := range map[string]string{"note=open": "carrier-out spare-out", "locked=true": "spare-out carrier-out", "expiry=2020-01-01": "spare-out carrier-out"} {
+	for closing, want := range map[string]string{
+		"note=open": "carrier-out spare-out", "locked=true": "spare-out carrier-out", "expiry=2020-01-01": "spare-out carrier-out",
+		"locked=true\nset routing-gateway spare-out backup=true": "spare-out carrier-out",
+	} {
 		p := storyAt(t, 2)
 		p.must(`list emergency 49110
 			set account spare type=carrier currency=USD

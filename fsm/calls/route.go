@@ -98,7 +98,7 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 	g := w.gateway(found)
 	timed := w.timeRule(g)
 	f.Priority, f.Live, f.Lines, f.Weight = g.Priority, g.Live, timed.Lines(g.MaxCalls), g.Weight
-	f.Skip, f.Demoted = w.unavailable(g, timed), false
+	f.Skip, f.Demoted, f.Last = w.unavailable(g, timed), false, false
 	if timed != nil {
 		f.Priority = cmp.Or(timed.Priority, g.Priority)
 	}
@@ -111,7 +111,7 @@ func (w *routing) Facts(found route.Ref, f *route.Facts) {
 	f.Demoted = f.Demoted || g.Backup
 	if w.d.is(KindEmergency) && w.s.env.Since(core.LevelNoSecondSwitch) { // a locked carrier is the call's last resort
 		carrier := w.s.ledger.FindAccount(g.Account)
-		f.Demoted = f.Demoted || carrier != nil && w.s.ledger.ClosedCarrier(carrier)
+		f.Last = carrier != nil && w.s.ledger.ClosedCarrier(carrier)
 	}
 }
 

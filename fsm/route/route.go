@@ -46,6 +46,7 @@ type Facts struct {
 	Lines    uint32 // maximum number of concurrent calls; 0: no limit
 	Weight   uint32 // the gateway's share of calls among gateways of equal rank; 0 counts as 1
 	Demoted  bool   // the gateway ranks after all gateways that are not demoted
+	Last     bool   // the gateway ranks even after the demoted gateways
 	// Skip is the reason why the gateway is not a candidate, if that is already known.
 	Skip Reason
 }

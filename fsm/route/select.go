@@ -33,8 +33,8 @@ type Selection struct {
 	point uint64 // a number in [0, 1), derived from the call, that picks a gateway by weight
 	busy  bool   // some gateway is at a limit
 
-	good, demoted, suspended []RankEntry
-	queue                    []verdict // gateways waiting to be checked by settle, in ranking order
+	good, demoted, last, suspended []RankEntry
+	queue                          []verdict // gateways waiting to be checked by settle, in ranking order
 
 	// The following slices are indexed by Ref.
 	seen  []bool
@@ -96,6 +96,7 @@ func (x *Index) Select(s *Selection, q Query, sw Switch) {
 	}
 	s.rank(s.good, q.Order[:])
 	s.rank(x.asFound(s.demoted), q.Order[:])
+	s.rank(x.asFound(s.last), q.Order[:])
 	s.settle()
 	s.room = 0
 	if len(s.Candidates) == 0 && !s.busy {
@@ -109,7 +110,7 @@ func (s *Selection) begin(x *Index, q Query, sw Switch) {
 	s.query, s.index, s.sw = q, x, sw
 	s.room, s.point, s.busy = MaxCandidates, q.Serial*goldenRatio, false
 	s.Candidates, s.Skipped = s.Candidates[:0], s.Skipped[:0]
-	s.good, s.demoted, s.suspended = s.good[:0], s.demoted[:0], s.suspended[:0]
+	s.good, s.demoted, s.last, s.suspended = s.good[:0], s.demoted[:0], s.last[:0], s.suspended[:0]
 	if n := len(x.gateways); len(s.seen) != n {
 		s.seen, s.facts = make([]bool, n), make([]Facts, n)
 	}
@@ -152,11 +153,13 @@ func (s *Selection) collect(found matches) (terminate bool) {
 }
 
 // ask checks a gateway's current state and reports whether the gateway can be used at its normal priority. If not, ask
-// records the gateway as demoted, suspended or skipped.
+// records the gateway as demoted, last, suspended or skipped.
 func (s *Selection) ask(r *RankEntry) (good bool) {
 	f := &s.facts[r.gateway]
 	s.sw.Facts(r.gateway, f)
 	switch r.priority, r.deferred = f.Priority, false; {
+	case f.Skip == Usable && f.Last:
+		s.last = append(s.last, *r)
 	case f.Skip == Usable && f.Demoted:
 		s.demoted = append(s.demoted, *r)
 	case f.Skip == Usable:
