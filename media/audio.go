@@ -14,8 +14,10 @@ const (
 	shortestPause = time.Second
 	// longestPacket is the longest usual packet time.
 	longestPacket = 60 * time.Millisecond
-	// jitterCap limits one sample of the jitter, which leaps if a sender changes its timestamps.
+	// jitterCap limits one sample of the jitter.
 	jitterCap = 150 * time.Millisecond
+	// A sample of the jitter belongs to a leap if it and the previous sample differ by leapFactor, and one exceeds smallestLeap.
+	leapFactor, smallestLeap = 8, 30 * time.Millisecond
 )
 
 // Audio holds the measurements of one party since [Session.Measure]. They leave out holds, T.38 and the time in which the
@@ -92,7 +94,7 @@ type meter struct {
 	watched      time.Duration
 	packets      uint64
 	lost         int64 // a late packet can lower it
-	jitter       average
+	jitter       jitterMean
 	longestFault time.Duration // the longest unexplained gap that has ended
 
 	since       time.Duration // when the answer or the latest hold has made us expect RTP
@@ -129,7 +131,7 @@ func (m *meter) count(f *flow, clock uint32) {
 	}
 	if m.flowing {
 		m.packets, m.lost = m.packets+packets, m.lost+lost
-		m.jitter.add(min(ticks(f.jitter/jitterScale, max(clock, 1)), jitterCap))
+		m.jitter.add(ticks(f.jitter/jitterScale, max(clock, 1)))
 	}
 	if m.flowing && m.gap >= shortestPause && f.counts.SSRCs == m.seenSSRCs {
 		switch restarted := f.base != m.seenBase; {
@@ -172,9 +174,15 @@ func (s *Session) audio(side Side) Audio {
 	}
 }
 
-// average is the arithmetic mean of durations.
-type average struct{ sum, count time.Duration }
+// jitterMean is the arithmetic mean of the samples of a jitter. If a sender changes its timestamps, the jitter leaps and then
+// falls 25-fold in each second (RFC 3550 section 6.4.1). Those samples are left out.
+type jitterMean struct{ sum, count, previous time.Duration }
 
-func (a *average) add(d time.Duration) { a.sum, a.count = a.sum+d, a.count+1 }
+func (j *jitterMean) add(d time.Duration) {
+	if high := max(d, j.previous); high <= smallestLeap || high/leapFactor < min(d, j.previous) {
+		j.sum, j.count = j.sum+min(d, jitterCap), j.count+1
+	}
+	j.previous = d
+}
 
-func (a *average) mean() time.Duration { return a.sum / max(a.count, 1) }
+func (j *jitterMean) mean() time.Duration { return j.sum / max(j.count, 1) }

@@ -25,7 +25,7 @@ const (
 type feedback struct {
 	sent    uint64 // our packets that the reports cover
 	lost    int64  // those that the party has missed; a late packet can lower it
-	jitter  average
+	jitter  jitterMean
 	unheard time.Duration
 
 	base      receipt       // the report with which the next report is compared
@@ -137,7 +137,7 @@ func (r *feedback) readBlock(t *sender, block []byte, clock uint32, now time.Dur
 	sent := int64(is.packets) - int64(was.packets)
 	if holes := int64(is.last-was.last) - sent; follows && sent > 0 && holes > -maxMisorder && holes < maxDropout {
 		r.sent, r.lost = r.sent+uint64(sent), r.lost+int64(is.lost-was.lost)-holes
-		r.jitter.add(min(ticks(binary.BigEndian.Uint32(block[jitterOffset:]), max(clock, 1)), jitterCap))
+		r.jitter.add(ticks(binary.BigEndian.Uint32(block[jitterOffset:]), max(clock, 1)))
 	}
 }
 

@@ -179,3 +179,27 @@ func TestAudioIsMeasuredFromTheAnswer(t *testing.T) {
 		}
 	})
 }
+
+func TestLeapOfTimestampsIsNoJitter(t *testing.T) {
+	for _, leap := range []int{50, 3000, 1_000_000} { // packet times
+		inBubble(t, func(w *world) {
+			s, a, b := w.call()
+			talk := &conversation{Session: s, w: w, a: &speaker{peer: a, port: s.ports()[A]}, b: &speaker{peer: b, port: s.ports()[B]}}
+			s.Measure(false)
+			talk.lasts(2)
+			time.Sleep(800 * time.Millisecond)
+			talk.steps += 40 + leap
+			talk.lasts(5)
+			if got := s.Stats().Audio[A].Jitter; got > 10*time.Millisecond {
+				t.Errorf("after a leap of %d packets, the jitter is %v", leap, got)
+			}
+		})
+	}
+	var steady jitterMean
+	for _, ms := range []time.Duration{60, 40, 80, 60} {
+		steady.add(ms * time.Millisecond)
+	}
+	if steady.mean() != 60*time.Millisecond {
+		t.Errorf("a lasting jitter of 60 ms gives %v", steady.mean())
+	}
+}

@@ -50,11 +50,10 @@ func (s *domains) measureEnd(tx *core.Tx, c *Call, r *CDR) {
 	}
 }
 
-// measureAudio adds the verdict about a call's audio to the statistics of its gateway. A call without audio on the
-// caller's side is left out. Many gateways send RTP only after they have received some, so a customer could demote them.
+// measureAudio adds the verdict about a call's audio to the statistics of its gateway.
 func (s *domains) measureAudio(tx *core.Tx, k *Candidate, r *CDR) {
 	audio := r.Audio()
-	if k.Contact == "" && audio.Worst() != cdrs.AudioUnknown && audio.Problem(cdrs.CallerSide) != cdrs.AudioNone {
+	if k.Contact == "" && audio.Worst() != cdrs.AudioUnknown && !audio.Excused(cdrs.CalleeSide) {
 		s.directory.MeasureAudio(tx, k.Gateway, audio.Problem(cdrs.CalleeSide).Bad())
 	}
 }

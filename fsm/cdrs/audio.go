@@ -81,11 +81,13 @@ func (a *AudioStats) share(lost uint32, all int64) int64 {
 	return 10_000 * int64(lost) / all
 }
 
-// silent and deaf report whether no audio has come from the party, or has reached it. If a path has never worked since a
-// node failover, the failover may be the cause, so the party is not blamed.
+// silent reports whether no audio has come from the party. If none has come since a node failover, the failover may be the
+// cause, so the party is not blamed.
 func (a *AudioStats) silent() bool { return a.Silence >= SilenceLimit && (!a.Partial || a.Packets > 0) }
 
-func (a *AudioStats) deaf() bool { return a.Unheard >= UnheardLimit && (!a.Partial || a.Sent > 0) }
+// deaf reports whether audio has ceased to reach the party. Reports that have never mentioned our packets prove nothing,
+// because some devices leave that part out.
+func (a *AudioStats) deaf() bool { return a.Unheard >= UnheardLimit && a.Sent > 0 }
 
 // Unmeasured stands for a figure that is unknown.
 const Unmeasured = -1
@@ -143,9 +145,10 @@ func (r *CDR) Audio() Audio {
 	return Audio{r.judgeAudio(&r.MediaA, &r.MediaB, CallerSide), r.judgeAudio(&r.MediaB, &r.MediaA, CalleeSide)}
 }
 
-// AudioDelay returns the one-way delay in the network between the parties. It is 0 unless both have sent RTCP reports.
+// AudioDelay returns the one-way delay in the network between the parties. It is 0 unless the audio was measured and both
+// have sent RTCP reports.
 func (r *CDR) AudioDelay() time.Duration {
-	if r.MediaA.RoundTrip <= 0 || r.MediaB.RoundTrip <= 0 {
+	if r.MediaA.RoundTrip <= 0 || r.MediaB.RoundTrip <= 0 || r.MediaA.Audio.Watched == 0 && r.MediaB.Audio.Watched == 0 {
 		return 0
 	}
 	return r.MediaA.oneWay() + r.MediaB.oneWay()
@@ -193,7 +196,7 @@ func (r *CDR) judgeAudio(from, to *MediaStats, speaker Sides) Direction {
 	case out.deaf():
 		d.Verdict, d.Fault, d.MOS = AudioNone, BothSides&^speaker, lowestMOS
 	case d.Verdict.Bad():
-	case !measured || in.Partial: // a good part does not prove a good whole
+	case !measured || in.Partial || out.Unheard >= UnheardLimit: // a good part does not prove a good whole
 		return unknown
 	default:
 		d.Verdict = AudioGood
@@ -234,4 +237,10 @@ func (a *Audio) Problem(side Sides) (worst AudioVerdict) {
 		}
 	}
 	return worst
+}
+
+// Excused reports whether a side's lack of audio must not count against it in statistics. Many gateways send RTP only
+// after they have received some, so a silent caller could otherwise give its callee a bad name.
+func (a *Audio) Excused(side Sides) bool {
+	return side == CalleeSide && a.Problem(CallerSide) == AudioNone
 }

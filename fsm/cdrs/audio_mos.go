@@ -21,8 +21,13 @@ func estimateMOS(codec, callerCodec string, loss, jitter, delay int64) int64 {
 		ie, bpl = ie+otherIe, min(bpl, otherBpl)
 	}
 	effective := ie + (9500-ie)*loss/(loss+bpl) // Ie-eff (section 7.5)
-	r := max(defaultRating-effective-delayImpairment(delay+phoneDelay+2*jitter), 0)
-	return max(lowestMOS+(35e7*r+7*r*(r-6000)*(10_000-r)+5e9)/1e10, lowestMOS) // annex B
+	return MOSOfRating(defaultRating - effective - delayImpairment(delay+phoneDelay+2*jitter))
+}
+
+// MOSOfRating converts the rating R to a MOS, both in hundredths (annex B).
+func MOSOfRating(r int64) int64 {
+	r = min(max(r, 0), 10_000)
+	return max(lowestMOS+(35e7*r+7*r*(r-6000)*(10_000-r)+5e9)/1e10, lowestMOS)
 }
 
 // codecFactors returns a codec's equipment impairment factor Ie and its packet-loss robustness factor Bpl, in hundredths

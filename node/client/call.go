@@ -144,6 +144,12 @@ type Media struct {
 	ReportedLoss *float64 `json:"reported_loss,omitempty" doc:"Percentage of the packets that were lost on the way from the relay to the sender of this RTP, according to its RTCP reports. Absent if unknown"`
 }
 
+// Counts returns m without the measurements on which the verdicts about audio rest.
+func (m Media) Counts() Media {
+	m.Silence, m.ReportedLoss = 0, nil
+	return m
+}
+
 // CallRate is the rate that was used to price a call.
 type CallRate struct {
 	Table      string         `json:"table,omitempty" doc:"Rate table that contains the rate"`

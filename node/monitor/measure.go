@@ -97,7 +97,7 @@ func failures(t *stats.Totals) (sum float64, calls int64) {
 
 // badAudio returns the numerator and denominator of the percentage of measured calls that had bad audio on a side.
 func badAudio(side stats.Counter) func(*stats.Totals) (sum float64, calls int64) {
-	return func(t *stats.Totals) (float64, int64) { return 100 * float64(t.BadAudio(side)), t[stats.Scored] }
+	return func(t *stats.Totals) (float64, int64) { return 100 * float64(t.BadAudio(side)), t[stats.Judged] }
 }
 
 // ratio builds a metric for alarm rules. The metric is the average of a value over the calls that ended within the

@@ -201,20 +201,6 @@ func (t *Totals) countAnswer(r *calls.CDR) {
 	t.countAudio(r)
 }
 
-func (t *Totals) countAudio(r *calls.CDR) {
-	audio := r.Audio()
-	if audio.Worst() == cdrs.AudioUnknown {
-		return
-	}
-	t[Scored], t[Score] = 1, audio.MOS()
-	if problem := audio.Problem(r.CarrierSide()); problem.Bad() {
-		t[CarrierAudio.Of(problem)] = 1
-	}
-	if problem := audio.Problem(cdrs.BothSides &^ r.CarrierSide()); problem.Bad() {
-		t[CustomerAudio.Of(problem)] = 1
-	}
-}
-
 // countMedia sets the RTP counters. The peer controls these values, so they are capped to keep the sums from overflowing.
 func (t *Totals) countMedia(m calls.MediaStats) {
 	const most = 1_000_000 // limit in packets, which is more than five hours of audio

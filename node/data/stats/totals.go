@@ -27,7 +27,7 @@ const (
 	CostBilled         // seconds that the carrier is paid for
 	Charge             // amount charged before tax; for transfers, the change of the balance
 	Cost               // amount owed to the carrier, before tax
-	Scored             // calls with a verdict about the audio of at least one direction
+	Scored             // calls with an estimate of their MOS
 	Score              // sum of the MOS of each such call's worse direction, in hundredths
 	Short              // answered calls shorter than ShortCall
 	Tax
@@ -54,6 +54,7 @@ const (
 	Timed      // calls whose round-trip delay was measured
 	RoundTrips // sum of the round-trip delays of these calls, in microseconds
 	NotWaived  // value of the time that was charged because a waiver budget was used up
+	Judged     // calls with a verdict about the audio of at least one direction
 	Waived     // the first of the waived amounts, which are indexed by talk.Reason
 
 	// CustomerAudio and CarrierAudio are the first of the counters of calls that had bad audio on that side. A call counts

@@ -23,6 +23,9 @@ func ForCustomer(r client.CDR, account string) (out client.CDR) {
 			to.Field(i).SetString(cdrfield.Anonymous)
 		}
 	}
+	if r.DID != "" { // the caller's side is the supplier's
+		out.MediaA = out.MediaA.Counts()
+	}
 	out.Callee = strings.TrimPrefix(r.Callee, r.Steering)
 	out.Resellers = r.Resellers[:slices.IndexFunc(r.Resellers, func(h client.Share) bool { return h.Account == account })+1]
 	return out

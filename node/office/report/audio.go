@@ -19,14 +19,14 @@ func (j *job) audio(ctx context.Context) error {
 // audioOf returns the table of one kind of account. The arguments own and other are the counters of the two sides.
 func audioOf(by, title string, own, other stats.Counter) breakdown {
 	share := func(key, title string, side stats.Counter) column {
-		return column{key, title, 1, func(s *sums) (int64, int64) { return 100 * s.of.BadAudio(side), s.of[stats.Scored] }}
+		return column{key, title, 1, func(s *sums) (int64, int64) { return 100 * s.of.BadAudio(side), s.of[stats.Judged] }}
 	}
 	return breakdown{key: by + "s", title: title, by: by, sort: "-bad", columns: []column{
-		share("bad", "Bad audio %", own), count("measured", "Measured calls", stats.Scored),
+		share("bad", "Bad audio %", own), count("measured", "Measured calls", stats.Judged),
 		count("no_audio", "No audio", own.Of(cdrs.AudioNone)), count("loss", "Packet loss", own.Of(cdrs.AudioLoss)),
 		count("jitter", "Jitter", own.Of(cdrs.AudioJitter)), count("delay", "Delay", own.Of(cdrs.AudioDelay)),
 		share("other_side", "Other side %", other), mos(),
-		{"unknown", "Unknown", 0, func(s *sums) (int64, int64) { return s.of[stats.Answered] - s.of[stats.Scored], 1 }},
+		{"unknown", "Unknown", 0, func(s *sums) (int64, int64) { return s.of[stats.Answered] - s.of[stats.Judged], 1 }},
 	}}
 }
 

@@ -28,6 +28,7 @@ func (Portal) incomingCall(c, out client.Call) client.Call {
 	}
 	if c.DID != "" {
 		out.MappingGateway, out.RoutingGateway, out.Source, out.SIPCallID, out.Callee = "", "", "", "", c.Callee
+		out.MediaA, out.MediaB = out.MediaA.Counts(), out.MediaB.Counts()
 	}
 	return out
 }
@@ -37,6 +38,7 @@ func (Portal) incomingCDR(r, out client.CDR) client.CDR {
 	out.DID = r.DID
 	if r.DID != "" {
 		out.RoutingGateway, out.DestinationAddr, out.SIPCallIDB, out.SentCallee, out.Callee = "", "", "", "", r.Callee
+		out.MediaB = out.MediaB.Counts()
 	}
 	return out
 }
