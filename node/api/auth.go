@@ -82,8 +82,12 @@ const maxReason = 256
 func (s *server) admit(ctx huma.Context, next func(huma.Context)) {
 	request, response := humago.Unwrap(ctx)
 	who := requesterOf(request)
-	tracked, metered := s.cfg.Budgets.Track(ctx.Context())
-	defer metered.End()
+	tracked := ctx.Context()
+	if !isPlanned(tracked) { // a planned request uses the budget of its preview
+		var metered *budget.Request
+		tracked, metered = s.cfg.Budgets.Track(tracked)
+		defer metered.End()
+	}
 	ctx = huma.WithContext(intake.OneRequest(ctx), tracked)
 	unreadable := s.readNumberID(ctx.Operation(), request) // first, so that the rights are checked for the object that is meant
 	if s.within != nil {
@@ -123,7 +127,7 @@ func (s *server) check(ctx huma.Context, who *requester) *problem.Error {
 	if p := s.identify(who, ctx.Operation()); p != nil {
 		return p
 	}
-	if batchOf(ctx.Context()) != nil { // the batch as a whole has passed the rate limit, and has waited for the leader
+	if batchOf(ctx.Context()) != nil || isPlanned(ctx.Context()) { // the outer request has passed the rate limit, and has waited for the leader
 		return s.confine(ctx, *who)
 	}
 	var perSecond int

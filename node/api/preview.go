@@ -47,9 +47,15 @@ func (s *server) inPreview(ctx context.Context, do func(*server) error) (index u
 	return s.onCopy(ctx, do)
 }
 
+type plannedKey struct{}
+
+// isPlanned reports whether a request belongs to the plan of a preview.
+func isPlanned(ctx context.Context) bool { return ctx.Value(plannedKey{}) != nil }
+
 // carryOut runs the requests of a plan on the server of a preview, up to the first that fails.
 func (s *server) carryOut(ctx context.Context, plan *client.Plan) error {
 	s.addOperations(http.NewServeMux())
+	ctx = context.WithValue(ctx, plannedKey{}, true)
 	for i, r := range plan.Requests {
 		target, err := url.ParseRequestURI(client.Prefix + r.Path)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
 	"tandem/node/client"
+	"tandem/node/host/budget"
 )
 
 // planOf makes a plan from lines such as PATCH /accounts/acme {"locked":true}. A body that is not JSON is a file.
@@ -95,6 +96,23 @@ func TestPreviewFailsLikeItsRequests(t *testing.T) {
 	ask(404, north, "/rate-tables/"+bought.RateTable+"/preview", `DELETE /phones/1`, "not found")
 	w.script(north, `200 PUT /rate-tables/north.a {"currency":"USD","reseller":"north"}`)
 	ask(200, north, "/rate-tables/north.a/preview", `PUT /rate-tables/north.a/rates/44 {"price":"1"}`, `"changed":1`)
+}
+
+// A preview holds one of its tenant's slots, so its requests must not wait for another.
+func TestPreviewNeedsOneSlot(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	north := w.resellerToken("north")
+	w.script(north, `200 PUT /rate-tables/north.a {"currency":"USD","reseller":"north"}`)
+	for range budget.MaxRunning - 1 {
+		ctx, other := w.budgets.Track(t.Context())
+		if err := other.Begin(ctx, w.state.Ledger.TenantOf("north")); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(other.End)
+	}
+	body, _ := json.Marshal(planOf(`PUT /rate-tables/north.a/rates/44 {"price":"1"}`))
+	w.script(north, "200 POST /rate-tables/north.a/preview "+string(body))
 }
 
 // The preview tests the edited rule, and counts the call of a reseller's customer once.
