@@ -13,8 +13,8 @@ const (
 	usersPerRead  = 500 // users in one read of the state, during which commits wait
 )
 
-// UserNamed returns the ID of the user whom a typed name means. Spaces around the name and its case do not matter, unless two
-// users differ only in case. If there is no such user, the result is the name without these spaces.
+// UserNamed returns the ID of the user whom a typed name means. It tries the [words.Spellings] of the
+// name. If there is no such user, the result is the name without the spaces around it.
 func UserNamed(st *fsm.State, typed string) string {
 	spellings := words.Spellings(typed)
 	for _, id := range spellings {
@@ -26,22 +26,29 @@ func UserNamed(st *fsm.State, typed string) string {
 }
 
 // usersMeant returns the user with the typed name, or else the users who have it as their email address.
-func (m *Mailer) usersMeant(typed string) (ids []string) {
+func (m *Mailer) usersMeant(typed string) []string {
 	var user access.User
 	m.cfg.View(func(st *fsm.State) { user, _ = st.Access.User(UserNamed(st, typed)) })
 	if user.ID != "" {
 		return []string{user.ID}
 	}
+	var staff, others []string // a reseller must not crowd out the staff with users that have the same address
 	address := strings.TrimSpace(typed)
 	for after, more := "", strings.Contains(address, "@"); more; {
 		var page []access.User
 		m.cfg.View(func(st *fsm.State) { page = st.Access.Users(after, usersPerRead) })
 		for i := range page {
-			if after = page[i].ID; strings.EqualFold(page[i].Email, address) && len(ids) < maxPerAddress {
-				ids = append(ids, after)
+			after = page[i].ID
+			switch {
+			case !strings.EqualFold(page[i].Email, address):
+			case page[i].Account == "":
+				staff = append(staff, after)
+			case len(others) < maxPerAddress:
+				others = append(others, after)
 			}
 		}
 		more = len(page) == usersPerRead
 	}
-	return ids
+	ids := append(staff, others...)
+	return ids[:min(len(ids), maxPerAddress)]
 }

@@ -39,7 +39,9 @@ function Correction() {
   const { shown } = trial;
   async function run({ period, ...values }: Values) {
     if (values.to && !values.from) throw new FieldError("from", t("Enter the start of the period too."));
-    await trial.show(() => preview({ ...values, period: values.from ? undefined : period, zone: zone.value }));
+    // A customer's period must agree with its invoices, so the server takes the zone of the account.
+    const named = { period: values.from ? undefined : period, zone: values.account ? undefined : zone.value };
+    await trial.show(() => preview({ ...values, ...named }));
   }
   return (
     <>

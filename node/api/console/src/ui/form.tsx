@@ -16,7 +16,7 @@ import { completeNames, readers, unreadable, type Values, valuesOf } from "./fie
 import { type Content, Dialog } from "./layout";
 import { type Choices, nameMeant, Picker } from "./picker";
 import { Quantity } from "./quantity";
-import { TimeInput } from "./time-input";
+import { TimeInput, timeText } from "./time-input";
 
 export { type Values, valuesOf };
 
@@ -197,7 +197,8 @@ export function Input({ title, value = "", type = "text", help, detail, options,
     const bare = unit && !scaled ? withoutUnit(text, unit) : text.trim();
     if (!bare) return "";
     if (reader) return reader(bare);
-    if (type === "datetime-local") return readTime(bare);
+    // The text of a time is ambiguous in the hour that repeats in autumn, so an untouched field keeps its instant.
+    if (type === "datetime-local") return readTime(initial && bare === timeText(initial) ? initial : bare);
     if (type === "amount") {
       const amount = readAmount(
         bare,

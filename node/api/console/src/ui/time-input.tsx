@@ -3,6 +3,9 @@ import { dateTime, t } from "../lib/text";
 
 type Props = { title: string; initial: string; disabled?: boolean };
 
+/** timeText returns the text with which the field shows a time. */
+export const timeText = (time: string) => dateTime(time).replace(/:00$/, "");
+
 /** TimeInput edits a time as text, so that any time on the screen can be pasted. Its button opens the browser's calendar. */
 export function TimeInput({ title, initial, ...rest }: Props) {
   const text = useRef<HTMLInputElement>(null);
@@ -13,7 +16,7 @@ export function TimeInput({ title, initial, ...rest }: Props) {
   }
   return (
     <div class="time">
-      <input {...rest} ref={text} placeholder={t("YYYY-MM-DD hh:mm")} defaultValue={dateTime(initial).replace(/:00$/, "")} />
+      <input {...rest} ref={text} placeholder={t("YYYY-MM-DD hh:mm")} defaultValue={timeText(initial)} />
       <button type="button" class="quiet" aria-label={t("Calendar for {0}", title)} disabled={rest.disabled} onClick={open}>
         ▾
       </button>
