@@ -58,6 +58,7 @@ export function Create({ entity }: { entity: Entity }) {
       <Groups
         entity={entity}
         item={{ account, reseller }}
+        isNew
         preview={
           <SettingsPreview entity={entity} plan={(values) => [{ method: "PUT", path: pathOf(values), body: bodyOf(values) }]} />
         }
@@ -173,13 +174,13 @@ function CopyEdits({ entity, item, edits }: { entity: Entity; item: Item; edits:
   );
 }
 
-type GroupsProps = { entity: Entity; item: Item; disabled?: boolean; preview?: Content; children?: Content };
+type GroupsProps = { entity: Entity; item: Item; isNew?: boolean; disabled?: boolean; preview?: Content; children?: Content };
 
 /**
  * Groups shows the basic settings, and folds the advanced settings away by group unless one of them is set. It leaves
  * out the settings that do not apply to the roles of the object, as far as they are empty.
  */
-function Groups({ entity, item, disabled, preview, children }: GroupsProps) {
+function Groups({ entity, item, isNew, disabled, preview, children }: GroupsProps) {
   const [typed, setTyped] = useState<Values>();
   const { setting } = useRoute().query; // a link can lead to one setting
   const sought = entity.fields.find((f) => f.name === setting && f.level !== "basic");
@@ -191,14 +192,15 @@ function Groups({ entity, item, disabled, preview, children }: GroupsProps) {
   const fields = entity.fields.filter((f) => applies(f) || valueOf(item, f));
   const defaultsOf = useDefaults(entity, texts);
   const input = (f: Field) => <Setting key={f.name} field={f} value={valueOf(item, f)} disabled={disabled} {...defaultsOf(f)} />;
-  const advanced = fields.filter((f) => f.level !== "basic");
+  const isBasic = (f: Field) => f.level === "basic" && !(isNew && f.name === "disabled"); // few objects begin turned off
+  const advanced = fields.filter((f) => !isBasic(f));
   const matches = (f: Field) => contains(search, t(f.label), t(f.help), label(f.group ?? ""), f.name, f.vos);
   return (
     <div class="stack settings" onInput={(e) => disabled || setTyped(valuesOf(e.currentTarget.closest("form")!))}>
       <Card>
         <div class="fields">
           {children}
-          {fields.filter((f) => f.level === "basic").map(input)}
+          {fields.filter(isBasic).map(input)}
         </div>
       </Card>
       {preview}

@@ -14,10 +14,10 @@ function inline(text: string): Content[] {
         return topic ? <a href={to("/help", { topic })}>{topic}</a> : <code>{part.slice(1, -1)}</code>;
       }
       const [title, url] = part.slice(1, -1).split("](");
-      if (!url.startsWith("https:")) return <a href={to("/help", { topic: url.split(".md")[0] })}>{title}</a>;
+      if (!url.startsWith("https:")) return <a href={to("/help", { topic: url.split(".md")[0] })}>{inline(title)}</a>;
       return (
         <a href={url} rel="noreferrer">
-          {title}
+          {inline(title)}
         </a>
       );
     });
