@@ -47,6 +47,9 @@ func TestCarrierDiesAtNight(t *testing.T) {
 		smtp := x.mailServer()
 		defer smtp.Close()
 		x.provision(100 * billing.Unit)
+		x.do(&fsm.Put{Record: &directory.MappingGateway{ // these calls carry no RTP, which a relay would report as bad audio
+			ID: "in", Account: "acme", Media: directory.MediaOff, Addrs: []core.Prefix{{IP: customer.As16(), Bits: 128}},
+		}})
 		addr := netip.MustParseAddrPort("10.0.2.3:5060")
 		x.do(&fsm.Put{Record: &ledger.Account{ID: "cheap", Type: ledger.Carrier, Currency: "USD", RateTable: "buy"}})
 		for i := range 40 {
