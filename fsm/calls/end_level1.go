@@ -54,15 +54,17 @@ func (s *State) finishLevel1(tx *core.Tx, c *Call, e ending) (cdr uint64, fee bi
 		s.removeCall(tx, c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: core.Pack(s.env.Hasher.Codec, k.Final), Estimate: k.Estimate})
 		return k.Settled, 0
 	}
-	r := c.cdrLevel1(e)
+	r := s.spareCDR()
+	*r = c.cdrLevel1(e)
 	e.firstIncrement = e.least > 0
-	s.closeBooks(tx, c, e, &r)
-	t := tombstone{Fee: r.Fee, CDR: s.writeIfRequired(tx, c, e.by, e.unsold > 0, &r)}
+	s.closeBooks(tx, c, e, r)
+	t := tombstone{Fee: r.Fee, CDR: s.writeIfRequired(tx, c, e.by, e.unsold > 0, r)}
 	if c.Answered != 0 || e.unsold > 0 {
-		t.Final, t.Estimate = core.Pack(s.env.Hasher.Codec, &r), c.estimate(&e)
+		t.Final, t.Estimate = core.Pack(s.env.Hasher.Codec, r), c.estimate(&e)
 	}
 	s.removeCall(tx, c, e, t)
-	s.offerUnspent(tx, c, &r)
+	s.offerUnspent(tx, c, r)
+	s.freeCDR = r // the output and the tombstone have copies
 	return t.CDR, r.Fee
 }
 
