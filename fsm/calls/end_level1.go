@@ -54,7 +54,7 @@ func (s *State) finishLevel1(tx *core.Tx, c *Call, e ending) (cdr uint64, fee bi
 		s.removeCall(tx, c, e, tombstone{CDR: k.Settled, Fee: k.Final.Fee, Final: core.Pack(s.env.Hasher.Codec, k.Final), Estimate: k.Estimate})
 		return k.Settled, 0
 	}
-	r := s.spareCDR()
+	r := s.takeFreeCDR()
 	*r = c.cdrLevel1(e)
 	e.firstIncrement = e.least > 0
 	s.closeBooks(tx, c, e, r)

@@ -16,8 +16,8 @@ import (
 
 const shortestConnection = talk.ShortestConnection
 
-// spareCDR returns memory for a CDR, with any contents. The caller may put it into s.freeCDR afterwards.
-func (s *State) spareCDR() *CDR {
+// takeFreeCDR returns memory for a CDR, with any contents. The caller may put it into s.freeCDR afterwards.
+func (s *State) takeFreeCDR() *CDR {
 	r := s.freeCDR
 	if s.freeCDR = nil; r == nil {
 		r = new(CDR)
@@ -27,7 +27,7 @@ func (s *State) spareCDR() *CDR {
 
 // judgeFirst returns the first CDR of a released call, without its fee and cost. It updates c and e with the verdict.
 func (s *State) judgeFirst(tx *core.Tx, c *Call, d *ended, e *ending) *CDR {
-	r := s.spareCDR()
+	r := s.takeFreeCDR()
 	*r = c.cdr(*e)
 	d.Mode, d.Status, d.Settled = r.Mode, e.status, s.env.Now
 	v := s.charger.judge(tx, d, r, e.covered)
