@@ -18,6 +18,8 @@ const (
 	jitterCap = 150 * time.Millisecond
 	// A sample of the jitter belongs to a leap if it and the previous sample differ by leapFactor, and one exceeds smallestLeap.
 	leapFactor, smallestLeap = 8, 30 * time.Millisecond
+	// jitterPackets is the least number of packets between two samples of the jitter. A leap falls 13-fold in that time.
+	jitterPackets = 40
 )
 
 // Audio holds the measurements of one party since [Session.Measure]. They leave out holds, T.38 and the time in which the
@@ -106,6 +108,8 @@ type meter struct {
 	seenSSRCs             uint32
 	seenBase              uint16
 
+	sinceJitter uint16 // packets since the latest sample of the jitter
+
 	heard      bool // RTP has arrived since the answer
 	flowing    bool // RTP has arrived since the time in the field since
 	suppresses bool // the party has paused and gone on without skipping a sequence number
@@ -131,7 +135,10 @@ func (m *meter) count(f *flow, clock uint32) {
 	}
 	if m.flowing {
 		m.packets, m.lost = m.packets+packets, m.lost+lost
-		m.jitter.add(ticks(f.jitter/jitterScale, max(clock, 1)))
+		if m.sinceJitter += uint16(min(packets, jitterPackets)); m.sinceJitter >= jitterPackets {
+			m.jitter.add(ticks(f.jitter/jitterScale, max(clock, 1)))
+			m.sinceJitter = 0
+		}
 	}
 	if m.flowing && m.gap >= shortestPause && f.counts.SSRCs == m.seenSSRCs {
 		switch restarted := f.base != m.seenBase; {
@@ -175,7 +182,7 @@ func (s *Session) audio(side Side) Audio {
 }
 
 // jitterMean is the arithmetic mean of the samples of a jitter. If a sender changes its timestamps, the jitter leaps and then
-// falls 25-fold in each second (RFC 3550 section 6.4.1). Those samples are left out.
+// falls by a sixteenth with each packet (RFC 3550 section 6.4.1). Those samples are left out.
 type jitterMean struct{ sum, count, previous time.Duration }
 
 func (j *jitterMean) add(d time.Duration) {
