@@ -162,7 +162,7 @@ func (m *meter) unexplainedGap(l *leg, reports *feedback, now time.Duration) tim
 	case !m.heard:
 	case m.suppresses, l.agreed.audio.Codec == codec.G729 && l.agreed.annexB():
 		return 0
-	case reports.reporting(f, now): // a muted party goes on sending RTCP (RFC 3550 section 6.3)
+	case reports.reporting(f, now): // a muted party continues to send RTCP (RFC 3550 section 6.3)
 		return 0
 	}
 	return m.gap

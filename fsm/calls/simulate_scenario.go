@@ -114,7 +114,7 @@ func (e *explorer) reject(x Explored, code core.Code, detail string) {
 	e.found = append(e.found, x)
 }
 
-// follow decides the request that build returns, and then the calls that it starts by itself.
+// follow decides the request that build returns, and then the calls that it starts automatically.
 func (e *explorer) follow(x Explored, build func() *decision) {
 	if e.directory.HasRemoteLookups() {
 		x.Questions = e.questionsOf(build())

@@ -140,7 +140,7 @@ type Direction struct {
 // Audio holds the verdicts about a call.
 type Audio struct{ FromCaller, FromCallee Direction }
 
-// Audio judges the audio of the call.
+// Audio evaluates the audio of the call.
 func (r *CDR) Audio() Audio {
 	return Audio{r.judgeAudio(&r.MediaA, &r.MediaB, CallerSide), r.judgeAudio(&r.MediaB, &r.MediaA, CalleeSide)}
 }
@@ -164,7 +164,7 @@ func (r *CDR) CarrierSide() Sides {
 	return CalleeSide
 }
 
-// judgeAudio judges the direction from the party on the side speaker to the other party.
+// judgeAudio evaluates the direction from the party on the side speaker to the other party.
 func (r *CDR) judgeAudio(from, to *MediaStats, speaker Sides) Direction {
 	unknown := Direction{MOS: Unmeasured, Loss: Unmeasured, Jitter: Unmeasured}
 	if r.Answered == 0 {

@@ -17,7 +17,7 @@ func (mp *mediaPath) measure(adopted bool) {
 	}
 }
 
-// recorded converts the relay's statistics to those of the caller and the callee in the CDR.
+// recorded converts the relay's statistics to the form that the CDR has for the caller and the callee.
 func (mp *mediaPath) recorded(stats *media.Stats) (sides [2]calls.MediaStats) {
 	judged := mp.relayed && mp.kit.cfg.Records.Since(core.LevelAudio)
 	for i := range sides {

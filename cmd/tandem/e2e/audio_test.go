@@ -163,7 +163,7 @@ func (l *lab) injectAudioFaults() map[string]client.CDR {
 	}
 	hears := func(seconds int64) {
 		from := last.right.Load()
-		within(t, time.Minute, "the calls go on", func() (bool, string) { return last.right.Load()-from >= 50*seconds, fmt.Sprint(last.right.Load()) })
+		within(t, time.Minute, "the calls continue", func() (bool, string) { return last.right.Load()-from >= 50*seconds, fmt.Sprint(last.right.Load()) })
 	}
 	hears(3)
 	for _, rule := range later {

@@ -12,7 +12,7 @@ func TestAudioCounters(t *testing.T) {
 	silent := cdrs.MediaStats{Audio: cdrs.AudioStats{Watched: 20_000, Silence: 20_000}}
 	for name, c := range map[string]struct {
 		call cdrs.CDR
-		want [4]int64 // judged, MOS, bad for the customer, bad for the carrier
+		want [4]int64 // with a verdict, MOS, bad for the customer, bad for the carrier
 	}{
 		"level 1":                {cdrs.CDR{MediaA: unmeasured, MediaB: unmeasured}, [4]int64{0, 441, 0, 0}},
 		"direct media":           {cdrs.CDR{}, [4]int64{}},

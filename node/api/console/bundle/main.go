@@ -60,7 +60,7 @@ func bundle(dir string) ([]esbuild.OutputFile, error) {
 			"preact":       "./third_party/preact/preact.min.js",
 			"preact/hooks": "./third_party/preact/hooks.min.js",
 		},
-		// Calls that take the children of an element as arguments are shorter than those of the automatic JSX runtime.
+		// Calls that take the children of an element as arguments are shorter than the calls of the automatic JSX runtime.
 		TsconfigRaw: `{"compilerOptions": {"jsx": "react", "jsxFactory": "jsxElement", "jsxFragmentFactory": "jsxFragment"}}`,
 		Inject:      []string{"bundle/jsx.js"},
 		Banner:      map[string]string{"js": "// Code generated from node/api/console/src. DO NOT EDIT. Includes Preact, MIT licence, (c) Jason Miller."},
