@@ -18,6 +18,7 @@ import (
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/monitor/readiness"
 )
 
 // editor gives access to an entity's API operations without knowing the entity's Go type. Undo uses these operations,
@@ -123,11 +124,15 @@ func (s *server) offersUndo(ctx context.Context, u *undoing) (offers bool, whyNo
 	if r.command == nil {
 		return false, "already undone"
 	}
+	var users readiness.Users
+	if _, deletes := r.command.(*fsm.Delete); deletes {
+		users = readiness.New(s.cfg.State.View, s.cfg.Repair).UsersOf(u.About)
+	}
 	s.cfg.State.View(func(st *fsm.State) {
 		whyNot = st.Permits(authorOf(ctx), r.command).Detail
 		switch c := r.command.(type) {
 		case *fsm.Delete:
-			if len(st.Referrers(u.About)) > 0 || st.CheckIndirectUse(u.About).Code != core.OK {
+			if len(st.Referrers(u.About)) > 0 || st.CheckIndirectUse(u.About, users.FirstIndirect).Code != core.OK {
 				whyNot = cmp.Or(whyNot, fmt.Sprintf("%s is in use", u.About))
 			}
 		case *fsm.Put:

@@ -17,6 +17,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
@@ -34,7 +35,7 @@ const (
 
 // batch is a [client.ObjectBatch] that is being run. Only the goroutine of its HTTP request uses the fields.
 type batch struct {
-	chained bool            // the feature level lets a change name its predecessor
+	chained bool            // a change names its predecessor instead of waiting for it
 	last    fsm.Predecessor // the latest change
 	ended   <-chan bool     // is closed when the commit of the latest change has ended
 	begun   *batchedChange  // the change of the current request, or nil
@@ -75,7 +76,9 @@ func (s *server) runBatch(ctx context.Context, in *batchRequest) (*object[client
 	if err := checkBatch(&in.Body); err != nil {
 		return nil, err
 	}
-	b, requests := &batch{chained: s.since(core.LevelBatches)}, in.Body.Requests
+	// The warning about the last administrator must see the batch's earlier changes of users.
+	chained := s.since(core.LevelBatches) && in.Body.Collection != access.UserEntity.Path
+	b, requests := &batch{chained: chained}, in.Body.Requests
 	responses, changes := make([]client.ObjectResponse, len(requests)), make([]*batchedChange, len(requests))
 	for i := range responses {
 		responses[i].Status = http.StatusFailedDependency
@@ -155,7 +158,7 @@ func (s *server) serveInside(ctx context.Context, method string, target *url.URL
 	return w
 }
 
-// add prepares the commit of a change to a record that has the given revision. Below the feature level of batches, the next
+// add prepares the commit of a change to a record that has the given revision. Unless the batch is chained, the next
 // change must wait until this commit has ended.
 func (b *batch) add(ctx context.Context, s *server, key string, change fsm.Change, do *fsm.Put, revision uint64) {
 	c := &batchedChange{about: do.Record.Subject(), placed: make(chan bool, 1), err: errors.New("the commit has panicked")}

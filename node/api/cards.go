@@ -41,11 +41,11 @@ func (s *server) addMenus(api huma.API) {
 	}.serve(api)
 }
 
-// checkSteps rejects a voice menu that dials something other than a number, or names a sound which does not exist. It skips
+// checkSteps rejects new steps that dial something other than a number, and a menu that names a missing sound. It skips
 // values with placeholders, because they are known only during a call.
-func (s *server) checkSteps(m *menu.Menu, _ map[string]any) (err error) {
+func (s *server) checkSteps(m *menu.Menu, given map[string]any) (err error) {
 	for _, step := range m.Steps {
-		if step.Action != menu.Dial || step.Value == "" || strings.Contains(step.Value, "{") {
+		if given["steps"] == nil || step.Action != menu.Dial || step.Value == "" || strings.Contains(step.Value, "{") {
 			continue
 		}
 		if n, invalid := number.Normalise(step.Value); invalid != nil || n.Digits == "" {

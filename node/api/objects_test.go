@@ -141,6 +141,9 @@ func TestIndirectUsePreventsDeletion(t *testing.T) {
 			admin.run(c.script)
 			remove := "DELETE " + readiness.PathOf(fsm.EntityOf(c.kind)) + "/" + c.id
 			if level == 2 {
+				if r, err := w.admin.Readiness(t.Context(), c.kind.String(), c.id); !strings.Contains(r.NoDelete, c.user) {
+					t.Errorf("%s after %s is announced as %q, %v", remove, c.script, r.NoDelete, err)
+				}
 				if res := admin.send(remove, ""); res.Code != http.StatusConflict || !strings.Contains(res.Body.String(), c.user) {
 					t.Errorf("%s after %s: %d %s", remove, c.script, res.Code, res.Body)
 					continue
@@ -150,6 +153,16 @@ func TestIndirectUsePreventsDeletion(t *testing.T) {
 			admin.run(remove)
 		}
 	}
+}
+
+func TestRangeDoesNotHoldItsPhones(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	(&testBrowser{world: w, ticket: w.token(client.RoleAdmin)}).run(`PUT /dids/4930100 {"account":"acme","last":"4930199"}
+		PUT /phones/4930100 {"account":"acme"}
+		PUT /phones/4930101 {"account":"acme"}
+		DELETE /phones/4930101
+		DELETE /phones/4930100`)
 }
 
 // A new kind of object, or a new setting that names a sound, needs a decision about its use.

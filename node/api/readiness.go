@@ -98,7 +98,7 @@ func (s *server) readinessOf(ctx context.Context, in *getReadiness) (out *object
 			r.UsedBy = append(r.UsedBy, objectName(user))
 		}
 		if v.reseller == "" { // the reason could name an object of the provider
-			r.NoDelete = st.CheckIndirectUse(about).Detail
+			r.NoDelete = st.CheckIndirectUse(about, report.FirstIndirect).Detail
 		}
 		for _, w := range deletionWarnings(st, new(requesterFrom(ctx)), about) {
 			r.DeleteWarnings = append(r.DeleteWarnings, w.text)

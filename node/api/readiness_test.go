@@ -92,6 +92,20 @@ func TestFindings(t *testing.T) {
 	}
 }
 
+func TestOneResellerDoesNotFillTheFindings(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	admin := &testBrowser{world: w, ticket: w.token(client.RoleAdmin)}
+	admin.run(`PUT /accounts/north {"type":"customer","currency":"USD","is_reseller":true,"rate_table":"retail"}
+		PUT /accounts/shop1 {"type":"customer","currency":"USD","reseller":"north","rate_table":"retail"}
+		PUT /accounts/shop2 {"type":"customer","currency":"USD","reseller":"north","rate_table":"retail"}`)
+	for _, request := range []string{"GET /findings", "GET /readiness?entity=account&id=shop2"} {
+		if body := admin.gets(200, request, "").Body.String(); strings.Count(body, "because its reseller") != 1 {
+			t.Errorf("%s: %s", request, body)
+		}
+	}
+}
+
 func TestReadiness(t *testing.T) {
 	w := newWorld(t)
 	w.business()

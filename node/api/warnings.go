@@ -39,8 +39,20 @@ func lockOut(format string, args ...any) []warning {
 // come from this node's replica. They inform a person, and so need not be decided inside Apply.
 func (s *server) checkWarnings(ctx context.Context, key string, body core.Body) (warnings []warning, _ error) {
 	who := requesterFrom(ctx)
+	find := func(*fsm.State) []warning { return nil }
+	switch b := body.(type) {
+	case *fsm.Delete:
+		find = func(st *fsm.State) []warning {
+			return deletionWarnings(st, &who, core.Subject{Kind: b.Entity, ID: b.ID})
+		}
+	case *fsm.Put:
+		find = func(st *fsm.State) []warning { return settingsWarnings(st, &who, b) }
+	case *fraud.PutBlacklistEntry:
+		v := s.sightOf(ctx)
+		find = func(st *fsm.State) []warning { return blockWarnings(st, v, &b.BlacklistEntry) }
+	}
 	s.cfg.State.View(func(st *fsm.State) {
-		if warnings = warningsOf(st, &who, body); len(warnings) > 0 && st.Permits(authorOf(ctx), body).Code != core.OK {
+		if warnings = find(st); len(warnings) > 0 && st.Permits(authorOf(ctx), body).Code != core.OK {
 			warnings = nil // Apply will reject the command
 		}
 	})
@@ -60,21 +72,12 @@ func (s *server) checkWarnings(ctx context.Context, key string, body core.Body) 
 	return nil, p
 }
 
-func warningsOf(st *fsm.State, who *requester, body core.Body) []warning {
-	switch b := body.(type) {
-	case *fsm.Delete:
-		return deletionWarnings(st, who, core.Subject{Kind: b.Entity, ID: b.ID})
-	case *fsm.Put:
-		return settingsWarnings(st, who, b)
-	case *fraud.PutBlacklistEntry:
-		return blockWarnings(st, &b.BlacklistEntry)
-	}
-	return nil
-}
-
-func blockWarnings(st *fsm.State, b *fraud.BlacklistEntry) (warnings []warning) {
+func blockWarnings(st *fsm.State, v *sight, b *fraud.BlacklistEntry) (warnings []warning) {
 	if source, err := fraud.ParseSource(b.Number); err == nil && b.Scope == "" {
-		if accounts := st.Fraud.AccountsCutOff(source); len(accounts) > 0 {
+		accounts := st.Fraud.AccountsCutOff(source)
+		if slices.ContainsFunc(accounts, func(id string) bool { return !v.sees(st, core.Subject{Kind: core.SubjectAccount, ID: id}) }) {
+			warnings = warn("a block of %s cuts off gateways or phones", fraud.SourceName(source))
+		} else if len(accounts) > 0 {
 			warnings = warn("a block of %s cuts off the gateways or phones of these accounts: %s", fraud.SourceName(source), someOf(accounts))
 		}
 	}
@@ -196,11 +199,11 @@ func isLastAdministrator(st *fsm.State, id string) bool {
 
 // nameUsers adds all users of an object that the sender may see to the rejection of its deletion. Apply names only the first.
 func (s *server) nameUsers(ctx context.Context, b *fsm.Delete, p *problem.Error) {
-	report, _ := readiness.New(s.cfg.State.View, s.cfg.Repair).Of(core.Subject{Kind: b.Entity, ID: b.ID})
+	users := readiness.New(s.cfg.State.View, s.cfg.Repair).UsersOf(core.Subject{Kind: b.Entity, ID: b.ID})
 	v := s.sightOf(ctx)
 	var names []string
 	s.cfg.State.View(func(st *fsm.State) {
-		for _, user := range report.UsedBy {
+		for _, user := range users.UsedBy {
 			if v.sees(st, user) {
 				names = append(names, user.Kind.String()+" "+user.ID)
 			}

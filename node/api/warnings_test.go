@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -8,12 +9,14 @@ import (
 	"testing"
 
 	"tandem/billing"
+	"tandem/cluster"
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
+	"tandem/fsm/menu"
 	"tandem/node/client"
 	"tandem/node/host/login"
 )
@@ -76,6 +79,45 @@ func TestWarningsStopAChangeUntilItIsConfirmed(t *testing.T) {
 	}
 }
 
+// If the batch does not wait for its first change, that change is still queued when the second is checked.
+func TestBatchKeepsTheLastAdministrator(t *testing.T) {
+	var w *world
+	followed, applied := make(chan struct{}), make(chan struct{})
+	w = newWorldAt(t, fsm.Level, func(c *Config) {
+		c.Enqueue = func(ctx context.Context, key string, change *fsm.Change, queued func()) (fsm.Result, error) {
+			queued()
+			if change.After == (fsm.Predecessor{}) {
+				defer close(applied)
+				<-followed
+			} else {
+				close(followed)
+				<-applied
+			}
+			return w.Propose(ctx, cluster.PriorityStart, key, change)
+		}
+	})
+	for _, id := range []string{"a", "b"} {
+		w.must(&fsm.Put{Record: &access.User{ID: id, Role: client.RoleAdmin, Password: login.Hash(userPassword)}})
+	}
+	_, failed, err := w.admin.EachObject(t.Context(), "/users", seriesOf(http.MethodPatch, `{"disabled":true}`, `{"disabled":true}`))
+	wants(t, err, http.StatusConflict, client.CodeUnconfirmed)
+	if last, _ := w.state.Access.User("b"); failed != 1 || last.Disabled {
+		t.Errorf("request %d has failed, and the last administrator is %+v", failed, last)
+	}
+}
+
+func TestWarningNamesOnlyVisibleAccounts(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	var rights access.Rights
+	rights[access.Fraud] = access.Edit
+	clerk := w.withRights("clerk", rights)
+	got := clerk.run(`PUT /blacklist/192.0.0.0%2F16 {}`).Get(client.HeaderWarning)
+	if !strings.Contains(got, "cuts off") || strings.Contains(got, "acme") {
+		t.Errorf("the warning is %q", got)
+	}
+}
+
 func TestMenuDialsOnlyNumbers(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -83,6 +125,8 @@ func TestMenuDialsOnlyNumbers(t *testing.T) {
 	for value, status := range map[string]int{"sales desk": 422, "+": 422, "+4930123": 200, "100": 200, "49{caller}": 200} {
 		admin.gets(status, "PUT /menus/m?replace=true", `{"account":"acme","steps":[{"name":"a","action":"dial","value":"`+value+`"}]}`)
 	}
+	w.must(&fsm.Put{Record: &menu.Menu{ID: "stored", Account: "acme", Steps: []menu.Step{{Name: "a", Action: menu.Dial, Value: "sales"}}}})
+	admin.run(`PATCH /menus/stored {"memo":"its steps do not stop other changes"}`)
 }
 
 func TestResellerSeesRejectedCallsAndStopsItsCustomers(t *testing.T) {

@@ -14,7 +14,10 @@ import (
 	"tandem/fsm/rates"
 )
 
-const importDeck = "Import a rate deck."
+const (
+	importDeck        = "Import a rate deck."
+	stoppedByReseller = "Its calls are rejected, because its reseller is locked, has expired or has no money."
+)
 
 func (c *check) account(a *ledger.Account) {
 	c.hasRates(a.RateTable)
@@ -23,7 +26,7 @@ func (c *check) account(a *ledger.Account) {
 		return
 	}
 	if above := StoppingReseller(c.State, a); above != nil {
-		c.add(core.Blocker(above.Subject(), "", "Its calls are rejected, because its reseller is locked, has expired or has no money.", "Check the reseller's account."))
+		c.add(core.Blocker(above.Subject(), "", stoppedByReseller, "Check the reseller's account."))
 	}
 	if a.RateTable == "" && c.needsRates(a) {
 		c.block("rate_table", "This customer has no rate table, so its calls are rejected.", "Set a rate table.")

@@ -33,9 +33,15 @@ const (
 
 // Report is the readiness of one object.
 type Report struct {
-	About  core.Subject
-	Gaps   []core.Gap
-	UsedBy []core.Subject // sorted; at most maxUsers
+	About core.Subject
+	Gaps  []core.Gap
+	Users
+}
+
+// Users are the objects that use an object.
+type Users struct {
+	UsedBy        []core.Subject // sorted; at most maxUsers
+	FirstIndirect core.Subject   // the first of the [fsm.State.IndirectUsers], or zero
 }
 
 // Examiner examines objects for one request. It is not safe for concurrent use.
@@ -60,31 +66,57 @@ func (e *Examiner) Of(about core.Subject) (out Report, found bool) {
 		e.readRoutes()
 	}
 	e.view(func(s *fsm.State) {
-		r := s.Record(about)
-		if found = r != nil; !found {
-			return
+		if r := s.Record(about); r != nil {
+			out, found = e.examine(s, r), true
 		}
-		out = e.examine(s, r)
+	})
+	out.Users = e.UsersOf(about)
+	return out, found
+}
+
+// UsersOf returns the objects that use an object.
+func (e *Examiner) UsersOf(about core.Subject) (out Users) {
+	indirect := func(user core.Subject) {
+		if out.FirstIndirect.Kind == 0 || user.Compare(out.FirstIndirect) < 0 {
+			out.FirstIndirect = user
+		}
+		if len(out.UsedBy) < maxUsers {
+			out.UsedBy = append(out.UsedBy, user)
+		}
+	}
+	var search fsm.UserSearch
+	e.view(func(s *fsm.State) {
 		for user := range s.Referrers(about) {
 			if out.UsedBy = append(out.UsedBy, user); len(out.UsedBy) == maxUsers {
 				break
 			}
 		}
-		s.IndirectUsers(about, func(user core.Subject) {
-			if len(out.UsedBy) < maxUsers {
-				out.UsedBy = append(out.UsedBy, user)
-			}
-		})
+		search = s.IndirectUsers(about, indirect)
 	})
+	for _, kind := range search.Kinds {
+		e.each(kind, table.MaxPage, func(s *fsm.State, r core.Record) bool {
+			if search.Finds(s, r) {
+				indirect(r.Subject())
+			}
+			return len(out.UsedBy) < maxUsers || out.FirstIndirect.Kind == 0
+		})
+	}
 	slices.SortFunc(out.UsedBy, core.Subject.Compare)
 	out.UsedBy = slices.Compact(out.UsedBy)
-	return out, found
+	return out
 }
 
 // All returns the reports of all objects that have gaps, without their users. A gap of the whole cluster has a report
 // with an empty ID.
 func (e *Examiner) All() (all []Report) {
 	e.readRoutes()
+	stopping := map[core.Subject]bool{}
+	repeats := func(g core.Gap) (repeated bool) { // one customer stands for all that a reseller stops
+		if g.Problem == stoppedByReseller {
+			repeated, stopping[g.At] = stopping[g.At], true
+		}
+		return repeated
+	}
 	for kind := range core.SubjectKinds {
 		if checks[kind] == nil || kind == core.SubjectAlarmRule { // each built-in rule would repeat the same gap
 			continue
@@ -96,7 +128,8 @@ func (e *Examiner) All() (all []Report) {
 				e.sold = append(e.sold, a.Currency)
 			}
 			if found < maxFindings {
-				if report := e.examine(s, r); len(report.Gaps) > 0 {
+				report := e.examine(s, r)
+				if report.Gaps = slices.DeleteFunc(report.Gaps, repeats); len(report.Gaps) > 0 {
 					all, found = append(all, report), found+len(report.Gaps)
 				}
 			}
