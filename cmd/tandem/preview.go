@@ -105,6 +105,9 @@ func (a *app) previewRoutes(ctx context.Context, c *client.Client, _ string, pla
 	if p.Replayed < p.Calls {
 		summary += fmt.Sprintf(", in a sample of %d calls", p.Calls)
 	}
+	if len(p.Down) > 0 {
+		summary += ", while these gateways are down: " + strings.Join(p.Down, ", ")
+	}
 	type M = client.RouteMove
 	return showPreview(a, p, summary, p.Moves, []render.Column[M]{
 		cli.Col("FROM", func(m M) any { return cmp.Or(m.From, "(rejected)") }),

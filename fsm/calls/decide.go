@@ -235,15 +235,20 @@ func (s *admission) checkBlacklistOf(d *decision, gateway string) {
 	}
 	if ok {
 		d.hits = append(d.hits, k)
-		d.refuse(core.CallerBlocked, "caller %q is on the %s", k.Number, listName(k))
+		d.refuse(core.CallerBlocked, "caller %q is on the %s", k.Number, s.listName(k))
 	} else if k, ok := s.fraud.CalleeBlock(gateway, d.account.ID, &d.numbers.Callee); ok {
 		d.hits = append(d.hits, k)
-		d.refuse(core.CalleeBlocked, "callee %q is on the %s", k.Number, listName(k))
+		d.refuse(core.CalleeBlocked, "callee %q is on the %s", k.Number, s.listName(k))
 	}
 }
 
-func listName(k fraud.Key) string {
-	if k.Scope == "" {
+func (s *admission) listName(k fraud.Key) string {
+	switch manual := s.env.Since(core.LevelBlockedByHand) && s.fraud.IsManual(k); {
+	case manual && k.Scope == "":
+		return "list of manual blocks"
+	case manual:
+		return fmt.Sprintf("list of manual blocks of gateway %q", k.Scope)
+	case k.Scope == "":
 		return fmt.Sprintf("%s list", fraud.BlacklistKind(k.List))
 	}
 	return fmt.Sprintf("%s list of gateway %q", fraud.BlacklistKind(k.List), k.Scope)

@@ -53,13 +53,14 @@ var rerouteSteps = []step{
 }
 
 // Reroute returns for each call the route that it would try first if it were repeated a day after its start, or "" if it would
-// be rejected. The calls must be in the order of their starts. Reroute changes nothing, and calls yield after each call.
-func (s *State) Reroute(past []PastCall, yield func()) []string {
+// be rejected. It skips the gateways that the given node cannot reach. The calls must be in the order of their starts. Reroute
+// changes nothing, and calls yield after each call.
+func (s *State) Reroute(past []PastCall, node core.NodeID, yield func()) []string {
 	r, first := s.admission.reader(0), make([]string, len(past))
 	for i := range past {
 		c := &past[i]
 		r.env.Now, r.env.Head.Calls = max(r.env.Now, c.Started.Add(24*time.Hour)), c.Seq // the serial number shares the load
-		d := r.run(r.requestPast(c), planSteps, []step{{RuleLocks, (*admission).checkLocks}})
+		d := r.run(r.requestPast(c, node), planSteps, []step{{RuleLocks, (*admission).checkLocks}})
 		if d.code == core.OK && d.applies(RuleLookups) && !d.is(KindOnNet) {
 			d.port(c.Ported)
 		}
@@ -72,7 +73,7 @@ func (s *State) Reroute(past []PastCall, yield func()) []string {
 }
 
 // requestPast builds the request that repeats a past call.
-func (s *admission) requestPast(c *PastCall) *decision {
+func (s *admission) requestPast(c *PastCall, node core.NodeID) *decision {
 	g, phone := s.directory.Device(c.MappingGateway)
 	kind := KindOriginate
 	switch {
@@ -85,7 +86,7 @@ func (s *admission) requestPast(c *PastCall) *decision {
 	case g != nil:
 		kind = KindTrunk
 	}
-	d := s.begin(nil, kind, &StartCall{Caller: c.RawCaller, Callee: c.RawCallee}, "")
+	d := s.begin(nil, kind, &StartCall{Caller: c.RawCaller, Callee: c.RawCallee}, node)
 	if d.replayed, d.account = true, s.ledger.FindAccount(c.Account); g != nil {
 		s.setDevice(d, g, phone)
 	}

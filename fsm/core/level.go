@@ -116,6 +116,8 @@ const (
 	// LevelBatches lets a change depend on the success of the change before it, so that the API can commit a series of changes
 	// at once and still stop at the first rejection.
 	LevelBatches Gate = 2
+	// LevelBlockedByHand makes the rejection of a call say that an operator has blocked the number, instead of naming a list.
+	LevelBlockedByHand Gate = 2
 )
 
 // Since reports whether the cluster has reached the feature level of a gate.

@@ -113,6 +113,9 @@ func (s *State) EntryLike(b *BlacklistEntry) BlacklistEntry {
 	return stored
 }
 
+// IsManual reports whether an operator has added the entry with the given key, which must exist.
+func (s *State) IsManual(k Key) bool { return s.blacklist.Get(k).Manual }
+
 // AnyBlocked reports whether the dynamic blacklist has any entry.
 func (s *State) AnyBlocked() bool { return s.blacklist.Len() > 0 }
 

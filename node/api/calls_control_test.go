@@ -84,7 +84,7 @@ func TestOriginateRefusals(t *testing.T) {
 		{client.RoleOperator, "only the roles billing and admin", func(o *O) { o.Play.Times++ }},
 		{client.RoleRouting, "only the roles billing and admin", func(o *O) { o.Play.HangUp = false }},
 		{client.RoleOperator, "cannot be used in a callback", func(o *O) { o.Second.Callee = "4420722" }},
-		{client.RoleOperator, "no-answer list", func(o *O) { o.First.Callee = "4420666" }},
+		{client.RoleOperator, "list of manual blocks", func(o *O) { o.First.Callee = "4420666" }},
 		{client.RoleBilling, "second call", func(o *O) { o.Play.HangUp, o.Second.Callee = false, "4420666" }},
 		{client.RoleBilling, "blocked by lookup", func(o *O) { o.First.Callee = "4420888" }},
 		{client.RoleBilling, "blocked by lookup", func(o *O) { o.Play.HangUp, o.Second.Callee = false, "4420888" }},

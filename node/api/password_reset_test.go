@@ -175,6 +175,15 @@ func TestResetChannels(t *testing.T) {
 	}
 }
 
+func TestResetByAddressWithAName(t *testing.T) {
+	p := newMailWorld(t)
+	p.user("mei", client.Patch{"role": "viewer", "email": "Mei Li <mei@example.com>"})
+	p.ask("Mei@example.com")
+	if m := <-p.smtp.Inbox; m.To[0] != "mei@example.com" || !strings.Contains(m.Text, "user=mei") {
+		t.Errorf("mail to %v: %s", m.To, m.Text)
+	}
+}
+
 // Only the operator can name a login after an email address. The reseller can then manage its customer's login.
 func TestAddressAsUserName(t *testing.T) {
 	p := newMailWorld(t)

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/progress"
 	"tandem/node/api/internal/ratebook"
@@ -105,15 +107,20 @@ func (s *server) previewRoutes(ctx context.Context, in *previewPlan) (*object[cl
 	if err != nil {
 		return nil, s.unavailable(err)
 	}
-	past, yield := day.Calls(), s.cfg.Background.Task()
+	past, node, yield := day.Calls(), core.NodeID(s.cfg.Node), s.cfg.Background.Task()
 	out.Index, err = s.inPreview(ctx, func(inner *server) error {
 		var before, after []string
-		inner.cfg.State.View(func(st *fsm.State) { before = st.Calls.Reroute(past, yield) })
+		inner.cfg.State.View(func(st *fsm.State) { before = st.Calls.Reroute(past, node, yield) })
 		if err := inner.carryOut(ctx, &in.Body); err != nil {
 			return err
 		}
-		inner.cfg.State.View(func(st *fsm.State) { after = st.Calls.Reroute(past, yield) })
+		inner.cfg.State.View(func(st *fsm.State) { after = st.Calls.Reroute(past, node, yield) })
 		out.Body = replay.Moves(past, before, after)
+		inner.cfg.State.View(func(st *fsm.State) {
+			if m := st.Members.FindMember(node); m != nil {
+				out.Body.Down = slices.Clone(m.Unreachable)
+			}
+		})
 		return nil
 	})
 	out.Body.Since, out.Body.Calls, out.Body.Partial = since, day.Total, partial

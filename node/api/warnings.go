@@ -10,6 +10,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/alarms"
+	"tandem/fsm/cards"
 	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
@@ -96,7 +97,8 @@ func someOf(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }
 
-// deletionWarnings covers the objects that take effect merely by existing. No other object names them, so they can be deleted.
+// deletionWarnings covers the objects that take effect merely by existing, or that hold other things. No other object names them,
+// so they can be deleted.
 func deletionWarnings(st *fsm.State, who *requester, about core.Subject) []warning {
 	switch r := st.Record(about).(type) {
 	case *access.User:
@@ -104,6 +106,10 @@ func deletionWarnings(st *fsm.State, who *requester, about core.Subject) []warni
 	case *certificates.Certificate:
 		if r.Issued.Expires > st.At() {
 			return warn("the nodes present this certificate for %s, so TLS connections to these names can fail without it", someOf(r.Names))
+		}
+	case *cards.Batch:
+		if r.Cards > 0 {
+			return warn("the %d cards of this batch are deleted with it, and their PINs stop working", r.Cards)
 		}
 	case *alarms.Channel:
 		if r.ResetURL != "" {

@@ -13,6 +13,7 @@ import (
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
+	"tandem/fsm/cards"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -50,12 +51,15 @@ func TestWarningsStopAChangeUntilItIsConfirmed(t *testing.T) {
 		{before: `PUT /blacklist/4930123 {"memo":"fraud"}`, request: `PUT /blacklist/4930123 {"memo":"spam"}`, warning: "fraud", onlyIfAsked: true},
 		{before: `PUT /dids/4930100 {"account":"acme"}`, request: `PUT /access-numbers/4930100 {"service":"echo"}`, warning: "no caller", onlyIfAsked: true},
 		{before: `PUT /access-numbers/4930100 {"service":"echo"}`, request: `PUT /dids/4930100 {"account":"acme"}`, warning: "no caller", onlyIfAsked: true},
+		{request: `DELETE /card-batches/b`, warning: "2 cards", onlyIfAsked: true},
 		{before: `PUT /number-lists/emergency {"numbers":["112"]}`, request: `DELETE /number-lists/emergency`, warning: "all calls", onlyIfAsked: true},
 	} {
 		w := newWorld(t)
 		w.business()
 		w.must(&fsm.Put{Record: &access.User{ID: "olga", Role: client.RoleAdmin, Password: hash}})
 		w.must(&fsm.Put{Record: &access.User{ID: "boris", Role: client.RoleAdmin, Password: hash, Disabled: true}})
+		w.must(&fsm.Put{Record: &cards.Batch{ID: "b", Value: billing.Unit, Currency: "USD", RateTable: "retail"}})
+		w.must(&cards.Generate{Batch: "b", PINs: []core.Hash{{1}, {2}}})
 		olga := &testBrowser{world: w, ip: "127.0.0.1", ticket: w.token(client.RoleAdmin)}
 		if olga.run(c.before); !c.byToken && strings.Contains(c.request, "/users/") {
 			olga.signIn(http.StatusOK, "olga", userPassword, "")

@@ -56,6 +56,7 @@ type RoutePreview struct {
 	Moved    int         `json:"moved" doc:"Number of replayed calls whose first route changes"`
 	Moves    []RouteMove `json:"moves" nullable:"false" doc:"The 50 largest groups of those calls"`
 	Partial  bool        `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, so that the figures may be too low"`
+	Down     []string    `json:"down,omitempty" doc:"Routing gateways that this node cannot reach now. They get no calls, before or after the changes"`
 }
 
 // RouteMove counts the calls that would move from one first route to another.

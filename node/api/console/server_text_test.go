@@ -130,6 +130,8 @@ func errorsIn(n ast.Node, path string) []string {
 		return []string{keyOf(call.Args[2])}
 	case slices.Contains([]string{"Reject", "Invalidf"}, strings.TrimPrefix(name, "core.")) && len(call.Args) > 1:
 		return []string{fieldPrefix.ReplaceAllString(keyOf(call.Args[1]), "")}
+	case (strings.HasSuffix(name, ".refuse") || name == "e.reject") && strings.Contains(path, "/fsm/calls/") && len(call.Args) > 1:
+		return []string{keyOf(call.Args[map[bool]int{false: 1, true: 2}[name == "e.reject"]])}
 	case name == "j.note", name == "fmt.Sprintf" && strings.HasSuffix(path, "/problem/plain.go"):
 		return []string{first}
 	case (name == "errors.New" || name == "fmt.Errorf") && validating.MatchString(path) && !damage.MatchString(first):

@@ -1,6 +1,7 @@
 package reset
 
 import (
+	"net/mail"
 	"strings"
 
 	"tandem/fsm"
@@ -33,14 +34,14 @@ func (m *Mailer) usersMeant(typed string) []string {
 		return []string{user.ID}
 	}
 	var staff, others []string // a reseller must not crowd out the staff with users that have the same address
-	address := strings.TrimSpace(typed)
+	address := bare(typed)
 	for after, more := "", strings.Contains(address, "@"); more; {
 		var page []access.User
 		m.cfg.View(func(st *fsm.State) { page = st.Access.Users(after, usersPerRead) })
 		for i := range page {
 			after = page[i].ID
 			switch {
-			case !strings.EqualFold(page[i].Email, address):
+			case !strings.EqualFold(bare(page[i].Email), address):
 			case page[i].Account == "":
 				staff = append(staff, after)
 			case len(others) < maxPerAddress:
@@ -51,4 +52,13 @@ func (m *Mailer) usersMeant(typed string) []string {
 	}
 	ids := append(staff, others...)
 	return ids[:min(len(ids), maxPerAddress)]
+}
+
+// bare returns an email address without the name that may precede it, or "" if the text is not an address.
+func bare(text string) string {
+	a, err := mail.ParseAddress(text)
+	if err != nil {
+		return ""
+	}
+	return a.Address
 }

@@ -50,6 +50,8 @@ func (m *merger) keepTerms(was []rates.RateRow, says []Row) {
 		}
 		if source != nil {
 			row.Inherit(source, row.given)
+		} else if i := slices.IndexFunc(m.out.Reading.Rates, func(r client.DeckRate) bool { return r.Row == int(row.Line) }); i >= 0 {
+			m.out.Reading.Rates[i].Kept = nil // a new destination has no terms to keep
 		}
 	}
 }

@@ -227,3 +227,11 @@ func TestPreviewNamesKeptTerms(t *testing.T) {
 		}
 	}
 }
+
+func TestNewDestinationKeepsNoTerms(t *testing.T) {
+	old, d := read(t, "code,rate\n44,0.02\n"), read(t, "code,rate\n447,0.03\n337,0.05\n")
+	_, out, _ := Merge(slices.Values(rowsOf(old)), d, Update, core.InstantOf(testNow()), 0)
+	if below, apart := out.Reading.Rates[0], out.Reading.Rates[1]; len(below.Kept) != 2 || apart.Kept != nil {
+		t.Errorf("%s keeps %q, and %s keeps %q", below.Prefixes, below.Kept, apart.Prefixes, apart.Kept)
+	}
+}

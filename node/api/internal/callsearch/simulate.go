@@ -27,7 +27,9 @@ func Scenario(st *fsm.State, in *client.SimulateRequest) (*calls.Scenario, error
 	switch {
 	case in.Card != "" && st.Cards.FindCard(in.Card) == nil:
 		return nil, problem.BadField("body.card", in.Card, "is not the ID of a calling card")
-	case in.ThenCallee == "" && (in.Card != "" || sc.Then != "" && sc.Then != calls.CallerReplaces):
+	case in.ThenCallee == "" && in.Card != "":
+		return nil, problem.BadField("body.then_callee", "", "enter the number that is dialled after the PIN; the callee must be an access number for calling cards")
+	case in.ThenCallee == "" && sc.Then != "" && sc.Then != calls.CallerReplaces:
 		return nil, problem.BadField("body.then_callee", "", "enter the number that is called next")
 	case sc.External && (sc.Then != "" || in.RoutingGateway != ""):
 		return nil, problem.BadField("body.start", in.Start, "a call that another switch has carried takes no route and starts no further call")

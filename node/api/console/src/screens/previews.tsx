@@ -51,6 +51,7 @@ function Moves({ of: p }: { of: RoutePreview }) {
             : t("None of the {0} calls since {1} would take another route.", count(p.replayed), clock(p.since))}{" "}
         {p.replayed < p.calls && t("These calls are a sample of {0} calls.", count(p.calls))}
       </p>
+      {p.down && <p>{t("These gateways are down now, and get no calls in this comparison: {0}", p.down.join(", "))}</p>}
       {p.moved > 0 && (
         <Table
           rows={p.moves}

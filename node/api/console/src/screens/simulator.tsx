@@ -9,6 +9,7 @@ import { may } from "../lib/session";
 import { codecs, duration, label, money, protocolName, t } from "../lib/text";
 import type { Call, Candidate, CDR, Simulation } from "../lib/types";
 import { Failure } from "../ui/feedback";
+import { FieldError } from "../ui/field-errors";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, type Content, Page } from "../ui/layout";
 import { Outdated } from "../ui/preview";
@@ -87,6 +88,8 @@ export function Simulator() {
   const { data, error } = outdated || loaded.stale ? ({} as typeof loaded) : loaded;
 
   function run(values: Values) {
+    if (!values.account && !values.mapping_gateway && !values.phone && !values.source)
+      throw new FieldError("account", t("Choose who is calling."));
     setEdited(undefined);
     go(to("/simulator", values));
   }
@@ -125,7 +128,7 @@ export function Simulator() {
               name="card"
               title={t("Calling card")}
               value={card}
-              help={t("The ID of the card whose PIN the caller enters.")}
+              help={t("The ID of the card whose PIN the caller enters. The callee must be an access number.")}
             />
             <Input
               name="start"
