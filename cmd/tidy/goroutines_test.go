@@ -18,7 +18,7 @@ var uncontained = map[string][]string{
 		"node/call Run",
 	},
 	"the function only closes, cancels, wakes or reports something": {
-		"node/api/web enter", "node/api/web Report", "node/data/cdr Sync", "node/edge/acme Serve", "node/notify/mail client",
+		"node/api/web enter", "node/api/web report", "node/data/cdr Sync", "node/edge/acme Serve", "node/notify/mail client",
 		"node/office/report/mailing withGrace", "node/data/branch newVisit", "node/data/branch Serve",
 		"sip upgrade", "sip/h323 after", "sip/h323 Resume", "node/data/bucket watch", "node/notify/upload connect",
 	},

@@ -1,9 +1,7 @@
 package api
 
 import (
-	"fmt"
 	"net/http"
-	"strings"
 
 	"tandem/chaos/contain"
 	"tandem/node/api/internal/problem"
@@ -11,9 +9,6 @@ import (
 	"tandem/node/api/web"
 	"tandem/node/client"
 )
-
-// errorIDLength is the number of characters in the ID of an internal error.
-const errorIDLength = 10
 
 // contained answers a request whose handler has panicked with the status 500 and an ID that is also in the log. If the connection
 // were closed instead, clients would take the node for dead, and would repeat the request on every other node.
@@ -26,11 +21,7 @@ func (s *server) contained(next http.Handler) http.Handler {
 		if p.Value == http.ErrAbortHandler {
 			panic(http.ErrAbortHandler)
 		}
-		id := strings.ToLower(client.NewKey()[:errorIDLength])
-		// The report logs at most one stack trace per second, so each ID needs a line of its own.
-		s.log.Error("request failed", "error_id", id, "method", r.Method, "operation", r.Pattern, "err", fmt.Sprint(p.Value))
-		p.Value = fmt.Sprintf("error %s: %v", id, p.Value)
-		web.Report(p, s.log)
+		id := web.ReportWithID(p, s.log, r.Method, r.Pattern)
 		why := problem.New(http.StatusInternalServerError, client.CodeInternal, "the request failed because of a bug in Tandem (error %s on node %s)", id, s.cfg.Node).
 			WithHint("report this error ID, which is also in the node's log; if the request was a change, check whether it was made")
 		why.ErrorID, why.Node = id, s.cfg.Node

@@ -2,9 +2,13 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +16,7 @@ import (
 
 	"tandem/chaos/contain"
 	"tandem/fsm"
+	"tandem/node/api/panel"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
@@ -45,5 +50,25 @@ func TestPanicAnswers500(t *testing.T) {
 		if !strings.Contains(reported.Load().Error(), p.ErrorID) || !strings.Contains(w.logs.String(), `"error_id":"`+p.ErrorID) {
 			t.Errorf("the ID %s is missing from the report %v or from the log", p.ErrorID, reported.Load())
 		}
+	}
+}
+
+// A panel gets the ID of a panic too, in a response that it can read.
+func TestPanicInThePanel(t *testing.T) {
+	var reported *contain.Panic
+	listener := panel.New(panel.Config{
+		Allow: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}, Token: func() (string, error) { panic("planted") },
+		Admitted: func(context.Context) {}, Logger: contain.Logger(slog.New(slog.DiscardHandler), func(p *contain.Panic) { reported = p }),
+	})
+	out := httptest.NewRecorder()
+	listener.ServeHTTP(out, httptest.NewRequest(http.MethodPost, "/external/server/GetCustomer", strings.NewReader(askAcme)))
+	var got struct {
+		RetCode   int
+		Exception string
+	}
+	noError(t, json.Unmarshal(out.Body.Bytes(), &got))
+	id, _, _ := strings.Cut(fmt.Sprint(reported.Value), ":")
+	if out.Code != http.StatusInternalServerError || got.RetCode != -90005 || !strings.Contains(got.Exception, "("+id+")") {
+		t.Errorf("got %d %s for %v", out.Code, out.Body, reported)
 	}
 }

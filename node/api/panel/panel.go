@@ -21,6 +21,8 @@ import (
 	"sync"
 	"time"
 
+	"tandem/chaos/contain"
+	"tandem/node/api/web"
 	"tandem/node/client"
 )
 
@@ -92,7 +94,7 @@ var operations = map[string]func(*exchange, context.Context) error{
 }
 
 // ServeHTTP answers one request. Errors also have the HTTP status 200, because panels show the text of an error only
-// with that status.
+// with that status. The exception is a panic, which gets the status 500 unless a part of the response has been written.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, pathPrefix)
 	if operations[name] == nil {
@@ -101,7 +103,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := newResponse(w)
 	err := h.admit(r)
 	if err == nil {
-		err = h.run(name, out, r)
+		if p := contain.Catch(func() { err = h.run(name, out, r) }); p != nil {
+			id := web.ReportWithID(p, h.cfg.Logger, r.Method, pathPrefix+name)
+			err = crashed.errorf("the request failed because of a bug in Tandem (error %s): report this error ID, which is also in "+
+				"the node's log; if the request was a change, check whether it was made", id)
+		}
 	}
 	result := resultOf(err)
 	if result == unconfirmed {

@@ -53,6 +53,9 @@ func (r *response) add(item any) error {
 
 // finish ends the response with the outcome of the request.
 func (r *response) finish(err error) {
+	if resultOf(err) == crashed && r.closing == "" {
+		r.w.WriteHeader(http.StatusInternalServerError)
+	}
 	r.printf(`%s"retCode":%d`, cmp.Or(r.closing, "{"), retCodes[resultOf(err)])
 	if err != nil {
 		r.printf(`,"exception":%s`, r.encode(explain(err)))

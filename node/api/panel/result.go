@@ -28,6 +28,7 @@ const (
 	timedOut    result = "timeout"
 	unavailable result = "unavailable"
 	unconfirmed result = "unconfirmed" // the change may or may not have taken effect
+	crashed     result = "internal"    // a contained panic, after which a change may also have taken effect
 )
 
 // retCodes holds the retCode of each result. The codes from -90001 down are our own, because VOS3000's codes for these
@@ -48,6 +49,7 @@ var retCodes = map[result]int{
 	timedOut:    -90004,
 	unavailable: -90004,
 	unconfirmed: -90005,
+	crashed:     -90005,
 }
 
 // failure is an error that the listener has detected itself.

@@ -7,10 +7,13 @@ package web
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -72,14 +75,27 @@ func contained(h http.Handler, log *slog.Logger) http.Handler {
 			return
 		}
 		if p.Value != http.ErrAbortHandler {
-			Report(p, log)
+			report(p, log)
 		}
 		panic(http.ErrAbortHandler)
 	})
 }
 
-// Report reports the panic of a request's handler.
-func Report(p *contain.Panic, log *slog.Logger) {
+// errorIDLength is the number of characters in the ID of an internal error.
+const errorIDLength = 10
+
+// ReportWithID reports the panic of a request's handler under a new ID, which it returns for the response.
+func ReportWithID(p *contain.Panic, log *slog.Logger, method, operation string) (id string) {
+	id = strings.ToLower(rand.Text()[:errorIDLength])
+	// The report logs at most one stack trace per second, so each ID needs a line of its own.
+	log.Error("request failed", "error_id", id, "method", method, "operation", operation, "err", fmt.Sprint(p.Value))
+	p.Value = fmt.Sprintf("error %s: %v", id, p.Value)
+	report(p, log)
+	return id
+}
+
+// report reports the panic of a request's handler.
+func report(p *contain.Panic, log *slog.Logger) {
 	var reporting sync.WaitGroup // on the request's goroutine, net/http would hide the crash that must fail a test
 	reporting.Go(func() { p.Report(log, "API request") })
 	reporting.Wait()
