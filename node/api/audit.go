@@ -1,9 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -16,8 +16,8 @@ import (
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/internal/rights"
+	"tandem/node/api/reset"
 	"tandem/node/api/view"
-	"tandem/node/api/words"
 	"tandem/node/client"
 	"tandem/node/data/cdr"
 )
@@ -138,18 +138,21 @@ func (s *server) maySeeChange(who requester, a *access.Audited) bool {
 // changedObject returns the spelling of a typed ID under which the state knows an object. The kind may be empty. If there is no
 // such object, for example because it was deleted, the ID keeps its case.
 func (s *server) changedObject(kind, typed string) (id string) {
-	spellings := words.Spellings(typed)
+	typed = strings.TrimSpace(typed)
 	s.cfg.State.View(func(st *fsm.State) {
-		id = spellings[max(0, slices.IndexFunc(spellings, func(id string) bool {
-			for k := core.SubjectKind(1); k < core.SubjectKinds; k++ {
-				if (kind == "" || kind == k.String()) && st.Access.Revision(core.Subject{Kind: k, ID: id}) != 0 {
-					return true
-				}
+		if _, is := st.ParameterValue(strings.ToUpper(typed)); is && (kind == "" || kind == core.SubjectParameter.String()) {
+			id = strings.ToUpper(typed)
+		}
+		for _, e := range fsm.Entities() {
+			if kind != "" && kind != e.Kind.String() {
+				continue
 			}
-			return false
-		}))]
+			if meant, found := reset.IDNamed(st, e.Kind, typed); found && (id == "" || meant == typed) {
+				id = meant
+			}
+		}
 	})
-	return id
+	return cmp.Or(id, typed)
 }
 
 // readKind reads the kind of object as the console shows it, such as "Routing gateway". It rejects a kind that does not exist.

@@ -27,6 +27,15 @@ func TestTypedNames(t *testing.T) {
 			t.Errorf("%q gets the mail %s", name, m.Text)
 		}
 	}
+	for _, name := range []string{"McDonald", "MCDonalds", "mcdonal"} {
+		p.user(name, client.Patch{"role": "viewer"})
+	}
+	if got := p.newBrowser().gets(200, "POST /session", fmt.Sprintf(`{"user": "mcdonald", "password": %q}`, userPassword)).Body.String(); !strings.Contains(got, `"McDonald"`) {
+		t.Errorf("mcdonald signs in as %s", got)
+	}
+	if got := v.gets(200, "GET /audit?id=MCDONALD", "").Body.String(); !strings.Contains(got, `"id":"McDonald"`) {
+		t.Errorf("MCDONALD finds %s", got)
+	}
 	if got := typedCode(" 123 456"); got != "123456" {
 		t.Errorf("the code is read as %q", got)
 	}

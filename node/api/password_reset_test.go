@@ -232,3 +232,18 @@ func TestResetMailWaitsForItsChannel(t *testing.T) {
 		t.Error("the mail was not repeated")
 	}
 }
+
+// A reseller's users with the same email address cannot use up the links that one request sends.
+func TestResetsReachTheStaffFirst(t *testing.T) {
+	p := newMailWorld(t)
+	p.resale()
+	p.user("zoe", client.Patch{"role": "admin", "email": "zoe@example.com"})
+	stored, _ := p.state.Access.User("zoe")
+	for i := range 5 {
+		p.must(&fsm.Put{Record: &access.User{ID: fmt.Sprint("north.", i), Role: access.RolePortal, Account: "bakery", Email: stored.Email, Password: stored.Password}})
+	}
+	p.ask(stored.Email)
+	if m := <-p.smtp.Inbox; !strings.Contains(m.Text, "user=zoe") {
+		t.Errorf("the first mail is %s", m.Text)
+	}
+}

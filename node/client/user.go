@@ -25,7 +25,7 @@ type Unlock struct {
 
 // SignIn holds the credentials with which a user signs in.
 type SignIn struct {
-	User     string `json:"user" maxLength:"59" pattern:"^ *[A-Za-z0-9._+@-]+ *$" patternDescription:"a user's name or email address" doc:"Name with which the user signs in. Spaces around it do not matter. Nor does its case, unless it mixes cases as McDonald does"`
+	User     string `json:"user" maxLength:"59" pattern:"^ *[A-Za-z0-9._+@-]+ *$" patternDescription:"a user's name or email address" doc:"Name with which the user signs in. Its case and spaces around it do not matter"`
 	Password string `json:"password" maxLength:"128" doc:"The user's password"`
 	Code     string `json:"code,omitempty" maxLength:"16" doc:"Code from the user's authenticator app, if two-factor authentication is on"`
 }

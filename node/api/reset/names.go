@@ -6,6 +6,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/node/api/words"
 )
 
@@ -14,16 +15,20 @@ const (
 	usersPerRead  = 500 // users in one read of the state, during which commits wait
 )
 
-// UserNamed returns the ID of the user whom a typed name means. It tries the [words.Spellings] of the
-// name. If there is no such user, the result is the name without the spaces around it.
+// UserNamed returns the ID of the user whom a typed name means. Its case does not matter. If there is
+// no such user, the result is the name without the spaces around it.
 func UserNamed(st *fsm.State, typed string) string {
-	spellings := words.Spellings(typed)
-	for _, id := range spellings {
-		if _, found := st.Access.User(id); found {
-			return id
-		}
+	id, _ := IDNamed(st, core.SubjectUser, typed)
+	return access.UserID(id)
+}
+
+// IDNamed returns the [words.Spelling] of a typed name among the objects of one kind.
+func IDNamed(st *fsm.State, kind core.SubjectKind, typed string) (id string, found bool) {
+	exists := func(id string) (yes bool) {
+		st.VisitRecords(kind, []string{id}, func(core.Record) { yes = true })
+		return yes
 	}
-	return access.UserID(spellings[0])
+	return words.Spelling(typed, exists, func(after string) []string { return st.IDs(kind, after, 1) })
 }
 
 // usersMeant returns the user with the typed name, or else the users who have it as their email address.

@@ -67,14 +67,3 @@ func Parse(query string) (terms Terms) {
 	}
 	return terms
 }
-
-// Spellings returns the IDs that a typed name may stand for, the likeliest first: as typed, in lower case, with a capital first
-// letter, and in upper case. None has spaces around it.
-func Spellings(typed string) []string {
-	typed = strings.TrimSpace(typed)
-	lower, upper := strings.ToLower(typed), strings.ToUpper(typed)
-	if lower == "" {
-		return []string{""}
-	}
-	return slices.Compact([]string{typed, lower, strings.ToUpper(lower[:1]) + lower[1:], upper})
-}
