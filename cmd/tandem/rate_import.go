@@ -138,7 +138,7 @@ func (a *app) imported(table string, amends bool, done client.Import, undo strin
 	case done.Version == 0 && a.Flags.Format == render.Table:
 		return a.Unchanged("%s", what)
 	case done.Version == 0:
-		ch.What = what + ": nothing to change"
+		ch.What, ch.Unchanged = what+": nothing to change", !done.Saved
 	case done.Pending && amends:
 		ch.What += fmt.Sprintf(" in place of the scheduled version %d", done.Previous)
 	}

@@ -1,17 +1,21 @@
 package api
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tandem/fsm"
 	"tandem/fsm/access"
 	"tandem/fsm/calls"
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
+	"tandem/node/api/internal/redact"
 	"tandem/node/client"
 )
 
@@ -101,5 +105,35 @@ func TestAudioInEachOutput(t *testing.T) {
 	}
 	if got := parquetColumns(t, historyFile(t, rows, core.Serials{}))["loss_a"]; !strings.HasSuffix(got, "[<null> 0]") {
 		t.Errorf("the column loss_a is %s", got)
+	}
+}
+
+// In a call to a DID, the customer is on the callee's side and the carrier on the caller's side.
+func TestPartiesOfADIDDoNotSeeEachOthersAudio(t *testing.T) {
+	measured := client.Media{Packets: 100, Silence: 5, ReportedLoss: new(2.5)}
+	for _, did := range []string{"", "4930"} {
+		r := client.CDR{Account: "acme", Carrier: "telco", DID: did, MediaA: measured, MediaB: measured}
+		c := client.Call{Account: "acme", Carrier: "telco", DID: did, MediaA: measured, MediaB: measured}
+		for _, party := range []ledger.Account{{ID: "acme", Type: ledger.Customer}, {ID: "telco", Type: ledger.Carrier}} {
+			for _, body := range []any{r, c} {
+				seen, err := redact.Portal{Account: &party}.Redact(body)
+				text, _ := json.Marshal(seen)
+				if err != nil || strings.Contains(string(text), `"reported_loss"`) != (did == "") || strings.Contains(string(text), `"silence"`) != (did == "") {
+					t.Errorf("%s sees %s, %v", party.ID, text, err)
+				}
+			}
+		}
+	}
+}
+
+// A CDR of feature level 1 has round-trip times, but its audio was not measured.
+func TestOlderCDRsHaveNoAudioDelay(t *testing.T) {
+	_, rows := withAudio(t)
+	for i, measured := range []bool{false, true} {
+		r := rows[i]
+		r.Seq, r.MediaA.RoundTrip, r.MediaB.RoundTrip = 1, 40*time.Millisecond, 40*time.Millisecond
+		if text := textOutputs(t, []calls.CDR{r}, core.Serials{})["api.jsonl"]; strings.Contains(string(text), `"audio_delay"`) != measured {
+			t.Errorf("measured: %v: %s", measured, text)
+		}
 	}
 }

@@ -22,17 +22,43 @@ type testNumber struct {
 	Number string `path:"number" maxLength:"128"`
 }
 
+type previewNumber struct {
+	Named
+	Number string `path:"number" maxLength:"128"`
+	Body   client.Plan
+}
+
 func (s *server) addNumberTrials(api huma.API) {
-	op := func(method, path, id, summary string) huma.Operation {
-		return openapi.Tagged("number lists", openapi.Operation(api, method, path, id, summary))
+	op := func(method, path, id, summary string, roles ...string) huma.Operation {
+		return openapi.Tagged("number lists", openapi.Operation(api, method, path, id, summary, roles...))
 	}
 	openapi.Register(api, op(http.MethodPost, "/dial-plans/test", "test-dial-plan", "Test a dial plan on a number without saving the plan"), testDialPlan)
 	for _, e := range []*core.Entity{fsm.EntityOf(core.SubjectNumberList), fsm.EntityOf(core.SubjectNumberGroup)} {
-		test := op(http.MethodGet, e.Path+"/{id}/test/{number}", "test-"+strings.ReplaceAll(e.Name(), " ", "-"), "Check whether a "+e.Name()+" contains a number")
+		path, name := e.Path+"/{id}/test/{number}", strings.ReplaceAll(e.Name(), " ", "-")
+		test := op(http.MethodGet, path, "test-"+name, "Check whether a "+e.Name()+" contains a number")
 		openapi.Register(api, test, func(_ context.Context, in *testNumber) (*object[client.NumberMatch], error) {
 			return s.testNumber(core.Subject{Kind: e.Kind, ID: in.ID}, in.Number)
 		})
+		preview := op(http.MethodPost, path, "preview-"+name, "Check whether a "+e.Name()+" would contain a number after some changes",
+			client.RoleOperator, client.RoleRouting, client.RoleBilling)
+		openapi.Register(api, previewing(preview), func(ctx context.Context, in *previewNumber) (*object[client.NumberMatch], error) {
+			return s.previewNumber(ctx, core.Subject{Kind: e.Kind, ID: in.ID}, in)
+		})
 	}
+}
+
+func (s *server) previewNumber(ctx context.Context, set core.Subject, in *previewNumber) (out *object[client.NumberMatch], _ error) {
+	index, err := s.inPreview(ctx, func(inner *server) (err error) {
+		if err = inner.carryOut(ctx, &in.Body); err == nil {
+			out, err = inner.testNumber(set, in.Number)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	out.Index = index
+	return out, nil
 }
 
 func (s *server) testNumber(set core.Subject, text string) (*object[client.NumberMatch], error) {

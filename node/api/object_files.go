@@ -232,8 +232,9 @@ func (s *server) commitRows(ctx context.Context, rows []rowChange) (index uint64
 		}
 	}
 	all.Wait()
-	for _, r := range results {
+	for i, r := range results {
 		index = max(index, r.Index)
+		s.noteOutcome(ctx, nil, fsm.Result{Unchanged: rows[i].unchanged}, nil)
 	}
 	return index, cmp.Or(errs...)
 }

@@ -256,3 +256,13 @@ func TestEncodingIsSavedWithTheProfile(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedImportIsUnchanged(t *testing.T) {
+	w := newWorld(t)
+	for _, want := range []string{client.OutcomeApplied, client.OutcomeUnchanged} {
+		res, body := w.request(http.MethodPost, client.Prefix+"/areas/file/import", w.token(client.RoleAdmin), "id,prefixes\nberlin,4930\n")
+		if got := res.Header.Get(client.HeaderOutcome); got != want {
+			t.Errorf("the outcome is %q, want %q: %s", got, want, body)
+		}
+	}
+}

@@ -101,6 +101,36 @@ type previewNamed struct {
 }
 
 func (s *server) previewRoutes(ctx context.Context, in *previewPlan) (*object[client.RoutePreview], error) {
+	return s.movedCalls(ctx, s.inPreview, func(inner *server) error { return inner.carryOut(ctx, &in.Body) })
+}
+
+type previewImport struct {
+	Named
+	ratebook.ImportQuery
+}
+
+// previewImportRoutes has its turn among the imports. It must not also wait among the previews, whose plans can wait for that turn.
+func (s *server) previewImportRoutes(ctx context.Context, in *previewImport) (*object[client.RoutePreview], error) {
+	if err := s.mayImport(ctx, in.ID); err != nil {
+		return nil, err
+	}
+	file, err := uploaded(ctx, client.MaxDeckFile)
+	if err != nil {
+		return nil, err
+	}
+	in.DryRun = false
+	return s.movedCalls(ctx, s.onCopy, func(inner *server) error {
+		_, _, err := inner.rateBook().Import(ctx, &ratebook.Import{
+			ImportQuery: in.ImportQuery, ID: in.ID, Key: client.NewKey(), MaxRows: maxRowsFor(ctx), File: func() ([]byte, error) { return file, nil },
+		})
+		return err
+	})
+}
+
+// movedCalls routes the calls of the last day before and after a change, which it makes on a copy of the state.
+func (s *server) movedCalls(
+	ctx context.Context, onCopy func(context.Context, func(*server) error) (uint64, error), change func(*server) error,
+) (*object[client.RoutePreview], error) {
 	out := new(object[client.RoutePreview])
 	var day replay.Sample
 	_, since, partial, err := s.eachOfLastDay(ctx, day.Add)
@@ -108,10 +138,10 @@ func (s *server) previewRoutes(ctx context.Context, in *previewPlan) (*object[cl
 		return nil, s.unavailable(err)
 	}
 	past, node, yield := day.Calls(), core.NodeID(s.cfg.Node), s.cfg.Background.Task()
-	out.Index, err = s.inPreview(ctx, func(inner *server) error {
+	out.Index, err = onCopy(ctx, func(inner *server) error {
 		var before, after []string
 		inner.cfg.State.View(func(st *fsm.State) { before = st.Calls.Reroute(past, node, yield) })
-		if err := inner.carryOut(ctx, &in.Body); err != nil {
+		if err := change(inner); err != nil {
 			return err
 		}
 		inner.cfg.State.View(func(st *fsm.State) { after = st.Calls.Reroute(past, node, yield) })

@@ -229,3 +229,39 @@ func TestPreviewOfARollbackShowsManualEdits(t *testing.T) {
 		t.Errorf("%+v, %v", p, err)
 	}
 }
+
+// A deck and its undo can both move calls.
+func TestPreviewOfTheRoutesOfADeck(t *testing.T) {
+	w := newWorld(t)
+	w.business()
+	w.chat(1, "442079460000", "8613800138000")
+	admin, before := w.token(client.RoleAdmin), w.state.Hash()
+	const deck = "prefix,price,increments 44,0.001,1/1"
+	if got := w.script(admin, "200 POST /rate-tables/wholesale/imports/routes?accept=true "+deck); !strings.Contains(got, `"moved":1,`) || !strings.Contains(got, "8613800138000") {
+		t.Errorf("a deck without China: %s", got)
+	}
+	if w.state.Hash() != before {
+		t.Error("a preview has changed the state")
+	}
+	w.script(w.token(client.RoleViewer), "403 POST /rate-tables/wholesale/imports/routes "+deck)
+	w.script(admin, "200 POST /rate-tables/wholesale/imports?accept=true "+deck)
+	p, err := w.admin.PreviewRoutes(t.Context(), planOf(`POST /rate-tables/wholesale/rollback {}`))
+	if err != nil || p.Moved != 1 || p.Moves[0].To != "telco-out" {
+		t.Errorf("its undo: %+v, %v", p, err)
+	}
+}
+
+func TestPreviewOfANumberList(t *testing.T) {
+	w := newWorld(t)
+	admin := w.token(client.RoleAdmin)
+	w.script(admin, `200 PUT /number-lists/barred {"numbers":["4411"]}`)
+	plan, _ := json.Marshal(planOf(`PATCH /number-lists/barred {"numbers":["4422"]}`))
+	for request, want := range map[string]bool{
+		"POST /number-lists/barred/test/4422 " + string(plan): true, "POST /number-lists/barred/test/4411 " + string(plan): false,
+		"GET /number-lists/barred/test/4411": true,
+	} {
+		if got := w.script(admin, "200 "+request); strings.Contains(got, `"matches":true`) != want {
+			t.Errorf("%s: %s", request, got)
+		}
+	}
+}

@@ -64,6 +64,10 @@ func (s *server) addRates(api huma.API) {
 		"Otherwise the error lists the invalid rows or the open questions, "+
 		"and its field reading shows how the file was read. Send your answers in the parameter layout. ")
 	openapi.Register(api, openapi.Once(imports), s.importRates)
+	moves := op(http.MethodPost, "/rate-tables/{id}/imports/routes", "preview-import-routes",
+		"Show which calls of the last day would take another route after an import", client.RoleBilling, client.RoleRouting)
+	openapi.Register(api, s.takingFile(moves, "The body and the parameters are the same as for the import, but dry_run has no effect. "+
+		"The node imports the deck into a private copy of the cluster's state, and changes nothing. "), s.previewImportRoutes)
 	s.addRateChanges(api)
 	s.addRateDecks(api)
 }

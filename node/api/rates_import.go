@@ -23,6 +23,7 @@ type importRates struct {
 func (s *server) rateBook() ratebook.Book {
 	return ratebook.Book{
 		State: s.cfg.State, CDRs: s.cfg.CDRs, Background: s.cfg.Background, Propose: s.propose, Commit: s.commit, CommitWithRetry: s.commitWithRetry,
+		KnowsKey: s.knowsKey, NoteUnchanged: s.noteUnchanged,
 		Now: s.now, Permit: s.permit, ReviewStop: func(ctx context.Context) func() bool { return reviewStop(ctx, authorOf(ctx)) },
 	}
 }

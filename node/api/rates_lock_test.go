@@ -143,7 +143,7 @@ func TestNoImportLiftsALockThatWasSetByHand(t *testing.T) {
 		c.bars(table, "44901", "", true)
 		c.bars(table, "4490981", "", true)
 	}
-	if _, err := c.w.admin.CloseRate(ctx, "std", "4490", "", "", ""); err != nil {
+	if _, err := c.w.admin.RemoveRate(ctx, "std", "4490", client.RateChange{}); err != nil {
 		t.Fatal(err)
 	}
 	c.finds("4490981", "", 3)
@@ -201,7 +201,7 @@ func TestHandLockOutlastsVersionsAtEachLevel(t *testing.T) {
 				t.Errorf("the lock is not named: %s", p.Detail)
 			}
 		}
-		if _, err := c.CloseRate(ctx, "retail", "4490", "", "", ""); err != nil {
+		if _, err := c.RemoveRate(ctx, "retail", "4490", client.RateChange{}); err != nil {
 			t.Fatal(err)
 		}
 		if err := load("0.5", client.ImportQuery{}); err != nil {

@@ -339,7 +339,7 @@ func TestRateChanges(t *testing.T) {
 	if r, _, err := c.SetRate(ctx, "std", "4420", client.RateChange{Price: price(t, 300), ConnectFee: &fee, Next: 6, From: day("06-01")}); err != nil || r.First != 6 || r.ConnectFee != fee {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if _, err := c.CloseRate(ctx, "std", "4420", day("06-02"), "", ""); err != nil {
+	if _, err := c.RemoveRate(ctx, "std", "4420", client.RateChange{From: day("06-02")}); err != nil {
 		t.Error(err)
 	}
 	for at, want := range map[string]string{

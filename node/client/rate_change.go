@@ -73,13 +73,8 @@ func (c *Client) SetRate(ctx context.Context, table, code string, s RateChange) 
 	return rate, r, err
 }
 
-// CloseRate removes the rate of one prefix, immediately or from a future time (see [RateChange]). If period is not
-// empty, it selects the rate that applies during those hours. The class selects an origin group or jurisdiction.
-func (c *Client) CloseRate(ctx context.Context, table, code, from, period, class string) (d Done, err error) {
-	return c.RemoveRate(ctx, table, code, RateChange{From: from, Period: period, Class: class})
-}
-
-// RemoveRate is like [Client.CloseRate]. It uses the fields From, Period, Class and Keep of the change.
+// RemoveRate removes the rate of one prefix, immediately or from a future time. It uses the fields From, Period, Class and
+// Keep of the change.
 func (c *Client) RemoveRate(ctx context.Context, table, code string, s RateChange) (d Done, err error) {
 	v := Page{}.values()
 	v.set("from", s.From)

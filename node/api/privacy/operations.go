@@ -50,7 +50,8 @@ const (
 	// guessing lists the operations that could confirm a guessed number. That includes checking the hash of a change.
 	guessing = ` trace-back reconcile-calls charge-external why-blocked put-block delete-block get-number simulate-route
 		test-dial-plan test-number-group test-number-list order-did import-dids drop-contacts verify-changes preview-rating-run
-		create-phone-credential revoke-phone-credentials preview-routes preview-fraud-rule preview-rates `
+		create-phone-credential revoke-phone-credentials preview-routes preview-fraud-rule preview-rates
+		preview-import-routes preview-number-group preview-number-list `
 	// escaping lists the operations that grant access, or change what happens to calls and data.
 	escaping = ` create-token revoke-token unlock-user invite-user undo-change set-parameter get-node-keys put-node-keys admit-node
 		remove-node retire-address rehome-address get-level raise-level get-branches resume-duties list-branch-bookings merge-branch

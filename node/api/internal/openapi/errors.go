@@ -58,7 +58,8 @@ var problemCodes = []problemCode{
 // withoutCommit lists the operations that commit no command, although their method is not GET.
 const withoutCommit = `test-dial-plan simulate-route try-message dry-run-blacklist make-rate-deck reconcile-calls
 	test-channel ping-routing-gateway offer-totp rebuild-statistics transfer-leadership put-node-keys request-password-reset
-	begin-dry-run end-dry-run run-batch invite-user preview-routes preview-fraud-rule preview-rates`
+	begin-dry-run end-dry-run run-batch invite-user preview-routes preview-fraud-rule preview-rates
+	preview-import-routes preview-number-group preview-number-list`
 
 // extraErrors lists, for each status, the operations that can return it for a reason that [canFail] cannot derive.
 var extraErrors = map[int]string{
@@ -67,7 +68,7 @@ var extraErrors = map[int]string{
 	http.StatusNotFound:     `search-cdrs export-cdrs list-payments list-quality follow-events simulate-route try-message get-readiness`,
 	http.StatusConflict: `verify-changes ledger-sums diff-rates preview-invoice listen-to-call get-node-keys put-node-keys
 		simulate-route try-message ping-routing-gateway offer-totp transfer-leadership list-branch-bookings export-numbers export-networks
-		get-profile invite-user`,
+		get-profile invite-user preview-import-routes`,
 	http.StatusGone: `get-cdr get-recording download-recording trace-call try-message
 		end-call transfer-call play-sound stop-playback`,
 	http.StatusPreconditionFailed: `put-sound undo-change lock-account unlock-account change-password enrol-totp reset-password
@@ -77,7 +78,7 @@ var extraErrors = map[int]string{
 		list-changes verify-changes get-report export-report list-traffic`,
 	http.StatusNotImplemented:      `get-node-keys put-node-keys`,
 	http.StatusBadGateway:          `start-checkout begin-single-sign-on finish-single-sign-on`,
-	http.StatusInsufficientStorage: `reconcile-calls`,
+	http.StatusInsufficientStorage: `reconcile-calls preview-import-routes`,
 }
 
 // canFail reports whether an operation can respond with an error status.

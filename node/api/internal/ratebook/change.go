@@ -88,8 +88,8 @@ func (s Book) Change(ctx context.Context, key string, b *rates.SetRate) (fsm.Res
 	if err != nil {
 		return fsm.Result{}, nil, err
 	}
-	r, err := s.Commit(ctx, key, b)
-	if err != nil || undo == nil || r.Index <= before { // an earlier attempt of the request has made the change
+	r, err := s.commitUnlessSet(ctx, key, b)
+	if err != nil || undo == nil || r.Unchanged || r.Index <= before { // with such an index, an earlier attempt has made the change
 		return r, nil, err
 	}
 	row := &undo.Row

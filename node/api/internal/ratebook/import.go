@@ -144,6 +144,9 @@ func (s Book) store(ctx context.Context, in *Import, p *plan) (uint64, error) {
 		r, err := s.Commit(ctx, in.Key+"/profile", p.profile)
 		return r.Index, err
 	}
+	if out.Version == 0 && !in.DryRun {
+		s.NoteUnchanged(ctx)
+	}
 	return max(out.Index, old.Index), nil
 }
 

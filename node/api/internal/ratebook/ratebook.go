@@ -45,6 +45,11 @@ type Book struct {
 	// CommitWithRetry commits a command, and retries while the cluster is unavailable.
 	CommitWithRetry func(ctx context.Context, key string, body core.Body) error
 
+	// KnowsKey reports whether a command with an idempotency key has been committed.
+	KnowsKey func(ctx context.Context, key string) bool
+	// NoteUnchanged records that a request has found the rates as it asks, and so commits nothing.
+	NoteUnchanged func(ctx context.Context)
+
 	Now func() core.Time // returns the log time
 	// A dry run commits nothing, and needs these functions instead. Permit rejects a command that the user may not send.
 	// ReviewStop returns the argument of [rates.Reviewer.Run].

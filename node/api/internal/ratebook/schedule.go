@@ -201,7 +201,7 @@ func (s Book) ChangeAndKeep(ctx context.Context, key string, b *rates.SetRate) (
 		if next.Row.From = core.InstantOf(p.From + core.Time(time.Second/time.Microsecond) - 1); key != "" {
 			nextKey = fmt.Sprintf("%s/%d", key, p.Version)
 		}
-		done, err := s.Commit(ctx, nextKey, &next)
+		done, err := s.commitUnlessSet(ctx, nextKey, &next)
 		if refusal, ok := errors.AsType[*problem.Error](err); ok && b.Close && refusal.Code == client.CodeNotFound {
 			continue
 		} else if ok {

@@ -89,6 +89,8 @@ var exceptions = map[string]access.Rights{
 	"preview-fraud-rule": {access.Fraud: edit},
 	"simulate-route":     {access.Gateways: view, access.Accounts: view, access.Rates: view},
 
+	"preview-import-routes": {access.Gateways: view, access.CDRs: view, access.Rates: edit},
+
 	"get-instructions":   {access.Accounts: view, access.Gateways: view, access.Payments: view},
 	"get-history":        {access.Cluster: view},
 	"list-cdr-days":      {access.Cluster: view},
