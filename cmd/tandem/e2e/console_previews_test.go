@@ -100,10 +100,20 @@ func (d *consoleUser) previewsGoStale(gateway string) {
 			d.t.Errorf("%s shows the result for earlier values:\n%s", c.address, text)
 		}
 	}
+	d.visit("/gateways/routing?tab=settings&open=" + gateway)
+	d.fill("Destination prefixes", "33")
+	d.run(`document.activeElement.blur()`) // as when the button of a preview has disappeared
+	d.press(escapeKey)
+	d.click("Keep editing")
+	d.sees("Advanced settings")
+
 	d.visit("/number-groups?open=premium")
 	d.tryNumber("499001", "Contains 499001")
 	d.fill("Number prefixes", "44")
-	d.sees("Save your changes to try a number.")
+	d.sees("Does not contain 499001")
+	d.tryNumber("4420", "Contains 4420")
+	d.click("Discard")
+	d.sees("Does not contain 4420")
 }
 
 func (d *consoleUser) placesACarrier(mainCarrier string) {
@@ -156,6 +166,9 @@ func (d *consoleUser) editsAroundADeck() {
 	d.visit("/rate-tables?open=std")
 	d.upload("prefix,price,increments\n4,0.5,1/1\n49,0.45,1/1\n")
 	d.sees("Raised\n1", "These prefixes lose their price: 4930", "takes effect now")
+	tick("Yes, remove the prices of 1 prefixes")
+	d.click("Show which calls would move")
+	d.sees("None of the 3 calls")
 	d.fill("In force from", "2090-01-25T00:00")
 	d.sees("Lowered\n1", "Removed\n0", "takes effect on 2090-01-25")
 	d.checkLook("deck")
@@ -174,6 +187,9 @@ func (d *consoleUser) editsAroundADeck() {
 		d.t.Errorf("the scheduled deck has dropped the price:\n%s", out)
 	}
 	d.checkLook("prices")
+	inRow("Berlin", "Edit")
+	d.click("Confirm")
+	d.toasts("Nothing was changed")
 	inRow("Berlin", "Remove")
 	d.sees("Price of prefix 49: 0.30")
 	d.checkLook("remove")

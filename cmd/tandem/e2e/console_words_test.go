@@ -35,7 +35,8 @@ func TestConsoleWords(t *testing.T) {
 		name string
 		run  func()
 	}{
-		{"zone", d.chooseZone}, {"forms", d.fillEveryForm}, {"typing", d.typeAsPrinted}, {"errors", d.errorsAtTheirFields}, {"sale", d.rejectedSale},
+		{"autumn", d.keepTheAutumnHour}, {"zone", d.chooseZone}, {"rating", d.rateInTheAccountsZone},
+		{"forms", d.fillEveryForm}, {"typing", d.typeAsPrinted}, {"errors", d.errorsAtTheirFields}, {"sale", d.rejectedSale},
 		{"screens", func() { d.readEveryScreen(began) }}, {"search", d.searchInChinese}, {"invitation", d.inviteToThePortal},
 	} {
 		t.Run(step.name, func(inner *testing.T) {
@@ -87,6 +88,31 @@ func (d *consoleUser) stockWithLongValues() {
 		_, why, code := d.lab.command("cdr", "show", "2")
 		return code == 0, why
 	})
+}
+
+// keepTheAutumnHour searches from a time in the second of the two hours that the clocks show as 02:00 to 03:00.
+func (d *consoleUser) keepTheAutumnHour() {
+	d.run(`top.querySelector("[title='Time zone']").click()`)
+	d.fill("Time zone", "Europe/Berlin")
+	d.click("Use this time zone")
+	d.sees("Europe/Berlin", "Sign out")
+	d.goTo("/cdrs?from=2026-10-25T01:30:00Z")
+	d.until("the field shows the local time", `return top.querySelector("[name=from]")?.value === "2026-10-25 02:30"`)
+	d.fill("Account", "bakery-3")
+	d.click("Search")
+	d.until("the time is the same", `return /account=bakery-3.*from=2026-10-25T01:30:00/.test(decodeURIComponent(location.hash))`)
+}
+
+// rateInTheAccountsZone checks that the console names its own zone only for a rating run without an account.
+func (d *consoleUser) rateInTheAccountsZone() {
+	d.goTo("/rating-runs")
+	d.run(`const real = fetch;
+		window.fetch = (url, options) => (url.endsWith("/rating-runs/preview") && (window.asked = JSON.parse(options.body)), real(url, options))`)
+	for account, zone := range map[string]string{"": farZone, "bakery-3": ""} {
+		d.fill("Account", account, "Rate table", "retail-2")
+		d.click("Preview")
+		d.until("the zone is "+zone, `return !!window.asked && (asked.account ?? "") === args[0] && (asked.zone ?? "") === args[1]`, account, zone)
+	}
 }
 
 func (d *consoleUser) chooseZone() {
@@ -188,7 +214,7 @@ func (d *consoleUser) typeAsPrinted() {
 
 	d.goTo("/customers?open=bakery-3")
 	d.click("Payment")
-	for typed, want := range map[string]string{"1,000": "with a decimal point", "5.00 EUR": "must be in USD"} {
+	for typed, want := range map[string]string{"1,000": "with a decimal point", "5.00 EUR": "must be in USD", "￥１００": "currency sign"} {
 		d.fill("Amount (USD)", typed)
 		d.click("Confirm")
 		d.marks("Amount (USD)", want)
@@ -203,6 +229,11 @@ func (d *consoleUser) typeAsPrinted() {
 	d.fill("Field", "balance", "Value", "1,234.50 USD")
 	d.click("Confirm")
 	d.sees("1 in total", "bakery-3")
+
+	d.goTo("/invoices")
+	d.fill("First date", "2027/1/4 06:00:00")
+	d.click("Show")
+	d.until("the date", `return location.hash.endsWith("from=2027-01-04")`)
 
 	d.goTo("/fraud-rules?create=true")
 	d.fill("ID", "brazil-1")
@@ -220,6 +251,17 @@ func (d *consoleUser) errorsAtTheirFields() {
 	d.marks("Number or Call-ID", "must have at least 3 characters")
 	d.seesNo("query.")
 	d.inspect("words search error")
+
+	d.goTo("/customers?q=bakery-3")
+	d.sees("1 in total")
+	d.run(`top.querySelector("[aria-label='Select all rows shown']").click()`)
+	d.click("Change rate table")
+	d.fill("Rate table", "nothing-1")
+	d.click("Confirm")
+	d.marks("Rate table", "not found")
+	d.fill("Rate table", "retail-2")
+	d.click("Confirm")
+	d.seesNo("selected")
 
 	d.goTo("/profile")
 	d.click("Change password")
@@ -251,6 +293,11 @@ func (d *consoleUser) rejectedSale() {
 	d.fill("Currency of prices", "usd")
 	d.click("Confirm")
 	d.seesNo("selected")
+	d.run(`top.querySelector("[aria-label='Select all rows shown']").click()`)
+	d.click("Offer in the portal")
+	d.fill("Currency of prices", "EUR")
+	d.click("Confirm")
+	d.toasts("Nothing was changed") // the number keeps its currency
 
 	d.goTo("/dids?create=true&account=bakery-3&number=" + resting)
 	d.fill("Customer's server address", "127.0.9.1")

@@ -53,6 +53,9 @@ func TestChineseLabels(t *testing.T) {
 	for r := core.EndNormal; r <= core.LastEndReason; r++ {
 		names = append(names, r.String())
 	}
+	for code := core.UnknownSource; code <= core.Replaced; code++ {
+		names = append(names, code.String())
+	}
 	for _, p := range core.Registry() {
 		names = append(append(names, p.Group), p.Choices...)
 		texts = append(texts, p.Unit)

@@ -33,6 +33,8 @@ var (
 	location = regexp.MustCompile(`^(body|query|path)\.`)
 	// validating matches the packages whose errors say what is wrong with a user's input.
 	validating = regexp.MustCompile(`/(billing|fsm/[a-z]+|node/api/(internal/(listing|openid)|reset)|node/office/(deck|numberfile|objectfile|report|report/export|tabular))/\w+\.go$`)
+	// delivering matches the packages whose errors appear as the last error of a sink or a backup.
+	delivering = regexp.MustCompile(`/node/(office/sink(/target)?|data/(backup|bucket)|host/outbound)/\w+\.go$`)
 	// damage matches the errors about damaged data, which go to the node's log.
 	damage = regexp.MustCompile(`\bstored\b|inconsistent|invariant|chunk|snapshot|version %d|record|add up to|^(reserve|extend|release|post|credit) `)
 )
@@ -136,6 +138,8 @@ func errorsIn(n ast.Node, path string) []string {
 		return []string{first}
 	case (name == "errors.New" || name == "fmt.Errorf") && validating.MatchString(path) && !damage.MatchString(first):
 		return []string{fieldPrefix.ReplaceAllString(first, "")}
+	case (name == "errors.New" || name == "fmt.Errorf") && delivering.MatchString(path):
+		return []string{first}
 	}
 	return nil
 }

@@ -27,6 +27,7 @@ export function readDecimal(text: string): string {
 
 /** readAmount reads an amount of money. It accepts the code of a currency only if that is the given currency. */
 export function readAmount(text: string, currency = ""): string {
+  if (/[\p{Sc}\p{sc=Han}]/u.test(text)) throw new Error(t("Enter the amount without a currency sign or name."));
   const [, before, amount, after] = /^([a-z]{3}\b)?(.*?)([a-z]{3})?$/is.exec(plain(text))!;
   const [digits, code] = [readDecimal(amount), (before ?? after)?.toUpperCase()];
   if (code && code !== currency.toUpperCase())
@@ -49,6 +50,13 @@ export function readTime(text: string): string {
   if (isNaN(time))
     throw new Error(t("Enter a time that exists in {0}, such as {1}.", zone.value, dateTime(Date.now()).slice(0, 16)));
   return new Date(time).toISOString();
+}
+
+/** readDay reads a date, or takes the date of a time. It returns the date in the form 2027-01-04. */
+export function readDay(text: string): string {
+  const time = timeOf(text);
+  if (isNaN(time)) throw new Error(t("Enter a date such as {0}.", dateTime(Date.now()).slice(0, 10)));
+  return dateTime(time).slice(0, 10);
 }
 
 /** isGrouped is true for one telephone number that is written in groups, such as +44 (0)20 7946 0001. */

@@ -52,11 +52,13 @@ export function size(bytes: number): string {
 
 /**
  * readQuantity reads a duration or a size, such as 90, 1.5 h, 1h30m or 1:30, and returns it in the given unit. A plain number
- * has the unit that the user has chosen. 1:30 is one minute and 30 seconds, as in a list of calls.
+ * has the unit that the user has chosen. 1:30 is one minute and 30 seconds, as in a list of calls, but one hour and 30
+ * minutes if the chosen unit is hours or days.
  */
 export function readQuantity(text: string, unit: string, chosen = unit): string {
   const scale = Object.keys(scaleOf(unit));
-  const typed = plain(text).replace(/^(?:(\d+):)?(\d+):([0-5]\d(?:\.\d+)?)$/, (_, h = 0, m, s) => `${h} h ${m} min ${s} s`);
+  const clock = plain(text).replace(/^\d+:\d\d$/, ["h", "days"].includes(chosen) ? "$&:00" : "$&");
+  const typed = clock.replace(/^(?:(\d+):)?(\d+):([0-5]\d(?:\.\d+)?)$/, (_, h = 0, m, s) => `${h} h ${m} min ${s} s`);
   const terms = [...typed.matchAll(/([\d.,]+) ?([^\d\s.,]*) ?/gy)].map(([term, amount, word]) => ({
     term,
     amount,

@@ -1,5 +1,9 @@
 // Protects input that has not been saved. A form marks itself with the attribute data-unsaved.
 import { Store } from "./store";
+import type { PlannedRequest } from "./types";
+
+/** unsavedEdits holds the request that the open settings form would send, if that form has edits. */
+export const unsavedEdits = new Store<PlannedRequest | undefined>(undefined);
 
 /** leaving is set while the user is asked whether to discard the input of a form. */
 export const leaving = new Store<{ form: Element; proceed: () => void } | undefined>(undefined);

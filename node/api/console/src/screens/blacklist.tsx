@@ -180,7 +180,9 @@ function Entries({ list }: { list: Paged<BlacklistEntry> }) {
   const q = searched(typed);
   // The server also finds the entries that are not loaded yet, and the network that contains an address.
   const exact = useEntriesOf(q) ?? [];
-  const matching = list.data?.items.filter((e) => contains(q, e.number, e.account, e.scope, e.memo));
+  // A number that is blocked by hand is stored on the list for its direction, although it has reached no limit.
+  const belongs = (e: BlacklistEntry) => !chosen || chosen === "address" || !e.manual || !!e.count;
+  const matching = list.data?.items.filter((e) => belongs(e) && contains(q, e.number, e.account, e.scope, e.memo));
   const rows = matching
     ?.concat(exact.filter((e) => !matching.some((other) => other.number === e.number)))
     .sort((a, b) => Date.parse(b.since) - Date.parse(a.since));

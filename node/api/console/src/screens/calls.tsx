@@ -32,13 +32,20 @@ const State = ({ of }: { of: Call }) =>
     <Badge tone={of.state === "answered" ? "good" : "warn"}>{label(of.state)}</Badge>
   );
 
+/** All rows have the same height, so a name gets two lines. */
+const name = (text?: string) => (
+  <div class="name" title={text}>
+    {text}
+  </div>
+);
+
 const columns = (): (Column<Call> | false)[] => [
   [t("Caller"), (c) => c.caller],
   [t("Callee"), (c) => c.callee],
-  [t("Area"), (c) => c.area],
+  [t("Area"), (c) => name(c.area)],
   [t("State"), (c) => <State of={c} />],
-  [t("Account"), (c) => c.account],
-  isStaff() && [t("Routing gateway"), (c) => c.routing_gateway],
+  [t("Account"), (c) => name(c.account)],
+  isStaff() && [t("Routing gateway"), (c) => name(c.routing_gateway)],
   [t("Duration"), (c) => duration(c.duration), "number"],
   [t("Charged"), (c) => aligned(c.cost, c.currency), "number"],
 ];

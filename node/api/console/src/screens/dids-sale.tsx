@@ -1,12 +1,12 @@
 // One form sells and routes a DID, and creates the directions that the trunks of its supplier and customer still lack.
 import { useRef, useState } from "preact/hooks";
 import { Refusal } from "../lib/api";
-import { get, pace, useLoad } from "../lib/data";
+import { get, pace, useGet, useLoad } from "../lib/data";
 import { child, go, to, useRoute } from "../lib/route";
 import { may } from "../lib/session";
 import { Steps } from "../lib/steps";
 import { dateTime, t } from "../lib/text";
-import type { DID, MappingGateway, RoutingGateway } from "../lib/types";
+import type { Account, DID, MappingGateway, RoutingGateway } from "../lib/types";
 import { Failure } from "../ui/feedback";
 import { FieldError } from "../ui/field-errors";
 import { Form, Input, type Values, valuesOf } from "../ui/form";
@@ -35,6 +35,12 @@ function useTrunks(account = "") {
   return { trunks, error, pending: wanted && !trunks };
 }
 
+/** useCurrency returns the currency of an account, or "" while it is unknown. */
+function useCurrency(id?: string) {
+  const account = useGet<Account>(!!id && child("/accounts", id), {}, pace.once).data;
+  return (account?.id === id && account?.currency) || "";
+}
+
 /** stocked returns the DID with a number if it is already in the inventory. */
 const stocked = (number: string) =>
   get<DID>(child("/dids", number)).catch((error) => (error.problem?.status === 404 ? undefined : Promise.reject(error)));
@@ -55,6 +61,9 @@ export function SellDID() {
   const known = useLoad(!!typed.number && `stock ${typed.number}`, () => digits(typed.number).then(stocked), pace.once).data;
   const supplier = useTrunks(typed.supplier ?? known?.supplier);
   const customer = useTrunks(typed.account);
+  const costCurrency = useCurrency(typed.supplier ?? known?.supplier);
+  const customerCurrency = useCurrency(typed.account);
+  const currency = typed.currency ?? known?.currency ?? customerCurrency;
   const { target = "gateway" } = typed;
   const mayConnect = may("PUT /gateways/mapping/{id}");
   const from = supplier.trunks;
@@ -62,12 +71,12 @@ export function SellDID() {
   const needsInbound = mayConnect && from && !from.inbound.length && !from.outbound.some((g) => g.register && g.mapping_gateway);
   const needsOutbound = mayConnect && onto && !onto.outbound.length;
 
-  /** A rejected sale leaves nothing behind. */
+  /** A rejected or cancelled sale leaves nothing behind. */
   async function sell(values: Values) {
     try {
       await store(values);
     } catch (error) {
-      if (error instanceof Refusal && !error.transient && !sold.current) await steps.undoAll();
+      if (!(error instanceof Refusal && error.transient) && !sold.current) await steps.undoAll();
       throw error;
     }
   }
@@ -146,7 +155,12 @@ export function SellDID() {
           where="type=carrier"
           placeholder={known?.supplier}
         />
-        <Amount name="monthly_cost" title={t("Supplier's monthly fee")} placeholder={known?.monthly_cost} />
+        <Amount
+          name="monthly_cost"
+          currency={costCurrency}
+          title={t("Supplier's monthly fee")}
+          placeholder={known?.monthly_cost}
+        />
         {needsInbound && (
           <Input
             key={from.account}
@@ -200,9 +214,10 @@ export function SellDID() {
           placeholder={known?.currency}
           help={t("Needed to offer the number in the portal. Otherwise, the customer's currency applies.")}
         />
-        <Amount name="setup_fee" title={t("Set-up fee")} placeholder={known?.setup_fee} />
+        <Amount name="setup_fee" currency={currency} title={t("Set-up fee")} placeholder={known?.setup_fee} />
         <Amount
           name="monthly_fee"
+          currency={currency}
           title={t("Monthly fee")}
           placeholder={known?.monthly_fee}
           help={t("The fees start when the number can receive calls. The first month is charged for its remaining days.")}

@@ -126,8 +126,8 @@ const inventory = (): Extras<DID> => ({
     {
       title: t("Offer in the portal"),
       effect: t("Customers can order these numbers in the portal while they are free."),
-      patch: ({ currency }) => ({ offered: true, currency }),
-      fields: <CurrencyOfPrices help={t("Required for numbers that have no currency yet. Prices are not converted.")} />,
+      patch: ({ currency }, did) => ({ offered: true, currency: did.currency ? undefined : currency }),
+      fields: <CurrencyOfPrices help={t("Only for the numbers that have no currency yet. The others keep theirs.")} />,
     },
     {
       title: t("Release"),

@@ -1,6 +1,6 @@
 // The list of any entity. The server searches, filters, sorts and totals it, so it works at any size.
-import { useEffect, useState } from "preact/hooks";
-import { change, refresh } from "../lib/api";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { change, newKey, refresh, Refusal } from "../lib/api";
 import { usePages } from "../lib/data";
 import { exportTable } from "../lib/export";
 import { child, go, here, useRoute } from "../lib/route";
@@ -20,7 +20,7 @@ import { ActionPreview } from "./later";
 export type View = { name: string; title: string; where: string; sort?: string };
 
 /** Bulk is a change of settings that can be applied to all selected objects. The fields ask for its values. */
-export type Bulk = { title: string; effect: string; patch: (values: Values) => Item; fields?: Content };
+export type Bulk = { title: string; effect: string; patch: (values: Values, item: Item) => Item; fields?: Content };
 
 export type ListOptions = {
   /** where restricts the list to a part of the entity, such as "type=carrier". */
@@ -97,7 +97,7 @@ export function EntityList<T extends Item>({ entity, columns, empty, views = [],
         />
       </Card>
       {selected.length > 0 && !selected.some((item) => options.readOnly?.(item)) && (
-        <BulkActions entity={entity} ids={selected.map(idOf)} bulk={options.bulk} onDone={() => setIds([])} />
+        <BulkActions entity={entity} items={selected} bulk={options.bulk} onDone={() => setIds([])} />
       )}
     </>
   );
@@ -160,25 +160,35 @@ function Conditions<T>({ entity, columns }: Pick<Props<T>, "entity" | "columns">
   );
 }
 
-type BulkProps = { entity: Entity; ids: string[]; bulk?: Bulk[]; onDone: () => void };
+type BulkProps = { entity: Entity; items: Item[]; bulk?: Bulk[]; onDone: () => void };
 
-function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
+function BulkActions({ entity, items, bulk = [], onDone }: BulkProps) {
+  const ids = items.map(idOf);
   const subject = t("{0} selected", count(ids.length));
   const names = <p>{ids.slice(0, 20).join(", ") + (ids.length > 20 ? ", …" : "")}</p>;
 
-  const plan = (method: "PATCH" | "DELETE", body?: Item) => ids.map((id) => ({ method, path: child(entity.path, id), body }));
+  const plan = (method: "PATCH" | "DELETE", bodyOf?: (item: Item) => Item) =>
+    items.map((item) => ({ method, path: child(entity.path, idOf(item)), body: bodyOf?.(item) }));
 
-  // Each object has its own idempotency key, so confirming again after a failure repeats nothing.
-  async function apply(method: string, key: string, body?: Item) {
+  // Each request keeps its own idempotency key until it is rejected, so confirming again after a failure repeats nothing.
+  const keys = useRef(new Map<string, string>()).current;
+  async function apply(requests: ReturnType<typeof plan>, formKey: string) {
     const failures = [];
-    for (const [i, id] of ids.entries()) {
+    const errors: Error[] = [];
+    for (const [i, { method, path, body }] of requests.entries()) {
+      const name = JSON.stringify([formKey, path, body]);
+      keys.set(name, keys.get(name) ?? newKey());
       try {
-        await change(method, child(entity.path, id), { key: `${key}-${i}`, body, quiet: true });
+        await change(method, path, { key: keys.get(name), body, quiet: true });
       } catch (error) {
-        failures.push(`${id}: ${(error as Error).message}`);
+        if (error instanceof Refusal && error.decided) keys.delete(name);
+        failures.push(`${ids[i]}: ${(error as Error).message}`);
+        errors.push(error as Error);
       }
     }
     refresh();
+    // If all requests have the same error, the form can show it at its field.
+    if (errors.filter(({ message }) => message === errors[0].message).length === ids.length) throw errors[0];
     if (failures.length)
       throw new Error(t("{0} of {1} failed. {2}", failures.length, ids.length, failures.slice(0, 5).join("; ")));
     onDone();
@@ -192,12 +202,17 @@ function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
           title={title}
           subject={subject}
           needs={`PATCH ${entity.path}/{id}`}
-          run={(values, key) => apply("PATCH", key, patch(values))}
+          run={(values, key) =>
+            apply(
+              plan("PATCH", (item) => patch(values, item)),
+              key,
+            )
+          }
         >
           <p>{effect}</p>
           {names}
           {fields}
-          <ActionPreview entity={entity} plan={(values) => plan("PATCH", patch(values))} />
+          <ActionPreview entity={entity} plan={(values) => plan("PATCH", (item) => patch(values, item))} />
         </Action>
       ))}
       <Action
@@ -205,7 +220,7 @@ function BulkActions({ entity, ids, bulk = [], onDone }: BulkProps) {
         subject={subject}
         needs={`DELETE ${entity.path}/{id}`}
         danger
-        run={(_, key) => apply("DELETE", key)}
+        run={(_, key) => apply(plan("DELETE"), key)}
       >
         <p>{t("The settings are deleted, and live calls continue. An object that is still in use cannot be deleted.")}</p>
         {names}

@@ -9,7 +9,7 @@ import { count, dateTime, money, t } from "../lib/text";
 import { readList } from "../lib/typed";
 import type { Account, Invoice, InvoiceLine, InvoiceNumbers, InvoiceSettlement } from "../lib/types";
 import { Failure, Gaps, Task } from "../ui/feedback";
-import { Action, Input, usePrerequisite, type Values } from "../ui/form";
+import { Action, Form, Input, usePrerequisite, type Values } from "../ui/form";
 import { Badge, Card, type Content, Drawer, Facts, Filter, Page, type Tone } from "../ui/layout";
 import { Loading, Table } from "../ui/table";
 import { saveJournal } from "./cdr-journal";
@@ -299,15 +299,6 @@ function Hold() {
 export function Invoices() {
   const { q, state = "", account, from, to: until, open } = useRoute().query;
   const states = { "": t("All"), open: t("Not paid"), overdue: t("Overdue"), paid: t("Paid"), "credit-note": t("Credit notes") };
-  const day = (name: string, title: string, value = "") => (
-    <input
-      type="date"
-      aria-label={title}
-      title={title}
-      value={value}
-      onChange={(e) => refine({ [name]: e.currentTarget.value })}
-    />
-  );
   const own = ownReseller();
   const start = may("GET /accounts") && (
     <a class="button" href={to("/customers")}>
@@ -330,8 +321,6 @@ export function Invoices() {
             </a>
           ))}
         </div>
-        {day("from", t("First date"), from)}
-        {day("to", t("Last date"), until)}
         {hasCustomers() && account && (
           <a class="button" href={here({ account: "" })}>
             {t("All customers")}
@@ -343,6 +332,10 @@ export function Invoices() {
           </a>
         )}
       </div>
+      <Form key={`${from} ${until}`} inline submit={t("Show")} run={({ from, to }) => refine({ from, to })}>
+        <Input name="from" title={t("First date")} type="date" value={from} />
+        <Input name="to" title={t("Last date")} type="date" value={until} />
+      </Form>
       <InvoiceList
         search={{ q: useSettled(q), state, account, from, to: until }}
         empty={q || state || account || from || until ? t("Nothing matches these filters.") : [t("No invoices yet."), start]}

@@ -1,42 +1,28 @@
 // Testers that answer while a number is typed. The node does the matching, with the code that calls go through.
-import { useEffect, useRef, useState } from "preact/hooks";
-import { ask } from "../lib/api";
+import { useState } from "preact/hooks";
+import { ask, transferTimeout } from "../lib/api";
 import { get, pace, useLoad } from "../lib/data";
 import { child } from "../lib/route";
 import { type Field, idOf, type Item } from "../lib/schema";
 import { may } from "../lib/session";
+import { useStore } from "../lib/store";
 import { t } from "../lib/text";
 import type { NumberMatch } from "../lib/types";
+import { unsavedEdits } from "../lib/unsaved";
 import { Badge } from "../ui/layout";
 
 type TesterProps = {
   /** subject changes whenever the same number could get another answer. */
   subject: string;
-  test: (number: string) => Promise<NumberMatch>;
+  test: (number: string, signal: AbortSignal) => Promise<NumberMatch>;
   verdict: (match: NumberMatch) => string;
-  /** saved is true if the test uses the saved object. It then gives no verdict while the object's form has unsaved edits. */
-  saved?: boolean;
 };
 
-/** useUnsaved reports whether a form on the screen of the given element has unsaved edits. */
-function useUnsaved(element: { current: Element | null }) {
-  const [unsaved, setUnsaved] = useState(false);
-  useEffect(() => {
-    const screen = element.current!.closest("dialog, main")!;
-    const watcher = new MutationObserver(() => setUnsaved(!!screen.querySelector("form[data-unsaved]")));
-    watcher.observe(screen, { subtree: true, childList: true, attributeFilter: ["data-unsaved"] });
-    return () => watcher.disconnect();
-  }, []);
-  return unsaved;
-}
-
-function Tester({ subject, test, verdict, saved }: TesterProps) {
+function Tester({ subject, test, verdict }: TesterProps) {
   const [number, setNumber] = useState("");
-  const box = useRef<HTMLDivElement>(null);
-  const unsaved = useUnsaved(box) && saved;
-  const { data, error, stale } = useLoad(!!number && `${subject} ${number}`, () => test(number), pace.once);
+  const { data, error, stale } = useLoad(!!number && `${subject} ${number}`, (signal) => test(number, signal), pace.once);
   return (
-    <div class="row" ref={box}>
+    <div class="row">
       <input
         type="search"
         aria-label={t("Try a number")}
@@ -45,9 +31,7 @@ function Tester({ subject, test, verdict, saved }: TesterProps) {
         form="none" // or Enter would save the form around it
       />
       <output>
-        {unsaved ? (
-          number && <small>{t("Save your changes to try a number.")}</small>
-        ) : stale ? null : data ? (
+        {stale ? null : data ? (
           <Badge tone={data.matches ? "good" : "plain"}>{verdict(data)}</Badge>
         ) : (
           <small>{error?.message}</small>
@@ -71,14 +55,25 @@ export function DialPlanTester({ rules }: { rules: Item[] }) {
   );
 }
 
-/** numberSets gives number lists and number groups their tester. */
-export const numberSets = (path: string) => ({
-  summary: (set: Item) => (
+const typingPause = 400;
+
+/** SetTester tries a number list or number group with the edits that its form would save. */
+function SetTester({ path }: { path: string }) {
+  const edits = useStore(unsavedEdits);
+  async function test(number: string, signal: AbortSignal) {
+    const address = child(`${path}/test`, number);
+    if (!edits) return get<NumberMatch>(address);
+    await new Promise((paused) => setTimeout(paused, typingPause)); // each preview copies the node's state
+    return ask<NumberMatch>("POST", address, { body: { requests: [edits] }, timeout: transferTimeout, signal });
+  }
+  return (
     <Tester
-      saved
-      subject={path}
-      test={(number) => get(child(`${child(path, idOf(set))}/test`, number))}
+      subject={path + JSON.stringify(edits)}
+      test={test}
       verdict={(m) => (m.matches ? t("Contains {0}", m.number) : t("Does not contain {0}", m.number))}
     />
-  ),
-});
+  );
+}
+
+/** numberSets gives number lists and number groups their tester. */
+export const numberSets = (path: string) => ({ summary: (set: Item) => <SetTester path={child(path, idOf(set))} /> });

@@ -5,7 +5,7 @@ import { command } from "../lib/export";
 import { may } from "../lib/session";
 import { count, t } from "../lib/text";
 import type { ObjectImport } from "../lib/types";
-import { Task, toast } from "../ui/feedback";
+import { reporting, Task, toast } from "../ui/feedback";
 import { Form, Input, type Values } from "../ui/form";
 import { Card, Page } from "../ui/layout";
 import { FileDrop, FileLayout, Skipped, withLayout } from "./files";
@@ -20,13 +20,9 @@ export function ObjectFiles({ title, path, verb }: Props) {
   async function run(values: Values, key: string) {
     const address = withLayout(`${path}/import`, { ...values, dry_run: values.dry_run ? "true" : "" });
     const done = await change<ObjectImport>("POST", address, { body: file, key });
-    const rows = [count(done.rows), count(done.new)];
+    const rows = t("Rows in the file: {0}. New rows: {1}.", count(done.rows), count(done.new));
     setSkipped(done.skipped);
-    toast(
-      done.dry_run
-        ? t("The file is valid. It has {0} rows, {1} of them new.", ...rows)
-        : t("Imported {0} rows, {1} of them new.", ...rows),
-    );
+    toast(done.dry_run ? `${t("The file is valid.")} ${rows}` : rows);
   }
 
   const save = <Task title={t("Export CSV")} run={() => download(`${path}/export`, `${path.split("/")[1]}.csv`)} />;
@@ -34,7 +30,14 @@ export function ObjectFiles({ title, path, verb }: Props) {
     <Page title={title} actions={save} command={command(`${verb} export`)}>
       {may(`POST ${path}/import`) && (
         <Card>
-          <Form submit={t("Import the file")} run={run} disabled={!file} onInput={() => setSkipped(undefined)}>
+          <Form
+            submit={t("Import the file")}
+            run={(values, key) =>
+              values.dry_run ? run(values, key) : reporting(t("The file was imported."), () => run(values, key))
+            }
+            disabled={!file}
+            onInput={() => setSkipped(undefined)}
+          >
             <FileDrop
               file={file}
               hint={t("Drop a CSV or XLSX file here. Its header row names the columns, as in an export.")}

@@ -25,17 +25,32 @@ type RoutesProps = {
   when?: "open" | "submit";
 };
 
+const movesTitle = () => t("Show which calls would move");
+
 export function RoutesPreview({ plan, when }: RoutesProps) {
   if (!may("POST /routes/preview")) return null;
+  function immediate(values: Values) {
+    if (Date.parse(values.from) > Date.now())
+      throw new Error(t("Calls can be compared only for a change that takes effect now."));
+    return plan(values);
+  }
   return (
     <Preview
-      title={t("Show which calls would move")}
-      load={previewAt<RoutePreview>("/routes/preview", plan)}
+      title={movesTitle()}
+      load={previewAt<RoutePreview>("/routes/preview", immediate)}
       view={(p) => <Moves of={p} />}
       auto={when === "open"}
       guard={when === "submit" ? (p) => p.moved > 0 : undefined}
     />
   );
+}
+
+/** DeckRoutesPreview belongs into the form that imports a file. The function addressOf returns the path and query of the import. */
+export function DeckRoutesPreview({ file, addressOf }: { file: File; addressOf: (values: Values) => string }) {
+  if (!may("POST /rate-tables/{id}/imports/routes")) return null;
+  const load = (values: Values, signal: AbortSignal) =>
+    ask<RoutePreview>("POST", addressOf(values).replace("?", "/routes?"), { body: file, signal });
+  return <Preview title={movesTitle()} load={load} view={(p) => <Moves of={p} />} />;
 }
 
 function Moves({ of: p }: { of: RoutePreview }) {

@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { ask, change, newKey, Refusal } from "../lib/api";
 import { go, here, type Query, withQuery } from "../lib/route";
 import { count, dateTime, label, money, percent, t } from "../lib/text";
+import { readTime } from "../lib/typed";
 import type { DeckLayout, Import, PriceMove } from "../lib/types";
 import { Failure, Incomplete, toast } from "../ui/feedback";
 import { Form, Input, type Values, valuesOf } from "../ui/form";
@@ -10,6 +11,7 @@ import { Card, Tile } from "../ui/layout";
 import { type Column, Loading, Table } from "../ui/table";
 import { DeckImpact } from "./rates-impact";
 import { FileDrop } from "./files";
+import { DeckRoutesPreview } from "./previews";
 import { Questions, SampleRates } from "./rates-questions";
 
 type Attempt = { file?: File; mode?: string; answers: DeckLayout; number: number };
@@ -130,6 +132,7 @@ function Review({ path, file, mode, answers, onAnswer }: ReviewProps) {
                 required
               />
             )}
+            {preview && !preview.from && <DeckRoutesPreview file={file} addressOf={addressOf} />}
           </Card>
         </div>
       </Form>
@@ -151,6 +154,11 @@ function useDryRun(file: File, addressOf: (values: Values) => string, { from, ac
   useEffect(() => {
     const round = new AbortController();
     async function load() {
+      try {
+        if (from) readTime(from);
+      } catch (error) {
+        return setResult({ error: error as Error, address });
+      }
       const loaded = await ask<Import>("POST", `${address}&dry_run=true`, {
         body: file,
         key: newKey(),

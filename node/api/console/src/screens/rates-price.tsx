@@ -4,13 +4,15 @@ import { child, withQuery } from "../lib/route";
 import { label, t } from "../lib/text";
 import { plain, readCount } from "../lib/typed";
 import type { OriginGroup, PlannedRequest, Rate } from "../lib/types";
+import { toast } from "../ui/feedback";
 import { Action, Input, type Values } from "../ui/form";
 import { Card } from "../ui/layout";
 import { Table } from "../ui/table";
-import { PricesPreview } from "./previews";
+import { PricesPreview, RoutesPreview } from "./previews";
 
 type Props = {
   table: string;
+  currency?: string;
   /** decks holds the start times of the table's scheduled versions. */
   decks: string[];
   rate?: Rate;
@@ -69,12 +71,13 @@ export function RemovePrice(props: Props & { rate: Rate }) {
       />
       <Keep {...props} />
       <PricesPreview table={table} plan={(values) => [request(values)]} auto />
+      <RoutesPreview plan={(values) => [request(values)]} />
     </Action>
   );
 }
 
 export function SetPrice({ title, ...props }: Props & { title: string }) {
-  const { table, decks, rate } = props;
+  const { table, currency, decks, rate } = props;
   function request({ prefix, area, from, origins, sections, increments, connect_fee, keep, ...rest }: Values): PlannedRequest {
     const [first, next] = increments?.split("/").map(Number) ?? [];
     const body = {
@@ -95,15 +98,16 @@ export function SetPrice({ title, ...props }: Props & { title: string }) {
   async function run(values: Values, key: string) {
     const { not_barred } = await submit<Rate>(request(values), key);
     if (not_barred)
-      throw new Error(
+      toast(
         t("The lock is set, but at feature level 1 it does not bar the calls that have their own price: {0}", not_barred),
+        true,
       );
   }
   return (
     <Action title={title} needs="PUT /rate-tables/{id}/rates/{number}" run={run}>
       <Input name="prefix" title={t("Prefix")} value={rate?.prefix} required />
       <Input name="area" title={t("Area")} value={rate?.area} />
-      <Input name="price" title={t("Price per minute")} type="amount" value={rate?.price} required />
+      <Input name="price" title={t("Price per minute")} type="amount" currency={currency} value={rate?.price} required />
       <div class="fields">
         <Input
           name="increments"
@@ -111,10 +115,10 @@ export function SetPrice({ title, ...props }: Props & { title: string }) {
           value={rate?.first ? `${rate.first}/${rate.next}` : ""}
           reader={readIncrements}
           help={t(
-            "The first and each further billed unit in seconds, such as 60/1. If empty, a new prefix takes those of the shorter prefix.",
+            "The first and each further billed unit in seconds, such as 60/1. If empty, a new prefix takes the increments of the shorter prefix.",
           )}
         />
-        <Input name="connect_fee" title={t("Connect fee")} type="amount" value={rate?.connect_fee} />
+        <Input name="connect_fee" title={t("Connect fee")} type="amount" currency={currency} value={rate?.connect_fee} />
       </div>
       <Input
         name="from"
@@ -157,6 +161,7 @@ export function SetPrice({ title, ...props }: Props & { title: string }) {
         />
       </details>
       <PricesPreview table={table} plan={(values) => [request(values)]} auto={decks.length > 0 || !!rate?.until} />
+      <RoutesPreview plan={(values) => [request(values)]} />
     </Action>
   );
 }

@@ -8,7 +8,7 @@ import { Task } from "../ui/feedback";
 import { Action } from "../ui/form";
 import { Badge, Card } from "../ui/layout";
 import { Table } from "../ui/table";
-import { PricesPreview } from "./previews";
+import { PricesPreview, RoutesPreview } from "./previews";
 
 // Versions are shown by their dates. Their numbers are log indexes, which mean nothing to a user.
 const startOf = (v: RateVersion) => dateTime(v.from ?? v.imported);
@@ -46,6 +46,7 @@ export function RateVersions({ of: table }: { of: RateTable }) {
             </p>
           )}
           <PricesPreview table={table.id} plan={() => [request]} auto />
+          {!scheduled && <RoutesPreview plan={() => [request]} when="open" />}
         </Action>
       )
     );

@@ -52,7 +52,7 @@ export function Prices({ of: table }: { of: RateTable }) {
   const list = usePages<Rate>(path, { prefix, scheduled: seesFuture });
   const versions = useList<RateVersion>(seesFuture && `${pathOf(table)}/versions`).data?.items ?? [];
   const decks = versions.flatMap((v) => (v.state === "to-come" && v.from) || []).sort();
-  const editing = { table: table.id, decks };
+  const editing = { table: table.id, currency: table.currency, decks };
   const match = useGet<Rate>(!!prefix && child(path, prefix)).data;
   const shorter = match && match.prefix !== prefix ? [match] : [];
   const rows = [...shorter, ...(list.data?.items ?? [])];

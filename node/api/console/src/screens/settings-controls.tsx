@@ -63,6 +63,9 @@ export function Setting(props: SettingProps) {
   );
 }
 
+/** foreign matches the amounts that are not in the currency of their object, such as a DID's cost at its supplier. */
+const foreign = /_cost$|^reseller_|^commission$/;
+
 function controlOf(field: Field, value: string, standard?: string): Partial<InputProps> {
   if (field.format === "pem") return { type: "textarea", required: field.required && !field.secret };
   if (field.secret) return { type: "password", autocomplete: "new-password", required: false };
@@ -82,7 +85,7 @@ function controlOf(field: Field, value: string, standard?: string): Partial<Inpu
   const usualUnit = (parseQuantity(field.default, field.unit) ?? parseQuantity(field.example, field.unit))?.[1];
   if (field.type === "duration") return { unit: field.unit, usualUnit };
   if (field.type === "integer") return { type: "number", min: field.min, max: field.max, unit: field.unit, usualUnit };
-  if (field.type === "amount") return { type: "amount", unit: field.unit };
+  if (field.type === "amount") return { type: "amount", unit: field.unit, currency: foreign.test(field.name) ? "" : undefined };
   return field.type === "time" ? { type: "datetime-local" } : { unit: field.unit === "percent" ? field.unit : undefined };
 }
 

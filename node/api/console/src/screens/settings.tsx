@@ -1,6 +1,6 @@
 // Forms that follow from the description of an entity. No setting is known here by its name.
-import { useState } from "preact/hooks";
-import { change } from "../lib/api";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { change, Refusal, submit } from "../lib/api";
 import { commandOf } from "../lib/commands";
 import { useGet, useList } from "../lib/data";
 import { command, curl } from "../lib/export";
@@ -22,7 +22,8 @@ import {
 import { may, ownReseller } from "../lib/session";
 import { contains, label, t } from "../lib/text";
 import { readList } from "../lib/typed";
-import type { Parameter } from "../lib/types";
+import type { Parameter, PlannedRequest } from "../lib/types";
+import { unsavedEdits } from "../lib/unsaved";
 import { Copy, reporting, toast } from "../ui/feedback";
 import { Form, Input, type Values, valuesOf } from "../ui/form";
 import { Card, type Content } from "../ui/layout";
@@ -48,7 +49,10 @@ export function Create({ entity }: { entity: Entity }) {
 
   async function create(values: Values, key: string) {
     const id = values[entity.key];
-    await change("PUT", pathOf(values), { key, etag: null, body: bodyOf(values) });
+    await change("PUT", pathOf(values), { key, etag: null, body: bodyOf(values) }).catch((error) => {
+      if (error.problem?.code !== "exists") throw error;
+      throw new Refusal({ ...error.problem, errors: [{ location: entity.key, message: t("{0} exists already.", id) }] });
+    });
     toast(t("Created {0}.", id));
     go(to(entity.path, { open: id }));
   }
@@ -108,6 +112,16 @@ export function Settings({ entity, current }: { entity: Entity; current: Revisio
   const [resets, setResets] = useState(0);
   const { object, etag } = draft ?? current;
   const path = child(entity.path, idOf(object));
+  const request: PlannedRequest | undefined = draft && {
+    method: "PATCH",
+    path,
+    if_match: etag,
+    body: patchOf(object, draft.edits),
+  };
+  useLayoutEffect(() => {
+    unsavedEdits.set(request);
+    return () => unsavedEdits.set(undefined);
+  }, [draft]);
 
   function onInput(form: HTMLFormElement) {
     const edits = editsOf(entity, object, valuesOf(form));
@@ -120,7 +134,7 @@ export function Settings({ entity, current }: { entity: Entity; current: Revisio
   }
 
   async function save(_: Values, key: string) {
-    await reporting(t("Saved."), () => change("PATCH", path, { key, etag, body: patchOf(object, draft!.edits) }));
+    await reporting(t("Saved."), () => submit(request!, key));
     reset();
   }
 
@@ -144,14 +158,7 @@ export function Settings({ entity, current }: { entity: Entity; current: Revisio
         entity={entity}
         item={object}
         disabled={!may(`PATCH ${entity.path}/{id}`)}
-        preview={
-          <SettingsPreview
-            entity={entity}
-            id={idOf(object)}
-            edited={!!draft}
-            plan={() => (draft ? [{ method: "PATCH", path, if_match: etag, body: patchOf(object, draft.edits) }] : [])}
-          />
-        }
+        preview={<SettingsPreview entity={entity} id={idOf(object)} edited={!!draft} plan={() => (request ? [request] : [])} />}
       />
     </Form>
   );

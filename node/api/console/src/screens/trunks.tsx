@@ -44,7 +44,10 @@ export async function createTrunk(steps: Steps, account: string, carrier: boolea
 
   const login = addrs ? undefined : { username: id, password: newPassword() };
   const inbound = { account, protocol, addrs, ...login, delivers_dids: carrier || undefined };
-  if (direction !== "out") await steps.send("PUT", child("/gateways/mapping", id), inbound);
+  if (direction !== "out")
+    await steps.send("PUT", child("/gateways/mapping", id), inbound).catch((error) => {
+      throw addrs && error.problem?.code === "conflict" ? new FieldError("addrs", error.message) : error;
+    });
   if (direction !== "in") {
     const address = isAddress(server) ? { addrs: words(server) } : { host: server };
     const prefixes = words(values.prefixes)?.map((prefix) => prefix.replace(/^any$/, "")) ?? [""];
@@ -54,7 +57,8 @@ export async function createTrunk(steps: Steps, account: string, carrier: boolea
       await steps.send("PUT", child("/gateways/routing", id), { account, protocol, ...address, ...route });
     } catch (error) {
       // Half a trunk would accept calls, and would occupy the addresses when the user tries another ID.
-      if (direction === "both" && error instanceof Refusal && !error.transient) await steps.undo(child("/gateways/mapping", id));
+      if (direction === "both" && !(error instanceof Refusal && error.transient))
+        await steps.undo(child("/gateways/mapping", id));
       throw error;
     }
   }

@@ -10,10 +10,11 @@ import { Store, useStore } from "../lib/store";
 import { label, t } from "../lib/text";
 import type { Gap } from "../lib/types";
 
-const message = new Store<{ text: string } | undefined>(undefined);
+const message = new Store<{ text: string; lasting?: boolean } | undefined>(undefined);
 const toastTime = 5_000;
 
-export const toast = (text: string) => message.set({ text });
+/** toast shows a message. A lasting message stays until the user's next click. */
+export const toast = (text: string, lasting?: boolean) => message.set({ text, lasting });
 
 /**
  * reporting runs a function that sends changes, and then shows what they have done. The text done appears only if something has
@@ -38,6 +39,7 @@ export async function reporting(done: string, run: () => unknown) {
       .filter(Boolean)
       .join(" · ")
       .replace(/[.。] · /g, " · "),
+    !!own && message.value?.lasting,
   );
 }
 
@@ -62,7 +64,9 @@ export function Toast() {
     box.current!.togglePopover(false);
     if (!shown && !busy) return;
     box.current!.showPopover();
-    const timer = setTimeout(() => message.value === shown && message.set(undefined), toastTime);
+    const hide = () => message.value === shown && message.set(undefined);
+    if (shown?.lasting) return addEventListener("pointerdown", hide, { once: true });
+    const timer = setTimeout(hide, toastTime);
     return () => clearTimeout(timer);
   }, [shown, busy]);
   return (

@@ -44,7 +44,8 @@ export function placeErrors(form: HTMLFormElement, error: Error): Placed {
 
   const { errors = [], code, status } = error.problem;
   if (!errors.length) {
-    const control = ([404, 422].includes(status) || code === "exists") && !error.problem.gaps && holding(error.message);
+    const control =
+      ([404, 422].includes(status) || ["exists", "conflict"].includes(code)) && !error.problem.gaps && holding(error.message);
     return control ? marked({ [control.name]: error.message }, error.advice) : { error };
   }
   const fields: Values = {};

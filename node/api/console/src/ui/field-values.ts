@@ -41,14 +41,19 @@ export function unreadable(form: HTMLFormElement): Values {
   return messages;
 }
 
-/** completeNames corrects the names in a form as if the user had typed them, and waits until the screen has followed. */
+/**
+ * completeNames corrects the names in a form as if the user had typed them, and waits until the screen has followed. It returns
+ * a message for each field whose name is ambiguous.
+ */
 export async function completeNames(form: HTMLFormElement) {
+  const messages: Values = {};
   for (const { control, complete } of fieldsOf(form)) {
     const typed = control.value;
-    const name = await complete?.(typed);
+    const name = await complete?.(typed).catch((error) => void (messages[control.name] = error.message));
     if (!name || name === typed || control.value !== typed) continue;
     control.value = name;
     control.dispatchEvent(new Event("input", { bubbles: true }));
     await new Promise((rendered) => setTimeout(rendered));
   }
+  return messages;
 }

@@ -6,7 +6,7 @@ import { rejected } from "../lib/data";
 import { may } from "../lib/session";
 import { useStore } from "../lib/store";
 import { t } from "../lib/text";
-import { readAmount, readCount, type Reader, readTime } from "../lib/typed";
+import { readAmount, readCount, readDay, type Reader, readTime } from "../lib/typed";
 import { readQuantity, unitsFrom, withoutUnit } from "../lib/units";
 import { leaving } from "../lib/unsaved";
 import { zone } from "../lib/zone";
@@ -61,7 +61,11 @@ export function Form({ submit, run, onInput, inline, query, danger, disabled, fo
   useEffect(() => {
     const field = form.current!.querySelector(".field:has(.error)");
     field?.closest("details")?.setAttribute("open", "");
-    field?.querySelector<HTMLElement>("input:not([type=hidden]), select, textarea")?.focus();
+    // A field can have several controls, and its error may quote the value of one.
+    const controls = [...(field?.querySelectorAll<HTMLInputElement>("input:not([type=hidden]), select, textarea") ?? [])];
+    (
+      controls.findLast(({ value }) => field!.querySelector(".error")!.textContent.includes(`"${value}"`)) ?? controls[0]
+    )?.focus();
   }, [state.fields]);
 
   // Search forms and the sign-in form hold nothing that could be lost.
@@ -74,7 +78,8 @@ export function Form({ submit, run, onInput, inline, query, danger, disabled, fo
     const messages = unreadable(element);
     if (Object.keys(messages).length) return setState(marked(messages));
     setState({ busy: true });
-    await completeNames(element);
+    const ambiguous = await completeNames(element);
+    if (Object.keys(ambiguous).length) return setState(marked(ambiguous));
     const sent = texts(element);
     element.removeAttribute("data-unsaved"); // run may navigate to another screen
     try {
@@ -138,7 +143,7 @@ export type InputProps = Choices & {
   title: string;
   value?: string;
   /** type selects the control and its reader. The form gets a "datetime-local" in RFC 3339, and a "number" as a whole number. */
-  type?: "text" | "password" | "number" | "amount" | "checkbox" | "datetime-local" | "textarea";
+  type?: "text" | "password" | "number" | "amount" | "checkbox" | "date" | "datetime-local" | "textarea";
   /** currency is that of an amount. The default is the value of the form's field "currency". */
   currency?: string;
   /** reader replaces the reader of the type. */
@@ -185,7 +190,7 @@ export function Input({ title, value = "", type = "text", help, detail, options,
         </select>
       );
     if (scaled) return <Quantity {...common} {...{ title, initial, unit, usualUnit }} />;
-    if (type === "datetime-local") return <TimeInput {...common} {...{ title, initial }} />;
+    if (type === "date" || type === "datetime-local") return <TimeInput {...common} {...{ title, initial, type }} />;
     if (suggest || choices)
       return <Picker {...common} {...{ title, suggest, where, choices, multiple }} defaultValue={initial} />;
     if (type === "checkbox") return <input {...common} type="checkbox" value="true" defaultChecked={initial === "true"} />;
@@ -199,6 +204,7 @@ export function Input({ title, value = "", type = "text", help, detail, options,
     if (reader) return reader(bare);
     // The text of a time is ambiguous in the hour that repeats in autumn, so an untouched field keeps its instant.
     if (type === "datetime-local") return readTime(initial && bare === timeText(initial) ? initial : bare);
+    if (type === "date") return readDay(bare);
     if (type === "amount") {
       const amount = readAmount(
         bare,

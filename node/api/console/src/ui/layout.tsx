@@ -67,8 +67,13 @@ export function Dialog({ title, actions, kind, onClose, children }: Section & { 
     event.preventDefault();
     close();
   }
+  // The dialog does not get the key if the focused element has been removed. The browser then closes it without asking.
+  function onClosed() {
+    if (unsavedForm(dialog.current!)) dialog.current!.showModal();
+    close();
+  }
   return (
-    <dialog ref={dialog} class={kind} aria-labelledby={id} onClose={onClose} onKeyDown={onKeyDown}>
+    <dialog ref={dialog} class={kind} aria-labelledby={id} onClose={onClosed} onKeyDown={onKeyDown}>
       <div class="heading">
         <h2 id={id} tabIndex={-1}>
           {title}

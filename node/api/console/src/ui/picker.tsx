@@ -31,15 +31,17 @@ async function search(path: string, q: string, where?: string): Promise<Choice[]
 
 /**
  * nameMeant returns the choice that a text stands for, although it differs in case or is the choice's full name. The text stays
- * as it is unless exactly one choice fits. A text that looks like an ID is not looked up.
+ * as it is if no choice fits, and is an error if several do. In a list, a text that looks like an ID is not looked up.
  */
 export async function nameMeant(text: string, { suggest, where, choices, multiple }: Choices): Promise<string> {
   async function one(typed: string) {
     const name = typed.trim().split(" · ")[0];
-    const asked = suggest && /[^a-z\d._-]/.test(name) && may(`GET ${suggest}`);
+    const asked = suggest && (!multiple || /[^a-z\d._-]/.test(name)) && may(`GET ${suggest}`);
     const found = asked ? await search(suggest, searched(name), where).catch(() => []) : (choices ?? []);
     const fitting = (i: number) => found.filter((choice) => choice[i]?.toLowerCase() === searched(name).toLowerCase());
     const fits = [found.filter(([value]) => value === name), fitting(0), fitting(1)].find((list) => list.length);
+    const ids = [...new Set(fits?.map(([value]) => value))];
+    if (ids.length > 1) throw new Error(t("This name is ambiguous. Enter one of these IDs: {0}", ids.join(", ")));
     return fits?.length === 1 && found.length !== shown ? fits[0][0] : typed;
   }
   if (!multiple) return one(text);
