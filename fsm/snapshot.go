@@ -9,6 +9,7 @@ import (
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
 	"tandem/fsm/internal/upgrade"
+	"tandem/fsm/invoices"
 	"tandem/fsm/table"
 )
 
@@ -99,6 +100,9 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	c.n += int64(n)
 	return n, err
 }
+
+// Layouts describes the records that follow the header in a snapshot, in the order of their frames.
+func Layouts() []table.Layout { return blank(Config{}).env.Tables.Layouts() }
 
 // Restore reads a snapshot and returns a state that behaves exactly like the state that wrote it. The error wraps
 // [table.ErrSnapshot] if the snapshot is incomplete.
@@ -203,6 +207,10 @@ func (s *State) restoreHeader(frames *wire.Reader) error {
 // It needs exclusive access to the state. Call it while no log entry is being applied, and before the restored cluster
 // starts its new Raft log.
 func (s *State) BeginGeneration(number uint32) error { return s.env.Head.BeginGeneration(number) }
+
+// CarryInvoice stores an open invoice of another billing system; see [invoices.State.Carry]. It needs exclusive access
+// to the state, before the cluster starts its log.
+func (s *State) CarryInvoice(d *invoices.Document) core.Outcome { return s.Invoices.Carry(s.tx, d) }
 
 // Serials returns the converter from the internal sequence numbers of CDRs and transfers to the serial numbers that
 // external systems see.

@@ -38,7 +38,7 @@ import (
 // A method of a domain that changes records takes a [core.Tx], which only this package has. The methods of State and
 // of its domains that take no Tx are queries, with these exceptions:
 //
-//   - [State.Apply], [State.Snapshot], [State.BeginGeneration], [rates.State.InstallIndex] and
+//   - [State.Apply], [State.Snapshot], [State.BeginGeneration], [State.CarryInvoice], [rates.State.InstallIndex] and
 //     [fraud.State.LimitCallerWindows] need exclusive access to the state.
 //   - The Connect methods are called only while the state is being created.
 //   - [rates.State.Price], [rates.State.PriceAt], [rates.State.PlainPrice], [rates.State.PrepareSearch],

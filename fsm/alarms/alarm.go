@@ -165,15 +165,25 @@ func (s *State) AlarmEvents(before uint64, limit int, match func(*AlarmEvent) bo
 }
 
 // BackupTaken records that a node has written a complete backup.
-type BackupTaken struct{}
+type BackupTaken struct {
+	// Export records instead that an export is about to be written. Its only effect is an entry in the audit trail. It
+	// is set only from [core.LevelExports] on.
+	Export bool
+}
 
 // Kind returns [core.KindBackupTaken].
 func (*BackupTaken) Kind() core.Kind { return core.KindBackupTaken }
 
 // Fields implements [core.Encodable].
-func (*BackupTaken) Fields(c *wire.Codec) { c.Extra().End() }
+func (b *BackupTaken) Fields(c *wire.Codec) {
+	x := c.Extra()
+	wire.Add(&x, 1, &b.Export, (*wire.Codec).Bool)
+	x.End()
+}
 
-func (*BackupTaken) apply(_ *core.Tx, s *State) core.Outcome {
-	s.editAlarmTotals().Backup = s.env.Now
+func (b *BackupTaken) apply(_ *core.Tx, s *State) core.Outcome {
+	if !b.Export {
+		s.editAlarmTotals().Backup = s.env.Now
+	}
 	return core.Outcome{}
 }

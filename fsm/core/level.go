@@ -118,6 +118,8 @@ const (
 	LevelBatches Gate = 2
 	// LevelBlockedByHand makes the rejection of a call say that an operator has blocked the number, instead of naming a list.
 	LevelBlockedByHand Gate = 2
+	// LevelExports records exports in the audit trail.
+	LevelExports Gate = 2
 )
 
 // Since reports whether the cluster has reached the feature level of a gate.

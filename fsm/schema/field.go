@@ -71,6 +71,8 @@ type value interface {
 	Refs(f func(entity, id string))
 	// Value returns the Go value of the setting.
 	Value() any
+	// Pointer returns a pointer to the variable that holds the setting.
+	Pointer() any
 
 	assign(any)
 	wire(*wire.Codec)
@@ -207,6 +209,7 @@ type bound[T any] struct {
 func (b bound[T]) IsSet() bool        { return b.t.isSet(b.v) }
 func (b bound[T]) Reset()             { *b.v = *new(T) }
 func (b bound[T]) Value() any         { return *b.v }
+func (b bound[T]) Pointer() any       { return b.v }
 func (b bound[T]) assign(v any)       { *b.v = v.(T) }
 func (b bound[T]) wire(c *wire.Codec) { b.t.wire(c, b.v) }
 func (b bound[T]) export() any        { return b.t.export(*b.v) }

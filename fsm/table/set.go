@@ -46,6 +46,7 @@ type books interface {
 	load(*wire.Codec, *Hasher, frozenTable) error
 	add(*wire.Codec) error
 	number() Kind
+	layout() Layout
 }
 
 // mergesPerEntry limits how many records are merged per log entry. While a snapshot ([View]) is being read, changed
