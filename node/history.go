@@ -7,6 +7,7 @@ import (
 	"tandem/node/call/legid"
 	"tandem/node/data/archive"
 	"tandem/node/data/backup"
+	"tandem/node/data/export"
 	"tandem/node/data/origin"
 	"tandem/node/data/recovery"
 	"tandem/node/office/rerate"
@@ -36,6 +37,11 @@ func (n *Node) newRatingWorker() *rerate.Worker {
 // Backup writes and verifies a backup of the cluster; see [origin.Origin.Backup].
 func (n *Node) Backup(ctx context.Context, w io.Writer) (backup.Manifest, error) {
 	return n.origin.Backup(ctx, w)
+}
+
+// Export writes all data in open formats; see [origin.Origin.Export].
+func (n *Node) Export(ctx context.Context, w io.Writer, passphrase string) (export.Manifest, error) {
+	return n.origin.Export(ctx, w, passphrase)
 }
 
 func (n *Node) newOrigin() *origin.Origin {

@@ -99,7 +99,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		a.initCommand(), a.serveCommand(), a.statusCommand(),
 		with(a.nodeCommand(), a.nodeRemoveCommand(), a.admitCommand()),
 		with(a.clusterCommand(), a.upgradeCommand(), a.membersCommand(), a.raftCommand(),
-			a.backupCommand(), a.recoverCommand(), a.logCommand(), a.certificateCommand()),
+			a.backupCommand(), a.clusterExport(), a.clusterImport(), a.recoverCommand(), a.logCommand(), a.certificateCommand()),
 		with(a.alarmCommand(), a.entityCommand(core.SubjectAlarmRule), a.channelCommand()),
 		with(a.configCommand(), a.doctorCommand(), a.searchCommand(), a.contextCommand(), a.migrateCommand()),
 		a.paramCommand(),

@@ -48,6 +48,7 @@ import (
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
 	"tandem/node/data/events"
+	"tandem/node/data/export"
 	"tandem/node/data/recording"
 	"tandem/node/data/stats"
 	"tandem/node/data/trace"
@@ -88,6 +89,8 @@ type Cluster interface {
 type Operator interface {
 	// Backup writes a backup from which the cluster can be restored.
 	Backup(ctx context.Context, w io.Writer) (backup.Manifest, error)
+	// Export writes all data in open formats, with the secrets encrypted under the passphrase.
+	Export(ctx context.Context, w io.Writer, passphrase string) (export.Manifest, error)
 	// Transfer transfers Raft leadership to another voter.
 	Transfer(ctx context.Context) error
 	// Remove removes a node from consensus. With force, fewer than three voters may remain.
@@ -222,6 +225,7 @@ type server struct {
 	orders       listing.Orders
 	replaying    sync.Mutex   // allows only one blacklist dry run at a time
 	streams      atomic.Int32 // number of open event streams
+	exporting    atomic.Bool
 	dryRuns      dryRuns
 	// The staff and the resellers each make one preview at a time, because it copies the state. Both have capacity 1.
 	staffPreview, tenantPreview chan struct{}

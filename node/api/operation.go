@@ -52,7 +52,7 @@ func (s *server) addOperations(mux *http.ServeMux) {
 		s.addFraud,
 		s.addInvoices, s.addRatingRuns, s.addFonts, s.addReadiness,
 		s.rateTables().serve, s.addRates, s.addCalendars,
-		s.addParameters, s.addDryRuns, s.addBatches, s.addCluster, s.addNodes, s.addBackups, s.addProfiles, s.addCertificates,
+		s.addParameters, s.addDryRuns, s.addBatches, s.addCluster, s.addNodes, s.addBackups, s.addClusterExport, s.addProfiles, s.addCertificates,
 		s.addAlarms, s.addChannels, s.addSinks, s.addSchemas, s.addManual, s.addSearch,
 		s.addCalls, s.addCDRs, s.addReports, s.addTraces, s.addHeaderRules, s.addRecordings, s.addStir,
 		s.addTokens, s.addAudit, s.addUsers, s.addSession,

@@ -50,6 +50,7 @@ type world struct {
 	handler     http.Handler
 	dataDir     string
 	cdrs        *cdr.Store
+	vault       *vault.Vault
 	admin       *client.Client
 	logs        *bytes.Buffer
 	kept        ring      // SIP messages
@@ -146,6 +147,7 @@ func offlineWorldAt(t testing.TB, level uint16, configure func(*Config)) *world 
 		Logger:  slog.New(logs),
 	}
 	configure(&cfg)
+	w.vault = cfg.Vault
 	if w.handler, err = New(cfg); err != nil {
 		t.Fatal(err)
 	}

@@ -157,6 +157,9 @@ func (o *Resources) options(version string, fatal func(error)) (Options, error) 
 		return Options{}, err
 	}
 	o.creds.Store(&creds)
+	if err := o.dir.CheckImport(); err != nil {
+		return Options{}, err
+	}
 	if o.level, err = o.dir.ClaimFormat(); err != nil {
 		return Options{}, err
 	}

@@ -44,7 +44,7 @@ var operations = [...]string{
 
 const (
 	// revealing lists the operations whose responses cannot be masked, or are useless without whole numbers.
-	revealing = ` get-backup get-recording download-recording listen-to-call get-sound say-phrase get-invoice-pdf try-message
+	revealing = ` get-backup export-cluster get-recording download-recording listen-to-call get-sound say-phrase get-invoice-pdf try-message
 		export-phones export-areas export-numbers run-batch
 		export-dids list-did-offers list-did-targets list-numbers generate-cards try-menu metrics `
 	// guessing lists the operations that could confirm a guessed number. That includes checking the hash of a change.

@@ -1,8 +1,8 @@
-// Package recovery starts a new generation of a cluster from a backup or from the data of a surviving node. It is used
-// while no node is running (RULES.md, rule 19).
+// Package recovery starts a new generation of a cluster from a backup, an export or the data of a surviving node. It is
+// used while no node is running (RULES.md, rule 19).
 //
-// It never overwrites a node's data, and an interrupted recovery can be repeated. [Restore], [Recover] and [Seed] are
-// the entry points.
+// It never overwrites a node's data, and an interrupted recovery can be repeated. [Restore], [Recover], [Import] and
+// [Seed] are the entry points.
 package recovery
 
 import (
@@ -29,6 +29,7 @@ import (
 	"tandem/fsm/ledger"
 	"tandem/node/data/backup"
 	"tandem/node/data/cdr"
+	"tandem/node/data/export"
 	"tandem/node/data/replica"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
@@ -51,6 +52,7 @@ type Recovered struct {
 	Warnings   []string        `json:"warnings"`         // what else may have been lost
 	Doubts     []string        `json:"doubts,omitempty"` // why the balances may not be those that the cluster had
 	Manifest   backup.Manifest `json:"manifest,omitzero"`
+	Imported   *export.Counts  `json:"imported,omitzero"`
 }
 
 // ErrDataThere is returned when a restore would overwrite a node's data.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/hex"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,11 @@ func New(cfg Config, keys [][]byte) (*Keeper, error) {
 	return k, k.Use(keys)
 }
 
+// NewVault returns the vault of a cluster with the given keys, the newest one first.
+func NewVault(keys [][]byte) (*vault.Vault, error) {
+	return vault.New(datadir.DeriveAll(keys, vaultPurpose)...)
+}
+
 // Use replaces the keys. The first key encrypts, and any of the keys can decrypt.
 func (k *Keeper) Use(keys [][]byte) error {
 	if err := k.Vault.Use(datadir.DeriveAll(keys, vaultPurpose)...); err != nil {
@@ -68,10 +74,13 @@ const (
 	sha256Size = 32
 )
 
+// IsPlainDigest reports whether a stored digest is not encrypted.
+func IsPlainDigest(stored []byte) bool { return len(stored) == md5Size || len(stored) == sha256Size }
+
 // OpenDigest decrypts the HA1 digest that verifies the authentication responses of a phone or a customer.
 func (k *Keeper) OpenDigest(owner string, sealed []byte) (ha1 []byte, ok bool) {
-	if len(sealed) == md5Size || len(sealed) == sha256Size {
-		return sealed, true // the digest was stored unencrypted
+	if IsPlainDigest(sealed) {
+		return sealed, true
 	}
 	secret, err := k.Vault.Open(owner, string(sealed))
 	if err != nil {
@@ -110,14 +119,18 @@ func (k *Keeper) Stale(most int) (stale []fsm.Resealed) {
 			stale = append(stale, fsm.Resealed{SecretOwner: ownerKind, ID: id, Old: sealed, New: again})
 		}
 	}
+	lookAt := func(ownerKind fsm.SecretOwner, id string, record any) {
+		Convert(record, func(owner, sealed string) string {
+			look(ownerKind, id, owner, sealed)
+			return sealed
+		})
+	}
 	for after := ""; len(stale) < most; {
 		var page []directory.Phone
 		k.cfg.State.View(func(s *fsm.State) { page = s.Directory.Phones(after, table.MaxPage) })
-		for _, p := range page {
-			for _, digest := range p.Secrets {
-				look(fsm.SecretOfPhone, p.Number, "phone "+p.Number, string(digest.HA1))
-			}
-			after = p.Number
+		for i := range page {
+			after = page[i].Number
+			lookAt(fsm.SecretOfPhone, after, &page[i])
 		}
 		if len(page) < table.MaxPage {
 			break
@@ -132,15 +145,13 @@ func (k *Keeper) Stale(most int) (stale []fsm.Resealed) {
 	var users []access.User
 	k.cfg.State.View(func(s *fsm.State) { users = replica.All(s.Access.Users, func(u access.User) string { return u.ID }) })
 	for _, u := range users {
-		look(fsm.SecretOfUser, u.ID, "user "+u.ID, u.TOTP)
+		lookAt(fsm.SecretOfUser, u.ID, &u)
 	}
 	for _, g := range mappings {
-		look(fsm.SecretOfMapping, g.ID, "customer "+g.ID, g.Access.SHA256)
-		look(fsm.SecretOfMapping, g.ID, "customer "+g.ID, g.Access.MD5)
-		look(fsm.SecretOfMapping, g.ID, "customer "+g.ID, g.Access.Password)
+		lookAt(fsm.SecretOfMapping, g.ID, &g)
 	}
 	for _, g := range routings {
-		look(fsm.SecretOfRouting, g.ID, g.ID, g.Login.Password)
+		lookAt(fsm.SecretOfRouting, g.ID, &g)
 	}
 	k.cfg.State.View(func(s *fsm.State) {
 		s.Voicemail.Keys(func(call core.CallID, key string) {
@@ -158,4 +169,40 @@ func (k *Keeper) Stale(most int) (stale []fsm.Resealed) {
 		}
 	}
 	return stale
+}
+
+// Convert replaces each secret of a record that is encrypted with the cluster's key by the result of change. The owner
+// is the name under which the secret is encrypted. The record must be a pointer, and may be a shallow copy of a stored
+// record. A record without such secrets stays as it is.
+func Convert(record any, change func(owner, secret string) string) {
+	convert := func(owner string, secrets ...*string) {
+		for _, secret := range secrets {
+			if *secret != "" {
+				*secret = change(owner, *secret)
+			}
+		}
+	}
+	switch r := record.(type) {
+	case *directory.Phone:
+		r.Secrets = slices.Clone(r.Secrets)
+		for i := range r.Secrets {
+			digest := string(r.Secrets[i].HA1)
+			convert("phone "+r.Number, &digest)
+			r.Secrets[i].HA1 = []byte(digest)
+		}
+	case *directory.MappingGateway:
+		convert("customer "+r.ID, &r.Access.SHA256, &r.Access.MD5, &r.Access.Password)
+	case *directory.RoutingGateway:
+		convert(r.ID, &r.Login.Password)
+	case *access.User:
+		convert("user "+r.ID, &r.TOTP)
+	case *voicemail.Message:
+		r.Keys = slices.Clone(r.Keys)
+		for i := range r.Keys {
+			convert(voicemail.Owner(r.Call), &r.Keys[i])
+		}
+	case core.SecretRecord:
+		owner, secrets := core.SecretsOf(r)
+		convert(owner, secrets...)
+	}
 }

@@ -31,6 +31,7 @@ const (
 	FileNamesKey   = "pki/names.key"   // see NamesKey
 	FileCluster    = "cluster.json"
 	FileOutbox     = "outbox.db"
+	FileImport     = "import.begun" // exists while an import is unfinished
 	DirCDRs        = "cdr"
 	DirRecordings  = "recordings"
 	DirTraces      = "traces"
@@ -124,6 +125,14 @@ func (d Dir) WriteIdentity(id Identity) error {
 		return err
 	}
 	return durable.WriteFile(d.Path(FileCluster), append(b, '\n'), 0o600)
+}
+
+// CheckImport returns an error if an import into d has begun and not finished.
+func (d Dir) CheckImport() error {
+	if _, err := os.Lstat(d.Path(FileImport)); err != nil {
+		return nil
+	}
+	return fmt.Errorf("the import into %s has not finished: wait for it, or repeat tandem cluster import", d.Root)
 }
 
 // Used returns the path of a file or directory that shows that a node has already run in d, or "" if there is none.

@@ -20,13 +20,18 @@ func (a *Session) LongAPI(do func(context.Context, *client.Client, []string) err
 		if err != nil {
 			return err
 		}
-		a.began, a.ErrOut = time.Now(), eraser{a, a.ErrOut}
-		if a.Terminal {
-			a.Out = eraser{a, a.Out}
-		}
-		defer a.eraseProgress()
+		defer a.BeginProgress()()
 		return do(cmd.Context(), c.Watched(client.Watcher{Timeout: a.Flags.Timeout, Progress: a.Progress}), args)
 	}
+}
+
+// BeginProgress prepares the session for showing progress. The returned function removes the progress line.
+func (a *Session) BeginProgress() (end func()) {
+	a.began, a.ErrOut = time.Now(), eraser{a, a.ErrOut}
+	if a.Terminal {
+		a.Out = eraser{a, a.Out}
+	}
+	return a.eraseProgress
 }
 
 // Progress shows how far a command of [Session.LongAPI] is, if standard error is a terminal. A total of 0 is unknown.
