@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -68,11 +67,7 @@ func TestExportIsAuditedAndOnlyForAdministrators(t *testing.T) {
 
 // notImported matches the operations that describe the nodes, the devices and sessions that are connected to them, or the
 // recent traffic. Package export leaves out these records.
-var notImported = regexp.MustCompile(`^/(events|pprof|backup$|metrics|nodes|members|hosts|addresses|peers|elections|hashes|clock|status|level|` +
-	`branches|quality|sessions|contacts|registrations)`)
-
-// notImportedFields lists the fields of other responses that show such records.
-var notImportedFields = []string{"contacts", "registration", "registered", "binding", "runner", "restorable"}
+var notImported = regexp.MustCompile(`^/(events|pprof|backup$|nodes|members|hosts|addresses|raft|status|level|branches$|routes/quality|sessions?$)`)
 
 // After an export and an import under another cluster key, every listing of the API shows the same as before.
 func TestImportKeepsEveryListing(t *testing.T) {
@@ -188,7 +183,8 @@ func (w *world) listings() (paths []string) {
 	return slices.Compact(paths)
 }
 
-// listing returns the status and the body of a response. It leaves out the cursors, which depend on the cluster key.
+// listing returns the status and the body of a response. It leaves out the cursors, which depend on the cluster key,
+// and what a sink says about the nodes and the backup of the source.
 func (w *world) listing(path string) (status int, body any) {
 	w.budgets = budget.Meter{}
 	request, response := httptest.NewRequest(http.MethodGet, client.Prefix+path, nil), httptest.NewRecorder()
@@ -207,7 +203,9 @@ func (w *world) listing(path string) (status int, body any) {
 				strip(item)
 			}
 		case map[string]any:
-			maps.DeleteFunc(v, func(name string, _ any) bool { return name == "next" || slices.Contains(notImportedFields, name) })
+			delete(v, "next")
+			delete(v, "runner")
+			delete(v, "restorable")
 			for _, item := range v {
 				strip(item)
 			}

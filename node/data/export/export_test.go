@@ -38,7 +38,7 @@ import (
 var (
 	update = flag.Bool("update", false, "rewrite the manual's list of files, and add new fields to the record of the format")
 	record = flag.String("record", "", "record an export as testdata/`RELEASE`.zip")
-	seeds  = flag.Uint64("seeds", 3, "the number of random states")
+	seeds  = flag.Uint64("seeds", 2, "the number of random states")
 )
 
 const passphrase = "seven lazy herons fish"

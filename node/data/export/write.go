@@ -274,8 +274,8 @@ func (w *writer) open(owner, sealed string) string {
 	case secrets.IsPlainDigest([]byte(sealed)):
 		return sealed
 	}
-	name := strings.Fields(owner) // the rest of an owner can be a URL that holds a secret
-	warning := fmt.Sprintf("The cluster cannot decrypt the secret of %q: set it again.", strings.Join(name[:min(len(name), 2)], " "))
+	name := slices.DeleteFunc(strings.Fields(owner), func(word string) bool { return strings.Contains(word, ":") }) // a URL can hold a secret
+	warning := fmt.Sprintf("The cluster cannot decrypt the secret of %q: set it again.", strings.Join(name, " "))
 	if len(w.manifest.Warnings) < maxWarnings && !slices.Contains(w.manifest.Warnings, warning) {
 		w.manifest.Warnings = append(w.manifest.Warnings, warning)
 	}

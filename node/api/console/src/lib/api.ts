@@ -180,9 +180,10 @@ export async function change<T>(method: string, path: string, options: Options =
 export const submit = <T>({ method, path, body, if_match }: PlannedRequest, key: string) =>
   change<T>(method, path, { key, body, etag: if_match });
 
-/** download saves an API response as a file. */
-export async function download(path: string, name: string) {
-  save(await forExcel(await (await send("GET", path, { timeout: transferTimeout })).blob(), name), name);
+/** download saves an API response as a file. With a body, the request is a POST. */
+export async function download(path: string, name: string, body?: Options["body"]) {
+  const response = await send(body ? "POST" : "GET", path, { body, timeout: transferTimeout });
+  save(await forExcel(await response.blob(), name), name);
 }
 
 export const byteOrderMark = "\ufeff"; // Excel needs it to read UTF-8
