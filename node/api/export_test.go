@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -20,7 +18,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tandem/chaos/workload"
 	"tandem/fsm"
 	"tandem/fsm/calls"
 	"tandem/fsm/core"
@@ -34,8 +31,6 @@ import (
 	"tandem/node/host/budget"
 	"tandem/node/host/vault"
 )
-
-var exportSeeds = flag.Uint64("export.seeds", 2, "the number of random states that TestImportKeepsEveryListing exports")
 
 const exportPassphrase = "seven lazy herons fish"
 
@@ -69,35 +64,37 @@ func TestExportIsAuditedAndOnlyForAdministrators(t *testing.T) {
 // recent traffic. Package export leaves out these records.
 var notImported = regexp.MustCompile(`^/(events|pprof|backup$|nodes|members|hosts|addresses|raft|status|level|branches$|routes/quality|sessions?$)`)
 
-// After an export and an import under another cluster key, every listing of the API shows the same as before.
-func TestImportKeepsEveryListing(t *testing.T) {
-	for seed := range *exportSeeds {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			source := newWorld(t)
-			source.work(seed)
-			var file bytes.Buffer
-			if err := source.admin.Export(t.Context(), &file, exportPassphrase); err != nil {
-				t.Fatal(err)
-			}
-			imported, compared := importedWorld(t, source, file.Bytes()), 0
-			for _, path := range source.listings() {
-				status, want := source.listing(path)
-				if _, got := imported.listing(path); !cmp.Equal(want, got) {
-					t.Errorf("GET %s (-source +imported):\n%s", path, cmp.Diff(want, got))
-				} else if status == http.StatusOK {
-					compared++
-				}
-			}
-			if t.Logf("%d listings are equal", compared); compared < 200 {
-				t.Errorf("only %d listings were compared", compared)
-			}
-		})
+// Workload generates random operations. Only an external test package may import the generator.
+type Workload interface {
+	Setup() []core.Body
+	Next(*fsm.State) []core.Body
+}
+
+// CheckImportedListings applies random operations, exports the result, imports it under another cluster key, and
+// compares every listing of the API.
+func CheckImportedListings(t *testing.T, g Workload) {
+	source := newWorld(t)
+	source.work(g)
+	var file bytes.Buffer
+	if err := source.admin.Export(t.Context(), &file, exportPassphrase); err != nil {
+		t.Fatal(err)
+	}
+	imported, compared := importedWorld(t, source, file.Bytes()), 0
+	for _, path := range source.listings() {
+		status, want := source.listing(path)
+		if _, got := imported.listing(path); !cmp.Equal(want, got) {
+			t.Errorf("GET %s (-source +imported):\n%s", path, cmp.Diff(want, got))
+		} else if status == http.StatusOK {
+			compared++
+		}
+	}
+	if t.Logf("%d listings are equal", compared); compared < 300 {
+		t.Errorf("only %d listings were compared", compared)
 	}
 }
 
 // work applies random operations, and then ends all calls.
-func (w *world) work(seed uint64) {
-	g := workload.New(seed)
+func (w *world) work(g Workload) {
 	w.must(&members.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.1.2"}}})
 	for _, body := range g.Setup() {
 		w.apply("", body)

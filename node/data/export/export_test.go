@@ -18,7 +18,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tandem/chaos/workload"
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/access"
@@ -96,10 +95,16 @@ func (s *site) must(body core.Body) fsm.Result {
 // canaries are the secrets of [randomSite], which no file may show.
 var canaries = []string{"canary-digest-of-a-phone", "canary-carrier-password", "canary-argon-hash", "canary-in-a-url"}
 
+// Workload generates random operations. Only an external test package may import the generator.
+type Workload interface {
+	Setup() []core.Body
+	Next(*fsm.State) []core.Body
+}
+
 // randomSite returns a site after random operations. It has sealed and unsealed history, secrets, and a call in progress.
-func randomSite(t *testing.T, seed uint64) *site {
-	s, g := newSite(t, "old key"), workload.New(seed)
-	s.state, s.at = fsm.New(fsm.Config{HashKey: [16]byte{1, byte(seed)}}), core.Time(workload.Start().UnixMicro())
+func randomSite(t *testing.T, g Workload, start time.Time) *site {
+	s := newSite(t, "old key")
+	s.state, s.at = fsm.New(fsm.Config{HashKey: [16]byte{1}}), core.Time(start.UnixMicro())
 	s.must(&members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level})
 	s.must(&members.NodeUp{Node: "n2", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.1.2"}}})
 	for _, body := range g.Setup() {
@@ -119,12 +124,13 @@ func randomSite(t *testing.T, seed uint64) *site {
 		}
 	}
 	digest := directory.Secret{Algorithm: "MD5", Realm: "tandem", HA1: []byte(s.vault.Seal("phone 4499001", canaries[0]))}
-	carrier := &directory.RoutingGateway{ID: "secret", Account: "secret-carrier", Addrs: []core.Addr{workload.Source(77)}, Prefixes: []string{"999"}}
+	carrier := &directory.RoutingGateway{ID: "secret", Account: "secret-carrier", Addrs: []core.Addr{core.AddrFrom4([4]byte{192, 0, 2, 77}, 5060)}, Prefixes: []string{"999"}}
 	carrier.Login.User, carrier.Login.Password = "us", s.vault.Seal("secret", canaries[1])
 	for _, r := range []core.Record{
 		&ledger.Account{ID: "secret", Type: ledger.Customer, Currency: "USD", Name: `Müller & "Söhne" <=1+1>`},
 		&ledger.Account{ID: "secret-carrier", Type: ledger.Carrier, Currency: "USD"},
 		&directory.Phone{Number: "4499001", Account: "secret", Secrets: []directory.Secret{digest}}, carrier,
+		&ledger.Account{ID: "abroad", Type: ledger.Customer, Currency: "USD", TimeZone: "Europe/Berlin +01:00 1774746000=+02:00"},
 		&access.User{ID: "secret", Role: "viewer", Password: canaries[2]},
 		&alarms.Channel{ID: "secret", URL: "https://hooks.example.com/" + canaries[3]},
 	} {
@@ -235,10 +241,11 @@ func unzipped(t *testing.T, name string) string {
 	return must(dir, os.CopyFS(dir, z))(t)
 }
 
-func TestRandomStatesSurvive(t *testing.T) {
-	used, live := map[string]bool{}, 0
+// CheckRandomStates exports and imports random states, and compares their records and their history.
+func CheckRandomStates(t *testing.T, start time.Time, generate func(seed uint64) Workload) {
+	live := 0
 	for seed := range *seeds {
-		source := randomSite(t, seed)
+		source := randomSite(t, generate(seed), start)
 		name, m := source.export()
 		got := must(imported(t, name, passphrase))(t)
 		if diff := cmp.Diff(source.records(), got.records()); diff != "" {
@@ -266,15 +273,9 @@ func TestRandomStatesSurvive(t *testing.T) {
 					t.Errorf("%s shows %s", f.Name, secret)
 				}
 			}
-			used[f.Name] = true
 		}
 		if seed == 0 && *record != "" {
 			must(0, os.WriteFile("testdata/"+*record+".zip", must(os.ReadFile(name))(t), 0o644))(t)
-		}
-	}
-	for _, k := range newKinds() {
-		if !used[k.file()] {
-			t.Logf("no seed has %s", k.name)
 		}
 	}
 	if live == 0 {
